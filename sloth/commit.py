@@ -6,20 +6,20 @@ import re
 import subprocess
 from pathlib import Path
 
-STAMP = "commit.txt"  # in the package of a wheel or sdist
+COMMIT_FILE = "commit.txt"  # in the package of a wheel or sdist
 _PACKAGE = Path(__file__).resolve().parent
 
 
 def find_commit(package: Path = _PACKAGE) -> str:
     """Return the commit of the checkout, or of the one that the package was built from. Empty if it is not known."""
     try:
-        found = _ask_git(package.parent) or (package / STAMP).read_text("ascii").strip()
+        found = _read_git_head(package.parent) or (package / COMMIT_FILE).read_text("ascii").strip()
     except (OSError, UnicodeDecodeError):
         return ""
     return found if re.fullmatch(r"[0-9a-f]{40,64}", found) else ""
 
 
-def _ask_git(root: Path) -> str:
+def _read_git_head(root: Path) -> str:
     # Only sloth's own checkout counts: an installed sloth often lies inside somebody else's repository.
     if not (root / ".git").exists() or not (root / "tools/build_hook.py").is_file():
         return ""

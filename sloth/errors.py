@@ -184,7 +184,7 @@ class ManyErrors(ExceptionGroup[SlothError]):
 
 # Off, cut off or hanging; the name of a host on a LAN (mDNS, DHCP) goes with it. A host that shows another key or refuses the
 # login has answered, and somebody must look at it.
-_SILENCE = (
+_UNREACHABLE_CODES = (
     "connect/unreachable",
     "connect/refused",
     "connect/no-banner",
@@ -197,7 +197,7 @@ _SILENCE = (
 
 def is_silence(error: object) -> bool:
     """Return whether an error means only that the node is unreachable."""
-    return isinstance(error, SlothError) and error.code in _SILENCE
+    return isinstance(error, SlothError) and error.code in _UNREACHABLE_CODES
 
 
 def is_lack_of_access(error: BaseException) -> bool:

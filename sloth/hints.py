@@ -26,35 +26,35 @@ _IN_SENTENCE = re.compile(r"(?:(?<=`)|(?<=: ))sloth (?!explain )[^`;\n]+")
 _OF_ALL_CLUSTERS = "sloth state list "
 # What is typed on a node; the rest is typed here, or is a sentence.
 _PROGRAMS = "apt-get|cat|df|getent|ip|journalctl|k3s|kubeadm|ls|mount|nft|rke2|ss|sysctl|systemctl|tail|wg"
-_THERE = re.compile(rf"(/|({_PROGRAMS})( |\Z))")
+_NODE_COMMAND = re.compile(rf"(/|({_PROGRAMS})( |\Z))")
 
 
-def with_options(hint: str, options: Options) -> str:
+def add_selection_options(hint: str, options: Options) -> str:
     """Add the options that select the spec, cluster and state to a sloth command; keep other hints."""
     if hint.startswith(f"sloth up {limits.OPTION} ") and _is_repeatable(options.command):
-        return _with_factor(options.command, hint.rpartition(" ")[2])
+        return _set_timeout_factor(options.command, hint.rpartition(" ")[2])
     found = _VERB.match(hint)
     if not found:
         return hint
-    return " ".join([found[0], *_missing_options(options, hint)]) + hint[found.end() :]
+    return " ".join([found[0], *_list_missing_options(options, hint)]) + hint[found.end() :]
 
 
-def with_environment(text: str, options: Options) -> str:
+def add_environment_options(text: str, options: Options) -> str:
     """Complete the commands in a warning or hint of an environment, which would otherwise address the main cluster."""
-    return _IN_SENTENCE.sub(lambda found: with_options(found[0], options), text) if options.env else text
+    return _IN_SENTENCE.sub(lambda found: add_selection_options(found[0], options), text) if options.env else text
 
 
-def advises_up(hint: str) -> bool:
+def has_plain_up(hint: str) -> bool:
     """Return whether the hint has the command `sloth up` without options."""
     return bool(_PLAIN_UP.search(hint))
 
 
-def replace_up(hint: str, command: str) -> str:
+def replace_plain_up(hint: str, command: str) -> str:
     """Replace each `sloth up` without options in the hint by `command`."""
     return _PLAIN_UP.sub(lambda _: command, hint)
 
 
-def advise_first_spec(otherwise: str, then: str = "") -> str:
+def suggest_init_command(otherwise: str, then: str = "") -> str:
     """Return the command that creates ./sloth.yaml, or `otherwise` if the shell would overwrite or hide a spec."""
     if any(map(os.path.lexists, SPEC_NAMES)):
         return otherwise
@@ -62,12 +62,12 @@ def advise_first_spec(otherwise: str, then: str = "") -> str:
     return f"sloth init{then}" if is_terminal else f"sloth init > sloth.yaml{then}"
 
 
-def advise_renewal(*, is_rotating_authorities: bool) -> str:
+def suggest_cert_renewal(*, is_rotating_authorities: bool) -> str:
     """Return the command that gives the state a client certificate which the API server accepts."""
     return "sloth certs rotate --ca" if is_rotating_authorities else "sloth certs rotate"
 
 
-def continue_command(options: Options) -> str:
+def build_resume_command(options: Options) -> str:
     """Return the command as it was typed if repeating it resumes an interrupted run, and otherwise ""."""
     if not _is_repeatable(options.command):
         return ""
@@ -85,7 +85,7 @@ def _is_repeatable(command: tuple[str, ...]) -> bool:
     return flags.ALLOW_DATA_LOSS in words and all(word.startswith("-") for word in (*words, *rest))
 
 
-def _with_factor(command: tuple[str, ...], factor: str) -> str:
+def _set_timeout_factor(command: tuple[str, ...], factor: str) -> str:
     """Return the command line with its timeout factor set to `factor`."""
     words, rest = _drop_option(command, limits.OPTION)
     return shlex.join(["sloth", *words, limits.OPTION, factor, *rest])
@@ -98,21 +98,22 @@ def _drop_option(command: tuple[str, ...], *names: str) -> tuple[list[str], tupl
     return [word for before, word in pairs if before not in names and word.partition("=")[0] not in names], command[end:]
 
 
-def with_next(text: str, options: Options) -> str:
+def complete_next_lines(text: str, options: Options) -> str:
     """Add the current options to the `next:` lines of an outcome's text, so that their commands can be typed as shown."""
     lines = text.split("\n")
     return "\n".join(
-        f"next: {for_shell(with_options(line[6:], options))}" if line.startswith("next: ") else line for line in lines
+        f"next: {add_program_path(add_selection_options(line[6:], options))}" if line.startswith("next: ") else line
+        for line in lines
     )
 
 
-def for_shell(hint: str) -> str:
+def add_program_path(hint: str) -> str:
     """Use sloth's path in a hint, as in `.venv/bin/sloth up`, if the shell would not find `sloth`. Programs get no path."""
-    return f"{_program(sys.argv[0])}{hint[5:]}" if hint.startswith("sloth ") else hint
+    return f"{_find_program_name(sys.argv[0])}{hint[5:]}" if hint.startswith("sloth ") else hint
 
 
 @cache
-def _program(called: str) -> str:
+def _find_program_name(called: str) -> str:
     """Return `sloth`, or the path by which this program was called if plain `sloth` would start nothing or another program."""
     from shutil import which
 
@@ -125,7 +126,7 @@ def _program(called: str) -> str:
     return shlex.quote(called)
 
 
-def _missing_options(options: Options, hint: str) -> Iterator[str]:
+def _list_missing_options(options: Options, hint: str) -> Iterator[str]:
     """Yield the typed options that the hint lacks. Values from environment variables are omitted, because they still apply."""
     own = hint.partition(" -- ")[0] + " "
     selection = [
@@ -143,7 +144,7 @@ def _missing_options(options: Options, hint: str) -> Iterator[str]:
             yield from (name, shlex.quote(value))
 
 
-def with_cluster(hint: str, cluster: str) -> str:
+def add_cluster_option(hint: str, cluster: str) -> str:
     """Turn a kubectl hint into `sloth kube --cluster CLUSTER`, because kubectl's current context may be another cluster."""
     command = re.sub(r"\Akubectl ", "sloth kube ", hint)
     if not command.startswith("sloth kube ") or _NAMED.search(f"{command} "):
@@ -151,6 +152,6 @@ def with_cluster(hint: str, cluster: str) -> str:
     return command.replace("sloth kube ", f"sloth kube --cluster {cluster} ", 1)
 
 
-def on_node(hint: str, node: str) -> str:
+def wrap_in_ssh(hint: str, node: str) -> str:
     """Wrap a hint in `sloth ssh NODE --` if its command runs on a node."""
-    return f"sloth ssh {node} -- {hint}" if _THERE.match(hint) else hint
+    return f"sloth ssh {node} -- {hint}" if _NODE_COMMAND.match(hint) else hint

@@ -17,13 +17,13 @@ from pathlib import Path
 PACKAGE = "sloth-kubernetes"
 
 
-def extra_hint(extra: str) -> str:
+def suggest_extra_install(extra: str) -> str:
     """Return the command that installs an extra's libraries into the environment of this sloth."""
     libraries = list_libraries(extra)
     if not libraries:  # a plugin's own extra, or sloth runs from a folder
         return f"install the libraries of the extra `{extra}` for {sys.executable}"
     prefix, words = Path(sys.prefix), shlex.join(libraries)
-    if installer := _installer(prefix):
+    if installer := _find_installer_command(prefix):
         return f"{installer} {words}"
     if prefix.is_relative_to("/nix/store"):
         return f"add {words} to the dependencies in sloth's flake.nix"
@@ -36,8 +36,8 @@ def find_install_command(extra: str) -> str:
 
     prefix = Path(sys.prefix)
     is_own = (prefix / "pyvenv.cfg").is_file() and os.access(prefix, os.W_OK)
-    installer = shlex.split(_installer(prefix))
-    return extra_hint(extra) if is_own and installer and which(installer[0]) and list_libraries(extra) else ""
+    installer = shlex.split(_find_installer_command(prefix))
+    return suggest_extra_install(extra) if is_own and installer and which(installer[0]) and list_libraries(extra) else ""
 
 
 def list_absent_libraries(extra: str) -> list[str]:
@@ -48,7 +48,7 @@ def list_absent_libraries(extra: str) -> list[str]:
     return [name for name in names if not list(metadata.distributions(name=name))]
 
 
-def upgrade_hint() -> str:
+def suggest_sloth_upgrade() -> str:
     """Return the hint for installing a newer sloth, with the origin that pip or uv has recorded (PEP 610), if any."""
     from importlib import metadata
 
@@ -70,7 +70,7 @@ def list_libraries(extra: str) -> list[str]:
     return []
 
 
-def _installer(prefix: Path) -> str:
+def _find_installer_command(prefix: Path) -> str:
     """Return the start of a command that adds packages to the given Python environment; "" if there is none."""
     from shutil import which
 

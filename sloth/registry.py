@@ -39,7 +39,7 @@ def _read_entry_points() -> EntryPoints:
     return cast("EntryPoints", entry_points())  # Python 3.11 returns another class with the same `select`
 
 
-def _find_folder(kind: Kind) -> Path:
+def _find_plugin_directory(kind: Kind) -> Path:
     from importlib.resources import files  # slow to import
 
     return Path(str(files(f"sloth.{kind}")))
@@ -59,7 +59,7 @@ def list_bundled(kind: Kind) -> set[str]:
     if kind == "agents":
         return {"kubernetes"}  # in sloth.fleet, which does not load it from here
     sign = "addon.yaml" if kind == "addons" else "__init__.py"
-    return {entry.name for entry in _find_folder(kind).iterdir() if entry.is_dir() and (entry / sign).is_file()}
+    return {entry.name for entry in _find_plugin_directory(kind).iterdir() if entry.is_dir() and (entry / sign).is_file()}
 
 
 def _refuse_unknown(kind: Kind, name: str) -> None:
@@ -117,7 +117,7 @@ def agent(name: str) -> Any:
 
 def addons_folder() -> Path:
     """The folder of all bundled addons."""
-    return _find_folder("addons")
+    return _find_plugin_directory("addons")
 
 
 def addon(name: str) -> Path:

@@ -42,7 +42,7 @@ for _name in ("GITHUB_ACTIONS", "GITHUB_TRIGGERING_ACTOR", "GITEA_ACTIONS", "GIT
 os.environ["LINODE_CONFIG"] = os.devnull  # not the developer's own login
 
 # `up` would look up the made-up domains of sites, and request them.
-public_route.resolve = lambda _name: []
+public_route.resolve_hostname = lambda _name: []
 
 # The command tree is the same for every call; building it takes 35 ms.
 typer.main.get_command = typer.testing._get_command = cache(typer.main.get_command)
@@ -144,13 +144,13 @@ def made_up_hosts_are_not_dialled(request: pytest.FixtureRequest) -> Iterator[No
         yield
 
 
-def download_on_loopback(url, headers, real=price_list._download):
+def download_on_loopback(url, headers, real=price_list._download_json):
     if not url.startswith("http://127.0.0.1:"):
         raise ConnectionRefusedError(url)
     return real(url, headers)
 
 
-price_list._download = download_on_loopback  # child processes have an attached plugin, and so ask no public list either
+price_list._download_json = download_on_loopback  # child processes have an attached plugin, and so ask no public list either
 
 
 @pytest.fixture(autouse=True)

@@ -12,9 +12,9 @@ import tempfile
 from contextlib import contextmanager
 from types import SimpleNamespace
 
-from sloth.backup.catalogue import upload_settings
-from sloth.backup.names import volume_file
-from sloth.backup.scripts import RUN, fill, upload_parts
+from sloth.backup.catalogue import build_upload_settings
+from sloth.backup.names import build_volume_filename
+from sloth.backup.scripts import RUN, render_parts_upload, render_template
 from sloth.backup.timer import OWN
 from sloth.model.spec import BackupSpec, ClusterSpec
 from tests.kube.workloads.conftest import eventually
@@ -23,7 +23,7 @@ from tests.unit.backup.material import keys
 from tests.unpacking import require_packers
 
 NAME = "shop-20300101T000000Z"
-FILE = volume_file(NAME, 1)
+FILE = build_volume_filename(NAME, 1)
 TRAILER = b"sloth-end 0 ".ljust(512)
 
 
@@ -35,17 +35,17 @@ class Nodes:
         self.home, self.part_size, self.port = home, part_size, free_port()
         self.volumes = []
         backup = BackupSpec(to=to, access_key={"env": "NODE_ID"}, secret_key={"env": "NODE_SECRET"})
-        sending = upload_settings(ClusterSpec(name="shop", backup=backup))
+        sending = build_upload_settings(ClusterSpec(name="shop", backup=backup))
         values = {"KUBECTL": "sh -c 'echo {}'", "PORT": str(self.port), "ADDRESS": "127.0.0.1", "ABSENT": "absent"}
-        self.install("control", "volumes", fill("copy_volumes.sh", **values))
+        self.install("control", "volumes", render_template("copy_volumes.sh", **values))
         self.install("control", "volumes.json", "{}")
         self.install("control", "send", sending.program)
         self.install("control", "place.curl", sending.curl.reveal())
         self.install("control", "sign.pem", keys().signing_key.reveal())
-        self.install("worker", "serve", fill("serve_volume.sh", NODE="worker").replace("systemctl", ":"))
-        self.install("worker", "pack", fill("pack_volume.sh"))
-        self.install("worker", "pause", fill("pause_pods.sh"))
-        self.install("worker", "upload", upload_parts())
+        self.install("worker", "serve", render_template("serve_volume.sh", NODE="worker").replace("systemctl", ":"))
+        self.install("worker", "pack", render_template("pack_volume.sh"))
+        self.install("worker", "pause", render_template("pause_pods.sh"))
+        self.install("worker", "upload", render_parts_upload())
         self.install("worker", "certificate.pem", keys().certificate)
         self.install("worker", "signer.pem", keys().signing_public)
 

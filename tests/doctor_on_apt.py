@@ -65,7 +65,7 @@ def fix_docker(release: str, root: Path) -> SimulatedSystem:
         (root / name).write_text(text)
     system = SimulatedSystem(providers=("local",), data_dir=root / "data", root=root, platform="linux", uid=0)
     apply_fixes(
-        lambda: [tools.docker_cli(system), tools.docker_engine(system)],
+        lambda: [tools.check_docker_cli(system), tools.check_docker_running(system)],
         system.data_dir,
         say=print,
         ask=lambda _: True,

@@ -8,19 +8,21 @@ import subprocess
 import time
 from contextlib import contextmanager, suppress
 
-from sloth.catalogue.choice import Chosen, facts
-from sloth.catalogue.folder import addon
-from sloth.catalogue.render import render, scope_of
+from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
+from sloth.catalogue.folder import load_addon
+from sloth.catalogue.render import build_reference_scope, render_addon_manifests
 from sloth.model.spec import AddonSpec, ClusterSpec
 from tests import tools
 from tests.ports import free_port
 
 
 def render_garage():
-    made = addon("garage")
-    chosen = Chosen(addon=made, release=made.releases[0], spec=AddonSpec(name="garage"), cluster=facts(ClusterSpec(name="a")))
+    made = load_addon("garage")
+    chosen = SelectedAddon(
+        addon=made, release=made.releases[0], spec=AddonSpec(name="garage"), cluster=build_cluster_facts(ClusterSpec(name="a"))
+    )
     images = {image["name"]: image["name"] for image in made.images}
-    return render(made, scope_of(made, chosen.release, {}, images, chosen.cluster))
+    return render_addon_manifests(made, build_reference_scope(made, chosen.release, {}, images, chosen.cluster))
 
 
 class Member:

@@ -25,7 +25,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 
 HUB, HUB_AUTH, HUB_BLOBS = "registry-1.docker.io", "auth.docker.io", "production.cloudflare.docker.com"
 MIRROR = "mirror.example.com"  # of any registry
@@ -124,7 +124,7 @@ class Internet:
             own = [version for version in self.announced if "+" not in version]
             files = {f"/release/stable-{version[1:].rpartition('.')[0]}.txt": version for version in own}
             if own:
-                files["/release/stable.txt"] = max(own, key=numbers)
+                files["/release/stable.txt"] = max(own, key=parse_version_numbers)
         return (200, {}, files[request.path].encode()) if request.path in files else (404, {}, b"")
 
     def _release_file(self, folder, name):

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from sloth.artifacts.addon_file import fetch_file, file_recipe
+from sloth.artifacts.addon_file import describe_file_recipe, fetch_file
 from sloth.artifacts.fetch import Http, Refused
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.store import Store
@@ -59,7 +59,7 @@ def _fetch(need):
         if os.environ.get("SLOTH_TEST_DOWNLOADS") != "1":
             return "needs another project's release file: set SLOTH_TEST_DOWNLOADS=1"
         return error.summary
-    return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=file_recipe(need)), blob
+    return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=describe_file_recipe(need)), blob
 
 
 def fetch(needs):

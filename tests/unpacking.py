@@ -8,7 +8,7 @@ from functools import cache
 from tempfile import NamedTemporaryFile
 
 from sloth.backup.age_header import MAGIC
-from sloth.backup.node_files import install_packers
+from sloth.backup.node_files import install_age_and_zstd
 from sloth.backup.unpack import JOBS, PROGRAM
 from sloth.model.step import Do, Put, Result
 from sloth.node_setup.disks import _DEFAULT_ROOTS
@@ -69,7 +69,7 @@ def keep_off_this_machine(command, disk):
 
 def run_unpack_step(step, jobs):
     """Run a step of a transfer, with the folder `jobs` as the node's memory. Return None for other steps."""
-    if step == install_packers():
+    if step == install_age_and_zstd():
         return Result()
     if isinstance(step, Put) and step.path.startswith(f"{JOBS}/"):
         jobs.mkdir(exist_ok=True)

@@ -32,7 +32,7 @@ _IDENTITY = {
 }
 
 
-def tier_of(settings: Mapping[str, Any]) -> str:
+def get_pricing_tier(settings: Mapping[str, Any]) -> str:
     """Return the pricing tier. The default is `premium` with extended support, which requires that tier."""
     return str(settings.get("tier") or ("premium" if settings.get("support") == "extended" else "standard"))
 
@@ -69,17 +69,17 @@ class Aks(Managed):
         return {"type": "object", "properties": {"support": SUPPORT_FIELD, "tier": _TIER, "identity": _IDENTITY}}
 
     def fee(self, spec: ClusterSpec) -> Fee:
-        return Fee(standard=_FEES[tier_of(spec.kubernetes.options)], extended=_FEES["premium"])
+        return Fee(standard=_FEES[get_pricing_tier(spec.kubernetes.options)], extended=_FEES["premium"])
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        return [*source_problems(spec, self.title, 200), *_setting_problems(spec), *_pool_problems(spec)]
+        return [*source_problems(spec, self.title, 200), *_check_settings(spec), *_check_pools(spec)]
 
 
-def _setting_problems(spec: ClusterSpec) -> Iterator[SlothError]:
+def _check_settings(spec: ClusterSpec) -> Iterator[SlothError]:
     if spec.maintenance:
         yield from check_maintenance(spec.maintenance)
     settings = spec.kubernetes.options
-    if settings.get("support") == "extended" and tier_of(settings) != "premium":
+    if settings.get("support") == "extended" and get_pricing_tier(settings) != "premium":
         yield not_possible("spec.kubernetes.tier", "AKS has extended support only in the premium tier", "set tier: premium")
     options = spec.providers.get("azure", {})
     if options.get("existing") and not settings.get("identity"):
@@ -98,7 +98,7 @@ def _setting_problems(spec: ClusterSpec) -> Iterator[SlothError]:
             yield not_possible(f"spec.network.{field}", f"{cidr} overlaps {taken[0]}, which AKS reserves", f"use {usual}")
 
 
-def _pool_problems(spec: ClusterSpec) -> Iterator[SlothError]:
+def _check_pools(spec: ClusterSpec) -> Iterator[SlothError]:
     for pool in spec.pools:
         where = f"spec.pools[{pool.name}]"
         if not re.fullmatch(r"[a-z][a-z0-9]{0,10}", pool.name):

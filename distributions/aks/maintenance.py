@@ -24,7 +24,7 @@ def check_maintenance(maintenance: MaintenanceSpec) -> Iterator[SlothError]:
         yield not_possible("spec.maintenance.window", text, 'use for example "0 3 * * 0"')
 
 
-def describe_updates(plan: ManagedPlan) -> dict[str, Any]:
+def build_maintenance_properties(plan: ManagedPlan) -> dict[str, Any]:
     """Return the cluster's properties for automatic updates. By default, AKS installs node images but no Kubernetes patches."""
     maintenance = plan.maintenance
     if maintenance is None:

@@ -12,7 +12,7 @@ SUBNETS = frozenset({"aks-subnet", "aks-appgateway", "aks-virtualkubelet", "aks-
 _ADDONS = "aciconnectorlinux|azurekeyvaultsecretsprovider|azurepolicy|ingressapplicationgateway|omsagent|webapprouting"
 
 
-def is_made_by_aks(cluster: str, kind: str, name: str, tags: Mapping[str, str]) -> bool:
+def is_created_by_aks(cluster: str, kind: str, name: str, tags: Mapping[str, str]) -> bool:
     """Return whether AKS created the resource as a part of the cluster. No such resource holds data.
 
     AKS copies the cluster's tags to its parts (azure-aks-docs, use-tags.md). They alone prove nothing: the group has them too,

@@ -11,8 +11,8 @@ from pulumi_azure import containerservice, core
 
 from sloth.api import Cloud, ManagedPlan, NodePool, api_sources, owning
 
-from . import PLUGIN, SYSTEM, tier_of
-from .maintenance import describe_updates
+from . import PLUGIN, SYSTEM, get_pricing_tier
+from .maintenance import build_maintenance_properties
 
 # All are declared, because unsetting one that somebody set in the portal would replace the pool, or the cluster.
 _UPGRADES = {"max_surge": "10%", "drain_timeout_in_minutes": 30, "undrainable_node_behavior": "Schedule"}
@@ -38,19 +38,19 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
         resource_group_name=group.name,
         node_resource_group=plan.named("nodes"),
         kubernetes_version=plan.version,
-        sku_tier=tier_of(plan.settings).capitalize(),
+        sku_tier=get_pricing_tier(plan.settings).capitalize(),
         support_plan="AKSLongTermSupport" if extended else "KubernetesOfficial",
-        identity=_identity(plan),
+        identity=_build_identity_settings(plan),
         oidc_issuer_enabled=True,
         run_command_enabled=False,  # it would reach the API from anywhere
         api_server_access_profile={"authorized_ip_ranges": api_sources(plan)},
-        default_node_pool={**_pool(system, tags, subnet), "temporary_name_for_rotation": f"{SYSTEM}next"},
-        network_profile=_network(plan),
-        **describe_updates(plan),
+        default_node_pool={**_build_pool_properties(system, tags, subnet), "temporary_name_for_rotation": f"{SYSTEM}next"},
+        network_profile=_build_network_profile(plan),
+        **build_maintenance_properties(plan),
         **common,
         opts=pulumi.ResourceOptions(custom_timeouts=_TIMEOUTS),  # for its pool
     )
-    _mark_cluster(plan, cluster)
+    _declare_cluster_ownership(plan, cluster)
     before: pulumi.Resource = cluster
     for pool in plan.pools:
         if pool is not system:
@@ -58,7 +58,7 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
             # Spot pools cannot declare the settings of `_UPGRADES`, and one that AKS reports would replace them.
             ignored = ["upgradeSettings"] if pool.spot else None
             after = pulumi.ResourceOptions(depends_on=[before], ignore_changes=ignored, custom_timeouts=_TIMEOUTS)
-            fields = _pool(pool, tags, subnet)
+            fields = _build_pool_properties(pool, tags, subnet)
             before = containerservice.KubernetesClusterNodePool(pool.name, kubernetes_cluster_id=cluster.id, **fields, opts=after)
             owning(
                 before,
@@ -70,7 +70,7 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
             )
 
 
-def _mark_cluster(plan: ManagedPlan, cluster: pulumi.Resource) -> None:
+def _declare_cluster_ownership(plan: ManagedPlan, cluster: pulumi.Resource) -> None:
     """Declare which cluster properties sloth owns, so that outside changes to settings that the spec omits are kept."""
     chosen = (set(plan.settings) - {"support"}) | plan.written  # only `support` has a default in the spec
     if plan.settings.get("support") == "extended":
@@ -86,13 +86,13 @@ def _mark_cluster(plan: ManagedPlan, cluster: pulumi.Resource) -> None:
     owning(cluster, defaults=[*defaults, "defaultNodePool.upgradeSettings"], needed=needed, floors=versions, computed=versions)
 
 
-def _identity(plan: ManagedPlan) -> dict[str, Any]:
+def _build_identity_settings(plan: ManagedPlan) -> dict[str, Any]:
     # The Azure CLI prints a spelling that the plugin refuses.
     given = plan.settings.get("identity", "").replace("/resourcegroups/", "/resourceGroups/")
     return {"type": "UserAssigned", "identity_ids": [given]} if given else {"type": "SystemAssigned"}
 
 
-def _network(plan: ManagedPlan) -> dict[str, str]:
+def _build_network_profile(plan: ManagedPlan) -> dict[str, str]:
     """Return the network profile: an overlay with Cilium, so that pods use no addresses of the nodes' network."""
     return {
         "network_plugin": "azure",
@@ -105,7 +105,7 @@ def _network(plan: ManagedPlan) -> dict[str, str]:
     }
 
 
-def _pool(pool: NodePool, tags: Mapping[str, str], subnet: str | None) -> dict[str, Any]:
+def _build_pool_properties(pool: NodePool, tags: Mapping[str, str], subnet: str | None) -> dict[str, Any]:
     fields: dict[str, Any] = {
         "name": pool.name,
         "vm_size": pool.size,

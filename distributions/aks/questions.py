@@ -12,9 +12,9 @@ from sloth.api import CLUSTER_TAG, FOREIGN_ID, ID_TAG, Cloud, ClusterSpec, Found
 
 from . import PLUGIN, SYSTEM
 from .neighbours import find_blockades, find_openings
-from .node_group import SUBNETS, is_made_by_aks
+from .node_group import SUBNETS, is_created_by_aks
 
-_ABSENT = "NotFound|not found"
+_NOT_FOUND = "NotFound|not found"
 _GROUP = "azure:core/resourceGroup:ResourceGroup"
 
 
@@ -27,20 +27,20 @@ class _Azure(Protocol):
 def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
     """List the resource group, the cluster, and every other resource that would be deleted with the group or the cluster."""
     name = f"{spec.name}-group"
-    group = one(_ABSENT, core.get_resource_group, name=name)
+    group = one(_NOT_FOUND, core.get_resource_group, name=name)
     if group is None:
         return Seen()
-    owner = _owner(group, spec.name)
+    owner = _get_owner_id(group, spec.name)
     found = [Found(kind="group", id=group.id, name=name, token=_GROUP, cluster_id=owner, reusable=owner != FOREIGN_ID)]
     if owner == FOREIGN_ID:
         return Seen(resources=tuple(found))
     azure = cast("_Azure", cloud)
-    found += _others_in_group(name, group.id, spec.name)
+    found += _find_others_in_group(name, group.id, spec.name)
     found += azure.unseen_in(name, group.id)
-    cluster = one(_ABSENT, containerservice.get_kubernetes_cluster, name=spec.name, resource_group_name=name)
+    cluster = one(_NOT_FOUND, containerservice.get_kubernetes_cluster, name=spec.name, resource_group_name=name)
     if cluster is None:
         return Seen(resources=tuple(found))
-    owner = _owner(cluster, spec.name)
+    owner = _get_owner_id(cluster, spec.name)
     found.append(
         Found(kind="resource", id=cluster.id, name=spec.name, token=PLUGIN.cluster_type, cluster_id=owner, parent=group.id)
     )
@@ -48,53 +48,55 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
         if pool.name != SYSTEM:
             ident = f"{cluster.id}/agentPools/{pool.name}"
             found.append(Found(kind="resource", id=ident, name=pool.name, token=PLUGIN.pool_type, parent=cluster.id))
-    found += _others_in_node_group(cluster.node_resource_group, cluster.id, spec.name)
+    found += _find_others_in_node_group(cluster.node_resource_group, cluster.id, spec.name)
     found += azure.unseen_in(cluster.node_resource_group, cluster.id)
     return Seen(cluster=_cluster(cluster), resources=tuple(found))
 
 
-def _owner(item: Any, cluster: str) -> str:
+def _get_owner_id(item: Any, cluster: str) -> str:
     tags = item.tags or {}
     return str(tags.get(ID_TAG, "")) if tags.get(CLUSTER_TAG) == cluster else FOREIGN_ID
 
 
-def _contents(group: str) -> list[Any] | None:
+def _list_group_resources(group: str) -> list[Any] | None:
     """List the resources in a group. Returns None if the role lacks the permission, which matters only for `down`."""
 
     def ask() -> list[Any]:
-        answer = one(_ABSENT, core.get_resources, resource_group_name=group)  # a failed cluster may have no node group
+        answer = one(_NOT_FOUND, core.get_resources, resource_group_name=group)  # a failed cluster may have no node group
         return list(answer.resources or ()) if answer else []
 
     contents: list[Any] | None = one("AuthorizationFailed", ask)
     return contents
 
 
-def _others_in_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
+def _find_others_in_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
     """List the group's resources except the cluster. If listing is denied, Pulumi cannot delete the group either."""
-    for item in _contents(group) or ():
-        if (_type(item), item.name) == ("managedclusters", cluster):
+    for item in _list_group_resources(group) or ():
+        if (_get_resource_type(item), item.name) == ("managedclusters", cluster):
             continue
-        if _type(item) == "virtualmachines" and _owner(item, cluster) != FOREIGN_ID:  # a namesake with its own nodes
+        if (
+            _get_resource_type(item) == "virtualmachines" and _get_owner_id(item, cluster) != FOREIGN_ID
+        ):  # a namesake with its own nodes
             yield Found(kind="server", id=item.id, name=item.name, parent=parent, cluster_id=FOREIGN_ID)
         else:
-            yield _external(item, parent)
+            yield _describe_external_resource(item, parent)
 
 
-def _others_in_node_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
+def _find_others_in_node_group(group: str, parent: str, cluster: str) -> Iterator[Found]:
     """List the resources that AKS did not create. AKS deletes the node resource group and all contents with the cluster."""
-    contents = _contents(group)
+    contents = _list_group_resources(group)
     if contents is None:
         yield Found(kind="group", id=group, name="that the role may not list", parent=parent, external=True)
     for item in contents or ():
-        if not is_made_by_aks(cluster, item.type, item.name, item.tags or {}):
-            yield _external(item, parent)
-        elif _type(item) == "virtualnetworks":
-            yield from _others_in_network(item.name, group, parent)
+        if not is_created_by_aks(cluster, item.type, item.name, item.tags or {}):
+            yield _describe_external_resource(item, parent)
+        elif _get_resource_type(item) == "virtualnetworks":
+            yield from _find_others_in_network(item.name, group, parent)
 
 
-def _others_in_network(name: str, group: str, parent: str) -> Iterator[Found]:
+def _find_others_in_network(name: str, group: str, parent: str) -> Iterator[Found]:
     """List the subnets and peerings that others added to AKS's network. The listing of the resource group omits both."""
-    found = one(_ABSENT, network.get_virtual_network, name=name, resource_group_name=group)
+    found = one(_NOT_FOUND, network.get_virtual_network, name=name, resource_group_name=group)
     if found is None:
         return
     for subnet in sorted(set(found.subnets or ()) - SUBNETS):
@@ -104,13 +106,13 @@ def _others_in_network(name: str, group: str, parent: str) -> Iterator[Found]:
         yield Found(kind="resource", id=ident, name=peering, parent=parent, external=True)
 
 
-def _type(item: Any) -> str:
+def _get_resource_type(item: Any) -> str:
     return str(item.type).rpartition("/")[2].lower()
 
 
-def _external(item: Any, parent: str) -> Found:
+def _describe_external_resource(item: Any, parent: str) -> Found:
     """Describe an external resource. The type token is omitted, because the role for AKS may not delete the resource."""
-    kind: Any = "volume" if _type(item) in ("disks", "snapshots") else "resource"
+    kind: Any = "volume" if _get_resource_type(item) in ("disks", "snapshots") else "resource"
     return Found(kind=kind, id=item.id, name=item.name, parent=parent, external=True)
 
 
@@ -153,11 +155,11 @@ def _cluster(cluster: Any) -> SeenCluster:
     return SeenCluster(
         **about,
         server=login.host,
-        authority=_pem(login.cluster_ca_certificate),
-        certificate=_pem(login.client_certificate),
-        key=Secret(_pem(login.client_key)),
+        authority=_decode_pem(login.cluster_ca_certificate),
+        certificate=_decode_pem(login.client_certificate),
+        key=Secret(_decode_pem(login.client_key)),
     )
 
 
-def _pem(encoded: str) -> str:
+def _decode_pem(encoded: str) -> str:
     return base64.b64decode(encoded).decode()

@@ -35,7 +35,7 @@ def attachment_name(part: str, policy_arn: str) -> str:
     return f"{name}-{hashlib.sha256(policy_arn.encode()).hexdigest()[:6]}"
 
 
-def pool_part(pool: str) -> str:
+def get_pool_role_suffix(pool: str) -> str:
     """Return the `part` of the role name for a pool that has its own policies."""
     return f"pool.{pool}"
 
@@ -80,8 +80,8 @@ class Eks(Managed):
         return Fee(standard=0.10, extended=0.60)
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        problems = [*check_settings(spec, self.title), *_network_problems(spec)]
-        problems += [*check_identities(spec.kubernetes.options), *_scaling_problems(spec)]
+        problems = [*check_settings(spec, self.title), *_check_networks(spec)]
+        problems += [*check_identities(spec.kubernetes.options), *_check_autoscaling(spec)]
         if not any(pool.count and all(taint.endswith(":PreferNoSchedule") for taint in pool.taints) for pool in spec.pools):
             text = "CoreDNS needs a node without taints, and EKS would wait 20 minutes for one"
             problems.append(not_possible("spec.pools", text, "add a pool without taints, with a count of 1 or more"))
@@ -95,7 +95,7 @@ class Eks(Managed):
         return list(check_change(spec, seen, cloud.home(spec)))
 
 
-def _scaling_problems(spec: ClusterSpec) -> Iterator[SlothError]:
+def _check_autoscaling(spec: ClusterSpec) -> Iterator[SlothError]:
     if not any(pool.autoscale for pool in spec.pools):
         return
     for pool in spec.pools:
@@ -104,7 +104,7 @@ def _scaling_problems(spec: ClusterSpec) -> Iterator[SlothError]:
             yield not_possible(f"spec.pools[{pool.name}].count", text, "remove the pool, or give it `autoscale`")
 
 
-def _network_problems(spec: ClusterSpec) -> Iterator[SlothError]:
+def _check_networks(spec: ClusterSpec) -> Iterator[SlothError]:
     if spec.network.pods != type(spec.network)().pods:
         yield not_possible("spec.network.pods", "pods of EKS have addresses of the VPC", "set spec.providers.aws.network instead")
     services = spec.network.services

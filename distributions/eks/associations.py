@@ -18,7 +18,7 @@ _TOKEN = "aws:eks/podIdentityAssociation:PodIdentityAssociation"  # noqa: S105  
 
 def find_associations(cloud: Cloud, spec: ClusterSpec) -> Iterator[Found]:
     """List the Pod Identity associations that sloth created in a cluster. Raises CredentialsError and botocore's errors."""
-    with closing(open_client(cloud, spec)) as client:
+    with closing(open_eks_client(cloud, spec)) as client:
         pages = client.get_paginator("list_pod_identity_associations").paginate(clusterName=spec.name)
         for row in pages.search("associations[?!ownerArn]"):  # the others belong to addons
             ident = row["associationId"]
@@ -28,7 +28,7 @@ def find_associations(cloud: Cloud, spec: ClusterSpec) -> Iterator[Found]:
                 yield Found(kind="resource", id=f"{spec.name},{ident}", name=name, token=_TOKEN, parent=spec.name, costs=False)
 
 
-def open_client(cloud: Cloud, spec: ClusterSpec) -> Any:
+def open_eks_client(cloud: Cloud, spec: ClusterSpec) -> Any:
     """Return an EKS client, which the caller must close. Raises CredentialsError."""
     session, _, _ = log_in(cloud, spec)
     return session.create_client("eks", config=Config(connect_timeout=10, read_timeout=30, retries={"mode": "standard"}))

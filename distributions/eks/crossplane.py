@@ -8,7 +8,7 @@ from typing import Any
 
 from sloth.api import ConfigError, CrossplaneKind, Declared, ManagedPlan, Output
 
-from .settings import internal_sources
+from .settings import select_private_networks
 
 _EC2, _IAM, _EKS = (f"{name}.aws.m.upbound.io" for name in ("ec2", "iam", "eks"))
 _ROUTE, _IDENTITY = "aws:ec2/route:Route", "aws:eks/podIdentityAssociation:PodIdentityAssociation"
@@ -40,7 +40,7 @@ def answer(plan: ManagedPlan, token: str) -> Mapping[str, Any]:
         raise ConfigError(
             "export/incomplete", summary, where="spec.providers.aws.existing", hint="export a copy of the spec without `existing`"
         )
-    _refuse_uncarried(plan)
+    _reject_unexportable_settings(plan)
     if not plan.admins:
         where = "spec.kubernetes.admins"
         raise ConfigError("export/incomplete", "nobody could log in to the cluster", where=where, hint=f"list a role in {where}")
@@ -50,10 +50,10 @@ def answer(plan: ManagedPlan, token: str) -> Mapping[str, Any]:
     return {"names": list(plan.locations)} if "getAvailabilityZones" in token else {}
 
 
-def _refuse_uncarried(plan: ManagedPlan) -> None:
+def _reject_unexportable_settings(plan: ManagedPlan) -> None:
     addons = plan.settings.get("addons", ())
     uncarried = {
-        ("spec.access.api", "private networks"): internal_sources(plan.access_api),
+        ("spec.access.api", "private networks"): select_private_networks(plan.access_api),
         ("spec.providers.aws.securityGroups", "`securityGroups`"): any(pool.security_groups for pool in plan.pools),
         ("spec.kubernetes.addons", "`version: latest`"): any(entry.get("version") == "latest" for entry in addons),
     }

@@ -10,13 +10,13 @@ import pulumi_aws as aws
 
 from sloth.api import ManagedPlan, NodePool, api_sources, owning
 
-from .settings import internal_sources, public_access
+from .settings import get_public_access, select_private_networks
 
 
-def declare_access(plan: ManagedPlan, vpc: Any) -> dict[str, Any]:
+def declare_api_access(plan: ManagedPlan, vpc: Any) -> dict[str, Any]:
     """Return the part of the cluster's `vpc_config` that is about its endpoints."""
-    internal = internal_sources(plan.access_api)
-    is_public = public_access(plan.settings)
+    internal = select_private_networks(plan.access_api)
+    is_public = get_public_access(plan.settings)
     if is_public is None and plan.observed.get("isClosed"):  # only the spec opens it; EKS may refuse sources meanwhile
         is_public = False
     # Nodes use the private endpoint: their own addresses are not among the public sources.
@@ -27,11 +27,11 @@ def declare_access(plan: ManagedPlan, vpc: Any) -> dict[str, Any]:
         public = tuple(cidr for cidr in plan.access_api if cidr not in internal)
         config["public_access_cidrs"] = api_sources(replace(plan, access_api=public))
     if internal or plan.observed.get("hasApiGroup"):  # it stays until `down`: AWS deletes no group that an interface has
-        config["security_group_ids"] = [_declare_api_group(plan, vpc, internal), *plan.observed.get("otherGroups", ())]
+        config["security_group_ids"] = [_declare_api_security_group(plan, vpc, internal), *plan.observed.get("otherGroups", ())]
     return config
 
 
-def declare_template(plan: ManagedPlan, cluster: Any, pool: NodePool, disk: int) -> dict[str, Any]:
+def declare_launch_template(plan: ManagedPlan, cluster: Any, pool: NodePool, disk: int) -> dict[str, Any]:
     """Declare the launch template that encrypts a node group's disks and adds its security groups; return its reference."""
     name = f"{pool.name}-template"
     # Another disk needs another node group, so from then on the disks are the owners', who may choose their own key.
@@ -55,7 +55,7 @@ def declare_template(plan: ManagedPlan, cluster: Any, pool: NodePool, disk: int)
     return {"id": template.id, "version": template.latest_version.apply(lambda number: str(int(number)))}
 
 
-def _declare_api_group(plan: ManagedPlan, vpc: Any, sources: list[str]) -> Any:
+def _declare_api_security_group(plan: ManagedPlan, vpc: Any, sources: list[str]) -> Any:
     """Declare a security group for the control plane only. A rule in EKS's own group would also expose nodes and pods."""
     # With `self`, the list is never empty, which the plugin would take for "leave the rules".
     rule: Any = {"description": "api", "protocol": "tcp", "from_port": 443, "to_port": 443, "cidr_blocks": sources, "self": True}

@@ -13,13 +13,13 @@ import pulumi_aws as aws
 
 from sloth.api import CLUSTER_TAG, Cloud, ClusterSpec
 
-from .associations import open_client
-from .settings import key_arn, public_access
+from .associations import open_eks_client
+from .settings import get_kms_key_arn, get_public_access
 
-_PATIENCE = 5.0  # seconds for a connection
+_CONNECT_TIMEOUT = 5.0  # seconds for a connection
 
 
-def observe(cloud: Cloud, spec: ClusterSpec, cluster: Any, authority: str) -> dict[str, Any]:
+def inspect_cluster_settings(cloud: Cloud, spec: ClusterSpec, cluster: Any, authority: str) -> dict[str, Any]:
     """Return the cluster's `key`, its `otherGroups`, `hasApiGroup`, `isClosed`, and why its private endpoint is `unreachable`."""
     settings, network = spec.kubernetes.options, cluster.vpc_config
     found: dict[str, Any] = {}
@@ -29,14 +29,14 @@ def observe(cloud: Cloud, spec: ClusterSpec, cluster: Any, authority: str) -> di
         found |= {"hasApiGroup": bool(own), "otherGroups": sorted(set(groups) - set(own))}
     if network.endpoint_public_access is False:
         found["isClosed"] = True
-    if key_arn(settings):
-        found["key"] = _read_key(cloud, spec)
-    if public_access(settings) is False and network.endpoint_public_access:
+    if get_kms_key_arn(settings):
+        found["key"] = _read_kms_key(cloud, spec)
+    if get_public_access(settings) is False and network.endpoint_public_access:
         found["unreachable"] = _try_private_endpoint(spec.name, cluster, authority)
     return found
 
 
-def observe_parts(addons: Mapping[str, Any], pools: Mapping[str, Any]) -> dict[str, Any]:
+def inspect_addons_and_pools(addons: Mapping[str, Any], pools: Mapping[str, Any]) -> dict[str, Any]:
     """Return the names of the `configuredAddons`, which have values, and of the `plainPools`, which have no launch template."""
     return {
         "configuredAddons": sorted(name for name, addon in addons.items() if addon.configuration_values),
@@ -44,9 +44,9 @@ def observe_parts(addons: Mapping[str, Any], pools: Mapping[str, Any]) -> dict[s
     }
 
 
-def _read_key(cloud: Cloud, spec: ClusterSpec) -> str:
+def _read_kms_key(cloud: Cloud, spec: ClusterSpec) -> str:
     """Read the ARN of the cluster's KMS key from the EKS API, because the Pulumi function does not report the key."""
-    with closing(open_client(cloud, spec)) as client:
+    with closing(open_eks_client(cloud, spec)) as client:
         configs = client.describe_cluster(name=spec.name)["cluster"].get("encryptionConfig", ())
     return next((str(each["provider"]["keyArn"]) for each in configs if each.get("provider", {}).get("keyArn")), "")
 
@@ -71,7 +71,7 @@ def _try_private_endpoint(name: str, cluster: Any, authority: str) -> str:
     context.load_verify_locations(cadata=authority)  # another network may have a host at the same address
     for address in addresses:
         try:
-            with create_connection((address, url.port or 443), _PATIENCE) as connection:
+            with create_connection((address, url.port or 443), _CONNECT_TIMEOUT) as connection:
                 context.wrap_socket(connection, server_hostname=url.hostname).close()
         except OSError as error:
             return f"{address}: {error}"

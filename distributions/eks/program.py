@@ -13,11 +13,11 @@ import pulumi_aws as aws
 
 from sloth.api import Cloud, ConfigError, ManagedPlan, NodePool, Shared, owning, taint_fields
 
-from . import ADDONS, PLUGIN, pool_part
+from . import ADDONS, PLUGIN, get_pool_role_suffix
 from .identities import DISK_DRIVER, list_identities
-from .network import declare_access, declare_template
+from .network import declare_api_access, declare_launch_template
 from .roles import Role, declare_identity, declare_roles, partition
-from .settings import addon_settings, choose_version, key_arn, log_types, merge_values
+from .settings import addon_settings, choose_addon_version, get_kms_key_arn, log_types, merge_addon_values
 
 _NO_CONTROL_PLANE = ["use1-az3", "usw1-az2", "cac1-az3"]  # ids of zones (EKS user guide, network-reqs)
 _VALUES: dict[str, dict[str, Any]] = {
@@ -36,23 +36,25 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
     plan = replace(plan, labels=cloud.labels(plan))  # with the cluster's tag
     region = cloud.region(plan.location)
     roles = declare_roles(plan, region)
-    cluster = _cluster(plan, subnets, roles["control"])
+    cluster = _declare_cluster(plan, subnets, roles["control"])
     for principal in dict.fromkeys(plan.admins):
-        _admit(plan, cluster, region, principal)
+        _grant_admin_access(plan, cluster, region, principal)
     for identity in list_identities(plan.settings, autoscaled=any(pool.most for pool in plan.pools)):
         declare_identity(plan, region, cluster, identity)
-    early = [_addon(plan, cluster, name, []) for name, late in ADDONS.items() if not late]
-    pools = [_pool(plan, cluster, pool, subnets, roles=roles, after=early) for pool in plan.pools]
-    _addon(plan, cluster, "coredns", pools)
+    early = [_declare_addon(plan, cluster, name, []) for name, late in ADDONS.items() if not late]
+    pools = [_declare_node_group(plan, cluster, pool, subnets, roles=roles, after=early) for pool in plan.pools]
+    _declare_addon(plan, cluster, "coredns", pools)
     # Users of earlier releases may have installed this controller themselves, and EKS replaces it only if the spec says so.
     replaces = addon_settings(plan.settings, "snapshot-controller").get("resolveConflicts") == "overwrite"
-    snapshots = _addon(plan, cluster, "snapshot-controller", pools, resolve_conflicts_on_create="OVERWRITE" if replaces else None)
+    snapshots = _declare_addon(
+        plan, cluster, "snapshot-controller", pools, resolve_conflicts_on_create="OVERWRITE" if replaces else None
+    )
     driver = [{"role_arn": roles["disks"].arn, "service_account": DISK_DRIVER.account}]
     before = [*pools, snapshots, *roles["disks"].policies]  # the driver's documentation asks for the snapshot CRDs first
-    _addon(plan, cluster, "aws-ebs-csi-driver", before, pod_identity_associations=driver)
+    _declare_addon(plan, cluster, "aws-ebs-csi-driver", before, pod_identity_associations=driver)
 
 
-def _control_subnets(plan: ManagedPlan, subnets: Shared) -> list[Any]:
+def _choose_control_plane_subnets(plan: ManagedPlan, subnets: Shared) -> list[Any]:
     """Choose the subnets of the control plane: one subnet in each of up to three zones. Raises ConfigError."""
     usable = aws.get_availability_zones(state="available", exclude_zone_ids=_NO_CONTROL_PLANE).names
     kinds = ("public", "private") if plan.existing else ("public",)  # the last wins; sloth's own private ones come and go
@@ -65,9 +67,9 @@ def _control_subnets(plan: ManagedPlan, subnets: Shared) -> list[Any]:
     return list(by_zone.values())[:3]
 
 
-def _cluster(plan: ManagedPlan, subnets: Shared, role: Role) -> Any:
-    ids = _control_subnets(plan, subnets)
-    key = key_arn(plan.settings)
+def _declare_cluster(plan: ManagedPlan, subnets: Shared, role: Role) -> Any:
+    ids = _choose_control_plane_subnets(plan, subnets)
+    key = get_kms_key_arn(plan.settings)
     cluster = aws.eks.Cluster(
         "cluster",
         name=plan.cluster,
@@ -75,7 +77,7 @@ def _cluster(plan: ManagedPlan, subnets: Shared, role: Role) -> Any:
         role_arn=role.arn,
         bootstrap_self_managed_addons=False,
         access_config={"authentication_mode": "API", "bootstrap_cluster_creator_admin_permissions": False},
-        vpc_config=cast("Any", {"subnet_ids": ids, **declare_access(plan, subnets["vpc"])}),
+        vpc_config=cast("Any", {"subnet_ids": ids, **declare_api_access(plan, subnets["vpc"])}),
         enabled_cluster_log_types=log_types(plan.settings),
         encryption_config={"provider": {"key_arn": key}, "resources": ["secrets"]} if key else None,
         kubernetes_network_config={"service_ipv4_cidr": plan.services},
@@ -87,7 +89,7 @@ def _cluster(plan: ManagedPlan, subnets: Shared, role: Role) -> Any:
     return owning(cluster, defaults=[] if is_chosen else ["upgradePolicy"])
 
 
-def _admit(plan: ManagedPlan, cluster: Any, region: str, principal: str) -> None:
+def _grant_admin_access(plan: ManagedPlan, cluster: Any, region: str, principal: str) -> None:
     name = f"admin-{re.split('[:/]', principal)[-1]}-{hashlib.sha256(principal.encode()).hexdigest()[:6]}"
     entry = aws.eks.AccessEntry(name, cluster_name=cluster.name, principal_arn=principal, tags=plan.labels)
     aws.eks.AccessPolicyAssociation(
@@ -99,15 +101,15 @@ def _admit(plan: ManagedPlan, cluster: Any, region: str, principal: str) -> None
     )
 
 
-def _addon(plan: ManagedPlan, cluster: Any, name: str, after: list[Any], **more: Any) -> Any:
-    version = choose_version(plan.settings, name, plan.addons_version)
+def _declare_addon(plan: ManagedPlan, cluster: Any, name: str, after: list[Any], **more: Any) -> Any:
+    version = choose_addon_version(plan.settings, name, plan.addons_version)
     is_pinned = version not in ("", "latest")
     if not is_pinned:
         newest = True if version else None
         version = aws.eks.get_addon_version(addon_name=name, kubernetes_version=plan.addons_version, most_recent=newest).version
     settings = addon_settings(plan.settings, name)
     given = settings.get("configurationValues", {})
-    values = merge_values(_VALUES.get(name, {}), given)
+    values = merge_addon_values(_VALUES.get(name, {}), given)
     # The user may have installed and configured the snapshot controller before sloth managed it.
     resets_values = name in plan.observed.get("configuredAddons", ()) and name != "snapshot-controller"
     addon = aws.eks.Addon(
@@ -126,14 +128,16 @@ def _addon(plan: ManagedPlan, cluster: Any, name: str, after: list[Any], **more:
     return owning(addon, floors=[] if is_pinned else ["addonVersion"], shared=["configurationValues"], defaults=defaults)
 
 
-def _pool(plan: ManagedPlan, cluster: Any, pool: NodePool, subnets: Shared, *, roles: dict[str, Role], after: list[Any]) -> Any:
-    role = roles[pool_part(pool.pool) if pool.node_role else "nodes"]
-    sizes, ignored = _scaling(plan, pool)
+def _declare_node_group(
+    plan: ManagedPlan, cluster: Any, pool: NodePool, subnets: Shared, *, roles: dict[str, Role], after: list[Any]
+) -> Any:
+    role = roles[get_pool_role_suffix(pool.pool) if pool.node_role else "nodes"]
+    sizes, ignored = _build_scaling_config(plan, pool)
     disk = pool.disk or 40
     template: Any = None
     # A node group cannot get a template later, and Crossplane's node group cannot refer to one.
     if pool.name not in plan.observed.get("plainPools", ()) and not plan.observed.get("isExport"):
-        template = declare_template(plan, cluster, pool, disk)
+        template = declare_launch_template(plan, cluster, pool, disk)
         ignored.append("launchTemplate.version")  # another one would restart all nodes without a question
     processor = "ARM_64" if pool.architecture == "arm64" else "x86_64"
     group = aws.eks.NodeGroup(
@@ -161,7 +165,7 @@ def _pool(plan: ManagedPlan, cluster: Any, pool: NodePool, subnets: Shared, *, r
     return owning(group, defaults=["updateConfig", *(["nodeRepairConfig"] if plan.maintains_itself else [])], shared=["taints"])
 
 
-def _scaling(plan: ManagedPlan, pool: NodePool) -> tuple[dict[str, int], list[str]]:
+def _build_scaling_config(plan: ManagedPlan, pool: NodePool) -> tuple[dict[str, int], list[str]]:
     """Return a pool's scaling config and the paths that Pulumi must ignore because the autoscaler sets the desired size.
 
     EKS rejects limits that exclude the desired size.

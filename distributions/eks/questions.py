@@ -25,17 +25,17 @@ from sloth.api import (
     version_numbers,
 )
 
-from . import ADDONS, PLUGIN, ROLES, attachment_name, pool_part, role_name
+from . import ADDONS, PLUGIN, ROLES, attachment_name, get_pool_role_suffix, role_name
 from .associations import find_associations
 from .identities import list_identities
-from .observed import observe, observe_parts
-from .settings import public_access
+from .observed import inspect_addons_and_pools, inspect_cluster_settings
+from .settings import get_public_access
 
-_ABSENT = "NotFound|not found|couldn't find|NoSuchEntity"
+_NOT_FOUND = "NotFound|not found|couldn't find|NoSuchEntity"
 _ROLE, _ATTACHMENT = "aws:iam/role:Role", "aws:iam/rolePolicyAttachment:RolePolicyAttachment"
 _ADDON, _INTERFACE = "aws:eks/addon:Addon", "aws:ec2/networkInterface:NetworkInterface"
 _TEMPLATE = "aws:ec2/launchTemplate:LaunchTemplate"
-_NO_TEMPLATE = f"{_ABSENT}|no matching"
+_NO_TEMPLATE = f"{_NOT_FOUND}|no matching"
 _WORKING = ("ACTIVE", "UPDATING")
 _NETWORK = ("network", "subnet", "gateway", "router", "address")  # kinds of `ground`
 
@@ -53,13 +53,13 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
     vpcs = [item.id for item in found if item.kind == "network"]
     shared_vpc = cloud.options(spec).get("existing", {}).get("vpc", "")
     identities = list_identities(spec.kubernetes.options, autoscaled=any(pool.autoscale for pool in spec.pools))
-    parts = [*ROLES, *(pool_part(pool.name) for pool in spec.pools if cloud.node_role(pool))]
+    parts = [*ROLES, *(get_pool_role_suffix(pool.name) for pool in spec.pools if cloud.node_role(pool))]
     parts += [identity.name for identity in identities if not identity.role]
-    found += _roles(spec.name, cloud.home(spec), parts)
+    found += _find_iam_roles(spec.name, cloud.home(spec), parts)
     found += [item for item in tagged if item.kind == "volume" and not item.node]
     in_vpc = [item for item in tagged if item.parent and item.parent in (*vpcs, shared_vpc)]
     caller = aws.iam.get_session_context(arn=aws.get_caller_identity().arn).issuer_arn  # a session's role, with its path
-    cluster = one(_ABSENT, aws.eks.get_cluster, name=spec.name)
+    cluster = one(_NOT_FOUND, aws.eks.get_cluster, name=spec.name)
     tags = (cluster.tags or {}) if cluster else {}
     owner = tags.get(ID_TAG, "") if tags.get(CLUSTER_TAG) == spec.name else FOREIGN_ID
     if cluster is not None:
@@ -67,12 +67,12 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
         lift = f"aws eks update-cluster-config --region {cloud.home(spec)} --name {spec.name} --no-deletion-protection"
         found.append(replace(itself, protection=lift) if cluster.deletion_protection else itself)
     if owner == FOREIGN_ID:
-        interfaces = _interfaces(spec.name, [*vpcs, shared_vpc] if shared_vpc else vpcs)
+        interfaces = _find_detached_interfaces(spec.name, [*vpcs, shared_vpc] if shared_vpc else vpcs)
         return Seen(resources=tuple(found), leaked=(*interfaces, *in_vpc), caller=caller)
     here = {"cluster_name": spec.name}
     names = aws.eks.get_node_groups(**here).names
-    pools = answers({name: partial(aws.eks.get_node_group, node_group_name=name, **here) for name in names}, _ABSENT)
-    addons = answers({name: partial(aws.eks.get_addon, addon_name=name, **here) for name in ADDONS}, _ABSENT)
+    pools = answers({name: partial(aws.eks.get_node_group, node_group_name=name, **here) for name in names}, _NOT_FOUND)
+    addons = answers({name: partial(aws.eks.get_addon, addon_name=name, **here) for name in ADDONS}, _NOT_FOUND)
     part = partial(Found, kind="resource", parent=spec.name)
     found += [part(id=f"{spec.name}:{name}", name=name, token=PLUGIN.pool_type) for name in pools]
     found += [part(id=f"{spec.name}:{name}", name=f"addon-{name}", token=_ADDON, costs=False) for name in addons]
@@ -80,13 +80,17 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> Seen:
         found += find_associations(cloud, spec)
     # Security groups come later: EKS's own is in use as long as the cluster exists, and its rules name the others.
     balancers = [item for item in in_vpc if item.kind != "firewall"]
-    leaked = [item for item in balancers if item.protection] if pools else [*_interfaces(spec.name, vpcs), *balancers]
+    leaked = (
+        [item for item in balancers if item.protection] if pools else [*_find_detached_interfaces(spec.name, vpcs), *balancers]
+    )
     group = cluster.vpc_config.cluster_security_group_id
     if shared_vpc and group and not pools:  # there, only the cluster's security group shows whose an interface is
-        leaked += [replace(item, parent=spec.name) for item in _interfaces(spec.name, [shared_vpc], group)]
+        leaked += [replace(item, parent=spec.name) for item in _find_detached_interfaces(spec.name, [shared_vpc], group)]
     seen = _cluster(cluster, pools)
-    seen = replace(seen, settings=observe(cloud, spec, cluster, seen.authority) | observe_parts(addons, pools))
-    if seen.is_private and public_access(spec.kubernetes.options) is None:
+    seen = replace(
+        seen, settings=inspect_cluster_settings(cloud, spec, cluster, seen.authority) | inspect_addons_and_pools(addons, pools)
+    )
+    if seen.is_private and get_public_access(spec.kubernetes.options) is None:
         seen = replace(seen, repeated=("vpcConfig.endpointPublicAccess",))
     return Seen(cluster=seen, resources=tuple(found), leaked=tuple(leaked), caller=caller)
 
@@ -132,8 +136,8 @@ def _cluster(cluster: Any, pools: dict[str, Any]) -> SeenCluster:
     )
 
 
-def _roles(cluster: str, region: str, parts: list[str]) -> Iterator[Found]:
-    roles = answers({part: partial(aws.iam.get_role, name=role_name(cluster, region, part)) for part in parts}, _ABSENT)
+def _find_iam_roles(cluster: str, region: str, parts: list[str]) -> Iterator[Found]:
+    roles = answers({part: partial(aws.iam.get_role, name=role_name(cluster, region, part)) for part in parts}, _NOT_FOUND)
     for part, role in roles.items():
         if (role.tags or {}).get(CLUSTER_TAG) == cluster:
             free = partial(Found, kind="resource", costs=False)
@@ -143,7 +147,7 @@ def _roles(cluster: str, region: str, parts: list[str]) -> Iterator[Found]:
                 yield free(id=f"{role.name}/{policy.policy_arn}", name=name, token=_ATTACHMENT, parent=role.name)
 
 
-def _interfaces(cluster: str, vpcs: list[str], group: str = "") -> Iterator[Found]:
+def _find_detached_interfaces(cluster: str, vpcs: list[str], group: str = "") -> Iterator[Found]:
     """Find the network interfaces that the CNI left detached (aws/amazon-vpc-cni-k8s#1223).
 
     These interfaces block the deletion of a subnet and of EKS's security group.

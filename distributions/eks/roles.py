@@ -12,7 +12,7 @@ import pulumi_aws as aws
 
 from sloth.api import ManagedPlan, owning, with_trust_limits
 
-from . import attachment_name, pool_part, role_name
+from . import attachment_name, get_pool_role_suffix, role_name
 from .identities import AUTOSCALER, Identity
 
 _PODS = "pods.eks"
@@ -46,13 +46,15 @@ def declare_roles(plan: ManagedPlan, region: str) -> dict[str, Role]:
     prefix = f"arn:{partition(region)}:iam::aws:policy/"
     wanted = {part: (service, [prefix + name for name in names]) for part, (service, names) in _STANDARD.items()}
     service, common = wanted["nodes"]
-    wanted |= {pool_part(pool): (service, [*common, *policies]) for pool, policies in plan.roles.items()}
-    return {part: _role(plan, region, part, _trust(service), arns) for part, (service, arns) in wanted.items()}
+    wanted |= {get_pool_role_suffix(pool): (service, [*common, *policies]) for pool, policies in plan.roles.items()}
+    return {
+        part: _declare_role(plan, region, part, _build_trust_statement(service), arns) for part, (service, arns) in wanted.items()
+    }
 
 
 def declare_identity(plan: ManagedPlan, region: str, cluster: Any, identity: Identity) -> None:
     """Declare the Pod Identity association that gives a ServiceAccount its IAM role."""
-    role = Role("", identity.role, []) if identity.role else _pod_role(plan, region, identity)
+    role = Role("", identity.role, []) if identity.role else _declare_pod_role(plan, region, identity)
     aws.eks.PodIdentityAssociation(
         identity.name,
         cluster_name=cluster.name,
@@ -69,7 +71,7 @@ def partition(region: str) -> str:
     return "aws-cn" if region.startswith("cn-") else "aws-us-gov" if region.startswith("us-gov-") else "aws"
 
 
-def _pod_role(plan: ManagedPlan, region: str, identity: Identity) -> Role:
+def _declare_pod_role(plan: ManagedPlan, region: str, identity: Identity) -> Role:
     """Declare a role that only one ServiceAccount of one cluster can assume. The condition uses EKS's session tags."""
     tags = {
         "aws:RequestTag/kubernetes-namespace": identity.namespace,
@@ -78,7 +80,9 @@ def _pod_role(plan: ManagedPlan, region: str, identity: Identity) -> Role:
     # Not by name: roles belong to the whole account, and another region may have a namesake.
     cluster = {"aws:RequestTag/eks-cluster-arn": f"arn:{partition(region)}:eks:{region}:*:cluster/{plan.cluster}"}
     condition = {"StringEquals": tags, "StringLike": cluster}
-    role = _role(plan, region, identity.name, {**_trust(_PODS), "Condition": condition}, identity.policies)
+    role = _declare_role(
+        plan, region, identity.name, {**_build_trust_statement(_PODS), "Condition": condition}, identity.policies
+    )
     if identity != AUTOSCALER:
         return role
     read = {"Effect": "Allow", "Action": _AUTOSCALER_READS, "Resource": "*"}
@@ -88,16 +92,18 @@ def _pod_role(plan: ManagedPlan, region: str, identity: Identity) -> Role:
         "Resource": "*",
         "Condition": {"StringEquals": {"aws:ResourceTag/eks:cluster-name": plan.cluster, "aws:RequestedRegion": region}},
     }
-    policy = aws.iam.RolePolicy("autoscaler-policy", name="autoscaler", role=role.name, policy=_document(read, scale))
+    policy = aws.iam.RolePolicy(
+        "autoscaler-policy", name="autoscaler", role=role.name, policy=_render_policy_document(read, scale)
+    )
     return Role(role.name, role.arn, [policy])
 
 
-def _role(plan: ManagedPlan, region: str, part: str, trust: Mapping[str, Any], arns: Sequence[str]) -> Role:
+def _declare_role(plan: ManagedPlan, region: str, part: str, trust: Mapping[str, Any], arns: Sequence[str]) -> Role:
     boundary = plan.options.get("permissionsBoundary")
     role = aws.iam.Role(
         f"{part}-role",
         name=role_name(plan.cluster, region, part),
-        assume_role_policy=_document(trust),
+        assume_role_policy=_render_policy_document(trust),
         permissions_boundary=boundary,
         # These go while the cluster stays, also if the account has attached policies of its own.
         force_detach_policies=None if part in _STANDARD else True,
@@ -110,10 +116,10 @@ def _role(plan: ManagedPlan, region: str, part: str, trust: Mapping[str, Any], a
     return Role(role.name, role.arn, policies)
 
 
-def _trust(service: str) -> dict[str, Any]:
+def _build_trust_statement(service: str) -> dict[str, Any]:
     actions = ["sts:AssumeRole", *(["sts:TagSession"] if service == _PODS else [])]
     return {"Effect": "Allow", "Action": actions, "Principal": {"Service": f"{service}.amazonaws.com"}}
 
 
-def _document(*statements: Mapping[str, Any]) -> str:
+def _render_policy_document(*statements: Mapping[str, Any]) -> str:
     return json.dumps({"Version": "2012-10-17", "Statement": statements})

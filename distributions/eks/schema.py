@@ -77,7 +77,7 @@ LOG_TYPES = ("api", "audit", "authenticator", "controllerManager", "scheduler")
 _KEY = "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab"
 
 
-def _section(title: str, description: str, name: str, field: dict[str, Any]) -> dict[str, Any]:
+def _build_nested_field(title: str, description: str, name: str, field: dict[str, Any]) -> dict[str, Any]:
     """Build the schema of an object with a single field, nested as in eksctl."""
     about = {"title": title, "description": description, "examples": [{name: field["examples"][0]}]}
     return {"type": "object", **about, "additionalProperties": False, "properties": {name: {"title": title, **field}}}
@@ -150,9 +150,15 @@ SCHEMA = {
         "admins": _ADMINS,
         "identities": _IDENTITIES,
         "support": SUPPORT_FIELD,
-        "clusterLogging": _section("Logs", "Logs of the control plane in CloudWatch (EKS only).", "enableTypes", _TYPES),
-        "clusterEndpoints": _section("Endpoints", "Whether the API has a public endpoint (EKS only).", "publicAccess", _PUBLIC),
-        "secretsEncryption": _section("KMS key", "Your own key for the cluster's secrets (EKS only).", "keyARN", _KEY_ARN),
+        "clusterLogging": _build_nested_field(
+            "Logs", "Logs of the control plane in CloudWatch (EKS only).", "enableTypes", _TYPES
+        ),
+        "clusterEndpoints": _build_nested_field(
+            "Endpoints", "Whether the API has a public endpoint (EKS only).", "publicAccess", _PUBLIC
+        ),
+        "secretsEncryption": _build_nested_field(
+            "KMS key", "Your own key for the cluster's secrets (EKS only).", "keyARN", _KEY_ARN
+        ),
         "addons": _ADDONS,
     },
 }

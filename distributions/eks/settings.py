@@ -15,16 +15,16 @@ from .schema import LOG_TYPES
 PUBLIC_FIELD = "spec.kubernetes.clusterEndpoints.publicAccess"
 KEY_FIELD = "spec.kubernetes.secretsEncryption.keyARN"
 _SHARED_SPACE = ip_network("100.64.0.0/10")  # RFC 6598, which VPCs and VPNs use too
-_MOST_SOURCES = 40
+_MAX_SOURCES = 40
 
 
-def public_access(settings: Mapping[str, Any]) -> bool | None:
+def get_public_access(settings: Mapping[str, Any]) -> bool | None:
     """Return whether the API has a public endpoint; None if the spec does not say."""
     wanted: bool | None = settings.get("clusterEndpoints", {}).get("publicAccess")
     return wanted
 
 
-def key_arn(settings: Mapping[str, Any]) -> str:
+def get_kms_key_arn(settings: Mapping[str, Any]) -> str:
     """Return the KMS key for secrets; "" if the spec has none."""
     return str(settings.get("secretsEncryption", {}).get("keyARN", ""))
 
@@ -42,39 +42,39 @@ def addon_settings(settings: Mapping[str, Any], name: str) -> Mapping[str, Any]:
     return next((entry for entry in settings.get("addons", ()) if entry["name"] == name), {})
 
 
-def choose_version(settings: Mapping[str, Any], name: str, minor: str) -> str:
+def choose_addon_version(settings: Mapping[str, Any], name: str, minor: str) -> str:
     """Return the spec's version of an addon, or `latest`; "" for EKS's default.
 
     kube-proxy must not be newer than the control plane, which in an upgrade reaches the spec's minor only at the end.
     """
     version = str(addon_settings(settings, name).get("version", ""))
-    return "" if name == "kube-proxy" and _minor(version) > _minor(minor) else version
+    return "" if name == "kube-proxy" and _parse_minor_version(version) > _parse_minor_version(minor) else version
 
 
-def merge_values(own: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
+def merge_addon_values(own: Mapping[str, Any], given: Mapping[str, Any]) -> dict[str, Any]:
     """Merge the spec's values of an addon into sloth's own values, recursively. The spec's values take precedence."""
     merged = {**own, **given}
     for key, value in own.items():
         if isinstance(value, Mapping) and isinstance(given.get(key), Mapping):
-            merged[key] = merge_values(value, given[key])
+            merged[key] = merge_addon_values(value, given[key])
     return merged
 
 
-def internal_sources(sources: Sequence[str]) -> list[str]:
+def select_private_networks(sources: Sequence[str]) -> list[str]:
     """Select the networks in `access.api` that connect through the private endpoint."""
     networks = [cidr for cidr in sources if cidr != "auto" and ":" not in cidr]
-    return [cidr for cidr in networks if is_private(cidr) or _is_shared_space(cidr)]
+    return [cidr for cidr in networks if is_private(cidr) or _is_shared_address_space(cidr)]
 
 
 def check_settings(spec: ClusterSpec, title: str) -> Iterator[SlothError]:
     """Run the checks of the EKS settings that need no access to AWS."""
-    yield from _check_sources(spec, title)
+    yield from _check_api_sources(spec, title)
     settings = spec.kubernetes.options
     names = [entry["name"] for entry in settings.get("addons", ())]
     for name in sorted({name for name in names if names.count(name) > 1}):
         yield not_possible("spec.kubernetes.addons", f"{name} is listed twice", "join its entries")
     proxy = str(addon_settings(settings, "kube-proxy").get("version", ""))
-    if _minor(proxy) > _minor(spec.kubernetes.version):
+    if _parse_minor_version(proxy) > _parse_minor_version(spec.kubernetes.version):
         text = f"kube-proxy {proxy} is newer than Kubernetes {spec.kubernetes.version}"
         yield not_possible("spec.kubernetes.addons", text, "remove its `version`")
 
@@ -82,13 +82,13 @@ def check_settings(spec: ClusterSpec, title: str) -> Iterator[SlothError]:
 def check_change(spec: ClusterSpec, seen: SeenCluster | None, region: str) -> Iterator[SlothError]:
     """Check for changes that AWS does not allow or that would lock sloth out of the cluster."""
     settings = spec.kubernetes.options
-    wanted = key_arn(settings)
+    wanted = get_kms_key_arn(settings)
     present = seen.settings.get("key", "") if seen else ""
     if wanted and present not in ("", wanted):  # the plugin would report an update, and change nothing
         yield not_possible(KEY_FIELD, f"EKS cannot change a cluster's key, which is {present}", f"set {KEY_FIELD} to that key")
     elif wanted and wanted.split(":")[3] != region:
         yield not_possible(KEY_FIELD, f"the key is in {wanted.split(':')[3]}, the cluster in {region}", f"use a key of {region}")
-    if public_access(settings) is not False:
+    if get_public_access(settings) is not False:
         return
     if seen is None and not spec.providers.get("aws", {}).get("existing"):
         text = "no route leads into a new VPC, so sloth could not reach a cluster without a public endpoint"
@@ -100,10 +100,10 @@ def check_change(spec: ClusterSpec, seen: SeenCluster | None, region: str) -> It
         yield not_possible(PUBLIC_FIELD, text, hint)
 
 
-def _check_sources(spec: ClusterSpec, title: str) -> Iterator[SlothError]:
-    internal = internal_sources(spec.access.api)
+def _check_api_sources(spec: ClusterSpec, title: str) -> Iterator[SlothError]:
+    internal = select_private_networks(spec.access.api)
     others = tuple(cidr for cidr in spec.access.api if cidr not in internal)
-    if public_access(spec.kubernetes.options) is False:
+    if get_public_access(spec.kubernetes.options) is False:
         if others:
             text = f"without a public endpoint, only private IPv4 networks reach the API, not {', '.join(others)}"
             yield not_possible("spec.access.api", text, "list the networks of your VPN or VPC in spec.access.api")
@@ -111,14 +111,14 @@ def _check_sources(spec: ClusterSpec, title: str) -> Iterator[SlothError]:
     if internal and not others:
         text = "spec.access.api has only private networks, but the cluster has a public endpoint"
         yield not_possible("spec.access.api", text, f"add a public network, or set {PUBLIC_FIELD} to false")
-    yield from source_problems(replace(spec, access=replace(spec.access, api=others)), title, _MOST_SOURCES)
+    yield from source_problems(replace(spec, access=replace(spec.access, api=others)), title, _MAX_SOURCES)
 
 
-def _is_shared_space(cidr: str) -> bool:
+def _is_shared_address_space(cidr: str) -> bool:
     network = ip_network(cidr, strict=False)
     return network.network_address in _SHARED_SPACE and network.prefixlen >= _SHARED_SPACE.prefixlen
 
 
-def _minor(version: str) -> int:
+def _parse_minor_version(version: str) -> int:
     found = re.search(r"\d+\.(\d+)", version)
     return int(found[1]) if found else 0

@@ -11,7 +11,7 @@ from typing import Any
 
 from sloth.api import Cloud, ClusterSpec, CredentialsError, Secret, Token, missing_extra, open_aws_session, revealed
 
-_LIFE = 14 * 60  # seconds; EKS accepts a signature for 15 minutes
+_TOKEN_LIFETIME = 14 * 60  # seconds; EKS accepts a signature for 15 minutes
 
 
 def token(cloud: Cloud, spec: ClusterSpec) -> Token:
@@ -28,7 +28,7 @@ def token(cloud: Cloud, spec: ClusterSpec) -> Token:
     _, credentials, end = log_in(cloud, spec)
     SigV4QueryAuth(credentials, "sts", region, expires=60).add_auth(request)
     encoded = base64.urlsafe_b64encode(request.url.encode()).decode().rstrip("=")
-    return Token(value=Secret(f"k8s-aws-v1.{encoded}"), expires=min(now + _LIFE, end))
+    return Token(value=Secret(f"k8s-aws-v1.{encoded}"), expires=min(now + _TOKEN_LIFETIME, end))
 
 
 def log_in(cloud: Cloud, spec: ClusterSpec) -> tuple[Any, Any, float]:

@@ -28,7 +28,7 @@ _NODE_ACCOUNT = {
 }
 
 
-def channel_of(settings: Mapping[str, Any]) -> str:
+def get_release_channel(settings: Mapping[str, Any]) -> str:
     """Return GKE's name for the release channel that the settings select."""
     return "EXTENDED" if settings.get("support") == "extended" else str(settings.get("channel", "regular")).upper()
 
@@ -75,7 +75,7 @@ class Gke(Managed):
         return {"storage-locations": region}  # the default is a multi-region, which can be in another country
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        problems = [*source_problems(spec, self.title, 50), *_pool_problems(spec)]
+        problems = [*source_problems(spec, self.title, 50), *_check_pools(spec)]
         if spec.maintenance:
             problems += check_maintenance(spec.maintenance)
         if not spec.name[0].isalpha():
@@ -86,7 +86,7 @@ class Gke(Managed):
         return problems
 
 
-def _pool_problems(spec: ClusterSpec) -> Iterator[SlothError]:
+def _check_pools(spec: ClusterSpec) -> Iterator[SlothError]:
     for pool in spec.pools:
         where = f"spec.pools[{pool.name}]"
         if not pool.name[0].isalpha() or len(pool.name) > 39:

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from sloth.api import MaintenanceSpec, SlothError, not_possible, read_recurrence, window_problems
 
 _WEEKDAYS = ("SU", "MO", "TU", "WE", "TH", "FR", "SA")
-_LEAST_HOURS = 48  # in any 92 days; four hours a week are enough
+_MIN_HOURS = 48  # in any 92 days; four hours a week are enough
 
 
 def check_maintenance(maintenance: MaintenanceSpec) -> Iterator[SlothError]:
@@ -20,12 +20,12 @@ def check_maintenance(maintenance: MaintenanceSpec) -> Iterator[SlothError]:
         yield from problems
         return
     days = read_recurrence(maintenance.window).days
-    if days and 3 * sum(day <= 28 for day in days) * maintenance.duration < _LEAST_HOURS * 3600:
-        text = f"GKE needs windows of {_LEAST_HOURS} hours together in any 92 days"
+    if days and 3 * sum(day <= 28 for day in days) * maintenance.duration < _MIN_HOURS * 3600:
+        text = f"GKE needs windows of {_MIN_HOURS} hours together in any 92 days"
         yield not_possible("spec.maintenance.window", text, 'use a weekly window, such as "0 3 * * 0"')
 
 
-def describe_window(maintenance: MaintenanceSpec) -> dict[str, str]:
+def build_recurring_window(maintenance: MaintenanceSpec) -> dict[str, str]:
     """Return Pulumi's `recurring_window` for the maintenance window. The date only sets when the recurrence begins."""
     when = read_recurrence(maintenance.window)
     start = datetime(2024, 1, 1, when.hour, when.minute, tzinfo=UTC)

@@ -20,7 +20,7 @@ def node_tags(plan: ManagedPlan) -> list[str]:
     return [f"sloth-{plan.cluster_id or plan.cluster}"]
 
 
-def declare_rules(plan: ManagedPlan, network: str) -> list[pulumi.Resource]:
+def declare_firewall_rules(plan: ManagedPlan, network: str) -> list[pulumi.Resource]:
     """Declare the firewall rules that block outside traffic to the nodes.
 
     Pods, SSH, the kubelet and NodePorts are blocked ahead of the network's own rules, and all other traffic after GKE's rules.

@@ -11,10 +11,10 @@ from pulumi_gcp import container, organizations, projects, serviceaccount
 
 from sloth.api import CLUSTER_TAG, Cloud, ManagedPlan, NodePool, api_sources, owning, taint_fields
 
-from . import NODE_ROLE, PLUGIN, account_id, channel_of
-from .maintenance import describe_window
-from .neighbours import declare_rules, node_tags
-from .ranges import get_subnet, name_ranges
+from . import NODE_ROLE, PLUGIN, account_id, get_release_channel
+from .maintenance import build_recurring_window
+from .neighbours import declare_firewall_rules, node_tags
+from .ranges import get_range_names, get_subnet
 
 # They describe the first pool, which GKE requires and the plugin removes. Another value would replace the cluster.
 _PINNED = ["initialNodeCount", "nodeConfig", "nodePools", "nodeLocations"]
@@ -29,8 +29,8 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
     ground = cloud.ground(plan)
     region = cloud.region(plan.location)
     project = plan.options.get("project") or organizations.get_client_config().project
-    account, rights = _account(plan, project)
-    rules = declare_rules(plan, ground["network"]) if plan.existing else []
+    account, rights = _declare_node_account(plan, project)
+    rules = declare_firewall_rules(plan, ground["network"]) if plan.existing else []
     cluster = container.Cluster(
         "cluster",
         name=plan.cluster,
@@ -38,8 +38,8 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
         network=ground["network"],
         subnetwork=ground["subnet"],
         min_master_version=plan.version,
-        release_channel={"channel": channel_of(plan.settings)},
-        maintenance_policy=_maintenance(plan),
+        release_channel={"channel": get_release_channel(plan.settings)},
+        maintenance_policy=_build_maintenance_policy(plan),
         deletion_protection=False,  # `spec.protect` does that
         resource_labels=cloud.labels(plan),
         datapath_provider="ADVANCED_DATAPATH",  # with network policies
@@ -49,7 +49,7 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
         node_config={"service_account": account, **_only_if_existing(plan, tags=node_tags(plan))},
         # Else GKE's first pool has public addresses, which many organisations forbid.
         private_cluster_config={"enable_private_nodes": True} if plan.existing else None,
-        ip_allocation_policy=_ranges(plan, region),
+        ip_allocation_policy=_build_ip_allocation_policy(plan, region),
         master_authorized_networks_config={
             "cidr_blocks": [{"cidr_block": cidr} for cidr in api_sources(plan)],
             "gcp_public_cidrs_access_enabled": False,  # else every customer's machine at Google
@@ -70,7 +70,7 @@ def declare(cloud: Cloud, plan: ManagedPlan) -> None:
     for pool in plan.pools:
         # A private pool comes after its way out.
         name = cluster.name if pool.public else pulumi.Output.all(cluster.name, ground["private"]).apply(lambda both: both[0])
-        _pool(plan, pool, account, cluster=name, location=region)
+        _declare_node_pool(plan, pool, account, cluster=name, location=region)
 
 
 def _only_if_existing(plan: ManagedPlan, **fields: Any) -> dict[str, Any]:
@@ -78,17 +78,17 @@ def _only_if_existing(plan: ManagedPlan, **fields: Any) -> dict[str, Any]:
     return fields if plan.existing else {}
 
 
-def _ranges(plan: ManagedPlan, region: str) -> dict[str, str]:
+def _build_ip_allocation_policy(plan: ManagedPlan, region: str) -> dict[str, str]:
     """Return the IP allocation policy. GKE adds secondary ranges to sloth's subnet, or uses the ranges of an existing subnet."""
     if not plan.existing:
         return {"cluster_ipv4_cidr_block": plan.pods, "services_ipv4_cidr_block": plan.services}
-    names = name_ranges(get_subnet(plan.existing, region))
+    names = get_range_names(get_subnet(plan.existing, region))
     # A range that is gone shows as a replacement, which is refused.
     pods, services = (names.get(cidr, "missing") for cidr in (plan.pods, plan.services))
     return {"cluster_secondary_range_name": pods, "services_secondary_range_name": services}
 
 
-def _account(plan: ManagedPlan, project: str) -> tuple[Any, list[Any]]:
+def _declare_node_account(plan: ManagedPlan, project: str) -> tuple[Any, list[Any]]:
     """Declare the nodes' service account unless the spec names one, and return its address and role bindings.
 
     Compute Engine's default account is avoided, because it may edit the whole project.
@@ -99,7 +99,7 @@ def _account(plan: ManagedPlan, project: str) -> tuple[Any, list[Any]]:
     return account.email, [projects.IAMMember("nodes-role", project=project, role=NODE_ROLE, member=account.member)]
 
 
-def _maintenance(plan: ManagedPlan) -> dict[str, Any]:
+def _build_maintenance_policy(plan: ManagedPlan) -> dict[str, Any]:
     """Return the maintenance policy. Patches are installed in the spec's window, or at night (UTC).
 
     The minor version stays until `sloth upgrade` or the end of its support.
@@ -107,11 +107,11 @@ def _maintenance(plan: ManagedPlan) -> dict[str, Any]:
     hold = {"scope": "NO_MINOR_UPGRADES", "end_time_behavior": "UNTIL_END_OF_SUPPORT"}
     exclusion = {"exclusion_name": "sloth", "start_time": plan.created, "exclusion_options": hold}
     if plan.maintenance:
-        return {"recurring_window": describe_window(plan.maintenance), "maintenance_exclusions": [exclusion]}
+        return {"recurring_window": build_recurring_window(plan.maintenance), "maintenance_exclusions": [exclusion]}
     return {"daily_maintenance_window": {"start_time": "03:00"}, "maintenance_exclusions": [exclusion]}
 
 
-def _pool(plan: ManagedPlan, pool: NodePool, account: Any, **where: Any) -> None:
+def _declare_node_pool(plan: ManagedPlan, pool: NodePool, account: Any, **where: Any) -> None:
     per_zone = ceil(pool.count / len(pool.locations))
     kind = str(plan.options.get("diskType", "pd-balanced"))
     # GKE taints Arm nodes unless told otherwise, and no addon would run on them.

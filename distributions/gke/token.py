@@ -16,14 +16,14 @@ from sloth.api import Cloud, ClusterSpec, CredentialsError, MachinesError, Secre
 # Without the second, the API server knows the user by a number (kubernetes/kubernetes#58141).
 _SCOPES = ["https://www.googleapis.com/auth/cloud-platform", "https://www.googleapis.com/auth/userinfo.email"]
 _TIMEOUT = 30  # seconds
-_UNKNOWN_LIFE = 600  # seconds
+_DEFAULT_LIFETIME = 600  # seconds
 # In the plugin's order (terraform-provider-google, provider_reference). Each has JSON or a path.
 _KEYS = ("GOOGLE_CREDENTIALS", "GOOGLE_CLOUD_KEYFILE_JSON", "GCLOUD_KEYFILE_JSON", "GOOGLE_APPLICATION_CREDENTIALS")
 
 
 def token(cloud: Cloud, spec: ClusterSpec) -> Token:
     """Log in to Google Cloud as Pulumi does, and return an access token. Raises CredentialsError."""
-    request = _transport()
+    request = _create_transport()
     from google.auth import impersonated_credentials
     from google.auth.exceptions import GoogleAuthError
 
@@ -36,8 +36,8 @@ def token(cloud: Cloud, spec: ClusterSpec) -> Token:
         if not credentials.valid:
             credentials.refresh(request)
     except (GoogleAuthError, ValueError) as error:
-        raise _refusal(str(error)) from None
-    expires = credentials.expiry.replace(tzinfo=UTC).timestamp() if credentials.expiry else time.time() + _UNKNOWN_LIFE
+        raise _credentials_error(str(error)) from None
+    expires = credentials.expiry.replace(tzinfo=UTC).timestamp() if credentials.expiry else time.time() + _DEFAULT_LIFETIME
     return Token(value=Secret(credentials.token), expires=expires)
 
 
@@ -54,13 +54,13 @@ def _load_credentials(environment: Mapping[str, str]) -> Any:
     try:
         info = json.loads(given if given.lstrip().startswith("{") else Path(given).expanduser().read_text(encoding="utf-8"))
     except (OSError, ValueError):  # their texts could quote the key
-        raise _refusal("the credentials are neither JSON nor a readable file of JSON") from None
+        raise _credentials_error("the credentials are neither JSON nor a readable file of JSON") from None
     return google.auth.load_credentials_from_dict(info, scopes=_SCOPES)[0]  # type: ignore[no-untyped-call]
 
 
-def send(url: str, headers: Mapping[str, str]) -> Any:
+def send_get_request(url: str, headers: Mapping[str, str]) -> Any:
     """Send a GET request to Google, with the same transport as for tokens. Raises MachinesError."""
-    request = _transport()
+    request = _create_transport()
     from google.auth.exceptions import TransportError
 
     try:
@@ -69,7 +69,7 @@ def send(url: str, headers: Mapping[str, str]) -> Any:
         raise MachinesError("cloud/failed", "gcp: no response", detail=str(error), hint="run the command again") from None
 
 
-def _transport() -> Any:
+def _create_transport() -> Any:
     try:
         from google.auth.transport.requests import Request
     except ImportError:
@@ -77,6 +77,6 @@ def _transport() -> Any:
     return Request()
 
 
-def _refusal(reason: str) -> CredentialsError:
+def _credentials_error(reason: str) -> CredentialsError:
     hint = "renew the key, or run `gcloud auth application-default login`: docs/clouds/gcp.md"
     return CredentialsError("cloud/credentials", "gcp: cannot get a token for GKE", detail=reason, hint=hint)

@@ -39,7 +39,7 @@ class K3s(K3sFamily):
         Services of type LoadBalancer show external node addresses; without them K3s would show the mesh's, which are not
         reachable from outside (docs.k3s.io "Networking Services").
         """
-        outside = {"node-external-ip": node.machine.address} if _public(node.machine.address) else {}
+        outside = {"node-external-ip": node.machine.address} if _is_public_ipv4(node.machine.address) else {}
         protected = {"protect-kernel-defaults": True} if is_cis(cluster) else {}
         if not node.is_control_plane:
             return {**outside, **protected}
@@ -50,7 +50,7 @@ class K3s(K3sFamily):
         return KUBELET_SYSCTL if is_cis(cluster) else {}
 
 
-def _public(address: str) -> bool:
+def _is_public_ipv4(address: str) -> bool:
     """Return whether `address` is a public IPv4 address. The mesh uses the same address family."""
     try:
         found = ip_address(address)

@@ -26,8 +26,8 @@ from sloth.api import (
     run_step,
 )
 
-from .config import init_text
-from .kubelet import kubelet_works, restart_kubelet
+from .config import render_init_config
+from .kubelet import restart_kubelet, wait_for_kubelet
 from .layout import ADMIN, CONFIG, PATCHES, QUICK
 from .static_pods import PODS, restart
 from .text import text
@@ -38,48 +38,48 @@ _NAMES = {"kubernetes": f"{_PKI}/ca", "front-proxy": f"{_PKI}/front-proxy-ca", "
 PATHS = {name: f"{file}.crt" for name, file in _NAMES.items()}
 _SIGNER = f"{_PKI}/sloth-signer.crt"
 _PATCH = f"{PATCHES}/kube-controller-manager2+json.json"
-_NOTE = "/etc/sloth/kubeadm/authorities"
+_STAGE_MARKER = "/etc/sloth/kubeadm/authorities"
 
 
 def has(node: Node, rotation: Rotation) -> Script[bool]:
-    ask = Ask(title="read the node's CAs", run=f"cat {_NOTE} 2>/dev/null", check=False)
+    ask = Ask(title="read the node's CAs", run=f"cat {_STAGE_MARKER} 2>/dev/null", check=False)
     return (yield from run_step(ask)).out.strip() == rotation.mark
 
 
 def apply(node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
     """Apply the stage to this node, or continue an interrupted attempt."""
     if rotation.stage == "nodes":
-        steps = _kubelet(node, cluster)
+        steps = _renew_kubelet_certificate(node, cluster)
     elif node.is_control_plane:
-        steps = _server(node, cluster, rotation)
+        steps = _control_plane_steps(node, cluster, rotation)
     else:
-        steps = [_file("kubernetes", rotation), _trust(), *restart_kubelet(node, cluster)]
-    yield [*steps, Put(path=_NOTE, content=f"{rotation.mark}\n")]
+        steps = [_write_ca_bundle("kubernetes", rotation), _update_kubeconfigs(), *restart_kubelet(node, cluster)]
+    yield [*steps, Put(path=_STAGE_MARKER, content=f"{rotation.mark}\n")]
 
 
-def spread(server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
+def publish_cas(server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
     """Publish the CAs in Kubernetes, and restart the workloads before they need the new CAs."""
     if rotation.stage not in ("trust", "drop"):
         return
-    steps: list[Step] = [published(rotation.authorities["kubernetes"], rotation, ADMIN), _for_joining()]
+    steps: list[Step] = [published(rotation.authorities["kubernetes"], rotation, ADMIN), _update_cluster_info()]
     if rotation.stage == "trust":
         steps.append(restart_workloads(rotation, ADMIN))
     yield steps
 
 
-def _file(name: str, rotation: Rotation) -> Put:
+def _write_ca_bundle(name: str, rotation: Rotation) -> Put:
     return Put(path=PATHS[name], content=rotation.trusted(name))
 
 
-def _server(node: Node, cluster: Cluster, rotation: Rotation) -> list[Step]:
+def _control_plane_steps(node: Node, cluster: Cluster, rotation: Rotation) -> list[Step]:
     last = rotation.stage == "drop"
-    config = Put(path=CONFIG, content=init_text(node, cluster), mode=0o600)
-    steps: list[Step] = [config, *(_file(name, rotation) for name in _NAMES)]
+    config = Put(path=CONFIG, content=render_init_config(node, cluster), mode=0o600)
+    steps: list[Step] = [config, *(_write_ca_bundle(name, rotation) for name in _NAMES)]
     if rotation.stage == "leaves":
         keys = {name: f"{file}.key" for name, file in _NAMES.items()}
         steps += [Put(path=path, content=rotation.authorities[name].key, mode=0o600) for name, path in keys.items()]
-        steps.append(_renew())
-    steps += [_trust(), *_signing(rotation), *(step for pod in PODS for step in restart(pod, node))]
+        steps.append(_renew_certificates())
+    steps += [_update_kubeconfigs(), *_configure_signing(rotation), *(step for pod in PODS for step in restart(pod, node))]
     steps += restart_kubelet(node, cluster)
     return (
         [*steps, Do(title="delete the signing configuration", unless=f"! [ -e {_SIGNER} ]", run=f"rm -f {_SIGNER}")]
@@ -88,7 +88,7 @@ def _server(node: Node, cluster: Cluster, rotation: Rotation) -> list[Step]:
     )
 
 
-def _renew() -> Do:
+def _renew_certificates() -> Do:
     return Do(
         title="sign with the new CAs",
         run=f"kubeadm certs renew all --config {CONFIG} >/dev/null",
@@ -97,18 +97,18 @@ def _renew() -> Do:
     )
 
 
-def _signing(rotation: Rotation) -> list[Step]:
+def _configure_signing(rotation: Rotation) -> list[Step]:
     """Return the steps that make the controller manager sign with a separate file while ca.crt contains two certificates."""
     if rotation.stage == "drop":
         gone: Step = Do(title="sign with ca.crt again", unless=f"! [ -e {_PATCH} ]", run=f"rm -f {_PATCH}")
-        return [gone, _manifest()]
+        return [gone, _write_controller_manifest()]
     flag = f"--cluster-signing-cert-file={_SIGNER}"
     patch = [{"op": "add", "path": "/spec/containers/0/command/-", "value": flag}]  # of two, the last one counts
     signer = Put(path=_SIGNER, content=rotation.signer("kubernetes"))
-    return [signer, Put(path=_PATCH, content=json.dumps(patch)), _manifest()]
+    return [signer, Put(path=_PATCH, content=json.dumps(patch)), _write_controller_manifest()]
 
 
-def _manifest() -> Do:
+def _write_controller_manifest() -> Do:
     return Do(
         title="write the controller manager's manifest",
         run=f"kubeadm init phase control-plane controller-manager --config {CONFIG} >/dev/null",
@@ -116,11 +116,11 @@ def _manifest() -> Do:
     )
 
 
-def _trust() -> Do:
+def _update_kubeconfigs() -> Do:
     return Do(title="update the kubeconfigs", run=f"(\n{text('trust.sh')})", hint="ls -l /etc/kubernetes")
 
 
-def _kubelet(node: Node, cluster: Cluster) -> list[Step]:
+def _renew_kubelet_certificate(node: Node, cluster: Cluster) -> list[Step]:
     return [
         Do(
             title="request a new kubelet certificate",
@@ -129,11 +129,11 @@ def _kubelet(node: Node, cluster: Cluster) -> list[Step]:
             retry=Retry(attempts=3, delay=5.0, reason="a controller manager may not sign with the new CA yet"),
             hint="kubectl get csr",
         ),
-        kubelet_works(node, cluster),
+        wait_for_kubelet(node, cluster),
     ]
 
 
-def _for_joining() -> Do:
+def _update_cluster_info() -> Do:
     return Do(
         title="update the cluster information for joining nodes",
         run=f"(\n{text('cluster-info.sh', QUICK=QUICK)})",

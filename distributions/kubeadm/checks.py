@@ -15,21 +15,21 @@ _OWN_FIELDS = {
 }  # fmt: skip
 
 
-def problems(spec: ClusterSpec) -> list[SlothError]:
+def check_spec(spec: ClusterSpec) -> list[SlothError]:
     """Return every problem in the spec's settings for kubeadm, in the order of the spec."""
     found: list[SlothError] = []
     for part, flags in spec.kubernetes.args.items():
-        found += _flags(part, flags)
+        found += _check_flags(part, flags)
     found += health_flag_problems(spec, anonymous_by_default=True)
     if spec.kubernetes.encryption and "encryption-provider-config" in spec.kubernetes.args.get("apiServer", {}):
-        found.append(_two_encryptions())
-    found += _fields("spec.kubernetes.kubelet", spec.kubernetes.kubelet)
+        found.append(_encryption_conflict_error())
+    found += _check_kubelet_fields("spec.kubernetes.kubelet", spec.kubernetes.kubelet)
     for pool in spec.pools:
-        found += _fields(f"spec.pools[{pool.name}].kubelet", pool.kubelet)
-    return [*found, *hardening_problems(spec), *_runtime_problems(spec)]
+        found += _check_kubelet_fields(f"spec.pools[{pool.name}].kubelet", pool.kubelet)
+    return [*found, *hardening_problems(spec), *_check_runtime_versions(spec)]
 
 
-def _runtime_problems(spec: ClusterSpec) -> Iterator[SlothError]:
+def _check_runtime_versions(spec: ClusterSpec) -> Iterator[SlothError]:
     for name in sorted(releases.RUNTIME_OPTIONS.keys() & spec.kubernetes.options.keys()):
         asked, where = spec.kubernetes.options[name], f"spec.kubernetes.{name}"
         listed = [releases.listed_components(version)[name] for version in releases.versions()]
@@ -41,7 +41,7 @@ def _runtime_problems(spec: ClusterSpec) -> Iterator[SlothError]:
             yield ConfigError("config/unknown-version", text, where=where, hint=f"use {listed[0]}, or another patch of it")
 
 
-def _two_encryptions() -> ConfigError:
+def _encryption_conflict_error() -> ConfigError:
     return ConfigError(
         "kubeadm/two-encryptions",
         "spec.kubernetes.apiServer.args sets an encryption configuration, but sloth sets one too",
@@ -50,7 +50,7 @@ def _two_encryptions() -> ConfigError:
     )
 
 
-def _flags(part: str, flags: Mapping[str, str]) -> list[SlothError]:
+def _check_flags(part: str, flags: Mapping[str, str]) -> list[SlothError]:
     where = f"spec.kubernetes.{part}.args"
     found: list[SlothError] = []
     for flag in flags:
@@ -75,7 +75,7 @@ def _flags(part: str, flags: Mapping[str, str]) -> list[SlothError]:
     return found
 
 
-def _fields(where: str, fields: Mapping[str, Any]) -> list[SlothError]:
+def _check_kubelet_fields(where: str, fields: Mapping[str, Any]) -> list[SlothError]:
     return [
         ConfigError(
             "kubeadm/own-kubelet-field",

@@ -13,7 +13,7 @@ from itertools import groupby
 
 from sloth.api import IDENTITY, WHY, Cluster, Do, Encryption, Facts, Node, Put, Retry, Script, Secret, Step, parse_encryption
 
-from .config import init_text
+from .config import render_init_config
 from .layout import CONFIG, ENCRYPTION, PATCHES, QUICK
 from .static_pods import running
 
@@ -52,7 +52,7 @@ def read(text: str) -> Encryption:
     return Encryption(providers=tuple(providers), keys=keys, serial=max(numbers, default=0))
 
 
-def digest(now: Encryption) -> str:
+def hash_config(now: Encryption) -> str:
     """Identifies the configuration without revealing its keys."""
     return hashlib.sha256(document(now).reveal().encode()).hexdigest()[:16]
 
@@ -62,17 +62,17 @@ def files(cluster: Cluster) -> list[Step]:
     now = state(cluster)
     if now is None:
         return []
-    patch = json.dumps({"metadata": {"annotations": {_ANNOTATION: digest(now)}}})
+    patch = json.dumps({"metadata": {"annotations": {_ANNOTATION: hash_config(now)}}})
     return [
         Put(path=ENCRYPTION, content=document(now), mode=0o600),
         Put(path=f"{PATCHES}/kube-apiserver0+strategic.json", content=patch),
     ]
 
 
-def applied(facts: Facts, cluster: Cluster) -> bool:
+def is_applied(facts: Facts, cluster: Cluster) -> bool:
     """Whether the API server uses the recorded configuration."""
     now = state(cluster)
-    return now is None or facts.get("kube.encryption") == digest(now)
+    return now is None or facts.get("kube.encryption") == hash_config(now)
 
 
 def apply(node: Node, cluster: Cluster) -> Script[None]:
@@ -80,12 +80,10 @@ def apply(node: Node, cluster: Cluster) -> Script[None]:
     now = state(cluster)
     if now is None:
         return
-    in_force = (
-        f"grep -q '^ *{_ANNOTATION}: \"*{digest(now)}\"*$' {_MANIFEST} && grep -q -- '--encryption-provider-config=' {_MANIFEST}"
-    )
+    in_force = f"grep -q '^ *{_ANNOTATION}: \"*{hash_config(now)}\"*$' {_MANIFEST} && grep -q -- '--encryption-provider-config=' {_MANIFEST}"
     yield [
         *files(cluster),
-        Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
+        Put(path=CONFIG, content=render_init_config(node, cluster), mode=0o600),
         Do(
             title="update the API server's encryption configuration",
             unless=in_force,

@@ -32,7 +32,7 @@ def installed_image(node: Node, cluster: Cluster) -> str:
     return image
 
 
-def with_own_image(node: Node, cluster: Cluster) -> Cluster:
+def with_installed_image(node: Node, cluster: Cluster) -> Cluster:
     """Return the cluster with this member's installed etcd image, so that rewriting the manifest keeps the member's version.
 
     Members can have different versions.
@@ -47,12 +47,12 @@ def with_own_image(node: Node, cluster: Cluster) -> Cluster:
     return replace(cluster, delivery=replace(cluster.delivery, artifacts=tuple(artifacts)))
 
 
-def is_current() -> str:
+def render_up_to_date_check() -> str:
     """Return a shell condition: `kubeadm upgrade` would change nothing about this member but its certificates."""
     return f"(\n{text('same-etcd.sh', CONFIG=CONFIG, MANIFEST=MANIFEST)})"
 
 
-def move(node: Node, cluster: Cluster, version: str) -> list[Step]:
+def change_member_version(node: Node, cluster: Cluster, version: str) -> list[Step]:
     """Return the steps that restart the member with `version` and change nothing else.
 
     The matching etcd tools are installed too, for the next snapshot.

@@ -6,7 +6,7 @@ from shlex import quote
 
 from sloth.api import Cluster, Do, Node, Put, Step, create_etcd_user, delete_etcd_user, is_cis
 
-from .kubelet import brings_certificate, settings
+from .kubelet import build_kubelet_settings, has_custom_certificate
 from .layout import KUBELET_PKI
 
 _KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
@@ -23,10 +23,10 @@ def host_steps(node: Node, cluster: Cluster) -> list[Step]:
     """Return the steps that harden a host. No step restarts a service."""
     if not cluster.record.hardening:
         return []
-    return [*_private_config(), *(_etcd_owner() if is_cis(cluster) and node.is_control_plane else [])]
+    return [*_restrict_kubelet_config(), *(_set_etcd_data_owner() if is_cis(cluster) and node.is_control_plane else [])]
 
 
-def _private_config() -> list[Step]:
+def _restrict_kubelet_config() -> list[Step]:
     """Make the kubelet's configuration private (CIS 4.1.9).
 
     kubeadm makes the file world-readable in each join and upgrade, and the kubelet starts after both.
@@ -46,7 +46,7 @@ def _private_config() -> list[Step]:
     ]
 
 
-def _etcd_owner() -> list[Step]:
+def _set_etcd_data_owner() -> list[Step]:
     """Make the user etcd the owner of etcd's data directory, with mode 700 (CIS 1.1.11 and 1.1.12)."""
     note = f"mkdir -p /etc/sloth/kubeadm && stat -c '%u:%g %a' {_ETCD_DATA} >{_FORMER_OWNER}"
     return [
@@ -60,7 +60,7 @@ def _etcd_owner() -> list[Step]:
     ]
 
 
-def removal(node: Node, cluster: Cluster) -> list[Step]:
+def removal_steps(node: Node, cluster: Cluster) -> list[Step]:
     """Return the steps that restore the owner of etcd's data and delete the user etcd, even if `cis` is no longer set."""
     if not (cluster.record.hardening and node.is_control_plane):
         return []
@@ -77,14 +77,14 @@ def with_kubelet_flags(unit: str, node: Node, cluster: Cluster) -> str:
     """Add CIS 4.2.9 and 4.2.12 to 4.2.14 as flags to the kubelet's unit, because audit tools do not read `--config-dir`."""
     if not is_cis(cluster):
         return unit
-    fields = settings(node, cluster)
+    fields = build_kubelet_settings(node, cluster)
     flags = {
         "tls-cipher-suites": ",".join(fields["tlsCipherSuites"]),
         "pod-max-pids": fields["podPidsLimit"],
         "seccomp-default": str(fields["seccompDefault"]).lower(),
     }
     before = ""
-    if not brings_certificate(node, cluster):
+    if not has_custom_certificate(node, cluster):
         flags |= {"tls-cert-file": _CERTIFICATE, "tls-private-key-file": _KEY}
         before = f"ExecStartPre=/bin/sh -c {quote(_FIRST_CERTIFICATE)}\n"  # a kubelet that is told the files does not make them
     words = " ".join(f"--{name}={value}" for name, value in flags.items() if value != "")

@@ -29,13 +29,13 @@ from sloth.api import (
 )
 
 from . import encryption
-from .config import init_text, join_text
+from .config import render_init_config, render_join_config
 from .etcd import installed_image
-from .failure import explained, kubeadm
-from .layout import ADMIN, API_ANSWERS, ATTEMPT, BALANCER, CONFIG, JOIN_CONFIG, OWN_API_ANSWERS, QUICK
+from .failure import kubeadm, run_and_diagnose
+from .layout import ADMIN, API_ANSWERS, ATTEMPT_MARKER, BALANCER, CONFIG, JOIN_CONFIG, OWN_API_ANSWERS, QUICK
 from .leaving import ETCD
-from .reset import reset
-from .resume import read_state
+from .reset import undo_init_or_join
+from .resume import read_join_progress
 from .server import member
 
 _JOIN_COMMAND = re.compile(r"--token\s+(\S+)\s.*--discovery-token-ca-cert-hash\s+(\S+)")
@@ -72,7 +72,7 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
         installed_image(node, cluster)  # refuses an etcd of unknown version, which a new member could not match
         # The uploaded ClusterConfiguration carries the names for certificates: those of the nodes about to join as well.
         steps += [
-            Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
+            Put(path=CONFIG, content=render_init_config(node, cluster), mode=0o600),
             Do(
                 title="share the cluster's certificates",
                 run=f"kubeadm init phase upload-config kubeadm --config {CONFIG} >/dev/null && "
@@ -83,12 +83,12 @@ def join_info(node: Node, cluster: Cluster) -> Script[JoinInfo]:
             ),
         ]
     results = yield from run_steps(steps)
-    info = _read(node, results[1].out, results[-1].out if more_servers else "")
-    yield _until_signed(info.token)
+    info = _parse_join_info(node, results[1].out, results[-1].out if more_servers else "")
+    yield _wait_until_token_signed(info.token)
     return info
 
 
-def _until_signed(token: Secret) -> Wait:
+def _wait_until_token_signed(token: Secret) -> Wait:
     """Wait until a controller has signed `cluster-info` with the token. A node that asks earlier pauses for 5 s."""
     public_id = token.reveal().partition(".")[0]  # kubernetes.io, "Authenticating with Bootstrap Tokens"
     signature = quote(f"jsonpath={{.data.jws-kubeconfig-{public_id}}}")
@@ -101,7 +101,7 @@ def _until_signed(token: Secret) -> Wait:
     )
 
 
-def revoke() -> Script[None]:
+def revoke_join_tokens() -> Script[None]:
     """Delete every bootstrap token, and the Secret with which joining control planes share certificates."""
     kind = "-n kube-system --field-selector type=bootstrap.kubernetes.io/token"
     yield Do(
@@ -112,7 +112,7 @@ def revoke() -> Script[None]:
     )
 
 
-def _read(node: Node, command: str, certificates: str) -> JoinInfo:
+def _parse_join_info(node: Node, command: str, certificates: str) -> JoinInfo:
     found = _JOIN_COMMAND.search(command)
     key = _CERTIFICATE_KEY.search(certificates)
     if not found or (certificates and not key):
@@ -127,22 +127,25 @@ def _read(node: Node, command: str, certificates: str) -> JoinInfo:
 
 def join(node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
     """Join this node. Continues an interrupted attempt; if that is broken, undoes and repeats it."""
-    seen = yield from read_state()
+    seen = yield from read_join_progress()
     if "member" in seen:
-        yield _revive(node)
+        yield _start_joined_node(node)
         return
     if "left" not in seen:
         error = taken_port(node, seen)
         if error:
             raise error
-        yield from explained([*_join(node, cluster, info), member("joined")], node.name)
+        yield from run_and_diagnose([*_join_steps(node, cluster, info), member("joined")], node.name)
         return
     unfinished = "started" in seen and f"attempt {info.ca_hash}" in seen
-    if (unfinished and (yield from _continue(node, cluster, info))) or (yield from run_step(_works(node))).ok:
+    if (unfinished and (yield from _continue(node, cluster, info))) or (yield from run_step(_check_join_complete(node))).ok:
         yield member("joined")
         return
     yield from refuse_reset_if_slow(node)
-    yield from explained([_until_unready(node), reset(node, cluster), *_join(node, cluster, info), member("joined")], node.name)
+    yield from run_and_diagnose(
+        [_wait_until_not_ready(node), undo_init_or_join(node, cluster), *_join_steps(node, cluster, info), member("joined")],
+        node.name,
+    )
 
 
 def _continue(node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
@@ -151,14 +154,16 @@ def _continue(node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
     Left out are the checks that refuse a half-joined node, and the start of a kubelet that has its certificate. The other phases
     keep what they find: certificates, manifests and the etcd member.
     """
-    if node.is_control_plane and (yield from run_step(_ask_removed(node, cluster))).out == "removed":
+    if node.is_control_plane and (yield from run_step(_check_etcd_member_removed(node, cluster))).out == "removed":
         return False
     skip = f" --skip-phases=preflight,check-etcd$([ ! -s {_KUBELET_CERTIFICATE} ] || echo ,kubelet-start)"
     registered = Wait(
         title="wait until the node is registered", until=f"kubectl get node {node.name} {AS_KUBELET} >/dev/null", hint="sloth up"
     )
     try:
-        yield from explained([*_join(node, cluster, info, title="continue kubeadm join", flags=skip), registered], node.name)
+        yield from run_and_diagnose(
+            [*_join_steps(node, cluster, info, title="continue kubeadm join", flags=skip), registered], node.name
+        )
     except TooSlow:
         raise
     except StepError:
@@ -166,7 +171,7 @@ def _continue(node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
     return True
 
 
-def _ask_removed(node: Node, cluster: Cluster) -> Ask:
+def _check_etcd_member_removed(node: Node, cluster: Cluster) -> Ask:
     """Return a step that prints `removed` if the node has data of a removed etcd member. etcd cannot start with such data."""
     others = [each.mesh_address for each in cluster.control_plane if each.name != node.name]
     return Ask(
@@ -178,7 +183,7 @@ def _ask_removed(node: Node, cluster: Cluster) -> Ask:
     )
 
 
-def _join(node: Node, cluster: Cluster, info: JoinInfo, *, title: str = "kubeadm join", flags: str = "") -> list[Step]:
+def _join_steps(node: Node, cluster: Cluster, info: JoinInfo, *, title: str = "kubeadm join", flags: str = "") -> list[Step]:
     return [
         Wait(
             title="wait for the Kubernetes API",
@@ -189,19 +194,19 @@ def _join(node: Node, cluster: Cluster, info: JoinInfo, *, title: str = "kubeadm
         ),
         *(encryption.files(cluster) if node.is_control_plane else []),
         *([] if node.is_control_plane else [_CREATE_MANIFEST_FOLDER]),
-        Put(path=ATTEMPT, content=f"{info.ca_hash}\n"),
-        Put(path=JOIN_CONFIG, content=join_text(node, cluster, info), mode=0o600),
+        Put(path=ATTEMPT_MARKER, content=f"{info.ca_hash}\n"),
+        Put(path=JOIN_CONFIG, content=render_join_config(node, cluster, info), mode=0o600),
         kubeadm(
             title,
             f"kubeadm join --config {JOIN_CONFIG}{flags}",
-            before=f"trap 'rm -f {JOIN_CONFIG}; exit 143' TERM; {_nudge(node)}",
+            before=f"trap 'rm -f {JOIN_CONFIG}; exit 143' TERM; {_render_kubelet_restart(node)}",
             after=f"{_END_NUDGE}[ $code = 0 ] || rm -f {JOIN_CONFIG}; ",
         ),
         Do(title="delete the join secrets", unless=f"! [ -e {JOIN_CONFIG} ]", run=f"rm -f {JOIN_CONFIG}"),
     ]
 
 
-def _nudge(node: Node) -> str:
+def _render_kubelet_restart(node: Node) -> str:
     # The kubelet of a control-plane node tries to register with its own API server long before that one runs, and then
     # waits up to seven seconds between tries. Restarted when the API server is ready, it tries at once.
     if not node.is_control_plane:
@@ -212,36 +217,36 @@ def _nudge(node: Node) -> str:
     return f"(tries=0; until {OWN_API_ANSWERS}; do {pause}; done; {ask_again}) & nudge=$!; "
 
 
-def _works(node: Node) -> Ask:
+def _check_join_complete(node: Node) -> Ask:
     """Return a step that checks whether an interrupted join completed: the node is Ready, and any API server on it responds."""
     api = f" && {API_ANSWERS_EVENTUALLY}" if node.is_control_plane else ""
     return Ask(
         title="check whether the membership works",
-        run=f"test -s /etc/kubernetes/kubelet.conf && systemctl is-active -q kubelet && {_ready(node)}{api}",
+        run=f"test -s /etc/kubernetes/kubelet.conf && systemctl is-active -q kubelet && {_render_ready_check(node)}{api}",
         timeout=120.0,
         check=False,
     )
 
 
-def _ready(node: Node) -> str:
+def _render_ready_check(node: Node) -> str:
     path = "'{.status.conditions[?(@.type==\"Ready\")].status}'"
     return f'[ "$(kubectl get node {node.name} -o jsonpath={path} {AS_KUBELET} 2>/dev/null)" = True ]'
 
 
-def _until_unready(node: Node) -> Wait:
+def _wait_until_not_ready(node: Node) -> Wait:
     # kubeadm refuses to join under the name of a Ready node; a kubelet that stops is noticed after some 40 s.
     return Wait(
         title="wait until Kubernetes sees the old node as NotReady",
-        until=f"systemctl stop kubelet; ! {_ready(node)}",
+        until=f"systemctl stop kubelet; ! {_render_ready_check(node)}",
         every=3.0,
         timeout=120.0,
         hint=f"kubectl delete node {node.name}",
     )
 
 
-def _revive(node: Node) -> Wait:
+def _start_joined_node(node: Node) -> Wait:
     """Return a step that starts the services of a joined node that does not work. The node's data is never changed."""
-    check = OWN_API_ANSWERS if node.is_control_plane else _ready(node)
+    check = OWN_API_ANSWERS if node.is_control_plane else _render_ready_check(node)
     return Wait(
         title="wait for the node to be a working member again",
         until=f"systemctl is-active -q kubelet || systemctl start kubelet; {check}",

@@ -6,14 +6,14 @@ from typing import Any
 
 from sloth.api import RESOLVER, WHY, Cluster, Do, Node, Step, Wait, kubelet_file, kubelet_settings, minor, own_labels, taints
 
-from .placement import USUAL, placement_of
+from .placement import USUAL, get_containerd_layout
 
-_OWN = "kubectl --kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
-_ANSWERS = "curl -sk -m 2 -o /dev/null https://127.0.0.1:10250/healthz"
+_KUBECTL_AS_KUBELET = "kubectl --kubeconfig /etc/kubernetes/kubelet.conf --cache-dir /run/sloth/kubectl --request-timeout=3s"
+_HEALTH_CHECK = "curl -sk -m 2 -o /dev/null https://127.0.0.1:10250/healthz"
 _FLAGS_FILE = "/var/lib/kubelet/kubeadm-flags.env"
 
 
-def settings(node: Node, cluster: Cluster) -> dict[str, Any]:
+def build_kubelet_settings(node: Node, cluster: Cluster) -> dict[str, Any]:
     ours: dict[str, Any] = {"cgroupDriver": "systemd", "serializeImagePulls": False, "resolvConf": RESOLVER}
     if _needs_cri_stats(node, cluster):
         ours["featureGates"] = {"PodAndContainerStatsFromCRI": True}
@@ -25,7 +25,7 @@ def _needs_cri_stats(node: Node, cluster: Cluster) -> bool:
 
     Kubernetes 1.37 removed the flag `--containerd`: cAdvisor always asks at the usual socket.
     """
-    return placement_of(node, cluster) != USUAL and minor(cluster.version) >= (1, 37)
+    return get_containerd_layout(node, cluster) != USUAL and minor(cluster.version) >= (1, 37)
 
 
 def remove_outdated_flags(node: Node, cluster: Cluster) -> list[Step]:
@@ -45,20 +45,20 @@ def remove_outdated_flags(node: Node, cluster: Cluster) -> list[Step]:
     ]
 
 
-def brings_certificate(node: Node, cluster: Cluster) -> bool:
+def has_custom_certificate(node: Node, cluster: Cluster) -> bool:
     """Return whether the spec gives this kubelet a serving certificate, or makes the kubelet request a certificate."""
-    fields = settings(node, cluster)
+    fields = build_kubelet_settings(node, cluster)
     return bool(fields.get("tlsCertFile") or fields.get("serverTLSBootstrap"))
 
 
-def drop_in(node: Node, cluster: Cluster) -> str:
+def render_config_drop_in(node: Node, cluster: Cluster) -> str:
     """Render the file in the kubelet's --config-dir, which overrides kubeadm's cluster-wide settings."""
-    return kubelet_file(settings(node, cluster))
+    return kubelet_file(build_kubelet_settings(node, cluster))
 
 
 def registration(node: Node, cluster: Cluster) -> dict[str, Any]:
     """`nodeRegistration` of kubeadm's files. Kubernetes uses only the node's name and mesh address."""
-    placement = placement_of(node, cluster)
+    placement = get_containerd_layout(node, cluster)
     # cAdvisor asks containerd itself which pod a cgroup belongs to.
     cadvisor = (
         [] if placement == USUAL or _needs_cri_stats(node, cluster) else [{"name": "containerd", "value": placement.socket}]
@@ -79,26 +79,26 @@ def registration(node: Node, cluster: Cluster) -> dict[str, Any]:
     }
 
 
-def excuse_unapproved(condition: str, node: Node, cluster: Cluster) -> str:
+def tolerate_pending_csr(condition: str, node: Node, cluster: Cluster) -> str:
     """Extend a shell condition that needs the kubelet's port to succeed while the serving certificate awaits approval.
 
     Such a kubelet runs pods, but fails every handshake, for which curl exits with 35.
     """
-    if not settings(node, cluster).get("serverTLSBootstrap"):
+    if not build_kubelet_settings(node, cluster).get("serverTLSBootstrap"):
         return condition
-    return f"{{ {condition} || {{ {_ANSWERS}; [ $? = 35 ]; }}; }}"
+    return f"{{ {condition} || {{ {_HEALTH_CHECK}; [ $? = 35 ]; }}; }}"
 
 
 def restart_kubelet(node: Node, cluster: Cluster, *, unless: str = "") -> list[Step]:
     restart = Do(title="restart the kubelet", unless=unless, run="systemctl restart kubelet", hint=WHY)
-    return [restart, kubelet_works(node, cluster)]
+    return [restart, wait_for_kubelet(node, cluster)]
 
 
-def kubelet_works(node: Node, cluster: Cluster) -> Wait:
+def wait_for_kubelet(node: Node, cluster: Cluster) -> Wait:
     return Wait(
         title="wait until the kubelet works",
-        until=f"systemctl is-active -q kubelet && {excuse_unapproved(_ANSWERS, node, cluster)} && "
-        f"{_OWN} get node {node.name} >/dev/null 2>&1",
+        until=f"systemctl is-active -q kubelet && {tolerate_pending_csr(_HEALTH_CHECK, node, cluster)} && "
+        f"{_KUBECTL_AS_KUBELET} get node {node.name} >/dev/null 2>&1",
         diagnose=WHY,
         hint=f"sloth ssh {node.name} -- {WHY}",
     )

@@ -11,7 +11,7 @@ from sloth.api import WHY, Do, Node, Step
 
 from .certs import KUBELET_CLIENT
 from .layout import KUBELET_PKI
-from .serving import sign_key
+from .serving import sign_kubelet_key
 
 _KEY = f"{KUBELET_PKI}/.sloth-client.key"
 _DAYS = 365  # as the controller manager signs, which takes over again
@@ -22,11 +22,11 @@ def public_key() -> Do:
     return Do(title="create a key for the kubelet", run=f"(umask 077 && {create} && openssl pkey -in {_KEY} -pubout)")
 
 
-def sign(node: Node, key: str) -> Do:
-    return sign_key(node, key, ["extendedKeyUsage=clientAuth"], _DAYS)
+def sign_client_certificate(node: Node, key: str) -> Do:
+    return sign_kubelet_key(node, key, ["extendedKeyUsage=clientAuth"], _DAYS)
 
 
-def install(node: Node, certificate: str) -> list[Step]:
+def install_client_certificate(node: Node, certificate: str) -> list[Step]:
     commands = [
         "umask 077",
         f"new={KUBELET_PKI}/kubelet-client-$(date -u +%Y-%m-%d-%H-%M-%S).pem",

@@ -9,9 +9,9 @@ FRONT = Front(name="api", listen=6444)
 BALANCER = f"127.0.0.1:{FRONT.listen}"
 CONFIG = "/etc/kubernetes/sloth-kubeadm.yaml"
 JOIN_CONFIG = "/etc/kubernetes/sloth-join.yaml"
-MEMBER = "/etc/sloth/kubeadm/member"  # written as the last step of init and join: this node is a member for good
-ATTEMPT = "/etc/sloth/kubeadm/attempt"  # of an unfinished init: the digest of its configuration; of a join: the CA's hash
-NAMES = "/etc/sloth/kubeadm/names"  # what the API server's certificate on this node is made out to
+JOINED_MARKER = "/etc/sloth/kubeadm/member"  # written as the last step of init and join: this node is a member for good
+ATTEMPT_MARKER = "/etc/sloth/kubeadm/attempt"  # of an unfinished init: the digest of its configuration; of a join: the CA's hash
+SANS_FILE = "/etc/sloth/kubeadm/names"  # what the API server's certificate on this node is made out to
 WHY = KUBE_WHY
 PATCHES = "/etc/sloth/kubeadm/patches"
 API_FILES = "/etc/sloth/apiserver"  # mounted into the API server
@@ -24,7 +24,7 @@ API_ANSWERS = ADMIN.api_answers
 OWN_API_ANSWERS = ADMIN.own_api_answers
 
 
-def own_runc(delivery: Delivery) -> str:
+def get_pinned_runc_path(delivery: Delivery) -> str:
     """Path of the pinned runc, or "" if nodes use their distribution's."""
     return next((each.path for each in delivery.artifacts if each.name == "runc"), "")
 

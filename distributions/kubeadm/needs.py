@@ -36,14 +36,14 @@ _CONTROL_PLANE = ("control-plane",)
 _RUNC_URL = "https://github.com/opencontainers/runc/releases/download/{version}/"
 
 
-def _set_of(version: str, chosen: Components) -> Set:
+def _build_component_versions(version: str, chosen: Components) -> Set:
     data = version_data()
     return Set(
         etcd=chosen["etcd"],
         etcd_source=chosen["etcd-source"],
         etcd_folder=data.source["etcd"].get(chosen["etcd-source"], ""),
         coredns=chosen["coredns"],
-        coredns_source=data.newest_source("coredns"),
+        coredns_source=data.find_newest_buildable("coredns"),
         pause=chosen["pause"],
         containerd=chosen["containerd"],
         runc=chosen["runc"],
@@ -55,7 +55,7 @@ def components(version: str) -> dict[str, tuple[str, ...]]:
     """Map each kube-system component of `version` to its upstream and source versions. Empty if the minor version is unknown."""
     if not any(known.rpartition(".")[0] == version.rpartition(".")[0] for known in releases.versions()):
         return {}
-    own = _set_of(version, releases.default_components(version))
+    own = _build_component_versions(version, releases.default_components(version))
     return {"coredns": (own.coredns, own.coredns_source), "kube-proxy": (version,)}
 
 
@@ -66,25 +66,25 @@ def needs(version: str, chosen: Components | None = None) -> tuple[Need, ...]:
     """
     if not chosen and (not version or releases.release(version) != version):
         raise KeyError(version)
-    own = _set_of(version, chosen or releases.default_components(version))
+    own = _build_component_versions(version, chosen or releases.default_components(version))
     return (
         *(_kubernetes_binary(name, version, own) for name in ("kubeadm", "kubelet", "kubectl")),
-        *(_containerd(name, own) for name in ("containerd", "containerd-shim-runc-v2", "ctr")),
-        _runc(own),
+        *(_containerd_binary(name, own) for name in ("containerd", "containerd-shim-runc-v2", "ctr")),
+        _runc_binary(own),
         *cni_needs("cni-plugins"),
-        *(_etcd_tool(name, own) for name in ("etcdctl", "etcdutl")),
+        *(_etcd_tool_binary(name, own) for name in ("etcdctl", "etcdutl")),
         *(_kubernetes_image(name, version, own, _CONTROL_PLANE) for name in _SERVERS),
-        _kube_proxy(version, own),
-        _coredns(own),
-        _etcd(own),
-        _pause(own),
+        _kube_proxy_image(version, own),
+        _coredns_image(own),
+        _etcd_image(own),
+        _pause_image(own),
     )
 
 
 _SERVERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 
 
-def _stamp(version: str) -> str:
+def _build_version_ldflags(version: str) -> str:
     """Linker flags that set the binaries' version; without them they report v0.0.0 and refuse version skew."""
     major, minor, _ = version.removeprefix("v").split(".")
     values = {
@@ -108,7 +108,7 @@ def _kubernetes_binary(name: str, version: str, own: Set) -> Need:
         checksum_url=f"{_KUBERNETES_URL}{name}.sha256",
         source=own.folder,
         package=f"k8s.io/kubernetes/cmd/{name}",
-        ldflags=_stamp(version),
+        ldflags=_build_version_ldflags(version),
     )
 
 
@@ -123,17 +123,17 @@ def _kubernetes_image(
         ref=f"registry.k8s.io/{name}:{{version}}",
         source=own.folder,
         package=f"k8s.io/kubernetes/cmd/{name}",
-        ldflags=_stamp(version),
+        ldflags=_build_version_ldflags(version),
         packages=packages,
         roles=roles,
     )
 
 
-def _kube_proxy(version: str, own: Set) -> Need:
+def _kube_proxy_image(version: str, own: Set) -> Need:
     return _kubernetes_image("kube-proxy", version, own, packages=("nftables", "iptables", "conntrack"))
 
 
-def _runc(own: Set) -> Need:
+def _runc_binary(own: Set) -> Need:
     # Optional: a build needs a C compiler, so nodes from source use their distribution's package. Not in PATH, where it would
     # replace or hide the runc of a host's own containers.
     return Need(
@@ -147,7 +147,7 @@ def _runc(own: Set) -> Need:
     )
 
 
-def _containerd(name: str, own: Set) -> Need:
+def _containerd_binary(name: str, own: Set) -> Need:
     folders = version_data().source["containerd"]
     # No newer one than the cluster has chosen, because a new recipe must not replace the containerd of running nodes.
     reached = [version for version in folders if version_numbers(version) <= version_numbers(own.containerd)]
@@ -167,7 +167,7 @@ def _containerd(name: str, own: Set) -> Need:
     )
 
 
-def _etcd_tool(name: str, own: Set) -> Need:
+def _etcd_tool_binary(name: str, own: Set) -> Need:
     return Need(
         name=name,
         version=releases.etcd_release(own.etcd),
@@ -183,7 +183,7 @@ def _etcd_tool(name: str, own: Set) -> Need:
     )
 
 
-def _etcd(own: Set) -> Need:
+def _etcd_image(own: Set) -> Need:
     return Need(
         name="etcd",
         version=own.etcd,
@@ -197,7 +197,7 @@ def _etcd(own: Set) -> Need:
     )
 
 
-def _coredns(own: Set) -> Need:
+def _coredns_image(own: Set) -> Need:
     return Need(
         name="coredns",
         version=own.coredns,
@@ -210,7 +210,7 @@ def _coredns(own: Set) -> Need:
     )
 
 
-def _pause(own: Set) -> Need:
+def _pause_image(own: Set) -> Need:
     return Need(
         name="pause",
         version=own.pause,

@@ -10,7 +10,7 @@ _PROGRAMS = ("containerd", "containerd-shim-runc-v2", "ctr")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Placement:
+class ContainerdLayout:
     """Names of containerd's unit and folders."""
 
     unit: str
@@ -34,12 +34,14 @@ class Placement:
         return replace(artifact, path=f"{self.programs}/{artifact.name}") if artifact.name in _PROGRAMS else artifact
 
 
-USUAL = Placement(unit="containerd", programs="/usr/local/bin", config="/etc/containerd/config.toml")
-BESIDE = Placement(unit="sloth-containerd", programs="/usr/local/lib/sloth/containerd", config="/etc/sloth/containerd.toml")
+USUAL = ContainerdLayout(unit="containerd", programs="/usr/local/bin", config="/etc/containerd/config.toml")
+BESIDE = ContainerdLayout(
+    unit="sloth-containerd", programs="/usr/local/lib/sloth/containerd", config="/etc/sloth/containerd.toml"
+)
 # Shell text for the socket and the unit of either, for scripts that do not know their node.
 SOCKET = f"$([ -e {BESIDE.config} ] && echo {BESIDE.socket} || echo {USUAL.socket})"
 UNIT = f"$([ -e {BESIDE.config} ] && echo {BESIDE.unit} || echo {USUAL.unit})"
 
 
-def placement_of(node: Node, cluster: Cluster) -> Placement:
+def get_containerd_layout(node: Node, cluster: Cluster) -> ContainerdLayout:
     return BESIDE if cluster.fact(node.name).get("host.containerd") else USUAL

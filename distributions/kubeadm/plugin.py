@@ -63,7 +63,7 @@ from . import (
 )
 from .kubelet import restart_kubelet
 from .layout import ADMIN, ENCRYPTION
-from .placement import UNIT, placement_of
+from .placement import UNIT, get_containerd_layout
 from .text import text
 
 
@@ -104,7 +104,7 @@ class Kubeadm(Distribution):
         return path if cluster.record.hardening and path.startswith(f"{AUDIT_FOLDER}/") else ""
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        return checks.problems(spec)
+        return checks.check_spec(spec)
 
     def needs(self, version: str) -> Sequence[Need]:
         return needs.needs(version)
@@ -147,7 +147,7 @@ class Kubeadm(Distribution):
         return leaving.ETCD
 
     def move_etcd(self, node: Node, cluster: Cluster, version: str) -> Sequence[Step]:
-        return etcd.move(node, cluster, version)
+        return etcd.change_member_version(node, cluster, version)
 
     def cis_layout(self) -> CisLayout:
         admin = ("/etc/kubernetes/admin.conf", "/etc/kubernetes/super-admin.conf")
@@ -163,7 +163,7 @@ class Kubeadm(Distribution):
         return f"journalctl --unit {UNIT} --lines 2000 --output cat"
 
     def containerd_root(self, node: Node, cluster: Cluster) -> str:
-        return placement_of(node, cluster).root
+        return get_containerd_layout(node, cluster).root
 
     def stop_containers(self, node: Node, cluster: Cluster) -> Step:
         return reset.stop_containers(node, cluster)
@@ -181,19 +181,19 @@ class Kubeadm(Distribution):
         return serving.public_key()
 
     def sign_kubelet(self, node: Node, key: str) -> Step:
-        return serving.sign(node, key)
+        return serving.sign_serving_certificate(node, key)
 
     def install_kubelet(self, node: Node, certificate: str) -> list[Step]:
-        return serving.install(node, certificate)
+        return serving.install_serving_certificate(node, certificate)
 
     def kubelet_login_key(self) -> Step:
         return kubelet_login.public_key()
 
     def sign_kubelet_login(self, node: Node, key: str) -> Step:
-        return kubelet_login.sign(node, key)
+        return kubelet_login.sign_client_certificate(node, key)
 
     def install_kubelet_login(self, node: Node, certificate: str) -> list[Step]:
-        return kubelet_login.install(node, certificate)
+        return kubelet_login.install_client_certificate(node, certificate)
 
     def client_authority(self) -> str:
         return certs.CLIENT_AUTHORITY
@@ -208,7 +208,7 @@ class Kubeadm(Distribution):
         return authorities.apply(node, cluster, rotation)
 
     def spread_authorities(self, server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-        return authorities.spread(server, cluster, rotation)
+        return authorities.publish_cas(server, cluster, rotation)
 
     def read_token_keys(self) -> Script[TokenKeys]:
         return service_accounts.read_keys()
@@ -232,19 +232,19 @@ class Kubeadm(Distribution):
         return needs.components(version)
 
     def settle_upgrade(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        return [static_pods.wait_for_mirrors(node, cluster)] if node.is_control_plane else []
+        return [static_pods.wait_for_mirror_pods(node, cluster)] if node.is_control_plane else []
 
     def preload(self, node: Node, cluster: Cluster) -> Sequence[Step]:
         return upgrade.preload(node, cluster)
 
     def settings_applied(self, facts: Facts, cluster: Cluster) -> bool:
-        return settings.applied(facts, cluster)
+        return settings.has_current_flags(facts, cluster)
 
     def apply_settings(self, node: Node, cluster: Cluster) -> Script[None]:
         return settings.apply(node, cluster)
 
     def encryption_applied(self, facts: Facts, cluster: Cluster) -> bool:
-        return encryption.applied(facts, cluster)
+        return encryption.is_applied(facts, cluster)
 
     def apply_encryption(self, node: Node, cluster: Cluster) -> Script[None]:
         return encryption.apply(node, cluster)
@@ -265,7 +265,7 @@ class Kubeadm(Distribution):
         return restore.halt(node, cluster)
 
     def node_state(self, node: Node, cluster: Cluster) -> NodeState:
-        return reset.node_state(node, cluster)
+        return reset.describe_node_state(node, cluster)
 
     def restore(self, node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
         return restore.restore(node, cluster, snapshot)
@@ -274,7 +274,7 @@ class Kubeadm(Distribution):
         return restore.force_alone(node, cluster)
 
     def revive(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.revive(node, cluster)
+        return restore.reregister_kubelet(node, cluster)
 
     def belongs(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
         return restore.belongs(node)
@@ -283,10 +283,10 @@ class Kubeadm(Distribution):
         return restore.scratch_etcd(cluster)
 
     def scratch_api_server(self) -> tuple[str, str]:
-        return restore.scratch_api_server()
+        return restore.render_api_server_mount()
 
     def revoke_tokens(self, server: Node, cluster: Cluster) -> Script[None]:
-        return joining.revoke()
+        return joining.revoke_join_tokens()
 
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
         return reset.remove(node, cluster)

@@ -41,7 +41,7 @@ def listed_components(version: str) -> Components:
 
 def default_components(version: str) -> Components:
     row = listed_components(version)
-    return _with_source({name: row[name] for name in (*_IMAGES, "containerd", "runc")})
+    return _add_etcd_source_version({name: row[name] for name in (*_IMAGES, "containerd", "runc")})
 
 
 def parse_components(version: str, images: str) -> Components:
@@ -53,7 +53,7 @@ def parse_components(version: str, images: str) -> Components:
     tags = {name: listed[name] for name in _IMAGES}
     # The previous minor may have a newer etcd than this kubeadm names, and an upgrade must not take it back.
     tags["etcd"] = max(tags["etcd"], listed_components(version)["etcd"], key=version_numbers)
-    return _with_source(tags)
+    return _add_etcd_source_version(tags)
 
 
 def etcd_release(tag: str) -> str:
@@ -70,8 +70,8 @@ def with_etcd(components: Components, etcd: str) -> Components:
     return {**components, "etcd": tag, "etcd-source": f"v{etcd}"}
 
 
-def _with_source(tags: Components) -> Components:
+def _add_etcd_source_version(tags: Components) -> Components:
     """Add the etcd version for source builds. It has the same minor version as the tag, so that builds behave like releases."""
     major, minor = version_numbers(tags["etcd"])[:2]
-    built = version_data().newest_source("etcd", f"v{major}.{minor}.")
+    built = version_data().find_newest_buildable("etcd", f"v{major}.{minor}.")
     return {**tags, "etcd-source": built or etcd_release(tags["etcd"])}

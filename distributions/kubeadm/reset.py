@@ -18,10 +18,10 @@ from sloth.api import (
     sweep_network,
 )
 
-from .hardening import removal
-from .layout import ATTEMPT, ENCRYPTION, ETCD_PKI, KUBELET_PKI, MEMBER, OWN_API_ANSWERS, PATCHES, WHY
+from .hardening import removal_steps
+from .layout import ATTEMPT_MARKER, ENCRYPTION, ETCD_PKI, JOINED_MARKER, KUBELET_PKI, OWN_API_ANSWERS, PATCHES, WHY
 from .leaving import ETCD
-from .placement import SOCKET, UNIT, USUAL, placement_of
+from .placement import SOCKET, UNIT, USUAL, get_containerd_layout
 from .text import text
 
 _MANIFESTS = "/etc/kubernetes/manifests"
@@ -37,7 +37,7 @@ _PATHS = (
 )
 
 
-def node_state(node: Node, cluster: Cluster) -> NodeState:
+def describe_node_state(node: Node, cluster: Cluster) -> NodeState:
     """Describe the files and commands of the node's cluster membership. The user's own manifests and keys are excluded."""
     stop = text(
         "stop-all.sh",
@@ -49,8 +49,8 @@ def node_state(node: Node, cluster: Cluster) -> NodeState:
     return NodeState(
         files=(
             "/var/lib/kubelet/config.yaml",
-            MEMBER,
-            ATTEMPT,
+            JOINED_MARKER,
+            ATTEMPT_MARKER,
             *(f"{folder}/{name}" for folder in (_MANIFESTS, _PKI, ETCD_PKI) for name in node_files(folder) if name != "etcd"),
             *(f"/etc/kubernetes/{name}" for name in node_files("/etc/kubernetes") if name.endswith(".conf")),
             *(f"/var/lib/kubelet/{name}" for name in ("instance-config.yaml", "kubeadm-flags.env", "*_manager_state")),
@@ -73,20 +73,20 @@ def node_state(node: Node, cluster: Cluster) -> NodeState:
     )
 
 
-def reset(node: Node, cluster: Cluster, *, is_founder: bool = False) -> Do:
+def undo_init_or_join(node: Node, cluster: Cluster, *, is_founder: bool = False) -> Do:
     """Undo an interrupted init or join, including the etcd membership."""
-    return reset_step(node_state(node, cluster), ETCD, node, cluster, is_founder=is_founder)
+    return reset_step(describe_node_state(node, cluster), ETCD, node, cluster, is_founder=is_founder)
 
 
 def stop_containers(node: Node, cluster: Cluster) -> Do:
-    layout = placement_of(node, cluster)
+    layout = get_containerd_layout(node, cluster)
     script = text("stop-containers.sh", UNIT=layout.unit, PROGRAMS=layout.programs, STATE=layout.state, ROOT=layout.root)
     return Do(title="stop the pods", run=f"(\n{mount_functions()}{script}{forget_pod_addresses()})", timeout=240.0)
 
 
 def host_paths(node: Node, cluster: Cluster) -> list[str]:
     """List the paths that kubeadm, containerd and etcd write on a host, including their binaries."""
-    layout = placement_of(node, cluster)
+    layout = get_containerd_layout(node, cluster)
     programs = [layout.placed(each).path for each in cluster.delivery.artifacts if each.path and node.role in each.roles]
     runtime = [f"/etc/systemd/system/{layout.unit}.service", layout.config, layout.root, layout.state]
     shared = ["/opt/containerd", "/run/nri"] if layout == USUAL else []
@@ -96,8 +96,8 @@ def host_paths(node: Node, cluster: Cluster) -> list[str]:
 
 def remove(node: Node, cluster: Cluster) -> Script[None]:
     """Stop the node's services and pods, and remove their mounts and network settings from the kernel."""
-    layout = placement_of(node, cluster)
-    state = node_state(node, cluster)
+    layout = get_containerd_layout(node, cluster)
+    state = describe_node_state(node, cluster)
     kill_shims = f"pkill -KILL --ns 1 --nslist pid -f '^{layout.programs}/containerd-shim-runc-v2 -namespace k8s.io '"
     yield [
         Do(
@@ -115,5 +115,5 @@ def remove(node: Node, cluster: Cluster) -> Script[None]:
         ),
         sweep_network(),
         delete_old_data_step(state),
-        *removal(node, cluster),
+        *removal_steps(node, cluster),
     ]

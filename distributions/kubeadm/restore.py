@@ -28,13 +28,13 @@ from sloth.api import (
     set_aside_step,
 )
 
-from .config import init_text
+from .config import render_init_config
 from .encryption import files
-from .failure import explained, kubeadm
+from .failure import kubeadm, run_and_diagnose
 from .joining import AS_KUBELET
 from .layout import CONFIG, ENCRYPTION, ETCD_PKI, OWN_API_ANSWERS, QUICK, WHY, image
 from .leaving import ETCD
-from .reset import node_state
+from .reset import describe_node_state
 from .server import member
 
 PATHS = (
@@ -52,12 +52,12 @@ PATHS = (
 
 def halt(node: Node, cluster: Cluster) -> Script[None]:
     """Stop the node, and move etcd's data, the keys and the manifests aside."""
-    yield set_aside_step(node_state(node, cluster), node, cluster)
+    yield set_aside_step(describe_node_state(node, cluster), node, cluster)
 
 
 def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
     """Restore the backup on a halted node."""
-    scratch = scratch_folder(node_state(node, cluster))
+    scratch = scratch_folder(describe_node_state(node, cluster))
     name = f"{node.name}=https://{node.mesh_address}:2380"
     data = (
         f"rm -rf {scratch} && (umask 077; mkdir -p {scratch}) && "
@@ -75,7 +75,7 @@ def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
         Do(title="restore the cluster's keys", run=f"(umask 022; mkdir -p {ETCD_PKI}) && {unpack}"),
         Do(title="restore the snapshot", run=data, timeout=600.0, hint=f"sloth ssh {node.name} -- df -h"),
         Do(title="switch etcd to the restored data", run=move_data),
-        Put(path=CONFIG, content=init_text(node, cluster), mode=0o600),
+        Put(path=CONFIG, content=render_init_config(node, cluster), mode=0o600),
         # CoreDNS came with the data; kubeadm takes it for one to migrate, which it cannot from a version newer than its own.
         kubeadm(
             "kubeadm init on the restored data",
@@ -88,20 +88,20 @@ def restore(node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
             title="end the leases of the former leaders",
             run=f"kubectl delete lease -n kube-system kube-controller-manager kube-scheduler --ignore-not-found {QUICK}",
         ),
-        *_identify(node),
-        *_free_pod_cidr(node, cluster),
+        *_update_provider_id(node),
+        *_clear_stale_pod_cidr(node, cluster),
         member("restored"),
     ]
-    yield from explained(steps, node.name)
+    yield from run_and_diagnose(steps, node.name)
 
 
-def _identify(node: Node) -> list[Step]:
+def _update_provider_id(node: Node) -> list[Step]:
     """Register the node again if the restored data has another machine's id, because `spec.providerID` is immutable."""
     known = node.machine.provider_id
     return [_register_again("register the node with the id of its new machine", node, "providerID", known)] if known else []
 
 
-def _free_pod_cidr(node: Node, cluster: Cluster) -> list[Step]:
+def _clear_stale_pod_cidr(node: Node, cluster: Cluster) -> list[Step]:
     """Register the node again if it had another pod CIDR at the backup. Only the pod network `mesh` ignores that field."""
     if cluster.spec.network.cni == "mesh":
         return []
@@ -137,11 +137,12 @@ def force_alone(node: Node, cluster: Cluster) -> Script[None]:
     )
     if not result.ok:
         yield [
-            keep_copy_step(node_state(node, cluster), node, cluster),
+            keep_copy_step(describe_node_state(node, cluster), node, cluster),
             Do(
                 title="restart etcd with a single member",
                 unless=f"grep -q -- --force-new-cluster {manifest}",
-                run=_edit(r"s/^\( *\)- etcd$/&\n\1- --force-new-cluster=true/", manifest) + f" && grep -q force-new {manifest}",
+                run=_render_manifest_edit(r"s/^\( *\)- etcd$/&\n\1- --force-new-cluster=true/", manifest)
+                + f" && grep -q force-new {manifest}",
             ),
             # The kubelet restarts etcd within seconds, unless it has not reached the API server since its own start, as after a
             # power cut: then it never ends the pod of the old manifest. A restarted one needs minutes without an API server.
@@ -164,7 +165,7 @@ def force_alone(node: Node, cluster: Cluster) -> Script[None]:
         Do(
             title="restore etcd's normal start",
             unless=f"! grep -q -- --force-new-cluster {manifest}",
-            run=_edit("/--force-new-cluster/d", manifest),
+            run=_render_manifest_edit("/--force-new-cluster/d", manifest),
         ),
         Wait(
             title="wait for the API server of this node",
@@ -185,7 +186,7 @@ def scratch_etcd(cluster: Cluster) -> tuple[str, str]:
     return begin, 'ctr -n k8s.io images unmount --rm "$work/image" >/dev/null 2>&1'
 
 
-def scratch_api_server() -> tuple[str, str]:
+def render_api_server_mount() -> tuple[str, str]:
     """Return the shell code that mounts the API server's image for its static binary, and the code that unmounts the image."""
     find = "ref=$(sed -n 's/^ *image: //p' /etc/kubernetes/manifests/kube-apiserver.yaml)"
     begin = f'{find}; mkdir -p "$work/server" && ctr -n k8s.io images mount "$ref" "$work/server" >/dev/null || exit 1\n'
@@ -193,7 +194,7 @@ def scratch_api_server() -> tuple[str, str]:
     return begin, 'ctr -n k8s.io images unmount --rm "$work/server" >/dev/null 2>&1'
 
 
-def _edit(change: str, manifest: str) -> str:
+def _render_manifest_edit(change: str, manifest: str) -> str:
     """Return shell code that edits a copy of the manifest elsewhere and moves it back.
 
     The kubelet runs every file in the manifest directory.
@@ -202,7 +203,7 @@ def _edit(change: str, manifest: str) -> str:
     return f"(umask 077; sed '{change}' {manifest} >{aside}) && mv {aside} {manifest}"
 
 
-def revive(node: Node, cluster: Cluster) -> Script[None]:
+def reregister_kubelet(node: Node, cluster: Cluster) -> Script[None]:
     """Restart the kubelet, which registers its node only when it starts."""
     yield Do(title="register the kubelet again", run="systemctl restart kubelet")
 

@@ -20,11 +20,11 @@ from sloth.api import (
 )
 
 from . import encryption, startup
-from .config import init_text
-from .failure import explained, kubeadm
-from .layout import ATTEMPT, CONFIG, MEMBER, OWN_API_ANSWERS, QUICK
-from .reset import reset
-from .resume import read_state
+from .config import render_init_config
+from .failure import kubeadm, run_and_diagnose
+from .layout import ATTEMPT_MARKER, CONFIG, JOINED_MARKER, OWN_API_ANSWERS, QUICK
+from .reset import undo_init_or_join
+from .resume import read_join_progress
 
 # What `kubeadm init` does after the API server answers. Each is safe to repeat.
 _LAST_PHASES = ("upload-config all", "mark-control-plane", "bootstrap-token", "kubelet-finalize all")
@@ -35,22 +35,29 @@ def first_server(node: Node, cluster: Cluster) -> Script[None]:
 
     Skips a finished node, completes a starting control plane, and repeats other interrupted attempts.
     """
-    seen = yield from read_state()
-    text = init_text(node, cluster)
+    seen = yield from read_join_progress()
+    text = render_init_config(node, cluster)
     config = Put(path=CONFIG, content=text, mode=0o600)
     if "member" in seen:
-        yield [_revive()]
-    elif "answers" in seen or (_is_starting(seen, text) and (yield from comes_up(node, _last_run()))):
-        proxy = [_phase("addon kube-proxy")] if cluster.spec.network.kube_proxy.enabled else []
-        yield [config, *[_phase(phase) for phase in _LAST_PHASES], *proxy, _dns(), _done()]
+        yield [_start_existing_control_plane()]
+    elif "answers" in seen or (_is_starting(seen, text) and (yield from comes_up(node, _wait_for_earlier_attempt()))):
+        proxy = [_run_init_phase("addon kube-proxy")] if cluster.spec.network.kube_proxy.enabled else []
+        yield [config, *[_run_init_phase(phase) for phase in _LAST_PHASES], *proxy, _install_coredns(), _mark_init_complete()]
     else:
         error = None if "left" in seen else taken_port(node, seen)
         if error:
             raise error
         # Nothing of value can be lost: no node but this one was ever a member, and its API never answered.
-        before: list[Step] = [reset(node, cluster, is_founder=True)] if "left" in seen else []
-        steps = [*before, config, *encryption.files(cluster), _init(cluster, text), _done(), *startup.learners(node, cluster)]
-        yield from explained(steps, node.name)
+        before: list[Step] = [undo_init_or_join(node, cluster, is_founder=True)] if "left" in seen else []
+        steps = [
+            *before,
+            config,
+            *encryption.files(cluster),
+            _run_kubeadm_init(cluster, text),
+            _mark_init_complete(),
+            *startup.add_etcd_learners(node, cluster),
+        ]
+        yield from run_and_diagnose(steps, node.name)
 
 
 def _is_starting(seen: list[str], text: str) -> bool:
@@ -58,35 +65,39 @@ def _is_starting(seen: list[str], text: str) -> bool:
 
     An attempt with another spec is not awaited, because the user may have corrected the cause of its failure.
     """
-    same = f"attempt {_digest(text)}" in seen
+    same = f"attempt {_hash_config(text)}" in seen
     return "started" in seen and (same or "slow" in seen)
 
 
-def _last_run() -> Wait:
+def _wait_for_earlier_attempt() -> Wait:
     title = "wait for the control plane of the last run"
     return Wait(title=title, until=API_ANSWERS_EVENTUALLY, timeout=240.0, diagnose=WHY, hint="sloth up")
 
 
-def _digest(text: str) -> str:
+def _hash_config(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def _init(cluster: Cluster, text: str) -> Do:
+def _run_kubeadm_init(cluster: Cluster, text: str) -> Do:
     command = f"kubeadm init --config {CONFIG} --skip-token-print --skip-certificate-key-print"
-    return kubeadm("kubeadm init", command, before=f"echo {_digest(text)} >{ATTEMPT}; {startup.lengthen_leases(cluster)}")
+    return kubeadm(
+        "kubeadm init",
+        command,
+        before=f"echo {_hash_config(text)} >{ATTEMPT_MARKER}; {startup.render_long_lease_patches(cluster)}",
+    )
 
 
-def _phase(name: str) -> Do:
+def _run_init_phase(name: str) -> Do:
     return Do(title=f"kubeadm init phase {name}", run=f"kubeadm init phase {name} --config {CONFIG} >/dev/null")
 
 
-def _dns() -> Do:
+def _install_coredns() -> Do:
     # A second time kubeadm would migrate it, which it cannot from a version newer than its own (built from source).
-    step = _phase("addon coredns")
+    step = _run_init_phase("addon coredns")
     return replace(step, unless=f"kubectl get deployment coredns -n kube-system {QUICK} >/dev/null 2>&1")
 
 
-def _done() -> Do:
+def _mark_init_complete() -> Do:
     return member("first")
 
 
@@ -94,13 +105,13 @@ def member(how: str) -> Do:
     """Record that this node is a member, so that later runs never reset it."""
     return Do(
         title="record the membership",
-        unless=f"[ -s {MEMBER} ]",
-        run=f"mkdir -p {MEMBER.rpartition('/')[0]} && echo {how} >{MEMBER}.new && sync {MEMBER}.new && mv {MEMBER}.new {MEMBER}"
-        f" && rm -f {ATTEMPT}",
+        unless=f"[ -s {JOINED_MARKER} ]",
+        run=f"mkdir -p {JOINED_MARKER.rpartition('/')[0]} && echo {how} >{JOINED_MARKER}.new && sync {JOINED_MARKER}.new && mv {JOINED_MARKER}.new {JOINED_MARKER}"
+        f" && rm -f {ATTEMPT_MARKER}",
     )
 
 
-def _revive() -> Step:
+def _start_existing_control_plane() -> Step:
     return Wait(
         title="wait for the API server of this node",
         until=f"systemctl is-active -q kubelet || systemctl start kubelet; {OWN_API_ANSWERS}",

@@ -12,13 +12,13 @@ from shlex import join, quote
 
 from sloth.api import LIFETIME_DAYS, WHY, Ask, Cluster, Do, Node, Step
 
-from .kubelet import brings_certificate
+from .kubelet import has_custom_certificate
 from .layout import KUBELET_PKI
 from .text import text
 
 
 def needs_signing(node: Node, cluster: Cluster) -> bool:
-    return not brings_certificate(node, cluster)
+    return not has_custom_certificate(node, cluster)
 
 
 def public_key() -> Ask:
@@ -26,12 +26,12 @@ def public_key() -> Ask:
     return Ask(title="read the kubelet's public key", run=f"openssl pkey -in {KUBELET_PKI}/kubelet.key -pubout", check=False)
 
 
-def sign(node: Node, key: str) -> Do:
+def sign_serving_certificate(node: Node, key: str) -> Do:
     names = f"subjectAltName=DNS:{node.name},IP:{node.mesh_address}"
-    return sign_key(node, key, ["extendedKeyUsage=serverAuth", names], LIFETIME_DAYS)
+    return sign_kubelet_key(node, key, ["extendedKeyUsage=serverAuth", names], LIFETIME_DAYS)
 
 
-def sign_key(node: Node, key: str, extensions: Sequence[str], days: int) -> Do:
+def sign_kubelet_key(node: Node, key: str, extensions: Sequence[str], days: int) -> Do:
     """Return the step that signs the public `key` and prints a certificate for this node's kubelet."""
     script = text("sign-kubelet.sh", NODE=node.name, EXTENSIONS=join(extensions), DAYS=str(days))
     return Do(
@@ -41,7 +41,7 @@ def sign_key(node: Node, key: str, extensions: Sequence[str], days: int) -> Do:
     )
 
 
-def install(node: Node, certificate: str) -> list[Step]:
+def install_serving_certificate(node: Node, certificate: str) -> list[Step]:
     return [
         Do(
             title="install the kubelet's certificate",

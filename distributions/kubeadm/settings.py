@@ -29,8 +29,8 @@ from sloth.api import (
 )
 
 from . import encryption
-from .config import flags, init_text
-from .etcd import with_own_image
+from .config import flags, render_init_config
+from .etcd import with_installed_image
 from .layout import CONFIG, PATCHES
 from .static_pods import running
 
@@ -46,7 +46,7 @@ _PODS = {
 _PLAIN = re.compile(r"[A-Za-z0-9._/:,=@%-]*[A-Za-z0-9._/,=@%-]\Z")
 
 
-def digest(pod: str, cluster: Cluster) -> str:
+def hash_pod_flags(pod: str, cluster: Cluster) -> str:
     """Identifies a pod's flags. The encryption of Secrets has its own digest.
 
     The API server would reload its providers by itself, but refuse a file in silence; a restart shows that it is in force.
@@ -59,45 +59,47 @@ def digest(pod: str, cluster: Cluster) -> str:
     return hashlib.sha256(json.dumps(settings).encode()).hexdigest()[:16]
 
 
-def patches(cluster: Cluster) -> list[Step]:
+def write_annotation_patches(cluster: Cluster) -> list[Step]:
     """Return the steps that write one patch per manifest. Each patch annotates the pod with the digest of its flags."""
     return [
         Put(
             path=f"{PATCHES}/{pod}1+strategic.json",
-            content=json.dumps({"metadata": {"annotations": {_ANNOTATION: digest(pod, cluster)}}}),
+            content=json.dumps({"metadata": {"annotations": {_ANNOTATION: hash_pod_flags(pod, cluster)}}}),
         )
         for pod in _PODS
     ]
 
 
-def applied(facts: Facts, cluster: Cluster) -> bool:
+def has_current_flags(facts: Facts, cluster: Cluster) -> bool:
     """Return whether every manifest was written for the spec's flags and still contains the flags."""
-    return all(_applied(pod, facts, cluster) for pod in _PODS)
+    return all(_is_pod_up_to_date(pod, facts, cluster) for pod in _PODS)
 
 
-def _applied(pod: str, facts: Facts, cluster: Cluster) -> bool:
+def _is_pod_up_to_date(pod: str, facts: Facts, cluster: Cluster) -> bool:
     seen = set(facts.get(f"kube.flags.{pod}").split())
-    return facts.get(f"kube.settings.{pod}") == digest(pod, cluster) and seen.issuperset(_plain(pod, cluster))
+    return facts.get(f"kube.settings.{pod}") == hash_pod_flags(pod, cluster) and seen.issuperset(
+        _list_unquoted_flags(pod, cluster)
+    )
 
 
-def _plain(pod: str, cluster: Cluster) -> list[str]:
+def _list_unquoted_flags(pod: str, cluster: Cluster) -> list[str]:
     settings: Mapping[str, str] = flags(_PODS[pod][0], cluster)
     return [f"--{name}={value}" for name, value in sorted(settings.items()) if _PLAIN.match(value)]
 
 
 def apply(node: Node, cluster: Cluster) -> Script[None]:
     """Recreate each component whose flags have changed, and wait until the component works before the next is recreated."""
-    checks = "; ".join(f"{{ {_in_force(pod, cluster)}; }} || echo {pod}" for pod in _PODS)
+    checks = "; ".join(f"{{ {_render_applied_check(pod, cluster)}; }} || echo {pod}" for pod in _PODS)
     stale = (yield from run_step(Ask(title="find components with other settings", run=f"{checks}; true"))).out.split()
     if not stale:
         return
-    own = Put(path=CONFIG, content=init_text(node, with_own_image(node, cluster)), mode=0o600)
-    shared = Put(path=CONFIG, content=init_text(node, cluster), mode=0o600)
+    own = Put(path=CONFIG, content=render_init_config(node, with_installed_image(node, cluster)), mode=0o600)
+    shared = Put(path=CONFIG, content=render_init_config(node, cluster), mode=0o600)
     yield [
         *encryption.files(cluster),
-        *patches(cluster),
+        *write_annotation_patches(cluster),
         own,
-        *(step for pod in stale for step in _renew(pod, node)),
+        *(step for pod in stale for step in _rewrite_manifest(pod, node)),
         *([] if own == shared else [shared]),
         Do(
             title="update the configuration for joining nodes",
@@ -108,7 +110,7 @@ def apply(node: Node, cluster: Cluster) -> Script[None]:
     ]
 
 
-def _renew(pod: str, node: Node) -> list[Step]:
+def _rewrite_manifest(pod: str, node: Node) -> list[Step]:
     return [
         Do(
             title=f"update the settings of {pod}",
@@ -119,8 +121,8 @@ def _renew(pod: str, node: Node) -> list[Step]:
     ]
 
 
-def _in_force(pod: str, cluster: Cluster) -> str:
+def _render_applied_check(pod: str, cluster: Cluster) -> str:
     """Return a shell condition that succeeds if the pod's manifest has the current digest and flags."""
     manifest = f"/etc/kubernetes/manifests/{pod}.yaml"
-    marked = f"grep -q '^ *{_ANNOTATION}: \"*{digest(pod, cluster)}\"*$' {manifest}"
-    return " && ".join([marked, *(f"grep -qx ' *- {flag}' {manifest}" for flag in _plain(pod, cluster))])
+    marked = f"grep -q '^ *{_ANNOTATION}: \"*{hash_pod_flags(pod, cluster)}\"*$' {manifest}"
+    return " && ".join([marked, *(f"grep -qx ' *- {flag}' {manifest}" for flag in _list_unquoted_flags(pod, cluster))])

@@ -59,7 +59,7 @@ def controller_flags(cluster: Cluster) -> dict[str, str]:
     return _CONTROLLER_FLAGS | ({"leader-elect-retry-period": "300ms"} if quick(cluster) else {})
 
 
-def lengthen_leases(cluster: Cluster) -> str:
+def render_long_lease_patches(cluster: Cluster) -> str:
     """Shell text before `kubeadm init`: on a slow machine, patches that give the leaders a minute to renew their leases.
 
     Scheduler and controller manager exit when a renewal takes ten seconds, and their next start starves the machine again. Slow
@@ -75,7 +75,7 @@ def lengthen_leases(cluster: Cluster) -> str:
     return f"if [ {SHELL_FACTOR} != 1 ] || {_BELOW_ONE_CPU}; then {''.join(writes)}fi; " if writes else ""
 
 
-def key_type(cluster: Cluster) -> dict[str, str]:
+def choose_key_algorithm(cluster: Cluster) -> dict[str, str]:
     """Return the key algorithm field of ClusterConfiguration.
 
     RSA keys take two seconds per node, but a user's cipher suites may need RSA.
@@ -88,7 +88,7 @@ def etcd_flags(cluster: Cluster) -> dict[str, str]:
     return {"max-learners": str(_LEARNERS)} if quick(cluster) else {}
 
 
-def learners(first: Node, cluster: Cluster) -> list[Step]:
+def add_etcd_learners(first: Node, cluster: Cluster) -> list[Step]:
     """Add the other members of a new cluster as etcd learners now.
 
     After each promotion, etcd would reject the next member for five seconds.
@@ -105,9 +105,9 @@ def learners(first: Node, cluster: Cluster) -> list[Step]:
     ]
 
 
-def patches(node: Node, cluster: Cluster) -> list[Step]:
+def write_startup_patches(node: Node, cluster: Cluster) -> list[Step]:
     """Patches for kubeadm's manifests."""
-    own = {pod: {"name": pod, "startupProbe": _PROBE, **_threads(pod, node, cluster)} for pod in PODS}
+    own = {pod: {"name": pod, "startupProbe": _PROBE, **_build_gomaxprocs_env(pod, node, cluster)} for pod in PODS}
     if has_reserve(node, cluster):  # kubeadm requests none, so the scheduler would give the same memory to other pods
         own["kube-apiserver"]["resources"] = {"requests": {"memory": "256Mi"}}
     specs = {
@@ -118,7 +118,7 @@ def patches(node: Node, cluster: Cluster) -> list[Step]:
     return [Put(path=f"{PATCHES}/{name}.json", content=json.dumps({"spec": spec})) for name, spec in specs.items()]
 
 
-def _threads(pod: str, node: Node, cluster: Cluster) -> dict[str, object]:
+def _build_gomaxprocs_env(pod: str, node: Node, cluster: Cluster) -> dict[str, object]:
     """Limit the pod to the node's share of the processors. A single API server is not limited, as everything waits for it."""
     share = node.machine.profile.cpu_share
     if not share or (pod == "kube-apiserver" and len(cluster.control_plane) == 1):

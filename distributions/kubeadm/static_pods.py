@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.api import WHY, Cluster, Do, Node, Step, Wait
 
-from .kubelet import excuse_unapproved
+from .kubelet import tolerate_pending_csr
 from .layout import ADMIN
 from .text import text
 
@@ -62,7 +62,7 @@ def running(pod: str, node: Node) -> Wait:
     )
 
 
-def hurry_kubelet(command: str) -> str:
+def render_fast_pod_restart(command: str) -> str:
     """Return shell text that runs `command`, which replaces manifests, and has their pods start without the kubelet's delays.
 
     A step before it must have shown that the kubelet survives a restart: without one, nothing would start the new pod.
@@ -72,7 +72,7 @@ def hurry_kubelet(command: str) -> str:
     return f"(\n{text('hurry-kubelet.sh', COMMAND=command, MANIFESTS=_MANIFESTS, PROCESSES=processes)})"
 
 
-def wait_for_mirrors(node: Node, cluster: Cluster) -> Wait:
+def wait_for_mirror_pods(node: Node, cluster: Cluster) -> Wait:
     """Wait until the node's static pods in the API are the current ones.
 
     A kubelet of another version may hash the same manifests differently and replace them all, while the old ones look Ready.
@@ -81,7 +81,7 @@ def wait_for_mirrors(node: Node, cluster: Cluster) -> Wait:
     current = f"(\n{text('mirrors-current.sh', NAMES=names, QUICK=ADMIN.quick)})"
     return Wait(
         title="wait until the new kubelet runs the control plane",
-        until=f"{ADMIN.own_api_answers} && {excuse_unapproved(current, node, cluster)}",
+        until=f"{ADMIN.own_api_answers} && {tolerate_pending_csr(current, node, cluster)}",
         timeout=300.0,
         every=1.0,
         diagnose=WHY,

@@ -81,7 +81,7 @@ class Rke2(K3sFamily):
 
         The API server is a pod and needs mounts for sloth's files.
         """
-        profile = {"profile": "cis"} if _hardened(cluster) else {}
+        profile = {"profile": "cis"} if _uses_cis_profile(cluster) else {}
         if not node.is_control_plane:
             return profile
         # Without these keys, the profile writes policies of its own, which nothing would read.
@@ -109,7 +109,7 @@ class Rke2(K3sFamily):
 
     def own_host(self, node: Node, cluster: Cluster) -> Sequence[Step]:
         """Return the step that creates the user `etcd`, which the CIS profile needs on control-plane nodes."""
-        return (create_etcd_user(),) if _hardened(cluster) and node.is_control_plane else ()
+        return (create_etcd_user(),) if _uses_cis_profile(cluster) and node.is_control_plane else ()
 
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
         yield from super().remove(node, cluster)
@@ -118,10 +118,10 @@ class Rke2(K3sFamily):
 
     def own_sysctl(self, cluster: Cluster) -> Mapping[str, str]:
         """Return the kernel settings for the CIS profile, which requires them to match the kubelet's defaults."""
-        return KUBELET_SYSCTL if _hardened(cluster) else {}
+        return KUBELET_SYSCTL if _uses_cis_profile(cluster) else {}
 
 
-def _hardened(cluster: Cluster) -> bool:
+def _uses_cis_profile(cluster: Cluster) -> bool:
     """Return whether RKE2's CIS profile is on.
 
     A cluster without the safe defaults has only the profile, as in earlier releases.

@@ -11,8 +11,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from sloth.config.check import schema
-from sloth.config.templates import first_spec, templates
+from sloth.config.check import build_published_schema
+from sloth.config.templates import list_spec_templates, render_starter_spec
 
 Schema = dict[str, Any]
 NAME = "sloth-kubernetes"
@@ -27,7 +27,7 @@ KEYWORDS = {
 
 
 def editor_schema() -> Schema:
-    source = schema()
+    source = build_published_schema()
     definitions = {name: convert(node) for name, node in source.pop("$defs").items()}
     return convert(source) | {"$schema": "http://json-schema.org/draft-07/schema#", "$id": URL, "definitions": definitions}
 
@@ -86,9 +86,9 @@ def write(folder: Path) -> None:
     files = {
         "catalog-entry.json": json.dumps(ENTRY, indent=2) + "\n",
         f"schemas/json/{NAME}.json": json.dumps(editor_schema(), indent=2) + "\n",
-        f"negative_test/{NAME}/unknown-field.yaml": pragma + first_spec("demo").replace("count:", "cuont:"),
-        f"negative_test/{NAME}/unknown-addon.yaml": pragma + first_spec("demo") + "  addons: [{name: nothing}]\n",
-        **{f"test/{NAME}/{name}.yaml": pragma + first_spec("demo", name) for name in templates()},
+        f"negative_test/{NAME}/unknown-field.yaml": pragma + render_starter_spec("demo").replace("count:", "cuont:"),
+        f"negative_test/{NAME}/unknown-addon.yaml": pragma + render_starter_spec("demo") + "  addons: [{name: nothing}]\n",
+        **{f"test/{NAME}/{name}.yaml": pragma + render_starter_spec("demo", name) for name in list_spec_templates()},
     }
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)

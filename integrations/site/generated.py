@@ -13,9 +13,9 @@ from typing import Any
 from typer.main import get_command
 
 from sloth.catalogue.folder import catalogue
-from sloth.catalogue.reference import declarations
+from sloth.catalogue.reference import render_reference_section
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.help import help_of, overview
+from sloth.cli.kube.help import format_subcommand_help, overview
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from sloth.runtime.help_text import PANEL
@@ -24,7 +24,7 @@ from tools.release.manual import list_commands
 
 def render_appendices() -> dict[str, str]:
     """Markdown by the path of the page that it continues."""
-    addons = {f"addons/{each.name}/README.md": declarations(each) for each in catalogue()}
+    addons = {f"addons/{each.name}/README.md": render_reference_section(each) for each in catalogue()}
     return {"docs/reference/commands.md": "\n".join([*_render_commands(), *_render_kube_verbs()]), **addons}
 
 
@@ -63,7 +63,7 @@ def _escape(text: str) -> str:
 def _render_kube_verbs() -> Iterator[str]:
     yield f"## `sloth kube`\n\n```\n{overview()}```\n"  # loads the verbs
     for name, verb in sorted(VERBS.items()):
-        yield f"### `sloth kube {name}`\n\n```\n{help_of(Parser(verb))}```\n"
+        yield f"### `sloth kube {name}`\n\n```\n{format_subcommand_help(Parser(verb))}```\n"
 
 
 if __name__ == "__main__":

@@ -26,7 +26,7 @@ from sloth.api import (
 from . import ecr
 
 # Pulumi's AWS plugin prefers these variables to AWS_PROFILE (aws-sdk-go-v2, config/resolve_credentials.go).
-_BEFORE_PROFILE = ("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_WEB_IDENTITY_TOKEN_FILE")
+_OVERRIDES_PROFILE = ("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY", "AWS_WEB_IDENTITY_TOKEN_FILE")
 
 
 class Aws(Cloud):
@@ -70,7 +70,7 @@ class Aws(Cloud):
     ssh_keys = {"aws:ec2/keyPair:KeyPair": "publicKey"}
     credentials = (
         Credential("AWS_PROFILE", "profile", "Profile of ~/.aws", secret=False, ways=("profile",),
-                   also=("AWS_DEFAULT_PROFILE",), rivals=_BEFORE_PROFILE),
+                   also=("AWS_DEFAULT_PROFILE",), rivals=_OVERRIDES_PROFILE),
         Credential("AWS_ACCESS_KEY_ID", "accessKeyId", "Access key id", ways=("key",), identity=True, rivals=("AWS_ACCESS_KEY",)),
         Credential("AWS_SECRET_ACCESS_KEY", "secretAccessKey", "Secret access key", ways=("key",), rivals=("AWS_SECRET_KEY",)),
         Credential("AWS_SESSION_TOKEN", "sessionToken", "Session token of a temporary key", needed=False, ways=("key",)),
@@ -129,7 +129,7 @@ class Aws(Cloud):
 
     def node_rights(self, spec: ClusterSpec, pool: PoolSpec) -> list[str] | None:
         """List the pool's IAM policies, plus the policy for pulling from ECR if that is enabled."""
-        pulls = [ecr.pull_policy(self.home(spec))] if self.credential_provider(spec) else []
+        pulls = [ecr.get_pull_policy_arn(self.home(spec))] if self.credential_provider(spec) else []
         return list(dict.fromkeys([*(self.node_role(pool) or ()), *pulls])) or None
 
     def credential_provider(self, spec: ClusterSpec) -> CredentialProvider | None:

@@ -28,39 +28,39 @@ _GROUP = "aws:ec2/securityGroup:SecurityGroup"
 _CONTROLLER_MARKS = ("kubernetes.io/rule/nlb/", "elbv2.k8s.aws/")
 
 
-def correct(live: LiveStack) -> Corrections:
+def compute_corrections(live: LiveStack) -> Corrections:
     """Return the corrections for properties that depend on the live resources."""
-    return {**add_zones(live), **close_services(live)}
+    return {**add_balancer_zones(live), **prune_service_rules(live)}
 
 
-def close_services(live: LiveStack) -> Corrections:
+def prune_service_rules(live: LiveStack) -> Corrections:
     """Remove the rules that aws-ccm would not write from the security group for Services. Without aws-ccm, remove all rules."""
-    rules = _service_rules(live)
-    kept = [rule for rule in map(_controllers_part, rules) if rule] if live.plan.ccm else []
+    rules = _get_service_rules(live)
+    kept = [rule for rule in map(_keep_controller_sources, rules) if rule] if live.plan.ccm else []
     return {} if kept == rules else {"services": {"ingress": kept}}
 
 
-def _controllers_part(rule: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def _keep_controller_sources(rule: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Return the part of a rule that allows a load balancer, or None.
 
     Ports prove nothing, because users open NodePorts and a health check may use any port.
     """
-    if _is_like_classic(rule):
+    if _is_classic_balancer_rule(rule):
         return {**rule, **{key: [] for key in ("cidrBlocks", "ipv6CidrBlocks", "prefixListIds") if rule.get(key)}}
     return rule if (rule.get("description") or "").startswith(_CONTROLLER_MARKS) else None
 
 
-def _is_like_classic(rule: Mapping[str, Any]) -> bool:
+def _is_classic_balancer_rule(rule: Mapping[str, Any]) -> bool:
     """Return whether a rule allows all traffic from a group, as aws-ccm's undescribed rule for a Classic balancer does."""
     return rule["protocol"] == "-1" and bool(rule.get("securityGroups"))
 
 
-def _service_rules(live: LiveStack) -> list[Mapping[str, Any]]:
+def _get_service_rules(live: LiveStack) -> list[Mapping[str, Any]]:
     group = live.resources.get("services")
     return (group.properties.get("ingress") or []) if group else []
 
 
-def add_zones(live: LiveStack) -> Corrections:
+def add_balancer_zones(live: LiveStack) -> Corrections:
     """Add the subnet of each control plane's zone to the load balancer, which sends nothing to targets in other zones."""
     balancer = live.resources.get("api")
     if balancer is None:
@@ -73,7 +73,7 @@ def add_zones(live: LiveStack) -> Corrections:
     return {"api": {"subnets": sorted(present | needed)}}
 
 
-def find_routes(table: LiveResource) -> Iterator[AddedEntry]:
+def find_added_routes(table: LiveResource) -> Iterator[AddedEntry]:
     """Find routes other than the default route, such as a route to a peered VPC."""
     if not table.token.endswith(":RouteTable"):
         return
@@ -84,7 +84,7 @@ def find_routes(table: LiveResource) -> Iterator[AddedEntry]:
             yield AddedEntry("route", f"{destination} of {table.id}", "routes", given)
 
 
-def find_policies(resources: Sequence[LiveResource]) -> Iterator[Addition]:
+def find_added_policies(resources: Sequence[LiveResource]) -> Iterator[Addition]:
     """Find the policies that others have given to the cluster's roles."""
     parts = [item.properties for item in resources if item.token.endswith((":RolePolicyAttachment", ":RolePolicy"))]
     own = {(part.get("role"), part.get("policyArn") or part.get("name")) for part in parts}
@@ -98,15 +98,15 @@ def find_policies(resources: Sequence[LiveResource]) -> Iterator[Addition]:
 
 def find_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
     """List what others have added to the security group for Services and to the API's load balancer."""
-    return [*_admitted_groups(live, reader), *_balancer_additions(live, reader)]
+    return [*_find_allowed_groups(live, reader), *_find_balancer_additions(live, reader)]
 
 
-def _admitted_groups(live: LiveStack, reader: CloudReader) -> list[Addition]:
+def _find_allowed_groups(live: LiveStack, reader: CloudReader) -> list[Addition]:
     """List the security groups that may reach all ports but lack the controller's tag.
 
     These groups stay allowed, because a Service can bring its own group.
     """
-    admitted = {group for rule in _service_rules(live) if _is_like_classic(rule) for group in rule["securityGroups"]}
+    admitted = {group for rule in _get_service_rules(live) if _is_classic_balancer_rule(rule) for group in rule["securityGroups"]}
     if not (admitted and live.plan.ccm):
         return []
     import pulumi_aws as aws
@@ -143,19 +143,19 @@ def list_network_users(ours: Sequence[Found], reader: CloudReader) -> list[Found
     return list(reader.ask(list_users))
 
 
-def _balancer_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
+def _find_balancer_additions(live: LiveStack, reader: CloudReader) -> list[Addition]:
     """List added listeners and targets through the Elastic Load Balancing API, because Pulumi has no function for that."""
     if "api" not in live.resources:
         return []
-    with _asking_balancers(live, reader) as client:
-        return list(_balancer_parts(live, client))
+    with _open_elb_client(live, reader) as client:
+        return list(_list_extra_balancer_parts(live, client))
 
 
 def find_lost_listener(live: LiveStack, reader: CloudReader) -> dict[tuple[str, str], str]:
     """Find the API's listener if Pulumi's state lacks it, because a port can have only one listener."""
     if "api" not in live.resources or "api-listener" in live.resources:
         return {}
-    with _asking_balancers(live, reader) as client:
+    with _open_elb_client(live, reader) as client:
         own = [listener for listener in _list_listeners(live, client) if _is_own_listener(listener, live)]
     return {("aws:lb/listener:Listener", "api-listener"): own[0]["ListenerArn"]} if own else {}
 
@@ -174,7 +174,7 @@ def _list_listeners(live: LiveStack, client: Any) -> Iterator[Mapping[str, Any]]
 
 
 @contextmanager
-def _asking_balancers(live: LiveStack, reader: CloudReader) -> Iterator[Any]:
+def _open_elb_client(live: LiveStack, reader: CloudReader) -> Iterator[Any]:
     """Yield an Elastic Load Balancing client. Raises LookupError, also if a request of the client fails."""
     try:
         from botocore.exceptions import BotoCoreError, ClientError
@@ -182,13 +182,13 @@ def _asking_balancers(live: LiveStack, reader: CloudReader) -> Iterator[Any]:
         raise LookupError("boto3 is missing: install sloth's extra `aws` again") from None
     region = live.resources["api"].id.split(":")[3]  # of its ARN
     try:
-        with closing(_client(reader, region)) as client:
+        with closing(_create_elb_client(reader, region)) as client:
             yield client
     except (BotoCoreError, ClientError, ValueError) as error:
         raise LookupError(str(error)) from None
 
 
-def _balancer_parts(live: LiveStack, client: Any) -> Iterator[Addition]:
+def _list_extra_balancer_parts(live: LiveStack, client: Any) -> Iterator[Addition]:
     balancer = live.resources["api"]
     for listener in _list_listeners(live, client):
         if not _is_own_listener(listener, live):
@@ -203,7 +203,7 @@ def _balancer_parts(live: LiveStack, client: Any) -> Iterator[Addition]:
                 yield Addition("target", f"{target['Id']}:{target['Port']} of {group.id}")
 
 
-def _client(reader: CloudReader, region: str) -> Any:
+def _create_elb_client(reader: CloudReader, region: str) -> Any:
     from botocore.config import Config
 
     endpoint = reader.endpoint("", "AWS_ENDPOINT_URL_ELASTIC_LOAD_BALANCING_V2", "AWS_ENDPOINT_URL")
@@ -215,9 +215,9 @@ def _client(reader: CloudReader, region: str) -> Any:
 
 
 RULES = DriftRules(
-    corrections=correct,
-    entries=find_routes,
-    attached=find_policies,
+    corrections=compute_corrections,
+    entries=find_added_routes,
+    attached=find_added_policies,
     additions=find_additions,
     protections=PROTECTIONS,
     pinned={"aws:lb/loadBalancer:LoadBalancer": "subnets"},  # or `subnetMappings`

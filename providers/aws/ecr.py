@@ -40,7 +40,7 @@ PROVIDER = CredentialProvider(
 )
 
 
-def pull_policy(region: str) -> str:
+def get_pull_policy_arn(region: str) -> str:
     """Return the ARN of AWS's policy that allows pulls, but neither pushes nor listings."""
     partition = next((name for start, name in _PARTITIONS.items() if region.startswith(start)), "aws")
     return f"arn:{partition}:iam::aws:policy/AmazonEC2ContainerRegistryPullOnly"

@@ -12,7 +12,7 @@ import pulumi_aws as aws
 
 from sloth.api import ANYWHERE, CLUSTER_TAG, Cloud, CloudPlan, ClusterSpec, ConfigError, ManagedPlan, answers, one
 
-_ABSENT = "NotFound|no matching|Malformed"
+_NOT_FOUND = "NotFound|no matching|Malformed"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -32,14 +32,14 @@ def has_public_subnet(keys: Iterable[str]) -> bool:
     return any(key.startswith("public-") for key in keys)
 
 
-def shared_ids(plan: CloudPlan) -> dict[str, str]:
+def get_network_ids(plan: CloudPlan) -> dict[str, str]:
     """Return the ids of VPC and subnets. Raises ConfigError if a node would lack its subnet."""
-    network = _read(plan.existing)
+    network = _read_network(plan.existing)
     needs = {subnet_key(server.location, public=server.public): server.name for server in plan.servers}
-    needs |= _balancer_needs(network, [server.location for server in plan.servers if server.name in plan.balance])
+    needs |= _list_balancer_subnets(network, [server.location for server in plan.servers if server.name in plan.balance])
     if isinstance(plan, ManagedPlan):
         needs |= {subnet_key(zone, public=pool.public): f"pool {pool.pool}" for pool in plan.pools for zone in pool.locations}
-    problems = network.problems or list(_find_missing(network, needs))
+    problems = network.problems or list(_find_missing_subnets(network, needs))
     if problems:
         raise ConfigError(
             "cloud/existing-network",
@@ -53,7 +53,7 @@ def shared_ids(plan: CloudPlan) -> dict[str, str]:
 
 def find_problems(cloud: Cloud, spec: ClusterSpec) -> list[str]:
     """Check the network for all that the spec may create, also in the zones to which a pool falls back."""
-    network = _read(cloud.options(spec)["existing"])
+    network = _read_network(cloud.options(spec)["existing"])
     if network.problems:
         return network.problems
     needs: dict[str, str] = {}
@@ -61,8 +61,8 @@ def find_problems(cloud: Cloud, spec: ClusterSpec) -> list[str]:
         zones = cloud.choices(spec, pool, "location")
         needs |= {subnet_key(zone, public=pool.options.get("public", True)): f"pool {pool.name}" for zone in zones}
         if pool.role == "control-plane" and spec.kubernetes.load_balancer == "provider":
-            needs |= _balancer_needs(network, zones)
-    problems = [*_find_missing(network, needs), *_check_groups(network, cloud, spec)]
+            needs |= _list_balancer_subnets(network, zones)
+    problems = [*_find_missing_subnets(network, needs), *_check_security_groups(network, cloud, spec)]
     inner = {"spec.network.services": spec.network.services}
     if spec.kubernetes.distribution == "eks":
         problems += _check_for_eks(network, needs)
@@ -71,14 +71,14 @@ def find_problems(cloud: Cloud, spec: ClusterSpec) -> list[str]:
     return [*problems, *_check_addresses(network, cloud.cidr(spec), inner)]
 
 
-def _read(existing: Mapping[str, Any]) -> _Network:
-    vpc = one(_ABSENT, aws.ec2.get_vpc, id=existing["vpc"])
+def _read_network(existing: Mapping[str, Any]) -> _Network:
+    vpc = one(_NOT_FOUND, aws.ec2.get_vpc, id=existing["vpc"])
     if vpc is None:
         return _Network(vpc=None, subnets={}, problems=[f"{existing['vpc']} was not found in this account and region"])
     problems = []
     if CLUSTER_TAG in (vpc.tags or {}):
         problems.append(f"{vpc.id} belongs to the cluster {vpc.tags[CLUSTER_TAG]}, and `sloth down` deletes it with that one")
-    found = answers({ident: partial(_read_subnet, vpc, ident) for ident in existing["subnets"]}, _ABSENT)
+    found = answers({ident: partial(_read_subnet, vpc, ident) for ident in existing["subnets"]}, _NOT_FOUND)
     problems += [f"{ident} was not found in {vpc.id}" for ident in existing["subnets"] if ident not in found]
     subnets: dict[str, Any] = {}
     for key, subnet in found.values():
@@ -102,19 +102,19 @@ def _describe(key: str) -> str:
     return f"a {kind} subnet in {zone}"
 
 
-def _balancer_needs(network: _Network, zones: Iterable[str]) -> dict[str, str]:
+def _list_balancer_subnets(network: _Network, zones: Iterable[str]) -> dict[str, str]:
     """List the subnets that the API's load balancer needs to reach control-plane nodes in `zones`."""
     return {subnet_key(zone, public=has_public_subnet(network.subnets)): "the API's load balancer" for zone in zones}
 
 
-def _find_missing(network: _Network, needs: Mapping[str, str]) -> Iterator[str]:
+def _find_missing_subnets(network: _Network, needs: Mapping[str, str]) -> Iterator[str]:
     for key, user in needs.items():
         if key not in network.subnets:
             advice = ", or `public: false`" if key.startswith("public-") and user.startswith("pool ") else ""
             yield f"{user} needs {_describe(key)}{advice}"
 
 
-def _check_groups(network: _Network, cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
+def _check_security_groups(network: _Network, cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
     wanted = {ident for pool in cloud.pools(spec) for ident in cloud.node_groups(spec, pool)}
     if not wanted:
         return

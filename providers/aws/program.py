@@ -11,7 +11,7 @@ import pulumi_aws as aws
 
 from sloth.api import ANYWHERE, CloudPlan, ServerPlan, Shared, fitting, owning, user_data
 
-from .existing import has_public_subnet, shared_ids, subnet_key
+from .existing import get_network_ids, has_public_subnet, subnet_key
 from .roles import declare_profile
 
 # The next `sloth up` recreates it; one that is only stopped would stay away.
@@ -24,20 +24,22 @@ def ground(plan: CloudPlan, *, managed: bool = True) -> Shared:
     Every zone gets a subnet, because subnets are free and a node in a new zone then does not change the other nodes.
     """
     if plan.existing:
-        return shared_ids(plan)
-    vpc = aws.ec2.Vpc(**_named(plan, "network"), cidr_block=plan.network, enable_dns_hostnames=True)
-    way_out = aws.ec2.InternetGateway(**_named(plan, "internet"), vpc_id=vpc.id)
+        return get_network_ids(plan)
+    vpc = aws.ec2.Vpc(**_build_name_and_tags(plan, "network"), cidr_block=plan.network, enable_dns_hostnames=True)
+    way_out = aws.ec2.InternetGateway(**_build_name_and_tags(plan, "internet"), vpc_id=vpc.id)
     # No local or wavelength zones: they are rented apart and lack half of the sizes.
     usual = [{"name": "opt-in-status", "values": ["opt-in-not-required"]}]
     zones = sorted(aws.get_availability_zones(state="available", filters=usual).names)
-    public = _subnets(plan, "public", vpc, zones, managed, gateway_id=way_out.id)
+    public = _declare_subnets(plan, "public", vpc, zones, managed, gateway_id=way_out.id)
     private = {}
     if plan.private:
-        address = aws.ec2.Eip(**_named(plan, "nat-address"), domain="vpc", opts=pulumi.ResourceOptions(depends_on=[way_out]))
+        address = aws.ec2.Eip(
+            **_build_name_and_tags(plan, "nat-address"), domain="vpc", opts=pulumi.ResourceOptions(depends_on=[way_out])
+        )
         # Where nodes are: some zones have no NAT gateways. It stays there, whoever comes and goes.
         nat_args = {"subnet_id": public[f"public-{plan.location}"], "opts": pulumi.ResourceOptions(ignore_changes=["subnetId"])}
-        nat = aws.ec2.NatGateway(**_named(plan, "nat"), allocation_id=address.id, **nat_args)
-        private = _subnets(plan, "private", vpc, zones, managed, nat_gateway_id=nat.id)
+        nat = aws.ec2.NatGateway(**_build_name_and_tags(plan, "nat"), allocation_id=address.id, **nat_args)
+        private = _declare_subnets(plan, "private", vpc, zones, managed, nat_gateway_id=nat.id)
     return {**public, **private, "vpc": vpc.id}
 
 
@@ -47,23 +49,23 @@ def network(plan: CloudPlan) -> Shared:
     # AWS keeps names that begin with `sg-` for itself.
     name = f"nodes-{plan.cluster}" if plan.cluster.startswith("sg-") else plan.named("nodes")
     about = {"name": name, "description": "Nodes of the cluster", "vpc_id": shared["vpc"]}
-    out = [_rule("everything", "-1", ANYWHERE, 0)]
-    group = aws.ec2.SecurityGroup(**_named(plan, "nodes"), **about, ingress=_rules(plan), egress=out)
+    out = [_build_rule("everything", "-1", ANYWHERE, 0)]
+    group = aws.ec2.SecurityGroup(**_build_name_and_tags(plan, "nodes"), **about, ingress=_rules(plan), egress=out)
     owning(group, defaults=["egress"])
-    key = aws.ec2.KeyPair(**_named(plan, "key"), key_name=plan.named("key"), public_key=plan.ssh_public_key)
+    key = aws.ec2.KeyPair(**_build_name_and_tags(plan, "key"), key_name=plan.named("key"), public_key=plan.ssh_public_key)
     # Seven instances per zone at most: enough for control planes; workers are left out, Kubernetes bears the loss of one.
-    spread = aws.ec2.PlacementGroup(**_named(plan, "spread"), name=plan.named("spread"), strategy="spread")
+    spread = aws.ec2.PlacementGroup(**_build_name_and_tags(plan, "spread"), name=plan.named("spread"), strategy="spread")
     profiles = {f"profile-{pool}": declare_profile(plan, pool, labels(plan)) for pool in plan.roles}
-    services = {"services": _services_group(plan, f"{name}.services", shared["vpc"])} if plan.existing else {}
+    services = {"services": _declare_services_group(plan, f"{name}.services", shared["vpc"])} if plan.existing else {}
     return {**shared, **profiles, **services, "group": group.id, "key": key.key_name, "spread": spread.name}
 
 
-def _services_group(plan: CloudPlan, name: str, vpc: Any) -> Any:
+def _declare_services_group(plan: CloudPlan, name: str, vpc: Any) -> Any:
     """Declare the security group in which aws-ccm allows its load balancers. A rule for the whole VPC would allow other hosts.
 
     It exists without the addon too, because it cannot be deleted while an instance has it. drift.py checks its rules.
     """
-    about = _named(plan, "services")
+    about = _build_name_and_tags(plan, "services")
     if plan.ccm:
         about["tags"][f"kubernetes.io/cluster/{plan.cluster}"] = "shared"
     return aws.ec2.SecurityGroup(**about, name=name, description="Load balancers of Services", vpc_id=vpc).id
@@ -71,10 +73,10 @@ def _services_group(plan: CloudPlan, name: str, vpc: Any) -> Any:
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
     """Declare one instance and its volumes."""
-    tags = _named(plan, server.name, server.name)["tags"]
+    tags = _build_name_and_tags(plan, server.name, server.name)["tags"]
     size = server.disk or int(plan.options.get("disk") or 40)
     system = {"encrypted": True, "volume_type": "gp3", "volume_size": size, "tags": tags}
-    disks = [_volume(plan, server, index) for index in range(len(server.volumes))]
+    disks = [_declare_volume(plan, server, index) for index in range(len(server.volumes))]
     made = aws.ec2.Instance(
         server.name,
         ami=server.image,
@@ -82,7 +84,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         tags={**tags, f"kubernetes.io/cluster/{plan.cluster}": "shared"} if plan.ccm else tags,  # aws-ccm sees no others
         subnet_id=shared[subnet_key(server.location, public=server.public)],
         associate_public_ip_address=server.public,
-        vpc_security_group_ids=_list_groups(plan, server, shared),
+        vpc_security_group_ids=_list_security_groups(plan, server, shared),
         iam_instance_profile=shared[f"profile-{server.pool}"] if server.pool in plan.roles else None,
         key_name=shared["key"],
         placement_group=shared["spread"] if server.role == "control-plane" else None,
@@ -111,7 +113,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     return {"id": made.id, "address": address if server.public else "", "private_address": made.private_ip}
 
 
-def _list_groups(plan: CloudPlan, server: ServerPlan, shared: Shared) -> list[Any]:
+def _list_security_groups(plan: CloudPlan, server: ServerPlan, shared: Shared) -> list[Any]:
     """List an instance's security groups: sloth's, then those of the spec."""
     own = [shared["group"], shared["services"]] if plan.existing else [shared["group"]]
     return [*own, *plan.groups.get(server.pool, ())]
@@ -120,14 +122,14 @@ def _list_groups(plan: CloudPlan, server: ServerPlan, shared: Shared) -> list[An
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
     """Declare the API's load balancer for TCP 6443. It is in the nodes' security group, whose API rule applies to it."""
     made = aws.lb.LoadBalancer(  # without a name: 32 characters are too few for that of every cluster
-        **_named(plan, "api"),
+        **_build_name_and_tags(plan, "api"),
         load_balancer_type="network",
         security_groups=[shared["group"]],
         enable_cross_zone_load_balancing=True,
-        **_place_balancer(plan, shared),
+        **_choose_balancer_subnets(plan, shared),
     )
     targets = aws.lb.TargetGroup(
-        **_named(plan, "api-targets"),
+        **_build_name_and_tags(plan, "api-targets"),
         vpc_id=shared["vpc"],
         port=6443,
         protocol="TCP",
@@ -140,13 +142,13 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     owning(targets, defaults=["healthCheck.interval"], needed=["proxyProtocolV2"])
     # Their ids are their ARNs, and the only outputs that the plan of an update always knows.
     forward = {"port": 6443, "protocol": "TCP", "default_actions": [{"type": "forward", "target_group_arn": targets.id}]}
-    aws.lb.Listener(**_named(plan, "api-listener"), load_balancer_arn=made.id, **forward)
+    aws.lb.Listener(**_build_name_and_tags(plan, "api-listener"), load_balancer_arn=made.id, **forward)
     for name, item in servers.items():
         aws.lb.TargetGroupAttachment(f"{name}-target", target_group_arn=targets.id, target_id=item["id"], port=6443)
     return made.dns_name
 
 
-def _place_balancer(plan: CloudPlan, shared: Shared) -> dict[str, Any]:
+def _choose_balancer_subnets(plan: CloudPlan, shared: Shared) -> dict[str, Any]:
     if plan.existing:
         public = has_public_subnet(shared)
         keys = [key for key in sorted(shared) if key.startswith(subnet_key("", public=public))]
@@ -157,15 +159,15 @@ def _place_balancer(plan: CloudPlan, shared: Shared) -> dict[str, Any]:
     return {"subnets": subnets, "opts": pulumi.ResourceOptions(ignore_changes=["subnets"])}
 
 
-def _subnets(plan: CloudPlan, kind: str, vpc: Any, zones: list[str], managed: bool, **gateway: Any) -> dict[str, Any]:
+def _declare_subnets(plan: CloudPlan, kind: str, vpc: Any, zones: list[str], managed: bool, **gateway: Any) -> dict[str, Any]:
     """Declare a subnet and its route in each zone. The zone's letter determines the subnet's address range."""
-    table = aws.ec2.RouteTable(**_named(plan, kind), vpc_id=vpc.id, routes=[{"cidr_block": ANYWHERE[0], **gateway}])
+    table = aws.ec2.RouteTable(**_build_name_and_tags(plan, kind), vpc_id=vpc.id, routes=[{"cidr_block": ANYWHERE[0], **gateway}])
     parts = list(ip_network(plan.network).subnets(prefixlen_diff=5))
     made = {}
     for zone in zones:
         name, part = f"{kind}-{zone}", ord(zone[-1]) - ord("a") + (16 if kind == "private" else 0)
         subnet_args = {"vpc_id": vpc.id, "availability_zone": zone, "cidr_block": str(parts[part])}
-        about = _named(plan, name)
+        about = _build_name_and_tags(plan, name)
         if managed:  # its node groups take addresses as the subnet says, and its controllers find subnets by this tag
             about["map_public_ip_on_launch"] = kind == "public"
             about["tags"][f"kubernetes.io/role/{'elb' if kind == 'public' else 'internal-elb'}"] = "1"
@@ -175,9 +177,9 @@ def _subnets(plan: CloudPlan, kind: str, vpc: Any, zones: list[str], managed: bo
     return made
 
 
-def _volume(plan: CloudPlan, server: ServerPlan, index: int) -> Any:
+def _declare_volume(plan: CloudPlan, server: ServerPlan, index: int) -> Any:
     volume = server.volumes[index]
-    named = _named(plan, f"{server.name}-{volume.name}", server.name)
+    named = _build_name_and_tags(plan, f"{server.name}-{volume.name}", server.name)
     made = aws.ebs.Volume(**named, availability_zone=server.location, size=volume.size, type="gp3", encrypted=True)
     return owning(made, defaults=["type"])
 
@@ -186,19 +188,19 @@ def _rules(plan: CloudPlan) -> list[Any]:
     """Return the rules for allowed incoming traffic. The security group blocks the rest, also from inside the VPC."""
     rules = {
         # Private nodes are reached through public ones; the balancer asks from inside.
-        "jump": _rule("SSH among nodes", "tcp", (), 22, itself=True),
-        "api": _rule("Kubernetes API", "tcp", (), 6443, itself=True),
+        "jump": _build_rule("SSH among nodes", "tcp", (), 22, itself=True),
+        "api": _build_rule("Kubernetes API", "tcp", (), 6443, itself=True),
     }
     for rule in plan.firewall_rules():
         sources = rule.v4 if rule.protocol == "icmp" else rule.sources  # ICMP of IPv6 is another protocol
-        rules[rule.name] = _rule(rule.text, rule.protocol, sources, rule.port or -1, itself=rule.name == "api")
-    node_ports = {**_rule("NodePorts", "tcp", [plan.network], 30000), "to_port": 32767}
+        rules[rule.name] = _build_rule(rule.text, rule.protocol, sources, rule.port or -1, itself=rule.name == "api")
+    node_ports = {**_build_rule("NodePorts", "tcp", [plan.network], 30000), "to_port": 32767}
     services = [node_ports] if plan.ccm and not plan.existing else []
     order = ("mesh", "icmp", "ssh", "jump", "api", *(rule.name for rule in plan.port_rules()))
     return [rules[name] for name in order if name in rules] + services
 
 
-def _rule(what: str, protocol: str, sources: Sequence[str], port: int, *, itself: bool = False) -> dict[str, Any]:
+def _build_rule(what: str, protocol: str, sources: Sequence[str], port: int, *, itself: bool = False) -> dict[str, Any]:
     old, new = [cidr for cidr in sources if ":" not in cidr], [cidr for cidr in sources if ":" in cidr]
     return {
         "description": what,
@@ -211,7 +213,7 @@ def _rule(what: str, protocol: str, sources: Sequence[str], port: int, *, itself
     }
 
 
-def _named(plan: CloudPlan, name: str, node: str = "") -> dict[str, Any]:
+def _build_name_and_tags(plan: CloudPlan, name: str, node: str = "") -> dict[str, Any]:
     """Logical name and tags of a resource; the console shows the tag `Name`."""
     return {"resource_name": name, "tags": {**labels(plan, node), "Name": plan.named(name)}}
 

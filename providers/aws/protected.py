@@ -12,32 +12,32 @@ def describe_instance_protection(ident: str, instance: Any) -> str:
 
     Stop protection also forbids termination (EC2 user guide, ec2-stop-protection).
     """
-    return _lift_instance(
+    return _unprotect_instance_command(
         ident, instance.availability_zone, termination=instance.disable_api_termination, stop=instance.disable_api_stop
     )
 
 
 def describe_balancer_protection(arn: str, balancer: Any) -> str:
     """Return the command that turns off a load balancer's deletion protection, or "" if it is unprotected or not found."""
-    return _lift_balancer(arn) if balancer is not None and balancer.enable_deletion_protection else ""
+    return _unprotect_balancer_command(arn) if balancer is not None and balancer.enable_deletion_protection else ""
 
 
 def _describe_live_instance(instance: LiveResource) -> str:
     values = instance.properties
     flags = {"termination": values.get("disableApiTermination"), "stop": values.get("disableApiStop")}
-    return _lift_instance(instance.id, values["availabilityZone"], **flags)
+    return _unprotect_instance_command(instance.id, values["availabilityZone"], **flags)
 
 
 def _describe_live_balancer(balancer: LiveResource) -> str:
-    return _lift_balancer(balancer.id) if balancer.properties.get("enableDeletionProtection") else ""
+    return _unprotect_balancer_command(balancer.id) if balancer.properties.get("enableDeletionProtection") else ""
 
 
-def _lift_instance(ident: str, zone: str, **flags: object) -> str:
+def _unprotect_instance_command(ident: str, zone: str, **flags: object) -> str:
     start = f"aws ec2 modify-instance-attribute --region {zone[:-1]} --instance-id {ident}"
     return " && ".join(f"{start} --no-disable-api-{name}" for name, is_on in flags.items() if is_on)
 
 
-def _lift_balancer(arn: str) -> str:
+def _unprotect_balancer_command(arn: str) -> str:
     which = f"--region {arn.split(':')[3]} --load-balancer-arn {arn}"
     return f"aws elbv2 modify-load-balancer-attributes {which} --attributes Key=deletion_protection.enabled,Value=false"
 

@@ -47,20 +47,20 @@ _KINDS: dict[str, tuple[Any, str, bool]] = {
     "launch-template": ("resource", "aws:ec2/launchTemplate:LaunchTemplate", False),
     "key-pair": ("ssh key", "aws:ec2/keyPair:KeyPair", False),
 }
-_STANDARD = r"([acdhimrtz]|im|is)\d"  # types whose families share a quota: A, C, D, H, I, M, R, T, Z
+_STANDARD_FAMILIES = r"([acdhimrtz]|im|is)\d"  # types whose families share a quota: A, C, D, H, I, M, R, T, Z
 _BY_NAME = ("placement-group", "key-pair")  # the engine imports these by their names, which sloth puts into the tag too
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     """List all resources with the tag of sloth or of the Kubernetes controllers."""
-    alive = _alive(spec.name)
+    alive = _list_existing_ids(spec.name)
     answer = aws.resourcegroupstaggingapi.get_resources(tag_filters=[{"key": CLUSTER_TAG, "values": [spec.name]}])
     found = []
     for row in answer.resource_tag_mapping_lists:
-        kind, ident = _split(row.resource_arn)
+        kind, ident = _parse_arn(row.resource_arn)
         if kind in _KINDS and ident in alive.get(kind, {ident}):
             found.append(_found(kind, ident, dict(row.tags or {})))
-    found = _without_predecessors(found)
+    found = _drop_deleted_namesakes(found)
     if list_keeping_pools(spec, cloud.name) or any(map(is_kept, found)):
         found = [*(item for item in found if not is_kept(item)), *_list_kept_addresses(spec.name)]
     vpcs = [item for item in found if item.kind == "network"]
@@ -68,7 +68,7 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     servers = [item for item in found if item.kind == "server"]
     instances = {item.id: aws.ec2.get_instance(instance_id=item.id) for item in servers}
     machines = reached(
-        {item.id: _machine(cloud, item, instances[item.id], _vpc_of(item, vpcs) or shared_vpc) for item in servers}
+        {item.id: _build_machine(cloud, item, instances[item.id], _find_server_vpc(item, vpcs) or shared_vpc) for item in servers}
     )
     found = [replace(item, protection=_find_protection(item, instances)) for item in found]
     tagged = {item.id for item in found}
@@ -92,14 +92,14 @@ def _list_kept_addresses(cluster: str) -> list[Found]:
     return list(filter(is_kept, found))
 
 
-def _without_predecessors(found: list[Found]) -> list[Found]:
+def _drop_deleted_namesakes(found: list[Found]) -> list[Found]:
     """Drop a deleted cluster's resources whose names a running cluster now uses. Looked up by name, they would seem to exist."""
     running = {item.cluster_id for item in found if item.kind == "server"}
     taken = {(item.token, item.id) for item in found if item.cluster_id in running}
     return [item for item in found if item.cluster_id in running or (item.token, item.id) not in taken]
 
 
-def _vpc_of(server: Found, vpcs: list[Found]) -> str:
+def _find_server_vpc(server: Found, vpcs: list[Found]) -> str:
     """Return the VPC with the server's cluster id. Falls back to any VPC while only the server or the VPC has the id."""
     matching = [vpc for vpc in vpcs if vpc.cluster_id == server.cluster_id]
     return next((vpc.id for vpc in matching or vpcs), "")
@@ -113,7 +113,7 @@ def account() -> str:
     return str(aws.get_caller_identity().account_id)
 
 
-def _alive(cluster: str) -> dict[str, set[str]]:
+def _list_existing_ids(cluster: str) -> dict[str, set[str]]:
     """List the ids of existing billable resources by kind, because the tagging service lists deleted resources for an hour."""
     ours = {CLUSTER_TAG: cluster}
     running = ["pending", "running", "stopping", "stopped"]
@@ -125,7 +125,7 @@ def _alive(cluster: str) -> dict[str, set[str]]:
     }
 
 
-def _split(arn: str) -> tuple[str, str]:
+def _parse_arn(arn: str) -> tuple[str, str]:
     """Type and id of an ARN; for load balancers the whole ARN is the id."""
     service, rest = arn.split(":", 5)[2::3]
     kind, _, ident = rest.partition("/")
@@ -145,11 +145,11 @@ def _find_protection(item: Found, instances: dict[str, Any]) -> str:
     if item.kind == "server":
         return describe_instance_protection(item.id, instances[item.id])
     if item.kind == "load balancer" and item.id.count("/") > 1:  # a classic one has none
-        return describe_balancer_protection(item.id, one(controllers.ABSENT, aws.lb.get_load_balancer, arn=item.id))
+        return describe_balancer_protection(item.id, one(controllers.NOT_FOUND, aws.lb.get_load_balancer, arn=item.id))
     return ""
 
 
-def _machine(cloud: Cloud, item: Found, reply: Any, vpc: str) -> Machine:
+def _build_machine(cloud: Cloud, item: Found, reply: Any, vpc: str) -> Machine:
     where = {"network": vpc, "region": reply.availability_zone[:-1], "zone": reply.availability_zone}
     runs = reply.instance_state in ("pending", "running")
     return cloud.machine(item.node, item.id, address=reply.public_ip, private=reply.private_ip, running=runs, **where)
@@ -163,11 +163,11 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
         offers = aws.ec2.get_instance_type_offerings(location_type="availability-zone", filters=which)
         for name, zone in zip(offers.instance_types, offers.locations, strict=True):
             zones.setdefault(name, set()).add(zone)
-    sizes = {name: _size(name, places) for name, places in zones.items()}
+    sizes = {name: _describe_size(name, places) for name, places in zones.items()}
     return Catalogue(
         locations=frozenset(aws.get_availability_zones(state="available").names),
         sizes=sizes,
-        images={key: ident for key, name in cloud.image_names(wanted, sizes).items() if (ident := _image(name))},
+        images={key: ident for key, name in cloud.image_names(wanted, sizes).items() if (ident := _find_ami(name))},
         currency="USD",
     )
 
@@ -176,10 +176,10 @@ def quotas(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> list[Quota]:
     """VCPU quotas of the standard families, on demand and spot. Other families (G, P, X, …) have their own."""
     ask, codes = aws.servicequotas.get_service_quota, {False: "L-1216C47A", True: "L-34B43A08"}
     reply = {spot: ask(service_code="ec2", quota_code=code).value for spot, code in codes.items()}
-    return [Quota(what="vCPUs", limit=limit, spot=spot, sizes=_STANDARD) for spot, limit in reply.items()]
+    return [Quota(what="vCPUs", limit=limit, spot=spot, sizes=_STANDARD_FAMILIES) for spot, limit in reply.items()]
 
 
-def _size(name: str, zones: set[str]) -> Size:
+def _describe_size(name: str, zones: set[str]) -> Size:
     reply = aws.ec2.get_instance_type(instance_type=name)
     return Size(
         name=name,
@@ -190,7 +190,7 @@ def _size(name: str, zones: set[str]) -> Size:
     )
 
 
-def _image(name: str) -> str:
+def _find_ami(name: str) -> str:
     """Look up an AMI by its id, or the newest of `OWNER:PATTERN`; "" if the region has none."""
     owner, _, pattern = name.partition(":")
     query: dict[str, Any]

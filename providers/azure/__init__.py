@@ -9,7 +9,7 @@ from typing import Any
 
 from sloth.api import Abilities, Cloud, ClusterSpec, Found, Limits, Sdk, Secret, Sizing, SlothError, SystemDisk, not_possible
 
-from .login import CLI, CREDENTIALS, MANAGED, choose_login, login_variables
+from .login import CLI, CREDENTIALS, MANAGED, build_login_variables, choose_login
 
 _PREMIUM_STORAGE = r"Standard_([DG]S\d.*|[A-Z]+[-\d]+[a-z]*s[a-z]*(_.*)?)"  # machine types whose feature letters include `s`
 # In GiB. The Pulumi plugin deallocates a machine to grow a disk to this size, and Azure refuses to grow a disk beyond this size
@@ -100,7 +100,7 @@ class Azure(Cloud):
 
         Raises CredentialsError.
         """
-        return {**self.settings, **login_variables(self.options(spec))}
+        return {**self.settings, **build_login_variables(self.options(spec))}
 
     def name_login(self, spec: ClusterSpec) -> str:
         """Describe the login method, for display in a plan."""
@@ -108,9 +108,9 @@ class Azure(Cloud):
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Run the common checks, and validate the login method and the resource group of an existing network."""
-        return [*super().check(spec), *self._account_problems(spec)]
+        return [*super().check(spec), *self._check_group_and_login(spec)]
 
-    def _account_problems(self, spec: ClusterSpec) -> Iterator[SlothError]:
+    def _check_group_and_login(self, spec: ClusterSpec) -> Iterator[SlothError]:
         options = self.options(spec)
         group = options.get("existing", {}).get("resourceGroup", "")
         if group.lower() in (f"{spec.name}-group", f"{spec.name}-nodes"):

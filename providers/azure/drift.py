@@ -9,7 +9,7 @@ from pulumi_azure import dns, lb
 
 from sloth.api import Addition, CloudReader, DriftRules, Found, LiveStack, NamePlan, one
 
-from .tokens import fetch_token, find_manager
+from .tokens import fetch_token, get_resource_manager_url
 
 
 def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
@@ -32,13 +32,13 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
                 yield Addition("target", f"{member.ip_address or member.name} of {name}")
 
 
-def list_addresses(plan: NamePlan, reader: CloudReader) -> list[str]:
+def list_dns_addresses(plan: NamePlan, reader: CloudReader) -> list[str]:
     """List the IPv4 and IPv6 addresses in the DNS records of the API's name."""
-    found = reader.ask(partial(_record_sets, plan))
+    found = reader.ask(partial(_read_record_sets, plan))
     return [address for records in found if records for address in records.records or [records.target_resource_id] if address]
 
 
-def _record_sets(plan: NamePlan) -> list[object]:
+def _read_record_sets(plan: NamePlan) -> list[object]:
     zone = dns.get_zone(name=plan.zone)
     where = {"name": plan.label(plan.host), "zone_name": zone.name, "resource_group_name": zone.resource_group_name}
     return [one("not found", function, **where) for function in (dns.get_a_record, dns.get_aaaa_record)]
@@ -49,7 +49,7 @@ def list_network_users(ours: Sequence[Found], reader: CloudReader) -> Iterator[F
     headers = {"Authorization": f"Bearer {fetch_token(reader)}"}
     for item in (item for item in ours if item.kind in ("network", "firewall")):
         try:
-            live = reader.get_json(f"{find_manager(reader)}{item.id}?api-version=2024-05-01", headers)["properties"]
+            live = reader.get_json(f"{get_resource_manager_url(reader)}{item.id}?api-version=2024-05-01", headers)["properties"]
         except LookupError as error:
             if "HTTP Error 404" in str(error):  # the survey still lists deleted ones
                 continue
@@ -67,6 +67,6 @@ RULES = DriftRules(
     # Each update of a machine fails if the state has the reboot settings of Azure's Update Manager without its patch mode.
     resent=frozenset({"patchMode", "patchAssessmentMode"}),
     additions=find_additions,
-    addresses=list_addresses,
+    addresses=list_dns_addresses,
     obstacles=list_network_users,
 )

@@ -23,16 +23,16 @@ _STANDARD = {"sku": "Standard", "allocation_method": "Static"}
 
 def network(plan: CloudPlan) -> Shared:
     """Declare the resource group, network, security group and availability set, and a NAT gateway for private nodes."""
-    common = _place(plan)
+    common = _build_location_and_tags(plan)
     group = core.ResourceGroup(**plan.called("group"), **common).name
     there = {"resource_group_name": group, **common}
     firewall = az.NetworkSecurityGroup(**plan.called("firewall"), security_rules=_rules(plan), **there)
-    guard = owning(firewall, shared={"securityRules": _admits_nobody}).id
+    guard = owning(firewall, shared={"securityRules": _is_deny_or_outbound}).id
     if plan.ccm:  # azure-ccm needs a group for its rules. It gets one that nothing uses: `up` would undo changes to the other.
         theirs = pulumi.ResourceOptions(ignore_changes=["securityRules"])
         az.NetworkSecurityGroup(**plan.called("services"), **there, opts=theirs)
     spread = compute.AvailabilitySet(**plan.called("spread"), platform_fault_domain_count=2, managed=True, **there).id
-    subnets = {**ground(plan), "firewall": guard} if plan.existing else _own_network(plan, guard, there)
+    subnets = {**ground(plan), "firewall": guard} if plan.existing else _declare_own_network(plan, guard, there)
     return {"group": group, "spread": spread, **subnets}
 
 
@@ -44,7 +44,7 @@ def ground(plan: CloudPlan) -> Shared:
     return {"network": subnet.rpartition("/subnets/")[0], "subnet": subnet, "private": subnet}
 
 
-def _own_network(plan: CloudPlan, guard: Any, there: Mapping[str, Any]) -> Shared:
+def _declare_own_network(plan: CloudPlan, guard: Any, there: Mapping[str, Any]) -> Shared:
     group = there["resource_group_name"]
     cidr = ipaddress.ip_network(plan.network, strict=False)
     net = az.VirtualNetwork(**plan.called("network"), address_spaces=[str(cidr)], **there)
@@ -71,7 +71,7 @@ def _own_network(plan: CloudPlan, guard: Any, there: Mapping[str, Any]) -> Share
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
     """Declare a virtual machine with its address, network interface and disks."""
-    common, zone = _place(plan, server.name), zone_of(server.location) or None
+    common, zone = _build_location_and_tags(plan, server.name), zone_of(server.location) or None
     there = {"resource_group_name": shared["group"], **common}
     address = az.PublicIp(**plan.called(f"{server.name}-address"), **_STANDARD, **there) if server.public else None
     plug = {"name": "main", "private_ip_address_allocation": "Dynamic", "subnet_id": shared["subnet" if address else "private"]}
@@ -101,7 +101,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         availability_set_id=shared["spread"] if server.role == "control-plane" and not zone and not server.spot else None,
         opts=pulumi.ResourceOptions(ignore_changes=_PINNED, depends_on=guards),
         **(_SPOT if server.spot else {}),
-        **_image(server.image),
+        **_build_image_fields(server.image),
         **{**there, "tags": {**common["tags"], ZONE_TAG: server.location}},
     )
     owning(machine, defaults=["identity.type"], shared=["identity.identityIds"])
@@ -119,7 +119,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
     """Declare the API's load balancer. It preserves the client's address, so the security group's API rule still applies."""
-    there = {"resource_group_name": shared["group"], **_place(plan)}
+    there = {"resource_group_name": shared["group"], **_build_location_and_tags(plan)}
     address = az.PublicIp(**plan.called("balancer-address"), **_STANDARD, **there)
     front = {"name": "api", "public_ip_address_id": address.id}
     made = lb.LoadBalancer(**plan.called("balancer"), sku="Standard", frontend_ip_configurations=[front], **there)
@@ -146,7 +146,7 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     return address.ip_address
 
 
-def _place(plan: CloudPlan, node: str = "") -> dict[str, Any]:
+def _build_location_and_tags(plan: CloudPlan, node: str = "") -> dict[str, Any]:
     return {"location": PLUGIN.region(plan.location), "tags": labels(plan, node)}
 
 
@@ -181,25 +181,25 @@ def _rules(plan: CloudPlan) -> list[dict[str, Any]]:
             "source_port_range": "*",
             "destination_address_prefix": targets.get(name, "*"),
             "destination_port_range": str(port),
-            **_sources(sources),
+            **_build_source_fields(sources),
         }
         for number, (name, protocol, port, sources) in enumerate(wanted)
-        if _sources(sources)
+        if _build_source_fields(sources)
     ]
 
 
-def _admits_nobody(rule: Mapping[str, Any]) -> bool:
+def _is_deny_or_outbound(rule: Mapping[str, Any]) -> bool:
     return bool(rule["access"] == "Deny" or rule["direction"] == "Outbound")
 
 
-def _sources(given: Sequence[str]) -> dict[str, Any]:
+def _build_source_fields(given: Sequence[str]) -> dict[str, Any]:
     """Return the source fields of a security rule. A keyword such as `*` must stand alone, whereas networks form a list."""
     ranges = [cidr for cidr in given if ":" not in cidr]
     words = [cidr for cidr in ranges if "/" not in cidr]
     return {"source_address_prefix": words[0]} if words else {"source_address_prefixes": ranges} if ranges else {}
 
 
-def _image(image: str) -> dict[str, Any]:
+def _build_image_fields(image: str) -> dict[str, Any]:
     """Return the machine's image field for a marketplace `PUBLISHER:OFFER:SKU:VERSION` or for the id of a custom image."""
     if image.count(":") != 3:
         return {"source_image_id": image}

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from sloth.api import CloudReader, Found
 
-from .tokens import fetch_token, find_manager
+from .tokens import fetch_token, get_resource_manager_url
 
 _LOCKS = "/providers/Microsoft.Authorization/locks"
 _AKS = re.compile(r"(/subscriptions/[^/]+)/.*/managedclusters/([^/]+)(?:/agentpools/([^/]+))?")
@@ -19,13 +19,13 @@ def read_protected(items: Sequence[Found], reader: CloudReader) -> Iterator[Foun
     """Yield the resources that a lock protects. Both levels, CanNotDelete and ReadOnly, forbid deletion. Raises LookupError."""
     locks = list(_list_locks(reader))
     for item in items:
-        if holding := [lock for lock in locks if _holds(lock, item)]:
+        if holding := [lock for lock in locks if _lock_applies_to(lock, item)]:
             yield replace(item, protection=f"az lock delete --ids {shlex.join(holding)}")
 
 
 def _list_locks(reader: CloudReader) -> Iterator[str]:
     """List the ids of all locks in the subscription, including locks on resource groups and resources."""
-    manager = find_manager(reader)
+    manager = get_resource_manager_url(reader)
     headers = {"Authorization": f"Bearer {fetch_token(reader)}"}
     url = f"{manager}/subscriptions/{reader.variable('ARM_SUBSCRIPTION_ID')}{_LOCKS}?api-version=2016-09-01"
     while url:
@@ -36,7 +36,7 @@ def _list_locks(reader: CloudReader) -> Iterator[str]:
             raise LookupError("the next page of locks is at another host, which must not get the token")
 
 
-def _holds(lock: str, item: Found) -> bool:
+def _lock_applies_to(lock: str, item: Found) -> bool:
     """Return whether `lock` prevents the deletion of `item`.
 
     A lock protects everything below its scope and everything that contains the scope. AKS deletes its nodes in a second resource

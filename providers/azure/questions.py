@@ -46,27 +46,27 @@ _KINDS: dict[str, tuple[Any, str]] = {  # type of resource -> kind, type token
 _GROUP, _SUBNET = "azure:core/resourceGroup:ResourceGroup", "azure:network/subnet:Subnet"
 _OTHER = ("resource", "")
 _SHARED = ("network", "firewall", "services", "spread", "nat", "nat-address", "balancer", "balancer-address")  # as in program.py
-_ABSENT = "NotFound|not found"
-_NO_REGION = f"{_ABSENT}|no location was found"  # terraform-provider-azurerm, location_data_source.go
-_NO_IMAGE = f"{_ABSENT}|could not find image|no images available"  # terraform-provider-azurerm, platform_image_data_source.go
+_NOT_FOUND = "NotFound|not found"
+_NO_REGION = f"{_NOT_FOUND}|no location was found"  # terraform-provider-azurerm, location_data_source.go
+_NO_IMAGE = f"{_NOT_FOUND}|could not find image|no images available"  # terraform-provider-azurerm, platform_image_data_source.go
 
 
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     """List all resources in the cluster's resource group, if the group has the cluster's tag."""
     name = f"{spec.name}-group"
-    group = one(_ABSENT, core.get_resource_group, name=name)
+    group = one(_NOT_FOUND, core.get_resource_group, name=name)
     if group is None or (group.tags or {}).get(CLUSTER_TAG) != spec.name:
         return []
     # Without a filter for tags: the group can only be deleted with all that is in it.
     items = core.get_resources(resource_group_name=name).resources
-    servers = _of("server", items)
+    servers = _filter_by_kind("server", items)
     asked = {item.id: partial(compute.get_virtual_machine, name=item.name, resource_group_name=name) for item in servers}
-    states = answers(asked, _ABSENT)
-    machines = reached({item.id: _machine(cloud, item, states[item.id]) for item in servers if item.id in states})
+    states = answers(asked, _NOT_FOUND)
+    machines = reached({item.id: _build_machine(cloud, item, states[item.id]) for item in servers if item.id in states})
     own = Found(kind="group", id=group.id, name=name, token=_GROUP, cluster_id=group.tags.get(ID_TAG, ""), reusable=True)
     found = [_found(item, spec.name, group.id, machines.get(item.id)) for item in items]
     found = [item for item in found if item.kind != "server" or item.machine]  # the list still has deleted ones
-    return [own, *_subnets(name, items), *_with_system_disks(spec.name, found), *unseen_in(name, group.id)]
+    return [own, *_find_subnets(name, items), *_with_system_disks(spec.name, found), *unseen_in(name, group.id)]
 
 
 def _with_system_disks(cluster: str, found: Sequence[Found]) -> Iterator[Found]:
@@ -79,18 +79,19 @@ def _with_system_disks(cluster: str, found: Sequence[Found]) -> Iterator[Found]:
             yield item
 
 
-def _of(kind: str, items: Sequence[Any]) -> list[Any]:
+def _filter_by_kind(kind: str, items: Sequence[Any]) -> list[Any]:
     return [item for item in items if _KINDS.get(item.type.lower(), _OTHER)[0] == kind]
 
 
-def _subnets(group: str, items: Sequence[Any]) -> list[Found]:
+def _find_subnets(group: str, items: Sequence[Any]) -> list[Found]:
     """List the subnets of the networks in `items`, because Azure's resource list omits subnets."""
     nets = {
-        item.id: partial(network.get_virtual_network, name=item.name, resource_group_name=group) for item in _of("network", items)
+        item.id: partial(network.get_virtual_network, name=item.name, resource_group_name=group)
+        for item in _filter_by_kind("network", items)
     }
     return [
         Found(kind="subnet", id=f"{net.id}/subnets/{subnet}", name=subnet, token=_SUBNET, parent=ident)
-        for ident, net in answers(nets, _ABSENT).items()
+        for ident, net in answers(nets, _NOT_FOUND).items()
         for subnet in net.subnets
     ]
 
@@ -101,13 +102,13 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     locations = answers({region: partial(core.get_location, location=region) for region in regions}, _NO_REGION)
     known = {region: [row.logical_zone for row in item.zone_mappings or ()] for region, item in locations.items()}
     places = {*known, *(f"{region}-{zone}" for region, zones in known.items() for zone in zones)}
-    sizes = {name: _size(name) for name in wanted.sizes}
+    sizes = {name: _parse_size_name(name) for name in wanted.sizes}
     names = cloud.image_names(wanted, sizes, every=True) if known else {}
-    images = answers({key: _question(name, next(iter(known))) for key, name in names.items()}, _NO_IMAGE)
+    images = answers({key: _build_image_query(name, next(iter(known))) for key, name in names.items()}, _NO_IMAGE)
     return Catalogue(
         locations=frozenset(places) or frozenset({"none"}),
         sizes=sizes,
-        images={name: _urn(item) for name, item in images.items()},
+        images={name: _format_image_urn(item) for name, item in images.items()},
     )
 
 
@@ -115,7 +116,7 @@ def network_problems(cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
     """Compare the existing network and subnet with the spec."""
     existing = cloud.options(spec)["existing"]
     group, name = existing["resourceGroup"], existing["network"]
-    subnet = one(_ABSENT, network.get_subnet, name=existing["subnet"], virtual_network_name=name, resource_group_name=group)
+    subnet = one(_NOT_FOUND, network.get_subnet, name=existing["subnet"], virtual_network_name=name, resource_group_name=group)
     if subnet is None:
         yield f"subnet {existing['subnet']} of the network {name} was not found in the resource group {group}"
         return
@@ -127,7 +128,7 @@ def network_problems(cloud: Cloud, spec: ClusterSpec) -> Iterator[str]:
             yield f"subnet {subnet.name} has {prefix}, which is outside spec.providers.azure.network"
 
 
-def _machine(cloud: Cloud, item: Any, state: Any) -> Machine:
+def _build_machine(cloud: Cloud, item: Any, state: Any) -> Machine:
     tags = item.tags or {}
     location = tags.get(ZONE_TAG, item.location)
     return cloud.machine(
@@ -159,19 +160,19 @@ def _found(item: Any, cluster: str, group: str, machine: Machine | None) -> Foun
     return replace(found, external=not (its_balancer or its_address))
 
 
-def _size(name: str) -> Size:
+def _parse_size_name(name: str) -> Size:
     """Parse Azure's naming convention: `Standard_D2ps_v5` has 2 processors, and `p` means Arm."""
     found = re.match(r"[A-Za-z]+_[A-Z]+(?:\d+-)?(\d+)([a-z]*)", name)
     cpus, features = (int(found[1]), found[2]) if found else (0, "")
     return Size(name=name, cpus=cpus, architecture="arm64" if "p" in features else "amd64")
 
 
-def _question(image: str, region: str) -> Any:
+def _build_image_query(image: str, region: str) -> Any:
     """Return a function that looks up an image, given as `PUBLISHER:OFFER:SKU` with or without a version."""
     publisher, offer, sku, version, *_ = [*image.split(":"), "", "", "", ""]
     about = {"publisher": publisher, "offer": offer, "sku": sku, "version": version or None}
     return partial(compute.get_platform_image, location=region, **about)
 
 
-def _urn(item: Any) -> str:
+def _format_image_urn(item: Any) -> str:
     return f"{item.publisher}:{item.offer}:{item.sku}:{item.version}"

@@ -20,19 +20,19 @@ _CLOUDS = {  # environment -> Resource Manager, Entra (learn.microsoft.com, "Nat
 }
 _METADATA = "http://169.254.169.254/metadata/identity/oauth2/token"
 _ASSERTION = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"
-_CLI_PATIENCE = 120  # seconds
+_CLI_TIMEOUT = 120  # seconds
 
 
-def find_manager(reader: CloudReader) -> str:
+def get_resource_manager_url(reader: CloudReader) -> str:
     """Return the URL of the Azure Resource Manager that Pulumi uses."""
     return _find_endpoint(reader, "ARM_ENDPOINT", 0)
 
 
 def fetch_token(reader: CloudReader) -> str:
     """Return an access token."""
-    resource = f"{find_manager(reader)}/"
+    resource = f"{get_resource_manager_url(reader)}/"
     if reader.variable("ARM_USE_CLI") == "true" and not reader.variable("ARM_CLIENT_SECRET"):
-        return _ask_cli(reader, resource)
+        return _fetch_token_from_cli(reader, resource)
     ident = _read_setting(reader, "ARM_CLIENT_ID")
     client = {"client_id": ident} if ident else {}
     if reader.variable("ARM_USE_MSI") == "true" and not reader.variable("ARM_CLIENT_SECRET"):
@@ -40,7 +40,12 @@ def fetch_token(reader: CloudReader) -> str:
         answer = reader.get_json(f"{reader.endpoint(_METADATA, 'ARM_MSI_ENDPOINT')}?{query}", {"Metadata": "true"})
         return str(answer["access_token"])
     url = f"{_find_endpoint(reader, 'AZURE_AUTHORITY_HOST', 1)}/{reader.variable('ARM_TENANT_ID')}/oauth2/v2.0/token"
-    form = {"grant_type": "client_credentials", "scope": f"{resource}.default", **client, **_prove_identity(reader, ident, url)}
+    form = {
+        "grant_type": "client_credentials",
+        "scope": f"{resource}.default",
+        **client,
+        **_build_client_credentials(reader, ident, url),
+    }
     return str(reader.post_form(url, form)["access_token"])
 
 
@@ -52,7 +57,7 @@ def _find_endpoint(reader: CloudReader, variable: str, column: int) -> str:
     return reader.endpoint(known[column] if known else "", variable)
 
 
-def _prove_identity(reader: CloudReader, client: str, url: str) -> dict[str, str]:
+def _build_client_credentials(reader: CloudReader, client: str, url: str) -> dict[str, str]:
     """Return the form fields that authenticate the client.
 
     Like Pulumi, prefer a certificate, then a secret, then a federated token.
@@ -62,7 +67,7 @@ def _prove_identity(reader: CloudReader, client: str, url: str) -> dict[str, str
     elif secret := _read_setting(reader, "ARM_CLIENT_SECRET"):
         return {"client_secret": secret}
     else:
-        assertion = reader.variable("ARM_OIDC_TOKEN") or _ask_github(reader)
+        assertion = reader.variable("ARM_OIDC_TOKEN") or _fetch_github_oidc_token(reader)
     return {"client_assertion_type": _ASSERTION, "client_assertion": assertion}
 
 
@@ -86,7 +91,7 @@ def _read_file(reader: CloudReader, variable: str) -> bytes:
         raise LookupError(f"{variable}: {error.strerror}") from None
 
 
-def _ask_github(reader: CloudReader) -> str:
+def _fetch_github_oidc_token(reader: CloudReader) -> str:
     """Return the OIDC token of the GitHub Actions job (docs.github.com, "OpenID Connect reference")."""
     for prefix in ("ARM_OIDC_REQUEST", "ACTIONS_ID_TOKEN_REQUEST"):
         if url := reader.variable(f"{prefix}_URL"):
@@ -96,11 +101,11 @@ def _ask_github(reader: CloudReader) -> str:
     raise LookupError("the token of the federated identity was not found: export ARM_OIDC_TOKEN")
 
 
-def _ask_cli(reader: CloudReader, resource: str) -> str:
+def _fetch_token_from_cli(reader: CloudReader, resource: str) -> str:
     words = [shutil.which("az") or "az", "account", "get-access-token", "--output", "json", "--resource", resource]
     words += ["--subscription", reader.variable("ARM_SUBSCRIPTION_ID")]
     try:
-        done = subprocess.run(words, capture_output=True, text=True, check=True, timeout=_CLI_PATIENCE, stdin=subprocess.DEVNULL)
+        done = subprocess.run(words, capture_output=True, text=True, check=True, timeout=_CLI_TIMEOUT, stdin=subprocess.DEVNULL)
         return str(json.loads(done.stdout)["accessToken"])
     except subprocess.CalledProcessError as error:
         raise LookupError(f"az account get-access-token: {error.stderr.strip()}") from None

@@ -7,9 +7,9 @@ from ipaddress import ip_network
 
 from sloth.api import Abilities, Cloud, ClusterSpec, Credential, Limits, Sdk, Sizing
 
-_VARIABLE = "DIGITALOCEAN_TOKEN"
+_ENV_NAME = "DIGITALOCEAN_TOKEN"
 # The candidate networks for clusters whose spec sets no network: each /22 from 10.151.0.0 to 10.159.255.255.
-_ROOM = [f"10.{number // 64}.{number % 64 * 4}.0/22" for number in range(151 * 64, 160 * 64)]
+_CANDIDATE_NETWORKS = [f"10.{number // 64}.{number % 64 * 4}.0/22" for number in range(151 * 64, 160 * 64)]
 
 
 class DigitalOcean(Cloud):
@@ -34,12 +34,15 @@ class DigitalOcean(Cloud):
     ssh_keys = {"digitalocean:index/sshKey:SshKey": "publicKey"}
     credentials = (
         Credential(
-            _VARIABLE, "token", "API token with the scopes of docs/clouds/digitalocean.md", also=("DIGITALOCEAN_ACCESS_TOKEN",)
+            _ENV_NAME,
+            "token",
+            "API token with the scopes of docs/clouds/digitalocean.md",
+            also=("DIGITALOCEAN_ACCESS_TOKEN",),
         ),
     )
     power_on = "doctl compute droplet-action power-on {id} --wait"
     faults = (
-        (r"unable to authenticate|\b401\b", "credentials", f"create a token in the control panel, then: export {_VARIABLE}=…"),
+        (r"unable to authenticate|\b401\b", "credentials", f"create a token in the control panel, then: export {_ENV_NAME}=…"),
         # A new SSH key takes time to propagate, but the first Droplets need it within a minute.
         (r"invalid key identifiers", "in-use", "sloth up"),
         (r"default vpc", "in-use", "sloth down: the default VPC of a region is kept"),
@@ -67,8 +70,12 @@ class DigitalOcean(Cloud):
         others = [options["network"] for options in spec.providers.values() if options.get("network")]
         own = (spec.network.pods, spec.network.services, spec.mesh.cidr)
         taken = [ip_network(text, strict=False) for text in (*own, *others)]
-        first = zlib.crc32(spec.name.encode()) % len(_ROOM)
-        return next(text for text in _ROOM[first:] + _ROOM if not any(ip_network(text).overlaps(other) for other in taken))
+        first = zlib.crc32(spec.name.encode()) % len(_CANDIDATE_NETWORKS)
+        return next(
+            text
+            for text in _CANDIDATE_NETWORKS[first:] + _CANDIDATE_NETWORKS
+            if not any(ip_network(text).overlaps(other) for other in taken)
+        )
 
     def same_account(self, known: str, account: str) -> bool:
         """Compare accounts, but accept an older state that saved only the user, because a user does not identify the team."""

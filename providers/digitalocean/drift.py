@@ -29,7 +29,7 @@ def attach_volumes(live: LiveStack) -> Corrections:
     return corrections
 
 
-def find_firewalls(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+def find_added_firewalls(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
     """Find other firewalls that allow traffic to nodes, because the rules of all firewalls of a Droplet add up."""
     if "network" not in live.resources:
         return
@@ -69,4 +69,4 @@ def list_network_users(ours: Sequence[Found], reader: CloudReader) -> Iterator[F
             yield Found(kind="server", id=str(int(item.id)), name=item.name, token=_SERVER)
 
 
-RULES = DriftRules(holder="dropletIds", corrections=attach_volumes, additions=find_firewalls, obstacles=list_network_users)
+RULES = DriftRules(holder="dropletIds", corrections=attach_volumes, additions=find_added_firewalls, obstacles=list_network_users)

@@ -9,7 +9,12 @@ from sloth.api import Abilities, Cloud, ClusterSpec, Credential, Limits, Sdk, Si
 
 # The Pulumi plugin also uses these variables to log in or to impersonate an account (terraform-provider-google,
 # provider_reference).
-_RIVALS = ("GOOGLE_IMPERSONATE_SERVICE_ACCOUNT", "GOOGLE_OAUTH_ACCESS_TOKEN", "GOOGLE_CLOUD_KEYFILE_JSON", "GCLOUD_KEYFILE_JSON")
+_OTHER_LOGIN_VARIABLES = (
+    "GOOGLE_IMPERSONATE_SERVICE_ACCOUNT",
+    "GOOGLE_OAUTH_ACCESS_TOKEN",
+    "GOOGLE_CLOUD_KEYFILE_JSON",
+    "GCLOUD_KEYFILE_JSON",
+)
 
 
 class Gcp(Cloud):
@@ -57,9 +62,9 @@ class Gcp(Cloud):
     # InstanceSetup).
     files = {"/etc/default/instance_configs.cfg": "[InstanceSetup]\nset_host_keys = false\n"}
     credentials = (
-        Credential("GOOGLE_CREDENTIALS", "credentials", "JSON key of a service account", ways=("key",), rivals=_RIVALS),
+        Credential("GOOGLE_CREDENTIALS", "credentials", "JSON key of a service account", ways=("key",), rivals=_OTHER_LOGIN_VARIABLES),
         Credential("GOOGLE_APPLICATION_CREDENTIALS", what="File with a key or other credentials", secret=False, ways=("file",),
-                   rivals=_RIVALS),
+                   rivals=_OTHER_LOGIN_VARIABLES),
         Credential("GOOGLE_PROJECT", "project", "Id of the project", secret=False, account=True, also=("GOOGLE_CLOUD_PROJECT",)),
     )  # fmt: skip
     credentials_hint = "export GOOGLE_PROJECT=ID, and log in: docs/clouds/gcp.md"

@@ -15,19 +15,19 @@ from .program import make_address_labels
 _MONTHLY_PRICE = 3.65
 
 
-def _make_tags(plan: CloudPlan, server: ServerPlan) -> Mapping[str, str]:
+def _build_tags(plan: CloudPlan, server: ServerPlan) -> Mapping[str, str]:
     return make_address_labels(plan, server)
 
 
-def _declare(name: str, ident: str, tags: Mapping[str, str], options: Any) -> object:
+def _declare_static_address(name: str, ident: str, tags: Mapping[str, str], options: Any) -> object:
     *_, region, _, address = ident.split("/")
     return compute.Address(name, name=address, region=region, labels=dict(tags), opts=options)
 
 
 RULES = AddressRules(
     adopts=True,
-    tags=_make_tags,
+    tags=_build_tags,
     price=lambda reader, location: (_MONTHLY_PRICE, "USD"),
     release="gcloud compute addresses delete {id}",
-    declare=_declare,
+    declare=_declare_static_address,
 )

@@ -13,13 +13,13 @@ from .disks import grow_boot_disk
 from .firewall import DENY
 from .metadata import find_added_keys
 from .protected import PROTECTIONS
-from .questions import find_neighbours
+from .questions import find_other_instances
 
 _FIREWALL = "gcp:compute/firewall:Firewall"
 _ROUTE = "gcp:compute/route:Route"
 _LISTENER = "gcp:compute/forwardingRule:ForwardingRule"
-_OF_GOOGLE = ("default-route-", "peering-route-")  # how the names of generated routes begin
-_OF_CONTROLLERS = ("k8s-", "k8s2-", "gke-")  # how the names of Kubernetes' own rules begin
+_GOOGLE_ROUTE_PREFIXES = ("default-route-", "peering-route-")  # how the names of generated routes begin
+_KUBERNETES_PREFIXES = ("k8s-", "k8s2-", "gke-")  # how the names of Kubernetes' own rules begin
 
 
 def attach_disks(live: LiveStack) -> Corrections:
@@ -29,7 +29,7 @@ def attach_disks(live: LiveStack) -> Corrections:
         if server.name not in live.resources:
             continue
         attached = live.resources[server.name].properties.get("attachedDisks") or []
-        sources = {_path(disk["source"]) for disk in attached}
+        sources = {_link_to_path(disk["source"]) for disk in attached}
         detached = [disk for disk in live.volumes_of(server) if disk.id not in sources]
         if detached:
             kept = [{"source": disk["source"], "device_name": disk["deviceName"], "mode": disk.get("mode")} for disk in attached]
@@ -38,14 +38,14 @@ def attach_disks(live: LiveStack) -> Corrections:
     return corrections
 
 
-def list_candidates() -> dict[str, str]:
+def list_rules_and_routes() -> dict[str, str]:
     """List the project's rules and routes with descriptions, except generated ones. The asset index lags by some minutes."""
     scope = f"projects/{organizations.get_client_config().project}"
     types = [f"compute.googleapis.com/{kind}" for kind in ("Firewall", "ForwardingRule", "Route")]
     return {
-        _path(hit.name): hit.description or ""
+        _link_to_path(hit.name): hit.description or ""
         for hit in cloudasset.get_search_all_resources(scope=scope, asset_types=types).results or ()
-        if not hit.name.rpartition("/")[2].startswith((*_OF_CONTROLLERS, *_OF_GOOGLE))
+        if not hit.name.rpartition("/")[2].startswith((*_KUBERNETES_PREFIXES, *_GOOGLE_ROUTE_PREFIXES))
     }
 
 
@@ -56,8 +56,8 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule | A
         return list(_find_overriding_rules(live, reader))
     node_tags = _node_tags(live)
     added: list[AddedRule | Addition] = []
-    for path, rule in reader.read(_FIREWALL, _candidates(live, "/global/firewalls/")).items():
-        if _path(rule["network"]) != network.id or not _opens_nodes(rule, live):
+    for path, rule in reader.read(_FIREWALL, _select_unmanaged_paths(live, "/global/firewalls/")).items():
+        if _link_to_path(rule["network"]) != network.id or not _allows_traffic_to_nodes(rule, live):
             continue
         # One with sloth's description is a copy, or from an interrupted run.
         may_serve_others = rule.get("targetServiceAccounts") or not node_tags.issuperset(rule.get("targetTags") or ())
@@ -70,12 +70,12 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule | A
 
 def _find_overriding_rules(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
     """Find the rules of an existing VPC that override sloth's deny rule. They belong to the VPC's owner and are never deleted."""
-    networks = {_path(own.properties["network"]) for own in live.of_kind("Firewall")}
+    networks = {_link_to_path(own.properties["network"]) for own in live.of_kind("Firewall")}
     if not live.plan.existing or "spread" not in live.resources:  # the first stack has the rules
         return
-    for rule in reader.read(_FIREWALL, _candidates(live, "/global/firewalls/")).values():
-        is_here = _path(rule["network"]) in networks
-        if is_here and (rule.get("priority") or 0) < DENY and _opens_nodes(rule, live):
+    for rule in reader.read(_FIREWALL, _select_unmanaged_paths(live, "/global/firewalls/")).values():
+        is_here = _link_to_path(rule["network"]) in networks
+        if is_here and (rule.get("priority") or 0) < DENY and _allows_traffic_to_nodes(rule, live):
             yield Addition("firewall", rule["name"])
 
 
@@ -83,17 +83,17 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
     """Find further forwarding rules of the load balancer, and routes that apply to nodes."""
     for service in live.of_kind("RegionBackendService"):
         region = service.id.partition("/backendServices/")[0]
-        for rule in reader.read(_LISTENER, _candidates(live, f"{region}/forwardingRules/")).values():
-            if _path(rule.get("backendService") or "") == service.id:
+        for rule in reader.read(_LISTENER, _select_unmanaged_paths(live, f"{region}/forwardingRules/")).values():
+            if _link_to_path(rule.get("backendService") or "") == service.id:
                 yield Addition("listener", rule["name"])
     for network in live.of_kind("Network"):
-        for route in reader.read(_ROUTE, _candidates(live, "/global/routes/")).values():
+        for route in reader.read(_ROUTE, _select_unmanaged_paths(live, "/global/routes/")).values():
             applies = not route.get("tags") or _node_tags(live).intersection(route["tags"])
-            if applies and _path(route["network"]) == network.id:
+            if applies and _link_to_path(route["network"]) == network.id:
                 yield Addition("route", f"{route['name']} to {route['destRange']}", is_drift=False)
 
 
-def _candidates(live: LiveStack, collection: str) -> list[str]:
+def _select_unmanaged_paths(live: LiveStack, collection: str) -> list[str]:
     """Select the resources in `collection` that are in no stack of this cluster and are not tagged by another cluster."""
     own = {resource.id for resource in live.resources.values()}
     mark = f"{CLUSTER_TAG}={live.plan.cluster}"
@@ -108,7 +108,7 @@ def _node_tags(live: LiveStack) -> set[str]:
     return {tag for resource in live.resources.values() for tag in resource.properties.get("tags") or ()}
 
 
-def _opens_nodes(rule: Mapping[str, Any], live: LiveStack) -> bool:
+def _allows_traffic_to_nodes(rule: Mapping[str, Any], live: LiveStack) -> bool:
     if not rule.get("allows") or rule.get("disabled") or rule.get("direction") == "EGRESS":
         return False
     if accounts := rule.get("targetServiceAccounts"):
@@ -117,7 +117,7 @@ def _opens_nodes(rule: Mapping[str, Any], live: LiveStack) -> bool:
     return not targets or not _node_tags(live).isdisjoint(targets)
 
 
-def _path(link: str) -> str:
+def _link_to_path(link: str) -> str:
     return link[link.find("projects/") :]
 
 
@@ -125,7 +125,7 @@ def list_network_users(ours: Sequence[Found], reader: CloudReader) -> list[Found
     """List the other instances in the cluster's own subnet."""
     if not any(item.kind == "subnet" for item in ours):
         return []
-    return list(reader.ask(lambda: find_neighbours(ours)))
+    return list(reader.ask(lambda: find_other_instances(ours)))
 
 
 RULES = DriftRules(
@@ -133,7 +133,7 @@ RULES = DriftRules(
     updated_partly=frozenset({_FIREWALL}),
     holder="users",
     corrections=attach_disks,
-    question=list_candidates,
+    question=list_rules_and_routes,
     added_keys=find_added_keys,
     added_rules=find_added_rules,
     additions=find_additions,

@@ -18,7 +18,7 @@ def hourly(get: Callable[[str, str], Any], region: str, size: str) -> float | No
     if not shape:
         return None
     rates = {}
-    for sku in _skus(get):
+    for sku in _list_skus(get):
         part = re.match(rf"{shape[1].upper()}(?: AMD| Arm)? Instance (Core|Ram) running in ", sku["description"])
         if part and region in sku["serviceRegions"]:
             price = sku["pricingInfo"][0]["pricingExpression"]["tieredRates"][-1]["unitPrice"]
@@ -28,8 +28,8 @@ def hourly(get: Callable[[str, str], Any], region: str, size: str) -> float | No
     return None
 
 
-def _skus(get: Callable[[str, str], Any], token: str = "") -> Iterator[Any]:
+def _list_skus(get: Callable[[str, str], Any], token: str = "") -> Iterator[Any]:
     page = get(f"{API}/services/{_COMPUTE_ENGINE}/skus?pageToken={quote(token)}", "GOOGLE_OAUTH_ACCESS_TOKEN")
     yield from page["skus"]
     if page.get("nextPageToken"):
-        yield from _skus(get, page["nextPageToken"])
+        yield from _list_skus(get, page["nextPageToken"])

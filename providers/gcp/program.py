@@ -12,7 +12,7 @@ from pulumi_gcp import compute, organizations
 from sloth.api import CLUSTER_TAG, CloudPlan, ServerPlan, Shared, owning, user_data
 
 from . import PLUGIN
-from .firewall import allow, deny, node_tag, node_tags
+from .firewall import declare_allow_rule, deny, node_tag, node_tags
 from .metadata import CLOSED
 
 _PROBERS = ["35.191.0.0/16", "209.85.152.0/22", "209.85.204.0/22"]  # health checks of passthrough balancers, says Google
@@ -22,7 +22,7 @@ _SPOT = {
     "instance_termination_action": "DELETE",  # the next `sloth up` recreates it; one that is only stopped would stay away
 }  # fmt: skip
 # Cloud NAT serves those machines that have no address of their own.
-_ALL = {"nat_ip_allocate_option": "AUTO_ONLY", "source_subnetwork_ip_ranges_to_nat": "ALL_SUBNETWORKS_ALL_IP_RANGES"}
+_NAT_SETTINGS = {"nat_ip_allocate_option": "AUTO_ONLY", "source_subnetwork_ip_ranges_to_nat": "ALL_SUBNETWORKS_ALL_IP_RANGES"}
 # A newer image, other user data, and options of new disks replace nothing. Metadata is sealed whole: user data comes back in it.
 _PINNED = [*(f"bootDisk.initializeParams.{name}" for name in ("image", "size", "type", "labels")), 'metadata["user-data"]']
 _SCOPES = ["https://www.googleapis.com/auth/cloud-platform"]  # the account's roles decide
@@ -31,30 +31,30 @@ _SCOPES = ["https://www.googleapis.com/auth/cloud-platform"]  # the account's ro
 def ground(plan: CloudPlan) -> Shared:
     """Declare the VPC and the subnet, and Cloud NAT for private nodes."""
     if plan.existing:
-        return _existing_ground(plan)
-    net = compute.Network(**plan.called("network"), **_tag(plan), auto_create_subnetworks=False).id
-    common = {"region": PLUGIN.region(plan.location), **_tag(plan)}
+        return _get_existing_network_ids(plan)
+    net = compute.Network(**plan.called("network"), **_build_tag_description(plan), auto_create_subnetworks=False).id
+    common = {"region": PLUGIN.region(plan.location), **_build_tag_description(plan)}
     subnet = compute.Subnetwork(
         **plan.called("subnet"), network=net, ip_cidr_range=plan.network, private_ip_google_access=True, **common
     )
     shared = {"network": net, "subnet": subnet.id}
     if plan.private:
         router = compute.Router(**plan.called("router"), network=net, **common)
-        nat = compute.RouterNat(**plan.called("nat"), region=common["region"], router=router.name, **_ALL)
+        nat = compute.RouterNat(**plan.called("nat"), region=common["region"], router=router.name, **_NAT_SETTINGS)
         owning(nat, defaults=["natIpAllocateOption", "sourceSubnetworkIpRangesToNat"])
         # Private machines come after their way out: the first thing that they do is to install packages.
-        shared["private"] = _after(nat, subnet.id)
+        shared["private"] = _add_subnet_dependency(nat, subnet.id)
     return shared
 
 
-def _existing_ground(plan: CloudPlan) -> Shared:
+def _get_existing_network_ids(plan: CloudPlan) -> Shared:
     """Return the existing network's ids as plain strings. Pulumi cannot change or delete a resource that is in no stack."""
     project = plan.existing.get("project") or plan.options.get("project") or organizations.get_client_config().project
     subnet = f"projects/{project}/regions/{PLUGIN.region(plan.location)}/subnetworks/{plan.existing['subnet']}"
     return {"network": f"projects/{project}/global/networks/{plan.existing['network']}", "subnet": subnet, "private": subnet}
 
 
-def _after(resource: pulumi.CustomResource, subnet: Any) -> Any:
+def _add_subnet_dependency(resource: pulumi.CustomResource, subnet: Any) -> Any:
     """Return `subnet` as an output that depends on `resource`, so that every user of the subnet waits for `resource`."""
     if pulumi.runtime.is_dry_run():  # one that must be recreated has no id yet, which would look like another subnet
         return subnet
@@ -64,18 +64,18 @@ def _after(resource: pulumi.CustomResource, subnet: Any) -> Any:
 def network(plan: CloudPlan) -> Shared:
     """Declare the network, the firewall rules and a placement policy."""
     shared = ground(plan)
-    net, common = shared["network"], {"region": PLUGIN.region(plan.location), **_tag(plan)}
+    net, common = shared["network"], {"region": PLUGIN.region(plan.location), **_build_tag_description(plan)}
     # A VPC refuses by itself what no rule lets in. The subnet has IPv4 only: IPv6 sources cannot occur.
     for rule in plan.firewall_rules():
         if rule.port and rule.v4:
-            allow(plan, rule.name, net, rule.port, rule.protocol, source_ranges=rule.v4)
+            declare_allow_rule(plan, rule.name, net, rule.port, rule.protocol, source_ranges=rule.v4)
     # The most domains that there are: control planes stand on different hardware.
     spread = compute.ResourcePolicy(**plan.called("spread"), group_placement_policy={"availability_domain_count": 8}, **common)
     if plan.private and not plan.options.get("bastion"):  # private nodes are reached through public ones
         nodes = {"source_tags": node_tags(plan)} if plan.existing else {"source_ranges": [plan.network]}
-        allow(plan, "jump", net, 22, "tcp", **nodes)
+        declare_allow_rule(plan, "jump", net, 22, "tcp", **nodes)
     if plan.existing:
-        subnet = _after(deny(plan, "deny", net, node_tag(plan)), shared["subnet"])
+        subnet = _add_subnet_dependency(deny(plan, "deny", net, node_tag(plan)), shared["subnet"])
         shared = {**shared, "subnet": subnet, "private": subnet}
     return {**shared, "spread": spread.id}
 
@@ -102,7 +102,9 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     if plan.existing and server.same_name:
         # Only its own addresses are closed: a Service's packets keep that of their load balancer.
         own = [pulumi.Output.concat(address, "/32"), *([plan.network] if server.public else [])]
-        subnet = _after(deny(plan, f"{server.name}-deny", shared["network"], node_tag(plan, target=True), own), subnet)
+        subnet = _add_subnet_dependency(
+            deny(plan, f"{server.name}-deny", shared["network"], node_tag(plan, target=True), own), subnet
+        )
     machine = compute.Instance(
         **plan.called(server.name),
         zone=server.location,
@@ -136,17 +138,17 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     net, where = shared["network"], {"region": PLUGIN.region(plan.location)}
     zones = {item.name: item.location for item in plan.servers if item.name in plan.balance}
     members = {zone: [servers[name]["link"] for name in zones if zones[name] == zone] for zone in zones.values()}
-    allow(plan, "balancer-probe", net, 6443, source_ranges=_PROBERS)
+    declare_allow_rule(plan, "balancer-probe", net, 6443, source_ranges=_PROBERS)
     groups = [
         compute.InstanceGroup(**plan.called(f"balancer-{zone}"), zone=zone, network=net, instances=ids)
         for zone, ids in sorted(members.items())
     ]
     probe = {"tcp_health_check": {"port": 6443}, "check_interval_sec": 5}
-    check = compute.RegionHealthCheck(**plan.called("balancer-check"), **_tag(plan), **probe, **where)
+    check = compute.RegionHealthCheck(**plan.called("balancer-check"), **_build_tag_description(plan), **probe, **where)
     owning(check, defaults=["checkIntervalSec"])
     service = compute.RegionBackendService(
         **plan.called("balancer-service"),
-        **_tag(plan),
+        **_build_tag_description(plan),
         protocol="TCP",
         health_checks=check.id,
         backends=[{"group": group.self_link, "balancing_mode": "CONNECTION"} for group in groups],
@@ -172,16 +174,16 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     return address
 
 
-def _tag(plan: CloudPlan) -> dict[str, Any]:
+def _build_tag_description(plan: CloudPlan) -> dict[str, Any]:
     """Return a description that contains the cluster's tag, for resources that have no labels."""
     return {"description": f"{CLUSTER_TAG}={plan.cluster}"}
 
 
 def labels(plan: CloudPlan, node: str = "") -> dict[str, str]:
     """Convert the tags to labels of at most 63 lower-case letters, digits, `_` and `-`. A key begins with a letter."""
-    words = {_word(key).lstrip("0123456789_-"): _word(value) for key, value in plan.tags(node).items()}
+    words = {_sanitize_label(key).lstrip("0123456789_-"): _sanitize_label(value) for key, value in plan.tags(node).items()}
     return {key: value for key, value in words.items() if key}
 
 
-def _word(text: str) -> str:
+def _sanitize_label(text: str) -> str:
     return re.sub(r"[^a-z0-9_-]", "-", text.lower())[:63]

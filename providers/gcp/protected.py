@@ -11,8 +11,8 @@ def describe_protection(path: str) -> str:
     return f"gcloud compute instances update {name} --no-deletion-protection --project {project} --zone {zone}"
 
 
-def _describe_live(instance: LiveResource) -> str:
+def _describe_live_instance(instance: LiveResource) -> str:
     return describe_protection(instance.id) if instance.properties.get("deletionProtection") else ""
 
 
-PROTECTIONS = {"gcp:compute/instance:Instance": _describe_live}
+PROTECTIONS = {"gcp:compute/instance:Instance": _describe_live_instance}

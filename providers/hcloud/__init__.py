@@ -127,7 +127,7 @@ class Hcloud(Cloud):
             problems.append(ConfigError("cloud/open-balancer", summary, where="spec.access.api", hint=hint))
         problems += check_outbound(spec, self.options(spec))
         if self.options(spec).get("existing"):
-            return [*problems, *self._subnet_problems(spec)]
+            return [*problems, *self._check_existing_subnets(spec)]
         hidden = [pool.options.get("public") is False for pool in self.pools(spec)]
         if any(hidden) and all(pool.options.get("public") is False for pool in control):
             summary = "hcloud has no NAT gateway, so private nodes need a public control-plane node there"
@@ -135,7 +135,7 @@ class Hcloud(Cloud):
             problems.append(ConfigError("cloud/no-forwarder", summary, where="spec.pools", hint=hint))
         return problems
 
-    def _subnet_problems(self, spec: ClusterSpec) -> Iterator[SlothError]:
+    def _check_existing_subnets(self, spec: ClusterSpec) -> Iterator[SlothError]:
         existing, where = self.options(spec)["existing"], "spec.providers.hcloud.existing"
         for field in ("subnet", "balancerSubnet"):
             if field in existing and not _is_subnet(existing[field], self.cidr(spec)):

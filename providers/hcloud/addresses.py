@@ -10,17 +10,17 @@ from collections.abc import Mapping
 
 from sloth.api import AddressRules, CloudPlan, CloudReader, PublicAddress, ServerPlan
 
-from .drift import find_api, get_json
-from .program import make_labels
+from .drift import get_api_url_and_headers, get_json
+from .program import build_labels
 
 
-def _make_tags(plan: CloudPlan, server: ServerPlan) -> Mapping[str, str]:
-    return make_labels(plan, server.name)
+def _build_tags(plan: CloudPlan, server: ServerPlan) -> Mapping[str, str]:
+    return build_labels(plan, server.name)
 
 
-def _save(reader: CloudReader, address: PublicAddress, name: str, tags: Mapping[str, str]) -> None:
+def _keep_primary_ip(reader: CloudReader, address: PublicAddress, name: str, tags: Mapping[str, str]) -> None:
     """Set the labels and turn off `auto_delete` in one request, so that no address survives without labels."""
-    url, headers = find_api(reader)
+    url, headers = get_api_url_and_headers(reader)
     body = json.dumps({"name": name, "labels": dict(tags), "auto_delete": False}).encode()
     answer = reader.send("PUT", f"{url}/primary_ips/{address.id}", {**headers, "Content-Type": "application/json"}, body)
     if answer.status != 200:
@@ -33,4 +33,6 @@ def _read_price(reader: CloudReader, location: str) -> tuple[float, str]:
     return round(float(prices[location]["price_monthly"]["net"]), 2), pricing["currency"]
 
 
-RULES = AddressRules(adopts=True, tags=_make_tags, price=_read_price, release="hcloud primary-ip delete {id}", save=_save)
+RULES = AddressRules(
+    adopts=True, tags=_build_tags, price=_read_price, release="hcloud primary-ip delete {id}", save=_keep_primary_ip
+)

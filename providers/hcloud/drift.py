@@ -15,13 +15,13 @@ _SERVER = "hcloud:index/server:Server"
 _BALANCER = "hcloud:index/loadBalancer:LoadBalancer"
 
 
-def list_detached() -> set[str]:
+def list_detached_volume_ids() -> set[str]:
     """List the ids of the volumes that are attached to no server."""
     volumes = hcloud.get_volumes().volumes
     return {str(int(volume.id)) for volume in volumes or () if not volume.server_id}
 
 
-def find_detached(live: LiveStack) -> LiveValues:
+def find_detached_volumes(live: LiveStack) -> LiveValues:
     """Find detached volumes, for which Pulumi still reports the former server (internal/volume/resource.go)."""
     servers = [server for server in live.plan.servers if server.name in live.resources]
     detached = [volume for server in servers for volume in live.volumes_of(server) if volume.id in live.answer]
@@ -33,7 +33,7 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
     ports = {service.properties["listenPort"] for service in live.of_kind("LoadBalancerService")}
     servers = {target.properties["serverId"] for target in live.of_kind("LoadBalancerTarget")}
     for resource in live.of_kind("LoadBalancer"):
-        balancer = _get(reader, "load_balancer", resource.id)
+        balancer = _fetch_resource(reader, "load_balancer", resource.id)
         for service in balancer["services"]:
             if service["listen_port"] not in ports:
                 yield Addition("listener", f"{service['listen_port']} of {balancer['name']}")
@@ -43,23 +43,23 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
             if name not in servers:
                 yield Addition("target", f"{target['type']} {name} of {balancer['name']}")
     for way_out in live.of_kind("NetworkRoute"):
-        network = _get(reader, "network", str(int(way_out.properties["networkId"])))
+        network = _fetch_resource(reader, "network", str(int(way_out.properties["networkId"])))
         for route in network["routes"]:
             if route["destination"] != way_out.properties["destination"]:
                 yield Addition("route", f"{route['destination']} via {route['gateway']} of {network['name']}", is_drift=False)
 
 
-def _get(reader: CloudReader, kind: str, ident: str) -> Any:
+def _fetch_resource(reader: CloudReader, kind: str, ident: str) -> Any:
     return get_json(reader, f"{kind}s/{ident}")[kind]
 
 
 def get_json(reader: CloudReader, path: str) -> Any:
     """Send a GET request to Hetzner's API, and return the parsed JSON. Raises LookupError."""
-    url, headers = find_api(reader)
+    url, headers = get_api_url_and_headers(reader)
     return reader.get_json(f"{url}/{path}", headers)
 
 
-def find_api(reader: CloudReader) -> tuple[str, dict[str, str]]:
+def get_api_url_and_headers(reader: CloudReader) -> tuple[str, dict[str, str]]:
     """Return the URL of Hetzner's API, and the headers that authenticate a request. Raises LookupError."""
     url = reader.endpoint("https://api.hetzner.cloud/v1", "HCLOUD_ENDPOINT")
     return url, {"Authorization": f"Bearer {reader.variable('HCLOUD_TOKEN')}"}
@@ -73,14 +73,14 @@ def list_network_users(ours: Sequence[Found], reader: CloudReader) -> Iterator[F
     def is_inside(item: Any) -> bool:
         return any(link["network"] in networks for link in item["private_net"] or ())
 
-    for item in _list_all(reader, "servers"):
+    for item in _list_all_pages(reader, "servers"):
         if is_inside(item) or any(firewall["id"] in firewalls for firewall in item["public_net"].get("firewalls") or ()):
             yield Found(kind="server", id=str(item["id"]), name=item["name"], token=_SERVER)
-    for item in filter(is_inside, _list_all(reader, "load_balancers")):
+    for item in filter(is_inside, _list_all_pages(reader, "load_balancers")):
         yield Found(kind="load balancer", id=str(item["id"]), name=item["name"], token=_BALANCER)
 
 
-def _list_all(reader: CloudReader, collection: str) -> Iterator[Any]:
+def _list_all_pages(reader: CloudReader, collection: str) -> Iterator[Any]:
     page = 1
     while page:
         answer = get_json(reader, f"{collection}?per_page=50&page={page}")
@@ -90,8 +90,8 @@ def _list_all(reader: CloudReader, collection: str) -> Iterator[Any]:
 
 RULES = DriftRules(
     holder="serverId",
-    question=list_detached,
-    hidden=find_detached,
+    question=list_detached_volume_ids,
+    hidden=find_detached_volumes,
     additions=find_additions,
     protections=PROTECTIONS,
     obstacles=list_network_users,

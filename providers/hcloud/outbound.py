@@ -37,7 +37,7 @@ def check_outbound(spec: ClusterSpec, options: Mapping[str, Any]) -> Iterator[Sl
     if not rules:
         return
     for rule in rules:
-        yield from _rule_problems(rule)
+        yield from _check_rule(rule)
     access: dict[str, Any] = {"access_ssh": spec.access.ssh, "access_api": spec.access.api, "open_ports": spec.access.ports}
     incoming = CloudPlan(cluster="", network="", options={}, servers=(), **access).firewall_rules()
     sizes = [*(len(each.sources) for each in incoming), *(len(each.destinations) for each in rules)]
@@ -60,7 +60,7 @@ def _allows_ssh(rule: Outbound) -> bool:
     return rule.protocol == "tcp" and int(first) <= 22 <= int(last or first)
 
 
-def _rule_problems(rule: Outbound) -> Iterator[SlothError]:
+def _check_rule(rule: Outbound) -> Iterator[SlothError]:
     first, _, last = rule.port.partition("-")
     if last and not int(first) < int(last) <= 65535:
         yield not_possible(_WHERE, f"{rule.port} is no range of ports", "write it like 8000-8100")

@@ -21,17 +21,17 @@ _COMMANDS = {
 
 def describe_protection(token: str, item: Any) -> str:
     """Return the command that turns off a resource's delete protection, or "" if the resource is unprotected."""
-    return _lift(token, int(item.id)) if token in _COMMANDS and item.delete_protection else ""
+    return _unprotect_command(token, int(item.id)) if token in _COMMANDS and item.delete_protection else ""
 
 
-def _describe_live(resource: LiveResource) -> str:
-    return _lift(resource.token, int(resource.id)) if resource.properties.get("deleteProtection") else ""
+def _describe_live_protection(resource: LiveResource) -> str:
+    return _unprotect_command(resource.token, int(resource.id)) if resource.properties.get("deleteProtection") else ""
 
 
-def _lift(token: str, ident: int) -> str:
+def _unprotect_command(token: str, ident: int) -> str:
     command = _COMMANDS[token]
     levels = "delete rebuild" if command == "server" else "delete"  # the API changes a server's two only together
     return f"hcloud {command} disable-protection {ident} {levels}"
 
 
-PROTECTIONS = dict.fromkeys(_COMMANDS, _describe_live)
+PROTECTIONS = dict.fromkeys(_COMMANDS, _describe_live_protection)

@@ -47,11 +47,11 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     balancers = [
         item
         for item in hcloud.get_load_balancers().load_balancers
-        if _is_ours(item, spec.name) or _targets(item) & ids or item.network_id in inside
+        if _belongs_to_cluster(item, spec.name) or _get_target_server_ids(item) & ids or item.network_id in inside
     ]
-    volumes = [item for item in hcloud.get_volumes().volumes if _is_ours(item, spec.name) or item.server_id in ids]
-    homes = _find_existing(cloud, spec) or networks
-    machines = reached({item.id: _machine(cloud, item, homes) for item in servers})
+    volumes = [item for item in hcloud.get_volumes().volumes if _belongs_to_cluster(item, spec.name) or item.server_id in ids]
+    homes = _find_existing_network(cloud, spec) or networks
+    machines = reached({item.id: _build_machine(cloud, item, homes) for item in servers})
     # The primary IP that a server was created with has no labels.
     ips = hcloud.get_primary_ips(with_selector=None if list_keeping_pools(spec, cloud.name) else ours).primary_ips
     # A primary IP that already outlives its server was set up by somebody else.
@@ -68,13 +68,17 @@ def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
             _found(spec.name, "server", "server:Server", item, machines[item.id], address=adoptable.get(item.id))
             for item in servers
         ),
-        *(_found(spec.name, "address", _PRIMARY_IP, ip, address=_describe_address(ip)) for ip in ips if _is_ours(ip, spec.name)),
-        *(_balancer(spec.name, item, inside) for item in balancers),
+        *(
+            _found(spec.name, "address", _PRIMARY_IP, ip, address=_describe_address(ip))
+            for ip in ips
+            if _belongs_to_cluster(ip, spec.name)
+        ),
+        *(_describe_balancer(spec.name, item, inside) for item in balancers),
         *(_found(spec.name, kind, token, item) for kind, (token, items) in others.items() for item in items),
     ]
 
 
-def _find_existing(cloud: Cloud, spec: ClusterSpec) -> list[Any]:
+def _find_existing_network(cloud: Cloud, spec: ClusterSpec) -> list[Any]:
     """List the network that the spec names, if there is one."""
     existing = cloud.options(spec).get("existing")
     return [item for item in hcloud.get_networks().networks if item.name == existing["network"]] if existing else []
@@ -102,13 +106,13 @@ def _found(
         token=f"hcloud:index/{token}",
         machine=machine,
         address=address,
-        cluster_id=_cluster_id(item),
-        external=not _is_ours(item, cluster),
+        cluster_id=_get_cluster_id(item),
+        external=not _belongs_to_cluster(item, cluster),
         protection=describe_protection(f"hcloud:index/{token}", item),
     )
 
 
-def _balancer(cluster: str, item: Any, networks: set[int]) -> Found:
+def _describe_balancer(cluster: str, item: Any, networks: set[int]) -> Found:
     """Describe a load balancer. A load balancer that hcloud-ccm put into the cluster's network belongs to the cluster."""
     found = _found(cluster, "load balancer", "loadBalancer:LoadBalancer", item)
     if found.external and item.delete_protection:  # the controller manager leaves it too
@@ -119,21 +123,21 @@ def _balancer(cluster: str, item: Any, networks: set[int]) -> Found:
     return replace(found, cluster_id=None, parent=str(int(item.network_id)), external=not of_service)
 
 
-def _cluster_id(item: Any) -> str:
+def _get_cluster_id(item: Any) -> str:
     return str((item.labels or {}).get(LABELS[ID_TAG], ""))
 
 
-def _is_ours(item: Any, cluster: str) -> bool:
+def _belongs_to_cluster(item: Any, cluster: str) -> bool:
     return bool((item.labels or {}).get(_CLUSTER) == cluster)
 
 
-def _targets(balancer: Any) -> set[int]:
+def _get_target_server_ids(balancer: Any) -> set[int]:
     return {int(target.server_id) for target in balancer.targets or () if target.server_id}
 
 
-def _private_place(server: Any, networks: list[Any]) -> tuple[str, str]:
+def _find_private_address(server: Any, networks: list[Any]) -> tuple[str, str]:
     """Return the server's address in its cluster's network, and the network's id, which a list of servers leaves at 0."""
-    matching = [network for network in networks if _cluster_id(network) == _cluster_id(server)]
+    matching = [network for network in networks if _get_cluster_id(network) == _get_cluster_id(server)]
     for network in matching or networks:
         for link in server.networks or ():
             if link.ip and ip_address(link.ip) in ip_network(network.ip_range):
@@ -141,8 +145,8 @@ def _private_place(server: Any, networks: list[Any]) -> tuple[str, str]:
     return "", ""
 
 
-def _machine(cloud: Cloud, item: Any, networks: list[Any]) -> Machine:
-    private, network = _private_place(item, networks)
+def _build_machine(cloud: Cloud, item: Any, networks: list[Any]) -> Machine:
+    private, network = _find_private_address(item, networks)
     return cloud.machine(
         (item.labels or {}).get(_NODE, ""),
         str(item.id),
@@ -156,7 +160,7 @@ def _machine(cloud: Cloud, item: Any, networks: list[Any]) -> Machine:
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     """Return all locations, server types and images. Pulumi reports no prices or limits."""
-    sizes = {item.name: _size(item) for item in hcloud.get_server_types().server_types}
+    sizes = {item.name: _describe_size(item) for item in hcloud.get_server_types().server_types}
     # An image's name has one id per architecture.
     arms = ["arm" if each == "arm64" else "x86" for each in wanted.architectures(sizes)]
     images = hcloud.get_images(with_architectures=sorted(arms), with_statuses=["available"], include_deprecated=True).images
@@ -169,7 +173,7 @@ def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     )
 
 
-def _size(item: Any) -> Size:
+def _describe_size(item: Any) -> Size:
     places = frozenset(location.name for location in item.locations if location.available and not location.is_deprecated)
     # No locations at all would mean that the cloud does not tell: what is sold out everywhere has to be somewhere else.
     return Size(

@@ -9,12 +9,12 @@ from sloth.api import Abilities, Cloud, ClusterSpec, ConfigError, Credential, Li
 
 from .login import Profile, read_profile
 
-_VARIABLE = "LINODE_TOKEN"
+_ENV_NAME = "LINODE_TOKEN"
 _SCOPES_HINT = "create a token with the scopes in docs/clouds/linode.md"
 # The maximum length of a Linode's label. A tag has at most 50 characters, of which the prefixes `sloth:cluster:` and
 # `sloth:node:` use 14 and 11.
-_LABEL = 64
-_CLUSTER, _NODE = 36, 39
+_MAX_LABEL_LENGTH = 64
+_MAX_CLUSTER_NAME, _MAX_NODE_NAME = 36, 39
 
 
 class Linode(Cloud):
@@ -36,13 +36,13 @@ class Linode(Cloud):
     example = {"size": "g6-standard-2", "location": "de-fra-2"}
     sealed = {"linode:index/instance:Instance": ("metadatas",)}
     ssh_keys = {}  # each Linode receives the key as text, so there is no key resource
-    credentials = (Credential(_VARIABLE, "token", "Personal access token with the scopes of docs/clouds/linode.md"),)
+    credentials = (Credential(_ENV_NAME, "token", "Personal access token with the scopes of docs/clouds/linode.md"),)
     starts = {"linode:index/instance:Instance": ("booted", True, False)}
     power_on = "linode-cli linodes boot {id}"
     faults = (
         (r"not currently available in", "capacity", "use a list of sizes in the pool"),  # returned with status 403
         (r"token is not authorized", "credentials", _SCOPES_HINT),  # returned with status 401
-        (r"invalid token|\[401\]", "credentials", f"create a token in Cloud Manager, then: export {_VARIABLE}=…"),
+        (r"invalid token|\[401\]", "credentials", f"create a token in Cloud Manager, then: export {_ENV_NAME}=…"),
         (r"\[403\]|unauthorized|oauth scope", "credentials", _SCOPES_HINT),
         (r"\[429\]|too many requests|rate limit", "rate-limit", "wait a few minutes: the limit is per account"),
         (
@@ -76,22 +76,22 @@ class Linode(Cloud):
         return profile.title if profile else super().name_login(spec)
 
     def _find_profile(self, spec: ClusterSpec) -> Profile | None:
-        has_token = self.options(spec).get("token") or os.environ.get(_VARIABLE, "").strip()
+        has_token = self.options(spec).get("token") or os.environ.get(_ENV_NAME, "").strip()
         return None if has_token else read_profile()
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Run the common checks, and check that the names fit into Linode's labels and tags."""
-        own = [problem for pool in self.pools(spec) for problem in _long(spec, pool)]
+        own = [problem for pool in self.pools(spec) for problem in _check_name_lengths(spec, pool)]
         return [*super().check(spec), *own]
 
 
-def _long(spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigError]:
+def _check_name_lengths(spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigError]:
     node = f"{pool.name}-{pool.most}"
-    if len(spec.name) > _CLUSTER or len(node) > _NODE or len(f"{spec.name}-{node}") > _LABEL:
+    if len(spec.name) > _MAX_CLUSTER_NAME or len(node) > _MAX_NODE_NAME or len(f"{spec.name}-{node}") > _MAX_LABEL_LENGTH:
         yield ConfigError(
             "cloud/long-name",
             f"the names of cluster {spec.name} and node {node} are too long for Linode's labels and tags",
-            detail=f"limits: {_CLUSTER} characters for the cluster, {_NODE} for a node, {_LABEL} for both with a hyphen",
+            detail=f"limits: {_MAX_CLUSTER_NAME} characters for the cluster, {_MAX_NODE_NAME} for a node, {_MAX_LABEL_LENGTH} for both with a hyphen",
             where=f"spec.pools[{pool.name}]",
             hint="shorten the pool's or the cluster's name",
         )

@@ -33,25 +33,25 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
     for balancer in live.of_kind("NodeBalancer"):
         path = f"nodebalancers/{balancer.id}/configs"
         label = balancer.properties["label"]
-        for port in list_all(reader, path):
+        for port in list_all_pages(reader, path):
             if str(port["id"]) not in ports:
                 yield Addition("listener", f"{port['port']} of {label}")
                 continue
-            for target in list_all(reader, f"{path}/{port['id']}/nodes"):
+            for target in list_all_pages(reader, f"{path}/{port['id']}/nodes"):
                 if str(target["id"]) not in targets:
                     yield Addition("target", f"{target['address']} of {label}")
 
 
-def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
+def list_dns_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
     """List the addresses in the DNS records of the API's name."""
-    for domain in list_all(reader, "domains"):
+    for domain in list_all_pages(reader, "domains"):
         if domain["domain"] == plan.zone:
-            for record in list_all(reader, f"domains/{domain['id']}/records"):
+            for record in list_all_pages(reader, f"domains/{domain['id']}/records"):
                 if record["type"] in ("A", "AAAA") and plan.whole(record["name"].lower()) == plan.host:
                     yield record["target"]
 
 
-def list_all(reader: CloudReader, path: str, version: str = "v4") -> Iterator[Any]:
+def list_all_pages(reader: CloudReader, path: str, version: str = "v4") -> Iterator[Any]:
     """Yield the rows of all pages."""
     url = reader.endpoint("https://api.linode.com", "LINODE_URL")
     headers = {"Authorization": f"Bearer {reader.variable('LINODE_TOKEN')}"}
@@ -83,6 +83,6 @@ RULES = DriftRules(
     resent=frozenset({"configs", "disks", "bootConfigLabel"}),
     corrections=attach_firewalls,
     additions=find_additions,
-    addresses=list_addresses,
+    addresses=list_dns_addresses,
     obstacles=list_network_users,
 )

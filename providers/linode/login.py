@@ -31,7 +31,7 @@ def read_profile() -> Profile | None:
     name = (os.environ.get("LINODE_PROFILE") or usual).lower()
     settings = {**defaults, **sections[name]} if name in sections else {}
     if not settings.get("token"):
-        raise _refuse(f"{path} has no profile {name} with a token", f"profiles: {', '.join(sections)}")
+        raise _credentials_error(f"{path} has no profile {name} with a token", f"profiles: {', '.join(sections)}")
     variables: dict[str, Secret | str] = {"LINODE_TOKEN": Secret(settings["token"])}
     if url := settings.get("api_url"):
         variables["LINODE_URL"] = url if "://" in url else f"https://{url}"
@@ -46,9 +46,9 @@ def _read_sections(path: str) -> dict[str, dict[str, str]]:
         with open(os.path.expanduser(path), encoding="utf-8-sig") as file:
             parser.read_file(["[default]", *map(str.strip, file)])
     except OSError as error:
-        raise _refuse(f"cannot read {path}", str(error)) from None
+        raise _credentials_error(f"cannot read {path}", str(error)) from None
     except (configparser.Error, ValueError):  # its text quotes the line, which may have a token
-        raise _refuse(f"{path} is not a valid INI file") from None
+        raise _credentials_error(f"{path} is not a valid INI file") from None
     sections: dict[str, dict[str, str]] = {}
     for name in parser.sections():
         for key, value in parser.items(name):
@@ -56,5 +56,5 @@ def _read_sections(path: str) -> dict[str, dict[str, str]]:
     return sections
 
 
-def _refuse(summary: str, detail: str = "") -> CredentialsError:
+def _credentials_error(summary: str, detail: str = "") -> CredentialsError:
     return CredentialsError("cloud/no-credentials", f"linode: {summary}", detail=detail, hint="export LINODE_TOKEN=…")

@@ -22,14 +22,14 @@ def fit(text: str, limit: int = 32) -> str:
     return text if len(text) <= limit else f"{text[: limit - 7]}-{hashlib.sha256(text.encode()).hexdigest()[:6]}"
 
 
-def tag(key: str, value: str) -> str:
+def format_tag(key: str, value: str) -> str:
     """Format `key:value` as a valid tag of 3 to 50 characters."""
     return fit(re.sub(r"[^A-Za-z0-9:_-]", "-", f"{key}:{value}"), 50).ljust(3, "-")
 
 
 def tags(plan: CloudPlan, node: str = "") -> list[str]:
     """All tags of a resource. VPCs, subnets and placement groups have none and are found by label."""
-    return sorted(tag(key, value) for key, value in plan.tags(node).items())
+    return sorted(format_tag(key, value) for key, value in plan.tags(node).items())
 
 
 def network(plan: CloudPlan) -> Shared:
@@ -37,15 +37,18 @@ def network(plan: CloudPlan) -> Shared:
 
     Each Linode gets the SSH key as text, because key resources belong to a user.
     """
-    vpc = linode.Vpc(**_labelled(plan, "network", 64), region=plan.location)
-    subnet = linode.VpcSubnet(**_labelled(plan, "subnet", 64), vpc_id=vpc.id.apply(int), ipv4=plan.network)
-    shared = {"subnet": subnet.id, "firewall": _firewall(plan, "firewall", _inbound(plan)).id}
+    vpc = linode.Vpc(**_build_name_and_label(plan, "network", 64), region=plan.location)
+    subnet = linode.VpcSubnet(**_build_name_and_label(plan, "subnet", 64), vpc_id=vpc.id.apply(int), ipv4=plan.network)
+    shared = {"subnet": subnet.id, "firewall": _declare_firewall(plan, "firewall", _build_inbound_rules(plan)).id}
     if "Placement Group" not in linode.get_region(id=plan.location).capabilities:
         return shared
     # Flexible: a server that finds no host of its own is made anyway; strict groups refuse it. Groups hold few members (5 at some
     # regions), so workers are left out; Kubernetes bears the loss of one.
     kind = {"placement_group_type": "anti_affinity:local", "placement_group_policy": "flexible"}
-    return {**shared, "placement": linode.PlacementGroup(**_labelled(plan, "placement"), region=plan.location, **kind).id}
+    return {
+        **shared,
+        "placement": linode.PlacementGroup(**_build_name_and_label(plan, "placement"), region=plan.location, **kind).id,
+    }
 
 
 def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, Any]:
@@ -53,7 +56,7 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     apart = server.role == "control-plane" and "placement" in shared
     group = linode.InstancePlacementGroupArgs(id=number(shared["placement"])) if apart else None
     made = linode.Instance(
-        **_labelled(plan, server.name, 64),
+        **_build_name_and_label(plan, server.name, 64),
         type=server.size,
         region=server.location,
         image=server.image,
@@ -71,8 +74,8 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
     )
     disk = {"region": server.location, "linode_id": number(made.id), "tags": tags(plan, server.name)}
     for volume in server.volumes:
-        linode.Volume(**_labelled(plan, f"{server.name}-{volume.name}"), size=volume.size, **disk)
-    return {"id": made.id, "address": made.ipv4s.apply(public), "private_address": made.interfaces.apply(_private)}
+        linode.Volume(**_build_name_and_label(plan, f"{server.name}-{volume.name}"), size=volume.size, **disk)
+    return {"id": made.id, "address": made.ipv4s.apply(public), "private_address": made.interfaces.apply(_get_vpc_address)}
 
 
 def public(addresses: Iterable[str] | None) -> str:
@@ -80,18 +83,25 @@ def public(addresses: Iterable[str] | None) -> str:
     return next((text for text in addresses or () if not text.startswith("192.168.")), "")
 
 
-def _private(interfaces: Any) -> str:
+def _get_vpc_address(interfaces: Any) -> str:
     return next((str(item.ipv4.vpc) for item in interfaces or () if item.purpose == "vpc" and item.ipv4), "")
 
 
 def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str, Any]]) -> Any:
     """Declare the API's load balancer, which forwards TCP 6443 to the servers' addresses in the VPC."""
     subnet, ours = number(shared["subnet"]), tags(plan)
-    firewall = _firewall(plan, "balancer-firewall", [_rule(rule) for rule in plan.firewall_rules() if rule.name == "api"])
+    firewall = _declare_firewall(
+        plan, "balancer-firewall", [_convert_inbound_rule(rule) for rule in plan.firewall_rules() if rule.name == "api"]
+    )
     vpc = linode.NodeBalancerVpcArgs(subnet_id=subnet)
     pinned = pulumi.ResourceOptions(ignore_changes=["firewall_id"])  # it would be replaced; drift.py attaches a new firewall
     made = linode.NodeBalancer(
-        **_labelled(plan, "balancer"), region=plan.location, tags=ours, firewall_id=number(firewall.id), vpcs=[vpc], opts=pinned
+        **_build_name_and_label(plan, "balancer"),
+        region=plan.location,
+        tags=ours,
+        firewall_id=number(firewall.id),
+        vpcs=[vpc],
+        opts=pinned,
     )
     mine = {"nodebalancer_id": number(made.id)}
     port = linode.NodeBalancerConfig("balancer-api", port=6443, protocol="tcp", check="connection", **mine)
@@ -102,21 +112,21 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
     return made.ipv4
 
 
-def _firewall(plan: CloudPlan, name: str, rules: list[linode.FirewallInboundArgs]) -> linode.Firewall:
+def _declare_firewall(plan: CloudPlan, name: str, rules: list[linode.FirewallInboundArgs]) -> linode.Firewall:
     usual = {"inbound_policy": "DROP", "outbound_policy": "ACCEPT", "tags": tags(plan)}
     # Devices attach themselves. Some releases of the plugin take a missing list for an empty one, and would detach them all.
     devices = pulumi.ResourceOptions(ignore_changes=["linodes", "nodebalancers"])
-    made = linode.Firewall(**_labelled(plan, name), inbounds=rules, **usual, opts=devices)
+    made = linode.Firewall(**_build_name_and_label(plan, name), inbounds=rules, **usual, opts=devices)
     closing = {"inbounds": lambda rule: rule["action"] == "DROP"}
     return owning(made, defaults=["outboundPolicy"], shared=closing, needed=["disabled"])
 
 
-def _inbound(plan: CloudPlan) -> list[linode.FirewallInboundArgs]:
+def _build_inbound_rules(plan: CloudPlan) -> list[linode.FirewallInboundArgs]:
     """Return the rules for allowed traffic from the internet and from inside the VPC."""
-    return [_rule(rule) for rule in (*plan.firewall_rules(), *plan.internal_rules())]
+    return [_convert_inbound_rule(rule) for rule in (*plan.firewall_rules(), *plan.internal_rules())]
 
 
-def _rule(rule: FirewallRule) -> linode.FirewallInboundArgs:
+def _convert_inbound_rule(rule: FirewallRule) -> linode.FirewallInboundArgs:
     return linode.FirewallInboundArgs(
         label="ping" if rule.name == "icmp" else rule.name,
         action="ACCEPT",
@@ -127,5 +137,5 @@ def _rule(rule: FirewallRule) -> linode.FirewallInboundArgs:
     )
 
 
-def _labelled(plan: CloudPlan, part: str, limit: int = 32) -> dict[str, str]:
+def _build_name_and_label(plan: CloudPlan, part: str, limit: int = 32) -> dict[str, str]:
     return {"resource_name": part, "label": fit(plan.named(part), limit)}

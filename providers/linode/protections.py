@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from sloth.api import CloudReader, Found
 
-from .drift import list_all
+from .drift import list_all_pages
 
 _PATHS = {"Instance": "linode/instances", "Volume": "volumes", "NodeBalancer": "nodebalancers"}
 
@@ -16,6 +16,6 @@ def read_protected(items: Sequence[Found], reader: CloudReader) -> Iterator[Foun
     """Yield the resources in `items` that are locked. Raises LookupError."""
     for kind, path in _PATHS.items():
         wanted = {item.id: item for item in items if item.token.endswith(f":{kind}")}
-        for row in list_all(reader, path, version="v4beta") if wanted else ():
+        for row in list_all_pages(reader, path, version="v4beta") if wanted else ():
             if row.get("locks") and (item := wanted.get(str(row["id"]))):
                 yield replace(item, protection=f"remove the lock of {item.name} in Linode's Cloud Manager")

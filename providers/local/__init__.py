@@ -11,11 +11,11 @@ from sloth.api import ClusterSpec, ConfigError, Delivery, Emit, Machines, PoolSp
 
 from . import isolation, limits, mounts, published
 from .docker import Docker
-from .engine import unsupported
+from .engine import check_docker_supported
 from .image import NodeImage
 from .machines import LocalMachines
 
-_MOST_NODES = 1000  # the capacity of the smallest subnet that sloth chooses automatically
+_MAX_NODES = 1000  # the capacity of the smallest subnet that sloth chooses automatically
 _LOOPBACK = re.compile(r"[/@](localhost|127\.[0-9.]+|\[::1\])(:[0-9]+)?/?$")
 
 
@@ -50,15 +50,15 @@ class LocalProvider(Provider):
         """Check that the `network` option is valid and has enough addresses for all nodes."""
         count = sum(pool.most for pool in spec.pools if pool.provider == self.name)
         text = self.networks(spec).get("spec.providers.local.network")
-        room = _MOST_NODES
+        room = _MAX_NODES
         if text is not None:
             try:
                 room = ip_network(text).num_addresses - 12
             except ValueError as error:
-                return [_bad_network(text, str(error))]
+                return [_invalid_network_error(text, str(error))]
             if ip_network(text).version != 4 or room < 1:
-                return [_bad_network(text, "use an IPv4 network with at least 16 addresses")]
-        return [_too_many(count, room)] if count > room else []
+                return [_invalid_network_error(text, "use an IPv4 network with at least 16 addresses")]
+        return [_too_many_nodes_error(count, room)] if count > room else []
 
     def architecture(self, spec: ClusterSpec, pool: PoolSpec) -> str:
         return Docker().architecture()
@@ -70,7 +70,7 @@ class LocalProvider(Provider):
         return LocalMachines(spec, emit, NodeImage(docker, emit, delivery), docker)
 
     def engine_problem(self) -> SlothError | None:
-        return unsupported(Docker())
+        return check_docker_supported(Docker())
 
     def work_ahead(self) -> None:
         """Install the node image's packages, which is network-bound work, while the artifacts are being compiled."""
@@ -90,7 +90,7 @@ def _check_proxy(spec: ClusterSpec) -> Sequence[SlothError]:
     return [ConfigError("local/proxy-on-loopback", "spec.network.proxy.url: on a local node, that is the node itself", hint=hint)]
 
 
-def _bad_network(text: str, why: str) -> ConfigError:
+def _invalid_network_error(text: str, why: str) -> ConfigError:
     return ConfigError(
         "local/network-option",
         f"spec.providers.local.network: `{text}` is not usable",
@@ -99,7 +99,7 @@ def _bad_network(text: str, why: str) -> ConfigError:
     )
 
 
-def _too_many(count: int, room: int) -> ConfigError:
+def _too_many_nodes_error(count: int, room: int) -> ConfigError:
     return ConfigError(
         "local/too-many-nodes",
         f"{count} local nodes need more than {room} addresses",

@@ -27,11 +27,11 @@ from .profile import CAPABILITIES, PRIVILEGED, run_options
 
 ENTRYPOINT = "/usr/local/sbin/sloth-node"
 _LABEL = "sloth.bake"
-_SLOW = 900.0  # seconds for one import or commit on a slow disk
+_BUILD_TIMEOUT = 900.0  # seconds for one import or commit on a slow disk
 
 
 @dataclass(frozen=True)
-class Oven:
+class BuildContainer:
     """A running build container."""
 
     docker: Docker
@@ -42,13 +42,13 @@ class Oven:
         command = ("cp", "-", f"{self.name}:/")
         with self.docker.open(*command) as process:
             _write_tar(process.stdin, entries)
-            _, error = process.communicate(timeout=stretched(_SLOW))
+            _, error = process.communicate(timeout=stretched(_BUILD_TIMEOUT))
         if process.returncode != 0:
             raise failure(command, error.decode(errors="replace"))
 
     def run(self, program: str) -> None:
         """Run a shell program of templates/node in the container. Its text is passed over stdin."""
-        self.docker.call("exec", "-i", self.name, "sh", "-s", stdin=text(program).encode(), timeout=_SLOW)
+        self.docker.call("exec", "-i", self.name, "sh", "-s", stdin=text(program).encode(), timeout=_BUILD_TIMEOUT)
 
     def load(self, image: Artifact, archive: Path) -> None:
         """Import one image archive; its layers are deleted after unpacking."""
@@ -66,7 +66,7 @@ class Oven:
                 "--discard-unpacked-layers",
                 "-",
                 stdin=stream,
-                timeout=_SLOW,
+                timeout=_BUILD_TIMEOUT,
             )
         self.docker.call("exec", self.name, "sh", "-c", mark_delivered(image))
         known = self.docker.call("exec", self.name, "ctr", "-n", "k8s.io", "images", "ls", "-q").split()
@@ -84,11 +84,11 @@ def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Pa
     sweep(docker)
     mode = probe_mode(docker, base)
     total = float(sum(artifact.size for artifact, _ in goods)) + 1
-    with _oven(docker, base, mode) as oven:
+    with _start_build_container(docker, base, mode) as oven:
         report("node image: set up", 0, total)
         oven.put([(path, source, 0o644) for path, source in tree(files("sloth.templates") / "node" / "files")])
         oven.run("setup.sh")
-        _deliver(oven, goods, report, total)
+        _install_artifacts(oven, goods, report, total)
         report("node image: save", total - 1, total)
         docker.call(
             "commit",
@@ -102,12 +102,12 @@ def bake(docker: Docker, base: str, ref: str, goods: Sequence[tuple[Artifact, Pa
             f"LABEL {IMAGE}={key} {MODE}={mode} {_LABEL}=",
             oven.name,
             ref,
-            timeout=_SLOW,
+            timeout=_BUILD_TIMEOUT,
         )
     report("node image: ready", total, total)
 
 
-def _deliver(oven: Oven, goods: Sequence[tuple[Artifact, Path]], report: Reporter, total: float) -> None:
+def _install_artifacts(oven: BuildContainer, goods: Sequence[tuple[Artifact, Path]], report: Reporter, total: float) -> None:
     binaries = [(artifact, path) for artifact, path in goods if artifact.kind == "binary"]
     images = [(artifact, path) for artifact, path in goods if artifact.kind == "image"]
     report(f"node image: {len(binaries)} binaries", 0, total)
@@ -134,7 +134,7 @@ def probe_mode(docker: Docker, image: str) -> str:
 def sweep(docker: Docker) -> None:
     """Remove the build containers of dead processes. Such a container remains only if Docker itself was stopped meanwhile."""
     for row in docker.rows("ps", "--all", "--filter", f"label={_LABEL}", id=".ID", owner=f'(.Label "{_LABEL}")'):
-        if row["owner"] and not _alive(row["owner"]):
+        if row["owner"] and not _is_owner_alive(row["owner"]):
             docker.attempt("rm", "--force", "--volumes", row["id"])
 
 
@@ -149,15 +149,15 @@ def tree(root: Traversable, prefix: str = "") -> Iterator[tuple[str, Traversable
 
 
 @contextmanager
-def _oven(docker: Docker, base: str, mode: str) -> Iterator[Oven]:
+def _start_build_container(docker: Docker, base: str, mode: str) -> Iterator[BuildContainer]:
     name = f"sloth-bake-{os.getpid()}-{time.monotonic_ns() % 10**9}"
     command = (
-        "run", "--rm", "--interactive", "--name", name, "--label", f"{_LABEL}={_owner()}", *run_options(mode),
+        "run", "--rm", "--interactive", "--name", name, "--label", f"{_LABEL}={_get_process_label()}", *run_options(mode),
         "--network", "none", "--tmpfs", "/run", "--mount", "type=volume,dst=/bake", "--entrypoint", "cat", base,
     )  # fmt: skip
     with docker.open(*command) as process:
         _wait_running(docker, name, process, command)
-        yield Oven(docker, name)
+        yield BuildContainer(docker, name)
 
 
 def _wait_running(docker: Docker, name: str, process: subprocess.Popen[bytes], command: tuple[str, ...]) -> None:
@@ -182,11 +182,11 @@ def _write_tar(stream: IO[bytes] | None, entries: Iterable[tuple[str, Path | Tra
         return  # the command ended early; its own words are the better error
 
 
-def _owner() -> str:
+def _get_process_label() -> str:
     return f"{os.uname().nodename}:{os.getpid()}"
 
 
-def _alive(owner: str) -> bool:
+def _is_owner_alive(owner: str) -> bool:
     host, _, pid = owner.rpartition(":")
     if host != os.uname().nodename or not pid.isdigit():
         return True  # made on another machine: not ours to judge

@@ -14,19 +14,19 @@ from sloth.api import ClusterSpec, MachineRequest, MachinesError
 from . import isolation, labels, limits, mounts
 from .docker import Docker
 from .image import NodeImage
-from .labels import Container, container_name, listing
+from .labels import Container, container_name, list_containers
 from .limits import Resources
 from .network import network_name, next_address
 from .ports import free_ports
 from .profile import can_measure_storage, run_options
 from .published import Port
-from .seed import seed
+from .seed import build_seed_archive
 
 _TRIES = 5  # each time with other ports; more than one run can want the same at the same moment
 
 
 @dataclass(frozen=True, kw_only=True)
-class Place:
+class ContainerSettings:
     """Settings of a new container."""
 
     address: str
@@ -39,7 +39,7 @@ class Place:
     limits: Resources
 
 
-def places(
+def plan_container_settings(
     docker: Docker,
     missing: Sequence[MachineRequest],
     subnet: IPv4Network,
@@ -49,10 +49,10 @@ def places(
     proxy_mode: str,
     chosen: Sequence[Port],
     limited: Callable[[Mapping[str, Any]], Resources],
-) -> dict[str, Place]:
+) -> dict[str, ContainerSettings]:
     """Choose a free address and ports for each missing node, across all clusters. `limited` maps a pool's options to limits."""
     used = {container.address for container in have}
-    ports = {port for container in listing(docker, labels.CLUSTER) for port in container.ports}
+    ports = {port for container in list_containers(docker, labels.CLUSTER) for port in container.ports}
     ports.update(port.host_port for port in chosen)
     cpus, cgroup, driver = docker.call("info", "--format", "{{.NCPU}},{{.CgroupVersion}},{{.Driver}}").split(",")
     share = math.ceil(int(cpus) / (len(have) + len(missing)))
@@ -65,7 +65,7 @@ def places(
         limit = limited(request.options)
         threads = min(share, math.ceil(limit.millicpus / 1000) or share)
         pairs = tuple(zip(choice[::2], choice[1::2], strict=True))
-        found[request.name] = Place(
+        found[request.name] = ContainerSettings(
             address=address,
             ports=pairs,
             mode=mode,
@@ -78,12 +78,12 @@ def places(
     return found
 
 
-def create(docker: Docker, spec: ClusterSpec, request: MachineRequest, image: NodeImage, place: Place) -> None:
+def create(docker: Docker, spec: ClusterSpec, request: MachineRequest, image: NodeImage, place: ContainerSettings) -> None:
     """Create, seed and start a container. If a port was taken meanwhile, retries with the next ports. Raises MachinesError."""
     for number, ports in enumerate(place.ports):
-        container = docker.call("create", *_arguments(spec, request, image, place, ports))
+        container = docker.call("create", *_build_create_arguments(spec, request, image, place, ports))
         if isolation.is_isolated(spec):
-            docker.call("cp", "-", f"{container}:/", stdin=isolation.node_files(place.address))
+            docker.call("cp", "-", f"{container}:/", stdin=isolation.build_node_units_archive(place.address))
         try:
             return seed_and_start(docker, request, container)
         except MachinesError as error:
@@ -96,12 +96,12 @@ def create(docker: Docker, spec: ClusterSpec, request: MachineRequest, image: No
 
 def seed_and_start(docker: Docker, request: MachineRequest, container: str) -> None:
     """Add the cloud-init seed (over stdin, without mounts), then start the container."""
-    docker.call("cp", "-", f"{container}:/", stdin=seed(request, container))
+    docker.call("cp", "-", f"{container}:/", stdin=build_seed_archive(request, container))
     docker.call("start", container)
 
 
-def _arguments(
-    spec: ClusterSpec, request: MachineRequest, image: NodeImage, settings: Place, ports: tuple[int, int]
+def _build_create_arguments(
+    spec: ClusterSpec, request: MachineRequest, image: NodeImage, settings: ContainerSettings, ports: tuple[int, int]
 ) -> list[str]:
     ssh, api = ports
     server = request.role == "control-plane"
@@ -118,7 +118,7 @@ def _arguments(
     network = ["--network", network_name(spec.name), "--ip", settings.address]
     network += [word for port in publish for word in ("--publish", port)]
     if isolation.is_isolated(spec):
-        network = isolation.node_options(spec.name, request.name, settings.address)
+        network = isolation.build_node_network_options(spec.name, request.name, settings.address)
     return [
         "--name", container_name(spec.name, request.name), "--hostname", request.name, *run_options(settings.mode),
         "--stop-signal", "SIGRTMIN+3",  # systemd's word for a clean shutdown

@@ -54,11 +54,11 @@ class Docker:
                 check=False,
                 timeout=stretched(timeout),
                 start_new_session=True,
-                env=_native(),
+                env=_env_without_default_platform(),
                 **feed,
             )
         except FileNotFoundError:
-            raise _no_client() from None
+            raise _docker_missing_error() from None
         except subprocess.TimeoutExpired:
             raise MachinesError(
                 "local/docker-timeout",
@@ -78,14 +78,14 @@ class Docker:
                 stdout=stdout,
                 stderr=subprocess.PIPE,
                 start_new_session=True,
-                env=_native(),
+                env=_env_without_default_platform(),
             )
         except FileNotFoundError:
-            raise _no_client() from None
+            raise _docker_missing_error() from None
         try:
             yield process
         finally:
-            _end(process)
+            _close_process(process)
 
     def architecture(self) -> str:
         """Return Docker's architecture, which differs from sloth's under emulation. Without Docker, return this machine's."""
@@ -115,7 +115,7 @@ def failure(args: tuple[str, ...], stderr: str, summary: str = "") -> MachinesEr
     )
 
 
-def _native() -> dict[str, str]:
+def _env_without_default_platform() -> dict[str, str]:
     """Return the environment without DOCKER_DEFAULT_PLATFORM, which is often set on Apple silicon.
 
     Nodes must use Docker's native platform.
@@ -123,11 +123,11 @@ def _native() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if name != "DOCKER_DEFAULT_PLATFORM"}
 
 
-def _no_client() -> MachinesError:
+def _docker_missing_error() -> MachinesError:
     return MachinesError("local/docker-missing", "the `docker` command is not installed", hint="sloth doctor --fix")
 
 
-def _end(process: subprocess.Popen[bytes]) -> None:
+def _close_process(process: subprocess.Popen[bytes]) -> None:
     """Close the process's stdin, wait up to 20 s for the process to exit, and then kill it."""
     if process.stdin and not process.stdin.closed:
         try:

@@ -12,10 +12,10 @@ from sloth.api import ClusterSpec, MachinesError
 
 from . import labels
 from .docker import Docker
-from .labels import GONE, Container, container_name, listing
+from .labels import REMOVING_STATES, Container, container_name, list_containers
 from .network import ensure, network_name
 from .ports import free_ports
-from .seed import archive
+from .seed import build_tar_archive
 
 _CONFIG = "etc/haproxy/sloth.cfg"
 _TRIES = 6  # each time with other ports; more than one run can want the same at the same moment
@@ -34,19 +34,19 @@ def forward(
     docker: Docker, spec: ClusterSpec, what: Forwarder, own: Container | None, *, image: str, config: str
 ) -> tuple[int, ...]:
     """Run the HAProxy container with `config`, and return its ports on 127.0.0.1. Repeating the call changes nothing."""
-    if own and own.state in GONE:
+    if own and own.state in REMOVING_STATES:
         docker.call("rm", "--force", own.id)
         own = None
     if own:
-        _refresh(docker, own, config)
+        _update_and_start(docker, own, config)
         return own.ports
-    return _create(docker, spec, what, image, config)
+    return _create_container(docker, spec, what, image, config)
 
 
-def _refresh(docker: Docker, own: Container, wanted: str) -> None:
+def _update_and_start(docker: Docker, own: Container, wanted: str) -> None:
     """Update the targets of an existing load balancer, and start it. Open connections to the remaining targets continue."""
     if read_config(docker, own) != wanted:
-        _put(docker, own.id, wanted)
+        _write_config(docker, own.id, wanted)
         if own.state == "running":
             docker.call("kill", "--signal", "USR2", own.id)
     if own.state == "paused":
@@ -64,14 +64,14 @@ def read_config(docker: Docker, own: Container) -> str:
         return member.read().decode() if member else ""
 
 
-def _create(docker: Docker, spec: ClusterSpec, what: Forwarder, image: str, config: str) -> tuple[int, ...]:
+def _create_container(docker: Docker, spec: ClusterSpec, what: Forwarder, image: str, config: str) -> tuple[int, ...]:
     address = str(ensure(docker, spec)[what.host])
-    taken = {port for container in listing(docker, labels.CLUSTER) for port in container.ports}
+    taken = {port for container in list_containers(docker, labels.CLUSTER) for port in container.ports}
     free = free_ports(f"{spec.name}/{what.name}", taken)
     for number in range(_TRIES):
         ports = tuple(islice(free, len(what.ports)))
-        container = docker.call("create", *_arguments(spec, what, image, address, ports))
-        _put(docker, container, config)
+        container = docker.call("create", *_build_create_arguments(spec, what, image, address, ports))
+        _write_config(docker, container, config)
         try:
             docker.call("start", container)
         except MachinesError as error:
@@ -83,7 +83,7 @@ def _create(docker: Docker, spec: ClusterSpec, what: Forwarder, image: str, conf
     raise AssertionError("free_ports raises when there is none left")
 
 
-def _arguments(spec: ClusterSpec, what: Forwarder, image: str, address: str, ports: tuple[int, ...]) -> list[str]:
+def _build_create_arguments(spec: ClusterSpec, what: Forwarder, image: str, address: str, ports: tuple[int, ...]) -> list[str]:
     marks = {
         labels.CLUSTER: spec.name, labels.NODE: "", labels.BALANCER: what.name, labels.ADDRESS: address, labels.SSH: "",
         **{label: str(port) for label, port in zip(what.ports, ports, strict=True)},
@@ -98,5 +98,5 @@ def _arguments(spec: ClusterSpec, what: Forwarder, image: str, address: str, por
     ]  # fmt: skip
 
 
-def _put(docker: Docker, container: str, text: str) -> None:
-    docker.call("cp", "-", f"{container}:/", stdin=archive({_CONFIG: (text, 0o644)}))
+def _write_config(docker: Docker, container: str, text: str) -> None:
+    docker.call("cp", "-", f"{container}:/", stdin=build_tar_archive({_CONFIG: (text, 0o644)}))

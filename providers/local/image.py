@@ -33,7 +33,7 @@ class NodeImage:
     def key(self) -> str:
         """Digest of everything that is in the image."""
         goods = sorted([a.kind, a.name, a.sha256, a.path, a.ref] for a in self.delivery.artifacts if a.roles)
-        return _digest([packages_key(), template_digest(), goods])
+        return _hash_json([packages_key(), template_digest(), goods])
 
     @property
     def ref(self) -> str:
@@ -43,39 +43,39 @@ class NodeImage:
         """Build the image if necessary; return how to run its containers (`privileged` or `capabilities`). Raises
         MachinesError.
         """
-        mode = self._mode()
+        mode = self._read_privilege_mode()
         if mode:
             return mode
         with self._alone():
-            mode = self._mode()  # another run may have made it while this one waited
+            mode = self._read_privilege_mode()  # another run may have made it while this one waited
             if not mode:
-                self._make()
-                mode = self._mode() or CAPABILITIES
+                self._build_node_image()
+                mode = self._read_privilege_mode() or CAPABILITIES
         return mode
 
     def base(self) -> None:
         """Build the image with the packages, for later node images. Raises MachinesError."""
         with self._alone():
-            self._packages()
+            self._ensure_packages_image()
 
     def _alone(self) -> AbstractContextManager[None]:
         return hold_flock(cache_folder() / "bake.lock", lambda: self._report("wait for another run that builds an image", 0, 1))
 
-    def _make(self) -> None:
+    def _build_node_image(self) -> None:
         wanted = [each for each in self.delivery.artifacts if each.roles]  # the mesh installs the others
         goods = []
         for number, artifact in enumerate(wanted):
             self._report(f"check {artifact.name}", number, len(wanted))
-            goods.append((artifact, self._file(artifact)))
-        bake(self.docker, self._packages(), self.ref, goods, key=self.key, report=self._report)
+            goods.append((artifact, self._get_verified_path(artifact)))
+        bake(self.docker, self._ensure_packages_image(), self.ref, goods, key=self.key, report=self._report)
 
-    def _packages(self) -> str:
+    def _ensure_packages_image(self) -> str:
         base = f"sloth-packages:{packages_key()}"
-        if not self._labels(base):
+        if not self._read_image_labels(base):
             build(self.docker, base, cache_folder(), self._report)
         return base
 
-    def _file(self, artifact: Artifact) -> Path:
+    def _get_verified_path(self, artifact: Artifact) -> Path:
         """Return the artifact's path in the local mirror, after verifying its digest."""
         path = Path(self.delivery.local_path(artifact))
         if not self.delivery.store or not path.is_file():
@@ -96,11 +96,11 @@ class NodeImage:
             )
         return path
 
-    def _mode(self) -> str:
-        labels = self._labels(self.ref)
+    def _read_privilege_mode(self) -> str:
+        labels = self._read_image_labels(self.ref)
         return str(labels.get(MODE, CAPABILITIES)) if labels else ""
 
-    def _labels(self, ref: str) -> dict[str, Any] | None:
+    def _read_image_labels(self, ref: str) -> dict[str, Any] | None:
         """Return an image's labels, or None if the image does not exist. The mapping is never empty."""
         done = self.docker.attempt("image", "inspect", "--format", "{{json .Config.Labels}}", ref)
         return {"": "", **(json.loads(done.stdout) or {})} if done.returncode == 0 else None
@@ -112,14 +112,14 @@ class NodeImage:
 @cache
 def packages_key() -> str:
     """Digest of the inputs of the packages image."""
-    return _digest([RELEASE, text("packages.txt"), text("Dockerfile")])
+    return _hash_json([RELEASE, text("packages.txt"), text("Dockerfile")])
 
 
 @cache
 def template_digest() -> str:
     """Return the digest of the files in templates/node."""
     root = files("sloth.templates") / "node"
-    return _digest(sorted([path, entry.read_text(encoding="utf-8")] for path, entry in tree(root)))
+    return _hash_json(sorted([path, entry.read_text(encoding="utf-8")] for path, entry in tree(root)))
 
 
 def cache_folder() -> Path:
@@ -129,5 +129,5 @@ def cache_folder() -> Path:
     return private(root / "local")
 
 
-def _digest(value: object) -> str:
+def _hash_json(value: object) -> str:
     return hashlib.sha256(json.dumps(value).encode()).hexdigest()[:16]

@@ -20,7 +20,7 @@ from .docker import Docker
 from .haproxy import read_config
 from .labels import Container, container_name
 from .network import ensure, network_name
-from .seed import archive
+from .seed import build_tar_archive
 
 SCHEMA: Mapping[str, Any] = {
     "isolated": {
@@ -73,7 +73,7 @@ def check(spec: ClusterSpec) -> Iterator[ConfigError]:
     """Reject the settings of an isolated cluster that need a network, and `entryCertificate` without `isolated`."""
     if not is_isolated(spec):
         if spec.providers.get("local", {}).get("entryCertificate"):
-            yield _refuse_certificate("`entryCertificate` needs `isolated`")
+            yield _entry_certificate_error("`entryCertificate` needs `isolated`")
         return
     conflicts = {
         "more than one node": sum(pool.most for pool in spec.pools) > 1,
@@ -90,16 +90,16 @@ def check(spec: ClusterSpec) -> Iterator[ConfigError]:
         )
 
 
-def node_options(cluster: str, node: str, address: str) -> list[str]:
+def build_node_network_options(cluster: str, node: str, address: str) -> list[str]:
     """Return the options of `docker create` that replace a network and published ports."""
     # Nothing listens at that resolver, so that names fail at once.
     return ["--network", "none", "--dns", "127.0.0.11", "--add-host", f"{node}:{address}", "--mount", _sockets_mount(cluster)]
 
 
-def node_files(address: str) -> bytes:
+def build_node_units_archive(address: str) -> bytes:
     """Return the node's units, as a tar stream for `docker cp`."""
     network = _NETWORK_UNIT.format(address=address, gateway=IPv4Address(address) - 1)
-    return archive(
+    return build_tar_archive(
         {
             f"{_UNITS}/sloth-isolated.service": (network, 0o644),
             f"{_UNITS}/sloth-entry@.service": (_SOCKET_UNIT, 0o644),
@@ -114,7 +114,7 @@ def open_entry(docker: Docker, spec: ClusterSpec, node: Container, have: Sequenc
     Raises MachinesError.
     """
     if node.networks != "none":
-        raise _not_isolated(node, f"Docker has connected it to {node.networks}")
+        raise _not_isolated_error(node, f"Docker has connected it to {node.networks}")
     address = str(ensure(docker, spec)[_ENTRY_HOST])
     entry = next((container for container in have if container.balancer == _ENTRY), None)
     wanted = _build_entry_files(spec)
@@ -122,31 +122,31 @@ def open_entry(docker: Docker, spec: ClusterSpec, node: Container, have: Sequenc
         if entry:
             docker.call("rm", "--force", entry.id)
         created = docker.call("create", *_entry_arguments(spec, node, address))
-        docker.call("cp", "-", f"{created}:/", stdin=archive({path: (text, 0o644) for path, text in wanted.items()}))
+        docker.call("cp", "-", f"{created}:/", stdin=build_tar_archive({path: (text, 0o644) for path, text in wanted.items()}))
         docker.call("start", created)
-    script = _template("isolated-check.sh").encode()
+    script = _read_template("isolated-check.sh").encode()
     found = docker.call("exec", "--interactive", node.id, "sh", "-s", address, stdin=script, timeout=300)
     if found != "isolated":
-        raise _not_isolated(node, found or "the check printed nothing")
+        raise _not_isolated_error(node, found or "the check printed nothing")
 
 
 def _build_entry_files(spec: ClusterSpec) -> dict[str, str]:
     """Map the paths in the entry container to their contents. Raises ConfigError."""
-    template = _template("isolated.cfg")
+    template = _read_template("isolated.cfg")
     path = spec.providers.get("local", {}).get("entryCertificate")
     if not path:
         return {_CONFIG: template.format(client_tls="", node_tls="")}
     try:
         pem = Path(path).read_text(encoding="ascii", errors="replace")
     except OSError as error:
-        raise _refuse_certificate(f"cannot read {path}: {error.strerror}") from error
+        raise _entry_certificate_error(f"cannot read {path}: {error.strerror}") from error
     digest = hashlib.sha256(pem.encode()).hexdigest()  # so that another certificate changes the configuration
     client_tls = f" ssl crt /{_CERTIFICATE} ca-file /{_CERTIFICATE} verify required # {digest}"
     # Only the node can listen on the socket, so its certificate would prove nothing more.
     return {_CONFIG: template.format(client_tls=client_tls, node_tls=" ssl verify none"), _CERTIFICATE: pem}
 
 
-def _refuse_certificate(summary: str) -> ConfigError:
+def _entry_certificate_error(summary: str) -> ConfigError:
     where = "spec.providers.local.entryCertificate"
     return ConfigError("local/isolated-option", summary, where=where, hint="sloth explain local/isolated-option")
 
@@ -168,11 +168,11 @@ def _sockets_mount(cluster: str) -> str:
     return f"type=volume,src={container_name(cluster, _ENTRY)},dst={_SOCKETS},volume-label={labels.CLUSTER}={cluster}"
 
 
-def _template(name: str) -> str:
+def _read_template(name: str) -> str:
     return (files("sloth.templates") / "local" / name).read_text(encoding="utf-8")
 
 
-def _not_isolated(node: Container, evidence: str) -> MachinesError:
+def _not_isolated_error(node: Container, evidence: str) -> MachinesError:
     return MachinesError(
         "local/not-isolated",
         f"node `{node.node}` is not isolated",

@@ -18,11 +18,11 @@ def prepare_kernel(docker: Docker, image: str, mode: str) -> str:
 
     Raises MachinesError.
     """
-    features = _probe(docker, image, mode)
+    features = _probe_kernel_features(docker, image, mode)
     if not features.issuperset(_MODULES):
-        _load_by_engine(docker)
-        _load_by_modprobe(docker, image, mode)
-        features = _probe(docker, image, mode)
+        _load_modules_with_docker(docker)
+        _load_modules_with_modprobe(docker, image, mode)
+        features = _probe_kernel_features(docker, image, mode)
     missing = [name for name in _MODULES if name not in features]
     if missing:
         raise MachinesError(
@@ -31,10 +31,10 @@ def prepare_kernel(docker: Docker, image: str, mode: str) -> str:
             detail="nodes share the kernel of this machine, or of Docker's virtual machine; after a kernel update, reboot first",
             hint=f"sudo modprobe -a {' '.join(missing)}",
         )
-    return _proxy_mode(features)
+    return _choose_proxy_mode(features)
 
 
-def _proxy_mode(features: set[str]) -> str:
+def _choose_proxy_mode(features: set[str]) -> str:
     if features >= {"nft_nat", "nft_fib_ipv4", "nft_numgen"}:
         return NFTABLES
     if features >= {"nft_nat", "xt_statistic"}:
@@ -48,13 +48,13 @@ def _proxy_mode(features: set[str]) -> str:
     )
 
 
-def _probe(docker: Docker, image: str, mode: str) -> set[str]:
+def _probe_kernel_features(docker: Docker, image: str, mode: str) -> set[str]:
     script = (files("sloth.templates") / "local" / "kernel.sh").read_bytes()
     options = ("--rm", "--interactive", *run_options(mode), "--network", "none", "--entrypoint", "sh")
     return set(docker.call("run", *options, image, "-s", stdin=script).split())
 
 
-def _load_by_engine(docker: Docker) -> None:
+def _load_modules_with_docker(docker: Docker) -> None:
     """Make Docker load br_netfilter by creating a temporary network.
 
     Since 27.3, Docker loads the module only for such a network (moby: libnetwork/drivers/bridge).
@@ -63,7 +63,7 @@ def _load_by_engine(docker: Docker) -> None:
     docker.attempt("network", "rm", _NETWORK)
 
 
-def _load_by_modprobe(docker: Docker, image: str, mode: str) -> None:
+def _load_modules_with_modprobe(docker: Docker, image: str, mode: str) -> None:
     """Load the modules with modprobe, for a Docker that is older or does not manage the firewall.
 
     Fails if the modules are not in /lib/modules, as on NixOS.

@@ -15,7 +15,7 @@ HTTP, HTTPS, CPU_SHARE, PROXY_MODE = "sloth.http", "sloth.https", "sloth.cpu-sha
 MOUNTS, PUBLISHED, DIGEST = "sloth.mounts", "sloth.published", "sloth.digest"
 REQUESTED = "sloth.requested"
 EPHEMERAL_STORAGE = "sloth.ephemeral-storage"
-GONE = ("dead", "removing")  # states of containers that Docker has begun to remove and that never start again
+REMOVING_STATES = ("dead", "removing")  # states of containers that Docker has begun to remove and that never start again
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,7 +62,7 @@ def container_name(cluster: str, node: str) -> str:
     return f"sloth-{cluster}-{node}"
 
 
-def listing(docker: Docker, label: str) -> list[Container]:
+def list_containers(docker: Docker, label: str) -> list[Container]:
     """List all containers with `label` (`key` or `key=value`), sorted by name, in one Docker call."""
     fields = {"cluster": CLUSTER, "node": NODE, "balancer": BALANCER, "role": ROLE, "address": ADDRESS}
     fields |= {"image": IMAGE, "cgroup": CGROUP, "mode": MODE, "proxy_mode": PROXY_MODE}

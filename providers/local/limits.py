@@ -27,7 +27,7 @@ SCHEMA: Mapping[str, Any] = {
     },
 }
 _MIB = 1 << 20
-_LEAST_MEMORY = {"control-plane": 1024, "worker": 384}  # MiB
+_MIN_MEMORY = {"control-plane": 1024, "worker": 384}  # MiB
 _PERIOD = 100_000  # microseconds: the kernel's default for CPU quotas
 
 
@@ -58,7 +58,7 @@ def limits_of(options: Mapping[str, Any]) -> Resources:
 
 def check(pool: PoolSpec) -> Iterator[ConfigError]:
     """Refuse a memory limit with which Kubernetes itself would be killed."""
-    least = _LEAST_MEMORY[pool.role]
+    least = _MIN_MEMORY[pool.role]
     if "memory" in pool.options and limits_of(pool.options).mebibytes < least:
         yield ConfigError(
             "local/memory-limit",
@@ -68,12 +68,12 @@ def check(pool: PoolSpec) -> Iterator[ConfigError]:
         )
 
 
-def engine_resources(docker: Docker) -> Resources:
+def read_docker_resources(docker: Docker) -> Resources:
     cpus, memory = docker.call("info", "--format", "{{.NCPU}} {{.MemTotal}}").split()
     return Resources(int(cpus) * 1000, int(memory) // _MIB)
 
 
-def current(docker: Docker, containers: Sequence[str]) -> list[Resources]:
+def read_container_limits(docker: Docker, containers: Sequence[str]) -> list[Resources]:
     """Read the containers' limits in the form that sloth sets. A limit from a manual `docker update --cpus` is not included."""
     fields = {name: f".HostConfig.{name}" for name in ("CpuQuota", "Memory", "MemorySwap")}
     return [

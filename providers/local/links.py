@@ -15,38 +15,38 @@ from .labels import CLUSTER, Container
 
 _PREFIX = "sloth-link."
 _LABEL = "sloth.link."  # followed by the name of each of the two clusters
-_HALF = 512  # addresses for each cluster
+_ADDRESSES_PER_CLUSTER = 512  # addresses for each cluster
 
 
-def _name(one: str, other: str) -> str:
+def _link_network_name(one: str, other: str) -> str:
     return _PREFIX + ".".join(sorted((one, other)))
 
 
-def _linked(node: Container) -> set[str]:
+def _get_linked_clusters(node: Container) -> set[str]:
     names = [each.removeprefix(_PREFIX) for each in node.networks.split(",") if each.startswith(_PREFIX)]
     return {cluster for name in names for cluster in name.split(".")} - {node.cluster}
 
 
-def _filters(*clusters: str) -> list[str]:
+def _build_label_filters(*clusters: str) -> list[str]:
     return [word for cluster in clusters for word in ("--filter", f"label={_LABEL}{cluster}")]
 
 
 def _address(docker: Docker, node: Container, other: str) -> str:
     """Return the node's address in the network shared with `other`. The address is fixed, so it survives restarts."""
-    offset = int(IPv4Address(node.address)) % _HALF + (_HALF if node.cluster > other else 0)
-    return "".join(str(subnet[offset]) for subnet in network.subnets(docker, *_filters(node.cluster, other)))
+    offset = int(IPv4Address(node.address)) % _ADDRESSES_PER_CLUSTER + (_ADDRESSES_PER_CLUSTER if node.cluster > other else 0)
+    return "".join(str(subnet[offset]) for subnet in network.subnets(docker, *_build_label_filters(node.cluster, other)))
 
 
 def addresses(docker: Docker, node: Container) -> dict[str, str]:
     """Map each linked cluster to the node's address in the network shared with that cluster."""
-    return {other: _address(docker, node, other) for other in sorted(_linked(node))}
+    return {other: _address(docker, node, other) for other in sorted(_get_linked_clusters(node))}
 
 
 def changes(docker: Docker, spec: ClusterSpec, nodes: Sequence[Container]) -> list[tuple[Container, str, bool]]:
     """List the pending link changes, each as the node, the other cluster, and whether the node joins or leaves their network."""
     wanted = {link.cluster for link in spec.mesh.links if not link.file}
     local = {name for name in wanted if docker.call("network", "ls", "--quiet", "--filter", f"label={CLUSTER}={name}").strip()}
-    return [(node, other, other in local) for node in nodes for other in sorted(local ^ _linked(node))]
+    return [(node, other, other in local) for node in nodes for other in sorted(local ^ _get_linked_clusters(node))]
 
 
 def follow(docker: Docker, spec: ClusterSpec, nodes: Sequence[Container]) -> bool:
@@ -55,33 +55,33 @@ def follow(docker: Docker, spec: ClusterSpec, nodes: Sequence[Container]) -> boo
     if not todo:
         return False
     with _alone():
-        _remove_unused(docker, spec.name)  # nobody can join while two networks have one name
+        _remove_unused_networks(docker, spec.name)  # nobody can join while two networks have one name
         for node, other, joins in todo:
             if joins:
-                _join(docker, spec, node, other)
+                _connect_node(docker, spec, node, other)
             else:
-                docker.call("network", "disconnect", _name(spec.name, other), node.id)
-        _remove_unused(docker, spec.name)
+                docker.call("network", "disconnect", _link_network_name(spec.name, other), node.id)
+        _remove_unused_networks(docker, spec.name)
     return True
 
 
-def _join(docker: Docker, spec: ClusterSpec, node: Container, other: str) -> None:
-    name = _name(spec.name, other)
-    if not network.subnets(docker, *_filters(spec.name, other)):
+def _connect_node(docker: Docker, spec: ClusterSpec, node: Container, other: str) -> None:
+    name = _link_network_name(spec.name, other)
+    if not network.subnets(docker, *_build_label_filters(spec.name, other)):
         # Internal, so that a node's default route and published ports stay where they are.
         network.create(docker, spec, name, "--internal", "--label", _LABEL + spec.name, "--label", _LABEL + other)
     docker.call("network", "connect", "--ip", _address(docker, node, other), name, node.id)
 
 
-def remove_unused(docker: Docker, cluster: str) -> None:
+def remove_unused_networks(docker: Docker, cluster: str) -> None:
     """Remove the cluster's unused link networks. Of two linked clusters, the last to leave removes their network."""
     with _alone():
-        _remove_unused(docker, cluster)
+        _remove_unused_networks(docker, cluster)
 
 
-def _remove_unused(docker: Docker, cluster: str) -> None:
+def _remove_unused_networks(docker: Docker, cluster: str) -> None:
     """Remove the link networks that no container uses. Docker itself would remove the network of a stopped container."""
-    for line in docker.call("network", "ls", *_filters(cluster), "--format", "{{.ID}} {{.Name}}").splitlines():
+    for line in docker.call("network", "ls", *_build_label_filters(cluster), "--format", "{{.ID}} {{.Name}}").splitlines():
         ident, name = line.split()
         if not docker.call("ps", "--all", "--quiet", "--filter", f"network={name}").strip():
             docker.attempt("network", "rm", ident)

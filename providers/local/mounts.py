@@ -64,14 +64,14 @@ class Mount:
 def mounts_of(options: Mapping[str, Any]) -> list[Mount]:
     """The mounts in a pool's options, parents first."""
     entries = options.get("mounts", ())
-    return sorted(Mount(_normal(each["nodePath"]), each["hostPath"], each.get("readOnly", False)) for each in entries)
+    return sorted(Mount(_normalize_path(each["nodePath"]), each["hostPath"], each.get("readOnly", False)) for each in entries)
 
 
 def check(pool: PoolSpec) -> Iterator[ConfigError]:
     """Refuse paths in nodes that the system uses, and those that are used twice."""
-    paths = [_normal(each["nodePath"]) for each in pool.options.get("mounts", ())]
+    paths = [_normalize_path(each["nodePath"]) for each in pool.options.get("mounts", ())]
     for index, path in enumerate(paths):
-        problem = "is used twice" if path in paths[:index] else "belongs to the node's system" if _is_system(path) else ""
+        problem = "is used twice" if path in paths[:index] else "belongs to the node's system" if _is_system_path(path) else ""
         if problem:
             yield ConfigError(
                 "local/mount-path",
@@ -81,7 +81,7 @@ def check(pool: PoolSpec) -> Iterator[ConfigError]:
             )
 
 
-def require_sources(node: str, mounts: Sequence[Mount]) -> None:
+def require_host_paths(node: str, mounts: Sequence[Mount]) -> None:
     """Raise MachinesError if a host path is missing. Creating the path would hide a typing error or an unmounted disk."""
     for mount in mounts:
         if not os.path.exists(mount.host_path):
@@ -110,18 +110,18 @@ def from_label(label: str) -> list[Mount]:
     return [Mount(*fields) for fields in json.loads(label or "[]")]
 
 
-def difference(have: Sequence[Mount], wanted: Sequence[Mount]) -> str:
+def describe_mount_drift(have: Sequence[Mount], wanted: Sequence[Mount]) -> str:
     """Describe how a node's mounts differ from the spec's mounts, or return "" if they are equal."""
     if have == wanted:
         return ""
     return f"mounts: it has {', '.join(map(str, have)) or 'none'}; the spec has {', '.join(map(str, wanted)) or 'none'}"
 
 
-def _normal(path: str) -> str:
+def _normalize_path(path: str) -> str:
     return posixpath.normpath("/" + path.lstrip("/"))
 
 
-def _is_system(path: str) -> bool:
+def _is_system_path(path: str) -> bool:
     own = PurePosixPath(path)
     return path in _SYSTEM_FOLDERS or any(
         own.is_relative_to(tree) or own in PurePosixPath(tree).parents for tree in _SYSTEM_TREES

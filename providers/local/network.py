@@ -34,7 +34,7 @@ def ensure(docker: Docker, spec: ClusterSpec) -> IPv4Network:
 
 def create(docker: Docker, spec: ClusterSpec, name: str, *options: str, fixed: str = "") -> IPv4Network:
     """Create a network with a free subnet or with the subnet `fixed`, and return the subnet. Raises MachinesError."""
-    taken = [*subnets(docker), *host_routes(), *_networks_of(spec)]
+    taken = [*subnets(docker), *host_routes(), *_list_spec_networks(spec)]
     mtu = _mtu_options(docker)
     for subnet in [IPv4Network(fixed)] if fixed else candidates(spec.name, taken):
         done = docker.attempt(
@@ -90,7 +90,7 @@ def subnets(docker: Docker, *filters: str) -> list[IPv4Network]:
     # A network that goes away between the two calls makes the second one fail, with the others still listed.
     found = docker.attempt("network", "inspect", "--format", "{{json .IPAM.Config}}", *ids)
     configs = [json.loads(line) or [] for line in found.stdout.decode().splitlines() if line.startswith(("[", "n"))]
-    return _ipv4(entry.get("Subnet", "") for config in configs for entry in config)
+    return _parse_ipv4_networks(entry.get("Subnet", "") for config in configs for entry in config)
 
 
 def host_routes() -> list[IPv4Network]:
@@ -100,7 +100,7 @@ def host_routes() -> list[IPv4Network]:
         routes = json.loads(done.stdout or b"[]")
     except (OSError, ValueError, subprocess.TimeoutExpired):
         return []
-    return [net for net in _ipv4(route.get("dst", "") for route in routes) if net.prefixlen > 0]
+    return [net for net in _parse_ipv4_networks(route.get("dst", "") for route in routes) if net.prefixlen > 0]
 
 
 def _mtu_options(docker: Docker) -> tuple[str, ...]:
@@ -110,8 +110,8 @@ def _mtu_options(docker: Docker) -> tuple[str, ...]:
     return ("--opt", f"{_MTU}={mtu}") if mtu.isdigit() else ()
 
 
-def _networks_of(spec: ClusterSpec) -> list[IPv4Network]:
-    return _ipv4(
+def _list_spec_networks(spec: ClusterSpec) -> list[IPv4Network]:
+    return _parse_ipv4_networks(
         [
             spec.mesh.cidr,
             spec.network.pods,
@@ -121,7 +121,7 @@ def _networks_of(spec: ClusterSpec) -> list[IPv4Network]:
     )
 
 
-def _ipv4(texts: Iterable[str]) -> list[IPv4Network]:
+def _parse_ipv4_networks(texts: Iterable[str]) -> list[IPv4Network]:
     found = []
     for text in texts:
         try:

@@ -41,12 +41,12 @@ def build(docker: Docker, tag: str, cache: Path, report: Reporter) -> None:
     problem: MachinesError | None = None
     if registry_reachable(docker):
         try:
-            return _dockerfile(docker, tag, report)
+            return _build_with_dockerfile(docker, tag, report)
         except MachinesError as error:  # an engine may be cut off from what this machine can reach
             log.info("the Dockerfile could not be built, next is mmdebstrap: %s", error.detail)
             problem = error
     if shutil.which("mmdebstrap"):
-        return _mmdebstrap(docker, tag, cache, report)
+        return _build_with_mmdebstrap(docker, tag, cache, report)
     raise problem or MachinesError(
         "local/no-base-image",
         "cannot build the node image: no registry can be reached, and `mmdebstrap` is not installed",
@@ -68,7 +68,7 @@ def registry_reachable(docker: Docker) -> bool:
     return True
 
 
-def _dockerfile(docker: Docker, tag: str, report: Reporter) -> None:
+def _build_with_dockerfile(docker: Docker, tag: str, report: Reporter) -> None:
     report("packages: docker build", 0, 1)
     with tempfile.TemporaryDirectory(prefix="sloth-build-") as folder:
         for name in ("Dockerfile", "packages.txt"):
@@ -77,7 +77,7 @@ def _dockerfile(docker: Docker, tag: str, report: Reporter) -> None:
     report("packages: docker build", 1, 1)
 
 
-def _mmdebstrap(docker: Docker, tag: str, cache: Path, report: Reporter) -> None:
+def _build_with_mmdebstrap(docker: Docker, tag: str, cache: Path, report: Reporter) -> None:
     """Pipe a root file system from mmdebstrap into `docker import`."""
     with tempfile.TemporaryDirectory(prefix="mmdebstrap-", dir=cache) as folder:
         # For an engine of another architecture the kernel needs an emulator. mmdebstrap's check for one needs more packages.
@@ -91,14 +91,14 @@ def _mmdebstrap(docker: Docker, tag: str, cache: Path, report: Reporter) -> None
             env={**os.environ, "TMPDIR": folder},
         )
         try:
-            _import(docker, tag, source, report)
+            _import_root_file_system(docker, tag, source, report)
         finally:
             if source.poll() is None:
                 source.terminate()
                 source.wait()
 
 
-def _import(docker: Docker, tag: str, source: subprocess.Popen[bytes], report: Reporter) -> None:
+def _import_root_file_system(docker: Docker, tag: str, source: subprocess.Popen[bytes], report: Reporter) -> None:
     assert source.stdout and source.stderr  # noqa: S101 — pipes were asked for
     command = ("import", "--platform", f"linux/{docker.architecture()}", "--change", 'CMD ["/sbin/init"]', "-", f"{tag}-part")
     sink = subprocess.Popen([docker.program, *command], stdin=source.stdout, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE)

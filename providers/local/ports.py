@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from sloth.api import MachinesError
 
 # Below the range from which Linux and macOS take ports for outgoing connections, so that none is lost to one.
-FIRST, COUNT = 20000, 12000
+FIRST_PORT, PORT_COUNT = 20000, 12000
 
 
 def free_ports(name: str, taken: Collection[int]) -> Iterator[int]:
@@ -18,13 +18,15 @@ def free_ports(name: str, taken: Collection[int]) -> Iterator[int]:
 
     Raises MachinesError if there are none.
     """
-    start = zlib.crc32(name.encode()) % COUNT
-    for index in range(COUNT):
-        port = FIRST + (start + index) % COUNT
+    start = zlib.crc32(name.encode()) % PORT_COUNT
+    for index in range(PORT_COUNT):
+        port = FIRST_PORT + (start + index) % PORT_COUNT
         if port not in taken and not is_in_use("127.0.0.1", port):
             yield port
     raise MachinesError(
-        "local/no-port", f"no free port between {FIRST} and {FIRST + COUNT} on 127.0.0.1", hint="list the used ports: ss -ltn"
+        "local/no-port",
+        f"no free port between {FIRST_PORT} and {FIRST_PORT + PORT_COUNT} on 127.0.0.1",
+        hint="list the used ports: ss -ltn",
     )
 
 

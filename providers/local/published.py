@@ -22,7 +22,7 @@ from .docker import Docker
 from .labels import Container, container_name
 from .network import ensure, network_name
 from .ports import free_ports, is_in_use
-from .seed import archive
+from .seed import build_tar_archive
 
 NAME = "ports"
 _HOST = 4  # its address on the cluster's network
@@ -88,12 +88,12 @@ class Port:
         """`host:port` for programs of this machine."""
         return f"{_LOOPBACK if self.address == _EVERY_ADDRESS else self.address}:{self.host_port}"
 
-    def collides(self, other: Port) -> bool:
+    def collides_with(self, other: Port) -> bool:
         addresses = {self.address, other.address}
         return self.socket == other.socket and (len(addresses) == 1 or _EVERY_ADDRESS in addresses)
 
 
-def ports_of(spec: ClusterSpec) -> list[Port]:
+def parse_spec_ports(spec: ClusterSpec) -> list[Port]:
     entries = spec.providers.get("local", {}).get("ports", ())
     return [
         Port(each["hostPort"], each.get("listenAddress", _LOOPBACK), each["nodePort"], each.get("protocol", "tcp"))
@@ -106,7 +106,7 @@ def check(spec: ClusterSpec) -> Iterator[ConfigError]:
 
     The control plane's provider publishes the ports together with the API's address.
     """
-    ports = ports_of(spec)
+    ports = parse_spec_ports(spec)
     if ports and any(pool.role == "control-plane" and pool.provider != "local" for pool in spec.pools):
         yield ConfigError(
             "local/ports-option",
@@ -115,7 +115,7 @@ def check(spec: ClusterSpec) -> Iterator[ConfigError]:
             hint="remove `ports`, and use `sloth kube port-forward`",
         )
     for index, port in enumerate(ports):
-        if any(port.collides(earlier) for earlier in ports[:index]):
+        if any(port.collides_with(earlier) for earlier in ports[:index]):
             yield ConfigError(
                 "local/ports-option",
                 f"hostPort {port.host_port} is used twice",
@@ -124,13 +124,13 @@ def check(spec: ClusterSpec) -> Iterator[ConfigError]:
             )
 
 
-def own_container(have: Sequence[Container]) -> Container | None:
+def find_ports_container(have: Sequence[Container]) -> Container | None:
     return next((container for container in have if container.balancer == NAME), None)
 
 
-def open_ports(have: Sequence[Container]) -> list[Port]:
+def list_open_ports(have: Sequence[Container]) -> list[Port]:
     """List the spec's ports that are currently forwarded."""
-    own = own_container(have)
+    own = find_ports_container(have)
     return from_label(own.published) if own and own.state == "running" else []
 
 
@@ -141,14 +141,14 @@ def from_label(label: str) -> list[Port]:
 def ingress_addresses(have: Sequence[Container]) -> dict[str, str]:
     """`host:port` for `http` and `https`, where the spec has chosen them."""
     schemes = {"80": "http", "443": "https"}
-    return {schemes[port.target]: port.endpoint for port in reversed(open_ports(have)) if port.target in schemes}
+    return {schemes[port.target]: port.endpoint for port in reversed(list_open_ports(have)) if port.target in schemes}
 
 
-def require_free(spec: ClusterSpec, have: Sequence[Container]) -> None:
+def require_free_ports(spec: ClusterSpec, have: Sequence[Container]) -> None:
     """Raise MachinesError if another program uses one of the spec's ports."""
-    ours = {port.socket for port in open_ports(have)}
-    ours |= {port.socket for port in requested_ports(have) if port in ports_of(spec)}
-    for port in ports_of(spec):
+    ours = {port.socket for port in list_open_ports(have)}
+    ours |= {port.socket for port in requested_ports(have) if port in parse_spec_ports(spec)}
+    for port in parse_spec_ports(spec):
         if port.socket not in ours and is_in_use(port.address, port.host_port, port.protocol):
             raise MachinesError(
                 "local/port-taken",
@@ -159,15 +159,15 @@ def require_free(spec: ClusterSpec, have: Sequence[Container]) -> None:
 
 def requested_ports(have: Sequence[Container]) -> list[Port]:
     """List the ports that a command has opened in addition to the spec's ports."""
-    own = own_container(have)
+    own = find_ports_container(have)
     return from_label(own.requested) if own else []
 
 
 def choose_port(spec: ClusterSpec, have: Sequence[Container], node_port: int) -> Port:
     """Choose the host port for `node_port`: the spec's port, else the previously requested port, else a free port."""
-    if chosen := next((port for port in ports_of(spec) if port.target == str(node_port)), None):
+    if chosen := next((port for port in parse_spec_ports(spec) if port.target == str(node_port)), None):
         return chosen
-    taken = {port for container in have for port in container.ports} | {port.host_port for port in ports_of(spec)}
+    taken = {port for container in have for port in container.ports} | {port.host_port for port in parse_spec_ports(spec)}
     before = [port.host_port for port in requested_ports(have)]
     return Port(before[0] if before else next(free_ports(container_name(spec.name, NAME), taken)), _LOOPBACK, node_port)
 
@@ -176,10 +176,12 @@ def publish(
     docker: Docker, spec: ClusterSpec, have: Sequence[Container], mesh_addresses: Mapping[str, str], requested: Sequence[Port]
 ) -> bool:
     """Forward the spec's ports and `requested` to the nodes in `mesh_addresses`. Returns whether anything changed."""
-    requested = [port for port in requested if port not in ports_of(spec)]
-    own, ports = own_container(have), [*ports_of(spec), *requested]
+    requested = [port for port in requested if port not in parse_spec_ports(spec)]
+    own, ports = find_ports_container(have), [*parse_spec_ports(spec), *requested]
     nodes = [container for container in have if container.node in mesh_addresses]
-    contents = _files(ports, {mesh_addresses[node.node]: node.address for node in nodes}) if ports and nodes else {}
+    contents = (
+        _render_container_files(ports, {mesh_addresses[node.node]: node.address for node in nodes}) if ports and nodes else {}
+    )
     digest = hashlib.sha256(json.dumps([contents, [port.row for port in ports]]).encode()).hexdigest()[:16]
     if own and own.digest == digest and own.state == "running":
         return False
@@ -187,9 +189,11 @@ def publish(
         docker.call("rm", "--force", own.id)
     if contents:
         address = str(ensure(docker, spec)[_HOST])
-        container = docker.call("create", *_arguments(spec, requested, address, digest, nodes[0].image_ref))
+        container = docker.call("create", *_build_create_arguments(spec, requested, address, digest, nodes[0].image_ref))
         try:
-            docker.call("cp", "-", f"{container}:/", stdin=archive({path: (text, 0o644) for path, text in contents.items()}))
+            docker.call(
+                "cp", "-", f"{container}:/", stdin=build_tar_archive({path: (text, 0o644) for path, text in contents.items()})
+            )
             docker.call("start", container)
         except MachinesError:
             docker.attempt("rm", "--force", container)
@@ -197,7 +201,7 @@ def publish(
     return bool(own or contents)
 
 
-def _files(ports: Sequence[Port], gateways: Mapping[str, str]) -> dict[str, str]:
+def _render_container_files(ports: Sequence[Port], gateways: Mapping[str, str]) -> dict[str, str]:
     """Render the forwarding container's files.
 
     NodePorts respond only on a node's mesh address, so each mesh address gets a route through the node's container.
@@ -209,18 +213,18 @@ def _files(ports: Sequence[Port], gateways: Mapping[str, str]) -> dict[str, str]
     template = Template((files("sloth.templates") / "local" / "ports.cfg").read_text(encoding="utf-8"))
     udp = sorted({port.node_port for port in ports if port.protocol == "udp"})
     return {
-        **({"etc/haproxy/udp.nft": _udp_rules(udp, min(gateways, key=IPv4Address))} if udp else {}),
+        **({"etc/haproxy/udp.nft": _render_udp_rules(udp, min(gateways, key=IPv4Address))} if udp else {}),
         "etc/haproxy/sloth.cfg": template.substitute(retries=3 * len(gateways), sections="\n".join(sections)),
         "etc/haproxy/routes": "".join(f"route replace {mesh} via {gateway}\n" for mesh, gateway in sorted(gateways.items())),
     }
 
 
-def _udp_rules(ports: Sequence[int], node: str) -> str:
+def _render_udp_rules(ports: Sequence[int], node: str) -> str:
     template = Template((files("sloth.templates") / "local" / "ports.nft").read_text(encoding="utf-8"))
     return template.substitute(ports=", ".join(map(str, ports)), node=node)
 
 
-def _command(protocols: set[str]) -> str:
+def _build_start_command(protocols: set[str]) -> str:
     commands = ["ip -batch /etc/haproxy/routes"]
     if "udp" in protocols:
         commands.append("nft -f /etc/haproxy/udp.nft")
@@ -231,8 +235,8 @@ def _command(protocols: set[str]) -> str:
     return " && ".join(commands)
 
 
-def _arguments(spec: ClusterSpec, requested: Sequence[Port], address: str, digest: str, image: str) -> list[str]:
-    ports = [*ports_of(spec), *requested]
+def _build_create_arguments(spec: ClusterSpec, requested: Sequence[Port], address: str, digest: str, image: str) -> list[str]:
+    ports = [*parse_spec_ports(spec), *requested]
     protocols = {port.protocol for port in ports}
     marks = {
         labels.CLUSTER: spec.name,
@@ -240,7 +244,7 @@ def _arguments(spec: ClusterSpec, requested: Sequence[Port], address: str, diges
         labels.BALANCER: NAME,
         labels.ADDRESS: address,
         labels.DIGEST: digest,
-        labels.PUBLISHED: json.dumps([port.row for port in ports_of(spec)]),
+        labels.PUBLISHED: json.dumps([port.row for port in parse_spec_ports(spec)]),
         labels.REQUESTED: json.dumps([port.row for port in requested]),
     }
     return [
@@ -251,5 +255,5 @@ def _arguments(spec: ClusterSpec, requested: Sequence[Port], address: str, diges
         *("--cap-drop", "ALL", *(word for name in ("NET_ADMIN", "SETUID", "SETGID", "KILL") for word in ("--cap-add", name))),
         *("--security-opt", "no-new-privileges", "--stop-signal", "SIGTERM"),
         *(word for key, value in marks.items() for word in ("--label", f"{key}={value}")),
-        *("--entrypoint", "sh", image, "-c", _command(protocols)),
+        *("--entrypoint", "sh", image, "-c", _build_start_command(protocols)),
     ]

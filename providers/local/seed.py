@@ -12,14 +12,14 @@ from sloth.api import MachineRequest, host_key
 FOLDER = "var/lib/cloud/seed/nocloud"
 
 
-def seed(request: MachineRequest, container_id: str) -> bytes:
+def build_seed_archive(request: MachineRequest, container_id: str) -> bytes:
     """Return a tar with user-data and meta-data, mode 0600.
 
     The instance id is the container's id, so that cloud-init runs once per container.
     """
     # `local`: keys and users are set in cloud-init's first stage, so sshd starts sooner.
     meta = {"instance-id": container_id, "local-hostname": request.name, "dsmode": "local"}
-    return archive(
+    return build_tar_archive(
         {
             f"{FOLDER}/user-data": ("#cloud-config\n" + json.dumps(user_data(request)), 0o600),
             f"{FOLDER}/meta-data": (json.dumps(meta), 0o600),
@@ -40,7 +40,7 @@ def user_data(request: MachineRequest) -> dict[str, object]:
     }
 
 
-def archive(files: Mapping[str, tuple[str, int]]) -> bytes:
+def build_tar_archive(files: Mapping[str, tuple[str, int]]) -> bytes:
     """A tar of these files (path -> content, mode), owned by root."""
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:

@@ -9,14 +9,14 @@ from pulumi_openstack import identity
 
 from sloth.api import AddedRule, Addition, CloudReader, Corrections, DriftRules, Found, LiveStack, LiveValues, NamePlan
 
-from .questions import find_neighbours
+from .questions import find_other_servers
 
 _RULE = "openstack:networking/secGroupRule:SecGroupRule"
 _VERSIONS = {"network": "v2.0", "load-balancer": "v2.0", "dns": "v2"}  # by type of service
-_OF_CONTROLLER = "lb-sg-"  # how the names of the controller manager's groups begin
+_CONTROLLER_GROUP_PREFIX = "lb-sg-"  # how the names of the controller manager's groups begin
 
 
-def ask_scope() -> Any:
+def fetch_auth_scope() -> Any:
     """Return Pulumi's own Keystone token and the service catalogue."""
     return identity.get_auth_scope(name="sloth", set_token_id=True)
 
@@ -26,10 +26,10 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
     group = live.resources.get("firewall")
     if group is None:
         return []
-    answer = _get(reader, live.answer, "network", f"security-groups/{group.id}")
+    answer = _fetch_json(reader, live.answer, "network", f"security-groups/{group.id}")
     own = {rule.id for rule in live.of_kind("SecGroupRule")}
     return [
-        AddedRule(token=_RULE, id=rule["id"], name=_describe(rule))
+        AddedRule(token=_RULE, id=rule["id"], name=_describe_rule(rule))
         for rule in answer["security_group"]["security_group_rules"]
         if rule["direction"] == "ingress" and rule["id"] not in own
     ]
@@ -45,7 +45,7 @@ def find_detached_groups(live: LiveStack) -> LiveValues:
     return hidden
 
 
-def secure_ports(live: LiveStack) -> Corrections:
+def enable_port_security(live: LiveStack) -> Corrections:
     """Return the corrections that turn port security on again.
 
     A port without port security has no groups, so a port with groups is in a cloud that lacks the setting.
@@ -59,7 +59,7 @@ def secure_ports(live: LiveStack) -> Corrections:
     }
 
 
-def keep_order(live: LiveStack) -> Corrections:
+def keep_allowed_cidr_order(live: LiveStack) -> Corrections:
     """Declare the listener's allowed networks in the cloud's order, because Pulumi would treat another order as a change."""
     listener = live.resources.get("balancer-listener")
     present = (listener.properties.get("allowedCidrs") or []) if listener else []
@@ -71,14 +71,16 @@ def keep_order(live: LiveStack) -> Corrections:
 
 def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
     """Find the security groups of ports, routes, listeners and load balancer members that others have added."""
-    yield from _further_groups(live, reader)
+    yield from _find_added_security_groups(live, reader)
     for resource in live.of_kind("Router"):
-        router = _get(reader, live.answer, "network", f"routers/{resource.id}")["router"]
+        router = _fetch_json(reader, live.answer, "network", f"routers/{resource.id}")["router"]
         for route in router.get("routes") or ():
             yield Addition("route", f"{route['destination']} via {route['nexthop']} of {router['name']}", is_drift=False)
     own = {resource.id for resource in live.resources.values()}
     for resource in live.of_kind("LoadBalancer"):
-        tree = _get(reader, live.answer, "load-balancer", f"lbaas/loadbalancers/{resource.id}/status")["statuses"]["loadbalancer"]
+        tree = _fetch_json(reader, live.answer, "load-balancer", f"lbaas/loadbalancers/{resource.id}/status")["statuses"][
+            "loadbalancer"
+        ]
         for listener in tree.get("listeners") or ():
             if listener["id"] not in own:
                 yield Addition("listener", f"{listener['id']} of {tree['name']}")
@@ -87,7 +89,7 @@ def find_additions(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
             yield from (Addition("target", f"{item['address']} of {tree['name']}") for item in members if item["id"] not in own)
 
 
-def _further_groups(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
+def _find_added_security_groups(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
     ports: dict[str, list[str]] = {}
     for port in live.of_kind("Port"):
         own = set(port.properties.get("securityGroupIds") or ())
@@ -96,21 +98,21 @@ def _further_groups(live: LiveStack, reader: CloudReader) -> Iterator[Addition]:
             for ident in attached - own:
                 ports.setdefault(ident, []).append(port.properties["name"])
     for ident, names in sorted(ports.items()):
-        group = _get(reader, live.answer, "network", f"security-groups/{ident}")["security_group"]
-        if not group["name"].startswith(_OF_CONTROLLER):
+        group = _fetch_json(reader, live.answer, "network", f"security-groups/{ident}")["security_group"]
+        if not group["name"].startswith(_CONTROLLER_GROUP_PREFIX):
             yield Addition("firewall", f"{group['name']} on {', '.join(sorted(names))}", is_drift=False)
 
 
-def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
+def list_dns_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
     """List the addresses in the DNS records of the API's name."""
-    scope = reader.ask(ask_scope)
-    for zone in _get(reader, scope, "dns", f"zones?name={plan.zone}.")["zones"]:
-        for records in _get(reader, scope, "dns", f"zones/{zone['id']}/recordsets?name={plan.host}.")["recordsets"]:
+    scope = reader.ask(fetch_auth_scope)
+    for zone in _fetch_json(reader, scope, "dns", f"zones?name={plan.zone}.")["zones"]:
+        for records in _fetch_json(reader, scope, "dns", f"zones/{zone['id']}/recordsets?name={plan.host}.")["recordsets"]:
             if records["type"] in ("A", "AAAA") and records.get("action") != "DELETE":
                 yield from records["records"]
 
 
-def _get(reader: CloudReader, scope: Any, service: str, path: str) -> Any:
+def _fetch_json(reader: CloudReader, scope: Any, service: str, path: str) -> Any:
     url = f"{find_endpoint(scope, service)}/{_VERSIONS[service]}/{path}"
     return reader.get_json(url, {"X-Auth-Token": scope.token_id}, reader.variable("OS_CACERT") or None)
 
@@ -125,23 +127,23 @@ def find_endpoint(scope: Any, kind: str) -> str:
     raise LookupError(f"the catalogue has no public endpoint of the {kind} service")
 
 
-def _describe(rule: dict[str, Any]) -> str:
+def _describe_rule(rule: dict[str, Any]) -> str:
     source = rule.get("remote_ip_prefix") or rule.get("remote_group_id") or "anywhere"
     return f"{rule.get('protocol') or 'any'} {rule.get('port_range_min') or 'all'} from {source}"
 
 
 def list_network_users(ours: Sequence[Found], reader: CloudReader) -> list[Found]:
     """List the other servers in the network or in the security group."""
-    return list(reader.ask(lambda: list(find_neighbours(ours))))
+    return list(reader.ask(lambda: list(find_other_servers(ours))))
 
 
 RULES = DriftRules(
     holder="attachments.instanceId",
-    question=ask_scope,
-    corrections=lambda live: {**secure_ports(live), **keep_order(live)},
+    question=fetch_auth_scope,
+    corrections=lambda live: {**enable_port_security(live), **keep_allowed_cidr_order(live)},
     hidden=find_detached_groups,
     added_rules=find_added_rules,
     additions=find_additions,
-    addresses=list_addresses,
+    addresses=list_dns_addresses,
     obstacles=list_network_users,
 )

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from sloth.api import CloudReader, Found
 
-from .drift import ask_scope, find_endpoint
+from .drift import fetch_auth_scope, find_endpoint
 
 _MICROVERSION = "2.9"  # the first with `locked` (Nova's REST API version history)
 
@@ -17,7 +17,7 @@ def read_protected(items: Sequence[Found], reader: CloudReader) -> Iterator[Foun
     servers = [item for item in items if item.kind == "server"]
     if not servers:
         return
-    scope = reader.ask(ask_scope)
+    scope = reader.ask(fetch_auth_scope)
     headers = {"X-Auth-Token": scope.token_id, "X-OpenStack-Nova-API-Version": _MICROVERSION}
     for item in servers:
         url = f"{find_endpoint(scope, 'compute')}/servers/{item.id}"

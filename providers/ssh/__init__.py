@@ -37,7 +37,7 @@ class SshProvider(Provider):
         """Check that the key file and known_hosts file in the options exist."""
         options = spec.providers.get(self.name, {})
         named = (("key.file", options.get("key", {}).get("file")), ("knownHosts", options.get("knownHosts")))
-        return [_no_file(option, path) for option, path in named if path and not Path(path).expanduser().is_file()]
+        return [_file_not_found_error(option, path) for option, path in named if path and not Path(path).expanduser().is_file()]
 
     def architecture(self, spec: ClusterSpec, pool: PoolSpec) -> str:
         return ""
@@ -51,7 +51,7 @@ class SshProvider(Provider):
         return describe_login(spec.providers.get(self.name, {}), machine, host.host_key if host else "")
 
 
-def _no_file(option: str, path: str) -> ConfigError:
+def _file_not_found_error(option: str, path: str) -> ConfigError:
     return ConfigError("ssh/no-file", f"spec.providers.ssh.{option}: file not found: {path}", hint=f"ls -l {path}")
 
 

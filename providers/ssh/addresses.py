@@ -26,9 +26,9 @@ _ALIAS_NOTES = ("keyFiles", "hostKeys", "jumps", "hasProxyCommand")
 
 def find_destination(options: Mapping[str, Any], host: HostSpec, recorded: Mapping[str, Any]) -> Destination:
     """Return the destination with which to look up a host in ssh_config."""
-    named = _list_named(options, host)
-    if _predates_config(host, recorded):
-        named = {**_list_kept(recorded), **named, "address": recorded["address"]}
+    named = _get_login_from_spec(options, host)
+    if _predates_ssh_config(host, recorded):
+        named = {**_get_login_from_state(recorded), **named, "address": recorded["address"]}
     return Destination(host.address, **named)
 
 
@@ -37,8 +37,8 @@ def resolve_host(
 ) -> Machine:
     """Describe a host as a machine. `recorded` is empty unless sloth has worked on the host before. Raises ConfigError."""
     if not host.address:
-        return _describe_invited(name, host, options, recorded)
-    destination, is_unchanged = find_destination(options, host, recorded), _is_unchanged(host, recorded)
+        return _describe_invited_host(name, host, options, recorded)
+    destination, is_unchanged = find_destination(options, host, recorded), _is_address_unchanged(host, recorded)
     try:
         config = read_config(destination)
     except ConfigError as error:
@@ -51,16 +51,16 @@ def resolve_host(
         summary = f"{name}: `{address}` is no IP address or DNS name that other nodes can use"
         raise ConfigError("ssh/no-address", summary, where=name, hint=f"set HostName for {host.address} in ~/.ssh/config")
     is_alias = config.address != host.address
-    fixed = _list_kept(recorded)
+    fixed = _get_login_from_state(recorded)
     if is_alias and address != recorded.get("address"):
         fixed.pop("port", None)  # another address brings its own
-    fixed |= _list_named(options, host)
+    fixed |= _get_login_from_spec(options, host)
     port = fixed.get("port") or config.port
     user, other_user = _choose_users(config, fixed.get("user", ""), recorded)
     is_in_place = (config.address, config.port) == (address, port)
     if is_alias and not is_in_place:
-        warn(_describe_move(name, host, f"{config.address} port {config.port}", f"{address} port {port}"))
-    notes = _note_spec(options, host, recorded)
+        warn(_describe_moved_alias(name, host, f"{config.address} port {config.port}", f"{address} port {port}"))
+    notes = _build_spec_notes(options, host, recorded)
     if is_alias and is_in_place:
         notes |= describe_alias(config, options)
     elif is_unchanged:
@@ -79,9 +79,9 @@ def resolve_host(
     )
 
 
-def _describe_invited(name: str, host: HostSpec, options: Mapping[str, Any], recorded: Mapping[str, Any]) -> Machine:
+def _describe_invited_host(name: str, host: HostSpec, options: Mapping[str, Any], recorded: Mapping[str, Any]) -> Machine:
     """Describe an invited host, which has no address and therefore no entry in ssh_config."""
-    login = {**_DEFAULTS, **_list_kept(recorded), **_list_named(options, host)}
+    login = {**_DEFAULTS, **_get_login_from_state(recorded), **_get_login_from_spec(options, host)}
     return Machine(
         name=name,
         id=f"invited:{name}",
@@ -91,7 +91,7 @@ def _describe_invited(name: str, host: HostSpec, options: Mapping[str, Any], rec
         private_address=host.private_address,
         endpoints=host.endpoints,
         existing=True,
-        notes=_note_spec(options, host, recorded),
+        notes=_build_spec_notes(options, host, recorded),
     )
 
 
@@ -104,30 +104,30 @@ def _choose_users(config: HostConfig, fixed: str, recorded: Mapping[str, Any]) -
     return fixed, own if is_colleague else ""
 
 
-def _note_spec(options: Mapping[str, Any], host: HostSpec, recorded: Mapping[str, Any]) -> dict[str, Any]:
+def _build_spec_notes(options: Mapping[str, Any], host: HostSpec, recorded: Mapping[str, Any]) -> dict[str, Any]:
     notes: dict[str, Any] = {"sudoPassword": dict(host.sudo_password)} if host.sudo_password else {}
-    if _predates_config(host, recorded):
+    if _predates_ssh_config(host, recorded):
         return notes
-    return {**notes, "name": host.address, "inSpec": sorted(_list_named(options, host))}
+    return {**notes, "name": host.address, "inSpec": sorted(_get_login_from_spec(options, host))}
 
 
-def _predates_config(host: HostSpec, recorded: Mapping[str, Any]) -> bool:
+def _predates_ssh_config(host: HostSpec, recorded: Mapping[str, Any]) -> bool:
     """Return whether the host joined with this address before sloth read ssh_config, in which case the address is no alias."""
-    return _is_unchanged(host, recorded) and "name" not in recorded.get("notes", {})
+    return _is_address_unchanged(host, recorded) and "name" not in recorded.get("notes", {})
 
 
-def _is_unchanged(host: HostSpec, recorded: Mapping[str, Any]) -> bool:
+def _is_address_unchanged(host: HostSpec, recorded: Mapping[str, Any]) -> bool:
     """Return whether the host's address in the spec is the same as when the host was recorded."""
     return bool(recorded) and recorded.get("notes", {}).get("name", recorded["address"]) == host.address
 
 
-def _list_named(options: Mapping[str, Any], host: HostSpec) -> dict[str, Any]:
+def _get_login_from_spec(options: Mapping[str, Any], host: HostSpec) -> dict[str, Any]:
     """The port and user that the spec names."""
     named = {"port": host.port if host.has_port or host.port != 22 else 0, "user": host.user or options.get("user")}
     return {field: value for field, value in named.items() if value}
 
 
-def _list_kept(recorded: Mapping[str, Any]) -> dict[str, Any]:
+def _get_login_from_state(recorded: Mapping[str, Any]) -> dict[str, Any]:
     """Return the recorded port and user, unless they came from the spec. Removing them from the spec must have an effect."""
     if not recorded:
         return {}
@@ -136,7 +136,7 @@ def _list_kept(recorded: Mapping[str, Any]) -> dict[str, Any]:
     return {field: recorded[field] for field in _DEFAULTS if field not in from_spec}
 
 
-def _describe_move(name: str, host: HostSpec, now: str, before: str) -> str:
+def _describe_moved_alias(name: str, host: HostSpec, now: str, before: str) -> str:
     return (
         f"{name}: the alias {host.address} now names {now}, but the node stays at {before}; "
         "if the host has moved, write its new `address` and `port` into the spec"

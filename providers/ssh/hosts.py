@@ -9,7 +9,7 @@ from typing import Any
 from sloth.api import ClusterSpec, Emit, Event, HostSpec, Machine, MachineRequest, Machines, MachinesError, read_configs
 
 from .addresses import find_destination, resolve_host
-from .logins import forget_earlier_run
+from .logins import clear_login_caches
 
 NAME = "ssh"
 _EXAMPLE = re.compile(r"(192\.0\.2|198\.51\.100|203\.0\.113)\.\d+")  # RFC 5737; some labs use them all the same
@@ -35,7 +35,7 @@ class ExistingHosts(Machines):
         self._recorded: Mapping[str, Mapping[str, Any]] = {}
         self._resolved: dict[tuple[str, HostSpec], Machine] = {}
         self._warned: set[str] = set()
-        forget_earlier_run()
+        clear_login_caches()
 
     def recall(self, hosts: Mapping[str, Mapping[str, Any]]) -> None:
         """Store the recorded logins with which the hosts have joined."""

@@ -12,10 +12,10 @@ from urllib.parse import urlencode
 from sloth.api import ApiAnswer, CloudApi
 
 # Seconds between requests. Vultr allows 30 a second from one address, and the engine's plugin needs its share.
-_SPACING = 0.1
+_REQUEST_INTERVAL = 0.1
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.25, 5.0  # seconds
-_RETRYING = 7.0  # seconds of pauses after failures
-_THROTTLED = 300.0  # seconds of pauses for the rate limit
+_RETRY_TIMEOUT = 7.0  # seconds of pauses after failures
+_RATE_LIMIT_TIMEOUT = 300.0  # seconds of pauses for the rate limit
 
 
 class RefusedError(LookupError):
@@ -30,7 +30,7 @@ class UncertainError(LookupError):
     """Vultr may have carried out a request: the response is lost, is unreadable, or reports a server error."""
 
 
-def keep_trying(seconds: float) -> Iterator[float]:
+def retry_with_backoff(seconds: float) -> Iterator[float]:
     """Yield once per attempt: at once, then after growing pauses until `seconds` have passed.
 
     Each value is the time waited so far.
@@ -54,7 +54,7 @@ class Client:
 
     def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Any:
         """Send a request that is safe to retry, and return the parsed response. Raises RefusedError or UncertainError."""
-        for _ in keep_trying(_RETRYING):
+        for _ in retry_with_backoff(_RETRY_TIMEOUT):
             try:
                 return self.request_once(method, path, body)
             except UncertainError as error:
@@ -68,12 +68,12 @@ class Client:
         while answer.status == 429:
             wait = max(int(answer.retry_after), 1) if answer.retry_after.isdecimal() else pause
             waited += wait
-            if waited > _THROTTLED:
+            if waited > _RATE_LIMIT_TIMEOUT:
                 break
-            self._hold_back(wait)
+            self._delay_requests(wait)
             pause = min(2 * pause, _LONGEST_PAUSE)
             answer = self._send(method, path, body)
-        return _parse(answer, f"{method} /v2/{path}")
+        return _parse_response(answer, f"{method} /v2/{path}")
 
     def list_all(self, path: str, key: str, **filters: str) -> Iterator[Any]:
         """Yield the items of all pages."""
@@ -96,20 +96,20 @@ class Client:
         }
         with self._turn:
             time.sleep(max(0.0, self._next - time.monotonic()))
-            self._next = time.monotonic() + _SPACING
+            self._next = time.monotonic() + _REQUEST_INTERVAL
         try:
             return self._api.send(method, url, headers, None if body is None else json.dumps(body).encode())
         except LookupError as error:
             raise UncertainError(str(error)) from None
 
-    def _hold_back(self, seconds: float) -> None:
+    def _delay_requests(self, seconds: float) -> None:
         """Delay the requests of all threads, because they share the limit."""
         until = time.monotonic() + seconds
         with self._turn:
             self._next = max(self._next, until)
 
 
-def _parse(answer: ApiAnswer, request: str) -> Any:
+def _parse_response(answer: ApiAnswer, request: str) -> Any:
     if answer.status >= 300:
         text = f"{request}: status {answer.status}: {answer.body.decode(errors='replace').strip()[:500]}"
         raise UncertainError(text) if answer.status >= 500 or answer.status == 408 else RefusedError(text, answer.status)

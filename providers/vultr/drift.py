@@ -22,20 +22,20 @@ def find_added_rules(live: LiveStack, reader: CloudReader) -> list[AddedRule]:
     if group is None or int(group.properties.get("ruleCount") or 0) <= len(own):
         return []
     return [
-        AddedRule(token=_RULE, id=f"{group.id},{rule['id']}", name=_describe(rule))
+        AddedRule(token=_RULE, id=f"{group.id},{rule['id']}", name=_describe_rule(rule))
         for rule in Client(reader).list_all(f"firewalls/{group.id}/rules", "firewall_rules")
         if str(rule["id"]) not in own
     ]
 
 
-def list_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
+def list_dns_addresses(plan: NamePlan, reader: CloudReader) -> Iterator[str]:
     """List the addresses in the DNS records of the API's name."""
     for record in Client(reader).list_all(f"domains/{plan.zone}/records", "records"):
         if record["type"] in ("A", "AAAA") and plan.whole(record["name"].lower()) == plan.host:
             yield record["data"]
 
 
-def _describe(rule: dict[str, Any]) -> str:
+def _describe_rule(rule: dict[str, Any]) -> str:
     return f"{rule['protocol']} {rule.get('port') or 'all'} from {rule['subnet']}/{rule['subnet_size']}"
 
 
@@ -53,6 +53,6 @@ RULES = DriftRules(
     holder="attachedToInstance",
     misread=frozenset({"vultr:index/loadBalancer:LoadBalancer"}),  # resourceVultrLoadBalancerRead, 2.27.1
     added_rules=find_added_rules,
-    addresses=list_addresses,
+    addresses=list_dns_addresses,
     obstacles=list_network_users,
 )

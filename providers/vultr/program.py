@@ -12,7 +12,7 @@ import pulumi
 from sloth.api import CloudPlan, FirewallRule, ServerPlan, Shared, owning, user_data
 
 # Each of these counts only when a server is made, and would replace it when it changes.
-ONCE = ["os_id", "user_data", "ssh_key_ids", "region"]
+CREATE_ONLY_FIELDS = ["os_id", "user_data", "ssh_key_ids", "region"]
 
 
 def network(plan: CloudPlan) -> Shared:
@@ -25,7 +25,7 @@ def network(plan: CloudPlan) -> Shared:
         for source in rule.sources:
             # The name tells the content, so that another list of addresses touches only the rules that differ.
             name = f"firewall-{rule.name}-{source.replace(':', '-')}"
-            vultr.FirewallRule(name, firewall_group_id=group.id, **_rule(rule, source))
+            vultr.FirewallRule(name, firewall_group_id=group.id, **_build_firewall_rule(rule, source))
     key = vultr.SSHKey(**plan.called("ssh-key"), ssh_key=plan.ssh_public_key)
     return {"network": vpc.id, "firewall": group.id, "key": key.id}
 
@@ -47,7 +47,9 @@ def server(plan: CloudPlan, server: ServerPlan, shared: Shared) -> Mapping[str, 
         activation_email=False,
         # A node that shall be replaced goes first: one name, one server, whatever a run that is cut off leaves.
         # Whoever has the URL in `kvm` has the console, and older stacks have it in plain.
-        opts=pulumi.ResourceOptions(ignore_changes=ONCE, delete_before_replace=True, additional_secret_outputs=["kvm"]),
+        opts=pulumi.ResourceOptions(
+            ignore_changes=CREATE_ONLY_FIELDS, delete_before_replace=True, additional_secret_outputs=["kvm"]
+        ),
     )
     owning(made, defaults=["enableIpv6"])
     for volume in server.volumes:
@@ -79,17 +81,19 @@ def balancer(plan: CloudPlan, shared: Shared, servers: Mapping[str, Mapping[str,
             "healthy_threshold": 2,
         },
         # Without any rule everybody might come in.
-        firewall_rules=[{"port": 6443, "ip_type": _version(cidr), "source": cidr} for cidr in plan.access_api or (plan.network,)],
+        firewall_rules=[
+            {"port": 6443, "ip_type": _get_ip_type(cidr), "source": cidr} for cidr in plan.access_api or (plan.network,)
+        ],
         attached_instances=[item["id"] for item in servers.values()],
     )
     return made.ipv4
 
 
-def _rule(rule: FirewallRule, cidr: str) -> dict[str, Any]:
+def _build_firewall_rule(rule: FirewallRule, cidr: str) -> dict[str, Any]:
     found = ip_network(cidr, strict=False)
-    subnet = {"ip_type": _version(cidr), "subnet": str(found.network_address), "subnet_size": found.prefixlen}
+    subnet = {"ip_type": _get_ip_type(cidr), "subnet": str(found.network_address), "subnet_size": found.prefixlen}
     return {"notes": rule.name, "protocol": rule.protocol, **subnet, **({"port": str(rule.port)} if rule.port else {})}
 
 
-def _version(cidr: str) -> str:
+def _get_ip_type(cidr: str) -> str:
     return f"v{ip_network(cidr, strict=False).version}"

@@ -26,11 +26,11 @@ _NO_ADDRESS = "0.0.0.0"  # noqa: S104  of a server that is being created
 def survey(cloud: Cloud, spec: ClusterSpec) -> list[Found]:
     """List the cluster's resources. Servers are found by tag, and other resources by name."""
     servers = vultr.get_instances(filters=[{"name": "tags", "values": [f"{CLUSTER_TAG}:{spec.name}"]}]).instances
-    found = [_server(cloud, spec, item) for item in servers]
-    return [*found, *_volumes(cloud, spec, {item.node for item in found}), *_shared(spec)]
+    found = [_describe_server(cloud, spec, item) for item in servers]
+    return [*found, *_find_volumes(cloud, spec, {item.node for item in found}), *_find_shared_resources(spec)]
 
 
-def _server(cloud: Cloud, spec: ClusterSpec, item: Any) -> Found:
+def _describe_server(cloud: Cloud, spec: ClusterSpec, item: Any) -> Found:
     tags = dict(tag.rpartition(":")[::2] for tag in item.tags)
     node = tags.get(NODE_TAG) or item.label.removeprefix(f"{spec.name}-")
     machine = cloud.machine(
@@ -45,25 +45,27 @@ def _server(cloud: Cloud, spec: ClusterSpec, item: Any) -> Found:
     return _found("server", item.id, item.label, "instance:Instance", node=node, machine=machine, cluster_id=id_among(item.tags))
 
 
-def _volumes(cloud: Cloud, spec: ClusterSpec, existing: set[str]) -> Iterator[Found]:
+def _find_volumes(cloud: Cloud, spec: ClusterSpec, existing: set[str]) -> Iterator[Found]:
     for _, node, disk in cloud.disks(spec, existing):
-        yield from _named(
+        yield from _find_by_name(
             "volume", "blockStorage:BlockStorage", vultr.get_block_storage, "label", f"{spec.name}-{disk}", node=node
         )
 
 
-def _shared(spec: ClusterSpec) -> Iterator[Found]:
+def _find_shared_resources(spec: ClusterSpec) -> Iterator[Found]:
     api, firewall, key, network = (f"{spec.name}-{part}" for part in ("balancer", "firewall", "ssh-key", "network"))
     unwanted = spec.kubernetes.load_balancer != "provider"
-    yield from _named("load balancer", "loadBalancer:LoadBalancer", vultr.get_load_balancer, "label", api, external=unwanted)
-    yield from _named("firewall", "firewallGroup:FirewallGroup", vultr.get_firewall_group, "description", firewall)
-    yield from _named("ssh key", "sSHKey:SSHKey", vultr.get_ssh_key, "name", key)
-    yield from _named("network", "vpc:Vpc", vultr.get_vpc, "description", network)
+    yield from _find_by_name(
+        "load balancer", "loadBalancer:LoadBalancer", vultr.get_load_balancer, "label", api, external=unwanted
+    )
+    yield from _find_by_name("firewall", "firewallGroup:FirewallGroup", vultr.get_firewall_group, "description", firewall)
+    yield from _find_by_name("ssh key", "sSHKey:SSHKey", vultr.get_ssh_key, "name", key)
+    yield from _find_by_name("network", "vpc:Vpc", vultr.get_vpc, "description", network)
 
 
-def _named(kind: Any, token: str, function: Any, field: str, name: str, **more: Any) -> Iterator[Found]:
+def _find_by_name(kind: Any, token: str, function: Any, field: str, name: str, **more: Any) -> Iterator[Found]:
     """Find the resource whose `field` equals `name`. Names need not be unique, so the result can be marked as ambiguous."""
-    matches = one("too many results", lambda: [_one(function, **{field: name})])
+    matches = one("too many results", lambda: [_find_single_match(function, **{field: name})])
     if matches is None:
         yield _found(kind, "", name, token, ambiguous=True, **more)
     elif matches[0]:
@@ -76,26 +78,30 @@ def _found(kind: Any, id_: str, name: str, token: str, **more: Any) -> Found:
 
 def catalogue(cloud: Cloud, spec: ClusterSpec, wanted: Wanted) -> Catalogue:
     """Return those regions, plans and operating systems of the spec that exist at Vultr."""
-    plans = {name: plan for name in wanted.sizes if (plan := _one(vultr.get_plan, id=name))}
-    systems = {name: found for name in wanted.images if (found := _system(name))}
+    plans = {name: plan for name in wanted.sizes if (plan := _find_single_match(vultr.get_plan, id=name))}
+    systems = {name: found for name in wanted.images if (found := _find_operating_system(name))}
     return Catalogue(
-        locations=frozenset(name for name in wanted.locations if _one(vultr.get_region, id=name)),
-        sizes={name: _size(name, plan) for name, plan in plans.items()},
+        locations=frozenset(name for name in wanted.locations if _find_single_match(vultr.get_region, id=name)),
+        sizes={name: _describe_size(name, plan) for name, plan in plans.items()},
         images={name: str(found.id) for name, found in systems.items()},
         currency="USD",
     )
 
 
-def _size(name: str, plan: Any) -> Size:
+def _describe_size(name: str, plan: Any) -> Size:
     return Size(name=name, cpus=plan.vcpu_count, memory=plan.ram, locations=frozenset(plan.locations or {"none"}))
 
 
-def _system(name: str) -> Any:
+def _find_operating_system(name: str) -> Any:
     """An operating system by its name in the spec, or by its number at Vultr."""
-    return _one(vultr.get_os, id=name) if name.isdigit() else _one(vultr.get_os, name=IMAGES.get(name, name))
+    return (
+        _find_single_match(vultr.get_os, id=name)
+        if name.isdigit()
+        else _find_single_match(vultr.get_os, name=IMAGES.get(name, name))
+    )
 
 
-def _one(function: Any, **criteria: str) -> Any:
+def _find_single_match(function: Any, **criteria: str) -> Any:
     """Call a lookup function, and return its only match or None. Several matches and other problems raise an error."""
     filters = [{"name": name, "values": [value]} for name, value in criteria.items()]
     return one("no results were found", function, filters=filters)

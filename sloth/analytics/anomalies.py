@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from sloth.analytics.history import DAY, HOUR, Point
 
-LEAST_DAYS = 3
+MIN_DAYS = 3
 _LONGEST_GAP = 11 * 60  # samples are five minutes apart, give or take
 _HISTORY = 8 * DAY + 2 * HOUR  # so that a weekly job is in it, also one that starts late
 
@@ -25,14 +25,14 @@ class Anomaly:
     usual: float
 
 
-def count_days(points: Sequence[Point], now: float) -> int:
+def count_sampled_days(points: Sequence[Point], now: float) -> int:
     """Count the days with samples within the history that is used to find anomalies."""
     return len({(now - at) // DAY for at, _ in points if now - _HISTORY < at <= now})
 
 
 def find_anomalies(points: Sequence[Point], now: float, least: float) -> Iterator[Anomaly]:
     """Yield the periods in the last day whose values exceed the preceding week's peak by more than `least`."""
-    if count_days(points, now) < LEAST_DAYS:
+    if count_sampled_days(points, now) < MIN_DAYS:
         return
     usual = max(value for at, value in points if now - _HISTORY < at <= now - DAY)
     runs: list[list[Point]] = []

@@ -18,7 +18,7 @@ def name_workload(item: Object) -> str:
     return f"{item['kind']} {item['metadata']['namespace']} {item['metadata']['name']}"
 
 
-def list_spared(workloads: Iterable[Object], pods: Iterable[Object], token_secrets: Iterable[Object]) -> set[str]:
+def list_workloads_without_ca(workloads: Iterable[Object], pods: Iterable[Object], token_secrets: Iterable[Object]) -> set[str]:
     """Return the names of the workloads whose pods cannot read the cluster's CA.
 
     The pods decide, because admission adds the token's volume only to them. A workload without pods is not spared.
@@ -29,7 +29,7 @@ def list_spared(workloads: Iterable[Object], pods: Iterable[Object], token_secre
     known: dict[str, list[tuple[Mapping[str, str], bool]]] = defaultdict(list)
     for pod in pods:
         meta = pod["metadata"]
-        known[meta["namespace"]].append((part(meta, "labels"), _mentions(pod["spec"], sources[meta["namespace"]])))
+        known[meta["namespace"]].append((part(meta, "labels"), _mentions_any_name(pod["spec"], sources[meta["namespace"]])))
     spared = set()
     for item in workloads:
         selector = part(part(item["spec"], "selector"), "matchLabels")
@@ -39,7 +39,7 @@ def list_spared(workloads: Iterable[Object], pods: Iterable[Object], token_secre
     return spared
 
 
-def _mentions(spec: Object, names: Collection[str]) -> bool:
+def _mentions_any_name(spec: Object, names: Collection[str]) -> bool:
     """Return whether a pod spec contains one of `names`.
 
     The whole spec is searched, because volumes and environment variables refer to their sources in many different fields.

@@ -6,14 +6,14 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from sloth.analytics.scheduling import Filters, Scheduler, selects_node
-from sloth.analytics.snapshot import Pod, Snapshot, read_amounts, sum_amounts
+from sloth.analytics.snapshot import Pod, Snapshot, read_amounts, sum_pod_resources
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import selects
-from sloth.kube.workloads.owners import Key, key_of, name_subject
+from sloth.kube.workloads.owners import Key, build_object_key, format_key
 from sloth.kube.workloads.view import Map, number, part, parts
 from sloth.model.outage import NO_CONTROLLER
 
-_MOST_TRIED = 12  # nodes of a pool whose loss is simulated: the fullest
+_MAX_SIMULATED_NODES = 12  # nodes of a pool whose loss is simulated: the fullest
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,7 +59,7 @@ class Failure:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Room:
+class NodeCapacity:
     """The number of additional pods that fit on a node. `limit` names what prevents another pod."""
 
     node: str
@@ -72,15 +72,15 @@ class Fit:
     """The number of additional pods that fit. If a ResourceQuota is the tighter limit, `quota` names that quota."""
 
     count: int
-    nodes: list[Room]
+    nodes: list[NodeCapacity]
     quota: str
 
 
-def fail_nodes(snapshot: Snapshot, names: Collection[str]) -> Failure:
+def simulate_node_failure(snapshot: Snapshot, names: Collection[str]) -> Failure:
     """Simulate the failure of the nodes in `names`: reschedule their pods, and return the predicted effects."""
     scheduler = Scheduler(snapshot, names)
     lost = [pod for name in names for pod in snapshot.by_node[name] if not pod.belongs_to_node]
-    stranded = move_pods(scheduler, [pod for pod in lost if not pod.folders])
+    stranded = reschedule_pods(scheduler, [pod for pod in lost if not pod.folders])
     for pod in (pod for pod in lost if pod.folders):  # the scheduler would start it elsewhere, but without its data
         stranded[pod] = Stranded(pod=f"{pod.namespace}/{pod.name}", why=f"its volume {pod.folders[0]} is a hostPath")
     volumes = {
@@ -94,7 +94,7 @@ def fail_nodes(snapshot: Snapshot, names: Collection[str]) -> Failure:
         moved=len(lost) - len(stranded) if quorum else 0,
         stranded=list(stranded.values()),
         outages=list(_find_outages(snapshot, names, {each.workload for each in lost}, stranded if quorum else lost)),
-        budgets=[line for each in snapshot.budgets if (line := _judge_budget(snapshot, names, each))],
+        budgets=[line for each in snapshot.budgets if (line := _describe_violated_budget(snapshot, names, each))],
         volumes=sorted(volumes),
         members=len(members),
         members_left=members_left,
@@ -102,7 +102,7 @@ def fail_nodes(snapshot: Snapshot, names: Collection[str]) -> Failure:
     )
 
 
-def move_pods(scheduler: Scheduler, pods: Collection[Pod]) -> dict[Pod, Stranded]:
+def reschedule_pods(scheduler: Scheduler, pods: Collection[Pod]) -> dict[Pod, Stranded]:
     """Reschedule pods that have lost their node, by priority and the largest first. Returns the pods that fit on no node."""
 
     def rank(pod: Pod) -> tuple[int, int, int, str]:
@@ -125,13 +125,13 @@ def _list_unreachable_claims(scheduler: Scheduler, pod: Pod) -> list[str]:
     return [claim for claim, where in pod.volumes.items() if not any(x.ready and selects_node(where, x) for x in nodes)]
 
 
-def fail_each_node(snapshot: Snapshot) -> Iterator[Failure]:
+def simulate_each_node_failure(snapshot: Snapshot) -> Iterator[Failure]:
     """Simulate the failure of one node at a time. In a large pool, only the fullest nodes are simulated."""
     scheduler, tried = Scheduler(snapshot), dict.fromkeys((each.pool for each in snapshot.nodes.values()), 0)
-    for name in sorted(snapshot.nodes, key=lambda each: (-scheduler.rate_load(each), each)):
+    for name in sorted(snapshot.nodes, key=lambda each: (-scheduler.compute_load(each), each)):
         tried[snapshot.nodes[name].pool] += 1
-        if tried[snapshot.nodes[name].pool] <= _MOST_TRIED:
-            yield fail_nodes(snapshot, [name])
+        if tried[snapshot.nodes[name].pool] <= _MAX_SIMULATED_NODES:
+            yield simulate_node_failure(snapshot, [name])
 
 
 def _find_outages(snapshot: Snapshot, failed: Collection[str], hit: set[Key], stranded: Collection[Pod]) -> Iterator[Outage]:
@@ -141,15 +141,15 @@ def _find_outages(snapshot: Snapshot, failed: Collection[str], hit: set[Key], st
             yield Outage(**key._asdict(), returns=any(each not in stranded for each in ready))
 
 
-def _judge_budget(snapshot: Snapshot, failed: Collection[str], budget: Object) -> str:
-    key, selector, status = key_of("", budget), budget["spec"].get("selector"), part(budget, "status")
+def _describe_violated_budget(snapshot: Snapshot, failed: Collection[str], budget: Object) -> str:
+    key, selector, status = build_object_key("", budget), budget["spec"].get("selector"), part(budget, "status")
     lost = (pod for name in failed for pod in snapshot.by_node[name] if pod.ready and pod.namespace == key.namespace)
     count = sum(selects(selector, dict(pod.labels)) for pod in lost)
     left, needed = max(0, number(status, "currentHealthy") - count), number(status, "desiredHealthy")
-    return f"{name_subject(key)}: {left} healthy, {needed} needed" if count and left < needed else ""
+    return f"{format_key(key)}: {left} healthy, {needed} needed" if count and left < needed else ""
 
 
-def add_nodes(snapshot: Snapshot, like: str, count: int) -> Snapshot:
+def simulate_added_nodes(snapshot: Snapshot, like: str, count: int) -> Snapshot:
     """Return the snapshot with `count` copies of the node `like`, each with that node's DaemonSet pods and static pods."""
     model, nodes, pods = snapshot.nodes[like], dict(snapshot.nodes), list(snapshot.pods)
     taints = [each for each in model.taints if not each["key"].startswith("node.kubernetes.io/")]  # those of its conditions
@@ -160,17 +160,17 @@ def add_nodes(snapshot: Snapshot, like: str, count: int) -> Snapshot:
     return replace(snapshot, nodes=nodes, pods=pods)
 
 
-def remove_node(snapshot: Snapshot, name: str) -> Snapshot | None:
+def simulate_node_removal(snapshot: Snapshot, name: str) -> Snapshot | None:
     """Return the snapshot after the node is drained and removed, or None if a pod would not restart or would lose its data."""
     scheduler = Scheduler(replace(snapshot, nodes={key: each for key, each in snapshot.nodes.items() if key != name}))
     leaving = [each for each in snapshot.by_node[name] if not each.belongs_to_node]
     leaving.sort(key=lambda each: (-each.requests.get("memory", 0), -each.requests.get("cpu", 0)))
-    if any(not each.owner or each.uses_host_folder or scheduler.place(each) for each in leaving):
+    if any(not each.owner or each.uses_host_path or scheduler.place(each) for each in leaving):
         return None
     return replace(snapshot, nodes=scheduler.nodes, pods=scheduler.pods)
 
 
-def count_copies(snapshot: Snapshot, pod: Pod, quotas: Sequence[Object] = ()) -> Fit:
+def count_fitting_pods(snapshot: Snapshot, pod: Pod, quotas: Sequence[Object] = ()) -> Fit:
     """Count how many more copies of `pod` fit into the cluster. `quotas` are the ResourceQuotas of the pod's namespace."""
     filters = Filters(Scheduler(snapshot), pod)
     counts, before = dict.fromkeys(sorted(snapshot.nodes), 0), -1
@@ -180,32 +180,36 @@ def count_copies(snapshot: Snapshot, pod: Pod, quotas: Sequence[Object] = ()) ->
             if not filters.find_obstacle(snapshot.nodes[name]):
                 filters.add(snapshot.nodes[name])
                 counts[name] += 1
-    rooms = [Room(node=name, count=count, limit=filters.find_obstacle(snapshot.nodes[name])) for name, count in counts.items()]
-    count, quota = min([(before, ""), *(each for quota in quotas for each in _apply_quota(quota, pod))])
+    rooms = [
+        NodeCapacity(node=name, count=count, limit=filters.find_obstacle(snapshot.nodes[name])) for name, count in counts.items()
+    ]
+    count, quota = min([(before, ""), *(each for quota in quotas for each in _count_pods_within_quota(quota, pod))])
     return Fit(count=count, nodes=rooms, quota=quota)
 
 
-def _apply_quota(quota: Object, pod: Pod) -> Iterator[tuple[int, str]]:
+def _count_pods_within_quota(quota: Object, pod: Pod) -> Iterator[tuple[int, str]]:
     """Yield how many more copies of `pod` each limit of the quota allows (kubernetes.io, "Resource Quotas").
 
     A pod is rejected if it lacks a request or limit that the quota counts.
     """
-    limits, spec = sum_amounts(pod.spec, "limits"), quota["spec"]
+    limits, spec = sum_pod_resources(pod.spec, "limits"), quota["spec"]
     needs = {**pod.requests, "count/pods": 1, **{f"requests.{name}": each for name, each in pod.requests.items()}}
     needs |= {f"limits.{name}": each for name, each in limits.items()}
     scopes: list[Map] = [{"scopeName": each, "operator": "Exists"} for each in spec.get("scopes") or ()]
-    if not all(_is_in_scope(each, pod, limits) for each in (*scopes, *parts(part(spec, "scopeSelector"), "matchExpressions"))):
+    if not all(
+        _is_in_quota_scope(each, pod, limits) for each in (*scopes, *parts(part(spec, "scopeSelector"), "matchExpressions"))
+    ):
         return
     used = read_amounts(part(part(quota, "status"), "used"))
     for name, most in read_amounts(part(spec, "hard")).items():
-        title = f"{name_subject(key_of('', quota))} ({name})"
+        title = f"{format_key(build_object_key('', quota))} ({name})"
         if needs.get(name):
             yield max(0, most - used.get(name, 0)) // needs[name], title
         elif name not in needs and name.rpartition(".")[2] in ("cpu", "memory"):
             yield 0, f"{title}, which the pod does not state"
 
 
-def _is_in_scope(scope: Map, pod: Pod, limits: dict[str, int]) -> bool:
+def _is_in_quota_scope(scope: Map, pod: Pod, limits: dict[str, int]) -> bool:
     if scope["scopeName"] == "PriorityClass":
         named = {"PriorityClass": pod.spec["priorityClassName"]} if pod.spec.get("priorityClassName") else {}
         return selects({"matchExpressions": [{**scope, "key": "PriorityClass"}]}, named)

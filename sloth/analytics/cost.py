@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from sloth.analytics.snapshot import Node, Pod, Snapshot, add_requests
-from sloth.kube.workloads.owners import name_subject
-from sloth.model.money import Money, add_money, split_money
+from sloth.analytics.snapshot import Node, Pod, Snapshot, sum_requests
+from sloth.kube.workloads.owners import format_key
+from sloth.model.money import Money, split_money, sum_by_currency
 
 Grouping = Literal["namespace", "workload", "pool"]
 _RESOURCES = ("cpu", "memory")
@@ -57,27 +57,27 @@ def divide_cost(snapshot: Snapshot, by: Grouping, namespace: str = "") -> Cost:
     shares: dict[tuple[bool, str], list[_Share]] = defaultdict(list)
     for name in sorted({*snapshot.nodes, *(pod.node for pod in snapshot.pods)} - {""}):
         node = snapshot.nodes.get(name) or Node(name=name, allocatable={}, labels={"sloth.dev/pool": "unknown"})
-        for pod, share in _divide_node(node, snapshot.by_node[name]):
+        for pod, share in _divide_node_price(node, snapshot.by_node[name]):
             if namespace in ("", pod and pod.namespace) and (pod or name in snapshot.nodes):
-                shares[pod is None, _name_group(by, node, pod)].append(share)
+                shares[pod is None, _get_group_name(by, node, pod)].append(share)
     lines = [
         CostLine(
             name=name,
             idle=idle,
             cpu=sum(each.cpu for each in some) / 1000,
             memory=sum(each.memory for each in some),
-            monthly=add_money(each.price for each in some if each.price),
+            monthly=sum_by_currency(each.price for each in some if each.price),
             partial=len({each.price is None for each in some}) == 2,
         )
         for (idle, name), some in shares.items()
     ]
-    total = add_money(each.price for some in shares.values() for each in some if each.price)
+    total = sum_by_currency(each.price for some in shares.values() for each in some if each.price)
     # Currencies cannot be compared, but shares of their totals can.
     lines.sort(key=lambda x: (x.idle, -sum(v / (total[k] or 1) for k, v in x.monthly.items()), -x.cpu, -x.memory, x.name))
     return Cost(by=by, lines=lines, monthly=total, unpriced=sorted(x.name for x in snapshot.nodes.values() if not x.price))
 
 
-def _name_group(by: Grouping, node: Node, pod: Pod | None) -> str:
+def _get_group_name(by: Grouping, node: Node, pod: Pod | None) -> str:
     if by == "pool":
         return node.pool if pod else f"{node.pool} (idle)"
     if pod is None:
@@ -85,10 +85,10 @@ def _name_group(by: Grouping, node: Node, pod: Pod | None) -> str:
     if by == "namespace":
         return pod.namespace
     kind = pod.workload.kind.partition(".")[0].removesuffix("s")
-    return f"{name_subject(pod.workload)} ({kind})"
+    return f"{format_key(pod.workload)} ({kind})"
 
 
-def _divide_node(node: Node, pods: Sequence[Pod]) -> Iterator[tuple[Pod | None, _Share]]:
+def _divide_node_price(node: Node, pods: Sequence[Pod]) -> Iterator[tuple[Pod | None, _Share]]:
     """Divide a node's price among its pods and idle capacity.
 
     The node is as busy as its scarcer resource, and the busy part is divided by each pod's larger share of CPU or memory.
@@ -97,7 +97,7 @@ def _divide_node(node: Node, pods: Sequence[Pod]) -> Iterator[tuple[Pod | None, 
     def rate(requests: dict[str, int]) -> float:
         return max((requests.get(x, 0) / node.allocatable[x] for x in _RESOURCES if node.allocatable.get(x)), default=0)
 
-    requested, weights = add_requests(pods), [rate(each.requests) for each in pods]
+    requested, weights = sum_requests(pods), [rate(each.requests) for each in pods]
     busy, total = min(1.0, rate(requested)), sum(weights) or 1
     parts = [*(busy * each / total for each in weights), 1 - busy]
     prices: Sequence[Money | None] = split_money(node.price, parts) if node.price else [None] * len(parts)

@@ -14,14 +14,14 @@ from statistics import fmean, median
 from typing import Literal
 
 from sloth.analytics.history import DAY, SPAN, Point
-from sloth.analytics.runaway import find_runaway
+from sloth.analytics.runaway import find_runaway_growth
 
-LEAST_DAYS, HORIZON = 7, 90
-FAR = 4 * HORIZON  # a later end of a range is given as this
-_LONGEST_RHYTHM = 14  # days
+MIN_DAYS, HORIZON = 7, 90
+MAX_FORECAST_DAYS = 4 * HORIZON  # a later end of a range is given as this
+_MAX_PERIOD = 14  # days
 _MAD = 1.4826  # standard deviations of a normal distribution
 _STEP, _SURE, _RANGE = 5.0, 3.0, 1.8  # standard errors: of a step, of a trend, and to each side of a range
-_LEAST_DOUBT = 0.015  # of the slope: no real growth is steadier
+_MIN_SLOPE_ERROR = 0.015  # of the slope: no real growth is steadier
 Days = dict[int, float]  # by day, 0 for the last 24 hours and negative before
 
 
@@ -45,7 +45,7 @@ class Forecast:
 
 
 @dataclass(frozen=True)
-class _Line:
+class _Trend:
     """A trend of daily peaks: a day's peak is `level`, plus the day's entry in `rhythm`, plus `slope` for each day from now.
 
     Variances: `noise` of one day around that, `drift` that the level itself gains in a day.
@@ -64,14 +64,14 @@ class _Line:
         return math.sqrt(self.noise / sum((day - middle) ** 2 for day in self.days) + self.drift / len(self.days))
 
 
-def predict_full(points: Sequence[Point], limit: float, now: float) -> Forecast:
+def forecast_time_to_limit(points: Sequence[Point], limit: float, now: float) -> Forecast:
     """Forecast when a series reaches `limit`, from both the daily peaks and the last hours. The earlier date wins.
 
     `points` must be sorted by time.
     """
     if points and points[-1][0] > now - DAY and points[-1][1] >= limit:
         return Forecast(state="full")
-    by_days, runaway = _predict_by_days(find_daily_peaks(points, now), limit), find_runaway(points, limit, now)
+    by_days, runaway = _forecast_from_daily_peaks(find_daily_peaks(points, now), limit), find_runaway_growth(points, limit, now)
     if not runaway:
         return by_days
     days = runaway.hours / 24
@@ -81,24 +81,24 @@ def predict_full(points: Sequence[Point], limit: float, now: float) -> Forecast:
     return Forecast(state="filling", early=int(days), likely=late, late=late, per_day=runaway.per_day, hours=runaway.hours)
 
 
-def _predict_by_days(peaks: Days, limit: float) -> Forecast:
-    if len(peaks) < LEAST_DAYS:
-        return Forecast(state="unknown", why=f"too little history: {len(peaks)} of {LEAST_DAYS} days")
+def _forecast_from_daily_peaks(peaks: Days, limit: float) -> Forecast:
+    if len(peaks) < MIN_DAYS:
+        return Forecast(state="unknown", why=f"too little history: {len(peaks)} of {MIN_DAYS} days")
     if max(peaks) < -4:
         return Forecast(state="unknown", why=f"no samples in the last {-max(peaks)} days")
     period = _find_period(peaks, limit)
-    days, unsettled = _remove_steps(peaks, period, limit)
-    return _extend(_fit_recent(days, period), limit, unsettled)
+    days, unsettled = _remove_level_shifts(peaks, period, limit)
+    return _extrapolate_trend(_fit_recent_trend(days, period), limit, unsettled)
 
 
-def _extend(line: _Line, limit: float, unsettled: float) -> Forecast:
+def _extrapolate_trend(line: _Trend, limit: float, unsettled: float) -> Forecast:
     sure = _SURE * (1 + 4 / len(line.days))  # few days also say little about the noise
     if line.slope <= sure * line.slope_error:
         if line.level + max(line.rhythm) + HORIZON * (line.slope + _RANGE * line.slope_error) < limit:
             return Forecast(state="steady", why="no clear growth")
         return Forecast(state="unknown", why="it varies too much to see a trend")
-    early = _find_crossing(line, limit - max(0.0, unsettled), _RANGE)
-    likely, late = _find_crossing(line, limit, 0), _find_crossing(line, limit - min(0.0, unsettled), -_RANGE)
+    early = _find_crossing_day(line, limit - max(0.0, unsettled), _RANGE)
+    likely, late = _find_crossing_day(line, limit, 0), _find_crossing_day(line, limit - min(0.0, unsettled), -_RANGE)
     if likely > HORIZON:
         return Forecast(state="steady", why=f"not full within {HORIZON} days", per_day=line.slope)
     return Forecast(state="filling", early=max(0, early - 1), likely=likely, late=late, per_day=line.slope)
@@ -118,7 +118,7 @@ def find_daily_peaks(points: Sequence[Point], now: float) -> Days:
     return {day: max(value for _, value in days[day]) for day in sorted(days) if covered[day] >= enough}
 
 
-def _find_surprises(peaks: Days, period: int) -> Days:
+def _find_unexpected_changes(peaks: Days, period: int) -> Days:
     """Return by how much each day's change differs from the usual change on that day of the period."""
     changes = {day: peaks[day] - peaks[day - 1] for day in peaks if day - 1 in peaks}
     overall = median((peaks[b] - peaks[a]) / (b - a) for a, b in pairwise(peaks))
@@ -140,18 +140,18 @@ def _find_period(peaks: Days, limit: float) -> int:
         others = others[: len(others) * len(alike) // len(pairs)]
         return (fmean(alike) + limit * 1e-4) / (fmean(others) + limit * 1e-4) * (0.6 if period == 7 else 1 + period / 20)
 
-    score, period = min((rate(each), each) for each in range(2, _LONGEST_RHYTHM + 1))
+    score, period = min((rate(each), each) for each in range(2, _MAX_PERIOD + 1))
     return period if score < 0.42 else 1
 
 
-def _remove_steps(peaks: Days, period: int, limit: float) -> tuple[Days, float]:
+def _remove_level_shifts(peaks: Days, period: int, limit: float) -> tuple[Days, float]:
     """Return the peaks as if all sudden level shifts had happened before the first day, and a correction for recent shifts.
 
     The correction is the change of the level if a recent shift is reverted.
 
     Steps that recur are the way in which it grows or is cleaned up, so they stay.
     """
-    surprises, before = _find_surprises(peaks, period), dict((b, a) for a, b in pairwise(peaks))
+    surprises, before = _find_unexpected_changes(peaks, period), dict((b, a) for a, b in pairwise(peaks))
     least = max(
         _STEP * _MAD * median(abs(each) for each in surprises.values() if each or period == 1) if any(surprises.values()) else 0,
         limit / 200,
@@ -164,25 +164,25 @@ def _remove_steps(peaks: Days, period: int, limit: float) -> tuple[Days, float]:
             days = {day: value for day, value in days.items() if not start <= day < end}
     drops = [day for day, each in lasting.items() if each < 0]
     calm = max(b - a for a, b in pairwise([min(peaks), *drops, 1]))
-    if len(lasting) > 2 or len(drops) > 1 or (drops and calm <= _LONGEST_RHYTHM) or len(days) < LEAST_DAYS - 2:
-        return (days if len(days) >= LEAST_DAYS - 2 else peaks), 0.0
+    if len(lasting) > 2 or len(drops) > 1 or (drops and calm <= _MAX_PERIOD) or len(days) < MIN_DAYS - 2:
+        return (days if len(days) >= MIN_DAYS - 2 else peaks), 0.0
     days = {day: value + sum(each for at, each in lasting.items() if at > day) for day, value in days.items()}
     return days, -sum(each for at, each in lasting.items() if at > -4 and each > 0)
 
 
-def _fit_recent(days: Days, period: int) -> _Line:
+def _fit_recent_trend(days: Days, period: int) -> _Trend:
     """Fit the longest trend whose slope the last days confirm, because growth may have begun or ended recently."""
-    order, least = list(days), max(LEAST_DAYS, 2 * period)
-    recent = _fit({day: days[day] for day in order[-least:]}, period)
+    order, least = list(days), max(MIN_DAYS, 2 * period)
+    recent = _fit_trend({day: days[day] for day in order[-least:]}, period)
     # While it is where it was before, a steep last week may be the rise between two clean-ups.
     if recent.slope > 0 and recent.level + max(recent.rhythm) - 3 * recent.slope < max(
         (days[day] for day in order[:-least]), default=-math.inf
     ):
-        whole = _fit(days, period)
+        whole = _fit_trend(days, period)
         if whole.slope < recent.slope:
             return whole
     for start in range(0, len(order) - least, 4):
-        line = _fit({day: days[day] for day in order[start:]}, period)
+        line = _fit_trend({day: days[day] for day in order[start:]}, period)
         noise = min(line.noise + line.drift / 2, 4 * (recent.noise + recent.drift))
         error = math.sqrt(12 * noise / least**3 + recent.drift / least)
         has_ended = line.slope > 0 and recent.slope < line.slope / 3
@@ -191,10 +191,10 @@ def _fit_recent(days: Days, period: int) -> _Line:
     return recent
 
 
-def _fit(days: Days, period: int) -> _Line:
+def _fit_trend(days: Days, period: int) -> _Trend:
     slopes = [(days[b] - days[a]) / (b - a) for a, b in combinations(days, 2) if (b - a) % period == 0]
     if len(slopes) < 3:
-        return _fit(days, 1)
+        return _fit_trend(days, 1)
     slope = median(slopes)
     flat = {day: value - slope * day for day, value in days.items()}
     middle = median(flat.values())
@@ -210,16 +210,16 @@ def _fit(days: Days, period: int) -> _Line:
     lag = max(3, span // 4)
     near, far = vary(range(1, 2)), vary(range(lag - 1, lag + 2))
     drift = max((far - near) / (lag - 1), near / span)
-    return _Line(days, slope, rhythm, median(list(rest.values())[-3:]), max(near - drift, near / 4) / 2, drift)
+    return _Trend(days, slope, rhythm, median(list(rest.values())[-3:]), max(near - drift, near / 4) / 2, drift)
 
 
-def _find_crossing(line: _Line, limit: float, errors: float) -> int:
+def _find_crossing_day(line: _Trend, limit: float, errors: float) -> int:
     """Return the first day whose peak reaches `limit`, assuming that peaks lie `errors` standard errors above the trend."""
-    slope_error = math.hypot(line.slope_error, _LEAST_DOUBT * line.slope)
-    for day in range(1, FAR):
+    slope_error = math.hypot(line.slope_error, _MIN_SLOPE_ERROR * line.slope)
+    for day in range(1, MAX_FORECAST_DAYS):
         error = math.sqrt(line.noise + line.drift * day + (slope_error * day) ** 2)
         # Noise can only bring the day nearer: the first peak that crosses counts.
         luck = math.sqrt(line.noise) * (errors > 0)
         if line.level + line.rhythm[day % len(line.rhythm)] + line.slope * day + errors * error + luck >= limit:
             return day
-    return FAR
+    return MAX_FORECAST_DAYS

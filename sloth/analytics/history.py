@@ -73,12 +73,12 @@ class History:
         nodes = dict(self.nodes)
         for name, node in other.nodes.items():
             own = nodes[name] if name in nodes and nodes[name].series else node
-            longer = {key: choose_longer(own.series.get(key, Series()), series) for key, series in node.series.items()}
+            longer = {key: choose_longer_series(own.series.get(key, Series()), series) for key, series in node.series.items()}
             nodes[name] = replace(own, series=own.series | longer)
         return History(nodes, [*self.containers, *other.containers], self.claims | other.claims)
 
 
-def choose_longer(own: Series, other: Series) -> Series:
+def choose_longer_series(own: Series, other: Series) -> Series:
     """Return `other` if it spans over a day more than `own` or if `own` is empty. Otherwise return `own`."""
     return other if not own.points or _measure_span(other) > _measure_span(own) + DAY else own
 

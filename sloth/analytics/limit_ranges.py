@@ -6,9 +6,9 @@ import math
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from sloth.analytics.snapshot import read_amounts, sum_amounts
+from sloth.analytics.snapshot import read_amounts, sum_pod_resources
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.view import Map, part, parts
 
 
@@ -37,22 +37,22 @@ class LimitRanges:
 
         return {**spec, **{field: list(map(fill, parts(spec, field))) for field in ("containers", "initContainers")}}
 
-    def find_span(self, resource: str, limit: int, kind: str = "Container") -> tuple[int, float]:
+    def find_allowed_range(self, resource: str, limit: int, kind: str = "Container") -> tuple[int, float]:
         """Return the minimum and maximum request of `resource` that the rules allow together with `limit`."""
         least, most = 0, math.inf
         for rule in self._list(kind):
-            ratio = quantity(part(rule, "maxLimitRequestRatio").get(resource))
+            ratio = parse_quantity(part(rule, "maxLimitRequestRatio").get(resource))
             least = max(least, read_amounts(part(rule, "min")).get(resource, 0), math.ceil(limit / ratio) if ratio else 0)
             most = min(most, read_amounts(part(rule, "max")).get(resource, math.inf))
         return least, most
 
-    def find_refusal(self, spec: Map) -> str:
+    def find_violation(self, spec: Map) -> str:
         """Name the resource for which the rules reject a pod that already has its defaults, or return ""."""
         containers = (*parts(spec, "containers"), *parts(spec, "initContainers"))
         for kind, each in (("Pod", spec), *(("Container", {"containers": [x]}) for x in containers)):
-            requests, limits = sum_amounts(each, "requests"), sum_amounts(each, "limits")
+            requests, limits = sum_pod_resources(each, "requests"), sum_pod_resources(each, "limits")
             for resource in ("cpu", "memory", "ephemeral-storage"):
-                least, most = self.find_span(resource, limits.get(resource, 0), kind)
+                least, most = self.find_allowed_range(resource, limits.get(resource, 0), kind)
                 if not least <= requests.get(resource, 0) <= limits.get(resource, math.inf) <= most:
                     return f"the {resource} of its {kind.lower()}"
         return ""

@@ -6,45 +6,48 @@ from collections.abc import Collection, Mapping
 from typing import Any
 
 from sloth.analytics.history import NodeHistory
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.model.host_needs import K3S_EVICTION
 from sloth.model.spec import ClusterSpec
 
-ETCD_QUOTA, MOST_ETCD_QUOTA = 2 << 30, 8 << 30  # etcd.io, "System limits"
+ETCD_QUOTA, MAX_ETCD_QUOTA = 2 << 30, 8 << 30  # etcd.io, "System limits"
 ETCD_QUOTA_FLAG = "quota-backend-bytes"
 # kubernetes.io, "Node-pressure Eviction"
-_KUBELET = {
+_DEFAULT_EVICTION = {
     "memory.available": "100Mi", "nodefs.available": "10%", "imagefs.available": "15%", "nodefs.inodesFree": "5%",
     "imagefs.inodesFree": "5%",
 }  # fmt: skip
 
 
-def list_thresholds(kubelet: Mapping[str, Any], version: str) -> list[tuple[str, str]]:
+def list_eviction_thresholds(kubelet: Mapping[str, Any], version: str) -> list[tuple[str, str]]:
     """List the kubelet's eviction signals, each with the amount that must stay free.
 
     `version` is the version of the kubelet, which merges sloth's drop-in into its defaults.
     """
-    own, defaults = kubelet.get("evictionHard") or {}, K3S_EVICTION if "+k3s" in version or "+rke2" in version else _KUBELET
+    own, defaults = (
+        kubelet.get("evictionHard") or {},
+        K3S_EVICTION if "+k3s" in version or "+rke2" in version else _DEFAULT_EVICTION,
+    )
     return [(name, str(each)) for some in ({**defaults, **own}, kubelet.get("evictionSoft") or {}) for name, each in some.items()]
 
 
-def find_limit(key: str, node: NodeHistory, thresholds: list[tuple[str, str]]) -> float:
+def find_eviction_limit(key: str, node: NodeHistory, thresholds: list[tuple[str, str]]) -> float:
     """Return the usage at which the kubelet evicts pods. `key` is `memory`, `disk:MOUNT` or `inodes:MOUNT`."""
     (kind, _, mount), total = key.partition(":"), node.series[key].total
-    signals = ["memory.available"] if kind == "memory" else list_signals(kind, mount, node.nodefs, node.imagefs)
-    return total - find_reserve(total, signals, thresholds)
+    signals = ["memory.available"] if kind == "memory" else list_eviction_signals(kind, mount, node.nodefs, node.imagefs)
+    return total - find_eviction_reserve(total, signals, thresholds)
 
 
-def list_signals(kind: str, mount: str, nodefs: str, imagefs: str) -> list[str]:
+def list_eviction_signals(kind: str, mount: str, nodefs: str, imagefs: str) -> list[str]:
     """List the signals by which the kubelet watches the `disk` or `inodes` of a mount."""
     roles = [role for role, where in (("nodefs", nodefs), ("imagefs", imagefs)) if where == mount]
     return [f"{role}.{'available' if kind == 'disk' else 'inodesFree'}" for role in roles]
 
 
-def find_reserve(total: float, signals: Collection[str], thresholds: list[tuple[str, str]]) -> float:
+def find_eviction_reserve(total: float, signals: Collection[str], thresholds: list[tuple[str, str]]) -> float:
     """Return how much of the total must stay free, so that none of these signals evicts pods."""
     free = [
-        total * float(quantity(amount[:-1])) / 100 if amount.endswith("%") else float(quantity(amount))
+        total * float(parse_quantity(amount[:-1])) / 100 if amount.endswith("%") else float(parse_quantity(amount))
         for name, amount in thresholds
         if name in signals and amount != "100%"  # which turns a signal off
     ]

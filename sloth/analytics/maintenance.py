@@ -6,13 +6,13 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from sloth.analytics.capacity import Stranded, move_pods
+from sloth.analytics.capacity import Stranded, reschedule_pods
 from sloth.analytics.scheduling import Scheduler, selects_node
 from sloth.analytics.snapshot import Node, Pod, Snapshot, build_snapshot
-from sloth.analytics.zones import OF_CONDITIONS, list_stranded_disks, relocate
+from sloth.analytics.zones import CONDITION_TAINT_PREFIX, list_stranded_disks, relabel_for_location
 from sloth.kube.losses.mounts import REPLACING_AT_ONCE, count_writers
-from sloth.kube.losses.writers import IN_DRAIN, describe_writer
-from sloth.kube.resource import key_of
+from sloth.kube.losses.writers import IN_DRAIN, describe_second_writer
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.budgets import allowed
 from sloth.kube.workloads.listing import selects
@@ -21,21 +21,21 @@ from sloth.kube.workloads.pacing import REPLICATED
 from sloth.kube.workloads.view import Map, number, part, parts
 from sloth.model.managed import GROUP_LABEL, POOL_LABEL
 from sloth.model.outage import Downtime, Fate, Join, Leave, NodeStep, Outages, describe_lost_volume, sort_downtimes
-from sloth.model.words import printable
-from sloth.node_setup.nodes import taint as read_taint
+from sloth.model.words import make_printable
+from sloth.node_setup.nodes import parse_taint as read_taint
 
 KINDS = ("nodes", "persistentvolumes", "poddisruptionbudgets", "namespaces", "pods")  # what a prediction reads
 _KIND_NAMES = {plural: kind for kind, plural in WORKLOADS.items()}
-_OF_MACHINES = ("kubernetes.io/", "topology", "csi", "region")  # in the keys of labels that kubelets and drivers set
+_MACHINE_LABEL_WORDS = ("kubernetes.io/", "topology", "csi", "region")  # in the keys of labels that kubelets and drivers set
 
 
 def build_lean_snapshot(objects: Mapping[str, Iterable[Object]]) -> Snapshot:
     """Build a snapshot with only the pod fields that the simulation needs. Terminating pods are left out."""
-    pods = [_shrink(pod) for pod in objects["pods"] if not pod["metadata"].get("deletionTimestamp")]
+    pods = [_strip_pod(pod) for pod in objects["pods"] if not pod["metadata"].get("deletionTimestamp")]
     return build_snapshot({kind: pods if kind == "pods" else list(objects[kind]) for kind in KINDS}, {})
 
 
-def _shrink(pod: Object) -> Object:
+def _strip_pod(pod: Object) -> Object:
     spec, status = dict(part(pod, "spec")), part(pod, "status")
     spec["volumes"] = [each for each in parts(spec, "volumes") if "persistentVolumeClaim" in each]
     kept = ["resources", "ports", "restartPolicy"]
@@ -77,35 +77,37 @@ class _Simulation:
         self._evicted: set[Key] = set()
         self._drained: set[str] = set()
         self._remarks: dict[str, None] = {}
-        self._writers = Counter((pod.namespace, claim) for pod in snapshot.pods for claim in self._list_written_shares(pod))
+        self._writers = Counter(
+            (pod.namespace, claim) for pod in snapshot.pods for claim in self._list_written_shared_claims(pod)
+        )
 
     def leave(self, step: Leave) -> None:
-        self._retry()
+        self._schedule_waiting_pods()
         nodes = [self._scheduler.nodes[name] for name in step.nodes if name in self._scheduler.nodes]
-        evicted = self._scheduler.take_out({node.name for node in nodes})
-        stranded = move_pods(self._scheduler, evicted)
+        evicted = self._scheduler.drain_nodes({node.name for node in nodes})
+        stranded = reschedule_pods(self._scheduler, evicted)
         self._drained.update(step.nodes)
         self._evicted |= {pod.workload for pod in evicted}
-        for pods in _group(pod for pod in evicted if pod.ready):
-            self._judge(pods, stranded, step)
+        for pods in _group_by_workload(pod for pod in evicted if pod.ready):
+            self._record_downtime(pods, stranded, step)
         for pod in evicted:
-            self._note_left_data(pod)
+            self._note_host_path_data(pod)
             if pod.is_running_job:
-                self._remarks[printable(f"the drain of {pod.node} may end the Job's pod {pod.namespace}/{pod.name}")] = None
+                self._remarks[make_printable(f"the drain of {pod.node} may end the Job's pod {pod.namespace}/{pod.name}")] = None
             if pod not in stranded:
                 self._note_second_writer(pod)
         self._ready.subtract(pod.workload for pod in stranded if pod.ready)
         self._waiting |= stranded
         if step.wipes:
-            self._lose_volumes(nodes)
+            self._mark_lost_volumes(nodes)
         for node in nodes:
             if step.returns:
                 stays_cordoned = node.cordoned and not node.held and not step.wipes
-                self._scheduler.nodes[node.name] = replace(make_ready(node), cordoned=stays_cordoned)
+                self._scheduler.nodes[node.name] = replace(as_ready_node(node), cordoned=stays_cordoned)
             elif step.wipes:
                 self._scheduler.forget(node.name)
 
-    def _note_left_data(self, pod: Pod) -> None:
+    def _note_host_path_data(self, pod: Pod) -> None:
         for claim in pod.folders:
             title = name_workload(pod)
             remark = f"on another node, {title} starts without the data of PVC {claim}, which is a hostPath on {pod.node}"
@@ -114,40 +116,42 @@ class _Simulation:
     def _note_second_writer(self, pod: Pod) -> None:
         if pod.owner not in REPLACING_AT_ONCE:
             return
-        for claim in self._list_written_shares(pod):
+        for claim in self._list_written_shared_claims(pod):
             if self._writers[pod.namespace, claim] == 1:
-                self._remarks[describe_writer(claim, pod.namespace, IN_DRAIN).text] = None
+                self._remarks[describe_second_writer(claim, pod.namespace, IN_DRAIN).text] = None
 
-    def _list_written_shares(self, pod: Pod) -> list[str]:
+    def _list_written_shared_claims(self, pod: Pod) -> list[str]:
         if not self._before.shares or not pod.spec.get("volumes"):
             return []
         return [
             claim for claim in count_writers({"kind": "Pod", "spec": pod.spec}) if (pod.namespace, claim) in self._before.shares
         ]
 
-    def _judge(self, pods: Sequence[Pod], stranded: Mapping[Pod, Stranded], step: Leave) -> None:
+    def _record_downtime(self, pods: Sequence[Pod], stranded: Mapping[Pod, Stranded], step: Leave) -> None:
         """Record the downtime of a workload, if `pods` are all of its ready pods."""
         first = pods[0]
         if len(pods) < self._ready[first.workload] or first.owner == "Job":  # a Job serves nobody
             return
         earlier = self._down.get(first.workload)
         if all(pod in stranded for pod in pods):
-            self._down[first.workload] = _describe(pods, "waits-for-node", stranded[first].why)
-        elif earlier is None and not self._is_guarded(pods, step):
-            self._down[first.workload] = _describe(pods, "moves")
+            self._down[first.workload] = _describe_downtime(pods, "waits-for-node", stranded[first].why)
+        elif earlier is None and not self._is_last_pod_protected(pods, step):
+            self._down[first.workload] = _describe_downtime(pods, "moves")
 
-    def _is_guarded(self, pods: Sequence[Pod], step: Leave) -> bool:
+    def _is_last_pod_protected(self, pods: Sequence[Pod], step: Leave) -> bool:
         """Return whether the drain or a disruption budget keeps the last pod running until another pod is ready elsewhere."""
         if len(pods) == 1:
             return False
         return (step.hands_over and pods[0].owner in REPLICATED) or any(
-            allowed(budget) and number(part(budget, "status"), "desiredHealthy") and key_of(budget) not in step.forced_budgets
+            allowed(budget)
+            and number(part(budget, "status"), "desiredHealthy")
+            and format_object_key(budget) not in step.forced_budgets
             for budget in self._before.budgets
             if budget["metadata"]["namespace"] == pods[0].namespace
             and all(selects(budget["spec"].get("selector"), dict(pod.labels)) for pod in pods)
         )
 
-    def _lose_volumes(self, nodes: Sequence[Node]) -> None:
+    def _mark_lost_volumes(self, nodes: Sequence[Node]) -> None:
         """Mark the waiting pods whose volumes are lost with `nodes`.
 
         A new machine can attach a disk in its zone, but not a directory of the old machine, even if it has the same name.
@@ -155,50 +159,50 @@ class _Simulation:
         for pod in list(self._waiting):
             for claim, where in pod.volumes.items():
                 holder = next((node for node in nodes if selects_node(where, node)), None)
-                if holder and not selects_node(where, _rename(holder, f"successor of {holder.name}")):
+                if holder and not selects_node(where, _clone_node(holder, f"successor of {holder.name}")):
                     stranded = self._waiting.pop(pod)
                     self._lost[pod] = replace(stranded, why=describe_lost_volume(claim, holder.name))
                     break
 
     def join(self, step: Join) -> None:
         member = self._scheduler.nodes.get(step.name)
-        model = member or self._choose_model(step)
+        model = member or self._choose_template_node(step)
         if model is None:
             return
-        node = relocate(member or make_ready(_rename(model, step.name)), step.location)
+        node = relabel_for_location(member or as_ready_node(_clone_node(model, step.name)), step.location)
         labels = dict(node.labels)
         is_alike = model.pool == step.labels.get(POOL_LABEL) and labels.get(GROUP_LABEL) == step.labels.get(GROUP_LABEL)
         if not (member or step.like or is_alike):
-            labels = {key: value for key, value in labels.items() if is_of_machine(key)}
+            labels = {key: value for key, value in labels.items() if is_machine_label(key)}
             pool = step.labels.get(POOL_LABEL, step.name)
             guessed = "size" if step.location else "size and zone"
             self._remarks[f"this assumes that the new nodes of pool {pool} have the {guessed} of {model.name}"] = None
-        taints = node.taints if step.taints is None else [*_list_taints_of_conditions(node), *map(read_taint, step.taints)]
+        taints = node.taints if step.taints is None else [*_list_condition_taints(node), *map(read_taint, step.taints)]
         node = replace(node, labels={**labels, **step.labels}, taints=taints)
         if member:
             self._scheduler.nodes[node.name] = node
         else:
             self._scheduler.add_node(node, [pod for pod in self._before.by_node[model.name] if pod.belongs_to_node])
 
-    def _choose_model(self, step: Join) -> Node | None:
+    def _choose_template_node(self, step: Join) -> Node | None:
         def rank(node: Node) -> tuple[bool, bool, bool, str]:
             is_other_role = node.is_control_plane != step.is_control_plane
             return node.pool != step.labels.get(POOL_LABEL), is_other_role, step.location not in node.places, node.name
 
         return self._before.nodes.get(step.like) or min(self._before.nodes.values(), key=rank, default=None)
 
-    def _retry(self) -> None:
+    def _schedule_waiting_pods(self) -> None:
         """Schedule the waiting pods on nodes that have returned or joined. Runs once for many joins, which is much faster."""
-        stranded = move_pods(self._scheduler, list(self._waiting))
+        stranded = reschedule_pods(self._scheduler, list(self._waiting))
         self._ready.update(pod.workload for pod in self._waiting if pod.ready and pod not in stranded)
         self._waiting = stranded
 
     def conclude(self) -> Outages:
-        self._retry()
+        self._schedule_waiting_pods()
         stranded = {**self._waiting, **self._lost}
-        for pods in _group(stranded):
+        for pods in _group_by_workload(stranded):
             fate: Fate = "fewer-pods" if self._ready[pods[0].workload] else "stays-down"
-            lasting = _describe(pods, fate, stranded[pods[0]].why)
+            lasting = _describe_downtime(pods, fate, stranded[pods[0]].why)
             if fate == "fewer-pods" and pods[0].workload in self._down:
                 lasting = replace(lasting, why=f"{lasting.why}; it is also down for a while")
             self._down[pods[0].workload] = lasting
@@ -213,7 +217,7 @@ class _Simulation:
         )
 
 
-def _group(pods: Iterable[Pod]) -> Iterable[list[Pod]]:
+def _group_by_workload(pods: Iterable[Pod]) -> Iterable[list[Pod]]:
     """Group pods by their workload."""
     groups = defaultdict(list)
     for pod in pods:
@@ -221,7 +225,7 @@ def _group(pods: Iterable[Pod]) -> Iterable[list[Pod]]:
     return groups.values()
 
 
-def _describe(pods: Sequence[Pod], fate: Fate, why: str = "") -> Downtime:
+def _describe_downtime(pods: Sequence[Pod], fate: Fate, why: str = "") -> Downtime:
     key = pods[0].workload
     kind = _KIND_NAMES.get(key.kind) or pods[0].owner or "Pod"
     return Downtime(kind=kind, namespace=key.namespace, name=key.name, fate=fate, why=why, nodes=sorted({x.node for x in pods}))
@@ -229,10 +233,10 @@ def _describe(pods: Sequence[Pod], fate: Fate, why: str = "") -> Downtime:
 
 def name_workload(pod: Pod) -> str:
     """Return the pod's workload, as in `Deployment shop/web`."""
-    return _describe([pod], "moves").title
+    return _describe_downtime([pod], "moves").title
 
 
-def _rename(node: Node, name: str) -> Node:
+def _clone_node(node: Node, name: str) -> Node:
     """Return a copy of `node` with another name.
 
     The name also changes in labels, because storage drivers have their own labels with the node's name.
@@ -241,15 +245,15 @@ def _rename(node: Node, name: str) -> Node:
     return replace(node, name=name, labels={key: name if value in own else value for key, value in node.labels.items()})
 
 
-def make_ready(node: Node) -> Node:
+def as_ready_node(node: Node) -> Node:
     """Return the node as it is when it works and is not cordoned."""
-    taints = [taint for taint in node.taints if not taint["key"].startswith(OF_CONDITIONS)]
+    taints = [taint for taint in node.taints if not taint["key"].startswith(CONDITION_TAINT_PREFIX)]
     return replace(node, taints=taints, ready=True, cordoned=False)
 
 
-def _list_taints_of_conditions(node: Node) -> list[Map]:
-    return [taint for taint in node.taints if taint["key"].startswith(OF_CONDITIONS)]
+def _list_condition_taints(node: Node) -> list[Map]:
+    return [taint for taint in node.taints if taint["key"].startswith(CONDITION_TAINT_PREFIX)]
 
 
-def is_of_machine(label: str) -> bool:
-    return any(word in label for word in _OF_MACHINES) and not label.startswith("node-role.")
+def is_machine_label(label: str) -> bool:
+    return any(word in label for word in _MACHINE_LABEL_WORDS) and not label.startswith("node-role.")

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from sloth.analytics.snapshot import read_pod
-from sloth.kube.kstatus import conditions
-from sloth.kube.resource import key_of
+from sloth.kube.kstatus import index_conditions
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.model.outage import Outages, Pending
 
 UNSCHEDULED = "spec.nodeName=,status.phase=Pending"  # a field selector
-LOOKS, PAUSE = 6, 0.5  # controllers and the scheduler need a moment for the successors of evicted pods; seconds
+MAX_POLLS, POLL_INTERVAL = 6, 0.5  # controllers and the scheduler need a moment for the successors of evicted pods; seconds
 
 
-def judge_pending(unscheduled: Iterable[Object], outages: Outages) -> tuple[Pending, bool]:
+def find_pending_pods(unscheduled: Iterable[Object], outages: Outages) -> tuple[Pending, bool]:
     """Return the pods in `unscheduled` that belong to evicted workloads, and whether that result is final.
 
     It is not while the scheduler has yet to judge a pod, or one that was predicted to find no node has yet to appear.
@@ -24,7 +24,7 @@ def judge_pending(unscheduled: Iterable[Object], outages: Outages) -> tuple[Pend
     for pod in unscheduled:
         _, namespace, name = read_pod(pod, {}).workload
         if outages.unknown or (namespace, name) in outages.evicted:
-            reasons[key_of(pod)] = conditions(pod).get("PodScheduled", {}).get("message", "")
+            reasons[format_object_key(pod)] = index_conditions(pod).get("PodScheduled", {}).get("message", "")
             missing.discard((namespace, name))
     pending = Pending(pods={name: why or "it has no node yet" for name, why in sorted(reasons.items())})
     return pending, all(reasons.values()) and not missing

@@ -15,21 +15,21 @@ from sloth.model.outage import Downtime, Outages, sort_downtimes
 _WEB_PORTS = frozenset({80, 443})
 
 
-def predict_restarts(workloads: Mapping[str, Iterable[Object]]) -> Outages:
+def predict_restart_outages(workloads: Mapping[str, Iterable[Object]]) -> Outages:
     """Predict the outages that restarting `workloads` causes. The keys are `Deployment`, `StatefulSet` or `DaemonSet`."""
     found = [
         Downtime(kind=kind, namespace=item["metadata"]["namespace"], name=item["metadata"]["name"], fate="restarts", why=why)
         for kind, items in workloads.items()
         for item in items
-        if (why := _find_gap(kind, item))
+        if (why := _find_downtime_reason(kind, item))
     ]
     return Outages(workloads=sort_downtimes(found))
 
 
 def list_interrupted_sites(restarted: Iterable[Object], services: Iterable[Object], ingresses: Iterable[Object]) -> list[str]:
     """List the hosts of the Ingresses whose pods, or whose ingress controller, are down. Each workload must have its `kind`."""
-    down = [item for item in restarted if _find_gap(item["kind"], item)]
-    failing = [service for service in services if any(_selects(service, item) for item in down)]
+    down = [item for item in restarted if _find_downtime_reason(item["kind"], item)]
+    failing = [service for service in services if any(_service_selects_workload(service, item) for item in down)]
     public = [service for service in failing if service["spec"].get("type") in ("LoadBalancer", "NodePort")]
     ports = {port["port"] for service in public for port in service["spec"].get("ports", ())}
     is_controller_down = not _WEB_PORTS.isdisjoint(ports.union(*map(_list_host_ports, down)))
@@ -44,7 +44,7 @@ def list_interrupted_sites(restarted: Iterable[Object], services: Iterable[Objec
     return sorted(hosts)
 
 
-def _selects(service: Object, workload: Object) -> bool:
+def _service_selects_workload(service: Object, workload: Object) -> bool:
     selector, labels = part(service["spec"], "selector"), part(part(workload["spec"]["template"], "metadata"), "labels")
     is_neighbour = service["metadata"]["namespace"] == workload["metadata"]["namespace"]
     return is_neighbour and bool(selector) and selector.items() <= labels.items()
@@ -59,7 +59,7 @@ def _list_host_ports(item: Object) -> list[int]:
     return sorted({port["hostPort"] for port in ports if port.get("hostPort")})
 
 
-def _find_gap(kind: str, item: Object) -> str:
+def _find_downtime_reason(kind: str, item: Object) -> str:
     """Return why the workload does not respond for a while during a restart, or "" if it stays available."""
     spec, status = part(item, "spec"), part(item, "status")
     strategy = part(spec, "strategy") or part(spec, "updateStrategy")
@@ -71,8 +71,8 @@ def _find_gap(kind: str, item: Object) -> str:
         return "its strategy is Recreate"
     wanted = number(status, "desiredNumberScheduled") if kind == "DaemonSet" else spec.get("replicas", 1)
     is_deployment = kind == "Deployment"
-    surge = math.ceil(_resolve(rolling.get("maxSurge", "25%" if is_deployment else 0), wanted))
-    share = _resolve(rolling.get("maxUnavailable", "25%" if is_deployment else 1), wanted)
+    surge = math.ceil(_resolve_pod_count(rolling.get("maxSurge", "25%" if is_deployment else 0), wanted))
+    share = _resolve_pod_count(rolling.get("maxUnavailable", "25%" if is_deployment else 1), wanted)
     unavailable = math.floor(share) if is_deployment else math.ceil(share)
     if max(unavailable, 0 if surge else 1) < wanted:
         ports = ", ".join(map(str, _list_host_ports(item)))
@@ -80,5 +80,5 @@ def _find_gap(kind: str, item: Object) -> str:
     return "its only pod ends before the new one is ready" if wanted == 1 else "its strategy lets all pods end at once"
 
 
-def _resolve(amount: int | str, pods: int) -> float:
+def _resolve_pod_count(amount: int | str, pods: int) -> float:
     return int(amount.removesuffix("%")) * pods / 100 if isinstance(amount, str) else amount

@@ -15,7 +15,7 @@ _WINDOWS = ((HOUR, 12 * HOUR), (3 * HOUR, 2 * DAY), (8 * HOUR, 4 * DAY), (DAY, 7
 _PARTS = 6  # of a window; each must lie above the one before, which a single step does not
 _EVEN = 0.25  # the slowest part, as a share of the usual pace
 _RECENT = HOUR / 2
-_MEMORY = 15 * DAY  # has two weekly clean-ups
+_LOOKBACK = 15 * DAY  # has two weekly clean-ups
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Runaway:
     per_day: float
 
 
-def find_runaway(points: Sequence[Point], limit: float, now: float) -> Runaway | None:
+def find_runaway_growth(points: Sequence[Point], limit: float, now: float) -> Runaway | None:
     """Return the recent growth that reaches `limit` soonest among all time windows, or None. `points` must be sorted by time."""
     if not points or points[-1][0] < now - _RECENT:
         return None
@@ -34,16 +34,16 @@ def find_runaway(points: Sequence[Point], limit: float, now: float) -> Runaway |
     found = []
     for window, horizon in _WINDOWS:
         start = bisect_left(points, (end - window,))
-        pace = _measure_pace(points[start:], window)
+        pace = _measure_growth_rate(points[start:], window)
         if not pace or limit - used > pace * horizon:
             continue
-        earlier = [value for at, value in points[:start] if at > now - _MEMORY]
-        if not _is_usual(earlier, used, used - points[start][1]):
+        earlier = [value for at, value in points[:start] if at > now - _LOOKBACK]
+        if not _is_recurring_peak(earlier, used, used - points[start][1]):
             found.append(Runaway(max(0.0, (limit - used) / pace - (now - end)) / HOUR, pace * DAY))
     return min(found, key=lambda runaway: runaway.hours, default=None)
 
 
-def _measure_pace(points: Sequence[Point], window: float) -> float:
+def _measure_growth_rate(points: Sequence[Point], window: float) -> float:
     """Return the growth per second, or 0 unless the series grew throughout the window."""
     parts: list[list[Point]] = [[] for _ in range(_PARTS)]
     for at, value in points:
@@ -57,7 +57,7 @@ def _measure_pace(points: Sequence[Point], window: float) -> float:
     return 0 if was_cleaned or pace <= 0 or min(paces) < _EVEN * pace else pace
 
 
-def _is_usual(earlier: Sequence[float], used: float, rise: float) -> bool:
+def _is_recurring_peak(earlier: Sequence[float], used: float, rise: float) -> bool:
     """Return whether the series has fallen back from about this level at least twice, as with a nightly dump or busy hours."""
     returns, is_high = 0, False
     for value in earlier:

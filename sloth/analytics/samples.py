@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal, NamedTuple
 
-_INTERVAL, _LATEST = 300, 400  # seconds between two samples: as the timer is set, and when it is late
+_INTERVAL, _MAX_INTERVAL = 300, 400  # seconds between two samples: as the timer is set, and when it is late
 File = Literal["nodes", "volumes", "pods", "traffic"]
 Sample = dict[str, tuple[float | None, ...]]
 
@@ -64,7 +64,7 @@ class Samples:
             index = bisect_left(ages, age)
             # A sample stands until the next one, unless that one was missed.
             following = ages[index - 1] if index else 0
-            is_valid = index < len(ages) and (ages[index] - age < _INTERVAL or ages[index] - following < _LATEST)
+            is_valid = index < len(ages) and (ages[index] - age < _INTERVAL or ages[index] - following < _MAX_INTERVAL)
             yield _parse_sample(lines[ages[index]]) if is_valid else None
 
     def list_restarts(self) -> Iterator[Restart]:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from itertools import islice
 
-from sloth.analytics.snapshot import Amounts, Node, Pod, Snapshot, add_requests
+from sloth.analytics.snapshot import Amounts, Node, Pod, Snapshot, sum_requests
 from sloth.kube.workloads.listing import selects
 from sloth.kube.workloads.view import Map, part, parts, text
 from sloth.model import node_selection
@@ -28,8 +28,8 @@ class Scheduler:
         self.namespaces = snapshot.namespaces
         self.nodes = {name: replace(each, ready=False) if name in failed else each for name, each in snapshot.nodes.items()}
         self.pods = [each for each in snapshot.pods if each.node in self.nodes and each.node not in failed]
-        self.used = {name: add_requests(snapshot.by_node[name]) for name in self.nodes}
-        self.repelling = [each for each in self.pods if _list_terms(each, "podAntiAffinity")]
+        self.used = {name: sum_requests(snapshot.by_node[name]) for name in self.nodes}
+        self.repelling = [each for each in self.pods if _list_affinity_terms(each, "podAntiAffinity")]
         self._start = 0  # where the search for the next pod's node begins
 
     def place(self, pod: Pod) -> str:
@@ -40,30 +40,30 @@ class Scheduler:
             self._start = (self._start + _SOME_COMPARED) % len(nodes)
             nodes, compared = nodes[self._start :] + nodes[: self._start], _SOME_COMPARED
         if free := list(islice((x.name for x in nodes if x.ready and not filters.find_obstacle(x)), compared)):
-            filters.add(self.nodes[min(free, key=self.rate_load)])
+            filters.add(self.nodes[min(free, key=self.compute_load)])
             return ""
         counted = Counter(filters.find_obstacle(node) for node in self.nodes.values() if node.ready).most_common()
         return "; ".join(f"{why} ({count})" for why, count in counted) or "no node is ready"
 
-    def take_out(self, names: Collection[str]) -> list[Pod]:
+    def drain_nodes(self, names: Collection[str]) -> list[Pod]:
         """Drain the nodes in `names`, which then accept no pods. Returns the evicted pods."""
         evicted = [pod for pod in self.pods if pod.node in names and not pod.belongs_to_node]
-        self._drop(evicted)
+        self._remove_pods(evicted)
         for name in names:
             self.nodes[name] = replace(self.nodes[name], ready=False)
         return evicted
 
     def forget(self, name: str) -> None:
         """Delete a node."""
-        self._drop([pod for pod in self.pods if pod.node == name])
+        self._remove_pods([pod for pod in self.pods if pod.node == name])
         del self.nodes[name]
 
     def add_node(self, node: Node, own_pods: Sequence[Pod]) -> None:
         """Add a node, and count the requests of `own_pods` as already used on that node."""
         self.nodes[node.name] = node
-        self.used[node.name] = add_requests(own_pods)
+        self.used[node.name] = sum_requests(own_pods)
 
-    def _drop(self, pods: Collection[Pod]) -> None:
+    def _remove_pods(self, pods: Collection[Pod]) -> None:
         gone = set(pods)
         self.pods = [pod for pod in self.pods if pod not in gone]
         self.repelling = [pod for pod in self.repelling if pod not in gone]
@@ -71,7 +71,7 @@ class Scheduler:
             for name, amount in pod.requests.items():
                 self.used[pod.node][name] -= amount
 
-    def rate_load(self, name: str) -> float:
+    def compute_load(self, name: str) -> float:
         """Return the requested share of the node's CPU or memory, whichever is larger."""
         return max(self.used[name][each] / (self.nodes[name].allocatable.get(each) or 1) for each in ("cpu", "memory"))
 
@@ -87,7 +87,7 @@ class Scheduler:
         return alike and selects(term.get("labelSelector"), dict(other.labels)) and (near or selects(selector, labels))
 
 
-class _Tally:
+class _TopologyCounts:
     """The number of pods that match an affinity or spread term, for each value of the term's topology key."""
 
     def __init__(self, scheduler: Scheduler, pod: Pod, term: Map, nodes: Mapping[str, Node]) -> None:
@@ -100,12 +100,12 @@ class _Tally:
     def count_at(self, node: Node) -> int | None:
         return self.counts.get(node.labels[self.key], 0) if self.key in node.labels else None
 
-    def is_attracted(self, node: Node) -> bool:
+    def satisfies_affinity(self, node: Node) -> bool:
         """Return whether `node` satisfies the affinity term. The first pod of a group with affinity to itself may go anywhere."""
         here = self.count_at(node)
         return here is not None and (here > 0 or (self.counts_itself and not any(self.counts.values())))
 
-    def is_even(self, node: Node) -> bool:
+    def satisfies_spread(self, node: Node) -> bool:
         here = self.count_at(node)
         least = min(self.counts.values()) if len(self.counts) >= (self.term.get("minDomains") or 1) else 0
         return here is not None and here + self.counts_itself - least <= self.term.get("maxSkew", 1)
@@ -118,27 +118,31 @@ class Filters:
         self._scheduler, self._pod, nodes = scheduler, pod, scheduler.nodes
         self._refusals = dict[str, str]()  # by node, once it has been tried
         self._with, self._without = (
-            [_Tally(scheduler, pod, term, nodes) for term in _list_terms(pod, kind)]
+            [_TopologyCounts(scheduler, pod, term, nodes) for term in _list_affinity_terms(pod, kind)]
             for kind in ("podAffinity", "podAntiAffinity")
         )
         self._spread = [
-            _Tally(scheduler, pod, term, {name: node for name, node in nodes.items() if _is_domain(term, pod, node)})
+            _TopologyCounts(
+                scheduler, pod, term, {name: node for name, node in nodes.items() if _counts_for_spread(term, pod, node)}
+            )
             for term in parts(pod.spec, "topologySpreadConstraints")
             if term.get("whenUnsatisfiable") == "DoNotSchedule"
         ]
         self._repelled = {
             (term["topologyKey"], nodes[other.node].labels.get(term["topologyKey"]))
             for other in scheduler.repelling
-            for term in _list_terms(other, "podAntiAffinity")
+            for term in _list_affinity_terms(other, "podAntiAffinity")
             if scheduler.is_meant(term, other, pod)
         }
-        self._ports = _list_ports(pod)
-        self._port_taken = {each.node for each in scheduler.pods if self._ports & _list_ports(each)} if self._ports else set()
+        self._ports = _list_host_ports(pod)
+        self._port_taken = (
+            {each.node for each in scheduler.pods if self._ports & _list_host_ports(each)} if self._ports else set()
+        )
 
     def find_obstacle(self, node: Node) -> str:
         """Return why `node` does not accept the pod, or "" if it does."""
         if node.name not in self._refusals:
-            self._refusals[node.name] = _find_refusal(self._pod, node)
+            self._refusals[node.name] = _find_node_obstacle(self._pod, node)
         if refusal := self._refusals[node.name]:
             return refusal
         if shortage := find_shortage(self._pod.requests, self._scheduler.used[node.name], node.allocatable):
@@ -147,9 +151,9 @@ class Filters:
             return "host port in use"
         if any(each.count_at(node) for each in self._without) or not self._repelled.isdisjoint(node.labels.items()):
             return "pod anti-affinity"
-        if not all(each.is_attracted(node) for each in self._with):
+        if not all(each.satisfies_affinity(node) for each in self._with):
             return "pod affinity"
-        return "" if all(each.is_even(node) for each in self._spread) else "topology spread"
+        return "" if all(each.satisfies_spread(node) for each in self._spread) else "topology spread"
 
     def add(self, node: Node) -> None:
         """Schedule one copy of the pod on `node`."""
@@ -173,46 +177,46 @@ def find_shortage(requests: Amounts, used: Amounts, allocatable: Amounts) -> str
     return ""
 
 
-def _find_refusal(pod: Pod, node: Node) -> str:
+def _find_node_obstacle(pod: Pod, node: Node) -> str:
     """Return why `node` does not accept `pod` regardless of other pods, or "" if there is no such reason."""
     if not node.ready:
         return "not ready"
-    if node.cordoned and _find_taint(pod, [_CORDON]):
+    if node.cordoned and _find_untolerated_taint(pod, [_CORDON]):
         return "cordoned"
-    if taint := _find_taint(pod, node.taints):
+    if taint := _find_untolerated_taint(pod, node.taints):
         return f"taint {taint}"
-    if not _is_selected(pod, node):
+    if not _is_node_selected(pod, node):
         return "node selector or affinity"
     return "" if all(selects_node(each, node) for each in pod.volumes.values()) else "its volume is elsewhere"
 
 
-def _is_domain(constraint: Map, pod: Pod, node: Node) -> bool:
+def _counts_for_spread(constraint: Map, pod: Pod, node: Node) -> bool:
     """Return whether `node` counts for a topology spread constraint.
 
     By default a node that is down still counts, which is why a strict spread blocks pods after the loss of a zone.
     """
-    tainted = constraint.get("nodeTaintsPolicy") == "Honor" and (not node.ready or _find_taint(pod, node.taints))
-    return not tainted and (constraint.get("nodeAffinityPolicy") == "Ignore" or _is_selected(pod, node))
+    tainted = constraint.get("nodeTaintsPolicy") == "Honor" and (not node.ready or _find_untolerated_taint(pod, node.taints))
+    return not tainted and (constraint.get("nodeAffinityPolicy") == "Ignore" or _is_node_selected(pod, node))
 
 
-def _find_taint(pod: Pod, taints: Iterable[Map]) -> str:
-    return next((text(taint, "key") for taint in node_selection.list_untolerated(pod.spec, taints)), "")
+def _find_untolerated_taint(pod: Pod, taints: Iterable[Map]) -> str:
+    return next((text(taint, "key") for taint in node_selection.list_untolerated_taints(pod.spec, taints)), "")
 
 
-def _is_selected(pod: Pod, node: Node) -> bool:
+def _is_node_selected(pod: Pod, node: Node) -> bool:
     return node_selection.selects_node(pod.spec, node.name, node.labels)
 
 
 def selects_node(selector: Map, node: Node) -> bool:
     """Return whether a NodeSelector matches the node."""
-    return node_selection.admits_node(parts(selector, "nodeSelectorTerms"), node.name, node.labels)
+    return node_selection.matches_affinity_terms(parts(selector, "nodeSelectorTerms"), node.name, node.labels)
 
 
-def _list_terms(pod: Pod, kind: str) -> list[Map]:
+def _list_affinity_terms(pod: Pod, kind: str) -> list[Map]:
     return parts(part(part(pod.spec, "affinity"), kind), _REQUIRED) if "affinity" in pod.spec else []
 
 
-def _list_ports(pod: Pod) -> set[tuple[int, str]]:
+def _list_host_ports(pod: Pod) -> set[tuple[int, str]]:
     ports = (port for each in parts(pod.spec, "containers") for port in parts(each, "ports"))
     field = "containerPort" if pod.spec.get("hostNetwork") else "hostPort"
     return {(port[field], port.get("protocol") or "TCP") for port in ports if port.get(field)}

@@ -13,15 +13,15 @@ from sloth.analytics.history import ContainerDay
 from sloth.analytics.limit_ranges import LimitRanges
 from sloth.analytics.snapshot import Pod, read_amounts
 from sloth.kube.workloads.owners import Key
-from sloth.kube.workloads.requests import list_lasting
+from sloth.kube.workloads.requests import list_long_running_containers
 from sloth.kube.workloads.view import Map, part, parts
 
-LEAST_DAYS, LAST_DAYS = 7, 28
+MIN_DAYS, LAST_DAYS = 7, 28
 MIB = 1 << 20
 HEADROOM = 1.2
 TARGET = 0.7  # of the CPU request, for an autoscaler
-_LEAST = {"cpu": 10, "memory": 16 * MIB}  # that is suggested
-_WORTH = {"cpu": 50, "memory": 32 * MIB}  # a smaller change is not worth a restart
+_MIN_REQUEST = {"cpu": 10, "memory": 16 * MIB}  # that is suggested
+_MIN_CHANGE = {"cpu": 50, "memory": 32 * MIB}  # a smaller change is not worth a restart
 _RANDOM = "[bcdfghjklmnpqrstvwxz2456789]"  # apimachinery, pkg/util/rand
 _NAMES = {
     "deployments.apps": re.compile(rf"(.+)-{_RANDOM}{{4,10}}-{_RANDOM}{{5}}"),
@@ -52,7 +52,7 @@ class Autoscaler:
     busy: float
 
 
-def assign_days(
+def group_usage_by_workload(
     days: Iterable[ContainerDay], workloads: Collection[Key], pods: Iterable[Pod], today: int
 ) -> dict[Key, list[ContainerDay]]:
     """Group the containers' daily usage by workload. Pods that no longer exist are assigned by their names."""
@@ -76,44 +76,46 @@ def is_named_after(pod: str, workload: Key) -> bool:
     return len(pod) == 63 and bool(re.fullmatch(f"{prefix}{_RANDOM}{{5,15}}", pod))
 
 
-def count_days(days: Iterable[ContainerDay]) -> int:
+def count_full_days(days: Iterable[ContainerDay]) -> int:
     """Count the full days of usage. The first and the last day may have only one sample each."""
     return max(0, len({each.day for each in days}) - 1)
 
 
-def size_container(container: Map, days: Sequence[ContainerDay], pods: Sequence[Pod], ranges: LimitRanges) -> list[Resize]:
+def recommend_requests(container: Map, days: Sequence[ContainerDay], pods: Sequence[Pod], ranges: LimitRanges) -> list[Resize]:
     """Recommend changes to a container's requests, or nothing if the history is too short.
 
     `container` comes from the workload's template, with defaults, and `pods` are the workload's current pods.
     """
     name, resources = container["name"], part(container, "resources")
     days = [each for each in days if each.container == name]
-    if count_days(days) < LEAST_DAYS:
+    if count_full_days(days) < MIN_DAYS:
         return []
     limits = read_amounts(part(resources, "limits"))
     requests = limits | read_amounts(part(resources, "requests"))  # the API server's default
-    wanted = {"memory": _size_memory(days, requests.get("memory", 0), limits.get("memory", 0), _find_kill(name, pods))}
+    wanted = {
+        "memory": _recommend_memory(days, requests.get("memory", 0), limits.get("memory", 0), _find_oom_kill_limit(name, pods))
+    }
     if busy := [each.cpu_high for each in days if each.cpu_high is not None]:
         wanted["cpu"] = max(busy) * 1000, f"the 95th percentile of its busiest day is {max(busy) * 1000:.0f}m"
     found = []
     for resource, (amount, reason) in wanted.items():
-        step, before, limit = _LEAST[resource], requests.get(resource, 0), limits.get(resource, 0)
+        step, before, limit = _MIN_REQUEST[resource], requests.get(resource, 0), limits.get(resource, 0)
         after = max(1, math.ceil(round(amount / step, 6))) * step
-        (least, most), unit = ranges.find_span(resource, limit), MIB if resource == "memory" else 1
+        (least, most), unit = ranges.find_allowed_range(resource, limit), MIB if resource == "memory" else 1
         why = reason
         if not least <= after <= most:
             after = math.ceil(least / unit) * unit if after < least else int(most // unit) * unit
             why += f"; the namespace's LimitRange allows no {'less' if after - unit < least else 'more'}"
         after = min(after, limit) if limit and resource == "cpu" else after
         is_tight = resource == "memory" and 0 < limit < after
-        if is_tight or not before or abs(after - before) >= max(_WORTH[resource], before / 4):
+        if is_tight or not before or abs(after - before) >= max(_MIN_CHANGE[resource], before / 4):
             found.append(
                 Resize(container=name, resource=resource, before=before, after=after, limit=after if is_tight else None, why=why)
             )
     return found
 
 
-def _size_memory(days: Sequence[ContainerDay], request: int, limit: int, killed_at: int | None) -> tuple[float, str]:
+def _recommend_memory(days: Sequence[ContainerDay], request: int, limit: int, killed_at: int | None) -> tuple[float, str]:
     working_set = max(each.working_set for each in days)
     peak = max(working_set, *(each.peak for each in days))
     if killed_at is not None:
@@ -128,12 +130,12 @@ def _size_memory(days: Sequence[ContainerDay], request: int, limit: int, killed_
     wanted = (
         used * HEADROOM
         if not limit or working_set * HEADROOM > limit
-        else min(used * HEADROOM, limit // _LEAST["memory"] * _LEAST["memory"])
+        else min(used * HEADROOM, limit // _MIN_REQUEST["memory"] * _MIN_REQUEST["memory"])
     )
     return wanted, f"its working set reached {working_set / MIB:.0f}Mi, its peak with page cache {peak / MIB:.0f}Mi"
 
 
-def _find_kill(name: str, pods: Sequence[Pod]) -> int | None:
+def _find_oom_kill_limit(name: str, pods: Sequence[Pod]) -> int | None:
     """Return the highest memory limit at which the container was OOM-killed: 0 if it had no limit, None if it was not killed."""
     limits = [
         read_amounts(part(part(container, "resources"), "limits")).get("memory", 0)
@@ -141,25 +143,27 @@ def _find_kill(name: str, pods: Sequence[Pod]) -> int | None:
         for status in (*parts(pod.status, "containerStatuses"), *parts(pod.status, "initContainerStatuses"))
         if status.get("name") == name
         and any(part(part(status, each), "terminated").get("reason") == "OOMKilled" for each in ("state", "lastState"))
-        for container in list_lasting(pod.spec)
+        for container in list_long_running_containers(pod.spec)
         if container.get("name") == name
     ]
     return max(limits, default=None)
 
 
-def size_autoscaler(spec: Map, replicas: int, days: Sequence[ContainerDay]) -> Autoscaler | None:
+def recommend_autoscaler(spec: Map, replicas: int, days: Sequence[ContainerDay]) -> Autoscaler | None:
     """Recommend an autoscaler for several replicas whose daily peak load comes near their requests, or return None.
 
     A workload with one replica may be unable to share its load.
 
     `spec` is a real pod's if there is one: an injected sidecar without a request keeps an autoscaler from working.
     """
-    requests = [read_amounts(part(part(each, "resources"), "requests")).get("cpu", 0) for each in list_lasting(spec)]
+    requests = [
+        read_amounts(part(part(each, "resources"), "requests")).get("cpu", 0) for each in list_long_running_containers(spec)
+    ]
     pods: dict[tuple[int, str], list[float]] = defaultdict(lambda: [0.0, 0.0])
     for each in {(x.day, x.pod, x.container): x for x in days if x.cpu_high is not None}.values():
         pods[each.day, each.pod][0] += each.cpu_mean or 0
         pods[each.day, each.pod][1] += each.cpu_high or 0
-    if replicas < 2 or not pods or not all(requests) or count_days(days) < LEAST_DAYS:
+    if replicas < 2 or not pods or not all(requests) or count_full_days(days) < MIN_DAYS:
         return None
     quiet, busy = (median(each[at] for each in pods.values()) for at in (0, 1))
     each_pod = TARGET * sum(requests) / 1000

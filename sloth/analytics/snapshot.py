@@ -8,24 +8,24 @@ from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 
-from sloth.kube.kstatus import reports_ready
-from sloth.kube.losses.mounts import spans_nodes
+from sloth.kube.kstatus import has_ready_condition
+from sloth.kube.losses.mounts import is_multi_node_writable
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.owners import Key, find_workload
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.requests import sum_resource
 from sloth.kube.workloads.verdict import is_node_ready
 from sloth.kube.workloads.view import Map, part, parts, text
 from sloth.model.money import Money, parse_money
-from sloth.model.node import HELD
+from sloth.model.node import CORDONED_ANNOTATION
 
-PRICE = "sloth.dev/monthly-price"  # annotation of a node
+PRICE_ANNOTATION = "sloth.dev/monthly-price"  # annotation of a node
 _POOLS = (
     "sloth.dev/pool", "eks.amazonaws.com/nodegroup", "cloud.google.com/gke-nodepool", "kubernetes.azure.com/agentpool",
     "karpenter.sh/nodepool",
 )  # fmt: skip
-_PLACES = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
+_LOCATION_LABELS = ("topology.kubernetes.io/zone", "topology.kubernetes.io/region")
 Amounts = dict[str, int]  # millicores of `cpu`; bytes or pieces of the rest
 
 
@@ -57,7 +57,7 @@ class Node:
     @property
     def places(self) -> list[str]:
         """The node's zone and region, as far as they are known."""
-        return [self.labels[each] for each in _PLACES if each in self.labels]
+        return [self.labels[each] for each in _LOCATION_LABELS if each in self.labels]
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -91,7 +91,7 @@ class Pod:
         return self.owner == "Job" and bool(self.node)
 
     @property
-    def uses_host_folder(self) -> bool:
+    def uses_host_path(self) -> bool:
         """Whether the pod may keep data on its node, although the scheduler would start the pod on any other node."""
         sources = [part(volume, "hostPath") for volume in parts(self.spec, "volumes")]
         return bool(self.folders) or any(source and source.get("type") not in ("Socket", "CharDevice") for source in sources)
@@ -137,7 +137,7 @@ def build_snapshot(objects: Mapping[str, Sequence[Object]], prices: Mapping[str,
         for each in objects.get("persistentvolumes", ())
         if (claim := part(each["spec"], "claimRef")) and "hostPath" in each["spec"]
     } - volumes.keys()
-    shares = [part(each["spec"], "claimRef") for each in objects.get("persistentvolumes", ()) if spans_nodes(each)]
+    shares = [part(each["spec"], "claimRef") for each in objects.get("persistentvolumes", ()) if is_multi_node_writable(each)]
     running = (each for each in objects.get("pods", ()) if part(each, "status").get("phase") not in ("Succeeded", "Failed"))
     return Snapshot(
         nodes={node.name: node for node in (_read_node(each, prices) for each in objects.get("nodes", ()))},
@@ -160,19 +160,19 @@ def read_pod(pod: Object, volumes: Mapping[tuple[str, str], Map], folders: Conta
     return Pod(
         name=meta["name"],
         workload=workload,
-        requests={**sum_amounts(spec, "requests"), "pods": 1},
+        requests={**sum_pod_resources(spec, "requests"), "pods": 1},
         spec=spec,
         status=part(pod, "status"),
         labels=part(meta, "labels"),
         node=text(spec, "nodeName"),
         owner=owner.get("kind", ""),
-        ready=reports_ready(pod),
+        ready=has_ready_condition(pod),
         volumes={each[1]: volumes[each] for each in claims if each in volumes},
         folders=tuple(each[1] for each in claims if each in folders),
     )
 
 
-def sum_amounts(spec: Map, which: str) -> Amounts:
+def sum_pod_resources(spec: Map, which: str) -> Amounts:
     """Return the total `requests` or `limits` of a pod. Pod-level values take precedence over the containers' sum (KEP-2837)."""
     containers = [*parts(spec, "containers"), *parts(spec, "initContainers")]
     names = {name for each in containers for name in part(part(each, "resources"), which)} | set(part(spec, "overhead"))
@@ -186,10 +186,10 @@ def read_amounts(quantities: Map) -> Amounts:
 
 @lru_cache(maxsize=4096)
 def _read_amount(written: str, is_cpu: bool) -> int:
-    return math.ceil(quantity(written) * (1000 if is_cpu else 1))
+    return math.ceil(parse_quantity(written) * (1000 if is_cpu else 1))
 
 
-def add_requests(pods: Iterable[Pod]) -> Amounts:
+def sum_requests(pods: Iterable[Pod]) -> Amounts:
     """Return the sum of the pods' requests. A resource that no pod requests is 0."""
     total: Amounts = defaultdict(int)
     for pod in pods:
@@ -207,6 +207,6 @@ def _read_node(node: Object, prices: Mapping[str, Money]) -> Node:
         taints=parts(spec, "taints"),
         ready=is_node_ready(node),
         cordoned=bool(spec.get("unschedulable")),
-        held=HELD in part(meta, "annotations"),
-        price=prices.get(meta["name"]) or parse_money(text(part(meta, "annotations"), PRICE)),
+        held=CORDONED_ANNOTATION in part(meta, "annotations"),
+        price=prices.get(meta["name"]) or parse_money(text(part(meta, "annotations"), PRICE_ANNOTATION)),
     )

@@ -20,7 +20,7 @@ from sloth.model.hardening import verifies_kubelets
 from sloth.model.node_state import NodeState
 from sloth.model.spec import OWN_AUTHENTICATION_FLAGS
 from sloth.model.versions import Components, is_component_version, minor, nearest_release
-from sloth.model.versions import numbers as version_numbers
+from sloth.model.versions import parse_version_numbers as version_numbers
 from sloth.node_setup.admin import WHY, Admin
 from sloth.node_setup.audit_log import AUDIT_FOLDER, AUDIT_POLICY, audit_log_path
 from sloth.node_setup.authentication import authentication_text

@@ -10,31 +10,31 @@ from typing import TYPE_CHECKING
 from sloth.applications.app import PART_OF, render_entry
 from sloth.applications.application import Application, has_own_database
 from sloth.applications.bucket import uses_garage
-from sloth.applications.build import IMAGE_PLACEHOLDER, Build, with_build, with_image
-from sloth.applications.changed_texts import list_changed_texts
+from sloth.applications.build import IMAGE_PLACEHOLDER, Build, pin_image_build, with_image
+from sloth.applications.changed_texts import list_unintended_changes
 from sloth.applications.database_image import read_image_digest, with_image_digest
 from sloth.applications.domain import await_certificate, get_path, refuse_taken_domains
-from sloth.applications.folders import list_folders, read_layout
-from sloth.applications.garage import GarageBucket, list_bucket_notes, render_egress
+from sloth.applications.folders import list_volume_directories, read_layout
+from sloth.applications.garage import GarageBucket, list_bucket_notes, render_egress_policy
 from sloth.applications.image_folders import (
     can_provision,
     discards_files,
-    list_unkept,
+    list_unpersisted_volumes,
     may_share_volume,
-    parse_folders,
-    read_kept,
-    refuse_replicas,
-    refuse_unkept,
+    parse_volume_paths,
+    read_persisted_volumes,
+    refuse_unpersisted_volumes,
+    refuse_unshared_volume,
     suggest_volume,
 )
 from sloth.applications.isolation import Isolation
-from sloth.applications.journal import lock_application, name_journal, parse_journal
-from sloth.applications.kept_secrets import complete_secrets, keep_newer_secrets, list_outdated
+from sloth.applications.journal import get_journal_name, lock_application, parse_journal
+from sloth.applications.kept_secrets import complete_secrets, keep_newer_secrets, list_outdated_secrets
 from sloth.applications.losses import (
-    find_unkept_folders,
-    inspect_running,
+    find_unpersisted_volumes,
+    inspect_running_image,
     list_deploy_losses,
-    list_newly_unkept,
+    list_newly_unpersisted,
     list_object_losses,
 )
 from sloth.applications.marker import (
@@ -43,44 +43,56 @@ from sloth.applications.marker import (
     MIGRATION,
     WORKLOADS,
     Configuration,
-    convert_marker,
-    describe_build,
-    name_marker,
+    convert_legacy_marker,
+    encode_build,
+    get_marker_name,
     read_build,
     read_configuration,
-    read_deployed,
+    read_deployed_image,
     render_marker,
     without_configuration,
 )
-from sloth.applications.namespace_level import LevelChange, plan_level
-from sloth.applications.pods import find_web, get_container, is_exclusive, list_running, replaces_pods
+from sloth.applications.namespace_level import LevelChange, plan_security_level
+from sloth.applications.pods import (
+    find_web_deployment,
+    get_container,
+    has_recreate_strategy,
+    list_running_deployments,
+    replaces_pods,
+)
 from sloth.applications.postgres import (
     OWNER,
     REPLICATED_OWNER,
+    avoid_server_restart,
     create_password,
-    find_server,
+    find_database_server,
     is_replicated,
     lacks_password,
-    without_restarts,
 )
-from sloth.applications.pull import name_pull
-from sloth.applications.read_ahead import read_entry_ahead, read_plan_ahead
+from sloth.applications.pull import get_pull_job_name
+from sloth.applications.read_ahead import prefetch_entry_objects, prefetch_plan_objects
 from sloth.applications.revisions import Revisions
-from sloth.applications.service_wait import with_wait
-from sloth.applications.spread import keeps_pods, may_add_pod, with_database_placement, with_dns_targets, with_placement
+from sloth.applications.service_wait import with_service_wait
+from sloth.applications.spread import (
+    can_add_second_pod,
+    leaves_pods_unchanged,
+    with_database_placement,
+    with_dns_targets,
+    with_placement,
+)
 from sloth.applications.stages import Stages
 from sloth.applications.switch import Switch, Version, find_migration
 from sloth.catalogue.apply_set import retry_until_admitted
 from sloth.catalogue.comparison import Comparison, keyed_digest
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.external import ExternalAddon
-from sloth.catalogue.folder import name_image_version
-from sloth.catalogue.installation import Earlier, ExternalInstallation
-from sloth.catalogue.placement import look_up, name_of
+from sloth.catalogue.folder import parse_image_version
+from sloth.catalogue.installation import ExternalInstallation, PrecedingAddons
+from sloth.catalogue.placement import fetch_live_objects, name_of
 from sloth.catalogue.source import Object, Say, Source
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.proposal import Proposal
-from sloth.kube.snapshot import remembering_reads
+from sloth.kube.snapshot import cache_reads
 from sloth.model.addon_plan import AddonLoss, ObjectChange
 from sloth.model.event import Activity
 from sloth.model.spec import AddonSpec
@@ -97,40 +109,44 @@ class TemplateAddon(ExternalAddon):
 
     _deployed: Mapping[str, str]  # the data of the marker in the cluster
 
-    def __init__(self, wanted: ExternalInstallation, client: Client, earlier: Earlier) -> None:
+    def __init__(self, wanted: ExternalInstallation, client: Client, earlier: PrecedingAddons) -> None:
         self._app = Application.from_entry(wanted.spec)
         self._dns_targets = wanted.dns_targets
-        read_entry_ahead(self._app, client)
+        prefetch_entry_objects(self._app, client)
         super().__init__(wanted, client, earlier)
         self._database = self._app.database if has_own_database(self._spec) else ""
         self._bucket = GarageBucket(self._spec, client) if uses_garage(self._spec) else None
-        self._server = find_server(self._objects)
-        live_server = self._live_server = look_up([self._server], client)[0] if self._server else None
+        self._server = find_database_server(self._objects)
+        live_server = self._live_server = fetch_live_objects([self._server], client)[0] if self._server else None
         self._server_digest = read_image_digest(self._server, live_server) if self._server else ""
         self._isolation = isolation = Isolation(wanted, self._objects, self._deployed, [self._live_web, live_server], client)
         self._warnings += isolation.list_notes()
         written = replace(self._app, image=self._spec.written_image or self._app.image)
-        self._objects = self._adapt_templates(self._objects, written)
-        self._templates = without_restarts(self._objects, live_server)
+        self._objects = self._postpone_new_defaults(self._objects, written)
+        self._templates = avoid_server_restart(self._objects, live_server)
         self._wait = isolation.wait
-        self._level = LevelChange(self._namespace) if isolation.is_postponed else plan_level(self._spec, self._templates, client)
+        self._level = (
+            LevelChange(self._namespace) if isolation.is_postponed else plan_security_level(self._spec, self._templates, client)
+        )
         if self._level.obstacle:
             self._warnings.append(f"the namespace {self._namespace} does not enforce the level baseline: {self._level.obstacle}")
         self._configuration = self._build_configuration(written)
         if (image := self._choose_image(written.image)) != self._app.image:
-            self._app, self._version = replace(self._app, image=image), name_image_version(image)
+            self._app, self._version = replace(self._app, image=image), parse_image_version(image)
         # A deploy during a review must not change the digest of the reviewed plan.
         self._digest = keyed_digest(self._key, [isolation.with_policies(self._templates), written.image])
         self._unpinned = with_image(self._templates, image)
-        self._web = find_web(self._name, self._unpinned)
+        self._web = find_web_deployment(self._name, self._unpinned)
         self._image = get_container(self._web)["image"] if self._web else ""
         if self._web:
-            self._deployed = convert_marker(self._deployed, self._live_web, self._digest_objects(self._pin_images(Build())))
+            self._deployed = convert_legacy_marker(
+                self._deployed, self._live_web, self._digest_objects(self._pin_images(Build()))
+            )
         build = read_build(self._deployed, self._image) if self._web else Build()
         self._is_inspected = False
-        self._must_pull = build is None or self._spec.pulls_again or self._must_inspect(build)
+        self._must_pull = build is None or self._spec.pulls_again or self._needs_volume_inspection(build)
         if build and not self._must_pull:
-            self._keep_image_folders(build, self._warnings.append)
+            self._persist_image_volumes(build, self._warnings.append)
         self._render(build or Build(has_shell=self._deployed.get("shell") == "true"))
 
     @staticmethod
@@ -141,8 +157,8 @@ class TemplateAddon(ExternalAddon):
         """Render the entry's objects with values from the live cluster, and with a placeholder for the image."""
         entry, client = self._spec, self._client
         names = [
-            ("configmaps", name_marker(entry.name)),
-            ("configmaps", name_journal(entry.name)),
+            ("configmaps", get_marker_name(entry.name)),
+            ("configmaps", get_journal_name(entry.name)),
             ("deployments", entry.name),
             ("persistentvolumeclaims", f"{entry.name}-data"),
         ]
@@ -156,70 +172,74 @@ class TemplateAddon(ExternalAddon):
         main = self._fetcher.read_main_values([entry.env_file, *(each.get("env", "") for each in entry.secrets.values())])
         if shared := sorted(name for name, value in secrets.variables.items() if value in main):
             warn(f"these secrets equal the main cluster's: {', '.join(shared)}")
-        outdated = list_outdated(entry, secrets, client, replaced=self._journal.replaced_secrets, key=self._key)
+        outdated = list_outdated_secrets(entry, secrets, client, replaced=self._journal.replaced_secrets, key=self._key)
         outdated = [name for name in outdated if not source.app_secrets.may_restore(name)]
         if outdated or entry.is_deploy:
             secrets = keep_newer_secrets(entry, secrets, outdated, client, warn)
-        self._secrets, self._kept = secrets, read_kept(self._claim, self._live_web)
-        refuse_replicas(entry.name, entry.values, self._kept)
-        is_due = entry.default_replicas > 1 and not (self._kept or list_folders(entry.values))
-        self._default_replicas = 2 if is_due and may_add_pod(entry, self._live_web, self._deployed, client) else 1
+        self._secrets, self._kept = secrets, read_persisted_volumes(self._claim, self._live_web)
+        refuse_unshared_volume(entry.name, entry.values, self._kept)
+        is_due = entry.default_replicas > 1 and not (self._kept or list_volume_directories(entry.values))
+        self._default_replicas = 2 if is_due and can_add_second_pod(entry, self._live_web, self._deployed, client) else 1
         return self._render_entry(self._kept)
 
     def _render_entry(self, declared: Sequence[str]) -> list[Object]:
         entry = self._spec.with_image(IMAGE_PLACEHOLDER) if self._app.image else self._spec
         entry = replace(entry, default_replicas=self._default_replicas)
-        folders = [*list_folders(entry.values), *declared]
+        folders = [*list_volume_directories(entry.values), *declared]
         layout = read_layout(self._claim, self._live_web, folders) if folders else {}
         objects = render_entry(entry, self._secrets.variables, self._secrets.files, layout, declared)
-        return [*objects, *render_egress(entry, self._client)]
+        return [*objects, *render_egress_policy(entry, self._client)]
 
-    def _adapt_templates(self, objects: Sequence[Object], written: Application) -> list[Object]:
+    def _postpone_new_defaults(self, objects: Sequence[Object], written: Application) -> list[Object]:
         """Postpone the new defaults that would replace running pods, until an edit of the entry replaces the pods anyway."""
         objects = with_database_placement(self._app, objects, self._live_server)
-        plain = self._isolation.adapt_templates(objects, self._live_web)
-        if self._live_web and keeps_pods(written, plain, read_configuration(self._deployed), self._live_web):
+        plain = self._isolation.omit_postponed_parts(objects, self._live_web)
+        if self._live_web and leaves_pods_unchanged(written, plain, read_configuration(self._deployed), self._live_web):
             return plain
-        return self._isolation.adapt_templates(with_placement(self._app, objects), self._live_web)
+        return self._isolation.omit_postponed_parts(with_placement(self._app, objects), self._live_web)
 
-    def _keep_image_folders(self, build: Build, say: Say) -> None:
+    def _persist_image_volumes(self, build: Build, say: Say) -> None:
         """Add the VOLUMEs of this build to the PVC, if the application can have one."""
         if not (self._web and (build.has_shell or build.folders)):
             return
         if not may_share_volume(self._spec.values, self._live_web):
-            self._refuse_unkept(build, "The site has several replicas.", "If the replicas can share the files", "shared: true")
+            self._refuse_unpersisted_volumes(
+                build, "The site has several replicas.", "If the replicas can share the files", "shared: true"
+            )
             return
         declared = build.folders
         if declared is None and self._live_web:  # a marker of 0.5.0 lacks them
-            declared = parse_folders(find_unkept_folders(self._live_web, self._client))
-        added = list_unkept(self._web, declared or ())
+            declared = parse_volume_paths(find_unpersisted_volumes(self._live_web, self._client))
+        added = list_unpersisted_volumes(self._web, declared or ())
         if not added:
             return
         if build.folders is None and not self._is_web_edited():  # an update of sloth must not stop the site
             say(f"its image keeps data in {', '.join(added)}, which every restart discards: add that path to `volume`")
             return
         objects = self._complete_objects(self._render_entry([*self._kept, *added]))
-        objects = self._adapt_templates(objects, self._configuration.application)
+        objects = self._postpone_new_defaults(objects, self._configuration.application)
         claim = next(item for item in objects if (item["kind"], name_of(item)) == (_CLAIM, f"{self._name}-data"))
-        if self._claim or list_folders(self._spec.values) or can_provision(claim, self._client):
+        if self._claim or list_volume_directories(self._spec.values) or can_provision(claim, self._client):
             say(f"the PVC {name_of(claim)} keeps {', '.join(added)}, which the image declares as a VOLUME")
-            self._templates = without_restarts(objects, self._live_server)
+            self._templates = avoid_server_restart(objects, self._live_server)
             self._configuration = self._build_configuration(self._configuration.application)
             self._unpinned = with_image(self._templates, self._app.image)
-            self._web = find_web(self._name, self._unpinned)
+            self._web = find_web_deployment(self._name, self._unpinned)
         else:
             reason = "The cluster has no default StorageClass, or refuses the PVC."
-            self._refuse_unkept(build, reason, "To keep the files", "class: STORAGECLASS")
+            self._refuse_unpersisted_volumes(build, reason, "To keep the files", "class: STORAGECLASS")
 
-    def _refuse_unkept(self, build: Build, reason: str, condition: str, setting: str) -> None:
+    def _refuse_unpersisted_volumes(self, build: Build, reason: str, condition: str, setting: str) -> None:
         """Refuse a deploy that would begin to discard the data of a VOLUME.
 
         If the site already discards the VOLUME, only files written there stop the deploy.
         """
-        folders = list_newly_unkept(self._web, build.folders or (), self._client) if self._web else []
-        refuse_unkept(self._name, folders, reason, f"{condition}, write {suggest_volume(self._spec.values, folders, setting)}.")
+        folders = list_newly_unpersisted(self._web, build.folders or (), self._client) if self._web else []
+        refuse_unpersisted_volumes(
+            self._name, folders, reason, f"{condition}, write {suggest_volume(self._spec.values, folders, setting)}."
+        )
 
-    def _must_inspect(self, build: Build) -> bool:
+    def _needs_volume_inspection(self, build: Build) -> bool:
         """Return whether an edit replaces pods whose image has not been inspected for VOLUMEs yet."""
         is_unknown = build.folders is None and not build.has_shell
         return bool(is_unknown and self._wait and self._web and not discards_files(self._web) and self._is_web_edited())
@@ -227,17 +247,17 @@ class TemplateAddon(ExternalAddon):
     def _is_web_edited(self) -> bool:
         before = read_configuration(self._deployed)
         workloads = before.workloads if before else self._templates
-        return find_web(self._name, workloads) != find_web(self._name, self._templates)
+        return find_web_deployment(self._name, workloads) != find_web_deployment(self._name, self._templates)
 
     def _choose_image(self, written: str) -> str:
         """Return the image that was deployed last, unless this is a deploy or the spec's image has been edited since."""
         if self._spec.pulls_again:
             return self._app.image
         if configuration := read_configuration(self._deployed):
-            then, deployed = configuration.application.image, read_deployed(self._deployed)
+            then, deployed = configuration.application.image, read_deployed_image(self._deployed)
         else:  # users delete the marker to repeat a migration; the state has the image for a marker of 0.4.0
             deploys = () if self._deployed else self._journal.deploys
-            then, deployed = self._journal.written_image, read_deployed(deploys[-1]) if deploys else None
+            then, deployed = self._journal.written_image, read_deployed_image(deploys[-1]) if deploys else None
         return deployed[0] if deployed and then == written else self._app.image
 
     def _build_configuration(self, written: Application) -> Configuration:
@@ -253,7 +273,7 @@ class TemplateAddon(ExternalAddon):
         return digests
 
     def _pin_images(self, build: Build) -> list[Object]:
-        return with_image_digest(with_build(self._unpinned, self._image, build, self._wait), self._server_digest)
+        return with_image_digest(pin_image_build(self._unpinned, self._image, build, self._wait), self._server_digest)
 
     def _render(self, build: Build) -> None:
         """Set the objects, the migration and the marker for this build of the image."""
@@ -262,10 +282,10 @@ class TemplateAddon(ExternalAddon):
         # A deploy without the cluster's key has written derived digests, which mean the same.
         derived = self._configuration.derive_digests(self._image, build)
         data = self._digest_objects(objects) | {key: value for key, value in derived.items() if self._deployed.get(key) == value}
-        data |= describe_build(self._image, build) if self._web else {}
+        data |= encode_build(self._image, build) if self._web else {}
         data |= {CONFIGURATION: self._configuration.encode()} if self._web else {}
         self._marker = render_marker(self._app, data)
-        objects = with_wait(self._isolation.with_policies(objects), self._name, self._wait)
+        objects = with_service_wait(self._isolation.with_policies(objects), self._name, self._wait)
         objects = with_dns_targets(objects, self._dns_targets)
         self._migration = next((item for item in objects if item["kind"] == "Job"), None)
         self._objects = [*(item for item in objects if item is not self._migration), self._marker]
@@ -276,10 +296,15 @@ class TemplateAddon(ExternalAddon):
     def _is_new_version(self, proposal: Proposal) -> bool:
         """Return whether the proposed changes need a deploy in stages."""
         is_edited = without_configuration(self._marker["data"]) != without_configuration(self._deployed)
-        is_edited = is_edited or bool(self._journal.unfinished) or any(map(replaces_pods, list_running(proposal)))
-        return is_edited or bool(self._list_pulls()) or self._starts_empty(proposal) or self._migrates(proposal)
+        is_edited = is_edited or bool(self._journal.unfinished) or any(map(replaces_pods, list_running_deployments(proposal)))
+        return (
+            is_edited
+            or bool(self._list_pending_pulls())
+            or self._creates_empty_storage(proposal)
+            or self._needs_migration(proposal)
+        )
 
-    def _list_pulls(self) -> list[str]:
+    def _list_pending_pulls(self) -> list[str]:
         """List the workloads whose image a node must pull before anything changes."""
         return [*([self._name] if self._must_pull else []), *([self._database] if self._server_digest is None else [])]
 
@@ -289,31 +314,33 @@ class TemplateAddon(ExternalAddon):
         if self._server and self._server_digest is None:
             self._server_digest = switch.pull_database(self._server)
         if self._must_pull:
-            self._keep_image_folders(build, lambda text: say(f"{self._name}: {text}"))
+            self._persist_image_volumes(build, lambda text: say(f"{self._name}: {text}"))
         self._must_pull = False
         self._render(build)
 
-    def _starts_empty(self, proposal: Proposal) -> bool:
+    def _creates_empty_storage(self, proposal: Proposal) -> bool:
         return any(change.entry.kind in (_CLAIM, "Cluster") and change.action == "create" for change in proposal.changes)
 
-    def _migrates(self, proposal: Proposal) -> bool:
+    def _needs_migration(self, proposal: Proposal) -> bool:
         """Return whether the migration must run: the Job or its data is new, or an interrupted deploy left a migration."""
         if not self._migration:
             return False
         marked = self._marker["data"]
-        if self._must_pull or self._starts_empty(proposal) or marked.get(MIGRATION) != self._deployed.get(MIGRATION):
+        if self._must_pull or self._creates_empty_storage(proposal) or marked.get(MIGRATION) != self._deployed.get(MIGRATION):
             return True
         is_changing = self._journal.unfinished or any(change.action not in ("same", "keep") for change in proposal.changes)
         return bool(is_changing and find_migration(self._app, self._client))
 
-    def _stops(self, proposal: Proposal) -> bool:
+    def _must_stop_pods(self, proposal: Proposal) -> bool:
         """Return whether all pods must stop before the new version starts.
 
         A change to only a worker needs no stop, because the worker runs the same image as the other pods.
         """
-        is_replaced = any(replaces_pods(change) for change in list_running(proposal) if change.entry.name == self._name)
+        is_replaced = any(
+            replaces_pods(change) for change in list_running_deployments(proposal) if change.entry.name == self._name
+        )
         is_new_image = self._must_pull or self._marker["data"].get("imageID", "") != self._deployed.get("imageID", "")
-        return is_exclusive(self._objects) and (is_replaced or is_new_image or self._migrates(proposal))
+        return has_recreate_strategy(self._objects) and (is_replaced or is_new_image or self._needs_migration(proposal))
 
     def _is_replicated(self) -> bool:
         return bool(self._server and is_replicated(self._server))
@@ -332,9 +359,9 @@ class TemplateAddon(ExternalAddon):
         comparison = super().compare(say)
         return replace(comparison, plan=replace(comparison.plan, image=self._app.image))
 
-    @remembering_reads()
+    @cache_reads()
     def _propose(self, say: Say, *, hooks_pending: bool = False) -> Proposal:
-        read_plan_ahead(self._app, self._objects, self._client)
+        prefetch_plan_objects(self._app, self._objects, self._client)
         return super()._propose(say, hooks_pending=hooks_pending)
 
     def _describe(self, proposal: Proposal) -> list[ObjectChange]:
@@ -345,13 +372,13 @@ class TemplateAddon(ExternalAddon):
         changes += self._bucket.describe() if self._bucket else []
         if self._journal.unfinished:
             changes.append(
-                ObjectChange(action="change", kind="ConfigMap", namespace=self._namespace, name=name_journal(self._name))
+                ObjectChange(action="change", kind="ConfigMap", namespace=self._namespace, name=get_journal_name(self._name))
             )
         if self._lacks_password():
             changes.append(ObjectChange(action="create", kind="Secret", namespace=self._namespace, name=self._database))
-        for name in map(name_pull, self._list_pulls()):
+        for name in map(get_pull_job_name, self._list_pending_pulls()):
             changes.append(ObjectChange(action="run", kind="Job", namespace=self._namespace, name=name, hook="pull"))
-        if self._migration and self._migrates(proposal):
+        if self._migration and self._needs_migration(proposal):
             name = name_of(self._migration)
             changes.append(ObjectChange(action="run", kind="Job", namespace=self._namespace, name=name, hook="migrate"))
         return changes
@@ -359,13 +386,13 @@ class TemplateAddon(ExternalAddon):
     def _list_losses(self, proposal: Proposal) -> tuple[AddonLoss, ...]:
         claims = [change for change in proposal.changes if change.entry.kind == _CLAIM]
         created = {change.entry.name for change in claims if change.action == "create"}
-        losses = [*super()._list_losses(proposal), *list_changed_texts(self._spec, proposal)]
+        losses = [*super()._list_losses(proposal), *list_unintended_changes(self._spec, proposal)]
         losses += self._isolation.list_losses()
         losses += list_bucket_notes(self._spec, self._live_web)
         for left in (change.entry for change in claims if change.action == "keep" and change.entry.name in created):
             text = f"{_CLAIM} {left.name} starts empty in {self._namespace}: its data stays in {left.namespace}"
             losses.append(AddonLoss(kind=_CLAIM, namespace=left.namespace, name=left.name, text=text, needs="lose-volumes"))
-        stops, pulls, later = self._stops(proposal), self._must_pull, not self._is_inspected
+        stops, pulls, later = self._must_stop_pods(proposal), self._must_pull, not self._is_inspected
         losses += list_deploy_losses(self._app, proposal, self._client, stops=stops, is_new_build=pulls, inspects_later=later)
         return tuple(losses)
 
@@ -405,8 +432,8 @@ class TemplateAddon(ExternalAddon):
         def prepare() -> Version:
             compared, self._is_inspected = comparison, True
             if lacks_folders := bool(self._live_web and "volumes" not in self._deployed):
-                inspect_running(self._name, self._namespace, client, self._wait)
-            if self._list_pulls():  # compare again afterwards, because the pulled build may be the one that runs
+                inspect_running_image(self._name, self._namespace, client, self._wait)
+            if self._list_pending_pulls():  # compare again afterwards, because the pulled build may be the one that runs
                 is_new_image = self._must_pull
                 self._pull(switch, say)
                 compared = retry_until_admitted(lambda _: self.compare(lambda _: None))
@@ -419,8 +446,8 @@ class TemplateAddon(ExternalAddon):
                 objects=self._objects,
                 apply_some=stages.apply,
                 apply_all=lambda: entries.extend(self._apply(None, seal, consent, say)),
-                migration=self._migration if self._migrates(compared.proposal) else None,
-                stops=self._stops(compared.proposal),
+                migration=self._migration if self._needs_migration(compared.proposal) else None,
+                stops=self._must_stop_pods(compared.proposal),
             )
 
         def find_last_good() -> Version | None:

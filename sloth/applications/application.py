@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.applications.domain import get_path, list_domains
-from sloth.applications.folders import is_shared
+from sloth.applications.folders import is_shared_volume
 from sloth.catalogue.folder import APP, POSTGRES
 from sloth.model.addon_settings import IgnoreRule
 from sloth.model.limits import stretched
@@ -50,10 +50,10 @@ class Application:
             replicas=values.get("replicas", 1),
             workers=tuple(sorted(list_workers(values))),
             jobs=tuple(sorted(values.get("jobs", ()))),
-            database=name_database(entry),
+            database=get_database_name(entry),
             migrate=migrate if isinstance(migrate, str) else tuple(migrate),
             entrypoint=None if entrypoint is None else tuple(entrypoint),
-            is_volume_shared=is_shared(values),
+            is_volume_shared=is_shared_volume(values),
             timeout=float(entry.timeout),
             ignore=entry.ignore,
         )
@@ -68,7 +68,7 @@ class Application:
         """The value of the component label for each process, by the name that users give to `--process`."""
         return {"web": "web"} | {key: f"job-{key}" for key in self.jobs} | {key: f"worker-{key}" for key in self.workers}
 
-    def name_deployment(self, process: str) -> str:
+    def get_deployment_name(self, process: str) -> str:
         """Return the name of the Deployment of a worker, or of the site for "" and `web`."""
         return self.name if process in ("", "web") else f"{self.name}-{process}"
 
@@ -100,7 +100,7 @@ def get_database_values(entry: AddonSpec) -> Mapping[str, Any]:
     return values if isinstance(values, Mapping) else {}
 
 
-def name_database(entry: AddonSpec) -> str:
+def get_database_name(entry: AddonSpec) -> str:
     """Return the name of the database that the entry has or uses, or ""."""
     if entry.use == POSTGRES:
         return entry.name
@@ -110,7 +110,7 @@ def name_database(entry: AddonSpec) -> str:
 def list_used_databases(entry: AddonSpec) -> set[str]:
     """Return the names of the entry's database and of the databases from which its variables come."""
     variables = [value for each in (entry.values, *list_workers(entry.values).values()) for value in each.get("env", {}).values()]
-    return {name_database(entry), *(value.get("from", "") for value in variables if isinstance(value, Mapping))} - {""}
+    return {get_database_name(entry), *(value.get("from", "") for value in variables if isinstance(value, Mapping))} - {""}
 
 
 def list_workers(values: Mapping[str, Any]) -> dict[str, Mapping[str, Any]]:

@@ -24,12 +24,12 @@ def uses_garage(entry: AddonSpec) -> bool:
     return entry.values.get("bucket") == GARAGE
 
 
-def name_key_secret(entry: AddonSpec) -> str:
+def get_key_secret_name(entry: AddonSpec) -> str:
     """Return the name of the Secret with the key and the endpoint of a bucket in Garage."""
     return f"{entry.name}-bucket"
 
 
-def describe_bucket(entry: AddonSpec) -> Mapping[str, str]:
+def get_bucket_settings(entry: AddonSpec) -> Mapping[str, str]:
     """Return the settings that follow from the spec: `name`, `region` and perhaps `endpoint`. Empty without a bucket."""
     if uses_garage(entry):  # with the namespace, a later entry of the same name cannot read another team's objects
         return {"name": f"{entry.namespace}.{entry.name}", "region": _REGION}
@@ -42,16 +42,16 @@ def list_bucket_variables(entry: AddonSpec) -> dict[str, Mapping[str, str]]:
     if uses_garage(entry):
         keys = _VARIABLES | {variable: key for key, variable in KEY_VARIABLES.items()}
     else:
-        keys = {variable: key for variable, key in _VARIABLES.items() if key in describe_bucket(entry)}
+        keys = {variable: key for variable, key in _VARIABLES.items() if key in get_bucket_settings(entry)}
     return {variable: {"bucket": key} for variable, key in keys.items()}
 
 
-def refer_to_bucket(variable: str, entry: AddonSpec, key: str) -> Object:
+def render_bucket_env_var(variable: str, entry: AddonSpec, key: str) -> Object:
     """Return the item of a container's `env` for `{bucket: KEY}`."""
-    if uses_garage(entry) and key not in describe_bucket(entry):
-        source = {"name": name_key_secret(entry), "key": key}
+    if uses_garage(entry) and key not in get_bucket_settings(entry):
+        source = {"name": get_key_secret_name(entry), "key": key}
     elif key in KEY_VARIABLES:
         source = {"name": f"{entry.name}-env", "key": KEY_VARIABLES[key]}
     else:
-        return {"name": variable, "value": describe_bucket(entry).get(key, "")}
+        return {"name": variable, "value": get_bucket_settings(entry).get(key, "")}
     return {"name": variable, "valueFrom": {"secretKeyRef": source}}

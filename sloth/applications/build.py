@@ -6,9 +6,9 @@ import copy
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from sloth.applications.lent_shell import lend_shell
+from sloth.applications.lent_shell import inject_busybox_shell
 from sloth.applications.pods import get_container
-from sloth.catalogue.render import CONFIG, read_repository
+from sloth.catalogue.render import CONFIG, parse_image_repository
 from sloth.catalogue.source import Object
 from sloth.model.addon_settings import ServiceWait
 
@@ -28,13 +28,13 @@ class Build:
     def find_digest(self, image: str) -> str:
         """Return the digest with which other nodes can pull this build, or "" for an image that was loaded onto the node."""
         name, _, digest = self.image_id.partition("@")
-        return digest if read_repository(name) == read_repository(image) else ""
+        return digest if parse_image_repository(name) == parse_image_repository(image) else ""
 
 
 def with_image(objects: Sequence[Object], image: str) -> list[Object]:
     """Return the objects with this image in place of the placeholder."""
     found = copy.deepcopy(list(objects))
-    for template in _list_templates(found):
+    for template in _list_pod_templates(found):
         for container in (*template["spec"].get("initContainers", ()), *template["spec"]["containers"]):
             if container.get("image") == IMAGE_PLACEHOLDER:
                 container["image"] = image
@@ -47,20 +47,20 @@ def identify_version(deployment: Object) -> tuple[str, str, str]:
     return get_container(deployment)["image"], annotations.get(_BUILD, ""), annotations.get(CONFIG, "")
 
 
-def with_build(objects: Sequence[Object], image: str, build: Build, wait: ServiceWait | None) -> list[Object]:
+def pin_image_build(objects: Sequence[Object], image: str, build: Build, wait: ServiceWait | None) -> list[Object]:
     """Return the objects, with this build in each pod that runs the image. `wait` names the nodes' BusyBox."""
     found = copy.deepcopy(list(objects))
     digest = "" if "@" in image else build.find_digest(image)
-    for template in _list_templates(found):
+    for template in _list_pod_templates(found):
         pod = template["spec"]
-        if not build.has_shell or _has_user(pod):  # such a process never changes its user
+        if not build.has_shell or _runs_as_non_root(pod):  # such a process never changes its user
             dropped = (_OPENER,) if build.has_shell or wait else (_OPENER, _FILLER)
             pod["initContainers"] = [each for each in pod.get("initContainers", ()) if each["name"] not in dropped]
             if not pod["initContainers"]:
                 del pod["initContainers"]
         filler = next((each for each in pod.get("initContainers", ()) if each["name"] == _FILLER), None)
         if filler and wait and not build.has_shell:
-            lend_shell(pod, filler, wait.image)
+            inject_busybox_shell(pod, filler, wait.image)
         own = [each for each in (*pod.get("initContainers", ()), *pod["containers"]) if each.get("image") == image]
         for container in own if digest else ():
             container["image"] = f"{image}@{digest}"
@@ -69,12 +69,12 @@ def with_build(objects: Sequence[Object], image: str, build: Build, wait: Servic
     return found
 
 
-def _list_templates(objects: Sequence[Object]) -> Iterator[Object]:
+def _list_pod_templates(objects: Sequence[Object]) -> Iterator[Object]:
     for item in objects:
         if item["kind"] in ("Deployment", "Job", "CronJob"):
             yield item["spec"].get("jobTemplate", item)["spec"]["template"]
 
 
-def _has_user(pod: Object) -> bool:
+def _runs_as_non_root(pod: Object) -> bool:
     contexts = [each.get("securityContext") or {} for each in (pod, *pod["containers"])]
     return any(context.get("runAsUser") or context.get("runAsNonRoot") for context in contexts)

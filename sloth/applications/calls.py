@@ -7,21 +7,21 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 
-from sloth.catalogue.source import Calls, Object
-from sloth.kube.pod_security import pod_of
+from sloth.catalogue.source import Object, ServiceCalls
+from sloth.kube.pod_security import get_pod_template
 
 _HOST = re.compile(r"[-.\w]+", re.ASCII)
 
 
-def find_calls(namespace: str, content: object, *, is_complete: bool = True) -> Calls:
+def find_service_references(namespace: str, content: object, *, is_complete: bool = True) -> ServiceCalls:
     """Find the Service addresses in all strings of a nested value."""
-    hosts = {host for text in _list_texts(content) for host in _HOST.findall(text.lower())}
+    hosts = {host for text in _list_strings(content) for host in _HOST.findall(text.lower())}
     names = (host.strip(".-").split(".") for host in hosts)
     shown = {(namespace, ".".join(labels[:2])) for labels in names if len(labels) == 2 or labels[2:3] == ["svc"]}
-    return Calls(frozenset(shown), frozenset() if is_complete else frozenset([namespace]))
+    return ServiceCalls(frozenset(shown), frozenset() if is_complete else frozenset([namespace]))
 
 
-def find_object_calls(namespace: str, objects: Iterable[Object]) -> Calls:
+def find_manifest_references(namespace: str, objects: Iterable[Object]) -> ServiceCalls:
     """Find the Service addresses in manifests. `namespace` applies to the objects that have no namespace."""
     shown: set[tuple[str, str]] = set()
     services = []
@@ -29,30 +29,32 @@ def find_object_calls(namespace: str, objects: Iterable[Object]) -> Calls:
         home = item["metadata"].get("namespace") or namespace
         if item["kind"] != "CustomResourceDefinition":
             content = [value for key, value in item.items() if key != "metadata"]
-            shown |= find_calls(home, [content, [*_decode_secret(item)]]).shown
+            shown |= find_service_references(home, [content, [*_decode_secret(item)]]).shown
         if item["kind"] == "Service":
             services.append({**item, "metadata": {"namespace": home}})
-    return Calls(frozenset(shown), services=tuple(services))
+    return ServiceCalls(frozenset(shown), services=tuple(services))
 
 
-def find_revision_calls(namespace: str, objects: Sequence[Object]) -> Calls:
+def find_revision_references(namespace: str, objects: Sequence[Object]) -> ServiceCalls:
     """Find the addresses in the secrets, variables and commands of an application's revision, but not in its public names."""
-    pods = [pod_of(item)["spec"] for item in objects if item["kind"] in ("Deployment", "CronJob")]
+    pods = [get_pod_template(item)["spec"] for item in objects if item["kind"] in ("Deployment", "CronJob")]
     texts = [each.get(key) for pod in pods for each in pod["containers"] for key in ("env", "command", "args")]
-    return find_calls(namespace, texts) | find_object_calls(namespace, (item for item in objects if item["kind"] == "Secret"))
+    return find_service_references(namespace, texts) | find_manifest_references(
+        namespace, (item for item in objects if item["kind"] == "Secret")
+    )
 
 
 def _decode_secret(item: Object) -> Iterator[bytes]:
-    for text in _list_texts(item.get("data") if item["kind"] == "Secret" else None):
+    for text in _list_strings(item.get("data") if item["kind"] == "Secret" else None):
         with suppress(ValueError):  # the API server reports invalid Base64
             yield base64.b64decode(text)
 
 
-def _list_texts(value: object) -> Iterator[str]:
+def _list_strings(value: object) -> Iterator[str]:
     if isinstance(value, bytes):
         yield value.decode(errors="replace")
     elif isinstance(value, str):
         yield value
     elif isinstance(value, (Mapping, list, tuple)):
         for item in value.values() if isinstance(value, Mapping) else value:
-            yield from _list_texts(item)
+            yield from _list_strings(item)

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from functools import partial
 
 from sloth.applications.pods import get_container
-from sloth.applications.texts import Variables, escape, list_processes
+from sloth.applications.texts import Variables, escape_for_pod_spec, list_processes
 from sloth.catalogue.source import Object
 from sloth.kube.applying.proposal import Proposal
-from sloth.kube.secret_data import as_stored
+from sloth.kube.secret_data import fold_string_data
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.spec import AddonSpec
 
@@ -22,7 +22,7 @@ _KEEP_DOLLAR = "to keep its present value, which stored data may need, write `$$
 _KEEP_BACKSLASH = "to keep its present value, which stored data may need, write one backslash for each pair"
 
 
-def list_changed_texts(entry: AddonSpec, proposal: Proposal) -> list[AddonLoss]:
+def list_unintended_changes(entry: AddonSpec, proposal: Proposal) -> list[AddonLoss]:
     """Return a loss for each variable or argument whose value would change without an edit. No loss quotes a value."""
     texts: list[str] = []
     for change in proposal.changes:
@@ -34,7 +34,7 @@ def list_changed_texts(entry: AddonSpec, proposal: Proposal) -> list[AddonLoss]:
             if _changes_argument(entry, live, wanted):
                 texts.append(f"an argument of {change.entry.name} changes, because `$` is resolved; {_KEEP_DOLLAR}")
         elif (change.entry.kind, change.entry.name) == ("Secret", f"{entry.name}-env"):
-            texts += _compare_secrets(change.live, as_stored(change.object))
+            texts += _compare_secrets(change.live, fold_string_data(change.object))
     loss = partial(AddonLoss, kind="Deployment", namespace=entry.namespace, name=entry.name, needs="lose-volumes")
     return [loss(text=text) for text in dict.fromkeys(texts)]
 
@@ -45,7 +45,7 @@ def _compare_variables(entry: AddonSpec, live: Object, wanted: Object) -> Iterat
     for name, value in ((item["name"], item.get("value", "")) for item in live.get("env", ())):
         if "$$" not in value or value == values.get(name):
             continue
-        if any(value == escape(str(written.get(name))) for written in processes):
+        if any(value == escape_for_pod_spec(str(written.get(name))) for written in processes):
             yield f"the variable {name} changes, because `$` is resolved; {_KEEP_DOLLAR}"
         elif re.fullmatch(r"\$\$\{\w+(:?[-?].*)?\}", value):  # whoever corrects such a line replaces the key too
             yield f"the variable {name} loses its value, an unresolved reference, which stored data may need as a key"
@@ -60,7 +60,7 @@ def _changes_argument(entry: AddonSpec, live: Object, wanted: Object) -> bool:
             written.append(command.strip())
     before, after = ({*container.get("command", ()), *container.get("args", ())} for container in (live, wanted))
     replaced = {word.replace("exec ", "") for word in before - after if "$" in word}
-    return any(escape(word).replace("exec ", "") in replaced for word in written)
+    return any(escape_for_pod_spec(word).replace("exec ", "") in replaced for word in written)
 
 
 def _compare_secrets(live: Object, wanted: Object) -> Iterator[str]:

@@ -20,7 +20,7 @@ _UNCLEAR_VALUE = {"": r"""['"\\`&|;<>()]""", '"': r'["\\]', "'": "'"}
 _USE_LIST = "write the command as a list of words"
 
 
-def split_line(line: str, resolve: Callable[[str], str], reveal: Callable[[str], str]) -> list[str]:
+def split_command_line(line: str, resolve: Callable[[str], str], reveal: Callable[[str], str]) -> list[str]:
     """Split a command line into words. Only a line with shell operators runs in a shell, because not every image has a shell.
 
     Raises TextError.
@@ -35,7 +35,7 @@ def split_line(line: str, resolve: Callable[[str], str], reveal: Callable[[str],
         raise TextError("has a quote that is not closed", _USE_LIST)
     bare = _hide_quoted(masked)
     is_script = bool(_NEEDS_SHELL.search(bare))
-    _require_clear_lines(bare, is_script=is_script)
+    _reject_ambiguous_lines(bare, is_script=is_script)
     pieces = []
     for part in _PART.findall(masked):
         quote = part[0] if part[0] in "'\"" else ""
@@ -50,10 +50,10 @@ def split_line(line: str, resolve: Callable[[str], str], reveal: Callable[[str],
             if is_script and reference != "$$" and (quote == "'" or part[0] == "\\"):
                 raise TextError("has a reference that its shell would not resolve", "use double quotes, or write `$$` for a `$`")
             if not is_script:
-                _require_intact(value, reveal(value), quote)
+                _reject_word_splitting(value, reveal(value), quote)
             pieces += [reference.replace("$$", "$") if is_script else value, text]  # a value never becomes a script's code
     if is_script:
-        return _run_in_shell("".join(pieces))
+        return _wrap_in_shell("".join(pieces))
     if words := shlex.split("".join(pieces)):
         return words
     raise TextError("is empty", "remove it, or set its variable")
@@ -64,7 +64,7 @@ def _hide_quoted(line: str) -> str:
     return "".join(" " if part == "\\\n" else "_" if part[0] in "'\"\\" else part for part in _PART.findall(line))
 
 
-def _require_clear_lines(bare: str, *, is_script: bool) -> None:
+def _reject_ambiguous_lines(bare: str, *, is_script: bool) -> None:
     if is_script and _OPTION_AS_COMMAND.search(bare):
         advice = "end the line before it with a backslash, or put the word with `&`, `|`, `;`, `<` or `>` into quotes"
         raise TextError("needs a shell, which would run an option as a command", advice)
@@ -73,7 +73,7 @@ def _require_clear_lines(bare: str, *, is_script: bool) -> None:
         raise TextError("has a line that Compose reads as arguments, and a shell as another command", advice)
 
 
-def _require_intact(value: str, revealed: str, quote: str) -> None:
+def _reject_word_splitting(value: str, revealed: str, quote: str) -> None:
     """Raise TextError if a variable's value would change the command's words.
 
     Compose splits the line after inserting the values, but Kubernetes inserts a secret into a finished word.
@@ -83,7 +83,7 @@ def _require_intact(value: str, revealed: str, quote: str) -> None:
         raise TextError("refers to a variable whose spaces, quotes or operators would change the command's words", _USE_LIST)
 
 
-def _run_in_shell(script: str) -> list[str]:
+def _wrap_in_shell(script: str) -> list[str]:
     # A shell that stays process 1 passes no SIGTERM on.
     return ["sh", "-ec", _ONE_PROGRAM.sub(r"\1exec \2", script)]
 
@@ -94,13 +94,13 @@ def split_command(command: str | Sequence[str]) -> list[str]:
         return list(command)
     parts = _PART.findall(command.strip())
     line = "".join(part if part[0] in "'\"\\" else re.sub(r"\n[ \t]*+(?=-)", " ", part) for part in parts)
-    return _run_in_shell(line) if _NEEDS_SHELL.search(line) or re.search(r"[$*~\n]", line) else shlex.split(line)
+    return _wrap_in_shell(line) if _NEEDS_SHELL.search(line) or re.search(r"[$*~\n]", line) else shlex.split(line)
 
 
-def spell_for_run(command: str | Sequence[str]) -> list[str]:
+def convert_for_app_run(command: str | Sequence[str]) -> list[str]:
     """Convert an entry's command into arguments for `sloth app run`, which does not resolve variable references."""
     if isinstance(command, str) and _NEEDS_SHELL.search(_hide_quoted(DOLLAR.sub(_HOLE, command.strip()))):
-        return _run_in_shell(command.strip().replace("$$", "$"))
+        return _wrap_in_shell(command.strip().replace("$$", "$"))
     words = shlex.split(command) if isinstance(command, str) else list(command)
     if not any(map(DOLLAR.search, words)):
         return words

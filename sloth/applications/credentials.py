@@ -89,7 +89,7 @@ def list_accounts(client: Client) -> dict[str, str]:
     return {item["metadata"]["uid"]: item["metadata"]["name"] for item in accounts}
 
 
-def revoke_all_but(valid: Collection[str], client: Client) -> list[str]:
+def revoke_other_credentials(valid: Collection[str], client: Client) -> list[str]:
     """Revoke the credentials whose account UIDs are not in `valid`, and return the accounts' names. Raises ApiError."""
     names = sorted(name for uid, name in list_accounts(client).items() if uid not in valid)
     for name in names:
@@ -101,7 +101,7 @@ def revoke_all_but(valid: Collection[str], client: Client) -> list[str]:
 def _confine_namespace(namespace: str, client: Client) -> None:
     """Ensure that the permission to start pods in this namespace gives no further access. Raises KubernetesError, ApiError."""
     level = (client.get("namespaces", namespace)["metadata"].get("labels") or {}).get(ENFORCE, "")
-    reasons = list_ways_out(namespace, client)
+    reasons = list_escalation_risks(namespace, client)
     if namespace.startswith("kube-") or namespace == ACCOUNTS:
         reasons.append("the namespace belongs to the cluster itself")
     if level == "privileged":
@@ -135,14 +135,14 @@ def _has_local_role(binding: Object, client: Client) -> bool:
         return False
     (role,) = client.look_up([(client.resource("roles"), binding["metadata"]["namespace"], binding["roleRef"]["name"])])
     return role is not None and all(
-        _is_local(group, resource, rule)
+        _is_confined_permission(group, resource, rule)
         for rule in role.get("rules") or ()
         for group in rule.get("apiGroups", ())
         for resource in rule.get("resources", ())
     )
 
 
-def _is_local(group: str, resource: str, rule: Object) -> bool:
+def _is_confined_permission(group: str, resource: str, rule: Object) -> bool:
     is_read = set(rule["verbs"]) <= set(_READ)
     if group == "postgresql.cnpg.io":  # a Cluster or Pooler could publish a Service
         return is_read or not ("*" in resource or resource in ("clusters", "poolers"))
@@ -156,7 +156,7 @@ def _is_local(group: str, resource: str, rule: Object) -> bool:
     )
 
 
-def list_ways_out(namespace: str, client: Client, *, only_elsewhere: bool = False) -> list[str]:
+def list_escalation_risks(namespace: str, client: Client, *, only_elsewhere: bool = False) -> list[str]:
     """Describe the bindings that give a ServiceAccount of this namespace any permissions, because any pod there can use it."""
     found = []
     for kind, items in (

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.render import list_configuration
+from sloth.catalogue.render import list_config_references
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -18,7 +18,9 @@ def restart_clients(client: Client, namespace: str, database: str) -> list[str]:
     names = [
         item["metadata"]["name"]
         for item in client.list("deployments", namespace)
-        if ("Secret", database) in list_configuration(item) and item["spec"].get("replicas", 1) and not item["spec"].get("paused")
+        if ("Secret", database) in list_config_references(item)
+        and item["spec"].get("replicas", 1)
+        and not item["spec"].get("paused")
     ]
     for name in names:
         client.rollout.restart("deployments", name, namespace)

@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 
 from sloth.applications.pods import get_container
-from sloth.applications.postgres import CONTAINER, find_server
+from sloth.applications.postgres import CONTAINER, find_database_server
 from sloth.catalogue.source import Object
 
 _PINNED = "sloth.dev/image"  # annotation of the server; an admission webhook may rewrite the image in the pod template
@@ -30,7 +30,7 @@ def read_image_digest(server: Object, live: Object | None) -> str | None:
 def with_image_digest(objects: Sequence[Object], digest: str | None) -> list[Object]:
     """Return the objects with the image of the database server pinned to this digest."""
     pinned = copy.deepcopy(list(objects))
-    if digest and (server := find_server(pinned)):
+    if digest and (server := find_database_server(pinned)):
         container = get_container(server, CONTAINER)
         container["image"] += f"@{digest}"
         server["metadata"].setdefault("annotations", {})[_PINNED] = container["image"]

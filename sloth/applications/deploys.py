@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from sloth.applications.journal import Journal
-from sloth.applications.marker import AT, AUTHOR, UNSTORED, read_deployed
-from sloth.catalogue.folder import name_image_version
+from sloth.applications.marker import AT, AUTHOR, UNSTORED, read_deployed_image
+from sloth.catalogue.folder import parse_image_version
 from sloth.model.record import Deploy
 
 
 def list_deploys(journal: Journal) -> list[Deploy]:
     """List the well-formed deploys, oldest first."""
     return [
-        Deploy(name_image_version(deployed[0]), entry.get(AT, ""), entry.get(AUTHOR, ""), bool(entry.get(UNSTORED)))
+        Deploy(parse_image_version(deployed[0]), entry.get(AT, ""), entry.get(AUTHOR, ""), bool(entry.get(UNSTORED)))
         for entry in journal.deploys
-        if (deployed := read_deployed(entry))
+        if (deployed := read_deployed_image(entry))
     ]

@@ -7,9 +7,9 @@ import time
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.parts import render_part
+from sloth.applications.parts import render_template_manifest
 from sloth.catalogue.folder import APP
-from sloth.catalogue.placement import look_up
+from sloth.catalogue.placement import fetch_live_objects
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError
 from sloth.model.limits import stretched
@@ -41,17 +41,17 @@ def is_wildcard(domain: str) -> bool:
     return domain.startswith("*.")
 
 
-def is_covered(host: str, domains: Collection[str]) -> bool:
+def matches_any_domain(host: str, domains: Collection[str]) -> bool:
     """Return whether the host is one of the domains, or matches one of their wildcards."""
     return host in domains or f"*.{host.partition('.')[2]}" in domains
 
 
-def choose_host(domain: str) -> str:
+def choose_request_host(domain: str) -> str:
     """Return a hostname that can be requested: the domain itself, or a name that its wildcard matches."""
     return domain.replace("*", "sloth-health")
 
 
-def name_issued_secret(site: str) -> str:
+def get_tls_secret_name(site: str) -> str:
     """Return the name of the Secret in which cert-manager stores a site's certificate."""
     return f"{site}-tls"
 
@@ -61,24 +61,24 @@ def get_path(values: Mapping[str, Any]) -> str:
     return str(values.get("path", "")).rstrip("/") or "/"
 
 
-def is_below(domain: str, parents: Sequence[str]) -> bool:
+def is_within_domains(domain: str, parents: Sequence[str]) -> bool:
     return any(f".{domain}".endswith(f".{parent}") for parent in parents)
 
 
-def name_in_traefik(*parts: str) -> str:
+def build_traefik_name(*parts: str) -> str:
     """Join a namespace and names as Traefik normalizes them."""
     return re.sub("-+", "-", "-".join(parts))
 
 
 def choose_issuer(domain: str, cert_manager: Mapping[str, Any]) -> str:
     """Return the ClusterIssuer for a name, given the values of the addon cert-manager."""
-    is_unprovable = is_below(domain, PRIVATE_DOMAINS) and "server" not in cert_manager
-    if is_unprovable or is_below(domain, cert_manager.get("privateDomains", ())):
+    is_unprovable = is_within_domains(domain, PRIVATE_DOMAINS) and "server" not in cert_manager
+    if is_unprovable or is_within_domains(domain, cert_manager.get("privateDomains", ())):
         return PRIVATE
     return ACME_DNS if cert_manager.get("dnsToken") else ACME
 
 
-def render_domain(
+def render_ingress_objects(
     name: str,
     namespace: str,
     labels: Mapping[str, str],
@@ -97,14 +97,14 @@ def render_domain(
     # Let's Encrypt refuses an order with a name that one of its wildcards already covers.
     certified = [host for host in hosts if is_wildcard(host) or f"*.{host.partition('.')[2]}" not in hosts]
     used = {"redirect": bool(redirects), "https": True, "retry": retries}
-    middlewares = [name_in_traefik(namespace, name, each) for each, is_used in used.items() if is_used]
+    middlewares = [build_traefik_name(namespace, name, each) for each, is_used in used.items() if is_used]
     names = "|".join(map(re.escape, redirects))
     is_local = all(host.endswith(".localhost") for host in hosts)
     backend = {"service": {"name": service, "port": {"name": "http"}}}
     # To Traefik, the prefix `/app` is also one of `/apple`.
     kinds = {"/": "Prefix"} if path == "/" else {path: "Exact", f"{path}/": "Prefix"}
     routes = [{"path": each, "pathType": kind, "backend": backend} for each, kind in kinds.items()]
-    return render_part(
+    return render_template_manifest(
         APP,
         "domain",
         name=name,
@@ -113,7 +113,7 @@ def render_domain(
         certified=certified,
         rules=[{"host": host, "http": {"paths": routes}} for host in hosts],
         issuer=issuer,
-        tlsSecret=tls_secret or name_issued_secret(name),
+        tlsSecret=tls_secret or get_tls_secret_name(name),
         ingressClass=ingress_class,
         middlewares=",".join(f"{each}@kubernetescrd" for each in middlewares),
         redirected=rf"^https?://(?i:{names})\.?(?::[0-9]+)?(/.*)$" if redirects else "",
@@ -140,7 +140,7 @@ def refuse_taken_domains(ingress: Object, client: Client) -> None:
 
     Either Ingress might then receive the visitors.
     """
-    (live,) = look_up([ingress], client)
+    (live,) = fetch_live_objects([ingress], client)
     new = list_addresses(ingress) - list_addresses(live or {})
     if not new:
         return
@@ -193,7 +193,9 @@ def await_certificate(ingress: Object, client: Client) -> str:
 
 
 def _check_own_certificate(secret: str, namespace: str, client: Client) -> str:
-    (live,) = look_up([{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": secret, "namespace": namespace}}], client)
+    (live,) = fetch_live_objects(
+        [{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": secret, "namespace": namespace}}], client
+    )
     if live and {"tls.crt", "tls.key"} <= set(live.get("data") or ()):
         return ""
     command = f"sloth kube create secret tls {secret} --cert FILE --key FILE --namespace {namespace}"

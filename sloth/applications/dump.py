@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from sloth.applications.postgres import AS_SUPERUSER, CONTAINER, Primary
 from sloth.errors import SlothError, UsageError
 from sloth.model.program_output import quote_output
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -24,7 +24,7 @@ _TRAILER = b"-- PostgreSQL database dump complete"
 _LOAD = f"psql -X --quiet --set=ECHO=errors --set=VERBOSITY=terse --output=/dev/null -U {_LOADING} --dbname={_LOADING} --file=-"
 _CREATE_EXTENSIONS = f'sql=${{SLOTH_WAL%/*}}/extensions; [ ! -e "$sql" ] || psql -Xq -d {_LOADING} -c "$(cat "$sql")"'
 # The application gets every object, apart from the members of extensions and the kinds that only a superuser may own.
-_HAND_OVER = f"""do $$ declare object record; begin
+_TRANSFER_OWNERSHIP = f"""do $$ declare object record; begin
 for object in select replace(type, '-', ' ') as kind, identity from pg_shdepend, pg_identify_object(classid, objid, 0)
   where refobjid = '{_LOADING}'::regrole::oid and deptype = 'o' and (type in ('event trigger', 'foreign-data wrapper')
     or (classid, objid) in (select classid, objid from pg_depend where deptype = 'e'))
@@ -37,7 +37,7 @@ drop role {_LOADING};
 end $$"""  # noqa: S608  of constants
 # Statements that may fail: the source's roles do not exist here, `--clean` finds nothing to drop, and servers before 17
 # lack that setting.
-_DISPENSABLE = re.compile(
+_IGNORABLE_STATEMENTS = re.compile(
     r"ALTER [^\n]* OWNER TO |GRANT |REVOKE |ALTER DEFAULT PRIVILEGES |SET SESSION AUTHORIZATION |SET transaction_timeout "
     r"|DROP |ALTER TABLE [^\n]* DROP (CONSTRAINT|DEFAULT)|CREATE SCHEMA public;"
 )
@@ -60,7 +60,7 @@ end $$"""
 _SWAP_ATTEMPTS = 5  # a client may connect between the first two statements
 
 
-def refuse_dump(summary: str, detail: str) -> UsageError:
+def build_dump_error(summary: str, detail: str) -> UsageError:
     return UsageError("addons/dump", f"{summary}: the database is unchanged", detail=detail, hint="sloth explain addons/dump")
 
 
@@ -73,7 +73,7 @@ def detect_format(head: bytes) -> str:
     dump = re.search(rb"^-- PostgreSQL database (cluster )?dump\r?$", head[:1000], re.MULTILINE)
     is_dump = dump or b"pg_catalog.set_config('search_path', '', false)" in head[:2000]  # its comments may be stripped
     if is_dump and ((dump and dump[1]) or re.search(rb"^(CREATE|DROP) DATABASE ", head.partition(b"\nCOPY ")[0], re.MULTILINE)):
-        raise refuse_dump("the dump creates databases of its own", "Dump one database with pg_dump, without --create.")
+        raise build_dump_error("the dump creates databases of its own", "Dump one database with pg_dump, without --create.")
     return _PLAIN if is_dump else ""
 
 
@@ -100,16 +100,16 @@ class DumpLoader:
         )
         try:
             self._load(kind, blocks)
-            self._query(_LOADING, _HAND_OVER.format(owner=self.primary.owner))
+            self._query(_LOADING, _TRANSFER_OWNERSHIP.format(owner=self.primary.owner))
             self._run("sh", "-c", _CREATE_EXTENSIONS)
             has_rows = self._list_filled_tables(_LOADING)  # not after --schema-only
             loaded = self._query(_LOADING, _LIST_TABLES) if has_rows else []
             lacking = sorted(set(self._list_filled_tables(_LIVE)) - set(loaded))
             if lacking and not drops_tables:
                 detail = "To add the dump to the database, add `-- -1 -v ON_ERROR_STOP=1 -f -`. To replace it, add --yes."
-                raise refuse_dump(f"the dump lacks the rows of {name_some(lacking)}", detail)
+                raise build_dump_error(f"the dump lacks the rows of {format_short_list(lacking)}", detail)
             self._query(_LOADING, "analyze", _COPY_SETTINGS)
-            return self._swap()
+            return self._swap_databases()
         except BaseException:
             with suppress(SlothError):
                 self._query("postgres", f"drop database if exists {_LOADING} with (force)", f"drop role if exists {_LOADING}")
@@ -129,9 +129,9 @@ class DumpLoader:
         done = self.client.exec(self.primary.pod, ["sh", "-c", script], container=CONTAINER, stdin=remember_tail())
         errors = _list_errors(done.stderr.decode(errors="replace"))
         if errors or done.code:
-            raise refuse_dump("the dump cannot be loaded", quote_output("\n".join(errors[:5])))
+            raise build_dump_error("the dump cannot be loaded", quote_output("\n".join(errors[:5])))
         if kind == _PLAIN and _TRAILER not in tail and b"\n\\unrestrict " not in tail:
-            raise refuse_dump("the dump is cut off", f"It does not end with `{_TRAILER.decode()}`.")
+            raise build_dump_error("the dump is cut off", f"It does not end with `{_TRAILER.decode()}`.")
 
     def _list_filled_tables(self, database: str) -> list[str]:
         """List the tables that have rows.
@@ -142,7 +142,7 @@ class DumpLoader:
             f"dbname={database} user={self.primary.owner} options=''", "set search_path = pg_catalog", _LIST_TABLES + _HAS_ROWS
         )
 
-    def _swap(self) -> str:
+    def _swap_databases(self) -> str:
         former = time.strftime(f"{_LIVE}_before_%Y%m%d_%H%M%S", time.gmtime())
         for _ in range(_SWAP_ATTEMPTS - 1):
             with suppress(UsageError):
@@ -158,7 +158,7 @@ class DumpLoader:
     def _run(self, *command: str) -> list[str]:
         done = self.client.exec(self.primary.pod, [*AS_SUPERUSER, *command], container=CONTAINER)
         if done.code:
-            raise refuse_dump(f"{self.server} has refused a statement", quote_output(done.stderr.decode(errors="replace")))
+            raise build_dump_error(f"{self.server} has refused a statement", quote_output(done.stderr.decode(errors="replace")))
         return done.stdout.decode(errors="replace").splitlines()
 
 
@@ -168,6 +168,6 @@ def _list_errors(stderr: str) -> list[str]:
     errors = []
     for message, following in zip(messages, [*messages[1:], ""], strict=True):
         is_error = re.match(r"\S+ (ERROR|FATAL|error):", message)
-        if is_error and not _DISPENSABLE.match(following.partition(": STATEMENT:  ")[2]):
+        if is_error and not _IGNORABLE_STATEMENTS.match(following.partition(": STATEMENT:  ")[2]):
             errors.append(message.splitlines()[0])
     return errors

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
 from sloth.applications.pods import CONTAINER
-from sloth.applications.rollout import Problem, choose_worst, examine_pod, read_log
+from sloth.applications.rollout import Problem, choose_worst_problem, diagnose_pod, read_log
 from sloth.applications.service_wait import CONTAINER as WAIT
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
@@ -29,7 +29,7 @@ class Failures:
     is_from_spec: bool
 
     def explain_rollout(self, problems: Sequence[Problem]) -> KubernetesError:
-        worst = choose_worst(problems)
+        worst = choose_worst_problem(problems)
         if worst.crashed:
             what = "crashes at its start"
         elif worst.status:
@@ -41,24 +41,24 @@ class Failures:
             lines += self._read_warning("pods", worst.pod)
         if worst.pod:
             lines += read_log(self.client, self.app.namespace, worst.pod, worst.crashed)
-        return self._fail(f"{worst.deployment} {what}", lines)
+        return self._build_error(f"{worst.deployment} {what}", lines)
 
     def explain_front_page(self, what: str, pods: Sequence[Object]) -> KubernetesError:
         log = [line for pod in pods for line in read_log(self.client, self.app.namespace, name_of(pod), CONTAINER)]
         advice = "If that is intended, set `health` to a path that works."
-        return self._fail(f"{self.app.name} {what} at its front page", [*log, advice])
+        return self._build_error(f"{self.app.name} {what} at its front page", [*log, advice])
 
     def explain_migration(self, what: str, pods: Sequence[Object]) -> KubernetesError:
         namespace = self.app.namespace
         log = [line for pod in pods for line in read_log(self.client, namespace, name_of(pod), "")]
         waited = [line for pod in pods for line in read_log(self.client, namespace, name_of(pod), WAIT)]
-        states = [examine_pod("", pod).text for pod in pods]
+        states = [diagnose_pod("", pod).text for pod in pods]
         evidence = log or states or self._read_warning("jobs", f"{self.app.name}-migration")
-        return self._fail(f"{self.app.name}: {what}", [*evidence, *waited])
+        return self._build_error(f"{self.app.name}: {what}", [*evidence, *waited])
 
     def explain_pull(self, job: str, what: str, pods: Sequence[Object]) -> KubernetesError:
-        states = [pod["status"].get("message") or examine_pod("", pod).text for pod in pods]
-        return self._fail(f"{self.app.name}: {what}", states or self._read_warning("jobs", job))
+        states = [pod["status"].get("message") or diagnose_pod("", pod).text for pod in pods]
+        return self._build_error(f"{self.app.name}: {what}", states or self._read_warning("jobs", job))
 
     def _read_warning(self, kind: str, name: str) -> list[str]:
         events = self.client.events(self.app.namespace, kind=kind, name=name, types=["Warning"])
@@ -71,7 +71,7 @@ class Failures:
             secrets.add(secret.get("data") or {})
         return secrets.redact(text)
 
-    def _fail(self, summary: str, lines: Sequence[str]) -> KubernetesError:
+    def _build_error(self, summary: str, lines: Sequence[str]) -> KubernetesError:
         what, again = (
             (f"`{self.app.name}` in spec.addons", "`sloth up`") if self.is_from_spec else ("the image", "the command again")
         )

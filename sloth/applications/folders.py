@@ -34,7 +34,7 @@ done
 """
 
 
-def list_folders(values: Mapping[str, Any]) -> list[str]:
+def list_volume_directories(values: Mapping[str, Any]) -> list[str]:
     """Return the directories in `volume`, spelled as in the spec."""
     volume = values.get("volume") or []
     given = volume["path"] if isinstance(volume, Mapping) else volume
@@ -43,12 +43,12 @@ def list_folders(values: Mapping[str, Any]) -> list[str]:
     return [given] if isinstance(given, str) else list(given)
 
 
-def is_shared(values: Mapping[str, Any]) -> bool:
+def is_shared_volume(values: Mapping[str, Any]) -> bool:
     volume = values.get("volume")
     return isinstance(volume, Mapping) and bool(volume.get("shared"))
 
 
-def normalize(path: str) -> str:
+def normalize_path(path: str) -> str:
     return "/" + posixpath.normpath(path).lstrip("/")
 
 
@@ -60,12 +60,12 @@ def read_layout(claim: Object | None, deployment: Object | None, folders: Sequen
     if claim and (written := (claim["metadata"].get("annotations") or {}).get(LAYOUT)):
         return dict(json.loads(written))
     mounts = deployment["spec"]["template"]["spec"]["containers"][0].get("volumeMounts", ()) if deployment else ()
-    found = {normalize(mount["mountPath"]): mount.get("subPath", "") for mount in mounts if mount["name"] == _VOLUME}
-    layout = {folder: below for folder, below in found.items() if below in ("", _SUBFOLDERS + folder, _place_copy(folder))}
-    return layout or ({normalize(folders[0]): ""} if claim else {})
+    found = {normalize_path(mount["mountPath"]): mount.get("subPath", "") for mount in mounts if mount["name"] == _VOLUME}
+    layout = {folder: below for folder, below in found.items() if below in ("", _SUBFOLDERS + folder, _get_image_subpath(folder))}
+    return layout or ({normalize_path(folders[0]): ""} if claim else {})
 
 
-def _place_copy(folder: str) -> str:
+def _get_image_subpath(folder: str) -> str:
     """Return the `subPath` of a VOLUME of the image.
 
     The path is flat, so that no other directory creates it before the image's files are copied.
@@ -80,7 +80,7 @@ def extend_layout(present: Layout, folders: Sequence[str], declared: Sequence[st
 
     `folders` are those of `volume`, and `declared` those of the image.
     """
-    wanted = list(map(normalize, folders))
+    wanted = list(map(normalize_path, folders))
     if wanted and not any(present.values()):
         if len(wanted) == 1 and not declared:
             return {wanted[0]: ""}  # the only folder may be renamed
@@ -90,17 +90,17 @@ def extend_layout(present: Layout, folders: Sequence[str], declared: Sequence[st
     for folder in sorted(set(declared) - layout.keys()):
         # Inside another kept directory, a separate place would hide the files that earlier versions have written there.
         parent = max((each for each in (*wanted, *declared) if folder.startswith(f"{each}/")), key=len, default="")
-        layout[folder] = (layout[parent] + folder.removeprefix(parent)).lstrip("/") if parent else _place_copy(folder)
+        layout[folder] = (layout[parent] + folder.removeprefix(parent)).lstrip("/") if parent else _get_image_subpath(folder)
     return layout
 
 
-def render_fill(layout: Layout, declared: Sequence[str]) -> list[str]:
+def render_fill_command(layout: Layout, declared: Sequence[str]) -> list[str]:
     """Return the command that copies the image's files into the declared directories of the PVC, if there are any."""
     paths = [path for folder in declared if layout[folder] for path in (folder, f"/sloth-volume/{layout[folder]}")]
     return ["sh", "-ec", FILL_SCRIPT.replace("$", "$$"), "sh", *paths] if paths else []
 
 
-def describe_layout(layout: Layout) -> str:
+def encode_layout(layout: Layout) -> str:
     """Return the layout as the value of the PVC's annotation, or "" if a single directory uses the whole PVC."""
     return json.dumps(layout, sort_keys=True) if any(layout.values()) else ""
 
@@ -109,7 +109,7 @@ def list_mounts(layout: Layout, folders: Sequence[str]) -> list[Object]:
     """Return the `volumeMounts` of these directories."""
     mounts: list[Object] = []
     for folder in folders:
-        below = layout[normalize(folder)]
+        below = layout[normalize_path(folder)]
         mounts.append({"name": _VOLUME, "mountPath": folder} | ({"subPath": below} if below else {}))
         if not below and len(layout) > 1:  # else a site that serves its uploads would serve its configuration too
             mounts.append({"name": _VOLUME, "mountPath": posixpath.join(folder, _SUBFOLDERS), "subPath": f"{_SUBFOLDERS}/.empty"})

@@ -9,18 +9,18 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 from urllib.parse import quote, urljoin, urlsplit
 
-from sloth.applications.domain import choose_host
+from sloth.applications.domain import choose_request_host
 from sloth.applications.failure import Failures
 from sloth.applications.journal import read_journal
 from sloth.applications.marker import find_marker_data, read_configuration
-from sloth.applications.pods import find_web, get_container, list_live_pods
+from sloth.applications.pods import find_web_deployment, get_container, list_live_pods
 from sloth.applications.pull import run_in_busybox
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import ApiError
 from sloth.kube.kstatus import health
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
 
@@ -53,12 +53,12 @@ class FrontPage:
     def __init__(self, objects: Sequence[Object], client: Client, failures: Failures, say: Say) -> None:
         self._app, self._client, self._failures, self._say = failures.app, client, failures, say
         self._objects = objects
-        self._web = find_web(self._app.name, objects) or {}
+        self._web = find_web_deployment(self._app.name, objects) or {}
         self._is_watched = False
         self._has_worked = False  # False with `_is_watched` means that the last good version could not be asked
         self._old_pod = ""
 
-    def note_old_version(self) -> None:
+    def probe_old_version(self) -> None:
         """Request the page from the version that runs, before anything changes."""
         if not self._web or "tcpSocket" not in get_container(self._web).get("readinessProbe", {}):
             return
@@ -71,7 +71,7 @@ class FrontPage:
         else:  # after a killed deploy, the failing pods may be those of the version that is being deployed again
             self._is_watched = self._has_worked or bool(read_journal(self._app, self._client).unfinished)
 
-    def require_new_version(self) -> None:
+    def verify_new_version(self) -> None:
         """Wait until a new pod serves the front page. Skip the check if the page did not work before the deploy either."""
         app, start = self._app, time.monotonic()
         while self._is_watched and self._web["spec"].get("replicas", 1):
@@ -106,11 +106,13 @@ class FrontPage:
         """Return the status of the page after its redirects within the site."""
         app = self._app
         # As from the Ingress: Django and Rails refuse other hosts, and may redirect plain HTTP.
-        scheme, host = ("https", choose_host(app.domains[0])) if app.domains else ("http", f"{app.name}:{_find_port(pod)}")
+        scheme, host = (
+            ("https", choose_request_host(app.domains[0])) if app.domains else ("http", f"{app.name}:{_find_port(pod)}")
+        )
         path = f"{app.path.rstrip('/')}/"
         headers = f"Host: {host}\r\nX-Forwarded-Proto: {scheme}\r\nUser-Agent: sloth-health\r\nAccept: */*\r\nConnection: close"
         for _ in range(_MAX_REDIRECTS + 1):
-            head = self._send(pod, f"GET {quote(path, safe='/?&=%:+,;@')} HTTP/1.1\r\n{headers}\r\n\r\n")
+            head = self._send_request(pod, f"GET {quote(path, safe='/?&=%:+,;@')} HTTP/1.1\r\n{headers}\r\n\r\n")
             status = int(found[1]) if (found := re.match(r"HTTP/1\.[01] (\d{3})", head)) else _NO_RESPONSE
             target = _read_redirect(head, f"{scheme}://{host}{path}") if 300 <= status < 400 else ""
             if target == path or not target.startswith(f"{app.path.rstrip('/')}/"):
@@ -118,14 +120,14 @@ class FrontPage:
             path = target
         return status
 
-    def _send(self, pod: Object, request: str) -> str:
+    def _send_request(self, pod: Object, request: str) -> str:
         """Send the request through a port-forward, and return the response's head, or "" if there is no response.
 
         No NetworkPolicy applies to a port-forward.
         """
         seconds = stretched(_RESPONSE_SECONDS)
         try:
-            with marking_probes():
+            with mark_as_probes():
                 opened = self._client.dial(name_of(pod), _find_port(pod), self._app.namespace)
         except ApiError as error:
             if error.status != 403:

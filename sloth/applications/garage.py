@@ -9,11 +9,11 @@ from base64 import b64decode
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.app import PART_OF, select_pods
+from sloth.applications.app import PART_OF, build_pod_selector
 from sloth.applications.application import Application
-from sloth.applications.bucket import BUCKET_NAME, GARAGE, describe_bucket, name_key_secret, uses_garage
-from sloth.applications.network_policy import denies_egress, select_namespace
-from sloth.applications.pods import get_container, list_own
+from sloth.applications.bucket import BUCKET_NAME, GARAGE, get_bucket_settings, get_key_secret_name, uses_garage
+from sloth.applications.network_policy import build_namespace_peer, denies_egress
+from sloth.applications.pods import get_container, list_application_objects
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.render import KEEP
 from sloth.catalogue.source import Object, Say
@@ -38,7 +38,7 @@ class GarageBucket:
 
     def __init__(self, entry: AddonSpec, client: Client) -> None:
         self._entry, self._client = entry, client
-        self._name, self._secret = describe_bucket(entry)["name"], name_key_secret(entry)
+        self._name, self._secret = get_bucket_settings(entry)["name"], get_key_secret_name(entry)
 
     def describe(self) -> list[ObjectChange]:
         """List the changes that `provide` would make. While Garage is down, an existing Secret is assumed to be valid."""
@@ -72,7 +72,7 @@ class GarageBucket:
         metadata = {"name": self._secret, "namespace": app.namespace, "labels": labels, "annotations": {KEEP: "true"}}
         data = {**key, "endpoint": endpoint, "bucket": self._name}
         self._client.apply({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data}, force=True)
-        for deployment in list_own(app, self._client, "deployments"):
+        for deployment in list_application_objects(app, self._client, "deployments"):
             if _read_bucket_name(deployment) == self._name:  # its pods have the former key or endpoint
                 self._client.rollout.restart("deployments", name_of(deployment), app.namespace)
 
@@ -98,22 +98,22 @@ class GarageBucket:
         return f"http://{service['spec']['clusterIP']}:{_PORT}" if service else ""
 
     def _has_access(self, key_id: str) -> bool:
-        bucket = self._call("GetBucketInfo", {"globalAlias": self._name}, absent="NoSuchBucket")
+        bucket = self._call_admin_api("GetBucketInfo", {"globalAlias": self._name}, absent="NoSuchBucket")
         return any(key["accessKeyId"] == key_id for key in bucket.get("keys", ()))
 
     def _grant(self, key_id: str, secret_key: str) -> None:
-        bucket = self._call("GetBucketInfo", {"globalAlias": self._name}, absent="NoSuchBucket")
-        bucket = bucket or self._call("CreateBucket", {"globalAlias": self._name})
-        if not self._call("GetKeyInfo", {"id": key_id, "showSecretKey": False}, absent="NoSuchAccessKey"):
-            self._call("ImportKey", {"accessKeyId": key_id, "secretAccessKey": secret_key, "name": self._name})
+        bucket = self._call_admin_api("GetBucketInfo", {"globalAlias": self._name}, absent="NoSuchBucket")
+        bucket = bucket or self._call_admin_api("CreateBucket", {"globalAlias": self._name})
+        if not self._call_admin_api("GetKeyInfo", {"id": key_id, "showSecretKey": False}, absent="NoSuchAccessKey"):
+            self._call_admin_api("ImportKey", {"accessKeyId": key_id, "secretAccessKey": secret_key, "name": self._name})
         permissions = {"read": True, "write": True, "owner": False}  # an owner could delete the bucket
-        self._call("AllowBucketKey", {"bucketId": bucket["id"], "accessKeyId": key_id, "permissions": permissions})
+        self._call_admin_api("AllowBucketKey", {"bucketId": bucket["id"], "accessKeyId": key_id, "permissions": permissions})
 
     def _list_ready_pods(self) -> list[str]:
         pods = self._client.list("pods", GARAGE, labels=f"app={GARAGE}")
         return [name_of(pod) for pod in pods if health(pod).word == "Current"]
 
-    def _call(self, operation: str, request: Object, *, absent: str = "") -> dict[str, Any]:
+    def _call_admin_api(self, operation: str, request: Object, *, absent: str = "") -> dict[str, Any]:
         """Send a request of the admin API through the first pod that responds. Return {} for the error `absent`."""
         from sloth.kube import ApiError
 
@@ -134,7 +134,7 @@ class GarageBucket:
         raise KubernetesError("addons/no-bucket", summary, detail=f"{operation}: {problem}", hint=_HINT)
 
 
-def render_egress(entry: AddonSpec, client: Client) -> list[Object]:
+def render_egress_policy(entry: AddonSpec, client: Client) -> list[Object]:
     """Return the NetworkPolicy that lets a tenant's pods reach Garage.
 
     Other namespaces get none, because there the policy would block all other connections.
@@ -144,15 +144,15 @@ def render_egress(entry: AddonSpec, client: Client) -> list[Object]:
     (denial,) = client.look_up([(client.resource("networkpolicies"), entry.namespace, "default-deny")])
     if not (denial and denies_egress(denial)):
         return []
-    rule = {"to": [select_namespace(GARAGE, _PODS)], "ports": [{"port": _PORT, "protocol": "TCP"}]}
-    spec = {"podSelector": {"matchLabels": select_pods(entry.name)}, "policyTypes": ["Egress"], "egress": [rule]}
-    metadata = {"name": name_key_secret(entry), "namespace": entry.namespace, "labels": {PART_OF: entry.name}}
+    rule = {"to": [build_namespace_peer(GARAGE, _PODS)], "ports": [{"port": _PORT, "protocol": "TCP"}]}
+    spec = {"podSelector": {"matchLabels": build_pod_selector(entry.name)}, "policyTypes": ["Egress"], "egress": [rule]}
+    metadata = {"name": get_key_secret_name(entry), "namespace": entry.namespace, "labels": {PART_OF: entry.name}}
     return [{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}]
 
 
 def list_bucket_notes(entry: AddonSpec, live_web: Object | None) -> Iterator[AddonLoss]:
     """Yield notes on how a new or changed bucket affects the stored objects."""
-    before, after = _read_bucket_name(live_web) if live_web else "", describe_bucket(entry).get("name", "")
+    before, after = _read_bucket_name(live_web) if live_web else "", get_bucket_settings(entry).get("name", "")
     if before == after:
         return
     if before and after:

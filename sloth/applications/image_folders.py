@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.folders import DISCARD, IMAGE_FOLDERS, is_shared, list_folders, normalize
+from sloth.applications.folders import DISCARD, IMAGE_FOLDERS, is_shared_volume, list_volume_directories, normalize_path
 from sloth.applications.pods import get_container, has_second_pod
 from sloth.catalogue.source import Object
 from sloth.errors import UsageError
@@ -30,9 +30,9 @@ _MAX_PATH_LENGTH = 200  # the path becomes the name of one directory
 _TEMPORARY = re.compile(r"^/(run|dev|var/run|var/log)/|/(tmp|cache|\.cache)/")
 
 
-def parse_folders(words: Iterable[str]) -> tuple[str, ...]:
+def parse_volume_paths(words: Iterable[str]) -> tuple[str, ...]:
     """Return the well-formed paths in `words`. The input is untrusted: images and members of the namespace control it."""
-    paths = {normalize(word) for word in words if len(word) <= _MAX_PATH_LENGTH and word.startswith("/")}
+    paths = {normalize_path(word) for word in words if len(word) <= _MAX_PATH_LENGTH and word.startswith("/")}
     return tuple(sorted(filter(_PATH.fullmatch, paths)))
 
 
@@ -45,18 +45,18 @@ def discards_files(deployment: Object) -> bool:
     return _read_annotation(deployment) == DISCARD
 
 
-def read_kept(claim: Object | None, deployment: Object | None) -> tuple[str, ...]:
+def read_persisted_volumes(claim: Object | None, deployment: Object | None) -> tuple[str, ...]:
     """Return the image's VOLUMEs that the PVC already stores. They stay on the PVC when a later image no longer declares them."""
-    return parse_folders(_read_annotation(claim or deployment or {"metadata": {}}).split())
+    return parse_volume_paths(_read_annotation(claim or deployment or {"metadata": {}}).split())
 
 
 def _read_annotation(item: Object) -> str:
     return str((item["metadata"].get("annotations") or {}).get(IMAGE_FOLDERS, ""))
 
 
-def list_unkept(web: Object, declared: Iterable[str]) -> list[str]:
+def list_unpersisted_volumes(web: Object, declared: Iterable[str]) -> list[str]:
     """Return the image's VOLUMEs that are not temporary directories, and at which the site mounts nothing."""
-    mounted = {normalize(mount["mountPath"]) for mount in get_container(web).get("volumeMounts", ())}
+    mounted = {normalize_path(mount["mountPath"]) for mount in get_container(web).get("volumeMounts", ())}
     unkept = [folder for folder in declared if folder not in mounted and not is_temporary(folder)]
     return [] if discards_files(web) else unkept
 
@@ -64,10 +64,10 @@ def list_unkept(web: Object, declared: Iterable[str]) -> list[str]:
 def may_share_volume(values: Mapping[str, Any], live_web: Object | None) -> bool:
     """Return whether one PVC can serve the site. Replicas that had separate files could damage an embedded database."""
     running = live_web["spec"]["replicas"] if live_web and not has_second_pod(live_web) else 0  # a default gives way
-    return is_shared(values) or max(values.get("replicas", 1), running) <= 1
+    return is_shared_volume(values) or max(values.get("replicas", 1), running) <= 1
 
 
-def refuse_replicas(name: str, values: Mapping[str, Any], kept: Sequence[str]) -> None:
+def refuse_unshared_volume(name: str, values: Mapping[str, Any], kept: Sequence[str]) -> None:
     """Raise UsageError if several replicas would use VOLUMEs that the PVC stores for a single replica."""
     if kept and values.get("volume") != DISCARD and not may_share_volume(values, None):
         raise UsageError(
@@ -79,7 +79,7 @@ def refuse_replicas(name: str, values: Mapping[str, Any], kept: Sequence[str]) -
         )
 
 
-def refuse_unkept(name: str, folders: Sequence[str], reason: str, remedy: str) -> None:
+def refuse_unpersisted_volumes(name: str, folders: Sequence[str], reason: str, remedy: str) -> None:
     """Refuse a version that would begin to discard these directories. Raises UsageError."""
     if folders:
         raise UsageError(
@@ -92,7 +92,7 @@ def refuse_unkept(name: str, folders: Sequence[str], reason: str, remedy: str) -
 
 def suggest_volume(values: Mapping[str, Any], folders: Sequence[str], setting: str) -> str:
     """Return the line of the entry that keeps these directories, in addition to those that it lists already."""
-    return f"`volume: {{path: [{', '.join([*list_folders(values), *folders])}], {setting}}}`"
+    return f"`volume: {{path: [{', '.join([*list_volume_directories(values), *folders])}], {setting}}}`"
 
 
 def can_provision(claim: Object, client: Client) -> bool:

@@ -20,9 +20,9 @@ from sloth.applications.domain import (
     list_domains,
 )
 from sloth.applications.postgres import OPERATOR, has_replicas
-from sloth.catalogue.bundled import is_provided, running_components
-from sloth.catalogue.folder import addon_of
-from sloth.catalogue.site_address import count_lasting_nodes
+from sloth.catalogue.bundled import is_provided, list_running_components
+from sloth.catalogue.folder import load_addon_for_spec
+from sloth.catalogue.site_address import count_permanent_nodes
 from sloth.model.bundled import INGRESS
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -44,7 +44,7 @@ def needs_operator(entry: AddonSpec) -> bool:
     return bool(entry.use) and entry.enabled and has_own_database(entry) and has_replicas(get_database_values(entry))
 
 
-def list_needed(entry: AddonSpec) -> list[str]:
+def list_required_addons(entry: AddonSpec) -> list[str]:
     """List the addons that an application needs, except where it uses the ingress class or issuer of other software."""
     values = entry.values
     is_routed = (is_site(entry) and values.get("ingressClass", TRAEFIK) == TRAEFIK) or list_public_ports(values)
@@ -53,11 +53,11 @@ def list_needed(entry: AddonSpec) -> list[str]:
     return [*needed, CERT_MANAGER] if needs_issuer(entry) and values.get("issuer", ACME) in ISSUERS else needed
 
 
-def with_needed_names(names: Sequence[str], spec: ClusterSpec) -> list[str]:
+def with_required_addons(names: Sequence[str], spec: ClusterSpec) -> list[str]:
     """Return `names` together with the names of the addons that those entries need."""
     named = [entry for entry in spec.addons if entry.name in names and is_application(entry)]
     operator = [OPERATOR for entry in spec.addons if entry.name in names and needs_operator(entry)]
-    return list(dict.fromkeys([*names, *operator, *(name for entry in named for name in list_needed(entry))]))
+    return list(dict.fromkeys([*names, *operator, *(name for entry in named for name in list_required_addons(entry))]))
 
 
 def get_cert_manager_values(spec: ClusterSpec) -> Mapping[str, Any]:
@@ -68,7 +68,7 @@ def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
     """Return the spec with an issuer for each site, and with the addons that the sites need. Explicit settings are kept."""
     entries = {entry.name: entry for entry in spec.addons}
     applications = list(filter(is_application, spec.addons))
-    for name in dict.fromkeys(name for entry in applications for name in list_needed(entry)):
+    for name in dict.fromkeys(name for entry in applications for name in list_required_addons(entry)):
         if not is_provided(CAPABILITIES[name], spec, spec.kubernetes.version):
             entries.setdefault(name, AddonSpec(name=name, is_implied=True))
     if any(map(needs_operator, spec.addons)):
@@ -81,17 +81,17 @@ def with_site_addons(spec: ClusterSpec) -> ClusterSpec:
     settings = get_cert_manager_values(spec)
     for site in filter(needs_issuer, applications):
         issuer = site.values.get("issuer") or choose_issuer(list_domains(site.values)[0], settings)
-        entries[site.name] = _with_values(site, issuer=issuer)
+        entries[site.name] = _with_default_values(site, issuer=issuer)
         if CERT_MANAGER in entries and issuer == ACME:
             ingress_class = site.values.get("ingressClass", TRAEFIK)
-            entries[CERT_MANAGER] = _with_values(entries[CERT_MANAGER], acme=True, ingressClass=ingress_class)
+            entries[CERT_MANAGER] = _with_default_values(entries[CERT_MANAGER], acme=True, ingressClass=ingress_class)
         elif CERT_MANAGER in entries and issuer == PRIVATE:
             # All at once: a further one would renew the authority that people have installed.
-            entries[CERT_MANAGER] = _with_values(entries[CERT_MANAGER], privateDomains=list(PRIVATE_DOMAINS))
+            entries[CERT_MANAGER] = _with_default_values(entries[CERT_MANAGER], privateDomains=list(PRIVATE_DOMAINS))
     written = {entry.name for entry in spec.addons}
     completed = [entries[entry.name] if entry.enabled and entries[entry.name].enabled else entry for entry in spec.addons]
     spec = replace(spec, addons=(*completed, *(entry for name, entry in entries.items() if name not in written)))
-    known = _list_known_classes(spec)
+    known = _list_known_ingress_classes(spec)
     return replace(
         spec, addons=tuple(_with_default_replicas(_with_unknown_controller(entry, known), spec) for entry in spec.addons)
     )
@@ -103,18 +103,18 @@ def _with_default_replicas(entry: AddonSpec, spec: ClusterSpec) -> AddonSpec:
     Skip entries with patches, which may mount a volume, or with `ignore`, which may leave the replica count to other software.
     """
     is_plain = is_site(entry) and "replicas" not in entry.values and not (entry.patches or entry.ignore)
-    return replace(entry, default_replicas=2) if is_plain and count_lasting_nodes(spec) > 1 else entry
+    return replace(entry, default_replicas=2) if is_plain and count_permanent_nodes(spec) > 1 else entry
 
 
-def _list_known_classes(spec: ClusterSpec) -> set[str]:
+def _list_known_ingress_classes(spec: ClusterSpec) -> set[str]:
     """List the ingress classes whose controllers an isolated application's NetworkPolicy can select.
 
     Such a controller must run on the pod network.
     """
-    bundled = [component.name for component in running_components(spec, spec.kubernetes.version) if component.addon]
+    bundled = [component.name for component in list_running_components(spec, spec.kubernetes.version) if component.addon]
     known = {name for name in (TRAEFIK, "nginx") if any(name in each for each in bundled)}
     for entry in (entry for entry in spec.addons if entry.name == TRAEFIK and entry.enabled):
-        if not addon_of(entry).included_in(spec) and "hostNetwork" not in str(entry.patches):
+        if not load_addon_for_spec(entry).is_included_in(spec) and "hostNetwork" not in str(entry.patches):
             known.add(TRAEFIK)
     return known
 
@@ -139,5 +139,5 @@ def with_deployed_images(spec: ClusterSpec, record: Record | None) -> ClusterSpe
     return replace(spec, addons=tuple(map(complete, spec.addons)))
 
 
-def _with_values(entry: AddonSpec, **defaults: Any) -> AddonSpec:
+def _with_default_values(entry: AddonSpec, **defaults: Any) -> AddonSpec:
     return replace(entry, values={**defaults, **entry.values})

@@ -7,15 +7,21 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from sloth.applications.app import list_ports
-from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
-from sloth.applications.calls import find_object_calls
+from sloth.applications.application import get_database_name, get_database_values, has_own_database, is_application
+from sloth.applications.calls import find_manifest_references
 from sloth.applications.marker import read_configuration
-from sloth.applications.network_policy import ALLOW_WITH, is_own_policy, list_allowed_namespaces, read_callers, with_callers
-from sloth.applications.pods import drops_raw, find_web
+from sloth.applications.network_policy import (
+    ALLOW_WITH,
+    is_isolation_policy,
+    list_allowed_namespaces,
+    read_caller_namespaces,
+    with_callers,
+)
+from sloth.applications.pods import drops_net_raw, find_web_deployment
 from sloth.catalogue.installation import ExternalInstallation
-from sloth.catalogue.placement import look_up, name_of
-from sloth.catalogue.source import Calls, Fetcher, Object
-from sloth.kube.pod_security import pod_of
+from sloth.catalogue.placement import fetch_live_objects, name_of
+from sloth.catalogue.source import Fetcher, Object, ServiceCalls
+from sloth.kube.pod_security import get_pod_template
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.spec import AddonSpec
@@ -27,9 +33,9 @@ _CONTAINERS = ("app", "open-volume", "fill-volume")  # of the template; a patch 
 _WITHOUT_PODS = {"kube-node-lease", "kube-public"}
 
 
-def read_calls(entries: Collection[AddonSpec], fetcher: Fetcher) -> Calls:
+def read_service_references(entries: Collection[AddonSpec], fetcher: Fetcher) -> ServiceCalls:
     """Return the Service references of all these entries."""
-    calls = Calls()
+    calls = ServiceCalls()
     for entry in entries:
         calls |= fetcher.read_calls(entry)
     return calls
@@ -51,8 +57,8 @@ class Isolation:
     ) -> None:
         self._wanted, self._entry, self._client = wanted, wanted.spec, client
         self._configuration = read_configuration(deployed)
-        policies = list(filter(is_own_policy, objects))
-        self._live = {name_of(item): item for item in look_up(policies, client) if item}
+        policies = list(filter(is_isolation_policy, objects))
+        self._live = {name_of(item): item for item in fetch_live_objects(policies, client) if item}
         self._open = (set(map(name_of, policies)) & set(map(name_of, filter(None, running)))) - self._live.keys()
         # Only a command with a plan may cut off the callers of an application that is open today.
         self.is_postponed = bool(self._open) and not self._live and self._entry.is_deploy and self._entry.is_isolated_by_default
@@ -62,55 +68,57 @@ class Isolation:
         if policies and not self.is_postponed:
             calls = self._read_calls(is_new=len(self._live) < len(policies))
             services = self._list_services(objects, calls)
-            self.policies = {name_of(item): self._complete(item, calls, objects, services) for item in policies}
+            self.policies = {name_of(item): self._complete_policy(item, calls, objects, services) for item in policies}
 
-    def _read_calls(self, *, is_new: bool) -> Calls:
+    def _read_calls(self, *, is_new: bool) -> ServiceCalls:
         if self._entry.is_deploy and not is_new:  # a deploy needs no secrets of other entries
-            return Calls()
+            return ServiceCalls()
         entries = self._wanted.entries
-        calls = read_calls(entries, self._wanted.fetcher)
+        calls = read_service_references(entries, self._wanted.fetcher)
         if self._open and not self._live and calls.unknown:
             # A caller keeps the secrets that this computer lacks. It cannot gain access here, because the entry is still open.
             callers = [each for each in entries if is_application(each) and each.namespace in calls.unknown]
             kind = self._client.resource("secrets")
             names = [(kind, each.namespace, f"{each.name}-{part}") for each in callers for part in ("env", "files")]
-            calls |= find_object_calls("", filter(None, self._client.look_up(names)))
+            calls |= find_manifest_references("", filter(None, self._client.look_up(names)))
         return calls
 
-    def _list_services(self, objects: Sequence[Object], calls: Calls) -> list[Object]:
+    def _list_services(self, objects: Sequence[Object], calls: ServiceCalls) -> list[Object]:
         namespace = self._entry.namespace
         own = {name_of(item): item for item in objects if item["kind"] == "Service"}
         live = (item for item in self._client.list("services", namespace) if name_of(item) not in own)
         return [*own.values(), *live, *(item for item in calls.services if item["metadata"]["namespace"] == namespace)]
 
-    def _complete(self, policy: Object, calls: Calls, objects: Sequence[Object], services: Sequence[Object]) -> Object:
-        present = read_callers(self._live.get(name_of(policy)))
+    def _complete_policy(
+        self, policy: Object, calls: ServiceCalls, objects: Sequence[Object], services: Sequence[Object]
+    ) -> Object:
+        present = read_caller_namespaces(self._live.get(name_of(policy)))
         # A command for some entries may come from a checkout that lacks a newer caller.
         kept = present if self._entry.is_selected else present & calls.unknown
-        is_database = has_own_database(self._entry) and name_of(policy) == name_database(self._entry)
+        is_database = has_own_database(self._entry) and name_of(policy) == get_database_name(self._entry)
         allowed = (get_database_values(self._entry) if is_database else self._entry.values).get("allowFrom", ())
         names_clients = any("/" in source for source in allowed)
         if not names_clients and (ports := _list_published_ports(policy, objects, services)):
             policy = {**policy, "spec": {**policy["spec"], "ingress": [*policy["spec"].get("ingress", ()), {"ports": ports}]}}
         return with_callers(policy, calls.list_callers(policy) | kept)
 
-    def adapt_templates(self, objects: Sequence[Object], live_web: Object | None) -> list[Object]:
+    def omit_postponed_parts(self, objects: Sequence[Object], live_web: Object | None) -> list[Object]:
         """Return the objects without the parts of the isolation that are postponed."""
-        objects = [item for item in objects if not (self.is_postponed and is_own_policy(item))]
-        if not (self._entry.is_isolated_by_default and live_web) or drops_raw(live_web):
+        objects = [item for item in objects if not (self.is_postponed and is_isolation_policy(item))]
+        if not (self._entry.is_isolated_by_default and live_web) or drops_net_raw(live_web):
             return objects
         # Dropping NET_RAW replaces the pods, so it waits for an edit of the entry that replaces them anyway.
-        with_raw, before = list(map(_with_raw, objects)), self._configuration
+        with_raw, before = list(map(_with_net_raw_capability, objects)), self._configuration
         if before is None or self.is_postponed:
             return with_raw
-        old, new = ((find_web(self._entry.name, each) or {}).get("spec", {}) for each in (before.workloads, with_raw))
+        old, new = ((find_web_deployment(self._entry.name, each) or {}).get("spec", {}) for each in (before.workloads, with_raw))
         is_same_image = before.application.image == (self._entry.written_image or self._entry.values["image"])
         return with_raw if is_same_image and old.get("template") == new.get("template") else objects
 
     def with_policies(self, objects: Sequence[Object]) -> list[Object]:
         """Return the objects with the completed policies. Call it after computing digests: a new caller is no new version."""
-        wanted = (item for item in objects if not (self.is_postponed and is_own_policy(item)))
-        return [self.policies[name_of(item)] if is_own_policy(item) else item for item in wanted]
+        wanted = (item for item in objects if not (self.is_postponed and is_isolation_policy(item)))
+        return [self.policies[name_of(item)] if is_isolation_policy(item) else item for item in wanted]
 
     def list_notes(self) -> Iterator[str]:
         """Describe the access that the policies newly allow."""
@@ -118,7 +126,7 @@ class Isolation:
             yield "it is not isolated yet; to see which namespaces would lose access: sloth plan"
         for name, policy in self.policies.items():
             live = self._live.get(name)
-            if callers := sorted(read_callers(policy) - read_callers(live)):
+            if callers := sorted(read_caller_namespaces(policy) - read_caller_namespaces(live)):
                 yield f"{name} accepts the namespaces whose entries name it: {', '.join(callers)}"
             if ports := sorted(_list_open_ports(policy) - _list_open_ports(live)):
                 yield f"{name} accepts everybody on the ports of a LoadBalancer or NodePort Service: {', '.join(ports)}"
@@ -155,12 +163,12 @@ def _list_open_ports(policy: Object | None) -> set[str]:
     return {str(port.get("port")) for rule in rules if not rule.get("from") for port in rule.get("ports", ())}
 
 
-def _with_raw(item: Object) -> Object:
+def _with_net_raw_capability(item: Object) -> Object:
     """Return a workload of an application as it is rendered without the isolation."""
     if item["kind"] not in ("Deployment", "CronJob", "Job"):
         return item
     item = copy.deepcopy(item)
-    pod = pod_of(item)["spec"]
+    pod = get_pod_template(item)["spec"]
     for container in (*pod["containers"], *pod.get("initContainers", ())):
         context = container.get("securityContext", {})
         if container["name"] in _CONTAINERS and context.get("capabilities", {}).get("drop") == ["NET_RAW"]:
@@ -174,7 +182,7 @@ def _with_raw(item: Object) -> Object:
 
 def find_wait(entries: Sequence[AddonSpec], image: str) -> ServiceWait | None:
     """Return the Services of these entries, or None if the nodes have no image with which to wait for them."""
-    services = [f"{name_database(each)}:5432" for each in entries if has_own_database(each)]
+    services = [f"{get_database_name(each)}:5432" for each in entries if has_own_database(each)]
     for each in entries:
         ports = list_ports(each.values)
         if ports and each.values.get("replicas", 1):  # a policy allows all ports at once, so one port is enough

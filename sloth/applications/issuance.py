@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.placement import look_up
+from sloth.catalogue.placement import fetch_live_objects
 from sloth.catalogue.source import Object
 from sloth.errors import ConnectError, KubernetesError, UsageError
-from sloth.model.finding import quote
-from sloth.model.words import format_moment
+from sloth.model.finding import create_evidence
+from sloth.model.words import format_timestamp
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -60,11 +60,11 @@ def read_issuance(ingress: Mapping[str, Any], client: Client) -> Issuance | None
         return None
     has_failed = issuing.get("status") == "False"
     reason = _find_reason(certificate, client, has_failed=has_failed)
-    quoted = "".join(each.text for each in quote("status", " ".join(reason.split())))
+    quoted = "".join(each.text for each in create_evidence("status", " ".join(reason.split())))
     sentences = [f'cert-manager says "{quoted}"' if quoted else "cert-manager gives no reason"]
     is_unresolved = any(name in hosts for name in _UNRESOLVED.findall(reason))
     if has_failed:
-        sentences.append(_describe_pause(certificate))
+        sentences.append(_describe_next_attempt(certificate))
     elif reason.startswith(_SELF_CHECK):
         sentences += ["It checks again every 10 s", _suggest_remedy(ingress, client, is_unresolved=is_unresolved)]
     else:
@@ -88,7 +88,7 @@ def restart_issuance(ingress: Mapping[str, Any], client: Client) -> bool:
     return True
 
 
-def is_requested_by(changes: Sequence[Mapping[str, Any]]) -> bool:
+def triggers_issuance(changes: Sequence[Mapping[str, Any]]) -> bool:
     """Return whether these changes of an Ingress have made cert-manager start an attempt by itself."""
     return any(
         each["action"] == "create" or any("spec.tls" in path or ISSUER_ANNOTATION in path for path in each["fields"])
@@ -99,7 +99,7 @@ def is_requested_by(changes: Sequence[Mapping[str, Any]]) -> bool:
 
 def _find_certificate(ingress: Mapping[str, Any], client: Client) -> Object:
     meta = {"name": ingress["spec"]["tls"][0]["secretName"], "namespace": ingress["metadata"]["namespace"]}
-    (certificate,) = look_up([{"apiVersion": "cert-manager.io/v1", "kind": "Certificate", "metadata": meta}], client)
+    (certificate,) = fetch_live_objects([{"apiVersion": "cert-manager.io/v1", "kind": "Certificate", "metadata": meta}], client)
     return certificate or {}
 
 
@@ -116,7 +116,7 @@ def _find_reason(certificate: Object, client: Client, *, has_failed: bool) -> st
     """Return the most specific reason. Only a Challenge says why a validation has failed."""
     meta, spec = certificate["metadata"], certificate["spec"]
     names = {name.removeprefix("*.") for name in spec["dnsNames"]}
-    challenges = _list_readable("challenges.acme.cert-manager.io", meta["namespace"], client)
+    challenges = _list_if_permitted("challenges.acme.cert-manager.io", meta["namespace"], client)
     statuses = [each.get("status") or {} for each in challenges if each["spec"]["dnsName"] in names]
     # The failed Challenges of the last attempt outlive the start of the next attempt.
     current = [each for each in statuses if each.get("state") != "valid" and (each.get("state") in _FAILED_STATES) == has_failed]
@@ -124,9 +124,9 @@ def _find_reason(certificate: Object, client: Client, *, has_failed: bool) -> st
         return str(max(reasons, key=lambda reason: bool(_UNRESOLVED.search(reason))))
     sources = []
     if not has_failed:
-        issuers = _list_readable("clusterissuers.cert-manager.io", None, client)
+        issuers = _list_if_permitted("clusterissuers.cert-manager.io", None, client)
         sources += [each for each in issuers if each["metadata"]["name"] == spec["issuerRef"]["name"]]
-        requests = _list_readable("certificaterequests.cert-manager.io", meta["namespace"], client)
+        requests = _list_if_permitted("certificaterequests.cert-manager.io", meta["namespace"], client)
         sources += [
             each for each in requests if meta["uid"] in (owner["uid"] for owner in each["metadata"].get("ownerReferences", ()))
         ]
@@ -136,7 +136,7 @@ def _find_reason(certificate: Object, client: Client, *, has_failed: bool) -> st
     return next((each["message"] for each in conditions if each.get("message")), "")
 
 
-def _list_readable(kind: str, namespace: str | None, client: Client) -> Sequence[Object]:
+def _list_if_permitted(kind: str, namespace: str | None, client: Client) -> Sequence[Object]:
     try:
         return client.list(kind, namespace)
     except (ConnectError, KubernetesError, UsageError):  # a member's role may not include the kind
@@ -154,15 +154,15 @@ def _read_rate_limit(message: str) -> float:
     return datetime.fromisoformat(f"{found[1]}Z").timestamp() if found else 0
 
 
-def _describe_pause(certificate: Object) -> str:
+def _describe_next_attempt(certificate: Object) -> str:
     failures = max(1, certificate["status"].get("failedIssuanceAttempts") or 1)
     next_attempt = _read_failure_time(certificate) + min(_FIRST_PAUSE * 2 ** (failures - 1), _LONGEST_PAUSE)
-    return f"Its next attempt is at {format_moment(next_attempt)}"
+    return f"Its next attempt is at {format_timestamp(next_attempt)}"
 
 
 def _suggest_remedy(ingress: Mapping[str, Any], client: Client, *, is_unresolved: bool) -> str:
     if is_unresolved:
-        sites = _list_readable("ingresses", ingress["metadata"]["namespace"], client)
+        sites = _list_if_permitted("ingresses", ingress["metadata"]["namespace"], client)
         live = next((each for each in sites if each["metadata"]["name"] == ingress["metadata"]["name"]), {})
         published = (live.get("status") or {}).get("loadBalancer", {}).get("ingress", ())
         addresses = " or ".join(each.get("ip") or each.get("hostname") for each in published)

@@ -22,10 +22,10 @@ from sloth.applications.application import Application
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError, StateError
 from sloth.files.prepared_types import prepare
-from sloth.kube.retry import count_outage_seconds, patiently
-from sloth.model.bookkeeping import bookkeeping
+from sloth.kube.retry import count_outage_seconds, retry_through_outages
+from sloth.model.bookkeeping import exclude_from_audit_log
 from sloth.model.event import Activity
-from sloth.model.last_write import last_write
+from sloth.model.last_write import allow_after_interrupt
 from sloth.model.record import FailedDeploy
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ class Journal:
     failed_log: tuple[str, ...] = ()
 
 
-def name_journal(name: str) -> str:
+def get_journal_name(name: str) -> str:
     return f"{name}-deploys"
 
 
@@ -68,7 +68,7 @@ def parse_journal(item: Object | None) -> Journal:
 
 def read_journal(app: Application, client: Client) -> Journal:
     """Read the application's journal from the cluster. Raises ApiError."""
-    return parse_journal(_find(app, client, "configmaps", name_journal(app.name)))
+    return parse_journal(_find_object(app, client, "configmaps", get_journal_name(app.name)))
 
 
 def update_journal(app: Application, client: Client, change: Callable[[Journal], Journal] = lambda journal: journal) -> None:
@@ -76,17 +76,17 @@ def update_journal(app: Application, client: Client, change: Callable[[Journal],
 
     After a lost response, `change` is applied to its own result, so it must be idempotent.
     """
-    _update(app, client, change, _HELD.get())
+    _update_with_retry(app, client, change, _HELD.get())
 
 
-def _update(app: Application, client: Client, change: Callable[[Journal], Journal], token: str) -> Journal:
+def _update_with_retry(app: Application, client: Client, change: Callable[[Journal], Journal], token: str) -> Journal:
     from sloth.kube import ApiError
 
     while True:
         # A write needs no read first, because the API server refuses the write if the journal has changed since.
         known = _WRITTEN.pop(token, None)
         is_write = known and change(parse_journal(known)) != parse_journal(known)
-        item = known if is_write else _find(app, client, "configmaps", name_journal(app.name))
+        item = known if is_write else _find_object(app, client, "configmaps", get_journal_name(app.name))
         before = parse_journal(item)
         if token and before.holder != token:
             raise StateError("state/lock-lost", f"another deploy has taken over {app.name}", hint="sloth app")
@@ -96,8 +96,8 @@ def _update(app: Application, client: Client, change: Callable[[Journal], Journa
             return after
         data = {"journal": msgspec.json.encode(after).decode()}
         try:
-            with bookkeeping():
-                item = client.replace({**item, "data": data}) if item else client.create(_render(app, client, data))
+            with exclude_from_audit_log():
+                item = client.replace({**item, "data": data}) if item else client.create(_render_config_map(app, client, data))
         except ApiError as error:
             if error.status != 409 and not (is_write and error.status == 404):
                 raise
@@ -106,13 +106,13 @@ def _update(app: Application, client: Client, change: Callable[[Journal], Journa
             return after
 
 
-def _find(app: Application, client: Client, kind: str, name: str) -> Object | None:
+def _find_object(app: Application, client: Client, kind: str, name: str) -> Object | None:
     return client.look_up([(client.resource(kind), app.namespace, name)])[0]
 
 
-def _render(app: Application, client: Client, data: dict[str, str]) -> Object:
-    meta: Object = {"name": name_journal(app.name), "namespace": app.namespace, "labels": {JOURNAL_LABEL: app.name}}
-    if web := _find(app, client, "deployments", app.name):  # Kubernetes then deletes the journal with the application
+def _render_config_map(app: Application, client: Client, data: dict[str, str]) -> Object:
+    meta: Object = {"name": get_journal_name(app.name), "namespace": app.namespace, "labels": {JOURNAL_LABEL: app.name}}
+    if web := _find_object(app, client, "deployments", app.name):  # Kubernetes then deletes the journal with the application
         meta["ownerReferences"] = [
             {"apiVersion": "apps/v1", "kind": "Deployment", "name": app.name, "uid": web["metadata"]["uid"]}
         ]
@@ -127,8 +127,8 @@ def lock_application(app: Application, client: Client, say: Say) -> Iterator[Non
 
     A database and a new application have no lock, because only commands with the cluster's lock can change them.
     """
-    with patiently(say, app.namespace):
-        has_lock = app.image and _find(app, client, "deployments", app.name)
+    with retry_through_outages(say, app.namespace):
+        has_lock = app.image and _find_object(app, client, "deployments", app.name)
         with _hold_lock(app, client, say) if has_lock else nullcontext():
             yield
 
@@ -138,12 +138,12 @@ def _hold_lock(app: Application, client: Client, say: Say) -> Iterator[None]:
     token, ended = secrets.token_hex(8), threading.Event()
 
     def renew() -> None:
-        with last_write():
+        with allow_after_interrupt():
             while not ended.wait(LOCK_SECONDS / _RENEWALS):
                 with suppress(SlothError):  # the deploy notices a lost lock before its next step
-                    _update(app, client, lambda journal: replace(journal, renewals=journal.renewals + 1), token)
+                    _update_with_retry(app, client, lambda journal: replace(journal, renewals=journal.renewals + 1), token)
 
-    _acquire(app, client, token, say)
+    _acquire_lock(app, client, token, say)
     held = _HELD.set(token)
     renewing = threading.Thread(target=renew, name="application lock", daemon=True)
     renewing.start()
@@ -154,11 +154,15 @@ def _hold_lock(app: Application, client: Client, say: Say) -> Iterator[None]:
         _HELD.reset(held)
         renewing.join()
         # The lock expires anyway, so its release does not delay an error or Ctrl-C.
-        with last_write(), suppress(SlothError), patiently(say, app.namespace, seconds=0 if sys.exception() else LOCK_SECONDS):
-            _update(app, client, lambda journal: replace(journal, holder=""), token)
+        with (
+            allow_after_interrupt(),
+            suppress(SlothError),
+            retry_through_outages(say, app.namespace, seconds=0 if sys.exception() else LOCK_SECONDS),
+        ):
+            _update_with_retry(app, client, lambda journal: replace(journal, holder=""), token)
 
 
-def _acquire(app: Application, client: Client, token: str, say: Say) -> None:
+def _acquire_lock(app: Application, client: Client, token: str, say: Say) -> None:
     def read_timer() -> float:
         return time.monotonic() - count_outage_seconds()  # the holder cannot renew the lock during an outage
 
@@ -169,7 +173,7 @@ def _acquire(app: Application, client: Client, token: str, say: Say) -> None:
         is_abandoned = (journal.holder, journal.renewals) == seen and read_timer() - changed > LOCK_SECONDS
         return replace(journal, holder=token) if is_abandoned or not journal.holder else journal
 
-    while (journal := _update(app, client, take, "")).holder != token:
+    while (journal := _update_with_retry(app, client, take, "")).holder != token:
         if not seen[0]:
             say(Activity(f"waiting for another deploy of {app.name}"))
         elif (journal.holder, journal.renewals) != seen and read_timer() - start > app.step_seconds:

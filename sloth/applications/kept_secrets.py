@@ -7,16 +7,16 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.applications.app import name_file_key
+from sloth.applications.app import derive_file_secret_key
 from sloth.catalogue.comparison import keyed_digest
-from sloth.catalogue.placement import look_up, name_of
+from sloth.catalogue.placement import fetch_live_objects, name_of
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import AppSecrets, Object
 from sloth.errors import SlothError
 from sloth.kube.losses.fields import is_foreign_value
-from sloth.kube.secret_data import as_stored
+from sloth.kube.secret_data import fold_string_data
 from sloth.model.flags import RESTORE_SECRET
-from sloth.model.redaction import learn_secrets
+from sloth.model.redaction import register_secrets_for_masking
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ def complete_secrets(entry: AddonSpec, local: AppSecrets, client: Client, warn: 
     """
     given = (*local.variables.values(), *local.files.values(), local.env_file_error)
     is_complete = not any(isinstance(value, SlothError) for value in given)
-    live_variables, live_files = ({} if is_complete else _read_own(entry, part, client) for part in ("env", "files"))
+    live_variables, live_files = ({} if is_complete else _read_managed_values(entry, part, client) for part in ("env", "files"))
     complete = CompleteSecrets({}, {})
 
     def keep(name: str, value: bytes | None, error: SlothError) -> bytes:
@@ -58,24 +58,28 @@ def complete_secrets(entry: AddonSpec, local: AppSecrets, client: Client, warn: 
     for name, value in local.variables.items():
         complete.variables[name] = value if isinstance(value, str) else keep(name, live_variables.get(name), value).decode()
     for path, content in local.files.items():
-        complete.files[path] = content if isinstance(content, bytes) else keep(path, live_files.get(name_file_key(path)), content)
-    learn_secrets(complete.variables)
+        complete.files[path] = (
+            content if isinstance(content, bytes) else keep(path, live_files.get(derive_file_secret_key(path)), content)
+        )
+    register_secrets_for_masking(complete.variables)
     return complete
 
 
-def list_outdated(entry: AddonSpec, local: CompleteSecrets, client: Client, *, replaced: Collection[str], key: str) -> list[str]:
+def list_outdated_secrets(
+    entry: AddonSpec, local: CompleteSecrets, client: Client, *, replaced: Collection[str], key: str
+) -> list[str]:
     """List the variables and files whose local value has been replaced in the cluster. Raises ApiError.
 
-    `replaced` has the digests from `list_replaced`.
+    `replaced` has the digests from `digest_replaced_secrets`.
     """
     values = [("env", name, name, value.encode()) for name, value in local.variables.items()]
-    values += [("files", path, name_file_key(path), content) for path, content in local.files.items()]
+    values += [("files", path, derive_file_secret_key(path), content) for path, content in local.files.items()]
     outdated = []
     for part, title, name, value in values:
         digest = _digest_value(key, f"{entry.name}-{part}", name, base64.b64encode(value).decode())
         # `up` may add a deleted variable again, because that overwrites nothing.
         is_former = digest in replaced or (entry.is_deploy and _DELETED + digest in replaced)
-        if is_former and _read_own(entry, part, client).get(name) != value:
+        if is_former and _read_managed_values(entry, part, client).get(name) != value:
             outdated.append(title)
     return outdated
 
@@ -87,10 +91,10 @@ def keep_newer_secrets(
 
     Used for a deploy, and when local secrets are outdated.
     """
-    variables = {name: value.decode() for name, value in _read_own(entry, "env", client).items()}
-    live_files = _read_own(entry, "files", client)
+    variables = {name: value.decode() for name, value in _read_managed_values(entry, "env", client).items()}
+    live_files = _read_managed_values(entry, "files", client)
     kept_files = {
-        path: live_files[key] for path in outdated if path in local.files and (key := name_file_key(path)) in live_files
+        path: live_files[key] for path in outdated if path in local.files and (key := derive_file_secret_key(path)) in live_files
     }
     if outdated:
         flags = " ".join(f"{RESTORE_SECRET} {entry.name}/{name.lstrip('/')}" for name in outdated)
@@ -99,16 +103,16 @@ def keep_newer_secrets(
     if missing := ", ".join(sorted(variables.keys() - local.variables.keys())):
         warn(f"this computer lacks {missing}, which only `sloth up` with up-to-date secrets deletes")
     variables |= {name: value for name, value in local.variables.items() if name not in outdated}
-    learn_secrets(variables)
+    register_secrets_for_masking(variables)
     return CompleteSecrets(variables, local.files | kept_files)
 
 
-def list_replaced(objects: Sequence[Object], client: Client, key: str) -> list[str]:
+def digest_replaced_secrets(objects: Sequence[Object], client: Client, key: str) -> list[str]:
     """Return a digest of each secret value in the cluster that these objects overwrite or delete. Raises ApiError."""
-    secrets = [as_stored(item) for item in objects if item["kind"] == "Secret"]
+    secrets = [fold_string_data(item) for item in objects if item["kind"] == "Secret"]
     return [
         ("" if name in (item.get("data") or {}) else _DELETED) + _digest_value(key, name_of(item), name, value)
-        for item, live in zip(secrets, look_up(secrets, client), strict=True)
+        for item, live in zip(secrets, fetch_live_objects(secrets, client), strict=True)
         for name, value in ((live or {}).get("data") or {}).items()
         if (item.get("data") or {}).get(name) != value
     ]
@@ -118,7 +122,7 @@ def _digest_value(key: str, secret: str, name: str, encoded: str) -> str:
     return keyed_digest(key, [secret, name, encoded])[:16]
 
 
-def _read_own(entry: AddonSpec, part: str, client: Client) -> dict[str, bytes]:
+def _read_managed_values(entry: AddonSpec, part: str, client: Client) -> dict[str, bytes]:
     """Return the values in one of the application's Secrets, without those that others have added."""
     (secret,) = client.look_up([(client.resource("secrets"), entry.namespace, f"{entry.name}-{part}")])
     if not secret or (secret["metadata"].get("labels") or {}).get(LABEL) != entry.name:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
 from sloth.applications.build import identify_version
-from sloth.applications.pods import CONTAINER, list_live_pods, list_own
+from sloth.applications.pods import CONTAINER, list_application_objects, list_live_pods
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
 from sloth.errors import ConnectError, KubernetesError
@@ -44,5 +44,5 @@ def read_last_lines(
         return []
 
     timed = client.with_timeout(stretched(_SECONDS))
-    logs = together([partial(read, item) for item in list_own(app, client, "deployments")[:_MAX_PODS]])
+    logs = together([partial(read, item) for item in list_application_objects(app, client, "deployments")[:_MAX_PODS]])
     return tuple(line for log in logs for line in log)

@@ -18,7 +18,7 @@ for name in sh cp mv rm mkdir; do busybox ln -sf busybox "bin/$name"; done
 """
 
 
-def lend_shell(pod: Object, container: Object, image: str) -> None:
+def inject_busybox_shell(pod: Object, container: Object, image: str) -> None:
     """Mount BusyBox so that the container can run `sh`.
 
     The container must not run the image's own programs, because the mounts hide their libraries.

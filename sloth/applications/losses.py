@@ -9,26 +9,26 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
 
-from sloth.applications.app import COMPONENT, PART_OF, select_pods
+from sloth.applications.app import COMPONENT, PART_OF, build_pod_selector
 from sloth.applications.application import Application
 from sloth.applications.domain import list_addresses
 from sloth.applications.failure import Failures
-from sloth.applications.image_folders import discards_files, is_temporary, list_unkept, parse_folders
-from sloth.applications.marker import find_marker_data, name_marker, read_configuration, read_deployed
+from sloth.applications.image_folders import discards_files, is_temporary, list_unpersisted_volumes, parse_volume_paths
+from sloth.applications.marker import find_marker_data, get_marker_name, read_configuration, read_deployed_image
 from sloth.applications.pods import (
-    drops_raw,
-    find_web,
+    drops_net_raw,
+    find_web_deployment,
     get_container,
     has_second_pod,
+    list_application_objects,
     list_live_pods,
-    list_own,
-    list_running,
+    list_running_deployments,
     replaces_pods,
 )
 from sloth.applications.postgres import CLUSTERS, is_replicated
-from sloth.applications.pull import inspect_image, name_public_busybox
+from sloth.applications.pull import get_public_busybox_image, inspect_image
 from sloth.catalogue.guard import list_losses
-from sloth.catalogue.placement import look_up, name_of
+from sloth.catalogue.placement import fetch_live_objects, name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube.applying.plan import Change
@@ -36,9 +36,9 @@ from sloth.kube.applying.proposal import Proposal
 from sloth.kube.threads import together
 from sloth.model.addon_plan import AddonLoss, Needs
 from sloth.model.addon_settings import ServiceWait
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.model.limits import stretched
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -68,24 +68,24 @@ def list_deploy_losses(
     """List the losses that a deploy causes.
 
     `stops`: all pods stop first. `is_new_build`: the pods are replaced, although the proposal cannot show it yet.
-    `inspects_later`: the deploy calls `inspect_running`, and then lists its losses again.
+    `inspects_later`: the deploy calls `inspect_running_image`, and then lists its losses again.
     """
-    running = list_running(proposal)
-    losses = [loss for change in proposal.changes for loss in _find_removed(change)]
+    running = list_running_deployments(proposal)
+    losses = [loss for change in proposal.changes for loss in _list_availability_losses(change)]
     if stops and any(change.entry.name == app.name for change in running):
         text = "it is down during the deploy: its pods stop first, because `volume` is not `shared`"
         losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=app.name, text=text))
     for change in running:
         if change.live and change.live["spec"]["replicas"] == 1 and has_second_pod(change.object):
             text = "it gets a second pod; write `replicas: 1` if it keeps sessions in memory or runs its own scheduler"
-            losses.append(_describe(change, text))
-        if change.live and change.object and drops_raw(change.live) != drops_raw(change.object):
-            verb = "regain" if drops_raw(change.live) else "drop"
+            losses.append(_build_loss(change, text))
+        if change.live and change.object and drops_net_raw(change.live) != drops_net_raw(change.object):
+            verb = "regain" if drops_net_raw(change.live) else "drop"
             text = f"the pods of {change.entry.name} are replaced, because they {verb} the capability NET_RAW"
             losses.append(AddonLoss(kind="Deployment", namespace=app.namespace, name=change.entry.name, text=text))
     guarded = [change for change in running if not discards_files(change.object or change.live or {})]
     replaced = [change.live for change in guarded if change.live and (stops or is_new_build or replaces_pods(change))]
-    return [*losses, *_list_unkept_files(replaced, client, inspects_later)]
+    return [*losses, *_list_file_losses(replaced, client, inspects_later)]
 
 
 def list_object_losses(app: Application, proposal: Proposal, client: Client) -> list[AddonLoss]:
@@ -98,55 +98,55 @@ def list_object_losses(app: Application, proposal: Proposal, client: Client) -> 
         was_stopped = change.live and change.entry.kind == "Deployment" and not change.live["spec"]["replicas"]
         for loss in change.losses:
             is_own_writer = (loss.code, loss.name) == ("writer", f"{app.name}-data") and (app.is_volume_shared or was_stopped)
-            if is_own_writer or (loss.kind, loss.name) == ("ConfigMap", name_marker(app.name)):
+            if is_own_writer or (loss.kind, loss.name) == ("ConfigMap", get_marker_name(app.name)):
                 accepted.add(loss.text)
     return [loss for loss in list_losses(proposal, client) if loss.text not in accepted]
 
 
-def _find_removed(change: Change) -> Iterator[AddonLoss]:
+def _list_availability_losses(change: Change) -> Iterator[AddonLoss]:
     if change.live and change.entry.kind == "Ingress":
         for address in sorted(list_addresses(change.live) - list_addresses(change.object or {})):
-            yield _describe(change, f"https://{address} is no longer served")
+            yield _build_loss(change, f"https://{address} is no longer served")
     elif change.entry.kind == "StatefulSet" and change.live and change.object:
         if is_replicated(change.live) != is_replicated(change.object):
             where = "its replicas" if is_replicated(change.object) else "a single server, and the replicas are then deleted"
             text = f"the database {change.entry.name} is down while its data is copied to {where}"
-            yield _describe(change, f"{text}; the pods that use it restart, because its URL gets another user")
+            yield _build_loss(change, f"{text}; the pods that use it restart, because its URL gets another user")
     elif change.entry.kind == "StatefulSet" and change.action == "delete" and is_replicated(change.live or {}):
         text = f"the database {change.entry.name} is no longer backed up; its servers keep running with their data"
-        yield _describe(
+        yield _build_loss(
             change, f"{text}. To delete them: sloth kube delete {CLUSTERS} {change.entry.name} -n {change.entry.namespace}"
         )
     elif change.entry.kind == "StatefulSet" and change.action == "delete":
-        yield _describe(change, f"the database server {change.entry.name} is deleted; its PVC is kept")
+        yield _build_loss(change, f"the database server {change.entry.name} is deleted; its PVC is kept")
     elif change.entry.kind == "NetworkPolicy" and change.action == "delete":
-        yield _describe(change, f"{change.entry.name} is no longer isolated")
+        yield _build_loss(change, f"{change.entry.name} is no longer isolated")
 
 
-def _describe(change: Change, text: str) -> AddonLoss:
+def _build_loss(change: Change, text: str) -> AddonLoss:
     return AddonLoss(kind=change.entry.kind, namespace=change.entry.namespace, name=change.entry.name, text=text)
 
 
-def report_unkept_folders(name: str, objects: Sequence[Object], say: Say) -> None:
+def report_unpersisted_volumes(name: str, objects: Sequence[Object], say: Say) -> None:
     """Warn about the VOLUMEs of a deployed version that the PVC does not store."""
-    web, deployed = find_web(name, objects), read_deployed(find_marker_data(name, objects))
-    if web and deployed and (unkept := list_unkept(web, deployed[1].folders or ())):
+    web, deployed = find_web_deployment(name, objects), read_deployed_image(find_marker_data(name, objects))
+    if web and deployed and (unkept := list_unpersisted_volumes(web, deployed[1].folders or ())):
         say(
             f"{name}: its image keeps data in {', '.join(unkept)}, which every restart discards. `sloth up` keeps that data "
             "if the cluster has a default StorageClass, and the site has one replica or a `shared` volume"
         )
 
 
-def list_live_losses(app: Application, client: Client, *, inspects_later: bool = False) -> list[AddonLoss]:
+def list_restart_losses(app: Application, client: Client, *, inspects_later: bool = False) -> list[AddonLoss]:
     """List the files that are deleted when all pods of the application are replaced. Raises ApiError."""
-    guarded = [item for item in list_own(app, client, "deployments") if not discards_files(item)]
-    return _list_unkept_files(guarded, client, inspects_later)
+    guarded = [item for item in list_application_objects(app, client, "deployments") if not discards_files(item)]
+    return _list_file_losses(guarded, client, inspects_later)
 
 
 def refuse_lossy_restart(app: Application, client: Client) -> None:
     """Refuse a restart that would delete files which no volume keeps. Raises KubernetesError."""
-    inspect_running(app.name, app.namespace, client)
-    if losses := [loss for loss in list_live_losses(app, client) if loss.needs]:
+    inspect_running_image(app.name, app.namespace, client)
+    if losses := [loss for loss in list_restart_losses(app, client) if loss.needs]:
         discard = f"sloth kube rollout restart deployment/{losses[0].name} -n {app.namespace}"
         raise KubernetesError(
             "addons/data-loss",
@@ -156,17 +156,17 @@ def refuse_lossy_restart(app: Application, client: Client) -> None:
         )
 
 
-def _list_unkept_files(deployments: Sequence[Object], client: Client, inspects_later: bool) -> list[AddonLoss]:
+def _list_file_losses(deployments: Sequence[Object], client: Client, inspects_later: bool) -> list[AddonLoss]:
     """Return a loss for each directory whose files are deleted when the pods of these Deployments are replaced."""
-    searches = [partial(_list_unkept, item, client, inspects_later) for item in deployments]
+    searches = [partial(_list_deployment_file_losses, item, client, inspects_later) for item in deployments]
     return [loss for losses in together(searches) for loss in losses]
 
 
-def _list_unkept(deployment: Object, client: Client, inspects_later: bool) -> list[AddonLoss]:
+def _list_deployment_file_losses(deployment: Object, client: Client, inspects_later: bool) -> list[AddonLoss]:
     name, namespace = name_of(deployment), deployment["metadata"]["namespace"]
     losses = []
     skips_unknown = inspects_later or discards_files(deployment)  # an image is not inspected while its files are discarded
-    for folder, is_written in find_unkept_folders(deployment, client).items():
+    for folder, is_written in find_unpersisted_volumes(deployment, client).items():
         needs: Needs = "" if is_temporary(folder) else "lose-volumes"
         if is_written:
             text = f"the files that {name} has written to {folder} are lost: no volume has kept that folder"
@@ -181,12 +181,12 @@ def _list_unkept(deployment: Object, client: Client, inspects_later: bool) -> li
     return losses
 
 
-def find_unkept_folders(deployment: Object, client: Client) -> Written:
+def find_unpersisted_volumes(deployment: Object, client: Client) -> Written:
     """Map each VOLUME of the image that no PVC stores to whether a running pod has written files there."""
     found: Written = {}
     for pod in list_live_pods(deployment, client, phase="Running"):
-        listed = search_pod(pod, client)
-        for folder, is_written in (_assume_written(pod, client) if listed is None else listed).items():
+        listed = inspect_pod_volumes(pod, client)
+        for folder, is_written in (_guess_unpersisted_volumes(pod, client) if listed is None else listed).items():
             if is_written or found.get(folder, False) is False:
                 found[folder] = is_written
         if listed == {}:  # its other pods have the same image
@@ -194,18 +194,18 @@ def find_unkept_folders(deployment: Object, client: Client) -> Written:
     return dict(sorted(found.items()))
 
 
-def search_pod(pod: Object, client: Client) -> Written | None:
+def inspect_pod_volumes(pod: Object, client: Client) -> Written | None:
     """Map the pod's unpersisted VOLUMEs to whether they have new files, or return None if no shell runs in the pod.
 
     A shell is needed because Kubernetes does not report an image's volumes.
     """
     namespace, container = pod["metadata"]["namespace"], get_container(_as_workload(pod))["name"]
     timed = client.with_timeout(stretched(_SECONDS))
-    with suppress(KubernetesError, ConnectError), marking_probes():
+    with suppress(KubernetesError, ConnectError), mark_as_probes():
         done = timed.exec(name_of(pod), ["sh", "-c", _LIST_UNKEPT], namespace, container=container)
         lines = re.findall(r"^(written|unknown|) (/.*)$", done.stdout.decode(errors="replace"), re.MULTILINE)
         if not done.code:
-            return {printable(target.replace("\\040", " ")): _STATES[state] for state, target in lines}
+            return {make_printable(target.replace("\\040", " ")): _STATES[state] for state, target in lines}
     return None
 
 
@@ -213,7 +213,7 @@ def _as_workload(pod: Object) -> Object:
     return {"metadata": pod["metadata"], "spec": {"template": pod}}
 
 
-def _assume_written(pod: Object, client: Client) -> Written:
+def _guess_unpersisted_volumes(pod: Object, client: Client) -> Written:
     """Return the VOLUMEs that may hold unsaved files in a pod that cannot be inspected.
 
     A container that has ended has already lost its files.
@@ -223,63 +223,65 @@ def _assume_written(pod: Object, client: Client) -> Written:
     if "deletionTimestamp" in meta or "running" not in status.get("state", {}):
         return {}
     marker = _find_marker(meta["labels"].get(PART_OF, ""), meta["namespace"], client)
-    declared = _read_declared(marker) if marker["data"] or status.get("ready") else ()  # a failed first deploy has not served
-    return dict.fromkeys([_ANY_FOLDER] if declared is None else list_unkept(workload, declared))
+    declared = (
+        _read_declared_volumes(marker) if marker["data"] or status.get("ready") else ()
+    )  # a failed first deploy has not served
+    return dict.fromkeys([_ANY_FOLDER] if declared is None else list_unpersisted_volumes(workload, declared))
 
 
 def _find_marker(name: str, namespace: str, client: Client) -> Object:
-    (marker,) = client.look_up([(client.resource("configmaps"), namespace, name_marker(name))])
+    (marker,) = client.look_up([(client.resource("configmaps"), namespace, get_marker_name(name))])
     return {"metadata": {}, "data": {}, **(marker or {})}
 
 
-def _read_declared(marker: Object) -> tuple[str, ...] | None:
+def _read_declared_volumes(marker: Object) -> tuple[str, ...] | None:
     """Return the VOLUMEs of the image that runs, or None if they are unknown."""
-    deployed = read_deployed(marker["data"])
+    deployed = read_deployed_image(marker["data"])
     if deployed and deployed[1].folders is not None:
         return deployed[1].folders
     image_id, *folders = (marker["metadata"].get("annotations") or {}).get(_INSPECTED, "-").split(" ")
-    return parse_folders(folders) if image_id == marker["data"].get("imageID", "") else None
+    return parse_volume_paths(folders) if image_id == marker["data"].get("imageID", "") else None
 
 
-def inspect_running(name: str, namespace: str, client: Client, wait: ServiceWait | None = None) -> None:
+def inspect_running_image(name: str, namespace: str, client: Client, wait: ServiceWait | None = None) -> None:
     """Find and store the VOLUMEs of the running image, if the marker lacks them and no shell responds in the pods.
 
     The result is an annotation, because a change of the marker's data would be a new version. `wait` names the nodes' BusyBox.
     If the inspection fails, the VOLUMEs stay unknown, and the guards assume that the pods have files there.
     """
     marker = _find_marker(name, namespace, client)
-    if not marker["data"] or _read_declared(marker) is not None:  # without a marker, the result could not be stored
+    if not marker["data"] or _read_declared_volumes(marker) is not None:  # without a marker, the result could not be stored
         return
     configuration = read_configuration(marker["data"])
     app = Application(name=name, namespace=namespace, timeout=configuration.application.timeout if configuration else 0.0)
-    web = find_web(name, list_own(app, client, "deployments"))
+    web = find_web_deployment(name, list_application_objects(app, client, "deployments"))
     pods = list_live_pods(web, client, phase="Running") if web and not discards_files(web) else []
-    if not (web and pods) or all(search_pod(pod, client) is not None for pod in pods):
+    if not (web and pods) or all(inspect_pod_volumes(pod, client) is not None for pod in pods):
         return
     wait = wait or (configuration.wait if configuration else None)
-    busybox, failures = wait.image if wait else name_public_busybox(), Failures(app, client, False)
+    busybox, failures = wait.image if wait else get_public_busybox_image(), Failures(app, client, False)
     with suppress(KubernetesError):
         folders = inspect_image(web, busybox, failures, lambda _: None, node=pods[0]["spec"]["nodeName"])
         if folders is not None:
             note = {_INSPECTED: " ".join([marker["data"].get("imageID", ""), *folders])}
-            client.patch("configmaps", name_marker(name), {"metadata": {"annotations": note}}, namespace)
+            client.patch("configmaps", get_marker_name(name), {"metadata": {"annotations": note}}, namespace)
 
 
-def list_newly_unkept(web: Object, declared: Sequence[str], client: Client) -> list[str]:
+def list_newly_unpersisted(web: Object, declared: Sequence[str], client: Client) -> list[str]:
     """Return the new version's VOLUMEs that no PVC stores, except those that the running version already discards."""
-    unkept = list_unkept(web, declared)
-    (live,) = look_up([web], client) if unkept else (None,)
+    unkept = list_unpersisted_volumes(web, declared)
+    (live,) = fetch_live_objects([web], client) if unkept else (None,)
     if live is None:
         return unkept
     marker = _find_marker(name_of(web), web["metadata"]["namespace"], client)
-    before = _read_declared(marker) if marker["data"] else ()
+    before = _read_declared_volumes(marker) if marker["data"] else ()
     if before is None:  # sloth 0.5.0 has deployed it, and a pipeline must not stop on a guess
-        searches = (search_pod(pod, client) for pod in list_live_pods(live, client, phase="Running"))
+        searches = (inspect_pod_volumes(pod, client) for pod in list_live_pods(live, client, phase="Running"))
         before = next((tuple(found) for found in searches if found is not None), tuple(declared))
-    return sorted(set(unkept) - set(list_unkept(live, before)))
+    return sorted(set(unkept) - set(list_unpersisted_volumes(live, before)))
 
 
-def list_endangered_pods(pods: Sequence[Object], client: Client, *, inspects: bool = True) -> list[tuple[Object, str]]:
+def list_pods_losing_files(pods: Sequence[Object], client: Client, *, inspects: bool = True) -> list[tuple[Object, str]]:
     """Return the applications' pods whose eviction would delete files, each with the reason. Raises SlothError.
 
     `inspects` allows a Job, which a dry run must not start.
@@ -289,15 +291,15 @@ def list_endangered_pods(pods: Sequence[Object], client: Client, *, inspects: bo
         labels, namespace = pod["metadata"].get("labels") or {}, pod["metadata"]["namespace"]
         name, is_running = labels.get(PART_OF, ""), (pod.get("status") or {}).get("phase") == "Running"
         is_process = labels.get(COMPONENT, "").partition("-")[0] in ("web", "worker")
-        if not (is_running and is_process and select_pods(name).items() <= labels.items()):
+        if not (is_running and is_process and build_pod_selector(name).items() <= labels.items()):
             continue
         (web,) = client.look_up([(client.resource("deployments"), namespace, name)])
         if web is None or discards_files(web) or "deletionTimestamp" in pod["metadata"]:
             continue
-        listed = search_pod(pod, client)
+        listed = inspect_pod_volumes(pod, client)
         if listed is None and inspects:
-            inspect_running(name, namespace, client)
-        written = _assume_written(pod, client) if listed is None else listed
+            inspect_running_image(name, namespace, client)
+        written = _guess_unpersisted_volumes(pod, client) if listed is None else listed
         if not inspects:
             written.pop(_ANY_FOLDER, None)
         if folders := [folder for folder, state in written.items() if state is not False and not is_temporary(folder)]:

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from sloth.applications.application import Application
-from sloth.applications.build import Build, with_build, with_image
-from sloth.applications.image_folders import parse_folders
-from sloth.applications.pods import find_web, get_container
-from sloth.applications.service_wait import with_wait
-from sloth.catalogue.placement import identify
-from sloth.catalogue.render import LABEL, MARKER_SUFFIX, labelled
+from sloth.applications.build import Build, pin_image_build, with_image
+from sloth.applications.image_folders import parse_volume_paths
+from sloth.applications.pods import find_web_deployment, get_container
+from sloth.applications.service_wait import with_service_wait
+from sloth.catalogue.placement import get_object_identity
+from sloth.catalogue.render import LABEL, MARKER_SUFFIX, with_addon_labels
 from sloth.catalogue.source import Object
 from sloth.files.prepared_types import prepare
 from sloth.model.addon_settings import ServiceWait
@@ -58,31 +58,31 @@ class Configuration:
     def render(self, image: str, build: Build) -> list[Object]:
         """Return the workloads, the migration and the marker for a build."""
         workloads = with_image(self.workloads, image)
-        web = find_web(self.application.name, workloads)
+        web = find_web_deployment(self.application.name, workloads)
         image = get_container(web)["image"] if web else image  # a patch may set another image
-        data = self.derive_digests(image, build) | describe_build(image, build) | {CONFIGURATION: self.encode()}
-        workloads = with_wait(with_build(workloads, image, build, self.wait), self.application.name, self.wait)
+        data = self.derive_digests(image, build) | encode_build(image, build) | {CONFIGURATION: self.encode()}
+        workloads = with_service_wait(pin_image_build(workloads, image, build, self.wait), self.application.name, self.wait)
         return [*workloads, render_marker(self.application, data)]
 
 
-def name_marker(name: str) -> str:
+def get_marker_name(name: str) -> str:
     return name + MARKER_SUFFIX
 
 
 def render_marker(app: Application, data: Mapping[str, str]) -> Object:
-    meta = {"name": name_marker(app.name), "namespace": app.namespace}
-    return labelled({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": dict(data)}, app.name)
+    meta = {"name": get_marker_name(app.name), "namespace": app.namespace}
+    return with_addon_labels({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": dict(data)}, app.name)
 
 
 def read_marker(app: Application, client: Client) -> dict[str, str]:
     """Return the data of the marker in the cluster, which is empty before the first complete deploy. Raises ApiError."""
-    (marker,) = client.look_up([(client.resource("configmaps"), app.namespace, name_marker(app.name))])
+    (marker,) = client.look_up([(client.resource("configmaps"), app.namespace, get_marker_name(app.name))])
     return dict((marker or {}).get("data") or {})
 
 
 def is_marker(name: str, item: Object) -> bool:
     """Return whether the object is the marker of the application with this name."""
-    return (item["kind"], item["metadata"]["name"]) == ("ConfigMap", name_marker(name))
+    return (item["kind"], item["metadata"]["name"]) == ("ConfigMap", get_marker_name(name))
 
 
 def find_marker_data(name: str, objects: Sequence[Object]) -> dict[str, str]:
@@ -103,21 +103,21 @@ def read_configuration(data: Mapping[str, str]) -> Configuration | None:
         return None
 
 
-def describe_build(image: str, build: Build) -> dict[str, str]:
-    """Return the keys from which `read_deployed` reads the build."""
+def encode_build(image: str, build: Build) -> dict[str, str]:
+    """Return the keys from which `read_deployed_image` reads the build."""
     folders = {} if build.folders is None else {"volumes": " ".join(build.folders)}
     return {"image": image, "imageID": build.image_id, "shell": str(build.has_shell).lower(), **folders}
 
 
-def read_deployed(data: Mapping[str, str]) -> tuple[str, Build] | None:
+def read_deployed_image(data: Mapping[str, str]) -> tuple[str, Build] | None:
     """Return the image and build of a marker, if they are well-formed. Members of the namespace can edit these keys."""
     image, image_id = data.get("image", ""), data.get("imageID", "")
     is_valid = is_image_reference(image) and _IMAGE_ID.fullmatch(image_id)
-    folders = parse_folders(data["volumes"].split()) if "volumes" in data else None
+    folders = parse_volume_paths(data["volumes"].split()) if "volumes" in data else None
     return (image, Build(image_id, data.get("shell") == "true", folders)) if is_valid else None
 
 
-def convert_marker(data: Mapping[str, str], live_web: Object | None, digests: Mapping[str, str]) -> dict[str, str]:
+def convert_legacy_marker(data: Mapping[str, str], live_web: Object | None, digests: Mapping[str, str]) -> dict[str, str]:
     """Complete a marker of sloth 0.3, which has only the digest of the objects, so that its pods and database stay as they are.
 
     `digests` are those of the wanted objects without a build, which that release did not record.
@@ -125,23 +125,23 @@ def convert_marker(data: Mapping[str, str], live_web: Object | None, digests: Ma
     if not data or "image" in data or live_web is None:
         return dict(data)
     known = digests if digests[DIGEST] == data.get(DIGEST) else {}
-    return {**known, **data, **describe_build(get_container(live_web)["image"], Build())}
+    return {**known, **data, **encode_build(get_container(live_web)["image"], Build())}
 
 
 def read_build(data: Mapping[str, str], image: str) -> Build | None:
     """Return the deployed build of `image`, or None if the marker does not record that image."""
-    deployed = read_deployed(data)
+    deployed = read_deployed_image(data)
     return deployed[1] if deployed and deployed[0] == image else None
 
 
-def with_deployed(name: str, objects: Sequence[Object], deployed: tuple[str, Build] | None) -> list[Object]:
+def with_deployed_build(name: str, objects: Sequence[Object], deployed: tuple[str, Build] | None) -> list[Object]:
     """Return the objects of a stored revision with another build. A revision of an earlier release keeps its own build."""
     data = find_marker_data(name, objects)
     configuration = read_configuration(data)
-    if not (configuration and deployed) or deployed == read_deployed(data):
+    if not (configuration and deployed) or deployed == read_deployed_image(data):
         return list(objects)
-    rendered = {identify(item): item for item in configuration.render(*deployed)}
-    return [rendered.get(identify(item), item) for item in objects]
+    rendered = {get_object_identity(item): item for item in configuration.render(*deployed)}
+    return [rendered.get(get_object_identity(item), item) for item in objects]
 
 
 def find_applications(client: Client, namespace: str) -> list[Application]:
@@ -150,7 +150,7 @@ def find_applications(client: Client, namespace: str) -> list[Application]:
     for item in client.list("configmaps", namespace, labels=LABEL):
         name, data = item["metadata"]["labels"][LABEL], item.get("data") or {}
         if is_marker(name, {**item, "kind": "ConfigMap"}) and (configuration := read_configuration(data)):
-            deployed = read_deployed(data)
+            deployed = read_deployed_image(data)
             # The name and the namespace come from the object, so that an edited revision cannot point to another application.
             app = replace(configuration.application, name=name, namespace=namespace)
             found.append(replace(app, image=deployed[0]) if deployed else app)

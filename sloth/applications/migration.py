@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.rollout import STUCK_SECONDS, examine_pod
-from sloth.catalogue.placement import look_up
+from sloth.applications.rollout import STUCK_SECONDS, diagnose_pod
+from sloth.catalogue.placement import fetch_live_objects
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError
 from sloth.kube.faults import ApiError
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import together
 from sloth.model.autoscaling import forbid_eviction
@@ -27,7 +27,7 @@ _CREATION = "sloth.dev/creation"  # a random annotation, by which a process reco
 
 
 @dataclass(frozen=True)
-class Migrator:
+class JobRunner:
     """Runs a Job, such as a migration, and waits for its end. `explain` builds the error from a summary and the Job's pods."""
 
     client: Client
@@ -39,10 +39,10 @@ class Migrator:
 
     def is_running(self, live: Object) -> bool:
         # A pod on a node may run before its status says so.
-        pods = () if _read_end(live) else self.list_pods(live)
-        return any(pod["spec"].get("nodeName") and not examine_pod("", pod).stuck for pod in pods)
+        pods = () if _read_job_outcome(live) else self.list_pods(live)
+        return any(pod["spec"].get("nodeName") and not diagnose_pod("", pod).stuck for pod in pods)
 
-    def await_earlier(self, live: Object) -> Object:
+    def await_earlier_job(self, live: Object) -> Object:
         """Wait until an earlier deploy's Job can be deleted, and return the Job. A Job that has started is never stopped.
 
         Raises SlothError.
@@ -62,7 +62,7 @@ class Migrator:
         try:
             return self.client.create({**job, "metadata": meta})
         except ApiError as error:
-            live = look_up([job], self.client)[0] if error.status == 409 else None
+            live = fetch_live_objects([job], self.client)[0] if error.status == 409 else None
             if live and mark.items() <= live["metadata"].get("annotations", {}).items():
                 return live
             raise
@@ -73,7 +73,7 @@ class Migrator:
         # The annotation is added here, because a changed template would count as a new migration.
         job = {**job, "spec": {**job["spec"], "template": forbid_eviction(job["spec"]["template"])}}
         ended = self.await_end(self.create(job))
-        if _read_end(ended) != "Complete":
+        if _read_job_outcome(ended) != "Complete":
             raise self.explain("the migration failed", self.list_pods(ended))
 
     def list_pods(self, job: Object) -> Sequence[Object]:
@@ -82,17 +82,17 @@ class Migrator:
 
     def await_end(self, job: Object, *, container: str = "") -> Object:
         """Wait until the Job, or its container named `container`, has ended, and return the Job. Raises SlothError."""
-        reads: list[Callable[[], Sequence[Any]]] = [partial(look_up, [job], self.client), partial(self.list_pods, job)]
+        reads: list[Callable[[], Sequence[Any]]] = [partial(fetch_live_objects, [job], self.client), partial(self.list_pods, job)]
         start = unstuck = time.monotonic() - count_outage_seconds()
         while True:
             found, pods = together(reads)
             live: Object | None = found[0]
             if not live or live["metadata"]["uid"] != job["metadata"]["uid"]:
                 raise self.explain(f"{self.title} was deleted, or replaced by another deploy", pods)
-            if _read_end(live) or any(_has_ended(pod, container) for pod in pods):
+            if _read_job_outcome(live) or any(_has_ended(pod, container) for pod in pods):
                 return live
             now = time.monotonic() - count_outage_seconds()
-            if not any(examine_pod("", pod).stuck for pod in pods):
+            if not any(diagnose_pod("", pod).stuck for pod in pods):
                 unstuck = now
             if now - unstuck > STUCK_SECONDS:
                 raise self.explain(f"{self.title} {self.stuck}", pods)
@@ -119,5 +119,5 @@ def _has_ended(pod: Object, container: str) -> bool:
     return any(state.get("imageID") and "terminated" in state["state"] for state in states)
 
 
-def _read_end(job: Object) -> str:
-    return next((end for end in ("Complete", "Failed") if conditions(job).get(end, {}).get("status") == "True"), "")
+def _read_job_outcome(job: Object) -> str:
+    return next((end for end in ("Complete", "Failed") if index_conditions(job).get(end, {}).get("status") == "True"), "")

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from sloth.applications.credentials import rejects_privileged_pods
-from sloth.catalogue.admission import STAND_IN
-from sloth.catalogue.namespaces import bare_namespace
-from sloth.catalogue.placement import look_up, name_of
+from sloth.catalogue.admission import FALLBACK_NAMESPACE
+from sloth.catalogue.namespaces import build_namespace_object
+from sloth.catalogue.placement import fetch_live_objects, name_of
 from sloth.catalogue.source import Object
-from sloth.kube.pod_security import ENFORCE, list_host_access, pod_of
+from sloth.kube.pod_security import ENFORCE, get_pod_template, list_host_access
 from sloth.model.addon_plan import ObjectChange
 from sloth.model.spec import AddonSpec
 from sloth.model.tenant import TENANT_LABEL
@@ -44,10 +44,10 @@ class LevelChange:
             client.patch("namespaces", self.namespace, _render_patch(self.after))
 
 
-def plan_level(entry: AddonSpec, objects: Sequence[Object], client: Client) -> LevelChange:
+def plan_security_level(entry: AddonSpec, objects: Sequence[Object], client: Client) -> LevelChange:
     """Return the change of the Pod Security level that the entry's namespace needs. A level that others have chosen is kept."""
     name = entry.namespace
-    (live,) = look_up([bare_namespace(name)], client)
+    (live,) = fetch_live_objects([build_namespace_object(name)], client)
     labels, annotations = ((live or {}).get("metadata", {}).get(key) or {} for key in ("labels", "annotations"))
     level = labels.get(ENFORCE, "")
     if not entry.is_isolated:
@@ -58,11 +58,13 @@ def plan_level(entry: AddonSpec, objects: Sequence[Object], client: Client) -> L
         return LevelChange(name, obstacle="its label allows privileged pods" if level == "privileged" else "")
     if name.startswith("kube-"):
         return LevelChange(name, obstacle="it belongs to the cluster itself")
-    if rejects_privileged_pods(name if live else STAND_IN, client):  # the cluster's default level may be stricter
+    if rejects_privileged_pods(name if live else FALLBACK_NAMESPACE, client):  # the cluster's default level may be stricter
         return LevelChange(name)
     # A scheduled or stopped workload has no pod about which the API server could warn.
     workloads = [*objects, *(item for kind in _WORKLOADS if live for item in client.list(kind, name))]
-    obstacles = sorted({f"{name_of(item)} needs {need}" for item in workloads for need in list_host_access(pod_of(item))})
+    obstacles = sorted(
+        {f"{name_of(item)} needs {need}" for item in workloads for need in list_host_access(get_pod_template(item))}
+    )
     if live:  # the API server warns of each pod that the level would reject
         client.with_warnings(obstacles.append).patch("namespaces", name, _render_patch(_BASELINE), dry_run=True)
     return LevelChange(name, obstacle="; ".join(obstacles)) if obstacles else LevelChange(name, after=_BASELINE)

@@ -18,26 +18,26 @@ _INGRESS_PODS = (
 )
 
 
-def select_namespace(namespace: str, labels: Mapping[str, str] | None = None) -> Object:
+def build_namespace_peer(namespace: str, labels: Mapping[str, str] | None = None) -> Object:
     """Return the peer for the pods of a namespace. A peer always names the namespace, because anybody can label a pod."""
     pods = {"podSelector": {"matchLabels": dict(labels)}} if labels else {}
     return {"namespaceSelector": {"matchLabels": {_NAME: namespace}}, **pods}
 
 
-def select_prometheus() -> Object:
+def build_prometheus_peer() -> Object:
     """Return the peer for the Prometheus of the addon `monitoring`."""
-    return select_namespace("monitoring", {"app": "prometheus"})
+    return build_namespace_peer("monitoring", {"app": "prometheus"})
 
 
-def select_ingress_controllers() -> list[Object]:
+def build_ingress_peers() -> list[Object]:
     """Return the peers for the ingress controllers that sloth or the distribution installs."""
     return [
-        {**select_namespace(name), "podSelector": {"matchExpressions": [{"key": label, "operator": "In", "values": values}]}}
+        {**build_namespace_peer(name), "podSelector": {"matchExpressions": [{"key": label, "operator": "In", "values": values}]}}
         for name, label, values in _INGRESS_PODS
     ]
 
 
-def allow_only(labels: Mapping[str, str], rules: Sequence[Object]) -> Object:
+def build_allowlist_spec(labels: Mapping[str, str], rules: Sequence[Object]) -> Object:
     """Return the spec of a NetworkPolicy under which the pods with these labels accept only what the rules allow."""
     return {"podSelector": {"matchLabels": dict(labels)}, "policyTypes": ["Ingress"], "ingress": list(rules)}
 
@@ -49,9 +49,9 @@ def render_policy(
 
     `allowed` lists the namespaces and CIDRs from the entry's value, whose path is `value`.
     """
-    sources = [{"podSelector": {}}, *peers, select_prometheus(), *map(_select_source, allowed)]
+    sources = [{"podSelector": {}}, *peers, build_prometheus_peer(), *map(_build_source_peer, allowed)]
     meta = {"name": name, "namespace": namespace, "labels": dict(labels), "annotations": {ALLOW_WITH: value}}
-    spec = allow_only(labels, [{"from": sources}])
+    spec = build_allowlist_spec(labels, [{"from": sources}])
     return {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": meta, "spec": spec}
 
 
@@ -63,12 +63,12 @@ def denies_egress(policy: Object) -> bool:
     )
 
 
-def is_own_policy(item: Object) -> bool:
+def is_isolation_policy(item: Object) -> bool:
     """Return whether the object is the policy of an isolated entry."""
     return item["kind"] == "NetworkPolicy" and ALLOW_WITH in (item["metadata"].get("annotations") or {})
 
 
-def read_callers(policy: Object | None) -> set[str]:
+def read_caller_namespaces(policy: Object | None) -> set[str]:
     """Return the namespaces that a policy allows because their entries in the spec refer to the isolated Service."""
     annotations = (policy["metadata"].get("annotations") or {}) if policy else {}
     return set(annotations.get(_CALLERS, "").split())
@@ -76,10 +76,10 @@ def read_callers(policy: Object | None) -> set[str]:
 
 def with_callers(policy: Object, callers: Collection[str]) -> Object:
     """Return the policy with these callers in place of its present callers."""
-    rules = [rule for rule in policy["spec"].get("ingress", ()) if rule != _allow_namespaces(read_callers(policy))]
+    rules = [rule for rule in policy["spec"].get("ingress", ()) if rule != _build_namespaces_rule(read_caller_namespaces(policy))]
     annotations = {key: value for key, value in policy["metadata"]["annotations"].items() if key != _CALLERS}
     if callers:  # a rule without sources would allow everybody
-        rules.append(_allow_namespaces(callers))
+        rules.append(_build_namespaces_rule(callers))
         annotations[_CALLERS] = " ".join(sorted(callers))
     return {
         **policy,
@@ -95,9 +95,9 @@ def list_allowed_namespaces(policy: Object) -> set[str]:
     return {name for selector in selectors if (name := selector.get("matchLabels", {}).get(_NAME))}
 
 
-def _allow_namespaces(names: Collection[str]) -> Object:
-    return {"from": [select_namespace(name) for name in sorted(names)]}
+def _build_namespaces_rule(names: Collection[str]) -> Object:
+    return {"from": [build_namespace_peer(name) for name in sorted(names)]}
 
 
-def _select_source(source: str) -> Object:
-    return {"ipBlock": {"cidr": str(ip_network(source, strict=False))}} if "/" in source else select_namespace(source)
+def _build_source_peer(source: str) -> Object:
+    return {"ipBlock": {"cidr": str(ip_network(source, strict=False))}} if "/" in source else build_namespace_peer(source)

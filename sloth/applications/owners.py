@@ -14,12 +14,12 @@ from importlib.resources import files
 from typing import TYPE_CHECKING
 
 from sloth.applications.domain import list_hosts
-from sloth.applications.marker import name_marker
-from sloth.catalogue.apply_set import PREFIX, SPACE
+from sloth.applications.marker import get_marker_name
+from sloth.catalogue.apply_set import PREFIX, SET_NAMESPACE
 from sloth.catalogue.render import render_file
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.applying.history import public_objects
+from sloth.kube.applying.history import read_public_objects
 from sloth.kube.applying.inventory import members
 from sloth.kube.applying.plan import ApplySet, Change
 from sloth.kube.resource import Resource
@@ -59,7 +59,7 @@ def read_assignments(client: Client) -> Assignments:
     """Read the domains of all applications and tenants. An application takes precedence over a tenant's list."""
     tenants = [item["metadata"] for item in client.list("namespaces", labels=TENANT_LABEL)]
     lists = {meta["name"]: listed for meta in tenants if (listed := read_tenant_domains(meta)) is not None}
-    sites = _read_sites(client)
+    sites = _read_applied_ingresses(client)
     domains: dict[str, list[str]] = {}
     for ingress in sites:
         for host in list_hosts(ingress):
@@ -77,22 +77,22 @@ def read_tenant_domains(metadata: Object) -> list[str] | None:
     return None if listed is None else listed.replace(",", " ").split()
 
 
-def _read_sites(client: Client) -> list[Object]:
+def _read_applied_ingresses(client: Client) -> list[Object]:
     """Return the applications' Ingresses as sloth applied them last. Members of a namespace can edit the live Ingresses."""
     reads = []
-    for inventory in client.list("configmaps", SPACE, labels="applyset.kubernetes.io/id"):
+    for inventory in client.list("configmaps", SET_NAMESPACE, labels="applyset.kubernetes.io/id"):
         name = inventory["metadata"]["name"]
         entries = members(inventory)
-        is_application = any(entry.name == name_marker(name.removeprefix(PREFIX)) for entry in entries)
+        is_application = any(entry.name == get_marker_name(name.removeprefix(PREFIX)) for entry in entries)
         if name.startswith(PREFIX) and is_application and any(entry.kind == "Ingress" for entry in entries):
             reads.append(partial(_read_last_revision, name, client))
     return [item for objects in together(reads) for item in objects if item["kind"] == "Ingress"]
 
 
 def _read_last_revision(set_name: str, client: Client) -> list[Object]:
-    for revision in client.manifests.history(set_name, SPACE):
+    for revision in client.manifests.history(set_name, SET_NAMESPACE):
         with suppress(KubernetesError):  # a damaged revision must not stop `sloth up`
-            return public_objects(revision, ApplySet(set_name, SPACE))
+            return read_public_objects(revision, ApplySet(set_name, SET_NAMESPACE))
     return []
 
 
@@ -112,7 +112,7 @@ def list_routed_hosts(client: Client) -> Iterator[tuple[str, str]]:
             yield host, route["metadata"]["namespace"]
 
 
-def list_outdated(client: Client) -> list[Change]:
+def list_policy_changes(client: Client) -> list[Change]:
     """List the changes that the admission policy and its binding need. A cluster gets the policy with its first tenant or site.
 
     Raises SlothError.
@@ -124,14 +124,14 @@ def list_outdated(client: Client) -> list[Change]:
     return [change for change in client.manifests.plan(*objects, force=True).changes if change.action != "same"]
 
 
-def enforce_owners(client: Client) -> bool:
+def apply_ownership_policy(client: Client) -> bool:
     """Bring the policy up to date. Raises SlothError.
 
     Returns whether the rules or the assignments have changed. Hosts that are merely in use do not count, because every preview
     site of a tenant would otherwise appear as drift in `sloth plan`.
     """
     is_changed = False
-    for change in list_outdated(client):
+    for change in list_policy_changes(client):
         if change.object:
             client.apply(change.object, force=True)
             is_changed |= not change.live or _get_digest(change.live) != _get_digest(change.object)

@@ -9,7 +9,7 @@ from sloth.catalogue.render import render_file
 from sloth.catalogue.source import Object
 
 
-def render_part(template: str, part: str, /, **values: Any) -> list[Object]:
+def render_template_manifest(template: str, part: str, /, **values: Any) -> list[Object]:
     """Return the objects of `addons/TEMPLATE/manifests/PART.yaml`, with these values over the template's defaults."""
     declared = read_template(template)
     scope = {f"values.{name}": value for name, value in (declared.defaults() | values).items()}

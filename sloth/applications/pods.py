@@ -9,7 +9,7 @@ from sloth.applications.application import Application
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import Object
-from sloth.kube.api import selector_text
+from sloth.kube.api import format_label_selector
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -26,7 +26,7 @@ def get_container(deployment: Object, name: str = CONTAINER) -> Object:
     return next((container for container in containers if container["name"] == name), containers[0])
 
 
-def find_web(name: str, objects: Sequence[Object]) -> Object | None:
+def find_web_deployment(name: str, objects: Sequence[Object]) -> Object | None:
     """Return the Deployment of the application's web process, or None for a database."""
     return next((item for item in objects if (item["kind"], name_of(item)) == ("Deployment", name)), None)
 
@@ -36,31 +36,31 @@ def has_second_pod(deployment: Object | None) -> bool:
     return deployment is not None and SECOND_POD in (deployment["metadata"].get("annotations") or {})
 
 
-def is_exclusive(objects: Sequence[Object]) -> bool:
+def has_recreate_strategy(objects: Sequence[Object]) -> bool:
     """Return whether two versions must never run at once."""
     return any(item["kind"] == "Deployment" and item["spec"].get("strategy", {}).get("type") == "Recreate" for item in objects)
 
 
-def list_own(app: Application, client: Client, kind: str) -> list[Object]:
+def list_application_objects(app: Application, client: Client, kind: str) -> list[Object]:
     """List the application's objects of one kind in the cluster. Raises ApiError."""
     return client.list(kind, app.namespace, labels=f"{LABEL}={app.name}")
 
 
 def list_live_pods(deployment: Object, client: Client, *, phase: str = "") -> list[Object]:
     """List the Deployment's pods that are in `phase`. Without a phase, list the pods that have not ended."""
-    pods = client.list("pods", deployment["metadata"]["namespace"], labels=selector_text(deployment["spec"]["selector"]))
+    pods = client.list("pods", deployment["metadata"]["namespace"], labels=format_label_selector(deployment["spec"]["selector"]))
     phases = (phase,) if phase else (None, "Pending", "Running", "Unknown")
     return [pod for pod in pods if pod["status"].get("phase") in phases]
 
 
-def stay_with_volume(web: Object, client: Client) -> Object:
+def pin_to_volume_node(web: Object, client: Client) -> Object:
     """Return the `nodeName` field that puts a pod on the node with the site's volume, or {} if any node is suitable."""
     has_volume = any("persistentVolumeClaim" in volume for volume in web["spec"]["template"]["spec"].get("volumes", ()))
     running = list_live_pods(web, client, phase="Running") if has_volume else []
     return {"nodeName": running[0]["spec"]["nodeName"]} if running else {}
 
 
-def list_running(proposal: Proposal) -> list[Change]:
+def list_running_deployments(proposal: Proposal) -> list[Change]:
     """List the changes of Deployments that have pods now."""
     return [each for each in proposal.changes if each.entry.kind == "Deployment" and each.live and each.live["spec"]["replicas"]]
 
@@ -69,7 +69,7 @@ def replaces_pods(change: Change) -> bool:
     return change.action in ("delete", "recreate") or any(field.path.startswith("spec.template.") for field in change.fields)
 
 
-def drops_raw(deployment: Object) -> bool:
+def drops_net_raw(deployment: Object) -> bool:
     """Return whether the pods lack the capability NET_RAW."""
     context = get_container(deployment).get("securityContext", {})
     return not {"ALL", "NET_RAW"}.isdisjoint(context.get("capabilities", {}).get("drop", ()))

@@ -12,13 +12,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from sloth.applications.parts import render_part
+from sloth.applications.parts import render_template_manifest
 from sloth.applications.pods import get_container
 from sloth.catalogue.folder import POSTGRES, read_template
 from sloth.catalogue.render import CONFIG, DATABASE, KEEP
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.model.copies import COPY_OF, INSTANCE_OF
 from sloth.model.program_output import quote_output
 
@@ -90,7 +90,7 @@ def has_replicas(values: Mapping[str, Any]) -> bool:
     return bool(values.get("replicas", 1) > 1)
 
 
-def write_url(role: str, password: str, name: str) -> str:
+def build_database_url(role: str, password: str, name: str) -> str:
     """Return the URL of a database, for its Secret."""
     # The host has no namespace, so that an application that is restored into another one uses the database there.
     # SQLAlchemy refuses the scheme `postgres`, and lib/pq insists on TLS unless it is told.
@@ -103,7 +103,7 @@ def choose_image(values: Mapping[str, Any]) -> str:
     return str(values["image"] or f"{OFFICIAL_IMAGE}:{values['version']}-{DEBIAN}")
 
 
-def find_server(objects: Sequence[Object]) -> Object | None:
+def find_database_server(objects: Sequence[Object]) -> Object | None:
     """Return the StatefulSet of the database among the objects of an entry."""
     return next((item for item in objects if item["kind"] == "StatefulSet" and _read_label(item, DATABASE)), None)
 
@@ -122,24 +122,24 @@ def render_database(name: str, namespace: str, values: Mapping[str, Any], labels
     labels = {**labels, DATABASE: name}
     scripts = read_scripts()
     if values["extensions"]:
-        scripts[_EXTENSIONS] = _write_extensions(values["extensions"])
+        scripts[_EXTENSIONS] = _render_extensions_sql(values["extensions"])
     values |= {"name": name, "major": major, "scripts": scripts, "isReplicated": has_replicas(values)}
     if values["isReplicated"]:
         labels[COPY_OF] = name
-        objects = render_part(POSTGRES, "database", **values, labels=labels, **_describe_archiver(name))
+        objects = render_template_manifest(POSTGRES, "database", **values, labels=labels, **_build_wal_archiver_values(name))
         # A replica that is away for longer than this must be copied again. Without a limit, the primary's disk would fill up.
-        kept_wal = f"{max(1024, int(quantity(values['size'])) >> 21)}MB"
+        kept_wal = f"{max(1024, int(parse_quantity(values['size'])) >> 21)}MB"
         values["hasStatistics"] = "pg_stat_statements" in values["extensions"]
-        objects += render_part(POSTGRES, "replicas", **values, majorNumber=int(major), keptWal=kept_wal)
+        objects += render_template_manifest(POSTGRES, "replicas", **values, majorNumber=int(major), keptWal=kept_wal)
     else:
-        objects = render_part(POSTGRES, "database", **values, labels=labels, **_describe_single_server(name))
+        objects = render_template_manifest(POSTGRES, "database", **values, labels=labels, **_build_single_server_values(name))
     for item in objects:
         metadata = item["metadata"]
         metadata.update(name=metadata.get("name", name), namespace=namespace, labels={**labels, **metadata.get("labels", {})})
     return objects
 
 
-def _describe_single_server(name: str) -> dict[str, Any]:
+def _build_single_server_values(name: str) -> dict[str, Any]:
     return {
         "servers": {DATABASE: name},
         "command": ["sh", "/etc/sloth/start", "--listen-addresses=*"],
@@ -150,7 +150,7 @@ def _describe_single_server(name: str) -> dict[str, Any]:
     }
 
 
-def _describe_archiver(name: str) -> dict[str, Any]:
+def _build_wal_archiver_values(name: str) -> dict[str, Any]:
     """Return the template values for the StatefulSet of a database with `replicas`.
 
     That StatefulSet hands its data to the operator, and then only receives the primary's WAL.
@@ -165,7 +165,7 @@ def _describe_archiver(name: str) -> dict[str, Any]:
     }
 
 
-def _write_extensions(names: Sequence[str]) -> str:
+def _render_extensions_sql(names: Sequence[str]) -> str:
     """Return the SQL that creates the extensions, with one statement on each line, as the start script needs it.
 
     The application owns each extension but not the objects in it, as with a trusted extension, because migrations comment on
@@ -197,13 +197,13 @@ def create_extensions(objects: Sequence[Object], client: Client) -> None:
             )
 
 
-def without_restarts(objects: Sequence[Object], live: Object | None) -> list[Object]:
+def avoid_server_restart(objects: Sequence[Object], live: Object | None) -> list[Object]:
     """Return the objects with the configuration digest and the `PGUSER` that the pods of the live server already have.
 
     The kubelet updates the mounted scripts of a running pod, so a new version of the scripts needs no restart.
     """
     kept = copy.deepcopy(list(objects))
-    server = find_server(kept)
+    server = find_database_server(kept)
     if not (live and server):
         return kept
     if digest := live["spec"]["template"]["metadata"].get("annotations", {}).get(CONFIG):
@@ -233,7 +233,7 @@ def create_password(name: str, namespace: str, client: Client, labels: Mapping[s
     from sloth.kube import ApiError
 
     password = secrets.token_hex(24)
-    url = write_url(role, password, name)
+    url = build_database_url(role, password, name)
     data = {"url": url, "host": name, "port": "5432", "name": "app", "user": role, "password": password}
     metadata = {"name": name, "namespace": namespace, "labels": {**labels, DATABASE: name}, "annotations": {KEEP: "true"}}
     try:

@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING
 from sloth.applications.app import COMPONENT, PART_OF
 from sloth.applications.build import Build
 from sloth.applications.failure import Failures
-from sloth.applications.image_folders import LIST_DECLARED, discards_files, parse_folders
-from sloth.applications.lent_shell import lend_shell
-from sloth.applications.migration import Migrator
-from sloth.applications.pods import CONTAINER, get_container, stay_with_volume
+from sloth.applications.image_folders import LIST_DECLARED, discards_files, parse_volume_paths
+from sloth.applications.lent_shell import inject_busybox_shell
+from sloth.applications.migration import JobRunner
+from sloth.applications.pods import CONTAINER, get_container, pin_to_volume_node
 from sloth.catalogue.folder import APP, read_template
-from sloth.catalogue.placement import look_up, name_of
+from sloth.catalogue.placement import fetch_live_objects, name_of
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError
-from sloth.kube.retry import impatiently
+from sloth.kube.retry import suspend_outage_retries
 from sloth.model.event import Activity
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ _LOWER_BOUNDS = ("min", "maxLimitRequestRatio")  # the fields of a LimitRange th
 _LEFTOVER_SECONDS = 600  # after which Kubernetes deletes the Job of an interrupted run
 
 
-def name_pull(application: str) -> str:
+def get_pull_job_name(application: str) -> str:
     return f"{application}-pull"
 
 
@@ -45,17 +45,17 @@ def pull_image(
     main = get_container(web, container)
     image = main["image"]
     say(Activity(f"pulling {image}"))
-    app, explain = failures.app, partial(failures.explain_pull, name_pull(name_of(web)))
-    runner = Migrator(client, app.step_seconds, say, explain, title=f"the pull of {image}", stuck="keeps failing")
-    build, is_fresh = _run_pull(_render_pull(app.name, web, main, client, "IfNotPresent"), runner)
+    app, explain = failures.app, partial(failures.explain_pull, get_pull_job_name(name_of(web)))
+    runner = JobRunner(client, app.step_seconds, say, explain, title=f"the pull of {image}", stuck="keeps failing")
+    build, is_fresh = _run_pull(_render_pull_job(app.name, web, main, client, "IfNotPresent"), runner)
     # The second pull would fail for an image from `sloth images load`, which no registry has.
     is_loaded = "@" not in build.image_id or build.image_id.rpartition("/")[2].startswith("import-")
     if again and "@" not in image and not is_loaded and not is_fresh:
-        build, _ = _run_pull(_render_pull(app.name, web, main, client, "Always"), runner)
+        build, _ = _run_pull(_render_pull_job(app.name, web, main, client, "Always"), runner)
     return build
 
 
-def complete_folders(build: Build, web: Object, busybox: str, failures: Failures, say: Say) -> Build:
+def add_image_volumes(build: Build, web: Object, busybox: str, failures: Failures, say: Say) -> Build:
     """Return the build with the VOLUMEs of an image that has no shell of its own. Raises SlothError."""
     if build.has_shell or not build.image_id or discards_files(web):
         return build
@@ -68,20 +68,20 @@ def inspect_image(web: Object, busybox: str, failures: Failures, say: Say, *, no
     `node` is a node that runs the image, and may be cordoned. Raises SlothError.
     """
     main = get_container(web)
-    job = _render_pull(failures.app.name, web, main, failures.client, "IfNotPresent")
+    job = _render_pull_job(failures.app.name, web, main, failures.client, "IfNotPresent")
     pod = job["spec"]["template"]["spec"]
     if node:  # a drain lacks the application's lock, so it must not replace the Job of a deploy
-        pod["nodeName"], job["metadata"]["name"] = node, name_pull(f"{name_of(web)}-live")
-    lend_shell(pod, pod["containers"][0], busybox)
+        pod["nodeName"], job["metadata"]["name"] = node, get_pull_job_name(f"{name_of(web)}-live")
+    inject_busybox_shell(pod, pod["containers"][0], busybox)
     _, states = _run_job(job, _make_runner(job, f"the inspection of {main['image']}", failures, say))
-    return _read_folders(states)
+    return _read_declared_volumes(states)
 
 
-def _make_runner(job: Object, title: str, failures: Failures, say: Say) -> Migrator:
-    return Migrator(failures.client, failures.app.step_seconds, say, partial(failures.explain_pull, name_of(job)), title=title)
+def _make_runner(job: Object, title: str, failures: Failures, say: Say) -> JobRunner:
+    return JobRunner(failures.client, failures.app.step_seconds, say, partial(failures.explain_pull, name_of(job)), title=title)
 
 
-def _render_pull(name: str, web: Object, main: Object, client: Client, policy: str) -> Object:
+def _render_pull_job(name: str, web: Object, main: Object, client: Client, policy: str) -> Object:
     pod = web["spec"]["template"]["spec"]
     paths = [mount["mountPath"].replace("$", "$$") for mount in main.get("volumeMounts", ())]
     command = ["sh", "-c", LIST_DECLARED, "sh", *paths]
@@ -94,9 +94,9 @@ def _render_pull(name: str, web: Object, main: Object, client: Client, policy: s
     spec |= {"restartPolicy": "Never", "automountServiceAccountToken": False, "containers": [container]}
     if affinity := pod.get("affinity", {}).get("nodeAffinity"):
         spec["affinity"] = {"nodeAffinity": affinity}
-    spec |= stay_with_volume(web, client)
+    spec |= pin_to_volume_node(web, client)
     labels = {PART_OF: name, COMPONENT: "pull"}
-    meta = {"name": name_pull(name_of(web)), "namespace": web["metadata"]["namespace"], "labels": {**labels, LABEL: name}}
+    meta = {"name": get_pull_job_name(name_of(web)), "namespace": web["metadata"]["namespace"], "labels": {**labels, LABEL: name}}
     job = {
         "backoffLimit": 0,
         "ttlSecondsAfterFinished": _LEFTOVER_SECONDS,
@@ -107,13 +107,13 @@ def _render_pull(name: str, web: Object, main: Object, client: Client, policy: s
 
 def _has_minimum_requests(namespace: str, client: Client) -> bool:
     """Return whether a LimitRange may refuse a pod that requests almost nothing."""
-    with suppress(SlothError), impatiently():  # an application's credential cannot read LimitRanges
+    with suppress(SlothError), suspend_outage_retries():  # an application's credential cannot read LimitRanges
         limits = [limit for item in client.list("limitranges", namespace) for limit in item["spec"].get("limits") or ()]
         return any(limit["type"] != "PersistentVolumeClaim" and limit.keys() & _LOWER_BOUNDS for limit in limits)
     return False
 
 
-def name_public_busybox() -> str:
+def get_public_busybox_image() -> str:
     """Return the image for a cluster whose nodes have no BusyBox from sloth."""
     (public,) = read_template(APP).images
     return str(public["ref"]).format(version=public["version"])
@@ -125,27 +125,27 @@ def run_in_busybox(image: str, command: Sequence[str], web: Object, failures: Fa
     `image` is the nodes' BusyBox, or "" for the public image.
     """
     app, client = failures.app, failures.client
-    main = get_container(web) | {"image": image or name_public_busybox()}
+    main = get_container(web) | {"image": image or get_public_busybox_image()}
     main["securityContext"] = main.get("securityContext", {}) | {"runAsUser": 65534}
-    job = _render_pull(app.name, web, main, client, "IfNotPresent")
+    job = _render_pull_job(app.name, web, main, client, "IfNotPresent")
     job["spec"]["template"]["spec"]["containers"][0]["command"] = [word.replace("$", "$$") for word in command]
     _, states = _run_job(job, _make_runner(job, f"the Job with {main['image']}", failures, say))
-    return _read_message(states)
+    return _read_termination_message(states)
 
 
-def _read_message(states: Sequence[Object]) -> str:
+def _read_termination_message(states: Sequence[Object]) -> str:
     return "".join(state["state"].get("terminated", {}).get("message", "") for state in states[:1])
 
 
-def _read_folders(states: Sequence[Object]) -> tuple[str, ...] | None:
+def _read_declared_volumes(states: Sequence[Object]) -> tuple[str, ...] | None:
     """Return the VOLUMEs that the script LIST_DECLARED has found, or None if the script could not run."""
     has_run = any(state["state"].get("terminated", {}).get("exitCode") == 0 for state in states[:1])
-    return parse_folders(_read_message(states).splitlines()) if has_run else None
+    return parse_volume_paths(_read_termination_message(states).splitlines()) if has_run else None
 
 
-def _run_job(job: Object, runner: Migrator) -> tuple[Sequence[Object], list[Object]]:
+def _run_job(job: Object, runner: JobRunner) -> tuple[Sequence[Object], list[Object]]:
     """Return the pods of the Job, and the last status of its own container in each pod that has the image."""
-    (earlier,) = look_up([job], runner.client)
+    (earlier,) = fetch_live_objects([job], runner.client)
     if earlier and job["metadata"]["labels"].items() <= earlier["metadata"].get("labels", {}).items():
         runner.delete(earlier)
     created = runner.create(job)
@@ -163,12 +163,12 @@ def _run_job(job: Object, runner: Migrator) -> tuple[Sequence[Object], list[Obje
     return pods, states
 
 
-def _run_pull(job: Object, runner: Migrator) -> tuple[Build, bool]:
+def _run_pull(job: Object, runner: JobRunner) -> tuple[Build, bool]:
     """Return the build that the node has, and whether the node has just downloaded that build."""
     pods, states = _run_job(job, runner)
     if not states:
         return Build(), False
-    folders, meta = _read_folders(states), pods[0]["metadata"]
+    folders, meta = _read_declared_volumes(states), pods[0]["metadata"]
     build = Build(states[0]["imageID"], folders is not None, folders)
     # A missing event only costs the second pull. The message is from kubernetes, pkg/kubelet/images/image_manager.go.
     downloaded = f'Successfully pulled image "{job["spec"]["template"]["spec"]["containers"][0]["image"]}"'

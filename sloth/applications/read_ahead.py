@@ -7,11 +7,11 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
-from sloth.applications.journal import name_journal
-from sloth.applications.marker import name_marker
-from sloth.applications.pods import list_live_pods, list_own
-from sloth.catalogue.apply_set import SPACE, read_members, set_name
-from sloth.catalogue.placement import look_up
+from sloth.applications.journal import get_journal_name
+from sloth.applications.marker import get_marker_name
+from sloth.applications.pods import list_application_objects, list_live_pods
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name, read_set_members
+from sloth.catalogue.placement import fetch_live_objects
 from sloth.catalogue.source import Object
 from sloth.kube.snapshot import read_ahead
 
@@ -19,12 +19,12 @@ if TYPE_CHECKING:
     from sloth.kube import Client
 
 
-def read_entry_ahead(app: Application, client: Client, *more: Callable[[], object]) -> None:
+def prefetch_entry_objects(app: Application, client: Client, *more: Callable[[], object]) -> None:
     """Prefetch the objects that an administrator needs to compare an entry with the cluster."""
     names = [
         ("namespaces", "", app.namespace),
-        ("configmaps", app.namespace, name_marker(app.name)),
-        ("configmaps", app.namespace, name_journal(app.name)),
+        ("configmaps", app.namespace, get_marker_name(app.name)),
+        ("configmaps", app.namespace, get_journal_name(app.name)),
         ("deployments", app.namespace, app.name),
         ("persistentvolumeclaims", app.namespace, f"{app.name}-data"),
         *([("secrets", app.namespace, app.database)] if app.database else []),
@@ -33,22 +33,22 @@ def read_entry_ahead(app: Application, client: Client, *more: Callable[[], objec
     def read_named() -> None:
         client.look_up([(client.resource(kind), namespace, name) for kind, namespace, name in names])
 
-    read_ahead(read_named, partial(read_members, app.name, client), *more)
+    read_ahead(read_named, partial(read_set_members, app.name, client), *more)
 
 
-def read_deploy_ahead(app: Application, client: Client) -> None:
+def prefetch_deploy_objects(app: Application, client: Client) -> None:
     """Prefetch the entry's objects, revisions and pods, which an administrator needs to change the version."""
-    history = partial(client.manifests.history, set_name(app.name), SPACE)
+    history = partial(client.manifests.history, get_apply_set_name(app.name), SET_NAMESPACE)
     files = partial(client.look_up, [(client.resource("secrets"), app.namespace, f"{app.name}-files")])
-    read_entry_ahead(app, client, history, files, partial(read_pods_ahead, app, client))
+    prefetch_entry_objects(app, client, history, files, partial(prefetch_pods, app, client))
 
 
-def read_pods_ahead(app: Application, client: Client) -> None:
+def prefetch_pods(app: Application, client: Client) -> None:
     """Prefetch the pods of the application's Deployments. Raises ApiError."""
-    read_ahead(*(partial(list_live_pods, item, client) for item in list_own(app, client, "deployments")))
+    read_ahead(*(partial(list_live_pods, item, client) for item in list_application_objects(app, client, "deployments")))
 
 
-def read_plan_ahead(app: Application, objects: Sequence[Object], client: Client, *more: Callable[[], object]) -> None:
+def prefetch_plan_objects(app: Application, objects: Sequence[Object], client: Client, *more: Callable[[], object]) -> None:
     """Prefetch the live objects and the ApplySet that a plan for these objects needs."""
-    members = partial(client.look_up, [(client.resource("configmaps"), SPACE, set_name(app.name))])
-    read_ahead(partial(look_up, objects, client), members, *more)
+    members = partial(client.look_up, [(client.resource("configmaps"), SET_NAMESPACE, get_apply_set_name(app.name))])
+    read_ahead(partial(fetch_live_objects, objects, client), members, *more)

@@ -17,21 +17,21 @@ from sloth.applications.postgres import (
     CONTAINER,
     OWNER,
     REPLICATED_OWNER,
+    build_database_url,
     is_primary,
     is_replicated,
     render_database,
-    write_url,
 )
-from sloth.applications.rollout import STUCK_SECONDS, examine_pod, read_log
+from sloth.applications.rollout import STUCK_SECONDS, diagnose_pod, read_log
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.render import DATABASE, KEEP, MAJOR
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, KubernetesError
 from sloth.kube import ApiError
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import sleep
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.model.copies import COPY_OF, INSTANCE_OF
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
@@ -77,7 +77,7 @@ class Replicas:
             self._replicate(secret, apply)
             return
         if was_replicated:
-            self._take_back()
+            self._move_to_single_server()
         apply()
         await_server()
         if was_replicated:
@@ -98,7 +98,7 @@ class Replicas:
 
     def _delete_operator_objects(self) -> None:
         if cluster := self.find_cluster():
-            self._delete(cluster)
+            self._delete_cluster(cluster)
         for kind, name in ((_CATALOGS, self.name), ("secrets", f"{self.name}-admin")):
             if (item := self._look_up(kind, name)) and (item["metadata"].get("labels") or {}).get(DATABASE) == self.name:
                 self.client.delete(kind, name, self.namespace)
@@ -111,7 +111,7 @@ class Replicas:
         is_superseded = state != ARCHIVING and (state == _RETURNED or _SUPERSEDED in _read_annotations(cluster))
         apply()
         if is_superseded:
-            self._await("its data is not offered to the operator", lambda _: bool(self.read_state()))
+            self._wait_until("its data is not offered to the operator", lambda _: bool(self.read_state()))
             self.rebuild()
         is_moving = (
             is_superseded or cluster is None or state not in ("", ARCHIVING) or _STALE_CLIENTS in _read_annotations(secret)
@@ -121,11 +121,11 @@ class Replicas:
         self._restart_clients(secret)
         applied = self._look_up(_CATALOGS)
         if applied and (is_moving or not catalog or catalog["spec"] != applied["spec"]):
-            self.await_all(applied["spec"]["images"][0]["image"])
+            self.await_all_servers(applied["spec"]["images"][0]["image"])
         else:  # a missing replica must not hold up a deploy
-            self._await("it has no primary", lambda pods: any(is_primary(pod) and _is_ready(pod) for pod in pods))
+            self._wait_until("it has no primary", lambda pods: any(is_primary(pod) and _is_ready(pod) for pod in pods))
 
-    def _take_back(self) -> None:
+    def _move_to_single_server(self) -> None:
         """Copy the primary into the volume of the StatefulSet. The primary accepts no sessions from then on."""
         cluster = self.find_cluster()
         if cluster is None:
@@ -136,10 +136,10 @@ class Replicas:
             self.say(f"the database {self.name} is down while its data is copied to a single server")
             done = self._run("take-back", "empty" if is_empty else "")
             if done.code:
-                raise self._fail("its data cannot be copied to a single server", done.stderr.decode(errors="replace"))
+                raise self._build_error("its data cannot be copied to a single server", done.stderr.decode(errors="replace"))
         elif not (is_empty or _SUPERSEDED in _read_annotations(cluster)):
             detail = f"The pod {self.name}-0 copies the data, and is not running. Apply the spec with `replicas: 3` first."
-            raise self._fail("its data cannot be copied to a single server", detail)
+            raise self._build_error("its data cannot be copied to a single server", detail)
         self.client.patch(CLUSTERS, self.name, {"metadata": {"annotations": {_SUPERSEDED: "true"}}}, self.namespace)
 
     def find_cluster(self) -> Object | None:
@@ -159,7 +159,7 @@ class Replicas:
         pod = self._look_up("pods", f"{self.name}-0")
         if not (pod and is_replicated(pod) and _is_running(pod)):
             return ""
-        with suppress(KubernetesError, ConnectError), marking_probes():  # its node may be down
+        with suppress(KubernetesError, ConnectError), mark_as_probes():  # its node may be down
             return self._run("state", client=self.client.with_timeout(stretched(_STATE_SECONDS))).stdout.decode().strip()
         return ""
 
@@ -172,8 +172,8 @@ class Replicas:
         if cluster is None or self._run("renew").code:
             return
         if keeps_data and (claim := self._look_up("persistentvolumeclaims", cluster.get("status", {}).get("currentPrimary", ""))):
-            self._retain(claim["spec"].get("volumeName", ""))
-        self._delete(cluster)
+            self._retain_volume(claim["spec"].get("volumeName", ""))
+        self._delete_cluster(cluster)
         # With its managed fields, the next deploy sees the object as its own.
         metadata = {key: cluster["metadata"].get(key) for key in ("name", "namespace", "labels", "managedFields")}
         metadata["annotations"] = {key: value for key, value in _read_annotations(cluster).items() if key != _SUPERSEDED}
@@ -191,15 +191,15 @@ class Replicas:
         if self.find_cluster():  # else the next `up` creates it
             self.await_hand_over()
             restart_clients(self.client, self.namespace, self.name)
-            self.await_all()
+            self.await_all_servers()
 
-    def _retain(self, volume: str) -> None:
+    def _retain_volume(self, volume: str) -> None:
         if volume:
             self.client.patch("persistentvolumes", volume, {"spec": {"persistentVolumeReclaimPolicy": "Retain"}})
             delete = f"""sloth kube patch pv {volume} -p '{{"spec": {{"persistentVolumeReclaimPolicy": "Delete"}}}}'"""
             self.say(f"the former data of {self.name} stays in the volume {volume}. To delete it: {delete}")
 
-    def _delete(self, cluster: Object) -> None:
+    def _delete_cluster(self, cluster: Object) -> None:
         """Delete the Cluster with its servers and their data. A restored PVC may have lost its owner."""
         client, labels = self.client, f"{INSTANCE_OF}={self.name}"
         self.say(Activity(f"{self.name}: deleting the former replicas"))
@@ -210,7 +210,7 @@ class Replicas:
                 with suppress(ApiError):  # the garbage collector may be faster, and the wait below shows any other failure
                     client.delete(kind, name_of(item), self.namespace, grace=0 if kind == "pods" else None)
         kinds = ("persistentvolumeclaims", "services", "secrets", "poddisruptionbudgets")
-        self._await(
+        self._wait_until(
             "its former replicas are not deleted",
             lambda pods: not (pods or any(client.list(kind, self.namespace, labels=labels) for kind in kinds)),
         )
@@ -218,7 +218,7 @@ class Replicas:
     def await_hand_over(self) -> None:
         """Wait until the operator's primary has the data and accepts sessions."""
         self.say(Activity(f"{self.name}: waiting until the operator has copied the data"))
-        self._await("the operator has not taken over its data", lambda _: self._is_archiver_ready())
+        self._wait_until("the operator has not taken over its data", lambda _: self._is_archiver_ready())
 
     def _is_archiver_ready(self) -> bool:
         server = self._look_up("statefulsets") or {}
@@ -226,7 +226,7 @@ class Replicas:
         is_current = status.get("observedGeneration") == server.get("metadata", {}).get("generation", 0)
         return bool(is_current and status.get("updatedReplicas") == status.get("readyReplicas") == 1)
 
-    def await_all(self, image: str = "") -> None:
+    def await_all_servers(self, image: str = "") -> None:
         """Wait until all servers are ready, with this image if one is given."""
         wanted = (self.find_cluster() or {"spec": {"instances": 0}})["spec"]["instances"]
         self.say(Activity(f"{self.name}: waiting for {wanted} servers"))
@@ -235,7 +235,7 @@ class Replicas:
             current = [pod for pod in pods if _is_ready(pod) and image in ("", pod["spec"]["containers"][0]["image"])]
             return len(current) >= wanted and any(map(is_primary, current))
 
-        self._await(f"it has fewer than {wanted} servers", are_ready)
+        self._wait_until(f"it has fewer than {wanted} servers", are_ready)
 
     def _has_primary(self, seconds: float) -> bool:
         """Return whether a primary is ready, or becomes ready in this time."""
@@ -249,13 +249,13 @@ class Replicas:
     def _list_instances(self) -> list[Object]:
         return self.client.list("pods", self.namespace, labels=f"{INSTANCE_OF}={self.name},cnpg.io/podRole=instance")
 
-    def _await(self, failure: str, is_done: Callable[[Sequence[Object]], bool]) -> None:
+    def _wait_until(self, failure: str, is_done: Callable[[Sequence[Object]], bool]) -> None:
         start = unstuck = time.monotonic() - count_outage_seconds()
         while not is_done(self._list_instances()):
             pods = self.client.list("pods", self.namespace, labels=f"{INSTANCE_OF}={self.name}")
             pods += filter(None, [self._look_up("pods", f"{self.name}-0")])
             pods = [pod for pod in pods if not _is_ready(pod) and pod["status"].get("phase") != "Succeeded"]
-            problems = [examine_pod(self.name, pod) for pod in pods]
+            problems = [diagnose_pod(self.name, pod) for pod in pods]
             now = time.monotonic() - count_outage_seconds()
             # The operator restarts a server that has lost its role, so a single crash proves nothing.
             unstuck = unstuck if any(each.stuck or each.crashed for each in problems) else now
@@ -264,7 +264,7 @@ class Replicas:
                 lines = [": ".join(filter(None, (status.get("phase"), status.get("phaseReason"))))]
                 for each in problems:
                     lines += [f"{each.pod}: {each.text}", *read_log(self.client, self.namespace, each.pod, each.crashed)[-3:]]
-                raise self._fail(failure, "\n".join(filter(None, lines)))
+                raise self._build_error(failure, "\n".join(filter(None, lines)))
             sleep(1.0)
 
     def _create_admin_password(self) -> None:
@@ -279,7 +279,7 @@ class Replicas:
     def _set_role(self, secret: Object | None, role: str) -> Object | None:
         if secret is None or _read_key(secret, "user") == role:
             return secret
-        data = {"user": role, "url": write_url(role, _read_key(secret, "password"), self.name)}
+        data = {"user": role, "url": build_database_url(role, _read_key(secret, "password"), self.name)}
         patch = {"metadata": {"annotations": {_STALE_CLIENTS: "true"}}, "stringData": data}
         return self.client.patch("secrets", self.name, patch, self.namespace)
 
@@ -288,7 +288,7 @@ class Replicas:
             restart_clients(self.client, self.namespace, self.name)
             self.client.patch("secrets", self.name, {"metadata": {"annotations": {_STALE_CLIENTS: None}}}, self.namespace)
 
-    def serve_alone(self) -> None:
+    def start_single_server(self) -> None:
         """Start a single server on the data in the StatefulSet's volume, and ignore the replicas."""
         claim = self.client.get("persistentvolumeclaims", self.name, self.namespace)
         single = render_database(self.name, self.namespace, {"version": claim["metadata"]["labels"][MAJOR]}, {})
@@ -307,7 +307,7 @@ class Replicas:
         wanted = self.name if name is None else name
         return self.client.look_up([(self.client.resource(kind), self.namespace, wanted)])[0] if wanted else None
 
-    def _fail(self, what: str, evidence: str) -> KubernetesError:
+    def _build_error(self, what: str, evidence: str) -> KubernetesError:
         return KubernetesError(
             "addons/postgres-replicas",
             f"the database {self.namespace}/{self.name} is not ready: {what}",
@@ -325,7 +325,7 @@ def _read_annotations(item: Object | None) -> Object:
 
 
 def _is_ready(pod: Object) -> bool:
-    return conditions(pod).get("Ready", {}).get("status") == "True" and not pod["metadata"].get("deletionTimestamp")
+    return index_conditions(pod).get("Ready", {}).get("status") == "True" and not pod["metadata"].get("deletionTimestamp")
 
 
 def _is_running(pod: Object) -> bool:

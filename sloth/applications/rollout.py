@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 from sloth.catalogue.source import Object, Say
 from sloth.errors import SlothError
-from sloth.kube.kstatus import conditions, health
+from sloth.kube.kstatus import health, index_conditions
 from sloth.kube.retry import count_outage_seconds
 from sloth.kube.threads import together
-from sloth.kube.workloads.verdict import judge_container, list_statuses
+from sloth.kube.workloads.verdict import evaluate_container, list_container_statuses
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
 
@@ -82,7 +82,7 @@ def await_rollouts(
 
 def _is_unready(pod: Object, problems: Sequence[Problem]) -> bool:
     is_new = any(each.pod == pod["metadata"]["name"] for each in problems)
-    return is_new and conditions(pod).get("Ready", {}).get("status") != "True"
+    return is_new and index_conditions(pod).get("Ready", {}).get("status") != "True"
 
 
 def _read_probe_statuses(client: Client, namespace: str, pods: Sequence[Object]) -> dict[str, int]:
@@ -107,12 +107,12 @@ def _find_problems(name: str, deployment: Object | None, sets: Sequence[Object],
     about = deployment["metadata"]
     if deployment.get("status", {}).get("observedGeneration") == about["generation"]:
         revision = about.get("annotations", {}).get(_REVISION)
-        newest = {each["metadata"]["uid"] for each in sets if _is_owned(each, {about["uid"]}) and _revision(each) == revision}
+        newest = {each["metadata"]["uid"] for each in sets if _is_owned(each, {about["uid"]}) and _get_revision(each) == revision}
         for pod in pods:
             is_newest = _is_owned(pod, newest) or _is_updated(pod, deployment)
             if is_newest and health(pod).word not in ("Current", "Terminating"):
-                yield examine_pod(name, pod)
-        if failure := conditions(deployment).get("ReplicaFailure"):
+                yield diagnose_pod(name, pod)
+        if failure := index_conditions(deployment).get("ReplicaFailure"):
             yield Problem(name, failure.get("message", ""), stuck=True)
     yield Problem(name, health(deployment).why)
 
@@ -122,7 +122,7 @@ def _is_updated(pod: Object, stateful_set: Object) -> bool:
     return bool(revision and pod["metadata"]["labels"].get("controller-revision-hash") == revision)
 
 
-def _revision(item: Object) -> object:
+def _get_revision(item: Object) -> object:
     return item["metadata"].get("annotations", {}).get(_REVISION)
 
 
@@ -130,11 +130,11 @@ def _is_owned(item: Object, owners: set[str]) -> bool:
     return any(each["uid"] in owners for each in item["metadata"].get("ownerReferences", ()))
 
 
-def examine_pod(deployment: str, pod: Object) -> Problem:
+def diagnose_pod(deployment: str, pod: Object) -> Problem:
     """Return the reason why a pod is not ready. A container may exit once before an exit counts as a crash."""
     name = pod["metadata"]["name"]
-    for container in list_statuses(pod):
-        state = judge_container(container)
+    for container in list_container_statuses(pod):
+        state = evaluate_container(container)
         if state.code == "crash" and container["restartCount"]:
             ended = container["state"].get("terminated") or container.get("lastState", {}).get("terminated", {})
             how = " ".join(filter(None, (ended.get("reason"), ended.get("message"))))
@@ -142,10 +142,10 @@ def examine_pod(deployment: str, pod: Object) -> Problem:
             return Problem(deployment, text, name, crashed=container["name"])
         if state.code:
             return Problem(deployment, ": ".join(filter(None, (state.words, *state.messages))), name, stuck=state.code != "crash")
-    return Problem(deployment, conditions(pod).get("PodScheduled", {}).get("message") or health(pod).why, name)
+    return Problem(deployment, index_conditions(pod).get("PodScheduled", {}).get("message") or health(pod).why, name)
 
 
-def choose_worst(problems: Sequence[Problem]) -> Problem:
+def choose_worst_problem(problems: Sequence[Problem]) -> Problem:
     return max(problems, key=lambda each: (bool(each.crashed), each.stuck, bool(each.status), bool(each.pod)))
 
 

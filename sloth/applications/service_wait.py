@@ -37,18 +37,18 @@ done
 """
 
 
-def with_wait(objects: Sequence[Object], name: str, wait: ServiceWait | None) -> list[Object]:
+def with_service_wait(objects: Sequence[Object], name: str, wait: ServiceWait | None) -> list[Object]:
     """Return the objects of the application `name`, with the waiting init container in its migration and scheduled jobs."""
     found = copy.deepcopy(list(objects))
     for item in found:
         if item["kind"] == "CronJob":
-            add_wait(item["spec"]["jobTemplate"]["spec"]["template"]["spec"], wait)
+            add_wait_container(item["spec"]["jobTemplate"]["spec"]["template"]["spec"], wait)
         elif item["kind"] == "Job":  # the site may be stopped for the migration
-            add_wait(item["spec"]["template"]["spec"], wait, other_than=name)
+            add_wait_container(item["spec"]["template"]["spec"], wait, other_than=name)
     return found
 
 
-def add_wait(pod: Object, wait: ServiceWait | None, *, other_than: str = "") -> None:
+def add_wait_container(pod: Object, wait: ServiceWait | None, *, other_than: str = "") -> None:
     """Append the init container to the spec of a pod, unless there is nothing to wait for."""
     services = [each for each in wait.services if each.partition(":")[0] != other_than] if wait else []
     if not (wait and services):

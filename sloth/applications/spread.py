@@ -6,13 +6,13 @@ import copy
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from sloth.applications.app import select_pods
+from sloth.applications.app import build_pod_selector
 from sloth.applications.application import Application
 from sloth.applications.folders import DISCARD
-from sloth.applications.image_folders import list_unkept
-from sloth.applications.losses import search_pod
-from sloth.applications.marker import Configuration, read_deployed
-from sloth.applications.pods import find_web, has_second_pod, list_live_pods
+from sloth.applications.image_folders import list_unpersisted_volumes
+from sloth.applications.losses import inspect_pod_volumes
+from sloth.applications.marker import Configuration, read_deployed_image
+from sloth.applications.pods import find_web_deployment, has_second_pod, list_live_pods
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.render import DATABASE
 from sloth.catalogue.source import Object
@@ -29,17 +29,17 @@ _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 _TARGETS = "external-dns.kubernetes.io/target"
 
 
-def may_add_pod(entry: AddonSpec, live_web: Object | None, marker: Mapping[str, str], client: Client) -> bool:
+def can_add_second_pod(entry: AddonSpec, live_web: Object | None, marker: Mapping[str, str], client: Client) -> bool:
     """Return False if the site's only pod may keep data in a VOLUME of its image, which a second pod would not share."""
     if live_web is None or has_second_pod(live_web) or live_web["spec"]["replicas"] > 1 or entry.values.get("volume") == DISCARD:
         return True
-    deployed = read_deployed(marker)
+    deployed = read_deployed_image(marker)
     if deployed and deployed[1].folders is not None:
-        return not list_unkept(live_web, deployed[1].folders)
+        return not list_unpersisted_volumes(live_web, deployed[1].folders)
     # A marker of 0.5.0 lacks the VOLUMEs, and only a shell in a running pod can list them.
     pods = list_live_pods(live_web, client, phase="Running")
-    found = search_pod(pods[0], client) if pods else None
-    return found is not None and not list_unkept(live_web, found)
+    found = inspect_pod_volumes(pods[0], client) if pods else None
+    return found is not None and not list_unpersisted_volumes(live_web, found)
 
 
 def with_placement(app: Application, objects: Sequence[Object]) -> list[Object]:
@@ -65,9 +65,9 @@ def with_database_placement(app: Application, objects: Sequence[Object], live_se
     """
     placed = copy.deepcopy(list(objects))
     has_volume = any((item["kind"], name_of(item)) == ("PersistentVolumeClaim", f"{app.name}-data") for item in objects)
-    if has_volume and (live_server is None or is_placed(live_server)):
+    if has_volume and (live_server is None or has_default_placement(live_server)):
         for item in (item for item in placed if item["kind"] == "StatefulSet"):
-            _prefer_node_of(item["spec"]["template"]["spec"], select_pods(app.name))
+            _prefer_node_of(item["spec"]["template"]["spec"], build_pod_selector(app.name))
     return placed
 
 
@@ -78,17 +78,19 @@ def _prefer_node_of(pod: Object, labels: Mapping[str, str]) -> None:
     affinity.setdefault(_PREFERRED, [{"weight": 100, "podAffinityTerm": term}])
 
 
-def is_placed(workload: Object) -> bool:
+def has_default_placement(workload: Object) -> bool:
     """Return whether the workload has the tolerations or the preference that this module adds."""
     pod = workload["spec"]["template"]["spec"]
     return pod.get("tolerations") == _TOLERATIONS or _PREFERRED in pod.get("affinity", {}).get("podAffinity", {})
 
 
-def keeps_pods(written: Application, objects: Sequence[Object], before: Configuration | None, live_web: Object) -> bool:
+def leaves_pods_unchanged(
+    written: Application, objects: Sequence[Object], before: Configuration | None, live_web: Object
+) -> bool:
     """Return whether objects without `with_placement` leave the site's running pods as they are."""
     if before is None:
-        return not is_placed(live_web)
-    old, new = ((find_web(written.name, each) or {}).get("spec", {}) for each in (before.workloads, objects))
+        return not has_default_placement(live_web)
+    old, new = ((find_web_deployment(written.name, each) or {}).get("spec", {}) for each in (before.workloads, objects))
     return before.application.image == written.image and old.get("template") == new.get("template")
 
 

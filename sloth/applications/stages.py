@@ -7,25 +7,25 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
-from sloth.catalogue.apply_set import SPACE, set_name
-from sloth.catalogue.ignored_fields import keep_ignored
-from sloth.catalogue.placement import identify, name_of
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
+from sloth.catalogue.ignored_fields import preserve_ignored_fields
+from sloth.catalogue.placement import get_object_identity, name_of
 from sloth.catalogue.source import Object, with_changes
 from sloth.kube.applying.manifests import Manifest
 from sloth.kube.applying.plan import ApplySet, Change
 from sloth.kube.applying.proposal import Proposal
-from sloth.kube.applying.work import item_of
+from sloth.kube.applying.work import build_object_to_apply
 from sloth.kube.threads import together
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 
-def apply_members(app: Application, client: Client, objects: Sequence[Object]) -> None:
+def apply_known_objects(app: Application, client: Client, objects: Sequence[Object]) -> None:
     """Apply objects that already belong to the application's ApplySet, in parallel and without a plan. Raises ApiError."""
-    members = ApplySet(set_name(app.name), SPACE)
-    kept = keep_ignored(objects, app.ignore, client)
-    items = [item_of(Manifest(item, name_of(item)), app.namespace, True, members) for item in kept]
+    members = ApplySet(get_apply_set_name(app.name), SET_NAMESPACE)
+    kept = preserve_ignored_fields(objects, app.ignore, client)
+    items = [build_object_to_apply(Manifest(item, name_of(item)), app.namespace, True, members) for item in kept]
     together([partial(client.apply, item, force=True) for item in items])
 
 
@@ -41,13 +41,15 @@ class Stages:
 
         Raises SlothError, ManyErrors.
         """
-        staged = set(map(identify, objects))
+        staged = set(map(get_object_identity, objects))
         if staged <= self._tried:
-            apply_members(self._app, self._client, objects)
+            apply_known_objects(self._app, self._client, objects)
             return
         proposal = self._propose()
-        self._tried = {identify(each.object) for each in proposal.changes if each.object and _is_plain_update(each, proposal)}
-        changes = [each for each in proposal.changes if each.object and identify(each.object) in staged]
+        self._tried = {
+            get_object_identity(each.object) for each in proposal.changes if each.object and _is_plain_update(each, proposal)
+        }
+        changes = [each for each in proposal.changes if each.object and get_object_identity(each.object) in staged]
         self._client.manifests.apply(with_changes(proposal, changes))
 
 

@@ -7,16 +7,16 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sloth.applications.app import COMPONENT, select_pods
+from sloth.applications.app import COMPONENT, build_pod_selector
 from sloth.applications.application import Application
 from sloth.applications.migration import delete_job
-from sloth.applications.pods import list_live_pods, list_own
-from sloth.applications.rollout import examine_pod
+from sloth.applications.pods import list_application_objects, list_live_pods
+from sloth.applications.rollout import diagnose_pod
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError
-from sloth.kube.api import selector_text
-from sloth.kube.kstatus import conditions
+from sloth.kube.api import format_label_selector
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.retry import count_outage_seconds
 from sloth.model.event import Activity
 
@@ -29,18 +29,18 @@ _REJECTED_GRACE_SECONDS = 5
 
 def pause_jobs(app: Application, client: Client, say: Say) -> None:
     """Suspend the scheduled jobs, and wait for the runs that have begun. The site keeps serving meanwhile. Raises SlothError."""
-    for item in list_own(app, client, "cronjobs"):
+    for item in list_application_objects(app, client, "cronjobs"):
         if not item["spec"].get("suspend"):
             patch = {"metadata": {"annotations": {_PAUSED: "true"}}, "spec": {"suspend": True}}
             client.patch("cronjobs", name_of(item), patch, app.namespace)
-    pods = client.list("pods", app.namespace, labels=selector_text({"matchLabels": select_pods(app.name)}))
+    pods = client.list("pods", app.namespace, labels=format_label_selector({"matchLabels": build_pod_selector(app.name)}))
     pods = [pod for pod in pods if pod["metadata"]["labels"].get(COMPONENT, "").startswith("job-") and _may_run(pod)]
     running = [name_of(pod) for pod in pods]
     # Suspending a CronJob leaves its Jobs alone. A Job that has no pod yet, or a stuck pod, would start beside the new version.
     begun = {owner["uid"] for pod in pods for owner in pod["metadata"].get("ownerReferences", ())}
-    for job in client.list("jobs", app.namespace, labels=selector_text({"matchLabels": select_pods(app.name)})):
+    for job in client.list("jobs", app.namespace, labels=format_label_selector({"matchLabels": build_pod_selector(app.name)})):
         is_scheduled = job["metadata"]["labels"].get(COMPONENT, "").startswith("job-")
-        has_ended = any(conditions(job).get(end, {}).get("status") == "True" for end in ("Complete", "Failed"))
+        has_ended = any(index_conditions(job).get(end, {}).get("status") == "True" for end in ("Complete", "Failed"))
         if is_scheduled and not has_ended and job["metadata"]["uid"] not in begun:
             say(f"{app.name}: the scheduled job {name_of(job)} has not started, and is cancelled")
             delete_job(job, client)
@@ -56,7 +56,7 @@ def pause_jobs(app: Application, client: Client, say: Say) -> None:
 
 
 def _may_run(pod: Object) -> bool:
-    return pod["status"].get("phase") not in ("Succeeded", "Failed") and not examine_pod("", pod).stuck
+    return pod["status"].get("phase") not in ("Succeeded", "Failed") and not diagnose_pod("", pod).stuck
 
 
 def resume_jobs(app: Application, client: Client, objects: Sequence[Object]) -> None:
@@ -65,7 +65,7 @@ def resume_jobs(app: Application, client: Client, objects: Sequence[Object]) -> 
     A CronJob that `objects` declare as suspended stays suspended. Raises ApiError.
     """
     suspended = {name_of(item) for item in objects if item["kind"] == "CronJob" and item["spec"].get("suspend")}
-    for item in list_own(app, client, "cronjobs"):
+    for item in list_application_objects(app, client, "cronjobs"):
         if _PAUSED in (item["metadata"].get("annotations") or {}):
             patch = {"metadata": {"annotations": {_PAUSED: None}}, "spec": {"suspend": name_of(item) in suspended}}
             client.patch("cronjobs", name_of(item), patch, app.namespace)
@@ -77,14 +77,14 @@ def stop_pods(app: Application, client: Client, say: Say, *, is_rejected: bool =
     If the version `is_rejected`, its unready pods get only a few seconds to end, because they prolong an outage.
     """
     pods: list[Object] = []
-    for item in list_own(app, client, "deployments"):
+    for item in list_application_objects(app, client, "deployments"):
         say(Activity(f"stopping {name_of(item)}"))
         client.patch("deployments", name_of(item), {"spec": {"replicas": 0}}, app.namespace)
         pods += list_live_pods(item, client)
     if not pods:
         return
     for pod in pods:
-        if is_rejected and conditions(pod).get("Ready", {}).get("status") != "True":
+        if is_rejected and index_conditions(pod).get("Ready", {}).get("status") != "True":
             with suppress(KubernetesError):  # the pod may be gone already
                 client.delete("pods", name_of(pod), app.namespace, grace=_REJECTED_GRACE_SECONDS)
     start = time.monotonic()

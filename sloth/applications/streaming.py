@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from sloth.errors import ConnectError, KubernetesError
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ def select_servers(database: Object, pods: Iterable[Object]) -> dict[str, Object
     return {pod["metadata"]["name"]: pod for pod in pods if _is_server(pod, database["metadata"])}
 
 
-def find_idle_replicas(client: Client, database: Object, pods: Iterable[Object]) -> dict[str, bool]:
+def find_non_streaming_replicas(client: Client, database: Object, pods: Iterable[Object]) -> dict[str, bool]:
     """Map each replica that does not stream to whether it provably cannot catch up. Empty without a Ready primary.
 
     `database` is the operator's Cluster. Raises ConnectError, KubernetesError.
@@ -39,11 +39,11 @@ def find_idle_replicas(client: Client, database: Object, pods: Iterable[Object])
     meta, status = database["metadata"], database.get("status") or {}
     servers = select_servers(database, pods)
     primary = status.get("currentPrimary", "")
-    if conditions(servers.pop(primary, {})).get("Ready", {}).get("status") != "True":
+    if index_conditions(servers.pop(primary, {})).get("Ready", {}).get("status") != "True":
         return {}
-    rows = _ask(client, meta["namespace"], primary, _STREAMS).splitlines()
+    rows = _query_primary(client, meta["namespace"], primary, _STREAMS).splitlines()
     diverged = status.get("divergedInstances") or ()
-    return {name: name in diverged or _name_slot(name) in rows for name in servers if name not in rows}
+    return {name: name in diverged or _get_slot_name(name) in rows for name in servers if name not in rows}
 
 
 def drop_lost_slot(client: Client, namespace: str, primary: str, replica: str) -> None:
@@ -51,9 +51,9 @@ def drop_lost_slot(client: Client, namespace: str, primary: str, replica: str) -
 
     The new replica inherits the old name and slot, and the operator never repairs a slot.
     """
-    query = f"select pg_drop_replication_slot(slot_name) {_LOST_SLOTS} and slot_name = '{_name_slot(replica)}'"
+    query = f"select pg_drop_replication_slot(slot_name) {_LOST_SLOTS} and slot_name = '{_get_slot_name(replica)}'"
     with suppress(ConnectError, KubernetesError):  # `status` then reports the new copy
-        _ask(client, namespace, primary, query)
+        _query_primary(client, namespace, primary, query)
 
 
 def _is_server(pod: Object, database: Object) -> bool:
@@ -62,12 +62,12 @@ def _is_server(pod: Object, database: Object) -> bool:
     return found == (database["namespace"], database["name"], "instance")
 
 
-def _name_slot(replica: str) -> str:
+def _get_slot_name(replica: str) -> str:
     return re.sub("[^a-z0-9_]+", "_", f"_cnpg_{replica}")
 
 
-def _ask(client: Client, namespace: str, primary: str, query: str) -> str:
-    with marking_probes():
+def _query_primary(client: Client, namespace: str, primary: str, query: str) -> str:
+    with mark_as_probes():
         done = client.with_timeout(stretched(_SECONDS)).exec(primary, [*_PSQL, query], namespace, container="postgres")
     if done.code:
         hint = f"sloth kube logs {primary} --namespace {namespace}"

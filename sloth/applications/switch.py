@@ -16,36 +16,36 @@ from sloth.applications.build import Build, identify_version
 from sloth.applications.failure import Failures
 from sloth.applications.front_page import FrontPage
 from sloth.applications.journal import Journal, read_journal, update_journal
-from sloth.applications.kept_secrets import list_replaced
+from sloth.applications.kept_secrets import digest_replaced_secrets
 from sloth.applications.last_lines import read_last_lines
-from sloth.applications.losses import report_unkept_folders
+from sloth.applications.losses import report_unpersisted_volumes
 from sloth.applications.marker import (
     AT,
     AUTHOR,
     UNSTORED,
     find_marker_data,
     read_configuration,
-    read_deployed,
+    read_deployed_image,
     read_marker,
     without_configuration,
 )
-from sloth.applications.migration import Migrator
-from sloth.applications.pods import find_web, get_container, is_exclusive, list_own
+from sloth.applications.migration import JobRunner
+from sloth.applications.pods import find_web_deployment, get_container, has_recreate_strategy, list_application_objects
 from sloth.applications.postgres import CONTAINER as SERVER_CONTAINER
-from sloth.applications.postgres import create_extensions, find_server, is_database_object
-from sloth.applications.pull import complete_folders, pull_image
+from sloth.applications.postgres import create_extensions, find_database_server, is_database_object
+from sloth.applications.pull import add_image_volumes, pull_image
 from sloth.applications.replicas import Replicas
 from sloth.applications.rollout import await_rollouts
 from sloth.applications.stopping import pause_jobs, resume_jobs, stop_pods
-from sloth.catalogue.folder import name_image_version
+from sloth.catalogue.folder import parse_image_version
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object, Say
 from sloth.errors import ConnectError, Interrupted, KubernetesError, ManyErrors, SlothError, flat
-from sloth.kube.snapshot import end_snapshot, read_ahead, remembering_reads
+from sloth.kube.snapshot import cache_reads, end_snapshot, read_ahead
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.author import find_author
 from sloth.model.event import Activity
-from sloth.model.last_write import last_write
+from sloth.model.last_write import allow_after_interrupt
 from sloth.model.record import FailedDeploy
 from sloth.model.secret import mask
 from sloth.model.words import format_age
@@ -74,7 +74,11 @@ class Version:
 def runs_other_version(app: Application, objects: Sequence[Object], client: Client) -> bool:
     """Return whether a Deployment in the cluster has another build or other secrets than these objects. Raises ApiError."""
     wanted = {name_of(item): identify_version(item) for item in objects if item["kind"] == "Deployment"}
-    live = [item for item in list_own(app, client, "deployments") if name_of(item) in wanted or item["spec"]["replicas"]]
+    live = [
+        item
+        for item in list_application_objects(app, client, "deployments")
+        if name_of(item) in wanted or item["spec"]["replicas"]
+    ]
     return any(identify_version(item) != wanted.get(name_of(item), wanted.get(app.name)) for item in live)
 
 
@@ -85,7 +89,7 @@ class Switch:
         """Prepare a switch. `key` is the cluster's key for digests, which a caller that changes secrets must pass."""
         self._app, self._client, self._say, self._key = app, client, say, key
         self._failures = Failures(app, client, is_from_spec)
-        self._migrator = Migrator(client, app.step_seconds, say, self._failures.explain_migration)
+        self._migrator = JobRunner(client, app.step_seconds, say, self._failures.explain_migration)
         self._stopped_at: float | None = None
         self._has_begun = False
         self._is_noted = False  # in the journal, as unfinished
@@ -96,9 +100,9 @@ class Switch:
 
     def pull(self, objects: Sequence[Object], *, again: bool = False, wait: ServiceWait | None = None) -> Build:
         """Have a node pull the image of the site among these objects. `wait` names the nodes' BusyBox. Raises SlothError."""
-        web = find_web(self._app.name, objects)
+        web = find_web_deployment(self._app.name, objects)
         build = pull_image(web, self._client, self._failures, self._say, again=again) if web else Build()
-        return complete_folders(build, web, wait.image, self._failures, self._say) if web and wait else build
+        return add_image_volumes(build, web, wait.image, self._failures, self._say) if web and wait else build
 
     def pull_database(self, server: Object) -> str:
         """Have a node pull the image of a database server. Return the digest, or "" for a loaded image. Raises SlothError."""
@@ -114,12 +118,12 @@ class Switch:
             if version := prepare():
                 front_page = FrontPage(version.objects, self._client, self._failures, self._say)
                 if self.deployed:
-                    front_page.note_old_version()
-                self._begin(version)
-                self._start(version, verify=front_page.require_new_version)
-                report_unkept_folders(self._app.name, version.objects, self._say)
+                    front_page.probe_old_version()
+                self._record_start(version)
+                self._start(version, verify=front_page.verify_new_version)
+                report_unpersisted_volumes(self._app.name, version.objects, self._say)
         except (SlothError, ManyErrors) as errors:
-            with last_write():  # one Ctrl-C must not leave the site stopped
+            with allow_after_interrupt():  # one Ctrl-C must not leave the site stopped
                 self._recover(title, flat([errors])[0], find_last_good)
             raise
 
@@ -129,20 +133,20 @@ class Switch:
         if read_journal(app, self._client).unfinished:
             summary = f"the last deploy of {app.name} has not finished, so its pods may have different versions"
             raise KubernetesError("addons/not-ready", summary, hint=f"sloth app rollback {app.name} --dry-run")
-        names = [name_of(item) for item in list_own(app, self._client, "deployments")]
+        names = [name_of(item) for item in list_application_objects(app, self._client, "deployments")]
         for group in ([app.name], [name for name in names if name != app.name]):
             for name in group:
                 self._client.rollout.restart("deployments", name, app.namespace)
-            self._await(group)
+            self._await_rollouts(group)
 
-    @remembering_reads()
-    def _begin(self, version: Version) -> None:
+    @cache_reads()
+    def _record_start(self, version: Version) -> None:
         """Record the switch in the journal before its first change, so that a later run can detect a killed process."""
         app, client = self._app, self._client
-        read_ahead(partial(list_own, app, client, "deployments"), partial(self._failures.redact, ""))
-        replaced = list_replaced(version.objects, client, self._key) if self._key else []
+        read_ahead(partial(list_application_objects, app, client, "deployments"), partial(self._failures.redact, ""))
+        replaced = digest_replaced_secrets(version.objects, client, self._key) if self._key else []
         log = read_last_lines(app, client, self._failures.redact) if runs_other_version(app, version.objects, client) else ()
-        web = find_web(app.name, version.objects)
+        web = find_web_deployment(app.name, version.objects)
 
         def note(journal: Journal) -> Journal:
             return replace(
@@ -161,19 +165,21 @@ class Switch:
         """Deploy the version: stop the pods if the volume is unshared, migrate, start the site, then workers and jobs."""
         end_snapshot()
         app, client, objects = self._app, self._client, version.objects
-        server = find_server(objects)
+        server = find_database_server(objects)
         data = [item for item in objects if item["kind"] in _FIRST_KINDS or (server and is_database_object(item))]
         if server:
             replicas = Replicas(client, app.namespace, name_of(server), self._say, app.step_seconds)
-            replicas.deploy(server, partial(self._apply, version, data), partial(self._await, [name_of(server)]))
+            replicas.deploy(server, partial(self._apply, version, data), partial(self._await_rollouts, [name_of(server)]))
         else:
             self._roll_out(version, data)
         if not is_going_back:
             create_extensions(data, client)
-        is_alone = is_exclusive(objects)
+        is_alone = has_recreate_strategy(objects)
         if is_alone and (version.stops or version.migration or runs_other_version(app, objects, client)):
             pause_jobs(app, client, self._say)
-            if self._stopped_at is None and any(item["spec"]["replicas"] for item in list_own(app, client, "deployments")):
+            if self._stopped_at is None and any(
+                item["spec"]["replicas"] for item in list_application_objects(app, client, "deployments")
+            ):
                 self._stopped_at = time.monotonic()
             stop_pods(app, client, self._say, is_rejected=is_going_back)
         self._migrate(version.migration, is_alone=is_alone or self._stopped_at is not None)
@@ -182,12 +188,14 @@ class Switch:
         self._roll_out(version, [item for item in processes if name_of(item) != app.name])
         verify()
         update_journal(app, client)
-        with last_write():  # all pods are ready, so finishing is faster than going back
+        with allow_after_interrupt():  # all pods are ready, so finishing is faster than going back
             version.apply_all()
             try:
                 resume_jobs(app, client, objects)
                 if processes:
-                    update_journal(app, client, _end_failed if is_going_back else lambda journal: self._end(journal, version))
+                    update_journal(
+                        app, client, _clear_unfinished if is_going_back else lambda journal: self._end(journal, version)
+                    )
             except SlothError as error:  # the version is complete, and must not be undone
                 self._say(
                     f"{app.name} runs version {version.title}, but the deploy is still marked as unfinished, "
@@ -202,14 +210,14 @@ class Switch:
         if not objects:
             return
         self._apply(version, objects)
-        if is_exclusive(objects):  # if `ignore` lists the replica count, applying does not undo `stop_pods`
+        if has_recreate_strategy(objects):  # if `ignore` lists the replica count, applying does not undo `stop_pods`
             wanted = {name_of(item): item["spec"].get("replicas", 1) for item in objects}
-            for item in list_own(self._app, self._client, "deployments"):
+            for item in list_application_objects(self._app, self._client, "deployments"):
                 if not item["spec"]["replicas"] and (count := wanted.get(name_of(item))):
                     self._client.patch("deployments", name_of(item), {"spec": {"replicas": count}}, self._app.namespace)
-        self._await([name_of(item) for item in objects if item["kind"] == "Deployment"])
+        self._await_rollouts([name_of(item) for item in objects if item["kind"] == "Deployment"])
 
-    def _await(self, names: Sequence[str]) -> None:
+    def _await_rollouts(self, names: Sequence[str]) -> None:
         if not names:
             return
         app, say, labels = self._app, self._say, f"{PART_OF}={self._app.name}"
@@ -224,14 +232,14 @@ class Switch:
         migrator = self._migrator
         earlier = find_migration(self._app, self._client)
         if earlier and (job or is_alone or not migrator.is_running(earlier)):
-            migrator.delete(migrator.await_earlier(earlier))
+            migrator.delete(migrator.await_earlier_job(earlier))
         if not job:
             return
         try:
             migrator.run(job)
         finally:
             # Nothing else deletes this Job. A Job that cannot start must not start later, when nobody watches it.
-            with last_write(), suppress(SlothError):
+            with allow_after_interrupt(), suppress(SlothError):
                 if (live := find_migration(self._app, self._client)) and not migrator.is_running(live):
                     migrator.delete(live)
 
@@ -244,7 +252,7 @@ class Switch:
         if not version.stores_revision:
             origin[UNSTORED] = "true"
         for deploy, notes in ((without_configuration(self.deployed), {}), (without_configuration(data), origin)):
-            if read_deployed(deploy) and deploy not in map(without_configuration, deploys[-1:]):
+            if read_deployed_image(deploy) and deploy not in map(without_configuration, deploys[-1:]):
                 deploys.append(deploy | notes)
         configuration = read_configuration(data)
         return replace(
@@ -260,7 +268,7 @@ class Switch:
     def _recover(self, title: str, error: SlothError, find_last_good: Callable[[], Version | None]) -> None:
         """Roll back after a failure, and add the result and the duration of the outage to `error` and to `failure`."""
         try:
-            result, is_back = self._go_back(error, find_last_good) if self._has_begun else ("no pod was changed", True)
+            result, is_back = self._restore_last_good(error, find_last_good) if self._has_begun else ("no pod was changed", True)
         except (SlothError, ManyErrors) as second:
             result, is_back = f"the earlier version has not come back: {flat([second])[0].summary}", False
         seconds = 0 if self._stopped_at is None else max(1, round(time.monotonic() - self._stopped_at))
@@ -276,7 +284,7 @@ class Switch:
         outage = f"it was down for {format_age(seconds)}" if seconds and is_back else ""
         error.detail = "\n".join(filter(None, [error.detail, result, outage]))
 
-    def _go_back(self, error: SlothError, find_last_good: Callable[[], Version | None]) -> tuple[str, bool]:
+    def _restore_last_good(self, error: SlothError, find_last_good: Callable[[], Version | None]) -> tuple[str, bool]:
         """Restore the last good version. Return the result as a sentence, and whether that version now runs."""
         app, client = self._app, self._client
         version = find_last_good()
@@ -288,7 +296,7 @@ class Switch:
                 update_journal(app, client, lambda journal: replace(journal, failed_log=(*log, *error.detail.splitlines())))
         migration = find_migration(app, client)
         is_late = migration and not isinstance(error, Interrupted) and self._migrator.is_running(migration)
-        if is_late and (self._stopped_at is not None or is_exclusive(version.objects)):
+        if is_late and (self._stopped_at is not None or has_recreate_strategy(version.objects)):
             error.hint = f"sloth app rollback {app.name} --dry-run"
             return f"{app.name} stays stopped while the migration has its volume", False
         self._say(Activity(f"going back to version {version.title}"))
@@ -296,16 +304,16 @@ class Switch:
         return f"{app.name} runs as before, in version {version.title} with its variables and secrets", True
 
 
-def _end_failed(journal: Journal) -> Journal:
+def _clear_unfinished(journal: Journal) -> Journal:
     return replace(journal, unfinished="")
 
 
 def find_migration(app: Application, client: Client) -> Object | None:
     """Return the application's migration Job, if the cluster has one. Raises ApiError."""
-    return next((job for job in list_own(app, client, "jobs") if name_of(job) == f"{app.name}-migration"), None)
+    return next((job for job in list_application_objects(app, client, "jobs") if name_of(job) == f"{app.name}-migration"), None)
 
 
-def name_version(name: str, objects: Sequence[Object], default: str = "") -> str:
+def read_version_name(name: str, objects: Sequence[Object], default: str = "") -> str:
     """Return the version name that the marker among these objects records, or else `default`."""
-    deployed = read_deployed(find_marker_data(name, objects))
-    return name_image_version(deployed[0]) if deployed else default
+    deployed = read_deployed_image(find_marker_data(name, objects))
+    return parse_image_version(deployed[0]) if deployed else default

@@ -8,14 +8,14 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, TypeAlias
 
-from sloth.applications.application import DATABASE_URL, list_workers, name_database
+from sloth.applications.application import DATABASE_URL, get_database_name, list_workers
 from sloth.applications.bucket import list_bucket_variables
-from sloth.applications.commands import split_line
+from sloth.applications.commands import split_command_line
 from sloth.errors import ConfigError
-from sloth.files.interpolation import MAX_VARIABLES_BYTES, TextError, interpolate, require_size
+from sloth.files.interpolation import MAX_VARIABLES_BYTES, TextError, check_variable_size, interpolate
 from sloth.model.spec import AddonSpec
 
-Place: TypeAlias = tuple[str, ...]  # a path below the entry's `values`
+ValuePath: TypeAlias = tuple[str, ...]  # a path below the entry's `values`
 Secrets: TypeAlias = Mapping[str, str] | None  # None if the entry's `envFile` has not been read, and may set any name
 _SECRET = re.compile("\0(\\w+)\0")  # stands for a value that only the kubelet inserts; no text of a spec has a NUL
 _UNKNOWN = "unknown"  # in place of a secret that this computer has not read
@@ -24,7 +24,7 @@ _MAX_DEPTH = 10
 _ITEM_BYTES = len('{"name":"","value":""},')
 
 
-def escape(text: str) -> str:
+def escape_for_pod_spec(text: str) -> str:
     """Escape a string for a pod's spec. Kubernetes expands `$(NAME)`, and reads `$$` as `$`."""
     return _SECRET.sub(r"$(\1)", text.replace("$", "$$"))
 
@@ -40,7 +40,7 @@ class Variables:
     def __init__(self, entry: AddonSpec, secrets: Secrets, own: Mapping[str, Any]) -> None:
         """Collect the variables of a process. `own` holds the process's values that override the entry's values."""
         self.written: dict[str, Any] = {"PORT": entry.values["port"]} if entry.values.get("port") else {}
-        self._has_database = bool(name_database(entry))
+        self._has_database = bool(get_database_name(entry))
         if self._has_database:
             self.written[DATABASE_URL] = {"database": "url"}
         self.written |= {**list_bucket_variables(entry), **entry.values.get("env", {}), **own.get("env", {})}
@@ -57,16 +57,16 @@ class Variables:
             raise TextError(f"has references that form a circle, or a chain of more than {_MAX_DEPTH}", "write the value itself")
         if name not in self._resolved:
             text = self._resolve(value if isinstance(value, str) else json.dumps(value), (*chain, name))
-            require_size(self.measure(f"{name}={text}"))
+            check_variable_size(self.measure(f"{name}={text}"))
             self._resolved[name] = text
         return self._resolved[name]
 
     def resolve_command(self, command: str | Sequence[str]) -> list[str]:
         """Return the words of a command line or of a list."""
-        require_size(self.measure(command if isinstance(command, str) else " ".join(command)))
+        check_variable_size(self.measure(command if isinstance(command, str) else " ".join(command)))
         self._resolve(command if isinstance(command, str) else "\n".join(command))  # limits the size of the result
         if isinstance(command, str):
-            return split_line(command, self._resolve, self.reveal)
+            return split_command_line(command, self._resolve, self.reveal)
         return [self._resolve(word) for word in command]
 
     def resolve_path(self, path: str) -> str:
@@ -87,7 +87,7 @@ class Variables:
 
     def _resolve(self, text: str, chain: tuple[str, ...] = ()) -> str:
         resolved = interpolate(text, partial(self._look_up, chain))
-        require_size(self.measure(resolved))
+        check_variable_size(self.measure(resolved))
         return resolved
 
     def _look_up(self, chain: tuple[str, ...], name: str) -> str | None:
@@ -103,16 +103,16 @@ class Variables:
         return value
 
 
-def list_processes(values: Mapping[str, Any]) -> dict[Place, Mapping[str, Any]]:
+def list_processes(values: Mapping[str, Any]) -> dict[ValuePath, Mapping[str, Any]]:
     """Map the path in `values` of each process (site, migration, workers, jobs) to that process's own values."""
-    processes: dict[Place, Mapping[str, Any]] = {("command",): {"command": values.get("command", ())}}
+    processes: dict[ValuePath, Mapping[str, Any]] = {("command",): {"command": values.get("command", ())}}
     if values.get("migrate"):
         processes["migrate",] = {"command": values["migrate"]}
     processes |= {("workers", name): own for name, own in list_workers(values).items()}
     return processes | {("jobs", name): own for name, own in values.get("jobs", {}).items()}
 
 
-def list_resolved_texts(entry: AddonSpec, secrets: Secrets) -> Iterator[str]:
+def list_resolved_values(entry: AddonSpec, secrets: Secrets) -> Iterator[str]:
     """List the variables and command lines of all processes with the values of their references, including secrets."""
     for own in list_processes(entry.values).values():
         variables = Variables(entry, secrets, own)
@@ -121,15 +121,15 @@ def list_resolved_texts(entry: AddonSpec, secrets: Secrets) -> Iterator[str]:
             yield from map(variables.reveal, variables.resolve_command([command] if isinstance(command, str) else command))
 
 
-def _find_problems(entry: AddonSpec, secrets: Secrets) -> dict[Place, TextError]:
-    problems: dict[Place, TextError] = {}
+def _find_problems(entry: AddonSpec, secrets: Secrets) -> dict[ValuePath, TextError]:
+    problems: dict[ValuePath, TextError] = {}
     room = MAX_VARIABLES_BYTES  # the ConfigMap NAME-deployed repeats the texts for each process
     for process, own in list_processes(entry.values).items():
         variables = Variables(entry, secrets, own)
         if len({**entry.values.get("env", {}), **own.get("env", {})}) > _MAX_COUNT:
             value_path = (*process, "env") if own.get("env") else ("env",)
             return {value_path: TextError(f"exceeds the limit of {_MAX_COUNT} variables", "move variables to the `envFile`")}
-        for value_path, resolve in _list_texts(entry, variables, process, own):
+        for value_path, resolve in _list_resolvers(entry, variables, process, own):
             if value_path in problems:  # an earlier process has the same text
                 continue
             try:
@@ -137,7 +137,7 @@ def _find_problems(entry: AddonSpec, secrets: Secrets) -> dict[Place, TextError]
             except TextError as error:
                 problems[value_path] = error
                 continue
-            stored = json.dumps(escape(text), ensure_ascii=False).encode()
+            stored = json.dumps(escape_for_pod_spec(text), ensure_ascii=False).encode()
             room -= _ITEM_BYTES + len(value_path[-1]) + max(len(stored), variables.measure(text))
             if room < 0:
                 problem = f"exceeds the limit of {MAX_VARIABLES_BYTES >> 10} KiB for the variables and commands of all processes"
@@ -145,9 +145,9 @@ def _find_problems(entry: AddonSpec, secrets: Secrets) -> dict[Place, TextError]
     return problems
 
 
-def _list_texts(
-    entry: AddonSpec, variables: Variables, process: Place, own: Mapping[str, Any]
-) -> Iterator[tuple[Place, Callable[[], Sequence[str]]]]:
+def _list_resolvers(
+    entry: AddonSpec, variables: Variables, process: ValuePath, own: Mapping[str, Any]
+) -> Iterator[tuple[ValuePath, Callable[[], Sequence[str]]]]:
     for name in variables.written:
         yield (*(process if name in own.get("env", {}) else ()), "env", name), partial(variables.resolve_variable, name)
     yield ("entrypoint",), partial(variables.resolve_command, entry.values.get("entrypoint", ()))
@@ -156,7 +156,7 @@ def _list_texts(
         yield ("health",), partial(variables.resolve_path, entry.values.get("health", ""))
 
 
-def list_text_errors(entry: AddonSpec, secrets: Secrets) -> dict[Place, ConfigError]:
+def list_resolution_errors(entry: AddonSpec, secrets: Secrets) -> dict[ValuePath, ConfigError]:
     """Return an error for each variable and command that cannot be resolved, or that exceeds a limit."""
     return {
         value_path: ConfigError("config/app-text", f"{entry.name}: `{'.'.join(value_path)}` {error.problem}", hint=error.advice)

@@ -21,7 +21,7 @@ from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.registry_pull import pull_layer
 from sloth.artifacts.store import Store, Stored
 from sloth.errors import ConfigError, MachinesError
-from sloth.files.go_yaml import NotReadable, decoded, documents
+from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
 from sloth.model.artifact import Need
 
 _OCI = "oci://"
@@ -29,7 +29,7 @@ CHART_LAYER = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"  # helm.sh/d
 _LIMIT = 100 << 20  # bytes of a download, and of an unpacked chart
 
 
-def addresses(variant: Variant) -> list[str]:
+def list_download_urls(variant: Variant) -> list[str]:
     """Return the URLs of an addon's file, in order. Raises ConfigError if the addon.yaml has no `url`."""
     need = variant.need
     if not need.url:
@@ -42,27 +42,27 @@ def addresses(variant: Variant) -> list[str]:
     return [variant.fill(need.url + member) for member in need.members or ("",)]
 
 
-def file_recipe(need: Need) -> str:
+def describe_file_recipe(need: Need) -> str:
     """Return the revision that a pin records besides the digest. A pin of another revision is replaced instead of compared."""
     return f"revision {need.revision}" if need.revision else ""
 
 
 def fetch_file(variant: Variant, store: Store, http: Http, registries: Registries | None = None) -> Stored:
     """Download a file, and compare it with the checksum of its addon.yaml if there is one. Raises ConfigError, MachinesError."""
-    urls, expect = addresses(variant), variant.need.sha256
+    urls, expect = list_download_urls(variant), variant.need.sha256
     key = hashlib.sha256(f"{expect} ".encode()).hexdigest()  # as in existing caches
     if expect and (known := store.recall(key)):
         return known
     bodies = [_download(url, variant, store, http, registries) for url in urls]
     if expect:
         store.put(bodies, expect=expect, what=variant.fill(variant.need.url))
-    blob = store.put([_stored_form(urls, bodies)])
+    blob = store.put([_convert_to_json(urls, bodies)])
     if expect:
         store.remember(key, blob)
     return blob
 
 
-def _stored_form(urls: Sequence[str], bodies: Sequence[bytes]) -> bytes:
+def _convert_to_json(urls: Sequence[str], bodies: Sequence[bytes]) -> bytes:
     """Convert the downloaded chart or manifests to the JSON that is stored. Raises MachinesError."""
     found: object
     if urls[0].startswith(_OCI) or urls[0].endswith(".tgz"):
@@ -80,14 +80,14 @@ def _download(url: str, variant: Variant, store: Store, http: Http, registries: 
             pull_layer(url.removeprefix(_OCI), CHART_LAYER, folder / "chart", http=http, registries=registries)
             return (folder / "chart").read_bytes()
     except Refused as error:
-        raise _unavailable("artifacts/not-upstream", url, variant, str(error)) from None
+        raise _build_unavailable_error("artifacts/not-upstream", url, variant, str(error)) from None
     except MachinesError as error:
         if error.code != "artifacts/unreachable":
             raise
-        raise _unavailable(error.code, url, variant, error.summary) from None
+        raise _build_unavailable_error(error.code, url, variant, error.summary) from None
 
 
-def _unavailable(code: str, url: str, variant: Variant, why: str) -> MachinesError:
+def _build_unavailable_error(code: str, url: str, variant: Variant, why: str) -> MachinesError:
     return MachinesError(
         code,
         f"cannot download {variant.need.name} {variant.version} from {url}",
@@ -99,11 +99,11 @@ def _unavailable(code: str, url: str, variant: Variant, why: str) -> MachinesErr
 def _read_objects(url: str, body: bytes) -> list[Any]:
     """Parse and validate a downloaded manifest, so that a proxy's error page is never pinned as a manifest."""
     try:
-        found = [item for item, _ in documents(decoded(body)) if item]
-    except NotReadable as error:
-        raise _wrong_content(url, "a manifest", str(error)) from None
+        found = [item for item, _ in parse_documents(decode_yaml_bytes(body)) if item]
+    except UnreadableYaml as error:
+        raise _build_content_error(url, "a manifest", str(error)) from None
     if not found or not all(isinstance(item, dict) and "kind" in item for item in found):
-        raise _wrong_content(url, "a manifest", f"it begins with {body[:200]!r}")
+        raise _build_content_error(url, "a manifest", f"it begins with {body[:200]!r}")
     return found
 
 
@@ -118,21 +118,21 @@ def _read_chart(url: str, body: bytes) -> dict[str, str]:
             for entry in archive:
                 path, size = PurePosixPath(entry.name), size + entry.size
                 if size > _LIMIT:
-                    raise _wrong_content(url, "a chart", f"it has more than {_LIMIT >> 20} MiB")
+                    raise _build_content_error(url, "a chart", f"it has more than {_LIMIT >> 20} MiB")
                 if entry.isdir():
                     continue
                 stream = archive.extractfile(entry) if entry.isfile() else None
                 if stream is None or path.is_absolute() or ".." in path.parts or not path.parts[1:]:
-                    raise _wrong_content(url, "a chart", f"{entry.name!r} is not a regular file in the chart's directory")
+                    raise _build_content_error(url, "a chart", f"{entry.name!r} is not a regular file in the chart's directory")
                 files["/".join(path.parts[1:])] = stream.read().decode(errors="surrogateescape")
     except (tarfile.TarError, EOFError, OSError, zlib.error) as error:
-        raise _wrong_content(url, "a chart", str(error)) from None
+        raise _build_content_error(url, "a chart", str(error)) from None
     if "Chart.yaml" not in files:
-        raise _wrong_content(url, "a chart", "it has no Chart.yaml")
+        raise _build_content_error(url, "a chart", "it has no Chart.yaml")
     return dict(sorted(files.items()))
 
 
-def _wrong_content(url: str, what: str, why: str) -> MachinesError:
+def _build_content_error(url: str, what: str, why: str) -> MachinesError:
     return MachinesError(
         "artifacts/wrong-content",
         f"{url} is not {what}",

@@ -11,23 +11,23 @@ from sloth.model.event import Event
 from sloth.model.words import format_estimate
 
 TITLE = "build from source"
-_EVERY = 0.5  # seconds between two progress events
-_TRUSTED = 0.2  # share of the work after which the pace so far says more than an estimate
+_REPORT_INTERVAL = 0.5  # seconds between two progress events
+_TRUSTED_SHARE = 0.2  # share of the work after which the pace so far says more than an estimate
 # Downloads, links and chains of imports leave processors idle: two cores did 1.6 CPU seconds a second (docs/benchmarks.md).
 _SERIAL_SHARE = 0.25
 
 
-def cores() -> int:
+def count_cpu_cores() -> int:
     """Number of processors that this process may use."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1  # not on macOS
 
 
-def _busy_cores() -> float:
+def _estimate_busy_cores() -> float:
     """Estimate how many processors a build keeps busy, by Amdahl's law."""
-    return 1 / (_SERIAL_SHARE + (1 - _SERIAL_SHARE) / cores())
+    return 1 / (_SERIAL_SHARE + (1 - _SERIAL_SHARE) / count_cpu_cores())
 
 
-class Bar:
+class BuildProgress:
     """Tracks build progress in CPU seconds of the reference machine. `pace` converts those to CPU seconds of this machine."""
 
     def __init__(self, emit: Emit, total: float, pace: float, check: Callable[[], None] = lambda: None) -> None:
@@ -43,7 +43,7 @@ class Bar:
         """Record finished work and the current item. Reports at most twice a second."""
         self.done = min(self.done + work, self._total)
         now = time.monotonic()
-        if now - self._reported_at >= _EVERY:
+        if now - self._reported_at >= _REPORT_INTERVAL:
             self._reported_at = now
             self.report(what)
 
@@ -59,12 +59,12 @@ class Bar:
 
     def left(self) -> float:
         """Return the remaining seconds. The estimate relies more on the measured speed as the build proceeds."""
-        return (self._total - self.done) * self.pace() / _busy_cores()
+        return (self._total - self.done) * self.pace() / _estimate_busy_cores()
 
     def pace(self) -> float:
         """CPU seconds on this machine per unit of work."""
-        weight = min(1.0, self.done / (_TRUSTED * self._total)) if self._total else 0.0
-        seen = (time.monotonic() - self._began) * _busy_cores() / self.done if self.done else 0.0
+        weight = min(1.0, self.done / (_TRUSTED_SHARE * self._total)) if self._total else 0.0
+        seen = (time.monotonic() - self._began) * _estimate_busy_cores() / self.done if self.done else 0.0
         return (1 - weight) * self._known + weight * seen
 
     def finish(self) -> None:

@@ -43,21 +43,21 @@ class LoginUnreadableError(Exception):
     """Docker's configuration or a credential helper is broken. The message never quotes the file or the helper's output."""
 
 
-def registry_name(address: str) -> str:
+def normalize_registry_name(address: str) -> str:
     """Return the `HOST[:PORT]` of an address that may have a scheme and a path. Every name of Docker Hub gives `docker.io`."""
     host = re.sub(r"^\w+://", "", address).partition("/")[0].lower()  # a path may contain another URL
     return HUB if host in _HUB_HOSTS else host
 
 
-def stored_login(registry: str) -> Login | None:
+def read_stored_login(registry: str) -> Login | None:
     """Return the login that Docker has stored for `registry`, or None. Raises LoginUnreadableError."""
     path = Path(os.environ.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
     try:
         config = json.loads(path.read_text(encoding="utf-8").strip() or "{}")
-        helper = _lookup(config.get("credHelpers"), registry, config.get("credsStore"))
+        helper = _find_registry_entry(config.get("credHelpers"), registry, config.get("credsStore"))
         if helper:
-            return _from_helper(f"docker-credential-{helper}", _HUB_KEY if registry == HUB else registry)
-        return _from_file(_lookup(config.get("auths"), registry, {}))
+            return _query_credential_helper(f"docker-credential-{helper}", _HUB_KEY if registry == HUB else registry)
+        return _parse_auth_entry(_find_registry_entry(config.get("auths"), registry, {}))
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
@@ -66,14 +66,14 @@ def stored_login(registry: str) -> Login | None:
         raise LoginUnreadableError(f"{path} is not a valid Docker configuration") from None
 
 
-def _lookup(by_address: Mapping[str, Any] | None, registry: str, default: Any) -> Any:
+def _find_registry_entry(by_address: Mapping[str, Any] | None, registry: str, default: Any) -> Any:
     entries = by_address or {}
     # Docker Desktop keeps other tokens below Docker Hub's address, so Docker's own key comes first.
-    keys = [_HUB_KEY if registry == HUB else registry, *(key for key in entries if registry_name(key) == registry)]
+    keys = [_HUB_KEY if registry == HUB else registry, *(key for key in entries if normalize_registry_name(key) == registry)]
     return next((entries[key] for key in keys if key in entries), default)
 
 
-def _from_file(entry: Mapping[str, str]) -> Login | None:
+def _parse_auth_entry(entry: Mapping[str, str]) -> Login | None:
     if entry.get("identitytoken"):
         return Login(secret=Secret(entry["identitytoken"]))
     username, password = entry.get("username", ""), entry.get("password", "")
@@ -82,7 +82,7 @@ def _from_file(entry: Mapping[str, str]) -> Login | None:
     return Login(username=username, secret=Secret(password)) if username else None
 
 
-def _from_helper(program: str, address: str) -> Login | None:
+def _query_credential_helper(program: str, address: str) -> Login | None:
     if os.sep in program:
         raise LoginUnreadableError(f"{program} is not the name of a program")
     try:

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from sloth.artifacts.entries import Entry, is_pinned_by_manifest
 from sloth.artifacts.fetch import Http, tls_context
-from sloth.artifacts.from_mirror import MIRROR_HTTP, ForeignMirror
+from sloth.artifacts.from_mirror import MIRROR_HTTP, ExternalMirror
 from sloth.artifacts.full import explain_full_disk
 from sloth.artifacts.layout import ARCH, Origin, Variant
-from sloth.artifacts.lock import Lock, pinned_origin, read_lock
+from sloth.artifacts.lock import Lock, find_pinned_origin, read_lock
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.oci import manifest_digest
+from sloth.artifacts.oci import read_archive_digest
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.store import Store, Stored, image_key, listed_key
+from sloth.artifacts.store import Store, Stored, image_key, mirror_listing_key
 from sloth.artifacts.upstream import Upstream, is_not_found
 from sloth.contracts.provider import Emit
 from sloth.errors import ConfigError, MachinesError
@@ -29,12 +29,12 @@ if TYPE_CHECKING:
 
 Source = Literal["auto", "upstream", "mirror", "build"]
 NodeSource = Literal["upload", "releases", "mirror"]  # from where nodes get programs and images
-One = tuple[Artifact, Stored | None]  # None: pinned, and left to the nodes to download
-Found = Sequence[One]
+FoundArtifact = tuple[Artifact, Stored | None]  # None: pinned, and left to the nodes to download
+Found = Sequence[FoundArtifact]
 _ORIGIN: dict[str, Origin] = {"upstream": "upstream", "build": "source"}
 
 
-def ensure(
+def ensure_artifacts(
     needs: Sequence[Need],
     *,
     source: Source,
@@ -64,11 +64,11 @@ def ensure(
     `authorities` (PEM) are trusted besides this machine's. Raises ConfigError, MachinesError or StateError.
     """
     lock = read_lock(lock_path)
-    usable = _without_foreign_builds(lock, needs) if source in ("auto", "upstream") and not mirror else lock
-    work = _Work(
-        needs=required_needs(needs, lock, update, arch=arch),
-        lock=usable.without(_every([need for need in needs if need.name in update], [arch])),
-        pinned_origin=_pinned_origin(usable, needs, arch),
+    usable = _drop_foreign_build_pins(lock, needs) if source in ("auto", "upstream") and not mirror else lock
+    work = _Provisioner(
+        needs=select_required_needs(needs, lock, update, arch=arch),
+        lock=usable.without(_list_variants([need for need in needs if need.name in update], [arch])),
+        pinned_origin=_find_pinned_origin(usable, needs, arch),
         store=Store(cache),
         mirror=Mirror(directory or cache / "mirror"),
         sources=source_dirs,
@@ -86,30 +86,35 @@ def ensure(
         work.mirror.publish([(artifact, blob) for artifact, blob in found if blob])
     others = [each for each in ARCHITECTURES if each != arch]
     lock.write(
-        [work.lock.as_pinned(artifact) for artifact in artifacts], [*_every(beside, ARCHITECTURES), *_every(needs, others)]
+        [work.lock.as_pinned(artifact) for artifact in artifacts],
+        [*_list_variants(beside, ARCHITECTURES), *_list_variants(needs, others)],
     )
     return artifacts
 
 
-def ensure_each(architectures: Sequence[str], needs: Sequence[Need], *, source: Source, **more: Any) -> tuple[Artifact, ...]:
+def ensure_for_architectures(
+    architectures: Sequence[str], needs: Sequence[Need], *, source: Source, **more: Any
+) -> tuple[Artifact, ...]:
     """Provide the artifacts for several architectures.
 
     All architectures use the origin of the first, because versions and tags depend on the origin.
     """
     found: list[Artifact] = []
     for arch in architectures:
-        found += ensure(needs, source=source, arch=arch, **more)
+        found += ensure_artifacts(needs, source=source, arch=arch, **more)
         if found and source == "auto" and not more.get("mirror"):
             source = "build" if found[0].origin == "source" else "upstream"
     return tuple(found)
 
 
-def required_needs(needs: Sequence[Need], lock: Lock, update: Collection[str] = (), *, arch: str = ARCH) -> tuple[Need, ...]:
+def select_required_needs(
+    needs: Sequence[Need], lock: Lock, update: Collection[str] = (), *, arch: str = ARCH
+) -> tuple[Need, ...]:
     """Return the artifacts that an architecture needs.
 
     Optional artifacts that an existing lock file does not pin are omitted, so that the lock file's cluster stays unchanged.
     """
-    pinned = {variant.need for variant in _every(needs, ARCHITECTURES) if lock.pin(variant)}
+    pinned = {variant.need for variant in _list_variants(needs, ARCHITECTURES) if lock.pin(variant)}
     needs = [need for need in needs if not need.architectures or arch in need.architectures]
     return tuple(need for need in needs if not need.optional or not pinned or need in pinned or need.name in update)
 
@@ -120,28 +125,30 @@ def keep_pinned_version(need: Need, lock: Lock) -> Need:
     The cluster may have only a mirror, which lacks the new version.
     """
     earlier = (replace(need, version=version) for version in need.earlier)
-    return next((each for each in earlier if any(map(lock.pin, _every([each], ARCHITECTURES)))), need)
+    return next((each for each in earlier if any(map(lock.pin, _list_variants([each], ARCHITECTURES)))), need)
 
 
 def is_pinned(need: Need, lock: Lock, arch: str) -> bool:
     """Return whether the lock pins the need for this architecture, from any origin."""
-    return any(map(lock.pin, _every([need], [arch])))
+    return any(map(lock.pin, _list_variants([need], [arch])))
 
 
 def _has_recipe(need: Need) -> bool:
     return bool(need.source or need.packages) or need.kind == "file"
 
 
-def _without_foreign_builds(lock: Lock, needs: Sequence[Need]) -> Lock:
+def _drop_foreign_build_pins(lock: Lock, needs: Sequence[Need]) -> Lock:
     """Drop the pins of source builds if the distribution (the first of `needs`) is not yet pinned and can only be downloaded."""
     if not needs or _has_recipe(needs[0]) or any(pin.name == needs[0].name for pin in lock.entries):
         return lock
     return replace(lock, entries=tuple(pin for pin in lock.entries if pin.origin != "source"))
 
 
-def _pinned_origin(lock: Lock, needs: Sequence[Need], arch: str) -> str:
+def _find_pinned_origin(lock: Lock, needs: Sequence[Need], arch: str) -> str:
     """Return the origin of the pins for this architecture, or else for any architecture, or "" if nothing is pinned."""
-    return pinned_origin(lock, _every(needs, [arch])) or pinned_origin(lock, _every(needs, ARCHITECTURES))
+    return find_pinned_origin(lock, _list_variants(needs, [arch])) or find_pinned_origin(
+        lock, _list_variants(needs, ARCHITECTURES)
+    )
 
 
 def _with_digests(found: Found) -> Found:
@@ -149,14 +156,14 @@ def _with_digests(found: Found) -> Found:
 
 
 def _with_digest(artifact: Artifact, blob: Stored | None) -> Artifact:
-    return replace(artifact, digest=manifest_digest(blob.path)) if blob and artifact.kind == "image" else artifact
+    return replace(artifact, digest=read_archive_digest(blob.path)) if blob and artifact.kind == "image" else artifact
 
 
-def _every(needs: Sequence[Need], architectures: Sequence[str]) -> list[Variant]:
+def _list_variants(needs: Sequence[Need], architectures: Sequence[str]) -> list[Variant]:
     return [Variant(need=need, origin=each, arch=arch) for need in needs for each in _ORIGIN.values() for arch in architectures]
 
 
-def find_complete(
+def find_local_artifacts(
     needs: Sequence[Need],
     *,
     cache: Path,
@@ -167,10 +174,10 @@ def find_complete(
 ) -> tuple[Artifact, ...] | None:
     """Return all needed artifacts if nothing has to be downloaded or built, and otherwise None."""
     lock = read_lock(lock_path)
-    work = _Work(
-        needs=required_needs(needs, lock, arch=arch),
+    work = _Provisioner(
+        needs=select_required_needs(needs, lock, arch=arch),
         lock=lock,
-        pinned_origin=_pinned_origin(lock, needs, arch),
+        pinned_origin=_find_pinned_origin(lock, needs, arch),
         store=Store(cache),
         mirror=Mirror(cache / "mirror"),
         sources=source_dirs,
@@ -183,7 +190,7 @@ def find_complete(
 
 
 @dataclass(frozen=True, kw_only=True)
-class _Work:
+class _Provisioner:
     needs: tuple[Need, ...]
     lock: Lock
     pinned_origin: str
@@ -206,115 +213,115 @@ class _Work:
                 hint="set spec.artifacts.mirror to a URL or a directory",
             )
         if source == "mirror" or (source == "auto" and mirror):
-            if known := self._pinned():
+            if known := self._find_all_pinned():
                 return known
             http = replace(MIRROR_HTTP, context=self.http.context)
-            foreign = ForeignMirror(mirror, self.store, self.emit, http=http, arch=self.arch)
+            foreign = ExternalMirror(mirror, self.store, self.emit, http=http, arch=self.arch)
             return foreign.pin(self.needs, self.lock) if self.node_source == "mirror" else foreign.fetch(self.needs, self.lock)
-        origins: tuple[Origin, ...] = (_ORIGIN[source],) if source in _ORIGIN else self._preferred()
+        origins: tuple[Origin, ...] = (_ORIGIN[source],) if source in _ORIGIN else self._list_preferred_origins()
         for origin in origins:
-            kept = self._kept(origin)
+            kept = self._find_all_local(origin)
             if kept is not None:
                 return kept
         if len(origins) == 1 or self.pinned_origin:
             return self._build("") if origins[0] == "source" else self._download(self.http)
         try:
-            outage = self._upstream(self.http).outage(self.needs)
+            outage = self._create_upstream(self.http).outage(self.needs)
         except MachinesError:
-            if (kept := self._required().offline()) is None:
+            if (kept := self._without_optional_needs().offline()) is None:
                 raise
             return kept
-        return self._without_servers(outage) if outage else self._download(self.http)
+        return self._provide_during_outage(outage) if outage else self._download(self.http)
 
-    def _required(self) -> _Work:
+    def _without_optional_needs(self) -> _Provisioner:
         return replace(self, needs=tuple(need for need in self.needs if not need.optional))
 
-    def _without_servers(self, outage: Sequence[str]) -> Found:
-        required = self._required()
+    def _provide_during_outage(self, outage: Sequence[str]) -> Found:
+        required = self._without_optional_needs()
         if (kept := required.offline()) is not None:
             return kept
         if not all(map(_has_recipe, required.needs)):
             return self._download(replace(self.http, attempts=2))  # there is no other way: its error says what is wrong
-        self._have_toolchain(outage)
+        self._require_toolchain(outage)
         return self._build(f"the release servers cannot be reached ({'; '.join(outage)}): ")
 
     def offline(self) -> Found | None:
         """Artifacts that are available locally, or None."""
-        for origin in self._preferred():
-            if (kept := self._kept(origin)) is not None:
+        for origin in self._list_preferred_origins():
+            if (kept := self._find_all_local(origin)) is not None:
                 return kept
-        return self._pinned()
+        return self._find_all_pinned()
 
     def _variants(self, origin: Origin) -> list[Variant]:
         needs = [need for need in self.needs if origin == "upstream" or not need.optional]
         return [Variant(need=need, origin=origin, arch=self.arch) for need in needs]
 
-    def _preferred(self) -> tuple[Origin, ...]:
+    def _list_preferred_origins(self) -> tuple[Origin, ...]:
         """Return the origins in the order in which to try them, starting with the origin of the lock file's pins."""
         return ("source", "upstream") if self.pinned_origin == "source" else ("upstream", "source")
 
-    def _pinned(self) -> Found | None:
+    def _find_all_pinned(self) -> Found | None:
         """Return all artifacts as pinned, or None if one is missing. A mirror's artifacts may have different origins."""
-        found: list[One] = []
+        found: list[FoundArtifact] = []
         for need in self.needs:
-            variants = [Variant(need=need, origin=origin, arch=self.arch) for origin in self._preferred()]
-            one = next(filter(None, map(self._as_pinned, variants)), None)
+            variants = [Variant(need=need, origin=origin, arch=self.arch) for origin in self._list_preferred_origins()]
+            one = next(filter(None, map(self._find_pinned, variants)), None)
             if one is None:
                 return None
             found.append(one)
         return found
 
-    def _kept(self, origin: Origin) -> Found | None:
+    def _find_all_local(self, origin: Origin) -> Found | None:
         """All artifacts from the local mirror, or None if anything is missing, damaged or outdated."""
-        local = self._local(origin)
+        local = self._find_local(origin)
         return list(local.values()) if len(local) == len(self._variants(origin)) else None
 
-    def _local(self, origin: Origin) -> dict[Need, One]:
+    def _find_local(self, origin: Origin) -> dict[Need, FoundArtifact]:
         """Return the locally available artifacts: as pinned, or as the local mirror lists them if they have no pin."""
         listed = {(each.file, each.origin): each for each in self.mirror.entries()}
         return {
             variant.need: one
             for variant in self._variants(origin)
-            if (one := self._as_pinned(variant) if self.lock.pin(variant) else self._as_listed(variant, listed))
+            if (one := self._find_pinned(variant) if self.lock.pin(variant) else self._find_in_local_index(variant, listed))
         }
 
-    def _as_pinned(self, variant: Variant) -> One | None:
+    def _find_pinned(self, variant: Variant) -> FoundArtifact | None:
         pin = self.lock.pin(variant)
         if pin is None or pin.origin != variant.origin:
             return None
         if self.node_source == "mirror":
-            return self._stored(variant, pin) or self._as_mirrored(variant, pin)
+            return self._find_in_store(variant, pin) or self._find_mirrored(variant, pin)
         left_to_nodes = self.node_source == "releases" and pin.origin == "upstream" and (pin.kind == "binary" or bool(pin.digest))
-        stored = None if left_to_nodes and is_pinned_by_manifest(pin) else self._stored(variant, pin)
+        stored = None if left_to_nodes and is_pinned_by_manifest(pin) else self._find_in_store(variant, pin)
         if stored is None and left_to_nodes:
             return replace(variant.artifact(sha256=pin.sha256, size=pin.size), digest=pin.digest), None
         return stored
 
-    def _as_mirrored(self, variant: Variant, pin: Entry) -> One | None:
+    def _find_mirrored(self, variant: Variant, pin: Entry) -> FoundArtifact | None:
         """Return the pinned artifact without its content, if an earlier run has found the artifact in a mirror's index."""
-        note = self.store.note(listed_key(pin.sha256))
+        note = self.store.note(mirror_listing_key(pin.sha256))
         digest = note if pin.kind == "image" and pin.origin == "source" else pin.digest
         if not note or (pin.kind == "image" and not digest):
             return None
         return replace(variant.artifact(sha256=pin.sha256, size=pin.size, recipe=pin.recipe), digest=digest), None
 
-    def _as_listed(self, variant: Variant, listed: Mapping[tuple[str, str], Entry]) -> One | None:
+    def _find_in_local_index(self, variant: Variant, listed: Mapping[tuple[str, str], Entry]) -> FoundArtifact | None:
         entry = listed.get((variant.file, variant.origin))
         if variant.need.name in self.update:
             return None
         built = variant.origin == "source" and variant.need.kind != "file"
         if built and not _has_recipe(variant.need):  # another distribution has built it
             return None
-        if entry is None or (built and entry.recipe not in self._builder().recipes(variant.need)):
+        if entry is None or (built and entry.recipe not in self._create_builder().recipes(variant.need)):
             return None
-        return self._stored(variant, entry)
+        return self._find_in_store(variant, entry)
 
-    def _stored(self, variant: Variant, entry: Entry) -> One | None:
+    def _find_in_store(self, variant: Variant, entry: Entry) -> FoundArtifact | None:
         by_manifest = is_pinned_by_manifest(entry)
         blob = self.store.recall(image_key(variant.ref, entry.digest)) if by_manifest else self.store.get(entry.sha256)
         return (variant.artifact(sha256=blob.sha256, size=blob.size, recipe=entry.recipe), blob) if blob else None
 
-    def _builder(self) -> GoBuilder:
+    def _create_builder(self) -> GoBuilder:
         from sloth.artifacts.build_from_source.source import GoBuilder
 
         return GoBuilder(
@@ -329,23 +336,23 @@ class _Work:
             pinned_recipes={pin.recipe for pin in self.lock.entries},
         )
 
-    def _upstream(self, http: Http) -> Upstream:
+    def _create_upstream(self, http: Http) -> Upstream:
         return Upstream(
             self.store, self.emit, http=http, arch=self.arch, registries=self.registries, lock=self.lock, update=self.update
         )
 
     def _download(self, http: Http) -> Found:
         """Download the artifacts that are not available locally, and return all artifacts."""
-        upstream, found = self._upstream(http), self._local("upstream")
+        upstream, found = self._create_upstream(http), self._find_local("upstream")
         missing = [variant for variant in self._variants("upstream") if variant.need not in found]
         spare = [each.need for each in missing if each.need.optional and not self.lock.pin(each)]
         required = [each.need for each in missing if each.need not in spare]
         found |= zip(required, self._fetch_or_pin(upstream, required), strict=True)
-        found |= {need: one for need in spare for one in self._if_released(upstream, need)}
+        found |= {need: one for need in spare for one in self._fetch_if_released(upstream, need)}
         new = {variant: _with_digest(*found[variant.need]) for variant in missing if variant.need in found}
-        self._renew([artifact for variant, artifact in new.items() if not self._pinned_by_tag(variant)])
+        self._renew_outdated_pins([artifact for variant, artifact in new.items() if not self._find_tag_only_pin(variant)])
         for variant, artifact in new.items():
-            if (pin := self._pinned_by_tag(variant)) and pin.sha256 != artifact.sha256:
+            if (pin := self._find_tag_only_pin(variant)) and pin.sha256 != artifact.sha256:
                 text = f"{variant.ref} was pushed again since it was pinned by its tag; its new digest is pinned"
                 self.emit(Event(kind="note", title=f"{self.lock.path}: {text}"))
         return [found[need] for need in self.needs if need in found]
@@ -353,7 +360,7 @@ class _Work:
     def _fetch_or_pin(self, upstream: Upstream, needs: Sequence[Need]) -> Found:
         return upstream.pin(needs) if self.node_source == "releases" else upstream.fetch(needs)
 
-    def _if_released(self, upstream: Upstream, need: Need) -> Found:
+    def _fetch_if_released(self, upstream: Upstream, need: Need) -> Found:
         """Fetch an optional artifact. Return an empty list if the release has no such file with a checksum."""
         try:
             return self._fetch_or_pin(upstream, [need])
@@ -364,7 +371,7 @@ class _Work:
             self.emit(Event(kind="note", title=f"{error.summary}: nodes keep their own {need.name}; {again}"))
             return []
 
-    def _pinned_by_tag(self, variant: Variant) -> Entry | None:
+    def _find_tag_only_pin(self, variant: Variant) -> Entry | None:
         """Return the pin of an upstream image if the pin has no digest.
 
         No registry can be asked for that exact content, so a download renews the pin.
@@ -374,15 +381,15 @@ class _Work:
 
     def _build(self, why: str) -> Found:
         """Keep pinned artifacts that are available, and build the rest."""
-        kept = {variant.need: one for variant in self._variants("source") if (one := self._as_pinned(variant))}
-        kept |= {need: one for need, one in self._local("source").items() if need.kind == "file"}  # they cannot be built
+        kept = {variant.need: one for variant in self._variants("source") if (one := self._find_pinned(variant))}
+        kept |= {need: one for need, one in self._find_local("source").items() if need.kind == "file"}  # they cannot be built
         needs = [variant.need for variant in self._variants("source")]
         missing = [need for need in needs if need not in kept]
-        built = dict(zip(missing, self._builder().build(missing, why), strict=True))
-        self._renew([artifact for artifact, _ in built.values()])
+        built = dict(zip(missing, self._create_builder().build(missing, why), strict=True))
+        self._renew_outdated_pins([artifact for artifact, _ in built.values()])
         return [kept.get(need) or built[need] for need in needs]
 
-    def _renew(self, built: Sequence[Artifact]) -> None:
+    def _renew_outdated_pins(self, built: Sequence[Artifact]) -> None:
         """Replace the pins that have an older recipe, and report the change. Raises StateError.
 
         Only for what was built or downloaded here: a mirror may claim any recipe.
@@ -398,7 +405,7 @@ class _Work:
             )
             self.emit(Event(kind="note", title=text))
 
-    def _have_toolchain(self, outage: Sequence[str]) -> None:
+    def _require_toolchain(self, outage: Sequence[str]) -> None:
         """Check that Go is available for a build, after no release server has responded. Raises MachinesError."""
         from sloth.artifacts.build_from_source.toolchain import find_toolchain
 

@@ -41,7 +41,7 @@ def is_pinned_by_manifest(image: Entry | Artifact) -> bool:
     return image.digest == f"sha256:{image.sha256}"
 
 
-def entry(artifact: Artifact) -> Entry:
+def to_index_entry(artifact: Artifact) -> Entry:
     """Convert an artifact to an entry."""
     whole = Entry(**{name: getattr(artifact, name) for name in _FIELDS})
     return whole if artifact.origin == "upstream" else replace(whole, digest="")
@@ -52,12 +52,12 @@ def keep_unknown_fields(new: Entry, known: Iterable[Entry]) -> Entry:
     return next((replace(new, more=each.more) for each in known if replace(each, digest=new.digest) == new), new)
 
 
-def dump(entries: Iterable[Entry], images: Images = NO_IMAGES, more: Mapping[str, Any] = _NOTHING) -> str:
+def dump_index(entries: Iterable[Entry], images: Images = NO_IMAGES, more: Mapping[str, Any] = _NOTHING) -> str:
     """Serialize the entries, sorted and one per line, so that a changed artifact is one changed line.
 
     The cloud images follow, if there are any.
 
-    `more`: fields that a newer sloth added (`load_more`).
+    `more`: fields that a newer sloth added (`parse_unknown_fields`).
     """
     ordered = sorted(entries, key=lambda each: (each.name, each.kind, each.file))
     lines = ",\n".join("    " + json.dumps(_as_dict(each)) for each in ordered)
@@ -71,17 +71,17 @@ def _as_dict(each: Entry) -> dict[str, Any]:
     return {name: value for name in _FIELDS if (value := getattr(each, name)) != ""} | dict(each.more)
 
 
-def load(text: str) -> list[Entry]:
+def parse_index(text: str) -> list[Entry]:
     """Parse a JSON list of artifacts. Raises ValueError with a readable message if the text is not such a list."""
     document = json.loads(text)
     if not isinstance(document, dict) or not isinstance(document.get("artifacts"), list):
         raise ValueError("not a list of artifacts")
     if document.get("schema") != SCHEMA:
         raise ValueError(f"schema {document.get('schema')!r} is not supported; this sloth reads schema {SCHEMA}")
-    return [_read(raw) for raw in document["artifacts"]]
+    return [_parse_entry(raw) for raw in document["artifacts"]]
 
 
-def load_images(text: str) -> Images:
+def parse_cloud_images(text: str) -> Images:
     """Return the cloud images that a JSON list of artifacts pins. Raises ValueError with a readable message."""
     found = json.loads(text).get("images", {})
     clouds = found.values() if isinstance(found, dict) else (None,)
@@ -90,12 +90,12 @@ def load_images(text: str) -> Images:
     return dict(found)
 
 
-def load_more(text: str) -> Mapping[str, Any]:
+def parse_unknown_fields(text: str) -> Mapping[str, Any]:
     """Return the top-level fields that a newer sloth has added to a JSON list of artifacts."""
     return {key: value for key, value in json.loads(text).items() if key not in ("schema", "artifacts", "images")}
 
 
-def _read(raw: Any) -> Entry:
+def _parse_entry(raw: Any) -> Entry:
     if not isinstance(raw, dict):
         raise ValueError("an entry is not an object")
     try:

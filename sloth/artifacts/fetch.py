@@ -15,7 +15,7 @@ from ssl import SSLContext
 from typing import TYPE_CHECKING
 from urllib.parse import urlencode, urlsplit
 
-from sloth.artifacts.obstacles import explain_obstacle
+from sloth.artifacts.obstacles import explain_tls_or_proxy_error
 from sloth.errors import MachinesError
 from sloth.model.limits import stretched
 from sloth.net.requests import InsecureUrl, ProtocolError, Rules, StatusError, open_url
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 LIMIT = 1 << 31  # bytes of one file: the largest image is a tenth of it
 OnProgress = Callable[[int, int], None]  # bytes so far, bytes in all (0 = unknown)
-_WORTH_AGAIN = frozenset({408, 425, 429, 500, 502, 503, 504})
+_RETRYABLE_STATUSES = frozenset({408, 425, 429, 500, 502, 503, 504})
 
 
 class Refused(Exception):
@@ -140,42 +140,42 @@ class _Transfer:
         while True:
             before = self.done
             try:
-                yield from self._once()
+                yield from self._request_once()
                 return
             except Refused as error:
                 cause: Exception = error
-                if error.status not in _WORTH_AGAIN:
+                if error.status not in _RETRYABLE_STATUSES:
                     raise
             except OSError as error:
                 cause = error
-                if obstacle := explain_obstacle(self._url, error):
+                if obstacle := explain_tls_or_proxy_error(self._url, error):
                     raise obstacle from error
             failures = 1 if self.done > before else failures + 1
             if failures >= self._http.attempts:
-                raise self._given_up(cause) from cause
+                raise self._build_final_error(cause) from cause
             log.info("%s: %s at byte %d, trying again", self._url, cause, self.done)
             self._http.sleep(self._http.pause * 2 ** (failures - 1))
 
-    def _once(self) -> Iterator[bytes]:
+    def _request_once(self) -> Iterator[bytes]:
         headers = dict(self._headers)
         if self.done and self._etag:
             headers |= {"Range": f"bytes={self.done}-", "If-Range": self._etag}
         with self._http.open(self._url, headers, body=self._body) as response:
-            self._begin(response)
+            self._check_response_headers(response)
             for chunk in response.iter_raw():
                 self.done += len(chunk)
-                self._bounded(self.done)
+                self._enforce_size_limit(self.done)
                 yield chunk
         if self.total and self.done != self.total:
             raise ProtocolError(f"received {self.done} of {self.total} bytes")
 
-    def _begin(self, response: Response) -> None:
+    def _check_response_headers(self, response: Response) -> None:
         length = int(response.headers.get("Content-Length") or 0)
         if not self.done:
             self._etag = response.headers.get("ETag", "")
             self.link = response.headers.get("Link", "")
             self.total = length
-            self._bounded(length)
+            self._enforce_size_limit(length)
         elif response.status_code != HTTPStatus.PARTIAL_CONTENT or not self._etag:
             raise MachinesError(
                 "artifacts/transfer-broken",
@@ -183,7 +183,7 @@ class _Transfer:
                 hint="run the command again",
             )
 
-    def _bounded(self, size: int) -> None:
+    def _enforce_size_limit(self, size: int) -> None:
         if size > self._limit:
             raise MachinesError(
                 "artifacts/too-large",
@@ -191,7 +191,7 @@ class _Transfer:
                 hint="check the URL: this is not an artifact",
             )
 
-    def _given_up(self, cause: Exception) -> MachinesError:
+    def _build_final_error(self, cause: Exception) -> MachinesError:
         if isinstance(cause, Refused) and cause.status == HTTPStatus.TOO_MANY_REQUESTS:
             wait = cause.header("Retry-After")
             return MachinesError(

@@ -9,13 +9,13 @@ from io import BytesIO
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from sloth.artifacts.entries import Entry, is_pinned_by_manifest, load
+from sloth.artifacts.entries import Entry, is_pinned_by_manifest, parse_index
 from sloth.artifacts.fetch import LIMIT, Http, Refused
 from sloth.artifacts.layout import ARCH, Origin, Variant
 from sloth.artifacts.lock import Lock
 from sloth.artifacts.mirror import INDEX
-from sloth.artifacts.oci import is_archive_of, read_manifest_digest
-from sloth.artifacts.store import Store, Stored, image_key, listed_key
+from sloth.artifacts.oci import is_archive_of_manifest, read_manifest_digest
+from sloth.artifacts.store import Store, Stored, image_key, mirror_listing_key
 from sloth.contracts.provider import Emit
 from sloth.errors import ConfigError, MachinesError
 from sloth.model.artifact import Artifact, Need
@@ -27,7 +27,7 @@ _HEAD = 8 << 10  # bytes at the start of an image's archive that hold its index
 MIRROR_HTTP = Http(schemes=frozenset({"https", "http"}))
 
 
-class ForeignMirror:
+class ExternalMirror:
     """Read-only access to one external mirror."""
 
     def __init__(self, address: str, store: Store, emit: Emit, *, http: Http = MIRROR_HTTP, arch: str = ARCH) -> None:
@@ -48,45 +48,48 @@ class ForeignMirror:
 
     def fetch(self, needs: Sequence[Need], lock: Lock) -> list[tuple[Artifact, Stored]]:
         """Fetch the needed artifacts in order, and compare them with the lock file. Raises MachinesError or StateError."""
-        return [(artifact, self._one(artifact)) for artifact in self._choose(needs, self.index(), lock)]
+        return [(artifact, self._fetch_artifact(artifact)) for artifact in self._select_artifacts(needs, self.index(), lock)]
 
     def pin(self, needs: Sequence[Need], lock: Lock) -> list[tuple[Artifact, Stored | None]]:
         """Like `fetch`, but leave programs and images to the nodes, which verify them."""
         index = self.index()
         entries = {each.file: each for each in (*index, *lock.entries)}  # the lock wins
-        return [self._leave_to_nodes(artifact, entries[artifact.file]) for artifact in self._choose(needs, index, lock)]
+        return [
+            self._pin_without_download(artifact, entries[artifact.file])
+            for artifact in self._select_artifacts(needs, index, lock)
+        ]
 
-    def _leave_to_nodes(self, artifact: Artifact, entry: Entry) -> tuple[Artifact, Stored | None]:
+    def _pin_without_download(self, artifact: Artifact, entry: Entry) -> tuple[Artifact, Stored | None]:
         if artifact.kind == "file" or self._store.get(artifact.sha256):
-            return artifact, self._one(artifact)
+            return artifact, self._fetch_artifact(artifact)
         digest = entry.digest
         if artifact.kind == "image" and artifact.origin == "source":  # no list has its digest, and the nodes' steps name it
             digest = self._peek_digest(artifact)
         if artifact.kind == "image" and not digest:
-            return artifact, self._one(artifact)
-        self._store.note(listed_key(artifact.sha256), digest or artifact.kind)
+            return artifact, self._fetch_artifact(artifact)
+        self._store.note(mirror_listing_key(artifact.sha256), digest or artifact.kind)
         return replace(artifact, size=entry.size, digest=digest), None
 
     def _peek_digest(self, image: Artifact) -> str:
         """Read the digest of an image's manifest from the start of its archive; "" if it is not there."""
         head = b""
-        with closing(self._chunks(image.file, image.size, {"Range": f"bytes=0-{_HEAD - 1}"})) as chunks:
+        with closing(self._read_chunks(image.file, image.size, {"Range": f"bytes=0-{_HEAD - 1}"})) as chunks:
             for chunk in chunks:
                 head += chunk
                 if len(head) >= _HEAD:  # the server may ignore the range
                     break
         return read_manifest_digest(BytesIO(head))
 
-    def _choose(self, needs: Sequence[Need], index: Sequence[Entry], lock: Lock) -> list[Artifact]:
+    def _select_artifacts(self, needs: Sequence[Need], index: Sequence[Entry], lock: Lock) -> list[Artifact]:
         """Find the needed artifacts in the index, and compare them with the lock file.
 
         Optional ones without a pin are taken only from a mirror of releases that has them.
         """
-        required = [need for need in needs if not need.optional or lock.pin(self._released(need))]
+        required = [need for need in needs if not need.optional or lock.pin(self._make_upstream_variant(need))]
         files = {each.file for each in index}
-        released = all(self._find(need, index, lock).origin == "upstream" for need in required)
-        offered = [need for need in needs if need in required or (released and self._released(need).file in files)]
-        found = [self._find(need, index, lock) for need in offered]
+        released = all(self._find_in_index(need, index, lock).origin == "upstream" for need in required)
+        offered = [need for need in needs if need in required or (released and self._make_upstream_variant(need).file in files)]
+        found = [self._find_in_index(need, index, lock) for need in offered]
         manifests = {pin.file: pin.digest for pin in lock.entries if is_pinned_by_manifest(pin)}
         for artifact in found:
             lock.check(self._with_verified_digest(artifact, manifests[artifact.file]) if artifact.file in manifests else artifact)
@@ -97,17 +100,17 @@ class ForeignMirror:
 
         The index could claim any digest.
         """
-        blob = self._one(image)
+        blob = self._fetch_artifact(image)
         with self._store.scratch() as folder:
-            if not is_archive_of(blob.path, image.ref, digest, folder):
+            if not is_archive_of_manifest(blob.path, image.ref, digest, folder):
                 return image
         self._store.remember(image_key(image.ref, digest), blob)
         return replace(image, digest=digest)
 
-    def _released(self, need: Need) -> Variant:
+    def _make_upstream_variant(self, need: Need) -> Variant:
         return Variant(need=need, origin="upstream", arch=self._arch)
 
-    def _find(self, need: Need, index: Sequence[Entry], lock: Lock) -> Artifact:
+    def _find_in_index(self, need: Need, index: Sequence[Entry], lock: Lock) -> Artifact:
         origins: tuple[Origin, ...] = ("source", "upstream")
         variants = [Variant(need=need, origin=origin, arch=self._arch) for origin in origins]
         listed = {(each.name, each.kind, each.file, each.origin): each for each in index}
@@ -124,22 +127,22 @@ class ForeignMirror:
             hint=f"complete the mirror where it is maintained, with `sloth mirror create{option}`",
         )
 
-    def _one(self, artifact: Artifact) -> Stored:
+    def _fetch_artifact(self, artifact: Artifact) -> Stored:
         known = self._store.get(artifact.sha256)
         if known:
             return known
         self._emit(Event(kind="machine", title=f"download {artifact.file}", detail=self._address))
         what = f"{self._address}/{artifact.file}"
-        return self._store.put(self._chunks(artifact.file, artifact.size), expect=artifact.sha256, what=what)
+        return self._store.put(self._read_chunks(artifact.file, artifact.size), expect=artifact.sha256, what=what)
 
     def read(self, name: str, limit: int) -> bytes:
         """Return a small file. Raises MachinesError."""
-        return b"".join(self._chunks(name, limit))
+        return b"".join(self._read_chunks(name, limit))
 
     def index(self) -> list[Entry]:
         """Return the entries of the mirror's index. Raises MachinesError."""
         try:
-            return load(self.read(INDEX, 1 << 24).decode())
+            return parse_index(self.read(INDEX, 1 << 24).decode())
         except ValueError as error:
             raise MachinesError(
                 "artifacts/not-a-mirror",
@@ -147,7 +150,7 @@ class ForeignMirror:
                 hint="sloth explain artifacts/not-a-mirror",
             ) from None
 
-    def _chunks(self, name: str, limit: int, headers: Mapping[str, str] | None = None) -> Generator[bytes, None, None]:
+    def _read_chunks(self, name: str, limit: int, headers: Mapping[str, str] | None = None) -> Generator[bytes, None, None]:
         """Yield the content of a file in the mirror, at most `limit` bytes. Raises MachinesError."""
         try:
             if self._remote:

@@ -21,7 +21,7 @@ def reports_full_disk(text: str) -> bool:
     return any(words in text.lower() for words in _WORDS)
 
 
-def disk_full(detail: str) -> MachinesError:
+def build_disk_full_error(detail: str) -> MachinesError:
     """Build the error for a full disk. Go compiles in the temporary directory, and keeps its modules in the home directory."""
     places = dict.fromkeys(str(path) for path in (cache_dir(), tempfile.gettempdir(), Path.home()))
     return MachinesError(
@@ -39,5 +39,5 @@ def explain_full_disk() -> Iterator[None]:
         yield
     except OSError as error:
         if error.errno in _ERRORS:
-            raise disk_full(str(error)) from None
+            raise build_disk_full_error(str(error)) from None
         raise

@@ -42,7 +42,7 @@ class Image:
             self,
             name=name,
             settings={**self.settings, **settings, "Env": list(variables.values())},
-            layers=(*self.layers, *map(layer_blob, layers)),
+            layers=(*self.layers, *map(make_layer_blob, layers)),
             diff_ids=(*self.diff_ids, *(f"sha256:{layer.sha256}" for layer in layers)),
             parent=self,
         )
@@ -51,7 +51,7 @@ class Image:
     def config(self) -> oci.Blob:
         rootfs = {"type": "layers", "diff_ids": self.diff_ids}
         document = {"created": oci.EPOCH, "architecture": self.architecture, "os": "linux", "config": self.settings}
-        return oci.bytes_blob(oci.CONFIG, oci.compact({**document, "rootfs": rootfs}))
+        return oci.bytes_blob(oci.CONFIG, oci.encode_canonical_json({**document, "rootfs": rootfs}))
 
     @cached_property
     def manifest(self) -> oci.Blob:
@@ -76,15 +76,15 @@ class Image:
         oci.write_archive(target, self.reference(registry), config=self.config, layers=self.layers, present=present)
 
 
-def layer_blob(layer: Stored, media_type: str = oci.LAYER) -> oci.Blob:
+def make_layer_blob(layer: Stored, media_type: str = oci.LAYER) -> oci.Blob:
     return oci.Blob(media_type=media_type, sha256=layer.sha256, size=layer.size, path=layer.path)
 
 
 def cache_key(*inputs: object) -> str:
-    return hashlib.sha256(oci.compact(["micro", *inputs])).hexdigest()
+    return hashlib.sha256(oci.encode_canonical_json(["micro", *inputs])).hexdigest()
 
 
-def cached_layer(store: Store, key: str, write: Callable[[Path], None], *, refresh: bool = False) -> Stored:
+def ensure_cached_layer(store: Store, key: str, write: Callable[[Path], None], *, refresh: bool = False) -> Stored:
     """Return the cached layer for `key`, or call `write` to create the layer.
 
     `write` may also use the directory of the path that it receives.
@@ -115,12 +115,12 @@ def write_layer(target: Path, files: Files) -> None:
                 tar.addfile(entry, stream)
 
 
-def files_below(folder: Path, image_dir: str, pattern: str = "*") -> dict[str, Path]:
+def map_files_to_image_paths(folder: Path, image_dir: str, pattern: str = "*") -> dict[str, Path]:
     """Map paths below the given directory of an image to the local files in `folder`."""
     return {f"{image_dir}/{path.relative_to(folder).as_posix()}": path for path in folder.rglob(pattern) if path.is_file()}
 
 
-def compile_modules(folder: Path, image_dir: str, python: str, interpreter: str = "") -> None:
+def compile_python_bytecode(folder: Path, image_dir: str, python: str, interpreter: str = "") -> None:
     """Compile the Python modules in `folder`, because pods cannot write bytecode and would compile at each start.
 
     Only the same Python version can compile for the pods (PEP 552).

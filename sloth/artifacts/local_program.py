@@ -7,23 +7,23 @@ import secrets
 import shutil
 from pathlib import Path
 
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.contracts.provider import Emit
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir
-from sloth.model.architecture import this_machine
+from sloth.model.architecture import get_local_platform
 from sloth.model.artifact import Need
 from sloth.model.event import Event
 
 MIRROR = "SLOTH_ENGINE_MIRROR"  # a URL or folder in the layout of `sloth mirror`, for machines without a way out
 
 
-def quiet(event: Event) -> None:
+def ignore_event(event: Event) -> None:
     """Ignore events."""
 
 
 def install_program(
-    need: Need, target: Path, emit: Emit = quiet, *, sources: Path = Path(), mirror: str = "", authorities: str = ""
+    need: Need, target: Path, emit: Emit = ignore_event, *, sources: Path = Path(), mirror: str = "", authorities: str = ""
 ) -> Path:
     """Install the program at `target`, unless that file exists. `sources` holds the Go module of `need.source`.
 
@@ -58,7 +58,7 @@ def fetch_program(
     A program without a Go module comes from its release or from a mirror.
     """
     mirror, directory = mirror or os.environ.get(MIRROR, ""), directory or cache_dir() / "engine" / "mirror"
-    artifacts = ensure(
+    artifacts = ensure_artifacts(
         [need],
         source="auto" if need.source or mirror else "upstream",
         mirror=mirror,
@@ -67,7 +67,7 @@ def fetch_program(
         emit=emit,
         directory=directory,
         lock_path=lock,
-        arch=this_machine()[1],
+        arch=get_local_platform()[1],
         authorities=authorities,
     )
     return directory / artifacts[0].file

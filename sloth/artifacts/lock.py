@@ -12,13 +12,13 @@ from sloth.artifacts.entries import (
     NO_IMAGES,
     Entry,
     Images,
-    dump,
-    entry,
+    dump_index,
     is_pinned_by_manifest,
     keep_unknown_fields,
-    load,
-    load_images,
-    load_more,
+    parse_cloud_images,
+    parse_index,
+    parse_unknown_fields,
+    to_index_entry,
 )
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.oci import open_replacement
@@ -52,14 +52,14 @@ class Lock:
 
     def architectures(self) -> list[str]:
         """List the architectures for which node artifacts are pinned."""
-        files = [each.file for each in self.entries if not _is_plugin(each)]
+        files = [each.file for each in self.entries if not _is_pulumi_plugin(each)]
         return [arch for arch in ARCHITECTURES if any(f"/linux-{arch}/" in file for file in files)]
 
     def check(self, artifact: Artifact) -> Artifact:
         """Return the artifact if its digest matches the pin or nothing is pinned. Raises StateError."""
         for pinned in self.entries:
             if (pinned.name, pinned.kind, pinned.file) == (artifact.name, artifact.kind, artifact.file):
-                _same(pinned, artifact, self.path)
+                _require_same_digest(pinned, artifact, self.path)
         return artifact
 
     def as_pinned(self, artifact: Artifact) -> Artifact:
@@ -89,10 +89,10 @@ class Lock:
 
         Pins of the engine's plugins always stay. An unchanged file is not written.
         """
-        plugins = bool(artifacts) and all(_is_plugin(artifact) for artifact in artifacts)
-        stay = [each for each in self.entries if plugins or _is_plugin(each)]
+        plugins = bool(artifacts) and all(_is_pulumi_plugin(artifact) for artifact in artifacts)
+        stay = [each for each in self.entries if plugins or _is_pulumi_plugin(each)]
         stay += [each for variant in beside if (each := self.pin(variant))]
-        found = [keep_unknown_fields(entry(artifact), self.entries) for artifact in artifacts]
+        found = [keep_unknown_fields(to_index_entry(artifact), self.entries) for artifact in artifacts]
         pins = {(each.name, each.kind, each.file): each for each in (*stay, *found)}
         self._write(list(pins.values()), self.images)
 
@@ -100,10 +100,10 @@ class Lock:
         """Add a pin. Raises StateError if a different digest is pinned."""
         for each in self.entries:
             if (each.name, each.kind, each.file) == (pin.name, pin.kind, pin.file):
-                return _same(each, pin, self.path)
+                return _require_same_digest(each, pin, self.path)
         self._write([*self.entries, pin], self.images)
 
-    def add_missing(self, pins: Iterable[Entry]) -> None:
+    def add_missing_pins(self, pins: Iterable[Entry]) -> None:
         """Add the pins whose files are not pinned yet."""
         files = {each.file for each in self.entries}
         self._write([*self.entries, *(pin for pin in pins if pin.file not in files)], self.images)
@@ -173,40 +173,40 @@ class Lock:
         self._write(self.entries, self.images, {**self.more, _BACKUP_KEYS: pins})
 
     def _write(self, entries: Sequence[Entry], images: Images, more: Mapping[str, Any] | None = None) -> None:
-        text = dump(entries, images, self.more if more is None else more)
-        old = dump(self.entries, self.images, self.more) if self.entries or self.images else ""
+        text = dump_index(entries, images, self.more if more is None else more)
+        old = dump_index(self.entries, self.images, self.more) if self.entries or self.images else ""
         if self.path is None or text == old:
             return
         with open_replacement(self.path.resolve()) as stream:
             stream.write(text.encode())
 
 
-def _is_plugin(one: Entry | Artifact) -> bool:
+def _is_pulumi_plugin(one: Entry | Artifact) -> bool:
     return one.name.startswith(_PLUGIN)
 
 
-def _same(pinned: Entry, artifact: Artifact | Entry, path: Path | None) -> None:
+def _require_same_digest(pinned: Entry, artifact: Artifact | Entry, path: Path | None) -> None:
     if pinned.sha256 == artifact.sha256 or (is_pinned_by_manifest(pinned) and pinned.digest == artifact.digest):
         return
     raise StateError(
         "artifacts/digest-changed",
         f"{artifact.name} {artifact.version} differs from the pin in {path}",
-        detail=f"pinned: sha256 {pinned.sha256} ({_from(pinned.origin, pinned.recipe)})\n"
-        f"found:  sha256 {artifact.sha256} ({_from(artifact.origin, artifact.recipe)})",
+        detail=f"pinned: sha256 {pinned.sha256} ({_describe_origin(pinned.origin, pinned.recipe)})\n"
+        f"found:  sha256 {artifact.sha256} ({_describe_origin(artifact.origin, artifact.recipe)})",
         where=str(path),
-        hint=_how_to_accept(pinned, artifact, path),
+        hint=_build_mismatch_hint(pinned, artifact, path),
     )
 
 
-def _how_to_accept(pinned: Entry, artifact: Artifact | Entry, path: Path | None) -> str:
-    if _is_plugin(pinned):
+def _build_mismatch_hint(pinned: Entry, artifact: Artifact | Entry, path: Path | None) -> str:
+    if _is_pulumi_plugin(pinned):
         return f"if you expected this change, remove the entry of {pinned.file} from {path}"
     if pinned.origin != artifact.origin:  # other versions of etcd, too: nothing for a running cluster
         return f"set spec.artifacts.source to {'build' if pinned.origin == 'source' else 'upstream'}, as the pins are"
     return f"if you expected this change, run `sloth mirror create --update {pinned.name}`"
 
 
-def _from(origin: str, recipe: str) -> str:
+def _describe_origin(origin: str, recipe: str) -> str:
     return f"from {origin}, recipe {recipe[:12]}" if recipe else f"from {origin}"
 
 
@@ -219,7 +219,7 @@ def read_lock(path: Path | None) -> Lock:
         if "\n<<<<<<< " in f"\n{text}":  # Git refuses to check out such a file
             summary = f"cannot use {path}: it has a merge conflict"
             raise StateError("artifacts/lock-unreadable", summary, where=str(path), hint=f"git diff {path.name}")
-        return Lock(path, tuple(load(text)), load_images(text), _checked(load_more(text)))
+        return Lock(path, tuple(parse_index(text)), parse_cloud_images(text), _validate_sections(parse_unknown_fields(text)))
     except (ValueError, OSError) as error:
         raise StateError(
             "artifacts/lock-unreadable",
@@ -229,7 +229,7 @@ def read_lock(path: Path | None) -> Lock:
         ) from None
 
 
-def _checked(more: Mapping[str, Any]) -> Mapping[str, Any]:
+def _validate_sections(more: Mapping[str, Any]) -> Mapping[str, Any]:
     found = more.get(_ADDONS, {})
     pins = found.values() if isinstance(found, dict) else (None,)
     if not all(isinstance(pin, dict) and isinstance(pin.get("version"), str) for pin in pins):
@@ -246,26 +246,26 @@ def _checked(more: Mapping[str, Any]) -> Mapping[str, Any]:
     clusters = more.get(_CLUSTERS, {})
     for pin in clusters.values() if isinstance(clusters, dict) else (None,):
         servers = pin.get("controlPlane") if isinstance(pin, dict) else None
-        if not (isinstance(servers, dict) and all(map(_is_server, servers.values()))):
+        if not (isinstance(servers, dict) and all(map(_is_valid_server_pin, servers.values()))):
             raise ValueError("each of `clusters` must have a `controlPlane` with address, port, user and hostKeys of its nodes")
     return more
 
 
-def _is_server(way: object) -> bool:
+def _is_valid_server_pin(way: object) -> bool:
     match way:
         case {"address": str(), "port": int(port), "user": str(), "hostKeys": list(keys), **rest}:
-            has_valid_jump = "jump" not in rest or _is_server(rest["jump"])
+            has_valid_jump = "jump" not in rest or _is_valid_server_pin(rest["jump"])
             return 0 < port < 1 << 16 and all(isinstance(key, str) for key in keys) and has_valid_jump
     return False
 
 
-def pinned_origin(lock: Lock, variants: Iterable[Variant]) -> str:
+def find_pinned_origin(lock: Lock, variants: Iterable[Variant]) -> str:
     """Return the origin with which these variants are pinned, or "" if none of them is pinned."""
     found = {pin.origin for variant in variants if (pin := lock.pin(variant))}
     return sorted(found)[0] if found else ""
 
 
-def share(variant: Variant, paths: Iterable[Path]) -> None:
+def share_pin(variant: Variant, paths: Iterable[Path]) -> None:
     """Copy the pin of the variant to all these locks. Raises StateError if their pins differ."""
     locks = [read_lock(path) for path in paths]
     pin = next((pin for lock in locks if (pin := lock.pin(variant))), None)
@@ -284,7 +284,7 @@ def lock_digest(path: Path | None) -> str:
     except StateError:  # whoever wants a pin of it will say so
         return whole
     # A manifest's digest follows from the archive's: a plan stays valid when it is added to an older lock.
-    pins = [replace(each, digest="") for each in lock.entries if not _is_plugin(each)]
+    pins = [replace(each, digest="") for each in lock.entries if not _is_pulumi_plugin(each)]
     if tuple(pins) == lock.entries and not lock.more.keys() & {_ADDONS, _SOURCES, _COMPONENTS, _CLUSTERS, _BACKUP_KEYS}:
         return whole
-    return hashlib.sha256(dump(pins, lock.images).encode()).hexdigest() if pins or lock.images else ""
+    return hashlib.sha256(dump_index(pins, lock.images).encode()).hexdigest() if pins or lock.images else ""

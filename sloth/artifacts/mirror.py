@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from sloth.artifacts.entries import Entry, dump, entry, keep_unknown_fields, load, load_more
+from sloth.artifacts.entries import Entry, dump_index, keep_unknown_fields, parse_index, parse_unknown_fields, to_index_entry
 from sloth.artifacts.oci import open_replacement
 from sloth.artifacts.store import Stored
 from sloth.errors import MachinesError
@@ -32,7 +32,7 @@ class Mirror:
         """Return the entries of the index, or none if there is no index. Raises MachinesError if the index is damaged."""
         path = self.root / INDEX
         try:
-            return load(path.read_text(encoding="utf-8"))
+            return parse_index(path.read_text(encoding="utf-8"))
         except FileNotFoundError:
             return []
         except (ValueError, OSError) as error:
@@ -51,16 +51,16 @@ class Mirror:
             for artifact, blob in found:
                 # Size and time alone do not tell two builds of one version apart.
                 listed = artifact.file in known and known[artifact.file].sha256 == blob.sha256
-                self._place(self.root / artifact.file, blob, listed=listed)
-            ours = {artifact.file: keep_unknown_fields(entry(artifact), known.values()) for artifact, _ in found}
+                self._link_or_copy(self.root / artifact.file, blob, listed=listed)
+            ours = {artifact.file: keep_unknown_fields(to_index_entry(artifact), known.values()) for artifact, _ in found}
             if {**known, **ours} != known:
                 index = self.root / INDEX
-                more = load_more(index.read_text(encoding="utf-8")) if known else {}
+                more = parse_unknown_fields(index.read_text(encoding="utf-8")) if known else {}
                 with open_replacement(index) as stream:
-                    stream.write(dump({**known, **ours}.values(), more=more).encode())
+                    stream.write(dump_index({**known, **ours}.values(), more=more).encode())
 
-    def _place(self, target: Path, blob: Stored, *, listed: bool) -> None:
-        if listed and target.exists() and _shape(target) == _shape(blob.path):
+    def _link_or_copy(self, target: Path, blob: Stored, *, listed: bool) -> None:
+        if listed and target.exists() and _read_size_and_mtime(target) == _read_size_and_mtime(blob.path):
             return
         target.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=target.parent, prefix=".part-") as folder:
@@ -78,7 +78,7 @@ class Mirror:
             yield
 
 
-def _shape(path: Path) -> tuple[int, int]:
+def _read_size_and_mtime(path: Path) -> tuple[int, int]:
     """Return the size and modification time, which are equal for a file and its copy.
 
     The store gives all its blobs a fixed time, which a write changes.

@@ -20,12 +20,12 @@ _MAX_AGE = 600.0  # seconds: `up` must get the answer that its plan got a moment
 _answers: dict[str, tuple[float, str]] = {}  # URL -> time and body
 
 
-def may_ask_servers() -> bool:
+def is_version_check_enabled() -> bool:
     """Return whether the user allows checks for newer releases."""
     return os.environ.get("SLOTH_VERSION_CHECK", "").lower() not in ("off", "0", "false", "no")
 
 
-def ask_newest(url: str, minor: str, authorities: str = "") -> str:
+def fetch_newest_release(url: str, minor: str, authorities: str = "") -> str:
     """Return the newest release of `minor` as the server reports it, without validation, or "" if there is no response.
 
     dl.k8s.io answers with the bare version. Rancher's channel server lists the channels `v1.36` and so on, as JSON.
@@ -39,7 +39,7 @@ def ask_newest(url: str, minor: str, authorities: str = "") -> str:
         return ""
 
 
-def ask_newest_tag(repository: str, current: str, authorities: str = "") -> str:
+def fetch_newest_github_tag(repository: str, current: str, authorities: str = "") -> str:
     """Return the newest released patch after `current`, from a repository's address in GitHub's API; "" if none is known."""
     # The list of releases has megabytes. That of tags is short, but a tag exists before its files do.
     listing = _read_cached(f"{repository}/git/matching-refs/tags/{current.rpartition('.')[0]}.", authorities)
@@ -56,11 +56,11 @@ def ask_newest_tag(repository: str, current: str, authorities: str = "") -> str:
 
 def _read_cached(url: str, authorities: str) -> str:
     if url not in _answers or time.monotonic() - _answers[url][0] > _MAX_AGE:
-        _answers[url] = time.monotonic(), _read_quickly(url, authorities)
+        _answers[url] = time.monotonic(), _read_with_deadline(url, authorities)
     return _answers[url][1].strip()
 
 
-def _read_quickly(url: str, authorities: str) -> str:
+def _read_with_deadline(url: str, authorities: str) -> str:
     bodies: queue.SimpleQueue[bytes] = queue.SimpleQueue()
     http = Http(attempts=1, timeout=TIMEOUT, context=tls_context(authorities))
 

@@ -17,12 +17,12 @@ _OTHER_NAME = (62, 64, -67602)
 _TRUST = "add your network's CA to spec.network.certificateAuthorities, or to this machine's trust store"
 
 
-def is_obstacle(error: BaseException) -> bool:
+def is_tls_or_proxy_error(error: BaseException) -> bool:
     """Return whether the error reports an untrusted certificate or a required proxy login. Its hint must reach the user."""
     return isinstance(error, MachinesError) and error.code in _CODES
 
 
-def explain_obstacle(url: str, error: BaseException) -> MachinesError | None:
+def explain_tls_or_proxy_error(url: str, error: BaseException) -> MachinesError | None:
     """Return the error for a certificate that is not trusted, or for a proxy that wants a login; else None."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return _explain_certificate(url, error)

@@ -82,11 +82,11 @@ def write_image(
         own = Path(folder) / "layer.tar"
         write_layer(own, files, links)
         layers = [file_blob(LAYER, path) for path in (*base, own)]
-        config = bytes_blob(CONFIG, compact(_config(layers, entrypoint, arch)))
+        config = bytes_blob(CONFIG, encode_canonical_json(_build_image_config(layers, entrypoint, arch)))
         write_archive(target, ref, config=config, layers=layers)
 
 
-def _config(layers: Sequence[Blob], entrypoint: Sequence[str], arch: str) -> dict[str, Any]:
+def _build_image_config(layers: Sequence[Blob], entrypoint: Sequence[str], arch: str) -> dict[str, Any]:
     return {
         "created": EPOCH,
         "architecture": arch,
@@ -129,18 +129,18 @@ def write_archive(
     manifest = manifest or create_manifest(config, layers)
     texts = {
         "oci-layout": {"imageLayoutVersion": "1.0.0"},
-        "index.json": _index(ref, manifest),
+        "index.json": _build_index(ref, manifest),
         "manifest.json": [{"Config": config.name, "RepoTags": [ref], "Layers": [layer.name for layer in layers]}],
     }
     blobs = {blob.name: blob for blob in (config, *layers[present:], manifest)}
     with open_replacement(target) as stream, tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, text in sorted(texts.items()):
-            _add(tar, name, bytes_blob("", compact(text)))
+            _add_blob(tar, name, bytes_blob("", encode_canonical_json(text)))
         for name, blob in sorted(blobs.items()):
-            _add(tar, name, blob)
+            _add_blob(tar, name, blob)
 
 
-def manifest_digest(archive: Path) -> str:
+def read_archive_digest(archive: Path) -> str:
     """Return the digest by which registries and containerd know the archive's image, or "" if the file is no image archive."""
     with archive.open("rb") as stream:
         return read_manifest_digest(stream)
@@ -160,7 +160,7 @@ def read_manifest_digest(archive: IO[bytes]) -> str:
         return ""
 
 
-def is_archive_of(archive: Path, ref: str, digest: str, scratch: Path) -> bool:
+def is_archive_of_manifest(archive: Path, ref: str, digest: str, scratch: Path) -> bool:
     """Whether the archive is, byte for byte, what `write_archive` makes of that name and manifest. Writes to `scratch`.
 
     Checking its blobs and index is not enough: containerd and RKE2 can be led to read another image from `manifest.json`.
@@ -199,16 +199,16 @@ def create_manifest(config: Blob, layers: Sequence[Blob]) -> Blob:
         "config": config.descriptor,
         "layers": [layer.descriptor for layer in layers],
     }
-    return bytes_blob(MANIFEST, compact(document))
+    return bytes_blob(MANIFEST, encode_canonical_json(document))
 
 
-def _index(ref: str, manifest: Blob) -> dict[str, Any]:
+def _build_index(ref: str, manifest: Blob) -> dict[str, Any]:
     # containerd reads the name under which it imports from the first of these, other tools from the second.
     names = {"io.containerd.image.name": ref, "org.opencontainers.image.ref.name": ref.rpartition(":")[2]}
     return {"schemaVersion": 2, "mediaType": INDEX, "manifests": [{**manifest.descriptor, "annotations": names}]}
 
 
-def _add(tar: tarfile.TarFile, name: str, blob: Blob) -> None:
+def _add_blob(tar: tarfile.TarFile, name: str, blob: Blob) -> None:
     entry = tarfile.TarInfo(name)
     entry.mode, entry.size = 0o644, blob.size
     if blob.path is None:
@@ -218,7 +218,7 @@ def _add(tar: tarfile.TarFile, name: str, blob: Blob) -> None:
         tar.addfile(entry, stream)
 
 
-def compact(value: Any) -> bytes:
+def encode_canonical_json(value: Any) -> bytes:
     """Encode a value as JSON without spaces and with sorted keys, so that the same value gives the same bytes."""
     return json.dumps(value, separators=(",", ":"), sort_keys=True).encode()
 

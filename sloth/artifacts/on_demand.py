@@ -20,7 +20,7 @@ from sloth.model.artifact import Artifact
 _AT_ONCE = 4  # files
 
 
-class OnDemand:
+class OnDemandDownloader:
     """Downloads each file once, however many nodes wait for it. Thread-safe."""
 
     def __init__(self, cache: Path, emit: Emit, *, http: Http, registries: Registries) -> None:

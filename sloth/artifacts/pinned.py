@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from sloth.artifacts.ensure import ensure, find_complete
+from sloth.artifacts.ensure import ensure_artifacts, find_local_artifacts
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.lock import read_lock
 from sloth.contracts.provider import Emit
@@ -18,7 +18,7 @@ from sloth.errors import MachinesError
 from sloth.model.artifact import Artifact, Need
 
 
-def find_pinned(
+def find_pinned_artifacts(
     needs: Sequence[Need], *, lock_path: Path | None, arch: str, mirror: str, authorities: str, emit: Emit, **where: Any
 ) -> list[Artifact]:
     """Return the pinned artifacts among `needs`, without building any or changing the lock file.
@@ -33,7 +33,7 @@ def find_pinned(
             pin = lock.pin(variant)
             if pin is None or pin.origin != variant.origin:
                 continue
-            if present := find_complete([need], lock_path=lock_path, arch=arch, **where):
+            if present := find_local_artifacts([need], lock_path=lock_path, arch=arch, **where):
                 found += present
             elif pin.kind == "binary" or pin.digest or (pin.kind == "image" and not mirror):
                 found.append(replace(variant.artifact(sha256=pin.sha256, size=pin.size, recipe=pin.recipe), digest=pin.digest))
@@ -43,7 +43,7 @@ def find_pinned(
         # What cannot be downloaded stays unknown, and the plan predicts its installation.
         with TemporaryDirectory(prefix="sloth-") as folder, suppress(MachinesError):
             copy = Path(shutil.copy(lock_path, folder))
-            found += ensure(
+            found += ensure_artifacts(
                 to_download, source="auto", mirror=mirror, lock_path=copy, arch=arch, authorities=authorities, emit=emit, **where
             )
     return found

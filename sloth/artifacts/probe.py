@@ -11,7 +11,7 @@ from http import HTTPStatus
 from urllib.parse import urlsplit
 
 from sloth.artifacts.fetch import Http, Refused
-from sloth.artifacts.obstacles import explain_obstacle
+from sloth.artifacts.obstacles import explain_tls_or_proxy_error
 from sloth.errors import MachinesError
 from sloth.net.requests import ProtocolError, TunnelRefused
 
@@ -22,7 +22,7 @@ _OWN_ERRORS = (HTTPStatus.UNAUTHORIZED, HTTPStatus.NOT_FOUND, HTTPStatus.TOO_MAN
 _NO_TUNNEL = (HTTPStatus.FORBIDDEN, HTTPStatus.BAD_GATEWAY, HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT)
 
 
-def outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str]:
+def detect_outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str]:
     """Return `HOST: PROBLEM` for each server if all are unreachable, or an empty list as soon as one server works.
 
     Raises MachinesError if none works although something answers: a build would hide that, and its result stays pinned.
@@ -31,7 +31,9 @@ def outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str
     once = replace(how, timeout=timeout)
     results: queue.SimpleQueue[tuple[str, Exception | None]] = queue.SimpleQueue()
     for host, url in by_host.items():  # daemons: after the first answer, nobody waits for the others
-        threading.Thread(target=lambda *ask: results.put((ask[0], _ask(ask[1], once))), args=(host, url), daemon=True).start()
+        threading.Thread(
+            target=lambda *ask: results.put((ask[0], _probe_server(ask[1], once))), args=(host, url), daemon=True
+        ).start()
     failures = {}
     for _ in by_host:
         host, failure = results.get()
@@ -40,13 +42,13 @@ def outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str
         failures[host] = failure
     hosts = sorted(failures)
     for host in hosts:
-        if obstacle := explain_obstacle(by_host[host], failures[host]):
+        if obstacle := explain_tls_or_proxy_error(by_host[host], failures[host]):
             raise obstacle
-    problems = [f"{host}: {_describe(failures[host])}" for host in hosts]
-    if answering := [host for host in hosts if not _is_unconnected(failures[host])]:
+    problems = [f"{host}: {_describe_error(failures[host])}" for host in hosts]
+    if answering := [host for host in hosts if not _is_connection_failure(failures[host])]:
         raise MachinesError(
             "artifacts/servers-refuse",
-            f"cannot download from {answering[0]}: {_describe(failures[answering[0]])}",
+            f"cannot download from {answering[0]}: {_describe_error(failures[answering[0]])}",
             detail="\n".join([*problems, "The response may be that of a proxy, or of a network's login page."]),
             hint="run the command again later, or set spec.artifacts.source to build",
         )
@@ -55,11 +57,11 @@ def outage(urls: Iterable[str], how: Http, timeout: float = TIMEOUT) -> list[str
 
 def can_connect(url: str, how: Http) -> bool:
     """Return whether anything responds at `url`, even with an error."""
-    failure = _ask(url, replace(how, timeout=TIMEOUT))
-    return failure is None or not _is_unconnected(failure)
+    failure = _probe_server(url, replace(how, timeout=TIMEOUT))
+    return failure is None or not _is_connection_failure(failure)
 
 
-def _ask(url: str, how: Http) -> Exception | None:
+def _probe_server(url: str, how: Http) -> Exception | None:
     """Send a HEAD request, and return the error that shows why the server does not work, or None if the server works."""
     try:
         with how.open(url, {}, method="HEAD"):
@@ -72,7 +74,7 @@ def _ask(url: str, how: Http) -> Exception | None:
         return error
 
 
-def _is_unconnected(error: Exception) -> bool:
+def _is_connection_failure(error: Exception) -> bool:
     if isinstance(error, TunnelRefused):
         return error.status in _NO_TUNNEL
     if isinstance(error, ssl.SSLError):
@@ -80,5 +82,5 @@ def _is_unconnected(error: Exception) -> bool:
     return isinstance(error, OSError) and not isinstance(error, ProtocolError)
 
 
-def _describe(error: Exception) -> str:
+def _describe_error(error: Exception) -> str:
     return str(error) or type(error).__name__

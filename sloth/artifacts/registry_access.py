@@ -13,9 +13,9 @@ from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from urllib.parse import urlencode, urlsplit
 
-from sloth.artifacts.docker_login import HUB, Login, LoginUnreadableError, registry_name, stored_login
+from sloth.artifacts.docker_login import HUB, Login, LoginUnreadableError, normalize_registry_name, read_stored_login
 from sloth.artifacts.fetch import Http, Refused
-from sloth.artifacts.obstacles import is_obstacle
+from sloth.artifacts.obstacles import is_tls_or_proxy_error
 from sloth.errors import MachinesError
 from sloth.model.secret import Secret
 from sloth.model.spec import RegistryLogin
@@ -36,10 +36,10 @@ class Endpoint:
     @property
     def name(self) -> str:
         """The name under which its login is stored."""
-        return registry_name(self.root)
+        return normalize_registry_name(self.root)
 
 
-def own_endpoint(registry: str, http: Http) -> Endpoint:
+def build_origin_endpoint(registry: str, http: Http) -> Endpoint:
     """Return the endpoint of the registry's own server. It uses https, unless `http` allows only plain HTTP."""
     host = "registry-1.docker.io" if registry == HUB else registry
     return Endpoint(root=f"{'https' if 'https' in http.schemes else 'http'}://{host}/v2", http=http)
@@ -56,9 +56,9 @@ class Registries:
     _down: set[str] = field(default_factory=set, init=False)
     _lock: threading.Lock = field(default_factory=threading.Lock, init=False)
 
-    def mirrors_of(self, registry: str, http: Http) -> list[Endpoint]:
+    def list_mirrors(self, registry: str, http: Http) -> list[Endpoint]:
         """Return the registry's mirrors in order, without the mirrors that could not be reached in this run."""
-        found = [_mirror(address, registry, http) for address in self.mirrors.get(registry, ())]
+        found = [_build_mirror_endpoint(address, registry, http) for address in self.mirrors.get(registry, ())]
         return [each for each in found if each.root not in self._down]
 
     def report_failure(self, mirror: Endpoint, ref: str, error: Refused | MachinesError) -> None:
@@ -66,7 +66,7 @@ class Registries:
 
         A mirror that only nodes can reach must not delay every image.
         """
-        if is_obstacle(error) or (isinstance(error, MachinesError) and error.code == "artifacts/unreachable"):
+        if is_tls_or_proxy_error(error) or (isinstance(error, MachinesError) and error.code == "artifacts/unreachable"):
             self._down.add(mirror.root)
         self.note(f"the registry mirror {mirror.name} did not deliver {ref}: {error}")
 
@@ -82,41 +82,41 @@ class Registries:
         if scheme != "bearer" or "realm" not in fields:
             raise refused
         try:
-            token = _token(endpoint.http, fields, login)
+            token = _fetch_token(endpoint.http, fields, login)
         except Refused as error:
             if login is None or error.status not in _REJECTED:
                 raise
-            self._forget(endpoint.name, f"{endpoint.name} rejected the login ({error})")  # public images need none
-            token = _token(endpoint.http, fields, None)
+            self._discard_login(endpoint.name, f"{endpoint.name} rejected the login ({error})")  # public images need none
+            token = _fetch_token(endpoint.http, fields, None)
         return {"Authorization": f"Bearer {token.reveal()}"}
 
     def _login(self, name: str) -> Login | None:
         with self._lock:  # a keychain asks its owner once
             if name not in self._found:
-                given = next((login for host, login in self.logins.items() if registry_name(host) == name), None)
+                given = next((login for host, login in self.logins.items() if normalize_registry_name(host) == name), None)
                 try:
-                    login = Login(username=given.username, secret=given.password.value) if given else stored_login(name)
+                    login = Login(username=given.username, secret=given.password.value) if given else read_stored_login(name)
                 except LoginUnreadableError as error:
                     login = None
                     self.note(f"{error}: pulling from {name} without a login")
                 self._found[name] = login
             return self._found[name]
 
-    def _forget(self, name: str, why: str) -> None:
+    def _discard_login(self, name: str, why: str) -> None:
         with self._lock:
             if self._found[name]:
                 self._found[name] = None
                 self.note(f"{why}: pulling without it")
 
 
-def _mirror(address: str, registry: str, http: Http) -> Endpoint:
+def _build_mirror_endpoint(address: str, registry: str, http: Http) -> Endpoint:
     """Return the endpoint of a registry mirror. As on nodes, an address with a path is the root of the API."""
     parts = urlsplit(address.rstrip("/"))
     brief = replace(http, schemes=http.schemes | {parts.scheme}, attempts=min(http.attempts, 2))
     return Endpoint(root=f"{parts.scheme}://{parts.netloc}{parts.path or '/v2'}", http=brief, namespace=registry)
 
 
-def _token(http: Http, challenge: Mapping[str, str], login: Login | None) -> Secret:
+def _fetch_token(http: Http, challenge: Mapping[str, str], login: Login | None) -> Secret:
     realm, query = challenge["realm"], {key: challenge[key] for key in ("service", "scope") if key in challenge}
     if login and not login.username:
         form = {**query, "grant_type": "refresh_token", "client_id": "sloth", "refresh_token": login.secret.reveal()}

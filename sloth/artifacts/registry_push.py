@@ -10,8 +10,8 @@ from urllib.parse import urlencode, urljoin, urlsplit
 
 from sloth.artifacts.fetch import Http, Refused
 from sloth.artifacts.oci import Blob
-from sloth.artifacts.registry_access import Registries, own_endpoint
-from sloth.artifacts.registry_pull import parse
+from sloth.artifacts.registry_access import Registries, build_origin_endpoint
+from sloth.artifacts.registry_pull import parse_image_reference
 from sloth.net.no_proxy import is_loopback
 
 # `[http://]HOST[/PATH]`, as users name a place for images
@@ -21,7 +21,7 @@ REGISTRY = re.compile(
 FAILURES = (Refused, OSError)
 
 
-def http_for(host: str, *, plain: bool = False) -> Http:
+def choose_http_settings(host: str, *, plain: bool = False) -> Http:
     """Return the HTTP settings for a registry. As in Docker, a registry on this machine needs no TLS."""
     return Http(schemes=frozenset({"http"})) if plain or is_loopback(re.sub(r":\d+\Z", "", host).strip("[]")) else Http()
 
@@ -37,8 +37,8 @@ class Pusher:
 
     def push(self, ref: str, manifest: Blob, blobs: Sequence[Blob]) -> int:
         """Push the image, and return the bytes sent: 0 if the registry has the image. Raises FAILURES or MachinesError."""
-        name = parse(ref)
-        root = f"{own_endpoint(name.host, self.http).root}/{name.repository}"
+        name = parse_image_reference(ref)
+        root = f"{build_origin_endpoint(name.host, self.http).root}/{name.repository}"
         sent = 0
         found = self._head(name.host, f"{root}/manifests/{name.tag}", {"Accept": manifest.media_type})
         if found is None or found.get("Docker-Content-Digest") != f"sha256:{manifest.sha256}":
@@ -73,7 +73,7 @@ class Pusher:
         self, host: str, method: str, url: str, headers: Mapping[str, str], body: bytes | None
     ) -> tuple[int, Mapping[str, str]]:
         """Send a request. After a 401, authenticate and retry once. Another server that receives uploads gets no token."""
-        endpoint = own_endpoint(host, self.http)
+        endpoint = build_origin_endpoint(host, self.http)
         own = urlsplit(url).netloc == urlsplit(endpoint.root).netloc
 
         def attempt() -> tuple[int, Mapping[str, str]]:

@@ -27,7 +27,7 @@ from sloth.files.durable import hold_flock
 from sloth.files.folders import private
 
 log = logging.getLogger(__name__)
-_VERIFIED = 1_000_000_000  # seconds since 1970: the time of a blob whose digest was taken
+_VERIFIED_MTIME = 1_000_000_000  # seconds since 1970: the time of a blob whose digest was taken
 _CHUNK = 1 << 20  # bytes
 
 
@@ -55,11 +55,11 @@ class Store:
             status = path.stat()
         except FileNotFoundError:
             return None
-        if status.st_mtime != _VERIFIED and _digest(path) != sha256:
+        if status.st_mtime != _VERIFIED_MTIME and _digest(path) != sha256:
             log.warning("%s was changed after it was stored: removed", path)
             path.unlink(missing_ok=True)
             return None
-        _seal(path)
+        _mark_verified(path)
         return Stored(sha256=sha256, size=status.st_size, path=path)
 
     def put(self, chunks: Iterable[bytes], *, expect: str = "", what: str = "") -> Stored:
@@ -92,7 +92,7 @@ class Store:
         target.parent.mkdir(exist_ok=True)
         size = path.stat().st_size
         path.chmod(0o755)
-        os.utime(path, (_VERIFIED, _VERIFIED))
+        os.utime(path, (_VERIFIED_MTIME, _VERIFIED_MTIME))
         os.replace(path, target)
         return Stored(sha256=sha256, size=size, path=target)
 
@@ -155,7 +155,7 @@ def image_key(ref: str, digest: str) -> str:
     return hashlib.sha256(f"archive {ref} {digest}".encode()).hexdigest()
 
 
-def listed_key(sha256: str) -> str:
+def mirror_listing_key(sha256: str) -> str:
     """Return the key of the note which records that a mirror's index lists this content."""
     return f"listed-{sha256}"
 
@@ -165,6 +165,6 @@ def _digest(path: Path) -> str:
         return hashlib.file_digest(stream, "sha256").hexdigest()
 
 
-def _seal(path: Path) -> None:
-    if path.stat().st_mtime != _VERIFIED:
-        os.utime(path, (_VERIFIED, _VERIFIED))
+def _mark_verified(path: Path) -> None:
+    if path.stat().st_mtime != _VERIFIED_MTIME:
+        os.utime(path, (_VERIFIED_MTIME, _VERIFIED_MTIME))

@@ -14,14 +14,14 @@ from pathlib import PurePosixPath
 from typing import IO
 from urllib.parse import urlsplit
 
-from sloth.artifacts.addon_file import fetch_file, file_recipe
+from sloth.artifacts.addon_file import describe_file_recipe, fetch_file
 from sloth.artifacts.entries import is_pinned_by_manifest
 from sloth.artifacts.fetch import LIMIT, Http, Refused
 from sloth.artifacts.layout import ARCH, Variant
 from sloth.artifacts.lock import Lock
-from sloth.artifacts.probe import outage
-from sloth.artifacts.registry_access import Registries, own_endpoint
-from sloth.artifacts.registry_pull import parse, pull, resolve_image
+from sloth.artifacts.probe import detect_outage
+from sloth.artifacts.registry_access import Registries, build_origin_endpoint
+from sloth.artifacts.registry_pull import parse_image_reference, pull_image_archive, resolve_image
 from sloth.artifacts.store import Store, Stored, image_key
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
@@ -62,7 +62,7 @@ class Upstream:
     def fetch(self, needs: Sequence[Need]) -> list[tuple[Artifact, Stored]]:
         """Download the artifacts in parallel, and return them in order. Raises MachinesError for the first failure."""
         with ThreadPoolExecutor(_AT_ONCE, thread_name_prefix="fetch") as pool:
-            return list(pool.map(self._one, needs))
+            return list(pool.map(self._fetch_artifact, needs))
 
     def pin(self, needs: Sequence[Need]) -> list[tuple[Artifact, Stored | None]]:
         """Like `fetch`, but download only what cannot be pinned by a published digest."""
@@ -82,7 +82,7 @@ class Upstream:
                 return self._pull(artifact.ref, artifact.digest)
             if not artifact.member:
                 return self._download(artifact.url, artifact.sha256)
-            member = _member(self._download_archive(artifact.url), artifact.member, artifact.url)
+            member = _extract_member(self._download_archive(artifact.url), artifact.member, artifact.url)
             return self._store.put(member, expect=artifact.sha256, what=f"{artifact.member} in {artifact.url}")
 
     def _download_archive(self, url: str) -> Stored:
@@ -95,10 +95,10 @@ class Upstream:
     def _pin_one(self, need: Need) -> tuple[Artifact, Stored | None]:
         variant = self._variant(need)
         with self._explain_refusal(variant):
-            artifact = self._describe_image(variant) if need.kind == "image" else self._describe_binary(variant)
-        return (artifact, None) if artifact else self._one(need)
+            artifact = self._pin_image_by_manifest(variant) if need.kind == "image" else self._pin_binary_by_checksum(variant)
+        return (artifact, None) if artifact else self._fetch_artifact(need)
 
-    def _describe_image(self, variant: Variant) -> Artifact | None:
+    def _pin_image_by_manifest(self, variant: Variant) -> Artifact | None:
         """Return the image as pinned by its manifest; None if it has a pin without a digest, or if this machine has it."""
         if self._lock.pin(variant) or self._store.recall(self._tag_key(variant)):
             return None
@@ -110,13 +110,13 @@ class Upstream:
         digest, size_text = self._store.note(key).split()
         return replace(variant.artifact(sha256=digest.removeprefix("sha256:"), size=int(size_text)), digest=digest)
 
-    def _describe_binary(self, variant: Variant) -> Artifact | None:
+    def _pin_binary_by_checksum(self, variant: Variant) -> Artifact | None:
         """Return the program as pinned by its published checksum; None if only a download tells its digest or size."""
         need = variant.need
         if need.kind != "binary" or need.member or need.sha1:
             return None
         url = variant.fill(need.url)
-        sha256 = published(self._http.read(variant.fill(need.checksum_url)).decode(errors="replace"), url)
+        sha256 = parse_published_checksum(self._http.read(variant.fill(need.checksum_url)).decode(errors="replace"), url)
         # After a failure the download follows, which retries and explains.
         with suppress(Refused, OSError, ValueError), self._http.open(url, {}, method="HEAD") as answer:
             size = int(answer.headers.get("Content-Length") or 0)
@@ -128,16 +128,18 @@ class Upstream:
 
         Raises MachinesError if no server works although something responds.
         """
-        return outage([_server(self._variant(need), self._http) for need in needs if need.kind != "file"], self._http)
+        return detect_outage(
+            [_get_probe_url(self._variant(need), self._http) for need in needs if need.kind != "file"], self._http
+        )
 
     def _variant(self, need: Need) -> Variant:
         return Variant(need=need, origin="upstream", arch=self._arch)
 
-    def _one(self, need: Need) -> tuple[Artifact, Stored]:
+    def _fetch_artifact(self, need: Need) -> tuple[Artifact, Stored]:
         variant = self._variant(need)
         with self._explain_refusal(variant):
             blob = self._file(variant)
-        return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=file_recipe(need)), blob
+        return variant.artifact(sha256=blob.sha256, size=blob.size, recipe=describe_file_recipe(need)), blob
 
     @contextmanager
     def _explain_refusal(self, variant: Variant) -> Iterator[None]:
@@ -150,14 +152,14 @@ class Upstream:
                 "artifacts/not-upstream",
                 f"cannot download {need.name} {variant.version} from {address}: {error}",
                 detail=f"the response came from {error.host}" if error.host else "",
-                hint=self._hint(variant, error),
+                hint=self._build_refusal_hint(variant, error),
             ) from error
         except MachinesError as error:
             if error.code == "artifacts/rate-limited" and variant.ref:
                 error.hint = _registry_hint(variant.ref)
             raise
 
-    def _hint(self, variant: Variant, error: Refused) -> str:
+    def _build_refusal_hint(self, variant: Variant, error: Refused) -> str:
         if variant.ref and error.status != HTTPStatus.NOT_FOUND:
             return _registry_hint(variant.ref)
         if (pin := self._lock.pin(variant)) and pin.digest:
@@ -167,9 +169,9 @@ class Upstream:
     def _file(self, variant: Variant) -> Stored:
         if variant.need.kind == "file":
             return fetch_file(variant, self._store, self._http, self._registries)
-        return self._image(variant) if variant.need.kind == "image" else self._binary(variant)
+        return self._fetch_image(variant) if variant.need.kind == "image" else self._fetch_binary(variant)
 
-    def _image(self, variant: Variant) -> Stored:
+    def _fetch_image(self, variant: Variant) -> Stored:
         pin = self._lock.pin(variant)
         # No lock is written until all is there: without this, a run that fails at the last image pulls all others again.
         key = self._tag_key(variant)
@@ -187,26 +189,28 @@ class Upstream:
     def _pull(self, ref: str, digest: str) -> Stored:
         with self._store.scratch() as folder:
             archive, progress = folder / "image.tar", self._progress_reporter(ref)
-            pull(ref, archive, http=self._http, arch=self._arch, progress=progress, digest=digest, registries=self._registries)
+            pull_image_archive(
+                ref, archive, http=self._http, arch=self._arch, progress=progress, digest=digest, registries=self._registries
+            )
             blob = self._store.adopt(archive)
         if digest:
             self._store.remember(image_key(ref, digest), blob)
         return blob
 
-    def _binary(self, variant: Variant) -> Stored:
+    def _fetch_binary(self, variant: Variant) -> Stored:
         need = variant.need
         url, sums = variant.fill(need.url), variant.fill(need.checksum_url)
         with self._store.alone(_lock_name(url)):
-            expect = published(self._http.read(sums).decode(errors="replace"), url, sha1=need.sha1)
+            expect = parse_published_checksum(self._http.read(sums).decode(errors="replace"), url, sha1=need.sha1)
             whole = self._store.get(expect) or self._download(url, expect)
         if not need.member:
             return whole
-        return self._store.put(_member(whole, variant.fill(need.member), url))
+        return self._store.put(_extract_member(whole, variant.fill(need.member), url))
 
     def _download(self, url: str, expect: str) -> Stored:
         chunks = self._http.chunks(url, progress=self._progress_reporter(url))
         if _SHA1.fullmatch(expect):
-            return self._store.put(_with_sha1(chunks, expect, url))
+            return self._store.put(_verify_sha1(chunks, expect, url))
         return self._store.put(chunks, expect=expect, what=url)
 
     def _progress_reporter(self, title: str) -> Callable[[int, int], None]:
@@ -229,13 +233,13 @@ def is_not_found(error: MachinesError) -> bool:
     return isinstance(error.__cause__, Refused) and error.__cause__.status == HTTPStatus.NOT_FOUND
 
 
-def published(text: str, url: str, *, sha1: bool = False) -> str:
+def parse_published_checksum(text: str, url: str, *, sha1: bool = False) -> str:
     """Return the SHA-256 that the checksum file `text` lists for the file at `url`. Raises MachinesError.
 
     With `sha1`, a SHA-1 is accepted if there is no SHA-256.
     """
     name = PurePosixPath(urlsplit(url).path).name
-    found = _digest(text, name, _SHA256) or (_digest(text, name, _SHA1) if sha1 else "")
+    found = _find_checksum(text, name, _SHA256) or (_find_checksum(text, name, _SHA1) if sha1 else "")
     if found:
         return found
     raise MachinesError(
@@ -246,7 +250,7 @@ def published(text: str, url: str, *, sha1: bool = False) -> str:
     )
 
 
-def _digest(text: str, name: str, kind: re.Pattern[str]) -> str:
+def _find_checksum(text: str, name: str, kind: re.Pattern[str]) -> str:
     """The digest in a checksum file for that file name; "" if there is none."""
     lines = [line.split() for line in text.splitlines() if kind.match(line)]
     for words in lines:
@@ -255,7 +259,7 @@ def _digest(text: str, name: str, kind: re.Pattern[str]) -> str:
     return lines[0][0] if len(lines) == 1 and len(lines[0]) == 1 else ""
 
 
-def _with_sha1(chunks: Iterable[bytes], expect: str, url: str) -> Iterator[bytes]:
+def _verify_sha1(chunks: Iterable[bytes], expect: str, url: str) -> Iterator[bytes]:
     """Yield the chunks unchanged. Raises MachinesError at the end if their SHA-1 differs from `expect`."""
     digest = hashlib.sha1(usedforsecurity=False)
     for chunk in chunks:
@@ -270,7 +274,7 @@ def _with_sha1(chunks: Iterable[bytes], expect: str, url: str) -> Iterator[bytes
         )
 
 
-def _member(archive: Stored, member: str, url: str) -> Iterator[bytes]:
+def _extract_member(archive: Stored, member: str, url: str) -> Iterator[bytes]:
     """Yield one regular file of a tar.gz."""
     wanted = PurePosixPath(member)
     try:
@@ -282,11 +286,11 @@ def _member(archive: Stored, member: str, url: str) -> Iterator[bytes]:
                         yield chunk
                     return
     except (tarfile.TarError, EOFError, OSError) as error:
-        raise _no_member(url, member, str(error)) from None
-    raise _no_member(url, member, "the archive does not contain this file")
+        raise _build_extraction_error(url, member, str(error)) from None
+    raise _build_extraction_error(url, member, "the archive does not contain this file")
 
 
-def _no_member(url: str, member: str, why: str) -> MachinesError:
+def _build_extraction_error(url: str, member: str, why: str) -> MachinesError:
     return MachinesError(
         "artifacts/not-in-archive",
         f"cannot extract {member} from {url}: {why}",
@@ -295,12 +299,12 @@ def _no_member(url: str, member: str, why: str) -> MachinesError:
 
 
 def _registry_hint(ref: str) -> str:
-    host = parse(ref).host
+    host = parse_image_reference(ref).host
     return f"run `docker login {host}`, or give {host} a mirror in spec.kubernetes.registries.mirrors"
 
 
-def _server(variant: Variant, http: Http) -> str:
+def _get_probe_url(variant: Variant, http: Http) -> str:
     """Return a URL that always exists on the artifact's server."""
     if variant.need.kind == "image":
-        return f"{own_endpoint(parse(variant.ref).host, http).root}/"
+        return f"{build_origin_endpoint(parse_image_reference(variant.ref).host, http).root}/"
     return variant.fill(variant.need.checksum_url)

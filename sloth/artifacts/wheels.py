@@ -18,7 +18,7 @@ from urllib.parse import unquote, urldefrag, urljoin, urlsplit
 from sloth.artifacts.fetch import Http, Refused, tls_context
 from sloth.artifacts.store import Store, Stored
 from sloth.errors import MachinesError
-from sloth.net.requests import split_login
+from sloth.net.requests import split_url_credentials
 
 PUBLIC_INDEX = "https://pypi.org/simple"
 _MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
@@ -48,7 +48,7 @@ def normalize_name(name: str) -> str:
     return re.sub(r"[-_.]+", "-", name).lower()  # PEP 503
 
 
-def fits_node(file: str, pin: Pin, architecture: str, python: int) -> bool:
+def is_compatible_wheel(file: str, pin: Pin, architecture: str, python: int) -> bool:
     """Return whether this is a wheel of the pin that CPython 3.`python` can load on Linux with glibc."""
     from packaging import tags, utils  # slow to import, and not needed for wheels in the cache
 
@@ -90,8 +90,8 @@ class WheelFinder:
         self._logins: dict[str, dict[str, str]] = {}  # by host
         indexes = [settings.get("index-url", PUBLIC_INDEX), *settings.get("extra-index-url", "").split()]
         has_index = settings.get("no-index", "").lower() not in ("1", "true", "yes", "on")
-        self._indexes = [self._take_login(index).rstrip("/") for index in indexes if has_index]
-        self._links = [self._take_login(location) for location in settings.get("find-links", "").split()]
+        self._indexes = [self._extract_login(index).rstrip("/") for index in indexes if has_index]
+        self._links = [self._extract_login(location) for location in settings.get("find-links", "").split()]
         if settings.get("proxy") and has_index and not (os.environ.get("https_proxy") or os.environ.get("HTTPS_PROXY")):
             summary = "pip has a proxy of its own, and sloth takes proxies only from the environment"
             raise MachinesError("artifacts/no-wheel", summary, hint="fill in `export HTTPS_PROXY=http://HOST:PORT`")
@@ -112,7 +112,12 @@ class WheelFinder:
         for location in (*self._links, *(f"{index}/{pin.name}/" for index in self._indexes)):
             try:
                 wheel = next(
-                    (each for each in self._list_fitting(location, pin, architecture, python) if each.sha256 in pin.hashes), None
+                    (
+                        each
+                        for each in self._list_compatible_wheels(location, pin, architecture, python)
+                        if each.sha256 in pin.hashes
+                    ),
+                    None,
                 )
             except (Refused, MachinesError, OSError) as error:
                 problems.append(f"{location}: {error}")
@@ -133,9 +138,9 @@ class WheelFinder:
         except Refused as error:
             raise MachinesError("artifacts/no-wheel", f"cannot download {wheel.name}: {error}", hint=_HINT) from error
 
-    def _list_fitting(self, location: str, pin: Pin, architecture: str, python: int) -> Iterator[Wheel]:
+    def _list_compatible_wheels(self, location: str, pin: Pin, architecture: str, python: int) -> Iterator[Wheel]:
         if _is_remote(location):
-            page = self._http.read(location, headers={"Accept": "text/html", **self._log_in(location)}, limit=1 << 26)
+            page = self._http.read(location, headers={"Accept": "text/html", **self._get_auth_headers(location)}, limit=1 << 26)
             links = re.findall(r"""href=["']([^"']+)""", page.decode(errors="replace"))
             files = [tuple(urldefrag(urljoin(location, html.unescape(link)))) for link in links]
         else:
@@ -143,21 +148,21 @@ class WheelFinder:
             files = [(str(path), "") for path in sorted(folder.iterdir())]
         for url, fragment in files:
             name = unquote(url.rpartition("/")[2].partition("?")[0])
-            if fits_node(name, pin, architecture, python):
+            if is_compatible_wheel(name, pin, architecture, python):
                 kind, _, digest = fragment.partition("=")
                 yield Wheel(name, digest if kind == "sha256" else self._store.put(self._read(url)).sha256, url)
 
     def _read(self, url: str) -> Iterator[bytes]:
-        return self._http.chunks(url, headers=self._log_in(url)) if _is_remote(url) else iter([Path(url).read_bytes()])
+        return self._http.chunks(url, headers=self._get_auth_headers(url)) if _is_remote(url) else iter([Path(url).read_bytes()])
 
-    def _take_login(self, url: str) -> str:
+    def _extract_login(self, url: str) -> str:
         """Remember the URL's user and password, and return it without them."""
-        url, headers = split_login(url)
+        url, headers = split_url_credentials(url)
         if headers:
             self._logins[urlsplit(url).netloc] = headers
         return url
 
-    def _log_in(self, url: str) -> dict[str, str]:
+    def _get_auth_headers(self, url: str) -> dict[str, str]:
         return self._logins.get(urlsplit(url).netloc, {})
 
 

@@ -10,22 +10,22 @@ from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
 from sloth.applications.deploys import list_deploys
-from sloth.applications.going_back import read_database
+from sloth.applications.going_back import read_database_name
 from sloth.applications.journal import JOURNAL_LABEL, parse_journal
 from sloth.assistant.answer import Answer
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.catalogue.folder import name_image_version
+from sloth.catalogue.folder import parse_image_version
 from sloth.catalogue.render import LABEL
-from sloth.fleet.allowed import choose_namespace, read_allowed
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.allowed import choose_namespace, list_if_permitted
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.fleet.scope import Scope
 from sloth.health.applications.processes import describe_process
 from sloth.health.applications.verdict import Verdict
 from sloth.health.observation import Process
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.times import age, span
-from sloth.model.calendar import next_run
+from sloth.kube.workloads.times import format_age, format_duration
+from sloth.model.calendar import find_next_run
 
 _KINDS = ("deployments", "cronjobs", "statefulsets", "ingresses")
 _MOST_DEPLOYS = 5
@@ -42,19 +42,19 @@ async def list_applications(scope: Scope) -> list[Verdict]:
     selected_namespace = await choose_namespace(scope.client, scope.namespace)
 
     async def read(kind: str, namespace: str = selected_namespace, labels: str = LABEL) -> list[Object]:
-        return [item async for item in read_allowed(scope.client, kind, namespace, [], labels=labels)]
+        return [item async for item in list_if_permitted(scope.client, kind, namespace, [], labels=labels)]
 
     journals, *lists = await asyncio.gather(read("configmaps", labels=JOURNAL_LABEL), *map(read, _KINDS))
     *_, servers, ingresses = lists
     deploys = {_identify(item, JOURNAL_LABEL): list_deploys(parse_journal(item))[::-1] for item in journals}
-    workloads = [item for items in lists for item in items if find_app_part(item)]
+    workloads = [item for items in lists for item in items if identify_app_workload(item)]
     with_jobs = {item["metadata"]["namespace"] for item in workloads if item["kind"] == "CronJob"}
     jobs = [job for some in await asyncio.gather(*(read("jobs", each, "") for each in with_jobs)) for job in some]
     jobs.sort(key=lambda job: job["metadata"]["creationTimestamp"])
 
     def describe(name: str, namespace: str) -> Verdict:
         own = [item for item in workloads if _identify(item) == (name, namespace)]
-        databases = {f"{name}-db", *(read_database(item["spec"].get("jobTemplate", item)) for item in own)}
+        databases = {f"{name}-db", *(read_database_name(item["spec"].get("jobTemplate", item)) for item in own)}
         own += [item for item in servers if item["metadata"]["namespace"] == namespace and item["metadata"]["name"] in databases]
         rules = [rule for item in ingresses if _identify(item) == (name, namespace) for rule in item["spec"].get("rules", ())]
         return Verdict(
@@ -63,7 +63,7 @@ async def list_applications(scope: Scope) -> list[Verdict]:
             severity="unknown",
             words="Not checked",
             domains=list(dict.fromkeys(rule["host"] for rule in rules if rule.get("host"))),
-            processes=[describe_process(name, item, [job for job in jobs if _is_run(job, item)]) for item in own],
+            processes=[describe_process(name, item, [job for job in jobs if _is_job_of_cron_job(job, item)]) for item in own],
             deploys=deploys.get((name, namespace), []),
         )
 
@@ -74,7 +74,7 @@ def _identify(item: Object, label: str = LABEL) -> tuple[str, str]:
     return item["metadata"]["labels"][label], item["metadata"]["namespace"]
 
 
-def _is_run(job: Object, cron_job: Object) -> bool:
+def _is_job_of_cron_job(job: Object, cron_job: Object) -> bool:
     return bool((controller(job) or {}).get("uid") == cron_job["metadata"]["uid"])
 
 
@@ -88,7 +88,7 @@ async def describe_applications(
     verdicts = [
         replace(judged.get((app.name, app.namespace), app), processes=app.processes, deploys=app.deploys) for app in listed
     ]
-    lines = [line for verdict in verdicts for line in (*_write_topic(verdict, topic, parts), *_write_health(verdict))]
+    lines = [line for verdict in verdicts for line in (*_format_topic(verdict, topic, parts), *_format_health(verdict))]
     lines += [*reader.notes, *(f"Not checked: {gap}." for gap in reader.gaps)]
     if with_commands and (commands := _COMMANDS.get("database" if topic == "processes" and "database" in parts else topic)):
         lines.append(commands.format(verdicts[0].name if len(verdicts) == 1 else "NAME"))
@@ -100,7 +100,7 @@ def select_processes(app: Verdict, parts: Collection[str]) -> list[Process]:
     return [each for each in app.processes if each.role in parts or each.about.name in parts]
 
 
-def _write_topic(app: Verdict, topic: str, parts: Collection[str]) -> Iterator[str]:
+def _format_topic(app: Verdict, topic: str, parts: Collection[str]) -> Iterator[str]:
     now, is_all = datetime.now(UTC), topic in ("summary", "details")
     if is_all or topic in ("address", "certificate"):
         yield f"Address of {app.name}: {', '.join(app.urls or app.domains) or 'none'}"
@@ -111,37 +111,37 @@ def _write_topic(app: Verdict, topic: str, parts: Collection[str]) -> Iterator[s
         yield f"Version of {app.name}: {app.version or 'not checked'}"
         for number, deploy in enumerate(app.deploys[: 1 if topic == "summary" else _MOST_DEPLOYS]):
             title = "Before that" if number else "Last complete deploy"
-            yield f"{title}: {deploy.version}, {age(deploy.at, now)} ago, by {deploy.author or 'an unknown author'}"
+            yield f"{title}: {deploy.version}, {format_age(deploy.at, now)} ago, by {deploy.author or 'an unknown author'}"
     if is_all or topic == "processes":
         chosen = select_processes(app, parts) if parts else app.processes
-        yield from [_write_process(each, now) for each in chosen] or [f"No {' or '.join(parts) or 'part'} found in {app.name}."]
+        yield from [_format_process(each, now) for each in chosen] or [f"No {' or '.join(parts) or 'part'} found in {app.name}."]
     if is_all or topic == "backups":
         for claim, taken in app.backups.items():
-            yield f"Last backup of the volume {claim}: {f'{span(time.time() - taken)} ago' if taken else 'none is known'}"
+            yield f"Last backup of the volume {claim}: {f'{format_duration(time.time() - taken)} ago' if taken else 'none is known'}"
         if not app.backups and not is_all:
             yield f"No backup of a volume of {app.name} is known." if app.at else f"The backups of {app.name} were not checked."
 
 
-def _write_process(process: Process, now: datetime) -> str:
+def _format_process(process: Process, now: datetime) -> str:
     line = f"{'Site' if process.role == 'web' else process.role.capitalize()} {process.about.name}: "
     if process.role != "job":
-        return f"{line}{process.state}, version {name_image_version(process.image)}"
-    run = f"last run {age(process.last_run_at, now)} ago: {process.last_run}" if process.last_run else "no run is known"
-    return f"{line}{run} (schedule: {process.state}{_write_next_run(process.state, now)})"
+        return f"{line}{process.state}, version {parse_image_version(process.image)}"
+    run = f"last run {format_age(process.last_run_at, now)} ago: {process.last_run}" if process.last_run else "no run is known"
+    return f"{line}{run} (schedule: {process.state}{_format_next_run(process.state, now)})"
 
 
-def _write_next_run(state: str, now: datetime) -> str:
+def _format_next_run(state: str, now: datetime) -> str:
     """Return the time of a job's next run in its own zone, or "" for a schedule that only Kubernetes can read."""
     schedule, _, zone = state.rpartition(" ")
     try:
-        local = next_run(schedule, now.astimezone(ZoneInfo(zone)).replace(tzinfo=UTC).timestamp())
+        local = find_next_run(schedule, now.astimezone(ZoneInfo(zone)).replace(tzinfo=UTC).timestamp())
     except (ValueError, KeyError):
         return ""
     return f"; next run: {datetime.fromtimestamp(local, UTC):%Y-%m-%d %H:%M}" if local else ""
 
 
-def _write_health(app: Verdict) -> Iterator[str]:
-    checked = f" ({app.words}; checked {span(time.time() - app.at)} ago)" if app.at else ""
+def _format_health(app: Verdict) -> Iterator[str]:
+    checked = f" ({app.words}; checked {format_duration(time.time() - app.at)} ago)" if app.at else ""
     yield f"Health of {app.name}: {app.severity}{checked}"
     for fault in app.faults:
         yield f"  {'; '.join([fault.summary, *fault.effects])}" + (f". Next: `{fault.hint}`" if fault.hint else "")

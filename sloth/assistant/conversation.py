@@ -9,24 +9,24 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Literal
 
 from sloth.assistant.answer import Answer
-from sloth.assistant.english.grammar import Request, understand
+from sloth.assistant.english.grammar import Request, parse_sentence
 from sloth.assistant.english.rules import RULES
 from sloth.assistant.intents.applications import answer_about_applications
-from sloth.assistant.intents.choices import UnreadError, list_readings
-from sloth.assistant.intents.complaints import answer_complaint, is_misread_order
+from sloth.assistant.intents.choices import UnparsedSentenceError, list_interpretations
+from sloth.assistant.intents.complaints import answer_complaint, is_misparsed_change_request
 from sloth.assistant.intents.mentions import Mentions, find_mentions
 from sloth.assistant.intents.question import NotUnderstoodError, Question
-from sloth.assistant.intents.table import INTENTS, OF_WHOLE_CLUSTER
+from sloth.assistant.intents.table import CLUSTER_WIDE_INTENTS, INTENTS
 from sloth.errors import SlothError, UsageError
-from sloth.fleet.plans.plan import SHORT
+from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH
 from sloth.fleet.scope import Scope
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 if TYPE_CHECKING:
     from sloth.assistant.model.chat import ToolUse
 
 Use = Literal["both", "intents", "model"]
-LONGEST = 8000  # characters of a question
+MAX_QUESTION_LENGTH = 8000  # characters of a question
 _SHORT_SENTENCE = 8  # words; in a longer one, a word that the rules leave over is seldom a name
 _KEPT_MESSAGES = 200
 _NO_REQUEST = Request("")
@@ -42,16 +42,20 @@ class Memory:
     messages: list[dict[str, Any]] = field(default_factory=list)
 
 
-async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> AsyncGenerator[str | ToolUse | Answer, None]:
+async def answer_question(
+    scope: Scope, text: str, memory: Memory, use: Use = "both"
+) -> AsyncGenerator[str | ToolUse | Answer, None]:
     """Yield the model's text and tool calls as they arrive, and finally the answer. Changes only `memory`. Raises SlothError."""
-    if len(text) > LONGEST:
-        raise UsageError("assistant/not-understood", f"a question has at most {LONGEST} characters", hint="sloth ask help")
+    if len(text) > MAX_QUESTION_LENGTH:
+        raise UsageError(
+            "assistant/not-understood", f"a question has at most {MAX_QUESTION_LENGTH} characters", hint="sloth ask help"
+        )
     failure = None
     words, for_git = _AS_PULL_REQUEST.subn("", text.strip())
-    request = _understand(words, memory) or _NO_REQUEST
+    request = _parse_request(words, memory) or _NO_REQUEST
     if use != "model":
         try:
-            answer = await _answer(scope, words, request, memory)
+            answer = await _answer_with_intents(scope, words, request, memory)
         except NotUnderstoodError:
             pass
         except UsageError as error:
@@ -68,7 +72,9 @@ async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> Asy
         if use == "model":
             hint = "set SLOTH_MODEL_URL and SLOTH_MODEL, or spec.assistant.model"
             raise UsageError("assistant/not-understood", "no model is set up", hint=hint)
-        yield await _guess(scope, text, request, memory) or await _answer_without_rule(scope, text, memory, failure)
+        yield await _guess_application_answer(scope, text, request, memory) or await _answer_without_rule(
+            scope, text, memory, failure
+        )
         return
     from sloth.assistant.model.chat import ModelChat
 
@@ -78,11 +84,11 @@ async def ask(scope: Scope, text: str, memory: Memory, use: Use = "both") -> Asy
     memory.subject = memory.question = ""  # `it` is now what the model spoke of
 
 
-async def _guess(scope: Scope, text: str, request: Request, memory: Memory) -> Answer | None:
+async def _guess_application_answer(scope: Scope, text: str, request: Request, memory: Memory) -> Answer | None:
     """Answer a sentence about an application, although some of its words are unknown. Raises SlothError."""
     question = Question(scope, request, memory.subject, text=text)
     answer = await answer_about_applications(question, may_guess=True)
-    return answer and _conclude(question, answer, memory)
+    return answer and _finish_answer(question, answer, memory)
 
 
 async def _answer_without_rule(scope: Scope, text: str, memory: Memory, failure: UsageError | None) -> Answer:
@@ -106,23 +112,23 @@ async def _answer_without_rule(scope: Scope, text: str, memory: Memory, failure:
     if not answer:
         if mentions.objects:
             memory.subject = ""  # `it` must not mean the object before these
-        raise UnreadError(text, list_readings(text, mentions))
+        raise UnparsedSentenceError(text, list_interpretations(text, mentions))
     memory.subject, memory.question = question.subject, "what is wrong"
     return answer
 
 
 def _offer_pull_requests(answer: Answer) -> Answer:
     """Append the command that opens a pull request for each plan. A push is an action too, so it is left to the user."""
-    lines = [f"To open the pull request: sloth propose {plan.digest[:SHORT]} --pr" for plan in answer.plans]
+    lines = [f"To open the pull request: sloth propose {plan.digest[:SHORT_DIGEST_LENGTH]} --pr" for plan in answer.plans]
     return replace(answer, text="\n".join(filter(None, (answer.text, *lines))))
 
 
-def _understand(text: str, memory: Memory) -> Request | None:
-    request = understand(text, RULES)
-    if request and is_misread_order(text, request):
+def _parse_request(text: str, memory: Memory) -> Request | None:
+    request = parse_sentence(text, RULES)
+    if request and is_misparsed_change_request(text, request):
         return None
     if request and request.intent == "again":
-        last = understand(memory.question, RULES)
+        last = parse_sentence(memory.question, RULES)
         last = last if last and not last.changes and last.intent != "again" else Request("show")
         return replace(last, words=request.words, namespace=request.namespace, unsure=request.unsure)
     if request and request.words == "it" and memory.messages and not memory.question:
@@ -130,27 +136,31 @@ def _understand(text: str, memory: Memory) -> Request | None:
     return request
 
 
-async def _answer(scope: Scope, text: str, request: Request, memory: Memory) -> Answer:
+async def _answer_with_intents(scope: Scope, text: str, request: Request, memory: Memory) -> Answer:
     question = Question(scope, request, memory.subject, text=text)
     is_for_model = not request.intent and memory.messages and not memory.question  # the model has answered last
     try:
         answer = None if is_for_model else await answer_about_applications(question, may_guess=False)
         if not answer:
-            if not request.intent or (request.intent in OF_WHOLE_CLUSTER and request.namespace not in ("", "*")):
+            if not request.intent or (request.intent in CLUSTER_WIDE_INTENTS and request.namespace not in ("", "*")):
                 raise NotUnderstoodError
             answer = await INTENTS[request.intent](question)
     except UsageError as error:
         # After a name that was not found, `it` must not mean the object before.
         memory.subject = "" if error.code.endswith("-name") else question.subject
-        if request.changes and error.code.endswith("-name") and (guess := await _guess(scope, text, request, memory)):
+        if (
+            request.changes
+            and error.code.endswith("-name")
+            and (guess := await _guess_application_answer(scope, text, request, memory))
+        ):
             return guess
         raise
-    if understand(text, RULES) == request:
+    if parse_sentence(text, RULES) == request:
         memory.question = text
-    return _conclude(question, answer, memory)
+    return _finish_answer(question, answer, memory)
 
 
-def _conclude(question: Question, answer: Answer, memory: Memory) -> Answer:
+def _finish_answer(question: Question, answer: Answer, memory: Memory) -> Answer:
     """Remember the subject, and put the notes before the answer."""
     memory.subject, memory.question = question.subject, memory.question or question.text
     # Never the answer itself: it may have logs and values that the model may not see.
@@ -158,4 +168,4 @@ def _conclude(question: Question, answer: Answer, memory: Memory) -> Answer:
     intent = question.request.intent or answer.kind
     if len(memory.messages) < _KEPT_MESSAGES:
         memory.messages += [{"role": "user", "content": f"({intent})"}, {"role": "assistant", "content": said}]
-    return replace(answer, text=printable("\n".join(filter(None, (*question.notes, answer.text))), lines=True))
+    return replace(answer, text=make_printable("\n".join(filter(None, (*question.notes, answer.text))), lines=True))

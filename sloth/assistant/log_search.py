@@ -12,16 +12,16 @@ from sloth.assistant.answer import Answer
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.health.logs.error_lines import is_error
-from sloth.kube.api import selector_text
+from sloth.kube.api import format_label_selector
 from sloth.kube.workloads.log_lines import LogLine, LogOptions
 from sloth.kube.workloads.times import when
 from sloth.model.durations import parse_duration
-from sloth.model.words import pluralize, printable
+from sloth.model.words import make_printable, pluralize
 
 Hide = Callable[[str, str], Awaitable[str]]  # of a text and its namespace
 MOST_LINES, MOST_LOGS, MOST_SEARCHED = 500, 5, 5000
 _MOST_CHARACTERS = 1 << 20  # of one log
-_LEAD = 100  # lines: a private key is recognized by its first one
+_LOOKBACK_LINES = 100  # lines: a private key is recognized by its first one
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -49,7 +49,7 @@ class LogSearch:
         return any(text in line.lower() for text in texts) and (not self.errors or is_error(line))
 
 
-def read_age(text: str) -> float | None:
+def parse_seconds_ago(text: str) -> float | None:
     """Parse a duration such as `10m`, or a timestamp, as seconds before now. Return None for empty text. Raises UsageError."""
     if not text:
         return None
@@ -70,7 +70,7 @@ async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch
     labels = ""
     if what.startswith("cronjob"):  # it has no selector, but the pods of its runs have the labels of its template
         job = (await scope.client.get("cronjobs", what.partition("/")[2], log_namespace))["spec"]["jobTemplate"]
-        labels = selector_text({"matchLabels": job["spec"]["template"].get("metadata", {}).get("labels", {})})
+        labels = format_label_selector({"matchLabels": job["spec"]["template"].get("metadata", {}).get("labels", {})})
     options = LogOptions(search.container, previous=search.previous)
     sources = await scope.client.log_sources("" if labels else what, options, log_namespace, labels=labels)
     wanted = MOST_SEARCHED if search.filters else tail
@@ -83,12 +83,12 @@ async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch
             previous=search.previous,
             since=search.since,
             timestamps=search.until is not None,
-            tail=wanted + _LEAD if search.until is None else None,
+            tail=wanted + _LOOKBACK_LINES if search.until is None else None,
         )
-        text = await _read_last(stream, wanted + _LEAD, search.until)
-        searched = _take_last((await hide(text, log_namespace or "") if hide else text).splitlines(), wanted)
+        text = await _read_last_lines(stream, wanted + _LOOKBACK_LINES, search.until)
+        searched = _take_last_lines((await hide(text, log_namespace or "") if hide else text).splitlines(), wanted)
         matching = list(filter(search.matches, searched))
-        lines = _take_last(matching, tail)
+        lines = _take_last_lines(matching, tail)
         found.append({"pod": source.pod, "container": source.container, "lines": lines})
         head = f"{source.pod}/{source.container}:"
         if search.filters:
@@ -99,7 +99,7 @@ async def search_logs(scope: Scope, what: str, namespace: str, search: LogSearch
     return Answer(kind="logs", text="\n\n".join([*parts, *more]), data=found)
 
 
-async def _read_last(stream: AsyncIterator[LogLine], count: int, until: float | None) -> str:
+async def _read_last_lines(stream: AsyncIterator[LogLine], count: int, until: float | None) -> str:
     """Return the last `count` lines. With `until`, the lines must begin with timestamps, as the API has no such option."""
     now, size = datetime.now(UTC), 0
     kept: deque[str] = deque()
@@ -113,8 +113,8 @@ async def _read_last(stream: AsyncIterator[LogLine], count: int, until: float | 
         size += len(text)
         while len(kept) > count or (size > _MOST_CHARACTERS and len(kept) > 1):
             size -= len(kept.popleft())
-    return printable("\n".join(kept), lines=True)
+    return make_printable("\n".join(kept), lines=True)
 
 
-def _take_last(lines: list[str], count: int) -> list[str]:
+def _take_last_lines(lines: list[str], count: int) -> list[str]:
     return lines[max(0, len(lines) - count) :]

@@ -11,8 +11,8 @@ from mcp.server import Server
 from mcp.server.stdio import stdio_server
 
 from sloth import __version__
-from sloth.assistant.model.budget import LARGEST_RESULT, cut
-from sloth.assistant.model.settings import find_share
+from sloth.assistant.model.budget import LARGEST_RESULT, truncate_middle
+from sloth.assistant.model.settings import find_shared_data
 from sloth.assistant.tools.definitions import TOOLS
 from sloth.assistant.tools.toolbox import INSTRUCTIONS, Result, Toolbox
 from sloth.errors import SlothError
@@ -38,10 +38,12 @@ def build_server(open_scope: OpenScope) -> Server[Any]:
             raise MCPError(types.INVALID_PARAMS, f"unknown tool; the tools are: {', '.join(TOOLS)}")
         try:
             async with open_scope() as scope:
-                result = await Toolbox(scope, await find_share(scope)).call(params.name, params.arguments or {})
+                result = await Toolbox(scope, await find_shared_data(scope)).call(params.name, params.arguments or {})
         except SlothError as error:
             result = Result(f"error: {error.summary}\nhint: {error.hint}", failed=True)
-        return types.CallToolResult(content=[types.TextContent(text=cut(result.text, LARGEST_RESULT))], is_error=result.failed)
+        return types.CallToolResult(
+            content=[types.TextContent(text=truncate_middle(result.text, LARGEST_RESULT))], is_error=result.failed
+        )
 
     return Server("sloth", version=__version__, instructions=INSTRUCTIONS, on_list_tools=list_tools, on_call_tool=call_tool)
 

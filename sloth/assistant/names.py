@@ -15,11 +15,11 @@ from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE, ApiError, Resource
 from sloth.kube.resource import match
-from sloth.kube.shape import served
+from sloth.kube.shape import list_builtin_resources
 from sloth.kube.wire import METADATA, Object
 
 # Where objects of several kinds share a name, the first is meant.
-USUAL = (
+DEFAULT_KINDS = (
     "deployments.apps", "statefulsets.apps", "daemonsets.apps", "cronjobs.batch", "jobs.batch", "nodes", "pods", "services",
     "ingresses.networking.k8s.io", "persistentvolumeclaims", "horizontalpodautoscalers.autoscaling",
     "poddisruptionbudgets.policy", "namespaces",
@@ -30,7 +30,9 @@ _KIND_WORDS = {
 }  # fmt: skip
 _GENERIC = ("app", "application", "workload")
 _FILLERS = {"the", "my", "our", "a", "an", "this", "that", "of", "for", "called", "named", *_GENERIC}
-_PLACE = re.compile(r"\s(?:(?:in|from)\s+(?:the\s+)?(?:namespace\s+|ns\s+)?|-n[\s=]*|--namespace[\s=]+)(\S+)(?:\s+namespace)?$")
+_NAMESPACE_SUFFIX = re.compile(
+    r"\s(?:(?:in|from)\s+(?:the\s+)?(?:namespace\s+|ns\s+)?|-n[\s=]*|--namespace[\s=]+)(\S+)(?:\s+namespace)?$"
+)
 _URL = re.compile(r"https?://([^\s/:]+)\S*")
 _NEAR, _CLEARLY_NEARER, _MOST_LISTED, _LONGEST = 0.75, 0.08, 8, 600
 
@@ -45,12 +47,12 @@ class Target:
     note: str = field(default="", compare=False)
 
     def __str__(self) -> str:
-        known = find_builtin(self.kind)
+        known = find_builtin_resource(self.kind)
         return f"{known.kind if known else self.kind} {self.namespace}{'/' if self.namespace else ''}{self.name}"
 
 
 @dataclass(frozen=True)
-class _Wanted:
+class _ObjectQuery:
     name: str
     namespace: str = ""
     kind: Resource | None = None
@@ -61,35 +63,35 @@ async def find_target(scope: Scope, words: str, kinds: Collection[str] = (), *, 
 
     A namespace in the words binds. `guess_namespace`: one that does not exist may be a typo.
     """
-    wanted = await _parse(scope, words[:_LONGEST])
-    usual = [find_builtin(each) or await scope.client.resource(each) for each in kinds or USUAL]
+    wanted = await _parse_object_query(scope, words[:_LONGEST])
+    usual = [find_builtin_resource(each) or await scope.client.resource(each) for each in kinds or DEFAULT_KINDS]
     # "The pods of web" and "the service web" may mean a Deployment: people use these words loosely.
     loose = wanted.kind is not None and wanted.kind.plural in ("pods", "services", "deployments", "jobs")
     attempts = [usual] if wanted.kind is None else [[wanted.kind], *([usual] if loose else [])]
     for resources in attempts:
         if exact := await list_targets(scope, resources, wanted.namespace, wanted.name):
-            target = _choose(scope, words, exact)
-            return target if resources is attempts[0] else _note_guess(target, words)
+            target = _choose_target(scope, words, exact)
+            return target if resources is attempts[0] else _add_guess_note(target, words)
     known = await list_targets(scope, list(dict.fromkeys(each for some in attempts for each in some)))
-    is_bound = bool(wanted.namespace) and (not guess_namespace or await may_exist(scope, wanted.namespace))
-    return _note_guess(_choose(scope, words, _find_near(words, wanted, known, is_bound=is_bound)), words)
+    is_bound = bool(wanted.namespace) and (not guess_namespace or await may_namespace_exist(scope, wanted.namespace))
+    return _add_guess_note(_choose_target(scope, words, _find_similar_targets(words, wanted, known, is_bound=is_bound)), words)
 
 
 async def find_ingress(scope: Scope, words: str) -> Target | None:
     """Find the Ingress for the host or URL in `words`. A namespace in `words` limits the search. Raises SlothError."""
-    wanted = await _parse(scope, _URL.sub(r"\1", words[:_LONGEST]))
+    wanted = await _parse_object_query(scope, _URL.sub(r"\1", words[:_LONGEST]))
     kind = "ingresses.networking.k8s.io"
     if "." not in wanted.name or (wanted.kind and wanted.kind.full_name != kind):
         return None
     found = [
         Target(kind, item["metadata"]["namespace"], item["metadata"]["name"])
-        for item in await _list_visible(scope, kind, wanted.namespace)
+        for item in await _list_visible_objects(scope, kind, wanted.namespace)
         if any(rule.get("host") == wanted.name for rule in item["spec"].get("rules") or ())
     ]
-    return _note_guess(_choose(scope, words, found), words) if found else None
+    return _add_guess_note(_choose_target(scope, words, found), words) if found else None
 
 
-async def may_exist(scope: Scope, namespace: str) -> bool:
+async def may_namespace_exist(scope: Scope, namespace: str) -> bool:
     """Return False only if the namespace is known not to exist. Raises SlothError."""
     try:
         await scope.client.get("namespaces", namespace)
@@ -98,26 +100,26 @@ async def may_exist(scope: Scope, namespace: str) -> bool:
     return True
 
 
-async def is_named_kind(scope: Scope, words: str, target: Target) -> bool:
+async def matches_named_kind(scope: Scope, words: str, target: Target) -> bool:
     """Return False if `words` name a kind other than the kind of `target`. Raises SlothError."""
-    kind = (await _parse(scope, words[:_LONGEST])).kind
+    kind = (await _parse_object_query(scope, words[:_LONGEST])).kind
     return kind is None or kind.full_name == target.kind
 
 
 @lru_cache(maxsize=512)
-def find_builtin(kind: str) -> Resource | None:
+def find_builtin_resource(kind: str) -> Resource | None:
     """Look up a built-in Kubernetes kind without asking the API server."""
-    return match(served(), kind)
+    return match(list_builtin_resources(), kind)
 
 
-def find_nearest(name: str, known: Collection[str]) -> str:
+def find_similar_name(name: str, known: Collection[str]) -> str:
     """Return the name in `known` that `name` probably means, or an empty string if no name or several names are close."""
-    ranked = sorted(((_rate(name, each), each) for each in set(known) if each != name), reverse=True)
+    ranked = sorted(((_score_similarity(name, each), each) for each in set(known) if each != name), reverse=True)
     clear = len(ranked) == 1 or (ranked and ranked[0][0] - ranked[1][0] >= _CLEARLY_NEARER)
     return ranked[0][1] if clear and ranked[0][0] >= _NEAR else ""
 
 
-def _rate(typed: str, name: str) -> float:
+def _score_similarity(typed: str, name: str) -> float:
     """Score the similarity of two names from 0 to 1.
 
     Swapped letters or a whole part of a name score high, even in short names.
@@ -134,12 +136,12 @@ def _rate(typed: str, name: str) -> float:
     return max(ratio, 0.9 * swapped, 0.8 * is_part)
 
 
-async def _parse(scope: Scope, words: str) -> _Wanted:
+async def _parse_object_query(scope: Scope, words: str) -> _ObjectQuery:
     text, namespace = re.sub(r"[\"'`“”‘’?!,]", "", words).strip().rstrip(".").lower(), ""  # noqa: RUF001
-    if suffix := _PLACE.search(text):
+    if suffix := _NAMESPACE_SUFFIX.search(text):
         text, namespace = text[: suffix.start()], suffix[1]
     tokens = [each for each in text.split() if each not in _FILLERS] or text.split()[-1:]
-    if len(tokens) == 1 and text.split()[-1] in _GENERIC and find_builtin(tokens[0]):
+    if len(tokens) == 1 and text.split()[-1] in _GENERIC and find_builtin_resource(tokens[0]):
         tokens.append(text.split()[-1])  # `deployment app`
     kind = None
     for at in (-1, 0) if tokens[:1] == ["worker"] else (0, -1):  # a usual name, as in `the worker deployment`
@@ -151,19 +153,19 @@ async def _parse(scope: Scope, words: str) -> _Wanted:
             continue
         namespace = word
     if address := re.fullmatch(r"([^.]+)\.([^.]+)\.svc(\..*)?", name):
-        name, namespace, kind = address[1], address[2], find_builtin("services")
+        name, namespace, kind = address[1], address[2], find_builtin_resource("services")
     if suffix and suffix[1] != namespace:
         summary = f"“{words.strip()[:80]}” names two namespaces"
         raise UsageError("assistant/ambiguous-name", summary, hint="name the object once, as NAMESPACE/NAME")
     if not name:
         raise UsageError("assistant/unknown-name", "the question names no object", hint="sloth kube get deployments -A")
-    return _Wanted(name, namespace, kind)
+    return _ObjectQuery(name, namespace, kind)
 
 
 async def _find_kind(scope: Scope, word: str, *, maybe_namespace: bool = False) -> Resource | None:
     """Return the resource that `word` names, or None. A namespace may be named like a kind, as `jobs` and `ingress` often are."""
     name = _KIND_WORDS.get(word, word)
-    found = find_builtin(name)
+    found = find_builtin_resource(name)
     if found is None:
         with suppress(ApiError):
             found = match(await scope.client.resources(fresh=False), name)
@@ -178,7 +180,9 @@ async def list_targets(scope: Scope, resources: Sequence[Resource], namespace: s
     """List the objects of these kinds that the user may list. Raises SlothError."""
     fields = "metadata.name=" + re.sub(r"([\\,=])", r"\\\1", name) if name else ""
     resources = [each for each in resources if each.namespaced or not namespace] or resources
-    listed = await asyncio.gather(*(_list_visible(scope, each, namespace, fields=fields, accept=METADATA) for each in resources))
+    listed = await asyncio.gather(
+        *(_list_visible_objects(scope, each, namespace, fields=fields, accept=METADATA) for each in resources)
+    )
     return [
         Target(resource.full_name, item["metadata"].get("namespace", ""), item["metadata"]["name"])
         for resource, items in zip(resources, listed, strict=True)
@@ -186,7 +190,7 @@ async def list_targets(scope: Scope, resources: Sequence[Resource], namespace: s
     ]
 
 
-async def _list_visible(scope: Scope, kind: Resource | str, namespace: str, **options: Any) -> list[Object]:
+async def _list_visible_objects(scope: Scope, kind: Resource | str, namespace: str, **options: Any) -> list[Object]:
     """List the objects in `namespace`. Without a namespace, list all namespaces, or else the user's own namespace."""
     for candidate in [namespace] if namespace else [EVERYWHERE, scope.namespace or scope.client.namespace]:
         try:
@@ -197,17 +201,17 @@ async def _list_visible(scope: Scope, kind: Resource | str, namespace: str, **op
     return []
 
 
-def _find_near(words: str, wanted: _Wanted, known: Sequence[Target], *, is_bound: bool) -> list[Target]:
+def _find_similar_targets(words: str, wanted: _ObjectQuery, known: Sequence[Target], *, is_bound: bool) -> list[Target]:
     """Return the known objects that best match the wanted name. Raises UsageError if none is similar enough."""
 
     def rate(target: Target) -> float:
         if is_bound and target.namespace != wanted.namespace:
             return 0
         if wanted.namespace:
-            score = min(_rate(wanted.name, target.name), _rate(wanted.namespace, target.namespace))
+            score = min(_score_similarity(wanted.name, target.name), _score_similarity(wanted.namespace, target.namespace))
         else:
             joined = wanted.name in (f"{target.namespace}-{target.name}", f"{target.name}.{target.namespace}")
-            score = 1 if joined else _rate(wanted.name, target.name)
+            score = 1 if joined else _score_similarity(wanted.name, target.name)
         return score - 0.04 * (target.kind in ("pods", "jobs.batch"))
 
     rated = sorted(((rate(each), each) for each in known), key=lambda pair: -pair[0])
@@ -229,7 +233,7 @@ def _find_near(words: str, wanted: _Wanted, known: Sequence[Target], *, is_bound
     )
 
 
-def _choose(scope: Scope, words: str, found: Sequence[Target]) -> Target:
+def _choose_target(scope: Scope, words: str, found: Sequence[Target]) -> Target:
     """Choose one object from `found`, which is ordered by kind. Raises UsageError if the choice is ambiguous."""
     distinct: dict[tuple[str, str], Target] = {}
     for each in found:
@@ -239,7 +243,7 @@ def _choose(scope: Scope, words: str, found: Sequence[Target]) -> Target:
         return targets[0]
     here = [each for each in targets if each.namespace == (scope.namespace or scope.client.namespace)]
     if len(here) == 1:
-        return here[0] if scope.namespace else _note_guess(here[0], words)
+        return here[0] if scope.namespace else _add_guess_note(here[0], words)
     first = targets[0]
     raise UsageError(
         "assistant/ambiguous-name",
@@ -249,5 +253,5 @@ def _choose(scope: Scope, words: str, found: Sequence[Target]) -> Target:
     )
 
 
-def _note_guess(target: Target, words: str) -> Target:
+def _add_guess_note(target: Target, words: str) -> Target:
     return replace(target, note=f"“{words.strip()[:80]}” is taken as {target}.")

@@ -10,7 +10,7 @@ from contextvars import ContextVar
 from typing import TypeVar
 
 from sloth.errors import ConnectError
-from sloth.fleet.threads import run_detached
+from sloth.fleet.threads import run_in_daemon_thread
 from sloth.model.limits import stretched
 
 T = TypeVar("T")
@@ -44,7 +44,7 @@ def show_progress(say: Callable[[str], None]) -> Iterator[None]:
 
 
 @contextmanager
-def name_step(title: str) -> Iterator[None]:
+def label_progress_step(title: str) -> Iterator[None]:
     """Name the work of the block for `show_progress`."""
     steps = _STEPS.get([])
     steps.append(title)
@@ -54,12 +54,12 @@ def name_step(title: str) -> Iterator[None]:
         steps.remove(title)
 
 
-async def wait_for_machines(read: Callable[[], T]) -> T:
+async def read_machines_with_timeout(read: Callable[[], T]) -> T:
     """Run blocking work that only reads from nodes, and abandon the work at the time limit. Raises SlothError."""
     seconds = stretched(MACHINE_SECONDS)
     try:
-        with name_step(f"Checking the machines over SSH, for at most {seconds:g} s"):
+        with label_progress_step(f"Checking the machines over SSH, for at most {seconds:g} s"):
             async with asyncio.timeout(seconds):
-                return await run_detached(read, "machines")
+                return await run_in_daemon_thread(read, "machines")
     except TimeoutError:
         raise ConnectError("fleet/timeout", f"the check over SSH timed out after {seconds:g} s", hint="sloth health") from None

@@ -10,7 +10,7 @@ import hmac
 import re
 from dataclasses import dataclass
 
-from sloth.backup.cms import NotSealed, load_key
+from sloth.backup.cms import DecryptionError, load_private_key
 from sloth.model.secret import Secret
 
 MAGIC = b"age-encryption.org/v1\n"
@@ -34,13 +34,13 @@ def make_one_time_key(head: bytes, key: Secret) -> OneTimeKey:
     from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
     from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
-    stored_header, file_key = open_header(head, key)
+    stored_header, file_key = decrypt_header(head, key)
     identity, ephemeral = X25519PrivateKey.generate(), X25519PrivateKey.generate()
     share = ephemeral.public_key().public_bytes_raw()
     salt = share + identity.public_key().public_bytes_raw()
     wrapping_key = _derive_key(ephemeral.exchange(identity.public_key()), salt, b"age-encryption.org/v1/X25519")
     wrapped = ChaCha20Poly1305(wrapping_key).encrypt(bytes(12), file_key, None)
-    text = b"%s-> X25519 %s\n%s\n---" % (MAGIC, _encode(share), _encode(wrapped))
+    text = b"%s-> X25519 %s\n%s\n---" % (MAGIC, _encode_base64(share), _encode_base64(wrapped))
     header = b"%s %s\n" % (text, _compute_mac(text, file_key))
     return OneTimeKey(stored_header, Secret(header.decode(), known=False), _encode_identity(identity.private_bytes_raw()))
 
@@ -53,22 +53,22 @@ def make_key_pair() -> tuple[str, Secret]:
     return _encode_bech32(b"age", key.public_key().public_bytes_raw()), _encode_identity(key.private_bytes_raw())
 
 
-def open_header(head: bytes, key: Secret) -> tuple[bytes, bytes]:
+def decrypt_header(head: bytes, key: Secret) -> tuple[bytes, bytes]:
     """Return the header with which `head` begins, and the file's key. Raises NotSealed."""
     from cryptography.hazmat.primitives.asymmetric.padding import MGF1, OAEP
     from cryptography.hazmat.primitives.hashes import SHA256
 
     found = _HEADER.match(head)
     if not found:
-        raise NotSealed("its header is not in sloth's format")
-    private = load_key(key.reveal())
+        raise DecryptionError("its header is not in sloth's format")
+    private = load_private_key(key.reveal())
     padding = OAEP(mgf=MGF1(SHA256()), algorithm=SHA256(), label=b"age-encryption.org/v1/ssh-rsa")
     try:
         file_key = private.decrypt(base64.b64decode(found[2] + b"=="), padding)
     except ValueError as error:
-        raise NotSealed("its header was changed, or is for another certificate") from error
+        raise DecryptionError("its header was changed, or is for another certificate") from error
     if not hmac.compare_digest(_compute_mac(found[1], file_key), found[3]):
-        raise NotSealed("its header was changed after it was encrypted")
+        raise DecryptionError("its header was changed after it was encrypted")
     return found[0], file_key
 
 
@@ -80,10 +80,10 @@ def _derive_key(secret: bytes, salt: bytes, purpose: bytes) -> bytes:
 
 
 def _compute_mac(text: bytes, file_key: bytes) -> bytes:
-    return _encode(hmac.digest(_derive_key(file_key, b"", b"header"), text, "sha256"))
+    return _encode_base64(hmac.digest(_derive_key(file_key, b"", b"header"), text, "sha256"))
 
 
-def _encode(data: bytes) -> bytes:
+def _encode_base64(data: bytes) -> bytes:
     return base64.b64encode(data).rstrip(b"=")
 
 
@@ -93,16 +93,16 @@ def _encode_identity(private: bytes) -> Secret:
 
 def _encode_bech32(prefix: bytes, key: bytes) -> str:
     """Encode a 32-byte key in the Bech32 format that age reads."""
-    digits = _split_digits(int.from_bytes(key) << 4, 52)
+    digits = _split_base32_digits(int.from_bytes(key) << 4, 52)
     checksum = 1
     for digit in (*(byte >> 5 for byte in prefix), 0, *(byte & 31 for byte in prefix), *digits, *bytes(6)):
         overflow, checksum = divmod(checksum << 5 | digit, 1 << 30)
         for bit, term in enumerate(_BECH32_GENERATOR):
             if overflow >> bit & 1:
                 checksum ^= term
-    text = "".join(_BECH32_DIGITS[digit] for digit in digits + _split_digits(checksum ^ 1, 6))
+    text = "".join(_BECH32_DIGITS[digit] for digit in digits + _split_base32_digits(checksum ^ 1, 6))
     return f"{prefix.decode()}1{text}"
 
 
-def _split_digits(number: int, count: int) -> list[int]:
+def _split_base32_digits(number: int, count: int) -> list[int]:
     return [number >> 5 * position & 31 for position in reversed(range(count))]

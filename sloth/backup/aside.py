@@ -8,8 +8,8 @@ from __future__ import annotations
 from pathlib import PurePosixPath
 from shlex import quote
 
-from sloth.backup.scripts import fill
-from sloth.backup.way_back import way_back
+from sloth.backup.scripts import render_template
+from sloth.backup.way_back import get_rollback_point
 from sloth.etcd.access import EtcdAccess
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -23,12 +23,12 @@ _HIDDEN = ".sloth-aside"  # on a disk of etcd's own
 
 def set_aside_step(state: NodeState, node: Node, cluster: Cluster) -> Do:
     """Return a step that stops the node and moves its data aside. Data saved by an earlier run of the same restore is kept."""
-    name = _generation(cluster)
+    name = _get_restore_generation(cluster)
     is_empty = f"! ls -d {' '.join(state.files)} {state.etcd}/member 2>/dev/null | grep -q ."
     return Do(
         title="stop the control plane and move its data aside",
         unless="" if name else is_empty,  # a restore must remember that the node was empty
-        run=aside_text(state, f"set_aside {quote(name)}"),
+        run=render_aside_script(state, f"set_aside {quote(name)}"),
         timeout=240.0,
         hint=f"sloth ssh {node.name} -- df -h",
     )
@@ -38,16 +38,16 @@ def keep_copy_step(state: NodeState, node: Node, cluster: Cluster, *, before: st
     """Return a step that runs the shell command `before`, then copies the node's data aside, once per restore."""
     return Do(
         title="save etcd's current data",
-        run=aside_text(state, f"{before} && keep_copy {quote(_generation(cluster))}"),
+        run=render_aside_script(state, f"{before} && keep_copy {quote(_get_restore_generation(cluster))}"),
         hint=f"sloth ssh {node.name} -- df -h",
     )
 
 
-def put_back_step(state: NodeState, node: Node, cluster: Cluster) -> Do:
+def restore_old_data_step(state: NodeState, node: Node, cluster: Cluster) -> Do:
     """Return a step that stops what the unfinished restore has started, and moves the old data back."""
     return Do(
         title="put the old data back",
-        run=aside_text(state, f"put_back {quote(_generation(cluster))}"),
+        run=render_aside_script(state, f"put_back {quote(_get_restore_generation(cluster))}"),
         timeout=600.0,
         hint=f"sloth ssh {node.name} -- df -h",
     )
@@ -57,7 +57,7 @@ def reset_step(state: NodeState, etcd: EtcdAccess, node: Node, cluster: Cluster,
     """Undo an interrupted creation or join. Refuses while the other members may need the node's etcd."""
     servers = cluster.control_plane if node.is_control_plane else ()
     peers = [etcd.client(other.mesh_address) for other in servers if other.name != node.name]
-    commands = fill(
+    commands = render_template(
         "reset.sh",
         FLAGS=f"--endpoints={','.join(peers)} {etcd.credentials(seconds=10, indirect=True)}",
         KEY=etcd.key,
@@ -65,7 +65,12 @@ def reset_step(state: NodeState, etcd: EtcdAccess, node: Node, cluster: Cluster,
         PEERS="true" if peers else "false",
         FOUNDER="true" if is_founder else "false",
     )
-    return Do(title="undo an interrupted join", run=f"sh -c {quote(aside_text(state, commands))}", timeout=180.0, hint="sloth up")
+    return Do(
+        title="undo an interrupted join",
+        run=f"sh -c {quote(render_aside_script(state, commands))}",
+        timeout=180.0,
+        hint="sloth up",
+    )
 
 
 def scratch_folder(state: NodeState) -> str:
@@ -79,10 +84,10 @@ def delete_old_data_step(state: NodeState) -> Do:
     return Do(title="delete old data of etcd", run=f"rm -rf {folders}", hint="sloth down")
 
 
-def aside_text(state: NodeState, commands: str) -> str:
+def render_aside_script(state: NodeState, commands: str) -> str:
     """Return shell text that runs `commands` with the functions of `aside.sh`."""
     parents = sorted({str(PurePosixPath(path).parent) for path in state.files if path.startswith("/var/")})
-    text = fill(
+    text = render_template(
         "aside.sh",
         ASIDE=ASIDE,
         HIDDEN=_HIDDEN,
@@ -98,6 +103,6 @@ def aside_text(state: NodeState, commands: str) -> str:
     return f"(\n{text}\n{commands}\n)"
 
 
-def _generation(cluster: Cluster) -> str:
-    back = way_back(cluster.record)
+def _get_restore_generation(cluster: Cluster) -> str:
+    back = get_rollback_point(cluster.record)
     return back.generation if back else ""

@@ -14,30 +14,35 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.backup.key_policy import build_policy
 from sloth.backup.lineage import Lineages, read_lineages
-from sloth.backup.manifest import Manifest, Unreadable, split
+from sloth.backup.manifest import Manifest, UnreadableManifest, split_signature
 from sloth.backup.names import (
     ARCHIVE,
     DAMAGED,
     MANIFEST,
     MARK,
     VERIFIED,
-    backup_of_volume,
-    backups_in,
-    cluster_of,
-    manifests_in,
-    may_share_bases,
-    taken_at,
+    list_backups_with_manifest,
+    list_complete_backups,
+    may_share_full_backups,
+    parse_backup_time,
+    parse_cluster_name,
+    parse_owning_backup,
 )
-from sloth.backup.newest import nearest, refuse_doubt, refuse_unread, require_unambiguous
-from sloth.backup.pins import unpin
-from sloth.backup.place import Place
-from sloth.backup.record import dated_in_future, has_backups, keyring, other_place, place_used
+from sloth.backup.newest import (
+    choose_most_current_backup,
+    require_certain_newest,
+    require_newer_files_readable,
+    require_unambiguous,
+)
+from sloth.backup.pins import unpin_backup
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import find_future_dated, find_other_location, get_keyring, get_last_location, has_backups
 from sloth.backup.retention import DAY
-from sloth.backup.scripts import Sending, send_to_control_plane, send_to_folder, send_to_s3
-from sloth.backup.seen import Seen, locate_seen
+from sloth.backup.scripts import UploadSettings, render_local_storage_script, render_s3_upload, send_to_folder
+from sloth.backup.seen import Seen, locate_cache_file
 from sloth.backup.state import Row as Row  # noqa: PLC0414
+from sloth.backup.state import inspect_backup as inspect_backup  # noqa: PLC0414
 from sloth.backup.state import mark_superseded as mark_superseded  # noqa: PLC0414
-from sloth.backup.state import read_row as read_row  # noqa: PLC0414
 from sloth.backup.trusted import read_trusted_manifest as read_trusted_manifest  # noqa: PLC0414
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
 from sloth.files.paths import data_dir
@@ -45,30 +50,30 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, ClusterSpec
-from sloth.model.versions import minor, minor_text
+from sloth.model.versions import format_minor_version, minor
 from sloth.model.words import pluralize
 
 if TYPE_CHECKING:
-    from sloth.backup.search import Search
+    from sloth.backup.search import BackupSearch
     from sloth.object_store.url import StateUrl
 
 
-def place_of(options: Options, spec: ClusterSpec) -> Place:
+def open_backup_location(options: Options, spec: ClusterSpec) -> BackupLocation:
     """Return the backup location that the spec configures. Raises UsageError, CredentialsError or StateError."""
-    from sloth.backup.places import BucketPlace, FolderPlace, place_at
+    from sloth.backup.places import BucketLocation, DirectoryLocation, open_location
 
     root, backup = data_dir(options.state_dir), spec.backup
     if backup.to:
-        location = place_at(_address(backup), _credentials(backup.access_key, backup.secret_key))
+        location = open_location(_parse_location_url(backup), _resolve_credentials(backup.access_key, backup.secret_key))
     else:
-        location = FolderPlace(root / "backups" / spec.name, own=True)
-    if isinstance(location, BucketPlace):
+        location = DirectoryLocation(root / "backups" / spec.name, own=True)
+    if isinstance(location, BucketLocation):
         location.warn = options.user.warn
-    location.seen = Seen(locate_seen(root, spec.name, location.address), saves=options.dry_run is None)
+    location.seen = Seen(locate_cache_file(root, spec.name, location.address), saves=options.dry_run is None)
     return location
 
 
-def _address(backup: BackupSpec) -> StateUrl:
+def _parse_location_url(backup: BackupSpec) -> StateUrl:
     from sloth.object_store.url import parse_url
 
     try:
@@ -79,7 +84,7 @@ def _address(backup: BackupSpec) -> StateUrl:
         ) from error
 
 
-def _credentials(access_key: Mapping[str, Any], secret_key: Mapping[str, Any]) -> dict[str, str]:
+def _resolve_credentials(access_key: Mapping[str, Any], secret_key: Mapping[str, Any]) -> dict[str, str]:
     from sloth.contracts.secret_ref import resolve
 
     if not access_key or not secret_key:
@@ -90,14 +95,14 @@ def _credentials(access_key: Mapping[str, Any], secret_key: Mapping[str, Any]) -
     }
 
 
-def require_mounted(location: Place, cluster: str, record: Record) -> None:
+def require_mounted(location: BackupLocation, cluster: str, record: Record) -> None:
     """Raise StateError `backup/not-mounted` if a folder that had backups is now an empty mount point."""
-    from sloth.backup.places import FolderPlace
+    from sloth.backup.places import DirectoryLocation
 
-    if not isinstance(location, FolderPlace) or location.own or location.read(MARK):
+    if not isinstance(location, DirectoryLocation) or location.own or location.read(MARK):
         return
-    used = place_used(record)
-    if not used and record.backup.get("last") and not backups_in(location.names(), cluster):
+    used = get_last_location(record)
+    if not used and record.backup.get("last") and not list_complete_backups(location.names(), cluster):
         # By a version of sloth that left no mark: the spec of the last `up` tells where.
         used = ((record.document.get("spec") or {}).get("backup") or {}).get("to", "")
     if used == location.address:
@@ -110,22 +115,22 @@ def require_mounted(location: Place, cluster: str, record: Record) -> None:
         )
 
 
-def mark(location: Place) -> None:
+def mark(location: BackupLocation) -> None:
     """Write the marker file that shows that a directory contains backups."""
-    from sloth.backup.places import FolderPlace
+    from sloth.backup.places import DirectoryLocation
 
-    if isinstance(location, FolderPlace) and not location.read(MARK):
+    if isinstance(location, DirectoryLocation) and not location.read(MARK):
         location.write(MARK, b"Backups of sloth are here. Without this file none are brought here any more.\n")
 
 
-def mark_mounted(location: Place, cluster: str, record: Record) -> None:
+def mark_location_if_mounted(location: BackupLocation, cluster: str, record: Record) -> None:
     """Write the marker file into a backup directory that is mounted here and on the nodes.
 
     A missing directory is created only directly below a mount point. Raises StateError.
     """
-    from sloth.backup.places import FolderPlace
+    from sloth.backup.places import DirectoryLocation
 
-    if not isinstance(location, FolderPlace):
+    if not isinstance(location, DirectoryLocation):
         return
     parent = location.folder.parent
     if location.folder.is_dir() or (parent != parent.parent and parent.is_mount()):
@@ -133,66 +138,69 @@ def mark_mounted(location: Place, cluster: str, record: Record) -> None:
         mark(location)
 
 
-def catalogue(place: Place, cluster: str, record: Record) -> list[Row]:
+def catalogue(place: BackupLocation, cluster: str, record: Record) -> list[Row]:
     """Return all backups of the cluster, newest first. Each unusable backup includes the reason."""
     return read_catalogue(place, cluster, record)[0]
 
 
-def read_catalogue(location: Place, cluster: str, record: Record) -> tuple[list[Row], Lineages]:
+def read_catalogue(location: BackupLocation, cluster: str, record: Record) -> tuple[list[Row], Lineages]:
     """Return all backups of the cluster, newest first, and the restore lineages against which they were checked."""
     require_mounted(location, cluster, record)
     files = location.sizes()
     lineages = read_lineages(location, cluster, record, files)
-    return [read_row(location, name, keyring(record), files, lineages) for name in manifests_in(files, cluster)], lineages
+    return [
+        inspect_backup(location, name, get_keyring(record), files, lineages)
+        for name in list_backups_with_manifest(files, cluster)
+    ], lineages
 
 
 def search_catalogue(
-    location: Place,
+    location: BackupLocation,
     cluster: str,
     record: Record,
     *,
     named: str = "",
     follows: bool = False,
     files: Mapping[str, int] | None = None,
-) -> Search:
+) -> BackupSearch:
     """Read only the backups that are needed to determine the newest backup, and the `named` backup. Raises StateError.
 
     If the search `follows` that one, it decides which restores onto other machines were rehearsals.
     """
-    from sloth.backup.search import Search
+    from sloth.backup.search import BackupSearch
 
     require_mounted(location, cluster, record)
     files = location.sizes() if files is None else files
     is_followed = follows and named + MANIFEST in files
-    chosen = read_row(location, named, keyring(record), files).contents if is_followed else None
+    chosen = inspect_backup(location, named, get_keyring(record), files).contents if is_followed else None
     lineages = read_lineages(location, cluster, record, files, chosen.lineage if chosen else None)
-    return Search(location, cluster, record, files, lineages).begin(named)
+    return BackupSearch(location, cluster, record, files, lineages).begin(named)
 
 
 def sort_newest_first(rows: Collection[Row]) -> list[Row]:
     """Sort backups newest first. Backups that a wrong clock dated in the future come last."""
-    ahead = dated_in_future({row.name: row.taken for row in rows}, time.time())
+    ahead = find_future_dated({row.name: row.taken for row in rows}, time.time())
     return sorted(rows, key=lambda row: (row.name in ahead, -row.taken))
 
 
-def newest_usable(options: Options, spec: ClusterSpec, record: Record) -> str:
+def find_newest_usable_name(options: Options, spec: ClusterSpec, record: Record) -> str:
     """Return the name of the backup that `restore` would use, or `in doubt`.
 
     Return "" if there is no backup or the backup location is unreachable.
     """
     try:
-        return choose(place_of(options, spec), spec.name, record, "").name
+        return choose_backup(open_backup_location(options, spec), spec.name, record, "").name
     except SlothError as error:
         return "in doubt" if error.code in ("backup/which", "backup/unreadable") else ""
 
 
-def describe_remaining(options: Options, spec: ClusterSpec, record: Record, *, forget: bool) -> str:
+def describe_remaining_backups(options: Options, spec: ClusterSpec, record: Record, *, forget: bool) -> str:
     """Describe the backups that remain after a cluster is deleted. Return "" if there are none."""
-    if not keyring(record):
+    if not get_keyring(record):
         return ""
     try:
-        location = place_of(options, spec)
-        count = len(backups_in(location.names(), spec.name))
+        location = open_backup_location(options, spec)
+        count = len(list_complete_backups(location.names(), spec.name))
         if not count and not forget and not has_backups(record):
             return ""  # an export has made the key
         if not count:
@@ -205,16 +213,16 @@ def describe_remaining(options: Options, spec: ClusterSpec, record: Record, *, f
     return f"Its backups stay, and the state of {spec.name} keeps their key for `sloth backup restore`: {what}"
 
 
-def find_row(location: Place, cluster: str, record: Record, name: str) -> Row:
+def find_backup(location: BackupLocation, cluster: str, record: Record, name: str) -> Row:
     """Return the backup called `name`, or else the newest backup, whether usable or not. Raises SlothError."""
     require_mounted(location, cluster, record)
     files = location.sizes()
-    names = manifests_in(files, cluster)
+    names = list_backups_with_manifest(files, cluster)
     if not names or (name and name not in names):
-        raise _unknown(location, name or f"of {cluster}", names)
+        raise _build_not_found_error(location, name or f"of {cluster}", names)
     if name:
         lineages = read_lineages(location, cluster, record, files)
-        return replace(read_row(location, name, keyring(record), files, lineages), is_named=True)
+        return replace(inspect_backup(location, name, get_keyring(record), files, lineages), is_named=True)
     foreign: list[Row] = []
     search = search_catalogue(location, cluster, record, files=files)
     require_unambiguous(search.rows, search.lineages, location)
@@ -225,10 +233,10 @@ def find_row(location: Place, cluster: str, record: Record, name: str) -> Row:
             return row
     if foreign:
         return foreign[0]  # its problem says which key is missing
-    raise _unknown(location, f"of the restored {cluster}", names)
+    raise _build_not_found_error(location, f"of the restored {cluster}", names)
 
 
-def _unknown(location: Place, name: str, names: Sequence[str]) -> UsageError:
+def _build_not_found_error(location: BackupLocation, name: str, names: Sequence[str]) -> UsageError:
     return UsageError(
         "backup/unknown",
         f"backup {name} not found at {location.address}",
@@ -237,7 +245,7 @@ def _unknown(location: Place, name: str, names: Sequence[str]) -> UsageError:
     )
 
 
-def choose(location: Place, cluster: str, record: Record, name: str, *, certain: bool = False) -> Manifest:
+def choose_backup(location: BackupLocation, cluster: str, record: Record, name: str, *, certain: bool = False) -> Manifest:
     """Return the backup called `name`, or else the newest usable backup. Raises KubernetesError, StateError or UsageError.
 
     With `certain`, also refuses to choose if times and contents disagree about the newest, or if this record may be outdated.
@@ -249,18 +257,18 @@ def choose(location: Place, cluster: str, record: Record, name: str, *, certain:
         require_unambiguous(rows, lineages, location, restoring=certain)
     named = next((row for row in rows if row.name == name), None)
     if name and not named:
-        raise _unknown(location, name, search.names)
+        raise _build_not_found_error(location, name, search.names)
     if named and named.unread:
         raise named.unread.as_error("")
     if named and named.contents and location.size(name + ARCHIVE) == named.contents.archive_size:
         return named.contents  # despite a note of damage: the file may have been repaired, and is checked when it is opened
     if named and named.problem:
-        read_trusted_manifest(location, name, keyring(record))  # it may know better what is wrong
+        read_trusted_manifest(location, name, get_keyring(record))  # it may know better what is wrong
         raise KubernetesError("backup/damaged", named.problem, where=location.address, hint="sloth backup list")
     usable = [row.manifest for row in rows if row.manifest and (name == row.name or not (name or row.superseded))]
     if not usable:
-        refuse_unread(None, rows, record, with_volumes=False)
-        elsewhere = other_place(record, location.address)
+        require_newer_files_readable(None, rows, record, with_volumes=False)
+        elsewhere = find_other_location(record, location.address)
         raise KubernetesError(
             "backup/none",
             f"no usable backup of {cluster} at {location.address}",
@@ -270,10 +278,10 @@ def choose(location: Place, cluster: str, record: Record, name: str, *, certain:
     if name:
         return usable[0]
     record = lineages.update(record)
-    latest = nearest(usable, record)
-    refuse_unread(latest, rows, record, with_volumes=certain)
+    latest = choose_most_current_backup(usable, record)
+    require_newer_files_readable(latest, rows, record, with_volumes=certain)
     if certain:
-        refuse_doubt(latest, usable, record)
+        require_certain_newest(latest, usable, record)
     return latest
 
 
@@ -287,7 +295,7 @@ def check_compatible(manifest: Manifest, distribution: str, version: str) -> Non
     if manifest.distribution != distribution:
         field, value = "distribution", manifest.distribution
     elif minor(manifest.kubernetes) > minor(version):
-        field, value = "version", f'"{minor_text(manifest.kubernetes)}"'
+        field, value = "version", f'"{format_minor_version(manifest.kubernetes)}"'
     if field:
         raise UsageError(
             "backup/does-not-fit",
@@ -297,72 +305,72 @@ def check_compatible(manifest: Manifest, distribution: str, version: str) -> Non
         )
 
 
-def mark_verified(location: Place, manifest: Manifest, at: int, seconds: float) -> None:
+def mark_verified(location: BackupLocation, manifest: Manifest, at: int, seconds: float) -> None:
     """Record next to the backup that it was verified."""
     note = {"name": manifest.name, "at": at, "seconds": round(seconds, 1), **manifest.content}
     location.write(manifest.name + VERIFIED, json.dumps(note).encode() + b"\n")
 
 
-def remove(location: Place, *names: str) -> None:
+def delete_backups(location: BackupLocation, *names: str) -> None:
     """Delete backups in the given order. Each manifest is deleted first, so that no incomplete backup is ever listed."""
     if not names:
         return
     volumes = defaultdict(list)
     for file in location.names():
-        volumes[backup_of_volume(file)].append(file)
+        volumes[parse_owning_backup(file)].append(file)
     for name in names:
         for file in (*(name + suffix for suffix in (MANIFEST, VERIFIED, DAMAGED, ARCHIVE)), *volumes[name]):
             location.delete(file)
-        unpin(location, name, volumes[name])
+        unpin_backup(location, name, volumes[name])
 
 
-def remove_unfinished(place: Place, cluster: str, *, scheduled: bool = False) -> None:
+def remove_unfinished(place: BackupLocation, cluster: str, *, scheduled: bool = False) -> None:
     """Delete the volumes of backups that have no manifest. Needs the cluster's lock.
 
     Nodes do not take that lock, so where they upload, those of the last week stay: one may be under way.
     """
     files = place.names()
-    listed = manifests_in(files, cluster)
-    owners = set(map(backup_of_volume, files)) - set(listed)
-    names = [name for name in sorted(owners) if cluster_of(name) == cluster]
-    names = [name for name in names if not (scheduled and time.time() - taken_at(name) < 7 * DAY)]
+    listed = list_backups_with_manifest(files, cluster)
+    owners = set(map(parse_owning_backup, files)) - set(listed)
+    names = [name for name in sorted(owners) if parse_cluster_name(name) == cluster]
+    names = [name for name in names if not (scheduled and time.time() - parse_backup_time(name) < 7 * DAY)]
     # A base whose manifest was lost still serves the differences of its week.
     needed: set[str] = set()
     for name in listed:
-        if any(may_share_bases(name, other) for other in names):
+        if any(may_share_full_backups(name, other) for other in names):
             try:
-                needed |= split(place.read(name + MANIFEST)).manifest.base_backups
-            except Unreadable:
-                needed |= {other for other in names if may_share_bases(name, other)}
-    remove(place, *(name for name in names if name not in needed))
+                needed |= split_signature(place.read(name + MANIFEST)).manifest.base_backups
+            except UnreadableManifest:
+                needed |= {other for other in names if may_share_full_backups(name, other)}
+    delete_backups(place, *(name for name in names if name not in needed))
 
 
-def prepare_sending(options: Options, spec: ClusterSpec, record: Record, *, rehearse: bool) -> Sending:
+def prepare_node_uploads(options: Options, spec: ClusterSpec, record: Record, *, rehearse: bool) -> UploadSettings:
     """Return the nodes' upload settings, and mark the backup directory if possible. Raises UsageError or CredentialsError."""
     if not spec.backup.to:
-        return Sending(send_to_control_plane(spec))
-    sending = upload_settings(spec)
+        return UploadSettings(render_local_storage_script(spec))
+    sending = build_upload_settings(spec)
     if sending.curl:
-        return replace(sending, list_risks=lambda: _list_risks(options, spec))
+        return replace(sending, list_risks=lambda: _list_bucket_risks(options, spec))
     if not rehearse:
         with suppress(StateError):  # the nodes say whether they see the folder
-            mark_mounted(place_of(options, spec), spec.name, record)
+            mark_location_if_mounted(open_backup_location(options, spec), spec.name, record)
     return sending
 
 
-def _list_risks(options: Options, spec: ClusterSpec) -> list[str]:
-    from sloth.backup.protection import list_risks
+def _list_bucket_risks(options: Options, spec: ClusterSpec) -> list[str]:
+    from sloth.backup.protection import list_upload_key_risks
 
     try:
-        return list_risks(place_of(options, spec), spec.backup, options.state)
+        return list_upload_key_risks(open_backup_location(options, spec), spec.backup, options.state)
     except SlothError as error:
         return [f"cannot tell whether the bucket protects backups: {error.summary}"]
 
 
-def upload_settings(spec: ClusterSpec) -> Sending:
+def build_upload_settings(spec: ClusterSpec) -> UploadSettings:
     """Settings for uploads from nodes. Raises UsageError, CredentialsError."""
     backup = spec.backup
-    address = _address(backup) if backup.to else None
+    address = _parse_location_url(backup) if backup.to else None
     if address is None or address.scheme not in ("file", "s3"):
         raise UsageError(
             "backup/schedule-place",
@@ -371,8 +379,10 @@ def upload_settings(spec: ClusterSpec) -> Sending:
             hint="set spec.backup.to to s3://BUCKET/PREFIX?region=REGION, or to file:///PATH mounted on the nodes",
         )
     if address.scheme == "file":
-        return Sending(send_to_folder(str(address.folder)))
-    keys = _credentials(backup.node_access_key, backup.node_secret_key) or _credentials(backup.access_key, backup.secret_key)
+        return UploadSettings(send_to_folder(str(address.folder)))
+    keys = _resolve_credentials(backup.node_access_key, backup.node_secret_key) or _resolve_credentials(
+        backup.access_key, backup.secret_key
+    )
     region = address.params.get("region") or os.environ.get("AWS_REGION", "us-east-1" if "endpoint" in address.params else "")
     if not keys or not region:
         raise UsageError(
@@ -382,18 +392,18 @@ def upload_settings(spec: ClusterSpec) -> Sending:
             hint="set spec.backup.accessKey and secretKey to {env: NAME}, and ?region= in spec.backup.to",
         )
     user = f"{keys['access_key_id']}:{keys['secret_access_key']}".replace("\\", "\\\\").replace('"', '\\"')
-    program = send_to_s3(_url(address, region), proxy=spec.network.proxy is not None)
-    return Sending(program, Secret(f'aws-sigv4 = "aws:amz:{region}:s3"\nuser = "{user}"\n'))
+    program = render_s3_upload(_build_upload_url(address, region), proxy=spec.network.proxy is not None)
+    return UploadSettings(program, Secret(f'aws-sigv4 = "aws:amz:{region}:s3"\nuser = "{user}"\n'))
 
 
-def policy_for_nodes(spec: ClusterSpec) -> dict[str, Any]:
+def build_node_key_policy(spec: ClusterSpec) -> dict[str, Any]:
     """Return the bucket policy for the nodes' access key. Raises UsageError or ConfigError."""
     if not spec.backup.to.startswith("s3://"):
         summary = f"{spec.backup.to or 'this machine'} is no S3 bucket, so nodes have no key for it"
         raise UsageError("backup/schedule-place", summary, where="spec.backup.to", hint="sloth explain spec.backup.to")
-    return build_policy(_address(spec.backup), spec.name)
+    return build_policy(_parse_location_url(spec.backup), spec.name)
 
 
-def _url(address: StateUrl, region: str) -> str:
+def _build_upload_url(address: StateUrl, region: str) -> str:
     # The prefix is the key as it stands. curl would read brackets and braces as patterns, and the store `%20` as a blank.
-    return f"{address.locate_bucket(region)}/{urllib.parse.quote(address.prefix)}".rstrip("/")
+    return f"{address.build_bucket_url(region)}/{urllib.parse.quote(address.prefix)}".rstrip("/")

@@ -12,7 +12,7 @@ _KEY = "lost_volumes"
 
 
 @dataclass(frozen=True, kw_only=True)
-class LossNote:
+class LostVolume:
     """A volume whose node is leaving the cluster, or whose PersistentVolume is being replaced."""
 
     volume: str
@@ -35,36 +35,36 @@ class LossNote:
         )
 
 
-def note_loss(volume: Volume) -> LossNote:
+def build_lost_volume(volume: Volume) -> LostVolume:
     """Return the state entry for a volume that is a directory on one node."""
-    return LossNote(volume=volume.name, claim=volume.claim if volume.bound else "", node=volume.nodes[0], path=volume.path)
+    return LostVolume(volume=volume.name, claim=volume.claim if volume.bound else "", node=volume.nodes[0], path=volume.path)
 
 
-def list_loss_notes(record: Record) -> list[LossNote]:
-    return [LossNote(**values) for values in record.backup.get(_KEY, ())]
+def list_lost_volumes(record: Record) -> list[LostVolume]:
+    return [LostVolume(**values) for values in record.backup.get(_KEY, ())]
 
 
-def list_exchanged(record: Record) -> list[Volume]:
+def list_volumes_being_replaced(record: Record) -> list[Volume]:
     """List the volumes whose PersistentVolume may be missing, because its replacement is not finished."""
-    return [note.as_volume() for note in list_loss_notes(record) if note.successor]
+    return [note.as_volume() for note in list_lost_volumes(record) if note.successor]
 
 
-def with_losses(record: Record, volumes: Iterable[Volume]) -> Record:
+def with_lost_volumes(record: Record, volumes: Iterable[Volume]) -> Record:
     """Return the state with entries for the `volumes` that are bound to a PVC and can be backed up. Earlier entries are kept."""
-    notes = {volume.name: note_loss(volume) for volume in volumes if volume.bound and volume.can_be_copied}
-    return _with_all(record, {**notes, **{note.volume: note for note in list_loss_notes(record)}}.values())
+    notes = {volume.name: build_lost_volume(volume) for volume in volumes if volume.bound and volume.can_be_backed_up}
+    return _replace_lost_volumes(record, {**notes, **{note.volume: note for note in list_lost_volumes(record)}}.values())
 
 
-def with_loss_note(record: Record, note: LossNote) -> Record:
+def with_lost_volume(record: Record, note: LostVolume) -> Record:
     """Return the state with `note` replacing any earlier entry for the same volume."""
-    return _with_all(record, [*list_loss_notes(without_loss_notes(record, [note.volume])), note])
+    return _replace_lost_volumes(record, [*list_lost_volumes(without_lost_volumes(record, [note.volume])), note])
 
 
-def without_loss_notes(record: Record, volumes: Collection[str]) -> Record:
-    return _with_all(record, (note for note in list_loss_notes(record) if note.volume not in volumes))
+def without_lost_volumes(record: Record, volumes: Collection[str]) -> Record:
+    return _replace_lost_volumes(record, (note for note in list_lost_volumes(record) if note.volume not in volumes))
 
 
-def _with_all(record: Record, notes: Iterable[LossNote]) -> Record:
+def _replace_lost_volumes(record: Record, notes: Iterable[LostVolume]) -> Record:
     listed = [asdict(note) for note in sorted(notes, key=lambda note: note.volume)]
     others = {name: value for name, value in record.backup.items() if name != _KEY}
     return replace(record, backup={**others, _KEY: listed} if listed else others)

@@ -37,7 +37,7 @@ def find_key_files(backup_paths: Iterable[str]) -> dict[str, str]:
     return {kind: path for path in backup_paths for kind, name in _FILES.items() if PurePosixPath(path).match(name)}
 
 
-def read_archive(path: str, files: Mapping[str, str], unseal: Unseal | None = None) -> Digests:
+def read_archive_key_digests(path: str, files: Mapping[str, str], unseal: Unseal | None = None) -> Digests:
     """Return digests of the keys in a decrypted backup. `unseal` extracts the signing key from the snapshot. Raises TarError."""
     texts: dict[str, bytes] = {}
     values: dict[bytes, bytes] = {}
@@ -45,9 +45,9 @@ def read_archive(path: str, files: Mapping[str, str], unseal: Unseal | None = No
         for member in archive:
             stream = archive.extractfile(member)
             if stream and member.name == "files.tar":
-                texts.update(_read_files(stream, files))
+                texts.update(_read_key_files(stream, files))
             elif stream and member.name == "etcd.db" and AUTHORITIES not in files:
-                values = read_key_entries(stream)
+                values = read_snapshot_key_entries(stream)
                 texts[AUTHORITIES] = values.pop(PUBLISHED_AUTHORITIES, b"")
     if unseal and JOIN_TOKENS in texts:
         texts[SIGNING_KEY] = unseal(texts[JOIN_TOKENS].decode(errors="replace"), list(values.values()))
@@ -56,7 +56,7 @@ def read_archive(path: str, files: Mapping[str, str], unseal: Unseal | None = No
     }
 
 
-def read_key_entries(snapshot: IO[bytes]) -> dict[bytes, bytes]:
+def read_snapshot_key_entries(snapshot: IO[bytes]) -> dict[bytes, bytes]:
     """Read the CAs that pods trust, and the bootstrap data, from an etcd snapshot. K3s and RKE2 back up no file with them.
 
     The snapshot also has earlier revisions, in any order.
@@ -72,7 +72,7 @@ def read_key_entries(snapshot: IO[bytes]) -> dict[bytes, bytes]:
     return {key: value for (_, key), value in sorted(revisions.items())}
 
 
-def read_trusted_authorities(kubeconfig: Secret | None) -> set[str]:
+def read_trusted_ca_digests(kubeconfig: Secret | None) -> set[str]:
     """Return digests of the CA certificates that the state's kubeconfig trusts."""
     if kubeconfig is None:
         return set()
@@ -80,7 +80,7 @@ def read_trusted_authorities(kubeconfig: Secret | None) -> set[str]:
     return _digest_certificates(base64.b64decode(server.get("certificate-authority-data", "")))
 
 
-def write_digest_command(path: str) -> str:
+def build_digest_command(path: str) -> str:
     """Return a shell command that hashes a key like `_digest_key`, so that no key leaves its node.
 
     The command prints nothing if the file is missing.
@@ -88,7 +88,7 @@ def write_digest_command(path: str) -> str:
     return f"test -s {quote(path)} && tr -d '[:space:]' <{quote(path)} | sed 's/.*://' | tr -d '\\n' | sha256sum | cut -d' ' -f1"
 
 
-def _read_files(stream: IO[bytes], files: Mapping[str, str]) -> dict[str, bytes]:
+def _read_key_files(stream: IO[bytes], files: Mapping[str, str]) -> dict[str, bytes]:
     kinds = {path.lstrip("/"): kind for kind, path in files.items()}
     found = {}
     with tarfile.open(fileobj=stream, mode="r|") as archive:

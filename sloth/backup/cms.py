@@ -25,17 +25,17 @@ _SHA256 = bytes.fromhex("0609608648016503040201")
 _MGF1 = bytes.fromhex("06092a864886f70d010108")
 _SEQUENCE, _SET, _OCTETS, _INTEGER, _END = 0x30, 0x31, 0x04, 0x02, 0x00
 _CONTENT = (0xA0, 0x80)  # [0] of several parts, [0] in one
-_LONGEST = 1 << 20  # bytes of a part; openssl writes 4 KiB, or everything in one when it did not stream
-_PIECE = 1 << 18
-MAX_GREETING = 1 << 16  # bytes at the start of a file in which the archive must begin
+_MAX_ELEMENT_BYTES = 1 << 20  # bytes of a part; openssl writes 4 KiB, or everything in one when it did not stream
+_CHUNK_BYTES = 1 << 18
+MAX_START_OFFSET = 1 << 16  # bytes at the start of a file in which the archive must begin
 
 
-class NotSealed(Exception):
+class DecryptionError(Exception):
     """The data has the wrong format, was changed, or is encrypted for another certificate."""
 
 
 @dataclass
-class _Reader:
+class _BerReader:
     """Reads BER elements from a stream without keeping them."""
 
     source: BinaryIO
@@ -45,7 +45,7 @@ class _Reader:
         data, self.ahead = self.ahead[:count], self.ahead[count:]
         data += self.source.read(count - len(data))
         if len(data) != count:
-            raise NotSealed("the data is truncated")
+            raise DecryptionError("the data is truncated")
         return data
 
     def head(self) -> tuple[int, int]:
@@ -56,29 +56,29 @@ class _Reader:
         if first == 0x80:
             return tag, -1
         if first & 0x7F > 8:
-            raise NotSealed("a length has too many digits")
+            raise DecryptionError("a length has too many digits")
         return tag, int.from_bytes(self.take(first & 0x7F))
 
     def enter(self, *tags: int) -> int:
         """Enter an element with one of these tags and return its length."""
         tag, length = self.head()
         if tag not in tags:
-            raise NotSealed(f"found element {tag:#x} instead of {tags[0]:#x}")
+            raise DecryptionError(f"found element {tag:#x} instead of {tags[0]:#x}")
         return length
 
     def whole(self, tag: int) -> bytes:
         length = self.enter(tag)
-        if not 0 <= length <= _LONGEST:
-            raise NotSealed("a part is too long")
+        if not 0 <= length <= _MAX_ELEMENT_BYTES:
+            raise DecryptionError("a part is too long")
         return self.take(length)
 
     def expect(self, text: bytes) -> None:
         """Read exactly these bytes."""
         if self.take(len(text)) != text:
-            raise NotSealed("it was not encrypted by sloth")
+            raise DecryptionError("it was not encrypted by sloth")
 
 
-def find_start(head: bytes) -> int | None:
+def find_archive_start(head: bytes) -> int | None:
     """Return the offset at which a streamed archive begins, after any output of a login shell, or None if it is not found."""
     start = head.find(bytes([_SEQUENCE, 0x80]) + _AUTH_ENVELOPED)
     return start if start >= 0 else None
@@ -94,14 +94,14 @@ def decrypt(source: BinaryIO, key: Secret) -> Iterator[bytes]:
     from cryptography.hazmat.primitives.ciphers.algorithms import AES
     from cryptography.hazmat.primitives.ciphers.modes import GCM
 
-    head = source.read(MAX_GREETING)
-    reader = _Reader(source, head[find_start(head) :])
+    head = source.read(MAX_START_OFFSET)
+    reader = _BerReader(source, head[find_archive_start(head) :])
     reader.enter(_SEQUENCE)
     reader.expect(_AUTH_ENVELOPED)
     reader.enter(0xA0)
     reader.enter(_SEQUENCE)
     reader.expect(b"\x02\x01\x00")
-    content_key = _content_key(reader, key)
+    content_key = _decrypt_content_key(reader, key)
     reader.enter(_SEQUENCE)
     reader.whole(0x06)
     reader.enter(_SEQUENCE)
@@ -110,17 +110,17 @@ def decrypt(source: BinaryIO, key: Secret) -> Iterator[bytes]:
     nonce = reader.whole(_OCTETS)
     reader.expect(b"\x02\x01\x10")  # a tag of 16 bytes
     decryptor = Cipher(AES(content_key), GCM(nonce)).decryptor()
-    for piece in _ciphertext(reader):
+    for piece in _read_ciphertext(reader):
         yield decryptor.update(piece)
-    tag = _tag(reader)
+    tag = _read_auth_tag(reader)
     try:
         yield decryptor.finalize_with_tag(tag)
     except InvalidTag as error:
-        raise NotSealed("it was changed after it was encrypted") from error
+        raise DecryptionError("it was changed after it was encrypted") from error
 
 
 @lru_cache(maxsize=4)  # OpenSSL tests the primes at each load, and a restore opens a file for each volume
-def load_key(pem: str) -> RSAPrivateKey:
+def load_private_key(pem: str) -> RSAPrivateKey:
     """Parse and check the backups' private key."""
     from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
@@ -130,7 +130,7 @@ def load_key(pem: str) -> RSAPrivateKey:
     return private
 
 
-def _content_key(reader: _Reader, key: Secret) -> bytes:
+def _decrypt_content_key(reader: _BerReader, key: Secret) -> bytes:
     from cryptography.hazmat.primitives.asymmetric.padding import MGF1, OAEP
     from cryptography.hazmat.primitives.hashes import SHA256
 
@@ -140,23 +140,23 @@ def _content_key(reader: _Reader, key: Secret) -> bytes:
     reader.whole(_SEQUENCE)  # issuer and serial number: the manifest says for which certificate it is
     how = reader.whole(_SEQUENCE)
     if not how.startswith(_OAEP) or how.count(_SHA256) != 2 or _MGF1 not in how:
-        raise NotSealed("its key is not encrypted in sloth's format")
+        raise DecryptionError("its key is not encrypted in sloth's format")
     wrapped = reader.whole(_OCTETS)
-    private = load_key(key.reveal())
+    private = load_private_key(key.reveal())
     try:
         found = private.decrypt(wrapped, OAEP(mgf=MGF1(SHA256()), algorithm=SHA256(), label=None))
     except ValueError as error:
-        raise NotSealed("it was encrypted for another certificate") from error
+        raise DecryptionError("it was encrypted for another certificate") from error
     if len(found) != 32:
-        raise NotSealed("its key is not 256 bits long")
+        raise DecryptionError("its key is not 256 bits long")
     return found
 
 
-def _ciphertext(reader: _Reader) -> Iterator[bytes]:
+def _read_ciphertext(reader: _BerReader) -> Iterator[bytes]:
     length = reader.enter(*_CONTENT)
     if length >= 0:
         while length:
-            piece = reader.take(min(length, _PIECE))
+            piece = reader.take(min(length, _CHUNK_BYTES))
             length -= len(piece)
             yield piece
         return
@@ -164,11 +164,11 @@ def _ciphertext(reader: _Reader) -> Iterator[bytes]:
         tag, size = reader.head()
         if (tag, size) == (_END, 0):
             break
-        if tag != _OCTETS or not 0 <= size <= _LONGEST:
-            raise NotSealed(f"unexpected element {tag:#x} in the content")
+        if tag != _OCTETS or not 0 <= size <= _MAX_ELEMENT_BYTES:
+            raise DecryptionError(f"unexpected element {tag:#x} in the content")
         yield reader.take(size)
     reader.expect(b"\x00\x00")  # the end of EncryptedContentInfo
 
 
-def _tag(reader: _Reader) -> bytes:
+def _read_auth_tag(reader: _BerReader) -> bytes:
     return reader.whole(_OCTETS)

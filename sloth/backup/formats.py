@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Protocol
 
 from sloth.backup.age_header import MAGIC
-from sloth.backup.stored_file import decrypt_pieces
+from sloth.backup.stored_file import decrypt_chunks
 from sloth.model.secret import Secret
 from sloth.model.volume import VolumeCopy
 
@@ -35,10 +35,10 @@ def is_encrypted_with_cms(head: bytes) -> bool:
 
 def decrypt_cms_volume(pieces: Iterable[bytes], copy: VolumeCopy, key: Secret) -> Iterator[bytes]:
     """Yield the archive in a volume backup of the first format. Raises Damage, at the latest after the last piece."""
-    return decrypt_pieces(pieces, sha256=copy.sha256, key=key, title=f"the backup of {copy.title}")
+    return decrypt_chunks(pieces, sha256=copy.sha256, key=key, title=f"the backup of {copy.title}")
 
 
-def estimate_room(copy: VolumeCopy) -> int:
+def estimate_unpacked_size(copy: VolumeCopy) -> int:
     """Estimate how many bytes a volume backup needs on disk once it is unpacked.
 
     Earlier releases recorded only the compressed size, which is then doubled.

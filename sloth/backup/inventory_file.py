@@ -7,8 +7,8 @@ from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 
-from sloth.backup.manifest import Manifest, Signed
-from sloth.backup.place import Place
+from sloth.backup.manifest import Manifest, SignedManifest
+from sloth.backup.place import BackupLocation
 from sloth.backup.record import Keys
 from sloth.backup.seal import is_sealed, with_seal
 from sloth.backup.seen import Kind
@@ -18,7 +18,7 @@ SUFFIX = ".inventory"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Stored:
+class StoredInventory:
     """The contents of the inventory file.
 
     Further backups that nodes or the state report count as known, unless they are no newer than `until` or are `dismissed`.
@@ -36,10 +36,10 @@ class Stored:
     is_sealed: bool = False
 
 
-def read_inventory(location: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> Stored:
+def read_inventory(location: BackupLocation, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> StoredInventory:
     """Read the inventory file, and add its pins and restore notes to the backup location's `seen` data. Raises StateError."""
     file = cluster + SUFFIX
-    stored = _parse(location.read(file), file, ring) if file in files else Stored()
+    stored = _parse_inventory(location.read(file), file, ring) if file in files else StoredInventory()
     inherited: dict[tuple[Kind, str], str] = {("manifest", name): pin for name, pin in stored.pins.items()}
     inherited.update({("note", name): text for name, text in stored.notes.items()})
     inherited.update({("unchecked", name): digest for name, digest in stored.unchecked.items()})
@@ -47,7 +47,7 @@ def read_inventory(location: Place, cluster: str, ring: Sequence[Keys], files: C
     return stored
 
 
-def inherit_once(location: Place, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> None:
+def load_inventory_once(location: BackupLocation, cluster: str, ring: Sequence[Keys], files: Collection[str]) -> None:
     """Load what other machines have seen from the inventory, at most once.
 
     A restore continues if the file cannot be read; `status` and `prune` read the file themselves.
@@ -58,21 +58,21 @@ def inherit_once(location: Place, cluster: str, ring: Sequence[Keys], files: Col
             read_inventory(location, cluster, ring, files)
 
 
-def write_inventory(location: Place, cluster: str, keys: Keys, stored: Stored) -> None:
+def write_inventory(location: BackupLocation, cluster: str, keys: Keys, stored: StoredInventory) -> None:
     """Seal and write the file. Raises StateError."""
     values = asdict(stored)
     del values["is_sealed"]
     location.write(cluster + SUFFIX, json.dumps(with_seal(values, cluster + SUFFIX, keys)).encode() + b"\n")
 
 
-def _parse(text: bytes, file: str, ring: Sequence[Keys]) -> Stored:
+def _parse_inventory(text: bytes, file: str, ring: Sequence[Keys]) -> StoredInventory:
     """Parse the file. Without a valid seal, the file can report backups but dismiss none."""
     try:
         values = json.loads(text)
         lines = {name: json.dumps(fields).encode() for name, fields in values.get("manifests", {}).items()}
-        stored = Stored(
+        stored = StoredInventory(
             names=[str(name) for name in values["names"]],
-            manifests={name: Signed(line=line, signature="").manifest for name, line in lines.items()},
+            manifests={name: SignedManifest(line=line, signature="").manifest for name, line in lines.items()},
             verified={name: int(at) for name, at in values.get("verified", {}).items()},
         )
         if not is_sealed(values, file, ring):
@@ -80,4 +80,4 @@ def _parse(text: bytes, file: str, ring: Sequence[Keys]) -> Stored:
         trusted = {key: values[key] for key in ("until", "dismissed", "pins", "notes", "was_lost")}
         return replace(stored, is_sealed=True, unchecked=values.get("unchecked", {}), **trusted)
     except (ValueError, KeyError, TypeError, AttributeError):
-        return Stored()
+        return StoredInventory()

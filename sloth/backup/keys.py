@@ -7,7 +7,7 @@ import datetime
 from collections.abc import Sequence
 
 from sloth.backup.certificate import REPLACES
-from sloth.backup.certificate import fingerprint as fingerprint  # noqa: PLC0414
+from sloth.backup.certificate import compute_fingerprint as compute_fingerprint  # noqa: PLC0414
 from sloth.backup.record import Keys
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
@@ -16,7 +16,7 @@ _BITS = 3072  # as strong as AES-128 (NIST SP 800-57 part 1, table 2)
 _YEARS = 100  # it only carries a public key: nothing looks at its dates
 
 
-def make_keys(cluster: str, replacing: Sequence[Keys] = ()) -> Keys:
+def generate_backup_keys(cluster: str, replacing: Sequence[Keys] = ()) -> Keys:
     """Generate new backup keys for a cluster."""
     from cryptography.hazmat.primitives.asymmetric import ec, rsa
     from cryptography.hazmat.primitives.hashes import SHA256
@@ -37,7 +37,7 @@ def make_keys(cluster: str, replacing: Sequence[Keys] = ()) -> Keys:
     builder = CertificateBuilder().subject_name(name).issuer_name(name).public_key(key.public_key())
     builder = builder.serial_number(random_serial_number()).not_valid_before(now)
     if replacing:
-        replaced = [UniformResourceIdentifier(REPLACES + fingerprint(keys.certificate)) for keys in replacing]
+        replaced = [UniformResourceIdentifier(REPLACES + compute_fingerprint(keys.certificate)) for keys in replacing]
         builder = builder.add_extension(SubjectAlternativeName(replaced), critical=False)
     certificate = builder.not_valid_after(now.replace(year=now.year + _YEARS)).sign(key, SHA256())
     signer = ec.generate_private_key(ec.SECP256R1())
@@ -53,7 +53,7 @@ def make_keys(cluster: str, replacing: Sequence[Keys] = ()) -> Keys:
     )
 
 
-def sign(line: bytes, signing_key: Secret) -> bytes:
+def append_signature(line: bytes, signing_key: Secret) -> bytes:
     """Return `line` followed by its signature, in the format in which a node stores a manifest."""
     from cryptography.hazmat.primitives.asymmetric import ec
     from cryptography.hazmat.primitives.hashes import SHA256

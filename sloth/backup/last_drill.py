@@ -28,7 +28,7 @@ class LastDrill:
     problem: str = ""  # the first thing that failed, in one line
 
 
-def last_drill(record: Record) -> LastDrill | None:
+def get_last_drill(record: Record) -> LastDrill | None:
     """Return the last drill, if there was one. Fields of later releases are ignored."""
     stored = record.backup.get("drilled")
     if not stored:

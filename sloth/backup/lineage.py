@@ -13,12 +13,21 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, field, fields, replace
 
 from sloth.backup.formats import list_confirmed_notes
-from sloth.backup.inventory_file import inherit_once
-from sloth.backup.keys import check_signature, fingerprint, sign
-from sloth.backup.manifest import Manifest, split
-from sloth.backup.names import taken_at
-from sloth.backup.place import Place
-from sloth.backup.record import Keys, Proof, Restoring, founding_lineage, is_unchecked_import, keyring, proof, with_restored
+from sloth.backup.inventory_file import load_inventory_once
+from sloth.backup.keys import append_signature, check_signature, compute_fingerprint
+from sloth.backup.manifest import Manifest, split_signature
+from sloth.backup.names import parse_backup_time
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import (
+    Keys,
+    OperationResult,
+    UnfinishedRestore,
+    get_initial_lineage,
+    get_keyring,
+    get_last_result,
+    is_unchecked_import,
+    with_completed_restore,
+)
 from sloth.backup.seal import is_sealed, with_seal
 from sloth.errors import KubernetesError
 from sloth.model.record import Record
@@ -72,7 +81,7 @@ class Lineages:
         """The lineage IDs that any restore note mentions."""
         return {"", *(name for lineage in self.known for name in (lineage.id, *lineage.ended))}
 
-    def is_of_rival(self, manifest: Manifest) -> bool:
+    def is_from_cluster_clone(self, manifest: Manifest) -> bool:
         """Return whether a clone of this cluster, restored onto other machines, created the backup."""
         is_restored = any(lineage.source == manifest.name for lineage in self.known)
         return not is_restored and (manifest.lineage in self.rivals or manifest.lineage in self.void)
@@ -94,57 +103,57 @@ class Lineages:
 
         Use the result only to choose a backup; do not save it.
         """
-        current, restored = self.current, proof(record, "restored")
-        if current is None or (restored and current == recorded_lineage(record)):
+        current, restored = self.current, get_last_result(record, "restored")
+        if current is None or (restored and current == get_recorded_lineage(record)):
             return record
         passed = current.later if current.source else None
-        return with_restored(record, Proof(name=current.source, at=current.at, seconds=0), passed)
+        return with_completed_restore(record, OperationResult(name=current.source, at=current.at, seconds=0), passed)
 
 
-def lineage_id(restore: Restoring) -> str:
+def derive_lineage_id(restore: UnfinishedRestore) -> str:
     """Derive the ID of the lineage that a restore starts; every run of that restore gets the same."""
     return hashlib.sha256(restore.id.encode()).hexdigest()[:16]
 
 
-def start_lineage(restore: Restoring, record: Record, earlier: Lineages, backups: Sequence[Manifest] | None) -> Lineage:
+def start_lineage(restore: UnfinishedRestore, record: Record, earlier: Lineages, backups: Sequence[Manifest] | None) -> Lineage:
     """Build the lineage of a restore. `backups` existed when the restore began; if it is None, the start time is used instead."""
     source = "" if restore.survivor else restore.name
-    limit = min(restore.begun, taken_at(source)) if source else restore.begun
+    limit = min(restore.begun, parse_backup_time(source)) if source else restore.begun
     until = limit if backups is None else max((manifest.taken for manifest in backups if manifest.taken <= limit), default=0)
     backups = backups or ()
-    ended = {"", founding_lineage(record), *(manifest.lineage for manifest in backups)}
+    ended = {"", get_initial_lineage(record), *(manifest.lineage for manifest in backups)}
     ended.update(name for lineage in earlier.known for name in (lineage.id, *lineage.ended))
     ended.update(earlier.rivals, earlier.unsealed)
     void = {*earlier.rivals, *earlier.void} - {manifest.lineage for manifest in backups if manifest.name == source}
     return Lineage(
-        id=lineage_id(restore),
+        id=derive_lineage_id(restore),
         cluster=record.cluster,
         source=source,
         at=restore.begun,
-        ended=sorted(ended - {lineage_id(restore)}),
-        certificates=[fingerprint(keys.certificate) for keys in keyring(record)],
+        ended=sorted(ended - {derive_lineage_id(restore)}),
+        certificates=[compute_fingerprint(keys.certificate) for keys in get_keyring(record)],
         until=until,
         later=sorted(manifest.name for manifest in backups if manifest.taken > until),
-        machines=_list_machines(record),
+        machines=_hash_control_plane_keys(record),
         void=sorted(void),
     )
 
 
 def read_lineages(
-    location: Place, cluster: str, record: Record, files: Collection[str], following: str | None = None
+    location: BackupLocation, cluster: str, record: Record, files: Collection[str], following: str | None = None
 ) -> Lineages:
     """Read the restore notes among `files`, the notes seen earlier, and the state's own note. Raises StateError.
 
     `following` is the lineage of chosen data. Of the restores onto other machines, only those that led to it count.
     """
-    recorded = recorded_lineage(record)
-    notes, doubtful = _read_notes(location, cluster, record, files)
+    recorded = get_recorded_lineage(record)
+    notes, doubtful = _read_restore_notes(location, cluster, record, files)
     own = {recorded.id, *recorded.ended} if recorded else set()
     for chosen in (each for each in notes if each.id == following):
         own |= {chosen.id, *chosen.ended}
-    machines = set(_list_machines(record))
+    machines = set(_hash_control_plane_keys(record))
     elsewhere = [each for each in notes if each.id not in own and each.machines and machines.isdisjoint(each.machines)]
-    void = _list_void([each for each in notes if each not in elsewhere], recorded)
+    void = _list_voided_ids([each for each in notes if each not in elsewhere], recorded)
     known, elsewhere = ([each for each in group if each.id not in void] for group in (notes, elsewhere))
     unsealed = {name for each in doubtful.values() if each for name in (each.id, *each.ended)}
     found = Lineages(known, list(doubtful), void=void, unsealed=unsealed)
@@ -153,7 +162,7 @@ def read_lineages(
     return replace(found, known=[each for each in known if each not in elsewhere], rivals={each.id for each in elsewhere})
 
 
-def _list_void(notes: Sequence[Lineage], recorded: Lineage | None) -> set[str]:
+def _list_voided_ids(notes: Sequence[Lineage], recorded: Lineage | None) -> set[str]:
     """List the lineage IDs that `notes` declare void. A void restore cannot void others, and the state's own is never void."""
     void: set[str] = set()
     for note in sorted(notes, key=lambda each: (each != recorded, -each.at)):
@@ -162,12 +171,12 @@ def _list_void(notes: Sequence[Lineage], recorded: Lineage | None) -> set[str]:
     return void
 
 
-def _read_notes(
-    location: Place, cluster: str, record: Record, files: Collection[str]
+def _read_restore_notes(
+    location: BackupLocation, cluster: str, record: Record, files: Collection[str]
 ) -> tuple[list[Lineage], dict[str, Lineage | None]]:
     """Return the trusted restore notes, and the untrusted files with their parsed contents."""
-    recorded, ring = recorded_lineage(record), keyring(record)
-    inherit_once(location, cluster, ring, files)
+    recorded, ring = get_recorded_lineage(record), get_keyring(record)
+    load_inventory_once(location, cluster, ring, files)
     remembered = location.seen.list_all("note")
     known = [recorded] if recorded else []
     doubtful: dict[str, Lineage | None] = {}
@@ -176,14 +185,14 @@ def _read_notes(
             continue
         stored = [location.read(file)] if file in files else []
         texts = [*stored, remembered.get(file, "").encode()]
-        sealed = next((text for text in texts if _is_sealed(text, file, ring)), b"")
+        sealed = next((text for text in texts if _has_valid_seal(text, file, ring)), b"")
         if sealed:
             location.seen.put("note", file, sealed.decode(errors="replace"))
-            known.append(_parse(sealed))
+            known.append(_parse_restore_note(sealed))
         elif stored:
             try:
-                if _is_for(stored[0], ring):
-                    doubtful[file] = _parse(stored[0])
+                if _is_signed_by_keyring(stored[0], ring):
+                    doubtful[file] = _parse_restore_note(stored[0])
             except (ValueError, TypeError, KeyError):
                 doubtful[file] = None
     confirmed = list_confirmed_notes(doubtful, known)
@@ -191,20 +200,22 @@ def _read_notes(
     return known, {file: each for file, each in doubtful.items() if file not in confirmed}
 
 
-def store_lineage(location: Place, record: Record) -> None:
+def store_lineage(location: BackupLocation, record: Record) -> None:
     """Write the note of the state's last restore, unless the backup location already has it. Raises StateError."""
-    lineage, ring = recorded_lineage(record), keyring(record)
+    lineage, ring = get_recorded_lineage(record), get_keyring(record)
     if lineage is None or not ring:
         return
     text = location.read(lineage.file)
-    if not _is_sealed(text, lineage.file, ring) or _parse(text) != lineage:
+    if not _has_valid_seal(text, lineage.file, ring) or _parse_restore_note(text) != lineage:
         # The signature shows whose note this is, even to a state that cannot verify the seal.
-        text = sign(json.dumps(with_seal(asdict(lineage), lineage.file, ring[0])).encode() + b"\n", ring[0].signing_key)
+        text = append_signature(
+            json.dumps(with_seal(asdict(lineage), lineage.file, ring[0])).encode() + b"\n", ring[0].signing_key
+        )
         location.write(lineage.file, text)
     location.seen.put("note", lineage.file, text.decode(errors="replace"))
 
 
-def recorded_lineage(record: Record) -> Lineage | None:
+def get_recorded_lineage(record: Record) -> Lineage | None:
     """Return the lineage of the last restore that the state knows of."""
     values = record.backup.get(_RECORD_KEY)
     return Lineage(**values) if values else None
@@ -214,14 +225,14 @@ def with_lineage(record: Record, lineage: Lineage) -> Record:
     return replace(record, backup={**record.backup, _RECORD_KEY: asdict(lineage)})
 
 
-def _list_machines(record: Record) -> list[str]:
+def _hash_control_plane_keys(record: Record) -> list[str]:
     servers = [record.node(lease.name) for lease in record.leases if lease.role == "control-plane"]
     return sorted({hashlib.sha256(key.encode()).hexdigest()[:16] for server in servers for key in server.host_keys})
 
 
-def _parse(text: bytes) -> Lineage:
+def _parse_restore_note(text: bytes) -> Lineage:
     """Parse a restore note. Raises ValueError, TypeError or KeyError if the note is damaged."""
-    values = json.loads(split(text).line)
+    values = json.loads(split_signature(text).line)
     lineage = Lineage(**{each.name: values[each.name] for each in fields(Lineage) if each.name in values})
     lists = (lineage.ended, lineage.certificates, lineage.later)
     texts = [lineage.id, lineage.source, *(item for items in lists for item in items)]
@@ -230,23 +241,23 @@ def _parse(text: bytes) -> Lineage:
     return lineage
 
 
-def _is_sealed(text: bytes, file: str, ring: Sequence[Keys]) -> bool:
+def _has_valid_seal(text: bytes, file: str, ring: Sequence[Keys]) -> bool:
     try:
-        return is_sealed(json.loads(split(text).line), file, ring)
+        return is_sealed(json.loads(split_signature(text).line), file, ring)
     except (ValueError, AttributeError):
         return False
 
 
-def _is_for(text: bytes, ring: Sequence[Keys]) -> bool:
+def _is_signed_by_keyring(text: bytes, ring: Sequence[Keys]) -> bool:
     """Return whether a note belongs to the keys in `ring`, not to another cluster with this name.
 
     Raises ValueError, TypeError or KeyError if the note is damaged.
     """
-    signed, lineage = split(text), _parse(text)
+    signed, lineage = split_signature(text), _parse_restore_note(text)
     for keys in ring:
         with suppress(KubernetesError):
             check_signature(signed.line, signed.signature, keys.signing_public, lineage.file)
             return True
-    if any(fingerprint(keys.certificate) in lineage.certificates[:1] for keys in ring):
+    if any(compute_fingerprint(keys.certificate) in lineage.certificates[:1] for keys in ring):
         raise ValueError("wrong signature")
     return False

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from typing import Any
 
-from sloth.backup.names import backup_of_volume
+from sloth.backup.names import parse_owning_backup
 from sloth.model.volume import Base, VolumeCopy
 
 # A backup has the lowest schema that describes it: 4 with a paused volume, 3 with a base or a difference, 2 with other volumes.
@@ -15,11 +15,11 @@ SCHEMA = 4
 ALL_VOLUMES = "*"  # among the missing volumes: they could not even be listed
 
 
-class Unreadable(ValueError):
+class UnreadableManifest(ValueError):
     """The text is not a manifest, or is from a newer sloth."""
 
 
-class TooNew(Unreadable):
+class ManifestTooNew(UnreadableManifest):
     """The manifest has a schema of a newer sloth."""
 
 
@@ -59,7 +59,7 @@ class Manifest:
     @property
     def base_backups(self) -> set[str]:
         """The backups that hold the full backups on which this backup's differential backups depend."""
-        return {backup_of_volume(copy.base.file) for copy in self.volumes if copy.base}
+        return {parse_owning_backup(copy.base.file) for copy in self.volumes if copy.base}
 
     @property
     def content(self) -> Mapping[str, int]:
@@ -68,7 +68,7 @@ class Manifest:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Signed:
+class SignedManifest:
     """A manifest as stored."""
 
     line: bytes  # what was signed, line end included
@@ -77,40 +77,42 @@ class Signed:
     @property
     def manifest(self) -> Manifest:
         """Parse the manifest. Raises Unreadable."""
-        return _manifest(self.line)
+        return _parse_manifest(self.line)
 
 
-def split(text: bytes) -> Signed:
+def split_signature(text: bytes) -> SignedManifest:
     """Split a signed file into its line of JSON and its signature. Raises Unreadable."""
     line, newline, rest = text.partition(b"\n")
     signature = rest.strip()
     if not newline or not signature or b"\n" in signature:
-        raise Unreadable("it must have a line of JSON and a line with its signature")
-    return Signed(line=line + newline, signature=signature.decode("ascii", "replace"))
+        raise UnreadableManifest("it must have a line of JSON and a line with its signature")
+    return SignedManifest(line=line + newline, signature=signature.decode("ascii", "replace"))
 
 
-def _known(kind: type[Manifest | VolumeCopy | Base], values: Mapping[str, Any]) -> dict[str, Any]:
+def _filter_known_fields(kind: type[Manifest | VolumeCopy | Base], values: Mapping[str, Any]) -> dict[str, Any]:
     names = {field.name for field in fields(kind)}
     return {name: value for name, value in values.items() if name in names}
 
 
-def _parse_copy(values: Mapping[str, Any]) -> VolumeCopy:
-    base = Base(**_known(Base, values["base"])) if values.get("base") else None
-    return VolumeCopy(**{**_known(VolumeCopy, values), "base": base})
+def _parse_volume_backup(values: Mapping[str, Any]) -> VolumeCopy:
+    base = Base(**_filter_known_fields(Base, values["base"])) if values.get("base") else None
+    return VolumeCopy(**{**_filter_known_fields(VolumeCopy, values), "base": base})
 
 
-def _manifest(line: bytes) -> Manifest:
+def _parse_manifest(line: bytes) -> Manifest:
     try:
         values: dict[str, Any] = json.loads(line)
         if values["schema"] > SCHEMA:
-            raise TooNew(f"schema {values['schema']}; this version knows {SCHEMA}")
+            raise ManifestTooNew(f"schema {values['schema']}; this version knows {SCHEMA}")
         known = {field.name: field.type for field in fields(Manifest) if field.type in ("str", "int")}
-        volumes = tuple(_parse_copy(each) for each in values.get("volumes", ()))
+        volumes = tuple(_parse_volume_backup(each) for each in values.get("volumes", ()))
         missing = tuple(values.get("missing_volumes", ()))
-        made = Manifest(**{**_known(Manifest, values), "volumes": volumes, "missing_volumes": missing})
+        made = Manifest(**{**_filter_known_fields(Manifest, values), "volumes": volumes, "missing_volumes": missing})
     except (ValueError, TypeError, KeyError, AttributeError) as error:
-        raise error if isinstance(error, Unreadable) else Unreadable(f"{type(error).__name__}: {error}") from error
+        raise (
+            error if isinstance(error, UnreadableManifest) else UnreadableManifest(f"{type(error).__name__}: {error}")
+        ) from error
     wrong = [name for name, kind in known.items() if type(getattr(made, name)).__name__ != kind]
     if wrong:
-        raise Unreadable(f"wrong type of value for {', '.join(wrong)}")
+        raise UnreadableManifest(f"wrong type of value for {', '.join(wrong)}")
     return made

@@ -7,13 +7,13 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 
 from sloth.model.record import Record
-from sloth.model.volume import SET_ASIDE, Volume, stray_folder
+from sloth.model.volume import SET_ASIDE, Volume, create_stray_volume
 
 _KEY = "moved_volumes"
 
 
 @dataclass(frozen=True, kw_only=True)
-class MoveNote:
+class MovedVolume:
     """A directory on `node` of which `receiver` has a complete copy.
 
     Only the PersistentVolume says which of the two is in use.
@@ -31,17 +31,17 @@ class MoveNote:
         return Volume(name=self.volume, nodes=(self.node,), path=self.path, provisioned=True)
 
 
-def list_move_notes(record: Record) -> list[MoveNote]:
-    return [MoveNote(**values) for values in record.backup.get(_KEY, ())]
+def list_moved_volumes(record: Record) -> list[MovedVolume]:
+    return [MovedVolume(**values) for values in record.backup.get(_KEY, ())]
 
 
-def name_duplicates(record: Record, homes: Mapping[str, Collection[str]]) -> set[str]:
+def find_duplicate_directories(record: Record, homes: Mapping[str, Collection[str]]) -> set[str]:
     """Return the names of the directories that, if they are stray, hold only duplicate data.
 
     `homes` maps each volume to its nodes, or to no nodes while its PersistentVolume is being replaced.
     """
     folders = []
-    for note in list_move_notes(record):
+    for note in list_moved_volumes(record):
         if (nodes := homes.get(note.volume)) is None:
             continue
         # A set-aside folder is stray on both nodes. Only the exchange of its volume proves that its copy is in place.
@@ -50,20 +50,20 @@ def name_duplicates(record: Record, homes: Mapping[str, Collection[str]]) -> set
             folders.append((note.node, note.path))
         if not is_set_aside or note.node in nodes:
             folders.append((note.receiver, note.copy_path))
-    return {stray_folder(node, path.rstrip("/")).name for node, path in folders}
+    return {create_stray_volume(node, path.rstrip("/")).name for node, path in folders}
 
 
-def with_move_notes(record: Record, notes: Sequence[MoveNote]) -> Record:
+def with_moved_volumes(record: Record, notes: Sequence[MovedVolume]) -> Record:
     """Return the state with `notes` added, replacing earlier entries for the same directories."""
-    by_folder = {(note.node, note.path): note for note in (*list_move_notes(record), *notes)}
-    return _with_all(record, by_folder.values())
+    by_folder = {(note.node, note.path): note for note in (*list_moved_volumes(record), *notes)}
+    return _replace_moved_volumes(record, by_folder.values())
 
 
 def without_moves_from(record: Record, node: str) -> Record:
-    return _with_all(record, (note for note in list_move_notes(record) if note.node != node))
+    return _replace_moved_volumes(record, (note for note in list_moved_volumes(record) if note.node != node))
 
 
-def _with_all(record: Record, notes: Iterable[MoveNote]) -> Record:
+def _replace_moved_volumes(record: Record, notes: Iterable[MovedVolume]) -> Record:
     listed = [asdict(note) for note in notes]
     others = {name: value for name, value in record.backup.items() if name != _KEY}
     return replace(record, backup={**others, _KEY: listed} if listed else others)

@@ -19,19 +19,19 @@ _STAMP = "%Y%m%dT%H%M%SZ"
 _NAME = re.compile(r"(?P<cluster>[a-z0-9]([-a-z0-9]*[a-z0-9])?)-(?P<stamp>[0-9]{8}T[0-9]{6}Z)\Z")
 
 
-def name_of(cluster: str, taken: float) -> str:
+def build_backup_name(cluster: str, taken: float) -> str:
     """Name for a backup of that cluster at that time (Unix seconds)."""
     return f"{cluster}-{time.strftime(_STAMP, time.gmtime(taken))}"
 
 
-def cluster_of(name: str) -> str:
+def parse_cluster_name(name: str) -> str:
     """Cluster of a backup; "" if the name is invalid."""
     found = _NAME.match(name)
-    return found["cluster"] if found and _is_time(found["stamp"]) else ""
+    return found["cluster"] if found and _is_valid_timestamp(found["stamp"]) else ""
 
 
 @lru_cache(maxsize=1 << 14)
-def _is_time(stamp: str) -> bool:
+def _is_valid_timestamp(stamp: str) -> bool:
     try:
         time.strptime(stamp, _STAMP)
     except ValueError:
@@ -39,7 +39,7 @@ def _is_time(stamp: str) -> bool:
     return True
 
 
-def taken_at(name: str) -> int:
+def parse_backup_time(name: str) -> int:
     """Time of a backup in Unix seconds. Raises ValueError for an invalid name."""
     found = _NAME.match(name)
     if not found:
@@ -47,44 +47,44 @@ def taken_at(name: str) -> int:
     return calendar.timegm(time.strptime(found["stamp"], _STAMP))
 
 
-def volume_file(name: str, number: int) -> str:
+def build_volume_filename(name: str, number: int) -> str:
     """The file of one volume in that backup."""
     return f"{name}{_VOLUME}{number}{ARCHIVE}"
 
 
-def backup_of_volume(file: str) -> str:
+def parse_owning_backup(file: str) -> str:
     """The backup to which a volume's file belongs; "" for any other file."""
     return file.rpartition(_VOLUME)[0] if file.endswith(ARCHIVE) else ""
 
 
-def may_share_bases(name: str, other: str) -> bool:
+def may_share_full_backups(name: str, other: str) -> bool:
     """Return whether two backups are close enough in time for one to depend on a full backup in the other."""
-    return abs(taken_at(name) - taken_at(other)) < 7 * 86400
+    return abs(parse_backup_time(name) - parse_backup_time(other)) < 7 * 86400
 
 
-def make_kept_name(cluster: str) -> str:
+def make_kept_volume_name(cluster: str) -> str:
     """Make up the name under which `--keep-volumes` stores a volume."""
     # It fits the `????????T??????Z` of existing bucket policies. It is no time, so no release takes it for an unfinished backup.
     return f"{cluster}-kept-{secrets.token_hex(2)[:3]}T{secrets.token_hex(3)}Z"
 
 
-def is_kept_copy(file: str, cluster: str) -> bool:
+def is_kept_volume_file(file: str, cluster: str) -> bool:
     """Return whether `--keep-volumes` created `file`, in this release or an earlier release."""
     name = re.escape(cluster)
     return bool(re.fullmatch(rf"({name}-kept-\w{{3}}T\w{{6}}Z\.volume-1|kept-{name}-[0-9a-f]{{12}}){re.escape(ARCHIVE)}", file))
 
 
-def manifests_in(files: Iterable[str], cluster: str) -> list[str]:
+def list_backups_with_manifest(files: Iterable[str], cluster: str) -> list[str]:
     """Names of that cluster's backups with a manifest, newest first."""
     found = [file.removesuffix(MANIFEST) for file in files if file.endswith(MANIFEST) and not file.endswith(VERIFIED)]
-    return sorted((name for name in found if cluster_of(name) == cluster), reverse=True)
+    return sorted((name for name in found if parse_cluster_name(name) == cluster), reverse=True)
 
 
-def backups_in(files: Collection[str], cluster: str) -> list[str]:
+def list_complete_backups(files: Collection[str], cluster: str) -> list[str]:
     """Names of that cluster's complete backups, newest first."""
-    return [name for name in manifests_in(files, cluster) if name + ARCHIVE in files]
+    return [name for name in list_backups_with_manifest(files, cluster) if name + ARCHIVE in files]
 
 
-def list_younger(files: Collection[str], cluster: str, taken: int) -> list[str]:
+def list_newer_backups(files: Collection[str], cluster: str, taken: int) -> list[str]:
     """List the complete backups that are newer than `taken`, according to the nodes' clocks."""
-    return [name for name in backups_in(files, cluster) if taken_at(name) > taken]
+    return [name for name in list_complete_backups(files, cluster) if parse_backup_time(name) > taken]

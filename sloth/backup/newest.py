@@ -8,9 +8,9 @@ from itertools import groupby
 
 from sloth.backup.lineage import Lineages
 from sloth.backup.manifest import Manifest
-from sloth.backup.names import taken_at
-from sloth.backup.place import Place
-from sloth.backup.record import dated_in_future, passed_over, proof
+from sloth.backup.names import parse_backup_time
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import find_future_dated, get_discarded_backups, get_last_result
 from sloth.backup.state import Row
 from sloth.errors import KubernetesError
 from sloth.model.record import Record
@@ -23,7 +23,7 @@ def find_ambiguity(rows: Sequence[Row], lineages: Lineages) -> str:
     if lineages.unreadable:
         return f"{lineages.unreadable[0]}, the note of a restore, is damaged or was not sealed by this state's owner"
     manifests = [row.contents for row in rows if row.contents and not row.is_unvouched]
-    if doubt := _doubt_rehearsal(manifests, lineages):
+    if doubt := _describe_test_restore_doubt(manifests, lineages):
         return doubt
     # Without its note, a restore shows as two lineages that upload in turn.
     sequence = [lineage for lineage, _ in groupby(row.contents.lineage for row in rows if row.contents and not row.superseded)]
@@ -34,14 +34,14 @@ def find_ambiguity(rows: Sequence[Row], lineages: Lineages) -> str:
     return ""
 
 
-def _doubt_rehearsal(manifests: Sequence[Manifest], lineages: Lineages) -> str:
+def _describe_test_restore_doubt(manifests: Sequence[Manifest], lineages: Lineages) -> str:
     """Name both candidates if the newest backup depends on whether a restore onto other machines was a recovery or a test."""
     if not lineages.elsewhere or not manifests:
         return ""
     last = max(lineages.elsewhere, key=lambda each: each.at)
     moved = {lineage.id for lineage in lineages.elsewhere}
     at_home = Lineages([each for each in lineages.known if each.id not in moved], rivals=moved, void=lineages.void)
-    stayed = (each.name for each in manifests if each.lineage not in moved and not at_home.is_of_rival(each))
+    stayed = (each.name for each in manifests if each.lineage not in moved and not at_home.is_from_cluster_clone(each))
     stale = {each.name for each in manifests if at_home.find_successor(each)}
     if_test = next((name for name in stayed if name not in stale), "gone")
     source = last.source or next((each.name for each in manifests if not lineages.find_successor(each)), "gone")
@@ -51,7 +51,7 @@ def _doubt_rehearsal(manifests: Sequence[Manifest], lineages: Lineages) -> str:
     return f"a restore onto other machines may have been a test: if so, the newest is {if_test}, and else {if_recovery}"
 
 
-def require_unambiguous(rows: Sequence[Row], lineages: Lineages, location: Place, *, restoring: bool = False) -> None:
+def require_unambiguous(rows: Sequence[Row], lineages: Lineages, location: BackupLocation, *, restoring: bool = False) -> None:
     """Raise KubernetesError `backup/which` if the newest backup cannot be determined."""
     reason = find_ambiguity(rows, lineages)
     newest = next((row.contents for row in rows if row.contents and not row.is_unvouched), None)
@@ -67,34 +67,36 @@ def require_unambiguous(rows: Sequence[Row], lineages: Lineages, location: Place
         )
 
 
-def nearest(usable: Sequence[Manifest], record: Record) -> Manifest:
+def choose_most_current_backup(usable: Sequence[Manifest], record: Record) -> Manifest:
     """Return the backup closest to the cluster's current data. `usable` is sorted newest first.
 
     If none was created since the last restore, that is the restored one: the backup made just before it contains the discarded
     data.
     """
-    restored = proof(record, "restored")
-    since = _since(usable, record) or [each for each in usable if restored and each.name == restored.name] or usable
-    early = dated_in_future({each.name: each.taken for each in since}, time.time())
+    restored = get_last_result(record, "restored")
+    since = (
+        _list_since_last_restore(usable, record) or [each for each in usable if restored and each.name == restored.name] or usable
+    )
+    early = find_future_dated({each.name: each.taken for each in since}, time.time())
     return next((each for each in since if each.name not in early), since[0])
 
 
-def _since(usable: Sequence[Manifest], record: Record) -> Sequence[Manifest]:
+def _list_since_last_restore(usable: Sequence[Manifest], record: Record) -> Sequence[Manifest]:
     """Return the backups created since the last restore, or all backups if there was no restore."""
-    restored, passed = proof(record, "restored"), passed_over(record)
+    restored, passed = get_last_result(record, "restored"), get_discarded_backups(record)
     if restored is None:
         return usable
     if passed is None:
         return [each for each in usable if each.taken >= restored.at]
-    return [each for each in usable if each.taken > taken_at(restored.name) and each.name not in passed]
+    return [each for each in usable if each.taken > parse_backup_time(restored.name) and each.name not in passed]
 
 
-def refuse_doubt(latest: Manifest, usable: Sequence[Manifest], record: Record) -> None:
+def require_certain_newest(latest: Manifest, usable: Sequence[Manifest], record: Record) -> None:
     """Raise KubernetesError if an earlier backup has a later etcd revision, or `latest` may hold data discarded by a restore."""
-    restored = proof(record, "restored")
+    restored = get_last_result(record, "restored")
     if restored and latest.name == restored.name:
         return
-    fullest = max(_since(usable, record) or usable, key=lambda each: each.revision)
+    fullest = max(_list_since_last_restore(usable, record) or usable, key=lambda each: each.revision)
     if fullest.revision > latest.revision:
         raise KubernetesError(
             "backup/which",
@@ -113,16 +115,16 @@ def refuse_doubt(latest: Manifest, usable: Sequence[Manifest], record: Record) -
         )
 
 
-def refuse_unread(latest: Manifest | None, rows: Sequence[Row], record: Record, *, with_volumes: bool) -> None:
+def require_newer_files_readable(latest: Manifest | None, rows: Sequence[Row], record: Record, *, with_volumes: bool) -> None:
     """Raise StateError if an unreadable file may hold newer data than a restore of `latest` would bring back."""
-    discarded = passed_over(record) or ()
+    discarded = get_discarded_backups(record) or ()
     for row in rows:
         if row.superseded or row.name in discarded:
             continue
         if latest is None or row.taken > latest.taken:
             if row.unread:
                 raise row.unread.as_error()
-        elif with_volumes and (unread := row.find_unread_copy()):
+        elif with_volumes and (unread := row.find_unread_volume_file()):
             raise unread.as_error()
         elif row.lists_all_volumes:
             return

@@ -6,16 +6,26 @@ from collections.abc import Sequence
 from shlex import quote
 
 from sloth.backup import scripts
-from sloth.backup.certificate import list_replaced
-from sloth.backup.mounts import mount_program
+from sloth.backup.certificate import list_replaced_fingerprints
+from sloth.backup.mounts import render_mount_script
 from sloth.backup.record import Keys
-from sloth.backup.scripts import CERTIFICATE, MANUAL, PROGRAM, REPLACED_IN_ETCD, RUN, SIGNING_KEY, Origin, Sending, fill
-from sloth.backup.selection import ABSENT, write_settings
+from sloth.backup.scripts import (
+    CERTIFICATE,
+    MANUAL,
+    PROGRAM,
+    REPLACED_IN_ETCD,
+    RUN,
+    SIGNING_KEY,
+    Origin,
+    UploadSettings,
+    render_template,
+)
+from sloth.backup.selection import ABSENT, render_selection_json
 from sloth.backup.timer import CURL, OWN, PRUNE, SEND, UNIT, UNITS, WAL_UNIT
 from sloth.model.node import Node
 from sloth.model.spec import BackupSpec, BackupVolumesSpec
 from sloth.model.step import Ask, Do, Put, Script, Step, run_step, run_steps
-from sloth.node_setup.inventory import note_paths
+from sloth.node_setup.inventory import add_paths_to_inventory
 from sloth.node_setup.packages import install_packages
 
 # Below 1024, so that only root can listen in its place, and below the ports of NFS clients, which begin at 665.
@@ -45,25 +55,25 @@ _BASE_UNIT = f"{UNIT}-base.service"  # of wal/ship_log.sh
 _MAKE_FOLDER = Do(title=f"create {OWN}", unless=f"[ -d {OWN} ]", run=f"mkdir -p -m 0700 {OWN}")
 
 
-def program_steps(origin: Origin, keys: Keys) -> list[Step]:
+def install_backup_program_steps(origin: Origin, keys: Keys) -> list[Step]:
     """Install what a control-plane node needs to create backups."""
     return [
         _MAKE_FOLDER,
         Put(path=CERTIFICATE, content=keys.certificate, mode=0o600),
         Put(path=SIGNING_KEY, content=keys.signing_key, mode=0o600),
-        Put(path=PROGRAM, content=scripts.program(origin, list_replaced(keys.certificate)), mode=0o700),
+        Put(path=PROGRAM, content=scripts.program(origin, list_replaced_fingerprints(keys.certificate)), mode=0o700),
     ]
 
 
-def update_sender() -> Script[None]:
+def update_upload_script() -> Script[None]:
     """Update the upload script of an installed schedule, which the other programs call. The backup location stays the same."""
     installed = yield from run_step(Ask(title="read the upload script", run=f"cat {SEND}", check=False))
-    program = scripts.rebuild_sender(installed.out)
+    program = scripts.rebuild_upload_script(installed.out)
     if program and program.strip() != installed.out.strip():
         yield Put(path=SEND, content=program, mode=0o700)
 
 
-def timer_steps(on_calendar: str, sending: Sending) -> list[Step]:
+def timer_steps(on_calendar: str, sending: UploadSettings) -> list[Step]:
     """Install the backup timer on a control-plane node, and the script that uploads to the backup location."""
     key: Step = Do(title="remove the bucket's key", unless=f"[ ! -e {CURL} ]", run=f"rm -f {CURL}")
     if sending.curl:
@@ -72,7 +82,7 @@ def timer_steps(on_calendar: str, sending: Sending) -> list[Step]:
         key,
         Put(path=SEND, content=sending.program, mode=0o700),
         Put(path=f"{UNITS}/{UNIT}.service", content=scripts.service(), then=_RELOAD),
-        *_unit_steps(f"{UNIT}.timer", scripts.timer(on_calendar), "start the timer"),
+        *_install_unit_steps(f"{UNIT}.timer", scripts.timer(on_calendar), "start the timer"),
     ]
 
 
@@ -80,45 +90,45 @@ def pruning_steps(cluster: str, backup: BackupSpec) -> list[Step]:
     """Let a control-plane node delete its scheduled backups according to `keep`."""
     return [
         install_jq(),
-        Put(path=f"{PRUNE}.jq", content=fill("prune.jq"), mode=0o600),
-        Put(path=PRUNE, content=scripts.prune_script(cluster, backup), mode=0o700),
+        Put(path=f"{PRUNE}.jq", content=render_template("prune.jq"), mode=0o600),
+        Put(path=PRUNE, content=scripts.render_prune_script(cluster, backup), mode=0o700),
     ]
 
 
-def room_steps(node: Node, sending: Sending) -> list[Step]:
+def disk_watcher_steps(node: Node, sending: UploadSettings) -> list[Step]:
     """Install the service that watches the free disk space of a node that stores backups.
 
     The service stays after the schedule is removed, as the backups do.
     """
     unit = f"{UNIT}-room.service"
     return [
-        *note_paths("backup-room", node, [f"{UNITS}/{unit}"]),
+        *add_paths_to_inventory("backup-room", node, [f"{UNITS}/{unit}"]),
         Put(path=f"{OWN}/room", content=sending.program, mode=0o700, then=f"systemctl try-restart {unit} 2>/dev/null || true"),
-        *_unit_steps(unit, fill(unit), "keep backups from filling the disk"),
+        *_install_unit_steps(unit, render_template(unit), "keep backups from filling the disk"),
     ]
 
 
-def server_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
+def volume_server_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
     """Let a node serve encrypted backups of its volumes to the control plane. The node needs no secret for this."""
     return [
-        *note_paths("backup", node, [f"{UNITS}/{_SERVER}"]),
-        *_serving_steps(node, keys),
-        *_unit_steps(_SERVER, _server_unit(node, mesh), "serve volume data to the control plane"),
+        *add_paths_to_inventory("backup", node, [f"{UNITS}/{_SERVER}"]),
+        *_volume_server_file_steps(node, keys),
+        *_install_unit_steps(_SERVER, _render_server_unit(node, mesh), "serve volume data to the control plane"),
     ]
 
 
-def serve_once_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
+def one_off_volume_server_steps(node: Node, keys: Keys, mesh: str) -> list[Step]:
     """Let a node serve its volumes until one manual backup has ended. The systemd unit of a schedule overrides this unit."""
     return [
-        *_serving_steps(node, keys),
-        Put(path=f"/run/systemd/system/{_SERVER}", content=_server_unit(node, mesh), then=_RELOAD),
+        *_volume_server_file_steps(node, keys),
+        Put(path=f"/run/systemd/system/{_SERVER}", content=_render_server_unit(node, mesh), then=_RELOAD),
         Do(title="serve volume data for this backup", run=f"systemctl start {_SERVER}"),
     ]
 
 
-def clear_job() -> Script[str]:
+def prepare_manual_backup() -> Script[str]:
     """Clear the previous manual backup job. If that backup is still running, return its name instead."""
-    install = Put(path=MANUAL, content=fill("manual_backup.sh"), mode=0o700)
+    install = Put(path=MANUAL, content=render_template("manual_backup.sh"), mode=0o700)
     results = yield from run_steps([_MAKE_FOLDER, install, Do(title="clear the last manual backup", run=f"sh {MANUAL} clear")])
     return results[-1].out
 
@@ -132,12 +142,12 @@ def public_key_steps(keys: Keys) -> list[Step]:
     ]
 
 
-def ask_for_server() -> Ask:
+def check_volume_server_step() -> Ask:
     """Ask whether a node serves volumes."""
     return Ask(title="check whether the node serves volume data", run=f"test -e {UNITS}/{_SERVER}", check=False)
 
 
-def revoke_steps() -> list[Step]:
+def revoke_backup_key_steps() -> list[Step]:
     """Remove a node's backup keys, and stop any backup that uses them. A backup with mixed keys could not be restored."""
     service = f"{UNIT}.service"
     return [
@@ -153,58 +163,60 @@ def revoke_steps() -> list[Step]:
     ]
 
 
-def collector_steps(node: Node, kubectl: str, wanted: BackupVolumesSpec, folder: str = OWN) -> list[Step]:
-    """Let a control-plane node add volumes to the backups whose settings are in `folder`. Hooks need `hold_steps` too."""
-    program = fill("copy_volumes.sh", KUBECTL=kubectl, PORT=str(VOLUMES_PORT), ADDRESS=node.mesh_address, ABSENT=quote(ABSENT))
+def volume_collector_steps(node: Node, kubectl: str, wanted: BackupVolumesSpec, folder: str = OWN) -> list[Step]:
+    """Let a control-plane node add volumes to the backups whose settings are in `folder`. Hooks need `workload_hold_steps` too."""
+    program = render_template(
+        "copy_volumes.sh", KUBECTL=kubectl, PORT=str(VOLUMES_PORT), ADDRESS=node.mesh_address, ABSENT=quote(ABSENT)
+    )
     return [
         install_jq(),
-        install_packers(),  # for `verify` and `prune`
-        Put(path=f"{folder}/select.jq", content=fill("select_volumes.jq"), mode=0o600),
-        Put(path=f"{folder}/volumes.json", content=write_settings(wanted), mode=0o600),
-        Put(path=f"{folder}/mount", content=mount_program(kubectl), mode=0o700),
+        install_age_and_zstd(),  # for `verify` and `prune`
+        Put(path=f"{folder}/select.jq", content=render_template("select_volumes.jq"), mode=0o600),
+        Put(path=f"{folder}/volumes.json", content=render_selection_json(wanted), mode=0o600),
+        Put(path=f"{folder}/mount", content=render_mount_script(kubectl), mode=0o700),
         Put(path=f"{folder}/volumes", content=program, mode=0o700),
     ]
 
 
-def shipper_steps(node: Node, cluster: str, kubectl: str, etcd_flags: str) -> list[Step]:
-    """Let a control-plane node ship the write-ahead log of databases. It needs `collector_steps` and `timer_steps`."""
+def wal_shipper_steps(node: Node, cluster: str, kubectl: str, etcd_flags: str) -> list[Step]:
+    """Let a control-plane node ship the write-ahead log of databases. It needs `volume_collector_steps` and `timer_steps`."""
     service, timer = f"{WAL_UNIT}.service", f"{WAL_UNIT}.timer"
-    program = fill("wal/ship_log.sh", CLUSTER=cluster, KUBECTL=kubectl, ETCD=etcd_flags, REPLACED=REPLACED_IN_ETCD)
+    program = render_template("wal/ship_log.sh", CLUSTER=cluster, KUBECTL=kubectl, ETCD=etcd_flags, REPLACED=REPLACED_IN_ETCD)
     return [
-        *note_paths(WAL_UNIT, node, [f"{UNITS}/{service}", f"{UNITS}/{timer}"]),
+        *add_paths_to_inventory(WAL_UNIT, node, [f"{UNITS}/{service}", f"{UNITS}/{timer}"]),
         Put(path=f"{OWN}/ship", content=program, mode=0o700),
-        Put(path=f"{UNITS}/{service}", content=fill(f"wal/{service}"), then=_RELOAD),
-        *_unit_steps(timer, fill(f"wal/{timer}"), "start the timer that ships WAL"),
+        Put(path=f"{UNITS}/{service}", content=render_template(f"wal/{service}"), then=_RELOAD),
+        *_install_unit_steps(timer, render_template(f"wal/{timer}"), "start the timer that ships WAL"),
     ]
 
 
-def hold_steps(node: Node, kubectl: str) -> list[Step]:
+def workload_hold_steps(node: Node, kubectl: str) -> list[Step]:
     """Install the program that stops workloads for a backup, and the timer that releases them. An idle timer removes itself."""
-    units = {f"{UNITS}/{name}": fill(name) for name in (f"{_RELEASE}.service", f"{_RELEASE}.timer")}
+    units = {f"{UNITS}/{name}": render_template(name) for name in (f"{_RELEASE}.service", f"{_RELEASE}.timer")}
     return [
-        *note_paths("backup-release", node, units),
+        *add_paths_to_inventory("backup-release", node, units),
         install_jq(),
         _MAKE_FOLDER,
-        Put(path=HOLD, content=fill("hold.sh", KUBECTL=kubectl, NODE=quote(node.name)), mode=0o700),
+        Put(path=HOLD, content=render_template("hold.sh", KUBECTL=kubectl, NODE=quote(node.name)), mode=0o700),
         *(Put(path=path, content=text, then=_RELOAD) for path, text in units.items()),
         Do(title="start the timer that releases workloads", run=f"sh {HOLD} arm"),
     ]
 
 
-def remove_volumes_step() -> Do:
+def remove_volume_backup_step() -> Do:
     """Remove volume backups from a node's schedule."""
     units = (_SERVER, f"{WAL_UNIT}.timer", f"{WAL_UNIT}.service")
     files = [*(f"{UNITS}/{unit}" for unit in units), f"{RUN}/copied", f"{RUN}/wal", *(f"{OWN}/{name}" for name in _VOLUME_FILES)]
-    return _remove_step("take volumes out of the schedule", units, files)
+    return _remove_units_step("take volumes out of the schedule", units, files)
 
 
-def remove_shipper_step() -> Do:
+def remove_wal_shipper_step() -> Do:
     """Stop shipping the write-ahead log of databases."""
     units = (f"{WAL_UNIT}.timer", f"{WAL_UNIT}.service")
-    return _remove_step("stop shipping WAL", units, [*(f"{UNITS}/{unit}" for unit in units), f"{RUN}/wal", f"{OWN}/ship"])
+    return _remove_units_step("stop shipping WAL", units, [*(f"{UNITS}/{unit}" for unit in units), f"{RUN}/wal", f"{OWN}/ship"])
 
 
-def _remove_step(title: str, units: Sequence[str], files: Sequence[str]) -> Do:
+def _remove_units_step(title: str, units: Sequence[str], files: Sequence[str]) -> Do:
     paths = " ".join(files)
     stop = f"for unit in {' '.join(units)}; do systemctl disable -q --now $unit 2>/dev/null; done"
     return Do(
@@ -214,37 +226,37 @@ def _remove_step(title: str, units: Sequence[str], files: Sequence[str]) -> Do:
     )
 
 
-def install_packers() -> Do:
+def install_age_and_zstd() -> Do:
     """Install age and zstd, which pack and unpack volume backups."""
     return install_packages("install age and zstd", {"age": "age", "zstd": "zstd"})
 
 
-def packing_steps(node: Node, folder: str = OWN) -> list[Step]:
+def volume_program_steps(node: Node, folder: str = OWN) -> list[Step]:
     """Install the programs that respond to requests for volume backups."""
     return [
-        Put(path=f"{folder}/pause", content=fill("pause_pods.sh"), mode=0o700),
-        Put(path=f"{folder}/pack", content=fill("pack_volume.sh"), mode=0o700),
-        Put(path=f"{folder}/upload", content=scripts.upload_parts(), mode=0o700),
-        Put(path=f"{folder}/find-mount", content=fill("find_mount.sh"), mode=0o700),
-        Put(path=f"{folder}/read-base", content=fill("wal/read_base.pl"), mode=0o600),
-        Put(path=f"{folder}/wal", content=fill("wal/serve_log.sh"), mode=0o700),
-        Put(path=f"{folder}/serve", content=fill("serve_volume.sh", NODE=quote(node.name)), mode=0o700),
+        Put(path=f"{folder}/pause", content=render_template("pause_pods.sh"), mode=0o700),
+        Put(path=f"{folder}/pack", content=render_template("pack_volume.sh"), mode=0o700),
+        Put(path=f"{folder}/upload", content=scripts.render_parts_upload(), mode=0o700),
+        Put(path=f"{folder}/find-mount", content=render_template("find_mount.sh"), mode=0o700),
+        Put(path=f"{folder}/read-base", content=render_template("wal/read_base.pl"), mode=0o600),
+        Put(path=f"{folder}/wal", content=render_template("wal/serve_log.sh"), mode=0o700),
+        Put(path=f"{folder}/serve", content=render_template("serve_volume.sh", NODE=quote(node.name)), mode=0o700),
     ]
 
 
-def _serving_steps(node: Node, keys: Keys) -> list[Step]:
-    return [install_packers(), *public_key_steps(keys), *packing_steps(node)]
+def _volume_server_file_steps(node: Node, keys: Keys) -> list[Step]:
+    return [install_age_and_zstd(), *public_key_steps(keys), *volume_program_steps(node)]
 
 
-def _server_unit(node: Node, mesh: str) -> str:
-    return fill(_SERVER, PORT=str(VOLUMES_PORT), ADDRESS=node.mesh_address, MESH=mesh)
+def _render_server_unit(node: Node, mesh: str) -> str:
+    return render_template(_SERVER, PORT=str(VOLUMES_PORT), ADDRESS=node.mesh_address, MESH=mesh)
 
 
 def install_jq() -> Do:
     return install_packages("install jq", {"jq": "jq"})
 
 
-def _unit_steps(name: str, text: str, title: str) -> list[Step]:
+def _install_unit_steps(name: str, text: str, title: str) -> list[Step]:
     is_running = f"systemctl is-active -q {name} && systemctl is-enabled -q {name}"
     return [
         Put(path=f"{UNITS}/{name}", content=text, then=f"{_RELOAD} && systemctl enable -q {name} && systemctl restart {name}"),

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 
-from sloth.backup.place import Place
-from sloth.backup.places import FolderPlace
+from sloth.backup.place import BackupLocation
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.scripts import RUN
 from sloth.model.spec import ClusterSpec
 
@@ -39,13 +39,13 @@ class _NodeFile:
     start: bytes
 
 
-class ControlPlanePlace(FolderPlace):
+class ControlPlaneLocation(DirectoryLocation):
     """The manual backups on this computer, together with the scheduled backups on the nodes. All writes go to this computer.
 
     `list_nodes` returns pairs of a node and its listing, and is called once, when the files are first needed.
     """
 
-    def __init__(self, local: Place, list_nodes: Callable[[], Iterable[tuple[str, str]]], download: Download) -> None:
+    def __init__(self, local: BackupLocation, list_nodes: Callable[[], Iterable[tuple[str, str]]], download: Download) -> None:
         super().__init__(Path(local.address.removeprefix("file://")), own=True)
         # Nodes delete these backups for room, or are replaced. A remembered backup would then count as vanished.
         self.seen = local.seen.without_saving()
@@ -53,15 +53,15 @@ class ControlPlanePlace(FolderPlace):
         self._download = download
 
     @cached_property
-    def _on_nodes(self) -> dict[str, _NodeFile]:
+    def _files_on_nodes(self) -> dict[str, _NodeFile]:
         found = [(node, _ENTRY.fullmatch(word)) for node, listing in self._list_nodes() for word in listing.split()]
         return {each["file"]: _NodeFile(node, int(each["size"]), bytes.fromhex(each["start"])) for node, each in found if each}
 
     def _find_on_node(self, name: str) -> _NodeFile | None:
-        return self._on_nodes.get(name) if super().size(name) is None else None
+        return self._files_on_nodes.get(name) if super().size(name) is None else None
 
     def sizes(self) -> Mapping[str, int]:
-        return {**{name: file.size for name, file in self._on_nodes.items()}, **super().sizes()}
+        return {**{name: file.size for name, file in self._files_on_nodes.items()}, **super().sizes()}
 
     def size(self, name: str) -> int | None:
         file = self._find_on_node(name)

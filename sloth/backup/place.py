@@ -13,7 +13,7 @@ from sloth.object_store.version import Version
 Report = Callable[[int, int], None]  # takes the bytes that were stored, and their total; 0 = not known
 
 
-class Place(Protocol):
+class BackupLocation(Protocol):
     """A backup location: a directory of files that appear only when they are complete. All methods raise StateError."""
 
     @property

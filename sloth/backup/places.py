@@ -22,11 +22,11 @@ if TYPE_CHECKING:
     from sloth.object_store.store import ObjectStore
     from sloth.object_store.url import StateUrl
 
-OPENED = "opened-"  # folders with opened backups, in the cluster's folder
-_PIECE = 1 << 20  # bytes
+DECRYPTED_PREFIX = "opened-"  # folders with opened backups, in the cluster's folder
+_CHUNK_BYTES = 1 << 20  # bytes
 
 
-class FolderPlace:
+class DirectoryLocation:
     """A backup location in a directory with mode 0700, which is created if missing. Files are written atomically.
 
     `own` is true if the directory is inside sloth's data directory.
@@ -48,7 +48,7 @@ class FolderPlace:
 
     def sizes(self) -> Mapping[str, int]:
         """Sizes of all files; files of interrupted writes are excluded."""
-        return _measure_files(self.folder)
+        return _list_file_sizes(self.folder)
 
     def size(self, name: str) -> int | None:
         with explain_read_errors(self.folder):
@@ -61,7 +61,7 @@ class FolderPlace:
             return sorted(entry.name for entry in os.scandir(self.folder) if entry.is_dir(follow_symlinks=False))
 
     def list_folder(self, folder: str, after: str = "") -> Mapping[str, int]:
-        return {f"{folder}/{name}": size for name, size in _measure_files(self.folder / folder, after).items()}
+        return {f"{folder}/{name}": size for name, size in _list_file_sizes(self.folder / folder, after).items()}
 
     def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
         return {}
@@ -91,12 +91,12 @@ class FolderPlace:
             replace_file(self.folder / name, data)
 
     def store(self, name: str, source: Path, report: Report | None = None) -> None:
-        self._write_pieces(name, _read_pieces(source), _measure(source), report)
+        self._write_chunks(name, _read_chunks(source), _read_file_size(source), report)
 
     def store_stream(self, name: str, pieces: Iterable[bytes], report: Report | None = None) -> None:
-        self._write_pieces(name, pieces, 0, report)
+        self._write_chunks(name, pieces, 0, report)
 
-    def _write_pieces(self, name: str, pieces: Iterable[bytes], size: int, report: Report | None) -> None:
+    def _write_chunks(self, name: str, pieces: Iterable[bytes], size: int, report: Report | None) -> None:
         aside = self.folder / f".{name}.part"
         with explain_write_errors(self.folder):
             private(self.folder)
@@ -124,14 +124,14 @@ class FolderPlace:
 
     def pieces(self, name: str, version: str = "") -> Iterator[bytes]:
         """Yield a large file in chunks."""
-        return _read_pieces(self.folder / name)
+        return _read_chunks(self.folder / name)
 
     def delete(self, name: str) -> None:
         with explain_write_errors(self.folder), suppress(FileNotFoundError):
             (self.folder / name).unlink()
 
 
-class BucketPlace:
+class BucketLocation:
     """A backup location in a bucket. Objects appear only when they are complete.
 
     A version in `seen.earlier` is read instead of the current file.
@@ -171,7 +171,7 @@ class BucketPlace:
         return self._store.folders("") if self._folders is None else self._folders
 
     def list_folder(self, folder: str, after: str = "") -> Mapping[str, int]:
-        return {f"{folder}/{name}": size for name, size in self._store.sizes_after(folder, after).items()}
+        return {f"{folder}/{name}": size for name, size in self._store.list_sizes_after(folder, after).items()}
 
     def list_versions(self, start: str) -> Mapping[str, Sequence[Version]]:
         """List the versions of the files whose names begin with `start`. Raises StoreOutage.
@@ -209,7 +209,7 @@ class BucketPlace:
         self._store.overwrite(name, data)
 
     def store(self, name: str, source: Path, report: Report | None = None) -> None:
-        self._store.upload(name, _read_pieces(source), _measure(source), report)
+        self._store.upload(name, _read_chunks(source), _read_file_size(source), report)
 
     def store_stream(self, name: str, pieces: Iterable[bytes], report: Report | None = None) -> None:
         self._store.upload(name, pieces, 0, report)
@@ -226,7 +226,7 @@ class BucketPlace:
         self._store.delete(name)
 
 
-def _measure_files(folder: Path, after: str = "") -> dict[str, int]:
+def _list_file_sizes(folder: Path, after: str = "") -> dict[str, int]:
     with explain_read_errors(folder):
         if not folder_exists(folder):
             return {}
@@ -234,29 +234,29 @@ def _measure_files(folder: Path, after: str = "") -> dict[str, int]:
         return {entry.name: entry.stat().st_size for entry in found}
 
 
-def _read_pieces(file: Path) -> Iterator[bytes]:
+def _read_chunks(file: Path) -> Iterator[bytes]:
     with explain_read_errors(file), file.open("rb") as stream:
-        while piece := stream.read(_PIECE):
+        while piece := stream.read(_CHUNK_BYTES):
             yield piece
 
 
-def _measure(file: Path) -> int:
+def _read_file_size(file: Path) -> int:
     with explain_read_errors(file):
         return file.stat().st_size
 
 
-def sweep(root: Path) -> None:
+def delete_decrypted_leftovers(root: Path) -> None:
     """Delete decrypted backups left by killed runs. Needs the cluster's lock."""
-    for old in root.glob(f"{OPENED}*"):
+    for old in root.glob(f"{DECRYPTED_PREFIX}*"):
         shutil.rmtree(old, ignore_errors=True)
 
 
-def place_at(address: StateUrl, credentials: dict[str, str] | None = None) -> FolderPlace | BucketPlace:
+def open_location(address: StateUrl, credentials: dict[str, str] | None = None) -> DirectoryLocation | BucketLocation:
     """Return the storage at an address. `credentials` (`access_key_id`, …) replace those in the environment. Raises
     StateError.
     """
     if address.scheme == "file":
-        return FolderPlace(address.folder)
+        return DirectoryLocation(address.folder)
     from sloth.object_store.store import connect
 
-    return BucketPlace(connect(address, credentials))
+    return BucketLocation(connect(address, credentials))

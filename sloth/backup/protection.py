@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 
 from sloth.backup.names import MARK
-from sloth.backup.place import Place
-from sloth.backup.places import BucketPlace
+from sloth.backup.place import BackupLocation
+from sloth.backup.places import BucketLocation
 from sloth.errors import StateError, UsageError
 from sloth.model.spec import BackupSpec
 from sloth.object_store.url import StateUrl, parse_url
@@ -27,7 +27,7 @@ def _may_lock_state_out(bucket: StateUrl, state: str | None) -> bool:
     return kept.is_s3_outside_aws() and kept.bucket == bucket.bucket  # one store can have several endpoints
 
 
-def describe_open_bucket(backup: BackupSpec, state: str | None = None) -> tuple[str, str]:
+def describe_unversioned_bucket(backup: BackupSpec, state: str | None = None) -> tuple[str, str]:
     """Return a warning and a suggested command for a bucket without versioning."""
     if _R2 in backup.to:
         return "the key of the nodes can overwrite backups that no bucket lock of R2 covers", EXPLAIN
@@ -37,16 +37,16 @@ def describe_open_bucket(backup: BackupSpec, state: str | None = None) -> tuple[
     return summary, "sloth backup schedule --enable-versioning"
 
 
-def list_risks(location: Place, backup: BackupSpec, state: str) -> list[str]:
+def list_upload_key_risks(location: BackupLocation, backup: BackupSpec, state: str) -> list[str]:
     """List the warnings to show before the nodes receive the bucket's access key."""
     risks = [] if backup.node_access_key else [f"{SHARED_KEY}: {EXPLAIN}"]
-    versioning = location.versioning if isinstance(location, BucketPlace) else None
+    versioning = location.versioning if isinstance(location, BucketLocation) else None
     # At AWS the key's policy is enough, which only the probe of the nodes can tell.
     if versioning is None or "endpoint" not in parse_url(backup.to).params:
         return risks
     try:
         if _R2 in backup.to or not versioning.is_enabled():
-            risks.append(": ".join(describe_open_bucket(backup, state)))
+            risks.append(": ".join(describe_unversioned_bucket(backup, state)))
         else:
             versioning.list_versions(MARK)  # versions help only if this key may list them
     except StateError as error:
@@ -54,12 +54,12 @@ def list_risks(location: Place, backup: BackupSpec, state: str) -> list[str]:
     return risks
 
 
-def enable_versioning(location: Place, state: str = "") -> None:
+def enable_versioning(location: BackupLocation, state: str = "") -> None:
     """Enable versioning for the backup location's whole bucket, unless that endangers the `state`.
 
     Raises UsageError or StateError.
     """
-    if not isinstance(location, BucketPlace) or location.versioning is None:
+    if not isinstance(location, BucketLocation) or location.versioning is None:
         summary = f"{location.address} is no S3 bucket, so sloth cannot turn on its versioning"
         raise UsageError("backup/schedule-place", summary, where="spec.backup.to", hint="sloth explain spec.backup.to")
     if _may_lock_state_out(location.url, state or os.environ.get("SLOTH_STATE", "")) and not location.versioning.is_enabled():

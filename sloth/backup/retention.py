@@ -11,7 +11,7 @@ HOUR, DAY, WEEK = 3600, 86400, 604800  # seconds
 _MONDAY = 4 * DAY  # the Unix epoch was a Thursday; weeks begin on Monday, as in ISO 8601
 
 
-def keep(taken: Mapping[str, int], verified: Iterable[str], policy: Mapping[str, int]) -> set[str]:
+def select_backups_to_keep(taken: Mapping[str, int], verified: Iterable[str], policy: Mapping[str, int]) -> set[str]:
     """Return the names of the backups to keep.
 
     `taken` maps names to Unix seconds, and `policy` has counts for `last`, `hourly`, `daily` and `weekly`.
@@ -25,20 +25,20 @@ def keep(taken: Mapping[str, int], verified: Iterable[str], policy: Mapping[str,
     known = set(verified)
     kept.update([name for name in newest if name in known][:1])
     for kind, period in _PERIODS.items():
-        kept |= _one_each(newest, lambda name, period=period: period(taken[name]), policy.get(kind, 0))  # type: ignore[misc]
+        kept |= _select_newest_per_period(newest, lambda name, period=period: period(taken[name]), policy.get(kind, 0))  # type: ignore[misc]
     return kept
 
 
-def week_of(seconds: int) -> int:
+def compute_week_number(seconds: int) -> int:
     """Return the week number of a Unix time, as `backup.sh` computes it for full backups."""
     return (seconds - _MONDAY) // WEEK
 
 
-def policy_of(wanted: KeepSpec) -> dict[str, int]:
+def build_retention_policy(wanted: KeepSpec) -> dict[str, int]:
     return asdict(wanted)
 
 
-def later_than_dated(taken: Mapping[str, int], revision: Mapping[str, int]) -> set[str]:
+def find_misordered_backups(taken: Mapping[str, int], revision: Mapping[str, int]) -> set[str]:
     """Return the backups that have a later etcd revision than a newer backup.
 
     A node's clock was wrong, or the newer one is from a recreated cluster. Either way its time is no reason to delete it.
@@ -51,7 +51,7 @@ def later_than_dated(taken: Mapping[str, int], revision: Mapping[str, int]) -> s
     return found
 
 
-def _one_each(newest: list[str], period: Callable[[str], int], count: int) -> set[str]:
+def _select_newest_per_period(newest: list[str], period: Callable[[str], int], count: int) -> set[str]:
     first: dict[int, str] = {}
     for name in newest:
         first.setdefault(period(name), name)
@@ -61,5 +61,5 @@ def _one_each(newest: list[str], period: Callable[[str], int], count: int) -> se
 _PERIODS: Mapping[str, Callable[[int], int]] = {
     "hourly": lambda seconds: seconds // HOUR,
     "daily": lambda seconds: seconds // DAY,
-    "weekly": week_of,
+    "weekly": compute_week_number,
 }

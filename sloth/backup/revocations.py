@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import asdict, dataclass, replace
 
-from sloth.backup.record import unfinished_restore
+from sloth.backup.record import get_unfinished_restore
 from sloth.errors import KubernetesError, SlothError
 from sloth.model.record import Record
 
@@ -26,13 +26,13 @@ class Revocations:
     warnings: Sequence[str] = ()
 
 
-def find_planned(record: Record) -> Revocations | None:
+def find_planned_revocations(record: Record) -> Revocations | None:
     """Return the revocations of the unfinished restore, if it has any."""
-    values, restore = record.backup.get(_PLANNED), unfinished_restore(record)
+    values, restore = record.backup.get(_PLANNED), get_unfinished_restore(record)
     return Revocations(**values) if values and restore and values["restore"] == restore.id else None
 
 
-def with_planned(record: Record, revocations: Revocations) -> Record:
+def with_planned_revocations(record: Record, revocations: Revocations) -> Record:
     return replace(record, backup={**record.backup, _PLANNED: asdict(revocations)})
 
 

@@ -11,17 +11,17 @@ from dataclasses import replace
 
 from sloth.backup.catalogue import catalogue
 from sloth.backup.inventory_file import SUFFIX
-from sloth.backup.keys import make_keys
-from sloth.backup.place import Place
-from sloth.backup.record import Keys, keyring, with_keyring
+from sloth.backup.keys import generate_backup_keys
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import Keys, get_keyring, with_merged_keys
 from sloth.backup.seal import read_seal
 from sloth.backup.state import Row
 from sloth.errors import KubernetesError
-from sloth.model.missed import BACKUP_KEY, with_missed
+from sloth.model.missed import BACKUP_KEY, add_missed_change
 from sloth.model.record import Record
 
 
-def list_trusted(location: Place, record: Record) -> set[str]:
+def list_trusted_digests(location: BackupLocation, record: Record) -> set[str]:
     """List the digests of the manifests, and the seals of the other files, that are currently trusted. Raises SlothError."""
     rows = catalogue(location, record.cluster, record)
     if problem := describe_newer_key(rows):  # this record cannot tell what its key has signed since
@@ -31,7 +31,7 @@ def list_trusted(location: Place, record: Record) -> set[str]:
             raise row.unread.as_error("the new key could not vouch for this backup, so the key was not replaced")
     texts = {file: text.encode() for file, text in location.seen.list_all("note").items()}
     texts[record.cluster + SUFFIX] = location.read(record.cluster + SUFFIX)
-    seals = {read_seal(text, file, keyring(record)) for file, text in texts.items()}
+    seals = {read_seal(text, file, get_keyring(record)) for file, text in texts.items()}
     digests = {row.digest for row in rows if not row.is_unvouched}
     return (seals | digests) - {""}
 
@@ -41,11 +41,11 @@ def describe_newer_key(rows: Sequence[Row]) -> str:
     return next((row.problem for row in rows if row.has_newer_key), "")
 
 
-def make_successor(record: Record, trusted: Iterable[str] = ()) -> Keys:
+def generate_successor_keys(record: Record, trusted: Iterable[str] = ()) -> Keys:
     """Generate keys that replace all backup keys in the state."""
-    return replace(make_keys(record.cluster, replacing=keyring(record)), vouches_for=frozenset(trusted))
+    return replace(generate_backup_keys(record.cluster, replacing=get_keyring(record)), vouches_for=frozenset(trusted))
 
 
-def with_successor(record: Record, keys: Keys) -> Record:
+def with_successor_keys(record: Record, keys: Keys) -> Record:
     """Make `keys` the current backup keys. Each node is marked as having missed the new keys until it receives them."""
-    return with_missed(with_keyring(record, [keys]), record.nodes, BACKUP_KEY)
+    return add_missed_change(with_merged_keys(record, [keys]), record.nodes, BACKUP_KEY)

@@ -40,7 +40,7 @@ JOB = f"{RUN}/manual"  # the settings and the log of the last manual backup with
 CERTIFICATE = f"{OWN}/certificate.pem"
 SIGNING_KEY = f"{OWN}/sign.pem"
 REPLACED_IN_ETCD = "/sloth/replaced-backup-keys/"  # and a fingerprint
-_PLACE = re.compile(r"@([A-Z0-9]+)@")
+_PLACEHOLDER = re.compile(r"@([A-Z0-9]+)@")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -57,13 +57,13 @@ class Origin:
 
 
 @cache
-def _text(name: str) -> str:
+def _read_package_file(name: str) -> str:
     return files(__package__).joinpath(name).read_text(encoding="utf-8")
 
 
-def fill(name: str, **values: str) -> str:
+def render_template(name: str, **values: str) -> str:
     """Read a file of this package, with each `@KEY@` replaced."""
-    return _PLACE.sub(lambda found: values[found[1]], _text(name))
+    return _PLACEHOLDER.sub(lambda found: values[found[1]], _read_package_file(name))
 
 
 def program(origin: Origin, replaced_keys: Sequence[str] = ()) -> str:
@@ -71,7 +71,7 @@ def program(origin: Origin, replaced_keys: Sequence[str] = ()) -> str:
     odd = [path for path in origin.paths if not path.startswith("/") or len(path.split()) != 1]
     if odd:
         raise ValueError(f"not a valid path for a backup: {odd[0]!r}")
-    return fill(
+    return render_template(
         "backup.sh",
         CLUSTER=quote(origin.cluster),
         NODE=quote(origin.node),
@@ -88,72 +88,78 @@ def program(origin: Origin, replaced_keys: Sequence[str] = ()) -> str:
 
 def send_to_folder(folder: str) -> str:
     """Script that copies a backup to a folder of the node."""
-    return fill("send_folder.sh", FOLDER=quote(folder), MARK=MARK)
+    return render_template("send_folder.sh", FOLDER=quote(folder), MARK=MARK)
 
 
-def send_to_control_plane(spec: ClusterSpec) -> str:
+def render_local_storage_script(spec: ClusterSpec) -> str:
     """Return the script that stores backups on a node's own disk.
 
     The script keeps the free space above the highest threshold at which a kubelet evicts pods.
     """
-    from sloth.kube.workloads.quantity import quantity  # the package is slow to import
+    from sloth.kube.workloads.quantity import parse_quantity  # the package is slow to import
 
     percent = size = 0.0
     for kubelet in (spec.kubernetes.kubelet, *(pool.kubelet for pool in spec.pools if pool.role == "control-plane")):
         for kind, signal in product(("evictionHard", "evictionSoft"), ("nodefs.available", "imagefs.available")):
             value = str((kubelet.get(kind) or {}).get(signal, "0%"))
             if not value.endswith("%"):
-                size = max(size, float(quantity(value)))
+                size = max(size, float(parse_quantity(value)))
             elif value != "100%":  # which turns the threshold off
                 percent = max(percent, float(value.removesuffix("%")))
     defaults = {"DEFAULT": str(EVICTION_PERCENT), "LARGE": str(LARGE_DISK * 1024)}
-    return fill("on_control_plane.sh", PERCENT=f"{percent:g}", KIB=f"{size / 1024:.0f}", **defaults)
+    return render_template("on_control_plane.sh", PERCENT=f"{percent:g}", KIB=f"{size / 1024:.0f}", **defaults)
 
 
-def send_to_s3(url: str, *, proxy: bool = False) -> str:
+def render_s3_upload(url: str, *, proxy: bool = False) -> str:
     """Script that uploads a backup to a bucket; `url` is that of the folder in it, with the bucket first in its path."""
     parts = url.split("/")
     bucket_url, prefix = "/".join(parts[:4]), "".join(f"{part}%2F" for part in parts[4:])
-    script = fill("send_s3.sh", URL=quote(url), BUCKET=quote(bucket_url), PREFIX=quote(prefix), SIGN=quote(_text("sign_part.pl")))
-    return (_text("use_proxy.sh") if proxy else "") + script
+    script = render_template(
+        "send_s3.sh",
+        URL=quote(url),
+        BUCKET=quote(bucket_url),
+        PREFIX=quote(prefix),
+        SIGN=quote(_read_package_file("sign_part.pl")),
+    )
+    return (_read_package_file("use_proxy.sh") if proxy else "") + script
 
 
-def upload_parts() -> str:
+def render_parts_upload() -> str:
     """Script with which a node uploads the parts of a volume backup to signed URLs."""
-    return _text("use_proxy.sh") + _text("upload_parts.sh")
+    return _read_package_file("use_proxy.sh") + _read_package_file("upload_parts.sh")
 
 
-def prune_script(cluster: str, backup: BackupSpec) -> str:
+def render_prune_script(cluster: str, backup: BackupSpec) -> str:
     """Script with which a node deletes its old scheduled backups."""
     settings = {"location": hashlib.sha256(backup.to.encode()).hexdigest()[:16], "keep": asdict(backup.keep)}
-    return fill("prune.sh", CLUSTER=cluster, SETTINGS=json.dumps(settings))
+    return render_template("prune.sh", CLUSTER=cluster, SETTINGS=json.dumps(settings))
 
 
-def rebuild_sender(installed: str) -> str:
+def rebuild_upload_script(installed: str) -> str:
     """Return this release's upload script for the backup location of an installed script, or "" if the script names none."""
     if found := re.search(r"(?m)^url=(.+)", installed):
-        return send_to_s3(split(found[1])[0], proxy="/proxy.env" in installed)
+        return render_s3_upload(split(found[1])[0], proxy="/proxy.env" in installed)
     found = re.search(r"(?m)^name=.*? to=(.+)", installed)
     return send_to_folder(split(found[1])[0]) if found else ""
 
 
-def verification(folder: str, revision: int, begin: str, end: str) -> str:
+def render_verify_script(folder: str, revision: int, begin: str, end: str) -> str:
     """Script that restores `folder`/etcd.db into a scratch etcd. `begin` sets `$etcd`, `end` undoes its changes."""
-    return fill("verify.sh", FOLDER=quote(folder), REVISION=str(revision), BEFORE=begin, AFTER=end or ":")
+    return render_template("verify.sh", FOLDER=quote(folder), REVISION=str(revision), BEFORE=begin, AFTER=end or ":")
 
 
 def service() -> str:
     """The systemd service that creates and uploads a backup."""
-    return fill("sloth-backup.service")
+    return render_template("sloth-backup.service")
 
 
 def timer(on_calendar: str) -> str:
     """The systemd timer."""
-    return fill("sloth-backup.timer", CALENDAR=on_calendar)
+    return render_template("sloth-backup.timer", CALENDAR=on_calendar)
 
 
 @dataclass(frozen=True)
-class Sending:
+class UploadSettings:
     """The script and credentials with which a node stores a backup."""
 
     program: str

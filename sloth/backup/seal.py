@@ -11,10 +11,10 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.backup.keys import fingerprint, sign
-from sloth.backup.manifest import Manifest, split
+from sloth.backup.keys import append_signature, compute_fingerprint
+from sloth.backup.manifest import Manifest, split_signature
 from sloth.backup.names import ARCHIVE, MANIFEST
-from sloth.backup.record import Keys, is_vouched
+from sloth.backup.record import Keys, is_signer_trusted
 from sloth.model.secret import Secret
 
 _FIELD = "seal"
@@ -23,7 +23,7 @@ _SNAPSHOT_FIELD = "snapshot_seal"
 
 def with_seal(values: Mapping[str, Any], file: str, keys: Keys) -> dict[str, Any]:
     """Return `values` with their seal added as one more field. Raises StateError."""
-    return {**values, _FIELD: _compute(values, file, keys.require_key(f"write {file}"))}
+    return {**values, _FIELD: _compute_seal(values, file, keys.require_key(f"write {file}"))}
 
 
 def is_sealed(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> bool:
@@ -33,7 +33,9 @@ def is_sealed(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> boo
     makers = ring if any(seal in keys.vouches_for for keys in ring) else ring[:1]
     if _FIELD in values and any(keys.key is None for keys in makers):
         return True
-    return _has_seal(values, file, [keys for keys in ring if is_vouched(seal, fingerprint(keys.certificate), ring)])
+    return _has_valid_seal(
+        values, file, [keys for keys in ring if is_signer_trusted(seal, compute_fingerprint(keys.certificate), ring)]
+    )
 
 
 def read_seal(text: bytes, file: str, ring: Sequence[Keys]) -> str:
@@ -45,36 +47,38 @@ def read_seal(text: bytes, file: str, ring: Sequence[Keys]) -> str:
         return ""
 
 
-def _has_seal(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> bool:
+def _has_valid_seal(values: Mapping[str, Any], file: str, ring: Sequence[Keys]) -> bool:
     rest = {name: value for name, value in values.items() if name != _FIELD}
     found = json.dumps(values.get(_FIELD))
-    return any(hmac.compare_digest(found, json.dumps(_compute(rest, file, keys.key))) for keys in ring if keys.key)
+    return any(hmac.compare_digest(found, json.dumps(_compute_seal(rest, file, keys.key))) for keys in ring if keys.key)
 
 
 def seal_manifest(text: bytes, name: str, keys: Keys) -> bytes:
     """Mark a trusted manifest as stored by a sloth command rather than by a schedule, and sign the manifest again."""
     if keys.key is None:
         return text
-    values = json.loads(split(text).line)
+    values = json.loads(split_signature(text).line)
     values.pop(_FIELD, None)  # a node could spoil the seal with one of its own
-    return sign(json.dumps(with_seal(values, name + MANIFEST, keys)).encode() + b"\n", keys.signing_key)
+    return append_signature(json.dumps(with_seal(values, name + MANIFEST, keys)).encode() + b"\n", keys.signing_key)
 
 
 def seal_snapshot(manifest: Manifest, keys: Keys) -> dict[str, str]:
     """Return the field with which a node marks this one backup as manual, when it adds the volumes."""
     if keys.key is None:
         return {}
-    return {_SNAPSHOT_FIELD: _compute({"archive_sha256": manifest.archive_sha256}, manifest.name + ARCHIVE, keys.key)}
+    return {_SNAPSHOT_FIELD: _compute_seal({"archive_sha256": manifest.archive_sha256}, manifest.name + ARCHIVE, keys.key)}
 
 
 def is_sealed_manifest(text: bytes, name: str, ring: Sequence[Keys]) -> bool:
     """Return whether a sloth command stored or requested this trusted manifest."""
-    values = json.loads(split(text).line)
+    values = json.loads(split_signature(text).line)
     snapshot = {"archive_sha256": values.get("archive_sha256"), _FIELD: values.get(_SNAPSHOT_FIELD)}
-    if any(keys.key is None and fingerprint(keys.certificate) == split(text).manifest.sealed_for for keys in ring):
+    if any(
+        keys.key is None and compute_fingerprint(keys.certificate) == split_signature(text).manifest.sealed_for for keys in ring
+    ):
         return _FIELD in values or _SNAPSHOT_FIELD in values
-    return _has_seal(values, name + MANIFEST, ring) or _has_seal(snapshot, name + ARCHIVE, ring)
+    return _has_valid_seal(values, name + MANIFEST, ring) or _has_valid_seal(snapshot, name + ARCHIVE, ring)
 
 
-def _compute(values: Mapping[str, Any], file: str, key: Secret) -> str:
+def _compute_seal(values: Mapping[str, Any], file: str, key: Secret) -> str:
     return hmac.new(key.reveal().encode(), json.dumps([file, values], sort_keys=True).encode(), "sha256").hexdigest()

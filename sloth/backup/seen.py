@@ -23,7 +23,7 @@ from sloth.object_store.version import Version
 # unchecked: backup -> digest that was pinned while the bucket refused to list versions
 # signed: a group of WAL batches -> digest of their verified names
 Kind = Literal["manifest", "note", "sound", "unsound", "inventory", "untouched", "digest", "unchecked", "signed"]
-_SPARE_LINES = 1000  # outdated ones, before the file is written again
+_MAX_STALE_LINES = 1000  # outdated ones, before the file is written again
 
 
 class Seen:
@@ -76,12 +76,12 @@ class Seen:
                     kind, name, value = json.loads(line)
                     values[kind, name] = value
             values = {key: value for key, value in values.items() if value}
-            if self._saves and len(lines) > len(values) + _SPARE_LINES:
+            if self._saves and len(lines) > len(values) + _MAX_STALE_LINES:
                 replace_file(self._path, b"".join(_format_line(*key, value) for key, value in values.items()))
         return values
 
 
-def locate_seen(root: Path, cluster: str, address: str) -> Path:
+def locate_cache_file(root: Path, cluster: str, address: str) -> Path:
     """Return the path of the cache file for a cluster and a backup location, in sloth's data directory."""
     return root / "seen" / f"{cluster}-{hashlib.sha256(address.encode()).hexdigest()[:16]}.jsonl"
 

@@ -9,13 +9,13 @@ from itertools import chain
 from typing import Any
 
 from sloth.backup import cms
-from sloth.backup.age_header import MAGIC, MAX_HEADER, open_header
+from sloth.backup.age_header import MAGIC, MAX_HEADER, decrypt_header
 from sloth.model.secret import Secret
 
-_PIECE = 1 << 20  # bytes
+_CHUNK_BYTES = 1 << 20  # bytes
 
 
-class Damage(Exception):
+class DamagedFileError(Exception):
     """Raised if the stored bytes are wrong. A failure to read the bytes never raises this error."""
 
     def __init__(self, summary: str, detail: str = "") -> None:
@@ -24,7 +24,7 @@ class Damage(Exception):
         self.detail = detail
 
 
-class PieceStream(io.RawIOBase):
+class ChunkStream(io.RawIOBase):
     """A readable stream over chunks of bytes, which computes the digest of what was read."""
 
     def __init__(self, pieces: Iterable[bytes]) -> None:
@@ -54,24 +54,24 @@ class PieceStream(io.RawIOBase):
 def require_digest(title: str, expected: str, found: str) -> None:
     """Raise Damage if the digests differ."""
     if found != expected:
-        raise Damage(f"{title} does not match its manifest", f"expected sha256 {expected}\nfound    sha256 {found}")
+        raise DamagedFileError(f"{title} does not match its manifest", f"expected sha256 {expected}\nfound    sha256 {found}")
 
 
-def decrypt_pieces(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: str) -> Generator[bytes, None, None]:
+def decrypt_chunks(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: str) -> Generator[bytes, None, None]:
     """Yield the decrypted content of a CMS file.
 
     Raises Damage, at the latest after the last chunk, so trust no chunk before the end.
     """
-    source = PieceStream(pieces)
+    source = ChunkStream(pieces)
     try:
-        yield from cms.decrypt(io.BufferedReader(source, _PIECE), key)
-    except cms.NotSealed as error:
+        yield from cms.decrypt(io.BufferedReader(source, _CHUNK_BYTES), key)
+    except cms.DecryptionError as error:
         require_digest(title, sha256, source.finish())
-        raise Damage(f"cannot open {title}: {error}") from error
+        raise DamagedFileError(f"cannot open {title}: {error}") from error
     require_digest(title, sha256, source.finish())
 
 
-def check_pieces(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: str) -> None:
+def verify_chunks(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: str) -> None:
     """Check a file's digest, and that `key` decrypts the file. For an age file, only the header is decrypted. Raises Damage."""
     rest = iter(pieces)
     head = b""
@@ -81,11 +81,11 @@ def check_pieces(pieces: Iterable[bytes], *, sha256: str, key: Secret, title: st
             break
     whole = chain([head], rest)
     if not head.startswith(MAGIC):
-        for _ in decrypt_pieces(whole, sha256=sha256, key=key, title=title):
+        for _ in decrypt_chunks(whole, sha256=sha256, key=key, title=title):
             pass
         return
-    require_digest(title, sha256, PieceStream(whole).finish())
+    require_digest(title, sha256, ChunkStream(whole).finish())
     try:
-        open_header(head, key)
-    except cms.NotSealed as error:
-        raise Damage(f"cannot open {title}: {error}") from error
+        decrypt_header(head, key)
+    except cms.DecryptionError as error:
+        raise DamagedFileError(f"cannot open {title}: {error}") from error

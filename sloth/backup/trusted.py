@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Protocol
 
-from sloth.backup.keys import check_signature, fingerprint
-from sloth.backup.manifest import Manifest, TooNew, Unreadable, split
+from sloth.backup.keys import check_signature, compute_fingerprint
+from sloth.backup.manifest import Manifest, ManifestTooNew, UnreadableManifest, split_signature
 from sloth.backup.names import MANIFEST
 from sloth.backup.record import Keys
 from sloth.errors import KubernetesError
 
 
-class Reads(Protocol):
+class ManifestSource(Protocol):
     """A source of manifests."""
 
     @property
@@ -23,12 +23,12 @@ class Reads(Protocol):
         """Content of a small file; b"" if it does not exist."""
 
 
-def read_trusted_manifest(location: Reads, name: str, ring: Sequence[Keys]) -> Manifest:
+def read_trusted_manifest(location: ManifestSource, name: str, ring: Sequence[Keys]) -> Manifest:
     """Manifest of a backup, signed by a node of this cluster and encrypted for one of its keys. Raises KubernetesError."""
-    return check_manifest(location.read(name + MANIFEST) if ring else b"", name, ring, location.address)
+    return verify_manifest(location.read(name + MANIFEST) if ring else b"", name, ring, location.address)
 
 
-def check_manifest(text: bytes, name: str, ring: Sequence[Keys], address: str) -> Manifest:
+def verify_manifest(text: bytes, name: str, ring: Sequence[Keys], address: str) -> Manifest:
     """Verify and parse a manifest like `read_trusted_manifest`, from `text` that was already read at `address`."""
     if not ring:
         raise KubernetesError(
@@ -38,10 +38,10 @@ def check_manifest(text: bytes, name: str, ring: Sequence[Keys], address: str) -
             hint="fill in `sloth state import --backup-keys FILE`",
         )
     try:
-        signed = split(text)
+        signed = split_signature(text)
         manifest = signed.manifest
-        keys = next((keys for keys in ring if fingerprint(keys.certificate) == manifest.sealed_for), None)
-        if keys is None and fingerprint(ring[0].certificate) in manifest.replaced_keys.split():
+        keys = next((keys for keys in ring if compute_fingerprint(keys.certificate) == manifest.sealed_for), None)
+        if keys is None and compute_fingerprint(ring[0].certificate) in manifest.replaced_keys.split():
             raise KubernetesError(
                 "backup/key-replaced",
                 f"{name} has a newer key: this state is from before a `sloth certs rotate --backup-key`",
@@ -57,11 +57,11 @@ def check_manifest(text: bytes, name: str, ring: Sequence[Keys], address: str) -
             )
         check_signature(signed.line, signed.signature, keys.signing_public, name)
         if manifest.name != name:
-            raise Unreadable(f"it belongs to {manifest.name}")
-    except TooNew as error:
+            raise UnreadableManifest(f"it belongs to {manifest.name}")
+    except ManifestTooNew as error:
         summary = f"the manifest of {name} needs a newer sloth: {error}"
         raise KubernetesError("backup/too-new", summary, where=address, hint="sloth explain backup/too-new") from error
-    except Unreadable as error:
+    except UnreadableManifest as error:
         raise KubernetesError(
             "backup/damaged", f"cannot use the manifest of {name}: {error}", where=address, hint="sloth backup list"
         ) from error

@@ -13,15 +13,15 @@ from itertools import chain
 from shlex import join, quote
 from typing import TYPE_CHECKING
 
-from sloth.backup.node_files import install_packers
-from sloth.backup.scripts import fill
-from sloth.backup.stored_file import Damage, require_digest
-from sloth.backup.volumes import DecryptedCopy
+from sloth.backup.node_files import install_age_and_zstd
+from sloth.backup.scripts import render_template
+from sloth.backup.stored_file import DamagedFileError, require_digest
+from sloth.backup.volumes import OpenedVolumeBackup
 from sloth.errors import ConnectError, Interrupted, KubernetesError, SlothError, StepError, UsageError
 from sloth.model.event import Activity
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Feed, Put, Result, Script, Step, run_step, run_steps
-from sloth.net.parts import cut_parts
+from sloth.net.parts import split_into_parts
 from sloth.net.reconnect import Reconnect
 from sloth.node_setup.disks import mount_functions
 
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
 
 JOBS = "/run/sloth-unpack"  # in memory
 PROGRAM = f"{JOBS}/program"
-_PART = 8 << 20  # bytes that this machine passes on at once, and sends again after a break
-_RENEWAL = 600.0  # seconds after which the node gets a new address
-_DELETION = 3600.0  # seconds for a step that may delete an unpacked copy
+_PART_BYTES = 8 << 20  # bytes that this machine passes on at once, and sends again after a break
+_URL_RENEWAL_SECONDS = 600.0  # seconds after which the node gets a new address
+_DELETION_TIMEOUT = 3600.0  # seconds for a step that may delete an unpacked copy
 _AGAIN = "run the same command again"
 # What each part of the pipe says about bad input, with its exit code. Other failures say nothing about the copy.
 _BAD_INPUT = {
@@ -53,7 +53,7 @@ class Target:
 
 
 @dataclass(frozen=True)
-class Swapped:
+class SwapResult:
     """Where the volume's previous data is after a restore."""
 
     aside: str = ""
@@ -69,24 +69,24 @@ def normalize_member(path: str) -> str:
     return "/".join(names)
 
 
-def unpack_copy(archive: DecryptedCopy, target: Target) -> Script[Swapped]:
+def unpack_volume_backup(archive: OpenedVolumeBackup, target: Target) -> Script[SwapResult]:
     """Unpack a volume backup, and put the data in place only if all of it is intact. Raises SlothError."""
     # Each pod mounts a claim at another path.
     subject = archive.copy.id if target.inside else target.folder
-    job = _Job(archive, target, hashlib.sha256(subject.encode()).hexdigest()[:16])
+    job = _UnpackJob(archive, target, hashlib.sha256(subject.encode()).hexdigest()[:16])
     if archive.key:
-        yield install_packers()
+        yield install_age_and_zstd()
     if archive.base:
-        job.base = _Job(archive.base, target, job.name)
-        yield from job.base.choose_way()
-    yield from job.choose_way()
+        job.base = _UnpackJob(archive.base, target, job.name)
+        yield from job.base.choose_transfer_method()
+    yield from job.choose_transfer_method()
     return (yield from job.run())
 
 
-def check_copy(archive: DecryptedCopy, node: str) -> Script[bool]:
+def verify_volume_backup(archive: OpenedVolumeBackup, node: str) -> Script[bool]:
     """Verify a volume backup by reading all of it on `node`. Return False if the node cannot fetch it. Raises SlothError."""
-    job = _Job(archive, Target(node), secrets.token_hex(8))
-    yield from job.choose_way()
+    job = _UnpackJob(archive, Target(node), secrets.token_hex(8))
+    yield from job.choose_transfer_method()
     if job.way == "parts":
         return False
     yield from job.run()
@@ -105,28 +105,28 @@ class Status:
 
 
 @dataclass
-class _Job:
+class _UnpackJob:
     """One transfer on a node."""
 
-    archive: DecryptedCopy
+    archive: OpenedVolumeBackup
     target: Target
     name: str
     way: str = "parts"  # passed on by this machine; or `url`, `file`
-    base: _Job | None = None  # the transfer that precedes that of a difference
+    base: _UnpackJob | None = None  # the transfer that precedes that of a difference
 
     @property
     def title(self) -> str:
         return f"the backup of {self.archive.copy.title}"
 
-    def choose_way(self) -> Script[None]:
+    def choose_transfer_method(self) -> Script[None]:
         """Install the program, and find out whether the node sees the same file as this machine."""
-        install = install_program()
+        install = install_unpack_program()
         key, file = self.archive.key, self.archive.file
-        source = self._sign_source() if key else {}
+        source = self._presign_source_url() if key else {}
         if not key or not (file or source):
             yield install
             return
-        probe = Do(title=f"find {self.title}", run=self._call("probe", file, len(key.stored_header)), env=source)
+        probe = Do(title=f"find {self.title}", run=self._build_command("probe", file, len(key.stored_header)), env=source)
         _, seen = yield from run_steps([install, probe])
         if seen.out.startswith(hashlib.sha256(key.stored_header).hexdigest()):
             self.way = "file" if file else "url"
@@ -134,18 +134,18 @@ class _Job:
             reason = seen.err.rpartition("\n")[2] or "it gets other data"
             self.archive.note(f"{self.target.node} cannot fetch {self.title}, so this machine passes it on: {reason}")
 
-    def run(self) -> Script[Swapped]:
+    def run(self) -> Script[SwapResult]:
         """Transfer the data, swap it into place and clean up.
 
         If this machine loses the connection, the transfer is kept for the next run.
         """
-        stop = Do(title="end the transfer", run=self._call("stop"), timeout=_DELETION, hint=_AGAIN)
+        stop = Do(title="end the transfer", run=self._build_command("stop"), timeout=_DELETION_TIMEOUT, hint=_AGAIN)
         try:
             if not (yield from self._unpack_all(whole=not self.target.member)):
                 self.archive.note(f"{self.target.member} has a hard link to another path, so all of {self.title} is unpacked")
                 yield from self._unpack_all(whole=True)
             yield from self._add_wal()
-            swapped = (yield from self._swap()) if self.target.folder else Swapped()
+            swapped = (yield from self._swap_into_place()) if self.target.folder else SwapResult()
         except (KubernetesError, Interrupted, StepError, UsageError):
             with suppress(SlothError):
                 yield stop
@@ -174,26 +174,26 @@ class _Job:
             if status["state"] != "ready":
                 self._raise_if_damaged(status)
                 raise self._explain_failure(status)
-        except Damage as damage:
+        except DamagedFileError as damage:
             raise self.archive.note_damage(damage) from damage
         if status.log.strip():  # such as attributes that this file system lacks
             self.archive.note(f"{self.target.node} has read {self.title} with a warning: {status.log.strip().splitlines()[-1]}")
         return True
 
     def _transfer(self, settings: Mapping[str, object], *, whole: bool) -> Script[Status]:
-        started = yield from run_step(self._build_start(settings, whole=whole))
+        started = yield from run_step(self._build_start_step(settings, whole=whole))
         if started.predicted or started.out == "passed":
             return Status({"state": "ready"})
         size = self.archive.copy.size
         with self.archive.show(self.target.node) as report:
             if self.way == "parts":
-                yield from self._pass_on(report)
-            status = yield from self._follow(report)
+                yield from self._relay_parts(report)
+            status = yield from self._poll_until_done(report)
             if status["state"] == "ready":
                 report(size, size)
         return status
 
-    def _build_start(self, more: Mapping[str, object], *, whole: bool) -> Do:
+    def _build_start_step(self, more: Mapping[str, object], *, whole: bool) -> Do:
         copy, key, target = self.archive.copy, self.archive.key, self.target
         settings = {
             "folder": target.folder,
@@ -213,26 +213,26 @@ class _Job:
             settings["moment"] = self.archive.log.replay.target
         env = {"HEADER": key.header, "IDENTITY": key.identity} if key else {}
         if self.way == "url":
-            env |= self._sign_source()
-        run = self._call("start", " ".join(f"{name}={quote(str(value))}" for name, value in settings.items()))
+            env |= self._presign_source_url()
+        run = self._build_command("start", " ".join(f"{name}={quote(str(value))}" for name, value in settings.items()))
         title = f"unpack {target.folder}" if target.folder else f"read {self.title}"
-        return Do(title=title, run=run, env=env, timeout=_DELETION, hint=_AGAIN)
+        return Do(title=title, run=run, env=env, timeout=_DELETION_TIMEOUT, hint=_AGAIN)
 
-    def _pass_on(self, report: Callable[[int, int], None]) -> Script[None]:
+    def _relay_parts(self, report: Callable[[int, int], None]) -> Script[None]:
         """Send the parts that the node does not have yet."""
         size = self.archive.copy.size
         status = yield from self._ask("follow", 0)
-        parts = map(bytes, cut_parts(self.archive.read(), _PART))
+        parts = map(bytes, split_into_parts(self.archive.read(), _PART_BYTES))
         for number, part in enumerate(chain(parts, [b""])):  # an empty one ends the copy
             while status["state"] == "running" and int(status["next"]) <= number:
-                report(min(number * _PART, size - 1), size)
+                report(min(number * _PART_BYTES, size - 1), size)
                 status = yield from self._ask("feed", number, len(part), data=part)
             # If this computer decrypts the file, damage can make tar fail, and shows only at the end of the file.
-            may_show_damage = not self.archive.key and status["exit-tar"] == "2" and not is_full(status)
+            may_show_damage = not self.archive.key and status["exit-tar"] == "2" and not is_disk_full(status)
             if status["state"] != "running" and not may_show_damage:
                 return
 
-    def _follow(self, report: Callable[[int, int], None]) -> Script[Status]:
+    def _poll_until_done(self, report: Callable[[int, int], None]) -> Script[Status]:
         size = self.archive.copy.size
         began = renewed = time.monotonic()
         last_break = ""
@@ -247,9 +247,9 @@ class _Job:
             last_break = status["break"]
             if has_broken:
                 self.archive.note(Activity(f"{self.target.node} resumes the download {last_break}"))
-            if self.way == "url" and (has_broken or time.monotonic() - renewed > _RENEWAL):
-                yield from self._insist(
-                    Do(title="renew the volume backup's URL", run=self._call("renew"), env=self._sign_source())
+            if self.way == "url" and (has_broken or time.monotonic() - renewed > _URL_RENEWAL_SECONDS):
+                yield from self._run_with_reconnect(
+                    Do(title="renew the volume backup's URL", run=self._build_command("renew"), env=self._presign_source_url())
                 )
                 renewed = time.monotonic()
 
@@ -261,30 +261,39 @@ class _Job:
         room = (wal.replay.working_size // 1024, wal.replay.size // 1024)
         yield from self._run_wal_step(wal, "begin-wal", *room)
         with self.archive.show(self.target.node) as report:
-            for data, done in wal.write_inputs(self.way):
+            for data, done in wal.build_step_inputs(self.way):
                 yield from self._run_wal_step(wal, "add-wal", data=data)
                 report(done, wal.replay.size)
         yield from self._run_wal_step(wal, "end-wal", *room, wal.target)
 
     def _run_wal_step(self, wal: OpenedWal, verb: str, *words: object, data: bytes = b"") -> Script[None]:
-        step = Feed(title="fetch the WAL", run=self._call(verb, *words), data=data, check=False, timeout=_DELETION)
-        answer = yield from self._insist(step)
+        step = Feed(
+            title="fetch the WAL", run=self._build_command(verb, *words), data=data, check=False, timeout=_DELETION_TIMEOUT
+        )
+        answer = yield from self._run_with_reconnect(step)
         wal.require_undamaged(answer.out)
         if not answer.ok:
             raise self._explain_failure(Status(log=answer.err))
 
-    def _swap(self) -> Script[Swapped]:
-        step = Do(title=f"put {self.title} in place", run=self._call("swap"), timeout=_DELETION, hint="sloth volumes list")
-        done = yield from self._insist(step)
+    def _swap_into_place(self) -> Script[SwapResult]:
+        step = Do(
+            title=f"put {self.title} in place",
+            run=self._build_command("swap"),
+            timeout=_DELETION_TIMEOUT,
+            hint="sloth volumes list",
+        )
+        done = yield from self._run_with_reconnect(step)
         aside = re.search(r"(?m)^aside (.*)", done.out)
-        return Swapped(aside[1] if aside else "", tuple(sorted(re.findall(r"(?m)^older (.*)", done.out))))
+        return SwapResult(aside[1] if aside else "", tuple(sorted(re.findall(r"(?m)^older (.*)", done.out))))
 
     def _ask(self, verb: str, *words: object, data: bytes = b"") -> Script[Status]:
-        answer = yield from self._insist(Feed(title=f"fetch {self.title}", run=self._call(verb, *words), data=data, check=False))
-        return read_status(answer)
+        answer = yield from self._run_with_reconnect(
+            Feed(title=f"fetch {self.title}", run=self._build_command(verb, *words), data=data, check=False)
+        )
+        return parse_job_status(answer)
 
-    def _insist(self, step: Step) -> Script[Result]:
-        return insist(step, self.target.node, self.archive.note)
+    def _run_with_reconnect(self, step: Step) -> Script[Result]:
+        return run_with_reconnect(step, self.target.node, self.archive.note)
 
     def _raise_if_damaged(self, status: Status) -> None:
         """Raise Damage if all bytes have arrived, and they are wrong."""
@@ -297,11 +306,11 @@ class _Job:
         if first:
             code, words = _BAD_INPUT[first]
             if status[f"exit-{first}"] == code and re.search(words, status.log):
-                raise Damage(f"cannot read {self.title}: it is not a complete archive", status.log)
+                raise DamagedFileError(f"cannot read {self.title}: it is not a complete archive", status.log)
 
     def _explain_failure(self, status: Status) -> SlothError:
         node, member = self.target.node, self.target.member
-        if is_full(status):
+        if is_disk_full(status):
             summary = f"{node}: the disk has no room for {self.title}; nothing was changed"
             return StepError("node/disk-full", summary, detail=status.log, where=node, hint=f"sloth ssh {node} -- df -h")
         if member and status["exit-read"] == status["exit-expand"] == "0" and "Not found in archive" in status.log:
@@ -311,36 +320,36 @@ class _Job:
         summary = f"{node} could not read {self.title}: nothing was changed"
         return StepError("volumes/not-read", summary, detail=status.log or "its transfer was ended", where=node, hint=_AGAIN)
 
-    def _sign_source(self) -> dict[str, Secret]:
+    def _presign_source_url(self) -> dict[str, Secret]:
         url = self.archive.presign()
         return {"SOURCE": Secret(f'url = "{url.reveal()}"', known=False)} if url else {}
 
-    def _call(self, verb: str, *words: object) -> str:
-        return call_job(self.name, verb, *words)
+    def _build_command(self, verb: str, *words: object) -> str:
+        return build_job_command(self.name, verb, *words)
 
 
-def install_program() -> Put:
+def install_unpack_program() -> Put:
     parts = [
-        fill("use_proxy.sh"),
+        render_template("use_proxy.sh"),
         mount_functions(),
-        *map(fill, ("unpack_difference.sh", "wal/unpack_log.sh", "unpack_volume.sh")),
+        *map(render_template, ("unpack_difference.sh", "wal/unpack_log.sh", "unpack_volume.sh")),
     ]
     return Put(path=PROGRAM, content="\n".join(parts), mode=0o600)
 
 
-def call_job(job: str, verb: str, *words: object) -> str:
+def build_job_command(job: str, verb: str, *words: object) -> str:
     """Return the shell command that runs a subcommand of unpack_volume.sh."""
     return join(["sh", PROGRAM, verb, f"{JOBS}/{job}", *map(str, words)])
 
 
-def read_status(answer: Result) -> Status:
+def parse_job_status(answer: Result) -> Status:
     if not answer.ok:
         return Status(log=answer.err)
     lines, _, log = answer.out.partition("\n\n")
     return Status(dict(re.findall(r"(?m)^(\S+) (.*)", lines)), log)
 
 
-def insist(step: Step, node: str, note: Callable[[str], None]) -> Script[Result]:
+def run_with_reconnect(step: Step, node: str, note: Callable[[str], None]) -> Script[Result]:
     """Run a step. If the node becomes unreachable, wait for the node and run the step again."""
     reconnect = Reconnect(lambda: note(Activity(f"{node} is unreachable; sloth waits for it, and the transfer is kept")))
     while True:
@@ -350,5 +359,5 @@ def insist(step: Step, node: str, note: Callable[[str], None]) -> Script[Result]
             reconnect.wait_or_raise(error)
 
 
-def is_full(status: Status) -> bool:
+def is_disk_full(status: Status) -> bool:
     return bool(re.search(r"No space left on device|Disk quota exceeded|Wrote only \d+ of", status.log))

@@ -14,9 +14,9 @@ from importlib.resources import files
 from shlex import join, quote
 from typing import TYPE_CHECKING
 
-from sloth.backup.certificate import fingerprint
-from sloth.backup.record import explain_missing_key, keyring
-from sloth.backup.scripts import RUN, fill
+from sloth.backup.certificate import compute_fingerprint
+from sloth.backup.record import build_missing_key_error, get_keyring
+from sloth.backup.scripts import RUN, render_template
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do
@@ -25,12 +25,12 @@ from sloth.model.volume_view import Disk
 
 if TYPE_CHECKING:
     from sloth.backup.age_header import OneTimeKey
-    from sloth.backup.stored_file import Damage
+    from sloth.backup.stored_file import DamagedFileError
     from sloth.backup.wal.restore import OpenedWal
     from sloth.errors import KubernetesError
 
-MAX_GIB = int(re.findall(r"max_gib=(\d+)", fill("pack_volume.sh"))[0])  # of one copy
-_SECONDS = 3600.0
+MAX_GIB = int(re.findall(r"max_gib=(\d+)", render_template("pack_volume.sh"))[0])  # of one copy
+_MEASURE_TIMEOUT = 3600.0
 _MARKS = f"{RUN}/kept"
 
 
@@ -45,12 +45,12 @@ class KeptVolume:
     def require_key(self) -> Secret:
         """Return the private key. Raises StateError if only the key's fingerprint is known."""
         if isinstance(self.key, str):
-            raise explain_missing_key(f"open the copy of {self.copy.title}")
+            raise build_missing_key_error(f"open the copy of {self.copy.title}")
         return self.key
 
 
 @dataclass(frozen=True, kw_only=True)
-class DecryptedCopy:
+class OpenedVolumeBackup:
     """A stored volume backup, and the methods by which a node can fetch it. Only its header has been read."""
 
     copy: VolumeCopy
@@ -60,19 +60,19 @@ class DecryptedCopy:
     read: Callable[[], Iterator[bytes]]  # what this machine passes on; raises Damage, StateError
     show: Callable[[str], AbstractContextManager[Callable[[int, int], None]]]  # the progress on a node
     note: Callable[[str], None]
-    note_damage: Callable[[Damage], KubernetesError]
-    base: DecryptedCopy | None = None  # of a difference
+    note_damage: Callable[[DamagedFileError], KubernetesError]
+    base: OpenedVolumeBackup | None = None  # of a difference
     log: OpenedWal | None = None  # of a database
 
 
-def ask_for_folders(paths: Iterable[str], roots: Iterable[str] = ()) -> Ask:
-    """Return a step that prints the state of `paths` and the directories in `roots`. `read_disk` parses the output."""
-    run = join(["sh", "-c", _script("list_folders.sh"), "sh", *paths, "--", *roots])
+def list_directories_step(paths: Iterable[str], roots: Iterable[str] = ()) -> Ask:
+    """Return a step that prints the state of `paths` and the directories in `roots`. `parse_directory_listing` parses the output."""
+    run = join(["sh", "-c", _read_script("list_folders.sh"), "sh", *paths, "--", *roots])
     return Ask(title="check the directories of volumes", run=run, check=False, timeout=30.0)
 
 
-def read_disk(answer: str) -> Disk | None:
-    """Parse the answer to `ask_for_folders`; None if it is incomplete."""
+def parse_directory_listing(answer: str) -> Disk | None:
+    """Parse the answer to `list_directories_step`; None if it is incomplete."""
     *lines, last = answer.rstrip().split("\n")
     if last != "end":
         return None
@@ -85,23 +85,23 @@ def read_disk(answer: str) -> Disk | None:
     )
 
 
-def ask_for_size(path: str) -> Ask:
+def measure_size_step(path: str) -> Ask:
     """Return a step that prints the size of a directory in KiB, or nothing if the directory does not exist."""
-    return Ask(title=f"measure {path}", run=f"du -sxk {quote(f'{path}/.')} 2>/dev/null | cut -f1", timeout=_SECONDS)
+    return Ask(title=f"measure {path}", run=f"du -sxk {quote(f'{path}/.')} 2>/dev/null | cut -f1", timeout=_MEASURE_TIMEOUT)
 
 
-def ask_for_set_aside(path: str) -> Ask:
-    """Return a step that measures the old data that restores moved aside from `path`. `read_set_aside` parses the output."""
+def measure_set_aside_step(path: str) -> Ask:
+    """Return a step that measures the old data that restores moved aside from `path`. `parse_set_aside_sizes` parses the output."""
     run = f"du -sxk {quote(path.rstrip('/'))}.before-*/. 2>/dev/null || true"
-    return Ask(title=f"measure the earlier data of {path}", run=run, timeout=_SECONDS)
+    return Ask(title=f"measure the earlier data of {path}", run=run, timeout=_MEASURE_TIMEOUT)
 
 
-def read_set_aside(answer: str) -> dict[str, int]:
+def parse_set_aside_sizes(answer: str) -> dict[str, int]:
     """Return the bytes of each folder, by its path."""
     return {path: int(kib) * 1024 for kib, path in re.findall(rf"(?m)^(\d+)\t(.*{SET_ASIDE})/\.$", answer)}
 
 
-def ask_for_room(path: str) -> Ask:
+def measure_free_space_step(path: str) -> Ask:
     """Return a step that prints the total and free KiB of the disk for `path`, and the word `folder` if `path` exists."""
     nearest = f'at={quote(path)}; while [ ! -e "$at" ]; do at=$(dirname "$at"); done'
     # A restore goes on with what an interrupted one has unpacked, or deletes it.
@@ -112,16 +112,16 @@ def ask_for_room(path: str) -> Ask:
     return Ask(title="measure the free space", run=run, check=False, timeout=30.0)
 
 
-def ask_for_users(path: str, pods: Sequence[str] = ()) -> Ask:
+def list_volume_users_step(path: str, pods: Sequence[str] = ()) -> Ask:
     """Return a step that prints a process ID for each container that mounts `path`, and those of the pods with UIDs in `pods`."""
-    run = join(["sh", "-c", _script("volume_users.sh"), "sh", path])
+    run = join(["sh", "-c", _read_script("volume_users.sh"), "sh", path])
     if pods:  # systemd writes the dashes of a cgroup's name as underscores
         cgroups = "|".join(f"pod{uid.replace('-', '[-_]')}" for uid in pods)
         run += f" && {{ grep -lsE {quote(cgroups)} /proc/[0-9]*/cgroup || true; }} | cut -d/ -f3"
     return Ask(title=f"find containers that use {path}", run=run)
 
 
-def mark_step(copy: VolumeCopy) -> Do:
+def mark_restored_step(copy: VolumeCopy) -> Do:
     """Return a step that marks a node as holding the data of `copy`.
 
     The marker is deleted with the machine, or with sloth's files on a host.
@@ -131,17 +131,17 @@ def mark_step(copy: VolumeCopy) -> Do:
     )
 
 
-def ask_for_mark(copy: VolumeCopy) -> Ask:
-    """Return a step that prints something only if the node has both the marker of `mark_step` and the volume's directory."""
+def check_restored_mark_step(copy: VolumeCopy) -> Ask:
+    """Return a step that prints something only if the node has both the marker of `mark_restored_step` and the volume's directory."""
     run = f"test -d {quote(copy.path)} && cat {_MARKS}/{quote(copy.file)} 2>/dev/null"
     return Ask(title=f"find {copy.title}", run=run, check=False)
 
 
-def kept_volumes(record: Record) -> list[KeptVolume]:
+def list_kept_volumes(record: Record) -> list[KeptVolume]:
     listed = record.backup.get("volumes")
     if not listed:
         return []
-    private = {fingerprint(keys.certificate): keys.key for keys in keyring(record) if keys.key}
+    private = {compute_fingerprint(keys.certificate): keys.key for keys in get_keyring(record) if keys.key}
     return [
         KeptVolume(copy=VolumeCopy(**each["copy"]), key=private.get(each["key"], each["key"]), place=each["place"])
         for each in listed
@@ -150,33 +150,33 @@ def kept_volumes(record: Record) -> list[KeptVolume]:
 
 def with_key_fingerprints(record: Record) -> Record:
     """Replace the backup keys of kept volumes with their fingerprints. A key that decrypts only kept volumes stays."""
-    kept = kept_volumes(record)
+    kept = list_kept_volumes(record)
     if not kept:
         return record
-    names: dict[object, str] = {keys.key: fingerprint(keys.certificate) for keys in keyring(record)}
-    return _with_all(record, (replace(each, key=names.get(each.key, each.key)) for each in kept))
+    names: dict[object, str] = {keys.key: compute_fingerprint(keys.certificate) for keys in get_keyring(record)}
+    return _replace_kept_volumes(record, (replace(each, key=names.get(each.key, each.key)) for each in kept))
 
 
 def with_kept_volume(record: Record, kept: KeptVolume) -> Record:
     """Return the state with `kept` replacing any earlier entry for the same volume."""
-    return _with_all(record, [*kept_volumes(without_kept_volume(record, kept.copy.volume)), kept])
+    return _replace_kept_volumes(record, [*list_kept_volumes(without_kept_volume(record, kept.copy.volume)), kept])
 
 
 def without_kept_volume(record: Record, volume: str) -> Record:
-    return _with_all(record, (each for each in kept_volumes(record) if each.copy.volume != volume))
+    return _replace_kept_volumes(record, (each for each in list_kept_volumes(record) if each.copy.volume != volume))
 
 
-def _with_all(record: Record, kept: Iterable[KeptVolume]) -> Record:
-    listed = [{"copy": _dump_copy(each.copy), "key": each.key, "place": each.place} for each in kept]
+def _replace_kept_volumes(record: Record, kept: Iterable[KeptVolume]) -> Record:
+    listed = [{"copy": _serialize_volume_backup(each.copy), "key": each.key, "place": each.place} for each in kept]
     others = {name: value for name, value in record.backup.items() if name != "volumes"}
     return replace(record, backup={**others, "volumes": listed} if listed else others)
 
 
-def _dump_copy(copy: VolumeCopy) -> dict[str, object]:
+def _serialize_volume_backup(copy: VolumeCopy) -> dict[str, object]:
     """Convert a volume backup to a dictionary for the state, without the fields that only regular backups need."""
     omitted = ("empty", "unpacked", "mounted", "base", "is_base", "log", "log_after", "log_since", "paused")
     return {name: value for name, value in asdict(copy).items() if name not in omitted}
 
 
-def _script(name: str) -> str:
+def _read_script(name: str) -> str:
     return files(__package__).joinpath(name).read_text(encoding="utf-8")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace
 
-from sloth.backup.record import unfinished_restore
+from sloth.backup.record import get_unfinished_restore
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 
@@ -13,7 +13,7 @@ _KEY = "way_back"
 
 
 @dataclass(frozen=True, kw_only=True)
-class WayBack:
+class RollbackPoint:
     """Describes the cluster before a restore."""
 
     generation: str  # the folder in which each node keeps its old state
@@ -27,14 +27,14 @@ class WayBack:
     was_ahead: bool = False  # clients may have seen revisions that the old data does not reach
 
 
-def way_back(record: Record) -> WayBack | None:
+def get_rollback_point(record: Record) -> RollbackPoint | None:
     """Return the rollback information of the unfinished restore, or None if there is none."""
     values = record.backup.get(_KEY)
     # An older sloth that finishes the restore leaves the values behind.
-    return WayBack(**values) if values and unfinished_restore(record) else None
+    return RollbackPoint(**values) if values and get_unfinished_restore(record) else None
 
 
-def with_way_back(record: Record, back: WayBack | None) -> Record:
+def with_rollback_point(record: Record, back: RollbackPoint | None) -> Record:
     """Set or clear the rollback information."""
     backup = {key: value for key, value in record.backup.items() if key != _KEY}
     if back:

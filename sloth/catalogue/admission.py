@@ -9,11 +9,11 @@ from sloth.kube import ApiError, Client
 from sloth.kube.applying.plan import Change
 from sloth.kube.pod_security import ENFORCE
 
-STAND_IN = "kube-public"  # has the cluster's default level of Pod Security, like a new namespace
+FALLBACK_NAMESPACE = "kube-public"  # has the cluster's default level of Pod Security, like a new namespace
 _WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "CronJob", "Job")
 
 
-def try_new_pods(changes: Sequence[Change], client: Client) -> None:
+def dry_run_new_workloads(changes: Sequence[Change], client: Client) -> None:
     """Dry-run the workloads of new namespaces in an existing namespace. The client reports the resulting warnings."""
     new = [(change.entry, change.object) for change in changes if change.action == "create" and change.object]
     spaces = {entry.name: item["metadata"].get("labels") or {} for entry, item in new if entry.kind == "Namespace"}
@@ -21,4 +21,4 @@ def try_new_pods(changes: Sequence[Change], client: Client) -> None:
         if entry.kind in _WORKLOADS and entry.namespace in spaces and ENFORCE not in spaces[entry.namespace]:
             trial = {**item, "metadata": {"name": entry.name}}
             with suppress(ApiError):  # a refusal there says nothing about its own namespace
-                client.create(trial, STAND_IN, dry_run=True)
+                client.create(trial, FALLBACK_NAMESPACE, dry_run=True)

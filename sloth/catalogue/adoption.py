@@ -13,25 +13,32 @@ from typing import Any
 
 from sloth.catalogue.apply_set import is_helm_manager, list_helm_managers
 from sloth.catalogue.chart_renderer import ChartRenderer
-from sloth.catalogue.generated import SecretKey, list_values
-from sloth.catalogue.hook_changes import with_changes_of
-from sloth.catalogue.hooks import events_of
-from sloth.catalogue.ignored_fields import keep_ignored
+from sloth.catalogue.generated import SecretKey, list_secret_values
+from sloth.catalogue.hook_changes import merge_hook_changes
+from sloth.catalogue.hooks import list_hook_events
+from sloth.catalogue.ignored_fields import preserve_ignored_fields
 from sloth.catalogue.last_applied import has_outdated_text
 from sloth.catalogue.placeholders import without_placeholders
-from sloth.catalogue.placement import identify, look_up
+from sloth.catalogue.placement import fetch_live_objects, get_object_identity
 from sloth.catalogue.releases import DEPLOYED, Release
 from sloth.catalogue.render import LABEL
-from sloth.catalogue.renderings import blank_fields, could_render, find_differences, get_field, make_outline, path_text
+from sloth.catalogue.renderings import (
+    blank_fields,
+    build_unordered_outline,
+    find_differences,
+    format_field_path,
+    get_field,
+    matches_renderings,
+)
 from sloth.catalogue.source import Object, Sample
 from sloth.errors import KubernetesError, ManyErrors, SlothError, flat
-from sloth.kube.applying.inventory import asks_to_be_kept
+from sloth.kube.applying.inventory import has_keep_annotation
 from sloth.kube.applying.plan import Change
-from sloth.kube.losses.loss import name_all
-from sloth.kube.secret_data import as_stored
+from sloth.kube.losses.loss import format_named_list
+from sloth.kube.secret_data import fold_string_data
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 
-_PASSIVE = ("Secret", "ConfigMap", "PersistentVolumeClaim")  # people create these for a chart before they install it
+_USER_CREATED_KINDS = ("Secret", "ConfigMap", "PersistentVolumeClaim")  # people create these for a chart before they install it
 _AFTER_APPLY = {"post-install", "post-upgrade"}
 _BCRYPT = re.compile(r"\$ .*\b2a\b")  # Helm's `bcrypt` and `htpasswd` write `$2a$`; an outline has the sorted words
 
@@ -48,7 +55,7 @@ class Adoption:
 
     def list_keys(self) -> set[SecretKey]:
         """Return the Secret keys that the release's chart rendered, or an empty set if they are unknown."""
-        return set(list_values(self.objects)) if self.revision else set()
+        return set(list_secret_values(self.objects)) if self.revision else set()
 
 
 def is_helm_installation(renderer: ChartRenderer, installed: Sequence[Release]) -> bool:
@@ -57,17 +64,19 @@ def is_helm_installation(renderer: ChartRenderer, installed: Sequence[Release]) 
         return False
     if any(release.foreign for release in installed):
         return True
-    return any(map(_shows_installation, _read_live(renderer, _members(renderer.render_once(1).objects))))
+    return any(
+        map(_is_sign_of_installation, _read_live_objects(renderer, _list_non_hook_objects(renderer.render_cached(1).objects)))
+    )
 
 
-def _shows_installation(live: Object) -> bool:
+def _is_sign_of_installation(live: Object) -> bool:
     """Return whether a live object proves that the release is installed.
 
     Objects that `helm uninstall` keeps, or that were only handed over, do not count, because install hooks must then run.
     """
-    if LABEL in (live["metadata"].get("labels") or {}) or asks_to_be_kept(live) or live["kind"] in KINDS_WITH_CONTENT:
+    if LABEL in (live["metadata"].get("labels") or {}) or has_keep_annotation(live) or live["kind"] in KINDS_WITH_CONTENT:
         return False
-    return live["kind"] not in _PASSIVE or any(map(is_helm_manager, live["metadata"].get("managedFields") or ()))
+    return live["kind"] not in _USER_CREATED_KINDS or any(map(is_helm_manager, live["metadata"].get("managedFields") or ()))
 
 
 def plan_adoption(renderer: ChartRenderer, installed: Sequence[Release], sample: Sample) -> Adoption:
@@ -76,31 +85,33 @@ def plan_adoption(renderer: ChartRenderer, installed: Sequence[Release], sample:
     Raises KubernetesError if the release is of another chart.
     """
     by_helm = [release for release in installed if release.foreign]
-    adoption = _from_revision(renderer, by_helm[-1], sample) if by_helm else _from_objects(renderer, sample)
-    has_post_hooks = any(_AFTER_APPLY.intersection(events_of(item)) for item in sample.first.objects)
+    adoption = _adopt_from_revision(renderer, by_helm[-1], sample) if by_helm else _adopt_from_live_objects(renderer, sample)
+    has_post_hooks = any(_AFTER_APPLY.intersection(list_hook_events(item)) for item in sample.first.objects)
     return _with_changes_of_hooks(renderer, adoption) if has_post_hooks and not adoption.differences else adoption
 
 
-def _from_revision(renderer: ChartRenderer, release: Release, sample: Sample) -> Adoption:
+def _adopt_from_revision(renderer: ChartRenderer, release: Release, sample: Sample) -> Adoption:
     wanted = dict(sample.first.details)
-    _refuse_other_chart(release, wanted)
-    _refuse_other_namespace(release)
-    stored = _members(renderer.place(renderer.chart.read_manifest(str(release.stored.get("manifest", "")))))
-    adoption = Adoption(revision=release.revision, objects=stored, differences=list(_compare_inputs(release, wanted)))
+    _require_same_chart(release, wanted)
+    _require_same_namespace(release)
+    stored = _list_non_hook_objects(renderer.place(renderer.chart.read_manifest(str(release.stored.get("manifest", "")))))
+    adoption = Adoption(revision=release.revision, objects=stored, differences=list(_list_input_differences(release, wanted)))
     if adoption.differences:
         return adoption
-    is_edited = not renderer.chart.has_templates_of(release.stored)  # in a random field, `could_render` cannot see that
-    for first, second in _list_candidates(renderer, release.revision, sample):
-        if not could_render(first, second, stored) or (is_edited and has_outdated_text(first, second, stored, wanted["config"])):
+    is_edited = not renderer.chart.has_templates_of(release.stored)  # in a random field, `matches_renderings` cannot see that
+    for first, second in _list_candidate_renderings(renderer, release.revision, sample):
+        if not matches_renderings(first, second, stored) or (
+            is_edited and has_outdated_text(first, second, stored, wanted["config"])
+        ):
             continue
-        running = _read_running(renderer, first, stored)
+        running = _read_running_objects(renderer, first, stored)
         if running is None:
             return replace(adoption, differences=["an object with generated values was deleted"])
         return replace(adoption, objects=running)
     return replace(adoption, differences=["the chart renders other objects than the release has"])
 
 
-def _refuse_other_chart(release: Release, wanted: Object) -> None:
+def _require_same_chart(release: Release, wanted: Object) -> None:
     theirs, ours = (get_field(document, ("chart", "metadata", "name")) for document in (release.stored, wanted))
     if theirs != ours:
         raise KubernetesError(
@@ -111,7 +122,7 @@ def _refuse_other_chart(release: Release, wanted: Object) -> None:
         )
 
 
-def _refuse_other_namespace(release: Release) -> None:
+def _require_same_namespace(release: Release) -> None:
     """Raise KubernetesError if the release runs in another namespace than its revisions.
 
     Flux stores revisions beside its HelmRelease, whatever `targetNamespace` says (fluxcd/helm-controller, issue 185).
@@ -126,17 +137,17 @@ def _refuse_other_namespace(release: Release) -> None:
         )
 
 
-def _compare_inputs(release: Release, wanted: Object) -> Iterator[str]:
+def _list_input_differences(release: Release, wanted: Object) -> Iterator[str]:
     if release.status != DEPLOYED:
         yield f"its revision {release.revision} has the status {release.status}"
     version = get_field(wanted, ("chart", "metadata", "version"))
     if release.chart_version != version:
         yield f"its version is {release.chart_version} and the spec's is {version}"
-    defaults = dict(_flatten(get_field(wanted, ("chart", "values")) or {}))
-    before, after = (defaults | dict(_flatten(document.get("config") or {})) for document in (release.stored, wanted))
+    defaults = dict(_flatten_values(get_field(wanted, ("chart", "values")) or {}))
+    before, after = (defaults | dict(_flatten_values(document.get("config") or {})) for document in (release.stored, wanted))
     paths = sorted(path for path in {*before, *after} if not _is_same_value(before.get(path), after.get(path)))
     if paths:
-        yield f"the spec differs in {name_all('value', paths)}"
+        yield f"the spec differs in {format_named_list('value', paths)}"
 
 
 def _is_same_value(before: Any, after: Any) -> bool:
@@ -144,76 +155,89 @@ def _is_same_value(before: Any, after: Any) -> bool:
     return bool(before == after) or (isinstance(before, int) and str(before) == after)
 
 
-def _flatten(values: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+def _flatten_values(values: Any, path: str = "") -> Iterator[tuple[str, Any]]:
     if not isinstance(values, dict):
         yield path.removeprefix("."), values
         return
     for key, inner in values.items():
-        yield from _flatten(inner, f"{path}.{key}")
+        yield from _flatten_values(inner, f"{path}.{key}")
 
 
-def _list_candidates(renderer: ChartRenderer, revision: int, sample: Sample) -> Iterator[tuple[list[Object], list[Object]]]:
+def _list_candidate_renderings(
+    renderer: ChartRenderer, revision: int, sample: Sample
+) -> Iterator[tuple[list[Object], list[Object]]]:
     """Yield pairs of renderings that Helm may have produced: as an upgrade, before any object existed, and as `revision`."""
-    yield _members(sample.first.objects), _members(sample.second.objects)
+    yield _list_non_hook_objects(sample.first.objects), _list_non_hook_objects(sample.second.objects)
     if renderer.templates:
-        definitions = set(map(identify, renderer.definitions)) - set(map(identify, sample.first.objects))
-        first, second = ([item for item in objects if identify(item) not in definitions] for objects in renderer.templates)
-        yield _members(first), _members(second)
+        definitions = set(map(get_object_identity, renderer.definitions)) - set(map(get_object_identity, sample.first.objects))
+        first, second = (
+            [item for item in objects if get_object_identity(item) not in definitions] for objects in renderer.templates
+        )
+        yield _list_non_hook_objects(first), _list_non_hook_objects(second)
     try:
-        yield _members(renderer.render_once(revision).objects), _members(renderer.render(revision, again=True).objects)
+        yield (
+            _list_non_hook_objects(renderer.render_cached(revision).objects),
+            _list_non_hook_objects(renderer.render(revision, again=True).objects),
+        )
     except KubernetesError as error:
         if error.code != "kube/render":  # some charts refuse to be installed over themselves
             raise
 
 
-def _from_objects(renderer: ChartRenderer, sample: Sample) -> Adoption:
+def _adopt_from_live_objects(renderer: ChartRenderer, sample: Sample) -> Adoption:
     """Plan an adoption without Helm's Secrets.
 
     A rendering counts as running if applying it would change only fields that differ between renderings.
     """
-    upgrade, install = _members(sample.first.objects), _members(renderer.render_once(1).objects)
-    pairs = [(upgrade, _members(sample.second.objects)), (upgrade, install)]
+    upgrade, install = _list_non_hook_objects(sample.first.objects), _list_non_hook_objects(renderer.render_cached(1).objects)
+    pairs = [(upgrade, _list_non_hook_objects(sample.second.objects)), (upgrade, install)]
     if renderer.templates:
-        pairs.append((_members(renderer.templates[0]), _members(renderer.templates[1])))
+        pairs.append((_list_non_hook_objects(renderer.templates[0]), _list_non_hook_objects(renderer.templates[1])))
     for rendered in (upgrade, install):
-        running = _read_running(renderer, rendered, [_blank_varying(item, pairs) for item in rendered])
-        if running is None or _lacks_keys(running, rendered):
+        running = _read_running_objects(renderer, rendered, [_blank_varying_fields(item, pairs) for item in rendered])
+        if running is None or _lacks_generated_keys(running, rendered):
             continue
         is_outdated = has_outdated_text(*pairs[0], running, sample.first.details.get("config"))
-        if not is_outdated and _find_changes(renderer, running) == []:
-            return Adoption(revision=0, objects=running, hashes=_find_hashes(*pairs[0]))
-    return Adoption(revision=0, objects=_read_live(renderer, upgrade), differences=["its objects differ from the spec's"])
+        if not is_outdated and _dry_run_apply(renderer, running) == []:
+            return Adoption(revision=0, objects=running, hashes=_find_salted_hash_fields(*pairs[0]))
+    return Adoption(revision=0, objects=_read_live_objects(renderer, upgrade), differences=["its objects differ from the spec's"])
 
 
-def _find_hashes(first: Sequence[Object], second: Sequence[Object]) -> list[str]:
+def _find_salted_hash_fields(first: Sequence[Object], second: Sequence[Object]) -> list[str]:
     """Return the names of the fields that have a salted hash."""
-    outline = make_outline(first)
-    paths = [path for path in find_differences(outline, make_outline(second)) if _BCRYPT.search(str(get_field(outline, path)))]
-    return [" ".join([*path[1:2], path_text(path[3:])]).strip() or path_text(path) for path in paths]
+    outline = build_unordered_outline(first)
+    paths = [
+        path
+        for path in find_differences(outline, build_unordered_outline(second))
+        if _BCRYPT.search(str(get_field(outline, path)))
+    ]
+    return [" ".join([*path[1:2], format_field_path(path[3:])]).strip() or format_field_path(path) for path in paths]
 
 
-def _blank_varying(item: Object, pairs: Sequence[tuple[Sequence[Object], Sequence[Object]]]) -> Object:
+def _blank_varying_fields(item: Object, pairs: Sequence[tuple[Sequence[Object], Sequence[Object]]]) -> Object:
     for pair in pairs:
-        one, other = (next((twin for twin in objects if identify(twin) == identify(item)), None) for objects in pair)
+        one, other = (
+            next((twin for twin in objects if get_object_identity(twin) == get_object_identity(item)), None) for objects in pair
+        )
         if one and other:
             item = blank_fields(item, filter(None, find_differences(one, other)))
     return item
 
 
-def _lacks_keys(running: Sequence[Object], rendered: Sequence[Object]) -> bool:
+def _lacks_generated_keys(running: Sequence[Object], rendered: Sequence[Object]) -> bool:
     """Return whether the chart generates a key that the cluster does not have."""
     return any(set(new.get("data") or ()) - set(old.get("data") or ()) for old, new in zip(running, rendered, strict=True))
 
 
-def _read_running(renderer: ChartRenderer, rendered: Sequence[Object], stored: Sequence[Object]) -> list[Object] | None:
+def _read_running_objects(renderer: ChartRenderer, rendered: Sequence[Object], stored: Sequence[Object]) -> list[Object] | None:
     """Return the `stored` objects, with live values wherever they differ from `rendered`. Return None if such a value is gone."""
-    fresh = {identify(item): item for item in rendered}
-    live = {identify(item): item for item in _read_live(renderer, stored)}
+    fresh = {get_object_identity(item): item for item in rendered}
+    live = {get_object_identity(item): item for item in _read_live_objects(renderer, stored)}
     found = []
     for item in stored:
-        identity = identify(item)
+        identity = get_object_identity(item)
         if identity in live:
-            found.append(_confirm(item, fresh.get(identity), live[identity]))
+            found.append(_merge_live_values(item, fresh.get(identity), live[identity]))
         elif item == fresh.get(identity):
             found.append(item)
         elif identity in fresh or item["kind"] != "Job":  # a Job with a random name has run and expired
@@ -221,16 +245,16 @@ def _read_running(renderer: ChartRenderer, rendered: Sequence[Object], stored: S
     return found
 
 
-def _confirm(stored: Any, rendered: Any, live: Any) -> Any:
+def _merge_live_values(stored: Any, rendered: Any, live: Any) -> Any:
     if stored == rendered:
         return rendered
     if isinstance(stored, dict) and isinstance(live, dict):
         rendered = rendered if isinstance(rendered, dict) else {}
-        fields = {key: _confirm(stored.get(key), rendered.get(key), live.get(key)) for key in {**stored, **rendered}}
+        fields = {key: _merge_live_values(stored.get(key), rendered.get(key), live.get(key)) for key in {**stored, **rendered}}
         return {key: value for key, value in fields.items() if value is not None}
     sides = (stored, rendered, live)
     if all(isinstance(side, list) for side in sides) and _list_names(stored) == _list_names(rendered) == _list_names(live):
-        return [_confirm(*items) for items in zip(*sides, strict=True)]
+        return [_merge_live_values(*items) for items in zip(*sides, strict=True)]
     return live
 
 
@@ -245,19 +269,19 @@ def _with_changes_of_hooks(renderer: ChartRenderer, adoption: Adoption) -> Adopt
     """
     accepted = {}
     notes = []
-    for change in _find_changes(renderer, adoption.objects) or ():
+    for change in _dry_run_apply(renderer, adoption.objects) or ():
         if change.live and change.object and change.result:
-            accepted[identify(change.live)] = with_changes_of(change.live, change.object, change.result)
-            fields = name_all("field", [field.path for field in change.fields])
+            accepted[get_object_identity(change.live)] = merge_hook_changes(change.live, change.object, change.result)
+            fields = format_named_list("field", [field.path for field in change.fields])
             notes.append(f"{change.entry.kind} {change.entry.name} keeps {fields}, which a post hook may have changed")
-    return replace(adoption, objects=[accepted.get(identify(item), item) for item in adoption.objects], notes=notes)
+    return replace(adoption, objects=[accepted.get(get_object_identity(item), item) for item in adoption.objects], notes=notes)
 
 
-def _find_changes(renderer: ChartRenderer, objects: Sequence[Object]) -> list[Change] | None:
+def _dry_run_apply(renderer: ChartRenderer, objects: Sequence[Object]) -> list[Change] | None:
     """Return the changes that applying `objects` would make, or None if the server rejects them. The plan explains that later."""
     client = renderer.client
     marked = [renderer.identity.mark(item) for item in without_placeholders(objects, client)]
-    sent = keep_ignored(marked, renderer.spec.ignore, client)
+    sent = preserve_ignored_fields(marked, renderer.spec.ignore, client)
     try:
         plan = client.manifests.plan(*sent, force=True, take_over=list_helm_managers(sent, client))
     except (SlothError, ManyErrors) as error:
@@ -267,9 +291,9 @@ def _find_changes(renderer: ChartRenderer, objects: Sequence[Object]) -> list[Ch
     return [change for change in plan.changes if change.action != "same"]
 
 
-def _members(objects: Sequence[Object]) -> list[Object]:
-    return [as_stored(item) for item in objects if not events_of(item)]
+def _list_non_hook_objects(objects: Sequence[Object]) -> list[Object]:
+    return [fold_string_data(item) for item in objects if not list_hook_events(item)]
 
 
-def _read_live(renderer: ChartRenderer, objects: Sequence[Object]) -> list[Object]:
-    return [live for live in look_up(objects, renderer.client) if live and renderer.identity.owns(live)]
+def _read_live_objects(renderer: ChartRenderer, objects: Sequence[Object]) -> list[Object]:
+    return [live for live in fetch_live_objects(objects, renderer.client) if live and renderer.identity.owns(live)]

@@ -32,7 +32,7 @@ class AdoptionReport:
             notes.append(f"{RELEASE} {self.release.title} is adopted as it is: no pod restarts, and no password changes")
         return notes
 
-    def rate_losses(self, losses: Sequence[AddonLoss], *, has_volumes: bool) -> list[AddonLoss]:
+    def add_required_consent(self, losses: Sequence[AddonLoss], *, has_volumes: bool) -> list[AddonLoss]:
         """Add a confirmation to `losses` if the adoption changes anything: the spec may lack values that Helm was given.
 
         For that reason `--yes` replaces no value of a Secret that a volume may need, or that no revision has a copy of.
@@ -46,7 +46,7 @@ class AdoptionReport:
         if not change:
             return list(losses)
         text = f"{RELEASE} {self.release.title} is adopted and {change}"
-        restarting = _name_objects([change for change in self.changes if _restarts_pods(change)])
+        restarting = _format_object_names([change for change in self.changes if _restarts_pods(change)])
         if restarting:
             text += f"; the pods of {restarting} restart"
         return [self._ask(text), *losses]
@@ -57,7 +57,7 @@ class AdoptionReport:
     def _describe_change(self) -> str:
         if self.adoption.differences:
             return f"upgraded: {'; '.join(self.adoption.differences)}"
-        changed = _name_objects([change for change in self.changes if _changes_content(change)])
+        changed = _format_object_names([change for change in self.changes if _changes_content(change)])
         return f"changed: the spec differs from {changed}" if changed else ""
 
 
@@ -72,5 +72,5 @@ def _restarts_pods(change: Change) -> bool:
     return is_running and any(field.path.startswith("spec.template.") for field in change.fields)
 
 
-def _name_objects(changes: Sequence[Change]) -> str:
+def _format_object_names(changes: Sequence[Change]) -> str:
     return ", ".join(f"{change.entry.kind} {change.entry.name}" for change in changes)

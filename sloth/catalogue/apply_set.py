@@ -10,11 +10,11 @@ from functools import partial
 from textwrap import indent
 from typing import TYPE_CHECKING, TypeVar
 
-from sloth.catalogue.placement import look_up
+from sloth.catalogue.placement import fetch_live_objects
 from sloth.catalogue.release_identity import ReleaseIdentity
 from sloth.catalogue.render import LABEL, MARKER_SUFFIX, RELEASE_NAME, RELEASE_NAMESPACE
 from sloth.catalogue.source import Object, Say, with_changes
-from sloth.catalogue.strategy import strategy_refused, with_strategy_type
+from sloth.catalogue.strategy import is_strategy_rejected, with_strategy_type
 from sloth.errors import KubernetesError, ManyErrors, SlothError, flat
 from sloth.model.limits import stretched
 
@@ -28,23 +28,23 @@ if TYPE_CHECKING:
 # Words of notes that the plan of a deploy recognizes.
 ONLY_IMAGE = "only the image is deployed"
 UNDONE_EDITS = "others changed these fields, which go back"
-SPACE = "kube-system"  # has the lists of members and the histories
+SET_NAMESPACE = "kube-system"  # has the lists of members and the histories
 PREFIX = "addon-"
 HELM = ("helm",)  # the field manager of Helm's own commands
-_ADMISSION = 300.0  # seconds that a webhook may take to answer
-_EVERY = 1.0  # seconds between two attempts
+_ADMISSION_TIMEOUT = 300.0  # seconds that a webhook may take to answer
+_RETRY_INTERVAL = 1.0  # seconds between two attempts
 _SHARED = ("Namespace",)  # kinds that others may have created
 # As the API server says it: apiserver/pkg/admission/plugin/webhook/errors; kubernetes/plugin/pkg/admission/serviceaccount.
-_NOT_YET = re.compile(r'failed calling webhook|serviceaccount "[^"]*" not found')
+_TRANSIENT_ADMISSION_ERROR = re.compile(r'failed calling webhook|serviceaccount "[^"]*" not found')
 T = TypeVar("T")
 
 
-def set_name(addon: str) -> str:
+def get_apply_set_name(addon: str) -> str:
     """Return the name of the apply set that holds the addon's objects."""
     return f"{PREFIX}{addon}"
 
 
-def origin_of(addon: str, item: Object) -> str:
+def describe_object_origin(addon: str, item: Object) -> str:
     """Return the `where` text for errors about this object."""
     return f"{addon}: {item['kind']} {item['metadata']['name']}"
 
@@ -58,23 +58,25 @@ def is_helm_manager(entry: Object) -> bool:
 
 def list_helm_managers(objects: Sequence[Object], client: Client) -> list[str]:
     """Return the names under which Helm has written these objects."""
-    entries = [entry for live in look_up(objects, client) if live for entry in live["metadata"].get("managedFields") or ()]
+    entries = [
+        entry for live in fetch_live_objects(objects, client) if live for entry in live["metadata"].get("managedFields") or ()
+    ]
     return sorted({*HELM, *(entry["manager"] for entry in entries if is_helm_manager(entry))})
 
 
-def read_members(addon: str, client: Client) -> list[Object]:
+def read_set_members(addon: str, client: Client) -> list[Object]:
     """Return the existing objects of the addon's apply set. Raises ApiError."""
     from sloth.kube.applying.inventory import members
 
-    (parent,) = client.look_up([(client.resource("configmaps"), SPACE, set_name(addon))])
+    (parent,) = client.look_up([(client.resource("configmaps"), SET_NAMESPACE, get_apply_set_name(addon))])
     listed = []
     for entry in members(parent):
         meta = {"namespace": entry.namespace, "name": entry.name}
         listed.append({"apiVersion": entry.resource.rpartition("/")[0], "kind": entry.kind, "metadata": meta})
-    return [live for live in look_up(listed, client) if live]
+    return [live for live in fetch_live_objects(listed, client) if live]
 
 
-def plan_set(
+def plan_apply_set(
     addon: str,
     version: str,
     objects: Sequence[Object],
@@ -93,27 +95,34 @@ def plan_set(
     from sloth.kube.applying.manifests import Manifest
 
     refuse_other_major(objects, client)
-    items = [Manifest(item, origin_of(addon, item)) for item in without_filled_keys(objects, client)]
-    plan = partial(client.manifests.plan, *items, set_name=set_name(addon), namespace=SPACE, prune=True, take_over=take_over)
+    items = [Manifest(item, describe_object_origin(addon, item)) for item in without_filled_keys(objects, client)]
+    plan = partial(
+        client.manifests.plan,
+        *items,
+        set_name=get_apply_set_name(addon),
+        namespace=SET_NAMESPACE,
+        prune=True,
+        take_over=take_over,
+    )
     try:
         found = plan()
     except (SlothError, ManyErrors) as error:
         problems = flat([error])
-        _refuse_lost_versions(addon, version, problems)
-        if strategy_refused(problems) and (typed := [with_strategy_type(each) for each in objects]) != list(objects):
-            return plan_set(addon, version, typed, client, say, seal=seal, take_over=take_over)
+        _refuse_dropped_api_versions(addon, version, problems)
+        if is_strategy_rejected(problems) and (typed := [with_strategy_type(each) for each in objects]) != list(objects):
+            return plan_apply_set(addon, version, typed, client, say, seal=seal, take_over=take_over)
         if any(each.code != "kube/owned" for each in problems):
             raise
         found = plan(force=True)
         for each in problems if found.plan.before else ():
             say(f"{addon}: {UNDONE_EDITS}:\n{indent(each.detail, '    ')}")
-    return replace(_without_expired_jobs(addon, found, client, seal), why=version, public=select_public)
+    return replace(_without_expired_jobs(addon, found, client, seal), why=version, public=select_public_objects)
 
 
-def select_public(objects: Sequence[Object]) -> list[Object]:
+def select_public_objects(objects: Sequence[Object]) -> list[Object]:
     """Return what a deploy with only a kubeconfig reads from a revision: an application's marker, and its domains."""
     plain = [item for item in objects if RELEASE_NAME not in (item["metadata"].get("annotations") or {})]
-    markers = [item for item in plain if (item["kind"], item["metadata"]["name"]) == ("ConfigMap", _name_marker(item))]
+    markers = [item for item in plain if (item["kind"], item["metadata"]["name"]) == ("ConfigMap", _get_marker_name(item))]
     sites = [
         {
             "kind": "Ingress",
@@ -126,38 +135,40 @@ def select_public(objects: Sequence[Object]) -> list[Object]:
     return [*markers, *sites]
 
 
-def _name_marker(item: Object) -> str:
+def _get_marker_name(item: Object) -> str:
     return str((item["metadata"].get("labels") or {}).get(LABEL)) + MARKER_SUFFIX
 
 
-def list_unsealed_sets(client: Client) -> list[str]:
+def list_unencrypted_sets(client: Client) -> list[str]:
     """Return the addons' sets that have a revision which an earlier release has stored without encryption. Raises ApiError."""
     from sloth.kube.applying.history import NOT_SEALED
 
-    names = {part["metadata"]["name"].rpartition(".apply-")[0] for part in client.list("configmaps", SPACE, labels=NOT_SEALED)}
+    names = {
+        part["metadata"]["name"].rpartition(".apply-")[0] for part in client.list("configmaps", SET_NAMESPACE, labels=NOT_SEALED)
+    }
     return sorted(name for name in names if name.startswith(PREFIX))
 
 
-def seal_revisions(client: Client, seal: Seal) -> bool:
+def encrypt_stored_revisions(client: Client, seal: Seal) -> bool:
     """Encrypt the revisions that an earlier release stored unencrypted, and return whether there were any.
 
     Raises ApiError or CredentialsError.
     """
-    from sloth.kube.applying.history import seal_stored
+    from sloth.kube.applying.history import seal_stored_apply
     from sloth.kube.applying.plan import ApplySet
 
-    names = list_unsealed_sets(client)
+    names = list_unencrypted_sets(client)
     for name in names:
-        for revision in client.manifests.history(name, SPACE):
-            written, deleted = seal_stored(revision, ApplySet(name, SPACE), seal, select_public)
+        for revision in client.manifests.history(name, SET_NAMESPACE):
+            written, deleted = seal_stored_apply(revision, ApplySet(name, SET_NAMESPACE), seal, select_public_objects)
             for part in written:
                 client.apply(part, force=True)
             for part in deleted:
-                delete_object(client, "configmaps", part["metadata"]["name"], SPACE)
+                delete_object(client, "configmaps", part["metadata"]["name"], SET_NAMESPACE)
     return bool(names)
 
 
-def _refuse_lost_versions(addon: str, version: str, problems: Sequence[SlothError]) -> None:
+def _refuse_dropped_api_versions(addon: str, version: str, problems: Sequence[SlothError]) -> None:
     """Raise KubernetesError if the server rejected a CRD that drops a stored API version.
 
     The usual workaround, to recreate the CRD, would delete its objects.
@@ -172,7 +183,7 @@ def _refuse_lost_versions(addon: str, version: str, problems: Sequence[SlothErro
         )
 
 
-def refuse_foreign(addon: str, plan: Proposal, client: Client, *, release: ReleaseIdentity | None = None) -> None:
+def refuse_foreign_installation(addon: str, plan: Proposal, client: Client, *, release: ReleaseIdentity | None = None) -> None:
     """Raise KubernetesError if a first install would take over objects that someone else installed.
 
     The objects of a chart's `release` are allowed.
@@ -181,7 +192,7 @@ def refuse_foreign(addon: str, plan: Proposal, client: Client, *, release: Relea
     """
     if plan.plan.before:
         return
-    foreign = [live for _, live in _find_foreign(addon, plan, client) if not (release and release.owns(live))]
+    foreign = [live for _, live in _find_foreign_objects(addon, plan, client) if not (release and release.owns(live))]
     if not foreign:
         return
     summary = f"{addon} is installed already, but not by sloth"
@@ -225,14 +236,14 @@ def refuse_takeover(
     As in Helm (pkg/action/validate.go), a chart does take those that are annotated with its release.
     `exclusive` lists the kinds of which the addon takes nobody's object either.
     """
-    from sloth.kube.applying.inventory import asks_to_be_kept
+    from sloth.kube.applying.inventory import has_keep_annotation
 
     lines = []
-    for entry, item in _find_foreign(addon, plan, client) if plan.plan.before else ():
+    for entry, item in _find_foreign_objects(addon, plan, client) if plan.plan.before else ():
         owner, annotations = (item["metadata"].get("labels") or {}).get(LABEL), item["metadata"].get("annotations") or {}
-        if entry.kind == "CustomResourceDefinition" or (release and release.is_named_by(item)):
+        if entry.kind == "CustomResourceDefinition" or (release and release.is_annotated_on(item)):
             continue
-        if owner and not asks_to_be_kept(item):
+        if owner and not has_keep_annotation(item):
             lines.append(f"{entry.kind} {entry.name} belongs to the addon {owner}")
         elif not owner and ((release and "helm.sh/hook" not in annotations) or entry.kind in exclusive):
             lines.append(f"{entry.kind} {entry.name} exists already")
@@ -245,27 +256,31 @@ def refuse_takeover(
         )
 
 
-def _find_foreign(addon: str, plan: Proposal, client: Client) -> list[tuple[Entry, Object]]:
+def _find_foreign_objects(addon: str, plan: Proposal, client: Client) -> list[tuple[Entry, Object]]:
     """Return the objects that are new to the apply set, and that already exist without the addon's label."""
     members = {each.key for each in plan.plan.before}
     new = [each.entry for each in plan.changes if each.action != "create" and each.entry.key not in members]
     there = [each for each in new if each.kind not in _SHARED]
     found = client.look_up([(client.resource(each.resource), each.namespace, each.name) for each in there])
     pairs = zip(there, found, strict=True)
-    return [(each, item) for each, item in pairs if item and not _is_marked(addon, item)]
+    return [(each, item) for each, item in pairs if item and not _has_addon_label(addon, item)]
 
 
-def _is_marked(addon: str, item: Object) -> bool:
+def _has_addon_label(addon: str, item: Object) -> bool:
     """Return whether `item` has the addon's label, or else the label of the addon's set, which survives `helm upgrade`."""
-    from sloth.kube.applying.inventory import PART_OF, set_id
+    from sloth.kube.applying.inventory import PART_OF, compute_apply_set_id
 
     labels = item["metadata"].get("labels") or {}
-    return bool(labels[LABEL] == addon if LABEL in labels else labels.get(PART_OF) == set_id(set_name(addon), SPACE))
+    return bool(
+        labels[LABEL] == addon
+        if LABEL in labels
+        else labels.get(PART_OF) == compute_apply_set_id(get_apply_set_name(addon), SET_NAMESPACE)
+    )
 
 
 def _without_expired_jobs(addon: str, proposal: Proposal, client: Client, seal: Seal | None) -> Proposal:
     """Leave expired Jobs out of the changes. A Job past its `ttlSecondsAfterFinished` runs again only if its manifest changes."""
-    from sloth.kube.applying.history import public_objects
+    from sloth.kube.applying.history import read_public_objects
     from sloth.kube.applying.plan import ApplySet
 
     created = {each.key for each in proposal.plan.before if each.uid}
@@ -276,8 +291,8 @@ def _without_expired_jobs(addon: str, proposal: Proposal, client: Client, seal: 
 
     if not any(map(expired, proposal.changes)):
         return proposal
-    last = next((each for each in client.manifests.history(set_name(addon), SPACE) if each.note.done), None)
-    applied = public_objects(last, ApplySet(set_name(addon), SPACE), seal) if last else []
+    last = next((each for each in client.manifests.history(get_apply_set_name(addon), SET_NAMESPACE) if each.note.done), None)
+    applied = read_public_objects(last, ApplySet(get_apply_set_name(addon), SET_NAMESPACE), seal) if last else []
     entries = {each.key: each for each in proposal.plan.before}
     changes = [
         replace(each, action="same", settled=True, entry=entries[each.entry.key])
@@ -293,15 +308,17 @@ def retry_until_admitted(attempt: Callable[[bool], T]) -> T:
 
     An addon's own webhooks cannot admit objects until the addon's pods run. `attempt` receives True on the first call.
     """
-    end, first = time.monotonic() + stretched(_ADMISSION), True
+    end, first = time.monotonic() + stretched(_ADMISSION_TIMEOUT), True
     while True:
         try:
             return attempt(first)
         except (SlothError, ManyErrors) as error:
-            if time.monotonic() > end or not all(_NOT_YET.search(f"{each.summary} {each.detail}") for each in flat([error])):
+            if time.monotonic() > end or not all(
+                _TRANSIENT_ADMISSION_ERROR.search(f"{each.summary} {each.detail}") for each in flat([error])
+            ):
                 raise
         first = False
-        time.sleep(_EVERY)
+        time.sleep(_RETRY_INTERVAL)
 
 
 def delete_object(client: Client, kind: str, name: str, namespace: str | None) -> None:

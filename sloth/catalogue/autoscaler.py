@@ -7,7 +7,7 @@ import json
 import re
 from typing import Any
 
-from sloth.model.autoscaling import AUTOSCALER, list_server_values
+from sloth.model.autoscaling import AUTOSCALER, list_server_placement_keys
 from sloth.model.maintenance import AUTOSCALER_ADDRESS
 from sloth.model.secret import MASK
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -16,19 +16,19 @@ SERVICE = "sloth.autoscaler.svc:8086"
 _EVICTABLE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
 
 
-def address(addon_spec: AddonSpec | None) -> str:
+def get_server_address(addon_spec: AddonSpec | None) -> str:
     """`HOST:PORT` at which cluster-autoscaler calls sloth."""
-    if not (addon_spec and list_server_values(addon_spec)):
+    if not (addon_spec and list_server_placement_keys(addon_spec)):
         return AUTOSCALER_ADDRESS
     return str(addon_spec.values.get("address") or SERVICE)
 
 
-def purpose(addon_spec: AddonSpec | None) -> str:
+def get_ca_name(addon_spec: AddonSpec | None) -> str:
     """Return the name of the autoscaler's CA. Each `generation` has different keys."""
     return f"{AUTOSCALER} {addon_spec.values.get('generation', 1) if addon_spec else 1}"
 
 
-def pool_facts(spec: ClusterSpec) -> dict[str, Any]:
+def build_pool_facts(spec: ClusterSpec) -> dict[str, Any]:
     """Return the facts about the pools that the cluster-autoscaler pod needs."""
     shapes = [
         [spec.providers.get(pool.provider, {}).get("size"), pool.options, pool.labels, pool.taints, pool.autoscale.resources]
@@ -44,21 +44,21 @@ def pool_facts(spec: ClusterSpec) -> dict[str, Any]:
     }
 
 
-def connection(addon_spec: AddonSpec, seed: str) -> dict[str, Any]:
+def build_connection_facts(addon_spec: AddonSpec, seed: str) -> dict[str, Any]:
     """Return the `${cluster.autoscaler.NAME}` values for the autoscaler's manifests, and nothing for other addons.
 
     Without the cluster's `seed`, the certificates and the key are masked.
     """
     if addon_spec.name != AUTOSCALER:
         return {}
-    from sloth.certificates.derived import identity
+    from sloth.certificates.derived import derive_tls_identity
 
-    own = identity(seed, purpose(addon_spec)) if seed else None
-    is_on_node = address(addon_spec) == AUTOSCALER_ADDRESS
+    own = derive_tls_identity(seed, get_ca_name(addon_spec)) if seed else None
+    is_on_node = get_server_address(addon_spec) == AUTOSCALER_ADDRESS
     return {
         "autoscaler.onNode": is_on_node,
         "autoscaler.podSecurity": "privileged" if is_on_node else "restricted",
-        "autoscaler.address": address(addon_spec),
+        "autoscaler.address": get_server_address(addon_spec),
         "autoscaler.authority": own.authority if own else MASK,
         "autoscaler.certificate": own.certificate if own else MASK,
         "autoscaler.key": own.key.reveal() if own else MASK,

@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from sloth.catalogue.comparison import keyed_digest
-from sloth.catalogue.renderings import Path, blank_fields, find_differences, make_outline
+from sloth.catalogue.renderings import Path, blank_fields, build_unordered_outline, find_differences
 from sloth.catalogue.source import Rendering
 
 
@@ -22,8 +22,8 @@ class Baseline:
 
     @classmethod
     def of(cls, first: Rendering, second: Rendering, key: str) -> Baseline:
-        outline = make_outline(first.objects)
-        random = list(find_differences(outline, make_outline(second.objects)))
+        outline = build_unordered_outline(first.objects)
+        random = list(find_differences(outline, build_unordered_outline(second.objects)))
         return cls(
             answers=keyed_digest(key, first.answers),
             lookups=_digest_lookups(first, key),
@@ -44,7 +44,7 @@ class Baseline:
         """
         if keyed_digest(key, now.answers) == self.answers or keyed_digest(key, now.objects) == self.output:
             return False
-        if keyed_digest(key, blank_fields(make_outline(now.objects), self.random)) != self.outline:
+        if keyed_digest(key, blank_fields(build_unordered_outline(now.objects), self.random)) != self.outline:
             return True
         changed = self.find_changed_lookups(now, key)
         if not self.random:

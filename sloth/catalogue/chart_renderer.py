@@ -7,11 +7,11 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.hooks import events_of
-from sloth.catalogue.patches import patched
-from sloth.catalogue.placement import identify, look_up, place_objects
+from sloth.catalogue.hooks import list_hook_events
+from sloth.catalogue.patches import apply_addon_patches
+from sloth.catalogue.placement import assign_namespaces, fetch_live_objects, get_object_identity
 from sloth.catalogue.release_identity import ReleaseIdentity
-from sloth.catalogue.render import LABEL, labelled, restarting
+from sloth.catalogue.render import LABEL, with_addon_labels, with_config_digests
 from sloth.catalogue.source import Chart, Object, Rendering
 from sloth.errors import KubernetesError
 from sloth.model.spec import AddonSpec
@@ -37,17 +37,17 @@ class ChartRenderer:
 
     @cached_property
     def definitions(self) -> list[Object]:
-        return place_objects(self.chart.definitions(self.client, self.coming), self.identity.namespace, self.client)
+        return assign_namespaces(self.chart.definitions(self.client, self.coming), self.identity.namespace, self.client)
 
-    def render_unplaced(self, revision: int) -> Rendering:
+    def render_raw(self, revision: int) -> Rendering:
         """Return the output as Helm gives it. Helm runs once for each revision."""
         if revision not in self._rendered:
             self._rendered[revision] = self.chart.render(self.client, revision, [*self.coming, *self.definitions])
         return self._rendered[revision]
 
-    def render_once(self, revision: int) -> Rendering:
+    def render_cached(self, revision: int) -> Rendering:
         """Return the cached rendering of `revision`, with namespaces assigned to the objects."""
-        rendering = self.render_unplaced(revision)
+        rendering = self.render_raw(revision)
         return replace(rendering, objects=self.place(rendering.objects))
 
     def render(self, revision: int, *, again: bool = False) -> Rendering:
@@ -55,7 +55,7 @@ class ChartRenderer:
         return replace(rendering, objects=self.place(rendering.objects))
 
     def place(self, objects: Sequence[Object]) -> list[Object]:
-        return place_objects(objects, self.identity.namespace, self.client, [*self.coming, *self.definitions])
+        return assign_namespaces(objects, self.identity.namespace, self.client, [*self.coming, *self.definitions])
 
     @cached_property
     def templates(self) -> tuple[list[Object], list[Object]] | None:
@@ -73,25 +73,29 @@ class ChartRenderer:
         With `whole`, each patch must match an object.
         """
         count = len(self.definitions)
-        named = [item if events_of(item) else labelled(item, self.spec.name) for item in objects if item["metadata"].get("name")]
-        found = patched([*self.definitions, *named], self.spec, whole=whole)
-        hooks = [*filter(events_of, found[count:]), *(item for item in objects if not item["metadata"].get("name"))]
+        named = [
+            item if list_hook_events(item) else with_addon_labels(item, self.spec.name)
+            for item in objects
+            if item["metadata"].get("name")
+        ]
+        found = apply_addon_patches([*self.definitions, *named], self.spec, whole=whole)
+        hooks = [*filter(list_hook_events, found[count:]), *(item for item in objects if not item["metadata"].get("name"))]
         # Helm's labels come last: the digests in pod templates must stay as they were without them.
-        members = restarting([item for item in found[count:] if not events_of(item)], self.key)
+        members = with_config_digests([item for item in found[count:] if not list_hook_events(item)], self.key)
         return found[:count], [self.identity.mark(item) for item in members], hooks
 
-    def finish_all(self, objects: Sequence[Object]) -> list[Object]:
+    def patch_and_label_all(self, objects: Sequence[Object]) -> list[Object]:
         _, members, hooks = self.finish(objects, whole=False)
         return [*members, *hooks]
 
-    def own_definitions(self, definitions: Sequence[Object]) -> list[Object]:
+    def select_own_definitions(self, definitions: Sequence[Object]) -> list[Object]:
         """Return the CRDs that this addon manages.
 
         Like Helm, skip CRDs that someone else installed, because many charts ship the same CRDs.
         """
-        name, coming = self.spec.name, {identify(each) for each in self.coming}
+        name, coming = self.spec.name, {get_object_identity(each) for each in self.coming}
         return [
-            labelled(item, name)
-            for item, live in zip(definitions, look_up(definitions, self.client), strict=True)
-            if ((live["metadata"].get("labels") or {}).get(LABEL) == name if live else identify(item) not in coming)
+            with_addon_labels(item, name)
+            for item, live in zip(definitions, fetch_live_objects(definitions, self.client), strict=True)
+            if ((live["metadata"].get("labels") or {}).get(LABEL) == name if live else get_object_identity(item) not in coming)
         ]

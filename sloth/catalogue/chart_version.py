@@ -7,12 +7,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.catalogue.installation import ExternalInstallation
 from sloth.catalogue.releases import Release, Releases
 from sloth.catalogue.renderings import get_field
-from sloth.catalogue.source import Object, Say, missing_version
-from sloth.kube.applying.history import public_objects
+from sloth.catalogue.source import Object, Say, build_missing_version_error
+from sloth.kube.applying.history import read_public_objects
 from sloth.kube.applying.plan import ApplySet
 from sloth.model.spec import AddonSpec
 
@@ -33,7 +33,7 @@ class VersionedEntry:
     def check(self, release: Release) -> None:
         """Raise ConfigError if the version is not certain enough to deploy this revision."""
         if self.required_inputs and release.state and release.state.inputs != self.required_inputs:
-            raise missing_version(self.spec)
+            raise build_missing_version_error(self.spec)
 
 
 def keep_chart_version(wanted: ExternalInstallation, client: Client, warn: Say) -> VersionedEntry:
@@ -43,12 +43,16 @@ def keep_chart_version(wanted: ExternalInstallation, client: Client, warn: Say) 
         return VersionedEntry(spec)
     signed = [release for release in Releases(spec.name, wanted.key, client).read() if release.state]
     succeeded = [release for release in signed if release.succeeded]
-    entry = _from_revision(spec, (succeeded or signed)[-1]) if signed else _from_history(spec, client, wanted.fetcher.seal)
+    entry = (
+        _read_version_from_revision(spec, (succeeded or signed)[-1])
+        if signed
+        else _read_version_from_history(spec, client, wanted.fetcher.seal)
+    )
     warn(f"the spec has no `version`, so it stays at {entry.spec.version}")
     return entry
 
 
-def _from_revision(spec: AddonSpec, release: Release) -> VersionedEntry:
+def _read_version_from_revision(spec: AddonSpec, release: Release) -> VersionedEntry:
     assert release.state  # noqa: S101  it is signed
     if release.origin.chart_version:
         return VersionedEntry(replace(spec, version=release.origin.chart_version))
@@ -56,12 +60,12 @@ def _from_revision(spec: AddonSpec, release: Release) -> VersionedEntry:
     return VersionedEntry(replace(spec, version=release.chart_version), "" if is_confirmed else release.state.inputs)
 
 
-def _from_history(spec: AddonSpec, client: Client, seal: Seal | None) -> VersionedEntry:
-    chosen = ApplySet(set_name(spec.name), SPACE)
-    history = client.manifests.history(chosen.name, SPACE)
-    versions = _list_labelled_versions(spec, public_objects(history[0], chosen, seal) if history else ())
+def _read_version_from_history(spec: AddonSpec, client: Client, seal: Seal | None) -> VersionedEntry:
+    chosen = ApplySet(get_apply_set_name(spec.name), SET_NAMESPACE)
+    history = client.manifests.history(chosen.name, SET_NAMESPACE)
+    versions = _list_labelled_versions(spec, read_public_objects(history[0], chosen, seal) if history else ())
     if len(versions) != 1:
-        raise missing_version(spec)
+        raise build_missing_version_error(spec)
     return VersionedEntry(replace(spec, version=versions.pop()))
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.folder import addon_of
+from sloth.catalogue.folder import load_addon_for_spec
 from sloth.contracts.cloud import Cloud
 from sloth.model.cluster import Cluster
 from sloth.model.node import NO_BALANCERS_LABEL, Machine
@@ -18,7 +18,7 @@ BALANCERS, VOLUMES = "ccm", "csi"
 ROLE_POOL = "pool"  # value of such an addon: its controller runs in this pool, and uses the nodes' role in place of a key
 
 
-def provider_of(addon_spec: AddonSpec, *kinds: str) -> str:
+def get_addon_provider(addon_spec: AddonSpec, *kinds: str) -> str:
     """Return the provider of a cloud addon (`PROVIDER-ccm` or `PROVIDER-csi`), or "" for any other addon."""
     name, _, kind = addon_spec.name.rpartition("-")
     return (
@@ -28,39 +28,39 @@ def provider_of(addon_spec: AddonSpec, *kinds: str) -> str:
     )
 
 
-def providers_with(spec: ClusterSpec, kind: str) -> list[str]:
-    return [name for addon_spec in spec.addons if addon_spec.enabled and (name := provider_of(addon_spec, kind))]
+def list_providers_with_addon(spec: ClusterSpec, kind: str) -> list[str]:
+    return [name for addon_spec in spec.addons if addon_spec.enabled and (name := get_addon_provider(addon_spec, kind))]
 
 
-def finds_by_name(provider: str) -> bool:
+def is_lookup_by_node_name(provider: str) -> bool:
     """Return whether the cloud's controller manager looks up a machine by the name of its node."""
     cloud = registry.provider(provider)
     return isinstance(cloud, Cloud) and cloud.kubernetes.get("findsBy") == "name"
 
 
-def named_targets(spec: ClusterSpec) -> list[PoolSpec]:
+def list_node_named_pools(spec: ClusterSpec) -> list[PoolSpec]:
     """Return the pools whose machines are named after their nodes, for a controller that looks up machines by name.
 
     The pool name's prefix keeps the machines apart from those of other clusters.
     """
-    clouds = [name for name in providers_with(spec, BALANCERS) if finds_by_name(name)]
+    clouds = [name for name in list_providers_with_addon(spec, BALANCERS) if is_lookup_by_node_name(name)]
     return [pool for pool in spec.pools if pool.provider in clouds and pool.name.startswith(f"{spec.name}-")]
 
 
-def balancer_labels(spec: ClusterSpec, provider: str, machine: Machine) -> dict[str, str]:
+def get_balancer_exclusion_labels(spec: ClusterSpec, provider: str, machine: Machine) -> dict[str, str]:
     """Return the label that excludes a node from load balancers if the controller would not find the node's machine.
 
     Some controllers fail on such a node.
     """
-    clouds = providers_with(spec, BALANCERS)
-    found = provider in clouds and (not finds_by_name(provider) or machine.provider_id.endswith(f"/{machine.name}"))
+    clouds = list_providers_with_addon(spec, BALANCERS)
+    found = provider in clouds and (not is_lookup_by_node_name(provider) or machine.provider_id.endswith(f"/{machine.name}"))
     return {NO_BALANCERS_LABEL: ""} if clouds and not found else {}
 
 
 def ingress_annotations(spec: ClusterSpec) -> dict[str, str]:
     """Return the annotations that the cloud with the cluster's load balancers needs on the ingress controller's Service."""
     service = registry.managed(spec.kubernetes.distribution)
-    plugins = map(registry.provider, [service.provider] if service else providers_with(spec, BALANCERS))
+    plugins = map(registry.provider, [service.provider] if service else list_providers_with_addon(spec, BALANCERS))
     words = " ".join(cloud.kubernetes.get("ingressAnnotations", "") for cloud in plugins if isinstance(cloud, Cloud))
     return dict(word.split("=", 1) for word in words.split())
 
@@ -75,9 +75,9 @@ def derive_values(provider: str, cluster: Cluster | None = None) -> dict[str, st
     return dict.fromkeys(pattern.groupindex, "")
 
 
-def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_name: str = "") -> Mapping[str, Any]:
+def build_cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_name: str = "") -> Mapping[str, Any]:
     """Return the values of `${cluster.cloud.NAME}` in manifests. Without `cluster`, use the cloud's example settings."""
-    name = provider_of(addon_spec)
+    name = get_addon_provider(addon_spec)
     cloud = registry.provider(name) if name else None
     if not isinstance(cloud, Cloud):
         return {}
@@ -92,7 +92,7 @@ def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_n
         "cloud.keyless": bool(addon_spec.values.get(ROLE_POOL)),
         "cloud.keyed": not addon_spec.values.get(ROLE_POOL),
         "cloud.podSecurity": "privileged" if addon_spec.values.get(ROLE_POOL) else "restricted",  # for the host's network
-        "cloud.tolerations": _tolerations(addon_spec, cluster),
+        "cloud.tolerations": _build_tolerations(addon_spec, cluster),
         "cloud.ownNetwork": not is_existing,
         "cloud.existingNetwork": is_existing,
         "cloud.location": locations[0],
@@ -102,7 +102,7 @@ def cloud_facts(addon_spec: AddonSpec, cluster: Cluster | None = None, cluster_n
     }
 
 
-def _tolerations(addon_spec: AddonSpec, cluster: Cluster | None) -> list[dict[str, str]]:
+def _build_tolerations(addon_spec: AddonSpec, cluster: Cluster | None) -> list[dict[str, str]]:
     """Return the tolerations that let a controller run on control-plane nodes and in the pool whose role it uses."""
     pools = [pool for pool in cluster.spec.pools if pool.name == addon_spec.values.get(ROLE_POOL)] if cluster else []
     taints = ["node-role.kubernetes.io/control-plane:NoSchedule", *(taint for pool in pools for taint in pool.taints)]
@@ -117,27 +117,30 @@ def managed_region(spec: ClusterSpec) -> str:
     return cloud.home(spec) if isinstance(cloud, Cloud) else ""
 
 
-def default_classes(spec: ClusterSpec) -> list[AddonSpec]:
+def list_default_storage_addons(spec: ClusterSpec) -> list[AddonSpec]:
     """Return the addons whose StorageClass is the default in a cluster with cloud storage.
 
     The spec decides; otherwise the first cloud's addon is the default.
 
     Other storage without the value `default` always marks its class.
     """
-    if not providers_with(spec, VOLUMES):
+    if not list_providers_with_addon(spec, VOLUMES):
         return []
     storage = [addon_spec for addon_spec in spec.addons if addon_spec.enabled and _is_storage(addon_spec)]
     explicit = [
-        addon_spec for addon_spec in storage if addon_spec.values.get("default", "default" not in addon_of(addon_spec).defaults())
+        addon_spec
+        for addon_spec in storage
+        if addon_spec.values.get("default", "default" not in load_addon_for_spec(addon_spec).defaults())
     ]
     return (
-        explicit or [addon_spec for addon_spec in storage if provider_of(addon_spec) and "default" not in addon_spec.values][:1]
+        explicit
+        or [addon_spec for addon_spec in storage if get_addon_provider(addon_spec) and "default" not in addon_spec.values][:1]
     )
 
 
-def with_one_default(addon_spec: AddonSpec, spec: ClusterSpec) -> AddonSpec:
+def with_single_default_class(addon_spec: AddonSpec, spec: ClusterSpec) -> AddonSpec:
     """Return the addon's spec, with `default: false` if another addon provides the default StorageClass."""
-    others = default_classes(spec)
+    others = list_default_storage_addons(spec)
     return (
         replace(addon_spec, values={**addon_spec.values, "default": False})
         if others and addon_spec not in others and _is_storage(addon_spec)
@@ -146,4 +149,4 @@ def with_one_default(addon_spec: AddonSpec, spec: ClusterSpec) -> AddonSpec:
 
 
 def _is_storage(addon_spec: AddonSpec) -> bool:
-    return bool(provider_of(addon_spec, VOLUMES)) or "storage" in addon_of(addon_spec).provides
+    return bool(get_addon_provider(addon_spec, VOLUMES)) or "storage" in load_addon_for_spec(addon_spec).provides

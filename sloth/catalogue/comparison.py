@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-from sloth.catalogue.placement import DEFINITION
+from sloth.catalogue.placement import CRD_KIND
 from sloth.catalogue.source import Object
 from sloth.kube.applying.difference import Field, is_secret
 from sloth.kube.applying.plan import Change
@@ -20,8 +20,8 @@ from sloth.model.redaction import redact_field
 from sloth.model.secret import MASK, mask
 from sloth.model.secret_guesses import has_guessable_secret
 
-_HARMLESS = (".image", "spec.replicas")  # fields whose values are shown even beside secrets
-_SHORTEST = 6  # characters of a Secret's value that is searched for in other objects
+_NON_SECRET_FIELDS = (".image", "spec.replicas")  # fields whose values are shown even beside secrets
+_MIN_SECRET_LENGTH = 6  # characters of a Secret's value that is searched for in other objects
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -34,20 +34,20 @@ class Comparison:
     @property
     def settled(self) -> bool:
         """Whether the cluster matches the addon, including the ownership of fields."""
-        return not self.plan.changes and all(map(_is_settled, self.proposal.changes))
+        return not self.plan.changes and all(map(_is_up_to_date, self.proposal.changes))
 
     @property
     def ready(self) -> bool:
         """Whether the addon's existing objects were ready at the time of the comparison."""
         return all(health(change.live).word == "Current" for change in self.proposal.changes if change.object and change.live)
 
-    def new_definitions(self) -> list[Object]:
+    def list_changed_crds(self) -> list[Object]:
         """Return the CustomResourceDefinitions that the proposal creates or changes."""
         changes = self.proposal.changes
-        return [each.object for each in changes if each.object and each.entry.kind == DEFINITION and each.action != "same"]
+        return [each.object for each in changes if each.object and each.entry.kind == CRD_KIND and each.action != "same"]
 
 
-def _is_settled(change: Change) -> bool:
+def _is_up_to_date(change: Change) -> bool:
     # The keys of a Secret that an earlier sloth sent as `stringData` get their owner with its next change.
     can_wait = change.action == "same" and change.handover and change.entry.resource == "v1/Secret"
     return change.settled or change.action == "keep" or can_wait
@@ -67,32 +67,33 @@ def describe_changes(changes: Sequence[Change], *, confidential: bool = False, o
     `open_values`: a chart's values in a spec without secrets. A new value that only repeats one of them is shown.
     """
     if not any(each.fields for each in changes):
-        return [_describe(each, ()) for each in changes]
+        return [_to_object_change(each, ()) for each in changes]
     secrets = [each for each in changes if each.entry.resource == "v1/Secret" and each.action != "keep"]
     changes_secret = any(each.action != "same" for each in secrets)
     hide_all = confidential or changes_secret
     written = set() if changes_secret else set(_list_settings(open_values))
-    values = {value for each in secrets if each.object for value in _secret_values(each.object)}
+    values = {value for each in secrets if each.object for value in _list_secret_values(each.object)}
     return [
-        _describe(each, tuple(_shown(field, values, written, hide_all=hide_all) for field in each.fields)) for each in changes
+        _to_object_change(each, tuple(_redact_field_change(field, values, written, hide_all=hide_all) for field in each.fields))
+        for each in changes
     ]
 
 
-def _describe(change: Change, fields: tuple[tuple[str, str, str], ...]) -> ObjectChange:
+def _to_object_change(change: Change, fields: tuple[tuple[str, str, str], ...]) -> ObjectChange:
     entry = change.entry
     return ObjectChange(action=change.action, kind=entry.kind, namespace=entry.namespace, name=entry.name, fields=fields)
 
 
-def _shown(
+def _redact_field_change(
     field: Field, secrets: Collection[str], written: Collection[tuple[str, str]], *, hide_all: bool
 ) -> tuple[str, str, str]:
     texts = (field.before, field.after)
     hide = any(mask(text) != text or any(value in text for value in secrets) for text in texts)
     hide = hide or any(redact_field(field.path, text) != text for text in texts)
     hide = hide or has_guessable_secret()  # a value may be that secret, or a member's guess at it
-    is_doubtful = hide_all and not field.path.endswith(_HARMLESS)
+    is_doubtful = hide_all and not field.path.endswith(_NON_SECRET_FIELDS)
     before, after = (MASK if (hide or is_doubtful) and text else text for text in texts)
-    if is_doubtful and not hide and _repeats_settings(field, written):
+    if is_doubtful and not hide and _is_value_from_spec(field, written):
         after = field.after
     return mask(field.path), before, after
 
@@ -108,7 +109,7 @@ def _list_settings(values: object) -> Iterator[tuple[str, str]]:
             yield from _list_settings(value)
 
 
-def _repeats_settings(field: Field, written: Collection[tuple[str, str]]) -> bool:
+def _is_value_from_spec(field: Field, written: Collection[tuple[str, str]]) -> bool:
     """Return whether the new value is written under the same key. The value alone may be a password too, such as `admin`."""
     if field.after.startswith("{"):
         with suppress(ValueError):
@@ -116,12 +117,12 @@ def _repeats_settings(field: Field, written: Collection[tuple[str, str]]) -> boo
     return any(value == field.after and field.path.endswith(f".{key}") for key, value in written)
 
 
-def _secret_values(item: Object) -> Iterator[str]:
+def _list_secret_values(item: Object) -> Iterator[str]:
     """Yield the values of a Secret, both as plain text and in Base64."""
     plain = [str(value) for value in (item.get("stringData") or {}).values()] if is_secret(item) else []
     for value in (item.get("data") or {}).values():
         with suppress(ValueError, TypeError):
             plain.append(base64.b64decode(value).decode())
     for value in plain:
-        if len(value) >= _SHORTEST:
+        if len(value) >= _MIN_SECRET_LENGTH:
             yield from (value, json.dumps(value, ensure_ascii=False)[1:-1], base64.b64encode(value.encode()).decode())

@@ -10,7 +10,7 @@ from sloth.errors import KubernetesError
 from sloth.model.addon_plan import AddonLoss, AddonLosses
 from sloth.model.cluster import Cluster
 from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.user import UNLISTED, is_unseen
+from sloth.model.user import UNLISTED, is_unlisted_loss
 
 _KEEP_VALUE = "To keep a value, give it to the addon in `secrets` or `values`."
 
@@ -45,14 +45,16 @@ class Consent:
     def require_all(self, addons: AddonLosses) -> None:
         """Like `require`, with one refusal or question for all addons."""
         with self._lock:
-            pending = select_consenting({name: [x for x in losses if x not in self._agreed] for name, losses in addons.items()})
+            pending = select_losses_needing_consent(
+                {name: [x for x in losses if x not in self._agreed] for name, losses in addons.items()}
+            )
             losses = [loss for of_addon in pending.values() for loss in of_addon]
-            unseen = any(is_unseen(loss.text, self._shown) for loss in losses)
+            unseen = any(is_unlisted_loss(loss.text, self._shown) for loss in losses)
             if not pending or (self._lose_data and not unseen):
                 return
-            lacks_flag = needs_flag(pending) and not self._lose_data
+            lacks_flag = needs_allow_data_loss(pending) and not self._lose_data
             if unseen or lacks_flag or self._confirm is None:
-                raise refuse_addons(pending, late=unseen and not lacks_flag)
+                raise build_data_loss_error(pending, late=unseen and not lacks_flag)
             if self._shown is None:
                 self._confirm("\n".join([*describe_losses(pending), f"Change {', '.join(pending)}?"]))
             self._agreed.update(losses)
@@ -66,13 +68,13 @@ class Consent:
                 say(f"{addon}: {loss.text}")
 
 
-def select_consenting(addons: AddonLosses) -> dict[str, list[AddonLoss]]:
+def select_losses_needing_consent(addons: AddonLosses) -> dict[str, list[AddonLoss]]:
     """Return the losses that need consent, by addon. Addons without such losses are omitted."""
     found = {name: [loss for loss in dict.fromkeys(losses) if loss.needs] for name, losses in addons.items()}
     return {name: losses for name, losses in found.items() if losses}
 
 
-def needs_flag(addons: AddonLosses) -> bool:
+def needs_allow_data_loss(addons: AddonLosses) -> bool:
     """Return whether one of the losses needs `--allow-data-loss`, because a confirmation is not enough."""
     return any(loss.needs == "lose-volumes" for losses in addons.values() for loss in losses)
 
@@ -86,7 +88,7 @@ def describe_losses(addons: AddonLosses) -> list[str]:
     return [*lines, _KEEP_VALUE] if has_secrets else lines
 
 
-def refuse_addons(addons: AddonLosses, *, late: bool = False) -> KubernetesError:
+def build_data_loss_error(addons: AddonLosses, *, late: bool = False) -> KubernetesError:
     """Return the error that refuses these losses. `late` means that they were not listed before the run's first change."""
     advice = UNLISTED if late else f"To accept these losses, add {ALLOW_DATA_LOSS} to `sloth up`, `sloth app` or `sloth addons`."
     return KubernetesError(

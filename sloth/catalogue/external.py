@@ -7,48 +7,63 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.admission import try_new_pods
+from sloth.catalogue.admission import dry_run_new_workloads
 from sloth.catalogue.adoption_report import AdoptionReport
 from sloth.catalogue.apply_set import (
     HELM,
-    SPACE,
+    SET_NAMESPACE,
+    describe_object_origin,
+    get_apply_set_name,
     list_helm_managers,
-    origin_of,
-    plan_set,
-    refuse_foreign,
+    plan_apply_set,
+    refuse_foreign_installation,
     refuse_takeover,
     retry_until_admitted,
-    set_name,
 )
 from sloth.catalogue.chart_release import ChartRelease
 from sloth.catalogue.chart_version import keep_chart_version
 from sloth.catalogue.comparison import Comparison, describe_changes, keyed_digest
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.generated import find_volumes
-from sloth.catalogue.guard import find_staying_definitions, keep_data, list_losses, name_kept
+from sloth.catalogue.guard import describe_kept_objects, exclude_data_deletions, find_crds_to_skip, list_losses
 from sloth.catalogue.helm_additions import find_helm_additions
-from sloth.catalogue.hook_changes import with_changes_of
-from sloth.catalogue.hooks import find_running_hook, hooks_for, judge_replacements, name_hooks, run_hooks
-from sloth.catalogue.ignored_fields import keep_ignored, name_unused_rules
-from sloth.catalogue.installation import Earlier, ExternalInstallation, has_written_secrets
-from sloth.catalogue.namespaces import DEFAULT, SharedNamespace, bare_namespace, create_namespace, find_shared, is_namespace
-from sloth.catalogue.patches import patched
+from sloth.catalogue.hook_changes import merge_hook_changes
+from sloth.catalogue.hooks import assess_hook_replacements, find_running_hook, format_hook_names, run_hooks, select_hooks
+from sloth.catalogue.ignored_fields import describe_unused_rules, preserve_ignored_fields
+from sloth.catalogue.installation import ExternalInstallation, PrecedingAddons, has_inline_secrets
+from sloth.catalogue.namespaces import (
+    DEFAULT_NAMESPACE,
+    SharedNamespace,
+    build_namespace_object,
+    create_namespace,
+    find_shared_namespaces,
+    is_namespace,
+)
+from sloth.catalogue.patches import apply_addon_patches
 from sloth.catalogue.placeholders import without_placeholders
-from sloth.catalogue.placement import defined_kinds, group_kind, identify, look_up, name_of, place_objects, served_kinds
-from sloth.catalogue.refusals import explain_refusal, unknown_kinds, waits_for_others
+from sloth.catalogue.placement import (
+    assign_namespaces,
+    fetch_live_objects,
+    find_served_kinds,
+    get_group_and_kind,
+    get_object_identity,
+    list_crd_kinds,
+    name_of,
+)
+from sloth.catalogue.refusals import build_unknown_kinds_error, can_succeed_later, reword_api_rejection
 from sloth.catalogue.release_identity import ReleaseIdentity
 from sloth.catalogue.releases import RELEASE, Release, Releases
-from sloth.catalogue.render import labelled, restarting
-from sloth.catalogue.renderings import RANDOM_NAME, path_text
+from sloth.catalogue.render import with_addon_labels, with_config_digests
+from sloth.catalogue.renderings import RANDOM_NAME, format_field_path
 from sloth.catalogue.revision import Revision
 from sloth.catalogue.source import Object, Say, Source, with_changes
 from sloth.errors import ManyErrors, SlothError, flat, raise_all
 from sloth.kube.applying.consent import add_losses
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.plan import ApplySet, Change, entry_of
+from sloth.kube.applying.plan import ApplySet, Change, build_inventory_entry
 from sloth.kube.applying.proposal import Proposal
-from sloth.kube.applying.work import item_of
+from sloth.kube.applying.work import build_object_to_apply
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
 from sloth.model.record import FailedDeploy
 from sloth.model.spec import AddonSpec
@@ -65,10 +80,10 @@ class ExternalAddon:
     is_rolled_back = False  # whether that failure has replaced the new version with the earlier version
     deployed_plan: AddonPlan | None = None  # what `install` has done, if `compare` could not know all of it
 
-    def __init__(self, wanted: ExternalInstallation, client: Client, earlier: Earlier) -> None:
+    def __init__(self, wanted: ExternalInstallation, client: Client, earlier: PrecedingAddons) -> None:
         spec, version, key = wanted.spec, wanted.version, wanted.key
         self._name, self._version, self._key, self._client, self._earlier = spec.name, version, key, client, earlier
-        self._namespace = spec.namespace or DEFAULT
+        self._namespace = spec.namespace or DEFAULT_NAMESPACE
         self._spec, self._seal = spec, wanted.fetcher.seal
         self._release = ReleaseIdentity.of(spec)
         self._warnings: list[str] = []
@@ -88,7 +103,7 @@ class ExternalAddon:
             )
             self._revision = self._chart.resolve()
             entry.check(self._revision.release)
-            staying = find_staying_definitions(self._revision.definitions, client)
+            staying = find_crds_to_skip(self._revision.definitions, client)
             if self._revision.operation:
                 self._warnings += staying.values()
             objects = [item for item in self._revision.definitions if name_of(item) not in staying]
@@ -96,13 +111,13 @@ class ExternalAddon:
         else:
             objects = self._complete_objects(self._read_objects(source))
         self._digest = self._revision.digest if self._revision else keyed_digest(key, objects)
-        self._confidential = self._revision.confidential if self._revision else has_written_secrets(spec)
-        has_secrets = spec.secrets or source.confidential or has_written_secrets(spec)
+        self._confidential = self._revision.confidential if self._revision else has_inline_secrets(spec)
+        has_secrets = spec.secrets or source.confidential or has_inline_secrets(spec)
         self._open_values = None if has_secrets else spec.values
-        self._shared: list[SharedNamespace] = find_shared(spec.name, objects, client)
+        self._shared: list[SharedNamespace] = find_shared_namespaces(spec.name, objects, client)
         shared = {each.name for each in self._shared}
         self._objects = [each for each in objects if not (is_namespace(each) and each["metadata"]["name"] in shared)]
-        self._new_namespace = look_up([bare_namespace(self._namespace)], client) == [None]
+        self._new_namespace = fetch_live_objects([build_namespace_object(self._namespace)], client) == [None]
 
     @staticmethod
     def lock_entry(entry: AddonSpec, client: Client, say: Say) -> AbstractContextManager[None]:
@@ -113,22 +128,24 @@ class ExternalAddon:
         return source.objects
 
     def _complete_objects(self, objects: Sequence[Object]) -> list[Object]:
-        placed = place_objects(objects, self._namespace, self._client, self._earlier.definitions)
-        return restarting(patched([labelled(each, self._name) for each in placed], self._spec), self._key)
+        placed = assign_namespaces(objects, self._namespace, self._client, self._earlier.definitions)
+        return with_config_digests(
+            apply_addon_patches([with_addon_labels(each, self._name) for each in placed], self._spec), self._key
+        )
 
-    def _hooks(self, moment: str) -> list[Object]:
+    def _list_hooks(self, moment: str) -> list[Object]:
         """Return the hooks that run before (`pre`) or after (`post`) the objects are applied."""
         revision = self._revision
-        return hooks_for(f"{moment}-{revision.operation}", revision.list_hooks(moment)) if revision else []
+        return select_hooks(f"{moment}-{revision.operation}", revision.list_hooks(moment)) if revision else []
 
     def compare(self, say: Say) -> Comparison:
         """Compare the addon with the cluster.
 
         Raises KubernetesError if someone else has installed the addon; also raises ApiError or ManyErrors.
         """
-        proposal = self._propose(say, hooks_pending=bool(self._hooks("pre")))
+        proposal = self._propose(say, hooks_pending=bool(self._list_hooks("pre")))
         release = self._release if self._chart else None
-        refuse_foreign(self._name, proposal, self._client, release=release)
+        refuse_foreign_installation(self._name, proposal, self._client, release=release)
         if not self._earlier.changing:  # else an earlier addon may be about to give them up
             # The policy of an isolated application would silently replace the rules of a hand-written policy with its name.
             exclusive = ["NetworkPolicy"] if self._spec.is_isolated else []
@@ -138,68 +155,74 @@ class ExternalAddon:
         notes = self._notes()
         if self._revision and self._revision.adoption:
             report = AdoptionReport(self._release, self._revision.adoption, proposal.changes)
-            losses = tuple(report.rate_losses(losses, has_volumes=bool(find_volumes(self._name, self._objects, self._client))))
+            losses = tuple(
+                report.add_required_consent(losses, has_volumes=bool(find_volumes(self._name, self._objects, self._client)))
+            )
             notes += report.list_notes()
         plan = AddonPlan(name=self._name, version=self._version, objects=objects, digest=self._digest, losses=losses)
-        kept = name_kept(proposal) if plan.changes else []
+        kept = describe_kept_objects(proposal) if plan.changes else []
         for text in (*notes, *kept):
             say(f"{self._name}: {text}")
         return Comparison(proposal=proposal, plan=plan)
 
     def _list_losses(self, proposal: Proposal) -> tuple[AddonLoss, ...]:
         renewals = self._revision.renewals if self._revision else ()
-        by_hooks = judge_replacements(self._release, [*self._hooks("pre"), *self._hooks("post")], self._client).losses
+        by_hooks = assess_hook_replacements(
+            self._release, [*self._list_hooks("pre"), *self._list_hooks("post")], self._client
+        ).losses
         return tuple(dict.fromkeys([*renewals, *self._list_object_losses(proposal), *by_hooks]))
 
     def _list_object_losses(self, proposal: Proposal) -> list[AddonLoss]:
         return list_losses(proposal, self._client)
 
     def _notes(self) -> list[str]:
-        found = [*self._warnings, *name_unused_rules(self._objects, self._spec.ignore)]
+        found = [*self._warnings, *describe_unused_rules(self._objects, self._spec.ignore)]
         if self._revision:
             found += self._revision.notes
-            found += [f"its chart goes from {old} to {new}" for _, old, new in _release_change(self._revision).fields]
+            found += [f"its chart goes from {old} to {new}" for _, old, new in _describe_release_change(self._revision).fields]
             if self._revision.operation == "install" and any(release.foreign for release in self._revision.earlier):
                 found.append("the history that `helm uninstall --keep-history` has left is replaced")
         for each in self._shared:
             if keys := each.conflicts():
                 found.append(f"Namespace {each.name} is shared with others and keeps their {', '.join(keys)}")
         if self._revision and self._revision.operation == "adopt":
-            hooks = [*hooks_for("pre-install", self._revision.release.hooks)]
-            hooks += hooks_for("post-install", self._revision.release.hooks)
-            if names := name_hooks(hooks):
+            hooks = [*select_hooks("pre-install", self._revision.release.hooks)]
+            hooks += select_hooks("post-install", self._revision.release.hooks)
+            if names := format_hook_names(hooks):
                 found.append(f"it is installed already, so its install hooks do not run: {names}")
         return found
 
     def _propose(self, say: Say, *, hooks_pending: bool = False) -> Proposal:
         """Plan the changes. Predict the change of an object that the server can only validate after earlier addons or hooks."""
         objects = without_placeholders(self._objects, self._client)  # each time: a hook may have filled one in
-        objects = keep_ignored(objects, self._spec.ignore, self._client)
-        own = defined_kinds(objects)
+        objects = preserve_ignored_fields(objects, self._spec.ignore, self._client)
+        own = list_crd_kinds(objects)
         take_over = self._list_former_managers()
-        namespace = bare_namespace(self._namespace)
+        namespace = build_namespace_object(self._namespace)
         extra = self._new_namespace and not any(is_namespace(each) and name_of(each) == self._namespace for each in objects)
-        served = served_kinds(objects, self._client)
-        later = [item for item, kind in zip(objects, served, strict=True) if kind is None and group_kind(item) not in own]
+        served = find_served_kinds(objects, self._client)
+        later = [item for item, kind in zip(objects, served, strict=True) if kind is None and get_group_and_kind(item) not in own]
         if later and not (self._earlier.changing or hooks_pending):
-            raise unknown_kinds(self._name, later)
+            raise build_unknown_kinds_error(self._name, later)
         while True:
             postponed = set(map(id, later))
             now = [each for each in objects if id(each) not in postponed]
             try:
                 # With its Namespace among them, objects in it are not sent as dry runs, which would fail.
                 sent = [namespace, *now] if extra else now
-                proposal = plan_set(self._name, self._version, sent, self._client, say, seal=self._seal, take_over=take_over)
+                proposal = plan_apply_set(
+                    self._name, self._version, sent, self._client, say, seal=self._seal, take_over=take_over
+                )
                 break
             except (SlothError, ManyErrors) as error:
                 later += self._postponed(flat([error]), now, hooks_pending=hooks_pending)
-        try_new_pods(proposal.changes, self._client)
-        changes = [each for each in proposal.changes if not (extra and each.entry.key == entry_of(namespace).key)]
-        proposal = with_changes(proposal, self._with_predicted(changes, later, proposal.plan.before))
+        dry_run_new_workloads(proposal.changes, self._client)
+        changes = [each for each in proposal.changes if not (extra and each.entry.key == build_inventory_entry(namespace).key)]
+        proposal = with_changes(proposal, self._add_predicted_changes(changes, later, proposal.plan.before))
         if self._revision is None:
-            return keep_data(proposal, self._client)
+            return exclude_data_deletions(proposal, self._client)
         strays = find_helm_additions(self._revision.earlier, self._client)
-        return keep_data(proposal, self._client, generated=self._revision.release.generated, strays=strays)
+        return exclude_data_deletions(proposal, self._client, generated=self._revision.release.generated, strays=strays)
 
     def _list_former_managers(self) -> Sequence[str]:
         if self._revision is None:
@@ -208,29 +231,33 @@ class ExternalAddon:
 
     def _postponed(self, errors: Sequence[SlothError], objects: Sequence[Object], *, hooks_pending: bool) -> list[Object]:
         """Return the objects that caused `errors`, to apply them later. Raises the errors that waiting cannot fix."""
-        accounts = {DEFAULT, *(name_of(each) for each in objects if each["kind"] == "ServiceAccount")}
-        redefined = defined_kinds(self._earlier.definitions)
+        accounts = {DEFAULT_NAMESPACE, *(name_of(each) for each in objects if each["kind"] == "ServiceAccount")}
+        redefined = list_crd_kinds(self._earlier.definitions)
         by_origin: dict[str, list[Object]] = {}
         for item in objects:
-            by_origin.setdefault(origin_of(self._name, item), []).append(item)
+            by_origin.setdefault(describe_object_origin(self._name, item), []).append(item)
         found, failed = [], []
         for error in [each for each in errors if each.code != "kube/owned"] or errors:  # those are forced
             items = by_origin.get(error.where, [])
-            waits = waits_for_others(error, accounts, addons=self._earlier.changing, hooks=hooks_pending)
-            if items and (waits or group_kind(items[0]) in redefined):
+            waits = can_succeed_later(error, accounts, addons=self._earlier.changing, hooks=hooks_pending)
+            if items and (waits or get_group_and_kind(items[0]) in redefined):
                 found += items
             else:
-                failed.append(explain_refusal(self._name, error, items[0], confidential=self._confidential) if items else error)
+                failed.append(
+                    reword_api_rejection(self._name, error, items[0], confidential=self._confidential) if items else error
+                )
         raise_all("not everything can be applied", failed)
         return found
 
-    def _with_predicted(self, changes: Sequence[Change], later: Sequence[Object], before: Collection[Entry]) -> list[Change]:
-        chosen, members = ApplySet(set_name(self._name), SPACE), {each.key for each in before}
+    def _add_predicted_changes(
+        self, changes: Sequence[Change], later: Sequence[Object], before: Collection[Entry]
+    ) -> list[Change]:
+        chosen, members = ApplySet(get_apply_set_name(self._name), SET_NAMESPACE), {each.key for each in before}
         predicted = []
-        for item, live in zip(later, look_up(later, self._client), strict=True):
-            where = origin_of(self._name, item)
-            sent = item_of(Manifest(item, where), self._namespace, "namespace" in item["metadata"], chosen)
-            entry = entry_of(sent)
+        for item, live in zip(later, fetch_live_objects(later, self._client), strict=True):
+            where = describe_object_origin(self._name, item)
+            sent = build_object_to_apply(Manifest(item, where), self._namespace, "namespace" in item["metadata"], chosen)
+            entry = build_inventory_entry(sent)
             predicted.append(Change("change" if entry.key in members else "create", entry, (), where, True, sent, live=live))
         predicted = list(self._client.run(add_losses(predicted, (self._client.manager,))))
         keys = {each.entry.key for each in predicted}
@@ -244,9 +271,11 @@ class ExternalAddon:
             namespaces.append(ObjectChange(action="create", kind="Namespace", name=self._namespace))
         if not revision or not revision.operation:
             return [*namespaces, *members]
-        release = _release_change(revision)
-        pre, post = ([_hook_change(f"{at}-{revision.operation}", each) for each in self._hooks(at)] for at in ("pre", "post"))
-        return [*namespaces, release, *(_with_random(each, revision) for each in (*pre, *members, *post))]
+        release = _describe_release_change(revision)
+        pre, post = (
+            [_describe_hook_run(f"{at}-{revision.operation}", each) for each in self._list_hooks(at)] for at in ("pre", "post")
+        )
+        return [*namespaces, release, *(_mark_random_fields(each, revision) for each in (*pre, *members, *post))]
 
     def install(
         self, comparison: Comparison, seal: Seal | None, consent: Consent, say: Say, wait: Callable[[Sequence[Entry]], None]
@@ -272,17 +301,17 @@ class ExternalAddon:
             if change.kind == "Secret" and change.random and change.action == "change":
                 say(f"{self._name}: {change.title} gets new random values: {', '.join(change.random)}")
         run = revision.release.make_hook_run(self._spec.timeout)
-        before = self._hooks("pre")
-        has_run_before = find_running_hook(run, f"post-{revision.operation}", self._hooks("post"), self._client)
-        with releases.deploying(revision.release, "upgrade" if revision.operation == "upgrade" else "install"):
+        before = self._list_hooks("pre")
+        has_run_before = find_running_hook(run, f"post-{revision.operation}", self._list_hooks("post"), self._client)
+        with releases.track_deployment(revision.release, "upgrade" if revision.operation == "upgrade" else "install"):
             if before and not has_run_before:
-                new = [each for each in comparison.new_definitions() if name_of(each) in map(name_of, revision.definitions)]
+                new = [each for each in comparison.list_changed_crds() if name_of(each) in map(name_of, revision.definitions)]
                 self._client.manifests.apply(self._client.manifests.plan(*new, force=True))
                 run_hooks(run, f"pre-{revision.operation}", before, self._client, say, consent=consent)
             entries = self._apply(None if before else comparison.proposal, seal, consent, say)
             wait(entries)
-            run_hooks(run, f"post-{revision.operation}", self._hooks("post"), self._client, say, consent=consent)
-        release = self._accept_changes_of_hooks(revision.release, consent, say) if self._hooks("post") else revision.release
+            run_hooks(run, f"post-{revision.operation}", self._list_hooks("post"), self._client, say, consent=consent)
+        release = self._accept_changes_of_hooks(revision.release, consent, say) if self._list_hooks("post") else revision.release
         releases.complete(self._chart.with_baseline(release), revision.earlier)
         return entries
 
@@ -303,18 +332,18 @@ class ExternalAddon:
         For example, a hook may patch a webhook's `failurePolicy`.
         """
         changes = [each for each in self._propose(lambda _: None).changes if each.action == "change" and each.result]
-        applied = {identify(each.result): each.result for each in changes if each.result}
-        patched_by_hooks = [each for each in release.objects if identify(each) in applied]
+        applied = {get_object_identity(each.result): each.result for each in changes if each.result}
+        patched_by_hooks = [each for each in release.objects if get_object_identity(each) in applied]
         accepted = {
-            identify(item): with_changes_of(live, item, applied[identify(item)])
-            for item, live in zip(patched_by_hooks, look_up(patched_by_hooks, self._client), strict=True)
+            get_object_identity(item): merge_hook_changes(live, item, applied[get_object_identity(item)])
+            for item, live in zip(patched_by_hooks, fetch_live_objects(patched_by_hooks, self._client), strict=True)
             if live
         }
         if not accepted:
             return release
-        self._objects = [accepted.get(identify(each), each) for each in self._objects]
+        self._objects = [accepted.get(get_object_identity(each), each) for each in self._objects]
         self._apply(None, None, consent, say)  # changes only who owns these fields
-        return replace(release, objects=[accepted.get(identify(each), each) for each in release.objects])
+        return replace(release, objects=[accepted.get(get_object_identity(each), each) for each in release.objects])
 
     def _apply(self, proposal: Proposal | None, seal: Seal | None, consent: Consent, say: Say) -> list[Entry]:
         def attempt(first: bool) -> list[Entry]:
@@ -325,14 +354,14 @@ class ExternalAddon:
         try:
             return retry_until_admitted(attempt)
         except (SlothError, ManyErrors) as error:
-            by_origin = {origin_of(self._name, each): each for each in self._objects}
+            by_origin = {describe_object_origin(self._name, each): each for each in self._objects}
             for each in flat([error]):
                 if each.where in by_origin:
-                    explain_refusal(self._name, each, by_origin[each.where], confidential=self._confidential)
+                    reword_api_rejection(self._name, each, by_origin[each.where], confidential=self._confidential)
             raise
 
 
-def _release_change(revision: Revision) -> ObjectChange:
+def _describe_release_change(revision: Revision) -> ObjectChange:
     release = revision.release
     action = "change" if revision.operation == "upgrade" else "create"
     if revision.adoption or (revision.operation == "adopt" and release.revision > 1):  # the second was interrupted
@@ -342,12 +371,14 @@ def _release_change(revision: Revision) -> ObjectChange:
     return ObjectChange(action=action, kind=RELEASE, namespace=release.namespace, name=release.name, fields=fields)
 
 
-def _hook_change(event: str, hook: Object) -> ObjectChange:
+def _describe_hook_run(event: str, hook: Object) -> ObjectChange:
     namespace = hook["metadata"].get("namespace", "")
     return ObjectChange(action="run", kind=hook["kind"], namespace=namespace, name=name_of(hook), hook=event)
 
 
-def _with_random(change: ObjectChange, revision: Revision) -> ObjectChange:
+def _mark_random_fields(change: ObjectChange, revision: Revision) -> ObjectChange:
     """Mark the random fields of a change. A random name is hidden, because the next rendering produces another name."""
     paths = revision.random.get((change.kind, change.namespace, change.name), ())
-    return replace(change, random=tuple(map(path_text, paths)), name="(random name)" if RANDOM_NAME in paths else change.name)
+    return replace(
+        change, random=tuple(map(format_field_path, paths)), name="(random name)" if RANDOM_NAME in paths else change.name
+    )

@@ -10,34 +10,36 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from sloth.model.dns_services import SERVICES, with_defaults
+from sloth.model.dns_services import SERVICES, apply_default_options
 from sloth.model.spec import AddonSpec, DnsSpec
 
 NAME = "external-dns"
 
 
-def follows_field(addon_spec: AddonSpec) -> bool:
+def uses_cluster_dns_spec(addon_spec: AddonSpec) -> bool:
     return addon_spec.name == NAME and not addon_spec.external and not {"provider", "accessKey"} & addon_spec.values.keys()
 
 
-def with_dns(addon_spec: AddonSpec, dns: DnsSpec) -> AddonSpec:
+def with_dns_values(addon_spec: AddonSpec, dns: DnsSpec) -> AddonSpec:
     """Return the addon's spec with the provider, zone and credential of `dns`. The addon's own `zone` and `token` win."""
-    if not follows_field(addon_spec) or dns.provider not in SERVICES:
+    if not uses_cluster_dns_spec(addon_spec) or dns.provider not in SERVICES:
         return addon_spec
     provider = "pdns" if dns.provider == "powerdns" else dns.provider
     taken = {"provider": provider, "zone": dns.zone, "token": dns.options.get(SERVICES[dns.provider].secret)}
     return replace(addon_spec, values={**taken, **addon_spec.values})
 
 
-def dns_facts(addon_spec: AddonSpec, dns: DnsSpec, token: str) -> dict[str, Any]:
-    """Return the values of `${cluster.dns.NAME}` for external-dns, or nothing for other addons. Call `with_dns` first."""
+def build_dns_facts(addon_spec: AddonSpec, dns: DnsSpec, token: str) -> dict[str, Any]:
+    """Return the values of `${cluster.dns.NAME}` for external-dns, or nothing for other addons. Call `with_dns_values` first."""
     if addon_spec.name != NAME:
         return {}
-    variables = _variables(addon_spec.values.get("provider", ""), with_defaults(dns.provider, dns.options), dns.zone, token)
+    variables = _build_env_variables(
+        addon_spec.values.get("provider", ""), apply_default_options(dns.provider, dns.options), dns.zone, token
+    )
     return {"dns.own": not variables, "dns.follows": bool(variables), "dns.variables": variables}
 
 
-def _variables(provider: str, options: Mapping[str, Any], zone: str, token: str) -> dict[str, str]:
+def _build_env_variables(provider: str, options: Mapping[str, Any], zone: str, token: str) -> dict[str, str]:
     flags: dict[str, Any] = {}
     if provider == "cloudflare":
         return {"CF_API_TOKEN": token, **({"CLOUDFLARE_BASE_URL": options["api_url"]} if "api_url" in options else {})}

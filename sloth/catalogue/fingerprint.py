@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from sloth.catalogue.baseline import Baseline
 from sloth.catalogue.comparison import keyed_digest
-from sloth.catalogue.renderings import blank_fields, could_render
+from sloth.catalogue.renderings import blank_fields, matches_renderings
 
 if TYPE_CHECKING:
     from sloth.catalogue.chart_renderer import ChartRenderer
@@ -25,12 +25,12 @@ def convert_fingerprint(release: Release, renderer: ChartRenderer) -> Release:
     if fingerprint is None or release.state is None or release.origin.baseline:
         return release
     number = release.state.rendered_as
-    unplaced, first, second = renderer.render_unplaced(number), renderer.render_once(number), renderer.render(number, again=True)
-    looks_at_others = bool(release.select_foreign(first.lookups))
+    unplaced, first, second = renderer.render_raw(number), renderer.render_cached(number), renderer.render(number, again=True)
+    looks_at_others = bool(release.select_foreign_lookups(first.lookups))
     is_current = keyed_digest(key, blank_fields(list(unplaced.objects), fingerprint.random)) == fingerprint.digest
     if not is_current:  # the order of the output may differ between renderings
-        objects, again = renderer.finish_all(first.objects), renderer.finish_all(second.objects)
-        is_current = could_render(objects, again, [*release.objects, *release.hooks], checksums=looks_at_others)
+        objects, again = renderer.patch_and_label_all(first.objects), renderer.patch_and_label_all(second.objects)
+        is_current = matches_renderings(objects, again, [*release.objects, *release.hooks], checksums=looks_at_others)
     baseline = Baseline.of(first, second, key)
     if not is_current:
         baseline = replace(baseline, answers=_MISMATCH, output=_MISMATCH, outline=_MISMATCH)

@@ -14,7 +14,7 @@ from sloth.errors import UsageError
 from sloth.model.artifact import Need
 from sloth.model.bundled import BUNDLED, Component, is_enabled
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 
 STAGES = ("network", "cloud", "storage", "platform", "apps")  # installed in this order, removed in the other one
 CNI = "cni"  # the capability of a pod network, and the name of an external one
@@ -38,13 +38,13 @@ class Release:
 
     def supports(self, kubernetes: str) -> bool:
         """Return whether the release is known to work on this Kubernetes version (`1.36` or `v1.36.3`)."""
-        return not self.refusal(kubernetes) and _minor(kubernetes) <= _minor(self.kubernetes[1])
+        return not self.refusal(kubernetes) and _parse_minor_version(kubernetes) <= _parse_minor_version(self.kubernetes[1])
 
     def refusal(self, kubernetes: str) -> str:
         """Return why the release cannot work on this Kubernetes version, or "". A version above the range is only untested."""
-        if _minor(kubernetes) < _minor(self.kubernetes[0]):
+        if _parse_minor_version(kubernetes) < _parse_minor_version(self.kubernetes[0]):
             return f"needs Kubernetes {self.kubernetes[0]} or later"
-        if self.broken_since and _minor(kubernetes) >= _minor(self.broken_since):
+        if self.broken_since and _parse_minor_version(kubernetes) >= _parse_minor_version(self.broken_since):
             return f"fails on Kubernetes {self.broken_since} and later: {self.broken_reason}"
         return ""
 
@@ -86,10 +86,10 @@ class Addon:
         if current is None or current.refusal(kubernetes):
             return best
         # Releases without a common minor cannot be upgraded beforehand, so they follow Kubernetes.
-        follows = _minor(best.kubernetes[0]) > _minor(current.kubernetes[1])
+        follows = _parse_minor_version(best.kubernetes[0]) > _parse_minor_version(current.kubernetes[1])
         return best if follows else current
 
-    def release_for(self, addon_spec: AddonSpec, kubernetes: str) -> Release | None:
+    def choose_release_for_spec(self, addon_spec: AddonSpec, kubernetes: str) -> Release | None:
         """Return the release for an entry of the spec. A version that the user wrote is never replaced."""
         if addon_spec.version_is_kept or not addon_spec.version:
             return self.release(kubernetes, addon_spec.version)
@@ -109,7 +109,7 @@ class Addon:
         """Return the warning for a usable release on a Kubernetes version above its range, or ""."""
         if release.supports(kubernetes):
             return ""
-        minor = ".".join(map(str, _minor(kubernetes)))
+        minor = ".".join(map(str, _parse_minor_version(kubernetes)))
         return f"{self.name} {release.version} is untested on Kubernetes {minor}: it supports up to {release.kubernetes[1]}"
 
     def exactly(self, version: str) -> Release | None:
@@ -119,24 +119,29 @@ class Addon:
         has_upstream = any("version" not in each for each in (*self.images, *self.files))
         if listed or not has_upstream or not _PATCH.fullmatch(number):
             return listed
-        line = [each for each in self.releases if numbers(each.version)[:2] == numbers(number)[:2]]
+        line = [each for each in self.releases if parse_version_numbers(each.version)[:2] == parse_version_numbers(number)[:2]]
         if not line:
             return None
-        nearest = next((each for each in line if numbers(each.version) < numbers(number)), line[-1])
+        nearest = next((each for each in line if parse_version_numbers(each.version) < parse_version_numbers(number)), line[-1])
         return replace(nearest, version=f"v{number}" if nearest.version.startswith("v") else number, listed_as=nearest.version)
 
     def newest(self, kubernetes: str, installed: str) -> Release | None:
         """Return the release to upgrade to. An installed patch that is ahead of the catalogue stays."""
         best, current = self.release(kubernetes), self.exactly(installed)
-        is_ahead = best and current and current.listed_as == best.version and numbers(installed) > numbers(best.version)
+        is_ahead = (
+            best
+            and current
+            and current.listed_as == best.version
+            and parse_version_numbers(installed) > parse_version_numbers(best.version)
+        )
         return current if is_ahead else best
 
-    def refuse_leap(self, release: Release, installed: str) -> None:
+    def check_upgrade_path(self, release: Release, installed: str) -> None:
         """Raise UsageError if `installed` cannot be upgraded to `release` in one step.
 
         Some releases can only be reached from their predecessor.
         """
-        if release.oldest and installed and numbers(installed) < numbers(release.oldest):
+        if release.oldest and installed and parse_version_numbers(installed) < parse_version_numbers(release.oldest):
             raise UsageError(
                 "addons/too-far",
                 f"{self.name} {installed} cannot be upgraded to {release.version} in one step",
@@ -144,13 +149,13 @@ class Addon:
                 hint=f"sloth addons upgrade {self.name} --to {release.oldest}",
             )
 
-    def included_in(self, spec: ClusterSpec) -> bool:
+    def is_included_in(self, spec: ClusterSpec) -> bool:
         """Return whether the cluster's distribution installs this addon itself."""
         if service := registry.managed(spec.kubernetes.distribution):
             return self.name in service.included
-        return any(is_enabled(component, spec) for component in self.bundled_as(spec.kubernetes.distribution))
+        return any(is_enabled(component, spec) for component in self.list_bundled_components(spec.kubernetes.distribution))
 
-    def bundled_as(self, distribution: str) -> list[Component]:
+    def list_bundled_components(self, distribution: str) -> list[Component]:
         """Return the components of `distribution` that replace this addon, in any version of the distribution."""
         if distribution in self.included:
             return [Component(self.included[distribution], self.name, self.provides)]
@@ -165,9 +170,12 @@ class Addon:
 
     def needs(self, release: Release) -> list[Need]:
         """Return the images and files that `release` needs, with every method to obtain each."""
-        return [*(self._image(image, release) for image in self.images), *(_file(file, release) for file in self.files)]
+        return [
+            *(self._build_image_need(image, release) for image in self.images),
+            *(_build_file_need(file, release) for file in self.files),
+        ]
 
-    def _image(self, image: Mapping[str, Any], release: Release) -> Need:
+    def _build_image_need(self, image: Mapping[str, Any], release: Release) -> Need:
         version, built = release.version, release.built_as or release.version
         if release.listed_as and "version" not in image:  # the recipe would build the listed patch under this one's name
             recipe = ("source", "sourceVersion", *(("conda", "packages") if "conda" in image else ()))
@@ -179,7 +187,7 @@ class Addon:
             ref=image["ref"],
             path=image.get("path", ""),
             link=image.get("link", ""),
-            source=_source(image["source"], built) if "source" in image else "",
+            source=_resolve_source_path(image["source"], built) if "source" in image else "",
             source_version=image.get("sourceVersion", release.built_as if "source" in image else ""),
             package=image.get("package", ""),
             tags=image.get("tags", ""),
@@ -204,7 +212,7 @@ class Addon:
             yield f"{self.folder.name}/manifests/{path.name}", path.read_text(encoding="utf-8")
 
 
-def _file(file: Mapping[str, Any], release: Release) -> Need:
+def _build_file_need(file: Mapping[str, Any], release: Release) -> Need:
     """Return the Need for an upstream file.
 
     A file without a URL fails only when it must be downloaded, so that the cluster can still use a mirror or be deleted.
@@ -225,57 +233,57 @@ def _file(file: Mapping[str, Any], release: Release) -> Need:
     )
 
 
-def _source(name: str, version: str) -> str:
-    return str(sources() / name.replace("{version}", version))
+def _resolve_source_path(name: str, version: str) -> str:
+    return str(get_go_sources_directory() / name.replace("{version}", version))
 
 
-def sources() -> Path:
+def get_go_sources_directory() -> Path:
     """Return the directory with the Go modules of all addons."""
     return registry.addons_folder() / SOURCE
 
 
 @cache
-def addon(name: str) -> Addon:
+def load_addon(name: str) -> Addon:
     """Load an addon of the catalogue. Raises UsageError for an unknown name."""
-    return read(registry.addon(name))
+    return read_addon_definition(registry.addon(name))
 
 
 @cache
 def read_template(name: str) -> Addon:
     """Read one of `TEMPLATES`. Templates are not among the catalogue's addon names, which a spec cannot give to a chart."""
-    return read(registry.addons_folder() / name, "template.yaml")
+    return read_addon_definition(registry.addons_folder() / name, "template.yaml")
 
 
-def addon_of(addon_spec: AddonSpec) -> Addon:
+def load_addon_for_spec(addon_spec: AddonSpec) -> Addon:
     """Return the addon definition for an entry in the spec. An external addon has only a name and a version."""
     if not addon_spec.external:
-        return addon(addon_spec.name)
+        return load_addon(addon_spec.name)
     if addon_spec.use:
         template = read_template(addon_spec.use)
-        release = Release(version=addon_spec.version or _name_version(template, addon_spec), kubernetes=("1.0", "1.999"))
+        release = Release(version=addon_spec.version or _get_template_version(template, addon_spec), kubernetes=("1.0", "1.999"))
         return replace(template, name=addon_spec.name, namespace=addon_spec.namespace, releases=(release,))
     release = Release(version=addon_spec.version or addon_spec.ref or UNVERSIONED, kubernetes=("1.0", "1.999"))
     found = Addon(name=addon_spec.name, summary="From the spec", folder=Path(), stage="apps", releases=(release,))
     return replace(found, stage="network", provides=(CNI,)) if addon_spec.name == CNI else found
 
 
-def name_namespace(addon_spec: AddonSpec) -> str:
+def get_addon_namespace(addon_spec: AddonSpec) -> str:
     """Return the namespace of an entry's pods."""
-    return (addon_spec.namespace or "default") if addon_spec.external else addon_of(addon_spec).namespace
+    return (addon_spec.namespace or "default") if addon_spec.external else load_addon_for_spec(addon_spec).namespace
 
 
-def _name_version(template: Addon, addon_spec: AddonSpec) -> str:
+def _get_template_version(template: Addon, addon_spec: AddonSpec) -> str:
     """Return a database's version, or the tag of an application's image, or else the start of its digest."""
     values = {**template.defaults(), **addon_spec.values}
-    return str(values.get("version") or name_image_version(values["image"]))
+    return str(values.get("version") or parse_image_version(values["image"]))
 
 
-def name_image_version(image: str) -> str:
+def parse_image_version(image: str) -> str:
     name, _, digest = image.rpartition("/")[2].partition("@sha256:")
     return name.partition(":")[2] or digest[:12] or "latest"
 
 
-def with_template(addon_spec: AddonSpec) -> AddonSpec:
+def with_template_defaults(addon_spec: AddonSpec) -> AddonSpec:
     """Fill in `use` and `namespace` of an entry that uses a template.
 
     An entry without a source may be named after the template instead of setting `use`.
@@ -285,26 +293,26 @@ def with_template(addon_spec: AddonSpec) -> AddonSpec:
     return replace(addon_spec, namespace=addon_spec.namespace or addon_spec.name) if addon_spec.use else addon_spec
 
 
-def in_catalogue(name: str) -> bool:
+def is_in_catalogue(name: str) -> bool:
     return name in registry.names("addons")
 
 
 def is_catalogue_chart(name: str) -> bool:
     """Return whether this is an addon of the catalogue that renders upstream's chart."""
-    return in_catalogue(name) and bool(addon(name).chart)
+    return is_in_catalogue(name) and bool(load_addon(name).chart)
 
 
 def has_pods(name: str) -> bool:
     """Return whether the addon always has pods. An external addon may be only settings, and snapshots need only a CronJob."""
-    return in_catalogue(name) and bool(addon(name).images) and "snapshots" not in addon(name).provides
+    return is_in_catalogue(name) and bool(load_addon(name).images) and "snapshots" not in load_addon(name).provides
 
 
 def catalogue() -> list[Addon]:
     """Return all addons, in the order in which they would be installed."""
-    return sorted(map(addon, registry.names("addons")), key=lambda each: (STAGES.index(each.stage), each.name))
+    return sorted(map(load_addon, registry.names("addons")), key=lambda each: (STAGES.index(each.stage), each.name))
 
 
-def read(folder: Path, file: str = "addon.yaml") -> Addon:
+def read_addon_definition(folder: Path, file: str = "addon.yaml") -> Addon:
     """Read an addon's definition from `folder`. The definition must match the schema."""
     import yaml
 
@@ -313,7 +321,7 @@ def read(folder: Path, file: str = "addon.yaml") -> Addon:
     return Addon(
         folder=folder,
         releases=tuple(map(_read_release, given.pop("versions"))),
-        **{name: _frozen(value) for name, value in given.items()},
+        **{name: _list_to_tuple(value) for name, value in given.items()},
     )
 
 
@@ -329,9 +337,9 @@ def _read_release(given: Mapping[str, Any]) -> Release:
     )
 
 
-def _frozen(value: Any) -> Any:
+def _list_to_tuple(value: Any) -> Any:
     return tuple(value) if isinstance(value, Sequence) and not isinstance(value, str) else value
 
 
-def _minor(kubernetes: str) -> tuple[int, ...]:
-    return numbers(kubernetes)[:2]
+def _parse_minor_version(kubernetes: str) -> tuple[int, ...]:
+    return parse_version_numbers(kubernetes)[:2]

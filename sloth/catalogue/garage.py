@@ -7,7 +7,7 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.placement import look_up
+from sloth.catalogue.placement import fetch_live_objects
 from sloth.catalogue.source import Object
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ def with_rpc_secret(objects: Sequence[Object], key: str, client: Client) -> list
     An existing secret is kept, because a pod with a different secret could not join.
     """
     secret = next(item for item in objects if item["kind"] == "Secret")
-    (live,) = look_up([secret], client)
+    (live,) = fetch_live_objects([secret], client)
     present = b64decode(((live or {}).get("data") or {}).get("secret", "")).decode()
     derived = hmac.digest(key.encode(), b"garage rpc", "sha256").hex() if key else ""  # Garage refuses an empty secret
     return [{**item, "stringData": {"secret": present or derived}} if item is secret else item for item in objects]

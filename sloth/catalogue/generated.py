@@ -8,15 +8,15 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from sloth.catalogue.placement import identify, look_up, name_of
+from sloth.catalogue.placement import fetch_live_objects, get_object_identity, name_of
 from sloth.catalogue.render import LABEL, RELEASE_NAME
-from sloth.catalogue.renderings import RANDOM_NAME, find_random, get_field
+from sloth.catalogue.renderings import RANDOM_NAME, find_random_fields, get_field
 from sloth.catalogue.source import Object
 from sloth.kube.applying.difference import is_secret
 from sloth.kube.losses.objects import is_custom
-from sloth.kube.losses.stateful_sets import claim_pattern
-from sloth.kube.resource import title_of
-from sloth.kube.secret_data import as_stored
+from sloth.kube.losses.stateful_sets import build_claim_name_pattern
+from sloth.kube.resource import format_object_title
+from sloth.kube.secret_data import fold_string_data
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -27,51 +27,55 @@ _MIN_PASSWORD = 8  # bytes; a shorter value may occur in another value by chance
 _LASTING_VOLUMES = ("hostPath", "nfs", "iscsi")  # their data outlives the pod without a claim
 
 
-def list_values(objects: Sequence[Object | None]) -> dict[SecretKey, str]:
+def list_secret_values(objects: Sequence[Object | None]) -> dict[SecretKey, str]:
     """Return the values of the Secrets among these objects, in Base64, without empty ones."""
     found: dict[SecretKey, str] = {}
     for item in objects:
-        data = as_stored(item).get("data") if item and is_secret(item) else None
+        data = fold_string_data(item).get("data") if item and is_secret(item) else None
         if item and isinstance(data, dict):
-            found |= {(title_of(item), key): "".join(str(value).split()) for key, value in data.items() if value}
+            found |= {(format_object_title(item), key): "".join(str(value).split()) for key, value in data.items() if value}
     return found
 
 
-def read_values(objects: Sequence[Object], client: Client) -> dict[SecretKey, str]:
+def read_live_secret_values(objects: Sequence[Object], client: Client) -> dict[SecretKey, str]:
     """Return the values that the Secrets among these objects have in the cluster."""
-    return list_values(look_up(list(filter(is_secret, objects)), client))
+    return list_secret_values(fetch_live_objects(list(filter(is_secret, objects)), client))
 
 
-def find_generated(first: Sequence[Object], second: Sequence[Object]) -> set[SecretKey]:
+def find_generated_keys(first: Sequence[Object], second: Sequence[Object]) -> set[SecretKey]:
     """Return the keys of Secrets whose values differ between two renderings."""
-    secrets = [as_stored(item) for item in first if is_secret(item)]
-    random = find_random(secrets, [as_stored(item) for item in second if is_secret(item)])
+    secrets = [fold_string_data(item) for item in first if is_secret(item)]
+    random = find_random_fields(secrets, [fold_string_data(item) for item in second if is_secret(item)])
     found = set()
     for item in secrets:
-        paths = set(map(tuple, random.get(identify(item), ())))
-        for title, key in list_values([item]):
+        paths = set(map(tuple, random.get(get_object_identity(item), ())))
+        for title, key in list_secret_values([item]):
             if paths & {RANDOM_NAME, ("data",), ("data", key)}:
                 found.add((title, key))
     return found
 
 
-def find_renewed(objects: Sequence[Object], present: Mapping[SecretKey, str], generated: Collection[SecretKey]) -> set[SecretKey]:
+def find_regenerated_keys(
+    objects: Sequence[Object], present: Mapping[SecretKey, str], generated: Collection[SecretKey]
+) -> set[SecretKey]:
     """Return the `generated` keys that lose their `present` value when these objects are written.
 
     A key such as a URL loses nothing if it still contains the unchanged value of another generated key.
     """
-    titles, wanted = set(map(title_of, objects)), list_values(objects)
+    titles, wanted = set(map(format_object_title, objects)), list_secret_values(objects)
     changed = {key for key in generated if key[0] in titles and key in present and wanted.get(key) != present[key]}
-    staying = [_decode(present[key]) for key in generated if key in present and wanted.get(key) == present[key]]
+    staying = [_decode_base64(present[key]) for key in generated if key in present and wanted.get(key) == present[key]]
     passwords = [value for value in staying if len(value) >= _MIN_PASSWORD]
     return {
         key
         for key in changed
-        if not any(password in _decode(present[key]) and password in _decode(wanted.get(key, "")) for password in passwords)
+        if not any(
+            password in _decode_base64(present[key]) and password in _decode_base64(wanted.get(key, "")) for password in passwords
+        )
     }
 
 
-def _decode(value: str) -> bytes:
+def _decode_base64(value: str) -> bytes:
     with suppress(ValueError):
         return base64.b64decode(value)
     return b""
@@ -83,7 +87,7 @@ def find_volumes(addon: str, objects: Sequence[Object], client: Client) -> list[
     found = []
     for namespace in sorted({item["metadata"].get("namespace", "") for item in objects} - {""}):
         neighbours = [item for item in objects if item["metadata"].get("namespace") == namespace]
-        patterns = [pattern for item in neighbours for pattern in _claim_patterns(item)]
+        patterns = [pattern for item in neighbours for pattern in _list_claim_name_patterns(item)]
         for claim in client.list("persistentvolumeclaims", namespace):
             labels = claim["metadata"].get("labels") or {}
             is_labelled = not names.isdisjoint(map(labels.get, _RELEASE_LABELS))
@@ -91,21 +95,21 @@ def find_volumes(addon: str, objects: Sequence[Object], client: Client) -> list[
                 found.append(f"PersistentVolumeClaim {namespace}/{name_of(claim)}")
     for item in objects:
         if item["kind"] == "PersistentVolume":
-            found.append(title_of(item))
+            found.append(format_object_title(item))
         elif item["kind"] in ("Deployment", "StatefulSet"):
             volumes = get_field(item, ("spec", "template", "spec", "volumes")) or ()
             lasting = [volume for volume in volumes if any(kind in volume for kind in _LASTING_VOLUMES)]
-            found += [f"the volume {volume.get('name')} of {title_of(item)}" for volume in lasting]
+            found += [f"the volume {volume.get('name')} of {format_object_title(item)}" for volume in lasting]
     return found
 
 
-def _claim_patterns(item: Object) -> Iterator[str]:
+def _list_claim_name_patterns(item: Object) -> Iterator[str]:
     name = re.escape(name_of(item))
     kind = item["kind"]
     if kind == "PersistentVolumeClaim":
         yield name
     elif kind == "StatefulSet":
-        yield claim_pattern(item)  # also of templates that it had earlier
+        yield build_claim_name_pattern(item)  # also of templates that it had earlier
     elif is_custom(item):  # operators name claims after their custom object
         yield rf"(.+-)?{name}(-.+)?"
     yield from map(re.escape, _find_claim_names(item.get("spec")))

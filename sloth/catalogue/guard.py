@@ -8,20 +8,20 @@ from typing import TYPE_CHECKING
 
 from sloth.catalogue.folder import is_catalogue_chart
 from sloth.catalogue.generated import SecretKey
-from sloth.catalogue.placement import DEFINITION, identify, look_up, name_of
+from sloth.catalogue.placement import CRD_KIND, fetch_live_objects, get_object_identity, name_of
 from sloth.catalogue.render import DATABASE, LABEL, MAJOR, RELEASE_NAME
 from sloth.catalogue.source import Object, with_changes
 from sloth.errors import KubernetesError
 from sloth.kube.applying.consent import add_losses
 from sloth.kube.applying.difference import is_secret
-from sloth.kube.applying.inventory import asks_to_be_kept
-from sloth.kube.applying.plan import Change, entry_of
+from sloth.kube.applying.inventory import has_keep_annotation
+from sloth.kube.applying.plan import Change, build_inventory_entry
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.losses import Loss, find_losses
-from sloth.kube.losses.definitions import list_narrowed
+from sloth.kube.losses.definitions import list_dropped_crd_fields
 from sloth.kube.losses.fields import is_foreign_value
-from sloth.kube.losses.loss import name_all
-from sloth.kube.resource import title_of
+from sloth.kube.losses.loss import format_named_list
+from sloth.kube.resource import format_object_title
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.model.addon_plan import AddonLoss, Needs
 
@@ -33,7 +33,7 @@ _CERTIFICATE_KEYS = {"tls.crt", "tls.key", "ca.crt", "ca.key"}  # many charts re
 _MAX_PATHS = 5  # in the sentence about a definition
 
 
-def keep_data(
+def exclude_data_deletions(
     proposal: Proposal, client: Client, *, generated: Collection[SecretKey] | None = None, strays: Sequence[Object] = ()
 ) -> Proposal:
     """Return the proposal without the deletions of volumes, and of Secrets whose values are in no source.
@@ -43,16 +43,18 @@ def keep_data(
     known = {change.entry.key for change in proposal.changes}
     extra = [
         Change(
-            "keep" if asks_to_be_kept(live) or live["kind"] in KINDS_WITH_CONTENT else "delete", entry_of(live, live), live=live
+            "keep" if has_keep_annotation(live) or live["kind"] in KINDS_WITH_CONTENT else "delete",
+            build_inventory_entry(live, live),
+            live=live,
         )
         for live in strays
-        if entry_of(live).key not in known
+        if build_inventory_entry(live).key not in known
     ]
     changes = [*proposal.changes, *client.run(add_losses(extra, (client.manager,)))]
     for index, change in enumerate(changes):
         if change.action != "delete" or change.live is None:
             continue
-        if is_volume(change.live, change.losses) or _has_only_copy(change.live, generated, client):
+        if is_volume(change.live, change.losses) or _is_irreplaceable_secret(change.live, generated, client):
             changes[index] = replace(change, action="keep", losses=())
     return with_changes(proposal, changes)
 
@@ -60,23 +62,25 @@ def keep_data(
 def keep_claim_sizes(objects: Sequence[Object], client: Client) -> list[Object]:
     """Return the objects of an earlier revision with the present sizes of their claims, which cannot shrink."""
     claims = [item for item in objects if item["kind"] == "PersistentVolumeClaim"]
-    sizes = {identify(live): live["spec"]["resources"] for live in look_up(claims, client) if live}
+    sizes = {get_object_identity(live): live["spec"]["resources"] for live in fetch_live_objects(claims, client) if live}
     return [
-        {**item, "spec": {**item["spec"], "resources": sizes[identify(item)]}} if identify(item) in sizes else item
+        {**item, "spec": {**item["spec"], "resources": sizes[get_object_identity(item)]}}
+        if get_object_identity(item) in sizes
+        else item
         for item in objects
     ]
 
 
 def is_volume(live: Object, losses: Sequence[Loss]) -> bool:
     """Return whether the losses of an object's deletion name the object itself as a volume."""
-    return any(loss.code == "volume" and _is_about(loss, live) for loss in losses)
+    return any(loss.code == "volume" and _is_loss_of_object(loss, live) for loss in losses)
 
 
-def _is_about(loss: Loss, item: Object) -> bool:
-    return (loss.kind, loss.namespace, loss.name) == identify(item)
+def _is_loss_of_object(loss: Loss, item: Object) -> bool:
+    return (loss.kind, loss.namespace, loss.name) == get_object_identity(item)
 
 
-def _has_only_copy(live: Object, generated: Collection[SecretKey] | None, client: Client) -> bool:
+def _is_irreplaceable_secret(live: Object, generated: Collection[SecretKey] | None, client: Client) -> bool:
     if not is_secret(live) or not live.get("data") or live.get("type") == _TOKEN:  # a token that stays would go on working
         return False
     if any(is_foreign_value(live, key, (client.manager,)) for key in live["data"]):
@@ -84,10 +88,10 @@ def _has_only_copy(live: Object, generated: Collection[SecretKey] | None, client
     if generated is None:
         addon = (live["metadata"].get("labels") or {}).get(LABEL, "")
         return is_catalogue_chart(addon) or RELEASE_NAME in (live["metadata"].get("annotations") or {})
-    return any((title_of(live), key) in generated for key in live["data"])
+    return any((format_object_title(live), key) in generated for key in live["data"])
 
 
-def name_kept(proposal: Proposal) -> list[str]:
+def describe_kept_objects(proposal: Proposal) -> list[str]:
     """Return a note about the objects that are kept although the addon no longer includes them, if there are any."""
     kept = [
         change.entry for change in proposal.changes if change.action == "keep" and change.entry.kind not in KINDS_WITH_CONTENT
@@ -100,18 +104,18 @@ def list_losses(proposal: Proposal, client: Client, *, narrowing: Needs = "yes")
     found = []
     for change in proposal.changes:
         if change.live:
-            found += [rate_loss(loss, change.live, client) for loss in change.losses]
+            found += [classify_loss(loss, change.live, client) for loss in change.losses]
         elif change.object:
-            found += [rate_loss(loss, change.object, client) for loss in change.losses if loss.code == "writer"]
+            found += [classify_loss(loss, change.object, client) for loss in change.losses if loss.code == "writer"]
         if change.live and change.object and change.action == "change":
-            found += describe_narrowing(change.live, change.object, narrowing)
+            found += describe_removed_crd_fields(change.live, change.object, narrowing)
     return list(dict.fromkeys(found))
 
 
-def rate_loss(loss: Loss, written: Object, client: Client) -> AddonLoss:
+def classify_loss(loss: Loss, written: Object, client: Client) -> AddonLoss:
     """Return a loss with the consent that it needs. `written` is the live object whose change causes it."""
     needs: Needs = ""
-    in_this_secret = loss.code == "secret" and _is_about(loss, written)
+    in_this_secret = loss.code == "secret" and _is_loss_of_object(loss, written)
     if in_this_secret and written.get("type") == _TOKEN:
         needs = ""  # the cluster issues a new one
     elif loss.needs_consent:
@@ -121,38 +125,42 @@ def rate_loss(loss: Loss, written: Object, client: Client) -> AddonLoss:
     return AddonLoss(kind=loss.kind, namespace=loss.namespace, name=loss.name, text=loss.text, needs=needs)
 
 
-def describe_narrowing(live: Object, wanted: Object, needs: Needs = "yes") -> list[AddonLoss]:
+def describe_removed_crd_fields(live: Object, wanted: Object, needs: Needs = "yes") -> list[AddonLoss]:
     """Return a loss if `wanted` removes fields from the CRD `live`. Return nothing for other objects."""
-    paths = list_narrowed(live, wanted) if live["kind"] == DEFINITION else []
+    paths = list_dropped_crd_fields(live, wanted) if live["kind"] == CRD_KIND else []
     if not paths:
         return []
-    return [AddonLoss(kind=DEFINITION, name=name_of(live), text=f"{title_of(live)} loses {_shorten(paths)}", needs=needs)]
+    return [
+        AddonLoss(
+            kind=CRD_KIND, name=name_of(live), text=f"{format_object_title(live)} loses {_summarize_paths(paths)}", needs=needs
+        )
+    ]
 
 
-def _shorten(paths: Sequence[str]) -> str:
+def _summarize_paths(paths: Sequence[str]) -> str:
     more = f" and {len(paths) - _MAX_PATHS} more" if len(paths) > _MAX_PATHS else ""
     return ", ".join(paths[:_MAX_PATHS]) + more
 
 
-def find_staying_definitions(definitions: Sequence[Object], client: Client) -> dict[str, str]:
+def find_crds_to_skip(definitions: Sequence[Object], client: Client) -> dict[str, str]:
     """Return a note, by name, for each CRD in `crds/` that is left unchanged, as Helm does with all such CRDs.
 
     Those are older ones, which only take fields away, and those that would cost an object a field or make it invalid.
     """
     found = {}
-    for item, live in zip(definitions, look_up(definitions, client), strict=True):
-        if not live or item["kind"] != DEFINITION:
+    for item, live in zip(definitions, fetch_live_objects(definitions, client), strict=True):
+        if not live or item["kind"] != CRD_KIND:
             continue
-        paths = list_narrowed(live, item)
-        is_older = bool(paths) and not list_narrowed(item, live)
+        paths = list_dropped_crd_fields(live, item)
+        is_older = bool(paths) and not list_dropped_crd_fields(item, live)
         losses = [loss.text for loss in client.run(find_losses("change", live, item)) if loss.needs_consent]
         if is_older or losses:
-            reason = f"the chart's lacks {_shorten(paths)}" if paths else f"otherwise {losses[0]}"
-            found[name_of(item)] = f"{title_of(item)} stays as it is, because {reason}"
+            reason = f"the chart's lacks {_summarize_paths(paths)}" if paths else f"otherwise {losses[0]}"
+            found[name_of(item)] = f"{format_object_title(item)} stays as it is, because {reason}"
     return found
 
 
-def describe_renewals(
+def describe_regenerated_values(
     objects: Sequence[Object], renewed: Collection[SecretKey], volumes: Sequence[str], *, promised: bool = False
 ) -> list[AddonLoss]:
     """Return a loss for each of these objects in which generated values are replaced.
@@ -161,11 +169,11 @@ def describe_renewals(
     """
     found = []
     for item in objects:
-        keys = sorted(key for title, key in renewed if title == title_of(item))
+        keys = sorted(key for title, key in renewed if title == format_object_title(item))
         if not keys:
             continue
-        kind, namespace, name = identify(item)
-        text = f"{title_of(item)} loses the generated value of {name_all('key' if is_secret(item) else 'field', keys)}"
+        kind, namespace, name = get_object_identity(item)
+        text = f"{format_object_title(item)} loses the generated value of {format_named_list('key' if is_secret(item) else 'field', keys)}"
         locks_out = bool(volumes) and not _CERTIFICATE_KEYS.issuperset(keys)
         if locks_out:
             text += f", which the data in {', '.join(volumes)} may need"
@@ -179,7 +187,7 @@ def refuse_other_major(objects: Sequence[Object], client: Client, *, is_project:
     claims = [item for item in objects if item.get("kind") == "PersistentVolumeClaim" and _read_major(item)]
     if not claims:
         return
-    for claim, live in zip(claims, look_up(claims, client), strict=True):
+    for claim, live in zip(claims, fetch_live_objects(claims, client), strict=True):
         wanted, stored = _read_major(claim), _read_major(live or {})
         if stored and stored != wanted:
             name, namespace = claim["metadata"]["name"], claim["metadata"]["namespace"]

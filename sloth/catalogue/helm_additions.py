@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.helm_storage import list_manifest
-from sloth.catalogue.placement import look_up, place_objects
+from sloth.catalogue.helm_storage import parse_manifest_objects
+from sloth.catalogue.placement import assign_namespaces, fetch_live_objects
 from sloth.catalogue.releases import Release
 from sloth.catalogue.source import Object
 
@@ -23,8 +23,8 @@ def find_helm_additions(stored: Sequence[Release], client: Client) -> list[Objec
     for release in stored:
         if release.state:
             continue
-        listed = place_objects(list(list_manifest(str(release.stored.get("manifest")))), release.namespace, client)
-        for live in filter(None, look_up(listed, client)):
+        listed = assign_namespaces(list(parse_manifest_objects(str(release.stored.get("manifest")))), release.namespace, client)
+        for live in filter(None, fetch_live_objects(listed, client)):
             if release.identity.owns(live):
                 found[live["metadata"]["uid"]] = live
     return list(found.values())

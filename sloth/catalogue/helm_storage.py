@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.placement import Identity, identify, name_of, place_objects
+from sloth.catalogue.placement import Identity, assign_namespaces, get_object_identity, name_of
 from sloth.catalogue.release_identity import ReleaseIdentity
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import Object
@@ -20,23 +20,23 @@ from sloth.catalogue.source import Object
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-DAMAGED = (KeyError, TypeError, ValueError, AttributeError, OSError, EOFError, zlib.error)
+DECODE_ERRORS = (KeyError, TypeError, ValueError, AttributeError, OSError, EOFError, zlib.error)
 _MAX_BYTES = 64 << 20  # a Secret of 1 MiB can unpack to a thousand times that
 
 
-def name_secret(release: str, revision: int) -> str:
+def format_revision_secret_name(release: str, revision: int) -> str:
     """Return the name of the Secret in which Helm stores a revision."""
     return f"sh.helm.release.v1.{release}.v{revision}"
 
 
 def unpack_release(secret: Object) -> Object:
-    """Return Helm's document of a revision. Raises one of `DAMAGED`."""
+    """Return Helm's document of a revision. Raises one of `DECODE_ERRORS`."""
     packed = base64.b64decode(base64.b64decode(secret["data"]["release"]))
     with gzip.open(io.BytesIO(packed)) as file:
         return dict(json.loads(file.read(_MAX_BYTES)))
 
 
-def find_other_releases(own: ReleaseIdentity, hooks: Sequence[Object], client: Client) -> dict[Identity, str]:
+def find_other_hook_owners(own: ReleaseIdentity, hooks: Sequence[Object], client: Client) -> dict[Identity, str]:
     """Return, for each hook that another release also has, that release's `namespace/name`.
 
     Hooks carry no mark of their release.
@@ -49,16 +49,16 @@ def find_other_releases(own: ReleaseIdentity, hooks: Sequence[Object], client: C
         namespace = secret["metadata"]["namespace"]
         if (namespace, secret["metadata"]["labels"].get("name")) == (own.namespace, own.name):
             continue
-        with suppress(*DAMAGED):
+        with suppress(*DECODE_ERRORS):
             release = unpack_release(secret)
             manifests = [hook["manifest"] for hook in release.get("hooks") or () if hook["name"] in names]
-            listed = [item for manifest in manifests for item in list_manifest(manifest)]
-            for item in place_objects(listed, namespace, client):
-                found[identify(item)] = f"{namespace}/{release['name']}"
+            listed = [item for manifest in manifests for item in parse_manifest_objects(manifest)]
+            for item in assign_namespaces(listed, namespace, client):
+                found[get_object_identity(item)] = f"{namespace}/{release['name']}"
     return found
 
 
-def list_manifest(manifest: str) -> Iterator[Object]:
+def parse_manifest_objects(manifest: str) -> Iterator[Object]:
     """Yield the named objects of a stored manifest, with all values as strings."""
     import yaml  # slow to import, and most releases have only sloth's revisions
 

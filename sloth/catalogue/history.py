@@ -7,29 +7,29 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sloth.catalogue import live
-from sloth.catalogue.apply_set import HELM, SPACE, plan_set, set_name
+from sloth.catalogue.apply_set import HELM, SET_NAMESPACE, get_apply_set_name, plan_apply_set
 from sloth.catalogue.consent import Consent
 from sloth.catalogue.folder import is_catalogue_chart
-from sloth.catalogue.generated import find_renewed, find_volumes, list_values
-from sloth.catalogue.guard import describe_renewals, keep_data, list_losses, name_kept
+from sloth.catalogue.generated import find_regenerated_keys, find_volumes, list_secret_values
+from sloth.catalogue.guard import describe_kept_objects, describe_regenerated_values, exclude_data_deletions, list_losses
 from sloth.catalogue.helm_additions import find_helm_additions
-from sloth.catalogue.hooks import hooks_for, judge_replacements, run_hooks
-from sloth.catalogue.ignored_fields import keep_ignored, list_ignored_keys
-from sloth.catalogue.namespaces import find_shared
+from sloth.catalogue.hooks import assess_hook_replacements, run_hooks, select_hooks
+from sloth.catalogue.ignored_fields import list_ignored_keys, preserve_ignored_fields
+from sloth.catalogue.namespaces import find_shared_namespaces
 from sloth.catalogue.placeholders import without_filled_keys, without_placeholders
-from sloth.catalogue.placement import DEFINITION, look_up
-from sloth.catalogue.readiness import await_all_kinds, await_ready, describe_held_rollouts
+from sloth.catalogue.placement import CRD_KIND, fetch_live_objects
+from sloth.catalogue.readiness import await_all_kinds, await_objects_ready, describe_blocked_rollouts
 from sloth.catalogue.releases import Release, Releases
 from sloth.catalogue.rollback_target import Target, choose_release, read_releases
 from sloth.catalogue.source import Say
 from sloth.errors import ManyErrors, SlothError
 from sloth.kube.applying.difference import is_secret
-from sloth.kube.applying.history import chosen_one, objects
+from sloth.kube.applying.history import objects, select_stored_apply
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.plan import ApplySet
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.losses.fields import is_foreign_value
-from sloth.kube.resource import title_of
+from sloth.kube.resource import format_object_title
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.limits import stretched
 from sloth.model.spec import AddonSpec
@@ -45,8 +45,8 @@ class _Rollback:
     def __init__(self, spec: AddonSpec, target: Target, client: Client, seal: Seal, key: str) -> None:
         name = spec.name
         self._name, self._client, self._ignore, self._seal = name, client, spec.ignore, seal
-        chosen = ApplySet(set_name(name), SPACE)
-        history = client.manifests.history(chosen.name, SPACE)
+        chosen = ApplySet(get_apply_set_name(name), SET_NAMESPACE)
+        history = client.manifests.history(chosen.name, SET_NAMESPACE)
         self.stored = read_releases(name, key, client)
         self._generated = {secret_key for release in self.stored for secret_key in release.generated}
         self.release: Release | None = None  # a chart's new revision, which repeats the one of that time
@@ -59,42 +59,48 @@ class _Rollback:
                 state=replace(then.state, first_apply=history[0].number + 1 if history else 1, adopted=False),
                 origin=replace(then.origin, generated=sorted(self._generated), version=target.version),
             )
-            shared = [namespace.wanted for namespace in find_shared(name, then.objects, client)]
+            shared = [namespace.wanted for namespace in find_shared_namespaces(name, then.objects, client)]
             items = [item for item in then.objects if item not in shared]
         else:
-            items = [manifest.object for manifest in objects(chosen_one(history, chosen, target.number), chosen, seal)]
-        self._objects = [item for item in items if item["kind"] != DEFINITION]
+            items = [manifest.object for manifest in objects(select_stored_apply(history, chosen, target.number), chosen, seal)]
+        self._objects = [item for item in items if item["kind"] != CRD_KIND]
 
     def propose(self) -> Proposal:
         client, stored = self._client, self.stored
         items = (without_placeholders if self.release else without_filled_keys)(self._objects, client)
-        sent = keep_ignored(items, self._ignore, client)
-        plan = plan_set(self._name, "", sent, client, lambda _: None, seal=self._seal, take_over=HELM if stored else ())
-        return keep_data(plan, client, generated=self._generated if stored else None, strays=find_helm_additions(stored, client))
+        sent = preserve_ignored_fields(items, self._ignore, client)
+        plan = plan_apply_set(self._name, "", sent, client, lambda _: None, seal=self._seal, take_over=HELM if stored else ())
+        return exclude_data_deletions(
+            plan, client, generated=self._generated if stored else None, strays=find_helm_additions(stored, client)
+        )
 
-    def _find_renewals(self) -> list[AddonLoss]:
+    def _find_regenerated_values(self) -> list[AddonLoss]:
         client, items = self._client, self._objects
-        secrets = list(filter(None, look_up(list(filter(is_secret, items)), client)))
+        secrets = list(filter(None, fetch_live_objects(list(filter(is_secret, items)), client)))
         volumes = find_volumes(self._name, items, client) if secrets else []
         generated = self._generated
         if volumes and is_catalogue_chart(self._name):  # no release says which values it generated, so all of its own count
             generated = {
-                (title_of(secret), key)
+                (format_object_title(secret), key)
                 for secret in secrets
                 for key in secret.get("data") or ()
                 if not is_foreign_value(secret, key, (client.manager,))
             }
-        return describe_renewals(
-            items, find_renewed(items, list_values(secrets), generated) - list_ignored_keys(items, self._ignore), volumes
+        return describe_regenerated_values(
+            items,
+            find_regenerated_keys(items, list_secret_values(secrets), generated) - list_ignored_keys(items, self._ignore),
+            volumes,
         )
 
     def find_losses(self) -> list[AddonLoss]:
         client = self._client
-        losses = self._find_renewals()
+        losses = self._find_regenerated_values()
         hooks = self.release.hooks if self.release else ()
-        before = hooks_for("pre-rollback", hooks)
+        before = select_hooks("pre-rollback", hooks)
         if self.release:
-            losses += judge_replacements(self.release.identity, [*before, *hooks_for("post-rollback", hooks)], client).losses
+            losses += assess_hook_replacements(
+                self.release.identity, [*before, *select_hooks("post-rollback", hooks)], client
+            ).losses
         try:
             return losses + list_losses(self.propose(), client)
         except (SlothError, ManyErrors):
@@ -104,11 +110,11 @@ class _Rollback:
 
 
 def find_rollback_losses(spec: AddonSpec, target: Target, client: Client, _say: Say, *, seal: Seal, key: str) -> list[AddonLoss]:
-    """Return what `go_back` would destroy. Raises KubernetesError, ApiError."""
+    """Return what `roll_back_addon` would destroy. Raises KubernetesError, ApiError."""
     return _Rollback(spec, target, client, seal, key).find_losses()
 
 
-def go_back(
+def roll_back_addon(
     spec: AddonSpec,
     target: Target,
     client: Client,
@@ -124,14 +130,14 @@ def go_back(
     Raises KubernetesError, ApiError.
     """
     name = spec.name
-    seconds = stretched(spec.timeout or live.INSISTING)
+    seconds = stretched(spec.timeout or live.FAIL_TIMEOUT)
     rollback = _Rollback(spec, target, client, seal, key)
     consent.announce(name, rollback.find_losses(), say)
 
     def apply() -> list[Entry]:
         plan = rollback.propose()
         consent.announce(name, list_losses(plan, client), say)
-        for text in name_kept(plan):
+        for text in describe_kept_objects(plan):
             say(f"{name}: {text}")
         applied = client.manifests.apply(replace(plan, why=target.version), seal=seal)
         if spec.wait:
@@ -143,13 +149,13 @@ def go_back(
         entries = apply()
     else:
         run = release.make_hook_run(spec.timeout)
-        with releases.deploying(release, "rollback"):
+        with releases.track_deployment(release, "rollback"):
             run_hooks(run, "pre-rollback", release.hooks, client, say, consent=consent)
             entries = apply()
             run_hooks(run, "post-rollback", release.hooks, client, say, consent=consent)
         releases.complete(release, rollback.stored)
     if spec.wait is None:
-        await_ready(entries, seconds, client, silent=silent)
-    for text in describe_held_rollouts(entries, silent, client):
+        await_objects_ready(entries, seconds, client, silent=silent)
+    for text in describe_blocked_rollouts(entries, silent, client):
         say(f"{name}: {text}")
     return True

@@ -26,7 +26,7 @@ def find_problems(live: Object, client: Client) -> list[str]:
     try:
         pods = [live] if live["kind"] == "Pod" else client.list("pods", namespace, labels=selector(live))
         latest = max(pods, key=lambda each: each["metadata"]["creationTimestamp"], default=live)
-        if pods and (found := list(_describe_pod(latest))):
+        if pods and (found := list(_describe_pod_problems(latest))):
             return found
         if pods and latest["status"].get("phase") != "Pending":
             return []
@@ -35,22 +35,22 @@ def find_problems(live: Object, client: Client) -> list[str]:
         events = client.events(namespace, kind="pods" if pods else "jobs", name=name_of(latest), uid=uid, types=["Warning"])
     except SlothError:
         return []
-    return [_explain(each) for each in events[-1:]]
+    return [_format_reason(each) for each in events[-1:]]
 
 
-def _describe_pod(pod: Object) -> Iterator[str]:
+def _describe_pod_problems(pod: Object) -> Iterator[str]:
     status = pod["status"]
     for each in status.get("conditions") or ():
         if (each["type"], each["status"]) == ("PodScheduled", "False"):
-            yield f"pod {name_of(pod)}: {_explain(each)}"
+            yield f"pod {name_of(pod)}: {_format_reason(each)}"
     for each in (*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())):
         subject, state = f"container {each['name']} of pod {name_of(pod)}", each.get("state") or {}
         ended = state.get("terminated") or (each.get("lastState") or {}).get("terminated") or {}
         if ended.get("exitCode"):  # its message can be the end of the log
             yield f"{subject} ended with exit code {ended['exitCode']} ({ended.get('reason') or 'Error'})"
         elif state.get("waiting", {}).get("reason") not in (None, *_STARTING):
-            yield f"{subject}: {_explain(state['waiting'])}"
+            yield f"{subject}: {_format_reason(state['waiting'])}"
 
 
-def _explain(item: Object) -> str:
+def _format_reason(item: Object) -> str:
     return ": ".join(str(item[key]) for key in ("reason", "message") if item.get(key))

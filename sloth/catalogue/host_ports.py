@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from sloth.catalogue.choice import facts
-from sloth.catalogue.folder import addon_of
-from sloth.catalogue.patches import patched
-from sloth.catalogue.render import render, scope_of
+from sloth.catalogue.choice import build_cluster_facts
+from sloth.catalogue.folder import load_addon_for_spec
+from sloth.catalogue.patches import apply_addon_patches
+from sloth.catalogue.render import build_reference_scope, render_addon_manifests
 from sloth.errors import ConfigError
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.security.exposure import check_bypassed_ranges
@@ -13,13 +13,13 @@ from sloth.security.exposure import check_bypassed_ranges
 
 def bypasses_source_ranges(entry: AddonSpec, spec: ClusterSpec) -> bool:
     """Tell whether the patched addon has a Service with source ranges whose DaemonSet also listens on host ports."""
-    declared = addon_of(entry)
-    if declared.included_in(spec):
+    declared = load_addon_for_spec(entry)
+    if declared.is_included_in(spec):
         return False
     images = {image["name"]: image["name"] for image in declared.images}
-    scope = scope_of(declared, declared.releases[0], entry.values, images, facts(spec))
+    scope = build_reference_scope(declared, declared.releases[0], entry.values, images, build_cluster_facts(spec))
     try:
-        objects = patched(render(declared, scope), entry, whole=False)
+        objects = apply_addon_patches(render_addon_manifests(declared, scope), entry, whole=False)
         templates = [item["spec"]["template"] for item in objects if item["kind"] == "DaemonSet"]
         pods = [{**pod, "metadata": {**pod["metadata"], "namespace": declared.namespace}} for pod in templates]
         return any(check_bypassed_ranges([item for item in objects if item["kind"] == "Service"], pods))

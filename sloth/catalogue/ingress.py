@@ -6,10 +6,10 @@ from ipaddress import ip_address
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.folder import addon_of
-from sloth.catalogue.site_address import choose_node, choose_nodes, rank_lifetime
-from sloth.clouds.node_identity import cloud_named
-from sloth.model.bundled import INGRESS, INGRESS_PORTS, has_bundled_ingress, name_entry_point
+from sloth.catalogue.folder import load_addon_for_spec
+from sloth.catalogue.site_address import choose_ingress_node, choose_ingress_nodes, rank_lifetime
+from sloth.clouds.node_identity import find_cloud
+from sloth.model.bundled import INGRESS, INGRESS_PORTS, format_entry_point_name, has_bundled_ingress
 from sloth.model.cluster import Cluster
 from sloth.model.kept_address import KEEP_ADDRESSES
 from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
@@ -17,21 +17,27 @@ from sloth.model.spec import AddonSpec, ClusterSpec, PoolSpec
 
 def has_ingress(spec: ClusterSpec) -> bool:
     """Return whether the spec has an ingress addon, or the distribution includes a controller that is not disabled."""
-    named = [addon_of(addon_spec) for addon_spec in spec.addons if addon_spec.enabled]
+    named = [load_addon_for_spec(addon_spec) for addon_spec in spec.addons if addon_spec.enabled]
     return has_bundled_ingress(spec) or any(INGRESS in declared.provides for declared in named)
 
 
 def has_own_ingress(spec: ClusterSpec) -> bool:
     """Return whether sloth's Traefik or the distribution's controller should be running."""
-    return has_bundled_ingress(spec) or any(_is_installed(entry) and entry.name == "traefik" for entry in spec.addons)
+    return has_bundled_ingress(spec) or any(
+        _is_enabled_catalogue_addon(entry) and entry.name == "traefik" for entry in spec.addons
+    )
 
 
 def list_ingress_addons(spec: ClusterSpec) -> list[str]:
     """Name the ingress controllers that the spec installs from the catalogue."""
-    return [entry.name for entry in spec.addons if _is_installed(entry) and INGRESS in addon_of(entry).provides]
+    return [
+        entry.name
+        for entry in spec.addons
+        if _is_enabled_catalogue_addon(entry) and INGRESS in load_addon_for_spec(entry).provides
+    ]
 
 
-def _is_installed(entry: AddonSpec) -> bool:
+def _is_enabled_catalogue_addon(entry: AddonSpec) -> bool:
     return entry.enabled and not entry.external
 
 
@@ -39,15 +45,19 @@ def _has_balancer(entry: AddonSpec) -> bool:
     return bool(entry.values.get("loadBalancer"))
 
 
-def publishes_balancer(entry: AddonSpec) -> bool:
+def publishes_balancer_address(entry: AddonSpec) -> bool:
     """Return whether an ingress controller gives Ingresses the address of its load balancer."""
     return _has_balancer(entry) and not entry.values.get("address")
 
 
-def list_balanced_addons(spec: ClusterSpec) -> list[AddonSpec]:
+def list_ingress_with_balancer(spec: ClusterSpec) -> list[AddonSpec]:
     """Return the ingress controllers that sloth installs with a Service of type LoadBalancer, which has the addon's name."""
-    asking = [entry for entry in spec.addons if _is_installed(entry) and _has_balancer(entry)]
-    return [entry for entry in asking if INGRESS in addon_of(entry).provides and not addon_of(entry).included_in(spec)]
+    asking = [entry for entry in spec.addons if _is_enabled_catalogue_addon(entry) and _has_balancer(entry)]
+    return [
+        entry
+        for entry in asking
+        if INGRESS in load_addon_for_spec(entry).provides and not load_addon_for_spec(entry).is_included_in(spec)
+    ]
 
 
 def closed_ingress_warning(spec: ClusterSpec) -> str:
@@ -58,7 +68,7 @@ def closed_ingress_warning(spec: ClusterSpec) -> str:
         return ""
     controller, pools = _find_listening_pools(spec)
     public = [pool for pool in pools if pool.options.get("public") is not False]
-    clouds = sorted({pool.provider for pool in public if cloud_named(pool.provider)})
+    clouds = sorted({pool.provider for pool in public if find_cloud(pool.provider)})
     if not clouds:
         return ""
     advice = f"set spec.access.ports: {list(INGRESS_PORTS)}"
@@ -71,13 +81,13 @@ def _opens_ingress_ports(spec: ClusterSpec) -> bool:
 
 def needs_host_ports(spec: ClusterSpec) -> bool:
     """Return whether visitors may come to the nodes' own ports 80 and 443, and not only through the controller's Service."""
-    if not any(entry.name == "traefik" and publishes_balancer(entry) for entry in spec.addons):
+    if not any(entry.name == "traefik" and publishes_balancer_address(entry) for entry in spec.addons):
         return True
     # Only at a cloud does the spec say whether the ports are closed.
-    return _opens_ingress_ports(spec) or not all(cloud_named(pool.provider) for pool in spec.pools)
+    return _opens_ingress_ports(spec) or not all(find_cloud(pool.provider) for pool in spec.pools)
 
 
-def with_surge(item: dict[str, Any]) -> dict[str, Any]:
+def with_surge_rollout(item: dict[str, Any]) -> dict[str, Any]:
     """Let a DaemonSet start a new pod before it ends the old one, unless both need a port of the node or a patch has decided."""
     if item["kind"] != "DaemonSet":
         return item
@@ -93,7 +103,7 @@ def with_surge(item: dict[str, Any]) -> dict[str, Any]:
 
 def _find_listening_pools(spec: ClusterSpec) -> tuple[str, list[PoolSpec]]:
     """Return the ingress controller's name, and the pools whose own addresses lead to it: none behind a load balancer."""
-    enabled = [(addon_spec, addon_of(addon_spec)) for addon_spec in spec.addons if addon_spec.enabled]
+    enabled = [(addon_spec, load_addon_for_spec(addon_spec)) for addon_spec in spec.addons if addon_spec.enabled]
     pools = [pool for pool in spec.pools if pool.count or pool.autoscale]
     if has_bundled_ingress(spec):
         distribution = spec.kubernetes.distribution
@@ -110,17 +120,17 @@ def _find_listening_pools(spec: ClusterSpec) -> tuple[str, list[PoolSpec]]:
     return "", []
 
 
-def ingress_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, str]:
+def build_ingress_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, str]:
     """Return the values of `${cluster.ingress.NAME}` in manifests.
 
     One of `ip`, `hostname` and `service` gives the address for the status of Ingresses.
     """
-    addon, values = addon_of(addon_spec), addon_spec.values
+    addon, values = load_addon_for_spec(addon_spec), addon_spec.values
     if INGRESS not in addon.provides:
         return {}
-    if publishes_balancer(addon_spec):
+    if publishes_balancer_address(addon_spec):
         return {"ingress.service": f"{addon.namespace}/{addon.name}"}
-    node = choose_node(cluster, values.get("nodes", {}))
+    node = choose_ingress_node(cluster, values.get("nodes", {}))
     address = values.get("address") or (node.machine.address if node else "")
     try:
         return {"ingress.ip": str(ip_address(address))}
@@ -128,10 +138,10 @@ def ingress_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, str]:
         return {"ingress.hostname": address.lower()}
 
 
-def tcp_facts(spec: ClusterSpec, proxy_network: str = "") -> dict[str, list[Any]]:
+def build_tcp_port_facts(spec: ClusterSpec, proxy_network: str = "") -> dict[str, list[Any]]:
     """Return the values of `${cluster.tcp.NAME}` in Traefik's manifests: the list entries for its additional TCP ports."""
     numbers = next((entry.values.get("tcpPorts", ()) for entry in spec.addons if entry.name == "traefik"), ())
-    ports = {name_entry_point(port): port for port in numbers}
+    ports = {format_entry_point_name(port): port for port in numbers}
     arguments = [f"--entryPoints.{name}.address=:{port}" for name, port in ports.items()]
     if proxy_network:  # the balancer sends the header on all its ports
         arguments += [f"--entryPoints.{name}.proxyProtocol.trustedIPs={proxy_network}" for name in ports]
@@ -148,17 +158,21 @@ def tcp_facts(spec: ClusterSpec, proxy_network: str = "") -> dict[str, list[Any]
     }
 
 
-def publishes_node(spec: ClusterSpec) -> bool:
+def publishes_node_address(spec: ClusterSpec) -> bool:
     """Return whether an ingress controller gives Ingresses the address of a node that sloth has chosen."""
-    return any(not entry.values.get("address") for entry in _list_unbalanced_addons(spec))
+    return any(not entry.values.get("address") for entry in _list_ingress_without_balancer(spec))
 
 
-def _list_unbalanced_addons(spec: ClusterSpec) -> list[AddonSpec]:
-    entries = [entry for entry in spec.addons if entry.enabled and not publishes_balancer(entry)]
-    return [entry for entry in entries if INGRESS in addon_of(entry).provides and not addon_of(entry).included_in(spec)]
+def _list_ingress_without_balancer(spec: ClusterSpec) -> list[AddonSpec]:
+    entries = [entry for entry in spec.addons if entry.enabled and not publishes_balancer_address(entry)]
+    return [
+        entry
+        for entry in entries
+        if INGRESS in load_addon_for_spec(entry).provides and not load_addon_for_spec(entry).is_included_in(spec)
+    ]
 
 
-def _list_record_pools(spec: ClusterSpec) -> list[PoolSpec]:
+def _list_dns_record_pools(spec: ClusterSpec) -> list[PoolSpec]:
     """Return the pools from which the address for DNS records is chosen."""
     # The distribution's controller is installed even if the cluster has no use for it.
     is_unused = has_bundled_ingress(spec) and not any(entry.values.get("domain") for entry in spec.addons)
@@ -166,35 +180,35 @@ def _list_record_pools(spec: ClusterSpec) -> list[PoolSpec]:
 
 
 def find_address_pool(spec: ClusterSpec) -> PoolSpec | None:
-    """Return the pool that `choose_node` prefers, or None if the sites are reached through a load balancer."""
+    """Return the pool that `choose_ingress_node` prefers, or None if the sites are reached through a load balancer."""
 
     def rank(pool: PoolSpec) -> tuple[bool, ...]:
         return pool.role != "worker", bool(pool.taints), pool.options.get("public") is False, *rank_lifetime(pool)
 
-    return min(_list_record_pools(spec), key=rank, default=None)
+    return min(_list_dns_record_pools(spec), key=rank, default=None)
 
 
 def list_keeping_pools(spec: ClusterSpec, provider: str) -> list[str]:
     """List the provider's pools that keep their addresses: by their option, or else because visitors come to those addresses."""
-    cloud = cloud_named(provider)
-    serving = _list_record_pools(spec) if cloud and cloud.abilities.addresses and _opens_ingress_ports(spec) else []
+    cloud = find_cloud(provider)
+    serving = _list_dns_record_pools(spec) if cloud and cloud.abilities.addresses and _opens_ingress_ports(spec) else []
     pools = [pool for pool in spec.pools if pool.provider == provider and pool.options.get("public") is not False]
     return [pool.name for pool in pools if pool.options.get(KEEP_ADDRESSES, pool in serving)]
 
 
 def find_address_node(cluster: Cluster) -> str:
     """Return the node whose address is recommended for DNS records, or "". The autoscaler never removes this node."""
-    values = next((entry.values for entry in _list_unbalanced_addons(cluster.spec)), {})
+    values = next((entry.values for entry in _list_ingress_without_balancer(cluster.spec)), {})
     if address := values.get("address"):
         return next((node.name for node in cluster.nodes if node.machine.address == address), "")
-    node = choose_node(cluster, values.get("nodes", {})) if _list_record_pools(cluster.spec) else None
+    node = choose_ingress_node(cluster, values.get("nodes", {})) if _list_dns_record_pools(cluster.spec) else None
     return node.name if node else ""
 
 
 def list_site_addresses(cluster: Cluster) -> list[str]:
     """List the nodes' addresses for DNS records, beginning with the one that Ingresses show. Empty if sloth chooses no node."""
-    values = next((entry.values for entry in _list_unbalanced_addons(cluster.spec)), {})
-    nodes = choose_nodes(cluster, values.get("nodes", {})) if publishes_node(cluster.spec) else []
+    values = next((entry.values for entry in _list_ingress_without_balancer(cluster.spec)), {})
+    nodes = choose_ingress_nodes(cluster, values.get("nodes", {})) if publishes_node_address(cluster.spec) else []
     return [node.machine.address.lower() for node in nodes]
 
 

@@ -54,13 +54,13 @@ class ExternalInstallation:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Earlier:
+class PrecedingAddons:
     """The addons before this one, which are not installed yet when a plan is made."""
 
     changing: bool = False
     definitions: Sequence[Object] = ()
 
 
-def has_written_secrets(spec: AddonSpec) -> bool:
+def has_inline_secrets(spec: AddonSpec) -> bool:
     """Return whether the addon's values or patches contain a secret itself instead of a reference."""
     return any(find_secrets([spec.values, *spec.patches]))

@@ -6,16 +6,16 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.catalogue.ignored_fields import without_ignored
 from sloth.catalogue.placeholders import without_placeholders
-from sloth.catalogue.placement import look_up
-from sloth.catalogue.renderings import could_render, find_differences, get_field, make_outline
+from sloth.catalogue.placement import fetch_live_objects
+from sloth.catalogue.renderings import build_unordered_outline, find_differences, get_field, matches_renderings
 from sloth.catalogue.source import Object
 from sloth.kube.applying.difference import is_secret
-from sloth.kube.applying.history import public_objects
+from sloth.kube.applying.history import read_public_objects
 from sloth.kube.applying.plan import ApplySet
-from sloth.kube.secret_data import as_stored
+from sloth.kube.secret_data import fold_string_data
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.model.addon_settings import IgnoreRule
 
@@ -45,28 +45,28 @@ def find_last_applied(
     if applied is None:
         return None
     one, other, stored = (_make_comparable(without_ignored(objects, ignore), client) for objects in (first, second, applied))
-    if not could_render(one, other, stored) or has_outdated_text(one, other, stored, values):
+    if not matches_renderings(one, other, stored) or has_outdated_text(one, other, stored, values):
         return None
     return applied
 
 
 def _make_comparable(objects: Sequence[Object], client: Client) -> list[Object]:
-    return without_placeholders([as_stored(item) for item in objects if item["kind"] not in KINDS_WITH_CONTENT], client)
+    return without_placeholders([fold_string_data(item) for item in objects if item["kind"] not in KINDS_WITH_CONTENT], client)
 
 
 def _read_last_applied(addon: str, client: Client, seal: Seal | None) -> list[Object] | None:
     """Read the objects from the history, and the values of its Secrets from the cluster. None if something is missing."""
-    history = client.manifests.history(set_name(addon), SPACE)
+    history = client.manifests.history(get_apply_set_name(addon), SET_NAMESPACE)
     if not history:
         return None
     found = []
-    for item in public_objects(history[0], ApplySet(set_name(addon), SPACE), seal):
-        keys = list(as_stored(item).get("data") or ()) if is_secret(item) else []
+    for item in read_public_objects(history[0], ApplySet(get_apply_set_name(addon), SET_NAMESPACE), seal):
+        keys = list(fold_string_data(item).get("data") or ()) if is_secret(item) else []
         if keys:
-            present = (look_up([item], client)[0] or {}).get("data") or {}
+            present = (fetch_live_objects([item], client)[0] or {}).get("data") or {}
             if any(key not in present for key in keys):
                 return None
-            found.append({**as_stored(item), "data": {key: present[key] for key in keys}})
+            found.append({**fold_string_data(item), "data": {key: present[key] for key in keys}})
         elif item["kind"] not in KINDS_WITH_CONTENT:
             found.append(item)
     return found
@@ -74,7 +74,7 @@ def _read_last_applied(addon: str, client: Client, seal: Seal | None) -> list[Ob
 
 def has_outdated_text(first: Sequence[Object], second: Sequence[Object], stored: Sequence[Object], values: object) -> bool:
     """Return whether a random field has a word in both renderings that the stored one lacks."""
-    outlines = [make_outline(objects) for objects in (first, second, stored)]
+    outlines = [build_unordered_outline(objects) for objects in (first, second, stored)]
     words_of_values = set(_list_words(values))
     for path in find_differences(outlines[0], outlines[1]):
         one, other, present = (set(_list_words(get_field(outline, path))) for outline in outlines)

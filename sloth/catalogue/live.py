@@ -12,20 +12,20 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.apply_set import plan_set, read_members, refuse_foreign, retry_until_admitted
+from sloth.catalogue.apply_set import plan_apply_set, read_set_members, refuse_foreign_installation, retry_until_admitted
 from sloth.catalogue.comparison import Comparison, describe_changes, keyed_digest
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.generated import find_generated, find_renewed, find_volumes, read_values
-from sloth.catalogue.guard import describe_renewals, keep_data, list_losses, name_kept
-from sloth.catalogue.ignored_fields import keep_ignored, list_ignored_keys, name_unused_rules
-from sloth.catalogue.installation import Earlier, ExternalInstallation, Installation
+from sloth.catalogue.generated import find_generated_keys, find_regenerated_keys, find_volumes, read_live_secret_values
+from sloth.catalogue.guard import describe_kept_objects, describe_regenerated_values, exclude_data_deletions, list_losses
+from sloth.catalogue.ignored_fields import describe_unused_rules, list_ignored_keys, preserve_ignored_fields
+from sloth.catalogue.installation import ExternalInstallation, Installation, PrecedingAddons
 from sloth.catalogue.last_applied import find_last_applied
-from sloth.catalogue.placement import look_up
-from sloth.catalogue.readiness import await_all_kinds, await_object, await_probe, describe_held_rollouts
+from sloth.catalogue.placement import fetch_live_objects
+from sloth.catalogue.readiness import await_all_kinds, await_object, await_probe, describe_blocked_rollouts
 from sloth.catalogue.source import Object, Say
 from sloth.errors import KubernetesError, NotWorking, SlothError, raise_all
-from sloth.kube.retry import patiently
-from sloth.kube.snapshot import remembering_reads
+from sloth.kube.retry import retry_through_outages
+from sloth.kube.snapshot import cache_reads
 from sloth.kube.threads import outcomes
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
@@ -38,35 +38,35 @@ if TYPE_CHECKING:
     from sloth.kube.applying.inventory import Entry
     from sloth.kube.applying.redact_secrets import Seal
 
-PATIENCE, INSISTING = 45.0, 300.0  # seconds to wait for addons, before a note and before a failure
+WARN_TIMEOUT, FAIL_TIMEOUT = 45.0, 300.0  # seconds to wait for addons, before a note and before a failure
 _EVERY = 1.0  # seconds between two looks for a kind, or at an object
 _SOON = 0.25  # seconds between two looks at an addon that was applied earlier, and is about to be ready
-_SLOW = ("kube/not-healthy", "kube/not-so", "addons/not-ready")  # of `client.wait`, and of probes
+_NOT_READY_CODES = ("kube/not-healthy", "kube/not-so", "addons/not-ready")  # of `client.wait`, and of probes
 Wanted = Sequence[Installation | ExternalInstallation]
 _Wait = Callable[[Installation | ExternalInstallation, Sequence["Entry"]], None]
 
 
-def compare(wanted: Wanted, client: Client, say: Say) -> dict[str, Comparison]:
+def compare_addons(wanted: Wanted, client: Client, say: Say) -> dict[str, Comparison]:
     """Return what installing the addons in this order would change. Report through `say` who changed fields that are reverted.
 
     Raises KubernetesError if someone else has installed an addon, ApiError, ManyErrors.
     """
     # First all side by side: in most runs nothing changes, so no addon depends on what another one does.
-    results = outcomes([partial(_compare, each, client, say, Earlier()) for each in wanted], Exception)
+    results = outcomes([partial(_compare_addon, each, client, say, PrecedingAddons()) for each in wanted], Exception)
     found: dict[str, Comparison] = {}
     for each, result in zip(wanted, results, strict=True):
         changing = [other for other in found.values() if not other.settled]
-        definitions = [item for other in changing for item in other.new_definitions()]
+        definitions = [item for other in changing for item in other.list_changed_crds()]
         if isinstance(each, ExternalInstallation) and (definitions or (changing and isinstance(result, Exception))):
-            found[each.name] = _compare(each, client, say, Earlier(changing=True, definitions=definitions))
+            found[each.name] = _compare_addon(each, client, say, PrecedingAddons(changing=True, definitions=definitions))
         elif isinstance(result, Exception):
             raise result
         else:
             found[each.name] = result
-    return _name_namespaces_once(found)
+    return _deduplicate_new_namespaces(found)
 
 
-def _name_namespaces_once(found: Mapping[str, Comparison]) -> dict[str, Comparison]:
+def _deduplicate_new_namespaces(found: Mapping[str, Comparison]) -> dict[str, Comparison]:
     """List the creation of a new namespace only in the plan of the first addon that uses the namespace."""
     created: set[ObjectChange] = set()
     result = {}
@@ -78,17 +78,19 @@ def _name_namespaces_once(found: Mapping[str, Comparison]) -> dict[str, Comparis
     return result
 
 
-def _compare(wanted: Installation | ExternalInstallation, client: Client, say: Say, earlier: Earlier) -> Comparison:
+def _compare_addon(wanted: Installation | ExternalInstallation, client: Client, say: Say, earlier: PrecedingAddons) -> Comparison:
     if isinstance(wanted, ExternalInstallation):
         return _compare_external(wanted, client, say, earlier)[1]
     objects, renewals = _choose_rendering(wanted, client)
-    sent = keep_ignored(objects, wanted.spec.ignore, client)
-    proposal = keep_data(plan_set(wanted.name, wanted.version, sent, client, say, seal=wanted.seal), client)
-    refuse_foreign(wanted.name, proposal, client)
+    sent = preserve_ignored_fields(objects, wanted.spec.ignore, client)
+    proposal = exclude_data_deletions(plan_apply_set(wanted.name, wanted.version, sent, client, say, seal=wanted.seal), client)
+    refuse_foreign_installation(wanted.name, proposal, client)
     for text in wanted.warnings:
         say(f"{wanted.name}: {text}")
     changing = any(each.action not in ("same", "keep") for each in proposal.changes)
-    for text in (*wanted.notes, *name_unused_rules(objects, wanted.spec.ignore), *name_kept(proposal)) if changing else ():
+    for text in (
+        (*wanted.notes, *describe_unused_rules(objects, wanted.spec.ignore), *describe_kept_objects(proposal)) if changing else ()
+    ):
         say(f"{wanted.name}: {text}")
     digest = keyed_digest(wanted.key, objects) if changing and wanted.key else ""
     described = describe_changes(proposal.changes, confidential=wanted.confidential)
@@ -112,18 +114,23 @@ def _choose_rendering(wanted: Installation, client: Client) -> tuple[Sequence[Ob
         return [*(item for item in first if item["kind"] in KINDS_WITH_CONTENT), *applied], []
     from sloth.catalogue.kept_values import KeptValues  # slow to import, and few clusters have such a chart
 
-    previous = [*read_members(wanted.name, client), *filter(None, look_up(first, client))]
+    previous = [*read_set_members(wanted.name, client), *filter(None, fetch_live_objects(first, client))]
     kept = KeptValues(first, second, previous)
-    renewed = find_renewed(kept.objects, read_values(first, client), find_generated(first, second) - kept.intact) | kept.lost
+    renewed = (
+        find_regenerated_keys(
+            kept.objects, read_live_secret_values(first, client), find_generated_keys(first, second) - kept.intact
+        )
+        | kept.lost
+    )
     renewed -= list_ignored_keys(first, wanted.spec.ignore)
     volumes = find_volumes(wanted.name, first, client)
-    return kept.objects, describe_renewals(kept.objects, renewed, volumes, promised=bool(kept.lost))
+    return kept.objects, describe_regenerated_values(kept.objects, renewed, volumes, promised=bool(kept.lost))
 
 
 def _compare_external(
-    wanted: ExternalInstallation, client: Client, say: Say, earlier: Earlier
+    wanted: ExternalInstallation, client: Client, say: Say, earlier: PrecedingAddons
 ) -> tuple[ExternalAddon, Comparison]:
-    with _choose_patience(wanted, say), remembering_reads() if wanted.spec.use else nullcontext():
+    with _choose_retry_context(wanted, say), cache_reads() if wanted.spec.use else nullcontext():
         addon = _choose_class(wanted)(wanted, client, earlier)
         return addon, addon.compare(say)
 
@@ -134,15 +141,15 @@ def _choose_class(wanted: ExternalInstallation) -> type[ExternalAddon]:
     return wanted.fetcher.load_template_class() if wanted.spec.use else ExternalAddon
 
 
-def _choose_patience(wanted: Installation | ExternalInstallation, say: Say) -> AbstractContextManager[None]:
+def _choose_retry_context(wanted: Installation | ExternalInstallation, say: Say) -> AbstractContextManager[None]:
     """Return a context in which the requests around an application's or database's deploy are retried like the deploy's own."""
-    return patiently(say, wanted.spec.namespace) if wanted.spec.use else nullcontext()
+    return retry_through_outages(say, wanted.spec.namespace) if wanted.spec.use else nullcontext()
 
 
-def _await_entry(
+def _await_addon_object(
     addon: Installation | ExternalInstallation, say: Say, entry: Entry, seconds: float, client: Client, **settings: Any
 ) -> None:
-    with _choose_patience(addon, say):
+    with _choose_retry_context(addon, say):
         await_object(entry, seconds, client, **settings)
 
 
@@ -150,12 +157,12 @@ def _list_probes(addon: Installation | ExternalInstallation) -> Sequence[Mapping
     return addon.probes if isinstance(addon, Installation) else ()
 
 
-def _await_if_required(
+def _await_if_wait_is_set(
     client: Client, silent: Sequence[str], addon: Installation | ExternalInstallation, entries: Sequence[Entry]
 ) -> None:
     if not addon.spec.wait:
         return
-    seconds = stretched(addon.spec.timeout or INSISTING)
+    seconds = stretched(addon.spec.timeout or FAIL_TIMEOUT)
     await_all_kinds(addon.name, entries, seconds, client, silent=silent)
     for probe in _list_probes(addon):
         await_probe(addon.name, probe, seconds, client)
@@ -177,17 +184,17 @@ class Installer:
     said: set[str] = field(default_factory=set)  # notes that are not repeated
 
     @property
-    def _seconds(self) -> float:
-        return stretched(INSISTING if self.insist else PATIENCE)
+    def _readiness_timeout(self) -> float:
+        return stretched(FAIL_TIMEOUT if self.insist else WARN_TIMEOUT)
 
     def compare(self, wanted: Wanted, client: Client, say: Say) -> dict[str, Comparison]:
         """Compare the addons with the cluster.
 
         Each addon is compared again just before it is applied, without repeating its notes.
         """
-        return compare(wanted, client, partial(self._say_once, say))
+        return compare_addons(wanted, client, partial(self._report_once, say))
 
-    def _say_once(self, say: Say, text: str) -> None:
+    def _report_once(self, say: Say, text: str) -> None:
         if text not in self.said:
             self.said.add(text)
             say(text)
@@ -198,27 +205,27 @@ class Installer:
 
     def install(self, wanted: Wanted, client: Client, say: Say) -> bool:
         """Apply the addons and wait until they are ready. Raises the errors of `compare`, and KubernetesError."""
-        entries = self._apply_all(wanted, client, say, partial(_await_if_required, client, self.silent))
+        entries = self._apply_all(wanted, client, say, partial(_await_if_wait_is_set, client, self.silent))
         waits = []
-        limit = stretched(INSISTING) if self.collects_failures else self._seconds
+        limit = stretched(FAIL_TIMEOUT) if self.collects_failures else self._readiness_timeout
         for addon in wanted:
             if addon.spec.wait is None:
                 seconds = stretched(addon.spec.timeout) or limit
                 every = _EVERY if self.applied[addon.name].changes else _SOON
-                wait = partial(_await_entry, addon, say, every=every, silent=self.silent)
+                wait = partial(_await_addon_object, addon, say, every=every, silent=self.silent)
                 waits += [(addon.name, partial(wait, entry, seconds, client)) for entry in entries[addon.name]]
                 waits += [(addon.name, partial(await_probe, addon.name, each, seconds, client)) for each in _list_probes(addon)]
         for (name, _), error in zip(waits, outcomes([call for _, call in waits], KubernetesError), strict=True):
             if isinstance(error, KubernetesError):
                 self._report_unready(name, error, say)
         for addon in wanted:
-            for text in describe_held_rollouts(entries[addon.name], self.silent, client):
-                self._say_once(say, f"{addon.name}: {text}")
+            for text in describe_blocked_rollouts(entries[addon.name], self.silent, client):
+                self._report_once(say, f"{addon.name}: {text}")
         return True
 
     def _report_unready(self, name: str, error: KubernetesError, say: Say) -> None:
         """Raise the error of a wait, keep it for the end of the run, or only show it."""
-        if self.insist or error.code not in _SLOW:
+        if self.insist or error.code not in _NOT_READY_CODES:
             raise error
         if not self.collects_failures:
             say(f"{error.summary}\n{error.detail}\nthey go on: sloth health")
@@ -252,7 +259,7 @@ class Installer:
 
     def _apply_external(self, wanted: ExternalInstallation, client: Client, say: Say, wait: _Wait) -> list[Entry]:
         with _choose_class(wanted).lock_entry(wanted.spec, client, say):
-            addon, comparison = retry_until_admitted(lambda _: self._compare_when_served(wanted, client, say))
+            addon, comparison = retry_until_admitted(lambda _: self._compare_once_kinds_exist(wanted, client, say))
             try:
                 entries = addon.install(comparison, self.seal, self.consent, say, partial(wait, wanted))
             finally:
@@ -261,15 +268,17 @@ class Installer:
         self.applied[wanted.name] = addon.deployed_plan or comparison.plan
         return entries
 
-    def _compare_when_served(self, wanted: ExternalInstallation, client: Client, say: Say) -> tuple[ExternalAddon, Comparison]:
+    def _compare_once_kinds_exist(
+        self, wanted: ExternalInstallation, client: Client, say: Say
+    ) -> tuple[ExternalAddon, Comparison]:
         """Compare an external addon, and retry while a kind is unknown.
 
         An operator that was just installed may define its kinds only once it runs.
         """
-        end = time.monotonic() + (self._seconds if self.applied else 0)
+        end = time.monotonic() + (self._readiness_timeout if self.applied else 0)
         while True:
             try:
-                return _compare_external(wanted, client, partial(self._say_once, say), Earlier())
+                return _compare_external(wanted, client, partial(self._report_once, say), PrecedingAddons())
             except SlothError as error:
                 if error.code != "kube/unknown-kind" or time.monotonic() >= end:
                     raise

@@ -11,9 +11,9 @@ from sloth.contracts.node_services import HasNodeBalancer
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.dns_cache import has_dns_cache
-from sloth.model.packet_filter import bypasses_filter
+from sloth.model.packet_filter import may_bypass_nftables
 from sloth.model.spec import ClusterSpec
-from sloth.node_setup.nodes import node_port_networks
+from sloth.node_setup.nodes import list_node_port_networks
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -25,7 +25,7 @@ _REDIRECT = "dnsCache.cilium"
 _DEFAULTS_ANNOTATION = "sloth.dev/defaults"
 
 
-def dns_cache_facts(spec: ClusterSpec, installed: Collection[str] = ()) -> dict[str, Any]:
+def build_dns_cache_facts(spec: ClusterSpec, installed: Collection[str] = ()) -> dict[str, Any]:
     """Return `${cluster.dnsCache.NAME}` for manifests."""
     cni = spec.network.cni
     address = str(ip_network(spec.network.services)[10])
@@ -49,7 +49,7 @@ def dns_cache_facts(spec: ClusterSpec, installed: Collection[str] = ()) -> dict[
     return {f"dnsCache.{name}": value for name, value in facts.items()}
 
 
-def without_unknown_redirect(facts: Mapping[str, Any], client: Client, notes: list[str]) -> Mapping[str, Any]:
+def without_unknown_redirect_policy(facts: Mapping[str, Any], client: Client, notes: list[str]) -> Mapping[str, Any]:
     """Omit Cilium's redirect policy while the cluster lacks its kind, as during a plan.
 
     Cilium defines the kind once it runs with that feature.
@@ -66,7 +66,7 @@ def without_unknown_redirect(facts: Mapping[str, Any], client: Client, notes: li
     return facts
 
 
-def cilium_values(cluster: Cluster) -> dict[str, Any]:
+def derive_cilium_values(cluster: Cluster) -> dict[str, Any]:
     """Return the values of Cilium's chart that follow from other fields of the spec; none for another pod network."""
     spec = cluster.spec
     values: dict[str, Any] = {}
@@ -77,14 +77,14 @@ def cilium_values(cluster: Cluster) -> dict[str, Any]:
     if spec.network.kube_proxy.enabled:
         return values
     values["kubeProxyReplacement"] = "true"
-    values["extraConfig"] = {"nodeport-addresses": ",".join(node_port_networks(cluster))}
+    values["extraConfig"] = {"nodeport-addresses": ",".join(list_node_port_networks(cluster))}
     distribution = registry.distribution(spec.kubernetes.distribution)
     if isinstance(distribution, HasNodeBalancer):  # the Service `kubernetes` works only once Cilium does
         values |= {"k8sServiceHost": "127.0.0.1", "k8sServicePort": str(distribution.balancer_port())}
     return values
 
 
-def new_cilium_values(cluster: Cluster) -> dict[str, Any]:
+def build_new_cilium_defaults(cluster: Cluster) -> dict[str, Any]:
     """Return the additional values for a new installation of Cilium (decision 81), or nothing for another pod network."""
     spec = cluster.spec
     if spec.network.cni != "cilium":
@@ -94,19 +94,19 @@ def new_cilium_values(cluster: Cluster) -> dict[str, Any]:
         # Otherwise it renames the host's other CNI configurations, such as Podman's.
         "cni": {"exclusive": False},
     }
-    if not bypasses_filter(spec):
+    if not may_bypass_nftables(spec):
         return values
     values["enableIPv4Masquerade"] = True  # eBPF host routing would skip sloth's masquerading
     # Clusters of 0.2.0 have this value, and a change would restart Cilium on all their nodes (decision 87).
     values["extraConfig"] = {"bpf-filter-priority": "2"}
     if spec.network.kube_proxy.enabled:
         # The user's chart values have it serve NodePorts, by default also at public addresses.
-        values["nodePort"] = {"addresses": node_port_networks(cluster) or [spec.mesh.cidr]}
+        values["nodePort"] = {"addresses": list_node_port_networks(cluster) or [spec.mesh.cidr]}
     return values
 
 
 def has_older_cilium(client: Client) -> bool:
-    """Tell whether Cilium was installed without `new_cilium_values`. The mark is in the cluster, so backups have it too."""
+    """Tell whether Cilium was installed without `build_new_cilium_defaults`. The mark is in the cluster, so backups have it too."""
     agents = client.list("daemonsets", "kube-system", labels="k8s-app=cilium")
     return any(_DEFAULTS_ANNOTATION not in (agent["metadata"].get("annotations") or {}) for agent in agents)
 

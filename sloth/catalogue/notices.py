@@ -6,13 +6,19 @@ from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
 
 from sloth import registry
-from sloth.catalogue.address_pool import taken_address_warning
-from sloth.catalogue.bundled import components_of, enforces_policies, is_provided, rivals_of, running_components
-from sloth.catalogue.choice import Chosen, chosen
-from sloth.catalogue.folder import APP, addon_of
-from sloth.catalogue.ingress import closed_ingress_warning, list_balanced_addons, short_lived_address_warning
-from sloth.catalogue.longhorn.copies import list_copy_warnings
-from sloth.catalogue.storage_classes import list_unserved_claims
+from sloth.catalogue.address_pool import describe_taken_addresses
+from sloth.catalogue.bundled import (
+    enforces_policies,
+    is_provided,
+    list_bundled_components,
+    list_conflicting_components,
+    list_running_components,
+)
+from sloth.catalogue.choice import SelectedAddon, chosen
+from sloth.catalogue.folder import APP, load_addon_for_spec
+from sloth.catalogue.ingress import closed_ingress_warning, list_ingress_with_balancer, short_lived_address_warning
+from sloth.catalogue.longhorn.copies import list_replica_warnings
+from sloth.catalogue.storage_classes import list_pending_pvc_warnings
 from sloth.contracts.cloud_limits import describe_excess_servers, describe_excess_targets
 from sloth.contracts.cloud_spec import CloudSpec
 from sloth.errors import ConfigError
@@ -24,46 +30,53 @@ from sloth.model.bundled import (
     PROFILE_POLICY,
     Component,
     is_enabled,
-    written_names,
+    parse_disable_list,
 )
 from sloth.model.hardening import CIS
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 
 _DISABLE = "spec.kubernetes.disable"
 
 
-def addon_warnings(spec: ClusterSpec, version: str, *, names_untested: bool = True) -> list[str]:
+def list_addon_warnings(spec: ClusterSpec, version: str, *, names_untested: bool = True) -> list[str]:
     """Return the warnings for a spec with its default addons. Raises ConfigError for an addon that fails on that version."""
     wanted = chosen(spec, version)
-    warnings = [_name_untested(wanted, version)]
+    warnings = [_warn_untested_addons(wanted, version)]
     if unlisted := [each.title for each in wanted if each.release.listed_as]:
         warnings.append(f"untested patches, which this sloth does not list: {', '.join(unlisted)}")
     if not names_untested:
         warnings.clear()
-    warnings += [_useless_name(name, spec, version) for name in written_names(spec)]
+    warnings += [_warn_ineffective_disable(name, spec, version) for name in parse_disable_list(spec)]
     for addon_spec in spec.addons:
-        warnings.append(_ignored_settings(addon_spec, spec, version))
-        warnings.append(_missing_balancer(addon_spec, spec, version))
-        warnings.append(_missing_bucket(addon_spec))
-        warnings.append(_moving_tag(addon_spec))
-        warnings.append(_open_site(addon_spec))
-        warnings += [_competition(addon_spec, rival, spec) for rival in rivals_of(addon_spec, spec, version)]
-    warnings += [_unenforced(spec), _unenforced_isolation(spec), _closed_kubelet_port(spec), closed_ingress_warning(spec)]
-    warnings += [taken_address_warning(spec), short_lived_address_warning(spec)]
-    warnings += [*list_copy_warnings(spec), *_list_exceeded_limits(spec), *list_unserved_claims(spec, version)]
+        warnings.append(_warn_ignored_settings(addon_spec, spec, version))
+        warnings.append(_warn_missing_balancer(addon_spec, spec, version))
+        warnings.append(_warn_missing_bucket(addon_spec))
+        warnings.append(_warn_mutable_image_tag(addon_spec))
+        warnings.append(_warn_unisolated_site(addon_spec))
+        warnings += [
+            _warn_competing_component(addon_spec, rival, spec) for rival in list_conflicting_components(addon_spec, spec, version)
+        ]
+    warnings += [
+        _warn_unenforced_policies(spec),
+        _warn_unenforced_isolation(spec),
+        _warn_closed_kubelet_port(spec),
+        closed_ingress_warning(spec),
+    ]
+    warnings += [describe_taken_addresses(spec), short_lived_address_warning(spec)]
+    warnings += [*list_replica_warnings(spec), *_list_exceeded_limits(spec), *list_pending_pvc_warnings(spec, version)]
     if {"longhorn", "autoscaler"} <= {each.name for each in wanted}:
         warnings.append("Longhorn's disruption budgets keep the autoscaler from removing idle nodes")
     return [text for text in warnings if text]
 
 
-def _missing_balancer(addon_spec: AddonSpec, spec: ClusterSpec, version: str) -> str:
+def _warn_missing_balancer(addon_spec: AddonSpec, spec: ClusterSpec, version: str) -> str:
     """Warn about a LoadBalancer Service that would stay pending.
 
     This is not an error, because the cluster may have a load balancer that the spec does not show.
     """
-    if addon_spec not in list_balanced_addons(spec):
+    if addon_spec not in list_ingress_with_balancer(spec):
         return ""
     if registry.managed(spec.kubernetes.distribution) or is_provided("load-balancer", spec, version):
         return ""
@@ -76,11 +89,11 @@ def _missing_balancer(addon_spec: AddonSpec, spec: ClusterSpec, version: str) ->
 def _list_exceeded_limits(spec: ClusterSpec) -> list[str]:
     names = dict.fromkeys(pool.provider for pool in spec.pools)
     clouds = [cloud for cloud in map(registry.provider, names) if isinstance(cloud, CloudSpec)]
-    rules = [describe_excess_servers, *([describe_excess_targets] if list_balanced_addons(spec) else [])]
+    rules = [describe_excess_servers, *([describe_excess_targets] if list_ingress_with_balancer(spec) else [])]
     return [describe(cloud.limits_for(spec), spec, cloud.name) for cloud in clouds for describe in rules]
 
 
-def _moving_tag(addon_spec: AddonSpec) -> str:
+def _warn_mutable_image_tag(addon_spec: AddonSpec) -> str:
     """Warn about an image tag that is meant to move, such as `latest` or `main`. A tag without a digit counts as such."""
     image = addon_spec.values.get("image", "") if addon_spec.use == APP and addon_spec.enabled else ""
     tag = image.rpartition("/")[2].partition(":")[2] or "latest"
@@ -89,7 +102,7 @@ def _moving_tag(addon_spec: AddonSpec) -> str:
     return f"{addon_spec.name}: `sloth up` takes no new build of the tag `{tag}`; `sloth app deploy {addon_spec.name}` does"
 
 
-def _missing_bucket(addon_spec: AddonSpec) -> str:
+def _warn_missing_bucket(addon_spec: AddonSpec) -> str:
     """Warn about a Velero schedule without a bucket.
 
     This is not an error, because the cluster may have a backup location that the spec does not show.
@@ -105,7 +118,7 @@ def _missing_bucket(addon_spec: AddonSpec) -> str:
     )
 
 
-def _closed_kubelet_port(spec: ClusterSpec) -> str:
+def _warn_closed_kubelet_port(spec: ClusterSpec) -> str:
     """Warn that the bundled kubelet's flag overrides `readOnlyPort` (k3s-io/k3s#12164).
 
     The port has no authentication, so it stays closed.
@@ -117,20 +130,24 @@ def _closed_kubelet_port(spec: ClusterSpec) -> str:
     return f"the kubelet's `readOnlyPort` has no effect, because {distribution} keeps it closed: use port 10250 with a token"
 
 
-def _name_untested(wanted: Sequence[Chosen], version: str) -> str:
+def _warn_untested_addons(wanted: Sequence[SelectedAddon], version: str) -> str:
     untested = [each for each in wanted if not each.release.supports(version)]
     if len(untested) == 1:
         return untested[0].addon.untested_warning(untested[0].release, version)
     names = ", ".join(f"{each.title} (supports up to {each.release.kubernetes[1]})" for each in untested)
-    return f"addons that are untested on Kubernetes {'.'.join(map(str, numbers(version)[:2]))}: {names}" if untested else ""
+    return (
+        f"addons that are untested on Kubernetes {'.'.join(map(str, parse_version_numbers(version)[:2]))}: {names}"
+        if untested
+        else ""
+    )
 
 
-def _useless_name(name: str, spec: ClusterSpec, version: str) -> str:
+def _warn_ineffective_disable(name: str, spec: ClusterSpec, version: str) -> str:
     distribution = spec.kubernetes.distribution
     if distribution not in BUNDLED:
         return ""
     start = f"`{name}` in {_DISABLE} has no effect"
-    present = components_of(spec, version)
+    present = list_bundled_components(spec, version)
     named = [component for component in BUNDLED[distribution] if component.name == name]
     if not named:
         names = [component.name for component in present]
@@ -145,13 +162,13 @@ def _useless_name(name: str, spec: ClusterSpec, version: str) -> str:
     return ""
 
 
-def _ignored_settings(addon_spec: AddonSpec, spec: ClusterSpec, version: str) -> str:
-    declared = addon_of(addon_spec)
-    if not declared.included_in(spec):
+def _warn_ignored_settings(addon_spec: AddonSpec, spec: ClusterSpec, version: str) -> str:
+    declared = load_addon_for_spec(addon_spec)
+    if not declared.is_included_in(spec):
         return ""
     distribution = spec.kubernetes.distribution
-    candidates = declared.bundled_as(distribution)
-    component = next((candidate for candidate in candidates if candidate.is_in(version)), None)
+    candidates = declared.list_bundled_components(distribution)
+    component = next((candidate for candidate in candidates if candidate.is_in_version(version)), None)
     given = {
         **{f"values.{name}": True for name in addon_spec.values},
         "version": addon_spec.version and not addon_spec.version_is_kept,
@@ -171,7 +188,7 @@ def _ignored_settings(addon_spec: AddonSpec, spec: ClusterSpec, version: str) ->
     return f"{text}; {purpose}, {_advise_disabling(component)}"
 
 
-def _competition(addon_spec: AddonSpec, rival: Component, spec: ClusterSpec) -> str:
+def _warn_competing_component(addon_spec: AddonSpec, rival: Component, spec: ClusterSpec) -> str:
     start = f"addon {addon_spec.name} competes with {rival.name} of {spec.kubernetes.distribution}"
     if "storage" in rival.provides:
         return f"{start} for the default StorageClass: set its value `default: false`, or {_advise_disabling(rival)}"
@@ -184,32 +201,32 @@ def _advise_disabling(component: Component) -> str:
 
 
 def _enforces_policies(spec: ClusterSpec) -> bool:
-    enabled = [addon_of(addon_spec) for addon_spec in spec.addons if addon_spec.enabled]
+    enabled = [load_addon_for_spec(addon_spec) for addon_spec in spec.addons if addon_spec.enabled]
     return spec.network.cni != "mesh" or any(NETWORK_POLICY in declared.provides for declared in enabled)
 
 
-def _has_profile(spec: ClusterSpec) -> bool:
+def _has_cis_profile(spec: ClusterSpec) -> bool:
     return spec.kubernetes.distribution in PROFILE_POLICY and spec.kubernetes.options.get("hardening") == CIS
 
 
-def _unenforced(spec: ClusterSpec) -> str:
+def _warn_unenforced_policies(spec: ClusterSpec) -> str:
     if spec.kubernetes.distribution not in PROFILE_POLICY or _enforces_policies(spec):
         return ""
-    if _has_profile(spec):
+    if _has_cis_profile(spec):
         return f"nothing enforces NetworkPolicies, not even those of `hardening: cis`: enable `{NETWORK_POLICY}` in spec.addons"
     if any(addon_spec.name == NETWORK_POLICY for addon_spec in spec.addons):
         return ""
     return f"nothing enforces NetworkPolicies: add `{NETWORK_POLICY}` to spec.addons, with `enabled: false` to keep it so"
 
 
-def _open_site(entry: AddonSpec) -> str:
+def _warn_unisolated_site(entry: AddonSpec) -> str:
     if not entry.unknown_controller:
         return ""
     reason = f"sloth cannot locate the ingress controller `{entry.unknown_controller}`"
     return f"{entry.name} is not isolated, because {reason}: list the controller's namespace or network in `allowFrom`"
 
 
-def _unenforced_isolation(spec: ClusterSpec) -> str:
+def _warn_unenforced_isolation(spec: ClusterSpec) -> str:
     enabled = [entry for entry in spec.addons if entry.enabled]
     if not (spec.isolate_applications and any(entry.use for entry in enabled)):
         return ""
@@ -220,10 +237,10 @@ def _unenforced_isolation(spec: ClusterSpec) -> str:
     return "" if is_enforced else f"applications are not isolated, because nothing enforces NetworkPolicies: {advice}"
 
 
-def removal_warnings(before: ClusterSpec, spec: ClusterSpec, version: str) -> Iterator[str]:
+def list_component_removal_warnings(before: ClusterSpec, spec: ClusterSpec, version: str) -> Iterator[str]:
     """Warn about the components that a running cluster loses. Raises ConfigError if the spec does not itself disable one."""
-    staying = running_components(spec, version)
-    for component in running_components(before, version):
+    staying = list_running_components(spec, version)
+    for component in list_running_components(before, version):
         if component in staying:
             continue
         if is_enabled(component, spec):
@@ -239,7 +256,7 @@ def removal_warnings(before: ClusterSpec, spec: ClusterSpec, version: str) -> It
         yield f"{text}: {component.loss}" if component.loss else text
 
 
-def enforcement_warnings(spec: ClusterSpec, record: Record) -> Iterator[str]:
+def list_network_policy_warnings(spec: ClusterSpec, record: Record) -> Iterator[str]:
     """Warn about the NetworkPolicies that will start to apply to the workloads of a running or restored cluster."""
     if spec.kubernetes.distribution not in PROFILE_POLICY or not _enforces_policies(spec):
         return
@@ -247,7 +264,7 @@ def enforcement_warnings(spec: ClusterSpec, record: Record) -> Iterator[str]:
     if begins:
         yield f"the addon {NETWORK_POLICY} will enforce all NetworkPolicies, unless its entry in spec.addons has `enabled: false`"
     had_profile = record.document.get("spec", {}).get("kubernetes", {}).get("hardening") == CIS
-    if _has_profile(spec) and (begins or not had_profile):
+    if _has_cis_profile(spec) and (begins or not had_profile):
         yield (
             f"`hardening: cis` closes the namespaces {', '.join(PROFILE_NAMESPACES)} to pods of all others, "
             "also to the ingress controller: first add NetworkPolicies for your workloads there"

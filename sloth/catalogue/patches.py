@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.catalogue.custom_patch import merge_custom
+from sloth.catalogue.custom_patch import apply_custom_patch
 from sloth.errors import ConfigError
 from sloth.kube.strategic_merge import PatchError, find_directives, strategic_merge, supports_strategic_merge
 from sloth.model.spec import AddonSpec
 
 
-def patched(objects: Sequence[dict[str, Any]], addon_spec: AddonSpec, *, whole: bool = True) -> list[dict[str, Any]]:
+def apply_addon_patches(objects: Sequence[dict[str, Any]], addon_spec: AddonSpec, *, whole: bool = True) -> list[dict[str, Any]]:
     """Return the objects with the spec's patches applied.
 
     `whole` means that `objects` are all objects of the addon, so each patch must find a target.
@@ -23,7 +23,7 @@ def patched(objects: Sequence[dict[str, Any]], addon_spec: AddonSpec, *, whole: 
     """
     found = list(objects)
     for patch in addon_spec.patches:
-        targets = [index for index, each in enumerate(found) if _is_target(each, patch, addon_spec.namespace or "default")]
+        targets = [index for index, each in enumerate(found) if _is_patch_target(each, patch, addon_spec.namespace or "default")]
         if whole and not targets:
             in_namespace = f" in {patch['namespace']}" if patch.get("namespace") else ""
             raise ConfigError(
@@ -47,7 +47,7 @@ def patched(objects: Sequence[dict[str, Any]], addon_spec: AddonSpec, *, whole: 
     return found
 
 
-def _is_target(item: Mapping[str, Any], patch: Mapping[str, Any], default_namespace: str) -> bool:
+def _is_patch_target(item: Mapping[str, Any], patch: Mapping[str, Any], default_namespace: str) -> bool:
     namespace = item["metadata"].get("namespace") or default_namespace
     wanted = (patch["kind"], patch["name"], patch.get("namespace") or namespace)
     return (item["kind"], item["metadata"]["name"], namespace) == wanted
@@ -62,7 +62,7 @@ def _apply_patch(item: dict[str, Any], patch: Mapping[str, Any]) -> dict[str, An
     else:
         if path := next(find_directives(patch), ""):
             raise PatchError(path, "a custom kind takes no directives")
-        found = merge_custom(item, patch)
+        found = apply_custom_patch(item, patch)
     meta = found.get("metadata")
     if not (found.get("apiVersion") and found.get("kind") and isinstance(meta, dict) and meta.get("name")):
         raise PatchError("", "a patch cannot delete its object, nor its `apiVersion`, `kind` or `metadata.name`")

@@ -7,12 +7,12 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.placement import look_up
+from sloth.catalogue.placement import fetch_live_objects
 from sloth.catalogue.releases import Releases
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.renderings import get_field
 from sloth.catalogue.source import Object
-from sloth.kube.secret_data import as_stored
+from sloth.kube.secret_data import fold_string_data
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
@@ -42,9 +42,9 @@ def read_rendered_secrets(
 ) -> dict[str, str]:
     """Return the values of the `own` variables, by matching a rendering with markers against the Secrets. Raises ApiError."""
     objects = render(lambda reference: f"@@{reference.get('env', '')}@@")
-    secrets = [as_stored(item) for item in objects if item["kind"] == "Secret"]
+    secrets = [fold_string_data(item) for item in objects if item["kind"] == "Secret"]
     found: dict[str, str] = {}
-    for item, live in zip(secrets, look_up(secrets, client), strict=True):
+    for item, live in zip(secrets, fetch_live_objects(secrets, client), strict=True):
         if not live or get_field(live, ("metadata", "labels", LABEL)) != addon:
             continue
         for name in item.get("data", {}).keys() & (live.get("data") or {}).keys():

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
 
 
-def answers(probe: Mapping[str, Any], client: Client) -> str:
+def run_probe(probe: Mapping[str, Any], client: Client) -> str:
     """Run a probe once. Return why the probe failed, or "" if it passed."""
     from sloth.kube import ApiError
 
@@ -19,7 +19,7 @@ def answers(probe: Mapping[str, Any], client: Client) -> str:
         if "dryRun" in probe:
             client.create(probe["dryRun"], dry_run=True)
         else:
-            _get(str(probe["get"]), client)
+            _request_service(str(probe["get"]), client)
     except ApiError as error:
         # An object of that name passed the webhooks, too.
         return "" if error.code == "kube/exists" else f"{error.summary}\n{error.detail}".strip()
@@ -28,7 +28,7 @@ def answers(probe: Mapping[str, Any], client: Client) -> str:
     return ""
 
 
-def _get(address: str, client: Client) -> None:
+def _request_service(address: str, client: Client) -> None:
     """Request `NAMESPACE/SERVICE:PORT/PATH` through the API server. Raises ApiError."""
     from sloth.kube.wire import Request, ok
 

@@ -7,7 +7,7 @@ from ipaddress import ip_address, ip_network
 from typing import TYPE_CHECKING, Any
 
 from sloth import registry
-from sloth.catalogue.clouds import BALANCERS, providers_with
+from sloth.catalogue.clouds import BALANCERS, list_providers_with_addon
 from sloth.contracts.cloud import Cloud
 from sloth.model.cluster import Cluster
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -19,24 +19,24 @@ PROXY_PROTOCOL = "proxyProtocol"  # value of an ingress controller's addon
 NO_PROXY_FACTS = dict.fromkeys(("proxy.annotated", "proxy.annotation", "proxy.value", "proxy.network"), "")
 
 
-def find_proxying_cloud(spec: ClusterSpec) -> Cloud | None:
+def find_proxy_protocol_cloud(spec: ClusterSpec) -> Cloud | None:
     """Return the cloud that provides the cluster's load balancers, if the load balancers support the PROXY protocol."""
-    plugins = map(registry.provider, providers_with(spec, BALANCERS))
+    plugins = map(registry.provider, list_providers_with_addon(spec, BALANCERS))
     return next((cloud for cloud in plugins if isinstance(cloud, Cloud) and "proxyAnnotation" in cloud.kubernetes), None)
 
 
-def proxy_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, Any]:
+def build_proxy_facts(addon_spec: AddonSpec, cluster: Cluster) -> dict[str, Any]:
     """Return `${cluster.proxy.NAME}`: the Service's annotation with its value, and the network whose headers count."""
-    if not addon_spec.values.get("loadBalancer") or not (cloud := find_proxying_cloud(cluster.spec)):
+    if not addon_spec.values.get("loadBalancer") or not (cloud := find_proxy_protocol_cloud(cluster.spec)):
         return {}
     facts = {"proxy.annotation": cloud.kubernetes["proxyAnnotation"]}
     if not addon_spec.values.get(PROXY_PROTOCOL):
         return {**facts, "proxy.off": cloud.kubernetes.get("proxyOff", "")}
-    network = cloud.balancer_subnet(cluster.spec) or _find_network(cloud, cluster)
+    network = cloud.balancer_subnet(cluster.spec) or _find_private_network(cloud, cluster)
     return {**facts, "proxy.annotated": True, "proxy.value": cloud.kubernetes["proxyOn"], "proxy.network": network}
 
 
-def _find_network(cloud: Cloud, cluster: Cluster) -> str:
+def _find_private_network(cloud: Cloud, cluster: Cluster) -> str:
     """Return the nodes' private network. A network that was created with a former default keeps that range."""
     if cloud.options(cluster.spec).get("network"):
         return cloud.cidr(cluster.spec)

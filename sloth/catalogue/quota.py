@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from sloth.catalogue.render import labelled
+from sloth.catalogue.render import with_addon_labels
 
 _CRITICAL = ["system-cluster-critical", "system-node-critical"]
 
@@ -15,7 +15,10 @@ def with_critical_quotas(objects: Sequence[dict[str, Any]], addon: str) -> list[
 
     See "Resource Quotas" on kubernetes.io.
     """
-    spaces = {each["metadata"].get("namespace") for each in objects if _priority(each) in _CRITICAL} - {"kube-system", None}
+    spaces = {each["metadata"].get("namespace") for each in objects if _get_priority_class(each) in _CRITICAL} - {
+        "kube-system",
+        None,
+    }
     scope = {"matchExpressions": [{"operator": "In", "scopeName": "PriorityClass", "values": _CRITICAL}]}
     quotas = [
         {
@@ -26,9 +29,9 @@ def with_critical_quotas(objects: Sequence[dict[str, Any]], addon: str) -> list[
         }
         for namespace in sorted(spaces)
     ]
-    return [*objects, *(labelled(each, addon) for each in quotas)]
+    return [*objects, *(with_addon_labels(each, addon) for each in quotas)]
 
 
-def _priority(item: dict[str, Any]) -> object:
+def _get_priority_class(item: dict[str, Any]) -> object:
     template = (item.get("spec") or {}).get("template") if item["kind"] in ("Deployment", "DaemonSet", "StatefulSet") else None
     return ((template or {}).get("spec") or {}).get("priorityClassName")

@@ -25,7 +25,7 @@ _UNIQUE_LENGTH = 8  # of a value that does not occur inside another word by chan
 
 
 @dataclass(frozen=True)
-class Hole:
+class RandomPart:
     """A random part of a text. `twin` is what the other rendering has there."""
 
     before: str
@@ -44,52 +44,52 @@ class Hole:
         is_number = self.value.isdigit() and self.value[:4] != self.twin[:4] and not re.search(r":\d\d\.$", self.before[-4:])
         return bool(_TIME.fullmatch(self.value + self.twin)) and not is_number
 
-    def surround(self, value: str) -> str:
+    def wrap_in_context(self, value: str) -> str:
         """Return `value` between the characters that are next to this random part."""
         before, after = re.split(f"[{_FRAME}]", self.before)[-1], re.split(f"[{_FRAME}]", self.after)[0]
         return before[-_MIN_LENGTH:] + value + after[:_MIN_LENGTH]
 
 
-def expand(text: str) -> str:
-    """Expand a text by decoding all Base64 in it that contains text. `collapse` reverses this."""
+def decode_embedded_base64(text: str) -> str:
+    """Expand a text by decoding all Base64 in it that contains text. `encode_embedded_base64` reverses this."""
 
     def decode(match: re.Match[str]) -> str:
         with suppress(ValueError):
             content = base64.b64decode(match[0], validate=True).decode()
-            if _PRINTABLE.fullmatch(content) and _encode(content) == match[0]:
-                return f"{_OPEN}{expand(content)}{_CLOSE}"
+            if _PRINTABLE.fullmatch(content) and _encode_base64(content) == match[0]:
+                return f"{_OPEN}{decode_embedded_base64(content)}{_CLOSE}"
         return match[0].replace("\n", _BREAK)
 
     return _ENCODED.sub(decode, text)
 
 
-def collapse(text: str) -> str:
+def encode_embedded_base64(text: str) -> str:
     """Return the original form of an expanded text."""
     text, count = text.replace(_BREAK, "\n"), 1
     while count:
-        text, count = _DECODED.subn(lambda match: _encode(match[1]), text)
+        text, count = _DECODED.subn(lambda match: _encode_base64(match[1]), text)
     return text
 
 
-def _encode(text: str) -> str:
+def _encode_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-def find_holes(first: str, second: str) -> Iterator[Hole]:
+def find_random_parts(first: str, second: str) -> Iterator[RandomPart]:
     """Yield the parts of `first` that differ in `second`, except for times and for another order of the same words."""
     lines, others = first.split("\n"), second.split("\n")
     shared = set(lines) & set(others)
     twins = (line for line in others if line not in shared)
     offset = 0
     for line in lines:
-        for start, end, twin in () if line in shared else _compare_lines(line, next(twins, line)):
-            hole = Hole(first[: offset + start], line[start:end], first[offset + end :], twin)
+        for start, end, twin in () if line in shared else _find_differing_spans(line, next(twins, line)):
+            hole = RandomPart(first[: offset + start], line[start:end], first[offset + end :], twin)
             if len(hole.value) >= _MIN_LENGTH and not hole.is_time:
                 yield hole
         offset += len(line) + 1
 
 
-def _compare_lines(line: str, twin: str) -> Iterator[tuple[int, int, str]]:
+def _find_differing_spans(line: str, twin: str) -> Iterator[tuple[int, int, str]]:
     one, other = _TOKEN.findall(line), _TOKEN.findall(twin)
     if sorted(one) == sorted(other):
         return
@@ -101,7 +101,7 @@ def _compare_lines(line: str, twin: str) -> Iterator[tuple[int, int, str]]:
             start, twin_start = at + size, twin_at + size
 
 
-def pair_whole(hole: Hole, old: str) -> tuple[str, str]:
+def strip_shared_encoding(hole: RandomPart, old: str) -> tuple[str, str]:
     """Return the new and the old value of a field that is random as a whole, without the encoding that both share."""
     new = hole.before + hole.value + hole.after
     while new and old and new[0] == old[0] == _OPEN and new[-1] == old[-1] == _CLOSE:
@@ -109,7 +109,7 @@ def pair_whole(hole: Hole, old: str) -> tuple[str, str]:
     return (new[:-1], old[:-1]) if new[-1:] == old[-1:] == "\n" else (new, old)
 
 
-def rate_old_values(hole: Hole, old: str) -> list[tuple[int, str]]:
+def score_old_value_candidates(hole: RandomPart, old: str) -> list[tuple[int, str]]:
     """Return each part of `old` that could be the earlier value of `hole`, with the number of matching surrounding characters."""
     before, after, old, size = f"\n{hole.before}", f"{hole.after}\n", f"\n{old}\n", len(hole.value)
     letters = r"[\w+/=-]" if re.fullmatch(r"[\w+/=-]+", hole.value + hole.twin) else "."
@@ -120,23 +120,23 @@ def rate_old_values(hole: Hole, old: str) -> list[tuple[int, str]]:
 
     def rate(match: re.Match[str]) -> int:
         start, end = match.span(1)
-        return _count_equal(reversed(before), reversed(old[:start])) + _count_equal(after, old[end:])
+        return _count_common_prefix(reversed(before), reversed(old[:start])) + _count_common_prefix(after, old[end:])
 
     matches = [match for pattern in (same_length, same_line) for match in re.finditer(pattern, old)]
     return [(rate(match), match[1]) for match in matches if match[1] not in before + after]
 
 
-def _count_equal(one: Iterable[str], other: Iterable[str]) -> int:
+def _count_common_prefix(one: Iterable[str], other: Iterable[str]) -> int:
     return sum(takewhile(bool, map(str.__eq__, one, other)))
 
 
-def lacks_value(text: str, old: str, hole: Hole) -> bool:
+def has_lost_old_value(text: str, old: str, hole: RandomPart) -> bool:
     """Return whether `old` has a word that `text` lacks, and that could be the earlier value of `hole`."""
     words = _TOKEN.findall(old) if hole.value.isalnum() else re.split(f"[ {_FRAME}]", old)
     return any(len(word) >= min(_UNIQUE_LENGTH, len(hole.value)) and word not in text for word in words)
 
 
-def substitute(text: str, values: Mapping[str, str]) -> str:
+def substitute_values(text: str, values: Mapping[str, str]) -> str:
     """Replace each key of `values` in an expanded text."""
     found = sorted((new for new in values if new in text), key=len, reverse=True)
     patterns = [re.escape(new) if len(new) >= _UNIQUE_LENGTH else rf"(?<![^\W_]){re.escape(new)}(?![^\W_])" for new in found]

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.probes import answers
+from sloth.catalogue.probes import run_probe
 from sloth.errors import KubernetesError
 from sloth.model.program_output import quote_output
 
@@ -21,7 +21,7 @@ _WITH_PODS = ("Deployment", "DaemonSet", "StatefulSet")
 _CONDITIONS = {"APIService": "Available"}  # kinds that are ready with a condition of their own
 
 
-def await_ready(entries: Sequence[Entry], seconds: float, client: Client, *, silent: Sequence[str] = ()) -> None:
+def await_objects_ready(entries: Sequence[Entry], seconds: float, client: Client, *, silent: Sequence[str] = ()) -> None:
     """Wait until the objects of all `entries` are ready. Raises KubernetesError."""
     from sloth.kube.threads import together
 
@@ -45,7 +45,7 @@ def await_object(
 ) -> None:
     """Wait until an object is ready, except for its pods on the unreachable nodes in `silent`. Raises KubernetesError."""
     if silent and entry.kind in _WITH_PODS:
-        is_ready = partial(_is_ready_without, silent, client)
+        is_ready = partial(_is_ready_on_reachable_nodes, silent, client)
         client.wait(entry.resource, entry.name, entry.namespace or None, until=is_ready, seconds=seconds, every=every)
         return
     if entry.resource == "batch/v1/Job" and _await_expiring_job(entry, seconds, client):
@@ -59,12 +59,12 @@ def await_object(
             raise
 
 
-def _is_ready_without(unreachable: Sequence[str], client: Client, workload: Mapping[str, Any]) -> bool:
+def _is_ready_on_reachable_nodes(unreachable: Sequence[str], client: Client, workload: Mapping[str, Any]) -> bool:
     """Return whether a workload is ready except for its pods on unreachable nodes.
 
     No rollout finishes while such a pod exists.
     """
-    from sloth.kube.api import selector_text
+    from sloth.kube.api import format_label_selector
     from sloth.kube.kstatus import health
 
     if health(workload).word == "Current":
@@ -72,21 +72,21 @@ def _is_ready_without(unreachable: Sequence[str], client: Client, workload: Mapp
     metadata, status = workload["metadata"], workload.get("status") or {}
     if status.get("observedGeneration") != metadata.get("generation"):
         return False
-    pods = client.list("pods", metadata["namespace"], labels=selector_text(workload["spec"]["selector"]))
+    pods = client.list("pods", metadata["namespace"], labels=format_label_selector(workload["spec"]["selector"]))
     others = [pod for pod in pods if pod["spec"].get("nodeName") not in unreachable]
     wanted = status.get("desiredNumberScheduled", workload["spec"].get("replicas", 1))
     return len(pods) > len(others) and len(pods) >= wanted and all(health(pod).word == "Current" for pod in others)
 
 
-def describe_held_rollouts(entries: Sequence[Entry], unreachable: Sequence[str], client: Client) -> list[str]:
+def describe_blocked_rollouts(entries: Sequence[Entry], unreachable: Sequence[str], client: Client) -> list[str]:
     """Describe the workloads that count as ready, although pods on reachable nodes may still run the earlier version."""
     workloads = [entry for entry in entries if entry.kind in _WITH_PODS] if unreachable else []
     found = client.look_up([(client.resource(entry.resource), entry.namespace, entry.name) for entry in workloads])
-    described = [_describe_held_rollout(workload, unreachable) for workload in found if workload]
+    described = [_describe_blocked_rollout(workload, unreachable) for workload in found if workload]
     return [text for text in described if text]
 
 
-def _describe_held_rollout(workload: Mapping[str, Any], unreachable: Sequence[str]) -> str:
+def _describe_blocked_rollout(workload: Mapping[str, Any], unreachable: Sequence[str]) -> str:
     # A pod that is not available counts against maxUnavailable, so one silent node can stop the rollout on all others.
     metadata, status = workload["metadata"], workload.get("status") or {}
     wanted = status.get("desiredNumberScheduled", workload["spec"].get("replicas", 1))
@@ -118,7 +118,7 @@ def _await_expiring_job(entry: Entry, seconds: float, client: Client) -> bool:
 def await_probe(name: str, probe: Mapping[str, Any], seconds: float, client: Client) -> None:
     """Wait until a probe passes. Raises KubernetesError after `seconds`."""
     end = time.monotonic() + seconds
-    while why := answers(probe, client):
+    while why := run_probe(probe, client):
         if time.monotonic() > end:
             raise KubernetesError(
                 "addons/not-ready", f"{name} does not work after {seconds:g} s", detail=why, hint="sloth health"

@@ -17,7 +17,7 @@ _MISSING = re.compile(r"not found|was found|failed calling webhook")  # a namesp
 _MALFORMED = "failed to create typed patch object"
 
 
-def unknown_kinds(addon: str, objects: Sequence[Object]) -> UsageError:
+def build_unknown_kinds_error(addon: str, objects: Sequence[Object]) -> UsageError:
     kinds = ", ".join(dict.fromkeys(f"{each['apiVersion']}/{each['kind']}" for each in objects))
     return UsageError(
         "kube/unknown-kind",
@@ -26,7 +26,7 @@ def unknown_kinds(addon: str, objects: Sequence[Object]) -> UsageError:
     )
 
 
-def waits_for_others(error: SlothError, accounts: Collection[str], *, addons: bool, hooks: bool) -> bool:
+def can_succeed_later(error: SlothError, accounts: Collection[str], *, addons: bool, hooks: bool) -> bool:
     """Return whether the error may go away after earlier `addons` or `hooks`, or with the addon's own service `accounts`.
 
     Charts have hooks that delete an object whose immutable fields change.
@@ -37,7 +37,7 @@ def waits_for_others(error: SlothError, accounts: Collection[str], *, addons: bo
     return hooks if error.code == "kube/immutable" else (addons or hooks) and bool(_MISSING.search(text))
 
 
-def explain_refusal(addon: str, error: SlothError, item: Object, *, confidential: bool) -> SlothError:
+def reword_api_rejection(addon: str, error: SlothError, item: Object, *, confidential: bool) -> SlothError:
     """Reword the error in place: the advice of `sloth kube apply` names files and options that an addon does not have."""
     meta, subject = item["metadata"], f"{item['kind']} {name_of(item)}"
     if isinstance(error, ImmutableFields):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.catalogue.namespaces import DEFAULT
+from sloth.catalogue.namespaces import DEFAULT_NAMESPACE
 from sloth.catalogue.render import LABEL, MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE
 from sloth.catalogue.source import Object
 from sloth.model.spec import AddonSpec
@@ -20,7 +20,7 @@ class ReleaseIdentity:
 
     @classmethod
     def of(cls, spec: AddonSpec) -> ReleaseIdentity:
-        return cls(spec.name, spec.release_name or spec.name, spec.namespace or DEFAULT)
+        return cls(spec.name, spec.release_name or spec.name, spec.namespace or DEFAULT_NAMESPACE)
 
     @property
     def title(self) -> str:
@@ -30,13 +30,13 @@ class ReleaseIdentity:
     def _annotations(self) -> dict[str, str]:
         return {RELEASE_NAME: self.name, RELEASE_NAMESPACE: self.namespace}
 
-    def is_named_by(self, live: Object) -> bool:
+    def is_annotated_on(self, live: Object) -> bool:
         """Return whether an object has the annotations of this release."""
         return self._annotations.items() <= (live["metadata"].get("annotations") or {}).items()
 
     def owns(self, live: Object) -> bool:
         """Return whether an object names this release, and no other addon."""
-        return self.is_named_by(live) and (live["metadata"].get("labels") or {}).get(LABEL, self.addon) == self.addon
+        return self.is_annotated_on(live) and (live["metadata"].get("labels") or {}).get(LABEL, self.addon) == self.addon
 
     def mark(self, item: Object) -> Object:
         """Add the label and annotations without which Helm refuses to touch an object (pkg/action/validate.go).

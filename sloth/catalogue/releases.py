@@ -15,27 +15,27 @@ from dataclasses import asdict, dataclass, field, fields, replace
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.apply_set import delete_object, read_members
+from sloth.catalogue.apply_set import delete_object, read_set_members
 from sloth.catalogue.baseline import Baseline
-from sloth.catalogue.generated import SecretKey, list_values
-from sloth.catalogue.helm_storage import DAMAGED, name_secret, unpack_release
-from sloth.catalogue.hooks import HookRun, events_of, policies_of, weight_of
+from sloth.catalogue.generated import SecretKey, list_secret_values
+from sloth.catalogue.helm_storage import DECODE_ERRORS, format_revision_secret_name, unpack_release
+from sloth.catalogue.hooks import HookRun, list_delete_policies, list_hook_events, parse_hook_weight
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.release_identity import ReleaseIdentity
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.renderings import Path, get_field
 from sloth.catalogue.source import Object
 from sloth.errors import KubernetesError, ManyErrors, SlothError
-from sloth.files.go_yaml import json_for_yaml
-from sloth.kube.resource import title_of
-from sloth.model.last_write import last_write
+from sloth.files.go_yaml import dump_yaml_safe_json
+from sloth.kube.resource import format_object_title
+from sloth.model.last_write import allow_after_interrupt
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 RELEASE = "Helm release"  # in plans, in place of a kind
-KEPT = 5  # revisions, as many as in an addon's history
-_LARGEST = 1 << 20  # bytes of a Secret's data (kubernetes, pkg/apis/core/types.go, MaxSecretSize)
+MAX_REVISIONS = 5  # revisions, as many as in an addon's history
+_MAX_SECRET_BYTES = 1 << 20  # bytes of a Secret's data (kubernetes, pkg/apis/core/types.go, MaxSecretSize)
 DEPLOYED, SUPERSEDED = "deployed", "superseded"
 UNINSTALLED = "uninstalled"  # as after `helm uninstall --keep-history`
 _STATE = "sloth.dev/release"  # annotation of the stored chart: Helm keeps it when it rewrites the Secret, as `helm test` does
@@ -107,16 +107,16 @@ class Release:
     @property
     def titles(self) -> set[str]:
         """The titles of the revision's objects, hooks and namespace."""
-        return {*map(title_of, (*self.objects, *self.hooks)), f"Namespace {self.namespace}"}
+        return {*map(format_object_title, (*self.objects, *self.hooks)), f"Namespace {self.namespace}"}
 
-    def select_foreign(self, lookups: Mapping[str, str]) -> dict[str, str]:
+    def select_foreign_lookups(self, lookups: Mapping[str, str]) -> dict[str, str]:
         """Return the lookups of a rendering that found objects outside this release."""
         own = self.titles
         return {title: digest for title, digest in lookups.items() if title not in own}
 
     @property
     def secret_name(self) -> str:
-        return name_secret(self.name, self.revision)
+        return format_revision_secret_name(self.name, self.revision)
 
     @property
     def succeeded(self) -> bool:
@@ -126,7 +126,7 @@ class Release:
     def generated(self) -> set[SecretKey]:
         """The keys of Secrets whose values the chart generated, or all keys if that was not recorded."""
         noted = self.origin.generated
-        return set(list_values([*self.objects, *self.hooks]) if noted is None else noted)
+        return set(list_secret_values([*self.objects, *self.hooks]) if noted is None else noted)
 
 
 def list_installed(stored: Sequence[Release]) -> list[Release]:
@@ -148,27 +148,28 @@ class Releases:
 
     def read(self, *, uninstalled: bool = False) -> list[Release]:
         """Return the addon's revisions in all namespaces, oldest first, including Helm's earlier ones. Raises ApiError."""
-        found = list(map(self._decode, self.client.list("secrets", "*", labels=f"owner=helm,{LABEL}={self.name}")))
-        own = self._find_own(found)
+        found = list(map(self._decode_release, self.client.list("secrets", "*", labels=f"owner=helm,{LABEL}={self.name}")))
+        own = self._find_addon_releases(found)
         found = [release for release in found if release.identity in own]
         for release in {release.identity for release in found if release.status != UNINSTALLED}:
             found += map(
-                self._decode, self.client.list("secrets", release.namespace, labels=f"owner=helm,name={release.name},!{LABEL}")
+                self._decode_release,
+                self.client.list("secrets", release.namespace, labels=f"owner=helm,name={release.name},!{LABEL}"),
             )
         found.sort(key=lambda release: release.revision)
         return [release for release in found if uninstalled or release.status != UNINSTALLED]
 
-    def _find_own(self, labelled: Sequence[Release]) -> set[ReleaseIdentity]:
+    def _find_addon_releases(self, labelled: Sequence[Release]) -> set[ReleaseIdentity]:
         """Return the releases that have a signed revision or an object of the addon.
 
         The addon's label is no proof, because anybody can put it on a Secret.
         """
         signed = {release.identity for release in labelled if release.state}
         others = {release.identity for release in labelled} - signed
-        members = read_members(self.name, self.client) if others else []
-        return signed | {identity for identity in others if any(map(identity.is_named_by, members))}
+        members = read_set_members(self.name, self.client) if others else []
+        return signed | {identity for identity in others if any(map(identity.is_annotated_on, members))}
 
-    def read_named(self, release: ReleaseIdentity) -> list[Release]:
+    def read_release_revisions(self, release: ReleaseIdentity) -> list[Release]:
         """Return all revisions of that release, oldest first. Raises KubernetesError if it is another addon's; ApiError."""
         secrets = self.client.list("secrets", release.namespace, labels=f"owner=helm,name={release.name}")
         for secret in secrets:
@@ -179,16 +180,16 @@ class Releases:
                     f"{self.name}: the Helm release {release.title} belongs to the addon {owner}",
                     hint=f"rename `{self.name}` to `{owner}` in spec.addons, or give it another `releaseName`",
                 )
-        return sorted(map(self._decode, secrets), key=lambda release: release.revision)
+        return sorted(map(self._decode_release, secrets), key=lambda release: release.revision)
 
     @contextmanager
-    def deploying(self, release: Release, operation: str) -> Iterator[None]:
+    def track_deployment(self, release: Release, operation: str) -> Iterator[None]:
         """Store the revision as pending, and as failed if the block raises. Unlike in Helm, neither blocks the next run."""
         self.write(replace(release, status=f"pending-{operation}"))
         try:
             yield
         except (SlothError, ManyErrors):
-            with suppress(SlothError), last_write():
+            with suppress(SlothError), allow_after_interrupt():
                 self.write(replace(release, status="failed"))
             raise
 
@@ -199,7 +200,7 @@ class Releases:
         by_helm = [each for each in here if each.foreign]  # not sloth's to prune
         here = [each for each in here if not each.foreign]
         last_good = [each for each in here if each.succeeded][-1:]  # a rollback needs it, however many have failed since
-        kept = [*last_good, *(each for each in reversed(here) if each not in last_good)][: KEPT - 1]
+        kept = [*last_good, *(each for each in reversed(here) if each not in last_good)][: MAX_REVISIONS - 1]
         kept += by_helm
         for each in kept:
             if each.status == DEPLOYED:
@@ -208,7 +209,7 @@ class Releases:
         self.delete(each for each in earlier if (each.namespace, each.revision) not in stay)
 
     def write(self, release: Release) -> None:
-        self._store(release, self._document(release))
+        self._store(release, self._build_helm_document(release))
 
     def set_status(self, release: Release, status: str) -> None:
         """Change the status of a revision that was read from the cluster."""
@@ -224,11 +225,11 @@ class Releases:
         if not release.foreign:
             labels[LABEL] = self.name
         packed = base64.b64encode(gzip.compress(json.dumps(document).encode(), mtime=0))
-        if len(packed) > _LARGEST:
+        if len(packed) > _MAX_SECRET_BYTES:
             raise KubernetesError(
                 "addons/too-large",
                 f"the release of {self.name} does not fit into a Secret",
-                detail=f"its objects and values have {len(packed)} bytes when they are compressed; the limit is {_LARGEST}",
+                detail=f"its objects and values have {len(packed)} bytes when they are compressed; the limit is {_MAX_SECRET_BYTES}",
                 hint=f"switch off large parts in the values of `{self.name}`, and install them as an addon with `path`",
             )
         secret = {
@@ -240,7 +241,7 @@ class Releases:
         }
         self.client.apply(secret, force=True)
 
-    def _document(self, release: Release) -> Object:
+    def _build_helm_document(self, release: Release) -> Object:
         assert release.state  # noqa: S101  only sloth's own revisions are written
         now = datetime.now(UTC).isoformat(timespec="seconds")
         info = {"first_deployed": now, "last_deployed": now, "status": release.status, "description": "Applied by sloth"}
@@ -250,8 +251,8 @@ class Releases:
             "version": release.revision,
             "info": {**info, "notes": release.details.get("notes", "")},
             "config": release.details.get("config") or {},
-            "manifest": "".join(map(_manifest, release.objects)),
-            "hooks": [_hook(each) for each in release.hooks],
+            "manifest": "".join(map(_serialize_manifest, release.objects)),
+            "hooks": [_serialize_hook(each) for each in release.hooks],
         }
         state = json.dumps(asdict(release.state))
         chart = release.details["chart"]
@@ -268,7 +269,7 @@ class Releases:
             signed.append(document["name"])
         return hmac.digest(self.key.encode(), json.dumps(signed).encode(), "sha256").hex()
 
-    def _decode(self, secret: Object) -> Release:
+    def _decode_release(self, secret: Object) -> Release:
         meta = secret["metadata"]
         number = meta["labels"].get("version", "")
         revision = int(number) if number.isdigit() else 0
@@ -280,7 +281,7 @@ class Releases:
             status=meta["labels"].get("status", ""),
             foreign=LABEL not in meta["labels"],
         )
-        with suppress(*DAMAGED):
+        with suppress(*DECODE_ERRORS):
             document = unpack_release(secret)
             found = replace(found, stored=document)
             signature, _, state = document["chart"]["metadata"]["annotations"][_STATE].partition(" ")
@@ -289,8 +290,8 @@ class Releases:
                 fields_of_state, fingerprint = _split_fingerprint(json.loads(state))
                 return replace(
                     found,
-                    objects=_objects(document.get("manifest", "")),
-                    hooks=[item for each in document.get("hooks") or () for item in _objects(each["manifest"])],
+                    objects=_parse_manifest(document.get("manifest", "")),
+                    hooks=[item for each in document.get("hooks") or () for item in _parse_manifest(each["manifest"])],
                     details={
                         "chart": document["chart"],
                         "config": document.get("config"),
@@ -327,21 +328,21 @@ def _split_fingerprint(stored: Mapping[str, Any]) -> tuple[dict[str, Any], Finge
     return state, Fingerprint(digest, random) if digest else None
 
 
-def _manifest(item: Object) -> str:
+def _serialize_manifest(item: Object) -> str:
     """Serialize an object as a manifest in JSON, which Helm accepts as YAML and which every run reads."""
-    return f"---\n{json_for_yaml(item)}\n"
+    return f"---\n{dump_yaml_safe_json(item)}\n"
 
 
-def _objects(manifest: str) -> list[Object]:
+def _parse_manifest(manifest: str) -> list[Object]:
     return [json.loads(line) for line in manifest.split("\n") if line.startswith("{")]
 
 
-def _hook(item: Object) -> Object:
+def _serialize_hook(item: Object) -> Object:
     return {
         "name": name_of(item),
         "kind": item["kind"],
-        "manifest": _manifest(item),
-        "events": ["test" if each == "test-success" else each for each in events_of(item)],
-        "weight": weight_of(item),
-        "delete_policies": policies_of(item),
+        "manifest": _serialize_manifest(item),
+        "events": ["test" if each == "test-success" else each for each in list_hook_events(item)],
+        "weight": parse_hook_weight(item),
+        "delete_policies": list_delete_policies(item),
     }

@@ -6,24 +6,24 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.apply_set import SPACE, delete_object, set_name
+from sloth.catalogue.apply_set import SET_NAMESPACE, delete_object, get_apply_set_name
 from sloth.catalogue.comparison import describe_changes
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import in_catalogue, is_catalogue_chart
-from sloth.catalogue.generated import SecretKey, find_volumes, list_values
-from sloth.catalogue.guard import keep_data, list_losses, name_kept, rate_loss
+from sloth.catalogue.folder import is_catalogue_chart, is_in_catalogue
+from sloth.catalogue.generated import SecretKey, find_volumes, list_secret_values
+from sloth.catalogue.guard import classify_loss, describe_kept_objects, exclude_data_deletions, list_losses
 from sloth.catalogue.helm_additions import find_helm_additions
-from sloth.catalogue.hooks import hooks_for, judge_replacements, name_hooks, run_hooks
+from sloth.catalogue.hooks import assess_hook_replacements, format_hook_names, run_hooks, select_hooks
 from sloth.catalogue.longhorn.state import ADDON as LONGHORN
 from sloth.catalogue.longhorn.uninstalling import delete_orphaned_budgets, refuse_volumes_in_use
-from sloth.catalogue.placement import defined_kinds
+from sloth.catalogue.placement import list_crd_kinds
 from sloth.catalogue.releases import UNINSTALLED, Release, Releases
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import Object, Say, with_changes
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.resource import title_of
+from sloth.kube.resource import format_object_title
 from sloth.model.addon_plan import AddonLoss, ObjectChange
 from sloth.model.limits import stretched
 
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.applying.inventory import Entry
 
-_CALLED = ("APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
+_API_EXTENSION_KINDS = ("APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
 _WEBHOOKS = ("validatingwebhookconfigurations", "mutatingwebhookconfigurations")
 _UNINSTALLING = "uninstalling"  # status of a release, as in Helm
 _KINDS = "customresourcedefinitions"
@@ -52,37 +52,37 @@ def _plan_removal(name: str, kinds: Collection[str], stored: Sequence[Release], 
     """Determine which objects are deleted and which stay. Raises UsageError for a kind that the addon does not have; ApiError."""
     if name == LONGHORN:
         refuse_volumes_in_use(client)
-    proposal = client.manifests.plan(set_name=set_name(name), namespace=SPACE, prune=True)
+    proposal = client.manifests.plan(set_name=get_apply_set_name(name), namespace=SET_NAMESPACE, prune=True)
     strays = find_helm_additions(stored, client)
     live = [*(change.live for change in proposal.changes if change.live), *strays]
     # Revisions also have the StatefulSets that an interrupted removal has deleted already.
     listed = [item for release in stored for item in (*release.objects, *release.hooks)]
-    generated = _list_generated(name, stored, live)
+    generated = _list_generated_keys(name, stored, live)
     keeps_passwords = bool(generated and find_volumes(name, [*live, *listed], client))
     if not keeps_passwords:  # but a Secret that was kept when it left the chart is kept again
         signed = [release for release in stored if release.state]
-        current = set(map(title_of, signed[-1].objects if signed else live))
+        current = set(map(format_object_title, signed[-1].objects if signed else live))
         generated = {(title, key) for title, key in generated if title not in current}
-    proposal = keep_data(proposal, client, generated=generated, strays=strays)
+    proposal = exclude_data_deletions(proposal, client, generated=generated, strays=strays)
     # The user has asked for this deletion. The objects that go with it need no option of their own, as volumes do.
     asked = {loss.text for loss in proposal.losses if loss.code == "object"}
     losses = list_losses(proposal, client)
-    definitions = [item for kind, item in _own_kinds(name, kinds, client).items() if kind in kinds]
+    definitions = [item for kind, item in _list_addon_crds(name, kinds, client).items() if kind in kinds]
     for item, found in zip(
         definitions, client.run(find_all_losses([Write("delete", item) for item in definitions])), strict=True
     ):
         asked |= {loss.text for loss in found if loss.code in ("object", "secret")}
-        losses += [rate_loss(loss, item, client) for loss in found]
+        losses += [classify_loss(loss, item, client) for loss in found]
     losses = [replace(loss, needs="") if loss.text in asked else loss for loss in losses]
     return Removal(proposal=proposal, losses=losses, keeps_passwords=keeps_passwords)
 
 
-def _list_generated(name: str, stored: Sequence[Release], live: Sequence[Object]) -> set[SecretKey]:
+def _list_generated_keys(name: str, stored: Sequence[Release], live: Sequence[Object]) -> set[SecretKey]:
     if any(release.state for release in stored):
         return {key for release in stored for key in release.generated}
-    if in_catalogue(name) and not is_catalogue_chart(name):
+    if is_in_catalogue(name) and not is_catalogue_chart(name):
         return set()
-    return set(list_values(live))  # it may be a chart that has no release
+    return set(list_secret_values(live))  # it may be a chart that has no release
 
 
 def _list_delete_hooks(stored: Sequence[Release]) -> dict[str, list[Object]]:
@@ -90,7 +90,7 @@ def _list_delete_hooks(stored: Sequence[Release]) -> dict[str, list[Object]]:
     if not stored:
         return {}
     events = ("post-delete",) if stored[-1].status == _UNINSTALLING else ("pre-delete", "post-delete")
-    return {event: hooks_for(event, stored[-1].hooks) for event in events}
+    return {event: select_hooks(event, stored[-1].hooks) for event in events}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -107,14 +107,14 @@ def describe_removal(
     name: str, kinds: Collection[str], key: str, client: Client, _say: Say, *, hooks: bool = True
 ) -> RemovalPreview:
     """Find what `remove` would do. Raises UsageError for a kind that the addon does not have; ApiError."""
-    stored = [] if in_catalogue(name) else Releases(name, key, client).read()
+    stored = [] if is_in_catalogue(name) else Releases(name, key, client).read()
     removal = _plan_removal(name, kinds, stored, client)
     losses, hook_notes = list(removal.losses), []
     for event, found in _list_delete_hooks(stored if hooks else ()).items():
         if found:
-            hook_notes.append(f"These {event} hooks of its chart will run: {name_hooks(found)}")
-            losses += judge_replacements(stored[-1].identity, found, client).losses
-    notes = [*(loss.text for loss in losses if not loss.needs), *name_kept(removal.proposal)]
+            hook_notes.append(f"These {event} hooks of its chart will run: {format_hook_names(found)}")
+            losses += assess_hook_replacements(stored[-1].identity, found, client).losses
+    notes = [*(loss.text for loss in losses if not loss.needs), *describe_kept_objects(removal.proposal)]
     deleted = [change for change in removal.proposal.changes if change.action == "delete" and change.live]
     return RemovalPreview(objects=describe_changes(deleted), losses=losses, hooks=hook_notes, notes=notes)
 
@@ -159,18 +159,22 @@ def remove(name: str, kinds: Collection[str], client: Client, say: Say, *, conse
 
 
 def _delete_objects(name: str, kinds: Collection[str], plan: Proposal, client: Client, say: Say) -> None:
-    definitions = _own_kinds(name, kinds, client)
-    gone = defined_kinds([item for kind, item in definitions.items() if kind in kinds])
+    definitions = _list_addon_crds(name, kinds, client)
+    gone = list_crd_kinds([item for kind, item in definitions.items() if kind in kinds])
     plan = with_changes(plan, [change for change in plan.changes if (change.entry.group, change.entry.kind) not in gone])
-    staying = _delete_kinds(name, kinds, client, say)  # first, while their controller runs
+    staying = _delete_crds(name, kinds, client, say)  # first, while their controller runs
     going = [each.entry for each in plan.changes if each.action == "delete"]
     groups = {item["spec"]["group"] for item in staying.values()}
-    _delete_finalized([each for each in going if each.group in groups], client, say)
+    _delete_objects_with_finalizers([each for each in going if each.group in groups], client, say)
     # Without its pods, what the API server calls would block requests for other objects, and the deletion of namespaces.
-    called = [each for each in going if each.kind in _CALLED]
-    kept = [part["metadata"]["name"] for apply in client.manifests.history(set_name(name), SPACE) for part in apply.parts]
-    _name_staying(name, staying, client, say)
-    for text in name_kept(plan):
+    called = [each for each in going if each.kind in _API_EXTENSION_KINDS]
+    kept = [
+        part["metadata"]["name"]
+        for apply in client.manifests.history(get_apply_set_name(name), SET_NAMESPACE)
+        for part in apply.parts
+    ]
+    _report_remaining_objects(name, staying, client, say)
+    for text in describe_kept_objects(plan):
         say(text)
     for entry in called:
         delete_object(client, entry.resource, entry.name, None)
@@ -180,8 +184,8 @@ def _delete_objects(name: str, kinds: Collection[str], plan: Proposal, client: C
     _delete_webhooks(services, client)  # its pods may have registered them again
     if name == LONGHORN:
         delete_orphaned_budgets(client)
-    for each in (*kept, set_name(name)):
-        delete_object(client, "configmaps", each, SPACE)
+    for each in (*kept, get_apply_set_name(name)):
+        delete_object(client, "configmaps", each, SET_NAMESPACE)
 
 
 def _delete_webhooks(services: Collection[tuple[str, str]], client: Client) -> None:
@@ -193,7 +197,7 @@ def _delete_webhooks(services: Collection[tuple[str, str]], client: Client) -> N
                 delete_object(client, kind, item["metadata"]["name"], None)
 
 
-def _own_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str, Any]:
+def _list_addon_crds(name: str, kinds: Collection[str], client: Client) -> dict[str, Any]:
     """Return the addon's CRDs by name. Raises UsageError if one of `kinds` belongs to someone else."""
     own = {item["metadata"]["name"]: item for item in client.list(_KINDS, labels=f"{LABEL}={name}")}
     others = sorted(set(kinds) - own.keys())
@@ -209,9 +213,9 @@ def _own_kinds(name: str, kinds: Collection[str], client: Client) -> dict[str, A
     return own
 
 
-def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -> dict[str, Any]:
+def _delete_crds(name: str, kinds: Collection[str], client: Client, say: Say) -> dict[str, Any]:
     """Delete the CRDs that `kinds` names, and return the addon's other CRDs."""
-    own = _own_kinds(name, kinds, client)
+    own = _list_addon_crds(name, kinds, client)
     if others := sorted(set(kinds) - own.keys()):  # an interrupted removal may have deleted them
         say(f"not found, so not deleted: {', '.join(others)}")
     for each in kinds:
@@ -221,7 +225,7 @@ def _delete_kinds(name: str, kinds: Collection[str], client: Client, say: Say) -
     return {each: item for each, item in own.items() if each not in kinds}
 
 
-def _delete_finalized(entries: Collection[Entry], client: Client, say: Say) -> None:
+def _delete_objects_with_finalizers(entries: Collection[Entry], client: Client, say: Say) -> None:
     """Delete the objects that have a finalizer while their controller still runs.
 
     A broken controller does not stop the removal.
@@ -236,15 +240,15 @@ def _delete_finalized(entries: Collection[Entry], client: Client, say: Say) -> N
                 say(f"{each.kind} {each.name} stays until its finalizers are removed: {error.summary}")
 
 
-def _name_staying(name: str, kinds: dict[str, Any], client: Client, say: Say) -> None:
-    staying = {each: count for each, item in kinds.items() if (count := _count(item, client))}
+def _report_remaining_objects(name: str, kinds: dict[str, Any], client: Client, say: Say) -> None:
+    staying = {each: count for each, item in kinds.items() if (count := _count_custom_objects(item, client))}
     if staying:
         found = ", ".join(f"{count} {each}" for each, count in sorted(staying.items()))
         words = " ".join(f"--delete-kind {each}" for each in sorted(staying))
         say(f"these objects stay: {found}\nto delete them as well: sloth addons remove {name} {words}")
 
 
-def _count(definition: dict[str, Any], client: Client) -> int:
+def _count_custom_objects(definition: dict[str, Any], client: Client) -> int:
     """Count the objects of a custom kind."""
     spec = definition["spec"]
     version = next(each["name"] for each in spec["versions"] if each["served"])

@@ -42,7 +42,7 @@ _VOLUMES = {"configMap": "ConfigMap", "secret": "Secret"}
 Scope = Mapping[str, Any]  # `values.replicas` -> 2
 
 
-def scope_of(
+def build_reference_scope(
     addon: Addon, release: Release, values: Mapping[str, Any], images: Mapping[str, str], cluster: Mapping[str, str]
 ) -> Scope:
     """Return the value of each `${...}` reference in manifests. `images` maps an image's name to its reference on the nodes."""
@@ -56,9 +56,9 @@ def scope_of(
     }
 
 
-def render(addon: Addon, scope: Scope) -> list[dict[str, Any]]:
+def render_addon_manifests(addon: Addon, scope: Scope) -> list[dict[str, Any]]:
     """Render all objects of the addon, in the order of the files. Raises ConfigError."""
-    return [labelled(each, addon.name) for name, text in addon.manifests() for each in render_file(name, text, scope)]
+    return [with_addon_labels(each, addon.name) for name, text in addon.manifests() for each in render_file(name, text, scope)]
 
 
 class _Quoted(str):
@@ -66,7 +66,7 @@ class _Quoted(str):
 
 
 @cache
-def _loader() -> Any:
+def _build_yaml_loader() -> Any:
     """Return PyYAML's safe loader (the fast one, if available), extended to mark quoted strings."""
     import yaml
 
@@ -94,42 +94,42 @@ def render_file(name: str, text: str, scope: Scope) -> Iterator[dict[str, Any]]:
             detail=f"defined: {', '.join(sorted(scope))}",
             hint="declare it in addon.yaml, or correct the reference",
         )
-    for document in yaml.load_all(text, Loader=_loader()):
-        item = filled(document, scope)
+    for document in yaml.load_all(text, Loader=_build_yaml_loader()):
+        item = substitute_references(document, scope)
         notes = item["metadata"].get("annotations", {})
-        if holds(notes.pop(IF, True)):
+        if is_condition_true(notes.pop(IF, True)):
             if not notes:
                 item["metadata"].pop("annotations", None)
             yield item
 
 
-def holds(condition: Any) -> bool:
+def is_condition_true(condition: Any) -> bool:
     """Return whether a condition is true: anything but false, "false", "" or an empty list."""
     return condition not in (False, "", "false", [])
 
 
-def filled(value: Any, scope: Scope) -> Any:
+def substitute_references(value: Any, scope: Scope) -> Any:
     """Return `value` with all references replaced, and without the maps whose `sloth.dev/if` is false or empty."""
     if isinstance(value, dict):
-        found = {filled(key, scope): filled(item, scope) for key, item in value.items()}
+        found = {substitute_references(key, scope): substitute_references(item, scope) for key, item in value.items()}
         if isinstance(found.get(ITEMS), dict):
             found = found.pop(ITEMS) | found
         # In annotations it decides about the whole object.
         inner = [key for key, item in found.items() if key != "annotations" and isinstance(item, dict) and IF in item]
         values = {key: found[key]["value"] for key in inner if _is_optional(found[key])}
-        return {key: values.get(key, item) for key, item in found.items() if key not in inner or holds(item.pop(IF))}
+        return {key: values.get(key, item) for key, item in found.items() if key not in inner or is_condition_true(item.pop(IF))}
     if isinstance(value, list):
-        return [each for item in value for each in _expand(filled(item, scope))]
+        return [each for item in value for each in _expand_list_item(substitute_references(item, scope))]
     if not isinstance(value, str):
         return value
     whole = None if isinstance(value, _Quoted) else _REFERENCE.fullmatch(value)
-    return scope[whole[1]] if whole else _REFERENCE.sub(lambda found: _text(scope[found[1]]), value)
+    return scope[whole[1]] if whole else _REFERENCE.sub(lambda found: _format_value(scope[found[1]]), value)
 
 
-def _expand(item: Any) -> list[Any]:
+def _expand_list_item(item: Any) -> list[Any]:
     """Return the items that one item of a list stands for."""
     if _is_optional(item):
-        return [item["value"]] if holds(item[IF]) else []
+        return [item["value"]] if is_condition_true(item[IF]) else []
     if isinstance(item, dict) and (isinstance(item.get(ITEMS), list | tuple) or item.get(ITEMS) == ""):
         return list(item[ITEMS])
     return [item]
@@ -139,11 +139,11 @@ def _is_optional(item: Any) -> bool:
     return isinstance(item, dict) and set(item) == {IF, "value"}
 
 
-def _text(value: Any) -> str:
+def _format_value(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def labelled(item: dict[str, Any], addon: str) -> dict[str, Any]:
+def with_addon_labels(item: dict[str, Any], addon: str) -> dict[str, Any]:
     """Return the object with the labels by which `health` and a removal find it. Mark a PVC so that a removal keeps its data."""
     meta = dict(item["metadata"])
     meta["labels"] = {**(meta.get("labels") or {}), MANAGED_BY: "sloth", LABEL: addon}
@@ -152,7 +152,7 @@ def labelled(item: dict[str, Any], addon: str) -> dict[str, Any]:
     return {**item, "metadata": meta}
 
 
-def in_namespace(item: dict[str, Any], namespace: str) -> dict[str, Any]:
+def with_default_namespace(item: dict[str, Any], namespace: str) -> dict[str, Any]:
     """Set `namespace` on a namespaced upstream object that has none. Upstream leaves the namespace to the installer."""
     if item["metadata"].get("namespace") or item["kind"] in _CLUSTER_WIDE:
         return item
@@ -167,7 +167,7 @@ def with_images(
     `theirs`: texts of the user's values. An image that the user names stays as it is, and nodes pull it.
     If `strict`, raises ConfigError for another image that is not listed: nodes would not have it.
     """
-    known = {read_repository(ref): ref for ref in images.values()}
+    known = {parse_image_repository(ref): ref for ref in images.values()}
 
     def replaced(value: Any) -> Any:
         if isinstance(value, list):
@@ -179,22 +179,22 @@ def with_images(
         return {key: image(item) if key == "image" and isinstance(item, str) else replaced(item) for key, item in value.items()}
 
     def image(given: str) -> str:
-        if given in theirs or not (strict or read_repository(given) in known):
+        if given in theirs or not (strict or parse_image_repository(given) in known):
             return given
-        if read_repository(given) not in known:
+        if parse_image_repository(given) not in known:
             raise ConfigError(
                 "addons/unlisted-image",
                 f"{addon} uses an image that its addon.yaml does not list: {given}",
                 detail="\n".join(sorted(known)),
                 hint="add it to `images` in addon.yaml",
             )
-        return known[read_repository(given)]
+        return known[parse_image_repository(given)]
 
     pods = [each["kind"] in _PODS and each.get("spec") for each in objects]
     return [{**each, "spec": replaced(spec)} if spec else each for each, spec in zip(objects, pods, strict=True)]
 
 
-def read_repository(ref: str) -> str:
+def parse_image_repository(ref: str) -> str:
     """Return an image reference without tag and digest, and with Docker Hub's full name."""
     name = ref.partition("@")[0]
     head, colon, tail = name.rpartition(":")
@@ -205,7 +205,7 @@ def read_repository(ref: str) -> str:
     return name if "." in host or ":" in host or host == "localhost" else f"docker.io/{host}/{rest}"
 
 
-def restarting(objects: Sequence[dict[str, Any]], key: str) -> list[dict[str, Any]]:
+def with_config_digests(objects: Sequence[dict[str, Any]], key: str) -> list[dict[str, Any]]:
     """Annotate pod templates with a digest of the ConfigMaps and Secrets that they use, so that a change restarts the pods.
 
     It is keyed, because it can be read by people who may not read the Secrets.
@@ -215,12 +215,12 @@ def restarting(objects: Sequence[dict[str, Any]], key: str) -> list[dict[str, An
         for each in objects
         if each["kind"] in ("ConfigMap", "Secret")
     }
-    return [_marked(each, texts, key) for each in objects]
+    return [_with_config_digest(each, texts, key) for each in objects]
 
 
-def _marked(item: dict[str, Any], texts: Mapping[tuple[str, str], str], key: str) -> dict[str, Any]:
+def _with_config_digest(item: dict[str, Any], texts: Mapping[tuple[str, str], str], key: str) -> dict[str, Any]:
     template = (item.get("spec") or {}).get("template") if item["kind"] in WORKLOADS else None
-    used = sorted(set(_used(template)) & texts.keys()) if template else []
+    used = sorted(set(_find_config_references(template)) & texts.keys()) if template else []
     if not template or not used:
         return item
     digest = hmac.digest(key.encode(), "".join(texts[each] for each in used).encode(), "sha256").hex()[:16]
@@ -229,18 +229,18 @@ def _marked(item: dict[str, Any], texts: Mapping[tuple[str, str], str], key: str
     return {**item, "spec": {**item["spec"], "template": {**template, "metadata": {**meta, "annotations": notes}}}}
 
 
-def list_configuration(workload: dict[str, Any]) -> set[tuple[str, str]]:
+def list_config_references(workload: dict[str, Any]) -> set[tuple[str, str]]:
     """Return the kind and name of each ConfigMap and Secret that the workload's pods use."""
-    return set(_used((workload.get("spec") or {}).get("template")))
+    return set(_find_config_references((workload.get("spec") or {}).get("template")))
 
 
-def _used(value: Any) -> Iterator[tuple[str, str]]:
+def _find_config_references(value: Any) -> Iterator[tuple[str, str]]:
     """Kind and name of each ConfigMap and Secret in a pod template."""
     if isinstance(value, dict):
         for name, inner in value.items():
             if isinstance(inner, dict) and (kind := _NAMED.get(name) or _VOLUMES.get(name)):
                 yield kind, str(inner.get("name") or inner.get("secretName"))
-            yield from _used(inner)
+            yield from _find_config_references(inner)
     elif isinstance(value, list):
         for inner in value:
-            yield from _used(inner)
+            yield from _find_config_references(inner)

@@ -10,12 +10,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any, TypeAlias
 
-from sloth.catalogue.placement import Identity, identify
+from sloth.catalogue.placement import Identity, get_object_identity
 from sloth.catalogue.render import CONFIG, KEEP, LABEL, MANAGED_BY, RELEASE_NAME, RELEASE_NAMESPACE
 from sloth.catalogue.source import Object
 from sloth.kube.applying.difference import is_secret
 from sloth.kube.applying.inventory import PART_OF
-from sloth.kube.resource import title_of
+from sloth.kube.resource import format_object_title
 
 Path: TypeAlias = Sequence[Any]  # keys and positions
 RANDOM_NAME: Path = ("metadata", "name")
@@ -57,19 +57,19 @@ def blank_fields(root: Any, paths: Iterable[Path]) -> Any:
     return found
 
 
-def make_outline(objects: Sequence[Object], *, checksums: bool = False) -> Object:
+def build_unordered_outline(objects: Sequence[Object], *, checksums: bool = False) -> Object:
     """Return the objects by kind and title, without the order of objects, list items and words.
 
     Helm's `keys` and `values` give another order in each rendering, and so other `checksums` in annotations.
     """
     found: Object = {}
     for item in objects:
-        same_title = found.setdefault(item["kind"], {}).setdefault(title_of(item), [])  # hooks may share a name
-        same_title.append(_without_order(_decode(item), checksums=checksums))
+        same_title = found.setdefault(item["kind"], {}).setdefault(format_object_title(item), [])  # hooks may share a name
+        same_title.append(_without_order(_decode_secret_data(item), checksums=checksums))
     return found
 
 
-def _decode(item: Object) -> Object:
+def _decode_secret_data(item: Object) -> Object:
     if not is_secret(item) or not isinstance(item.get("data"), dict):
         return item
     data = dict(item["data"])
@@ -96,26 +96,28 @@ def _without_order(value: Any, *, checksums: bool, field: str = "") -> Any:
     return {key: inner for key, inner in fields.items() if key not in _ADDED_BY_SLOTH and inner not in (None, {})}
 
 
-def find_random(first: Sequence[Object], second: Sequence[Object]) -> dict[Identity, list[Path]]:
+def find_random_fields(first: Sequence[Object], second: Sequence[Object]) -> dict[Identity, list[Path]]:
     """Return the fields of each object of `first` that differ in `second` by more than order."""
-    one, other = make_outline(first), make_outline(second)
+    one, other = build_unordered_outline(first), build_unordered_outline(second)
     found: dict[Identity, list[Path]] = {}
     for item in first:
-        outline_path = (item["kind"], title_of(item))
+        outline_path = (item["kind"], format_object_title(item))
         twin = get_field(other, outline_path)
         paths = [path[1:] for path in find_differences(get_field(one, outline_path), twin)] if twin else [RANDOM_NAME]
         if paths:
-            found[identify(item)] = paths
+            found[get_object_identity(item)] = paths
     return found
 
 
-def could_render(first: Sequence[Object], second: Sequence[Object], stored: Sequence[Object], *, checksums: bool = False) -> bool:
+def matches_renderings(
+    first: Sequence[Object], second: Sequence[Object], stored: Sequence[Object], *, checksums: bool = False
+) -> bool:
     """Return whether `stored` equals the two renderings in every field except those in which the renderings differ."""
-    one, other, third = (make_outline(objects, checksums=checksums) for objects in (first, second, stored))
+    one, other, third = (build_unordered_outline(objects, checksums=checksums) for objects in (first, second, stored))
     random = list(find_differences(one, other))
     return bool(blank_fields(one, random) == blank_fields(third, random))
 
 
-def path_text(path: Path) -> str:
+def format_field_path(path: Path) -> str:
     """Return a path of an outline as `spec.containers[db].args`."""
     return ".".join(map(str, path)).replace(".[", "[")

@@ -6,30 +6,30 @@ import copy
 from collections.abc import Sequence
 from typing import Any
 
-from sloth.catalogue.placement import identify, name_of
-from sloth.catalogue.render import CONFIG, list_configuration
+from sloth.catalogue.placement import get_object_identity, name_of
+from sloth.catalogue.render import CONFIG, list_config_references
 from sloth.catalogue.renderings import get_field
 from sloth.catalogue.source import Object
-from sloth.kube.secret_data import as_stored
+from sloth.kube.secret_data import fold_string_data
 
 _DIGEST = ("spec", "template", "metadata", "annotations", CONFIG)
 
 
 def without_needless_restarts(objects: Sequence[Object], previous: Sequence[Object]) -> list[Object]:
     """Return the objects, where a workload that had no digest gets none until its configuration changes."""
-    unmarked = {identify(item) for item in previous if not get_field(item, _DIGEST)}
+    unmarked = {get_object_identity(item) for item in previous if not get_field(item, _DIGEST)}
     found = []
     for item in objects:
-        gets_digest = identify(item) in unmarked and get_field(item, _DIGEST)
+        gets_digest = get_object_identity(item) in unmarked and get_field(item, _DIGEST)
         is_needless = gets_digest and _read_configuration(item, objects) == _read_configuration(item, previous)
         found.append(_without_digest(item) if is_needless else item)
     return found
 
 
 def _read_configuration(workload: Object, objects: Sequence[Object]) -> dict[Any, Any]:
-    names = list_configuration(workload)
-    used = [as_stored(item) for item in objects if (item["kind"], name_of(item)) in names]
-    return {identify(item): (item.get("data") or {}, item.get("binaryData") or {}) for item in used}
+    names = list_config_references(workload)
+    used = [fold_string_data(item) for item in objects if (item["kind"], name_of(item)) in names]
+    return {get_object_identity(item): (item.get("data") or {}, item.get("binaryData") or {}) for item in used}
 
 
 def _without_digest(workload: Object) -> Object:

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 from sloth.catalogue.adoption import Adoption
-from sloth.catalogue.hooks import events_of
+from sloth.catalogue.hooks import list_hook_events
 from sloth.catalogue.placement import Identity
 from sloth.catalogue.releases import Release
 from sloth.catalogue.renderings import Path
@@ -31,12 +31,12 @@ class Revision:
 
     def list_hooks(self, moment: str) -> list[Object]:
         """Return the hooks that run before (`pre`) or after (`post`) the objects are applied."""
-        return [hook for hook in self.release.hooks if f"{moment}-{self.operation}" in events_of(hook)]
+        return [hook for hook in self.release.hooks if f"{moment}-{self.operation}" in list_hook_events(hook)]
 
     def list_all(self) -> list[Object]:
         """Return the revision's objects and all its hooks."""
         return [*self.release.objects, *self.release.hooks]
 
-    def list_written(self) -> list[Object]:
+    def list_objects_to_write(self) -> list[Object]:
         """Return the revision's objects and the hooks that run for its operation."""
         return [*self.list_hooks("pre"), *self.release.objects, *self.list_hooks("post")]

@@ -8,7 +8,7 @@ from importlib.resources import files
 from typing import Any
 
 from sloth import registry
-from sloth.backup.selection import write_regex
+from sloth.backup.selection import pattern_to_regex
 from sloth.contracts.cloud import Cloud
 from sloth.model.spec import ClusterSpec
 
@@ -21,7 +21,7 @@ def supports_snapshots(spec: ClusterSpec) -> bool:
     return bool(service and service.has_snapshots)
 
 
-def snapshot_facts(spec: ClusterSpec) -> Mapping[str, Any]:
+def build_snapshot_facts(spec: ClusterSpec) -> Mapping[str, Any]:
     """Return `${cluster.snapshots.NAME}` for manifests."""
     service = registry.managed(spec.kubernetes.distribution)
     cloud = registry.provider(service.provider) if service and service.has_snapshots else None
@@ -35,6 +35,6 @@ def snapshot_facts(spec: ClusterSpec) -> Mapping[str, Any]:
         "snapshots.parameters": parameters,
         "snapshots.hasParameters": bool(parameters),
         "snapshots.program": program,
-        "snapshots.exclude": json.dumps([write_regex(pattern) for pattern in spec.backup.volumes.exclude]),
+        "snapshots.exclude": json.dumps([pattern_to_regex(pattern) for pattern in spec.backup.volumes.exclude]),
         "snapshots.suspended": spec.backup.is_off,
     }

@@ -89,15 +89,15 @@ class Source:
 
 
 @dataclass(frozen=True)
-class Calls:
+class ServiceCalls:
     """The Services that the spec's entries appear to call. The addresses may be parts of secrets, so they are only compared."""
 
     shown: frozenset[tuple[str, str]] = frozenset()  # the caller's namespace, and `SERVICE.NAMESPACE`
     unknown: frozenset[str] = frozenset()  # namespaces with a secret or source that this computer cannot read
     services: tuple[Object, ...] = ()  # the Services among the entries' manifests
 
-    def __or__(self, other: Calls) -> Calls:
-        return Calls(self.shown | other.shown, self.unknown | other.unknown, self.services + other.services)
+    def __or__(self, other: ServiceCalls) -> ServiceCalls:
+        return ServiceCalls(self.shown | other.shown, self.unknown | other.unknown, self.services + other.services)
 
     def __repr__(self) -> str:
         return "Calls(…)"
@@ -121,7 +121,7 @@ class Fetcher(Protocol):
     def load_template_class(self) -> type[Any]:
         """Return the subclass of `ExternalAddon` that compares and deploys an entry with `use`."""
 
-    def read_calls(self, spec: AddonSpec) -> Calls:
+    def read_calls(self, spec: AddonSpec) -> ServiceCalls:
         """Find the addresses in an entry's values, secrets, files and manifests. What cannot be read counts as unknown."""
 
     def lacks_version(self, spec: AddonSpec) -> bool:
@@ -137,7 +137,7 @@ class Fetcher(Protocol):
         """Return the main cluster's values for these variables and files of an environment, as far as this computer has them."""
 
 
-def missing_version(spec: AddonSpec) -> ConfigError:
+def build_missing_version_error(spec: AddonSpec) -> ConfigError:
     """Return the error for an entry of which `Fetcher.lacks_version` is true."""
     return ConfigError(
         "config/addon-source",

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from sloth import registry
-from sloth.catalogue.bundled import is_provided, running_components
-from sloth.catalogue.clouds import VOLUMES, provider_of
-from sloth.catalogue.folder import APP, POSTGRES, addon_of
+from sloth.catalogue.bundled import is_provided, list_running_components
+from sloth.catalogue.clouds import VOLUMES, get_addon_provider
+from sloth.catalogue.folder import APP, POSTGRES, load_addon_for_spec
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 # Addon or bundled component -> its classes. A PVC's class is not judged beside any other storage, whose classes are unknown.
@@ -23,7 +23,7 @@ _CLASSES = {
 }
 
 
-def list_unserved_claims(spec: ClusterSpec, version: str) -> Iterator[str]:
+def list_pending_pvc_warnings(spec: ClusterSpec, version: str) -> Iterator[str]:
     """Yield a warning for each PVC that no StorageClass of the spec can serve.
 
     This is not an error, because the cluster may have a class that the spec does not show.
@@ -31,8 +31,8 @@ def list_unserved_claims(spec: ClusterSpec, version: str) -> Iterator[str]:
     if registry.managed(spec.kubernetes.distribution):
         return
     entries = [entry for entry in spec.addons if entry.enabled]
-    sources = [entry.name for entry in entries if _may_bring_class(entry)]
-    sources += [component.name for component in running_components(spec, version) if "storage" in component.provides]
+    sources = [entry.name for entry in entries if _may_provide_storage_class(entry)]
+    sources += [component.name for component in list_running_components(spec, version) if "storage" in component.provides]
     classes = {name for source in sources for name in _CLASSES.get(source, ())}
     for entry in entries:
         for claim, wanted in _list_claims(entry):
@@ -43,8 +43,10 @@ def list_unserved_claims(spec: ClusterSpec, version: str) -> Iterator[str]:
                 yield f"{start} the StorageClass {wanted}; the spec provides {', '.join(sorted(classes)) or 'no class'}"
 
 
-def _may_bring_class(entry: AddonSpec) -> bool:
-    return not entry.use and bool(entry.external or provider_of(entry, VOLUMES) or "storage" in addon_of(entry).provides)
+def _may_provide_storage_class(entry: AddonSpec) -> bool:
+    return not entry.use and bool(
+        entry.external or get_addon_provider(entry, VOLUMES) or "storage" in load_addon_for_spec(entry).provides
+    )
 
 
 def _list_claims(entry: AddonSpec) -> Iterator[tuple[str, str]]:

@@ -14,7 +14,7 @@ from sloth.errors import SlothError
 _FIELDS = {"Deployment": "strategy", "DaemonSet": "updateStrategy", "StatefulSet": "updateStrategy"}
 
 
-def strategy_refused(problems: Sequence[SlothError]) -> bool:
+def is_strategy_rejected(problems: Sequence[SlothError]) -> bool:
     return any(each.code == "kube/invalid" and "trategy.rollingUpdate" in each.detail for each in problems)
 
 

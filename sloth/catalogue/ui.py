@@ -12,7 +12,7 @@ NAME = "sloth-ui"
 _FOLDER = "/etc/sloth-ui"
 
 
-def ui_facts(addon_spec: AddonSpec, oidc: OidcSpec | None, reveal: Callable[[Mapping[str, Any]], str]) -> dict[str, Any]:
+def build_ui_facts(addon_spec: AddonSpec, oidc: OidcSpec | None, reveal: Callable[[Mapping[str, Any]], str]) -> dict[str, Any]:
     """Return the values of `${cluster.ui.NAME}` for sloth-ui's manifests, or nothing for other addons.
 
     Raises CredentialsError.

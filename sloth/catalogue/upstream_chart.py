@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.hooks import events_of, name_hooks
-from sloth.catalogue.namespaces import bare_namespace
-from sloth.catalogue.placement import place_objects
+from sloth.catalogue.hooks import format_hook_names, list_hook_events
+from sloth.catalogue.namespaces import build_namespace_object
+from sloth.catalogue.placement import assign_namespaces
 from sloth.catalogue.source import Fetcher, Object, Say
 from sloth.model.spec import AddonSpec
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
 
 
-def render_upstream(
+def render_upstream_chart(
     spec: AddonSpec, *, fetcher: Fetcher, client: Client, customized: bool, say: Say, again: bool = False
 ) -> list[Object]:
     """Render the chart's objects. With `customized`, the chart may look up passwords and certificates that the values enable.
@@ -23,8 +23,8 @@ def render_upstream(
     """
     chart = fetcher.fetch(spec).chart
     assert chart  # noqa: S101  the spec has a chart's files
-    objects = place_objects(chart.template(client, lookup=customized, again=again), spec.namespace, client)
-    names = name_hooks(filter(events_of, objects))
+    objects = assign_namespaces(chart.template(client, lookup=customized, again=again), spec.namespace, client)
+    names = format_hook_names(filter(list_hook_events, objects))
     if names and not again:
         say(f"charts of the catalogue run no hooks, so these are left out: {names}")
-    return [bare_namespace(spec.namespace), *(each for each in objects if not events_of(each))]
+    return [build_namespace_object(spec.namespace), *(each for each in objects if not list_hook_events(each))]

@@ -7,7 +7,7 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.placement import look_up, name_of, served_kinds
+from sloth.catalogue.placement import fetch_live_objects, find_served_kinds, name_of
 from sloth.catalogue.render import LABEL
 from sloth.catalogue.source import Object, Say
 from sloth.model.addon_plan import AddonLoss
@@ -25,14 +25,14 @@ _UNSAVED = (
 )
 
 
-def with_password(
+def with_repository_password(
     objects: Sequence[Object], secret_key: str, fallback: str, client: Client, *, warn: Say, losses: list[AddonLoss]
 ) -> list[Object]:
     """Return the addon's objects with the password. A password that may be in use stays, unless the spec sets another."""
     secret, credentials = (next(item for item in objects if name_of(item) == name) for name in (_SECRET, _CREDENTIALS))
-    live, live_credentials = look_up([secret, credentials], client)
+    live, live_credentials = fetch_live_objects([secret, credentials], client)
     present = b64decode((live or {}).get("data", {}).get(_KEY, "")).decode().strip()
-    (kind,) = served_kinds([_REPOSITORY], client)
+    (kind,) = find_served_kinds([_REPOSITORY], client)
     is_in_use = bool(kind and client.list(kind, _NAMESPACE))
     if given := secret["stringData"][_KEY].strip():  # Velero ignores the spaces around both secrets
         if is_in_use and present not in ("", given):

@@ -20,7 +20,7 @@ LIFETIME = timedelta(days=365)
 _CERTIFICATE, _KEY = "client-certificate-data", "client-key-data"
 
 
-def issue_login(kubeconfig: Secret, authority: str) -> Script[tuple[Secret, datetime | None]]:
+def issue_admin_kubeconfig(kubeconfig: Secret, authority: str) -> Script[tuple[Secret, datetime | None]]:
     """On a control-plane node: return its kubeconfig with a new key and certificate for the same user, and their expiry.
 
     `authority` is the path of the clients' CA, without `.crt` and `.key`.

@@ -15,13 +15,13 @@ _KEY = "rotations_begun"
 _COMMANDS = {"certificates": "sloth certs rotate", "mesh keys": "sloth certs rotate --mesh-keys"}
 
 
-def list_begun_rotations(record: Record) -> dict[str, str]:
+def list_unfinished_rotations(record: Record) -> dict[str, str]:
     """Map the subject of each interrupted rotation, such as "mesh keys", to the command that repeats the rotation."""
     return {what: command for what, command in _COMMANDS.items() if what in record.backup.get(_KEY, ())}
 
 
 @dataclass(frozen=True)
-class NoteRotation:
+class RecordRotationProgress:
     """A phase that records the start or the end of a rotation."""
 
     what: str
@@ -29,9 +29,9 @@ class NoteRotation:
     title: str = "Record the rotation"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        return replace(cluster, record=(yield UpdateRecord(change=self._note)))
+        return replace(cluster, record=(yield UpdateRecord(change=self._update_record)))
 
-    def _note(self, record: Record) -> Record:
-        begun = {*list_begun_rotations(record), self.what} - ({self.what} if self.is_finished else set())
+    def _update_record(self, record: Record) -> Record:
+        begun = {*list_unfinished_rotations(record), self.what} - ({self.what} if self.is_finished else set())
         others = {key: value for key, value in record.backup.items() if key != _KEY}
         return replace(record, backup={**others, _KEY: sorted(begun)} if begun else others)

@@ -15,41 +15,43 @@ from sloth.certificates.clocks import CLOCK_LIMIT, require_issuer_clocks
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun
-from sloth.model.step import Script, Step, once, run_step, run_steps
+from sloth.model.phase import Each, PhaseRequest, PhaseRun
+from sloth.model.step import Script, Step, run_step, run_steps, script_from_steps
 
 SIGNED = "kube.serving"  # fact: the kubelet's certificate is of this cluster's authority, and good for another month
 
 
-def sign_missing(distribution: Distribution, members: Sequence[Node], cluster: Cluster) -> PhaseRun:
+def sign_missing_certificates(distribution: Distribution, members: Sequence[Node], cluster: Cluster) -> PhaseRun:
     """Sign a kubelet certificate for each of `members` that has none, or whose certificate expires soon.
 
     Costs nothing if there is no such node.
     """
     nodes = [node for node in members if not cluster.fact(node.name).get(SIGNED)]
-    return (yield from sign_kubelets(distribution, nodes, cluster))
+    return (yield from sign_kubelet_certificates(distribution, nodes, cluster))
 
 
-def sign_kubelets(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
+def sign_kubelet_certificates(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
     """Sign and install the kubelets' serving certificates, in three round trips for any number of nodes. No kubelet restarts."""
     if not isinstance(distribution, SignsKubelets) or not cluster.record.hardening:
         return cluster
     nodes = [node for node in nodes if distribution.needs_signing(node, cluster)]
     if not (
-        yield from _sign(nodes, cluster, distribution.kubelet_key(), distribution.sign_kubelet, distribution.install_kubelet)
+        yield from _sign_and_install(
+            nodes, cluster, distribution.kubelet_key(), distribution.sign_kubelet, distribution.install_kubelet
+        )
     ):
         return cluster
     facts = {x.name: replace(cluster.fact(x.name), values={**cluster.fact(x.name).values, SIGNED: "signed"}) for x in nodes}
     return replace(cluster, facts={**cluster.facts, **facts}, changed=cluster.changed | set(facts))
 
 
-def _sign(
+def _sign_and_install(
     nodes: Sequence[Node],
     cluster: Cluster,
     ask: Step,
     sign: Callable[[Node, str], Step],
     install: Callable[[Node, str], list[Step]],
-) -> Generator[Order, Any, bool]:
+) -> Generator[PhaseRequest, Any, bool]:
     """Give each node a certificate for its key. Return False if there is no node, or no control-plane node to sign."""
     servers = [node for node in cluster.control_plane if cluster.fact(node.name).get("kube.state") == "joined"]
     if not nodes or not servers:
@@ -58,15 +60,15 @@ def _sign(
     signer = min(servers, key=lambda node: max(abs(cluster.fact(node.name).clock_offset), CLOCK_LIMIT))
     if cluster.fact(signer.name).clock_offset > 0:
         require_issuer_clocks([signer], cluster)
-    keys = yield Each(title="read the kubelets' public keys", scripts={node.name: _read(ask) for node in nodes})
+    keys = yield Each(title="read the kubelets' public keys", scripts={node.name: _read_step_output(ask) for node in nodes})
     steps = [sign(node, keys[node.name]) for node in nodes]
     signed = yield Each(title="sign the kubelets' certificates", scripts={signer.name: run_steps(steps)})
-    scripts = {node.name: once(install(node, got.out)) for node, got in zip(nodes, signed[signer.name], strict=True)}
+    scripts = {node.name: script_from_steps(install(node, got.out)) for node, got in zip(nodes, signed[signer.name], strict=True)}
     yield Each(title="install the kubelets' certificates", scripts=scripts)
     return True
 
 
-def _read(ask: Step) -> Script[str]:
+def _read_step_output(ask: Step) -> Script[str]:
     return (yield from run_step(ask)).out
 
 
@@ -81,7 +83,7 @@ class RenewKubelets:
     def run(self, cluster: Cluster) -> PhaseRun:
         members = [node for node in cluster.nodes if cluster.fact(node.name).get("kube.state") == "joined"]
         chosen = [node for node in members if not self.nodes or node.name in self.nodes]
-        return (yield from sign_kubelets(self.distribution, chosen, cluster))
+        return (yield from sign_kubelet_certificates(self.distribution, chosen, cluster))
 
 
 @dataclass(frozen=True)
@@ -95,5 +97,7 @@ class RenewKubeletLogins:
     def run(self, cluster: Cluster) -> PhaseRun:
         plugin, nodes = self.distribution, [node for node in cluster.nodes if node.name in self.nodes]
         if isinstance(plugin, RenewsKubeletLogins):
-            yield from _sign(nodes, cluster, plugin.kubelet_login_key(), plugin.sign_kubelet_login, plugin.install_kubelet_login)
+            yield from _sign_and_install(
+                nodes, cluster, plugin.kubelet_login_key(), plugin.sign_kubelet_login, plugin.install_kubelet_login
+            )
         return replace(cluster, changed=cluster.changed | set(self.nodes))

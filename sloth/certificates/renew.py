@@ -16,7 +16,7 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 
 
-def require_renewal(distribution: Distribution) -> Certificates:
+def require_renewal_support(distribution: Distribution) -> Certificates:
     """Check that the distribution can renew certificates. Raises UsageError."""
     if isinstance(distribution, Certificates):
         return distribution
@@ -27,7 +27,7 @@ def require_renewal(distribution: Distribution) -> Certificates:
     )
 
 
-def refuse_absent(cluster: Cluster, what: str, *, spares: bool = False) -> None:
+def require_healthy_control_plane(cluster: Cluster, what: str, *, spares: bool = False) -> None:
     """Raise KubernetesError if a control-plane node is unhealthy.
 
     These nodes restart one at a time, and etcd could lose quorum while another one is down.
@@ -35,7 +35,7 @@ def refuse_absent(cluster: Cluster, what: str, *, spares: bool = False) -> None:
     With `spares`, silent ones are accepted if the quorum holds without them and one more.
     """
     leases = [lease.name for lease in cluster.record.leases if lease.role == "control-plane"]
-    ill = [name for name in leases if not _well(cluster, name)]
+    ill = [name for name in leases if not _is_healthy(cluster, name)]
     can_spare = spares and set(ill) <= set(cluster.silent) and len(leases) - len(ill) - 1 > len(leases) // 2
     if ill and not can_spare:
         unreachable = [name for name in ill if name in cluster.silent]
@@ -48,7 +48,7 @@ def refuse_absent(cluster: Cluster, what: str, *, spares: bool = False) -> None:
         )
 
 
-def refuse_silent(cluster: Cluster, what: str, *, detail: str, then: str) -> None:
+def require_all_nodes_reachable(cluster: Cluster, what: str, *, detail: str, then: str) -> None:
     """Refuse a change that all nodes must get while one of them is unreachable."""
     away = [lease.name for lease in cluster.record.leases if cluster.fact(lease.name).get("kube.state") != "joined"]
     if away:
@@ -65,7 +65,7 @@ def is_server_down(fact: Facts) -> bool:
     return "down" in (fact.get("kube.api"), fact.get("kube.etcd"))
 
 
-def _well(cluster: Cluster, name: str) -> bool:
+def _is_healthy(cluster: Cluster, name: str) -> bool:
     fact = cluster.fact(name)
     return fact.get("kube.state") == "joined" and not is_server_down(fact)
 
@@ -81,16 +81,16 @@ class RenewCertificates:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Renew the certificates one node at a time. Each node must be healthy before the next node begins."""
-        require_renewal(self.distribution)
+        require_renewal_support(self.distribution)
         if not self.expired:
-            refuse_absent(cluster, "cannot renew certificates", spares=True)
+            require_healthy_control_plane(cluster, "cannot renew certificates", spares=True)
         workers = [node for node in cluster.workers if cluster.fact(node.name).get("kube.state") == "joined"]
         members = [*cluster.answering_control_plane, *workers]
         return (yield from self.renew([node for node in members if not self.nodes or node.name in self.nodes], cluster))
 
     def renew(self, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
         """Renew the certificates of exactly these nodes, without checking the other nodes."""
-        plugin = require_renewal(self.distribution)
+        plugin = require_renewal_support(self.distribution)
         if not self.expired:
             require_issuer_clocks(nodes, cluster)
         for node in nodes:

@@ -35,7 +35,7 @@ class Authority:
 
         In this order, because OpenSSL continues with the first certificate that matches, and the root itself leads no further.
         """
-        (own, *new), (crossed, *old) = _certificates(self.new), _certificates(self.old)
+        (own, *new), (crossed, *old) = _split_pem_certificates(self.new), _split_pem_certificates(self.old)
         return "".join((own, crossed, *new, *old))
 
 
@@ -77,11 +77,11 @@ class Rotation:
         return Secret(json.dumps(document, sort_keys=True))
 
 
-def _certificates(text: str) -> list[str]:
+def _split_pem_certificates(text: str) -> list[str]:
     return [f"{each}{_END}" for each in text.split(_END) if each.strip()]
 
 
-def parse(text: Secret | None) -> Rotation | None:
+def parse_rotation(text: Secret | None) -> Rotation | None:
     """Parse the output of `dump`; None for None. Raises ValueError, KeyError for other input."""
     if text is None:
         return None

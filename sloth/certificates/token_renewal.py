@@ -25,7 +25,9 @@ _NONE = "<none>"  # an empty column
 
 def renew_token_secrets(admin: Admin) -> Script[list[str]]:
     """Have the controller manager write a new token into each token's Secret. Returns what their owners must do."""
-    rows = yield from _list("list the Secrets with tokens", f"{_SECRETS} {admin.quick}", f"{_NAME},IMMUTABLE:.immutable")
+    rows = yield from _list_table_rows(
+        "list the Secrets with tokens", f"{_SECRETS} {admin.quick}", f"{_NAME},IMMUTABLE:.immutable"
+    )
     patch = quote('{"data":{"token":null}}')
     notes = []
     for space, name, immutable in rows:
@@ -65,11 +67,11 @@ def restart_network_pods(node: Node, admin: Admin, *, waits: bool) -> Script[Non
     They are deleted, because a rollout would wait for every node that is off. `OnDelete` leaves restarts to the owner.
     """
     listed = f"kubectl get daemonsets -A {admin.quick}"
-    sets = yield from _list("list DaemonSets", listed, "UID:.metadata.uid,STRATEGY:.spec.updateStrategy.type")
+    sets = yield from _list_table_rows("list DaemonSets", listed, "UID:.metadata.uid,STRATEGY:.spec.updateStrategy.type")
     rolling = {uid for uid, strategy in sets if strategy != "OnDelete"}
     pods = f"kubectl get pods -A --field-selector spec.nodeName={node.name},spec.hostNetwork=true {admin.quick}"
     lifetime = "TOKEN:.spec.volumes[*].projected.sources[*].serviceAccountToken.expirationSeconds"
-    rows = yield from _list("list the network's pods", pods, f"{_NAME},OWNER:{_OWNER}.uid,{lifetime}")
+    rows = yield from _list_table_rows("list the network's pods", pods, f"{_NAME},OWNER:{_OWNER}.uid,{lifetime}")
     state = f'OWNER:{_OWNER}.uid,DELETED:.metadata.deletionTimestamp,READY:.status.conditions[?(@.type=="Ready")].status'
     for space, name, owner, token in rows:
         if owner not in rolling or token == _NONE:
@@ -91,6 +93,6 @@ def _with_columns(command: str, columns: str) -> str:
     return f"{command} --no-headers -o {quote(f'custom-columns={columns}')}"
 
 
-def _list(title: str, command: str, columns: str) -> Script[list[list[str]]]:
+def _list_table_rows(title: str, command: str, columns: str) -> Script[list[list[str]]]:
     result = yield from run_step(Ask(title=title, run=_with_columns(command, columns), retry=_RETRY))
     return [line.split() for line in result.out.splitlines() if line.strip()]

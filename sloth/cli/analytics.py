@@ -8,7 +8,7 @@ import typer
 
 from sloth.cli.scope import Context, Kubeconfig, Namespace
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Plan = Annotated[str, typer.Option("--plan", metavar="ID", help="Show only this finding, with its plan.", show_default=False)]
 NoPlans = Annotated[bool, typer.Option("--no-plans", help="Prepare no plans; quicker.")]
@@ -27,7 +27,7 @@ By = Annotated[Literal["namespace", "workload", "pool"], typer.Option("--by", he
 def register(app: typer.Typer) -> None:
     """Register the commands."""
 
-    @verb(app, "forecast")
+    @subcommand(app, "forecast")
     def forecast(
         options: Options,
         *,
@@ -44,18 +44,20 @@ def register(app: typer.Typer) -> None:
         from sloth.cli import analytics_output as output
 
         question = output.choose_question(anomalies=anomalies, without=without or [], fit=fit)
-        return output.show_report(options, question, output.Where(context, namespace, kubeconfig), plan, plans=not no_plans)
+        return output.show_report(
+            options, question, output.ClusterSelection(context, namespace, kubeconfig), plan, plans=not no_plans
+        )
 
-    @verb(app, "cost")
+    @subcommand(app, "cost")
     def cost(
         options: Options, *, by: By = "namespace", namespace: Namespace = "", context: Context = "", kubeconfig: Kubeconfig = None
     ) -> Outcome:
         """Show the monthly price of the machines by namespace, workload or pool, and what is idle."""
         from sloth.cli import analytics_output as output
 
-        return output.show_cost(options, by, output.Where(context, namespace, kubeconfig))
+        return output.show_cost(options, by, output.ClusterSelection(context, namespace, kubeconfig))
 
-    @verb(app, "suggest")
+    @subcommand(app, "suggest")
     def suggest(
         options: Options,
         *,
@@ -69,5 +71,5 @@ def register(app: typer.Typer) -> None:
         from sloth.assistant.insights.questions import Question
         from sloth.cli import analytics_output as output
 
-        where = output.Where(context, namespace, kubeconfig)
+        where = output.ClusterSelection(context, namespace, kubeconfig)
         return output.show_report(options, Question(report="suggestions"), where, plan, plans=not no_plans)

@@ -15,21 +15,28 @@ from sloth.analytics.cost import Grouping
 from sloth.analytics.history import DAY, HOUR
 from sloth.assistant.insights.cost import report_cost
 from sloth.assistant.insights.evidence import Evidence
-from sloth.assistant.insights.findings import Finding, Outlook, Report, add_plans
+from sloth.assistant.insights.findings import Finding, Report, SeriesForecast, add_plans
 from sloth.assistant.insights.questions import Question, build_report
-from sloth.assistant.insights.text import format_amount, format_cost, format_hours, format_report, format_table, format_when
+from sloth.assistant.insights.text import (
+    format_amount,
+    format_cost,
+    format_hours,
+    format_report,
+    format_table,
+    format_time_until_full,
+)
 from sloth.cli.scope import format_plans, run_in_scope
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.model.options import Options, Outcome
-from sloth.terminal.charts import ASCII, Signs, choose_signs, draw_axis, draw_bar, draw_columns
+from sloth.terminal.charts import ASCII, ChartSymbols, choose_chart_symbols, draw_axis, draw_bar, draw_columns
 from sloth.terminal.times import age
 
-_MOST_ROWS = 20
+_MAX_ROWS = 20
 _PLAIN = str.maketrans({"→": "->", "…": "...", "“": '"', "”": '"'})
 
 
-class Where(NamedTuple):
+class ClusterSelection(NamedTuple):
     """The options that choose a cluster and a namespace."""
 
     context: str
@@ -49,13 +56,17 @@ def choose_question(*, anomalies: bool, without: list[str], fit: str) -> Questio
     return Question(report="anomalies" if anomalies else "fit" if fit else "forecast", pod=fit)
 
 
-def show_cost(options: Options, by: Grouping, where: Where) -> Outcome:
+def show_cost(options: Options, by: Grouping, where: ClusterSelection) -> Outcome:
     report = run_in_scope(options, where.context, where.namespace, lambda x: report_cost(Evidence(x), by), where.kubeconfig)
-    signs = choose_signs(sys.stdout.encoding)
-    return Outcome("Cost", data=asdict(report), text=_fit_signs(format_cost(report, lambda share: draw_bar(share, signs)), signs))
+    signs = choose_chart_symbols(sys.stdout.encoding)
+    return Outcome(
+        "Cost",
+        data=asdict(report),
+        text=_replace_unicode_if_ascii(format_cost(report, lambda share: draw_bar(share, signs)), signs),
+    )
 
 
-def show_report(options: Options, question: Question, where: Where, wanted: str, *, plans: bool) -> Outcome:
+def show_report(options: Options, question: Question, where: ClusterSelection, wanted: str, *, plans: bool) -> Outcome:
     """Build and format the report for `question`. If `wanted` is set, show only the finding with that id."""
 
     async def work(scope: Scope) -> Report:
@@ -63,7 +74,7 @@ def show_report(options: Options, question: Question, where: Where, wanted: str,
         return await add_plans(scope, report, wanted) if plans or wanted else report
 
     def extend(finding: Finding) -> list[str]:
-        lines = list(_draw(finding, signs))
+        lines = list(_draw_finding_chart(finding, signs))
         if finding.plan:
             lines += format_plans([finding.plan], options).splitlines()
         elif finding.remedy and not finding.no_plan:
@@ -72,17 +83,17 @@ def show_report(options: Options, question: Question, where: Where, wanted: str,
 
     report, signs = (
         run_in_scope(options, where.context, where.namespace, work, where.kubeconfig),
-        choose_signs(sys.stdout.encoding),
+        choose_chart_symbols(sys.stdout.encoding),
     )
-    text = format_report(report, extend, [] if wanted else _tabulate(report.outlooks, signs))
-    return Outcome(question.report.title(), data=report.as_data(), text=_fit_signs(text, signs))
+    text = format_report(report, extend, [] if wanted else _format_forecast_table(report.outlooks, signs))
+    return Outcome(question.report.title(), data=report.as_data(), text=_replace_unicode_if_ascii(text, signs))
 
 
-def _fit_signs(text: str, signs: Signs) -> str:
+def _replace_unicode_if_ascii(text: str, signs: ChartSymbols) -> str:
     return text.translate(_PLAIN) if signs is ASCII else text
 
 
-def _draw(finding: Finding, signs: Signs) -> Iterator[str]:
+def _draw_finding_chart(finding: Finding, signs: ChartSymbols) -> Iterator[str]:
     if not (chart := finding.chart) or len(chart.times) < 2:
         return
     expected, end = None, "now"
@@ -98,9 +109,9 @@ def _draw(finding: Finding, signs: Signs) -> Iterator[str]:
     yield from (f"{label:>{max(map(len, labels))}} {row}" for label, row in zip(labels, rows, strict=True))
 
 
-def _tabulate(outlooks: list[Outlook], signs: Signs) -> list[str]:
+def _format_forecast_table(outlooks: list[SeriesForecast], signs: ChartSymbols) -> list[str]:
     rows = [("NODE", "WHAT", "USED", "FULL AT", "", "FORECAST")]
-    for each in outlooks[:_MOST_ROWS]:
+    for each in outlooks[:_MAX_ROWS]:
         amounts = (format_amount(value, each.chart.unit) for value in (each.used, each.chart.limit))
         bar = draw_bar(min(1, each.used / each.chart.limit), signs, 10).ljust(10, signs.expected)
         rows.append(
@@ -110,10 +121,10 @@ def _tabulate(outlooks: list[Outlook], signs: Signs) -> list[str]:
                 next(amounts),
                 next(amounts),
                 bar,
-                format_when(each.forecast).removeprefix("is "),
+                format_time_until_full(each.forecast).removeprefix("is "),
             )
         )
-    more = [f"… and {len(outlooks) - _MOST_ROWS} more, in --output json"] if len(outlooks) > _MOST_ROWS else []
+    more = [f"… and {len(outlooks) - _MAX_ROWS} more, in --output json"] if len(outlooks) > _MAX_ROWS else []
     lines = format_table(rows, (2, 3))
     if max(map(len, lines)) > get_terminal_size((sys.maxsize, 0)).columns:
         head, *rest = format_table([each[:-1] for each in rows], (2, 3))

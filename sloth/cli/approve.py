@@ -11,8 +11,8 @@ import typer
 
 from sloth.cli.scope import format_plans, run_in_cluster
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 
 if TYPE_CHECKING:
     from sloth.fleet.plans.approve import Approval
@@ -23,14 +23,14 @@ WAIT = 120  # seconds
 Digest = Annotated[str, typer.Argument(help="The plan's digest, or its first 4 characters. Default: list the waiting plans.")]
 Reject = Annotated[bool, typer.Option("--reject", help="Forget the plan instead.")]
 Show = Annotated[bool, typer.Option("--show", help="Only show the plan.")]
-Wait = Annotated[float, Duration("--wait", max="1d", help="Wait so long until all is healthy; 0: do not wait.")]
+Wait = Annotated[float, DurationOption("--wait", max="1d", help="Wait so long until all is healthy; 0: do not wait.")]
 Member = Annotated[str, typer.Option("--member", hidden=True)]  # of `sloth ui`, which has checked their rights
 
 
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "approve")
+    @subcommand(app, "approve")
     def approve(
         options: Options,
         digest: Digest = "",
@@ -41,16 +41,16 @@ def register(app: typer.Typer) -> None:
         member: Member = "",
     ) -> Outcome:
         """Carry out a plan of the assistant, unless the cluster has changed since."""
-        return decide(options, digest, reject=reject, show=show, wait=wait, member=member)
+        return approve_or_reject_plan(options, digest, reject=reject, show=show, wait=wait, member=member)
 
 
-def decide(
+def approve_or_reject_plan(
     options: Options, digest: str, *, reject: bool = False, show: bool = False, wait: float = WAIT, member: str = ""
 ) -> Outcome:
     """Approve, reject or show the plan `digest`, or list the waiting plans. Raises SlothError, ManyErrors."""
     from sloth.fleet.plans import approve as approval
-    from sloth.fleet.plans.plan import SHORT
-    from sloth.fleet.plans.store import PlanStore, refuse_unknown
+    from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH
+    from sloth.fleet.plans.store import PlanStore, build_plan_not_found_error
     from sloth.runtime.spec import data_root
 
     store = PlanStore(data_root(options), member)
@@ -60,16 +60,16 @@ def decide(
         return Outcome("Proposals", data={"plans": [asdict(each) for each in plans]}, text=text)
     kept = store.find(digest)
     if options.cluster not in ("", kept.origin.name):
-        raise refuse_unknown(digest)
+        raise build_plan_not_found_error(digest)
     if show:
         return Outcome("Proposals", data={"plans": [asdict(kept.plan)]}, text=format_plans([kept.plan], options))
     if reject:
-        plan = approval.reject(options, member, digest)
-        return Outcome("Rejection", data={"plan": asdict(plan)}, text=f"Plan {plan.digest[:SHORT]} was rejected.")
-    return _report(_carry_out(options, kept, member, wait))
+        plan = approval.reject_plan(options, member, digest)
+        return Outcome("Rejection", data={"plan": asdict(plan)}, text=f"Plan {plan.digest[:SHORT_DIGEST_LENGTH]} was rejected.")
+    return _report_approval(_apply_plan(options, kept, member, wait))
 
 
-def _carry_out(options: Options, kept: StoredPlan, member: str, wait: float) -> Approval:
+def _apply_plan(options: Options, kept: StoredPlan, member: str, wait: float) -> Approval:
     from sloth.fleet.actor import Actor
     from sloth.fleet.plans.approve import approve
     from sloth.fleet.plans.plan import format_plan
@@ -92,7 +92,7 @@ def _carry_out(options: Options, kept: StoredPlan, member: str, wait: float) -> 
             os.environ["KUBECONFIG"] = before
 
 
-def _report(done: Approval) -> Outcome:
+def _report_approval(done: Approval) -> Outcome:
     from sloth.errors import KubernetesError
 
     if done.healthy is not False:

@@ -8,7 +8,7 @@ import typer
 
 from sloth.cli.scope import Context, Kubeconfig, Namespace
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Words = Annotated[list[str] | None, typer.Argument(help="The question. Default: a conversation.", show_default=False)]
 ModelOnly = Annotated[bool, typer.Option("--model-only", help="Give every question to the model.")]
@@ -20,7 +20,7 @@ def register(app: typer.Typer) -> None:
     """Register the command."""
 
     # A question may have kubectl's options: `logs of web --previous`.
-    @verb(app, "ask", context_settings={"ignore_unknown_options": True}, epilog="`sloth ask help` lists examples.")
+    @subcommand(app, "ask", context_settings={"ignore_unknown_options": True}, epilog="`sloth ask help` lists examples.")
     def ask(
         options: Options,
         words: Words = None,
@@ -41,4 +41,4 @@ def register(app: typer.Typer) -> None:
         dialogue = Dialogue(
             options, context, kubeconfig, namespace, "model" if model_only else "intents" if no_model else "both", evidence
         )
-        return dialogue.answer(" ".join(words)) if words else dialogue.converse()
+        return dialogue.answer(" ".join(words)) if words else dialogue.run_conversation()

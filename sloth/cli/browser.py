@@ -23,7 +23,7 @@ _PAGE += '<a href="{0}">Open sloth</a>'
 _READING_TIME = 5  # seconds
 
 
-def find_opener() -> list[str]:
+def find_browser_command() -> list[str]:
     """Return the command that opens a page in a graphical browser, or an empty list if there is none, as over SSH."""
     for entry in os.environ.get("BROWSER", "").split(os.pathsep):
         with suppress(ValueError):
@@ -45,16 +45,16 @@ def open_browser(address: str, *, wait: bool) -> Iterator[None]:
     address.
     """
     with ExitStack() as stack:
-        if opener := find_opener():
+        if opener := find_browser_command():
             with suppress(OSError):
-                page = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="sloth-ui-", dir=_find_snap_folder())))
+                page = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="sloth-ui-", dir=_find_snap_directory())))
                 (page := page / "open.html").write_text(_PAGE.format(html.escape(address)), "utf-8")
-                _start([*opener, page.as_uri()])
+                _start_detached([*opener, page.as_uri()])
                 stack.callback(time.sleep, _READING_TIME if wait else 0)
         yield
 
 
-def _find_snap_folder() -> Path | None:
+def _find_snap_directory() -> Path | None:
     """Return a directory that a snap browser can read, or None.
 
     Ubuntu's browsers are snaps, which see neither /tmp nor hidden directories, but each sees its own directory.
@@ -63,7 +63,7 @@ def _find_snap_folder() -> Path | None:
     return own[0] if len(own) == 1 else Path.home() if own else None
 
 
-def _start(command: list[str]) -> None:
+def _start_detached(command: list[str]) -> None:
     """Start `command` in the background, in its own session, so that the browser need not be waited for and survives Ctrl-C."""
     nowhere = subprocess.DEVNULL
     shell = ["/bin/sh", "-c", '"$@" &', "sh", *command]

@@ -32,7 +32,7 @@ def index_options(parameters: Iterable[Any]) -> dict[str, Any]:
     return {name: each for each in parameters for name in (*each.opts, *each.secondary_opts) if name.startswith("-")}
 
 
-def split_line(root: Any, words: Sequence[str]) -> CommandLine:
+def split_command_line(root: Any, words: Sequence[str]) -> CommandLine:
     """Split the arguments into the command path, the common options and the rest, following the known command groups."""
     options = index_options(list_common_options(root))
     line = CommandLine(root, [], [], list(words))
@@ -42,7 +42,7 @@ def split_line(root: Any, words: Sequence[str]) -> CommandLine:
             line = CommandLine(line.command.commands[word], [*line.path, word], line.common, line.rest[1:])
             continue
         name, attached, value = word.partition("=") if word.startswith("--") else (word[:2], word[2:], word[2:])
-        option = options.get(name) if line.is_group and not lacks_dash(word) else None
+        option = options.get(name) if line.is_group and not is_go_style_flag(word) else None
         if option is None or (option.is_flag and attached):
             break
         values = [] if option.is_flag else [value] if attached else line.rest[1:2]
@@ -53,12 +53,12 @@ def split_line(root: Any, words: Sequence[str]) -> CommandLine:
     return line
 
 
-def lacks_dash(word: str) -> bool:
+def is_go_style_flag(word: str) -> bool:
     """Return whether `word` is a Go-style long flag that would be misread as a short flag: `-out=a.json` as `-o ut=a.json`."""
     return word.partition("=")[0] in ("-out", "-output", "-config", "-cluster", "-chdir", "-file", "-force")
 
 
-def cut_at_dashes(words: Sequence[str]) -> tuple[list[str], list[str]]:
+def split_at_double_dash(words: Sequence[str]) -> tuple[list[str], list[str]]:
     """Return sloth's own words, and those from `--` on."""
     end = words.index("--") if "--" in words else len(words)
     return list(words[:end]), list(words[end:])

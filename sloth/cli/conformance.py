@@ -9,7 +9,7 @@ import typer
 
 from sloth.cli.scope import Context, Kubeconfig
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import Yes
 
 Quick = Annotated[bool, typer.Option("--quick", help="A few short tests of each area, which leave other pods alone.")]
@@ -33,7 +33,7 @@ Stop = Annotated[bool, typer.Option("--stop", help="End the run in the cluster, 
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "conformance")
+    @subcommand(app, "conformance")
     def conformance(
         options: Options,
         *,

@@ -11,23 +11,23 @@ from functools import cached_property, partial
 from pathlib import Path
 
 from sloth.assistant.answer import Answer
-from sloth.assistant.conversation import Memory, Use, ask
-from sloth.assistant.intents.choices import UnreadError
-from sloth.assistant.intents.reading import describe_help
+from sloth.assistant.conversation import Memory, Use, answer_question
+from sloth.assistant.intents.choices import UnparsedSentenceError
+from sloth.assistant.intents.reading import build_help_answer
 from sloth.assistant.waiting import show_progress
-from sloth.cli.approve import decide
+from sloth.cli.approve import approve_or_reject_plan
 from sloth.cli.scope import choose_cluster, format_answer, run_in_cluster
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.fleet.scope import Scope
 from sloth.fleet.sources import Source
 from sloth.model.options import Options, Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.runtime.prompts import say
 from sloth.runtime.run_command import execute
-from sloth.terminal.json_view import data_of
+from sloth.terminal.json_view import get_error_data
 
 _DECISION = re.compile(r"(?:sloth )?(approve|reject) ([0-9a-f]{4,64})", re.IGNORECASE)
-_ENDINGS = ("exit", "quit", "bye", "q")
+_EXIT_WORDS = ("exit", "quit", "bye", "q")
 
 
 @dataclass
@@ -51,14 +51,14 @@ class Dialogue:
         """Answer one question. Each question has its own connection, so a conversation survives an outage and a Ctrl-C."""
         text = text.encode(errors="replace").decode()  # arguments may have bytes that are no UTF-8
         if text.strip().lower() in ("help", "?", ""):  # needs no cluster
-            answer, streamed = describe_help(), False
+            answer, streamed = build_help_answer(), False
         else:
             answer, streamed = run_in_cluster(*self._cluster, self.namespace, partial(self._ask, text))
         if self.evidence:
             answer = answer.with_evidence()
         shown = format_answer(replace(answer, text="") if streamed else answer, self.options)
         # As a function, since the line `next: …` of a log is no hint of ours.
-        return Outcome("Answer", data=asdict(answer), show=lambda _: _write(f"{shown}\n" if shown else ""))
+        return Outcome("Answer", data=asdict(answer), show=lambda _: _write_stdout(f"{shown}\n" if shown else ""))
 
     async def _ask(self, text: str, scope: Scope) -> tuple[Answer, bool]:
         with show_progress(self.options.user.notify) if sys.stderr.isatty() else nullcontext():
@@ -67,21 +67,21 @@ class Dialogue:
     async def _stream_answer(self, text: str, scope: Scope) -> tuple[Answer, bool]:
         last = ""
         try:
-            async with aclosing(ask(scope, text, self.memory, self.use)) as pieces:
+            async with aclosing(answer_question(scope, text, self.memory, self.use)) as pieces:
                 async for piece in pieces:
                     if isinstance(piece, Answer):
                         return piece, bool(last)
                     if not isinstance(piece, str):
                         self.options.user.notify(f"  {piece.name} {piece.arguments}")
                     elif self.options.output == "text":
-                        _write(piece)
+                        _write_stdout(piece)
                         last = piece or last
         finally:
             if last and not last.endswith("\n"):
-                _write("\n")
+                _write_stdout("\n")
         raise AssertionError  # the last piece is the answer
 
-    def converse(self) -> Outcome:
+    def run_conversation(self) -> Outcome:
         """Answer each input line. In a terminal, an error does not end the conversation.
 
         From a pipe, all lines are answered, and the first error sets the exit code.
@@ -92,17 +92,17 @@ class Dialogue:
         turns: list[dict[str, object]] = []
         errors: list[SlothError] = []
         code = 0
-        for line in _read_lines(f"{printable(name)}> " if is_typed else ""):
+        for line in _read_lines(f"{make_printable(name)}> " if is_typed else ""):
             if self.options.output == "text":
-                ended = execute(self.options, partial(self._take, line))
+                ended = execute(self.options, partial(self._handle_line, line))
                 if ended == Interrupted.exit and not is_typed:
                     return Outcome("", exit=ended)
                 code = code or (0 if is_typed else ended)
                 continue
             try:
-                outcome = self._take(line)
+                outcome = self._handle_line(line)
             except (SlothError, ManyErrors) as error:
-                outcome = Outcome("Error", data=data_of(error), failure=error)
+                outcome = Outcome("Error", data=get_error_data(error), failure=error)
             errors += flat([outcome.failure])
             turns.append({"question": line, "kind": outcome.kind, "data": outcome.data})
         if errors:
@@ -111,21 +111,23 @@ class Dialogue:
             )
         return Outcome("Conversation", data={"turns": turns}, exit=code)
 
-    def _take(self, line: str) -> Outcome:
+    def _handle_line(self, line: str) -> Outcome:
         offered, self.readings = self.readings, {}
         if found := _DECISION.fullmatch(line):
-            return decide(replace(self.options, cluster=self._cluster[2]), found[2], reject=found[1].lower() == "reject")
+            return approve_or_reject_plan(
+                replace(self.options, cluster=self._cluster[2]), found[2], reject=found[1].lower() == "reject"
+            )
         try:
             return self.answer(offered.get(line.rstrip("."), line))
-        except UnreadError as error:
+        except UnparsedSentenceError as error:
             self.readings = {str(number): reading for number, reading in enumerate(error.readings, 1)}
             if self.readings:
                 error.hint = "type its number, or another question"
             raise
 
 
-def _write(text: str) -> None:
-    sys.stdout.write(printable(text, lines=True))
+def _write_stdout(text: str) -> None:
+    sys.stdout.write(make_printable(text, lines=True))
     sys.stdout.flush()
 
 
@@ -151,7 +153,7 @@ def _read_lines(prompt: str) -> Iterator[str]:
                 raise
             say("\nCtrl-D ends the conversation.")
             continue
-        if (line := line.strip()).lower() in _ENDINGS:
+        if (line := line.strip()).lower() in _EXIT_WORDS:
             return
         if line:
             yield line

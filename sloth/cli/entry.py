@@ -16,7 +16,7 @@ from sloth.runtime.run_command import configure_streams
 
 def run() -> None:
     """Run the command line, and exit."""
-    own_secrets.withhold()
+    own_secrets.hide_secret_variables()
     if sys.argv[1:2] == ["kube"] and "_SLOTH_COMPLETE" not in os.environ:
         from sloth.cli.kube.command import run as run_kube
 

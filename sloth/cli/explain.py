@@ -12,7 +12,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 What = Annotated[
     str,
@@ -25,7 +25,7 @@ _LINK = re.compile(r"\[([^]]+)\]\([^)]+\)")
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "explain")
+    @subcommand(app, "explain")
     def explain(options: Options, what: What) -> Outcome:
         """Explain the code of an error or a finding, or a field of the spec: sloth explain state/locked"""
         return explain_code(what) if is_code(what) else explain_field(what)
@@ -33,17 +33,17 @@ def register(app: typer.Typer) -> None:
 
 def is_code(what: str) -> bool:
     """Return whether `what` is an error or finding code rather than a spec field. Top-level fields have no hyphen."""
-    return "/" in what or what in finding_entries() or ("-" in what and "." not in what)
+    return "/" in what or what in read_finding_entries() or ("-" in what and "." not in what)
 
 
 @cache
-def entries() -> Mapping[str, str]:
+def read_error_entries() -> Mapping[str, str]:
     """Map each error code to its text on the troubleshooting page."""
     return _read_entries("reference/errors.md")
 
 
 @cache
-def finding_entries() -> Mapping[str, str]:
+def read_finding_entries() -> Mapping[str, str]:
     """Map each finding code to its text in the reference."""
     return _read_entries("reference/findings.md")
 
@@ -57,12 +57,12 @@ def _read_entries(page: str) -> dict[str, str]:
 
 def explain_code(code: str) -> Outcome:
     """Explain the causes of an error or a finding, and the solution. Raises UsageError."""
-    from sloth.config.problem import nearest
+    from sloth.config.problem import find_similar_word
 
-    known = {**entries(), **finding_entries()}
+    known = {**read_error_entries(), **read_finding_entries()}
     found = known.get(code)
     if found is None:
-        meant = nearest(code, known)
+        meant = find_similar_word(code, known)
         raise UsageError(
             "usage/not-explained",
             f"no {'error' if '/' in code else 'finding'} has the code `{code}`",
@@ -80,10 +80,10 @@ def explain_field(path: str) -> Outcome:
     field = describe_field(path)
     lines = [f"{field['path']} ({field['type']})", "", *([field["description"]] if field["description"] else [])]
     lines += [f"{label}: {field[key]}" for label, key in (("default", "default"), ("example", "example")) if field[key]]
-    lines += _table(field["fields"])
+    lines += _format_field_table(field["fields"])
     return Outcome("Explanation", data=field, text="\n".join(lines))
 
 
-def _table(fields: Mapping[str, Any]) -> list[str]:
+def _format_field_table(fields: Mapping[str, Any]) -> list[str]:
     width = max(map(len, fields), default=0)
     return ["", *(f"  {name:<{width}}  {text}" for name, text in fields.items())] if fields else []

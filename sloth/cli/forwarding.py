@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from sloth.cli.command_line import CommandLine, cut_at_dashes, index_options
-from sloth.runtime.forwarded_words import forwards_words, is_meant_for_program
+from sloth.cli.command_line import CommandLine, index_options, split_at_double_dash
+from sloth.runtime.forwarded_words import has_forwarded_arguments, is_meant_for_program
 
 # Docker and kubectl need these flags. sloth passes stdin on, and gives the program a terminal whenever it has one.
 _TERMINAL_FLAGS = ("-i", "-t", "-it", "-ti", "--stdin", "--tty", "--interactive")
 
 
-def separate_forwarded(line: CommandLine, applications: Sequence[str], is_typo: Callable[[str], bool]) -> list[str]:
+def separate_forwarded_arguments(line: CommandLine, applications: Sequence[str], is_typo: Callable[[str], bool]) -> list[str]:
     """Return the arguments after the command, with `--` inserted before the arguments for the other program.
 
     sloth's own options stay before `--` wherever they were typed, because they may select the cluster.
     """
-    if not forwards_words(line.command) or not any(word.startswith("-") for word in line.rest):
+    if not has_forwarded_arguments(line.command) or not any(word.startswith("-") for word in line.rest):
         return line.rest
-    typed, after = cut_at_dashes(line.rest)
+    typed, after = split_at_double_dash(line.rest)
     known, takes_name = index_options(line.command.params), line.name != "nodes exec"
     is_psql = line.name == "app psql"  # it takes psql's options without a program's name, and psql has its own -t
     own: list[str] = []
@@ -34,7 +34,7 @@ def separate_forwarded(line: CommandLine, applications: Sequence[str], is_typo: 
             return line.rest
         elif after or (word.startswith("-") and not (forwarded or is_psql)):
             own.append(word)
-        elif takes_name and not forwarded and not word.startswith("-") and _may_be_name(line, word, applications):
+        elif takes_name and not forwarded and not word.startswith("-") and _can_be_target_name(line, word, applications):
             own.append(word)
             takes_name = False
         else:
@@ -42,7 +42,7 @@ def separate_forwarded(line: CommandLine, applications: Sequence[str], is_typo: 
     return [*own, *(["--", *forwarded] if forwarded else after)]
 
 
-def _may_be_name(line: CommandLine, word: str, applications: Sequence[str]) -> bool:
+def _can_be_target_name(line: CommandLine, word: str, applications: Sequence[str]) -> bool:
     """Return whether `word` may be a name rather than a program.
 
     `app run` and `app exec` need no name if the spec has only one application.

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Literal
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import dry_run_flag
 from sloth.runtime.run_command import show_outcome
 
@@ -29,7 +29,7 @@ Branch = Annotated[
 ]
 DryRun = Annotated[bool, dry_run_flag("Show what would be applied; change nothing.")]
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Repeat until Ctrl-C.")]
-Every = Annotated[float, Duration("--every", min="1s", max="7d", help="Time between runs with --watch or --timer.")]
+Every = Annotated[float, DurationOption("--every", min="1s", max="7d", help="Time between runs with --watch or --timer.")]
 Timer = Annotated[
     Literal["print", "install"] | None,
     typer.Option("--timer", help="Print or install systemd units that repeat it.", show_default=False),
@@ -50,7 +50,7 @@ Repeated = Annotated[
 def register(app: typer.Typer) -> None:
     """Register the commands."""
 
-    @verb(app, "propose")
+    @subcommand(app, "propose")
     def propose(
         options: Options, digest: Digest = "", *, publish: Publish = False, title: Title = "", branch: Branch = ""
     ) -> Outcome:
@@ -60,15 +60,17 @@ def register(app: typer.Typer) -> None:
         changes = None
         if digest:
             from sloth.cli.scope import run_in_cluster
-            from sloth.fleet.plans.propose import load_mend
+            from sloth.fleet.plans.propose import load_plan_and_fix
             from sloth.runtime.spec import cluster_name
 
-            fix = run_in_cluster(options, "record", cluster_name(options), "", partial(load_mend, prefix=digest))[1]
+            fix = run_in_cluster(options, "record", cluster_name(options), "", partial(load_plan_and_fix, prefix=digest))[1]
             changes, title = fix.changes, title or fix.title
         proposal = propose_files(options, changes, title=title, branch=branch, publish=publish)
-        return Outcome("Proposal", data=asdict(proposal), text=_describe(proposal, options), warnings=tuple(proposal.warnings))
+        return Outcome(
+            "Proposal", data=asdict(proposal), text=_format_proposal(proposal, options), warnings=tuple(proposal.warnings)
+        )
 
-    @verb(app, "reconcile")
+    @subcommand(app, "reconcile")
     def reconcile(
         options: Options,
         *,
@@ -94,27 +96,36 @@ def register(app: typer.Typer) -> None:
             from sloth.gitops.timer import set_up_timer
 
             return set_up_timer(options, every, install=timer == "install", prune=prune_backups)
-        from sloth.gitops.pace import Pace
-        from sloth.gitops.rounds import run_round, watch_rounds
+        from sloth.gitops.pace import ReconcileThrottle
+        from sloth.gitops.rounds import reconcile_once, reconcile_repeatedly
 
-        once = partial(run_round, options, dry_run=dry_run, accept=accept, approved=approved, prune=prune_backups)
+        once = partial(reconcile_once, options, dry_run=dry_run, accept=accept, approved=approved, prune=prune_backups)
         if watch:
-            return Outcome("", exit=watch_rounds(Pace(options=options, run=once), every, partial(_show, options), time.sleep))
+            return Outcome(
+                "",
+                exit=reconcile_repeatedly(
+                    ReconcileThrottle(options=options, run=once), every, partial(_print_reconcile_result, options), time.sleep
+                ),
+            )
         # A dry run must not pass for the round that has applied a commit.
-        return Pace(options=options, run=once, saves=True)() if repeated and not (dry_run or accept or approved) else once()
+        return (
+            ReconcileThrottle(options=options, run=once, saves=True)()
+            if repeated and not (dry_run or accept or approved)
+            else once()
+        )
 
 
-def _show(options: Options, result: Outcome | Exception) -> None:
-    from sloth.runtime.report import report
+def _print_reconcile_result(options: Options, result: Outcome | Exception) -> None:
+    from sloth.runtime.report import report_error
 
     if isinstance(result, Outcome):
         show_outcome(options, replace(result, text=f"{time.strftime('%Y-%m-%d %H:%M:%S')}\n{result.text}"))
     else:
-        report(result, options)
+        report_error(result, options)
     sys.stdout.flush()
 
 
-def _describe(proposal: Proposal, options: Options) -> str:
+def _format_proposal(proposal: Proposal, options: Options) -> str:
     from shlex import join
 
     lines = [

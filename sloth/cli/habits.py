@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 
-def _invert(table: dict[str, str]) -> dict[str, str]:
+def _invert_alias_table(table: dict[str, str]) -> dict[str, str]:
     return {theirs.strip(): ours for ours, listed in table.items() for theirs in listed.split(",")}
 
 
 # Nouns are singular here, and match their plurals too. Two words match in both orders: `create cluster`, `cluster create`.
-COMMANDS = _invert({
+COMMANDS = _invert_alias_table({
     "up": "create, create cluster, apply, apply cluster, deploy, provision, launch, bootstrap, sync, cluster up",
     "down": "delete, delete cluster, destroy, destroy cluster, remove cluster, rm cluster, reset, teardown, cluster down",
     "plan": "preview, diff, dry-run",
@@ -75,7 +75,7 @@ SYNONYMS = (
 # The verb for a group that was typed alone: the first one that it has. All of them only read.
 READING_VERBS = ("list", "status", "check", "plan", "show")
 
-FLAGS = _invert({
+FLAGS = _invert_alias_table({
     "--file": "--config, --config-file, --filename, --spec, --var-file, --manifest",
     "--cluster": "--name, --cluster-name, --profile, -p, --project-name, --context, --kube-context, --stack",
     "--yes": "--auto-approve, --approve, --force, --assume-yes, --non-interactive, --no-confirm, --confirm, -y",
@@ -92,7 +92,7 @@ FLAGS = _invert({
 NEEDLESS_FLAGS = ("-d", "--detach", "--wait", "--build", "--remove-orphans", "--input", "--create-namespace", "--upgrade")
 
 # Flags for what the spec says.
-FIELDS = _invert({
+FIELDS = _invert_alias_table({
     "pools.count": "--nodes, --workers, --agents, --servers, --masters, --control-planes, --ha, --count, --replicas, --scale",
     "pools.provider": "--driver, --vm-driver, --provider, --cloud",
     "pools": "--cpus, --memory, --disk-size, --node-type, --instance-type, --size, --region, --zones, --location",

@@ -8,12 +8,12 @@ from typing import Annotated, Any
 import typer
 from typer.main import get_command
 
-from sloth.cli.command_line import split_line
+from sloth.cli.command_line import split_command_line
 from sloth.cli.explain import explain_code, explain_field, is_code
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
-from sloth.runtime.help_text import format_all, format_command, format_overview
+from sloth.runtime.command import subcommand
+from sloth.runtime.help_text import format_command_help, format_full_help, format_overview
 
 Topic = Annotated[
     list[str] | None, typer.Argument(metavar="[WORD]...", help="Such as `nodes add`, `state/locked`, `pools.count` or `local`.")
@@ -24,7 +24,7 @@ All = Annotated[bool, typer.Option("--all", "-a", help="List every command, and 
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "help")
+    @subcommand(app, "help")
     def help_(options: Options, words: Topic = None, *, everything: All = False) -> Outcome:
         """Explain a command, an error code, a field of the spec or a provider.
 
@@ -34,12 +34,12 @@ def register(app: typer.Typer) -> None:
 
         root = get_command(main.app)
         if not words:
-            return _as_outcome(format_all(root) if everything else format_overview(root))
-        line = split_line(root, words)
+            return _as_outcome(format_full_help(root) if everything else format_overview(root))
+        line = split_command_line(root, words)
         if line.name == "kube":
             return _as_outcome(_format_kube_help(line.rest))
         if not line.rest:
-            return _as_outcome(format_command(line.command, line.name))
+            return _as_outcome(format_command_help(line.command, line.name))
         return _explain_topic(root, words)
 
 
@@ -49,12 +49,12 @@ def _as_outcome(text: str) -> Outcome:
 
 def _format_kube_help(words: Sequence[str]) -> str:
     from sloth.cli.kube.arguments import VERBS
-    from sloth.cli.kube.help import help_of, overview
+    from sloth.cli.kube.help import format_subcommand_help, overview
     from sloth.cli.kube.lookup import find
     from sloth.cli.kube.parser import Parser
 
     name, _ = find(words)
-    return help_of(Parser(VERBS[name])) if name in VERBS else overview(name)
+    return format_subcommand_help(Parser(VERBS[name])) if name in VERBS else overview(name)
 
 
 def _explain_topic(root: Any, words: list[str]) -> Outcome:
@@ -62,7 +62,7 @@ def _explain_topic(root: Any, words: list[str]) -> Outcome:
     from sloth.catalogue.folder import TEMPLATES
     from sloth.cli.mistakes import guess_command
     from sloth.cli.providers import show_provider
-    from sloth.config.problem import nearest
+    from sloth.config.problem import find_similar_word
 
     topic, providers = ".".join(words), registry.names("providers")
     if topic in providers:
@@ -74,7 +74,7 @@ def _explain_topic(root: Any, words: list[str]) -> Outcome:
             raise
         if topic in (*registry.names("addons"), *TEMPLATES):
             hint = f"sloth addons show {topic}"
-        elif meant := guess_command(root, words).name or nearest(topic, providers):
+        elif meant := guess_command(root, words).name or find_similar_word(topic, providers):
             hint = f"sloth help {meant}"
         else:
             hint = error.hint if error.detail.startswith("did you mean") else "sloth help --all"

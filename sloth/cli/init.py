@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from sloth.hints import for_shell, with_options
+from sloth.hints import add_program_path, add_selection_options
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 if TYPE_CHECKING:
     from sloth.config.templates import Answers
@@ -58,7 +58,7 @@ HttpPorts = Annotated[
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "init")
+    @subcommand(app, "init")
     def init(
         options: Options,
         name: Name = None,
@@ -70,27 +70,27 @@ def register(app: typer.Typer) -> None:
         http_ports: HttpPorts = None,
     ) -> Outcome:
         """Write a first sloth.yaml; in a pipe, print it."""
-        _check_origin(provider, template, source)
+        _check_spec_source_options(provider, template, source)
         if distribution is not None or http_ports is not None:
-            _check_choices(source, distribution)
+            _check_distribution_and_ports(source, distribution)
 
         def draft(default_name: str) -> Outcome:
             if source is not None:
-                return _convert(options, source, name, default_name)
+                return _convert_other_tool_file(options, source, name, default_name)
             cluster = (default_name or "demo") if name is None else name
             return draft_spec(options, cluster, provider, template, distribution=distribution, http_ports=http_ports)
 
-        if options.output != "text" or not writes_file():
+        if options.output != "text" or not should_write_file():
             return draft("")
         from sloth.cli import init_file
 
-        path, taken = init_file.choose_file(options), init_file.list_taken_names(options)
-        text = draft(init_file.name_after_folder(path.resolve().parent, taken)).text
-        init_file.create_spec(path, text)
-        return _report_file(options, path, text, taken, next_command="sloth plan" if source or template else "sloth up")
+        path, taken = init_file.choose_spec_path(options), init_file.list_taken_names(options)
+        text = draft(init_file.derive_cluster_name(path.resolve().parent, taken)).text
+        init_file.create_spec_file(path, text)
+        return _report_created_spec(options, path, text, taken, next_command="sloth plan" if source or template else "sloth up")
 
 
-def writes_file() -> bool:
+def should_write_file() -> bool:
     """Return whether the spec is written to a file, which is the case when stdout is a terminal and so not captured."""
     return sys.stdout.isatty()
 
@@ -99,33 +99,35 @@ def draft_spec(
     options: Options, name: str, provider: str | None, template: str | None, *, distribution: str | None, http_ports: bool | None
 ) -> Outcome:
     """Return the spec of a provider, of a template, or of the user's answers."""
-    from sloth.clouds.node_identity import cloud_named
-    from sloth.config.first_addons import without_bundled_ingress
-    from sloth.config.templates import first_spec
-    from sloth.runtime.linked_clusters import ranges_in_use
+    from sloth.clouds.node_identity import find_cloud
+    from sloth.config.first_addons import disable_bundled_ingress
+    from sloth.config.templates import render_starter_spec
+    from sloth.runtime.linked_clusters import list_used_cidrs
 
-    first_spec(name)  # refuses a wrong name before any question
-    taken = ranges_in_use(options, besides=name)
-    may_ask = options.output == "text" and interactive()
-    if provider and (cloud := cloud_named(provider)):
-        from sloth.cli.init_questions import assume_answers
+    render_starter_spec(name)  # refuses a wrong name before any question
+    taken = list_used_cidrs(options, besides=name)
+    may_ask = options.output == "text" and is_interactive()
+    if provider and (cloud := find_cloud(provider)):
+        from sloth.cli.init_questions import build_default_answers
 
-        answers = replace(assume_answers(cloud, may_ask=may_ask), distribution=distribution or "", http_ports=bool(http_ports))
-        text = _write_answers(options, name, answers, taken)
+        answers = replace(
+            build_default_answers(cloud, may_ask=may_ask), distribution=distribution or "", http_ports=bool(http_ports)
+        )
+        text = _render_spec_from_answers(options, name, answers, taken)
     elif provider is None and template is None and may_ask:
-        from sloth.cli.init_questions import interview
+        from sloth.cli.init_questions import ask_init_questions
 
-        chosen = interview(distribution=distribution, http_ports=http_ports)
+        chosen = ask_init_questions(distribution=distribution, http_ports=http_ports)
         if isinstance(chosen, str):
             return draft_spec(options, name, chosen, None, distribution=distribution, http_ports=http_ports)
-        text = _write_answers(options, name, chosen, taken)
+        text = _render_spec_from_answers(options, name, chosen, taken)
     else:
-        text = _example(name, _template_of(provider) if template is None else template, taken)
+        text = _render_template_spec(name, _choose_provider_template(provider) if template is None else template, taken)
         if provider:  # the user may have another key than the template's, which sloth finds as ssh does
             text = re.sub(r"(?m)^( +)(key: )", r"\1# \2", text)
         if distribution or http_ports:
-            text = _apply_choices(text, name, distribution, http_ports)
-        text = without_bundled_ingress(text)
+            text = _apply_distribution_and_ports(text, name, distribution, http_ports)
+        text = disable_bundled_ingress(text)
     if may_ask and template is None:
         text = _with_backup_location(text)
     return Outcome("Spec", data={"spec": text}, text=text)
@@ -136,57 +138,57 @@ def _with_backup_location(text: str) -> str:
     from sloth import registry
     from sloth.cli.init_questions import ask_backup_location
     from sloth.config.assemble import DEFAULT_PROVIDER
-    from sloth.config.templates import with_backup_location
-    from sloth.files.yaml_edit import Edited
+    from sloth.config.templates import set_backup_location
+    from sloth.files.yaml_edit import YamlEditor
 
-    spec = Edited(text).get("spec")
+    spec = YamlEditor(text).get("spec")
     is_local = all(registry.provider(pool.get("provider", DEFAULT_PROVIDER)).runs_here for pool in spec["pools"])
     if is_local or registry.managed(spec.get("kubernetes", {}).get("distribution", "")):
         return text
     location = ask_backup_location()
-    return with_backup_location(text, location) if location else text
+    return set_backup_location(text, location) if location else text
 
 
-def _template_of(provider: str | None) -> str:
+def _choose_provider_template(provider: str | None) -> str:
     from sloth.config.assemble import DEFAULT_PROVIDER
 
     return provider if provider and provider != DEFAULT_PROVIDER else "first"
 
 
-def _report_file(options: Options, path: Path, text: str, taken: list[str], *, next_command: str) -> Outcome:
+def _report_created_spec(options: Options, path: Path, text: str, taken: list[str], *, next_command: str) -> Outcome:
     """Name the new file, and what is left to do before the cluster can be created."""
-    from sloth.files.yaml_edit import Edited
+    from sloth.files.yaml_edit import YamlEditor
 
-    document = Edited(text)
+    document = YamlEditor(text)
     name, spec = document.get("metadata")["name"], document.get("spec")
     if name in taken:
         options.user.warn(f"the state has a cluster {name} already: for a new one, change metadata.name")
     steps = [f"check the hosts in {path}"] if any("hosts" in pool for pool in spec["pools"]) else []
-    if unset := [variable for variable in _list_variables(spec) if not os.environ.get(variable)]:
+    if unset := [variable for variable in _list_required_env_variables(spec) if not os.environ.get(variable)]:
         steps.append(f"set {' and '.join(unset)}")
     if steps:
-        next_command = ", ".join([*steps, f"then run {for_shell(with_options(next_command, options))}"])
+        next_command = ", ".join([*steps, f"then run {add_program_path(add_selection_options(next_command, options))}"])
     return Outcome("Spec", text=f"{name}: wrote {path}\nnext: {next_command}")
 
 
-def _list_variables(spec: dict[str, Any]) -> list[str]:
+def _list_required_env_variables(spec: dict[str, Any]) -> list[str]:
     """List the environment variables that the spec refers to, and the unset variables that its clouds need for a login."""
-    from sloth.clouds.node_identity import cloud_named
+    from sloth.clouds.node_identity import find_cloud
     from sloth.config.tree import Mark, build_tree
 
     fields = build_tree(spec, Mark("", 1, 1)).walk()
     variables = [tree.value for path, tree in fields if path[-1:] == ("env",) and isinstance(tree.value, str)]
-    for cloud in filter(None, (cloud_named(pool["provider"]) for pool in spec["pools"] if "provider" in pool)):
+    for cloud in filter(None, (find_cloud(pool["provider"]) for pool in spec["pools"] if "provider" in pool)):
         written = spec.get("providers", {}).get(cloud.name, {})
         needed = [each for each in cloud.credentials if each.needed and not each.ways and each.option not in written]
         variables += [each.variable for each in needed if not any(map(os.environ.get, each.names))]
     return list(dict.fromkeys(variables))
 
 
-def _check_origin(provider: str | None, template: str | None, source: str | None) -> None:
+def _check_spec_source_options(provider: str | None, template: str | None, source: str | None) -> None:
     """Raise UsageError for an unknown provider, or if several options say what the spec is made from."""
     from sloth import registry
-    from sloth.config.problem import format_value, nearest
+    from sloth.config.problem import find_similar_word, format_value
     from sloth.config.templates import describe_provider
     from sloth.errors import UsageError
 
@@ -199,7 +201,7 @@ def _check_origin(provider: str | None, template: str | None, source: str | None
     if provider in registry.names("distributions") and registry.managed(provider):
         return
     described = [name for name in known if provider.lower() in describe_provider(registry.provider(name)).lower().split()]
-    meant = described[0] if len(described) == 1 else nearest(provider.lower(), known)
+    meant = described[0] if len(described) == 1 else find_similar_word(provider.lower(), known)
     raise UsageError(
         "usage/template",
         f"provider `{format_value(provider)}` not found",
@@ -208,11 +210,11 @@ def _check_origin(provider: str | None, template: str | None, source: str | None
     )
 
 
-def _check_choices(source: str | None, distribution: str | None) -> None:
+def _check_distribution_and_ports(source: str | None, distribution: str | None) -> None:
     """Raise UsageError if --distribution or --http-ports is invalid regardless of the template."""
     from sloth import registry
     from sloth.cli.init_questions import list_distributions
-    from sloth.config.problem import format_value, nearest
+    from sloth.config.problem import find_similar_word, format_value
     from sloth.errors import UsageError
 
     if source is not None:
@@ -228,37 +230,37 @@ def _check_choices(source: str | None, distribution: str | None) -> None:
         "usage/template",
         f"distribution `{format_value(distribution)}` not found",
         detail=f"distributions: {', '.join(known)}",
-        hint=f"sloth init --distribution {nearest(distribution.lower(), known) or known[0]}",
+        hint=f"sloth init --distribution {find_similar_word(distribution.lower(), known) or known[0]}",
     )
 
 
-def _apply_choices(text: str, name: str, distribution: str | None, http_ports: bool | None) -> str:
+def _apply_distribution_and_ports(text: str, name: str, distribution: str | None, http_ports: bool | None) -> str:
     """Apply --distribution and --http-ports to a template. Raises UsageError if either option would have no effect."""
     from sloth import registry
-    from sloth.clouds.node_identity import cloud_named
-    from sloth.config.templates import with_distribution, with_http_ports
+    from sloth.clouds.node_identity import find_cloud
+    from sloth.config.templates import open_http_ports, set_distribution
     from sloth.errors import UsageError
-    from sloth.files.yaml_edit import Edited
+    from sloth.files.yaml_edit import YamlEditor
 
-    spec = Edited(text).get("spec")
+    spec = YamlEditor(text).get("spec")
     if service := registry.managed(spec.get("kubernetes", {}).get("distribution", "")):
         summary = f"{service.title} has its own distribution and firewall"
         raise UsageError("usage/template", summary, hint=f"sloth init {name} --template {service.name}")
-    if http_ports and not any(cloud_named(pool["provider"]) for pool in spec["pools"]):
+    if http_ports and not any(find_cloud(pool["provider"]) for pool in spec["pools"]):
         summary = "--http-ports opens a cloud's firewall, and this template has no node at a cloud"
         raise UsageError("usage/template", summary, hint=f"sloth init {name} --template multi-cloud --http-ports")
     if distribution:
-        text = with_distribution(text, distribution)
-    return with_http_ports(text) if http_ports else text
+        text = set_distribution(text, distribution)
+    return open_http_ports(text) if http_ports else text
 
 
-def _convert(options: Options, source: str, name: str | None, default_name: str) -> Outcome:
-    from sloth.config.templates import first_spec
+def _convert_other_tool_file(options: Options, source: str, name: str | None, default_name: str) -> Outcome:
+    from sloth.config.templates import render_starter_spec
     from sloth.operations.importing.actions import NEW_CLUSTER, import_spec
     from sloth.runtime.prompts import say
 
     if name is not None:
-        first_spec(name)  # refuses a wrong name
+        render_starter_spec(name)  # refuses a wrong name
     imported = import_spec(source, name, os.environ, default_name)
     if options.output == "text":
         say("\n".join(imported.report.list_lines(whole=False)))
@@ -268,43 +270,43 @@ def _convert(options: Options, source: str, name: str | None, default_name: str)
     return Outcome("Spec", data={"spec": imported.text, "tool": imported.tool, **asdict(imported.report)}, text=imported.text)
 
 
-def _example(name: str, template: str, taken: list[str]) -> str:
-    from sloth.config.templates import first_spec, templates, with_free_ranges
+def _render_template_spec(name: str, template: str, taken: list[str]) -> str:
+    from sloth.config.templates import choose_free_networks, list_spec_templates, render_starter_spec
 
-    if template not in templates():
-        from sloth.managed.first_spec import managed_spec, services
+    if template not in list_spec_templates():
+        from sloth.managed.first_spec import list_managed_services, render_managed_spec
 
-        if service := services().get(template):
-            return managed_spec(name, service)
-    return with_free_ranges(first_spec(name, template), taken)
+        if service := list_managed_services().get(template):
+            return render_managed_spec(name, service)
+    return choose_free_networks(render_starter_spec(name, template), taken)
 
 
-def interactive() -> bool:
+def is_interactive() -> bool:
     """Return whether a person can answer questions. CI runners may have a terminal, and a pipe's reader may need the terminal."""
     if os.environ.get("CI") or not (sys.stdin and sys.stdin.isatty() and sys.stderr.isatty()):
         return False
     return not stat.S_ISFIFO(os.fstat(sys.stdout.fileno()).st_mode)
 
 
-def _write_answers(options: Options, name: str, answers: Answers, taken: list[str]) -> str:
+def _render_spec_from_answers(options: Options, name: str, answers: Answers, taken: list[str]) -> str:
     """Return the spec of these answers. Raises ConfigError."""
     from sloth import registry
-    from sloth.cli.providers import summary
-    from sloth.clouds.node_identity import cloud_named
-    from sloth.config.first_addons import with_cloud_addons, without_bundled_ingress
+    from sloth.cli.providers import summarize_provider
+    from sloth.clouds.node_identity import find_cloud
+    from sloth.config.first_addons import add_cloud_addons, disable_bundled_ingress
     from sloth.config.load import load
-    from sloth.config.templates import answered_spec, with_free_ranges
-    from sloth.managed.first_spec import managed_spec
+    from sloth.config.templates import choose_free_networks, render_spec_from_answers
+    from sloth.managed.first_spec import render_managed_spec
 
     if service := registry.managed(answers.service):
-        text = managed_spec(name, service, {**answers.fields, "count": answers.workers})
+        text = render_managed_spec(name, service, {**answers.fields, "count": answers.workers})
     else:
-        text = without_bundled_ingress(with_free_ranges(answered_spec(name, answers), taken))
-    if answers.addon_values and (cloud := cloud_named(answers.provider)):
-        text = with_cloud_addons(text, cloud, answers.addon_values)
+        text = disable_bundled_ingress(choose_free_networks(render_spec_from_answers(name, answers), taken))
+    if answers.addon_values and (cloud := find_cloud(answers.provider)):
+        text = add_cloud_addons(text, cloud, answers.addon_values)
     load(["the new spec"], texts={"the new spec": text.encode()})  # clouds have rules of their own for names and locations
     if missing := [key for key, value in answers.addon_values.items() if not value]:
         options.user.warn(f"no load balancers and volumes yet: fill in {', '.join(missing)} at the end of the spec")
-    if not (provider := summary(registry.provider(answers.provider)))["installed"]:
+    if not (provider := summarize_provider(registry.provider(answers.provider)))["installed"]:
         options.user.warn(f"{answers.provider} needs its SDK: {provider['install']}")
     return text

@@ -10,40 +10,40 @@ from pathlib import Path
 
 from sloth.errors import ConfigError, SlothError, UsageError
 from sloth.model.options import SPEC_NAMES, Options
-from sloth.operations.importing.kubernetes import make_label
-from sloth.runtime.spec import known_clusters
+from sloth.operations.importing.kubernetes import to_dns_label
+from sloth.runtime.spec import list_cluster_names
 
-_LONGEST_NAME = 20  # clouds limit the names of machines, which begin with it
+_MAX_NAME_LENGTH = 20  # clouds limit the names of machines, which begin with it
 
 
-def choose_file(options: Options) -> Path:
+def choose_spec_path(options: Options) -> Path:
     """Return the file to create. Raises UsageError if it would replace or hide a spec."""
     path = Path(options.files[0] if options.files else SPEC_NAMES[0])
     for name in SPEC_NAMES if path.name in SPEC_NAMES else (path.name,):
         if os.path.lexists(path.parent / name):
-            raise _refuse_overwrite(path.parent / name)
+            raise _build_file_exists_error(path.parent / name)
     return path
 
 
 def list_taken_names(options: Options) -> list[str]:
     """Return the clusters in the state, also deleted ones that have backups."""
     try:
-        return known_clusters(options, deleted=True)
+        return list_cluster_names(options, deleted=True)
     except SlothError as error:
         options.user.warn(f"the name may be taken, because the state cannot be read: {error.summary}")
         return []
 
 
-def name_after_folder(folder: Path, taken: list[str]) -> str:
+def derive_cluster_name(folder: Path, taken: list[str]) -> str:
     """Derive a cluster name that every cloud accepts from the name of `folder`. Append a number if the name is taken."""
-    label = make_label(folder.name) or "demo"
+    label = to_dns_label(folder.name) or "demo"
     if label[0].isdigit():
         label = f"k8s-{label}"
-    label = label[:_LONGEST_NAME].rstrip("-")
+    label = label[:_MAX_NAME_LENGTH].rstrip("-")
     return next(name for name in chain([label], (f"{label}-{number}" for number in count(2))) if name not in taken)
 
 
-def create_spec(path: Path, text: str) -> None:
+def create_spec_file(path: Path, text: str) -> None:
     """Write a new file, with the user's usual permissions. Raises UsageError, ConfigError."""
     is_created = False
     try:
@@ -51,7 +51,7 @@ def create_spec(path: Path, text: str) -> None:
             is_created = True
             file.write(text)
     except FileExistsError:
-        raise _refuse_overwrite(path) from None
+        raise _build_file_exists_error(path) from None
     except OSError as error:
         if is_created:
             with suppress(OSError):
@@ -60,6 +60,6 @@ def create_spec(path: Path, text: str) -> None:
         raise ConfigError("config/unwritable", f"cannot write {path}: {error.strerror}", hint=hint) from error
 
 
-def _refuse_overwrite(path: Path) -> UsageError:
+def _build_file_exists_error(path: Path) -> UsageError:
     hint = f"edit {shlex.quote(str(path))}, or run `sloth init` in a new directory"
     return UsageError("usage/file-exists", f"{path} exists already, and was not changed", hint=hint)

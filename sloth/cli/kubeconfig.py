@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 
 if TYPE_CHECKING:
     from sloth.model.record import Record
@@ -27,7 +27,7 @@ User = Annotated[str | None, typer.Option("--user", help="Create a short-lived l
 Groups = Annotated[list[str] | None, typer.Option("--group", help="A group of the login; can be repeated.", show_default=False)]
 Ttl = Annotated[
     float | None,
-    Duration(
+    DurationOption(
         "--ttl",
         min="10m",  # the API refuses less (CertificateSigningRequestSpec, expirationSeconds)
         max="30d",  # a certificate cannot be revoked, so it should end soon
@@ -47,7 +47,7 @@ Token = Annotated[bool, typer.Option("--token", help="Print a token for a manage
 def register(app: typer.Typer) -> None:
     """Register the `sloth kubeconfig` command."""
 
-    @verb(app, "kubeconfig")
+    @subcommand(app, "kubeconfig")
     def kubeconfig(
         options: Options,
         *,
@@ -65,11 +65,11 @@ def register(app: typer.Typer) -> None:
         values = {"--user": user, "--group": group or None, "--ttl": ttl, "--tenant": tenant, "--namespace": namespace}
         given = {name: value for name, value in values.items() if value is not None}
         if token:
-            from sloth.cli.token import give_token
+            from sloth.cli.token import issue_exec_credential
 
-            return give_token(options, alone=not (given or oidc or merge))
+            return issue_exec_credential(options, alone=not (given or oidc or merge))
         if not given and not oidc:
-            return give_kubeconfig(options, merge=merge)
+            return export_admin_kubeconfig(options, merge=merge)
         _check_options(given, oidc=oidc)
         from sloth.operations.logins.actions import create_login, create_oidc_login
 
@@ -77,7 +77,7 @@ def register(app: typer.Typer) -> None:
             made = create_oidc_login(options, namespace=namespace or "")
         else:
             made = create_login(options, user, group or (), ttl=ttl or 0, tenant=tenant or "", namespace=namespace or "")
-        return _give_login(options, made, merge=merge, has_key=not oidc)
+        return _print_or_merge_login(options, made, merge=merge, has_key=not oidc)
 
 
 def _check_options(given: Mapping[str, object], *, oidc: bool) -> None:
@@ -94,8 +94,8 @@ def _check_options(given: Mapping[str, object], *, oidc: bool) -> None:
     raise UsageError("kubeconfig/options", summary, hint="sloth kubeconfig --help")
 
 
-def _give_login(options: Options, made: Kubeconfig, *, merge: bool, has_key: bool) -> Outcome:
-    _note_closed_api(options, made.record)
+def _print_or_merge_login(options: Options, made: Kubeconfig, *, merge: bool, has_key: bool) -> Outcome:
+    _notify_if_api_closed(options, made.record)
     for note in made.notes:
         options.user.notify(note)
     data = {"cluster": made.record.cluster, "context": made.context, **made.facts}
@@ -103,24 +103,24 @@ def _give_login(options: Options, made: Kubeconfig, *, merge: bool, has_key: boo
         if has_key:
             _make_output_private(options)
         return Outcome("Kubeconfig", data={**data, "kubeconfig": made.text}, text=made.text)
-    path = _merge(options, made.record.cluster, made.text)
+    path = _merge_kubeconfig(options, made.record.cluster, made.text)
     text = f"context {made.context} is now current in {path}\nnext: kubectl auth whoami"
     return Outcome("Kubeconfig", data={**data, "merged": str(path)}, text=text)
 
 
-def give_kubeconfig(options: Options, *, merge: bool) -> Outcome:
+def export_admin_kubeconfig(options: Options, *, merge: bool) -> Outcome:
     """Return the administrator's kubeconfig, or with `merge` add it to the local kubeconfig. Raises SlothError."""
-    from sloth.kube.pem import unfit
-    from sloth.runtime.api_access import connection_in, load_admin_kubeconfig
+    from sloth.kube.pem import describe_validity_problem
+    from sloth.runtime.api_access import load_admin_kubeconfig, parse_kubeconfig
 
     record, text = load_admin_kubeconfig(options)
     name = record.cluster
-    _note_closed_api(options, record)
+    _notify_if_api_closed(options, record)
     if not merge:
         _make_output_private(options)
         return Outcome("Kubeconfig", data={"cluster": name, "kubeconfig": text}, text=text)
-    path = _merge(options, name, text)
-    over = unfit(connection_in(text).client_certificate)
+    path = _merge_kubeconfig(options, name, text)
+    over = describe_validity_problem(parse_kubeconfig(text).client_certificate)
     after = f"its client certificate {over}\nnext: sloth certs rotate --cluster {name}" if over else "next: kubectl get nodes"
     return Outcome(
         "Kubeconfig", data={"cluster": name, "merged": str(path)}, text=f"context {name} is now current in {path}\n{after}"
@@ -142,7 +142,7 @@ def _make_output_private(options: Options) -> None:
         options.user.warn("the output file cannot be made private, so other users may read this kubeconfig")
 
 
-def _note_closed_api(options: Options, record: Record) -> None:
+def _notify_if_api_closed(options: Options, record: Record) -> None:
     from sloth.runtime.api_access import is_api_closed
 
     name = record.cluster
@@ -152,16 +152,16 @@ def _note_closed_api(options: Options, record: Record) -> None:
         )
 
 
-def _merge(options: Options, cluster: str, text: str) -> Path:
+def _merge_kubeconfig(options: Options, cluster: str, text: str) -> Path:
     from sloth.files.paths import cluster_dir
-    from sloth.runtime.kubeconfig_merge import load, merge
-    from sloth.runtime.kubeconfig_remove import remember
+    from sloth.runtime.kubeconfig_merge import load, merge_kubeconfig
+    from sloth.runtime.kubeconfig_remove import remember_merged_file
     from sloth.runtime.kubeconfig_update import remember_address
     from sloth.runtime.spec import data_root
 
-    path, notes = merge(text)
+    path, notes = merge_kubeconfig(text)
     folder = cluster_dir(data_root(options), cluster)
-    remember(folder, path)
+    remember_merged_file(folder, path)
     remember_address(folder, load(text)["clusters"][0]["cluster"]["server"])
     for note in notes:
         options.user.notify(note)

@@ -21,10 +21,10 @@ class LazyCommands(UserDict[str, Any]):
 
     @cached_property
     def data(self) -> dict[str, Any]:  # type: ignore[override]
-        return dict(get_group(_register(self._module)).commands)
+        return dict(get_group(_load_commands(self._module)).commands)
 
 
-def add_group(app: typer.Typer, name: str, module: str, text: str) -> None:
+def add_lazy_group(app: typer.Typer, name: str, module: str, text: str) -> None:
     """Add a command group. `register(group)` in `module` adds its commands on first use. `text` = its help."""
 
     class LazyGroup(Group):
@@ -36,7 +36,7 @@ def add_group(app: typer.Typer, name: str, module: str, text: str) -> None:
 
 
 @cache
-def _register(module: str) -> typer.Typer:
+def _load_commands(module: str) -> typer.Typer:
     whole = typer.Typer()
     import_module(module).register(whole)
     return whole

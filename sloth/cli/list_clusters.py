@@ -10,23 +10,23 @@ import typer
 
 from sloth.errors import SlothError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 
 def register(app: typer.Typer) -> None:
     """Register the `sloth list` command."""
 
-    @verb(app, "list")
+    @subcommand(app, "list")
     def list_(options: Options) -> Outcome:
         """List your clusters: nodes, version, provider and the spec's folder. Reads the state, and asks no node."""
-        from sloth.runtime.spec import known_clusters
-        from sloth.runtime.spec_search import names_cluster
+        from sloth.runtime.spec import list_cluster_names
+        from sloth.runtime.spec_search import is_cluster_selected
 
         warnings: list[str] = []
-        rows = [_describe_cluster(options, name, warnings) for name in known_clusters(options)]
+        rows = [_describe_cluster(options, name, warnings) for name in list_cluster_names(options)]
         for warning in warnings:
             options.user.warn(warning)
-        text = _format_table(rows) if rows else f"no clusters yet\nnext: sloth {'up' if names_cluster(options) else 'init'}"
+        text = _format_table(rows) if rows else f"no clusters yet\nnext: sloth {'up' if is_cluster_selected(options) else 'init'}"
         return Outcome("ClusterList", data={"clusters": rows}, text=text, warnings=tuple(warnings))
 
 
@@ -50,13 +50,13 @@ def _describe_cluster(options: Options, name: str, warnings: list[str]) -> dict[
 
 
 def _format_table(rows: list[dict[str, Any]]) -> str:
-    from sloth.kube.plain_table import aligned
+    from sloth.kube.plain_table import align_columns
 
     table = [["NAME", "NODES", "VERSION", "PROVIDER", "FOLDER"]]
     for row in rows:
         facts = ["?"] * 3 if row["error"] else [str(row["nodes"]), row["version"], ",".join(row["providers"])]
         table.append([cell or "-" for cell in (row["name"], *facts, _shorten_home(row["folder"]))])
-    return aligned(table, gap=2)
+    return align_columns(table, gap=2)
 
 
 def _shorten_home(folder: str) -> str:

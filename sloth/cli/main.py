@@ -9,13 +9,13 @@ import typer
 
 from sloth import __version__
 from sloth.cli.kube import typer_command as kube
-from sloth.cli.lazy_groups import add_group
+from sloth.cli.lazy_groups import add_lazy_group
 from sloth.cli.root import Root
 from sloth.commit import find_commit
 from sloth.model.commands import GROUPS
 from sloth.model.options import Options
 from sloth.operations.health import command as health
-from sloth.runtime.run_command import configure_streams, output_lost
+from sloth.runtime.run_command import configure_streams, handle_stdout_error
 
 app = typer.Typer(
     name="sloth",
@@ -27,7 +27,7 @@ app = typer.Typer(
 )
 
 
-def _version(wanted: bool) -> None:
+def _print_version(wanted: bool) -> None:
     if wanted:
         typer.echo(f"sloth {__version__}")
         if commit := find_commit():
@@ -38,7 +38,7 @@ def _version(wanted: bool) -> None:
 @app.callback()
 def _root(
     version: Annotated[
-        bool, typer.Option("--version", callback=_version, is_eager=True, help="Print the version and exit.")
+        bool, typer.Option("--version", callback=_print_version, is_eager=True, help="Print the version and exit.")
     ] = False,
 ) -> None:
     """One YAML file, one command, one highly available Kubernetes cluster."""
@@ -46,7 +46,7 @@ def _root(
 
 health.register(app)  # the root reads the common options from `status`
 for name, (home, text) in GROUPS.items():
-    add_group(app, name, home, text)
+    add_lazy_group(app, name, home, text)
 kube.register(app, "Look at and change what is in a cluster: get, apply, logs ...")
 
 
@@ -56,4 +56,4 @@ def run() -> None:
     try:
         app()
     except OSError as error:  # of help and version, which no verb prints
-        sys.exit(output_lost(error, Options()))
+        sys.exit(handle_stdout_error(error, Options()))

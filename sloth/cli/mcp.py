@@ -11,30 +11,30 @@ import typer
 from sloth.cli.scope import Context, Kubeconfig, Namespace, choose_cluster
 from sloth.model.options import Options, Outcome
 from sloth.model.user import User
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 
 def register(app: typer.Typer) -> None:
     """Register the `sloth mcp` command."""
 
-    @verb(app, "mcp")
+    @subcommand(app, "mcp")
     def mcp(options: Options, *, context: Context = "", kubeconfig: Kubeconfig = None, namespace: Namespace = "") -> Outcome:
         """Serve tools that read and propose, over the Model Context Protocol on standard input and output."""
         import asyncio
 
         _require_extra()
         from sloth.assistant.mcp_server import serve_stdio
-        from sloth.fleet.scope import open_only
+        from sloth.fleet.scope import open_owner_scope
 
         chosen, source, name = choose_cluster(options, context, kubeconfig)
         non_interactive = replace(chosen, user=User(), log_file=False)  # a question would be read from the protocol's stream
-        asyncio.run(serve_stdio(partial(open_only, non_interactive, source, name, namespace)))
+        asyncio.run(serve_stdio(partial(open_owner_scope, non_interactive, source, name, namespace)))
         return Outcome("")
 
 
 def _require_extra() -> None:
     if not find_spec("mcp"):
         from sloth.errors import UsageError
-        from sloth.install_hints import extra_hint
+        from sloth.install_hints import suggest_extra_install
 
-        raise UsageError("assistant/extra-missing", "`sloth mcp` needs the extra `mcp`", hint=extra_hint("mcp"))
+        raise UsageError("assistant/extra-missing", "`sloth mcp` needs the extra `mcp`", hint=suggest_extra_install("mcp"))

@@ -17,13 +17,13 @@ from typing import Any
 from typer._click import exceptions as click
 
 from sloth.cli import habits
-from sloth.cli.command_line import CommandLine, cut_at_dashes, index_options, split_line
-from sloth.cli.forwarding import separate_forwarded
+from sloth.cli.command_line import CommandLine, index_options, split_at_double_dash, split_command_line
+from sloth.cli.forwarding import separate_forwarded_arguments
 from sloth.config.file_kind import find_file_kind
 from sloth.errors import SlothError, UsageError
 from sloth.files.paths import data_dir
 from sloth.model import flags
-from sloth.model.commands import GROUPS, list_idle_options
+from sloth.model.commands import GROUPS, list_ineffective_options
 from sloth.model.options import SPEC_NAMES, YAML_SUFFIXES, Options
 from sloth.runtime.spec_search import find_nearest_spec, find_remembered_spec, peek_document, peek_spec
 
@@ -34,7 +34,7 @@ _COMMON_KINDS = ("pod", "deployment", "service", "svc", "namespace", "secret", "
 
 
 @dataclass
-class _Words:
+class _ParsedArguments:
     """The arguments and options that follow a command, translated to sloth's option names."""
 
     arguments: list[str] = field(default_factory=list)
@@ -45,21 +45,21 @@ class _Words:
         return next((option[-1] for option in self.options if option[0] == name), "")
 
 
-def explain_mistake(root: Any, words: Sequence[str], error: click.UsageError) -> UsageError:
+def explain_usage_error(root: Any, words: Sequence[str], error: click.UsageError) -> UsageError:
     """Convert Typer's usage error into a UsageError whose hint is the corrected command line."""
-    typed = split_line(root, words)
-    meant = _correct_line(root, split_line(root, _with_plain_dashes(words)))
+    typed = split_command_line(root, words)
+    meant = _correct_line(root, split_command_line(root, _with_plain_dashes(words)))
     if meant == list(words):
         meant = [*typed.path, "--help"]
     notes = []
-    if isinstance(error, click.NoSuchOption) and (other := _find_command_with(root, typed, error.option_name)):
+    if isinstance(error, click.NoSuchOption) and (other := _find_command_with_option(root, typed, error.option_name)):
         meant = [*other.path, "--help"]
         arguments = [each.metavar or each.name.upper() for each in other.command.params if each.param_type_name == "argument"]
         option = index_options(other.command.params)[error.option_name]
         example = " ".join(filter(None, ["sloth", other.name, *arguments, error.option_name, option.metavar]))
         notes.append(f"That option belongs to another command: {example}")
-    given = {_with_two_dashes(word) for word in cut_at_dashes(words)[0] if word.startswith("-")}
-    has_yes = "--yes" in index_options(split_line(root, meant).command.params)
+    given = {_with_two_dashes(word) for word in split_at_double_dash(words)[0] if word.startswith("-")}
+    has_yes = "--yes" in index_options(split_command_line(root, meant).command.params)
     if has_yes and any(habits.FLAGS.get(flag, flag) == "--yes" for flag in given):
         notes.append("To skip its question, add --yes.")
     if meant[0] == "help" and meant[-1] in habits.FIELDS.values():
@@ -67,26 +67,26 @@ def explain_mistake(root: Any, words: Sequence[str], error: click.UsageError) ->
     return UsageError("usage/command-line", _summarize(typed, error), detail="\n".join(notes), hint=_format_hint(root, meant))
 
 
-def _find_command_with(root: Any, typed: CommandLine, option: str) -> CommandLine | None:
+def _find_command_with_option(root: Any, typed: CommandLine, option: str) -> CommandLine | None:
     """Return the only command of another group that has the same verb and this option: `volumes restore` for `--at`."""
     if len(typed.path) != 2 or not option.startswith("--") or option in (*_CONSENTS, *habits.FLAGS, "--dry-run"):
         return None
-    lines = [split_line(root, [group, typed.path[1]]) for group in GROUPS]
+    lines = [split_command_line(root, [group, typed.path[1]]) for group in GROUPS]
     found = [line for line in lines if not line.is_group and option in index_options(line.command.params)]
     return found[0] if len(found) == 1 else None
 
 
 def _with_plain_dashes(words: Sequence[str]) -> list[str]:
     """Replace the typographic dashes that blogs and word processors put before a flag with plain hyphens."""
-    own, theirs = cut_at_dashes(words)
+    own, theirs = split_at_double_dash(words)
     return [*(re.sub(r"\A-?[\u2010-\u2014]+-?(?=[a-z])", "-" if len(word) == 2 else "--", word) for word in own), *theirs]
 
 
 def _format_hint(root: Any, meant: list[str]) -> str:
     """Return the corrected command, or other advice if the files in the current directory would make the command fail."""
     command = shlex.join(["sloth", *meant])
-    line = split_line(root, meant)
-    words = _read_words(line.rest, index_options(line.command.params))
+    line = split_command_line(root, meant)
+    words = _parse_arguments(line.rest, index_options(line.command.params))
     name = words.find_value("--cluster")
     files = [Path(option[-1]) for option in words.options if option[0] == "--file"]
     if line.name == "init" and words.arguments and not files and any(map(os.path.lexists, SPEC_NAMES)):
@@ -115,7 +115,7 @@ def _correct_line(root: Any, typed: CommandLine) -> list[str]:
         return ["kube", "--help"]
     means_version = [*typed.path, *typed.common, *typed.rest] in (["--verbose"], ["-V"])
     line = guess_command(root, ["version"] if means_version else _with_command_first(root, typed))
-    if not line.path and line.rest and (own := _find_nearest(line.rest[0], index_options(root.params))):
+    if not line.path and line.rest and (own := _find_closest_match(line.rest[0], index_options(root.params))):
         return [own]
     if line.name == "kube":
         return _correct_kube_line(typed.common, line.rest)
@@ -128,21 +128,23 @@ def _correct_line(root: Any, typed: CommandLine) -> list[str]:
     preview = ["--dry-run"] if is_risky and "--dry-run" in index_options(line.command.params).keys() - line.rest else []
     line = line._replace(rest=[*typed.common, *line.common, *line.rest, *preview])
     known = index_options(line.command.params)
-    rest = separate_forwarded(line, _list_applications(), lambda word: word[:2] == "--" and bool(_find_nearest(word, known)))
-    return _correct_words(line._replace(rest=rest))
+    rest = separate_forwarded_arguments(
+        line, _list_applications(), lambda word: word[:2] == "--" and bool(_find_closest_match(word, known))
+    )
+    return _correct_arguments(line._replace(rest=rest))
 
 
 def guess_command(root: Any, words: list[str]) -> CommandLine:
     """Return the command that was probably meant, or the deepest group that is certain."""
-    line = split_line(root, _translate_command(root, words) if words else [])
-    while line.is_group and (guess := _guess_verb(line)):
-        line = split_line(root, [*line.common, *line.path, *guess])
+    line = split_command_line(root, _translate_command(root, words) if words else [])
+    while line.is_group and (guess := _guess_subcommand(line)):
+        line = split_command_line(root, [*line.common, *line.path, *guess])
     return line
 
 
 def _with_command_first(root: Any, line: CommandLine) -> list[str]:
     """Move flags that precede the command to after the command, as in `-n shop get pods`."""
-    own, theirs = cut_at_dashes(line.rest)
+    own, theirs = split_at_double_dash(line.rest)
     if line.path or not own or not own[0].startswith("-"):
         return [*line.path, *line.rest]
     known = {*root.commands, *(phrase.split()[0] for phrase in habits.COMMANDS)}
@@ -160,18 +162,18 @@ def _translate_command(root: Any, words: list[str]) -> list[str]:
         return ["down", "--dry-run", *(word for word in rest if word.lstrip("-") != "destroy")]
     if first in root.commands:
         return words
-    is_for_app = first in habits.APP_VERBS and _means_application(first, rest)
-    if is_for_app or (first in _SHARED_WITH_KUBECTL and _names_objects(rest)):
+    is_for_app = first in habits.APP_VERBS and _is_about_application(first, rest)
+    if is_for_app or (first in _SHARED_WITH_KUBECTL and _has_object_arguments(rest)):
         return ["app" if is_for_app else "kube", *words]
     if ours := habits.COMMANDS.get(first) or habits.COMMANDS.get(pair[0]):
         return [*ours.split(), *rest]
     return ["kube", *words] if _is_kube_verb(first) else words
 
 
-def _means_application(verb: str, words: Sequence[str]) -> bool:
+def _is_about_application(verb: str, words: Sequence[str]) -> bool:
     """Tell whether `sloth deploy shop` or `sloth logs` is about an application of the spec here."""
     names = _list_applications()
-    first = next((word for word in cut_at_dashes(words)[0] if not word.startswith("-")), "")
+    first = next((word for word in split_at_double_dash(words)[0] if not word.startswith("-")), "")
     if first:
         return first in names or (bool(names) and verb == "deploy" and ":" in first) or verb == "psql"
     return bool(names) and "-l" not in words
@@ -190,7 +192,7 @@ def _is_kube_verb(word: str) -> bool:
     return word == "auth" or (not word.startswith("-") and bool(find([word])[0]))
 
 
-def _names_objects(words: Sequence[str]) -> bool:
+def _has_object_arguments(words: Sequence[str]) -> bool:
     """Tell whether the words behind `apply` or `delete` are about objects in a cluster, and not about the cluster."""
     parts = [part for word in words for part in word.split("=", 1)]
     kinds = {find_file_kind(Path(part)) for part in parts}
@@ -204,7 +206,7 @@ def _names_objects(words: Sequence[str]) -> bool:
     return has_name or words[0].removesuffix("s") in _COMMON_KINDS
 
 
-def _guess_verb(line: CommandLine) -> list[str]:
+def _guess_subcommand(line: CommandLine) -> list[str]:
     """Return the rest of the line, preceded by the group's most likely subcommand. Return [] if none is likely."""
     verbs = line.command.commands
     if not line.rest or line.rest[0].startswith("-") or line.rest[0].lstrip("v")[:1].isdigit():
@@ -213,14 +215,14 @@ def _guess_verb(line: CommandLine) -> list[str]:
     if not line.path and find_file_kind(Path(word)) == "spec":
         return ["plan", *line.rest]
     same = [verb for kind in habits.SYNONYMS if line.path and word in kind for verb in kind if verb in verbs]
-    if verb := next(iter(same), "") or _find_nearest(word, verbs):
+    if verb := next(iter(same), "") or _find_closest_match(word, verbs):
         return [verb, *rest]
-    if not line.path and (phrase := _find_nearest(word, habits.COMMANDS)):
+    if not line.path and (phrase := _find_closest_match(word, habits.COMMANDS)):
         return _translate_command(line.command, [*phrase.split(), *rest])
     return []
 
 
-def _find_nearest(word: str, known: Iterable[str]) -> str:
+def _find_closest_match(word: str, known: Iterable[str]) -> str:
     names = {name.lstrip("-"): name for name in known}
     word = word.lstrip("-").lower()
     swapped = [name for name in names if sorted(name) == sorted(word)]
@@ -236,17 +238,17 @@ def _correct_kube_line(common: list[str], words: list[str]) -> list[str]:
     is_bare = words in ([], ["get"], ["logs"], ["logs", "-f"], ["exec"], ["describe"], ["scale"], ["edit"], ["run"])
     if is_bare or "--file" in common or any(word.startswith(SECRET_OPTIONS) for word in words):
         return ["kube", *filter(_is_kube_verb, words[:1]), "--help"]
-    own, theirs = cut_at_dashes(words)
+    own, theirs = split_at_double_dash(words)
     is_deletion = words[0] == "delete" and not any(word.startswith("--dry-run") for word in own)
     return ["kube", *common, *own, *(["--dry-run=server"] if is_deletion else []), *theirs]
 
 
-def _correct_words(line: CommandLine) -> list[str]:
+def _correct_arguments(line: CommandLine) -> list[str]:
     """Return the command with its flags and arguments corrected, or the help that explains them."""
-    own, theirs = cut_at_dashes(line.rest)
-    words = _read_words(own, index_options(line.command.params))
-    _place_arguments(line, words)
-    if first_step := _find_first_step(line, words):
+    own, theirs = split_at_double_dash(line.rest)
+    words = _parse_arguments(own, index_options(line.command.params))
+    _move_arguments_to_options(line, words)
+    if first_step := _suggest_init(line, words):
         return first_step
     means_all = line.path[-1] in ("list", "status") and set(words.unknown) <= {"--all", "-a", "-A"}
     if words.unknown and not means_all:
@@ -255,10 +257,10 @@ def _correct_words(line: CommandLine) -> list[str]:
     if line.name == "addons add" and any("/" in name for name in words.arguments):  # a chart
         return ["help", "spec.addons"]
     rest = [*words.arguments, *(word for option in words.options if option[0] not in _CONSENTS for word in option), *theirs]
-    return _advise_if_unreadable(line, words, rest) or [*line.path, *rest]
+    return _suggest_help_if_invalid(line, words, rest) or [*line.path, *rest]
 
 
-def _advise_if_unreadable(line: CommandLine, words: _Words, rest: list[str]) -> list[str]:
+def _suggest_help_if_invalid(line: CommandLine, words: _ParsedArguments, rest: list[str]) -> list[str]:
     """Return the `list` command that shows a missing name, or the command's help. Return [] if the arguments are valid."""
     try:
         line.command.make_context(line.name, list(rest), help_option_names=[])
@@ -278,8 +280,8 @@ def _with_two_dashes(word: str) -> str:
     return name if len(name) <= 2 else f"--{name.lstrip('-')}"
 
 
-def _read_words(typed: Sequence[str], known: Mapping[str, Any]) -> _Words:
-    words, left = _Words(), list(typed)
+def _parse_arguments(typed: Sequence[str], known: Mapping[str, Any]) -> _ParsedArguments:
+    words, left = _ParsedArguments(), list(typed)
     while left:
         word = left.pop(0)
         if not word.startswith("-") or word == "-":
@@ -288,7 +290,7 @@ def _read_words(typed: Sequence[str], known: Mapping[str, Any]) -> _Words:
         name, values = ("-o", ["json"]) if word == "-ojson" else (_with_two_dashes(word), word.split("=", 1)[1:])
         ours = name if name in known else habits.FLAGS.get(name, "")
         if not ours and name not in (*habits.FIELDS, *habits.NEEDLESS_FLAGS):
-            ours = _find_nearest(name, known)
+            ours = _find_closest_match(name, known)
         option = known.get(ours)
         if option and option.is_flag and values != ["false"]:
             words.options.append([ours])
@@ -307,7 +309,7 @@ def _read_words(typed: Sequence[str], known: Mapping[str, Any]) -> _Words:
     return words
 
 
-def _place_arguments(line: CommandLine, words: _Words) -> None:
+def _move_arguments_to_options(line: CommandLine, words: _ParsedArguments) -> None:
     """Turn a single argument that the command does not take into the option that it stands for."""
     if line.name == "nodes add" and len(words.arguments) == 2 and words.arguments[1].isdigit():
         words.options.append(["--count", words.arguments.pop()])
@@ -332,11 +334,11 @@ def _place_arguments(line: CommandLine, words: _Words) -> None:
         return
     else:
         option = "--cluster"
-    if option not in list_idle_options(line.name):
+    if option not in list_ineffective_options(line.name):
         words.options.insert(0, [option, words.arguments.pop()])
 
 
-def _find_first_step(line: CommandLine, words: _Words) -> list[str]:
+def _suggest_init(line: CommandLine, words: _ParsedArguments) -> list[str]:
     """Return the `init` command to run first if the line would create a cluster that has no spec yet."""
     name, file = words.find_value("--cluster"), words.find_value("--file")
     if line.name in ("up", "init") and find_file_kind(Path(file)) == "importable":
@@ -354,9 +356,9 @@ def _find_first_step(line: CommandLine, words: _Words) -> list[str]:
 
 
 def _may_have_state(cluster: str) -> bool:
-    from sloth.state.places import clusters_at
+    from sloth.state.places import list_clusters_at
 
     try:
-        return cluster in clusters_at("", data_dir())
+        return cluster in list_clusters_at("", data_dir())
     except SlothError:  # the corrected command reports it
         return True

@@ -15,23 +15,23 @@ def run() -> None:
     from sloth.model.maintenance import RUN_FOLDER
     from sloth.node_setup.maintenance.steps import HOME, SECRETS
     from sloth.node_setup.state_copy import FOLDER
-    from sloth.operations.maintain.failed_start import note_failed_start, note_start
-    from sloth.runtime.maintenance.workplace import enter_workplace
+    from sloth.operations.maintain.failed_start import record_successful_start, report_failed_start
+    from sloth.runtime.maintenance.workplace import enter_node_workspace
 
     try:
-        entered = enter_workplace(Path(FOLDER), Path(SECRETS), Path(RUN_FOLDER))
+        entered = enter_node_workspace(Path(FOLDER), Path(SECRETS), Path(RUN_FOLDER))
     except SlothError as error:  # the turn passes to the next node
-        note_failed_start(Path(HOME), Path(SECRETS), error)
+        report_failed_start(Path(HOME), Path(SECRETS), error)
         sys.exit(f"{error.code}: {error.summary}; next, on the operator's computer: sloth up")
     if entered is None or not entered[1].spec.has_rounds:
         return
     options, loaded = entered
-    note_start(Path(HOME), loaded)
+    record_successful_start(Path(HOME), loaded)
     if "workers" in loaded.spec.self_heal:
-        from sloth.operations.autoscaler.recorded import install_engine
+        from sloth.operations.autoscaler.recorded import ensure_pulumi_installed
 
         try:
-            install_engine(loaded)
+            ensure_pulumi_installed(loaded)
         except SlothError as error:  # all other work needs no cloud
             sys.stderr.write(f"{error.code}: {error.summary}\n")
     sys.argv = ["sloth", "maintain", "--cluster", options.cluster, "--state", options.state]

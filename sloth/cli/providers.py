@@ -11,9 +11,9 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.files.yaml_text import yaml_text
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 if TYPE_CHECKING:
     from sloth.contracts.cloud import Cloud
@@ -32,17 +32,17 @@ ABILITIES = {
 }
 
 # Maps a pool's field to the ability without which the field is refused.
-_NEEDS = {"public": "private", "spot": "spot", "volumes": "volumes", "keepAddresses": "addresses"}
+_REQUIRED_ABILITIES = {"public": "private", "spot": "spot", "volumes": "volumes", "keepAddresses": "addresses"}
 
 
 def register(group: typer.Typer) -> None:
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List the providers. Asks no cloud."""
         return list_providers()
 
-    @verb(group, "show")
+    @subcommand(group, "show")
     def show(
         options: Options,
         name: Name,
@@ -56,8 +56,8 @@ def list_providers() -> Outcome:
     """List all registered providers, for `sloth providers list`."""
     from sloth import registry
 
-    rows = [summary(registry.provider(name)) for name in registry.names("providers")]
-    return Outcome("Providers", data={"providers": rows}, show=lambda chosen: _table(rows, chosen))
+    rows = [summarize_provider(registry.provider(name)) for name in registry.names("providers")]
+    return Outcome("Providers", data={"providers": rows}, show=lambda chosen: _print_provider_table(rows, chosen))
 
 
 def show_provider(name: str, live: Options | None = None) -> Outcome:
@@ -65,17 +65,17 @@ def show_provider(name: str, live: Options | None = None) -> Outcome:
     from sloth import registry
 
     plugin = registry.provider(name)
-    data = describe(plugin)
+    data = describe_provider(plugin)
     if live is not None:
-        data["live"] = _live(plugin, live)
-    return Outcome("Provider", data=data, text="\n".join(lines(data)))
+        data["live"] = _query_account_offer(plugin, live)
+    return Outcome("Provider", data=data, text="\n".join(format_provider(data)))
 
 
-def _live(plugin: Provider, options: Options) -> dict[str, Any]:
+def _query_account_offer(plugin: Provider, options: Options) -> dict[str, Any]:
     """Query the cloud for what an account can use. The account is the spec's, or else that of the environment's credentials."""
     from sloth.contracts.cloud import Cloud
     from sloth.model.spec import ClusterSpec
-    from sloth.runtime.cloud_engine import query_offer
+    from sloth.runtime.cloud_engine import query_catalogue
     from sloth.runtime.spec import load
 
     if not isinstance(plugin, Cloud):
@@ -84,7 +84,7 @@ def _live(plugin: Provider, options: Options) -> dict[str, Any]:
             f"{plugin.name} is not a cloud, so --live does not apply",
             hint=f"sloth providers show {plugin.name}",
         )
-    catalogue = query_offer(plugin, load(options).spec if options.files else ClusterSpec(name="providers"))
+    catalogue = query_catalogue(plugin, load(options).spec if options.files else ClusterSpec(name="providers"))
     return {
         "locations": sorted(catalogue.locations),
         "sizes": [
@@ -110,7 +110,7 @@ def _live(plugin: Provider, options: Options) -> dict[str, Any]:
     }
 
 
-def summary(plugin: Provider) -> dict[str, Any]:
+def summarize_provider(plugin: Provider) -> dict[str, Any]:
     """Return a provider's table row: name, kind, description, features, and whether its SDK is installed."""
     from sloth.contracts.cloud import Cloud
 
@@ -121,33 +121,35 @@ def summary(plugin: Provider) -> dict[str, Any]:
         "about": (type(plugin).__doc__ or "").strip().split("\n", 1)[0],
         "abilities": [words for field, words in ABILITIES.items() if cloud and getattr(cloud.abilities, field)],
         "installed": importlib.util.find_spec(cloud.sdk.module) is not None if cloud else True,
-        "install": extra_hint(cloud.sdk.extra) if cloud else "",
+        "install": suggest_extra_install(cloud.sdk.extra) if cloud else "",
     }
 
 
-def describe(plugin: Provider) -> dict[str, Any]:
+def describe_provider(plugin: Provider) -> dict[str, Any]:
     """Return a provider's summary together with its credentials, options and an example spec."""
-    from sloth.config.assemble import assemble, own_pool_fields, pool_schema, resolve
+    from sloth.config.assemble import assemble_schema, pool_schema, provider_pool_fields, resolve_ref
     from sloth.contracts.cloud import Cloud
 
-    document = assemble((plugin.name,), ())
+    document = assemble_schema((plugin.name,), ())
     options = document["properties"]["spec"]["properties"]["providers"]["properties"][plugin.name]["properties"]
     pool = pool_schema(document, plugin.name)["properties"]
     impossible = {
-        field for field, ability in _NEEDS.items() if isinstance(plugin, Cloud) and not getattr(plugin.abilities, ability)
+        field
+        for field, ability in _REQUIRED_ABILITIES.items()
+        if isinstance(plugin, Cloud) and not getattr(plugin.abilities, ability)
     }
-    own = sorted(own_pool_fields(document, plugin.name) - impossible)
-    fields = [_field(name, resolve(document, node)) for name, node in options.items()]
+    own = sorted(provider_pool_fields(document, plugin.name) - impossible)
+    fields = [_describe_option(name, resolve_ref(document, node)) for name, node in options.items()]
     return {
-        **summary(plugin),
-        "credentials": list(_credentials(plugin, fields)),
+        **summarize_provider(plugin),
+        "credentials": list(_list_credentials(plugin, fields)),
         "options": fields,
-        "pool_options": [_field(name, resolve(document, pool[name])) for name in own],
-        "example": _example(plugin) if isinstance(plugin, Cloud) else "",
+        "pool_options": [_describe_option(name, resolve_ref(document, pool[name])) for name in own],
+        "example": _render_example_spec(plugin) if isinstance(plugin, Cloud) else "",
     }
 
 
-def _credentials(plugin: Provider, fields: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:
+def _list_credentials(plugin: Provider, fields: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:
     """Credentials of a cloud; for other providers, the options that refer to secrets."""
     from sloth.contracts.cloud import Cloud
 
@@ -162,7 +164,7 @@ def _credentials(plugin: Provider, fields: Iterable[Mapping[str, Any]]) -> Itera
             yield {"name": field, "field": field, "needed": False, "description": option["description"]}
 
 
-def _field(name: str, node: Mapping[str, Any]) -> dict[str, Any]:
+def _describe_option(name: str, node: Mapping[str, Any]) -> dict[str, Any]:
     kind = "secret" if node.get("x-secret") else str(node.get("type") or "name or list of names")
     rule = str(node.get("x-rule", ""))
     if "enum" in node:
@@ -178,7 +180,7 @@ def _field(name: str, node: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _example(cloud: Cloud) -> str:
+def _render_example_spec(cloud: Cloud) -> str:
     """A minimal spec with this cloud, as YAML."""
     pool = {"name": "control", "role": "control-plane", "provider": cloud.name, "count": 3, **cloud.example}
     document = {
@@ -190,7 +192,7 @@ def _example(cloud: Cloud) -> str:
     return yaml_text(document)
 
 
-def lines(data: Mapping[str, Any]) -> Iterator[str]:
+def format_provider(data: Mapping[str, Any]) -> Iterator[str]:
     """Yield the lines of text that `sloth providers show` prints."""
     yield f"{data['name']} ({data['kind']}): {data['about']}"
     if data["kind"] == "cloud":
@@ -204,16 +206,16 @@ def lines(data: Mapping[str, Any]) -> Iterator[str]:
         if data[key]:
             yield ""
             yield title
-            yield from (f"  {line}" for each in data[key] for line in _field_lines(each))
+            yield from (f"  {line}" for each in data[key] for line in _format_option(each))
     if "live" in data:
-        yield from _live_lines(data["live"])
+        yield from _format_account_offer(data["live"])
     if data["example"]:
         yield ""
         yield "Example"
         yield from (f"  {line}" for line in data["example"].splitlines())
 
 
-def _live_lines(live: Mapping[str, Any]) -> Iterator[str]:
+def _format_account_offer(live: Mapping[str, Any]) -> Iterator[str]:
     yield ""
     yield "This account"
     yield f"  locations: {', '.join(live['locations']) or 'unknown'}"
@@ -230,7 +232,7 @@ def _live_lines(live: Mapping[str, Any]) -> Iterator[str]:
         yield f"  limits: unknown ({live['quotas_untold']})"
 
 
-def _field_lines(field: Mapping[str, Any]) -> Iterator[str]:
+def _format_option(field: Mapping[str, Any]) -> Iterator[str]:
     default = f" (default: {json.dumps(field['default'])})" if field.get("default") is not None else ""
     yield f"{field['name']}{default}"
     yield f"    {field['description']}"
@@ -239,7 +241,7 @@ def _field_lines(field: Mapping[str, Any]) -> Iterator[str]:
         yield f"    {'; '.join(text for text in (field.get('rule', ''), example) if text)}"
 
 
-def _table(rows: list[dict[str, Any]], options: Options) -> None:
-    from sloth.terminal.tables import providers
+def _print_provider_table(rows: list[dict[str, Any]], options: Options) -> None:
+    from sloth.terminal.tables import print_providers_table
 
-    providers(rows, options)
+    print_providers_table(rows, options)

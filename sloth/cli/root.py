@@ -12,10 +12,10 @@ import typer
 from typer._click import exceptions as click
 from typer.core import TyperGroup
 
-from sloth.cli.command_line import CommandLine, cut_at_dashes, lacks_dash, split_line
+from sloth.cli.command_line import CommandLine, is_go_style_flag, split_at_double_dash, split_command_line
 from sloth.cli.lazy_groups import LazyCommands
 from sloth.model.options import Options
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.runtime.help_text import format_overview
 
 _TYPED = "sloth.typed"
@@ -36,25 +36,25 @@ class Root(TyperGroup):
     def parse_args(self, ctx: Any, args: list[str]) -> list[str]:
         """Move the common options to after the subcommand, because the subcommand parses them."""
         ctx.meta[_TYPED] = list(args)
-        line = split_line(self, args)
+        line = split_command_line(self, args)
         if ctx.resilient_parsing:
             from sloth.cli.completion import prepare_completion
 
             return super().parse_args(ctx, prepare_completion(self, line))
         if not line.path and line.rest in (["completion", shell] for shell in ("bash", "zsh", "fish")):  # as in kubectl and Helm
-            from sloth.cli.completion import make_script
+            from sloth.cli.completion import render_completion_script
 
-            typer.echo(make_script(line.rest[1]))
+            typer.echo(render_completion_script(line.rest[1]))
             raise typer.Exit
-        with self._reporting(ctx):
-            return super().parse_args(ctx, _order_words(line))
+        with self._report_usage_errors(ctx):
+            return super().parse_args(ctx, _reorder_arguments(line))
 
     def invoke(self, ctx: Any) -> Any:
-        with self._reporting(ctx):
+        with self._report_usage_errors(ctx):
             return super().invoke(ctx)
 
     @contextmanager
-    def _reporting(self, ctx: Any) -> Iterator[None]:
+    def _report_usage_errors(self, ctx: Any) -> Iterator[None]:
         try:
             yield
         except click.UsageError as error:
@@ -64,16 +64,16 @@ class Root(TyperGroup):
                 typer.echo(error.message)
                 if not words:
                     raise typer.Exit(error.exit_code) from None
-            from sloth.cli.mistakes import explain_mistake
-            from sloth.runtime.report import report
+            from sloth.cli.mistakes import explain_usage_error
+            from sloth.runtime.report import report_error
 
-            failure = explain_mistake(self, words, error)
+            failure = explain_usage_error(self, words, error)
             if options.output == "json":  # a script that captures stdout still has the cause in its log
-                typer.echo(printable(failure.summary), err=True)
-            raise typer.Exit(report(failure, options)) from None
+                typer.echo(make_printable(failure.summary), err=True)
+            raise typer.Exit(report_error(failure, options)) from None
 
 
-def _order_words(line: CommandLine) -> list[str]:
+def _reorder_arguments(line: CommandLine) -> list[str]:
     if line.name == "app" and not line.rest:
         return ["app", "list", *line.common]
     if line.is_group:  # it ends in help or an error
@@ -82,12 +82,12 @@ def _order_words(line: CommandLine) -> list[str]:
         if refused := next((word for word in line.common if word in _NOT_FOR_KUBE), ""):
             raise click.UsageError(f"{refused} cannot come before `kube`, which takes --cluster NAME and kubectl's options")
         return ["kube", *("--output=json" if word == "--json" else word for word in line.common), *line.rest]
-    if misread := next(filter(lacks_dash, cut_at_dashes(line.rest)[0]), ""):
+    if misread := next(filter(is_go_style_flag, split_at_double_dash(line.rest)[0]), ""):
         raise click.NoSuchOption(misread.partition("=")[0])
     return [*line.path, *line.common, *line.rest]
 
 
 def _asks_for_json(words: list[str]) -> bool:
-    own = cut_at_dashes(words)[0]
+    own = split_at_double_dash(words)[0]
     spellings = {*own, *map("=".join, pairwise(own))}
     return not spellings.isdisjoint(("--json", "--output=json", "-o=json", "-ojson"))

@@ -9,7 +9,7 @@ import typer
 
 from sloth.cli.scope import Context, Kubeconfig
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import output_format_flag
 
 Output = Annotated[Literal["text", "json", "sarif", "markdown"], output_format_flag("Output format on stdout.")]
@@ -35,7 +35,7 @@ Exceptions = Annotated[
 def register(app: typer.Typer) -> None:
     """Register the `sloth scan` command."""
 
-    @verb(app, "scan", output=Output, adapt=_adapt)
+    @subcommand(app, "scan", output=Output, adapt=_adapt_output_format)
     def scan(
         options: Options,
         *,
@@ -48,14 +48,14 @@ def register(app: typer.Typer) -> None:
         form: Form = "",
     ) -> Outcome:
         """Check CIS controls, Pod Security, roles, open ports, versions and vulnerabilities. Changes nothing."""
-        from sloth.cli.scan_output import Sources, show_scan
+        from sloth.cli.scan_output import Sources, run_scan
         from sloth.cli.scope import choose_cluster
 
         sources = Sources(osv, trivy or (), exceptions)
-        return show_scan(choose_cluster(options, context, kubeconfig), sources, form, None if fail_on == "never" else fail_on)
+        return run_scan(choose_cluster(options, context, kubeconfig), sources, form, None if fail_on == "never" else fail_on)
 
 
-def _adapt(values: dict[str, Any]) -> None:
+def _adapt_output_format(values: dict[str, Any]) -> None:
     """Present SARIF and Markdown to the common options as text output, so that errors go to stderr."""
     values["form"] = values["output"]
     if values["output"] != "json":

@@ -39,10 +39,10 @@ def run_in_scope(
 def run_in_cluster(options: Options, source: Source, name: str, namespace: str, work: Callable[[Scope], Awaitable[T]]) -> T:
     import asyncio
 
-    from sloth.fleet.scope import open_only
+    from sloth.fleet.scope import open_owner_scope
 
     async def run() -> T:
-        async with open_only(options, source, name, namespace) as scope:
+        async with open_owner_scope(options, source, name, namespace) as scope:
             return await work(scope)
 
     return asyncio.run(run())
@@ -53,24 +53,24 @@ def choose_cluster(options: Options, context: str, kubeconfig: Path | None = Non
 
     If spec files selected the cluster, the options list those files. Raises SlothError.
     """
-    from sloth.runtime.spec_search import names_cluster
+    from sloth.runtime.spec_search import is_cluster_selected
 
     if kubeconfig:
         os.environ["KUBECONFIG"] = str(kubeconfig)
-    if context or kubeconfig or not names_cluster(options):
+    if context or kubeconfig or not is_cluster_selected(options):
         from sloth.kube.kubeconfig import load
 
         return options, "context", load(kubeconfig).connection(context).name
     from sloth.runtime.clusters import Fleet
-    from sloth.runtime.spec import known_spec
     from sloth.runtime.spec import load as load_spec
+    from sloth.runtime.spec import load_selected_spec
 
     if options.cluster:
         fleet = Fleet(options)
         if options.cluster in fleet.managed:
             return options, "record", options.cluster
         if options.cluster not in fleet.stored:
-            known_spec(options)  # raises, with the names that are known
+            load_selected_spec(options)  # raises, with the names that are known
         return options, "stored", options.cluster
     loaded = load_spec(options)
     return replace(options, files=tuple(map(Path, loaded.files)), env=""), "record", loaded.spec.name

@@ -12,7 +12,7 @@ from sloth.errors import UsageError
 from sloth.managed.refusals import NO_SHELL
 from sloth.model.command_needs import INDEPENDENT, Command
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 _SSH = Command("ssh", INDEPENDENT, on_managed=NO_SHELL, needs_distribution=False)
 
@@ -20,7 +20,7 @@ _SSH = Command("ssh", INDEPENDENT, on_managed=NO_SHELL, needs_distribution=False
 def register(app: typer.Typer) -> None:
     """Register the `sloth ssh` command."""
 
-    @verb(app, "ssh")
+    @subcommand(app, "ssh")
     def ssh(
         options: Options,
         node: Annotated[str, typer.Argument(help="The node's name.", metavar="NODE")],
@@ -35,12 +35,12 @@ def register(app: typer.Typer) -> None:
 def open_shell(options: Options, name: str, command: list[str]) -> Outcome:
     """Open a shell or run `command` on the node `name`. The outcome has the remote exit code. Raises SlothError."""
     from sloth.phases.survey import Survey
-    from sloth.runtime.applied_spec import find_with_members
+    from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
     from sloth.runtime.context import run_context
     from sloth.ssh.interactive import Streams
     from sloth.ssh.session import interactive
 
-    with run_context(options, find_with_members(options), _SSH, lock=False, quiet=True) as context:
+    with run_context(options, find_spec_with_dropped_hosts(options), _SSH, lock=False, quiet=True) as context:
         cluster = context.run([Survey()], context.cluster(as_recorded=True))
         names = [node.name for node in cluster.nodes]
         if name not in names:

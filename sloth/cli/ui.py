@@ -10,13 +10,13 @@ from typing import Annotated, Any
 import typer
 from typer.main import get_group
 
-from sloth.cli.ui_extra import require_extra
+from sloth.cli.ui_extra import require_web_extra
 from sloth.model.options import Options, Outcome
 from sloth.model.user import PROCESS, User
-from sloth.runtime.command import Verb, verb
+from sloth.runtime.command import ClusterCommand, subcommand
 
 
-def _team(name: str, text: str, metavar: str | None = None) -> Any:
+def _team_option(name: str, text: str, metavar: str | None = None) -> Any:
     return typer.Option(name, help=text, metavar=metavar, show_default=False, rich_help_panel="For a team")
 
 
@@ -24,18 +24,22 @@ Demo = Annotated[bool, typer.Option("--demo", help="Show a simulated cluster; ne
 Port = Annotated[int | None, typer.Option("--port", min=0, max=65535, help="Port on the loopback. Default: 8642, or a free one.")]
 Browser = Annotated[bool, typer.Option("--browser/--no-browser", help="Open the page in a browser.")]
 ReadOnly = Annotated[bool, typer.Option("--read-only", help="Refuse every change, shell and forwarded port.")]
-Listen = Annotated[str | None, _team("--listen", "Serve a team at this address, with TLS and log-in: `:8443`.", "HOST:PORT")]
-Share = Annotated[
-    list[str] | None, _team("--share", "Share this cluster; repeatable. Default: those that sloth created.", "NAME")
+Listen = Annotated[
+    str | None, _team_option("--listen", "Serve a team at this address, with TLS and log-in: `:8443`.", "HOST:PORT")
 ]
-Url = Annotated[str, _team("--url", "The address that browsers use, if it has another host or a path.", "URL")]
-Certificate = Annotated[Path | None, _team("--tls-cert", "Certificate chain, PEM. Default: a self-signed one.", "FILE")]
-Key = Annotated[Path | None, _team("--tls-key", "The certificate's key, PEM.", "FILE")]
-NoTls = Annotated[bool, _team("--no-tls", "Serve plain HTTP to a proxy that provides TLS at --url.")]
-Oidc = Annotated[Path | None, _team("--oidc", "The fields of spec.access.oidc, for clusters that sloth did not create.", "FILE")]
+Share = Annotated[
+    list[str] | None, _team_option("--share", "Share this cluster; repeatable. Default: those that sloth created.", "NAME")
+]
+Url = Annotated[str, _team_option("--url", "The address that browsers use, if it has another host or a path.", "URL")]
+Certificate = Annotated[Path | None, _team_option("--tls-cert", "Certificate chain, PEM. Default: a self-signed one.", "FILE")]
+Key = Annotated[Path | None, _team_option("--tls-key", "The certificate's key, PEM.", "FILE")]
+NoTls = Annotated[bool, _team_option("--no-tls", "Serve plain HTTP to a proxy that provides TLS at --url.")]
+Oidc = Annotated[
+    Path | None, _team_option("--oidc", "The fields of spec.access.oidc, for clusters that sloth did not create.", "FILE")
+]
 
 
-class _WithGroups(Verb):
+class _CommandWithGroups(ClusterCommand):
     """A command that also has subcommand groups.
 
     A Typer group would accept the command's options before a subcommand and then drop them.
@@ -45,7 +49,7 @@ class _WithGroups(Verb):
     def commands(self) -> Mapping[str, Any]:
         from sloth.cli import ui_logins
 
-        return get_group(ui_logins.make_groups()).commands
+        return get_group(ui_logins.build_command_groups()).commands
 
     def make_context(self, info_name: str | None, args: list[str], parent: Any = None, **extra: Any) -> Any:
         if args and args[0] in self.commands:
@@ -57,7 +61,7 @@ class _WithGroups(Verb):
 def register(app: typer.Typer) -> None:
     """Register the `sloth ui` command."""
 
-    @verb(app, "ui", cls=_WithGroups)
+    @subcommand(app, "ui", cls=_CommandWithGroups)
     def ui(
         options: Options,
         *,
@@ -74,11 +78,11 @@ def register(app: typer.Typer) -> None:
         oidc: Oidc = None,
     ) -> Outcome:
         """Open all clusters in the browser, and serve the HTTP API."""
-        require_extra()
-        from sloth.cli.ui_start import start
+        require_web_extra()
+        from sloth.cli.ui_start import serve_ui
         from sloth.web.serve import TeamSettings
 
         PROCESS.user = User()  # a request must not wait for an answer in the server's terminal
         team = TeamSettings(listen, url, not no_tls, certificate, key, tuple(share or ()), oidc)
-        start(options, team, demo=demo, port=port, browser=browser, read_only=read_only)
+        serve_ui(options, team, demo=demo, port=port, browser=browser, read_only=read_only)
         return Outcome("")

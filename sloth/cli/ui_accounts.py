@@ -12,52 +12,52 @@ from rich.text import Text
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.state.passphrase import one_text
+from sloth.state.passphrase import normalize_passphrase
 from sloth.terminal.console import print_table, stdout
 from sloth.web.callers import Session
 from sloth.web.login.keys import Keys
-from sloth.web.login.store import Store, find_folder
+from sloth.web.login.store import Store, get_ui_directory
 from sloth.web.login.tokens import Tokens
 from sloth.web.login.users import User, Users
 
 
 def add_user(options: Options, name: str, groups: Sequence[str]) -> Outcome:
     users, user = Users(_open_store(options)), User(name, tuple(groups))
-    users.check_new(user)
+    users.validate_new_user(user)
     users.add(user, _read_password(options))
     subject = f"--group {user.identity.groups[0]}" if groups else f"--user {user.identity.user}"
     advice = (
         f"Grant permissions with RBAC, as in:\n  sloth kube create clusterrolebinding {name}-view --clusterrole view {subject}"
     )
-    return Outcome("WebUser", _describe(user), f"Added {name}; clusters see {user.identity.user}. {advice}")
+    return Outcome("WebUser", _describe_user(user), f"Added {name}; clusters see {user.identity.user}. {advice}")
 
 
 def list_users(options: Options) -> Outcome:
     users = Users(_open_store(options)).list()
     rows = [(each.name, each.identity.user, ", ".join(each.identity.groups)) for each in users]
-    show = partial(_show, ("name", "acts as", "groups"), rows) if rows else None
-    return Outcome("WebUserList", [_describe(each) for each in users], "No users.\nnext: sloth ui users add NAME", show)
+    show = partial(_print_rows, ("name", "acts as", "groups"), rows) if rows else None
+    return Outcome("WebUserList", [_describe_user(each) for each in users], "No users.\nnext: sloth ui users add NAME", show)
 
 
 def set_password(options: Options, name: str) -> Outcome:
     users = Users(_open_store(options))
     user = users.get(name)
     users.set_password(name, _read_password(options))
-    return Outcome("WebUser", _describe(user), f"Changed the password of {name}, and ended all sessions and tokens.")
+    return Outcome("WebUser", _describe_user(user), f"Changed the password of {name}, and ended all sessions and tokens.")
 
 
 def set_groups(options: Options, name: str, groups: Sequence[str]) -> Outcome:
     users = Users(_open_store(options))
     users.set_groups(name, groups)
     user = users.get(name)
-    return Outcome("WebUser", _describe(user), f"Groups of {name}: {', '.join(user.identity.groups) or 'none'}")
+    return Outcome("WebUser", _describe_user(user), f"Groups of {name}: {', '.join(user.identity.groups) or 'none'}")
 
 
 def remove_user(options: Options, name: str) -> Outcome:
     users = Users(_open_store(options))
     user = users.get(name)
     users.remove(name)
-    return Outcome("WebUser", _describe(user), f"Removed {name}, with all sessions and tokens.")
+    return Outcome("WebUser", _describe_user(user), f"Removed {name}, with all sessions and tokens.")
 
 
 def create_token(options: Options, label: str, user: str, lifetime: float) -> Outcome:
@@ -73,7 +73,7 @@ def create_token(options: Options, label: str, user: str, lifetime: float) -> Ou
 def list_tokens(options: Options) -> Outcome:
     tokens = _open_tokens(options).list()
     rows = [(each.id, each.label, each.user or "(owner)", f"{each.expires:%Y-%m-%d %H:%M} UTC") for each in tokens]
-    show = partial(_show, ("id", "label", "user", "expires"), rows) if rows else None
+    show = partial(_print_rows, ("id", "label", "user", "expires"), rows) if rows else None
     data = [each.model_dump(mode="json") for each in tokens]
     return Outcome("WebTokenList", data, "No tokens.\nnext: sloth ui tokens create LABEL", show)
 
@@ -88,16 +88,16 @@ def _open_store(options: Options) -> Store:
     if options.cluster or options.files or options.env:
         hint = "run it without --cluster, --file and --env"
         raise UsageError("web/options", "users and tokens belong to the server, not to one cluster", hint=hint)
-    return Store(find_folder(options))
+    return Store(get_ui_directory(options))
 
 
 def _open_tokens(options: Options) -> Tokens:
-    return Tokens(_open_store(options), Keys(find_folder(options)))
+    return Tokens(_open_store(options), Keys(get_ui_directory(options)))
 
 
 def _read_password(options: Options) -> str:
     if not options.user.can_answer:
-        password = one_text(sys.stdin.buffer.read(1 << 16)) if sys.stdin else ""
+        password = normalize_passphrase(sys.stdin.buffer.read(1 << 16)) if sys.stdin else ""
         if "\n" in password:
             raise UsageError("web/password", "the password on stdin has several lines", hint="send only one line")
         return password
@@ -110,11 +110,11 @@ def _read_password(options: Options) -> str:
     return password
 
 
-def _describe(user: User) -> dict[str, object]:
+def _describe_user(user: User) -> dict[str, object]:
     return {"name": user.name, "groups": list(user.groups), "actsAs": user.identity.user}
 
 
-def _show(columns: Sequence[str], rows: Sequence[Sequence[str]], options: Options) -> None:
+def _print_rows(columns: Sequence[str], rows: Sequence[Sequence[str]], options: Options) -> None:
     table = Table(*(each.upper() for each in columns), box=None, pad_edge=False, header_style="bold")
     for row in rows:
         table.add_row(*map(Text, row))

@@ -14,27 +14,27 @@ from sloth.model.redaction import redact
 from sloth.model.secret_guesses import work_for_owner
 from sloth.runtime.run_command import show_outcome
 from sloth.runtime.spec import load
-from sloth.web.serve import Started, TeamSettings, serve_owner, serve_team
+from sloth.web.serve import StartupInfo, TeamSettings, serve_owner, serve_team
 
 
-def start(options: Options, team: TeamSettings, *, demo: bool, port: int | None, browser: bool, read_only: bool) -> None:
+def serve_ui(options: Options, team: TeamSettings, *, demo: bool, port: int | None, browser: bool, read_only: bool) -> None:
     """Serve the web UI until a signal arrives. The common options select the cluster to open or share. Raises SlothError."""
     _check_options(options, team, demo=demo, port=port)
     cluster = options.cluster
     if options.files or options.env:
-        from sloth.runtime.second_spec import remember_unapplied  # loads the engine
+        from sloth.runtime.second_spec import remember_unapplied_spec  # loads the engine
 
         loaded = load(options)
         cluster = loaded.spec.name
-        remember_unapplied(options, loaded)
+        remember_unapplied_spec(options, loaded)
     options = replace(options, cluster="", files=(), env="")  # the server works for all clusters
     with ExitStack() as stack:
         handler = _LogToUser(options)
         logging.root.addHandler(handler)
         stack.callback(logging.root.removeHandler, handler)
 
-        def announce(started: Started) -> None:
-            text = _describe_team(started) if team.listen else _describe_owner(started)
+        def announce(started: StartupInfo) -> None:
+            text = _describe_team_server(started) if team.listen else _describe_local_server(started)
             data = {name: value for name, value in asdict(started).items() if name not in ("entry", "warnings")}
             show_outcome(options, Outcome("WebServer", data, text, warnings=tuple(started.warnings)))
             sys.stdout.flush()
@@ -65,13 +65,13 @@ def _check_options(options: Options, team: TeamSettings, *, demo: bool, port: in
             raise UsageError("web/options", summary, hint=hint)
 
 
-def _describe_owner(started: Started) -> str:
+def _describe_local_server(started: StartupInfo) -> str:
     if started.reused:
         return f"sloth ui runs already, at {started.address}\nThe address logs in one more browser."
     return f"sloth ui is at {started.address}\nThe address logs in one browser. Ctrl-C stops the server."
 
 
-def _describe_team(started: Started) -> str:
+def _describe_team_server(started: StartupInfo) -> str:
     lines = [f"sloth ui is at {started.address}", f"Shared clusters: {', '.join(started.clusters)}"]
     if started.provider:
         lines.append(f"Log-in at {started.provider}; its client needs the redirect URI {started.address}/api/oidc/callback")

@@ -6,24 +6,24 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.model.words import pluralize
-from sloth.runtime.command import SpecFile, take_spec_argument, verb
+from sloth.runtime.command import SpecFile, subcommand, take_spec_argument
 
 
 def register(app: typer.Typer) -> None:
     """Register the `sloth validate` command."""
 
-    @verb(app, "validate", adapt=take_spec_argument)
+    @subcommand(app, "validate", adapt=take_spec_argument)
     def validate(options: Options, file: SpecFile = None) -> Outcome:
         """Check the cluster spec and report all problems."""
         from sloth import registry
-        from sloth.catalogue.notices import addon_warnings
+        from sloth.catalogue.notices import list_addon_warnings
         from sloth.config.default_addons import with_defaults
-        from sloth.config.rules.maintenance import list_idle_fields
+        from sloth.config.rules.maintenance import warn_of_ineffective_fields
         from sloth.contracts.cloud_spec import CloudSpec
         from sloth.runtime.addon_paths import require_addon_paths
         from sloth.runtime.kept_version import untested_warnings
         from sloth.runtime.spec import list_installed_addons, load, peek_local_record
-        from sloth.versions.removed_settings import unusable_settings
+        from sloth.versions.removed_settings import find_removed_settings
 
         loaded = load(options, offline=True)
         require_addon_paths(loaded, lambda: list_installed_addons(options, loaded.spec))
@@ -34,9 +34,9 @@ def register(app: typer.Typer) -> None:
         plugins = [registry.provider(name) for name in dict.fromkeys(pool.provider for pool in spec.pools)]
         cautions = [f"{plugin.name}: {plugin.caution}" for plugin in plugins if isinstance(plugin, CloudSpec) and plugin.caution]
         cautions += untested_warnings(spec, spec.kubernetes.version)
-        cautions += unusable_settings(spec, spec.kubernetes.version)
-        cautions += addon_warnings(with_defaults(spec, peek_local_record(options, spec.name)), spec.kubernetes.version)
+        cautions += find_removed_settings(spec, spec.kubernetes.version)
+        cautions += list_addon_warnings(with_defaults(spec, peek_local_record(options, spec.name)), spec.kubernetes.version)
         if spec.kubernetes.args.get("etcd", {}).get("wal-dir"):
             cautions.append("no backup can be restored with spec.kubernetes.etcd.args.wal-dir: sloth explain backup/wal-dir")
-        cautions += list_idle_fields(spec)
+        cautions += warn_of_ineffective_fields(spec)
         return Outcome("Validation", data=data, text="\n".join([text, *cautions]), warnings=(*loaded.warnings, *cautions))

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.contracts.cloud import Cloud
 from sloth.errors import SlothError
-from sloth.model.autoscaling import scales_on_nodes
+from sloth.model.autoscaling import is_autoscaler_served_on_nodes
 from sloth.model.record import Record
 from sloth.model.spec import AccessSpec, ClusterSpec
 
 AUTO = "auto"
-_ADMITTED = "admitted"  # key in what the record remembers of a provider
+_AUTO_CIDR_KEY = "admitted"  # key in what the record remembers of a provider
 
 
-def access_of(spec: ClusterSpec, resolve: Callable[[], str]) -> AccessSpec:
+def resolve_access(spec: ClusterSpec, resolve: Callable[[], str]) -> AccessSpec:
     """Return `spec.access` with `auto` resolved.
 
     `resolve` returns this machine's CIDR, and is called at most once, only for `auto`.
@@ -29,27 +29,27 @@ def access_of(spec: ClusterSpec, resolve: Callable[[], str]) -> AccessSpec:
     return replace(spec.access, ssh=each(spec.access.ssh), api=each(spec.access.api))
 
 
-def list_node_providers(spec: ClusterSpec) -> list[str]:
+def list_node_managed_providers(spec: ClusterSpec) -> list[str]:
     """List the providers at which the control plane creates workers by itself."""
-    heals, scales = spec.has_rounds and "workers" in spec.self_heal, scales_on_nodes(spec)
+    heals, scales = spec.has_rounds and "workers" in spec.self_heal, is_autoscaler_served_on_nodes(spec)
     return sorted({pool.provider for pool in spec.pools if pool.role == "worker" and (heals or (scales and pool.autoscale))})
 
 
-def list_node_clouds(spec: ClusterSpec) -> list[Cloud]:
+def list_node_managed_clouds(spec: ClusterSpec) -> list[Cloud]:
     """List the clouds whose key or token the control plane gets."""
-    return [cloud for cloud in map(cloud_named, list_node_providers(spec)) if cloud]
+    return [cloud for cloud in map(find_cloud, list_node_managed_providers(spec)) if cloud]
 
 
-def with_node_sources(access: AccessSpec, spec: ClusterSpec, record: Record | None, provider: str) -> AccessSpec:
+def with_control_plane_sources(access: AccessSpec, spec: ClusterSpec, record: Record | None, provider: str) -> AccessSpec:
     """Add the addresses from which control-plane nodes log in to the workers that they create at this provider."""
-    if record is None or provider not in list_node_providers(spec):
+    if record is None or provider not in list_node_managed_providers(spec):
         return access
     nodes = [node for _, node in sorted(record.nodes.items()) if not node.leaving]
     sources = [cidr for node in nodes for cidr in node.ssh_sources.get(provider, "").split()]
     return replace(access, ssh=tuple(dict.fromkeys([*access.ssh, *sources])))
 
 
-def keep_applied(applied: AccessSpec, wanted: AccessSpec) -> AccessSpec:
+def keep_applied_access(applied: AccessSpec, wanted: AccessSpec) -> AccessSpec:
     """Return the applied access rules that the spec still lists, with `auto` as the spec now has it.
 
     A source that was removed from the spec is never restored.
@@ -61,20 +61,20 @@ def keep_applied(applied: AccessSpec, wanted: AccessSpec) -> AccessSpec:
     return replace(applied, ssh=each(applied.ssh, wanted.ssh), api=each(applied.api, wanted.api))
 
 
-def admitted_at(record: Record, provider: str) -> str:
+def get_auto_cidr(record: Record, provider: str) -> str:
     """Return the CIDR that `auto` stands for in that provider's firewalls; "" if it is unknown."""
-    return str(record.providers.get(provider, {}).get(_ADMITTED, ""))
+    return str(record.providers.get(provider, {}).get(_AUTO_CIDR_KEY, ""))
 
 
-def with_admitted(record: Record, provider: str, cidr: str) -> Record:
+def with_auto_cidr(record: Record, provider: str, cidr: str) -> Record:
     """Return the record with `cidr` stored as the value of `auto` for the provider. An empty `cidr` clears the value."""
-    if admitted_at(record, provider) == cidr:
+    if get_auto_cidr(record, provider) == cidr:
         return record
-    memory = {key: value for key, value in record.providers.get(provider, {}).items() if key != _ADMITTED}
-    return replace(record, providers={**record.providers, provider: {**memory, _ADMITTED: cidr} if cidr else memory})
+    memory = {key: value for key, value in record.providers.get(provider, {}).items() if key != _AUTO_CIDR_KEY}
+    return replace(record, providers={**record.providers, provider: {**memory, _AUTO_CIDR_KEY: cidr} if cidr else memory})
 
 
-def explain_firewall(error: SlothError, record: Record) -> None:
+def add_firewall_hint(error: SlothError, record: Record) -> None:
     """Add the sources that the cloud's firewall allows to the error of an unreachable node.
 
     The firewall is the usual cause when sloth runs on another machine.

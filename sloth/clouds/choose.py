@@ -9,34 +9,34 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from sloth.clouds.faults import image_fault, location_faults, nowhere_fault, quota_faults, size_faults
+from sloth.clouds.faults import location_errors, quota_errors, size_errors, size_unavailable_error, unknown_image_error
 from sloth.clouds.images import Images
 from sloth.clouds.places import (
     ADVICE,
     FIRST_PRICE,
     INHERITED,
+    LocationSpread,
     Placement,
     PoolRequest,
-    Spread,
     describe_shortfall,
     is_bootable,
     is_offered,
-    size_of,
+    look_up_size,
 )
-from sloth.clouds.prices import advise_size
+from sloth.clouds.prices import suggest_substitute_size
 from sloth.clouds.refusals import Choice
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError
 from sloth.model.architecture import AMD64
 from sloth.model.cloud import Catalogue, Wanted
-from sloth.model.host_needs import needs_of
+from sloth.model.host_needs import get_host_needs
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 Chosen = tuple[dict[str, Placement], list[ConfigError]]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Attempts:
+class PlacementHistory:
     """Constraints on placement that result from the nodes' predecessors and from earlier attempts to create the nodes."""
 
     refused: frozenset[Choice] = frozenset()  # chosen only if nothing else is left
@@ -56,7 +56,7 @@ def catalogue_request(cloud: Cloud, spec: ClusterSpec, pinned: Mapping[str, str]
     )
 
 
-def choose(
+def choose_placements(
     cloud: Cloud,
     spec: ClusterSpec,
     catalogue: Catalogue,
@@ -64,7 +64,7 @@ def choose(
     known: Mapping[str, Placement],
     *,
     pinned: Mapping[str, str] | None = None,
-    attempts: Attempts | None = None,
+    attempts: PlacementHistory | None = None,
 ) -> Chosen:
     """Return the placements of the nodes named in `new`, and all problems. `known` has the placements of the remaining nodes.
 
@@ -74,7 +74,7 @@ def choose(
     """
     pools = {pool.name: pool for pool in spec.pools if pool.provider == cloud.name}
     images = Images(cloud, spec, pinned or {})
-    spread = Spread()
+    spread = LocationSpread()
     for name, placement in known.items():
         if (pool := pools.get(pool_of(name))) and name not in new:
             spread.add(pool, str(placement.get("location", "")))
@@ -85,12 +85,14 @@ def choose(
         if mine:
             request = PoolRequest.of(cloud, spec, pool)
             # A size in a list is a fallback: one that the cloud has given up stops nothing while another can be had.
-            problems += [] if _sizes_of(request, catalogue) else size_faults(request, catalogue)
-            problems += location_faults(request, catalogue)
-            found, faults = _place(request, catalogue, mine, spread, images=images, attempts=attempts or Attempts())
+            problems += [] if _usable_sizes(request, catalogue) else size_errors(request, catalogue)
+            problems += location_errors(request, catalogue)
+            found, faults = _choose_pool_placements(
+                request, catalogue, mine, spread, images=images, attempts=attempts or PlacementHistory()
+            )
             placements |= found
             problems += faults
-    problems += quota_faults(cloud.name, catalogue, _sizes(pools, new, placements, cloud, spec), pools)
+    problems += quota_errors(cloud.name, catalogue, _sizes_by_node(pools, new, placements, cloud, spec), pools)
     return placements, list({(each.code, each.where, each.summary): each for each in problems}.values())
 
 
@@ -98,20 +100,24 @@ def skipped_size_notes(cloud: Cloud, spec: ClusterSpec, catalogue: Catalogue, ne
     """Notes about skipped sizes in the lists of pools with new nodes."""
     growing = {pool_of(name) for name in new}
     requests = [PoolRequest.of(cloud, spec, pool) for pool in spec.pools if pool.provider == cloud.name and pool.name in growing]
-    faults = {request.pool.name: size_faults(request, catalogue) for request in requests if _sizes_of(request, catalogue)}
+    faults = {request.pool.name: size_errors(request, catalogue) for request in requests if _usable_sizes(request, catalogue)}
     return [
         f"pool {pool}: {fault.summary}; using the other entries of the list" for pool, found in faults.items() for fault in found
     ]
 
 
-def doubtful_size_notes(spec: ClusterSpec, catalogue: Catalogue, placements: Mapping[str, Placement]) -> list[str]:
+def undersized_node_notes(spec: ClusterSpec, catalogue: Catalogue, placements: Mapping[str, Placement]) -> list[str]:
     """Return notes on chosen sizes that are smaller than advised, and on control-plane sizes that the cloud does not describe."""
     distribution = spec.kubernetes.distribution
     notes = []
     for name, placement in placements.items():
         pool = spec.pool(pool_of(name))
-        size = size_of(catalogue, placement["size"])
-        if shortfall := needs_of(distribution).advised(pool.role).describe_shortfall(size.cpus, size.memory):
+        size = look_up_size(catalogue, placement["size"])
+        if (
+            shortfall := get_host_needs(distribution)
+            .get_recommended_capacity(pool.role)
+            .describe_shortfall(size.cpus, size.memory)
+        ):
             notes.append(f"pool {pool.name}: `{size.name}` has {shortfall} that a node of {distribution} should have")
         elif pool.role == "control-plane" and not size.memory:
             notes.append(f"pool {pool.name}: whether `{size.name}` is large enough can be checked only once its machines run")
@@ -123,11 +129,17 @@ def pool_of(node: str) -> str:
     return node.rpartition("-")[0]
 
 
-def _place(
-    request: PoolRequest, catalogue: Catalogue, names: Sequence[str], spread: Spread, *, images: Images, attempts: Attempts
+def _choose_pool_placements(
+    request: PoolRequest,
+    catalogue: Catalogue,
+    names: Sequence[str],
+    spread: LocationSpread,
+    *,
+    images: Images,
+    attempts: PlacementHistory,
 ) -> Chosen:
     """Placements and problems of one pool's new nodes."""
-    sizes = _sizes_of(request, catalogue)
+    sizes = _usable_sizes(request, catalogue)
     places = [location for location in request.locations if not catalogue.locations or location in catalogue.locations]
     placements: dict[str, Placement] = {}
     faults: list[ConfigError] = []
@@ -142,15 +154,15 @@ def _place(
             if is_offered(catalogue, size, location)
         ]
         if not offered:
-            return {}, [nowhere_fault(request, catalogue, sizes, allowed)]
+            return {}, [size_unavailable_error(request, catalogue, sizes, allowed)]
         inherited = attempts.inherited.get(name, "")
         offered = [choice for choice in offered if choice.location == inherited] + offered
         _, size, location = next((choice for choice in offered if choice not in attempts.refused), offered[0])
-        architecture = size_of(catalogue, size).architecture
+        architecture = look_up_size(catalogue, size).architecture
         image = images.find(catalogue, request.images, location, architecture)
         spread.add(request.pool, location)
         if image is None:
-            faults.append(image_fault(request, catalogue, location, architecture))
+            faults.append(unknown_image_error(request, catalogue, location, architecture))
             continue
         placement: dict[str, object] = {
             "size": size,
@@ -159,25 +171,25 @@ def _place(
             "image_name": image.key,
             **({} if architecture == AMD64 else {"architecture": architecture}),
             **catalogue.prices.quote(size, location, spot=request.is_spot),
-            **_why(replace(request, locations=tuple(allowed)), size, location, ranked[0], inherited),
+            **_explain_fallback(replace(request, locations=tuple(allowed)), size, location, ranked[0], inherited),
         }
         first_price = catalogue.prices.find(request.sizes[0], inherited if inherited in allowed else ranked[0])
         if "why" in placement and "price" in placement and first_price:
             placement[FIRST_PRICE] = first_price
-        if attempts.refused.issuperset(offered) and (advice := advise_size(request, catalogue, allowed)):
+        if attempts.refused.issuperset(offered) and (advice := suggest_substitute_size(request, catalogue, allowed)):
             placement[ADVICE] = advice
         placements[name] = placement
     return placements, faults
 
 
-def _sizes_of(request: PoolRequest, catalogue: Catalogue) -> list[str]:
+def _usable_sizes(request: PoolRequest, catalogue: Catalogue) -> list[str]:
     """Return the pool's sizes that exist, are large enough and can boot the pool's image."""
     known = [size for size in request.sizes if catalogue.sizes is None or size in catalogue.sizes]
     large_enough = [size for size in known if not describe_shortfall(request, catalogue, size)]
     return [size for size in large_enough if is_bootable(catalogue, request.images, size)]
 
 
-def _why(request: PoolRequest, size: str, location: str, first_location: str, inherited: str) -> dict[str, str]:
+def _explain_fallback(request: PoolRequest, size: str, location: str, first_location: str, inherited: str) -> dict[str, str]:
     """Return the placement fields that explain why the size or location is a fallback. Return {} for the first choice."""
     if location == inherited:
         return {} if size == request.sizes[0] else {"why": f"{request.sizes[0]} is not available in {location}"}
@@ -188,7 +200,7 @@ def _why(request: PoolRequest, size: str, location: str, first_location: str, in
     return {"why": f"{size} is not available in {first_location}"} if location != first_location else {}
 
 
-def _sizes(
+def _sizes_by_node(
     pools: Mapping[str, PoolSpec], new: Sequence[str], placements: Mapping[str, Placement], cloud: Cloud, spec: ClusterSpec
 ) -> dict[str, str]:
     """Size of each new node: the chosen one, else the first requested one, so that quotas are checked anyway."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from sloth.clouds.places import Placement, image_key, images_of
+from sloth.clouds.places import Placement, image_key, images_for_architecture
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import Catalogue
 from sloth.model.spec import ClusterSpec
@@ -31,14 +31,14 @@ class Images:
         """List the pinned ids of these images, for the cloud to confirm."""
         if not self.cloud.finds_image_ids:
             return []
-        return [ident for key, ident in self.pinned.items() if _name_of(key) in names]
+        return [ident for key, ident in self.pinned.items() if _image_name_from_key(key) in names]
 
     def find(self, catalogue: Catalogue, names: Sequence[str], location: str, architecture: str) -> Image | None:
         """Return the first of these images that is on offer.
 
         Pinned names come first, so that a cluster grows with the system that its nodes run.
         """
-        in_use = {_name_of(key) for key in self.pinned}
+        in_use = {_image_name_from_key(key) for key in self.pinned}
         for name in sorted(names, key=lambda name: name not in in_use):
             image = self._resolve(catalogue, name, location, architecture)
             if image.id:
@@ -55,7 +55,7 @@ class Images:
 
     def _resolve(self, catalogue: Catalogue, name: str, location: str, architecture: str) -> Image:
         """Resolve one name; the id is empty if the cloud does not offer it."""
-        offered = images_of(catalogue, architecture).values()
+        offered = images_for_architecture(catalogue, architecture).values()
         plain_key = image_key(catalogue, name, location, architecture)
         current = name if name in offered else catalogue.images.get(plain_key, "")
         region = self.cloud.image_region(self.spec)
@@ -79,5 +79,5 @@ def describe_withdrawn(placements: Iterable[Placement]) -> list[str]:
     )
 
 
-def _name_of(key: str) -> str:
+def _image_name_from_key(key: str) -> str:
     return key.partition("@")[0].removesuffix("+arm64")

@@ -15,19 +15,19 @@ from sloth.model.spec import PoolSpec
 IDENTITY = "identity"  # in a placement
 
 
-def cloud_named(provider: str) -> Cloud | None:
+def find_cloud(provider: str) -> Cloud | None:
     """Return the provider if it is a cloud."""
     plugin = registry.provider(provider) if provider in registry.names("providers") else None
     return plugin if isinstance(plugin, Cloud) else None
 
 
-def identity_of(pool: PoolSpec) -> str:
+def pool_identity(pool: PoolSpec) -> str:
     """Return the identity of the pool's new machines; "" for none."""
-    cloud = cloud_named(pool.provider)
+    cloud = find_cloud(pool.provider)
     return str(cloud.node_role(pool) or "") if cloud and cloud.token_addresses else ""
 
 
-def outdated_identity(pool: PoolSpec, placement: Mapping[str, Any]) -> list[str]:
+def outdated_identity_fields(pool: PoolSpec, placement: Mapping[str, Any]) -> list[str]:
     """Return the name of the pool's role field in a list if the placement's identity differs from the pool's, otherwise []."""
-    cloud = cloud_named(pool.provider)
-    return [cloud.role_field] if cloud and placement.get(IDENTITY, "") != identity_of(pool) else []
+    cloud = find_cloud(pool.provider)
+    return [cloud.role_field] if cloud and placement.get(IDENTITY, "") != pool_identity(pool) else []

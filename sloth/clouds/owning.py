@@ -37,6 +37,6 @@ def owning(
     return resource
 
 
-def collect_marks(by_name: MutableMapping[str, Marks]) -> None:
+def collect_ownership_marks(by_name: MutableMapping[str, Marks]) -> None:
     """Store in `by_name` the ownership marks that the running Pulumi program sets from now on."""
     _COLLECTED.set(by_name)

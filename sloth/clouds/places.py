@@ -11,7 +11,7 @@ from typing import Any
 from sloth.contracts.cloud import Cloud
 from sloth.model.architecture import AMD64, ARM64
 from sloth.model.cloud import Catalogue, Size, image_for
-from sloth.model.host_needs import needs_of
+from sloth.model.host_needs import get_host_needs
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 Placement = Mapping[str, Any]
@@ -69,7 +69,7 @@ def _list_similar_sizes(cloud: Cloud, size: str) -> tuple[str, ...]:
 
 
 @dataclass
-class Spread:
+class LocationSpread:
     """Counts nodes per location, to spread new nodes.
 
     A new node goes where its pool has the fewest nodes; ties are decided by the count for its role, then by the listed order.
@@ -88,23 +88,23 @@ class Spread:
         return sorted(locations, key=lambda place: (self._pool[pool.name, place], self._role[pool.role, place]))
 
 
-def size_of(catalogue: Catalogue, name: str) -> Size:
+def look_up_size(catalogue: Catalogue, name: str) -> Size:
     """Known properties of a size."""
     return (catalogue.sizes or {}).get(name) or Size(name=name)
 
 
 def describe_shortfall(request: PoolRequest, catalogue: Catalogue, name: str) -> str:
     """Describe the CPUs or memory that a size lacks for the pool's nodes. Return "" if the cloud reports no shortfall."""
-    size = size_of(catalogue, name)
-    return needs_of(request.distribution).minimum(request.pool.role).describe_shortfall(size.cpus, size.memory)
+    size = look_up_size(catalogue, name)
+    return get_host_needs(request.distribution).minimum(request.pool.role).describe_shortfall(size.cpus, size.memory)
 
 
 def is_offered(catalogue: Catalogue, name: str, location: str) -> bool:
     """Return whether the size `name` is available in `location`, as far as the cloud reports it."""
-    return size_of(catalogue, name).is_offered(location)
+    return look_up_size(catalogue, name).is_offered(location)
 
 
-def images_of(catalogue: Catalogue, architecture: str) -> dict[str, str]:
+def images_for_architecture(catalogue: Catalogue, architecture: str) -> dict[str, str]:
     """The catalogue's images for that architecture, by `NAME` or `NAME@LOCATION`."""
     mark = image_for("", ARM64)
     return {key.replace(mark, ""): ident for key, ident in catalogue.images.items() if (mark in key) == (architecture == ARM64)}
@@ -112,10 +112,10 @@ def images_of(catalogue: Catalogue, architecture: str) -> dict[str, str]:
 
 def is_bootable(catalogue: Catalogue, images: Sequence[str], size: str) -> bool:
     """False if the cloud has these images only for another architecture than that of the size."""
-    offers = {each: images_of(catalogue, each) for each in (AMD64, ARM64)}
+    offers = {each: images_for_architecture(catalogue, each) for each in (AMD64, ARM64)}
     names = {kind: {*(key.partition("@")[0] for key in found), *found.values()} for kind, found in offers.items()}
     has = [kind for kind in names if names[kind].intersection(images)]
-    return not has or size_of(catalogue, size).architecture in has
+    return not has or look_up_size(catalogue, size).architecture in has
 
 
 def image_key(catalogue: Catalogue, name: str, location: str, architecture: str = AMD64) -> str:

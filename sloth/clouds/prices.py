@@ -10,7 +10,7 @@ from sloth.clouds.places import Placement, PoolRequest
 from sloth.contracts.cloud_spec import words
 from sloth.model.bill import BillItem
 from sloth.model.cloud import Catalogue, Size
-from sloth.model.host_needs import needs_of
+from sloth.model.host_needs import get_host_needs
 from sloth.model.money import Money, parse_money
 from sloth.model.spec import ClusterSpec
 
@@ -41,9 +41,9 @@ def _find_declared_price(spec: ClusterSpec, placement: Placement) -> Money | Non
     return None if sizes and placement.get("size", sizes[0]) != sizes[0] else parse_money(pool.price)
 
 
-def advise_size(request: PoolRequest, catalogue: Catalogue, locations: Sequence[str]) -> str:
+def suggest_substitute_size(request: PoolRequest, catalogue: Catalogue, locations: Sequence[str]) -> str:
     """Return a hint that names the cheapest available substitute for the pool's first size, or "" if none is known."""
-    stand_ins = _find_stand_ins(request, catalogue)
+    stand_ins = _find_substitute_sizes(request, catalogue)
     offers = []
     for size, location in product(stand_ins.values(), locations):
         price = catalogue.prices.find(size.name, location)
@@ -59,12 +59,14 @@ def advise_size(request: PoolRequest, catalogue: Catalogue, locations: Sequence[
     return f"set {request.paths['size']} to {name} ({size.cpus} CPUs{memory}, {cost} in {location})"
 
 
-def _find_stand_ins(request: PoolRequest, catalogue: Catalogue) -> dict[str, Size]:
+def _find_substitute_sizes(request: PoolRequest, catalogue: Catalogue) -> dict[str, Size]:
     """Return the other sizes that have the same architecture as the pool's first size and are at least as large."""
     sizes = {**catalogue.prices.sizes, **(catalogue.sizes or {})}  # the account's own offer goes before the list
-    needs = needs_of(request.distribution)
+    needs = get_host_needs(request.distribution)
     wanted = sizes.get(request.sizes[0])
-    least = needs.advised(request.pool.role) if wanted else needs.control_plane  # nothing tells how large a retired size was
+    least = (
+        needs.get_recommended_capacity(request.pool.role) if wanted else needs.control_plane
+    )  # nothing tells how large a retired size was
     wanted = wanted or Size(name=request.sizes[0], architecture=request.architecture)
     return {
         name: size

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from sloth.errors import UsageError
 from sloth.model.cloud import Found
 from sloth.model.spec import ClusterSpec
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
 
 def refuse_if_protected(spec: ClusterSpec, consequence: str, *, code: str = "usage/protected") -> None:
@@ -29,7 +29,7 @@ def refuse_protected_resources(protected: Sequence[Found], consequence: str, *, 
     if names:
         raise UsageError(
             code,
-            f"the cloud protects {name_some([item.name for item in protected])} against deletion: {consequence}",
-            detail="\n".join(f"{name_some(held)}: {lift}" for lift, held in names.items()),
+            f"the cloud protects {format_short_list([item.name for item in protected])} against deletion: {consequence}",
+            detail="\n".join(f"{format_short_list(held)}: {lift}" for lift, held in names.items()),
             hint=f"if it may go, its owner lifts the protection: {protected[0].protection}",
         )

@@ -16,7 +16,7 @@ from sloth.net.requests import Rules, read_url
 
 SERVICES = ("https://checkip.amazonaws.com", "https://api.ipify.org")
 TIMEOUT = 3.0  # seconds for one service
-_MOST = 64  # bytes of an answer
+_MAX_RESPONSE_BYTES = 64  # bytes of an answer
 
 
 @cache
@@ -35,7 +35,7 @@ def ask(services: Sequence[str]) -> str:
 
     def one(url: str) -> None:
         try:
-            answers[url] = _answer(url)
+            answers[url] = _fetch_address(url)
         except (OSError, ValueError) as error:
             failures[url] = str(error)
 
@@ -62,8 +62,8 @@ def ask(services: Sequence[str]) -> str:
     )
 
 
-def _answer(url: str) -> str:
-    answer = read_url(url, Rules(timeout=TIMEOUT, redirects=3), limit=_MOST)
+def _fetch_address(url: str) -> str:
+    answer = read_url(url, Rules(timeout=TIMEOUT, redirects=3), limit=_MAX_RESPONSE_BYTES)
     address = ip_address(answer.decode("ascii", "replace").strip())
     if not address.is_global:
         raise ValueError(f"{address} is not a public address")

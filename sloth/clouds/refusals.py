@@ -49,7 +49,7 @@ def refused_choices(record: Record | None, provider: str) -> frozenset[Choice]:
     return frozenset(Choice(*row) for row in record.providers.get(provider, {}).get(_KEY, ()))
 
 
-def with_refused(record: Record, provider: str, choices: Collection[Choice]) -> Record:
+def with_refused_choices(record: Record, provider: str, choices: Collection[Choice]) -> Record:
     """Return the record with the provider's refused sizes and locations replaced by `choices`."""
     memory = {key: value for key, value in record.providers.get(provider, {}).items() if key != _KEY}
     if choices:

@@ -11,13 +11,13 @@ from sloth.contracts.cloud import Cloud
 from sloth.model.sizes import (
     DISK,
     SYSTEM_DISK,
-    Measured,
+    MeasuredSizes,
     Sizing,
     describe_disk,
     list_disks,
     list_wanted_disks,
     with_disk_size,
-    with_growing,
+    with_pending_growth,
 )
 from sloth.model.spec import ClusterSpec, PoolSpec
 
@@ -69,7 +69,7 @@ class Resized:
     staying: list[str] = field(default_factory=list)  # what keeps another size than the spec's
 
 
-def resize(placement: Placement, wanted: PoolSizes, measured: Measured) -> Resized:
+def resize_placement(placement: Placement, wanted: PoolSizes, measured: MeasuredSizes) -> Resized:
     """Update a placement to the spec's sizes where the cloud already has them or can resize in place. Disks never shrink."""
     result = Resized(placement)
     if measured.size != placement["size"] and measured.size in wanted.machine_types:
@@ -80,10 +80,10 @@ def resize(placement: Placement, wanted: PoolSizes, measured: Measured) -> Resiz
     return result
 
 
-def _resize_disk(result: Resized, disk: str, wanted: PoolSizes, measured: Measured) -> None:
+def _resize_disk(result: Resized, disk: str, wanted: PoolSizes, measured: MeasuredSizes) -> None:
     recorded, target = list_disks(result.placement)[disk], wanted.disks[disk]
     if disk not in measured.disks:  # it has yet to be created
-        result.placement = with_growing(with_disk_size(result.placement, disk, target), disk, None)
+        result.placement = with_pending_growth(with_disk_size(result.placement, disk, target), disk, None)
         return
     present = measured.disks[disk] or recorded
     # The record is ahead of the cloud after a failed or interrupted run.
@@ -92,16 +92,16 @@ def _resize_disk(result: Resized, disk: str, wanted: PoolSizes, measured: Measur
         result.shrinking.append(f"{describe_disk(disk)} has {present} GiB, and the spec says {target}")
     elif present > target:
         result.staying.append(f"{describe_disk(disk)} keeps its {present} GiB, because no disk can shrink")
-    elif present < target and (obstacle := _find_obstacle(wanted.sizing, disk, measured.size, present, target)):
+    elif present < target and (obstacle := _find_growth_obstacle(wanted.sizing, disk, measured.size, present, target)):
         result.staying.append(f"{describe_disk(disk)} does not grow to {target} GiB: {obstacle}")
     else:
         size = target
     result.placement = with_disk_size(result.placement, disk, size)
     if size > min(recorded, present):
-        result.placement = with_growing(result.placement, disk, present)
+        result.placement = with_pending_growth(result.placement, disk, present)
 
 
-def _find_obstacle(sizing: Sizing, disk: str, machine_type: str, present: int, target: int) -> str:
+def _find_growth_obstacle(sizing: Sizing, disk: str, machine_type: str, present: int, target: int) -> str:
     if disk == SYSTEM_DISK:
         return sizing.system_disk.obstacle if sizing.system_disk else _NOT_OFFERED
     if not sizing.volume:

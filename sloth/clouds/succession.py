@@ -6,16 +6,16 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from sloth.clouds.places import INHERITED, Spread
+from sloth.clouds.places import INHERITED, LocationSpread
 from sloth.contracts.cloud_spec import words
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.node import Lease
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 
 
-class _Place(NamedTuple):
+class _NodeSlot(NamedTuple):
     provider: str
     pool: str
     role: str
@@ -28,17 +28,17 @@ def inherit_locations(spec: ClusterSpec, record: Record, plan: Plan, names: Coll
     A node succeeds its own former machine, and a spare the node that it stands in for. The others share the locations of the
     nodes that leave or have left: first those of their pool, then those of their role.
     """
-    pending = record.goal or Goal()
+    pending = record.goal or PendingChange()
     new = [lease for lease in plan.leases if lease.name in names]
-    slots = {name: _Place(*(slot[key] for key in _Place._fields)) for name, slot in pending.vacated.items()}
+    slots = {name: _NodeSlot(*(slot[key] for key in _NodeSlot._fields)) for name, slot in pending.vacated.items()}
     for lease in record.leases:
         if location := _read_held_location(record, lease, is_new=lease.name in names):
-            slots[lease.name] = _Place(lease.provider, lease.pool, lease.role, location)
+            slots[lease.name] = _NodeSlot(lease.provider, lease.pool, lease.role, location)
     inherited = {}
     spare_of = {node: spare for spare, node in pending.spares.items()}
     for lease in new:
         own = [slots[name] for name in (pending.spares.get(lease.name, lease.name), spare_of.get(lease.name)) if name in slots]
-        if allowed := [slot for slot in own if _may_take(spec, lease, slot)]:
+        if allowed := [slot for slot in own if _can_take_slot(spec, lease, slot)]:
             inherited[lease.name] = allowed[0].location
     staying = {*(lease.name for lease in plan.leases), *pending.spares, *spare_of}
     gone = dict.fromkeys([*(lease.name for lease in plan.remove), *pending.vacated])
@@ -52,16 +52,16 @@ def inherit_locations(spec: ClusterSpec, record: Record, plan: Plan, names: Coll
                 vacant.remove(slot if slot in taken else taken[0])
     known = _list_staying_locations(record, plan, names) | inherited
     counts = Counter((lease.pool, known[lease.name]) for lease in plan.leases if lease.name in known)
-    return inherited | _share(spec, [lease for lease in new if lease.name not in inherited], vacant, counts)
+    return inherited | _assign_vacant_locations(spec, [lease for lease in new if lease.name not in inherited], vacant, counts)
 
 
-def expect_locations(spec: ClusterSpec, record: Record, plan: Plan, names: Collection[str]) -> dict[str, str]:
+def predict_locations(spec: ClusterSpec, record: Record, plan: Plan, names: Collection[str]) -> dict[str, str]:
     """Map the plan's nodes `names` to the locations that they get if their cloud has every size everywhere."""
     locations = _list_staying_locations(record, plan, names) | inherit_locations(spec, record, plan, names)
     pools = {pool.name: pool for pool in spec.pools}
-    spread = Spread()
+    spread = LocationSpread()
     for lease in sorted(plan.leases, key=lambda lease: lease.name not in locations):
-        if lease.pool in pools and (listed := _list_locations(spec, lease)):
+        if lease.pool in pools and (listed := _list_pool_locations(spec, lease)):
             pool = pools[lease.pool]
             spread.add(pool, locations.setdefault(lease.name, spread.order(pool, listed)[0]))
     return {name: locations[name] for name in names if name in locations}
@@ -72,18 +72,22 @@ def read_location(record: Record, lease: Lease) -> str:
     return str(record.placements(lease.provider).get(lease.name, {}).get("location", ""))
 
 
-def _share(spec: ClusterSpec, new: Sequence[Lease], slots: Sequence[_Place], counts: Counter[tuple[str, str]]) -> dict[str, str]:
+def _assign_vacant_locations(
+    spec: ClusterSpec, new: Sequence[Lease], slots: Sequence[_NodeSlot], counts: Counter[tuple[str, str]]
+) -> dict[str, str]:
     """Assign each vacated location to one new node.
 
     `counts` has the number of nodes by pool and location, so that too few successors still cover as many locations as possible.
     """
     vacant = Counter(slots)
     shared: dict[str, str] = {}
-    choosiest_first = sorted(new, key=lambda lease: len(_list_locations(spec, lease)))
+    choosiest_first = sorted(new, key=lambda lease: len(_list_pool_locations(spec, lease)))
     for is_within_pool in (True, False):
         for lease in choosiest_first:
-            listed = _list_locations(spec, lease)
-            fitting = [each for each in +vacant if _may_take(spec, lease, each) and (each.pool == lease.pool) == is_within_pool]
+            listed = _list_pool_locations(spec, lease)
+            fitting = [
+                each for each in +vacant if _can_take_slot(spec, lease, each) and (each.pool == lease.pool) == is_within_pool
+            ]
             if fitting and lease.name not in shared:
                 *_, slot = min((counts[lease.pool, each.location], listed.index(each.location), each) for each in fitting)
                 shared[lease.name] = slot.location
@@ -105,10 +109,10 @@ def _list_staying_locations(record: Record, plan: Plan, new: Collection[str]) ->
     return {lease.name: location for lease in plan.leases if lease.name not in new and (location := read_location(record, lease))}
 
 
-def _may_take(spec: ClusterSpec, lease: Lease, slot: _Place) -> bool:
-    return (slot.provider, slot.role) == (lease.provider, lease.role) and slot.location in _list_locations(spec, lease)
+def _can_take_slot(spec: ClusterSpec, lease: Lease, slot: _NodeSlot) -> bool:
+    return (slot.provider, slot.role) == (lease.provider, lease.role) and slot.location in _list_pool_locations(spec, lease)
 
 
-def _list_locations(spec: ClusterSpec, lease: Lease) -> tuple[str, ...]:
+def _list_pool_locations(spec: ClusterSpec, lease: Lease) -> tuple[str, ...]:
     options: Mapping[str, object] = next((pool.options for pool in spec.pools if pool.name == lease.pool), {})
     return words(options.get("location") or spec.providers.get(lease.provider, {}).get("location"))

@@ -16,7 +16,9 @@ def with_trust_limits(own: Mapping[str, Any], live: Mapping[str, Any]) -> Mappin
     [mine] = own["Statement"]
     statements = _as_list(live.get("Statement"))
     denials = [statement for statement in statements if statement.get("Effect") == "Deny"]
-    grants = [_limit(mine, statement) for statement in statements if _is_for_service(mine, statement)] or [dict(mine)]
+    grants = [_restrict_statement(mine, statement) for statement in statements if _is_for_service(mine, statement)] or [
+        dict(mine)
+    ]
     granted = {action for grant in grants for action in _as_list(grant["Action"])}
     if missing := [action for action in _as_list(mine["Action"]) if action not in granted]:
         grants[0]["Action"] = [*_as_list(grants[0]["Action"]), *missing]
@@ -32,7 +34,7 @@ def _is_for_service(mine: Statement, other: Statement) -> bool:
     return other.get("Effect") == "Allow" and mine["Principal"]["Service"] in services
 
 
-def _limit(mine: Statement, other: Statement) -> dict[str, Any]:
+def _restrict_statement(mine: Statement, other: Statement) -> dict[str, Any]:
     """Return sloth's statement `mine` with the Sid and conditions of `other`, limited to the actions that both have."""
     actions = [action for action in _as_list(other.get("Action")) if action in _as_list(mine["Action"])]
     is_same = actions == _as_list(other.get("Action"))

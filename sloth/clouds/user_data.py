@@ -16,17 +16,17 @@ from sloth.model.cloud import EMPTY, NatRoute, Volume
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
 
-LIMIT = 16384  # bytes; the least of what clouds take (AWS)
-_LABEL = 16  # characters of an ext4 label
-_MARK = "sloth-"
+MAX_USER_DATA_BYTES = 16384  # bytes; the least of what clouds take (AWS)
+_MAX_LABEL_LENGTH = 16  # characters of an ext4 label
+_LABEL_PREFIX = "sloth-"
 _KEY_NAMES = {"ssh-ed25519": "ed25519", "ssh-rsa": "rsa"}
 _SSHD = "PermitRootLogin no\nPasswordAuthentication no\nKbdInteractiveAuthentication no\n"
 _VOLUMES = "/usr/local/sbin/sloth-volumes"
 _UNITS = "/etc/systemd/system"
-_WAY_OUT = "sloth-way-out"
+_NAT_ROUTE_SERVICE = "sloth-way-out"
 
 
-def user_data(
+def render_user_data(
     request: MachineRequest,
     packages: Sequence[str] = (),
     volumes: Sequence[Volume] = (),
@@ -39,7 +39,7 @@ def user_data(
 
     `files` maps paths to contents that must exist before sshd starts. `way_out` is the internet route for clouds without NAT.
     """
-    prepare = ["cloud-init-per", "once", "sloth-prepare", "sh", "-c", text("prepare.sh"), "sh", *dict.fromkeys(packages)]
+    prepare = ["cloud-init-per", "once", "sloth-prepare", "sh", "-c", read_template("prepare.sh"), "sh", *dict.fromkeys(packages)]
     public = bool(request.placement.get("public", request.options.get("public", True)))
     config: dict[str, Any] = {
         "hostname": request.name,
@@ -59,33 +59,36 @@ def user_data(
         ],
         **host_key(request),
         # cloud-init's own `packages` are installed after sshd has started, while sloth would already wait for them.
-        "bootcmd": [*(_write(path, content) for path, content in files.items()), *_first_steps(way_out, prepare, public=public)],
+        "bootcmd": [
+            *(_write_file_command(path, content) for path, content in files.items()),
+            *_boot_commands(way_out, prepare, public=public),
+        ],
         # Read before the file of cloud-init: of two settings, sshd takes the first.
-        "write_files": [_file("/etc/ssh/sshd_config.d/00-sloth.conf", _SSHD), *_volume_files(volumes)],
+        "write_files": [_file_entry("/etc/ssh/sshd_config.d/00-sloth.conf", _SSHD), *_volume_files(volumes)],
     }
     if volumes:
         config["runcmd"] = ["systemctl daemon-reload && systemctl enable --now --no-block sloth-volumes.service"]
     return Secret("#cloud-config\n" + json.dumps(config) + "\n", known=False)
 
 
-def _first_steps(way: NatRoute | None, prepare: list[str], *, public: bool) -> list[list[str]]:
+def _boot_commands(way: NatRoute | None, prepare: list[str], *, public: bool) -> list[list[str]]:
     """Return the commands that run before sshd starts: the preparation, and internet access for private nodes without NAT."""
     if way is None or (public and not way.forwards):
         return [prepare]
     if public:
-        forward = ["sh", "-c", text("forward.sh"), "sh", way.network]
+        forward = ["sh", "-c", read_template("forward.sh"), "sh", way.network]
         return [forward, prepare, forward]  # again, since the preparation may bring the program that it takes
     # Nothing can be fetched yet (templates/cloud/sloth-way-out says why): sloth installs over SSH what the preparation would.
     return [
-        _write(f"/usr/local/sbin/{_WAY_OUT}", text(_WAY_OUT)),
-        _write("/etc/sloth/way-out", f"{way.router} {' '.join(way.resolvers)}\n"),
-        _write(f"{_UNITS}/{_WAY_OUT}.service", text(f"{_WAY_OUT}.service")),
+        _write_file_command(f"/usr/local/sbin/{_NAT_ROUTE_SERVICE}", read_template(_NAT_ROUTE_SERVICE)),
+        _write_file_command("/etc/sloth/way-out", f"{way.router} {' '.join(way.resolvers)}\n"),
+        _write_file_command(f"{_UNITS}/{_NAT_ROUTE_SERVICE}.service", read_template(f"{_NAT_ROUTE_SERVICE}.service")),
         # Without waiting: units wait for cloud-init at this point of the boot.
-        ["systemctl", "enable", "--now", "--no-block", f"{_WAY_OUT}.service"],
+        ["systemctl", "enable", "--now", "--no-block", f"{_NAT_ROUTE_SERVICE}.service"],
     ]
 
 
-def _write(path: str, content: str) -> list[str]:
+def _write_file_command(path: str, content: str) -> list[str]:
     """Return a boot command that writes a file directly, because cloud-init's `write_files` runs later."""
     code = 'mkdir -p "${1%/*}" && printf %s "$2" >"$1"'
     return ["cloud-init-per", "once", f"sloth-{path.replace('/', '-')}", "sh", "-c", code, "sh", path, content]
@@ -101,28 +104,28 @@ def host_key(request: MachineRequest) -> dict[str, Any]:
 
 
 @cache
-def text(name: str) -> str:
+def read_template(name: str) -> str:
     """A file of templates/cloud."""
     return files("sloth.templates").joinpath("cloud", name).read_text(encoding="utf-8")
 
 
-def label(volume: str) -> str:
+def filesystem_label(volume: str) -> str:
     """Return the label of a volume's file system. The disks of images do not use the label's prefix."""
-    if len(volume) <= _LABEL - len(_MARK):
-        return _MARK + volume
-    return f"{_MARK}{hashlib.sha256(volume.encode()).hexdigest()[: _LABEL - len(_MARK)]}"
+    if len(volume) <= _MAX_LABEL_LENGTH - len(_LABEL_PREFIX):
+        return _LABEL_PREFIX + volume
+    return f"{_LABEL_PREFIX}{hashlib.sha256(volume.encode()).hexdigest()[: _MAX_LABEL_LENGTH - len(_LABEL_PREFIX)]}"
 
 
 def _volume_files(volumes: Sequence[Volume]) -> list[dict[str, str]]:
     if not volumes:
         return []
-    lines = "".join(f"{label(volume.name)} {volume.size} {volume.mount or '-'}\n" for volume in volumes)
+    lines = "".join(f"{filesystem_label(volume.name)} {volume.size} {volume.mount or '-'}\n" for volume in volumes)
     return [
-        _file("/etc/sloth/volumes", lines),
-        _file(_VOLUMES, text("sloth-volumes"), "0755"),
-        _file(f"{_UNITS}/sloth-volumes.service", text("sloth-volumes.service")),
+        _file_entry("/etc/sloth/volumes", lines),
+        _file_entry(_VOLUMES, read_template("sloth-volumes"), "0755"),
+        _file_entry(f"{_UNITS}/sloth-volumes.service", read_template("sloth-volumes.service")),
     ]
 
 
-def _file(path: str, content: str, mode: str = "0644") -> dict[str, str]:
+def _file_entry(path: str, content: str, mode: str = "0644") -> dict[str, str]:
     return {"path": path, "content": content, "permissions": mode}

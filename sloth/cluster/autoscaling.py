@@ -2,21 +2,21 @@
 
 from __future__ import annotations
 
-from sloth.clouds.access import list_node_clouds
-from sloth.config.load import from_document
-from sloth.model.autoscaling import scales_on_nodes
+from sloth.clouds.access import list_node_managed_clouds
+from sloth.config.load import load_recorded_spec
+from sloth.model.autoscaling import is_autoscaler_served_on_nodes
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
 
 
-def describe_handover(spec: ClusterSpec, record: Record) -> str:
+def describe_credential_handover(spec: ClusterSpec, record: Record) -> str:
     """Describe the cloud credentials that the control plane will newly receive for autoscaling, or return "" for none."""
-    if not scales_on_nodes(spec):
+    if not is_autoscaler_served_on_nodes(spec):
         return ""
-    before = from_document(record.document).spec if record.document else None
-    held = {cloud.name for cloud in list_node_clouds(before)} if before else set()
+    before = load_recorded_spec(record.document).spec if record.document else None
+    held = {cloud.name for cloud in list_node_managed_clouds(before)} if before else set()
     scaled = {pool.provider for pool in spec.pools if pool.autoscale} - held
-    names = " and ".join(cloud.name for cloud in list_node_clouds(spec) if cloud.name in scaled)
+    names = " and ".join(cloud.name for cloud in list_node_managed_clouds(spec) if cloud.name in scaled)
     return names and f"For autoscaling, the control-plane nodes get your token or key of {names}, and create and delete servers."
 
 
@@ -25,6 +25,6 @@ def list_changed_pools(spec: ClusterSpec, record: Record) -> list[PoolSpec]:
     pools = [pool for pool in spec.pools if pool.autoscale]
     if not (pools and record.document):
         return pools
-    before = from_document(record.document).spec
-    is_switched_on = scales_on_nodes(spec) and not scales_on_nodes(before)
+    before = load_recorded_spec(record.document).spec
+    is_switched_on = is_autoscaler_served_on_nodes(spec) and not is_autoscaler_served_on_nodes(before)
     return [pool for pool in pools if is_switched_on or pool not in before.pools or spec.providers != before.providers]

@@ -8,7 +8,7 @@ from sloth import registry
 from sloth.clouds.choose import catalogue_request
 from sloth.clouds.places import Placement, PoolRequest
 from sloth.clouds.prices import make_bill_item
-from sloth.cluster.change.turns import Turn
+from sloth.cluster.change.turns import Batch
 from sloth.contracts.cloud import Cloud
 from sloth.model.bill import Bill, BillItem, describe_total
 from sloth.model.cloud import Wanted
@@ -21,7 +21,7 @@ from sloth.model.words import pluralize
 from sloth.runtime.cloud_engine import query_prices
 
 
-def build_bill(plan: UpPlan, before: Cluster, after: Cluster, batches: Sequence[Turn]) -> Bill | None:
+def build_bill(plan: UpPlan, before: Cluster, after: Cluster, batches: Sequence[Batch]) -> Bill | None:
     """Return the cost before and after the plan, or None if no paid machine is created, replaced or deleted.
 
     `after` is the cluster at the end of the first batch.
@@ -32,20 +32,20 @@ def build_bill(plan: UpPlan, before: Cluster, after: Cluster, batches: Sequence[
     first_actions = {change.node: change.action for change in reversed(changes)}
     existing = [lease for lease in before.record.leases if first_actions.get(lease.name) != "create"]
     unplaced = {name for batch in batches[1:] for name in batch.plan.add}
-    bill = Bill(before=_list_items(before, existing), after=_list_items(after, batches[-1].plan.leases, unplaced))
+    bill = Bill(before=_list_bill_items(before, existing), after=_list_bill_items(after, batches[-1].plan.leases, unplaced))
     return bill if bill.select(first_actions) else None
 
 
-def describe_most(spec: ClusterSpec, pool: PoolSpec) -> str:
+def describe_max_pool_cost(spec: ClusterSpec, pool: PoolSpec) -> str:
     """Describe the monthly cost of an autoscaled pool at its maximum size."""
     provider, placement = registry.provider(pool.provider), {}
     if isinstance(provider, Cloud):
-        placement = dict(_with_price(provider, spec, _expect_placement(provider, spec, pool.name, "")))
+        placement = dict(_with_price(provider, spec, _predict_placement(provider, spec, pool.name, "")))
     item = make_bill_item(spec, pool.provider, pool.name, {**placement, "pool": pool.name}, pool.most)
     return f"Pool {pool.name} can grow to {pluralize(pool.most, 'node')}: {describe_total([item], ' a month')}."
 
 
-def _list_items(cluster: Cluster, leases: Sequence[Lease], unplaced: Collection[str] = ()) -> list[BillItem]:
+def _list_bill_items(cluster: Cluster, leases: Sequence[Lease], unplaced: Collection[str] = ()) -> list[BillItem]:
     """List the bill items for all cloud machines, and for other machines whose pool sets a `price`."""
     items = []
     for lease in leases:
@@ -53,7 +53,7 @@ def _list_items(cluster: Cluster, leases: Sequence[Lease], unplaced: Collection[
         placement = cluster.record.placements(lease.provider).get(lease.name, {})
         if isinstance(provider, Cloud):
             if lease.name in unplaced:
-                placement = _expect_placement(provider, cluster.spec, lease.pool, placement.get("location", ""))
+                placement = _predict_placement(provider, cluster.spec, lease.pool, placement.get("location", ""))
             placement = _with_price(provider, cluster.spec, placement)
         item = make_bill_item(cluster.spec, lease.provider, lease.name, {**placement, "pool": lease.pool})
         if item.price is not None or (placement and isinstance(provider, Cloud)):
@@ -61,7 +61,7 @@ def _list_items(cluster: Cluster, leases: Sequence[Lease], unplaced: Collection[
     return items
 
 
-def _expect_placement(cloud: Cloud, spec: ClusterSpec, pool: str, location: str) -> Placement:
+def _predict_placement(cloud: Cloud, spec: ClusterSpec, pool: str, location: str) -> Placement:
     """Predict the machine that a later batch will create: the first available size, in the node's location if it has one."""
     request = PoolRequest.of(cloud, spec, spec.pool(pool))
     location = location if location in request.locations else request.locations[0]

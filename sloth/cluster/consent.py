@@ -7,21 +7,21 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.cluster.volume_loss import Loss, refuse_all, shorten_outages, with_copies
+from sloth.cluster.volume_loss import Loss, refuse_data_loss, shorten_outages, with_volume_backups
 from sloth.errors import Interrupted, ManyErrors, SlothError
 from sloth.model.flags import ALLOW_DATA_LOSS
-from sloth.model.user import digest_losses, is_unseen
+from sloth.model.user import digest_losses, is_unlisted_loss
 from sloth.model.waiver import Waiver
 from sloth.phases.addon_losses import ListAddonLosses
 from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.lost_pods import ListLostPods
 from sloth.phases.protection import CheckProtections, group_by_cloud
-from sloth.phases.volume_guard import describe_unknown
+from sloth.phases.volume_guard import describe_unknown_volumes
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.outages import announce_outages
 
 if TYPE_CHECKING:
-    from sloth.model.addon_plan import AddonLosses, Compared
+    from sloth.model.addon_plan import AddonComparisons, AddonLosses
     from sloth.model.outage import Outages
     from sloth.runtime.context import RunContext
 
@@ -36,7 +36,7 @@ class Consent:
     removals: frozenset[str] = frozenset()  # nodes that an approval or the command's own prompt has already listed
 
 
-def ask_once(
+def confirm_data_loss(
     context: RunContext, loss: Loss, question: str = "", *, yes: bool, allowed: bool, outages: Outages | None = None
 ) -> frozenset[str]:
     """Get the user's consent to the listed data loss, and forbid any other loss for the rest of the run.
@@ -48,33 +48,33 @@ def ask_once(
     Returns the run's `shown_losses`, which the context passes to every cluster that it builds from now on. Raises KubernetesError
     or UsageError.
     """
-    loss = with_copies(context, loss)
+    loss = with_volume_backups(context, loss)
     if outages is not None:
         question = announce_outages(context, shorten_outages(outages, loss), asks=bool(question) and not yes) + question
     shown = context.options.shown_losses
     if context.options.dry_run is not None:
         context.options.dry_run.add(f"{loss.text}{question}")
     if not allowed:
-        _require_flag(context, loss, question)
+        _require_data_loss_flag(context, loss, question)
     if shown is not None:  # the losses were already shown by an approved plan or an earlier call
-        _refuse_unseen(loss, shown)
-    elif not question and not allowed and loss.consenting_addons:
-        question = f"Change {', '.join(loss.consenting_addons)}?"
+        _refuse_unlisted_losses(loss, shown)
+    elif not question and not allowed and loss.addon_losses_needing_consent:
+        question = f"Change {', '.join(loss.addon_losses_needing_consent)}?"
     if question and not yes:
         confirm(context.options.user, f"{loss.text}{question}")
     elif loss.text and shown is None:
         context.warn(loss.text.rstrip())
     if shown is None:
-        unknown = map(describe_unknown, loss.unknown if allowed else ())
+        unknown = map(describe_unknown_volumes, loss.unknown if allowed else ())
         shown = frozenset(digest_losses([loss.text, *unknown]))
         context.options = replace(context.options, shown_losses=shown)
     return shown
 
 
-def _require_flag(context: RunContext, loss: Loss, question: str) -> None:
+def _require_data_loss_flag(context: RunContext, loss: Loss, question: str) -> None:
     """Raise KubernetesError for losses that need `--allow-data-loss`. An interactive user can waive exactly these losses."""
     try:
-        refuse_all(loss, command=context.options.command)
+        refuse_data_loss(loss, command=context.options.command)
     except SlothError as error:
         if context.options.shown_losses is None and not loss.error:  # otherwise the list of losses is incomplete
             text = loss.text + "\n".join([*loss.obstacles, question.removesuffix("Continue?")])
@@ -83,10 +83,10 @@ def _require_flag(context: RunContext, loss: Loss, question: str) -> None:
         raise
 
 
-def _refuse_unseen(loss: Loss, shown: Collection[str]) -> None:
-    volumes = [volume for volume in loss.volumes if is_unseen(str(volume), shown)]
-    addons = {name: [each for each in losses if is_unseen(each.text, shown)] for name, losses in loss.addons.items()}
-    refuse_all(Loss(volumes, addons=addons), late=True)
+def _refuse_unlisted_losses(loss: Loss, shown: Collection[str]) -> None:
+    volumes = [volume for volume in loss.volumes if is_unlisted_loss(str(volume), shown)]
+    addons = {name: [each for each in losses if is_unlisted_loss(each.text, shown)] for name, losses in loss.addons.items()}
+    refuse_data_loss(Loss(volumes, addons=addons), late=True)
 
 
 def check_protections(context: RunContext, names: Collection[str]) -> None:
@@ -96,7 +96,7 @@ def check_protections(context: RunContext, names: Collection[str]) -> None:
         context.run([CheckProtections(names)], cluster)
 
 
-def list_addon_losses(
+def build_addon_loss_phase(
     context: RunContext, names: Sequence[str] = (), question: str = "", *, yes: bool, allowed: bool
 ) -> ListAddonLosses:
     """Return the phase that asks once about the data loss in the given addons, or in all addons by default."""
@@ -108,10 +108,10 @@ def _ask_about_addons(
 ) -> frozenset[str] | None:
     if not context.record.founded:  # A new cluster has no data yet, and `Addons` prompts if one addon overwrites another.
         return context.options.shown_losses
-    return ask_once(context, Loss(addons=addons), question, yes=yes, allowed=allowed)
+    return confirm_data_loss(context, Loss(addons=addons), question, yes=yes, allowed=allowed)
 
 
-def compare_addons(context: RunContext, unreachable: Mapping[str, Exception]) -> Compared | None:
+def compare_addons(context: RunContext, unreachable: Mapping[str, Exception]) -> AddonComparisons | None:
     """Compare the spec's addons with the running cluster, without changing anything. Return None if it does not respond."""
     # These phases do not wait for an unreachable worker to time out.
     phases = [*find_server_phases(context.tools), ListAddonLosses(context.fetcher)]
@@ -123,7 +123,7 @@ def compare_addons(context: RunContext, unreachable: Mapping[str, Exception]) ->
         return None
 
 
-def rehearse_drains(context: RunContext, names: Sequence[str]) -> None:
+def dry_run_drains(context: RunContext, names: Sequence[str]) -> None:
     """In a dry run, list the pods that would be lost with these nodes, and raise the errors that draining them would raise.
 
     This is needed because a dry run skips the drains themselves.

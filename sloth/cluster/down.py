@@ -11,18 +11,18 @@ from sloth.phases.clean import CleanedHost, CleanHosts
 from sloth.phases.connect import Connect
 from sloth.phases.destroy import Destroy
 from sloth.phases.dns import DeleteDns
-from sloth.phases.invitations import ReadCalls
+from sloth.phases.invitations import ReadInvitationCalls
 from sloth.phases.looks import api_phases
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def find_resources_phases(tools: Tools, drivers: tuple[str, ...], report: Callable[[CloudResources], None]) -> list[Phase]:
+def list_resource_search_phases(tools: Tools, drivers: tuple[str, ...], report: Callable[[CloudResources], None]) -> list[Phase]:
     """List the read-only phases that find the cloud resources created by Kubernetes controllers."""
     return [*api_phases(tools), FindCloudResources(drivers, report)]
 
 
-def phases(
+def list_down_phases(
     tools: Tools,
     *,
     existing: bool,
@@ -41,7 +41,9 @@ def phases(
         kept = made.retained if made else ()
         return [*(tools.reach if release else ()), *release, DeleteCluster(kept)]
     clean: list[Phase] = [CleanHosts(tools.distribution, report=report_host)] if existing else []
-    login: list[Phase] = [Survey(), ReadCalls(tools, ends_cluster=True), Connect(tools.login_for)] if release or clean else []
+    login: list[Phase] = (
+        [Survey(), ReadInvitationCalls(tools, ends_cluster=True), Connect(tools.login_for)] if release or clean else []
+    )
     return [
         *login,
         *release,

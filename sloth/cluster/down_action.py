@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from sloth import registry
-from sloth.backup.catalogue import describe_remaining
-from sloth.backup.record import record_after_delete, unfinished_restore
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.catalogue import describe_remaining_backups
+from sloth.backup.record import get_unfinished_restore, record_after_delete
+from sloth.backup.volumes import list_kept_volumes
 from sloth.clouds.protection import refuse_protected_resources
-from sloth.cluster.down import find_resources_phases, phases
+from sloth.cluster.down import list_down_phases, list_resource_search_phases
 from sloth.cluster.down_report import Accounts
 from sloth.cluster.imported import describe_unrecorded_nodes, refuse_unrecorded_nodes
 from sloth.cluster.node_data import announce_node_data, describe_node_data
@@ -22,37 +22,37 @@ from sloth.cluster.release import CloudResources
 from sloth.cluster.snapshots import FindSnapshots, Snapshot
 from sloth.cluster.summary import down_lines
 from sloth.cluster.summary_file import Page, write_summary
-from sloth.cluster.volume_loss import Loss, find_loss, with_waiting_copies
+from sloth.cluster.volume_loss import Loss, find_volume_loss, with_pending_volume_backups
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.ownership import KnowsOwners
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, StateError, UsageError, flat
 from sloth.files.paths import cluster_dir
-from sloth.hints import replace_up
+from sloth.hints import replace_plain_up
 from sloth.managed.cloud import FindCluster
-from sloth.managed.layout import layout_of, plugins_of
+from sloth.managed.layout import find_service_and_cloud, read_layout
 from sloth.model.command_needs import INDEPENDENT, Command
 from sloth.model.options import Options, Outcome
-from sloth.model.originals import read_originals
+from sloth.model.originals import read_created_resources
 from sloth.model.ownership import Owners, may_serve_others
 from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.volume import Volume
-from sloth.phases.clean import CleanedHost, FindPackages, select_own_folders
+from sloth.phases.clean import CleanedHost, FindPackages, select_deletable_folders
 from sloth.phases.crossplane_guard import ADDON, IN_USE, CrossplaneGuard
 from sloth.phases.looks import connect_phases
-from sloth.phases.survey import providers
-from sloth.runtime.backup_files import KeptCopies
+from sloth.phases.survey import list_provider_names
+from sloth.runtime.backup_files import KeptVolumeBackups
 from sloth.runtime.confirmation import confirm_deletion
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.kubeconfig_remove import forget, remembered_files, remove_cluster
-from sloth.runtime.second_spec import guard_protection
-from sloth.runtime.spec import data_root, known_spec
-from sloth.runtime.sync.server_pins import remove_pin
+from sloth.runtime.kubeconfig_remove import clear_merge_history, list_merged_files, remove_cluster
+from sloth.runtime.second_spec import enforce_protection
+from sloth.runtime.spec import data_root, load_selected_spec
+from sloth.runtime.sync.server_pins import remove_cluster_pin
 
 _NO_RECORD = "there is no state of it here; operators share it with --state"
-_BY_NAME = "There is no state of this cluster here, so it may be somebody else's. Its DNS name, if it has one, stays."
+_NO_STATE_WARNING = "There is no state of this cluster here, so it may be somebody else's. Its DNS name, if it has one, stays."
 _PACKAGES = "These packages, which sloth installed, will be removed from the hosts unless they are in use:"
 DOWN = Command("down", INDEPENDENT, lifecycle="deletes", artifacts="cached", needs_provider=True)
 
@@ -68,7 +68,7 @@ def take_down(
 ) -> Outcome:
     """Delete the cluster. Raises SlothError."""
     with write_summary(summary, "down") as page:
-        data, backups, existed = _take_down(
+        data, backups, existed = _delete_cluster(
             options, page, yes=yes, forget_backups=forget_backups, keep=keep_addresses, force=force
         )
         page.lines = down_lines(data)
@@ -90,26 +90,28 @@ def _describe_deletion(data: dict[str, Any], *, existed: bool) -> str:
     return f"deleted, 0 {what}left" if what else "deleted"
 
 
-def _take_down(
+def _delete_cluster(
     options: Options, page: Page, *, yes: bool, forget_backups: bool, keep: bool, force: bool
 ) -> tuple[dict[str, Any], str, bool]:
     """Delete everything. Return the result data, the message about backups, and whether there was a state to delete."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     spec = loaded.spec
     page.cluster = spec.name
-    guard_protection(options, loaded, "nothing was deleted", code="down/protected")
+    enforce_protection(options, loaded, "nothing was deleted", code="down/protected")
     with run_context(options, loaded, DOWN) as context:
-        existed = _has_record(context) or (forget_backups and bool(context.record.backup))
-        clouds = _clouds(context)
-        accounts = _accounts(context, clouds, force=force, keep_addresses=keep)
-        find = partial(_find_managed, forget_backups=forget_backups) if context.is_managed else _find_machines
+        existed = _has_cluster_state(context) or (forget_backups and bool(context.record.backup))
+        clouds = _list_clouds(context)
+        accounts = _collect_accounts(context, clouds, force=force, keep_addresses=keep)
+        find = partial(_find_managed_resources, forget_backups=forget_backups) if context.is_managed else _find_node_resources
         going, made = find(context, clouds, accounts, force=force)
         refuse_protected_resources(accounts.protected(), "nothing was deleted", code="down/protected")
         going = [*(each for each in going if not made.knows(each)), *made.going]
-        backups = describe_remaining(options, spec, context.record, forget=forget_backups)
+        backups = describe_remaining_backups(options, spec, context.record, forget=forget_backups)
         existing = any(pool.hosts for pool in spec.pools) or bool(context.record.invitations)
         names = [lease.name for lease in context.record.leases]
-        loss = with_waiting_copies(find_loss(context, names if going or existing else [], rebuilds=False), context.record)
+        loss = with_pending_volume_backups(
+            find_volume_loss(context, names if going or existing else [], rebuilds=False), context.record
+        )
         of_volumes = _describe_volumes(loss, context.record)
         if not force and (going or existing):
             _guard_crossplane(context, answers=not (loss.error or made.trouble))
@@ -117,14 +119,21 @@ def _take_down(
         obstacles = accounts.obstacles()
         if (going or hosts or of_volumes or (backups and forget_backups)) and not yes:
             of_hosts = [describe_node_data(context.record, names), _describe_packages(context)] if existing else []
-            more = [of_volumes, *of_hosts, *obstacles, _describe_addresses(accounts), _describe_staying(accounts), backups]
+            more = [
+                of_volumes,
+                *of_hosts,
+                *obstacles,
+                _describe_released_addresses(accounts),
+                _describe_kept_resources(accounts),
+                backups,
+            ]
             confirm_deletion(options.user, spec.name, [*going, *hosts], "\n".join(filter(None, more)))
         else:
-            _announce(context, names, made, [of_volumes, *obstacles, _describe_addresses(accounts)])
+            _announce_deletion(context, names, made, [of_volumes, *obstacles, _describe_released_addresses(accounts)])
         end_dry_run(options)  # the list serves as the plan, because a dry run cannot predict what a cloud will refuse to delete
         kubeconfig = context.record.kubeconfig
         cleaned: list[CleanedHost] = []
-        flow = phases(
+        flow = list_down_phases(
             context.tools,
             existing=existing,
             clouds=tuple(cloud.name for cloud in clouds),
@@ -132,11 +141,11 @@ def _take_down(
             report=accounts.update,
             report_host=cleaned.append,
         )
-        _delete(context, flow, loss.volumes)
-        rest = [*_remaining(accounts), *context.dns_records()]
-        kubeconfigs = _take_out(options, spec.name, kubeconfig)
-        remove_pin(context, force=force)  # do this while the spec's location is still known
-        _forget(context, accounts, force=force, backups=forget_backups, network_stays=bool(obstacles))
+        _run_deletion(context, flow, loss.volumes)
+        rest = [*_list_remaining_resources(accounts), *context.dns_records()]
+        kubeconfigs = _remove_from_kubeconfigs(options, spec.name, kubeconfig)
+        remove_cluster_pin(context, force=force)  # do this while the spec's location is still known
+        _delete_or_reduce_state(context, accounts, force=force, backups=forget_backups, network_stays=bool(obstacles))
         for link in spec.mesh.links if going or existing else ():
             context.warn(f"take {spec.name} out of spec.mesh.links of {link.cluster} too, and run `sloth up` there")
     deleted = [line for line in going if not any(kept == line or kept.startswith(f"{line}: ") for kept in rest)]
@@ -145,21 +154,21 @@ def _take_down(
     data = {"cluster": spec.name, "deleted": deleted, "left": [*rest, *on_hosts], "billed": bool(clouds)}
     data |= {"left_on_hosts": on_hosts} if on_hosts else {}
     data |= {"find": [cloud.kubernetes["list"] for cloud in clouds if cloud.kubernetes]} if rest else {}
-    data |= _list_volumes(loss, cleaned)
+    data |= _build_volume_fields(loss, cleaned)
     data |= {"kubeconfigs": kubeconfigs} if kubeconfigs else {}
     data |= {"obstacles": obstacles} if obstacles else {}
     return data, f"\n{backups}" if backups else "", existed
 
 
-def _list_volumes(loss: Loss, cleaned: Sequence[CleanedHost]) -> dict[str, Any]:
+def _build_volume_fields(loss: Loss, cleaned: Sequence[CleanedHost]) -> dict[str, Any]:
     """Return the result fields that list the lost volumes and the volumes that remain on hosts."""
     lost = [volume for volume in loss.volumes if not any(host.keeps(volume) for host in cleaned)]
-    spared = [volume for volume in loss.volumes if volume not in lost and not volume.can_be_copied]
+    spared = [volume for volume in loss.volumes if volume not in lost and not volume.can_be_backed_up]
     groups = {"volumes": lost, "kept_volumes": spared}
     return {key: [volume.as_dict() for volume in volumes] for key, volumes in groups.items() if volumes}
 
 
-def _announce(context: RunContext, names: list[str], made: CloudResources, warnings: Sequence[str]) -> None:
+def _announce_deletion(context: RunContext, names: list[str], made: CloudResources, warnings: Sequence[str]) -> None:
     """Print the information from the confirmation prompt, for runs that skip the prompt."""
     announce_node_data(context, names)
     for text in filter(None, warnings):
@@ -172,24 +181,24 @@ def _announce(context: RunContext, names: list[str], made: CloudResources, warni
 
 def _describe_volumes(loss: Loss, record: Record) -> str:
     """Describe the volumes that will be lost and, separately, the directories that remain on existing hosts."""
-    own = {lease.name: select_own_folders(lease.name, loss.volumes) for lease in record.leases if not lease.ordinal}
+    own = {lease.name: select_deletable_folders(lease.name, loss.volumes) for lease in record.leases if not lease.ordinal}
     spared = [each for each in loss.volumes if any(each.has_folder_on(host) and each.path not in own[host] for host in own)]
     lost = replace(loss, volumes=[volume for volume in loss.volumes if volume not in spared])
     staying = "\n  ".join(["The data of these volumes stays on their hosts:", *map(str, spared)]) if spared else ""
     return f"{lost.text}{staying}".rstrip()
 
 
-def _delete(context: RunContext, flow: list[Phase], lost: Sequence[Volume]) -> None:
+def _run_deletion(context: RunContext, flow: list[Phase], lost: Sequence[Volume]) -> None:
     """Run the deletion, and rewrite error hints that suggest `sloth up`, because that would recreate the cluster."""
     try:
         context.run(flow, replace(context.cluster(as_recorded=True), lost_volumes=tuple(lost)))
     except (SlothError, ManyErrors) as failure:
         for error in flat([failure]):
-            error.hint = replace_up(error.hint, "sloth down")
+            error.hint = replace_plain_up(error.hint, "sloth down")
         raise
 
 
-def _forget(context: RunContext, accounts: Accounts, *, force: bool, backups: bool, network_stays: bool) -> None:
+def _delete_or_reduce_state(context: RunContext, accounts: Accounts, *, force: bool, backups: bool, network_stays: bool) -> None:
     """Delete the cluster's state after `down`, or reduce the state to proof of ownership if a network remains.
 
     The whole state is kept if another cluster has the same name, because repeating `down --force` without a state would match
@@ -198,9 +207,9 @@ def _forget(context: RunContext, accounts: Accounts, *, force: bool, backups: bo
     if force and not accounts.by_name and accounts.namesakes():
         context.warn("the state was kept, because another cluster has this name; `sloth down` without --force drops the state")
     else:
-        for kept in kept_volumes(context.record):
+        for kept in list_kept_volumes(context.record):
             with suppress(SlothError):  # a copy that cannot be deleted is unreadable without its key
-                KeptCopies(context, rehearse=False).delete(kept)
+                KeptVolumeBackups(context, rehearse=False).delete(kept)
         if network_stays and not accounts.by_name:
             context.record = context.adapters.state.save(_reduce_to_network(context.record, forget_backups=backups))
         else:
@@ -225,7 +234,7 @@ def _reduce_to_network(record: Record, *, forget_backups: bool) -> Record:
 def _guard_crossplane(context: RunContext, *, answers: bool) -> None:
     """Raise KubernetesError if Crossplane manages resources, or if sloth installed Crossplane and the API is unreachable."""
     record = context.record
-    if not (record.kubeconfig or record.managed) or layout_of(record).deleting:
+    if not (record.kubeconfig or record.managed) or read_layout(record).deleting:
         return
     try:
         if answers:
@@ -257,9 +266,9 @@ def _describe_packages(context: RunContext) -> str:
     return "\n".join([_PACKAGES, *lines]) if lines else ""
 
 
-def _clouds(context: RunContext) -> list[Cloud]:
+def _list_clouds(context: RunContext) -> list[Cloud]:
     """List the clouds that appear in the spec or in the state."""
-    names = providers(context.cluster(as_recorded=True))
+    names = list_provider_names(context.cluster(as_recorded=True))
     names += [name for name in context.record.providers if name not in names and _has_leftovers(context, name)]
     return [each for each in map(registry.provider, names) if isinstance(each, Cloud)]
 
@@ -269,7 +278,7 @@ def _has_leftovers(context: RunContext, cloud: str) -> bool:
 
     A failure only causes a warning, because the cloud account may have been closed.
     """
-    if not read_originals(context.record, cloud).digests:
+    if not read_created_resources(context.record, cloud).digests:
         return False
     try:
         machines = context.machines(cloud)
@@ -282,16 +291,18 @@ def _has_leftovers(context: RunContext, cloud: str) -> bool:
         return False
 
 
-def _made(context: RunContext, clouds: list[Cloud], more_drivers: Sequence[str] = (), *more: Phase) -> CloudResources:
+def _find_kubernetes_resources(
+    context: RunContext, clouds: list[Cloud], more_drivers: Sequence[str] = (), *more: Phase
+) -> CloudResources:
     """Find the cloud resources that Kubernetes created. If the API is unreachable, the machines are still deleted."""
     found = [CloudResources()]
-    if clouds and unfinished_restore(context.record) and not context.record.kubeconfig:
+    if clouds and get_unfinished_restore(context.record) and not context.record.kubeconfig:
         return CloudResources(trouble="a restore is not finished")
     if clouds and context.record.kubeconfig:
         drivers = (*(cloud.kubernetes["driver"] for cloud in clouds if cloud.kubernetes), *more_drivers)
         try:
             context.attempt(
-                [*find_resources_phases(context.tools, drivers, found.append), *more], context.cluster(as_recorded=True)
+                [*list_resource_search_phases(context.tools, drivers, found.append), *more], context.cluster(as_recorded=True)
             )
         except Interrupted:
             raise
@@ -300,12 +311,12 @@ def _made(context: RunContext, clouds: list[Cloud], more_drivers: Sequence[str] 
     return found[-1]
 
 
-def _has_record(context: RunContext) -> bool:
+def _has_cluster_state(context: RunContext) -> bool:
     """Return whether the state describes a cluster, and not just the backup keys of a deleted cluster."""
     return bool(context.record.leases or context.record.managed or context.record.engine_key)
 
 
-def _accounts(context: RunContext, clouds: list[Cloud], *, force: bool, keep_addresses: bool) -> Accounts:
+def _collect_accounts(context: RunContext, clouds: list[Cloud], *, force: bool, keep_addresses: bool) -> Accounts:
     """Collect the cloud accounts in which `down` will delete resources.
 
     `force` matches resources by name only if there is no state, because the flag has other meanings when a state exists. Raises
@@ -313,7 +324,7 @@ def _accounts(context: RunContext, clouds: list[Cloud], *, force: bool, keep_add
     """
     adapters = [(cloud, context.service if context.is_managed else context.machines(cloud.name)) for cloud in clouds]
     able = [(cloud, adapter) for cloud, adapter in adapters if isinstance(adapter, KnowsOwners)]
-    accounts = Accounts(able, by_name=force and not _has_record(context), keeps_addresses=keep_addresses)
+    accounts = Accounts(able, by_name=force and not _has_cluster_state(context), keeps_addresses=keep_addresses)
     accounts.update(CloudResources())
     if keep_addresses and (unkept := accounts.list_unkept_addresses()):
         summary = "`keepAddresses` has not been applied to these addresses, so they would be lost; nothing was deleted"
@@ -325,14 +336,18 @@ def _accounts(context: RunContext, clouds: list[Cloud], *, force: bool, keep_add
     return accounts
 
 
-def _find_machines(
+def _find_node_resources(
     context: RunContext, clouds: list[Cloud], accounts: Accounts, *, force: bool
 ) -> tuple[list[str], CloudResources]:
     """Return the resources that are deleted with the nodes, and the resources that Kubernetes created.
 
     Raises StateError if the cluster exists but has no state here.
     """
-    if not force and not _has_record(context) and (namesakes := accounts.namesakes() or _list_environment(context)):
+    if (
+        not force
+        and not _has_cluster_state(context)
+        and (namesakes := accounts.namesakes() or _list_environment_machines(context))
+    ):
         advice = "if it is yours and its state is lost, `sloth down --force` deletes it"
         raise StateError(
             "down/no-record",
@@ -346,19 +361,19 @@ def _find_machines(
         refuse_unrecorded_nodes(context)
     for text in describe_unrecorded_nodes(context, "their machines and data may be deleted or left behind") if force else ():
         context.warn(text)
-    made = _made(context, clouds if going else [])
+    made = _find_kubernetes_resources(context, clouds if going else [])
     if accounts.by_name and going and clouds:
         made = replace(made, trouble=_NO_RECORD)
     accounts.announce(made)
     return context.resources(names) if made.going or made.disks or made.retained or made.trouble else going, made
 
 
-def _list_environment(context: RunContext) -> list[str]:
+def _list_environment_machines(context: RunContext) -> list[str]:
     """List the machines with an environment's name. sloth may have derived that name, so it does not prove whose they are."""
     return context.resources([]) if context.loaded.environment.file else []
 
 
-def _find_managed(
+def _find_managed_resources(
     context: RunContext, clouds: list[Cloud], accounts: Accounts, *, force: bool, forget_backups: bool
 ) -> tuple[list[str], CloudResources]:
     """Return the resources that are deleted with a managed cluster, and the resources that Kubernetes created.
@@ -366,10 +381,12 @@ def _find_managed(
     Raises KubernetesError if the deletion could only continue with `force`.
     """
     seen = context.run([FindCluster()], context.cluster()).seen.cluster
-    service, _ = plugins_of(context.loaded.spec)
+    service, _ = find_service_and_cloud(context.loaded.spec)
     snapshots: list[Snapshot] = []
     listing = FindSnapshots(snapshots.extend, deletes_own=forget_backups or not service.keeps_snapshots)
-    made = _made(context, clouds if seen and not layout_of(context.record).deleting else [], service.drivers, listing)
+    made = _find_kubernetes_resources(
+        context, clouds if seen and not read_layout(context.record).deleting else [], service.drivers, listing
+    )
     made = made.with_snapshots(snapshots)
     if not context.record.managed and (seen or accounts.namesakes()):
         made = CloudResources(trouble=_NO_RECORD)
@@ -384,31 +401,31 @@ def _find_managed(
     return list(context.service.leftovers()), made
 
 
-def _describe_addresses(accounts: Accounts) -> str:
+def _describe_released_addresses(accounts: Accounts) -> str:
     lines = accounts.list_released_addresses()
     return "\n  ".join(["These addresses are released for good, unless you pass --keep-addresses:", *lines]) if lines else ""
 
 
-def _describe_staying(accounts: Accounts) -> str:
+def _describe_kept_resources(accounts: Accounts) -> str:
     lines = [*accounts.made.staying, *accounts.staying()]
     staying = "\n  ".join(["These stay:", *lines]) if lines else ""
-    return f"{staying}\n{_BY_NAME}".strip() if accounts.by_name and accounts.clouds else staying
+    return f"{staying}\n{_NO_STATE_WARNING}".strip() if accounts.by_name and accounts.clouds else staying
 
 
-def _remaining(accounts: Accounts) -> list[str]:
+def _list_remaining_resources(accounts: Accounts) -> list[str]:
     """Query the clouds one last time, and describe the resources that remain."""
-    return [*_left(accounts.undeleted()), *accounts.staying()]
+    return [*_describe_undeleted(accounts.find_undeleted()), *accounts.staying()]
 
 
-def _left(made: CloudResources) -> list[str]:
+def _describe_undeleted(made: CloudResources) -> list[str]:
     """Describe the resources that Kubernetes created and that were not deleted."""
     unknown = f"perhaps load balancers and volumes that Kubernetes made: its API did not respond ({made.trouble})"
     return [*made.going, *made.staying, *([unknown] if made.trouble else [])]
 
 
-def _take_out(options: Options, name: str, kubeconfig: Secret | None) -> list[str]:
+def _remove_from_kubeconfigs(options: Options, name: str, kubeconfig: Secret | None) -> list[str]:
     """Remove the entries that `sloth kubeconfig --merge` added to the user's files, and return messages about the removal."""
     folder = cluster_dir(data_root(options), name)
-    messages = remove_cluster(kubeconfig.reveal(), remembered_files(folder)) if kubeconfig else []
-    forget(folder)
+    messages = remove_cluster(kubeconfig.reveal(), list_merged_files(folder)) if kubeconfig else []
+    clear_merge_history(folder)
     return messages

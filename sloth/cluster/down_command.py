@@ -8,8 +8,8 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import SummaryFile, verb
-from sloth.runtime.destructive import refuse_summary, run_destructive
+from sloth.runtime.command import SummaryFile, subcommand
+from sloth.runtime.destructive import refuse_summary_in_dry_run, run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, yes_flag
 
 Yes = Annotated[bool, yes_flag("Do not ask for the cluster's name.")]
@@ -30,7 +30,7 @@ Force = Annotated[
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "down")
+    @subcommand(app, "down")
     def down(
         options: Options,
         *,
@@ -45,7 +45,7 @@ def register(app: typer.Typer) -> None:
         """Delete the cluster with all machines, networks and volumes, and report what is left. Backups stay usable."""
         from sloth.cluster.down_action import take_down
 
-        refuse_summary(summary, dry_run=dry_run)
+        refuse_summary_in_dry_run(summary, dry_run=dry_run)
         lists_all = dry_run or allow_data_loss
         work = partial(
             take_down,

@@ -9,7 +9,15 @@ from sloth.cluster.release import CloudResources
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.ownership import KnowsOwners
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.ownership import Deletion, Owners, describe, describe_in_use, describe_obstacles, has_handle, is_retained
+from sloth.model.ownership import (
+    Deletion,
+    Owners,
+    describe_obstacles,
+    describe_resource,
+    describe_resources_in_use,
+    is_retained,
+    matches_kubernetes_handle,
+)
 
 
 @dataclass
@@ -40,7 +48,11 @@ class Accounts:
     def namesakes(self) -> list[str]:
         """Describe the resources, except disks, of clusters with the same name that sloth may have created from another state."""
         found = [(cloud, item) for cloud, account in self.clouds for item in account.owners().namesakes]
-        return [describe(item, cloud.name) for cloud, item in found if item.cluster_id != FOREIGN_ID and item.kind != "volume"]
+        return [
+            describe_resource(item, cloud.name)
+            for cloud, item in found
+            if item.cluster_id != FOREIGN_ID and item.kind != "volume"
+        ]
 
     def protected(self) -> list[Found]:
         """List the protected resources that would be deleted, by sloth or by the cluster's controllers."""
@@ -72,13 +84,13 @@ class Accounts:
 
     def staying(self) -> list[str]:
         """Describe the existing cloud resources that sloth will not delete, except for the retained disks in `made`."""
-        return [line for cloud, account in self.clouds for line in _staying(cloud, account.owners(), self.made)]
+        return [line for cloud, account in self.clouds for line in _describe_kept_resources(cloud, account.owners(), self.made)]
 
-    def undeleted(self) -> CloudResources:
+    def find_undeleted(self) -> CloudResources:
         """Return the resources that Kubernetes created and neither its controllers nor sloth deleted. Call after the deletion."""
 
         def deleted(handle: str) -> bool:
-            return any(has_handle(item, [handle]) for item in self._announced)
+            return any(matches_kubernetes_handle(item, [handle]) for item in self._announced)
 
         disks = tuple(disk for disk in self.made.disks if disk.stays or not deleted(disk.handle))
         services = tuple(service for service in self.made.services if not deleted(self.made.balancers.get(service, "")))
@@ -86,19 +98,19 @@ class Accounts:
         return replace(self.made, disks=disks, services=services, snapshots=snapshots)
 
 
-def _staying(cloud: Cloud, owners: Owners, made: CloudResources) -> Iterator[str]:
+def _describe_kept_resources(cloud: Cloud, owners: Owners, made: CloudResources) -> Iterator[str]:
     for item in owners.retained:
         if not is_retained(item, [disk.handle for disk in made.disks]):
-            yield f"{describe(item, cloud.name)}: its reclaim policy keeps it"
+            yield f"{describe_resource(item, cloud.name)}: its reclaim policy keeps it"
     for item in owners.namesakes:
-        yield f"{describe(item, cloud.name)}: it has the cluster's name, but is not in its state; ask its owner"
+        yield f"{describe_resource(item, cloud.name)}: it has the cluster's name, but is not in its state; ask its owner"
     for item in owners.unproven:
         if item.billable or not item.stays:
             removal = cloud.clear.format(ids=item.id) or "delete it in the cloud's console"
             doubt = ", and its reclaim policy may be Retain" if made.trouble and item.kind == "volume" else ""
-            yield f"{describe(item, cloud.name)}: no proof that it may go{doubt}; if nobody needs it: {removal}"
+            yield f"{describe_resource(item, cloud.name)}: no proof that it may go{doubt}; if nobody needs it: {removal}"
     yield from owners.kept_addresses
-    yield from describe_in_use(owners, cloud.name)
-    for item in owners.occupied:
+    yield from describe_resources_in_use(owners, cloud.name)
+    for item in owners.occupied_groups:
         if item not in owners.in_use:
-            yield f"{describe(item, cloud.name)}: it holds resources that stay"
+            yield f"{describe_resource(item, cloud.name)}: it holds resources that stay"

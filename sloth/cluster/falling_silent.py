@@ -12,7 +12,7 @@ from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.phases.addons import Addons
 from sloth.phases.backup_schedule import BackupSchedule
-from sloth.phases.links import Guests
+from sloth.phases.links import SetUpLinksAndClients
 from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.maintenance import InstallMaintenance
 from sloth.phases.mesh import Mesh
@@ -24,10 +24,10 @@ from sloth.runtime.context import RunContext
 
 # These phases work on all nodes at once. The other phases change one node at a time, so that a harmful change stops at the first
 # node.
-_PARALLEL = (
+_PARALLEL_PHASES = (
     Mesh,
     Prepare,
-    Guests,
+    SetUpLinksAndClients,
     LoadedImages,
     WorkerSettings,
     Workers,
@@ -39,7 +39,7 @@ _PARALLEL = (
 
 
 @dataclass(frozen=True)
-class _Watched:
+class _TrackedPhase:
     """Wraps a phase to record when it starts and which cluster it receives."""
 
     inner: Phase
@@ -54,7 +54,7 @@ class _Watched:
         return self.inner.run(cluster)
 
 
-def run_past_silence(context: RunContext, phases: Sequence[Phase], cluster: Cluster) -> Cluster:
+def run_skipping_unreachable(context: RunContext, phases: Sequence[Phase], cluster: Cluster) -> Cluster:
     """Run the phases of `up`, and rerun them without any nodes that become unreachable. Raises SlothError or ManyErrors.
 
     The phases restart from the beginning, as after an interruption, because the facts about the other nodes are outdated.
@@ -62,30 +62,30 @@ def run_past_silence(context: RunContext, phases: Sequence[Phase], cluster: Clus
     while True:  # the loop ends because each attempt excludes more nodes
         begun: list[tuple[Phase, Cluster]] = []
         try:
-            return context.run([_Watched(phase, begun) for phase in phases], cluster)
+            return context.run([_TrackedPhase(phase, begun) for phase in phases], cluster)
         except (SlothError, ManyErrors) as failure:
-            fallen = _find_fallen(failure, *begun[-1]) if begun else {}
+            fallen = _find_newly_unreachable(failure, *begun[-1]) if begun else {}
             record = context.adapters.state.load() if fallen else None
-            if record is None or not record.founded or _is_scaled(cluster, record):
+            if record is None or not record.founded or _has_autoscaler_added_nodes(cluster, record):
                 raise
         context.warn(f"{', '.join(fallen)} stopped responding: going on with the other nodes")
         context.record = record
-        cluster = _continue_from(cluster, begun[-1][1], record).with_silent(fallen)
+        cluster = _cluster_for_retry(cluster, begun[-1][1], record).with_silent(fallen)
 
 
-def _find_fallen(failure: SlothError | ManyErrors, phase: Phase, cluster: Cluster) -> dict[str, Exception]:
+def _find_newly_unreachable(failure: SlothError | ManyErrors, phase: Phase, cluster: Cluster) -> dict[str, Exception]:
     """Map each node that became unreachable to its error, if the run can continue without those nodes.
 
     The result is empty if anything else failed, or if the phase changes one node at a time.
     """
     errors = flat([failure])
     names = {node.name for node in cluster.answering}
-    if not isinstance(phase, _PARALLEL) or not all(is_silence(error) and error.where in names for error in errors):
+    if not isinstance(phase, _PARALLEL_PHASES) or not all(is_silence(error) and error.where in names for error in errors):
         return {}
     return {error.where: error for error in errors}
 
 
-def _is_scaled(start: Cluster, record: Record) -> bool:
+def _has_autoscaler_added_nodes(start: Cluster, record: Record) -> bool:
     """Return whether the autoscaler added nodes while this run had lent it the cluster's lock.
 
     The run cannot be retried in that case, because its original plan would drop those nodes from the state.
@@ -94,12 +94,12 @@ def _is_scaled(start: Cluster, record: Record) -> bool:
     return any(lease.name not in known for lease in record.leases)
 
 
-def _continue_from(start: Cluster, last: Cluster, record: Record) -> Cluster:
+def _cluster_for_retry(start: Cluster, last: Cluster, record: Record) -> Cluster:
     """Return the cluster for the next attempt, which is the initial cluster plus the results that the run must report."""
     return replace(
         start,
         record=record,
-        plan=_rest_of(start.plan, record),
+        plan=_remaining_plan(start.plan, record),
         silent=last.silent,
         changed=last.changed,
         addon_plans=last.addon_plans,
@@ -110,7 +110,7 @@ def _continue_from(start: Cluster, last: Cluster, record: Record) -> Cluster:
     )
 
 
-def _rest_of(plan: Plan, record: Record) -> Plan:
+def _remaining_plan(plan: Plan, record: Record) -> Plan:
     recorded = {lease.name for lease in record.leases}
     return replace(
         plan,

@@ -11,18 +11,18 @@ from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
 
-from sloth.backup.catalogue import place_of
-from sloth.backup.names import is_kept_copy
-from sloth.backup.record import unfinished_restore
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.catalogue import open_backup_location
+from sloth.backup.names import is_kept_volume_file
+from sloth.backup.record import get_unfinished_restore
+from sloth.backup.volumes import list_kept_volumes
 from sloth.cluster.commands import UP
-from sloth.cluster.open_change import admit_first
-from sloth.cluster.refresh.comparison import Comparison, compare_record
+from sloth.cluster.open_change import allow_own_address
+from sloth.cluster.refresh.comparison import Comparison, compare_state_with_cluster
 from sloth.config.load import Loaded
 from sloth.contracts.state import hold_lock
 from sloth.errors import Interrupted, ManyErrors, SlothError, StateError, flat
-from sloth.health.nodes import readiness
-from sloth.health.view import SILENT_CODE, View
+from sloth.health.nodes import read_readiness
+from sloth.health.view import UNREACHABLE_CODE, View
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import LOOKUP
 from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
@@ -30,20 +30,20 @@ from sloth.model.options import Options
 from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.model.volume import Volume
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.phases.connect import Connect
-from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.phases.health_probe import HealthProbe, build_health_view
 from sloth.phases.inspect import Inspect
 from sloth.phases.local_volumes import ListVolumes
 from sloth.phases.looks import connect_phases
 from sloth.phases.machines import Machines
-from sloth.phases.plan import plan as plan_nodes
+from sloth.phases.plan import plan_node_changes as plan_nodes
 from sloth.phases.ssh_key import list_key_holders
 from sloth.phases.unfinished import is_unchecked_import
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.spec import load, peek_record, state_of
 
-_SHOWN = 12  # the maximum number of differences to show
+_MAX_SHOWN_DIFFERENCES = 12  # the maximum number of differences to show
 
 
 def refuse_unrecorded_nodes(context: RunContext) -> None:
@@ -54,7 +54,7 @@ def refuse_unrecorded_nodes(context: RunContext) -> None:
     record = context.record
     if not is_unchecked_import(record):
         return
-    nodes = _ask_for_nodes(context)
+    nodes = _query_node_names(context)
     if not nodes:
         context.warn("the state was imported, and Kubernetes is unreachable: nodes that were added after the export may stay")
     if unrecorded := sorted(nodes - {lease.name for lease in record.leases}):
@@ -62,21 +62,21 @@ def refuse_unrecorded_nodes(context: RunContext) -> None:
         raise StateError(
             "state/outdated-import",
             f"the imported state of {record.cluster} does not match the running cluster: nothing was deleted",
-            detail="\n".join([f"it lacks {name_some(unrecorded)}", *_list_claims(context, unrecorded), advice]),
+            detail="\n".join([f"it lacks {format_short_list(unrecorded)}", *_describe_node_volumes(context, unrecorded), advice]),
             hint=REFRESH,
         )
 
 
 def describe_unrecorded_nodes(context: RunContext, effect: str) -> list[str]:
     """Return the warning for a command that continues although the imported state lacks some of the cluster's nodes."""
-    nodes = _ask_for_nodes(context) if is_unchecked_import(context.record) else set()
+    nodes = _query_node_names(context) if is_unchecked_import(context.record) else set()
     if unrecorded := sorted(nodes - {lease.name for lease in context.record.leases}):
-        summary = f"the imported state is outdated, and lacks {name_some(unrecorded)}: {effect}"
-        return ["\n".join([summary, *_list_claims(context, unrecorded)])]
+        summary = f"the imported state is outdated, and lacks {format_short_list(unrecorded)}: {effect}"
+        return ["\n".join([summary, *_describe_node_volumes(context, unrecorded)])]
     return []
 
 
-def _list_claims(context: RunContext, nodes: list[str]) -> list[str]:
+def _describe_node_volumes(context: RunContext, nodes: list[str]) -> list[str]:
     """Describe the volumes on nodes that exist in Kubernetes but not in the state."""
     found: list[Volume] = []
     try:
@@ -88,13 +88,13 @@ def _list_claims(context: RunContext, nodes: list[str]) -> list[str]:
     return [f"  {volume}" for volume in found if set(volume.nodes).intersection(nodes)]
 
 
-def _ask_for_nodes(context: RunContext) -> set[str]:
+def _query_node_names(context: RunContext) -> set[str]:
     """Return the names of the nodes in Kubernetes, or an empty set if the API does not respond."""
-    cluster = _probe(context)
-    return set(readiness(view_of(cluster, context.tools.distribution, time.time()))) if cluster else set()
+    cluster = _probe_nodes(context)
+    return set(read_readiness(build_health_view(cluster, context.tools.distribution, time.time()))) if cluster else set()
 
 
-def _probe(context: RunContext) -> Cluster | None:
+def _probe_nodes(context: RunContext) -> Cluster | None:
     """Probe the nodes in the state, and return None if that fails."""
     try:
         phases = [*connect_phases(context.tools), HealthProbe(context.tools.distribution, impatient=True)]
@@ -108,17 +108,19 @@ def _probe(context: RunContext) -> Cluster | None:
 def _refuse_rejected_key(cluster: Cluster, view: View, ignored: Collection[str]) -> None:
     """Raise StateError if nodes reject the state's SSH key. A refresh would not fix this, so it gets its own message."""
     holders = [name for name in list_key_holders(cluster) if cluster.record.node(name).was_reached]
-    refusing = [name for name in holders if name not in ignored and view.fact(name).get(SILENT_CODE) == "connect/auth-refused"]
+    refusing = [
+        name for name in holders if name not in ignored and view.fact(name).get(UNREACHABLE_CODE) == "connect/auth-refused"
+    ]
     if refusing:
         raise StateError(
             "state/outdated-import",
-            f"the SSH key of the imported state does not open {name_some(refusing)}: no machine was created",
+            f"the SSH key of the imported state does not open {format_short_list(refusing)}: no machine was created",
             detail="The key may have been replaced after the export.",
             hint=EXPLAIN_IMPORT,
         )
 
 
-def describe_import(record: Record) -> list[str]:
+def unchecked_import_warnings(record: Record) -> list[str]:
     """Return a warning for the plan if `up` would refuse to run because the state is marked as an unchecked import."""
     if not is_unchecked_import(record):
         return []
@@ -134,23 +136,23 @@ def accept_import(options: Options, replacing: Collection[str]) -> None:
     record = peek_record(options, loaded.spec.name)
     if record is None or not record.imported_at:
         return
-    if is_unchecked_import(record) and not unfinished_restore(record):
-        admit_first(options, loaded)
-        _require_current(options, loaded, record, replacing)
-    for text in _list_unknown_copies(options, loaded, record):
+    if is_unchecked_import(record) and not get_unfinished_restore(record):
+        allow_own_address(options, loaded)
+        _require_current_state(options, loaded, record, replacing)
+    for text in _unknown_backup_warnings(options, loaded, record):
         options.user.warn(text)
-    _drop_mark(options, record.cluster)
+    _clear_import_marker(options, record.cluster)
 
 
-def _require_current(options: Options, loaded: Loaded, record: Record, replacing: Collection[str]) -> None:
+def _require_current_state(options: Options, loaded: Loaded, record: Record, replacing: Collection[str]) -> None:
     """Refuse an imported state that lacks nodes, keys or an upgrade that the running cluster has.
 
     The state is also refused if the control plane is unreachable, because `up` might reach the control plane a moment later and
     apply a state that was never checked.
     """
-    found = _refuse_gaps(options, loaded, replacing)
+    found = _refuse_incomplete_state(options, loaded, replacing)
     has_pools = {lease.pool for lease in record.leases} <= {pool.name for pool in loaded.spec.pools}
-    if found and found.is_control_plane_silent and has_pools:
+    if found and found.is_control_plane_unreachable and has_pools:
         _refuse_missing_machines(found)
         with run_context(options, loaded, UP) as context:  # Only an `UP` run starts servers and opens firewalls to a new address.
             tools = context.tools
@@ -160,8 +162,8 @@ def _require_current(options: Options, loaded: Loaded, record: Record, replacing
                 Inspect(tools.distribution, lenient=True),
             ]
             context.run(phases, context.cluster(as_recorded=True))
-        found = _refuse_gaps(options, loaded, replacing)
-    if found and found.is_control_plane_silent:
+        found = _refuse_incomplete_state(options, loaded, replacing)
+    if found and found.is_control_plane_unreachable:
         summary = f"the imported state of {record.cluster} could not be compared with the cluster: no control-plane node responds"
         raise StateError("state/outdated-import", summary, hint=REFRESH)
 
@@ -170,33 +172,35 @@ def _refuse_missing_machines(found: Comparison) -> None:
     """Refuse to start the servers if that would also create a server, because its node may have been removed after the export."""
     if missing := [name for name in list_key_holders(found.cluster) if name not in found.machines]:
         lines = [
-            f"No control-plane node responds, and {name_some(missing)} would be created, perhaps after its removal.",
+            f"No control-plane node responds, and {format_short_list(missing)} would be created, perhaps after its removal.",
             "First start the control plane, or allow your address to reach its SSH port, in the provider's console.",
         ]
-        raise _refuse(found.cluster.record, "could not be compared with the cluster", lines)
+        raise _outdated_import_error(found.cluster.record, "could not be compared with the cluster", lines)
 
 
-def _refuse_gaps(options: Options, loaded: Loaded, replacing: Collection[str] = ()) -> Comparison | None:
+def _refuse_incomplete_state(options: Options, loaded: Loaded, replacing: Collection[str] = ()) -> Comparison | None:
     """Raise StateError if the cluster has nodes or keys that the state lacks. Return None for a managed cluster."""
     with run_context(replace(options, dry_run=None), loaded, LOOKUP, lock=False) as context:
         if context.is_managed:
             return None
-        found = compare_record(context)
+        found = compare_state_with_cluster(context)
         _refuse_rejected_key(found.cluster, found.view, replacing)
     if gaps := found.describe_gaps(ignored=replacing):
-        raise _refuse(context.record, "does not match the running cluster", gaps)
-    if not found.is_control_plane_silent:
-        _refuse_silent_servers(found, loaded, replacing)
+        raise _outdated_import_error(context.record, "does not match the running cluster", gaps)
+    if not found.is_control_plane_unreachable:
+        _refuse_unreachable_servers(found, loaded, replacing)
     return found
 
 
-def _refuse_silent_servers(found: Comparison, loaded: Loaded, replacing: Collection[str]) -> None:
+def _refuse_unreachable_servers(found: Comparison, loaded: Loaded, replacing: Collection[str]) -> None:
     """Refuse to continue while a control-plane node that the spec keeps is unreachable.
 
     An upgrade may have reached only that node, or all nodes except that node.
     """
     record = found.cluster.record
-    unreachable = {lease.name for lease in found.list_silent_members() if lease.role == "control-plane"}.difference(replacing)
+    unreachable = {lease.name for lease in found.list_unreachable_members() if lease.role == "control-plane"}.difference(
+        replacing
+    )
     if unreachable:
         unreachable &= {lease.name for lease in plan_nodes(loaded.spec, record).leases}
     if unreachable:
@@ -206,7 +210,7 @@ def _refuse_silent_servers(found: Comparison, loaded: Loaded, replacing: Collect
         raise StateError("state/outdated-import", summary, detail="\n".join(lines), hint=hint)
 
 
-def _drop_mark(options: Options, cluster: str) -> None:
+def _clear_import_marker(options: Options, cluster: str) -> None:
     state = state_of(options, cluster)
     with hold_lock(state, "up"):
         record = state.load()
@@ -214,21 +218,21 @@ def _drop_mark(options: Options, cluster: str) -> None:
             state.save(replace(record, imported_at=0))
 
 
-def _list_unknown_copies(options: Options, loaded: Loaded, record: Record) -> list[str]:
+def _unknown_backup_warnings(options: Options, loaded: Loaded, record: Record) -> list[str]:
     """Return a warning for each volume backup that `--keep-volumes` made after the export, as it may be the only copy."""
     with suppress(SlothError):
-        location = place_of(options, loaded.spec)
-        known = {kept.copy.file for kept in kept_volumes(record)}
-        files = [name for name in location.names() if is_kept_copy(name, record.cluster) and name not in known]
+        location = open_backup_location(options, loaded.spec)
+        known = {kept.copy.file for kept in list_kept_volumes(record)}
+        files = [name for name in location.names() if is_kept_volume_file(name, record.cluster) and name not in known]
         return [f"{location.address}/{name} is the backup of a volume that this state does not know: keep it" for name in files]
     return []
 
 
-def _refuse(record: Record, what: str, lines: list[str]) -> StateError:
-    more = [f"  and {len(lines) - _SHOWN} more"] if len(lines) > _SHOWN else []
+def _outdated_import_error(record: Record, what: str, lines: list[str]) -> StateError:
+    more = [f"  and {len(lines) - _MAX_SHOWN_DIFFERENCES} more"] if len(lines) > _MAX_SHOWN_DIFFERENCES else []
     return StateError(
         "state/outdated-import",
         f"the imported state of {record.cluster} {what}: nothing was changed",
-        detail="\n".join([*lines[:_SHOWN], *more]),
+        detail="\n".join([*lines[:_MAX_SHOWN_DIFFERENCES], *more]),
         hint=REFRESH,
     )

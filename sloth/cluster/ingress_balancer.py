@@ -12,9 +12,9 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 from sloth.applications.domain import TRAEFIK
-from sloth.catalogue.clouds import BALANCERS, providers_with
-from sloth.catalogue.folder import addon_of
-from sloth.catalogue.ingress import list_balanced_addons
+from sloth.catalogue.clouds import BALANCERS, list_providers_with_addon
+from sloth.catalogue.folder import load_addon_for_spec
+from sloth.catalogue.ingress import list_ingress_with_balancer
 from sloth.errors import KubernetesError, SlothError
 from sloth.health.pods import NAMESPACE
 from sloth.kube.wire import Object
@@ -24,30 +24,30 @@ from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun, Say
 from sloth.model.program_output import quote_output
-from sloth.phases.server import api_order, working_server
-from sloth.runtime.applications import query_api, reach_api
+from sloth.phases.server import build_api_request, find_working_server
+from sloth.runtime.applications import choose_connect_phase, query_api
 from sloth.runtime.context import RunContext
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 _REFUSED = "addons/load-balancer-failed"
-_EVERY = 3  # seconds
+_POLL_INTERVAL = 3  # seconds
 # A controller retries after 5, 15, 35 and 75 seconds, and later every 5 minutes (k8s.io/cloud-provider, controllers/service).
-_RETRYING = 90
-_LIMIT = 420
-_WITHOUT_CLOUD = 15  # MetalLB and similar controllers assign an address immediately
+_CONTROLLER_RETRY_SECONDS = 90
+_TIMEOUT_AT_CLOUD = 420
+_TIMEOUT_WITHOUT_CLOUD = 15  # MetalLB and similar controllers assign an address immediately
 
 
 def await_ingress_balancer(context: RunContext, cluster: Cluster) -> KubernetesError | None:
     """Wait for the load balancer's address, and return an error if the cloud refused to create it. Raises SlothError."""
-    addons = [addon_of(entry) for entry in list_balanced_addons(cluster.spec) if entry.wait is not False]
+    addons = [load_addon_for_spec(entry) for entry in list_ingress_with_balancer(cluster.spec) if entry.wait is not False]
     if not addons or cluster.silent_staying:  # the controller may be on the unreachable node
         return None
-    at_cloud = context.is_managed or bool(providers_with(cluster.spec, BALANCERS))
+    at_cloud = context.is_managed or bool(list_providers_with_addon(cluster.spec, BALANCERS))
     waits = [AwaitAddress(addon.namespace, addon.name, at_cloud, context.elapsed) for addon in addons]
     try:
-        context.run([reach_api(context), *waits], cluster)
+        context.run([choose_connect_phase(context), *waits], cluster)
     except KubernetesError as error:
         if error.code != _REFUSED:
             raise
@@ -82,7 +82,7 @@ class AwaitAddress:
         """Wait for the address. Raises KubernetesError if the cloud refuses to create the load balancer."""
         subject = f"Service {self.namespace}/{self.name}"
         title = f"wait for the address of {subject}"
-        missing = yield api_order(title, working_server(cluster), cluster, self._wait, changes=False)
+        missing = yield build_api_request(title, find_working_server(cluster), cluster, self._wait, changes=False)
         if missing is None:
             return cluster
         summary, reason = f"{subject}: {missing.summary}", quote_output(missing.reason)
@@ -96,23 +96,23 @@ class AwaitAddress:
     def _wait(self, client: Client, say: Callable[[str], None]) -> MissingAddress | None:
         from sloth.kube.threads import sleep
 
-        limit = stretched(_LIMIT if self.at_cloud else _WITHOUT_CLOUD)
+        limit = stretched(_TIMEOUT_AT_CLOUD if self.at_cloud else _TIMEOUT_WITHOUT_CLOUD)
         waited = failing = 0
         began = datetime.now(UTC)
         while (missing := self._read(client)) and waited < limit:
             if missing.code == FAILED:
                 if not failing:
                     say(f"waiting for the controller to try again: {quote_output(missing.reason)}")
-                failing += _EVERY
+                failing += _POLL_INTERVAL
                 # Ignore failures from before this command, because the user may have fixed their cause.
                 command_age = self.elapsed + (datetime.now(UTC) - began).total_seconds()
                 is_current = missing.reason_age <= command_age and not missing.is_retrying
-                if is_current and failing > stretched(_RETRYING):
+                if is_current and failing > stretched(_CONTROLLER_RETRY_SECONDS):
                     break
             elif missing.is_problem:
                 break
-            sleep(_EVERY)
-            waited += _EVERY
+            sleep(_POLL_INTERVAL)
+            waited += _POLL_INTERVAL
         return missing
 
     def _read(self, client: Client) -> MissingAddress | None:

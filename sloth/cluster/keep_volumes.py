@@ -11,35 +11,35 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from sloth.backup.catalogue import mark, place_of, require_mounted
-from sloth.backup.keys import make_keys
-from sloth.backup.node_files import install_jq, install_packers
-from sloth.backup.node_transfer import require_unused
-from sloth.backup.place import Place
-from sloth.backup.places import FolderPlace
-from sloth.backup.record import Keys, keys_of
+from sloth.backup.catalogue import mark, open_backup_location, require_mounted
+from sloth.backup.keys import generate_backup_keys
+from sloth.backup.node_files import install_age_and_zstd, install_jq
+from sloth.backup.node_transfer import require_volume_unmounted
+from sloth.backup.place import BackupLocation
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.record import Keys, get_current_keys
 from sloth.backup.volumes import (
     MAX_GIB,
     KeptVolume,
-    ask_for_folders,
-    ask_for_mark,
-    ask_for_size,
-    kept_volumes,
-    mark_step,
-    read_disk,
+    check_restored_mark_step,
+    list_directories_step,
+    list_kept_volumes,
+    mark_restored_step,
+    measure_size_step,
+    parse_directory_listing,
     with_kept_volume,
 )
-from sloth.cluster.volume_loss import Loss, find_loss, list_loss, with_pool_volumes
+from sloth.cluster.volume_loss import Loss, find_volume_loss, require_known_loss, with_pool_volumes
 from sloth.errors import KubernetesError, StepError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Result, once, run_step, run_steps
+from sloth.model.step import Result, run_step, run_steps, script_from_steps
 from sloth.model.volume import Volume, VolumeCopy
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.kept_volumes import missing_copy
+from sloth.phases.kept_volumes import build_missing_backup_error
 from sloth.phases.looks import connect_phases, find_server_phases
-from sloth.phases.plan import plan
-from sloth.phases.server import server_of
+from sloth.phases.plan import plan_node_changes
+from sloth.phases.server import require_working_server
 from sloth.runtime.volume_copies import verify_copy
 
 if TYPE_CHECKING:
@@ -47,55 +47,55 @@ if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 
-def plan_copies(context: RunContext, names: Collection[str], going: Collection[str], *, keep: bool, lose: bool) -> Loss:
+def plan_kept_volumes(context: RunContext, names: Collection[str], going: Collection[str], *, keep: bool, lose: bool) -> Loss:
     """Determine which volumes of the `going` nodes will be restored on the nodes in `names`, and which will be lost.
 
     Raises SlothError before anything is changed.
     """
     if not keep:
-        return list_loss(context, going, allowed=lose)
-    loss = find_loss(context, going, patient=True, unjoined=True, disks=True)
+        return require_known_loss(context, going, allowed=lose)
+    loss = find_volume_loss(context, going, patient=True, unjoined=True, disks=True)
     if loss.error:
         raise loss.error
-    kept = [x for x in loss.volumes if x.can_be_copied and x.nodes[0] in names and not x.gone]
-    waiting = {earlier.copy.volume for earlier in kept_volumes(context.record)}
+    kept = [x for x in loss.volumes if x.can_be_backed_up and x.nodes[0] in names and not x.gone]
+    waiting = {earlier.copy.volume for earlier in list_kept_volumes(context.record)}
     uncopied = [volume for volume in kept if volume.name not in waiting]
     _require_successors(context, names, uncopied)
-    measured = _Measure(uncopied)
+    measured = _MeasureVolumes(uncopied)
     context.run([*connect_phases(context.tools), measured], context.cluster(as_recorded=True))
     kept = [volume for volume in kept if volume not in measured.missing]
     lost = [volume for volume in loss.volumes if volume not in kept]
-    _warn_of_little_room(context, measured.sizes)
-    loss = Loss(lost, kept=kept, place=_place(context).address if kept else "", rebuilt=loss.rebuilt)
+    _warn_of_low_disk_space(context, measured.sizes)
+    loss = Loss(lost, kept=kept, place=_open_backup_location(context).address if kept else "", rebuilt=loss.rebuilt)
     return with_pool_volumes(loss, context.record, going)
 
 
-def store_copies(context: RunContext, volumes: Sequence[Volume]) -> None:
+def back_up_kept_volumes(context: RunContext, volumes: Sequence[Volume]) -> None:
     """Drain the nodes that hold these volumes, and store a verified backup of each volume. Raises SlothError."""
     if not volumes:
         return
-    tools, location = context.tools, _place(context)
-    keys = keys_of(context.record)  # prefer the backup key, because every export also contains it
+    tools, location = context.tools, _open_backup_location(context)
+    keys = get_current_keys(context.record)  # prefer the backup key, because every export also contains it
     if keys is None or keys.key is None:
-        keys = make_keys(context.record.cluster)
-    waiting = {earlier.copy.volume for earlier in kept_volumes(context.record)}
+        keys = generate_backup_keys(context.record.cluster)
+    waiting = {earlier.copy.volume for earlier in list_kept_volumes(context.record)}
     uncopied = {volume.nodes[0] for volume in volumes if volume.name not in waiting}
     drain = _Drain(tools.distribution, sorted({volume.nodes[0] for volume in volumes}))
-    context.run([*find_server_phases(tools), _InstallPackers(uncopied), drain], context.cluster(as_recorded=True))
+    context.run([*find_server_phases(tools), _InstallBackupTools(uncopied), drain], context.cluster(as_recorded=True))
     mark(location)
     for volume in volumes:
-        earlier = next((each for each in kept_volumes(context.record) if each.copy.volume == volume.name), None)
-        if earlier and _must_reuse(context, earlier, location, drain.absent):
+        earlier = next((each for each in list_kept_volumes(context.record) if each.copy.volume == volume.name), None)
+        if earlier and _must_reuse_backup(context, earlier, location, drain.absent):
             continue
-        copy = _copy(context, volume, keys, location)
-        context.run([*find_server_phases(tools), _Mark(copy)], context.cluster(as_recorded=True))
+        copy = _back_up_volume(context, volume, keys, location)
+        context.run([*find_server_phases(tools), _WriteBackupMarker(copy)], context.cluster(as_recorded=True))
         kept = KeptVolume(copy=copy, key=keys.require_key(), place=location.address)
         context.record = context.adapters.state.save(with_kept_volume(context.record, kept))
         if earlier:
             location.delete(earlier.copy.file)
 
 
-def _must_reuse(context: RunContext, earlier: KeptVolume, location: Place, absent: Collection[str]) -> bool:
+def _must_reuse_backup(context: RunContext, earlier: KeptVolume, location: BackupLocation, absent: Collection[str]) -> bool:
     """Return whether a volume's backup from an interrupted run must be reused instead of backing up the volume again.
 
     That copy is the only complete data if the node has already been recreated or partly cleaned. Raises SlothError if the copy is
@@ -103,7 +103,7 @@ def _must_reuse(context: RunContext, earlier: KeptVolume, location: Place, absen
     """
     name = earlier.copy.node
     node = context.record.node(name)
-    search = _FindMark(earlier.copy)
+    search = _FindBackupMarker(earlier.copy)
     context.run([*connect_phases(context.tools), search], context.cluster(as_recorded=True))
     has_left = node.leaving and name in absent
     if search.found is not False and node.joined and not has_left:
@@ -113,7 +113,7 @@ def _must_reuse(context: RunContext, earlier: KeptVolume, location: Place, absen
     except KubernetesError as error:
         if search.found and not node.host:  # only an existing host can be partly cleaned
             return False
-        raise missing_copy(earlier, error) from error
+        raise build_missing_backup_error(earlier, error) from error
     return True
 
 
@@ -123,7 +123,7 @@ def _require_successors(context: RunContext, names: Collection[str], volumes: Se
     for name in names:
         record = record.without_node(name)
     holders = {volume.nodes[0] for volume in volumes}
-    if unplanned := sorted(holders - set(plan(context.loaded.spec, record, awaited=sorted(holders)).add)):
+    if unplanned := sorted(holders - set(plan_node_changes(context.loaded.spec, record, awaited=sorted(holders)).add)):
         raise KubernetesError(
             "volumes/no-successor",
             f"the spec has no room for a new {', '.join(unplanned)}: nothing was changed",
@@ -132,10 +132,10 @@ def _require_successors(context: RunContext, names: Collection[str], volumes: Se
         )
 
 
-def _warn_of_little_room(context: RunContext, sizes: Sequence[int]) -> None:
+def _warn_of_low_disk_space(context: RunContext, sizes: Sequence[int]) -> None:
     """Warn before the drain if the copies may not fit. This is only a warning, because the copies are compressed."""
-    location = place_of(context.options, context.loaded.spec) if sizes else None
-    if not isinstance(location, FolderPlace):
+    location = open_backup_location(context.options, context.loaded.spec) if sizes else None
+    if not isinstance(location, DirectoryLocation):
         return
     folder = next(each for each in (location.folder, *location.folder.parents) if os.path.exists(each))
     needed, free = sum(sizes), shutil.disk_usage(folder).free
@@ -146,18 +146,18 @@ def _warn_of_little_room(context: RunContext, sizes: Sequence[int]) -> None:
         )
 
 
-def _place(context: RunContext) -> Place:
-    location = place_of(context.options, context.loaded.spec)
+def _open_backup_location(context: RunContext) -> BackupLocation:
+    location = open_backup_location(context.options, context.loaded.spec)
     location.names()  # detect an unreachable backup location before any node is drained
     require_mounted(location, context.record.cluster, context.record)
     return location
 
 
-def _copy(context: RunContext, volume: Volume, keys: Keys, location: Place) -> VolumeCopy:
-    from sloth.runtime.volume_job import copy_volume  # imported late because it loads the SSH library
+def _back_up_volume(context: RunContext, volume: Volume, keys: Keys, location: BackupLocation) -> VolumeCopy:
+    from sloth.runtime.volume_job import back_up_volume  # imported late because it loads the SSH library
 
     _require_unused(context, volume)
-    copy = copy_volume(context, volume, location, keys)
+    copy = back_up_volume(context, volume, location, keys)
     try:
         if copy.in_use:
             raise StepError(
@@ -178,7 +178,7 @@ def _require_unused(context: RunContext, volume: Volume) -> None:
 
 
 @dataclass(frozen=True)
-class _Measure:
+class _MeasureVolumes:
     """A phase that measures the volumes and rejects those that cannot be copied, while their pods are still running."""
 
     volumes: Sequence[Volume]
@@ -193,11 +193,12 @@ class _Measure:
             if name not in {node.name for node in cluster.nodes}:
                 raise StepError("volumes/not-copied", summary, detail="the node does not run", where=name, hint="sloth status")
             answers = yield Each(
-                title=self.title, scripts={name: run_steps([ask_for_folders([volume.path]), ask_for_size(volume.path)])}
+                title=self.title,
+                scripts={name: run_steps([list_directories_step([volume.path]), measure_size_step(volume.path)])},
             )
             folders, size = answers[name]
             self.sizes.append(int(size.out or 0) * 1024)
-            disk = read_disk(folders.out)
+            disk = parse_directory_listing(folders.out)
             if disk and disk.missing:
                 yield Say(text=f"cannot back up {volume.title}: its directory {volume.path} on {name} is gone", warning=True)
                 self.missing.append(volume)
@@ -208,19 +209,23 @@ class _Measure:
 
 
 @dataclass(frozen=True)
-class _InstallPackers:
+class _InstallBackupTools:
     names: Collection[str]
     title: str = "Install the tools for volume backups"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         # Install jq too, because it is known only after the drain whether the copy job, which needs jq, must run on this node.
-        scripts = {node.name: once([install_packers(), install_jq()]) for node in cluster.nodes if node.name in self.names}
+        scripts = {
+            node.name: script_from_steps([install_age_and_zstd(), install_jq()])
+            for node in cluster.nodes
+            if node.name in self.names
+        }
         yield Each(title=self.title, scripts=scripts)
         return cluster
 
 
 @dataclass
-class _FindMark:
+class _FindBackupMarker:
     copy: VolumeCopy
     found: bool | None = None  # None if the node is unreachable
     title: str = "Find the backed-up directory"
@@ -228,7 +233,7 @@ class _FindMark:
     def run(self, cluster: Cluster) -> PhaseRun:
         name = self.copy.node
         if name in {node.name for node in cluster.nodes}:
-            answers = yield Each(title=self.title, scripts={name: run_step(ask_for_mark(self.copy))}, gather=True)
+            answers = yield Each(title=self.title, scripts={name: run_step(check_restored_mark_step(self.copy))}, gather=True)
             if isinstance(answers[name], Result):
                 self.found = bool(answers[name].out)
         return cluster
@@ -243,7 +248,9 @@ class _Drain:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         for name in self.names:
-            if (yield from drain_if_alive(self.distribution, server_of(cluster, avoid=self.names), name, cluster)) is None:
+            if (
+                yield from drain_if_alive(self.distribution, require_working_server(cluster, avoid=self.names), name, cluster)
+            ) is None:
                 self.absent.add(name)
         return cluster
 
@@ -262,15 +269,15 @@ class _RequireUnused:
         [name] = self.volume.nodes
         if name not in {node.name for node in cluster.nodes}:
             return cluster
-        yield Each(title=self.title, scripts={name: require_unused(self.volume)})
+        yield Each(title=self.title, scripts={name: require_volume_unmounted(self.volume)})
         return cluster
 
 
 @dataclass(frozen=True)
-class _Mark:
+class _WriteBackupMarker:
     copy: VolumeCopy
     title: str = "Record the volume backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield Each(title=self.title, scripts={self.copy.node: once(mark_step(self.copy))})
+        yield Each(title=self.title, scripts={self.copy.node: script_from_steps(mark_restored_step(self.copy))})
         return cluster

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sloth.model.phase import Phase
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
-from sloth.phases.invitations import ReadCalls
+from sloth.phases.invitations import ReadInvitationCalls
 from sloth.phases.leases import Leases
 from sloth.phases.links import ReadLinks
 from sloth.phases.machines import Machines
@@ -20,7 +20,7 @@ def login_phases(tools: Tools, *, restores: bool = False) -> list[Phase]:
         Leases(tools.make_key, tools.make_seed),
         Preflight(renews_images=True),
         Machines(tools.make_key, tools.login_for, strict=not restores, skips_silent=True, restores=restores),
-        ReadCalls(tools, follows_spec=not restores),
+        ReadInvitationCalls(tools, follows_spec=not restores),
         Connect(tools.login_for),
     ]
 
@@ -28,8 +28,8 @@ def login_phases(tools: Tools, *, restores: bool = False) -> list[Phase]:
 def machine_phases(tools: Tools) -> list[Phase]:
     """List the first phases of `up`, which leave the machines running and reachable. These phases delete no nodes."""
     inspect = Inspect(tools.distribution, skips_silent=True, reads_certificates=True)
-    return [*check_maintenance(tools), ReadLinks(tools.read_link), *login_phases(tools), inspect]
+    return [*maintenance_check_phases(tools), ReadLinks(tools.read_link), *login_phases(tools), inspect]
 
 
-def check_maintenance(tools: Tools) -> list[Phase]:
+def maintenance_check_phases(tools: Tools) -> list[Phase]:
     return [CheckMaintenance(tools.installer)] if tools.installer else []

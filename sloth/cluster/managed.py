@@ -8,16 +8,16 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from sloth.cluster.consent import Consent, ask_once
+from sloth.cluster.consent import Consent, confirm_data_loss
 from sloth.cluster.schema import list_schema_phases
 from sloth.cluster.volume_loss import Loss
-from sloth.managed.cloud import Agree, Build, Decide, FindCluster
+from sloth.managed.cloud import Agree, BuildCluster, DecideLayout, FindCluster
 from sloth.managed.default_class import EncryptDefaultClass
 from sloth.managed.images import PinImages
-from sloth.managed.layout import describe, layout_of, minor_of, plugins_of
-from sloth.managed.pools import Pools
-from sloth.managed.reach import Reach
-from sloth.managed.support import support_of
+from sloth.managed.layout import describe_pool, find_service_and_cloud, parse_minor_version, read_layout
+from sloth.managed.pools import ReconcilePools
+from sloth.managed.reach import ReachApi
+from sloth.managed.support import find_support
 from sloth.model.addon_plan import AddonLosses
 from sloth.model.cluster import Cluster
 from sloth.model.managed import POOL
@@ -31,7 +31,7 @@ from sloth.runtime.context import RunContext
 from sloth.runtime.destructive import end_dry_run
 
 
-def phases(
+def list_managed_up_phases(
     context: RunContext, to_replace: Collection[str], agree: Agree, *listing: Phase, raises_schema: bool = False
 ) -> list[Phase]:
     """List the phases of `up` in order. Before any change, `agree` is called with the node removals and the addons' losses."""
@@ -39,19 +39,19 @@ def phases(
     return [
         FindCluster(),
         *listing,
-        Decide(tools.make_seed, to_replace, agree, partial(setattr, context, "outages")),
+        DecideLayout(tools.make_seed, to_replace, agree, partial(setattr, context, "outages")),
         *(list_schema_phases(context.record) if raises_schema else []),
-        _KeepSpec(context),
-        Build(),
-        Reach(building=True),
-        Pools(),
+        _SaveSpec(context),
+        BuildCluster(),
+        ReachApi(building=True),
+        ReconcilePools(),
         EncryptDefaultClass(),
         context.pin_images,
         *addon_phases(tools.seal, tools.fetcher),
     ]
 
 
-class _KeepSpec:
+class _SaveSpec:
     """A phase that saves the spec in the state for as long as the managed cluster does not exist.
 
     `down --cluster` needs the saved spec to clean up after an interrupted creation.
@@ -68,7 +68,7 @@ class _KeepSpec:
         return cluster
 
 
-def run_up(
+def run_managed_up(
     context: RunContext,
     to_replace: Collection[str],
     consent: Consent,
@@ -82,7 +82,9 @@ def run_up(
         if not (existed or losses):  # a new cluster has no data yet
             return context.options.shown_losses
         question = "\n".join([*losses, "Continue?"]) if losses else ""
-        return ask_once(context, Loss(addons=addons), question, yes=consent.yes, allowed=allowed, outages=context.outages)
+        return confirm_data_loss(
+            context, Loss(addons=addons), question, yes=consent.yes, allowed=allowed, outages=context.outages
+        )
 
     allowed = consent.allows_data_loss
     existed = context.record.kubeconfig is not None
@@ -90,14 +92,14 @@ def run_up(
         require_addon_paths(context.loaded)  # check before creating a cluster that costs money
     confirm_addons = make_confirm(context.options.user, yes=consent.yes) if consent.covers_addons else None
     cluster = replace(context.cluster(), lose_volumes=allowed, confirm=confirm_addons)
-    listing = [ListAddonLosses(context.fetcher, reach=(Reach(), PinImages()))] if consent.covers_addons else []
-    workflow = phases(context, to_replace, agree, *listing, raises_schema=raises_schema)
+    listing = [ListAddonLosses(context.fetcher, reach=(ReachApi(), PinImages()))] if consent.covers_addons else []
+    workflow = list_managed_up_phases(context, to_replace, agree, *listing, raises_schema=raises_schema)
     cluster = context.run(workflow, replace(cluster, as_planned=as_planned))
     end_dry_run(context.options)
     context.remember_document()
-    seen, provider = cluster.seen.cluster, plugins_of(cluster.spec)[1].name
+    seen, provider = cluster.seen.cluster, find_service_and_cloud(cluster.spec)[1].name
     addons = [each for each in cluster.addon_plans.values() if each.changes]
-    support = support_of(cluster.spec, minor_of(cluster.version))
+    support = find_support(cluster.spec, parse_minor_version(cluster.version))
     if support.is_ending:
         context.warn(support.term)
     data = {
@@ -115,25 +117,26 @@ def run_up(
     return data, rows, cluster.broken_addons
 
 
-def with_pools(plan: UpPlan, before: Cluster, after: Cluster, losses: Sequence[str]) -> UpPlan:
+def with_managed_details(plan: UpPlan, before: Cluster, after: Cluster, losses: Sequence[str]) -> UpPlan:
     """Add the pool sizes, the node removals, the control plane's fee and the end of support to a plan."""
-    pools = {pool.name: pool for each in (before, after) for pool in layout_of(each.record).pools}
+    pools = {pool.name: pool for each in (before, after) for pool in read_layout(each.record).pools}
     rows = [
-        replace(row, detail=describe(pools[row.name])) if row.kind == POOL and row.name in pools else row for row in plan.machines
+        replace(row, detail=describe_pool(pools[row.name])) if row.kind == POOL and row.name in pools else row
+        for row in plan.machines
     ]
     count = Counter[str](row.action for row in rows if row.kind == POOL)
     others = Counter[str](row.action for row in rows if row.kind != POOL)
     summary = replace(plan.summary, pools=dict(sorted(count.items())), resources=dict(sorted(others.items())))
-    support = support_of(after.spec, minor_of(after.version))
+    support = find_support(after.spec, parse_minor_version(after.version))
     figures = support.as_dict()
     notes = figures.pop("notes")
     managed = ManagedPlan(losses=losses, notes=notes, support=figures, is_support_ending=support.is_ending)
     return replace(plan, kubernetes=support.version, machines=rows, summary=summary, managed=managed, bill=after.bill)
 
 
-def world_of(cluster: Cluster) -> dict[str, dict[str, dict[str, Any]]]:
+def collect_plan_facts(cluster: Cluster) -> dict[str, dict[str, dict[str, Any]]]:
     """Return the facts that a saved plan depends on, which are the versions of the control plane and the pools."""
     seen = cluster.seen.cluster
     found = {cluster.spec.name: {"id": seen.version, "running": seen.working}} if seen else {}
     found |= {pool.name: {"id": pool.version, "running": True} for pool in (seen.pools if seen else ())}
-    return {plugins_of(cluster.spec)[1].name: found}
+    return {find_service_and_cloud(cluster.spec)[1].name: found}

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 from sloth.model.cluster import Cluster
 from sloth.model.managed import POOL_LABEL
-from sloth.model.outage import Join, Leave, NodeStep, Outages, in_turn
+from sloth.model.outage import Join, Leave, NodeStep, Outages, list_rolling_steps
 from sloth.model.plan import SERVER
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, taint_text
+from sloth.node_setup.nodes import CONTROL_PLANE_TAINT, format_taint
 from sloth.phases.host_setup import SetUpMembers
-from sloth.runtime.outages import find_outages
+from sloth.runtime.outages import predict_outages
 
 if TYPE_CHECKING:
     from sloth.model.up_plan import UpPlan
@@ -25,7 +25,7 @@ def find_plan_outages(context: RunContext, plan: UpPlan, batch_steps: Sequence[N
     replaced = tuple(change.node for change in plan.machines if change.kind == SERVER and change.action == "replace")
     rebooted = [x.node for x in plan.steps if x.phase == SetUpMembers.title and x.title == f"drain {x.node}"]
     steps = [Leave(nodes=replaced, returns=True, wipes=True), *batch_steps]
-    return find_outages(context, [*steps, *in_turn([[name] for name in rebooted])])
+    return predict_outages(context, [*steps, *list_rolling_steps([[name] for name in rebooted])])
 
 
 def list_removal_steps(cluster: Cluster, locations: Mapping[str, str]) -> list[NodeStep]:
@@ -36,7 +36,9 @@ def list_removal_steps(cluster: Cluster, locations: Mapping[str, str]) -> list[N
     # Include new nodes, and control-plane nodes that start accepting pods once no worker is left.
     joining = [x for x in plan.leases if not cluster.record.node(x.name).joined or not has_workers]
     pools = {pool.name: pool for pool in spec.pools}
-    joins = [_join(lease.name, pools[lease.pool], spec, has_workers=has_workers) for lease in joining if lease.pool in pools]
+    joins = [
+        _build_join_step(lease.name, pools[lease.pool], spec, has_workers=has_workers) for lease in joining if lease.pool in pools
+    ]
     spares = cluster.record.goal.spares if cluster.record.goal else {}
     joins = [replace(join, location=locations.get(spares.get(join.name, join.name), "")) for join in joins]
     first, last = (tuple(name for name in members if (name in plan.later) == is_later) for is_later in (False, True))
@@ -44,10 +46,10 @@ def list_removal_steps(cluster: Cluster, locations: Mapping[str, str]) -> list[N
     return [*before, *joins, *after]
 
 
-def _join(name: str, pool: PoolSpec, spec: ClusterSpec, *, has_workers: bool) -> Join:
+def _build_join_step(name: str, pool: PoolSpec, spec: ClusterSpec, *, has_workers: bool) -> Join:
     is_control_plane = pool.role == "control-plane"
     taints = list(pool.taints)
     if is_control_plane and has_workers and not pool.schedulable:
-        taints.append(taint_text(CONTROL_PLANE_TAINT))
+        taints.append(format_taint(CONTROL_PLANE_TAINT))
     labels = {**spec.labels, **pool.labels, POOL_LABEL: pool.name}
     return Join(name=name, labels=labels, taints=taints, is_control_plane=is_control_plane)

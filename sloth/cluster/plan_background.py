@@ -6,9 +6,9 @@ import re
 from collections.abc import Collection
 
 from sloth import registry
-from sloth.cluster.autoscaling import describe_handover, list_changed_pools
-from sloth.cluster.bill import describe_most
-from sloth.cluster.rehearsal import Rehearsed
+from sloth.cluster.autoscaling import describe_credential_handover, list_changed_pools
+from sloth.cluster.bill import describe_max_pool_cost
+from sloth.cluster.rehearsal import DryRunResult
 from sloth.model.cluster import Cluster
 from sloth.model.node import Machine
 from sloth.model.plan import SERVER
@@ -18,7 +18,7 @@ from sloth.node_setup.unit import list_restarted_units
 _RESTART = re.compile(r"(?:restart (?:the )?|update the settings of )(.+?)(?: with .+)?")  # matches step titles
 
 
-def find_background(found: Rehearsed) -> Background:
+def collect_plan_details(found: DryRunResult) -> Background:
     """Collect the details from the results of a dry run, without querying any node."""
     cluster, plan = found.cluster, found.plan
     record = cluster.record
@@ -45,8 +45,8 @@ def find_background(found: Rehearsed) -> Background:
 
 
 def _describe_autoscaling(cluster: Cluster) -> list[str]:
-    costs = [describe_most(cluster.spec, pool) for pool in list_changed_pools(cluster.spec, cluster.record)]
-    return [*costs, describe_handover(cluster.spec, cluster.record)]
+    costs = [describe_max_pool_cost(cluster.spec, pool) for pool in list_changed_pools(cluster.spec, cluster.record)]
+    return [*costs, describe_credential_handover(cluster.spec, cluster.record)]
 
 
 def _describe_login(machine: Machine) -> str:

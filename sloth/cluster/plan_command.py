@@ -8,7 +8,7 @@ from typing import Annotated, Any
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import SpecFile, SummaryFile, take_spec_argument, verb
+from sloth.runtime.command import SpecFile, SummaryFile, subcommand, take_spec_argument
 from sloth.runtime.flags import Targets, output_format_flag, output_path_flag
 
 PlanOutput = Annotated[
@@ -22,7 +22,7 @@ OrValidate = Annotated[bool, typer.Option("--or-validate", help="Without usable 
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "plan", output=PlanOutput, adapt=adapt)
+    @subcommand(app, "plan", output=PlanOutput, adapt=adapt)
     def plan(
         options: Options,
         file: SpecFile = None,

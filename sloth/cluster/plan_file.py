@@ -22,19 +22,19 @@ from sloth.files.durable import create_file, replace_file
 from sloth.model.options import YAML_SUFFIXES
 from sloth.model.plan import SavedPlan
 from sloth.model.secret import mask
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 KIND = "sloth plan"
 _MAX_BYTES = 256 * 1024 * 1024
-_NEW = "create a new plan with `sloth plan --out`"
+_NEW_PLAN_HINT = "create a new plan with `sloth plan --out`"
 # A wheel has these directories inside the package, and a checkout has them beside the package.
 _BUNDLED = ("providers", "distributions", "addons", "templates")
 
 
-def check_target(path: Path) -> None:
+def check_output_path(path: Path) -> None:
     """Refuse early to overwrite a file that is not a plan. Raises UsageError."""
     try:
-        known = not path.exists() or _document(path).get("kind") == KIND
+        known = not path.exists() or _read_plan_json(path).get("kind") == KIND
     except ConfigError:
         known = False
     if not known:
@@ -63,15 +63,15 @@ def save(path: Path, plan: SavedPlan) -> str:
 
 def load(path: Path, cluster: str) -> SavedPlan:
     """Read the plan of this cluster. Raises UsageError if the file does not exist, ConfigError if it cannot be used."""
-    content = _document(path, cluster)
+    content = _read_plan_json(path, cluster)
     if content.get("kind") != KIND:
-        raise _unreadable(path, "not a plan of sloth")
+        raise _unreadable_plan_error(path, "not a plan of sloth")
     if content.get("build") != digest_build():
         raise ConfigError(
             "plan/other-build",
             f"{path} was saved by another build of sloth; nothing was changed",
-            detail=f"saved by: {_name_build(content.get('sloth'), content.get('build'))}\n"
-            f"this sloth: {_name_build(__version__, digest_build())}",
+            detail=f"saved by: {_format_build(content.get('sloth'), content.get('build'))}\n"
+            f"this sloth: {_format_build(__version__, digest_build())}",
             where=str(path),
             hint=f"sloth plan --out {shlex.quote(str(path))}",
         )
@@ -81,12 +81,12 @@ def load(path: Path, cluster: str) -> SavedPlan:
             "plan/edited",
             f"{path} was edited: its digest does not match; nothing was changed",
             where=str(path),
-            hint=f"change the spec, not the plan; {_NEW}",
+            hint=f"change the spec, not the plan; {_NEW_PLAN_HINT}",
         )
     try:
         plan = SavedPlan(**{field.name: content[field.name] for field in fields(SavedPlan)})
     except KeyError as error:
-        raise _unreadable(path, f"{error} is missing") from error
+        raise _unreadable_plan_error(path, f"{error} is missing") from error
     if plan.cluster != cluster:
         raise ConfigError(
             "plan/other-cluster",
@@ -97,27 +97,27 @@ def load(path: Path, cluster: str) -> SavedPlan:
     return plan
 
 
-def _name_build(version: object, build: object) -> str:
-    return printable(f"{version!s:.20}, build {build or 'unknown'!s:.16}")
+def _format_build(version: object, build: object) -> str:
+    return make_printable(f"{version!s:.20}, build {build or 'unknown'!s:.16}")
 
 
-def _document(path: Path, cluster: str = "") -> dict[str, Any]:
+def _read_plan_json(path: Path, cluster: str = "") -> dict[str, Any]:
     try:
         if path.stat().st_size > _MAX_BYTES:
-            raise _unreadable(path, "the file is too large")
+            raise _unreadable_plan_error(path, "the file is too large")
         content = json.loads(path.read_bytes())
     except FileNotFoundError:
-        raise UsageError("plan/no-file", f"file not found: {path}", hint=_advise_on_missing(path, cluster)) from None
+        raise UsageError("plan/no-file", f"file not found: {path}", hint=_missing_file_hint(path, cluster)) from None
     except OSError as error:
-        raise _unreadable(path, error.strerror or str(error)) from error
+        raise _unreadable_plan_error(path, error.strerror or str(error)) from error
     except (ValueError, RecursionError) as error:
-        raise _unreadable(path, "not valid JSON") from error
+        raise _unreadable_plan_error(path, "not valid JSON") from error
     if not isinstance(content, dict):
-        raise _unreadable(path, "not a plan of sloth")
+        raise _unreadable_plan_error(path, "not a plan of sloth")
     return content
 
 
-def _advise_on_missing(path: Path, cluster: str) -> str:
+def _missing_file_hint(path: Path, cluster: str) -> str:
     if str(path) == cluster:
         return "sloth up"
     if path.suffix in YAML_SUFFIXES:
@@ -126,8 +126,8 @@ def _advise_on_missing(path: Path, cluster: str) -> str:
     return f"for a cluster of `sloth list`, use --cluster {path}" if is_cluster_name else f"sloth plan --out {path}"
 
 
-def _unreadable(path: Path, why: str) -> ConfigError:
-    return ConfigError("plan/unreadable", f"cannot use {path} as a plan: {why}", where=str(path), hint=_NEW)
+def _unreadable_plan_error(path: Path, why: str) -> ConfigError:
+    return ConfigError("plan/unreadable", f"cannot use {path} as a plan: {why}", where=str(path), hint=_NEW_PLAN_HINT)
 
 
 def _digest(content: Mapping[str, Any]) -> str:
@@ -136,18 +136,18 @@ def _digest(content: Mapping[str, Any]) -> str:
     return "sha256:" + hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()
 
 
-def masked(value: Any) -> Any:
+def mask_secrets(value: Any) -> Any:
     """Return a JSON-compatible copy of the value in which all secrets are masked."""
     if isinstance(value, Mapping):
-        return {str(key): masked(item) for key, item in value.items()}
+        return {str(key): mask_secrets(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [masked(item) for item in value]
+        return [mask_secrets(item) for item in value]
     return mask(value) if isinstance(value, str) else value
 
 
 def spec_digests(raw: Mapping[str, Any]) -> dict[str, str]:
     """Map the path of each value in a spec to its digest, so that a plan can name changed settings without storing values."""
-    return {path: _digest_value(path, value) for path, value in _leaves(raw)}
+    return {path: _digest_value(path, value) for path, value in _iter_leaves(raw)}
 
 
 def _digest_value(path: str, value: Any) -> str:
@@ -164,14 +164,14 @@ def digest_build(package: Path = Path(__file__).parents[1]) -> str:
     return digest.hexdigest()[:16]
 
 
-def _leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
+def _iter_leaves(value: Any, path: str = "") -> Iterator[tuple[str, Any]]:
     """Yield the readable path and the value of each leaf in a nested document."""
     if isinstance(value, Mapping) and value:
         for key, item in value.items():
-            yield from _leaves(item, f"{path}.{key}" if path else str(key))
+            yield from _iter_leaves(item, f"{path}.{key}" if path else str(key))
     elif isinstance(value, (list, tuple)) and value:
         for number, item in enumerate(value):
             name = item.get("name", number) if isinstance(item, Mapping) else number
-            yield from _leaves(item, f"{path}[{name}]")
+            yield from _iter_leaves(item, f"{path}[{name}]")
     else:
         yield path, value

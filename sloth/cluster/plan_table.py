@@ -13,23 +13,31 @@ from rich.text import Text
 
 from sloth.catalogue.folder import UNVERSIONED
 from sloth.cluster import plan_screen
-from sloth.cluster.plan_screen import BOOKKEEPING, GRAVE, Line, action_of, describe_fields, installs_addons, list_own_steps
-from sloth.hints import for_shell, with_options
-from sloth.model.addon_plan import AddonPlan, ObjectChange, describe_tested
+from sloth.cluster.plan_screen import (
+    BOOKKEEPING,
+    DESTRUCTIVE_ACTIONS,
+    Line,
+    describe_fields,
+    display_action,
+    is_addon_step,
+    list_standalone_steps,
+)
+from sloth.hints import add_program_path, add_selection_options
+from sloth.model.addon_plan import AddonPlan, ObjectChange, describe_test_status
 from sloth.model.kept_address import KEPT_ADDRESS
 from sloth.model.options import Options
 from sloth.model.outage import Outages
 from sloth.model.plan import SERVER, MachineChange
 from sloth.model.up_plan import Counts, ManagedPlan, NodeChange, PlannedStep, RestoredVolume, UpPlan
 from sloth.model.volume import REBUILT, Volume
-from sloth.model.words import name_some, pluralize
-from sloth.phases.volume_guard import describe_return
+from sloth.model.words import format_short_list, pluralize
+from sloth.phases.volume_guard import describe_data_recovery
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.sentences import print_sentences
 
 STEPS_IN_FULL = 60  # in lines; for a longer plan, only the number of steps is shown
-_EACH = 10  # the maximum number of new nodes whose addresses are listed individually
-_SUBJECT = 30  # the maximum width to which line subjects are padded
+_MAX_LISTED_PEERS = 10  # the maximum number of new nodes whose addresses are listed individually
+_MAX_SUBJECT_WIDTH = 30  # the maximum width to which line subjects are padded
 _MARKS = {
     "create": ("+", "green"), "import": ("+", "green"), "start": ("~", "yellow"), "update": ("~", "yellow"),
     "change": ("~", "yellow"), "run": ("»", "yellow"), "replace": ("±", "bold red"), "delete": ("-", "bold red"),
@@ -50,27 +58,32 @@ class Row:
     predicted: bool = False
 
 
-def plan(data: UpPlan, options: Options) -> None:
+def print_plan(data: UpPlan, options: Options) -> None:
     """Print a plan."""
-    show_plan(data, stdout(options), full=options.verbose or options.debug, up=for_shell(with_options("sloth up", options)))
+    show_plan(
+        data,
+        stdout(options),
+        full=options.verbose or options.debug,
+        up=add_program_path(add_selection_options("sloth up", options)),
+    )
 
 
 def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "sloth up") -> None:
     """Print a plan on this console. `full` lists every step, and `up` is the command that applies a saved plan."""
-    lines = plan_screen.list_lines(data)
+    lines = plan_screen.list_change_lines(data)
     print_sentences(console, Text(plan_screen.describe_heading(data), style="bold" if lines else ""))
     if full:
         _show_table(data, console)
     else:
         _show_lines(lines, console)
-    _show_sentence(plan_screen.describe_edited(data), console)
-    _show_sentence(plan_screen.describe_hosts(data), console)
+    _show_sentence(plan_screen.describe_edited_fields(data), console)
+    _show_sentence(plan_screen.describe_joining_hosts(data), console)
     for sentence in (str(data.bill or ""), *data.background.autoscaling, *data.background.dependencies):
         _show_sentence(sentence, console)
     if full or data.machines or data.saved or data.background.is_new:
         _show_accounts(data, console)
     if data.later:
-        print_sentences(console, Text(describe_order(data)))
+        print_sentences(console, Text(describe_removal_order(data)))
     _show_outage(data.outage, console)
     if data.managed:
         _show_managed(data.managed, console, with_notes=full or bool(data.machines))
@@ -79,7 +92,7 @@ def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "
     for addon in data.addons:
         for loss in addon.losses:
             print_sentences(console, Text(f"{addon.name}: {loss.text}", style="bold red" if loss.needs else ""))
-    _show_copies(data, console)
+    _show_volume_backups(data, console)
     flag = " --allow-data-loss" if data.loses_data else ""
     if flag:
         print_sentences(console, Text(f"data is lost: `sloth up` needs{flag}", style="bold red"))
@@ -90,7 +103,7 @@ def show_plan(data: UpPlan, console: Console, *, full: bool = False, up: str = "
 
 def _show_lines(lines: Sequence[Line], console: Console) -> None:
     """Print the lines in aligned columns. In a terminal, long lines wrap between words and are never truncated."""
-    width = max((len(line.subject) for line in lines if len(line.subject) <= _SUBJECT), default=0)
+    width = max((len(line.subject) for line in lines if len(line.subject) <= _MAX_SUBJECT_WIDTH), default=0)
     for line in lines:
         mark, style = _MARKS[line.action]
         text = f"{mark} {line.subject.ljust(width)}  {line.text}"
@@ -98,7 +111,7 @@ def _show_lines(lines: Sequence[Line], console: Console) -> None:
             indent = " " * (width + 4)
             text = textwrap.fill(text, console.width, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False)
         shown = Text(text)
-        shown.stylize(style, 0, None if line.action in GRAVE else 1)
+        shown.stylize(style, 0, None if line.action in DESTRUCTIVE_ACTIONS else 1)
         console.print(shown, soft_wrap=True)
 
 
@@ -115,15 +128,17 @@ def _show_managed(managed: ManagedPlan, console: Console, *, with_notes: bool) -
 
 
 def _show_table(data: UpPlan, console: Console) -> None:
-    if found := sections(data, full=True):
-        print_table(console, _table(found), shrink="WHAT")
+    if found := build_sections(data, full=True):
+        print_table(console, _build_table(found), shrink="WHAT")
         console.print()
-        _show_tested(data, console)
-        print_sentences(console, Text.assemble((in_short(data.summary), "bold"), (_guesses(data), "dim")))
+        _show_addon_test_status(data, console)
+        print_sentences(
+            console, Text.assemble((summarize_counts(data.summary), "bold"), (_describe_predicted_steps(data), "dim"))
+        )
 
 
-def _show_tested(data: UpPlan, console: Console) -> None:
-    for text in describe_tested({addon.name: addon.tested for addon in data.addons}):
+def _show_addon_test_status(data: UpPlan, console: Console) -> None:
+    for text in describe_test_status({addon.name: addon.tested for addon in data.addons}):
         print_sentences(console, Text(text))
 
 
@@ -145,42 +160,44 @@ def _show_refused_drains(outages: Outages, console: Console) -> None:
         print_sentences(console, Text(f"a running pod without a controller stops `sloth up`; first: {drain}", style="bold red"))
 
 
-def sections(data: UpPlan, *, full: bool = False) -> dict[str, list[Row]]:
+def build_sections(data: UpPlan, *, full: bool = False) -> dict[str, list[Row]]:
     """Map each section title to its rows, omitting empty sections."""
-    groups = _groups(list_own_steps(data), [lease.node for lease in data.leases])
+    groups = _group_nodes_by_steps(list_standalone_steps(data), [lease.node for lease in data.leases])
     every_object = full
     full = full or sum(len(titles) for _, titles, _ in groups) <= STEPS_IN_FULL
-    mine = {title: [group for group in groups if _section(group[0]) == title] for title in ("Mesh", "Hosts", "Kubernetes")}
+    mine = {
+        title: [group for group in groups if _section_for_phase(group[0]) == title] for title in ("Mesh", "Hosts", "Kubernetes")
+    }
     found = {
-        "Cloud" if data.managed else "Machines": list(_machines(data.machines)),
-        "Drift that stays": [_drift(change) for change in data.drift],
+        "Cloud" if data.managed else "Machines": list(_machine_rows(data.machines)),
+        "Drift that stays": [_drift_row(change) for change in data.drift],
         "Volumes": [
-            *map(_volume, data.volumes),
-            *map(_kept_volume, data.kept_volumes),
-            *map(_moved_volume, data.moved_volumes),
+            *map(_lost_volume_row, data.volumes),
+            *map(_kept_volume_row, data.kept_volumes),
+            *map(_moved_volume_row, data.moved_volumes),
             *(Row("change", volume.title, volume.nodes[0], REBUILT) for volume in data.rebuilt_volumes),
         ],
-        "Mesh": [*_peers(data), *_steps(mine["Mesh"], full)],
-        "Hosts": list(_steps(mine["Hosts"], full)),
-        "Kubernetes": [*_objects(data.objects), *_steps(mine["Kubernetes"], full)],
-        "Addons": _addons(data.addons, full=every_object),
+        "Mesh": [*_peer_rows(data), *_step_rows(mine["Mesh"], full)],
+        "Hosts": list(_step_rows(mine["Hosts"], full)),
+        "Kubernetes": [*_node_change_rows(data.objects), *_step_rows(mine["Kubernetes"], full)],
+        "Addons": _addon_rows(data.addons, full=every_object),
         "Secrets": [Row("change", f"store {x.value}", x.addon, f"from {x.source}") for x in data.secrets],
     }
     return {title: rows for title, rows in found.items() if rows}
 
 
-def describe_order(data: UpPlan) -> str:
+def describe_removal_order(data: UpPlan) -> str:
     """Describe which nodes are removed before the new nodes join, and which are removed afterwards."""
     early = [name for name in data.remove if name not in data.later]
-    steps = [f"remove {name_some(early, 'nodes')} (not in service)"] if early else []
+    steps = [f"remove {format_short_list(early, 'nodes')} (not in service)"] if early else []
     steps += [
-        f"join {name_some(data.successors, 'nodes')} and wait until Ready",
-        f"drain and remove {name_some(data.later, 'nodes')}",
+        f"join {format_short_list(data.successors, 'nodes')} and wait until Ready",
+        f"drain and remove {format_short_list(data.later, 'nodes')}",
     ]
     return f"order: {'; then '.join(steps)}"
 
 
-def in_short(summary: Counts) -> str:
+def summarize_counts(summary: Counts) -> str:
     """Summarize the counts, as in `3 to create, 0 to replace, 1 to delete, 2 nodes to change; 5 unchanged`."""
     nodes = summary.nodes
     changing = f"{pluralize(nodes['change'], 'node')} to change"
@@ -200,13 +217,13 @@ def in_short(summary: Counts) -> str:
     return "; ".join(parts) or "no resource changes"
 
 
-def _guesses(data: UpPlan) -> str:
-    guessed = sum(step.predicted and not installs_addons(step, data) for step in data.steps)
+def _describe_predicted_steps(data: UpPlan) -> str:
+    guessed = sum(step.predicted and not is_addon_step(step, data) for step in data.steps)
     steps = pluralize(len(data.steps), "step")
     return f" ({steps}, {guessed} predicted: not checked against the cluster)" if guessed else ""
 
 
-def _addons(addons: Iterable[AddonPlan], *, full: bool) -> list[Row]:
+def _addon_rows(addons: Iterable[AddonPlan], *, full: bool) -> list[Row]:
     """Build the rows for addons, with deletions first.
 
     If a catalogue addon could not be compared with the cluster, its objects are listed only with `full`.
@@ -215,7 +232,7 @@ def _addons(addons: Iterable[AddonPlan], *, full: bool) -> list[Row]:
     for addon in addons:
         name, guessed, objects = addon.name, addon.predicted, addon.changes
         if objects and (full or addon.digest or not guessed):
-            rows += [_addon_object(name, each, predicted=guessed) for each in objects]
+            rows += [_addon_object_row(name, each, predicted=guessed) for each in objects]
         elif guessed:
             action = objects[0].action if objects else "change"
             rows.append(Row(action, f"install {name}", "", "" if addon.version == UNVERSIONED else addon.version, True))
@@ -224,15 +241,15 @@ def _addons(addons: Iterable[AddonPlan], *, full: bool) -> list[Row]:
     return sorted(rows, key=lambda row: row.action not in ("delete", "replace"))
 
 
-def _addon_object(addon: str, change: ObjectChange, *, predicted: bool) -> Row:
-    return Row(action_of(change), f"{change.action} {change.title}", addon, describe_fields(change), predicted)
+def _addon_object_row(addon: str, change: ObjectChange, *, predicted: bool) -> Row:
+    return Row(display_action(change), f"{change.action} {change.title}", addon, describe_fields(change), predicted)
 
 
-def _section(phase: str) -> str:
+def _section_for_phase(phase: str) -> str:
     return "Mesh" if phase == "Mesh" else "Kubernetes" if phase in _KUBERNETES else "Hosts"
 
 
-def _machines(changes: Iterable[MachineChange]) -> Iterator[Row]:
+def _machine_rows(changes: Iterable[MachineChange]) -> Iterator[Row]:
     """Yield the rows for machines, with replacements and deletions first. Machines with identical changes share a row."""
     folded: dict[tuple[str, ...], list[str]] = {}
     for x in sorted(changes, key=lambda x: list(_MARKS)[::-1].index(x.action)):
@@ -243,59 +260,61 @@ def _machines(changes: Iterable[MachineChange]) -> Iterator[Row]:
         folded.setdefault(key, []).append(x.node)
     for (action, what, provider, detail, cause, name), nodes in folded.items():
         why = f"because of {cause}" if cause else ""
-        yield Row(action, what, name or name_some(nodes, "nodes"), "; ".join(word for word in (why, provider, detail) if word))
+        yield Row(
+            action, what, name or format_short_list(nodes, "nodes"), "; ".join(word for word in (why, provider, detail) if word)
+        )
 
 
-def _show_copies(data: UpPlan, console: Console) -> None:
+def _show_volume_backups(data: UpPlan, console: Console) -> None:
     lines = [f"{volume.title}: {data.copies[volume.name]}" for volume in data.volumes if volume.name in data.copies]
     if lines:
-        print_sentences(console, Text("\n".join([*lines, *describe_return(lines)])))
+        print_sentences(console, Text("\n".join([*lines, *describe_data_recovery(lines)])))
 
 
-def _drift(change: MachineChange) -> Row:
+def _drift_row(change: MachineChange) -> Row:
     return Row("keep", f"{change.kind} {change.name}", change.provider, ", ".join(change.cause))
 
 
-def _kept_volume(volume: RestoredVolume) -> Row:
+def _kept_volume_row(volume: RestoredVolume) -> Row:
     return Row("create", volume.title, volume.node, "gets its data from the volume backup")
 
 
-def _moved_volume(volume: Volume) -> Row:
+def _moved_volume_row(volume: Volume) -> Row:
     return Row("change", volume.title, volume.nodes[0], "moves to another node with its data")
 
 
-def _volume(volume: Volume) -> Row:
+def _lost_volume_row(volume: Volume) -> Row:
     fate = "data is lost already" if volume.gone else "data is lost"
-    return Row("delete", volume.title, name_some(volume.nodes, "nodes"), ", ".join(filter(None, (fate, volume.size))))
+    return Row("delete", volume.title, format_short_list(volume.nodes, "nodes"), ", ".join(filter(None, (fate, volume.size))))
 
 
-def _peers(data: UpPlan) -> Iterator[Row]:
+def _peer_rows(data: UpPlan) -> Iterator[Row]:
     mesh = data.mesh
     leases = {lease.node: lease for lease in data.leases}
-    if len(mesh.new) <= _EACH:
+    if len(mesh.new) <= _MAX_LISTED_PEERS:
         for name in mesh.new:
             yield Row("create", "new peer", name, f"{leases[name].mesh}, pods {leases[name].pods}")
     else:
         first, last = leases[mesh.new[0]], leases[mesh.new[-1]]
-        yield Row("create", f"{len(mesh.new)} new peers", name_some(mesh.new, "nodes"), f"{first.mesh} … {last.mesh}")
+        yield Row("create", f"{len(mesh.new)} new peers", format_short_list(mesh.new, "nodes"), f"{first.mesh} … {last.mesh}")
     if mesh.gone:
-        yield Row("delete", "remove peer", name_some(mesh.gone, "nodes"))
+        yield Row("delete", "remove peer", format_short_list(mesh.gone, "nodes"))
     if mesh.peers:
-        yield Row("change", "update peers", name_some(mesh.peers, "nodes"))
+        yield Row("change", "update peers", format_short_list(mesh.peers, "nodes"))
 
 
-def _objects(objects: Iterable[NodeChange]) -> Iterator[Row]:
+def _node_change_rows(objects: Iterable[NodeChange]) -> Iterator[Row]:
     folded: dict[tuple[str, str, str], list[str]] = {}
     for thing in objects:
         folded.setdefault((thing.action, thing.kind, thing.detail), []).append(thing.name)
     for (action, kind, detail), names in folded.items():
-        yield Row(action, kind, name_some(names, "nodes"), detail)
+        yield Row(action, kind, format_short_list(names, "nodes"), detail)
 
 
 Group = tuple[str, tuple[tuple[str, bool], ...], list[str]]  # phase, steps (title, predicted), nodes
 
 
-def _groups(steps: Iterable[PlannedStep], order: Sequence[str]) -> list[Group]:
+def _group_nodes_by_steps(steps: Iterable[PlannedStep], order: Sequence[str]) -> list[Group]:
     """Group the nodes that have the same steps in a phase."""
     lists: dict[str, dict[str, list[tuple[str, bool]]]] = {}
     for step in steps:
@@ -310,18 +329,18 @@ def _groups(steps: Iterable[PlannedStep], order: Sequence[str]) -> list[Group]:
     return found
 
 
-def _steps(groups: Iterable[Group], full: bool) -> Iterator[Row]:
+def _step_rows(groups: Iterable[Group], full: bool) -> Iterator[Row]:
     for phase, titles, nodes in groups:
         guessed = all(predicted for _, predicted in titles)
         count = pluralize(len(titles), "step")
-        on = name_some(nodes, "nodes") if any(nodes) else "the cluster"
+        on = format_short_list(nodes, "nodes") if any(nodes) else "the cluster"
         yield Row("change", f"{phase}: {count}", on, "predicted" if guessed else "", guessed)
         if full:
             for title, predicted in (each for each in titles if not BOOKKEEPING.fullmatch(each[0])):
                 yield Row("", f"  {title}", "", "predicted" if predicted and not guessed else "", predicted)
 
 
-def _table(found: dict[str, list[Row]]) -> Table:
+def _build_table(found: dict[str, list[Row]]) -> Table:
     table = Table(box=None, pad_edge=False, header_style="bold", show_header=True)
     for header in ("", "WHAT", "ON", "DETAIL"):
         table.add_column(header, no_wrap=True)

@@ -19,20 +19,20 @@ from sloth.errors import KubernetesError, ManyErrors, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun
-from sloth.model.volume import goes_with_claim, source_of
-from sloth.phases.server import api_order
+from sloth.model.volume import get_csi_driver_and_handle, is_deleted_with_claim
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 # The finalizers of Services that have a load balancer. Sources: kubernetes/cloud-provider, service/helpers/helper.go, and
 # aws-load-balancer-controller, pkg/service/model_builder.go.
-_BALANCED = ("service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/resources")
+_BALANCER_FINALIZERS = ("service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/resources")
 _KEEPS_BALANCER = ("-loadbalancer-disown", "-loadbalancer-preserve")  # annotations at DigitalOcean and Linode
 _GATEWAYS = "gateways.gateway.networking.k8s.io"
 _ROUTERS = {"ingresses.networking.k8s.io": "ingress", _GATEWAYS: "gateway"}
-_PATIENCE = 180.0  # how many seconds to wait for the controllers
-_SLOWER = 3  # the timeout multiplier for an Ingress or Gateway, whose load balancer has many parts
+_DELETION_TIMEOUT = 180.0  # how many seconds to wait for the controllers
+_ROUTER_TIMEOUT_FACTOR = 3  # the timeout multiplier for an Ingress or Gateway, whose load balancer has many parts
 _GRACE = 5  # the termination grace period for pods, in seconds
 Named = tuple[str, str]  # namespace, name
 
@@ -69,7 +69,7 @@ class CloudResources:
     def knows(self, text: str) -> bool:
         """Return whether a cloud's description of a resource refers to one of these resources."""
         words = set(re.split(r"[\s(),/]+", text.lower()))
-        return any(_last_part(ident) in words for ident in self.ids)
+        return any(_short_handle(ident) in words for ident in self.ids)
 
     @property
     def retained(self) -> tuple[str, ...]:
@@ -110,8 +110,8 @@ class FindCloudResources:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Find the resources. Raises KubernetesError if no control-plane node is left."""
-        search = partial(find, self.drivers, cluster=cluster.spec.name)
-        self.report((yield api_order("find load balancers and volumes", None, cluster, search, changes=False)))
+        search = partial(find_cloud_resources, self.drivers, cluster=cluster.spec.name)
+        self.report((yield build_api_request("find load balancers and volumes", None, cluster, search, changes=False)))
         return cluster
 
 
@@ -131,8 +131,8 @@ class Release:
         left = self.made
         if self.made.going:
             try:
-                left = yield api_order(
-                    "delete load balancers and volumes", None, cluster, partial(release, self.made), awaits=True
+                left = yield build_api_request(
+                    "delete load balancers and volumes", None, cluster, partial(delete_cloud_resources, self.made), awaits=True
                 )
             except (SlothError, ManyErrors) as error:
                 left = replace(left, trouble=str(error))
@@ -140,65 +140,67 @@ class Release:
         return cluster
 
 
-def find(drivers: tuple[str, ...], client: Client, _say: object = None, *, cluster: str = "") -> CloudResources:
+def find_cloud_resources(drivers: tuple[str, ...], client: Client, _say: object = None, *, cluster: str = "") -> CloudResources:
     """Find the objects that have a load balancer, and the disks of these CSI drivers. Raises ApiError."""
-    balanced = [each["metadata"] for each in client.each("services", "*") if _is_balanced(each)]
+    balanced = [each["metadata"] for each in client.each("services", "*") if _has_load_balancer(each)]
     # A controller that creates something outside the cluster adds a finalizer to the object, so any finalizer counts.
-    held = [(kind, each) for kind in _ROUTERS for each in _listed(client, kind) if each.get("finalizers")]
-    volumes = list(_disks(client))
+    held = [(kind, each) for kind in _ROUTERS for each in _list_metadata(client, kind) if each.get("finalizers")]
+    volumes = list(_list_cloud_disks(client))
     retained = {disk.handle for disk in volumes if disk.stays}
-    names = {_last_part(handle) for handle in retained}  # several volumes may refer to one disk with different handles
-    disks = tuple(replace(disk, stays=_last_part(disk.handle) in names) for disk in volumes if disk.driver in drivers)
+    names = {_short_handle(handle) for handle in retained}  # several volumes may refer to one disk with different handles
+    disks = tuple(replace(disk, stays=_short_handle(disk.handle) in names) for disk in volumes if disk.driver in drivers)
     return CloudResources(
         services=tuple((each["namespace"], each["name"]) for each in balanced),
         routers=tuple((kind, each["namespace"], each["name"]) for kind, each in held),
         disks=disks,
         retained_by_others=tuple(sorted(retained - {disk.handle for disk in disks})),
-        balancers={(meta["namespace"], meta["name"]): _balancer(meta["uid"]) for meta in balanced},
-        groups=tuple(name for meta in balanced for name in _name_groups(cluster, meta)),
-        ids=(*(_balancer(each["uid"]) for each in balanced), *(disk.handle for disk in disks)),
+        balancers={(meta["namespace"], meta["name"]): _default_balancer_name(meta["uid"]) for meta in balanced},
+        groups=tuple(name for meta in balanced for name in _security_group_names(cluster, meta)),
+        ids=(*(_default_balancer_name(each["uid"]) for each in balanced), *(disk.handle for disk in disks)),
     )
 
 
-def _last_part(handle: str) -> str:
+def _short_handle(handle: str) -> str:
     return handle.rpartition("/")[2].lower()
 
 
-def _is_balanced(service: Mapping[str, Any]) -> bool:
+def _has_load_balancer(service: Mapping[str, Any]) -> bool:
     """Return whether the Service has a load balancer that is deleted along with the Service."""
     annotations = service["metadata"].get("annotations", {})
     if any(key.endswith(_KEEPS_BALANCER) and value.lower() in ("1", "t", "true") for key, value in annotations.items()):
         return False
     finalizers = service["metadata"].get("finalizers", ())
-    return bool(finalizers) and (service["spec"].get("type") == "LoadBalancer" or not set(_BALANCED).isdisjoint(finalizers))
+    return bool(finalizers) and (
+        service["spec"].get("type") == "LoadBalancer" or not set(_BALANCER_FINALIZERS).isdisjoint(finalizers)
+    )
 
 
-def _listed(client: Client, kind: str) -> list[Mapping[str, Any]]:
+def _list_metadata(client: Client, kind: str) -> list[Mapping[str, Any]]:
     """List the metadata of all objects of a kind. There are no Gateways if the cluster lacks the Gateway API."""
     if kind == _GATEWAYS and client.look_up([(client.resource("customresourcedefinitions"), "", kind)]) == [None]:
         return []
     return [each["metadata"] for each in client.each(kind, "*")]
 
 
-def _balancer(uid: str) -> str:
+def _default_balancer_name(uid: str) -> str:
     """Return the default name of a Service's load balancer (kubernetes/cloud-provider, cloud.go, DefaultLoadBalancerName)."""
     return f"a{uid}".replace("-", "")[:32]
 
 
-def _name_groups(cluster: str, meta: Mapping[str, Any]) -> tuple[str, str]:
+def _security_group_names(cluster: str, meta: Mapping[str, Any]) -> tuple[str, str]:
     """Return the AWS security group names for a Service's Classic and Network Load Balancers, which derive from its UID.
 
     See buildELBSecurityGroupList and GetSecurityGroupNameForNLB in cloud-provider-aws.
     """
     digest = hashlib.sha256(f"{cluster}{meta['name']}{meta['namespace']}{meta['uid']}".encode()).hexdigest()
     namespace, name = (meta[key].replace("-", "")[:8] for key in ("namespace", "name"))
-    return f"k8s-elb-{_balancer(meta['uid'])}", f"k8s-{namespace}-{name}-{digest[:10]}"
+    return f"k8s-elb-{_default_balancer_name(meta['uid'])}", f"k8s-{namespace}-{name}-{digest[:10]}"
 
 
-def _disks(client: Client) -> Iterator[Disk]:
+def _list_cloud_disks(client: Client) -> Iterator[Disk]:
     for item in client.each("persistentvolumes"):
         spec = item["spec"]
-        driver, handle = source_of(spec)
+        driver, handle = get_csi_driver_and_handle(spec)
         if handle:
             claim = spec.get("claimRef", {})
             yield Disk(
@@ -207,44 +209,48 @@ def _disks(client: Client) -> Iterator[Disk]:
                 driver=driver,
                 claim=(claim.get("namespace", ""), claim.get("name", "")),
                 size=spec.get("capacity", {}).get("storage", ""),
-                stays=not claim or not goes_with_claim(spec),
+                stays=not claim or not is_deleted_with_claim(spec),
             )
 
 
-def release(made: CloudResources, client: Client, _say: object = None, *, seconds: float = _PATIENCE) -> CloudResources:
+def delete_cloud_resources(
+    made: CloudResources, client: Client, _say: object = None, *, seconds: float = _DELETION_TIMEOUT
+) -> CloudResources:
     """Delete the objects that have load balancers, and the PVCs and their pods. Return what remains. Raises ApiError."""
     claims = {disk.claim for disk in made.disks if not disk.stays}
     snapshots = [snapshot for snapshot in made.snapshots if not snapshot.stays]
     delete_snapshots(snapshots, client)
-    for gateway in _listed(client, _GATEWAYS) if made.services else ():  # a Gateway's controller would recreate its Service
-        _delete(client, _GATEWAYS, gateway["name"], gateway["namespace"])
+    for gateway in (
+        _list_metadata(client, _GATEWAYS) if made.services else ()
+    ):  # a Gateway's controller would recreate its Service
+        _delete_if_exists(client, _GATEWAYS, gateway["name"], gateway["namespace"])
     groups: dict[tuple[str, str], list[str]] = {}
     for kind, namespace, name in (*made.routers, *(("services", *each) for each in made.services)):
-        _delete(client, kind, name, namespace)
+        _delete_if_exists(client, kind, name, namespace)
         groups.setdefault((kind, namespace), []).append(name)
     if claims:
         # Cordon the nodes, so that replacement pods do not get new disks.
         for node in client.list("nodes"):
             client.cordon(node["metadata"]["name"])
-        using = [pod for pod in client.each("pods", "*") if claims & {*_claims(pod)}]
-        for namespace, name in {owner for pod in using for owner in _stateful(pod)}:
-            _delete(client, "statefulsets", name, namespace)  # otherwise the StatefulSet would create new PVCs
+        using = [pod for pod in client.each("pods", "*") if claims & {*_pod_claims(pod)}]
+        for namespace, name in {owner for pod in using for owner in _owning_statefulsets(pod)}:
+            _delete_if_exists(client, "statefulsets", name, namespace)  # otherwise the StatefulSet would create new PVCs
         for namespace, name in sorted(claims):
-            _delete(client, "persistentvolumeclaims", name, namespace)
+            _delete_if_exists(client, "persistentvolumeclaims", name, namespace)
         for pod in using:
-            _delete(client, "pods", pod["metadata"]["name"], pod["metadata"]["namespace"], grace=_GRACE)
+            _delete_if_exists(client, "pods", pod["metadata"]["name"], pod["metadata"]["namespace"], grace=_GRACE)
     for (kind, namespace), names in groups.items():
-        _gone(client, kind, names, namespace, seconds if kind == "services" else _SLOWER * seconds)
-    _gone(client, "persistentvolumes", [disk.name for disk in made.disks if not disk.stays], None, seconds)
+        _wait_for_deletion(client, kind, names, namespace, seconds if kind == "services" else _ROUTER_TIMEOUT_FACTOR * seconds)
+    _wait_for_deletion(client, "persistentvolumes", [disk.name for disk in made.disks if not disk.stays], None, seconds)
     if snapshots:
-        _gone(client, CONTENTS, [snapshot.content for snapshot in snapshots], None, seconds)
+        _wait_for_deletion(client, CONTENTS, [snapshot.content for snapshot in snapshots], None, seconds)
     contents = {item["metadata"]["name"] for item in client.each(CONTENTS)} if made.snapshots else set()
-    now = find(tuple({disk.driver for disk in made.disks}), client)
+    now = find_cloud_resources(tuple({disk.driver for disk in made.disks}), client)
     now = now.with_snapshots([snapshot for snapshot in made.snapshots if snapshot.content in contents])
     return replace(now, services=tuple(each for each in now.services if each in made.services))
 
 
-def _gone(client: Client, kind: str, names: list[str], namespace: str | None, seconds: float) -> None:
+def _wait_for_deletion(client: Client, kind: str, names: list[str], namespace: str | None, seconds: float) -> None:
     try:
         client.wait(kind, names, namespace, until="delete", seconds=stretched(seconds))
     except KubernetesError as error:
@@ -252,7 +258,7 @@ def _gone(client: Client, kind: str, names: list[str], namespace: str | None, se
             raise
 
 
-def _delete(client: Client, kind: str, name: str, namespace: str, *, grace: int | None = None) -> None:
+def _delete_if_exists(client: Client, kind: str, name: str, namespace: str, *, grace: int | None = None) -> None:
     from sloth.kube import ApiError
 
     try:
@@ -262,7 +268,7 @@ def _delete(client: Client, kind: str, name: str, namespace: str, *, grace: int 
             raise
 
 
-def _claims(pod: Mapping[str, Any]) -> Iterator[Named]:
+def _pod_claims(pod: Mapping[str, Any]) -> Iterator[Named]:
     """Yield the PVCs that a pod uses.
 
     An ephemeral volume's PVC is named after the pod and the volume (kubernetes.io, "Ephemeral Volumes").
@@ -275,6 +281,6 @@ def _claims(pod: Mapping[str, Any]) -> Iterator[Named]:
             yield meta["namespace"], f"{meta['name']}-{volume['name']}"
 
 
-def _stateful(pod: Mapping[str, Any]) -> Iterator[Named]:
+def _owning_statefulsets(pod: Mapping[str, Any]) -> Iterator[Named]:
     meta = pod["metadata"]
     yield from ((meta["namespace"], each["name"]) for each in meta.get("ownerReferences", ()) if each["kind"] == "StatefulSet")

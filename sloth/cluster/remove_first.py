@@ -16,7 +16,7 @@ def list_removal_phases(tools: Tools) -> list[Phase]:
     """List the phases of a batch that only removes nodes. They create no machines, and the next batch updates the other nodes."""
     survey, *find_server = find_server_phases(tools)
     removal = RemoveNodes(tools.distribution, tools.login_for, tools.transfers)
-    return [survey, _OnlyStayingMembers(), *find_server, _UpdateName(), removal]
+    return [survey, _OnlyStayingMembers(), *find_server, _UpdateApiDnsName(), removal]
 
 
 @dataclass(frozen=True)
@@ -32,7 +32,7 @@ class _OnlyStayingMembers:
 
 
 @dataclass(frozen=True)
-class _UpdateName:
+class _UpdateApiDnsName:
     """A phase that updates the API's DNS name, so that it does not point to an address that is about to be released."""
 
     title: str = Dns.title

@@ -14,7 +14,7 @@ from sloth.model.record import Record
 from sloth.model.step import Ask, Result, run_step
 
 
-def refuse_impossible(record: Record, names: Collection[str]) -> None:
+def require_replaceable(record: Record, names: Collection[str]) -> None:
     """Raise UsageError or ConfigError if these nodes cannot be replaced."""
     if invited := [name for name in names if record.node(name).host.get("address") == ""]:
         raise UsageError(
@@ -28,11 +28,11 @@ def refuse_impossible(record: Record, names: Collection[str]) -> None:
             "plan/control-plane-replaced",
             f"replacing {', '.join(names)} would leave no control-plane node and delete the cluster's data",
             where="spec.pools",
-            hint=_advise_moving(record),
+            hint=_control_plane_move_hint(record),
         )
 
 
-def _advise_moving(record: Record) -> str:
+def _control_plane_move_hint(record: Record) -> str:
     servers = [lease for lease in record.leases if lease.role == "control-plane"]
     if len(servers) != 1:
         return "replace the control-plane nodes in separate commands"
@@ -42,7 +42,7 @@ def _advise_moving(record: Record) -> str:
 
 
 @dataclass(frozen=True)
-class RequireOwnWay:
+class RequireDirectRoute:
     """A phase that refuses to replace an existing host that is reachable only through the mesh, because it could not rejoin."""
 
     names: Sequence[str]

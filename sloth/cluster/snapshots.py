@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.catalogue.snapshot_job import CLASS, NAME_ENDING
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -43,10 +43,10 @@ class FindSnapshots:
     title: str = "Find snapshots"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        self.report((yield api_order("find snapshots", None, cluster, self._find, changes=False)))
+        self.report((yield build_api_request("find snapshots", None, cluster, self._list_snapshots, changes=False)))
         return cluster
 
-    def _find(self, client: Client, _say: object) -> list[Snapshot]:
+    def _list_snapshots(self, client: Client, _say: object) -> list[Snapshot]:
         if client.look_up([(client.resource("customresourcedefinitions"), "", CONTENTS)]) == [None]:
             return []
         found = []

@@ -14,7 +14,7 @@ from sloth.files.durable import rewrite_file
 DRAFT = "SLOTH_SPEC_DRAFT"  # the path of a JSON file that maps the spec's file names to Base64-encoded contents
 
 
-def read_draft() -> dict[str, bytes]:
+def read_draft_spec() -> dict[str, bytes]:
     """Return the draft contents that `sloth ui` wants to plan with instead of the spec files.
 
     Paths and the lock file are still resolved relative to the real files.
@@ -24,7 +24,7 @@ def read_draft() -> dict[str, bytes]:
     return {name: b64decode(content) for name, content in contents.items()}
 
 
-def write_back(texts: Mapping[str, bytes], before: Mapping[str, bytes]) -> None:
+def write_spec_files(texts: Mapping[str, bytes], before: Mapping[str, bytes]) -> None:
     """Replace each file, preserving its mode, owner and any symlink. `before` contains the expected current contents.
 
     Raises ConfigError if a file was modified in the meantime or cannot be written. That file is left unchanged, but the files

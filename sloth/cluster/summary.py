@@ -12,24 +12,24 @@ from typing import Any
 
 from rich.console import Console
 
-from sloth.cluster.aftermath import Aftermath
+from sloth.cluster.aftermath import LostVolumeReport
 from sloth.cluster.plan_table import show_plan
 from sloth.errors import ManyErrors, SlothError
-from sloth.model.markdown import code, fenced
+from sloth.model.markdown import format_code_block, format_inline_code
 from sloth.model.redaction import redact
 from sloth.model.up_plan import UpPlan
-from sloth.model.words import name_some, pluralize, printable
-from sloth.terminal.json_view import errors_of
+from sloth.model.words import format_short_list, make_printable, pluralize
+from sloth.terminal.json_view import list_individual_errors
 
-_ROWS = 200  # the maximum number of rows in a table, because CI job summaries are limited to 1 MiB
-_FAILURES = 20
-_EVIDENCE = 20  # how many lines of an error's detail are shown
+_MAX_ROWS = 200  # the maximum number of rows in a table, because CI job summaries are limited to 1 MiB
+_MAX_FAILURES = 20
+_MAX_DETAIL_LINES = 20  # how many lines of an error's detail are shown
 _MARKUP = re.compile(r"([\\`*_\[\]{}|~#!])")
 
 
-def page_text(verb: str, cluster: str, lines: Sequence[str], *, ok: bool, took: str, is_risky: bool = False) -> str:
+def render_summary(verb: str, cluster: str, lines: Sequence[str], *, ok: bool, took: str, is_risky: bool = False) -> str:
     """Build the whole summary, which has a heading with the outcome, the given lines, and the duration."""
-    name = f" {plain(cluster)}" if cluster else ""
+    name = f" {escape_markdown(cluster)}" if cluster else ""
     outcome = "❌" if not ok else "⚠️" if is_risky else "✅"
     return "\n".join([f"### {outcome} sloth {verb}{name}", "", *lines, "", f"{took}", "", ""])
 
@@ -38,15 +38,15 @@ def plan_lines(data: UpPlan, warnings: Sequence[str] = ()) -> list[str]:
     """Render the plan as the terminal shows it, in a code block that is followed by the warnings."""
     screen = StringIO()
     show_plan(data, Console(file=screen, color_system=None, force_terminal=False, highlight=False), up="")
-    lines = printable(redact(screen.getvalue()), lines=True).splitlines()
-    if len(lines) > _ROWS:  # cut the middle, because deletions come first, and outages and losses come last
-        lines[_ROWS // 2 : -_ROWS // 2] = [f"… {len(lines) - _ROWS} more lines, which the log has"]
-    return [*fenced(lines), *warning_lines(warnings)]
+    lines = make_printable(redact(screen.getvalue()), lines=True).splitlines()
+    if len(lines) > _MAX_ROWS:  # cut the middle, because deletions come first, and outages and losses come last
+        lines[_MAX_ROWS // 2 : -_MAX_ROWS // 2] = [f"… {len(lines) - _MAX_ROWS} more lines, which the log has"]
+    return [*format_code_block(lines), *warning_lines(warnings)]
 
 
 def warning_lines(warnings: Sequence[str]) -> list[str]:
     """Return a paragraph for each warning."""
-    return [line for text in warnings for line in ("", f"**Warning:** {plain(text)}")]
+    return [line for text in warnings for line in ("", f"**Warning:** {escape_markdown(text)}")]
 
 
 def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]], silent: Container[str] = ()) -> list[str]:
@@ -55,29 +55,38 @@ def up_lines(data: dict[str, Any], nodes: Sequence[dict[str, str]], silent: Cont
     changed = set(data["changed"])
     count = pluralize(sum(row["node"] not in silent for row in nodes), "node")
     gone = sorted(changed - {row["node"] for row in nodes})
-    news = plain(", ".join(filter(None, (name_some(sorted(changed), "nodes"), *addons)))) or "nothing"
-    lines = [f"{count} Ready, Kubernetes {plain(data['kubernetes'])}, API {code(data['api'])}. Changed: {news}.", ""]
+    news = escape_markdown(", ".join(filter(None, (format_short_list(sorted(changed), "nodes"), *addons)))) or "nothing"
+    lines = [
+        f"{count} Ready, Kubernetes {escape_markdown(data['kubernetes'])}, API {format_inline_code(data['api'])}. Changed: {news}.",
+        "",
+    ]
     if gone:
-        lines += [f"Removed: {plain(name_some(gone, 'nodes'))}.", ""]
-    rows = [(*(plain(str(value)) for value in row.values()), "yes" if row["node"] in changed else "") for row in nodes]
-    lines += _table((*(nodes[0] if nodes else ()), "changed"), rows)
+        lines += [f"Removed: {escape_markdown(format_short_list(gone, 'nodes'))}.", ""]
+    rows = [(*(escape_markdown(str(value)) for value in row.values()), "yes" if row["node"] in changed else "") for row in nodes]
+    lines += _markdown_table((*(nodes[0] if nodes else ()), "changed"), rows)
     objects = [
-        (each["action"], plain(addon["name"]), plain(each["kind"]), plain(each["namespace"]), plain(each["name"]))
+        (
+            each["action"],
+            escape_markdown(addon["name"]),
+            escape_markdown(each["kind"]),
+            escape_markdown(each["namespace"]),
+            escape_markdown(each["name"]),
+        )
         for addon in data.get("addons", ())
         for each in addon["objects"]
     ]
     objects.sort(key=lambda row: row[0] != "delete")
-    return [*lines, "", *_table(("", "addon", "kind", "namespace", "name"), objects)] if objects else lines
+    return [*lines, "", *_markdown_table(("", "addon", "kind", "namespace", "name"), objects)] if objects else lines
 
 
-def volume_lines(after: Aftermath) -> list[str]:
+def volume_lines(after: LostVolumeReport) -> list[str]:
     """Build the tables of restored PVCs and lost volumes, and the commands that restore or reset the lost volumes."""
-    restored = [(plain(str(result)),) for result in after.results if result.is_restored]
-    lost = [(plain(str(view.volume)),) for view in after.without_data]
-    lines = ["", *_table(("restored",), restored)] if restored else []
-    lines += ["", *_table(("data is lost",), lost)] if lost else []
+    restored = [(escape_markdown(str(result)),) for result in after.results if result.is_restored]
+    lost = [(escape_markdown(str(view.volume)),) for view in after.without_data]
+    lines = ["", *_markdown_table(("restored",), restored)] if restored else []
+    lines += ["", *_markdown_table(("data is lost",), lost)] if lost else []
     for purpose, command in (("To get copied data back", after.restore_command), ("For new, empty volumes", after.reset_command)):
-        lines += ["", f"{purpose}: {code(command)}"] if command else []
+        lines += ["", f"{purpose}: {format_inline_code(command)}"] if command else []
     return lines
 
 
@@ -85,33 +94,36 @@ def down_lines(data: dict[str, Any]) -> list[str]:
     """Build the summary of `down`, which lists the deleted resources."""
     lines = [f"{len(data['deleted'])} deleted, {len(data['left'])} left.", ""]
     things = [*data["deleted"], *(f"the data of {volume['title']}" for volume in data.get("volumes", ()))]
-    return lines + _table(("deleted",), [(plain(thing),) for thing in things])
+    return lines + _markdown_table(("deleted",), [(escape_markdown(thing),) for thing in things])
 
 
 def failure_lines(error: SlothError | ManyErrors, log_path: str = "") -> list[str]:
     """Describe each error with its evidence and the suggested next command."""
-    failures = errors_of(error)
+    failures = list_individual_errors(error)
     lines: list[str] = []
-    for each in failures[:_FAILURES]:
-        where = f" at {code(each.where)}" if each.where and each.where not in each.summary else ""
-        lines += [f"**{plain(each.summary)}**{where}", ""]
-        evidence = redact(each.detail).strip("\n").splitlines()[-_EVIDENCE:]
-        lines += [*fenced(evidence), ""] if evidence else []
-        lines += [f"Next: {code(each.hint)} · {code(each.code)}, see {code(f'sloth explain {each.code}')}", ""]
-    if len(failures) > _FAILURES:
-        lines += [f"… and {len(failures) - _FAILURES} more.", ""]
-    return [*lines, f"Full log: {code(log_path)}"] if log_path else lines
+    for each in failures[:_MAX_FAILURES]:
+        where = f" at {format_inline_code(each.where)}" if each.where and each.where not in each.summary else ""
+        lines += [f"**{escape_markdown(each.summary)}**{where}", ""]
+        evidence = redact(each.detail).strip("\n").splitlines()[-_MAX_DETAIL_LINES:]
+        lines += [*format_code_block(evidence), ""] if evidence else []
+        lines += [
+            f"Next: {format_inline_code(each.hint)} · {format_inline_code(each.code)}, see {format_inline_code(f'sloth explain {each.code}')}",
+            "",
+        ]
+    if len(failures) > _MAX_FAILURES:
+        lines += [f"… and {len(failures) - _MAX_FAILURES} more.", ""]
+    return [*lines, f"Full log: {format_inline_code(log_path)}"] if log_path else lines
 
 
-def plain(text: str) -> str:
+def escape_markdown(text: str) -> str:
     """Escape text for Markdown and put it on one line, so that it is also safe in a table cell."""
     one = " ".join(redact(text).split())
     return _MARKUP.sub(r"\\\1", one.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;"))
 
 
-def _table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
+def _markdown_table(header: Sequence[str], rows: Sequence[Sequence[str]]) -> list[str]:
     if not rows:
         return []
     lines = [f"| {' | '.join(header)} |", f"|{'---|' * len(header)}"]
-    lines += [f"| {' | '.join(row)} |" for row in rows[:_ROWS]]
-    return [*lines, "", f"… and {len(rows) - _ROWS} more."] if len(rows) > _ROWS else lines
+    lines += [f"| {' | '.join(row)} |" for row in rows[:_MAX_ROWS]]
+    return [*lines, "", f"… and {len(rows) - _MAX_ROWS} more."] if len(rows) > _MAX_ROWS else lines

@@ -40,18 +40,18 @@ def write_summary(path: Path | None, verb: str) -> Iterator[Page]:
     except (Exception, KeyboardInterrupt) as error:
         failure = as_failure(error)
         lines = [*page.lines, *failure_lines(failure, str(getattr(error, "log_path", "")))]
-        _write(path, verb, page, lines, ok=False, started=started)
+        _append_summary(path, verb, page, lines, ok=False, started=started)
         raise
     lines = [*page.lines, *(["", *failure_lines(page.failure, "")] if page.failure else [])]
-    _write(path, verb, page, lines, ok=page.failure is None, started=started)
+    _append_summary(path, verb, page, lines, ok=page.failure is None, started=started)
 
 
-def _write(path: Path, verb: str, page: Page, lines: Sequence[str], *, ok: bool, started: float) -> None:
-    from sloth.cluster.summary import page_text
-    from sloth.terminal.progress import duration
+def _append_summary(path: Path, verb: str, page: Page, lines: Sequence[str], *, ok: bool, started: float) -> None:
+    from sloth.cluster.summary import render_summary
+    from sloth.terminal.progress import format_duration
 
-    took = duration(time.monotonic() - started)
-    _append(path, page_text(verb, page.cluster, lines, ok=ok, took=took, is_risky=page.is_risky))
+    took = format_duration(time.monotonic() - started)
+    _append(path, render_summary(verb, page.cluster, lines, ok=ok, took=took, is_risky=page.is_risky))
 
 
 def _append(path: Path, text: str) -> None:

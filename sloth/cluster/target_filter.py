@@ -14,7 +14,7 @@ from sloth.errors import ManyErrors, SlothError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Untouched
 from sloth.model.node import Lease, Machine
-from sloth.model.phase import MakeMachines, Order, Phase, PhaseRun, SurveyMachines, Together
+from sloth.model.phase import MakeMachines, Phase, PhaseRequest, PhaseRun, SurveyMachines, Together
 from sloth.model.plan import Plan
 from sloth.model.words import pluralize
 from sloth.phases.connect import Connect
@@ -24,16 +24,16 @@ from sloth.phases.inspect import Inspect
 from sloth.phases.machines import Machines
 from sloth.phases.mesh import Mesh
 from sloth.phases.old_nodes import RetireOldNodes
-from sloth.phases.plan import with_order
+from sloth.phases.plan import with_removal_order
 from sloth.phases.prepare import Prepare
 from sloth.phases.settings import Settings
-from sloth.phases.virtual_ip_check import read_facts
+from sloth.phases.virtual_ip_check import read_virtual_ip_facts
 
 # Phases whose work on a node affects only that node.
-_OWN = (Machines.title, Connect.title, Inspect.title, Mesh.title, Prepare.title)
+_NODE_LOCAL_PHASES = (Machines.title, Connect.title, Inspect.title, Mesh.title, Prepare.title)
 
 
-def narrow(cluster: Cluster, targets: Collection[str]) -> Cluster:
+def narrow_plan_to_targets(cluster: Cluster, targets: Collection[str]) -> Cluster:
     """Return the cluster with its plan narrowed to add and remove only the target nodes. Raises UsageError."""
     plan = cluster.plan
     known = [lease.name for lease in (*plan.leases, *plan.remove)]
@@ -54,17 +54,19 @@ def narrow(cluster: Cluster, targets: Collection[str]) -> Cluster:
             f"{cluster.spec.name} has no control-plane node yet, so {', '.join(targets)} cannot join",
             hint=f"add --target {server}",
         )
-    _refuse([(lease.name, why) for lease in stay if lease.name not in targets and (why := _unfinished(lease, cluster))])
+    _refuse_other_nodes(
+        [(lease.name, why) for lease in stay if lease.name not in targets and (why := _explain_unfinished_node(lease, cluster))]
+    )
     narrowed = Plan(
         leases=stay,
         add=tuple(name for name in plan.add if name in targets),
         keep=tuple(lease.name for lease in stay if lease.name not in plan.add),
         remove=tuple(lease for lease in plan.remove if lease.name in targets),
     )
-    return replace(cluster, plan=with_order(narrowed, cluster.record))
+    return replace(cluster, plan=with_removal_order(narrowed, cluster.record))
 
 
-def only(phases: Iterable[Phase], targets: Collection[str]) -> list[Phase]:
+def limit_phases_to_targets(phases: Iterable[Phase], targets: Collection[str]) -> list[Phase]:
     """Limit the phases to the targets."""
     narrowed: list[Phase] = []
     for phase in phases:
@@ -73,14 +75,14 @@ def only(phases: Iterable[Phase], targets: Collection[str]) -> list[Phase]:
         if isinstance(phase, (EncryptionKey, Harden)):
             phase = replace(phase, found_only=True)  # noqa: PLW2901
         if isinstance(phase, RetireOldNodes):
-            phase = replace(phase, again=only(phase.again, targets))  # noqa: PLW2901
-        narrowed.append(_OnlyMachines(replace(phase, targets=targets), targets) if isinstance(phase, Machines) else phase)
+            phase = replace(phase, again=limit_phases_to_targets(phase.again, targets))  # noqa: PLW2901
+        narrowed.append(_OnlyTargetMachines(replace(phase, targets=targets), targets) if isinstance(phase, Machines) else phase)
         if isinstance(phase, Inspect):
-            narrowed.append(_LeaveOthers(targets))
+            narrowed.append(_SkipOtherNodes(targets))
     return narrowed
 
 
-def refuse_spread(changes: Iterable[tuple[str, str, str]], cluster: Cluster, targets: Collection[str]) -> None:
+def refuse_non_target_changes(changes: Iterable[tuple[str, str, str]], cluster: Cluster, targets: Collection[str]) -> None:
     """Raise UsageError if a dry run found changes, given as (phase, node, title), on nodes other than the targets.
 
     Two routine changes are allowed: a control-plane node can add and remove members, and every node can update its peers.
@@ -92,13 +94,13 @@ def refuse_spread(changes: Iterable[tuple[str, str, str]], cluster: Cluster, tar
     def fine(phase: str, node: str) -> bool:
         if node in targets or not node or (phase in (Mesh.title, RetireOldNodes.title) and peers):
             return True
-        return node in servers and phase not in _OWN
+        return node in servers and phase not in _NODE_LOCAL_PHASES
 
-    _refuse([(node, f"{phase}: {title}") for phase, node, title in changes if not fine(phase, node)])
+    _refuse_other_nodes([(node, f"{phase}: {title}") for phase, node, title in changes if not fine(phase, node)])
 
 
 @dataclass(frozen=True)
-class _OnlyMachines:
+class _OnlyTargetMachines:
     """Wraps the machines phase so that only the targets' machines are requested. All other machines must already exist."""
 
     inner: Phase
@@ -115,7 +117,7 @@ class _OnlyMachines:
             order = next(orders)
             while True:
                 try:
-                    answer = yield from self._one(order, seen)
+                    answer = yield from self._forward_request(order, seen)
                 except (SlothError, ManyErrors) as error:  # the phase may retry with another size
                     order = orders.throw(error)
                 else:
@@ -124,34 +126,36 @@ class _OnlyMachines:
             narrowed: Cluster = end.value
             return narrowed
 
-    def _one(self, order: Order, seen: dict[str, Machine]) -> Any:
+    def _forward_request(self, order: PhaseRequest, seen: dict[str, Machine]) -> Any:
         if isinstance(order, Together):
             answers = []
             for part in order.orders:
-                answers.append((yield from self._one(part, seen)))
+                answers.append((yield from self._forward_request(part, seen)))
             return tuple(answers)
         if isinstance(order, MakeMachines):
-            return (yield from self._make(order, seen))
+            return (yield from self._create_target_machines(order, seen))
         answer = yield order
         if isinstance(order, SurveyMachines):
             seen.update({machine.name: machine for machine in answer})
         return answer
 
-    def _make(self, order: MakeMachines, seen: dict[str, Machine]) -> Any:
+    def _create_target_machines(self, order: MakeMachines, seen: dict[str, Machine]) -> Any:
         others = [request.name for request in order.wanted if request.name not in self.targets and not request.may_stay_off]
-        _refuse([(name, "its machine does not exist or is stopped") for name in others if not _runs(seen.get(name))])
+        _refuse_other_nodes(
+            [(name, "its machine does not exist or is stopped") for name in others if not _is_running(seen.get(name))]
+        )
         mine = tuple(request for request in order.wanted if request.name in self.targets)
         made = (yield replace(order, wanted=mine)) if mine else ()
         both = {**seen, **{machine.name: machine for machine in made}}
         return tuple(both[request.name] for request in order.wanted)
 
 
-def _runs(machine: Machine | None) -> bool:
+def _is_running(machine: Machine | None) -> bool:
     return machine is not None and machine.running
 
 
 @dataclass(frozen=True)
-class _LeaveOthers:
+class _SkipOtherNodes:
     """A phase that makes later phases treat all stages of the other nodes as complete. Unreachable nodes are skipped anyway."""
 
     targets: Collection[str]
@@ -160,17 +164,17 @@ class _LeaveOthers:
     def run(self, cluster: Cluster) -> PhaseRun:
         others = [node.name for node in cluster.answering if node.name not in self.targets]
         strange = [name for name in others if cluster.fact(name).get("kube.state") != "joined"]
-        _refuse([(name, "it is not a working member of Kubernetes") for name in strange])
+        _refuse_other_nodes([(name, "it is not a working member of Kubernetes") for name in strange])
         virtual_ip = cluster.spec.kubernetes.virtual_ip
         address = virtual_ip.address if virtual_ip else ""
-        outdated = [name for name, facts in read_facts(cluster).items() if facts.installed != address]
-        _refuse([(name, "its virtual IP changes") for name in outdated if name in others])
+        outdated = [name for name, facts in read_virtual_ip_facts(cluster).items() if facts.installed != address]
+        _refuse_other_nodes([(name, "its virtual IP changes") for name in outdated if name in others])
         untouched = {name: Untouched(**vars(cluster.fact(name))) for name in others}
         return replace(cluster, facts={**cluster.facts, **untouched})
         yield  # phases must be generators
 
 
-def _unfinished(lease: Lease, cluster: Cluster) -> str:
+def _explain_unfinished_node(lease: Lease, cluster: Cluster) -> str:
     """Return the reason why a node outside the targets cannot be ignored, or "" if it can."""
     known = cluster.record.node(lease.name)
     if known.leaving:
@@ -182,7 +186,7 @@ def _unfinished(lease: Lease, cluster: Cluster) -> str:
     return ""
 
 
-def _refuse(found: Sequence[tuple[str, str]]) -> None:
+def _refuse_other_nodes(found: Sequence[tuple[str, str]]) -> None:
     if not found:
         return
     names = list(dict.fromkeys(node for node, _ in found))

@@ -12,8 +12,8 @@ from sloth.errors import StateError
 from sloth.model.cluster import Cluster
 from sloth.model.gone_node import REFRESH
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.words import name_some
-from sloth.phases.mesh import is_mesh_current, view_of
+from sloth.model.words import format_short_list
+from sloth.phases.mesh import build_mesh_view, is_mesh_current
 
 
 @dataclass(frozen=True)
@@ -34,12 +34,14 @@ class RefuseUnrecordedNodes:
         unknown = ready - {lease.name for lease in record.leases}
         if not unknown or cluster.spec.mesh.kind == "tailscale":
             return cluster
-        view = view_of(cluster)
+        view = build_mesh_view(cluster)
         if any(is_mesh_current(cluster.node(name), view, facts[name]) for name in listed):
             return cluster
         peers = yield Each(title=self.title, scripts={name: read_peers(view.layout) for name in listed})
         if names := sorted(unknown.intersection(*peers.values())):
-            summary = f"the state of {record.cluster} lacks {name_some(names)}, which this run would cut off from the mesh"
+            summary = (
+                f"the state of {record.cluster} lacks {format_short_list(names)}, which this run would cut off from the mesh"
+            )
             detail = "An earlier release may have changed the cluster from its own copy of the state."
             raise StateError("state/diverged", summary, detail=detail, hint=REFRESH)
         return cluster

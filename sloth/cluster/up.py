@@ -7,9 +7,9 @@ run is resumed by the next run. Restores use the same lists of phases, so a new 
 
 from __future__ import annotations
 
-from sloth.cluster.login_phases import check_maintenance, machine_phases
+from sloth.cluster.login_phases import machine_phases, maintenance_check_phases
 from sloth.cluster.unrecorded_nodes import RefuseUnrecordedNodes
-from sloth.cluster.versions import Versions
+from sloth.cluster.versions import SelectNodeVersions
 from sloth.model.phase import Phase
 from sloth.phases.addons import PrefetchAddons, addon_phases
 from sloth.phases.backup_schedule import BackupSchedule, FirstBackup
@@ -23,10 +23,10 @@ from sloth.phases.file_systems import GrowFileSystems
 from sloth.phases.harden import Harden
 from sloth.phases.host_setup import SetUpMembers, SetUpNewHosts
 from sloth.phases.invitations import CloseInvitations
-from sloth.phases.kept_volumes import KeptVolumes
+from sloth.phases.kept_volumes import RestoreKeptVolumes
 from sloth.phases.kubeconfig import Kubeconfig
 from sloth.phases.latency import Latency
-from sloth.phases.links import Guests, LinkNames
+from sloth.phases.links import ConfigureLinkDns, SetUpLinksAndClients
 from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.maintenance import InstallMaintenance
 from sloth.phases.mesh import Mesh
@@ -48,7 +48,7 @@ from sloth.phases.volume_exchange import HoldVolumes
 from sloth.phases.workers import Workers
 
 
-def phases(tools: Tools) -> list[Phase]:
+def list_up_phases(tools: Tools) -> list[Phase]:
     """List the phases of `up` in order."""
     (*until_connected, inspect), on_nodes = machine_phases(tools), _node_phases(tools)
     before = [*until_connected, PrefetchAddons(tools.fetcher), inspect, RefuseUnrecordedNodes(), *on_nodes]
@@ -58,15 +58,15 @@ def phases(tools: Tools) -> list[Phase]:
 def _node_phases(tools: Tools) -> list[Phase]:
     return [
         RequireEveryNode(),
-        *check_maintenance(tools),
-        Versions(),
+        *maintenance_check_phases(tools),
+        SelectNodeVersions(),
         GrowFileSystems(),  # before any phase that writes to a disk that may be full
         AdmitReturned(tools.distribution),
         CheckVirtualIp(),
         KeepOldNodes(tools),
         Dns(),
         RemoveNodes(tools.distribution, tools.login_for, tools.transfers),
-        *later_phases(tools),
+        *apply_spec_phases(tools),
         RenewDueCertificates(tools.distribution),
         *addon_phases(tools.seal, tools.fetcher),
         KubeProxy(tools.distribution, title="Remove kube-proxy", removes=True),
@@ -74,7 +74,7 @@ def _node_phases(tools: Tools) -> list[Phase]:
     ]
 
 
-def later_phases(tools: Tools, *, restores: bool = False) -> list[Phase]:
+def apply_spec_phases(tools: Tools, *, restores: bool = False) -> list[Phase]:
     """List the phases that apply the whole spec, except addons, to the inspected nodes. These phases remove no nodes."""
     return [
         Mesh(),
@@ -85,15 +85,15 @@ def later_phases(tools: Tools, *, restores: bool = False) -> list[Phase]:
         EncryptionKey(tools.distribution, tools.make_seed),
         Harden(tools.distribution),
         Prepare(tools.distribution, founder_first=True),
-        Guests(),
+        SetUpLinksAndClients(),
         LoadedImages(tools.distribution, tools.kept_images),
-        *_unless(restores, KeptVolumes(tools.kept_volumes)),  # a restore puts these volumes back before the data
+        *_unless(restores, RestoreKeptVolumes(tools.kept_volumes)),  # a restore puts these volumes back before the data
         HoldVolumes(tools.distribution),
         ControlPlane(tools.distribution, tools.newest_backup),
         Settings(tools.distribution),
         WorkerSettings(tools.distribution),
         *join_phases(tools, restores=restores),
-        LinkNames(tools.distribution),
+        ConfigureLinkDns(tools.distribution),
         # Schedule backups before installing addons, so that a failed addon does not leave the cluster without backups.
         BackupSchedule(tools.distribution, tools.backup_sending, orders_first=not restores),
         SetUpMembers(tools),

@@ -8,28 +8,28 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.ingress import list_balanced_addons
+from sloth.catalogue.ingress import list_ingress_with_balancer
 from sloth.cluster.change.request import UP, Request
 from sloth.cluster.change.result import Result
 from sloth.cluster.change.run import change_nodes
-from sloth.cluster.change.spec_edit import with_edit
+from sloth.cluster.change.spec_edit import with_spec_edit
 from sloth.cluster.change.view import describe_result
 from sloth.cluster.consent import Consent
-from sloth.cluster.open_change import admit_first, open_change
+from sloth.cluster.open_change import allow_own_address, open_change_context
 from sloth.cluster.summary_file import write_summary
 from sloth.config.load import Loaded
 from sloth.managed.refusals import NO_REMOVE_FIRST, refuse_managed
 from sloth.manifests.plan_secrets import PlanSecrets
-from sloth.model.goal import name_request
+from sloth.model.goal import format_command_key
 from sloth.model.options import Options, Outcome
 from sloth.runtime.applied_spec import is_replaced_reference
 from sloth.runtime.lock_retry import require_unlocked, retry_while_locked
-from sloth.runtime.second_spec import settle_place
+from sloth.runtime.second_spec import check_spec_location
 from sloth.runtime.spec import load, peek_record
-from sloth.runtime.state_move import offer_move
+from sloth.runtime.state_move import offer_state_move
 
 if TYPE_CHECKING:
-    from sloth.cluster.rehearsal import Rehearsed
+    from sloth.cluster.rehearsal import DryRunResult
     from sloth.runtime.context import RunContext
 
 
@@ -49,7 +49,7 @@ def bring_up(
     The arguments correspond to the flags of `sloth up`. Raises SlothError.
     """
     request = Request(
-        command=name_request(UP, (f"--replace {name}" for name in to_replace)),
+        command=format_command_key(UP, (f"--replace {name}" for name in to_replace)),
         replace=to_replace,
         order="remove-first" if remove_first else "default",
         targets=targets,
@@ -61,7 +61,7 @@ def bring_up(
         page.cluster = loaded.spec.name
         if remove_first:
             refuse_managed(loaded.spec, NO_REMOVE_FIRST)
-        change = partial(_change, options, loaded, request, consent, plan)
+        change = partial(_check_and_run_change, options, loaded, request, consent, plan)
         result = retry_while_locked(options, change)  # retry inside the summary, which then reports only one attempt
         outcome = describe_result(options, result)
         if summary:  # import only when needed, because the table code is slow to load
@@ -72,24 +72,24 @@ def bring_up(
     return outcome
 
 
-def _change(options: Options, loaded: Loaded, request: Request, consent: Consent, plan: Path | None) -> Result:
+def _check_and_run_change(options: Options, loaded: Loaded, request: Request, consent: Consent, plan: Path | None) -> Result:
     """Check a saved plan or the targets, and run the change. Raises SlothError."""
     if loaded.spec.state and (record := peek_record(options, loaded.spec.name)):
         # Check this first, so that a second spec cannot move the state.
-        settle_place(options, loaded, record, changes=options.dry_run is None)
-    has_moved_state = offer_move(options, loaded.spec, yes=consent.yes)
-    request = with_edit(request, loaded, peek_record(options, loaded.spec.name))
-    if checked := _rehearse_first(options, loaded, plan, request.targets):
+        check_spec_location(options, loaded, record, changes=options.dry_run is None)
+    has_moved_state = offer_state_move(options, loaded.spec, yes=consent.yes)
+    request = with_spec_edit(request, loaded, peek_record(options, loaded.spec.name))
+    if checked := _verify_by_dry_run(options, loaded, plan, request.targets):
         request = replace(request, targets=checked.plan.targets, silent=checked.cluster.silent, as_planned=plan is not None)
-    with open_change(options, loaded, request) as context:
+    with open_change_context(options, loaded, request) as context:
         if checked and checked.saved:
-            from sloth.cluster.rehearsal import same_revision
+            from sloth.cluster.rehearsal import require_same_revision
 
-            same_revision(checked, replace(context.record, revision=context.first_revision))
+            require_same_revision(checked, replace(context.record, revision=context.first_revision))
             context.fetcher.require(checked.fetcher)
         else:
             context.fetcher.plan_secrets = PlanSecrets(is_replaced=partial(is_replaced_reference, context.record, context.loaded))
-        result = check_sites(context, change_nodes(context, request, consent), waits=request.finishes_goal)
+        result = check_sites(context, change_nodes(context, request, consent), waits=request.finishes_pending_change)
         result = _with_dependencies(context, result)
     return replace(result, has_moved_state=has_moved_state)
 
@@ -98,11 +98,11 @@ def check_sites(context: RunContext, result: Result, *, waits: bool) -> Result:
     """Test the spec's sites and, with `waits`, wait for the load balancer. Raises SlothError."""
     spec = context.loaded.spec
     has_sites = any(entry.enabled and entry.has_domain for entry in spec.addons)
-    if not (has_sites or list_balanced_addons(spec)):
+    if not (has_sites or list_ingress_with_balancer(spec)):
         return result
-    from sloth.cluster.change.sites import finish_up  # imported late because it loads the Kubernetes client
+    from sloth.cluster.change.sites import check_sites_after_up  # imported late because it loads the Kubernetes client
 
-    return finish_up(context, result, waits=waits)
+    return check_sites_after_up(context, result, waits=waits)
 
 
 def _with_dependencies(context: RunContext, result: Result) -> Result:
@@ -114,17 +114,17 @@ def _with_dependencies(context: RunContext, result: Result) -> Result:
     return replace(result, dependencies=list_dependency_lines(context, result.cluster, resolved=resolved))
 
 
-def _rehearse_first(options: Options, loaded: Loaded, plan: Path | None, targets: Sequence[str]) -> Rehearsed | None:
+def _verify_by_dry_run(options: Options, loaded: Loaded, plan: Path | None, targets: Sequence[str]) -> DryRunResult | None:
     """Use a dry run to reject an outdated saved plan, or targets that need changes on other nodes. Raises SlothError."""
     if plan is None and not targets:
         return None
-    from sloth.cluster.rehearsal import rehearse, still_true
+    from sloth.cluster.rehearsal import dry_run_up, verify_saved_plan
 
     if plan is not None:
         from sloth.cluster.plan_file import load as load_plan
 
         if options.lock_wait.timeout:  # the plan would not match a cluster that another run is still changing
             require_unlocked(options, loaded)
-        return still_true(load_plan(plan, loaded.spec.name), options, loaded)
-    admit_first(options, loaded)
-    return rehearse(options, loaded, targets)
+        return verify_saved_plan(load_plan(plan, loaded.spec.name), options, loaded)
+    allow_own_address(options, loaded)
+    return dry_run_up(options, loaded, targets)

@@ -13,8 +13,8 @@ import typer
 
 from sloth.errors import StateError, UsageError
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
-from sloth.runtime.command import SummaryFile, take_spec_argument, verb
-from sloth.runtime.destructive import refuse_summary, run_destructive
+from sloth.runtime.command import SummaryFile, subcommand, take_spec_argument
+from sloth.runtime.destructive import refuse_summary_in_dry_run, run_destructive
 from sloth.runtime.flags import AllowDataLoss, RestoredSecrets, Targets, dry_run_flag, yes_flag
 
 PlanFile = Annotated[
@@ -43,7 +43,7 @@ Yes = Annotated[bool, yes_flag("Remove nodes that are no longer in the spec with
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "up", adapt=_take_spec)
+    @subcommand(app, "up", adapt=_adapt_file_argument)
     def up(
         options: Options,
         *,
@@ -68,10 +68,12 @@ def register(app: typer.Typer) -> None:
             return show_plan(options, targets=target or (), summary=summary)
         only_plans = dry_run and not replace and not remove_first
         alone = remove_first and not replace  # with `--replace`, the flag only sets the order of that replacement
-        _fit_together(plan, {"--dry-run": only_plans, "--remove-first": alone, "--target": target, "--replace": replace})
-        refuse_summary(summary, dry_run=dry_run)
+        _refuse_conflicting_options(
+            plan, {"--dry-run": only_plans, "--remove-first": alone, "--target": target, "--replace": replace}
+        )
+        refuse_summary_in_dry_run(summary, dry_run=dry_run)
         if trust_import:
-            _fit_together(plan, {"--trust-import": True})
+            _refuse_conflicting_options(plan, {"--trust-import": True})
             if dry_run:
                 raise UsageError("usage/not-together", "--trust-import and --dry-run cannot be combined", hint="sloth plan")
         work = partial(
@@ -96,7 +98,7 @@ def register(app: typer.Typer) -> None:
             raise
 
 
-def _take_spec(values: dict[str, Any]) -> None:
+def _adapt_file_argument(values: dict[str, Any]) -> None:
     """Treat the file argument as the spec unless it is a saved plan. The file name matters only if the content is ambiguous."""
     if (path := values["plan"]) is None:
         return
@@ -110,7 +112,7 @@ def _take_spec(values: dict[str, Any]) -> None:
         take_spec_argument(values, "plan")
 
 
-def _fit_together(plan: Path | None, others: Mapping[str, object]) -> None:
+def _refuse_conflicting_options(plan: Path | None, others: Mapping[str, object]) -> None:
     given = [name for name, value in others.items() if value]
     if plan is not None and given:
         raise UsageError(

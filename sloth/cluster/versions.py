@@ -11,12 +11,18 @@ from sloth.model.gone_node import REFRESH
 from sloth.model.missed import RESTORE
 from sloth.model.node import Node
 from sloth.model.phase import PhaseRun, Say
-from sloth.model.versions import allows, join_version, minor_text, newest_first, parse
-from sloth.phases.etcd_version import unbaked
+from sloth.model.versions import (
+    choose_join_version,
+    format_minor_version,
+    matches_requested_version,
+    parse_version,
+    sort_newest_first,
+)
+from sloth.phases.etcd_version import without_baked_artifacts
 
 
 @dataclass(frozen=True)
-class Versions:
+class SelectNodeVersions:
     """A phase that selects each node's version. It never upgrades a node and never downgrades a control plane."""
 
     title: str = "Versions during an upgrade"
@@ -36,10 +42,10 @@ class Versions:
             if cluster.fact(node.name).get("kube.state") == "joined"
             and (version := cluster.fact(node.name).get("kube.server") or cluster.fact(node.name).get("kube.version"))
         ]
-        versions = {node.name: _version(node, cluster, servers) for node in cluster.nodes}
+        versions = {node.name: _select_node_version(node, cluster, servers) for node in cluster.nodes}
         other = {name: version for name, version in versions.items() if version != cluster.version}
         # The machine images of these nodes contain the artifacts of a different version.
-        nodes = tuple(unbaked(node) if node.name in other else node for node in cluster.nodes)
+        nodes = tuple(without_baked_artifacts(node) if node.name in other else node for node in cluster.nodes)
         cluster = replace(cluster, nodes=nodes, versions=other)
         refuse_downgrade(cluster)
         _refuse_unrecorded_versions(cluster)
@@ -67,20 +73,20 @@ def _refuse_unrecorded_versions(cluster: Cluster) -> None:
 
 def _is_newer(version: str, other: str) -> bool:
     try:
-        return parse(version) > parse(other)
+        return parse_version(version) > parse_version(other)
     except ValueError:  # a corrupt binary reports no version, and will be replaced
         return False
 
 
-def _version(node: Node, cluster: Cluster, servers: list[str]) -> str:
+def _select_node_version(node: Node, cluster: Cluster, servers: list[str]) -> str:
     fact = cluster.fact(node.name)
     has = fact.get("kube.version") if fact.get("kube.state") == "joined" else ""
     if not has and servers:
-        has = join_version(node.role, servers)
+        has = choose_join_version(node.role, servers)
     return has if has in (cluster.version, *cluster.deliveries) else cluster.version
 
 
-def newer_members(cluster: Cluster) -> dict[str, str]:
+def find_etcd_downgrades(cluster: Cluster) -> dict[str, str]:
     """Find the control-plane nodes whose etcd would be downgraded, and map each node to the release that it runs.
 
     This happens if the node's release bundles etcd and is newer than the release that the node would receive.
@@ -98,10 +104,10 @@ def newer_members(cluster: Cluster) -> dict[str, str]:
 
 def refuse_downgrade(cluster: Cluster, hint: str = "") -> None:
     """Raise KubernetesError if preparing a node would run an older etcd on the node's existing data."""
-    newer = newer_members(cluster)
+    newer = find_etcd_downgrades(cluster)
     if not newer:
         return
-    latest = newest_first(newer.values())[0]
+    latest = sort_newest_first(newer.values())[0]
     target = "--resume" if cluster.record.upgrade else f"--to {latest.removeprefix('v')}"
     raise KubernetesError(
         "upgrade/newer-node",
@@ -111,14 +117,22 @@ def refuse_downgrade(cluster: Cluster, hint: str = "") -> None:
     )
 
 
-def refuse_other_version(cluster: Cluster) -> None:
+def refuse_version_mismatch(cluster: Cluster) -> None:
     """Raise ConfigError if the spec's version differs from the cluster's version, because `up` never upgrades."""
     record, asked = cluster.record, cluster.spec.kubernetes.version
     runs = record.kubernetes_version
-    if not record.founded or allows(asked, runs) or allows(asked, str(record.upgrade.get("to", ""))):
+    if (
+        not record.founded
+        or matches_requested_version(asked, runs)
+        or matches_requested_version(asked, str(record.upgrade.get("to", "")))
+    ):
         return
-    raised = parse(f"{asked}.0" if asked.count(".") == 1 else asked) > parse(runs)
-    hint = "sloth upgrade plan" if raised else f'set spec.kubernetes.version to "{minor_text(runs)}": downgrades are not possible'
+    raised = parse_version(f"{asked}.0" if asked.count(".") == 1 else asked) > parse_version(runs)
+    hint = (
+        "sloth upgrade plan"
+        if raised
+        else f'set spec.kubernetes.version to "{format_minor_version(runs)}": downgrades are not possible'
+    )
     raise ConfigError(
         "upgrade/spec-version",
         (

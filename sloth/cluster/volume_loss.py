@@ -6,22 +6,29 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from sloth.backup.disk_notes import list_noted_strays
-from sloth.backup.volumes import kept_volumes
-from sloth.catalogue.consent import describe_losses, needs_flag, refuse_addons, select_consenting
+from sloth.backup.disk_notes import list_recorded_stray_dirs
+from sloth.backup.volumes import list_kept_volumes
+from sloth.catalogue.consent import build_data_loss_error, describe_losses, needs_allow_data_loss, select_losses_needing_consent
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.addon_plan import AddonLosses
 from sloth.model.outage import NO_CONTROLLER, Downtime, Outages, describe_lost_volume
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.volume import REBUILT, Volume
-from sloth.model.volume_view import NEEDS_KEY, Sources, VolumeView, describe_predecessor
-from sloth.model.words import format_moment
+from sloth.model.volume_view import NEEDS_KEY, Sources, VolumeView, describe_recreated_claim
+from sloth.model.words import format_timestamp
 from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.pool_volumes import describe_pool_volumes
 from sloth.phases.survey import Survey
-from sloth.phases.volume_guard import FindVolumes, describe_return, refuse_loss, refuse_unseen, unknown_volumes, unsearched
-from sloth.runtime.volume_views import find_backup_copies
+from sloth.phases.volume_guard import (
+    FindVolumes,
+    build_unknown_volumes_error,
+    describe_data_recovery,
+    describe_unsearched_nodes,
+    refuse_loss,
+    refuse_unannounced_loss,
+)
+from sloth.runtime.volume_views import list_volume_backups
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
@@ -47,16 +54,16 @@ class Loss:
     is_prompt: bool = True  # an approved prompt must read the same later, so it omits the moving end of a WAL archive
 
     @property
-    def consenting_addons(self) -> AddonLosses:
+    def addon_losses_needing_consent(self) -> AddonLosses:
         """Return the addon losses that require consent."""
-        return select_consenting(self.addons)
+        return select_losses_needing_consent(self.addons)
 
     @property
     def strays(self) -> list[Volume]:
         return [volume for volume in self.volumes if volume.is_stray]
 
     @property
-    def of_machines(self) -> list[Volume]:
+    def lost_with_machines(self) -> list[Volume]:
         """List the volumes that are lost even if the nodes remain and only get new machines."""
         return [volume for volume in self.volumes if not volume.on_pool_disk]
 
@@ -77,7 +84,7 @@ class Loss:
             if volumes:
                 lines += [f"{title}:", *(f"  {volume}" for volume in volumes)]
         for view in self.copied:  # omit the backup's age, because an approved prompt must still read the same when it is applied
-            when = format_moment(view.taken)
+            when = format_timestamp(view.taken)
             if view.wal_until:
                 end = "its WAL archive has its data up to the last archived write" if self.is_prompt else view.backup_details
                 lines.append(f"{view.volume.title}: {end}")
@@ -85,21 +92,21 @@ class Loss:
             remark = f"; {NEEDS_KEY}" if view.lacks_key else ""
             lines.append(f"{view.volume.title}: backup {view.backup} has its data of {when}{remark}")
             if view.backup == view.backup_of_former:
-                lines.append(describe_predecessor(view.volume, view.backup))
-        lines += describe_return([view.backup_details for view in self.copied])
-        lines += describe_losses(self.consenting_addons)
+                lines.append(describe_recreated_claim(view.volume, view.backup))
+        lines += describe_data_recovery([view.backup_details for view in self.copied])
+        lines += describe_losses(self.addon_losses_needing_consent)
         return "".join(f"{line}\n" for line in lines)
 
 
-def refuse_all(loss: Loss, *, late: bool = False, command: Sequence[str] = ()) -> None:
+def refuse_data_loss(loss: Loss, *, late: bool = False, command: Sequence[str] = ()) -> None:
     """Raise a KubernetesError that lists all losses if any needs `--allow-data-loss`, or if they were found too `late`."""
-    addons = loss.consenting_addons
+    addons = loss.addon_losses_needing_consent
     refuse_loss(loss.volumes, [*loss.obstacles, *describe_losses(addons)], late=late, copied=loss.copied, command=command)
-    if needs_flag(addons) or (late and addons):
-        raise refuse_addons(addons, late=late)
+    if needs_allow_data_loss(addons) or (late and addons):
+        raise build_data_loss_error(addons, late=late)
 
 
-def with_moves(context: RunContext, loss: Loss, plans: Sequence[Plan]) -> Loss:
+def with_volume_moves(context: RunContext, loss: Loss, plans: Sequence[Plan]) -> Loss:
     """Reclassify the lost volumes that can be migrated to other nodes during these plans as moving. Raises SlothError."""
     if all(volume.gone or volume.is_stray for volume in loss.volumes):
         return loss
@@ -108,7 +115,7 @@ def with_moves(context: RunContext, loss: Loss, plans: Sequence[Plan]) -> Loss:
     include_leaving_hosts(context, [name for volume in loss.volumes for name in volume.nodes])
     planning = PlanMoves(loss.volumes, plans, context.tools.login_for)
     context.run([*find_server_phases(context.tools), planning], context.cluster(as_recorded=True))
-    lost = planning.result.list_left(loss.volumes)
+    lost = planning.result.list_unmoved_volumes(loss.volumes)
     moving = [volume for volume in loss.volumes if volume not in lost]
     return replace(loss, volumes=lost, moving=moving, obstacles=list(planning.result.obstacles.values()))
 
@@ -119,26 +126,28 @@ def include_leaving_hosts(context: RunContext, names: Collection[str]) -> None:
         context.rehearsal.existing.update(name for name in names if context.record.node(name).host)
 
 
-def with_copies(context: RunContext, loss: Loss) -> Loss:
+def with_volume_backups(context: RunContext, loss: Loss) -> Loss:
     """Return a copy of `loss` that records which of the affected PVCs can be restored from a backup."""
-    claims = [volume for volume in loss.volumes if volume.bound and volume.can_be_copied and not volume.redundancy]
-    sources = Sources(machines=(), backups=find_backup_copies(context) if claims else ())
+    claims = [volume for volume in loss.volumes if volume.bound and volume.can_be_backed_up and not volume.redundancy]
+    sources = Sources(machines=(), backups=list_volume_backups(context) if claims else ())
     views = [view for view in map(sources.view, claims) if view.backup]
     archived = [each.copy for each in sources.backups if each.copy.log]
-    copied = [_with_wal_end(context, view) if any(copy.is_of(view.volume) for copy in archived) else view for view in views]
+    copied = [
+        _with_wal_end(context, view) if any(copy.is_backup_of(view.volume) for copy in archived) else view for view in views
+    ]
     return replace(loss, copied=copied)
 
 
 def _with_wal_end(context: RunContext, view: VolumeView) -> VolumeView:
     """Add the time that a restore of this database would reach. If that is unknown, only the volume backup is described."""
-    from sloth.cluster.claims.copies import search_copies  # slow to import
+    from sloth.cluster.claims.copies import search_volume_backups  # slow to import
     from sloth.runtime.backup_location import open_location
 
     if view.lacks_key or view.backup == view.backup_of_former:
         return view
     try:
         location = open_location(context.options, context.loaded)
-        choice = search_copies(location, context.record, [view.volume.id]).choose(view.volume)
+        choice = search_volume_backups(location, context.record, [view.volume.id]).choose(view.volume)
     except Interrupted:
         raise
     except SlothError as error:
@@ -182,7 +191,7 @@ def _with_restored_volume(downtime: Downtime, why: str) -> Downtime:
     return replace(downtime, fate="moves", why=why)
 
 
-def find_loss(
+def find_volume_loss(
     context: RunContext,
     names: Collection[str],
     *,
@@ -214,12 +223,12 @@ def find_loss(
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:
-        return Loss(error=unknown_volumes(names, flat([error])[0]), unknown=list(names)) if must_know else Loss()
+        return Loss(error=build_unknown_volumes_error(names, flat([error])[0]), unknown=list(names)) if must_know else Loss()
     rebuilt = [volume for volume in found if rebuilds and volume.is_rebuilt]
     return Loss([volume for volume in found if volume not in rebuilt], rebuilt=rebuilt)
 
 
-def list_loss(context: RunContext, names: Collection[str], *, allowed: bool) -> Loss:
+def require_known_loss(context: RunContext, names: Collection[str], *, allowed: bool) -> Loss:
     """Find the volumes that these nodes would lose.
 
     Raises KubernetesError if the API cannot list them, unless data loss is `allowed`.
@@ -231,10 +240,10 @@ def list_loss(context: RunContext, names: Collection[str], *, allowed: bool) -> 
         return Loss()
     stopped = context.run([Survey()], context.cluster(as_recorded=True)).stopped
     starting = any(lease.role == "control-plane" and lease.name in stopped for lease in context.record.leases)
-    loss = find_loss(context, names, patient=not starting, disks=True)
+    loss = find_volume_loss(context, names, patient=not starting, disks=True)
     if loss.error and starting:  # the later guard queries only the API, and does not search the nodes
-        context.warn(unsearched(names))
-        loss = replace(loss, volumes=list_noted_strays(context.record, names))
+        context.warn(describe_unsearched_nodes(names))
+        loss = replace(loss, volumes=list_recorded_stray_dirs(context.record, names))
     if loss.error and not (starting or allowed):
         raise loss.error
     return with_pool_volumes(loss, context.record, names)
@@ -245,19 +254,19 @@ def with_pool_volumes(loss: Loss, record: Record, names: Collection[str]) -> Los
     return replace(loss, pool_volumes=describe_pool_volumes(record, names))
 
 
-def announce_strays(context: RunContext, loss: Loss) -> list[Volume]:
+def warn_of_stray_directories(context: RunContext, loss: Loss) -> list[Volume]:
     """Warn about the stray directories (data that no volume uses) that will be deleted, and return them.
 
     Real volumes are reported later, by the check that runs before each drain.
     """
-    refuse_unseen(loss.strays, context.options.shown_losses)
+    refuse_unannounced_loss(loss.strays, context.options.shown_losses)
     for folder in loss.strays:
         context.warn(f"data will be lost: {folder}")
     return loss.strays
 
 
-def with_waiting_copies(loss: Loss, record: Record) -> Loss:
+def with_pending_volume_backups(loss: Loss, record: Record) -> Loss:
     """Add the volume backups of an unfinished replacement to the loss, because their keys are deleted with the state."""
     named = {volume.name for volume in loss.volumes}
-    waiting = [kept.copy.as_volume() for kept in kept_volumes(record) if kept.copy.volume not in named]
+    waiting = [kept.copy.as_volume() for kept in list_kept_volumes(record) if kept.copy.volume not in named]
     return replace(loss, volumes=[*loss.volumes, *waiting])

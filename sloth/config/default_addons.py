@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from sloth.catalogue.choice import defaults
-from sloth.catalogue.folder import addon, addon_of
+from sloth.catalogue.choice import list_default_addons
+from sloth.catalogue.folder import load_addon, load_addon_for_spec
 from sloth.catalogue.snapshots import SNAPSHOTS, supports_snapshots
-from sloth.model.autoscaling import AUTOSCALER, scales_on_nodes
+from sloth.model.autoscaling import AUTOSCALER, is_autoscaler_served_on_nodes
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
 
@@ -24,14 +24,16 @@ def with_defaults(spec: ClusterSpec, record: Record | None, pinned: Mapping[str,
 
         spec = with_deployed_images(with_site_addons(spec), record)
     named = {addon_spec.name for addon_spec in spec.addons}
-    served = {capability for addon_spec in spec.addons if addon_spec.enabled for capability in addon_of(addon_spec).provides}
-    names = record.default_addons if record and record.founded else defaults(spec.kubernetes.distribution)
+    served = {
+        capability for addon_spec in spec.addons if addon_spec.enabled for capability in load_addon_for_spec(addon_spec).provides
+    }
+    names = record.default_addons if record and record.founded else list_default_addons(spec.kubernetes.distribution)
     if spec.network.cni != "mesh":
         served.add("network-policy")  # the task of that network
-    more = [AddonSpec(name=name) for name in names if name not in named and served.isdisjoint(addon(name).provides)]
+    more = [AddonSpec(name=name) for name in names if name not in named and served.isdisjoint(load_addon(name).provides)]
     if spec.network.cni not in ("mesh", "none", *named):
         more.append(AddonSpec(name=spec.network.cni))
-    if scales_on_nodes(spec) and AUTOSCALER not in named:
+    if is_autoscaler_served_on_nodes(spec) and AUTOSCALER not in named:
         more.append(AddonSpec(name=AUTOSCALER))
     # An installed schedule stays in the spec with `schedule: never`, so that `up` suspends it.
     needs_snapshots = not spec.backup.is_off or (record and SNAPSHOTS in record.addons)

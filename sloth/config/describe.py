@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.config.assemble import Schema, assemble, resolve
-from sloth.config.problem import advice, nearest
-from sloth.config.reference import kind_of
+from sloth.config.assemble import Schema, assemble_schema, resolve_ref
+from sloth.config.problem import find_similar_word, suggest_choice
+from sloth.config.reference import describe_field_type
 from sloth.errors import UsageError
 
 
@@ -19,36 +19,36 @@ def describe_field(path: str) -> dict[str, Any]:
 
     Raises UsageError.
     """
-    document = assemble(registry.names("providers"), registry.names("distributions"))
+    document = assemble_schema(registry.names("providers"), registry.names("distributions"))
     words = [word for word in re.split(r"[.\[\]]+", path) if word and not word.isdecimal()]
     if words and words[0] not in document["properties"]:
         words.insert(0, "spec")
     field: Mapping[str, Any] = document
     for at, word in enumerate(words):
-        inner = _inner(document, field)
+        inner = _child_fields(document, field)
         if word not in inner:
-            above, meant = words[:at], nearest(word, inner)
+            above, meant = words[:at], find_similar_word(word, inner)
             raise UsageError(
                 "usage/not-explained",
                 f"`{'.'.join(above) or 'the spec'}` has no field `{word}`",
-                detail=advice(word, list(inner)) if inner else "",
+                detail=suggest_choice(word, list(inner)) if inner else "",
                 hint=f"sloth explain {'.'.join([*above, meant] if meant else above) or 'spec'}",
             )
-        field = resolve(document, inner[word])
-    inner = {} if field.get("x-secret") else _inner(document, field)
+        field = resolve_ref(document, inner[word])
+    inner = {} if field.get("x-secret") else _child_fields(document, field)
     return {
         "path": ".".join(words) or "spec",
-        "type": kind_of(field) or "map",
+        "type": describe_field_type(field) or "map",
         "description": field.get("description", ""),
         "default": json.dumps(field["default"], ensure_ascii=False) if "default" in field else "",
         "example": json.dumps(field["examples"][0], ensure_ascii=False) if field.get("examples") else "",
-        "fields": {name: resolve(document, each).get("description", "") for name, each in inner.items()},
+        "fields": {name: resolve_ref(document, each).get("description", "") for name, each in inner.items()},
     }
 
 
-def _inner(document: Schema, field: Mapping[str, Any]) -> dict[str, Any]:
+def _child_fields(document: Schema, field: Mapping[str, Any]) -> dict[str, Any]:
     """Return the fields of a map, or of the maps in a list. For a pool, the fields of all providers are included."""
-    items = resolve(document, field.get("items") or {})
+    items = resolve_ref(document, field.get("items") or {})
     found = {**field.get("properties", {}), **items.get("properties", {}), **items.get("x-common", {}).get("properties", {})}
     for branch in items.get("allOf", ()):
         found = {**branch.get("then", {}).get("properties", {}), **found}

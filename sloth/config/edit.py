@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from sloth.config.load import STDIN, Loaded, file_bytes, load
-from sloth.config.reader import read
-from sloth.config.retype import decode_text, encode_like
+from sloth.config.load import STDIN, Loaded, load, read_spec_file
+from sloth.config.reader import parse_spec_file
+from sloth.config.retype import decode_text, encode_like_original
 from sloth.errors import ConfigError, UsageError
-from sloth.files.yaml_edit import Edited, Place
+from sloth.files.yaml_edit import KeyPath, YamlEditor
 
 _POOLS = ("spec", "pools")
 
@@ -32,24 +32,24 @@ class Edit:
     unedited: Mapping[str, Any] | None = None  # the spec before an edit of counts and hosts
 
 
-def edit_file(file: str, content: bytes, change: Callable[[Edited], None], hint: str) -> bytes:
+def edit_file(file: str, content: bytes, change: Callable[[YamlEditor], None], hint: str) -> bytes:
     """Return the content of a spec file after a change, with the same encoding and line endings.
 
     Raises ConfigError if `change` raises ValueError. `hint` tells the user how to make the change by hand.
     """
     try:
-        document = Edited(decode_text(content))
+        document = YamlEditor(decode_text(content))
         change(document)
     except ValueError as error:
-        raise _refuse_edit(file, str(error), hint) from None
-    return encode_like(document.text, content)
+        raise _not_editable_error(file, str(error), hint) from None
+    return encode_like_original(document.text, content)
 
 
-def _refuse_edit(file: str, why: str, hint: str) -> ConfigError:
+def _not_editable_error(file: str, why: str, hint: str) -> ConfigError:
     return ConfigError("config/not-editable", f"cannot edit {file}", detail=why, where=file, hint=hint)
 
 
-def edit(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str, str]] = ()) -> Edit:
+def edit_pool_nodes(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str, str]] = ()) -> Edit:
     """Prepare an edit that sets the pools' `counts` and removes `hosts`, given as (pool, host name). Writes nothing.
 
     Raises UsageError for a spec from standard input, ConfigError if the result would be invalid or the format is not supported.
@@ -60,8 +60,8 @@ def edit(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str,
             "cannot edit a spec that is read from standard input",
             hint="pass the spec file with `-f`",
         )
-    before = {name: file_bytes(name) for name in loaded.files}
-    counts = {**counts, **_fewer_hosts(loaded, hosts)}
+    before = {name: read_spec_file(name) for name in loaded.files}
+    counts = {**counts, **_counts_after_host_removal(loaded, hosts)}
     hint = _describe_manual_edit(counts, hosts)
     texts, notes = dict(before), []
     for index, pool in enumerate(loaded.spec.pools):
@@ -75,26 +75,26 @@ def edit(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str,
         if leaving := [at for at, host in enumerate(pool.hosts) if (pool.name, host.name) in hosts]:
             file = loaded.origins[(*path, "hosts")].file
             if loaded.is_shared(file):
-                raise _refuse_edit(file, "the main cluster has these hosts too", hint)
+                raise _not_editable_error(file, "the main cluster has these hosts too", hint)
             texts[file] = edit_file(file, texts[file], partial(_drop_hosts, pool.name, leaving), hint)
             for at in leaving:
                 line = loaded.origins[(*path, "hosts", at)].line
                 notes.append(f"{file}:{line}: removed host {pool.hosts[at].name} from pool {pool.name}")
     after = load(loaded.files, texts=texts, kept=loaded)
-    if dict(after.raw) != _wanted(loaded, counts, hosts):
-        raise _refuse_edit(loaded.files[-1], "other values of the spec would change", hint)
+    if dict(after.raw) != _expected_spec(loaded, counts, hosts):
+        raise _not_editable_error(loaded.files[-1], "other values of the spec would change", hint)
     changed = {name: text for name, text in texts.items() if text != before[name]}
     return Edit(texts=changed, before=before, loaded=after, notes=tuple(notes), unedited=loaded.raw)
 
 
-def _set_count(pool: str, count: int, document: Edited) -> None:
-    add_pool(document, pool)
+def _set_count(pool: str, count: int, document: YamlEditor) -> None:
+    ensure_pool_entry(document, pool)
     document.put((*_find_pool(document, pool), "count"), count)
 
 
-def add_pool(document: Edited, name: str) -> None:
+def ensure_pool_entry(document: YamlEditor, name: str) -> None:
     """Give an environment's overlay an entry for a pool that it inherits, unless the file has one."""
-    spec = read(document.text.encode(), "").plain().get("spec")
+    spec = parse_spec_file(document.text.encode(), "").plain().get("spec")
     if not spec:
         document.put(("spec",), {"pools": [{"name": name}]})
     elif not spec.get("pools"):
@@ -103,19 +103,21 @@ def add_pool(document: Edited, name: str) -> None:
         document.put((*_POOLS, len(spec["pools"])), {"name": name})
 
 
-def _drop_hosts(pool: str, indexes: Sequence[int], document: Edited) -> None:
+def _drop_hosts(pool: str, indexes: Sequence[int], document: YamlEditor) -> None:
     path = _find_pool(document, pool)
     for at in reversed(indexes):
         document.drop((*path, "hosts", at))
 
 
-def _find_pool(document: Edited, name: str) -> Place:
+def _find_pool(document: YamlEditor, name: str) -> KeyPath:
     """Find a pool by name, because an overlay may list the pools in another order. Raises ValueError."""
-    pools = read(document.text.encode(), "").plain()["spec"]["pools"]  # unlike `get`, this reads `2024-01-01` as a name
+    pools = parse_spec_file(document.text.encode(), "").plain()["spec"][
+        "pools"
+    ]  # unlike `get`, this reads `2024-01-01` as a name
     return (*_POOLS, [pool["name"] for pool in pools].index(name))
 
 
-def _fewer_hosts(loaded: Loaded, hosts: Collection[tuple[str, str]]) -> dict[str, int]:
+def _counts_after_host_removal(loaded: Loaded, hosts: Collection[tuple[str, str]]) -> dict[str, int]:
     """Return the counts that remain after removing `hosts`, for pools that set both `count` and `hosts`."""
     return {
         pool.name: pool.count - sum(name == pool.name for name, _ in hosts)
@@ -124,7 +126,7 @@ def _fewer_hosts(loaded: Loaded, hosts: Collection[tuple[str, str]]) -> dict[str
     }
 
 
-def _wanted(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str, str]]) -> dict[str, Any]:
+def _expected_spec(loaded: Loaded, counts: Mapping[str, int], hosts: Collection[tuple[str, str]]) -> dict[str, Any]:
     wanted: dict[str, Any] = copy.deepcopy(dict(loaded.raw))
     for pool in wanted["spec"]["pools"]:
         pool["count"] = counts.get(pool["name"], pool["count"])

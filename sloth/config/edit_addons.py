@@ -8,10 +8,10 @@ from typing import Any
 
 from sloth.config.edit import Edit, edit_file
 from sloth.config.edit_values import put_value
-from sloth.config.load import Loaded, file_bytes, load
-from sloth.config.reader import read
+from sloth.config.load import Loaded, load, read_spec_file
+from sloth.config.reader import parse_spec_file
 from sloth.errors import ConfigError, UsageError
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 
 Values = Mapping[tuple[str, ...], Any]  # by their paths below an addon's `values`
 _ADDONS = ("spec", "addons")
@@ -25,9 +25,9 @@ def enable_addons(loaded: Loaded, names: Sequence[str], values: Values, removals
     enabled = {addon.name for addon in loaded.spec.addons if addon.enabled}
     present = [path for path in removals if _has_value(loaded, names[0], path)]
 
-    def change(document: Edited) -> None:
+    def change(document: YamlEditor) -> None:
         for name in names:
-            _switch_on(document, loaded, name)
+            _enable_addon(document, loaded, name)
             for path, value in values.items():
                 put_value(document, [*_ADDONS, name, "values", *path], value)
             for path in present:
@@ -41,13 +41,13 @@ def enable_addons(loaded: Loaded, names: Sequence[str], values: Values, removals
         edits = {"set": keys, "removed": ", ".join(map(".".join, present))}
         note = f"{' and '.join(f'{verb} {paths}' for verb, paths in edits.items() if paths)} of {names[0]}"
         by_hand = f"edit the entry {names[0]} by hand, then run `sloth up`"
-    edit = _edit(loaded, change, note, by_hand)
+    edit = _prepare_addon_edit(loaded, change, note, by_hand)
     if kept := [".".join(path) for path in present if _has_value(edit.loaded, names[0], path)]:
         raise ConfigError("config/not-editable", f"another file of the spec also sets {', '.join(kept)}", hint=by_hand)
     return edit
 
 
-def _switch_on(document: Edited, loaded: Loaded, name: str) -> None:
+def _enable_addon(document: YamlEditor, loaded: Loaded, name: str) -> None:
     entry = next((addon for addon in loaded.spec.addons if addon.name == name), None)
     at = _find_entry(document, name)
     if isinstance(document.get(*_ADDONS), dict):
@@ -70,7 +70,7 @@ def _has_value(loaded: Loaded, name: str, path: Sequence[str]) -> bool:
     return True
 
 
-def _drop_value(document: Edited, name: str, path: Sequence[str]) -> None:
+def _drop_value(document: YamlEditor, name: str, path: Sequence[str]) -> None:
     at = None if isinstance(document.get(*_ADDONS), dict) else _find_entry(document, name)
     full_path = (*_ADDONS, name if at is None else at, "values", *path)
     if list(document.get(*full_path[:-1]) or ()) == [full_path[-1]]:
@@ -85,7 +85,7 @@ def disable_addon(loaded: Loaded, name: str, *, is_default: bool) -> Edit:
     Raises ConfigError, UsageError.
     """
 
-    def change(document: Edited) -> None:
+    def change(document: YamlEditor) -> None:
         at = _find_entry(document, name)
         if isinstance(document.get(*_ADDONS), dict):
             put_value(document, [*_ADDONS, name, "enabled"], False)
@@ -97,37 +97,37 @@ def disable_addon(loaded: Loaded, name: str, *, is_default: bool) -> Edit:
             put_value(document, [*_ADDONS, name, "enabled"], False)
 
     hint = f"write `{{name: {name}, enabled: false}}` in spec.addons, then run the same command again"
-    return _edit(loaded, change, f"switched {name} off", hint)
+    return _prepare_addon_edit(loaded, change, f"switched {name} off", hint)
 
 
-def _find_entry(document: Edited, name: str) -> int | None:
+def _find_entry(document: YamlEditor, name: str) -> int | None:
     names = [entry.get("name") if isinstance(entry, dict) else entry for entry in document.get(*_ADDONS) or ()]
     return names.index(name) if name in names else None
 
 
-def _append_entry(document: Edited, entry: object) -> None:
+def _append_entry(document: YamlEditor, entry: object) -> None:
     if entries := document.get(*_ADDONS):
         document.put((*_ADDONS, len(entries)), entry)
     else:
         put_value(document, _ADDONS, [entry])
 
 
-def _change_as_map(document: Edited, change: Callable[[Edited], None]) -> None:
+def _change_as_map(document: YamlEditor, change: Callable[[YamlEditor], None]) -> None:
     """Create `spec.addons` as a map and apply `change`. A map is merged into the main spec's list, but a list replaces it."""
     put_value(document, _ADDONS, {})
     change(document)
 
 
 def _has_addons(content: bytes, file: str) -> bool:
-    return any(path == _ADDONS and tree.value is not None for path, tree in read(content, file).walk())
+    return any(path == _ADDONS and tree.value is not None for path, tree in parse_spec_file(content, file).walk())
 
 
-def _edit(loaded: Loaded, change: Callable[[Edited], None], note: str, by_hand: str) -> Edit:
+def _prepare_addon_edit(loaded: Loaded, change: Callable[[YamlEditor], None], note: str, by_hand: str) -> Edit:
     if not all(map(os.path.isfile, loaded.files)):
         raise UsageError(
             "usage/spec-from-stdin", "cannot edit a spec that is read from a pipe", hint="pass the spec file with `-f`"
         )
-    before = {name: file_bytes(name) for name in loaded.files}
+    before = {name: read_spec_file(name) for name in loaded.files}
     # An overlay's list or map wins over its base, so only the last one can be edited.
     file = next((name for name in reversed(loaded.files) if _has_addons(before[name], name)), loaded.files[-1])
     if loaded.is_shared(file):

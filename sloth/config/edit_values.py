@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from sloth.config.edit import Edit, add_pool, edit_file
-from sloth.config.load import Loaded, file_bytes, load
+from sloth.config.edit import Edit, edit_file, ensure_pool_entry
+from sloth.config.load import Loaded, load, read_spec_file
 from sloth.config.tree import Path
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 
 
 def edit_values(loaded: Loaded, values: Mapping[str, Any], contents: Mapping[str, bytes] | None = None) -> Edit:
@@ -19,12 +19,12 @@ def edit_values(loaded: Loaded, values: Mapping[str, Any], contents: Mapping[str
     Each key is a path below `spec` that addresses list items by name, such as `pools.work.count`. Writes nothing. Raises
     ConfigError.
     """
-    before = dict(contents) if contents else {name: file_bytes(name) for name in loaded.files}
+    before = dict(contents) if contents else {name: read_spec_file(name) for name in loaded.files}
     texts: dict[str, bytes] = {}
     notes = []
     for key, value in values.items():
         steps = ["spec", *key.split(".")]
-        path, old = _find(loaded.raw, steps)
+        path, old = _resolve_path(loaded.raw, steps)
         if old == value:
             continue
         mark = next((loaded.origins[path[:end]] for end in range(len(path), 0, -1) if path[:end] in loaded.origins), None)
@@ -33,13 +33,13 @@ def edit_values(loaded: Loaded, values: Mapping[str, Any], contents: Mapping[str
             file = loaded.environment.file
         hint = f"write {json.dumps(value)} at spec.{key} by hand, then `sloth up`"
         if file == loaded.environment.file and steps[1] == "pools" and len(steps) > 3:
-            texts[file] = edit_file(file, texts.get(file, before[file]), partial(add_pool, name=steps[2]), hint)
+            texts[file] = edit_file(file, texts.get(file, before[file]), partial(ensure_pool_entry, name=steps[2]), hint)
         texts[file] = edit_file(file, texts.get(file, before[file]), partial(put_value, steps=steps, value=value), hint)
         notes.append(f"{file}: spec.{key} {'(none)' if old is None else json.dumps(old)} → {json.dumps(value)}")
     return Edit(texts=texts, before=before, loaded=load(loaded.files, texts=before | texts, kept=loaded), notes=tuple(notes))
 
 
-def _find(tree: Any, steps: Sequence[str]) -> tuple[Path, Any]:
+def _resolve_path(tree: Any, steps: Sequence[str]) -> tuple[Path, Any]:
     """Return the existing part of the path, with item names replaced by indices, and the value at the full path, or None."""
     path: Path = ()
     for step in steps:
@@ -55,9 +55,9 @@ def _find(tree: Any, steps: Sequence[str]) -> tuple[Path, Any]:
     return path, tree
 
 
-def put_value(document: Edited, steps: Sequence[str], value: Any) -> None:
+def put_value(document: YamlEditor, steps: Sequence[str], value: Any) -> None:
     """Set a value, and create the maps on its path. Raises ValueError."""
-    path, _ = _find(document.get(), steps)
+    path, _ = _resolve_path(document.get(), steps)
     here, rest = document.get(*path), steps[len(path) :]
     for step in reversed(rest[1:]):
         value = {step: value}

@@ -37,14 +37,14 @@ def merge_overlays(trees: Sequence[Tree], keeps_cluster: Callable[[str, str, str
     merged, environment = trees[0], Environment()
     folder = os.path.realpath(FilePath(merged.mark.file).parent / OVERLAY_FOLDER)
     for over in trees[1:]:
-        file, main = FilePath(over.mark.file), _get_name(merged)
+        file, main = FilePath(over.mark.file), _get_cluster_name(merged)
         is_named = os.path.realpath(file.parent) == folder
         merged = merge(merged, over)
-        if is_named and main and not _get_name(over):
+        if is_named and main and not _get_cluster_name(over):
             derived = f"{main}-{file.stem.lower().replace('_', '-')}"
             if not keeps_cluster(main, over.mark.file, derived):
                 merged = merge(merged, build_tree({"metadata": {"name": derived}}, over.mark))
-        if (name := _get_name(merged)) != main and (main or is_named):
+        if (name := _get_cluster_name(merged)) != main and (main or is_named):
             environment = Environment(over.mark.file, file.stem if is_named else name)
     return merged, environment
 
@@ -52,20 +52,20 @@ def merge_overlays(trees: Sequence[Tree], keeps_cluster: Callable[[str, str, str
 def separate_secrets(merged: Tree, environment: Environment, files: Sequence[str]) -> tuple[Tree, Environment]:
     """Replace each inherited reference to a secret that the cluster stores with a variable or file of the environment."""
     inherited = files[: files.index(environment.file)]
-    separator = _Separator(dict(merged.walk()), environment.label, inherited)
+    separator = _SecretSeparator(dict(merged.walk()), environment.label, inherited)
     values = {path: tree for path, tree in separator.trees.items() if path[1:2] == ("providers",) and isinstance(tree.value, str)}
     own = tuple(".".join(map(str, path[1:])) for path, tree in values.items() if tree.mark.file not in inherited)
     return separator.rewrite(merged, ()), replace(environment, replaced=separator.replaced, own_options=own)
 
 
-def _get_name(tree: Tree) -> str:
+def _get_cluster_name(tree: Tree) -> str:
     metadata = dict(tree.children()).get("metadata")
     name = dict(metadata.children()).get("name") if metadata else None
     return name.value if name and isinstance(name.value, str) else ""
 
 
 @dataclass(frozen=True)
-class _Separator:
+class _SecretSeparator:
     """Rewrites the secret references that an environment inherits.
 
     The spec is unchecked, so any value may have the wrong type.
@@ -82,12 +82,12 @@ class _Separator:
         if not isinstance(tree.value, dict):
             return self._rewrite_file(tree, path) if isinstance(tree.value, str) and tree.mark.file in self.inherited else tree
         given = {kind: child for kind, child in tree.value.items() if child.value is not None}
-        if given and given.keys() <= _KINDS and self._is_stored(path, is_file="file" in given):
+        if given and given.keys() <= _KINDS and self._is_stored_secret(path, is_file="file" in given):
             own = {kind: child for kind, child in given.items() if child.mark.file not in self.inherited}
             return replace(tree, value=own) if own else self._rewrite_reference(replace(tree, value=given), path)
         return replace(tree, value={name: self.rewrite(child, (*path, name)) for name, child in tree.value.items()})
 
-    def _is_stored(self, path: Path, *, is_file: bool) -> bool:
+    def _is_stored_secret(self, path: Path, *, is_file: bool) -> bool:
         """Tell whether a reference in this field is a secret that reaches the cluster or its nodes."""
         if path[:2] == ADDONS and len(path) == 5 and path[3] == "values":
             return path[4] in self._list_secret_values(path[:3])
@@ -100,7 +100,7 @@ class _Separator:
         reference = tree.plain()
         if len(reference) > 1:
             return tree  # the check refuses it
-        words = [self._get((*path[:3], "name")), path[-1]] if path[:2] == ADDONS else path[1:]
+        words = [self._get_value((*path[:3], "name")), path[-1]] if path[:2] == ADDONS else path[1:]
         name = reference.get("env") or "_".join(re.sub("(?<=[a-z])(?=[A-Z])", "_", str(word)) for word in words).upper()
         variable = re.sub(r"[^A-Za-z0-9_]|^(?=\d)", "_", f"{self.label.upper()}_{name}")
         self.replaced[variable] = reference
@@ -111,7 +111,7 @@ class _Separator:
             return tree
         if path[3:] == ("values", "envFile") and not self._has_source(path[:3]):
             is_only = sum(each[:2] == ADDONS and each[3:] == path[3:] for each in self.trees) == 1
-            name = "env" if is_only else f"{self._get((*path[:3], 'name'))}.env"
+            name = "env" if is_only else f"{self._get_value((*path[:3], 'name'))}.env"
         elif path[3:5] == ("values", "file") and self._is_encrypted(tree.value):
             name = f"{FilePath(tree.value).name}.enc"  # not *.yaml, which would look like an overlay
         else:
@@ -124,18 +124,18 @@ class _Separator:
         file = FilePath(self.inherited[0]).parent / os.path.expanduser(name)
         return os.path.isfile(file) and os.access(file, os.R_OK) and bool(_SOPS_FILE.search(file.read_bytes()))
 
-    def _get(self, path: Path) -> Any:
+    def _get_value(self, path: Path) -> Any:
         return self.trees[path].value if path in self.trees else None
 
     def _has_source(self, entry: Path) -> bool:
-        return any(self._get((*entry, key)) for key in SOURCES)
+        return any(self._get_value((*entry, key)) for key in SOURCES)
 
     def _has_addon(self, name: str) -> bool:
         return any(tree.value == name for path, tree in self.trees.items() if path[:2] == ADDONS and path[3:] in ((), ("name",)))
 
     def _list_secret_values(self, entry: Path) -> frozenset[str]:
-        from sloth.catalogue.folder import addon  # most environments have no such value
+        from sloth.catalogue.folder import load_addon  # most environments have no such value
 
-        name = self._get((*entry, "name"))
-        is_bundled = name in list(registry.names("addons")) and not (self._has_source(entry) or self._get((*entry, "use")))
-        return addon(name).secrets() if is_bundled else frozenset()
+        name = self._get_value((*entry, "name"))
+        is_bundled = name in list(registry.names("addons")) and not (self._has_source(entry) or self._get_value((*entry, "use")))
+        return load_addon(name).secrets() if is_bundled else frozenset()

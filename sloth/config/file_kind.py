@@ -16,7 +16,7 @@ FileKind = Literal["spec", "plan", "importable", "compose", "other tool", "manif
 CORRECT_PATH = "correct the path of the file"
 _HEAD_BYTES = 1024 * 1024
 _API_VERSION = r"""apiVersion["']?\s*:\s*["']?"""
-_SIGNS: dict[FileKind, str] = {  # the first match counts
+_KIND_PATTERNS: dict[FileKind, str] = {  # the first match counts
     "plan": r'\A\s*\{.*"kind"\s*:\s*"sloth plan"',
     "spec": rf"{_API_VERSION}sloth|^ {{0,4}}pools:",
     "importable": rf"^{_API_VERSION}(kind\.x-k8s\.io|kind\.sigs\.k8s\.io|eksctl\.io|k0sctl\.k0sproject\.io)/|^masters_pool:",
@@ -32,14 +32,14 @@ def find_file_kind(path: Path) -> FileKind:
         return ""
     try:
         with path.open("rb") as stream:
-            return _classify(stream.read(_HEAD_BYTES))
+            return _detect_file_kind(stream.read(_HEAD_BYTES))
     except OSError:
         return ""
 
 
-def _classify(content: bytes) -> FileKind:
+def _detect_file_kind(content: bytes) -> FileKind:
     text = content.replace(b"\0", b"").decode("ascii", "ignore")  # the signs are ASCII, in UTF-16 too
-    return next((kind for kind, sign in _SIGNS.items() if re.search(sign, text, re.MULTILINE | re.DOTALL)), "")
+    return next((kind for kind, sign in _KIND_PATTERNS.items() if re.search(sign, text, re.MULTILINE | re.DOTALL)), "")
 
 
 def advise_other_path(path: Path) -> str:
@@ -56,7 +56,7 @@ def advise_other_path(path: Path) -> str:
     return f"did you mean `{meant}`?" if meant else CORRECT_PATH
 
 
-def refuse_other_kind(content: bytes, name: str) -> None:
+def refuse_non_spec_file(content: bytes, name: str) -> None:
     """Raise a single ConfigError if the file is not a spec at all, instead of one error for each field."""
     file = shlex.quote(name)
     answers = {
@@ -66,7 +66,7 @@ def refuse_other_kind(content: bytes, name: str) -> None:
         "compose": ("a Compose file", COMPOSE_HINT),
         "manifest": ("a Kubernetes manifest", f"sloth kube apply -f {file} --dry-run=server"),
     }
-    kind = _classify(content)
+    kind = _detect_file_kind(content)
     if answer := answers.get(kind):
         detail = COMPOSE_ADVICE if kind == "compose" else ""
         raise ConfigError(

@@ -30,7 +30,7 @@ def is_address(text: str) -> bool:
     return "%" not in text
 
 
-def _is_one(text: str) -> bool:
+def _is_single_host_address(text: str) -> bool:
     """Return whether `text` is the address of a single host. 0.0.0.0 is not, because it would mean the local machine."""
     if not is_address(text):
         return False
@@ -38,23 +38,23 @@ def _is_one(text: str) -> bool:
     return not (found.is_unspecified or found.is_multicast or text == "255.255.255.255")
 
 
-def is_name(text: str) -> bool:
+def is_dns_name(text: str) -> bool:
     """Return whether `text` is a DNS name that resolvers do not treat as an IP address."""
     return bool(_NAME.match(text)) and not _NUMERIC.match(text)
 
 
-def host_key(text: str) -> str:
+def extract_host_key(text: str) -> str:
     """The public key (`ssh-ed25519 AAAA…`) or fingerprint (`SHA256:…`) in the output of an SSH tool; "" if there is none."""
     found = _HOST_KEY.match(text.strip())
     return (found["fingerprint"] or found["key"]) if found else ""
 
 
-def is_proxy_exception(text: str) -> bool:
+def is_no_proxy_entry(text: str) -> bool:
     """Return whether `text` is a host name, a domain (`.example.com`, `*.example.com`), an IP address or a network."""
     address, slash, length = text.partition("/")
     if slash:
         return is_address(address) and length in map(str, range(129 if ":" in address else 33))
-    return is_address(text) or is_name(re.sub(r"^\*?\.", "", text))
+    return is_address(text) or is_dns_name(re.sub(r"^\*?\.", "", text))
 
 
 def is_dns_server(text: str) -> bool:
@@ -63,7 +63,7 @@ def is_dns_server(text: str) -> bool:
     return is_address(match[1] or match[2]) and 0 < int(match[3]) < 65536 if match else is_address(text)
 
 
-def is_day(text: str) -> bool:
+def is_iso_date(text: str) -> bool:
     """Return whether `text` is a valid date in the form `2027-03-31`."""
     try:
         return date.fromisoformat(text).isoformat() == text
@@ -78,7 +78,7 @@ def _is_command(text: str) -> bool:
         return False
 
 
-def certificates(text: str) -> str:
+def extract_certificates(text: str) -> str:
     """Return only the PEM certificates in `text`, so that a private key in the same file is never passed on.
 
     Returns "" if there is no certificate or a certificate is damaged.
@@ -94,16 +94,18 @@ def certificates(text: str) -> str:
 
 
 FORMATS: Mapping[str, Callable[[str], bool]] = {
-    "host": lambda text: _is_one(text) or is_name(text),
-    "ssh-host": lambda text: _is_one(text) or is_name(text.replace("_", "x")),  # aliases in ssh_config often have underscores
-    "certificate-name": lambda text: is_address(text) or is_name(text.removeprefix("*.")),
+    "host": lambda text: _is_single_host_address(text) or is_dns_name(text),
+    "ssh-host": lambda text: (
+        _is_single_host_address(text) or is_dns_name(text.replace("_", "x"))
+    ),  # aliases in ssh_config often have underscores
+    "certificate-name": lambda text: is_address(text) or is_dns_name(text.removeprefix("*.")),
     "command": _is_command,
-    "day": is_day,
-    "dns-name": is_name,
+    "day": is_iso_date,
+    "dns-name": is_dns_name,
     "dns-server": is_dns_server,
     "ipv4": lambda text: is_address(text) and ":" not in text,
-    "host-key": lambda text: bool(host_key(text)),
+    "host-key": lambda text: bool(extract_host_key(text)),
     "shell": lambda text: bool(text.strip()) and "\0" not in text,
-    "no-proxy": is_proxy_exception,
-    "certificates": lambda text: bool(certificates(text)),
+    "no-proxy": is_no_proxy_entry,
+    "certificates": lambda text: bool(extract_certificates(text)),
 }

@@ -8,7 +8,7 @@ from dataclasses import replace
 from sloth.config.tree import Path, Tree
 
 
-def with_absolute_host_paths(tree: Tree, folder: str, path: Path = ()) -> Tree:
+def make_host_paths_absolute(tree: Tree, folder: str, path: Path = ()) -> Tree:
     """Return the tree with each `hostPath` made absolute. `~` is expanded, and relative paths are joined to `folder`.
 
     Invalid values are left for the schema check.
@@ -18,9 +18,9 @@ def with_absolute_host_paths(tree: Tree, folder: str, path: Path = ()) -> Tree:
         case ("spec", "pools", int(), "mounts", int(), "hostPath"), str() if value and value.isprintable():
             return replace(tree, value=os.path.abspath(os.path.join(folder, os.path.expanduser(value))))
         case ((() | ("spec",) | ("spec", "pools", *_)), dict()):
-            children = {name: with_absolute_host_paths(child, folder, (*path, name)) for name, child in value.items()}
+            children = {name: make_host_paths_absolute(child, folder, (*path, name)) for name, child in value.items()}
             return replace(tree, value=children)
         case ("spec", "pools", *_), list():
-            items = [with_absolute_host_paths(child, folder, (*path, index)) for index, child in enumerate(value)]
+            items = [make_host_paths_absolute(child, folder, (*path, index)) for index, child in enumerate(value)]
             return replace(tree, value=items)
     return tree

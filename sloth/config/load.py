@@ -15,12 +15,12 @@ from functools import lru_cache
 from pathlib import Path as FilePath
 from typing import TYPE_CHECKING, Any, BinaryIO
 
-from sloth.config.file_kind import CORRECT_PATH, advise_other_path, refuse_other_kind
-from sloth.config.problem import advice, combine
+from sloth.config.file_kind import CORRECT_PATH, advise_other_path, refuse_non_spec_file
+from sloth.config.problem import combine_problems, suggest_choice
 from sloth.config.renamed import apply_renames
 from sloth.config.tree import Mark, Path, Tree, build_tree
 from sloth.errors import ConfigError
-from sloth.hints import advise_first_spec
+from sloth.hints import suggest_init_command
 from sloth.model.options import OVERLAY_FOLDER, Environment
 from sloth.model.spec import ClusterSpec
 
@@ -98,91 +98,93 @@ def load(
     that nodes mount are there. `kept` = what the cluster has already. Raises ConfigError with all problems.
     """
     from sloth.config.environments import merge_overlays, separate_secrets
-    from sloth.config.host_paths import with_absolute_host_paths
+    from sloth.config.host_paths import make_host_paths_absolute
     from sloth.config.merge import describe_replaced_addons
-    from sloth.config.reader import read
+    from sloth.config.reader import parse_spec_file
 
-    names = file_names(paths, env)
+    names = list_spec_files(paths, env)
     given = texts or {}
-    contents = {name: given[name] if name in given else file_bytes(name) for name in names}
-    refuse_other_kind(contents[names[0]], names[0])
-    trees = [apply_renames(read(contents[name], name, strict=True)) for name in names]
+    contents = {name: given[name] if name in given else read_spec_file(name) for name in names}
+    refuse_non_spec_file(contents[names[0]], names[0])
+    trees = [apply_renames(parse_spec_file(contents[name], name, strict=True)) for name in names]
     uses = [use for _, found in trees for use in found]
     if refusals := [use.refusal(names) for use in uses if use.expired]:
-        raise combine(refusals, names)
+        raise combine_problems(refusals, names)
     merged, environment = merge_overlays([tree for tree, _ in trees], kept.keeps_overlay if kept else lambda *_: False)
     if environment.file:
         merged, environment = separate_secrets(merged, environment, names)
-    merged = with_absolute_host_paths(merged, str((home or FilePath(names[0]).parent).resolve()))
+    merged = make_host_paths_absolute(merged, str((home or FilePath(names[0]).parent).resolve()))
     try:
-        loaded = _loaded(merged, names, kept)
+        loaded = _check_and_load(merged, names, kept)
     except ConfigError as error:
         if "spec.addons" in f"{error.summary} {error.detail}" or "addon" in error.code:
-            _advise_map(error, describe_replaced_addons([tree for tree, _ in trees]))
+            _advise_addon_map(error, describe_replaced_addons([tree for tree, _ in trees]))
         raise
     warnings = (*(use.warning for use in uses), *loaded.warnings)
     loaded = replace(loaded, warnings=warnings, copied=home is not None, environment=environment)
     file = FilePath(loaded.files[0])
     if not file.is_file():
         return loaded
-    return _with_secret_files(loaded, merged, file.resolve().parent, lambda located: _loaded(located, loaded.files, loaded))
+    return _locate_secret_files(
+        loaded, merged, file.resolve().parent, lambda located: _check_and_load(located, loaded.files, loaded)
+    )
 
 
-def _advise_map(error: ConfigError, example: str) -> None:
+def _advise_addon_map(error: ConfigError, example: str) -> None:
     if example:
         error.detail = f"{error.detail}\nA list of addons in an overlay replaces the whole list, and a map merges.".strip()
         error.hint = f"to change only some values, write {example} in the overlay"
 
 
-def _with_secret_files(loaded: Loaded, merged: Tree, folder: FilePath, reload: Callable[[Tree], Loaded]) -> Loaded:
+def _locate_secret_files(loaded: Loaded, merged: Tree, folder: FilePath, reload: Callable[[Tree], Loaded]) -> Loaded:
     """Resolve relative secret files against `folder`.
 
     Only `spec` changes: `raw` is recorded and compared, so `raw` must not depend on the working directory.
     """
-    from sloth.config.secret_files import with_secret_files
+    from sloth.config.secret_files import resolve_secret_files
 
     if folder.samefile(os.curdir):
         return loaded
     warnings = list(loaded.warnings)
-    located = with_secret_files(merged, folder, warnings.append)
+    located = resolve_secret_files(merged, folder, warnings.append)
     spec = loaded.spec if located == merged else reload(located).spec
     return replace(loaded, spec=spec, warnings=tuple(warnings))
 
 
-def file_names(paths: Sequence[FilePath | str], env: str | None) -> list[str]:
+def list_spec_files(paths: Sequence[FilePath | str], env: str | None) -> list[str]:
     """The files of a spec in the order in which they are merged. Raises ConfigError for an unknown `env`."""
-    return [str(path) for path in paths] + ([_overlay(paths, env)] if env is not None else [])
+    return [str(path) for path in paths] + ([_find_overlay_file(paths, env)] if env is not None else [])
 
 
-def from_document(document: Mapping[str, Any], folder: FilePath | None = None) -> Loaded:
+def load_recorded_spec(document: Mapping[str, Any], folder: FilePath | None = None) -> Loaded:
     """Load the spec from a recorded document (`Loaded.raw`). Raises ConfigError if the document is no longer valid.
 
     It was valid when it was recorded, so newer rules are not applied: they must not block access to a running cluster.
     `folder` = that of its file on this machine, where the relative files of secrets are.
     """
     tree, _ = apply_renames(build_tree(document, Mark(_RECORD, 1, 1)))
-    loaded = _load_recorded(tree, _RECORD)
-    return _with_secret_files(loaded, tree, folder, lambda located: _load_recorded(located, _RECORD)) if folder else loaded
+    loaded = _load_recorded_tree(tree, _RECORD)
+    return _locate_secret_files(loaded, tree, folder, lambda located: _load_recorded_tree(located, _RECORD)) if folder else loaded
 
 
-def _load_recorded(tree: Tree, name: str) -> Loaded:
-    from sloth.config.check import trust
+def _load_recorded_tree(tree: Tree, name: str) -> Loaded:
+    from sloth.config.check import build_unchecked_spec
 
     try:
-        return _loaded(tree, [name])
+        return _check_and_load(tree, [name])
     except ConfigError:
         with suppress(KeyError, TypeError, ValueError, AttributeError):  # it has not even the form of a spec
-            return _as_loaded(trust(tree), tree, [name])
+            return _build_loaded(build_unchecked_spec(tree), tree, [name])
         raise
 
 
-def _loaded(merged: Tree, names: Sequence[str], kept: Kept | None = None) -> Loaded:
-    from sloth.config.check import check
+def _check_and_load(merged: Tree, names: Sequence[str], kept: Kept | None = None) -> Loaded:
+    from sloth.config.check import check_spec
 
-    return _as_loaded(check(merged, names, kept), merged, names)
+    return _build_loaded(check_spec(merged, names, kept), merged, names)
 
 
-def _as_loaded(checked: Checked, merged: Tree, names: Sequence[str]) -> Loaded:
+def _build_loaded(checked: Checked, merged: Tree, names: Sequence[str]) -> Loaded:
     return Loaded(
         spec=checked.spec,
         raw=checked.effective,
@@ -193,7 +195,7 @@ def _as_loaded(checked: Checked, merged: Tree, names: Sequence[str]) -> Loaded:
     )
 
 
-def _overlay(paths: Sequence[FilePath | str], env: str) -> str:
+def _find_overlay_file(paths: Sequence[FilePath | str], env: str) -> str:
     folder = FilePath(paths[0]).parent / OVERLAY_FOLDER
     path = folder / f"{env}.yaml"
     if not re.fullmatch(r"[A-Za-z0-9][-A-Za-z0-9_]*", env) or not path.is_file():
@@ -202,29 +204,29 @@ def _overlay(paths: Sequence[FilePath | str], env: str) -> str:
             "config/unknown-env",
             f"overlay `{env[:40]}` not found in {folder}",
             where=str(folder),
-            hint=advice(env, known) if known else f"create {folder}/prod.yaml with the differences, and use --env prod",
+            hint=suggest_choice(env, known) if known else f"create {folder}/prod.yaml with the differences, and use --env prod",
         )
     return str(path)
 
 
 @lru_cache(maxsize=1)
-def _read_once(stream: BinaryIO, limit: int) -> bytes:
+def _read_stdin_once(stream: BinaryIO, limit: int) -> bytes:
     """Read standard input and cache the content, because a command may start again after catching up."""
     return stream.read(limit)
 
 
-def file_bytes(name: str) -> bytes:
+def read_spec_file(name: str) -> bytes:
     """Content of a spec file, or standard input for `-`. Raises ConfigError."""
     from sloth.config.reader import MAX_BYTES
 
     if name == STDIN:
-        return _read_once(sys.stdin.buffer, MAX_BYTES + 1)
+        return _read_stdin_once(sys.stdin.buffer, MAX_BYTES + 1)
     try:
         with FilePath(name).open("rb") as stream:
             return stream.read(MAX_BYTES + 1)
     except FileNotFoundError:
         path_hint = advise_other_path(FilePath(name))
-        hint = advise_first_spec(path_hint) if FilePath(name).name == "sloth.yaml" and path_hint == CORRECT_PATH else path_hint
+        hint = suggest_init_command(path_hint) if FilePath(name).name == "sloth.yaml" and path_hint == CORRECT_PATH else path_hint
         raise ConfigError("config/no-file", f"file not found: {name}", where=name, hint=hint) from None
     except (OSError, ValueError) as error:
         reason = error.strerror if isinstance(error, OSError) else str(error)

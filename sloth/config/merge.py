@@ -28,7 +28,7 @@ def merge(base: Tree, over: Tree, path: Path = ()) -> Tree:
                 merged[name] = merge(merged[name], child, (*path, name)) if name in merged else child
         return replace(base, value=merged)
     if path in _BY_NAME and isinstance(base.value, list) and isinstance(over.value, list):
-        return replace(base, value=_by_name(base.value, over.value, path))
+        return replace(base, value=_merge_items_by_name(base.value, over.value, path))
     return over
 
 
@@ -40,7 +40,7 @@ def _merge_addons(base: Tree | None, over: Tree) -> Tree:
         return base  # the check refuses it
     entries = list(base.value)
     for name, given in over.value.items():
-        at = next((at for at, entry in enumerate(entries) if name in (entry.value, _name(entry))), None)
+        at = next((at for at, entry in enumerate(entries) if name in (entry.value, _get_item_name(entry))), None)
         mark = given.key or given.mark
         if given.value is None and at is None:
             hint = "correct the name; a default addon is switched off with `{enabled: false}`"
@@ -71,15 +71,15 @@ def describe_replaced_addons(trees: Sequence[Tree]) -> str:
 def _list_addon_names(tree: Tree) -> list[object]:
     for step in ADDONS:
         tree = dict(tree.children()).get(step) or replace(tree, value=None)
-    return [_name(entry) for entry in tree.value] if isinstance(tree.value, list) else []
+    return [_get_item_name(entry) for entry in tree.value] if isinstance(tree.value, list) else []
 
 
-def _by_name(base: list[Tree], over: list[Tree], path: Path) -> list[Tree]:
+def _merge_items_by_name(base: list[Tree], over: list[Tree], path: Path) -> list[Tree]:
     """Merge items with the same name in place and append new ones. Items without a name are kept for the check."""
     merged = list(base)
-    names = [_name(item) for item in base]
+    names = [_get_item_name(item) for item in base]
     for item in over:
-        name = _name(item)
+        name = _get_item_name(item)
         if name is not None and name in names:
             at = names.index(name)
             merged[at] = merge(merged[at], item, (*path, at))
@@ -88,21 +88,21 @@ def _by_name(base: list[Tree], over: list[Tree], path: Path) -> list[Tree]:
     return merged
 
 
-def _name(tree: Tree) -> object:
+def _get_item_name(tree: Tree) -> object:
     found = tree.value.get("name") if isinstance(tree.value, dict) else None
     return found.value if isinstance(found, Tree) and isinstance(found.value, str) else None
 
 
-def without_nulls(tree: Tree) -> Tree:
+def remove_null_keys(tree: Tree) -> Tree:
     """Return the tree without keys whose value is `null`. Patches and chart values keep `null`, which other tools interpret."""
     if isinstance(tree.value, dict):
         theirs = {"patch", "values", "chart"} if SOURCES.intersection(tree.value) else {"patch"}
         kept = {
-            name: child if name in theirs else without_nulls(child)
+            name: child if name in theirs else remove_null_keys(child)
             for name, child in tree.value.items()
             if child.value is not None
         }
         return replace(tree, value=kept)
     if isinstance(tree.value, list):
-        return replace(tree, value=[without_nulls(item) for item in tree.value])
+        return replace(tree, value=[remove_null_keys(item) for item in tree.value])
     return tree

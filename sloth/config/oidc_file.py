@@ -8,11 +8,11 @@ from pathlib import Path
 
 import yaml
 
-from sloth.config.check import check
-from sloth.config.load import file_bytes
+from sloth.config.check import check_spec
+from sloth.config.load import read_spec_file
 from sloth.config.merge import merge
-from sloth.config.reader import read
-from sloth.config.templates import first_spec
+from sloth.config.reader import parse_spec_file
+from sloth.config.templates import render_starter_spec
 from sloth.config.tree import Tree, build_tree
 from sloth.contracts.secret_ref import next_to_spec
 from sloth.model.secret import Reference
@@ -24,15 +24,15 @@ def load_oidc(path: Path) -> OidcSpec | None:
 
     Raises ConfigError.
     """
-    tree = read(file_bytes(str(path)), str(path), strict=True)
+    tree = parse_spec_file(read_spec_file(str(path)), str(path), strict=True)
     if tree.value is None:  # merging would drop the field, and nobody could log in
         tree = replace(tree, value={})
     for name in ("oidc", "access", "spec"):
         tree = Tree(value={name: tree}, mark=tree.mark, key=tree.mark)
-    return check(merge(build_tree(yaml.safe_load(first_spec("ui")), tree.mark), tree), [str(path)]).spec.access.oidc
+    return check_spec(merge(build_tree(yaml.safe_load(render_starter_spec("ui")), tree.mark), tree), [str(path)]).spec.access.oidc
 
 
-def locate_files(oidc: OidcSpec, folder: Path, warn: Callable[[str], None]) -> OidcSpec:
+def resolve_oidc_file_paths(oidc: OidcSpec, folder: Path, warn: Callable[[str], None]) -> OidcSpec:
     """Return `oidc` with the relative paths of its client secret and CA resolved against `folder`."""
 
     def locate(reference: Reference | None) -> Reference | None:

@@ -40,26 +40,26 @@ def format_value(value: Any) -> str:
     return text if len(text) <= _LONGEST_SHOWN else f"{text[:_LONGEST_SHOWN]}…"
 
 
-def nearest(word: str, known: Iterable[Any]) -> str:
+def find_similar_word(word: str, known: Iterable[Any]) -> str:
     """Return the word in `known` that is most similar to `word`, or "" if no word is similar."""
     words = {str(item).lower(): str(item) for item in known}
     found = difflib.get_close_matches(word.lower()[:80], list(words), n=1, cutoff=0.6)
     return words[found[0]] if found else ""
 
 
-def one_of(known: Sequence[Any]) -> str:
+def format_choices(known: Sequence[Any]) -> str:
     """Format the choices as `a, b or c`."""
     words = [f"`{item}`" for item in known]
     return words[0] if len(words) == 1 else f"{', '.join(words[:-1])} or {words[-1]}" if words else "nothing"
 
 
-def advice(word: str, known: Sequence[Any]) -> str:
+def suggest_choice(word: str, known: Sequence[Any]) -> str:
     """Return a hint that suggests the known word most similar to `word`, or lists all known words if none is similar."""
-    meant = nearest(word, known)
-    return f"did you mean `{meant}`?" if meant else f"use {one_of(known)}"
+    meant = find_similar_word(word, known)
+    return f"did you mean `{meant}`?" if meant else f"use {format_choices(known)}"
 
 
-def combine(problems: Sequence[ConfigError], files: Sequence[str]) -> ConfigError:
+def combine_problems(problems: Sequence[ConfigError], files: Sequence[str]) -> ConfigError:
     """Combine the problems into one error that lists them in file and line order. A single problem is returned unchanged."""
     if len(problems) == 1:
         return problems[0]
@@ -74,7 +74,7 @@ def combine(problems: Sequence[ConfigError], files: Sequence[str]) -> ConfigErro
     )
 
 
-def in_order(findings: Iterable[Finding], files: Sequence[str]) -> list[ConfigError]:
+def sort_problems(findings: Iterable[Finding], files: Sequence[str]) -> list[ConfigError]:
     """Return the problems sorted by file, line and column, without duplicates."""
     rank = {name: number for number, name in enumerate(files)}
     ordered = sorted(findings, key=lambda found: (rank.get(found.mark.file, 99), found.mark.line, found.mark.column))

@@ -53,7 +53,7 @@ _OTHERWISE = ("", "", "correct the line, then run `sloth validate`")
 _ESCAPE = re.compile(r"\\U(?!000|0010)[0-9A-Fa-f]{8}")  # beyond U+10FFFF
 
 
-class _Loader(yaml.SafeLoader):
+class _LimitedLoader(yaml.SafeLoader):
     """SafeLoader with limits for depth and number of nodes."""
 
     depth = 0
@@ -64,25 +64,25 @@ class _Loader(yaml.SafeLoader):
         self.depth += 1
         self.nodes += 1
         if self.depth > MAX_DEPTH or self.nodes > MAX_NODES:
-            raise _too_big(_next(self), deep=self.depth > MAX_DEPTH)
+            raise _build_size_error(_peek_next_mark(self), deep=self.depth > MAX_DEPTH)
         node: yaml.Node | None = super().compose_node(parent, index)
         self.depth -= 1
         return node
 
 
-def read(text: bytes, file: str, *, strict: bool = False) -> Tree:
+def parse_spec_file(text: bytes, file: str, *, strict: bool = False) -> Tree:
     """Parse one spec file. Raises ConfigError. `strict` also refuses a key without `:`, which old exports may hold."""
     document = _decode(text, file)
     try:
-        node = _compose(document, file)
+        node = _compose_single_document(document, file)
     except yaml.MarkedYAMLError as error:
-        raise _syntax(error, document, file) from None
+        raise _build_syntax_error(error, document, file) from None
     except yaml.reader.ReaderError as error:
-        raise _unprintable(error, document, file) from None
+        raise _build_control_char_error(error, document, file) from None
     except (ValueError, OverflowError):
         # PyYAML lets `chr()` fail on an escape such as "\U00110000".
-        raise _impossible_escape(document, file) from None
-    return _Builder(file, strict=strict).tree(node, 0)
+        raise _build_escape_error(document, file) from None
+    return _TreeBuilder(file, strict=strict).tree(node, 0)
 
 
 def _decode(text: bytes, file: str) -> str:
@@ -96,13 +96,13 @@ def _decode(text: bytes, file: str) -> str:
     try:
         document = decode_file(text)
     except UnicodeDecodeError as error:
-        raise _undecodable(text, file, error.start) from None
+        raise _build_encoding_error(text, file, error.start) from None
     if "\0" in document[:2]:  # UTF-32, and UTF-16 without a byte order mark
-        raise _undecodable(text, file, text.index(b"\0"))
+        raise _build_encoding_error(text, file, text.index(b"\0"))
     return document
 
 
-def _undecodable(text: bytes, file: str, position: int) -> ConfigError:
+def _build_encoding_error(text: bytes, file: str, position: int) -> ConfigError:
     line = text.count(b"\n", 0, position) + 1
     column = position - (text.rfind(b"\n", 0, position) + 1) + 1
     detail, hint = _advise_conversion(text, file)
@@ -114,23 +114,23 @@ def _advise_conversion(text: bytes, file: str) -> tuple[str, str]:
     """Return the detail and the hint for a file that PyYAML cannot decode."""
     if b"\0" not in text:
         detail = "the command assumes the Windows western code page; check accented letters afterwards"
-        return detail, in_place("iconv -f WINDOWS-1252 -t UTF-8", file)
+        return detail, format_in_place_command("iconv -f WINDOWS-1252 -t UTF-8", file)
     encoding = json.detect_encoding(text)
     if not encoding.startswith(("utf-16-", "utf-32")) or "\n" not in text.decode(encoding, "ignore"):  # binary data
         return "", "pass a text file; `sloth init` prints one"
     name = encoding.upper().replace("-LE", "LE").replace("-BE", "BE")
     detail = f"the file looks like {name}; sloth reads UTF-8, and UTF-16 with a byte order mark"
-    return detail, in_place(f"iconv -f {name} -t UTF-8", file)
+    return detail, format_in_place_command(f"iconv -f {name} -t UTF-8", file)
 
 
-def in_place(filter_: str, file: str) -> str:
+def format_in_place_command(filter_: str, file: str) -> str:
     """A command that filters a file in place; the file is unchanged if the filter fails."""
     old, new = shlex.quote(file), shlex.quote(f"{file}.new")
     return f"{filter_} {old} > {new} && mv {new} {old}"
 
 
-def _compose(document: str, file: str) -> yaml.Node:
-    loader = _Loader(document)
+def _compose_single_document(document: str, file: str) -> yaml.Node:
+    loader = _LimitedLoader(document)
     loader.name = file
     try:
         if not loader.check_node():
@@ -138,7 +138,7 @@ def _compose(document: str, file: str) -> yaml.Node:
             raise ConfigError("config/empty", f"{file} is empty", where=f"{file}:1:1", hint=hint)
         node = loader.get_node()
         while loader.check_node():
-            where = str(_next(loader))
+            where = str(_peek_next_mark(loader))
             other = loader.get_node()
             if isinstance(other, yaml.ScalarNode) and not other.value:
                 continue  # a `---` with nothing behind it
@@ -154,17 +154,17 @@ def _compose(document: str, file: str) -> yaml.Node:
     return node
 
 
-def _next(loader: _Loader) -> Mark:
+def _peek_next_mark(loader: _LimitedLoader) -> Mark:
     event: Any = loader.peek_event()  # type: ignore[no-untyped-call]
-    return _mark(loader.name, event.start_mark)
+    return _convert_mark(loader.name, event.start_mark)
 
 
-def _mark(file: str, mark: Any) -> Mark:
+def _convert_mark(file: str, mark: Any) -> Mark:
     return Mark(file, mark.line + 1, mark.column + 1) if mark else Mark(file, 1, 1)
 
 
-def _syntax(error: yaml.MarkedYAMLError, document: str, file: str) -> ConfigError:
-    mark = _mark(file, error.problem_mark or error.context_mark)
+def _build_syntax_error(error: yaml.MarkedYAMLError, document: str, file: str) -> ConfigError:
+    mark = _convert_mark(file, error.problem_mark or error.context_mark)
     words = error.problem or error.context or "cannot be read"
     line = document.splitlines()[mark.line - 1].strip() if mark.line <= len(document.splitlines()) else ""
     if "'\\t'" in words:
@@ -173,7 +173,7 @@ def _syntax(error: yaml.MarkedYAMLError, document: str, file: str) -> ConfigErro
             "a tab is used for indentation, but YAML allows only spaces",
             where=str(mark),
             detail=line,
-            hint=in_place("expand -t 2", file),
+            hint=format_in_place_command("expand -t 2", file),
         )
     _, meaning, hint = next((entry for entry in _ADVICE if words.startswith(entry[0])), _OTHERWISE)
     meaning, hint = explain_pasted_text(document, mark.line - 1) or (meaning, hint)
@@ -181,9 +181,9 @@ def _syntax(error: yaml.MarkedYAMLError, document: str, file: str) -> ConfigErro
     return ConfigError("config/syntax", f"not valid YAML: {meaning or words}", where=str(mark), detail=detail, hint=hint)
 
 
-def _impossible_escape(document: str, file: str) -> ConfigError:
+def _build_escape_error(document: str, file: str) -> ConfigError:
     found = _ESCAPE.search(document)
-    mark = _at(document, found.start() if found else 0, file)
+    mark = _locate_offset(document, found.start() if found else 0, file)
     return ConfigError(
         "config/syntax",
         "not valid YAML: an escape sequence for an invalid character",
@@ -192,13 +192,13 @@ def _impossible_escape(document: str, file: str) -> ConfigError:
     )
 
 
-def _at(document: str, position: int, file: str) -> Mark:
+def _locate_offset(document: str, position: int, file: str) -> Mark:
     before = document[:position]
     return Mark(file, before.count("\n") + 1, position - before.rfind("\n"))
 
 
-def _unprintable(error: yaml.reader.ReaderError, document: str, file: str) -> ConfigError:
-    mark = _at(document, error.position, file)
+def _build_control_char_error(error: yaml.reader.ReaderError, document: str, file: str) -> ConfigError:
+    mark = _locate_offset(document, error.position, file)
     return ConfigError(
         "config/control-character",
         f"{file} contains the control character U+{ord(document[error.position]):04X}",
@@ -207,14 +207,14 @@ def _unprintable(error: yaml.reader.ReaderError, document: str, file: str) -> Co
     )
 
 
-def _too_big(mark: Mark, *, deep: bool) -> ConfigError:
+def _build_size_error(mark: Mark, *, deep: bool) -> ConfigError:
     what = f"nested deeper than {MAX_DEPTH} levels" if deep else f"larger than {MAX_NODES} values after expanding its aliases"
     return ConfigError(
         "config/bomb", f"the document is {what}", where=str(mark), hint="write the values out without nested aliases"
     )
 
 
-class _Builder:
+class _TreeBuilder:
     """Converts nodes to trees and expands aliases."""
 
     def __init__(self, file: str, *, strict: bool) -> None:
@@ -223,25 +223,25 @@ class _Builder:
         self._count = 0
 
     def tree(self, node: yaml.Node, depth: int, key: Mark | None = None) -> Tree:
-        mark = _mark(self._file, node.start_mark)
+        mark = _convert_mark(self._file, node.start_mark)
         self._count += 1
         if depth > MAX_DEPTH or self._count > MAX_NODES:
-            raise _too_big(mark, deep=depth > MAX_DEPTH)
+            raise _build_size_error(mark, deep=depth > MAX_DEPTH)
         if isinstance(node, yaml.MappingNode):
-            _plain_tag(node, "map", mark)
-            return Tree(value=self._mapping(node, depth), mark=mark, key=key)
+            _require_standard_tag(node, "map", mark)
+            return Tree(value=self._build_mapping(node, depth), mark=mark, key=key)
         if isinstance(node, yaml.SequenceNode):
-            _plain_tag(node, "seq", mark)
+            _require_standard_tag(node, "seq", mark)
             return Tree(value=[self.tree(item, depth + 1) for item in node.value], mark=mark, key=key)
-        return Tree(value=_scalar(node, mark), mark=mark, key=key, text=node.value if _is_plain(node) else "")
+        return Tree(value=_parse_scalar(node, mark), mark=mark, key=key, text=node.value if _is_unquoted_scalar(node) else "")
 
-    def _mapping(self, node: yaml.MappingNode, depth: int) -> dict[str, Tree]:
+    def _build_mapping(self, node: yaml.MappingNode, depth: int) -> dict[str, Tree]:
         found: dict[str, Tree] = {}
         for key_node, value_node in node.value:
-            mark = _mark(self._file, key_node.start_mark)
+            mark = _convert_mark(self._file, key_node.start_mark)
             if self._strict:
                 _refuse_bare_key(key_node, value_node, mark)
-            name = _key(key_node, mark)
+            name = _parse_key(key_node, mark)
             if name in found:
                 first = found[name].key
                 raise ConfigError(
@@ -267,22 +267,22 @@ def _refuse_bare_key(key: yaml.Node, value: yaml.Node, mark: Mark) -> None:
         )
 
 
-def _is_plain(node: yaml.Node) -> bool:
+def _is_unquoted_scalar(node: yaml.Node) -> bool:
     """Return whether `node` is a scalar without quotes."""
     return isinstance(node, yaml.ScalarNode) and not node.style
 
 
-def _plain_tag(node: yaml.Node, expected: str, mark: Mark) -> None:
+def _require_standard_tag(node: yaml.Node, expected: str, mark: Mark) -> None:
     if node.tag != _TAG + expected:
-        raise _custom_tag(node, mark)
+        raise _build_tag_error(node, mark)
 
 
-def _custom_tag(node: yaml.Node, mark: Mark) -> ConfigError:
+def _build_tag_error(node: yaml.Node, mark: Mark) -> ConfigError:
     tag = node.tag.replace(_TAG, "!!")
     return ConfigError("config/tag", f"the YAML tag `{tag}` is not supported", where=str(mark), hint=f"remove `{tag}`")
 
 
-def _key(node: yaml.Node, mark: Mark) -> str:
+def _parse_key(node: yaml.Node, mark: Mark) -> str:
     if not isinstance(node, yaml.ScalarNode):
         raise ConfigError(
             "config/key",
@@ -297,44 +297,44 @@ def _key(node: yaml.Node, mark: Mark) -> str:
             where=str(mark),
             hint="write the values out, or move them to an overlay (a second `-f`)",
         )
-    if _is_plain(node) and node.tag in {_TAG + kind for kind in ("bool", "int", "float", "null")}:
+    if _is_unquoted_scalar(node) and node.tag in {_TAG + kind for kind in ("bool", "int", "float", "null")}:
         raise ConfigError(
             "config/key",
-            f"YAML reads the key `{node.value}` as {_kind(node.tag)}, not as text",
+            f"YAML reads the key `{node.value}` as {_describe_tag(node.tag)}, not as text",
             where=str(mark),
             hint=f'write "{node.value}": …',
         )
     if node.tag not in (_TAG + "str", _TAG + "timestamp", _TAG + "value"):
-        raise _custom_tag(node, mark)
-    return _text(node.value, mark)
+        raise _build_tag_error(node, mark)
+    return _check_text(node.value, mark)
 
 
-def _kind(tag: str) -> str:
+def _describe_tag(tag: str) -> str:
     return {"bool": "true or false", "int": "a number", "float": "a number", "null": "nothing"}[tag.removeprefix(_TAG)]
 
 
-def _scalar(node: yaml.Node, mark: Mark) -> Any:
+def _parse_scalar(node: yaml.Node, mark: Mark) -> Any:
     kind = node.tag.removeprefix(_TAG)
     text = str(node.value)
     if kind == "null":
         return None
     if kind == "bool":
-        return _bool(text, mark)
+        return _parse_bool(text, mark)
     if kind in ("int", "float"):
-        return _number(text, mark)
+        return _parse_number(text, mark)
     # A timestamp is text: no field of a spec is a date, and YAML 1.2 has none. `=` alone is YAML 1.1's "value" tag.
-    if kind == "str" or (kind in ("timestamp", "value") and _is_plain(node)):
-        return _text(text, mark)
-    raise _custom_tag(node, mark)
+    if kind == "str" or (kind in ("timestamp", "value") and _is_unquoted_scalar(node)):
+        return _check_text(text, mark)
+    raise _build_tag_error(node, mark)
 
 
-def _bool(text: str, mark: Mark) -> bool:
+def _parse_bool(text: str, mark: Mark) -> bool:
     if text.lower() not in (*_TRUE, "false", "no", "off"):
         raise ConfigError("config/number", f"`{text[:40]}` is not true or false", where=str(mark), hint="use true or false")
     return text.lower() in _TRUE
 
 
-def _number(text: str, mark: Mark) -> int | float:
+def _parse_number(text: str, mark: Mark) -> int | float:
     if len(text) > MAX_DIGITS:
         raise ConfigError(
             "config/number", f"the number `{text[:40]}` is too large or too long", where=str(mark), hint="use a smaller number"
@@ -352,7 +352,7 @@ def _number(text: str, mark: Mark) -> int | float:
     return value
 
 
-def _text(text: str, mark: Mark) -> str:
+def _check_text(text: str, mark: Mark) -> str:
     bad = next(
         (char for char in text if "\ud800" <= char <= "\udfff" or (char < " " and char not in "\n\t") or char == "\x7f"), ""
     )

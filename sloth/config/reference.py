@@ -7,8 +7,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.config.assemble import Schema, assemble, own_pool_fields, pool_schema, resolve
-from sloth.config.problem import one_of
+from sloth.config.assemble import Schema, assemble_schema, pool_schema, provider_pool_fields, resolve_ref
+from sloth.config.problem import format_choices
 
 _INTRODUCTION = """# The cluster spec
 
@@ -26,50 +26,54 @@ Secrets are references, never values: `{env: NAME}`, `{file: PATH}`, `{command: 
 _KINDS = {"string": "text", "integer": "whole number", "boolean": "true or false", "object": "map", "array": "list"}
 
 
-def markdown() -> str:
+def render_spec_reference() -> str:
     """The whole page, with the fields of every plugin."""
     providers = registry.names("providers")
-    document = assemble(providers, registry.names("distributions"))
-    return "\n".join([_INTRODUCTION, *_sections(document, providers)]) + "\n"
+    document = assemble_schema(providers, registry.names("distributions"))
+    return "\n".join([_INTRODUCTION, *_render_sections(document, providers)]) + "\n"
 
 
-def _sections(document: Schema, providers: tuple[str, ...]) -> Iterator[str]:
+def _render_sections(document: Schema, providers: tuple[str, ...]) -> Iterator[str]:
     top = document["properties"]
     spec = top["spec"]["properties"]
     common: Mapping[str, Any] = document["$defs"]["pool"]["x-common"]
-    yield from _section(document, "Top level", {name: top[name] for name in ("apiVersion", "kind")}, "", ())
-    yield from _section(document, "`metadata`", top["metadata"]["properties"], "metadata.", ("name",))
+    yield from _render_section(document, "Top level", {name: top[name] for name in ("apiVersion", "kind")}, "", ())
+    yield from _render_section(document, "`metadata`", top["metadata"]["properties"], "metadata.", ("name",))
     maps = [name for name, field in spec.items() if "properties" in field]
     plain = {name: field for name, field in spec.items() if name not in maps and name != "pools"}
-    yield from _section(document, "`spec`", plain, "spec.", ())
-    yield from _section(
+    yield from _render_section(document, "`spec`", plain, "spec.", ())
+    yield from _render_section(
         document, "`spec.pools[]`", common["properties"], "", tuple(common["required"]), text=common["description"]
     )
     hosts = document["$defs"]["host"]
-    yield from _section(
+    yield from _render_section(
         document, "`spec.pools[].hosts[]`", hosts["properties"], "", tuple(hosts["required"]), text=hosts["description"]
     )
     addon = document["$defs"]["addon"]
-    yield from _section(document, "`spec.addons[]`", addon["properties"], "", tuple(addon["required"]), text=addon["description"])
+    yield from _render_section(
+        document, "`spec.addons[]`", addon["properties"], "", tuple(addon["required"]), text=addon["description"]
+    )
     for name in (name for name in maps if name != "providers"):
-        yield from _section(document, f"`spec.{name}`", spec[name]["properties"], "", (), text=spec[name]["description"])
+        yield from _render_section(document, f"`spec.{name}`", spec[name]["properties"], "", (), text=spec[name]["description"])
     for name in providers:
-        yield from _provider(document, name, spec["providers"]["properties"][name])
+        yield from _render_provider_sections(document, name, spec["providers"]["properties"][name])
 
 
-def _provider(document: Schema, name: str, options: Mapping[str, Any]) -> Iterator[str]:
+def _render_provider_sections(document: Schema, name: str, options: Mapping[str, Any]) -> Iterator[str]:
     required = tuple(options.get("required", ()))
-    yield from _section(document, f"`spec.providers.{name}`", options["properties"], "", required, text=options["description"])
+    yield from _render_section(
+        document, f"`spec.providers.{name}`", options["properties"], "", required, text=options["description"]
+    )
     pool = pool_schema(document, name)
-    own = {field: pool["properties"][field] for field in pool["properties"] if field in own_pool_fields(document, name)}
+    own = {field: pool["properties"][field] for field in pool["properties"] if field in provider_pool_fields(document, name)}
     if own:
         title = f"`spec.pools[]` of provider `{name}`"
-        yield from _section(
+        yield from _render_section(
             document, title, own, "", tuple(pool["required"]), text="Additional fields of pools with this provider."
         )
 
 
-def _section(
+def _render_section(
     document: Schema, title: str, fields: Mapping[str, Any], prefix: str, required: tuple[str, ...], *, text: str = ""
 ) -> Iterator[str]:
     yield f"\n## {title}\n"
@@ -80,31 +84,31 @@ def _section(
         return
     yield "| field | description | type | default | example |"
     yield "|---|---|---|---|---|"
-    yield from _rows(document, fields, prefix, required)
+    yield from _render_field_rows(document, fields, prefix, required)
 
 
-def _rows(document: Schema, fields: Mapping[str, Any], prefix: str, required: tuple[str, ...]) -> Iterator[str]:
+def _render_field_rows(document: Schema, fields: Mapping[str, Any], prefix: str, required: tuple[str, ...]) -> Iterator[str]:
     for name, declared in fields.items():
-        field = resolve(document, declared)
+        field = resolve_ref(document, declared)
         nested = field.get("properties") if not field.get("x-secret") else None
         if nested:
-            yield from _rows(document, nested, f"{prefix}{name}.", tuple(field.get("required", ())))
+            yield from _render_field_rows(document, nested, f"{prefix}{name}.", tuple(field.get("required", ())))
             continue
-        default = "required" if name in required else _code(field["default"]) if "default" in field else ""
-        example = _code(field["examples"][0]) if field.get("examples") else ""
-        cells = (f"`{prefix}{name}`", field.get("description", ""), kind_of(field), default, example)
+        default = "required" if name in required else _format_as_code(field["default"]) if "default" in field else ""
+        example = _format_as_code(field["examples"][0]) if field.get("examples") else ""
+        cells = (f"`{prefix}{name}`", field.get("description", ""), describe_field_type(field), default, example)
         yield "| " + " | ".join(str(cell).replace("|", "\\|") for cell in cells) + " |"
 
 
-def kind_of(field: Mapping[str, Any]) -> str:
+def describe_field_type(field: Mapping[str, Any]) -> str:
     """The type of a field, in words."""
     if field.get("x-rule"):
         return str(field["x-rule"])
     if "enum" in field:
-        return one_of(field["enum"])
+        return format_choices(field["enum"])
     kind = field.get("type", "")
     return _KINDS.get(kind, "") if isinstance(kind, str) else " or ".join(_KINDS[item] for item in kind)
 
 
-def _code(value: Any) -> str:
+def _format_as_code(value: Any) -> str:
     return f"`{json.dumps(value, ensure_ascii=False)}`"

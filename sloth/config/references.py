@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import quote, unquote, unquote_to_bytes
 
-from sloth.config.formats import certificates
+from sloth.config.formats import extract_certificates
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import CredentialsError
 from sloth.model.secret import Secret, learn
@@ -24,7 +24,7 @@ _PORTS = {"http": "80", "https": "443"}
 
 def read_proxy_url(source: str | Mapping[str, Any]) -> Secret:
     """Return the proxy URL percent-encoded and with a port, so that containerd and apt read it alike. Raises CredentialsError."""
-    found = _PROXY.fullmatch(_text(source).strip())
+    found = _PROXY.fullmatch(_resolve_text(source).strip())
     if not found or not 0 < int(found[4] or 1) < 1 << 16:
         raise CredentialsError(
             "credentials/proxy-url",
@@ -33,15 +33,15 @@ def read_proxy_url(source: str | Mapping[str, Any]) -> Secret:
         )
     scheme, login, host, port = found.groups("")
     user, colon, password = login.partition(":")
-    for form in (password, unquote(password), _encode(password)):
+    for form in (password, unquote(password), _percent_encode(password)):
         learn(form)
-    login = f"{_encode(user)}{colon}{_encode(password)}@" if login else ""
+    login = f"{_percent_encode(user)}{colon}{_percent_encode(password)}@" if login else ""
     return Secret(f"{scheme}://{login}{host}:{port or _PORTS[scheme]}", known=False)
 
 
 def read_webhook_url(source: Mapping[str, Any]) -> Secret:
     """Read an address of `spec.notify`. Raises CredentialsError."""
-    url = _text(source).strip()
+    url = _resolve_text(source).strip()
     if not _WEBHOOK.fullmatch(url):
         summary = f"`spec.notify`: {json.dumps(source)} is not a URL"
         raise CredentialsError("credentials/notify-url", summary, hint="use the whole address, such as https://ntfy.sh/TOPIC")
@@ -54,7 +54,7 @@ def read_webhook_url(source: Mapping[str, Any]) -> Secret:
 
 def read_certificates(source: str | Mapping[str, Any], field: str = "spec.network.certificateAuthorities") -> Secret:
     """Return the PEM certificates that `source` contains or refers to. Raises CredentialsError."""
-    if found := certificates(_text(source)):
+    if found := extract_certificates(_resolve_text(source)):
         return Secret(found, known=False)
     raise CredentialsError(
         "credentials/certificate",
@@ -63,9 +63,9 @@ def read_certificates(source: str | Mapping[str, Any], field: str = "spec.networ
     )
 
 
-def _text(source: str | Mapping[str, Any]) -> str:
+def _resolve_text(source: str | Mapping[str, Any]) -> str:
     return source if isinstance(source, str) else resolve(source).reveal()
 
 
-def _encode(text: str) -> str:
+def _percent_encode(text: str) -> str:
     return quote(unquote_to_bytes(text), safe="")

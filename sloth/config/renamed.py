@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from sloth import __version__
 from sloth.config.tree import Mark, Tree
 from sloth.errors import ConfigError
-from sloth.model.deprecation import minor, notice, removal
+from sloth.model.deprecation import format_deprecation_notice, get_removal_version, parse_major_minor
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -27,7 +27,7 @@ RENAMES: tuple[Rename, ...] = ()
 
 
 @dataclass(frozen=True)
-class Use:
+class OldFieldUse:
     """An occurrence of a renamed or removed field in a spec file."""
 
     rename: Rename
@@ -36,41 +36,43 @@ class Use:
     @property
     def expired(self) -> bool:
         """Whether the field is refused. A removed field is refused at once, because its value would be ignored."""
-        return not self.rename.new or minor(__version__) >= minor(removal(self.rename.since))
+        return not self.rename.new or parse_major_minor(__version__) >= parse_major_minor(get_removal_version(self.rename.since))
 
     @property
     def warning(self) -> str:
-        return f"{self.mark}: {notice(self.rename.old, self.rename.new, since=self.rename.since)}"
+        return f"{self.mark}: {format_deprecation_notice(self.rename.old, self.rename.new, since=self.rename.since)}"
 
     def refusal(self, files: list[str]) -> ConfigError:
         summary = f"`{self.rename.old}` was removed in sloth {self.rename.since}: read the upgrade notes, and delete the field"
         if self.rename.new:
-            summary = f"`{self.rename.old}` was removed in sloth {removal(self.rename.since)}: use `{self.rename.new}`"
+            summary = (
+                f"`{self.rename.old}` was removed in sloth {get_removal_version(self.rename.since)}: use `{self.rename.new}`"
+            )
         hint = "sloth config migrate" + "".join(f" -f {shlex.quote(name)}" for name in files)
         return ConfigError("config/renamed", summary, where=str(self.mark), hint=hint)
 
 
-def apply_renames(tree: Tree) -> tuple[Tree, list[Use]]:
+def apply_renames(tree: Tree) -> tuple[Tree, list[OldFieldUse]]:
     """Return the tree with the current field names, and the uses of old names. Raises ConfigError if a map has both names."""
-    uses: list[Use] = []
+    uses: list[OldFieldUse] = []
     for rename in RENAMES:
-        tree = _renamed(tree, rename.parent.split("."), rename, uses)
+        tree = _apply_rename(tree, rename.parent.split("."), rename, uses)
     return tree, list(dict.fromkeys(uses))  # aliases repeat a place
 
 
-def _renamed(tree: Tree, path: list[str], rename: Rename, uses: list[Use]) -> Tree:
+def _apply_rename(tree: Tree, path: list[str], rename: Rename, uses: list[OldFieldUse]) -> Tree:
     value = tree.value
     if isinstance(value, list):
-        return replace(tree, value=[_renamed(item, path, rename, uses) for item in value])
+        return replace(tree, value=[_apply_rename(item, path, rename, uses) for item in value])
     if not isinstance(value, dict) or (path[0] if path else rename.old) not in value:
         return tree
     if path:
-        return replace(tree, value={**value, path[0]: _renamed(value[path[0]], path[1:], rename, uses)})
+        return replace(tree, value={**value, path[0]: _apply_rename(value[path[0]], path[1:], rename, uses)})
     mark = value[rename.old].key
     if rename.new and rename.new in value:
         summary = f"`{rename.old}` is the former name of `{rename.new}`, and both are set"
         raise ConfigError("config/renamed", summary, where=str(mark), hint=f"remove `{rename.old}`")
-    uses.append(Use(rename, mark))
+    uses.append(OldFieldUse(rename, mark))
     if not rename.new:
         return replace(tree, value={name: child for name, child in value.items() if name != rename.old})
     return replace(tree, value={rename.new if name == rename.old else name: child for name, child in value.items()})

@@ -21,7 +21,7 @@ def normalize_text(text: str) -> str:
     return _BREAK.sub("\n", text).lstrip("\ufeff")
 
 
-def encode_like(text: str, before: bytes) -> bytes:
+def encode_like_original(text: str, before: bytes) -> bytes:
     """Return a text in the encoding of the file that it replaces. Unchanged lines keep their endings."""
     old_endings = _BREAK.findall(decode_file(before))
     counts = Counter(old_endings or ["\n"])

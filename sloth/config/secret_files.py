@@ -11,32 +11,34 @@ from sloth.config.tree import Path, Tree
 from sloth.contracts.secret_ref import next_to_spec
 
 
-def with_secret_files(tree: Tree, folder: FilePath, warn: Callable[[str], None], path: Path = ()) -> Tree:
+def resolve_secret_files(tree: Tree, folder: FilePath, warn: Callable[[str], None], path: Path = ()) -> Tree:
     """Return the tree with each relative secret file in `folder` rewritten to a path that works from the working directory."""
     if isinstance(tree.value, list):
-        return replace(tree, value=[with_secret_files(child, folder, warn, (*path, index)) for index, child in tree.children()])
+        return replace(
+            tree, value=[resolve_secret_files(child, folder, warn, (*path, index)) for index, child in tree.children()]
+        )
     if isinstance(tree.value, str) and _is_local_path(path, tree.value):
         is_only_there = os.path.exists(folder / tree.value) and not os.path.exists(tree.value)
         return replace(tree, value=str(folder / tree.value)) if is_only_there else tree
     if not isinstance(tree.value, dict):
         return tree
-    if takes_reference(path) and len(tree.value) == 1:
+    if can_be_reference(path) and len(tree.value) == 1:
         ((kind, child),) = tree.value.items()
         if isinstance(child.value, str):
             resolved = next_to_spec({kind: child.value}, folder, lambda text: warn(f"{child.mark}: {text}"))[kind]
             return replace(tree, value={kind: replace(child, value=resolved)})
-    return replace(tree, value={name: with_secret_files(x, folder, warn, (*path, name)) for name, x in tree.value.items()})
+    return replace(tree, value={name: resolve_secret_files(x, folder, warn, (*path, name)) for name, x in tree.value.items()})
 
 
 def _is_local_path(path: Path, value: str) -> bool:
     """Tell whether the value may be a path that is opened from the current folder."""
     if path[-2:] == ("command", 0):
-        return "/" in value and takes_reference(path[:-2])
-    is_known_hosts = path[-1] == "knownHosts" and takes_reference(path)
+        return "/" in value and can_be_reference(path[:-2])
+    is_known_hosts = path[-1] == "knownHosts" and can_be_reference(path)
     return bool(value) and (is_known_hosts or path == ("spec", "artifacts", "mirror"))
 
 
-def takes_reference(path: Path) -> bool:
+def can_be_reference(path: Path) -> bool:
     """Return whether the spec field at `path` may hold a secret reference. Fields of addons are not covered."""
     match path:
         case ("spec", "kubernetes", "config", _) | ("spec", "pools", int(), "hosts", int(), "sudoPassword"):

@@ -11,10 +11,10 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from sloth.config.problem import format_value, nearest
-from sloth.config.reader import read
+from sloth.config.problem import find_similar_word, format_value
+from sloth.config.reader import parse_spec_file
 from sloth.errors import ConfigError, UsageError
-from sloth.files.yaml_text import yaml_line
+from sloth.files.yaml_text import format_yaml_line
 from sloth.mesh.addressing import free_ranges
 from sloth.model.bundled import INGRESS_PORTS
 from sloth.model.spec import NetworkSpec
@@ -45,37 +45,37 @@ def describe_provider(provider: object) -> str:
     return re.split("[.:,]| with ", type(provider).__doc__ or "")[0]
 
 
-def answered_spec(name: str, answers: Answers) -> str:
+def render_spec_from_answers(name: str, answers: Answers) -> str:
     """Return the template `first`, filled in with the user's answers. Raises ConfigError for an invalid name."""
-    control, start, work = first_spec(name).partition("    - name: work\n")
+    control, start, work = render_starter_spec(name).partition("    - name: work\n")
     text = control.replace("count: 1", f"count: {answers.control}")
     if answers.workers:
         text += start + work.replace("count: 2", f"count: {answers.workers}")
     if answers.distribution:
-        text = with_distribution(text, answers.distribution)
+        text = set_distribution(text, answers.distribution)
     if not answers.fields:
         return text
     if answers.http_ports:
-        text = with_http_ports(text)
+        text = open_http_ports(text)
     for line, is_chosen in ((MAINTENANCE_LINE, answers.maintenance), (_NOTIFY_LINE, answers.notify)):
         text = text.replace("\n  pools:", f"\n  {'' if is_chosen else '# '}{line}\n  pools:", 1)
     fields = {"provider": answers.provider, **answers.fields}
     for pool in ({**fields, "size": answers.control_size or fields["size"]}, fields):
-        lines = "".join(f"      {key}: {yaml_line(value)}\n" for key, value in pool.items())
+        lines = "".join(f"      {key}: {format_yaml_line(value)}\n" for key, value in pool.items())
         text = lines.join(re.split(r" +provider: local\b.*\n", text, maxsplit=1))
     return text.replace("on this machine", f"at {answers.provider}", 1)
 
 
-def with_distribution(text: str, distribution: str) -> str:
+def set_distribution(text: str, distribution: str) -> str:
     """Return a template with that distribution."""
-    line = f"    distribution: {yaml_line(distribution)}\n"
+    line = f"    distribution: {format_yaml_line(distribution)}\n"
     text = re.sub(r"(?m)^    distribution: .*\n", "", text)  # with its comment, which is about that distribution
     if "\n  kubernetes:\n" in text:
         return text.replace("\n  kubernetes:\n", f"\n  kubernetes:\n{line}", 1)
     return text.replace("\nspec:\n", f"\nspec:\n  kubernetes:\n{line}", 1)
 
 
-def with_http_ports(text: str) -> str:
+def open_http_ports(text: str) -> str:
     """Return a template whose clouds' firewalls open ports 80 and 443."""
     ports = f"    ports: {list(INGRESS_PORTS)}          # open to everybody, for an ingress controller\n"
     if "\n  access:\n" in text:
@@ -83,15 +83,15 @@ def with_http_ports(text: str) -> str:
     return text.replace("\n  pools:", f"\n  access:\n{ports}  pools:", 1)
 
 
-def with_backup_location(text: str, location: str) -> str:
+def set_backup_location(text: str, location: str) -> str:
     """Return a template whose nodes store their backups at that location."""
-    lines = f"  backup:  # every six hours\n    to: {yaml_line(location)}\n"
+    lines = f"  backup:  # every six hours\n    to: {format_yaml_line(location)}\n"
     if location.startswith("s3://"):
         lines += "    accessKey: {env: BACKUP_ACCESS_KEY}\n    secretKey: {env: BACKUP_SECRET_KEY}\n"
     return text.replace("\n  pools:", f"\n{lines}  pools:", 1)
 
 
-def with_free_ranges(text: str, taken: Sequence[str]) -> str:
+def choose_free_networks(text: str, taken: Sequence[str]) -> str:
     """Return the spec with unused pod and Service networks if the defaults overlap `taken`.
 
     This lets the new cluster be linked to the clusters that use those networks.
@@ -106,21 +106,21 @@ def with_free_ranges(text: str, taken: Sequence[str]) -> str:
     return text.replace("\n  pools:", f"\n{lines}  pools:", 1)
 
 
-def templates() -> dict[str, str]:
+def list_spec_templates() -> dict[str, str]:
     """Map the name of each template of `sloth init --template` to the first sentence of its description."""
     folder = files("sloth.templates").joinpath("specs")
     specs = [item for item in folder.iterdir() if item.name.endswith(".yaml")]  # `sloth up` puts lock files beside them
     texts = {Path(item.name).stem: item.read_text("utf-8") for item in specs}
-    return {name: _sentence(text) for name, text in sorted(texts.items()) if name != "demo"}
+    return {name: _read_first_sentence(text) for name, text in sorted(texts.items()) if name != "demo"}
 
 
-def _sentence(text: str) -> str:
+def _read_first_sentence(text: str) -> str:
     """Return the first sentence of the comment at the top of a template."""
     comment = " ".join(line.removeprefix("# ") for line in text.splitlines() if line.startswith("# "))
     return comment.split(". ")[0].rstrip(".")
 
 
-def first_spec(name: str, template: str = "first") -> str:
+def render_starter_spec(name: str, template: str = "first") -> str:
     """Return the commented spec that `sloth init` prints.
 
     Raises ConfigError for an invalid name, and UsageError for an unknown template.
@@ -132,16 +132,16 @@ def first_spec(name: str, template: str = "first") -> str:
             detail="rule: a DNS-1123 label: lower-case letters, digits and `-`, at most 40 characters",
             hint="sloth init demo",
         )
-    known = templates()
+    known = list_spec_templates()
     if template not in known:
         raise UsageError(
             "usage/template",
             f"there is no template `{template}`",
             detail="\n".join(f"{each}: {text}" for each, text in known.items()),
-            hint=f"sloth init {name} --template {nearest(template, known) or 'first'}",
+            hint=f"sloth init {name} --template {find_similar_word(template, known) or 'first'}",
         )
     text = files("sloth.templates").joinpath(f"specs/{template}.yaml").read_text("utf-8")
     # A name such as `on` or `12` would not be text without quotes.
-    plain = read(f"name: {name}".encode(), "") if name[0].isalpha() else None
+    plain = parse_spec_file(f"name: {name}".encode(), "") if name[0].isalpha() else None
     quoted = name if plain and plain.plain() == {"name": name} else f'"{name}"'
     return re.sub(r"(?m)^  name: \S+", lambda _: f"  name: {quoted}", text, count=1)

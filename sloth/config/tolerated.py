@@ -10,7 +10,7 @@ from sloth.config.problem import Finding
 from sloth.config.rules.pools import CONTROL_PLANE_SIZES
 from sloth.config.tree import Path
 from sloth.model.spec import ClusterSpec
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 
 
 class Kept(Protocol):
@@ -33,7 +33,7 @@ class Kept(Protocol):
         """Tell whether an overlay without a name was applied to this cluster, and so does not select the `derived` name."""
 
 
-def tolerance(finding: Finding, spec: ClusterSpec, document: Mapping[str, Any], kept: Kept | None) -> str:
+def find_reason_to_tolerate(finding: Finding, spec: ClusterSpec, document: Mapping[str, Any], kept: Kept | None) -> str:
     """Return the reason why a finding is only a warning, or "" if the finding makes the spec invalid."""
     if finding.problem.code == "config/unknown-key" and "kubelet" in finding.path and _is_newer_kubelet(spec):
         return f"it is passed on, because this sloth does not know the kubelet of {spec.kubernetes.version}"
@@ -42,20 +42,20 @@ def tolerance(finding: Finding, spec: ClusterSpec, document: Mapping[str, Any], 
     if finding.problem.code == "ssh/no-file":
         return "only a computer that logs in needs it" if kept.offline else ""
     if finding.problem.code == "config/control-plane-count":
-        return _tolerate_retirement(spec, kept.applied_document(spec.name))
+        return _tolerate_even_control_plane(spec, kept.applied_document(spec.name))
     if finding.problem.code == "config/backup-location":
         is_used = spec.backup.to == kept.find_backup_location(spec.name)
         return "it is accepted, because the cluster has used it, but no scheduled backup is stored there" if is_used else ""
     if finding.problem.code == "config/kubelet-period":
         # Either half of a pair may have changed, in the cluster's settings or in a pool's.
-        is_applied = _list_kubelets(document) == _list_kubelets(kept.applied_document(spec.name))
+        is_applied = _list_kubelet_settings(document) == _list_kubelet_settings(kept.applied_document(spec.name))
     else:
-        path = _setting_of_newer_rule(finding)
-        is_applied = bool(path) and _is_same(document, kept.applied_document(spec.name), path)
+        path = _find_grandfathered_path(finding)
+        is_applied = bool(path) and _is_equal_at_path(document, kept.applied_document(spec.name), path)
     return "it is accepted, because the cluster has it" if is_applied else ""
 
 
-def _tolerate_retirement(spec: ClusterSpec, applied: Mapping[str, Any]) -> str:
+def _tolerate_even_control_plane(spec: ClusterSpec, applied: Mapping[str, Any]) -> str:
     """Accept an even number of control-plane nodes if a node has left a running cluster and has not been replaced yet."""
     wanted = sum(pool.count for pool in spec.pools if pool.role == "control-plane")
     pools = [pool for pool in applied.get("spec", {}).get("pools", ()) if pool.get("role") == "control-plane"]
@@ -67,7 +67,7 @@ def _tolerate_retirement(spec: ClusterSpec, applied: Mapping[str, Any]) -> str:
     return f"it is accepted until a spare comes, but {risk}"
 
 
-def _list_kubelets(document: Mapping[str, Any]) -> dict[str, Any]:
+def _list_kubelet_settings(document: Mapping[str, Any]) -> dict[str, Any]:
     """Map each pool's name to the pool's kubelet settings, and "" to the cluster's kubelet settings."""
     spec = document.get("spec", {})
     of_pools = {pool["name"]: pool["kubelet"] for pool in spec.get("pools", ()) if pool.get("kubelet")}
@@ -76,11 +76,11 @@ def _list_kubelets(document: Mapping[str, Any]) -> dict[str, Any]:
 
 def _is_newer_kubelet(spec: ClusterSpec) -> bool:
     schemas = files("sloth.config").joinpath("schema").iterdir()
-    newest = max(numbers(schema.name) for schema in schemas if schema.name.startswith("kubelet-"))
-    return numbers(spec.kubernetes.version)[:2] > newest
+    newest = max(parse_version_numbers(schema.name) for schema in schemas if schema.name.startswith("kubelet-"))
+    return parse_version_numbers(spec.kubernetes.version)[:2] > newest
 
 
-def _setting_of_newer_rule(finding: Finding) -> Path:
+def _find_grandfathered_path(finding: Finding) -> Path:
     """Return the path of the setting behind a finding whose rule is newer than some clusters, or () for other rules.
 
     Such older clusters must still be operated and deleted.
@@ -94,7 +94,7 @@ def _setting_of_newer_rule(finding: Finding) -> Path:
     return ()
 
 
-def _is_same(wanted: Any, applied: Any, path: Path) -> bool:
+def _is_equal_at_path(wanted: Any, applied: Any, path: Path) -> bool:
     """Return whether two documents have the same value at `path`, a path in `wanted`. Pools and addons are matched by name."""
     for key in path:
         if not wanted or not applied:

@@ -60,7 +60,7 @@ def build_tree(data: Any, mark: Mark) -> Tree:
     return Tree(value=data, mark=mark, key=mark)
 
 
-class Places:
+class PositionIndex:
     """Finds the position of a path in the merged spec."""
 
     def __init__(self, tree: Tree) -> None:
@@ -72,7 +72,7 @@ class Places:
             path = path[:-1]
         return self.trees[path].mark
 
-    def of_key(self, path: Path) -> Mark:
+    def locate_key(self, path: Path) -> Mark:
         """Return the position of the key at `path` (of the value, for a list item), or of the nearest existing ancestor."""
         while path not in self.trees:
             path = path[:-1]
@@ -84,7 +84,7 @@ class Places:
         return self.trees[path].text if path in self.trees else ""
 
 
-def show_path(path: Path) -> str:
+def format_path(path: Path) -> str:
     """Format a path as `spec.pools[0].name`, the form that messages and plugins use."""
     text = ""
     for part in path:
@@ -95,7 +95,7 @@ def show_path(path: Path) -> str:
     return text or "the document"
 
 
-def as_path(text: str) -> Path:
+def parse_path(text: str) -> Path:
     """Parse text such as `spec.pools[0].image` into a path. Returns () if the text is invalid."""
     if text.split(".", maxsplit=1)[0] not in ("spec", "metadata"):
         return ()

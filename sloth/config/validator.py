@@ -11,19 +11,23 @@ from sloth.config.assemble import Schema
 from sloth.config.explain import Fault
 from sloth.config.formats import FORMATS
 
-_MOST_COMPARED = 1000  # items; comparing unlike items with each other is quadratic
+_MAX_COMPARED_ITEMS = 1000  # items; comparing unlike items with each other is quadratic
 
 
-def faults(document: Schema, given: Any) -> list[Fault]:
+def find_schema_errors(document: Schema, given: Any) -> list[Fault]:
     """All violations of the schema in `given`."""
-    return [_fault(error) for error in _class()(document).iter_errors(given)]
+    return [_convert_error(error) for error in _build_validator_class()(document).iter_errors(given)]
 
 
 @cache
-def _class() -> Any:
+def _build_validator_class() -> Any:
     from jsonschema.validators import Draft202012Validator, extend
 
-    own = {"pattern": _pattern, "format": _format, "uniqueItems": _unique(Draft202012Validator.VALIDATORS["uniqueItems"])}
+    own = {
+        "pattern": _validate_pattern,
+        "format": _validate_format,
+        "uniqueItems": _limit_unique_items_check(Draft202012Validator.VALIDATORS["uniqueItems"]),
+    }
     types = Draft202012Validator.TYPE_CHECKER.redefine("integer", _is_integer)
     return extend(Draft202012Validator, own, type_checker=types)  # type: ignore[no-untyped-call]
 
@@ -33,7 +37,7 @@ def _is_integer(_: Any, value: Any) -> bool:
     return isinstance(value, int) and not isinstance(value, bool)
 
 
-def _pattern(_: Any, pattern: str, value: Any, __: Any) -> Iterator[Any]:
+def _validate_pattern(_: Any, pattern: str, value: Any, __: Any) -> Iterator[Any]:
     """Match to the very end: Python's `$` also matches before a final newline."""
     from jsonschema.exceptions import ValidationError
 
@@ -41,7 +45,7 @@ def _pattern(_: Any, pattern: str, value: Any, __: Any) -> Iterator[Any]:
         yield ValidationError("does not match")
 
 
-def _format(_: Any, name: str, value: Any, __: Any) -> Iterator[Any]:
+def _validate_format(_: Any, name: str, value: Any, __: Any) -> Iterator[Any]:
     """Enforce `format`, which JSON Schema treats only as an annotation. An unknown format is a mistake in the schema."""
     from jsonschema.exceptions import ValidationError
 
@@ -49,15 +53,15 @@ def _format(_: Any, name: str, value: Any, __: Any) -> Iterator[Any]:
         yield ValidationError("does not match")
 
 
-def _unique(original: Any) -> Any:
+def _limit_unique_items_check(original: Any) -> Any:
     def limited(validator: Any, wanted: bool, value: Any, schema: Any) -> Iterator[Any]:
-        if not isinstance(value, list) or len(value) <= _MOST_COMPARED:
+        if not isinstance(value, list) or len(value) <= _MAX_COMPARED_ITEMS:
             yield from original(validator, wanted, value, schema)
 
     return limited
 
 
-def _fault(error: Any) -> Fault:
+def _convert_error(error: Any) -> Fault:
     keywords = list(error.absolute_schema_path)
     return Fault(
         path=tuple(error.absolute_path),

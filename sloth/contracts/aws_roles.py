@@ -129,21 +129,21 @@ def _start_session(profile: str, region: str | None, *, has_mfa: bool) -> _Sessi
             provider = session.get_component("credential_provider").get_provider("assume-role")
             provider.cache = JSONFileCache(os.path.expanduser(_CLI_CACHE))
             # Botocore has no public API for the MFA prompt or for the expiry time.
-            provider._prompter = partial(_ask_code, profile)
+            provider._prompter = partial(_ask_mfa_code, profile)
         credentials = session.get_credentials()
         key = credentials.get_frozen_credentials()
     except (BotoCoreError, ClientError, OSError, RuntimeError, ValueError) as error:
         summary = f"aws: cannot assume the role of the profile {profile}"
-        raise CredentialsError("cloud/credentials", summary, detail=str(error), hint=_advise(profile)) from None
+        raise CredentialsError("cloud/credentials", summary, detail=str(error), hint=_suggest_identity_command(profile)) from None
     variables = {"AWS_ACCESS_KEY_ID": key.access_key, "AWS_SECRET_ACCESS_KEY": key.secret_key, "AWS_SESSION_TOKEN": key.token}
     halfway = (time.time() + credentials._expiry_time.timestamp()) / 2
     return _Session({name: Secret(value) for name, value in variables.items()}, renew_at=halfway)
 
 
-def _ask_code(profile: str, question: str) -> str:
+def _ask_mfa_code(profile: str, question: str) -> str:
     if not PROCESS.user.can_answer:
         summary = f"aws: the profile {profile} needs an MFA code, and there is no terminal to ask for it"
-        raise CredentialsError("cloud/mfa-code", summary, hint=f"in a terminal: {_advise(profile)}")
+        raise CredentialsError("cloud/mfa-code", summary, hint=f"in a terminal: {_suggest_identity_command(profile)}")
     code = PROCESS.user.ask_secret(question.strip()).replace(" ", "")
     if not re.fullmatch("[0-9]{6}", code):  # The input may be a password, which the AWS error message would reveal.
         summary = f"aws: the MFA code for the profile {profile} must have six digits"
@@ -151,5 +151,5 @@ def _ask_code(profile: str, question: str) -> str:
     return code
 
 
-def _advise(profile: str) -> str:
+def _suggest_identity_command(profile: str) -> str:
     return f"aws sts get-caller-identity --profile {quote(profile)}"

@@ -153,7 +153,7 @@ class Cloud(CloudSpec):
         return {image_for(name, kind): known.get(name, {}).get(kind, name) for name in names for kind in kinds}
 
     def _data(self, name: str) -> dict[str, Any]:
-        package = self._package()
+        package = self._get_package_name()
         file = resources.files(package).joinpath(name) if package else None
         found: dict[str, Any] = json.loads(file.read_text(encoding="utf-8")) if file and file.is_file() else {}
         return found
@@ -236,31 +236,33 @@ class Cloud(CloudSpec):
 
         `get(URL, VARIABLE)` fetches JSON, authenticating with the token in that environment variable if a variable is given.
         """
-        return self._part("prices").price_list(get) if self._prices_have("price_list") else None
+        return self._part("prices").price_list(get) if self._has_price_attribute("price_list") else None
 
     def hourly(self, get: Callable[[str, str], Any], location: str, size: str) -> float | None:
         """Return the hourly price of one machine size in US dollars, for clouds whose full price list is too long to download."""
-        return self._part("prices").hourly(get, self.region(location), size) if self._prices_have("hourly") else None
+        return self._part("prices").hourly(get, self.region(location), size) if self._has_price_attribute("hourly") else None
 
     @property
     def has_prices(self) -> bool:
-        return self._prices_have("price_list") or self._prices_have("hourly")
+        return self._has_price_attribute("price_list") or self._has_price_attribute("hourly")
 
     @property
     def price_api(self) -> str:
         """Return the public URL of the price list, or "" if the plugin does not define it."""
-        return str(self._part("prices").API) if self._prices_have("API") else ""
+        return str(self._part("prices").API) if self._has_price_attribute("API") else ""
 
     def access_token(self) -> str:
         """Return an access token for the plugin's credentials. Runs as a query, and only if `prices_need_login` is set."""
         return str(self._part("questions").access_token())
 
-    def _prices_have(self, name: str) -> bool:
-        return bool(self._package() and find_spec(".prices", self._package())) and hasattr(self._part("prices"), name)
+    def _has_price_attribute(self, name: str) -> bool:
+        return bool(self._get_package_name() and find_spec(".prices", self._get_package_name())) and hasattr(
+            self._part("prices"), name
+        )
 
     def drift_rules(self) -> DriftRules:
         """Return the rules for detecting changes made outside sloth, from the plugin's `drift.py` or else the defaults."""
-        if not self._package() or find_spec(f"{self._package()}.drift") is None:
+        if not self._get_package_name() or find_spec(f"{self._get_package_name()}.drift") is None:
             return DriftRules()
         rules: DriftRules = self._part("drift").RULES
         return rules
@@ -272,14 +274,14 @@ class Cloud(CloudSpec):
 
     def read_protected(self, items: Sequence[Found], reader: CloudReader) -> Iterable[Found]:
         """Return the resources whose deletion `protection` is visible only through the cloud's API. Raises LookupError."""
-        if not self._package() or find_spec(f"{self._package()}.protections") is None:
+        if not self._get_package_name() or find_spec(f"{self._get_package_name()}.protections") is None:
             return ()
         found: Iterable[Found] = self._part("protections").read_protected(items, reader)
         return found
 
     def has_direct_resources(self) -> bool:
         """Return whether the plugin has a `direct.py`, which manages some resource types without Pulumi."""
-        return bool(self._package()) and find_spec(f"{self._package()}.direct") is not None
+        return bool(self._get_package_name()) and find_spec(f"{self._get_package_name()}.direct") is not None
 
     def direct_resources(self, api: CloudApi) -> Mapping[str, DirectResource]:
         """Return the resource types that are managed through the cloud's API instead of Pulumi, keyed by type token."""
@@ -427,13 +429,13 @@ class Cloud(CloudSpec):
             provider_id=self.provider_id(ident, zone or region),
         )
 
-    def _package(self) -> str:
+    def _get_package_name(self) -> str:
         """Return the name of the plugin's package, or "" if the plugin class is not in a package."""
         module = sys.modules.get(type(self).__module__)
         return (module.__package__ or "") if module else ""
 
     def _part(self, name: str) -> ModuleType:
-        return import_part(name, self._package())
+        return import_part(name, self._get_package_name())
 
 
 __all__ = ["Abilities", "Cloud", "Credential", "Sdk", "Shared"]

@@ -36,38 +36,38 @@ def fill_null_collections() -> None:
     @wraps(invoke)
     def invoke_and_fill(*args: Any, **kwargs: Any) -> Any:
         result = invoke(*args, **kwargs)
-        _fill(result.value)
+        _replace_nulls(result.value)
         return result
 
     pulumi.runtime.invoke = invoke_and_fill
 
 
-def _fill(value: Any) -> None:
+def _replace_nulls(value: Any) -> None:
     """Recursively replace the null collections in a result with empty collections."""
     import pulumi
 
     if isinstance(value, list):
         for item in value:
-            _fill(item)
+            _replace_nulls(item)
     elif type(value) is dict:  # the SDK's objects are subclasses of dict
-        _fill(list(value.values()))
+        _replace_nulls(list(value.values()))
     else:
-        for name, empty in _properties(value.__class__).items():
+        for name, empty in _map_property_collections(value.__class__).items():
             member = pulumi.get(value, name)
             if member is not None:
-                _fill(member)
+                _replace_nulls(member)
             elif empty is not None:
                 pulumi.set(value, name, empty())
 
 
 @cache
-def _properties(cls: type) -> dict[str, type | None]:
+def _map_property_collections(cls: type) -> dict[str, type | None]:
     """Map each property of an SDK class to `list` or `dict`, or to None if the property is not a collection."""
     getters = {name: member.fget for name, member in vars(cls).items() if isinstance(member, property) and member.fget}
-    return {name: _collection(inspect.signature(getter).return_annotation) for name, getter in getters.items()}
+    return {name: _get_collection_type(inspect.signature(getter).return_annotation) for name, getter in getters.items()}
 
 
-def _collection(hint: Any) -> type | None:
+def _get_collection_type(hint: Any) -> type | None:
     for candidate in (hint, *get_args(hint)):  # check the type arguments too, to handle Optional[…]
         if get_origin(candidate) is Sequence:
             return list

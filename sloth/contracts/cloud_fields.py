@@ -11,7 +11,7 @@ from sloth.model.sizes import DISK, SystemDisk
 _WORD = {"type": "string", "minLength": 1, "maxLength": 200, "pattern": "^[A-Za-z0-9][A-Za-z0-9_.:/@-]*$"}
 
 
-def _choice(title: str, description: str, example: str) -> dict[str, Any]:
+def _build_choice_field(title: str, description: str, example: str) -> dict[str, Any]:
     return {
         "title": title,
         "description": description,
@@ -21,12 +21,12 @@ def _choice(title: str, description: str, example: str) -> dict[str, Any]:
     }
 
 
-def _common(example: Mapping[str, str]) -> dict[str, Any]:
+def _build_common_fields(example: Mapping[str, str]) -> dict[str, Any]:
     return {
-        "size": _choice(
+        "size": _build_choice_field(
             "Machine type", "Machine type, or a list in order of preference: the first one available is used.", example["size"]
         ),
-        "location": _choice(
+        "location": _build_choice_field(
             "Location",
             "Region or zone, or a list to spread nodes over. If one has no capacity, the next is used.",
             example["location"],
@@ -43,7 +43,7 @@ def _common(example: Mapping[str, str]) -> dict[str, Any]:
 
 def provider_fields(example: Mapping[str, str], images: Sequence[str]) -> dict[str, Any]:
     """Return the schema fields of `spec.providers.NAME`, which set the pool defaults and the private network."""
-    fields = _common(example)
+    fields = _build_common_fields(example)
     # A schema `default` would be filled in and treated as the user's explicit choice, which disables the fallback images.
     fields["image"]["description"] += f" Default: the first on offer of {', '.join(f'`{name}`' for name in images)}."
     network = {
@@ -60,7 +60,7 @@ def provider_fields(example: Mapping[str, str], images: Sequence[str]) -> dict[s
 def pool_fields(example: Mapping[str, str]) -> dict[str, Any]:
     """Return the schema fields that every cloud pool supports."""
     return {
-        **_common(example),
+        **_build_common_fields(example),
         "public": {
             "type": "boolean",
             "title": "Public address",

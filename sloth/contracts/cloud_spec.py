@@ -14,7 +14,7 @@ from sloth.model.architecture import AMD64, ARM64
 from sloth.model.cloud import PrivateLink
 from sloth.model.credential_provider import CredentialProvider
 from sloth.model.kept_address import KEEP_ADDRESSES
-from sloth.model.packet_filter import KEEP_FILTER, bypasses_filter
+from sloth.model.packet_filter import KEEP_FILTER, may_bypass_nftables
 from sloth.model.sizes import Sizing
 from sloth.model.spec import ClusterSpec, PoolSpec
 
@@ -174,15 +174,15 @@ class CloudSpec(Provider):
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
         """Check that the pools have sizes and locations, can share a network, and use only supported features."""
-        problems: list[SlothError] = [problem for pool in self.pools(spec) for problem in self._of_pool(spec, pool)]
+        problems: list[SlothError] = [problem for pool in self.pools(spec) for problem in self._check_pool_fields(spec, pool)]
         if self.pools(spec):
             problems += check_volumes(self.limits_for(spec), self.pools(spec))
             problems += check_firewall(self.limits_for(spec), self.name, spec.access)
         if any(pool.role == "control-plane" for pool in spec.pools):  # otherwise a managed service runs the nodes
-            problems += self._of_isolation(spec)
-        return [*problems, *self._of_names(spec), *self._of_places(spec), *self._of_network(spec)]
+            problems += self._check_network_isolation(spec)
+        return [*problems, *self._check_resource_names(spec), *self._check_shared_region(spec), *self._check_network_cidr(spec)]
 
-    def _of_isolation(self, spec: ClusterSpec) -> Iterator[ConfigError]:
+    def _check_network_isolation(self, spec: ClusterSpec) -> Iterator[ConfigError]:
         """Reject settings that would expose the nodes to other machines in their network, or a node's cloud identity to pods."""
         options = self.options(spec)
         lacks_bastion = self.needs_bastion and options.get("existing") and not options.get("bastion")
@@ -195,7 +195,7 @@ class CloudSpec(Provider):
                     hint=f"set spec.providers.{self.name}.bastion",
                 )
             has_identity = self.token_addresses and self.node_role(pool)
-            if bypasses_filter(spec) and (has_identity or self.has_unfiltered_neighbours(spec)):
+            if may_bypass_nftables(spec) and (has_identity or self.has_unfiltered_neighbours(spec)):
                 field = self.role_field if has_identity else "existing"
                 yield ConfigError(
                     "cloud/not-possible",
@@ -204,7 +204,7 @@ class CloudSpec(Provider):
                     hint=KEEP_FILTER,
                 )
 
-    def _of_names(self, spec: ClusterSpec) -> Iterator[ConfigError]:
+    def _check_resource_names(self, spec: ClusterSpec) -> Iterator[ConfigError]:
         """Validate the resource names that sloth derives from the spec, so that the cloud does not reject them during a run."""
         for pool in self.pools(spec):
             node = f"{spec.name}-{pool.name}-{pool.most}"  # the longest node name in the pool
@@ -226,7 +226,7 @@ class CloudSpec(Provider):
                         hint="rename the cluster or the pool",
                     )
 
-    def _of_places(self, spec: ClusterSpec) -> Iterator[ConfigError]:
+    def _check_shared_region(self, spec: ClusterSpec) -> Iterator[ConfigError]:
         locations = self.places(spec)
         if self.first_zone and (region := next((location for location in locations if location[-1:].isdigit()), "")):
             own = next((pool.name for pool in self.pools(spec) if region in words(pool.options.get("location"))), "")
@@ -250,7 +250,7 @@ class CloudSpec(Provider):
                 hint=f"use locations of {regions[0]} only: {', '.join(first)}",
             )
 
-    def _of_network(self, spec: ClusterSpec) -> Iterator[ConfigError]:
+    def _check_network_cidr(self, spec: ClusterSpec) -> Iterator[ConfigError]:
         if self.options(spec).get("existing"):
             if not self.options(spec).get("network"):
                 yield ConfigError(
@@ -269,7 +269,7 @@ class CloudSpec(Provider):
                 hint=f"use a network such as {self.default_network}",
             )
 
-    def _of_pool(self, spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigError]:
+    def _check_pool_fields(self, spec: ClusterSpec, pool: PoolSpec) -> Iterator[ConfigError]:
         where = f"spec.pools[{pool.name}]"
         for field, code in (("size", "cloud/no-size"), ("location", "cloud/no-location")):
             if not self.choices(spec, pool, field):

@@ -25,7 +25,7 @@ IMPORT = "images import --local --sync-fs"
 _MARK = "sloth-error"  # the prefix of the stderr line that explains a failure
 _LINE = re.compile(rf"^{_MARK} (artifacts/[a-z-]+) (\S+)(.*)$", re.MULTILINE)
 _TIMEOUT = 900.0  # seconds, enough for 100 MB over a slow connection
-_SLOWEST = 110_000  # bytes per second; larger artifacts get a proportionally longer timeout
+_MIN_BYTES_PER_SECOND = 110_000  # bytes per second; larger artifacts get a proportionally longer timeout
 _RETRY = Retry(attempts=2, delay=2.0, reason="a mirror may be restarting")
 _HINT = "sloth mirror create"
 
@@ -37,56 +37,56 @@ def deliver(artifact: Artifact, delivery: Delivery, *, baked: bool = False) -> l
     the right name is trusted.
     """
     if artifact.kind == "binary":
-        return _binary(artifact, delivery, baked)
-    return _image(artifact, delivery, baked)
+        return _build_binary_steps(artifact, delivery, baked)
+    return _build_image_steps(artifact, delivery, baked)
 
 
-def _binary(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
+def _build_binary_steps(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
     path = artifact.path
     if not delivery.base and not baked:
-        return [_upload(artifact, delivery, path)]
+        return [_build_upload_step(artifact, delivery, path)]
     stamp = f'"{artifact.sha256} $(stat -c %s:%Y {quote(path)} 2>/dev/null)"'
-    remember = f"printf '%s\\n' {stamp} >{_stamp(artifact)}"
+    remember = f"printf '%s\\n' {stamp} >{_get_stamp_path(artifact)}"
     if baked:
         have = f'[ -x {quote(path)} ] && [ "$(stat -c %s {quote(path)})" = {artifact.size} ]'
     else:
-        have = f'[ "$(cat {_stamp(artifact)} 2>/dev/null)" = {stamp} ]'
+        have = f'[ "$(cat {_get_stamp_path(artifact)} 2>/dev/null)" = {stamp} ]'
     folder = quote(str(PurePosixPath(path).parent))
     install = f'chmod 755 "$part" && sync "$part" && mv -fT "$part" {quote(path)} && {remember}'
-    known = f"if {_right(artifact, quote(path))}; then {remember}; exit; fi"
-    text = f"mkdir -p {FOLDER} {folder} || exit\n{known}\npart={quote(path)}.part-$$\n{_fetch(artifact, delivery)}\n{install}"
-    return [replace(_do(f"install {path}", text, have, artifact), installs=path)]
+    known = f"if {_render_checksum_test(artifact, quote(path))}; then {remember}; exit; fi"
+    text = f"mkdir -p {FOLDER} {folder} || exit\n{known}\npart={quote(path)}.part-$$\n{_render_download_script(artifact, delivery)}\n{install}"
+    return [replace(_build_install_step(f"install {path}", text, have, artifact), installs=path)]
 
 
-def _image(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
+def _build_image_steps(artifact: Artifact, delivery: Delivery, baked: bool) -> list[Step]:
     archive = f"{FOLDER}/{artifact.name}.tar"
-    here = _listed(f"name=={quote(artifact.ref)}")
-    have = here if baked else f'[ "$(cat {_stamp(artifact)} 2>/dev/null)" = {artifact.sha256} ] && {here}'
+    here = _render_image_exists_test(f"name=={quote(artifact.ref)}")
+    have = here if baked else f'[ "$(cat {_get_stamp_path(artifact)} 2>/dev/null)" = {artifact.sha256} ] && {here}'
     if artifact.digest and not baked:  # older machine images contain the container image but no recorded checksum
-        same = _listed(f"name=={quote(artifact.ref)},target.digest=={quote(artifact.digest)}")
+        same = _render_image_exists_test(f"name=={quote(artifact.ref)},target.digest=={quote(artifact.digest)}")
         have = f"{{ {have} || {same}; }}"
     # Pin the image so that the kubelet does not garbage-collect it, because no registry may be available to pull it again.
-    load = f'ctr -n k8s.io {IMPORT} --label {PINNED} "$part" >/dev/null && echo {artifact.sha256} >{_stamp(artifact)}'
+    load = f'ctr -n k8s.io {IMPORT} --label {PINNED} "$part" >/dev/null && echo {artifact.sha256} >{_get_stamp_path(artifact)}'
     title = f"import {artifact.ref}"
     if not delivery.base and not baked:
-        upload = replace(_upload(artifact, delivery, archive), have=have, mode=0o600)
-        return [upload, replace(_do(title, f"part={archive}\n{load}", have, artifact), tidy=f"rm -f {archive}")]
-    text = f"mkdir -p {FOLDER} || exit\npart={archive}.part-$$\n{_fetch(artifact, delivery)}\n{load}"
-    return [_do(title, text, have, artifact)]
+        upload = replace(_build_upload_step(artifact, delivery, archive), have=have, mode=0o600)
+        return [upload, replace(_build_install_step(title, f"part={archive}\n{load}", have, artifact), tidy=f"rm -f {archive}")]
+    text = f"mkdir -p {FOLDER} || exit\npart={archive}.part-$$\n{_render_download_script(artifact, delivery)}\n{load}"
+    return [_build_install_step(title, text, have, artifact)]
 
 
-def _upload(artifact: Artifact, delivery: Delivery, path: str) -> Upload:
+def _build_upload_step(artifact: Artifact, delivery: Delivery, path: str) -> Upload:
     can_download = delivery.nodes_download and artifact.origin == "upstream" and bool(artifact.url or artifact.digest)
     return Upload(
         path=path,
         source=delivery.local_path(artifact),
         sha256=artifact.sha256,
-        timeout=_seconds(artifact),
+        timeout=_compute_timeout(artifact),
         download=artifact if can_download else None,
     )
 
 
-def _listed(selector: str) -> str:
+def _render_image_exists_test(selector: str) -> str:
     return f"ctr -n k8s.io images ls -q {selector} 2>/dev/null | grep -q ."
 
 
@@ -95,31 +95,41 @@ def mark_delivered(image: Artifact) -> str:
 
     Nodes that boot from the machine image identify the container image by the recorded checksum.
     """
-    return f"mkdir -p {FOLDER} && echo {image.sha256} >{_stamp(image)}"
+    return f"mkdir -p {FOLDER} && echo {image.sha256} >{_get_stamp_path(image)}"
 
 
-def _seconds(artifact: Artifact) -> float:
+def _compute_timeout(artifact: Artifact) -> float:
     """Scale a step's timeout to the artifact's size, because an archive of all images is ten times larger than a binary."""
-    return max(_TIMEOUT, artifact.size / _SLOWEST)
+    return max(_TIMEOUT, artifact.size / _MIN_BYTES_PER_SECOND)
 
 
-def _do(title: str, text: str, have: str, artifact: Artifact) -> Do:
-    step = Do(title=title, run=f"(\n{text}\n)", unless=have, timeout=_seconds(artifact), retry=_RETRY, hint=_HINT, downloads=True)
+def _build_install_step(title: str, text: str, have: str, artifact: Artifact) -> Do:
+    step = Do(
+        title=title,
+        run=f"(\n{text}\n)",
+        unless=have,
+        timeout=_compute_timeout(artifact),
+        retry=_RETRY,
+        hint=_HINT,
+        downloads=True,
+    )
     return replace(step, is_placeholder=True) if artifact.is_placeholder else step
 
 
-def _fetch(artifact: Artifact, delivery: Delivery) -> str:
+def _render_download_script(artifact: Artifact, delivery: Delivery) -> str:
     """Return a shell script that downloads and verifies `$part`, or prints a marked error line to stderr and exits."""
     if not delivery.base:
-        return f"{_say('artifacts/not-baked', artifact, 'is not in this machine image')}; exit 66"
+        return f"{_render_error_echo('artifacts/not-baked', artifact, 'is not in this machine image')}; exit 66"
     url = quote(f"{delivery.base.rstrip('/')}/{artifact.file}")
-    missing = _say("artifacts/missing-in-mirror", artifact, f"is not at {delivery.base}")
-    unreachable = _say("artifacts/mirror-unreachable", artifact, f"cannot be fetched from {delivery.base} (curl: $code)")
+    missing = _render_error_echo("artifacts/missing-in-mirror", artifact, f"is not at {delivery.base}")
+    unreachable = _render_error_echo(
+        "artifacts/mirror-unreachable", artifact, f"cannot be fetched from {delivery.base} (curl: $code)"
+    )
     return (
         "trap 'rm -f \"$part\"' EXIT\n"
         f'curl -fsS --connect-timeout 10 --speed-limit 1024 --speed-time 30 --retry 2 -o "$part" {url} || {{ code=$?\n'
         f"[ $code = 22 ] && {missing} || {unreachable}; exit 66; }}\n"
-        f"{_right(artifact, _PART)} || {{ {_say('artifacts/digest-mismatch', artifact, _NOT_PINNED)}; exit 66; }}"
+        f"{_render_checksum_test(artifact, _PART)} || {{ {_render_error_echo('artifacts/digest-mismatch', artifact, _NOT_PINNED)}; exit 66; }}"
     )
 
 
@@ -127,15 +137,15 @@ _PART = '"$part"'
 _NOT_PINNED = "has not the content that is pinned: sha256 $(sha256sum <\"$part\" | cut -d' ' -f1)"
 
 
-def _right(artifact: Artifact, path: str) -> str:
+def _render_checksum_test(artifact: Artifact, path: str) -> str:
     return f'[ "$(sha256sum <{path} 2>/dev/null)" = "{artifact.sha256}  -" ]'
 
 
-def _say(code: str, artifact: Artifact, text: str) -> str:
+def _render_error_echo(code: str, artifact: Artifact, text: str) -> str:
     return f'echo "{_MARK} {code} {artifact.file} {text}" >&2'
 
 
-def _stamp(artifact: Artifact) -> str:
+def _get_stamp_path(artifact: Artifact) -> str:
     return quote(f"{FOLDER}/{artifact.name}.{artifact.kind}")
 
 

@@ -44,15 +44,15 @@ def look_up(texts: Iterable[str], address: str, port: int) -> KnownKeys:
 @lru_cache(maxsize=8192)  # cached because every hashed line costs one HMAC per name
 def _find_entries(text: str, name: str) -> list[tuple[str, str]]:
     """List the marker and key of each entry that matches the host name."""
-    return [(marker, key) for marker, hosts, key in _parse(text) if _matches(hosts, name)]
+    return [(marker, key) for marker, hosts, key in _parse_entries_cached(text) if _matches_hosts_field(hosts, name)]
 
 
 @lru_cache(maxsize=8)
-def _parse(text: str) -> list[tuple[str, str, str]]:
-    return list(_lines(text))
+def _parse_entries_cached(text: str) -> list[tuple[str, str, str]]:
+    return list(_parse_entries(text))
 
 
-def _lines(text: str) -> Iterator[tuple[str, str, str]]:
+def _parse_entries(text: str) -> Iterator[tuple[str, str, str]]:
     for line in text.splitlines():
         words = line.split()
         marker = words.pop(0) if words and words[0].startswith("@") else ""
@@ -60,18 +60,18 @@ def _lines(text: str) -> Iterator[tuple[str, str, str]]:
             yield marker, words[0], f"{words[1]} {words[2]}"
 
 
-def _matches(hosts: str, name: str) -> bool:
+def _matches_hosts_field(hosts: str, name: str) -> bool:
     if hosts.startswith("|1|"):
         return _is_hash_of(hosts, name)
     hit = False
     for pattern in hosts.lower().split(","):
-        if pattern.startswith("!") and _fits(pattern[1:], name):
+        if pattern.startswith("!") and _matches_pattern(pattern[1:], name):
             return False
-        hit = hit or _fits(pattern, name)
+        hit = hit or _matches_pattern(pattern, name)
     return hit
 
 
-def _fits(pattern: str, name: str) -> bool:
+def _matches_pattern(pattern: str, name: str) -> bool:
     if "*" not in pattern and "?" not in pattern:
         return pattern == name
     # Only * and ? are wildcards in known_hosts, so escape the `[` in [host]:port.

@@ -169,10 +169,10 @@ class Managed(Distribution):
         """Return no artifacts, because the cloud installs the nodes."""
         return ()
 
-    def _no_hosts(self, *_arguments: Any, **_keywords: Any) -> NoReturn:
+    def _refuse_node_operation(self, *_arguments: Any, **_keywords: Any) -> NoReturn:
         raise UsageError("usage/managed", f"{self.title} runs the nodes, so sloth cannot work on them", hint="sloth status")
 
-    probe = prepare = first_server = join_info = join = settle = evict = remove = kubeconfig = _no_hosts
+    probe = prepare = first_server = join_info = join = settle = evict = remove = kubeconfig = _refuse_node_operation
 
     def _part(self, name: str) -> ModuleType:
         return import_part(name, sys.modules[type(self).__module__].__package__)

@@ -8,7 +8,7 @@ from ipaddress import ip_network
 from typing import Any
 
 from sloth.errors import ConfigError
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model.calendar import read_recurrence
 from sloth.model.maintenance import MaintenanceSpec
 from sloth.model.managed import ManagedPlan
@@ -35,7 +35,7 @@ def not_possible(where: str, text: str, hint: str) -> ConfigError:
 
 def missing_extra(library: str, extra: str) -> ConfigError:
     """Build the error for a missing library that is needed to create tokens."""
-    return ConfigError("cloud/no-sdk", f"{library} is not installed", hint=extra_hint(extra))
+    return ConfigError("cloud/no-sdk", f"{library} is not installed", hint=suggest_extra_install(extra))
 
 
 def revealed(environment: Mapping[str, Secret | str]) -> dict[str, str]:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import Protocol, runtime_checkable
 
 from sloth.model.cloud import Found
-from sloth.model.originals import Originals
+from sloth.model.originals import CreatedResources
 from sloth.model.ownership import Deletion, Owners
 
 
@@ -31,7 +31,7 @@ class KnowsOwners(Protocol):
 class KnowsOriginals(Protocol):
     """An optional interface for `Machines` that lets sloth tell its own resources from clones with the same name and tags."""
 
-    def originals(self) -> Originals | None:
+    def originals(self) -> CreatedResources | None:
         """List the resources that Pulumi created, so that sloth can save the list in the cluster's state.
 
         Returns None if the saved list needs no update. Raises SlothError.

@@ -33,7 +33,7 @@ def together(questions: Sequence[Callable[[], Any]], absent: str = "") -> list[A
     `absent` produces None, as in `one`. Any other error is raised.
     """
     with ThreadPoolExecutor(WIDTH) as pool:
-        jobs = [pool.submit(copy_context().run, partial(_answer, question, absent)) for question in questions]
+        jobs = [pool.submit(copy_context().run, partial(_run_query_in_thread, question, absent)) for question in questions]
     return [job.result() for job in jobs]
 
 
@@ -43,7 +43,7 @@ def answers(questions: Mapping[Key, Callable[[], Any]], absent: str = "") -> dic
     return {key: answer for key, answer in found if answer is not None}
 
 
-def _answer(question: Callable[[], Any], absent: str) -> Any:
+def _run_query_in_thread(question: Callable[[], Any], absent: str) -> Any:
     """Run a query in a worker thread, with the event loop that the Pulumi SDK needs to wait for the result.
 
     The SDK finds its connection to Pulumi in the context variables that `together` has copied.

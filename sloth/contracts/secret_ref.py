@@ -42,7 +42,7 @@ def resolve(ref: Mapping[str, Any], *, exact: bool = False) -> Secret:
     The trailing newline is removed from a single-line value. Unless `exact` is set, an environment variable is stripped of
     surrounding whitespace, and a multi-line value ends with exactly one newline, as key files require.
     """
-    text = _read(ref)
+    text = _read_secret(ref)
     lines = text.rstrip("\r\n")
     if "env" in ref and not exact:
         return Secret(text.strip())
@@ -51,7 +51,7 @@ def resolve(ref: Mapping[str, Any], *, exact: bool = False) -> Secret:
 
 def resolve_verbatim(ref: Mapping[str, Any]) -> Secret:
     """Resolve a reference without changing its line breaks, for use as the content of a file. Raises CredentialsError."""
-    text = _read(ref)
+    text = _read_secret(ref)
     if len(text.encode(errors="replace")) > _MAX_CONTENT:  # a longer file may have been truncated when it was read
         summary = f"{ref.get('file', 'the content of a file')} is larger than 1 MB"
         raise CredentialsError("credentials/file", summary, hint="let an entry of `host.commands` download it")
@@ -60,7 +60,7 @@ def resolve_verbatim(ref: Mapping[str, Any]) -> Secret:
 
 def require_present(ref: Mapping[str, Any]) -> None:
     """Check that a reference can be resolved, without keeping its value. Raises CredentialsError."""
-    _read(ref)
+    _read_secret(ref)
 
 
 def next_to_spec(ref: Mapping[str, Any], folder: Path, warn: Callable[[str], None]) -> Mapping[str, Any]:
@@ -81,30 +81,30 @@ def next_to_spec(ref: Mapping[str, Any], folder: Path, warn: Callable[[str], Non
     return {kind: f"{folder}/{source}"}
 
 
-def _read(ref: Mapping[str, Any]) -> str:
+def _read_secret(ref: Mapping[str, Any]) -> str:
     if not _supplied:
-        return _read_here(ref)
+        return _read_local_secret(ref)
     if text := _supplied[0].get(identify(ref)):
         return text
     summary = f"only the operator's computer has {ref.get('env') or ref.get('file') or 'a secret of the spec'}"
     raise CredentialsError("credentials/for-nodes", summary, hint="sloth maintain")
 
 
-def _read_here(ref: Mapping[str, Any]) -> str:
+def _read_local_secret(ref: Mapping[str, Any]) -> str:
     if len(ref) == 1:
         ((kind, value),) = ref.items()
         if kind == "env" and isinstance(value, str):
-            return _from_env(value)
+            return _read_from_env(value)
         if kind == "file" and isinstance(value, str):
-            return _from_file(value)
+            return _read_from_file(value)
         if kind == "vault" and isinstance(value, str):
             from sloth.contracts.vault_ref import read
 
             return _require_text(read(value), f"`{value}` in Vault")
         if kind == "sops" and isinstance(value, str):
-            return _from_sops(value)
+            return _read_from_sops(value)
         if kind == "command" and isinstance(value, (list, tuple)) and value and all(isinstance(word, str) for word in value):
-            return _from_command(value)
+            return _read_from_command(value)
     raise CredentialsError(
         "credentials/reference",
         "unknown form of a secret reference",
@@ -112,8 +112,8 @@ def _read_here(ref: Mapping[str, Any]) -> str:
     )
 
 
-def _from_env(name: str) -> str:
-    value = own_secrets.environment().get(name, "")
+def _read_from_env(name: str) -> str:
+    value = own_secrets.get_environment_with_secrets().get(name, "")
     if not value.strip():
         raise CredentialsError(
             "credentials/env", f"the environment variable {name} is not set", hint=f"read -rs {name} && export {name}"
@@ -121,7 +121,7 @@ def _from_env(name: str) -> str:
     return value
 
 
-def _from_file(name: str) -> str:
+def _read_from_file(name: str) -> str:
     try:
         path = Path(name).expanduser()
         with path.open("rb") as stream:
@@ -136,7 +136,7 @@ def _from_file(name: str) -> str:
     return _require_text(text, f"the secret's file {name}")
 
 
-def _from_sops(source: str) -> str:
+def _read_from_sops(source: str) -> str:
     """Decrypt a value from a SOPS file by running `sops`. `#db.password` selects the key `password` inside `db`.
 
     The syntax of `--extract` is described in that option's help text, in cmd/sops/main.go of getsops/sops.
@@ -147,23 +147,23 @@ def _from_sops(source: str) -> str:
             "credentials/reference", f"`{source}` is not FILE#KEY", hint="write `sops: secrets.yaml#token`, or `#db.password`"
         )
     steps = key if key.startswith("[") else "".join(f"[{step}]" if step.isdigit() else f'["{step}"]' for step in key.split("."))
-    return _from_command(["sops", "--decrypt", "--extract", steps, str(Path(file).expanduser().absolute())])
+    return _read_from_command(["sops", "--decrypt", "--extract", steps, str(Path(file).expanduser().absolute())])
 
 
-def _from_command(words: Sequence[str]) -> str:
+def _read_from_command(words: Sequence[str]) -> str:
     try:
         with PROCESS.user.lend_terminal():
             done = subprocess.run(list(words), stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT, check=False)
         text = done.stdout.decode()
     except subprocess.TimeoutExpired:
-        raise _failed(words, f"timed out after {TIMEOUT} s") from None
+        raise _build_command_error(words, f"timed out after {TIMEOUT} s") from None
     except UnicodeDecodeError:
-        raise _failed(words, "printed something other than text") from None
+        raise _build_command_error(words, "printed something other than text") from None
     except (OSError, ValueError) as error:
-        raise _failed(words, f"cannot be run: {getattr(error, 'strerror', error)}") from None
+        raise _build_command_error(words, f"cannot be run: {getattr(error, 'strerror', error)}") from None
     if done.returncode != 0:
         evidence = done.stderr.decode(errors="replace").strip().splitlines()[-5:]
-        raise _failed(words, f"failed with exit code {done.returncode}", quote_output("\n".join(evidence)))
+        raise _build_command_error(words, f"failed with exit code {done.returncode}", quote_output("\n".join(evidence)))
     return _require_text(text, f"the output of `{words[0]}`")
 
 
@@ -175,7 +175,7 @@ def _require_text(text: str, whence: str) -> str:
     return text
 
 
-def _failed(words: Sequence[str], why: str, detail: str = "") -> CredentialsError:
+def _build_command_error(words: Sequence[str], why: str, detail: str = "") -> CredentialsError:
     return CredentialsError(
         "credentials/command",
         f"the secret's command `{words[0]}` {why}",

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Protocol, runtime_checkable
 
-from sloth.model.sizes import Measured
+from sloth.model.sizes import MeasuredSizes
 
 
 @runtime_checkable
 class Measures(Protocol):
     """An optional interface for `Machines` that reports the current sizes of servers and disks."""
 
-    def measure(self, names: Sequence[str]) -> Mapping[str, Measured]:
+    def measure(self, names: Sequence[str]) -> Mapping[str, MeasuredSizes]:
         """Read the current server and disk sizes of these nodes. Raises MachinesError."""

@@ -166,7 +166,7 @@ def default_config(destination: Destination) -> HostConfig:
 
 def read_config(destination: Destination) -> HostConfig:
     """Return the SSH settings for a destination. The result is cached until `forget_configs` is called. Raises ConfigError."""
-    answer = _evaluate(destination)
+    answer = _query_ssh_config(destination)
     if isinstance(answer, ConfigError):
         raise answer
     return answer
@@ -175,27 +175,27 @@ def read_config(destination: Destination) -> HostConfig:
 def read_configs(destinations: Iterable[Destination]) -> None:
     """Evaluate the settings for many hosts in parallel, so that `read_config` finds them in the cache."""
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        list(pool.map(_evaluate, destinations))
+        list(pool.map(_query_ssh_config, destinations))
 
 
 def forget_configs() -> None:
     """Clear the cached SSH settings, because the configuration can be edited while a long-running server is up."""
-    _evaluate.cache_clear()
+    _query_ssh_config.cache_clear()
 
 
 @cache
-def _evaluate(destination: Destination) -> HostConfig | ConfigError:
+def _query_ssh_config(destination: Destination) -> HostConfig | ConfigError:
     program = shutil.which("ssh")
     if not program:
-        return _do_without_ssh(destination, "ssh is not installed", "sudo apt-get install openssh-client")
+        return _fall_back_to_defaults(destination, "ssh is not installed", "sudo apt-get install openssh-client")
     given = {"-l": destination.user, "-p": destination.port, "-J": destination.jumps}
     given["-o"] = destination.address and f"HostName={destination.address.replace('%', '%%')}"
     options = [word for flag, value in given.items() if value for word in (flag, str(value))]
-    command = [program, "-G", "-T", *_choose_file(), *options, "--", destination.name]
+    command = [program, "-G", "-T", *_build_config_file_options(), *options, "--", destination.name]
     try:
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=stretched(_TIMEOUT), check=False)
     except (OSError, subprocess.TimeoutExpired) as cause:
-        return _unreadable(destination, str(cause))
+        return _build_config_error(destination, str(cause))
     settings: dict[str, tuple[str, ...]] = {}
     for line in os.fsdecode(done.stdout).splitlines():
         keyword, _, value = line.partition(" ")
@@ -204,22 +204,22 @@ def _evaluate(destination: Destination) -> HostConfig | ConfigError:
     if done.returncode or not {"hostname", "port", "user"} <= settings.keys():
         evidence = done.stderr.decode(errors="replace").strip()
         if evidence.startswith("No user exists for uid"):  # happens in some pods, but not with sloth's own image
-            return _do_without_ssh(destination, evidence)
-        return _unreadable(destination, evidence)
+            return _fall_back_to_defaults(destination, evidence)
+        return _build_config_error(destination, evidence)
     return HostConfig(destination.name, settings)
 
 
-def _do_without_ssh(destination: Destination, reason: str, hint: str = "") -> HostConfig | ConfigError:
+def _fall_back_to_defaults(destination: Destination, reason: str, hint: str = "") -> HostConfig | ConfigError:
     """Return the default settings when ssh cannot run, or an error if the user has an SSH configuration file.
 
     Ignoring that file could send the connection to a different host than the user intends.
     """
     if files := find_files(["~/.ssh/config"]):
-        return _unreadable(destination, f"{files[0]} exists, but ssh cannot run: {reason}", hint)
+        return _build_config_error(destination, f"{files[0]} exists, but ssh cannot run: {reason}", hint)
     return default_config(destination)
 
 
-def _choose_file() -> list[str]:
+def _build_config_file_options() -> list[str]:
     """Return the ssh options that select the configuration file in $HOME, if ssh would use a different home directory."""
     home = os.environ.get("HOME", "")
     file = Path(home, ".ssh/config")
@@ -235,6 +235,6 @@ def _find_account_home() -> str:
         return os.environ.get("HOME", "")
 
 
-def _unreadable(destination: Destination, evidence: str, hint: str = "") -> ConfigError:
+def _build_config_error(destination: Destination, evidence: str, hint: str = "") -> ConfigError:
     summary = f"ssh cannot read its configuration for {destination.name}"
     return ConfigError("ssh/config-unreadable", summary, detail=evidence, hint=hint or f"ssh -G -- {quote(destination.name)}")

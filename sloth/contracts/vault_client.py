@@ -17,7 +17,7 @@ from urllib.parse import quote
 
 from sloth.model.secret import Secret
 from sloth.model.user import PROCESS
-from sloth.net.requests import Rules, is_allowed, read_url
+from sloth.net.requests import Rules, is_url_allowed, read_url
 from sloth.net.trust import create_tls_context
 
 TIMEOUT = 30.0  # seconds per request
@@ -31,9 +31,9 @@ class Misconfigured(Exception):
 
 def address() -> str:
     """Return the address of the Vault agent if it is set, or else the address of the server. Raises Misconfigured."""
-    name = "AGENT_ADDR" if _setting("AGENT_ADDR") else "ADDR"
-    found = _setting(name).rstrip("/")
-    if found.startswith("unix://") or is_allowed(found):
+    name = "AGENT_ADDR" if _get_env_setting("AGENT_ADDR") else "ADDR"
+    found = _get_env_setting(name).rstrip("/")
+    if found.startswith("unix://") or is_url_allowed(found):
         return found
     why = f"the address in VAULT_{name} is not https, so the token could be read on the way" if found else "VAULT_ADDR is not set"
     raise Misconfigured(why, f"export VAULT_{name}=https://vault.example.com:8200")
@@ -41,11 +41,13 @@ def address() -> str:
 
 def token() -> Secret | None:
     """Return the user's Vault token, or None if there is none, since an agent may add its own token. Raises Misconfigured."""
-    found = _setting("TOKEN").strip()
+    found = _get_env_setting("TOKEN").strip()
     if not found:
-        files = [_setting("CONFIG_PATH")] if _setting("CONFIG_PATH") else ["~/.bao", "~/.vault"]
-        helper = _TOKEN_HELPER.search("\n".join(map(_read, files)))
-        found = _ask_helper(helper[1]) if helper else _read(os.environ.get("BAO_TOKEN_PATH") or "~/.vault-token")
+        files = [_get_env_setting("CONFIG_PATH")] if _get_env_setting("CONFIG_PATH") else ["~/.bao", "~/.vault"]
+        helper = _TOKEN_HELPER.search("\n".join(map(_read_file_or_empty, files)))
+        found = (
+            _run_token_helper(helper[1]) if helper else _read_file_or_empty(os.environ.get("BAO_TOKEN_PATH") or "~/.vault-token")
+        )
     return Secret(found) if found else None
 
 
@@ -57,32 +59,32 @@ def get(path: str, login: Secret | None) -> bytes:
     base = address()
     unix = base.removeprefix("unix://") if base.startswith("unix://") else ""
     url = f"{'http://localhost' if unix else base}/v1/{quote(path)}"
-    values = {"Request": "true", "Token": login.reveal() if login else "", "Namespace": _setting("NAMESPACE")}
+    values = {"Request": "true", "Token": login.reveal() if login else "", "Namespace": _get_env_setting("NAMESPACE")}
     headers = {f"X-Vault-{name}": value for name, value in values.items() if value}
     rules = Rules(
         timeout=TIMEOUT,
-        redirects=0 if _setting("DISABLE_REDIRECTS").lower() in ("1", "t", "true") else 1,
-        context=_tls(),
-        https_proxy=_setting("PROXY_ADDR") or _setting("HTTP_PROXY"),
+        redirects=0 if _get_env_setting("DISABLE_REDIRECTS").lower() in ("1", "t", "true") else 1,
+        context=_build_tls_context(),
+        https_proxy=_get_env_setting("PROXY_ADDR") or _get_env_setting("HTTP_PROXY"),
         unix_socket=unix,
     )
     return read_url(url, rules, headers, limit=MOST)
 
 
-def _tls() -> ssl.SSLContext:
-    uses_system_store = not any(map(_setting, ("CACERT", "CACERT_BYTES", "CAPATH", "TLS_SERVER_NAME")))
-    context = create_tls_context() if uses_system_store else _NamedContext(ssl.PROTOCOL_TLS_CLIENT)
-    certificate, key = _setting("CLIENT_CERT"), _setting("CLIENT_KEY")
+def _build_tls_context() -> ssl.SSLContext:
+    uses_system_store = not any(map(_get_env_setting, ("CACERT", "CACERT_BYTES", "CAPATH", "TLS_SERVER_NAME")))
+    context = create_tls_context() if uses_system_store else _ServerNameContext(ssl.PROTOCOL_TLS_CLIENT)
+    certificate, key = _get_env_setting("CLIENT_CERT"), _get_env_setting("CLIENT_KEY")
     if bool(certificate) != bool(key):
         raise Misconfigured("only one of VAULT_CLIENT_CERT and VAULT_CLIENT_KEY is set", "set both or neither")
     try:
         if certificate:
             context.load_cert_chain(certificate, key, password="")  # the empty password prevents a prompt
-        if file := _setting("CACERT"):
+        if file := _get_env_setting("CACERT"):
             context.load_verify_locations(file)
-        elif text := _setting("CACERT_BYTES"):
+        elif text := _get_env_setting("CACERT_BYTES"):
             context.load_verify_locations(cadata=text)
-        elif folder := _setting("CAPATH"):  # load each file, because OpenSSL's `capath` accepts only hashed file names
+        elif folder := _get_env_setting("CAPATH"):  # load each file, because OpenSSL's `capath` accepts only hashed file names
             for path in filter(Path.is_file, Path(folder).rglob("*")):
                 context.load_verify_locations(path)
         elif not uses_system_store:
@@ -92,14 +94,16 @@ def _tls() -> ssl.SSLContext:
     return context
 
 
-class _NamedContext(ssl.SSLContext):
+class _ServerNameContext(ssl.SSLContext):
     """A TLS context that uses VAULT_TLS_SERVER_NAME as the server name, if that variable is set."""
 
     def wrap_socket(self, *words: Any, **more: Any) -> ssl.SSLSocket:
-        return super().wrap_socket(*words, **{**more, "server_hostname": _setting("TLS_SERVER_NAME") or more["server_hostname"]})
+        return super().wrap_socket(
+            *words, **{**more, "server_hostname": _get_env_setting("TLS_SERVER_NAME") or more["server_hostname"]}
+        )
 
 
-def _ask_helper(program: str) -> str:
+def _run_token_helper(program: str) -> str:
     try:
         with PROCESS.user.lend_terminal():
             done = subprocess.run([program, "get"], stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT, check=True)
@@ -108,12 +112,12 @@ def _ask_helper(program: str) -> str:
     return done.stdout.decode(errors="replace").strip()
 
 
-def _read(path: str) -> str:
+def _read_file_or_empty(path: str) -> str:
     try:
         return Path(path).expanduser().read_text("utf-8").strip()
     except (OSError, ValueError, RuntimeError):
         return ""
 
 
-def _setting(name: str) -> str:
+def _get_env_setting(name: str) -> str:
     return os.environ.get(f"BAO_{name}") or os.environ.get(f"VAULT_{name}") or ""

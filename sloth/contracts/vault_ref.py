@@ -20,45 +20,47 @@ def read(place: str) -> str:
     path, _, key = place.partition("#")
     path = path.strip("/")
     if not path or not key or ".." in path.split("/"):
-        raise _failed(
+        raise _build_vault_error(
             place, "it is not PATH#KEY", "write `vault: secret/cloud#token`: the path of `vault kv get`, and a key of it"
         )
     try:
         return _read_key(place, path, key, token())
     except Misconfigured as error:
-        raise _failed(place, *error.args) from None
+        raise _build_vault_error(place, *error.args) from None
 
 
 def _read_key(reference: str, path: str, key: str, login: Secret | None) -> str:
-    mount = _ask(reference, f"sys/internal/ui/mounts/{path}", login).get("data") or {}
+    mount = _get_json(reference, f"sys/internal/ui/mounts/{path}", login).get("data") or {}
     versioned = (mount.get("options") or {}).get("version") == "2"
     inner = str(mount.get("path", "")).rstrip("/")
     if versioned and path.startswith(f"{inner}/"):
         path = f"{inner}/data/{path.removeprefix(inner + '/')}"
-    found = _ask(reference, path, login).get("data") or {}
+    found = _get_json(reference, path, login).get("data") or {}
     values = (found.get("data") or {}) if versioned else found
     if key not in values:
         known = ", ".join(sorted(values)) or "none"
-        raise _failed(reference, f"it has no key `{key}`, but: {known}", "correct the key behind `#` in the spec")
+        raise _build_vault_error(reference, f"it has no key `{key}`, but: {known}", "correct the key behind `#` in the spec")
     return values[key] if isinstance(values[key], str) else json.dumps(values[key])
 
 
-def _ask(reference: str, path: str, login: Secret | None) -> dict[str, Any]:
+def _get_json(reference: str, path: str, login: Secret | None) -> dict[str, Any]:
     """Send a GET request and return the decoded JSON response. Raises CredentialsError or Misconfigured."""
     try:
         found = json.loads(get(path, login))
     except StatusError as error:
         if login is None and error.status in (400, 403):
-            raise _failed(reference, "VAULT_TOKEN, the token helper and ~/.vault-token have no token", "vault login") from None
-        raise _refused(reference, error) from None
+            raise _build_vault_error(
+                reference, "VAULT_TOKEN, the token helper and ~/.vault-token have no token", "vault login"
+            ) from None
+        raise _convert_http_error(reference, error) from None
     except (OSError, ValueError, RecursionError) as error:
-        raise _failed(reference, f"{address()}: {error}", "vault status") from None
+        raise _build_vault_error(reference, f"{address()}: {error}", "vault status") from None
     if not isinstance(found, dict):
-        raise _failed(reference, f"{address()} does not respond like Vault", "vault status")
+        raise _build_vault_error(reference, f"{address()} does not respond like Vault", "vault status")
     return found
 
 
-def _refused(reference: str, error: StatusError) -> CredentialsError:
+def _convert_http_error(reference: str, error: StatusError) -> CredentialsError:
     """Convert an HTTP error from Vault to a CredentialsError.
 
     The body has the form `{"errors": ["permission denied"]}`. A path without a secret returns 404 and an empty list.
@@ -68,12 +70,12 @@ def _refused(reference: str, error: StatusError) -> CredentialsError:
     except (ValueError, KeyError, TypeError, RecursionError):
         reasons = ""
     why = reasons or {404: "there is no secret at this path"}.get(error.status)
-    return _failed(
+    return _build_vault_error(
         reference,
         f"HTTP {error.status}: {why}" if why else str(error),
         f"vault kv get {shlex.quote(reference.partition('#')[0])}",
     )
 
 
-def _failed(reference: str, why: str, hint: str) -> CredentialsError:
+def _build_vault_error(reference: str, why: str, hint: str) -> CredentialsError:
     return CredentialsError("credentials/vault", f"cannot read `{reference}` from Vault", detail=why, hint=hint)

@@ -26,7 +26,7 @@ _DEFAULTS: dict[str, Object] = {
 }
 
 
-def admit(item: Object, before: Object | None) -> Object:
+def default_and_validate(item: Object, before: Object | None) -> Object:
     """Return the object with its defaults. Raises Refused (422)."""
     kind, name = item["kind"], item["metadata"]["name"]
     if kind == "Secret" and isinstance(plain := item.get("stringData"), dict):

@@ -13,15 +13,15 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from sloth.applications.app import render_entry
 from sloth.applications.application import Application
 from sloth.applications.build import IMAGE_PLACEHOLDER, Build
-from sloth.applications.domain import name_issued_secret
-from sloth.applications.journal import JOURNAL_LABEL, Journal, name_journal
+from sloth.applications.domain import get_tls_secret_name
+from sloth.applications.journal import JOURNAL_LABEL, Journal, get_journal_name
 from sloth.applications.marker import AT, AUTHOR, WORKLOADS, Configuration
-from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.catalogue.folder import APP
-from sloth.catalogue.render import in_namespace, labelled
+from sloth.catalogue.render import with_addon_labels, with_default_namespace
 from sloth.demo.certificate import create_certificate
-from sloth.demo.shop import REGISTRY, Object, describe
-from sloth.kube.applying.history import Note, noted, selector
+from sloth.demo.shop import REGISTRY, Object, build_object
+from sloth.kube.applying.history import Note, annotate_with_summary, selector
 from sloth.kube.applying.plan import ApplySet
 from sloth.model.spec import AddonSpec
 
@@ -61,12 +61,12 @@ DEPLOYS = (
 def list_releases(now: float, served: Collection[str]) -> list[tuple[float, list[Object]]]:
     """Return the age of each deploy, with the objects that the deploy applies, of the kinds that are `served`."""
     rendered = render_entry(ENTRY.with_image(IMAGE_PLACEHOLDER), {"SECRET_KEY": "only-a-demo"})
-    objects = [labelled(in_namespace(item, NAME), NAME) for item in rendered if item["kind"] in served]
+    objects = [with_addon_labels(with_default_namespace(item, NAME), NAME) for item in rendered if item["kind"] in served]
     workloads = [item for item in objects if item["kind"] in WORKLOADS]
     configuration = Configuration(application=Application.from_entry(ENTRY), workloads=workloads, digests={})
     password = {"password": "only-a-demo", "url": f"postgres://app:only-a-demo@{NAME}-db/app"}
-    others = [describe("v1", "Namespace", NAME), describe("v1", "Secret", CLAIM, type="Opaque", stringData=password)]
-    others.append(_describe_certificate())
+    others = [build_object("v1", "Namespace", NAME), build_object("v1", "Secret", CLAIM, type="Opaque", stringData=password)]
+    others.append(_build_tls_secret())
     others += [item for item in objects if item["kind"] not in WORKLOADS]
     releases: list[tuple[float, list[Object]]] = []
     journal = Journal()
@@ -76,26 +76,32 @@ def list_releases(now: float, served: Collection[str]) -> list[tuple[float, list
         journal = replace(journal, deploys=(*journal.deploys, {"image": image, AUTHOR: deploy.author, AT: when}), finished_at=at)
         running = [item for item in configuration.render(image, Build()) if item["kind"] != "Job"]
         note = Note(when=when, why=deploy.version, author=deploy.author, done=True)
-        releases.append((deploy.age, [*others, *running, _describe_journal(journal), _describe_revision(number, note)]))
+        releases.append(
+            (deploy.age, [*others, *running, _build_journal_configmap(journal), _build_revision_configmap(number, note)])
+        )
     return releases
 
 
-def _describe_certificate() -> Object:
+def _build_tls_secret() -> Object:
     certificate, key = create_certificate(ENTRY.values["domain"], CERTIFICATE_LIFETIME)
     data = {
         "tls.crt": certificate.public_bytes(Encoding.PEM).decode(),
         "tls.key": key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode(),
     }
-    return describe("v1", "Secret", f"{NAME}/{name_issued_secret(NAME)}", type="kubernetes.io/tls", stringData=data)
+    return build_object("v1", "Secret", f"{NAME}/{get_tls_secret_name(NAME)}", type="kubernetes.io/tls", stringData=data)
 
 
-def _describe_journal(journal: Journal) -> Object:
+def _build_journal_configmap(journal: Journal) -> Object:
     data = {"journal": msgspec.json.encode(journal).decode()}
-    return describe("v1", "ConfigMap", f"{NAME}/{name_journal(NAME)}", metadata={"labels": {JOURNAL_LABEL: NAME}}, data=data)
+    return build_object(
+        "v1", "ConfigMap", f"{NAME}/{get_journal_name(NAME)}", metadata={"labels": {JOURNAL_LABEL: NAME}}, data=data
+    )
 
 
-def _describe_revision(number: int, note: Note) -> Object:
+def _build_revision_configmap(number: int, note: Note) -> Object:
     """Return a stored revision without its objects, which only a rollback would read."""
-    label, _, value = selector(ApplySet(set_name(NAME), SPACE)).partition("=")
+    label, _, value = selector(ApplySet(get_apply_set_name(NAME), SET_NAMESPACE)).partition("=")
     meta = {"labels": {label: value, "sloth.dev/apply": str(number)}}
-    return noted(describe("v1", "ConfigMap", f"{SPACE}/{set_name(NAME)}.apply-{number}", metadata=meta), note)
+    return annotate_with_summary(
+        build_object("v1", "ConfigMap", f"{SET_NAMESPACE}/{get_apply_set_name(NAME)}.apply-{number}", metadata=meta), note
+    )

@@ -83,7 +83,7 @@ class Cluster(State):
         meta = item["metadata"] = {**item["metadata"], "uid": str(uuid.uuid4()), "generation": 1}
         if owner:
             meta["namespace"] = owner["metadata"]["namespace"]
-            meta["ownerReferences"] = [{**refer_to(owner), "controller": True, "blockOwnerDeletion": True}]
+            meta["ownerReferences"] = [{**make_object_reference(owner), "controller": True, "blockOwnerDeletion": True}]
         resource, key = self.locate(item)
         if key in self.objects:
             raise kube_patch.Refused(409, "AlreadyExists", f'{resource.full_name} "{key[3]}" already exists')
@@ -114,7 +114,7 @@ class Cluster(State):
             return
         event = {
             "apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": namespace},
-            "involvedObject": {**refer_to(item), **({"namespace": namespace} if "namespace" in meta else {})},
+            "involvedObject": {**make_object_reference(item), **({"namespace": namespace} if "namespace" in meta else {})},
             "type": "Warning" if warning else "Normal", "reason": reason, "message": message, "count": 1,
             "source": {"component": source}, "reportingComponent": source,
             "firstTimestamp": self.stamp, "lastTimestamp": self.stamp,
@@ -127,7 +127,7 @@ class Cluster(State):
         old = get_condition(item, kind)
         return {**new, "lastTransitionTime": old["lastTransitionTime"] if old.get("status") == str(holds) else self.stamp}
 
-    def invent_suffix(self) -> str:
+    def generate_name_suffix(self) -> str:
         """Return a random name suffix, as the API server does for `generateName`."""
         return "".join(self.chance.choices(_LETTERS, k=5))
 
@@ -166,12 +166,12 @@ class Cluster(State):
         return super().delete(resource, namespace, name, options)
 
     def _store(self, resource: Resource, namespace: str, key: Key, before: Object | None, item: Object, *, dry: bool) -> Object:
-        item = admission.admit(item, before)
+        item = admission.default_and_validate(item, before)
         if before is None:
             item["metadata"]["creationTimestamp"] = self.stamp
             for entry in item["metadata"].get("managedFields", ()):
                 entry["time"] = self.stamp
-        elif not kube_patch.changed(before, item):
+        elif not kube_patch.has_changed(before, item):
             return before
         if before and resource.kind == "Pod" and item["metadata"].get("deletionTimestamp") and not dry:
             self.objects[key] = item  # terminating: it stays, also without finalizers
@@ -193,7 +193,7 @@ class Cluster(State):
             self.resources += metrics.RESOURCES
 
 
-def refer_to(item: Object) -> Object:
+def make_object_reference(item: Object) -> Object:
     """The fields that name an object."""
     meta = item["metadata"]
     return {"apiVersion": item["apiVersion"], "kind": item["kind"], "name": meta["name"], "uid": meta["uid"]}
@@ -209,6 +209,6 @@ def get_condition(item: Object, kind: str) -> Object:
     return next((each for each in item.get("status", {}).get("conditions", ()) if each["type"] == kind), {})
 
 
-def read_time(stamp: str) -> float:
+def parse_timestamp(stamp: str) -> float:
     """Convert an API timestamp to seconds since 1970."""
     return datetime.fromisoformat(stamp).timestamp()

@@ -8,9 +8,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from sloth.demo.cluster import Cluster, Object, digest, get_condition, read_time
-from sloth.demo.pods import add_labels, create_pod, delete_pod, is_ready, is_terminating
-from sloth.kube.workloads.revisions import CAUSE, HASH, NUMBER
+from sloth.demo.cluster import Cluster, Object, digest, get_condition, parse_timestamp
+from sloth.demo.pods import add_template_labels, create_pod, delete_pod, is_ready, is_terminating
+from sloth.kube.workloads.revisions import CAUSE, HASH, REVISION_ANNOTATION
 
 
 def sync_replica_set(cluster: Cluster, replica_set: Object) -> None:
@@ -35,41 +35,43 @@ def sync_deployment(cluster: Cluster, deployment: Object) -> None:
     old = [each for each in owned if each is not new]
     if spec.get("paused"):
         if len(active := [each for each in owned if each["spec"]["replicas"]] or owned[-1:]) == 1:
-            _scale(cluster, deployment, active[0], spec["replicas"])
+            _scale_replica_set(cluster, deployment, active[0], spec["replicas"])
     else:
-        new = _promote(cluster, deployment, new, old)
-        _roll(cluster, deployment, new, old)
+        new = _promote_replica_set(cluster, deployment, new, old)
+        _advance_rollout(cluster, deployment, new, old)
         for each in old[: max(0, len(old) - spec["revisionHistoryLimit"])]:
             if not each["spec"]["replicas"]:
                 cluster.remove(each)
-    _publish(cluster, deployment, name, new or {}, old)
+    _update_status(cluster, deployment, name, new or {}, old)
 
 
 def _get_revision(replica_set: Object) -> int:
-    return int(replica_set["metadata"]["annotations"][NUMBER])
+    return int(replica_set["metadata"]["annotations"][REVISION_ANNOTATION])
 
 
-def _count(replica_set: Object, field: str) -> int:
+def _get_status_count(replica_set: Object, field: str) -> int:
     return int(replica_set.get("status", {}).get(field, 0))
 
 
-def _promote(cluster: Cluster, deployment: Object, new: Object | None, old: list[Object]) -> Object:
+def _promote_replica_set(cluster: Cluster, deployment: Object, new: Object | None, old: list[Object]) -> Object:
     """Give the highest revision to the ReplicaSet of the current template. A rollback reuses an old ReplicaSet."""
     meta, spec = deployment["metadata"], deployment["spec"]
     number = max(_get_revision(old[-1]) + 1 if old else 1, _get_revision(new) if new else 0)
-    notes = {NUMBER: str(number)} | {key: value for key, value in meta.get("annotations", {}).items() if key == CAUSE}
-    cluster.change(deployment, metadata={"annotations": {NUMBER: str(number)}})
+    notes = {REVISION_ANNOTATION: str(number)} | {
+        key: value for key, value in meta.get("annotations", {}).items() if key == CAUSE
+    }
+    cluster.change(deployment, metadata={"annotations": {REVISION_ANNOTATION: str(number)}})
     if new:
         return cluster.change(new, metadata={"annotations": notes})
     label = {HASH: digest(spec["template"])}
-    template = add_labels(spec["template"], label)
+    template = add_template_labels(spec["template"], label)
     selector = {**spec["selector"], "matchLabels": {**spec["selector"].get("matchLabels", {}), **label}}
     head = {"name": f"{meta['name']}-{label[HASH]}", "labels": template["metadata"]["labels"], "annotations": notes}
     body = {"replicas": 0, "selector": selector, "template": template}
     return cluster.add({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": head, "spec": body}, deployment)
 
 
-def _resolve_limits(spec: Object) -> tuple[int, int]:
+def _resolve_rollout_limits(spec: Object) -> tuple[int, int]:
     """Return how many extra pods and how many unavailable pods a rollout may have."""
 
     def resolve(field: str, rounding: Callable[[float], int]) -> int:
@@ -82,29 +84,29 @@ def _resolve_limits(spec: Object) -> tuple[int, int]:
     return surge, unavailable if surge or unavailable else 1
 
 
-def _roll(cluster: Cluster, deployment: Object, new: Object, old: list[Object]) -> None:
-    wanted, (surge, unavailable) = deployment["spec"]["replicas"], _resolve_limits(deployment["spec"])
+def _advance_rollout(cluster: Cluster, deployment: Object, new: Object, old: list[Object]) -> None:
+    wanted, (surge, unavailable) = deployment["spec"]["replicas"], _resolve_rollout_limits(deployment["spec"])
     if deployment["spec"]["strategy"].get("type") == "Recreate":
         for each in old:
-            _scale(cluster, deployment, each, 0)
+            _scale_replica_set(cluster, deployment, each, 0)
         if not any(cluster.find_children(each, "Pod") for each in old):
-            _scale(cluster, deployment, new, wanted)
+            _scale_replica_set(cluster, deployment, new, wanted)
         return
     have, total = new["spec"]["replicas"], sum(each["spec"]["replicas"] for each in (new, *old))
     if (grown := min(wanted, have + max(0, wanted + surge - total))) != have:
-        _scale(cluster, deployment, new, grown)
+        _scale_replica_set(cluster, deployment, new, grown)
         return
-    spare = total - (wanted - unavailable) - max(0, have - _count(new, "readyReplicas"))
+    spare = total - (wanted - unavailable) - max(0, have - _get_status_count(new, "readyReplicas"))
     # Old pods that are not ready go first: that costs no availability.
-    for each in sorted(old, key=lambda one: _count(one, "readyReplicas") >= one["spec"]["replicas"]):
+    for each in sorted(old, key=lambda one: _get_status_count(one, "readyReplicas") >= one["spec"]["replicas"]):
         size = each["spec"]["replicas"]
-        sick = size - _count(each, "readyReplicas")
+        sick = size - _get_status_count(each, "readyReplicas")
         if (fewer := min(spare, sick if sick > 0 else size)) > 0:
-            _scale(cluster, deployment, each, size - fewer)
+            _scale_replica_set(cluster, deployment, each, size - fewer)
             return
 
 
-def _scale(cluster: Cluster, deployment: Object, replica_set: Object, replicas: int) -> None:
+def _scale_replica_set(cluster: Cluster, deployment: Object, replica_set: Object, replicas: int) -> None:
     if (before := replica_set["spec"]["replicas"]) != replicas:
         cluster.change(replica_set, spec={"replicas": replicas})
         way, name = "up" if replicas > before else "down", replica_set["metadata"]["name"]
@@ -112,24 +114,24 @@ def _scale(cluster: Cluster, deployment: Object, replica_set: Object, replicas: 
         cluster.report(deployment, "deployment-controller", "ScalingReplicaSet", message)
 
 
-def _publish(cluster: Cluster, deployment: Object, name: str, new: Object, old: list[Object]) -> None:
+def _update_status(cluster: Cluster, deployment: Object, name: str, new: Object, old: list[Object]) -> None:
     spec = deployment["spec"]
-    total, ready = (sum(_count(each, field) for each in (new, *old)) for field in ("replicas", "readyReplicas"))
+    total, ready = (sum(_get_status_count(each, field) for each in (new, *old)) for field in ("replicas", "readyReplicas"))
     status: Object = {"observedGeneration": deployment["metadata"]["generation"], "replicas": total}
-    status |= {"updatedReplicas": _count(new, "replicas"), "readyReplicas": ready, "availableReplicas": ready}
+    status |= {"updatedReplicas": _get_status_count(new, "replicas"), "readyReplicas": ready, "availableReplicas": ready}
     status["unavailableReplicas"] = max(0, spec["replicas"] - ready)
-    if ready >= spec["replicas"] - _resolve_limits(spec)[1]:
+    if ready >= spec["replicas"] - _resolve_rollout_limits(spec)[1]:
         available = True, "MinimumReplicasAvailable", "Deployment has minimum availability."
     else:
         available = False, "MinimumReplicasUnavailable", "Deployment does not have minimum availability."
     conditions = [
         cluster.describe_condition(deployment, "Available", *available),
-        _judge_progress(cluster, deployment, name, status),
+        _build_progress_condition(cluster, deployment, name, status),
     ]
     cluster.change(deployment, status={**status, "conditions": conditions})
 
 
-def _judge_progress(cluster: Cluster, deployment: Object, name: str, status: Object) -> Object:
+def _build_progress_condition(cluster: Cluster, deployment: Object, name: str, status: Object) -> Object:
     """Return the `Progressing` condition. As in progress.go, a finished rollout stays finished when a pod fails later."""
     spec, before = deployment["spec"], get_condition(deployment, "Progressing")
     same = f'"{name}"' in before.get("message", "")
@@ -147,7 +149,9 @@ def _judge_progress(cluster: Cluster, deployment: Object, name: str, status: Obj
             deployment, "Progressing", True, "ReplicaSetUpdated", f'ReplicaSet "{name}" is progressing.'
         )
         return {**condition, "lastUpdateTime": cluster.stamp}
-    elif before["status"] == "True" and cluster.has_passed(read_time(before["lastUpdateTime"]) + spec["progressDeadlineSeconds"]):
+    elif before["status"] == "True" and cluster.has_passed(
+        parse_timestamp(before["lastUpdateTime"]) + spec["progressDeadlineSeconds"]
+    ):
         holds, reason, message = False, "ProgressDeadlineExceeded", f'ReplicaSet "{name}" has timed out progressing.'
     else:
         return before

@@ -12,10 +12,10 @@ from typing import Any
 
 from sloth.analytics.history import DAY, HOUR
 from sloth.applications.app import PART_OF
-from sloth.applications.domain import name_in_traefik
+from sloth.applications.domain import build_traefik_name
 from sloth.demo.metrics import estimate_usage
 from sloth.demo.shop import MACHINES, Machine
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 
 Object = dict[str, Any]
 _DAYS, _MIB = 28, 1024  # sizes are in KiB
@@ -31,8 +31,8 @@ def render_history(pods: list[Object], now: float) -> dict[str, str]:
         lines = [
             f"now {now:.0f}",
             "mounts / /var/lib/containerd",
-            *_render_node(machine, len(own), now),
-            *_render_containers(own, now),
+            *_render_node_samples(machine, len(own), now),
+            *_render_container_samples(own, now),
         ]
         texts[machine.name] = "\n".join(lines)
     return texts
@@ -44,23 +44,23 @@ def render_samples(file: str, ages: range, namespace: str, pods: list[Object], c
     for machine in MACHINES:
         own = [pod for pod in pods if pod["spec"].get("nodeName") == machine.name]
         if file == "nodes":
-            lines = (line.split(" ", 2) for line in _render_node(machine, len(own), now))
+            lines = (line.split(" ", 2) for line in _render_node_samples(machine, len(own), now))
             samples = {now - int(at): re.sub(r"disk:\S+", r"\g<0>/0", values) for _, at, values in lines}
         elif file in ("pods", "traffic"):
             started = [pod for pod in own if pod["metadata"]["namespace"] == namespace and pod["status"]["phase"] == "Running"]
-            samples = {age: " ".join(_render_pod(pod, now, age) for pod in started) for age in ages}
+            samples = {age: " ".join(_render_pod_sample(pod, now, age) for pod in started) for age in ages}
         else:
             bound = [claim for claim in claims if claim.get("status", {}).get("capacity")]
-            samples = {age: " ".join(_render_volume(claim, age) for claim in bound) for age in ages}
+            samples = {age: " ".join(_render_volume_sample(claim, age) for claim in bound) for age in ages}
         texts[machine.name] = "\n".join(f"sample {age} {samples[age]}" for age in ages)
         if file == "traffic":
             sites = {pod["metadata"].get("labels", {}).get(PART_OF) for pod in pods if pod["metadata"]["namespace"] == namespace}
-            services = [name_in_traefik(namespace, site, "http") for site in sites if site]
-            texts[machine.name] += "".join(f"\ntraffic {age} {_render_traffic(services, now - age, age)}" for age in ages)
+            services = [build_traefik_name(namespace, site, "http") for site in sites if site]
+            texts[machine.name] += "".join(f"\ntraffic {age} {_render_traffic_sample(services, now - age, age)}" for age in ages)
     return texts
 
 
-def _render_traffic(services: list[str], at: float, age: int) -> str:
+def _render_traffic_sample(services: list[str], at: float, age: int) -> str:
     """Return one node's share of a daily wave of requests, with slow and failed ones about half an hour ago."""
     noise, is_failing = random.Random(at // 300).uniform(0.9, 1.1), 1500 <= age < 2100  # noqa: S311
     requests = (30 + 12 * math.sin(2 * math.pi * at / DAY)) * noise
@@ -69,24 +69,24 @@ def _render_traffic(services: list[str], at: float, age: int) -> str:
     return " ".join(["traefiks=1", *(f"{service}/{key}={value:.2f}" for service in services for key, value in amounts.items())])
 
 
-def _render_pod(pod: Object, now: float, age: int) -> str:
+def _render_pod_sample(pod: Object, now: float, age: int) -> str:
     name = pod["metadata"]["name"]
     used = [estimate_usage(name + container["name"], now - age / 24) for container in pod["spec"]["containers"]]  # a wave a day
     return f"{name}={sum(cpu for cpu, _ in used):.1f}/{sum(memory for _, memory in used) * _MIB:.0f}/1"
 
 
-def _render_volume(claim: Object, age: int) -> str:
-    size = int(quantity(claim["status"]["capacity"].get("storage"))) // 1024
+def _render_volume_sample(claim: Object, age: int) -> str:
+    size = int(parse_quantity(claim["status"]["capacity"].get("storage"))) // 1024
     return f"volume:{claim['spec'].get('volumeName')}={size * (0.4 - 0.005 * age / DAY):.0f}/{size}/0"
 
 
-def measure_disk(machine: Machine) -> int:
+def get_disk_usage(machine: Machine) -> int:
     """Return the machine's current disk usage in MiB."""
     return {"worker-1": 50_000, "worker-2": 69_500}.get(machine.name, 16_000 + 4_000 * MACHINES.index(machine))
 
 
-def _render_node(machine: Machine, pods: int, now: float) -> Iterator[str]:
-    noise, used = random.Random(machine.name).gauss, measure_disk(machine)  # noqa: S311
+def _render_node_samples(machine: Machine, pods: int, now: float) -> Iterator[str]:
+    noise, used = random.Random(machine.name).gauss, get_disk_usage(machine)  # noqa: S311
     for ago in (*range(_DAYS * DAY, DAY, -HOUR), *range(DAY, -1, -300)):
         days, rush = ago / DAY, max(0.0, math.sin(2 * math.pi * (now - ago) / DAY))
         disk = (used + 300 * rush + noise(0, 40)) * _MIB
@@ -104,7 +104,7 @@ def _render_node(machine: Machine, pods: int, now: float) -> Iterator[str]:
         yield f"node {now - ago:.0f} {sizes} cpu={cpu:.3f}/{machine.cpus} pods={pods}{etcd}"
 
 
-def _render_containers(pods: list[Object], now: float) -> Iterator[str]:
+def _render_container_samples(pods: list[Object], now: float) -> Iterator[str]:
     for pod in pods:
         for name in (each["name"] for each in pod["spec"]["containers"]):
             seed = zlib.crc32(name.encode())

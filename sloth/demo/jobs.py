@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from sloth.demo.cluster import Cluster, Object, get_condition, read_time
-from sloth.demo.pods import add_labels, create_pod
+from sloth.demo.cluster import Cluster, Object, get_condition, parse_timestamp
+from sloth.demo.pods import add_template_labels, create_pod
 
 _KEPT_JOBS = 3
 
@@ -31,7 +31,7 @@ def sync_job(cluster: Cluster, job: Object) -> None:
         cluster.report(job, "job-controller", *why, warning=True)
     elif active < min(spec["parallelism"], spec["completions"] - succeeded):
         labels = dict.fromkeys(("job-name", "batch.kubernetes.io/job-name"), job["metadata"]["name"])
-        create_pod(cluster, job, add_labels(spec["template"], labels))
+        create_pod(cluster, job, add_template_labels(spec["template"], labels))
     cluster.change(job, status=status)
 
 
@@ -45,7 +45,7 @@ def sync_cron_job(cluster: Cluster, cron_job: Object) -> None:
     latest = cluster.now // period * period
     cluster.has_passed(latest + period)
     last = cron_job.get("status", {}).get("lastScheduleTime", meta["creationTimestamp"])
-    if read_time(last) < latest and all(map(_has_finished, jobs)):
+    if parse_timestamp(last) < latest and all(map(_has_finished, jobs)):
         head = {"name": f"{meta['name']}-{latest // 60:.0f}"}
         cluster.add({"apiVersion": "batch/v1", "kind": "Job", "metadata": head, "spec": spec["jobTemplate"]["spec"]}, cron_job)
         cluster.report(cron_job, "cronjob-controller", "SuccessfulCreate", f"Created job {head['name']}")

@@ -13,25 +13,25 @@ from functools import cache
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from sloth.applications.journal import Journal
-from sloth.backup.recent import Recent
+from sloth.backup.recent import RecentBackups
 from sloth.backup.state import Row
 from sloth.certificates.file import CertificateFile
 from sloth.demo.application import CERTIFICATE_LIFETIME, CLAIM, DEPLOYS, ENTRY, NAME
 from sloth.demo.certificate import create_certificate
-from sloth.demo.cluster import Object, read_time
-from sloth.demo.history import DISK, measure_disk
+from sloth.demo.cluster import Object, parse_timestamp
+from sloth.demo.history import DISK, get_disk_usage
 from sloth.demo.record import DemoRecord
 from sloth.demo.shop import MACHINES, Machine
 from sloth.health.addons import judge_applications
-from sloth.health.applications.parts import name_part
+from sloth.health.applications.parts import identify_workload
 from sloth.health.applications.processes import describe_process
 from sloth.health.applications.rollouts import check_rollout, find_serving_image, select_live_pods
 from sloth.health.applications.verdict import Verdict
 from sloth.health.observation import Observation, Site, Visit
-from sloth.health.probe import summarize
+from sloth.health.probe import build_probe_result
 from sloth.health.view import ADDONS, MEMBERS, STATUS, View
 from sloth.model.facts import Facts
-from sloth.model.finding import Part
+from sloth.model.finding import ObjectRef
 from sloth.model.node import Lease, Node
 from sloth.model.node import Machine as NodeMachine
 from sloth.model.record import Record
@@ -44,7 +44,7 @@ _DISTANCES = {"fsn1": 5.0, "eu-west-1": 20.0, "europe-north1": 17.0}
 _RELAYED, _RELAY = ("worker-1", "worker-2"), "control-1"
 
 
-def probe(now: float, record: DemoRecord, objects: Sequence[Object]) -> bytes:
+def simulate_probe(now: float, record: DemoRecord, objects: Sequence[Object]) -> bytes:
     """Return a simulated `Probe` as JSON. The disks are filling up, and the initial certificates expire soon."""
     leases = [
         Lease(
@@ -57,8 +57,8 @@ def probe(now: float, record: DemoRecord, objects: Sequence[Object]) -> bytes:
         )
         for number, each in enumerate(MACHINES)
     ]
-    facts = {each.name: Facts(values=_answer(each, now, record), asked_at=now) for each in MACHINES}
-    backups = [Row(name=each["name"], taken=int(read_time(each["taken"]))) for each in record.backups]
+    facts = {each.name: Facts(values=_build_node_facts(each, now, record), asked_at=now) for each in MACHINES}
+    backups = [Row(name=each["name"], taken=int(parse_timestamp(each["taken"]))) for each in record.backups]
     view = View(
         leases=leases,
         running=frozenset(facts),
@@ -71,16 +71,16 @@ def probe(now: float, record: DemoRecord, objects: Sequence[Object]) -> bytes:
         relays=[each.name for each in _SERVERS],
         spec=ClusterSpec(name="", backup=BackupSpec(to="s3://demo")),
         record=Record(cluster=""),
-        backups=Recent(rows=backups, is_elsewhere=True),
+        backups=RecentBackups(rows=backups, is_elsewhere=True),
     )
-    found = summarize(view, {each.name: each.region for each in MACHINES})
-    return json.dumps(asdict(replace(found, applications=_judge_application(view, objects)))).encode()
+    found = build_probe_result(view, {each.name: each.region for each in MACHINES})
+    return json.dumps(asdict(replace(found, applications=_check_application(view, objects)))).encode()
 
 
-def _judge_application(view: View, objects: Sequence[Object]) -> list[Verdict]:
+def _check_application(view: View, objects: Sequence[Object]) -> list[Verdict]:
     """Apply the real rules to the application's simulated workloads."""
     workloads = [item for item in objects if item["kind"] in ("Deployment", "StatefulSet")]
-    listed = Facts(values={ADDONS: "\n".join(map(_print_workload, workloads)) + "\nend"}, asked_at=view.now)
+    listed = Facts(values={ADDONS: "\n".join(map(_format_workload_line, workloads)) + "\nend"}, asked_at=view.now)
     installed = {NAME: DEPLOYS[-1].version}
     with_application = replace(
         view,
@@ -96,23 +96,23 @@ def _judge_application(view: View, objects: Sequence[Object]) -> list[Verdict]:
     return [replace(each, backups=backups, certificate_expires=expires) for each in judge_applications(with_application)]
 
 
-def _print_workload(item: Object) -> str:
+def _format_workload_line(item: Object) -> str:
     """Return the line that a node's kubectl would print."""
-    counts = item["spec"].get("replicas", 1), _count_ready(item)
+    counts = item["spec"].get("replicas", 1), _count_ready_replicas(item)
     return "\t".join([NAME, item["kind"], NAME, item["metadata"]["name"], *map(str, counts)])
 
 
-def _count_ready(item: Object) -> int:
+def _count_ready_replicas(item: Object) -> int:
     return int(item.get("status", {}).get("readyReplicas", 0))
 
 
 def _observe_application(objects: Sequence[Object], now: datetime) -> Observation:
     """Return the application's simulated state. The site responds as long as one of its pods is ready."""
     pods = [item for item in objects if item["kind"] == "Pod"]
-    workloads = {name_part(item): item for item in objects if item["kind"] != "Pod"}
+    workloads = {identify_workload(item): item for item in objects if item["kind"] != "Pod"}
     deployments = {about: item for about, item in workloads.items() if about.kind == "Deployment"}
-    site = deployments.get(Part("Deployment", NAME, NAME))
-    visit = Visit(status=200) if site and _count_ready(site) else Visit(status=503, failure="responds with 503")
+    site = deployments.get(ObjectRef("Deployment", NAME, NAME))
+    visit = Visit(status=200) if site and _count_ready_replicas(site) else Visit(status=503, failure="responds with 503")
     rollouts = [check_rollout(NAME, about, item, select_live_pods(item, pods), now) for about, item in deployments.items()]
     return Observation(
         namespace=NAME,
@@ -130,8 +130,8 @@ def _describe_node(lease: Lease, number: int) -> Node:
     return Node(lease=lease, machine=NodeMachine(name=lease.name, id=lease.name, address=address, network=lease.provider))
 
 
-def _answer(machine: Machine, now: float, record: DemoRecord) -> dict[str, str]:
-    free = DISK - measure_disk(machine)
+def _build_node_facts(machine: Machine, now: float, record: DemoRecord) -> dict[str, str]:
+    free = DISK - get_disk_usage(machine)
     said = {
         "clock": str(now),
         "cpus": str(machine.cpus),
@@ -150,11 +150,11 @@ def _answer(machine: Machine, now: float, record: DemoRecord) -> dict[str, str]:
         said[f"ping.{peer.name}"] = f"rtt min/avg/max/mdev = {time:.3f}/{time:.3f}/{time:.3f}/0.000 ms"
     if machine.name == _RELAYED[0]:
         said[f"mesh.relay.{_RELAYED[1]}"] = _RELAY
-    return {**said, **_answer_as_server(record.certificate_days)} if machine in _SERVERS else said
+    return {**said, **_build_control_plane_facts(record.certificate_days)} if machine in _SERVERS else said
 
 
 @cache
-def _answer_as_server(certificate_days: int) -> dict[str, str]:
+def _build_control_plane_facts(certificate_days: int) -> dict[str, str]:
     certificate, _ = create_certificate("kube-apiserver", timedelta(days=certificate_days, hours=12))
     numbered = list(enumerate(_SERVERS, 1))
     members = [{"ID": number, "name": each.name, "peerURLs": [f"https://{each.address}:2380"]} for number, each in numbered]

@@ -30,8 +30,8 @@ def measure_pods(pods: list[Object], now: float) -> list[Object]:
     """Return the PodMetrics of the running pods."""
     return [
         {
-            **_describe("PodMetrics", pod, now),
-            "containers": [{"name": name, "usage": _format(*usage)} for name, usage in running.items()],
+            **_build_metrics_object("PodMetrics", pod, now),
+            "containers": [{"name": name, "usage": _format_usage(*usage)} for name, usage in running.items()],
         }
         for pod in pods
         if (running := _measure_containers(pod, now))
@@ -45,7 +45,7 @@ def measure_nodes(nodes: list[Object], pods: list[Object], now: float) -> list[O
         name = node["metadata"]["name"]
         used = [each for pod in pods if pod["spec"].get("nodeName") == name for each in _measure_containers(pod, now).values()]
         cpu, memory = map(sum, zip(estimate_usage(name, now), (60, 900), *used, strict=True))
-        found.append({**_describe("NodeMetrics", node, now), "usage": _format(cpu, memory)})
+        found.append({**_build_metrics_object("NodeMetrics", node, now), "usage": _format_usage(cpu, memory)})
     return found
 
 
@@ -54,11 +54,11 @@ def _measure_containers(pod: Object, now: float) -> dict[str, tuple[float, float
     return {name: estimate_usage(pod["metadata"]["name"] + name, now) for name in running}
 
 
-def _format(cpu: float, memory: float) -> dict[str, str]:
+def _format_usage(cpu: float, memory: float) -> dict[str, str]:
     return {"cpu": f"{cpu * 1e6:.0f}n", "memory": f"{memory * 1024:.0f}Ki"}
 
 
-def _describe(kind: str, item: Object, now: float) -> Object:
+def _build_metrics_object(kind: str, item: Object, now: float) -> Object:
     stamp = datetime.fromtimestamp(now, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     meta = {key: value for key, value in item["metadata"].items() if key in ("name", "namespace", "labels")}
     meta["creationTimestamp"] = stamp

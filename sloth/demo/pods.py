@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 
 from sloth.demo.cluster import Cluster, Object, get_condition
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 
-MOST_PODS = 200  # whatever `replicas` says, the demo stays small
+MAX_PODS = 200  # whatever `replicas` says, the demo stays small
 
 
 def is_ready(item: Object) -> bool:
@@ -23,14 +23,14 @@ def is_terminating(item: Object) -> bool:
 def create_pod(cluster: Cluster, owner: Object, template: Object, name: str = "") -> bool:
     """Create a pod from `template`. Return False if the demo has reached its pod limit."""
     source = f"{owner['kind'].lower()}-controller"
-    if len(cluster.find("Pod")) >= MOST_PODS:
+    if len(cluster.find("Pod")) >= MAX_PODS:
         if not any(
             event["reason"] == "FailedCreate" and event["involvedObject"]["uid"] == owner["metadata"]["uid"]
             for event in cluster.find("Event")
         ):
-            cluster.report(owner, source, "FailedCreate", f"Error creating: the demo runs at most {MOST_PODS} pods", warning=True)
+            cluster.report(owner, source, "FailedCreate", f"Error creating: the demo runs at most {MAX_PODS} pods", warning=True)
         return False
-    name = name or f"{owner['metadata']['name']}-{cluster.invent_suffix()}"
+    name = name or f"{owner['metadata']['name']}-{cluster.generate_name_suffix()}"
     meta = {**template.get("metadata", {}), "name": name}
     cluster.add(
         {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": template["spec"], "status": {"phase": "Pending"}}, owner
@@ -48,13 +48,13 @@ def delete_pod(cluster: Cluster, owner: Object, pod: Object) -> None:
         )
 
 
-def add_labels(template: Object, labels: dict[str, str]) -> Object:
+def add_template_labels(template: Object, labels: dict[str, str]) -> Object:
     """Return a copy of the pod template with `labels` added."""
     meta = template.get("metadata", {})
     return {**template, "metadata": {**meta, "labels": {**meta.get("labels", {}), **labels}}}
 
 
-def find_mismatch(spec: Object, node: Object) -> str:
+def find_node_mismatch(spec: Object, node: Object) -> str:
     """Return the scheduler's message if the node's labels or taints exclude a pod with this spec, or else ""."""
     if not spec.get("nodeSelector", {}).items() <= node["metadata"].get("labels", {}).items():
         return "node(s) didn't match Pod's node affinity/selector"
@@ -65,15 +65,15 @@ def find_mismatch(spec: Object, node: Object) -> str:
     return ""
 
 
-def _find_obstacle(spec: Object, node: Object, neighbours: list[Object]) -> str:
+def _find_scheduling_obstacle(spec: Object, node: Object, neighbours: list[Object]) -> str:
     if node["spec"].get("unschedulable"):
         return "node(s) were unschedulable"
-    if mismatch := find_mismatch(spec, node):
+    if mismatch := find_node_mismatch(spec, node):
         return mismatch
     containers = [each for one in (spec, *(pod["spec"] for pod in neighbours)) for each in one["containers"]]
     for name in ("cpu", "memory"):
         requests = (each.get("resources", {}).get("requests", {}).get(name, 0) for each in containers)
-        if sum(quantity(str(each)) for each in requests) > quantity(node["status"]["allocatable"][name]):
+        if sum(parse_quantity(str(each)) for each in requests) > parse_quantity(node["status"]["allocatable"][name]):
             return f"Insufficient {name}"
     return ""
 
@@ -85,7 +85,7 @@ def _list_volumes(cluster: Cluster, pod: Object) -> list[Object]:
     return [volume for volume in volumes if volume]
 
 
-def _tie_to(node: str) -> Object:
+def _build_node_affinity(node: str) -> Object:
     hostname = {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}
     return {"required": {"nodeSelectorTerms": [{"matchExpressions": [hostname]}]}}
 
@@ -97,10 +97,10 @@ def schedule_pod(cluster: Cluster, pod: Object) -> None:
     meta, active = pod["metadata"], [each for each in cluster.find("Pod") if each["status"]["phase"] in ("Pending", "Running")]
     nodes = {node["metadata"]["name"]: node for node in cluster.find("Node") if is_ready(node)}
     placed = {name: [each for each in active if each["spec"].get("nodeName") == name] for name in nodes}
-    obstacles = {name: _find_obstacle(pod["spec"], node, placed[name]) for name, node in nodes.items()}
+    obstacles = {name: _find_scheduling_obstacle(pod["spec"], node, placed[name]) for name, node in nodes.items()}
     volumes = _list_volumes(cluster, pod)
     for name in nodes:
-        if any(each["spec"].get("nodeAffinity", _tie_to(name)) != _tie_to(name) for each in volumes):
+        if any(each["spec"].get("nodeAffinity", _build_node_affinity(name)) != _build_node_affinity(name) for each in volumes):
             obstacles[name] = obstacles[name] or "node(s) didn't match PersistentVolume's node affinity"
 
     def rank(name: str) -> tuple[int, int]:
@@ -112,7 +112,7 @@ def schedule_pod(cluster: Cluster, pod: Object) -> None:
         best = min(free, key=rank)
         cluster.change(pod, spec={"nodeName": best})
         for volume in volumes:  # as with local-path, the first pod decides where the data is
-            cluster.change(volume, spec={"nodeAffinity": _tie_to(best)})
+            cluster.change(volume, spec={"nodeAffinity": _build_node_affinity(best)})
         cluster.report(
             pod, "default-scheduler", "Scheduled", f"Successfully assigned {meta['namespace']}/{meta['name']} to {best}"
         )

@@ -30,7 +30,7 @@ _CRASH = (
 )
 
 
-def name_program(container: Object) -> str:
+def get_program_name(container: Object) -> str:
     """Return the program name in the container's image, such as `catalog` for `registry.example/shop/catalog:1.2`."""
     return str(container["image"]).rpartition("/")[2].partition(":")[0]
 
@@ -38,25 +38,25 @@ def name_program(container: Object) -> str:
 def will_crash(pod: Object) -> bool:
     """Return whether the pod crashes. Only the recommender crashes, until somebody sets its MODEL_URL variable."""
     return any(
-        name_program(each) == "recommender" and not any(variable["name"] == "MODEL_URL" for variable in each.get("env", ()))
+        get_program_name(each) == "recommender" and not any(variable["name"] == "MODEL_URL" for variable in each.get("env", ()))
         for each in pod["spec"]["containers"]
     )
 
 
-def write_beginning(cluster: Cluster, pod: Object) -> None:
+def write_startup_logs(cluster: Cluster, pod: Object) -> None:
     """Start a new log for each container of the pod, and write the startup lines."""
     meta = pod["metadata"]
     for each in pod["spec"]["containers"]:
         cluster.logs.pop((meta["namespace"], meta["name"], each["name"], False), None)
-        _write(cluster, pod, each, f"INFO  starting {each['image']}")
+        _write_log_lines(cluster, pod, each, f"INFO  starting {each['image']}")
         for port in each.get("ports", ()):
-            _write(cluster, pod, each, f"INFO  listening on :{port['containerPort']}")
+            _write_log_lines(cluster, pod, each, f"INFO  listening on :{port['containerPort']}")
 
 
-def write_ending(cluster: Cluster, pod: Object) -> None:
+def write_exit_logs(cluster: Cluster, pod: Object) -> None:
     """Write the log lines that the pod's first container prints before it exits."""
     lines = _CRASH if will_crash(pod) else (f"INFO  processed {cluster.chance.randrange(20, 400)} items", "INFO  done")
-    _write(cluster, pod, pod["spec"]["containers"][0], *lines)
+    _write_log_lines(cluster, pod, pod["spec"]["containers"][0], *lines)
 
 
 def rotate_logs(cluster: Cluster, pod: Object) -> None:
@@ -66,19 +66,19 @@ def rotate_logs(cluster: Cluster, pod: Object) -> None:
         cluster.logs[*key, True] = list(cluster.logs.get((*key, False), ()))
 
 
-def write_traffic(cluster: Cluster) -> None:
+def write_traffic_logs(cluster: Cluster) -> None:
     """Write the log lines for one second of work in every ready pod."""
     chance = cluster.chance
     for pod in filter(is_ready, cluster.find("Pod")):
         component = (pod["metadata"].get("labels") or {}).get("app.kubernetes.io/component", "")
         for each in pod["spec"]["containers"]:
-            lines = _LINES.get(component) or _LINES.get(name_program(each))
+            lines = _LINES.get(component) or _LINES.get(get_program_name(each))
             if chance.random() < (0.7 if lines else 0.1):
                 line = chance.choice(lines or ("INFO  health check passed in {ms}ms",))
-                _write(cluster, pod, each, line.format(ms=chance.randrange(2, 90), id=chance.randrange(1000, 9999)))
+                _write_log_lines(cluster, pod, each, line.format(ms=chance.randrange(2, 90), id=chance.randrange(1000, 9999)))
 
 
-def _write(cluster: Cluster, pod: Object, container: Object, *lines: str) -> None:
+def _write_log_lines(cluster: Cluster, pod: Object, container: Object, *lines: str) -> None:
     namespace, name, at = pod["metadata"]["namespace"], pod["metadata"]["name"], datetime.fromtimestamp(cluster.now, UTC)
-    kube_logs.write(cluster, name, *lines, namespace=namespace, container=container["name"], at=at)
+    kube_logs.write_log_lines(cluster, name, *lines, namespace=namespace, container=container["name"], at=at)
     del cluster.logs[namespace, name, container["name"], False][:-KEPT_LINES]

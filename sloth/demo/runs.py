@@ -26,36 +26,36 @@ from sloth.model.user import CONFIRMED
 from sloth.phases import drain
 
 _STEP_SECONDS = 0.8
-_DRAIN_RULES = replace(drain.rules(drain.SECONDS), again=2)
+_DRAIN_RULES = replace(drain.build_drain_rules(drain.DEFAULT_DRAIN_TIMEOUT), again=2)
 _SERVERS = [machine.name for machine in MACHINES if machine.role == "control-plane"]
 _WORKERS = [machine.name for machine in MACHINES if machine.role != "control-plane"]
 _SNAPSHOT = ("take a snapshot of etcd", "add the cluster's keys", "encrypt the archive", "copy it off the node")
 
 
-def _emit(kind: Kind, **fields: Any) -> None:
+def _emit_event(kind: Kind, **fields: Any) -> None:
     sys.stderr.write(json.dumps(asdict(Event(kind=kind, **fields))) + "\n")
 
 
 @contextmanager
-def _phase(title: str) -> Iterator[None]:
-    _emit("phase-started", title=title)
+def _report_phase(title: str) -> Iterator[None]:
+    _emit_event("phase-started", title=title)
     yield
-    _emit("phase-finished", title=title)
+    _emit_event("phase-finished", title=title)
 
 
 @contextmanager
-def _step(node: str, title: str) -> Iterator[None]:
-    _emit("script-started", node=node)
-    _emit("step-started", node=node, title=title)
+def _simulate_step(node: str, title: str) -> Iterator[None]:
+    _emit_event("script-started", node=node)
+    _emit_event("step-started", node=node, title=title)
     time.sleep(_STEP_SECONDS)
     yield
-    _emit("step-finished", node=node, title=title, changed=True)
-    _emit("script-finished", node=node)
+    _emit_event("step-finished", node=node, title=title, changed=True)
+    _emit_event("script-finished", node=node)
 
 
-def _pretend(node: str, *titles: str) -> None:
+def _simulate_steps(node: str, *titles: str) -> None:
     for title in titles:
-        with _step(node, title):
+        with _simulate_step(node, title):
             pass
 
 
@@ -84,69 +84,69 @@ def _upgrade_node(client: Client, name: str) -> None:
     if _is_upgraded(client, name):
         return
     if name in _SERVERS:
-        _pretend(name, "check the quorum of etcd", "upgrade etcd and the API server")
+        _simulate_steps(name, "check the quorum of etcd", "upgrade etcd and the API server")
     else:
-        with _step(name, "drain"):
-            client.maintenance.drain_many([name], _DRAIN_RULES, lambda text: _emit("note", node=name, title=text))
-    with _step(name, f"start kubelet {NEXT_VERSION}"):
+        with _simulate_step(name, "drain"):
+            client.maintenance.drain_many([name], _DRAIN_RULES, lambda text: _emit_event("note", node=name, title=text))
+    with _simulate_step(name, f"start kubelet {NEXT_VERSION}"):
         client.patch("nodes", name, {"status": {"nodeInfo": {"kubeletVersion": NEXT_VERSION}}}, subresource="status")
         client.patch("nodes", name, {"spec": {"unschedulable": None}})
-    _pretend(name, "wait until the node and its pods are healthy")
+    _simulate_steps(name, "wait until the node and its pods are healthy")
 
 
-def _upgrade(client: Client, record: Object) -> Object:
-    with _phase("Check versions and workloads"):
+def _apply_upgrade(client: Client, record: Object) -> Object:
+    with _report_phase("Check versions and workloads"):
         for name in (*_SERVERS, *_WORKERS):
-            _emit("script-finished", node=name)
+            _emit_event("script-finished", node=name)
     if not record["under_way"]:
-        _back_up(client, record)
+        _create_backup(client, record)
         _update_record(client, under_way=NEXT_VERSION)
     for title, names in (("Upgrade the control plane", _SERVERS), ("Upgrade workers", _WORKERS)):
-        with _phase(title):
+        with _report_phase(title):
             for name in names:
                 _upgrade_node(client, name)
     _update_record(client, running=NEXT_VERSION, under_way="")
     return {"to": NEXT_VERSION}
 
 
-def _back_up(client: Client, record: Object) -> Object:
-    with _phase("Back up the control plane"):
-        _pretend(_SERVERS[0], *_SNAPSHOT)
+def _create_backup(client: Client, record: Object) -> Object:
+    with _report_phase("Back up the control plane"):
+        _simulate_steps(_SERVERS[0], *_SNAPSHOT)
     backup = client.ask(Request("POST", "/demo/backups"))
     return {"name": backup["name"], "archive_size": backup["size"]}
 
 
-def _verify(client: Client, record: Object) -> Object:
+def _verify_backup(client: Client, record: Object) -> Object:
     backups = record["backups"]
     backup = next((backup for backup in backups if backup["name"] in sys.argv), backups[0])
-    with _phase("Verify the backup"):
-        _pretend(_SERVERS[0], "decrypt the archive", "restore it into a scratch etcd", "count its keys")
+    with _report_phase("Verify the backup"):
+        _simulate_steps(_SERVERS[0], "decrypt the archive", "restore it into a scratch etcd", "count its keys")
     backup["verified"] = datetime.now(UTC).isoformat()
     _update_record(client, backups=backups)
     return {"name": backup["name"]}
 
 
-def _rotate(client: Client, record: Object) -> Object:
+def _rotate_certificates(client: Client, record: Object) -> Object:
     if not os.environ.get(CONFIRMED):
         question = "Renew the certificates? The API servers restart one at a time."
         raise UsageError("usage/no-terminal", "this needs a confirmation", detail=question, hint="confirm the run")
-    with _phase("Renew the certificates"):
+    with _report_phase("Renew the certificates"):
         for name in _SERVERS:
-            _pretend(name, "issue new certificates", "restart the API server")
+            _simulate_steps(name, "issue new certificates", "restart the API server")
     _update_record(client, certificate_days=365)
     return {}
 
 
 _COMMANDS = {
     "upgrade plan": ("UpgradePlan", _plan_upgrade),
-    "upgrade apply": ("Upgrade", _upgrade),
-    "backup create": ("Backup", _back_up),
-    "backup verify": ("Backup", _verify),
-    "certs rotate": ("Certificates", _rotate),
+    "upgrade apply": ("Upgrade", _apply_upgrade),
+    "backup create": ("Backup", _create_backup),
+    "backup verify": ("Backup", _verify_backup),
+    "certs rotate": ("Certificates", _rotate_certificates),
 }
 
 
-def _run() -> Object:
+def _run_command() -> Object:
     kind, command = _COMMANDS[" ".join(sys.argv[1:3])]
     with (data_dir() / "demo.json").open() as file, Client(Connection(**json.load(file))) as client:
         try:
@@ -160,7 +160,7 @@ def _run() -> Object:
 
 if __name__ == "__main__":
     try:
-        json.dump({**_run(), "ok": True, "errors": []}, sys.stdout)
+        json.dump({**_run_command(), "ok": True, "errors": []}, sys.stdout)
     except SlothError as error:
         json.dump({"kind": "", "data": None, "ok": False, "errors": [error.as_dict()]}, sys.stdout)
         sys.exit(error.exit)

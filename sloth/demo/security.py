@@ -17,17 +17,17 @@ _JSON = {"Content-Type": "application/json"}
 
 def scan_machines() -> bytes:
     """Return a simulated `NodeScan` as JSON. The nodes have safe defaults, except for one kubelet with an open read-only port."""
-    from sloth.security.cis import judge_nodes
+    from sloth.security.cis import evaluate_nodes
     from sloth.security.finding import NodeScan
-    from sloth.security.probe import parse_answer
+    from sloth.security.probe import parse_probe_output
 
     text = files(__package__).joinpath("node_answer.txt").read_text(encoding="utf-8")
     texts = {"worker-2": text.replace("running kubelet\n", "running kubelet\nflag kubelet read-only-port 10255\n")}
-    answers = {each.name: (parse_answer(texts.get(each.name, text)), each.role == "control-plane") for each in MACHINES}
-    return json.dumps(asdict(NodeScan(judge_nodes(answers, CisLayout(pki="", admin=()), "standard")))).encode()
+    answers = {each.name: (parse_probe_output(texts.get(each.name, text)), each.role == "control-plane") for each in MACHINES}
+    return json.dumps(asdict(NodeScan(evaluate_nodes(answers, CisLayout(pki="", admin=()), "standard")))).encode()
 
 
-def judge_pods(cluster: Cluster, method: str, path: str, body: bytes) -> Reply | None:
+def simulate_pod_security(cluster: Cluster, method: str, path: str, body: bytes) -> Reply | None:
     """Respond to a dry run that sets a namespace's Pod Security level. No pod of the demo has a `securityContext`."""
     namespace = re.fullmatch(r"/api/v1/namespaces/([^/]+)", path)
     level = re.search(rb'"pod-security.kubernetes.io/enforce": ?"([^"]*)"', body)

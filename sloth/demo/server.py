@@ -14,10 +14,10 @@ from sloth.demo import application, history, metrics, security, simulation, stre
 from sloth.demo.record import DemoRecord
 from sloth.testing import kube_streams
 from sloth.testing.kube import FakeKube
-from sloth.testing.kube_serve import Asked, Reply, reply
+from sloth.testing.kube_serve import ParsedRequest, Reply, handle_request
 
-_LONGEST_STREAM = 3600
-_PAST = 900  # seconds that the charts show at once
+_MAX_STREAM_SECONDS = 3600
+_PAST_METRICS_SECONDS = 900  # seconds that the charts show at once
 
 
 class _Deadline(threading.Event):
@@ -47,7 +47,7 @@ class DemoKube(FakeKube):
 
     def __enter__(self) -> DemoKube:
         super().__enter__()
-        threading.Thread(target=simulation.simulate, args=(self.cluster, self.stopping), daemon=True).start()
+        threading.Thread(target=simulation.run_controllers, args=(self.cluster, self.stopping), daemon=True).start()
         return self
 
     @property
@@ -60,7 +60,7 @@ class DemoKube(FakeKube):
         parts = urlsplit(target)
         query = dict(parse_qsl(parts.query))
         user = self.tokens.get(headers.get("authorization", "").removeprefix("Bearer "))
-        if user and (document := self._find_document(method, parts.path, body)):
+        if user and (document := self._serve_demo_document(method, parts.path, body)):
             return Reply(200, json.dumps(document).encode(), {"Content-Type": "application/json"})
         if user and parts.path == "/demo/probe":
             from sloth.demo import machines  # the health rules would delay the start
@@ -68,10 +68,10 @@ class DemoKube(FakeKube):
             with self.cluster.lock:
                 kinds = ("Deployment", "StatefulSet", "CronJob", "Pod")
                 objects = [item for kind in kinds for item in self.cluster.find(kind, application.NAME)]
-            return Reply(200, machines.probe(time.time(), self.record, objects), {"Content-Type": "application/json"})
+            return Reply(200, machines.simulate_probe(time.time(), self.record, objects), {"Content-Type": "application/json"})
         if user and parts.path == "/demo/scan":
             return Reply(200, security.scan_machines(), {"Content-Type": "application/json"})
-        if user and query.get("dryRun") and (verdict := security.judge_pods(self.cluster, method, parts.path, body)):
+        if user and query.get("dryRun") and (verdict := security.simulate_pod_security(self.cluster, method, parts.path, body)):
             return verdict
         if user and parts.path == "/demo/history":
             with self.cluster.lock:
@@ -79,12 +79,12 @@ class DemoKube(FakeKube):
             return Reply(
                 200, json.dumps(history.render_history(pods, time.time())).encode(), {"Content-Type": "application/json"}
             )
-        deadline = _Deadline(self.stopping, int(query.get("timeoutSeconds") or _LONGEST_STREAM))
-        return reply(self.state, Asked(method, parts.path, query, headers, body), user, deadline)
+        deadline = _Deadline(self.stopping, int(query.get("timeoutSeconds") or _MAX_STREAM_SECONDS))
+        return handle_request(self.state, ParsedRequest(method, parts.path, query, headers, body), user, deadline)
 
-    def _find_document(self, method: str, path: str, body: bytes) -> metrics.Object | None:
+    def _serve_demo_document(self, method: str, path: str, body: bytes) -> metrics.Object | None:
         if path == "/demo/past-metrics":
-            return {"items": self._measure_past()}
+            return {"items": self._build_past_metrics()}
         if path.startswith("/demo/samples/"):
             file, span, step, namespace = path.split("/")[3:]
             with self.cluster.lock:
@@ -98,12 +98,15 @@ class DemoKube(FakeKube):
             self.record = replace(self.record, **json.loads(body))
         return self.record.describe() if path == "/demo/record" else None
 
-    def _measure_past(self) -> list[metrics.Object]:
+    def _build_past_metrics(self) -> list[metrics.Object]:
         with self.cluster.lock:
             nodes, pods, now = self.cluster.find("Node"), self.cluster.find("Pod"), time.time()
-            return [{"at": now - ago, "items": metrics.measure_nodes(nodes, pods, now - ago)} for ago in range(_PAST, 0, -10)]
+            return [
+                {"at": now - ago, "items": metrics.measure_nodes(nodes, pods, now - ago)}
+                for ago in range(_PAST_METRICS_SECONDS, 0, -10)
+            ]
 
     def serve_stream(self, sock: socket.socket, pod: bytes, target: str, protocol: str, cut: int) -> None:
         """Serve one simulated stream."""
-        with kube_streams.open_wire(sock, cut) as wire:
-            streams.converse(wire, json.loads(pod), target)
+        with kube_streams.open_websocket(sock, cut) as wire:
+            streams.serve_pod_stream(wire, json.loads(pod), target)

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import math
 
-from sloth.demo.cluster import Cluster, Object, digest, refer_to
+from sloth.demo.cluster import Cluster, Object, digest, make_object_reference
 from sloth.demo.pods import is_ready
-from sloth.demo.shop import describe_workload
+from sloth.demo.shop import build_workload
 from sloth.kube.workloads.listing import selects
 
 
@@ -24,7 +24,7 @@ def sync_service(cluster: Cluster, service: Object) -> None:
     if not spec.get("selector"):
         return
     endpoints = [
-        {"addresses": [pod["status"]["podIP"]], "conditions": {"ready": is_ready(pod)}, "targetRef": refer_to(pod)}
+        {"addresses": [pod["status"]["podIP"]], "conditions": {"ready": is_ready(pod)}, "targetRef": make_object_reference(pod)}
         for pod in _select_pods(cluster, service, {"matchLabels": spec["selector"]})
         if "podIP" in pod["status"]
     ]
@@ -38,7 +38,7 @@ def sync_service(cluster: Cluster, service: Object) -> None:
     )
 
 
-def sync_budget(cluster: Cluster, budget: Object) -> None:
+def sync_disruption_budget(cluster: Cluster, budget: Object) -> None:
     """Update the budget's status with the number of allowed disruptions."""
     spec = budget["spec"]
     pods = _select_pods(cluster, budget, spec["selector"])
@@ -56,14 +56,14 @@ def sync_claim(cluster: Cluster, claim: Object) -> None:
         return
     name, size = f"pvc-{meta['uid']}", {"capacity": spec["resources"]["requests"], "accessModes": spec["accessModes"]}
     body = {**size, "storageClassName": "local-path", "persistentVolumeReclaimPolicy": "Delete"}
-    body["claimRef"] = {**refer_to(claim), "namespace": meta["namespace"]}
+    body["claimRef"] = {**make_object_reference(claim), "namespace": meta["namespace"]}
     cluster.add(
         {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": body, "status": {"phase": "Bound"}}
     )
     cluster.change(claim, spec={"volumeName": name, "storageClassName": "local-path"}, status={"phase": "Bound", **size})
 
 
-def sync_definition(cluster: Cluster, definition: Object) -> None:
+def sync_crd(cluster: Cluster, definition: Object) -> None:
     """Mark the CRD as established, because the API server serves a custom kind at once."""
     conditions = [cluster.describe_condition(definition, kind, True) for kind in ("NamesAccepted", "Established")]
     cluster.change(definition, status={"conditions": conditions, "acceptedNames": definition["spec"]["names"]})
@@ -73,7 +73,7 @@ def sync_cache(cluster: Cluster, cache: Object) -> None:
     """Simulate the shop's operator, which runs a StatefulSet of Valkey for each Cache object."""
     spec, meta = cache["spec"], cache["metadata"]
     image = f"valkey/valkey:{spec['version']}"
-    wanted = describe_workload("StatefulSet", f"{meta['namespace']}/{meta['name']}", image, 6379, replicas=spec["replicas"])
+    wanted = build_workload("StatefulSet", f"{meta['namespace']}/{meta['name']}", image, 6379, replicas=spec["replicas"])
     owned = cluster.find_children(cache, "StatefulSet")
     found = cluster.change(owned[0], spec=wanted["spec"]) if owned else cluster.add(wanted, cache)
     ready = found.get("status", {}).get("readyReplicas", 0)

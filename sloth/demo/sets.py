@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sloth.demo.cluster import Cluster, Object, digest
-from sloth.demo.pods import MOST_PODS, add_labels, create_pod, delete_pod, find_mismatch, is_ready
+from sloth.demo.pods import MAX_PODS, add_template_labels, create_pod, delete_pod, find_node_mismatch, is_ready
 from sloth.kube.workloads.revisions import CAUSE
 
 _HASH = "controller-revision-hash"
@@ -13,18 +13,18 @@ def sync_stateful_set(cluster: Cluster, owner: Object) -> None:
     """Create the set's pods in order, and delete or update the pods in reverse order, each when the other pods are ready."""
     spec, revision = owner["spec"], _record_revision(cluster, owner)
     pods = {each["metadata"]["name"]: each for each in cluster.find_children(owner, "Pod")}
-    names = [f"{owner['metadata']['name']}-{index}" for index in range(min(spec["replicas"], MOST_PODS))]
-    stale = [name for name in names if name in pods and _get_hash(pods[name]) != revision]
+    names = [f"{owner['metadata']['name']}-{index}" for index in range(min(spec["replicas"], MAX_PODS))]
+    stale = [name for name in names if name in pods and _get_revision_hash(pods[name]) != revision]
     blocked = next((name for name in names if name not in pods or not is_ready(pods[name])), "")
     partition = spec["updateStrategy"].get("rollingUpdate", {}).get("partition", 0)
     if blocked and blocked not in pods:
-        _create_member(cluster, owner, blocked, revision)
+        _create_stateful_pod(cluster, owner, blocked, revision)
     elif extra := [name for name in pods if name not in names]:
         delete_pod(cluster, owner, pods[max(extra, key=lambda name: (len(name), name))])
     elif stale and not blocked and spec["updateStrategy"].get("type") != "OnDelete" and stale[-1] in names[partition:]:
         delete_pod(cluster, owner, pods[stale[-1]])
     current = owner.get("status", {}).get("currentRevision", revision) if stale or blocked else revision
-    hashes, ready = [_get_hash(each) for each in pods.values()], sum(map(is_ready, pods.values()))
+    hashes, ready = [_get_revision_hash(each) for each in pods.values()], sum(map(is_ready, pods.values()))
     status = {
         "observedGeneration": owner["metadata"]["generation"], "replicas": len(pods),
         "readyReplicas": ready, "availableReplicas": ready,
@@ -34,8 +34,8 @@ def sync_stateful_set(cluster: Cluster, owner: Object) -> None:
     cluster.change(owner, status=status)
 
 
-def _create_member(cluster: Cluster, owner: Object, name: str, revision: str) -> None:
-    template = add_labels(owner["spec"]["template"], {_HASH: revision, "statefulset.kubernetes.io/pod-name": name})
+def _create_stateful_pod(cluster: Cluster, owner: Object, name: str, revision: str) -> None:
+    template = add_template_labels(owner["spec"]["template"], {_HASH: revision, "statefulset.kubernetes.io/pod-name": name})
     namespace, volumes = owner["metadata"]["namespace"], list(template["spec"].get("volumes", ()))
     for claim in owner["spec"].get("volumeClaimTemplates", ()):
         meta = {"name": f"{claim['metadata']['name']}-{name}", "namespace": namespace}
@@ -48,13 +48,13 @@ def _create_member(cluster: Cluster, owner: Object, name: str, revision: str) ->
 def sync_daemon_set(cluster: Cluster, owner: Object) -> None:
     """Run one pod on every matching node, and update one pod at a time."""
     spec, revision = owner["spec"], _record_revision(cluster, owner).rpartition("-")[2]
-    template = add_labels(spec["template"], {_HASH: revision})
-    nodes = [each["metadata"]["name"] for each in cluster.find("Node") if not find_mismatch(template["spec"], each)]
+    template = add_template_labels(spec["template"], {_HASH: revision})
+    nodes = [each["metadata"]["name"] for each in cluster.find("Node") if not find_node_mismatch(template["spec"], each)]
     pods = {each["spec"]["nodeName"]: each for each in cluster.find_children(owner, "Pod")}
     for node in nodes:
         if node not in pods:
             create_pod(cluster, owner, {**template, "spec": {**template["spec"], "nodeName": node}})
-    ready, stale = sum(map(is_ready, pods.values())), [each for each in pods.values() if _get_hash(each) != revision]
+    ready, stale = sum(map(is_ready, pods.values())), [each for each in pods.values() if _get_revision_hash(each) != revision]
     going = [pod for node, pod in pods.items() if node not in nodes]
     if spec["updateStrategy"].get("type") != "OnDelete":
         going += stale[:1] if ready == len(nodes) else [each for each in stale if not is_ready(each)]
@@ -68,7 +68,7 @@ def sync_daemon_set(cluster: Cluster, owner: Object) -> None:
     cluster.change(owner, status=status)
 
 
-def _get_hash(pod: Object) -> str:
+def _get_revision_hash(pod: Object) -> str:
     return str(pod["metadata"]["labels"].get(_HASH, ""))
 
 

@@ -32,14 +32,14 @@ MACHINES = (
 )
 
 
-def describe(api_version: str, kind: str, path: str, **body: Any) -> Object:
+def build_object(api_version: str, kind: str, path: str, **body: Any) -> Object:
     """Build a Kubernetes object. `path` is `namespace/name` or `name`."""
     namespace, _, name = path.rpartition("/")
     meta = {"name": name, **({"namespace": namespace} if namespace else {}), **body.pop("metadata", {})}
     return {"apiVersion": api_version, "kind": kind, "metadata": meta, **body}
 
 
-def describe_node(machine: Machine, stamp: str) -> Object:
+def build_node(machine: Machine, stamp: str) -> Object:
     """Build the Node object that the machine's kubelet would register."""
     role = f"node-role.kubernetes.io/{machine.role}"
     labels = {role: "", "kubernetes.io/hostname": machine.name, "kubernetes.io/os": "linux"}
@@ -64,10 +64,10 @@ def describe_node(machine: Machine, stamp: str) -> Object:
     if machine.role == "control-plane":
         spec["taints"] = [{"key": role, "effect": "NoSchedule"}]
     meta = {"labels": labels, "annotations": {"sloth.dev/monthly-price": machine.price}}
-    return describe("v1", "Node", machine.name, metadata=meta, spec=spec, status=status)
+    return build_object("v1", "Node", machine.name, metadata=meta, spec=spec, status=status)
 
 
-def describe_workload(
+def build_workload(
     kind: str, path: str, image: str, port: int, *, pod: Object | None = None, container: Object | None = None, **spec: Any
 ) -> Object:
     """Build a workload with one container that is named after the workload. `pod`, `container` and `spec` add fields."""
@@ -76,25 +76,25 @@ def describe_workload(
     main = {"name": name, "image": image, "ports": [{"containerPort": port, "protocol": "TCP"}], "resources": resources}
     template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [main | (container or {})], **(pod or {})}}
     spec |= {"selector": {"matchLabels": {"app": name}}, "template": template}
-    return describe("apps/v1", kind, path, metadata={"labels": {"app": name}}, spec=spec)
+    return build_object("apps/v1", kind, path, metadata={"labels": {"app": name}}, spec=spec)
 
 
-def describe_app(name: str, version: str, replicas: int, cause: str) -> Object:
+def build_shop_deployment(name: str, version: str, replicas: int, cause: str) -> Object:
     """Build the Deployment for one of the shop's own programs."""
     settings = {"envFrom": [{"configMapRef": {"name": "settings"}}, {"secretRef": {"name": "database"}}]}
-    found = describe_workload(
+    found = build_workload(
         "Deployment", f"shop/{name}", f"{REGISTRY}/{name}:{version}", 8080, container=settings, replicas=replicas
     )
     found["metadata"]["annotations"] = {"kubernetes.io/change-cause": cause}
     return found
 
 
-def _describe_service(path: str, port: int, target: int) -> Object:
+def _build_service(path: str, port: int, target: int) -> Object:
     ports = [{"port": port, "targetPort": target, "protocol": "TCP"}]
-    return describe("v1", "Service", path, spec={"selector": {"app": path.rpartition("/")[2]}, "ports": ports})
+    return build_object("v1", "Service", path, spec={"selector": {"app": path.rpartition("/")[2]}, "ports": ports})
 
 
-def describe_platform() -> list[Object]:
+def build_platform_objects() -> list[Object]:
     """Build the objects that the shop depends on, such as namespaces, system workloads, ingress and the operator."""
     anywhere = {"tolerations": [{"operator": "Exists"}]}
     managed = {"labels": {"app.kubernetes.io/name": "cache-operator"}}
@@ -124,23 +124,27 @@ def describe_platform() -> list[Object]:
     }
     account = {"serviceAccountName": "cache-operator"}
     return [
-        *(describe("v1", "Namespace", name) for name in ("data", "ingress", "operators", "shop")),
-        describe("storage.k8s.io/v1", "StorageClass", "local-path", provisioner="rancher.io/local-path", reclaimPolicy="Delete"),
-        describe_workload("DaemonSet", "kube-system/kube-proxy", f"registry.k8s.io/kube-proxy:{VERSION}", 10249, pod=anywhere),
-        describe_workload("Deployment", "kube-system/coredns", "registry.k8s.io/coredns:v1.13.1", 53, pod=anywhere, replicas=2),
-        describe_workload("Deployment", "kube-system/metrics-server", "registry.k8s.io/metrics-server:v0.8.0", 10250),
-        describe_workload("DaemonSet", "ingress/traefik", "traefik:v3.6.2", 8000),
-        _describe_service("ingress/traefik", 80, 8000),
-        describe("networking.k8s.io/v1", "IngressClass", "traefik", spec={"controller": "traefik.io/ingress-controller"}),
-        describe("apiextensions.k8s.io/v1", "CustomResourceDefinition", "caches.shop.example", metadata=managed, spec=definition),
-        describe("v1", "ServiceAccount", "operators/cache-operator"),
-        describe(f"{rbac}/v1", "ClusterRole", "cache-operator", rules=rules),
-        describe(f"{rbac}/v1", "ClusterRoleBinding", "cache-operator", **binding),
-        describe_workload("Deployment", "operators/cache-operator", f"{REGISTRY}/cache-operator:0.9.1", 8080, pod=account),
+        *(build_object("v1", "Namespace", name) for name in ("data", "ingress", "operators", "shop")),
+        build_object(
+            "storage.k8s.io/v1", "StorageClass", "local-path", provisioner="rancher.io/local-path", reclaimPolicy="Delete"
+        ),
+        build_workload("DaemonSet", "kube-system/kube-proxy", f"registry.k8s.io/kube-proxy:{VERSION}", 10249, pod=anywhere),
+        build_workload("Deployment", "kube-system/coredns", "registry.k8s.io/coredns:v1.13.1", 53, pod=anywhere, replicas=2),
+        build_workload("Deployment", "kube-system/metrics-server", "registry.k8s.io/metrics-server:v0.8.0", 10250),
+        build_workload("DaemonSet", "ingress/traefik", "traefik:v3.6.2", 8000),
+        _build_service("ingress/traefik", 80, 8000),
+        build_object("networking.k8s.io/v1", "IngressClass", "traefik", spec={"controller": "traefik.io/ingress-controller"}),
+        build_object(
+            "apiextensions.k8s.io/v1", "CustomResourceDefinition", "caches.shop.example", metadata=managed, spec=definition
+        ),
+        build_object("v1", "ServiceAccount", "operators/cache-operator"),
+        build_object(f"{rbac}/v1", "ClusterRole", "cache-operator", rules=rules),
+        build_object(f"{rbac}/v1", "ClusterRoleBinding", "cache-operator", **binding),
+        build_workload("Deployment", "operators/cache-operator", f"{REGISTRY}/cache-operator:0.9.1", 8080, pod=account),
     ]
 
 
-def describe_shop() -> list[Object]:
+def build_shop_objects() -> list[Object]:
     """Build the objects of the shop's first release."""
     claim = {
         "metadata": {"name": "data"},
@@ -154,25 +158,31 @@ def describe_shop() -> list[Object]:
     routes = {"ingressClassName": "traefik", "rules": [{"host": "shop.example", "http": {"paths": paths}}]}
     budget = {"minAvailable": 2, "selector": {"matchLabels": {"app": "storefront"}}}
     return [
-        describe("v1", "ConfigMap", "shop/settings", data={"CURRENCY": "EUR", "FREE_SHIPPING_FROM": "50", "LOG_LEVEL": "info"}),
-        describe("v1", "ConfigMap", "data/postgres", data={"postgresql.conf": "max_connections = 200\nshared_buffers = 256MB\n"}),
-        describe("v1", "Secret", "shop/database", type="Opaque", stringData={"DB_USER": "shop", "DB_PASSWORD": "only-a-demo"}),
-        describe_workload(
+        build_object(
+            "v1", "ConfigMap", "shop/settings", data={"CURRENCY": "EUR", "FREE_SHIPPING_FROM": "50", "LOG_LEVEL": "info"}
+        ),
+        build_object(
+            "v1", "ConfigMap", "data/postgres", data={"postgresql.conf": "max_connections = 200\nshared_buffers = 256MB\n"}
+        ),
+        build_object(
+            "v1", "Secret", "shop/database", type="Opaque", stringData={"DB_USER": "shop", "DB_PASSWORD": "only-a-demo"}
+        ),
+        build_workload(
             "StatefulSet", "data/postgres", "postgres:18.1", 5432, container=mount, replicas=2, volumeClaimTemplates=[claim]
         ),
-        _describe_service("data/postgres", 5432, 5432),
-        describe("shop.example/v1", "Cache", "data/sessions", spec={"replicas": 1, "version": "9.0.1"}),
-        describe_app("storefront", "2.3.0", 3, "first release"),
-        describe_app("catalog", "1.8.2", 2, "first release"),
-        describe_app("checkout", "3.1.0", 2, "first release"),
-        *(_describe_service(f"shop/{name}", 80, 8080) for name in ("storefront", "catalog", "checkout")),
-        describe("networking.k8s.io/v1", "Ingress", "shop/shop", spec=routes),
-        describe("policy/v1", "PodDisruptionBudget", "shop/storefront", spec=budget),
+        _build_service("data/postgres", 5432, 5432),
+        build_object("shop.example/v1", "Cache", "data/sessions", spec={"replicas": 1, "version": "9.0.1"}),
+        build_shop_deployment("storefront", "2.3.0", 3, "first release"),
+        build_shop_deployment("catalog", "1.8.2", 2, "first release"),
+        build_shop_deployment("checkout", "3.1.0", 2, "first release"),
+        *(_build_service(f"shop/{name}", 80, 8080) for name in ("storefront", "catalog", "checkout")),
+        build_object("networking.k8s.io/v1", "Ingress", "shop/shop", spec=routes),
+        build_object("policy/v1", "PodDisruptionBudget", "shop/storefront", spec=budget),
     ]
 
 
-def describe_mailer() -> Object:
+def build_mailer_cron_job() -> Object:
     """Build the mailer CronJob, so that the demo shows activity without any user action."""
     pod = {"restartPolicy": "Never", "containers": [{"name": "mailer", "image": f"{REGISTRY}/mailer:1.2.0"}]}
     spec = {"schedule": "*/2 * * * *", "concurrencyPolicy": "Forbid", "jobTemplate": {"spec": {"template": {"spec": pod}}}}
-    return describe("batch/v1", "CronJob", "shop/send-receipts", spec=spec)
+    return build_object("batch/v1", "CronJob", "shop/send-receipts", spec=spec)

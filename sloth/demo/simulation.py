@@ -16,7 +16,7 @@ from sloth.testing.kube_patch import Refused
 KEPT_CHANGES, KEPT_EVENTS = 1000, 400
 _HOUR, _DAY = 3600, 86400
 _CONTROLLERS: tuple[tuple[str, Callable[[Cluster, Object], None]], ...] = (
-    ("CustomResourceDefinition", services.sync_definition),
+    ("CustomResourceDefinition", services.sync_crd),
     ("Cache", services.sync_cache),
     ("CronJob", jobs.sync_cron_job),
     ("Job", jobs.sync_job),
@@ -28,7 +28,7 @@ _CONTROLLERS: tuple[tuple[str, Callable[[Cluster, Object], None]], ...] = (
     ("Pod", pods.schedule_pod),
     ("Pod", kubelet.run_pod),
     ("Service", services.sync_service),
-    ("PodDisruptionBudget", services.sync_budget),
+    ("PodDisruptionBudget", services.sync_disruption_budget),
 )
 # Little is validated, so a user can store what a controller cannot read. That must not stop the others.
 _MALFORMED = (Refused, SlothError, ArithmeticError, AttributeError, LookupError, TypeError, ValueError)
@@ -39,29 +39,29 @@ def create_cluster() -> Cluster:
     now = time.time()
     cluster = Cluster(past=now - 21 * _DAY)
     for machine in shop.MACHINES:
-        cluster.add(shop.describe_node(machine, cluster.stamp))
+        cluster.add(shop.build_node(machine, cluster.stamp))
     history = (
-        (21 * _DAY, [*shop.describe_platform(), *shop.describe_shop()]),
-        (6 * _DAY, [shop.describe_app("storefront", "2.4.0", 3, "search as you type")]),
-        (3 * _HOUR, [shop.describe_app("checkout", "3.1.1", 2, "round taxes for each line")]),
-        (_HOUR * 0.7, [shop.describe_app("storefront", "2.4.1", 3, "show recommendations")]),
-        (_HOUR * 0.3, [shop.describe_app("recommender", "0.1.0", 1, "first release")]),
-        (200, [shop.describe_mailer()]),
+        (21 * _DAY, [*shop.build_platform_objects(), *shop.build_shop_objects()]),
+        (6 * _DAY, [shop.build_shop_deployment("storefront", "2.4.0", 3, "search as you type")]),
+        (3 * _HOUR, [shop.build_shop_deployment("checkout", "3.1.1", 2, "round taxes for each line")]),
+        (_HOUR * 0.7, [shop.build_shop_deployment("storefront", "2.4.1", 3, "show recommendations")]),
+        (_HOUR * 0.3, [shop.build_shop_deployment("recommender", "0.1.0", 1, "first release")]),
+        (200, [shop.build_mailer_cron_job()]),
         *application.list_releases(now, {resource.kind for resource in cluster.resources}),
     )
     for age, items in sorted(history, key=lambda release: -release[0]):
-        pass_time(cluster, now - age)
+        advance_clock(cluster, now - age)
         for item in items:
             resource, key = cluster.locate(item)
             cluster.apply(resource, key[2], key[3], item, "sloth", force=True, dry=False)
     for age in range(30, 0, -2):
-        pass_time(cluster, now - age)
-        programs.write_traffic(cluster)
+        advance_clock(cluster, now - age)
+        programs.write_traffic_logs(cluster)
     cluster.past = None
     return cluster
 
 
-def pass_time(cluster: Cluster, until: float) -> None:
+def advance_clock(cluster: Cluster, until: float) -> None:
     """Advance the stopped clock to `until`, and run the controllers whenever a timer is due."""
     reconcile(cluster)
     while cluster.alarm <= until:
@@ -83,7 +83,7 @@ def reconcile(cluster: Cluster) -> None:
             break
     else:
         cluster.alarm = min(cluster.alarm, cluster.now + 0.1)
-    _forget(cluster)
+    _prune_history(cluster)
 
 
 def _collect_garbage(cluster: Cluster) -> None:
@@ -97,7 +97,7 @@ def _collect_garbage(cluster: Cluster) -> None:
                     cluster.remove(item)
 
 
-def _forget(cluster: Cluster) -> None:
+def _prune_history(cluster: Cluster) -> None:
     """Drop old events, old changes, and the timers and logs of deleted pods, to keep memory bounded."""
     for event in sorted(cluster.find("Event"), key=lambda each: int(each["metadata"]["resourceVersion"]))[:-KEPT_EVENTS]:
         cluster.remove(event)
@@ -109,7 +109,7 @@ def _forget(cluster: Cluster) -> None:
     cluster.logs = {key: lines for key, lines in cluster.logs.items() if ("", "pods", *key[:2]) in cluster.objects}
 
 
-def simulate(cluster: Cluster, stopping: threading.Event) -> None:
+def run_controllers(cluster: Cluster, stopping: threading.Event) -> None:
     """Run the controllers until `stopping` is set. While nothing changes, only logs are written, once a second."""
     seen, next_lines = 0, 0.0
     while not stopping.is_set():
@@ -119,6 +119,6 @@ def simulate(cluster: Cluster, stopping: threading.Event) -> None:
                 seen = cluster.version
             if next_lines <= cluster.now:
                 with suppress(*_MALFORMED):
-                    programs.write_traffic(cluster)
+                    programs.write_traffic_logs(cluster)
                 next_lines = cluster.now + 1
             cluster.lock.wait(max(0.01, min(cluster.alarm, next_lines) - cluster.now))

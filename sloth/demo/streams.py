@@ -11,33 +11,33 @@ from urllib.parse import parse_qsl, urlsplit
 
 from sloth.demo.cluster import Object
 from sloth.kube.streams.remote import CLOSE, STATUS, STDIN, STDOUT
-from sloth.testing.kube_streams import Wire, describe_exit
+from sloth.testing.kube_streams import ServerWebSocket, build_exit_status
 
 _NOTICE = "This shell is simulated: the demo cluster runs no programs. Try `help`.\n"
 _SHELLS = ("sh", "bash", "ash")
-_LONGEST_LINE = 4096
+_MAX_LINE_LENGTH = 4096
 
 
-def converse(wire: Wire, pod: Object, target: str) -> None:
+def serve_pod_stream(wire: ServerWebSocket, pod: Object, target: str) -> None:
     """Serve one exec, attach or port-forward stream to a pod."""
     parts = urlsplit(target)
     query = parse_qsl(parts.query)
     options, words = dict(query), [value for key, value in query if key == "command"]
     if parts.path.endswith("/portforward"):
-        _serve_page(wire, pod, int(options["ports"]))
+        _simulate_port_forward(wire, pod, int(options["ports"]))
         return
     is_shell = not words or words[0].rpartition("/")[2] in _SHELLS
     script = words[2] if is_shell and words[1:2] == ["-c"] and len(words) > 2 else ""
     # Clients look for a shell with a script such as `exec bash || exec sh`.
     if is_shell and (not script or re.search(r"\b(ba|a)?sh\b", script)):
-        code = _run_shell(wire, pod, tty=options.get("tty") == "true") if options.get("stdin") == "true" or not words else 0
+        code = _simulate_shell(wire, pod, tty=options.get("tty") == "true") if options.get("stdin") == "true" or not words else 0
     else:
-        text, code = _answer(pod, script.split() or words)
+        text, code = _simulate_command(pod, script.split() or words)
         wire.send(STDOUT, text.encode())
-    wire.send(STATUS, describe_exit(code))
+    wire.send(STATUS, build_exit_status(code))
 
 
-def _answer(pod: Object, words: list[str]) -> tuple[str, int]:
+def _simulate_command(pod: Object, words: list[str]) -> tuple[str, int]:
     """Return the simulated output and exit code of a command."""
     name, main = pod["metadata"]["name"], pod["spec"]["containers"][0]
     if words == ["cat", "/proc/net/tcp"]:  # for the probe `ports`
@@ -61,7 +61,7 @@ def _answer(pod: Object, words: list[str]) -> tuple[str, int]:
     return answers[words[0]] + "\n", 0
 
 
-def _run_shell(wire: Wire, pod: Object, *, tty: bool) -> int:
+def _simulate_shell(wire: ServerWebSocket, pod: Object, *, tty: bool) -> int:
     def say(text: str) -> None:
         wire.send(STDOUT, (text.replace("\n", "\r\n") if tty else text).encode())
 
@@ -71,12 +71,12 @@ def _run_shell(wire: Wire, pod: Object, *, tty: bool) -> int:
         words = line.split()
         if words[:1] == ["exit"]:
             return int(words[1]) if re.fullmatch(r"\d{1,3}", "".join(words[1:])) else code
-        text, code = _answer(pod, words) if words else ("", code)
+        text, code = _simulate_command(pod, words) if words else ("", code)
         say(text + prompt)
     return code
 
 
-def _read_lines(wire: Wire, *, echo: bool) -> Iterator[str]:
+def _read_lines(wire: ServerWebSocket, *, echo: bool) -> Iterator[str]:
     """Yield the input lines, and handle echo, backspace, Ctrl-C and Ctrl-D like a terminal's line discipline."""
     line, decoder = "", codecs.getincrementaldecoder("utf-8")("replace")
     while not wire.over:
@@ -93,17 +93,17 @@ def _read_lines(wire: Wire, *, echo: bool) -> Iterator[str]:
                     yield "" if key == "\x03" else line
                     line = ""
                 else:
-                    line = line[:-1] if key == "\x7f" else (line + key)[:_LONGEST_LINE]
+                    line = line[:-1] if key == "\x7f" else (line + key)[:_MAX_LINE_LENGTH]
 
 
-def _serve_page(wire: Wire, pod: Object, port: int) -> None:
+def _simulate_port_forward(wire: ServerWebSocket, pod: Object, port: int) -> None:
     for channel in (0, 1):
         wire.send(channel, struct.pack("<H", port))
     if not any(each["containerPort"] == port for container in pod["spec"]["containers"] for each in container.get("ports", ())):
         wire.send(1, f"error forwarding port {port} to pod: failed to connect to localhost:{port}: connection refused".encode())
         return
     request = b""
-    while b"\r\n\r\n" not in request and len(request) < 16 * _LONGEST_LINE and not wire.over:
+    while b"\r\n\r\n" not in request and len(request) < 16 * _MAX_LINE_LENGTH and not wire.over:
         request += b"".join(data for channel, data in wire.receive() if channel == 0)
     name = html.escape(pod["metadata"]["name"])
     page = f"<!doctype html><title>{name}</title><h1>Hello from {name}</h1><p>Port {port} of the demo cluster is simulated.</p>\n"

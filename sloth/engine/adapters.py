@@ -11,7 +11,7 @@ from sloth.contracts.managed import Service
 from sloth.contracts.provider import DnsProvider, Machines
 from sloth.contracts.state import ChangeGuard, LockLender, State
 from sloth.contracts.transport import Transport
-from sloth.engine.journal import NoJournal, Recorder
+from sloth.engine.journal import NullOperationLog, Recorder
 from sloth.engine.stop import Stop
 from sloth.model.artifact import Delivery
 from sloth.model.event import Event
@@ -31,7 +31,7 @@ class Adapters:
     dns: Callable[[str, Mapping[str, Any]], DnsProvider] | None = None  # creates an octoDNS provider from its name and options
     guard: ChangeGuard | None = None
     lender: LockLender | None = None  # only if the run holds the lock of a cluster with an autoscaled pool
-    journal: Recorder = field(default_factory=NoJournal)
+    journal: Recorder = field(default_factory=NullOperationLog)
     stop: Stop = field(default_factory=Stop)
     verb: str = "up"
     rehearsing: bool = False  # true in a dry run, which changes nothing

@@ -12,7 +12,7 @@ from sloth.engine.adapters import Adapters
 from sloth.engine.drive import Sessions
 from sloth.engine.prefetch import Connect, Prefetcher
 from sloth.errors import InternalError, SlothError, UsageError
-from sloth.hints import advise_renewal
+from sloth.hints import suggest_cert_renewal
 from sloth.model.event import Activity, Event, PodNote
 from sloth.model.phase import Api
 from sloth.model.program_output import quote_output
@@ -55,9 +55,9 @@ class ApiRequests:
         if self._adapters.rehearsing and order.awaits:
             emit(Event(kind="step-finished", phase=phase, node=order.node, title=order.title, changed=True, predicted=True))
             return True
-        from sloth.kube.retry import repeating_reads
+        from sloth.kube.retry import retry_reads_briefly
 
-        session = self._opened(order, record)
+        session = self._get_or_open_session(order, record)
 
         def say(text: str) -> None:
             held = text.held if isinstance(text, PodNote) else None
@@ -75,13 +75,13 @@ class ApiRequests:
             answer = self._take_prefetched(order)
             if answer is None:
                 lender = self._adapters.lender if order.may_need_nodes else None
-                with lender.lend_while_waiting(client, say) if lender else nullcontext(), repeating_reads():
+                with lender.lend_while_waiting(client, say) if lender else nullcontext(), retry_reads_briefly():
                     answer = order.work(client, say)
             ok, changed = True, order.changes and answer is True
             return answer
         except SlothError as error:
             if error.code == "kube/unauthorized" and order.servers:  # the API server rejected the certificate in the state
-                error.hint = advise_renewal(is_rotating_authorities=bool(record.authorities))
+                error.hint = suggest_cert_renewal(is_rotating_authorities=bool(record.authorities))
             raise
         finally:
             if order.changes:
@@ -96,7 +96,7 @@ class ApiRequests:
             self._warned.add(text)
             emit(Event(kind="warning", phase=phase, title=f"the API server warns ({order.title}): {quote_output(text)}"))
 
-    def _opened(self, order: Api, record: Record) -> ApiSession:
+    def _get_or_open_session(self, order: Api, record: Record) -> ApiSession:
         names = tuple(server.name for server in order.servers)
         if self._session is not None and names == self._servers:
             return self._session

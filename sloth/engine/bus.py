@@ -18,7 +18,7 @@ _log = logging.getLogger(__name__)
 _BATCH = 4096  # the maximum number of events per batch
 
 
-def _mask_all(events: Sequence[Event]) -> list[Event]:
+def _redact_events(events: Sequence[Event]) -> list[Event]:
     """Redact the secrets in a batch of events.
 
     Each distinct text is scanned only once, because a step's title repeats for every node. The results are not cached across
@@ -36,7 +36,7 @@ def _mask_all(events: Sequence[Event]) -> list[Event]:
     return shown
 
 
-class Bus:
+class EventBus:
     """An event queue with a single consumer thread.
 
     Listeners receive events with secrets redacted, and a listener that fails is removed with a warning.
@@ -85,7 +85,7 @@ class Bus:
             waiting = [self._queue.get()]
             waiting += [self._queue.get() for _ in range(min(self._queue.qsize(), _BATCH - 1))]
             is_open = all(each is not None for each in waiting)
-            self._deliver(_mask_all([each for each in waiting if isinstance(each, Event)]))
+            self._deliver(_redact_events([each for each in waiting if isinstance(each, Event)]))
             for each in waiting:
                 if isinstance(each, threading.Event):
                     each.set()
@@ -104,9 +104,9 @@ class Bus:
                     for event in events:
                         sink.take(event)
             except Exception as error:
-                self._drop(sink, error)
+                self._remove_failed_listener(sink, error)
 
-    def _drop(self, sink: EventListener, error: Exception) -> None:
+    def _remove_failed_listener(self, sink: EventListener, error: Exception) -> None:
         name = type(sink).__name__
         _log.warning("%s failed and gets no more events", name, exc_info=error)
         self._sinks.remove(sink)

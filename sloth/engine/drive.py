@@ -16,12 +16,12 @@ from sloth.contracts.delivery import delivery_error
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.journal import Recorder
 from sloth.engine.long_steps import report_long_steps
-from sloth.engine.shell import failed, seconds_for
+from sloth.engine.shell import get_step_timeout, has_failed
 from sloth.engine.step_spans import add_step_spans
 from sloth.engine.stop import Stop
 from sloth.engine.upload_progress import report_uploads
 from sloth.errors import ConnectError, InternalError, ManyErrors, SlothError, StepError, TooSlow
-from sloth.hints import on_node
+from sloth.hints import wrap_in_ssh
 from sloth.model.event import Activity, Event
 from sloth.model.limits import with_larger_factor
 from sloth.model.node import Login
@@ -31,11 +31,11 @@ from sloth.model.secret import learn
 from sloth.model.step import Ask, Do, Put, Result, Script, Step, Upload, Wait
 
 T = TypeVar("T")
-_EVIDENCE = 20  # how many lines of a failed step's output are included in the error
-_SHOWN = 600  # how many characters of the failed command are included
+_MAX_OUTPUT_LINES = 20  # how many lines of a failed step's output are included in the error
+_MAX_COMMAND_CHARS = 600  # how many characters of the failed command are included
 
 
-def drive(
+def run_script(
     script: Script[T],
     session: Session,
     *,
@@ -53,7 +53,7 @@ def drive(
     `yield`, so the script can clean up with `try/finally`. Steps that are yielded during the cleanup still run. `predicted` means
     that a dry run only predicts this node's results, so the steps are neither logged nor reported as started.
     """
-    trip = _Trip(session, node, phase, emit, journal, stop or Stop(), predicted)
+    trip = _StepSender(session, node, phase, emit, journal, stop or Stop(), predicted)
     advance: Callable[[], Step | list[Step]] = script.__next__
     begun = False
     ok = False
@@ -69,9 +69,9 @@ def drive(
                     _refuse_placeholders(steps, node)
                 results = trip.run(steps)
             except (SlothError, ManyErrors) as error:
-                advance = _thrower(script, error)
+                advance = _resume_with_error(script, error)
             else:
-                advance = _sender(script, results if isinstance(wanted, list) else results[0])
+                advance = _resume_with_result(script, results if isinstance(wanted, list) else results[0])
     except StopIteration as end:
         ok = True
         value: T = end.value
@@ -89,16 +89,16 @@ def _refuse_placeholders(steps: Sequence[Step], node: str) -> None:
         raise StepError("artifacts/not-fetched", summary, detail="\n".join(titles), where=node, hint="sloth mirror create")
 
 
-def _sender(script: Script[T], answer: Result | list[Result]) -> Callable[[], Step | list[Step]]:
+def _resume_with_result(script: Script[T], answer: Result | list[Result]) -> Callable[[], Step | list[Step]]:
     return lambda: script.send(answer)
 
 
-def _thrower(script: Script[T], error: Exception) -> Callable[[], Step | list[Step]]:
+def _resume_with_error(script: Script[T], error: Exception) -> Callable[[], Step | list[Step]]:
     return lambda: script.throw(error)
 
 
 @dataclass
-class _Trip:
+class _StepSender:
     """Sends a script's steps to its node, retries failed steps, and tracks changes and interruptions across round trips."""
 
     session: Session
@@ -120,7 +120,7 @@ class _Trip:
             todo = steps[len(results) :]
             came = self._send(todo)
             last = todo[len(came) - 1]
-            if not failed(last, came[-1]):
+            if not has_failed(last, came[-1]):
                 results += came
                 attempt = 1
                 continue
@@ -128,7 +128,7 @@ class _Trip:
                 attempt = 1
             results += came[:-1]
             if attempt >= last.retry.attempts:
-                raise _failure(last, came[-1], self.node)
+                raise _build_step_error(last, came[-1], self.node)
             attempt += 1
             self._note_retry(last, attempt)
             self.stop.wait(last.retry.delay)
@@ -142,51 +142,53 @@ class _Trip:
 
     def _send(self, steps: Sequence[Step]) -> Sequence[Result]:
         if not self.predicted:
-            self._announce(steps)
+            self._report_started_steps(steps)
         sent = time.time()
         with (
             report_uploads(self.emit, phase=self.phase, node=self.node),
             report_long_steps(self.emit, phase=self.phase, node=self.node),
         ):
             came = self.session.run(steps)
-        if not came or (len(came) < len(steps) and not failed(steps[len(came) - 1], came[-1])):
+        if not came or (len(came) < len(steps) and not has_failed(steps[len(came) - 1], came[-1])):
             raise InternalError(
                 "engine/results-missing",
                 f"{self.node}: sent {len(steps)} steps, received {len(came)} results",
                 hint="sloth up --debug",
             )
         pairs = list(zip(steps, came, strict=False))
-        self._learn(pairs)
+        self._register_secret_outputs(pairs)
         add_step_spans(pairs, sent)
         if not self.predicted:
-            changes = [(step.title, not failed(step, result), result.changed) for step, result in pairs if not _reads(step)]
+            changes = [
+                (step.title, not has_failed(step, result), result.changed) for step, result in pairs if not _is_read_only(step)
+            ]
             self.journal.after(self.phase, self.node, changes)
         for step, result in pairs:
             self._report(step, result)
         return came
 
-    def _announce(self, steps: Sequence[Step]) -> None:
+    def _report_started_steps(self, steps: Sequence[Step]) -> None:
         changing = [step.title for step in steps if isinstance(step, (Do, Put, Upload))]
         self.journal.before(self.phase, self.node, changing)
         for step in steps:
-            limit = seconds_for(step) if isinstance(step, Wait) else 0
+            limit = get_step_timeout(step) if isinstance(step, Wait) else 0
             self.emit(Event(kind="step-started", phase=self.phase, node=self.node, title=step.title, total=limit))
 
-    def _learn(self, pairs: Sequence[tuple[Step, Result]]) -> None:
+    def _register_secret_outputs(self, pairs: Sequence[tuple[Step, Result]]) -> None:
         for step, result in pairs:
             if isinstance(step, (Ask, Do)) and step.secret and result.out != step.expected:
                 learn(result.out)
 
     def _report(self, step: Step, result: Result) -> None:
         self.changed = self.changed or result.changed
-        ok = not failed(step, result)
+        ok = not has_failed(step, result)
         self.emit(
             Event(
                 kind="step-finished",
                 phase=self.phase,
                 node=self.node,
                 title=step.title,
-                detail="" if ok else _evidence(step, result),
+                detail="" if ok else _format_failure_detail(step, result),
                 changed=result.changed,
                 predicted=result.predicted,
                 ok=ok,
@@ -205,12 +207,12 @@ _LOOPING = re.compile(r"^(\S+) keeps restarting\Z", re.MULTILINE)  # printed by 
 _INNER_LIMIT = re.compile(r"deadline exceeded|timed out|i/o timeout|handshake timeout|Timeout exceeded|\(Timeout\)")  # Go, curl
 
 
-def _reads(step: Step) -> bool:
+def _is_read_only(step: Step) -> bool:
     return isinstance(step, (Ask, Wait))
 
 
-def _failure(step: Step, result: Result, node: str) -> StepError:
-    hint = on_node(step.hint, node) if isinstance(step, (Do, Wait)) and step.hint else "sloth up"
+def _build_step_error(step: Step, result: Result, node: str) -> StepError:
+    hint = wrap_in_ssh(step.hint, node) if isinstance(step, (Do, Wait)) and step.hint else "sloth up"
     if failure := delivery_error(result.err, node):
         failure.detail = quote_output(failure.detail)
         return failure
@@ -218,20 +220,20 @@ def _failure(step: Step, result: Result, node: str) -> StepError:
         return StepError(
             "node/disk-full",
             f"{node}: the disk is full: “{step.title}” failed",
-            detail=_evidence(step, result),
+            detail=_format_failure_detail(step, result),
             where=node,
             hint=f"sloth ssh {node} -- df -h",
         )
     if looping := _LOOPING.search(result.err):
         summary = f"{node}: {looping[0]}, so “{step.title}” was stopped"
         hint = f"sloth ssh {node} -- journalctl -u {looping[1]} -n 50"
-        return StepError("node/kubelet-restarts", summary, detail=_evidence(step, result), where=node, hint=hint)
-    slow = _too_slow(step, result)
+        return StepError("node/kubelet-restarts", summary, detail=_format_failure_detail(step, result), where=node, hint=hint)
+    slow = _is_overload_timeout(step, result)
     subject = f"{node}: {'the machine is too slow: ' if slow else ''}“{step.title}”"
-    detail = _evidence(step, result)
+    detail = _format_failure_detail(step, result)
     if result.exit == 124:
         reported = _TIMED_OUT.search(result.err)
-        what = reported[0] if reported else f"timed out after {seconds_for(step):g} s"
+        what = reported[0] if reported else f"timed out after {get_step_timeout(step):g} s"
         error = StepError("step/timed-out", f"{subject} {what}", detail=detail, where=node, hint=hint)
     else:
         error = StepError("step/failed", f"{subject} failed with status {result.exit}", detail=detail, where=node, hint=hint)
@@ -241,21 +243,21 @@ def _failure(step: Step, result: Result, node: str) -> StepError:
     return TooSlow(error.code, error.summary, detail=detail, where=node, hint=with_larger_factor("sloth up"))
 
 
-def _too_slow(step: Step, result: Result) -> bool:
+def _is_overload_timeout(step: Step, result: Result) -> bool:
     """Return whether the step timed out on an overloaded machine, so that a larger timeout factor could help."""
     if not result.starved or (isinstance(step, Do) and step.exact):
         return False
     return result.exit == 124 or bool(_INNER_LIMIT.search(result.err))
 
 
-def _evidence(step: Step, result: Result) -> str:
+def _format_failure_detail(step: Step, result: Result) -> str:
     """Format a failed step's command and the last lines of its output for an error message."""
     command = {Ask: "run", Do: "run", Wait: "until", Put: "then"}.get(type(step))
     text = redact(str(getattr(step, command))) if command else ""
-    shown = [f"$ {text[:_SHOWN]}{'…' if len(text) > _SHOWN else ''}"] if text else []
+    shown = [f"$ {text[:_MAX_COMMAND_CHARS]}{'…' if len(text) > _MAX_COMMAND_CHARS else ''}"] if text else []
     hidden = isinstance(step, (Ask, Do)) and step.secret
     said = redact(result.err or ("" if hidden else result.out))
-    return quote_output("\n".join([*shown, *said.splitlines()[-_EVIDENCE:]]))
+    return quote_output("\n".join([*shown, *said.splitlines()[-_MAX_OUTPUT_LINES:]]))
 
 
 class Sessions:

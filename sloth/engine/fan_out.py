@@ -32,7 +32,7 @@ def fan_out(
     `gather`, failures are returned among the results instead. After an interruption, no more jobs start, and Interrupted is
     raised once the running jobs finish. Jobs that are unfinished after `patience` seconds count as failed and are abandoned.
     """
-    crew = _Crew(work, stop)
+    crew = _DaemonThreadPool(work, stop)
     seconds = math.inf if patience is None else stretched(patience)
     answers = crew.run(width, time.monotonic() + seconds)
     errors = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
@@ -40,7 +40,7 @@ def fan_out(
         failed = [f"{name}: {error}" for name, error in errors.items() if not isinstance(error, Interrupted)]
         raise stop.error("\n".join(failed))
     if patience is not None:
-        late = {name: _report_late(name, seconds) for name in work if name not in answers}
+        late = {name: _build_timeout_error(name, seconds) for name in work if name not in answers}
         answers.update(late)
         errors.update(late)
     if not gather:
@@ -48,11 +48,11 @@ def fan_out(
     return {name: answers[name] for name in work}
 
 
-def _report_late(node: str, seconds: float) -> StepError:
+def _build_timeout_error(node: str, seconds: float) -> StepError:
     return StepError("step/overdue", f"{node}: timed out after {seconds:g} s", where=node, hint=f"sloth ssh {node} -- ps axf")
 
 
-class _Crew(Generic[T]):
+class _DaemonThreadPool(Generic[T]):
     """A pool of daemon threads, which lets a second Ctrl-C exit at once. A ThreadPoolExecutor would join its threads at exit."""
 
     def __init__(self, work: Mapping[str, Callable[[], T]], stop: Stop) -> None:
@@ -71,7 +71,7 @@ class _Crew(Generic[T]):
         self._at_work = members
         for number in range(members):
             # Copy the caller's context, because it contains the current tracing span.
-            threading.Thread(target=copy_context().run, args=(self._member,), name=f"fan-out-{number}", daemon=True).start()
+            threading.Thread(target=copy_context().run, args=(self._run_worker,), name=f"fan-out-{number}", daemon=True).start()
         while True:
             try:
                 # Wait in short intervals so that Ctrl-C works: a signal handler can raise an exception during the wait, and a
@@ -87,14 +87,14 @@ class _Crew(Generic[T]):
                     raise
                 self._stop.request()
 
-    def _member(self) -> None:
+    def _run_worker(self) -> None:
         try:
             while not self._stop.requested:
                 try:
                     name = self._todo.popleft()
                 except IndexError:
                     break
-                self._answers[name] = self._one(self._work[name])
+                self._answers[name] = self._run_job(self._work[name])
         finally:
             with self._lock:
                 self._at_work -= 1
@@ -102,7 +102,7 @@ class _Crew(Generic[T]):
                     self._over.set()
 
     @staticmethod
-    def _one(job: Callable[[], T]) -> T | Exception:
+    def _run_job(job: Callable[[], T]) -> T | Exception:
         try:
             return job()
         except Exception as error:  # `fan_out` raises the error in the main thread

@@ -18,10 +18,10 @@ from typing import Any, Protocol
 
 from sloth.errors import StateError
 from sloth.files.folders import private
-from sloth.model.commands import name_command
+from sloth.model.commands import get_command_for_verb
 from sloth.model.redaction import redact
 
-_FULL = 4 << 20  # the size in bytes at which the log is rotated; one old file is kept
+_ROTATION_BYTES = 4 << 20  # the size in bytes at which the log is rotated; one old file is kept
 
 
 class Recorder(Protocol):
@@ -40,7 +40,7 @@ class Recorder(Protocol):
         """Record the end of the run. `outcome` is `ok` or an error code."""
 
 
-class NoJournal:
+class NullOperationLog:
     """A recorder that discards everything. It is used for runs that change nothing, such as dry runs."""
 
     def begin(self, verb: str) -> None:
@@ -96,7 +96,7 @@ class Journal:
     def _open(self) -> int:
         try:
             private(self.path.parent)
-            if self.path.exists() and self.path.stat().st_size > _FULL:
+            if self.path.exists() and self.path.stat().st_size > _ROTATION_BYTES:
                 self.path.replace(self.path.with_suffix(".old" + self.path.suffix))
             file = os.open(self.path, os.O_RDWR | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
             os.fchmod(file, 0o600)
@@ -104,12 +104,12 @@ class Journal:
             if size and os.pread(file, 1, size - 1) != b"\n":
                 os.write(file, b"\n")  # terminate the partial line of a run that was killed while writing
         except OSError as error:
-            raise self._failure(error) from error
+            raise self._build_write_error(error) from error
         return file
 
     def _append(self, entries: Iterable[Mapping[str, Any]]) -> None:
         stamp = {"at": round(time.time(), 3), "run": self.run}
-        lines = [_line({**stamp, **entry}) for entry in entries]
+        lines = [_encode_entry({**stamp, **entry}) for entry in entries]
         if not lines:
             return
         with self._changed:
@@ -122,7 +122,7 @@ class Journal:
                 else:
                     self._flush()
             if self._error is not None:
-                raise self._failure(self._error)
+                raise self._build_write_error(self._error)
 
     def _flush(self) -> None:
         """Write the queued lines to disk. The caller must hold the lock.
@@ -134,7 +134,7 @@ class Journal:
         self._changed.release()
         error = None
         try:
-            _write(self._file, b"".join(lines))
+            _write_and_sync(self._file, b"".join(lines))
         except OSError as raised:
             error = raised
         self._changed.acquire()
@@ -144,7 +144,7 @@ class Journal:
             self._durable = upto
         self._changed.notify_all()
 
-    def _failure(self, error: OSError) -> StateError:
+    def _build_write_error(self, error: OSError) -> StateError:
         return StateError(
             "state/journal-write",
             f"cannot write the operation log {self.path}",
@@ -154,18 +154,18 @@ class Journal:
         )
 
 
-def _line(entry: Mapping[str, Any]) -> bytes:
+def _encode_entry(entry: Mapping[str, Any]) -> bytes:
     masked = {key: redact(value) if isinstance(value, str) else value for key, value in entry.items()}
     return json.dumps(masked, ensure_ascii=False, separators=(",", ":")).encode("utf-8", "replace") + b"\n"
 
 
-def _write(file: int, data: bytes) -> None:
+def _write_and_sync(file: int, data: bytes) -> None:
     while data:
         data = data[os.write(file, data) :]
     getattr(os, "fdatasync", os.fsync)(file)  # macOS has only fsync
 
 
-def read(path: Path) -> list[dict[str, Any]]:
+def read_operation_log(path: Path) -> list[dict[str, Any]]:
     """Read all entries of an operation log, skipping incomplete lines from killed runs. A missing file has no entries."""
     try:
         lines = path.read_bytes().splitlines()
@@ -183,7 +183,7 @@ def read(path: Path) -> list[dict[str, Any]]:
 
 
 @dataclass(frozen=True)
-class Unfinished:
+class InterruptedRun:
     """A run that has no end entry in the operation log."""
 
     run: str
@@ -200,12 +200,12 @@ class Unfinished:
         more = f" and {len(self.open) - 3} more" if len(self.open) > 3 else ""
         where = f" in “{self.phase}”" if self.phase else ""
         tail = f"; in progress: {held}{more}" if held else ""
-        return f"`{name_command(self.verb)}` from {when} was interrupted{where} after {self.finished} steps{tail}"
+        return f"`{get_command_for_verb(self.verb)}` from {when} was interrupted{where} after {self.finished} steps{tail}"
 
 
-def find_interrupted_run(path: Path) -> Unfinished | None:
+def find_interrupted_run(path: Path) -> InterruptedRun | None:
     """Return the most recent run if it was interrupted, or None otherwise."""
-    entries = read(path)
+    entries = read_operation_log(path)
     starts = [entry for entry in entries if entry.get("kind") == "run"]
     if not starts:
         return None
@@ -217,4 +217,4 @@ def find_interrupted_run(path: Path) -> Unfinished | None:
     over = [(e.get("node", ""), e.get("step", "")) for e in mine if e.get("kind") == "after"]
     last = next((str(e.get("phase", "")) for e in reversed(mine) if e.get("kind") == "before"), "")
     still = tuple(key for key in begun if key not in set(over))
-    return Unfinished(str(start.get("run")), str(start.get("verb")), float(start.get("at", 0)), len(over), last, still)
+    return InterruptedRun(str(start.get("run")), str(start.get("verb")), float(start.get("at", 0)), len(over), last, still)

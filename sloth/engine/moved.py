@@ -7,17 +7,17 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.model.outage import Downtime, read_outages
-from sloth.model.plan import SavedPlan, title_of
+from sloth.model.outage import Downtime, parse_outages
+from sloth.model.plan import SavedPlan, format_change_title
 
-_NAMED = 3  # the maximum number of nodes listed in a line
+_MAX_LISTED_NODES = 3  # the maximum number of nodes listed in a line
 Addon = Mapping[str, Any]  # `AddonPlan.as_dict`
 Survey = Mapping[str, Mapping[str, Mapping[str, Any]]]  # provider -> node -> id, running
 
 
-def changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
+def list_changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
     """List how the spec and `sloth.lock` have changed since a plan was saved, without contacting the cluster."""
-    found = [f"spec: {path} {how}" for path, how in _differences(then.spec, now.spec)]
+    found = [f"spec: {path} {how}" for path, how in _list_spec_differences(then.spec, now.spec)]
     if then.kubernetes != now.kubernetes:
         found.append(f"Kubernetes: planned {then.kubernetes}, now {now.kubernetes}")
     if then.artifacts != now.artifacts:
@@ -34,22 +34,26 @@ def changed_inputs(then: SavedPlan, now: SavedPlan) -> list[str]:
 def describe_changes(then: SavedPlan, now: SavedPlan) -> list[str]:
     """Describe how a fresh plan (`now`) differs from the saved plan (`then`), listing causes before their effects."""
     if "managed" not in now.plan:  # the autoscaler may change nodes that the plan does not touch
-        touched = _list_touched(then.plan) | _list_touched(now.plan)
-        then, now = _keep_nodes(then, touched), _keep_nodes(now, touched)
-    found = [*changed_inputs(then, now), *moved_world(then.world, now.world), *moved_plan(then.plan, now.plan)]
-    return [*_list_other_accounts(then.plan, now.plan), *found, *_list_new_outages(then.plan, now.plan)]
+        touched = _list_affected_nodes(then.plan) | _list_affected_nodes(now.plan)
+        then, now = _restrict_to_nodes(then, touched), _restrict_to_nodes(now, touched)
+    found = [
+        *list_changed_inputs(then, now),
+        *list_changed_machines(then.world, now.world),
+        *list_plan_differences(then.plan, now.plan),
+    ]
+    return [*_list_changed_accounts(then.plan, now.plan), *found, *_list_new_outages(then.plan, now.plan)]
 
 
-def _list_touched(plan: Mapping[str, Any]) -> set[str]:
+def _list_affected_nodes(plan: Mapping[str, Any]) -> set[str]:
     return {*plan["add"], *plan["remove"], *(each["node"] for each in (*plan["machines"], *plan["steps"]))}
 
 
-def _keep_nodes(saved: SavedPlan, names: Collection[str]) -> SavedPlan:
+def _restrict_to_nodes(saved: SavedPlan, names: Collection[str]) -> SavedPlan:
     world = {provider: {name: each for name, each in nodes.items() if name in names} for provider, nodes in saved.world.items()}
     return replace(saved, world=world, plan={**saved.plan, "leases": [x for x in saved.plan["leases"] if x["node"] in names]})
 
 
-def _list_other_accounts(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
+def _list_changed_accounts(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
     """List the providers whose cloud account has changed since the plan was saved.
 
     Credentials are not compared, because a CI pipeline may create and apply a plan with different credentials.
@@ -66,23 +70,27 @@ def _list_new_outages(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[s
 
     Brief outages are ignored, because pods move all the time.
     """
-    shown = {(each.title, each.fate) for each in read_outages(then["outage"]).lasting}
-    lasting = read_outages(now["outage"]).lasting
-    return [f"the plan does not say that {each}" for each in lasting if shown.isdisjoint(_list_covering(each))]
+    shown = {(each.title, each.fate) for each in parse_outages(then["outage"]).lasting}
+    lasting = parse_outages(now["outage"]).lasting
+    return [f"the plan does not say that {each}" for each in lasting if shown.isdisjoint(_list_covering_outages(each))]
 
 
-def _list_covering(downtime: Downtime) -> list[tuple[str, str]]:
+def _list_covering_outages(downtime: Downtime) -> list[tuple[str, str]]:
     return [(downtime.title, downtime.fate), (downtime.title, "stays-down")]
 
 
-def moved_world(then: Survey, now: Survey) -> list[str]:
+def list_changed_machines(then: Survey, now: Survey) -> list[str]:
     """List the machines that were created, deleted, replaced, started or stopped since the plan was saved."""
     return [
-        line for provider in sorted({*then, *now}) for line in _machines(provider, then.get(provider, {}), now.get(provider, {}))
+        line
+        for provider in sorted({*then, *now})
+        for line in _compare_provider_machines(provider, then.get(provider, {}), now.get(provider, {}))
     ]
 
 
-def _machines(provider: str, then: Mapping[str, Mapping[str, Any]], now: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
+def _compare_provider_machines(
+    provider: str, then: Mapping[str, Mapping[str, Any]], now: Mapping[str, Mapping[str, Any]]
+) -> Iterator[str]:
     for name in sorted({*then, *now}):
         was, is_ = then.get(name), now.get(name)
         if was is None or is_ is None:
@@ -93,24 +101,24 @@ def _machines(provider: str, then: Mapping[str, Mapping[str, Any]], now: Mapping
             yield f"machine {name} ({provider}): {'is running now' if is_['running'] else 'is stopped now'}"
 
 
-def moved_plan(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
+def list_plan_differences(then: Mapping[str, Any], now: Mapping[str, Any]) -> list[str]:
     """List the changes that appear in only one of the two plans. A step that affects many nodes is reported in one line."""
     found = []
     for how, one, other in (
         ("needed now, not in the plan", now, then),
         ("in the plan, not needed now", then, now),
     ):
-        extra = Counter(_things(one))
-        extra.subtract(Counter(_things(other)))
+        extra = Counter(_describe_plan_items(one))
+        extra.subtract(Counter(_describe_plan_items(other)))
         nodes: dict[str, list[str]] = {}
         for (thing, node), count in extra.items():
             if count > 0:
                 nodes.setdefault(thing, []).append(node)
-        found += [f"{thing}{_on(names)}: {how}" for thing, names in nodes.items()]
+        found += [f"{thing}{_format_node_suffix(names)}: {how}" for thing, names in nodes.items()]
     return found
 
 
-def changed_addons(then: Sequence[Addon], now: Sequence[Addon], external: Collection[str]) -> list[str]:
+def list_changed_addons(then: Sequence[Addon], now: Sequence[Addon], external: Collection[str]) -> list[str]:
     """List the addon changes that differ from what the saved plan showed.
 
     `external` lists the addons whose sources are not covered by the spec's digests.
@@ -119,8 +127,10 @@ def changed_addons(then: Sequence[Addon], now: Sequence[Addon], external: Collec
     found = []
     for name in {**before, **after}:
         was, is_ = before.get(name, {}), after.get(name, {})
-        lines = [f"{line}: needed now, not in the plan" for line in _object_lines(is_) - _object_lines(was)]
-        lines += [f"{line}: in the plan, not needed now" for line in _object_lines(was) - _object_lines(is_)]
+        lines = [f"{line}: needed now, not in the plan" for line in _describe_object_changes(is_) - _describe_object_changes(was)]
+        lines += [
+            f"{line}: in the plan, not needed now" for line in _describe_object_changes(was) - _describe_object_changes(is_)
+        ]
         unseen = [loss for loss in is_.get("losses", ()) if loss["needs"] and loss not in was.get("losses", ())]
         lines += [f"the plan does not say that {loss['text']}" for loss in unseen]
         if was and is_:
@@ -134,7 +144,7 @@ def changed_addons(then: Sequence[Addon], now: Sequence[Addon], external: Collec
     return found
 
 
-def _object_lines(addon: Addon) -> Counter[str]:
+def _describe_object_changes(addon: Addon) -> Counter[str]:
     """Describe an addon's object changes as lines that can be compared between plans.
 
     Predicted objects are omitted, because the digests already cover them and their names may be random. The digests also
@@ -148,17 +158,17 @@ def _object_lines(addon: Addon) -> Counter[str]:
     )
 
 
-def _on(nodes: Sequence[str]) -> str:
+def _format_node_suffix(nodes: Sequence[str]) -> str:
     names = [node for node in nodes if node]
-    more = f" and {len(names) - _NAMED} more nodes" if len(names) > _NAMED else ""
-    return f" on {', '.join(names[:_NAMED])}{more}" if names else ""
+    more = f" and {len(names) - _MAX_LISTED_NODES} more nodes" if len(names) > _MAX_LISTED_NODES else ""
+    return f" on {', '.join(names[:_MAX_LISTED_NODES])}{more}" if names else ""
 
 
-def _things(plan: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def _describe_plan_items(plan: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield a description of each item in a plan, together with the item's node."""
     machines = set()
     for change in plan["machines"]:
-        machines.add((change["node"], title_of(change["action"], change["kind"], change["name"])))
+        machines.add((change["node"], format_change_title(change["action"], change["kind"], change["name"])))
         why = f" because of {', '.join(change['cause'])}" if change["cause"] else ""
         more = f" ({change['detail']})" if change["detail"] else ""
         yield f"{change['action']} {change['kind']} {change['name']} at {change['provider']}{more}{why}", ""
@@ -171,7 +181,7 @@ def _things(plan: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
         yield f"{lease['node']} as {lease['role']} at {lease['provider']} with {lease['mesh']} and {lease['pods']}", ""
 
 
-def _differences(then: Mapping[str, str], now: Mapping[str, str]) -> Iterable[tuple[str, str]]:
+def _list_spec_differences(then: Mapping[str, str], now: Mapping[str, str]) -> Iterable[tuple[str, str]]:
     for path in sorted({*then, *now}):
         if then.get(path) != now.get(path):
             yield path, "is new" if path not in then else "is gone" if path not in now else "has another value"

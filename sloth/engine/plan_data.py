@@ -7,11 +7,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import asdict, replace
 from typing import Any
 
-from sloth.engine.rehearse import Planned, Rehearsal
+from sloth.engine.rehearse import DryRunAdapters, DryRunStep
 from sloth.model.addon_plan import AddonLoss, AddonPlan, ObjectChange
-from sloth.model.bill import Bill, BillItem, add_prices
+from sloth.model.bill import Bill, BillItem, sum_prices_by_currency
 from sloth.model.cluster import Cluster
-from sloth.model.outage import Outages, read_outages
+from sloth.model.outage import Outages, parse_outages
 from sloth.model.plan import SERVER, Action, MachineChange, Plan
 from sloth.model.secret import mask
 from sloth.model.up_plan import (
@@ -31,11 +31,11 @@ from sloth.model.up_plan import (
 from sloth.model.volume import HOST_PATH_DATA, Volume
 
 # If a node's resources have different actions, the node is reported with the first matching action in this list.
-_STRONGEST: tuple[Action, ...] = ("replace", "delete", "create", "import", "start", "update")
+_ACTION_PRECEDENCE: tuple[Action, ...] = ("replace", "delete", "create", "import", "start", "update")
 _NODE_ACTIONS = ("create", "import", "start", "replace", "delete", "change", "unchanged")
 
 
-def build_plan(cluster: Cluster, dry_run: Rehearsal, *, mesh: str, targets: Collection[str] = ()) -> UpPlan:
+def build_plan(cluster: Cluster, dry_run: DryRunAdapters, *, mesh: str, targets: Collection[str] = ()) -> UpPlan:
     """Build a plan from the results of a dry run. `mesh` is the title of the phase that updates the WireGuard peers."""
     plan, steps = cluster.plan, dry_run.changes
     if all(step.title in MESH_TEST for step in steps):  # the mesh test changes nothing, and it runs after every reboot
@@ -58,14 +58,14 @@ def build_plan(cluster: Cluster, dry_run: Rehearsal, *, mesh: str, targets: Coll
         ],
         machines=machines,
         drift=[change for change in dry_run.machines if change.action == "keep" and change.cause],
-        mesh=MeshChange(new=new, gone=gone, peers=_peers(cluster, steps, mesh, coming)),
-        objects=_objects(cluster, born),
+        mesh=MeshChange(new=new, gone=gone, peers=_list_nodes_with_new_peers(cluster, steps, mesh, coming)),
+        objects=_list_node_object_changes(cluster, born),
         steps=[PlannedStep(phase=step.phase, node=step.node, title=step.title, predicted=step.predicted) for step in steps],
-        summary=_summary(cluster, machines, steps),
+        summary=_count_actions(cluster, machines, steps),
     )
 
 
-def with_order(
+def add_deferred_removals(
     plan: UpPlan,
     nodes: Plan,
 ) -> UpPlan:
@@ -77,19 +77,19 @@ def with_order(
     return replace(plan, later=later, successors=nodes.successors, objects=objects)
 
 
-def with_addons(plan: UpPlan, addons: Sequence[AddonPlan]) -> UpPlan:
+def add_addon_changes(plan: UpPlan, addons: Sequence[AddonPlan]) -> UpPlan:
     """Add the addons' object changes to the plan, and count them by action in the summary."""
     count = Counter(change.action for addon in addons for change in addon.changes)
     return replace(plan, addons=addons, summary=replace(plan.summary, addons=dict(sorted(count.items()))))
 
 
-def _peers(cluster: Cluster, steps: Iterable[Planned], mesh: str, new: Collection[str]) -> list[str]:
+def _list_nodes_with_new_peers(cluster: Cluster, steps: Iterable[DryRunStep], mesh: str, new: Collection[str]) -> list[str]:
     """List the existing nodes whose WireGuard peers will change, in the plan's node order, because `steps` is unordered."""
     busy = {step.node for step in steps if step.phase == mesh}
     return [lease.name for lease in cluster.plan.leases if lease.name in busy and lease.name not in new]
 
 
-def _objects(cluster: Cluster, born: Collection[str]) -> list[NodeChange]:
+def _list_node_object_changes(cluster: Cluster, born: Collection[str]) -> list[NodeChange]:
     """List the Node objects that will be created, replaced or deleted in Kubernetes."""
     found = []
     added = set(cluster.plan.add)
@@ -105,14 +105,14 @@ def _objects(cluster: Cluster, born: Collection[str]) -> list[NodeChange]:
     return [*found, *(NodeChange(action="delete", name=name, detail="drained first") for name in going)]
 
 
-def _summary(cluster: Cluster, machines: Sequence[MachineChange], steps: Iterable[Planned]) -> Counts:
+def _count_actions(cluster: Cluster, machines: Sequence[MachineChange], steps: Iterable[DryRunStep]) -> Counts:
     """Count the nodes by planned action. Resources that belong to no node are counted separately in `resources`."""
     plan = cluster.plan
     fate: dict[str, str] = {lease.name: "delete" for lease in plan.remove}
     last = {change.node: change.action for change in machines if change.kind == SERVER}
     deleted = {*fate, *(change.node for change in machines if change.kind == SERVER and change.action == "delete")}
     fate |= {name: "replace" for name in deleted if last.get(name) == "create"}  # recreated in a later batch
-    for action in _STRONGEST:
+    for action in _ACTION_PRECEDENCE:
         for change in machines:
             if change.node and change.action == action and (change.kind == SERVER or action == "update"):
                 fate.setdefault(change.node, "change" if action == "update" else action)
@@ -124,20 +124,21 @@ def _summary(cluster: Cluster, machines: Sequence[MachineChange], steps: Iterabl
     return Counts(nodes={action: count[action] for action in _NODE_ACTIONS}, resources=dict(sorted(shared.items())))
 
 
-def write_plan(plan: UpPlan) -> dict[str, Any]:
+def serialize_plan(plan: UpPlan) -> dict[str, Any]:
     """Convert a plan to the JSON data that `--output json` prints and plan files store."""
     managed = plan.managed
     optional = {
         "accounts": [asdict(account) for account in plan.accounts],
         "later": list(plan.later),
         "successors": list(plan.successors),
-        "drift": [_write_machine(change) for change in plan.drift],
+        "drift": [_serialize_machine(change) for change in plan.drift],
         "managed": managed and {**managed.support, "notes": list(managed.notes), "losses": list(managed.losses)},
         "kept_volumes": [asdict(volume) for volume in plan.kept_volumes],
         "moved_volumes": [volume.as_dict() for volume in plan.moved_volumes],
         "rebuilt_volumes": [volume.as_dict() for volume in plan.rebuilt_volumes],
         "secrets": [asdict(secret) for secret in plan.secrets],
-        "bill": plan.bill and {"before": _write_items(plan.bill.before), "after": _write_items(plan.bill.after)},
+        "bill": plan.bill
+        and {"before": _serialize_bill_items(plan.bill.before), "after": _serialize_bill_items(plan.bill.after)},
         "saved": plan.saved and asdict(plan.saved),
     }
     return {
@@ -148,11 +149,11 @@ def write_plan(plan: UpPlan) -> dict[str, Any]:
         "keep": list(plan.keep),
         "remove": list(plan.remove),
         "leases": [asdict(lease) for lease in plan.leases],
-        "machines": [_write_machine(change) for change in plan.machines],
+        "machines": [_serialize_machine(change) for change in plan.machines],
         "mesh": asdict(plan.mesh),
         "objects": [asdict(change) for change in plan.objects],
         "steps": [{"phase": x.phase, "node": x.node, "title": mask(x.title), "predicted": x.predicted} for x in plan.steps],
-        "summary": _write_counts(plan.summary),
+        "summary": _serialize_counts(plan.summary),
         "volumes": [volume.as_dict() for volume in plan.volumes],
         "outage": plan.outage.as_dict(),
         "addons": [addon.as_dict() for addon in plan.addons],
@@ -160,19 +161,19 @@ def write_plan(plan: UpPlan) -> dict[str, Any]:
     }
 
 
-def _write_machine(change: MachineChange) -> dict[str, Any]:
+def _serialize_machine(change: MachineChange) -> dict[str, Any]:
     row = {**asdict(change), "cause": list(change.cause)}
     if change.price is None:
         del row["price"], row["currency"]
     return row
 
 
-def _write_items(items: Sequence[BillItem]) -> dict[str, Any]:
+def _serialize_bill_items(items: Sequence[BillItem]) -> dict[str, Any]:
     unpriced = sum(item.count for item in items if item.price is None)
-    return {"items": [asdict(item) for item in items], "monthly": add_prices(items), "unpriced": unpriced}
+    return {"items": [asdict(item) for item in items], "monthly": sum_prices_by_currency(items), "unpriced": unpriced}
 
 
-def _write_counts(counts: Counts) -> dict[str, Any]:
+def _serialize_counts(counts: Counts) -> dict[str, Any]:
     data: dict[str, Any] = {**counts.nodes, "resources": counts.resources}
     if counts.pools is not None:
         data["pools"] = counts.pools
@@ -181,7 +182,7 @@ def _write_counts(counts: Counts) -> dict[str, Any]:
     return data
 
 
-def read_plan(data: Mapping[str, Any]) -> UpPlan:
+def parse_plan(data: Mapping[str, Any]) -> UpPlan:
     """Parse the JSON of a plan. Keys may be missing in a run that the web UI stored with an earlier release."""
     return UpPlan(
         cluster=data.get("cluster", ""),
@@ -205,7 +206,7 @@ def read_plan(data: Mapping[str, Any]) -> UpPlan:
         kept_volumes=[RestoredVolume(**row) for row in data.get("kept_volumes", ())],
         moved_volumes=[_read_volume(row) for row in data.get("moved_volumes", ())],
         rebuilt_volumes=[_read_volume(row) for row in data.get("rebuilt_volumes", ())],
-        outage=read_outages(data["outage"]) if "outage" in data else Outages(),
+        outage=parse_outages(data["outage"]) if "outage" in data else Outages(),
         addons=[_read_addon(row) for row in data.get("addons", ())],
         secrets=[StoredSecret(**row) for row in data.get("secrets", ())],
         bill=_read_bill(data["bill"]) if "bill" in data else None,

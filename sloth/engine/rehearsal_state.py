@@ -8,7 +8,7 @@ from sloth.contracts.state import State
 from sloth.model.record import Record
 
 
-class RehearsalState:
+class DryRunState:
     """A state backend that reads the real state but never writes to it."""
 
     def __init__(self, real: State) -> None:

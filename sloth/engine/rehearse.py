@@ -19,9 +19,9 @@ from sloth.contracts.provider import Balanced, Balancer, ChecksSurvey, DnsProvid
 from sloth.contracts.sizes import Measures
 from sloth.contracts.transport import Session, Transport
 from sloth.engine.adapters import Adapters
-from sloth.engine.journal import NoJournal
-from sloth.engine.rehearsal_state import RehearsalState
-from sloth.engine.shell import failed, put_check, upload_check
+from sloth.engine.journal import NullOperationLog
+from sloth.engine.rehearsal_state import DryRunState
+from sloth.engine.shell import build_put_check, build_upload_check, has_failed
 from sloth.model.cloud import Catalogue, Found, PriceList, Wanted
 from sloth.model.event import Event
 from sloth.model.managed import ManagedPlan, Seen
@@ -34,7 +34,7 @@ _PROGRAMS = "/usr/local/bin/"
 _WOULD_CHANGE = Result(changed=True, predicted=True)
 
 
-class Planned(NamedTuple):
+class DryRunStep(NamedTuple):
     """A step that a dry run has checked or predicted. The plan lists the step if `changed` is set."""
 
     phase: str
@@ -45,10 +45,10 @@ class Planned(NamedTuple):
 
 
 @dataclass
-class Rehearsal:
+class DryRunAdapters:
     """The results that a dry run has collected so far."""
 
-    planned: list[Planned] = field(default_factory=list)
+    planned: list[DryRunStep] = field(default_factory=list)
     existing: set[str] = field(default_factory=set)  # nodes whose machine is running and will be kept
     phase: str = ""
     leaving: Mapping[str, Sequence[str]] = field(default_factory=dict)  # provider -> nodes that the run will delete
@@ -60,7 +60,7 @@ class Rehearsal:
         return node in self.existing
 
     @property
-    def changes(self) -> list[Planned]:
+    def changes(self) -> list[DryRunStep]:
         return [line for line in self.planned if line.changed]
 
     def hear(self, event: Event) -> None:
@@ -70,22 +70,22 @@ class Rehearsal:
         elif event.kind == "warning":
             self.warnings.setdefault(event.phase, []).append(event.title)
         elif event.kind == "step-finished":
-            self.planned.append(Planned(event.phase, event.node, event.title, event.changed, event.predicted))
+            self.planned.append(DryRunStep(event.phase, event.node, event.title, event.changed, event.predicted))
 
 
-def wrap_for_rehearsal(adapters: Adapters) -> tuple[Adapters, Rehearsal]:
+def wrap_for_dry_run(adapters: Adapters) -> tuple[Adapters, DryRunAdapters]:
     """Wrap adapters so that they change nothing, and collect the predicted changes."""
-    dry_run = Rehearsal()
+    dry_run = DryRunAdapters()
 
     def emit(event: Event) -> None:
         dry_run.hear(event)
         adapters.emit(event)
 
-    made: dict[str, RehearsalMachines] = {}
+    made: dict[str, DryRunMachines] = {}
 
     def machines(provider: str) -> Machines:
         if provider not in made:
-            made[provider] = RehearsalMachines(adapters.machines(provider), dry_run, emit, provider)
+            made[provider] = DryRunMachines(adapters.machines(provider), dry_run, emit, provider)
         return made[provider]
 
     def plan_line(title: str) -> None:
@@ -96,12 +96,12 @@ def wrap_for_rehearsal(adapters: Adapters) -> tuple[Adapters, Rehearsal]:
         replace(
             adapters,
             dns=(lambda name, options: RehearsalDns(dns(name, options), plan_line)) if dns else None,
-            transport=RehearsalTransport(adapters.transport, dry_run.exists),
-            state=RehearsalState(adapters.state),
+            transport=DryRunTransport(adapters.transport, dry_run.exists),
+            state=DryRunState(adapters.state),
             machines=machines,
             service=(lambda: RehearsalService(service(), dry_run)) if service else None,
             emit=emit,
-            journal=NoJournal(),
+            journal=NullOperationLog(),
             rehearsing=True,
             is_predicted=lambda node: not dry_run.exists(node),
         ),
@@ -109,7 +109,7 @@ def wrap_for_rehearsal(adapters: Adapters) -> tuple[Adapters, Rehearsal]:
     )
 
 
-class RehearsalTransport:
+class DryRunTransport:
     """A transport that reads from existing nodes through `real` and predicts all other results."""
 
     def __init__(self, real: Transport | None, exists: Callable[[str], bool]) -> None:
@@ -128,7 +128,7 @@ class RehearsalTransport:
         # details.
         may_ask = self._exists(login.node) and not self._first[login.node].is_stranger
         real = self._real.open(login) if self._real is not None and may_ask else None
-        return RehearsalSession(real)
+        return DryRunSession(real)
 
     def _with_first_keys(self, login: Login) -> Login:
         """Use the SSH keys from the node's first login, because a dry run installs no new keys on the node."""
@@ -137,7 +137,7 @@ class RehearsalTransport:
         return replace(login, key=first.key, first_key=first.first_key, relays=relays)
 
 
-class RehearsalSession:
+class DryRunSession:
     """A dry-run session for a node.
 
     A dry run skips the steps that would change the node, so all results after the first such step are marked as predicted.
@@ -151,17 +151,17 @@ class RehearsalSession:
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
         """Return the results that a real run would produce, as far as they can be known, using at most one round trip."""
         if self._real is None:
-            return [predict(step) for step in steps]
+            return [predict_result(step) for step in steps]
         answers = self._ask(self._real, steps)
         results: list[Result] = []
         for step, answer in zip(steps, answers, strict=True):
-            result = self._result(step, answer)
+            result = self._derive_result(step, answer)
             results.append(result)
             self._changed = self._changed or result.changed
             path = step.path if isinstance(step, Upload) else step.installs if isinstance(step, Do) else ""
             if result.changed and path.startswith(_PROGRAMS):
                 self._replaced.add(path.removeprefix(_PROGRAMS))
-            if failed(step, result):
+            if has_failed(step, result):
                 break
         return results
 
@@ -170,14 +170,14 @@ class RehearsalSession:
             self._real.close()
 
     def _ask(self, real: Session, steps: Sequence[Step]) -> list[Result | None]:
-        questions = [_question(step) for step in steps]
-        questions = [None if question and self._runs_replaced(question) else question for question in questions]
+        questions = [_to_read_only_check(step) for step in steps]
+        questions = [None if question and self._uses_replaced_binary(question) else question for question in questions]
         if not any(questions):
             return [None] * len(steps)
         came = iter(real.run([question for question in questions if question]))
         return [next(came) if question else None for question in questions]
 
-    def _runs_replaced(self, question: Ask) -> bool:
+    def _uses_replaced_binary(self, question: Ask) -> bool:
         """Return whether a read-only step calls a binary that a real run would have installed by now.
 
         In a dry run, such a step would run the host's own binary of the same name instead.
@@ -185,12 +185,12 @@ class RehearsalSession:
         commands = re.findall(rf"(?:^|[;&|(!{{]|\bthen|\bdo)\s*(?:{_PROGRAMS})?(?=([\w-]+) )", question.run, re.MULTILINE)
         return not self._replaced.isdisjoint(commands)
 
-    def _result(self, step: Step, answer: Result | None) -> Result:
-        expected = predict(step)
+    def _derive_result(self, step: Step, answer: Result | None) -> Result:
+        expected = predict_result(step)
         if isinstance(step, Wait):
             return expected
         if isinstance(step, Ask):
-            if answer is None or (self._changed and failed(step, answer)):
+            if answer is None or (self._changed and has_failed(step, answer)):
                 return expected
             return replace(answer, predicted=self._changed)
         if answer is not None and answer.ok:
@@ -198,7 +198,7 @@ class RehearsalSession:
         return expected
 
 
-def predict(step: Step) -> Result:
+def predict_result(step: Step) -> Result:
     """Return the assumed result of a step on a node that cannot be reached."""
     if isinstance(step, (Put, Upload)) or (isinstance(step, Do) and not step.expected):
         return _WOULD_CHANGE
@@ -206,7 +206,7 @@ def predict(step: Step) -> Result:
     return Result(exit=int(doubtful), out=step.expected, changed=isinstance(step, Do), predicted=True)
 
 
-def _question(step: Step) -> Ask | None:
+def _to_read_only_check(step: Step) -> Ask | None:
     """Convert a step to a read-only check, or return None if the step has nothing to check."""
     match step:
         case Ask():
@@ -214,15 +214,15 @@ def _question(step: Step) -> Ask | None:
         case Do():
             return Ask(title=step.title, run=step.unless, check=False, timeout=step.timeout) if step.unless else None
         case Put():
-            return put_check(step)
+            return build_put_check(step)
         case Upload():
-            return upload_check(step)
+            return build_upload_check(step)
         case Wait():
             return None
 
 
 @runtime_checkable
-class _ComparesNames(Protocol):
+class _ComparesDnsRecords(Protocol):
     def differs(self, wanted: NamePlan) -> bool:
         """Return whether the records in the provider's DNS zone differ from `wanted`."""
 
@@ -230,10 +230,10 @@ class _ComparesNames(Protocol):
         """Return the DNS records that others have added under the same name. These records are kept."""
 
 
-class RehearsalMachines(Machines):
+class DryRunMachines(Machines):
     """A dry-run wrapper that reads the real machines and records creations and deletions without performing them."""
 
-    def __init__(self, real: Machines, rehearsal: Rehearsal, emit: Callable[[Event], None], provider: str = "") -> None:
+    def __init__(self, real: Machines, rehearsal: DryRunAdapters, emit: Callable[[Event], None], provider: str = "") -> None:
         self._real = real
         self._rehearsal = rehearsal
         self._emit = emit
@@ -252,13 +252,14 @@ class RehearsalMachines(Machines):
         """Record the predicted changes, and return the existing machines along with placeholders for the new machines."""
         seen = self._survey()
         # `delete` records the changes of the leaving nodes.
-        changes = [change for change in self._preview(wanted) if change.node not in self._leaving]
+        changes = [change for change in self._preview(wanted) if change.node not in self._leaving_nodes]
         for change in changes:
             self._note(change)
         born = {change.node for change in changes if change.kind == SERVER and change.action in ("create", "replace")}
         self._rehearsal.existing -= born  # a machine that does not exist yet cannot be queried
         return [
-            seen[request.name] if request.name in seen and request.name not in born else _unborn(request) for request in wanted
+            seen[request.name] if request.name in seen and request.name not in born else _build_placeholder_machine(request)
+            for request in wanted
         ]
 
     def delete(self, names: Sequence[str]) -> None:
@@ -271,7 +272,7 @@ class RehearsalMachines(Machines):
             going = [x for x in self._previewed or () if x.node == name and x.action == "delete"]
             if not any(change.kind == SERVER for change in going):
                 if name in self._survey():
-                    going.append(_server(name, "delete", self._provider))
+                    going.append(_build_server_change(name, "delete", self._provider))
                 else:
                     self._plan(name, "delete machine", changed=False)
             for change in going:
@@ -281,19 +282,19 @@ class RehearsalMachines(Machines):
         """Return the provider's own preview, and predict changes from the survey for any machines that the preview omits."""
         previewed: list[MachineChange] = []
         if isinstance(self._real, Previews):
-            previewed = list(self._real.preview(wanted, self._leaving))
+            previewed = list(self._real.preview(wanted, self._leaving_nodes))
             self._previewed = previewed
         known = {change.node for change in previewed if change.kind == SERVER}
-        return [*previewed, *(self._guess(request) for request in wanted if request.name not in known)]
+        return [*previewed, *(self._predict_change(request) for request in wanted if request.name not in known)]
 
     @property
-    def _leaving(self) -> tuple[str, ...]:
+    def _leaving_nodes(self) -> tuple[str, ...]:
         return tuple(self._rehearsal.leaving.get(self._provider, ()))
 
-    def _guess(self, request: MachineRequest) -> MachineChange:
+    def _predict_change(self, request: MachineRequest) -> MachineChange:
         machine = self._survey().get(request.name)
         action: Action = "create" if machine is None else "keep" if machine.running or request.may_stay_off else "start"
-        return _server(request.name, action, self._provider, _placed(request))
+        return _build_server_change(request.name, action, self._provider, _describe_placement(request))
 
     def _note(self, change: MachineChange) -> None:
         self._rehearsal.machines.append(change)
@@ -344,11 +345,11 @@ class RehearsalMachines(Machines):
     def publish(self, wanted: NamePlan | None, before: NamePlan | None) -> bool:
         """Record the change to the DNS name. The addresses of new machines are not known yet."""
         differs = wanted != before
-        if wanted and wanted.targets and not differs and isinstance(self._real, _ComparesNames):
+        if wanted and wanted.targets and not differs and isinstance(self._real, _ComparesDnsRecords):
             differs = self._real.differs(wanted)
             if not differs:  # otherwise an edited record of the cluster would be mistaken for an added record
                 self._rehearsal.machines += self._real.added_records(wanted)
-        for title in _dns_changes(wanted, before, differs=differs):
+        for title in _describe_dns_changes(wanted, before, differs=differs):
             self._plan("", title)
         return differs
 
@@ -374,35 +375,35 @@ class RehearsalDns:
         return self.real.differs(wanted)
 
     def publish(self, wanted: NamePlan | None, before: NamePlan | None) -> bool:
-        titles = _dns_changes(wanted, before, differs=wanted is not None and self.differs(wanted))
+        titles = _describe_dns_changes(wanted, before, differs=wanted is not None and self.differs(wanted))
         for title in titles:
             self.plan_line(title)
         return bool(titles)
 
 
-def _dns_changes(wanted: NamePlan | None, before: NamePlan | None, *, differs: bool) -> list[str]:
+def _describe_dns_changes(wanted: NamePlan | None, before: NamePlan | None, *, differs: bool) -> list[str]:
     new = [f"DNS record {wanted.host} -> {', '.join(wanted.targets) or 'the new address'}"] if wanted and differs else []
     return [*new, *([f"delete DNS record {before.host}"] if before and (not wanted or wanted.host != before.host) else [])]
 
 
-def _server(node: str, action: Action, provider: str, detail: str = "") -> MachineChange:
+def _build_server_change(node: str, action: Action, provider: str, detail: str = "") -> MachineChange:
     return MachineChange(node=node, action=action, kind=SERVER, name=node, provider=provider, detail=detail)
 
 
-def _placed(request: MachineRequest) -> str:
+def _describe_placement(request: MachineRequest) -> str:
     """Describe the machine's planned size, location and image, as far as they are known."""
     words = (str(request.placement.get(key, "")) for key in ("size", "location", "image"))
     return ", ".join(word for word in words if word)
 
 
-def _unborn(request: MachineRequest) -> Machine:
+def _build_placeholder_machine(request: MachineRequest) -> Machine:
     return Machine(name=request.name, id="", address="", host_key=request.boot_key_public)
 
 
 class RehearsalService:
     """A dry-run wrapper that reads from a managed service and records changes without performing them."""
 
-    def __init__(self, real: Service, rehearsal: Rehearsal) -> None:
+    def __init__(self, real: Service, rehearsal: DryRunAdapters) -> None:
         self._real, self._rehearsal = real, rehearsal
 
     def survey(self) -> Seen:

@@ -1,4 +1,4 @@
-"""Runs phases in order. Each request (`Order`) that a phase yields is executed with the adapters, and its result is sent back."""
+"""Runs phases in order. Each request (`PhaseRequest`) that a phase yields is executed with the adapters, and its result is sent back."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from sloth.contracts.provider import Balancer, ChecksSurvey, Exposes, Forwards, 
 from sloth.contracts.sizes import Measures
 from sloth.engine.adapters import Adapters
 from sloth.engine.api_requests import ApiRequests
-from sloth.engine.drive import Sessions, drive
+from sloth.engine.drive import Sessions, run_script
 from sloth.engine.fan_out import fan_out
 from sloth.errors import CaughtUp, InternalError, ManyErrors, SlothError, flat
 from sloth.model.cluster import Cluster
 from sloth.model.event import Event, Kind
-from sloth.model.originals import Originals
+from sloth.model.originals import CreatedResources
 from sloth.model.phase import (
     Api,
     AtService,
@@ -30,11 +30,11 @@ from sloth.model.phase import (
     DestroyMachines,
     Each,
     FetchArtifacts,
-    ListOriginals,
+    ListCreatedResources,
     MakeMachines,
     MeasureMachines,
-    Order,
     Phase,
+    PhaseRequest,
     PhaseRun,
     Prefetch,
     PublishDns,
@@ -47,7 +47,7 @@ from sloth.model.phase import (
     UseLogins,
 )
 from sloth.model.record import Record
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
 KILLED = "run/killed"  # the logged outcome of a run that ended with something other than a sloth error
 
@@ -63,7 +63,7 @@ def run_phases(phases: Sequence[Phase], cluster: Cluster, adapters: Adapters) ->
     adapters.emit(Event(kind="run-started", title=adapters.verb, total=len(phases)))
     outcome = KILLED
     try:
-        with adapters.stop.on_signals(run.note_stop):
+        with adapters.stop.handle_signals(run.announce_stop):
             for phase in phases:
                 adapters.stop.check()
                 cluster = run.phase(phase, cluster)
@@ -74,16 +74,16 @@ def run_phases(phases: Sequence[Phase], cluster: Cluster, adapters: Adapters) ->
         outcome = error.code
         raise
     except ManyErrors as errors:
-        outcome = _first_code(errors)
+        outcome = _get_first_error_code(errors)
         raise
     finally:
         run.close()
-        adapters.journal.finish(_code_of_silence(cluster) if outcome == "ok" else outcome)
+        adapters.journal.finish(_get_completed_run_outcome(cluster) if outcome == "ok" else outcome)
         adapters.emit(Event(kind="run-finished", title=adapters.verb, ok=outcome == "ok", changed=run.changed))
     return cluster
 
 
-def _code_of_silence(cluster: Cluster) -> str:
+def _get_completed_run_outcome(cluster: Cluster) -> str:
     """Return the outcome to log for a completed run, which is an error code if the run skipped unreachable nodes.
 
     Such a run must not count as a success in the metrics that are derived from the operation log.
@@ -92,7 +92,7 @@ def _code_of_silence(cluster: Cluster) -> str:
     return errors[0].code if errors else "ok"
 
 
-def _is_change(order: Order) -> bool:
+def _is_change(order: PhaseRequest) -> bool:
     """Return whether a request changes the cluster, so that the `ChangeGuard` must take the cluster's lock first.
 
     Scripts are not covered here, because the guard wraps the transport and detects the steps that change a node.
@@ -102,9 +102,9 @@ def _is_change(order: Order) -> bool:
     return isinstance(order, DestroyMachines) or (isinstance(order, DeleteMachines) and bool(order.names))
 
 
-def _first_code(errors: ExceptionGroup[SlothError]) -> str:
+def _get_first_error_code(errors: ExceptionGroup[SlothError]) -> str:
     first = errors.exceptions[0]
-    return first.code if isinstance(first, SlothError) else _first_code(first)
+    return first.code if isinstance(first, SlothError) else _get_first_error_code(first)
 
 
 class _Run:
@@ -125,10 +125,12 @@ class _Run:
         self.sessions.close()
         self._api_requests.close()
 
-    def note_stop(self) -> None:
+    def announce_stop(self) -> None:
         """Tell the user, after the first Ctrl-C, which steps the run is waiting for and how to stop at once."""
         awaited = [f"{node}: {step.title}" for node, step in sorted(self._awaited.items())] or [self._title]
-        self._emit("warning", f"stopping after the current steps ({name_some(awaited)}); press Ctrl-C again to stop at once")
+        self._emit(
+            "warning", f"stopping after the current steps ({format_short_list(awaited)}); press Ctrl-C again to stop at once"
+        )
 
     def phase(self, phase: Phase, cluster: Cluster) -> Cluster:
         """Run a phase to completion and return the updated cluster."""
@@ -138,7 +140,7 @@ class _Run:
         ok = False
         try:
             with tracing.span(phase.title, {"sloth.phase": phase.title}):
-                cluster = self._follow(phase.run(cluster))
+                cluster = self._process_requests(phase.run(cluster))
                 tracing.annotate({"sloth.changed": self._phase_changed})
             ok = True
         except CaughtUp:  # not a failure, because the command restarts
@@ -150,13 +152,13 @@ class _Run:
             self._adapters.emit(event)
         return replace(cluster, record=self._record)
 
-    def _follow(self, orders: PhaseRun) -> Cluster:
-        advance: Callable[[], Order] = orders.__next__
+    def _process_requests(self, orders: PhaseRun) -> Cluster:
+        advance: Callable[[], PhaseRequest] = orders.__next__
         try:
             while True:
                 order = advance()
                 try:
-                    answer = self._carry_out(order)
+                    answer = self._execute_request(order)
                 except Exception as error:  # pass every exception to the phase, which may need to clean up
                     advance = partial(orders.throw, error)
                 else:
@@ -167,7 +169,7 @@ class _Run:
         finally:
             orders.close()
 
-    def _carry_out(self, order: Order) -> Any:
+    def _execute_request(self, order: PhaseRequest) -> Any:
         if isinstance(order, Each) and not order.scripts:
             return {}
         handler = _HANDLERS.get(type(order))
@@ -180,7 +182,7 @@ class _Run:
         # After Ctrl-C, finished work is still saved, but no new work starts.
         if not isinstance(order, (UpdateRecord, Say)):
             self._adapters.stop.check()
-        self._busy = self._busy or not isinstance(order, (Say, UseLogins, ChoosePlacements, ListOriginals, Prefetch))
+        self._busy = self._busy or not isinstance(order, (Say, UseLogins, ChoosePlacements, ListCreatedResources, Prefetch))
         if _is_change(order):
             # A request to a managed service may turn out to change nothing, so the guard need not insist on the lock yet.
             self._begin_change(BeginChange(may_be_unchecked=isinstance(order, AtService)))
@@ -190,8 +192,8 @@ class _Run:
         guard = self._adapters.guard
         return guard is None or guard.before_change(may_be_unchecked=order.may_be_unchecked)
 
-    def _each(self, order: Each) -> dict[str, Any]:
-        emit = self._watch_unless_failed if order.may_fail else self._watch
+    def _run_scripts(self, order: Each) -> dict[str, Any]:
+        emit = self._track_event_unless_failed if order.may_fail else self._track_event
         jobs = {node: partial(self._script, node, script, emit) for node, script in order.scripts.items()}
         # Predicted results involve no waiting for nodes, so more threads would only compete for the interpreter.
         width = 1 if all(map(self._is_predicted, jobs)) else order.width
@@ -209,7 +211,7 @@ class _Run:
 
     def _script(self, node: str, script: Any, emit: Callable[[Event], None]) -> Any:
         with tracing.span(node, {"k8s.node.name": node}):
-            return drive(
+            return run_script(
                 script,
                 self.sessions.session(node),
                 node=node,
@@ -221,9 +223,9 @@ class _Run:
                 dry_run=self._adapters.rehearsing,
             )
 
-    def _api(self, order: Api) -> Any:
+    def _call_api(self, order: Api) -> Any:
         try:
-            return self._api_requests.carry_out(order, self._record, self._title, self._watch)
+            return self._api_requests.carry_out(order, self._record, self._title, self._track_event)
         finally:
             if order.may_need_nodes and self._adapters.lender:
                 self._record = self._adapters.lender.record
@@ -231,7 +233,7 @@ class _Run:
     def _prefetch(self, order: Prefetch) -> None:
         self._api_requests.prefetch(order.order, self._record)
 
-    def _at_service(self, order: AtService) -> Any:
+    def _call_managed_service(self, order: AtService) -> Any:
         assert self._adapters.service  # noqa: S101  only the phases of managed clusters send this request
         service, journal = self._adapters.service(), self._adapters.journal
         if not order.changes:
@@ -246,7 +248,7 @@ class _Run:
             self._note_change()
         return answer
 
-    def _watch(self, event: Event) -> None:
+    def _track_event(self, event: Event) -> None:
         if event.kind == "step-started" and event.total >= self._awaited.get(event.node, event).total:
             self._awaited[event.node] = event
         elif event.kind in ("step-finished", "script-finished"):
@@ -255,15 +257,15 @@ class _Run:
             self._note_change()
         self._adapters.emit(event)
 
-    def _watch_unless_failed(self, event: Event) -> None:
+    def _track_event_unless_failed(self, event: Event) -> None:
         if event.ok or event.kind != "script-finished":
-            self._watch(event)
+            self._track_event(event)
 
     def _note_change(self) -> None:
         self.changed = self._phase_changed = True
         self._api_requests.cancel_prefetch()
 
-    def _keep(self, order: UpdateRecord) -> Record:
+    def _update_record(self, order: UpdateRecord) -> Record:
         wanted = order.change(self._record)
         if wanted != self._record:
             self._record = self._adapters.state.save(wanted)
@@ -272,8 +274,8 @@ class _Run:
     def _connect(self, order: UseLogins) -> None:
         self.sessions.use(order.logins)
 
-    def _preflight(self, order: ChoosePlacements) -> dict[str, Any]:
-        asked, refused = self._asked(list(order.names))
+    def _choose_placements(self, order: ChoosePlacements) -> dict[str, Any]:
+        asked, refused = self._get_machines_by_provider(list(order.names))
         jobs = {
             name: partial(machines.preflight, order.names[name], order.known.get(name, {}), order.inherited)
             for name, machines in asked.items()
@@ -284,7 +286,7 @@ class _Run:
         self._busy = self._busy or bool(found)
         return found or refused
 
-    def _asked(self, names: Sequence[str]) -> tuple[dict[str, Any], dict[str, Any]]:
+    def _get_machines_by_provider(self, names: Sequence[str]) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the `Machines` of each provider, and the errors of the providers that failed, such as missing credentials."""
         machines: dict[str, Any] = {}
         refused: dict[str, Any] = {}
@@ -295,29 +297,29 @@ class _Run:
                 refused[name] = error
         return machines, refused
 
-    def _supply(self, order: FetchArtifacts) -> Any:
+    def _fetch_artifacts(self, order: FetchArtifacts) -> Any:
         assert self._adapters.supply  # noqa: S101  a run without this adapter never requests more artifacts
         return self._adapters.supply(order.architectures, order.etcd)
 
-    def _make(self, order: MakeMachines) -> tuple[Any, ...]:
+    def _create_machines(self, order: MakeMachines) -> tuple[Any, ...]:
         return tuple(self._adapters.machines(order.provider).apply(order.wanted))
 
-    def _delete(self, order: DeleteMachines) -> None:
+    def _delete_machines(self, order: DeleteMachines) -> None:
         if order.names:
             self._adapters.machines(order.provider).delete(order.names)
             self._note_change()
 
-    def _destroy(self, order: DestroyMachines) -> tuple[str, ...]:
+    def _destroy_machines(self, order: DestroyMachines) -> tuple[str, ...]:
         machines = self._adapters.machines(order.provider)
         machines.destroy()
         self._note_change()
         return tuple(machines.leftovers())
 
-    def _list_originals(self, order: ListOriginals) -> Originals | None:
+    def _list_originals(self, order: ListCreatedResources) -> CreatedResources | None:
         machines = self._adapters.machines(order.provider)
         return machines.originals() if isinstance(machines, KnowsOriginals) else None
 
-    def _measure(self, order: MeasureMachines) -> Any:
+    def _measure_machines(self, order: MeasureMachines) -> Any:
         machines = self._adapters.machines(order.provider)
         return machines.measure(order.names) if isinstance(machines, Measures) else {}
 
@@ -329,19 +331,19 @@ class _Run:
         machines = self._adapters.machines(order.provider)
         return tuple(machines.protected(order.names)) if isinstance(machines, HasProtections) else ()
 
-    def _survey(self, order: SurveyMachines) -> tuple[Any, ...]:
+    def _survey_machines(self, order: SurveyMachines) -> tuple[Any, ...]:
         machines = self._adapters.machines(order.provider)
         if order.complete and isinstance(machines, ChecksSurvey):
             machines.refuse_unlisted()
         return tuple(machines.survey())
 
-    def _together(self, order: Together) -> tuple[Any, ...]:
+    def _execute_in_parallel(self, order: Together) -> tuple[Any, ...]:
         for each in order.orders:
             self._adapters.machines(each.provider)  # create the adapter before the threads start, because that is not thread-safe
-        jobs = {f"{number} {each.provider}": partial(self._carry_out, each) for number, each in enumerate(order.orders)}
+        jobs = {f"{number} {each.provider}": partial(self._execute_request, each) for number, each in enumerate(order.orders)}
         return tuple(fan_out(jobs, title=self._title, stop=self._adapters.stop).values())
 
-    def _balance(self, order: BalanceApi) -> str:
+    def _update_load_balancer(self, order: BalanceApi) -> str:
         machines = self._adapters.machines(order.provider)
         if order.ingress is not None and isinstance(machines, Exposes):
             machines.expose(order.ingress)
@@ -349,7 +351,7 @@ class _Run:
             machines.forward(order.forward)
         return machines.balance(order.targets) if isinstance(machines, Balancer) else ""
 
-    def _publish(self, order: PublishDns) -> bool:
+    def _publish_dns(self, order: PublishDns) -> bool:
         dns, options = self._adapters.dns, order.options
         service = dns(order.provider, options) if dns and options is not None else self._adapters.machines(order.provider)
         if not isinstance(service, Publishes):  # spec validation has already rejected this case
@@ -359,7 +361,7 @@ class _Run:
             self._note_change()
         return changed
 
-    def _say(self, order: Say) -> None:
+    def _show_message(self, order: Say) -> None:
         self._emit("warning" if order.warning else "note", order.text)
 
     def _emit(self, kind: Kind, title: str = "") -> None:
@@ -367,25 +369,25 @@ class _Run:
 
 
 _HANDLERS: dict[type, Callable[[_Run, Any], Any]] = {
-    Each: _Run._each,
-    Api: _Run._api,
+    Each: _Run._run_scripts,
+    Api: _Run._call_api,
     Prefetch: _Run._prefetch,
-    AtService: _Run._at_service,
-    UpdateRecord: _Run._keep,
+    AtService: _Run._call_managed_service,
+    UpdateRecord: _Run._update_record,
     UseLogins: _Run._connect,
-    ChoosePlacements: _Run._preflight,
-    FetchArtifacts: _Run._supply,
+    ChoosePlacements: _Run._choose_placements,
+    FetchArtifacts: _Run._fetch_artifacts,
     BeginChange: _Run._begin_change,
-    MakeMachines: _Run._make,
-    DeleteMachines: _Run._delete,
-    DestroyMachines: _Run._destroy,
-    ListOriginals: _Run._list_originals,
-    MeasureMachines: _Run._measure,
+    MakeMachines: _Run._create_machines,
+    DeleteMachines: _Run._delete_machines,
+    DestroyMachines: _Run._destroy_machines,
+    ListCreatedResources: _Run._list_originals,
+    MeasureMachines: _Run._measure_machines,
     SurveyDisks: _Run._survey_disks,
-    SurveyMachines: _Run._survey,
+    SurveyMachines: _Run._survey_machines,
     SurveyProtections: _Run._survey_protections,
-    Together: _Run._together,
-    BalanceApi: _Run._balance,
-    PublishDns: _Run._publish,
-    Say: _Run._say,
+    Together: _Run._execute_in_parallel,
+    BalanceApi: _Run._update_load_balancer,
+    PublishDns: _Run._publish_dns,
+    Say: _Run._show_message,
 }

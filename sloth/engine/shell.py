@@ -1,7 +1,7 @@
 """Converts steps to a shell script, and parses the script's output into results.
 
-`render` returns the script. A transport sends the script to a root shell (`sh -s`) on stdin, so that nothing appears in process
-arguments. `parse` reads the results from the shell's output. The script has three fixed parts:
+`render_batch` returns the script. A transport sends the script to a root shell (`sh -s`) on stdin, so that nothing appears in process
+arguments. `parse_batch_output` reads the results from the shell's output. The script has three fixed parts:
 
 - `batch.sh` runs the steps in their own session, enforces timeouts, and sends all output at the end.
 - `progress.sh` decides whether a step is making progress and should get more time.
@@ -23,14 +23,14 @@ from itertools import groupby
 from pathlib import PurePosixPath
 from shlex import quote
 
-from sloth.model.limits import EXTENSION, factor, stretched
+from sloth.model.limits import EXTENSION, get_timeout_factor, stretched
 from sloth.model.secret import Secret
 from sloth.model.step import FLUSH, Ask, Do, Put, Result, Step, Upload, Wait
 from sloth.node_setup.admin import WHY
 from sloth.node_setup.outbound import APT_PROXY
 
 # How many bytes are kept from the end of each output stream of a step. The labels of 1,000 nodes can take several MiB.
-LIMIT = 8 << 20
+MAX_OUTPUT_BYTES = 8 << 20
 _DIAGNOSIS = 30.0  # the time limit in seconds for the diagnostic command that runs after a timeout
 _LOCK_WAIT = 300.0  # how many seconds a batch may wait for an earlier batch
 _FLUSH_WAIT = 300.0  # how many more seconds the last step gets while the batch's changes are written to disk
@@ -44,7 +44,7 @@ _MAX_RESTARTS = 10  # a step that depends on the kubelet fails after this many k
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*\Z")
 
 
-class Truncated(ValueError):
+class TruncatedOutput(ValueError):
     """Raised when the shell's output is incomplete. `results` contains the complete results, and `begun` counts started steps."""
 
     def __init__(self, results: list[Result], begun: int) -> None:
@@ -53,24 +53,24 @@ class Truncated(ValueError):
         self.begun = begun
 
 
-def render(steps: Sequence[Step], *, lock: str = "") -> bytes:
+def render_batch(steps: Sequence[Step], *, lock: str = "") -> bytes:
     """Convert steps to a single POSIX shell script. Raises ValueError for a step that a script cannot express, such as `Upload`.
 
     With `lock`, a host runs only one batch with that lock name at a time. A batch waits up to 300 seconds for an earlier batch
     whose connection was lost.
     """
-    tick = _tick(steps)
+    tick = _choose_tick_interval(steps)
     values = {
         "MARK": secrets.token_hex(16),
         "COUNT": str(len(steps)),
         "TICK": f"{tick:g}",
         "TICK_MS": str(round(tick * 1000)),
-        "LIMIT": str(LIMIT),
-        "LOCK": _short(lock) if lock else "",
+        "LIMIT": str(MAX_OUTPUT_BYTES),
+        "LOCK": _short_hash(lock) if lock else "",
         "LOCK_WAIT": f"{stretched(_LOCK_WAIT):g}",
         "FLUSH": FLUSH,
         "FLUSH_TICKS": str(math.ceil(stretched(_FLUSH_WAIT) / tick)),
-        "FACTOR": str(math.ceil(factor())),
+        "FACTOR": str(math.ceil(get_timeout_factor())),
         "EXTENSION": str(EXTENSION),
         "WINDOW": str(math.ceil(_WINDOW / tick)),
         "BUSY": str(math.ceil(_WINDOW * _BUSY * 100)),
@@ -81,29 +81,32 @@ def render(steps: Sequence[Step], *, lock: str = "") -> bytes:
         "KUBELET_UNITS": _KUBELET_UNITS,
         "MAX_RESTARTS": str(_MAX_RESTARTS),
     }
-    before, after = (_fill(part, values) for part in (_text("progress.sh") + _text("batch.sh")).split("@STEPS@\n"))
-    body = [_fill(_text("steps.sh"), values), *_calls(steps, tick), "_s_over\n"]
+    before, after = (
+        _fill_placeholders(part, values)
+        for part in (_read_script_part("progress.sh") + _read_script_part("batch.sh")).split("@STEPS@\n")
+    )
+    body = [_fill_placeholders(_read_script_part("steps.sh"), values), *_render_steps(steps, tick), "_s_over\n"]
     return before.encode() + "\n".join(body).encode("utf-8", "surrogateescape") + after.encode()
 
 
-def seconds_for(step: Step) -> float:
+def get_step_timeout(step: Step) -> float:
     """Return the step's time limit, scaled by the timeout factor but before any extension for progress."""
     return step.timeout if isinstance(step, Do) and step.exact else stretched(step.timeout)
 
 
-def longest_silence(steps: Sequence[Step], *, locked: bool) -> float:
+def compute_hang_timeout(steps: Sequence[Step], *, locked: bool) -> float:
     """Return the number of seconds without output after which a batch has certainly hung."""
     diagnoses = sum(_DIAGNOSIS for step in steps if isinstance(step, (Do, Wait)) and step.diagnose)
-    return sum(map(seconds_for, steps)) + stretched(diagnoses + (_LOCK_WAIT if locked else 0.0))
+    return sum(map(get_step_timeout, steps)) + stretched(diagnoses + (_LOCK_WAIT if locked else 0.0))
 
 
-def upload_check(step: Upload) -> Ask:
+def build_upload_check(step: Upload) -> Ask:
     """Build a read-only step that succeeds if the uploaded file already exists with the right content and mode."""
     shape = f"{0o100000 | step.mode:x}"
     path = quote(step.path)
     run = (
         f'test "$(stat -c %f -- {path} 2>/dev/null)" = {shape} && '
-        f"printf %s {quote(_sum_line(step.sha256, step.path))} | sha256sum -c --status --strict - 2>/dev/null"
+        f"printf %s {quote(_format_checksum_line(step.sha256, step.path))} | sha256sum -c --status --strict - 2>/dev/null"
     )
     if step.download and step.download.ref:  # an archive packed by the node has the same image but different bytes
         index = f"tar -xOf {path} --occurrence=1 index.json 2>/dev/null | tr -d '\\n'"
@@ -114,26 +117,26 @@ def upload_check(step: Upload) -> Ask:
     return Ask(title=step.title, run=run, check=False, timeout=step.timeout)
 
 
-def put_check(step: Put) -> Ask:
+def build_put_check(step: Put) -> Ask:
     """Build a read-only step that succeeds if the file has the right content, mode and owner, and its `then` command has run."""
     path = quote(step.path)
     run = (
-        f"case \"$(stat -c '%f %U:%G %u:%g' -- {path} 2>/dev/null)\" in {_mode(step)}) ;; *) false ;; esac && "
-        f"printf %s {quote(_sum_line(_digest(step), step.path))} | sha256sum -c --status --strict - 2>/dev/null"
+        f"case \"$(stat -c '%f %U:%G %u:%g' -- {path} 2>/dev/null)\" in {_build_stat_pattern(step)}) ;; *) false ;; esac && "
+        f"printf %s {quote(_format_checksum_line(_hash_content(step), step.path))} | sha256sum -c --status --strict - 2>/dev/null"
     )
     if step.then:
-        run = f"test ! -e {quote(_todo(step))} && {run}"
+        run = f"test ! -e {quote(_get_then_marker_path(step))} && {run}"
     return Ask(title=step.title, run=run, check=False, timeout=step.timeout)
 
 
-def parse(steps: Sequence[Step], stdout: bytes) -> list[Result]:
+def parse_batch_output(steps: Sequence[Step], stdout: bytes) -> list[Result]:
     """Parse the shell's output into a `Result` for each started step, with any failed step last.
 
     Raises Truncated if the output is incomplete.
     """
     head = _HEAD.search(stdout)
     if head is None:
-        raise Truncated([], 0)
+        raise TruncatedOutput([], 0)
     mark = head[1]
     rest = stdout[head.end() :]
     begun, starved = 0, ""
@@ -146,29 +149,32 @@ def parse(steps: Sequence[Step], stdout: bytes) -> list[Result]:
         line, newline, rest = rest.partition(b"\n")
         words = line.split(b" ")
         if not newline or words[0] != mark:
-            raise Truncated([], begun)
+            raise TruncatedOutput([], begun)
         if words[1] == b"b":
             begun = int(words[2])
         elif words[1] == b"s":
-            starved = _read(b" ".join(words[2:]))
+            starved = _decode_output(b" ".join(words[2:]))
         else:
-            outcomes.append(Result(exit=int(words[3]), changed=words[4] == b"1", seconds=_measure(words[5:])))
+            outcomes.append(Result(exit=int(words[3]), changed=words[4] == b"1", seconds=_compute_duration(words[5:])))
     streams = rest[len(mark) + 3 :].split(b"\n" + mark + b"\n")
     whole = mark + b" end\n" in streams.pop()
     pairs = zip(outcomes, streams[0::2], streams[1::2], strict=False)
-    results = [replace(outcome, out=_read(out), err=_read(err), is_cut=len(out) >= LIMIT) for outcome, out, err in pairs]
-    if not whole or len(results) < len(outcomes) or _missing(steps, results):
-        raise Truncated(results, max(begun, len(outcomes)))
+    results = [
+        replace(outcome, out=_decode_output(out), err=_decode_output(err), is_cut=len(out) >= MAX_OUTPUT_BYTES)
+        for outcome, out, err in pairs
+    ]
+    if not whole or len(results) < len(outcomes) or _has_missing_results(steps, results):
+        raise TruncatedOutput(results, max(begun, len(outcomes)))
     return [replace(result, starved=starved) for result in results]
 
 
-def find_running(steps: Sequence[Step], output: bytes) -> Step | None:
+def find_running_step(steps: Sequence[Step], output: bytes) -> Step | None:
     """Return the step that the node is running, if `output` ends with one of the heartbeat lines that batch.sh prints."""
     beat = _HEARTBEAT.search(output[-64:])
     return steps[int(beat[1]) - 1] if beat and 0 < int(beat[1]) <= len(steps) else None
 
 
-def failed(step: Step, result: Result) -> bool:
+def has_failed(step: Step, result: Result) -> bool:
     """Return whether this result ends the batch. Every failure does, except for an `Ask` step with `check=False`."""
     return not result.ok and not (isinstance(step, Ask) and not step.check)
 
@@ -178,80 +184,82 @@ def _needs_kubelet(step: Step) -> bool:
     return isinstance(step, (Do, Wait)) and WHY in step.diagnose
 
 
-def _missing(steps: Sequence[Step], results: Sequence[Result]) -> bool:
-    ended = bool(results) and failed(steps[len(results) - 1], results[-1])
+def _has_missing_results(steps: Sequence[Step], results: Sequence[Result]) -> bool:
+    ended = bool(results) and has_failed(steps[len(results) - 1], results[-1])
     return len(results) < len(steps) and not ended
 
 
-def _measure(uptimes: Sequence[bytes]) -> float:
+def _compute_duration(uptimes: Sequence[bytes]) -> float:
     """Compute a step's duration from its start and end uptimes. A step that was killed has no duration and returns 0."""
     return max(0.0, float(uptimes[1]) - float(uptimes[0])) if len(uptimes) == 2 else 0.0
 
 
-def _read(stream: bytes) -> str:
+def _decode_output(stream: bytes) -> str:
     return stream.decode("utf-8", "replace").rstrip("\n")
 
 
-def _short(text: str) -> str:
+def _short_hash(text: str) -> str:
     return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest()[:16]
 
 
 @cache
-def _text(name: str) -> str:
+def _read_script_part(name: str) -> str:
     """Read a fixed part of the script and strip its comments, because the text is sent with every batch."""
     lines = [line.strip() for line in files(__package__).joinpath(name).read_text(encoding="utf-8").splitlines()]
     return "".join(f"{line}\n" for line in lines if line and not line.startswith("#"))
 
 
-def _fill(text: str, values: dict[str, str]) -> str:
+def _fill_placeholders(text: str, values: dict[str, str]) -> str:
     for name, value in values.items():
         text = text.replace(f"@{name}@", value)
     return text
 
 
-def _tick(steps: Sequence[Step]) -> float:
+def _choose_tick_interval(steps: Sequence[Step]) -> float:
     """Return the number of seconds between timeout checks. The interval is shorter if a step has a short timeout."""
     return max(0.1, min([1.0, *(step.timeout / 4 for step in steps)]))
 
 
-def _calls(steps: Sequence[Step], tick: float) -> Iterator[str]:
+def _render_steps(steps: Sequence[Step], tick: float) -> Iterator[str]:
     numbered = list(enumerate(steps, start=1))
     for is_put, group in groupby(numbered, key=lambda item: isinstance(item[1], Put)):
         members = list(group)
         if is_put:
-            yield from _puts([(number, step) for number, step in members if isinstance(step, Put)], tick)
+            yield from _render_put_steps([(number, step) for number, step in members if isinstance(step, Put)], tick)
         else:
-            yield from (line for number, step in members for line in _plain(number, step, tick))
+            yield from (line for number, step in members for line in _render_command_step(number, step, tick))
 
 
-def _call(function: str, *words: object) -> str:
+def _render_call(function: str, *words: object) -> str:
     texts = [str(word) for word in words]
     if any("\0" in text for text in texts):
         raise ValueError("a shell text cannot contain a NUL byte")
     return " ".join([function, *map(quote, texts)])
 
 
-def _clock(step: Step, tick: float) -> tuple[int, str]:
-    return math.ceil(seconds_for(step) / tick), f"{seconds_for(step):g}"
+def _get_ticks_and_limit(step: Step, tick: float) -> tuple[int, str]:
+    return math.ceil(get_step_timeout(step) / tick), f"{get_step_timeout(step):g}"
 
 
-def _plain(number: int, step: Step, tick: float) -> Iterator[str]:
-    ticks, limit = _clock(step, tick)
+def _render_command_step(number: int, step: Step, tick: float) -> Iterator[str]:
+    ticks, limit = _get_ticks_and_limit(step, tick)
     match step:
         case Ask():
-            yield _call("_s_ask", number, ticks, "ask" if step.check else "may", limit, step.run)
+            yield _render_call("_s_ask", number, ticks, "ask" if step.check else "may", limit, step.run)
         case Do():
             run = f"{{ {step.run}\n}} && {step.tidy}" if step.tidy else step.run
-            yield _call("_s_do", number, ticks, "exact" if step.exact else "do", limit, run, step.unless, _exports(step))
+            yield _render_call(
+                "_s_do", number, ticks, "exact" if step.exact else "do", limit, run, step.unless, _render_exports(step)
+            )
         case Wait():
-            yield _call("_s_wait", number, ticks, limit, f"{step.every:g}", step.until)
+            yield _render_call("_s_wait", number, ticks, limit, f"{step.every:g}", step.until)
         case _:
             raise ValueError(f"{step.title}: a transport streams this step itself")
     if isinstance(step, (Do, Wait)) and step.diagnose:
-        yield _call("_s_diagnose", number, math.ceil(stretched(_DIAGNOSIS) / tick), step.diagnose)
+        yield _render_call("_s_diagnose", number, math.ceil(stretched(_DIAGNOSIS) / tick), step.diagnose)
 
 
-def _exports(step: Do) -> str:
+def _render_exports(step: Do) -> str:
     bad = [name for name in step.env if not _NAME.match(name)]
     if bad:
         raise ValueError(f"{step.title}: not a valid name of an environment variable: {bad[0]!r}")
@@ -259,63 +267,65 @@ def _exports(step: Do) -> str:
     return "\n".join([*proxy, *(f"export {name}={quote(value.reveal())}" for name, value in step.env.items())])
 
 
-def _puts(members: Sequence[tuple[int, Put]], tick: float) -> Iterator[str]:
+def _render_put_steps(members: Sequence[tuple[int, Put]], tick: float) -> Iterator[str]:
     """Render consecutive `Put` steps with a shared check, which needs two processes in total instead of two per file."""
     if len(members) > 1:
-        sums = "\n".join(_sum_line(_digest(step), step.path) for _, step in members)
-        modes = "'\n'".join(_mode(step) for _, step in members)
+        sums = "\n".join(_format_checksum_line(_hash_content(step), step.path) for _, step in members)
+        modes = "'\n'".join(_build_stat_pattern(step) for _, step in members)
         first, step = members[0]
         longest = max((step for _, step in members), key=lambda step: step.timeout)
-        yield _call("_s_same", first, *_clock(longest, tick), sums, modes, *(step.path for _, step in members))
+        yield _render_call(
+            "_s_same", first, *_get_ticks_and_limit(longest, tick), sums, modes, *(step.path for _, step in members)
+        )
     else:
         yield "_s_same=''"
     for number, step in members:
-        yield _put(number, step, tick)
+        yield _render_put_step(number, step, tick)
 
 
-def _put(number: int, step: Put, tick: float) -> str:
+def _render_put_step(number: int, step: Put, tick: float) -> str:
     if not step.path.startswith("/") or step.path.endswith("/"):
         raise ValueError(f"{step.title}: not an absolute file path")
-    content = _content(step)
+    content = _get_content_bytes(step)
     binary = b"\0" in content
     text = base64.b64encode(content).decode() if binary else content.decode("utf-8", "surrogateescape")
-    return _call(
+    return _render_call(
         "_s_put",
         number,
-        *_clock(step, tick),
-        _sum_line(hashlib.sha256(content).hexdigest(), step.path),
-        _mode(step),
+        *_get_ticks_and_limit(step, tick),
+        _format_checksum_line(hashlib.sha256(content).hexdigest(), step.path),
+        _build_stat_pattern(step),
         step.path,
         f"{step.mode:04o}",
         step.owner,
         "base64" if binary else "text",
         text,
-        PurePosixPath(_todo(step)).name if step.then else "",
+        PurePosixPath(_get_then_marker_path(step)).name if step.then else "",
         step.then,
     )
 
 
-def _todo(step: Put) -> str:
+def _get_then_marker_path(step: Put) -> str:
     """Return the path of the marker file which shows that a `Put` step has written its file but not yet run `then`."""
-    return f"{step.path.rpartition('/')[0]}/.sloth-then-{_short(step.path)}"
+    return f"{step.path.rpartition('/')[0]}/.sloth-then-{_short_hash(step.path)}"
 
 
-def _content(step: Put) -> bytes:
+def _get_content_bytes(step: Put) -> bytes:
     content = step.content.reveal() if isinstance(step.content, Secret) else step.content
     return content.encode() if isinstance(content, str) else content
 
 
-def _digest(step: Put) -> str:
-    return hashlib.sha256(_content(step)).hexdigest()
+def _hash_content(step: Put) -> str:
+    return hashlib.sha256(_get_content_bytes(step)).hexdigest()
 
 
-def _sum_line(sha256: str, path: str) -> str:
+def _format_checksum_line(sha256: str, path: str) -> str:
     """Format a line for `sha256sum -c`. The format escapes and flags paths that contain a backslash or a line break."""
     escaped = path.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r")
     return f"{'' if escaped == path else chr(92)}{sha256}  {escaped}"
 
 
-def _mode(step: Put) -> str:
+def _build_stat_pattern(step: Put) -> str:
     """Return a shell pattern that matches the output of `stat -c "%f %U:%G %u:%g"` if the mode and owner are correct."""
     user, _, group = step.owner.partition(":")
     names = [quote(part) if part and not part.isdigit() else "*" for part in (user, group)]

@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 
 from sloth import tracing
-from sloth.engine.shell import failed
+from sloth.engine.shell import has_failed
 from sloth.model.step import Result, Step
 
 _TIMED_OUT = 124
@@ -20,7 +20,7 @@ def add_step_spans(pairs: Sequence[tuple[Step, Result]], sent: float) -> None:
 
     The gap before the first span represents the time spent connecting and sending.
     """
-    if not tracing.is_on():
+    if not tracing.is_enabled():
         return
     now = time.time()
     durations = [result.seconds for _, result in pairs]
@@ -37,5 +37,5 @@ def add_step_spans(pairs: Sequence[tuple[Step, Result]], sent: float) -> None:
             "sloth.predicted": result.predicted,
             "process.exit.code": result.exit,
         }
-        tracing.add_span(step.title, attributes, start, start + seconds, "step/failed" if failed(step, result) else "")
+        tracing.add_span(step.title, attributes, start, start + seconds, "step/failed" if has_failed(step, result) else "")
         start += seconds

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from types import FrameType
 
 from sloth.errors import Interrupted
-from sloth.model.commands import name_command
+from sloth.model.commands import get_command_for_verb
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
@@ -41,7 +41,7 @@ class Stop:
             "run/interrupted",
             "interrupted after the current steps",
             detail=detail,
-            hint=name_command(self.verb),
+            hint=get_command_for_verb(self.verb),
         )
         error.is_insisted = self.insisted
         return error
@@ -52,7 +52,7 @@ class Stop:
             raise self.error()
 
     @contextmanager
-    def on_signals(self, say: Callable[[], None]) -> Iterator[None]:
+    def handle_signals(self, say: Callable[[], None]) -> Iterator[None]:
         """Handle SIGINT and SIGTERM for the duration of the block.
 
         The first signal requests a stop and calls `say`, and the second raises KeyboardInterrupt. Does nothing outside the main

@@ -64,7 +64,7 @@ class EtcdAccess:
         return f"--cacert {self.cacert} --cert {self.cert} --key {self.key} --dial-timeout={dial}s{limit}"
 
 
-def addresses(cluster: Cluster) -> dict[str, str]:
+def map_member_addresses(cluster: Cluster) -> dict[str, str]:
     """Map the mesh address of every current, planned and former control-plane node, which may be a member, to its name."""
     leases = (*cluster.plan.leases, *cluster.plan.remove, *cluster.record.leases)
     return {lease.mesh_address: lease.name for lease in leases if lease.role == "control-plane"}

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.etcd.versions import etcd_version, newest
+from sloth.etcd.versions import etcd_version, find_newest_version
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,15 +42,19 @@ class Member:
         return "answers, but has no quorum" if self.answers else "unreachable"
 
 
-def read_members(listed: str, health: str, status: str = "", names: Mapping[str, str] | None = None) -> list[Member]:
+def parse_members(listed: str, health: str, status: str = "", names: Mapping[str, str] | None = None) -> list[Member]:
     """Parse members from `member list -w simple`, `endpoint health -w json` and `endpoint status -w json`.
 
     The latter two can have several lists, one per line. Unreadable ones count as unhealthy. `names`: peer URL -> node, for
     members of known nodes.
     """
-    well = {str(each.get("endpoint")) for each in _objects(health) if each.get("health") is True}
-    alive = dict.fromkeys(well, "") | {str(answer.get("Endpoint")): _version(answer) for answer in _objects(status)}
-    return [_member(fields, well, alive, names or {}) for fields in map(_fields, listed.splitlines()) if len(fields) == 6]
+    well = {str(each.get("endpoint")) for each in _parse_json_objects(health) if each.get("health") is True}
+    alive = dict.fromkeys(well, "") | {
+        str(answer.get("Endpoint")): _parse_member_version(answer) for answer in _parse_json_objects(status)
+    }
+    return [
+        _build_member(fields, well, alive, names or {}) for fields in map(_split_fields, listed.splitlines()) if len(fields) == 6
+    ]
 
 
 def find_member(members: Iterable[Member], peers: Collection[str]) -> Member | None:
@@ -58,16 +62,16 @@ def find_member(members: Iterable[Member], peers: Collection[str]) -> Member | N
     return next((member for member in members if not set(peers).isdisjoint(member.peers)), None)
 
 
-def _version(answer: Mapping[str, Any]) -> str:
+def _parse_member_version(answer: Mapping[str, Any]) -> str:
     status = answer.get("Status")
     return etcd_version(str(status.get("version"))) if isinstance(status, dict) else ""
 
 
-def _fields(line: str) -> list[str]:
+def _split_fields(line: str) -> list[str]:
     return [field.strip() for field in line.split(", ")]
 
 
-def _member(fields: list[str], well: set[str], alive: Mapping[str, str], names: Mapping[str, str]) -> Member:
+def _build_member(fields: list[str], well: set[str], alive: Mapping[str, str], names: Mapping[str, str]) -> Member:
     identity, _status, name, peers, clients, learner = fields
     urls = tuple(filter(None, peers.split(",")))
     reached = set(filter(None, clients.split(",")))
@@ -79,11 +83,11 @@ def _member(fields: list[str], well: set[str], alive: Mapping[str, str], names: 
         learner=learner == "true",
         healthy=not reached.isdisjoint(well),
         answers=not reached.isdisjoint(alive),
-        version=newest(alive.get(url, "") for url in reached),
+        version=find_newest_version(alive.get(url, "") for url in reached),
     )
 
 
-def _objects(text: str) -> list[dict[str, Any]]:
+def _parse_json_objects(text: str) -> list[dict[str, Any]]:
     """The objects of JSON lists, one list per line."""
     found: list[dict[str, Any]] = []
     for line in text.splitlines():

@@ -28,7 +28,7 @@ class Tally:
         return self.voting // 2 + 1
 
     @property
-    def decides(self) -> bool:
+    def has_quorum(self) -> bool:
         """Whether there is a quorum."""
         return self.healthy >= self.needed
 
@@ -56,20 +56,20 @@ class Verdict:
     @property
     def allowed(self) -> bool:
         """Whether etcd has a quorum now and after every stage."""
-        return self.now.decides and all(tally.decides for _, tally in self.after)
+        return self.now.has_quorum and all(tally.has_quorum for _, tally in self.after)
 
     @property
     def text(self) -> str:
         """The calculation: `3 voting members, 2 healthy, 2 needed; without control-2: 2 voting, 1 healthy, 2 needed: refused`."""
         parts = [self.now.members]
-        if self.now.decides:
+        if self.now.has_quorum:
             parts += [f"{what}: {tally}" for what, tally in self.after]
         else:
             parts[0] += ", so there is no quorum"
         return f"{'; '.join(parts)}: {'quorum stays' if self.allowed else 'refused'}"
 
 
-def tally(members: Sequence[Member]) -> Tally:
+def count_voters(members: Sequence[Member]) -> Tally:
     voters = [member for member in members if not member.learner]
     return Tally(voting=len(voters), healthy=sum(member.healthy for member in voters))
 
@@ -84,26 +84,26 @@ def check_removal(members: Sequence[Member], leaving: Sequence[Member]) -> Verdi
     for member in leaving:
         gone.append(member)
         without = f"without {', '.join(each.label for each in gone)}"
-        after.append((without, tally([each for each in members if each not in gone])))
-    return Verdict(now=tally(members), after=tuple(after))
+        after.append((without, count_voters([each for each in members if each not in gone])))
+    return Verdict(now=count_voters(members), after=tuple(after))
 
 
-def check_pause(members: Sequence[Member], stopping: Sequence[Member]) -> Verdict:
+def check_temporary_stop(members: Sequence[Member], stopping: Sequence[Member]) -> Verdict:
     """Check whether etcd keeps its quorum while the members in `stopping` are all down, as in a reboot or an upgrade.
 
     Stopped members remain members, so their votes are missing.
     """
     if not stopping:
-        return Verdict(now=tally(members), after=())
+        return Verdict(now=count_voters(members), after=())
     names = {member.id for member in stopping}
     voters = [member for member in members if not member.learner]
     left = Tally(voting=len(voters), healthy=sum(member.healthy and member.id not in names for member in voters))
-    return Verdict(now=tally(members), after=((f"while {', '.join(each.label for each in stopping)} is down", left),))
+    return Verdict(now=count_voters(members), after=((f"while {', '.join(each.label for each in stopping)} is down", left),))
 
 
-def describe_single_member(members: Sequence[Member], survivor: Member) -> str:
+def describe_sole_survivor(members: Sequence[Member], survivor: Member) -> str:
     """Return a multi-line explanation of what it means to continue with `survivor` as the only member."""
-    now = tally(members)
+    now = count_voters(members)
     answering = 1 + sum(member.answers for member in members if not member.learner and member is not survivor)
     more = now.needed - answering
     back = f"if {more} more came back" if more > 0 else f"if the {answering} that respond could reach each other"
@@ -116,7 +116,7 @@ def describe_single_member(members: Sequence[Member], survivor: Member) -> str:
     )
 
 
-def refusal(verdict: Verdict, names: Sequence[str], members: Sequence[Member], *, hint: str = "") -> KubernetesError:
+def build_quorum_error(verdict: Verdict, names: Sequence[str], members: Sequence[Member], *, hint: str = "") -> KubernetesError:
     """Build the error for a verdict that refuses the change. The error shows the calculation and the state of every member."""
     return KubernetesError(
         "etcd/quorum",

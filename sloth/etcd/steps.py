@@ -5,20 +5,20 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from shlex import quote
 
-from sloth.etcd.access import SNAPSHOTS, EtcdAccess, addresses
-from sloth.etcd.members import Member, read_members
+from sloth.etcd.access import SNAPSHOTS, EtcdAccess, map_member_addresses
+from sloth.etcd.members import Member, parse_members
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Result, Script, Step, Wait, run_steps
 
-KEPT = 5  # snapshots on a node
+KEPT_SNAPSHOTS = 5  # snapshots on a node
 _SNAPSHOT_SECONDS = 180.0  # without progress
 
 
-def ask_members(access: EtcdAccess, server: str, addresses: Collection[str]) -> list[Step]:
+def build_member_queries(access: EtcdAccess, server: str, addresses: Collection[str]) -> list[Step]:
     """Return three steps that list the members, check their health, and check which members respond.
 
-    `members_of` parses the results.
+    `parse_member_results` parses the results.
 
     `server` is the mesh address of the node to ask first, `addresses` those of all control-plane nodes. The list is read without
     asking the others (`--consistency=s`), so it works without quorum. Only started members are asked for their health: a node
@@ -41,17 +41,17 @@ def ask_members(access: EtcdAccess, server: str, addresses: Collection[str]) -> 
     ]
 
 
-def members_of(results: Sequence[Result], access: EtcdAccess, names: Mapping[str, str]) -> list[Member]:
-    """Parse the results of `ask_members`. `names`: mesh address -> node."""
+def parse_member_results(results: Sequence[Result], access: EtcdAccess, names: Mapping[str, str]) -> list[Member]:
+    """Parse the results of `build_member_queries`. `names`: mesh address -> node."""
     listed, health, status = results
-    return read_members(listed.out, health.out, status.out, {access.peer(address): name for address, name in names.items()})
+    return parse_members(listed.out, health.out, status.out, {access.peer(address): name for address, name in names.items()})
 
 
 def query_members(access: EtcdAccess, server: Node, cluster: Cluster) -> Script[list[Member]]:
     """Return the etcd members as `server` sees them, with the names of known nodes. Takes one round trip."""
-    known = addresses(cluster)
-    results = yield from run_steps(ask_members(access, server.mesh_address, known))
-    return members_of(results, access, known)
+    known = map_member_addresses(cluster)
+    results = yield from run_steps(build_member_queries(access, server.mesh_address, known))
+    return parse_member_results(results, access, known)
 
 
 def remove_member(access: EtcdAccess, member: Member, addresses: Sequence[str]) -> Do:
@@ -91,7 +91,7 @@ free=$(df -Pk "$at" | awk 'NR == 2 {{print $4}}'); need=$(($(stat -c %s {data} 2
     return Ask(title="check the free space for a snapshot", run=f"(\n{text}\n)", expected="")
 
 
-def snapshot(access: EtcdAccess, address: str, why: str, *, folder: str = SNAPSHOTS, kept: int = KEPT) -> Do:
+def snapshot(access: EtcdAccess, address: str, why: str, *, folder: str = SNAPSHOTS, kept: int = KEPT_SNAPSHOTS) -> Do:
     """Return a step that saves a snapshot on the node at `address` and prints its path.
 
     The file is `TIME-WHY.db` in `folder`, with mode 0600.

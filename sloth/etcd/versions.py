@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from sloth.model.artifact import Delivery, Need
 from sloth.model.cluster import Cluster
-from sloth.model.versions import minor, minor_text, newest_first, parse
+from sloth.model.versions import format_minor_version, minor, parse_version, sort_newest_first
 
 IMAGE_FACT = "kube.etcd.image"  # in the member's manifest; only where sloth chooses etcd
 _MIN_BEFORE_NEXT_MINOR = {(3, 5): "3.5.32", (3, 6): "3.6.11"}
@@ -24,13 +24,13 @@ def etcd_version(text: str) -> str:
     return found[1] if found else ""
 
 
-def newest(versions: Iterable[str]) -> str:
+def find_newest_version(versions: Iterable[str]) -> str:
     """Return the newest of the known versions, or ""."""
-    return max(filter(None, versions), key=parse, default="")
+    return max(filter(None, versions), key=parse_version, default="")
 
 
 def is_older(version: str, other: str) -> bool:
-    return parse(version) < parse(other)
+    return parse_version(version) < parse_version(other)
 
 
 def next_minor(version: str) -> str:
@@ -39,7 +39,7 @@ def next_minor(version: str) -> str:
     return f"{major}.{number + 1}.0"
 
 
-def data_problem(written_by: str, target: str) -> str:
+def find_snapshot_problem(written_by: str, target: str) -> str:
     """Return why etcd `target` cannot open a snapshot from etcd `written_by`, or "" if it can.
 
     All patches of a minor version share the same format.
@@ -51,19 +51,19 @@ def data_problem(written_by: str, target: str) -> str:
     return ""
 
 
-def move_problem(running: str, target: str) -> str:
+def find_upgrade_problem(running: str, target: str) -> str:
     """Say why a running member cannot be restarted with `target`; "" if it can."""
     if is_older(target, running):
         return f"etcd {target} is older"
-    if problem := data_problem(running, target):
+    if problem := find_snapshot_problem(running, target):
         return problem
     required = _MIN_BEFORE_NEXT_MINOR.get(minor(running), running)
     if minor(target) != minor(running) and is_older(running, required):
-        return f"etcd {minor_text(target)} needs {required} or later first"
+        return f"etcd {format_minor_version(target)} needs {required} or later first"
     return ""
 
 
-def find_route(running: Iterable[str], target: str, available: Iterable[str] = ()) -> list[str] | None:
+def find_upgrade_path(running: Iterable[str], target: str, available: Iterable[str] = ()) -> list[str] | None:
     """List the versions that the members must be upgraded to, in order. At most one version from `available` precedes `target`.
 
     Empty if all run the target; None if there is no route.
@@ -71,17 +71,17 @@ def find_route(running: Iterable[str], target: str, available: Iterable[str] = (
     behind = set(running) - {target}
     if not behind:
         return []
-    stuck = [version for version in behind if move_problem(version, target)]
+    stuck = [version for version in behind if find_upgrade_problem(version, target)]
     if not stuck:
         return [target]
-    for stop in newest_first(available):
+    for stop in sort_newest_first(available):
         reachable = all(minor(version) == minor(stop) and is_older(version, stop) for version in stuck)
-        if reachable and not move_problem(stop, target):
+        if reachable and not find_upgrade_problem(stop, target):
             return [stop, target]
     return None
 
 
-def needed_etcd(needs: Iterable[Need], *, from_source: bool = False) -> str:
+def get_required_etcd_version(needs: Iterable[Need], *, from_source: bool = False) -> str:
     """Return the version of etcd among a release's needs, or ""."""
     for need in needs:
         if need.name == "etcd":
@@ -89,12 +89,12 @@ def needed_etcd(needs: Iterable[Need], *, from_source: bool = False) -> str:
     return ""
 
 
-def delivered_etcd(delivery: Delivery) -> str:
+def get_delivered_etcd_version(delivery: Delivery) -> str:
     """Return the version of etcd's image; "" if there is none, as with a bundled etcd."""
     images = [artifact for artifact in delivery.artifacts if (artifact.name, artifact.kind) == ("etcd", "image")]
-    return newest(etcd_version(image.version) for image in images)
+    return find_newest_version(etcd_version(image.version) for image in images)
 
 
-def installed_etcd(cluster: Cluster) -> str:
+def get_installed_etcd_version(cluster: Cluster) -> str:
     """Return the newest version in the manifests of the inspected members, or ""."""
-    return newest(etcd_version(facts.get(IMAGE_FACT)) for facts in cluster.facts.values())
+    return find_newest_version(etcd_version(facts.get(IMAGE_FACT)) for facts in cluster.facts.values())

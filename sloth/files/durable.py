@@ -15,28 +15,28 @@ from pathlib import Path
 
 from sloth.errors import StateError
 from sloth.files.folders import private
-from sloth.files.paths import nearest
+from sloth.files.paths import find_existing_ancestor
 
 _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _MOUNTED = (errno.EBUSY, errno.EXDEV)  # a file that is a mount point, as in containers, can be written but not replaced
 
 
 @contextmanager
-def write_aside(path: Path, data: bytes) -> Iterator[Path]:
+def write_temp_file(path: Path, data: bytes) -> Iterator[Path]:
     """Yield a temporary file next to `path`, with mode 0600 and `data` synced to disk.
 
     The file is deleted afterwards unless it was renamed. Raises OSError.
 
     It is locked meanwhile. Unlocked ones are left by killed processes and are deleted first.
     """
-    with _open_aside(path, data) as (aside, _):
+    with _open_temp_file(path, data) as (aside, _):
         yield aside
 
 
 @contextmanager
-def _open_aside(path: Path, data: bytes) -> Iterator[tuple[Path, int]]:
-    _sweep(path)
-    aside, handle = _locked_aside(path)
+def _open_temp_file(path: Path, data: bytes) -> Iterator[tuple[Path, int]]:
+    _delete_stale_temp_files(path)
+    aside, handle = _create_locked_temp_file(path)
     try:
         with os.fdopen(handle, "wb") as stream:
             stream.write(data)
@@ -47,18 +47,18 @@ def _open_aside(path: Path, data: bytes) -> Iterator[tuple[Path, int]]:
         aside.unlink(missing_ok=True)
 
 
-def _locked_aside(path: Path) -> tuple[Path, int]:
+def _create_locked_temp_file(path: Path) -> tuple[Path, int]:
     while True:
         aside = path.with_name(f".{path.name}.{secrets.token_hex(4)}.new")
         handle = os.open(aside, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with suppress(OSError):  # a file system without locks: nobody can sweep there, either
             fcntl.flock(handle, fcntl.LOCK_EX)
-        if _is_still(aside, handle):
+        if _is_same_file(aside, handle):
             return aside, handle
         os.close(handle)  # it was swept before it was locked
 
 
-def _sweep(path: Path) -> None:
+def _delete_stale_temp_files(path: Path) -> None:
     left = re.compile(rf"\.{re.escape(path.name)}\.[0-9a-f]{{8}}\.new")
     with suppress(OSError):
         for name in filter(left.fullmatch, os.listdir(path.parent)):
@@ -70,7 +70,7 @@ def _sweep(path: Path) -> None:
 def replace_file(path: Path, data: bytes) -> None:
     """Replace the content of `path` atomically; a link stays a link. Raises OSError."""
     real = path.resolve()
-    with write_aside(real, data) as aside:
+    with write_temp_file(real, data) as aside:
         os.replace(aside, real)
     sync_folder(real.parent)
 
@@ -81,7 +81,7 @@ def rewrite_file(path: Path, data: bytes) -> None:
     The change is atomic, unless the file is a mount point, or a new file cannot be given its owner. Such a file is overwritten.
     """
     real = path.resolve()
-    with _open_aside(real, data) as (aside, handle):  # also shows that there is room for the content
+    with _open_temp_file(real, data) as (aside, handle):  # also shows that there is room for the content
         keeps_owner = _copy_permissions(real, handle)
         if not keeps_owner and os.access(real, os.W_OK):
             real.write_bytes(data)
@@ -112,7 +112,7 @@ def _copy_permissions(path: Path, handle: int) -> bool:
 
 def create_file(path: Path, data: bytes) -> None:
     """Create `path` atomically with this content. Raises FileExistsError, OSError."""
-    with write_aside(path, data) as aside:
+    with write_temp_file(path, data) as aside:
         try:
             os.link(aside, path)  # unlike a rename, this fails if the name is taken
         except FileExistsError:
@@ -123,7 +123,7 @@ def create_file(path: Path, data: bytes) -> None:
     sync_folder(path.parent)
 
 
-def keep_copy(path: Path, copy: Path) -> None:
+def link_or_copy(path: Path, copy: Path) -> None:
     """Copy `path` to `copy`, as a hard link if possible. Raises OSError."""
     copy.unlink(missing_ok=True)
     try:
@@ -159,14 +159,14 @@ def hold_flock(path: Path, waiting: Callable[[], None] = lambda: None) -> Iterat
             except BlockingIOError:
                 waiting()
                 fcntl.flock(handle, fcntl.LOCK_EX)
-            if _is_still(path, handle):
+            if _is_same_file(path, handle):
                 yield
                 return
         finally:
             os.close(handle)
 
 
-def _is_still(path: Path, handle: int) -> bool:
+def _is_same_file(path: Path, handle: int) -> bool:
     with suppress(FileNotFoundError):
         return os.path.samestat(os.fstat(handle), path.stat())
     return False
@@ -183,7 +183,7 @@ def explain_read_errors(folder: Path) -> Iterator[None]:
             f"cannot read {folder}: {error.strerror or error}",
             detail=str(error),
             where=str(folder),
-            hint=f"ls -ld {shlex.quote(str(error.filename or nearest(folder)))}",
+            hint=f"ls -ld {shlex.quote(str(error.filename or find_existing_ancestor(folder)))}",
         ) from error
 
 
@@ -194,7 +194,7 @@ def explain_write_errors(folder: Path) -> Iterator[None]:
         yield
     except OSError as error:
         about = f"{error.strerror or error}: {error.filename or folder}"
-        there = shlex.quote(str(nearest(folder)))
+        there = shlex.quote(str(find_existing_ancestor(folder)))
         if error.errno in _FULL:
             raise StateError(
                 "state/disk-full",

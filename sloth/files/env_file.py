@@ -11,7 +11,14 @@ from dotenv.parser import Binding, parse_stream
 from dotenv.variables import Variable, parse_variables
 
 from sloth.errors import ConfigError
-from sloth.files.interpolation import MAX_VARIABLES_BYTES, TextError, UnsetError, add_size, interpolate, require_size
+from sloth.files.interpolation import (
+    MAX_VARIABLES_BYTES,
+    TextError,
+    UnsetError,
+    add_variable_size,
+    check_variable_size,
+    interpolate,
+)
 
 _SINGLE_QUOTED = re.compile(r"[^=]*=\s*'((?>\\.|[^'\\])*+)'", re.DOTALL)
 # Shells, Compose and dotenv libraries read the following forms differently.
@@ -28,22 +35,24 @@ def read_secret_file(file: Path, *, strict: bool = False) -> dict[str, str]:
     """
     values: dict[str, str] = {}
     total = 0
-    for binding in parse_stream(io.StringIO(read_checked(file))):
+    for binding in parse_stream(io.StringIO(read_valid_env_text(file))):
         if binding.key is None:  # a comment
             continue
         if binding.value is None or not re.fullmatch(r"[\w.-]+", binding.key, re.ASCII):
-            raise _invalid(f"{_locate(file, binding)}: expected NAME=VALUE")
+            raise _build_env_error(f"{_format_location(file, binding)}: expected NAME=VALUE")
         try:
             value = _read_as_compose(binding, values) if strict else _read_as_dotenv(binding.value, values)
-            total = add_size(total, binding.key, value)
+            total = add_variable_size(total, binding.key, value)
         except UnsetError:  # its message has a part of the value
             advice = f"; {_QUOTE_DOLLAR}" if strict else ""
-            raise _invalid(f"{_locate(file, binding)}: ${{...}} names a variable that no line above sets{advice}") from None
+            raise _build_env_error(
+                f"{_format_location(file, binding)}: ${{...}} names a variable that no line above sets{advice}"
+            ) from None
         except TextError as error:
-            raise _invalid(f"{_locate(file, binding)}: {binding.key} {error.problem}; {error.advice}") from None
+            raise _build_env_error(f"{_format_location(file, binding)}: {binding.key} {error.problem}; {error.advice}") from None
         values[binding.key] = value
     if not values:
-        raise _invalid(f"{file} has no variables")
+        raise _build_env_error(f"{file} has no variables")
     return values
 
 
@@ -65,34 +74,34 @@ def _read_as_dotenv(value: str, values: Mapping[str, str]) -> str:
     if any(isinstance(part, Variable) and part.default is None and part.name not in values for part in parts):
         raise UnsetError("", "")
     pieces = [part.resolve(values) for part in parts]
-    require_size(sum(map(len, pieces)))
+    check_variable_size(sum(map(len, pieces)))
     return "".join(pieces)
 
 
-def read_checked(file: Path) -> str:
+def read_valid_env_text(file: Path) -> str:
     """Return the text of an env file after checking that every line parses. Raises ConfigError, which never quotes the text."""
     try:
         with file.open("rb") as stream:
             content = stream.read(MAX_VARIABLES_BYTES + 1)
         if len(content) > MAX_VARIABLES_BYTES:
-            raise _invalid(f"{file} exceeds the limit of {MAX_VARIABLES_BYTES >> 10} KiB")
+            raise _build_env_error(f"{file} exceeds the limit of {MAX_VARIABLES_BYTES >> 10} KiB")
         text = io.TextIOWrapper(io.BytesIO(content), encoding="utf-8-sig").read()
     except UnicodeDecodeError:
-        raise _invalid(f"{file} is not UTF-8") from None
+        raise _build_env_error(f"{file} is not UTF-8") from None
     except OSError as error:
-        raise _invalid(f"cannot read {file}: {error.strerror}") from None
+        raise _build_env_error(f"cannot read {file}: {error.strerror}") from None
     for binding in parse_stream(io.StringIO(text)):
         written = binding.original.string
         if binding.error or "\0" in written or {"=", ":"} & set(binding.key or ""):
-            raise _invalid(f"{_locate(file, binding)}: expected NAME=VALUE")
+            raise _build_env_error(f"{_format_location(file, binding)}: expected NAME=VALUE")
     return text
 
 
-def _locate(file: Path, binding: Binding) -> str:
+def _format_location(file: Path, binding: Binding) -> str:
     written = binding.original.string
     blank_lines = written.removesuffix(written.lstrip()).count("\n")
     return f"{file}:{binding.original.line + blank_lines}"
 
 
-def _invalid(summary: str) -> ConfigError:
+def _build_env_error(summary: str) -> ConfigError:
     return ConfigError("micro/invalid-env", summary, hint="sloth explain micro/invalid-env")

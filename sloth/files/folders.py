@@ -22,7 +22,7 @@ def private(path: Path) -> Path:
     return path
 
 
-def age(path: Path) -> float:
+def get_file_age(path: Path) -> float:
     """Return the seconds since a file was written, by the file system's clock, which for a network disk is the server's clock.
 
     Raises OSError.

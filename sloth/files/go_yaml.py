@@ -15,43 +15,55 @@ import struct
 from collections.abc import Iterator
 from typing import Any
 
-from sloth.files.yaml_nodes import MAX_VALUES, PLAIN, TAG, Budget, Composer, Mark, Node, NotReadable, TooLarge, decoded, nodes
+from sloth.files.yaml_nodes import (
+    MAX_VALUES,
+    PLAIN,
+    TAG,
+    Budget,
+    Composer,
+    Mark,
+    Node,
+    TooLarge,
+    UnreadableYaml,
+    compose_documents,
+    decode_yaml_bytes,
+)
 
-__all__ = ["NotReadable", "Values", "decoded", "documents", "json_for_yaml", "nodes"]
+__all__ = ["NodeConverter", "UnreadableYaml", "compose_documents", "decode_yaml_bytes", "dump_yaml_safe_json", "parse_documents"]
 
 _YES, _NO, _NULL = (
     {spelled for word in words for spelled in (word, word.capitalize(), word.upper())}
     for words in (("y", "yes", "true", "on"), ("n", "no", "false", "off"), ("", "~", "null"))
 )
-_ENDLESS = re.compile(r"[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN)")
+_NON_FINITE = re.compile(r"[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN)")
 _INT = re.compile(r"([-+]?)(?:0[xX]([0-9a-fA-F]+)|0[bB]([01]+)|0[oO]?([0-7]+)|(0|[1-9][0-9]{,19}))")
 _FLOAT = re.compile(r"[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]+)?")
 _BETWEEN = re.compile(r"(?<=[0-9])_(?=[0-9])")
 _SPACE = re.compile(r"\s*")
-_HALF = re.compile(r"\\u[dD][89a-fA-F]")
+_SURROGATE_ESCAPE = re.compile(r"\\u[dD][89a-fA-F]")
 
 
-def documents(text: str, budget: Budget | None = None) -> Iterator[tuple[Any, Any]]:
+def parse_documents(text: str, budget: Budget | None = None) -> Iterator[tuple[Any, Any]]:
     """Yield the value and the node of each non-empty document. The node is None for JSON that is not valid YAML.
 
     `budget`: shared by texts whose limits count together. Raises NotReadable.
     """
     budget, at, mark = budget or Budget(), 0, Mark(0, 0)
-    if text.startswith("{", _end(text, 0)):
+    if text.startswith("{", _skip_whitespace(text, 0)):
         if sum(map(text.count, ",[{")) > 2 * MAX_VALUES:  # JSON's parser cannot be stopped when the budget is spent
             budget.spend(MAX_VALUES + 1, 0, mark)
-        for value, start, end in _json(text):
-            mark = _advance(mark, text[at:start])
+        for value, start, end in _parse_json_stream(text):
+            mark = _advance_mark(mark, text[at:start])
             yield value, _compose_json(text[start:end], value, mark, budget)
-            at, mark = end, _advance(mark, text[start:end])
+            at, mark = end, _advance_mark(mark, text[start:end])
     # Blanks keep the places. `---` is right behind the brace where the first of files put together has no line end.
     before = "\n" * mark.line + ("" if text.startswith("---", at) else " " * mark.column)
-    for node in nodes(before + text[at:], budget):
+    for node in compose_documents(before + text[at:], budget):
         if node.value or node.id != "scalar":
-            yield Values().of(node), node
+            yield NodeConverter().of(node), node
 
 
-def _advance(mark: Mark, text: str) -> Mark:
+def _advance_mark(mark: Mark, text: str) -> Mark:
     """Return the position after `text`, which begins at `mark`."""
     lines = text.count("\n")
     return Mark(mark.line + lines, len(text) - text.rfind("\n") - 1 + (0 if lines else mark.column))
@@ -72,41 +84,43 @@ def _compose_json(text: str, value: Any, origin: Mark, budget: Budget) -> Node |
         return None
 
 
-def _json(text: str) -> Iterator[tuple[Any, int, int]]:
+def _parse_json_stream(text: str) -> Iterator[tuple[Any, int, int]]:
     """Yield consecutive JSON objects with their start and end offsets. Stops at the first other content, which may be YAML."""
     at = 0
-    read = json.JSONDecoder(parse_float=_finite, parse_int=lambda word: _number(int(word)), parse_constant=_no_json)
-    while (at := _end(text, at)) < len(text) and text[at] == "{":
+    read = json.JSONDecoder(
+        parse_float=_parse_finite_float, parse_int=lambda word: _normalize_number(int(word)), parse_constant=_reject_json_constant
+    )
+    while (at := _skip_whitespace(text, at)) < len(text) and text[at] == "{":
         try:
             value, end = read.raw_decode(text, at)
         except (ValueError, RecursionError):
             return
         except OverflowError:
-            raise NotReadable("it has a number that is too large; put it in quotes", text.count("\n", 0, at) + 1, 1) from None
-        if _HALF.search(text, at, end):  # of a letter that somebody cut in two: Go reads U+FFFD
+            raise UnreadableYaml("it has a number that is too large; put it in quotes", text.count("\n", 0, at) + 1, 1) from None
+        if _SURROGATE_ESCAPE.search(text, at, end):  # of a letter that somebody cut in two: Go reads U+FFFD
             whole = json.dumps(value, ensure_ascii=False).encode("utf-16", "surrogatepass")
             value = json.loads(whole.decode("utf-16", "replace"))
         yield value, at, end
         at = end
 
 
-def _no_json(word: str) -> None:
+def _reject_json_constant(word: str) -> None:
     """Raise ValueError for `NaN` and `Infinity`. Python's JSON module accepts these words, but in YAML they are strings."""
     raise ValueError(word)
 
 
-def _finite(word: str) -> Any:
+def _parse_finite_float(word: str) -> Any:
     if math.isinf(float(word)):
         raise OverflowError
-    return _number(float(word))
+    return _normalize_number(float(word))
 
 
-def _end(text: str, at: int) -> int:
+def _skip_whitespace(text: str, at: int) -> int:
     found = _SPACE.match(text, at)
     return found.end() if found else at
 
 
-def json_for_yaml(value: object) -> str:
+def dump_yaml_safe_json(value: object) -> str:
     """Return JSON that a YAML parser reads as the same value.
 
     YAML accepts no surrogate pairs, and requires escapes for control characters and line separators.
@@ -115,7 +129,7 @@ def json_for_yaml(value: object) -> str:
     return re.sub("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]", lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
-class Values:
+class NodeConverter:
     """Converts YAML nodes to JSON values. An alias gives the same Python object as its anchor."""
 
     twice = False
@@ -135,10 +149,10 @@ class Values:
 
     def word(self, node: Any) -> Any:
         """Return the value of a scalar node. Raises NotReadable."""
-        found = _scalar(node)
+        found = _parse_scalar(node)
         if isinstance(found, float) and not math.isfinite(found):
-            raise _wrong(node, "JSON has no such number; put it in quotes")
-        return _number(found)
+            raise _build_node_error(node, "JSON has no such number; put it in quotes")
+        return _normalize_number(found)
 
     def below(self, name: str, node: Any) -> Any:
         """Return the value of `node`, which is stored under the key `name` of a mapping. Raises NotReadable."""
@@ -152,56 +166,56 @@ class Values:
                 # In their order: a merge takes the place of what stands before it. Of several the first counts.
                 for each in reversed(value.value if value.id == "sequence" else [value]):
                     if each.id != "mapping":
-                        raise _wrong(each, "`<<` merges mappings only")
+                        raise _build_node_error(each, "`<<` merges mappings only")
                     found |= self.of(each)
                 continue
-            name = _key(key)
+            name = _parse_key(key)
             if name in own and not self.twice:
                 alike = "" if key.value == name else f": `{key.value}` without quotes is that, too"
-                raise _wrong(key, f"`{name}` is there twice{alike}")
+                raise _build_node_error(key, f"`{name}` is there twice{alike}")
             own.add(name)
             found[name] = self.below(name, value)
         return found
 
 
-def _wrong(node: Any, why: str) -> NotReadable:
-    return NotReadable(why, node.start_mark.line + 1, node.start_mark.column + 1)
+def _build_node_error(node: Any, why: str) -> UnreadableYaml:
+    return UnreadableYaml(why, node.start_mark.line + 1, node.start_mark.column + 1)
 
 
-def _scalar(node: Any) -> Any:
+def _parse_scalar(node: Any) -> Any:
     """Resolve a scalar node like Go's YAML reader, to None, a bool, an int, a float or a str. Raises NotReadable."""
     text, kind = str(node.value), node.tag.removeprefix(TAG)
     if kind == "binary":
         try:
             return base64.b64decode("".join(text.split()), validate=True).decode()
         except ValueError:
-            raise _wrong(node, "`!!binary` that is not text: remove the tag, the API takes base64") from None
+            raise _build_node_error(node, "`!!binary` that is not text: remove the tag, the API takes base64") from None
     if node.tag == PLAIN:
-        return _resolved(text)
+        return _resolve_plain_scalar(text)
     if kind not in ("bool", "int", "float", "null"):
         return text  # of other tags nothing is known, and they are passed over
-    found = _resolved(text)
+    found = _resolve_plain_scalar(text)
     types = {"bool": bool, "int": int, "float": (int, float), "null": type(None)}[kind]
     if not isinstance(found, types) or (isinstance(found, bool) and kind != "bool"):  # type: ignore[arg-type]
-        raise _wrong(node, f"this is no `!!{kind}`")
+        raise _build_node_error(node, f"this is no `!!{kind}`")
     return found
 
 
-def _resolved(text: str) -> Any:
+def _resolve_plain_scalar(text: str) -> Any:
     if text in _NULL:
         return None
     if text in _YES or text in _NO:
         return text in _YES
-    if _ENDLESS.fullmatch(text):
+    if _NON_FINITE.fullmatch(text):
         return math.nan if "n" in text[1:2].lower() else -math.inf if text[0] == "-" else math.inf
     plain = _BETWEEN.sub("", text) if text[0] == "." else text.replace("_", "")
-    found: int | float | None = _whole(plain) if text[0] in "-+0123456789" else None
+    found: int | float | None = _parse_integer(plain) if text[0] in "-+0123456789" else None
     if found is None and text[0] in "-+.0123456789" and _FLOAT.fullmatch(plain) and math.isfinite(float(plain)):
         found = float(plain)
     return text if found is None else found
 
 
-def _whole(text: str) -> int | None:
+def _parse_integer(text: str) -> int | None:
     """Parse a decimal, hexadecimal, octal or binary integer. Returns None unless `text` is an integer of at most 64 bits."""
     found = _INT.fullmatch(text)
     if not found:
@@ -212,25 +226,25 @@ def _whole(text: str) -> int | None:
     return value if -(2**63) <= value < (2**63 if sign else 2**64) else None
 
 
-def _number(value: Any) -> Any:
+def _normalize_number(value: Any) -> Any:
     """Convert a number to the type in which it is sent: int for a whole number that fits in 64 bits, otherwise float."""
     if isinstance(value, float) and value.is_integer() and -(2**63) <= value < 2**63:
         return int(value)
     return float(value) if isinstance(value, int) and not -(2**63) <= value < 2**63 else value
 
 
-def _key(node: Any) -> str:
+def _parse_key(node: Any) -> str:
     """Convert a mapping key to a string, because JSON has only string keys. Raises NotReadable."""
-    found = _scalar(node) if node.id == "scalar" else None
+    found = _parse_scalar(node) if node.id == "scalar" else None
     if found is None or (isinstance(found, int) and found >= 2**63):
         template = "`{{`: a template that nothing has filled in, or a text that needs quotes"
-        raise _wrong(node, template if node.id == "mapping" else "a key that is not a string; put it in quotes")
+        raise _build_node_error(node, template if node.id == "mapping" else "a key that is not a string; put it in quotes")
     if isinstance(found, bool):
         return str(found).lower()
-    return _short(found) if isinstance(found, float) else str(found)
+    return _format_float_key(found) if isinstance(found, float) else str(found)
 
 
-def _short(value: float) -> str:
+def _format_float_key(value: float) -> str:
     """Format a float key such as `1.10` like Go does, as the shortest text that gives the same 32-bit float."""
     if not math.isfinite(value):
         return ".nan" if math.isnan(value) else ".inf" if value > 0 else "-.inf"

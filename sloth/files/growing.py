@@ -30,7 +30,7 @@ def run_while_writing(
                     out, err = process.communicate(given, seconds)
                     return subprocess.CompletedProcess(command, process.returncode, out, err)
                 except subprocess.TimeoutExpired:
-                    if not _has_changed(folder, began):
+                    if not _has_changed_since(folder, began):
                         raise
                     given = b""
         except BaseException:
@@ -38,7 +38,7 @@ def run_while_writing(
             raise
 
 
-def _has_changed(folder: Path, since: float) -> bool:
+def _has_changed_since(folder: Path, since: float) -> bool:
     for parent, _, names in os.walk(folder):
         for name in names:
             with suppress(OSError):  # a download was renamed meanwhile

@@ -32,15 +32,15 @@ def interpolate(text: str, look_up: Callable[[str], str | None]) -> str:
 
     def replace(found: re.Match[str]) -> str:
         nonlocal size
-        value = _resolve(found, look_up)
+        value = _resolve_reference(found, look_up)
         size += len(value)
-        require_size(size)  # before the parts are joined, because each line can double a value
+        check_variable_size(size)  # before the parts are joined, because each line can double a value
         return value
 
     return DOLLAR.sub(replace, text)
 
 
-def _resolve(found: re.Match[str], look_up: Callable[[str], str | None]) -> str:
+def _resolve_reference(found: re.Match[str], look_up: Callable[[str], str | None]) -> str:
     if found[0] == "$$":
         return "$"
     name, operator = found["bare"] or found["name"], found["operator"] or ""
@@ -60,16 +60,16 @@ def _resolve(found: re.Match[str], look_up: Callable[[str], str | None]) -> str:
     raise UnsetError(f"has a reference ${{{shown}}} to a variable without a value", advice)
 
 
-def require_size(size: int) -> None:
+def check_variable_size(size: int) -> None:
     """Refuse a variable or an argument of this many bytes if no process could start with it. Raises TextError."""
     if size >= MAX_VARIABLE_BYTES:
         raise TextError(f"exceeds the limit of {MAX_VARIABLE_BYTES >> 10} KiB", "put the content into one of the `files`")
 
 
-def add_size(total: int, name: str, value: str) -> int:
+def add_variable_size(total: int, name: str, value: str) -> int:
     """Return the size of the secret variables with one more variable. Raises TextError beyond a limit."""
     size = len(f"{name}={value}".encode())
-    require_size(size)
+    check_variable_size(size)
     if total + size > MAX_VARIABLES_BYTES:
         raise TextError(f"exceeds the limit of {MAX_VARIABLES_BYTES >> 10} KiB for all secret variables", "remove variables")
     return total + size

@@ -16,7 +16,7 @@ _LINUX = re.compile(r"^\S+ (\S+) (\S+) ", re.MULTILINE)  # proc_mounts(5)
 _MACOS = re.compile(r" on (/.*) \((\w+)[,)]")  # mount(8)
 
 
-def is_on_other_machine(folder: Path) -> bool:
+def is_on_network_file_system(folder: Path) -> bool:
     """Return whether `folder` is on a network file system. Returns False if this cannot be determined."""
     path = Path(os.path.realpath(folder))
     above = {len(point.parts): kind for point, kind in list_mounts() if path.is_relative_to(point)}

@@ -42,11 +42,11 @@ def cluster_dir(root: Path, cluster: str) -> Path:
     return root / "clusters" / cluster
 
 
-def nearest(path: Path) -> Path:
+def find_existing_ancestor(path: Path) -> Path:
     """The path, or its closest existing parent, for use with `df` and `ls`."""
     return next((each for each in (path, *path.parents) if each.exists()), Path("/"))
 
 
-def is_in_checkout(folder: Path | None) -> bool:
+def is_in_git_checkout(folder: Path | None) -> bool:
     """Tell whether the directory is inside a Git checkout, without running Git."""
     return folder is not None and any(os.path.exists(each / ".git") for each in (folder, *folder.parents))

@@ -13,9 +13,9 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from sloth.files.yaml_text import yaml_line, yaml_text
+from sloth.files.yaml_text import format_yaml_line, yaml_text
 
-Place = tuple[str | int, ...]
+KeyPath = tuple[str | int, ...]
 _STR = "tag:yaml.org,2002:str"
 _NULL = ("tag:yaml.org,2002:null", "")
 _ESCAPED = "[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]"  # JSON has them as they are, YAML does not
@@ -59,7 +59,7 @@ class _Node(Struct):
         return self.end if self.flow or not self.inner else self.inner[-1].last()
 
 
-class Edited:
+class YamlEditor:
     """Edits the first YAML document of a text, which is the one that Kubernetes' tools read. Raises ValueError for invalid YAML.
 
     The text must not start with a byte order mark, which libyaml's positions do not count. `decode_file` removes the mark.
@@ -67,7 +67,7 @@ class Edited:
 
     def __init__(self, text: str) -> None:
         self.text = text
-        self._root = _read(text)
+        self._root = _parse_first_document(text)
 
     def get(self, *place: str | int) -> Any:
         """Return the value at the given path as a string, a list, a dict or None.
@@ -79,7 +79,7 @@ class Edited:
             node = node.inner[0] if node and node.kind == "alias" else node
             at = node.find(step) if node else -1
             node = node.inner[at] if node and at >= 0 else None
-        return _plain(node.data()) if node else None
+        return _strip_string_tags(node.data()) if node else None
 
     @property
     def empty(self) -> bool:
@@ -90,68 +90,77 @@ class Edited:
         """Set the content of an empty document. Its comments stay."""
         before, after = (self.text[: self._root.start], self.text[self._root.end :]) if self._root else (self.text, "")
         gap = "\n" if before and not before.endswith("\n") else ""
-        self._accept(before + gap + yaml_text(document) + after.lstrip(), lambda _: _said(document))
+        self._commit_verified_text(before + gap + yaml_text(document) + after.lstrip(), lambda _: _to_tagged_data(document))
 
-    def put(self, place: Place, value: Any) -> None:
+    def put(self, place: KeyPath, value: Any) -> None:
         """Set a value in an existing mapping, replace an item of a list, or append an item to a list.
 
         Raises ValueError, and changes nothing, if other values would change too, such as those of an alias.
         """
-        above, step = self._above(place), place[-1]
+        above, step = self._find_parent(place), place[-1]
         at = above.find(step)
 
         def change(whole: Any) -> Any:
-            inner = _inside(whole, place)
+            inner = _get_parent_data(whole, place)
             if isinstance(inner, list) and step == len(inner):
                 inner.append(None)
-            inner[_key(step)] = _said(value)
+            inner[_to_tagged_key(step)] = _to_tagged_data(value)
             return whole
 
-        self._accept(self._added(above, step, value) if at < 0 else self._replaced(above, above.inner[at], value), change)
+        self._commit_verified_text(
+            self._render_with_addition(above, step, value)
+            if at < 0
+            else self._render_with_replacement(above, above.inner[at], value),
+            change,
+        )
 
     def prepend(self, key: str, value: Any) -> None:
         """Add a key before the first key of the document. Raises ValueError as `put` does."""
-        root = self._above((key,))
+        root = self._find_parent((key,))
         start = root.inner[0].start
         if root.flow:
-            added = f"{self._flow({key: value})}, "
+            added = f"{self._format_flow({key: value})}, "
         else:
             start = self.text.rfind("\n", 0, start) + 1
-            added = f"{self._block(root, {key: value})}\n"
-        self._accept(self.text[:start] + added + self.text[start:], lambda whole: {_key(key): _said(value), **whole})
+            added = f"{self._format_block(root, {key: value})}\n"
+        self._commit_verified_text(
+            self.text[:start] + added + self.text[start:], lambda whole: {_to_tagged_key(key): _to_tagged_data(value), **whole}
+        )
 
-    def rename(self, place: Place, name: str) -> None:
+    def rename(self, place: KeyPath, name: str) -> None:
         """Rename a key and keep its quotes. Aliases of its mapping follow. Raises ValueError, and then changes nothing."""
-        renamed = Edited(self.text)
-        above = renamed._above(place)
+        renamed = YamlEditor(self.text)
+        above = renamed._find_parent(place)
         at = above.find(place[-1])
         if at < 0:
             raise ValueError(f"{place} does not exist")
         key = above.inner[at - 1]
         key.meant = (_STR, name)
         written = self.text[key.start : key.end].replace(str(place[-1]), name, 1)
-        self._accept(self.text[: key.start] + written + self.text[key.end :], lambda _: renamed._data())
+        self._commit_verified_text(
+            self.text[: key.start] + written + self.text[key.end :], lambda _: renamed._get_document_data()
+        )
 
-    def drop(self, place: Place) -> None:
+    def drop(self, place: KeyPath) -> None:
         """Remove a key or an item with its comments. Raises ValueError as `put` does."""
-        above, step = self._above(place), place[-1]
+        above, step = self._find_parent(place), place[-1]
         at = above.find(step)
         if at < 0:
             raise ValueError(f"{place} does not exist")
 
         def change(whole: Any) -> Any:
-            inner = _inside(whole, place)
-            del inner[_key(step)]
+            inner = _get_parent_data(whole, place)
+            del inner[_to_tagged_key(step)]
             if not inner and not above.flow and len(place) > 1:  # `users:` with nothing after it, as good as `users: []`
-                _inside(whole, place[:-1])[_key(place[-2])] = _NULL
+                _get_parent_data(whole, place[:-1])[_to_tagged_key(place[-2])] = _NULL
             return whole
 
-        self._accept(self._without(above, at), change)
+        self._commit_verified_text(self._render_without_item(above, at), change)
 
-    def _data(self) -> Any:
+    def _get_document_data(self) -> Any:
         return self._root.data() if self._root else None
 
-    def _above(self, path: Place) -> _Node:
+    def _find_parent(self, path: KeyPath) -> _Node:
         node = self._root
         for step in path[:-1]:
             at = node.find(step) if node else -1
@@ -160,44 +169,44 @@ class Edited:
             raise ValueError(f"{'.'.join(map(str, path[:-1]))} is an alias (`*name`), or is not a list or mapping")
         return node
 
-    def _accept(self, new: str, change: Callable[[Any], Any]) -> None:
+    def _commit_verified_text(self, new: str, change: Callable[[Any], Any]) -> None:
         """Accept the new text only if it differs from the old document in exactly this change."""
         new = re.sub("\r?\n", "\r\n", new) if "\r\n" in self.text and "\n" not in self.text.replace("\r\n", "") else new
-        root = _read(new)
-        if (root.data() if root else {}) != change(self._data()):
+        root = _parse_first_document(new)
+        if (root.data() if root else {}) != change(self._get_document_data()):
             raise ValueError("other values would change, because of an alias (`*name`) or unusual formatting")
         self.text, self._root = new, root
 
-    def _replaced(self, above: _Node, old: _Node, value: Any) -> str:
+    def _render_with_replacement(self, above: _Node, old: _Node, value: Any) -> str:
         start, end = old.start, old.last()
         if isinstance(value, (list, dict)) and value and not above.flow and above.kind == "map" and old.data() in (_NULL, [], {}):
-            line = self._line_end(end)  # its comment stays where it is
-            return f"{self.text[:start].rstrip(' ')}{self.text[end:line]}\n{self._block(above, value)}{self.text[line:]}"
+            line = self._find_line_end(end)  # its comment stays where it is
+            return f"{self.text[:start].rstrip(' ')}{self.text[end:line]}\n{self._format_block(above, value)}{self.text[line:]}"
         ended = "\n" * self.text[start:end].endswith("\n")  # a block of lines ends with the end of the last one
-        words = self._flow([value]) if above.flow else yaml_line(value)
+        words = self._format_flow([value]) if above.flow else format_yaml_line(value)
         return f"{self.text[:start]}{' ' * (start == end)}{words}{ended}{self.text[end:]}"
 
-    def _added(self, above: _Node, step: str | int, value: Any) -> str:
+    def _render_with_addition(self, above: _Node, step: str | int, value: Any) -> str:
         whole = [value] if above.kind == "list" else {step: value}
         if above.flow:
             at = above.inner[-1].last() if above.inner else above.end - 1
-            return f"{self.text[:at]}{', ' * bool(above.inner)}{self._flow(whole)}{self.text[at:]}"
-        at = self._line_end(above.last())
-        return f"{self.text[:at]}\n{self._block(above, whole)}{self.text[at:]}"
+            return f"{self.text[:at]}{', ' * bool(above.inner)}{self._format_flow(whole)}{self.text[at:]}"
+        at = self._find_line_end(above.last())
+        return f"{self.text[:at]}\n{self._format_block(above, whole)}{self.text[at:]}"
 
-    def _flow(self, whole: Any) -> str:
+    def _format_flow(self, whole: Any) -> str:
         """Format the text between the brackets of a flow list or mapping. In a JSON file, the result is valid JSON."""
         if self._root is None or not self._root.flow:
-            return yaml_line(whole)[1:-1]
+            return format_yaml_line(whole)[1:-1]
         return re.sub(_ESCAPED, lambda found: f"\\u{ord(found[0]):04x}", json.dumps(whole, ensure_ascii=False))[1:-1]
 
-    def _block(self, above: _Node, value: Any) -> str:
+    def _format_block(self, above: _Node, value: Any) -> str:
         """Format `value` as block lines, indented to the column of the keys or dashes of the parent `above`."""
-        start = self._begin(above, 0)
+        start = self._find_item_start(above, 0)
         pad = " " * (start - self.text.rfind("\n", 0, start) - 1)
         return "\n".join(pad + line if line else line for line in yaml_text(value).rstrip("\n").split("\n"))
 
-    def _begin(self, above: _Node, at: int) -> int:
+    def _find_item_start(self, above: _Node, at: int) -> int:
         """Return the offset at which an item starts: its dash in a block list, or its key in a mapping."""
         if above.kind == "map" or above.flow:
             return above.inner[at].start
@@ -207,9 +216,9 @@ class Edited:
             raise ValueError("a list has an unsupported format")
         return dash.start()
 
-    def _without(self, above: _Node, at: int) -> str:
+    def _render_without_item(self, above: _Node, at: int) -> str:
         first = at - (above.kind == "map")
-        start, end, others = self._begin(above, first), above.inner[at].last(), above.inner[at + 1 :]
+        start, end, others = self._find_item_start(above, first), above.inner[at].last(), above.inner[at + 1 :]
         line = self.text.rfind("\n", 0, start) + 1
         if above.flow:
             start = above.inner[first - 1].last() if first and not others else start
@@ -217,48 +226,48 @@ class Edited:
         elif self.text[line:start].strip(" \t"):  # what comes first after a dash
             end = others[0].start if others else end
         else:
-            start, end = line, self._line_end(end)
+            start, end = line, self._find_line_end(end)
             if end == len(self.text):  # a last line without an end leaves one
-                start = self._line_end(line)
+                start = self._find_line_end(line)
             end += len(_END.match(self.text, end)[0])  # type: ignore[index]
         return self.text[:start] + self.text[end:]
 
-    def _line_end(self, at: int) -> int:
+    def _find_line_end(self, at: int) -> int:
         if at and self.text[at - 1] == "\n":
             return at - 1 - (self.text[at - 2 : at] == "\r\n")
         return _END.search(self.text, at).start()  # type: ignore[union-attr]
 
 
-def _key(step: str | int) -> Any:
+def _to_tagged_key(step: str | int) -> Any:
     return step if isinstance(step, int) else (_STR, step)
 
 
-def _inside(whole: Any, path: Place) -> Any:
+def _get_parent_data(whole: Any, path: KeyPath) -> Any:
     for step in path[:-1]:
-        whole = whole[_key(step)]
+        whole = whole[_to_tagged_key(step)]
     return whole
 
 
-def _plain(data: Any) -> Any:
+def _strip_string_tags(data: Any) -> Any:
     if isinstance(data, dict):
-        return {key[1]: _plain(value) for key, value in data.items()}
+        return {key[1]: _strip_string_tags(value) for key, value in data.items()}
     if isinstance(data, list):
-        return [_plain(each) for each in data]
+        return [_strip_string_tags(each) for each in data]
     return data[1] if data[0] == _STR else None if data == _NULL else data
 
 
-def _said(value: Any) -> Any:
-    root = _read(yaml_text(value))
+def _to_tagged_data(value: Any) -> Any:
+    root = _parse_first_document(yaml_text(value))
     return root.data() if root else _NULL
 
 
-def _read(text: str) -> _Node | None:
+def _parse_first_document(text: str) -> _Node | None:
     """Nodes of the first document; None if there is none. Raises ValueError."""
     import yaml
 
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(text)
     try:
-        return _document(loader)
+        return _compose_document(loader)
     except yaml.YAMLError as error:
         # Not the parser's own words: they may quote the line, which may be a key.
         mark = getattr(error, "problem_mark", None)
@@ -267,7 +276,7 @@ def _read(text: str) -> _Node | None:
         loader.dispose()
 
 
-def _document(loader: Any) -> _Node | None:
+def _compose_document(loader: Any) -> _Node | None:
     import yaml
 
     open_: list[_Node] = [_Node("list", 0)]
@@ -277,7 +286,7 @@ def _document(loader: Any) -> _Node | None:
         if isinstance(event, yaml.CollectionEndEvent):
             open_.pop().end = event.end_mark.index  # type: ignore[union-attr]
         elif isinstance(event, yaml.NodeEvent):
-            node = _node(loader, event, anchors)
+            node = _build_node(loader, event, anchors)
             open_[-1].inner.append(node)
             if event.anchor and node.kind != "alias":
                 anchors[event.anchor] = node
@@ -286,7 +295,7 @@ def _document(loader: Any) -> _Node | None:
     return open_[0].inner[0] if open_[0].inner else None
 
 
-def _node(loader: Any, event: Any, anchors: dict[str, _Node]) -> _Node:
+def _build_node(loader: Any, event: Any, anchors: dict[str, _Node]) -> _Node:
     import yaml
 
     start, end = event.start_mark.index, event.end_mark.index

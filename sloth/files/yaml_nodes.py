@@ -39,7 +39,7 @@ _MEANING = (
 )
 
 
-class NotReadable(ValueError):
+class UnreadableYaml(ValueError):
     """A YAML error with its line and column, counted from 1. The message quotes no value, because it may belong to a Secret."""
 
     def __init__(self, why: str, line: int, column: int) -> None:
@@ -47,7 +47,7 @@ class NotReadable(ValueError):
         self.why, self.line, self.column = why, line, column
 
 
-class TooLarge(NotReadable):
+class TooLarge(UnreadableYaml):
     """Raised if the input exceeds a size or depth limit, even though it may be valid YAML."""
 
 
@@ -98,7 +98,7 @@ class Budget(Struct):
             if not nested:
                 return
             level = [inner for each in nested for inner in (each.values() if isinstance(each, dict) else each)]
-        raise _too_deep(mark)
+        raise _build_depth_error(mark)
 
 
 class _Extent(Struct, frozen=True):
@@ -118,7 +118,7 @@ class _Open(Struct):
     depth: int = 1  # of its deepest part so far
 
 
-def decoded(text: bytes, errors: str = "strict") -> str:
+def decode_yaml_bytes(text: bytes, errors: str = "strict") -> str:
     """Return the text of a file in UTF-8 or UTF-16. Raises NotReadable."""
     from sloth.files.encoding import decode_file  # imports PyYAML
 
@@ -127,22 +127,22 @@ def decoded(text: bytes, errors: str = "strict") -> str:
     except UnicodeDecodeError as error:
         before = text[: error.start]
         why = f"this is no {error.encoding.upper()}: the byte 0x{text[error.start]:02x}; save the file as UTF-8"
-        raise NotReadable(why, before.count(b"\n") + 1, error.start - before.rfind(b"\n")) from None
+        raise UnreadableYaml(why, before.count(b"\n") + 1, error.start - before.rfind(b"\n")) from None
 
 
-def nodes(text: str, budget: Budget | None = None) -> Iterator[Node]:
+def compose_documents(text: str, budget: Budget | None = None) -> Iterator[Node]:
     """Yield the root node of each YAML document in `text`. Raises NotReadable."""
     import yaml
 
     try:
         yield from Composer(budget or Budget()).compose(text)
-    except NotReadable:
+    except UnreadableYaml:
         raise
     except (yaml.YAMLError, ValueError) as error:
-        raise _meant(error, text) from None
+        raise _explain_parser_error(error, text) from None
 
 
-def _meant(error: Exception, text: str) -> NotReadable:
+def _explain_parser_error(error: Exception, text: str) -> UnreadableYaml:
     """Convert a parser error to NotReadable with sloth's own wording, because the parser's message may quote the line."""
     from sloth.files.yaml_signs import explain_pasted_text
 
@@ -150,17 +150,17 @@ def _meant(error: Exception, text: str) -> NotReadable:
     control = re.search(_CONTROL, text) if mark is None else None
     if control:
         at, why = control.start(), f"the control character U+{ord(control[0]):04X}: delete it"
-        return NotReadable(why, text.count("\n", 0, at) + 1, at - text.rfind("\n", 0, at))
+        return UnreadableYaml(why, text.count("\n", 0, at) + 1, at - text.rfind("\n", 0, at))
     if mark is None:
-        return NotReadable("an escape stands for no character", 1, 1)
+        return UnreadableYaml("an escape stands for no character", 1, 1)
     lines = text.split("\n")
     line = lines[mark.line] if mark.line < len(lines) else ""
     said = str(getattr(error, "problem", "") or getattr(error, "context", ""))
     if "\t" in line[: len(line) - len(line.lstrip())] or "tab character" in said:
-        return NotReadable("a tab: YAML is indented with spaces", mark.line + 1, mark.column + 1)
+        return UnreadableYaml("a tab: YAML is indented with spaces", mark.line + 1, mark.column + 1)
     strange = explain_pasted_text(text, mark.line)
     why = ": ".join(strange) if strange else next(meaning for part, meaning in _MEANING if part in said)
-    return NotReadable(why, mark.line + 1, mark.column + 1)
+    return UnreadableYaml(why, mark.line + 1, mark.column + 1)
 
 
 class Composer:
@@ -199,39 +199,39 @@ class Composer:
         except yaml.MarkedYAMLError as error:
             # From 0.2.6 on libyaml has a limit too, which its scanner reaches first while it looks ahead for a key's `:`.
             if error.problem == "exceeded maximum nesting depth":
-                raise _too_deep(self._place(error.problem_mark)) from None
+                raise _build_depth_error(self._offset_mark(error.problem_mark)) from None
             raise
         finally:
             parser.dispose()
 
-    def _locate(self, event: Any) -> Any:
-        return self._place(event.start_mark)
+    def _locate_event(self, event: Any) -> Any:
+        return self._offset_mark(event.start_mark)
 
-    def _place(self, mark: Any) -> Any:
+    def _offset_mark(self, mark: Any) -> Any:
         origin = self._origin
         return Mark(origin.line + mark.line, mark.column + (0 if mark.line else origin.column)) if origin else mark
 
     def _add_scalar(self, event: Any) -> Node:
         tag = event.tag if event.tag not in (None, "!") else PLAIN if event.implicit[0] else f"{TAG}str"
-        node = Node("scalar", tag, event.value, self._locate(event))
+        node = Node("scalar", tag, event.value, self._locate_event(event))
         self._budget.spend(1, len(node.value), node.start_mark)
         if event.anchor:
             self._anchors[event.anchor], self._extents[node] = node, _Extent(1, len(node.value), 0)
         return node
 
     def _add_alias(self, event: Any) -> Node:
-        mark, node = self._locate(event), self._anchors.get(event.anchor)
+        mark, node = self._locate_event(event), self._anchors.get(event.anchor)
         if node is None:
-            raise NotReadable("an alias (`*name`) without its anchor (`&name`)", mark.line + 1, mark.column + 1)
+            raise UnreadableYaml("an alias (`*name`) without its anchor (`&name`)", mark.line + 1, mark.column + 1)
         if (extent := self._extents[node]) is None:
-            raise NotReadable("an anchor that contains itself", node.start_mark.line + 1, node.start_mark.column + 1)
+            raise UnreadableYaml("an anchor that contains itself", node.start_mark.line + 1, node.start_mark.column + 1)
         self._budget.spend(extent.values, extent.characters, mark)
-        self._deepen(extent.depth, mark)
+        self._record_depth(extent.depth, mark)
         return node
 
     def _start(self, event: Any, kind: str) -> None:
-        node = Node(kind, "", [], self._locate(event))
-        self._deepen(1, node.start_mark)
+        node = Node(kind, "", [], self._locate_event(event))
+        self._record_depth(1, node.start_mark)
         self._open.append(_Open(node, self._budget.values, self._budget.characters))
         self._budget.spend(1, 0, node.start_mark)
         if event.anchor:
@@ -244,16 +244,16 @@ class Composer:
             node.value = list(zip(node.value[::2], node.value[1::2], strict=True))
         if node in self._extents:
             self._extents[node] = _Extent(budget.values - done.values, budget.characters - done.characters, done.depth)
-        self._deepen(done.depth, node.start_mark)
+        self._record_depth(done.depth, node.start_mark)
         return node
 
-    def _deepen(self, depth: int, mark: Any) -> None:
+    def _record_depth(self, depth: int, mark: Any) -> None:
         """Record that the innermost open collection has a child that is `depth` levels deep. Raises TooLarge."""
         if len(self._open) + depth > MAX_DEPTH:
-            raise _too_deep(mark)
+            raise _build_depth_error(mark)
         if self._open:
             self._open[-1].depth = max(self._open[-1].depth, depth + 1)
 
 
-def _too_deep(mark: Any) -> TooLarge:
+def _build_depth_error(mark: Any) -> TooLarge:
     return TooLarge(f"it is nested too deeply: more than {MAX_DEPTH} levels", mark.line + 1, mark.column + 1)

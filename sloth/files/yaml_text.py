@@ -21,7 +21,7 @@ _NOT_TEXT = re.compile(
     re.VERBOSE,
 )
 _BEGINNINGS = "-+.0123456789yYnN"
-_ENDLESS = 2**30  # no line is folded
+_UNLIMITED_WIDTH = 2**30  # no line is folded
 # What a block cannot hold: control characters, and the line breaks that a reader or an editor turns into `\n`.
 _ESCAPED = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff\ufeff\ufffe\uffff]")
 
@@ -31,49 +31,49 @@ def yaml_text(*documents: Any, width: int = 80) -> str:
     import yaml
 
     return str(
-        yaml.dump_all(documents, Dumper=_dumper(), sort_keys=False, default_flow_style=False, allow_unicode=True, width=width)
+        yaml.dump_all(documents, Dumper=_get_dumper(), sort_keys=False, default_flow_style=False, allow_unicode=True, width=width)
     )
 
 
-def write_editable(document: Any) -> str:
+def format_editable_yaml(document: Any) -> str:
     """Return YAML for a person to edit. Multi-line strings use block style even if they have tabs, emoji or trailing spaces."""
     import yaml
 
-    text = yaml_text(document, width=_ENDLESS)
+    text = yaml_text(document, width=_UNLIMITED_WIDTH)
     if "\\n" not in text:  # the other dumper is several times slower
         return text
-    return str(yaml.dump(document, Dumper=_block_dumper(), sort_keys=False, allow_unicode=True, width=_ENDLESS))
+    return str(yaml.dump(document, Dumper=_get_block_dumper(), sort_keys=False, allow_unicode=True, width=_UNLIMITED_WIDTH))
 
 
-def yaml_line(value: Any) -> str:
+def format_yaml_line(value: Any) -> str:
     """The value on a single line, for use after a key."""
     import yaml
 
     whole = isinstance(value, (list, dict)) or "\n" in str(value)
     text = yaml.dump(
         [value] if whole else value,
-        Dumper=_dumper(),
+        Dumper=_get_dumper(),
         sort_keys=False,
         default_flow_style=True,
         allow_unicode=True,
-        width=_ENDLESS,
+        width=_UNLIMITED_WIDTH,
     )
     return str(text)[1:-2] if whole else str(text).removesuffix("\n").removesuffix("\n...")
 
 
 @cache
-def _dumper() -> Any:
+def _get_dumper() -> Any:
     """PyYAML's safe dumper, the fast one if available, with our quoting rules."""
     import yaml
 
-    return _add_rules(getattr(yaml, "CSafeDumper", yaml.SafeDumper))
+    return _add_quoting_rules(getattr(yaml, "CSafeDumper", yaml.SafeDumper))
 
 
 @cache
-def _block_dumper() -> Any:
+def _get_block_dumper() -> Any:
     import yaml
 
-    class Dumper(_add_rules(yaml.SafeDumper)):  # type: ignore[misc]
+    class Dumper(_add_quoting_rules(yaml.SafeDumper)):  # type: ignore[misc]
         def choose_scalar_style(self) -> Any:
             if _ESCAPED.search(self.event.value):
                 return '"'
@@ -86,7 +86,7 @@ def _block_dumper() -> Any:
     return Dumper
 
 
-def _add_rules(base: Any) -> Any:
+def _add_quoting_rules(base: Any) -> Any:
     class Dumper(base):  # type: ignore[misc]
         def ignore_aliases(self, data: object) -> bool:
             return True

@@ -13,7 +13,7 @@ from typing import Protocol
 
 from sloth.errors import SlothError
 from sloth.fleet.health import Health
-from sloth.fleet.remedies import Remedy, find_node_remedies, find_workload_remedies, repair_nodes, report_remedy
+from sloth.fleet.remedies import Remedy, build_simple_remedy, find_node_remedies, find_workload_remedies, repair_nodes
 from sloth.fleet.sources import ClusterInfo
 from sloth.kube import AsyncClient
 from sloth.model.options import Options
@@ -89,4 +89,4 @@ class KubernetesAgent:
             async with self._access.open() as client:
                 return await find_workload_remedies(self.cluster, client)
         except SlothError as error:  # must not hide the repairs that were carried out
-            return [report_remedy(Severity.UNKNOWN, "workloads-unknown", "", error.summary, error.hint)]
+            return [build_simple_remedy(Severity.UNKNOWN, "workloads-unknown", "", error.summary, error.hint)]

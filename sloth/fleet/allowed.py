@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.wire import Object
 
-PATIENCE = 5.0  # seconds after which an API server counts as down
+API_TIMEOUT = 5.0  # seconds after which an API server counts as down
 
 
 async def choose_namespace(client: AsyncClient, wanted: str) -> str:
@@ -16,7 +16,7 @@ async def choose_namespace(client: AsyncClient, wanted: str) -> str:
     Fails quickly if the API server or etcd is down.
     """
     try:
-        await client.with_timeout(PATIENCE).page("pods", wanted or EVERYWHERE, limit=1)
+        await client.with_timeout(API_TIMEOUT).page("pods", wanted or EVERYWHERE, limit=1)
     except ApiError as error:
         if error.status != 403:
             raise
@@ -24,7 +24,7 @@ async def choose_namespace(client: AsyncClient, wanted: str) -> str:
     return wanted or EVERYWHERE
 
 
-async def read_allowed(
+async def list_if_permitted(
     client: AsyncClient, kind: str, namespace: str, unread: list[str], fields: str = "", *, labels: str = ""
 ) -> AsyncIterator[Object]:
     """Yield the objects of a kind. If the user may not list the kind, yield nothing and add it to `unread`. Raises SlothError."""

@@ -15,7 +15,7 @@ import msgspec
 
 from sloth.files.paths import cache_dir
 from sloth.fleet.actor import Actor
-from sloth.fleet.identity import IdentityProof, needs_proof
+from sloth.fleet.identity import IdentityProof, needs_identity_proof
 from sloth.kube import AsyncClient, Connection
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.pool import FAILURES, FailureCounter
@@ -58,7 +58,7 @@ class ClientCache:
         Raises the errors of `connect`, and SlothError if a member's identity is not proved.
         """
         async with self._locks.setdefault((name, actor), asyncio.Lock()):
-            entry = await self._take((name, actor), connect)
+            entry = await self._get_or_create_entry((name, actor), connect)
             entry.borrowers += 1
         try:
             self._start_closing()
@@ -81,7 +81,7 @@ class ClientCache:
             self._evict(key)
         await self._finish_closing()
 
-    async def _take(self, key: _Key, connect: Callable[[], Connection]) -> _Entry:
+    async def _get_or_create_entry(self, key: _Key, connect: Callable[[], Connection]) -> _Entry:
         now = time.monotonic()
         for other, each in list(self._entries.items()):
             if now - each.created >= self._ttl or each.counter.failures >= FAILURES:
@@ -94,7 +94,7 @@ class ClientCache:
             if entry is None or entry.evicted or entry.credentials != credentials:
                 self._evict(key)
                 counter = FailureCounter()
-                proof = IdentityProof(key[1]) if needs_proof(key[1]) else None
+                proof = IdentityProof(key[1]) if needs_identity_proof(key[1]) else None
                 client = await asyncio.to_thread(self._create_client, connection, key[1], counter, proof)
                 entry = _Entry(client, counter, proof, credentials, now, now)
             entry.compared = now

@@ -16,7 +16,7 @@ from numbers import Real
 from sloth.fleet.own_status import OwnStatusFilter
 from sloth.fleet.work_queue import WorkQueue
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, AsyncInformer, Resource
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.watch import Event
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller as find_controller
@@ -64,7 +64,7 @@ class Controller:
 
         def add_all() -> None:
             for item in main.store.all():
-                queue.add(key_of(item))
+                queue.add(format_object_key(item))
 
         def add_known(key: str) -> None:
             if main.store.get(key):
@@ -76,21 +76,21 @@ class Controller:
                 await stack.enter_async_context(informer)
             for informer in (main, *others):
                 await informer.synced(_SYNC_SECONDS)
-            await _run_together(
+            await _run_until_first_error(
                 [
                     main.wait_for_failure(),
-                    *(_follow(informer, find_keys, add_known, add_all) for informer, find_keys in others.items()),
-                    *(self._work(queue, main, changes) for _ in range(self.workers)),
-                    _repeat(add_all, self.resync),
+                    *(_enqueue_related_keys(informer, find_keys, add_known, add_all) for informer, find_keys in others.items()),
+                    *(self._run_worker(queue, main, changes) for _ in range(self.workers)),
+                    _call_periodically(add_all, self.resync),
                 ]
             )
 
-    async def _work(self, queue: WorkQueue, main: AsyncInformer, changes: OwnStatusFilter) -> None:
+    async def _run_worker(self, queue: WorkQueue, main: AsyncInformer, changes: OwnStatusFilter) -> None:
         while True:
             key = await queue.take()
             item = main.store.get(key)
             try:
-                with changes.recording(key, item):
+                with changes.record_writes(key, item):
                     again = await self._reconcile_with_finalizer(key, item)
             except Exception:
                 _log.exception("%s %s: reconcile failed; next try in %.3g s", self.kind, key, queue.retry(key))
@@ -147,7 +147,7 @@ class _ReportingInformer(AsyncInformer):
         self._report = report
 
     def _take(self, event: Event) -> None:
-        old = self.store.get(key_of(event.object))
+        old = self.store.get(format_object_key(event.object))
         super()._take(event)
         self._report(old, event)
 
@@ -166,13 +166,15 @@ def _find_owner_key(item: Object, resource: Resource) -> str:
     return f"{item['metadata'].get('namespace')}/{owner['name']}" if resource.namespaced else str(owner["name"])
 
 
-async def _follow(informer: AsyncInformer, find_keys: FindKeys, add: Callable[[str], None], add_all: Callable[[], None]) -> None:
+async def _enqueue_related_keys(
+    informer: AsyncInformer, find_keys: FindKeys, add: Callable[[str], None], add_all: Callable[[], None]
+) -> None:
     """Enqueue the keys that each changed object refers to now, and the keys that the object referred to before."""
     changes = informer.subscribe()
     concerned: dict[str, set[str]] = {}
     while True:
         async for event in changes:
-            source = key_of(event.object)
+            source = format_object_key(event.object)
             try:
                 keys = await _list_keys(find_keys, event.object)
             except Exception:
@@ -200,13 +202,13 @@ async def _list_keys(find_keys: FindKeys, item: Object) -> set[str]:
     return set(map(str, keys))
 
 
-async def _repeat(call: Callable[[], None], seconds: float) -> None:
+async def _call_periodically(call: Callable[[], None], seconds: float) -> None:
     while True:
         await asyncio.sleep(seconds)
         call()
 
 
-async def _run_together(works: Iterable[Awaitable[None]]) -> None:
+async def _run_until_first_error(works: Iterable[Awaitable[None]]) -> None:
     """Run `works` concurrently like a TaskGroup, but raise the first error unwrapped, so that `except SlothError` catches it."""
     tasks = [asyncio.ensure_future(each) for each in works]
     try:

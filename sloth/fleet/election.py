@@ -60,7 +60,7 @@ class LeaderElection:
         Raises KubernetesError, after cancelling `work`, if the Lease is lost; ApiError if this user may not have it.
         """
         async with cancel_at_sigterm(self._deadline):
-            return await self._lead(work, await self._wait_for_lease())
+            return await self._run_as_leader(work, await self._wait_for_lease())
 
     async def _wait_for_lease(self) -> float:
         """Wait until this candidate holds the Lease, and return the time at which the successful attempt began."""
@@ -72,7 +72,7 @@ class LeaderElection:
             raise
         return renewed
 
-    async def _lead(self, work: Callable[[], Awaitable[T]], renewed: float) -> T:
+    async def _run_as_leader(self, work: Callable[[], Awaitable[T]], renewed: float) -> T:
         working = asyncio.ensure_future(work())
         try:
             while not (await asyncio.wait([working], timeout=min(self._period, renewed + self._deadline - time.monotonic())))[0]:
@@ -101,7 +101,7 @@ class LeaderElection:
             return 0
 
     async def _acquire_or_renew(self) -> bool:
-        lease, now = await self._read(), _write_time()
+        lease, now = await self._read(), _format_current_time()
         old = (lease or {}).get("spec") or {}
         if old != self._observed:
             self._observed, self._observed_at = old, time.monotonic()
@@ -125,7 +125,7 @@ class LeaderElection:
             async with asyncio.timeout(self._period):
                 lease = await self._read()
                 if lease and lease["spec"].get("holderIdentity") == self.identity:
-                    free = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": _write_time()}
+                    free = {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": _format_current_time()}
                     await self._client.replace({**lease, "spec": {**lease["spec"], **free}})
 
     async def _read(self) -> Object | None:
@@ -137,5 +137,5 @@ class LeaderElection:
             return None
 
 
-def _write_time() -> str:
+def _format_current_time() -> str:
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

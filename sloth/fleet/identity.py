@@ -48,7 +48,7 @@ class IdentityProof:
     def begin(self, about: About) -> None:
         """Refuse a request while the identity is in doubt. Raises UsageError."""
         if about.request.path != _REVIEW:
-            self._refuse_doubt()
+            self._require_verified()
 
     def waits(self, about: About) -> bool:
         return False
@@ -73,11 +73,11 @@ class IdentityProof:
                 raise
             self._doubt = f"it responds to a SelfSubjectReview with status {error.status}; Kubernetes has that since 1.28"
         else:
-            self._doubt = find_mismatch(self._actor, seen.name, seen.groups)
-        self._refuse_doubt()
+            self._doubt = find_identity_mismatch(self._actor, seen.name, seen.groups)
+        self._require_verified()
         self._valid_until = time.monotonic() + PROOF_SECONDS
 
-    def _refuse_doubt(self) -> None:
+    def _require_verified(self) -> None:
         if self._doubt:
             raise UsageError(
                 "fleet/identity-unproved",
@@ -87,34 +87,34 @@ class IdentityProof:
             )
 
 
-def needs_proof(actor: Actor) -> bool:
+def needs_identity_proof(actor: Actor) -> bool:
     """Return whether the actor claims a specific identity. A token without a name is only a credential of this machine's user."""
     return bool(actor.name) if actor.token else actor.acting_as is not None
 
 
-def find_mismatch(actor: Actor, name: str, groups: Sequence[str]) -> str:
+def find_identity_mismatch(actor: Actor, name: str, groups: Sequence[str]) -> str:
     """Describe how the user that the cluster sees differs from the actor or has extra groups. Returns "" if both match."""
-    added = [group for group in groups if not _is_automatic(group, name)]
+    added = [group for group in groups if not _is_automatic_group(group, name)]
     if actor.acting_as and not actor.token:
         is_same = name == actor.acting_as.user
         foreign = [group for group in added if group not in actor.acting_as.groups]
     else:
-        claims = _read_claims(actor.token.reveal()) if actor.token else {}
-        is_same = name == actor.name or _is_named_by(claims, name, actor.name)
-        foreign = [group for group in added if claims and not _may_come_from(claims, group, name)]
+        claims = _decode_jwt_claims(actor.token.reveal()) if actor.token else {}
+        is_same = name == actor.name or _is_token_subject(claims, name, actor.name)
+        foreign = [group for group in added if claims and not _can_token_grant_group(claims, group, name)]
     if not name or not is_same:
         return f"it sees the user {name or '(none)'}"
     return f"it adds the groups {', '.join(foreign)}" if foreign else ""
 
 
-def _is_automatic(group: str, name: str) -> bool:
+def _is_automatic_group(group: str, name: str) -> bool:
     if group in ("system:authenticated", "system:authenticated:oauth"):  # the second is OpenShift's
         return True
     namespace = name.removeprefix(_ACCOUNT).partition(":")[0]
     return name.startswith(_ACCOUNT) and group in ("system:serviceaccounts", f"system:serviceaccounts:{namespace}")
 
 
-def _may_come_from(claims: dict[str, Any], group: str, name: str) -> bool:
+def _can_token_grant_group(claims: dict[str, Any], group: str, name: str) -> bool:
     """Return whether the token's claims can explain the user's membership in `group`."""
     if group.startswith(_RESERVED):
         return group in _list_texts(claims)
@@ -132,7 +132,7 @@ def _list_texts(claim: object) -> list[str]:
     return [text for text in claim.split(",") if text] if isinstance(claim, str) else []
 
 
-def _is_named_by(claims: dict[str, Any], name: str, member: str) -> bool:
+def _is_token_subject(claims: dict[str, Any], name: str, member: str) -> bool:
     """Return whether `name` is the token's subject or email address.
 
     Clusters that trust the same identity provider can use different prefixes.
@@ -147,7 +147,7 @@ def _is_named_by(claims: dict[str, Any], name: str, member: str) -> bool:
     return any(name == f"{claims.get('iss')}#{subject}" for subject in subjects)  # the API server's default prefix
 
 
-def _read_claims(token: str) -> dict[str, Any]:
+def _decode_jwt_claims(token: str) -> dict[str, Any]:
     """Return the claims of a JWT, whose signature was checked at login. Returns no claims for any other kind of token."""
     try:
         claims = json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))

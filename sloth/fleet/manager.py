@@ -18,7 +18,7 @@ from sloth.fleet.agent import Agent, ClusterAccess, KubernetesAgent
 from sloth.fleet.clients import ClientCache
 from sloth.fleet.foreign_hints import choose_hint
 from sloth.fleet.health import Health, read_health
-from sloth.fleet.sources import SOURCES, ClusterInfo, Listing, Source, connect, list_clusters
+from sloth.fleet.sources import SOURCES, ClusterInfo, ClusterListing, Source, list_clusters, load_connection
 from sloth.kube import AsyncClient, Connection
 from sloth.model.options import Options
 from sloth.runtime.clusters import Fleet
@@ -48,7 +48,7 @@ class ClusterManager:
         self._clients = ClientCache(
             lambda: data_dir(self.options.state_dir) / "audit", ttl=ttl, most=max(1, most_clients), refresh=refresh
         )
-        self._listing: tuple[float, Listing] | None = None  # with the time at which reading began
+        self._listing: tuple[float, ClusterListing] | None = None  # with the time at which reading began
         self._changed = 0.0
         self._reading, self._storing = asyncio.Lock(), asyncio.Lock()
         self._agents: dict[tuple[str, str], Agent] = {}
@@ -63,7 +63,7 @@ class ClusterManager:
     def register(self, name: str, connection: Connection) -> None:
         """Register a connection for the lifetime of this manager, replacing any connection registered under the same name."""
         self._registered[name] = connection
-        self._forget(name)
+        self._invalidate_caches(name)
 
     def require_store(self) -> None:
         """Check that stored connections are among the manager's sources. Raises UsageError."""
@@ -78,7 +78,7 @@ class ClusterManager:
             if taken - {"context", *(["stored"] if replace else [])}:
                 raise UsageError("kube/cluster-taken", f"a cluster named {name} exists already", hint="choose another name")
             await asyncio.to_thread(Fleet(self.options).store_connection, name, connection)
-            self._forget(name)
+            self._invalidate_caches(name)
         return ClusterInfo(name, "stored")
 
     async def remove(self, name: str) -> None:
@@ -94,11 +94,11 @@ class ClusterManager:
             await asyncio.to_thread(Fleet(self.options).forget_connection, cluster.name_in_source)
         else:
             self._registered.pop(cluster.name, None)
-        self._forget(cluster.name)
+        self._invalidate_caches(cluster.name)
         if self._current == cluster.name:
             self._current = ""
 
-    async def survey(self, *, fresh: bool = False) -> Listing:
+    async def survey(self, *, fresh: bool = False) -> ClusterListing:
         """Return all clusters, and the errors of the sources that cannot be read."""
         oldest = max(self._changed, time.monotonic() - (0 if fresh else self._refresh))
         if self._listing is None or self._listing[0] <= oldest:
@@ -107,7 +107,7 @@ class ClusterManager:
                     began = time.monotonic()
                     found = await asyncio.to_thread(list_clusters, self.options, self.sources, dict(self._registered))
                     chosen = tuple(each for each in found.clusters if self._only is None or each.name in self._only)
-                    self._listing = began, Listing(chosen, found.problems)
+                    self._listing = began, ClusterListing(chosen, found.problems)
         return self._listing[1]
 
     async def list(self, *, fresh: bool = False) -> builtins.list[ClusterInfo]:
@@ -144,7 +144,9 @@ class ClusterManager:
     async def open(self, name: str = "", actor: Actor = OWNER) -> AsyncIterator[AsyncClient]:
         """Lend a client. It stays open at least until the block ends; do not close it. Raises SlothError."""
         cluster = await self.find(name, actor)
-        async with self._clients.lend(cluster.name, actor, partial(connect, self.options, cluster, self._registered)) as client:
+        async with self._clients.lend(
+            cluster.name, actor, partial(load_connection, self.options, cluster, self._registered)
+        ) as client:
             try:
                 yield client
             except SlothError as error:
@@ -196,6 +198,6 @@ class ClusterManager:
             while self._agents:
                 stack.push_async_callback(self._agents.popitem()[1].shutdown)
 
-    def _forget(self, name: str) -> None:
+    def _invalidate_caches(self, name: str) -> None:
         self._changed = time.monotonic()
         self._clients.evict(name)

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from copy import deepcopy
 from typing import Any
 
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.watch import Event
 from sloth.kube.wire import Object
 from sloth.kube.write_listener import WRITE_LISTENER
@@ -33,7 +33,7 @@ class OwnStatusFilter:
 
         Events must not be merged, or the controller's own change would hide another writer's change.
         """
-        new, key = event.object, key_of(event.object)
+        new, key = event.object, format_object_key(event.object)
         if key in self._postponed:  # the watch can be quicker than the answer to the write
             self._postponed[key].append((old, event))
             return
@@ -45,7 +45,7 @@ class OwnStatusFilter:
         self._wake(key)
 
     @contextmanager
-    def recording(self, key: str, item: Object | None) -> Iterator[None]:
+    def record_writes(self, key: str, item: Object | None) -> Iterator[None]:
         """Remember what the block writes to this object."""
         is_open = True  # a task that the block starts keeps the listener
 
@@ -84,19 +84,19 @@ def _changes_status(sent: Any, old: Object) -> bool:
     """
     if isinstance(sent, list):  # a JSON patch
         steps = [step for step in sent if step["op"] != "test" and step["path"].startswith("/status")]
-        return any(_follow_pointer(old, step["path"]) != step.get("value") for step in steps)
-    return "status" in sent and not _includes(old.get("status"), sent["status"])
+        return any(_resolve_json_pointer(old, step["path"]) != step.get("value") for step in steps)
+    return "status" in sent and not _is_superset(old.get("status"), sent["status"])
 
 
-def _includes(whole: Any, part: Any) -> bool:
+def _is_superset(whole: Any, part: Any) -> bool:
     if isinstance(whole, dict) and isinstance(part, dict):
-        return all(_includes(whole.get(name), value) for name, value in part.items())
+        return all(_is_superset(whole.get(name), value) for name, value in part.items())
     if isinstance(whole, list) and isinstance(part, list):
-        return all(any(_includes(each, wanted) for each in whole) for wanted in part)
+        return all(any(_is_superset(each, wanted) for each in whole) for wanted in part)
     return bool(whole == part)
 
 
-def _follow_pointer(value: Any, pointer: str) -> Any:
+def _resolve_json_pointer(value: Any, pointer: str) -> Any:
     try:
         for name in pointer.split("/")[1:]:
             value = value[int(name) if isinstance(value, list) else name.replace("~1", "/").replace("~0", "~")]

@@ -17,45 +17,49 @@ _FLATTEN = "paste the output of `kubectl config view --minify --flatten`"
 _LOOPBACK = ("127.0.0.1", "::1", "localhost")
 
 
-def read_address(server: str, token: str, ca: str = "") -> Connection:
+def build_token_connection(server: str, token: str, ca: str = "") -> Connection:
     """Build a connection from a server URL and a token. `ca` is PEM, and defaults to the system's CAs. Raises UsageError."""
-    authority = pem.certificates(ca.encode("utf-8", "replace"))
+    authority = pem.extract_certificates(ca.encode("utf-8", "replace"))
     if ca.strip() and not authority:
-        raise _refuse("the certificate authority is not PEM", "paste it with its line `-----BEGIN CERTIFICATE-----`")
+        raise _build_connection_error(
+            "the certificate authority is not PEM", "paste it with its line `-----BEGIN CERTIFICATE-----`"
+        )
     token = token.strip()
     if not re.fullmatch(r"[!-~]+", token):
-        raise _refuse("the token is empty, or has spaces or characters outside ASCII", "paste only the token, without `Bearer`")
+        raise _build_connection_error(
+            "the token is empty, or has spaces or characters outside ASCII", "paste only the token, without `Bearer`"
+        )
     return _check_address(Connection(server=server.strip().rstrip("/"), ca=authority, token=Secret(token, quotable=False)))
 
 
-def read_kubeconfig(text: str, context: str = "") -> Connection:
+def parse_pasted_kubeconfig(text: str, context: str = "") -> Connection:
     """Build a connection from a kubeconfig's `context`, or else its current or only context.
 
     Raises UsageError or KubernetesError.
     """
     data = text.encode("utf-8", "replace")
     try:
-        next(go_yaml.nodes(go_yaml.decoded(data)), None)  # for advice that fits pasted text
-    except go_yaml.NotReadable as error:
-        raise _refuse(f"line {error.line} of the kubeconfig is not valid YAML: {error.why}", _FLATTEN) from None
+        next(go_yaml.compose_documents(go_yaml.decode_yaml_bytes(data)), None)  # for advice that fits pasted text
+    except go_yaml.UnreadableYaml as error:
+        raise _build_connection_error(f"line {error.line} of the kubeconfig is not valid YAML: {error.why}", _FLATTEN) from None
     config = kubeconfig.merge([(kubeconfig.read(data, "that was pasted"), Path())])
     context = context or config.current or (next(iter(config.contexts)) if len(config.contexts) == 1 else "")
     if context not in config.contexts:
         known = ", ".join(config.contexts) or "none"
-        raise _refuse(
+        raise _build_connection_error(
             f"the kubeconfig has no context `{context}`" if context else "no context was chosen", f"name one of: {known}"
         )
     names = [config.contexts[context].get(key, "") for key in ("cluster", "user", "namespace")]
     if not all(isinstance(each, str | None) for each in names):
-        raise _refuse(f"the context {context} is malformed", _FLATTEN)
+        raise _build_connection_error(f"the context {context} is malformed", _FLATTEN)
     entries = config.clusters.get(names[0], {}), config.users.get(names[1], {})
     if outside := [key for key in _NOT_SELF_CONTAINED if any(entry.get(key) for entry in entries)]:
         hint = f"{_FLATTEN}; for a plugin, use `sloth kube clusters add`"
-        raise _refuse(f"the kubeconfig names a program or a file: {', '.join(outside)}", hint)
+        raise _build_connection_error(f"the kubeconfig names a program or a file: {', '.join(outside)}", hint)
     try:
         return _check_address(config.connection(context))
     except (AttributeError, TypeError, ValueError):
-        raise _refuse(f"the context {context} is malformed", _FLATTEN) from None
+        raise _build_connection_error(f"the context {context} is malformed", _FLATTEN) from None
 
 
 def _check_address(connection: Connection) -> Connection:
@@ -66,9 +70,9 @@ def _check_address(connection: Connection) -> Connection:
     except ValueError:
         usable = False
     if not usable or not re.fullmatch(r"[!-~]+", connection.server):
-        raise _refuse("the address is not an https:// URL", "write it like https://api.example.com:6443")
+        raise _build_connection_error("the address is not an https:// URL", "write it like https://api.example.com:6443")
     return connection
 
 
-def _refuse(summary: str, hint: str) -> UsageError:
+def _build_connection_error(summary: str, hint: str) -> UsageError:
     return UsageError("fleet/invalid-connection", summary, hint=hint)

@@ -7,8 +7,8 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Any
 
-from sloth.model.bill import add_prices
-from sloth.model.outage import Outages, read_outages
+from sloth.model.bill import sum_prices_by_currency
+from sloth.model.outage import Outages, parse_outages
 from sloth.model.up_plan import UpPlan
 from sloth.model.words import pluralize
 
@@ -41,25 +41,25 @@ class PlanView:
     price: str = field(default="", metadata={"description": "Of the new machines, if the cloud names a price for each."})
 
 
-def present_plan(envelope: dict[str, Any]) -> PlanView | None:
+def build_plan_view(envelope: dict[str, Any]) -> PlanView | None:
     kinds = {
-        "Plan": _present_up,
-        "UpgradePlan": _present_upgrade,
-        "AddonsPlan": _present_addons,
-        "DryRun": _present_dry_run,
-        REPETITION: _present_repetition,
+        "Plan": _build_up_view,
+        "UpgradePlan": _build_upgrade_view,
+        "AddonsPlan": _build_addons_view,
+        "DryRun": _build_dry_run_view,
+        REPETITION: _build_rerun_view,
     }
     present = kinds.get(envelope.get("kind", ""))
     return present(envelope["data"]) if present else None
 
 
-def _present_repetition(data: dict[str, Any]) -> PlanView:
+def _build_rerun_view(data: dict[str, Any]) -> PlanView:
     sections = {RISKS: [PlanRow(action="warns", what=risk) for risk in data["risks"]]} if data["risks"] else {}
     sections[CHANGES] = [PlanRow(action="run", what=line) for line in data["lines"]]
     return PlanView(summary="The command runs again.", sections=sections, can_apply=True)
 
 
-def _present_dry_run(data: dict[str, Any]) -> PlanView:
+def _build_dry_run_view(data: dict[str, Any]) -> PlanView:
     lost = data["refusal"]["detail"].splitlines() if data["refusal"] else []
     lines = [line for line in data["lines"] if line not in lost]
     sections = {
@@ -72,14 +72,14 @@ def _present_dry_run(data: dict[str, Any]) -> PlanView:
     return PlanView(summary=summary, sections=sections, can_apply=bool(sections), loses_volumes=bool(data["refusal"]))
 
 
-def _present_up(data: dict[str, Any]) -> PlanView:
-    from sloth.cluster.plan_table import in_short, sections  # Rich is slow to import
-    from sloth.engine.plan_data import read_plan
+def _build_up_view(data: dict[str, Any]) -> PlanView:
+    from sloth.cluster.plan_table import build_sections, summarize_counts  # Rich is slow to import
+    from sloth.engine.plan_data import parse_plan
 
-    plan = read_plan(data)
+    plan = parse_plan(data)
     rows = {
         title: [PlanRow(action=row.action, what=row.what.strip(), on=row.on, detail=row.detail) for row in found]
-        for title, found in sections(plan).items()
+        for title, found in build_sections(plan).items()
     }
     lost = [PlanRow(action="delete", what=loss.text, on=addon.name) for addon in plan.addons for loss in addon.losses]
     if outage := _list_outage_rows(plan.outage):
@@ -87,24 +87,26 @@ def _present_up(data: dict[str, Any]) -> PlanView:
     if lost:
         rows = {LOST: lost, **rows}
     # Also without changes: `up` then records the spec, as after an edit that concerns no node.
-    summary = in_short(plan.summary) if rows else "Nothing to change on machines and nodes."
+    summary = summarize_counts(plan.summary) if rows else "Nothing to change on machines and nodes."
     if managed := plan.managed:
         rows |= {"Nodes that go": [PlanRow(action="delete", what=x) for x in managed.losses]} if managed.losses else {}
         rows["Price and support"] = [PlanRow(action="run", what=text) for text in managed.notes]
-    return PlanView(summary=summary, sections=rows, can_apply=True, loses_volumes=plan.loses_data, price=_add_prices(plan))
+    return PlanView(
+        summary=summary, sections=rows, can_apply=True, loses_volumes=plan.loses_data, price=_sum_new_machine_prices(plan)
+    )
 
 
 def _list_outage_rows(outages: Outages) -> list[PlanRow]:
     return [PlanRow(action="warns", what=line) for line in outages.lines]
 
 
-def _add_prices(plan: UpPlan) -> str:
+def _sum_new_machine_prices(plan: UpPlan) -> str:
     new = [item for item in plan.bill.list_changes() if item.count > 0] if plan.bill else []
-    totals = {} if any(item.price is None for item in new) else add_prices(new)
+    totals = {} if any(item.price is None for item in new) else sum_prices_by_currency(new)
     return " + ".join(f"{total:,.2f} {currency}" for currency, total in totals.items())
 
 
-def _present_upgrade(data: dict[str, Any]) -> PlanView:
+def _build_upgrade_view(data: dict[str, Any]) -> PlanView:
     if data["to"] == data["from"] and not data.get("order"):
         return PlanView(summary=f"The cluster runs {data['to']} already.", sections={}, can_apply=False)
     checks = [PlanRow(action=x["level"], what=x["text"], on=x["check"], detail=x["hint"]) for x in data["findings"]]
@@ -120,7 +122,7 @@ def _present_upgrade(data: dict[str, Any]) -> PlanView:
         order = [PlanRow(action="change", what=f"upgrade {step}") for (step,) in data["order"]]
     removed = [PlanRow(action="delete", what=api) for api in data["removed"]]
     blockers = sum(row.action == "blocks" for row in checks)
-    outage = _list_outage_rows(read_outages(data["outage"])) if "outage" in data else []  # not in an older sloth's run
+    outage = _list_outage_rows(parse_outages(data["outage"])) if "outage" in data else []  # not in an older sloth's run
     sections = {"Checks": checks, OUTAGE: outage, "Order": order, "Removed APIs": removed}
     return PlanView(
         summary=f"{data['from']} → {data['to']}" + (f": blocked by {pluralize(blockers, 'finding')}" if blockers else ""),
@@ -129,7 +131,7 @@ def _present_upgrade(data: dict[str, Any]) -> PlanView:
     )
 
 
-def _present_addons(data: dict[str, Any]) -> PlanView:
+def _build_addons_view(data: dict[str, Any]) -> PlanView:
     sections: dict[str, list[PlanRow]] = defaultdict(list)
     losses = data.get("losses", ())  # a run that an older sloth stored has none
     for loss in losses:

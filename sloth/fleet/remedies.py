@@ -10,10 +10,10 @@ from sloth.fleet.health import Health
 from sloth.fleet.sources import ClusterInfo
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.problems import describe_state
-from sloth.kube.workloads.revisions import NUMBER
+from sloth.kube.workloads.problems import state_to_finding
+from sloth.kube.workloads.revisions import REVISION_ANNOTATION
 from sloth.kube.workloads.rollout_status import progress
-from sloth.kube.workloads.verdict import ENDED, judge_container, list_statuses, read_state
+from sloth.kube.workloads.verdict import ENDED, evaluate_container, list_container_statuses, read_state
 from sloth.kube.workloads.view import part
 from sloth.model.finding import Finding
 from sloth.model.options import Options
@@ -43,7 +43,7 @@ def build_remedy(finding: Finding, kind: str = "") -> Remedy:
     return Remedy(kind or finding.code, finding.subject, finding.summary, finding.hint, finding=finding)
 
 
-def report_remedy(severity: Severity, code: str, target: str, cause: str, command: str) -> Remedy:
+def build_simple_remedy(severity: Severity, code: str, target: str, cause: str, command: str) -> Remedy:
     """Return the remedy for a finding without evidence."""
     return build_remedy(Finding(code=code, severity=severity, subject=target, summary=cause, hint=command))
 
@@ -58,13 +58,13 @@ def repair_nodes(options: Options, *, dry_run: bool) -> list[Remedy]:
     remedies = []
     for problem in [*found, *(each for each in left if (each.kind, each.node) not in known)]:
         command = "sloth recover" if problem.cure in ("services", "member", "up") else problem.command
-        remedy = build_remedy(replace(problem.as_finding(), hint=_name_cluster(command, options)))
+        remedy = build_remedy(replace(problem.as_finding(), hint=_add_cluster_option(command, options)))
         done = problem in allowed and (problem.kind, problem.node) not in remaining
         remedies.append(replace(remedy, allowed=problem in allowed, done=done))
     return remedies
 
 
-def _name_cluster(command: str, options: Options) -> str:
+def _add_cluster_option(command: str, options: Options) -> str:
     """Append `--cluster` to a command, except to `sloth up`, which works only from the spec file."""
     return command if command.startswith("sloth up") else f"{command} --cluster {options.cluster}"
 
@@ -72,14 +72,14 @@ def _name_cluster(command: str, options: Options) -> str:
 def find_node_remedies(cluster: ClusterInfo, health: Health, explained: Collection[str]) -> list[Remedy]:
     """Return remedies for an unavailable API server and for nodes that are not ready, except nodes that are `explained`."""
     if health.error:
-        return [report_remedy(Severity.CRITICAL, "api-unavailable", "", health.error.summary, health.error.hint)]
+        return [build_simple_remedy(Severity.CRITICAL, "api-unavailable", "", health.error.summary, health.error.hint)]
     return [
-        report_remedy(
+        build_simple_remedy(
             Severity.CRITICAL,
             "node-not-ready",
             node.name,
             "it is not ready",
-            _write_command(cluster, "describe", f"node/{node.name}"),
+            _build_kube_command(cluster, "describe", f"node/{node.name}"),
         )
         for node in health.nodes or ()
         if not node.ready and node.name not in explained
@@ -89,30 +89,30 @@ def find_node_remedies(cluster: ClusterInfo, health: Health, explained: Collecti
 async def find_workload_remedies(cluster: ClusterInfo, client: AsyncClient) -> list[Remedy]:
     """Return remedies for overdue rollouts and pods that cannot start. Only people decide on these. Raises SlothError."""
     found = []
-    for item in await _list_visible(client, "deployments"):
+    for item in await _list_visible_objects(client, "deployments"):
         meta = item["metadata"]
         state = read_state(item)
         if state.code == "rollout-failed":
-            verb = ("rollout", "undo") if (meta.get("annotations") or {}).get(NUMBER, "1") != "1" else ("describe",)
-            command = _write_command(cluster, *verb, f"deployment/{meta['name']}", "--namespace", meta["namespace"])
+            verb = ("rollout", "undo") if (meta.get("annotations") or {}).get(REVISION_ANNOTATION, "1") != "1" else ("describe",)
+            command = _build_kube_command(cluster, *verb, f"deployment/{meta['name']}", "--namespace", meta["namespace"])
             summary = f"its rollout is {progress(item).text}"
-            found.append(build_remedy(replace(describe_state(item, state), summary=summary, hint=command)))
-    for pod in await _list_visible(client, "pods"):
+            found.append(build_remedy(replace(state_to_finding(item, state), summary=summary, hint=command)))
+    for pod in await _list_visible_objects(client, "pods"):
         meta = pod["metadata"]
         if part(pod, "status").get("phase") in ENDED or meta.get("deletionTimestamp"):
             continue
-        for container in list_statuses(pod):
-            verdict = judge_container(container)
+        for container in list_container_statuses(pod):
+            verdict = evaluate_container(container)
             if verdict.tone == "bad":
                 words = ["describe", f"pod/{meta['name']}"]
                 if verdict.code == "crash":
                     words = ["logs", meta["name"], "--container", container["name"], "--previous"]
-                command = _write_command(cluster, *words, "--namespace", meta["namespace"])
-                found.append(build_remedy(replace(describe_state(pod, verdict), hint=command), "pod-failing"))
+                command = _build_kube_command(cluster, *words, "--namespace", meta["namespace"])
+                found.append(build_remedy(replace(state_to_finding(pod, verdict), hint=command), "pod-failing"))
     return found
 
 
-async def _list_visible(client: AsyncClient, kind: str) -> list[Object]:
+async def _list_visible_objects(client: AsyncClient, kind: str) -> list[Object]:
     """List the objects in all namespaces, or in the user's own namespace if the user lacks that permission."""
     try:
         return await client.list(kind, EVERYWHERE)
@@ -122,6 +122,6 @@ async def _list_visible(client: AsyncClient, kind: str) -> list[Object]:
         return await client.list(kind)
 
 
-def _write_command(cluster: ClusterInfo, *words: str) -> str:
+def _build_kube_command(cluster: ClusterInfo, *words: str) -> str:
     option = {"record": "--cluster", "stored": "--cluster", "context": "--context"}.get(cluster.source)
     return shlex.join(["sloth", "kube", *words, *((option, cluster.name_in_source) if option else ())])

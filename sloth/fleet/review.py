@@ -24,7 +24,7 @@ async def is_allowed(actor: Actor, client: AsyncClient, verb: str, subject: str)
     return bool(review["status"]["allowed"])
 
 
-async def require(actor: Actor, client: AsyncClient, verb: str, subject: str) -> None:
+async def require_permission(actor: Actor, client: AsyncClient, verb: str, subject: str) -> None:
     """Refuse an actor whom RBAC does not allow `verb` on `subject`. Raises SlothError."""
     if not await is_allowed(actor, client, verb, subject):
         hint = f"ask an administrator for a ClusterRole with the verb {verb} on {subject}.{GROUP}"

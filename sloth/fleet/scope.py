@@ -45,7 +45,7 @@ async def open_scope(clusters: ClusterManager, name: str, actor: Actor = OWNER, 
 
 
 @asynccontextmanager
-async def open_only(options: Options, source: Source, name: str, namespace: str = "") -> AsyncIterator[Scope]:
+async def open_owner_scope(options: Options, source: Source, name: str, namespace: str = "") -> AsyncIterator[Scope]:
     """Yield the owner's scope of one cluster, without reading other sources. Raises SlothError."""
     async with ClusterManager(options, sources=[source]) as clusters, open_scope(clusters, name, namespace=namespace) as scope:
         yield scope

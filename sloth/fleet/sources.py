@@ -51,14 +51,14 @@ class ClusterInfo:
 
 
 @dataclass(frozen=True)
-class Listing:
+class ClusterListing:
     """The clusters that were found, and the errors of sources that could not be read."""
 
     clusters: tuple[ClusterInfo, ...]
     problems: tuple[SlothError, ...] = ()
 
 
-def list_clusters(options: Options, sources: Collection[Source], registered: Mapping[str, Connection]) -> Listing:
+def list_clusters(options: Options, sources: Collection[Source], registered: Mapping[str, Connection]) -> ClusterListing:
     """List the clusters of all `sources`. Each source is read separately, so that a broken source hides no other."""
     problems: list[SlothError] = []
     readers: dict[Source, Callable[[], Collection[str]]] = {
@@ -81,10 +81,10 @@ def list_clusters(options: Options, sources: Collection[Source], registered: Map
             while cluster.name in found:
                 cluster = ClusterInfo(f"{cluster.name} ({source})", source, name)
             found[cluster.name] = cluster
-    return Listing(tuple(found.values()), tuple(problems))
+    return ClusterListing(tuple(found.values()), tuple(problems))
 
 
-def connect(options: Options, cluster: ClusterInfo, registered: Mapping[str, Connection]) -> Connection:
+def load_connection(options: Options, cluster: ClusterInfo, registered: Mapping[str, Connection]) -> Connection:
     """Return address and credentials as they are now. Nothing is sent to the cluster. Raises SlothError."""
     name = cluster.name_in_source
     if name in registered and cluster.source == "registered":
@@ -122,7 +122,7 @@ def _is_same_cluster(options: Options, one: ClusterInfo, other: ClusterInfo, reg
     A cluster with its own CA is compared by the CA, because the address in a merged context may be outdated.
     """
     try:
-        first, second = connect(options, one, registered), connect(options, other, registered)
+        first, second = load_connection(options, one, registered), load_connection(options, other, registered)
     except SlothError:
         return False
     return first.ca == second.ca and (first.server == second.server or (one.source == "record" and bool(first.ca)))

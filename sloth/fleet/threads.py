@@ -12,7 +12,7 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-async def run_detached(work: Callable[[], T], name: str = "detached") -> T:
+async def run_in_daemon_thread(work: Callable[[], T], name: str = "detached") -> T:
     """Run `work` in a daemon thread, so that the program can exit without waiting for unreachable nodes."""
     result: Future[T] = Future()
     result.set_running_or_notify_cancel()

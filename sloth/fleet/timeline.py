@@ -16,7 +16,7 @@ from sloth.applications.journal import JOURNAL_LABEL, parse_journal
 from sloth.engine import journal
 from sloth.files.paths import cluster_dir, data_dir
 from sloth.fleet import review
-from sloth.fleet.allowed import choose_namespace, read_allowed
+from sloth.fleet.allowed import choose_namespace, list_if_permitted
 from sloth.fleet.scope import Scope
 from sloth.fleet.start_warnings import drop_start_warnings
 from sloth.kube import EVERYWHERE, AsyncClient
@@ -24,9 +24,9 @@ from sloth.kube.audit.own_changes import SUFFIX
 from sloth.kube.audit.reading import entries, is_about, is_by
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
-from sloth.kube.workloads.events import last_seen
+from sloth.kube.workloads.events import get_last_seen_time
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.owners import WORKLOADS, Key, name_subject
+from sloth.kube.workloads.owners import WORKLOADS, Key, format_key
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.verdict import Tone
 from sloth.kube.workloads.view import images, part, text
@@ -81,21 +81,21 @@ class Change:
     revision: int = 0
 
 
-def refer(key: Key) -> Reference:
+def build_reference(key: Key) -> Reference:
     return Reference(*key)
 
 
 async def read_changes(scope: Scope) -> list[Change]:
     """List the changes that the user may see, newest first, limited to the scope's namespace if it has one. Raises SlothError."""
     namespace = await choose_namespace(scope.client, scope.namespace)
-    found = await read_cluster(scope.client, namespace) + await read_deploys(scope.client, namespace)
-    found += await read_audit(scope)
-    if await may_list_runs(scope):
-        found += await asyncio.to_thread(read_journal, scope, ())
+    found = await read_rollouts_and_events(scope.client, namespace) + await read_deploys(scope.client, namespace)
+    found += await read_audit_changes(scope)
+    if await can_list_runs(scope):
+        found += await asyncio.to_thread(read_operation_log, scope, ())
     return choose_newest(found, None)
 
 
-async def read_audit(scope: Scope) -> list[Change]:
+async def read_audit_changes(scope: Scope) -> list[Change]:
     """List the changes in the audit log. Users without permission for the audit log see only their own entries."""
     everybody = await review.is_allowed(scope.actor, scope.client, "list", "audit")
     calls = (
@@ -105,45 +105,47 @@ async def read_audit(scope: Scope) -> list[Change]:
         and (everybody or is_by(each, scope.actor.name))
         and scope.namespace in ("", EVERYWHERE, each.get("namespace"))
     )
-    return await asyncio.to_thread(choose_newest, _describe_calls(calls))
+    return await asyncio.to_thread(choose_newest, _describe_audit_calls(calls))
 
 
-async def may_list_runs(scope: Scope) -> bool:
+async def can_list_runs(scope: Scope) -> bool:
     is_whole = scope.cluster.source == "record" and scope.namespace in ("", EVERYWHERE)
     return is_whole and await review.is_allowed(scope.actor, scope.client, "list", "runs")
 
 
-def read_journal(scope: Scope, known: Sequence[tuple[datetime, datetime | None]]) -> list[Change]:
+def read_operation_log(scope: Scope, known: Sequence[tuple[datetime, datetime | None]]) -> list[Change]:
     """List the command-line runs in the operation log, except runs that began within one of the `known` time ranges."""
-    return choose_newest(_describe_journal(cluster_dir(data_dir(scope.options.state_dir), scope.cluster.name), known))
+    return choose_newest(_describe_operation_log(cluster_dir(data_dir(scope.options.state_dir), scope.cluster.name), known))
 
 
 def choose_newest(changes: Iterable[Change], most: int | None = MOST_CHANGES) -> list[Change]:
     return sorted(changes, key=lambda each: each.at, reverse=True)[:most]
 
 
-async def read_cluster(client: AsyncClient, namespace: str) -> list[Change]:
+async def read_rollouts_and_events(client: AsyncClient, namespace: str) -> list[Change]:
     kept: dict[Key, list[_Revision]] = defaultdict(list)
     for kind in ("replicasets", "controllerrevisions"):
-        async for item in read_allowed(client, kind, namespace, []):
+        async for item in list_if_permitted(client, kind, namespace, []):
             meta, owner = item["metadata"], controller(item) or {}
             if owner.get("kind") in WORKLOADS and (at := when(meta.get("creationTimestamp"))):
                 notes, template = part(meta, "annotations"), part(part(part(item, "data") or item, "spec"), "template")
-                number = str(item.get("revision") or notes.get(revisions.NUMBER))
+                number = str(item.get("revision") or notes.get(revisions.REVISION_ANNOTATION))
                 numbers = [int(each) for each in (*text(notes, _FORMER_NUMBERS).split(","), number) if each.isdecimal()]
                 revision = _Revision(at, numbers or [0], images(part(template, "spec")), text(notes, revisions.CAUSE))
                 kept[Key(WORKLOADS[owner["kind"]], meta["namespace"], owner["name"])].append(revision)
-    events = [each async for each in read_allowed(client, "events", namespace, [], "type=Warning")]
+    events = [each async for each in list_if_permitted(client, "events", namespace, [], "type=Warning")]
     events = await drop_start_warnings(client, events)
     if namespace == EVERYWHERE:
-        events += [each async for each in read_allowed(client, "events", namespace, [], "type=Normal,involvedObject.kind=Node")]
+        events += [
+            each async for each in list_if_permitted(client, "events", namespace, [], "type=Normal,involvedObject.kind=Node")
+        ]
     rollouts = (change for key, history in kept.items() for change in _describe_rollouts(key, sorted(history)))
     return [*choose_newest(rollouts), *choose_newest(await _describe_events(client, events))]
 
 
 async def read_deploys(client: AsyncClient, namespace: str) -> list[Change]:
     """List the deploys of the applications whose journals the user may read. Raises SlothError."""
-    journals = read_allowed(client, "configmaps", namespace, [], labels=JOURNAL_LABEL)
+    journals = list_if_permitted(client, "configmaps", namespace, [], labels=JOURNAL_LABEL)
     return choose_newest([change async for item in journals for change in _describe_deploys(item)])
 
 
@@ -163,15 +165,21 @@ def _describe_rollouts(key: Key, history: list[_Revision]) -> Iterator[Change]:
     by_number = {number: revision.images for revision in history for number in revision.numbers}
     for at, numbers, now, cause in history:
         pairs, number = zip(by_number.get(numbers[0] - 1, ()), now, strict=False), numbers[-1]
-        changed = dict.fromkeys(_compare_images(old, new) for old, new in pairs if old != new)
+        changed = dict.fromkeys(_describe_image_change(old, new) for old, new in pairs if old != new)
         summary = f"image {', '.join(changed)}" if changed else "created" if numbers[0] == 1 else "new revision"
         summary += f": {cause}" if cause else ""
         yield Change(
-            at=at, source="rollout", tone="good", subject=name_subject(key), summary=summary, about=refer(key), revision=number
+            at=at,
+            source="rollout",
+            tone="good",
+            subject=format_key(key),
+            summary=summary,
+            about=build_reference(key),
+            revision=number,
         )
 
 
-def _compare_images(old: str, new: str) -> str:
+def _describe_image_change(old: str, new: str) -> str:
     (repository, _, old_tag), (other, _, new_tag) = old.rpartition(":"), new.rpartition(":")
     return f"{old_tag[:24]} → {new_tag[:24]}" if repository and repository == other else f"{old} → {new}"
 
@@ -181,7 +189,7 @@ async def _describe_events(client: AsyncClient, events: list[Object]) -> list[Ch
     kinds = {(each.group, each.kind): each.full_name for each in await client.resources(fresh=False)} if events else {}
     latest: dict[tuple[Key, str], Change] = {}
     for event in events:
-        about, at = part(event, "involvedObject"), when(last_seen(event))
+        about, at = part(event, "involvedObject"), when(get_last_seen_time(event))
         kind = kinds.get((text(about, "apiVersion").rpartition("/")[0], text(about, "kind")), "")
         key, reason = Key(kind, text(about, "namespace"), text(about, "name")), text(event, "reason")
         notable = event.get("type") == "Warning" or reason in _NODE_REASONS
@@ -191,15 +199,15 @@ async def _describe_events(client: AsyncClient, events: list[Object]) -> list[Ch
                 at=at,
                 source="event",
                 tone="warning" if event.get("type") == "Warning" else "neutral",
-                subject=name_subject(key),
+                subject=format_key(key),
                 summary=(shorten(text(event, "message")[:1000], 140, placeholder="…").lstrip("…") or reason)
                 + (f" ({count} times)" if count > 1 else ""),
-                about=refer(key) if kind and key.name else None,
+                about=build_reference(key) if kind and key.name else None,
             )
     return list(latest.values())
 
 
-def _describe_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
+def _describe_audit_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
     """Group audited API calls into changes. The calls of one plan form one change, as do repeated calls within a minute."""
     groups: dict[tuple[object, ...], list[dict[str, Any]]] = defaultdict(list)
     for call in calls:
@@ -221,17 +229,17 @@ def _describe_calls(calls: Iterable[dict[str, Any]]) -> Iterator[Change]:
             at=datetime.fromisoformat(group[-1]["at"]),
             source="audit",
             tone="bad" if failed else "neutral",
-            subject=name_subject(keys[0]),
+            subject=format_key(keys[0]),
             summary=f"{verb}{more}: failed" if failed else f"{verb}{more}",
             by=text(call, "by"),
-            about=refer(keys[0]) if keys[0].name and verb not in ("deleted", "evicted") else None,
+            about=build_reference(keys[0]) if keys[0].name and verb not in ("deleted", "evicted") else None,
             plan=text(call, "plan"),
         )
 
 
-def _describe_journal(folder: Path, known: Sequence[tuple[datetime, datetime | None]]) -> Iterator[Change]:
+def _describe_operation_log(folder: Path, known: Sequence[tuple[datetime, datetime | None]]) -> Iterator[Change]:
     lines: dict[str, list[dict[str, Any]]] = defaultdict(list)
-    for line in journal.read(folder / "journal.jsonl"):
+    for line in journal.read_operation_log(folder / "journal.jsonl"):
         lines[text(line, "run")].append(line)
     for first, *rest in lines.values():
         if first.get("kind") != "run" or not rest:

@@ -34,7 +34,7 @@ class WorkQueue:
             return
         if timer:
             timer.cancel()
-        self._timers[key] = loop.call_later(seconds, self._wake, key)
+        self._timers[key] = loop.call_later(seconds, self._add_delayed_key, key)
 
     def retry(self, key: str) -> float:
         """Count a failure, and add the key after its back-off, which is returned."""
@@ -65,6 +65,6 @@ class WorkQueue:
         while self._timers:
             self._timers.popitem()[1].cancel()
 
-    def _wake(self, key: str) -> None:
+    def _add_delayed_key(self, key: str) -> None:
         del self._timers[key]
         self.add(key)

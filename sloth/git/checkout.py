@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.errors import ConfigError
-from sloth.git.program import refuse_failure, run_git, try_git
+from sloth.git.program import build_git_error, run_git, run_git_unchecked
 
 _HISTORY = 10_000  # commits
 _LOGIN = r"^(core\.sshcommand$|ssh\.|credential\.|http\.)"
@@ -20,7 +20,7 @@ class Checkout:
 
     root: Path
 
-    def find_address(self) -> str:
+    def find_remote_url(self) -> str:
         """Return the URL of `origin` or of the only remote. Without a remote, return the checkout's own directory."""
         names = run_git(self.root, "remote").split()
         if not names:
@@ -36,7 +36,7 @@ class Checkout:
 
         Users may set a key for one checkout, or with `includeIf` for a directory of checkouts.
         """
-        entries = os.fsdecode(try_git(self.root, "config", "-z", "--get-regexp", _LOGIN).stdout).split("\0")
+        entries = os.fsdecode(run_git_unchecked(self.root, "config", "-z", "--get-regexp", _LOGIN).stdout).split("\0")
         found = {key: value if given else "true" for key, given, value in (each.partition("\n") for each in entries) if key}
         return {key: value for key, value in found.items() if not key.endswith(".extraheader")}  # GitHub refuses two logins
 
@@ -45,14 +45,18 @@ class Checkout:
 
     def list_history(self) -> list[str]:
         """The commits of the current branch, newest first."""
-        return try_git(self.root, "rev-list", "--topo-order", f"--max-count={_HISTORY}", "HEAD", "--").stdout.decode().split()
+        return (
+            run_git_unchecked(self.root, "rev-list", "--topo-order", f"--max-count={_HISTORY}", "HEAD", "--")
+            .stdout.decode()
+            .split()
+        )
 
     def list_files(self, paths: Sequence[str], *, tracked: bool) -> list[str]:
         """List the tracked files at or below `paths`. If `tracked` is false, list the new files that are not ignored."""
         which = ("--cached",) if tracked else ("--others", "--exclude-standard")
         return [name for name in run_git(self.root, "ls-files", "-z", *which, "--", *paths).split("\0") if name]
 
-    def list_left_out(self, paths: Sequence[str]) -> set[str]:
+    def list_sparse_excluded(self, paths: Sequence[str]) -> set[str]:
         """The files that a sparse checkout lacks on purpose."""
         lines = run_git(self.root, "ls-files", "-z", "-t", "--", *paths).split("\0")
         return {line[2:] for line in lines if line.startswith("S ")}
@@ -68,7 +72,7 @@ class Checkout:
 
 def find_checkout(folder: Path) -> Checkout | None:
     """Return the checkout that contains `folder`, or None. Raises SlothError."""
-    done = try_git(folder, "rev-parse", "--show-toplevel")
+    done = run_git_unchecked(folder, "rev-parse", "--show-toplevel")
     if done.returncode and b"not a git repository" not in done.stderr:
-        raise refuse_failure(folder, "rev-parse", done)
+        raise build_git_error(folder, "rev-parse", done)
     return None if done.returncode else Checkout(Path(os.fsdecode(done.stdout).removesuffix("\n")).resolve())

@@ -17,12 +17,12 @@ from typing import NamedTuple
 from sloth.errors import ConfigError, ConnectError, CredentialsError, SlothError, StateError
 from sloth.files.durable import hold_flock
 from sloth.files.folders import private
-from sloth.git.program import read_messages, refuse_failure, run_git, try_git
+from sloth.git.program import build_git_error, read_stderr_tail, run_git, run_git_unchecked
 from sloth.git.remote import Remote
 
 FILE, LINK, SUBMODULE = "100644", "120000", "160000"
 MOST_FILES, MOST_BYTES = 100_000, 512 << 20  # of one commit
-_ABANDONED = 24 * 3600  # seconds after which a folder is that of a run that was killed
+_ABANDONED_AFTER = 24 * 3600  # seconds after which a folder is that of a run that was killed
 _DENIED = re.compile(r"Authentication failed|could not read (Username|Password)|Permission denied|returned error: 40[13]")
 
 
@@ -34,7 +34,7 @@ class Blob(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Copy:
+class BareClone:
     """A bare clone of a repository.
 
     `branches` maps the remote's branches to their commits; `default` is one of the branches, or empty. All methods raise
@@ -50,7 +50,7 @@ class Copy:
         return run_git(self.folder, *words, given=given, variables={"GIT_DIR": str(self.folder), **(variables or {})})
 
     def attempt(self, *words: str, settings: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[bytes]:
-        return try_git(self.folder, *words, variables={"GIT_DIR": str(self.folder)}, settings=settings)
+        return run_git_unchecked(self.folder, *words, variables={"GIT_DIR": str(self.folder)}, settings=settings)
 
     def fetch(self, branch: str) -> str:
         """Fetch a branch, and return its newest commit."""
@@ -63,18 +63,18 @@ class Copy:
             if self.attempt("rev-parse", "--verify", "--quiet", ref).stdout.decode().strip() != self.branches[branch]:
                 (self.folder / f"{ref}.lock").unlink(missing_ok=True)  # of a fetch that was killed
                 words = ("fetch", "--quiet", "--no-tags", "--update-shallow", "--", self.remote.url)
-                done = self.attempt(*words, f"+refs/heads/{branch}:{ref}", settings=self.remote.make_settings())
-                _check_answer(self.remote, done)
+                done = self.attempt(*words, f"+refs/heads/{branch}:{ref}", settings=self.remote.build_auth_settings())
+                _check_remote_result(self.remote, done)
             return self.run("rev-parse", ref)
 
     def push(self, commit: str, branch: str) -> None:
         """Push `commit` to `branch`, never by force."""
         words = ("push", "--quiet", "--no-signed", "--no-follow-tags", "--", self.remote.url, f"{commit}:refs/heads/{branch}")
-        done = self.attempt(*words, settings=self.remote.make_settings())
+        done = self.attempt(*words, settings=self.remote.build_auth_settings())
         if done.returncode and b"rejected]" in done.stderr:
             summary = f"{self.remote.url} refused the branch {branch}"
-            raise StateError("git/push-refused", summary, detail=read_messages(done), hint="run the same command again")
-        _check_answer(self.remote, done)
+            raise StateError("git/push-refused", summary, detail=read_stderr_tail(done), hint="run the same command again")
+        _check_remote_result(self.remote, done)
 
     def is_ancestor(self, older: str, newer: str) -> bool:
         """Return whether `older` is an ancestor of `newer`. Returns False for a commit that was never fetched."""
@@ -97,7 +97,7 @@ class Copy:
         """Return the content of a blob, or empty bytes for None."""
         done = blob and self.attempt("cat-file", "blob", blob.id)
         if done and done.returncode:
-            raise refuse_failure(self.folder, "cat-file", done)
+            raise build_git_error(self.folder, "cat-file", done)
         return done.stdout if done else b""
 
     def store(self, content: bytes, mode: str = FILE) -> Blob:
@@ -106,7 +106,7 @@ class Copy:
     def make_tree(self, commit: str, changes: Mapping[str, Blob | None]) -> str:
         """Create the tree of `commit` with `changes` applied, and return its ID. A value of None deletes the file."""
         lines = [f"{' '.join(blob or ('0', '0' * len(commit)))}\t{name}\0" for name, blob in changes.items()]
-        with self.open_folder() as folder:
+        with self.open_temp_directory() as folder:
             index = {"GIT_INDEX_FILE": str(folder / "index")}
             self.run("read-tree", commit, variables=index)
             self.run("update-index", "-z", "--index-info", given="".join(lines).encode(errors="surrogateescape"), variables=index)
@@ -114,16 +114,16 @@ class Copy:
 
     def merge(self, base: Blob | None, sides: Sequence[Blob]) -> Blob | None:
         """Merge the changes of both `sides` of a file. Returns None if the changes conflict."""
-        with self.open_folder() as folder:
+        with self.open_temp_directory() as folder:
             for name, blob in zip("abc", (sides[0], base, sides[1]), strict=True):
                 (folder / name).write_bytes(self.read(blob))
             done = self.attempt("merge-file", "--stdout", *(str(folder / name) for name in "abc"))
         return None if done.returncode else self.store(done.stdout, sides[0].mode)
 
     @contextmanager
-    def write_out(self, tree: str) -> Iterator[Path]:
+    def check_out_tree(self, tree: str) -> Iterator[Path]:
         """Yield a temporary directory that contains the files of `tree`, byte for byte."""
-        with self.open_folder() as folder:
+        with self.open_temp_directory() as folder:
             root = private(folder / "files")
             variables = {"GIT_INDEX_FILE": str(folder / "index"), "GIT_WORK_TREE": str(root)}
             self.run("read-tree", tree, variables=variables)
@@ -131,21 +131,21 @@ class Copy:
             yield root
 
     @contextmanager
-    def open_folder(self) -> Iterator[Path]:
+    def open_temp_directory(self) -> Iterator[Path]:
         with tempfile.TemporaryDirectory(prefix="run-", dir=self.folder.parent) as folder:
             yield Path(folder).resolve()
 
 
-def open_copy(remote: Remote, parent: Path) -> Copy:
+def open_bare_clone(remote: Remote, parent: Path) -> BareClone:
     """List the remote's branches, and open or create the bare clone in a directory under `parent`. Raises SlothError."""
     for old in private(parent).glob("run-*"):
         with suppress(OSError):
-            if time.time() - old.stat().st_mtime > _ABANDONED:
+            if time.time() - old.stat().st_mtime > _ABANDONED_AFTER:
                 shutil.rmtree(old)
     outside = {"GIT_CEILING_DIRECTORIES": str(parent.parent)}  # a home folder may be a checkout
     words = ("ls-remote", "--symref", "--", remote.url, "HEAD", "refs/heads/*")
-    done = try_git(parent, *words, variables=outside, settings=remote.make_settings())
-    _check_answer(remote, done)
+    done = run_git_unchecked(parent, *words, variables=outside, settings=remote.build_auth_settings())
+    _check_remote_result(remote, done)
     text = done.stdout.decode(errors="replace")
     branches = {name: commit for commit, name in re.findall(r"^([0-9a-f]+)\trefs/heads/(.+)$", text, re.MULTILINE)}
     head = re.findall(r"^ref: refs/heads/(.+)\tHEAD$", text, re.MULTILINE)
@@ -157,13 +157,13 @@ def open_copy(remote: Remote, parent: Path) -> Copy:
             run_git(parent, "init", "--quiet", "--bare", "--template=", f"--object-format={algorithm}", str(folder))
             # It overrules a commit's .gitattributes, which could have this machine run its filters.
             (private(folder / "info") / "attributes").write_text("* -filter -text -ident -working-tree-encoding\n")
-    return Copy(remote, folder, branches, default)
+    return BareClone(remote, folder, branches, default)
 
 
-def _check_answer(remote: Remote, done: subprocess.CompletedProcess[bytes]) -> None:
+def _check_remote_result(remote: Remote, done: subprocess.CompletedProcess[bytes]) -> None:
     if not done.returncode:
         return
-    said = read_messages(done)
+    said = read_stderr_tail(done)
     error: SlothError = ConnectError(
         "git/unreachable", f"cannot reach {remote.url}", detail=said, hint=f"git ls-remote {remote.url}"
     )

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from sloth.errors import SlothError
-from sloth.files.paths import is_in_checkout
-from sloth.git.program import run_git, try_git
+from sloth.files.paths import is_in_git_checkout
+from sloth.git.program import run_git, run_git_unchecked
 
 _MAX_COMMITS = 10_000
 _MAX_VERSIONS = 100
@@ -35,9 +35,9 @@ class History:
         words = ["--full-history", "--reverse", f"--max-age={int(since)}", "--reflog" if anywhere else "HEAD"]
         return [abbreviate(each) for each in run_git(self.folder, "rev-list", *words, "--", *names).split()[:_MAX_VERSIONS]]
 
-    def has_amended(self, commit: str) -> bool:
+    def is_amended(self, commit: str) -> bool:
         """Return whether the branch has an amended version of a dropped commit. Amending keeps the author and author time."""
-        found = try_git(self.folder, "rev-list", "--max-count=1", "--format=%ct %at %ae", commit, "--").stdout
+        found = run_git_unchecked(self.folder, "rev-list", "--max-count=1", "--format=%ct %at %ae", commit, "--").stdout
         seconds, _, author = os.fsdecode(found).strip().partition("\n")[2].partition(" ")
         if not author:
             return False
@@ -48,7 +48,7 @@ class History:
     def read_files(self, commit: str, names: Sequence[str]) -> dict[str, bytes]:
         """Return the content of each file in `names` that exists in `commit`."""
         wanted = "".join(f"{commit}:./{name}\n" for name in names).encode()
-        stream = io.BytesIO(try_git(self.folder, "cat-file", "--batch", given=wanted).stdout)
+        stream = io.BytesIO(run_git_unchecked(self.folder, "cat-file", "--batch", given=wanted).stdout)
         found: dict[str, bytes] = {}
         for name in names:
             if head := re.fullmatch(rb"[0-9a-f]+ (\w+) (\d+)\n", stream.readline()):
@@ -59,7 +59,9 @@ class History:
     def is_same_project(self, other: History) -> bool:
         """Return whether both histories belong to the same directory of the same repository."""
         prefixes = {run_git(each.folder, "rev-parse", "--show-prefix") for each in (self, other)}
-        remotes = {try_git(each.folder, "remote", "get-url", "origin").stdout.rpartition(b"@")[2] for each in (self, other)}
+        remotes = {
+            run_git_unchecked(each.folder, "remote", "get-url", "origin").stdout.rpartition(b"@")[2] for each in (self, other)
+        }
         return len(prefixes) == 1 and (not set(self.commits).isdisjoint(other.commits) or (len(remotes) == 1 and all(remotes)))
 
 
@@ -80,7 +82,7 @@ def read_history(folder: Path | None) -> History | None:
 def explain_unreadable(folder: Path | None) -> str:
     """Say why Git cannot read the checkout that the directory is in. Return "" if it can, or if there is no checkout."""
     try:
-        if folder and is_in_checkout(folder):
+        if folder and is_in_git_checkout(folder):
             run_git(folder, "rev-parse", "--git-dir")
     except SlothError as error:
         return f"The checkout's history cannot be read: {error.detail or error.summary}"

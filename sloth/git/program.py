@@ -14,9 +14,9 @@ from sloth.model.limits import stretched
 from sloth.model.redaction import redact
 from sloth.model.user import PROCESS
 
-_SECONDS = 300.0  # without progress
+_STALL_TIMEOUT = 300.0  # without progress
 # Set in hooks and aliases (`git rev-parse --local-env-vars`); they would lead every command to the user's repository.
-_OF_CHECKOUT = (
+_CHECKOUT_VARIABLES = (
     "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_ALTERNATE_OBJECT_DIRECTORIES",
     "GIT_NAMESPACE", "GIT_PREFIX", "GIT_GRAFT_FILE", "GIT_SHALLOW_FILE",
 )  # fmt: skip
@@ -38,7 +38,7 @@ _SETTINGS = {
 }
 
 
-def try_git(
+def run_git_unchecked(
     folder: Path,
     *words: str,
     given: bytes = b"",
@@ -46,12 +46,12 @@ def try_git(
     settings: Mapping[str, str] | None = None,
 ) -> subprocess.CompletedProcess[bytes]:
     """Run git without checking its exit code. `settings` go in the environment, so may hold a token. Raises SlothError."""
-    env = {name: value for name, value in os.environ.items() if name not in _OF_CHECKOUT and not name.startswith(_TRACES)}
+    env = {name: value for name, value in os.environ.items() if name not in _CHECKOUT_VARIABLES and not name.startswith(_TRACES)}
     first = int(count) if (count := env.get("GIT_CONFIG_COUNT", "")).isdecimal() else 0
     for number, (key, value) in enumerate({**_SETTINGS, **(settings or {})}.items(), first):
         env |= {f"GIT_CONFIG_KEY_{number}": key, f"GIT_CONFIG_VALUE_{number}": value, "GIT_CONFIG_COUNT": str(number + 1)}
     env |= {**_VARIABLES, **(variables or {})}
-    command, seconds = ["git", "-C", str(folder), *words], stretched(_SECONDS)
+    command, seconds = ["git", "-C", str(folder), *words], stretched(_STALL_TIMEOUT)
     try:
         with PROCESS.user.lend_terminal() if words[0] in _REMOTE_VERBS else nullcontext():
             return run_while_writing(command, folder, seconds, env=env, given=given)
@@ -70,17 +70,17 @@ def run_git(
     settings: Mapping[str, str] | None = None,
 ) -> str:
     """Run git, and return its output without the last newline. Raises SlothError."""
-    done = try_git(folder, *words, given=given, variables=variables, settings=settings)
+    done = run_git_unchecked(folder, *words, given=given, variables=variables, settings=settings)
     if done.returncode:
-        raise refuse_failure(folder, words[0], done)
+        raise build_git_error(folder, words[0], done)
     return os.fsdecode(done.stdout).removesuffix("\n")
 
 
-def refuse_failure(folder: Path, verb: str, done: subprocess.CompletedProcess[bytes]) -> StateError:
+def build_git_error(folder: Path, verb: str, done: subprocess.CompletedProcess[bytes]) -> StateError:
     summary = f"`git {verb}` failed in {folder}"
-    return StateError("git/failed", summary, detail=read_messages(done), hint="correct what git names, and run it again")
+    return StateError("git/failed", summary, detail=read_stderr_tail(done), hint="correct what git names, and run it again")
 
 
-def read_messages(done: subprocess.CompletedProcess[bytes]) -> str:
+def read_stderr_tail(done: subprocess.CompletedProcess[bytes]) -> str:
     """The last lines that git wrote on stderr."""
     return "\n".join(redact(done.stderr.decode(errors="replace")).strip().splitlines()[-10:])

@@ -14,7 +14,7 @@ from sloth.contracts.secret_ref import resolve
 from sloth.errors import ConfigError, CredentialsError
 from sloth.model.secret import Secret
 from sloth.model.spec import GitSpec
-from sloth.net.requests import is_allowed
+from sloth.net.requests import is_url_allowed
 
 _SCP = re.compile(r"(?:[^/@]+@)?(\[[^\]]+\]|[^/:]+):(?!//)(.+)")  # git-clone(1), "GIT URLS"
 _LOGIN = re.compile(r"(https?://)([^/]*)@(.*)")
@@ -41,7 +41,7 @@ class Remote:
     settings: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @cached_property
-    def _place(self) -> tuple[str, str]:
+    def _site_and_path(self) -> tuple[str, str]:
         """The web address of the remote's host, and the repository's path. Both are empty for a local directory."""
         if found := _SCP.fullmatch(self.url):
             return f"https://{found[1].lower()}", found[2]
@@ -54,20 +54,20 @@ class Remote:
     @property
     def site(self) -> str:
         """The URL of the forge's start page; empty for a local directory."""
-        return self.git.forge_url.rstrip("/") or self._place[0]
+        return self.git.forge_url.rstrip("/") or self._site_and_path[0]
 
     @property
     def project(self) -> str:
         """The repository as `OWNER/NAME`. At GitLab, subgroups come between the two."""
-        path = self._place[1].strip("/").removesuffix(".git")
+        path = self._site_and_path[1].strip("/").removesuffix(".git")
         below = urlsplit(self.site).path.strip("/")
         return path.removeprefix(f"{below}/") if below and self.url.startswith("http") else path
 
     @property
     def forge(self) -> str:
         """The kind of forge: `github`, `gitlab` or `gitea`; empty if unknown."""
-        host = _host_of(self.site)
-        named = (kind for kind, names in _HOSTS.items() if host and host in _hosts_in(names))
+        host = _parse_host(self.site)
+        named = (kind for kind, names in _HOSTS.items() if host and host in _read_hosts_from_env(names))
         by_name = (kind for kind in _HOSTS if host.startswith(f"{kind}."))
         cloud = "github" if host.endswith(".ghe.com") else ""
         return self.git.forge or _PUBLIC.get(host) or cloud or next(named, "") or next(by_name, "")
@@ -84,8 +84,8 @@ class Remote:
 
     def list_token_variables(self) -> list[str]:
         """The variables whose tokens are meant for this host."""
-        host, kind = _host_of(self.site), self.forge
-        named = _hosts_in(_HOSTS.get(kind, ()))
+        host, kind = _parse_host(self.site), self.forge
+        named = _read_hosts_from_env(_HOSTS.get(kind, ()))
         # These tokens belong to no host by default. A host's name alone does not earn them.
         chosen = host in named if named else bool(self.git.forge)
         if kind == "gitlab":
@@ -94,16 +94,16 @@ class Remote:
             return ["GITEA_TOKEN", "GITEA_SERVER_TOKEN"] if chosen else []
         if kind != "github":
             return []
-        job = _hosts_in(["GITHUB_SERVER_URL"])
+        job = _read_hosts_from_env(["GITHUB_SERVER_URL"])
         usual = host in job if job else host == "github.com" or host.endswith(".ghe.com")
         enterprise = ["GH_ENTERPRISE_TOKEN", "GITHUB_ENTERPRISE_TOKEN"] if chosen and host != "github.com" else []
         return [*enterprise, *(["GH_TOKEN", "GITHUB_TOKEN"] if usual else [])]
 
-    def make_settings(self) -> Mapping[str, str]:
+    def build_auth_settings(self) -> Mapping[str, str]:
         """Return Git settings that send the token only to this URL. Without a token, Git's credential helpers apply."""
         if not self.url.startswith("http"):
             return self.settings
-        token = self.token if self.git.token or _host_of(self.url) == _host_of(self.site) else None
+        token = self.token if self.git.token or _parse_host(self.url) == _parse_host(self.site) else None
         login = f"{'oauth2' if self.forge == 'gitlab' else 'x-access-token'}:{token.reveal()}" if token else ""
         login = login or (self.login.reveal() if self.login else "")
         if not login:
@@ -122,15 +122,15 @@ def parse_remote(address: str, git: GitSpec) -> Remote:
             login = Secret(f"{user}:{password}")
             Secret(password or user)
     for url in (address, git.forge_url):
-        if url.startswith(("http://", "git://")) and not is_allowed(url):
+        if url.startswith(("http://", "git://")) and not is_url_allowed(url):
             raise ConfigError("git/not-encrypted", f"{url} is not encrypted", hint="use an address with https or ssh in spec.git")
     return Remote(address, git, login)
 
 
-def _host_of(address: str) -> str:
+def _parse_host(address: str) -> str:
     """Return the host of a URL, with the port unless it is 443."""
     return (address.partition("://")[2] or address).partition("/")[0].lower().removesuffix(":443")
 
 
-def _hosts_in(variables: tuple[str, ...] | list[str]) -> list[str]:
-    return [_host_of(os.environ[name]) for name in variables if os.environ.get(name)]
+def _read_hosts_from_env(variables: tuple[str, ...] | list[str]) -> list[str]:
+    return [_parse_host(os.environ[name]) for name in variables if os.environ.get(name)]

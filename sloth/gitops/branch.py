@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from sloth.errors import StateError
-from sloth.git.program import try_git
+from sloth.git.program import run_git_unchecked
 from sloth.kube.audit.auditor import person
 from sloth.runtime.git_source import GitSource
 
@@ -23,7 +23,7 @@ def push_tree(source: GitSource, tree: str, branch: str, title: str) -> str:
         parents = [tip] if is_current else [tip, source.commit]
     message = f"{title}\n\n{_TRAILER}: {tree}\n".encode()
     words = (word for parent in parents for word in ("-p", parent))
-    commit = copy.run("commit-tree", *words, tree, given=message, variables=_find_author(source))
+    commit = copy.run("commit-tree", *words, tree, given=message, variables=_build_author_variables(source))
     copy.push(commit, branch)
     return commit
 
@@ -43,12 +43,12 @@ def _refuse_others_commits(source: GitSource, branch: str, tip: str) -> None:
         raise StateError("git/branch-taken", summary, detail="\n".join(others[:10]), hint=hint)
 
 
-def _find_author(source: GitSource) -> dict[str, str]:
+def _build_author_variables(source: GitSource) -> dict[str, str]:
     """Return the environment variables that give a commit the same author and committer as the user's own commits."""
     defaults = {"name": person().partition("@")[0], "email": person()}
     found = {}
     for field, default in defaults.items():
-        value = os.fsdecode(try_git(source.home, "config", "--get", f"user.{field}").stdout).strip() or default
+        value = os.fsdecode(run_git_unchecked(source.home, "config", "--get", f"user.{field}").stdout).strip() or default
         for variable in (f"GIT_AUTHOR_{field.upper()}", f"GIT_COMMITTER_{field.upper()}"):
             found[variable] = os.environ.get(variable) or value
     return found

@@ -8,14 +8,14 @@ from collections.abc import Sequence
 from sloth.errors import ConfigError, UsageError
 from sloth.files.presence import is_file
 from sloth.git.checkout import Checkout
-from sloth.git.copy import FILE, LINK, SUBMODULE, Blob, Copy
-from sloth.manifests.repository import overlaps
+from sloth.git.copy import FILE, LINK, SUBMODULE, BareClone, Blob
+from sloth.manifests.repository import is_overlapping_path
 from sloth.manifests.sources import ENDINGS, KUSTOMIZATIONS
-from sloth.runtime.git_files import find_references, list_used_paths
+from sloth.runtime.git_files import find_sensitive_references, list_used_paths
 from sloth.runtime.git_source import GitSource
 
 MOST_FILES, MOST_BYTES = 1000, 16 << 20  # of one proposal
-_NEW = (*ENDINGS, ".tpl", *KUSTOMIZATIONS)  # what is proposed without `git add`
+_UNTRACKED_ENDINGS = (*ENDINGS, ".tpl", *KUSTOMIZATIONS)  # what is proposed without `git add`
 
 
 def collect_edits(source: GitSource) -> dict[str, Blob | None]:
@@ -32,23 +32,23 @@ def collect_edits(source: GitSource) -> dict[str, Blob | None]:
         hint = "git fetch --unshallow" if checkout.is_shallow() else "work in a clone of the repository"
         raise ConfigError("git/no-repository", summary, hint=hint)
     used, newest = list_used_paths(source, source.known.spec), copy.list_files(source.commit)
-    base = {name: blob for name, blob in copy.list_files(shared).items() if any(overlaps(name, path) for path in used)}
-    mine = _store_files(source, checkout, used, base)
+    base = {name: blob for name, blob in copy.list_files(shared).items() if any(is_overlapping_path(name, path) for path in used)}
+    mine = _store_checkout_files(source, checkout, used, base)
     edited = sorted(name for name in {*base, *mine} if mine.get(name) != base.get(name))
-    merged = {name: _carry_over(copy, name, base.get(name), mine.get(name), newest.get(name)) for name in edited}
+    merged = {name: _rebase_file(copy, name, base.get(name), mine.get(name), newest.get(name)) for name in edited}
     return {name: blob for name, blob in merged.items() if blob != newest.get(name)}
 
 
-def _store_files(source: GitSource, checkout: Checkout, used: Sequence[str], base: dict[str, Blob]) -> dict[str, Blob]:
-    secrets = {source.locate(name) for _, kind, name in find_references(source.known.raw) if kind == "file"}
-    new = [name for name in checkout.list_files(used, tracked=False) if _is_for_cluster(name, used)]
-    untouched = secrets | checkout.list_left_out(used) | {x for x, blob in base.items() if blob.mode == SUBMODULE}
+def _store_checkout_files(source: GitSource, checkout: Checkout, used: Sequence[str], base: dict[str, Blob]) -> dict[str, Blob]:
+    secrets = {source.locate(name) for _, kind, name in find_sensitive_references(source.known.raw) if kind == "file"}
+    new = [name for name in checkout.list_files(used, tracked=False) if _is_cluster_file(name, used)]
+    untouched = secrets | checkout.list_sparse_excluded(used) | {x for x, blob in base.items() if blob.mode == SUBMODULE}
     paths = {
         name: checkout.root / name for name in (*checkout.list_files(used, tracked=True), *new, *base) if name not in untouched
     }
     files = [name for name, path in paths.items() if is_file(path) and not path.is_symlink()]
     if large := [name for name in files if name not in base and paths[name].stat().st_size > MOST_BYTES]:
-        raise refuse_size(f"{large[0]} is larger than {MOST_BYTES >> 20} MiB")
+        raise build_too_large_error(f"{large[0]} is larger than {MOST_BYTES >> 20} MiB")
     ids = checkout.store_files(files, source.copy.folder / "objects")
     modes = {name: blob.mode for name, blob in base.items() if blob.mode != LINK}
     found = {name: Blob(modes.get(name, FILE), each) for name, each in zip(files, ids, strict=True)}
@@ -56,13 +56,13 @@ def _store_files(source: GitSource, checkout: Checkout, used: Sequence[str], bas
     return found | {name: base[name] for name in untouched if name in base}
 
 
-def _is_for_cluster(name: str, used: Sequence[str]) -> bool:
+def _is_cluster_file(name: str, used: Sequence[str]) -> bool:
     """Return whether a new file belongs to the cluster. Notes, keys and the temporary files of editors do not."""
-    below = [posixpath.relpath(name, path) for path in used if overlaps(name, path)]
-    return name.endswith(_NEW) and any(each == "." or "/." not in f"/{each}" for each in below)
+    below = [posixpath.relpath(name, path) for path in used if is_overlapping_path(name, path)]
+    return name.endswith(_UNTRACKED_ENDINGS) and any(each == "." or "/." not in f"/{each}" for each in below)
 
 
-def _carry_over(copy: Copy, name: str, base: Blob | None, mine: Blob | None, newest: Blob | None) -> Blob | None:
+def _rebase_file(copy: BareClone, name: str, base: Blob | None, mine: Blob | None, newest: Blob | None) -> Blob | None:
     if newest in (base, mine):
         return mine
     if mine and newest and (merged := copy.merge(base, [mine, newest])):
@@ -72,5 +72,5 @@ def _carry_over(copy: Copy, name: str, base: Blob | None, mine: Blob | None, new
     )
 
 
-def refuse_size(summary: str) -> ConfigError:
+def build_too_large_error(summary: str) -> ConfigError:
     return ConfigError("git/too-large", summary, hint="commit and push this change with git")

@@ -6,9 +6,9 @@ import re
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.files.yaml_edit import Edited, Place
+from sloth.files.yaml_edit import KeyPath, YamlEditor
 from sloth.kube.applying.difference import find_list_key
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.kube.wire import Object
 
 _START = re.compile(r"^(?=---(?:\s|\Z))", re.MULTILINE)
@@ -25,55 +25,55 @@ def rewrite_object(name: str, content: bytes, old: Object, new: Object | None) -
         at = objects.index([old])
         if new is None and sum(map(len, objects)) == 1:
             return None
-        documents[at] = "" if new is None else _edit(documents[at], old, new)
+        documents[at] = "" if new is None else _edit_document(documents[at], old, new)
         if _read_objects(name, documents[at]) != ([new] if new else []):
             raise ValueError("the result would be another object")
     except (ValueError, UsageError) as error:
         why = "it is not UTF-8" if isinstance(error, UnicodeError) else str(error)
-        raise refuse_writing(f"{old['kind']} {old['metadata']['name']} in {name} cannot be edited: {why}") from None
+        raise build_unwritable_error(f"{old['kind']} {old['metadata']['name']} in {name} cannot be edited: {why}") from None
     return (_BOM if content.startswith(_BOM) else b"") + "".join(documents).encode()
 
 
-def keep_order(old: Any, new: Any) -> Any:
+def keep_list_order(old: Any, new: Any) -> Any:
     """Return `new` with its list items in the order of `old`, and added items last. A strategic merge puts added items first."""
     if isinstance(old, dict) and isinstance(new, dict):
-        return {key: value if key == "initContainers" else keep_order(old.get(key), value) for key, value in new.items()}
+        return {key: value if key == "initContainers" else keep_list_order(old.get(key), value) for key, value in new.items()}
     if isinstance(old, list) and isinstance(new, list) and (key := find_list_key(old, new)):
         before, after = ({each[key]: each for each in items} for items in (old, new))
-        return [keep_order(before.get(name), after[name]) for name in {**before, **after} if name in after]
+        return [keep_list_order(before.get(name), after[name]) for name in {**before, **after} if name in after]
     return new
 
 
-def refuse_writing(summary: str) -> UsageError:
+def build_unwritable_error(summary: str) -> UsageError:
     return UsageError("git/not-in-files", summary, hint="edit the files by hand and propose that, or apply the plan directly")
 
 
 def _read_objects(name: str, text: str) -> list[Object]:
-    return [each.object for each in read([(name, text.encode())])]
+    return [each.object for each in parse_manifests([(name, text.encode())])]
 
 
-def _edit(text: str, old: Object, new: Object) -> str:
-    document = Edited(text)
-    _change(document, (), old, new)
+def _edit_document(text: str, old: Object, new: Object) -> str:
+    document = YamlEditor(text)
+    _update_value(document, (), old, new)
     return document.text
 
 
-def _change(document: Edited, path: Place, old: Any, new: Any) -> None:
+def _update_value(document: YamlEditor, path: KeyPath, old: Any, new: Any) -> None:
     if isinstance(old, dict) and isinstance(new, dict) and old and new:
         for key, value in new.items():
             if key in old:
-                _change(document, (*path, key), old[key], value)
+                _update_value(document, (*path, key), old[key], value)
             else:
                 document.put((*path, key), value)
         for key in old.keys() - new.keys():
             document.drop((*path, key))
     elif isinstance(old, list) and isinstance(new, list) and old and new:
-        _change_list(document, path, old, new)
+        _update_list(document, path, old, new)
     elif old != new:
         document.put(path, new)
 
 
-def _change_list(document: Edited, path: Place, old: list[Any], new: list[Any]) -> None:
+def _update_list(document: YamlEditor, path: KeyPath, old: list[Any], new: list[Any]) -> None:
     """Edit a YAML list from `old` to `new`. Removed items are dropped first, so that the other items keep their comments."""
     key = find_list_key(old, new)
     names = [each[key] if key else each for each in new]
@@ -83,7 +83,7 @@ def _change_list(document: Edited, path: Place, old: list[Any], new: list[Any]) 
     left = [each for at, each in enumerate(old) if at not in leaving]
     for at, value in enumerate(new):
         if at < len(left):
-            _change(document, (*path, at), left[at], value)
+            _update_value(document, (*path, at), left[at], value)
         else:
             document.put((*path, at), value)
     for at in reversed(range(len(new), len(left))):

@@ -18,7 +18,7 @@ from sloth.model.redaction import redact
 from sloth.model.secret import Secret
 from sloth.net.requests import Rules, StatusError, open_url, read_body
 
-_LARGEST = 16 << 20  # bytes of an answer
+_MAX_RESPONSE_BYTES = 16 << 20  # bytes of an answer
 _MOST_PAGES = 200
 
 
@@ -80,7 +80,7 @@ class Forge(ABC):
         body = json.dumps(fields).encode() if fields else None
         try:
             with open_url(self.address + path, Rules(timeout=stretched(30)), headers, body, method) as response:
-                return json.loads(read_body(response, _LARGEST))
+                return json.loads(read_body(response, _MAX_RESPONSE_BYTES))
         except StatusError as error:
             raise self._explain(error) from None
         except OSError as error:

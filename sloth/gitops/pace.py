@@ -17,17 +17,17 @@ from sloth.files.durable import replace_file
 from sloth.gitops.rounds import describe_source, has_failed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.model.words import pluralize, printable
-from sloth.runtime.git_source import GitSource, fetch_source
-from sloth.runtime.spec import copies_folder, state_of
+from sloth.model.words import make_printable, pluralize
+from sloth.runtime.git_source import GitSource, fetch_git_source
+from sloth.runtime.spec import git_cache_dir, state_of
 
-_SHORTEST = 900.0  # seconds between two rounds for the same commit
-_PER_PART = 15.0  # seconds for each machine and volume: a round reads every one
-_RETRY = 120.0  # seconds after a first failure, which may have been a lock or a lost answer
+_MIN_INTERVAL = 900.0  # seconds between two rounds for the same commit
+_SECONDS_PER_RESOURCE = 15.0  # seconds for each machine and volume: a round reads every one
+_RETRY_DELAY = 120.0  # seconds after a first failure, which may have been a lock or a lost answer
 
 
 @dataclass(frozen=True, kw_only=True)
-class _LastRound:
+class _LastRun:
     commit: str
     ended: float  # Unix seconds
     exit: int
@@ -35,27 +35,27 @@ class _LastRound:
 
 
 @dataclass(kw_only=True)
-class Pace:
+class ReconcileThrottle:
     """Reconciles for each new commit, and otherwise only at intervals. With `saves`, the next process continues the schedule."""
 
     options: Options
     run: Callable[[GitSource], Outcome]
     saves: bool = False
     clock: Callable[[], float] = time.time
-    _last: _LastRound | None = None
+    _last: _LastRun | None = None
 
     def __call__(self) -> Outcome:
         """Fetch the branch, and reconcile if a run is due. Raises SlothError, ManyErrors."""
-        source = fetch_source(self.options)
-        interval = find_interval(state_of(self.options, source.cluster).load())
+        source = fetch_git_source(self.options)
+        interval = compute_run_interval(state_of(self.options, source.cluster).load())
         if not interval:
             return self.run(source)
-        last = self._load(source)
+        last = self._load_last_run(source)
         if last:
-            pause = _RETRY if last.failures == 1 else interval
+            pause = _RETRY_DELAY if last.failures == 1 else interval
             passed = self.clock() - last.ended
             if 0 <= passed < pause:
-                return _skip(source, last, pause - passed)
+                return _build_skipped_outcome(source, last, pause - passed)
         failures = last.failures if last else 0
         try:
             outcome = self.run(source)
@@ -63,29 +63,29 @@ class Pace:
             raise
         except (SlothError, ManyErrors, OSError) as error:
             is_busy = isinstance(error, SlothError) and error.code == "state/locked"  # a colleague's run ends by itself
-            self._note(source, getattr(error, "exit", SlothError.exit), 1 if is_busy else failures + 1)
+            self._record_run(source, getattr(error, "exit", SlothError.exit), 1 if is_busy else failures + 1)
             raise
-        self._note(source, outcome.exit, failures + 1 if has_failed(outcome) else 0)
+        self._record_run(source, outcome.exit, failures + 1 if has_failed(outcome) else 0)
         return outcome
 
-    def _load(self, source: GitSource) -> _LastRound | None:
+    def _load_last_run(self, source: GitSource) -> _LastRun | None:
         """Return the last run if it was for this commit."""
         if self.saves:
             with suppress(OSError, ValueError, TypeError):
-                self._last = _LastRound(**json.loads(self._path(source).read_bytes()))
+                self._last = _LastRun(**json.loads(self._get_last_run_path(source).read_bytes()))
         return self._last if self._last and self._last.commit == source.commit else None
 
-    def _note(self, source: GitSource, code: int, failures: int) -> None:
-        self._last = _LastRound(commit=source.commit, ended=self.clock(), exit=code, failures=failures)
+    def _record_run(self, source: GitSource, code: int, failures: int) -> None:
+        self._last = _LastRun(commit=source.commit, ended=self.clock(), exit=code, failures=failures)
         if self.saves:
             with suppress(OSError):  # the round's own result matters more
-                replace_file(self._path(source), json.dumps(asdict(self._last)).encode())
+                replace_file(self._get_last_run_path(source), json.dumps(asdict(self._last)).encode())
 
-    def _path(self, source: GitSource) -> Path:
-        return copies_folder(self.options, source.cluster) / "last-round.json"
+    def _get_last_run_path(self, source: GitSource) -> Path:
+        return git_cache_dir(self.options, source.cluster) / "last-round.json"
 
 
-def find_interval(record: Record | None) -> float:
+def compute_run_interval(record: Record | None) -> float:
     """Return the seconds between reconcile runs for the same commit; 0 for a cluster without a cloud."""
     if record is None:
         return 0.0
@@ -94,12 +94,12 @@ def find_interval(record: Record | None) -> float:
     if not (clouds or record.managed):
         return 0.0
     parts = sum(1 + len(placement.get("volumes", ())) for name in clouds for placement in record.placements(name).values())
-    return max(_SHORTEST, parts * _PER_PART)
+    return max(_MIN_INTERVAL, parts * _SECONDS_PER_RESOURCE)
 
 
-def _skip(source: GitSource, last: _LastRound, left: float) -> Outcome:
+def _build_skipped_outcome(source: GitSource, last: _LastRun, left: float) -> Outcome:
     """Return the outcome of a skipped run. It repeats the last exit code, so that a timer's unit stays failed."""
     ending = f"; the last run ended with exit code {last.exit}" if last.exit else ""
     text = f"{source.cluster}: {source.label}: no new commit{ending}; next run in {pluralize(math.ceil(left / 60), 'minute')}"
     data = {**describe_source(source), "dry_run": False, "spec": [], "objects": [], "waiting": None, "skipped": True}
-    return Outcome("Reconcile", data=data, text=printable(text), exit=last.exit)
+    return Outcome("Reconcile", data=data, text=make_printable(text), exit=last.exit)

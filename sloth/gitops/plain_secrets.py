@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from sloth.errors import UsageError
-from sloth.files.go_yaml import NotReadable, decoded, documents
+from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
 from sloth.git.copy import Blob
 from sloth.model.redaction import find_private_keys, find_secrets, is_derived_name, looks_random, mentions_secret_object
 from sloth.runtime.git_source import GitSource
@@ -26,7 +26,7 @@ def refuse_plain_secrets(source: GitSource, edits: Mapping[str, Blob | None]) ->
 
     def find_all(blobs: Mapping[str, Blob | None]) -> Iterator[tuple[str, str, str]]:
         for name, blob in blobs.items():
-            yield from ((name, *found) for found in _find_in_file(source.copy.read(blob), by_name=name in settings))
+            yield from ((name, *found) for found in _find_secrets_in_file(source.copy.read(blob), by_name=name in settings))
 
     known = {value for _, _, value in find_all({name: listed.get(name) for name in edits})}
     locations = list(dict.fromkeys(f"{name}: {location}" for name, location, value in find_all(edits) if value not in known))
@@ -36,49 +36,49 @@ def refuse_plain_secrets(source: GitSource, edits: Mapping[str, Blob | None]) ->
         raise UsageError("git/plain-secret", summary, detail="\n".join(locations[:20]), hint=hint)
 
 
-def _find_in_file(content: bytes, *, by_name: bool) -> Iterator[tuple[str, str]]:
+def _find_secrets_in_file(content: bytes, *, by_name: bool) -> Iterator[tuple[str, str]]:
     """Yield the location and value of each secret. With `by_name`, a field's name is enough to mark a secret, as in a spec."""
-    text = decoded(content, errors="replace")  # an invalid byte must not hide a secret
-    with suppress(NotReadable):  # not all files of charts and kustomizations are YAML
-        for document, _ in documents(text):
-            yield from (found for found in _find_in_objects(document) if not _SEALED.fullmatch(found[1]))
+    text = decode_yaml_bytes(content, errors="replace")  # an invalid byte must not hide a secret
+    with suppress(UnreadableYaml):  # not all files of charts and kustomizations are YAML
+        for document, _ in parse_documents(text):
+            yield from (found for found in _find_secrets_in_objects(document) if not _SEALED.fullmatch(found[1]))
             if by_name:
                 yield from ((".".join(map(str, path)), value) for path, value in find_secrets(document, certain=True))
     yield from (("a private key", text[start:end]) for start, end in find_private_keys(text))
 
 
-def _find_in_objects(value: Any) -> Iterator[tuple[str, str]]:
+def _find_secrets_in_objects(value: Any) -> Iterator[tuple[str, str]]:
     if isinstance(value, list):
         for each in value:
-            yield from _find_in_objects(each)
+            yield from _find_secrets_in_objects(each)
     elif isinstance(value, dict):
         holders = value.get("items") or [] if value.get("kind") == "SecretList" else [value] * (value.get("kind") == "Secret")
         for part in (each.get(name) for each in holders if isinstance(each, dict) for name in ("data", "stringData")):
             yield from (
                 (f"key {key} of a Secret", str(each)) for key, each in (part if isinstance(part, dict) else {}).items() if each
             )
-        yield from _find_in_settings(value)
+        yield from _find_secrets_in_settings(value)
         for generator in value.get("secretGenerator") or ():
-            yield from (("secretGenerator", str(each)) for each in _list_inputs(generator))
+            yield from (("secretGenerator", str(each)) for each in _list_generator_inputs(generator))
         for each in value.values():
-            yield from _find_in_objects(each)
+            yield from _find_secrets_in_objects(each)
     elif isinstance(value, str) and mentions_secret_object(value):  # a kustomization's patch, or a chart's extra manifest
-        with suppress(NotReadable):
-            yield from _find_in_objects([each for each, _ in documents(value) if not isinstance(each, str)])
+        with suppress(UnreadableYaml):
+            yield from _find_secrets_in_objects([each for each, _ in parse_documents(value) if not isinstance(each, str)])
 
 
-def _find_in_settings(item: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+def _find_secrets_in_settings(item: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield credentials in ConfigMaps, containers and annotations. Only random values count: manifests are full of defaults."""
     fields = ("data",) if item.get("kind") == "ConfigMap" else _FOR_PROGRAMS
-    for path, value in find_secrets({name: _drop_derived(item[name]) for name in fields if name in item}, certain=True):
+    for path, value in find_secrets({name: _drop_derived_values(item[name]) for name in fields if name in item}, certain=True):
         if looks_random(value) and not _EXPRESSION.search(value) and not _OBJECT_NAME.fullmatch(value):
             yield ".".join(map(str, path)), value
 
 
-def _drop_derived(settings: Any) -> Any:
+def _drop_derived_values(settings: Any) -> Any:
     """Leave out checksums and public keys, which look as random as credentials."""
     if isinstance(settings, list):
-        return [_drop_derived(entry) for entry in settings]
+        return [_drop_derived_values(entry) for entry in settings]
     if not isinstance(settings, dict):
         return settings
     if "value" in settings and is_derived_name(str(settings.get("name"))):
@@ -86,5 +86,5 @@ def _drop_derived(settings: Any) -> Any:
     return {name: value for name, value in settings.items() if not is_derived_name(str(name))}
 
 
-def _list_inputs(generator: Any) -> list[Any]:
+def _list_generator_inputs(generator: Any) -> list[Any]:
     return [generator[name] for name in ("literals", "files", "envs") if isinstance(generator, dict) and generator.get(name)]

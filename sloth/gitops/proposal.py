@@ -10,18 +10,18 @@ from dataclasses import dataclass, replace
 from sloth.errors import ConnectError, CredentialsError, ManyErrors, SlothError, UsageError, flat
 from sloth.git.copy import Blob
 from sloth.gitops.branch import push_tree
-from sloth.gitops.checkout_files import MOST_BYTES, MOST_FILES, collect_edits, refuse_size
+from sloth.gitops.checkout_files import MOST_BYTES, MOST_FILES, build_too_large_error, collect_edits
 from sloth.gitops.forges import Forge, PullRequest, open_forge
 from sloth.gitops.mend_files import EditObject, FileChange, write_changes
 from sloth.gitops.plain_secrets import refuse_plain_secrets
-from sloth.gitops.text import clean_title, replace_plan, write_body
+from sloth.gitops.text import render_body, replace_plan, sanitize_title
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.own_changes import describe_change, log_change
-from sloth.kube.merge_patch import difference
+from sloth.kube.merge_patch import create_merge_patch
 from sloth.model.options import Options
-from sloth.runtime.git_files import GitFiles, open_files, refuse_new_references
-from sloth.runtime.git_objects import open_client
-from sloth.runtime.git_source import GitSource, fetch_source
+from sloth.runtime.git_files import GitFiles, open_commit_files, refuse_new_references
+from sloth.runtime.git_objects import open_admin_client
+from sloth.runtime.git_source import GitSource, fetch_git_source
 from sloth.runtime.spec import data_root, state_of
 
 _CHANGES = {"A": "new", "D": "deleted"}
@@ -51,12 +51,12 @@ def propose_files(
     options: Options, changes: Sequence[FileChange] | None = None, *, title: str = "", branch: str = "", publish: bool = False
 ) -> Proposal:
     """Propose `changes` or the checkout's edits as a pull request. Only `publish` writes. Raises SlothError, ManyErrors."""
-    source = fetch_source(options)
+    source = fetch_git_source(options)
     forge = open_forge(source.copy.remote) if publish else None
-    edits = collect_edits(source) if changes is None else _write(options, source, changes)
+    edits = collect_edits(source) if changes is None else _write_changes_to_branch(options, source, changes)
     _check_edits(source, edits)
     tree = source.copy.make_tree(source.commit, edits)
-    with open_files(source, tree) as files:
+    with open_commit_files(source, tree) as files:
         lines, risks, warnings = _make_plan(options, files)
     named = source.copy.run("diff-tree", "-r", "-z", "--name-status", source.commit, tree).split("\0")
     changed = [f"{name} ({_CHANGES.get(how, 'changed')})" for how, name in zip(named[::2], named[1::2], strict=False)]
@@ -72,18 +72,18 @@ def propose_files(
         repository=source.copy.remote.url,
         base=source.branch,
         branch=_choose_branch(source, branch, title, changes),
-        title=clean_title(title or f"{source.cluster}: change {next(iter(edits))}{more}"),
+        title=sanitize_title(title or f"{source.cluster}: change {next(iter(edits))}{more}"),
         files=changed,
         lines=lines,
         risks=risks,
         warnings=warnings,
-        body=write_body(source.cluster, source.branch, sections),
+        body=render_body(source.cluster, source.branch, sections),
     )
-    return _publish(options, source, forge, proposal, tree) if forge else proposal
+    return _publish_pull_request(options, source, forge, proposal, tree) if forge else proposal
 
 
-def _write(options: Options, source: GitSource, changes: Sequence[FileChange]) -> dict[str, Blob | None]:
-    with open_files(source) as files, open_client(options, source.cluster) as client:
+def _write_changes_to_branch(options: Options, source: GitSource, changes: Sequence[FileChange]) -> dict[str, Blob | None]:
+    with open_commit_files(source) as files, open_admin_client(options, source.cluster) as client:
         return write_changes(files, client, changes)
 
 
@@ -98,13 +98,18 @@ def _check_edits(source: GitSource, edits: Mapping[str, Blob | None]) -> None:
         len(edits) > MOST_FILES
         or sum(map(int, source.copy.run("cat-file", "--batch-check=%(objectsize)", given=ids).split())) > MOST_BYTES
     ):
-        raise refuse_size(f"a proposal holds at most {MOST_FILES:,} files and {MOST_BYTES >> 20} MiB")
+        raise build_too_large_error(f"a proposal holds at most {MOST_FILES:,} files and {MOST_BYTES >> 20} MiB")
     refuse_plain_secrets(source, edits)
 
 
 def _make_plan(options: Options, files: GitFiles) -> tuple[list[str], list[str], list[str]]:
     """Return the plan's lines, risks and warnings. An unreachable cluster is only a warning, because the change may fix it."""
-    from sloth.operations.reconcile.preview import Run, list_spec_lines, list_spec_risks, rehearse_quietly  # loads the engine
+    from sloth.operations.reconcile.preview import (
+        ReconcileRun,
+        dry_run_quietly,
+        list_spec_lines,
+        list_spec_risks,
+    )  # loads the engine
 
     cluster = files.source.cluster
     record = state_of(options, cluster).load()
@@ -112,24 +117,24 @@ def _make_plan(options: Options, files: GitFiles) -> tuple[list[str], list[str],
         return [], [], [f"there is no state for {cluster} on this machine"]
     refuse_new_references(files, record.document)
     lines, risks, warnings = list[str](), list[str](), list[str]()
-    with open_client(options, cluster) as client:
+    with open_admin_client(options, cluster) as client:
         try:
-            plan = rehearse_quietly(options, files).plan
+            plan = dry_run_quietly(options, files).plan
             lines += [*list_spec_lines(plan), *([str(plan.bill)] if plan.bill else [])]
             risks += list_spec_risks(plan)
         except (SlothError, ManyErrors) as error:
-            warnings.append(f"spec: {_tolerate(error)}")
+            warnings.append(f"spec: {_summarize_tolerable_error(error)}")
         try:
-            objects = Run(options=options, files=files, record=record, client=client).preview_objects()[1]
+            objects = ReconcileRun(options=options, files=files, record=record, client=client).preview_objects()[1]
             lines += [line for each in objects for line in each.lines]
             risks += [risk for preview in objects for risk in preview.risks]
         except (SlothError, ManyErrors) as error:
             # An addon of the same change may bring the kind, or the namespace.
-            warnings.append(f"manifests: {_tolerate(error, any(line.startswith('Addons:') for line in lines))}")
+            warnings.append(f"manifests: {_summarize_tolerable_error(error, any(line.startswith('Addons:') for line in lines))}")
     return lines, risks, warnings
 
 
-def _tolerate(failure: SlothError | ManyErrors, always: bool = False) -> str:
+def _summarize_tolerable_error(failure: SlothError | ManyErrors, always: bool = False) -> str:
     errors = flat([failure])
     if not always and not all(isinstance(each, (ConnectError, CredentialsError)) for each in errors):
         raise failure
@@ -138,13 +143,13 @@ def _tolerate(failure: SlothError | ManyErrors, always: bool = False) -> str:
 
 def _choose_branch(source: GitSource, branch: str, title: str, changes: Sequence[FileChange] | None) -> str:
     """Choose the branch name. The same user gets the same branch and pull request for the same checkout or change."""
-    asked = [difference(x.original, x.edited) if isinstance(x, EditObject) else x for x in changes or ()]
+    asked = [create_merge_patch(x.original, x.edited) if isinstance(x, EditObject) else x for x in changes or ()]
     purpose = str(source.home) if changes is None else f"{title} {asked}"
     slug = "edits" if changes is None else re.sub(r"[^a-z0-9]+", "-", title.lower())[:40].strip("-")
     mark = hashlib.sha256(f"{person()} {source.branch} {purpose}".encode(errors="replace")).hexdigest()[:6]
     own = f"sloth/{source.cluster}/{slug}-{mark}"
-    branch = branch or (own.replace("/", "-") if _find_clash(source, own) else own)
-    if other := _find_clash(source, branch):
+    branch = branch or (own.replace("/", "-") if _find_conflicting_branch(source, own) else own)
+    if other := _find_conflicting_branch(source, branch):
         summary = f"Git cannot have a branch `{branch}` beside `{other}`"
         raise UsageError("git/branch-taken", summary, hint="choose another --branch")
     if (
@@ -155,12 +160,12 @@ def _choose_branch(source: GitSource, branch: str, title: str, changes: Sequence
     return branch
 
 
-def _find_clash(source: GitSource, branch: str) -> str:
+def _find_conflicting_branch(source: GitSource, branch: str) -> str:
     """Return a branch whose name conflicts with `branch`. Git stores branches as files, so no name can be another's directory."""
     return next((x for x in source.copy.branches if x.startswith(f"{branch}/") or branch.startswith(f"{x}/")), "")
 
 
-def _publish(options: Options, source: GitSource, forge: Forge, proposal: Proposal, tree: str) -> Proposal:
+def _publish_pull_request(options: Options, source: GitSource, forge: Forge, proposal: Proposal, tree: str) -> Proposal:
     """Push the branch, and create or update its pull request. The forge is queried first, so a bad token leaves no branch."""
     branch, base = proposal.branch, proposal.base
     found: PullRequest | None = forge.find(branch, base)

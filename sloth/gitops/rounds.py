@@ -8,23 +8,23 @@ from dataclasses import replace
 from functools import partial
 
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
-from sloth.fleet.plans.plan import SHORT, Plan, format_plan
+from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan, format_plan
 from sloth.kube.applying.plan import Change
 from sloth.model.change import Mend, RunOperation
 from sloth.model.options import Options, Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.operations.backup.prune_unattended import prune_unattended
-from sloth.operations.reconcile.actions import Reconciled, reconcile
-from sloth.operations.reconcile.preview import Waiting
+from sloth.operations.reconcile.actions import ReconcileResult, reconcile
+from sloth.operations.reconcile.preview import PendingApproval
 from sloth.runtime.git_source import GitSource
 from sloth.runtime.restart import restart_after_catch_up
 from sloth.runtime.spec import data_root
 
-WAITS = 3  # the exit code; that of `sloth plan --exit-code` for pending changes
+EXIT_NEEDS_APPROVAL = 3  # the exit code; that of `sloth plan --exit-code` for pending changes
 LONGEST_PAUSE = 900.0  # seconds, after failures
 
 
-def run_round(
+def reconcile_once(
     options: Options,
     source: GitSource | None = None,
     *,
@@ -42,7 +42,7 @@ def run_round(
         partial(reconcile, options, dry_run=dry_run, accept=accept, approved=approved, prune=pruning, source=source)
     )
     source, waiting = result.source, result.waiting
-    plan = _keep_plan(options, source.cluster, source.label, waiting) if waiting and not dry_run else None
+    plan = _store_plan(options, source.cluster, source.label, waiting) if waiting and not dry_run else None
     data: dict[str, object] = {
         **describe_source(source),
         "dry_run": dry_run,
@@ -53,12 +53,12 @@ def run_round(
     data |= {"silent": list(result.silent)} if result.silent else {}
     data |= {"held": list(result.held)} if result.held else {}
     data |= {"pruned_backups": list(result.pruned)} if prune else {}
-    text = printable("\n".join(_write_text(result, plan, dry_run=dry_run)), lines=True)
+    text = make_printable("\n".join(_format_result(result, plan, dry_run=dry_run)), lines=True)
     failure = result.failure
     if result.errors:
         errors = [*flat([failure] if failure else []), *result.errors]
         failure = errors[0] if len(errors) == 1 else ManyErrors("the cluster is not as the commit says", errors)
-    code = failure.exit if failure else WAITS if waiting else 0
+    code = failure.exit if failure else EXIT_NEEDS_APPROVAL if waiting else 0
     return Outcome(
         "Reconcile", data=data, text=text, exit=code, warnings=(*result.warnings, *result.backup_notes), failure=failure
     )
@@ -69,7 +69,7 @@ def describe_source(source: GitSource) -> dict[str, object]:
     return {"cluster": source.cluster, "repository": source.copy.remote.url, "branch": source.branch, "commit": source.commit}
 
 
-def watch_rounds(
+def reconcile_repeatedly(
     once: Callable[[], Outcome], every: float, show: Callable[[Outcome | Exception], None], pause: Callable[[float], None]
 ) -> int:
     """Call `once` until Ctrl-C, and return the last exit code.
@@ -110,7 +110,7 @@ def has_failed(result: Outcome | Exception) -> bool:
         return True
     if excused := [*result.data.get("silent", ()), *result.data.get("held", ())]:
         return len(flat([result.failure])) > len(excused)
-    return result.exit not in (0, WAITS)
+    return result.exit not in (0, EXIT_NEEDS_APPROVAL)
 
 
 def _has_changes(outcome: Outcome) -> bool:
@@ -122,27 +122,27 @@ def _describe_object(change: Change) -> dict[str, object]:
     return {"action": change.action, **identity, "losses": [loss.as_data() for loss in change.losses]}
 
 
-def _keep_plan(options: Options, cluster: str, label: str, waiting: Waiting) -> Plan:
+def _store_plan(options: Options, cluster: str, label: str, waiting: PendingApproval) -> Plan:
     """Store the waiting changes as a plan. The same outcome keeps its digest, so a timer never replaces a plan being read."""
     from sloth.fleet.plans.part import Part
-    from sloth.fleet.plans.propose import list_marks, propose
+    from sloth.fleet.plans.propose import list_fingerprints, propose
     from sloth.fleet.plans.store import PlanStore
-    from sloth.fleet.scope import open_only
+    from sloth.fleet.scope import open_owner_scope
 
     fix = Mend(title=f"Apply {label}", changes=(RunOperation(verb="reconcile"),))
-    marks = [list_marks(Part(lines=waiting.lines, risks=waiting.risks, marks=[waiting.digest]))]
+    marks = [list_fingerprints(Part(lines=waiting.lines, risks=waiting.risks, marks=[waiting.digest]))]
     for kept in PlanStore(data_root(options)).list():
         if (kept.origin.name, kept.marks) == (cluster, marks):
             return kept.plan
 
     async def keep() -> Plan:
-        async with open_only(replace(options, files=(), env=""), "record", cluster) as scope:
+        async with open_owner_scope(replace(options, files=(), env=""), "record", cluster) as scope:
             return await propose(scope, fix, via="reconcile")
 
     return asyncio.run(keep())
 
 
-def _write_text(result: Reconciled, plan: Plan | None, *, dry_run: bool) -> list[str]:
+def _format_result(result: ReconcileResult, plan: Plan | None, *, dry_run: bool) -> list[str]:
     source, waiting = result.source, result.waiting
     changes = [*result.spec, *(line for each in result.objects for line in each.lines)]
     done = ("would be applied" if dry_run else "applied") if changes else "nothing to change"
@@ -160,7 +160,7 @@ def _write_text(result: Reconciled, plan: Plan | None, *, dry_run: bool) -> list
         lines += [*error.summary.splitlines(), *(f"  {line}" for line in error.detail.splitlines())]
     lines += [f"next: {hint}" for hint in dict.fromkeys(error.hint for error in result.errors)]
     if plan:
-        lines += ["", format_plan(plan, ""), f"next: sloth approve {plan.digest[:SHORT]}"]
+        lines += ["", format_plan(plan, ""), f"next: sloth approve {plan.digest[:SHORT_DIGEST_LENGTH]}"]
     elif waiting:
         lines += [
             "",

@@ -9,8 +9,8 @@ from pathlib import Path
 from sloth.errors import UsageError
 from sloth.files.durable import explain_write_errors, replace_file
 from sloth.model.options import Options, Outcome
-from sloth.runtime.git_source import fetch_source
-from sloth.runtime.second_spec import remember_unapplied
+from sloth.runtime.git_source import fetch_git_source
+from sloth.runtime.second_spec import remember_unapplied_spec
 from sloth.runtime.spec import data_root, find_state_option
 
 _HEADER = "# Written by `sloth reconcile --timer`."
@@ -18,13 +18,13 @@ _HEADER = "# Written by `sloth reconcile --timer`."
 
 def set_up_timer(options: Options, seconds: float, *, install: bool, prune: bool = False) -> Outcome:
     """Print or install the systemd units: system units for root, and user units for other users. Raises SlothError."""
-    source = fetch_source(options)
+    source = fetch_git_source(options)
     name, system = f"sloth-reconcile-{source.cluster}", os.geteuid() == 0
     if not options.cluster:  # the units name only the cluster, so an edit of the checkout cannot break them
-        remember_unapplied(options, source.known)
+        remember_unapplied_spec(options, source.known)
     units = {
-        f"{name}.service": _write_service(options, source.cluster, source.home, system, prune=prune),
-        f"{name}.timer": _write_timer(seconds),
+        f"{name}.service": _render_service_unit(options, source.cluster, source.home, system, prune=prune),
+        f"{name}.timer": _render_timer_unit(seconds),
     }
     if not install:
         return Outcome("Timer", data={"units": units}, text="\n".join(f"# {file}\n{text}" for file, text in units.items()))
@@ -50,13 +50,13 @@ def find_unit_folder(system: bool) -> Path:
     return Path("/etc/systemd/system") if system else config / "systemd/user"
 
 
-def _write_service(options: Options, cluster: str, home: Path, system: bool, *, prune: bool = False) -> str:
+def _render_service_unit(options: Options, cluster: str, home: Path, system: bool, *, prune: bool = False) -> str:
     words = [sys.executable, "-P", "-m", "sloth", "reconcile", f"--cluster={cluster}", f"--state-dir={data_root(options)}"]
     words += [f"--state={state}"] if (state := find_state_option(options, cluster)) else []
     words += [f"--timeout-factor={options.timeout_factor}"] if options.timeout_factor else []
     words += ["--prune-backups"] if prune else []
     words += ["--repeated"]
-    program, *arguments = map(_quote, words)
+    program, *arguments = map(_quote_for_systemd, words)
     lines = [
         _HEADER,
         "[Unit]",
@@ -67,7 +67,7 @@ def _write_service(options: Options, cluster: str, home: Path, system: bool, *, 
         "Type=oneshot",
         *(["User=root"] if system else []),  # sets HOME
         *([f"WorkingDirectory=-{str(home).replace('%', '%%')}"] if str(home).isprintable() else []),
-        f"Environment={_quote('PATH=' + os.environ.get('PATH', os.defpath))}",
+        f"Environment={_quote_for_systemd('PATH=' + os.environ.get('PATH', os.defpath))}",
         f"EnvironmentFile=-%E/sloth/{cluster}.env",
         f"ExecStart={' '.join([program, *(word.replace('$', '$$') for word in arguments)])}",
         "# 3: a plan waits for approval. SIGINT lets the steps that have begun finish.",
@@ -78,10 +78,10 @@ def _write_service(options: Options, cluster: str, home: Path, system: bool, *, 
     return "\n".join(lines) + "\n"
 
 
-def _write_timer(seconds: float) -> str:
+def _render_timer_unit(seconds: float) -> str:
     timer = f"[Timer]\nOnActiveSec=10s\nOnUnitInactiveSec={round(seconds)}s\nAccuracySec=5s"
     return f"{_HEADER}\n[Unit]\nDescription=Repeat sloth reconcile\n\n{timer}\n\n[Install]\nWantedBy=timers.target\n"
 
 
-def _quote(word: str) -> str:
+def _quote_for_systemd(word: str) -> str:
     return '"' + word.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("%", "%%") + '"'

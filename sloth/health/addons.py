@@ -9,31 +9,31 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from sloth.applications.application import Application, name_database
-from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.applications.application import Application, get_database_name
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.catalogue.folder import APP, POSTGRES, UNVERSIONED
 from sloth.catalogue.render import LABEL
 from sloth.health.applications.effects import mark_effects
 from sloth.health.applications.rule import (
+    build_missing_finding,
+    build_workload_finding,
+    check_app_workloads,
     check_last_deploy,
-    check_parts,
     check_site,
     describe_health,
     describe_site,
-    report_missing,
-    report_part,
 )
 from sloth.health.applications.verdict import Verdict, build_verdict
-from sloth.health.backups import find_copy_times
+from sloth.health.backups import find_volume_backup_times
 from sloth.health.finding import healthy, unknown
 from sloth.health.observation import PART_KINDS
-from sloth.health.pods import NAMESPACE, locate_unready
+from sloth.health.pods import NAMESPACE, find_nodes_of_unready_pods
 from sloth.health.view import ADDONS, View
 from sloth.kube.applying.inventory import members
 from sloth.kube.workloads.problems import SEVERITIES
-from sloth.kube.workloads.verdict import judge_count
+from sloth.kube.workloads.verdict import evaluate_ready_count
 from sloth.kube.workloads.view import Map, part, text
-from sloth.model.finding import Finding, Part, quote
+from sloth.model.finding import Finding, ObjectRef, create_evidence
 from sloth.model.record import Record
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec
@@ -44,11 +44,11 @@ __all__ = [
     "LABEL",
     "SET_LABEL",
     "Workload",
-    "addons",
-    "ask_for_addons",
+    "build_addons_query",
+    "check_addons",
     "judge_applications",
     "list_applications",
-    "list_observed",
+    "list_observed_entries",
     "list_unready_namespaces",
     "name_owning_entry",
 ]
@@ -81,47 +81,47 @@ class Workload(NamedTuple):
     hold: str = ""  # not empty if a backup has stopped it
 
 
-def ask_for_addons(kubectl: str) -> str:
+def build_addons_query(kubectl: str) -> str:
     """Return the command that lists the addons' workloads, then each apply set with its members. An empty list is valid."""
     every = "-o jsonpath='{range .items[*]}%s{end}'"
     workloads = f"{kubectl} get {KINDS} -A -l {LABEL} {every % _COLUMNS}"
-    return f"{workloads} && {kubectl} get configmaps -n {SPACE} -l {SET_LABEL} {every % _SET_COLUMNS} && echo end"
+    return f"{workloads} && {kubectl} get configmaps -n {SET_NAMESPACE} -l {SET_LABEL} {every % _SET_COLUMNS} && echo end"
 
 
-def addons(view: View) -> Iterator[Finding]:
+def check_addons(view: View) -> Iterator[Finding]:
     """Check addons. Critical if a workload is gone or has no ready pod; a warning if it is partly ready or scaled to 0."""
     if view.managed and not view.managed.api_error:
-        yield from mark_effects(list(_judge(view, view.managed.addon_rows)), view.applications)
+        yield from mark_effects(list(_check_installed_addons(view, view.managed.addon_rows)), view.applications)
     if not view.addons or not view.kubectl:
         return
     said = next((answer for _, answer in view.spoken(ADDONS)), None)
     rows = None if said is None else [line.split("\t") for line in said.splitlines()]
-    yield from mark_effects(list(_judge(view, rows)), view.applications)
+    yield from mark_effects(list(_check_installed_addons(view, rows)), view.applications)
 
 
 def judge_applications(view: View) -> list[Verdict]:
     """Return the verdict on each installed application, from the same findings that `sloth health` lists."""
-    findings, backups = list(addons(view)), find_copy_times(view)
+    findings, backups = list(check_addons(view)), find_volume_backup_times(view)
     return [build_verdict(view, name, findings, backups) for name in list_applications(view.spec, view.record)]
 
 
-def _judge(view: View, rows: Sequence[list[str]] | None) -> Iterator[Finding]:
-    """Yield the findings of each installed addon. `rows` is the output of `ask_for_addons`, or None if the listing failed."""
+def _check_installed_addons(view: View, rows: Sequence[list[str]] | None) -> Iterator[Finding]:
+    """Yield the findings of each installed addon. `rows` is the output of `build_addons_query`, or None if the listing failed."""
     workloads = _read_workloads(rows or ())
     sets = {row[0]: row[1] for row in rows or () if len(row) == 2}
     for name, version in sorted(view.addons.items()):
         subject = "it" if version == UNVERSIONED else version
         mine = [workload for workload in workloads if workload.addon == name]
-        listed = sets.get(set_name(name), "[]")
-        missing = _list_missing(listed, workloads) + _list_missing_parts(view, name, listed)
+        listed = sets.get(get_apply_set_name(name), "[]")
+        missing = _list_missing_workloads(listed, workloads) + _list_missing_parts(view, name, listed)
         if rows is None:
             yield unknown("addons", name, "no control-plane node could list its workloads", "sloth health", code="api-not-read")
         elif not mine and not missing and name in view.without_pods and name not in list_applications(view.spec, view.record):
             yield healthy("addons", name, f"{subject} is installed")
         elif not mine:
-            yield report_missing(name, "its workloads do not exist")
+            yield build_missing_finding(name, "its workloads do not exist")
         else:
-            bad = [report_missing(name, f"{each} does not exist") for each in missing]
+            bad = [build_missing_finding(name, f"{each} does not exist") for each in missing]
             yield from _check_addon(view, mine, bad, f"{subject} is ready")
         yield from check_last_deploy(name, view.record, view.now, view.applications.get(name))
 
@@ -138,11 +138,11 @@ def _check_addon(view: View, workloads: Sequence[Workload], missing: Sequence[Fi
     is_stopped = any(not int(workload.wanted or 0) and not found[workload] for workload in web)  # on purpose
     if is_stopped:
         seen = replace(seen, site=None)
-    if bad := [*check_site(name, seen, view.now), *check_parts(name, seen), *bad]:
+    if bad := [*check_site(name, seen, view.now), *check_app_workloads(name, seen), *bad]:
         return bad
     state = describe_site(seen.site) if seen.site else ""
     well = healthy("addons", name, f"{summary}; {state}" if state else summary)
-    evidence = quote("status", state) if seen.site and seen.site.visit else ()
+    evidence = create_evidence("status", state) if seen.site and seen.site.visit else ()
     return [replace(well, evidence=evidence, brief="Stopped" if is_stopped else describe_health(seen))]
 
 
@@ -151,10 +151,10 @@ def list_applications(spec: ClusterSpec, record: Record) -> list[str]:
     return [entry.name for entry in spec.addons if entry.use == APP and entry.name in record.addons]
 
 
-def list_observed(spec: ClusterSpec, record: Record) -> dict[str, str]:
+def list_observed_entries(spec: ClusterSpec, record: Record) -> dict[str, str]:
     """Map the installed applications, their databases, and all databases with replicas to their namespaces."""
     entries = [entry for entry in spec.addons if entry.name in record.addons]
-    used = {name_database(entry) for entry in entries if entry.use == APP}
+    used = {get_database_name(entry) for entry in entries if entry.use == APP}
     return {
         entry.name: entry.namespace
         for entry in entries
@@ -173,11 +173,11 @@ def _list_missing_parts(view: View, name: str, listed: str) -> list[str]:
     seen = view.applications.get(name)
     if not seen or seen.error:
         return []
-    applied = [Part(entry.kind, entry.namespace, entry.name) for entry in members({"data": {"members": listed}})]
+    applied = [ObjectRef(entry.kind, entry.namespace, entry.name) for entry in members({"data": {"members": listed}})]
     return [f"{each.kind} {each.name}" for each in applied if each.kind in PART_KINDS and each not in seen.objects]
 
 
-def _list_missing(listed: str, workloads: Sequence[Workload]) -> list[str]:
+def _list_missing_workloads(listed: str, workloads: Sequence[Workload]) -> list[str]:
     """Name the workloads among a set's members that are gone."""
     present = {(workload.kind, workload.namespace, workload.name) for workload in workloads}
     applied = [entry for entry in members({"data": {"members": listed}}) if entry.group == "apps"]
@@ -189,26 +189,30 @@ def _list_missing(listed: str, workloads: Sequence[Workload]) -> list[str]:
 
 
 def _check_workload(view: View, workload: Workload) -> Iterator[Finding]:
-    title, about = f"{workload.kind} {workload.name}", Part(workload.kind, workload.namespace, workload.name)
+    title, about = f"{workload.kind} {workload.name}", ObjectRef(workload.kind, workload.namespace, workload.name)
     wanted, ready = int(workload.wanted or 0), int(workload.ready or 0)
-    if not wanted and not _may_have_no_pods(view, workload):
+    if not wanted and not _can_have_no_pods(view, workload):
         summary = f"{title} was scaled to 0"
-        scaled = report_part(Severity.WARNING, workload.addon, about, summary, "is scaled to 0", code="addon-scaled-down")
+        scaled = build_workload_finding(
+            Severity.WARNING, workload.addon, about, summary, "is scaled to 0", code="addon-scaled-down"
+        )
         yield replace(scaled, hint=_APPLY)
-    tone = judge_count(ready, wanted)
+    tone = evaluate_ready_count(ready, wanted)
     if tone != "good" and any(about in seen.archivers for seen in view.applications.values()):
         summary = f"the pod {workload.name}-0, which takes the backups of the database, is not ready"
-        finding = report_part(Severity.WARNING, workload.addon, about, summary, "is not backed up", code="archiver-not-ready")
-        yield replace(finding, nodes=locate_unready(view, title, workload.namespace))
+        finding = build_workload_finding(
+            Severity.WARNING, workload.addon, about, summary, "is not backed up", code="archiver-not-ready"
+        )
+        yield replace(finding, nodes=find_nodes_of_unready_pods(view, title, workload.namespace))
     elif tone != "good":
         summary = f"{ready} of {wanted} pods of {title} are ready"
         words = f"has {ready} of {wanted} pods ready" if ready else "is down"
-        finding = report_part(SEVERITIES[tone], workload.addon, about, summary, words, code="pods-not-ready")
-        yield replace(finding, nodes=locate_unready(view, title, workload.namespace))
+        finding = build_workload_finding(SEVERITIES[tone], workload.addon, about, summary, words, code="pods-not-ready")
+        yield replace(finding, nodes=find_nodes_of_unready_pods(view, title, workload.namespace))
 
 
 def list_unready_namespaces(answer: str) -> list[str]:
-    """List the namespaces, except kube-system, where a workload lacks ready pods. `answer` is the output of `ask_for_addons`."""
+    """List the namespaces, except kube-system, where a workload lacks ready pods. `answer` is the output of `build_addons_query`."""
     workloads = _read_workloads([line.split("\t") for line in answer.splitlines()])
     return sorted({each.namespace for each in workloads if int(each.ready or 0) < int(each.wanted or 0)} - {NAMESPACE})
 
@@ -217,7 +221,7 @@ def _read_workloads(rows: Sequence[list[str]]) -> list[Workload]:
     return [Workload(*row) for row in rows if len(row) >= 6]
 
 
-def _may_have_no_pods(view: View, workload: Workload) -> bool:
+def _can_have_no_pods(view: View, workload: Workload) -> bool:
     """Return whether zero pods are intended. A DaemonSet may select no node, and another rule reports stops for a backup."""
     rules = [rule for addon in view.spec.addons if addon.name == workload.addon for rule in addon.ignore]
     is_ignored = any(

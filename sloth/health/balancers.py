@@ -6,8 +6,8 @@ import json
 from collections.abc import Collection, Iterator, Sequence
 from datetime import UTC, datetime
 
-from sloth.catalogue.folder import addon, in_catalogue
-from sloth.catalogue.ingress import list_balanced_addons
+from sloth.catalogue.folder import is_in_catalogue, load_addon
+from sloth.catalogue.ingress import list_ingress_with_balancer
 from sloth.health.finding import healthy, unknown, warning
 from sloth.health.view import BALANCER_EVENTS, BALANCERS, View
 from sloth.kube.wire import Object
@@ -17,7 +17,7 @@ from sloth.model.program_output import quote_output
 from sloth.model.redaction import redact
 from sloth.model.secret_guesses import note_object_names
 from sloth.model.spec import ClusterSpec
-from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored
+from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored_ranges
 
 _AREA = "balancers"
 SERVICE_FIELDS, EVENT_FIELDS = "spec.type=LoadBalancer", "involvedObject.kind=Service"
@@ -25,11 +25,11 @@ SERVICE_FIELDS, EVENT_FIELDS = "spec.type=LoadBalancer", "involvedObject.kind=Se
 
 def expects_balancers(spec: ClusterSpec, installed: Collection[str]) -> bool:
     """Whether an addon creates load balancers, or needs one. Elsewhere, as on a laptop, a pending Service is normal."""
-    has_controller = any("load-balancer" in addon(name).provides for name in installed if in_catalogue(name))
-    return has_controller or bool(list_balanced_addons(spec))
+    has_controller = any("load-balancer" in load_addon(name).provides for name in installed if is_in_catalogue(name))
+    return has_controller or bool(list_ingress_with_balancer(spec))
 
 
-def ask_for_balancers(kubectl: str) -> str:
+def build_balancers_query(kubectl: str) -> str:
     """Return the command that prints `since=TIME` of aws-ccm's security groups, then the Services with a load balancer."""
     namespace, name = GROUPS_SINCE
     since = f"{kubectl} get configmap {name} -n {namespace} --ignore-not-found -o jsonpath='{{.metadata.creationTimestamp}}'"
@@ -37,15 +37,15 @@ def ask_for_balancers(kubectl: str) -> str:
     return f"{{ printf since= && {since} && echo && {services} || echo failed; }}"
 
 
-def ask_for_events(kubectl: str) -> str:
+def build_service_events_query(kubectl: str) -> str:
     """Return the command that prints the events of all Services."""
     return f"{kubectl} get events -A --field-selector {EVENT_FIELDS} -o json"
 
 
 def check_addresses(view: View) -> Iterator[Finding]:
     """Report each Service whose address is refused or overdue, and a list of Services that could not be read."""
-    services = view.managed.balancers if view.managed else _read_list(view, BALANCERS)[1]
-    events = view.managed.balancer_events if view.managed else _read_list(view, BALANCER_EVENTS)[1]
+    services = view.managed.balancers if view.managed else _parse_kubectl_list(view, BALANCERS)[1]
+    events = view.managed.balancer_events if view.managed else _parse_kubectl_list(view, BALANCER_EVENTS)[1]
     if services is None and view.spoken(BALANCERS):
         yield unknown(_AREA, "", "no control-plane node could list Services", "sloth health", code="api-not-read")
     for service in services or ():
@@ -60,10 +60,10 @@ def check_addresses(view: View) -> Iterator[Finding]:
 
 def check_source_ranges(view: View) -> Iterator[Finding]:
     """Report each Service that allows clients outside its source ranges."""
-    head, services = _read_list(view, BALANCERS)
+    head, services = _parse_kubectl_list(view, BALANCERS)
     if services is None or not any(name in RULES for name in view.addons):
         return
-    ignored = list(find_ignored(services, view.addons, head.removeprefix("since=")))
+    ignored = list(find_ignored_ranges(services, view.addons, head.removeprefix("since=")))
     for service in ignored:
         subject = f"{service.namespace}/{service.name}"
         summary = f"Service {subject} allows clients outside its source ranges: {service.why}"
@@ -72,7 +72,7 @@ def check_source_ranges(view: View) -> Iterator[Finding]:
         yield healthy(_AREA, "", "no load balancer ignores its source ranges")
 
 
-def _read_list(view: View, key: str) -> tuple[str, Sequence[Object] | None]:
+def _parse_kubectl_list(view: View, key: str) -> tuple[str, Sequence[Object] | None]:
     """Return the text before the first complete list that a node has printed, and the list's items."""
     for _, answer in view.spoken(key):
         head = answer.partition("{")[0]

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from sloth.health.nodes import readiness
+from sloth.health.nodes import read_readiness
 from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity
 
-AWAY = ("machine-down", "node-silent")
+UNREACHABLE_CODES = ("machine-down", "node-silent")
 _SYMPTOMS = {"etcd-down": 1, "api-down": 2, "node-not-ready": 3}  # each may follow from a lower one, and from any other fault
 
 
@@ -28,11 +28,11 @@ def find_causes(view: View, problems: Sequence[Finding]) -> Causes:
     down: dict[str, Finding] = {}
     for finding in sorted(filter(_is_node_fault, problems), key=lambda each: _SYMPTOMS.get(each.code, 0)):
         down.setdefault(finding.subject, finding)
-    away = {name for name, finding in down.items() if finding.code in AWAY}
+    away = {name for name, finding in down.items() if finding.code in UNREACHABLE_CODES}
     outage = _Outage(
         down=set(down),
         away=away,
-        not_ready={name for name, state in readiness(view).items() if state == "NotReady" and name in down},
+        not_ready={name for name, state in read_readiness(view).items() if state == "NotReady" and name in down},
         off_mesh=away | {finding.subject for finding in problems if finding.code == "mesh-down"},
         lacks_majority=not view.managed and 2 * sum(lease.name in down for lease in view.servers) >= len(view.servers),
     )
@@ -44,7 +44,7 @@ def find_causes(view: View, problems: Sequence[Finding]) -> Causes:
     return Causes(down, effects, others)
 
 
-def is_static_pod(finding: Finding) -> bool:
+def is_static_pod_finding(finding: Finding) -> bool:
     """Return whether the finding is about a node's static control-plane pod, whose name the kubelet ends with the node's name."""
     return finding.area == "pods" and any(finding.subject.endswith(f"-{node}") for node in finding.nodes)
 
@@ -62,7 +62,7 @@ class _Outage:
     lacks_majority: bool
 
     def explains(self, finding: Finding) -> bool:
-        if finding.code == "pods-not-ready" and not is_static_pod(finding):
+        if finding.code == "pods-not-ready" and not is_static_pod_finding(finding):
             return bool(finding.nodes) and self.not_ready.issuperset(finding.nodes)
         if finding.nodes:
             return (self.away if finding.severity == Severity.UNKNOWN else self.down).issuperset(finding.nodes)

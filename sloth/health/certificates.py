@@ -16,7 +16,7 @@ from sloth.certificates.file import CertificateFile
 from sloth.health.finding import RECOVER, RENEW, critical, healthy, unknown, warning
 from sloth.model.facts import Facts
 from sloth.model.finding import Finding
-from sloth.model.severity import Severity, worst
+from sloth.model.severity import Severity, find_worst_severity
 
 if TYPE_CHECKING:
     from sloth.health.view import View
@@ -47,7 +47,7 @@ class Certificate:
         return None if self.expires is None else int((self.expires - now) // DAY)
 
 
-def question(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
+def build_certificate_query(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
     """Return a read-only script that prints `cert.PATH=BASE64` (DER of a file's first certificate) or `missing` per file."""
     mine = [each for each in files if control_plane or not each.control_plane]
     pem = " ".join(quote(each.path) for each in mine if not each.kubeconfig)
@@ -67,28 +67,32 @@ def question(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
     )
 
 
-def read(node: str, facts: Facts, files: Sequence[CertificateFile], *, control_plane: bool) -> list[Certificate]:
+def parse_node_certificates(
+    node: str, facts: Facts, files: Sequence[CertificateFile], *, control_plane: bool
+) -> list[Certificate]:
     """Parse the certificates in a node's facts, in the order of `files`."""
     mine = [each for each in files if control_plane or not each.control_plane]
-    return [_read(node, each, facts.get(_KEY + each.path)) for each in mine]
+    return [_parse_certificate(node, each, facts.get(_KEY + each.path)) for each in mine]
 
 
-def of(view: View) -> list[Certificate]:
+def list_certificates(view: View) -> list[Certificate]:
     return [
         certificate
         for lease in view.leases
-        for certificate in read(lease.name, view.fact(lease.name), view.certificates, control_plane=lease.role == "control-plane")
+        for certificate in parse_node_certificates(
+            lease.name, view.fact(lease.name), view.certificates, control_plane=lease.role == "control-plane"
+        )
     ]
 
 
-def _read(node: str, file: CertificateFile, text: str) -> Certificate:
+def _parse_certificate(node: str, file: CertificateFile, text: str) -> Certificate:
     found: dict[str, Any] = {"missing": text == "missing"}
     if text and text != "missing":
-        found.update(_decode(text))
+        found.update(_decode_der(text))
     return Certificate(node=node, name=file.name, path=file.path, authority=file.authority, optional=file.optional, **found)
 
 
-def _decode(text: str) -> dict[str, Any]:
+def _decode_der(text: str) -> dict[str, Any]:
     from cryptography import x509
 
     try:
@@ -102,12 +106,12 @@ def _decode(text: str) -> dict[str, Any]:
         return {}
 
 
-def listing(view: View) -> list[dict[str, Any]]:
+def list_certificate_rows(view: View) -> list[dict[str, Any]]:
     """Rows for tables and JSON: every existing or expected certificate."""
-    return [_line(each, view.now) for each in of(view) if not (each.missing and each.optional)]
+    return [_build_row(each, view.now) for each in list_certificates(view) if not (each.missing and each.optional)]
 
 
-def _line(each: Certificate, now: float) -> dict[str, Any]:
+def _build_row(each: Certificate, now: float) -> dict[str, Any]:
     days = each.days(now)
     expires = "" if each.expires is None else time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(each.expires))
     return {
@@ -120,7 +124,9 @@ def _line(each: Certificate, now: float) -> dict[str, Any]:
         "expires": expires,
         "subject": each.subject,
         "issuer": each.issuer,
-        "severity": worst([Severity.HEALTHY, *(finding.severity for finding in _judge(each, now))]).word,
+        "severity": find_worst_severity(
+            [Severity.HEALTHY, *(finding.severity for finding in _check_certificate(each, now))]
+        ).word,
     }
 
 
@@ -130,17 +136,17 @@ def certificates(view: View) -> Iterator[Finding]:
         return
     for lease in view.leases:
         name = lease.name
-        mine = read(name, view.fact(name), view.certificates, control_plane=lease.role == "control-plane")
+        mine = parse_node_certificates(name, view.fact(name), view.certificates, control_plane=lease.role == "control-plane")
         if not view.answered(name):
             yield unknown("certificates", name, "not read: the node is unreachable", f"sloth ssh {name}")
             continue
         if view.fact(name).get("kube.state") != "joined":
             continue
-        found = [finding for each in mine for finding in _judge(each, view.now)]
-        yield from found or _first(name, mine, view.now)
+        found = [finding for each in mine for finding in _check_certificate(each, view.now)]
+        yield from found or _report_next_expiry(name, mine, view.now)
 
 
-def _judge(each: Certificate, now: float) -> Iterator[Finding]:
+def _check_certificate(each: Certificate, now: float) -> Iterator[Finding]:
     days = each.days(now)
     hint = CA_HINT if each.authority else RENEW
     if each.missing and each.optional:
@@ -162,7 +168,7 @@ def _judge(each: Certificate, now: float) -> Iterator[Finding]:
         yield warning("certificates", each.node, f"{each.name} expires in {days} days", hint, code="certificate-expiring")
 
 
-def _first(name: str, mine: Sequence[Certificate], now: float) -> Iterator[Finding]:
+def _report_next_expiry(name: str, mine: Sequence[Certificate], now: float) -> Iterator[Finding]:
     days = [(left, each.name) for each in mine if (left := each.days(now)) is not None]
     if days:
         yield healthy("certificates", name, f"the next to expire is {min(days)[1]}, in {min(days)[0]} days")

@@ -12,7 +12,7 @@ from sloth.health.view import View
 from sloth.mesh.clients import Client
 from sloth.mesh.survey import Guest
 from sloth.model.finding import Finding
-from sloth.model.words import format_age, name_some
+from sloth.model.words import format_age, format_short_list
 
 AREA = "clients"
 
@@ -24,19 +24,19 @@ def check_clients(view: View) -> Iterator[Finding]:
             summary = f"{node} was unreachable at the last `up`, so it still lets in {', '.join(guests)} whenever it runs"
             yield warning(AREA, node, summary, f"run `sloth up` as soon as {node} responds", code="client-not-revoked")
     for row in list_clients(view):
-        name, nodes = row["name"], name_some(row["admitted_by"])
+        name, nodes = row["name"], format_short_list(row["admitted_by"])
         seen = _describe_handshake(row)
         if not row["in_spec"]:
             summary = f"{name} is not in the spec, but is still let in by {nodes}; {seen}"
             yield warning(AREA, name, summary, UP, code="client-not-revoked")
         elif row["refused_by"]:
-            summary = f"{name} is not let in yet by {name_some(row['refused_by'])}"
+            summary = f"{name} is not let in yet by {format_short_list(row['refused_by'])}"
             yield warning(AREA, name, summary, UP, code="client-not-admitted")
         elif row["outdated"]:
             summary = f"{name} needs a new file: {row['outdated']}; {seen}"
             yield warning(AREA, name, summary, row["renew"], code="client-file-outdated")
         elif row["not_asked"]:
-            summary = f"not read on {name_some(row['not_asked'])}; {seen}"
+            summary = f"not read on {format_short_list(row['not_asked'])}; {seen}"
             yield replace(unknown(AREA, name, summary, f"sloth ssh {row['not_asked'][0]}"), nodes=tuple(row["not_asked"]))
         else:
             yield healthy(AREA, name, seen)
@@ -83,13 +83,13 @@ def _describe_client(view: View, client: Client, nodes: Mapping[str, Guest]) -> 
     row = _make_row(view, client.name, client.address, nodes)
     refused = [node for node in view.guests.entry_nodes if view.admitted.get(node) and node not in nodes]
     outdated = client.outdated
-    if client.rekeyed and _has_present_key(view, nodes):
+    if client.rekeyed and _has_current_node_key(view, nodes):
         outdated = ""
     renew = client.renew if outdated else None
     return {**row, "in_spec": True, "refused_by": refused, "outdated": outdated or None, "renew": renew}
 
 
-def _has_present_key(view: View, nodes: Mapping[str, Guest]) -> bool:
+def _has_current_node_key(view: View, nodes: Mapping[str, Guest]) -> bool:
     """Return whether the client had a handshake with a node since the node got its key. Its file may have been fixed by hand."""
     for node, guest in nodes.items():
         key_age = view.fact(node).get("mesh.key_age")

@@ -6,7 +6,7 @@ import re
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import ResetsContainerd
-from sloth.health.damage import damage
+from sloth.health.damage import find_corruption_message
 from sloth.model.facts import Facts
 
 REPAIR_MARKER = "/var/lib/sloth/containerd-repair"  # exists until the node has its images again
@@ -16,7 +16,7 @@ _TROUBLE = "failed to load plugin|failed to open database|level=fatal|panic|faul
 _CONTRADICTION = re.compile(r"failed to recover state: failed to reserve \w+ name")  # two entries for one pod, after a power cut
 
 
-def ask_for_damage(distribution: Distribution) -> str:
+def build_damage_query(distribution: Distribution) -> str:
     """Return shell text that prints the facts for `find_damage`. Images and snapshots have a database each."""
     if not isinstance(distribution, ResetsContainerd):
         return ""
@@ -30,10 +30,10 @@ def ask_for_damage(distribution: Distribution) -> str:
     )
 
 
-def find_sign(fact: Facts) -> str:
+def find_damage_in_log(fact: Facts) -> str:
     """Return the log message that shows damage to containerd's database, or "". Lines before a successful start are ignored."""
     for run in reversed(fact.get(_LOG).split(_START)):
-        if sign := damage(run) or "".join(_CONTRADICTION.findall(run)[:1]):
+        if sign := find_corruption_message(run) or "".join(_CONTRADICTION.findall(run)[:1]):
             return sign[:100]
         if _READY in run:
             break
@@ -42,6 +42,6 @@ def find_sign(fact: Facts) -> str:
 
 def find_damage(fact: Facts) -> str:
     """Describe the damage or its unfinished repair, or return ""."""
-    if sign := find_sign(fact):
+    if sign := find_damage_in_log(fact):
         return f"containerd's database is damaged: “{sign}”"
     return "the repair of containerd's database is not finished" if fact.get(_UNFINISHED) else ""

@@ -33,7 +33,7 @@ _SIGNS = re.compile(
 _KUBERNETES = re.compile(r"\b[IWE]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ \w+\.go:\d+\]")
 
 
-def damage(words: str) -> str:
+def find_corruption_message(words: str) -> str:
     """Return the newest message in the log text `words` that shows damaged data, as the program wrote it; "" if there is none."""
     # Some builds of Go's protobuf write a no-break space after "proto:" (protobuf-go, internal/errors/errors.go).
     lines = words.replace("\N{NO-BREAK SPACE}", " ").splitlines()

@@ -12,13 +12,13 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.analytics.limits import find_etcd_quota
-from sloth.health.damage import damage
+from sloth.health.damage import find_corruption_message
 from sloth.health.finding import RECOVER, UP, critical, healthy, unknown, warning
-from sloth.health.view import MEMBERS, STATUS, WORDS, View
-from sloth.model.finding import Finding, quote
+from sloth.health.view import ETCD_LOG, MEMBERS, STATUS, View
+from sloth.model.finding import Finding, create_evidence
 from sloth.model.words import pluralize
 
-FULL = 80  # percent of the quota in use
+FULL_PERCENT = 80  # percent of the quota in use
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,50 +36,50 @@ class Member:
     errors: tuple[str, ...] = ()  # alarms among them
 
 
-def members(view: View) -> tuple[Member, ...]:
+def read_members(view: View) -> tuple[Member, ...]:
     """Return the etcd members as reported by the node that has responses from the most members."""
     statuses = dict(view.spoken(STATUS))
     lists = dict(view.spoken(MEMBERS))
     best: tuple[Member, ...] = ()
     for node in dict.fromkeys([*lists, *statuses]):
-        found = _members(lists.get(node) or next(iter(lists.values()), ""), statuses.get(node, ""))
+        found = _parse_members(lists.get(node) or next(iter(lists.values()), ""), statuses.get(node, ""))
         if sum(each.answered for each in found) > sum(each.answered for each in best) or not best:
             best = found
     return best
 
 
-def count_spare(voters: Sequence[Member]) -> int:
+def count_spare_members(voters: Sequence[Member]) -> int:
     """Return how many more voting members may fail without losing the quorum; negative if there is no quorum."""
     return sum(each.answered for each in voters) - (len(voters) // 2 + 1)
 
 
-def _members(listed: str, status: str) -> tuple[Member, ...]:
-    said = {each["header"].get("member_id"): each for each in _statuses(status)}
-    known = {_number(each.get("ID")): each for each in _documents(listed, "members")}
+def _parse_members(listed: str, status: str) -> tuple[Member, ...]:
+    said = {each["header"].get("member_id"): each for each in _parse_statuses(status)}
+    known = {_parse_int(each.get("ID")): each for each in _parse_json_items(listed, "members")}
     ids = list(known) or [each for each in said if each]
-    return tuple(_member(each, known.get(each, {}), said.get(each)) for each in ids)
+    return tuple(_build_member(each, known.get(each, {}), said.get(each)) for each in ids)
 
 
-def _member(number: int, known: Mapping[str, Any], said: Mapping[str, Any] | None) -> Member:
+def _build_member(number: int, known: Mapping[str, Any], said: Mapping[str, Any] | None) -> Member:
     return Member(
         id=number,
         name=str(known.get("name", "")),
         learner=bool(known.get("isLearner")),
         peers=tuple(known.get("peerURLs", ())),
         answered=said is not None,
-        leader=_number(said.get("leader")) if said else 0,
-        term=_number(said.get("raftTerm")) if said else 0,
-        in_use=_number(said.get("dbSizeInUse") or said.get("dbSize")) if said else 0,
+        leader=_parse_int(said.get("leader")) if said else 0,
+        term=_parse_int(said.get("raftTerm")) if said else 0,
+        in_use=_parse_int(said.get("dbSizeInUse") or said.get("dbSize")) if said else 0,
         errors=tuple(map(str, said.get("errors") or ())) if said else (),
     )
 
 
-def _statuses(text: str) -> list[dict[str, Any]]:
-    found = [each["Status"] for each in _list(text) if isinstance(each, dict) and isinstance(each.get("Status"), dict)]
+def _parse_statuses(text: str) -> list[dict[str, Any]]:
+    found = [each["Status"] for each in _parse_json_list(text) if isinstance(each, dict) and isinstance(each.get("Status"), dict)]
     return [each for each in found if isinstance(each.get("header"), dict)]
 
 
-def _documents(text: str, key: str) -> list[dict[str, Any]]:
+def _parse_json_items(text: str, key: str) -> list[dict[str, Any]]:
     try:
         document = json.loads(text or "{}")
     except ValueError:
@@ -88,7 +88,7 @@ def _documents(text: str, key: str) -> list[dict[str, Any]]:
     return [each for each in listed if isinstance(each, dict)]
 
 
-def _list(text: str) -> list[Any]:
+def _parse_json_list(text: str) -> list[Any]:
     try:
         document = json.loads(text or "[]")
     except ValueError:
@@ -96,77 +96,77 @@ def _list(text: str) -> list[Any]:
     return document if isinstance(document, list) else []
 
 
-def _number(value: Any) -> int:
+def _parse_int(value: Any) -> int:
     return int(value) if isinstance(value, (int, str)) and str(value).isdigit() else 0
 
 
-def responding_nodes(view: View) -> frozenset[str]:
+def list_responding_nodes(view: View) -> frozenset[str]:
     """Return the nodes whose own etcd member responds to them, with or without a quorum."""
     own = {lease.name: lease.mesh_address for lease in view.servers}
     return frozenset(
         name
         for name, said in view.spoken(STATUS)
-        if own[name] in {_host(str(each.get("Endpoint", ""))) for each in _list(said) if isinstance(each, dict)}
+        if own[name] in {_parse_host(str(each.get("Endpoint", ""))) for each in _parse_json_list(said) if isinstance(each, dict)}
     )
 
 
 def find_member(found: tuple[Member, ...], address: str) -> Member | None:
     """Return the member whose peer URL has the mesh address `address`."""
-    return next((each for each in found if address in {_host(url) for url in each.peers}), None)
+    return next((each for each in found if address in {_parse_host(url) for url in each.peers}), None)
 
 
-def leader(view: View) -> str:
+def find_leader_name(view: View) -> str:
     """Name of the leader according to most members; "" if unknown."""
-    found = members(view)
+    found = read_members(view)
     names = {each.id: each.name for each in found}
     seen = [each.leader for each in found if each.leader]
     return names.get(max(set(seen), key=seen.count), "") if seen else ""
 
 
-def etcd(view: View) -> Iterator[Finding]:
+def check_etcd(view: View) -> Iterator[Finding]:
     """Check that each control-plane node has a responding voting member, and that etcd has one leader and free space."""
     if not view.etcd:
         return
-    found = members(view)
+    found = read_members(view)
     if not any(each.answered for each in found):
         yield unknown("etcd", "", "no control-plane node could report on etcd", RECOVER)
         return
-    yield from _leader(found, leader(view))
+    yield from _check_leader(found, find_leader_name(view))
     lost = tuple(_find_node(view, each) for each in found if not each.answered)
-    yield from (replace(finding, nodes=lost) for finding in _majority(found))
-    said = {lease.mesh_address: damage(view.fact(lease.name).get(WORDS)) for lease in view.servers}
+    yield from (replace(finding, nodes=lost) for finding in _check_quorum(found))
+    said = {lease.mesh_address: find_corruption_message(view.fact(lease.name).get(ETCD_LOG)) for lease in view.servers}
     quota = find_etcd_quota(view.spec)
     for each in found:
-        damaged = next(filter(None, (said.get(_host(url), "") for url in each.peers)), "")
+        damaged = next(filter(None, (said.get(_parse_host(url), "") for url in each.peers)), "")
         nodes = () if each.answered or damaged else (_find_node(view, each),)
-        yield from (replace(finding, nodes=nodes) for finding in _one(each, damaged, quota))
-    yield from _strangers(view, found)
+        yield from (replace(finding, nodes=nodes) for finding in _check_member(each, damaged, quota))
+    yield from _check_unmatched_members(view, found)
 
 
 def _find_node(view: View, member: Member) -> str:
-    return next((lease.name for lease in view.servers if lease.mesh_address in map(_host, member.peers)), "")
+    return next((lease.name for lease in view.servers if lease.mesh_address in map(_parse_host, member.peers)), "")
 
 
-def _strangers(view: View, found: tuple[Member, ...]) -> Iterator[Finding]:
+def _check_unmatched_members(view: View, found: tuple[Member, ...]) -> Iterator[Finding]:
     """Report nodes without a member, and members without a node. They are matched by address: distributions choose names."""
     ours = {lease.mesh_address: lease.name for lease in view.servers}
-    there = {_host(url) for each in found for url in each.peers}
+    there = {_parse_host(url) for each in found for url in each.peers}
     for address, name in ours.items():
         if there and address not in there and view.fact(name).get("kube.state") == "joined":
             yield critical("etcd", name, "it is a control-plane node without an etcd member", RECOVER, code="etcd-member-missing")
     for each in found:
-        if each.peers and not {_host(url) for url in each.peers} & set(ours):
+        if each.peers and not {_parse_host(url) for url in each.peers} & set(ours):
             name = each.name or f"{each.id:x}"
             yield warning(
                 "etcd", name, "etcd has a member that is not on any node of this cluster", RECOVER, code="etcd-member-lost"
             )
 
 
-def _host(url: str) -> str:
+def _parse_host(url: str) -> str:
     return url.rpartition("//")[2].rpartition(":")[0]
 
 
-def _leader(found: tuple[Member, ...], name: str) -> Iterator[Finding]:
+def _check_leader(found: tuple[Member, ...], name: str) -> Iterator[Finding]:
     newest = max(each.term for each in found)
     leaders = {each.leader for each in found if each.answered and each.term == newest and each.leader}
     if not leaders:
@@ -179,7 +179,7 @@ def _leader(found: tuple[Member, ...], name: str) -> Iterator[Finding]:
         yield healthy("etcd", "", f"{name or 'an unnamed member'} leads {pluralize(len(found), 'member')}")
 
 
-def _majority(found: tuple[Member, ...]) -> Iterator[Finding]:
+def _check_quorum(found: tuple[Member, ...]) -> Iterator[Finding]:
     voters = [each for each in found if not each.learner]
     well = sum(each.answered for each in voters)
     needed = len(voters) // 2 + 1
@@ -197,7 +197,7 @@ def _majority(found: tuple[Member, ...]) -> Iterator[Finding]:
         )
 
 
-def _one(each: Member, damaged: str, quota: int) -> Iterator[Finding]:
+def _check_member(each: Member, damaged: str, quota: int) -> Iterator[Finding]:
     name = each.name or f"{each.id:x}"
     if not each.answered:
         why = f": its data is damaged (“{damaged}”)" if damaged else ""
@@ -207,8 +207,8 @@ def _one(each: Member, damaged: str, quota: int) -> Iterator[Finding]:
     elif each.errors:
         summary = f"this member reports {'; '.join(each.errors)}"
         alarm = critical("etcd", name, summary, "sloth explain etcd-alarm", code="etcd-alarm")
-        yield replace(alarm, evidence=quote("node", *each.errors))
-    elif each.in_use * 100 > quota * FULL:
+        yield replace(alarm, evidence=create_evidence("node", *each.errors))
+    elif each.in_use * 100 > quota * FULL_PERCENT:
         text = f"its data uses {each.in_use >> 20} of {quota >> 20} MiB; at the limit, etcd accepts no more writes"
         yield warning("etcd", name, text, "sloth explain etcd-full", code="etcd-full")
     else:

@@ -17,37 +17,37 @@ class Repair:
     fix: Mend
 
 
-def repair(command: str, title: str, verb: str, **values: object) -> Repair:
+def build_repair(command: str, title: str, verb: str, **values: object) -> Repair:
     """Describe an operation. `verb` and `values` are those of sloth/fleet/plans/operations.py."""
     return Repair(command, Mend(title=title, changes=(RunOperation(verb=verb, values=values),)))
 
 
-UP = repair("sloth up", "Bring the nodes back to the spec with `sloth up`", "up")
-RECOVER = repair("sloth recover", "Repair the nodes with `sloth recover`", "recover")
-RENEW = repair("sloth certs rotate", "Renew the certificates", "certs-rotate")
-BACK_UP = repair("sloth backup create", "Back up now", "backup")
+UP = build_repair("sloth up", "Bring the nodes back to the spec with `sloth up`", "up")
+RECOVER = build_repair("sloth recover", "Repair the nodes with `sloth recover`", "recover")
+RENEW = build_repair("sloth certs rotate", "Renew the certificates", "certs-rotate")
+BACK_UP = build_repair("sloth backup create", "Back up now", "backup")
 
 
 def healthy(area: str, subject: str, summary: str) -> Finding:
-    return report(Severity.HEALTHY, area, subject, summary, "", code="ok")
+    return build_finding(Severity.HEALTHY, area, subject, summary, "", code="ok")
 
 
 def warning(area: str, subject: str, summary: str, then: str | Repair, *, code: str) -> Finding:
     """Return a finding for a subject that works, but needs attention."""
-    return report(Severity.WARNING, area, subject, summary, then, code=code)
+    return build_finding(Severity.WARNING, area, subject, summary, then, code=code)
 
 
 def unknown(area: str, subject: str, summary: str, then: str | Repair, *, code: str = "not-read") -> Finding:
     """Return a finding for a subject that could not be read."""
-    return report(Severity.UNKNOWN, area, subject, summary, then, code=code)
+    return build_finding(Severity.UNKNOWN, area, subject, summary, then, code=code)
 
 
 def critical(area: str, subject: str, summary: str, then: str | Repair, *, code: str) -> Finding:
     """Return a finding for a subject that does not work."""
-    return report(Severity.CRITICAL, area, subject, summary, then, code=code)
+    return build_finding(Severity.CRITICAL, area, subject, summary, then, code=code)
 
 
-def report(severity: Severity, area: str, subject: str, summary: str, then: str | Repair, *, code: str) -> Finding:
+def build_finding(severity: Severity, area: str, subject: str, summary: str, then: str | Repair, *, code: str) -> Finding:
     """Make a finding. `then` is what to do next."""
     hint, fix = (then.command, then.fix) if isinstance(then, Repair) else (then, None)
     return Finding(code=code, severity=severity, area=area, subject=subject, summary=summary, hint=hint, fix=fix)

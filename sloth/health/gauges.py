@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 
 from sloth.health.view import View
-from sloth.mesh.survey import SAMPLE
+from sloth.mesh.survey import PING_SAMPLE_SIZE
 
 # Prints `ping.PEER=LAST LINE OF PING`, `cpu.used=PERCENT` during that second, and `memory.available=MIB`.
 # proc_stat(5): the first eight columns are all of the time; idle and iowait are the fourth and fifth.
 PROBE = rf"""ticks() {{ awk '{{ for (n = 2; n <= 9; n++) all += $n; printf "%.0f %.0f\n", all, $5 + $6; exit }}' /proc/stat; }}
-ls /etc/wireguard/sloth/peers.d/*.conf /etc/wireguard/peers.d/*.conf 2>/dev/null | shuf -n {SAMPLE} | {{
+ls /etc/wireguard/sloth/peers.d/*.conf /etc/wireguard/peers.d/*.conf 2>/dev/null | shuf -n {PING_SAMPLE_SIZE} | {{
   while read -r path; do
     peer=$(sed -n 's/^AllowedIPs *= *\([^/]*\).*/\1/p' "$path")
     echo "ping.$(basename "$path" .conf)=$(LC_ALL=C ping -n -q -c 3 -i 0.2 -w 2 "$peer" 2>/dev/null | tail -n 1)" &

@@ -13,7 +13,7 @@ _FIELDS = (".metadata.namespace", ".kind", ".metadata.name", f"{_LABEL}-replicas
 _END = "end"
 
 
-def ask_for_holds(kubectl: str) -> str:
+def build_holds_query(kubectl: str) -> str:
     """Return the command that lists the stopped workloads."""
     columns = '{"\\t"}'.join(f"{{{field}}}" for field in _FIELDS)
     template = "{range .items[?(@.spec.replicas==0)]}" + columns + '{"\\n"}{end}'
@@ -21,7 +21,7 @@ def ask_for_holds(kubectl: str) -> str:
     return f"{listing} 2>/dev/null && echo {_END} || echo failed"
 
 
-def check_holds(view: View) -> Iterator[Finding]:
+def check_stopped_workloads(view: View) -> Iterator[Finding]:
     """Report each workload that a backup has stopped. Critical once its hold has expired, as a timer should have started it."""
     answers = [text.strip().split("\n") for _, text in view.spoken(HOLDS)]
     complete = [lines[:-1] for lines in answers if lines[-1] == _END]

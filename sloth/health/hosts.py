@@ -12,11 +12,11 @@ from math import ceil
 from statistics import median
 
 from sloth.health.finding import UP, critical, healthy, unknown, warning
-from sloth.health.nodes import known_to_kubernetes
+from sloth.health.nodes import read_kube_nodes
 from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK, MIN_FREE_DISK, SPARE_DISK
-from sloth.model.host_setup import is_unfinished
+from sloth.model.host_setup import is_setup_unfinished
 
 _MARGINS = {"disk": 10, "inodes": 5}  # percent between the warning and the eviction
 CLOCK_WARNING = 5.0  # seconds; less cannot be told from a slow answer
@@ -46,21 +46,26 @@ EXAMPLE = {"disk./": "100000 90000", "inodes./": "100000 90000"}
 EXAMPLE |= {"evictionHard.nodefs.available": "5%", "evictionHard.imagefs.available": "5%"}
 
 
-def disks(view: View) -> Iterator[Finding]:
+def check_disks(view: View) -> Iterator[Finding]:
     """Check the free space and inodes of all file systems that the cluster uses."""
     for name in view.names:
         if not view.answered(name):
             yield unknown("disk", name, "not read: the node is unreachable", f"sloth ssh {name}")
             continue
-        shares = [] if name in view.unevicting else _shares(view, name, "disk", "space")
-        found = [*_space(view, name), *shares, *_shares(view, name, "inodes", "inodes"), *_check_boot(view, name)]
+        shares = [] if name in view.unevicting else _check_eviction_margin(view, name, "disk", "space")
+        found = [
+            *_check_var_space(view, name),
+            *shares,
+            *_check_eviction_margin(view, name, "inodes", "inodes"),
+            *_check_boot_space(view, name),
+        ]
         free = view.fact(name).get("disk_free")
         if not free.isdigit():
             found.append(unknown("disk", name, "cannot read the free space of /var", f"sloth ssh {name} -- df -h"))
         yield from found or [healthy("disk", name, f"{int(free) // 1024} GiB free on /var")]
 
 
-def _space(view: View, name: str) -> Iterator[Finding]:
+def _check_var_space(view: View, name: str) -> Iterator[Finding]:
     free = view.fact(name).get("disk_free")
     if free.isdigit() and int(free) < MIN_FREE_DISK:
         hint = f"sloth ssh {name} -- du -xhd2 /var"
@@ -68,7 +73,7 @@ def _space(view: View, name: str) -> Iterator[Finding]:
         yield report("disk", name, f"only {free} MiB free on /var", hint, code="disk-full")
 
 
-def _check_boot(view: View, name: str) -> Iterator[Finding]:
+def _check_boot_space(view: View, name: str) -> Iterator[Finding]:
     numbers = view.fact(name).get("boot_space").split()
     if not numbers:  # it is part of /
         return
@@ -81,12 +86,16 @@ def _check_boot(view: View, name: str) -> Iterator[Finding]:
         yield warning("disk", name, text, f"sloth ssh {name} -- apt-get autoremove", code="boot-full")
 
 
-def _shares(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
-    from sloth.analytics.limits import find_reserve, list_signals, list_thresholds  # it imports sloth.kube, which is slow
+def _check_eviction_margin(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
+    from sloth.analytics.limits import (
+        find_eviction_reserve,
+        list_eviction_signals,
+        list_eviction_thresholds,
+    )  # it imports sloth.kube, which is slow
 
     fact, unit = view.fact(name), 2**20 if kind == "disk" else 1
     kubelet = {field: fact.below(f"{field}.") for field in ("evictionHard", "evictionSoft")}
-    thresholds = list_thresholds(kubelet, fact.get("kube.version") or view.version)
+    thresholds = list_eviction_thresholds(kubelet, fact.get("kube.version") or view.version)
     watched = [fact.get(f"fs.{role}").partition(" ")[2] or "/" for role in ("nodefs", "imagefs")]
     hint = f"sloth ssh {name} -- {'df -h' if kind == 'disk' else 'df -i'}"
     for key, value in sorted(fact.values.items()):
@@ -95,7 +104,7 @@ def _shares(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
             continue
         (total, free), mount = map(int, numbers), key.removeprefix(f"{kind}.")
         percent = (min(total, LARGE_DISK) if kind == "disk" else total) / 100
-        eviction = find_reserve(total * unit, list_signals(kind, mount, *watched), thresholds) / unit
+        eviction = find_eviction_reserve(total * unit, list_eviction_signals(kind, mount, *watched), thresholds) / unit
         lowest = eviction or EVICTION_PERCENT * percent
         if free < lowest + _MARGINS[kind] * percent:
             text = f"{100 * free // total} % of the {word} of {mount} {'is' if word == 'space' else 'are'} free"
@@ -104,7 +113,7 @@ def _shares(view: View, name: str, kind: str, word: str) -> Iterator[Finding]:
             yield (critical if free <= lowest else warning)("disk", name, text, hint, code=f"{kind}-full")
 
 
-def clocks(view: View) -> Iterator[Finding]:
+def check_clocks(view: View) -> Iterator[Finding]:
     """Compare the nodes' clocks with each other and with this machine's. Certificates, leases and logs depend on them."""
     offsets = view.clock_offsets
     middle = median(offsets.values()) if offsets else 0.0
@@ -126,14 +135,14 @@ def clocks(view: View) -> Iterator[Finding]:
         yield warning("clock", "this machine", text, "timedatectl set-ntp true", code="clock-skew")
 
 
-def versions(view: View) -> Iterator[Finding]:
+def check_versions(view: View) -> Iterator[Finding]:
     """Compare running versions with the spec."""
-    seen = known_to_kubernetes(view)
+    seen = read_kube_nodes(view)
     for name in view.names:
         have = seen[name].version if name in seen else view.fact(name).get("kube.version")
         if not have:
             yield unknown("versions", name, "cannot read its Kubernetes version", f"sloth ssh {name}")
-        elif _plain(have) != _plain(view.version):
+        elif _normalize_version(have) != _normalize_version(view.version):
             yield warning(
                 "versions", name, f"it runs {have}; the spec has {view.version}", "sloth upgrade plan", code="version-differs"
             )
@@ -141,17 +150,17 @@ def versions(view: View) -> Iterator[Finding]:
             yield healthy("versions", name, have)
 
 
-def _plain(version: str) -> str:
+def _normalize_version(version: str) -> str:
     """Reduce a version to its numbers: `1.36.3` for both `v1.36.3+k3s1` and `1.36.3`."""
     found = re.search(r"\d+\.\d+\.\d+", version)
     return found[0] if found else version
 
 
-def kernels(view: View) -> Iterator[Finding]:
+def check_host_settings(view: View) -> Iterator[Finding]:
     """Report host settings that differ from sloth's setup: swap, kernel modules, sysctls and firewall rules."""
     for name in view.names:
         fact = view.fact(name)
-        if is_unfinished(fact):
+        if is_setup_unfinished(fact):
             yield warning("host", name, "its host set-up failed or was interrupted", UP, code="host-setting")
         if device := fact.get("drift.swap"):
             yield warning(

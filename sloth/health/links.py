@@ -9,16 +9,16 @@ from typing import Any
 from sloth.errors import SlothError
 from sloth.health.finding import UP, Repair, critical, healthy, unknown, warning
 from sloth.health.view import View
-from sloth.mesh.link_pairs import GIVE_A_WAY, NOT_A_PEER, LinkState, judge_link, name_pairs, needs_all_pairs
-from sloth.mesh.links import recorded_clusters
+from sloth.mesh.link_pairs import NO_ROUTE_HINT, NOT_A_PEER, LinkState, evaluate_link, format_pairs, needs_all_pairs
+from sloth.mesh.links import read_linked_clusters
 from sloth.model.finding import Finding
 from sloth.model.record import Record
-from sloth.model.words import format_age, name_some, pluralize
+from sloth.model.words import format_age, format_short_list, pluralize
 
 AREA = "links"
 
 
-def links(view: View) -> Iterator[Finding]:
+def check_links(view: View) -> Iterator[Finding]:
     """Check the links to other clusters. An unreachable link is only a warning, because the cluster itself works."""
     missing: set[str] = set()
     for node in view.names:
@@ -29,7 +29,7 @@ def links(view: View) -> Iterator[Finding]:
             summary = "clients with a limited `reach` are shut out, because Cilium there routes with eBPF against the spec"
             yield warning(AREA, node, summary, UP, code="client-shut-out")
         missing |= set(fact.below("guests.missing."))
-    for state in _judge_links(view):
+    for state in _read_link_states(view):
         yield from _check_link(view, state)
     yield from _check_former_links(view)
     for name, service, namespace in sorted(each.split(".") for each in missing):
@@ -50,50 +50,55 @@ def list_links(view: View) -> list[dict[str, Any]]:
             "not_asked": list(state.not_asked),
             "failing": [{**asdict(pair), "why": pair.why or None} for pair in state.bad],
         }
-        for state in _judge_links(view)
+        for state in _read_link_states(view)
     ]
 
 
-def _judge_links(view: View) -> list[LinkState]:
+def _read_link_states(view: View) -> list[LinkState]:
     machines = {node.name: node.machine for node in view.nodes}
-    return [judge_link(link, machines, view.admitted) for link in view.guests.links]
+    return [evaluate_link(link, machines, view.admitted) for link in view.guests.links]
 
 
 def _check_link(view: View, state: LinkState) -> Iterator[Finding]:
     name = state.link.name
     to_services = {node: view.fact(node).get(f"guests.link.{name}") for node in view.names}
-    problems = [*_check_silence(state, to_services), *_check_sizes(state, to_services)]
+    problems = [*_check_reachability(state, to_services), *_check_path_mtu(state, to_services)]
     yield from problems
     if state.not_asked:
-        untested = unknown(AREA, name, f"not tested from {name_some(state.not_asked)}", f"sloth ssh {state.not_asked[0]}")
+        untested = unknown(AREA, name, f"not tested from {format_short_list(state.not_asked)}", f"sloth ssh {state.not_asked[0]}")
         yield replace(untested, nodes=tuple(state.not_asked))
     elif not problems:
         yield healthy(AREA, name, _describe_link(state))
 
 
-def _check_silence(state: LinkState, to_services: Mapping[str, str]) -> Iterator[Finding]:
+def _check_reachability(state: LinkState, to_services: Mapping[str, str]) -> Iterator[Finding]:
     """Report unreachable pairs of a link. `to_services` is each node's status of the peer that takes its calls to Services."""
     name = state.link.name
     cut_off = [node for node, verdict in to_services.items() if verdict == "silent"]
     if cut_off:
-        yield warning(AREA, name, f"{name} does not respond to {_first_of(cut_off)}", _up_there(name), code="link-silent")
+        yield warning(
+            AREA, name, f"{name} does not respond to {_format_node_list(cut_off)}", _suggest_remote_up(name), code="link-silent"
+        )
     by_cause: dict[str, list[tuple[str, str]]] = {}
     for pair in state.bad:
         matters = needs_all_pairs(state.link) or pair.node in cut_off or pair.why == NOT_A_PEER
         is_said = pair.node in cut_off and not pair.why
         if pair.verdict == "silent" and matters and not is_said:
             by_cause.setdefault(pair.why, []).append((pair.node, pair.peer))
-    advice: dict[str, str | Repair] = {"": f"check that these nodes run and get UDP, then {_up_there(name)}", NOT_A_PEER: UP}
+    advice: dict[str, str | Repair] = {
+        "": f"check that these nodes run and get UDP, then {_suggest_remote_up(name)}",
+        NOT_A_PEER: UP,
+    }
     for why, pairs in by_cause.items():
-        summary = f"no traffic passes between {name_pairs(state.link, pairs)}" + (why and f": {why}")
-        yield warning(AREA, name, summary, advice.get(why, GIVE_A_WAY), code="link-pair-silent")
+        summary = f"no traffic passes between {format_pairs(state.link, pairs)}" + (why and f": {why}")
+        yield warning(AREA, name, summary, advice.get(why, NO_ROUTE_HINT), code="link-pair-silent")
 
 
-def _check_sizes(state: LinkState, to_services: Mapping[str, str]) -> Iterator[Finding]:
+def _check_path_mtu(state: LinkState, to_services: Mapping[str, str]) -> Iterator[Finding]:
     narrow = [node for node, verdict in to_services.items() if verdict == "narrow"]
     narrow += [pair.node for pair in state.bad if pair.verdict == "narrow"]
     if narrow:
-        summary = f"only small packets pass between {state.link.name} and {_first_of(list(dict.fromkeys(narrow)))}"
+        summary = f"only small packets pass between {state.link.name} and {_format_node_list(list(dict.fromkeys(narrow)))}"
         hint = "lower spec.mesh.mtu in both clusters, then run `sloth up` for each"
         yield warning(AREA, state.link.name, summary, hint, code="link-path-narrow")
 
@@ -119,10 +124,10 @@ def _check_former_links(view: View) -> Iterator[Finding]:
             nodes.setdefault(name, []).append(node)
     for name, own in nodes.items():
         who = f"{name} is not linked in the spec, but its nodes" if name else "nodes that belong to no link of the spec"
-        yield warning(AREA, name, f"{who} are still let in by {name_some(own)}", UP, code="link-not-removed")
+        yield warning(AREA, name, f"{who} are still let in by {format_short_list(own)}", UP, code="link-not-removed")
 
 
-def check_linked_records(view: View) -> Iterator[Finding]:
+def check_linked_states(view: View) -> Iterator[Finding]:
     """Compare the cluster's state with the states of linked clusters in the same store."""
     for name, other in view.linked_records.items():
         if isinstance(other, SlothError):
@@ -142,26 +147,26 @@ def compare_records(own: Record, name: str, other: Record | None) -> Iterator[Fi
             code="link-cluster-missing",
         )
         return
-    if (known := _known_keys(own, name)) != _keys(other):
+    if (known := _list_recorded_keys(own, name)) != _list_mesh_keys(other):
         what = f"the nodes of {name} have changed since" if known else f"{name} had no nodes at"
         yield warning(AREA, name, f"{what} the last `up` of {own.cluster}", UP, code="link-outdated")
-    if (known := _known_keys(other, own.cluster)) != _keys(own):
+    if (known := _list_recorded_keys(other, own.cluster)) != _list_mesh_keys(own):
         why = f"it does not know the present nodes of {own.cluster}" if known else f"it has no link to {own.cluster} yet"
-        yield warning(AREA, name, f"{name} needs an `up`: {why}", _up_there(name), code="link-outdated")
+        yield warning(AREA, name, f"{name} needs an `up`: {why}", _suggest_remote_up(name), code="link-outdated")
 
 
-def _first_of(nodes: list[str]) -> str:
+def _format_node_list(nodes: list[str]) -> str:
     return nodes[0] + (f" and {len(nodes) - 1} more" if nodes[1:] else "")
 
 
-def _up_there(name: str) -> str:
+def _suggest_remote_up(name: str) -> str:
     return f"run `sloth up` with the spec of {name}, which must link to this cluster"
 
 
-def _keys(record: Record) -> dict[str, str]:
+def _list_mesh_keys(record: Record) -> dict[str, str]:
     return {lease.name: key for lease in record.leases if (key := record.node(lease.name).mesh_public_key)}
 
 
-def _known_keys(record: Record, name: str) -> dict[str, str]:
-    known = recorded_clusters(record).get(name)
+def _list_recorded_keys(record: Record, name: str) -> dict[str, str]:
+    known = read_linked_clusters(record).get(name)
     return known.keys if known else {}

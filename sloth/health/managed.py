@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.backup.due import due_time
+from sloth.backup.due import compute_overdue_cutoff
 from sloth.backup.selection import is_selected
 from sloth.catalogue.snapshots import supports_snapshots
 from sloth.health.backups import AREA
 from sloth.health.finding import UP, critical, healthy, warning
-from sloth.health.nodes import check_exclusion
+from sloth.health.nodes import check_balancer_exclusion
 from sloth.health.view import View
 from sloth.model.finding import Finding
 from sloth.model.managed import GROUP_LABEL
@@ -45,17 +45,17 @@ def check_pools(view: View) -> Iterator[Finding]:
             hint = f"sloth kube describe nodes --selector {GROUP_LABEL}={pool.name}" if pool.present >= pool.wanted else UP
             yield (warning if pool.ready else critical)("pools", pool.name, text, hint, code="nodes-not-ready")
     for member in view.managed.members:
-        yield from check_exclusion(member.name, member.exclusion, cordoned=member.cordoned)
+        yield from check_balancer_exclusion(member.name, member.exclusion, cordoned=member.cordoned)
     for name in view.managed.strange_pools:
         hint = "sloth explain pool-unrecorded"
         yield warning("pools", name, "is at the cloud, but not in the spec", hint, code="pool-unrecorded")
 
 
-def check_claims(view: View) -> Iterator[Finding]:
+def check_pvc_backups(view: View) -> Iterator[Finding]:
     """Each PVC that the spec does not exclude needs a recent snapshot or Velero backup. Any PVC may hold a database."""
-    due = due_time("", view.now)
+    due = compute_overdue_cutoff("", view.now)
     is_daily = supports_snapshots(view.spec) and not view.spec.backup.is_off
-    snapshot_due = due_time("@daily", view.now) if is_daily else due
+    snapshot_due = compute_overdue_cutoff("@daily", view.now) if is_daily else due
     for claim in view.managed.claims if view.managed else ():
         # Velero reads the files while the server writes them, and such a copy may not start.
         copied = 0 if claim.is_database else claim.file_backup_time

@@ -6,17 +6,17 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from sloth.backup.due import GRACE, MISSED_RUNS, due_time
+from sloth.backup.due import GRACE_SECONDS, MISSED_RUNS, compute_overdue_cutoff
 from sloth.backup.node_files import COPY_VOLUMES
-from sloth.backup.recent import Recent
-from sloth.backup.record import installed_schedule, keyring
-from sloth.backup.scripts import JUDGED, RUN, SPOOL, fill
+from sloth.backup.recent import RecentBackups
+from sloth.backup.record import get_installed_schedule, get_keyring
+from sloth.backup.scripts import JUDGED, RUN, SPOOL, render_template
 from sloth.backup.state import STATES
 from sloth.backup.timer import UNIT, UNITS
 from sloth.health import certificates, etcd, gauges
-from sloth.health.backups import find_copy_times
-from sloth.health.nodes import readiness
-from sloth.health.report import assess
+from sloth.health.backups import find_volume_backup_times
+from sloth.health.nodes import read_readiness
+from sloth.health.report import assess_health
 from sloth.health.view import View
 from sloth.model.record import Record
 from sloth.model.severity import Severity
@@ -62,7 +62,7 @@ CLAIMS_PROBE = rf"""[ ! -e {COPY_VOLUMES} ] || {{
 }} 2>/dev/null | awk '{_NEWEST} $1 == "claim" {{ printf "backup.claim.%s=%.0f\n", $3, newest[$2] }}'
 """
 # Prints `backup.due=UNIX SECONDS` if the node has a schedule.
-DUE_PROBE = f"""awk -v now=$(($(date +%s) - {GRACE})) -v missed={MISSED_RUNS} '{fill("due.awk")}' {UNITS}/{UNIT}.timer 2>/dev/null
+DUE_PROBE = f"""awk -v now=$(($(date +%s) - {GRACE_SECONDS})) -v missed={MISSED_RUNS} '{render_template("due.awk")}' {UNITS}/{UNIT}.timer 2>/dev/null
 """
 PROBE = gauges.PROBE + BACKUP_PROBE
 
@@ -77,12 +77,21 @@ class Sample(NamedTuple):
 
 def list_samples(view: View) -> list[Sample]:
     """List the samples of all gauges. An unknown value has no sample."""
-    backups = [*_backups(view, view.record, view.backups), *_claims(find_copy_times(view))]
-    return [*_health(view), *_mesh(view), *_etcd(view), *_certificates(view), *backups]
+    backups = [
+        *_build_backup_samples(view, view.record, view.backups),
+        *_build_pvc_backup_samples(find_volume_backup_times(view)),
+    ]
+    return [
+        *_build_health_samples(view),
+        *_build_mesh_samples(view),
+        *_build_etcd_samples(view),
+        *_build_certificate_samples(view),
+        *backups,
+    ]
 
 
-def _health(view: View) -> Iterator[Sample]:
-    report, ready = assess(view), readiness(view)
+def _build_health_samples(view: View) -> Iterator[Sample]:
+    report, ready = assess_health(view), read_readiness(view)
     yield Sample("sloth_health_severity", {}, report.severity)
     counts = Counter((finding.area, finding.severity) for finding in report.findings)
     for area in dict.fromkeys(area for area, _ in counts):
@@ -99,7 +108,7 @@ def _health(view: View) -> Iterator[Sample]:
         yield Sample("sloth_node_ready", {"node": member.name, "role": "worker"}, member.ready)
 
 
-def _mesh(view: View) -> Iterator[Sample]:
+def _build_mesh_samples(view: View) -> Iterator[Sample]:
     for node in filter(view.answered, view.names):
         fact = view.fact(node)
         yield Sample("sloth_mesh_applied", {"node": node}, fact.get("mesh.applied") == "ok")
@@ -110,10 +119,10 @@ def _mesh(view: View) -> Iterator[Sample]:
                 yield Sample("sloth_mesh_round_trip_seconds", {"node": node, "peer": peer}, round(milliseconds / 1000, 6))
 
 
-def _etcd(view: View) -> Iterator[Sample]:
-    voters = [each for each in etcd.members(view) if not each.learner]
+def _build_etcd_samples(view: View) -> Iterator[Sample]:
+    voters = [each for each in etcd.read_members(view) if not each.learner]
     if voters:
-        yield Sample("sloth_etcd_spare_members", {}, etcd.count_spare(voters))
+        yield Sample("sloth_etcd_spare_members", {}, etcd.count_spare_members(voters))
         yield Sample("sloth_etcd_has_leader", {}, any(each.leader for each in voters))
     for each in voters:
         labels = {"member": each.name or f"{each.id:x}"}
@@ -122,21 +131,21 @@ def _etcd(view: View) -> Iterator[Sample]:
             yield Sample("sloth_etcd_database_bytes", labels, each.in_use)
 
 
-def _certificates(view: View) -> Iterator[Sample]:
-    for each in certificates.of(view):
+def _build_certificate_samples(view: View) -> Iterator[Sample]:
+    for each in certificates.list_certificates(view):
         if view.answered(each.node) and not each.missing:
             yield Sample("sloth_certificate_expiry_timestamp_seconds", {"node": each.node, "name": each.name}, each.expires or 0)
 
 
-def _backups(view: View, record: Record, recent: Recent) -> Iterator[Sample]:
-    if schedule := installed_schedule(record)[0]:
-        yield Sample("sloth_backup_due_timestamp_seconds", {}, due_time(schedule, view.now))
+def _build_backup_samples(view: View, record: Record, recent: RecentBackups) -> Iterator[Sample]:
+    if schedule := get_installed_schedule(record)[0]:
+        yield Sample("sloth_backup_due_timestamp_seconds", {}, compute_overdue_cutoff(schedule, view.now))
     if recent.rows or recent.problem:
         current = recent.rows[0].state if recent.rows else "unknown"
         for state in STATES:
             yield Sample("sloth_backup_state", {"state": state}, state == current)
-    if keyring(record) and not recent.problem:
-        yield Sample("sloth_backup_timestamp_seconds", {}, recent.last_whole)
+    if get_keyring(record) and not recent.problem:
+        yield Sample("sloth_backup_timestamp_seconds", {}, recent.last_complete_time)
         return
     # The place cannot be read from this machine: nodes and the record say what was stored.
     times = {int(text) for _, text in view.spoken("backup.taken") if text.isascii() and text.isdigit()}
@@ -149,7 +158,7 @@ def _backups(view: View, record: Record, recent: Recent) -> Iterator[Sample]:
         yield Sample("sloth_backup_timestamp_seconds", {}, max(times))
 
 
-def _claims(copy_times: Mapping[str, int]) -> Iterator[Sample]:
+def _build_pvc_backup_samples(copy_times: Mapping[str, int]) -> Iterator[Sample]:
     """Yield the time of each PVC's newest volume backup. A backup that cannot be seen counts as missing, so an alert fires."""
     for claim, taken in copy_times.items():
         yield Sample("sloth_backup_claim_timestamp_seconds", {"claim": claim}, taken)

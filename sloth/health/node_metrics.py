@@ -18,20 +18,20 @@ _UNITS = "/etc/systemd/system"
 _TEXTS = Texts(__package__)
 
 
-def write_script(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
+def render_metrics_script(files: Sequence[CertificateFile], *, control_plane: bool) -> str:
     """Render the script that writes a node's metrics. It runs the same shell probes as `sloth health`."""
     from sloth.health.metrics import BACKUP_PROBE, CLAIMS_PROBE, DUE_PROBE
 
     backups = BACKUP_PROBE + CLAIMS_PROBE + DUE_PROBE if control_plane else ""
-    probes = certificates.question(files, control_plane=control_plane) + backups
+    probes = certificates.build_certificate_query(files, control_plane=control_plane) + backups
     names = "\n".join(f"  {quote(each.path)}) echo {quote(each.name)} ;;" for each in files)
     return _TEXTS.text("metrics.sh", FILE=FILE, PROBES=probes, NAMES=names)
 
 
-def install_steps(files: Sequence[CertificateFile], *, control_plane: bool) -> list[Step]:
+def build_install_steps(files: Sequence[CertificateFile], *, control_plane: bool) -> list[Step]:
     reload = f"! systemctl is-active -q {_TIMER} || systemctl daemon-reload"
     return [
-        Put(path=SCRIPT, content=write_script(files, control_plane=control_plane), mode=0o755),
+        Put(path=SCRIPT, content=render_metrics_script(files, control_plane=control_plane), mode=0o755),
         Put(path=f"{_UNITS}/{_SERVICE}", content=_TEXTS.text(_SERVICE, SCRIPT=SCRIPT), then=reload),
         Put(path=f"{_UNITS}/{_TIMER}", content=_TEXTS.text(_TIMER), then=reload),
         Do(
@@ -43,7 +43,7 @@ def install_steps(files: Sequence[CertificateFile], *, control_plane: bool) -> l
     ]
 
 
-def remove_step(stamp: str) -> Do:
+def build_remove_step(stamp: str) -> Do:
     """Return the step that removes the metrics timer. `stamp` is the path of the installation's stamp, which is deleted last."""
     stop = f"systemctl disable -q --now {_TIMER} 2>/dev/null; systemctl stop {_SERVICE} 2>/dev/null"
     delete = f"rm -f {_UNITS}/{_TIMER} {_UNITS}/{_SERVICE} {SCRIPT} {FILE}"

@@ -6,16 +6,16 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from sloth.health.containerd import find_damage
-from sloth.health.finding import RECOVER, UP, Repair, critical, healthy, repair, unknown, warning
-from sloth.health.silence import describe_silence
+from sloth.health.finding import RECOVER, UP, Repair, build_repair, critical, healthy, unknown, warning
+from sloth.health.silence import explain_unreachable
 from sloth.health.view import NODES, View
 from sloth.kube.workloads.verdict import list_pressures
 from sloth.model.finding import Finding
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL
-from sloth.model.registration import list_unregistered
+from sloth.model.registration import list_unregistered_nodes
 
 _DELETED = "deleted"
-# Tab-separated, one node per line, for `kubectl -o jsonpath`; `read` parses it.
+# Tab-separated, one node per line, for `kubectl -o jsonpath`; `parse_kube_nodes` parses it.
 COLUMNS = (
     '{.metadata.name}{"\\t"}{.status.nodeInfo.kubeletVersion}{"\\t"}{.spec.unschedulable}{"\\t"}'
     '{range .status.conditions[*]}{.type}={.status} {end}{"\\t"}'
@@ -35,7 +35,7 @@ class KubeNode:
     silent_since: str = ""  # when Kubernetes noticed that the kubelet had stopped reporting, in RFC 3339
 
 
-def read(text: str) -> dict[str, KubeNode]:
+def parse_kube_nodes(text: str) -> dict[str, KubeNode]:
     """Parse kubectl's node listing into nodes by name. Other lines are skipped."""
     found = {}
     for line in text.splitlines():
@@ -52,19 +52,19 @@ def read(text: str) -> dict[str, KubeNode]:
     return found
 
 
-def known_to_kubernetes(view: View) -> dict[str, KubeNode]:
+def read_kube_nodes(view: View) -> dict[str, KubeNode]:
     """Return the Kubernetes nodes as listed by the first control-plane node that responded."""
-    return next((read(text) for _, text in view.spoken(NODES)), {})
+    return next((parse_kube_nodes(text) for _, text in view.spoken(NODES)), {})
 
 
-def readiness(view: View) -> dict[str, str]:
+def read_readiness(view: View) -> dict[str, str]:
     """Map each node's name to `Ready` or `NotReady`, according to the first control-plane node that responded."""
     for _, text in view.spoken("kube.nodes"):
         return dict(word.rpartition(":")[::2] for word in text.split())
     return {}
 
 
-def machines(view: View) -> Iterator[Finding]:
+def check_machines(view: View) -> Iterator[Finding]:
     """Every machine must be running."""
     if not view.leases:
         yield critical("machines", "", "this cluster has no nodes", UP, code="no-nodes")
@@ -85,13 +85,13 @@ def machines(view: View) -> Iterator[Finding]:
             )
 
 
-def nodes(view: View) -> Iterator[Finding]:
+def check_nodes(view: View) -> Iterator[Finding]:
     """Check that every node responds, is a Ready member of Kubernetes, and has active services."""
-    ready = readiness(view)
-    seen = known_to_kubernetes(view)
-    ready |= dict.fromkeys(list_unregistered(view.record, view.facts), _DELETED)
+    ready = read_readiness(view)
+    seen = read_kube_nodes(view)
+    ready |= dict.fromkeys(list_unregistered_nodes(view.record, view.facts), _DELETED)
     for name in view.names:
-        found = list(_node(view, name, ready.get(name, "unknown"), seen.get(name)))
+        found = list(_check_node(view, name, ready.get(name, "unknown"), seen.get(name)))
         yield from found or [healthy("nodes", name, "Ready")]
     for name in sorted(set(ready) - set(view.names)):
         yield warning(
@@ -103,17 +103,17 @@ def nodes(view: View) -> Iterator[Finding]:
         )
 
 
-def _node(view: View, name: str, ready: str, seen: KubeNode | None) -> Iterator[Finding]:
+def _check_node(view: View, name: str, ready: str, seen: KubeNode | None) -> Iterator[Finding]:
     fact = view.fact(name)
     if name not in view.running:
         yield unknown("nodes", name, "its machine is stopped, so nothing else could be checked", UP)
         return
     if not view.answered(name):
-        cause, hint = describe_silence(view, name)
+        cause, hint = explain_unreachable(view, name)
         yield critical("nodes", name, cause, hint or "sloth recover", code="node-silent")
         return
-    yield from _member(name, fact.get("kube.state"))
-    yield from _services(name, view)
+    yield from _check_membership(name, fact.get("kube.state"))
+    yield from _check_services(name, view)
     if ready == "NotReady":
         yield critical("nodes", name, "not Ready in Kubernetes", f"kubectl describe node {name}", code="node-not-ready")
     elif ready == _DELETED:
@@ -121,10 +121,10 @@ def _node(view: View, name: str, ready: str, seen: KubeNode | None) -> Iterator[
     elif ready != "Ready":
         yield unknown("nodes", name, "no control-plane node reports whether it is Ready", "sloth health", code="api-not-read")
     if seen:
-        yield from _conditions(name, seen)
+        yield from _check_conditions(name, seen)
 
 
-def _member(name: str, state: str) -> Iterator[Finding]:
+def _check_membership(name: str, state: str) -> Iterator[Finding]:
     if state == "broken":
         yield critical(
             "nodes", name, "its membership is broken: a join or a removal was interrupted", RECOVER, code="membership-broken"
@@ -135,7 +135,7 @@ def _member(name: str, state: str) -> Iterator[Finding]:
         yield unknown("nodes", name, "it did not report whether it is a member of Kubernetes", f"sloth ssh {name}")
 
 
-def _services(name: str, view: View) -> Iterator[Finding]:
+def _check_services(name: str, view: View) -> Iterator[Finding]:
     fact = view.fact(name)
     if fact.get("kube.state") != "joined":
         return
@@ -154,19 +154,19 @@ def _services(name: str, view: View) -> Iterator[Finding]:
         yield critical("nodes", name, "its etcd is not ready", RECOVER, code="etcd-down")
 
 
-def uncordon(name: str) -> Repair:
+def build_uncordon_repair(name: str) -> Repair:
     """Return the operation that makes a node schedulable."""
-    return repair(f"sloth nodes uncordon {name}", f"Uncordon {name}", "nodes-uncordon", nodes=[name])
+    return build_repair(f"sloth nodes uncordon {name}", f"Uncordon {name}", "nodes-uncordon", nodes=[name])
 
 
-def check_exclusion(name: str, exclusion: str, *, cordoned: bool) -> Iterator[Finding]:
+def check_balancer_exclusion(name: str, exclusion: str, *, cordoned: bool) -> Iterator[Finding]:
     """Warn if an uncordoned node still has a drain's label that excludes it from load balancers, as after `kubectl uncordon`."""
     if exclusion == BY_DRAIN and not cordoned:
         summary = "it is uncordoned, but still excluded from load balancers since its drain"
-        yield warning("nodes", name, summary, uncordon(name), code="node-excluded")
+        yield warning("nodes", name, summary, build_uncordon_repair(name), code="node-excluded")
 
 
-def _conditions(name: str, seen: KubeNode) -> Iterator[Finding]:
+def _check_conditions(name: str, seen: KubeNode) -> Iterator[Finding]:
     listed = [{"type": kind, "status": status} for kind, status in seen.conditions.items()]
     pressed = list_pressures({"status": {"conditions": listed}})
     if pressed:
@@ -174,5 +174,7 @@ def _conditions(name: str, seen: KubeNode) -> Iterator[Finding]:
             "nodes", name, f"Kubernetes reports {', '.join(pressed)}", f"kubectl describe node {name}", code="node-pressure"
         )
     if seen.cordoned:
-        yield warning("nodes", name, "it is cordoned: no pods are scheduled on it", uncordon(name), code="node-cordoned")
-    yield from check_exclusion(name, seen.exclusion, cordoned=seen.cordoned)
+        yield warning(
+            "nodes", name, "it is cordoned: no pods are scheduled on it", build_uncordon_repair(name), code="node-cordoned"
+        )
+    yield from check_balancer_exclusion(name, seen.exclusion, cordoned=seen.cordoned)

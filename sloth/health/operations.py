@@ -5,17 +5,17 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from sloth.backup.names import cluster_of
-from sloth.certificates.begun_rotations import list_begun_rotations
+from sloth.backup.names import parse_cluster_name
+from sloth.certificates.begun_rotations import list_unfinished_rotations
 from sloth.health.autoscaling import list_scaling_nodes
 from sloth.health.finding import warning
 from sloth.health.view import RESTORING, View
 from sloth.model import encryption
 from sloth.model.finding import Finding
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.missed import describe_missed
 from sloth.model.record import Record
-from sloth.model.words import name_some, printable
+from sloth.model.words import format_short_list, make_printable
 
 _WITH_OWN_ENDING = ("volumes/half-replaced", "backup/restore-unfinished")  # their commands end the goal too
 
@@ -26,33 +26,33 @@ def check_unfinished(view: View) -> Iterator[Finding]:
     keys = encryption.parse(view.record.encryption)
     if keys and not keys.settled and not (view.record.goal or operations):  # `up` and a restore also change the keys
         operations.append(("a rotation of the encryption key is not finished", "sloth certs rotate --encryption-key"))
-    begun = list_begun_rotations(view.record)
+    begun = list_unfinished_rotations(view.record)
     operations += [(f"a rotation of the {what} is not finished", command) for what, command in begun.items()]
     if offboarding := view.offboarding:
         # The rotation at which the removal stopped would lead the user to only one of the remaining steps.
         operations = [(summary, hint) for summary, hint in operations if hint != f"sloth {offboarding.steps[0]}"]
         summary = f"the removal of {offboarding.name or 'a colleague'} is not finished; to do: {', '.join(offboarding.steps)}"
-        operations.append((printable(summary), offboarding.command))
+        operations.append((make_printable(summary), offboarding.command))
     for summary, hint in operations:
         yield warning("operations", "", summary, hint, code="operation-unfinished")
     is_named = any(error.code in _WITH_OWN_ENDING for error in view.unfinished)
-    if not is_named and not list_scaling_nodes(view) and (summary := describe_goal(view.record)):
+    if not is_named and not list_scaling_nodes(view) and (summary := describe_pending_change(view.record)):
         yield warning("operations", "", summary, "sloth up", code="operation-unfinished")
     for name in view.record.nodes:
         if waiting := describe_missed(view.record, name):
             yield warning("operations", name, f"waiting for it: {'; '.join(waiting)}", "sloth up", code="operation-unfinished")
 
 
-def describe_goal(record: Record) -> str:
+def describe_pending_change(record: Record) -> str:
     """Describe what remains of a pending change of nodes; "" if there is none."""
-    pending = record.goal or Goal()
+    pending = record.goal or PendingChange()
     going = [name for name, node in record.nodes.items() if node.leaving or node.successors or name in pending.spares]
     left = {
         "to replace": pending.replace,
         "to add": [name for name in pending.add if not record.node(name).is_complete],
         "to remove": [name for name in going if name not in pending.replace],
     }
-    parts = [f"{what}: {name_some(names)}" for what, names in left.items() if names]
+    parts = [f"{what}: {format_short_list(names)}" for what, names in left.items() if names]
     if not parts and (not record.goal or record.failed_deploys):  # another `up` would only repeat a failed deploy
         return ""
     if pending.replace or going:
@@ -60,7 +60,7 @@ def describe_goal(record: Record) -> str:
     return "; ".join([f"{pending.title if record.goal else 'a change of nodes'} is not finished", *parts])
 
 
-def ask_for_restores(kubectl: str) -> str:
+def build_restores_query(kubectl: str) -> str:
     """Return the command that prints `NAMESPACE=BACKUP` for each namespace that is half restored."""
     backup = r".metadata.annotations.sloth\.dev/restoring"
     return f"{kubectl} get namespaces -o jsonpath='{{range .items[?(@{backup})]}}{{.metadata.name}}={{{backup}}} {{end}}'"
@@ -70,7 +70,7 @@ def check_restores(view: View) -> Iterator[Finding]:
     """Report each namespace whose restore is not finished. The hint continues the restore with the same backup."""
     for word in next((text for _, text in view.spoken(RESTORING)), "").split():
         namespace, _, backup = word.partition("=")
-        if cluster_of(backup):
+        if parse_cluster_name(backup):
             summary = f"the restore of this namespace from {backup} is not finished"
             hint = shlex.join(["sloth", "backup", "restore", "--namespace", namespace])
             yield warning("operations", namespace, summary, hint, code="operation-unfinished")

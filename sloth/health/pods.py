@@ -7,10 +7,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from sloth.health.finding import UP, healthy, report, unknown, warning
+from sloth.health.finding import UP, build_finding, healthy, unknown, warning
 from sloth.health.view import PODS, View
 from sloth.kube.workloads.problems import SEVERITIES
-from sloth.kube.workloads.verdict import is_left_over, judge_count, list_looping
+from sloth.kube.workloads.verdict import evaluate_ready_count, is_leftover_pod, list_crash_looping
 from sloth.kube.workloads.view import Map
 from sloth.model.finding import Finding
 
@@ -57,7 +57,7 @@ class Pod:
         return self.workload.rsplit("-", 1)[0] if self.kind == "ReplicaSet" else self.workload
 
 
-def read(text: str) -> list[Pod]:
+def parse_pods(text: str) -> list[Pod]:
     """Parse kubectl's pod listing. Other lines are skipped."""
     rows = (line.split("\t") for line in text.splitlines())
     return [
@@ -91,18 +91,18 @@ def _parse_restarted(column: str) -> Iterator[Map]:
 def check_crashes(view: View) -> Iterator[Finding]:
     """Report the workloads with a pod that is ready between two crashes."""
     now = datetime.fromtimestamp(view.cluster_now, UTC)
-    found = next((read(text) for _, text in view.spoken(PODS)), [])
-    looping = [pod for pod in found if pod.ready and list_looping({"status": {"containerStatuses": pod.restarted}}, now)]
-    for owner, pod in {name_owner(pod.workload): pod for pod in looping}.items():
+    found = next((parse_pods(text) for _, text in view.spoken(PODS)), [])
+    looping = [pod for pod in found if pod.ready and list_crash_looping({"status": {"containerStatuses": pod.restarted}}, now)]
+    for owner, pod in {get_owning_workload(pod.workload): pod for pod in looping}.items():
         hint = f"sloth kube describe pod {pod.name} --namespace {NAMESPACE}"
         yield warning(AREA, owner, "it is ready, but restarting after a crash", hint, code="pods-restarting")
 
 
-def pods(view: View) -> Iterator[Finding]:
+def check_system_pods(view: View) -> Iterator[Finding]:
     """Check the pods of kube-system. Critical if no pod of a workload is ready, and a warning if some pods are not ready."""
     if not view.kubectl:
         return
-    found = next((read(text) for _, text in view.spoken(PODS)), [])
+    found = next((parse_pods(text) for _, text in view.spoken(PODS)), [])
     if not found:
         yield unknown(
             "pods", "", f"no control-plane node could list the pods of {NAMESPACE}", "sloth health", code="api-not-read"
@@ -116,7 +116,7 @@ def pods(view: View) -> Iterator[Finding]:
     yield from bad or [healthy("pods", "", f"{sum(pod.ready for pod in found)} pods in {NAMESPACE} are ready")]
 
 
-def name_owner(workload: str) -> str:
+def get_owning_workload(workload: str) -> str:
     """Return the Deployment if `workload` is a ReplicaSet, and any other workload unchanged."""
     kind, _, name = workload.partition(" ")
     return f"Deployment {name.rsplit('-', 1)[0]}" if kind == "ReplicaSet" else workload
@@ -130,17 +130,17 @@ def _check_controllers(view: View, found: Sequence[Pod]) -> Iterator[Finding]:
         without = [name for name in servers if f"{controller}-{name}" not in static]
         if not without:
             continue
-        tone = judge_count(len(servers) - len(without), len(servers))
+        tone = evaluate_ready_count(len(servers) - len(without), len(servers))
         summary = f"it has no pod on {', '.join(without)}" + (f", so {effect}" if tone == "bad" else "")
-        yield report(SEVERITIES[tone], AREA, controller, summary, UP, code="control-plane-down")
+        yield build_finding(SEVERITIES[tone], AREA, controller, summary, UP, code="control-plane-down")
 
 
 def _check_workload(group: Sequence[Pod]) -> Iterator[Finding]:
-    counted = [pod for pod in group if not is_left_over(pod.phase, pod.kind)]
+    counted = [pod for pod in group if not is_leftover_pod(pod.phase, pod.kind)]
     if not counted:  # nothing has taken their place
         counted = [pod for pod in group if pod.phase == "Failed" and pod.kind == "ReplicaSet"]
     ill = [pod for pod in counted if not pod.ready]
-    tone = judge_count(len(counted) - len(ill), len(counted))
+    tone = evaluate_ready_count(len(counted) - len(ill), len(counted))
     if tone == "good":
         return
     one = ill[0]
@@ -151,23 +151,23 @@ def _check_workload(group: Sequence[Pod]) -> Iterator[Finding]:
     summary += f" (on {', '.join(sorted({pod.node or 'no node' for pod in ill}))})"
     summary += f": {one.reason}" if one.reason else ""
     hint = f"kubectl -n {NAMESPACE} describe pod {one.name}"
-    finding = report(SEVERITIES[tone], "pods", one.workload, summary, hint, code="pods-not-ready")
-    yield replace(finding, nodes=_locate_pods(ill))
+    finding = build_finding(SEVERITIES[tone], "pods", one.workload, summary, hint, code="pods-not-ready")
+    yield replace(finding, nodes=_list_suspect_nodes(ill))
 
 
-def key_of_pods(namespace: str) -> str:
+def get_pods_fact_key(namespace: str) -> str:
     """Return the key of the fact that lists a namespace's pods."""
     return PODS if namespace == NAMESPACE else f"{PODS}.{namespace}"
 
 
-def locate_unready(view: View, workload: str, namespace: str = NAMESPACE) -> tuple[str, ...]:
+def find_nodes_of_unready_pods(view: View, workload: str, namespace: str = NAMESPACE) -> tuple[str, ...]:
     """Return the nodes whose failure would explain the unready pods of a workload, such as `Deployment coredns`."""
-    found = next((read(text) for _, text in view.spoken(key_of_pods(namespace))), [])
-    own = [pod for pod in found if name_owner(pod.workload) == workload and not is_left_over(pod.phase, pod.kind)]
-    return _locate_pods([pod for pod in own if not pod.ready])
+    found = next((parse_pods(text) for _, text in view.spoken(get_pods_fact_key(namespace))), [])
+    own = [pod for pod in found if get_owning_workload(pod.workload) == workload and not is_leftover_pod(pod.phase, pod.kind)]
+    return _list_suspect_nodes([pod for pod in own if not pod.ready])
 
 
-def _locate_pods(unready: Sequence[Pod]) -> tuple[str, ...]:
+def _list_suspect_nodes(unready: Sequence[Pod]) -> tuple[str, ...]:
     # A pod that crashes or lacks its image has its own fault, and may be why its node is not Ready.
     if any("BackOff" in pod.reason and pod.kind != "Node" for pod in unready):
         return ()

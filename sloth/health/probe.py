@@ -6,17 +6,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from sloth.backup import recent
-from sloth.backup.last_drill import LastDrill, last_drill
-from sloth.backup.record import installed_schedule
+from sloth.backup.last_drill import LastDrill, get_last_drill
+from sloth.backup.record import get_installed_schedule
 from sloth.health import gauges
 from sloth.health.addons import judge_applications
 from sloth.health.applications.verdict import Verdict
-from sloth.health.backups import describe_backups, explain_risk
-from sloth.health.etcd import count_spare, leader, members
-from sloth.health.mesh import list_reported_pairs, pairs, relayed_pairs
-from sloth.health.nodes import readiness
-from sloth.health.report import assess
-from sloth.health.rounds import Rounds, describe_rounds
+from sloth.health.backups import describe_backups, explain_restore_risk
+from sloth.health.etcd import count_spare_members, find_leader_name, read_members
+from sloth.health.mesh import find_relayed_pairs, list_pair_rows, list_reported_pairs
+from sloth.health.nodes import read_readiness
+from sloth.health.report import assess_health
+from sloth.health.rounds import MaintenanceSummary, describe_maintenance_runs
 from sloth.health.view import View
 from sloth.model.change import RunOperation
 from sloth.model.finding import Evidence, Finding
@@ -42,7 +42,7 @@ class Check:
     follows: str = ""  # the code of the finding that causes this one
 
 
-def describe_check(finding: Finding) -> Check:
+def finding_to_check(finding: Finding) -> Check:
     """Return a finding as the API sends it."""
     return Check(**{**finding.as_dict(), "evidence": finding.evidence, "run": finding.operation})
 
@@ -108,44 +108,44 @@ class Probe:
     backup_protected: bool = False  # the backups could be restored today, without this machine
     backup_risk: Check | None = None  # why not, if no finding or risk says so
     last_drill: LastDrill | None = None
-    maintenance: Rounds | None = None
+    maintenance: MaintenanceSummary | None = None
     service: str = ""  # of a managed cluster, which is asked through its API and has no mesh: `Amazon EKS`
     applications: list[Verdict] = field(default_factory=list)
 
 
-def summarize(view: View, regions: Mapping[str, str]) -> Probe:
+def build_probe_result(view: View, regions: Mapping[str, str]) -> Probe:
     """Apply all rules, and add the measurements."""
-    report, ready = assess(view), readiness(view)
+    report, ready = assess_health(view), read_readiness(view)
     nodes = [_describe_node(view, lease, regions.get(lease.name, ""), ready.get(lease.name, "unknown")) for lease in view.leases]
     if view.managed:
-        nodes = [_describe_member(member, view.managed.provider) for member in view.managed.members]
-    voters = [each for each in members(view) if not each.learner]
-    last_backup = recent.summarize(view.record, view.backups, view.now) or {}
-    risk = explain_risk(view, [*report.findings, *report.risks])
+        nodes = [_describe_managed_node(member, view.managed.provider) for member in view.managed.members]
+    voters = [each for each in read_members(view) if not each.learner]
+    last_backup = recent.summarize_backups(view.record, view.backups, view.now) or {}
+    risk = explain_restore_risk(view, [*report.findings, *report.risks])
     return Probe(
         at=view.now,
         severity=report.severity.word,
-        findings=[describe_check(each) for each in report.findings],
-        risks=[describe_check(each) for each in report.risks],
+        findings=[finding_to_check(each) for each in report.findings],
+        risks=[finding_to_check(each) for each in report.risks],
         nodes=nodes,
-        links=_list_links(view),
-        etcd=Quorum(members=len(voters), spare=count_spare(voters), leader=leader(view)) if voters else None,
+        links=_list_mesh_links(view),
+        etcd=Quorum(members=len(voters), spare=count_spare_members(voters), leader=find_leader_name(view)) if voters else None,
         backup_age=last_backup.get("age"),
         backup_state=last_backup.get("state", ""),
         backup_protected=(describe_backups(view, [*report.findings, *report.risks]) or {}).get("protected", False),
-        backup_risk=describe_check(risk) if risk else None,
-        last_drill=last_drill(view.record),
-        backup_schedule=installed_schedule(view.record)[0],
-        maintenance=describe_rounds(view),
+        backup_risk=finding_to_check(risk) if risk else None,
+        last_drill=get_last_drill(view.record),
+        backup_schedule=get_installed_schedule(view.record)[0],
+        maintenance=describe_maintenance_runs(view),
         service=view.managed.service if view.managed else "",
         applications=judge_applications(view),
     )
 
 
-def _list_links(view: View) -> list[Link]:
+def _list_mesh_links(view: View) -> list[Link]:
     """List the mesh connection of each pair of nodes. If each node pings only a sample, list only the tested pairs."""
-    answers = {tuple(row["nodes"]): row["answers"] for row in pairs(view)}
-    relayed, links = relayed_pairs(view), []
+    answers = {tuple(row["nodes"]): row["answers"] for row in list_pair_rows(view)}
+    relayed, links = find_relayed_pairs(view), []
     for one, other in answers or list_reported_pairs(view, "ping.", "mesh.silent."):
         measured = gauges.measure_round_trip(view, one, other)
         unreachable = view.fact(one).get(f"mesh.silent.{other}") or view.fact(other).get(f"mesh.silent.{one}")
@@ -158,8 +158,10 @@ def _list_links(view: View) -> list[Link]:
 
 def _describe_node(view: View, lease: Lease, region: str, ready: str) -> ProbedNode:
     fact = view.fact(lease.name)
-    cpus, percent, memory, available = (_parse(fact.get(key)) for key in ("cpus", "cpu.used", "memory", "memory.available"))
-    sizes = [[_parse(word) or 0 for word in value.split()] for value in fact.below("disk.").values()]
+    cpus, percent, memory, available = (
+        _parse_number(fact.get(key)) for key in ("cpus", "cpu.used", "memory", "memory.available")
+    )
+    sizes = [[_parse_number(word) or 0 for word in value.split()] for value in fact.below("disk.").values()]
     disk, free = min((each for each in sizes if len(each) == 2 and each[0]), key=lambda each: each[1] / each[0], default=(0, 0))
     return ProbedNode(
         name=lease.name,
@@ -180,7 +182,7 @@ def _describe_node(view: View, lease: Lease, region: str, ready: str) -> ProbedN
     )
 
 
-def _describe_member(member: Member, provider: str) -> ProbedNode:
+def _describe_managed_node(member: Member, provider: str) -> ProbedNode:
     unmeasured = dict.fromkeys(("cpu", "cpu_used", "memory", "memory_used", "disk", "disk_used"))
     return ProbedNode(
         name=member.name,
@@ -196,5 +198,5 @@ def _describe_member(member: Member, provider: str) -> ProbedNode:
     )
 
 
-def _parse(text: str) -> float | None:
+def _parse_number(text: str) -> float | None:
     return float(text) if text.isascii() and text.replace(".", "", 1).isdigit() else None

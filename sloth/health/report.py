@@ -9,7 +9,7 @@ from sloth.health.autoscaling import list_scaling_nodes
 from sloth.health.rules import RULES
 from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.severity import Severity, worst
+from sloth.model.severity import Severity, find_worst_severity
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -22,7 +22,7 @@ class Report:
     @property
     def severity(self) -> Severity:
         """The worst severity."""
-        return worst(finding.severity for finding in self.findings)
+        return find_worst_severity(finding.severity for finding in self.findings)
 
     @property
     def healthy(self) -> bool:
@@ -36,7 +36,7 @@ class Report:
         return sorted(bad, key=lambda finding: -finding.severity)
 
 
-def assess(view: View) -> Report:
+def assess_health(view: View) -> Report:
     """Apply every rule that fits this kind of cluster."""
     findings: list[Finding] = []
     risks: list[Finding] = []

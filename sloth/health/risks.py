@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from sloth.health.finding import UP, Repair, repair, warning
+from sloth.health.finding import UP, Repair, build_repair, warning
 from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.words import name_some, pluralize
+from sloth.model.words import format_short_list, pluralize
 
 # A kubelet that cannot take its lock at logind only logs that (kubernetes#107043).
 SHUTDOWN_PROBE = """if grep -qs '^shutdownGracePeriod: [1-9]' /etc/sloth/kubelet.d/10-sloth.conf \\
@@ -23,11 +23,13 @@ def check_control_plane_count(view: View) -> Iterator[Finding]:
         summary = f"with {pluralize(len(view.servers), 'control-plane node')}, one failure costs the quorum"
         pool = view.servers[0].pool
         count = 3 - len(view.servers)
-        add = repair(f"sloth nodes add {pool} --count {count}", "Add control-plane nodes", "nodes-add", pool=pool, count=count)
+        add = build_repair(
+            f"sloth nodes add {pool} --count {count}", "Add control-plane nodes", "nodes-add", pool=pool, count=count
+        )
         yield warning("quorum", "", summary, add, code="few-control-planes")
 
 
-def check_stamps(view: View) -> Iterator[Finding]:
+def check_file_drift(view: View) -> Iterator[Finding]:
     """Report the nodes on which somebody has changed files that sloth manages."""
     for name in view.names:
         stages = [stage for stage, said in view.fact(name).below("stamp.").items() if said.endswith(" drift")]
@@ -36,9 +38,9 @@ def check_stamps(view: View) -> Iterator[Finding]:
             yield warning("drift", name, summary, Repair("sloth status --drift", UP.fix), code="files-changed")
 
 
-def check_shutdown(view: View) -> Iterator[Finding]:
+def check_graceful_shutdown(view: View) -> Iterator[Finding]:
     """Report the nodes whose running kubelet is configured for graceful shutdown, but would not be notified of a shutdown."""
     running = [name for name in view.names if not {"inactive", "failed"} & set(view.fact(name).below("unit.").values())]
     if names := [name for name in running if view.fact(name).get("shutdown") == "abrupt"]:
-        summary = f"a shutdown of {name_some(names)} would not wait for pods: the kubelet holds no lock at systemd-logind"
+        summary = f"a shutdown of {format_short_list(names)} would not wait for pods: the kubelet holds no lock at systemd-logind"
         yield warning("host", "", summary, f"sloth ssh {names[0]} -- systemctl status systemd-logind", code="abrupt-shutdown")

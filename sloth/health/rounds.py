@@ -10,21 +10,21 @@ from sloth import registry
 from sloth.health.finding import UP, unknown, warning
 from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.maintenance import ROUND_FILE, ROUND_TIMER
-from sloth.model.round_state import RoundState, find_own_job, read_newest
-from sloth.model.words import format_age, printable
+from sloth.model.maintenance import MAINTENANCE_STATE_FILE, MAINTENANCE_TIMER
+from sloth.model.round_state import MaintenanceState, find_unfinished_job, parse_newest_state
+from sloth.model.words import format_age, make_printable
 
 AREA = "maintenance"
-PROBE = f"""[ ! -s {ROUND_FILE} ] || sed 's/^/round.state=/' {ROUND_FILE}
+PROBE = f"""[ ! -s {MAINTENANCE_STATE_FILE} ] || sed 's/^/round.state=/' {MAINTENANCE_STATE_FILE}
 timer=missing
-[ ! -e /etc/systemd/system/{ROUND_TIMER} ] || timer=$(systemctl is-active {ROUND_TIMER} 2>/dev/null)
+[ ! -e /etc/systemd/system/{MAINTENANCE_TIMER} ] || timer=$(systemctl is-active {MAINTENANCE_TIMER} 2>/dev/null)
 echo "round.timer=${{timer:-unread}}"
 """
 _OVERDUE = 3600  # seconds
 
 
 @dataclass(frozen=True, kw_only=True)
-class Rounds:
+class MaintenanceSummary:
     """The time of the last maintenance run and the start of the next window, in Unix seconds, or null."""
 
     last_round: int | None
@@ -33,51 +33,51 @@ class Rounds:
     summary: str
 
 
-def read_round_state(view: View) -> RoundState:
+def read_maintenance_state(view: View) -> MaintenanceState:
     """Return the newest maintenance state among those on this computer and on the control-plane nodes."""
-    return read_newest([view.local_round, *(text for _, text in view.spoken("round.state"))])
+    return parse_newest_state([view.local_round, *(text for _, text in view.spoken("round.state"))])
 
 
 def is_updating_hosts(view: View) -> bool:
     """Return whether a recent maintenance run has begun to update hosts, and will continue unattended."""
-    state = read_round_state(view)
+    state = read_maintenance_state(view)
     is_recent = view.spec.has_rounds and view.now - state.at < _OVERDUE
-    return find_own_job(view.record) == "os" and is_recent and state.jobs[:1] == ["os"] and not state.halt
+    return find_unfinished_job(view.record) == "os" and is_recent and state.jobs[:1] == ["os"] and not state.halt
 
 
-def describe_rounds(view: View) -> Rounds | None:
+def describe_maintenance_runs(view: View) -> MaintenanceSummary | None:
     """Return the maintenance status for `status` and the web UI; None if the cluster has no maintenance runs."""
-    state, maintenance = read_round_state(view), view.spec.maintenance
+    state, maintenance = read_maintenance_state(view), view.spec.maintenance
     if not (view.spec.has_rounds or state.at):
         return None
     if (service := registry.managed(view.spec.kubernetes.distribution)) and not service.updates_images:
         maintenance = None  # that cloud has no window
-    parts = [f"{_describe_last(view, state.at)} by {printable(state.by)}" if state.at else "no maintenance run yet"]
+    parts = [f"{_describe_last_run(view, state.at)} by {make_printable(state.by)}" if state.at else "no maintenance run yet"]
     if maintenance and (start := maintenance.find_open_window(view.now)):
         parts.append(f"window open until {_format_time(start + maintenance.duration)}")
     if next_window := maintenance.find_next_window(view.now) if maintenance else None:
         parts.append(f"next window {_format_time(next_window)}")
-    return Rounds(last_round=state.at or None, by=state.by, next_window=next_window, summary=", ".join(parts))
+    return MaintenanceSummary(last_round=state.at or None, by=state.by, next_window=next_window, summary=", ".join(parts))
 
 
-def summarize_rounds(view: View) -> str:
+def summarize_maintenance(view: View) -> str:
     """Summarize the last maintenance run and the next window in part of a line; "" if the cluster has no maintenance runs."""
-    runs = describe_rounds(view)
+    runs = describe_maintenance_runs(view)
     if runs is None:
         return ""
-    parts = [_describe_last(view, runs.last_round) if runs.last_round else "no maintenance run yet"]
+    parts = [_describe_last_run(view, runs.last_round) if runs.last_round else "no maintenance run yet"]
     if runs.next_window:
         parts.append(time.strftime("next window %a %d %b %H:%M UTC", time.gmtime(runs.next_window)))
     return ", ".join(parts)
 
 
-def _describe_last(view: View, at: int) -> str:
+def _describe_last_run(view: View, at: int) -> str:
     return f"last maintenance run {format_age(max(0, int(view.now) - at))} ago"
 
 
-def check_rounds(view: View) -> Iterator[Finding]:
+def check_maintenance(view: View) -> Iterator[Finding]:
     """Check that maintenance runs continue, and that their messages are delivered."""
-    state, spec = read_round_state(view), view.spec
+    state, spec = read_maintenance_state(view), view.spec
     yield from _check_timers(view, state)
     since = state.at or (view.record.history.at if view.record.round_key else 0)  # the timer may never have worked
     if not (since and spec.has_rounds):
@@ -90,13 +90,15 @@ def check_rounds(view: View) -> Iterator[Finding]:
         yield warning(AREA, "", "the webhook has not accepted the last message", "sloth maintain --test", code="message-unsent")
 
 
-def _check_timers(view: View, state: RoundState) -> Iterator[Finding]:
+def _check_timers(view: View, state: MaintenanceState) -> Iterator[Finding]:
     is_run_elsewhere = view.now - state.at < _OVERDUE and state.by not in view.names
     if not view.spec.has_rounds or is_run_elsewhere:
         return
     for name, timer in view.spoken("round.timer"):  # no node of a managed cluster is probed
         if timer == "unread":
-            yield unknown(AREA, name, "cannot read its maintenance timer", f"sloth ssh {name} -- systemctl status {ROUND_TIMER}")
+            yield unknown(
+                AREA, name, "cannot read its maintenance timer", f"sloth ssh {name} -- systemctl status {MAINTENANCE_TIMER}"
+            )
         elif timer != "active":
             summary = f"its maintenance timer is {'missing' if timer == 'missing' else 'stopped'}"
             yield warning(AREA, name, summary, UP, code="rounds-not-scheduled")

@@ -11,20 +11,20 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 
 from sloth.health import autoscaling, backups, database_logs, hosts, managed, operations, risks, rounds
-from sloth.health.addons import addons
+from sloth.health.addons import check_addons
 from sloth.health.balancers import check_addresses, check_source_ranges
 from sloth.health.certificates import certificates
 from sloth.health.clients import check_clients
-from sloth.health.etcd import etcd
-from sloth.health.holds import check_holds
-from sloth.health.links import check_linked_records, links
-from sloth.health.mesh import SAMPLED_PROBE, mesh
-from sloth.health.nodes import machines, nodes
+from sloth.health.etcd import check_etcd
+from sloth.health.holds import check_stopped_workloads
+from sloth.health.links import check_linked_states, check_links
+from sloth.health.mesh import SAMPLED_PROBE, check_mesh
+from sloth.health.nodes import check_machines, check_nodes
 from sloth.health.pods import check_crashes
-from sloth.health.system import check_system
+from sloth.health.system import check_kube_system
 from sloth.health.view import View
 from sloth.health.virtual_ip import check_virtual_ip
-from sloth.health.volumes import volumes
+from sloth.health.volumes import check_volumes
 from sloth.mesh.survey import SURVEY
 from sloth.model.finding import Finding
 
@@ -55,53 +55,53 @@ class Rule:
 RULES = (
     Rule(managed.check_control_plane, kinds=MANAGED),
     Rule(managed.check_pools, kinds=MANAGED),
-    Rule(machines),
-    Rule(nodes),
-    Rule(etcd),
+    Rule(check_machines),
+    Rule(check_nodes),
+    Rule(check_etcd),
     Rule(check_virtual_ip),
-    Rule(check_system, kinds=EVERY),
-    Rule(addons, kinds=EVERY),
-    Rule(autoscaling.check_servers, probe=autoscaling.PROBE),
-    Rule(autoscaling.check_growth, probe=autoscaling.PROBE),
+    Rule(check_kube_system, kinds=EVERY),
+    Rule(check_addons, kinds=EVERY),
+    Rule(autoscaling.check_autoscaler_servers, probe=autoscaling.PROBE),
+    Rule(autoscaling.check_pool_growth, probe=autoscaling.PROBE),
     Rule(check_addresses, kinds=EVERY),
     Rule(check_source_ranges),
-    Rule(volumes),
-    Rule(check_holds),
-    Rule(mesh, probe=SAMPLED_PROBE),
-    Rule(links, probe=SURVEY),
+    Rule(check_volumes),
+    Rule(check_stopped_workloads),
+    Rule(check_mesh, probe=SAMPLED_PROBE),
+    Rule(check_links, probe=SURVEY),
     Rule(check_clients, probe=SURVEY),
     Rule(certificates),
-    Rule(hosts.disks, probe=hosts.PROBE),
-    Rule(hosts.clocks),
-    Rule(hosts.versions),
+    Rule(hosts.check_disks, probe=hosts.PROBE),
+    Rule(hosts.check_clocks),
+    Rule(hosts.check_versions),
     Rule(managed.check_versions, kinds=MANAGED),
-    Rule(hosts.kernels, probe=hosts.PROBE),
-    Rule(check_linked_records),
+    Rule(hosts.check_host_settings, probe=hosts.PROBE),
+    Rule(check_linked_states),
     Rule(backups.check_backups, kinds=EVERY),
     Rule(backups.check_timer, probe=backups.TIMER_PROBE),
-    Rule(backups.check_place, probe=backups.TIMER_PROBE),
-    Rule(backups.check_trust),
+    Rule(backups.check_backup_location, probe=backups.TIMER_PROBE),
+    Rule(backups.check_backup_tampering),
     Rule(backups.check_age),
-    Rule(backups.check_claims),
-    Rule(managed.check_claims, kinds=MANAGED),
-    Rule(database_logs.check_logs, probe=database_logs.PROBE),
+    Rule(backups.check_pvc_backups),
+    Rule(managed.check_pvc_backups, kinds=MANAGED),
+    Rule(database_logs.check_wal_archives, probe=database_logs.PROBE),
     Rule(backups.check_sizes),
-    Rule(backups.check_key),
+    Rule(backups.check_key_export),
     Rule(backups.check_drill),
     Rule(operations.check_unfinished, kinds=EVERY),
     Rule(operations.check_restores),
-    Rule(rounds.check_rounds, probe=rounds.PROBE, kinds=EVERY),
+    Rule(rounds.check_maintenance, probe=rounds.PROBE, kinds=EVERY),
     Rule(risks.check_control_plane_count, counts=False),
     Rule(backups.check_unscheduled, counts=False),
-    Rule(backups.check_new_claims, counts=False),
+    Rule(backups.check_new_pvcs, counts=False),
     Rule(backups.check_hooks, counts=False),
     Rule(backups.check_database_hooks, counts=False, endangers_restore=False),
-    Rule(database_logs.check_unused_logs, probe=database_logs.PROBE, counts=False),
+    Rule(database_logs.check_missing_wal_archives, probe=database_logs.PROBE, counts=False),
     Rule(backups.check_pruning, counts=False, endangers_restore=False),
-    Rule(backups.check_location, counts=False),
-    Rule(backups.check_protection, probe=backups.TIMER_PROBE, counts=False),
+    Rule(backups.check_offsite_location, counts=False),
+    Rule(backups.check_bucket_protection, probe=backups.TIMER_PROBE, counts=False),
     Rule(check_crashes, counts=False),  # a restart at start-up must not hold a gate for minutes
-    Rule(risks.check_stamps, counts=False),
-    Rule(risks.check_shutdown, probe=risks.SHUTDOWN_PROBE, counts=False),
+    Rule(risks.check_file_drift, counts=False),
+    Rule(risks.check_graceful_shutdown, probe=risks.SHUTDOWN_PROBE, counts=False),
 )
 PROBE = "".join(dict.fromkeys(rule.probe for rule in RULES))

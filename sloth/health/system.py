@@ -11,10 +11,10 @@ from sloth.health import pods
 from sloth.health.addons import LABEL as ADDON
 from sloth.health.finding import critical, healthy, unknown, warning
 from sloth.health.view import SYSTEM, View
-from sloth.kube.workloads.problems import describe_state
+from sloth.kube.workloads.problems import state_to_finding
 from sloth.kube.workloads.verdict import count_pods, is_sick, read_state
 from sloth.kube.workloads.view import Map, part, text
-from sloth.model.bundled import written_names
+from sloth.model.bundled import parse_disable_list
 from sloth.model.finding import Finding
 from sloth.model.severity import Severity
 from sloth.model.words import pluralize
@@ -32,14 +32,14 @@ DNS_LABELS = {"k8s-app": "kube-dns"}
 _DNS_NAMES = ("coredns", "kube-dns", "rke2-coredns-rke2-coredns")
 
 
-def ask_for_workloads(kubectl: str) -> str:
+def build_workloads_query(kubectl: str) -> str:
     """Return the command that lists the objects of `KINDS`, and the APIServices."""
     kinds = ",".join([*KINDS, "apiservices"])
     template = f"{{range .items[*]}}{COLUMNS}{{end}}"
     return f"{kubectl} get {kinds} -n {pods.NAMESPACE} -o jsonpath='{template}' 2>/dev/null && echo {END}"
 
 
-def read_objects(view: View) -> Sequence[Map] | None:
+def read_system_objects(view: View) -> Sequence[Map] | None:
     """Return the workloads and Services of kube-system; None if they could not be listed."""
     if view.managed:
         return view.managed.system_objects
@@ -61,17 +61,21 @@ def _parse_object(row: Sequence[str]) -> Map:
     return {"apiVersion": version, "kind": kind, "metadata": meta, "spec": spec, "status": json.loads(status or "{}")}
 
 
-def check_system(view: View) -> Iterator[Finding]:
+def check_kube_system(view: View) -> Iterator[Finding]:
     """Check kube-system by its pods, which show the current state, and by its workloads, which show what is missing."""
     is_asked = not view.managed.api_error if view.managed else view.kubectl
     if not is_asked:
         return
-    of_pods = list(pods.pods(view))
+    of_pods = list(pods.check_system_pods(view))
     found = [finding for finding in of_pods if finding.severity != Severity.HEALTHY]
-    objects = read_objects(view)
+    objects = read_system_objects(view)
     if objects is not None:
         workloads = [item for item in objects if item["kind"] not in ("Service", _API_SERVICE)]
-        found += [*_check_dns(view, objects), *_check_kube_proxy(view, workloads), *_check_counts(view, workloads, found)]
+        found += [
+            *_check_dns(view, objects),
+            *_check_kube_proxy(view, workloads),
+            *_check_workload_states(view, workloads, found),
+        ]
         found += _check_api_services(view, objects)
         yield from found or of_pods or [healthy(AREA, "", f"{pluralize(len(workloads), 'workload')} in kube-system, all ready")]
         return
@@ -86,13 +90,21 @@ def find_dns_outage(server: Map) -> Finding | None:
     if wanted and ready:
         return None
     if wanted or server["kind"] == "DaemonSet":
-        return critical(AREA, _name(server), "no pod of the cluster's DNS is ready", _describe(server), code="dns-down")
+        return critical(
+            AREA,
+            _format_object_name(server),
+            "no pod of the cluster's DNS is ready",
+            _build_describe_command(server),
+            code="dns-down",
+        )
     hint = f"sloth kube scale {server['kind'].lower()}/{server['metadata']['name']} -n {pods.NAMESPACE} --replicas 2"
-    return critical(AREA, _name(server), "the cluster's DNS is scaled to 0, so no name is resolved", hint, code="dns-down")
+    return critical(
+        AREA, _format_object_name(server), "the cluster's DNS is scaled to 0, so no name is resolved", hint, code="dns-down"
+    )
 
 
 def _check_dns(view: View, objects: Sequence[Map]) -> Iterator[Finding]:
-    if any(name.endswith("coredns") for name in written_names(view.spec)):  # DNS is the owner's business
+    if any(name.endswith("coredns") for name in parse_disable_list(view.spec)):  # DNS is the owner's business
         return
     own = [item for item in objects if _is_dns(item)]
     servers = [item for item in own if item["kind"] != "Service"]
@@ -121,7 +133,7 @@ def _check_api_services(view: View, objects: Sequence[Map]) -> Iterator[Finding]
             if not since or view.cluster_now - datetime.fromisoformat(since).timestamp() >= _API_SERVICE_GRACE:
                 summary = f"it is unavailable ({condition.get('reason', 'no reason given')}), so deleted namespaces stay"
                 hint = f"sloth kube describe apiservice {item['metadata']['name']}"
-                yield warning(AREA, _name(item), summary, hint, code="api-service-unavailable")
+                yield warning(AREA, _format_object_name(item), summary, hint, code="api-service-unavailable")
 
 
 def _check_kube_proxy(view: View, workloads: Sequence[Map]) -> Iterator[Finding]:
@@ -129,7 +141,7 @@ def _check_kube_proxy(view: View, workloads: Sequence[Map]) -> Iterator[Finding]
     network = view.spec.network
     if view.spec.kubernetes.distribution != "kubeadm" or not network.kube_proxy.enabled or network.cni != "mesh":
         return
-    proxy = next((item for item in workloads if _name(item) == "DaemonSet kube-proxy"), None)
+    proxy = next((item for item in workloads if _format_object_name(item) == "DaemonSet kube-proxy"), None)
     if proxy is None or not count_pods(proxy)[1]:
         state = "is not found" if proxy is None else "selects no node"
         yield _report_missing("DaemonSet kube-proxy", f"it {state}, so Services do not follow their pods")
@@ -139,22 +151,28 @@ def _report_missing(subject: str, summary: str) -> Finding:
     return critical(AREA, subject, summary, "sloth explain system-workload-missing", code="system-workload-missing")
 
 
-def _check_counts(view: View, workloads: Sequence[Map], of_pods: Sequence[Finding]) -> Iterator[Finding]:
+def _check_workload_states(view: View, workloads: Sequence[Map], of_pods: Sequence[Finding]) -> Iterator[Finding]:
     """Report the unhealthy workloads that neither their pods' findings nor their addon's rule already report."""
     for item in workloads:
         state = read_state(item)
         if not is_sick(state.tone) or state.code not in pods.WORKLOAD_CODES:
             continue
-        finding = replace(describe_state(item, state), area=AREA, subject=_name(item), hint=_describe(item))
+        finding = replace(
+            state_to_finding(item, state), area=AREA, subject=_format_object_name(item), hint=_build_describe_command(item)
+        )
         is_addon = part(part(item, "metadata"), "labels").get(ADDON) in view.addons
-        is_said = any(pods.name_owner(said.subject) == finding.subject and said.severity >= finding.severity for said in of_pods)
+        is_said = any(
+            pods.get_owning_workload(said.subject) == finding.subject and said.severity >= finding.severity for said in of_pods
+        )
         if not is_said and not (is_addon and state.code == "pods-not-ready"):
-            yield replace(finding, nodes=pods.locate_unready(view, finding.subject) if state.code == "pods-not-ready" else ())
+            yield replace(
+                finding, nodes=pods.find_nodes_of_unready_pods(view, finding.subject) if state.code == "pods-not-ready" else ()
+            )
 
 
-def _name(item: Map) -> str:
+def _format_object_name(item: Map) -> str:
     return f"{item['kind']} {item['metadata']['name']}"
 
 
-def _describe(item: Map) -> str:
+def _build_describe_command(item: Map) -> str:
     return f"sloth kube describe {item['kind'].lower()} {item['metadata']['name']} --namespace {pods.NAMESPACE}"

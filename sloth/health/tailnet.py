@@ -9,21 +9,21 @@ from typing import Any
 from sloth.health.finding import UP, critical, healthy, unknown, warning
 from sloth.health.view import View
 from sloth.mesh.tailscale.host import SCRIPT
-from sloth.mesh.tailscale.state import find_unrouted, is_carrying, read_peers
+from sloth.mesh.tailscale.state import find_unrouted_nodes, is_carrying_traffic, read_peers
 from sloth.model.finding import Finding
 from sloth.model.spec import TAILSCALE_MTU
 
 
 def is_on_tailnet(view: View) -> bool:
-    return any(is_carrying(view.fact(name)) for name in view.names)
+    return any(is_carrying_traffic(view.fact(name)) for name in view.names)
 
 
-def tailnet(view: View) -> Iterator[Finding]:
+def check_tailnet(view: View) -> Iterator[Finding]:
     """Check each node's Tailscale state, and then the connections between pairs of nodes."""
-    unrouted = find_unrouted(map(view.fact, view.names))
+    unrouted = find_unrouted_nodes(map(view.fact, view.names))
     for name in view.names:
-        yield from _node(view, name, routed=name not in unrouted)
-    rows = list(tailnet_pairs(view))
+        yield from _check_node(view, name, routed=name not in unrouted)
+    rows = list(iter_tailnet_pair_rows(view))
     for row in (row for row in rows if row["answers"] is False):
         one, other = row["nodes"]
         hint = f"sloth mesh check {one}"
@@ -39,7 +39,7 @@ def tailnet(view: View) -> Iterator[Finding]:
         yield healthy("mesh", "", f"{len(connected)} pairs of nodes are connected through Tailscale, {relayed} of them relayed")
 
 
-def _node(view: View, name: str, *, routed: bool) -> Iterator[Finding]:
+def _check_node(view: View, name: str, *, routed: bool) -> Iterator[Finding]:
     """Report the worst Tailscale problem of a node."""
     fact, status = view.fact(name), f"sloth ssh {name} -- {SCRIPT} tailscale status"
     if not view.answered(name):
@@ -74,7 +74,7 @@ def _node(view: View, name: str, *, routed: bool) -> Iterator[Finding]:
         )
 
 
-def tailnet_pairs(view: View) -> Iterator[dict[str, Any]]:
+def iter_tailnet_pair_rows(view: View) -> Iterator[dict[str, Any]]:
     """Yield a status row for each pair of nodes, in the same format as the WireGuard mesh in `sloth.health.mesh`."""
     peers = {name: read_peers(view.fact(name)) for name in view.names}
     for one, other in combinations(view.names, 2):

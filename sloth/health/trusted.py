@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from sloth.health.finding import UP, warning
 from sloth.health.view import View
 from sloth.model.finding import Finding
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
 _VERDICT = "mesh.lan."  # + peer; printed by sloth/mesh/files/trusted.sh
 
 
-def describe_pod_way(view: View, one: str, other: str) -> dict[str, str | None]:
+def describe_pod_route(view: View, one: str, other: str) -> dict[str, str | None]:
     """Return the fields `pods` and `pods_why` of a pair's row; none unless the two are neighbours."""
     verdicts = {node: view.fact(node).get(_VERDICT + peer) for node, peer in ((one, other), (other, one))}
     if not any(verdicts.values()):
@@ -35,7 +35,7 @@ def _explain_tunnel(view: View, verdicts: dict[str, str]) -> str:
     return f"probes with pod addresses do not reach {' and '.join(deaf)}" if deaf else "the way is changing"
 
 
-def check_trusted(view: View) -> Iterator[Finding]:
+def check_trusted_network(view: View) -> Iterator[Finding]:
     """Report nodes that send no probes, and neighbours that have fallen back to the tunnel."""
     states = {name: view.fact(name).get("mesh.trusted") for name in view.names}
     fallen: dict[str, list[str]] = defaultdict(list)
@@ -47,5 +47,5 @@ def check_trusted(view: View) -> Iterator[Finding]:
             if name < peer and verdict != "direct" and states.get(peer) == "running":
                 fallen[name].append(peer)
     for name, peers in fallen.items():
-        summary = f"its pods reach those of {name_some(peers)} through the tunnel, not over the trusted network"
+        summary = f"its pods reach those of {format_short_list(peers)} through the tunnel, not over the trusted network"
         yield warning("mesh", name, summary, "sloth mesh status", code="mesh-lan-unused")

@@ -23,23 +23,25 @@ def check_updates(view: View) -> Iterator[Finding]:
             yield unknown(AREA, name, "not read: the node is unreachable", f"sloth ssh {name}")
             continue
         updates = Updates.read(view.fact(name))
-        found = [*_check_waiting(name, updates), *_check_lists(name, updates)]
+        found = [*_check_pending_updates(name, updates), *_check_package_lists(name, updates)]
         others = f"; {pluralize(len(updates.packages), 'other update')} available" if updates.packages else ""
         yield from found or [healthy(AREA, name, f"no security update and no reboot waits{others}")]
 
 
-def _check_waiting(name: str, updates: Updates) -> Iterator[Finding]:
+def _check_pending_updates(name: str, updates: Updates) -> Iterator[Finding]:
     installable = [package for package in updates.security if package in updates.packages]
     kept = [package for package in updates.security if package in updates.kept]
     if installable:
-        yield warning(AREA, name, _describe(installable, "waiting"), _PREVIEW, code="updates-waiting")
+        yield warning(AREA, name, _describe_updates(installable, "waiting"), _PREVIEW, code="updates-waiting")
     if kept:
-        yield warning(AREA, name, _describe(kept, "kept back"), f"sloth ssh {name} -- apt-mark showhold", code="updates-held")
+        yield warning(
+            AREA, name, _describe_updates(kept, "kept back"), f"sloth ssh {name} -- apt-mark showhold", code="updates-held"
+        )
     if updates.reboot:
         yield warning(AREA, name, f"it needs a reboot: {updates.reboot}", _PREVIEW, code="reboot-needed")
 
 
-def _check_lists(name: str, updates: Updates) -> Iterator[Finding]:
+def _check_package_lists(name: str, updates: Updates) -> Iterator[Finding]:
     if updates.unfinished:
         yield unknown(AREA, name, "an installation of packages runs, or was interrupted", f"sloth ssh {name} -- dpkg --audit")
     elif updates.error:
@@ -50,6 +52,6 @@ def _check_lists(name: str, updates: Updates) -> Iterator[Finding]:
         yield unknown(AREA, name, f"its package lists are {updates.age // 86400} days old", _PREVIEW)
 
 
-def _describe(packages: Sequence[str], state: str) -> str:
+def _describe_updates(packages: Sequence[str], state: str) -> str:
     more = f" and {len(packages) - _SHOWN} more" if len(packages) > _SHOWN else ""
     return f"{pluralize(len(packages), 'security update')} {state}: {', '.join(packages[:_SHOWN])}{more}"

@@ -11,13 +11,13 @@ from types import MappingProxyType
 from typing import Any
 
 from sloth.backup.offboarding import Offboarding
-from sloth.backup.recent import Recent
+from sloth.backup.recent import RecentBackups
 from sloth.certificates.file import CertificateFile
 from sloth.errors import SlothError
 from sloth.health.observation import Observation
 from sloth.mesh.clients import Client
 from sloth.mesh.links import Link
-from sloth.mesh.survey import Admitted, read_admitted
+from sloth.mesh.survey import ConfiguredGuests, read_configured_guests
 from sloth.model.export_gap import ExportGap
 from sloth.model.facts import Facts
 from sloth.model.managed import Member, SeenCluster
@@ -30,8 +30,8 @@ EMPTY: Mapping[str, Facts] = MappingProxyType({})
 NONE: Mapping[str, str] = MappingProxyType({})
 
 # Keys of facts that a look adds to those of the inspection. Raw answers: rules read them.
-SILENT = "vitals.silent"  # why a node did not answer
-SILENT_CODE = "vitals.silent_code"  # the code of that error
+UNREACHABLE_REASON = "vitals.silent"  # why a node did not answer
+UNREACHABLE_CODE = "vitals.silent_code"  # the code of that error
 NODES = "vitals.nodes"  # nodes as Kubernetes has them
 PODS = "vitals.pods"  # system pods
 SYSTEM = "vitals.system"  # workloads and Services of kube-system
@@ -43,7 +43,7 @@ HOLDS = "vitals.holds"  # workloads that a backup has stopped
 RESTORING = "vitals.restoring"  # namespaces, each with the backup whose restore is not finished
 FOLDERS = "vitals.folders"  # the state of the folders of that node's volumes
 MEMBERS = "vitals.members"  # `etcdctl member list -w json`
-WORDS = "vitals.etcd_words"  # what the member on that node said last, where it does not answer
+ETCD_LOG = "vitals.etcd_words"  # what the member on that node said last, where it does not answer
 STATUS = "vitals.status"  # `etcdctl endpoint status --cluster -w json`
 
 
@@ -134,7 +134,7 @@ class View:
     applications: Mapping[str, Observation] = field(default_factory=dict)  # empty if the API was not queried
     local_https_port: int = 0  # of this computer, if the cluster runs here and has applications
     # The fields below are filled by `sloth.runtime.health_view.complete_view`.
-    backups: Recent = field(default_factory=Recent)
+    backups: RecentBackups = field(default_factory=RecentBackups)
     local_round: str = ""  # this computer's copy of round.json
     runs_here: bool = False  # all nodes are on this machine: a cluster for trying things
     export_gap: ExportGap | None = None
@@ -165,7 +165,7 @@ class View:
         return self.facts.get(name) or Facts()
 
     def answered(self, name: str) -> bool:
-        return name in self.running and bool(self.fact(name).values) and not self.fact(name).get(SILENT)
+        return name in self.running and bool(self.fact(name).values) and not self.fact(name).get(UNREACHABLE_REASON)
 
     @cached_property
     def existing_hosts(self) -> frozenset[str]:
@@ -176,9 +176,9 @@ class View:
         return tuple(lease.name for lease in self.leases)
 
     @cached_property
-    def admitted(self) -> Mapping[str, Admitted | None]:
+    def admitted(self) -> Mapping[str, ConfiguredGuests | None]:
         """The linked peers and clients that each node allows; None for a node on which they were not read."""
-        return {name: read_admitted(self.fact(name)) for name in self.names}
+        return {name: read_configured_guests(self.fact(name)) for name in self.names}
 
     @cached_property
     def servers(self) -> tuple[Lease, ...]:

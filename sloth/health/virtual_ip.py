@@ -18,7 +18,7 @@ def check_virtual_ip(view: View) -> Iterator[Finding]:
     seen = {name: VirtualIpFacts.read(view.fact(name)) for name, _ in view.spoken("vip.address")}
     if not seen:
         return
-    yield _judge_holder(seen, is_complete=len(seen) == len(view.servers))
+    yield _check_ip_holder(seen, is_complete=len(seen) == len(view.servers))
     for name, facts in seen.items():
         if facts.installed != facts.address or not facts.runs:
             yield warning(
@@ -39,7 +39,7 @@ def check_virtual_ip(view: View) -> Iterator[Finding]:
             )
 
 
-def _judge_holder(seen: Mapping[str, VirtualIpFacts], *, is_complete: bool) -> Finding:
+def _check_ip_holder(seen: Mapping[str, VirtualIpFacts], *, is_complete: bool) -> Finding:
     first = next(iter(seen))
     address = seen[first].address
     journal = f"sloth ssh {first} -- journalctl -u {UNIT} -n 50"

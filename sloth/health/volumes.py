@@ -6,36 +6,36 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from sloth.backup.claim_notes import list_exchanged
-from sloth.backup.coverage import END, Claim, parse_claims, read_claim_labels, read_items
-from sloth.backup.volumes import read_disk
+from sloth.backup.claim_notes import list_volumes_being_replaced
+from sloth.backup.coverage import END, Claim, parse_claims, parse_persistent_volumes, read_claim_labels
+from sloth.backup.volumes import parse_directory_listing
 from sloth.health.finding import critical, healthy, unknown, warning
-from sloth.health.nodes import known_to_kubernetes
+from sloth.health.nodes import read_kube_nodes
 from sloth.health.view import FOLDERS, VOLUMES, View
 from sloth.model.copies import COPY_OF, INSTANCE_OF, SPOOL_OF
 from sloth.model.finding import Finding
 from sloth.model.secret_guesses import note_object_names
-from sloth.model.volume import Volume, is_local, read_volume
-from sloth.model.volume_view import Sources, VolumeView, advise, find_pool_mounts, with_disks
+from sloth.model.volume import Volume, is_local_volume, parse_persistent_volume
+from sloth.model.volume_view import Sources, VolumeView, find_pool_mounts, list_nodes_with_disks, suggest_recovery_command
 from sloth.model.words import pluralize
 
 
-def read(view: View) -> list[Volume] | None:
+def read_local_volumes(view: View) -> list[Volume] | None:
     """The local volumes that name their nodes; None if no control-plane node could list them."""
-    rows = _split_answer(view)
+    rows = _read_volume_rows(view)
     if rows is None:
         return None
-    found = (read_volume(item) for item in read_items(rows) if is_local(item["spec"]))
+    found = (parse_persistent_volume(item) for item in parse_persistent_volumes(rows) if is_local_volume(item["spec"]))
     return [volume for volume in found if volume and volume.nodes]
 
 
-def read_claims(view: View) -> list[Claim] | None:
+def read_pvcs(view: View) -> list[Claim] | None:
     """Read the PVCs on any storage, except temporary PVCs; None if they could not be listed."""
-    rows = _split_answer(view)
+    rows = _read_volume_rows(view)
     return None if rows is None else parse_claims(rows)
 
 
-def _split_answer(view: View) -> list[list[str]] | None:
+def _read_volume_rows(view: View) -> list[list[str]] | None:
     text = next((text for _, text in view.spoken(VOLUMES) if text.rstrip().rpartition("\n")[2] == END), None)
     if text is None:
         return None
@@ -43,25 +43,25 @@ def _split_answer(view: View) -> list[list[str]] | None:
     return [line.split("\t") for line in text.split("\n")]
 
 
-def view_volumes(view: View) -> list[VolumeView]:
+def build_volume_views(view: View) -> list[VolumeView]:
     """Combine the inspection's data into one status for each local volume."""
-    answers = {name: read_disk(view.fact(name).get(FOLDERS)) for name in view.names}
-    exchanged = {volume.name: volume for volume in list_exchanged(view.record)}
+    answers = {name: parse_directory_listing(view.fact(name).get(FOLDERS)) for name in view.names}
+    exchanged = {volume.name: volume for volume in list_volumes_being_replaced(view.record)}
     sources = Sources(
-        machines=with_disks(view.leases, view.running | view.stopped, known_to_kubernetes(view)),
+        machines=list_nodes_with_disks(view.leases, view.running | view.stopped, read_kube_nodes(view)),
         disks={name: disk for name, disk in answers.items() if disk},
         waiting=view.waiting_copies,
         backups=view.backup_copies,
         exchanged=exchanged,
         pool_mounts=find_pool_mounts(view.record),
     )
-    listed = {**exchanged, **{volume.name: volume for volume in read(view) or ()}}
+    listed = {**exchanged, **{volume.name: volume for volume in read_local_volumes(view) or ()}}
     views = [sources.view(volume) for volume in listed.values()]
-    labels = read_claim_labels(_split_answer(view) or [])
-    return [_with_other_copies(seen, views, labels) for seen in views]
+    labels = read_claim_labels(_read_volume_rows(view) or [])
+    return [_mark_if_replicated(seen, views, labels) for seen in views]
 
 
-def _with_other_copies(seen: VolumeView, views: Sequence[VolumeView], labels: Mapping[str, Mapping[str, str]]) -> VolumeView:
+def _mark_if_replicated(seen: VolumeView, views: Sequence[VolumeView], labels: Mapping[str, Mapping[str, str]]) -> VolumeView:
     """Mark a volume that needs no backup while other replicas have their data. The inspection cannot tell whether it is spare."""
     own = labels.get(seen.volume.claim, {})
     if COPY_OF not in own or not seen.volume.bound:
@@ -75,36 +75,38 @@ def _with_other_copies(seen: VolumeView, views: Sequence[VolumeView], labels: Ma
     return replace(seen, volume=replace(seen.volume, copy_of=f"{namespace}/{own[COPY_OF]}", redundancy="partial"))
 
 
-def volumes(view: View) -> Iterator[Finding]:
+def check_volumes(view: View) -> Iterator[Finding]:
     """Check the local volumes. A lost volume is critical if its PVC's pods cannot start, and a warning if no pod waits for it."""
-    if read(view) is None and view.spoken(VOLUMES):
+    if read_local_volumes(view) is None and view.spoken(VOLUMES):
         yield unknown(
             "volumes", "", "no control-plane node could list the PersistentVolumes", "sloth health", code="api-not-read"
         )
-    listed = view_volumes(view)
+    listed = build_volume_views(view)
     if not listed:
         return
-    found = [_report(seen, view) for seen in listed if seen.state in ("lost", "waiting")]
-    found += [_report_emptied(seen) for seen in listed if seen.backup_with_missed_data]
+    found = [_report_lost_volume(seen, view) for seen in listed if seen.state in ("lost", "waiting")]
+    found += [_report_emptied_volume(seen) for seen in listed if seen.backup_with_missed_data]
     for node in view.names:
         if any(seen.state == "unknown" and node in seen.volume.nodes for seen in listed):
             found.append(unknown("volumes", node, "the directories of its volumes could not be checked", "sloth health"))
     yield from found or [healthy("volumes", "", f"{pluralize(len(listed), 'local volume')}, none is lost")]
 
 
-def _report_emptied(seen: VolumeView) -> Finding:
+def _report_emptied_volume(seen: VolumeView) -> Finding:
     """Warn that a volume lost its data. Later backups do not clear the warning, or a schedule would hide the loss unnoticed."""
     what = "is empty" if seen.state == "empty" else "has a new volume without its earlier data"
     backup = seen.backup_with_missed_data
     copy = seen.backup_details if backup == seen.backup else f"backup {backup} contains its data"
-    summary = f"{seen.volume.title} {what}; {copy}; if that is meant: {seen.accept_command}"
+    summary = f"{seen.volume.title} {what}; {copy}; if that is meant: {seen.accept_loss_command}"
     # With the backup's name, the hint stays right when a scheduled backup comes before it is typed.
     hint = shlex.join(["sloth", "volumes", "restore", seen.volume.id, "--backup", backup])
     return warning("volumes", seen.volume.id, summary, hint, code="volume-emptied")
 
 
-def _report(seen: VolumeView, view: View) -> Finding:
+def _report_lost_volume(seen: VolumeView, view: View) -> Finding:
     volume = seen.volume
     blocks = volume.bound and (volume.needs_path or not view.running.intersection(volume.nodes))
     what = f"the move of {volume.title} is not finished" if seen.waiting else f"the data of {volume.title} is lost"
-    return (critical if blocks else warning)("volumes", volume.id, f"{what}: {seen.details}", advise([seen]), code="volume-lost")
+    return (critical if blocks else warning)(
+        "volumes", volume.id, f"{what}: {seen.details}", suggest_recovery_command([seen]), code="volume-lost"
+    )

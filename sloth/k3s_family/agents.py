@@ -8,7 +8,7 @@ from __future__ import annotations
 import hashlib
 import json
 
-from sloth.k3s_family.further_config import fetched_settings
+from sloth.k3s_family.further_config import list_agent_fetched_settings
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -19,17 +19,17 @@ _MARK = "server-settings"
 _UNKNOWN = "unknown"
 
 
-def _digest(cluster: Cluster) -> str:
-    settings = fetched_settings(cluster.spec)
+def _digest_server_settings(cluster: Cluster) -> str:
+    settings = list_agent_fetched_settings(cluster.spec)
     return hashlib.sha256(json.dumps(settings, sort_keys=True).encode()).hexdigest()[:16] if settings else ""
 
 
-def mark_agent(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
+def record_agent_settings(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
     """Return the `prepare` steps that record an agent's settings.
 
     A new agent will fetch the spec's settings, but a joined agent may get the old or the new settings.
     """
-    digest = _digest(cluster)
+    digest = _digest_server_settings(cluster)
     if node.is_control_plane or not digest:
         return []
     return [
@@ -41,7 +41,7 @@ def mark_agent(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
 def refresh_agent(node: Node, cluster: Cluster, restart: Step) -> list[Step]:
     """Return the steps that restart a joined agent which started with other server settings."""
     facts = cluster.fact(node.name)
-    digest = _digest(cluster)
+    digest = _digest_server_settings(cluster)
     if facts.get("kube.state") != "joined" or read_mark(_MARK, facts) == digest:
         return []
     # A server that `--target` leaves out may still hand out the old settings.

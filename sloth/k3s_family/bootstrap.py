@@ -18,7 +18,7 @@ _ROUNDS = 4096
 _NONCE = 12  # bytes
 
 
-def unseal_file(name: str, token: str, values: Iterable[bytes]) -> bytes:
+def decrypt_bootstrap_file(name: str, token: str, values: Iterable[bytes]) -> bytes:
     """Decrypt the file `name` from the bootstrap data; b"" if the file is missing, or the token decrypts no value."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sloth.certificates.file import EARLY_RENEWAL_DAYS, CertificateFile
-from sloth.k3s_family.state import wait_working
+from sloth.k3s_family.state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -30,7 +30,7 @@ _ETCD_AUTHORITIES = {"etcd server CA": "server-ca", "etcd peer CA": "peer-ca"}
 _AGENT = {"kubelet client": "client-kubelet", "kubelet server": "serving-kubelet", "kube-proxy": "client-kube-proxy"}
 
 
-def files(variant: K3sVariant) -> list[CertificateFile]:
+def list_certificate_files(variant: K3sVariant) -> list[CertificateFile]:
     """All certificates: those of servers, then those of every node's agent."""
     tls, agent = f"{variant.data}/server/tls", f"{variant.data}/agent"
     leaves = [(tls, _LEAVES), (f"{tls}/etcd", _ETCD_LEAVES)]
@@ -47,7 +47,7 @@ def files(variant: K3sVariant) -> list[CertificateFile]:
     return [replace(file, renewal_days=EARLY_RENEWAL_DAYS) for file in found]
 
 
-def renew(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
+def renew_certificates(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Stop the service, renew the certificates and keys of all components, start it, and wait until the node works."""
     unit = variant.unit(server=node.is_control_plane)
     yield [
@@ -59,5 +59,5 @@ def renew(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
             timeout=180.0,
             hint=f"{variant.name} certificate check --output table",
         ),
-        wait_working(node, variant, title="wait until the node works with its new certificates"),
+        wait_until_ready(node, variant, title="wait until the node works with its new certificates"),
     ]

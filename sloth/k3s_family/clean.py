@@ -10,7 +10,7 @@ from shlex import quote
 
 from sloth.backup.aside import delete_old_data_step, reset_step
 from sloth.k3s_family.prepare import TEXTS
-from sloth.k3s_family.state import wait_working
+from sloth.k3s_family.state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -22,7 +22,7 @@ from sloth.node_setup.sweep import sweep_network
 from sloth.node_setup.text import HOSTING
 
 
-def stop_all(variant: K3sVariant) -> str:
+def render_stop_script(variant: K3sVariant) -> str:
     """Return the shell script that stops the supervisor's processes, and removes its mounts and interfaces."""
     units = f"{variant.server_unit} {variant.agent_unit}"
     return TEXTS.text(
@@ -35,11 +35,11 @@ def stop_all(variant: K3sVariant) -> str:
     )
 
 
-def stop_step(variant: K3sVariant, hint: str) -> Do:
-    return Do(title=f"stop {variant.name}", run=f"sh -c {quote(stop_all(variant))}", hint=hint)
+def build_stop_step(variant: K3sVariant, hint: str) -> Do:
+    return Do(title=f"stop {variant.name}", run=f"sh -c {quote(render_stop_script(variant))}", hint=hint)
 
 
-def node_state(node: Node, cluster: Cluster, variant: K3sVariant) -> NodeState:
+def describe_node_state(node: Node, cluster: Cluster, variant: K3sVariant) -> NodeState:
     """Describe the files that make the node a member. Its password, images, snapshots and the owner's manifests are excluded."""
     server = ["tls", "cred", "token", "node-token", "agent-token", "db/reset-flag"]
     server += [f"db/etcd/{name}" for name in ("name", "config", "tombstone")]
@@ -59,18 +59,18 @@ def node_state(node: Node, cluster: Cluster, variant: K3sVariant) -> NodeState:
         etcd=variant.etcd.data_dir,
         # Beside etcd's folder if possible: the supervisor copies that one at each start.
         spare=(f"{variant.data}/server/db", variant.etcd.data_dir),
-        stop=stop_all(variant),
+        stop=render_stop_script(variant),
         start=f"systemctl {'start' if node.is_control_plane else 'restart'} --no-block {unit}",
-        ready=wait_working(node, variant, cluster.spec.network.cni),
+        ready=wait_until_ready(node, variant, cluster.spec.network.cni),
     )
 
 
-def reset(node: Node, cluster: Cluster, variant: K3sVariant, *, is_founder: bool = False) -> Do:
+def build_reset_step(node: Node, cluster: Cluster, variant: K3sVariant, *, is_founder: bool = False) -> Do:
     """Undo an interrupted creation or join, including the etcd membership."""
-    return reset_step(node_state(node, cluster, variant), variant.etcd, node, cluster, is_founder=is_founder)
+    return reset_step(describe_node_state(node, cluster, variant), variant.etcd, node, cluster, is_founder=is_founder)
 
 
-def host_paths(node: Node, cluster: Cluster, variant: K3sVariant) -> list[str]:
+def list_host_paths(node: Node, cluster: Cluster, variant: K3sVariant) -> list[str]:
     """List the paths that the supervisor and sloth's commands write on a host."""
     units = [f"/etc/systemd/system/{unit}.service" for unit in (variant.server_unit, variant.agent_unit)]
     own = [
@@ -85,10 +85,10 @@ def host_paths(node: Node, cluster: Cluster, variant: K3sVariant) -> list[str]:
     return [*units, *own, *programs, "/usr/local/bin/kubectl", variant.binary, variant.etc, variant.data]
 
 
-def remove(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
+def remove_from_host(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Stop the supervisor and its containers on the host, remove their network setup from the kernel, and delete old data."""
     yield [
-        stop_step(variant, "sloth down"),
+        build_stop_step(variant, "sloth down"),
         sweep_network(),
-        delete_old_data_step(node_state(node, cluster, variant)),
+        delete_old_data_step(describe_node_state(node, cluster, variant)),
     ]

@@ -12,20 +12,20 @@ from collections.abc import Mapping
 from ipaddress import ip_network
 from typing import Any
 
-from sloth.catalogue.bundled import bundled_settings, running_components
+from sloth.catalogue.bundled import build_disable_settings, list_running_components
 from sloth.files.yaml_text import yaml_text
-from sloth.k3s_family.further_config import further_settings
+from sloth.k3s_family.further_config import build_extra_settings
 from sloth.k3s_family.hardening import has_own_authentication, refuses_anonymous
 from sloth.k3s_family.registration import list_certificate_names
 from sloth.k3s_family.variant import K3sVariant
-from sloth.model.bundled import written_names
+from sloth.model.bundled import parse_disable_list
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.spec import ClusterSpec
 from sloth.node_setup.credential_provider import credential_provider_flags
 from sloth.node_setup.hardening import component_flags
 from sloth.node_setup.kube_proxy import find_lan_address, kube_proxy_settings
-from sloth.node_setup.nodes import RESOLVER, kubelet_file, kubelet_settings, own_labels, taint_text, taints
+from sloth.node_setup.nodes import RESOLVER, format_taint, kubelet_file, kubelet_settings, own_labels, taints
 
 API_FILES = "/etc/sloth/apiserver"
 AUTHENTICATION = f"{API_FILES}/authentication.yaml"
@@ -43,7 +43,7 @@ _PROXY_FLAGS = {
     ("iptables", "localhostNodePorts"): "iptables-localhost-nodeports",
 }
 # The supervisor finds out itself what the host's cgroups allow, and tells containerd and the kubelet the same.
-_LEFT_TO_IT = ("cgroupDriver",)
+_SUPERVISOR_FIELDS = ("cgroupDriver",)
 _SYSCTLS = "allowedUnsafeSysctls"
 # Kubelet fields for which RKE2 passes a flag, which wins over every file (rancher/rke2 pkg/executor/staticpod/staticpod.go).
 _KUBELET_FLAGS = {
@@ -53,65 +53,65 @@ _KUBELET_FLAGS = {
 }
 
 
-def disabled(spec: ClusterSpec) -> tuple[str, ...]:
+def list_disabled_components(spec: ClusterSpec) -> tuple[str, ...]:
     """Disabled components (`spec.kubernetes.disable`)."""
-    return tuple(written_names(spec))
+    return tuple(parse_disable_list(spec))
 
 
-def kubelet(node: Node, cluster: Cluster) -> dict[str, Any]:
+def build_kubelet_config(node: Node, cluster: Cluster) -> dict[str, Any]:
     """KubeletConfiguration fields of this node, which override the supervisor's."""
     settings = kubelet_settings(node, cluster, {"serializeImagePulls": False, "resolvConf": RESOLVER})
     if _SYSCTLS in settings:  # it replaces the supervisor's list
-        needed = [name for component in running_components(cluster.spec, cluster.version) for name in component.sysctls]
+        needed = [name for component in list_running_components(cluster.spec, cluster.version) for name in component.sysctls]
         given = settings[_SYSCTLS] or []
         settings[_SYSCTLS] = list(dict.fromkeys([*given, *needed]))
-    return {key: value for key, value in settings.items() if key not in _LEFT_TO_IT}
+    return {key: value for key, value in settings.items() if key not in _SUPERVISOR_FIELDS}
 
 
-def kubelet_text(node: Node, cluster: Cluster) -> str:
+def render_kubelet_config(node: Node, cluster: Cluster) -> str:
     """The kubelet's drop-in file."""
-    return kubelet_file(kubelet(node, cluster))
+    return kubelet_file(build_kubelet_config(node, cluster))
 
 
-def config_text(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, Any]) -> str:
+def render_config_yaml(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, Any]) -> str:
     """config.yaml of this node; `own` has the variant's keys. Its only secrets are those of `spec.kubernetes.config`."""
     both = {
-        **further_settings(node, cluster.spec),
+        **build_extra_settings(node, cluster.spec),
         **credential_provider_flags(node, cluster),
         "node-name": node.name,
         "node-ip": node.mesh_address,
         # Services of ServiceLB, and so Ingresses, show it in place of the mesh address.
         "node-external-ip": find_lan_address(node, cluster),
         "node-label": own_labels(node),
-        "node-taint": [taint_text(each) for each in taints(node, cluster)],
-        "resolv-conf": kubelet(node, cluster)["resolvConf"],
-        "kube-proxy-arg": _proxy(node, cluster) if cluster.spec.network.kube_proxy.enabled else [],
-        "kubelet-arg": _kubelet_flags(node, cluster) if variant.static_pods else [],
+        "node-taint": [format_taint(each) for each in taints(node, cluster)],
+        "resolv-conf": build_kubelet_config(node, cluster)["resolvConf"],
+        "kube-proxy-arg": _build_kube_proxy_flags(node, cluster) if cluster.spec.network.kube_proxy.enabled else [],
+        "kubelet-arg": _build_kubelet_flags(node, cluster) if variant.static_pods else [],
     }
     if not node.is_control_plane:
-        return yaml_text({**_filled(both), "token-file": variant.agent_token, **own})
-    return yaml_text({**_filled(both), **_server(node, cluster, variant), **own})
+        return yaml_text({**_drop_empty_values(both), "token-file": variant.agent_token, **own})
+    return yaml_text({**_drop_empty_values(both), **_build_server_settings(node, cluster, variant), **own})
 
 
-def _server(node: Node, cluster: Cluster, variant: K3sVariant) -> dict[str, Any]:
+def _build_server_settings(node: Node, cluster: Cluster, variant: K3sVariant) -> dict[str, Any]:
     network = cluster.spec.network
     return {
         "token-file": variant.server_token,
         "agent-token-file": variant.agent_token,
         "advertise-address": node.mesh_address,
-        "tls-san": [*names(node, cluster), *list_certificate_names(variant)],
+        "tls-san": [*list_server_sans(node, cluster), *list_certificate_names(variant)],
         "write-kubeconfig-mode": "0600",
         "cluster-cidr": network.pods,
         "service-cidr": network.services,
         "cluster-dns": str(ip_network(network.services)[10]),
         "cluster-domain": network.dns_domain,
         **({} if network.kube_proxy.enabled else {"disable-kube-proxy": True}),
-        **bundled_settings(cluster.spec, cluster.version),
-        **_components(cluster),
+        **build_disable_settings(cluster.spec, cluster.version),
+        **_build_component_args(cluster),
     }
 
 
-def _components(cluster: Cluster) -> dict[str, list[str]]:
+def _build_component_args(cluster: Cluster) -> dict[str, list[str]]:
     api = {"profiling": "false", "tls-min-version": "VersionTLS12"}
     if not has_own_authentication(cluster):
         api["authentication-config"] = AUTHENTICATION
@@ -123,7 +123,7 @@ def _components(cluster: Cluster) -> dict[str, list[str]]:
     return {key: [f"{flag}={value}" for flag, value in sorted(flags.items())] for key, flags in found.items() if flags}
 
 
-def names(node: Node, cluster: Cluster) -> list[str]:
+def list_server_sans(node: Node, cluster: Cluster) -> list[str]:
     """Names and addresses in this server's certificate, besides its own node-ip and 127.0.0.1.
 
     Only its own ones: changes of other nodes must not change this configuration, which would restart the server.
@@ -135,12 +135,12 @@ def names(node: Node, cluster: Cluster) -> list[str]:
     return list(dict.fromkeys(name for name in found if name))
 
 
-def _kubelet_flags(node: Node, cluster: Cluster) -> list[str]:
-    settings = kubelet(node, cluster)
+def _build_kubelet_flags(node: Node, cluster: Cluster) -> list[str]:
+    settings = build_kubelet_config(node, cluster)
     return [f"{flag}={settings[field]}" for field, flag in _KUBELET_FLAGS.items() if settings.get(field)]
 
 
-def _proxy(node: Node, cluster: Cluster) -> list[str]:
+def _build_kube_proxy_flags(node: Node, cluster: Cluster) -> list[str]:
     settings = kube_proxy_settings(node, cluster)
     wanted = {}
     for path, flag in _PROXY_FLAGS.items():
@@ -152,7 +152,7 @@ def _proxy(node: Node, cluster: Cluster) -> list[str]:
     return [f"{flag}={value}" for flag, value in sorted(wanted.items())]
 
 
-def containerd_text(node: Node) -> str:
+def render_containerd_config(node: Node) -> str:
     """A drop-in for containerd (config version 3) with the machine's special settings, which also flushes unpacked layers."""
     flags = node.machine.profile.containerd
     lines = "".join(f"  {key} = {str(bool(value)).lower()}\n" for key, value in sorted(flags.items()))
@@ -161,15 +161,15 @@ def containerd_text(node: Node) -> str:
     return f"version = 3\n\n[plugins.'io.containerd.service.v1.diff-service']\n  sync_fs = true\n{runtime}"
 
 
-def _filled(values: Mapping[str, Any]) -> dict[str, Any]:
+def _drop_empty_values(values: Mapping[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value not in ([], "", None)}
 
 
-def founding_text(found: Mapping[str, Any]) -> str:
+def render_cluster_init_file(found: Mapping[str, Any]) -> str:
     """Render the membership file of the node that creates the cluster. `found` has the variant's setting for that."""
     return yaml_text(found) if found else "# founds the cluster\n"
 
 
-def joining_text(variant: K3sVariant) -> str:
+def render_join_file(variant: K3sVariant) -> str:
     """Render the membership file with which a server that has etcd data rejoins, and fetches changed keys at its start."""
     return yaml_text({"server": variant.join_url})

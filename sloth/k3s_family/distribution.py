@@ -28,12 +28,12 @@ from sloth.k3s_family import (
     upgrade,
 )
 from sloth.k3s_family import tokens as token_rotation
-from sloth.k3s_family.config import disabled
+from sloth.k3s_family.config import list_disabled_components
 from sloth.k3s_family.external_address import remove_stale_addresses
 from sloth.k3s_family.further_config import CONFIG_SCHEMA
-from sloth.k3s_family.prepare import TEXTS, prepare_steps, restart_step
+from sloth.k3s_family.prepare import TEXTS, build_prepare_steps, build_restart_step
 from sloth.k3s_family.releases import Downloads, Release
-from sloth.k3s_family.state import removed_condition, start
+from sloth.k3s_family.state import build_removed_condition, start_supervisor
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.artifact import Need
 from sloth.model.cis import CisLayout
@@ -97,19 +97,19 @@ class K3sFamily(Distribution):
         return tuple(release.version for release in self.releases)
 
     def check(self, spec: ClusterSpec) -> Sequence[SlothError]:
-        return checks.problems(spec, self.variant)
+        return checks.find_spec_problems(spec, self.variant)
 
     def needs(self, version: str) -> Sequence[Need]:
         """List the artifacts to download: the supervisor and its files. Raises KeyError for a version that `release` rejects."""
-        return releases.needs(releases.find(version, self.releases), self.variant, self.downloads)
+        return releases.list_artifacts(releases.find_release(version, self.releases), self.variant, self.downloads)
 
     def older_needs(self, version: str) -> Sequence[Need]:
         """Images that only older clusters use."""
-        return releases.older_needs(releases.find(version, self.releases), self.variant, self.downloads)
+        return releases.list_legacy_artifacts(releases.find_release(version, self.releases), self.variant, self.downloads)
 
     def release(self, asked: str) -> str:
         """Resolve the requested version to an exact version. Any patch of a known minor version is accepted."""
-        return releases.meant(asked, self.releases)
+        return releases.resolve_unlisted_version(asked, self.releases)
 
     def probe(self) -> str:
         """Return the script that reports state, version and units; on servers also the API server, etcd and Kubernetes' nodes."""
@@ -128,11 +128,11 @@ class K3sFamily(Distribution):
             API_ANSWERS=variant.admin.api_answers,
             KUBECTL="/usr/local/bin/kubectl",  # K3s is kubectl only under that name
             ADMIN=variant.admin.flags,
-            TAKEN_OUT=removed_condition(variant),
+            TAKEN_OUT=build_removed_condition(variant),
         )
 
     def prepare(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        return prepare_steps(
+        return build_prepare_steps(
             node,
             cluster,
             self.variant,
@@ -143,20 +143,20 @@ class K3sFamily(Distribution):
 
     def prepare_without_api(self, node: Node, cluster: Cluster) -> Sequence[Step]:
         """Return the `prepare` steps without waiting for the supervisor, which systemd deems started once the API is ready."""
-        begin = start(node, self.variant)
+        begin = start_supervisor(node, self.variant)
         return [begin if step.title == begin.title else step for step in self.prepare(node, cluster)]
 
     def first_server(self, node: Node, cluster: Cluster) -> Script[None]:
-        return member.found(node, cluster, self.variant, self.founding)
+        return member.create_cluster(node, cluster, self.variant, self.founding)
 
     def join_info(self, node: Node, cluster: Cluster) -> Script[JoinInfo]:
         return member.join_info(node, cluster, self.variant)
 
     def join(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[None]:
-        return member.join(node, cluster, info, self.variant)
+        return member.join_cluster(node, cluster, info, self.variant)
 
     def settle(self, server: Node, cluster: Cluster) -> Script[None]:
-        return self.variant.settling(disabled(cluster.spec)).settle(cluster)
+        return self.variant.settling(list_disabled_components(cluster.spec)).settle(cluster)
 
     def evict(self, server: Node, name: str, cluster: Cluster) -> Script[None]:
         """Remove a node from Kubernetes, then from etcd. The node's unit does not start again after its member was removed."""
@@ -170,14 +170,14 @@ class K3sFamily(Distribution):
         )
 
     def remove(self, node: Node, cluster: Cluster) -> Script[None]:
-        return clean.remove(node, cluster, self.variant)
+        return clean.remove_from_host(node, cluster, self.variant)
 
     def host_paths(self, node: Node, cluster: Cluster) -> Sequence[str]:
-        return clean.host_paths(node, cluster, self.variant)
+        return clean.list_host_paths(node, cluster, self.variant)
 
     def kubeconfig(self, server: Node, cluster: Cluster) -> Script[Secret]:
         """The administrator's kubeconfig. Its server is the node itself, which the caller replaces."""
-        return member.kubeconfig(self.variant)
+        return member.read_admin_kubeconfig(self.variant)
 
     def etcd_access(self) -> EtcdAccess:
         return self.variant.etcd
@@ -201,41 +201,41 @@ class K3sFamily(Distribution):
         return f"{self.variant.data}/agent/containerd"
 
     def stop_containers(self, node: Node, cluster: Cluster) -> Step:
-        return clean.stop_step(self.variant, "sloth recover")
+        return clean.build_stop_step(self.variant, "sloth recover")
 
     def certificates(self) -> Sequence[CertificateFile]:
-        return certs.files(self.variant)
+        return certs.list_certificate_files(self.variant)
 
     def renew(self, node: Node, cluster: Cluster) -> Script[None]:
-        return certs.renew(node, cluster, self.variant)
+        return certs.renew_certificates(node, cluster, self.variant)
 
     def new_tokens(self, node: Node, cluster: Cluster, tokens: JoinTokens) -> Script[Secret]:
-        return token_rotation.renew(node, cluster, tokens, self.variant)
+        return token_rotation.rotate_join_tokens(node, cluster, tokens, self.variant)
 
     def take_tokens(self, node: Node, cluster: Cluster, tokens: JoinTokens) -> Script[None]:
-        return token_rotation.take(node, tokens, self.variant)
+        return token_rotation.install_join_tokens(node, tokens, self.variant)
 
     def renew_worker(self, node: Node, cluster: Cluster) -> Script[None]:
         """Renew a worker's certificates by restarting its agent, which renews them when it starts."""
-        return certs.renew(node, cluster, self.variant)
+        return certs.renew_certificates(node, cluster, self.variant)
 
     def client_authority(self) -> str:
         return f"{self.variant.data}/server/tls/client-ca"
 
     def authorities(self) -> Mapping[str, str]:
-        return authorities.paths(self.variant, "crt")
+        return authorities.list_ca_paths(self.variant, "crt")
 
     def authority_keys(self) -> Mapping[str, str]:
-        return authorities.paths(self.variant, "key")
+        return authorities.list_ca_paths(self.variant, "key")
 
     def has_authorities(self, node: Node, rotation: Rotation) -> Script[bool]:
-        return authorities.has(node, rotation, self.variant)
+        return authorities.has_ca_bundle(node, rotation, self.variant)
 
     def apply_authorities(self, node: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-        return authorities.apply(node, cluster, rotation, self.variant)
+        return authorities.apply_ca_bundle(node, cluster, rotation, self.variant)
 
     def spread_authorities(self, server: Node, cluster: Cluster, rotation: Rotation) -> Script[None]:
-        return authorities.spread(rotation, self.variant)
+        return authorities.distribute_ca_bundle(rotation, self.variant)
 
     def read_token_keys(self) -> Script[TokenKeys]:
         return token_keys.read_keys(self.variant)
@@ -253,25 +253,25 @@ class K3sFamily(Distribution):
         return restart_network_pods(node, self.variant.admin, waits=waits)
 
     def token_keys_path(self) -> str:
-        return token_keys.keys_path(self.variant)
+        return token_keys.get_keys_path(self.variant)
 
     def unseal_token_keys(self, token: str, values: Sequence[bytes]) -> bytes:
-        return bootstrap.unseal_file("ServiceKey", token, values)
+        return bootstrap.decrypt_bootstrap_file("ServiceKey", token, values)
 
     def rotate_secret_key(self, server: Node, cluster: Cluster) -> Script[bool]:
-        return encryption.rotate(server, self.variant)
+        return encryption.advance_key_rotation(server, self.variant)
 
     def take_secret_key(self, node: Node, cluster: Cluster) -> Script[None]:
-        return encryption.take(node, cluster, self.variant)
+        return encryption.reload_encryption_keys(node, cluster, self.variant)
 
     def await_secret_key(self, server: Node, cluster: Cluster) -> Script[None]:
-        return encryption.agree(self.variant)
+        return encryption.wait_for_matching_keys(self.variant)
 
     def preload(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        return upgrade.preload(node, cluster, self.variant)
+        return upgrade.preload_images(node, cluster, self.variant)
 
     def upgrade(self, node: Node, cluster: Cluster, *, first: bool) -> Script[None]:
-        return upgrade.upgrade(node, cluster, self.variant)
+        return upgrade.upgrade_node(node, cluster, self.variant)
 
     def settings_applied(self, facts: Facts, cluster: Cluster) -> bool:
         """Whether the supervisor started with the current files."""
@@ -279,10 +279,10 @@ class K3sFamily(Distribution):
 
     def apply_settings(self, node: Node, cluster: Cluster) -> Script[None]:
         """Restart the supervisor if `prepare` could not."""
-        return upgrade.restart(node, cluster, self.variant)
+        return upgrade.restart_with_settings(node, cluster, self.variant)
 
     def refresh_worker(self, node: Node, cluster: Cluster) -> Sequence[Step]:
-        return agents.refresh_agent(node, cluster, restart_step(node, self.variant, "the servers' settings"))
+        return agents.refresh_agent(node, cluster, build_restart_step(node, self.variant, "the servers' settings"))
 
     def update_kube_proxy(self, server: Node, cluster: Cluster) -> Script[None]:
         return remove_stale_addresses(cluster, self.variant)
@@ -301,29 +301,29 @@ class K3sFamily(Distribution):
         return {workload: (parts[part],) for workload, part in named.items() if part in parts}
 
     def backup_paths(self) -> Sequence[str]:
-        return restore.backup_paths(self.variant)
+        return restore.list_backup_paths(self.variant)
 
     def halt(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.halt(node, cluster, self.variant)
+        return restore.stop_and_move_data_aside(node, cluster, self.variant)
 
     def node_state(self, node: Node, cluster: Cluster) -> NodeState:
-        return clean.node_state(node, cluster, self.variant)
+        return clean.describe_node_state(node, cluster, self.variant)
 
     def restore(self, node: Node, cluster: Cluster, snapshot: str) -> Script[None]:
-        return restore.restore(node, cluster, snapshot, self.variant)
+        return restore.restore_snapshot(node, cluster, snapshot, self.variant)
 
     def force_alone(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.force_alone(node, cluster, self.variant)
+        return restore.reset_to_single_member(node, cluster, self.variant)
 
     def revive(self, node: Node, cluster: Cluster) -> Script[None]:
-        return restore.revive(node, self.variant, cluster.spec.network.cni)
+        return restore.reregister_node(node, self.variant, cluster.spec.network.cni)
 
     def belongs(self, node: Node, cluster: Cluster, info: JoinInfo) -> Script[bool]:
-        return restore.belongs(info, self.variant)
+        return restore.has_current_agent_token(info, self.variant)
 
     def scratch_etcd(self, cluster: Cluster) -> tuple[str, str]:
-        return restore.scratch_etcd()
+        return restore.get_scratch_etcd_commands()
 
     def unseal_encryption(self, read_file: Callable[[str], bytes], read_values: Callable[[str], Sequence[bytes]]) -> bytes:
         token = read_file(self.variant.server_token).decode()
-        return bootstrap.unseal_file("EncryptionConfig", token, read_values(bootstrap.PREFIX))
+        return bootstrap.decrypt_bootstrap_file("EncryptionConfig", token, read_values(bootstrap.PREFIX))

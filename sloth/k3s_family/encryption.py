@@ -14,27 +14,27 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth.errors import KubernetesError
-from sloth.k3s_family.prepare import restart_step
-from sloth.k3s_family.state import wait_working
+from sloth.k3s_family.prepare import build_restart_step
+from sloth.k3s_family.state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Script, Wait, run_steps
 from sloth.node_setup.admin import WHY
 
-_PATIENCE = 3600.0  # seconds: some five Secrets are rewritten in a second
+_REENCRYPT_TIMEOUT = 3600.0  # seconds: some five Secrets are rewritten in a second
 _NEXT = {"start": "prepare", "reencrypt_finished": "prepare", "prepare": "rotate", "rotate": "reencrypt"}
 _TITLES = {"prepare": "create a new key", "rotate": "encrypt with the new key", "reencrypt": "rewrite all Secrets"}
 _WRITING = ("reencrypt_request", "reencrypt_active")
 
 
-def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
+def advance_key_rotation(node: Node, variant: K3sVariant) -> Script[bool]:
     """Start the next stage on one server; return whether another one follows.
 
     If servers differ, or one is still writing, an earlier run was interrupted: all restart first. A server that was writing then
     returns to the previous stage, in which all servers have both keys.
     """
-    status = _status(variant)
+    status = _build_status_command(variant)
     wait = Wait(
         title="wait for the state of the encryption keys",
         until=f"{status} 2>/dev/null | grep -q '\"stage\"'",
@@ -44,7 +44,7 @@ def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
     ask = Ask(
         title="read the stage of the key rotation", run=f'echo "$({status})"', expected='{"stage": "start", "hashmatch": true}'
     )
-    said = _read((yield from run_steps([wait, ask]))[1].out, node, variant)
+    said = _parse_rotation_status((yield from run_steps([wait, ask]))[1].out, node, variant)
     stage = str(said["stage"])
     if stage in _WRITING or not said.get("hashmatch"):
         return stage != "reencrypt_finished"
@@ -60,7 +60,7 @@ def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
     yield Wait(
         title="wait until all Secrets are rewritten",
         until=f'{status} 2>/dev/null | grep -qE \'"stage": ?"reencrypt_finished"\'',
-        timeout=_PATIENCE,
+        timeout=_REENCRYPT_TIMEOUT,
         every=2.0,
         diagnose=f"{status}; {WHY}",
         hint="sloth certs rotate --encryption-key",
@@ -68,36 +68,36 @@ def rotate(node: Node, variant: K3sVariant) -> Script[bool]:
     return False
 
 
-def take(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
+def reload_encryption_keys(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Restart this server, which loads the keys when it starts, and wait until its API server has them."""
-    restart = restart_step(node, variant, "the keys")
+    restart = build_restart_step(node, variant, "the keys")
     has = Wait(
         title="wait until the API server has the keys",
-        until=_loaded(variant),
+        until=_build_keys_loaded_condition(variant),
         timeout=180.0,
         every=2.0,
-        diagnose=f"{_status(variant)}; {WHY}",
+        diagnose=f"{_build_status_command(variant)}; {WHY}",
         hint=f"sloth ssh {node.name} -- journalctl -u {variant.server_unit} -n 50",
     )
-    yield [restart, wait_working(node, variant), has]
+    yield [restart, wait_until_ready(node, variant), has]
 
 
-def agree(variant: K3sVariant) -> Script[None]:
+def wait_for_matching_keys(variant: K3sVariant) -> Script[None]:
     """Wait until every server has the same keys."""
     yield Wait(
         title="wait until all control-plane nodes have the same keys",
-        until=f"{_status(variant)} 2>/dev/null | grep -qE '\"hashmatch\": ?true'",
+        until=f"{_build_status_command(variant)} 2>/dev/null | grep -qE '\"hashmatch\": ?true'",
         timeout=120.0,
-        diagnose=_status(variant),
+        diagnose=_build_status_command(variant),
         hint="sloth certs rotate --encryption-key",
     )
 
 
-def _status(variant: K3sVariant) -> str:
+def _build_status_command(variant: K3sVariant) -> str:
     return f"{variant.binary} secrets-encrypt status {variant.itself} --output json"
 
 
-def _loaded(variant: K3sVariant) -> str:
+def _build_keys_loaded_condition(variant: K3sVariant) -> str:
     """Shell condition: this node's API server uses the current file."""
     kube = f"kubectl --kubeconfig {variant.kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=10s"
     digest = f"$(sha256sum <{variant.data}/server/cred/encryption-config.json | cut -d' ' -f1)"
@@ -105,7 +105,7 @@ def _loaded(variant: K3sVariant) -> str:
     return f'{kube} get --raw /metrics 2>/dev/null | grep "^{metric}" | grep -qF "sha256:{digest}"'
 
 
-def _read(text: str, node: Node, variant: K3sVariant) -> Mapping[str, Any]:
+def _parse_rotation_status(text: str, node: Node, variant: K3sVariant) -> Mapping[str, Any]:
     try:
         said = json.loads(text)
     except ValueError:

@@ -11,7 +11,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.step import Ask, Do, Retry, Script, run_step
 from sloth.node_setup.kube_proxy import find_lan_address
 
-_PATIENT = Retry(attempts=5, delay=3.0, reason="the API server may have just started")
+_API_RETRY = Retry(attempts=5, delay=3.0, reason="the API server may have just started")
 
 
 def remove_stale_addresses(cluster: Cluster, variant: K3sVariant) -> Script[None]:
@@ -20,7 +20,7 @@ def remove_stale_addresses(cluster: Cluster, variant: K3sVariant) -> Script[None
     prefix = rf".metadata.annotations.{variant.name}\.io"
     row = rf'{{.metadata.name}}={{{prefix}/external-ip}} {{{prefix}/node-args}}{{"\n"}}'
     read = f"{kubectl} get nodes -o jsonpath='{{range .items[*]}}{row}{{end}}'"
-    result = yield from run_step(Ask(title="read the nodes' external addresses", run=read, retry=_PATIENT))
+    result = yield from run_step(Ask(title="read the nodes' external addresses", run=read, retry=_API_RETRY))
     without_key = {line.partition(" ")[0] for line in result.out.splitlines() if "--node-external-ip" not in line}
     for node in cluster.nodes:
         # The facts still have a `privateAddress` that has left the spec.
@@ -28,4 +28,4 @@ def remove_stale_addresses(cluster: Cluster, variant: K3sVariant) -> Script[None
         own = {f"{node.name}={address}" for address in (node.machine.address, node.machine.private_address, *seen) if address}
         if own & without_key and not find_lan_address(node, cluster):
             remove = f"{kubectl} annotate node {node.name} {variant.name}.io/external-ip- >/dev/null"
-            yield Do(title=f"remove the external address of {node.name}", run=remove, retry=_PATIENT, hint="sloth up")
+            yield Do(title=f"remove the external address of {node.name}", run=remove, retry=_API_RETRY, hint="sloth up")

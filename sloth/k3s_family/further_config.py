@@ -115,7 +115,7 @@ _WEAKENING = (
     "write-kubeconfig*", "tls-san-security", "enable-pprof", "etcd-s3-insecure", "etcd-s3-skip-ssl-verify", "audit-policy-file",
     "pod-security-admission-config-file", "*-extra-env",
 )  # fmt: skip
-_OWN = (
+_MANAGED_KEYS = (
     "token*", "agent-token*", "server", "config", "data-dir", "cluster-*", "datastore-*", "node-*", "*-address", "*-port",
     "*-image", "*-path", "*-extra-mount", "disable-*",
 )  # fmt: skip
@@ -127,27 +127,27 @@ def read_config(spec: ClusterSpec) -> Mapping[str, Any]:
     return given
 
 
-def further_settings(node: Node, spec: ClusterSpec) -> dict[str, Any]:
+def build_extra_settings(node: Node, spec: ClusterSpec) -> dict[str, Any]:
     """Return the keys for this node, with secrets in plain text. Raises CredentialsError."""
-    return {key: value.value.reveal() if isinstance(value, Reference) else value for key, value in _for_node(node, spec)}
+    return {key: value.value.reveal() if isinstance(value, Reference) else value for key, value in _select_node_keys(node, spec)}
 
 
 def has_secrets(node: Node, spec: ClusterSpec) -> bool:
     """Return whether the extra config.yaml keys for this node contain a secret."""
-    return any(isinstance(value, Reference) for _, value in _for_node(node, spec))
+    return any(isinstance(value, Reference) for _, value in _select_node_keys(node, spec))
 
 
-def _for_node(node: Node, spec: ClusterSpec) -> list[tuple[str, Any]]:
+def _select_node_keys(node: Node, spec: ClusterSpec) -> list[tuple[str, Any]]:
     return [(key, value) for key, value in sorted(read_config(spec).items()) if node.is_control_plane or KEYS[key].on_workers]
 
 
-def fetched_settings(spec: ClusterSpec) -> dict[str, Any]:
+def list_agent_fetched_settings(spec: ClusterSpec) -> dict[str, Any]:
     """Return the settings that the spec puts on servers, and that agents fetch from the servers."""
     found = {key: value for key, value in read_config(spec).items() if KEYS[key].fetched}
     return found if spec.network.kube_proxy.enabled else {**found, "disable-kube-proxy": True}
 
 
-def config_problems(spec: ClusterSpec, variant: str) -> Iterator[ConfigError]:
+def find_config_problems(spec: ClusterSpec, variant: str) -> Iterator[ConfigError]:
     """Yield an error for each unlisted key, and each value of the wrong type. No value is shown, because it may be a secret."""
     known = {name: key for name, key in KEYS.items() if key.only in ("", variant)}
     for name, value in read_config(spec).items():
@@ -172,7 +172,7 @@ def _explain_refusal(written: str, known: list[str], variant: str) -> tuple[str,
             return "is set by sloth", f"use `spec.{field}`"
     if any(fnmatchcase(name, pattern) for pattern in _WEAKENING):
         return "can undo the cluster's hardening", f"remove `{written}`"
-    if any(fnmatchcase(name, pattern) for pattern in _OWN):
+    if any(fnmatchcase(name, pattern) for pattern in _MANAGED_KEYS):
         return "changes what sloth sets or relies on", f"remove `{written}`"
     similar = get_close_matches(name, known, n=1, cutoff=0.8)
     return f"is not a supported key of {variant}", f"did you mean `{similar[0]}`?" if similar else f"remove `{written}`"

@@ -15,7 +15,7 @@ from sloth.node_setup.text import Texts
 _SCRIPT = "/usr/local/lib/sloth/cis"
 
 
-def _check_certificate(variant: K3sVariant) -> str:
+def _get_health_cert_path(variant: K3sVariant) -> str:
     """Return the path of the load balancer's credential, in a folder that `down` removes."""
     return f"/etc/sloth/{variant.name}/api-balancer.pem"
 
@@ -31,7 +31,7 @@ def refuses_anonymous(cluster: Cluster) -> bool:
     return is_cis(cluster) and not has_own_authentication(cluster)
 
 
-def hardening_warnings(cluster: Cluster) -> list[str]:
+def list_hardening_warnings(cluster: Cluster) -> list[str]:
     """Return warnings about the changes that clients will notice when running servers get the hardened settings."""
     is_open = any(cluster.fact(node.name).get("kube.anonymous") for node in cluster.control_plane)
     if not (is_open and refuses_anonymous(cluster)):
@@ -39,7 +39,7 @@ def hardening_warnings(cluster: Cluster) -> list[str]:
     return ["with `hardening: cis`, API servers will respond with 401 to health checks of yours that have no credential"]
 
 
-def health_check(node: Node, cluster: Cluster, variant: K3sVariant) -> HealthCheck:
+def build_health_check(node: Node, cluster: Cluster, variant: K3sVariant) -> HealthCheck:
     """Return the health check that the node's load balancer uses for API servers.
 
     A node without a valid certificate, such as one that joins, takes a refusal as a sign of life. That is enough for agents,
@@ -47,16 +47,16 @@ def health_check(node: Node, cluster: Cluster, variant: K3sVariant) -> HealthChe
     """
     if not refuses_anonymous(cluster):
         return HealthCheck()
-    return HealthCheck(statuses="200,401", certificate=_check_certificate(variant) if node.is_control_plane else "")
+    return HealthCheck(statuses="200,401", certificate=_get_health_cert_path(variant) if node.is_control_plane else "")
 
 
-def hardening_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
+def build_hardening_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
     """Return a server's hardening steps, which must precede the steps of its load balancer."""
     if not (is_cis(cluster) and node.is_control_plane):
         return []
-    certificate = _check_certificate(variant)
+    certificate = _get_health_cert_path(variant)
     script = Texts(__package__).text("cis.sh", DATA=variant.data, CERTIFICATE=certificate, BALANCER=BALANCER_UNIT)
-    lines = [f"ExecStartPost=-{_close_files(variant)}", f"ExecStartPost=-{_SCRIPT} started"]
+    lines = [f"ExecStartPost=-{_build_chmod_command(variant)}", f"ExecStartPost=-{_SCRIPT} started"]
     if not variant.static_pods:
         lines.append(f"ExecStartPre=-{_SCRIPT} addresses")
     unit = variant.server_unit
@@ -78,7 +78,7 @@ def hardening_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> list[S
     ]
 
 
-def _close_files(variant: K3sVariant) -> str:
+def _build_chmod_command(variant: K3sVariant) -> str:
     """Return the chmod command for files the supervisor leaves world-readable: K3s' certificates (1.1.20), RKE2's manifests.
 
     RKE2's profile closes a manifest only when its text changes, and the scheduler's does not when the profile is turned on

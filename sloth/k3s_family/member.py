@@ -14,20 +14,20 @@ from shlex import quote
 from typing import Any
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.k3s_family.clean import reset
-from sloth.k3s_family.config import founding_text, joining_text
-from sloth.k3s_family.registration import membership_text
-from sloth.k3s_family.secure_token import PREDICTED_PASSWORD, PREDICTED_TOKEN, SERVER_TOKEN, format_token, no_token_error
+from sloth.k3s_family.clean import build_reset_step
+from sloth.k3s_family.config import render_cluster_init_file, render_join_file
+from sloth.k3s_family.registration import render_membership_file
+from sloth.k3s_family.secure_token import PREDICTED_PASSWORD, PREDICTED_TOKEN, SERVER_TOKEN, build_no_token_error, format_token
 from sloth.k3s_family.state import (
     PORTS,
-    ask_state,
-    note_member,
-    ready_condition,
-    revive,
-    seconds_to_start,
-    start,
-    wait_last_run,
-    wait_working,
+    ask_node_state,
+    build_ready_condition,
+    compute_start_timeout,
+    record_membership,
+    start_stopped_member,
+    start_supervisor,
+    wait_for_interrupted_start,
+    wait_until_ready,
 )
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
@@ -39,31 +39,34 @@ from sloth.node_setup.ports import taken_port
 from sloth.node_setup.slow_api import comes_up
 
 
-def found(node: Node, cluster: Cluster, variant: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
+def create_cluster(node: Node, cluster: Cluster, variant: K3sVariant, word: Mapping[str, Any]) -> Script[None]:
     """Create the cluster on this node.
 
     Skips a finished node, completes a starting node, and redoes other interrupted attempts.
     """
     cni = cluster.spec.network.cni
-    seen = (yield from run_step(ask_state(node, variant))).out.splitlines()
+    seen = (yield from run_step(ask_node_state(node, variant))).out.splitlines()
     if "member" in seen:
-        yield [revive(node, variant, cni)]
+        yield [start_stopped_member(node, variant, cni)]
         return
-    last: list[Step] = [Put(path=variant.membership, content=joining_text(variant), mode=0o600), note_member("first", variant)]
+    last: list[Step] = [
+        Put(path=variant.membership, content=render_join_file(variant), mode=0o600),
+        record_membership("first", variant),
+    ]
     if "answers" in seen:
-        yield [wait_working(node, variant, cni, timeout=seconds_to_start(node, cluster, variant)), *last]
+        yield [wait_until_ready(node, variant, cni, timeout=compute_start_timeout(node, cluster, variant)), *last]
         return
-    if "started" in seen and "left" in seen and (yield from comes_up(node, wait_last_run(node, variant, cni))):
+    if "started" in seen and "left" in seen and (yield from comes_up(node, wait_for_interrupted_start(node, variant, cni))):
         yield last
         return
     error = None if "left" in seen else taken_port(node, seen, PORTS)
     if error:
         raise error
     # Nothing of value can be lost: no node but this one was ever a member, and its API never answered.
-    before: list[Step] = [reset(node, cluster, variant, is_founder=True)] if "left" in seen else []
-    membership = Put(path=variant.membership, content=founding_text(word), mode=0o600)
-    working = wait_working(node, variant, cni, timeout=seconds_to_start(node, cluster, variant))
-    yield [*before, *_make_tokens(variant), membership, start(node, variant), working, *last]
+    before: list[Step] = [build_reset_step(node, cluster, variant, is_founder=True)] if "left" in seen else []
+    membership = Put(path=variant.membership, content=render_cluster_init_file(word), mode=0o600)
+    working = wait_until_ready(node, variant, cni, timeout=compute_start_timeout(node, cluster, variant))
+    yield [*before, *_make_tokens(variant), membership, start_supervisor(node, variant), working, *last]
 
 
 def _make_tokens(variant: K3sVariant) -> list[Step]:
@@ -92,35 +95,41 @@ def join_info(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[JoinI
     _, server, agent = yield from run_steps(steps)
     parts = SERVER_TOKEN.search(server.out)
     if not parts or not agent.out.strip():
-        raise no_token_error(node, full, variant.agent_token)
+        raise build_no_token_error(node, full, variant.agent_token)
     more_servers = any(cluster.fact(other.name).get("kube.state") != "joined" for other in cluster.answering_control_plane)
     key = Secret(parts["password"])
     return JoinInfo(token=Secret(agent.out.strip()), ca_hash=parts["ca_hash"], certificate_key=key if more_servers else None)
 
 
-def join(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> Script[None]:
+def join_cluster(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> Script[None]:
     """Join this node. Completes an interrupted attempt if it works, else undoes and repeats it."""
     cni = cluster.spec.network.cni
-    seen = (yield from run_step(ask_state(node, variant))).out.splitlines()
+    seen = (yield from run_step(ask_node_state(node, variant))).out.splitlines()
     if "member" in seen:
-        yield revive(node, variant, cni)
+        yield start_stopped_member(node, variant, cni)
         return
     if "left" not in seen:
         error = taken_port(node, seen, PORTS)
         if error:
             raise error
-        yield _join(node, cluster, info, variant)
+        yield _build_join_steps(node, cluster, info, variant)
         return
     ask = Ask(
         title="check whether the membership works",
-        run=f"test -e {variant.membership} && {ready_condition(node, variant, cni)}",
+        run=f"test -e {variant.membership} && {build_ready_condition(node, variant, cni)}",
         check=False,
     )
-    done = (yield from run_step(ask)).ok or ("started" in seen and (yield from comes_up(node, wait_last_run(node, variant, cni))))
-    yield [note_member("joined", variant)] if done else [reset(node, cluster, variant), *_join(node, cluster, info, variant)]
+    done = (yield from run_step(ask)).ok or (
+        "started" in seen and (yield from comes_up(node, wait_for_interrupted_start(node, variant, cni)))
+    )
+    yield (
+        [record_membership("joined", variant)]
+        if done
+        else [build_reset_step(node, cluster, variant), *_build_join_steps(node, cluster, info, variant)]
+    )
 
 
-def _join(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> list[Step]:
+def _build_join_steps(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> list[Step]:
     return [
         Wait(
             title="wait for the Kubernetes API",
@@ -128,26 +137,26 @@ def _join(node: Node, cluster: Cluster, info: JoinInfo, variant: K3sVariant) -> 
             diagnose="systemctl --no-pager status sloth-api-balancer; journalctl -u sloth-api-balancer -n 20 --no-pager -o cat",
             hint="sloth status",
         ),
-        *_tokens(node, info, variant),
-        Put(path=variant.membership, content=membership_text(node, variant), mode=0o600),
-        start(node, variant),
-        wait_working(node, variant, cluster.spec.network.cni, timeout=seconds_to_start(node, cluster, variant)),
-        note_member("joined", variant),
+        *_write_token_files(node, info, variant),
+        Put(path=variant.membership, content=render_membership_file(node, variant), mode=0o600),
+        start_supervisor(node, variant),
+        wait_until_ready(node, variant, cluster.spec.network.cni, timeout=compute_start_timeout(node, cluster, variant)),
+        record_membership("joined", variant),
     ]
 
 
-def agent_token(info: JoinInfo) -> Secret:
+def format_agent_token(info: JoinInfo) -> Secret:
     """The token that an agent joins and starts with."""
     return format_token(info.ca_hash, "node", info.token.reveal())
 
 
-def _tokens(node: Node, info: JoinInfo, variant: K3sVariant) -> list[Step]:
+def _write_token_files(node: Node, info: JoinInfo, variant: K3sVariant) -> list[Step]:
     """Return the steps that write a joining node's tokens.
 
     A server needs the agents' plain password to compare it; joining nodes use a token that also authenticates the cluster.
     """
     if not node.is_control_plane:
-        return [Put(path=variant.agent_token, content=agent_token(info), mode=0o600)]
+        return [Put(path=variant.agent_token, content=format_agent_token(info), mode=0o600)]
     key = info.certificate_key.reveal() if info.certificate_key else ""
     return [
         Put(path=variant.server_token, content=format_token(info.ca_hash, "server", key), mode=0o600),
@@ -155,7 +164,7 @@ def _tokens(node: Node, info: JoinInfo, variant: K3sVariant) -> list[Step]:
     ]
 
 
-def kubeconfig(variant: K3sVariant) -> Script[Secret]:
+def read_admin_kubeconfig(variant: K3sVariant) -> Script[Secret]:
     """Read the administrator's kubeconfig as one line of JSON (valid YAML), so that secret masking learns no ordinary line."""
     import base64
     import json

@@ -15,14 +15,20 @@ from typing import Any
 
 from sloth.certificates.file import LIFETIME_DAYS
 from sloth.contracts.delivery import IMPORT, deliver
-from sloth.k3s_family.agents import mark_agent
-from sloth.k3s_family.config import AUTHENTICATION, config_text, containerd_text, kubelet, kubelet_text
+from sloth.k3s_family.agents import record_agent_settings
+from sloth.k3s_family.config import (
+    AUTHENTICATION,
+    build_kubelet_config,
+    render_config_yaml,
+    render_containerd_config,
+    render_kubelet_config,
+)
 from sloth.k3s_family.further_config import has_secrets, read_config
-from sloth.k3s_family.hardening import hardening_steps, health_check, refuses_anonymous
-from sloth.k3s_family.proxy import proxy_steps
-from sloth.k3s_family.registration import list_fronts, list_join_address_steps
-from sloth.k3s_family.releases import keeps_pins
-from sloth.k3s_family.state import removed_condition
+from sloth.k3s_family.hardening import build_hardening_steps, build_health_check, refuses_anonymous
+from sloth.k3s_family.proxy import build_proxy_steps
+from sloth.k3s_family.registration import list_balancer_ports, list_join_address_steps
+from sloth.k3s_family.releases import keeps_images_pinned
+from sloth.k3s_family.state import build_removed_condition
 from sloth.k3s_family.variant import CONTAINERD, K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -38,7 +44,7 @@ from sloth.node_setup.host import HOST_TOOLS, host_kernel, host_packages
 from sloth.node_setup.network import pod_network_steps
 from sloth.node_setup.node_artifacts import list_node_artifacts
 from sloth.node_setup.outbound import runtime_unit_lines
-from sloth.node_setup.registries import file_with_logins, registries_text
+from sloth.node_setup.registries import file_with_logins, render_registries_yaml
 from sloth.node_setup.text import HOSTING, Texts
 from sloth.node_setup.unit import Unit
 
@@ -63,42 +69,42 @@ ConditionPathExists=!{}
 """
 
 
-def prepare_steps(
+def build_prepare_steps(
     node: Node, cluster: Cluster, variant: K3sVariant, *, own: Mapping[str, Any], host: Sequence[Step], sysctl: Mapping[str, str]
 ) -> list[Step]:
     """Return all steps that prepare a host for the supervisor, in order.
 
     `own`: the variant's keys of config.yaml; `host`, `sysctl`: its additional requirements for the host.
     """
-    swap = not kubelet(node, cluster).get("failSwapOn", True)
-    unit = supervisor(node, cluster, variant)
-    write_unit, start_unit = unit.steps(**_places(node, variant), OUTBOUND=runtime_unit_lines(cluster.spec))
+    swap = not build_kubelet_config(node, cluster).get("failSwapOn", True)
+    unit = build_supervisor_unit(node, cluster, variant)
+    write_unit, start_unit = unit.steps(**_build_unit_variables(node, variant), OUTBOUND=runtime_unit_lines(cluster.spec))
     return [
         *_refuse_linked_etcd(node, variant),
         *disk_steps(node, cluster, [unit.name], [f"{variant.data}/{folder}" for folder in _DATA_FOLDERS]),
         *host_packages(node, HOST_TOOLS),
-        *delivered(node, cluster),
-        *addon_images(node, cluster, variant),
-        _kubectl(variant),
-        Put(path=WHY, content=_why(node, variant), mode=0o755),
+        *build_artifact_steps(node, cluster),
+        *build_addon_image_steps(node, cluster, variant),
+        _link_kubectl(variant),
+        Put(path=WHY, content=_render_diagnosis_script(node, variant), mode=0o755),
         *host_kernel(swap=swap, more=sysctl, shared=node.machine.profile.shared_kernel, unit=unit.name),
         *host,
-        *pod_network_steps(node, cluster, restart=_restart_rule_writer(node, variant)),
-        *hardening_steps(node, cluster, variant),
-        *balancer_steps(cluster, list_fronts(node, variant), health_check(node, cluster, variant)),
-        *mark_agent(node, cluster, variant),
+        *pod_network_steps(node, cluster, restart=_render_kube_proxy_restart(node, variant)),
+        *build_hardening_steps(node, cluster, variant),
+        *balancer_steps(cluster, list_balancer_ports(node, variant), build_health_check(node, cluster, variant)),
+        *record_agent_settings(node, cluster, variant),
         *credential_provider_steps(node, cluster),
-        *_files(node, cluster, variant, own),
-        *proxy_steps(node, cluster.spec, variant, unit),
+        *_write_config_files(node, cluster, variant, own),
+        *build_proxy_steps(node, cluster.spec, variant, unit),
         write_unit,
-        _reload(unit),
+        _reload_unit(unit),
         *list_join_address_steps(node, variant, unit),
         start_unit,
-        note_version(variant),
+        record_binary_version(variant),
     ]
 
 
-def delivered(node: Node, cluster: Cluster, *, below: str = "") -> list[Step]:
+def build_artifact_steps(node: Node, cluster: Cluster, *, below: str = "") -> list[Step]:
     """Install binaries and image archives of the cluster's version, and those of an older ingress controller if it is in use.
 
     `below`: only files in that folder.
@@ -113,10 +119,14 @@ def delivered(node: Node, cluster: Cluster, *, below: str = "") -> list[Step]:
         and each.path.startswith(below)
         and (not each.name.endswith(_INGRESS) or _INGRESS.strip("-") in used)
     ]
-    return [step for artifact in wanted for step in (*deliver(artifact, delivery, baked=baked), *_round_time(artifact.path))]
+    return [
+        step
+        for artifact in wanted
+        for step in (*deliver(artifact, delivery, baked=baked), *_truncate_archive_mtime(artifact.path))
+    ]
 
 
-def _round_time(path: str) -> list[Step]:
+def _truncate_archive_mtime(path: str) -> list[Step]:
     """Round an archive's mtime to whole seconds. Up to 1.37.2, `.cache.json` has no fractions, so other times look changed."""
     if "/agent/images/" not in path:
         return []
@@ -125,28 +135,33 @@ def _round_time(path: str) -> list[Step]:
     return [Do(title=f"round the time of {path}", unless=is_round, run=touch, hint=f"ls -l {path}")]
 
 
-def addon_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
+def build_addon_image_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
     """Return the steps that install addon images as archives, which are imported at the node's start, or at once if it runs."""
     steps: list[Step] = []
     for image in list_node_artifacts(node, cluster):
         if image.kind == "image":
             archive = replace(image, kind="binary", path=f"{variant.data}/agent/images/{image.name}.tar")
             there = f"! [ -S {CONTAINERD} ] || {variant.containerd} images ls -q name=={quote(image.ref)} | grep -q ."
-            steps += [*deliver(archive, cluster.delivery), *_round_time(archive.path)]
+            steps += [*deliver(archive, cluster.delivery), *_truncate_archive_mtime(archive.path)]
             steps.append(Do(title=f"import {image.ref}", unless=there, run=f"{variant.containerd} {IMPORT} {archive.path}"))
     return steps
 
 
-def supervisor(node: Node, cluster: Cluster, variant: K3sVariant) -> Unit:
+def build_supervisor_unit(node: Node, cluster: Cluster, variant: K3sVariant) -> Unit:
     """Return the node's systemd unit. Creating or joining the cluster starts it first; servers restart only one at a time."""
     server = node.is_control_plane
-    reads = [variant.config, f"{variant.etc}/registries.yaml", _kubelet_file(variant), _containerd_file(variant)]
+    reads = [
+        variant.config,
+        f"{variant.etc}/registries.yaml",
+        _get_kubelet_config_path(variant),
+        _get_containerd_config_path(variant),
+    ]
     reads += credential_provider_files(node, cluster)
     return Unit(
         name=variant.unit(server=server),
         reads=[*reads, AUTHENTICATION, *(each.path for each in api_server_files(cluster))] if server else reads,
         binary=variant.binary,
-        when=f"[ -s {variant.note} ] && ! {removed_condition(variant)}",
+        when=f"[ -s {variant.note} ] && ! {build_removed_condition(variant)}",
         restart=f"{RESTART} try" if server else "",
         timeout=_RESTART_TIMEOUT,
         texts=TEXTS,
@@ -155,7 +170,7 @@ def supervisor(node: Node, cluster: Cluster, variant: K3sVariant) -> Unit:
     )
 
 
-def restart_step(node: Node, variant: K3sVariant, change: str, *, unless: str = "") -> Do:
+def build_restart_step(node: Node, variant: K3sVariant, change: str, *, unless: str = "") -> Do:
     """Restart the supervisor and wait for it. A server waits for its turn, and refuses if etcd would lose quorum."""
     unit = variant.unit(server=node.is_control_plane)
     return Do(
@@ -167,7 +182,7 @@ def restart_step(node: Node, variant: K3sVariant, change: str, *, unless: str = 
     )
 
 
-def note_version(variant: K3sVariant) -> Do:
+def record_binary_version(variant: K3sVariant) -> Do:
     """Record the binary's version with its size and time."""
     here = f"$(stat -c %s:%Y {variant.binary})"
     version = f"$({variant.binary} --version | sed -n 's/^{variant.name} version \\([^ ]*\\).*/\\1/p')"
@@ -199,7 +214,7 @@ def _refuse_linked_etcd(node: Node, variant: K3sVariant) -> list[Step]:
     ]
 
 
-def _reload(unit: Unit) -> Do:
+def _reload_unit(unit: Unit) -> Do:
     """Make systemd reload a changed unit. After a failed join nothing else would, and the next join would use the old unit."""
     return Do(
         title=f"reload the unit {unit.name}",
@@ -209,7 +224,7 @@ def _reload(unit: Unit) -> Do:
     )
 
 
-def _places(node: Node, variant: K3sVariant) -> dict[str, str]:
+def _build_unit_variables(node: Node, variant: K3sVariant) -> dict[str, str]:
     server = node.is_control_plane
     return {
         "NAME": variant.name,
@@ -224,7 +239,7 @@ def _places(node: Node, variant: K3sVariant) -> dict[str, str]:
     }
 
 
-def _restart_rule_writer(node: Node, variant: K3sVariant) -> str:
+def _render_kube_proxy_restart(node: Node, variant: K3sVariant) -> str:
     """Return the shell text that restarts kube-proxy or kube-router inside the supervisor; "" if they are pods."""
     if variant.static_pods:
         return ""
@@ -236,7 +251,7 @@ def _restart_rule_writer(node: Node, variant: K3sVariant) -> str:
     return TEXTS.text("restart-embedded.sh", UNIT=unit, CONFIG=variant.config, COMMAND=command)
 
 
-def _why(node: Node, variant: K3sVariant) -> str:
+def _render_diagnosis_script(node: Node, variant: K3sVariant) -> str:
     unit = variant.unit(server=node.is_control_plane)
     admin = variant.admin.flags
     return TEXTS.text(
@@ -245,12 +260,12 @@ def _why(node: Node, variant: K3sVariant) -> str:
         DATA=variant.data,
         KUBECONFIG=variant.kubeconfig,
         ADMIN=admin,
-        TAKEN_OUT=removed_condition(variant),
+        TAKEN_OUT=build_removed_condition(variant),
         EVIDENCE=HOSTING.text("evidence.sh"),
     )
 
 
-def _kubectl(variant: K3sVariant) -> Do:
+def _link_kubectl(variant: K3sVariant) -> Do:
     return Do(
         title="put kubectl into PATH",
         unless=f'[ "$(readlink /usr/local/bin/kubectl)" = {variant.kubectl} ]',
@@ -260,26 +275,26 @@ def _kubectl(variant: K3sVariant) -> Do:
     )
 
 
-def _kubelet_file(variant: K3sVariant) -> str:
+def _get_kubelet_config_path(variant: K3sVariant) -> str:
     return f"{variant.data}/agent/etc/kubelet.conf.d/10-sloth.conf"
 
 
-def _containerd_file(variant: K3sVariant) -> str:
+def _get_containerd_config_path(variant: K3sVariant) -> str:
     return f"{variant.data}/agent/etc/containerd/config-v3.toml.d/10-sloth.toml"
 
 
-def _files(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, Any]) -> list[Step]:
-    config = config_text(node, cluster, variant, own)
-    registries = registries_text(cluster.spec, shared=read_config(cluster.spec).get("embedded-registry", False))
+def _write_config_files(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, Any]) -> list[Step]:
+    config = render_config_yaml(node, cluster, variant, own)
+    registries = render_registries_yaml(cluster.spec, shared=read_config(cluster.spec).get("embedded-registry", False))
     steps: list[Step] = [
         file_with_logins(f"{variant.etc}/registries.yaml", registries, cluster.spec),
-        Put(path=_kubelet_file(variant), content=kubelet_text(node, cluster), mode=private_mode(cluster)),
-        Put(path=_containerd_file(variant), content=containerd_text(node)),
-        _cache(cluster.version, variant),
+        Put(path=_get_kubelet_config_path(variant), content=render_kubelet_config(node, cluster), mode=private_mode(cluster)),
+        Put(path=_get_containerd_config_path(variant), content=render_containerd_config(node)),
+        _configure_image_cache(cluster.version, variant),
         Put(path=variant.config, content=Secret(config, known=False) if has_secrets(node, cluster.spec) else config, mode=0o600),
     ]
     if node.is_control_plane:
-        restart = _restart_text(node, variant)
+        restart = _render_restart_script(node, variant)
         authentication = authentication_text(cluster.spec, anonymous=not refuses_anonymous(cluster))
         steps += [
             Put(path=AUTHENTICATION, content=authentication, mode=0o600),
@@ -289,7 +304,7 @@ def _files(node: Node, cluster: Cluster, variant: K3sVariant, own: Mapping[str, 
     return steps
 
 
-def _restart_text(node: Node, variant: K3sVariant) -> str:
+def _render_restart_script(node: Node, variant: K3sVariant) -> str:
     etcd = variant.etcd
     return TEXTS.text(
         "restart-server.sh",
@@ -302,10 +317,10 @@ def _restart_text(node: Node, variant: K3sVariant) -> str:
     )
 
 
-def _cache(version: str, variant: K3sVariant) -> Do:
+def _configure_image_cache(version: str, variant: K3sVariant) -> Do:
     """Cache image imports, or import all archives at every start if skipping would expose images to garbage collection."""
     folder = f"{variant.data}/agent/images"
-    if not keeps_pins(version):
+    if not keeps_images_pinned(version):
         return Do(
             title="import image archives at every start",
             unless=f"! [ -e {folder}/.cache.json ]",

@@ -15,7 +15,7 @@ from sloth.model.node import Node
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Put, Step
-from sloth.node_setup.outbound import authorities_comment, runtime_settings
+from sloth.node_setup.outbound import render_ca_digest_comment, runtime_settings
 from sloth.node_setup.text import Texts
 from sloth.node_setup.unit import Unit
 
@@ -35,7 +35,7 @@ _REMOVE_FORWARDER = Do(
 )
 
 
-def proxy_steps(node: Node, spec: ClusterSpec, variant: K3sVariant, supervisor: Unit) -> list[Step]:
+def build_proxy_steps(node: Node, spec: ClusterSpec, variant: K3sVariant, supervisor: Unit) -> list[Step]:
     """List the steps that must precede the start of the supervisor."""
     direct = runtime_settings(node, spec, supervisor, prefix=_ONLY_CONTAINERD)
     if not variant.static_pods:
@@ -46,7 +46,7 @@ def proxy_steps(node: Node, spec: ClusterSpec, variant: K3sVariant, supervisor: 
     return [
         *runtime_settings(node, spec, supervisor, prefix=_ONLY_CONTAINERD, forwarder=f"http://{FORWARDER_ADDRESS}"),
         Put(path=FORWARDER_CONFIG, content=_render_config(proxy), mode=0o600),
-        *_FORWARDER.steps(CONFIG=FORWARDER_CONFIG, AUTHORITIES=authorities_comment(spec)),
+        *_FORWARDER.steps(CONFIG=FORWARDER_CONFIG, AUTHORITIES=render_ca_digest_comment(spec)),
     ]
 
 
@@ -62,14 +62,14 @@ def _render_servers(proxy: SplitResult) -> str:
     target = f"{host}:{proxy.port}"
     if proxy.scheme == "https":
         target += f" ssl verify required ca-file {_TRUST_STORE} verifyhost {host}"
-    if _is_address(host):
+    if _is_ip_address(host):
         return f"  server proxy {target}"
     if proxy.scheme == "https":
         target += f" sni str({host})"
     return _TEXTS.text("proxy-login-name.cfg", TARGET=target).rstrip()
 
 
-def _is_address(host: str) -> bool:
+def _is_ip_address(host: str) -> bool:
     try:
         ip_address(host)
     except ValueError:

@@ -20,7 +20,7 @@ from sloth.node_setup.unit import Unit
 AGENT_ADDRESS = "127.0.0.2"
 
 
-def list_fronts(node: Node, variant: K3sVariant) -> tuple[Front, ...]:
+def list_balancer_ports(node: Node, variant: K3sVariant) -> tuple[Front, ...]:
     """List the ports of this node's load balancer."""
     if not _needs_server_ports(node, variant):
         return variant.fronts
@@ -32,9 +32,9 @@ def list_fronts(node: Node, variant: K3sVariant) -> tuple[Front, ...]:
     )
 
 
-def membership_text(node: Node, variant: K3sVariant) -> str:
+def render_membership_file(node: Node, variant: K3sVariant) -> str:
     """Return the membership file with which this node joins."""
-    front = list_fronts(node, variant)[-1]
+    front = list_balancer_ports(node, variant)[-1]
     return yaml_text({"server": f"https://{front.address}:{front.listen}"})
 
 
@@ -47,7 +47,9 @@ def list_join_address_steps(node: Node, variant: K3sVariant, unit: Unit) -> list
     """List the steps that give an agent the current registration address. The start of `unit` must follow."""
     if not _needs_server_ports(node, variant):
         return []
-    return [update_join_address(membership_text(node, variant), path=variant.membership, joined_mark=variant.note, unit=unit)]
+    return [
+        update_join_address(render_membership_file(node, variant), path=variant.membership, joined_mark=variant.note, unit=unit)
+    ]
 
 
 def _needs_server_ports(node: Node, variant: K3sVariant) -> bool:

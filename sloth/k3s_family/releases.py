@@ -13,7 +13,7 @@ from typing import overload
 
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.artifact import Need
-from sloth.model.versions import minor_text, nearest_release, numbers, parse
+from sloth.model.versions import format_minor_version, nearest_release, parse_version, parse_version_numbers
 from sloth.node_setup.cni import cni_needs
 from sloth.versions.data import version_data
 
@@ -78,39 +78,39 @@ class Downloads:
     apart: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
 
 
-def meant(asked: str, releases: Sequence[Release]) -> str:
+def resolve_unlisted_version(asked: str, releases: Sequence[Release]) -> str:
     """Resolve an unlisted version to an exact one: any patch and build of a known or newer minor. Returns "" for other text.
 
     URLs and checksums follow from the version, so releases newer than this sloth work too.
     """
     newest = releases[0].version.partition("+")[2].rstrip("0123456789")  # `k3s` of `k3s1`, `rke2r` of `rke2r1`
     found = re.fullmatch(rf"v?(1\.[1-9]\d?\d?)\.(0|[1-9]\d{{0,5}})(?:\+{newest}([1-9]\d?\d?))?", asked, re.ASCII)
-    if not found or numbers(found[1]) < numbers(releases[-1].minor):
+    if not found or parse_version_numbers(found[1]) < parse_version_numbers(releases[-1].minor):
         return ""
     return f"v{found[1]}.{found[2]}+{newest}{found[3] or 1}"
 
 
-def find(version: str, releases: Sequence[Release]) -> Release:
+def find_release(version: str, releases: Sequence[Release]) -> Release:
     """Return the release of `version`. An unlisted one gets the etcd of the nearest minor's newest release. Raises KeyError."""
     for release in releases:
         if release.version == version:
             return release
-    if meant(version, releases) != version:
+    if resolve_unlisted_version(version, releases) != version:
         raise KeyError(version)
-    minor = minor_text(nearest_release(version, [release.version for release in releases]))
+    minor = format_minor_version(nearest_release(version, [release.version for release in releases]))
     return Release(version=version, etcd=next(release.etcd for release in releases if release.minor == minor))
 
 
-def keeps_pins(version: str) -> bool:
+def keeps_images_pinned(version: str) -> bool:
     """Whether unchanged images stay protected from garbage collection after a restart.
 
     k3s-io/k3s "Backports for 2026-07", and RKE2 from the same month on (its go.mod).
     """
-    major, minor, patch, _ = parse(version)
+    major, minor, patch, _ = parse_version(version)
     return patch >= _PINS.get((major, minor), 0)
 
 
-def needs(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
+def list_artifacts(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
     """List the artifacts that nodes need: the supervisor, its images, the CNI plugins, and etcd's tools on servers."""
     return (
         Need(
@@ -122,19 +122,21 @@ def needs(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[
             checksum_url=downloads.base + downloads.sums,
             member=downloads.member,
         ),
-        _images(f"{variant.name}-images", downloads.images, release, variant, downloads),
+        _build_images_artifact(f"{variant.name}-images", downloads.images, release, variant, downloads),
         *cni_needs(),
-        *(_etcd(name, path, release) for name, path in _ETCD.items()),
+        *(_build_etcd_artifact(name, path, release) for name, path in _ETCD.items()),
     )
 
 
-def older_needs(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
+def list_legacy_artifacts(release: Release, variant: K3sVariant, downloads: Downloads) -> tuple[Need, ...]:
     """Image archives for components that only clusters of an older minor version have."""
     apart = downloads.apart.get(release.minor, {})
-    return tuple(_images(f"{variant.name}-images-{name}", file, release, variant, downloads) for name, file in apart.items())
+    return tuple(
+        _build_images_artifact(f"{variant.name}-images-{name}", file, release, variant, downloads) for name, file in apart.items()
+    )
 
 
-def _images(name: str, file: str, release: Release, variant: K3sVariant, downloads: Downloads) -> Need:
+def _build_images_artifact(name: str, file: str, release: Release, variant: K3sVariant, downloads: Downloads) -> Need:
     return Need(
         name=name,
         version=release.version,
@@ -145,7 +147,7 @@ def _images(name: str, file: str, release: Release, variant: K3sVariant, downloa
     )
 
 
-def _etcd(name: str, path: str, release: Release) -> Need:
+def _build_etcd_artifact(name: str, path: str, release: Release) -> Need:
     return Need(
         name=name,
         version=release.etcd,

@@ -11,14 +11,14 @@ from __future__ import annotations
 
 import hashlib
 
-from sloth.backup.aside import aside_text, keep_copy_step, scratch_folder, set_aside_step
+from sloth.backup.aside import keep_copy_step, render_aside_script, scratch_folder, set_aside_step
 from sloth.contracts.distribution import JoinInfo
-from sloth.k3s_family.clean import node_state
-from sloth.k3s_family.config import founding_text, joining_text
+from sloth.k3s_family.clean import describe_node_state
+from sloth.k3s_family.config import render_cluster_init_file, render_join_file
 from sloth.k3s_family.further_config import read_config
-from sloth.k3s_family.member import agent_token
+from sloth.k3s_family.member import format_agent_token
 from sloth.k3s_family.prepare import TEXTS
-from sloth.k3s_family.state import note_member, start, wait_working
+from sloth.k3s_family.state import record_membership, start_supervisor, wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -28,19 +28,19 @@ from sloth.node_setup.admin import WHY
 SCRATCH_ETCD = "/usr/local/lib/sloth/etcd"  # upstream's server, for trying a backup out
 
 
-def backup_paths(variant: K3sVariant) -> list[str]:
+def list_backup_paths(variant: K3sVariant) -> list[str]:
     """List the files to back up: only the tokens. Everything else is in etcd's data, encrypted with the servers' token."""
     return [variant.server_token, variant.agent_token]
 
 
-def halt(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
+def stop_and_move_data_aside(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Stop the node, and move its data, keys and tokens aside."""
-    yield set_aside_step(node_state(node, cluster, variant), node, cluster)
+    yield set_aside_step(describe_node_state(node, cluster, variant), node, cluster)
 
 
-def restore(node: Node, cluster: Cluster, snapshot: str, variant: K3sVariant) -> Script[None]:
+def restore_snapshot(node: Node, cluster: Cluster, snapshot: str, variant: K3sVariant) -> Script[None]:
     """Restore the tokens and the etcd snapshot, and then start the server."""
-    state = node_state(node, cluster, variant)
+    state = describe_node_state(node, cluster, variant)
     load = TEXTS.text(
         "restore.sh",
         VARIABLE=f"{variant.name.upper()}_TOKEN",
@@ -50,25 +50,25 @@ def restore(node: Node, cluster: Cluster, snapshot: str, variant: K3sVariant) ->
         # Else it would look for the snapshot in the bucket.
         FLAGS=" --etcd-s3=false" if read_config(cluster.spec).get("etcd-s3") else "",
         SCRATCH=scratch_folder(state),
-        LOG=_said(variant),
+        LOG=_get_reset_log_path(variant),
     )
     yield [
         Do(title="restore the cluster's tokens", run=f"tar -C / --no-overwrite-dir -xpf {snapshot}/files.tar"),
-        Put(path=variant.membership, content=founding_text({}), mode=0o600),
+        Put(path=variant.membership, content=render_cluster_init_file({}), mode=0o600),
         Do(
             title="restore the snapshot",
-            run=aside_text(state, load),
+            run=render_aside_script(state, load),
             timeout=600.0,
-            hint=f"sloth ssh {node.name} -- tail -n 50 {_said(variant)}",
+            hint=f"sloth ssh {node.name} -- tail -n 50 {_get_reset_log_path(variant)}",
         ),
-        *_again(node, cluster, variant),
-        note_member("restored", variant),
+        *_build_restart_steps(node, cluster, variant),
+        record_membership("restored", variant),
     ]
     if cluster.spec.network.cni != "mesh":  # which ignores the Node's pod CIDR
-        yield from _free_pod_cidr(node, cluster.spec.network.cni, variant)
+        yield from _reset_pod_cidr(node, cluster.spec.network.cni, variant)
 
 
-def _free_pod_cidr(node: Node, cni: str, variant: K3sVariant) -> Script[None]:
+def _reset_pod_cidr(node: Node, cni: str, variant: K3sVariant) -> Script[None]:
     """Register the node again if it had another pod CIDR at the backup: that field is immutable.
 
     The Node is deleted in etcd. Through the API, its finalizer would try to remove the only member (k3s-io/k3s
@@ -86,10 +86,10 @@ def _free_pod_cidr(node: Node, cni: str, variant: K3sVariant) -> Script[None]:
         retry=retry,
         hint="sloth backup restore",
     )
-    yield from revive(node, variant, cni)
+    yield from reregister_node(node, variant, cni)
 
 
-def force_alone(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
+def reset_to_single_member(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Make this server the only etcd member, by running `--cluster-reset` on its data. Does nothing if that is already done."""
     flags = variant.etcd.flags(node.mesh_address)
     alone = f'[ "$(etcdctl member list -w simple {flags} 2>/dev/null | wc -l)" = 1 ] && {variant.admin.own_api_answers}'
@@ -97,28 +97,29 @@ def force_alone(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[Non
     result = yield from run_step(ask)
     if result.ok:
         return
-    stop = f"systemctl stop {variant.server_unit}" + (f"; {_end_etcd(variant)}" if variant.static_pods else "")
+    stop = f"systemctl stop {variant.server_unit}" + (f"; {_build_stop_etcd_command(variant)}" if variant.static_pods else "")
     yield [
-        keep_copy_step(node_state(node, cluster, variant), node, cluster, before=f"{stop}; await_etcd_end"),
-        Put(path=variant.membership, content=founding_text({}), mode=0o600),
+        keep_copy_step(describe_node_state(node, cluster, variant), node, cluster, before=f"{stop}; await_etcd_end"),
+        Put(path=variant.membership, content=render_cluster_init_file({}), mode=0o600),
         Do(
             title="restart etcd with a single member",
             # The flag's own guard against doing it twice; here it was asked whether it is done.
-            run=f"rm -f {variant.data}/server/db/reset-flag {variant.tombstone}; " + _once(variant, "--cluster-reset"),
+            run=f"rm -f {variant.data}/server/db/reset-flag {variant.tombstone}; "
+            + _build_reset_command(variant, "--cluster-reset"),
             timeout=600.0,
-            hint=f"sloth ssh {node.name} -- tail -n 50 {_said(variant)}",
+            hint=f"sloth ssh {node.name} -- tail -n 50 {_get_reset_log_path(variant)}",
         ),
-        *_again(node, cluster, variant),
+        *_build_restart_steps(node, cluster, variant),
     ]
 
 
-def _end_etcd(variant: K3sVariant) -> str:
+def _build_stop_etcd_command(variant: K3sVariant) -> str:
     """Stop etcd's pod, which survives the unit (rancher/rke2 bundle/lib/systemd/system/rke2-server.service, KillMode=process)."""
     etcd = f"-f '^([^ ]*/)?etcd --config-file={variant.data}/server/db/etcd/config'"
     return f"pkill {etcd}; for _ in $(seq 100); do pgrep {etcd} >/dev/null || break; sleep 0.2; done"
 
 
-def revive(node: Node, variant: K3sVariant, cni: str) -> Script[None]:
+def reregister_node(node: Node, variant: K3sVariant, cni: str) -> Script[None]:
     """Restart the kubelet, which registers its node with the password that the restored data no longer has."""
     unit = variant.unit(server=node.is_control_plane)
     yield [
@@ -127,45 +128,45 @@ def revive(node: Node, variant: K3sVariant, cni: str) -> Script[None]:
             run=f"systemctl restart --no-block {unit}",
             hint=f"sloth ssh {node.name} -- journalctl -u {unit} -n 50",
         ),
-        wait_working(node, variant, cni, title=f"wait until {node.name} is a member of the restored cluster"),
+        wait_until_ready(node, variant, cni, title=f"wait until {node.name} is a member of the restored cluster"),
     ]
 
 
-def belongs(info: JoinInfo, variant: K3sVariant) -> Script[bool]:
+def has_current_agent_token(info: JoinInfo, variant: K3sVariant) -> Script[bool]:
     """Return whether the node has this cluster's agent token, which names the servers' CA and contains the agents' password."""
     ask = Ask(title="check whether the node's token is valid", run=f"sha256sum {variant.agent_token}", check=False)
     result = yield from run_step(ask)
-    return result.out.split()[:1] == [hashlib.sha256(agent_token(info).reveal().encode()).hexdigest()]
+    return result.out.split()[:1] == [hashlib.sha256(format_agent_token(info).reveal().encode()).hexdigest()]
 
 
-def scratch_etcd() -> tuple[str, str]:
+def get_scratch_etcd_commands() -> tuple[str, str]:
     """Return the shell commands for testing a backup with the upstream etcd, which is on servers only for this purpose."""
     return f"etcd={SCRATCH_ETCD}", ":"
 
 
-def _said(variant: K3sVariant) -> str:
+def _get_reset_log_path(variant: K3sVariant) -> str:
     return f"/var/lib/sloth/{variant.name}-reset.log"
 
 
-def _once(variant: K3sVariant, flags: str) -> str:
+def _build_reset_command(variant: K3sVariant, flags: str) -> str:
     """Return the command that runs the supervisor until it has reset its etcd. On failure, only its last log lines are shown."""
-    said = _said(variant)
+    said = _get_reset_log_path(variant)
     return (
         f"mkdir -p /var/lib/sloth && {variant.binary} server {flags} >{said} 2>&1; code=$?; chmod 600 {said}; "
         f"[ $code = 0 ] || {{ tail -n 25 {said} >&2; false; }}"
     )
 
 
-def _again(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
+def _build_restart_steps(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
     return [
-        start(node, variant),
-        _forget_passwords(cluster, variant),
-        wait_working(node, variant, cluster.spec.network.cni),
-        Put(path=variant.membership, content=joining_text(variant), mode=0o600),
+        start_supervisor(node, variant),
+        _delete_node_passwords(cluster, variant),
+        wait_until_ready(node, variant, cluster.spec.network.cni),
+        Put(path=variant.membership, content=render_join_file(variant), mode=0o600),
     ]
 
 
-def _forget_passwords(cluster: Cluster, variant: K3sVariant) -> Wait:
+def _delete_node_passwords(cluster: Cluster, variant: K3sVariant) -> Wait:
     """Delete the restored password of this node, or its server would exit some seconds after every start.
 
     This is a single request, repeated until the API answers once; the next start then works.

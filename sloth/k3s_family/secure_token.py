@@ -18,7 +18,7 @@ def format_token(ca_hash: str, user: str, password: str) -> Secret:
     return Secret(f"K10{ca_hash}::{user}:{password}")
 
 
-def no_token_error(node: Node, *paths: str) -> KubernetesError:
+def build_no_token_error(node: Node, *paths: str) -> KubernetesError:
     return KubernetesError(
         "kubernetes/no-join-token",
         f"{node.name} returned no usable join token",

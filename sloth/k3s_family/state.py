@@ -11,7 +11,7 @@ from sloth.node_setup.admin import WHY
 from sloth.node_setup.balancer import API_PORT, BALANCER_CONFIG
 from sloth.node_setup.node_artifacts import list_node_artifacts
 from sloth.node_setup.ports import CONTROL_PLANE_PORTS, listeners
-from sloth.node_setup.slow_api import api_state
+from sloth.node_setup.slow_api import build_api_state_query
 
 # RKE2's supervisor has a port of its own (docs.rke2.io, "Requirements"); behind K3s's, the API server has another.
 PORTS = {6443: "the API server", 9345: "the supervisor", **CONTROL_PLANE_PORTS}
@@ -19,7 +19,7 @@ _START_SECONDS = 420.0
 _SLOWEST_IMPORT = 1_000_000  # bytes of compressed archives in a second
 
 
-def removed_condition(variant: K3sVariant) -> str:
+def build_removed_condition(variant: K3sVariant) -> str:
     """Shell condition: this server's etcd member was removed. Only reads.
 
     Without a local sign, the other servers are asked through the load balancer, and only while etcd here is not ready. `member
@@ -39,17 +39,17 @@ def removed_condition(variant: K3sVariant) -> str:
     )
 
 
-def ask_state(node: Node, variant: K3sVariant) -> Ask:
+def ask_node_state(node: Node, variant: K3sVariant) -> Ask:
     """Return the step that reads the node's state.
 
     It prints `member`, `answers` or `slow` (its API server), `left` (incomplete data), `started` (the service of an unfinished
     attempt runs), and `port N NAME PID`.
     """
-    answers = f"{api_state(variant.admin.ask_ready())}; " if node.is_control_plane else ""
+    answers = f"{build_api_state_query(variant.admin.ask_ready())}; " if node.is_control_plane else ""
     unit = variant.unit(server=node.is_control_plane)
     return Ask(
         title="read the node's state",
-        run=f"test -s {variant.note} && ! {removed_condition(variant)} && echo member; {answers}"
+        run=f"test -s {variant.note} && ! {build_removed_condition(variant)} && echo member; {answers}"
         f"ls -d {variant.membership} {variant.data}/server/db/etcd/member {variant.data}/agent/*.crt 2>/dev/null | "
         "grep -q . && echo left; "
         f"[ ! -s {variant.note} ] && systemctl is-active {unit} | grep -q ^activ && echo started; "
@@ -59,7 +59,7 @@ def ask_state(node: Node, variant: K3sVariant) -> Ask:
     )
 
 
-def note_member(how: str, variant: K3sVariant) -> Do:
+def record_membership(how: str, variant: K3sVariant) -> Do:
     """Record that this node is a member, so that later runs never reset it."""
     note = variant.note
     return Do(
@@ -69,7 +69,7 @@ def note_member(how: str, variant: K3sVariant) -> Do:
     )
 
 
-def start(node: Node, variant: K3sVariant) -> Do:
+def start_supervisor(node: Node, variant: K3sVariant) -> Do:
     """Start the supervisor without waiting; it retries by itself."""
     unit = variant.unit(server=node.is_control_plane)
     return Do(
@@ -80,7 +80,7 @@ def start(node: Node, variant: K3sVariant) -> Do:
     )
 
 
-def ready_condition(node: Node, variant: K3sVariant, cni: str = "mesh") -> str:
+def build_ready_condition(node: Node, variant: K3sVariant, cni: str = "mesh") -> str:
     """Shell condition: the node is Ready and a server's API answers. Another `cni` comes later, so the node may lack it."""
     unit = variant.unit(server=node.is_control_plane)
     path = "'{.status.conditions[?(@.type==\"Ready\")].status}'"
@@ -95,14 +95,14 @@ def ready_condition(node: Node, variant: K3sVariant, cni: str = "mesh") -> str:
     return f"systemctl is-active -q {unit} && {ready}{api}"
 
 
-def seconds_to_start(node: Node, cluster: Cluster, variant: K3sVariant) -> float:
+def compute_start_timeout(node: Node, cluster: Cluster, variant: K3sVariant) -> float:
     """Return the time limit of a start that imports the node's images: the kubelet starts after the last archive."""
     folder = f"{variant.data}/agent/images/"
     archives = [each for each in list_node_artifacts(node, cluster) if each.kind == "image" or each.path.startswith(folder)]
     return _START_SECONDS + sum(archive.size for archive in archives) // _SLOWEST_IMPORT
 
 
-def wait_working(
+def wait_until_ready(
     node: Node,
     variant: K3sVariant,
     cni: str = "mesh",
@@ -114,25 +114,25 @@ def wait_working(
     variant.unit(server=node.is_control_plane)
     return Wait(
         title=title,
-        until=ready_condition(node, variant, cni),
+        until=build_ready_condition(node, variant, cni),
         timeout=timeout,
         diagnose=WHY,
         hint="sloth up",
     )
 
 
-def wait_last_run(node: Node, variant: K3sVariant, cni: str) -> Wait:
+def wait_for_interrupted_start(node: Node, variant: K3sVariant, cni: str) -> Wait:
     """Wait for a service that an interrupted run has started. The wait is short, because a broken service is reset afterwards."""
-    until = ready_condition(node, variant, cni).replace(variant.admin.ask_ready(), variant.admin.ask_ready(seconds="60"))
+    until = build_ready_condition(node, variant, cni).replace(variant.admin.ask_ready(), variant.admin.ask_ready(seconds="60"))
     return Wait(title="wait for the service of the last run", until=until, timeout=120.0, diagnose=WHY, hint="sloth up")
 
 
-def revive(node: Node, variant: K3sVariant, cni: str) -> Wait:
+def start_stopped_member(node: Node, variant: K3sVariant, cni: str) -> Wait:
     """Start the service of a member that does not work. Never touches its data."""
     unit = variant.unit(server=node.is_control_plane)
     return Wait(
         title="wait for the node to be a working member again",
-        until=f"systemctl is-active -q {unit} || systemctl start --no-block {unit}; {ready_condition(node, variant, cni)}",
+        until=f"systemctl is-active -q {unit} || systemctl start --no-block {unit}; {build_ready_condition(node, variant, cni)}",
         timeout=180.0,
         diagnose=WHY,
         hint=f"journalctl -u {unit} -n 100",

@@ -12,8 +12,8 @@ from shlex import quote
 
 from sloth.certificates.token_keys import TokenKeys
 from sloth.k3s_family import encryption
-from sloth.k3s_family.prepare import restart_step
-from sloth.k3s_family.state import wait_working
+from sloth.k3s_family.prepare import build_restart_step
+from sloth.k3s_family.state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.node import Node
 from sloth.model.secret import Secret
@@ -26,29 +26,33 @@ _STAGED_KEYS = f"{_STAGED}/tls/service.key"
 _AS_KEY_ID = " -outform DER | openssl dgst -sha256 -binary | base64 | tr +/ -_ | tr -d ="
 
 
-def keys_path(variant: K3sVariant) -> str:
+def get_keys_path(variant: K3sVariant) -> str:
     """Return the file with all trusted keys."""
     return f"{variant.data}/server/tls/service.key"
 
 
 def read_keys(variant: K3sVariant) -> Script[TokenKeys]:
     """Read the public keys. Fails while servers have different encryption keys, as one would store outdated keys for all."""
-    path = keys_path(variant)
-    published = _ask_published(variant)
+    path = get_keys_path(variant)
+    published = _build_jwks_command(variant)
     encrypts = f"test -s {variant.data}/server/cred/encryption-config.json"
     _, trusted, signer, loaded, encrypted = yield from run_steps(
         [
             Wait(
                 title="wait for the API server's keys", until=f"{published} >/dev/null", diagnose=published, hint="sloth health"
             ),
-            Ask(title="read the trusted keys", run=_print_public_keys(path)),
-            Ask(title="read which key signs", run=f"openssl pkey -in {_signer_path(variant)} -pubout"),
-            Ask(title="check that the keys are loaded", run=f"test ! -e {_STAGED} && {_is_loaded(path, variant)}", check=False),
+            Ask(title="read the trusted keys", run=_build_public_keys_command(path)),
+            Ask(title="read which key signs", run=f"openssl pkey -in {_get_signing_key_path(variant)} -pubout"),
+            Ask(
+                title="check that the keys are loaded",
+                run=f"test ! -e {_STAGED} && {_build_loaded_condition(path, variant)}",
+                check=False,
+            ),
             Ask(title="check whether Secrets are encrypted", run=encrypts, check=False),
         ]
     )
     if encrypted.ok:
-        yield from encryption.agree(variant)
+        yield from encryption.wait_for_matching_keys(variant)
     return TokenKeys.parse(trusted=trusted.out, signer=signer.out, is_loaded=loaded.ok)
 
 
@@ -58,7 +62,7 @@ def apply_keys(node: Node, trusted: frozenset[str], key: Secret | None, variant:
     Each server stores them itself, so that its own clock dates them: it refuses to start if its file is newer than the
     datastore's (pkg/cluster/bootstrap.go).
     """
-    signer = f"{_STAGED}/signer" if key else _signer_path(variant)
+    signer = f"{_STAGED}/signer" if key else _get_signing_key_path(variant)
     if key:
         yield Put(path=signer, content=key, mode=0o600)
     public = yield from run_step(Ask(title="read which key will sign", run=f"openssl pkey -in {signer} -pubout"))
@@ -73,10 +77,10 @@ def apply_keys(node: Node, trusted: frozenset[str], key: Secret | None, variant:
             timeout=120.0,
             hint=journal,
         ),
-        restart_step(node, variant, "the service account keys"),
+        build_restart_step(node, variant, "the service account keys"),
         Wait(
             title="wait until the API server has the keys",
-            until=f"{_is_loaded(_STAGED_KEYS, variant)} && {variant.admin.own_api_answers}",
+            until=f"{_build_loaded_condition(_STAGED_KEYS, variant)} && {variant.admin.own_api_answers}",
             timeout=420.0,
             every=2.0,
             diagnose=WHY,
@@ -90,12 +94,12 @@ def apply_keys(node: Node, trusted: frozenset[str], key: Secret | None, variant:
 
 def restart_kubelet(node: Node, cni: str, variant: K3sVariant) -> list[Step]:
     """Restart the supervisor, which runs the kubelet. Containers keep running."""
-    return [restart_step(node, variant, "new tokens for its pods"), wait_working(node, variant, cni)]
+    return [build_restart_step(node, variant, "new tokens for its pods"), wait_until_ready(node, variant, cni)]
 
 
 def _restart_controller_manager(variant: K3sVariant) -> Do:
     """End the process, which the kubelet starts again. Its old pod may still run, and would sign Secrets with the old key."""
-    pattern = quote(f"^([^ ]*/)?kube-controller-manager .*--service-account-private-key-file={_signer_path(variant)}")
+    pattern = quote(f"^([^ ]*/)?kube-controller-manager .*--service-account-private-key-file={_get_signing_key_path(variant)}")
     return Do(
         title="restart the controller manager",
         run=f"for pid in $(pgrep -f {pattern}); do kill $pid; while kill -0 $pid 2>/dev/null; do sleep 1; done; done",
@@ -104,21 +108,21 @@ def _restart_controller_manager(variant: K3sVariant) -> Do:
     )
 
 
-def _is_loaded(path: str, variant: K3sVariant) -> str:
+def _build_loaded_condition(path: str, variant: K3sVariant) -> str:
     """Return a shell test that the node's API server has exactly the keys in `path`. RKE2's old pod briefly outlives a restart.
 
     They are published in the file's order, which so tells the signer (kubernetes/kubernetes pkg/serviceaccount).
     """
-    published = f"""{_ask_published(variant)} | grep -o '"kid":"[^"]*' | cut -d'"' -f4"""
-    return f'ids=$({published}) && [ -n "$ids" ] && [ "$ids" = "$({_print_public_keys(path, _AS_KEY_ID)})" ]'
+    published = f"""{_build_jwks_command(variant)} | grep -o '"kid":"[^"]*' | cut -d'"' -f4"""
+    return f'ids=$({published}) && [ -n "$ids" ] && [ "$ids" = "$({_build_public_keys_command(path, _AS_KEY_ID)})" ]'
 
 
-def _ask_published(variant: K3sVariant) -> str:
+def _build_jwks_command(variant: K3sVariant) -> str:
     own_server = f"--kubeconfig {variant.kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=10s"
     return f"kubectl get --raw /openid/v1/jwks {own_server}"
 
 
-def _print_public_keys(path: str, conversion: str = "") -> str:
+def _build_public_keys_command(path: str, conversion: str = "") -> str:
     """Write a command that prints the public half of each key, so that no private key leaves the node. OpenSSL reads only one."""
     program = (
         f'/^-----BEGIN/ {{ to = "openssl pkey " ($0 ~ /PUBLIC/ ? "-pubin" : "-pubout") "{conversion}" }} '
@@ -128,5 +132,5 @@ def _print_public_keys(path: str, conversion: str = "") -> str:
     return f"awk {quote(program)} {path}"
 
 
-def _signer_path(variant: K3sVariant) -> str:
+def _get_signing_key_path(variant: K3sVariant) -> str:
     return f"{variant.data}/server/tls/service.current.key"

@@ -10,9 +10,9 @@ ReconcileBootstrapData).
 
 from __future__ import annotations
 
-from sloth.k3s_family.prepare import TEXTS, restart_step
-from sloth.k3s_family.secure_token import PREDICTED_TOKEN, SERVER_TOKEN, format_token, no_token_error
-from sloth.k3s_family.state import wait_working
+from sloth.k3s_family.prepare import TEXTS, build_restart_step
+from sloth.k3s_family.secure_token import PREDICTED_TOKEN, SERVER_TOKEN, build_no_token_error, format_token
+from sloth.k3s_family.state import wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.join_tokens import JoinTokens
@@ -21,7 +21,7 @@ from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Script, Step, run_steps
 
 
-def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant) -> Script[Secret]:
+def rotate_join_tokens(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant) -> Script[Secret]:
     """Rotate the tokens on the first server, and return the servers' new token.
 
     Repeating this is safe, because no other node has the first new token yet.
@@ -31,7 +31,7 @@ def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant)
         Put(path=variant.agent_token, content=tokens.agent, mode=0o600),
         Do(
             title="create new join tokens",
-            unless=_noted(tokens, "made", variant),
+            unless=_build_marker_condition(tokens, "made", variant),
             run=TEXTS.text(
                 "rotate-tokens.sh",
                 UNIT=variant.server_unit,
@@ -40,46 +40,46 @@ def renew(node: Node, cluster: Cluster, tokens: JoinTokens, variant: K3sVariant)
                 PASSWORDS=f"{variant.data}/server/cred/passwd",
                 FULL=full,
                 SERVER=variant.server_token,
-                NOTE=_note(variant),
+                NOTE=_get_marker_path(variant),
                 ID=tokens.id,
             ),
             timeout=120.0,
             hint=f"journalctl -u {variant.server_unit} -n 50",
         ),
-        *_restarted(node, tokens, variant),
+        *_restart_with_tokens(node, tokens, variant),
         Ask(title="read the new server token", run=f"cat {full}", secret=True, expected=PREDICTED_TOKEN),
     ]
     said = (yield from run_steps(steps))[-1].out.strip()
     if not SERVER_TOKEN.fullmatch(said):
-        raise no_token_error(node, full)
+        raise build_no_token_error(node, full)
     return Secret(said)
 
 
-def take(node: Node, tokens: JoinTokens, variant: K3sVariant) -> Script[None]:
+def install_join_tokens(node: Node, tokens: JoinTokens, variant: K3sVariant) -> Script[None]:
     """Write the new token files on a node other than the first server, and restart the node's supervisor."""
     assert tokens.server is not None  # noqa: S101  the first server comes first
     found = SERVER_TOKEN.match(tokens.server.reveal())
-    assert found is not None  # noqa: S101  `renew` has looked
+    assert found is not None  # noqa: S101  `rotate_join_tokens` has looked
     agent = tokens.agent if node.is_control_plane else format_token(found["ca_hash"], "node", tokens.agent.reveal())
     files: list[Step] = [Put(path=variant.agent_token, content=agent, mode=0o600)]
     if node.is_control_plane:
         files.append(Put(path=variant.server_token, content=tokens.server, mode=0o600))
-    yield [*files, *_restarted(node, tokens, variant)]
+    yield [*files, *_restart_with_tokens(node, tokens, variant)]
 
 
-def _note(variant: K3sVariant) -> str:
+def _get_marker_path(variant: K3sVariant) -> str:
     return f"/etc/sloth/{variant.name}/tokens"
 
 
-def _noted(tokens: JoinTokens, what: str, variant: K3sVariant) -> str:
-    return f"grep -q '^{tokens.id} .*{what}' {_note(variant)} 2>/dev/null"
+def _build_marker_condition(tokens: JoinTokens, what: str, variant: K3sVariant) -> str:
+    return f"grep -q '^{tokens.id} .*{what}' {_get_marker_path(variant)} 2>/dev/null"
 
 
-def _restarted(node: Node, tokens: JoinTokens, variant: K3sVariant) -> list[Step]:
+def _restart_with_tokens(node: Node, tokens: JoinTokens, variant: K3sVariant) -> list[Step]:
     """Return the steps that restart the supervisor with the current tokens and record that, unless it is already recorded."""
-    started = _noted(tokens, "started", variant)
+    started = _build_marker_condition(tokens, "started", variant)
     return [
-        restart_step(node, variant, "new tokens", unless=started),
-        wait_working(node, variant, title="wait until the node works with the new tokens"),
-        Do(title="record the tokens", unless=started, run=f"echo '{tokens.id} made started' >{_note(variant)}"),
+        build_restart_step(node, variant, "new tokens", unless=started),
+        wait_until_ready(node, variant, title="wait until the node works with the new tokens"),
+        Do(title="record the tokens", unless=started, run=f"echo '{tokens.id} made started' >{_get_marker_path(variant)}"),
     ]

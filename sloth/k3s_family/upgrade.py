@@ -5,8 +5,8 @@ Order (servers one at a time, then agents) and migration of data: docs.k3s.io "M
 
 from __future__ import annotations
 
-from sloth.k3s_family.prepare import delivered, note_version, restart_step, supervisor
-from sloth.k3s_family.state import ready_condition, seconds_to_start, wait_working
+from sloth.k3s_family.prepare import build_artifact_steps, build_restart_step, build_supervisor_unit, record_binary_version
+from sloth.k3s_family.state import build_ready_condition, compute_start_timeout, wait_until_ready
 from sloth.k3s_family.variant import K3sVariant
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -14,36 +14,36 @@ from sloth.model.step import Script, Step, Wait
 from sloth.node_setup.admin import WHY
 
 
-def preload(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
+def preload_images(node: Node, cluster: Cluster, variant: K3sVariant) -> list[Step]:
     """Copy the new release's images, because its first server updates CoreDNS, metrics-server and the ingress controller on every
     node.
 
     The running supervisor imports a new archive at once (k3s-io/k3s pkg/agent/containerd/watcher.go).
     """
-    return delivered(node, cluster, below=f"{variant.data}/agent/images/")
+    return build_artifact_steps(node, cluster, below=f"{variant.data}/agent/images/")
 
 
-def upgrade(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
+def upgrade_node(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Install the new files, restart, and wait until the node reports the new version."""
-    again = restart_step(node, variant, "the new version", unless=supervisor(node, cluster, variant).current())
-    yield [*delivered(node, cluster), note_version(variant), again, _arrived(node, cluster, variant)]
+    again = build_restart_step(node, variant, "the new version", unless=build_supervisor_unit(node, cluster, variant).current())
+    yield [*build_artifact_steps(node, cluster), record_binary_version(variant), again, _wait_for_version(node, cluster, variant)]
 
 
-def restart(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
+def restart_with_settings(node: Node, cluster: Cluster, variant: K3sVariant) -> Script[None]:
     """Restart with the current files; refused if etcd would lose quorum."""
     yield [
-        restart_step(node, variant, "its new settings", unless=supervisor(node, cluster, variant).current()),
-        wait_working(node, variant, cluster.spec.network.cni, timeout=seconds_to_start(node, cluster, variant)),
+        build_restart_step(node, variant, "its new settings", unless=build_supervisor_unit(node, cluster, variant).current()),
+        wait_until_ready(node, variant, cluster.spec.network.cni, timeout=compute_start_timeout(node, cluster, variant)),
     ]
 
 
-def _arrived(node: Node, cluster: Cluster, variant: K3sVariant) -> Wait:
+def _wait_for_version(node: Node, cluster: Cluster, variant: K3sVariant) -> Wait:
     own = f"--kubeconfig {variant.kubelet_kubeconfig} --cache-dir /run/sloth/kubectl --request-timeout=3s"
     version = f"kubectl get node {node.name} -o jsonpath='{{.status.nodeInfo.kubeletVersion}}' {own} 2>/dev/null"
     return Wait(
         title=f"wait until {node.name} runs {cluster.version}",
-        until=f'[ "$({version})" = {cluster.version} ] && {ready_condition(node, variant)}',
-        timeout=seconds_to_start(node, cluster, variant),
+        until=f'[ "$({version})" = {cluster.version} ] && {build_ready_condition(node, variant)}',
+        timeout=compute_start_timeout(node, cluster, variant),
         diagnose=WHY,
         hint=f"sloth ssh {node.name} -- journalctl -u {variant.unit(server=node.is_control_plane)} -n 100",
     )

@@ -30,12 +30,14 @@ class Select(msgspec.Struct, frozen=True):
 
     def query(self, limit: int = 0, token: str = "") -> list[tuple[str, str]]:
         """Return the selectors as query parameters, together with the paging parameters."""
-        labels, fields = (each if isinstance(each, str) else _mapping_text(each) for each in (self.labels, self.fields))
+        labels, fields = (
+            each if isinstance(each, str) else _format_selector_mapping(each) for each in (self.labels, self.fields)
+        )
         words = (("labelSelector", labels), ("fieldSelector", fields), ("limit", str(limit or "")), ("continue", token))
         return [(key, value) for key, value in words if value]
 
 
-def selector_text(selector: Object) -> str:
+def format_label_selector(selector: Object) -> str:
     """Format a LabelSelector as a query string: `app=web,tier in (a,b)`."""
     words = [f"{key}={value}" for key, value in (selector.get("matchLabels") or {}).items()]
     for each in selector.get("matchExpressions") or ():
@@ -46,9 +48,9 @@ def selector_text(selector: Object) -> str:
     return ",".join(words)
 
 
-def _mapping_text(selector: Mapping[str, Any]) -> str:
+def _format_selector_mapping(selector: Mapping[str, Any]) -> str:
     structured = any(not isinstance(selector.get(key, ""), str) for key in ("matchLabels", "matchExpressions"))
-    return selector_text(dict(selector) if structured else {"matchLabels": selector})
+    return format_label_selector(dict(selector) if structured else {"matchLabels": selector})
 
 
 EVERY = Select()
@@ -64,14 +66,14 @@ class Page(msgspec.Struct):
     document: Object = msgspec.field(default_factory=dict)
 
 
-def page_of(found: Object) -> Page:
+def parse_list_page(found: Object) -> Page:
     """Convert a list response to a `Page`, and add the kind and version that the server omits from the items."""
-    meta, items = members(found)
-    name_kinds(found, items)
+    meta, items = split_list_response(found)
+    set_item_kinds(found, items)
     return Page(items, meta.get("resourceVersion", ""), meta.get("continue", ""), meta.get("remainingItemCount", 0), found)
 
 
-def members(found: Object) -> tuple[Object, list[Object]]:
+def split_list_response(found: Object) -> tuple[Object, list[Object]]:
     """Return the metadata and items of a list response. Raises KubernetesError if they do not have the API's format."""
     meta, items = found.get("metadata") or {}, found.get("items") or []
     if (
@@ -88,7 +90,7 @@ def members(found: Object) -> tuple[Object, list[Object]]:
     return meta, items
 
 
-def name_kinds(found: Object, items: Sequence[Object]) -> None:
+def set_item_kinds(found: Object, items: Sequence[Object]) -> None:
     """Give each item of a list its apiVersion and kind."""
     if str(found.get("kind", "")).endswith("List"):
         head = {"apiVersion": found.get("apiVersion", ""), "kind": found["kind"].removesuffix("List")}
@@ -97,13 +99,13 @@ def name_kinds(found: Object, items: Sequence[Object]) -> None:
                 item.setdefault(key, value)
 
 
-class _Placed(Protocol):
+class _NamespaceResolver(Protocol):
     """A client that can resolve the namespace for a resource."""
 
     def place(self, resource: Resource, namespace: str | None = None) -> Any: ...
 
 
-def one_place(client: _Placed, resource: Resource, namespace: str | None) -> str:
+def resolve_single_namespace(client: _NamespaceResolver, resource: Resource, namespace: str | None) -> str:
     """Return the namespace of a single object. Raises UsageError for `*`."""
     resolved: str = client.place(resource, namespace)
     if resolved == EVERYWHERE:
@@ -111,12 +113,12 @@ def one_place(client: _Placed, resource: Resource, namespace: str | None) -> str
     return resolved
 
 
-def replaced_lists(patch: Any, path: str = "") -> list[str]:
+def find_replaced_lists(patch: Any, path: str = "") -> list[str]:
     """Return the paths of lists of named items, such as containers, which a merge patch replaces and a strategic one merges."""
     if isinstance(patch, list):
         return [path] if any(isinstance(each, dict) and "name" in each for each in patch) else []
     fields = patch.items() if isinstance(patch, dict) else ()
-    return [found for key, value in fields for found in replaced_lists(value, f"{path}.{key}".lstrip("."))]
+    return [found for key, value in fields for found in find_replaced_lists(value, f"{path}.{key}".lstrip("."))]
 
 
 def named(name: str) -> str:

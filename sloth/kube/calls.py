@@ -14,7 +14,7 @@ from collections.abc import Callable, Generator, Iterable
 from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar
 
-from sloth.kube.api import named, one_place
+from sloth.kube.api import named, resolve_single_namespace
 from sloth.kube.builtin import BUILTIN
 from sloth.kube.resource import match
 from sloth.kube.wire import Answer, Object, Request, document
@@ -24,26 +24,26 @@ Call: TypeAlias = Generator[Any, Any, T]
 
 
 @dataclass(frozen=True, slots=True)
-class Later:
+class DeferredCall:
     """A function that `client.run` calls with the client."""
 
     work: Callable[[Any], Any]
 
 
-def later(work: Callable[[Any], Any]) -> Call[Any]:
+def defer_to_client(work: Callable[[Any], Any]) -> Call[Any]:
     """Return a call that runs `work` with the client."""
-    return (yield Later(work))
+    return (yield DeferredCall(work))
 
 
-def ask(request: Request) -> Call[Answer]:
+def request_response(request: Request) -> Call[Answer]:
     """Return a call that sends one request and returns the response, whatever its status."""
     answer: Answer = yield request
     return answer
 
 
-def asked(request: Request) -> Call[Object]:
+def request_object(request: Request) -> Call[Object]:
     """Return a call that sends one request and returns the object in the response. Raises ApiError, KubernetesError."""
-    return document((yield from ask(request)), request)
+    return document((yield from request_response(request)), request)
 
 
 class Calls:
@@ -56,7 +56,7 @@ class Calls:
         found = getattr(self._client, name)
         if name == "place" or not callable(found):
             return found
-        return lambda *words, **settings: later(lambda client: getattr(client, name)(*words, **settings))
+        return lambda *words, **settings: defer_to_client(lambda client: getattr(client, name)(*words, **settings))
 
     def __setattr__(self, name: str, value: Any) -> None:
         setattr(self._client, name, value)
@@ -70,7 +70,7 @@ class Calls:
         """The request for a pod's log, for `client.open`."""
         pods = match(BUILTIN, "pods")
         assert pods  # noqa: S101  it is built in
-        pod_namespace = one_place(self._client, pods, namespace)
+        pod_namespace = resolve_single_namespace(self._client, pods, namespace)
         yield from ()
         return Request(
             "GET", pods.path(pod_namespace, named(pod), "log"), tuple(query), what=pods.words("log of", pod_namespace, pod)
@@ -82,7 +82,7 @@ class KindCalls:
 
     def find(self, name: Any) -> Call[Any]:
         """Return `client.resource` as a call."""
-        return later(lambda client: client.resource(name))
+        return defer_to_client(lambda client: client.resource(name))
 
     def of(self, api_version: str, kind: str) -> Call[Any]:
         """The resource of an object's apiVersion and kind."""
@@ -90,8 +90,8 @@ class KindCalls:
 
     def category(self, name: str) -> Call[Any]:
         """Return `client.category` as a call."""
-        return later(lambda client: client.category(name))
+        return defer_to_client(lambda client: client.category(name))
 
     def all(self, *, fresh: bool = False) -> Call[Any]:
         """Return `client.resources` as a call."""
-        return later(lambda client: client.resources(fresh=fresh))
+        return defer_to_client(lambda client: client.resources(fresh=fresh))

@@ -17,7 +17,7 @@ from sloth.kube.wire import Answer, Request
 Key: TypeAlias = tuple[int, str, tuple[tuple[str, str], ...]]
 
 
-def _key(epoch: int, request: Request) -> Key:
+def _build_read_key(epoch: int, request: Request) -> Key:
     return epoch, request.target, tuple(sorted(request.headers.items()))
 
 
@@ -38,35 +38,35 @@ class SharedReads:
                 with self._lock:
                     self._epoch += 1
         with self._lock:
-            key = _key(self._epoch, request)
+            key = _build_read_key(self._epoch, request)
             joined = self._under_way.get(key)
             if joined:
                 self.saved += 1
             else:
                 mine = self._under_way[key] = Future[Answer]()
         if not joined:
-            return self._make(key, mine, make)
+            return self._run_shared_read(key, mine, make)
         try:
             return joined.result()
         except CancelledError:  # whose it was has been interrupted
             return make()
 
-    def _make(self, key: Key, mine: Future[Answer], make: Callable[[], Answer]) -> Answer:
+    def _run_shared_read(self, key: Key, mine: Future[Answer], make: Callable[[], Answer]) -> Answer:
         try:
             answer = make()
         except Exception as error:
-            self._land(key)
+            self._forget_read(key)
             mine.set_exception(error)
             raise
         except BaseException:
-            self._land(key)
+            self._forget_read(key)
             mine.cancel()
             raise
-        self._land(key)
+        self._forget_read(key)
         mine.set_result(answer)
         return answer
 
-    def _land(self, key: Key) -> None:
+    def _forget_read(self, key: Key) -> None:
         with self._lock:
             del self._under_way[key]
 
@@ -85,7 +85,7 @@ class AsyncSharedReads:
                 return await make()
             finally:
                 self._epoch += 1
-        key = _key(self._epoch, request)
+        key = _build_read_key(self._epoch, request)
         task = self._under_way.get(key)
         if task:
             self.saved += 1

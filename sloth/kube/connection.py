@@ -123,14 +123,14 @@ class Connection:
         digest = hashlib.blake2b(key=_KEY, digest_size=24)
         for each in fields(self):
             value = getattr(self, each.name)
-            digest.update(f"{each.name}={_plain(value)!r}\0".encode())
+            digest.update(f"{each.name}={_reveal_secrets(value)!r}\0".encode())
         return digest.hexdigest()
 
 
-def _plain(value: object) -> object:
+def _reveal_secrets(value: object) -> object:
     """Return the value with its secrets revealed, so that different secrets give different digests."""
     if isinstance(value, Secret):
         return value.reveal()
     if isinstance(value, msgspec.Struct):
-        return [(name, _plain(getattr(value, name))) for name in value.__struct_fields__]
+        return [(name, _reveal_secrets(getattr(value, name))) for name in value.__struct_fields__]
     return value

@@ -21,17 +21,17 @@ import msgspec
 from sloth.errors import CredentialsError
 from sloth.kube.connection import Connection, ExecPlugin, Oidc
 from sloth.kube.faults import ApiError
-from sloth.kube.pem import unfit
+from sloth.kube.pem import describe_validity_problem
 from sloth.model import own_secrets
 from sloth.model.secret import Secret
 from sloth.model.user import PROCESS
 
 if TYPE_CHECKING:
-    from sloth.kube.renewal import Renewal
+    from sloth.kube.renewal import OidcTokenRenewal
 
-_ELSEWHERE = "get a new kubeconfig; for a cluster made by sloth: `sloth kubeconfig --merge`"
-_REREAD = 60.0  # seconds until a token file is looked at again, as client-go does
-_EARLY = 30.0  # seconds before its expiry that a plugin's credential is renewed
+_NEW_KUBECONFIG_HINT = "get a new kubeconfig; for a cluster made by sloth: `sloth kubeconfig --merge`"
+_TOKEN_FILE_TTL = 60.0  # seconds until a token file is looked at again, as client-go does
+_RENEWAL_MARGIN = 30.0  # seconds before its expiry that a plugin's credential is renewed
 _PLUGIN_TIME = 120.0  # seconds for a plugin: people may have to type something
 
 
@@ -53,7 +53,7 @@ class Credentials:
         self._given: Given | None = None
         self._file_token: Secret | None = None
         self._file_at = 0.0
-        self._renewal = _renewal(connection.oidc, now) if connection.oidc else None
+        self._renewal = _create_oidc_renewal(connection.oidc, now) if connection.oidc else None
 
     def headers(self, refused: Mapping[str, str] | None = None) -> dict[str, str]:
         """Return the Authorization header, if any. If `refused` got a 401, renew the token. Raises CredentialsError."""
@@ -62,13 +62,15 @@ class Credentials:
             self._check_certificate()
         with self._lock:
             if connection.plugin:
-                return _bearer(self._from_plugin(refused).token)
+                return _build_bearer_header(self._get_plugin_credential(refused).token)
             if self._renewal:
-                return _bearer(self._renewal.token(lambda token: refused is not None and _bearer(token) == {**refused}))
+                return _build_bearer_header(
+                    self._renewal.token(lambda token: refused is not None and _build_bearer_header(token) == {**refused})
+                )
             if connection.token_file:
-                return _bearer(self._from_file(refused))
+                return _build_bearer_header(self._read_token_file(refused))
         if connection.token:
-            return _bearer(connection.token)
+            return _build_bearer_header(connection.token)
         if connection.username and connection.password:
             pair = f"{connection.username}:{connection.password.reveal()}".encode()
             return {"Authorization": f"Basic {base64.b64encode(pair).decode()}"}
@@ -86,20 +88,20 @@ class Credentials:
     def _check_certificate(self) -> None:
         """Raise ApiError if the cause or fix of a rejected certificate is known. The server says only `Unauthorized`."""
         shown = None if self._connection.plugin else self.certificate()
-        why = unfit(shown[0], self._now()) if shown else ""
+        why = describe_validity_problem(shown[0], self._now()) if shown else ""
         if why or (shown and self._connection.renewal):
             raise ApiError(
                 "kube/unauthorized",
                 f"the client certificate {why or 'is not accepted'}",
                 detail="the API server responded with Unauthorized",
-                hint=self._connection.renewal or _ELSEWHERE,
+                hint=self._connection.renewal or _NEW_KUBECONFIG_HINT,
                 status=401,
                 reason="Unauthorized",
             )
 
-    def _from_file(self, refused: Mapping[str, str] | None) -> Secret:
+    def _read_token_file(self, refused: Mapping[str, str] | None) -> Secret:
         path = self._connection.token_file
-        if self._file_token is None or refused is not None or self._now() - self._file_at >= _REREAD:
+        if self._file_token is None or refused is not None or self._now() - self._file_at >= _TOKEN_FILE_TTL:
             try:
                 text = path.read_text().strip() if path else ""
             except OSError as error:
@@ -115,11 +117,11 @@ class Credentials:
             raise CredentialsError("kube/no-token", f"the token file {path} is empty", hint=f"ls -l {path}")
         return self._file_token
 
-    def _from_plugin(self, refused: Mapping[str, str] | None) -> Given:
+    def _get_plugin_credential(self, refused: Mapping[str, str] | None) -> Given:
         given = self._given
-        stale = given is None or (given.expires is not None and self._now() >= given.expires - _EARLY)
+        stale = given is None or (given.expires is not None and self._now() >= given.expires - _RENEWAL_MARGIN)
         # With another token, another thread has renewed it meanwhile.
-        rejected = given is not None and refused is not None and _bearer(given.token) == {**refused}
+        rejected = given is not None and refused is not None and _build_bearer_header(given.token) == {**refused}
         if stale or rejected or given is None:
             plugin = self._connection.plugin
             if plugin and (own := plugin.answer(refused=rejected and not stale)):
@@ -129,13 +131,13 @@ class Credentials:
         return given
 
 
-def _renewal(oidc: Oidc, now: Callable[[], float]) -> Renewal:
-    from sloth.kube.renewal import Renewal
+def _create_oidc_renewal(oidc: Oidc, now: Callable[[], float]) -> OidcTokenRenewal:
+    from sloth.kube.renewal import OidcTokenRenewal
 
-    return Renewal(oidc, now)
+    return OidcTokenRenewal(oidc, now)
 
 
-def _bearer(token: Secret | None) -> dict[str, str]:
+def _build_bearer_header(token: Secret | None) -> dict[str, str]:
     return {"Authorization": f"Bearer {token.reveal()}"} if token else {}
 
 
@@ -145,14 +147,14 @@ def run_plugin(plugin: ExecPlugin, connection: Connection) -> Given:
 
     terminal = sys.stdin is not None and sys.stdin.isatty()
     if plugin.interactive == "Always" and not terminal:
-        raise _failed(plugin, "it needs a terminal to ask for input")
+        raise _build_plugin_error(plugin, "it needs a terminal to ask for input")
     interactive = terminal and plugin.interactive != "Never"
     # With its input from a pipe, a plugin still shows what to open in a browser.
     shown = interactive or (plugin.interactive != "Never" and sys.stderr is not None and sys.stderr.isatty())
     env = {
-        **(own_secrets.environment() if _is_sloth(plugin) else os.environ),
+        **(own_secrets.get_environment_with_secrets() if _is_sloth_plugin(plugin) else os.environ),
         **dict(plugin.env),
-        "KUBERNETES_EXEC_INFO": json.dumps(exec_info(plugin, connection, interactive=interactive)),
+        "KUBERNETES_EXEC_INFO": json.dumps(build_exec_info(plugin, connection, interactive=interactive)),
     }
     try:
         with PROCESS.user.lend_terminal():
@@ -166,21 +168,23 @@ def run_plugin(plugin: ExecPlugin, connection: Connection) -> Given:
                 check=False,
             )
     except FileNotFoundError as error:
-        raise _failed(plugin, "the command was not found") from error
+        raise _build_plugin_error(plugin, "the command was not found") from error
     except subprocess.TimeoutExpired as error:  # its text has the arguments, and among them may be a secret
-        raise _failed(plugin, f"no response in {_PLUGIN_TIME:g} s\n{_last_words(error.stderr)}".strip()) from None
+        raise _build_plugin_error(
+            plugin, f"no response in {_PLUGIN_TIME:g} s\n{_decode_stderr_tail(error.stderr)}".strip()
+        ) from None
     except OSError as error:
-        raise _failed(plugin, str(error)) from error
+        raise _build_plugin_error(plugin, str(error)) from error
     if done.returncode:
-        raise _failed(plugin, f"exit code {done.returncode}\n{_last_words(done.stderr)}")
+        raise _build_plugin_error(plugin, f"exit code {done.returncode}\n{_decode_stderr_tail(done.stderr)}")
     return read_credential(done.stdout, plugin)
 
 
-def _last_words(stderr: bytes | None) -> str:
+def _decode_stderr_tail(stderr: bytes | None) -> str:
     return (stderr or b"")[-2000:].decode(errors="replace")
 
 
-def exec_info(plugin: ExecPlugin, connection: Connection, *, interactive: bool) -> dict[str, Any]:
+def build_exec_info(plugin: ExecPlugin, connection: Connection, *, interactive: bool) -> dict[str, Any]:
     """The ExecCredential that the plugin gets in its environment."""
     spec: dict[str, Any] = {"interactive": interactive}
     if plugin.provide_cluster_info:
@@ -202,7 +206,7 @@ def read_credential(text: bytes, plugin: ExecPlugin) -> Given:
         found = json.loads(text)
         status = found["status"]
         if found["apiVersion"] != plugin.api_version:
-            raise _failed(plugin, f"it responds in version {found['apiVersion']}, not {plugin.api_version}")
+            raise _build_plugin_error(plugin, f"it responds in version {found['apiVersion']}, not {plugin.api_version}")
         token, key = status.get("token"), status.get("clientKeyData")
         expires = status.get("expirationTimestamp")
         given = Given(
@@ -212,13 +216,13 @@ def read_credential(text: bytes, plugin: ExecPlugin) -> Given:
             expires=datetime.fromisoformat(expires.replace("Z", "+00:00")).timestamp() if expires else None,
         )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
-        raise _failed(plugin, "its output is not an ExecCredential with a status") from None
+        raise _build_plugin_error(plugin, "its output is not an ExecCredential with a status") from None
     if not given.token and not (given.certificate and given.key):
-        raise _failed(plugin, "it gave neither a token nor a certificate with its key")
+        raise _build_plugin_error(plugin, "it gave neither a token nor a certificate with its key")
     return given
 
 
-def _failed(plugin: ExecPlugin, why: str) -> CredentialsError:
+def _build_plugin_error(plugin: ExecPlugin, why: str) -> CredentialsError:
     name = os.path.basename(plugin.command)
     return CredentialsError(
         "kube/exec-plugin",
@@ -228,6 +232,6 @@ def _failed(plugin: ExecPlugin, why: str) -> CredentialsError:
     )
 
 
-def _is_sloth(plugin: ExecPlugin) -> bool:
+def _is_sloth_plugin(plugin: ExecPlugin) -> bool:
     """Return whether the plugin is sloth itself, which opens the state to get a managed cluster's token."""
     return os.path.basename(plugin.command) == "sloth" or plugin.args[:3] == ("-P", "-m", "sloth")

@@ -26,29 +26,29 @@ class Found(msgspec.Struct, frozen=True):
     etags: tuple[str, str] = ("", "")
 
 
-def roots(before: Found | None = None) -> list[Request]:
+def build_discovery_requests(before: Found | None = None) -> list[Request]:
     """The two requests that ask for all kinds, or whether anything has changed since `before`."""
     etags = before.etags if before else ("", "")
-    return [_root(path, tag) for path, tag in zip(("/api", "/apis"), etags, strict=True)]
+    return [_build_root_request(path, tag) for path, tag in zip(("/api", "/apis"), etags, strict=True)]
 
 
-def aggregated_answers(answers: Sequence[Answer], requests: Sequence[Request]) -> Found | None:
+def parse_aggregated_responses(answers: Sequence[Answer], requests: Sequence[Request]) -> Found | None:
     """Parse the responses of aggregated discovery. Return None if the server has only per-group lists. Raises ApiError."""
     for answer, request in zip(answers, requests, strict=True):
         ok(answer, request)
     if not all(_LIST in answer.headers.get("content-type", "") for answer in answers):
         return None
     tags = (answers[0].headers.get("etag", ""), answers[1].headers.get("etag", ""))
-    resources = [each for answer in answers for each in aggregated(loads(answer.body))]
+    resources = [each for answer in answers for each in parse_discovery_list(loads(answer.body))]
     return Found(tuple(resources), tags if all(tags) else ("", ""))
 
 
-def _root(path: str, tag: str) -> Request:
+def _build_root_request(path: str, tag: str) -> Request:
     headers = {"Accept": ACCEPT, **({"If-None-Match": tag} if tag else {})}
     return Request("GET", path, headers=headers, what="read which kinds there are")
 
 
-def aggregated(listing: Mapping[str, Any]) -> Iterable[Resource]:
+def parse_discovery_list(listing: Mapping[str, Any]) -> Iterable[Resource]:
     """The resources of an APIGroupDiscoveryList, in the server's order: preferred versions first."""
     for group in listing.get("items") or ():
         name = group.get("metadata", {}).get("name", "")
@@ -70,7 +70,7 @@ def aggregated(listing: Mapping[str, Any]) -> Iterable[Resource]:
                 )
 
 
-def group_versions(core: Answer, groups: Answer) -> list[Request]:
+def build_group_version_requests(core: Answer, groups: Answer) -> list[Request]:
     """A request for each group version, the preferred one of each group first."""
     paths = [f"/api/{version}" for version in loads(core.body).get("versions") or ()]
     for group in loads(groups.body).get("groups") or ():
@@ -80,12 +80,12 @@ def group_versions(core: Answer, groups: Answer) -> list[Request]:
     return [Request("GET", path, what=f"read the kinds of {path}") for path in paths]
 
 
-def plain_answers(answers: Sequence[Answer]) -> Found:
+def parse_legacy_responses(answers: Sequence[Answer]) -> Found:
     """Parse the resource lists of the group versions. A group whose own server does not respond is left out."""
-    return Found(tuple(each for answer in answers if answer.status < 400 for each in plain(loads(answer.body))))
+    return Found(tuple(each for answer in answers if answer.status < 400 for each in parse_resource_list(loads(answer.body))))
 
 
-def plain(listing: Mapping[str, Any]) -> Iterable[Resource]:
+def parse_resource_list(listing: Mapping[str, Any]) -> Iterable[Resource]:
     """The resources of an APIResourceList."""
     group, _, version = str(listing.get("groupVersion", "")).rpartition("/")
     entries = listing.get("resources") or ()

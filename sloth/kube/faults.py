@@ -19,7 +19,7 @@ from sloth.model.secret_guesses import is_for_member
 _REQUEST_WORDS = re.compile(r"(get|list|watch|create|replace|patch|apply|delete|log of) ([a-z][\w.-]*)(?= |$)")  # Resource.words
 _WITHOUT_VALUES = (404, 409, 410, 429)  # their messages have only names
 _QUOTED_OBJECT = re.compile(r'"(?:\{|map\[)(?>[^"\\]|\\.)*+"')
-_MUCH = 600  # characters of a body that is no Status
+_MAX_BODY_LENGTH = 600  # characters of a body that is no Status
 
 
 class Cause(msgspec.Struct, frozen=True):
@@ -103,13 +103,13 @@ _BY_ADMISSION = {
 _SERVER = _Case("kube/server", "the API server failed", "sloth status")
 
 
-def fault_of(status: dict[str, Any], http: int, what: str, body: bytes = b"") -> ApiError:
+def build_error_from_status(status: dict[str, Any], http: int, what: str, body: bytes = b"") -> ApiError:
     """Build the ApiError for a Status object. A watch sends such an object inside a response with status 200."""
     http = int(status.get("code") or http)
     reason = str(status.get("reason") or _BY_STATUS.get(http, ""))
     if is_for_member() and knows_guessable_value():
         body = b""  # unlike the API server, a proxy before it may quote the server's credentials
-    message = str(status.get("message") or body[:_MUCH].decode(errors="replace").strip() or f"HTTP {http}")
+    message = str(status.get("message") or body[:_MAX_BODY_LENGTH].decode(errors="replace").strip() or f"HTTP {http}")
     case = _BY_REASON.get(reason) or _BY_REASON.get(_BY_STATUS.get(http, ""), _SERVER)
     if http >= 500 and "field not declared in schema" in message:
         # What server-side apply answers to an unknown field, though nothing is wrong with the server.
@@ -129,7 +129,7 @@ def fault_of(status: dict[str, Any], http: int, what: str, body: bytes = b"") ->
     return ApiError(
         case.code,
         f"{what}: {case.summary}",
-        hint=_typed(case.hint, what),
+        hint=_fill_hint_placeholders(case.hint, what),
         detail="\n".join(lines) if http in _WITHOUT_VALUES else _hide_values("\n".join(lines)),
         status=http,
         reason=reason,
@@ -144,7 +144,7 @@ def _hide_values(message: str) -> str:
     return redact(_QUOTED_OBJECT.sub(lambda found: MASK if "metadata" in found[0] else found[0], message))
 
 
-def _typed(hint: str, what: str) -> str:
+def _fill_hint_placeholders(hint: str, what: str) -> str:
     """Replace VERB and KIND in `hint` with the verb and kind from `what` (`get pods default/web`), if it has them."""
     found = _REQUEST_WORDS.match(what)
     if not found:
@@ -153,7 +153,7 @@ def _typed(hint: str, what: str) -> str:
     return hint.replace("VERB", verb).replace("KIND", found[2])
 
 
-def status_object(body: bytes) -> dict[str, Any]:
+def parse_status_object(body: bytes) -> dict[str, Any]:
     """The Status object in a body; empty if it has none."""
     try:
         found = msgspec.json.decode(body)

@@ -14,8 +14,8 @@ import httpx2
 from sloth import __version__
 from sloth.kube.connection import Connection
 from sloth.kube.kubeconfig_fields import broken
-from sloth.kube.proxies import proxy_url
-from sloth.kube.tls import context
+from sloth.kube.proxies import find_proxy_url
+from sloth.kube.tls import create_connection_context
 from sloth.kube.wire import Answer, Broken, Request
 from sloth.model.author import find_author, format_user_agent
 from sloth.model.secret import Secret
@@ -64,33 +64,35 @@ class Connections:
     async def send(self, request: Request) -> Answer | Broken:
         """Send one request and return its complete response."""
         try:
-            return _answer(await self._client.send(self._built(self._client, request)))
+            return _convert_response(await self._client.send(self._build_request(self._client, request)))
         except FAULTS as error:
             return broken_by(error)
 
     async def open(self, request: Request, read: float) -> Stream | Answer | Broken:
         """Open a streamed response, or return an Answer for an error status. `read` is the idle timeout in seconds."""
-        found = await self._opened(self._client, request, read)
+        found = await self._open_response(self._client, request, read)
         return Stream(found) if isinstance(found, httpx2.Response) else found
 
     async def upgrade(self, request: Request) -> Upgraded | Answer | Broken:
         """Upgrade a connection to another protocol, or return an Answer for an error status."""
         if self._lasting is None:
             self._lasting = httpx2.AsyncClient(**settings(self._connection, self._certificate, lasting=True))
-        return await self._opened(self._lasting, request, READ)
+        return await self._open_response(self._lasting, request, READ)
 
-    async def _opened(self, client: httpx2.AsyncClient, request: Request, read: float) -> httpx2.Response | Answer | Broken:
+    async def _open_response(
+        self, client: httpx2.AsyncClient, request: Request, read: float
+    ) -> httpx2.Response | Answer | Broken:
         try:
-            response = await client.send(self._built(client, request, read), stream=True)
+            response = await client.send(self._build_request(client, request, read), stream=True)
             if response.status_code < 400:
                 return response
             await response.aread()
         except FAULTS as error:
             return broken_by(error)
         await response.aclose()
-        return _answer(response)
+        return _convert_response(response)
 
-    def _built(self, client: httpx2.AsyncClient, request: Request, read: float | None = None) -> httpx2.Request:
+    def _build_request(self, client: httpx2.AsyncClient, request: Request, read: float | None = None) -> httpx2.Request:
         connection = self._connection
         name = connection.tls_server_name or (connection.route.server_name if connection.route else "")
         headers = dict(request.headers)
@@ -125,27 +127,27 @@ def settings(
     headers = [("User-Agent", agent), *(connection.acting_as.headers() if connection.acting_as else ())]
     chosen: dict[str, Any] = {
         "headers": headers,
-        "verify": context(connection, certificate) if connection.server.startswith("https:") else False,
+        "verify": create_connection_context(connection, certificate) if connection.server.startswith("https:") else False,
         "timeout": httpx2.Timeout(connection.patience or READ, connect=min(connection.patience or READ, CONNECT)),
         "limits": httpx2.Limits(max_connections=bound, max_keepalive_connections=0 if lasting else CONNECTIONS),
         "follow_redirects": False,  # the credentials are for this server only
         "trust_env": False,  # it has another idea of NO_PROXY
         "http2": http2 and not lasting and find_spec("h2") is not None,
     }
-    proxy = proxy_url(connection)
+    proxy = find_proxy_url(connection)
     if proxy:
         try:
             chosen["proxy"] = httpx2.Proxy(proxy)
         except ValueError as error:
             raise broken(connection.name, f"`proxy-url`: {error}") from error
     if connection.route:
-        from sloth.kube.routed import async_transport
+        from sloth.kube.routed import create_route_transport
 
-        chosen["transport"] = async_transport(connection.route, chosen)
+        chosen["transport"] = create_route_transport(connection.route, chosen)
     return chosen
 
 
-def _answer(response: httpx2.Response) -> Answer:
+def _convert_response(response: httpx2.Response) -> Answer:
     return Answer(response.status_code, response.content, {key.lower(): value for key, value in response.headers.items()})
 
 

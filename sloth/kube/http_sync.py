@@ -30,10 +30,10 @@ READ = 60.0  # seconds without a byte
 CONNECTIONS = 64
 SIZE = 64 * 1024  # bytes that are asked for at once
 FAULTS = (OSError, HTTPException, zlib.error)
-_CUT = "the connection ended in the middle of a response"
+_TRUNCATED_MESSAGE = "the connection ended in the middle of a response"
 _HEADER = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+:[^\0\r\n]*")  # RFC 9110, 5.1 and 5.5
 _GZIP = 31  # for zlib: a gzip header and trailer (zlib.net, manual, inflateInit2)
-_HERE = ("localhost", "127.0.0.1", "::1")
+_LOOPBACK_HOSTS = ("localhost", "127.0.0.1", "::1")
 
 
 class UnsentError(Exception):
@@ -66,13 +66,13 @@ class _Response(HTTPResponse):
                 pass
 
 
-class _Link(HTTPConnection):
+class _ApiConnection(HTTPConnection):
     """One connection to the API server, or to the proxy before it."""
 
     response_class = _Response
 
 
-class _Dialled(_Link):
+class _DialedConnection(_ApiConnection):
     """A connection whose socket is created by `dial`."""
 
     dial: Callable[[float], socket.socket]
@@ -97,7 +97,7 @@ class Stream:
 
     def read_head(self) -> Answer:
         """Return the status and the headers."""
-        return _answered(self._response, whole=False)
+        return _convert_response(self._response, whole=False)
 
     def gather(self, seconds: float, wait: Callable[[float], object]) -> None:
         """From now on, call `wait` for `seconds` when chunks arrive in quick succession, so that several are read at once.
@@ -135,9 +135,9 @@ class Stream:
                 if text := self._decompress(piece):
                     yield text
         except IncompleteRead as error:
-            raise ConnectionError(_CUT) from error
+            raise ConnectionError(_TRUNCATED_MESSAGE) from error
         if self._response.length or (self._unzip and not self._unzip.eof):
-            raise ConnectionError(_CUT)
+            raise ConnectionError(_TRUNCATED_MESSAGE)
 
     def shut(self) -> None:
         """Wake the thread that waits for bytes."""
@@ -146,7 +146,7 @@ class Stream:
     def idle(self) -> bool:
         """Whether every byte that came has been read. Only for the thread that reads."""
         # The buffer may hold only the line end of the last chunk, while the next chunks wait in the socket.
-        return not _is_readable(self._sock) and not _early(self._sock, self._response).strip()
+        return not _is_readable(self._sock) and not _peek_buffered_bytes(self._sock, self._response).strip()
 
     def close(self) -> None:
         """Close the connection."""
@@ -164,9 +164,9 @@ class Connections:
         url = urlsplit(connection.server)
         self._route, self._proxy = connection.route, None
         if connection.proxy or any(name.lower().endswith("_proxy") for name in os.environ):
-            from sloth.kube.proxies import proxy_of
+            from sloth.kube.proxies import resolve_proxy
 
-            self._proxy = proxy_of(connection)
+            self._proxy = resolve_proxy(connection)
         self._dial: Callable[[float], socket.socket] | None = connection.route.dial if connection.route else None
         self._server = url.hostname or "", url.port or (443 if url.scheme == "https" else 80)
         name = connection.tls_server_name or (connection.route.server_name if connection.route else "") or self._server[0]
@@ -174,15 +174,15 @@ class Connections:
         self._read = connection.patience or READ
         self._tls: ssl.SSLContext | None = None
         if url.scheme == "https":
-            from sloth.kube.tls import context
+            from sloth.kube.tls import create_connection_context
 
-            self._tls = context(connection, certificate)
+            self._tls = create_connection_context(connection, certificate)
         self._prefix = url.path
         self._headers = [
             ("Host", url.netloc.rpartition("@")[2]),
             ("User-Agent", format_user_agent(__version__, connection.author or find_author())),
             # To a server on this very machine, packing costs both sides time and saves nobody's network.
-            *([] if self._server[0] in _HERE and not connection.route else [("Accept-Encoding", "gzip")]),
+            *([] if self._server[0] in _LOOPBACK_HOSTS and not connection.route else [("Accept-Encoding", "gzip")]),
             *(connection.acting_as.headers() if connection.acting_as else ()),
         ]
         if self._proxy:
@@ -192,7 +192,7 @@ class Connections:
                 self._headers += self._proxy.headers.items()
         self._lock = threading.Lock()
         self._room = threading.BoundedSemaphore(CONNECTIONS)
-        self._kept: list[_Link] = []
+        self._kept: list[_ApiConnection] = []
         self._lasting: WeakSet[socket.socket] = WeakSet()  # of streams and upgrades
         self._closed = False
 
@@ -202,17 +202,17 @@ class Connections:
             return Broken(f"all {CONNECTIONS} connections have been busy for {self._read:g} s", sent=False)
         link = None
         try:
-            link = self._waiting() if self._kept else self._connected()
-            answer = _answered(self._exchange(link, request, self._read))
+            link = self._waiting() if self._kept else self._open_connection()
+            answer = _convert_response(self._send_request(link, request, self._read))
             with self._lock:
                 if link.sock is not None and not self._closed:  # the server keeps it open
                     self._kept.append(link)
                     link = None
             return answer
         except UnsentError as error:
-            return _broken(error.__cause__, sent=False)
+            return _classify_transport_error(error.__cause__, sent=False)
         except FAULTS as error:
-            return _broken(error, sent=True)
+            return _classify_transport_error(error, sent=True)
         finally:
             if link:
                 link.close()
@@ -220,37 +220,37 @@ class Connections:
 
     def open(self, request: Request, read: float) -> Stream | Answer | Broken:
         """Open a streamed response, or return an Answer for an error status. `read` is the idle timeout in seconds."""
-        found = self._opened(request, read)
+        found = self._open_response(request, read)
         return Stream(*found) if isinstance(found, tuple) else found
 
     def upgrade(self, request: Request) -> Upgraded | Answer | Broken:
         """Upgrade a connection to another protocol, or return an Answer for an error status."""
-        found = self._opened(request, self._read)
+        found = self._open_response(request, self._read)
         if not isinstance(found, tuple):
             return found
         sock, response = found
-        early = _early(sock, response)
+        early = _peek_buffered_bytes(sock, response)
         response.close()  # the socket stays open
-        return Upgraded(sock, early, response.status, _answered(response, whole=False).headers)
+        return Upgraded(sock, early, response.status, _convert_response(response, whole=False).headers)
 
-    def _opened(self, request: Request, read: float) -> tuple[socket.socket, HTTPResponse] | Answer | Broken:
+    def _open_response(self, request: Request, read: float) -> tuple[socket.socket, HTTPResponse] | Answer | Broken:
         """Send a request on a dedicated connection, and return the socket and the unread response, or the failure."""
         try:
-            link = self._connected()
+            link = self._open_connection()
             sock = link.sock
             try:
-                response = self._exchange(link, request, read)
+                response = self._send_request(link, request, read)
                 if response.status >= 400:
-                    answer = _answered(response)
+                    answer = _convert_response(response)
                     link.close()
                     return answer
             except BaseException:
                 link.close()
                 raise
         except UnsentError as error:
-            return _broken(error.__cause__, sent=False)
+            return _classify_transport_error(error.__cause__, sent=False)
         except FAULTS as error:
-            return _broken(error, sent=True)
+            return _classify_transport_error(error, sent=True)
         with self._lock:
             self._lasting.add(sock)
             closed = self._closed
@@ -258,7 +258,7 @@ class Connections:
             shut(sock)
         return sock, response
 
-    def _exchange(self, link: _Link, request: Request, read: float) -> HTTPResponse:
+    def _send_request(self, link: _ApiConnection, request: Request, read: float) -> HTTPResponse:
         """Send a request and read the response up to its headers. Raises UnsentError and the exceptions in `FAULTS`."""
         link.sock.settimeout(read)
         try:
@@ -274,24 +274,24 @@ class Connections:
         link.endheaders(request.body or None)
         return link.getresponse()
 
-    def _waiting(self) -> _Link:
+    def _waiting(self) -> _ApiConnection:
         """Return an idle keep-alive connection that is still open, or a new connection. Raises UnsentError."""
         while True:
             with self._lock:
                 link = self._kept.pop() if self._kept else None
             if link is None:
-                return self._connected()
+                return self._open_connection()
             if not _is_readable(link.sock):  # if anything has come, it is its end
                 return link
             link.close()
 
-    def _connected(self) -> _Link:
+    def _open_connection(self) -> _ApiConnection:
         """A new connection. Raises UnsentError, and SlothError of a route."""
         host, port = self._proxy.address if self._proxy else self._server
-        link = (_Dialled if self._dial else _Link)(host, port, timeout=min(self._read, CONNECT))
+        link = (_DialedConnection if self._dial else _ApiConnection)(host, port, timeout=min(self._read, CONNECT))
         if host.isascii():  # again without IDNA, which has to be imported first
             link.host = host.encode()  # type: ignore[assignment]
-        if isinstance(link, _Dialled) and self._dial:
+        if isinstance(link, _DialedConnection) and self._dial:
             link.dial = self._dial
         if self._proxy and self._tls:
             link.set_tunnel(*self._server, headers=self._proxy.headers)
@@ -318,7 +318,7 @@ class Connections:
             shut(sock)
 
 
-def _answered(response: HTTPResponse, *, whole: bool = True) -> Answer:
+def _convert_response(response: HTTPResponse, *, whole: bool = True) -> Answer:
     """Convert a response to an Answer, with its body only if `whole`. Header names are lower case; repeats are comma-joined."""
     headers: dict[str, str] = {}
     for name, value in response.headers.items():
@@ -337,7 +337,7 @@ def _decompress_members(body: bytes) -> bytes:
         unzip = zlib.decompressobj(_GZIP)
         texts.append(unzip.decompress(body))
         if not unzip.eof:
-            raise ConnectionError(_CUT)
+            raise ConnectionError(_TRUNCATED_MESSAGE)
         body = unzip.unused_data
     return b"".join(texts)
 
@@ -354,7 +354,7 @@ def _is_readable(sock: socket.socket) -> bool:
     return bool(poll.poll(0))
 
 
-def _early(sock: socket.socket, response: HTTPResponse) -> bytes:
+def _peek_buffered_bytes(sock: socket.socket, response: HTTPResponse) -> bytes:
     """Return the bytes that have arrived but were not read yet, without blocking."""
     patience = sock.gettimeout()
     try:
@@ -367,7 +367,7 @@ def _early(sock: socket.socket, response: HTTPResponse) -> bytes:
             sock.settimeout(patience)
 
 
-def _broken(error: BaseException | None, *, sent: bool) -> Broken:
-    text = _CUT if isinstance(error, IncompleteRead) else str(error) or type(error).__name__
+def _classify_transport_error(error: BaseException | None, *, sent: bool) -> Broken:
+    text = _TRUNCATED_MESSAGE if isinstance(error, IncompleteRead) else str(error) or type(error).__name__
     refused = isinstance(error, ssl.SSLCertVerificationError)
     return Broken(text, sent=sent and not refused, certificate=refused)

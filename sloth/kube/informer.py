@@ -11,7 +11,7 @@ from sloth.kube._sync.client import Client
 from sloth.kube._sync.transport import Body
 from sloth.kube.api import Select, Selector
 from sloth.kube.resource import Resource
-from sloth.kube.store import Indexer, Store, Subscription, ended, not_synced
+from sloth.kube.store import Indexer, Store, Subscription, build_informer_error, build_not_synced_error
 from sloth.kube.threads import STOP, Stopped
 from sloth.kube.watch import Event, Watch
 
@@ -53,7 +53,7 @@ class Informer:
         self._lock = threading.Lock()
         self._subscribers: list[Subscription] = []
         self._body: Body | None = None
-        self._thread = threading.Thread(target=self._work, name=f"informer {kind}", daemon=True)
+        self._thread = threading.Thread(target=self._run_watch, name=f"informer {kind}", daemon=True)
 
     def __enter__(self) -> Informer:
         self._thread.start()
@@ -87,7 +87,7 @@ class Informer:
         if self.failure:
             raise self.failure
         if not done:
-            raise not_synced(self._kind, timeout)
+            raise build_not_synced_error(self._kind, timeout)
 
     def subscribe(self, limit: int = QUEUE) -> Subscription:
         """Subscribe to all stored objects as ADDED, then to every change. `limit` caps the objects with a queued change.
@@ -107,18 +107,18 @@ class Informer:
                 made.close()
         return made
 
-    def _work(self) -> None:
+    def _run_watch(self) -> None:
         STOP.set(self._stop)
         try:
             resource = self._client.resource(self._kind)
             scope = self._client.place(resource, self._namespace)
             machine = Watch(resource, scope, self._select, self._client.transport.policy)
-            for event in self._client.follow(machine, self._stop, self._opened):
-                self._take(event)
+            for event in self._client.follow(machine, self._stop, self._on_stream_opened):
+                self._dispatch_event(event)
         except Stopped:
             return
         except BaseException as error:
-            self.failure = ended(self._kind, error)
+            self.failure = build_informer_error(self._kind, error)
         finally:
             self._first.set()
             with self._lock:
@@ -126,7 +126,7 @@ class Informer:
                 for each in self._subscribers:
                     each.close()
 
-    def _opened(self, body: Body) -> None:
+    def _on_stream_opened(self, body: Body) -> None:
         """Mark the first list as loaded when the watch stream opens, and keep the stream so that `stop` can end it."""
         self._first.set()
         body.stream.gather(self._batch, self._stop.wait)
@@ -136,7 +136,7 @@ class Informer:
         if late:
             body()
 
-    def _take(self, event: Event) -> None:
+    def _dispatch_event(self, event: Event) -> None:
         with self._lock:
             self.store.apply(event)
             for each in self._subscribers:

@@ -11,11 +11,11 @@ from sloth.errors import SlothError
 from sloth.kube._async.client import AsyncClient
 from sloth.kube.api import Select, Selector
 from sloth.kube.resource import Resource
-from sloth.kube.store import Indexer, Store, Subscription, ended, not_synced
+from sloth.kube.store import Indexer, Store, Subscription, build_informer_error, build_not_synced_error
 from sloth.kube.watch import Event, Watch
 
 QUEUE = 10_000  # objects with a waiting change, for each subscriber
-_TURN = 100  # events after which others of the loop have their turn
+_EVENTS_PER_YIELD = 100  # events after which others of the loop have their turn
 
 
 class AsyncSubscription:
@@ -132,7 +132,7 @@ class AsyncInformer:
             async with asyncio.timeout(timeout):
                 await self._first.wait()
         except TimeoutError as error:
-            raise not_synced(self._kind, timeout) from error
+            raise build_not_synced_error(self._kind, timeout) from error
         if self.failure:
             raise self.failure
 
@@ -163,10 +163,10 @@ class AsyncInformer:
                 async for event in events:
                     self._take(event)
                     count += 1
-                    if count % _TURN == 0:
+                    if count % _EVENTS_PER_YIELD == 0:
                         await asyncio.sleep(0)
         except Exception as error:
-            self.failure = ended(self._kind, error)
+            self.failure = build_informer_error(self._kind, error)
         finally:
             self._end()
 

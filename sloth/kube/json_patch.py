@@ -9,42 +9,42 @@ from typing import Any
 from sloth.kube.strategic_merge import PatchError
 
 
-def json_patch(item: Any, operations: Sequence[Any]) -> Any:
+def apply_json_patch(item: Any, operations: Sequence[Any]) -> Any:
     """Return a patched copy. Raises PatchError."""
     holder = {"": copy.deepcopy(item)}  # so that the empty path has a parent, too
     for each in operations:
         if not isinstance(each, dict) or not isinstance(each.get("path"), str):
             raise PatchError("", "each operation is a map with `op` and `path`")
         try:
-            _apply(holder, each)
+            _apply_operation(holder, each)
         except (KeyError, IndexError, TypeError, AttributeError):
             raise PatchError(each["path"], f"`{each.get('op')}` failed: a path is not found, or a field is missing") from None
     return holder.get("")
 
 
-def _apply(holder: dict[str, Any], operation: dict[str, Any]) -> None:
+def _apply_operation(holder: dict[str, Any], operation: dict[str, Any]) -> None:
     name, path = operation["op"], operation["path"]
     if name == "test":
-        parent, key = _locate(holder, path)
+        parent, key = _resolve_pointer(holder, path)
         if (parent.get(key) if isinstance(parent, dict) else parent[key]) != operation["value"]:
             raise PatchError(path, "the test failed")
     elif name == "remove":
-        parent, key = _locate(holder, path)
+        parent, key = _resolve_pointer(holder, path)
         del parent[key]
     elif name == "replace":
-        parent, key = _locate(holder, path)
+        parent, key = _resolve_pointer(holder, path)
         parent[key] = copy.deepcopy(operation["value"])  # Kubernetes also "replaces" a missing key, against the RFC
     elif name == "add":
-        _add(holder, path, operation["value"])
+        _add_value(holder, path, operation["value"])
     elif name in ("move", "copy"):
-        parent, key = _locate(holder, operation["from"])
-        _add(holder, path, parent.pop(key) if name == "move" else parent[key])
+        parent, key = _resolve_pointer(holder, operation["from"])
+        _add_value(holder, path, parent.pop(key) if name == "move" else parent[key])
     else:
         raise PatchError(path, f"unknown operation `{name}`")
 
 
-def _add(holder: dict[str, Any], path: str, value: Any) -> None:
-    parent, key = _locate(holder, path)
+def _add_value(holder: dict[str, Any], path: str, value: Any) -> None:
+    parent, key = _resolve_pointer(holder, path)
     if not isinstance(parent, list):
         parent[key] = copy.deepcopy(value)
     elif -len(parent) - 1 <= key <= len(parent):
@@ -53,18 +53,18 @@ def _add(holder: dict[str, Any], path: str, value: Any) -> None:
         raise IndexError(key)
 
 
-def _locate(holder: dict[str, Any], path: str) -> tuple[Any, Any]:
+def _resolve_pointer(holder: dict[str, Any], path: str) -> tuple[Any, Any]:
     """Return the map or list that contains the value at `path`, and the value's key or index."""
     parent: Any = holder
     *steps, last = (step.replace("~1", "/").replace("~0", "~") for step in path.split("/"))
     if (steps or [last])[0]:
         raise PatchError(path, "a path begins with a slash")
     for step in steps:
-        parent = parent[_key(parent, step)]
-    return parent, _key(parent, last)
+        parent = parent[_parse_key_or_index(parent, step)]
+    return parent, _parse_key_or_index(parent, last)
 
 
-def _key(parent: Any, step: str) -> str | int:
+def _parse_key_or_index(parent: Any, step: str) -> str | int:
     if not isinstance(parent, list):
         return step
     if step != "-" and not step.removeprefix("-").isdecimal():

@@ -20,12 +20,12 @@ import msgspec
 from sloth.errors import UsageError
 from sloth.files.prepared_types import prepare
 from sloth.kube.connection import Connection
-from sloth.kube.kubeconfig_fields import broken, content_of
+from sloth.kube.kubeconfig_fields import broken, read_data_or_file
 from sloth.model.secret import Secret
 
 _INNER = {"clusters": "cluster", "users": "user", "contexts": "context"}
 _PATHS = {"certificate-authority", "client-certificate", "client-key", "tokenFile"}
-_NAMING = {*_PATHS, "auth-provider", "exec"}  # fields that may name a file
+_FILE_FIELDS = {*_PATHS, "auth-provider", "exec"}  # fields that may name a file
 _TEXTS = {
     *_PATHS, "certificate-authority-data", "client-certificate-data", "client-key-data", "server", "tls-server-name", "proxy-url",
     "token", "username", "password",
@@ -35,7 +35,7 @@ _TRUST = ("certificate-authority", "certificate-authority-data", _INSECURE)
 # Fields that are no texts (client-go: tools/clientcmd/api/v1/types.go), and plain words as Go reads them.
 _YES_OR_NO = {_INSECURE, "disable-compression", "provideClusterInfo"}
 _YES, _NULL = ("y", "yes", "true", "on"), ("", "~", "null", "Null", "NULL")
-_HERE = ("127.0.0.1", "::1", "localhost")  # nobody listens on the way: a fake API server of `sloth.testing`
+_LOOPBACK_HOSTS = ("127.0.0.1", "::1", "localhost")  # nobody listens on the way: a fake API server of `sloth.testing`
 
 
 class _Entry(msgspec.Struct):
@@ -160,14 +160,14 @@ def load(explicit: Path | None = None, env: Mapping[str, str] = os.environ) -> K
 
 def read(text: bytes, name: str) -> dict[str, Any]:
     """Parse the first YAML document of a kubeconfig file, as kubectl does. Raises KubernetesError."""
-    from sloth.files.yaml_nodes import NotReadable, decoded, nodes
+    from sloth.files.yaml_nodes import UnreadableYaml, compose_documents, decode_yaml_bytes
 
     try:
-        node = next(nodes(decoded(text)), None)
-    except NotReadable as error:
+        node = next(compose_documents(decode_yaml_bytes(text)), None)
+    except UnreadableYaml as error:
         raise broken(name, f"line {error.line} is not valid YAML: {error.why}") from None
     try:
-        document = _value(node)
+        document = _convert_yaml_node(node)
     except (TypeError, ValueError):  # a key that is a list
         raise broken(name, "it is not what a kubeconfig looks like") from None
     if document is not None and not isinstance(document, dict):
@@ -175,25 +175,25 @@ def read(text: bytes, name: str) -> dict[str, Any]:
     return document or {}
 
 
-def _value(node: Any, name: str = "") -> Any:
+def _convert_yaml_node(node: Any, name: str = "") -> Any:
     """Convert a YAML node to a value. Scalars stay strings whatever they look like, because a token may consist of digits."""
     if node is None or name == "extensions":
-        from sloth.files.go_yaml import Values
+        from sloth.files.go_yaml import NodeConverter
 
-        return Values().of(node) if node else None
+        return NodeConverter().of(node) if node else None
     if node.id == "scalar":
         if name in _YES_OR_NO:
             return not node.style and node.value.lower() in _YES
         return None if not node.style and node.value in _NULL else node.value
     if node.id == "sequence":
-        return [_value(each) for each in node.value]
+        return [_convert_yaml_node(each) for each in node.value]
     found: dict[str, Any] = {}
     for key, value in node.value:
         if key.value == "<<" and not key.style:
             for each in reversed(value.value if value.id == "sequence" else [value]):
-                found |= _value(each)
+                found |= _convert_yaml_node(each)
         else:
-            found[key.value] = _value(value, key.value)
+            found[key.value] = _convert_yaml_node(value, key.value)
     return found
 
 
@@ -215,13 +215,13 @@ def merge(documents: Sequence[tuple[dict[str, Any], Path]], files: Sequence[Path
                 if entry is None or entry.name is None or entry.name in mine:
                     continue
                 body = getattr(entry, inner) or {}
-                mine[entry.name] = body if body.keys().isdisjoint(_NAMING) else _absolute(body, folder)
+                mine[entry.name] = body if body.keys().isdisjoint(_FILE_FIELDS) else _make_paths_absolute(body, folder)
                 if file and section == "users":
                     merged.homes[entry.name] = file
     return merged
 
 
-def _absolute(body: dict[str, Any], folder: Path) -> dict[str, Any]:
+def _make_paths_absolute(body: dict[str, Any], folder: Path) -> dict[str, Any]:
     found = {
         **body,
         **{key: str(folder / body[key]) for key in _PATHS if isinstance(body.get(key), str) and body[key]},
@@ -249,11 +249,11 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
     wrong = [key for key, value in (*cluster.items(), *user.items()) if key in _TEXTS and not isinstance(value, str | None)]
     if wrong:
         raise broken(name, f"`{wrong[0]}` is not a string")
-    server = _server(cluster, name)
-    if server.startswith("http://") and urlsplit(server).hostname not in _HERE:
+    server = _read_server_url(cluster, name)
+    if server.startswith("http://") and urlsplit(server).hostname not in _LOOPBACK_HOSTS:
         # As kubectl: credentials go over TLS only (client-go: tools/clientcmd/client_config.go, ClientConfig).
         user = {key: value for key, value in user.items() if key.startswith("as")}
-    certificate, key = content_of(user, "client-certificate", name), content_of(user, "client-key", name)
+    certificate, key = read_data_or_file(user, "client-certificate", name), read_data_or_file(user, "client-key", name)
     if certificate and not key:
         raise broken(name, "its user has a `client-certificate` and no `client-key`")
     if not user.get("as") and any(user.get(field) for field in ("as-groups", "as-uid", "as-user-extra")):
@@ -263,7 +263,7 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
     token, file, password = user.get("token"), user.get("tokenFile"), user.get("password")
     found = Connection(
         server=server.rstrip("/"),
-        ca=content_of(cluster, "certificate-authority", name),
+        ca=read_data_or_file(cluster, "certificate-authority", name),
         insecure=cluster.get(_INSECURE) is True,
         tls_server_name=cluster.get("tls-server-name") or "",
         proxy=cluster.get("proxy-url") or "",
@@ -277,17 +277,17 @@ def connection_of(name: str, cluster: Mapping[str, Any], user: Mapping[str, Any]
         name=name,
     )
     if cluster.get("extensions") and server.startswith("https://"):
-        from sloth.kube.spare_servers import find_route
+        from sloth.kube.spare_servers import find_failover_route
 
-        found = replace(found, route=find_route(server, cluster))
+        found = replace(found, route=find_failover_route(server, cluster))
     if user.get("exec") or user.get("auth-provider") or user.get("as"):
-        from sloth.kube.kubeconfig_users import with_more  # most users have only a certificate or a token
+        from sloth.kube.kubeconfig_users import add_advanced_auth  # most users have only a certificate or a token
 
-        return with_more(found, cluster, user)
+        return add_advanced_auth(found, cluster, user)
     return found
 
 
-def _server(cluster: Mapping[str, Any], name: str) -> str:
+def _read_server_url(cluster: Mapping[str, Any], name: str) -> str:
     """Return the cluster's URL. A missing scheme is https if a trust setting exists (client-go: rest/url_utils.go)."""
     server = str(cluster.get("server") or "").strip()
     scheme, mark, rest = server.partition("://")

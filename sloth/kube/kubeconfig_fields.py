@@ -18,7 +18,7 @@ def broken(name: str, why: str) -> KubernetesError:
     )
 
 
-def content_of(body: Mapping[str, Any], key: str, name: str) -> bytes:
+def read_data_or_file(body: Mapping[str, Any], key: str, name: str) -> bytes:
     """Return a field's content, from its base64 `-data` field or from the file that the field names. Raises KubernetesError."""
     data, path = body.get(f"{key}-data"), body.get(key)
     if data:

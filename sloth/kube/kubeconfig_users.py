@@ -10,30 +10,30 @@ from dataclasses import replace
 from typing import Any, cast
 
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation, Interactive, Oidc
-from sloth.kube.kubeconfig_fields import broken, content_of
+from sloth.kube.kubeconfig_fields import broken, read_data_or_file
 from sloth.model.secret import Secret
 
 _PLUGIN_VERSIONS = ("client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1")
 
 
-def with_more(connection: Connection, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> Connection:
+def add_advanced_auth(connection: Connection, cluster: Mapping[str, Any], user: Mapping[str, Any]) -> Connection:
     """Return the connection with the user's exec plugin, identity provider and impersonation. Raises KubernetesError."""
     name, plugin, provider = connection.name, user.get("exec"), user.get("auth-provider")
-    checked = _plugin(plugin, cluster, name) if plugin else None
+    checked = _parse_exec_plugin(plugin, cluster, name) if plugin else None
     # The plugin is not run beside other credentials (client-go: plugin/pkg/client/auth/exec, UpdateTransportConfig).
     has_credentials = connection.token or connection.token_file or connection.username or connection.client_certificate
     return replace(
         connection,
         plugin=None if has_credentials else checked,
-        oidc=_oidc(provider, name) if provider and not plugin else None,
-        acting_as=_acting_as(user, name) if user.get("as") else None,
+        oidc=_parse_oidc_provider(provider, name) if provider and not plugin else None,
+        acting_as=_parse_impersonation(user, name) if user.get("as") else None,
     )
 
 
-def _plugin(body: Any, cluster: Mapping[str, Any], name: str) -> ExecPlugin:
+def _parse_exec_plugin(body: Any, cluster: Mapping[str, Any], name: str) -> ExecPlugin:
     if not isinstance(body, dict) or not isinstance(body.get("command"), str):
         raise broken(name, "`exec` has no `command`")
-    version = _text(body, "apiVersion", name)
+    version = _read_string_field(body, "apiVersion", name)
     if version not in _PLUGIN_VERSIONS:
         raise broken(name, f"`exec.apiVersion` {version!r} is none of {', '.join(_PLUGIN_VERSIONS)}")
     mode = body.get("interactiveMode") or ("IfAvailable" if version.endswith("v1beta1") else "")
@@ -44,14 +44,14 @@ def _plugin(body: Any, cluster: Mapping[str, Any], name: str) -> ExecPlugin:
         args=tuple(str(each) for each in body.get("args") or ()),
         env=tuple((str(each["name"]), str(each["value"])) for each in body.get("env") or ()),
         api_version=version,
-        install_hint=_text(body, "installHint", name),
+        install_hint=_read_string_field(body, "installHint", name),
         provide_cluster_info=body.get("provideClusterInfo") is True,
-        cluster_config=_extension(cluster),
+        cluster_config=_find_exec_extension(cluster),
         interactive=cast("Interactive", mode),
     )
 
 
-def _oidc(body: Any, name: str) -> Oidc:
+def _parse_oidc_provider(body: Any, name: str) -> Oidc:
     """Parse the OIDC auth provider, the only provider left since Kubernetes 1.26 (client-go: plugin/pkg/client/auth/oidc)."""
     kind = body.get("name") if isinstance(body, dict) else None
     if kind != "oidc":
@@ -60,9 +60,9 @@ def _oidc(body: Any, name: str) -> Oidc:
     if not isinstance(config, dict):
         raise broken(name, "`auth-provider.config` is not a mapping")
     for key in ("idp-certificate-authority", "idp-certificate-authority-data"):
-        _text(config, key, name)
-    secret, token, refresh = (_text(config, key, name) for key in ("client-secret", "id-token", "refresh-token"))
-    issuer, client = _text(config, "idp-issuer-url", name), _text(config, "client-id", name)
+        _read_string_field(config, key, name)
+    secret, token, refresh = (_read_string_field(config, key, name) for key in ("client-secret", "id-token", "refresh-token"))
+    issuer, client = _read_string_field(config, "idp-issuer-url", name), _read_string_field(config, "client-id", name)
     if not issuer or not client:
         raise broken(name, "`auth-provider.config` needs `idp-issuer-url` and `client-id`")
     return Oidc(
@@ -71,11 +71,11 @@ def _oidc(body: Any, name: str) -> Oidc:
         client_secret=Secret(secret) if secret else None,
         id_token=Secret(token) if token else None,
         refresh_token=Secret(refresh) if refresh else None,
-        ca=content_of(config, "idp-certificate-authority", name),
+        ca=read_data_or_file(config, "idp-certificate-authority", name),
     )
 
 
-def _extension(cluster: Mapping[str, Any]) -> object:
+def _find_exec_extension(cluster: Mapping[str, Any]) -> object:
     """Return the cluster's extension with the name reserved for exec plugins (client-go: ExecConfig, ProvideClusterInfo)."""
     for each in cluster.get("extensions") or ():
         if isinstance(each, dict) and each.get("name") == "client.authentication.k8s.io/exec":
@@ -83,17 +83,17 @@ def _extension(cluster: Mapping[str, Any]) -> object:
     return None
 
 
-def _acting_as(user: Mapping[str, Any], name: str) -> Impersonation:
+def _parse_impersonation(user: Mapping[str, Any], name: str) -> Impersonation:
     extra = user.get("as-user-extra") or {}
     return Impersonation(
-        user=_text(user, "as", name),
+        user=_read_string_field(user, "as", name),
         groups=tuple(str(each) for each in user.get("as-groups") or ()),
-        uid=_text(user, "as-uid", name),
+        uid=_read_string_field(user, "as-uid", name),
         extra=tuple((str(key), tuple(str(each) for each in values)) for key, values in extra.items()),
     )
 
 
-def _text(body: Mapping[str, Any], key: str, name: str) -> str:
+def _read_string_field(body: Mapping[str, Any], key: str, name: str) -> str:
     """Return a string field, or "" if the field is missing. Raises KubernetesError if the value is not a string."""
     value = body.get(key)
     if value is not None and not isinstance(value, str):

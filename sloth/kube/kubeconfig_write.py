@@ -17,15 +17,17 @@ from typing import Any
 
 from sloth.files.durable import rewrite_file
 from sloth.files.encoding import decode_file, encode_file
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 
-_LOCK_TIMEOUT, _EVERY = 10.0, 0.05  # seconds
+_LOCK_TIMEOUT, _POLL_INTERVAL = 10.0, 0.05  # seconds
 _STALE = 60.0  # seconds after which a lock was left by a program that died: kubectl holds it for milliseconds
 _MIN_OBSERVED = 1.0  # seconds for which it must be seen
 
 
 @contextmanager
-def locked(path: Path, now: Callable[[], float] = time.time, sleep: Callable[[float], None] = time.sleep) -> Iterator[str]:
+def lock_kubeconfig(
+    path: Path, now: Callable[[], float] = time.time, sleep: Callable[[float], None] = time.sleep
+) -> Iterator[str]:
     """Hold kubectl's lock on the file. Yields a notice if a stale lock of a dead program was removed, otherwise "".
 
     Raises OSError: the folder cannot be written, or somebody does not let go.
@@ -45,20 +47,20 @@ def locked(path: Path, now: Callable[[], float] = time.time, sleep: Callable[[fl
                 if seen != (found.st_ino, found.st_mtime_ns):
                     seen, since = (found.st_ino, found.st_mtime_ns), waited
                 # A file server's clock may be behind: then a new lock looks old, but it does not stay.
-                if age > _STALE and waited - since >= _MIN_OBSERVED and _taken_away(lock, found):
+                if age > _STALE and waited - since >= _MIN_OBSERVED and _remove_stale_lock(lock, found):
                     note = f"{lock} was {age / 60:.0f} minutes old, left by a program that died: taken away"
                     continue
             if waited >= _LOCK_TIMEOUT:
                 raise
-            waited += _EVERY
-            sleep(_EVERY)
+            waited += _POLL_INTERVAL
+            sleep(_POLL_INTERVAL)
     try:
         yield note
     finally:
         lock.unlink(missing_ok=True)
 
 
-def _taken_away(lock: Path, found: os.stat_result) -> bool:
+def _remove_stale_lock(lock: Path, found: os.stat_result) -> bool:
     """Remove the stale lock `found` and return True. If another program has created a new lock, keep it and return False."""
     aside = lock.with_name(f"{lock.name}.{secrets.token_hex(4)}")
     lock.rename(aside)
@@ -74,14 +76,14 @@ def _taken_away(lock: Path, found: os.stat_result) -> bool:
             aside.unlink()
 
 
-def write(path: Path, text: str, before: bytes) -> None:
+def write_kubeconfig(path: Path, text: str, before: bytes) -> None:
     """Replace the content `before` with a text in the same encoding. Raises OSError, also for a read-only file."""
     if path.exists() and not os.access(path, os.W_OK):  # a rename would succeed, but `chmod 400` also stops kubectl
         raise PermissionError(errno.EACCES, os.strerror(errno.EACCES), str(path.resolve()))
     rewrite_file(path, encode_file(text, like=before))
 
 
-def _config(document: Edited, user: str) -> tuple[int, dict[str, Any]]:
+def _find_provider_config(document: YamlEditor, user: str) -> tuple[int, dict[str, Any]]:
     """Return the user's index in the list of users, and the user's `auth-provider.config`."""
     users = document.get("users") or []
     at = next((at for at, each in enumerate(users) if isinstance(each, dict) and each.get("name") == user), len(users))
@@ -89,18 +91,18 @@ def _config(document: Edited, user: str) -> tuple[int, dict[str, Any]]:
     return at, found if isinstance(found, dict) else {}
 
 
-def provider_config(content: bytes, user: str) -> dict[str, Any]:
+def read_provider_config(content: bytes, user: str) -> dict[str, Any]:
     """The `auth-provider.config` of a user as it stands in a file; empty if it has none, or if the file is not valid YAML now."""
     try:
-        return _config(Edited(decode_file(content)), user)[1]
+        return _find_provider_config(YamlEditor(decode_file(content)), user)[1]
     except ValueError:
         return {}
 
 
-def with_values(text: str, user: str, values: Mapping[str, str]) -> str:
+def update_provider_config(text: str, user: str, values: Mapping[str, str]) -> str:
     """The text with these values in the `auth-provider.config` of a user. Raises ValueError where that cannot be done safely."""
-    document = Edited(text)
-    at, _ = _config(document, user)
+    document = YamlEditor(text)
+    at, _ = _find_provider_config(document, user)
     for key, value in values.items():
         document.put(("users", at, "user", "auth-provider", "config", key), value)
     return document.text

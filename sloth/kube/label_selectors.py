@@ -15,15 +15,15 @@ from sloth.kube.workloads.listing import selects
 _TERM = re.compile(r"\s*(!?)\s*([\w./-]+)\s*(?:(==?|!=|\s(?:not)?in(?=[\s(]))\s*(?:\(([^()]*)\)|([\w.-]*)))?\s*")
 
 
-def selected(labels: Mapping[str, str], selector: str) -> bool:
+def matches_selector(labels: Mapping[str, str], selector: str) -> bool:
     """Return whether the labels match the selector. An empty selector matches everything. Raises UsageError."""
-    return selects({"matchExpressions": [_requirement(term)[0] for term in _terms(selector)]}, dict(labels))
+    return selects({"matchExpressions": [_parse_requirement(term)[0] for term in _split_terms(selector)]}, dict(labels))
 
 
 def parse_selector(selector: str) -> dict[str, Any]:
     """The selector as a LabelSelector of the API. Raises UsageError."""
     found: dict[str, Any] = {}
-    for requirement, is_equality in map(_requirement, _terms(selector)):
+    for requirement, is_equality in map(_parse_requirement, _split_terms(selector)):
         if is_equality:
             found.setdefault("matchLabels", {})[requirement["key"]] = requirement["values"][0]
         else:
@@ -31,11 +31,11 @@ def parse_selector(selector: str) -> dict[str, Any]:
     return found
 
 
-def _terms(selector: str) -> list[str]:
+def _split_terms(selector: str) -> list[str]:
     return re.split(r",(?![^(]*\))", selector) if selector.strip() else []
 
 
-def _requirement(term: str) -> tuple[dict[str, Any], bool]:
+def _parse_requirement(term: str) -> tuple[dict[str, Any], bool]:
     """The term as an item of `matchExpressions`, and whether it is KEY=VALUE."""
     found = _TERM.fullmatch(term)
     absent, key, operator, several, value = found.groups() if found else ("", "", "", None, None)

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from sloth.kube.api import members, name_kinds
+from sloth.kube.api import set_item_kinds, split_list_response
 from sloth.kube.wire import Answer, Object, loads
 
 
@@ -21,19 +21,19 @@ class _List(msgspec.Struct):
 _DECODER = msgspec.json.Decoder(_List)
 
 
-def lazy_list(answer: Answer) -> tuple[str, Iterator[Object]]:
+def decode_page_lazily(answer: Answer) -> tuple[str, Iterator[Object]]:
     """Return the list's continue token and a single-use iterator over the page's objects, each with its apiVersion and kind.
 
     Raises KubernetesError here, or where an object is taken that has not the form of the API.
     """
     found = loads(answer.body, _DECODER)
-    return str((found.metadata or {}).get("continue") or ""), _each(found)
+    return str((found.metadata or {}).get("continue") or ""), _decode_items(found)
 
 
-def _each(found: _List) -> Iterator[Object]:
+def _decode_items(found: _List) -> Iterator[Object]:
     what = {"apiVersion": found.apiVersion, "kind": found.kind}
     for raw in found.items or ():
         item = loads(raw)
-        members({"items": [item]})
-        name_kinds(what, [item])
+        split_list_response({"items": [item]})
+        set_item_kinds(what, [item])
         yield item

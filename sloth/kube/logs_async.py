@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import SlothError
 from sloth.kube.logs_sync import QUIET, ROOM
 from sloth.kube.wire import SILENCE
-from sloth.kube.workloads.log_lines import Lines, LogLine, Source
+from sloth.kube.workloads.log_lines import LineSplitter, LogLine, Source
 
 if TYPE_CHECKING:
     from sloth.kube._async.transport import AsyncTransport
@@ -29,12 +29,12 @@ async def read(transport: AsyncTransport, sources: Sequence[Source], *, follow: 
     """Yield log lines until all logs end or the caller stops iterating. Raises ApiError, ConnectError."""
     if not follow or len(sources) < 2:
         for source in sources:
-            async with aclosing(_one(transport, source, QUIET if follow else SILENCE)) as lines:
+            async with aclosing(_read_single_log(transport, source, QUIET if follow else SILENCE)) as lines:
                 async for line in lines:
                     yield line
         return
     queue: asyncio.Queue[LogLine | SlothError | None] = asyncio.Queue(ROOM)
-    tasks = [asyncio.create_task(_work(transport, source, queue)) for source in sources]
+    tasks = [asyncio.create_task(_copy_log_to_queue(transport, source, queue)) for source in sources]
     try:
         left = len(tasks)
         while left:
@@ -51,9 +51,11 @@ async def read(transport: AsyncTransport, sources: Sequence[Source], *, follow: 
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _work(transport: AsyncTransport, source: Source, queue: asyncio.Queue[LogLine | SlothError | None]) -> None:
+async def _copy_log_to_queue(
+    transport: AsyncTransport, source: Source, queue: asyncio.Queue[LogLine | SlothError | None]
+) -> None:
     try:
-        async with aclosing(_one(transport, source, QUIET)) as lines:
+        async with aclosing(_read_single_log(transport, source, QUIET)) as lines:
             async for line in lines:
                 await queue.put(line)
     except SlothError as error:
@@ -62,9 +64,9 @@ async def _work(transport: AsyncTransport, source: Source, queue: asyncio.Queue[
         await queue.put(None)
 
 
-async def _one(transport: AsyncTransport, source: Source, silence: float) -> AsyncGenerator[LogLine, None]:
+async def _read_single_log(transport: AsyncTransport, source: Source, silence: float) -> AsyncGenerator[LogLine, None]:
     async with transport.stream(source.request, silence) as chunks:
-        lines = Lines(source)
+        lines = LineSplitter(source)
         async for chunk in chunks:
             for line in lines.take(chunk):
                 yield line

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import SlothError
 from sloth.kube.wire import SILENCE
-from sloth.kube.workloads.log_lines import Lines, LogLine, Source
+from sloth.kube.workloads.log_lines import LineSplitter, LogLine, Source
 
 if TYPE_CHECKING:
     from sloth.kube._sync.transport import Body, Transport
@@ -30,7 +30,7 @@ def read(transport: Transport, sources: Sequence[Source], *, follow: bool) -> It
         return
     for source in sources:
         with transport.stream(source.request, QUIET if follow else SILENCE) as chunks:
-            lines = Lines(source)
+            lines = LineSplitter(source)
             for chunk in chunks:
                 yield from lines.take(chunk)
             yield from lines.end()
@@ -49,7 +49,7 @@ class _MergedLogs:
 
     def __iter__(self) -> Iterator[LogLine]:
         for source in self._sources:
-            threading.Thread(target=self._work, args=(source,), name=f"log {source.pod}", daemon=True).start()
+            threading.Thread(target=self._follow_log, args=(source,), name=f"log {source.pod}", daemon=True).start()
         try:
             while True:
                 with self._turn:
@@ -73,13 +73,13 @@ class _MergedLogs:
         for each in lines:
             each()
 
-    def _work(self, source: Source) -> None:
+    def _follow_log(self, source: Source) -> None:
         try:
             if self._over:
                 return
             with self._transport.stream(source.request, QUIET) as chunks:
-                if self._opened(chunks):
-                    self._pass_on(source, chunks)
+                if self._register_stream(chunks):
+                    self._forward_lines(source, chunks)
         except SlothError as error:
             with self._turn:
                 self._error = self._error or error
@@ -88,14 +88,14 @@ class _MergedLogs:
                 self._left -= 1
                 self._turn.notify_all()
 
-    def _opened(self, line: Body) -> bool:
+    def _register_stream(self, line: Body) -> bool:
         with self._turn:
             if not self._over:
                 self._open.add(line)
             return not self._over
 
-    def _pass_on(self, source: Source, chunks: Body) -> None:
-        lines = Lines(source)
+    def _forward_lines(self, source: Source, chunks: Body) -> None:
+        lines = LineSplitter(source)
         for chunk in chunks:
             if not self._put(list(lines.take(chunk))):
                 return

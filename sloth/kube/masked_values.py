@@ -7,8 +7,8 @@ from http import HTTPStatus
 
 from sloth.errors import UsageError
 from sloth.kube.calls import Call
-from sloth.kube.json_patch import json_patch
-from sloth.kube.request import subject_of
+from sloth.kube.json_patch import apply_json_patch
+from sloth.kube.request import parse_request_subject
 from sloth.kube.strategic_merge import PatchError
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import JSON, Answer, Object, Request, loads
@@ -38,11 +38,11 @@ def refuse_masks(kind: str, name: str, content: object, live: Object | None, whe
         )
 
 
-def check_request(request: Request, content: object) -> Call[None]:
+def refuse_masked_request(request: Request, content: object) -> Call[None]:
     """Refuse a request whose content has a new mask. The object is read only if there is a mask. Raises UsageError."""
     if not may_have_mask(content):
         return
-    subject = subject_of(request)
+    subject = parse_request_subject(request)
     if subject.subresource == "status" or not subject.changes:
         return
     live = None
@@ -51,7 +51,7 @@ def check_request(request: Request, content: object) -> Call[None]:
         live = loads(answer.body) if answer.status == HTTPStatus.OK else None
     if live and isinstance(content, list):
         with suppress(PatchError):  # then the operations are judged by themselves
-            content = json_patch(live, content)
+            content = apply_json_patch(live, content)
     refuse_masks(subject.kind, subject.name, content, live)
 
 

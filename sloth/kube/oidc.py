@@ -16,12 +16,12 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from sloth.errors import CredentialsError
 from sloth.kube.connection import Oidc
-from sloth.kube.tls import trusting
+from sloth.kube.tls import create_trust_context
 from sloth.model.secret import Secret
-from sloth.net.requests import InsecureUrl, Rules, StatusError, is_allowed, read_url
+from sloth.net.requests import InsecureUrl, Rules, StatusError, is_url_allowed, read_url
 
-_TIME = 30.0  # seconds
-_MOST = 1 << 20  # bytes of an answer
+_TIMEOUT = 30.0  # seconds
+_MAX_RESPONSE_BYTES = 1 << 20  # bytes of an answer
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +32,7 @@ class Tokens:
     refresh: Secret
 
 
-def expiry(token: Secret) -> float | None:
+def read_token_expiry(token: Secret) -> float | None:
     """POSIX seconds of the `exp` claim of a JSON Web Token (RFC 7519, 4.1.4); None if it has none."""
     parts = token.reveal().split(".")
     try:
@@ -42,12 +42,12 @@ def expiry(token: Secret) -> float | None:
         return None
 
 
-def renew(oidc: Oidc, refresh: Secret) -> Tokens:
+def refresh_tokens(oidc: Oidc, refresh: Secret) -> Tokens:
     """Ask the provider for a new identity token. Raises CredentialsError, without the tokens in it."""
-    about = _asked(oidc, f"{oidc.issuer.rstrip('/')}/.well-known/openid-configuration")
+    about = _fetch_json(oidc, f"{oidc.issuer.rstrip('/')}/.well-known/openid-configuration")
     endpoint = about.get("token_endpoint")
-    if not isinstance(endpoint, str) or not is_allowed(endpoint):
-        raise _failed(oidc, "its discovery document names no token endpoint with https")
+    if not isinstance(endpoint, str) or not is_url_allowed(endpoint):
+        raise _build_refresh_error(oidc, "its discovery document names no token endpoint with https")
     form = {"grant_type": "refresh_token", "refresh_token": refresh.reveal()}
     headers = {"Content-Type": "application/x-www-form-urlencoded", "Accept": "application/json"}
     methods = about.get("token_endpoint_auth_methods_supported") or ["client_secret_basic"]
@@ -57,36 +57,36 @@ def renew(oidc: Oidc, refresh: Secret) -> Tokens:
     else:
         form |= {"client_id": oidc.client_id}
         form |= {"client_secret": oidc.client_secret.reveal()} if oidc.client_secret else {}
-    given = _asked(oidc, endpoint, urlencode(form).encode(), headers)
+    given = _fetch_json(oidc, endpoint, urlencode(form).encode(), headers)
     token, next_one = given.get("id_token"), given.get("refresh_token")
     if not isinstance(token, str) or not token:
-        raise _failed(oidc, "it gave no id_token: the client may not ask for the scope `openid`")
+        raise _build_refresh_error(oidc, "it gave no id_token: the client may not ask for the scope `openid`")
     return Tokens(Secret(token), Secret(next_one) if isinstance(next_one, str) and next_one else refresh)
 
 
-def _asked(oidc: Oidc, url: str, body: bytes | None = None, headers: Mapping[str, str] | None = None) -> dict[str, Any]:
-    rules = Rules(timeout=_TIME, context=_context(oidc))  # no redirects: the refresh token is for this address only
+def _fetch_json(oidc: Oidc, url: str, body: bytes | None = None, headers: Mapping[str, str] | None = None) -> dict[str, Any]:
+    rules = Rules(timeout=_TIMEOUT, context=_create_tls_context(oidc))  # no redirects: the refresh token is for this address only
     try:
-        found = json.loads(read_url(url, rules, headers, body, limit=_MOST))
+        found = json.loads(read_url(url, rules, headers, body, limit=_MAX_RESPONSE_BYTES))
     except InsecureUrl as error:
-        raise _failed(oidc, str(error)) from None
+        raise _build_refresh_error(oidc, str(error)) from None
     except StatusError as error:
-        raise _failed(oidc, f"HTTP {error.status} {_reason(error.body)}".strip()) from None
+        raise _build_refresh_error(oidc, f"HTTP {error.status} {_parse_oauth_error(error.body)}".strip()) from None
     except (OSError, ValueError, RecursionError) as error:
-        raise _failed(oidc, f"{urlsplit(url).netloc}: {error}") from None
+        raise _build_refresh_error(oidc, f"{urlsplit(url).netloc}: {error}") from None
     if not isinstance(found, dict):
-        raise _failed(oidc, "its response is not a JSON object")
+        raise _build_refresh_error(oidc, "its response is not a JSON object")
     return found
 
 
-def _context(oidc: Oidc) -> ssl.SSLContext | None:
+def _create_tls_context(oidc: Oidc) -> ssl.SSLContext | None:
     try:
-        return trusting(oidc.ca) if oidc.ca else None
+        return create_trust_context(oidc.ca) if oidc.ca else None
     except ValueError:
-        raise _failed(oidc, "`idp-certificate-authority` is no PEM certificate") from None
+        raise _build_refresh_error(oidc, "`idp-certificate-authority` is no PEM certificate") from None
 
 
-def _reason(body: bytes) -> str:
+def _parse_oauth_error(body: bytes) -> str:
     """Return the error code and description of an OAuth error response (RFC 6749, 5.2). These two fields contain no tokens."""
     try:
         found = json.loads(body)
@@ -95,7 +95,7 @@ def _reason(body: bytes) -> str:
         return ""
 
 
-def _failed(oidc: Oidc, why: str) -> CredentialsError:
+def _build_refresh_error(oidc: Oidc, why: str) -> CredentialsError:
     return CredentialsError(
         "kube/oidc-refresh",
         f"the identity provider {oidc.issuer} returned no new token",
@@ -104,6 +104,6 @@ def _failed(oidc: Oidc, why: str) -> CredentialsError:
     )
 
 
-def no_refresh_token(oidc: Oidc) -> CredentialsError:
+def build_no_refresh_token_error(oidc: Oidc) -> CredentialsError:
     """Build the error for an expired identity token that cannot be renewed."""
-    return _failed(oidc, "the identity token is over, and the kubeconfig has no refresh-token")
+    return _build_refresh_error(oidc, "the identity token is over, and the kubeconfig has no refresh-token")

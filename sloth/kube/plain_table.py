@@ -4,24 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-NARROWEST = 3
+MIN_COLUMN_WIDTH = 3
 """Letters of a column, as at kubectl (cli-runtime: printers/tabwriter.go)."""
 
 
-def cell(value: object) -> str:
+def format_cell(value: object) -> str:
     """Format a value as one line without control characters, because anyone who may create objects controls their names."""
     text = "<none>" if value is None else str(value)
     if text.isprintable():
         return text
-    from sloth.model.words import printable
+    from sloth.model.words import make_printable
 
-    return printable(text.replace("\n", " ").replace("\t", " "))
+    return make_printable(text.replace("\n", " ").replace("\t", " "))
 
 
-def aligned(rows: Sequence[Sequence[object]], *, gap: int = 3, right: Collection[int] = ()) -> str:
+def align_columns(rows: Sequence[Sequence[object]], *, gap: int = 3, right: Collection[int] = ()) -> str:
     """Align the cells in columns that are `gap` spaces apart. The columns with an index in `right` are right-aligned."""
-    texts = [[cell(value) for value in row] for row in rows]
-    widths = [max(NARROWEST, *map(len, column)) for column in zip(*texts, strict=True)]
+    texts = [[format_cell(value) for value in row] for row in rows]
+    widths = [max(MIN_COLUMN_WIDTH, *map(len, column)) for column in zip(*texts, strict=True)]
     pads = [str.rjust if at in right else str.ljust for at in range(len(widths))]
     padded = ([pad(text, width) for pad, text, width in zip(pads, row, widths, strict=True)] for row in texts)
     return "\n".join((" " * gap).join(row).rstrip() for row in padded)

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from sloth.kube.workloads.view import part, parts
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -47,7 +47,7 @@ _BASELINE = {
 }  # fmt: skip
 
 
-def refused_workloads(
+def find_violating_workloads(
     client: Client, exempt: Collection[str], *, default: str = "restricted", nodes: Collection[str] = ()
 ) -> dict[str, list[str]]:
     """Map each rejected workload (`KIND NAMESPACE/NAME`) to its violating fields. `default`: level of unlabelled namespaces.
@@ -65,28 +65,32 @@ def refused_workloads(
         for item in client.list(resource, "*")
         if item["metadata"]["namespace"] in judged
     }
-    wanted = _find_evicted(items, nodes) if nodes else set(items)
+    wanted = _find_evicted_workloads(items, nodes) if nodes else set(items)
     server = client.version()["gitVersion"]
-    versions = {space["name"]: _standard_version(space, server) for space in spaces}
+    versions = {space["name"]: _get_standard_version(space, server) for space in spaces}
     found = {}
     for name, item in items.items():
-        if name not in wanted or not _makes_pods(item):
+        if name not in wanted or not _is_active_top_level(item):
             continue
         namespace = item["metadata"]["namespace"]
         is_baseline = levels[namespace] == "baseline"
-        fields = [field for field in violations(pod_of(item), versions[namespace]) if field in _BASELINE or not is_baseline]
+        fields = [
+            field
+            for field in list_pod_violations(get_pod_template(item), versions[namespace])
+            if field in _BASELINE or not is_baseline
+        ]
         if fields:
             found[name] = fields
     return found
 
 
-def _standard_version(namespace: Map, server: str) -> str:
+def _get_standard_version(namespace: Map, server: str) -> str:
     """Return the server's version, or an older one that the namespace pins."""
     pinned: str = part(namespace, "labels").get(f"{ENFORCE}-version", "latest")
-    return server if pinned == "latest" else min(pinned, server, key=numbers)
+    return server if pinned == "latest" else min(pinned, server, key=parse_version_numbers)
 
 
-def _find_evicted(items: Mapping[str, Map], nodes: Collection[str]) -> set[str]:
+def _find_evicted_workloads(items: Mapping[str, Map], nodes: Collection[str]) -> set[str]:
     """Name the pods on these nodes and all their owners, except DaemonSets, whose pods stay."""
     waiting = [name for name, item in items.items() if name.startswith("Pod ") and part(item, "spec").get("nodeName") in nodes]
     found: set[str] = set()
@@ -100,25 +104,25 @@ def _find_evicted(items: Mapping[str, Map], nodes: Collection[str]) -> set[str]:
     return found
 
 
-def _makes_pods(item: Map) -> bool:
+def _is_active_top_level(item: Map) -> bool:
     """Return whether the object has not finished and is not owned by a workload that is checked itself."""
     status = part(item, "status")
     ended = status.get("phase") in ("Succeeded", "Failed") or "completionTime" in status
     return not ended and not any(owner.get("kind") in _KINDS for owner in parts(item["metadata"], "ownerReferences"))
 
 
-def pod_of(item: Map) -> Map:
+def get_pod_template(item: Map) -> Map:
     """Return a workload's pod template, or the object itself if it is a pod."""
     spec = part(part(part(item, "spec"), "jobTemplate"), "spec") or part(item, "spec")
     return part(spec, "template") or item
 
 
-def violations(pod: Map, version: str) -> list[str]:
+def list_pod_violations(pod: Map, version: str) -> list[str]:
     """Return the fields of a pod or template that violate the standard as of the given Kubernetes version."""
     spec = part(pod, "spec")
-    found = list(_of_pod(spec, part(part(pod, "metadata"), "annotations"), version))
+    found = list(_list_pod_spec_violations(spec, part(part(pod, "metadata"), "annotations"), version))
     for container in (*parts(spec, "initContainers"), *parts(spec, "containers"), *parts(spec, "ephemeralContainers")):
-        found += _of_container(container, spec)
+        found += _list_container_violations(container, spec)
     return sorted(set(found))
 
 
@@ -137,19 +141,19 @@ def list_host_access(pod: Map) -> set[str]:
     return found
 
 
-def _of_pod(spec: Map, annotations: Map, version: str) -> Iterator[str]:
+def _list_pod_spec_violations(spec: Map, annotations: Map, version: str) -> Iterator[str]:
     context = part(spec, "securityContext")
     yield from (name for name in ("hostNetwork", "hostPID", "hostIPC") if spec.get(name))
     yield from (kind for volume in parts(spec, "volumes") for kind in volume if kind not in _VOLUMES)
-    yield from _of_context(context, spec)
-    allowed = _SYSCTLS | {name for name, since in _NEWER_SYSCTLS.items() if numbers(version) >= since}
+    yield from _list_context_violations(context, spec)
+    allowed = _SYSCTLS | {name for name, since in _NEWER_SYSCTLS.items() if parse_version_numbers(version) >= since}
     if any(sysctl.get("name") not in allowed for sysctl in parts(context, "sysctls")):
         yield "sysctls"
     if any(key.startswith(_APPARMOR) and value == "unconfined" for key, value in annotations.items()):
         yield "appArmorProfile"
 
 
-def _of_context(context: Map, spec: Map) -> list[str]:
+def _list_context_violations(context: Map, spec: Map) -> list[str]:
     """List the forbidden settings in the security context of a pod or a container."""
     linux = part(context, "seLinuxOptions")
     has_host_users = spec.get("hostUsers") is not False
@@ -163,7 +167,7 @@ def _of_context(context: Map, spec: Map) -> list[str]:
     return [name for name, fault in faults.items() if fault]
 
 
-def _of_container(container: Map, spec: Map) -> list[str]:
+def _list_container_violations(container: Map, spec: Map) -> list[str]:
     own = part(container, "securityContext")
     inherited = {**part(spec, "securityContext"), **own}
     capabilities = part(own, "capabilities")
@@ -180,4 +184,4 @@ def _of_container(container: Map, spec: Map) -> list[str]:
         "hostPort": any(port.get("hostPort") for port in parts(container, "ports")),
         "host": any(part(action, way).get("host") for action in actions for way in ("httpGet", "tcpSocket")),
     }
-    return [*_of_context(own, spec), *(name for name, fault in faults.items() if fault)]
+    return [*_list_context_violations(own, spec), *(name for name, fault in faults.items() if fault)]

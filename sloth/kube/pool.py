@@ -22,7 +22,7 @@ from sloth.kube.telemetry.observer import About, Begun, Observer, Outcome
 IDLE, AGE = 600.0, 3600.0  # seconds
 MOST = 256  # clients
 FAILURES = 3  # in a row, without an answer or with 401
-_WIDE = 8  # prefetches side by side
+_PREFETCH_THREADS = 8  # prefetches side by side
 
 
 class FailureCounter:
@@ -48,7 +48,7 @@ class FailureCounter:
 
 
 @dataclass(slots=True)
-class _Kept:
+class _PooledClient:
     client: Client
     health: FailureCounter
     made: float
@@ -84,13 +84,13 @@ class Clients:
         self._make, self._settings, self._observers = make, {"share_reads": True, **settings}, tuple(observers)
         self._lock = threading.Lock()
         self._making: dict[str, threading.Lock] = {}
-        self._kept: dict[str, _Kept] = {}
+        self._kept: dict[str, _PooledClient] = {}
         self.counts = Counts()
 
     @contextmanager
     def use(self, connection: Connection) -> Iterator[Client]:
         """Yield the connection's shared client, which the caller must not close. Raises KubernetesError, CredentialsError."""
-        kept = self._take(connection)
+        kept = self._acquire_client(connection)
         try:
             yield kept.client
         finally:
@@ -112,41 +112,41 @@ class Clients:
                 return connection.key(), error
             return connection.key(), None
 
-        with ThreadPoolExecutor(_WIDE, "prefetch") as threads:
+        with ThreadPoolExecutor(_PREFETCH_THREADS, "prefetch") as threads:
             return {key: error for key, error in threads.map(fetch, connections) if error}
 
     def evict(self, connection: Connection) -> None:
         """Remove the connection's client from the pool, for instance because its credentials have changed."""
-        self._close(self._out(connection.key(), "asked"))
+        self._close(self._remove_from_pool(connection.key(), "asked"))
 
     def sweep(self) -> None:
         """Remove the clients that are too old, idle for too long, or failing. `use` does this for its own connection."""
         with self._lock:
             keys = list(self._kept)
         for key in keys:
-            why = self._why_not(key)
+            why = self._find_eviction_reason(key)
             if why:
-                self._close(self._out(key, why))
+                self._close(self._remove_from_pool(key, why))
 
     def close(self) -> None:
         """Remove all clients from the pool. The pool may be used again."""
         with self._lock:
             keys = list(self._kept)
         for key in keys:
-            self._close(self._out(key, "closed"))
+            self._close(self._remove_from_pool(key, "closed"))
 
     def __len__(self) -> int:
         with self._lock:
             return len(self._kept)
 
-    def _take(self, connection: Connection) -> _Kept:
+    def _acquire_client(self, connection: Connection) -> _PooledClient:
         key = connection.key()
         with self._lock:
             key_lock = self._making.setdefault(key, threading.Lock())
         with key_lock:  # one thread makes it, the others of this key wait; those of other keys do not
-            why = self._why_not(key)
+            why = self._find_eviction_reason(key)
             if why:
-                self._close(self._out(key, why))
+                self._close(self._remove_from_pool(key, why))
             with self._lock:
                 kept = self._kept.get(key)
                 if kept:
@@ -155,17 +155,17 @@ class Clients:
                     return kept
             health = FailureCounter()
             client = self._make(connection, observers=(health, *self._observers), **self._settings)
-            made = _Kept(client, health, self._now(), self._now(), users=1)
+            made = _PooledClient(client, health, self._now(), self._now(), users=1)
             with self._lock:
                 self._kept[key] = made
                 self.counts.made += 1
                 longest = min(self._kept, key=lambda each: (self._kept[each] is made, self._kept[each].used))
                 full = len(self._kept) > self._most
             if full:
-                self._close(self._out(longest, "full"))
+                self._close(self._remove_from_pool(longest, "full"))
             return made
 
-    def _why_not(self, key: str) -> str:
+    def _find_eviction_reason(self, key: str) -> str:
         with self._lock:
             kept, now = self._kept.get(key), self._now()
             if kept is None:
@@ -176,7 +176,7 @@ class Clients:
                 return "age"
             return "idle" if not kept.users and now - kept.used >= self._idle else ""
 
-    def _out(self, key: str, why: str) -> _Kept | None:
+    def _remove_from_pool(self, key: str, why: str) -> _PooledClient | None:
         with self._lock:
             kept = self._kept.pop(key, None)
             if kept is None:
@@ -185,6 +185,6 @@ class Clients:
             self.counts.evicted[why] = self.counts.evicted.get(why, 0) + 1
             return None if kept.users else kept
 
-    def _close(self, kept: _Kept | None) -> None:
+    def _close(self, kept: _PooledClient | None) -> None:
         if kept:
             kept.client.close()

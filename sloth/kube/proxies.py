@@ -25,15 +25,15 @@ class Proxy:
     dial: Callable[[float], socket.socket] | None = None
 
 
-def proxy_of(connection: Connection) -> Proxy | None:
+def resolve_proxy(connection: Connection) -> Proxy | None:
     """The proxy for the sync client, if there is one. Raises KubernetesError: its address is not usable."""
-    text = proxy_url(connection)
+    text = find_proxy_url(connection)
     if not text:
         return None
     import base64
     from functools import partial
 
-    from sloth.kube.tls_proxy import dial
+    from sloth.kube.tls_proxy import dial_tls_proxy
 
     try:
         url = urlsplit(text)
@@ -44,15 +44,15 @@ def proxy_of(connection: Connection) -> Proxy | None:
         raise broken(connection.name, f"`proxy-url`: {url.scheme}://{url.hostname} is not a URL of an HTTP proxy")
     pair = f"{unquote(url.username or '')}:{unquote(url.password or '')}".encode()
     headers = {"Proxy-Authorization": f"Basic {base64.b64encode(pair).decode()}"} if url.username else {}
-    return Proxy(address, headers, partial(dial, address) if url.scheme == "https" else None)
+    return Proxy(address, headers, partial(dial_tls_proxy, address) if url.scheme == "https" else None)
 
 
-def proxy_url(connection: Connection, env: Mapping[str, str] = os.environ) -> str:
+def find_proxy_url(connection: Connection, env: Mapping[str, str] = os.environ) -> str:
     """Return the kubeconfig's proxy URL, else the environment's unless it exempts this server. Empty if there is no proxy."""
-    return "" if connection.route else connection.proxy or named(connection.server, env)
+    return "" if connection.route else connection.proxy or find_environment_proxy(connection.server, env)
 
 
-def named(server: str, env: Mapping[str, str] = os.environ) -> str:
+def find_environment_proxy(server: str, env: Mapping[str, str] = os.environ) -> str:
     """Return the proxy that the environment sets for `server`, or "". Requests to this machine never use a proxy."""
     scheme = server.partition(":")[0]
     found = next((env[key] for name in (f"{scheme}_proxy", "all_proxy") for key in (name, name.upper()) if env.get(key)), "")

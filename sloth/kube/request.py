@@ -16,9 +16,9 @@ from sloth.files.prepared_types import prepare
 APPLY_PATCH = "application/apply-patch+yaml"
 _VERBS = {"GET": "get", "HEAD": "get", "POST": "create", "PUT": "replace", "PATCH": "patch", "DELETE": "delete"}
 _CONNECT = frozenset({"exec", "attach", "portforward", "proxy"})
-_OF_NAMESPACES = frozenset({"status", "finalize"})
+_NAMESPACE_SUBRESOURCES = frozenset({"status", "finalize"})
 # They are created to be answered; nothing of them is kept (the groups authorization.k8s.io and authentication.k8s.io).
-_QUESTIONS = frozenset({
+_REVIEW_RESOURCES = frozenset({
     "subjectaccessreviews", "selfsubjectaccessreviews", "localsubjectaccessreviews", "selfsubjectrulesreviews",
     "selfsubjectreviews", "tokenreviews",
 })  # fmt: skip
@@ -53,7 +53,7 @@ class Request(msgspec.Struct, frozen=True):
 
     def describe(self) -> str:
         """The request in words, for failures: `get pods default/web`."""
-        subject = subject_of(self)
+        subject = parse_request_subject(self)
         qualified_name = "/".join(filter(None, (subject.namespace, subject.name)))
         return self.what or (f"{subject.verb} {subject.kind} {qualified_name}".rstrip() if subject.kind else self.target)
 
@@ -90,20 +90,20 @@ class _Body(msgspec.Struct):
     dryRun: list[str] | None = None
 
 
-def subject_of(request: Request) -> Subject:
+def parse_request_subject(request: Request) -> Subject:
     """Derive a request's subject from its method, path and query. The body is read only for the name of a created object."""
     parts = [unquote(part) for part in request.path.strip("/").split("/")]
-    group, rest = _inside(parts)
+    group, rest = _split_api_path(parts)
     changing = request.method not in ("GET", "HEAD")
     if not rest:
         return Subject(_VERBS.get(request.method, request.method.lower()), changes=changing)
     namespace = ""
-    if rest[0] == "namespaces" and len(rest) > 2 and rest[2] not in _OF_NAMESPACES:
+    if rest[0] == "namespaces" and len(rest) > 2 and rest[2] not in _NAMESPACE_SUBRESOURCES:
         namespace, rest = rest[1], rest[2:]
     plural, name, subresource = [*rest[:2], "/".join(rest[2:]), "", ""][:3] if len(rest) > 2 else [*rest, "", ""][:3]
-    verb = _verb(request, name, subresource)
+    verb = _determine_verb(request, name, subresource)
     if verb == "create" and not name:
-        meta = _body(request).metadata or _Meta()
+        meta = _decode_body(request).metadata or _Meta()
         name = meta.name or (f"{meta.generateName}*" if meta.generateName else "")
     return Subject(
         verb,
@@ -111,16 +111,16 @@ def subject_of(request: Request) -> Subject:
         namespace,
         name,
         subresource,
-        (changing and plural not in _QUESTIONS) or verb == "connect",
+        (changing and plural not in _REVIEW_RESOURCES) or verb == "connect",
     )
 
 
-def is_dry(request: Request) -> bool:
+def is_dry_run(request: Request) -> bool:
     """Return whether the request is a dry run, according to its query or, for a deletion, the options in its body."""
-    return any(key == "dryRun" for key, _ in request.query) or (request.method == "DELETE" and bool(_body(request).dryRun))
+    return any(key == "dryRun" for key, _ in request.query) or (request.method == "DELETE" and bool(_decode_body(request).dryRun))
 
 
-def _inside(parts: list[str]) -> tuple[str, list[str]]:
+def _split_api_path(parts: list[str]) -> tuple[str, list[str]]:
     """Return the API group of a path, and the path segments after the version."""
     if parts[0] == "api" and len(parts) > 2:
         return "", parts[2:]
@@ -129,7 +129,7 @@ def _inside(parts: list[str]) -> tuple[str, list[str]]:
     return "", []
 
 
-def _verb(request: Request, name: str, subresource: str) -> str:
+def _determine_verb(request: Request, name: str, subresource: str) -> str:
     if subresource.partition("/")[0] in _CONNECT:
         return "connect"
     if request.method == "GET":
@@ -143,7 +143,7 @@ def _verb(request: Request, name: str, subresource: str) -> str:
     return _VERBS.get(request.method, request.method.lower())
 
 
-def _body(request: Request) -> _Body:
+def _decode_body(request: Request) -> _Body:
     try:
         return msgspec.json.decode(request.body, type=prepare(_Body)) if request.body else _Body()
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):

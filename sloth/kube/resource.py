@@ -56,14 +56,14 @@ class Resource(msgspec.Struct, frozen=True):
         return Request("GET", self.path(namespace, name, subresource), headers={"Accept": JSON})
 
 
-def key_of(item: Object) -> str:
+def format_object_key(item: Object) -> str:
     """`namespace/name`, or the name alone, as client-go's caches call it."""
     meta: Mapping[str, str] = item.get("metadata") or {}
     namespace, name = meta.get("namespace", ""), meta.get("name", "")
     return f"{namespace}/{name}" if namespace else name
 
 
-def title_of(item: Object) -> str:
+def format_object_title(item: Object) -> str:
     """Return a title such as `Secret shop/db`, using `generateName` if there is no name yet. Releases store these titles."""
     meta = item["metadata"]
     name = meta.get("name") or meta.get("generateName", "")
@@ -75,21 +75,21 @@ def match(known: Iterable[Resource], name: str) -> Resource | None:
     """The first kind with this name: `pods`, `po`, `Pod`, `deployments.apps`, `deployments.v1.apps`, `apps/v1/Deployment`."""
     if "/" in name:
         api_version, _, word = name.rpartition("/")
-        return next((each for each in known if each.api_version == api_version and _called(each, word)), None)
+        return next((each for each in known if each.api_version == api_version and _has_name(each, word)), None)
     known = tuple(known)
     word, _, rest = name.partition(".")
     if not rest:
-        return next((each for each in known if _called(each, word)), None)
-    exact = (each for each in known if _called(each, word) and rest in (each.group, f"{each.version}.{each.group}".rstrip(".")))
+        return next((each for each in known if _has_name(each, word)), None)
+    exact = (each for each in known if _has_name(each, word) and rest in (each.group, f"{each.version}.{each.group}".rstrip(".")))
     # After a short name the group may be cut, as in `hpa.autoscal` (client-go: restmapper/shortcut.go).
     return next(exact, None) or next((each for each in known if word in each.short and each.group.startswith(rest)), None)
 
 
-def _called(each: Resource, word: str) -> bool:
+def _has_name(each: Resource, word: str) -> bool:
     low = word.lower()
     return low in (each.plural, each.singular, each.kind.lower()) or low in each.short
 
 
-def preferred(listed: Iterable[Resource]) -> list[Resource]:
+def select_preferred_versions(listed: Iterable[Resource]) -> list[Resource]:
     """Return only the first listed (preferred) version of each kind."""
     return list({(each.group, each.plural): each for each in reversed(list(listed))}.values())[::-1]

@@ -13,12 +13,12 @@ from functools import partial
 
 import msgspec
 
-from sloth.kube.request import is_dry, subject_of
+from sloth.kube.request import is_dry_run, parse_request_subject
 from sloth.kube.wire import Answer, Broken, Request
 from sloth.model.limits import stretched
 
-_AGAIN = frozenset({429, 502, 503, 504})
-_NOT_DONE = frozenset({429, 503})  # the server says that it did not begin: safe for every request
+_RETRYABLE_STATUSES = frozenset({429, 502, 503, 504})
+_NOT_STARTED_STATUSES = frozenset({429, 503})  # the server says that it did not begin: safe for every request
 OUTAGE_SECONDS = 300.0  # for which a patient request waits: enough for the reboot of a single server
 REFUSAL_SECONDS = 3.0  # for which a refusal is doubted, because a restart may have gone unnoticed
 STARTUP_SECONDS = 20.0  # after an outage, in which the API server may still be loading roles and accounts
@@ -38,9 +38,9 @@ class Policy(msgspec.Struct, frozen=True):
 
     def delay(self, request: Request, result: Answer | Broken, tried: int) -> float | None:
         """Seconds to wait before attempt `tried` + 1, or None: this result is final."""
-        if tried >= self.attempts or not _may_repeat(request, result):
+        if tried >= self.attempts or not _can_retry(request, result):
             return None
-        asked = _retry_after(result)
+        asked = _read_retry_after(result)
         # Full jitter (M. Brooker, "Exponential Backoff And Jitter"): clients that failed together do not come back together.
         return asked if asked is not None else self.backoff(tried)
 
@@ -53,7 +53,7 @@ DEFAULT = Policy()
 _PAUSES = Policy(longest=2.0)
 
 
-class Patience:
+class OutageRetrier:
     """Retries the requests of a block throughout an outage of the API server, in addition to the client's retry policy."""
 
     def __init__(self, say: Callable[[str], None], seconds: float, repeats_writes: bool) -> None:
@@ -64,14 +64,14 @@ class Patience:
         self._is_exhausted = self._has_told = False
 
     def note_success(self, request: Request) -> None:
-        self.namespaces.add(subject_of(request).namespace)
+        self.namespaces.add(parse_request_subject(request).namespace)
         self._is_exhausted = self._has_told = False
 
     def delay(self, request: Request, result: Answer | Broken, tried: int, began: float) -> float | None:
         """Return the seconds before the next attempt, or None to leave the decision to the client's policy."""
         now = time.monotonic()
-        limit = self._choose_limit(request, result, now, began)
-        if not limit or self._is_exhausted or not (self._repeats_writes or request.method == "GET" or is_dry(request)):
+        limit = self._choose_time_limit(request, result, now, began)
+        if not limit or self._is_exhausted or not (self._repeats_writes or request.method == "GET" or is_dry_run(request)):
             return None
         if now - began >= limit:
             self._is_exhausted = True  # the requests of the cleanup must not each wait as long again
@@ -80,13 +80,13 @@ class Patience:
             self._has_told = True
             why = result.why if isinstance(result, Broken) else f"HTTP {result.status}"
             self._say(f"waiting up to {limit:.0f} s for the API server ({why})")
-        pause = _retry_after(result) or _PAUSES.backoff(tried)
+        pause = _read_retry_after(result) or _PAUSES.backoff(tried)
         self.lost_seconds += max(0, now + pause - max(began, self._counted_until))  # parallel requests count once
         self._counted_until = max(now + pause, self._counted_until)
         return pause
 
-    def _choose_limit(self, request: Request, result: Answer | Broken, now: float, began: float) -> float:
-        subject = subject_of(request)
+    def _choose_time_limit(self, request: Request, result: Answer | Broken, now: float, began: float) -> float:
+        subject = parse_request_subject(request)
         if isinstance(result, Broken):
             is_outage = bool(self.namespaces) and not result.certificate  # a server that never responded may not exist
         elif not (subject.kind or request.path in ("/api", "/apis")) or subject.is_connection or subject.subresource == "log":
@@ -96,7 +96,7 @@ class Patience:
         elif _ABOUT_OBJECT.search(result.body):
             return 0
         else:
-            is_outage = result.status in (500, *_AGAIN)
+            is_outage = result.status in (500, *_RETRYABLE_STATUSES)
         if is_outage:
             self._failed_at = now
             return self._seconds
@@ -106,18 +106,18 @@ class Patience:
         return min(self._seconds, max(REFUSAL_SECONDS, self._failed_at + STARTUP_SECONDS - began))
 
 
-PATIENCE: ContextVar[Patience | None] = ContextVar("patience", default=None)
+PATIENCE: ContextVar[OutageRetrier | None] = ContextVar("patience", default=None)
 
 
 @contextmanager
-def patiently(
+def retry_through_outages(
     say: Callable[[str], None], namespace: str = "", *, seconds: float | None = None, writes: bool = True
 ) -> Iterator[None]:
     """Let all requests of the block survive an outage. `namespace` is one in which the caller has just been allowed to read.
 
     With `writes`, even creations are repeated, so the caller must expect that the first attempt was carried out.
     """
-    patience = Patience(say, stretched(OUTAGE_SECONDS) if seconds is None else seconds, writes)
+    patience = OutageRetrier(say, stretched(OUTAGE_SECONDS) if seconds is None else seconds, writes)
     patience.namespaces |= {namespace} - {""}
     token = PATIENCE.set(patience)
     try:
@@ -126,14 +126,14 @@ def patiently(
         PATIENCE.reset(token)
 
 
-def repeating_reads() -> AbstractContextManager[None]:
+def retry_reads_briefly() -> AbstractContextManager[None]:
     """Let reads survive a transient error, so that the checks around a change do not fail the command."""
-    return patiently(lambda _: None, seconds=_BRIEF_SECONDS, writes=False)
+    return retry_through_outages(lambda _: None, seconds=_BRIEF_SECONDS, writes=False)
 
 
-def impatiently() -> AbstractContextManager[None]:
+def suspend_outage_retries() -> AbstractContextManager[None]:
     """Suspend the retries during outages, for requests that may be refused or are not worth a wait."""
-    return patiently(lambda _: None, seconds=0)
+    return retry_through_outages(lambda _: None, seconds=0)
 
 
 def count_outage_seconds() -> float:
@@ -142,13 +142,15 @@ def count_outage_seconds() -> float:
     return patience.lost_seconds if patience else 0
 
 
-def _may_repeat(request: Request, result: Answer | Broken) -> bool:
+def _can_retry(request: Request, result: Answer | Broken) -> bool:
     if isinstance(result, Broken):
         return not result.certificate and (request.repeatable or request.twice or not result.sent)
-    return result.status in _AGAIN and (request.repeatable or (result.status in _NOT_DONE and _retry_after(result) is not None))
+    return result.status in _RETRYABLE_STATUSES and (
+        request.repeatable or (result.status in _NOT_STARTED_STATUSES and _read_retry_after(result) is not None)
+    )
 
 
-def _retry_after(result: Answer | Broken) -> float | None:
+def _read_retry_after(result: Answer | Broken) -> float | None:
     """Return the Retry-After header in seconds, at most 60. A date, which API servers do not send, is ignored."""
     text = "" if isinstance(result, Broken) else result.headers.get("retry-after", "")
     return min(float(text), 60.0) if text.isascii() and text.isdigit() else None

@@ -42,7 +42,7 @@ async def dialled(route: Route, seconds: float) -> socket.socket:
     """Dial the route in a thread, so that the event loop is not blocked, and return the socket. Raises the route's errors."""
     import asyncio
 
-    dial = _Dial(route)
+    dial = _CancellableDial(route)
     try:
         return await asyncio.to_thread(dial.work, seconds)
     except asyncio.CancelledError:
@@ -50,7 +50,7 @@ async def dialled(route: Route, seconds: float) -> socket.socket:
         raise
 
 
-class _Dial:
+class _CancellableDial:
     """A dial in a thread that cannot be interrupted. If the caller has given up, the socket is closed when it arrives."""
 
     def __init__(self, route: Route) -> None:

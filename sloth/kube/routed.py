@@ -63,7 +63,7 @@ class RouteBackend(httpcore2.AnyIOBackend):
         return RouteStream(await kind.from_socket(sock), self._route)
 
 
-def async_transport(route: Route, settings: dict[str, Any]) -> httpx2.AsyncHTTPTransport:
+def create_route_transport(route: Route, settings: dict[str, Any]) -> httpx2.AsyncHTTPTransport:
     """Create a transport over `route`, using those `settings` of httpx2.AsyncClient that apply to a transport."""
     made = httpx2.AsyncHTTPTransport(**{key: settings[key] for key in ("verify", "limits", "http2") if key in settings})
     made._pool._network_backend = RouteBackend(route)

@@ -7,7 +7,7 @@ from base64 import b64encode
 from sloth.kube.wire import Object
 
 
-def as_stored(item: Object) -> Object:
+def fold_string_data(item: Object) -> Object:
     """Move a Secret's `stringData` into `data`. Other objects, and malformed Secrets, are returned as they are.
 
     The server records who applied `stringData`, but stores `data`. So a key that is applied as `stringData` has no owner, and
@@ -27,16 +27,16 @@ def as_stored(item: Object) -> Object:
     return stored
 
 
-def as_written(stored: Object, manifest: Object) -> Object:
+def restore_string_data(stored: Object, manifest: Object) -> Object:
     """Give a stored Secret the `data` and `stringData` of its manifest again."""
-    if not list_plain_fields(manifest):
+    if not list_string_data_paths(manifest):
         return stored
     rest = {key: value for key, value in stored.items() if key != "data"}
     return rest | {key: manifest[key] for key in ("data", "stringData") if key in manifest}
 
 
-def list_plain_fields(item: Object) -> set[str]:
+def list_string_data_paths(item: Object) -> set[str]:
     """List the paths at which the keys of a Secret's `stringData` are stored."""
-    if as_stored(item) is item:
+    if fold_string_data(item) is item:
         return set()
     return {f"data.{key}" for key in item["stringData"]}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 _WARNING = re.compile(r'(?:^|,)\s*299 \S+ "((?:[^"\\]|\\.)*)"')
 
@@ -16,7 +16,7 @@ def parse_warnings(header: str) -> list[str]:
     from sloth.model.redaction import redact  # slow to import
 
     texts = (re.sub(r"\\(.)", r"\1", text) for text in _WARNING.findall(header))
-    return [printable(redact(_as_utf8(text))) for text in texts if text]
+    return [make_printable(redact(_as_utf8(text))) for text in texts if text]
 
 
 def _as_utf8(text: str) -> str:

@@ -23,39 +23,39 @@ _DEFAULTS = {"protocol": "TCP"}
 
 
 @cache
-def _known() -> dict[str, Any]:
+def _load_merge_data() -> dict[str, Any]:
     packed = resources.files("sloth.kube").joinpath("merging.gz").read_bytes()
     found: dict[str, Any] = json.loads(gzip.decompress(packed))
     return found
 
 
 @cache
-def served() -> tuple[Resource, ...]:
+def list_builtin_resources() -> tuple[Resource, ...]:
     """Return the resources that every server has: first the client's built-in list, then the others."""
     known = {(each.group, each.version, each.plural) for each in BUILTIN}
     others = [
         Resource(group, version, plural, kind, inside, kind.lower())
-        for group, version, plural, kind, inside in _known()["resources"]
+        for group, version, plural, kind, inside in _load_merge_data()["resources"]
         if (group, version, plural) not in known
     ]
     return (*BUILTIN, *others)
 
 
 @dataclass(frozen=True, slots=True)
-class Shape:
+class MergeSchema:
     """The merge rules for one value. By default, a map is merged and a list is replaced."""
 
     schema: Mapping[str, Any] = field(default_factory=dict)
 
-    def field(self, name: str) -> Shape:
+    def field(self, name: str) -> MergeSchema:
         """Return the merge rules for the field `name`."""
         fields = self.schema.get("properties") or {}
-        return _shape(fields.get(name) or self.schema.get("additionalProperties"))
+        return _resolve_schema(fields.get(name) or self.schema.get("additionalProperties"))
 
     @property
-    def item(self) -> Shape:
+    def item(self) -> MergeSchema:
         """The merge rules for the items of a list."""
-        return _shape(self.schema.get("items"))
+        return _resolve_schema(self.schema.get("items"))
 
     @property
     def whole(self) -> bool:
@@ -98,22 +98,24 @@ class Shape:
         return "k:" + json.dumps(keys, separators=(",", ":"))
 
 
-def _shape(schema: Any) -> Shape:
+def _resolve_schema(schema: Any) -> MergeSchema:
     """Return the merge rules for a schema, and resolve its reference to a named type."""
     if not isinstance(schema, Mapping):
-        return Shape()
+        return MergeSchema()
     name = schema.get("$ref")
-    return Shape({**_known()["types"][name], **schema}) if name else Shape(schema)
+    return MergeSchema({**_load_merge_data()["types"][name], **schema}) if name else MergeSchema(schema)
 
 
-def builtin(api_version: str, kind: str) -> Shape:
+def get_builtin_merge_schema(api_version: str, kind: str) -> MergeSchema:
     """Return the merge rules for a built-in kind."""
-    return _shape(
-        {"$ref": _known()["kinds"].get(f"{api_version}/{kind}")} if f"{api_version}/{kind}" in _known()["kinds"] else {}
+    return _resolve_schema(
+        {"$ref": _load_merge_data()["kinds"].get(f"{api_version}/{kind}")}
+        if f"{api_version}/{kind}" in _load_merge_data()["kinds"]
+        else {}
     )
 
 
-def custom(schema: Mapping[str, Any]) -> Shape:
+def build_custom_merge_schema(schema: Mapping[str, Any]) -> MergeSchema:
     """Return the merge rules for a custom kind from its `openAPIV3Schema`. The metadata follows the standard rules."""
     fields = {**(schema.get("properties") or {}), "metadata": {"$ref": _META}}
-    return Shape({**schema, "properties": fields})
+    return MergeSchema({**schema, "properties": fields})

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 from sloth.errors import SlothError
-from sloth.kube.request import is_dry, subject_of
+from sloth.kube.request import is_dry_run, parse_request_subject
 from sloth.kube.threads import outcomes
 from sloth.kube.wire import Answer, Request
 
@@ -25,18 +25,18 @@ class Snapshot:
 
     def find(self, sender: object, request: Request) -> Answer | None:
         """Return the earlier response to a request that is about to be sent."""
-        if request.method != "GET" and not is_dry(request):
+        if request.method != "GET" and not is_dry_run(request):
             self.has_ended = True
-        found = None if self.has_ended else self._answers.get(_identify(sender, request))
+        found = None if self.has_ended else self._answers.get(_build_cache_key(sender, request))
         return found[1] if found and time.monotonic() - found[0] < _LIFETIME else None
 
     def keep(self, sender: object, request: Request, answer: Answer) -> None:
-        is_object = not subject_of(request).subresource  # a log or a proxied page is a probe, which callers repeat
+        is_object = not parse_request_subject(request).subresource  # a log or a proxied page is a probe, which callers repeat
         if not self.has_ended and is_object and answer.status in _REMEMBERED.get(request.method, ()):
-            self._answers[_identify(sender, request)] = time.monotonic(), answer
+            self._answers[_build_cache_key(sender, request)] = time.monotonic(), answer
 
 
-def _identify(sender: object, request: Request) -> Hashable:
+def _build_cache_key(sender: object, request: Request) -> Hashable:
     return sender, request.method, request.target, request.body, frozenset(request.headers.items())
 
 
@@ -44,7 +44,7 @@ SNAPSHOT: ContextVar[Snapshot | None] = ContextVar("snapshot", default=None)
 
 
 @contextmanager
-def remembering_reads() -> Iterator[None]:
+def cache_reads() -> Iterator[None]:
     """Send equal reads and dry runs only once, until the block ends or writes. Call `end_snapshot` before polling."""
     outer = SNAPSHOT.get()
     token = SNAPSHOT.set(outer if outer and not outer.has_ended else Snapshot())

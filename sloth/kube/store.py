@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TypeAlias
 
 from sloth.errors import ConnectError, InternalError, SlothError
-from sloth.kube.resource import Resource, key_of
+from sloth.kube.resource import Resource, format_object_key
 from sloth.kube.watch import Event
 from sloth.kube.wire import Object
 
@@ -28,7 +28,7 @@ class Store:
 
     def apply(self, event: Event) -> None:
         """Apply one watch event to the store and its indexes."""
-        key = key_of(event.object)
+        key = format_object_key(event.object)
         with self._lock:
             old = self._objects.pop(key, None)
             if old is not None:
@@ -90,11 +90,11 @@ class Subscription:
 
     def put(self, event: Event) -> None:
         """Queue a change without blocking."""
-        key = key_of(event.object)
+        key = format_object_key(event.object)
         with self._ready:
             before = self._waiting.pop(key, None)
             self.merged += before is not None
-            after = _merged(before, event)
+            after = _merge_events(before, event)
             if after is not None:
                 self._waiting[key] = after
             if len(self._waiting) > self._limit:
@@ -147,7 +147,7 @@ class Subscription:
             yield event
 
 
-def _merged(before: Event | None, event: Event) -> Event | None:
+def _merge_events(before: Event | None, event: Event) -> Event | None:
     """Merge two events of one object. Return None if the object was created and deleted before the reader saw it."""
     if before is None:
         return event
@@ -158,7 +158,7 @@ def _merged(before: Event | None, event: Event) -> Event | None:
     return event
 
 
-def ended(kind: str | Resource, error: BaseException) -> SlothError:
+def build_informer_error(kind: str | Resource, error: BaseException) -> SlothError:
     """Return the error that ended an informer. A failing indexer also ends it, so that the store never goes stale silently."""
     if isinstance(error, SlothError):
         return error
@@ -170,7 +170,7 @@ def ended(kind: str | Resource, error: BaseException) -> SlothError:
     )
 
 
-def not_synced(kind: object, seconds: float) -> ConnectError:
+def build_not_synced_error(kind: object, seconds: float) -> ConnectError:
     """Build the error for an informer whose first list did not arrive in time."""
     return ConnectError(
         "kube/not-synced", f"timed out after {seconds:g} s: the list of {kind} has not arrived", hint="sloth status"

@@ -10,7 +10,7 @@ import copy
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from sloth.kube.shape import Shape, builtin
+from sloth.kube.shape import MergeSchema, get_builtin_merge_schema
 
 _PATCH = "$patch"
 _RETAIN = "$retainKeys"
@@ -27,14 +27,14 @@ class PatchError(ValueError):
 
 def supports_strategic_merge(item: Mapping[str, Any]) -> bool:
     """Whether the object's kind is built in. Custom resources take JSON merge patches only."""
-    return bool(_shape_of(item).schema)
+    return bool(_get_merge_schema(item).schema)
 
 
-def strategic_merge(item: Mapping[str, Any], patch: Any, shape: Shape | None = None) -> dict[str, Any]:
+def strategic_merge(item: Mapping[str, Any], patch: Any, shape: MergeSchema | None = None) -> dict[str, Any]:
     """Return a patched copy of an object. `shape`: by default that of the object's kind. Raises PatchError."""
     if not isinstance(patch, Mapping):
         raise PatchError("", "a strategic merge patch is a map")
-    return _merge_map(copy.deepcopy(dict(item)), copy.deepcopy(dict(patch)), shape or _shape_of(item), "")
+    return _merge_map(copy.deepcopy(dict(item)), copy.deepcopy(dict(patch)), shape or _get_merge_schema(item), "")
 
 
 def find_directives(value: Any, path: str = "") -> Iterator[str]:
@@ -49,16 +49,16 @@ def find_directives(value: Any, path: str = "") -> Iterator[str]:
             yield from find_directives(inner, f"{path}[{index}]")
 
 
-def _shape_of(item: Mapping[str, Any]) -> Shape:
-    return builtin(str(item.get("apiVersion")), str(item.get("kind")))
+def _get_merge_schema(item: Mapping[str, Any]) -> MergeSchema:
+    return get_builtin_merge_schema(str(item.get("apiVersion")), str(item.get("kind")))
 
 
-def _merge_map(item: dict[str, Any], patch: dict[str, Any], shape: Shape, path: str) -> dict[str, Any]:
+def _merge_map(item: dict[str, Any], patch: dict[str, Any], shape: MergeSchema, path: str) -> dict[str, Any]:
     if _PATCH in patch:
         return _apply_map_directive(patch, path)
     if _RETAIN in patch:
         item = _retain_keys(item, patch, path)
-    orders = {_field_of(name, _ORDER, path): order for name, order in patch.items() if name.startswith(_ORDER)}
+    orders = {_parse_directive_field(name, _ORDER, path): order for name, order in patch.items() if name.startswith(_ORDER)}
     found = dict(item)
     for name, order in orders.items():
         if not all(isinstance(each, list) for each in (order, item.get(name, []), patch.get(name, []))):
@@ -70,7 +70,7 @@ def _merge_map(item: dict[str, Any], patch: dict[str, Any], shape: Shape, path: 
             _merge_field(found, name, value, shape.field(name), f"{path}.{name}")
     for directive, values in patch.items():
         if directive.startswith(_DELETE):
-            _delete_values(found, _field_of(directive, _DELETE, path), values, shape, path)
+            _delete_values(found, _parse_directive_field(directive, _DELETE, path), values, shape, path)
     return found
 
 
@@ -90,14 +90,14 @@ def _retain_keys(item: dict[str, Any], patch: dict[str, Any], path: str) -> dict
     return {name: value for name, value in item.items() if name in names}
 
 
-def _field_of(directive: str, prefix: str, path: str) -> str:
+def _parse_directive_field(directive: str, prefix: str, path: str) -> str:
     head, slash, name = directive.partition("/")
     if head != prefix or not slash:
         raise PatchError(path, f"`{directive}` must have the form `{prefix}/FIELD`")
     return name
 
 
-def _merge_field(item: dict[str, Any], name: str, value: Any, shape: Shape, path: str) -> None:
+def _merge_field(item: dict[str, Any], name: str, value: Any, shape: MergeSchema, path: str) -> None:
     old = item.get(name)
     if isinstance(old, dict) and isinstance(value, dict):
         item[name] = value if shape.replaced else _merge_map(old, value, shape, path)
@@ -106,15 +106,15 @@ def _merge_field(item: dict[str, Any], name: str, value: Any, shape: Shape, path
     elif value is None or _has_directive(value):
         item.pop(name, None)
     else:
-        item[name] = _strip(value, nulls=True)
+        item[name] = _strip_directives(value, nulls=True)
 
 
-def _delete_values(item: dict[str, Any], name: str, values: Any, shape: Shape, path: str) -> None:
+def _delete_values(item: dict[str, Any], name: str, values: Any, shape: MergeSchema, path: str) -> None:
     old = item.get(name)
     if values is None:
         item.pop(name, None)
     elif isinstance(old, list) and isinstance(values, list):
-        if _holds_maps([*old, *values], f"{path}.{name}"):
+        if _is_list_of_maps([*old, *values], f"{path}.{name}"):
             item[name] = _merge_list(old, values, shape.field(name), f"{path}.{name}")
         else:
             item[name] = [each for each in old if each not in values]
@@ -124,24 +124,24 @@ def _has_directive(value: Any) -> bool:
     return isinstance(value, dict) and _PATCH in value
 
 
-def _strip(value: Any, *, nulls: bool) -> Any:
+def _strip_directives(value: Any, *, nulls: bool) -> Any:
     """Drop the maps with `$patch`, and nulls, from a new value: there is nothing that they could remove."""
     if isinstance(value, dict):
         kept = {name: each for name, each in value.items() if not (_has_directive(each) or (nulls and each is None))}
-        return {name: _strip(each, nulls=nulls) for name, each in kept.items()}
+        return {name: _strip_directives(each, nulls=nulls) for name, each in kept.items()}
     if isinstance(value, list):
-        return [_strip(each, nulls=nulls) for each in value if not _has_directive(each)]
+        return [_strip_directives(each, nulls=nulls) for each in value if not _has_directive(each)]
     return value
 
 
-def _holds_maps(items: Sequence[Any], path: str) -> bool:
+def _is_list_of_maps(items: Sequence[Any], path: str) -> bool:
     types = {type(each) for each in items}
     if len(types) > 1 or types & {list, type(None)}:
         raise PatchError(path, "the items of a merged list must be all maps or all plain values of one type")
     return dict in types
 
 
-def _identify(items: Sequence[Any], key: str, path: str) -> list[Any]:
+def _list_item_keys(items: Sequence[Any], key: str, path: str) -> list[Any]:
     """Return the values that identify the items: their merge keys, or the items themselves if there is no key."""
     if not key:
         if any(isinstance(each, dict) for each in items):
@@ -152,13 +152,13 @@ def _identify(items: Sequence[Any], key: str, path: str) -> list[Any]:
     return [each[key] for each in items]
 
 
-def _merge_list(old: list[Any], patch: list[Any], shape: Shape, path: str) -> list[Any]:
+def _merge_list(old: list[Any], patch: list[Any], shape: MergeSchema, path: str) -> list[Any]:
     key = shape.merge_key
-    if not _holds_maps([*old, *patch], path):
+    if not _is_list_of_maps([*old, *patch], path):
         merged = list(dict.fromkeys([*old, *patch]))
-        return _arrange(merged, _identify(merged, key, path), patch, old)
+        return _order_merged_items(merged, _list_item_keys(merged, key, path), patch, old)
     old, patch = _apply_list_directives(old, patch, key, path)
-    merged, keys, patch_keys = list(old), _identify(old, key, path), _identify(patch, key, path)
+    merged, keys, patch_keys = list(old), _list_item_keys(old, key, path), _list_item_keys(patch, key, path)
     for identity, each in zip(patch_keys, patch, strict=True):
         if identity in keys:  # the first of several with one key, such as a port with two protocols
             index = keys.index(identity)
@@ -166,7 +166,7 @@ def _merge_list(old: list[Any], patch: list[Any], shape: Shape, path: str) -> li
         else:
             merged.append(each)
             keys.append(identity)
-    return _arrange(merged, _identify(merged, key, path), patch_keys, keys[: len(old)])
+    return _order_merged_items(merged, _list_item_keys(merged, key, path), patch_keys, keys[: len(old)])
 
 
 def _apply_list_directives(old: list[Any], patch: list[Any], key: str, path: str) -> tuple[list[Any], list[Any]]:
@@ -174,39 +174,39 @@ def _apply_list_directives(old: list[Any], patch: list[Any], key: str, path: str
     directives = [each[_PATCH] for each in patch if _has_directive(each)]
     if any(each not in ("replace", "delete") for each in directives):
         raise PatchError(path, f"`{_PATCH}` must be `replace` or `delete`")
-    deleted = _identify([each for each in patch if each.get(_PATCH) == "delete"], key, path)
+    deleted = _list_item_keys([each for each in patch if each.get(_PATCH) == "delete"], key, path)
     plain = [each for each in patch if not _has_directive(each)]
     if "replace" in directives:
         return plain, []
     return [each for each in old if key not in each or each[key] not in deleted], plain
 
 
-def _merge_in_order(old: list[Any] | None, patch: list[Any] | None, order: list[Any], shape: Shape, path: str) -> list[Any]:
+def _merge_in_order(old: list[Any] | None, patch: list[Any] | None, order: list[Any], shape: MergeSchema, path: str) -> list[Any]:
     """Merge a list that has `$setElementOrder`."""
     key = shape.merge_key
-    wanted = _identify(order, key, path)
+    wanted = _list_item_keys(order, key, path)
     if not old and not patch:
         raise PatchError(path, f"`{_ORDER}` for an empty list")
-    _holds_maps([*(old or ()), *(patch or ())], path)
-    given = _identify([each for each in patch or () if not _has_directive(each)], key, path)
+    _is_list_of_maps([*(old or ()), *(patch or ())], path)
+    given = _list_item_keys([each for each in patch or () if not _has_directive(each)], key, path)
     remaining = iter(wanted)
     if wanted and not all(each in remaining for each in given):
         raise PatchError(path, f"the items of the patch are not in the order of `{_ORDER}`")
-    before = _identify(old or (), key, path)
+    before = _list_item_keys(old or (), key, path)
     if old is None or patch is None:
-        merged = old or _strip(patch, nulls=False)
+        merged = old or _strip_directives(patch, nulls=False)
     elif not shape.merged:
         merged = patch
     else:
         merged = _merge_list(old, patch, shape, path)
         if key and not any(each.get(_PATCH) == "replace" for each in patch):
             # Kubernetes edits the list in place, so new items count as old ones where deleted items have made room.
-            left = _identify(_apply_list_directives(old, patch, key, path)[0], key, path)
+            left = _list_item_keys(_apply_list_directives(old, patch, key, path)[0], key, path)
             before = [*left, *(each for each in given if each not in left)][: len(old)]
-    return _arrange(merged, _identify(merged, key, path), wanted, before)
+    return _order_merged_items(merged, _list_item_keys(merged, key, path), wanted, before)
 
 
-def _arrange(items: list[Any], keys: list[Any], wanted: list[Any], before: list[Any]) -> list[Any]:
+def _order_merged_items(items: list[Any], keys: list[Any], wanted: list[Any], before: list[Any]) -> list[Any]:
     """Sort the items that the patch names into the patch's order. Other items stay before the items that they preceded.
 
     So a new item comes first, unless the patch names an existing one before it.

@@ -11,21 +11,21 @@ from pathlib import Path
 from sloth.errors import CredentialsError
 from sloth.kube.connection import Connection
 from sloth.kube.kubeconfig_fields import broken
-from sloth.kube.pem import certificates, each_certificate, locked, private_key
+from sloth.kube.pem import extract_certificates, extract_private_key, is_key_encrypted, split_certificates
 from sloth.model.secret import Secret
 
 
-def trusting(authorities: bytes) -> ssl.SSLContext:
+def create_trust_context(authorities: bytes) -> ssl.SSLContext:
     """Create a context that trusts `authorities`, or else the system's CAs, as Go does. Raises ValueError for invalid PEM.
 
     Python 3.13 and later refuse authorities without key identifiers (VERIFY_X509_STRICT), such as those of EKS; Go never did.
     And for Go each certificate that is named is an authority, also one that another one signed; unreadable ones are passed over.
     """
-    named = [each.decode("ascii", "backslashreplace") for each in each_certificate(authorities)]
+    named = [each.decode("ascii", "backslashreplace") for each in split_certificates(authorities)]
     try:
         made = ssl.create_default_context(cadata="".join(named) or None)
     except ssl.SSLError:
-        named = [each for each in named if _usable(each)]
+        named = [each for each in named if _is_loadable_certificate(each)]
         made = ssl.create_default_context(cadata="".join(named) or None)
     if authorities and not named:
         raise ValueError("it is no PEM certificate")
@@ -33,7 +33,7 @@ def trusting(authorities: bytes) -> ssl.SSLContext:
     return made
 
 
-def _usable(certificate: str) -> bool:
+def _is_loadable_certificate(certificate: str) -> bool:
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=certificate)
     except ssl.SSLError:
@@ -41,13 +41,13 @@ def _usable(certificate: str) -> bool:
     return True
 
 
-def context(connection: Connection, certificate: tuple[bytes, Secret] | None) -> ssl.SSLContext:
+def create_connection_context(connection: Connection, certificate: tuple[bytes, Secret] | None) -> ssl.SSLContext:
     """Create a context that trusts the cluster's CA, or else the system's CAs. `certificate` overrides the connection's own.
 
     Raises KubernetesError, CredentialsError.
     """
     try:
-        made = trusting(connection.ca)
+        made = create_trust_context(connection.ca)
     except ValueError as error:
         raise broken(connection.name, f"`certificate-authority`: {error}") from error
     if connection.insecure:
@@ -55,11 +55,15 @@ def context(connection: Connection, certificate: tuple[bytes, Secret] | None) ->
         made.verify_mode = ssl.CERT_NONE
     chain, key = certificate or (connection.client_certificate, connection.client_key)
     if chain and key:
-        with _readable(certificates(chain) + private_key(key.reveal().encode())) as path:
+        with _expose_as_path(extract_certificates(chain) + extract_private_key(key.reveal().encode())) as path:
             try:
                 made.load_cert_chain(path, password="")  # else OpenSSL asks for one on the terminal
             except (ssl.SSLError, ValueError) as error:
-                why = "the key has a passphrase, and a kubeconfig has no place for one" if locked(key.reveal()) else str(error)
+                why = (
+                    "the key has a passphrase, and a kubeconfig has no place for one"
+                    if is_key_encrypted(key.reveal())
+                    else str(error)
+                )
                 raise CredentialsError(
                     "kube/client-certificate",
                     "the client certificate and its key do not match",
@@ -70,7 +74,7 @@ def context(connection: Connection, certificate: tuple[bytes, Secret] | None) ->
 
 
 @contextmanager
-def _readable(text: bytes) -> Iterator[str]:
+def _expose_as_path(text: bytes) -> Iterator[str]:
     """Yield a path from which OpenSSL can read `text`: an in-memory file if the system has one, else a private temporary file."""
     if hasattr(os, "memfd_create"):
         handle = os.memfd_create("client", os.MFD_CLOEXEC)

@@ -13,11 +13,11 @@ from sloth.net.trust import create_tls_context
 _SIZE = 64 * 1024
 
 
-def dial(address: tuple[str, int], seconds: float) -> socket.socket:
+def dial_tls_proxy(address: tuple[str, int], seconds: float) -> socket.socket:
     """Return one end of a socket pair, whose other end a thread relays to the proxy over TLS. Raises OSError."""
     near, far = socket.socketpair()
     ready: Future[None] = Future()
-    threading.Thread(target=lambda: asyncio.run(_carry(far, address, ready)), name="kube proxy", daemon=True).start()
+    threading.Thread(target=lambda: asyncio.run(_relay_to_proxy(far, address, ready)), name="kube proxy", daemon=True).start()
     try:
         ready.result(seconds)
     except BaseException:
@@ -26,7 +26,7 @@ def dial(address: tuple[str, int], seconds: float) -> socket.socket:
     return near
 
 
-async def _carry(far: socket.socket, address: tuple[str, int], ready: Future[None]) -> None:
+async def _relay_to_proxy(far: socket.socket, address: tuple[str, int], ready: Future[None]) -> None:
     try:
         there = await asyncio.open_connection(*address, ssl=create_tls_context())
         here = await asyncio.open_connection(sock=far)
@@ -35,10 +35,10 @@ async def _carry(far: socket.socket, address: tuple[str, int], ready: Future[Non
         ready.set_exception(error)
         return
     ready.set_result(None)
-    await asyncio.gather(_pump(here[0], there[1]), _pump(there[0], here[1]))
+    await asyncio.gather(_copy_stream(here[0], there[1]), _copy_stream(there[0], here[1]))
 
 
-async def _pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _copy_stream(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     with suppress(OSError):
         while data := await reader.read(_SIZE):
             writer.write(data)

@@ -15,8 +15,8 @@ import msgspec
 
 from sloth.errors import ConnectError, SlothError
 from sloth.kube.api import EVERY, Select
-from sloth.kube.faults import ApiError, fault_of
-from sloth.kube.resource import Resource, key_of
+from sloth.kube.faults import ApiError, build_error_from_status
+from sloth.kube.resource import Resource, format_object_key
 from sloth.kube.retry import DEFAULT, Policy
 from sloth.kube.wire import JSON, Object, Pause, Request
 from sloth.model.secret_guesses import note_object_names
@@ -82,17 +82,17 @@ class Watch:
 
     def listed(self, items: Iterable[Object], version: str) -> list[Event]:
         """Replace the known objects with a full list as of `version`, and return the differences as events."""
-        before, self.known = self.known, {key_of(item): item for item in items}
+        before, self.known = self.known, {format_object_key(item): item for item in items}
         self.version, self.synced, self._pieces = version, True, []
         events = []
         for key, item in self.known.items():
             old = before.pop(key, None)
-            if old is not None and _uid(old) != _uid(item):
+            if old is not None and _get_uid(old) != _get_uid(item):
                 events.append(Event("DELETED", old))  # another one of the same name: the old one went in the gap
                 old = None
             if old is None:
                 events.append(Event("ADDED", item))
-            elif _version(old) != _version(item):
+            elif _get_resource_version(old) != _get_resource_version(item):
                 events.append(Event("MODIFIED", item))
         return [*(Event("DELETED", item) for item in before.values()), *events]
 
@@ -113,7 +113,7 @@ class Watch:
         self._pieces = [last] if last else []
         for line in lines:
             if line.strip():
-                yield self._parsed(line)
+                yield self._decode_frame(line)
 
     def _events(self, frames: Iterator[_Frame]) -> list[Event]:
         events: list[Event] = []
@@ -137,24 +137,24 @@ class Watch:
         if wrong:
             raise wrong
 
-    def _parsed(self, line: bytes) -> _Frame:
+    def _decode_frame(self, line: bytes) -> _Frame:
         note_object_names(line)
         try:
             return self._decoder.decode(line)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as wrong:
-            raise _no_event(str(wrong)) from wrong
+            raise _build_bad_event_error(str(wrong)) from wrong
 
     def _take(self, frame: _Frame) -> Event | None:
         try:
             if frame.type == "ERROR":
-                error = fault_of(frame.object, 500, self.resource.words("watch", self.namespace))
+                error = build_error_from_status(frame.object, 500, self.resource.words("watch", self.namespace))
         except (ValueError, TypeError, AttributeError) as wrong:
-            raise _no_event(str(wrong)) from wrong
+            raise _build_bad_event_error(str(wrong)) from wrong
         if frame.type == "ERROR":
             raise error
         if not isinstance(frame.object.get("metadata"), dict):
-            raise _no_event(f"the object of {frame.type[:20]!r} has no metadata")
-        version = _version(frame.object)
+            raise _build_bad_event_error(f"the object of {frame.type[:20]!r} has no metadata")
+        version = _get_resource_version(frame.object)
         if version:
             self.version = version
         self._failures = self._gone = 0
@@ -164,7 +164,7 @@ class Watch:
         return self._change(frame)
 
     def _change(self, frame: _Frame) -> Event | None:
-        key = key_of(frame.object)
+        key = format_object_key(frame.object)
         if frame.type == "DELETED":
             self.known.pop(key, None)
             return Event("DELETED", frame.object)
@@ -219,13 +219,13 @@ class Deadline:
         self._shut()
 
 
-def _no_event(why: str) -> ConnectError:
+def _build_bad_event_error(why: str) -> ConnectError:
     return ConnectError("kube/watch-broken", "the watch sent something that is not an event", detail=why, hint="sloth status")
 
 
-def _uid(item: Object) -> str:
+def _get_uid(item: Object) -> str:
     return str((item.get("metadata") or {}).get("uid", ""))
 
 
-def _version(item: Object) -> str:
+def _get_resource_version(item: Object) -> str:
     return str((item.get("metadata") or {}).get("resourceVersion", ""))

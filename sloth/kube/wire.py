@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 import msgspec
 
 from sloth.errors import KubernetesError
-from sloth.kube.faults import ApiError, fault_of, status_object
+from sloth.kube.faults import ApiError, build_error_from_status, parse_status_object
 from sloth.kube.request import APPLY_PATCH as APPLY_PATCH  # noqa: PLC0414
 from sloth.kube.request import Request as Request  # noqa: PLC0414  its documented import path
 from sloth.model.secret_guesses import note_object_names
@@ -50,7 +50,7 @@ class Pause(msgspec.Struct, frozen=True):
 
 def fault(answer: Answer, request: Request) -> ApiError:
     """Build the ApiError for a response with status 400 or above."""
-    return fault_of(status_object(answer.body), answer.status, request.describe(), answer.body)
+    return build_error_from_status(parse_status_object(answer.body), answer.status, request.describe(), answer.body)
 
 
 def ok(answer: Answer, request: Request) -> Answer:

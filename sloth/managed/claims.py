@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.coverage import is_temporary
+from sloth.backup.coverage import is_temporary_claim
 from sloth.backup.selection import DATABASE_LABEL
 from sloth.health.view import ManagedClaim
 
@@ -18,7 +18,7 @@ _VELERO_PVC_UID = "velero.io/pvc-uid"  # a label of PodVolumeBackups
 def list_claims(client: Client, _say: object) -> list[ManagedClaim]:
     """List the bound PVCs that outlast their pods. Raises SlothError."""
     items = client.list("persistentvolumeclaims", "*")
-    claims = [item["metadata"] for item in items if item["spec"].get("volumeName") and not is_temporary(item["metadata"])]
+    claims = [item["metadata"] for item in items if item["spec"].get("volumeName") and not is_temporary_claim(item["metadata"])]
     if not claims:
         return []
     snapshots, file_backups = _find_snapshot_times(client), _find_velero_times(client)

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from sloth.managed.layout import plugins_of
+from sloth.managed.layout import find_service_and_cloud
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.addons import had_api
-from sloth.phases.server import api_order
+from sloth.phases.addons import had_api_before_run
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -27,17 +27,19 @@ class EncryptDefaultClass:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Make the encrypted copy the default StorageClass, if needed. Raises ApiError."""
-        unencrypted = plugins_of(cluster.spec)[0].unencrypted_class
-        if unencrypted and had_api(None, cluster):
+        unencrypted = find_service_and_cloud(cluster.spec)[0].unencrypted_class
+        if unencrypted and had_api_before_run(None, cluster):
             name, parameters = unencrypted
-            read = api_order("read the StorageClasses", None, cluster, lambda api, _: find_original(name, api), changes=False)
+            read = build_api_request(
+                "read the StorageClasses", None, cluster, lambda api, _: find_class_to_replace(name, api), changes=False
+            )
             if original := (yield read):
                 title = f"make the StorageClass {ENCRYPTED} the default"
-                yield api_order(title, None, cluster, lambda api, _: replace_default(original, parameters, api))
+                yield build_api_request(title, None, cluster, lambda api, _: replace_default(original, parameters, api))
         return cluster
 
 
-def find_original(name: str, client: Client) -> dict[str, Any] | None:
+def find_class_to_replace(name: str, client: Client) -> dict[str, Any] | None:
     """Return the service's class if it must be replaced. A default that the user has chosen stays."""
     classes = {item["metadata"]["name"]: item for item in client.list("storageclasses")}
     defaults = {key for key, item in classes.items() if (item["metadata"].get("annotations") or {}).get(_DEFAULT) == "true"}

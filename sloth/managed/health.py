@@ -7,22 +7,22 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.apply_set import SPACE
+from sloth.catalogue.apply_set import SET_NAMESPACE
 from sloth.catalogue.folder import has_pods
 from sloth.errors import Interrupted, SlothError
 from sloth.health import addons, balancers, pods, system
 from sloth.health.view import Managed, ManagedClaim, PoolCount, View
 from sloth.kube.workloads.verdict import count_pods
 from sloth.managed.claims import list_claims
-from sloth.managed.cloud import current, require_own, strange_pools
-from sloth.managed.layout import minor_of, plugins_of
+from sloth.managed.cloud import current_layout, list_unrecorded_pools, require_recorded_cluster
+from sloth.managed.layout import find_service_and_cloud, parse_minor_version
 from sloth.managed.nodes import count_ready
 from sloth.managed.pools import ListMembers
-from sloth.managed.reach import Reach
-from sloth.managed.support import support_of
+from sloth.managed.reach import ReachApi
+from sloth.managed.support import find_support
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -45,20 +45,26 @@ class ManagedProbe:
         """Query the API. A failure to reach the API is stored as a result instead of being raised."""
         try:
             if self.surveyed:
-                require_own(cluster)
-            cluster = yield from Reach().run(cluster)
+                require_recorded_cluster(cluster)
+            cluster = yield from ReachApi().run(cluster)
             cluster = yield from ListMembers().run(cluster)
-            self.addon_rows = yield api_order("list workloads of addons", None, cluster, _workloads, changes=False)
-            self.system_objects = yield api_order("list system workloads", None, cluster, _list_system, changes=False)
-            self.services, self.events = yield api_order("list load balancers", None, cluster, _list_balancers, changes=False)
-            self.claims = yield api_order("list PVCs and their backups", None, cluster, list_claims, changes=False)
+            self.addon_rows = yield build_api_request(
+                "list workloads of addons", None, cluster, _list_addon_workloads, changes=False
+            )
+            self.system_objects = yield build_api_request(
+                "list system workloads", None, cluster, _list_system_objects, changes=False
+            )
+            self.services, self.events = yield build_api_request(
+                "list load balancers", None, cluster, _list_balancers, changes=False
+            )
+            self.claims = yield build_api_request("list PVCs and their backups", None, cluster, list_claims, changes=False)
         except Interrupted:
             raise
         except SlothError as error:
             self.api_error = error
         return cluster
 
-    def view_of(self, cluster: Cluster) -> View:
+    def build_health_view(self, cluster: Cluster) -> View:
         """Return the input of the health rules, after this phase has run."""
         return View(
             leases=(),
@@ -82,9 +88,9 @@ class ManagedProbe:
 
 
 def _describe_cluster(cluster: Cluster) -> Managed:
-    layout = current(cluster)
-    service, provider = plugins_of(cluster.spec)
-    support = support_of(cluster.spec, layout.version) if layout.version else None
+    layout = current_layout(cluster)
+    service, provider = find_service_and_cloud(cluster.spec)
+    support = find_support(cluster.spec, layout.version) if layout.version else None
     pools = [
         PoolCount(
             name=pool.name,
@@ -102,15 +108,15 @@ def _describe_cluster(cluster: Cluster) -> Managed:
         at_cloud=cluster.seen.cluster,
         members=cluster.members,
         pools=pools,
-        strange_pools=tuple(strange_pools(cluster, layout)),
+        strange_pools=tuple(list_unrecorded_pools(cluster, layout)),
         minor=layout.version,
-        asked_minor=minor_of(cluster.spec.kubernetes.version),
+        asked_minor=parse_minor_version(cluster.spec.kubernetes.version),
         support_term=support.term if support else "",
         is_support_ending=bool(support and support.is_ending),
     )
 
 
-def _list_system(client: Client, _say: object) -> list[dict[str, Any]]:
+def _list_system_objects(client: Client, _say: object) -> list[dict[str, Any]]:
     return [item for kind in system.KINDS for item in client.list(kind, pods.NAMESPACE)]
 
 
@@ -119,7 +125,7 @@ def _list_balancers(client: Client, _say: object) -> tuple[list[dict[str, Any]],
     return services, client.list("events", "*", fields=balancers.EVENT_FIELDS) if services else []
 
 
-def _workloads(client: Client, _say: object) -> list[list[str]]:
+def _list_addon_workloads(client: Client, _say: object) -> list[list[str]]:
     """List the addons' workloads as rows, in the format that `addons.ask_for_addons` prints."""
     rows = []
     for kind in addons.KINDS.split(","):
@@ -131,5 +137,5 @@ def _workloads(client: Client, _say: object) -> list[list[str]]:
             applied = "yes" if any("f:replicas" in fields.get("f:spec", {}) for fields in own) else ""
             identity = [meta["labels"][addons.LABEL], name, meta["namespace"], meta["name"]]
             rows.append([*identity, str(wanted), str(ready), applied, meta["labels"].get(addons.HOLD_LABEL, "")])
-    sets = client.list("configmaps", SPACE, labels=addons.SET_LABEL)
+    sets = client.list("configmaps", SET_NAMESPACE, labels=addons.SET_LABEL)
     return [*rows, *([item["metadata"]["name"], item.get("data", {}).get("members", "")] for item in sets)]

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from sloth.artifacts.layout import Variant
 from sloth.catalogue.choice import chosen
 from sloth.errors import MachinesError
-from sloth.managed.layout import layout_of
+from sloth.managed.layout import read_layout
 from sloth.model.artifact import Artifact
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, Say, UpdateRecord
@@ -18,10 +18,10 @@ from sloth.model.spec import ClusterSpec
 def find_digest(ref: str, spec: ClusterSpec) -> str:
     """Return the digest of the image's index, which is valid for every architecture. Raises MachinesError."""
     from sloth.artifacts.fetch import Http, Refused, tls_context
-    from sloth.artifacts.registry_pull import digest_of
+    from sloth.artifacts.registry_pull import fetch_digest
 
     try:
-        return digest_of(ref, http=Http(attempts=2, timeout=20.0, context=tls_context(spec.network.authorities_pem())))
+        return fetch_digest(ref, http=Http(attempts=2, timeout=20.0, context=tls_context(spec.network.authorities_pem())))
     except Refused as error:
         raise MachinesError("artifacts/unreachable", f"{ref}: {error}", hint="sloth up") from None
 
@@ -37,7 +37,7 @@ class PinImages:
         """Pin the images. If a registry does not respond, the image keeps its tag, since the nodes may still reach it."""
         needs = [need for each in chosen(cluster.spec, cluster.version) for need in each.needs() if need.kind == "image"]
         refs = {need: Variant(need=need, origin="upstream").ref for need in needs}
-        layout = layout_of(cluster.record)
+        layout = read_layout(cluster.record)
         pins = dict(layout.images)
         for ref in dict.fromkeys(refs.values()):
             if self.resolve and ref not in pins and "@" not in ref:
@@ -48,11 +48,13 @@ class PinImages:
         if pins != layout.images:
             yield UpdateRecord(change=replace(layout, images=pins).into)
         images = tuple(
-            Artifact(name=x.name, version=x.version, kind="image", sha256="", size=0, file="", ref=_pinned(ref, pins.get(ref)))
+            Artifact(
+                name=x.name, version=x.version, kind="image", sha256="", size=0, file="", ref=_append_digest(ref, pins.get(ref))
+            )
             for x, ref in refs.items()
         )
         return replace(cluster, delivery=replace(cluster.delivery, artifacts=images, by_architecture=None))
 
 
-def _pinned(ref: str, digest: str | None) -> str:
+def _append_digest(ref: str, digest: str | None) -> str:
     return f"{ref}@{digest}" if digest else ref

@@ -16,7 +16,7 @@ from sloth.files.prepared_types import prepare
 from sloth.model.managed import GROUP_LABEL, POOL_LABEL, ManagedPlan, NodePool, SeenCluster
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,15 +50,15 @@ class Layout:
     def into(self, record: Record) -> Record:
         """Return a copy of `record` that contains this layout."""
         plain = msgspec.json.decode(msgspec.json.encode(self))
-        return replace(record, managed=plain, kubernetes_version=exact(self.version))
+        return replace(record, managed=plain, kubernetes_version=minor_to_full_version(self.version))
 
 
-def layout_of(record: Record) -> Layout:
+def read_layout(record: Record) -> Layout:
     """Return the recorded layout, or an empty layout if the cluster does not exist."""
     return msgspec.convert(record.managed, prepare(Layout)) if record.managed else Layout(version="", addons_version="")
 
 
-def plugins_of(spec: ClusterSpec) -> tuple[Managed, Cloud]:
+def find_service_and_cloud(spec: ClusterSpec) -> tuple[Managed, Cloud]:
     """The service of a managed spec, and its cloud."""
     service = registry.managed(spec.kubernetes.distribution)
     cloud = registry.provider(service.provider) if service else None
@@ -67,27 +67,27 @@ def plugins_of(spec: ClusterSpec) -> tuple[Managed, Cloud]:
     return service, cloud
 
 
-def minor_of(version: str) -> str:
+def parse_minor_version(version: str) -> str:
     """Return the minor version, such as `1.36`, from any cloud's version string, or "" if there is none."""
     found = re.search(r"\d+\.\d+", version)
     return found[0] if found else ""
 
 
-def exact(minor: str) -> str:
+def minor_to_full_version(minor: str) -> str:
     """Expand a minor version to the form `v1.36.0`, which the rest of sloth compares. The cloud chooses the real patch."""
     return f"v{minor}.0"
 
 
-def newer(*versions: str) -> str:
+def find_newest_minor(*versions: str) -> str:
     """Return the highest minor version among `versions`."""
-    return max(map(minor_of, versions), key=numbers)
+    return max(map(parse_minor_version, versions), key=parse_version_numbers)
 
 
 def region_of(cloud: Cloud, spec: ClusterSpec) -> str:
     return cloud.home(spec) or cloud.region(next(iter(cloud.places(spec)), ""))
 
 
-def with_seen(layout: Layout, seen: SeenCluster | None, *, upgrading: bool) -> Layout:
+def adopt_cloud_versions(layout: Layout, seen: SeenCluster | None, *, upgrading: bool) -> Layout:
     """Update the layout to the versions that the cloud has moved to by itself.
 
     A lower version would cause a rollback or a replacement.
@@ -95,12 +95,12 @@ def with_seen(layout: Layout, seen: SeenCluster | None, *, upgrading: bool) -> L
     if seen is None:
         return layout
     runs = {pool.name: pool.version for pool in seen.pools}
-    version = minor_of(seen.version) or layout.version
-    pools = tuple(replace(pool, version=minor_of(runs.get(pool.name, "")) or pool.version) for pool in layout.pools)
+    version = parse_minor_version(seen.version) or layout.version
+    pools = tuple(replace(pool, version=parse_minor_version(runs.get(pool.name, "")) or pool.version) for pool in layout.pools)
     return replace(layout, version=version, addons_version=layout.addons_version if upgrading else version, pools=pools)
 
 
-def node_pool(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, *, name: str, version: str, size: str = "") -> NodePool:
+def build_node_pool(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, *, name: str, version: str, size: str = "") -> NodePool:
     """Build the node pool that the spec describes. `size` is used only if it is among the pool's choices."""
     sizes, options = cloud.choices(spec, pool, "size"), cloud.options(spec)
     size = size if size in sizes else sizes[0]
@@ -123,7 +123,7 @@ def node_pool(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, *, name: str, ver
     )
 
 
-def next_name(service: Managed, pool: str, taken: Sequence[str]) -> str:
+def next_pool_name(service: Managed, pool: str, taken: Sequence[str]) -> str:
     """The pool's name with the next free generation digit. Raises ConfigError."""
     if pool == service.inner_pool:
         return pool
@@ -135,7 +135,9 @@ def next_name(service: Managed, pool: str, taken: Sequence[str]) -> str:
     raise ConfigError("managed/pool-fixed", f"all generations of pool {pool} exist", hint="sloth up")
 
 
-def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, *, cluster_id: str = "") -> ManagedPlan:
+def build_managed_plan(
+    spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, *, cluster_id: str = ""
+) -> ManagedPlan:
     """Build the plan of everything that the managed service declares at the cloud. Raises ConfigError."""
     if not layout.access:  # `validate` refuses it, but a recorded spec is not checked again
         raise ConfigError(
@@ -144,7 +146,7 @@ def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, 
             where="spec.access.api",
             hint="list networks in spec.access.api",
         )
-    _, cloud = plugins_of(spec)
+    _, cloud = find_service_and_cloud(spec)
     settings = spec.kubernetes.options
     return ManagedPlan(
         cluster=spec.name,
@@ -173,17 +175,19 @@ def plan_of(spec: ClusterSpec, layout: Layout, seen: SeenCluster | None = None, 
     )
 
 
-def first_layout(spec: ClusterSpec, access: Sequence[str], created: str) -> Layout:
+def build_initial_layout(spec: ClusterSpec, access: Sequence[str], created: str) -> Layout:
     """Return the layout of a new cluster, with the first size of each pool. Sends no request to the cloud."""
-    service, cloud = plugins_of(spec)
-    version = minor_of(spec.kubernetes.version)
-    pools = [node_pool(cloud, spec, pool, name=next_name(service, pool.name, ()), version=version) for pool in spec.pools]
+    service, cloud = find_service_and_cloud(spec)
+    version = parse_minor_version(spec.kubernetes.version)
+    pools = [
+        build_node_pool(cloud, spec, pool, name=next_pool_name(service, pool.name, ()), version=version) for pool in spec.pools
+    ]
     return Layout(
         version=version, addons_version=version, created=created, access=tuple(access), pools=tuple(pools), maintains_itself=True
     )
 
 
-def describe(pool: NodePool) -> str:
+def describe_pool(pool: NodePool) -> str:
     """Describe a pool, for example as `3 x m7i.large in eu-central-1a`."""
     count = f"{pool.count} to {pool.most}" if pool.most else str(pool.count)
     return f"{count} x {pool.size}{' (spot)' if pool.spot else ''} in {', '.join(pool.locations)}"

@@ -8,27 +8,27 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.errors import KubernetesError
 from sloth.kube.workloads.verdict import is_node_ready
-from sloth.managed.layout import minor_of, newer
+from sloth.managed.layout import find_newest_minor, parse_minor_version
 from sloth.model.limits import stretched
 from sloth.model.managed import GROUP_LABEL, POOL_LABEL, Member, NodePool
-from sloth.model.node import HELD, NO_BALANCERS_LABEL
+from sloth.model.node import CORDONED_ANNOTATION, NO_BALANCERS_LABEL
 from sloth.model.spec import ClusterSpec
-from sloth.phases.drain import SECONDS, guard_files, rules
+from sloth.phases.drain import DEFAULT_DRAIN_TIMEOUT, build_drain_rules, refuse_container_file_loss
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-READY = 600.0  # seconds for the nodes of a pool that the cloud has created
+READY_TIMEOUT = 600.0  # seconds for the nodes of a pool that the cloud has created
 _PAUSE = 2.0  # seconds between two looks
 Say = Callable[[str], None]
 
 
 def list_members(client: Client, _say: object = None) -> tuple[Member, ...]:
     """List the cluster's nodes. Raises ApiError."""
-    return tuple(map(_member, client.each("nodes")))
+    return tuple(map(_parse_node, client.each("nodes")))
 
 
-def _member(node: Mapping[str, Any]) -> Member:
+def _parse_node(node: Mapping[str, Any]) -> Member:
     meta, status = node["metadata"], node.get("status") or {}
     labels = meta.get("labels") or {}
     addresses = {each["type"]: each["address"] for each in status.get("addresses") or ()}
@@ -41,7 +41,7 @@ def _member(node: Mapping[str, Any]) -> Member:
         version=(status.get("nodeInfo") or {}).get("kubeletVersion", ""),
         ready=is_node_ready(node),
         cordoned=bool((node.get("spec") or {}).get("unschedulable")),
-        held=(meta.get("annotations") or {}).get(HELD, ""),
+        held=(meta.get("annotations") or {}).get(CORDONED_ANNOTATION, ""),
         exclusion=labels.get(NO_BALANCERS_LABEL, ""),
     )
 
@@ -50,13 +50,13 @@ def count_ready(members: Sequence[Member], pool: NodePool) -> int:
     return sum(member.ready for member in members if member.group == pool.name)
 
 
-def lagging(members: Sequence[Member], pool: NodePool) -> list[str]:
+def list_outdated_nodes(members: Sequence[Member], pool: NodePool) -> list[str]:
     """List the pool's ready, uncordoned nodes that are older than the version that the cloud reports for the pool.
 
     AKS reports the requested version.
     """
     serving = [member for member in members if member.group == pool.name and member.ready and not member.cordoned]
-    return [x.name for x in serving if x.version and newer(x.version, pool.version) != minor_of(x.version)]
+    return [x.name for x in serving if x.version and find_newest_minor(x.version, pool.version) != parse_minor_version(x.version)]
 
 
 def wait_until_ready(pools: Sequence[NodePool], client: Client, say: Say) -> None:
@@ -64,7 +64,7 @@ def wait_until_ready(pools: Sequence[NodePool], client: Client, say: Say) -> Non
     from sloth.kube.threads import sleep
 
     reported = ""
-    for _ in range(int(stretched(READY) / _PAUSE) + 1):
+    for _ in range(int(stretched(READY_TIMEOUT) / _PAUSE) + 1):
         members = list_members(client)
         late = {pool.name: (ready, pool.count) for pool in pools if (ready := count_ready(members, pool)) < pool.count}
         if not late:
@@ -73,7 +73,9 @@ def wait_until_ready(pools: Sequence[NodePool], client: Client, say: Say) -> Non
             say(reported := text)
         sleep(_PAUSE)
     hint = f"sloth kube describe nodes --selector {GROUP_LABEL}={next(iter(late))}"
-    raise KubernetesError("managed/nodes-late", f"pools are not complete after {stretched(READY):g} s: {reported}", hint=hint)
+    raise KubernetesError(
+        "managed/nodes-late", f"pools are not complete after {stretched(READY_TIMEOUT):g} s: {reported}", hint=hint
+    )
 
 
 def drain_members(
@@ -93,9 +95,11 @@ def drain_members(
     """
     timeouts = {pool.name: pool.drain_timeout for pool in spec.pools}
     for member in members:
-        how = rules(seconds or timeouts.get(member.pool, SECONDS), lives=member.ready, budgets=budgets, pods=pods)
+        how = build_drain_rules(
+            seconds or timeouts.get(member.pool, DEFAULT_DRAIN_TIMEOUT), lives=member.ready, budgets=budgets, pods=pods
+        )
         how = replace(how, in_turn=in_turn)
-        guard_files(member.name, how, client)
+        refuse_container_file_loss(member.name, how, client)
         try:
             client.maintenance.drain(member.name, how, refused=say)
         except KubernetesError as error:

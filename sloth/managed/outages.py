@@ -9,25 +9,25 @@ from typing import Any
 from sloth.errors import Interrupted, SlothError
 from sloth.managed.layout import Layout
 from sloth.managed.nodes import list_members
-from sloth.managed.reach import Reach
+from sloth.managed.reach import ReachApi
 from sloth.model.cluster import Cluster
 from sloth.model.managed import Member, NodePool
 from sloth.model.outage import Join, Leave, NodeStep, Outages
-from sloth.model.phase import Order
-from sloth.phases.outages import predict
-from sloth.phases.server import api_order
+from sloth.model.phase import PhaseRequest
+from sloth.phases.outages import predict_workload_outages
+from sloth.phases.server import build_api_request
 
 
-def predict_layout(cluster: Cluster, layout: Layout) -> Generator[Order, Any, Outages]:
+def predict_layout_outages(cluster: Cluster, layout: Layout) -> Generator[PhaseRequest, Any, Outages]:
     """Predict the outages that the change to `layout` causes."""
     try:
-        cluster = yield from Reach().run(cluster)
-        members = yield api_order("list nodes", None, cluster, list_members, changes=False)
+        cluster = yield from ReachApi().run(cluster)
+        members = yield build_api_request("list nodes", None, cluster, list_members, changes=False)
     except Interrupted:
         raise
     except SlothError as error:
         return Outages(unknown=error.summary)
-    outages = yield from predict(cluster, list_pool_steps(layout, members))
+    outages = yield from predict_workload_outages(cluster, list_pool_steps(layout, members))
     shrinking = [x.name for x in layout.staying if sum(member.group == x.name for member in members) > (x.most or x.count)]
     if shrinking and not outages.unknown:
         return replace(outages, unknown=f"the cloud chooses the nodes that leave pool {', '.join(shrinking)}")

@@ -9,22 +9,22 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
 from sloth.managed.cloud import apply_layout
-from sloth.managed.layout import layout_of
+from sloth.managed.layout import read_layout
 from sloth.managed.nodes import Say, count_ready, drain_members, list_members, wait_until_ready
 from sloth.model.cluster import Cluster
 from sloth.model.managed import Member, NodePool
 from sloth.model.outage import Join, Leave
 from sloth.model.phase import PhaseRun
 from sloth.model.spec import ClusterSpec
-from sloth.phases.pod_security import name_refused
-from sloth.phases.server import api_order
-from sloth.phases.successors import wait_for_daemons
-from sloth.phases.zone_guard import require_zones
+from sloth.phases.pod_security import warn_refused_workloads
+from sloth.phases.server import build_api_request
+from sloth.phases.successors import wait_for_daemon_sets
+from sloth.phases.zone_guard import require_nodes_in_disk_zones
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-_WHY = "replacement"  # that sloth has cordoned a node
+_CORDON_REASON = "replacement"  # that sloth has cordoned a node
 
 
 @dataclass(frozen=True)
@@ -36,11 +36,11 @@ class ListMembers:
     def run(self, cluster: Cluster) -> PhaseRun:
         if cluster.direct is None or not cluster.direct.reveal():  # a rehearsal before there is an API
             return cluster
-        return replace(cluster, members=(yield api_order("list nodes", None, cluster, list_members, changes=False)))
+        return replace(cluster, members=(yield build_api_request("list nodes", None, cluster, list_members, changes=False)))
 
 
 @dataclass(frozen=True)
-class Pools:
+class ReconcilePools:
     """A phase that waits until the remaining pools are Ready, and only then drains and deletes the pools being removed."""
 
     title: str = "Nodes"
@@ -50,7 +50,7 @@ class Pools:
 
         Raises KubernetesError, which names the blocking disruption budgets; the next `up` continues.
         """
-        layout = layout_of(cluster.record)
+        layout = read_layout(cluster.record)
         cluster = yield from await_pools(cluster, layout.staying)
         if going := [*layout.leaving, *([layout.rotated.name] if layout.rotated else [])]:
             counts = {pool.name: pool.count for pool in cluster.spec.pools}
@@ -58,20 +58,20 @@ class Pools:
             after = replace(layout, pools=staying, leaving=(), rotated=None)
             after = after.with_pool(layout.rotated) if layout.rotated else after
             yield from warn_of_drain(cluster, [member for member in cluster.members if member.group in going])
-            work = partial(_empty, cluster.spec, going, after.pools)
-            yield api_order(f"drain pool {', '.join(going)}", None, cluster, work, awaits=True)
+            work = partial(_drain_pools, cluster.spec, going, after.pools)
+            yield build_api_request(f"drain pool {', '.join(going)}", None, cluster, work, awaits=True)
             cluster = yield from apply_layout(cluster, after, layout.leaving)
             cluster = yield from await_pools(cluster, after.pools)
         # An inner pool keeps nodes whose change was taken back, or needed no new ones.
-        if held := [each.name for each in cluster.members if each.held == _WHY and each.group not in layout.leaving]:
-            yield api_order(f"uncordon {', '.join(held)}", None, cluster, partial(_uncordon, held))
+        if held := [each.name for each in cluster.members if each.held == _CORDON_REASON and each.group not in layout.leaving]:
+            yield build_api_request(f"uncordon {', '.join(held)}", None, cluster, partial(_uncordon, held))
         return cluster
 
 
 def warn_of_drain(cluster: Cluster, members: Sequence[Member]) -> PhaseRun:
     """Name the workloads whose pods would not come back after sloth or the cloud has drained these nodes."""
     if living := [member.name for member in members if member.ready]:
-        yield from name_refused(None, cluster, draining=living)
+        yield from warn_refused_workloads(None, cluster, draining=living)
     return cluster
 
 
@@ -80,12 +80,12 @@ def await_pools(cluster: Cluster, pools: Sequence[NodePool]) -> PhaseRun:
     cluster = yield from ListMembers().run(cluster)
     if late := [pool for pool in pools if count_ready(cluster.members, pool) < pool.count]:
         title = f"wait for the nodes of {', '.join(pool.name for pool in late)}"
-        yield api_order(title, None, cluster, partial(wait_until_ready, late), changes=False, awaits=True)
+        yield build_api_request(title, None, cluster, partial(wait_until_ready, late), changes=False, awaits=True)
         cluster = yield from ListMembers().run(cluster)
     return cluster
 
 
-def _require_zones(client: Client, groups: Collection[str], staying: Sequence[NodePool]) -> None:
+def _check_disk_zones(client: Client, groups: Collection[str], staying: Sequence[NodePool]) -> None:
     """Check that the disks used by the pools in `groups` are in zones that keep a pool.
 
     A remaining pool counts in all its zones, because it can grow there.
@@ -96,20 +96,20 @@ def _require_zones(client: Client, groups: Collection[str], staying: Sequence[No
         for zone in pool.locations
     ]
     old = tuple(member.name for member in list_members(client) if member.group in groups)
-    require_zones([*joins, Leave(nodes=old, wipes=True)], client)
+    require_nodes_in_disk_zones([*joins, Leave(nodes=old, wipes=True)], client)
 
 
-def _empty(spec: ClusterSpec, groups: Collection[str], staying: Sequence[NodePool], client: Client, say: Say) -> bool:
+def _drain_pools(spec: ClusterSpec, groups: Collection[str], staying: Sequence[NodePool], client: Client, say: Say) -> bool:
     """Drain the pools in `groups`, including the nodes that an autoscaler adds in response to the drain."""
     drained: set[str] = set()
     try:
-        _require_zones(client, groups, staying)
+        _check_disk_zones(client, groups, staying)
         ready = [member for member in list_members(client) if member.ready]
         old = [member.name for member in ready if member.group in groups]
-        wait_for_daemons([member.name for member in ready if member.group not in groups], old, client, say)
+        wait_for_daemon_sets([member.name for member in ready if member.group not in groups], old, client, say)
         while members := [x for x in list_members(client) if x.group in groups and x.name not in drained]:
             for member in members:  # all first, so that no pod moves twice
-                _hold(client, member.name)
+                _cordon_for_replacement(client, member.name)
             drain_members(spec, members, client, say, in_turn=True)
             drained |= {member.name for member in members}
     except KubernetesError as error:
@@ -118,9 +118,9 @@ def _empty(spec: ClusterSpec, groups: Collection[str], staying: Sequence[NodePoo
     return True
 
 
-def _hold(client: Client, name: str) -> None:
+def _cordon_for_replacement(client: Client, name: str) -> None:
     try:
-        client.maintenance.hold(name, _WHY)
+        client.maintenance.hold(name, _CORDON_REASON)
     except KubernetesError as error:
         if error.code != "kube/not-found":  # else the cloud has deleted it meanwhile
             raise

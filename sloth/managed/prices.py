@@ -8,36 +8,36 @@ from typing import Any
 
 from sloth.clouds.places import Placement
 from sloth.clouds.prices import make_bill_item
-from sloth.managed.layout import Layout, layout_of, plugins_of
+from sloth.managed.layout import Layout, find_service_and_cloud, read_layout
 from sloth.model.bill import Bill, BillItem
 from sloth.model.cloud import PriceList, Wanted
 from sloth.model.cluster import Cluster
 from sloth.model.managed import NodePool
-from sloth.model.phase import AtService, Order
+from sloth.model.phase import AtService, PhaseRequest
 from sloth.phases.purchase import Fallback, announce_fallbacks, announce_purchase
 
 
-def announce_bill(cluster: Cluster, layout: Layout) -> Generator[Order, Any, Bill | None]:
+def announce_bill(cluster: Cluster, layout: Layout) -> Generator[PhaseRequest, Any, Bill | None]:
     """Report the cost of the layout's new machines, and return the bill. Return None if no machine is added or removed."""
     running = {pool.name: pool.count for pool in cluster.seen.cluster.pools} if cluster.seen.cluster else {}
-    before = [replace(pool, count=running[pool.name]) for pool in layout_of(cluster.record).pools if pool.name in running]
+    before = [replace(pool, count=running[pool.name]) for pool in read_layout(cluster.record).pools if pool.name in running]
     staying = {pool.name: pool for pool in (*layout.staying, layout.rotated) if pool}
     after = [_with_scaled_count(pool, running.get(name, 0)) for name, pool in staying.items()]
     counts = {(pool.name, pool.size): pool.count for pool in before}
     if counts == {(pool.name, pool.size): pool.count for pool in after}:
         return None
     prices = yield from _read_prices([*before, *after])
-    provider = plugins_of(cluster.spec)[1].name
+    provider = find_service_and_cloud(cluster.spec)[1].name
 
     def list_items(pools: Sequence[NodePool]) -> list[BillItem]:
-        return [make_bill_item(cluster.spec, provider, pool.name, _place(pool, prices), pool.count) for pool in pools]
+        return [make_bill_item(cluster.spec, provider, pool.name, _build_placement(pool, prices), pool.count) for pool in pools]
 
     growth = [replace(pool, count=max(0, pool.count - counts.get((pool.name, pool.size), 0))) for pool in after]
     yield from announce_purchase(cluster, list_items(growth))
     return Bill(before=list_items(before), after=list_items(after))
 
 
-def announce_other_sizes(pools: Sequence[NodePool], wanted: Mapping[str, str]) -> Generator[Order, Any, None]:
+def announce_fallback_sizes(pools: Sequence[NodePool], wanted: Mapping[str, str]) -> Generator[PhaseRequest, Any, None]:
     """Report the pools that did not get their preferred size. `wanted` maps pool names to preferred sizes."""
     pairs = [(replace(pool, size=wanted[pool.name]), pool) for pool in pools if pool.size != wanted[pool.name]]
     if not pairs:
@@ -47,8 +47,8 @@ def announce_other_sizes(pools: Sequence[NodePool], wanted: Mapping[str, str]) -
         Fallback(
             name=f"pool {pool.name}",
             reason=f"no capacity for {first.size}; trying {pool.size}",
-            placement=_place(pool, prices),
-            wanted_price=_place(first, prices).get("price"),
+            placement=_build_placement(pool, prices),
+            wanted_price=_build_placement(first, prices).get("price"),
         )
         for first, pool in pairs
     ]
@@ -60,12 +60,12 @@ def _with_scaled_count(pool: NodePool, running: int) -> NodePool:
     return pool if pool.most is None else replace(pool, count=min(max(running, pool.count), pool.most))
 
 
-def _read_prices(pools: Sequence[NodePool]) -> Generator[Order, Any, PriceList]:
+def _read_prices(pools: Sequence[NodePool]) -> Generator[PhaseRequest, Any, PriceList]:
     wanted = Wanted(sizes=tuple(pool.size for pool in pools), locations=tuple(pool.locations[0] for pool in pools), images=())
     prices: PriceList = yield AtService(lambda service: service.prices(wanted))
     return prices
 
 
-def _place(pool: NodePool, prices: PriceList) -> Placement:
+def _build_placement(pool: NodePool, prices: PriceList) -> Placement:
     placement = {"pool": pool.pool, "size": pool.size, "location": ", ".join(pool.locations), "spot": pool.spot}
     return {**placement, **prices.quote(pool.size, pool.locations[0], spot=pool.spot)}  # its zones are in one region

@@ -12,26 +12,26 @@ from typing import TYPE_CHECKING, Any
 from sloth.clouds.access import AUTO
 from sloth.errors import ConfigError, ConnectError, CredentialsError, KubernetesError, SlothError, UsageError
 from sloth.files.yaml_text import yaml_text
-from sloth.managed.layout import layout_of, plugins_of
+from sloth.managed.layout import find_service_and_cloud, read_layout
 from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
 from sloth.model.managed import SeenCluster
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 EXEC_VERSION = "client.authentication.k8s.io/v1"
-_ANSWER = 10.0  # seconds for one request
+_REQUEST_TIMEOUT = 10.0  # seconds for one request
 _TRIES = 36  # after a change: AKS applies new networks up to two minutes late, and EKS new access entries
 _PAUSE = 5.0  # seconds between them
 _NOT_YET = Secret("", known=False)
 _REFUSED = ("kube/unauthorized", "kube/forbidden")
 
 
-def kubeconfig_of(name: str, seen: SeenCluster) -> Secret:
+def build_kubeconfig(name: str, seen: SeenCluster) -> Secret:
     """Build a kubeconfig with the service's client certificate, or else with an exec entry that asks sloth for a token."""
 
     def encoded(pem: str) -> str:
@@ -53,7 +53,7 @@ def kubeconfig_of(name: str, seen: SeenCluster) -> Secret:
 
 
 @dataclass(frozen=True)
-class Reach:
+class ReachApi:
     """A phase that connects to the API with the address and credentials that the cloud reported, or else the recorded ones."""
 
     building: bool = False  # in `up`: the kubeconfig is saved, and a rehearsal may have no cluster yet
@@ -62,7 +62,7 @@ class Reach:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Check that the API accepts requests. Raises ConnectError, CredentialsError or UsageError."""
         seen, name = cluster.seen.cluster, cluster.spec.name
-        kubeconfig = kubeconfig_of(name, seen) if seen and seen.server else cluster.record.kubeconfig
+        kubeconfig = build_kubeconfig(name, seen) if seen and seen.server else cluster.record.kubeconfig
         if kubeconfig is None and self.building:
             return replace(cluster, direct=_NOT_YET)
         if kubeconfig is None:
@@ -72,31 +72,35 @@ class Reach:
         cluster = replace(cluster, direct=kubeconfig)
         try:
             try:
-                yield api_order("ask the API", None, cluster, partial(_knock, 1), changes=False)
+                yield build_api_request("ask the API", None, cluster, partial(_probe_api, 1), changes=False)
             except (ConnectError, KubernetesError):
                 if not cluster.changed:
                     raise
                 # True only in a rehearsal: what would open the API has not happened.
-                if (yield api_order("wait for the API", None, cluster, partial(_knock, _TRIES), changes=False, awaits=True)):
+                if (
+                    yield build_api_request(
+                        "wait for the API", None, cluster, partial(_probe_api, _TRIES), changes=False, awaits=True
+                    )
+                ):
                     return replace(cluster, direct=_NOT_YET)
         except SlothError as error:
             if error.code in _REFUSED:
-                raise _not_admitted(cluster, error) from error
+                raise _access_denied_error(cluster, error) from error
             if isinstance(error, ConnectError):
-                raise _unreachable(cluster, error) from error
+                raise _unreachable_error(cluster, error) from error
             raise
         return cluster
 
 
 def wait_for_api(client: Client) -> None:
     """Wait until a change of access has taken effect. Raises ConnectError, KubernetesError."""
-    _knock(_TRIES, client, lambda _: None)
+    _probe_api(_TRIES, client, lambda _: None)
 
 
-def _knock(tries: int, client: Client, _say: Callable[[str], None]) -> None:
+def _probe_api(tries: int, client: Client, _say: Callable[[str], None]) -> None:
     from sloth.kube.threads import sleep
 
-    brief = client.with_timeout(stretched(_ANSWER))
+    brief = client.with_timeout(stretched(_REQUEST_TIMEOUT))
     for left in reversed(range(tries)):
         try:
             brief.get("namespaces", "kube-system")
@@ -108,9 +112,9 @@ def _knock(tries: int, client: Client, _say: Callable[[str], None]) -> None:
             return
 
 
-def _not_admitted(cluster: Cluster, error: SlothError) -> CredentialsError:
-    service, _ = plugins_of(cluster.spec)
-    who, creator = cluster.seen.caller, layout_of(cluster.record).creator
+def _access_denied_error(cluster: Cluster, error: SlothError) -> CredentialsError:
+    service, _ = find_service_and_cloud(cluster.spec)
+    who, creator = cluster.seen.caller, read_layout(cluster.record).creator
     if "admins" not in service.options_schema().get("properties", {}):
         hint = f"give these credentials the permissions that the page of {service.title} lists, then `sloth up`"
     else:
@@ -124,11 +128,11 @@ def _not_admitted(cluster: Cluster, error: SlothError) -> CredentialsError:
     )
 
 
-def _unreachable(cluster: Cluster, error: SlothError) -> ConnectError:
+def _unreachable_error(cluster: Cluster, error: SlothError) -> ConnectError:
     from sloth.clouds.public_address import public_address
 
     seen = cluster.seen.cluster
-    allowed = (seen.allowed if seen else ()) or layout_of(cluster.record).access
+    allowed = (seen.allowed if seen else ()) or read_layout(cluster.record).access
     lines = [error.summary, f"it allows {', '.join(allowed)}", *([f"the cloud reports: {seen.state}"] if seen else [])]
     hint = "check that spec.access.api has this machine's address, then `sloth up`"
     if seen and seen.is_private:

@@ -7,7 +7,7 @@ from datetime import UTC, date, datetime
 from typing import Any
 
 from sloth.contracts.managed import Managed
-from sloth.managed.layout import plugins_of
+from sloth.managed.layout import find_service_and_cloud
 from sloth.model.spec import ClusterSpec
 
 HOURS = 730  # of a month, as the clouds count
@@ -55,12 +55,12 @@ class Support:
         }
 
 
-def support_of(spec: ClusterSpec, version: str) -> Support:
+def find_support(spec: ClusterSpec, version: str) -> Support:
     """Return the support period and fees of a minor version at the spec's service, according to the version data."""
-    return support_at(plugins_of(spec)[0], spec, version)
+    return find_service_support(find_service_and_cloud(spec)[0], spec, version)
 
 
-def support_at(service: Managed, spec: ClusterSpec, version: str) -> Support:
+def find_service_support(service: Managed, spec: ClusterSpec, version: str) -> Support:
     ends, fee, extends = service.support.get(version, ""), service.fee(spec), service.extends(spec)
     days = (date.fromisoformat(ends) - datetime.now(UTC).date()).days if ends else None
     over = extends and days is not None and days < 0

@@ -18,17 +18,17 @@ from sloth.files.durable import replace_file
 from sloth.files.folders import private
 from sloth.kube.connection import Connection, ExecPlugin
 from sloth.kube.faults import ApiError
-from sloth.managed.layout import plugins_of
+from sloth.managed.layout import find_service_and_cloud
 from sloth.model.managed import Token
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 
-_EARLY = 120.0  # seconds before its end that a token is no longer handed out
-_NEW = 60.0  # seconds for which a token counts as new
+_EXPIRY_MARGIN = 120.0  # seconds before its end that a token is no longer handed out
+_FRESH_TOKEN_AGE = 60.0  # seconds for which a token counts as new
 
 
 @dataclass(frozen=True)
-class Tokens:
+class TokenCache:
     """Caches the last token in the cluster's directory, as a new token takes a second and kubectl asks on every call."""
 
     folder: Path
@@ -43,17 +43,17 @@ class Tokens:
         return self.kept() or self.new()
 
     def kept(self) -> Token | None:
-        whose = _whose(self.spec())
+        whose = _hash_credentials(self.spec())
         with suppress(OSError, ValueError, KeyError, TypeError):
             kept = json.loads(self._file.read_bytes())
-            if kept["whose"] == whose and kept["expires"] - _EARLY > time.time():
+            if kept["whose"] == whose and kept["expires"] - _EXPIRY_MARGIN > time.time():
                 return Token(value=Secret(kept["token"]), expires=kept["expires"])
         return None
 
     def new(self) -> Token:
         spec = self.spec()
-        service, cloud = plugins_of(spec)
-        whose, token = _whose(spec), service.token(cloud, spec)
+        service, cloud = find_service_and_cloud(spec)
+        whose, token = _hash_credentials(spec), service.token(cloud, spec)
         with suppress(OSError):  # only slower
             private(self.folder)
             text = json.dumps({"whose": whose, "token": token.value.reveal(), "expires": token.expires})
@@ -66,12 +66,12 @@ class Tokens:
 
     def serve(self, connection: Connection) -> Connection:
         """Return a copy of the connection whose exec entry is handled in this process."""
-        return replace(connection, plugin=_OwnPlugin(command="sloth", tokens=self)) if connection.plugin else connection
+        return replace(connection, plugin=_InProcessExecPlugin(command="sloth", tokens=self)) if connection.plugin else connection
 
 
-def _whose(spec: ClusterSpec) -> str:
+def _hash_credentials(spec: ClusterSpec) -> str:
     """Hash the variables and files that select the principal. Another login often rewrites a file and changes no variable."""
-    service, cloud = plugins_of(spec)
+    service, cloud = find_service_and_cloud(spec)
     prefixes = tuple(f"{each.variable.partition('_')[0]}_" for each in cloud.credentials)
     own = {name: value for name, value in os.environ.items() if name.startswith(prefixes)}
     digest = hashlib.sha256(json.dumps([revealed(cloud.environment(spec)), own], sort_keys=True).encode())
@@ -82,8 +82,8 @@ def _whose(spec: ClusterSpec) -> str:
     return digest.hexdigest()
 
 
-class _OwnPlugin(ExecPlugin, frozen=True, kw_only=True):
-    tokens: Tokens
+class _InProcessExecPlugin(ExecPlugin, frozen=True, kw_only=True):
+    tokens: TokenCache
     issued: list[float] = msgspec.field(default_factory=list)  # when this connection got new tokens
 
     def answer(self, *, refused: bool) -> tuple[Secret, float]:
@@ -93,7 +93,7 @@ class _OwnPlugin(ExecPlugin, frozen=True, kw_only=True):
         """
         if refused:
             self.tokens.forget()
-            if self.issued and time.monotonic() - self.issued[-1] < _NEW:
+            if self.issued and time.monotonic() - self.issued[-1] < _FRESH_TOKEN_AGE:
                 summary = "the cluster does not accept the principal of these cloud credentials"
                 raise ApiError("kube/unauthorized", summary, hint="sloth status", status=401, reason="Unauthorized")
         if (token := self.tokens.kept()) is None:

@@ -7,20 +7,20 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from sloth.catalogue.hooks import events_of
+from sloth.catalogue.hooks import list_hook_events
 from sloth.catalogue.source import Object, Source
 from sloth.errors import ConfigError, KubernetesError
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.manifests.chart import HelmChart
-from sloth.manifests.chart_digest import chart_digest, digest_of
+from sloth.manifests.chart_digest import chart_digest, hash_json
 from sloth.manifests.chart_files import check_metadata, read_chart, read_documents
 from sloth.manifests.chart_values import ChartValues
 from sloth.manifests.downloads import Downloads
-from sloth.manifests.rendered import kustomize
-from sloth.manifests.repository import clone, fetch_submodule, overlaps, submodules
+from sloth.manifests.rendered import render_kustomization
+from sloth.manifests.repository import clone, fetch_submodule, is_overlapping_path, list_submodules
 from sloth.manifests.source_pins import SourcePins
 from sloth.manifests.sources import KUSTOMIZATIONS, Sources
-from sloth.model.redaction import find_secrets, learn_secrets
+from sloth.model.redaction import find_secrets, register_secrets_for_masking
 from sloth.model.spec import AddonSpec, ClusterSpec
 
 _APPLYING = {"pre-install", "post-install", "pre-upgrade", "post-upgrade"}
@@ -51,9 +51,9 @@ class AddonSource:
         source_path = self._fetch()
         archive = source_path.is_file() and source_path.name.endswith((".tgz", ".tar.gz"))
         return (
-            self._chart(source_path)
+            self._read_chart_source(source_path)
             if self.spec.chart or archive or (source_path / "Chart.yaml").is_file()
-            else self._manifests(source_path)
+            else self._read_manifest_source(source_path)
         )
 
     def _fetch(self) -> Path:
@@ -67,16 +67,18 @@ class AddonSource:
             self.pins.check(spec.chart, spec.version, chart_path)
             return chart_path
         if spec.git:
-            return self._within(self._clone())
+            return self._resolve_subpath(self._clone())
         if spec.oci:
             root = self._downloads.artifact()
             address, _, tag = spec.oci.partition("@")[0].rpartition(":")
             self.pins.check(address, tag, root)
             charts = [] if spec.path else [each for each in root.iterdir() if (each / "Chart.yaml").is_file()]
-            return charts[0] if charts and charts == list(root.iterdir()) else self._within(root)  # as `helm push` packs it
+            return (
+                charts[0] if charts and charts == list(root.iterdir()) else self._resolve_subpath(root)
+            )  # as `helm push` packs it
         return self.locate(spec.path)
 
-    def _within(self, root: Path) -> Path:
+    def _resolve_subpath(self, root: Path) -> Path:
         subpath = root / self.spec.path.lstrip("/")
         if not (subpath.exists() and subpath.resolve().is_relative_to(root.resolve())):
             raise ConfigError(
@@ -96,8 +98,8 @@ class AddonSource:
         clone(spec, root)
         self.pins.check(spec.git, spec.ref, root)
         rendered = any((root / spec.path / name).is_file() for name in ("Chart.yaml", *KUSTOMIZATIONS))
-        for path in submodules(spec, root):
-            required = overlaps(path, spec.path)
+        for path in list_submodules(spec, root):
+            required = is_overlapping_path(path, spec.path)
             try:
                 if required or rendered:
                     fetch_submodule(spec, root, path)
@@ -108,13 +110,13 @@ class AddonSource:
                 self._warnings.append(f"the submodule {path} cannot be fetched and is left out")
         return root
 
-    def _chart(self, chart_path: Path) -> Source:
+    def _read_chart_source(self, chart_path: Path) -> Source:
         shared = self.spec_folder is not None and self.spec_folder.is_relative_to(chart_path.resolve())
         chart_path = self._downloads.with_dependencies(chart_path) if chart_path.is_dir() else chart_path
         files = read_chart(chart_path, shared_folder=shared)
         self._check_version(files)
         values = ChartValues(self.spec, self.locate, self.reveal)
-        learn_secrets(values.content())
+        register_secrets_for_masking(values.content())
         return Source(
             digest=chart_digest(files, values.content()),
             chart=HelmChart(self.spec, chart_path.absolute(), files, values, self.cluster.artifacts.mirror),
@@ -131,19 +133,23 @@ class AddonSource:
             if asked.count(".") > 1 and "x" not in asked.split(".") and found.removeprefix("v") != asked:
                 self._warnings.append(f"the spec says version {self.spec.version}, but its chart has {found}")
 
-    def _manifests(self, source_path: Path) -> Source:
+    def _read_manifest_source(self, source_path: Path) -> Source:
         spec = self.spec
         rendered = any((source_path / name).is_file() for name in KUSTOMIZATIONS)
         texts = (
-            [kustomize(str(source_path), self.cluster.artifacts.mirror)] if rendered else Sources(files=[str(source_path)]).read()
+            [render_kustomization(str(source_path), self.cluster.artifacts.mirror)]
+            if rendered
+            else Sources(files=[str(source_path)]).read()
         )
-        manifests = read(texts)
+        manifests = parse_manifests(texts)
         for manifest in manifests:
             check_metadata(manifest.where, manifest.object["metadata"])
         objects = [each.object for each in manifests]
         # In the output of `helm template`. Applied like other objects, a pre-delete Job would clean up what runs.
-        never = [each for each in objects if events_of(each) and _APPLYING.isdisjoint(events_of(each))]
-        self._warnings.extend(f"{_title(each)} is left out: it is a hook for {', '.join(events_of(each))}" for each in never)
+        never = [each for each in objects if list_hook_events(each) and _APPLYING.isdisjoint(list_hook_events(each))]
+        self._warnings.extend(
+            f"{_format_kind_and_name(each)} is left out: it is a hook for {', '.join(list_hook_events(each))}" for each in never
+        )
         objects = [each for each in objects if each not in never]
         if not objects:
             raise ConfigError(
@@ -159,10 +165,10 @@ class AddonSource:
                 f"{spec.name} is not a chart, so it has no use for `{unused[0]}`",
                 hint=f"delete `{unused[0]}` of `{spec.name}` in spec.addons; `patches` change manifests",
             )
-        return Source(digest=digest_of(objects), objects=objects, warnings=self._warnings)
+        return Source(digest=hash_json(objects), objects=objects, warnings=self._warnings)
 
 
-def _title(item: Object) -> str:
+def _format_kind_and_name(item: Object) -> str:
     return f"{item['kind']} {item['metadata']['name']}"
 
 

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable
 from http import HTTPStatus
 from typing import Any
 
-from sloth.kube.resource import title_of
+from sloth.kube.resource import format_object_title
 from sloth.kube.wire import Answer, Object
 
 _OBJECTS = re.compile(r"(api|apis/[^/]+)/[^/]+/.+")  # shorter paths are discovery documents
@@ -24,12 +24,12 @@ _OPTIONAL_PARTS = {
 }
 
 
-def find_named_parts(templates: Iterable[bytes]) -> set[str]:
+def find_referenced_fields(templates: Iterable[bytes]) -> set[str]:
     """Return the parts of `status` and `metadata` that these templates may read."""
     return {part for text in templates for part, pattern in _OPTIONAL_PARTS.items() if pattern.search(text)}
 
 
-class AnswerLog:
+class ResponseLog:
     """The cluster's responses during one rendering. `lookups` maps each object's title to a digest of its content."""
 
     def __init__(self, named_parts: Collection[str]) -> None:
@@ -43,18 +43,18 @@ class AnswerLog:
             self._answers[path] = str(int(answer.status))
         elif _OBJECTS.fullmatch(path):
             objects = _list_objects(json.loads(answer.body))
-            self._answers[path] = _digest(objects)
-            self.lookups.update({title_of(item): _digest(self._select_content(item)) for item in objects})
+            self._answers[path] = _hash_json(objects)
+            self.lookups.update({format_object_title(item): _hash_json(self._select_content(item)) for item in objects})
         else:
             self._answers[path] = hashlib.sha256(answer.body).hexdigest()
 
     def digest(self, files: str) -> str:
         """Return a single digest of all responses and of `files`, which is the digest of the chart's files."""
-        return _digest([files, self._answers])
+        return _hash_json([files, self._answers])
 
     def _select_content(self, item: Object) -> Object:
         content = {key: value for key, value in item.items() if key not in ("apiVersion", "metadata", "status")}
-        optional = {**item["metadata"], "status": _without_times(item.get("status"))}
+        optional = {**item["metadata"], "status": _strip_timestamps(item.get("status"))}
         return {"content": content, **{part: optional.get(part) for part in self._named_parts}}
 
 
@@ -66,11 +66,11 @@ def _list_objects(document: Object) -> list[Object]:
     return [item for item in objects if "metadata" in item and item.get("type") != "helm.sh/release.v1"]
 
 
-def _without_times(value: Any) -> Any:
+def _strip_timestamps(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _without_times(inner) for key, inner in value.items() if not _TIME.fullmatch(key)}
-    return [_without_times(item) for item in value] if isinstance(value, list) else value
+        return {key: _strip_timestamps(inner) for key, inner in value.items() if not _TIME.fullmatch(key)}
+    return [_strip_timestamps(item) for item in value] if isinstance(value, list) else value
 
 
-def _digest(value: object) -> str:
+def _hash_json(value: object) -> str:
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()

@@ -22,13 +22,13 @@ from sloth.kube.wire import JSON, Answer, Object, Request, dumps
 
 if TYPE_CHECKING:
     from sloth.kube import Client
-    from sloth.manifests.answers import AnswerLog
+    from sloth.manifests.answers import ResponseLog
 
-_IDLE = 60.0  # seconds that a connection may be silent
+_IDLE_TIMEOUT = 60.0  # seconds that a connection may be silent
 
 
 @contextmanager
-def serve_api(client: Client, coming: Sequence[Object] = (), log: AnswerLog | None = None) -> Iterator[str]:
+def serve_api(client: Client, coming: Sequence[Object] = (), log: ResponseLog | None = None) -> Iterator[str]:
     """Run the proxy and yield its URL.
 
     The kinds of the CustomResourceDefinitions in `coming` are listed as if they were already installed.
@@ -38,7 +38,7 @@ def serve_api(client: Client, coming: Sequence[Object] = (), log: AnswerLog | No
     proxy = _Proxy(client, coming, log)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         address = listener.getsockname()
-        thread = threading.Thread(target=proxy.accept_all, args=[listener], name="api-proxy", daemon=True)
+        thread = threading.Thread(target=proxy.accept_connections, args=[listener], name="api-proxy", daemon=True)
         thread.start()
         try:
             yield f"http://127.0.0.1:{address[1]}/{proxy.token}"
@@ -51,15 +51,15 @@ def serve_api(client: Client, coming: Sequence[Object] = (), log: AnswerLog | No
 
 
 class _Proxy:
-    def __init__(self, client: Client, coming: Sequence[Object], log: AnswerLog | None) -> None:
+    def __init__(self, client: Client, coming: Sequence[Object], log: ResponseLog | None) -> None:
         # Other users of this machine can reach the port. The token is in the path: client-go sends none in a header without TLS.
         self.token = secrets.token_urlsafe(24)
         self.failures: list[SlothError] = []
         self.closed = False
         self._log = log
-        self._client, self._coming = client, _resources(coming)
+        self._client, self._coming = client, _build_discovery_entries(coming)
 
-    def accept_all(self, listener: socket.socket) -> None:
+    def accept_connections(self, listener: socket.socket) -> None:
         while True:
             connection, peer = listener.accept()
             if self.closed:
@@ -83,12 +83,12 @@ class _Proxy:
         except SlothError as error:
             self.failures.append(error)
             return Answer(HTTPStatus.BAD_GATEWAY)
-        answer = self._with_coming(path, answer)
+        answer = self._add_pending_kinds(path, answer)
         if self._log:
             self._log.add(path, answer)
         return answer
 
-    def _with_coming(self, path: str, answer: Answer) -> Answer:
+    def _add_pending_kinds(self, path: str, answer: Answer) -> Answer:
         """Add the kinds that are not installed yet to a discovery response.
 
         The formats are APIGroupList and APIResourceList (k8s.io/apimachinery, pkg/apis/meta/v1).
@@ -97,7 +97,7 @@ class _Proxy:
         if path == "apis" and self._coming and answer.status == HTTPStatus.OK:
             document = json.loads(answer.body)
             for each in self._coming:
-                _add_version(document["groups"], each)
+                _add_group_version(document["groups"], each)
         elif version in self._coming:
             known = json.loads(answer.body)["resources"] if answer.status == HTTPStatus.OK else []
             new = [each for each in self._coming[version] if all(each["name"] != other["name"] for other in known)]
@@ -111,7 +111,7 @@ class _Handler(BaseHTTPRequestHandler):
     """Handles GET requests to the proxy. Every other method gets status 501."""
 
     protocol_version = "HTTP/1.1"
-    timeout = _IDLE
+    timeout = _IDLE_TIMEOUT
     disable_nagle_algorithm = True
     server: _Proxy  # type: ignore[assignment]
 
@@ -127,7 +127,7 @@ class _Handler(BaseHTTPRequestHandler):
         """Log nothing: the path has the token."""
 
 
-def _resources(definitions: Sequence[Object]) -> dict[str, list[Object]]:
+def _build_discovery_entries(definitions: Sequence[Object]) -> dict[str, list[Object]]:
     """Map each `GROUP/VERSION` of the definitions to its entries in a discovery document."""
     found: dict[str, list[Object]] = {}
     for spec in (each["spec"] for each in definitions):
@@ -139,7 +139,7 @@ def _resources(definitions: Sequence[Object]) -> dict[str, list[Object]]:
     return found
 
 
-def _add_version(groups: list[Object], group_version: str) -> None:
+def _add_group_version(groups: list[Object], group_version: str) -> None:
     name, _, version = group_version.partition("/")
     entry = {"groupVersion": group_version, "version": version}
     group = next((each for each in groups if each["name"] == name), None)

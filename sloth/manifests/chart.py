@@ -15,17 +15,17 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.namespaces import DEFAULT
-from sloth.catalogue.placement import identify
+from sloth.catalogue.namespaces import DEFAULT_NAMESPACE
+from sloth.catalogue.placement import get_object_identity
 from sloth.catalogue.release_identity import ReleaseIdentity
 from sloth.catalogue.renderings import get_field
 from sloth.catalogue.source import Object, Rendering
 from sloth.errors import KubernetesError
-from sloth.manifests.answers import AnswerLog, find_named_parts
+from sloth.manifests.answers import ResponseLog, find_referenced_fields
 from sloth.manifests.chart_files import read_objects
 from sloth.manifests.chart_values import ChartValues
 from sloth.manifests.helm import dry_run
-from sloth.manifests.rendered import capabilities
+from sloth.manifests.rendered import read_capabilities
 from sloth.model.spec import AddonSpec
 
 if TYPE_CHECKING:
@@ -48,28 +48,32 @@ class HelmChart:
     mirror: str = ""  # may have Helm
 
     @cached_property
-    def _all_definitions(self) -> dict[str, list[Object]]:
+    def _crds_by_file(self) -> dict[str, list[Object]]:
         found = {name: text for name, text in self.files.items() if _DEFINITIONS.fullmatch(name)}
         return {name: read_objects(f"{name} of {self.spec.name}", text) for name, text in found.items()}
 
     def definitions(self, client: Client, coming: Sequence[Object] = ()) -> list[Object]:
-        found = _last_of_each(item for objects in self._all_definitions.values() for item in objects)
-        if not any(name.startswith("charts/") for name in self._all_definitions):
+        found = _deduplicate_objects(item for objects in self._crds_by_file.values() for item in objects)
+        if not any(name.startswith("charts/") for name in self._crds_by_file):
             return found
         # Only Helm knows which subcharts the values switch on.
         output = self._run(["template", "--include-crds", "--no-hooks"], client, coming=[*coming, *found]).decode()
         parts = _SOURCE.split(output)
-        texts = [text for name, text in zip(parts[1::2], parts[2::2], strict=True) if _DEFINITIONS.fullmatch(_in_chart(name))]
-        return _last_of_each(item for text in texts for item in read_objects(f"crds/ of {self.spec.name}", text.encode()))
+        texts = [
+            text for name, text in zip(parts[1::2], parts[2::2], strict=True) if _DEFINITIONS.fullmatch(_strip_chart_name(name))
+        ]
+        return _deduplicate_objects(item for text in texts for item in read_objects(f"crds/ of {self.spec.name}", text.encode()))
 
     def render(self, client: Client, revision: int, coming: Sequence[Object] = (), *, again: bool = False) -> Rendering:
         words = ["upgrade", "--reset-values"] if revision > 1 else ["install"]
-        previous = [self._release(revision - 1)] if revision > 1 else []
-        log = AnswerLog(self._named_parts)
+        previous = [self._build_stub_release(revision - 1)] if revision > 1 else []
+        log = ResponseLog(self._referenced_fields)
         release = json.loads(self._run([*words, "--output=json"], client, coming=coming, previous=previous, again=again, log=log))
         parts = _SOURCE.split(release.get("manifest", ""))
         texts = [*zip(parts[1::2], parts[2::2], strict=True), *((x["path"], x["manifest"]) for x in release.get("hooks") or ())]
-        objects = _last_of_each(item for name, text in texts for item in read_objects(f"the output of {name}", text.encode()))
+        objects = _deduplicate_objects(
+            item for name, text in texts for item in read_objects(f"the output of {name}", text.encode())
+        )
         # Templates and files are most of a release, which must fit into a Secret, and Helm never reads them again.
         chart = {key: release["chart"].get(key) for key in ("metadata", "values")}
         details = {"chart": chart, "config": release.get("config"), "notes": release["info"].get("notes", "")}
@@ -78,10 +82,10 @@ class HelmChart:
     def template(self, client: Client | None, *, lookup: bool = False, again: bool = False) -> list[Object]:
         words = ["template", "--include-crds", "--skip-tests"]
         if client and not lookup:
-            cluster = capabilities(client)
+            cluster = read_capabilities(client)
             words += ["--kube-version", cluster.version, "--api-versions", ",".join(cluster.kinds)]
         output = self._run(words, client if lookup else None, again=again)
-        return _last_of_each(read_objects(f"the output of {self.spec.name}", output))
+        return _deduplicate_objects(read_objects(f"the output of {self.spec.name}", output))
 
     def has_templates_of(self, release: Object) -> bool:
         own = [{"name": name, "data": base64.b64encode(text).decode()} for name, text in self.files.items()]
@@ -89,11 +93,11 @@ class HelmChart:
         return all(file in own for file in stored if file["data"] and file["name"] != "templates/NOTES.txt")
 
     def read_manifest(self, manifest: str) -> list[Object]:
-        return _last_of_each(read_objects(f"Helm's revision of {self.spec.name}", manifest.encode()))
+        return _deduplicate_objects(read_objects(f"Helm's revision of {self.spec.name}", manifest.encode()))
 
-    def _release(self, revision: int) -> Object:
+    def _build_stub_release(self, revision: int) -> Object:
         """Build the minimal release that Helm needs to render the next revision."""
-        name, namespace = ReleaseIdentity.of(self.spec).name, self.spec.namespace or DEFAULT
+        name, namespace = ReleaseIdentity.of(self.spec).name, self.spec.namespace or DEFAULT_NAMESPACE
         chart = {"metadata": {"name": name}}
         return {"name": name, "namespace": namespace, "version": revision, "info": {"status": "deployed"}, "chart": chart}
 
@@ -105,9 +109,9 @@ class HelmChart:
         coming: Sequence[Object] = (),
         previous: Sequence[Object] = (),
         again: bool = False,
-        log: AnswerLog | None = None,
+        log: ResponseLog | None = None,
     ) -> bytes:
-        settings = _another_time() if again and self._uses_clock else {}
+        settings = _shift_clock() if again and self._uses_clock else {}
         definitions = [each for each in coming if each["kind"] == "CustomResourceDefinition"]
         with tempfile.TemporaryDirectory(prefix="sloth-values-") as folder:
             release = ReleaseIdentity.of(self.spec)
@@ -134,9 +138,9 @@ class HelmChart:
         return hashlib.sha256(json.dumps(digests).encode()).hexdigest()
 
     @cached_property
-    def _named_parts(self) -> set[str]:
+    def _referenced_fields(self) -> set[str]:
         texts = (*self.files.values(), json.dumps(self.values.content()).encode())
-        return find_named_parts(action for text in texts for action in _ACTION.findall(text))
+        return find_referenced_fields(action for text in texts for action in _ACTION.findall(text))
 
     @cached_property
     def _uses_clock(self) -> bool:
@@ -144,20 +148,20 @@ class HelmChart:
         return any(map(_CLOCK.search, (*self.files.values(), json.dumps(self.values.content()).encode())))
 
 
-def _in_chart(source: str) -> str:
+def _strip_chart_name(source: str) -> str:
     return source.partition("/")[2]
 
 
-def _last_of_each(objects: Iterable[Object]) -> list[Object]:
+def _deduplicate_objects(objects: Iterable[Object]) -> list[Object]:
     """Keep the last of any duplicate objects, as Helm does. Hooks for different events may share a name, and are all kept."""
     found = {}
     for number, item in enumerate(objects):
         hook = "helm.sh/hook" in (item["metadata"].get("annotations") or {})
-        found[(item["apiVersion"].rpartition("/")[0], *identify(item), number if hook else -1)] = item
+        found[(item["apiVersion"].rpartition("/")[0], *get_object_identity(item), number if hook else -1)] = item
     return list(found.values())
 
 
-def _another_time() -> dict[str, str]:
+def _shift_clock() -> dict[str, str]:
     """Wait for the next second, and choose a time zone that has another date than this machine."""
     time.sleep(1 - time.time() % 1)
     east = (datetime.now(UTC) + timedelta(hours=14)).date()

@@ -19,7 +19,7 @@ _DOCUMENT = re.compile(rf"{_CHART}((README|LICENSE|NOTICE|CHANGELOG|OWNERS)[^/]*
 _READS_FILES = re.compile(rb"\.Files\b")
 
 
-def digest_of(value: object) -> str:
+def hash_json(value: object) -> str:
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()
 
 
@@ -38,12 +38,12 @@ def chart_digest(files: Mapping[str, bytes], values: object) -> str:
             return True
         return reads_files and not _DOCUMENT.fullmatch(name)
 
-    return digest_of([{name: _file_digest(name, content) for name, content in files.items() if counts(name)}, values])
+    return hash_json([{name: _file_digest(name, content) for name, content in files.items() if counts(name)}, values])
 
 
 def _file_digest(name: str, content: bytes) -> str:
     """Hash a file. Files that Helm parses are hashed without their comments, because templates cannot see the comments."""
     if _PARSED.fullmatch(name):
         with suppress(KubernetesError):
-            return digest_of(read_documents(name, content))
+            return hash_json(read_documents(name, content))
     return hashlib.sha256(content).hexdigest()

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from sloth.errors import KubernetesError
-from sloth.files.go_yaml import NotReadable, Values, decoded, nodes
-from sloth.files.paths import nearest
+from sloth.files.go_yaml import NodeConverter, UnreadableYaml, compose_documents, decode_yaml_bytes
+from sloth.files.paths import find_existing_ancestor
 from sloth.kube.wire import Object
 from sloth.manifests.helmignore import IgnoreRules
 
@@ -36,7 +36,9 @@ def read_chart(chart: Path, *, shared_folder: bool = False) -> dict[str, bytes]:
             files = reader.read_archive(reader.read_file(chart), "")
         return dict(sorted(dict(reader.unpack_subcharts(files)).items()))
     except (OSError, tarfile.TarError, EOFError, zlib.error) as error:
-        detail, hint = (str(error), f"ls -lR {chart}") if chart.exists() else ("not found", f"ls -l {nearest(chart)}")
+        detail, hint = (
+            (str(error), f"ls -lR {chart}") if chart.exists() else ("not found", f"ls -l {find_existing_ancestor(chart)}")
+        )
         raise KubernetesError("kube/render", f"cannot read the chart {chart}", detail=detail, hint=hint) from error
 
 
@@ -46,13 +48,13 @@ class _Reader:
     def __init__(self) -> None:
         self._size = 0
 
-    def _count(self, name: object, size: int) -> None:
+    def _count_against_limit(self, name: object, size: int) -> None:
         self._size += size
         if self._size > _LIMIT:
             raise OSError(f"with {name} it has more than {_LIMIT >> 20} MiB")
 
     def read_file(self, path: Path) -> bytes:
-        self._count(path, path.stat().st_size)
+        self._count_against_limit(path, path.stat().st_size)
         return path.read_bytes()
 
     def read_folder(self, folder: Path, *, shared: bool) -> Files:
@@ -78,7 +80,7 @@ class _Reader:
         """Yield the archive's files below `prefix`. Without a prefix, the archive's top directory is stripped as well."""
         with tarfile.open(fileobj=io.BytesIO(content), mode="r:gz") as archive:
             for entry in archive:
-                self._count(entry.name, max(entry.size, tarfile.BLOCKSIZE))
+                self._count_against_limit(entry.name, max(entry.size, tarfile.BLOCKSIZE))
                 if entry.isfile() and (stream := archive.extractfile(entry)):
                     yield f"{prefix}/{entry.name}" if prefix else entry.name.partition("/")[2], stream.read()
 
@@ -90,22 +92,26 @@ class _Reader:
                 yield name, content
 
 
-class _LastKeyCounts(Values):
+class _LastKeyWinsValues(NodeConverter):
     twice = True
 
 
 def read_documents(name: str, text: bytes) -> list[object]:
     """Parse YAML documents as Helm does: the last of duplicate keys wins. Raises KubernetesError."""
     try:
-        found = [_LastKeyCounts().of(node) for node in nodes(decoded(text)) if node.value or node.id != "scalar"]
-    except NotReadable as error:
-        raise _unreadable(name, f"line {error.line}: {error.why}") from None
+        found = [
+            _LastKeyWinsValues().of(node)
+            for node in compose_documents(decode_yaml_bytes(text))
+            if node.value or node.id != "scalar"
+        ]
+    except UnreadableYaml as error:
+        raise _unreadable_error(name, f"line {error.line}: {error.why}") from None
     return [each for each in found if each is not None]
 
 
 def read_objects(name: str, text: bytes) -> list[Object]:
     """Parse the objects in Helm's output or in a file of `crds/`, and flatten lists. Raises KubernetesError."""
-    return [item for document in read_documents(name, text) for item in _objects(name, document)]
+    return [item for document in read_documents(name, text) for item in _extract_objects(name, document)]
 
 
 def check_metadata(name: str, meta: Object) -> None:
@@ -119,15 +125,15 @@ def check_metadata(name: str, meta: Object) -> None:
             raise KubernetesError("kube/render", f"cannot read {name}", detail=f"`metadata.{key}` is not a mapping", hint=hint)
 
 
-def _objects(name: str, document: object) -> Iterator[Object]:
+def _extract_objects(name: str, document: object) -> Iterator[Object]:
     if not isinstance(document, dict):
-        raise _unreadable(name, "a document is not a mapping")
+        raise _unreadable_error(name, "a document is not a mapping")
     meta = document["metadata"] if isinstance(document.get("metadata"), dict) else {}
     check_metadata(name, meta)
     hook = {key: value for key, value in (meta.get("annotations") or {}).items() if key.startswith(_HOOK)}
     if str(document.get("kind")).endswith("List") and "items" in document:
-        for item in (item for each in document["items"] or () for item in _objects(name, each)):
-            yield _annotated(item, hook) if hook else item  # a list that is a hook makes hooks of its items
+        for item in (item for each in document["items"] or () for item in _extract_objects(name, each)):
+            yield _add_annotations(item, hook) if hook else item  # a list that is a hook makes hooks of its items
     elif document:
         fields = {
             "apiVersion": document.get("apiVersion"),
@@ -135,14 +141,14 @@ def _objects(name: str, document: object) -> Iterator[Object]:
             "metadata.name": meta.get("name") or (_HOOK in hook and meta.get("generateName")),
         }
         if wrong := [field for field, value in fields.items() if not value or not isinstance(value, str)]:
-            raise _unreadable(name, f"{document.get('kind') or 'an object'} has no text in `{wrong[0]}`")
+            raise _unreadable_error(name, f"{document.get('kind') or 'an object'} has no text in `{wrong[0]}`")
         yield document
 
 
-def _annotated(item: Object, annotations: Object) -> Object:
+def _add_annotations(item: Object, annotations: Object) -> Object:
     meta = item["metadata"]
     return {**item, "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), **annotations}}}
 
 
-def _unreadable(name: str, why: str) -> KubernetesError:
+def _unreadable_error(name: str, why: str) -> KubernetesError:
     return KubernetesError("kube/render", f"cannot read {name}", detail=why, hint="correct the chart or its values")

@@ -11,7 +11,7 @@ from typing import Any
 
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import ConfigError, KubernetesError
-from sloth.files.go_yaml import decoded, json_for_yaml
+from sloth.files.go_yaml import decode_yaml_bytes, dump_yaml_safe_json
 from sloth.manifests.chart_files import read_documents
 from sloth.manifests.sources import read_limited
 from sloth.model.secret import learn
@@ -32,7 +32,7 @@ class ChartValues:
     reveal: Callable[[Mapping[str, Any]], str]
 
     @cached_property
-    def _files(self) -> list[tuple[Path, bytes]]:
+    def _values_files(self) -> list[tuple[Path, bytes]]:
         """The path and content of each values file. Raises ConfigError."""
         found = []
         for path in map(self.locate, self.spec.values_files):
@@ -46,32 +46,32 @@ class ChartValues:
     @cached_property
     def _documents(self) -> list[list[object]]:
         try:
-            found = [read_documents(str(path), text) for path, text in self._files]
+            found = [read_documents(str(path), text) for path, text in self._values_files]
         except KubernetesError as error:
             why = f"{self.spec.name}: {error.summary}"
             raise ConfigError("addons/values-file", why, detail=error.detail, hint="correct the file") from None
-        for (path, _), documents in zip(self._files, found, strict=True):
+        for (path, _), documents in zip(self._values_files, found, strict=True):
             if not all(isinstance(each, dict) for each in documents):
                 why = f"{self.spec.name}: the values file {path} is not a mapping"
                 raise ConfigError("addons/values-file", why, hint="correct the file")
         return found
 
     @property
-    def _inline(self) -> dict[str, Any]:
+    def _inline_values(self) -> dict[str, Any]:
         return {key: value for key, value in self.spec.values.items() if key != "file" or not self.spec.values_files}
 
     def content(self) -> list[object]:
         """Return the values as input for a digest, without comments, formatting or secret values. Raises ConfigError."""
-        return [self._documents, self._inline, sorted(self.spec.secrets)]
+        return [self._documents, self._inline_values, sorted(self.spec.secrets)]
 
     @cached_property
-    def _decrypted(self) -> dict[Path, str]:
+    def _decrypted_files(self) -> dict[Path, str]:
         """The decrypted text of each values file that is encrypted with SOPS, recognized by the key `sops`."""
         found = {}
-        for (path, _), documents in zip(self._files, self._documents, strict=True):
+        for (path, _), documents in zip(self._values_files, self._documents, strict=True):
             if any(isinstance(each, dict) and isinstance(each.get("sops"), dict) and "mac" in each["sops"] for each in documents):
                 found[path] = resolve({"command": ["sops", "--decrypt", str(path)]}).reveal()
-                for text in _texts(read_documents(str(path), found[path].encode())):
+                for text in _iter_strings(read_documents(str(path), found[path].encode())):
                     learn(text)
         return found
 
@@ -81,29 +81,31 @@ class ChartValues:
 
     def secrets(self) -> list[str]:
         """Return the decrypted values files and the values of the secrets. Raises CredentialsError."""
-        return [*self._decrypted.values(), *(self._secrets[path] for path in sorted(self._secrets))]
+        return [*self._decrypted_files.values(), *(self._secrets[path] for path in sorted(self._secrets))]
 
     def options(self, folder: Path) -> list[str]:
         """Write the values to files in the private `folder`, and return the Helm options that name the files.
 
         No value appears in an argument. Raises CredentialsError.
         """
-        texts = [(self._decrypted.get(path) or decoded(text)).encode() for path, text in self._files]  # Helm reads no UTF-16
-        files = [("--values=", text) for text in (*texts, json_for_yaml(self._inline).encode())]
-        files += [(f"--set-file={_escape(path)}=", value.encode()) for path, value in self._secrets.items()]
+        texts = [
+            (self._decrypted_files.get(path) or decode_yaml_bytes(text)).encode() for path, text in self._values_files
+        ]  # Helm reads no UTF-16
+        files = [("--values=", text) for text in (*texts, dump_yaml_safe_json(self._inline_values).encode())]
+        files += [(f"--set-file={_escape_set_path(path)}=", value.encode()) for path, value in self._secrets.items()]
         for number, (_, content) in enumerate(files):
             (folder / str(number)).touch(mode=0o600)
             (folder / str(number)).write_bytes(content)
         return [f"{option}{folder / str(number)}" for number, (option, _) in enumerate(files)]
 
 
-def _escape(path: str) -> str:
+def _escape_set_path(path: str) -> str:
     return _SEPARATOR.sub(lambda found: f"\\{found[1]}" if found[1] else found[0], path)
 
 
-def _texts(value: object) -> Iterator[str]:
+def _iter_strings(value: object) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, (Mapping, Sequence)):
         for each in value.values() if isinstance(value, Mapping) else value:
-            yield from _texts(each)
+            yield from _iter_strings(each)

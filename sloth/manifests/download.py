@@ -40,10 +40,10 @@ def download(url: str, digest: str = "", *, plain_http: bool = False, http: Http
             detail=f"expected {digest.lower()}\ngot      {got}",
             hint="review the new content before you accept its checksum",
         )
-    return _unpacked(found, url)
+    return _decompress_gzip(found, url)
 
 
-def _unpacked(found: bytes, url: str) -> bytes:
+def _decompress_gzip(found: bytes, url: str) -> bytes:
     """Decompress gzip (RFC 1952), which some stores send without being asked."""
     if not found.startswith(b"\x1f\x8b"):
         return found

@@ -14,24 +14,24 @@ from pathlib import Path
 from typing import Any
 
 from sloth.artifacts.addon_file import CHART_LAYER
-from sloth.artifacts.docker_login import Login, registry_name
+from sloth.artifacts.docker_login import Login, normalize_registry_name
 from sloth.artifacts.fetch import Http, Refused, tls_context
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.registry_pull import parse, pull_folder, pull_layer, unpack_archive
+from sloth.artifacts.registry_pull import parse_image_reference, pull_layer, pull_to_directory, unpack_archive
 from sloth.errors import CredentialsError, KubernetesError, MachinesError
 from sloth.manifests.chart_files import read_documents
 from sloth.manifests.helm import run_helm
-from sloth.manifests.source_pins import without_login
+from sloth.manifests.source_pins import strip_url_credentials
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import AddonSpec, ClusterSpec, RegistryLogin
-from sloth.net.trust import find_bundle
+from sloth.net.trust import find_ca_bundle
 
 OCI = "oci://"
 _WEB = ("https://", "http://")
 _DECLARING = ("Chart.yaml", "requirements.yaml")  # charts of apiVersion v1 have their dependencies in the second
 _LOCKS = ("Chart.lock", "requirements.lock")
-_LARGEST = 100 << 20  # bytes of a chart, as in Helm
-_EXACT = re.compile(r"v?\d+\.\d+\.\d+\S*")
+_MAX_CHART_BYTES = 100 << 20  # bytes of a chart, as in Helm
+_EXACT_VERSION = re.compile(r"v?\d+\.\d+\.\d+\S*")
 
 
 @dataclass(frozen=True)
@@ -49,28 +49,28 @@ class Downloads:
         found = dict(self.cluster.kubernetes.logins)
         if self.spec.login:
             password = Reference(self.spec.login.password, lambda reference: Secret(self.reveal(reference)))
-            found[registry_name(self.spec.chart or self.spec.oci)] = RegistryLogin(
+            found[normalize_registry_name(self.spec.chart or self.spec.oci)] = RegistryLogin(
                 username=self.spec.login.username, password=password
             )
         return found
 
     def _find_web_login(self, address: str) -> Login | None:
         """Return the login for a chart repository. A login is never sent unencrypted."""
-        login = self._logins.get(registry_name(address)) if address.startswith("https://") else None
+        login = self._logins.get(normalize_registry_name(address)) if address.startswith("https://") else None
         return Login(username=login.username, secret=login.password.value) if login else None
 
     def artifact(self) -> Path:
         """Download and unpack `oci`, and return its directory. Raises KubernetesError, CredentialsError or MachinesError."""
         reference = self.spec.oci.removeprefix(OCI)
         with self._explain_refusal(reference):
-            pull_folder(reference, self.folder / "artifact", http=self._http(), registries=self._registries())
+            pull_to_directory(reference, self.folder / "artifact", http=self._http(), registries=self._build_registry_config())
         return self.folder / "artifact"
 
     def chart(self) -> Path:
         """Download `chart`, and return its directory. Raises KubernetesError, CredentialsError or MachinesError."""
         chart, version, target = self.spec.chart, self.spec.version, self.folder / "chart"
         options = ["--untar", "--untardir", str(target), *(["--version", version] if version else [])]
-        if self._has_mirror(chart) and ("@" in chart or not version or _EXACT.fullmatch(version)):
+        if self._has_mirror(chart) and ("@" in chart or not version or _EXACT_VERSION.fullmatch(version)):
             self._pull_through_mirror(chart, version, self.folder / "chart.tgz")
             unpack_archive(self.folder / "chart.tgz", target, chart.removeprefix(OCI))
         elif self.spec.login and chart.startswith(_WEB):
@@ -79,11 +79,11 @@ class Downloads:
             self._pull_or_log_in(chart, options, target)
         found = next(target.glob("*/Chart.yaml"), None)
         if found is None:
-            raise self._failure(chart, "it has no Chart.yaml")
+            raise self._download_error(chart, "it has no Chart.yaml")
         return found.parent
 
     def _has_mirror(self, address: str) -> bool:
-        return address.startswith(OCI) and registry_name(address) in self.cluster.kubernetes.registries
+        return address.startswith(OCI) and normalize_registry_name(address) in self.cluster.kubernetes.registries
 
     def _pull_through_mirror(self, chart: str, version: str, archive: Path) -> None:
         """Pull a chart through a registry mirror, which Helm cannot do.
@@ -93,12 +93,12 @@ class Downloads:
         reference = chart.removeprefix(OCI)
         reference += "" if re.search(r"[:@][^/]*$", reference) else f":{version.replace('+', '_')}"
         with self._explain_refusal(reference):
-            pull_layer(reference, CHART_LAYER, archive, http=self._http(), registries=self._registries())
+            pull_layer(reference, CHART_LAYER, archive, http=self._http(), registries=self._build_registry_config())
 
     def _run_helm(self, words: list[str], settings: Mapping[str, str] | None = None) -> bytes:
         return run_helm(words, settings, self.cluster.artifacts.mirror, self.cluster.network.authorities_pem())
 
-    def _helm_path(self, variable: str) -> Path:
+    def _read_helm_env_path(self, variable: str) -> Path:
         return Path(self._run_helm(["env", variable]).decode().strip())
 
     def _pull_or_log_in(self, chart: str, options: list[str], target: Path) -> None:
@@ -120,15 +120,15 @@ class Downloads:
         """
         login = self._find_web_login(chart)
         if login is None:
-            raise self._failure(chart, "a login is sent only over HTTPS")
-        if _names_archive(chart):
+            raise self._download_error(chart, "a login is sent only over HTTPS")
+        if _is_archive_url(chart):
             archive = self.folder / "chart.tgz"
             try:
                 headers = {"Authorization": f"Basic {login.basic().reveal()}"}
-                archive.write_bytes(self._http().read(chart, headers=headers, limit=_LARGEST))
+                archive.write_bytes(self._http().read(chart, headers=headers, limit=_MAX_CHART_BYTES))
             except (Refused, MachinesError) as error:
-                raise self._failure(chart, str(error)) from None
-            unpack_archive(archive, target, without_login(chart))
+                raise self._download_error(chart, str(error)) from None
+            unpack_archive(archive, target, strip_url_credentials(chart))
             return
         repository, _, name = chart.rpartition("/")
         entry = _with_login({"name": "sloth", "url": repository}, login)
@@ -139,12 +139,12 @@ class Downloads:
         except KubernetesError as error:
             if error.code != "kube/render":
                 raise
-            raise self._failure(chart, error.detail) from None
+            raise self._download_error(chart, error.detail) from None
 
     def _pull_with_helm(self, chart: str, options: list[str]) -> None:
         """Pull `https://HOST/PATH/NAME` as an archive, or else as a chart in the repository at `https://HOST/PATH`."""
         attempts = [[chart]]
-        if chart.startswith(_WEB) and not _names_archive(chart):
+        if chart.startswith(_WEB) and not _is_archive_url(chart):
             repository, _, name = chart.rpartition("/")
             attempts.append([name, "--repo", repository])
         reasons = []
@@ -156,23 +156,23 @@ class Downloads:
                 if error.code != "kube/render":
                     raise
                 reasons.append(error.detail)
-        raise self._failure(chart, "\n".join(reasons))
+        raise self._download_error(chart, "\n".join(reasons))
 
     def with_dependencies(self, chart: Path) -> Path:
         """Return the chart, or a copy with the missing subcharts added. The user's directory is never changed."""
         if not _lacks_dependencies(chart):
             return chart
-        copy = self._copy(Path(os.path.abspath(chart)))
+        copy = self._copy_chart(Path(os.path.abspath(chart)))
         self._build_dependencies(copy)
         return copy
 
-    def _copy(self, chart: Path) -> Path:
+    def _copy_chart(self, chart: Path) -> Path:
         """Copy a chart and its `file://` dependencies, keeping their relative paths."""
         copy = self.folder / "copy" / chart.relative_to(chart.anchor)
         if not copy.exists() and chart.is_dir():
             shutil.copytree(chart, copy, ignore=shutil.ignore_patterns(".git", ".venv"), ignore_dangling_symlinks=True)
             for other in _local_dependencies(chart):
-                self._copy(other)
+                self._copy_chart(other)
         return copy
 
     def _build_dependencies(self, chart: Path, above: tuple[Path, ...] = ()) -> None:
@@ -180,11 +180,13 @@ class Downloads:
             if other.is_relative_to(self.folder) and other not in (*above, chart) and _lacks_dependencies(other):
                 self._build_dependencies(other, (*above, chart))
         locked = _locked_dependencies(chart)
-        mirrored = [x for x in locked if self._has_mirror(str(x.get("repository"))) and _EXACT.fullmatch(str(x.get("version")))]
+        mirrored = [
+            x for x in locked if self._has_mirror(str(x.get("repository"))) and _EXACT_VERSION.fullmatch(str(x.get("version")))
+        ]
         if not mirrored:
             self._build_with_helm(chart)
             return
-        with _only_dependencies(chart, [each for each in locked if each not in mirrored]):
+        with _override_dependencies(chart, [each for each in locked if each not in mirrored]):
             self._build_with_helm(chart)
         (chart / "charts").mkdir(exist_ok=True)
         for each in mirrored:
@@ -196,23 +198,25 @@ class Downloads:
             self._pull_through_mirror(f"{each['repository'].rstrip('/')}/{name}", version, archive)
 
     def _build_with_helm(self, chart: Path) -> None:
-        addresses = [str(each.get("repository") or "") for each in _dependencies(chart)]
+        addresses = [str(each.get("repository") or "") for each in _read_dependencies(chart)]
         try:
-            settings = {**self._helm_settings(addresses), **self._repositories(addresses)}
+            settings = {**self._helm_settings(addresses), **self._configure_repositories(addresses)}
             self._run_helm(["dependency", "build", str(chart)], settings)
         except KubernetesError as error:
             if error.code != "kube/render":
                 raise
-            raise self._failure("the dependencies of its chart", error.detail) from None
+            raise self._download_error("the dependencies of its chart", error.detail) from None
 
-    def _repositories(self, addresses: Iterable[str]) -> dict[str, str]:
+    def _configure_repositories(self, addresses: Iterable[str]) -> dict[str, str]:
         """Return the settings that register `addresses`, as Helm needs `helm repo add` for each repository in Chart.lock.
 
         Repositories that the user has added keep their logins.
         """
         known: list[dict[str, Any]] = []
         with suppress(OSError):
-            for document in read_documents("Helm's repositories", self._helm_path("HELM_REPOSITORY_CONFIG").read_bytes()):
+            for document in read_documents(
+                "Helm's repositories", self._read_helm_env_path("HELM_REPOSITORY_CONFIG").read_bytes()
+            ):
                 known += (document.get("repositories") or []) if isinstance(document, dict) else []
         wanted = {}
         for number, address in enumerate(addresses):
@@ -225,7 +229,7 @@ class Downloads:
 
     def _write_repositories(self, entries: list[dict[str, Any]]) -> dict[str, str]:
         """Write a repository list, and return the settings with which Helm knows only these repositories."""
-        file = self._private_file("repositories.yaml", json.dumps({"repositories": entries}, ensure_ascii=False))
+        file = self._write_private_file("repositories.yaml", json.dumps({"repositories": entries}, ensure_ascii=False))
         return {"HELM_REPOSITORY_CONFIG": file, "HELM_REPOSITORY_CACHE": str(self.folder / "indexes")}
 
     def _helm_settings(self, addresses: Iterable[str]) -> dict[str, str]:
@@ -234,24 +238,24 @@ class Downloads:
         Without a login in the spec, Helm uses the login of `helm registry login` or `docker login`.
         """
         found = {}
-        hosts = {registry_name(each) for each in addresses if each.startswith(OCI)}
-        logins = {host: login for host, login in self._logins.items() if registry_name(host) in hosts}
+        hosts = {normalize_registry_name(each) for each in addresses if each.startswith(OCI)}
+        logins = {host: login for host, login in self._logins.items() if normalize_registry_name(host) in hosts}
         if logins:
             auths: dict[str, Any] = {}
             with suppress(OSError, ValueError, AttributeError):
-                auths |= json.loads(self._helm_path("HELM_REGISTRY_CONFIG").read_bytes()).get("auths") or {}
+                auths |= json.loads(self._read_helm_env_path("HELM_REGISTRY_CONFIG").read_bytes()).get("auths") or {}
             for host, login in logins.items():
-                name = "https://index.docker.io/v1/" if registry_name(host) == "docker.io" else host
+                name = "https://index.docker.io/v1/" if normalize_registry_name(host) == "docker.io" else host
                 auths[name] = {"auth": Login(username=login.username, secret=login.password.value).basic().reveal()}
-            found["HELM_REGISTRY_CONFIG"] = self._private_file("registry.json", json.dumps({"auths": auths}))
+            found["HELM_REGISTRY_CONFIG"] = self._write_private_file("registry.json", json.dumps({"auths": auths}))
         if authorities := self.cluster.network.authorities_pem():
             # Go reads this file in place of the system's (crypto/x509, root_unix.go).
-            system = find_bundle()
+            system = find_ca_bundle()
             trusted = Path(system).read_text(encoding="utf-8") if system else ""
-            found["SSL_CERT_FILE"] = self._private_file("authorities.pem", f"{trusted}\n{authorities}")
+            found["SSL_CERT_FILE"] = self._write_private_file("authorities.pem", f"{trusted}\n{authorities}")
         return found
 
-    def _private_file(self, name: str, text: str) -> str:
+    def _write_private_file(self, name: str, text: str) -> str:
         path = self.folder / name
         path.touch(mode=0o600)
         path.write_text(text, encoding="utf-8")
@@ -260,20 +264,20 @@ class Downloads:
     def _http(self) -> Http:
         return Http(context=tls_context(self.cluster.network.authorities_pem()))
 
-    def _registries(self) -> Registries:
+    def _build_registry_config(self) -> Registries:
         return Registries(mirrors=self.cluster.kubernetes.registries, logins=self._logins)
 
     @contextmanager
     def _explain_refusal(self, reference: str) -> Iterator[None]:
         try:
-            host = parse(reference).host
+            host = parse_image_reference(reference).host
         except ValueError as error:
-            raise self._failure(reference, str(error)) from None
+            raise self._download_error(reference, str(error)) from None
         try:
             yield
         except Refused as error:
             if error.status not in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
-                raise self._failure(reference, str(error)) from None
+                raise self._download_error(reference, str(error)) from None
             raise CredentialsError(
                 "addons/no-login",
                 f"{self.spec.name}: {host} wants a login for {reference}, or has rejected it",
@@ -281,16 +285,16 @@ class Downloads:
                 hint=f"docker login {host}",
             ) from None
 
-    def _failure(self, what: str, why: str) -> KubernetesError:
+    def _download_error(self, what: str, why: str) -> KubernetesError:
         return KubernetesError(
             "addons/not-downloaded",
-            f"{self.spec.name}: cannot download {without_login(what)}",
-            detail=without_login(why),
+            f"{self.spec.name}: cannot download {strip_url_credentials(what)}",
+            detail=strip_url_credentials(why),
             hint=f"check the address, `version` and `login` of `{self.spec.name}` in spec.addons",
         )
 
 
-def _names_archive(url: str) -> bool:
+def _is_archive_url(url: str) -> bool:
     return url.endswith((".tgz", ".tar.gz")) or "?" in url
 
 
@@ -298,7 +302,7 @@ def _with_login(repository: dict[str, Any], login: Login | None) -> dict[str, An
     return {**repository, "username": login.username, "password": login.secret.reveal()} if login else repository
 
 
-def _dependencies(chart: Path, names: Iterable[str] = _DECLARING) -> list[Mapping[str, Any]]:
+def _read_dependencies(chart: Path, names: Iterable[str] = _DECLARING) -> list[Mapping[str, Any]]:
     files = [path for name in names if (path := chart / name).is_file()]
     documents = [each for path in files for each in read_documents(str(path), path.read_bytes()) if isinstance(each, dict)]
     return [each for document in documents for each in document.get("dependencies") or () if isinstance(each, dict)]
@@ -309,17 +313,17 @@ def _locked_dependencies(chart: Path) -> list[Mapping[str, Any]]:
 
     Helm writes the lock file in the order of the dependencies.
     """
-    declared, locked = _dependencies(chart), _dependencies(chart, _LOCKS)
+    declared, locked = _read_dependencies(chart), _read_dependencies(chart, _LOCKS)
     if [each.get("name") for each in declared] != [each.get("name") for each in locked]:
         return declared
     return [
-        each if _EXACT.fullmatch(str(each.get("version"))) else {**each, "version": pin.get("version")}
+        each if _EXACT_VERSION.fullmatch(str(each.get("version"))) else {**each, "version": pin.get("version")}
         for each, pin in zip(declared, locked, strict=True)
     ]
 
 
 @contextmanager
-def _only_dependencies(chart: Path, dependencies: list[Mapping[str, Any]]) -> Iterator[None]:
+def _override_dependencies(chart: Path, dependencies: list[Mapping[str, Any]]) -> Iterator[None]:
     """Make the copy of a chart declare only `dependencies` for the duration of the block."""
     originals = {path: path.read_bytes() for name in (*_DECLARING, *_LOCKS) if (path := chart / name).is_file()}
     for path in originals:
@@ -337,7 +341,7 @@ def _is_archive_of(chart: str, name: str) -> bool:
 
 
 def _local_dependencies(chart: Path) -> list[Path]:
-    addresses = [str(each.get("repository")) for each in _dependencies(chart)]
+    addresses = [str(each.get("repository")) for each in _read_dependencies(chart)]
     return [Path(os.path.normpath(chart / each.removeprefix("file://"))) for each in addresses if each.startswith("file://")]
 
 
@@ -346,5 +350,5 @@ def _lacks_dependencies(chart: Path) -> bool:
     names = [path.name for path in (chart / "charts").glob("*")]
     return any(
         each.get("repository") and not any(x == each.get("name") or _is_archive_of(str(each.get("name")), x) for x in names)
-        for each in _dependencies(chart)
+        for each in _read_dependencies(chart)
     )

@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from sloth.catalogue.source import Calls, Rendering, Sample, Source
+from sloth.catalogue.source import Rendering, Sample, ServiceCalls, Source
 from sloth.contracts.secret_ref import next_to_spec, resolve
 from sloth.errors import CredentialsError, SlothError, StateError, UsageError
 from sloth.manifests.plan_secrets import PlanSecrets, SecretRequired
@@ -60,7 +60,7 @@ class ExternalAddons:
         self._approved: dict[str, str] = {}  # addon -> digest of its source
         self._folders: list[str] = []
         self._lock = threading.Lock()
-        self._calls: dict[str, Calls] = {}
+        self._calls: dict[str, ServiceCalls] = {}
         self._entry_locks: dict[str, threading.RLock] = {}  # entries are compared side by side, and read each other
         self.close = weakref.finalize(self, _delete_folders, self._folders)
 
@@ -74,14 +74,14 @@ class ExternalAddons:
 
         return TemplateAddon
 
-    def read_calls(self, spec: AddonSpec) -> Calls:
+    def read_calls(self, spec: AddonSpec) -> ServiceCalls:
         """Find the addresses that an entry names, once for the run."""
         from sloth.manifests.entry_calls import read_entry_calls  # only isolated entries need it
 
         with self._entry_locks.setdefault(spec.name, threading.RLock()):
             if spec.name not in self._calls:
                 # `fetch` remembers an application with the image that is deployed, which `spec` may lack.
-                fetch, locate = self._read if spec.use else self.fetch, partial(self._locate, spec)
+                fetch, locate = self._read if spec.use else self.fetch, partial(self._resolve_path, spec)
                 self._calls[spec.name] = read_entry_calls(spec, fetch, locate, partial(self.secret, spec))
             return self._calls[spec.name]
 
@@ -104,7 +104,7 @@ class ExternalAddons:
         from sloth.manifests.template_source import read_template_source
 
         if spec.use:
-            locate = partial(self._locate, spec)
+            locate = partial(self._resolve_path, spec)
             return read_template_source(spec, locate, partial(self.secret, spec), partial(self._may_restore, spec))
         self._folders.append(folder := tempfile.mkdtemp(prefix="sloth-addon-"))
         source = AddonSource(
@@ -112,7 +112,7 @@ class ExternalAddons:
             cluster=self._cluster,
             folder=Path(folder),
             pins=self._pins,
-            locate=lambda path: self._locate(spec, path),
+            locate=lambda path: self._resolve_path(spec, path),
             reveal=partial(self.secret, spec),
             spec_folder=self._below,
         )
@@ -125,7 +125,7 @@ class ExternalAddons:
         """
         if not spec.chart or spec.version or spec.has_local_chart or ".tgz" in spec.chart:
             return False
-        return spec.chart.startswith("http://") if "://" in spec.chart else not self._locate(spec, spec.chart).exists()
+        return spec.chart.startswith("http://") if "://" in spec.chart else not self._resolve_path(spec, spec.chart).exists()
 
     def require(self, rehearsed: ExternalAddons) -> None:
         """Accept only the sources that the dry run read, since a branch may move or a file may change in the meantime."""
@@ -194,7 +194,7 @@ class ExternalAddons:
                 self._secrets[repr(reference)] = value
             return self._secrets[repr(reference)]
 
-    def _locate(self, spec: AddonSpec, path: str) -> Path:
+    def _resolve_path(self, spec: AddonSpec, path: str) -> Path:
         if self._below is None and not Path(path).expanduser().is_absolute():
             raise UsageError(
                 "addons/no-folder",

@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING
 from sloth.errors import KubernetesError, MachinesError
 from sloth.files.paths import cache_dir
 from sloth.manifests.programs import run_program
-from sloth.model.architecture import this_machine
+from sloth.model.architecture import get_local_platform
 from sloth.model.artifact import Need
 
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.wire import Object
-    from sloth.manifests.answers import AnswerLog
+    from sloth.manifests.answers import ResponseLog
 
 VERSION = "v4.2.0"  # the one that the tests run
 _OLDEST = (3, 13)  # has `--dry-run=server`
@@ -33,9 +33,9 @@ _IGNORED = ("HELM_KUBE", "HELM_NAMESPACE", "HELM_DRIVER", "HELM_DEBUG", "KUBERNE
 _INSTALLING = threading.Lock()  # addons are rendered side by side
 
 
-def helm_need() -> Need:
+def describe_helm_artifact() -> Need:
     """Describe the pinned Helm release for this machine, which is verified against its published checksum."""
-    system, _ = this_machine()
+    system, _ = get_local_platform()
     url = f"{_RELEASES}/helm-{{version}}-{system}-{{arch}}.tar.gz"
     member = f"{system}-{{arch}}/helm"
     return Need(name="helm", version=VERSION, kind="binary", url=url, checksum_url=f"{url}.sha256", member=member, system=system)
@@ -48,15 +48,15 @@ def find_helm(mirror: str = "", authorities: str = "") -> str:
     """
     pinned = cache_dir() / "engine" / f"helm-{VERSION}"
     with _INSTALLING:
-        if not pinned.is_file() and (own := shutil.which("helm")) and _is_recent(own):
+        if not pinned.is_file() and (own := shutil.which("helm")) and _is_supported_helm(own):
             return own
         from sloth.artifacts.local_program import MIRROR, install_program
 
         for each in filter(None, (mirror, str(cache_dir() / "mirror"))):
             with suppress(MachinesError):  # it may have been made for a spec without charts
-                return str(install_program(helm_need(), pinned, mirror=each, authorities=authorities))
+                return str(install_program(describe_helm_artifact(), pinned, mirror=each, authorities=authorities))
         try:
-            return str(install_program(helm_need(), pinned, authorities=authorities))
+            return str(install_program(describe_helm_artifact(), pinned, authorities=authorities))
         except MachinesError as error:
             raise KubernetesError(
                 "kube/no-tool",
@@ -67,7 +67,7 @@ def find_helm(mirror: str = "", authorities: str = "") -> str:
 
 
 @cache
-def _is_recent(program: str) -> bool:
+def _is_supported_helm(program: str) -> bool:
     try:
         found = re.match(rb"v(\d+)\.(\d+)", run_program([program, "version", "--short"]))
     except KubernetesError:
@@ -93,7 +93,7 @@ def dry_run(
     previous: Sequence[Object] = (),
     settings: Mapping[str, str] | None = None,
     mirror: str = "",
-    log: AnswerLog | None = None,
+    log: ResponseLog | None = None,
 ) -> bytes:
     """Run `install`, `upgrade` or `template` so that templates see the cluster, if there is one. Raises SlothError.
 
@@ -110,14 +110,14 @@ def dry_run(
             return run_helm(words, settings, mirror)
         kubeconfig, releases = Path(name, "kubeconfig"), Path(name, "releases")
         kubeconfig.touch(mode=0o600)
-        kubeconfig.write_text(json.dumps(_kubeconfig(url)), encoding="utf-8")
+        kubeconfig.write_text(json.dumps(_build_kubeconfig(url)), encoding="utf-8")
         releases.write_text(json.dumps(previous), encoding="utf-8")
         own = {"KUBECONFIG": kubeconfig, "KUBECACHEDIR": name, "HELM_DRIVER": "memory", "HELM_MEMORY_DRIVER_DATA": releases}
         settings = {**(settings or {}), **{key: str(value) for key, value in own.items()}}
         return run_helm([*words, "--dry-run=server"], settings, mirror)
 
 
-def _kubeconfig(url: str) -> Object:
+def _build_kubeconfig(url: str) -> Object:
     return {
         "apiVersion": "v1",
         "kind": "Config",

@@ -38,13 +38,13 @@ class IgnoreRules:
 def _parse_rule(line: str) -> _Rule | None:
     glob = line.removeprefix("!").removesuffix("/")
     try:
-        pattern = re.compile("".join(map(_translate, _TOKEN.findall(glob.removeprefix("/")))))
+        pattern = re.compile("".join(map(_glob_token_to_regex, _TOKEN.findall(glob.removeprefix("/")))))
     except re.error:
         return None
     return None if "**" in glob else _Rule(pattern, "/" in glob, line.endswith("/"), line.startswith("!"))
 
 
-def _translate(token: str) -> str:
+def _glob_token_to_regex(token: str) -> str:
     if token[0] != "[" or token == "[":  # noqa: S105  no password
         return _WILDCARDS.get(token) or re.escape(token[-1])
     members = re.findall(r"\\.|.", token[1:-1].removeprefix("^"))

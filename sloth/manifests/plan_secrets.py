@@ -41,7 +41,7 @@ class PlanSecrets:
             return read()
         name = f"{entry.name}/{keys[0]}"
         if self.is_new is None:
-            return self._follow_plan(name, read, lambda: any(self.is_replaced(entry.name, key) for key in keys))
+            return self._read_as_planned(name, read, lambda: any(self.is_replaced(entry.name, key) for key in keys))
         try:
             return STAND_IN if self.unread.get(name) == "new" else read()
         except CredentialsError as error:
@@ -54,7 +54,7 @@ class PlanSecrets:
             self.warn(f"the new secret {name} is planned without its value, which `sloth up` needs: {error.summary}")
             return STAND_IN
 
-    def _follow_plan(self, name: str, read: Callable[[], str], is_replaced: Callable[[], bool]) -> str:
+    def _read_as_planned(self, name: str, read: Callable[[], str], is_replaced: Callable[[], bool]) -> str:
         if self.unread.get(name) == "kept":
             summary = f"the plan was made without the value of {name}"
             raise CredentialsError("credentials/not-planned", summary, hint="sloth plan")
@@ -66,7 +66,7 @@ class PlanSecrets:
             raise
         return STAND_IN if self.is_dry_run and name in self.unread else value
 
-    def list_kept(self) -> list[str]:
+    def list_kept_secrets(self) -> list[str]:
         """List the secrets that keep their values in the cluster."""
         return sorted(name for name, state in self.unread.items() if state == "kept")
 

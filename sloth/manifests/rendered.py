@@ -41,7 +41,7 @@ class Chart:
     warn: Callable[[str], None] = lambda _: None
 
 
-def capabilities(client: Client) -> Capabilities:
+def read_capabilities(client: Client) -> Capabilities:
     """Read the cluster's version and kinds. Raises ApiError."""
     from sloth.kube.wire import Request, loads, ok
 
@@ -52,7 +52,7 @@ def capabilities(client: Client) -> Capabilities:
     return Capabilities(str(version), tuple(sorted(found)))
 
 
-def kustomize(folder: str, mirror: str = "") -> tuple[str, bytes]:
+def render_kustomization(folder: str, mirror: str = "") -> tuple[str, bytes]:
     """Render a kustomization, which may use `helmCharts`. Helm may be downloaded from `mirror`. Raises KubernetesError."""
     from sloth.manifests.helm import find_helm, isolated_environment
     from sloth.manifests.programs import run_program
@@ -77,9 +77,9 @@ def kustomize(folder: str, mirror: str = "") -> tuple[str, bytes]:
     return f"kustomize {folder}", run_program(command, isolated_environment())
 
 
-def helm(chart: Chart) -> tuple[str, bytes]:
+def render_chart(chart: Chart) -> tuple[str, bytes]:
     """Render a chart with its CRDs and without tests. Hooks are left out with a warning. Raises KubernetesError."""
-    from sloth.catalogue.hooks import events_of, name_hooks
+    from sloth.catalogue.hooks import format_hook_names, list_hook_events
     from sloth.manifests.chart_files import read_objects
     from sloth.manifests.helm import dry_run
 
@@ -92,6 +92,6 @@ def helm(chart: Chart) -> tuple[str, bytes]:
     for setting in chart.settings:
         words += ["--set", setting]
     objects = read_objects(f"the output of {chart.chart}", dry_run(words, chart.client))
-    if hooks := name_hooks(filter(events_of, objects)):
+    if hooks := format_hook_names(filter(list_hook_events, objects)):
         chart.warn(f"warning: hooks run only for a chart in spec.addons, so these are left out: {hooks}")
-    return f"helm {chart.chart}", "\n".join(json.dumps(each) for each in objects if not events_of(each)).encode()
+    return f"helm {chart.chart}", "\n".join(json.dumps(each) for each in objects if not list_hook_events(each)).encode()

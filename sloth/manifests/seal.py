@@ -26,11 +26,11 @@ class KeySeal:
 
     def open(self, sealed: bytes, about: str) -> bytes:
         """Decrypt. Raises KubernetesError (`kube/sealed`), CredentialsError."""
-        from sloth.state.crypt import Unsealable, WrongPassphrase, split, unseal
+        from sloth.state.crypt import Unsealable, WrongPassphrase, parse_sealed, unseal
         from sloth.state.passphrase import passphrase
 
         try:
-            taken = split(sealed)
+            taken = parse_sealed(sealed)
             if taken.header.get("what") != about:
                 raise Unsealable("it was encrypted for another purpose")
             return unseal(taken, passphrase(self._root))
@@ -69,10 +69,10 @@ class RecordSeal(KeySeal):
         return seal(plain, key, {"what": about}) if key else super().close(plain, about)
 
     def open(self, sealed: bytes, about: str) -> bytes:
-        from sloth.state.crypt import Unsealable, split, unseal
+        from sloth.state.crypt import Unsealable, parse_sealed, unseal
 
         with suppress(Unsealable):
-            taken = split(sealed)
+            taken = parse_sealed(sealed)
             if taken.generated and taken.header.get("what") == about and (key := self._key()):
                 return unseal(taken, key)
         return super().open(sealed, about)

@@ -26,7 +26,7 @@ class SourcePins:
 
         if self.path is None or not _RELEASE.fullmatch(version):
             return
-        source, digest = f"{without_login(address)} {version}", _digest(folder)
+        source, digest = f"{strip_url_credentials(address)} {version}", _hash_directory(folder)
         with _WRITING:
             lock = read_lock(self.path)
             lock.check_source(source, digest)
@@ -34,12 +34,12 @@ class SourcePins:
                 lock.pin_source(source, digest)
 
 
-def without_login(text: str) -> str:
+def strip_url_credentials(text: str) -> str:
     """The text without the parts of its URLs that can hold a token."""
     return _LOGIN.sub("", text)
 
 
-def _digest(folder: Path) -> str:
+def _hash_directory(folder: Path) -> str:
     """Hash the names and content of the files in a directory, except Git's own files."""
     whole = hashlib.sha256()
     for path in sorted(folder.rglob("*")):

@@ -12,15 +12,15 @@ from pathlib import Path
 from sloth.errors import UsageError
 from sloth.files.presence import is_file
 from sloth.files.yaml_nodes import MAX_BYTES
-from sloth.kube.applying.manifests import too_large
+from sloth.kube.applying.manifests import build_too_large_error
 from sloth.manifests.download import download
-from sloth.manifests.rendered import Chart, helm, kustomize
+from sloth.manifests.rendered import Chart, render_chart, render_kustomization
 
 Text = tuple[str, bytes]
 ENDINGS = (".yaml", ".yml", ".json")
 KUSTOMIZATIONS = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 # Files of other tools, and the option for their folders.
-_OTHERS = {
+_OPTION_BY_TOOL_FILE = {
     **dict.fromkeys(KUSTOMIZATIONS, "--kustomize"),
     "Chart.yaml": "--helm",
 }
@@ -47,7 +47,7 @@ class Sources:
         """Return the texts of all sources. Raises SlothError."""
         if not self.named:
             raise UsageError("kube/no-file", "nothing to apply", hint="--filename FILE")
-        web = [name for name in self.files if _web(name)]
+        web = [name for name in self.files if _is_url(name)]
         if self.digests and len(self.digests) != len(web):
             raise UsageError(
                 "kube/checksum",
@@ -56,57 +56,57 @@ class Sources:
             )
         digest = dict(zip(web, self.digests, strict=True)) if self.digests else {}
         found, size = [], 0
-        for name, text in (each for file in self.files for each in self._of(file, digest.get(file, ""))):
+        for name, text in (each for file in self.files for each in self._read_source(file, digest.get(file, ""))):
             size += len(text)
             if size > MAX_BYTES:
-                raise too_large(name)
+                raise build_too_large_error(name)
             found.append((name, text))
-        found += [kustomize(folder) for folder in self.kustomize]
-        return found + [helm(chart) for chart in self.charts]
+        found += [render_kustomization(folder) for folder in self.kustomize]
+        return found + [render_chart(chart) for chart in self.charts]
 
-    def _of(self, name: str, digest: str) -> Iterator[Text]:
+    def _read_source(self, name: str, digest: str) -> Iterator[Text]:
         path = Path(name)
         if name == "-":
             yield "stdin", sys.stdin.buffer.read(MAX_BYTES + 1)
-        elif _web(name):
+        elif _is_url(name):
             yield name, download(name, digest, plain_http=self.plain_http)
         elif path.is_dir():
-            yield from _folder(path, below=self.below)
+            yield from _read_directory(path, below=self.below)
         elif path.exists():  # a pipe, too: `-f <(command)`
-            _is_manifest(path)
-            yield name, _content(path)
-        elif several := _several(name):
+            _require_plain_manifest(path)
+            yield name, _read_file(path)
+        elif several := _expand_file_names(name):
             for each in several:
-                yield from self._of(each, digest)
+                yield from self._read_source(each, digest)
         else:
             raise UsageError("kube/no-file", f"no such file or directory: {name}", hint=f"ls {name}")
 
 
-def _web(name: str) -> bool:
+def _is_url(name: str) -> bool:
     return name.startswith(("https://", "http://"))
 
 
-def _several(name: str) -> list[str]:
+def _expand_file_names(name: str) -> list[str]:
     """Expand `a.yaml,b.yaml` and glob patterns, as kubectl does."""
     if "," in name:
         return [each for each in name.split(",") if each]
     return sorted(glob(name)) if has_magic(name) else []
 
 
-def _is_manifest(path: Path) -> None:
-    if path.name in _OTHERS:
+def _require_plain_manifest(path: Path) -> None:
+    if path.name in _OPTION_BY_TOOL_FILE:
         raise UsageError(
             "kube/other-source",
             f"{path.parent} contains a {path.name}, so its files must be rendered first",
-            hint=f"{_OTHERS[path.name]} {path.parent}",
+            hint=f"{_OPTION_BY_TOOL_FILE[path.name]} {path.parent}",
         )
 
 
-def _folder(path: Path, *, below: bool) -> Iterator[Text]:
+def _read_directory(path: Path, *, below: bool) -> Iterator[Text]:
     """Yield the manifests in a directory, sorted, and recursively if `below`. Skips hidden files and linked directories."""
-    for name in _OTHERS:
+    for name in _OPTION_BY_TOOL_FILE:
         if (path / name).is_file():
-            _is_manifest(path / name)
+            _require_plain_manifest(path / name)
     found = [
         each
         for each in (path.rglob("*") if below else path.iterdir())
@@ -115,18 +115,18 @@ def _folder(path: Path, *, below: bool) -> Iterator[Text]:
     if not found:
         raise UsageError("kube/no-file", f"{path} has no files that end in {', '.join(ENDINGS)}", hint=f"ls -R {path}")
     for each in sorted(found):
-        yield str(each), _content(each)
+        yield str(each), _read_file(each)
 
 
 def read_limited(path: Path) -> bytes:
     """Read a file of at most `MAX_BYTES`. Raises UsageError if the file is larger, or OSError."""
     with path.open("rb") as stream:  # a pipe or a device has no size to ask for
         if os.fstat(stream.fileno()).st_size > MAX_BYTES or len(text := stream.read(MAX_BYTES + 1)) > MAX_BYTES:
-            raise too_large(str(path))
+            raise build_too_large_error(str(path))
     return text
 
 
-def _content(path: Path) -> bytes:
+def _read_file(path: Path) -> bytes:
     try:
         return read_limited(path)
     except OSError as error:

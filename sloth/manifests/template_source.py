@@ -14,9 +14,9 @@ from sloth.applications.texts import Variables
 from sloth.catalogue.source import AppSecrets, Source
 from sloth.errors import ConfigError, CredentialsError, SlothError, UsageError
 from sloth.files.env_file import read_secret_file
-from sloth.files.interpolation import TextError, add_size
+from sloth.files.interpolation import TextError, add_variable_size
 from sloth.manifests.plan_secrets import SecretRequired
-from sloth.model.redaction import learn_secrets
+from sloth.model.redaction import register_secrets_for_masking
 from sloth.model.spec import AddonSpec
 
 Locate = Callable[[str], Path]
@@ -31,7 +31,7 @@ def read_template_source(
     variables: dict[str, str | SlothError] = {}
     if isinstance(env_file, Path):
         variables |= read_secret_file(env_file, strict=True)
-        learn_secrets(variables)  # as those of references are learned, for messages and the support file
+        register_secrets_for_masking(variables)  # as those of references are learned, for messages and the support file
     for name, reference in entry.secrets.items():
         try:
             variables[name] = reveal(reference)
@@ -39,11 +39,11 @@ def read_template_source(
             raise
         except CredentialsError as error:
             variables[name] = error
-    files = _read_files(entry, locate)
+    files = _read_config_files(entry, locate)
     missing = env_file if isinstance(env_file, SlothError) else None
     secrets = AppSecrets(variables=variables, files=files, env_file_error=missing, may_restore=may_restore)
     known = {name: value for name, value in variables.items() if isinstance(value, str)}
-    _require_sizes(entry, known)
+    _check_secret_sizes(entry, known)
     written = Variables(entry, known, {}).written
     overridden = [name for name in variables if name in written and not re.search(rf"\$\{{?{name}\b", str(written[name]))]
     objects = render_entry(
@@ -68,11 +68,11 @@ def read_template_source(
     )
 
 
-def _require_sizes(entry: AddonSpec, variables: Mapping[str, str]) -> None:
+def _check_secret_sizes(entry: AddonSpec, variables: Mapping[str, str]) -> None:
     total = 0
     for name, value in variables.items():
         try:
-            total = add_size(total, name, value)
+            total = add_variable_size(total, name, value)
         except TextError as error:
             raise ConfigError("config/app-text", f"{entry.name}: the secret {name} {error.problem}", hint=error.advice) from None
 
@@ -91,7 +91,7 @@ def _find_file(entry: AddonSpec, name: str, locate: Locate) -> Path | SlothError
     return path if path.exists() else ConfigError("addons/no-path", f"{entry.name}: {path} not found", hint=f"ls {path.parent}")
 
 
-def _read_files(entry: AddonSpec, locate: Locate) -> dict[str, bytes | SlothError]:
+def _read_config_files(entry: AddonSpec, locate: Locate) -> dict[str, bytes | SlothError]:
     """Read the entry's `files`; a missing file maps to its error. Raises ConfigError if a file exists but is unusable."""
     found: dict[str, bytes | SlothError] = {}
     room = _MAX_FILE_BYTES

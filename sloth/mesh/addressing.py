@@ -26,14 +26,14 @@ def free_pod_cidrs(cidr: str, taken: Iterable[str]) -> Iterator[str]:
     return (text for text in names if text not in used)
 
 
-def capacity(mesh: str, pods: str) -> tuple[int, int]:
+def count_max_nodes(mesh: str, pods: str) -> tuple[int, int]:
     """Number of nodes that fit into the mesh network and the pod network."""
     room, pod_network = IPv4Network(mesh), IPv4Network(pods)
     hosts = room.num_addresses - 2 if room.prefixlen < 31 else room.num_addresses
     return hosts, 1 << (POD_PREFIX - pod_network.prefixlen) if pod_network.prefixlen <= POD_PREFIX else 0
 
 
-def inside(address: str, cidr: str) -> bool:
+def is_in_network(address: str, cidr: str) -> bool:
     """Whether an address or a network is inside a network."""
     return IPv4Network(address).subnet_of(IPv4Network(cidr))
 

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network
 
 from sloth.errors import ConfigError
-from sloth.mesh.links_export import outer_endpoint
-from sloth.mesh.ways import bracketed, is_local
+from sloth.mesh.links_export import external_endpoint
+from sloth.mesh.ways import bracket_ipv6, is_local
 from sloth.mesh.wireguard import KEEPALIVE, SMALLEST_MTU
 from sloth.model.cluster import Cluster
 from sloth.model.node import Machine, Node
@@ -49,7 +49,7 @@ def entry_nodes(cluster: Cluster) -> list[Node]:
     return [*relays, *(node for node in cluster.control_plane if node not in relays)]
 
 
-def list_entry_names(record: Record) -> list[str]:
+def list_entry_node_names(record: Record) -> list[str]:
     """List the names of the nodes that accept clients, also of those that do not run."""
     names = {lease.name for lease in record.leases}
     servers = (lease.name for lease in record.leases if lease.role == "control-plane")
@@ -59,7 +59,7 @@ def list_entry_names(record: Record) -> list[str]:
 def entry_endpoint(machine: Machine, port: int) -> str:
     """Return the `HOST:PORT` that a client's file has for this machine; "" if there is none."""
     on_this_machine = is_local(machine.address) and machine.private_address
-    return outer_endpoint(machine, port) or (f"{bracketed(machine.private_address)}:{port}" if on_this_machine else "")
+    return external_endpoint(machine, port) or (f"{bracket_ipv6(machine.private_address)}:{port}" if on_this_machine else "")
 
 
 def describe_clients(cluster: Cluster) -> list[Client]:
@@ -69,7 +69,7 @@ def describe_clients(cluster: Cluster) -> list[Client]:
 
 def _describe_client(client: ClientSpec, cluster: Cluster) -> Client:
     record, mesh = cluster.record, cluster.spec.mesh
-    entries = list_entry_names(record)
+    entries = list_entry_node_names(record)
     written = record.client_files.get(client.name, {})
     via = written["node"] if written.get("publicKey") == client.public_key else ""
     machine = next((node.machine for node in cluster.nodes if node.name == via), None)
@@ -94,7 +94,7 @@ def _describe_client(client: ClientSpec, cluster: Cluster) -> Client:
     )
 
 
-def name_known_clients(record: Record) -> dict[str, str]:
+def map_client_keys_to_names(record: Record) -> dict[str, str]:
     """Map the public keys of the clients that the record knows to their names."""
     listed = (record.document.get("spec", {}).get("mesh") or {}).get("clients") or ()
     names = {written["publicKey"]: name for name, written in record.client_files.items()}
@@ -115,13 +115,13 @@ def check_clients(spec: ClusterSpec, record: Record) -> None:
             )
 
 
-def client_peers(spec: ClusterSpec) -> str:
+def render_client_peers(spec: ClusterSpec) -> str:
     """Render the `[Peer]` sections of all clients, for `wg` on an entry node."""
     keys = (client.public_key for client in spec.mesh.clients)
     return "".join(f"[Peer]\nPublicKey = {key}\nAllowedIPs = {client_address(spec.mesh.cidr, key)}/32\n" for key in keys)
 
 
-def client_file(cluster: Cluster, client: ClientSpec, private_key: str, entry: Node, endpoint: str) -> str:
+def render_client_file(cluster: Cluster, client: ClientSpec, private_key: str, entry: Node, endpoint: str) -> str:
     """The client's own file, for wg-quick(8) and the WireGuard apps."""
     spec = cluster.spec
     return (
@@ -129,11 +129,11 @@ def client_file(cluster: Cluster, client: ClientSpec, private_key: str, entry: N
         f"[Interface]\nPrivateKey = {private_key}\nAddress = {client_address(spec.mesh.cidr, client.public_key)}/32\n"
         f"MTU = {SMALLEST_MTU}\n\n"
         f"[Peer]\nPublicKey = {cluster.record.node(entry.name).mesh_public_key}\nEndpoint = {endpoint}\n"
-        f"AllowedIPs = {', '.join(_routes(spec, client.reach))}\nPersistentKeepalive = {KEEPALIVE}\n"
+        f"AllowedIPs = {', '.join(_list_allowed_ips(spec, client.reach))}\nPersistentKeepalive = {KEEPALIVE}\n"
     )
 
 
-def _routes(spec: ClusterSpec, reach: Sequence[str]) -> list[str]:
+def _list_allowed_ips(spec: ClusterSpec, reach: Sequence[str]) -> list[str]:
     """Return the networks that a client routes into the mesh.
 
     `api` takes the whole mesh, so that the file survives changes of the control plane. The entry node enforces `reach`.

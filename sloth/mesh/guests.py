@@ -7,13 +7,13 @@ from collections.abc import Iterator, Sequence
 from importlib.resources import files
 from ipaddress import IPv4Network
 
-from sloth.mesh.clients import client_peers, client_range, entry_nodes
-from sloth.mesh.guest_rules import guard, rules
+from sloth.mesh.clients import client_range, entry_nodes, render_client_peers
+from sloth.mesh.guest_rules import render_flush_proof_filter, render_guest_table
 from sloth.mesh.layout import layout_of
 from sloth.mesh.links import Link
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.packet_filter import bypasses_filter, list_limited_clients
+from sloth.model.packet_filter import list_limited_clients, may_bypass_nftables
 from sloth.model.step import Do, Put, Step
 from sloth.node_setup.text import HOSTING
 from sloth.node_setup.unit import Unit
@@ -24,38 +24,43 @@ _FILES = tuple(f"{FOLDER}/{name}" for name in ("settings", "rules.nft", "guard.n
 UNIT = Unit(name="sloth-guests", reads=_FILES, binary="/usr/sbin/nft", reload=True)
 
 
-def guest_files(node: Node, cluster: Cluster, links: Sequence[Link]) -> dict[str, str]:
+def render_guest_files(node: Node, cluster: Cluster, links: Sequence[Link]) -> dict[str, str]:
     """Map the path of each guest configuration file to its text. Empty if the node has no guests."""
     spec = cluster.spec
-    clients = client_peers(spec) if spec.mesh.clients and node in entry_nodes(cluster) else ""
+    clients = render_client_peers(spec) if spec.mesh.clients and node in entry_nodes(cluster) else ""
     if not links and not clients:
         return {}
     settings = [f"interface {layout_of(cluster.record).interface}"]
     settings += [f"clients {client_range(spec.mesh.cidr)}"] if clients else []
-    if clients and not bypasses_filter(spec):
+    if clients and not may_bypass_nftables(spec):
         settings += [f"limited {client.public_key}" for client in list_limited_clients(spec)]
     settings += [line for link in links for line in _link_settings(node, link)]
     peers = clients + "".join(link.peers(node) for link in links)
-    texts = ("\n".join(settings) + "\n", rules(node, cluster, links), guard(node, cluster, links), peers)
+    texts = (
+        "\n".join(settings) + "\n",
+        render_guest_table(node, cluster, links),
+        render_flush_proof_filter(node, cluster, links),
+        peers,
+    )
     return dict(zip(_FILES, texts, strict=True))
 
 
 def _link_settings(node: Node, link: Link) -> Iterator[str]:
-    yield f"link {link.name} {link.services} {' '.join(map(str, link.candidates(node)))}"
+    yield f"link {link.name} {link.services} {' '.join(map(str, link.list_service_gateways(node)))}"
     real = IPv4Network(link.other.services)
     numbers = f"{int(real[0])} {real.num_addresses} {int(link.services[0])}"
     for name, alias in link.aliases().items():
-        yield f"service {link.name}.{name} {alias} {link.dns} {_query(f'{name}.svc.{link.other.dns_domain}')} {numbers}"
+        yield f"service {link.name}.{name} {alias} {link.dns} {_encode_dns_query(f'{name}.svc.{link.other.dns_domain}')} {numbers}"
 
 
-def _query(name: str) -> str:
+def _encode_dns_query(name: str) -> str:
     """Encode a DNS query for the name's address (RFC 1035, 4.1) as a printf(1) format, since nodes have no DNS client."""
     labels = b"".join(bytes([len(label)]) + label.encode() for label in [*name.split("."), ""])
     message = b"\x53\x4c\x01\x00\x00\x01" + bytes(6) + labels + b"\x00\x01\x00\x01"
     return "".join(chr(byte) if chr(byte).islower() and byte < 128 else f"\\{byte:03o}" for byte in message)
 
 
-def install(wanted: dict[str, str]) -> list[Step]:
+def install_steps(wanted: dict[str, str]) -> list[Step]:
     """Return the steps that install the guest script and the `wanted` files.
 
     Changed files need only a reload, which interrupts no connection; a changed script needs a restart.
@@ -69,7 +74,7 @@ def install(wanted: dict[str, str]) -> list[Step]:
     ]
 
 
-def removal() -> Do:
+def removal_step() -> Do:
     return Do(
         title="remove links and clients",
         run=f"systemctl disable -q --now {UNIT.name} 2>/dev/null; {{ [ ! -e {SCRIPT} ] || {SCRIPT} down; }} && "

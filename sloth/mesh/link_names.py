@@ -9,7 +9,7 @@ from typing import Any
 
 import yaml
 
-from sloth.files.yaml_text import write_editable
+from sloth.files.yaml_text import format_editable_yaml
 from sloth.mesh.links import Link
 from sloth.model.spec import ClusterSpec
 
@@ -17,12 +17,12 @@ ZONE = "svc.clusterset.local"
 _FIRST_PORT = 5380
 _FILE = "sloth-links.server"
 # By their first word: kubeadm drops comments when it migrates a Corefile.
-_OURS = re.compile(rf"^{re.escape(ZONE)}:\d+ .*?^\}}\n*", re.MULTILINE | re.DOTALL)
+_MANAGED_BLOCKS = re.compile(rf"^{re.escape(ZONE)}:\d+ .*?^\}}\n*", re.MULTILINE | re.DOTALL)
 
 Object = dict[str, Any]
 
 
-def server_blocks(spec: ClusterSpec, links: Sequence[Link]) -> str:
+def render_server_blocks(spec: ClusterSpec, links: Sequence[Link]) -> str:
     """Render one CoreDNS server per cluster, each on its own port, and one that queries them in order. This cluster comes first.
 
     Return "" if there are no links.
@@ -30,18 +30,18 @@ def server_blocks(spec: ClusterSpec, links: Sequence[Link]) -> str:
     if not links:
         return ""
     domain = spec.network.dns_domain
-    members = [(spec.name, f"svc.{domain}", ["forward . 127.0.0.1"]), *(_member(link, domain) for link in links)]
+    members = [(spec.name, f"svc.{domain}", ["forward . 127.0.0.1"]), *(_build_link_zone(link, domain) for link in links)]
     ports = range(_FIRST_PORT, _FIRST_PORT + len(members))
     asked = [line for port in ports[:-1] for line in (f"forward . 127.0.0.1:{port} {{", "    next NXDOMAIN SERVFAIL", "}")]
-    blocks = [_block(f"{ZONE}:53", ["cache 5", *asked, f"forward . 127.0.0.1:{ports[-1]}"])]
+    blocks = [_render_block(f"{ZONE}:53", ["cache 5", *asked, f"forward . 127.0.0.1:{ports[-1]}"])]
     for port, (name, target, lines) in zip(ports, members, strict=True):
         own = [] if f"{name}.local" in (domain, "clusterset.local") else [f"svc.{name}.local"]
         rewrites = [f"rewrite name suffix .{zone}. .{target}. answer auto" for zone in (ZONE, *own)]
-        blocks.append(_block(" ".join([f"{ZONE}:{port}", *(f"{zone}:53" for zone in own)]), [*rewrites, *lines]))
+        blocks.append(_render_block(" ".join([f"{ZONE}:{port}", *(f"{zone}:53" for zone in own)]), [*rewrites, *lines]))
     return "".join(blocks)
 
 
-def _member(link: Link, domain: str) -> tuple[str, str, list[str]]:
+def _build_link_zone(link: Link, domain: str) -> tuple[str, str, list[str]]:
     """Return a linked cluster's name, the zone in which its Services are looked up, and the CoreDNS plugins for the lookup."""
     if not link.spec.services_as:  # failing fast keeps a cluster that is down from hiding those after it
         return (
@@ -55,7 +55,7 @@ def _member(link: Link, domain: str) -> tuple[str, str, list[str]]:
     return link.name, zone, [f"hosts /dev/null {zone} {{", *hosts, "    ttl 30", "    fallthrough", "}", "forward . 127.0.0.1"]
 
 
-def _block(head: str, lines: Sequence[str]) -> str:
+def _render_block(head: str, lines: Sequence[str]) -> str:
     return f"{head} {{\n" + "".join(f"    {line}\n" for line in lines) + "}\n"
 
 
@@ -70,17 +70,17 @@ class DnsObject:
     edit: Callable[[Object, str], Object]  # that field's content with these blocks in place of the old ones; empty = delete it
 
 
-def _in_corefile(data: Object, blocks: str) -> Object:
+def _edit_corefile(data: Object, blocks: str) -> Object:
     old = data.get("Corefile", "")
-    rest = _OURS.sub("", old)
+    rest = _MANAGED_BLOCKS.sub("", old)
     return {**data, "Corefile": rest + ("\n" if blocks and not rest.endswith("\n") else "") + blocks} if old else data
 
 
-def _in_custom(data: Object, blocks: str) -> Object:
+def _edit_custom_config_map(data: Object, blocks: str) -> Object:
     return {key: value for key, value in data.items() if key != _FILE} | ({_FILE: blocks} if blocks else {})
 
 
-def _in_chart(spec: Object, blocks: str) -> Object:
+def _edit_chart_values(spec: Object, blocks: str) -> Object:
     """Put the blocks into the CoreDNS chart's values.
 
     The chart mounts `zoneFiles` beside the Corefile, and writes each key of `extraConfig` as a line above its servers.
@@ -99,12 +99,14 @@ def _in_chart(spec: Object, blocks: str) -> Object:
     if new == old:
         return spec
     rest = {key: value for key, value in spec.items() if key != "valuesContent"}
-    return rest | ({"valuesContent": write_editable(new)} if new else {})
+    return rest | ({"valuesContent": format_editable_yaml(new)} if new else {})
 
 
 # By `Distribution.coredns`. K3s and RKE2 write their Corefile again at each start of a server.
 DNS_OBJECTS = {
-    "corefile": DnsObject("v1", "ConfigMap", "coredns", "data", _in_corefile),
-    "custom": DnsObject("v1", "ConfigMap", "coredns-custom", "data", _in_custom),  # k3s-io/k3s manifests/coredns.yaml
-    "chart": DnsObject("helm.cattle.io/v1", "HelmChartConfig", "rke2-coredns", "spec", _in_chart),  # coredns/helm
+    "corefile": DnsObject("v1", "ConfigMap", "coredns", "data", _edit_corefile),
+    "custom": DnsObject(
+        "v1", "ConfigMap", "coredns-custom", "data", _edit_custom_config_map
+    ),  # k3s-io/k3s manifests/coredns.yaml
+    "chart": DnsObject("helm.cattle.io/v1", "HelmChartConfig", "rke2-coredns", "spec", _edit_chart_values),  # coredns/helm
 }

@@ -6,18 +6,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from sloth.mesh.links import Link
-from sloth.mesh.links_export import outer_endpoint
-from sloth.mesh.survey import Admitted
-from sloth.mesh.ways import can_send, host_of, is_private
+from sloth.mesh.links_export import external_endpoint
+from sloth.mesh.survey import ConfiguredGuests
+from sloth.mesh.ways import has_ip_version_for, host_of, is_private
 from sloth.model.link import LinkedNode
 from sloth.model.node import Machine
 from sloth.model.words import pluralize
 
-NO_WAY = "neither has a public address, and relays serve only their own cluster"
+NO_ROUTE = "neither has a public address, and relays serve only their own cluster"
 NO_COMMON_VERSION = "they have no IP version in common"
 NOT_A_PEER = "the node does not have this peer yet"
-GIVE_A_WAY = "forward a UDP port to one node of each pair and name it in that host's `endpoints`, then run `sloth up` for both"
-_NAMED = 3  # pairs in a message
+NO_ROUTE_HINT = "forward a UDP port to one node of each pair and name it in that host's `endpoints`, then run `sloth up` for both"
+_MAX_NAMED_PAIRS = 3  # pairs in a message
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -43,17 +43,17 @@ class LinkState:
     handshake: int | None  # seconds since the latest one of any pair
 
 
-def find_obstacle(machine: Machine, link: Link, peer: LinkedNode) -> str:
+def explain_missing_route(machine: Machine, link: Link, peer: LinkedNode) -> str:
     """Explain why a pair may have no route, or return "". Only a test shows whether private networks are connected."""
     if link.name in machine.link_addresses:
         return ""
-    if peer.endpoint and not can_send(machine, peer.endpoint):
+    if peer.endpoint and not has_ip_version_for(machine, peer.endpoint):
         return NO_COMMON_VERSION
-    endpoints = (peer.endpoint, outer_endpoint(machine, 1))
-    return "" if any(way and not is_private(host_of(way)) for way in endpoints) else NO_WAY
+    endpoints = (peer.endpoint, external_endpoint(machine, 1))
+    return "" if any(way and not is_private(host_of(way)) for way in endpoints) else NO_ROUTE
 
 
-def judge_link(link: Link, machines: Mapping[str, Machine], admitted: Mapping[str, Admitted | None]) -> LinkState:
+def evaluate_link(link: Link, machines: Mapping[str, Machine], admitted: Mapping[str, ConfiguredGuests | None]) -> LinkState:
     """Summarize a link's connectivity. `admitted` maps every node of this cluster to its guests, or to None if not queried."""
     peers = {peer.public_key: peer for peer in link.other.nodes}
     connected = 0
@@ -71,7 +71,7 @@ def judge_link(link: Link, machines: Mapping[str, Machine], admitted: Mapping[st
             elif guest.verdict == "narrow":
                 bad.append(BadPair(node=node, peer=peer.name, verdict="narrow", why="", handshake=guest.handshake))
             else:
-                why = find_obstacle(machines[node], link, peer) if node in machines else ""
+                why = explain_missing_route(machines[node], link, peer) if node in machines else ""
                 bad.append(BadPair(node=node, peer=peer.name, verdict="silent", why=why, handshake=guest.handshake))
         if guests.is_complete:
             missing = (peer for key, peer in peers.items() if key not in guests.linked)
@@ -91,9 +91,9 @@ def needs_all_pairs(link: Link) -> bool:
     return not link.spec.services_as
 
 
-def name_pairs(link: Link, pairs: Sequence[tuple[str, str]]) -> str:
+def format_pairs(link: Link, pairs: Sequence[tuple[str, str]]) -> str:
     """Format node pairs for a message, such as `a and west/b; a and west/c; 7 more pairs`."""
-    names = [f"{node} and {link.name}/{peer}" for node, peer in pairs[:_NAMED]]
-    if len(pairs) > _NAMED:
-        names.append(pluralize(len(pairs) - _NAMED, "more pair"))
+    names = [f"{node} and {link.name}/{peer}" for node, peer in pairs[:_MAX_NAMED_PAIRS]]
+    if len(pairs) > _MAX_NAMED_PAIRS:
+        names.append(pluralize(len(pairs) - _MAX_NAMED_PAIRS, "more pair"))
     return "; ".join(names)

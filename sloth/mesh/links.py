@@ -26,23 +26,23 @@ from sloth.model.spec import ClusterSpec, LinkSpec
 TRANSIT_SERVICES = IPv4Network("240.0.0.0/5")
 TRANSIT_NODES = IPv4Network("248.0.0.0/6")
 CANDIDATES = 8  # nodes of the other cluster among which a node chooses its way to the Services
-_DNS = 10  # the place of a cluster's DNS in its Service range
+_DNS_OFFSET = 10  # the place of a cluster's DNS in its Service range
 
 
-def _number(*words: str) -> int:
+def _hash_to_int(*words: str) -> int:
     return int.from_bytes(hashlib.sha256("/".join(words).encode()).digest()[:8])
 
 
-def _part(pool: IPv4Network, prefix: int, *words: str) -> IPv4Network:
-    return IPv4Network((int(pool[0]) + (_number(*words) % (1 << prefix - pool.prefixlen) << 32 - prefix), prefix))
+def _pick_subnet_by_hash(pool: IPv4Network, prefix: int, *words: str) -> IPv4Network:
+    return IPv4Network((int(pool[0]) + (_hash_to_int(*words) % (1 << prefix - pool.prefixlen) << 32 - prefix), prefix))
 
 
 def transit_pair(cluster: str, node: str) -> IPv4Network:
-    return _part(TRANSIT_NODES, 31, cluster, node)
+    return _pick_subnet_by_hash(TRANSIT_NODES, 31, cluster, node)
 
 
 def transit_range(cluster: str, services: str) -> IPv4Network:
-    return _part(TRANSIT_SERVICES, IPv4Network(services).prefixlen, cluster)
+    return _pick_subnet_by_hash(TRANSIT_SERVICES, IPv4Network(services).prefixlen, cluster)
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ class Link:
 
     @property
     def dns(self) -> IPv4Address:
-        return self.services[_DNS]
+        return self.services[_DNS_OFFSET]
 
     @property
     def ranges(self) -> list[IPv4Network]:
@@ -76,7 +76,7 @@ class Link:
         found: dict[str, IPv4Address] = {}
         for service in self.spec.services:
             network = IPv4Network(self.spec.services_as)
-            start, size = _number(service), network.num_addresses - 2
+            start, size = _hash_to_int(service), network.num_addresses - 2
             places = (network[1 + (start + step) % size] for step in range(size))
             found[".".join(reversed(service.split("/")))] = next(each for each in places if each not in found.values())
         return found
@@ -86,29 +86,29 @@ class Link:
         # The public address of an existing host may be that of its router.
         is_open = is_public(node.machine.address) and not node.machine.existing
         kept = "" if is_open else f"PersistentKeepalive = {KEEPALIVE}\n"
-        return "".join(self._peer(peer) + kept for peer in self.other.nodes)
+        return "".join(self._render_peer(peer) + kept for peer in self.other.nodes)
 
-    def _peer(self, peer: LinkedNode) -> str:
+    def _render_peer(self, peer: LinkedNode) -> str:
         pods = "" if self.spec.services_as else f", {peer.pods}"
         endpoint = f"Endpoint = {peer.endpoint}\n" if peer.endpoint else ""
         return f"[Peer]\nPublicKey = {peer.public_key}\nAllowedIPs = {transit_pair(self.name, peer.name)}{pods}\n{endpoint}"
 
-    def candidates(self, node: Node) -> list[IPv4Address]:
+    def list_service_gateways(self, node: Node) -> list[IPv4Address]:
         """List the peers that may carry this node's traffic to Services.
 
         Peers with an endpoint come first, in a different order for each node.
         """
-        ordered = sorted(self.other.nodes, key=lambda peer: (not peer.endpoint, _number(node.name, peer.name)))
+        ordered = sorted(self.other.nodes, key=lambda peer: (not peer.endpoint, _hash_to_int(node.name, peer.name)))
         return [transit_pair(self.name, peer.name)[0] for peer in ordered[:CANDIDATES]]
 
 
-def recorded_clusters(record: Record) -> dict[str, LinkedCluster]:
+def read_linked_clusters(record: Record) -> dict[str, LinkedCluster]:
     return {each["name"]: LinkedCluster.from_dict(each) for each in record.links}
 
 
-def links_of(spec: ClusterSpec, record: Record) -> list[Link]:
+def list_active_links(spec: ClusterSpec, record: Record) -> list[Link]:
     """The links of the spec whose clusters are known and have nodes."""
-    known = recorded_clusters(record)
+    known = read_linked_clusters(record)
     return [Link(each, known[each.cluster]) for each in spec.mesh.links if each.cluster in known and known[each.cluster].nodes]
 
 
@@ -121,15 +121,15 @@ def check_links(
     """
     own = {"pods": spec.network.pods, "Services": spec.network.services, "mesh": spec.mesh.cidr}
     taken = {IPv4Network(text): f"the {what} of {spec.name}" for what, text in own.items()}
-    taken |= {IPv4Network(address): f"the host {address}" for address in _host_addresses(hosts)}
+    taken |= {IPv4Network(address): f"the host {address}" for address in _list_private_addresses(hosts)}
     taken |= {IPv4Network(text, strict=False): f"the machines' network {text}" for text in networks}
     for link in links:
         for wanted in link.ranges:
             if clash := next((each for each in taken if each.overlaps(wanted)), None):
-                raise _overlap(link, wanted, taken[clash], [*taken, *(each for other in links for each in other.ranges)])
+                raise _overlap_error(link, wanted, taken[clash], [*taken, *(each for other in links for each in other.ranges)])
         taken |= dict.fromkeys(link.ranges, f"the link to {link.name}")
     owners: dict[object, str] = {}
-    for value, owner in _identities(spec, record, links):
+    for value, owner in _list_unique_values(spec, record, links):
         if owners.setdefault(value, owner) != owner:
             raise ConfigError(
                 "mesh/link-conflict",
@@ -140,13 +140,13 @@ def check_links(
             )
 
 
-def _host_addresses(hosts: Iterable[Machine]) -> Iterator[str]:
+def _list_private_addresses(hosts: Iterable[Machine]) -> Iterator[str]:
     for address in (address for host in hosts for address in (host.address, host.private_address)):
         if is_private(address) and ip_address(address).version == 4:
             yield address
 
 
-def _identities(spec: ClusterSpec, record: Record, links: Sequence[Link]) -> Iterator[tuple[object, str]]:
+def _list_unique_values(spec: ClusterSpec, record: Record, links: Sequence[Link]) -> Iterator[tuple[object, str]]:
     """Yield the keys, transit addresses and Service ranges that must be unique, each with its owner."""
     own = {lease.name: record.node(lease.name).mesh_public_key for lease in record.leases}
     for cluster, keys in [(spec.name, own), *((link.name, link.other.keys) for link in links)]:
@@ -158,7 +158,7 @@ def _identities(spec: ClusterSpec, record: Record, links: Sequence[Link]) -> Ite
         yield first, f"cluster {link.name}"
 
 
-def _overlap(link: Link, wanted: IPv4Network, owner: str, taken: Sequence[IPv4Network]) -> ConfigError:
+def _overlap_error(link: Link, wanted: IPv4Network, owner: str, taken: Sequence[IPv4Network]) -> ConfigError:
     free = next(free_ranges(taken), "a free range")
     more = "" if link.spec.services else ", and list the Services to reach, as in `services: [shop/db]`"
     return ConfigError(

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from sloth.mesh.host import find_differing
+from sloth.mesh.host import find_outdated_peer_files
 from sloth.mesh.wireguard import MeshView, peer_files
 from sloth.model.node import Node
 
@@ -36,27 +36,27 @@ class Group:
     updated: set[str] = field(default_factory=set)  # such nodes that have got the files of their next view
 
 
-def build_note(node: Node, view: MeshView, former: str = "") -> str:
+def build_inputs_fact(node: Node, view: MeshView, former: str = "") -> str:
     """Return the value that the node reports as the fact `mesh.inputs` while it has the files of this mesh view."""
     own = view.digest_node(node)
-    earlier, earlier_own, _ = _parse_note(former)
+    earlier, earlier_own, _ = _parse_inputs_fact(former)
     return _SEPARATOR.join([view.digest, own, earlier if earlier_own == own else ""])
 
 
-def get_noted_view(note: str) -> str:
+def read_view_digest(note: str) -> str:
     """Return the digest of the mesh view from a value of the fact `mesh.inputs`."""
-    return _parse_note(note)[0]
+    return _parse_inputs_fact(note)[0]
 
 
-def _parse_note(note: str) -> list[str]:
+def _parse_inputs_fact(note: str) -> list[str]:
     return [*note.split(_SEPARATOR), "", ""][:3]
 
 
-def group_outdated(view: MeshView, notes: Mapping[str, str]) -> list[Group]:
+def group_outdated_nodes(view: MeshView, notes: Mapping[str, str]) -> list[Group]:
     """Group the outdated nodes by the earlier mesh view from which their files were rendered."""
     groups: defaultdict[str, Group] = defaultdict(Group)
     for node in view.nodes:
-        noted, own, before = _parse_note(notes.get(node.name, ""))
+        noted, own, before = _parse_inputs_fact(notes.get(node.name, ""))
         if own and own == view.digest_node(node):
             groups[noted].nodes.append(node)
             groups[before].updated.add(node.name)
@@ -71,6 +71,6 @@ def find_peer_changes(view: MeshView, group: Group, have: Mapping[str, str]) -> 
     doubtful = [node.name for node in others if node.name in have]
     gone = [name for name in have if name not in wanted]
     # A file that differs within the group was written by a sloth with another format.
-    if wanted.keys() == have.keys() or not members.isdisjoint(find_differing(wanted, have)):
+    if wanted.keys() == have.keys() or not members.isdisjoint(find_outdated_peer_files(wanted, have)):
         return None
     return PeerChanges(others=others, doubtful=doubtful, gone=gone)

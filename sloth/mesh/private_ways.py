@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.mesh.ways import own_ways, private_way
+from sloth.mesh.ways import list_direct_endpoints, private_endpoint
 from sloth.mesh.wireguard import MeshView
 from sloth.model.facts import Facts
 from sloth.model.node import Node
@@ -13,7 +13,7 @@ from sloth.model.step import Do
 _ATTEMPTS = 20
 
 
-def leave_private_ways(node: Node, view: MeshView, facts: Facts) -> Do | None:
+def leave_private_routes(node: Node, view: MeshView, facts: Facts) -> Do | None:
     """Return the step that moves the node's peers off their former private routes, or None if no such route was removed.
 
     New files are not enough: WireGuard answers to where the last packet came from, so one packet on the old way brings a busy
@@ -25,9 +25,9 @@ def leave_private_ways(node: Node, view: MeshView, facts: Facts) -> Do | None:
     moves = []
     for peer in view.nodes:
         former = former_ways.get(peer.name)
-        if not former or private_way(peer, seen_from=node, port=view.port):  # the watcher leads a pair to a new private way
+        if not former or private_endpoint(peer, seen_from=node, port=view.port):  # the watcher leads a pair to a new private way
             continue
-        ways = own_ways(peer, seen_from=node, port=view.port)
+        ways = list_direct_endpoints(peer, seen_from=node, port=view.port)
         if ways and former not in ways:
             moves.append(" ".join(["move", *map(quote, (view.keys[peer.name], former, ways[0], peer.mesh_address))]))
     if not moves:

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from sloth.errors import ConnectError, SlothError
-from sloth.mesh.ways import bracketed, is_name
+from sloth.mesh.ways import bracket_ipv6, is_dns_endpoint
 
 Verdict = Literal["ok", "small", "silent"]  # `small`: only small packets get through
 
@@ -41,7 +41,7 @@ class Report:
 
 
 @dataclass(frozen=True, kw_only=True)
-class End:
+class PairEnd:
     """One end of a pair and its view of the other (None = not tested)."""
 
     name: str
@@ -51,7 +51,7 @@ class End:
     seen: Seen | None
 
 
-def parse(text: str) -> Report:
+def parse_check_report(text: str) -> Report:
     """Parse the output of `sloth-mesh check`. Skips other lines."""
     key, whole, peers, relays = "", False, {}, {}
     for line in text.splitlines():
@@ -76,12 +76,12 @@ def parse(text: str) -> Report:
     return Report(public_key=key, peers=peers, relays=relays, whole=whole)
 
 
-def fault(one: End, other: End, *, port: int, note: str = "") -> SlothError:
+def unreachable_pair_error(one: PairEnd, other: PairEnd, *, port: int, note: str = "") -> SlothError:
     """Return the error for a pair in which at least one end got no full-size response.
 
     `note` is added to the detail if the pair is unreachable even for small packets.
     """
-    cause, hint = _cause(one, other, port)
+    cause, hint = _diagnose_pair(one, other, port)
     ends = ((one, other), (other, one))
     evidence = [f"{end.name} of {peer.name}: {end.seen.words}" for end, peer in ends if end.seen and end.seen.verdict != "ok"]
     fine = [f"{end.name} of {peer.name}: responds" for end, peer in ends if end.seen and end.seen.verdict == "ok"]
@@ -96,7 +96,7 @@ def fault(one: End, other: End, *, port: int, note: str = "") -> SlothError:
     )
 
 
-def _cause(one: End, other: End, port: int) -> tuple[str, str]:
+def _diagnose_pair(one: PairEnd, other: PairEnd, port: int) -> tuple[str, str]:
     for end in (one, other):
         if end.report.public_key and end.report.public_key != end.key:
             return (
@@ -113,9 +113,9 @@ def _cause(one: End, other: End, port: int) -> tuple[str, str]:
         )
     for end, peer in ((one, other), (other, one)):
         # wg sets no endpoint for a name that it cannot resolve.
-        if end.reachable and is_name(f"{end.reachable}:{port}") and peer.seen and peer.seen.endpoint == "(none)":
+        if end.reachable and is_dns_endpoint(f"{end.reachable}:{port}") and peer.seen and peer.seen.endpoint == "(none)":
             return f"{peer.name} cannot resolve the name {end.reachable}", advise_endpoint(end.name, "", port)
-    return _silence(one, other, port)
+    return _diagnose_packet_loss(one, other, port)
 
 
 def advise_endpoint(node: str, address: str, port: int) -> str:
@@ -123,10 +123,12 @@ def advise_endpoint(node: str, address: str, port: int) -> str:
 
     Unlike a new `address`, an endpoint leaves the host's login and host key unchanged.
     """
-    return f'add `endpoints: ["{bracketed(address) or "IP-ADDRESS"}:{port}"]` to the host of {node} in the spec, then `sloth up`'
+    return (
+        f'add `endpoints: ["{bracket_ipv6(address) or "IP-ADDRESS"}:{port}"]` to the host of {node} in the spec, then `sloth up`'
+    )
 
 
-def _silence(one: End, other: End, port: int) -> tuple[str, str]:
+def _diagnose_packet_loss(one: PairEnd, other: PairEnd, port: int) -> tuple[str, str]:
     """Return the cause and a hint for lost packets, based on what each end received during the test."""
     heard = {end.name: bool(end.seen and end.seen.received) for end in (one, other)}
     if heard[one.name] and heard[other.name]:

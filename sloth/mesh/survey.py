@@ -11,8 +11,8 @@ from sloth.model.facts import Facts
 from sloth.model.node import Machine
 from sloth.node_setup.text import Texts
 
-SAMPLE = 50  # a node pings so many of its peers in one look (also in templates/mesh/sloth-mesh)
-SURVEY = Texts(__package__).text("survey.sh", SAMPLE=str(SAMPLE))
+PING_SAMPLE_SIZE = 50  # a node pings so many of its peers in one look (also in templates/mesh/sloth-mesh)
+SURVEY = Texts(__package__).text("survey.sh", SAMPLE=str(PING_SAMPLE_SIZE))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -25,7 +25,7 @@ class Guest:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Admitted:
+class ConfiguredGuests:
     """The guests in a node's running configuration, by public key."""
 
     clients: Mapping[str, Guest]
@@ -33,13 +33,13 @@ class Admitted:
     is_complete: bool  # False: `linked` is a sample
 
 
-def read_admitted(fact: Facts) -> Admitted | None:
+def read_configured_guests(fact: Facts) -> ConfiguredGuests | None:
     """Return the node's guests, or None if the node has not listed them."""
     count = fact.get("guests.linked_count")
     if not count.isdigit():
         return None
     linked = _read_guests(fact, "guests.linked.")
-    return Admitted(clients=_read_guests(fact, "guests.client."), linked=linked, is_complete=len(linked) >= int(count))
+    return ConfiguredGuests(clients=_read_guests(fact, "guests.client."), linked=linked, is_complete=len(linked) >= int(count))
 
 
 def _read_guests(fact: Facts, prefix: str) -> dict[str, Guest]:
@@ -50,7 +50,7 @@ def _read_guests(fact: Facts, prefix: str) -> dict[str, Guest]:
     return guests
 
 
-def lacks_address(machine: Machine, fact: Facts) -> bool:
+def has_foreign_address(machine: Machine, fact: Facts) -> bool:
     """Whether an existing host is known by an IP address that none of its interfaces has."""
     own = fact.get("mesh.addresses").split()
     if not own or not machine.existing or not (is_private(machine.address) or is_public(machine.address)):
@@ -63,7 +63,7 @@ def find_new_address(machine: Machine, fact: Facts) -> str:
 
     It is of the same kind: a host with a public address in the spec and a private one of its own is behind NAT.
     """
-    if not lacks_address(machine, fact):
+    if not has_foreign_address(machine, fact):
         return ""
     kind = (is_private(machine.address), ":" in machine.address)
     return next((own for own in fact.get("mesh.uplink").split() if (is_private(own), ":" in own) == kind), "")

@@ -44,7 +44,7 @@ def list_trusted_steps(node: Node, view: MeshView, members: Mapping[str, Trusted
     ]
 
 
-def remove_trusted(stamp_path: str) -> Do:
+def remove_trusted_network(stamp_path: str) -> Do:
     """Undo `list_trusted_steps`. The script is deleted last, because it tells the next run that the cleanup is unfinished."""
     stop = f"[ ! -e {UNIT.path} ] || systemctl disable -q --now {UNIT.name}"
     paths = " ".join((stamp_path, UNIT.loaded, *HOST_PATHS))

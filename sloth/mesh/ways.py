@@ -10,26 +10,26 @@ from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from sloth.model.facts import Facts
 from sloth.model.node import EMPTY, Machine, Node
 
-RELAYS = 3  # that `auto` chooses
+AUTO_RELAY_COUNT = 3  # that `auto` chooses
 _FIRST_PORT, _PORTS = 20000, 1 << 14
 # Addresses that mean something else in every network: RFC 1918, RFC 6598, RFC 4193. (`is_private` counts more as private.)
 _PRIVATE = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")))
-_BOTH = frozenset((4, 6))
+_BOTH_IP_VERSIONS = frozenset((4, 6))
 
 
-def endpoint(peer: Node, *, seen_from: Node) -> str:
+def find_peer_address(peer: Node, *, seen_from: Node) -> str:
     """The address of `peer` as seen from `seen_from`; "" if there is none (`peer` is behind NAT).
 
     Private addresses work on a common network. If a provider names no network (existing hosts), they are tried.
     """
     here, there = seen_from.machine, peer.machine
-    common = _same_network(here, there)
+    common = _is_same_network(here, there)
     if common and there.private_address:
-        return bracketed(there.private_address)
+        return bracket_ipv6(there.private_address)
     if is_private(there.address) and there.address == here.address and not common:  # two homes: it would call itself
         return ""
     foreign = bool(there.network) and not common
-    return "" if (foreign and is_private(there.address)) or is_local(there.address) else bracketed(there.address)
+    return "" if (foreign and is_private(there.address)) or is_local(there.address) else bracket_ipv6(there.address)
 
 
 def has_private_address(machine: Machine) -> bool:
@@ -40,55 +40,55 @@ def has_private_address(machine: Machine) -> bool:
     return machine.existing and bool(machine.private_address) and not machine.network
 
 
-def private_way(peer: Node, *, seen_from: Node, port: int) -> str:
+def private_endpoint(peer: Node, *, seen_from: Node, port: int) -> str:
     """Return `HOST:PORT` of `peer` on the private network that the two hosts may share; "" if they cannot share one."""
     here, there = seen_from.machine, peer.machine
     if not has_private_address(here) or not has_private_address(there):
         return ""
-    if _versions_of(here.private_address) != _versions_of(there.private_address):
+    if _address_ip_versions(here.private_address) != _address_ip_versions(there.private_address):
         return ""
     if here.private_address == there.private_address:  # at two sites: the packets would not leave the host
         return ""
-    return f"{bracketed(there.private_address)}:{port}"
+    return f"{bracket_ipv6(there.private_address)}:{port}"
 
 
-def own_ways(peer: Node, *, seen_from: Node, port: int) -> list[str]:
+def list_direct_endpoints(peer: Node, *, seen_from: Node, port: int) -> list[str]:
     """`HOST:PORT` of all endpoints of `peer`, the most promising first."""
-    private = private_way(peer, seen_from=seen_from, port=port)
-    others = _list_other_ways(peer, seen_from, port)
+    private = private_endpoint(peer, seen_from=seen_from, port=port)
+    others = _list_other_endpoints(peer, seen_from, port)
     # The others stay: two sites may have the same private range, and a private network may fail.
     return list(dict.fromkeys([private, *others])) if private else others
 
 
-def _list_other_ways(peer: Node, seen_from: Node, port: int) -> list[str]:
-    host, here = endpoint(peer, seen_from=seen_from), seen_from.machine
+def _list_other_endpoints(peer: Node, seen_from: Node, port: int) -> list[str]:
+    host, here = find_peer_address(peer, seen_from=seen_from), seen_from.machine
     ways = [f"{host}:{port}"] if host else []
     if not peer.machine.endpoints:
         return ways
     at_home = is_private(here.address) and not here.network
 
     def doubts(way: str) -> tuple[bool, bool]:
-        return not can_send(here, way), is_private(host_of(way)) and not at_home
+        return not has_ip_version_for(here, way), is_private(host_of(way)) and not at_home
 
     return sorted(dict.fromkeys([*ways, *peer.machine.endpoints]), key=doubts)
 
 
-def can_send(machine: Machine, way: str) -> bool:
+def has_ip_version_for(machine: Machine, way: str) -> bool:
     """Whether the machine is known to have the IP version of that endpoint."""
-    return bool(_versions(machine) & _versions_of(host_of(way)))
+    return bool(_machine_ip_versions(machine) & _address_ip_versions(host_of(way)))
 
 
-def is_name(way: str) -> bool:
-    return _parsed(host_of(way)) is None
+def is_dns_endpoint(way: str) -> bool:
+    return _parse_ip(host_of(way)) is None
 
 
-def surely_reachable(node: Node, peer: Node) -> bool:
+def is_surely_reachable(node: Node, peer: Node) -> bool:
     """Return whether `peer` can certainly reach `node`.
 
     A DNS name may be behind NAT, and so may a private address outside a network that both are known to share.
     """
     here = node.machine
-    return bool(endpoint(node, seen_from=peer)) if here.network else is_public(here.address)
+    return bool(find_peer_address(node, seen_from=peer)) if here.network else is_public(here.address)
 
 
 def sends_keepalives(node: Node, peer: Node) -> bool:
@@ -96,18 +96,18 @@ def sends_keepalives(node: Node, peer: Node) -> bool:
 
     The address of an existing host proves nothing: it may be the router's.
     """
-    return node.machine.existing or not surely_reachable(node, peer)
+    return node.machine.existing or not is_surely_reachable(node, peer)
 
 
-def obstacle(one: Node, other: Node) -> str:
+def explain_no_direct_route(one: Node, other: Node) -> str:
     """Explain why a pair may have no direct route, or return "" if it should have one."""
-    if not _versions(one.machine) & _versions(other.machine):
+    if not _machine_ip_versions(one.machine) & _machine_ip_versions(other.machine):
         return "they have no IP version in common"
     if one.machine.endpoints or other.machine.endpoints:
         return ""
     if is_public(one.machine.address) and one.machine.address == other.machine.address:
         return "both are behind one router"
-    if surely_reachable(one, other) or surely_reachable(other, one):
+    if is_surely_reachable(one, other) or is_surely_reachable(other, one):
         return ""
     return "both are behind NAT"
 
@@ -143,7 +143,9 @@ def choose_relays(
     if not _needs_relays([node.machine for node in nodes]):
         return ()
     # A name may be public. One that is not does no harm: nodes use a relay only while it answers.
-    left = [node for node in nodes if _is_open(node.machine)] or [node for node in nodes if _is_named(node.machine)]
+    left = [node for node in nodes if _has_public_endpoint(node.machine)] or [
+        node for node in nodes if _has_dns_address(node.machine)
+    ]
     chosen: list[Node] = []
 
     sharing = Counter(node.machine.address for node in nodes)
@@ -153,10 +155,10 @@ def choose_relays(
         machine = node.machine
         is_routers = sharing[machine.address] > 1 and not machine.endpoints
         age = before.index(node.name) if node.name in before else len(before)
-        is_near = _place(node) in map(_place, chosen)
-        return is_routers, -len(_versions(machine)), age, doubts[node.name], is_near, not node.is_control_plane
+        is_near = _failure_domain(node) in map(_failure_domain, chosen)
+        return is_routers, -len(_machine_ip_versions(machine)), age, doubts[node.name], is_near, not node.is_control_plane
 
-    while left and len(chosen) < RELAYS:
+    while left and len(chosen) < AUTO_RELAY_COUNT:
         chosen.append(min(left, key=rank))
         left.remove(chosen[-1])
     return tuple(node.name for node in chosen)
@@ -173,34 +175,36 @@ def _count_signs_of_nat(machine: Machine, facts: Facts | None) -> int:
 def _needs_relays(machines: Sequence[Machine]) -> bool:
     if any(each.existing for each in machines):
         return True
-    if all(_same_network(machines[0], each) for each in machines):
+    if all(_is_same_network(machines[0], each) for each in machines):
         return False
-    return not all(is_public(each.address) for each in machines) or not _BOTH.intersection(*map(_versions, machines))
+    return not all(is_public(each.address) for each in machines) or not _BOTH_IP_VERSIONS.intersection(
+        *map(_machine_ip_versions, machines)
+    )
 
 
-def _place(node: Node) -> tuple[str, str, str]:
+def _failure_domain(node: Node) -> tuple[str, str, str]:
     return node.lease.provider, node.machine.network, node.labels.get("topology.kubernetes.io/zone", "")
 
 
-def _same_network(one: Machine, other: Machine) -> bool:
+def _is_same_network(one: Machine, other: Machine) -> bool:
     return bool(one.network) and one.network == other.network
 
 
-def _is_open(machine: Machine) -> bool:
+def _has_public_endpoint(machine: Machine) -> bool:
     return is_public(machine.address) or any(not is_private(host_of(way)) for way in machine.endpoints)
 
 
-def _is_named(machine: Machine) -> bool:
-    return bool(machine.address) and _parsed(machine.address) is None
+def _has_dns_address(machine: Machine) -> bool:
+    return bool(machine.address) and _parse_ip(machine.address) is None
 
 
-def _versions(machine: Machine) -> frozenset[int]:
-    return _versions_of(machine.address).union(*(_versions_of(host_of(way)) for way in machine.endpoints))
+def _machine_ip_versions(machine: Machine) -> frozenset[int]:
+    return _address_ip_versions(machine.address).union(*(_address_ip_versions(host_of(way)) for way in machine.endpoints))
 
 
-def _versions_of(address: str) -> frozenset[int]:
-    known = _parsed(address)
-    return _BOTH if known is None else frozenset((known.version,))
+def _address_ip_versions(address: str) -> frozenset[int]:
+    known = _parse_ip(address)
+    return _BOTH_IP_VERSIONS if known is None else frozenset((known.version,))
 
 
 def host_of(way: str) -> str:
@@ -209,7 +213,7 @@ def host_of(way: str) -> str:
 
 
 @cache
-def _parsed(address: str) -> IPv4Address | IPv6Address | None:
+def _parse_ip(address: str) -> IPv4Address | IPv6Address | None:
     """The address, or None for a DNS name, which wg resolves itself (and for a machine that does not exist yet)."""
     try:
         return ip_address(address)
@@ -220,21 +224,21 @@ def _parsed(address: str) -> IPv4Address | IPv6Address | None:
 @cache
 def is_local(address: str) -> bool:
     """Return whether only this machine can use the address, such as the loopback address of a published port."""
-    known = _parsed(address)
+    known = _parse_ip(address)
     return known is not None and (known.is_loopback or known.is_unspecified or known.is_link_local)
 
 
 @cache
 def is_private(address: str) -> bool:
-    known = _parsed(address)
+    known = _parse_ip(address)
     return known is not None and any(known in network for network in _PRIVATE)
 
 
 def is_public(address: str) -> bool:
-    return _parsed(address) is not None and not is_private(address) and not is_local(address)
+    return _parse_ip(address) is not None and not is_private(address) and not is_local(address)
 
 
 @cache
-def bracketed(address: str) -> str:
-    known = _parsed(address)
+def bracket_ipv6(address: str) -> str:
+    known = _parse_ip(address)
     return f"[{known}]" if isinstance(known, IPv6Address) else address

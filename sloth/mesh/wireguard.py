@@ -15,11 +15,11 @@ from functools import cached_property
 
 from sloth.mesh.layout import OWN, Layout
 from sloth.mesh.ways import (
-    can_send,
+    has_ip_version_for,
     has_private_address,
-    is_name,
-    own_ways,
-    private_way,
+    is_dns_endpoint,
+    list_direct_endpoints,
+    private_endpoint,
     relay_ports,
     relays_between,
     sends_keepalives,
@@ -47,7 +47,7 @@ class MeshView:
     layout: Layout = OWN
     ranges: Sequence[str] = ()  # networks whose packets must never take the default route
     relays: Sequence[str] = ()  # node names, in the order of preference
-    narrow: Mapping[str, int] = field(default_factory=dict)  # `pair` -> its MTU, where that is less than `mtu`
+    narrow: Mapping[str, int] = field(default_factory=dict)  # `pair_name` -> its MTU, where that is less than `mtu`
     rotations: Mapping[str, int] = field(default_factory=dict)  # node name -> how often its key has changed
 
     @cached_property
@@ -67,7 +67,9 @@ class MeshView:
         machines = [_list_addresses(node) for node in self.nodes]
         tables = [sorted(each.items()) for each in (self.keys, self.narrow, self.rotations)]
         # Some real files stand for the seed, the settings, and the way in which this version of sloth writes them.
-        sample = [files_digest(settings(node, self), peer_files(node, self)) for node in (*self.nodes[:1], *self.nodes[-1:])]
+        sample = [
+            files_digest(render_node_settings(node, self), peer_files(node, self)) for node in (*self.nodes[:1], *self.nodes[-1:])
+        ]
         hosts = [node.name for node in self.nodes if node.machine.existing]  # they send keepalives
         return hashlib.sha256(repr((machines, tables, list(self.relays), sample, *hosts)).encode()).hexdigest()
 
@@ -77,12 +79,12 @@ class MeshView:
         narrow = sorted(item for item in self.narrow.items() if name in item[0].split("|"))
         own = (_list_addresses(node), node.machine.existing, self.ports[name], self.rotations.get(name, 0), narrow)
         # The file of the node as its own peer stands for its key, the seed, and the format.
-        sample = _peer_file(node, node, self, self.seed.reveal().encode()) if self.keys.get(name) else ""
+        sample = _render_peer_file(node, node, self, self.seed.reveal().encode()) if self.keys.get(name) else ""
         shared = (list(self.relays), sorted(self.relay_addresses.items()))
-        return hashlib.sha256(repr((own, sample, settings(node, self), shared)).encode()).hexdigest()[:32]
+        return hashlib.sha256(repr((own, sample, render_node_settings(node, self), shared)).encode()).hexdigest()[:32]
 
     def mtu_between(self, one: str, other: str) -> int:
-        return min(self.mtu, self.narrow.get(pair(one, other), self.mtu))
+        return min(self.mtu, self.narrow.get(pair_name(one, other), self.mtu))
 
 
 def _list_addresses(node: Node) -> tuple[object, ...]:
@@ -90,12 +92,12 @@ def _list_addresses(node: Node) -> tuple[object, ...]:
     return node.lease, machine.address, machine.private_address, machine.network, machine.endpoints
 
 
-def pair(one: str, other: str) -> str:
+def pair_name(one: str, other: str) -> str:
     """The name of a pair, the same from both sides."""
     return f"{one}|{other}" if one < other else f"{other}|{one}"
 
 
-def settings(node: Node, view: MeshView) -> str:
+def render_node_settings(node: Node, view: MeshView) -> str:
     """The node's own settings as shell assignments."""
     lease = node.lease
     own = f"NAME={lease.name}\nADDRESS={lease.mesh_address}\nPODS={lease.pod_cidr}\nPORT={view.port}\nMTU={view.mtu}\n"
@@ -108,30 +110,32 @@ def peer_files(node: Node, view: MeshView, only: Sequence[Node] | None = None) -
     """Map each peer's name to the text of its file on `node`. The files are kept small: 500 nodes have 250,000 of them."""
     seed, own = view.seed.reveal().encode(), node.name
     peers = view.nodes if only is None else only
-    return {peer.name: _peer_file(node, peer, view, seed) for peer in peers if view.keys.get(peer.name) and peer.name != own}
+    return {
+        peer.name: _render_peer_file(node, peer, view, seed) for peer in peers if view.keys.get(peer.name) and peer.name != own
+    }
 
 
-def _peer_file(node: Node, peer: Node, view: MeshView, seed: bytes) -> str:
-    lease, ways = peer.lease, own_ways(peer, seen_from=node, port=view.port)
-    private = private_way(peer, seen_from=node, port=view.port)
+def _render_peer_file(node: Node, peer: Node, view: MeshView, seed: bytes) -> str:
+    lease, ways = peer.lease, list_direct_endpoints(peer, seen_from=node, port=view.port)
+    private = private_endpoint(peer, seen_from=node, port=view.port)
     # WireGuard counts no packet that it cannot send, so the watcher would not see that such an endpoint fails.
-    way = f"Endpoint = {ways[0]}\n" if ways and (private or not view.relays or can_send(node.machine, ways[0])) else ""
+    way = f"Endpoint = {ways[0]}\n" if ways and (private or not view.relays or has_ip_version_for(node.machine, ways[0])) else ""
     # Where only this side may be able to begin, its NAT must not forget the way back.
     kept = f"PersistentKeepalive = {KEEPALIVE}\n" if sends_keepalives(node, peer) else ""
     rotations = view.rotations.get(node.name, 0) + view.rotations.get(lease.name, 0)
-    comments = _for_watcher(node.name, lease.name, ways, private, view)
+    comments = _render_watcher_comments(node.name, lease.name, ways, private, view)
     return (
         f"[Peer]\nPublicKey = {view.keys[lease.name]}\nPresharedKey = {preshared_key(seed, node.name, lease.name, rotations)}\n"
         f"AllowedIPs = {lease.mesh_address}/32, {lease.pod_cidr}\n{way}{kept}{comments}"
     )
 
 
-def _for_watcher(own: str, peer: str, ways: Sequence[str], private: str, view: MeshView) -> str:
+def _render_watcher_comments(own: str, peer: str, ways: Sequence[str], private: str, view: MeshView) -> str:
     """Comments that `templates/mesh/sloth-mesh-watch` reads."""
     relays = [name for name in relays_between(own, peer, view.relays) if name in view.relay_addresses]
     ways = [*ways, *(f"{view.relay_addresses[name]}:{view.ports[peer]}" for name in relays)]
     direct, lines = view.mtu_between(own, peer), []
-    if ways and (view.relays or len(ways) > 1 or is_name(ways[0])):
+    if ways and (view.relays or len(ways) > 1 or is_dns_endpoint(ways[0])):
         lines.append(f"#Ways {' '.join(ways)}\n")
     if private:
         lines.append(f"#Private {private}\n")
@@ -147,28 +151,28 @@ def _for_watcher(own: str, peer: str, ways: Sequence[str], private: str, view: M
 
 def preshared_key(seed: bytes, one: str, other: str, rotations: int = 0) -> str:
     """Derive a pair's key, the same on both sides. So n² keys need not be stored, and no node learns another pair's key."""
-    text = f"{pair(one, other)}|{rotations}" if rotations else pair(one, other)
+    text = f"{pair_name(one, other)}|{rotations}" if rotations else pair_name(one, other)
     # `hmac.digest` gives up the interpreter's lock for each key, which doubles the cost among many threads.
     return base64.b64encode(hmac.new(seed, text.encode(), "sha256").digest()).decode()
 
 
 def files_digest(own: str, peers: Mapping[str, str]) -> str:
     """Expected value of mesh.files in the output of `sloth-mesh state` for exactly these files."""
-    texts = [own, *(peers[name] for name in in_order(peers))]
+    texts = [own, *(peers[name] for name in sort_peer_names(peers))]
     return hashlib.sha256("".join(texts).encode()).hexdigest()
 
 
-def in_order(names: Mapping[str, str]) -> list[str]:
+def sort_peer_names(names: Mapping[str, str]) -> list[str]:
     """Peer names in the order of a file listing (`LC_ALL=C`)."""
     return sorted(names, key=lambda name: f"{name}.conf")
 
 
 def join_files(peers: Mapping[str, str]) -> str:
     """Join peer files into a text for `Layout.incoming`."""
-    return "".join(f"#put {name}\n{peers[name]}" for name in in_order(peers))
+    return "".join(f"#put {name}\n{peers[name]}" for name in sort_peer_names(peers))
 
 
-class Bundle(Secret):
+class PeerBundle(Secret):
     """All peers of a node as one text for `Layout.incoming`. Peers that are not in the text are removed from the node.
 
     Rendered when it is sent, so that a plan of hundreds of new nodes is fast.
@@ -190,7 +194,7 @@ class Bundle(Secret):
         return hash(self.reveal())
 
 
-def fitting_mtu(wanted: int, links: Sequence[int]) -> int:
+def choose_mtu(wanted: int, links: Sequence[int]) -> int:
     """MTU of the mesh in bytes: the configured one, else the largest that fits every node's link (their MTUs in `links`)."""
     if wanted:
         return wanted

@@ -12,17 +12,17 @@ from urllib.parse import quote, urlencode
 
 import msgspec
 
-from sloth.micro.codecs import Codec, codec_of
+from sloth.micro.codecs import Codec, find_body_codec
 from sloth.micro.context import Context
 from sloth.micro.faults import PROBLEM_TYPE, Fault
-from sloth.micro.files import File, read_file, write_file_headers
-from sloth.micro.forms import MULTIPART, Fields, parse_form, parse_urlencoded, write_form
+from sloth.micro.files import File, build_file_headers, parse_file_body
+from sloth.micro.forms import MULTIPART, Fields, encode_form, parse_form, parse_urlencoded
 from sloth.micro.kinds import Mismatch, find_class, walk_type
-from sloth.micro.models import find_one_way_fields
-from sloth.micro.parameters import Parameter, Place, read_parameters
+from sloth.micro.models import find_alias_mismatches
+from sloth.micro.parameters import Parameter, ParameterLocation, read_parameters
 from sloth.micro.provision import Recipe
 from sloth.micro.routes import Rules
-from sloth.micro.shapes import Shape, create_shape
+from sloth.micro.shapes import Coercer, create_coercer
 
 PLACEHOLDER = re.compile(r"\{([^{}/]*)\}")
 
@@ -98,7 +98,7 @@ class Action:
     max_body_bytes: int | None = None
     has_error_body: bool = False
 
-    def find(self, place: Place) -> Parameter | None:
+    def find(self, place: ParameterLocation) -> Parameter | None:
         """Return the first parameter that is sent in this part of the request, or None."""
         return next((parameter for parameter in self.parameters if parameter.place == place), None)
 
@@ -116,7 +116,7 @@ class Action:
         for parameter in self.parameters:
             value = values[parameter.name]
             if parameter.place == "path":
-                path = path.replace(f"{{{quote(parameter.key)}}}", _write_segment(parameter, value))
+                path = path.replace(f"{{{quote(parameter.key)}}}", _encode_path_segment(parameter, value))
             elif parameter.place == "messages":
                 messages = value
             elif parameter.place == "body":
@@ -131,17 +131,17 @@ class Action:
 
     def read_arguments(self, segments: list[str], query: bytes, headers: Mapping[str, str]) -> dict[str, Any]:
         """The arguments in path, query and headers. `segments` are the path's values, in order. Raises Fault (400, 422)."""
-        if not self._in_head:
+        if not self._head_parameters:
             return {}
         locations: dict[str, Fields] = {"query": parse_urlencoded(query, "query") if query else {}, "path": {}, "header": {}}
         for index, name in enumerate(self._placeholders):
             locations["path"][name] = [segments[index]]
-        for parameter in self._in_head:
+        for parameter in self._head_parameters:
             if parameter.place == "header" and parameter.key in headers:
                 locations["header"][parameter.key] = [headers[parameter.key]]
             elif parameter.many and parameter.key not in locations["query"]:
                 self._refuse_misplaced_list(parameter, locations["query"], headers)
-        return read_parameters(self._in_head, locations)
+        return read_parameters(self._head_parameters, locations)
 
     def _refuse_misplaced_list(self, parameter: Parameter, query: Fields, headers: Mapping[str, str]) -> None:
         """Refuse a list that was not sent as repeated query parameters, because an absent list often means "all".
@@ -151,7 +151,7 @@ class Action:
         key = parameter.key
         has_body = headers.get("content-length", "0") != "0" or "transfer-encoding" in headers
         ignores_body = has_body and self.method == "DELETE" and not (self.body or self.form)
-        if ignores_body or (query.keys() & {f"{key}[]", f"{key}[0]"}) - {it.key for it in self._in_head}:
+        if ignores_body or (query.keys() & {f"{key}[]", f"{key}[0]"}) - {it.key for it in self._head_parameters}:
             raise parameter.refuse(f"expected in the query, as {key}=1&{key}=2")
 
     def read_body(self, data: bytes, headers: Mapping[str, str], codecs: Sequence[Codec]) -> dict[str, Any]:
@@ -160,10 +160,10 @@ class Action:
         if body is None:
             return read_parameters(self.form, {"form": parse_form(data, content_type)})
         if not body.takes_files:
-            return {body.name: body.decode(data, codec_of(content_type, codecs)) if data else body.absent()}
+            return {body.name: body.decode(data, find_body_codec(content_type, codecs)) if data else body.absent()}
         if content_type.lower().startswith(MULTIPART):  # the handler would store the boundaries as part of the file
             raise Fault(415, "this route takes the file as the whole body, not in a form", field="content-type")
-        return {body.name: read_file(data, headers)}
+        return {body.name: parse_file_body(data, headers)}
 
     @cached_property
     def body(self) -> Parameter | None:
@@ -176,18 +176,18 @@ class Action:
         return [parameter for parameter in self.parameters if parameter.place == "form"]
 
     @cached_property
-    def shape(self) -> Shape:
+    def shape(self) -> Coercer:
         """The function that reduces a response, or a message of a stream, to the declared type."""
-        return (lambda _: None) if self.returns is type(None) else create_shape(self.returns)
+        return (lambda _: None) if self.returns is type(None) else create_coercer(self.returns)
 
     @cached_property
     def unreadable_field(self) -> str:
         """The name of a response field that the response's own model could not read back, or ""."""
         classes = map(find_class, walk_type(msgspec.inspect.type_info(self.returns)))
-        return next((name for cls in classes for name in find_one_way_fields(cls)), "")
+        return next((name for cls in classes for name in find_alias_mismatches(cls)), "")
 
     @cached_property
-    def _in_head(self) -> list[Parameter]:
+    def _head_parameters(self) -> list[Parameter]:
         return [parameter for parameter in self.parameters if parameter.place in ("path", "query", "header")]
 
     @cached_property
@@ -202,10 +202,10 @@ def _write_body(parameter: Parameter, value: Any, codec: Codec, headers: dict[st
         is_absent = value is parameter.default and (value is None or value is msgspec.UNSET)
         return b"" if is_absent else parameter.encode(value, codec)
     try:
-        headers.update(write_file_headers(value))
+        headers.update(build_file_headers(value))
     except Mismatch as mismatch:
         raise parameter.refuse(mismatch.reason) from None
-    if read_file(value.content, headers) != value:
+    if parse_file_body(value.content, headers) != value:
         raise parameter.refuse("a file's name has no directory and no control character")
     return bytes(value.content)
 
@@ -219,7 +219,7 @@ def _write_form(parameters: Sequence[Parameter], values: Mapping[str, Any]) -> t
         pairs = [(member, getattr(value, member.name)) for member in parameter.members] or [(parameter, value)]
         written += [(each, each.write(part)) for each, part in pairs]
     multipart = any(each.takes_files for each, _ in written)
-    body, content_type = write_form({each.key: items for each, items in written}, multipart=multipart)
+    body, content_type = encode_form({each.key: items for each, items in written}, multipart=multipart)
     arrived = parse_form(body, content_type)
     for each, items in written:
         if arrived.get(each.key, []) != items:
@@ -227,7 +227,7 @@ def _write_form(parameters: Sequence[Parameter], values: Mapping[str, Any]) -> t
     return body, content_type
 
 
-def _write_segment(parameter: Parameter, value: Any) -> str:
+def _encode_path_segment(parameter: Parameter, value: Any) -> str:
     text = "".join(parameter.write(value))
     if text in ("", ".", ".."):  # proxies would turn it into another path
         raise parameter.refuse(f"{text!r} cannot be part of a path")

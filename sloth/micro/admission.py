@@ -29,12 +29,12 @@ def list_service_guards(service: object) -> list[Guard]:
     return guards
 
 
-def fail_closed(guards: Sequence[Guard]) -> list[Guard]:
+def make_guards_fail_closed(guards: Sequence[Guard]) -> list[Guard]:
     """Wrap guards so that each raises unless it clearly allows the request."""
-    return [partial(_ask, guard, _is_predicate(guard)) for guard in guards]
+    return [partial(_run_guard, guard, _is_predicate(guard)) for guard in guards]
 
 
-async def _ask(guard: Guard, is_predicate: bool, context: Context) -> None:
+async def _run_guard(guard: Guard, is_predicate: bool, context: Context) -> None:
     result: object = await guard(context)
     context.refuse_dropped_call()
     if result is True or (result is None and not is_predicate):
@@ -66,8 +66,8 @@ def _is_predicate(guard: Any, callers: tuple[object, ...] = ()) -> bool:
     declared = "" if annotation is inspect.Signature.empty else str(annotation)
     if declared in ("bool", str(bool)):
         return True
-    names = _list_names(function, getattr(guard, "__self__", None))
-    for value in _list_results(function.__code__):
+    names = _resolve_visible_names(function, getattr(guard, "__self__", None))
+    for value in _list_return_expressions(function.__code__):
         if isinstance(value, ast.Constant):
             admits = value.value is True
         elif isinstance(value, ast.Await) or not inspect.iscoroutinefunction(function):
@@ -79,7 +79,7 @@ def _is_predicate(guard: Any, callers: tuple[object, ...] = ()) -> bool:
     return False
 
 
-def _list_names(function: FunctionType, instance: object) -> Mapping[str, Any]:
+def _resolve_visible_names(function: FunctionType, instance: object) -> Mapping[str, Any]:
     """Map the names that a function can use to their values before it runs. Local variables map to None."""
     code = function.__code__
     names: dict[str, Any] = dict.fromkeys((*code.co_varnames, *code.co_cellvars, *code.co_freevars))
@@ -99,12 +99,12 @@ def _find_callee(value: ast.expr, names: Mapping[str, Any]) -> object:
     return None
 
 
-def _list_results(code: CodeType) -> Iterator[ast.expr]:
+def _list_return_expressions(code: CodeType) -> Iterator[ast.expr]:
     """Yield the expressions that a function returns, or nothing if its source is unavailable."""
     for node in _list_functions("".join(linecache.getlines(code.co_filename))):
         start = min(each.lineno for each in (node, *getattr(node, "decorator_list", ())))
         if (start, getattr(node, "name", "<lambda>")) == (code.co_firstlineno, code.co_name):
-            yield from [node.body] if isinstance(node, ast.Lambda) else _find_returned(node)
+            yield from [node.body] if isinstance(node, ast.Lambda) else _find_return_values(node)
 
 
 @lru_cache(16)
@@ -118,9 +118,9 @@ def _list_functions(source: str) -> list[_Function]:
     return []
 
 
-def _find_returned(node: ast.AST) -> Iterator[ast.expr]:
+def _find_return_values(node: ast.AST) -> Iterator[ast.expr]:
     for child in ast.iter_child_nodes(node):
         if isinstance(child, ast.Return) and child.value:
             yield child.value
         elif not isinstance(child, _Function):
-            yield from _find_returned(child)
+            yield from _find_return_values(child)

@@ -11,9 +11,9 @@ from sloth.micro.codecs import JSON, Codec
 from sloth.micro.context import PARTIAL_HEADER, Context, encode_header
 from sloth.micro.contract import read_error_type
 from sloth.micro.faults import PROBLEM_TYPE, Fault
-from sloth.micro.files import File, write_file_headers
+from sloth.micro.files import File, build_file_headers
 from sloth.micro.kinds import Mismatch
-from sloth.micro.shapes import create_shape
+from sloth.micro.shapes import create_coercer
 
 log = logging.getLogger("sloth.micro")
 Content = tuple[Headers, bytes]
@@ -21,7 +21,7 @@ Content = tuple[Headers, bytes]
 _ONLY_FOR_SUCCESS = (b"cache-control", b"expires", b"etag", b"last-modified", b"content-encoding", b"content-disposition")
 
 
-def encode_answer(action: Action, context: Context, codec: Codec, value: Any) -> Content:
+def encode_response(action: Action, context: Context, codec: Codec, value: Any) -> Content:
     """Encode a response as its declared type. Raises ValueError for another type or an invalid status, and Fault (406)."""
     if not 200 <= context.status <= 599:
         raise ValueError(f"{context.status} is not the status of a response")
@@ -29,7 +29,7 @@ def encode_answer(action: Action, context: Context, codec: Codec, value: Any) ->
     if context.status in (204, 304) or (value is None and 300 <= context.status < 400):
         return headers, b""
     if action.returns is File:
-        described = write_file_headers(value) | {"x-content-type-options": "nosniff"}
+        described = build_file_headers(value) | {"x-content-type-options": "nosniff"}
         own = dict(context.answer_headers)
         headers = [encode_header(name, text) for name, text in described.items() if name.encode() not in own]
         # Safari shows no PDF in a sandbox. With parameters, the type could end in `, text/html`, which browsers would prefer.
@@ -46,7 +46,7 @@ def encode_answer(action: Action, context: Context, codec: Codec, value: Any) ->
         raise Fault(406, f"the response does not fit into {codec.media_type}", field="accept") from None
 
 
-def complete_head(headers: Headers, context: Context) -> Headers:
+def add_context_headers(headers: Headers, context: Context) -> Headers:
     """Add the headers that guards, middleware and the handler have set."""
     headers += context.answer_headers
     if context.missing:
@@ -61,7 +61,7 @@ class ErrorWriter:
     def __init__(self, service: ServiceLike) -> None:
         kind = read_error_type(type(service))
         self._service = service
-        self._shape = None if kind is None else create_shape(kind)
+        self._shape = None if kind is None else create_coercer(kind)
 
     async def send(self, context: Context, scope: Scope, send: Send, fault: Fault) -> None:
         """Send the fault as the response, with the headers that were set before the fault."""

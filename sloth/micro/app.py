@@ -12,29 +12,29 @@ from typing import Any, TypeVar
 from urllib.parse import parse_qs, quote
 
 from sloth.micro.actions import Action, Guard, ServiceLike
-from sloth.micro.admission import fail_closed, list_service_guards
-from sloth.micro.answers import Content, ErrorWriter, complete_head, encode_answer
+from sloth.micro.admission import list_service_guards, make_guards_fail_closed
+from sloth.micro.answers import Content, ErrorWriter, add_context_headers, encode_response
 from sloth.micro.asgi import ROUTE, Receive, Scope, Send, read_headers, respond
 from sloth.micro.blocking import find_threads, needs_thread
-from sloth.micro.codecs import negotiate
+from sloth.micro.codecs import negotiate_codec
 from sloth.micro.context import (
     ACTING_AS,
     CONTEXT,
     PASSED_HEADERS,
     Context,
     read_timeout,
-    remaining,
+    remaining_seconds,
 )
-from sloth.micro.contract import locate_class, report_mistakes
+from sloth.micro.contract import build_mistakes_error, locate_class
 from sloth.micro.declarations import check_attribute
 from sloth.micro.events import subscribe_all
 from sloth.micro.faults import Fault
 from sloth.micro.files import File
-from sloth.micro.guards import guards_for
-from sloth.micro.provision import provide
+from sloth.micro.guards import build_rule_guards
+from sloth.micro.provision import open_provided_values
 from sloth.micro.router import Router
 from sloth.micro.streams import Stream
-from sloth.micro.validation import refuse_fields
+from sloth.micro.validation import create_fields_fault
 
 T = TypeVar("T")
 BODY_SECONDS = 60
@@ -59,9 +59,9 @@ class App:
         kind, own = type(self.service), vars(self.service)
         for name in own.keys() & {"guards", "service_guards"}:
             if reason := check_attribute(name, own[name], ["service_guards"]):
-                raise report_mistakes(kind.__name__, [(locate_class(kind), f"{kind.__name__}: self.{name} {reason}")])
-        shared = fail_closed(list_service_guards(self.service))
-        return {it.name: [*guards_for(it.rules), *shared, *fail_closed(it.guards)] for it in kind.actions()}
+                raise build_mistakes_error(kind.__name__, [(locate_class(kind), f"{kind.__name__}: self.{name} {reason}")])
+        shared = make_guards_fail_closed(list_service_guards(self.service))
+        return {it.name: [*build_rule_guards(it.rules), *shared, *make_guards_fail_closed(it.guards)] for it in kind.actions()}
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -101,7 +101,7 @@ class App:
         else:
             await send({"type": "lifespan.shutdown.complete"})
 
-    def _route(self, context: Context, scope: Scope) -> tuple[Action, list[str]]:
+    def _match_route(self, context: Context, scope: Scope) -> tuple[Action, list[str]]:
         action, segments = self._router.find(scope.get("method", "GET"), scope.get("raw_path") or quote(scope["path"]).encode())
         scope[ROUTE], context.route, context.status = action.path, f"{action.method} {action.path}", action.status
         if action.websocket and scope["type"] == "http":
@@ -112,30 +112,32 @@ class App:
 
     async def _serve_request(self, context: Context, scope: Scope, receive: Receive, send: Send) -> None:
         try:
-            action, segments = self._route(context, scope)
+            action, segments = self._match_route(context, scope)
             seconds = _find_timeout(action, context)
-            work = partial(self._answer, action, segments, context, receive)
-            headers, body = await (work() if seconds is None else _within(seconds, context, work))
+            work = partial(self._build_response, action, segments, context, receive)
+            headers, body = await (work() if seconds is None else _run_with_deadline(seconds, context, work))
             context.refuse_dropped_call()
         except (Exception, asyncio.CancelledError) as error:
             await self._errors.send(context, scope, send, _to_fault(error, context))
         else:
-            await respond(scope, send, context.status, complete_head(headers, context), body)
+            await respond(scope, send, context.status, add_context_headers(headers, context), body)
 
-    async def _answer(self, action: Action, segments: list[str], context: Context, receive: Receive) -> Content:
+    async def _build_response(self, action: Action, segments: list[str], context: Context, receive: Receive) -> Content:
         for guard in self._guards[action.name]:
             await guard(context)
-        codec = self._codecs[0] if action.returns is File else negotiate(context.headers.get("accept", ""), self._codecs)
+        codec = self._codecs[0] if action.returns is File else negotiate_codec(context.headers.get("accept", ""), self._codecs)
         if action.body or action.form:
             context.arguments = await self._bind_with_body(action, segments, context, receive)
         else:
             context.arguments = action.read_arguments(segments, context.scope["query_string"], context.headers)
-        encode = partial(encode_answer, action, context, codec)
+        encode = partial(encode_response, action, context, codec)
         if action.use:  # it may catch a failure or call twice, so each call has its own transaction
-            return encode(await _chain(action, context, partial(self._call, action, context, lambda value: value)))
-        return await self._call(action, context, encode)
+            return encode(
+                await _run_middleware_chain(action, context, partial(self._call_handler, action, context, lambda value: value))
+            )
+        return await self._call_handler(action, context, encode)
 
-    async def _call(self, action: Action, context: Context, finish: Callable[[Any], T]) -> T:
+    async def _call_handler(self, action: Action, context: Context, finish: Callable[[Any], T]) -> T:
         """Run the handler, then `finish` while the provided values are open, so that an unsendable response is rolled back."""
         handler = getattr(self.service, action.name)
         if action.name in self._threaded:
@@ -143,13 +145,13 @@ class App:
             return await find_threads(self.service).call(action.name, action.recipes, bound, finish)
         if not action.recipes:
             return finish(await handler(**context.arguments))
-        async with provide(action.recipes, self.service, context) as values:
+        async with open_provided_values(action.recipes, self.service, context) as values:
             return finish(await handler(**context.arguments | values))
 
     async def _call_stream(self, action: Action, context: Context) -> AsyncGenerator[Any]:
         handler = getattr(self.service, action.name)
         async with (
-            provide(action.recipes, self.service, context, hold_events=False) as values,
+            open_provided_values(action.recipes, self.service, context, hold_events=False) as values,
             aclosing(handler(**context.arguments | values)) as messages,
         ):
             async for message in messages:
@@ -172,7 +174,7 @@ class App:
                 raise
             errors += fault.errors
         if errors:
-            raise refuse_fields(errors)
+            raise create_fields_fault(errors)
         return arguments
 
     async def _read_body(self, action: Action, context: Context, receive: Receive) -> bytes:
@@ -199,7 +201,7 @@ class App:
         if tokens := parse_qs(scope["query_string"].decode("latin-1")).get("access_token"):  # a browser cannot set headers
             context.headers = {"authorization": f"Bearer {quote(tokens[0])}", **context.headers}
         try:
-            action, segments = self._route(context, scope)
+            action, segments = self._match_route(context, scope)
             for guard in self._guards[action.name]:
                 await guard(context)
             await stream.accept(self._codecs, context.headers.get("accept", ""))
@@ -208,8 +210,8 @@ class App:
                 context.arguments[messages.name] = stream.read(messages)
             seconds = _find_timeout(action, context)
             call = find_threads(self.service).stream if action.name in self._threaded else self._call_stream
-            work = partial(_chain, action, context, lambda: stream.pump(call(action, context), context))
-            await (work() if seconds is None else _within(seconds, context, work))
+            work = partial(_run_middleware_chain, action, context, lambda: stream.send_until_done(call(action, context), context))
+            await (work() if seconds is None else _run_with_deadline(seconds, context, work))
         except (Exception, asyncio.CancelledError) as error:
             await stream.fail(_to_fault(error, context))
         else:
@@ -217,11 +219,11 @@ class App:
 
 
 def _find_timeout(action: Action, context: Context) -> float | None:
-    limits = [it for it in (action.timeout, read_timeout(context.headers), remaining()) if it is not None]
+    limits = [it for it in (action.timeout, read_timeout(context.headers), remaining_seconds()) if it is not None]
     return min(limits) if limits else None
 
 
-async def _within(seconds: float, context: Context, work: Callable[[], Awaitable[Any]]) -> Any:
+async def _run_with_deadline(seconds: float, context: Context, work: Callable[[], Awaitable[Any]]) -> Any:
     """Cancel the work at its deadline, and never begin work whose caller has given up."""
     if seconds <= 0:
         raise Fault(504, "the deadline had passed before the request was handled")
@@ -240,7 +242,7 @@ async def _within(seconds: float, context: Context, work: Callable[[], Awaitable
             context.deadline = None
 
 
-def _chain(action: Action, context: Context, call: Callable[[], Awaitable[Any]]) -> Awaitable[Any]:
+def _run_middleware_chain(action: Action, context: Context, call: Callable[[], Awaitable[Any]]) -> Awaitable[Any]:
     for middleware in reversed(action.use):
         call = partial(middleware, context, call)
     return call()

@@ -10,13 +10,13 @@ import time
 
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
 
 
-def read_job_end(job: Object) -> str:
+def read_job_outcome(job: Object) -> str:
     """Return `Complete`, `Failed`, or "" while its pods may still run."""
-    found = conditions(job)
+    found = index_conditions(job)
     return next((kind for kind in ("Complete", "Failed") if found.get(kind, {}).get("status") == "True"), "")
 
 
@@ -28,7 +28,7 @@ def await_job(client: Client, name: str) -> bool:
     said = ""
     while True:
         try:
-            if end := read_job_end(client.get("jobs", name)):
+            if end := read_job_outcome(client.get("jobs", name)):
                 return end == "Complete"
             reason = "it has not ended"
         except SlothError as error:

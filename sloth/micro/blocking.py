@@ -19,8 +19,8 @@ from sloth.micro.actions import Action, ServiceLike
 from sloth.micro.context import Context, current
 from sloth.micro.faults import Fault
 from sloth.micro.per_loop import resources
-from sloth.micro.provision import Recipe, provide, walk_recipes
-from sloth.micro.stalls import list_frames, locate_frames
+from sloth.micro.provision import Recipe, open_provided_values, walk_provider_recipes
+from sloth.micro.stalls import describe_code_location, list_frames
 from sloth.micro.threads import RequestThread, Worker, is_blocking, run_async
 
 T = TypeVar("T")
@@ -32,7 +32,7 @@ log = logging.getLogger("sloth.micro")
 
 def needs_thread(service: ServiceLike, method: str, recipes: Mapping[str, Recipe]) -> bool:
     """Whether a handler or one of its providers is a plain `def`."""
-    return is_blocking(getattr(type(service), method)) or any(recipe.blocks for recipe in walk_recipes(recipes))
+    return is_blocking(getattr(type(service), method)) or any(recipe.blocks for recipe in walk_provider_recipes(recipes))
 
 
 def find_threads(service: ServiceLike) -> ServiceThreads:
@@ -46,7 +46,7 @@ async def call_listener(service: ServiceLike, method: str, recipes: Mapping[str,
     if needs_thread(service, method, recipes):
         await find_threads(service).call(method, recipes, handler, lambda _: None)
     else:
-        async with provide(recipes, service, current()) as values:
+        async with open_provided_values(recipes, service, current()) as values:
             await handler(**values)
 
 
@@ -70,7 +70,7 @@ class ServiceThreads:
         context = current()
 
         async def work(thread: RequestThread) -> T:
-            async with self._provide(method, recipes, thread, hold_events=True) as values:
+            async with self._provide_values(method, recipes, thread, hold_events=True) as values:
                 if self._is_blocking(method):
                     answer = await thread.run(lambda: finish(run_async(handler(**values))))
                 else:
@@ -83,7 +83,7 @@ class ServiceThreads:
         try:
             await asyncio.wait([task])
         except asyncio.CancelledError:
-            _leave_behind(task, method)
+            _cancel_without_waiting(task, method)
             raise
         return task.result()
 
@@ -93,8 +93,8 @@ class ServiceThreads:
 
         async def work(thread: RequestThread) -> None:
             async with (
-                self._provide(action.name, action.recipes, thread, hold_events=False) as values,
-                aclosing(self._generate(action, context.arguments | values, thread)) as messages,
+                self._provide_values(action.name, action.recipes, thread, hold_events=False) as values,
+                aclosing(self._generate_messages(action, context.arguments | values, thread)) as messages,
             ):
                 async for message in messages:
                     context.refuse_dropped_call()
@@ -108,7 +108,7 @@ class ServiceThreads:
                 yield message
                 outgoing.task_done()
         except BaseException:
-            _leave_behind(task, action.name)
+            _cancel_without_waiting(task, action.name)
             raise
         task.result()
 
@@ -124,7 +124,9 @@ class ServiceThreads:
             await asyncio.wait(self._calls, timeout=STOP_SECONDS / 5)
         for thread in self._calls.values():
             if thread.worker:
-                log.warning("a thread is still running at %s, and is cut off", locate_frames(list_frames(thread.worker.ident)))
+                log.warning(
+                    "a thread is still running at %s, and is cut off", describe_code_location(list_frames(thread.worker.ident))
+                )
             thread.abandon()
 
     def _end_idle_threads(self) -> None:
@@ -156,15 +158,15 @@ class ServiceThreads:
         return task
 
     @asynccontextmanager
-    async def _provide(
+    async def _provide_values(
         self, method: str, recipes: Mapping[str, Recipe], thread: RequestThread, *, hold_events: bool
     ) -> AsyncIterator[dict[str, Any]]:
-        async with provide(recipes, self._service, current(), hold_events=hold_events, thread=thread) as values:
-            if not (self._is_blocking(method) or any(it.blocks and it.yields for it in walk_recipes(recipes))):
+        async with open_provided_values(recipes, self._service, current(), hold_events=hold_events, thread=thread) as values:
+            if not (self._is_blocking(method) or any(it.blocks and it.yields for it in walk_provider_recipes(recipes))):
                 thread.release()  # an async stream may last for hours after a `def` has looked up its user
             yield values
 
-    async def _generate(self, action: Action, arguments: dict[str, Any], thread: RequestThread) -> AsyncGenerator[Any]:
+    async def _generate_messages(self, action: Action, arguments: dict[str, Any], thread: RequestThread) -> AsyncGenerator[Any]:
         handler = getattr(self._service, action.name)
         if not self._is_blocking(action.name):
             async with aclosing(handler(**arguments)) as messages:
@@ -188,7 +190,7 @@ def _receive_in_thread(messages: AsyncIterator[Any]) -> Iterator[Any]:
         yield message
 
 
-def _leave_behind(task: asyncio.Task[Any], method: str) -> None:
+def _cancel_without_waiting(task: asyncio.Task[Any], method: str) -> None:
     """Cancel a call without waiting for it."""
 
     def report(_: object) -> None:

@@ -48,14 +48,14 @@ MSGPACK: Codec = _MsgspecCodec("application/msgpack", msgspec.msgpack, binary=Tr
 CODECS = (JSON, MSGPACK)
 
 
-def _media_type(text: str) -> str:
+def _normalize_media_type(text: str) -> str:
     name = text.partition(";")[0].strip().lower()
     return _ALIASES.get(name, name)
 
 
-def codec_of(content_type: str, codecs: Sequence[Codec] = CODECS) -> Codec:
+def find_body_codec(content_type: str, codecs: Sequence[Codec] = CODECS) -> Codec:
     """Return the codec for a body's content type, or the first codec if the type is empty. Raises Fault (415)."""
-    name = _media_type(content_type)
+    name = _normalize_media_type(content_type)
     if not name:
         return codecs[0]
     if name.startswith("application/") and name.endswith("+json"):
@@ -63,25 +63,25 @@ def codec_of(content_type: str, codecs: Sequence[Codec] = CODECS) -> Codec:
     for codec in codecs:
         if codec.media_type == name:
             return codec
-    raise Fault(415, f"content-type must be one of {_list(codecs)}", field="content-type")
+    raise Fault(415, f"content-type must be one of {_format_media_types(codecs)}", field="content-type")
 
 
-def negotiate(accept: str, codecs: Sequence[Codec] = CODECS) -> Codec:
+def negotiate_codec(accept: str, codecs: Sequence[Codec] = CODECS) -> Codec:
     """Return the codec that an Accept header prefers (RFC 9110, 12.5.1). Raises Fault (406)."""
     if not accept:
         return codecs[0]
-    best = _choose(accept[:1000], tuple([codec.media_type for codec in codecs]))
+    best = _find_best_offer(accept[:1000], tuple([codec.media_type for codec in codecs]))
     if best is None:
-        raise Fault(406, f"accept must allow one of {_list(codecs)}", field="accept")
+        raise Fault(406, f"accept must allow one of {_format_media_types(codecs)}", field="accept")
     return codecs[best]
 
 
 @lru_cache(256)
-def _choose(accept: str, offers: tuple[str, ...]) -> int | None:
+def _find_best_offer(accept: str, offers: tuple[str, ...]) -> int | None:
     qualities = {}
     for item in accept.lower().split(","):
         quality = _QUALITY.search(item)
-        qualities[_media_type(item)] = float(quality[1]) if quality else 1.0
+        qualities[_normalize_media_type(item)] = float(quality[1]) if quality else 1.0
 
     def rank(index: int) -> tuple[float, int]:
         ranges = (offers[index], offers[index].partition("/")[0] + "/*", "*/*")
@@ -91,5 +91,5 @@ def _choose(accept: str, offers: tuple[str, ...]) -> int | None:
     return best if rank(best)[0] else None
 
 
-def _list(codecs: Sequence[Codec]) -> str:
+def _format_media_types(codecs: Sequence[Codec]) -> str:
     return ", ".join(codec.media_type for codec in codecs)

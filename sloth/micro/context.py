@@ -103,7 +103,7 @@ def forbid_retry() -> None:
         scope[RETRIED] = True
 
 
-def remaining() -> float | None:
+def remaining_seconds() -> float | None:
     """Seconds until the deadline, 0 when it has passed, None without one."""
     context = CONTEXT.get()
     ends = [end for end in (DEADLINE.get(), context.deadline if context else None) if end is not None]
@@ -132,7 +132,7 @@ def read_timeout(headers: Mapping[str, str]) -> float | None:
 
 def outgoing_headers() -> dict[str, str]:
     """The headers that a call to another service carries: those passed on, and the time that is left."""
-    context, left = CONTEXT.get(), remaining()
+    context, left = CONTEXT.get(), remaining_seconds()
     headers = {name: context.headers[name] for name in context.passed if name in context.headers} if context else {}
     if left is not None:
         headers[TIMEOUT_HEADER] = str(int(left * 1000))

@@ -20,15 +20,22 @@ from msgspec import inspect as types
 from sloth.errors import ConfigError
 from sloth.micro.actions import MARKERS, PLACEHOLDER, Action, Body, Form, Header, Query
 from sloth.micro.context import Caller, Context
-from sloth.micro.declarations import check_attribute, check_default, check_hook, check_notes, check_type, list_notes
-from sloth.micro.decorators import MARKS, Mark
+from sloth.micro.declarations import (
+    check_annotated_metadata,
+    check_attribute,
+    check_default,
+    check_hook,
+    check_type,
+    list_annotated_metadata,
+)
+from sloth.micro.decorators import MARKS, RouteMark
 from sloth.micro.files import File
-from sloth.micro.kinds import find_class, is_many, is_simple, strip_metadata, strip_none
-from sloth.micro.parameters import REQUIRED, Parameter, Place
-from sloth.micro.provision import Provided, Recipe, read_recipes
+from sloth.micro.kinds import find_class, is_simple_collection, is_simple_type, strip_metadata, strip_none
+from sloth.micro.parameters import REQUIRED, Parameter, ParameterLocation
+from sloth.micro.provision import Provided, Recipe, read_provider_recipes
 from sloth.micro.pydantic_parameters import PydanticType, needs_pydantic
 from sloth.micro.routes import Route, Rules, check_route, parse_duration
-from sloth.micro.signature import check_kind, read_signature
+from sloth.micro.signature import check_handler_function, read_signature
 
 _INHERITED_RULES = ("auth", "roles", "internal", "login")
 _ITERATORS = (abc.AsyncIterator, abc.AsyncIterable, abc.AsyncGenerator)
@@ -39,8 +46,8 @@ def read_actions(service: type, service_name: str, root: type) -> tuple[Action, 
     """The actions of a class and its bases, in the order written. Raises ConfigError with every mistake."""
     actions, mistakes = [], [*_check_attributes(service, root), *_check_error_body(service)]
     seen: dict[tuple[str, str], str] = {}
-    for name, function in _find_marked(service).items():
-        reader = _Reader(service, name, function)
+    for name, function in _find_route_methods(service).items():
+        reader = _ActionReader(service, name, function)
         if name in vars(root):
             reader.mistakes.append(f"the name belongs to Service itself; call the method `{name}_` or the like")
         if action := reader.read():
@@ -54,11 +61,11 @@ def read_actions(service: type, service_name: str, root: type) -> tuple[Action, 
         text = f'{service_name!r} is not a DNS label; choose one: class {service.__name__}(Service, name="users")'
         mistakes.append((locate_class(service), text))
     if mistakes:
-        raise report_mistakes(service.__name__, mistakes)
+        raise build_mistakes_error(service.__name__, mistakes)
     return tuple(actions)
 
 
-def report_mistakes(name: str, mistakes: list[tuple[str, str]]) -> ConfigError:
+def build_mistakes_error(name: str, mistakes: list[tuple[str, str]]) -> ConfigError:
     """Build one error from a list of mistakes, each a pair of source location and text."""
     code, hint = "micro/invalid-service", "correct these lines, then: sloth micro run"
     problems = tuple(ConfigError(code, text, where=where, hint=hint) for where, text in mistakes)
@@ -69,7 +76,7 @@ def report_mistakes(name: str, mistakes: list[tuple[str, str]]) -> ConfigError:
     return error
 
 
-def check_template(path: str) -> str:
+def check_path_template(path: str) -> str:
     """Return why a service class cannot use this path although the gateway could route it, or "" if the path is valid."""
     whole = all(re.fullmatch(r"[^{}]*|\{[^\W\d]\w*\}", segment) for segment in path.split("/"))
     return "" if whole else "a parameter is a whole segment with a plain name, as in /files/{name}"
@@ -94,7 +101,7 @@ def read_error_type(service: type) -> Any:
     if function is None:
         return None
     annotation = read_signature(function).return_annotation
-    return Any if annotation is REQUIRED else _evaluate(annotation, inspect.unwrap(function), service)
+    return Any if annotation is REQUIRED else _resolve_annotation(annotation, inspect.unwrap(function), service)
 
 
 def _find_error_body(service: Any) -> Any:
@@ -138,14 +145,14 @@ def _locate_attribute(cls: type, name: str) -> str:
     return locate_class(cls)
 
 
-def _evaluate(annotation: Any, function: Any, service: type) -> Any:
+def _resolve_annotation(annotation: Any, function: Any, service: type) -> Any:
     """The type that an annotation names, in the function's module or the class."""
     names = {key: value for base in reversed(service.__mro__) for key, value in vars(base).items() if inspect.isclass(value)}
     holder = type("Holder", (), {"__annotations__": {"it": annotation}})
     return typing.get_type_hints(holder, function.__globals__, names, include_extras=True)["it"]
 
 
-def _inherit_options(service: type, name: str, mark: Mark) -> dict[str, Any]:
+def _inherit_options(service: type, name: str, mark: RouteMark) -> dict[str, Any]:
     """Merge a route's options with those of the methods it overrides.
 
     An override with its own decorator keeps the guards of its bases, and every access rule that it does not set itself.
@@ -162,7 +169,7 @@ def _inherit_options(service: type, name: str, mark: Mark) -> dict[str, Any]:
     return options
 
 
-def _find_marked(service: type) -> dict[str, Any]:
+def _find_route_methods(service: type) -> dict[str, Any]:
     """Find the methods that have a route. An undecorated override keeps its base's route; `name = None` removes the route."""
     found = {}
     for base in reversed(service.__mro__):
@@ -174,7 +181,7 @@ def _find_marked(service: type) -> dict[str, Any]:
     return found
 
 
-class _Reader:
+class _ActionReader:
     """Reads one method into an Action, and collects the method's mistakes."""
 
     def __init__(self, service: type, name: str, function: Any) -> None:
@@ -186,7 +193,7 @@ class _Reader:
             self.mistakes.append("a handler is a plain method, without @staticmethod or @classmethod")
         if len(marks) > 1:
             self.mistakes.append("a method has one route; write a second method")
-        self.mark: Mark = marks[0]
+        self.mark: RouteMark = marks[0]
         if self.mark.replaces:
             self.mistakes.append(f"replaces the method of the same name in line {self.mark.replaces}, and its route")
         self.function: Callable[..., Any] = inspect.unwrap(function)
@@ -207,15 +214,15 @@ class _Reader:
             self.mistakes.append(f"status={status!r} must be from 200 to 399; raise Fault for an error")
         rules = self._read_rules(options)
         route = Route(service="", method=mark.method, path=mark.path, rules=rules, websocket=mark.websocket)
-        self.mistakes += check_route(route) or filter(None, [check_template(mark.path)])
-        self._check_kind()
+        self.mistakes += check_route(route) or filter(None, [check_path_template(mark.path)])
+        self._check_function_kind()
         signature = read_signature(self.function)
         if next(iter(signature.parameters), "") not in ("self", "_", "cls"):
             self.mistakes.append("its first parameter must be `self`")
         recipes = self._read_recipes(signature)
-        signature = _remove_provided(signature)
+        signature = _remove_provided_parameters(signature)
         parameters = tuple(self._read_parameters(signature))
-        returns = self._read_answer(signature)
+        returns = self._read_response_type(signature)
         if self.mistakes:
             return None
         return Action(
@@ -254,25 +261,25 @@ class _Reader:
             self.mistakes.append(f"wrong argument of the decorator: {str(error).replace('$.', '')}")
             return Rules()
 
-    def _check_kind(self) -> None:
+    def _check_function_kind(self) -> None:
         for function in dict.fromkeys([self.function, inspect.unwrap(getattr(self.service, self.name))]):
-            if reason := check_kind(function, self.service, is_stream=self.mark.websocket):
+            if reason := check_handler_function(function, self.service, is_stream=self.mark.websocket):
                 self.mistakes.append(reason)
 
-    def _resolve(self, what: str, annotation: Any) -> Any:
+    def _resolve_type(self, what: str, annotation: Any) -> Any:
         """The type that an annotation names; `Any` after a mistake."""
         if annotation is inspect.Parameter.empty:
             self.mistakes.append(f"{what} has no type annotation")
             return Any
         try:
-            return _evaluate(annotation, self.function, self.service)
+            return _resolve_annotation(annotation, self.function, self.service)
         except Exception as error:  # an annotation is any expression
             self.mistakes.append(f"the type of {what} is not found at run time ({error}); define or import it in the module")
             return Any
 
     def _check_type(self, what: str, kind: Any, *, files: bool = False, markers: bool = False) -> bool:
         """Record the mistakes of a type, and return whether the type has none."""
-        mistakes = [f"{what} {reason}" for reason in check_notes(kind, markers=markers)]
+        mistakes = [f"{what} {reason}" for reason in check_annotated_metadata(kind, markers=markers)]
         mistakes = mistakes or [f"the type of {what} {reason}" for reason in check_type(kind, files=files)]
         self.mistakes += mistakes
         return not mistakes
@@ -281,9 +288,9 @@ class _Reader:
         """Read the providers of the route's method, plus those added by an override that has no decorator."""
         override = inspect.unwrap(getattr(self.service, self.name))
         try:
-            recipes = read_recipes(self.service, self.function)
+            recipes = read_provider_recipes(self.service, self.function)
             if inspect.isfunction(override) and override is not self.function:
-                recipes |= read_recipes(self.service, override)
+                recipes |= read_provider_recipes(self.service, override)
                 self._check_override(override, signature)
         except TypeError as error:
             self.mistakes.append(str(error))
@@ -297,24 +304,24 @@ class _Reader:
             own.bind("self", **dict.fromkeys(list(signature.parameters)[1:]))
         except TypeError as error:
             self.mistakes.append(f"{what} does not take the route's arguments: {error}")
-        for given in _remove_provided(own).parameters.values():
+        for given in _remove_provided_parameters(own).parameters.values():
             with suppress(NameError, TypeError):  # its annotations may be for a type checker alone
-                kind = Any if given.annotation is REQUIRED else _evaluate(given.annotation, override, self.service)
-                if needs_pydantic(kind, given.default) and self._repeats_route(given, kind, signature):
+                kind = Any if given.annotation is REQUIRED else _resolve_annotation(given.annotation, override, self.service)
+                if needs_pydantic(kind, given.default) and self._matches_route_parameter(given, kind, signature):
                     continue
-                reasons = list(check_notes(kind, markers=given.name in signature.parameters)) or check_default(
+                reasons = list(check_annotated_metadata(kind, markers=given.name in signature.parameters)) or check_default(
                     given.default, kind
                 )
                 self.mistakes += [f"`{given.name}` of {what} {reason}" for reason in reasons]
 
-    def _repeats_route(self, given: inspect.Parameter, kind: Any, signature: inspect.Signature) -> bool:
+    def _matches_route_parameter(self, given: inspect.Parameter, kind: Any, signature: inspect.Signature) -> bool:
         """Return whether an override declares a parameter as the route does. Compared as text, as no two Fields are equal."""
         base = signature.parameters.get(given.name)
-        declared = base and (_evaluate(base.annotation, self.function, self.service), base.default)
+        declared = base and (_resolve_annotation(base.annotation, self.function, self.service), base.default)
         return repr(declared) == repr((kind, given.default))
 
-    def _read_answer(self, signature: inspect.Signature) -> Any:
-        kind = self._resolve("the response", signature.return_annotation)
+    def _read_response_type(self, signature: inspect.Signature) -> Any:
+        kind = self._resolve_type("the response", signature.return_annotation)
         if typing.get_origin(kind) in self._iterators:
             kind = (*typing.get_args(kind), Any)[0]
         elif self.mark.websocket and kind is not Any:
@@ -343,7 +350,7 @@ class _Reader:
 
     def _read_parameter(self, given: inspect.Parameter, *, in_path: bool) -> Parameter:
         name, what = given.name, f"`{given.name}`"
-        kind = self._resolve(what, given.annotation)
+        kind = self._resolve_type(what, given.annotation)
         if self.mark.websocket and typing.get_origin(kind) in self._iterators:
             kind = (*typing.get_args(kind), Any)[0]
             self._check_type(what, kind)
@@ -353,10 +360,10 @@ class _Reader:
             self.mistakes.append(f"{what} would come from the caller; use current(), or `= provided(function)`")
             return Parameter(name, name, "query", str)
         if needs_pydantic(kind, given.default):
-            return self._read_pydantic(given, kind, marker, in_path=in_path)
-        return self._read_msgspec(given, kind, marker, in_path=in_path)
+            return self._read_pydantic_parameter(given, kind, marker, in_path=in_path)
+        return self._read_msgspec_parameter(given, kind, marker, in_path=in_path)
 
-    def _read_msgspec(self, given: inspect.Parameter, kind: Any, marker: Any, *, in_path: bool) -> Parameter:
+    def _read_msgspec_parameter(self, given: inspect.Parameter, kind: Any, marker: Any, *, in_path: bool) -> Parameter:
         name, what = given.name, f"`{given.name}`"
         is_file = kind is File or (typing.get_origin(kind) is Annotated and kind.__origin__ is File)
         if not self._check_type(what, kind, files=is_file or isinstance(marker, Form), markers=True):
@@ -365,37 +372,37 @@ class _Reader:
             self.mistakes += [f"{what} {reason}" for reason in reasons]
             return Parameter(name, name, "query", str)
         info = strip_metadata(types.type_info(kind))
-        location = self._choose_place(name, marker, in_path=in_path, is_text=is_simple(info))
+        location = self._choose_parameter_location(name, marker, in_path=in_path, is_text=is_simple_type(info))
         if location == "form" and isinstance(info, (types.StructType, types.DataclassType)):
             if marker.name or given.default is not REQUIRED:
                 self.mistakes.append(f"{what} stands for several fields of the form, so it has no name there and no default")
-            return Parameter(name, name, location, kind, members=tuple(self._read_members(info)))
+            return Parameter(name, name, location, kind, members=tuple(self._read_form_fields(info)))
         return self._create_parameter(
-            name, _choose_key(name, getattr(marker, "name", ""), location), location, kind, given.default
+            name, _choose_wire_name(name, getattr(marker, "name", ""), location), location, kind, given.default
         )
 
-    def _read_pydantic(self, given: inspect.Parameter, kind: Any, marker: Any, *, in_path: bool) -> Parameter:
+    def _read_pydantic_parameter(self, given: inspect.Parameter, kind: Any, marker: Any, *, in_path: bool) -> Parameter:
         name = given.name
         try:
             declared = PydanticType(kind, given.default)
-            location = self._choose_place(name, marker, in_path=in_path, is_text=not declared.is_list)
+            location = self._choose_parameter_location(name, marker, in_path=in_path, is_text=not declared.is_list)
             return declared.create_parameter(
-                name, _choose_key(name, getattr(marker, "name", "") or declared.alias, location), location
+                name, _choose_wire_name(name, getattr(marker, "name", "") or declared.alias, location), location
             )
         except TypeError as error:
             self.mistakes.append(f"`{name}` {error}")
             return Parameter(name, name, "query", str)
 
-    def _choose_place(self, name: str, marker: Any, *, in_path: bool, is_text: bool) -> Place:
-        locations: dict[type, Place] = {Header: "header", Query: "query", Body: "body", Form: "form"}
-        usual: Place = "body" if self.mark.method in ("POST", "PUT", "PATCH") and not is_text else "query"
+    def _choose_parameter_location(self, name: str, marker: Any, *, in_path: bool, is_text: bool) -> ParameterLocation:
+        locations: dict[type, ParameterLocation] = {Header: "header", Query: "query", Body: "body", Form: "form"}
+        usual: ParameterLocation = "body" if self.mark.method in ("POST", "PUT", "PATCH") and not is_text else "query"
         location = "path" if in_path else next((locations[it] for it in locations if isinstance(marker, it)), usual)
         if location in ("body", "form") and self.mark.method == "GET":
             self.mistakes.append(f"`{name}` cannot be the body: GET has none")
         return location
 
     def _read_marker(self, what: str, kind: Any, *, in_path: bool) -> Any:
-        markers = [note for note in list_notes(kind) if isinstance(note, MARKERS)]
+        markers = [note for note in list_annotated_metadata(kind) if isinstance(note, MARKERS)]
         if len(set(map(repr, markers))) + in_path > 1:
             self.mistakes.append(f"{what} is in two places; keep one of the path, Header, Query, Body and Form")
         marker = markers[0] if markers else None
@@ -409,7 +416,7 @@ class _Reader:
             self.mistakes.append(f"max_bytes of {what} must be a whole number above 0")
         return marker
 
-    def _read_members(self, info: types.StructType | types.DataclassType) -> Iterator[Parameter]:
+    def _read_form_fields(self, info: types.StructType | types.DataclassType) -> Iterator[Parameter]:
         hints = typing.get_type_hints(find_class(info), include_extras=True)
         if getattr(info, "forbid_unknown_fields", False):
             self.mistakes.append(f"forbid_unknown_fields of {info.cls.__name__} would be ignored in a form")
@@ -419,22 +426,22 @@ class _Reader:
                 default = field.default_factory() if field.default_factory in (list, set) else msgspec.UNSET
             yield self._create_parameter(field.name, field.encode_name, "form", hints[field.name], default)
 
-    def _create_parameter(self, name: str, key: str, location: Place, kind: Any, default: Any) -> Parameter:
+    def _create_parameter(self, name: str, key: str, location: ParameterLocation, kind: Any, default: Any) -> Parameter:
         info = strip_none(types.type_info(kind))
         is_list = isinstance(info, types.CollectionType)
         has_files = location == "form" and find_class(getattr(info, "item_type", info)) is File
-        many = location in ("query", "form") and (is_many(info) or (has_files and is_list))
-        if location != "body" and not (is_simple(info) or kind is Any or many or has_files):
+        many = location in ("query", "form") and (is_simple_collection(info) or (has_files and is_list))
+        if location != "body" and not (is_simple_type(info) or kind is Any or many or has_files):
             more = ", File, and a Struct or dataclass of those" if location == "form" else ""
             self.mistakes.append(f"`{name}` is in the {location}, which takes only simple types such as str, int and UUID{more}")
         return Parameter(name, key, location, kind, default, many)
 
 
-def _choose_key(name: str, alias: str, location: Place) -> str:
+def _choose_wire_name(name: str, alias: str, location: ParameterLocation) -> str:
     return (alias or name.replace("_", "-")).lower() if location == "header" else alias or name
 
 
-def _remove_provided(signature: inspect.Signature) -> inspect.Signature:
+def _remove_provided_parameters(signature: inspect.Signature) -> inspect.Signature:
     """Return the signature that callers see. Parameters after a provided one become keyword-only, so that none shifts."""
     kept, follows = [], False
     for given in list(signature.parameters.values())[1:]:

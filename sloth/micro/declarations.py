@@ -16,13 +16,13 @@ from msgspec import inspect as types
 
 from sloth.micro.actions import MARKERS
 from sloth.micro.files import File
-from sloth.micro.kinds import SCALARS, Mismatch, Record, find_class, list_choices, walk_type
+from sloth.micro.kinds import SCALARS, Mismatch, Record, find_class, list_union_members, walk_type
 from sloth.micro.login import Login
 from sloth.micro.models import is_model, walk_models
 from sloth.micro.parameters import REQUIRED
 from sloth.micro.provision import Provided
 from sloth.micro.routes import parse_duration, parse_rate
-from sloth.micro.shapes import create_shape
+from sloth.micro.shapes import create_coercer
 from sloth.micro.validation import NOT_FINITE
 
 _PLAIN = (*SCALARS.values(), enum.Enum, list, tuple, set, frozenset, Mapping)
@@ -36,7 +36,7 @@ _LISTS_OF_FUNCTIONS = {
 _FOREIGN_HOOKS = {"on_startup": "on_start", "on_shutdown": "on_stop", "before_request": "service_guards"}
 
 
-def list_notes(kind: Any) -> Iterator[Any]:
+def list_annotated_metadata(kind: Any) -> Iterator[Any]:
     """Yield all `Annotated` metadata in a type, also inside unions, containers and aliases. `Header` counts as `Header()`."""
     waiting = [kind]
     seen: list[Any] = []
@@ -53,20 +53,20 @@ def list_notes(kind: Any) -> Iterator[Any]:
             waiting += [getattr(part, name) for name in ("__value__", "__supertype__") if hasattr(part, name)]
 
 
-def check_notes(kind: Any, *, markers: bool = False) -> Iterator[str]:
+def check_annotated_metadata(kind: Any, *, markers: bool = False) -> Iterator[str]:
     """Yield a reason for each `Annotated` metadata item in the type that would be ignored."""
-    for note in list_notes(kind):
-        reason = check_note(note)
+    for note in list_annotated_metadata(kind):
+        reason = check_metadata_item(note)
         if reason and not (markers and isinstance(note, MARKERS)):
             yield reason
 
 
-def check_note(note: Any) -> str:
+def check_metadata_item(note: Any) -> str:
     """Return why msgspec would ignore an `Annotated` metadata item, or "" if it would not."""
     is_documentation = isinstance(note, str) or type(note).__name__ == "Doc"  # PEP 727
     if is_documentation or isinstance(note, msgspec.Meta):
         return ""
-    return f"has {_name(note)} in its annotation, which would be ignored; {_advise(note)}"
+    return f"has {_format_qualified_name(note)} in its annotation, which would be ignored; {_suggest_replacement(note)}"
 
 
 def check_type(kind: Any, *, files: bool = False) -> Iterator[str]:
@@ -76,7 +76,7 @@ def check_type(kind: Any, *, files: bool = False) -> Iterator[str]:
             cls = find_class(part)
             if isinstance(part, Record):
                 yield from _check_record(part)
-            elif isinstance(part, types.DictType) and len(list_choices(part.key_type)) > 1:
+            elif isinstance(part, types.DictType) and len(list_union_members(part.key_type)) > 1:
                 raise TypeError("the keys of a dict need one type, because JSON makes texts of all")
             elif cls is File and not files:
                 raise TypeError("a File is the whole body, the whole response, or has the marker Form()")
@@ -97,7 +97,7 @@ def _check_record(info: Record) -> Iterator[str]:
         raise TypeError(f"{cls.__name__} is a pydantic dataclass, whose validators would not run; make it a BaseModel")
     hints = typing.get_type_hints(cls, include_extras=True)
     for field in info.fields:
-        reasons = list(check_notes(hints.get(field.name)))
+        reasons = list(check_annotated_metadata(hints.get(field.name)))
         if field.default is not msgspec.NODEFAULT:
             reasons += _check_default_class(field.default, field.type)
         yield from (f"has the field {cls.__name__}.{field.name}, and that {reason}" for reason in reasons)
@@ -107,9 +107,9 @@ def _check_models(kind: Any) -> Iterator[str]:
     """Yield a reason for each annotation or default that pydantic ignores, in every model within a type."""
     for model in walk_models(kind, set()):
         for name, field in model.model_fields.items():
-            for note in (*field.metadata, *list_notes(field.annotation), field.default):
+            for note in (*field.metadata, *list_annotated_metadata(field.annotation), field.default):
                 if isinstance(note, (*MARKERS, Provided, msgspec.Meta)) or hasattr(note, "dependency"):
-                    yield f"has the field {model.__name__}.{name} with {_name(note)}, which pydantic ignores"
+                    yield f"has the field {model.__name__}.{name} with {_format_qualified_name(note)}, which pydantic ignores"
 
 
 def check_default(default: Any, kind: Any) -> list[str]:
@@ -119,7 +119,7 @@ def check_default(default: Any, kind: Any) -> list[str]:
     if reasons := _check_default_class(default, types.type_info(kind)):
         return reasons
     try:
-        msgspec.json.encode(create_shape(kind)(default))
+        msgspec.json.encode(create_coercer(kind)(default))
     except (Mismatch, TypeError) as error:
         if str(error) != NOT_FINITE:
             return [f"has a default that is not of its type: {error}"]
@@ -127,18 +127,18 @@ def check_default(default: Any, kind: Any) -> list[str]:
 
 
 def _check_default_class(default: Any, info: types.Type) -> list[str]:
-    if isinstance(default, _PLAIN) or any(find_class(choice) in type(default).__mro__ for choice in list_choices(info)):
+    if isinstance(default, _PLAIN) or any(find_class(choice) in type(default).__mro__ for choice in list_union_members(info)):
         return []
-    return [f"has the default {_name(default)}, which is not of its type; {_advise(default)}"]
+    return [f"has the default {_format_qualified_name(default)}, which is not of its type; {_suggest_replacement(default)}"]
 
 
-def _name(thing: Any) -> str:
+def _format_qualified_name(thing: Any) -> str:
     named = thing if inspect.isclass(thing) or inspect.isfunction(thing) else type(thing)
     return f"{named.__module__.partition('.')[0]}.{named.__name__}".removeprefix("builtins.")
 
 
-def _advise(thing: Any) -> str:
-    name = _name(thing).rpartition(".")[2]
+def _suggest_replacement(thing: Any) -> str:
+    name = _format_qualified_name(thing).rpartition(".")[2]
     if isinstance(thing, Provided) or inspect.isfunction(thing) or name in ("Depends", "Security", "Provide"):
         return _PROVIDE
     if name in (marker.__name__ for marker in MARKERS):
@@ -155,7 +155,7 @@ def check_attribute(name: str, value: Any, settings: Collection[str]) -> str:
     items = list(value.values() if isinstance(value, dict) else value) if isinstance(value, (list, tuple, set, dict)) else [value]
     if name in _LISTS_OF_FUNCTIONS and any(callable(item) or hasattr(item, "dependency") for item in items):
         return f"would be ignored; {_LISTS_OF_FUNCTIONS[name]}"
-    if _is_rule(name.removeprefix("service_"), value):
+    if _is_route_rule(name.removeprefix("service_"), value):
         return f"would be ignored; write {name.removeprefix('service_')}=... at each route, or rename it if it is data"
     if isinstance(value, Provided) or type(value).__name__ in ("Depends", "Security"):
         return f"would be ignored; {_PROVIDE} in each handler"
@@ -190,7 +190,7 @@ def _check_setting(name: str, value: Any) -> str:
     return ""
 
 
-def _is_rule(name: str, value: Any) -> bool:
+def _is_route_rule(name: str, value: Any) -> bool:
     """Whether `name=value` would mean something in a route's decorator."""
     if name in ("roles", "middleware"):
         return isinstance(value, (str, list, tuple, set, frozenset)) and bool(value) and all(isinstance(it, str) for it in value)

@@ -32,7 +32,7 @@ class Options(TypedDict, total=False):
     use: Sequence[Middleware]
 
 
-class Mark(NamedTuple):
+class RouteMark(NamedTuple):
     """The unchecked arguments of a route decorator."""
 
     method: str
@@ -42,12 +42,12 @@ class Mark(NamedTuple):
     replaces: int  # the line of an earlier handler of the same name, which Python drops without a word
 
 
-def _mark(method: str, path: str, options: Options, *, websocket: bool = False) -> Callable[[F], F]:
+def _create_route_decorator(method: str, path: str, options: Options, *, websocket: bool = False) -> Callable[[F], F]:
     def decorate(function: F) -> F:
         names = sys._getframe(1).f_locals
         earlier = names.get(getattr(function, "__name__", "")) if "__qualname__" in names else None  # in a class's body
         replaces = inspect.unwrap(earlier).__code__.co_firstlineno if earlier and hasattr(earlier, MARKS) else 0
-        setattr(function, MARKS, (*getattr(function, MARKS, ()), Mark(method, path, websocket, options, replaces)))
+        setattr(function, MARKS, (*getattr(function, MARKS, ()), RouteMark(method, path, websocket, options, replaces)))
         return function
 
     # `@get` without a path would replace the method, and the route would be missing without a word.
@@ -56,29 +56,29 @@ def _mark(method: str, path: str, options: Options, *, websocket: bool = False) 
 
 def get(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
     """Declare a handler for GET and HEAD requests."""
-    return _mark("GET", path, options)
+    return _create_route_decorator("GET", path, options)
 
 
 def post(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
     """Declare a handler for POST requests."""
-    return _mark("POST", path, options)
+    return _create_route_decorator("POST", path, options)
 
 
 def put(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
     """Declare a handler for PUT requests."""
-    return _mark("PUT", path, options)
+    return _create_route_decorator("PUT", path, options)
 
 
 def patch(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
     """Declare a handler for PATCH requests."""
-    return _mark("PATCH", path, options)
+    return _create_route_decorator("PATCH", path, options)
 
 
 def delete(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
     """Declare a handler for DELETE requests."""
-    return _mark("DELETE", path, options)
+    return _create_route_decorator("DELETE", path, options)
 
 
 def stream(path: str, **options: Unpack[Options]) -> Callable[[F], F]:
     """Declare a WebSocket handler that sends what it yields. A parameter of type `AsyncIterator[T]` receives messages."""
-    return _mark("GET", path, options, websocket=True)
+    return _create_route_decorator("GET", path, options, websocket=True)

@@ -13,31 +13,31 @@ from typing import Any
 import msgspec
 
 from sloth.errors import ConfigError
-from sloth.micro.contract import report_mistakes
+from sloth.micro.contract import build_mistakes_error
 from sloth.micro.events import check_events, list_handlers, subscribed_events
 from sloth.micro.fastapi_routes import review_fastapi_routes
 from sloth.micro.issuer import Issuer
-from sloth.micro.owning import EMPTY_DOCUMENT, allow_uploads, claim_prefixes, list_left_out, may_hide_document
-from sloth.micro.routes import Route, find_forgotten_logins, routes_from_openapi
+from sloth.micro.owning import EMPTY_DOCUMENT, claim_prefixes, lift_body_size_limit, list_unrouted_paths, may_have_hidden_openapi
+from sloth.micro.routes import Route, find_routes_missing_login, routes_from_openapi
 from sloth.micro.targets import DOCUMENT_PATHS, Target
 
 
-def describe(text: str) -> dict[str, Any]:
+def describe_service(text: str) -> dict[str, Any]:
     """Describe the routes, OpenAPI document and events of the service `module:Name`. Raises ConfigError."""
     text, has_chosen, owned = text.partition("=")
     target, prefixes = Target(text), owned.split(",") if owned else []
     if prefixes and target.service:
-        raise report_mistakes(text, [(text, "is a Service, whose routes are all declared: `owns` is for other ASGI apps")])
+        raise build_mistakes_error(text, [(text, "is a Service, whose routes are all declared: `owns` is for other ASGI apps")])
     try:
         openapi = asyncio.run(target.find_openapi())
     except Exception as error:
         raise target.explain(error) from None
-    if openapi is None and (not prefixes or may_hide_document(target.value)):
+    if openapi is None and (not prefixes or may_have_hidden_openapi(target.value)):
         reason = "so its rules are unknown" if prefixes else "and no prefix in `owns`"
-        raise report_mistakes(text, [(text, f"has no OpenAPI document at {' or '.join(DOCUMENT_PATHS)}, {reason}")])
+        raise build_mistakes_error(text, [(text, f"has no OpenAPI document at {' or '.join(DOCUMENT_PATHS)}, {reason}")])
     openapi = EMPTY_DOCUMENT if openapi is None else openapi
-    routes = target.service.routes() if target.service else _find_guest_routes(target, openapi, prefixes)
-    left_out = [] if target.service or (has_chosen and not prefixes) else list_left_out(target.value, routes)
+    routes = target.service.routes() if target.service else _find_asgi_app_routes(target, openapi, prefixes)
+    left_out = [] if target.service or (has_chosen and not prefixes) else list_unrouted_paths(target.value, routes)
     events = subscribed_events(target.service) if target.service else []
     issues = bool(target.service and issubclass(target.service, Issuer))
     return {
@@ -53,7 +53,7 @@ def describe(text: str) -> dict[str, Any]:
     }
 
 
-def _find_guest_routes(target: Target, openapi: dict[str, Any], prefixes: list[str]) -> list[Route]:
+def _find_asgi_app_routes(target: Target, openapi: dict[str, Any], prefixes: list[str]) -> list[Route]:
     try:
         routes, refusals = routes_from_openapi(target.name, openapi, target.text)
     except ValueError as error:
@@ -62,9 +62,11 @@ def _find_guest_routes(target: Target, openapi: dict[str, Any], prefixes: list[s
     if prefixes and not refusals:
         claims = [Route(service=target.name, method="*", path=each, source=target.text, owns=True) for each in prefixes]
         claims, refusals = claim_prefixes(target.value, openapi, claims)
-        routes = [allow_uploads(each, openapi, prefixes) for each in (*routes, *claims)]
+        routes = [lift_body_size_limit(each, openapi, prefixes) for each in (*routes, *claims)]
     if refusals := refusals + overtaken:
-        raise report_mistakes(target.text, [(target.text, f"{it.route.method} {it.route.path}: {it.reason}") for it in refusals])
+        raise build_mistakes_error(
+            target.text, [(target.text, f"{it.route.method} {it.route.path}: {it.reason}") for it in refusals]
+        )
     return routes
 
 
@@ -77,7 +79,7 @@ def main(texts: list[str]) -> int:
         mistakes = []
         for text in texts:
             try:
-                service = describe(text)
+                service = describe_service(text)
             except ConfigError as error:
                 mistakes.append(error.detail)
                 continue
@@ -85,7 +87,7 @@ def main(texts: list[str]) -> int:
                 mistakes.append(f"{text}: its name `{service['name']}` is also that of {first['target']}")
         classes = [Target(service["target"]).service for service in described.values()]
         mistakes += [f"{source}: {text}" for source, text in check_events(filter(None, classes))]
-        mistakes += find_forgotten_logins([route for each in described.values() for route in each["routes"]])
+        mistakes += find_routes_missing_login([route for each in described.values() for route in each["routes"]])
         if mistakes:
             sys.stderr.write("\n".join(dict.fromkeys(mistakes)) + "\n")
             return ConfigError.exit

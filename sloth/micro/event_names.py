@@ -24,7 +24,7 @@ from sloth.micro.models import is_model
 _NAME = re.compile(r"[\w-]+(\.[\w-]+)*")
 
 
-def name_event(kind: Any) -> str:
+def get_event_name(kind: Any) -> str:
     """Return an event class's own `event_name`, or else its class name. Raises TypeError."""
     if not _is_event(kind):
         raise TypeError("an event is a Struct, a dataclass or a pydantic model, as in @on(Paid) and publish(Paid(7))")
@@ -34,35 +34,35 @@ def name_event(kind: Any) -> str:
     return name
 
 
-def find_clash(kind: type, subscribed: Collection[type], *, in_one_service: bool = False) -> str:
+def find_name_clash(kind: type, subscribed: Collection[type], *, in_one_service: bool = False) -> str:
     """Return why events of this class would reach the wrong handlers or no handler, or "" if there is no clash.
 
     Two services may each have a class for one event, if both classes say so with `event_name`.
     """
-    name = name_event(kind)
+    name = get_event_name(kind)
     for other in subscribed:
         is_meant = "event_name" in vars(kind) and "event_name" in vars(other) and not in_one_service
-        if other is not kind and name_event(other) == name and not is_meant:
-            return f"{_place(kind)} and {_place(other)} are both the event {name}; rename one, or give each an event_name"
+        if other is not kind and get_event_name(other) == name and not is_meant:
+            return f"{_format_class_location(kind)} and {_format_class_location(other)} are both the event {name}; rename one, or give each an event_name"
     return ""
 
 
-def find_missed_base(kind: type, subscribed: Collection[type]) -> str:
+def explain_lost_subclass(kind: type, subscribed: Collection[type]) -> str:
     """Return why a published subclass would not reach the handlers of its base class, or "" if there is no such problem."""
     base = next((each for each in kind.__mro__ if each in subscribed), kind)
     if base is kind or "event_name" in vars(kind):
         return ""
-    return f"{_place(kind)} would not reach the handlers of {_place(base)}; add @on({kind.__name__}), or give it an event_name"
+    return f"{_format_class_location(kind)} would not reach the handlers of {_format_class_location(base)}; add @on({kind.__name__}), or give it an event_name"
 
 
-def write_origin(kind: type) -> str:
+def format_event_origin(kind: type) -> str:
     """Identify an event's class for subscribers, as `shop.orders:Paid`, plus `:named` if the class has an `event_name`."""
     return f"{quote(kind.__module__)}:{quote(kind.__qualname__)}" + ":named" * ("event_name" in vars(kind))
 
 
 def is_other_class(origin: str, kind: type) -> bool:
     """Return whether an event's `origin` is a different class with the same name as `kind`. Older publishers send no origin."""
-    own = write_origin(kind)
+    own = format_event_origin(kind)
     is_meant = origin.endswith(":named") and own.endswith(":named")
     return bool(origin) and not is_meant and origin.removesuffix(":named") != own.removesuffix(":named")
 
@@ -95,14 +95,14 @@ def _list_class_names(node: ast.AST, prefix: str = "") -> Iterator[str]:
             yield from _list_class_names(child, prefix)
 
 
-def find_published(publish: object) -> Iterator[tuple[str, type | None]]:
+def find_publish_calls(publish: object) -> Iterator[tuple[str, type | None]]:
     """Yield the location and event class of each `publish(Paid(...))` in the project. The class is None if it is unknown.
 
     In a cluster, publisher and subscriber are different processes, so only the source shows a clash before the start.
     """
     for file, module in _list_project_modules():
         with suppress(OSError, TypeError, SyntaxError):
-            yield from ((format_source(file, line), kind) for line, kind in _read_module(module, publish))
+            yield from ((format_source(file, line), kind) for line, kind in _find_module_publish_calls(module, publish))
 
 
 def list_possible_events() -> list[type]:
@@ -111,7 +111,7 @@ def list_possible_events() -> list[type]:
     for _, module in _list_project_modules():
         for value in list(vars(module).values()):
             with suppress(TypeError):
-                name_event(value)
+                get_event_name(value)
                 kinds.append(value)
     return list(dict.fromkeys(kinds))
 
@@ -124,10 +124,10 @@ def _list_project_modules() -> Iterator[tuple[str, ModuleType]]:
             yield file, module
 
 
-def _read_module(module: ModuleType, publish: object) -> Iterator[tuple[int, type | None]]:
+def _find_module_publish_calls(module: ModuleType, publish: object) -> Iterator[tuple[int, type | None]]:
     source = inspect.getsource(module)
     tree = list(ast.walk(ast.parse(source if "publish" in source else "")))
-    unclear = [node for node in tree if isinstance(node, ast.expr) and _resolve(node, module) is publish]
+    unclear = [node for node in tree if isinstance(node, ast.expr) and _resolve_dotted_name(node, module) is publish]
     for function in tree:
         nodes = list(ast.walk(function)) if isinstance(function, ast.AsyncFunctionDef) else []
         variables = {it.arg: it.annotation for it in nodes if isinstance(it, ast.arg)}
@@ -135,7 +135,7 @@ def _read_module(module: ModuleType, publish: object) -> Iterator[tuple[int, typ
         for call in nodes:
             if isinstance(call, ast.Call) and call.args and call.func in unclear:
                 event = variables.get(ast.unparse(call.args[0]), call.args[0])
-                kind = _resolve(event.func if isinstance(event, ast.Call) else event, module)
+                kind = _resolve_dotted_name(event.func if isinstance(event, ast.Call) else event, module)
                 if _is_event(kind):
                     yield call.lineno, kind
                     if event is call.args[0]:  # a variable may also hold a subclass, or another branch's value
@@ -143,10 +143,10 @@ def _read_module(module: ModuleType, publish: object) -> Iterator[tuple[int, typ
     yield from ((node.lineno, None) for node in unclear)
 
 
-def _resolve(node: ast.expr | None, module: ModuleType) -> Any:
+def _resolve_dotted_name(node: ast.expr | None, module: ModuleType) -> Any:
     """Resolve a dotted name in a module. Only modules and classes are inspected, so that no property runs."""
     if isinstance(node, ast.Attribute):
-        owner = _resolve(node.value, module)
+        owner = _resolve_dotted_name(node.value, module)
         return getattr(owner, node.attr, None) if isinstance(owner, (ModuleType, type)) else None
     return vars(module).get(node.id) if isinstance(node, ast.Name) else None
 
@@ -157,5 +157,5 @@ def _is_event(kind: Any) -> bool:
     )
 
 
-def _place(kind: type) -> str:
+def _format_class_location(kind: type) -> str:
     return f"{kind.__name__} ({locate_class(kind)})"

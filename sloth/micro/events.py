@@ -23,27 +23,27 @@ from sloth.micro.brokers.base import ATTEMPTS, ID_HEADER, Delivery, Failure, Sub
 from sloth.micro.brokers.memory import MemoryBroker
 from sloth.micro.codecs import JSON
 from sloth.micro.context import CONTEXT, Context, HeldEvent, current, forbid_retry, outgoing_headers
-from sloth.micro.contract import format_source, report_mistakes
+from sloth.micro.contract import build_mistakes_error, format_source
 from sloth.micro.declarations import check_default, check_type
 from sloth.micro.dropped_events import report_unsent
 from sloth.micro.event_names import (
-    find_clash,
-    find_missed_base,
-    find_published,
+    explain_lost_subclass,
+    find_name_clash,
+    find_publish_calls,
+    format_event_origin,
+    get_event_name,
     is_defined_here,
     is_other_class,
     list_possible_events,
-    name_event,
-    write_origin,
 )
 from sloth.micro.faults import Fault
 from sloth.micro.kinds import find_class, walk_type
 from sloth.micro.outbox import PUBLISHED, find_writer, list_outboxes
 from sloth.micro.parameters import Parameter
-from sloth.micro.pending import watch_calls_with
+from sloth.micro.pending import detect_missing_await_with
 from sloth.micro.per_loop import resources
-from sloth.micro.provision import Recipe, read_recipes
-from sloth.micro.signature import check_kind, read_signature
+from sloth.micro.provision import Recipe, read_provider_recipes
+from sloth.micro.signature import check_handler_function, read_signature
 from sloth.micro.tracing import inject, span
 
 log = logging.getLogger("sloth.micro")
@@ -88,10 +88,10 @@ def on(
 
 def _report_discarded(event: object) -> None:
     with suppress(TypeError):  # it is no event
-        report_unsent([name_event(type(event))], "its thread has no running request")
+        report_unsent([get_event_name(type(event))], "its thread has no running request")
 
 
-@watch_calls_with(_report_discarded)
+@detect_missing_await_with(_report_discarded)
 async def publish(event: object) -> None:
     """Return when the broker has the event. In a provided transaction, return at once, and send it after the commit.
 
@@ -100,15 +100,15 @@ async def publish(event: object) -> None:
     not arrive as it is.
     """
     kind: Any = type(event)
-    name, subscribed = name_event(kind), _list_subscribed()
-    if reason := find_clash(kind, subscribed) or find_missed_base(kind, subscribed):
+    name, subscribed = get_event_name(kind), _list_subscribed_classes()
+    if reason := find_name_clash(kind, subscribed) or explain_lost_subclass(kind, subscribed):
         raise TypeError(reason)
     try:
-        data = _describe_event(kind).encode(event, JSON)
+        data = _build_event_parameter(kind).encode(event, JSON)
     except Fault as fault:
         raise TypeError(f"the event {name} is not of its declared type: {fault.detail}") from None
     held, writer = current().held_events, find_writer()
-    send = partial(_send, writer.write if writer else _give_to_broker, name, write_origin(kind), data)
+    send = partial(_send_event, writer.write if writer else _publish_to_broker, name, format_event_origin(kind), data)
     if writer or held is None:
         await send()
     else:
@@ -116,28 +116,28 @@ async def publish(event: object) -> None:
 
 
 @lru_cache(1024)
-def _describe_event(kind: Any) -> Parameter:
+def _build_event_parameter(kind: Any) -> Parameter:
     return Parameter("event", "event", "body", kind)
 
 
-def _list_subscribed() -> list[type]:
+def _list_subscribed_classes() -> list[type]:
     """Return the event class of each subscription on this event loop."""
     return resources().share(_Listener, list)
 
 
-async def _send(carry: Callable[[str, Message], Awaitable[None]], name: str, origin: str, data: bytes) -> None:
+async def _send_event(carry: Callable[[str, Message], Awaitable[None]], name: str, origin: str, data: bytes) -> None:
     with span(f"publish {name}", kind="producer", attributes={"messaging.destination.name": name}):
         headers = {key: value for key, value in outgoing_headers().items() if key in _PASSED}
         inject(headers)
-        await carry(name, Message(data, headers | {_ORIGIN_HEADER: origin, ID_HEADER: _create_id()}))
+        await carry(name, Message(data, headers | {_ORIGIN_HEADER: origin, ID_HEADER: _create_event_id()}))
 
 
-def _create_id() -> str:
+def _create_event_id() -> str:
     """Return an id that sorts by time, which gives an outbox its order."""
     return f"{time.time_ns():016x}{secrets.token_hex(8)}"
 
 
-async def _give_to_broker(name: str, message: Message) -> None:
+async def _publish_to_broker(name: str, message: Message) -> None:
     try:
         await open_broker().publish(name, message)
     except ValueError as error:
@@ -185,24 +185,24 @@ def check_events(services: Iterable[type[ServiceLike]]) -> list[tuple[str, str]]
     for service in services:
         in_routes |= _list_route_classes(service)
         for listener in _find_listeners(service):
-            mistakes.append((listener.source, find_clash(listener.kind, subscribed)))
+            mistakes.append((listener.source, find_name_clash(listener.kind, subscribed)))
             subscribed.append(listener.kind)
             listeners.append(listener)
     mistakes += _find_shared_groups(listeners)
     published: list[type] = []
     unclear = ""
-    for source, kind in find_published(publish):
+    for source, kind in find_publish_calls(publish):
         if kind is None:
             unclear = source
             continue
         try:
-            mistakes.append((source, find_clash(kind, subscribed + published) or find_missed_base(kind, subscribed)))
+            mistakes.append((source, find_name_clash(kind, subscribed + published) or explain_lost_subclass(kind, subscribed)))
             published.append(kind)
         except TypeError as error:
             mistakes.append((source, str(error)))
     for kind in list_possible_events() if unclear else ():
         is_explained = kind in (*subscribed, *published, *in_routes)
-        if not is_explained and (reason := find_clash(kind, subscribed) or find_missed_base(kind, subscribed)):
+        if not is_explained and (reason := find_name_clash(kind, subscribed) or explain_lost_subclass(kind, subscribed)):
             mistakes.append((unclear, f"this may publish any class, and {reason}"))
     return [(source, text) for source, text in mistakes if text]
 
@@ -229,18 +229,18 @@ def _find_listeners(service: type[ServiceLike]) -> list[_Listener]:
         try:
             if not inspect.isfunction(function):
                 raise TypeError("a handler is a plain method, without @staticmethod or @classmethod")
-            recipes = read_recipes(service, function) | read_recipes(service, getattr(service, name))
+            recipes = read_provider_recipes(service, function) | read_provider_recipes(service, getattr(service, name))
             for kind, delivery in dict(getattr(function, _MARK)).items():
                 _check_delivery(delivery)
                 _check_event(kind, [listener.kind for listener in listeners])
                 group = delivery.group or f"{service.service_name()}.{name}"
-                listeners.append(_Listener(name, kind, name_event(kind), source, recipes, delivery, group))
+                listeners.append(_Listener(name, kind, get_event_name(kind), source, recipes, delivery, group))
             _check_handler(service, getattr(service, name), recipes)
         except (TypeError, NameError) as error:
             mistakes.append((source, f"{service.__name__}.{name}: {error}"))
     mistakes += _find_shared_groups(listeners)
     if mistakes:
-        raise report_mistakes(service.__name__, mistakes)
+        raise build_mistakes_error(service.__name__, mistakes)
     return listeners
 
 
@@ -266,14 +266,14 @@ def _check_delivery(delivery: Delivery) -> None:
 
 
 def _check_event(kind: Any, others: list[type]) -> None:
-    if clash := find_clash(kind, others, in_one_service=True):
+    if clash := find_name_clash(kind, others, in_one_service=True):
         raise TypeError(clash)
     if reason := next(check_type(kind), ""):
         raise TypeError(f"the event {reason}")
 
 
 def _check_handler(service: type[ServiceLike], function: Any, recipes: dict[str, Recipe]) -> None:
-    if reason := check_kind(function, service):
+    if reason := check_handler_function(function, service):
         raise TypeError(reason)
     try:
         read_signature(function).bind("self", "event", **recipes)
@@ -288,16 +288,16 @@ def _check_handler(service: type[ServiceLike], function: Any, recipes: dict[str,
 async def subscribe_all(service: ServiceLike) -> AsyncIterator[None]:
     """Handle the service's events during the block. On exit, handle those that have already arrived. Raises ConfigError."""
     listeners = _find_listeners(type(service))
-    subscribed = _list_subscribed()
-    if clashes := [(it.source, clash) for it in listeners if (clash := find_clash(it.kind, subscribed))]:
-        raise report_mistakes(type(service).__name__, clashes)
+    subscribed = _list_subscribed_classes()
+    if clashes := [(it.source, clash) for it in listeners if (clash := find_name_clash(it.kind, subscribed))]:
+        raise build_mistakes_error(type(service).__name__, clashes)
     stacks = [AsyncExitStack() for _ in listeners]
     for each, listener in zip(stacks, listeners, strict=True):
         subscribed.append(listener.kind)
         each.callback(subscribed.remove, listener.kind)
 
     async def subscribe(stack: AsyncExitStack, listener: _Listener) -> None:
-        group, handler = listener.group, partial(_handle, service, listener)
+        group, handler = listener.group, partial(_handle_event, service, listener)
         if listener.delivery.every_replica:
             group += f".{secrets.token_hex(6)}"
         subscription = Subscription(listener.event, group, handler, listener.delivery)
@@ -316,8 +316,10 @@ def _check_origin(listener: _Listener, message: Message) -> None:
     origin = next((value[:500] for key, value in message.headers.items() if key.lower() == _ORIGIN_HEADER), "")
     if is_other_class(origin, listener.kind):
         if is_defined_here(origin):
-            raise Fault(422, f"it is a {origin}, not a {write_origin(listener.kind)}; rename one, or give each an event_name")
-        _warn_of_origin(origin, write_origin(listener.kind))
+            raise Fault(
+                422, f"it is a {origin}, not a {format_event_origin(listener.kind)}; rename one, or give each an event_name"
+            )
+        _warn_of_origin(origin, format_event_origin(listener.kind))
 
 
 @lru_cache(1024)
@@ -327,10 +329,10 @@ def _warn_of_origin(origin: str, own: str) -> None:
     )
 
 
-async def _handle(service: ServiceLike, listener: _Listener, message: Message) -> Failure | None:
+async def _handle_event(service: ServiceLike, listener: _Listener, message: Message) -> Failure | None:
     name, result = service.service_name(), "ok"
     failure, is_ours = None, False
-    event_id = message.headers.get(ID_HEADER) or _create_id()
+    event_id = message.headers.get(ID_HEADER) or _create_event_id()
     headers = {key.lower(): value for key, value in message.headers.items() if key.lower() in _PASSED and value.isprintable()}
     token = CONTEXT.set(Context(headers=headers, event_id=event_id))
     try:
@@ -338,7 +340,7 @@ async def _handle(service: ServiceLike, listener: _Listener, message: Message) -
             try:
                 _check_origin(listener, message)
                 is_ours = True
-                event = _describe_event(listener.kind).decode(message.data, JSON)
+                event = _build_event_parameter(listener.kind).decode(message.data, JSON)
             except Fault as fault:
                 log.error("%s.%s: skipped an invalid event %s: %r", name, listener.method, listener.event, fault.detail[:300])
                 result = "invalid"

@@ -36,14 +36,14 @@ def find_exact_class(info: Record) -> Any:
 def create_bulk_check(item: types.Type, depth: int = 0) -> BulkCheck:
     """Generate the check for items of this type. The generated source contains only field names, never data."""
     names: dict[str, Any] = {"UTC": dt.UTC, "type": type}
-    test = _write_test(item, "row", names, depth)
+    test = _generate_test_expression(item, "row", names, depth)
     constants = ", ".join(f"{name}={name}" for name in names)  # local names are read faster than global ones
     exec(f"def check(rows, {constants}):\n for row in rows:\n  if not ({test}): return False\n return True", names)  # noqa: S102
     check: BulkCheck = names["check"]
     return check
 
 
-def _write_test(info: types.Type, value: str, names: dict[str, Any], depth: int) -> str:
+def _generate_test_expression(info: types.Type, value: str, names: dict[str, Any], depth: int) -> str:
     def bind(constant: Any) -> str:
         name = f"constant{len(names)}"
         names[name] = constant
@@ -52,7 +52,7 @@ def _write_test(info: types.Type, value: str, names: dict[str, Any], depth: int)
     info = strip_metadata(info)
     scalar = find_scalar(info)
     if isinstance(info, types.UnionType):
-        return "(" + " or ".join(_write_test(choice, value, names, depth) for choice in info.types) + ")"
+        return "(" + " or ".join(_generate_test_expression(choice, value, names, depth) for choice in info.types) + ")"
     if isinstance(info, types.LiteralType):
         tests = [f"type({value}) is str", f"{value} in {bind(info.values)}"]
     elif scalar is not None:
@@ -62,13 +62,13 @@ def _write_test(info: types.Type, value: str, names: dict[str, Any], depth: int)
     elif isinstance(info, types.DictType):
         keys, values = (bind(create_bulk_check(part, depth)) for part in (info.key_type, info.value_type))
         tests = [f"type({value}) is dict", f"{keys}({value})", f"{values}({value}.values())"]
-    elif isinstance(info, Record) and depth < _MAX_DEPTH and all(_is_name(field.name) for field in info.fields):
+    elif isinstance(info, Record) and depth < _MAX_DEPTH and all(_is_identifier(field.name) for field in info.fields):
         tests = [f"type({value}) is {bind(find_exact_class(info))}"]
-        tests += [_write_test(field.type, f"{value}.{field.name}", names, depth + 1) for field in info.fields]
+        tests += [_generate_test_expression(field.type, f"{value}.{field.name}", names, depth + 1) for field in info.fields]
     else:
         tests = [str(isinstance(info, types.AnyType))]
     return " and ".join(filter(None, tests))
 
 
-def _is_name(text: str) -> bool:
+def _is_identifier(text: str) -> bool:
     return text.isidentifier() and not keyword.iskeyword(text)

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from sloth.micro.gateway.paths import PathIndex, shape_of
-from sloth.micro.routes import METHODS, OPENAPI_EXTENSION, Refusal, Route, Rules, find_misspellings
+from sloth.micro.gateway.paths import PathIndex, strip_parameter_names
+from sloth.micro.routes import METHODS, OPENAPI_EXTENSION, Refusal, Route, Rules, find_misspelled_rules
 
 _PARAMETER = re.compile(r"\{[^{}]*\}")
 _SAMPLES = ("x", "1", "00000000-0000-0000-0000-000000000000")  # one of them fits each of Starlette's own converters
@@ -36,20 +36,23 @@ class Handler(NamedTuple):
 
 def review_fastapi_routes(app: Any, routes: list[Route]) -> tuple[list[Route], list[Refusal]]:
     """Return the routes as the app matches them, and refusals for routes whose rules would apply to another handler."""
-    layers = unwrap(app)
+    layers = unwrap_middleware(app)
     app, refusals = layers[-1], []
     handlers = list(list_handlers(app))
     fastapi = sys.modules.get("fastapi")
     if fastapi and isinstance(app, fastapi.FastAPI):
-        refusals = _refuse_overtaken(app, routes)
+        refusals = _refuse_ambiguous_routes(app, routes)
     declared = {(method, each.path) for each in handlers for method in each.methods}
-    routes = [replace(it, path=_with_rest(it.path)) if (it.method, _with_rest(it.path)) in declared else it for it in routes]
+    routes = [
+        replace(it, path=_make_catch_all_path(it.path)) if (it.method, _make_catch_all_path(it.path)) in declared else it
+        for it in routes
+    ]
     if (litestar := sys.modules.get("litestar")) and isinstance(app, litestar.Litestar):
         refusals += _refuse_slash_bypasses(routes)
-    return [*routes, *_imply_routes(layers, handlers, routes)], [*refusals, *_refuse_hidden(handlers, routes)]
+    return [*routes, *_list_implied_routes(layers, handlers, routes)], [*refusals, *_refuse_undocumented_rules(handlers, routes)]
 
 
-def unwrap(app: Any) -> list[Any]:
+def unwrap_middleware(app: Any) -> list[Any]:
     """Return the middleware layers around an app, as in `CORSMiddleware(app)`, followed by the app itself."""
     layers = [app]
     while not hasattr(layers[-1], "routes") and hasattr(layers[-1], "app") and len(layers) < _MAX_WRAPPERS:
@@ -73,13 +76,13 @@ def list_handlers(app: Any, mount: str | None = None) -> Iterator[Handler]:
         is_mount, path = hasattr(each, "routes"), (mount or "") + each.path_format
         is_hidden = mount is not None or not getattr(each, "include_in_schema", True)
         yield Handler(
-            _with_rest(path) if is_mount or each.path.endswith(":path}") else path,
+            _make_catch_all_path(path) if is_mount or each.path.endswith(":path}") else path,
             () if is_mount and each.routes else tuple(sorted(getattr(each, "methods", None) or METHODS)),
             (is_hidden and getattr(each, "openapi_extra", None)) or {},
             getattr(each, "original_route", each),
         )
         if is_mount:
-            yield from list_handlers(unwrap(each.app)[-1], path.rpartition("/")[0])
+            yield from list_handlers(unwrap_middleware(each.app)[-1], path.rpartition("/")[0])
 
 
 def list_frontends(app: Any) -> Iterator[str]:
@@ -89,18 +92,18 @@ def list_frontends(app: Any) -> Iterator[str]:
             yield (getattr(each, "frontend_prefix", "") + getattr(route, "path", "")).rstrip("/") or "/"
 
 
-def _with_rest(path: str) -> str:
+def _make_catch_all_path(path: str) -> str:
     return re.sub(r"(?<=/)\{(\w+)\}$", r"{\1:path}", path)
 
 
-def _refuse_hidden(handlers: list[Handler], routes: list[Route]) -> Iterator[Refusal]:
+def _refuse_undocumented_rules(handlers: list[Handler], routes: list[Route]) -> Iterator[Refusal]:
     """Refuse undocumented handlers whose rules the gateway never sees, if a route with other rules leads to the handler."""
     served = PathIndex[Route]()
     for route in routes:
         served.add(route.path, route)
     for each in handlers:
-        rules, misspelt = each.hidden_extra.get(OPENAPI_EXTENSION), "; ".join(find_misspellings(each.hidden_extra))
-        for other in served.overlapping(each.path) if rules or misspelt else ():
+        rules, misspelt = each.hidden_extra.get(OPENAPI_EXTENSION), "; ".join(find_misspelled_rules(each.hidden_extra))
+        for other in served.find_overlapping(each.path) if rules or misspelt else ():
             reaches = other.method in each.methods or (other.method == "GET" and "HEAD" in each.methods)
             if reaches and not other.rules.internal and rules != msgspec.json.decode(msgspec.json.encode(other.rules)):
                 reason = f"it is not in the OpenAPI document, so {other.path} leads to it without its rules: include it"
@@ -118,12 +121,12 @@ def _refuse_slash_bypasses(routes: list[Route]) -> Iterator[Refusal]:
         if route.path.endswith(":path}") and not route.rules.internal:
             index.add(route.path, route)
     for route in routes:
-        for other in index.overlapping(f"{route.path}/") if not route.path.endswith(("/", ":path}")) else ():
+        for other in index.find_overlapping(f"{route.path}/") if not route.path.endswith(("/", ":path}")) else ():
             if other.method == route.method and route.rules not in (other.rules, Rules()):
                 yield Refusal(route, f"with a final slash, {other.path} leads to it, which has other rules")
 
 
-def _imply_routes(layers: list[Any], handlers: list[Handler], routes: list[Route]) -> list[Route]:
+def _list_implied_routes(layers: list[Any], handlers: list[Handler], routes: list[Route]) -> list[Route]:
     """Return routes for the preflights and redirects that the framework serves itself. None of them leads to a handler."""
     app, index = layers[-1], PathIndex[Handler]()
     for each in handlers:
@@ -131,22 +134,22 @@ def _imply_routes(layers: list[Any], handlers: list[Handler], routes: list[Route
     public = [replace(route, implied=True, source="") for route in routes if not (route.rules.internal or route.websocket)]
     twins = [replace(it, path=it.path[:-1] if it.path.endswith("/") else f"{it.path}/") for it in public if it.path != "/"]
     redirects = getattr(getattr(app, "router", None), "redirect_slashes", False)
-    twins = [it for it in twins if redirects and ":path}" not in it.path and not any(index.overlapping(it.path))]
+    twins = [it for it in twins if redirects and ":path}" not in it.path and not any(index.find_overlapping(it.path))]
     preflights = {
-        shape_of(it.path): replace(it, method="OPTIONS", rules=Rules())
-        for it in ((*public, *twins) if _answers_preflights(layers) else ())
+        strip_parameter_names(it.path): replace(it, method="OPTIONS", rules=Rules())
+        for it in ((*public, *twins) if _has_cors_preflights(layers) else ())
     }
     return [*preflights.values(), *twins][:_MAX_IMPLIED]
 
 
-def _answers_preflights(layers: list[Any]) -> bool:
+def _has_cors_preflights(layers: list[Any]) -> bool:
     if getattr(layers[-1], "cors_config", None):  # Litestar
         return True
     kinds = [*map(type, layers), *(each.cls for each in getattr(layers[-1], "user_middleware", ()))]
     return any(base.__name__ == "CORSMiddleware" for kind in kinds for base in getattr(kind, "__mro__", ()))
 
 
-def _refuse_overtaken(app: Any, routes: list[Route]) -> list[Refusal]:
+def _refuse_ambiguous_routes(app: Any, routes: list[Route]) -> list[Refusal]:
     documented = {(route.method, route.path): route for route in routes}
     declared = [
         (each, documented[method, each.path_format])
@@ -161,34 +164,38 @@ def _refuse_overtaken(app: Any, routes: list[Route]) -> list[Refusal]:
             f"FastAPI and the gateway choose differently between it and {first.path}, which has other rules",
         )
         for (first, other), (later, route) in combinations(declared, 2)
-        if other.method == route.method and _rules_of(first) != _rules_of(later) and _disagree(first, later)
+        if other.method == route.method
+        and _read_declared_rules(first) != _read_declared_rules(later)
+        and _is_routed_differently(first, later)
     ]
 
 
-def _rules_of(declared: Any) -> object:
+def _read_declared_rules(declared: Any) -> object:
     return (declared.openapi_extra or {}).get(OPENAPI_EXTENSION, {})
 
 
-def _disagree(first: Any, later: Any) -> bool:
+def _is_routed_differently(first: Any, later: Any) -> bool:
     """Return whether FastAPI routes a request to one of two routes, while the gateway may choose the other.
 
     The gateway knows no converters.
     """
     pairs = zip_longest(first.path.split("/"), later.path.split("/"), fillvalue="{rest:path}")
-    shared = "/".join(min(pair, key=_rank) for pair in pairs)
+    shared = "/".join(min(pair, key=_rank_path_specificity) for pair in pairs)
     for request in (_PARAMETER.sub(sample, shared) for sample in _SAMPLES):
         for handler, other in ((first, later), (later, first)):
             if handler.path_regex.match(request):
-                if _rank(other.path) <= _rank(handler.path) and re.fullmatch(_to_regex(other.path), request):
+                if _rank_path_specificity(other.path) <= _rank_path_specificity(handler.path) and re.fullmatch(
+                    _path_to_regex(other.path), request
+                ):
                     return True
                 break
     return False
 
 
-def _rank(path: str) -> list[tuple[int, int]]:
+def _rank_path_specificity(path: str) -> list[tuple[int, int]]:
     """Return the gateway's sort key for a path: from the left, fixed text beats a parameter, which beats a catch-all."""
     return [(("{" in each) + (":path}" in each), -len(_PARAMETER.sub("", each))) for each in path.split("/")]
 
 
-def _to_regex(path: str) -> str:
+def _path_to_regex(path: str) -> str:
     return "[^/]+".join(map(re.escape, _PARAMETER.split(path))) + ".*" * path.endswith(":path}")

@@ -62,8 +62,10 @@ class Fault(Exception):
 
     def encode(self) -> bytes:
         """Encode the fault as a response body, which has the media type `PROBLEM_TYPE` whatever the caller accepts."""
-        detail, field = _writable(self.detail), _writable(self.field)
-        errors = [FieldError(_writable(it.field), _writable(it.detail)) for it in self.errors if self._lists_errors]
+        detail, field = _replace_surrogates(self.detail), _replace_surrogates(self.field)
+        errors = [
+            FieldError(_replace_surrogates(it.field), _replace_surrogates(it.detail)) for it in self.errors if self._lists_errors
+        ]
         problem = Problem(title=self.title, status=self.status, code=self.code, detail=detail, field=field, errors=errors)
         return msgspec.json.encode(problem)
 
@@ -78,7 +80,11 @@ class Fault(Exception):
 
     def to_close(self) -> tuple[int, str]:
         """The code and reason of a WebSocket's close frame. The reason is the problem, cut to fit."""
-        problem = Problem(code=self.code[:40], detail=_writable(self.detail[:_REASON_BYTES]), field=_writable(self.field[:40]))
+        problem = Problem(
+            code=self.code[:40],
+            detail=_replace_surrogates(self.detail[:_REASON_BYTES]),
+            field=_replace_surrogates(self.field[:40]),
+        )
         while len(reason := msgspec.json.encode(problem)) > _REASON_BYTES:
             part = "detail" if problem.detail else "field" if problem.field else "code"
             setattr(problem, part, getattr(problem, part)[:-1])
@@ -100,5 +106,5 @@ def _decode_problem(body: bytes) -> Problem:
         return msgspec.convert(members | {"errors": []}, Problem)
 
 
-def _writable(text: str) -> str:
+def _replace_surrogates(text: str) -> str:
     return text.encode(errors="replace").decode()  # a lone surrogate has no UTF-8

@@ -38,7 +38,7 @@ class File:
         return f"File({len(self.content)} bytes, {self.media_type!r}, {self.name!r})"
 
 
-def receive_file(content: bytes, media_type: str, name: str) -> File:
+def sanitize_received_file(content: bytes, media_type: str, name: str) -> File:
     """Build a File from untrusted input.
 
     Directories, drives and control characters are removed from the name, so that it cannot escape a directory.
@@ -48,7 +48,7 @@ def receive_file(content: bytes, media_type: str, name: str) -> File:
     return File(content, media_type if _MEDIA_TYPE.fullmatch(media_type) else BINARY, "" if name in (".", "..") else name)
 
 
-def read_file(content: bytes, headers: Mapping[str, str]) -> File:
+def parse_file_body(content: bytes, headers: Mapping[str, str]) -> File:
     """Build the File that is the whole body of a request or a response."""
     message = Message()
     message["content-disposition"] = headers.get("content-disposition", "")[:4096]
@@ -56,10 +56,10 @@ def read_file(content: bytes, headers: Mapping[str, str]) -> File:
         name = message.get_filename("")
     except (ValueError, TypeError):  # a malformed `filename*`
         name = ""
-    return receive_file(content, headers.get("content-type", ""), name)
+    return sanitize_received_file(content, headers.get("content-type", ""), name)
 
 
-def write_file_headers(file: object) -> dict[str, str]:
+def build_file_headers(file: object) -> dict[str, str]:
     """Return the headers that describe `file` as a body (RFC 6266). Raises Mismatch."""
     if not isinstance(file, File) or not isinstance(file.content, bytes):
         raise Mismatch("expected a File of bytes")

@@ -8,7 +8,7 @@ from typing import Any
 from urllib.parse import parse_qsl, urlencode
 
 from sloth.micro.faults import Fault
-from sloth.micro.files import File, receive_file
+from sloth.micro.files import File, sanitize_received_file
 
 URLENCODED, MULTIPART = "application/x-www-form-urlencoded", "multipart/form-data"
 MAX_FIELDS = 1000
@@ -21,7 +21,7 @@ def parse_urlencoded(data: bytes, location: str) -> Fields:
     try:
         pairs = parse_qsl(text, keep_blank_values=True, errors="surrogateescape", max_num_fields=MAX_FIELDS)
     except ValueError:
-        raise _refuse_count(location) from None
+        raise _too_many_fields_error(location) from None
     fields: Fields = {}
     for key, value in pairs:
         fields.setdefault(key, []).append(value)
@@ -41,25 +41,25 @@ def parse_form(data: bytes, content_type: str) -> Fields:
         raise Fault(400, f"form: not valid {MULTIPART}", code="malformed", field="form") from None
 
 
-def write_form(fields: Mapping[str, list[Any]], *, multipart: bool) -> tuple[bytes, str]:
+def encode_form(fields: Mapping[str, list[Any]], *, multipart: bool) -> tuple[bytes, str]:
     """Encode a form, and return the body and its content type."""
     pairs = [(key, value) for key, values in fields.items() for value in values]
     if not (multipart and pairs):
         return urlencode(pairs).encode(), URLENCODED
     boundary, chunks = secrets.token_hex(16), []
     for key, value in pairs:
-        head = f"--{boundary}\r\nContent-Disposition: form-data; name={_quote(key)}"
+        head = f"--{boundary}\r\nContent-Disposition: form-data; name={_quote_header_parameter(key)}"
         if isinstance(value, File):
-            head += f"; filename={_quote(value.name)}\r\nContent-Type: {value.media_type}"
+            head += f"; filename={_quote_header_parameter(value.name)}\r\nContent-Type: {value.media_type}"
         chunks += [head.encode(errors="replace"), b"", value.content if isinstance(value, File) else value.encode()]
     return b"\r\n".join([*chunks, f"--{boundary}--\r\n".encode()]), f"{MULTIPART}; boundary={boundary}"
 
 
-def _quote(name: str) -> str:
+def _quote_header_parameter(name: str) -> str:
     return '"' + name.translate({ord("\\"): "\\\\", ord('"'): '\\"', ord("\r"): "%0D", ord("\n"): "%0A"}) + '"'
 
 
-def _refuse_count(location: str) -> Fault:
+def _too_many_fields_error(location: str) -> Fault:
     return Fault(400, f"the {location} has more than {MAX_FIELDS} fields", code="malformed", field=location)
 
 
@@ -81,7 +81,7 @@ def _parse_multipart(data: bytes, content_type: str) -> Fields:
             values.append(content.decode(errors="surrogateescape"))
         elif content or options[b"filename"]:  # a browser sends an empty part if no file was chosen
             media_type = headers.get(b"content-type", b"").decode("latin-1")
-            values.append(receive_file(content, media_type, options[b"filename"].decode(errors="replace")))
+            values.append(sanitize_received_file(content, media_type, options[b"filename"].decode(errors="replace")))
     return fields
 
 
@@ -95,7 +95,7 @@ class _PartCollector:
 
     def on_part_begin(self) -> None:
         if len(self.parts) == MAX_FIELDS:
-            raise _refuse_count("form")
+            raise _too_many_fields_error("form")
         self.parts.append(({}, []))
 
     def on_header_field(self, data: bytes, start: int, end: int) -> None:

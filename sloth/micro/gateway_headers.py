@@ -38,7 +38,7 @@ class GatewayHeaders:
 
             self._require_token = require_token
 
-    async def drop_unproven(self, scope: Scope) -> None:
+    async def drop_unverified_headers(self, scope: Scope) -> None:
         """Remove from `scope` the `x-sloth-*` headers that neither the gateway's address nor a valid token proves."""
         claimed = [(name, value) for name, value in scope["headers"] if name.startswith(_OWN_STARTS) and name not in _LIMITS]
         peer = (scope.get("client") or ("",))[0]

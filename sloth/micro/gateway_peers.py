@@ -25,7 +25,7 @@ _MAX_POD_NAMES = 256
 Address = IPv4Address | IPv6Address
 
 
-class _Name:
+class _CachedHostName:
     """The addresses of one host name."""
 
     def __init__(self, name: str) -> None:
@@ -33,18 +33,18 @@ class _Name:
         self._read_at = self._began_at = self._ended_at = -math.inf
         self._lookup: asyncio.Task[None] | None = None
         self._full_name = ""
-        self._find_pod_name = lru_cache(_MAX_POD_NAMES)(_Name)
+        self._find_pod_name = lru_cache(_MAX_POD_NAMES)(_CachedHostName)
 
     async def has(self, address: Address) -> bool:
-        if await self._lists(address):
+        if await self._resolves_to(address):
             return True
         if not self._full_name.startswith(f"{GATEWAY_PODS}."):
             return False
         # A DNS cache hides a new pod for 30 s. CoreDNS also gives each pod of the Service a name, which no cache has yet.
         label = str(address).replace(".", "-").replace(":", "-")
-        return await self._find_pod_name(f"{label}.{self._full_name}.")._lists(address)  # the last dot: no search domains
+        return await self._find_pod_name(f"{label}.{self._full_name}.")._resolves_to(address)  # the last dot: no search domains
 
-    async def _lists(self, address: Address) -> bool:
+    async def _resolves_to(self, address: Address) -> bool:
         age, is_known = monotonic() - self._ended_at, address in self._addresses
         if not self._lookup and age > (FRESH_SECONDS if is_known else PAUSE_SECONDS):
             self._began_at = monotonic()
@@ -73,12 +73,12 @@ class GatewayPeers:
     def __init__(self, text: str = "") -> None:
         self.text = text or read_peer_list()
         self._networks: list[IPv4Network | IPv6Network] = []
-        self._names: list[_Name] = []
+        self._names: list[_CachedHostName] = []
         for entry in self.text.replace(",", " ").split():
             try:
                 self._networks.append(ip_network(entry))
             except ValueError:
-                self._names.append(_Name(entry))
+                self._names.append(_CachedHostName(entry))
 
     async def include(self, peer: str) -> bool:
         """Return whether `peer` is an address of the gateway. An address that cannot be confirmed does not count."""
@@ -97,6 +97,6 @@ def read_peer_list() -> str:
 
 
 @cache
-def share_peers(text: str) -> GatewayPeers:
+def get_shared_peers(text: str) -> GatewayPeers:
     """Return the one instance for this list, so that requests share its lookups."""
     return GatewayPeers(text)

@@ -9,7 +9,7 @@ from sloth.micro.actions import Guard
 from sloth.micro.asgi import VERIFIED_PEER
 from sloth.micro.context import ACTING_AS, Context
 from sloth.micro.faults import Fault
-from sloth.micro.gateway_peers import read_peer_list, share_peers
+from sloth.micro.gateway_peers import get_shared_peers, read_peer_list
 from sloth.micro.login import BEARER, CROSS_SITE, SAFE_METHODS, Login
 from sloth.micro.routes import Rules
 
@@ -57,10 +57,10 @@ async def _has_forwarded_certificate(context: Context) -> bool:
     if os.environ.get("SLOTH_AUTH_TRUST_GATEWAY") != "1" or not context.headers.get(FORWARDED_CERTIFICATE):
         return False
     peers = read_peer_list()  # none if a NetworkPolicy keeps other proxies out
-    return not peers or await share_peers(peers).include((context.scope.get("client") or ("",))[0])
+    return not peers or await get_shared_peers(peers).include((context.scope.get("client") or ("",))[0])
 
 
-def guards_for(rules: Rules) -> list[Guard]:
+def build_rule_guards(rules: Rules) -> list[Guard]:
     """Return the guards that a route's `auth=`, `login=` and `roles=` require."""
     guards: list[Guard] = [require_certificate] if rules.auth == "mtls" else []
     login = rules.login or BEARER

@@ -82,13 +82,15 @@ class Host:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["path"] in _OWN_PATHS:
-            return await self.answer_probe(scope, receive, send)
+            return await self.serve_probe(scope, receive, send)
         scope[VERIFIED_PEER], scope["state"] = self._verified, self.state.copy()
         status = 500 if scope["type"] == "http" else 403  # what the server sends if the app does not answer
         began = time.perf_counter()
         method = scope.get("method", "GET")
         method = method if method in _METHODS else "other"
-        guest = await _enter_guest(scope, self._gateway_headers, is_owner=self._is_owner) if self._gateway_headers else None
+        guest = (
+            await _prepare_guest_request(scope, self._gateway_headers, is_owner=self._is_owner) if self._gateway_headers else None
+        )
         forward = send
 
         def watch(message: Message) -> Awaitable[None]:
@@ -117,13 +119,13 @@ class Host:
                 try:
                     await call(scope, receive, watch)
                 finally:
-                    _describe_span(span, method, _find_route(scope), status)
+                    _set_span_attributes(span, method, _find_route_template(scope), status)
         finally:
             self.in_flight -= 1
             self._event_streams.open.discard(send)
-            _find_series(self.name, method, _find_route(scope), status).observe(time.perf_counter() - began)
+            _find_series(self.name, method, _find_route_template(scope), status).observe(time.perf_counter() - began)
 
-    async def answer_probe(self, scope: Scope, _: Receive, send: Send) -> None:
+    async def serve_probe(self, scope: Scope, _: Receive, send: Send) -> None:
         """Serve only the paths below `/-/`, as an ASGI app."""
         path, kind, body = scope["path"], "text/plain", b"ok\n"
         if path == OPENAPI_PATH and self._document is None:
@@ -160,13 +162,13 @@ class Host:
             return False
 
     def _choose_guest_app(self, scope: Scope, guest: Context) -> AsgiApp:
-        app = self._serve_prefix if self._is_owner and scope["path"].startswith(_BELOW_OWNED) else self._app
+        app = self._serve_owned_prefix if self._is_owner and scope["path"].startswith(_BELOW_OWNED) else self._app
         limit = guest.headers.get(MAX_BODY_HEADER)
         if limit and limit.isdecimal() and "content-length" not in guest.headers:
             return partial(limit_upload, app, int(limit[:20]))
         return app
 
-    async def _serve_prefix(self, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _serve_owned_prefix(self, scope: Scope, receive: Receive, send: Send) -> None:
         if self._guarded is None:
             self._guarded = guard_prefix(self._app, await self._openapi())
         await self._guarded(scope, receive, send)
@@ -187,12 +189,12 @@ class Host:
             self._streams.discard(stream)
 
 
-async def _enter_guest(scope: Scope, gateway: GatewayHeaders, *, is_owner: bool) -> Context:
+async def _prepare_guest_request(scope: Scope, gateway: GatewayHeaders, *, is_owner: bool) -> Context:
     """Set up the request context for an app of another framework, for its logs and typed clients.
 
     Nothing is reset, because each request has its own task.
     """
-    await gateway.drop_unproven(scope)
+    await gateway.drop_unverified_headers(scope)
     headers = read_headers(scope)
     CONTEXT.set(context := Context(headers, scope=scope))
     # granian opens such a file after `send` has returned. By then a background task may have deleted or rewritten it.
@@ -209,7 +211,7 @@ async def _enter_guest(scope: Scope, gateway: GatewayHeaders, *, is_owner: bool)
     return context
 
 
-def _find_route(scope: Scope) -> str:
+def _find_route_template(scope: Scope) -> str:
     """Return the route template for metrics, also that of Starlette or Litestar.
 
     Never the path itself, or callers could create any number of series.
@@ -217,7 +219,7 @@ def _find_route(scope: Scope) -> str:
     return scope.get(ROUTE) or getattr(scope.get("route"), "path", "") or scope.get("path_template") or "unmatched"
 
 
-def _describe_span(span: Any, method: str, route: str, status: int) -> None:
+def _set_span_attributes(span: Any, method: str, route: str, status: int) -> None:
     from opentelemetry.trace import StatusCode
 
     span.update_name(f"{method} {route}")

@@ -43,13 +43,13 @@ class Issuer(Service):
     def set_login_cookie(self, token: str) -> None:
         """Make the browser keep a token until it expires, out of reach of scripts. Raises ValueError."""
         expires = json.loads(jws.extract_compact(token.encode()).payload)["exp"]
-        self._write_cookie(token, math.ceil(expires - time.time()))
+        self._set_cookie_header(token, math.ceil(expires - time.time()))
 
     def clear_login_cookie(self) -> None:
         """Make the browser forget its token. Raises ValueError."""
-        self._write_cookie("", 0)
+        self._set_cookie_header("", 0)
 
-    def _write_cookie(self, value: str, seconds: int) -> None:
+    def _set_cookie_header(self, value: str, seconds: int) -> None:
         name, context = self.service_login.cookie if self.service_login else "", current()
         if not name:
             raise ValueError(f'{type(self).__name__} needs service_login = Login(cookie="session")')

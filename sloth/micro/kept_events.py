@@ -106,10 +106,10 @@ async def _carry_out(client: Client, request: Request) -> Answer:
     ranges = [(1, last)] if is_overview or request.everything else [(int(name), int(name)) for name in numbers]
     async for failed, message in _read_failed(client, ranges):
         if request.action == "retry":
-            if streams.name_consumer(failed.handler, failed.event) not in waiting:  # the stream would forget it at once
+            if streams.build_consumer_name(failed.handler, failed.event) not in waiting:  # the stream would forget it at once
                 answer.without_handler += 1
                 continue
-            await streams.store(client, failed.event, message)
+            await streams.store_event(client, failed.event, message)
         if request.action != "list":
             await client.jetstream().delete_msg(streams.FAILED_STREAM, failed.number)
         answer.failed_count += 1

@@ -25,15 +25,15 @@ def strip_metadata(info: types.Type) -> types.Type:
     return info.type if isinstance(info, types.Metadata) else info
 
 
-def list_choices(info: types.Type) -> list[types.Type]:
+def list_union_members(info: types.Type) -> list[types.Type]:
     """The members of a union, or the type itself."""
     info = strip_metadata(info)
-    return [choice for each in info.types for choice in list_choices(each)] if isinstance(info, types.UnionType) else [info]
+    return [choice for each in info.types for choice in list_union_members(each)] if isinstance(info, types.UnionType) else [info]
 
 
 def strip_none(info: types.Type) -> types.Type:
     """`T` for `T | None`; any other type as it is."""
-    choices = [choice for choice in list_choices(info) if not isinstance(choice, types.NoneType)]
+    choices = [choice for choice in list_union_members(info) if not isinstance(choice, types.NoneType)]
     return choices[0] if len(choices) == 1 else strip_metadata(info)
 
 
@@ -50,15 +50,15 @@ def find_class(info: types.Type) -> Any:
     return typing.get_origin(cls) or cls
 
 
-def is_simple(info: types.Type) -> bool:
+def is_simple_type(info: types.Type) -> bool:
     """Return whether a value of this type is sent as a single string in a path, a query, a header or a form."""
-    return all(find_scalar(choice) is not None and type(choice) not in _BINARY for choice in list_choices(info))
+    return all(find_scalar(choice) is not None and type(choice) not in _BINARY for choice in list_union_members(info))
 
 
-def is_many(info: types.Type) -> bool:
+def is_simple_collection(info: types.Type) -> bool:
     """Return whether the type is a collection of simple values, which a query sends as a repeated key."""
     info = strip_none(info)
-    return isinstance(info, types.CollectionType) and is_simple(info.item_type)
+    return isinstance(info, types.CollectionType) and is_simple_type(info.item_type)
 
 
 def walk_type(info: types.Type) -> Iterator[types.Type]:

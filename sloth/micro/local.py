@@ -9,7 +9,7 @@ SERVED: dict[type[ServiceLike], App] = {}  # by `testing.serving`
 _created: dict[type[ServiceLike], App] = {}
 
 
-def find_local(service: type[ServiceLike]) -> App:
+def find_local_app(service: type[ServiceLike]) -> App:
     """Return the app of the served instance. If none is served, create an instance without arguments, whose hooks never run."""
     if app := SERVED.get(service):
         return app

@@ -8,7 +8,7 @@ import os
 from datetime import UTC, datetime
 
 from sloth.micro.context import current
-from sloth.micro.tracing import find_ids
+from sloth.micro.tracing import find_trace_ids
 
 _STANDARD = {*vars(logging.makeLogRecord({})), "message", "asctime"}
 
@@ -31,7 +31,7 @@ class JsonFormatter(logging.Formatter):
             "message": record.getMessage(),
             "route": context.route,
             "request_id": context.headers.get("x-request-id"),
-            **find_ids(),
+            **find_trace_ids(),
             "exception": self.formatException(record.exc_info) if record.exc_info else None,
         }
         line = {key: value for key, value in line.items() if value or key == "message"}

@@ -39,7 +39,7 @@ def walk_models(kind: Any, seen: set[type]) -> Iterator[Any]:
             yield from walk_models(field.annotation, seen)
 
 
-def find_one_way_fields(kind: Any) -> Iterator[str]:
+def find_alias_mismatches(kind: Any) -> Iterator[str]:
     """Yield the fields that are written under one name and read under another, and so would arrive as their defaults."""
     for model in walk_models(kind, set()):
         by_name = model.model_config.get("populate_by_name") or model.model_config.get("validate_by_name")
@@ -71,7 +71,7 @@ def to_model(kind: Any, value: Any) -> Any:
         raise InvalidModel(error) from None
 
 
-def write_answer(kind: Any, model: Any) -> Any:
+def serialize_response_model(kind: Any, model: Any) -> Any:
     """Serialize a response model as its declared class, which omits the fields of subclasses. Raises Mismatch."""
     try:
         return kind.__pydantic_serializer__.to_python(model, mode="json", by_alias=True, warnings="error")
@@ -79,7 +79,7 @@ def write_answer(kind: Any, model: Any) -> Any:
         raise Mismatch(f"a field of {kind.__name__} is not of its declared type") from None
 
 
-def write_argument(kind: Any, model: Any) -> Any:
+def serialize_argument_model(kind: Any, model: Any) -> Any:
     """Serialize a model, including its secrets, so that the receiver reads an equal model. Raises Mismatch."""
     from pydantic_core import to_jsonable_python
 
@@ -96,7 +96,7 @@ def write_argument(kind: Any, model: Any) -> Any:
                     sent, mode=mode, by_alias=by_alias, exclude_unset=exclude_unset, round_trip=True, warnings="error"
                 )
                 plain = to_jsonable_python(reveal_secrets(fields))
-                if _is_same(read_model(kind, plain), model):
+                if _has_equal_fields(read_model(kind, plain), model):
                     return plain
     raise Mismatch(f"this {kind.__name__} would arrive as another value; check its validators, aliases and excluded fields")
 
@@ -110,18 +110,20 @@ def reveal_secrets(value: Any) -> Any:
     return value.get_secret_value() if hasattr(value, "get_secret_value") else value
 
 
-def _is_same(arrived: Any, sent: Any) -> bool:
+def _has_equal_fields(arrived: Any, sent: Any) -> bool:
     """Compare two values by their declared fields only. A model's own `==` also compares its class and private attributes."""
     if is_model(type(arrived)):
-        return isinstance(sent, type(arrived)) and all(_is_same(value, getattr(sent, name, None)) for name, value in arrived)
+        return isinstance(sent, type(arrived)) and all(
+            _has_equal_fields(value, getattr(sent, name, None)) for name, value in arrived
+        )
     if isinstance(arrived, (list, tuple)) and isinstance(sent, (list, tuple)):
-        return len(arrived) == len(sent) and all(map(_is_same, arrived, sent))
+        return len(arrived) == len(sent) and all(map(_has_equal_fields, arrived, sent))
     if isinstance(arrived, dict) and isinstance(sent, dict):
-        return arrived.keys() == sent.keys() and all(_is_same(value, sent[key]) for key, value in arrived.items())
+        return arrived.keys() == sent.keys() and all(_has_equal_fields(value, sent[key]) for key, value in arrived.items())
     return bool(arrived == sent)
 
 
-def describe_models(modes: Iterable[tuple[Any, Mode]], ref_template: str) -> tuple[dict[Any, Any], dict[str, Any]]:
+def create_model_schemas(modes: Iterable[tuple[Any, Mode]], ref_template: str) -> tuple[dict[Any, Any], dict[str, Any]]:
     """Return the JSON Schema of each pair of model and mode, and the shared definitions that these schemas refer to."""
     from pydantic.json_schema import models_json_schema
 

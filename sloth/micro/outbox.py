@@ -22,7 +22,7 @@ from sloth.micro.brokers.base import ID_HEADER
 from sloth.micro.context import CONTEXT, Context
 from sloth.micro.dropped_events import report_unsent
 from sloth.micro.faults import Fault
-from sloth.micro.per_loop import cancel, resources, spawn
+from sloth.micro.per_loop import cancel, resources, spawn_detached_task
 from sloth.micro.starting import is_starting
 from sloth.micro.threads import find_worker
 
@@ -69,7 +69,7 @@ class Writer:
         self.last_transaction = _find_transaction(self.session)
 
     @contextmanager
-    def collecting(self) -> Iterator[None]:
+    def collect_events(self) -> Iterator[None]:
         """Write the events published in the block to this transaction. Raises RuntimeError if they stay uncommitted."""
         outer = _WRITER.get()
         _WRITER.set(self)
@@ -136,7 +136,7 @@ class _Relay(ABC):
         self._wake, self._sending = asyncio.Event(), asyncio.Lock()
         self._is_stopping = False
         self._problem = ""
-        self._relay = spawn(self._keep_sending())
+        self._relay = spawn_detached_task(self._keep_sending())
         self._loop = asyncio.get_running_loop()
         list_outboxes().append(self)
 
@@ -224,7 +224,7 @@ class Outbox(_Relay, Generic[C]):
         with _reporting_rollback() as written:
             async with begin as connection:
                 session = begin if begin is connection else None
-                with Writer(partial(self.insert, connection), self.max_event_bytes, session, written).collecting():
+                with Writer(partial(self.insert, connection), self.max_event_bytes, session, written).collect_events():
                     yield connection
         if written:
             self._wake.set()
@@ -266,7 +266,7 @@ class SyncOutbox(_Relay, Generic[C]):
         with _reporting_rollback() as written, begin as connection:
             session = begin if begin is connection else None
             writer = Writer(partial(worker.call_back, insert), self.max_event_bytes, session, written)
-            with writer.collecting():
+            with writer.collect_events():
                 yield connection
         if written:
             loop.call_soon_threadsafe(self._wake.set)

@@ -17,17 +17,17 @@ from msgspec import inspect as types
 
 from sloth.micro.codecs import JSON, Codec
 from sloth.micro.faults import Fault, FieldError
-from sloth.micro.files import File, write_file_headers
+from sloth.micro.files import File, build_file_headers
 from sloth.micro.forms import Fields
-from sloth.micro.kinds import Mismatch, find_class, list_choices, walk_type
-from sloth.micro.shapes import Shape, create_shape
-from sloth.micro.spellings import respell
-from sloth.micro.validation import find_mismatches, read_error, refuse_fields, require_finite
+from sloth.micro.kinds import Mismatch, find_class, list_union_members, walk_type
+from sloth.micro.shapes import Coercer, create_coercer
+from sloth.micro.spellings import normalize_value_text
+from sloth.micro.validation import create_fields_fault, find_mismatches, parse_validation_error, require_finite
 
 REQUIRED: Any = inspect.Parameter.empty
 MAX_EXPLAINED_BYTES = 64 * 1024  # looking for more wrong fields is slow, and any caller can ask for it
 UNREADABLE = (ValueError, ArithmeticError, RecursionError, TypeError)  # TypeError: a map's key that has no hash
-Place = Literal["path", "query", "header", "form", "body", "messages"]
+ParameterLocation = Literal["path", "query", "header", "form", "body", "messages"]
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class Parameter:
 
     name: str
     key: str
-    place: Place
+    place: ParameterLocation
     kind: Any
     default: Any = REQUIRED
     many: bool = False  # a key that the query or the form may repeat
@@ -57,17 +57,17 @@ class Parameter:
         return frozenset(map(type, walk_type(self.info)))
 
     @cached_property
-    def _shape(self) -> Shape:
-        return create_shape(self.kind, is_argument=True)
+    def _shape(self) -> Coercer:
+        return create_coercer(self.kind, is_argument=True)
 
     def refuse(self, reason: str) -> Fault:
         """Return a 422 Fault that names this parameter."""
-        return refuse_fields([FieldError(self.key, reason)])
+        return create_fields_fault([FieldError(self.key, reason)])
 
     def read(self, values: list[Any] | None) -> Any:
         """Parse the argument from this key's `values` in the path, query, header or form. Raises Fault (400, 422)."""
         if values and self.place == "form":
-            values = self._read_inputs(values)
+            values = self._clean_form_values(values)
         if not values:
             return self.absent()
         try:
@@ -86,7 +86,9 @@ class Parameter:
             if self._may_be_nan(codec):
                 require_finite(value)
         except (msgspec.ValidationError, Mismatch) as error:
-            raise self._explain(itertools.chain(read_error(error), self._find_more(data, codec))) from None
+            raise self._explain(
+                itertools.chain(parse_validation_error(error), self._find_further_mismatches(data, codec))
+            ) from None
         except UNREADABLE:
             raise Fault(400, f"{self.key}: not valid {codec.media_type}", code="malformed", field=self.key) from None
         return value
@@ -97,7 +99,7 @@ class Parameter:
             return copy.deepcopy(self.default) if self.many or self.place == "body" else self.default
         if self.many:  # a query cannot tell an empty list from none
             return self._convert([])
-        if any(_takes_none(choice) for choice in list_choices(self.info)):
+        if any(_accepts_none(choice) for choice in list_union_members(self.info)):
             return None
         raise self.refuse(f"required in the {self.place}")
 
@@ -106,7 +108,7 @@ class Parameter:
         try:
             return codec.encode(self._shape(value))
         except UNREADABLE as error:
-            raise self._explain(read_error(error)) from None
+            raise self._explain(parse_validation_error(error)) from None
 
     def write(self, value: Any) -> list[Any]:
         """Serialize `value` to the strings or files that `read` parses back into the same value. Raises Fault (422)."""
@@ -117,8 +119,8 @@ class Parameter:
         except UNREADABLE as error:
             if value is self.default:  # such as `math.inf`
                 return []
-            raise self._explain(read_error(error)) from None
-        if not _is_same(self.read(written), meant) and not (written and types.AnyType in self._parts):
+            raise self._explain(parse_validation_error(error)) from None
+        if not _is_same_value_and_type(self.read(written), meant) and not (written and types.AnyType in self._parts):
             what = "this value would arrive as another" if written else f"{value!r} cannot be told from the default"
             raise self.refuse(f"{what} in a {self.place}")
         return written
@@ -133,12 +135,12 @@ class Parameter:
 
     def _write_item(self, item: Any) -> Any:
         if self.takes_files:
-            write_file_headers(item)
+            build_file_headers(item)
             return item
         plain = msgspec.to_builtins(item)
         return JSON.encode(plain).decode() if plain is None or isinstance(plain, bool) else str(plain)
 
-    def _read_inputs(self, values: list[Any]) -> list[Any]:
+    def _clean_form_values(self, values: list[Any]) -> list[Any]:
         """Drop blank form values unless the type is a string, because browsers send a blank number as an empty string."""
         if types.StrType not in self._parts:
             values = [value for value in values if value != ""]
@@ -153,7 +155,7 @@ class Parameter:
             value = self._parse(given)
             require_finite(value)
         except (ValueError, ArithmeticError) as error:
-            raise self._explain(read_error(error)) from None
+            raise self._explain(parse_validation_error(error)) from None
         return value
 
     def _parse(self, given: Any) -> Any:
@@ -162,7 +164,9 @@ class Parameter:
         except msgspec.ValidationError:
             if self.takes_files or types.StrType in self._parts:
                 raise
-        respelled = [respell(text, self._parts) for text in given] if self.many else respell(given, self._parts)
+        respelled = (
+            [normalize_value_text(text, self._parts) for text in given] if self.many else normalize_value_text(given, self._parts)
+        )
         return msgspec.convert(respelled, self.kind, strict=False)
 
     def _may_be_nan(self, codec: Codec) -> bool:
@@ -177,14 +181,16 @@ class Parameter:
             return types.FloatType in parts and types.DictType in parts
         return types.FloatType in parts or types.AnyType in parts
 
-    def _find_more(self, data: bytes, codec: Codec) -> Iterator[Mismatch]:
+    def _find_further_mismatches(self, data: bytes, codec: Codec) -> Iterator[Mismatch]:
         if len(data) <= MAX_EXPLAINED_BYTES:
             with suppress(*UNREADABLE):
                 yield from find_mismatches(codec.decode(data, Any), self.info)
 
     def _explain(self, mismatches: Iterable[Mismatch]) -> Fault:
         prefix = "" if self.place in ("body", "messages") else self.key
-        return refuse_fields(FieldError((prefix + it.path).lstrip(".")[:200] or self.key, it.reason[:300]) for it in mismatches)
+        return create_fields_fault(
+            FieldError((prefix + it.path).lstrip(".")[:200] or self.key, it.reason[:300]) for it in mismatches
+        )
 
 
 def read_parameters(parameters: Iterable[Parameter], fields_by_location: Mapping[str, Fields]) -> dict[str, Any]:
@@ -193,7 +199,7 @@ def read_parameters(parameters: Iterable[Parameter], fields_by_location: Mapping
     for parameter in parameters:
         try:
             if parameter.members:
-                arguments[parameter.name] = _create_record(parameter, read_parameters(parameter.members, fields_by_location))
+                arguments[parameter.name] = _create_form_object(parameter, read_parameters(parameter.members, fields_by_location))
             else:
                 arguments[parameter.name] = parameter.read(fields_by_location[parameter.place].get(parameter.key))
         except Fault as fault:
@@ -201,23 +207,23 @@ def read_parameters(parameters: Iterable[Parameter], fields_by_location: Mapping
                 raise
             errors += fault.errors
     if errors:
-        raise refuse_fields(errors)
+        raise create_fields_fault(errors)
     return arguments
 
 
-def _takes_none(info: types.Type) -> bool:
+def _accepts_none(info: types.Type) -> bool:
     return isinstance(info, (types.NoneType, types.AnyType)) or (isinstance(info, types.LiteralType) and None in info.values)
 
 
-def _create_record(parameter: Parameter, fields: dict[str, Any]) -> Any:
-    cls = find_class(list_choices(parameter.info)[0])
+def _create_form_object(parameter: Parameter, fields: dict[str, Any]) -> Any:
+    cls = find_class(list_union_members(parameter.info)[0])
     try:
         return cls(**{name: value for name, value in fields.items() if value is not UNSET})
     except ValueError as error:  # of `__post_init__`
         raise parameter.refuse(str(error)[:300]) from None
 
 
-def _is_same(arrived: Any, sent: Any) -> bool:
+def _is_same_value_and_type(arrived: Any, sent: Any) -> bool:
     """Compare value and class: `1`, `1.0` and `True` are equal for Python."""
     arrays = (list, tuple, set, frozenset)
     if isinstance(arrived, arrays) and isinstance(sent, arrays):

@@ -10,7 +10,7 @@ from types import FunctionType, MethodType
 from typing import Any, NoReturn, TypeVar, cast
 
 from sloth.micro.context import current
-from sloth.micro.threads import find_unrun_calls
+from sloth.micro.threads import find_unawaited_calls
 
 F = TypeVar("F", bound=Callable[..., Any])
 log = logging.getLogger("sloth.micro")
@@ -27,7 +27,7 @@ class PendingCall(Coroutine[Any, Any, Any]):
         self._is_taken = False
         self._mistake = f"{name}(...) was never run: write `await` in async code, and run_async({name}(...)) in a `def` handler"
         self._context = current()
-        self._unrun = find_unrun_calls()
+        self._unrun = find_unawaited_calls()
         if self._unrun is not None:
             self._unrun.append(self._mistake)
 
@@ -76,13 +76,13 @@ class PendingCall(Coroutine[Any, Any, Any]):
             log.error("%s", self._mistake)
 
 
-def watch_calls(function: F) -> F:
+def detect_missing_await(function: F) -> F:
     """Make an `async def` return a PendingCall in threads without an event loop."""
     return cast(F, _WatchedFunction(function))
 
 
-def watch_calls_with(on_discard: Callable[..., None]) -> Callable[[F], F]:
-    """Return a `watch_calls` that gives `on_discard` the arguments of each call that `run_async` refuses."""
+def detect_missing_await_with(on_discard: Callable[..., None]) -> Callable[[F], F]:
+    """Return a `detect_missing_await` that gives `on_discard` the arguments of each call that `run_async` refuses."""
 
     def watch(function: F) -> F:
         return cast(F, _WatchedFunction(function, on_discard))

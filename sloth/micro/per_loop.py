@@ -16,7 +16,7 @@ T = TypeVar("T")
 _BY_LOOP: dict[asyncio.AbstractEventLoop, Resources] = {}
 
 
-def spawn(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
+def spawn_detached_task(work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
     """Start a task that does not inherit the deadline and token of the request that happened to start it."""
     return asyncio.create_task(work, context=Context())
 
@@ -29,9 +29,9 @@ async def cancel(task: asyncio.Task[Any]) -> None:
 
 
 @asynccontextmanager
-async def background(work: Coroutine[Any, Any, T]) -> AsyncIterator[asyncio.Task[T]]:
+async def run_in_background(work: Coroutine[Any, Any, T]) -> AsyncIterator[asyncio.Task[T]]:
     """Run a task until the block ends."""
-    task = spawn(work)
+    task = spawn_detached_task(work)
     try:
         yield task
     finally:
@@ -44,7 +44,7 @@ class Resources:
     def __init__(self) -> None:
         self.stack = AsyncExitStack()
         self._shared: dict[Hashable, Any] = {}
-        self._task = spawn(self._close_at_end())
+        self._task = spawn_detached_task(self._close_at_end())
 
     def share(self, key: Hashable, create: Callable[[], T]) -> T:
         """Return the shared object for `key`, calling `create` on first use."""
@@ -55,7 +55,7 @@ class Resources:
 
     def run(self, work: Coroutine[Any, Any, None]) -> None:
         """Run a task until the loop ends."""
-        self.stack.push_async_callback(cancel, spawn(work))
+        self.stack.push_async_callback(cancel, spawn_detached_task(work))
 
     async def _close_at_end(self) -> None:
         loop = asyncio.get_running_loop()

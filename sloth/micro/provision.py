@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, overload
 from sloth.micro.context import Context, HeldEvent
 from sloth.micro.dropped_events import report_unsent
 from sloth.micro.faults import Fault
-from sloth.micro.signature import check_dropped_calls, read_signature
+from sloth.micro.signature import check_unawaited_calls, read_signature
 from sloth.micro.threads import RequestThread, is_blocking
 
 if TYPE_CHECKING:
@@ -54,20 +54,24 @@ class Recipe:
     blocks: bool  # a plain `def`
 
 
-def walk_recipes(recipes: Mapping[str, Recipe]) -> Iterator[Recipe]:
+def walk_provider_recipes(recipes: Mapping[str, Recipe]) -> Iterator[Recipe]:
     """Yield each recipe and, recursively, the recipes that it depends on."""
     for recipe in recipes.values():
         yield recipe
-        yield from walk_recipes(recipe.needs)
+        yield from walk_provider_recipes(recipe.needs)
 
 
-def read_recipes(service: type, function: Any, users: tuple[Any, ...] = ()) -> dict[str, Recipe]:
+def read_provider_recipes(service: type, function: Any, users: tuple[Any, ...] = ()) -> dict[str, Recipe]:
     """Return the recipe of each `provided(...)` parameter of `function`, by name. Raises TypeError."""
     parameters = read_signature(function).parameters.values()
-    return {it.name: _read_recipe(service, it.default.function, users) for it in parameters if isinstance(it.default, Provided)}
+    return {
+        it.name: _read_provider_recipe(service, it.default.function, users)
+        for it in parameters
+        if isinstance(it.default, Provided)
+    }
 
 
-def _read_recipe(service: type, function: Any, users: tuple[Any, ...]) -> Recipe:
+def _read_provider_recipe(service: type, function: Any, users: tuple[Any, ...]) -> Recipe:
     name = getattr(function, "__name__", type(function).__name__)
     if any(vars(base).get(name) is function for base in service.__mro__):
         function = getattr(service, name, None)  # a subclass may override it, as a test does
@@ -75,11 +79,11 @@ def _read_recipe(service: type, function: Any, users: tuple[Any, ...]) -> Recipe
     blocks = is_blocking(function)
     if blocks and not (inspect.isfunction(inner) or inspect.ismethod(inner)):
         raise TypeError(f"provided({name}) needs a `def` or an `async def` that returns or yields the value")
-    if reason := check_dropped_calls(inner, service):
+    if reason := check_unawaited_calls(inner, service):
         raise TypeError(f"provided({name}): {reason}")
     if function in users:
         raise TypeError(f"provided({name}) needs its own value")
-    needs = read_recipes(service, function, (*users, function))
+    needs = read_provider_recipes(service, function, (*users, function))
     takes = []
     for key, parameter in read_signature(function).parameters.items():
         if parameter.kind is parameter.POSITIONAL_ONLY or key not in ("self", "context", *needs):
@@ -94,7 +98,7 @@ def _read_recipe(service: type, function: Any, users: tuple[Any, ...]) -> Recipe
 
 
 @asynccontextmanager
-async def provide(
+async def open_provided_values(
     recipes: Mapping[str, Recipe],
     service: object,
     context: Context,
@@ -117,9 +121,11 @@ async def provide(
             if recipe.yields and hold_events:
                 context.held_events = held
             if thread and recipe.blocks:
-                made[recipe.function] = await (_enter_in_thread(stack, call, thread) if recipe.yields else _call_in(thread, call))
+                made[recipe.function] = await (
+                    _enter_provider_in_thread(stack, call, thread) if recipe.yields else _call_in_thread(thread, call)
+                )
             else:
-                made[recipe.function] = await (_enter(stack, call()) if recipe.yields else call())
+                made[recipe.function] = await (_enter_async_provider(stack, call()) if recipe.yields else call())
         context.refuse_dropped_call()
         return made[recipe.function]
 
@@ -137,17 +143,17 @@ async def provide(
         else:
             cause = f"status {error.status}" if isinstance(error, Fault) else type(error).__name__
             report_unsent((each.name for each in held), f"the handler ended with {cause} in a provided transaction")
-        _convert_exit(error)
+        _reject_system_exit(error)
         raise
     finally:
         if context.held_events is held:  # middleware may have begun a second call while this one's thread ran on
             context.held_events = None
-    if held and not await asyncio.shield(_release(held)):  # a deadline must not come between a commit and its events
+    if held and not await asyncio.shield(_publish_held_events(held)):  # a deadline must not come between a commit and its events
         # Not 503, which callers repeat.
         raise Fault(500, "the request took effect, but an event of it was not published", code="event-not-published")
 
 
-def _convert_exit(error: BaseException) -> None:
+def _reject_system_exit(error: BaseException) -> None:
     """Raise RuntimeError if `error` is SystemExit, because SystemExit in a task would end the event loop."""
     if isinstance(error, SystemExit):
         raise RuntimeError("the function called exit()") from error
@@ -171,7 +177,7 @@ def _postpone_deadline(context: Context) -> Iterator[None]:
             timer.reschedule(when)
 
 
-async def _enter(stack: AsyncExitStack, manager: AbstractAsyncContextManager[T]) -> T:
+async def _enter_async_provider(stack: AsyncExitStack, manager: AbstractAsyncContextManager[T]) -> T:
     async def leave(*failure: Any) -> None:
         await manager.__aexit__(*failure)  # its result is dropped: `except: rollback()` must not turn a failure into a success
 
@@ -180,11 +186,11 @@ async def _enter(stack: AsyncExitStack, manager: AbstractAsyncContextManager[T])
     return value
 
 
-async def _call_in(thread: RequestThread, call: Callable[[], Any]) -> Any:
+async def _call_in_thread(thread: RequestThread, call: Callable[[], Any]) -> Any:
     return await thread.run(call, await_result=True)  # the check of `lambda: check_user()` must not be skipped
 
 
-async def _enter_in_thread(stack: AsyncExitStack, create: Callable[[], Any], thread: RequestThread) -> Any:
+async def _enter_provider_in_thread(stack: AsyncExitStack, create: Callable[[], Any], thread: RequestThread) -> Any:
     entered = []
 
     def enter() -> Any:
@@ -204,7 +210,7 @@ async def _enter_in_thread(stack: AsyncExitStack, create: Callable[[], Any], thr
     return await thread.run(enter)
 
 
-async def _release(held: list[HeldEvent]) -> bool:
+async def _publish_held_events(held: list[HeldEvent]) -> bool:
     """Publish the held events, and return whether the broker accepted all of them."""
     complete, waiting = True, iter(held)
     try:

@@ -12,10 +12,10 @@ import msgspec
 
 from sloth.micro.actions import MARKERS
 from sloth.micro.codecs import Codec
-from sloth.micro.declarations import check_default, check_note, list_notes
+from sloth.micro.declarations import check_default, check_metadata_item, list_annotated_metadata
 from sloth.micro.kinds import Mismatch
 from sloth.micro.models import InvalidModel, is_model, reveal_secrets
-from sloth.micro.parameters import REQUIRED, UNREADABLE, Parameter, Place
+from sloth.micro.parameters import REQUIRED, UNREADABLE, Parameter, ParameterLocation
 from sloth.micro.validation import require_finite
 
 _PACKAGES = ("pydantic", "pydantic_core", "pydantic_extra_types", "annotated_types")
@@ -24,15 +24,19 @@ Schema = dict[str, Any]
 
 def needs_pydantic(kind: Any, default: Any) -> bool:
     """Whether a parameter has a type or a constraint that only pydantic knows, other than a model."""
-    return _is_field(default) or any(map(_is_pydantic_note, list_notes(kind))) or _has_pydantic_class(kind)
+    return (
+        _is_pydantic_field(default)
+        or any(map(_is_pydantic_annotation, list_annotated_metadata(kind)))
+        or _has_pydantic_class(kind)
+    )
 
 
-def _is_pydantic_note(note: Any) -> bool:
+def _is_pydantic_annotation(note: Any) -> bool:
     is_hook = hasattr(note, "__get_pydantic_core_schema__")
     return is_hook or type(note).__module__.partition(".")[0] in _PACKAGES
 
 
-def _is_field(note: Any) -> bool:
+def _is_pydantic_field(note: Any) -> bool:
     """Return whether `note` is exactly a FieldInfo.
 
     FastAPI's `Header()` and `Query()` are subclasses, whose location in the request pydantic would ignore.
@@ -50,16 +54,16 @@ class PydanticType:
     """A simple type, or a list of one, that pydantic validates. Raises TypeError with the reason if it cannot be a parameter."""
 
     def __init__(self, kind: Any, default: Any) -> None:
-        for note in list_notes(kind):
+        for note in list_annotated_metadata(kind):
             if isinstance(note, msgspec.Meta):
                 raise TypeError("has msgspec.Meta, which pydantic ignores; write Field(...)")
-            reason = "" if _is_pydantic_note(note) or isinstance(note, MARKERS) else check_note(note)
+            reason = "" if _is_pydantic_annotation(note) or isinstance(note, MARKERS) else check_metadata_item(note)
             if reason:
                 raise TypeError(reason)
-        if _is_field(default):
+        if _is_pydantic_field(default):
             kind, default = Annotated[kind, default], REQUIRED
         try:
-            field = self._compile(kind)
+            field = self._build_adapter_and_schema(kind)
         except Exception as error:  # such as the ImportError of EmailStr without email-validator
             raise TypeError(f"cannot be checked by pydantic: {str(error).splitlines()[0]}") from None
         self.alias = field.validation_alias or ""
@@ -69,14 +73,14 @@ class PydanticType:
         self.default = field.get_default(call_default_factory=True) if has_own_default else default
         if reasons := check_default(self.default, Any):
             raise TypeError(reasons[0])
-        choices = [it for it in _list_choices(self.schema) if it.get("type") != "null"]
-        self.is_optional = len(choices) < len(list(_list_choices(self.schema)))
+        choices = [it for it in _list_schema_alternatives(self.schema) if it.get("type") != "null"]
+        self.is_optional = len(choices) < len(list(_list_schema_alternatives(self.schema)))
         self.is_list = len(choices) == 1 and choices[0].get("type") == "array"
-        items = _list_choices(choices[0].get("items", {"type": "array"})) if self.is_list else choices
+        items = _list_schema_alternatives(choices[0].get("items", {"type": "array"})) if self.is_list else choices
         if any(it.get("type") in ("array", "object") for it in items):
             raise TypeError("has pydantic's types or constraints, but is no simple type or list of one; make it a pydantic model")
 
-    def _compile(self, kind: Any) -> Any:
+    def _build_adapter_and_schema(self, kind: Any) -> Any:
         from pydantic import TypeAdapter
         from pydantic.fields import FieldInfo
 
@@ -87,14 +91,16 @@ class PydanticType:
         definitions = schema.pop("$defs", {})
         described = {name: getattr(field, name) for name in ("title", "description", "examples")}
         described["deprecated"] = bool(getattr(field, "deprecated", False))
-        self.schema: Schema = _inline(schema, definitions) | {name: value for name, value in described.items() if value}
+        self.schema: Schema = _inline_schema_refs(schema, definitions) | {
+            name: value for name, value in described.items() if value
+        }
         if callable(field.json_schema_extra):
             field.json_schema_extra(self.schema)
         else:
             self.schema |= field.json_schema_extra or {}
         return field
 
-    def create_parameter(self, name: str, key: str, location: Place) -> Parameter:
+    def create_parameter(self, name: str, key: str, location: ParameterLocation) -> Parameter:
         """Create a Parameter of this type, which msgspec sees as `Any` with pydantic's schema. Raises TypeError."""
         if self.is_list and location in ("path", "header"):
             raise TypeError(f"is in the {location}, which takes no list")
@@ -104,22 +110,22 @@ class PydanticType:
         return _PydanticParameter(name, key, location, kind, self.default, self.is_list and location != "body", declared=self)
 
 
-def _list_choices(schema: Schema) -> Iterator[Schema]:
+def _list_schema_alternatives(schema: Schema) -> Iterator[Schema]:
     alternatives = schema.get("anyOf") or schema.get("oneOf") or ()
     for alternative in alternatives:
-        yield from _list_choices(alternative)
+        yield from _list_schema_alternatives(alternative)
     if not alternatives:
         yield schema
 
 
-def _inline(schema: Any, definitions: Schema) -> Any:
+def _inline_schema_refs(schema: Any, definitions: Schema) -> Any:
     """Replace each `$ref` in a JSON Schema, such as a reference to an enum, with its definition."""
     if isinstance(schema, list):
-        return [_inline(item, definitions) for item in schema]
+        return [_inline_schema_refs(item, definitions) for item in schema]
     if not isinstance(schema, dict):
         return schema
     named = definitions[schema["$ref"].rpartition("/")[2]] if "$ref" in schema else {}
-    return {key: _inline(value, definitions) for key, value in (named | schema).items() if key != "$ref"}
+    return {key: _inline_schema_refs(value, definitions) for key, value in (named | schema).items() if key != "$ref"}
 
 
 @dataclass(frozen=True, kw_only=True)

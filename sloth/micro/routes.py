@@ -179,17 +179,17 @@ def check_prefix(prefix: str) -> str:
 
 def check_route(route: Route) -> list[str]:
     """Validate a route, and return every reason why no gateway could serve it."""
-    reasons = [check_path(route.path), *_check_rules(route), *_check_callers(route.rules)]
+    reasons = [check_path(route.path), *_check_rules(route), *_check_auth_and_limit_rules(route.rules)]
     if route.max_body < 0:
         reasons.append("max_body: must not be negative")
     if route.owns:
-        reasons += _check_owned(route)
+        reasons += _check_owned_prefix(route)
     elif route.method not in METHODS:
         reasons.append(f"{route.method[:40]!r} is not one of the methods {', '.join(METHODS)}")
     return [reason for reason in reasons if reason]
 
 
-def _check_owned(route: Route) -> Iterator[str]:
+def _check_owned_prefix(route: Route) -> Iterator[str]:
     if not re.fullmatch(r"/|(/[A-Za-z0-9_.~][A-Za-z0-9_.~-]*)+", route.path):
         yield "an owned prefix is / or a path such as /assets, without parameters or a final slash"
     if route.rules.internal:
@@ -214,7 +214,7 @@ def _check_rules(route: Route) -> Iterator[str]:
         yield "a WebSocket route has the method GET"
 
 
-def _check_callers(rules: Rules) -> Iterator[str]:
+def _check_auth_and_limit_rules(rules: Rules) -> Iterator[str]:
     if rules.auth == "optional" and rules.roles:
         yield 'roles need a token, so auth cannot be "optional"'
     if not re.fullmatch(f"|caller|address|header:{HEADER_NAME.pattern}", rules.limit_by):
@@ -225,7 +225,7 @@ def _check_callers(rules: Rules) -> Iterator[str]:
         yield 'limit_by: "caller" needs auth="jwt", auth="optional" or roles; an open route takes "address"'
 
 
-def find_forgotten_logins(routes: list[Route]) -> Iterator[str]:
+def find_routes_missing_login(routes: list[Route]) -> Iterator[str]:
     """Yield a message for each optional-auth route that would treat users logged in to the project's services as anonymous."""
     public = [route for route in routes if not (route.rules.internal or route.implied)]
     with_login = sorted({route.service for route in public if route.rules.login not in (None, BEARER)})
@@ -237,7 +237,7 @@ def find_forgotten_logins(routes: list[Route]) -> Iterator[str]:
             )
 
 
-def find_misspellings(part: Mapping[Any, Any]) -> Iterator[str]:
+def find_misspelled_rules(part: Mapping[Any, Any]) -> Iterator[str]:
     """Yield a message for each key in a part of an OpenAPI document that looks like a rule but would have no effect."""
     for key, value in part.items():
         if key in (OPENAPI_EXTENSION, "x-sloth-stream", "x-sloth-guards"):
@@ -264,8 +264,10 @@ def routes_from_openapi(service: str, document: Any, source: str = "") -> tuple[
             route = Route(service=service, method=method, path=str(path), source=source)
             try:
                 route = msgspec.structs.replace(route, max_body=msgspec.convert(operation.get(MAX_BYTES_EXTENSION, 0), int))
-                route = with_extensions(route, [part.get(OPENAPI_EXTENSION, {}) for part in (document, item, operation)])
-                reasons = check_route(route) + [why for part in (document, item, operation) for why in find_misspellings(part)]
+                route = apply_openapi_extensions(route, [part.get(OPENAPI_EXTENSION, {}) for part in (document, item, operation)])
+                reasons = check_route(route) + [
+                    why for part in (document, item, operation) for why in find_misspelled_rules(part)
+                ]
             except (ValueError, msgspec.ValidationError) as error:
                 reasons = [f"{OPENAPI_EXTENSION}: {error}"]
             if reasons:
@@ -275,7 +277,7 @@ def routes_from_openapi(service: str, document: Any, source: str = "") -> tuple[
     return routes, refusals
 
 
-def with_extensions(route: Route, extensions: list[Any]) -> Route:
+def apply_openapi_extensions(route: Route, extensions: list[Any]) -> Route:
     """Return `route` with the `x-sloth` values applied, the outermost first. Raises ValueError or ValidationError."""
     fields = {name: value for each in msgspec.convert(extensions, list[dict[str, Any]]) for name, value in each.items()}
     websocket = msgspec.convert(fields.pop("websocket", False), bool)

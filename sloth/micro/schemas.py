@@ -9,7 +9,7 @@ import msgspec
 
 from sloth.micro.files import BINARY, File
 from sloth.micro.kinds import find_class, walk_type
-from sloth.micro.models import Mode, describe_models, is_model
+from sloth.micro.models import Mode, create_model_schemas, is_model
 
 _REFERENCE = "#/components/schemas/"
 _FILE = {"type": "string", "format": "binary", "contentMediaType": BINARY}
@@ -28,23 +28,23 @@ class Schemas:
         self.components: dict[str, Schema] = {}
         modes = dict.fromkeys([*_find_models(inputs, "validation"), *_find_models(outputs, "serialization")])
         if modes:
-            taken = self._describe("validation")[1].keys()
-            prefix = "pydantic." if taken & describe_models(modes, "{model}")[1].keys() else ""
-            self._models, shared = describe_models(modes, _REFERENCE + prefix + "{model}")
+            taken = self._generate_schemas("validation")[1].keys()
+            prefix = "pydantic." if taken & create_model_schemas(modes, "{model}")[1].keys() else ""
+            self._models, shared = create_model_schemas(modes, _REFERENCE + prefix + "{model}")
             self.components = {prefix + name: schema for name, schema in shared.items()}
-        self._inputs, components = self._describe("validation")
-        self._outputs = self._describe("serialization")[0] if modes else self._inputs
+        self._inputs, components = self._generate_schemas("validation")
+        self._outputs = self._generate_schemas("serialization")[0] if modes else self._inputs
         self.components |= components
 
-    def find_input(self, kind: Any) -> Schema:
+    def get_input_schema(self, kind: Any) -> Schema:
         """Return the schema of an argument type."""
         return self._inputs[id(kind)]
 
-    def find_output(self, kind: Any) -> Schema:
+    def get_output_schema(self, kind: Any) -> Schema:
         """Return the schema of a response type."""
         return self._outputs[id(kind)]
 
-    def _describe(self, mode: Mode) -> tuple[dict[int, Schema], dict[str, Schema]]:
+    def _generate_schemas(self, mode: Mode) -> tuple[dict[int, Schema], dict[str, Schema]]:
         def describe_class(cls: type) -> Schema:
             known = (self._models[cls, each] for each in (mode, "validation", "serialization") if (cls, each) in self._models)
             return dict(_FILE if cls is File else next(known, {"type": "object"}))

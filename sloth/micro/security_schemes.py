@@ -15,7 +15,7 @@ Schemes = dict[str, dict[str, str]]
 Security = list[dict[str, list[str]]]  # the ways to pass, each with its schemes and their scopes
 GUARDS_EXTENSION = "x-sloth-guards"  # of an operation: the service's own guards by name, each with its scheme or {}
 BEARER_SCHEME = {"type": "http", "scheme": "bearer", "bearerFormat": "JWT"}
-_MAX_WAYS = 16  # a document's `security` is copied to each of its routes
+_MAX_ALTERNATIVES = 16  # a document's `security` is copied to each of its routes
 
 
 def describe_guards(guards: Iterable[Any]) -> Schemes:
@@ -34,23 +34,27 @@ def describe_security(rules: Rules, guards: Mapping[str, dict[str, str]], scheme
     always = {f"guard.{name}": scheme for name, scheme in guards.items() if scheme}
     if rules.auth == "mtls":
         always["mtls"] = {"type": "mutualTLS"}
-    ways = [{name: scheme} for name, scheme in _list_places(rules.login or BEARER).items()] if rules.reads_token else []
+    ways = [{name: scheme} for name, scheme in _list_token_schemes(rules.login or BEARER).items()] if rules.reads_token else []
     if rules.auth == "optional" or (always and not ways):
         ways.append({})
-    return [{_register(name, scheme, schemes): [] for name, scheme in (way | always).items()} for way in ways]
+    return [{_register_scheme(name, scheme, schemes): [] for name, scheme in (way | always).items()} for way in ways]
 
 
-def import_security(operation: Mapping[str, Any], document: Mapping[str, Any], prefix: str, schemes: Schemes) -> Security:
+def import_app_security(operation: Mapping[str, Any], document: Mapping[str, Any], prefix: str, schemes: Schemes) -> Security:
     """Return an app's own `security` requirements, and add their schemes to `schemes`. Raises if the document is malformed."""
 
     def register(name: str) -> str:
         scheme = {**document["components"]["securitySchemes"][name]}
         if prefix and "flows" in scheme:  # or staging's passwords would go to production
-            scheme["flows"] = {kind: _move_flow(flow, prefix) for kind, flow in scheme["flows"].items()}
-        return _register(name, scheme, schemes)
+            scheme["flows"] = {kind: _prefix_oauth_flow_urls(flow, prefix) for kind, flow in scheme["flows"].items()}
+        return _register_scheme(name, scheme, schemes)
 
     ways = msgspec.convert(operation.get("security", document.get("security", [])), Security)
-    return [{register(name): scopes for name, scopes in way.items()} for way in ways[:_MAX_WAYS] if len(way) <= _MAX_WAYS]
+    return [
+        {register(name): scopes for name, scopes in way.items()}
+        for way in ways[:_MAX_ALTERNATIVES]
+        if len(way) <= _MAX_ALTERNATIVES
+    ]
 
 
 def combine_security(gateway: Security, app: Security) -> Security:
@@ -63,19 +67,19 @@ def combine_security(gateway: Security, app: Security) -> Security:
     return [first | second for first in gateway for second in app]
 
 
-def _move_flow(flow: Mapping[str, Any], prefix: str) -> dict[str, Any]:
+def _prefix_oauth_flow_urls(flow: Mapping[str, Any], prefix: str) -> dict[str, Any]:
     local = {name: url for name, url in flow.items() if name.endswith("Url") and "//" not in url}
     return {**flow, **{name: f"{prefix}/{url.lstrip('/')}" for name, url in local.items()}}
 
 
-def _register(name: str, scheme: dict[str, str], schemes: Schemes) -> str:
+def _register_scheme(name: str, scheme: dict[str, str], schemes: Schemes) -> str:
     name = re.sub(r"[^A-Za-z0-9._-]", "_", name)
     while schemes.setdefault(name, scheme) != scheme:
         name += "_"
     return name
 
 
-def _list_places(login: Login) -> Schemes:
+def _list_token_schemes(login: Login) -> Schemes:
     schemes = {}
     if header := login.own_header:
         description = f"`{login.prefix}`, a space and the token" if login.prefix else "The token"

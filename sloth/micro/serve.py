@@ -28,9 +28,9 @@ from sloth.micro.asgi import AsgiApp
 from sloth.micro.host import Host
 from sloth.micro.logs import start_logging
 from sloth.micro.preload import preload_libraries
-from sloth.micro.registries import announce
-from sloth.micro.stalls import watch_loop
-from sloth.micro.starting import starting
+from sloth.micro.registries import register_replica
+from sloth.micro.stalls import watch_for_blocked_loop
+from sloth.micro.starting import mark_as_starting
 from sloth.micro.targets import Target
 from sloth.micro.tracing import start_tracing
 from sloth.model.durations import parse_duration
@@ -43,7 +43,7 @@ _IDLE_MILLISECONDS = 65 * 60 * 1000
 log = logging.getLogger("sloth.micro")
 
 
-def _parse(words: list[str]) -> argparse.Namespace:
+def _parse_arguments(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m sloth.micro.serve", description=__doc__)
     parser.add_argument("target", help="module:Name")
     parser.add_argument("--host", default="127.0.0.1")
@@ -54,29 +54,29 @@ def _parse(words: list[str]) -> argparse.Namespace:
     return parser.parse_args(words)
 
 
-def _cannot_serve(summary: str, detail: object) -> ConfigError:
+def _create_serve_error(summary: str, detail: object) -> ConfigError:
     return ConfigError("micro/cannot-serve", summary, detail=str(detail), hint="sloth explain micro/cannot-serve")
 
 
-def _read_tls() -> dict[str, Any]:
+def _read_tls_options() -> dict[str, Any]:
     """Return granian's TLS arguments from the environment. The files are tested first, because granian panics on a bad file."""
     cert, key, authority = (os.environ.get(f"SLOTH_TLS_{name}") for name in ("CERT", "KEY", "CA"))
     if not (cert or key):
         return {}
     if not (cert and key):
-        raise _cannot_serve("TLS is half set up", "SLOTH_TLS_CERT and SLOTH_TLS_KEY belong together")
+        raise _create_serve_error("TLS is half set up", "SLOTH_TLS_CERT and SLOTH_TLS_KEY belong together")
     try:
         trial = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         trial.load_cert_chain(cert, key, password="")
         if authority:
             trial.load_verify_locations(authority)
     except OSError as error:
-        raise _cannot_serve("the files in SLOTH_TLS_CERT, SLOTH_TLS_KEY or SLOTH_TLS_CA cannot be used", error) from None
+        raise _create_serve_error("the files in SLOTH_TLS_CERT, SLOTH_TLS_KEY or SLOTH_TLS_CA cannot be used", error) from None
     verify = {"ssl_ca": Path(authority), "ssl_client_verify": True} if authority else {}
     return {"ssl_cert": Path(cert), "ssl_key": Path(key), "ssl_protocol_min": SSLProtocols.tls12, **verify}
 
 
-def _claim(host: str, port: int) -> str:
+def _resolve_free_address(host: str, port: int) -> str:
     """Return the address to bind, after checking that the port is free.
 
     granian sets SO_REUSEPORT, so it would silently share a port with another service.
@@ -87,11 +87,11 @@ def _claim(host: str, port: int) -> str:
             raise OSError("a port is a number from 1 to 65535")
         socket.create_server(address, family=family).close()
     except (OSError, OverflowError) as error:
-        raise _cannot_serve(f"cannot listen on {host}:{port}", error) from None
+        raise _create_serve_error(f"cannot listen on {host}:{port}", error) from None
     return str(address[0])
 
 
-async def _listen(stack: AsyncExitStack, app: AsgiApp, address: str, port: int, grace: float, **tls: Any) -> None:
+async def _start_listening(stack: AsyncExitStack, app: AsgiApp, address: str, port: int, grace: float, **tls: Any) -> None:
     """Start a server on the port. When `stack` unwinds, the port is closed and responses in progress are completed."""
     server = Server(
         app,
@@ -124,7 +124,7 @@ async def _listen(stack: AsyncExitStack, app: AsgiApp, address: str, port: int, 
             socket.create_connection(({"0.0.0.0": "127.0.0.1", "::": "::1"}.get(address, address), port), 1).close()  # noqa: S104
             return
         await asyncio.sleep(0.005)
-    raise _cannot_serve(f"cannot listen on {address}:{port}", serving.exception())
+    raise _create_serve_error(f"cannot listen on {address}:{port}", serving.exception())
 
 
 async def serve(target: Target, options: argparse.Namespace, until: Callable[[Host], Awaitable[object]] | None = None) -> None:
@@ -134,27 +134,29 @@ async def serve(target: Target, options: argparse.Namespace, until: Callable[[Ho
     """
     stopping = asyncio.Event()
     loop = asyncio.get_running_loop()
-    tls, address = _read_tls(), _claim(options.host, options.port)
+    tls, address = _read_tls_options(), _resolve_free_address(options.host, options.port)
     app: AsgiApp = App(target.create_service()) if target.service else target.value
     host = Host(target.name, app, target.find_openapi, verified="ssl_client_verify" in tls)
     async with AsyncExitStack() as stack:
         lifespan = LifespanProtocol(app)  # type: ignore[no-untyped-call]
-        with starting(target.name):
+        with mark_as_starting(target.name):
             await lifespan.startup()  # type: ignore[no-untyped-call]
         if lifespan.interrupt:
-            raise _cannot_serve(f"{target.name} failed to start", "the log above says why")
+            raise _create_serve_error(f"{target.name} failed to start", "the log above says why")
         stack.push_async_callback(lifespan.shutdown)
         host.state = lifespan.state
         preload_libraries()
         for number in () if until else (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, lambda *_: loop.call_soon_threadsafe(stopping.set))
         if options.probe_port:
-            await _listen(stack, host.answer_probe, _claim(options.host, options.probe_port), options.probe_port, 1)
-        await _listen(stack, host, address, options.port, options.grace, **tls)
+            await _start_listening(
+                stack, host.serve_probe, _resolve_free_address(options.host, options.probe_port), options.probe_port, 1
+            )
+        await _start_listening(stack, host, address, options.port, options.grace, **tls)
         stack.push_async_callback(_close_streams, host, options.grace)
-        async with announce(target.name, _find_advertised(address, options.port)):
+        async with register_replica(target.name, _find_advertised_address(address, options.port)):
             host.ready = True
-            watch_loop()
+            watch_for_blocked_loop()
             log.info("serving on %s:%d", options.host, options.port)
             await (until(host) if until else stopping.wait())
             host.ready = False
@@ -162,7 +164,7 @@ async def serve(target: Target, options: argparse.Namespace, until: Callable[[Ho
         await asyncio.sleep(options.drain)  # until gateways and clients have heard of it
 
 
-def _find_advertised(address: str, port: int) -> str:
+def _find_advertised_address(address: str, port: int) -> str:
     """Return the address at which others reach this replica: SLOTH_ADVERTISE, else the bound address, else the host's own."""
     given = os.environ.get("SLOTH_ADVERTISE", "").strip()
     if "://" in given or re.fullmatch(r"([^:]+|\[.+\]):\d+", given):
@@ -190,7 +192,7 @@ async def _close_streams(host: Host, grace: float) -> None:
 
 def main(words: list[str]) -> int:
     """Serve the target named on the command line, and return the exit code."""
-    options = _parse(words)
+    options = _parse_arguments(words)
     try:
         target = Target(options.target)
         start_logging(target.name)

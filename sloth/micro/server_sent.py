@@ -22,7 +22,7 @@ class EventStreams:
         """
         media_type = next((value for name, value in head["headers"] if name.lower() == b"content-type"), b"")
         is_stream = scope.get("method") == "GET" and media_type.startswith(b"text/event-stream")
-        return partial(self._send, send) if is_stream else send
+        return partial(self._send_stream_message, send) if is_stream else send
 
     async def close(self) -> None:
         """End the open streams, and those that begin later."""
@@ -30,7 +30,7 @@ class EventStreams:
         while self.open:
             await self.open.pop()({"type": "http.response.body", "body": b""})
 
-    async def _send(self, send: Send, message: Message) -> None:
+    async def _send_stream_message(self, send: Send, message: Message) -> None:
         if message["type"] == "http.response.start":
             await send(message)
             self.open.add(send)

@@ -79,7 +79,7 @@ class Service:
                 rules=it.rules,
                 websocket=it.websocket,
                 source=it.source,
-                max_body=find_own_limit(cls, it),
+                max_body=find_custom_body_limit(cls, it),
             )
             for it in cls.actions()
         ]
@@ -92,7 +92,7 @@ class Service:
         return create_client(cls, url, **options)
 
 
-def find_own_limit(service: type[Service], action: Action) -> int:
+def find_custom_body_limit(service: type[Service], action: Action) -> int:
     """Return the size limit that a route or its class sets, or 0."""
     is_set = any("max_body_bytes" in vars(base) for base in service.__mro__ if base is not Service)
     limit: object = action.max_body_bytes or (service.max_body_bytes if is_set else 0)

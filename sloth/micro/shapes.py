@@ -20,51 +20,51 @@ from msgspec import inspect as types
 
 from sloth.micro import models
 from sloth.micro.exact import VALUE_TESTS, BulkCheck, create_bulk_check, find_exact_class
-from sloth.micro.kinds import SCALARS, Mismatch, Record, find_class, find_scalar, list_choices, strip_metadata
+from sloth.micro.kinds import SCALARS, Mismatch, Record, find_class, find_scalar, list_union_members, strip_metadata
 from sloth.micro.validation import NOT_FINITE, require_finite
 
-Shape = Callable[[Any], Any]  # raises Mismatch
+Coercer = Callable[[Any], Any]  # raises Mismatch
 _ARRAYS = (list, tuple, set, frozenset)
 _BYTES = (bytes, bytearray, memoryview)
 _NO_RECORDS = frozenset({*SCALARS.values(), *_ARRAYS})
 _MINUTE = dt.timedelta(minutes=1)
 
 
-def create_shape(kind: Any, *, is_argument: bool = False) -> Shape:
+def create_coercer(kind: Any, *, is_argument: bool = False) -> Coercer:
     """Return a function that prepares values of `kind` for a codec. Models serialize differently as arguments and responses."""
-    return _Compiler(is_argument).compile(types.type_info(kind))
+    return _CoercerCompiler(is_argument).compile(types.type_info(kind))
 
 
-class _Compiler:
+class _CoercerCompiler:
     def __init__(self, is_argument: bool) -> None:
         self._is_argument = is_argument
-        self._write_model = models.write_argument if is_argument else models.write_answer
-        self._records: dict[int, _RecordShape] = {}  # a record may contain itself
+        self._write_model = models.serialize_argument_model if is_argument else models.serialize_response_model
+        self._records: dict[int, _RecordCoercer] = {}  # a record may contain itself
 
-    def compile(self, info: types.Type) -> Shape:  # noqa: PLR0911
+    def compile(self, info: types.Type) -> Coercer:  # noqa: PLR0911
         info = strip_metadata(info)
         if isinstance(info, Record):
             return self._compile_record(info)
         if isinstance(info, types.UnionType):
-            return _UnionShape([(choice, self.compile(choice)) for choice in list_choices(info)]).cut
+            return _UnionCoercer([(choice, self.compile(choice)) for choice in list_union_members(info)]).cut
         if isinstance(info, types.CollectionType):
-            return partial(_cut_items, self.compile(info.item_type), create_bulk_check(info.item_type))
+            return partial(_coerce_items, self.compile(info.item_type), create_bulk_check(info.item_type))
         if isinstance(info, types.TupleType):
-            return partial(_cut_tuple, [self.compile(item) for item in info.item_types])
+            return partial(_coerce_tuple, [self.compile(item) for item in info.item_types])
         if isinstance(info, types.DictType):
-            return partial(_cut_mapping, self.compile(info.key_type), self.compile(info.value_type))
+            return partial(_coerce_mapping, self.compile(info.key_type), self.compile(info.value_type))
         if models.is_model(find_class(info)):
-            return partial(self._cut_model, find_class(info))
+            return partial(self._coerce_model, find_class(info))
         scalar = find_scalar(info)
-        return (lambda value: value) if scalar is None else partial(_cut_scalar, scalar)
+        return (lambda value: value) if scalar is None else partial(_coerce_scalar, scalar)
 
-    def _compile_record(self, info: Record) -> Shape:
+    def _compile_record(self, info: Record) -> Coercer:
         if id(info) not in self._records:
-            record = self._records[id(info)] = _RecordShape(info, self._is_argument)
-            record.fields = [(it, _list_plain_classes(it.type), self.compile(it.type)) for it in _list_sent_fields(info)]
+            record = self._records[id(info)] = _RecordCoercer(info, self._is_argument)
+            record.fields = [(it, _list_always_valid_classes(it.type), self.compile(it.type)) for it in _list_sent_fields(info)]
         return self._records[id(info)].cut
 
-    def _cut_model(self, kind: Any, value: Any) -> Any:
+    def _coerce_model(self, kind: Any, value: Any) -> Any:
         model = models.to_model(kind, value)
         require_finite(model)
         return self._write_model(kind, model)
@@ -75,17 +75,17 @@ def _list_sent_fields(info: Record) -> list[types.Field]:
     return [field for field in info.fields if not (hides_private and field.name.startswith("_"))]
 
 
-def _list_plain_classes(info: types.Type) -> frozenset[type]:
+def _list_always_valid_classes(info: types.Type) -> frozenset[type]:
     """Return the classes whose instances are always valid for this type."""
-    scalars = map(find_scalar, list_choices(info))
+    scalars = map(find_scalar, list_union_members(info))
     return frozenset(each for each in scalars if isinstance(each, type) and each not in VALUE_TESTS)
 
 
-def _refuse(expected: str, value: Any) -> Mismatch:
+def _create_type_mismatch(expected: str, value: Any) -> Mismatch:
     return Mismatch(f"expected {expected}, got {'None' if value is None else type(value).__name__}")
 
 
-def _cut_scalar(kind: Any, value: Any) -> Any:
+def _coerce_scalar(kind: Any, value: Any) -> Any:
     if type(value) is not kind:
         value = _convert_scalar(kind, value)
     if (kind is float and not math.isfinite(value)) or (kind is Decimal and not value.is_finite()):
@@ -104,22 +104,22 @@ def _convert_scalar(kind: Any, value: Any) -> Any:
         plain = msgspec.to_builtins(value, builtin_types=_BYTES)
         converted = msgspec.convert(plain, kind, strict=not lax, builtin_types=_BYTES)
     except (ValueError, TypeError, ArithmeticError):
-        raise _refuse(kind.__name__ if isinstance(kind, type) else str(kind), value) from None
+        raise _create_type_mismatch(kind.__name__ if isinstance(kind, type) else str(kind), value) from None
     return value if type(converted) is type(value) else converted
 
 
-def _cut_items(shape: Shape, are_right: BulkCheck, items: Any) -> Any:
+def _coerce_items(shape: Coercer, are_right: BulkCheck, items: Any) -> Any:
     if not isinstance(items, _ARRAYS):
-        raise _refuse("a list", items)
+        raise _create_type_mismatch("a list", items)
     with suppress(AttributeError):  # a dataclass may leave a field unset
         if are_right(items):
             return items
-    return _cut_tuple([shape] * len(items), items)
+    return _coerce_tuple([shape] * len(items), items)
 
 
-def _cut_tuple(shapes: list[Shape], items: Any) -> Any:
+def _coerce_tuple(shapes: list[Coercer], items: Any) -> Any:
     if not isinstance(items, _ARRAYS) or len(items) != len(shapes):
-        raise _refuse(f"{len(shapes)} items", items)
+        raise _create_type_mismatch(f"{len(shapes)} items", items)
     done = []
     try:
         for shape, item in zip(shapes, items, strict=True):
@@ -130,11 +130,11 @@ def _cut_tuple(shapes: list[Shape], items: Any) -> Any:
     return items if all(map(operator.is_, done, items)) else done
 
 
-def _cut_mapping(cut_key: Shape, cut_value: Shape, mapping: Any) -> Any:
+def _coerce_mapping(cut_key: Coercer, cut_value: Coercer, mapping: Any) -> Any:
     if isinstance(mapping, msgspec.Struct) or hasattr(type(mapping), "__dataclass_fields__"):
         mapping = msgspec.to_builtins(mapping, builtin_types=_BYTES)
     if not isinstance(mapping, Mapping):
-        raise _refuse("a dict", mapping)
+        raise _create_type_mismatch("a dict", mapping)
     try:
         done = {cut_key(key): cut_value(value) for key, value in mapping.items()}
     except Mismatch as mismatch:
@@ -144,11 +144,11 @@ def _cut_mapping(cut_key: Shape, cut_value: Shape, mapping: Any) -> Any:
     return mapping if same and isinstance(mapping, dict) else done
 
 
-class _RecordShape:
+class _RecordCoercer:
     """Takes the declared fields from an instance, a subclass's instance, a mapping, or any object that has them."""
 
     def __init__(self, info: Record, is_argument: bool) -> None:
-        self.fields: list[tuple[types.Field, frozenset[type], Shape]] = []
+        self.fields: list[tuple[types.Field, frozenset[type], Coercer]] = []
         self._cls, self._exact = find_class(info), find_exact_class(info)
         self._tag = {info.tag_field: info.tag} if isinstance(info, types.StructType) and info.tag_field else {}
         self._forbids_unknown = is_argument and getattr(info, "forbid_unknown_fields", False)
@@ -177,11 +177,11 @@ class _RecordShape:
         if self._is_array and type(value) in (list, tuple):
             value = dict(zip([*self._tag, *(field.name for field in fields)], value, strict=False))
         if type(value) in _NO_RECORDS:
-            raise _refuse(self._cls.__name__, value)
+            raise _create_type_mismatch(self._cls.__name__, value)
         if callable(getattr(type(value), "keys", None)) and hasattr(value, "__getitem__"):  # also rows of sqlite3 and asyncpg
             given = dict(value)
             if any(given.get(key, tag) != tag for key, tag in self._tag.items()):
-                raise _refuse(self._cls.__name__, value)
+                raise _create_type_mismatch(self._cls.__name__, value)
             if self._forbids_unknown:  # the receiver would refuse them, but never sees what is cut here
                 known = {*self._tag, *(it.name for it in fields), *(it.encode_name for it in fields)}
                 if unknown := [key for key in given if key not in known]:
@@ -190,7 +190,7 @@ class _RecordShape:
         else:
             found = [getattr(value, it.name, NODEFAULT) for it in fields]
             if found and all(part is NODEFAULT for part in found):  # such as a coroutine that was not awaited
-                raise _refuse(self._cls.__name__, value)
+                raise _create_type_mismatch(self._cls.__name__, value)
         return {it.name: _create_default(it) if part is NODEFAULT else part for it, part in zip(fields, found, strict=True)}
 
     def _write(self, parts: list[Any]) -> Any:
@@ -218,10 +218,10 @@ def _create_default(field: types.Field) -> Any:
     return UNSET if field.default is NODEFAULT else field.default
 
 
-class _UnionShape:
+class _UnionCoercer:
     """Coerces a value to a union: to the member nearest in the value's class hierarchy, or else the first that accepts it."""
 
-    def __init__(self, choices: list[tuple[types.Type, Shape]]) -> None:
+    def __init__(self, choices: list[tuple[types.Type, Coercer]]) -> None:
         self._by_class = {find_class(info) or find_scalar(info): shape for info, shape in choices}
         # Literals come first, or `Decimal | Literal[1]` would turn the 1 into a Decimal.
         ordered = sorted(choices, key=lambda choice: not isinstance(choice[0], types.LiteralType))

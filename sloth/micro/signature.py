@@ -24,7 +24,7 @@ def read_signature(function: Callable[..., Any]) -> inspect.Signature:
     return inspect.signature(function)
 
 
-def check_kind(function: Any, service: type, *, is_stream: bool = False) -> str:
+def check_handler_function(function: Any, service: type, *, is_stream: bool = False) -> str:
     """Return the reason why `function` cannot be a handler, or an empty string."""
     function = inspect.unwrap(function)
     if not (inspect.isfunction(function) or inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)):
@@ -32,10 +32,10 @@ def check_kind(function: Any, service: type, *, is_stream: bool = False) -> str:
     yields = inspect.isasyncgenfunction(function) or inspect.isgeneratorfunction(function)
     if yields != is_stream:
         return "a method that yields needs @stream" if yields else "a stream must be a method that yields"
-    return check_dropped_calls(function, service)
+    return check_unawaited_calls(function, service)
 
 
-def check_dropped_calls(function: Any, service: type) -> str:
+def check_unawaited_calls(function: Any, service: type) -> str:
     """Return a message if a plain `def` ignores an async call or tests it as a condition, as in `if self.users.is_admin():`."""
     if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
         return ""
@@ -49,7 +49,7 @@ def check_dropped_calls(function: Any, service: type) -> str:
         known["self"] = service
     for node in ast.walk(definition):
         unused = node.value if isinstance(node, ast.Expr) else getattr(node, "test", None)
-        for name in _name_calls(unused):
+        for name in _list_called_names(unused):
             first, *attributes = name.split(".")
             called = known.get(first)
             for attribute in attributes:
@@ -59,10 +59,10 @@ def check_dropped_calls(function: Any, service: type) -> str:
     return ""
 
 
-def _name_calls(node: ast.AST | None) -> Iterator[str]:
+def _list_called_names(node: ast.AST | None) -> Iterator[str]:
     """Yield the names of the functions that an expression calls, including calls inside `not`, `and` and `or`."""
     if isinstance(node, ast.Call):
         yield ast.unparse(node.func)
     elif isinstance(node, (ast.UnaryOp, ast.BoolOp)):
         for operand in ast.iter_child_nodes(node):
-            yield from _name_calls(operand)
+            yield from _list_called_names(operand)

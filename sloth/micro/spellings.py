@@ -18,7 +18,7 @@ _COMPLETIONS = (
 )
 
 
-def respell(text: str, expected: AbstractSet[type]) -> str:
+def normalize_value_text(text: str, expected: AbstractSet[type]) -> str:
     """Rewrite `text` into the form that msgspec parses for one of the `expected` types, or return it unchanged."""
     if types.BoolType in expected and text.lower() in _BOOLEANS:
         return _BOOLEANS[text.lower()]

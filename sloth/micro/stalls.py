@@ -23,7 +23,7 @@ _ASYNC = inspect.CO_COROUTINE | inspect.CO_ASYNC_GENERATOR
 log = logging.getLogger("sloth.micro")
 
 
-def watch_loop() -> None:
+def watch_for_blocked_loop() -> None:
     """Watch the running loop until it ends. Services that share a loop share the thread."""
     resources().share(_Watcher, _Watcher)
 
@@ -34,7 +34,7 @@ def list_frames(thread: int | None) -> list[FrameType]:
     return [frame for frame, _ in traceback.walk_stack(innermost)] if innermost else []
 
 
-def locate_frames(frames: list[FrameType]) -> str:
+def describe_code_location(frames: list[FrameType]) -> str:
     """Describe the innermost frame of the user's own code, or else of a coroutine, or else the innermost frame of all."""
     libraries = (sysconfig.get_path("stdlib"), str(Path(__file__).parent), "<")
     own = [it for it in frames if not it.f_code.co_filename.startswith(libraries) and "-packages" not in it.f_code.co_filename]
@@ -53,9 +53,9 @@ class _Watcher:
         self._stopped = threading.Event()
         self._logged_at: dict[str, float] = {}
         resources().stack.callback(self._stopped.set)
-        threading.Thread(target=self._watch, name="sloth-loop-watcher", daemon=True).start()
+        threading.Thread(target=self._ping_loop, name="sloth-loop-watcher", daemon=True).start()
 
-    def _watch(self) -> None:
+    def _ping_loop(self) -> None:
         while not self._stopped.wait(BLOCKED_SECONDS / 2):
             answered = threading.Event()
             try:
@@ -63,9 +63,9 @@ class _Watcher:
             except RuntimeError:  # the loop has closed
                 return
             if not answered.wait(BLOCKED_SECONDS / 2):
-                self._inspect(answered)
+                self._warn_if_blocked(answered)
 
-    def _inspect(self, answered: threading.Event) -> None:
+    def _warn_if_blocked(self, answered: threading.Event) -> None:
         """Warn if the loop is at the same line in two stack samples. A loop that is only busy or short of CPU moves on."""
         before = set(map(_describe_frame, list_frames(self._loop_thread)))
         if answered.wait(BLOCKED_SECONDS / 2):
@@ -74,7 +74,7 @@ class _Watcher:
         coroutine = next((it for it in frames if it.f_code.co_flags & _ASYNC), None)
         if coroutine is None or _describe_frame(coroutine) not in before:
             return
-        location, now = locate_frames(frames), time.monotonic()
+        location, now = describe_code_location(frames), time.monotonic()
         if now - self._logged_at.get(location, -math.inf) < REPEAT_SECONDS:
             return
         self._logged_at[location] = now

@@ -13,7 +13,7 @@ def is_starting() -> bool:
 
 
 @contextmanager
-def starting(name: str) -> Iterator[None]:
+def mark_as_starting(name: str) -> Iterator[None]:
     """Mark the service `name` as starting for the duration of the block, in which its start hooks run."""
     _names.append(name)
     try:

@@ -9,7 +9,7 @@ from contextlib import aclosing
 from typing import Any
 
 from sloth.micro.asgi import Message, Receive, Scope, Send, respond_fault
-from sloth.micro.codecs import JSON, Codec, negotiate
+from sloth.micro.codecs import JSON, Codec, negotiate_codec
 from sloth.micro.context import Context
 from sloth.micro.faults import Fault
 from sloth.micro.parameters import Parameter
@@ -39,7 +39,7 @@ class Stream:
         """
         named = {codec.media_type.partition("/")[2]: codec for codec in codecs}
         subprotocol = next((name for name in self._scope.get("subprotocols", ()) if name in named), None)
-        self._codec = named[subprotocol] if subprotocol else negotiate(accept, codecs)
+        self._codec = named[subprotocol] if subprotocol else negotiate_codec(accept, codecs)
         self._accepted = True
         await self._write({"type": "websocket.accept", **({"subprotocol": subprotocol} if subprotocol else {})})
 
@@ -53,12 +53,12 @@ class Stream:
 
         return decode()
 
-    async def pump(self, values: AsyncGenerator[Any], context: Context) -> None:
+    async def send_until_done(self, values: AsyncGenerator[Any], context: Context) -> None:
         """Send `values` until they end, the client disconnects, or the client's token expires or loses its signing key."""
         expires = context.caller.claims.get("exp") if context.caller else None
         tasks = [asyncio.create_task(self._write_all(values)), asyncio.create_task(self._listen())]
         if context.recheck:
-            tasks.append(asyncio.create_task(_keep_checking(context.recheck)))
+            tasks.append(asyncio.create_task(_recheck_periodically(context.recheck)))
         try:
             timeout = min(expires - time.time(), 1e9) if isinstance(expires, (int, float)) else None
             done, _ = await asyncio.wait(tasks, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
@@ -112,7 +112,7 @@ class Stream:
             self._gone = True
 
 
-async def _keep_checking(check: Callable[[], Awaitable[object]]) -> None:
+async def _recheck_periodically(check: Callable[[], Awaitable[object]]) -> None:
     while True:
         await asyncio.sleep(RECHECK_SECONDS)
         await check()

@@ -13,9 +13,9 @@ from importlib import import_module
 from typing import Any
 
 from sloth.errors import ConfigError
-from sloth.micro.contract import format_source, locate_class, report_mistakes
+from sloth.micro.contract import build_mistakes_error, format_source, locate_class
 from sloth.micro.events import subscribed_events
-from sloth.micro.fastapi_routes import unwrap
+from sloth.micro.fastapi_routes import unwrap_middleware
 from sloth.micro.openapi import Document, create_openapi
 from sloth.micro.service import Service, to_service_name
 from sloth.micro.signature import read_signature
@@ -30,7 +30,7 @@ class Target:
     def __init__(self, text: str) -> None:
         module, _, attribute = text.partition(":")
         if not (module and attribute):
-            raise report_mistakes(text, [(text, "expected module:Name, such as shop.users:Users")])
+            raise build_mistakes_error(text, [(text, "expected module:Name, such as shop.users:Users")])
         if os.getcwd() not in sys.path:
             sys.path.insert(0, os.getcwd())
         self.text = text
@@ -41,9 +41,9 @@ class Target:
         kind = self.value if inspect.isclass(self.value) else type(self.value)
         self.service: type[Service] | None = kind if issubclass(kind, Service) else None
         if self.service is None and (inspect.isclass(self.value) or not callable(self.value)):
-            raise report_mistakes(text, [(text, "is neither a subclass of Service nor an ASGI app")])
+            raise build_mistakes_error(text, [(text, "is neither a subclass of Service nor an ASGI app")])
         if self.service:
-            _check_class(self.service, created=not inspect.isclass(self.value))
+            _check_service_class(self.service, created=not inspect.isclass(self.value))
         # A guest is called as its module is: `shop.billing:app` and `billing.main:app` are both `billing`.
         words = [*module.split("."), attribute]
         telling = next((word for word in reversed(words) if word not in _PLAIN_NAMES), words[0])
@@ -71,7 +71,7 @@ class Target:
                 with suppress(ValueError):
                     if isinstance(document := (await client.get(path)).json(), dict) and "openapi" in document:
                         return document
-        inner = unwrap(self.value)[-1]
+        inner = unwrap_middleware(self.value)[-1]
         return dict(inner.openapi()) if callable(getattr(inner, "openapi", None)) else None
 
     def explain(self, error: BaseException) -> ConfigError:
@@ -85,10 +85,10 @@ class Target:
         if isinstance(error, SyntaxError) and error.filename:
             locations.append((error.filename, error.lineno))
         where = format_source(locations[-1][0], locations[-1][1] or 1) if locations else self.text
-        return report_mistakes(self.text, [(where, f"{type(error).__name__}: {error}")])
+        return build_mistakes_error(self.text, [(where, f"{type(error).__name__}: {error}")])
 
 
-def _check_class(service: type[Service], *, created: bool) -> None:
+def _check_service_class(service: type[Service], *, created: bool) -> None:
     """Validate a service's routes, event handlers and constructor. Raises one ConfigError with all mistakes."""
     mistakes = []
     for read in (service.actions, partial(subscribed_events, service)):
@@ -102,4 +102,4 @@ def _check_class(service: type[Service], *, created: bool) -> None:
     except TypeError as error:
         mistakes.append((locate_class(service), f"{service.__name__}() is created without arguments: {error}"))
     if mistakes:
-        raise report_mistakes(service.__name__, mistakes)
+        raise build_mistakes_error(service.__name__, mistakes)

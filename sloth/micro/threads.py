@@ -31,17 +31,17 @@ def _is_async(function: Any) -> bool:
     return inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
 
 
-def is_in_thread() -> bool:
+def is_in_handler_thread() -> bool:
     """Whether the caller is a `def` handler or provider."""
     return getattr(_running, "job", None) is not None
 
 
-def find_unrun_calls() -> list[str] | None:
+def find_unawaited_calls() -> list[str] | None:
     """Return the error messages for the async calls that the calling `def` has not run yet, or None outside a handler thread.
 
     A message that remains when the `def` returns is raised.
     """
-    return _running.job.unrun_calls if is_in_thread() else None
+    return _running.job.unrun_calls if is_in_handler_thread() else None
 
 
 def find_worker() -> Worker | None:
@@ -59,8 +59,8 @@ def run_async(call: Any) -> Any:
 
     Raises CancelledError once the request has ended, as `await` would, and RuntimeError in any other thread.
     """
-    if not is_in_thread():
-        _discard(call)
+    if not is_in_handler_thread():
+        _close_coroutine(call)
         raise RuntimeError(
             "run_async works only in a `def` handler or provider of a Service. In `async def`, write `await`; "
             "in a `def` route of FastAPI or Starlette, `anyio.from_thread.run(function, *arguments)`"
@@ -68,12 +68,12 @@ def run_async(call: Any) -> Any:
     return _running.job.await_on_loop(call) if inspect.isawaitable(call) else call
 
 
-def _discard(call: object) -> None:
+def _close_coroutine(call: object) -> None:
     if isinstance(call, Coroutine):
         call.close()
 
 
-def _adopt_variables(source: contextvars.Context) -> None:
+def _copy_context_variables(source: contextvars.Context) -> None:
     for variable, value in source.items():
         if variable.get(_UNSET) is not value:
             variable.set(value)
@@ -97,7 +97,7 @@ class _Job:
     def execute(self) -> None:
         _running.job = self
         try:
-            self._variables.run(_adopt_variables, self._inherited)
+            self._variables.run(_copy_context_variables, self._inherited)
             self.result = self._variables.run(self._function)
         except SystemExit as error:  # in a task it would end the event loop
             self.error = RuntimeError("the function called exit()").with_traceback(error.__traceback__)
@@ -118,7 +118,7 @@ class _Job:
         async def relay() -> None:
             self._awaited = asyncio.current_task()
             try:
-                self._refuse_if_cancelled(call)
+                self._raise_if_cancelled(call)
                 outcome.set_result(await call)
             except BaseException as error:
                 outcome.set_exception(error)
@@ -127,13 +127,13 @@ class _Job:
             if not outcome.done():  # the loop's end cancelled the task before its first step
                 outcome.set_exception(asyncio.CancelledError())
 
-        self._refuse_if_cancelled(call)
+        self._raise_if_cancelled(call)
         asyncio.run_coroutine_threadsafe(relay(), self._loop).add_done_callback(release)
         return cast(Worker, find_worker()).wait_for(outcome)
 
-    def _refuse_if_cancelled(self, call: object) -> None:
+    def _raise_if_cancelled(self, call: object) -> None:
         if self.is_cancelled:
-            _discard(call)
+            _close_coroutine(call)
             raise asyncio.CancelledError
 
 
@@ -244,7 +244,7 @@ class RequestThread:
                     job.cancel()
         if self._is_abandoned:
             raise asyncio.CancelledError
-        _adopt_variables(self._variables)
+        _copy_context_variables(self._variables)
         if job.error is not None:
             raise job.error
         if job.is_cancelled:

@@ -32,12 +32,12 @@ STALE_SECONDS = 3600  # how long they are used while they cannot be read
 PAUSE_SECONDS = 1.0  # between two downloads, however many tokens name unknown keys
 _DOWNLOAD_SECONDS = 5
 _REMEMBERED_TOKENS = 4096
-_BROKEN = (JoseError, ValueError, TypeError, LookupError, AttributeError, AssertionError, RecursionError)
+_MALFORMED_ERRORS = (JoseError, ValueError, TypeError, LookupError, AttributeError, AssertionError, RecursionError)
 _KEY_FIELDS = ("kty", "kid", "alg", "key_ops", "crv", "n", "e", "x", "y")  # joserfc refuses odd values of the others
 log = logging.getLogger("sloth.micro")
 
 
-class _Keys:
+class _JwksCache:
     """A cached JWKS from a URL, a file or literal JSON. `callers` caches the tokens verified with the current keys."""
 
     def __init__(self, source: str) -> None:
@@ -66,7 +66,7 @@ class _Keys:
 
     async def _read(self) -> None:
         try:
-            text = await self._download() if self._remote else self._read_here()
+            text = await self._download() if self._remote else self._read_local_jwks()
             if text != self._text:
                 self._keys, self._text, self.callers = _import_keys(json.loads(text)["keys"]), text, {}
             self._read_at = time.monotonic()
@@ -74,7 +74,7 @@ class _Keys:
             self._failed_at = time.monotonic()
             log.error("cannot read the keys that verify tokens: %s: %s", type(error).__name__, getattr(error, "strerror", ""))
 
-    def _read_here(self) -> bytes:
+    def _read_local_jwks(self) -> bytes:
         return self._source.encode() if self._source.lstrip().startswith("{") else Path(self._source).read_bytes()
 
     async def _download(self) -> bytes:
@@ -94,7 +94,7 @@ def _import_keys(published: list[dict[str, Any]]) -> list[jwk.Key]:
     keys: list[jwk.Key] = []
     for each in published:
         if each.get("use") != "enc":
-            with suppress(*_BROKEN):
+            with suppress(*_MALFORMED_ERRORS):
                 keys.append(jwk.import_key({name: each[name] for name in _KEY_FIELDS if each.get(name)}))
     if published and not keys:
         raise ValueError("none of the keys verifies signatures")
@@ -116,7 +116,7 @@ class JwtGuard:
     ) -> None:
         if not (jwks and issuer and audience and algorithms) or not set(algorithms) <= set(ALGORITHMS):
             raise ValueError(f"JwtGuard needs jwks, issuer, audience, and algorithms among {', '.join(ALGORITHMS)}")
-        self._keys, self._roles_claim = _Keys(jwks), roles_claim
+        self._keys, self._roles_claim = _JwksCache(jwks), roles_claim
         self._registry = jws.JWSRegistry(algorithms=algorithms, strict_check_header=False)
         self._registry.max_header_length = 8192  # some issuers put a certificate there
         self._claims = jwt.JWTClaimsRegistry(
@@ -130,7 +130,7 @@ class JwtGuard:
         if ACTING_AS.get():
             return
         if not (token := BEARER.read_header(context.headers)):
-            raise _ask_for_token(BEARER)
+            raise _create_missing_token_fault(BEARER)
         await self.admit(context, token)
 
     async def admit(self, context: Context, token: str) -> None:
@@ -163,11 +163,11 @@ class JwtGuard:
                 claims = self._decode(token, key_id, await self._keys.get(again=True))  # the issuer may have a new key
             self._claims.validate(claims)
         except ExpiredTokenError:
-            raise _refuse("the token has expired") from None
+            raise _create_invalid_token_fault("the token has expired") from None
         except ClaimError as error:
-            raise _refuse(f"the token's claim `{error.claim}` is missing or wrong") from None
-        except _BROKEN:
-            raise _refuse("the token is malformed, or not signed by a trusted key") from None
+            raise _create_invalid_token_fault(f"the token's claim `{error.claim}` is missing or wrong") from None
+        except _MALFORMED_ERRORS:
+            raise _create_invalid_token_fault("the token is malformed, or not signed by a trusted key") from None
         return claims
 
     def _decode(self, token: str, key_id: object, keys: list[jwk.Key]) -> dict[str, Any]:
@@ -177,7 +177,7 @@ class JwtGuard:
         """
         for key in keys:
             if key_id is None or key.kid in (None, key_id):
-                with suppress(*_BROKEN):
+                with suppress(*_MALFORMED_ERRORS):
                     return jwt.decode(token, key, registry=self._registry).claims
         raise LookupError("no key verifies the token")
 
@@ -196,7 +196,7 @@ class TokenGuard:
         if not (token := in_header or self.login.read_cookie(context.headers)):
             if self.optional:
                 return
-            raise _ask_for_token(self.login)
+            raise _create_missing_token_fault(self.login)
         guard = _create_guard(read_token_settings(context))
         if guard is None:
             raise Fault(503, "the service has no keys to verify tokens", code="keys-unavailable")
@@ -222,11 +222,11 @@ def _create_guard(settings: TokenSettings) -> JwtGuard | None:
     return JwtGuard(jwks=jwks, issuer=issuer, audience=audience, roles_claim=roles_claim or "roles")
 
 
-def _ask_for_token(login: Login) -> Fault:
+def _create_missing_token_fault(login: Login) -> Fault:
     return Fault(401, "a bearer token is required" if login == BEARER else "a token is required", field="authorization")
 
 
-def _refuse(detail: str) -> Fault:
+def _create_invalid_token_fault(detail: str) -> Fault:
     return Fault(401, detail, field="authorization", headers={"www-authenticate": 'Bearer error="invalid_token"'})
 
 

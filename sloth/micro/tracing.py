@@ -74,7 +74,7 @@ def inject(headers: MutableMapping[str, str]) -> None:
         propagate.inject(headers)
 
 
-def find_ids() -> dict[str, str]:
+def find_trace_ids() -> dict[str, str]:
     """Return `trace_id` and `span_id` for a log line, from the current span or else from the request's `traceparent`."""
     if is_enabled():
         from opentelemetry import trace

@@ -23,7 +23,7 @@ def format_url(scheme: str, host: str, port: int) -> str:
     return f"{scheme}://[{host}]:{port}" if ":" in host else f"{scheme}://{host}:{port}"
 
 
-def has_address(parts: SplitResult) -> bool:
+def has_valid_host_and_port(parts: SplitResult) -> bool:
     """Return whether a URL's host and port are valid.
 
     Python's own error would quote the port, which is really the password if the password has a slash.
@@ -40,6 +40,6 @@ def check_http_url(url: str) -> str:
     Raises ValueError, which omits the URL because it may hold a password.
     """
     parts = urlsplit(url)
-    if parts.scheme not in ("http", "https") or not has_address(parts) or any(char in url for char in "@?# "):
+    if parts.scheme not in ("http", "https") or not has_valid_host_and_port(parts) or any(char in url for char in "@?# "):
         raise ValueError("an endpoint is an http or https URL without password or query")
     return url.rstrip("/")

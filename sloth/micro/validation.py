@@ -13,7 +13,7 @@ import msgspec
 from msgspec import inspect as types
 
 from sloth.micro.faults import Fault, FieldError
-from sloth.micro.kinds import Mismatch, Record, find_scalar, list_choices, strip_none
+from sloth.micro.kinds import Mismatch, Record, find_scalar, list_union_members, strip_none
 from sloth.micro.models import InvalidModel, is_model, read_model
 
 MAX_ERRORS = 20
@@ -23,7 +23,7 @@ _CONSTRAINTS = ("gt", "ge", "lt", "le", "multiple_of", "pattern", "min_length", 
 _NO_FRACTION = frozenset({str, int, bool, bytes, type(None)})
 
 
-def refuse_fields(errors: Iterable[FieldError]) -> Fault:
+def create_fields_fault(errors: Iterable[FieldError]) -> Fault:
     """Return one 422 Fault that names each invalid field once."""
     first: dict[str, FieldError] = {}
     for error in errors:
@@ -34,7 +34,7 @@ def refuse_fields(errors: Iterable[FieldError]) -> Fault:
     return Fault(422, "; ".join(f"{it.field}: {it.detail}" for it in named), field=named[0].field, errors=named)
 
 
-def read_error(error: Exception) -> list[Mismatch]:
+def parse_validation_error(error: Exception) -> list[Mismatch]:
     """Turn msgspec's "Expected `int`, got `str` - at `$.items[0].id`" into its reason and the path `.items[0].id`."""
     if isinstance(error, Mismatch):
         return [error]
@@ -49,16 +49,16 @@ def read_error(error: Exception) -> list[Mismatch]:
 
 def find_mismatches(plain: Any, declared: types.Type, path: str = "") -> Iterator[Mismatch]:
     """Yield the type mismatches in decoded data. This only explains a rejection, so an ambiguous union may be skipped."""
-    if plain is None and any(isinstance(choice, types.NoneType) for choice in list_choices(declared)):
+    if plain is None and any(isinstance(choice, types.NoneType) for choice in list_union_members(declared)):
         return
     info = strip_none(declared)
     if isinstance(info, Record) and isinstance(plain, dict):
-        yield from _find_in_record(plain, info, path)
+        yield from _find_record_mismatches(plain, info, path)
         return
     try:
-        msgspec.convert(plain, _rebuild_outermost(info), dec_hook=read_model)
+        msgspec.convert(plain, _create_shallow_annotation(info), dec_hook=read_model)
     except (ValueError, ArithmeticError) as error:
-        yield from (Mismatch(each.reason, path + each.path) for each in read_error(error))
+        yield from (Mismatch(each.reason, path + each.path) for each in parse_validation_error(error))
         return
     if isinstance(info, types.CollectionType):
         for index, item in enumerate(plain):
@@ -68,7 +68,7 @@ def find_mismatches(plain: Any, declared: types.Type, path: str = "") -> Iterato
             yield from find_mismatches(item, info.value_type, f"{path}[...]")
 
 
-def _find_in_record(plain: dict[Any, Any], info: Record, path: str) -> Iterator[Mismatch]:
+def _find_record_mismatches(plain: dict[Any, Any], info: Record, path: str) -> Iterator[Mismatch]:
     for field in info.fields:
         key = field.encode_name
         if key in plain:
@@ -80,7 +80,7 @@ def _find_in_record(plain: dict[Any, Any], info: Record, path: str) -> Iterator[
         yield from (Mismatch(f"Object contains unknown field `{key}`", f"{path}.{key}") for key in plain if key not in known)
 
 
-def _rebuild_outermost(info: types.Type) -> Any:
+def _create_shallow_annotation(info: types.Type) -> Any:
     """Return an annotation that checks the value and its constraints, but not the items of a container."""
     kind = getattr(info, "cls", None) or find_scalar(info) or Any
     if isinstance(info, (types.CollectionType, types.DictType)):
@@ -95,7 +95,7 @@ def require_finite(value: Any) -> None:
         if not (math.isfinite(value) if isinstance(value, float) else value.is_finite()):
             raise Mismatch(NOT_FINITE)
     elif type(value) not in _NO_FRACTION:
-        for step, part in _list_parts(value):
+        for step, part in _list_child_values(value):
             try:
                 require_finite(part)
             except Mismatch as mismatch:
@@ -103,7 +103,7 @@ def require_finite(value: Any) -> None:
                 raise
 
 
-def _list_parts(value: Any) -> Iterable[tuple[str | int | None, Any]]:
+def _list_child_values(value: Any) -> Iterable[tuple[str | int | None, Any]]:
     """Return a value's items or fields. A field at its default, such as `math.inf`, is skipped because no caller sent it."""
     fields: Iterable[tuple[str, Any, Any]] = ()
     if isinstance(value, (list, tuple, set, frozenset)):

@@ -63,7 +63,7 @@ AddonLosses = Mapping[str, Sequence[AddonLoss]]  # by addon
 
 
 @dataclass(frozen=True, kw_only=True)
-class Compared:
+class AddonComparisons:
     """A comparison of addons with the cluster, made before the run's first change."""
 
     inputs: object  # as of its order
@@ -112,7 +112,7 @@ class AddonPlan:
         return {"name": self.name, "version": self.version, "objects": [each.as_dict() for each in self.changes]}
 
 
-def describe_tested(tested: Mapping[str, str]) -> list[str]:
+def describe_test_status(tested: Mapping[str, str]) -> list[str]:
     """Return one line for the addons that sloth's tests run, and one for the addons they only render. `tested` is by addon."""
     lines = []
     for word, text in TESTED.items():
@@ -122,12 +122,12 @@ def describe_tested(tested: Mapping[str, str]) -> list[str]:
     return lines
 
 
-def describe_kept_rollback(name: str) -> str:
+def describe_skipped_after_rollback(name: str) -> str:
     """Return the message that a run skips this addon because it was rolled back or restored."""
     return f"{name} is left as it is, because it was rolled back or restored: sloth addons plan {name}"
 
 
-def result_lines(result: Mapping[str, Any], *, only_deleted: bool = False) -> list[str]:
+def format_result_lines(result: Mapping[str, Any], *, only_deleted: bool = False) -> list[str]:
     """Return a line such as `shop: deleted Secret shop/db` for each object in an `AddonPlan.as_result` dict."""
     return [
         f"{result['name']}: {_PAST[each['action']]} {each['kind']} {'/'.join(filter(None, (each['namespace'], each['name'])))}"

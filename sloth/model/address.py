@@ -28,7 +28,7 @@ class SshServer(NamedTuple):
     host_key: str
 
 
-def find_duplicates(servers: Sequence[SshServer]) -> Iterator[tuple[int, int]]:
+def find_duplicate_hosts(servers: Sequence[SshServer]) -> Iterator[tuple[int, int]]:
     """Yield the indexes of an earlier and a later entry that may be one host.
 
     Two homes can have a host at the same address. Only different keys prove that.
@@ -38,22 +38,22 @@ def find_duplicates(servers: Sequence[SshServer]) -> Iterator[tuple[int, int]]:
         if not server.address:
             continue
         earlier = by_place.setdefault((normalize_address(server.address), server.port), [])
-        same = [other for other in earlier if not _are_keys_of_two_hosts(servers[other].host_key, server.host_key)]
+        same = [other for other in earlier if not _are_keys_of_different_hosts(servers[other].host_key, server.host_key)]
         if same:
             yield same[0], index
         earlier.append(index)
 
 
-def _are_keys_of_two_hosts(one: str, other: str) -> bool:
+def _are_keys_of_different_hosts(one: str, other: str) -> bool:
     """Return whether two SSH host keys prove different hosts.
 
     One host has a key of each type, and a fingerprint does not show its type.
     """
     types = {key.split()[0] for key in (one, other) if " " in key}
-    return bool(one and other) and len(types) < 2 and _digest_key(one) != _digest_key(other)
+    return bool(one and other) and len(types) < 2 and _get_key_fingerprint(one) != _get_key_fingerprint(other)
 
 
-def _digest_key(key: str) -> str:
+def _get_key_fingerprint(key: str) -> str:
     """Return the fingerprint without its prefix and padding."""
     if key.startswith("SHA256:"):
         return key.removeprefix("SHA256:").rstrip("=")

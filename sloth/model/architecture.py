@@ -8,7 +8,7 @@ AMD64, ARM64 = "amd64", "arm64"
 ARCHITECTURES = (AMD64, ARM64)
 
 
-def this_machine() -> tuple[str, str]:
+def get_local_platform() -> tuple[str, str]:
     """Return the operating system and architecture of the machine that runs sloth, such as `("darwin", "arm64")`."""
     name = os.uname()
     return name.sysname.lower(), ARM64 if name.machine in ("aarch64", "arm64") else AMD64

@@ -6,7 +6,7 @@ import os
 import socket
 from urllib.parse import quote, unquote
 
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 AUDIT_USER = "SLOTH_AUDIT_USER"  # names the author; the web UI sets the variable for the commands of its members
 NODE_VARIABLE = "SLOTH_NODE"  # names the control-plane node on which this sloth runs
@@ -25,7 +25,7 @@ def find_author() -> str:
     """Return the author of a change: the web UI's member, maintenance on a node, the CI pipeline, or else `user@host`."""
     node = os.environ.get(NODE_VARIABLE)
     author = os.environ.get(AUDIT_USER) or (f"{MAINTENANCE}@{node}" if node else _describe_pipeline()) or person()
-    return printable(author[:_MAX_LENGTH].encode(errors="replace").decode())
+    return make_printable(author[:_MAX_LENGTH].encode(errors="replace").decode())
 
 
 def _describe_pipeline() -> str:

@@ -10,7 +10,7 @@ from sloth.model.spec import AddonSpec, ClusterSpec
 SERVE = "autoscaler serve"  # its command, in goals
 AUTOSCALER = "autoscaler"  # the addon, and the verb of the server's runs
 SCALE_DOWN_DISABLED = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
-KEPT = "sloth.dev/kept"  # the reason; it also tells sloth's annotation from a user's
+KEEP_REASON_ANNOTATION = "sloth.dev/kept"  # the reason; it also tells sloth's annotation from a user's
 _SAFE_TO_EVICT = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 
 
@@ -19,22 +19,22 @@ def find_autoscaler_spec(spec: ClusterSpec) -> AddonSpec | None:
     return next((addon_spec for addon_spec in spec.addons if addon_spec.name == AUTOSCALER), None)
 
 
-def list_server_values(addon_spec: AddonSpec | None) -> set[str]:
+def list_server_placement_keys(addon_spec: AddonSpec | None) -> set[str]:
     """Return the names of the addon's values that move sloth's autoscaler server into a pod or onto another machine."""
     return {name for name in ("address", "image", "environment") if addon_spec and addon_spec.values.get(name)}
 
 
-def scales_on_nodes(spec: ClusterSpec) -> bool:
+def is_autoscaler_served_on_nodes(spec: ClusterSpec) -> bool:
     """Return whether the control-plane nodes serve cluster-autoscaler. A managed cluster has no such nodes."""
     entry = find_autoscaler_spec(spec)
-    if entry and (not entry.enabled or entry.external or entry.use or list_server_values(entry)):
+    if entry and (not entry.enabled or entry.external or entry.use or list_server_placement_keys(entry)):
         return False
     return any(pool.autoscale for pool in spec.pools) and any(pool.role == "control-plane" for pool in spec.pools)
 
 
 def has_sloth_on_nodes(spec: ClusterSpec) -> bool:
     """Return whether the control-plane nodes get sloth, and a login to all nodes."""
-    return spec.has_rounds or scales_on_nodes(spec)
+    return spec.has_rounds or is_autoscaler_served_on_nodes(spec)
 
 
 def forbid_eviction(template: Mapping[str, Any]) -> dict[str, Any]:

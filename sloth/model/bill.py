@@ -49,7 +49,7 @@ class Bill:
         return f"Machines alone: {describe_total(self.after, ' a month')}{before}."
 
 
-def add_prices(items: Iterable[BillItem]) -> dict[str, float]:
+def sum_prices_by_currency(items: Iterable[BillItem]) -> dict[str, float]:
     """Add the known prices, by currency."""
     totals: dict[str, float] = {}
     for item in items:
@@ -61,7 +61,7 @@ def add_prices(items: Iterable[BillItem]) -> dict[str, float]:
 def describe_total(items: Iterable[BillItem], period: str = "") -> str:
     """Format the total price and any unknowns: `17.98 EUR`, `17.98 EUR + 2 machines of unknown price`, `price unknown`."""
     items = [item for item in items if item.count]
-    known = " + ".join(f"{total:.2f} {currency}" for currency, total in add_prices(items).items())
+    known = " + ".join(f"{total:.2f} {currency}" for currency, total in sum_prices_by_currency(items).items())
     unpriced = [item for item in items if item.price is None]
     if not unpriced:
         return f"{known}{period}" if known else "none"

@@ -11,7 +11,7 @@ IS_PROBE: ContextVar[bool] = ContextVar("probe", default=False)
 
 
 @contextmanager
-def bookkeeping() -> Iterator[None]:
+def exclude_from_audit_log() -> Iterator[None]:
     """Keep the requests of this block out of sloth's audit log."""
     token = IS_BOOKKEEPING.set(True)
     try:
@@ -21,7 +21,7 @@ def bookkeeping() -> Iterator[None]:
 
 
 @contextmanager
-def marking_probes() -> Iterator[None]:
+def mark_as_probes() -> Iterator[None]:
     """Mark the calls of this block as sloth's own probes, which connect to a pod only to read something."""
     token = IS_PROBE.set(True)
     try:

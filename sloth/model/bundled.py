@@ -30,7 +30,7 @@ class Component:
     sysctls: tuple[str, ...] = ()  # unsafe ones that its pods set
     yields: bool = False  # it is left out for a competing addon, once the bundled ingress controller is disabled
 
-    def is_in(self, version: str) -> bool:
+    def is_in_version(self, version: str) -> bool:
         """Return whether that Kubernetes version (`1.36`, `v1.36.3+k3s1`) includes the component."""
         return self.first <= int(version.split(".")[1]) <= self.last
 
@@ -81,17 +81,17 @@ PROFILE_POLICY: Mapping[str, str] = {"rke2": "default-network-policy"}
 PROFILE_NAMESPACES = ("default", "kube-public", "kube-system")
 
 
-def written_names(spec: ClusterSpec) -> list[str]:
+def parse_disable_list(spec: ClusterSpec) -> list[str]:
     """Return `spec.kubernetes.disable` as K3s reads it: split at commas, and trimmed (k3s-io/k3s pkg/cli/server/server.go)."""
     return [name.strip() for entry in spec.kubernetes.options.get("disable", ()) for name in entry.split(",")]
 
 
-def disabled_names(spec: ClusterSpec) -> list[str]:
+def list_disabled_components(spec: ClusterSpec) -> list[str]:
     """Return the names in `spec.kubernetes.disable`, plus the components that would take their place.
 
     Where one of RKE2's ingress controllers is disabled, the other would come (rancher/rke2 pkg/bootstrap, updateManifests).
     """
-    names = written_names(spec)
+    names = parse_disable_list(spec)
     components = BUNDLED.get(spec.kubernetes.distribution, ())
     addons = {component.addon for component in components if component.addon and component.name in names}
     alternatives = {component.name for component in components if component.addon in addons}
@@ -105,7 +105,7 @@ def is_enabled(component: Component, spec: ClusterSpec) -> bool:
     replaced = any(addon.name == component.addon and addon.enabled for addon in spec.addons)
     if component.switch and not replaced:  # its firewall rules would stay, with nobody to update them
         return True
-    return component.name not in disabled_names(spec)
+    return component.name not in list_disabled_components(spec)
 
 
 def has_bundled_ingress(spec: ClusterSpec) -> bool:
@@ -115,6 +115,6 @@ def has_bundled_ingress(spec: ClusterSpec) -> bool:
     return any(is_enabled(controller, spec) for controller in controllers)
 
 
-def name_entry_point(port: int) -> str:
+def format_entry_point_name(port: int) -> str:
     """Return the name of Traefik's entry point for a further TCP port."""
     return f"tcp-{port}"

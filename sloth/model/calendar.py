@@ -20,19 +20,19 @@ _LIMITS: Mapping[str, tuple[int, int]] = MappingProxyType(
 )
 
 
-def calendar(line: str) -> str:
+def convert_cron_to_calendar(line: str) -> str:
     """Convert a cron expression to OnCalendar in UTC. Raises ValueError that names the wrong part."""
     words = _MACROS.get(line.strip(), line).split()
     if len(words) != len(_LIMITS):
         raise ValueError(f"a schedule has five fields (minute hour day month weekday) or is one of {', '.join(_MACROS)}")
-    values = {name: _values(name, word) for name, word in zip(_LIMITS, words, strict=True)}
+    values = {name: _parse_cron_field(name, word) for name, word in zip(_LIMITS, words, strict=True)}
     if values["day"] is not None and values["weekday"] is not None:
         raise ValueError(
             "cron reads a day of the month together with a weekday as `either of them`, which systemd timers do not support"
         )
     weekday = values.pop("weekday")
     days = "" if weekday is None else ",".join(_DAYS[number] for number in sorted({number % 7 for number in weekday})) + " "
-    say: Callable[[str], str] = lambda name: _list(values[name])  # noqa: E731
+    say: Callable[[str], str] = lambda name: _format_calendar_field(values[name])  # noqa: E731
     return f"{days}*-{say('month')}-{say('day')} {say('hour')}:{say('minute')}:00 UTC"
 
 
@@ -48,8 +48,8 @@ class Recurrence:
 
 def read_recurrence(line: str) -> Recurrence:
     """Parse an expression that fires at one time of day, and in every month. Raises ValueError for any other."""
-    calendar(line)
-    minutes, hours, days, months, weekdays = map(_values, _LIMITS, _MACROS.get(line.strip(), line).split())
+    convert_cron_to_calendar(line)
+    minutes, hours, days, months, weekdays = map(_parse_cron_field, _LIMITS, _MACROS.get(line.strip(), line).split())
     if not minutes or not hours or len(minutes) * len(hours) > 1:
         raise ValueError("it opens more than once a day")
     if months and len(months) < 12:
@@ -58,7 +58,7 @@ def read_recurrence(line: str) -> Recurrence:
     return Recurrence(hours[0], minutes[0], week if len(week) < 7 else (), tuple(days) if days and len(days) < 31 else ())
 
 
-def runs_before(line: str, moment: float, count: int) -> list[int]:
+def list_runs_before(line: str, moment: float, count: int) -> list[int]:
     """Return the last `count` run times of a valid cron expression up to `moment`, newest first, in Unix seconds.
 
     Returns fewer if the expression does not fire.
@@ -68,7 +68,7 @@ def runs_before(line: str, moment: float, count: int) -> list[int]:
     return list(islice((run for run in runs if run <= moment), count))
 
 
-def next_run(line: str, moment: float) -> int | None:
+def find_next_run(line: str, moment: float) -> int | None:
     """Return the first run time of a valid cron expression after `moment`, or None if the expression never fires."""
     today = int(moment // 86400)
     return next((run for run in _iterate_runs(line, range(today, today + _LEAP_DAYS)) if run > moment), None)
@@ -78,7 +78,7 @@ def _iterate_runs(line: str, days: range) -> Iterator[int]:
     """Yield the run times on `days`, which count from 1970, in the direction of the range."""
     words = _MACROS.get(line.strip(), line).split()
     allowed = {
-        name: _values(name, word) or range(_LIMITS[name][0], _LIMITS[name][1] + 1)
+        name: _parse_cron_field(name, word) or range(_LIMITS[name][0], _LIMITS[name][1] + 1)
         for name, word in zip(_LIMITS, words, strict=True)
     }
     weekdays = {number % 7 for number in allowed["weekday"]}
@@ -89,11 +89,11 @@ def _iterate_runs(line: str, days: range) -> Iterator[int]:
             yield from (day * 86400 + offset for offset in offsets)
 
 
-def _list(numbers: list[int] | None) -> str:
+def _format_calendar_field(numbers: list[int] | None) -> str:
     return "*" if numbers is None else ",".join(f"{number:02d}" for number in numbers)
 
 
-def _replace_names(field: str, part: str) -> str:
+def _replace_names_with_numbers(field: str, part: str) -> str:
     """Write the months or weekdays of a value or range as numbers."""
     numbers = {name: str(number) for number, name in enumerate(_NAMES.get(field, ()), _LIMITS[field][0])}
     span, slash, step = part.title().partition("/")
@@ -103,14 +103,14 @@ def _replace_names(field: str, part: str) -> str:
     return "-".join(ends) + slash + step
 
 
-def _values(name: str, word: str) -> list[int] | None:
+def _parse_cron_field(name: str, word: str) -> list[int] | None:
     """Return all values that a cron field allows, or None for any value."""
     if word == "*":
         return None
     lowest, highest = _LIMITS[name]
     found: set[int] = set()
     for part in word.split(","):
-        match = _PART.match(_replace_names(name, part))
+        match = _PART.match(_replace_names_with_numbers(name, part))
         if not match or (match["from"] == "*" and match["to"]):
             named = f", or a name such as {_NAMES[name][0].lower()}" if name in _NAMES else ""
             raise ValueError(f"{name}: `{part}` is not a number, range or step{named}")

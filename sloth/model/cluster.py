@@ -8,7 +8,7 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any
 
-from sloth.model.addon_plan import AddonPlan, Compared
+from sloth.model.addon_plan import AddonComparisons, AddonPlan
 from sloth.model.architecture import ARCHITECTURES
 from sloth.model.artifact import Delivery
 from sloth.model.bill import Bill
@@ -19,7 +19,7 @@ from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.model.volume import Move, Volume
+from sloth.model.volume import Volume, VolumeMove
 from sloth.model.waiver import Waiver
 
 EMPTY: Mapping[str, Any] = MappingProxyType({})
@@ -49,7 +49,7 @@ class Cluster:
     addon_plans: Mapping[str, AddonPlan] = field(default_factory=lambda: EMPTY)  # of the addons that this run installs
     broken_addons: Mapping[str, Exception] = field(default_factory=lambda: EMPTY)  # the run goes on, and fails at its end
     repeats_deploys: bool = True  # as in `Options`
-    compared: Compared | None = None  # the addons, when their losses were listed
+    compared: AddonComparisons | None = None  # the addons, when their losses were listed
     as_planned: bool = False  # a saved plan is applied: no machine may get another size or location
     shows_bill: bool = False  # the run ends with a plan, which has the prices
     lose_volumes: bool = False  # nodes may leave with the only copy of a volume; with `confirm`, addons may destroy data
@@ -59,7 +59,7 @@ class Cluster:
     kept_volumes: frozenset[str] = frozenset()  # names of those that this run carries over to new nodes
     lost_pods: frozenset[str] = frozenset()  # that nothing manages, and that drains may evict all the same
     lost_volumes: tuple[Volume, ...] = ()  # of the nodes that leave in this run
-    moved_volumes: tuple[Move, ...] = ()  # that those nodes have handed over
+    moved_volumes: tuple[VolumeMove, ...] = ()  # that those nodes have handed over
     rebuilt_volumes: tuple[Volume, ...] = ()  # of those nodes, whose data comes back from other copies
     # While an upgrade is half done: what each further version needs, and the version of each node that has not `version`
     deliveries: Mapping[str, Delivery] = field(default_factory=lambda: EMPTY)

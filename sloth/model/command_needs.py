@@ -7,7 +7,7 @@ from enum import Flag, auto
 from typing import Literal
 
 
-class Kind(Flag):
+class UnfinishedWork(Flag):
     """The kinds of operation that can be left unfinished, and that a command may have to wait for."""
 
     NOTHING = 0
@@ -28,19 +28,19 @@ class Kind(Flag):
 class Gate:
     """The conditions under which a command may run. The defaults are the strictest."""
 
-    waits_for: Kind = ~Kind.NOTHING
+    waits_for: UnfinishedWork = ~UnfinishedWork.NOTHING
     needs_checked_import: bool = True  # it refuses an imported state that may be outdated
     needs_control_plane: bool = True  # it changes nothing unless the cluster confirms that the state is the newest
 
 
 STRICT = Gate()
-READING = Gate(Kind.NOTHING, needs_checked_import=False)
+READING = Gate(UnfinishedWork.NOTHING, needs_checked_import=False)
 # For what must work on a damaged cluster, which no state matches.
-RECOVERING = Gate(Kind.RESTORE, needs_checked_import=False)
+RECOVERING = Gate(UnfinishedWork.RESTORE, needs_checked_import=False)
 # For what helps an unfinished operation to end, or does not depend on it.
-INDEPENDENT = Gate(Kind.NOTHING, needs_checked_import=False, needs_control_plane=False)
+INDEPENDENT = Gate(UnfinishedWork.NOTHING, needs_checked_import=False, needs_control_plane=False)
 # `change_nodes` and its callers check an import themselves.
-CHANGING_NODES = Gate(Kind.RESTORE | Kind.OLD_NODE, needs_checked_import=False)
+CHANGING_NODES = Gate(UnfinishedWork.RESTORE | UnfinishedWork.OLD_NODE, needs_checked_import=False)
 
 SecretGroup = Literal["nodes", "control plane", "host set-up"]
 ALL_SECRETS: tuple[SecretGroup, ...] = ("nodes", "control plane", "host set-up")
@@ -75,7 +75,7 @@ class Command:
         return self.applies_nodes or self.applies_addons
 
     @property
-    def reconciles(self) -> bool:
+    def reconciles_cluster(self) -> bool:
         """Whether the command creates the cluster or brings all of it in line with the spec, and is not a dry run."""
         return self.lifecycle == "creates" and not self.is_preview
 

@@ -76,7 +76,7 @@ _STATELESS = ("help", "explain", "config schema", "providers list", "micro new",
 _WITHOUT_CLUSTER = (*_STATELESS, "ui users", "ui tokens", "micro install", "micro run", "mirror serve")
 _WITHOUT_RUN = (*_STATELESS, "init", "list", "validate", "config", "ui users", "ui tokens")
 _WITHOUT_LOCK = ("status", "health", "plan", "outdated", "audit", "providers", "ssh", "app logs", "nodes list")
-_IDLE_OPTIONS = {
+_INEFFECTIVE_OPTIONS = {
     "--file": _WITHOUT_CLUSTER,
     "--env": (*_WITHOUT_CLUSTER, "init"),
     "--cluster": (*_WITHOUT_CLUSTER, "init", "list", "providers"),
@@ -100,17 +100,19 @@ _COMMANDS = {
 }
 
 
-def list_idle_options(command: str) -> set[str]:
+def list_ineffective_options(command: str) -> set[str]:
     """Return the common options that do nothing in this command."""
-    return {option for option, names in _IDLE_OPTIONS.items() if any(f"{command} ".startswith(f"{name} ") for name in names)}
+    return {
+        option for option, names in _INEFFECTIVE_OPTIONS.items() if any(f"{command} ".startswith(f"{name} ") for name in names)
+    }
 
 
-def opens_runs(command: str) -> bool:
+def can_connect_to_nodes(command: str) -> bool:
     """Tell whether a command may connect to the nodes."""
-    return not {"--verbose", "--env"} & list_idle_options(command)
+    return not {"--verbose", "--env"} & list_ineffective_options(command)
 
 
-def name_command(verb: str) -> str:
+def get_command_for_verb(verb: str) -> str:
     """Return the command line for a run's stored `verb`: `sloth volumes restore` for `volumes-restore`."""
     group, _, rest = verb.partition("-")
     return f"sloth {_COMMANDS.get(verb) or (f'{group} {rest}' if rest and group in GROUPS else verb)}"

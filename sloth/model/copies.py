@@ -14,13 +14,13 @@ MIN_COPIES = 3  # with fewer, a write is not known to be on two of them
 _ADDONS = ("cloudnative-pg", "garage")
 
 
-def may_have_copies(addons: Collection[str]) -> bool:
+def may_have_replicated_volumes(addons: Collection[str]) -> bool:
     """Return whether any of `addons` replicates its volumes. Other clusters are spared the requests that look for replicas."""
     return any(name in addons for name in _ADDONS)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Group:
+class ReplicaGroup:
     """The copies of a database or an object store. Each acknowledged write is on at least two of them.
 
     All PVCs are named as `namespace/name`.
@@ -43,7 +43,7 @@ class Group:
         return len(self.ready) >= self.wanted and self.primary == self.next_primary and self.is_confirmed
 
     @property
-    def takes_writes(self) -> bool:
+    def can_accept_writes(self) -> bool:
         return len(self.ready) >= MIN_COPIES - 1
 
     def judge(self, claim: str, nodes: Collection[str]) -> Redundancy:
@@ -58,7 +58,7 @@ class Group:
             return "spare"
         return "partial" if others else ""
 
-    def find_survivor(self, lost: Collection[str]) -> str:
+    def find_sole_surviving_copy(self, lost: Collection[str]) -> str:
         """Return the only copy that is left, if it runs but may lack writes that the lost copies had; else ""."""
         left = [name for name in self.copies if name not in lost]
         is_alone = len(left) == 1 and left[0] in (self.ready if self.primary else self.running)

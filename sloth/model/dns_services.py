@@ -54,5 +54,5 @@ def is_octodns(provider: str) -> bool:
     return provider in SERVICES or provider.startswith(BY_CLASS)
 
 
-def with_defaults(provider: str, options: Mapping[str, Any]) -> dict[str, Any]:
+def apply_default_options(provider: str, options: Mapping[str, Any]) -> dict[str, Any]:
     return {**(SERVICES[provider].defaults if provider in SERVICES else {}), **options}

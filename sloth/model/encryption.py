@@ -66,12 +66,12 @@ def parse(text: Secret | None) -> Encryption | None:
     return Encryption(**{**document, "providers": tuple(document["providers"]), "keys": keys})
 
 
-def founding(seed: Secret) -> Encryption:
+def create_initial_encryption(seed: Secret) -> Encryption:
     """Return the encryption configuration for a new cluster without data. `seed` is 64 hexadecimal digits."""
-    return Encryption(providers=("key1", IDENTITY), keys={"key1": _key(seed)}, serial=1)
+    return Encryption(providers=("key1", IDENTITY), keys={"key1": _encode_key(seed)}, serial=1)
 
 
-def to_new_key(now: Encryption, seed: Secret) -> Encryption:
+def start_key_rotation(now: Encryption, seed: Secret) -> Encryption:
     """Start a rotation to a new key. If a rotation is already in progress, `now` is returned unchanged."""
     if not now.settled:
         return now
@@ -80,21 +80,21 @@ def to_new_key(now: Encryption, seed: Secret) -> Encryption:
     return replace(
         now,
         providers=(now.providers[0], name, *now.providers[1:]),
-        keys={**now.keys, name: _key(seed)},
+        keys={**now.keys, name: _encode_key(seed)},
         target=name,
         rewritten=False,
         serial=serial,
     )
 
 
-def to_identity(now: Encryption) -> Encryption:
+def start_rotation_to_plaintext(now: Encryption) -> Encryption:
     """Start a rotation back to plain text."""
     if not now.settled or now.providers[0] == IDENTITY:
         return now
     return replace(now, target=IDENTITY, rewritten=False)
 
 
-def advance(now: Encryption) -> Encryption:
+def advance_rotation(now: Encryption) -> Encryption:
     """Return the rotation's next stage, once every API server uses `now` and, if it `must_rewrite`, all data is rewritten."""
     if now.settled:
         return now
@@ -109,7 +109,7 @@ def advance(now: Encryption) -> Encryption:
     )
 
 
-def over(data: Encryption | None, now: Encryption | None) -> Encryption | None:
+def merge_after_restore(data: Encryption | None, now: Encryption | None) -> Encryption | None:
     """Return the API servers' configuration after a restore of a backup that was encrypted with the configuration `data`.
 
     They read with the data's keys and write as in `now`. If these differ, a rotation rewrites everything and then removes the
@@ -149,7 +149,7 @@ def list_unknown_keys(listed: str, recorded: Encryption | None) -> list[str]:
     return unknown
 
 
-def with_keys_of(server: Encryption, recorded: Encryption) -> Encryption:
+def merge_server_keys(server: Encryption, recorded: Encryption) -> Encryption:
     """Add an API server's keys to `recorded`, and start a rotation that rewrites their data.
 
     If names clash, the server's key wins.
@@ -162,5 +162,5 @@ def with_keys_of(server: Encryption, recorded: Encryption) -> Encryption:
     )
 
 
-def _key(seed: Secret) -> Secret:
+def _encode_key(seed: Secret) -> Secret:
     return Secret(base64.b64encode(bytes.fromhex(seed.reveal())).decode())

@@ -29,7 +29,7 @@ TRANSFER = "Transfer"  # `phase` of a `progress` in bytes that is shown whether 
 
 
 @dataclass(frozen=True, kw_only=True, slots=True)
-class HeldPod:
+class BlockingPod:
     """A pod that blocks a drain, or that blocked it earlier."""
 
     pod: str  # namespace/name
@@ -47,7 +47,7 @@ class Activity(str):
     __slots__ = ()
 
 
-class NodeTrouble(str):
+class NodeErrorWarning(str):
     """A warning that summarizes a node's error. Users see the warning only if the command does not end with that error."""
 
     __slots__ = ()
@@ -57,10 +57,10 @@ class PodNote(Activity):
     """A drain's progress note about a pod. It is a `str`, because callers of `drain` pass any function that takes a string."""
 
     __slots__ = ("held",)
-    held: HeldPod
+    held: BlockingPod
 
     @classmethod
-    def about(cls, held: HeldPod, text: str) -> PodNote:
+    def about(cls, held: BlockingPod, text: str) -> PodNote:
         note = cls(text)
         note.held = held
         return note
@@ -81,7 +81,7 @@ class Event:
     done: float = 0
     total: float = 0
     at: float = field(default_factory=time.time)  # Unix seconds
-    held: HeldPod | None = None  # of a drain's note
+    held: BlockingPod | None = None  # of a drain's note
 
 
 class EventListener(Protocol):

@@ -24,7 +24,7 @@ class Evidence:
 
 
 @dataclass(frozen=True)
-class Part:
+class ObjectRef:
     """A Kubernetes object of an application. `kind` is written as in `Deployment`."""
 
     kind: str
@@ -48,7 +48,7 @@ class Finding:
     fix: Mend | None = None  # becomes a plan or a button
     hint: str = ""  # what to type next
     nodes: tuple[str, ...] = ()  # if all of these are down, it only follows from that
-    about: Part | None = None  # the object in which the cause shows
+    about: ObjectRef | None = None  # the object in which the cause shows
     brief: str = ""  # a few words for a list of applications, as in `Responds with 200`
     follows: str = ""  # the code of the finding that causes this one
     endangers_restore: bool = True  # for the area `backup`, as its rule declares
@@ -75,7 +75,7 @@ class Finding:
         }
 
 
-def quote(source: str, *texts: str) -> tuple[Evidence, ...]:
+def create_evidence(source: str, *texts: str) -> tuple[Evidence, ...]:
     """Create redacted evidence from the non-empty `texts`.
 
     A long text loses its middle, because Go's errors end with the reason.

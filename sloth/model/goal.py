@@ -10,7 +10,7 @@ from sloth.model.node import Lease
 
 
 @dataclass(frozen=True, kw_only=True)
-class Goal:
+class PendingChange:
     """A pending change, kept in the record from a run's first change until its end.
 
     It is not consent: a resumed run asks again.
@@ -32,7 +32,7 @@ class Goal:
     @property
     def title(self) -> str:
         """The commands of the pending change, formatted for use in a sentence."""
-        commands = _without(self.commands, ["up"]) or ("up",)
+        commands = _exclude_names(self.commands, ["up"]) or ("up",)
         return " and ".join(f"`sloth {command}`" for command in commands)
 
     @property
@@ -40,7 +40,7 @@ class Goal:
         """The spare nodes that make way for the new machines, because their nodes are no longer in `replace`."""
         return frozenset(spare for spare, node in self.spares.items() if node not in self.replace)
 
-    def after_removal(self, lease: Lease, location: str) -> Goal:
+    def after_removal(self, lease: Lease, location: str) -> PendingChange:
         """Return the pending change that remains once the node of `lease` is removed."""
         name = lease.name
         placement = {"provider": lease.provider, "pool": lease.pool, "role": lease.role, "location": location}
@@ -51,23 +51,23 @@ class Goal:
             vacated={**self.vacated, name: placement} if location and name not in self.spares else self.vacated,
         )
 
-    def without(self, names: Collection[str]) -> Goal:
+    def without(self, names: Collection[str]) -> PendingChange:
         """Return the pending change in which the named nodes are neither added, removed nor replaced."""
         return replace(
             self,
-            add=_without(self.add, names),
-            remove=_without(self.remove, names),
-            replace=_without(self.replace, names),
-            remove_first=_without(self.remove_first, names),
-            keep_volumes=_without(self.keep_volumes, names),
+            add=_exclude_names(self.add, names),
+            remove=_exclude_names(self.remove, names),
+            replace=_exclude_names(self.replace, names),
+            remove_first=_exclude_names(self.remove_first, names),
+            keep_volumes=_exclude_names(self.keep_volumes, names),
             spares={spare: node for spare, node in self.spares.items() if spare not in names},
         )
 
 
-def name_request(verb: str, targets: Iterable[str]) -> str:
+def format_command_key(verb: str, targets: Iterable[str]) -> str:
     """Return a command with sorted targets, in the form that the `commands` field of a pending change stores."""
     return " ".join([verb, *sorted(set(targets))])
 
 
-def _without(names: tuple[str, ...], dropped: Collection[str]) -> tuple[str, ...]:
+def _exclude_names(names: tuple[str, ...], dropped: Collection[str]) -> tuple[str, ...]:
     return tuple(name for name in names if name not in dropped)

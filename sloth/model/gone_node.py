@@ -21,6 +21,6 @@ def advise_replacement(lease: Lease, *, has_volumes: bool = False) -> str:
     return f"put another host in its place in the spec, then `sloth up{flag}`"
 
 
-def advise_giving_up(lease: Lease) -> str:
+def advise_abandoning_node(lease: Lease) -> str:
     """Return a hint on the quickest way to go on without the node. A control plane cannot shrink by one node."""
     return advise_replacement(lease) if lease.role == "control-plane" else f"sloth nodes remove {lease.name}"

@@ -10,7 +10,7 @@ STANDARD = "standard"  # the safe defaults
 CIS = "cis"
 
 
-def wanted_level(spec: ClusterSpec) -> str:
+def get_requested_level(spec: ClusterSpec) -> str:
     """The level that the spec asks for."""
     options = spec.kubernetes.options
     if options.get("hardening") == CIS:

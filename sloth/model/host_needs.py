@@ -61,7 +61,7 @@ class HostNeeds:
     def minimum(self, role: Role) -> Capacity:
         return self.control_plane if role == "control-plane" else self.worker
 
-    def advised(self, role: Role) -> Capacity:
+    def get_recommended_capacity(self, role: Role) -> Capacity:
         return self.control_plane if role == "control-plane" else self.advised_worker
 
 
@@ -93,6 +93,6 @@ _NEEDS = {
 }
 
 
-def needs_of(distribution: str) -> HostNeeds:
+def get_host_needs(distribution: str) -> HostNeeds:
     """Return a distribution's host requirements. A distribution from another plugin gets those of kubeadm."""
     return _NEEDS.get(distribution, HostNeeds())

@@ -78,6 +78,6 @@ class HostSetup:
         return [*contents, *variables]
 
 
-def is_unfinished(facts: Facts) -> bool:
+def is_setup_unfinished(facts: Facts) -> bool:
     """Whether a node's last set-up failed or was interrupted."""
     return facts.get(f"stamp.{STAMP}").startswith(UNFINISHED)

@@ -12,7 +12,7 @@ from sloth.model.secret import Secret
 _DIGITS = 16  # fits the shortest tags, those of Linode
 
 
-def id_of(record: Record | None) -> str:
+def get_cluster_id(record: Record | None) -> str:
     """Return the cluster's id; "" before its first `up`.
 
     It is a digest of a random key in the record. So a record from before ids gives the same one in a plan, in the run that
@@ -25,15 +25,15 @@ def id_of(record: Record | None) -> str:
     return hashlib.sha256(f"cluster id {record.engine_key.reveal()}".encode()).hexdigest()[:_DIGITS]
 
 
-def predates_id(record: Record) -> bool:
+def predates_cluster_id(record: Record) -> bool:
     """Whether the cluster may have resources that were created without its id."""
     return record.predates_id or not record.cluster_id
 
 
-def with_identity(record: Record, make_seed: Callable[[], Secret]) -> Record:
+def ensure_cluster_identity(record: Record, make_seed: Callable[[], Secret]) -> Record:
     """Return the record with the Pulumi key and the cluster's id added where they are missing."""
     if record.engine_key is None:
         record = replace(record, engine_key=make_seed())
     elif not record.cluster_id:
         record = replace(record, predates_id=True)
-    return replace(record, cluster_id=id_of(record))
+    return replace(record, cluster_id=get_cluster_id(record))

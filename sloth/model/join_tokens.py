@@ -27,11 +27,11 @@ class JoinTokens:
         return Secret(json.dumps(kept, sort_keys=True))
 
 
-def begin_rotation(now: datetime, agent: Secret) -> JoinTokens:
+def begin_token_rotation(now: datetime, agent: Secret) -> JoinTokens:
     return JoinTokens(id=f"{now:%Y%m%dT%H%M%SZ}", agent=agent)
 
 
-def parse(text: Secret | None) -> JoinTokens | None:
+def parse_join_tokens(text: Secret | None) -> JoinTokens | None:
     """Parse the output of `dump`; None for None. Raises ValueError, KeyError for other input."""
     if text is None:
         return None

@@ -35,7 +35,7 @@ class AddressRules:
     declare: Callable[[str, str, Tags, Any], object] | None = None
 
 
-def make_kept_id(cluster_id: str) -> str:
+def format_kept_address_id(cluster_id: str) -> str:
     """Return the value of the id tag on the cluster's kept addresses."""
     return f"{_PREFIX}{cluster_id}"
 

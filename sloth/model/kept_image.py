@@ -17,5 +17,5 @@ class KeptImage:
     nodes: tuple[str, ...] = ()  # empty = all
     parent: str = ""  # the image that has the layers which this archive lacks
 
-    def is_for(self, node: str, architecture: str) -> bool:
+    def is_for_node(self, node: str, architecture: str) -> bool:
         return (not self.nodes or node in self.nodes) and (not self.architectures or architecture in self.architectures)

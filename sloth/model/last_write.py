@@ -10,7 +10,7 @@ IS_LAST_WRITE: ContextVar[bool] = ContextVar("last_write", default=False)
 
 
 @contextmanager
-def last_write() -> Iterator[None]:
+def allow_after_interrupt() -> Iterator[None]:
     """Send the requests of this block even after Ctrl-C. A second Ctrl-C still cancels them."""
     token = IS_LAST_WRITE.set(True)
     try:

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 VARIABLE = "SLOTH_TIMEOUT_FACTOR"
 OPTION = "--timeout-factor"
 SHELL_FACTOR = f"${{{VARIABLE}:-1}}"  # for `$((30 * …))` in a step: an integer
-LARGEST = 100
+MAX_FACTOR = 100
 EXTENSION = 10  # a step that makes progress may take this many times its limit
 
 
@@ -23,12 +23,12 @@ def parse_factor(text: str) -> float:
         value = float(text.strip() or 1)
     except ValueError:
         value = math.nan
-    if not 1 <= value <= LARGEST:
-        raise ValueError(f"`{text}` is not a number from 1 to {LARGEST}")
+    if not 1 <= value <= MAX_FACTOR:
+        raise ValueError(f"`{text}` is not a number from 1 to {MAX_FACTOR}")
     return value
 
 
-def factor() -> float:
+def get_timeout_factor() -> float:
     """Return this process's timeout factor. Commands reject an invalid factor before they start; elsewhere it counts as 1."""
     try:
         return parse_factor(os.environ.get(VARIABLE, ""))
@@ -37,7 +37,7 @@ def factor() -> float:
 
 
 @contextmanager
-def factor_of(text: str) -> Iterator[None]:
+def override_timeout_factor(text: str) -> Iterator[None]:
     """Set the timeout factor for the block, and for processes that sloth starts in it. An empty `text` changes nothing."""
     before = os.environ.get(VARIABLE)
     if text:
@@ -53,9 +53,9 @@ def factor_of(text: str) -> Iterator[None]:
 
 def stretched(seconds: float) -> float:
     """Return a time limit multiplied by the timeout factor."""
-    return seconds * factor()
+    return seconds * get_timeout_factor()
 
 
 def with_larger_factor(command: str) -> str:
     """Return `command` with a larger timeout factor, as a hint for when a machine was too slow."""
-    return f"{command} {OPTION} {min(LARGEST, math.ceil(factor()) * 3)}"
+    return f"{command} {OPTION} {min(MAX_FACTOR, math.ceil(get_timeout_factor()) * 3)}"

@@ -19,7 +19,7 @@ class LockWait:
     timeout: float | None = 0.0  # None waits only for the autoscaler, a backup or maintenance
     end: float | None = field(default=None, init=False)  # by the monotonic clock; set when the wait begins
 
-    def choose_seconds(self, refusal: str) -> float:
+    def choose_timeout(self, refusal: str) -> float:
         """Return how long to wait for the holder that the summary of a `state/locked` error names."""
         if self.timeout is not None:
             return self.timeout

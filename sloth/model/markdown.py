@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from sloth.model.redaction import redact
 
 
-def code(text: str) -> str:
+def format_inline_code(text: str) -> str:
     """Format text as inline code, even if the text contains backticks."""
     one = " ".join(redact(text).split()) or " "
     fence = "`" * (max((len(run) for run in re.findall("`+", one)), default=0) + 1)
@@ -16,7 +16,7 @@ def code(text: str) -> str:
     return f"{fence}{pad}{one}{pad}{fence}"
 
 
-def fenced(lines: Iterable[str]) -> list[str]:
+def format_code_block(lines: Iterable[str]) -> list[str]:
     """Wrap lines in a code block whose fence is longer than any run of backticks in the lines."""
     body = list(lines)
     longest = max((len(run) for line in body for run in re.findall("`+", line)), default=0)

@@ -19,9 +19,9 @@ MESH_KEY = "mesh-key"
 SSH_KEY = "ssh-key"  # the value has the public keys to remove, one a line
 IMAGE = "image "  # and the image's name; the value is LOAD or REMOVE
 LOAD, REMOVE = "load", "remove"
-PERHAPS = ", if it has any"  # ends the words for something that may not wait at all
+IF_ANY_SUFFIX = ", if it has any"  # ends the words for something that may not wait at all
 
-_WORDS = {
+_DESCRIPTIONS = {
     RESTORE: "its return to the restored cluster",
     ETCD_DATA: "its join with the restored data; until then it is shut out of the mesh",
     UPGRADE: "its upgrade",
@@ -33,28 +33,28 @@ _WORDS = {
 }
 
 
-def with_missed(record: Record, names: Iterable[str], what: str, value: str = "") -> Record:
+def add_missed_change(record: Record, names: Iterable[str], what: str, value: str = "") -> Record:
     """Return the record with the change `what` marked as missed by the named nodes."""
     return record.with_nodes({name: {"missed": {**record.node(name).missed, what: value}} for name in names})
 
 
-def without_missed(record: Record, names: Iterable[str], done: Collection[str]) -> Record:
+def clear_missed_changes(record: Record, names: Iterable[str], done: Collection[str]) -> Record:
     """Return the record with the changes in `done` no longer marked as missed by the named nodes."""
     left = {name: {what: value for what, value in record.node(name).missed.items() if what not in done} for name in names}
     return record.with_nodes({name: {"missed": missed} for name, missed in left.items() if name in record.nodes})
 
 
-def is_shut_out(record: Record, name: str) -> bool:
+def is_excluded_from_mesh(record: Record, name: str) -> bool:
     """Whether the node has etcd's data from before a restore. No other node may have it as a peer."""
     return ETCD_DATA in record.node(name).missed
 
 
-def as_recorded(record: Record, name: str, facts: Facts) -> Facts:
+def get_effective_facts(record: Record, name: str, facts: Facts) -> Facts:
     """Return a node's facts. A node with etcd data from before a restore counts as not joined, whatever it still runs."""
-    return as_no_member(facts) if is_shut_out(record, name) else facts
+    return strip_kubernetes_facts(facts) if is_excluded_from_mesh(record, name) else facts
 
 
-def as_no_member(facts: Facts) -> Facts:
+def strip_kubernetes_facts(facts: Facts) -> Facts:
     """Return the facts of the node as if it had not joined: without the facts about Kubernetes."""
     others = {key: value for key, value in facts.values.items() if not key.startswith("kube.")}
     return replace(facts, values={**others, "kube.state": "none"})
@@ -66,7 +66,7 @@ def list_old_ssh_keys(record: Record, name: str) -> list[str]:
     return list(dict.fromkeys(filter(None, map(str.strip, lines))))
 
 
-def missed_images(record: Record, name: str) -> dict[str, str]:
+def get_missed_images(record: Record, name: str) -> dict[str, str]:
     """Map each image whose change the node has missed to LOAD or REMOVE."""
     return {what.removeprefix(IMAGE): value for what, value in record.node(name).missed.items() if what.startswith(IMAGE)}
 
@@ -74,6 +74,7 @@ def missed_images(record: Record, name: str) -> dict[str, str]:
 def describe_missed(record: Record, name: str) -> list[str]:
     """Describe each change that the node has missed, as a phrase that completes "waiting for NODE:"."""
     images = [
-        f"the {'removal' if value == REMOVE else 'loading'} of {image}" for image, value in missed_images(record, name).items()
+        f"the {'removal' if value == REMOVE else 'loading'} of {image}"
+        for image, value in get_missed_images(record, name).items()
     ]
-    return [*(words for what, words in _WORDS.items() if what in record.node(name).missed), *images]
+    return [*(words for what, words in _DESCRIPTIONS.items() if what in record.node(name).missed), *images]

@@ -20,7 +20,7 @@ class Money:
     def __str__(self) -> str:
         return f"{self.cents / 100:.2f} {self.currency}".rstrip()
 
-    def as_change(self, times: int = 1) -> str:
+    def format_monthly_change(self, times: int = 1) -> str:
         """Format the amount, multiplied by `times`, as a signed monthly change such as `+8.00 EUR a month`."""
         return f"{times * self.cents / 100:+.2f} {self.currency}".rstrip() + " a month"
 
@@ -31,7 +31,7 @@ def parse_money(text: str) -> Money | None:
     return Money(round(float(found[1]) * 100), found[2]) if found else None
 
 
-def add_money(amounts: Iterable[Money]) -> dict[str, float]:
+def sum_by_currency(amounts: Iterable[Money]) -> dict[str, float]:
     """Return the sum of the amounts for each currency."""
     cents: Counter[str] = Counter()
     for each in amounts:

@@ -43,7 +43,7 @@ class Entry:
         """Logical name and value of each record, for services with one resource per record."""
         for value in self.values:
             entry = Entry(type=self.type, name=self.name, label=self.label, values=(value,))
-            yield (self.part if self.type == "TXT" else f"{self.part}-{_word(value)}"), entry
+            yield (self.part if self.type == "TXT" else f"{self.part}-{_to_name_suffix(value)}"), entry
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -73,7 +73,7 @@ class NamePlan:
     @property
     def alias(self) -> bool:
         """Whether the target is a host name (a CNAME) rather than addresses."""
-        return any(_version(target) == 0 for target in self.targets)
+        return any(_get_ip_version(target) == 0 for target in self.targets)
 
     @property
     def mark(self) -> str:
@@ -99,10 +99,10 @@ class NamePlan:
     def entries(self) -> list[Entry]:
         """Return the records to publish. The owner's TXT record comes first, so that no address exists without it."""
         kinds = {"AAAA": 6, "A": 4, "CNAME": 0}
-        found = {kind: tuple(each for each in self.targets if _version(each) == number) for kind, number in kinds.items()}
+        found = {kind: tuple(each for each in self.targets if _get_ip_version(each) == number) for kind, number in kinds.items()}
         return [
-            self._entry("TXT", self.names[1], (self.mark,)),
-            *(self._entry(kind, self.host, values) for kind, values in found.items() if values),
+            self._create_entry("TXT", self.names[1], (self.mark,)),
+            *(self._create_entry(kind, self.host, values) for kind, values in found.items() if values),
         ]
 
     def listed(self, kind: str, name: str, values: Iterable[Any], token: str, ident: str = "", *, single: bool = False) -> Listed:
@@ -110,7 +110,7 @@ class NamePlan:
         plain = tuple(str(value).strip('"').rstrip(".") for value in values)
         part = PARTS.get(kind, kind)
         if single and kind != "TXT":
-            part = f"{part}-{_word(plain[0])}"
+            part = f"{part}-{_to_name_suffix(plain[0])}"
         return Listed(type=kind, name=name.rstrip("."), values=plain, token=token, id=ident, part=part)
 
     def label(self, name: str) -> str:
@@ -121,11 +121,11 @@ class NamePlan:
         """Full name for a relative one."""
         return self.zone if label in ("", "@") else f"{label}.{self.zone}"
 
-    def _entry(self, kind: str, name: str, values: tuple[str, ...]) -> Entry:
+    def _create_entry(self, kind: str, name: str, values: tuple[str, ...]) -> Entry:
         return Entry(type=kind, name=name, label=self.label(name), values=values)
 
 
-def _version(target: str) -> int:
+def _get_ip_version(target: str) -> int:
     """Return the IP version of `target`, 4 or 6, or 0 if it is a host name."""
     try:
         return ipaddress.ip_address(target).version
@@ -133,5 +133,5 @@ def _version(target: str) -> int:
         return 0
 
 
-def _word(value: str) -> str:
+def _to_name_suffix(value: str) -> str:
     return value.replace(".", "-").replace(":", "-").strip("-")

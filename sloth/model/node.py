@@ -11,7 +11,7 @@ from sloth.model.secret import Reference, Secret
 from sloth.model.spec import Role
 
 EMPTY: Mapping[str, Any] = MappingProxyType({})
-HELD = "sloth.dev/cordoned"  # annotation: sloth has cordoned the node for a while; the value says for what
+CORDONED_ANNOTATION = "sloth.dev/cordoned"  # annotation: sloth has cordoned the node for a while; the value says for what
 NO_BALANCERS_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers"
 BY_DRAIN = "sloth-drain"  # value of that label: a drain has set it, and the uncordon removes it
 # cluster-autoscaler, utils/taints/taints.go. It sets this taint, and may cordon, before it asks for the deletion.

@@ -21,22 +21,22 @@ def list_required_terms(pod_spec: Map) -> list[Map]:
 def selects_node(pod_spec: Map, name: str, labels: Map) -> bool:
     """Return whether a pod's node selector and required affinity allow this node."""
     labelled = all(labels.get(key) == value for key, value in (pod_spec.get("nodeSelector") or {}).items())
-    return labelled and admits_node(list_required_terms(pod_spec), name, labels)
+    return labelled and matches_affinity_terms(list_required_terms(pod_spec), name, labels)
 
 
-def admits_node(terms: Iterable[Map], name: str, labels: Map) -> bool:
+def matches_affinity_terms(terms: Iterable[Map], name: str, labels: Map) -> bool:
     """Return whether the node matches one of the affinity terms. Without terms any node matches; an empty term matches none."""
     results = [_meets_term(term, name, labels) for term in terms]
     return not results or any(results)
 
 
 def _meets_term(term: Map, name: str, labels: Map) -> bool:
-    results = [meets(requirement, labels) for requirement in term.get("matchExpressions") or ()]
-    results += [meets(requirement, {"metadata.name": name}) for requirement in term.get("matchFields") or ()]
+    results = [meets_requirement(requirement, labels) for requirement in term.get("matchExpressions") or ()]
+    results += [meets_requirement(requirement, {"metadata.name": name}) for requirement in term.get("matchFields") or ()]
     return bool(results) and all(results)
 
 
-def meets(requirement: Map, labels: Map) -> bool:
+def meets_requirement(requirement: Map, labels: Map) -> bool:
     """Tell whether labels meet one requirement of a node selector or a label selector."""
     key = requirement["key"]
     operator = requirement["operator"]
@@ -51,13 +51,13 @@ def meets(requirement: Map, labels: Map) -> bool:
     return {"In": listed, "NotIn": not listed, "Exists": key in labels, "DoesNotExist": key not in labels}[operator]
 
 
-def is_ready(node: Map) -> bool:
+def is_node_ready(node: Map) -> bool:
     """Return whether the node is Ready. A node without a Ready condition counts as Ready."""
     conditions = node.get("status", {}).get("conditions") or ()
     return all(condition["status"] == "True" for condition in conditions if condition["type"] == "Ready")
 
 
-def list_untolerated(pod_spec: Map, taints: Iterable[Map]) -> list[Map]:
+def list_untolerated_taints(pod_spec: Map, taints: Iterable[Map]) -> list[Map]:
     """Return the taints that keep this pod away."""
     tolerations = pod_spec.get("tolerations") or ()
     binding = (taint for taint in taints if taint.get("effect") != "PreferNoSchedule")

@@ -28,7 +28,7 @@ class Environment:
     replaced: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
     own_options: tuple[str, ...] = ()  # the values that the overlay sets, such as `providers.hcloud.token.env`
 
-    def inherits(self, option: str) -> bool:
+    def inherits_option(self, option: str) -> bool:
         """Tell whether this is an environment whose overlay does not set a provider's option."""
         return bool(self.file) and not any(own.startswith(f"{option}.") for own in self.own_options)
 

@@ -6,10 +6,10 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeAlias
 
-from sloth.model.words import pluralize, printable
+from sloth.model.words import make_printable, pluralize
 
 Fate = Literal["stays-down", "fewer-pods", "waits-for-node", "moves", "restarts"]
-_WORDS: dict[Fate, str] = {  # the worst first
+_FATE_DESCRIPTIONS: dict[Fate, str] = {  # the worst first
     "stays-down": "is down and stays down",
     "fewer-pods": "keeps running, but not all of its pods come back",
     "waits-for-node": "is down until its node or a new one is Ready",
@@ -17,8 +17,8 @@ _WORDS: dict[Fate, str] = {  # the worst first
     "restarts": "is down while its pods restart",
 }
 NO_CONTROLLER = "no controller recreates it"
-_MOST_BRIEF = 10  # outages that end by themselves, and are named in text
-_MOST_PENDING = 10  # pods that are named in text
+_MAX_BRIEF_OUTAGES_SHOWN = 10  # outages that end by themselves, and are named in text
+_MAX_PENDING_PODS_SHOWN = 10  # pods that are named in text
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -60,7 +60,7 @@ class Downtime:
 
     @property
     def title(self) -> str:
-        return printable(f"{self.kind} {self.namespace}/{self.name}")
+        return make_printable(f"{self.kind} {self.namespace}/{self.name}")
 
     @property
     def is_lasting(self) -> bool:
@@ -71,7 +71,7 @@ class Downtime:
     def consequence(self) -> str:
         if self.fate == "stays-down" and self.why == NO_CONTROLLER:  # an addon or a pipeline may apply it, even in this run
             return f"is down until its manifest is applied again: {self.why}"
-        return printable(f"{_WORDS[self.fate]}: {self.why}" if self.why else _WORDS[self.fate])
+        return make_printable(f"{_FATE_DESCRIPTIONS[self.fate]}: {self.why}" if self.why else _FATE_DESCRIPTIONS[self.fate])
 
     def __str__(self) -> str:
         return f"{self.title} {self.consequence}"
@@ -88,7 +88,7 @@ class StrandedDisk:
     zones: Sequence[str]
 
     def __str__(self) -> str:
-        return printable(f"pod {self.namespace}/{self.pod}: {', '.join(self.zones)} (PVC {self.claim}, on {self.node})")
+        return make_printable(f"pod {self.namespace}/{self.pod}: {', '.join(self.zones)} (PVC {self.claim}, on {self.node})")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -108,7 +108,7 @@ class Outages:
     @property
     def named(self) -> list[Downtime]:
         """The outages to list by name: all lasting outages, and the first few temporary ones."""
-        return [*self.lasting, *[each for each in self.workloads if not each.is_lasting][:_MOST_BRIEF]]
+        return [*self.lasting, *[each for each in self.workloads if not each.is_lasting][:_MAX_BRIEF_OUTAGES_SHOWN]]
 
     @property
     def remarks(self) -> list[str]:
@@ -143,9 +143,9 @@ class Pending:
 
     @property
     def lines(self) -> list[str]:
-        lines = [printable(f"pod {name} is Pending: {why}") for name, why in self.pods.items()]
-        if len(lines) > _MOST_PENDING:
-            lines[_MOST_PENDING:] = [f"{len(lines) - _MOST_PENDING} more are Pending"]
+        lines = [make_printable(f"pod {name} is Pending: {why}") for name, why in self.pods.items()]
+        if len(lines) > _MAX_PENDING_PODS_SHOWN:
+            lines[_MAX_PENDING_PODS_SHOWN:] = [f"{len(lines) - _MAX_PENDING_PODS_SHOWN} more are Pending"]
         return [f"cannot tell whether pods are Pending: {self.unknown}"] if self.unknown else lines
 
     def as_dict(self) -> dict[str, Any]:
@@ -158,12 +158,12 @@ def describe_lost_volume(claim: str, node: str) -> str:
     return f"its volume {claim} is lost with {node}"
 
 
-def read_pending(data: Mapping[str, Any]) -> Pending:
+def parse_pending_pods(data: Mapping[str, Any]) -> Pending:
     """Convert the result of `Pending.as_dict` back."""
     return Pending(pods={row["pod"]: row["why"] for row in data["pods"]}, unknown=data["unknown"])
 
 
-def read_outages(data: Mapping[str, Any]) -> Outages:
+def parse_outages(data: Mapping[str, Any]) -> Outages:
     """Convert the result of `Outages.as_dict` back."""
     fields = ("kind", "namespace", "name", "fate", "why", "nodes")
     workloads = [Downtime(**{key: row[key] for key in fields}) for row in data["workloads"]]
@@ -172,10 +172,12 @@ def read_outages(data: Mapping[str, Any]) -> Outages:
 
 def sort_downtimes(found: Collection[Downtime]) -> list[Downtime]:
     """Put the worst first, and the user's own workloads before those of Kubernetes."""
-    return sorted(found, key=lambda x: (list(_WORDS).index(x.fate), x.namespace == "kube-system", x.namespace, x.name, x.kind))
+    return sorted(
+        found, key=lambda x: (list(_FATE_DESCRIPTIONS).index(x.fate), x.namespace == "kube-system", x.namespace, x.name, x.kind)
+    )
 
 
-def in_turn(groups: Sequence[Sequence[str]]) -> list[NodeStep]:
+def list_rolling_steps(groups: Sequence[Sequence[str]]) -> list[NodeStep]:
     """Return the steps of a rolling operation: each batch of nodes is back before the next is drained."""
     return [Leave(nodes=tuple(group), returns=True) for group in groups]
 

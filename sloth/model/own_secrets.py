@@ -20,7 +20,7 @@ VARIABLES = (
 _withheld: dict[str, str] = {}
 
 
-def withhold() -> None:
+def hide_secret_variables() -> None:
     """Remove sloth's secrets from `os.environ`.
 
     Only the command line calls this, because a library does not own the environment.
@@ -30,13 +30,13 @@ def withhold() -> None:
             _withheld[name] = os.environ.pop(name)
 
 
-def environment() -> dict[str, str]:
+def get_environment_with_secrets() -> dict[str, str]:
     """Return the environment including the hidden secrets, to read a secret or to start a child that is sloth itself."""
     return {**_withheld, **os.environ}
 
 
 @contextmanager
-def replaced(names: Collection[str], values: Mapping[str, str]) -> Iterator[None]:
+def override_variables(names: Collection[str], values: Mapping[str, str]) -> Iterator[None]:
     """Unset the variables in `names` and set the variables in `values`, until the block ends."""
     public = {name: os.environ.pop(name) for name in names if name in os.environ}
     withheld = {name: _withheld.pop(name) for name in names if name in _withheld}

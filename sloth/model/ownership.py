@@ -1,6 +1,6 @@
 """Decides which resources found at a cloud belong to the cluster. Pure functions, for both nodes and managed clusters.
 
-sloth imports, changes, logs in to and deletes only what `sort_owners` calls ours. docs/decisions/0039-proof-of-ownership.md
+sloth imports, changes, logs in to and deletes only what `classify_by_owner` calls ours. docs/decisions/0039-proof-of-ownership.md
 gives the reasons.
 """
 
@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.originals import Originals
+from sloth.model.originals import CreatedResources
 
 Key = tuple[str, str]  # type token, id in lower case
 Verdict = Literal["ours", "namesake", "unproven", "retained"]
@@ -42,7 +42,7 @@ class Evidence:
     doubted: frozenset[Key] = frozenset()  # unproven earlier in this run
     settled: frozenset[str] = frozenset()  # nodes of which the state has missed no part; "" for the parts that they share
     had_servers: bool = False  # the engine's state has some
-    originals: Originals = field(default_factory=Originals)
+    originals: CreatedResources = field(default_factory=CreatedResources)
     is_vacated: bool = False  # the cluster had nodes here, and all are deleted
     is_deleting: bool = False  # the whole cluster
     deletion: Deletion = field(default_factory=Deletion)
@@ -68,9 +68,9 @@ class Owners:
         return (*self.namesakes, *self.unproven, *self.retained)
 
     @property
-    def occupied(self) -> list[Found]:
+    def occupied_groups(self) -> list[Found]:
         """The cluster's resource groups that stay, because deleting them would delete resources that must not be touched."""
-        return [item for item in self.ours if item.kind == "group" and self.others_in(item)]
+        return [item for item in self.ours if item.kind == "group" and self.list_untouchable_in(item)]
 
     @property
     def in_use(self) -> list[Found]:
@@ -80,7 +80,7 @@ class Owners:
     @property
     def deletable(self) -> list[Found]:
         """All resources that `down` deletes."""
-        staying = [*self.occupied, *self.in_use]
+        staying = [*self.occupied_groups, *self.in_use]
         return [item for item in self.ours if not item.stays and item not in staying]
 
     @property
@@ -88,17 +88,17 @@ class Owners:
         """Whether somebody else uses the name where this cluster has nothing of its own."""
         return bool(self.namesakes) and all(item.reusable for item in self.ours)
 
-    def others_in(self, parent: Found) -> list[Found]:
+    def list_untouchable_in(self, parent: Found) -> list[Found]:
         """Return the resources inside `parent` that must not be touched."""
         return [item for item in self.others if item.parent == parent.id]
 
 
-def key_of(item: Found) -> Key:
+def get_resource_key(item: Found) -> Key:
     """Return a resource's type token and lower-case id. Azure spells the same id in different cases."""
     return item.token, item.id.lower()
 
 
-def describe(item: Found, cloud: str) -> str:
+def describe_resource(item: Found, cloud: str) -> str:
     """Describe a resource for the user: its kind, name, cloud and id."""
     return f"{item.kind} {item.name} ({cloud}, {item.id})"
 
@@ -113,18 +113,18 @@ def may_serve_others(item: Found) -> bool:
 def describe_obstacles(owners: Owners, cloud: str) -> list[str]:
     """Return a message for each foreign resource that uses the cluster's network or firewall."""
     effect = "is not the cluster's, and uses its network or firewall; both stay"
-    return [f"{describe(item, cloud)} {effect}" for item in owners.obstacles]
+    return [f"{describe_resource(item, cloud)} {effect}" for item in owners.obstacles]
 
 
-def describe_in_use(owners: Owners, cloud: str) -> list[str]:
+def describe_resources_in_use(owners: Owners, cloud: str) -> list[str]:
     """Return a message for each of the cluster's resources that stays because others use the network or firewall."""
     return [
-        f"{describe(item, cloud)}: it stays while others use the network or firewall{', and costs money' * item.billable}"
+        f"{describe_resource(item, cloud)}: it stays while others use the network or firewall{', and costs money' * item.billable}"
         for item in owners.in_use
     ]
 
 
-def has_handle(item: Found, handles: Iterable[str]) -> bool:
+def matches_kubernetes_handle(item: Found, handles: Iterable[str]) -> bool:
     """Return whether the resource matches one of Kubernetes' volume handles, load balancer names or firewall names."""
     if item.kind in ("load balancer", "firewall"):
         return item.name in handles
@@ -137,7 +137,7 @@ def has_handle(item: Found, handles: Iterable[str]) -> bool:
     )
 
 
-def is_own_part(declared: Mapping[str, object], live: Mapping[str, object]) -> bool:
+def matches_declared_resource(declared: Mapping[str, object], live: Mapping[str, object]) -> bool:
     """Return whether a live resource that has no tags is the resource that sloth declared.
 
     The ids of most contain that of a resource of ours. Google's are mere names, so description and network must match; it
@@ -148,28 +148,28 @@ def is_own_part(declared: Mapping[str, object], live: Mapping[str, object]) -> b
     return "network" not in declared or str(live.get("network")).endswith(str(declared["network"]))
 
 
-def has_founded(found: Sequence[Found], cluster_id: str, *, created: Set[Key], imported: Set[Key]) -> bool:
+def has_created_cluster(found: Sequence[Found], cluster_id: str, *, created: Set[Key], imported: Set[Key]) -> bool:
     """Return whether the Pulumi state shows that its record originally created the cluster that the survey found.
 
     Before ids, the first `up` of a second record imported the resources of the first, and then failed.
     """
     if not found or any(item.cluster_id == cluster_id for item in found):
         return True
-    kinds = {item.kind for item in found if key_of(item) in created and key_of(item) not in imported}
+    kinds = {item.kind for item in found if get_resource_key(item) in created and get_resource_key(item) not in imported}
     return "network" in kinds if imported else bool(created)
 
 
-def sort_owners(found: Sequence[Found], evidence: Evidence) -> Owners:
+def classify_by_owner(found: Sequence[Found], evidence: Evidence) -> Owners:
     """Group the resources that a survey found by owner."""
     # Where ids are names, a list that lags has a resource twice: as ours, and as that of a deleted cluster.
-    own_keys = {key_of(item) for item in found if item.cluster_id and item.cluster_id == evidence.cluster_id}
-    found = [item for item in found if key_of(item) not in own_keys or item.cluster_id == evidence.cluster_id]
-    judge = _Judge(found, evidence)
+    own_keys = {get_resource_key(item) for item in found if item.cluster_id and item.cluster_id == evidence.cluster_id}
+    found = [item for item in found if get_resource_key(item) not in own_keys or item.cluster_id == evidence.cluster_id]
+    judge = _OwnerClassifier(found, evidence)
     groups: dict[Verdict, list[Found]] = {"ours": [], "namesake": [], "unproven": [], "retained": []}
     for item in found:
         groups[judge.decide(item)].append(item)
     return Owners(
-        ours=_with_own_jump_host(groups["ours"]),
+        ours=_reroute_via_own_jump_host(groups["ours"]),
         namesakes=tuple(groups["namesake"]),
         unproven=tuple(groups["unproven"]),
         retained=tuple(groups["retained"]),
@@ -177,7 +177,7 @@ def sort_owners(found: Sequence[Found], evidence: Evidence) -> Owners:
     )
 
 
-class _Judge:
+class _OwnerClassifier:
     """Weighs the evidence for each resource of one survey."""
 
     def __init__(self, found: Sequence[Found], evidence: Evidence) -> None:
@@ -193,14 +193,16 @@ class _Judge:
         self._id_seen = self._id in ids
         self._contested = any(item.cluster_id != self._id for item in tagged)
         # Where ids are names, the state of a deleted cluster also fits its successor.
-        succeeded = any(key_of(item) in evidence.created for item in tagged)
+        succeeded = any(get_resource_key(item) in evidence.created for item in tagged)
         of_others = [item for item in tagged if item.cluster_id not in (self._id, FOREIGN_ID)]
-        self._successor_ids = {item.id for item in of_others if key_of(item) in evidence.created}
+        self._successor_ids = {item.id for item in of_others if get_resource_key(item) in evidence.created}
         self.trusts_state = evidence.cluster_id in ids or (evidence.reserved and not succeeded)
-        proven = [item for item in found if self._has_our_id(item) or self._was_created(item)]
+        proven = [item for item in found if self._has_our_id(item) or self._is_in_pulumi_state(item)]
         self._proven_names = {(item.token, item.name) for item in proven}
         # A second resource in the place of one of ours shows a namesake from before ids.
-        untagged = [item for item in found if item.cluster_id == "" and not self._was_created(item) and not _is_external(item)]
+        untagged = [
+            item for item in found if item.cluster_id == "" and not self._is_in_pulumi_state(item) and not _is_external(item)
+        ]
         self._contested |= any((item.token, item.name) in self._proven_names for item in untagged)
 
     def decide(self, item: Found) -> Verdict:
@@ -222,11 +224,11 @@ class _Judge:
     def _may_be_copy(self, item: Found) -> bool:
         """Return whether a resource missing from the Pulumi state may have the cluster's id only from copied tags."""
         evidence = self._evidence
-        if key_of(item) in evidence.doubted or self._is_no_original(item):
+        if get_resource_key(item) in evidence.doubted or self._is_missing_from_record(item):
             return True
         if item.kind not in ("server", "volume"):
             originals = (other for other in self._found if (other.token, other.node) == (item.token, item.node))
-            return item.node in evidence.settled and any(map(self._was_created, originals))
+            return item.node in evidence.settled and any(map(self._is_in_pulumi_state, originals))
         has_left = item.node not in evidence.nodes and "" in evidence.settled
         if not item.node or has_left or item.node not in item.name:
             return True
@@ -235,9 +237,9 @@ class _Judge:
         alike = [other for other in self._found if (other.kind, other.node) == (item.kind, item.node) and self._has_our_id(other)]
         if item.kind == "volume":  # the real system disk goes with its server anyway
             return sum(not self._is_data_disk(disk) for disk in alike) > 1
-        return any(map(self._was_created, alike))
+        return any(map(self._is_in_pulumi_state, alike))
 
-    def _is_no_original(self, item: Found) -> bool:
+    def _is_missing_from_record(self, item: Found) -> bool:
         """Return whether the record does not list the resource, although it would if Pulumi had created the resource."""
         originals = self._evidence.originals
         if self._evidence.is_vacated:
@@ -248,7 +250,7 @@ class _Judge:
         if item.kind == "server" or self._is_data_disk(item):
             return True
         if item.kind == "volume":  # a system disk is in no state, and does not outlive its server
-            own = (server for server in self._servers if originals.has(server) or self._was_created(server))
+            own = (server for server in self._servers if originals.has(server) or self._is_in_pulumi_state(server))
             return all(server.node != item.node for server in own)
         # An interrupted `up` may have added such a part since, and the next one imports it by its exact name.
         return self._evidence.is_deleting and item.token in originals.digests
@@ -259,11 +261,11 @@ class _Judge:
             return self._decide_reusable(item)
         if item.cluster_id and not self._has_our_id(item):
             return "unproven" if _is_external(item) else "namesake"
-        if self._was_created(item):
+        if self._is_in_pulumi_state(item):
             # While anything with our id is listed, the state is trusted although it names the parts of a successor.
             return "namesake" if item.cluster_id is None and item.parent in self._successor_ids else "ours"
         if _is_external(item):
-            return "ours" if has_handle(item, self._deletion.released) else "unproven"
+            return "ours" if matches_kubernetes_handle(item, self._deletion.released) else "unproven"
         if self._has_our_id(item):
             return "unproven" if self._may_be_copy(item) else "ours"
         return self._decide_untagged(item)
@@ -280,11 +282,11 @@ class _Judge:
             candidates = (other for other in self._found if other is not item and other.kind != "volume")
             parent = next((other for other in candidates if other.id == item.parent), None)
             return self.decide(parent) if parent else "unproven"
-        if not self._name_counts(item):
+        if not self._can_claim_by_name(item):
             return "namesake"
         return "unproven" if item.cluster_id is None and item.node in self._evidence.settled else "ours"
 
-    def _name_counts(self, item: Found) -> bool:
+    def _can_claim_by_name(self, item: Found) -> bool:
         """Return whether a resource without a cluster id may have been created by this cluster and missed by Pulumi's state."""
         evidence = self._evidence
         if self._contested or (item.kind, item.name) in evidence.foreign or (item.token, item.name) in self._proven_names:
@@ -301,8 +303,8 @@ class _Judge:
     def _has_our_id(self, item: Found) -> bool:
         return bool(item.cluster_id) and item.cluster_id == self._id
 
-    def _was_created(self, item: Found) -> bool:
-        return self.trusts_state and key_of(item) in self._evidence.created
+    def _is_in_pulumi_state(self, item: Found) -> bool:
+        return self.trusts_state and get_resource_key(item) in self._evidence.created
 
 
 def _is_external(item: Found) -> bool:
@@ -316,10 +318,10 @@ def _is_external(item: Found) -> bool:
 def is_retained(item: Found, handles: Sequence[str]) -> bool:
     """Return whether one of the retained `handles` may refer to this volume. Its name at the end of a handle is enough."""
     names = {handle.rpartition("/")[2] for handle in handles}
-    return item.kind == "volume" and (item.name in names or has_handle(item, handles))
+    return item.kind == "volume" and (item.name in names or matches_kubernetes_handle(item, handles))
 
 
-def _with_own_jump_host(ours: Sequence[Found]) -> tuple[Found, ...]:
+def _reroute_via_own_jump_host(ours: Sequence[Found]) -> tuple[Found, ...]:
     """Route private machines through a jump host of this cluster. The survey chose among all machines with the cluster's name."""
     machines = sorted((item.machine for item in ours if item.machine), key=lambda machine: machine.name)
     own_ids = {machine.id for machine in machines}

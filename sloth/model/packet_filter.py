@@ -14,7 +14,7 @@ OWN_POLICIES = "NetworkPolicies, a CiliumClusterwideNetworkPolicy or Calico's Gl
 BYPASS_TEST = "grep -qs '^#define DSR_ENCAP_NONE ' /run/cilium/state/globals/node_config.h"
 
 
-def bypasses_filter(spec: ClusterSpec) -> bool:
+def may_bypass_nftables(spec: ClusterSpec) -> bool:
     """Return whether the pod network may route with eBPF, which passes packets on before nftables gets them."""
     return spec.network.cni == "none" or not spec.network.kube_proxy.enabled or _replaces_kube_proxy(spec)
 

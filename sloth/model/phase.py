@@ -145,7 +145,7 @@ class DestroyMachines:
 
 
 @dataclass(frozen=True, kw_only=True)
-class ListOriginals:
+class ListCreatedResources:
     """List the resources that Pulumi has created. Result: that list, or None if the record needs no update."""
 
     provider: str
@@ -220,7 +220,7 @@ class Say:
     warning: bool = False
 
 
-Order: TypeAlias = (
+PhaseRequest: TypeAlias = (
     Each
     | Api
     | Prefetch
@@ -236,14 +236,14 @@ Order: TypeAlias = (
     | MeasureMachines
     | SurveyDisks
     | SurveyProtections
-    | ListOriginals
+    | ListCreatedResources
     | SurveyMachines
     | Together
     | BalanceApi
     | PublishDns
     | Say
 )
-PhaseRun: TypeAlias = Generator[Order, Any, Cluster]
+PhaseRun: TypeAlias = Generator[PhaseRequest, Any, Cluster]
 
 
 class Phase(Protocol):

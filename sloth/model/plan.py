@@ -82,10 +82,10 @@ class MachineChange:
     @property
     def title(self) -> str:
         """Title of the step: `create machine`, `replace volume demo-work-1-data`."""
-        return title_of(self.action, self.kind, self.name)
+        return format_change_title(self.action, self.kind, self.name)
 
 
-def title_of(action: str, kind: str, name: str) -> str:
+def format_change_title(action: str, kind: str, name: str) -> str:
     """Return the title of a MachineChange from its fields, so that it also works for a change in JSON form."""
     return f"{action} machine" if kind == SERVER else f"{action} {kind} {name}".rstrip()
 

@@ -1,6 +1,6 @@
 """Public SSH keys as lines of text."""
 
 
-def bare(line: str) -> str:
+def strip_key_comment(line: str) -> str:
     """Return a public key without its comment, as `type base64`, for comparisons."""
     return " ".join(line.split()[:2])

@@ -9,7 +9,7 @@ from types import MappingProxyType
 from typing import Any
 
 from sloth.model.architecture import AMD64
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.invitation import Invitation
 from sloth.model.node import Lease
 from sloth.model.run_history import RunHistory
@@ -163,7 +163,7 @@ class Record:
     providers: Mapping[str, Mapping[str, Any]] = field(default_factory=lambda: EMPTY)
     # the spec file of the last `up`, as loaded, so that verbs work without the file
     document: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
-    goal: Goal | None = None  # of unfinished runs
+    goal: PendingChange | None = None  # of unfinished runs
     # the content of sloth.lock, for runs whose own file is older or missing: sloth.runtime.cluster_pins
     pins: str = ""
     # what the host set-up refers to, for the autoscaler and for maintenance: sloth.node_setup.custom.values

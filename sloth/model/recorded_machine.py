@@ -19,8 +19,8 @@ def dump_machine(machine: Machine) -> dict[str, Any]:
 
 def parse_machine(values: Mapping[str, Any]) -> Machine:
     jump = parse_machine(values["jump"]) if "jump" in values else None
-    profile = Profile(**_select_fields(Profile, values.get("profile", {})))
-    return replace(Machine(**_select_fields(Machine, values)), jump=jump, profile=profile)
+    profile = Profile(**_select_known_fields(Profile, values.get("profile", {})))
+    return replace(Machine(**_select_known_fields(Machine, values)), jump=jump, profile=profile)
 
 
 def _to_dict(value: Machine | Profile | Mapping[str, Any]) -> dict[str, Any]:
@@ -29,6 +29,6 @@ def _to_dict(value: Machine | Profile | Mapping[str, Any]) -> dict[str, Any]:
     return {name: item for name, item in vars(value).items() if name in ("id", "address") or (item and name not in _TRANSIENT)}
 
 
-def _select_fields(kind: type[Machine | Profile], values: Mapping[str, Any]) -> dict[str, Any]:
+def _select_known_fields(kind: type[Machine | Profile], values: Mapping[str, Any]) -> dict[str, Any]:
     known = {field.name for field in fields(kind)}
     return {name: tuple(value) if isinstance(value, list) else value for name, value in values.items() if name in known}

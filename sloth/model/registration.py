@@ -11,7 +11,7 @@ from sloth.model.record import Record
 _REGISTERING_UNITS = ("kubelet", "k3s-agent", "rke2-agent")
 
 
-def list_unregistered(record: Record, facts: Mapping[str, Facts]) -> list[str]:
+def list_unregistered_nodes(record: Record, facts: Mapping[str, Facts]) -> list[str]:
     """List the joined nodes that have no Node object. The list is empty if no control-plane node could list the Nodes."""
     lists = [fact.get("kube.nodes") for fact in facts.values() if "kube.nodes" in fact.values]
     known = {word.rpartition(":")[0] for listed in lists for word in listed.split()}

@@ -6,12 +6,12 @@ import json
 from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field
 
-from sloth.model.maintenance import ROUND_VERB
+from sloth.model.maintenance import MAINTENANCE_VERB
 from sloth.model.record import Record
 
 
 @dataclass(kw_only=True)
-class RoundState:
+class MaintenanceState:
     """The state of maintenance runs, as stored in round.json. Times are Unix seconds."""
 
     serial: int = 0  # rises only where most of the control plane answers, so that a cut-off node's copy loses
@@ -38,20 +38,22 @@ class RoundState:
         return json.dumps(asdict(self)).encode() + b"\n"
 
 
-def find_own_job(record: Record) -> str:
+def find_unfinished_job(record: Record) -> str:
     """Return the job that a maintenance run has begun and not finished, or "" if there is none or a person started it."""
     if record.upgrade:
-        return "patches" if record.upgrade.get("by") == ROUND_VERB else ""
-    return "os" if record.update and record.update.note.startswith(ROUND_VERB) else ""
+        return "patches" if record.upgrade.get("by") == MAINTENANCE_VERB else ""
+    return "os" if record.update and record.update.note.startswith(MAINTENANCE_VERB) else ""
 
 
-def read_newest(texts: Iterable[str]) -> RoundState:
+def parse_newest_state(texts: Iterable[str]) -> MaintenanceState:
     """Parse the copies of the maintenance state, and return the newest. Damaged copies and unknown fields are skipped."""
-    kinds = {name: type(value) for name, value in vars(RoundState()).items()}
-    states = [RoundState()]
+    kinds = {name: type(value) for name, value in vars(MaintenanceState()).items()}
+    states = [MaintenanceState()]
     for text in texts:
         try:
-            states.append(RoundState(**{key: value for key, value in json.loads(text).items() if type(value) is kinds.get(key)}))
+            states.append(
+                MaintenanceState(**{key: value for key, value in json.loads(text).items() if type(value) is kinds.get(key)})
+            )
         except (ValueError, AttributeError):
             continue
     return max(states, key=lambda state: (state.serial, state.at))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from sloth.model.words import format_moment, printable
+from sloth.model.words import format_timestamp, make_printable
 
 MAX_RUNS = 2000
 
@@ -39,11 +39,15 @@ class RunHistory:
     def with_run(self, run: str, *, by: str, command: str, at: int) -> RunHistory:
         return RunHistory(ids=(*self.ids, run)[-MAX_RUNS:], by=by, command=command, at=at)
 
-    def with_superseded(self, runs: Iterable[str]) -> RunHistory:
+    def with_superseded_runs(self, runs: Iterable[str]) -> RunHistory:
         """Add the runs of an abandoned copy of the state, so that whoever has that copy counts as outdated."""
         known = set(self.ids)
         return replace(self, ids=(*self.ids[:-1], *(run for run in runs if run not in known), *self.ids[-1:]))
 
     def describe(self) -> str:
         """Describe the last run."""
-        return printable(f"`{self.command}` by {self.by}, {format_moment(self.at)}") if self else "a run of an earlier release"
+        return (
+            make_printable(f"`{self.command}` by {self.by}, {format_timestamp(self.at)}")
+            if self
+            else "a run of an earlier release"
+        )

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import cached_property, lru_cache
 from typing import Any
 
-from sloth.model.secret_guesses import is_for_member, is_guessable, may_be_guess, note_read
+from sloth.model.secret_guesses import is_for_member, is_guessable, must_stay_unmasked, note_secret_read
 
 MASK = "***"
 _SHORTEST_MASKED = 6  # characters; masking shorter values would eat ordinary words
@@ -43,7 +43,7 @@ class Secret:
     def reveal(self) -> str:
         """Return the plain value, for code that sends or encrypts it."""
         if self._quotable and (whole := self._value.strip()) in _guessable:
-            note_read(whole)
+            note_secret_read(whole)
         return self._value
 
     def __str__(self) -> str:
@@ -81,11 +81,11 @@ def learn(value: str, *, quotable: bool = True) -> None:
         return
     can_be_guessed = is_guessable(whole)
     if can_be_guessed and quotable:
-        note_read(whole)
+        note_secret_read(whole)
     with _learning:
         if whole in _known:
             return
-        _known.update(_list_parts(whole))
+        _known.update(_list_sensitive_parts(whole))
         for form in list_forms(whole):
             if can_be_guessed:
                 _guessable[form] = whole
@@ -99,14 +99,14 @@ def learn(value: str, *, quotable: bool = True) -> None:
 def list_forms(value: str) -> set[str]:
     """Return the parts and encodings that would reveal `value`, or none if it is too short to tell from ordinary words."""
     whole = value.strip()
-    return {*_list_parts(whole), *_encode(whole)} if len(whole) >= _SHORTEST_MASKED else set()
+    return {*_list_sensitive_parts(whole), *_list_encodings(whole)} if len(whole) >= _SHORTEST_MASKED else set()
 
 
-def _list_parts(text: str) -> list[str]:
+def _list_sensitive_parts(text: str) -> list[str]:
     return [text, *(_RANDOM.findall(text) if "\n" in text else ())]
 
 
-def _encode(text: str) -> Iterator[str]:
+def _list_encodings(text: str) -> Iterator[str]:
     """Yield the text as templates and programs write it: quoted, URL-encoded, and in Base64."""
     data = text.encode(errors="replace")
     yield text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("\t", "\\t")
@@ -137,15 +137,15 @@ def find_known(text: str) -> Iterator[tuple[int, int]]:
     at = 0
     while at <= len(text) - _SHORTEST_MASKED:
         candidates = _by_head.get(text[at : at + _SHORTEST_MASKED])
-        found = next((x for x in candidates if text.startswith(x, at) and not _confirms_guess(x)), "") if candidates else ""
+        found = next((x for x in candidates if text.startswith(x, at) and not _would_confirm_guess(x)), "") if candidates else ""
         if found:
             yield at, at + len(found)
         at += len(found) or 1
 
 
-def _confirms_guess(form: str) -> bool:
+def _would_confirm_guess(form: str) -> bool:
     value = _guessable.get(form)
-    return value is not None and is_for_member() and may_be_guess(value, list_forms(value))
+    return value is not None and is_for_member() and must_stay_unmasked(value, list_forms(value))
 
 
 def mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:

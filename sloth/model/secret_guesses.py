@@ -79,7 +79,7 @@ def is_for_member() -> bool:
     return _text.get() is not None
 
 
-def note_read(value: str) -> None:
+def note_secret_read(value: str) -> None:
     """Note that the current task or thread has read this guessable secret."""
     _read_by_process.add(value)
     read = _read.get()
@@ -100,7 +100,7 @@ def note_object_names(body: bytes) -> None:
         text.object_names.update([name.decode() for name in re.findall(_OBJECT_NAME, body)])
 
 
-def note_listing(listing: str) -> None:
+def note_kubectl_listing(listing: str) -> None:
     """Note what kubectl has listed on a node: names and counts of objects, but none of their data."""
     if text := _text.get():
         text.object_names.add(listing)
@@ -113,20 +113,20 @@ def list_member_words() -> list[str]:
 
 def has_guessable_secret() -> bool:
     """Whether the work is for a member, and has read a secret that they could guess."""
-    return is_for_member() and bool(_list_read())
+    return is_for_member() and bool(_list_secrets_read())
 
 
-def may_be_guess(value: str, forms: Iterable[str]) -> bool:
+def must_stay_unmasked(value: str, forms: Iterable[str]) -> bool:
     """Return whether this guessable secret, in any of its `forms`, must stay unmasked because a mask would confirm a guess."""
     text = _text.get()
     if text is None:
         return False
-    if value not in _list_read():
+    if value not in _list_secrets_read():
         return True
     written = "\n".join(text.words | text.object_names)
     return any(form in written for form in forms)
 
 
-def _list_read() -> set[str] | frozenset[str]:
+def _list_secrets_read() -> set[str] | frozenset[str]:
     read = _read.get()
     return _read_by_process if read is None else read

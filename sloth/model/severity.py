@@ -28,6 +28,6 @@ class Severity(IntEnum):
 _EXIT = {Severity.HEALTHY: 0, Severity.WARNING: 4, Severity.UNKNOWN: 5, Severity.CRITICAL: 15}
 
 
-def worst(severities: Iterable[Severity]) -> Severity:
+def find_worst_severity(severities: Iterable[Severity]) -> Severity:
     """The worst severity; unknown for an empty list."""
     return max(severities, default=Severity.UNKNOWN)

@@ -35,7 +35,7 @@ class Sizing:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Measured:
+class MeasuredSizes:
     """The machine type and disk sizes that a cloud reports for one node."""
 
     size: str = ""  # the machine type; "" without a server
@@ -70,7 +70,7 @@ def with_disk_size(placement: Mapping[str, Any], disk: str, size: int) -> dict[s
     return {**placement, "volumes": volumes}
 
 
-def with_growing(placement: Mapping[str, Any], disk: str, size_at_cloud: int | None) -> dict[str, Any]:
+def with_pending_growth(placement: Mapping[str, Any], disk: str, size_at_cloud: int | None) -> dict[str, Any]:
     """Return the placement with a note that a disk's file system still has to grow. A size of None removes the note."""
     growing = {name: size for name, size in placement.get(GROWING, {}).items() if name != disk}
     if size_at_cloud is not None:
@@ -79,7 +79,7 @@ def with_growing(placement: Mapping[str, Any], disk: str, size_at_cloud: int | N
     return {**rest, GROWING: growing} if growing else rest
 
 
-def is_ordered_larger(placement: Mapping[str, Any], disk: str) -> bool:
+def is_disk_growth_requested(placement: Mapping[str, Any], disk: str) -> bool:
     """Return whether sloth itself has requested a larger size for that disk at the cloud."""
     size = list_disks(placement).get(disk, 0)
     return bool(placement.get(GROWING, {}).get(disk, size) < size)

@@ -114,7 +114,7 @@ class KubernetesSpec:
     # fields that only the distribution knows (its `options_schema`)
     options: Mapping[str, Any] = field(default_factory=lambda: EMPTY)
 
-    def config_references(self) -> list[Reference]:
+    def list_config_secret_refs(self) -> list[Reference]:
         """List the secrets in the option `config`, which go to control-plane nodes only."""
         config = self.options.get("config")
         return [value for value in config.values() if isinstance(value, Reference)] if isinstance(config, Mapping) else []
@@ -194,7 +194,7 @@ class OidcSpec:
         usual = (each for each in ("email", "profile", "groups", "offline_access") if each in (offered or ("email", "profile")))
         return list(dict.fromkeys(["openid", *(self.scopes or usual)]))
 
-    def read_authority(self) -> str:
+    def read_ca_certificate(self) -> str:
         """Return the provider's CA certificate as PEM, or "" to use the system's CAs. Raises CredentialsError."""
         return self.certificate_authority.value.reveal() if self.certificate_authority else ""
 

@@ -43,6 +43,6 @@ class SecretHistory:
     replaced_at: float = 0  # Unix seconds at which the run began that has replaced the value last
 
 
-def mark_foreign(edits: Sequence[SpecEdit], own: Sequence[SpecEdit] = ()) -> tuple[SpecEdit, ...]:
+def mark_foreign_edits(edits: Sequence[SpecEdit], own: Sequence[SpecEdit] = ()) -> tuple[SpecEdit, ...]:
     """Mark the edits that were made with another state store. `own` lists the edits of this store."""
     return tuple(replace(edit, is_foreign=replace(edit, is_foreign=False) not in own) for edit in edits)

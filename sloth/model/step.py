@@ -195,7 +195,7 @@ def run_steps(steps: list[Step]) -> Script[list[Result]]:
     return cast(list[Result], (yield steps))
 
 
-def once(steps: Step | list[Step]) -> Script[None]:
+def script_from_steps(steps: Step | list[Step]) -> Script[None]:
     """Return a script that runs these steps, if there are any, in one round trip."""
     if steps:
         yield steps

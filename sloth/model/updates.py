@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.model.facts import Facts
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -23,7 +23,7 @@ class Updates:
     @staticmethod
     def read(facts: Facts) -> Updates:
         """Parse the facts of `sloth.node_setup.updates`. Output that was cut off is reported as an error."""
-        said = {key: printable(value) for key, value in facts.below("updates.").items()}
+        said = {key: make_printable(value) for key, value in facts.below("updates.").items()}
         reboot = said.get("reboot", "")
         if said.get("state") == "unfinished":
             return Updates(reboot=reboot, unfinished=True)

@@ -29,7 +29,7 @@ def digest_losses(texts: Iterable[str]) -> list[str]:
     return sorted({digest_question(line.strip())[:16] for text in texts for line in text.splitlines()})
 
 
-def is_unseen(loss: str, shown: Collection[str] | None) -> bool:
+def is_unlisted_loss(loss: str, shown: Collection[str] | None) -> bool:
     """Whether this loss was not listed before the run's first change. `shown` is None until a list is made."""
     return shown is not None and any(digest not in shown for digest in digest_losses([loss]))
 

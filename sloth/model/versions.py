@@ -18,7 +18,7 @@ KUBELET_SKEW = 3  # minors that a kubelet may be older than an API server
 _VERSION = re.compile(r"v?(\d+)\.(\d+)\.(\d+)(?:\+[a-z0-9]*?(\d+))?\Z")
 
 
-def parse(version: str) -> tuple[int, int, int, int]:
+def parse_version(version: str) -> tuple[int, int, int, int]:
     """Parse a version into major, minor, patch and the distribution's number after `+`. Raises ValueError if it is not exact."""
     found = _VERSION.match(version)
     if not found:
@@ -27,12 +27,12 @@ def parse(version: str) -> tuple[int, int, int, int]:
     return int(major), int(minor), int(patch), int(own or 0)
 
 
-def numbers(version: str) -> tuple[int, ...]:
+def parse_version_numbers(version: str) -> tuple[int, ...]:
     """Return the numbers in any version, for comparisons: `(3, 6, 8, 0)` for `3.6.8-0`."""
     return tuple(int(number) for number in re.findall(r"\d{1,18}", version))  # int() refuses endless digits
 
 
-def is_minor(asked: str) -> bool:
+def is_minor_version(asked: str) -> bool:
     """Whether a requested version is a minor (`1.36`), not an exact one."""
     return asked.count(".") == 1
 
@@ -44,40 +44,40 @@ def is_component_version(value: object) -> bool:
 
 def nearest_release(version: str, listed: Iterable[str]) -> str:
     """Return the newest listed release up to `version`, from the same minor if that is listed, or else the oldest candidate."""
-    ordered = newest_first(listed)
+    ordered = sort_newest_first(listed)
     candidates = [release for release in ordered if minor(release) == minor(version)] or ordered
-    return next((release for release in candidates if parse(release) <= parse(version)), candidates[-1])
+    return next((release for release in candidates if parse_version(release) <= parse_version(version)), candidates[-1])
 
 
 def minor(version: str) -> tuple[int, int]:
     """Return the major and minor number of a version: `(1, 36)` for `v1.36.3`. Raises ValueError."""
-    return parse(version)[:2]
+    return parse_version(version)[:2]
 
 
-def minor_text(version: str) -> str:
+def format_minor_version(version: str) -> str:
     """Return the minor version as text: `1.36` for `v1.36.3`. Raises ValueError."""
     return "{}.{}".format(*minor(version))
 
 
-def allows(asked: str, version: str) -> bool:
+def matches_requested_version(asked: str, version: str) -> bool:
     """Whether a requested version, a minor (`1.36`) or an exact one (with or without `v`), matches this exact version."""
     wanted = "v" + asked.removeprefix("v")
     return version == wanted or version.startswith((f"{wanted}.", f"{wanted}+"))
 
 
-def newest_first(versions: Iterable[str]) -> list[str]:
+def sort_newest_first(versions: Iterable[str]) -> list[str]:
     """Sort versions newest first, without duplicates. Raises ValueError."""
-    return sorted(set(versions), key=parse, reverse=True)
+    return sorted(set(versions), key=parse_version, reverse=True)
 
 
-def reachable(running: str, known: Iterable[str]) -> list[str]:
+def list_upgrade_targets(running: str, known: Iterable[str]) -> list[str]:
     """Return the known versions that one upgrade can reach, newest first: later patches, and releases of the next minor."""
-    return [version for version in newest_first(known) if version != running and not step_problem(running, version)]
+    return [version for version in sort_newest_first(known) if version != running and not check_upgrade_step(running, version)]
 
 
-def step_problem(running: str, target: str) -> str:
+def check_upgrade_step(running: str, target: str) -> str:
     """Return the reason why `running` cannot be upgraded to `target` in one step, or "" if it can."""
-    now, then = parse(running), parse(target)
+    now, then = parse_version(running), parse_version(target)
     if then < now:
         return f"{target} is older than {running}, which the cluster runs: downgrades are not possible"
     if then[0] != now[0] or then[1] > now[1] + 1:
@@ -85,32 +85,32 @@ def step_problem(running: str, target: str) -> str:
     return ""
 
 
-def skew_problems(servers: Iterable[str], kubelets: Iterable[str], target: str) -> list[str]:
+def list_skew_problems(servers: Iterable[str], kubelets: Iterable[str], target: str) -> list[str]:
     """Return a message for each running API server or kubelet version that is incompatible with `target`.
 
     `servers` and `kubelets` are their current exact versions. Empty if an upgrade to `target` may start.
     """
     found = []
-    for server in newest_first(servers):
+    for server in sort_newest_first(servers):
         if abs(minor(target)[1] - minor(server)[1]) > 1:
             found.append(f"an API server runs {server}, which is too old for {target}: one minor version older is allowed")
-    for kubelet in newest_first(kubelets):
+    for kubelet in sort_newest_first(kubelets):
         if minor(target)[1] - minor(kubelet)[1] > KUBELET_SKEW:
             found.append(
                 f"a kubelet runs {kubelet}, which is too old for {target}: {KUBELET_SKEW} minor versions older are allowed"
             )
-        if parse(kubelet) > parse(target):
+        if parse_version(kubelet) > parse_version(target):
             found.append(f"a kubelet runs {kubelet}, which is newer than {target}")
     return found
 
 
-def join_version(role: str, servers: Sequence[str]) -> str:
+def choose_join_version(role: str, servers: Sequence[str]) -> str:
     """The version for a new node while control planes differ: the newest for a control plane, the oldest for a worker.
 
     A control-plane node uses the cluster's stored configuration, which is that of the newest version; a worker's kubelet must not
     be newer than any API server. Raises ValueError without any server.
     """
-    ordered = newest_first(servers)
+    ordered = sort_newest_first(servers)
     if not ordered:
         raise ValueError("no control plane runs")
     return ordered[0] if role == "control-plane" else ordered[-1]
@@ -119,5 +119,7 @@ def join_version(role: str, servers: Sequence[str]) -> str:
 def list_later_patches(current: str, offered: Iterable[str]) -> list[str]:
     """List the final releases of a component's minor that follow `current`, newest first."""
     pattern = re.escape(current.rpartition(".")[0]) + r"\.[0-9]{1,6}"
-    later = {each for each in offered if re.fullmatch(pattern, each) and numbers(each) > numbers(current)}
-    return sorted(later, key=numbers, reverse=True)
+    later = {
+        each for each in offered if re.fullmatch(pattern, each) and parse_version_numbers(each) > parse_version_numbers(current)
+    }
+    return sorted(later, key=parse_version_numbers, reverse=True)

@@ -9,7 +9,7 @@ from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal
 
-from sloth.model.node_selection import admits_node
+from sloth.model.node_selection import matches_affinity_terms
 from sloth.model.words import format_size
 
 HOSTNAME = "kubernetes.io/hostname"
@@ -79,7 +79,7 @@ class Volume:
         """Whether this is a directory that no PersistentVolume refers to. Only such a name has a colon."""
         return ":" in self.name
 
-    def is_among(self, names: Collection[str]) -> bool:
+    def is_named_in(self, names: Collection[str]) -> bool:
         """Return whether `names` contains the volume's PVC or the volume's own name."""
         return self.id in names or self.name in names
 
@@ -88,7 +88,7 @@ class Volume:
         return bool(self.path) and self.nodes == (node,)
 
     @property
-    def can_be_copied(self) -> bool:
+    def can_be_backed_up(self) -> bool:
         """Whether sloth may copy the volume. A manually created volume is left alone: it can be any directory, even `/`."""
         return self.provisioned and self.path.startswith("/") and self.path != "/" and len(self.nodes) == 1
 
@@ -128,7 +128,7 @@ class Volume:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Move:
+class VolumeMove:
     """The move of a volume from a node that is being removed to another node."""
 
     volume: Volume
@@ -141,7 +141,7 @@ class Move:
     def path(self) -> str:
         """The path of the volume's directory on the receiving node."""
         folder = (self.owner or self.volume).path.rstrip("/")
-        return name_moved_folder(folder, self.volume.nodes[0]) + self.volume.path.rstrip("/").removeprefix(folder)
+        return format_moved_path(folder, self.volume.nodes[0]) + self.volume.path.rstrip("/").removeprefix(folder)
 
     def __str__(self) -> str:
         return f"{self.volume.title} from {self.volume.nodes[0]} to {self.receiver} ({format_size(self.size)})"
@@ -211,11 +211,11 @@ class VolumeCopy:
             name=self.volume, nodes=(self.node,), claim=self.claim, bound=bool(self.claim), path=self.path, provisioned=True
         )
 
-    def has_far_more_than(self, other: VolumeCopy) -> bool:
+    def has_far_more_data_than(self, other: VolumeCopy) -> bool:
         """Return whether this backup is so much larger than `other` that the volume may have lost its data in between."""
         return not self.empty and (other.empty or self.total_size > _SHRUNK * other.total_size)
 
-    def is_of(self, volume: Volume) -> bool:
+    def is_backup_of(self, volume: Volume) -> bool:
         """Return whether this is a backup of `volume`. The PVC's name also matches, so a recreated PVC finds its old data."""
         return self.volume == volume.name or self.id == volume.id
 
@@ -225,26 +225,26 @@ def stand_in_for(name: str) -> Volume:
     return Volume(name=name, nodes=(), claim=name, bound=True) if "/" in name else Volume(name=name, nodes=())
 
 
-def stray_folder(node: str, path: str) -> Volume:
+def create_stray_volume(node: str, path: str) -> Volume:
     """Return a Volume for a directory that no PersistentVolume refers to, such as one that a restore has set aside."""
     return Volume(name=f"{node}:{path}", nodes=(node,), path=path, provisioned=True)
 
 
-def name_moved_folder(path: str, node: str) -> str:
+def format_moved_path(path: str, node: str) -> str:
     """Return the path that a directory from `node` gets when it is moved to another node."""
-    return f"{_shorten(_MOVED.sub('', path.rstrip('/')))}.from-{node}"
+    return f"{_shorten_directory_name(_MOVED.sub('', path.rstrip('/')))}.from-{node}"
 
 
-def split_moved_folder(path: str) -> tuple[str, str]:
+def split_moved_path(path: str) -> tuple[str, str]:
     """Split a directory's path into the stem that all moves keep, and the node that it was last moved from, or ""."""
     path = path.rstrip("/")
     moved = _MOVED.search(path)
     # Neither what a restore has set aside, nor what it is unpacking, is a claim's folder.
     stem, node = (path[: moved.start()], moved[1]) if moved and not path.endswith(".unpacking") else (path, "")
-    return _shorten(stem), node
+    return _shorten_directory_name(stem), node
 
 
-def _shorten(path: str) -> str:
+def _shorten_directory_name(path: str) -> str:
     """Replace the end of a long folder's name with a digest of that name."""
     parent, slash, name = path.encode().rpartition(b"/")
     if len(name) <= _MAX_STEM:
@@ -253,25 +253,27 @@ def _shorten(path: str) -> str:
     return (parent + slash + name[: _MAX_STEM - len(ending)]).decode(errors="ignore") + ending
 
 
-def reclaim_policy(spec: Mapping[str, Any]) -> str:
+def get_reclaim_policy(spec: Mapping[str, Any]) -> str:
     """Return a PersistentVolume's reclaim policy, which decides what happens to its data when its PVC is deleted."""
     return str(spec.get("persistentVolumeReclaimPolicy") or "Retain")
 
 
-def goes_with_claim(spec: Mapping[str, Any]) -> bool:
+def is_deleted_with_claim(spec: Mapping[str, Any]) -> bool:
     """Tell whether the provisioner deletes the volume once it has no claim."""
-    return reclaim_policy(spec) == "Delete"
+    return get_reclaim_policy(spec) == "Delete"
 
 
-def read_volume(item: Mapping[str, Any], *, disposable: bool = False) -> Volume | None:
+def parse_persistent_volume(item: Mapping[str, Any], *, disposable: bool = False) -> Volume | None:
     """Parse a PersistentVolume. Return None if it is empty or its data is being deleted anyway, unless `disposable` is set."""
     spec = item["spec"]
     claim = spec.get("claimRef") or {}
     bound = bool(claim) and item.get("status", {}).get("phase") not in ("Released", "Failed")
-    going = not bound and (goes_with_claim(spec) or item["metadata"].get("deletionTimestamp"))
+    going = not bound and (is_deleted_with_claim(spec) or item["metadata"].get("deletionTimestamp"))
     if going and not disposable:
         return None
-    naming = [each for each in requirements(spec) if each["key"] in (HOSTNAME, NODE_NAME) and each["operator"] == "In"]
+    naming = [
+        each for each in list_affinity_requirements(spec) if each["key"] in (HOSTNAME, NODE_NAME) and each["operator"] == "In"
+    ]
     return Volume(
         name=item["metadata"]["name"],
         nodes=tuple(sorted({name for each in naming for name in each["values"]})),
@@ -289,13 +291,13 @@ def read_volume(item: Mapping[str, Any], *, disposable: bool = False) -> Volume 
     )
 
 
-def locate_folder(node: str, path: str) -> dict[str, Any]:
+def build_local_volume_fields(node: str, path: str) -> dict[str, Any]:
     """Return the fields of a PersistentVolume's spec that tie it to this folder."""
     term = {"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": [node]}]}
     return {"local": {"path": path}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
 
 
-def relocate(item: Mapping[str, Any], node: str, path: str) -> dict[str, Any]:
+def build_relocated_volume(item: Mapping[str, Any], node: str, path: str) -> dict[str, Any]:
     """Return a copy of a PersistentVolume's manifest that points to `path` on `node`. No pod starts without that directory."""
     meta = {key: deepcopy(value) for key, value in item["metadata"].items() if key in ("name", "labels", "annotations")}
     for part, key in (("annotations", _PROVISIONER_NODE), ("labels", HOSTNAME)):
@@ -306,12 +308,12 @@ def relocate(item: Mapping[str, Any], node: str, path: str) -> dict[str, Any]:
         spec["hostPath"] = {"path": path, "type": "Directory"}
     else:
         spec["local"] = {**spec.get("local", {}), "path": path}
-    spec["nodeAffinity"] = locate_folder(node, path)["nodeAffinity"]
+    spec["nodeAffinity"] = build_local_volume_fields(node, path)["nodeAffinity"]
     spec.get("claimRef", {}).pop("resourceVersion", None)
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": meta, "spec": spec}
 
 
-def source_of(spec: Mapping[str, Any]) -> tuple[str, str]:
+def get_csi_driver_and_handle(spec: Mapping[str, Any]) -> tuple[str, str]:
     """Return a PersistentVolume's CSI driver and volume handle, or empty strings if it has none."""
     for kind, (driver, key) in _IN_TREE.items():
         if kind in spec:
@@ -320,38 +322,40 @@ def source_of(spec: Mapping[str, Any]) -> tuple[str, str]:
     return csi.get("driver", ""), csi.get("volumeHandle", "")
 
 
-def has_folder(spec: Mapping[str, Any]) -> bool:
+def has_node_path(spec: Mapping[str, Any]) -> bool:
     """Whether the PersistentVolume names a path on a node. Any other is reached only through a pod's mount."""
     return "local" in spec or "hostPath" in spec
 
 
-def is_local(spec: Mapping[str, Any]) -> bool:
+def is_local_volume(spec: Mapping[str, Any]) -> bool:
     """Return whether a PersistentVolume is a node's directory or device, or has a CSI driver whose topology is the node.
 
     Such keys: `openebs.io/nodename`, `openebs.io/nodeid`, `topology.topolvm.io/node`, `kubernetes.io/hostname`.
     """
-    keys = (each["key"].rpartition("/")[2] for each in requirements(spec) if each["operator"] == "In")
+    keys = (each["key"].rpartition("/")[2] for each in list_affinity_requirements(spec) if each["operator"] == "In")
     per_node = any(key in ("node", "nodename", "nodeid", "hostname", NODE_NAME) for key in keys)
-    return has_folder(spec) or ("csi" in spec and per_node)
+    return has_node_path(spec) or ("csi" in spec and per_node)
 
 
 def fits_node(spec: Mapping[str, Any], name: str, labels: Mapping[str, str]) -> bool:
     """Return whether the volume's node affinity allows that node: all requirements of at least one term hold."""
-    return admits_node(_terms(spec), name, {HOSTNAME: name, **labels, NODE_NAME: name})
+    return matches_affinity_terms(_list_affinity_terms(spec), name, {HOSTNAME: name, **labels, NODE_NAME: name})
 
 
-def requirements(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
+def list_affinity_requirements(spec: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
     """Yield all requirements of a PersistentVolume's node affinity, on labels and on fields."""
-    return (each for term in _terms(spec) for part in ("matchExpressions", "matchFields") for each in term.get(part, ()))
+    return (
+        each for term in _list_affinity_terms(spec) for part in ("matchExpressions", "matchFields") for each in term.get(part, ())
+    )
 
 
-def claims_of(pod: Mapping[str, Any]) -> set[str]:
+def list_pod_claims(pod: Mapping[str, Any]) -> set[str]:
     """The claims that a pod names, as `namespace/name`."""
     sources = (volume.get("persistentVolumeClaim") for volume in pod["spec"].get("volumes", ()))
     return {f"{pod['metadata']['namespace']}/{source['claimName']}" for source in sources if source}
 
 
-def unbind(claim: Mapping[str, Any]) -> dict[str, Any]:
+def build_unbound_claim(claim: Mapping[str, Any]) -> dict[str, Any]:
     """Return a PVC's manifest without its binding to a volume and without its data source, so that it can be created again."""
     meta = {key: value for key, value in claim["metadata"].items() if key in ("name", "namespace", "labels", "ownerReferences")}
     notes = {key: value for key, value in claim["metadata"].get("annotations", {}).items() if not key.startswith(_BINDING)}
@@ -359,7 +363,7 @@ def unbind(claim: Mapping[str, Any]) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {**meta, "annotations": notes}, "spec": spec}
 
 
-def reset_command(volumes: Iterable[Volume]) -> str:
+def format_reset_command(volumes: Iterable[Volume]) -> str:
     """Return the command that resets lost volumes, or "" if none needs it.
 
     Unless a missing directory proves the loss, the command has `--allow-data-loss`.
@@ -371,5 +375,5 @@ def reset_command(volumes: Iterable[Volume]) -> str:
     return " ".join(["sloth volumes reset", *dict.fromkeys(volume.id for volume in volumes), *flag])
 
 
-def _terms(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+def _list_affinity_terms(spec: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     return list(spec.get("nodeAffinity", {}).get("required", {}).get("nodeSelectorTerms", ()))

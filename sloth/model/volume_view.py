@@ -12,7 +12,7 @@ from typing import Any, Literal
 from sloth.model.node import Lease
 from sloth.model.record import Record
 from sloth.model.volume import LOSS_ACCEPTED, Volume, VolumeCopy
-from sloth.model.words import format_age, format_moment
+from sloth.model.words import format_age, format_timestamp
 
 # unknown: its node did not answer, or only its pool's volume is left.
 # unchecked: it is no folder on one node, so only its driver knows.
@@ -75,7 +75,7 @@ class VolumeView:
         return backup if backup > self.volume.loss_accepted else ""
 
     @property
-    def accept_command(self) -> str:
+    def accept_loss_command(self) -> str:
         """The command with which the user confirms that this data loss is intended."""
         note = f"{LOSS_ACCEPTED}={self.backup_with_missed_data}"
         return join(["sloth", "kube", "annotate", "persistentvolume", self.volume.name, note, "--overwrite"])
@@ -91,7 +91,7 @@ class VolumeView:
         if self.is_copy_empty and self.state == "empty":
             return False
         has_driver = self.volume.bound and not self.volume.path
-        return bool(self.backup) and (self.volume.can_be_copied or self.has_machine or has_driver)
+        return bool(self.backup) and (self.volume.can_be_backed_up or self.has_machine or has_driver)
 
     @property
     def details(self) -> str:
@@ -105,7 +105,7 @@ class VolumeView:
         if not self.backup:
             return ""
         if self.wal_until:
-            end, age = format_moment(self.wal_until), format_age(max(0, int(time.time()) - self.wal_until))
+            end, age = format_timestamp(self.wal_until), format_age(max(0, int(time.time()) - self.wal_until))
             return f"its WAL archive has every write up to {end} ({age} ago), so only later writes are lost"
         age = f", {format_age(max(0, int(time.time()) - self.taken))} old" if self.taken else ""
         parts = [f"backup {self.backup} {'has an empty copy' if self.is_copy_empty else 'contains its data'}{age}"]
@@ -133,7 +133,7 @@ class Sources:
         has_machine = volume.on_pool_disk or any(node in self.machines for node in volume.nodes)
         waiting = next((found for found in self.waiting if found.copy.volume == volume.name), None)
         is_detached = not (has_machine or waiting) and is_on_pool_volume(volume, self.pool_mounts)
-        copies = [found for found in self.backups if found.copy.is_of(volume)]
+        copies = [found for found in self.backups if found.copy.is_backup_of(volume)]
         copies.sort(key=lambda found: volume.has_undone(found.backup))
         former = [found.backup for found in copies if found.copy.volume != volume.name and not found.copy.empty]
         state: State
@@ -146,7 +146,7 @@ class Sources:
         elif not has_machine:
             state, evidence = "lost", f"its node {', '.join(volume.nodes)} is gone"
         else:
-            state, evidence = self._judge_folder(volume)
+            state, evidence = self._assess_directory(volume)
         return VolumeView(
             volume=replace(volume, on_pool_disk=True) if is_detached else volume,
             state=state,
@@ -161,7 +161,7 @@ class Sources:
             backup_of_former=former[0] if former and not volume.continues else "",
         )
 
-    def _judge_folder(self, volume: Volume) -> tuple[State, str]:
+    def _assess_directory(self, volume: Volume) -> tuple[State, str]:
         node = volume.nodes[0]
         if not volume.has_folder_on(node):
             return "unchecked", ""
@@ -188,19 +188,19 @@ def find_pool_mounts(record: Record) -> dict[str, list[str]]:
     }
 
 
-def describe_predecessor(volume: Volume, backup: str) -> str:
+def describe_recreated_claim(volume: Volume, backup: str) -> str:
     """Return the message that the volume backup under a PVC's name has the data of an earlier PVC with that name."""
     return f"{volume.title} was created again: the volume backup in {backup} has the data of the earlier PVC of that name"
 
 
-def with_disks(leases: Sequence[Lease], machines: Collection[str], members: Collection[str]) -> set[str]:
+def list_nodes_with_disks(leases: Sequence[Lease], machines: Collection[str], members: Collection[str]) -> set[str]:
     """Return the nodes whose disk may exist, from the providers' `machines` and the `members` of Kubernetes."""
     # Existing hosts have no number; their provider does not list one that left the spec, although it is still there.
     own = {lease.name for lease in leases if not lease.ordinal or lease.name in machines}
     return own | (set(members) - {lease.name for lease in leases})
 
 
-def advise(without_data: Iterable[VolumeView]) -> str:
+def suggest_recovery_command(without_data: Iterable[VolumeView]) -> str:
     """Return the next command for volumes that lack their data; "" if there is none. A reset is the last resort."""
     views = list(without_data)
     if waiting := [view.waiting for view in views if view.waiting]:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 _SHOWN = 3  # entries of a shortened list
 _NUMBERED = re.compile(r"(.*-)(\d+)")
 # What a terminal acts on: control characters, other line ends, and what turns the direction of text.
-_ACTING = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_CONTROL_CHARACTERS = re.compile("[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 def pluralize(count: int, noun: str) -> str:
@@ -17,7 +17,7 @@ def pluralize(count: int, noun: str) -> str:
     return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
-def name_some(names: Sequence[str], plural: str = "") -> str:
+def format_short_list(names: Sequence[str], plural: str = "") -> str:
     """Shorten a list to three entries: `a, b, c and 7 more`.
 
     With a `plural`, consecutive numbers are one entry, and all are counted: `cp-1, work-1 … work-497 (498 nodes)`.
@@ -26,24 +26,24 @@ def name_some(names: Sequence[str], plural: str = "") -> str:
         rest = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
         return ", ".join(names[:_SHOWN]) + rest
     distinct = list(dict.fromkeys(names))
-    runs = _runs(distinct)
-    words = [name_all(run) for run in runs[:_SHOWN]]
+    runs = _group_consecutive_names(distinct)
+    words = [format_name_ranges(run) for run in runs[:_SHOWN]]
     if len(runs) > _SHOWN:
         words.append("…")
     return ", ".join(words) + (f" ({len(distinct)} {plural})" if len(distinct) > 2 else "")
 
 
-def name_all(names: Sequence[str]) -> str:
+def format_name_ranges(names: Sequence[str]) -> str:
     """Join all names, with consecutive numbers shortened to a range: `cp-1, work-1 … work-497`."""
-    return ", ".join(f"{run[0]} … {run[-1]}" if len(run) > 2 else ", ".join(run) for run in _runs(names))
+    return ", ".join(f"{run[0]} … {run[-1]}" if len(run) > 2 else ", ".join(run) for run in _group_consecutive_names(names))
 
 
-def sort_names(nodes: Sequence[str]) -> list[str]:
+def sort_node_names(nodes: Sequence[str]) -> list[str]:
     """Sort by pool and number: `work-9` comes before `work-10`."""
     return sorted(nodes, key=lambda name: (name.rpartition("-")[0], len(name), name))
 
 
-def _runs(names: Sequence[str]) -> list[list[str]]:
+def _group_consecutive_names(names: Sequence[str]) -> list[list[str]]:
     runs: list[list[str]] = []
     before: tuple[str, int] | None = None
     for name in names:
@@ -57,7 +57,7 @@ def _runs(names: Sequence[str]) -> list[list[str]]:
     return runs
 
 
-def format_moment(seconds: float) -> str:
+def format_timestamp(seconds: float) -> str:
     """Format Unix seconds like `2026-01-31 12:00:00 UTC`."""
     return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds))
 
@@ -96,15 +96,17 @@ def describe_transfer(done: float, total: float, seconds: float, *, earlier: flo
     return f"{amount}, {format_estimate(seconds * (total - done) / (done - earlier))} left"
 
 
-def printable(text: str, *, lines: bool = False) -> str:
+def make_printable(text: str, *, lines: bool = False) -> str:
     """Make text from clusters, nodes and clouds safe for a terminal by replacing control characters with visible signs.
 
     The length stays the same: Escape becomes `␛`. `lines`: keep line breaks and tabs.
     """
     if text.isprintable():
         return text
-    return _ACTING.sub(lambda found: found[0] if lines and found[0] in "\n\t" else _sign(ord(found[0])), text)
+    return _CONTROL_CHARACTERS.sub(
+        lambda found: found[0] if lines and found[0] in "\n\t" else _get_control_symbol(ord(found[0])), text
+    )
 
 
-def _sign(number: int) -> str:
+def _get_control_symbol(number: int) -> str:
     return "␡" if number == 0x7F else chr(0x2400 + number) if number < 0x20 else "�"

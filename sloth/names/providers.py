@@ -9,15 +9,15 @@ from typing import Any
 
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import ConfigError
-from sloth.install_hints import extra_hint
-from sloth.model.dns_services import BY_CLASS, CLASS, SERVICES, with_defaults
+from sloth.install_hints import suggest_extra_install
+from sloth.model.dns_services import BY_CLASS, CLASS, SERVICES, apply_default_options
 
 
 def load_provider(name: str, options: Mapping[str, Any]) -> Callable[[], Any]:
     """Return a factory for the octoDNS provider, without sending a request. Raises ConfigError or CredentialsError."""
-    found = _load_class(name)
+    found = _load_provider_class(name)
     _tolerate_emoji_labels()
-    given = with_defaults(name, options)
+    given = apply_default_options(name, options)
     return partial(found, "sloth", **{key: resolve(x).reveal() if isinstance(x, Mapping) else x for key, x in given.items()})
 
 
@@ -40,32 +40,34 @@ def _tolerate_emoji_labels() -> None:
     idna.decode = decode_or_keep
 
 
-def _load_class(name: str) -> Any:
+def _load_provider_class(name: str) -> Any:
     from importlib import metadata  # slow to import, and every run loads this module
 
     path = SERVICES[name].path if name in SERVICES else name.removeprefix(BY_CLASS)
     if not CLASS.fullmatch(path):  # a recorded spec is not checked again
-        raise _not_a_provider(path)
+        raise _create_not_a_provider_error(path)
     package, (module, _, class_name) = path.partition(".")[0], path.rpartition(".")
     try:
         metadata.distribution(package)  # a file of that name in the current folder is not installed
         base = import_module("octodns.provider.base").BaseProvider
         import_module(package)
     except ImportError as error:
-        hint = extra_hint(name) if name in SERVICES else f"{extra_hint('octodns')} {package.replace('_', '-')}"
+        hint = (
+            suggest_extra_install(name) if name in SERVICES else f"{suggest_extra_install('octodns')} {package.replace('_', '-')}"
+        )
         raise ConfigError(
             "dns/not-installed", f"the DNS provider {name} is not installed", detail=str(error), hint=hint
         ) from None
     try:
         found = getattr(import_module(module), class_name)
     except (ImportError, AttributeError):
-        raise _not_a_provider(path) from None
+        raise _create_not_a_provider_error(path) from None
     if not (isinstance(found, type) and issubclass(found, base) and found.__module__.partition(".")[0] == package):
-        raise _not_a_provider(path)
+        raise _create_not_a_provider_error(path)
     return found
 
 
-def _not_a_provider(path: str) -> ConfigError:
+def _create_not_a_provider_error(path: str) -> ConfigError:
     return ConfigError(
         "dns/not-a-provider",
         f"{path} is not a provider of octoDNS",

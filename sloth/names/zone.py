@@ -31,48 +31,50 @@ class OctoDns:
     def differs(self, wanted: NamePlan) -> bool:
         """Return whether the zone differs from the records in `wanted`. Changes nothing."""
         with self._explain(wanted):
-            self._claim(wanted)
-            return not wanted.targets or self._plan(self._create(), wanted, _entries(wanted)) is not None
+            self._check_ownership(wanted)
+            return not wanted.targets or self._plan_changes(self._create(), wanted, _list_wanted_entries(wanted)) is not None
 
     def publish(self, wanted: NamePlan | None, before: NamePlan | None) -> bool:
         """Publish `wanted`, then delete the former name in `before`. Return whether anything changed. See `Publishes`."""
         changed = self._put(wanted) if wanted else False
-        return self._delete(before) or changed if before and (not wanted or wanted.host != before.host) else changed
+        return self._delete_records(before) or changed if before and (not wanted or wanted.host != before.host) else changed
 
     def _put(self, wanted: NamePlan) -> bool:
         if not wanted.targets:
             summary = f"no address for {wanted.host} yet"
             raise MachinesError("cloud/name-without-address", summary, where="spec.network.dns", hint="sloth up")
-        entries = _entries(wanted)
+        entries = _list_wanted_entries(wanted)
         with self._explain(wanted):
-            if not self._claim(wanted):  # most services take one record at a time, and no address may be without its mark
+            if not self._check_ownership(
+                wanted
+            ):  # most services take one record at a time, and no address may be without its mark
                 self._apply(wanted, entries[:1])
             return self._apply(wanted, entries)
 
-    def _delete(self, known: NamePlan) -> bool:
+    def _delete_records(self, known: NamePlan) -> bool:
         with self._explain(known):
             zone = self._read(self._create(), known)
-            if zone is None or not known.owns(_ours(zone, known).get("TXT", ())):
+            if zone is None or not known.owns(_find_api_name_records(zone, known).get("TXT", ())):
                 return False
             self._apply(known, known.entries()[:1])
             return self._apply(known, [])
 
-    def _claim(self, plan: NamePlan) -> bool:
+    def _check_ownership(self, plan: NamePlan) -> bool:
         """Return True if the name has this cluster's TXT record, or False if free. Raises MachinesError if it is taken."""
-        zone = self._read_existing(self._create(), plan)
-        if child := _delegated(zone, plan):  # the service would take the records, and never serve them
+        zone = self._require_zone(self._create(), plan)
+        if child := _find_delegated_zone(zone, plan):  # the service would take the records, and never serve them
             raise MachinesError(
                 "dns/no-zone",
                 f"{self._name}: {plan.host} belongs to the zone {child}, which {plan.zone} delegates; nothing was changed",
                 where="spec.network.dns.zone",
                 hint=f"set `zone: {child}`, or choose another hostname",
             )
-        found = _ours(zone, plan)
+        found = _find_api_name_records(zone, plan)
         if found and not plan.owns(found.get("TXT", ())):
             raise MachinesError(
                 "cloud/name-taken",
                 f"{self._name}: {plan.host} already has records of another owner; nothing was changed",
-                detail=_describe(plan, found),
+                detail=_describe_records(plan, found),
                 where="spec.kubernetes.api.hostname",
                 hint="delete these records, or choose another hostname",
             )
@@ -80,29 +82,29 @@ class OctoDns:
 
     def _apply(self, plan: NamePlan, entries: Sequence[Entry]) -> bool:
         provider = self._create()
-        changes = self._plan(provider, plan, entries)
+        changes = self._plan_changes(provider, plan, entries)
         if changes is None:
             return False
         provider.apply(changes)
         # A server ignores a CNAME beside other records, and reports success (RFC 2136, 3.4.2.2).
-        found = _ours(self._read_existing(self._create(), plan), plan)
-        if found != {each.type: {_normalize(each.type, value) for value in each.values} for each in entries}:
+        found = _find_api_name_records(self._require_zone(self._create(), plan), plan)
+        if found != {each.type: {_normalize_record_value(each.type, value) for value in each.values} for each in entries}:
             raise MachinesError(
                 "dns/not-applied",
                 f"{self._name} accepted the change of {plan.host}, but does not show it",
-                detail=_describe(plan, found),
+                detail=_describe_records(plan, found),
                 hint=f"delete other records at {plan.host}, then run the command again",
             )
         return True
 
-    def _plan(self, provider: Any, plan: NamePlan, entries: Sequence[Entry]) -> Any:
+    def _plan_changes(self, provider: Any, plan: NamePlan, entries: Sequence[Entry]) -> Any:
         """Return the octoDNS plan that gives the cluster's names exactly `entries`, or None if nothing has to change."""
         from octodns.record import Record
 
-        desired = self._read_existing(provider, plan)
+        desired = self._require_zone(provider, plan)
         settings = {}
-        for record in [each for each in desired.records if _is_ours(each, plan)]:
-            settings[record._type] = _kept_settings(record)
+        for record in [each for each in desired.records if _is_api_name_record(each, plan)]:
+            settings[record._type] = _get_settings_to_keep(record)
             desired.remove_record(record)
         for entry in entries:
             values = {"value": entry.written[0]} if entry.type == "CNAME" else {"values": list(entry.values)}
@@ -112,10 +114,10 @@ class OctoDns:
         provider.strict_supports = False  # what it cannot write of others' records is not ours to report
         changes = provider.plan(desired)
         if changes is not None:
-            changes.changes = [each for each in changes.changes if _is_ours(each.record, plan)]
+            changes.changes = [each for each in changes.changes if _is_api_name_record(each.record, plan)]
         return changes if changes is not None and changes.changes else None
 
-    def _read_existing(self, provider: Any, plan: NamePlan) -> Any:
+    def _require_zone(self, provider: Any, plan: NamePlan) -> Any:
         zone = self._read(provider, plan)
         if zone is None:  # octoDNS would create it
             raise MachinesError(
@@ -155,7 +157,7 @@ class OctoDns:
             ) from None
 
 
-def _entries(plan: NamePlan) -> list[Entry]:
+def _list_wanted_entries(plan: NamePlan) -> list[Entry]:
     if plan.alias and len(plan.targets) > 1:
         raise MachinesError(
             "dns/several-names",
@@ -166,7 +168,7 @@ def _entries(plan: NamePlan) -> list[Entry]:
     return plan.entries()
 
 
-def _kept_settings(record: Any) -> dict[str, Any]:
+def _get_settings_to_keep(record: Any) -> dict[str, Any]:
     """Return what others have set on a record at its service, such as a comment."""
     settings = dict(record.octodns)
     if "cloudflare" in settings:  # its proxy does not pass the API's port, and the spec declares the TTL
@@ -176,25 +178,27 @@ def _kept_settings(record: Any) -> dict[str, Any]:
     return settings
 
 
-def _delegated(zone: Any, plan: NamePlan) -> str:
+def _find_delegated_zone(zone: Any, plan: NamePlan) -> str:
     """Return the delegated child zone that contains the API's name, or "" if there is none."""
     children = (each.fqdn.removesuffix(".").lower() for each in zone.records if each._type == "NS" and each.name)
     return next((child for child in children if f".{plan.host}".endswith(f".{child}")), "")
 
 
-def _is_ours(record: Any, plan: NamePlan) -> bool:
+def _is_api_name_record(record: Any, plan: NamePlan) -> bool:
     name = record.fqdn.removesuffix(".").lower()
     return (name == plan.host and record._type in _ADDRESSES) or (name == plan.names[1] and record._type == "TXT")
 
 
-def _ours(zone: Any, plan: NamePlan) -> Records:
-    found = {each._type: getattr(each, "values", None) or [each.value] for each in zone.records if _is_ours(each, plan)}
-    return {kind: {_normalize(kind, str(value)) for value in values} for kind, values in found.items()}
+def _find_api_name_records(zone: Any, plan: NamePlan) -> Records:
+    found = {
+        each._type: getattr(each, "values", None) or [each.value] for each in zone.records if _is_api_name_record(each, plan)
+    }
+    return {kind: {_normalize_record_value(kind, str(value)) for value in values} for kind, values in found.items()}
 
 
-def _normalize(kind: str, value: str) -> str:
+def _normalize_record_value(kind: str, value: str) -> str:
     return str(ip_address(value)) if kind == "AAAA" else value if kind == "TXT" else value.removesuffix(".").lower()
 
 
-def _describe(plan: NamePlan, found: Records) -> str:
+def _describe_records(plan: NamePlan, found: Records) -> str:
     return "\n".join(f"{plan.names[kind == 'TXT']} {kind} {', '.join(sorted(values))}" for kind, values in sorted(found.items()))

@@ -17,7 +17,7 @@ def bypasses_proxy(url: str, env: Mapping[str, str] = os.environ) -> bool:
         port = 0
     host = parts.hostname or ""
     patterns = (env.get("no_proxy") or env.get("NO_PROXY") or "").lower().split(",")
-    return is_loopback(host) or any(_matches(each.strip(), host, port) for each in patterns)
+    return is_loopback(host) or any(_matches_no_proxy_pattern(each.strip(), host, port) for each in patterns)
 
 
 def is_loopback(host: str) -> bool:
@@ -28,7 +28,7 @@ def is_loopback(host: str) -> bool:
         return False
 
 
-def _matches(pattern: str, host: str, port: int) -> bool:
+def _matches_no_proxy_pattern(pattern: str, host: str, port: int) -> bool:
     if pattern == "*":
         return True
     try:
@@ -37,6 +37,6 @@ def _matches(pattern: str, host: str, port: int) -> bool:
         pass
     name, colon, wanted = pattern.rpartition(":")
     if colon and wanted.isdecimal() and (":" not in name or name.startswith("[")):
-        return int(wanted) == port and _matches(name.strip("[]"), host, port)
+        return int(wanted) == port and _matches_no_proxy_pattern(name.strip("[]"), host, port)
     name = pattern.removeprefix("*")
     return bool(name) and (host == name or host.endswith(name if name.startswith(".") else f".{name}"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 
-def cut_parts(pieces: Iterable[bytes], size: int) -> Iterator[bytearray]:
+def split_into_parts(pieces: Iterable[bytes], size: int) -> Iterator[bytearray]:
     """Yield the bytes of `pieces` in parts of `size` bytes. The last part may be shorter, and no part is empty."""
     part = bytearray()
     for piece in pieces:

@@ -72,7 +72,7 @@ class Rules:
     count_sent: Callable[[int], None] | None = None  # is told how many bytes of the body were sent
 
 
-def is_allowed(url: str, *, plain_http: bool = False) -> bool:
+def is_url_allowed(url: str, *, plain_http: bool = False) -> bool:
     """Return whether a URL is https, or http to this machine. With `plain_http`, http to any host is allowed."""
     try:
         parts = urlsplit(url)
@@ -83,7 +83,7 @@ def is_allowed(url: str, *, plain_http: bool = False) -> bool:
     return parts.scheme == "https"
 
 
-def split_login(url: str) -> tuple[str, dict[str, str]]:
+def split_url_credentials(url: str) -> tuple[str, dict[str, str]]:
     """Return a URL without its `USER:PASSWORD@`, and the header that sends them as curl does. They are masked from now on."""
     login = urlsplit(url).netloc.rpartition("@")[0]
     if not login:
@@ -105,8 +105,8 @@ def open_url(
     """Send a request and yield the response, whose `iter_raw` gives the exact bytes. Raises InsecureUrl, OSError."""
     login: dict[str, str] = {}
     with suppress(ValueError):  # a malformed URL is refused next
-        url, login = split_login(url)
-    if not is_allowed(url, plain_http=rules.plain_http):
+        url, login = split_url_credentials(url)
+    if not is_url_allowed(url, plain_http=rules.plain_http):
         raise InsecureUrl(url)
     fields = {name.title(): value.strip(" ") for name, value in {**login, **(headers or {})}.items()}
     method = method or ("GET" if body is None else "POST")
@@ -120,7 +120,7 @@ def open_url(
                 return
         source, url = url, urljoin(url, response.headers["Location"])
         old, new = urlsplit(source), urlsplit(url)
-        if (old.scheme, new.scheme) == ("https", "http") or not is_allowed(url, plain_http=rules.plain_http):
+        if (old.scheme, new.scheme) == ("https", "http") or not is_url_allowed(url, plain_http=rules.plain_http):
             raise InsecureUrl(url, source, response.status_code)
         if new.netloc != old.netloc:
             fields.pop("Authorization", None)
@@ -163,7 +163,7 @@ def _send(method: str, url: str, headers: Mapping[str, str], body: bytes | bytea
     defaults = {"User-Agent": "sloth", "Accept-Encoding": "identity"}
     if body is not None:
         defaults |= {"Content-Type": "application/x-www-form-urlencoded", "Content-Length": str(len(body))}
-    content = _cut_blocks(body, rules.count_sent) if body else None
+    content = _iterate_body_blocks(body, rules.count_sent) if body else None
     extensions = {"timeout": httpx2.Timeout(rules.timeout).as_dict(), "trace": trace}
     try:
         request = httpx2.Request(method, url, headers={**defaults, **headers}, content=content, extensions=extensions)
@@ -203,7 +203,7 @@ def _open_transport(url: str, rules: Rules) -> HTTPTransport:
     return httpx2.HTTPTransport(verify=context, proxy=proxy, uds=rules.unix_socket or None)
 
 
-def _cut_blocks(body: bytes | bytearray, count: Callable[[int], None] | None) -> Iterator[bytes]:
+def _iterate_body_blocks(body: bytes | bytearray, count: Callable[[int], None] | None) -> Iterator[bytes]:
     for start in range(0, len(body), _BLOCK):
         yield bytes(body[start : start + _BLOCK])
         if count:

@@ -40,7 +40,7 @@ def create_private_tls_context(*, file: str | None = None, authorities: str | No
     return context
 
 
-def find_bundle() -> str:
+def find_ca_bundle() -> str:
     """Return the file of trusted authorities: SSL_CERT_FILE, else the system's, else Python's; "" if there is none."""
     candidates = (os.environ.get("SSL_CERT_FILE"), *_SYSTEM_BUNDLES, ssl.get_default_verify_paths().cafile)
     return next((path for path in candidates if path and Path(path).is_file()), "")
@@ -54,7 +54,7 @@ def _relax_format_checks(context: ssl.SSLContext) -> None:
 def _create_openssl_context() -> ssl.SSLContext:
     context = ssl.create_default_context()
     # A Python from conda or uv has a bundle of its own, or none, and would miss what the administrator has added.
-    bundle, own_bundle = find_bundle(), ssl.get_default_verify_paths().cafile
+    bundle, own_bundle = find_ca_bundle(), ssl.get_default_verify_paths().cafile
     if bundle and not (own_bundle and Path(bundle).samefile(own_bundle)):
         with suppress(OSError):  # as OpenSSL passes over its default file if that is unreadable
             context.load_verify_locations(bundle)

@@ -9,7 +9,7 @@ from sloth.node_setup.balancer import API_PORT
 WHY = "/usr/local/lib/sloth/kube-why"  # says in some sixty lines why Kubernetes on this node is not as it should be
 
 
-def ask_ready_anonymously(port: int = API_PORT, seconds: str = "2") -> str:
+def build_anonymous_readyz_command(port: int = API_PORT, seconds: str = "2") -> str:
     """Return a shell command that asks `/readyz` at that local port without a credential."""
     return f"curl -sk -m {seconds} https://127.0.0.1:{port}/readyz"
 
@@ -36,7 +36,7 @@ class Admin:
 
     def ask_ready(self, port: int = API_PORT, seconds: str = "2") -> str:
         """Return a shell command that prints the response of `/readyz` at that local port, and exits as curl does."""
-        ask = ask_ready_anonymously(port, seconds)
+        ask = build_anonymous_readyz_command(port, seconds)
         if not self.certificate:
             return ask
         # Anonymous first: an expired certificate is refused even where none is needed.

@@ -21,11 +21,11 @@ def authentication_text(spec: ClusterSpec, *, anonymous: bool = True) -> str:
     """
     oidc = spec.access.oidc
     head = HOSTING.text("authentication.yaml") if anonymous else yaml_text(_EMPTY)
-    return head + (yaml_text({"jwt": [_describe_provider(oidc)]}) if oidc else "")
+    return head + (yaml_text({"jwt": [_build_jwt_authenticator(oidc)]}) if oidc else "")
 
 
-def _describe_provider(oidc: OidcSpec) -> dict[str, Any]:
-    authority = {"certificateAuthority": oidc.read_authority()} if oidc.certificate_authority else {}
+def _build_jwt_authenticator(oidc: OidcSpec) -> dict[str, Any]:
+    authority = {"certificateAuthority": oidc.read_ca_certificate()} if oidc.certificate_authority else {}
     groups = {"groups": {"claim": oidc.groups_claim, "prefix": oidc.groups_prefix}} if oidc.groups_claim else {}
     return {
         "issuer": {"url": oidc.issuer, "audiences": [oidc.client_id], **authority},

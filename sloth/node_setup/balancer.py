@@ -36,12 +36,12 @@ class HealthCheck:
 _ANONYMOUS = HealthCheck()
 
 
-def balancer_config(cluster: Cluster, fronts: Sequence[Front], check: HealthCheck = _ANONYMOUS) -> str:
+def render_balancer_config(cluster: Cluster, fronts: Sequence[Front], check: HealthCheck = _ANONYMOUS) -> str:
     """Render HAProxy's configuration, which balances over all control-plane nodes of the plan."""
-    return "\n".join([HOSTING.text("api-balancer.cfg"), *(_front(cluster, front, check) for front in fronts)])
+    return "\n".join([HOSTING.text("api-balancer.cfg"), *(_render_frontend(cluster, front, check) for front in fronts)])
 
 
-def _front(cluster: Cluster, front: Front, check: HealthCheck) -> str:
+def _render_frontend(cluster: Cluster, front: Front, check: HealthCheck) -> str:
     servers = [f"  server {node.name} {node.mesh_address}:{front.port}" for node in cluster.control_plane]
     suffix = "" if front.name == "api" else f"-{front.name}"
     return HOSTING.text(
@@ -62,4 +62,4 @@ def balancer_steps(cluster: Cluster, fronts: Sequence[Front], check: HealthCheck
     A control-plane change only reloads HAProxy, which refuses no connection.
     """
     unit = Unit(name=BALANCER_UNIT, reads=[BALANCER_CONFIG], binary="/usr/sbin/haproxy", reload=True)
-    return [Put(path=BALANCER_CONFIG, content=balancer_config(cluster, fronts, check)), *unit.steps()]
+    return [Put(path=BALANCER_CONFIG, content=render_balancer_config(cluster, fronts, check)), *unit.steps()]

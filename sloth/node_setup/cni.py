@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.model.artifact import Need
-from sloth.model.versions import Components, numbers
+from sloth.model.versions import Components, parse_version_numbers
 from sloth.versions.data import version_data
 
 _COMPONENT = "cni-plugins"
@@ -17,22 +17,22 @@ _PLUGINS = (("main", "bridge"), ("ipam", "host-local"), ("meta", "portmap"), ("m
 
 def cni_needs(source: str = "") -> tuple[Need, ...]:
     """Return one Need for each CNI plugin. `source` is their Go modules' directory in the distribution's `source/`, or ""."""
-    return with_cni_version([_need(kind, name, source) for kind, name in _PLUGINS], {})
+    return with_cni_version([_create_plugin_need(kind, name, source) for kind, name in _PLUGINS], {})
 
 
-def raised_cni(*known: Components) -> Components:
+def choose_cni_component(*known: Components) -> Components:
     """Return the newest CNI plugin version in `known` and sloth's version data, as a component.
 
     The result is empty for the version that a record without the component implies.
     """
-    version = _newest_version(*known)
-    return {} if version == _unrecorded_version() else {_COMPONENT: version}
+    version = _find_newest_cni_version(*known)
+    return {} if version == _get_default_cni_version() else {_COMPONENT: version}
 
 
 def with_cni_version(needs: Sequence[Need], components: Components) -> tuple[Need, ...]:
     """Return `needs` with the CNI plugins set to the newest version in `components` and in sloth's version data."""
-    version = _newest_version(components)
-    built = version_data().newest_source(_COMPONENT)
+    version = _find_newest_cni_version(components)
+    built = version_data().find_newest_buildable(_COMPONENT)
 
     def with_version(need: Need) -> Need:
         source_version = built if need.source and built != version else ""
@@ -41,19 +41,19 @@ def with_cni_version(needs: Sequence[Need], components: Components) -> tuple[Nee
     return tuple(with_version(need) if need.url == _URL else need for need in needs)
 
 
-def _unrecorded_version() -> str:
+def _get_default_cni_version() -> str:
     return version_data().unrecorded["shared"]["all"][_COMPONENT]
 
 
-def _newest_version(*known: Components) -> str:
+def _find_newest_cni_version(*known: Components) -> str:
     versions = [row.get(_COMPONENT, "") for row in (version_data().shared, *known)]
-    return max([_unrecorded_version(), *versions], key=numbers)
+    return max([_get_default_cni_version(), *versions], key=parse_version_numbers)
 
 
-def _need(kind: str, name: str, source: str) -> Need:
+def _create_plugin_need(kind: str, name: str, source: str) -> Need:
     return Need(
         name=f"cni-{name}",
-        version=_unrecorded_version(),
+        version=_get_default_cni_version(),
         kind="binary",
         path=f"/opt/cni/bin/{name}",
         url=_URL,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.contracts.delivery import deliver
 from sloth.files.yaml_text import yaml_text
 from sloth.model.artifact import Need
@@ -17,7 +17,7 @@ _CONFIG = "/etc/sloth/credential-providers.yaml"
 
 def credential_provider_needs(spec: ClusterSpec) -> list[Need]:
     """List the credential provider binaries that the spec asks for, at all of its clouds."""
-    providers = (_find(name, spec) for name in dict.fromkeys(pool.provider for pool in spec.pools))
+    providers = (_find_credential_provider(name, spec) for name in dict.fromkeys(pool.provider for pool in spec.pools))
     return [provider.need for provider in providers if provider]
 
 
@@ -26,32 +26,32 @@ def credential_provider_steps(node: Node, cluster: Cluster) -> list[Step]:
 
     They precede the flags: a kubelet that lacks either exits.
     """
-    provider = _find(node.lease.provider, cluster.spec)
+    provider = _find_credential_provider(node.lease.provider, cluster.spec)
     if provider is None:
         return []
     programs = [artifact for artifact in cluster.delivery.artifacts if artifact.name == provider.need.name]
     deliveries = [step for program in programs for step in deliver(program, cluster.delivery)]
-    return [*deliveries, Put(path=_CONFIG, content=_config_text(provider), mode=0o600)]
+    return [*deliveries, Put(path=_CONFIG, content=_render_provider_config(provider), mode=0o600)]
 
 
 def credential_provider_flags(node: Node, cluster: Cluster) -> dict[str, str]:
     """Return the kubelet's flags, which are also keys of K3s and RKE2. A KubeletConfiguration has no fields for them."""
-    if _find(node.lease.provider, cluster.spec) is None:
+    if _find_credential_provider(node.lease.provider, cluster.spec) is None:
         return {}
     return {"image-credential-provider-bin-dir": CREDENTIAL_PROVIDERS, "image-credential-provider-config": _CONFIG}
 
 
 def credential_provider_files(node: Node, cluster: Cluster) -> list[str]:
     """List the files that the kubelet reads only at its start. The binary is not listed, because it is run for each login."""
-    return [_CONFIG] if _find(node.lease.provider, cluster.spec) else []
+    return [_CONFIG] if _find_credential_provider(node.lease.provider, cluster.spec) else []
 
 
-def _find(provider: str, spec: ClusterSpec) -> CredentialProvider | None:
-    cloud = cloud_named(provider)
+def _find_credential_provider(provider: str, spec: ClusterSpec) -> CredentialProvider | None:
+    cloud = find_cloud(provider)
     return cloud.credential_provider(spec) if cloud else None
 
 
-def _config_text(provider: CredentialProvider) -> str:
+def _render_provider_config(provider: CredentialProvider) -> str:
     entry = {
         "name": provider.need.name,
         "apiVersion": "credentialprovider.kubelet.k8s.io/v1",

@@ -22,7 +22,7 @@ _NODE_FOLDERS = ("/var/lib/kubelet", "/var/lib/kubelet/pods", "/var/log/pods")
 _ATTACH_TIME = 660.0  # seconds in which sloth-volumes.service expects a cloud's volume
 
 
-def volume_roots(spec: ClusterSpec) -> list[str]:
+def list_volume_root_dirs(spec: ClusterSpec) -> list[str]:
     """List the folders in which provisioners create volumes."""
     paths = [addon.values.get("path") for addon in spec.addons if addon.name in ("local-path", "openebs")]
     return [*_DEFAULT_ROOTS, *(str(PurePosixPath(path)) for path in paths if isinstance(path, str))]
@@ -34,7 +34,7 @@ def disk_steps(node: Node, cluster: Cluster, units: Sequence[str], folders: Sequ
     `RequiresMountsFor` would not do: it follows no link, and a unit whose disk comes too late for it never starts.
     """
     # Without the kubelet's folder, which the kubelet may mount on itself (kubernetes/kubernetes: hostutil, MakeRShared).
-    kept = [*folders, *volume_roots(cluster.spec)]
+    kept = [*folders, *list_volume_root_dirs(cluster.spec)]
     script = HOSTING.text("disks.sh", FOLDERS=join([*kept, *_NODE_FOLDERS]), KEPT=join(kept), SEEN=_SEEN, SCRIPT=SCRIPT)
     drop_ins = [
         Put(

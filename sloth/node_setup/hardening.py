@@ -79,7 +79,7 @@ def component_flags(part: str, cluster: Cluster) -> dict[str, str]:
     if part != "apiServer":
         return dict(theirs)
     if _PLUGINS in theirs or is_cis(cluster):
-        theirs = {**theirs, _PLUGINS: _admission_plugins(theirs, cluster)}
+        theirs = {**theirs, _PLUGINS: _merge_admission_plugins(theirs, cluster)}
     if not cluster.record.hardening:
         return dict(theirs)
     if not is_cis(cluster):
@@ -98,7 +98,7 @@ def _choose_grace_period(spec: ClusterSpec) -> Mapping[str, str]:
     return {} if any(KUBELET_LEASE.keys() & settings.keys() for settings in kubelets) else _GRACE_PERIOD
 
 
-def _admission_plugins(theirs: Mapping[str, str], cluster: Cluster) -> str:
+def _merge_admission_plugins(theirs: Mapping[str, str], cluster: Cluster) -> str:
     """Merge sloth's and the user's admission plugins.
 
     The API server does not start with a plugin that is also disabled, or that lacks its configuration.
@@ -116,11 +116,11 @@ def _admission_plugins(theirs: Mapping[str, str], cluster: Cluster) -> str:
 def api_server_files(cluster: Cluster, exempt: Sequence[str] = EXEMPT_NAMESPACES) -> list[Put]:
     """Return the steps that write the audit policy and admission configuration. The API server reads them only at its start."""
     texts = {AUDIT_POLICY: HOSTING.text("audit-policy.yaml")} if cluster.record.hardening else {}
-    texts |= {ADMISSION: _admission_text(exempt)} if is_cis(cluster) else {}
+    texts |= {ADMISSION: _render_admission_config(exempt)} if is_cis(cluster) else {}
     return [Put(path=path, content=text, mode=0o600) for path, text in texts.items()]
 
 
-def _admission_text(exempt: Sequence[str]) -> str:
+def _render_admission_config(exempt: Sequence[str]) -> str:
     pod_security = {
         "apiVersion": "pod-security.admission.config.k8s.io/v1",
         "kind": "PodSecurityConfiguration",

@@ -33,27 +33,33 @@ def _check_authentication(flags: Mapping[str, str], anonymous_by_default: bool) 
     anonymous = flags.get("anonymous-auth")
     if anonymous is not None and str(anonymous).lower() not in _TRUE:
         hint = "remove `anonymous-auth`; anonymous requests then reach at most health checks and `cluster-info`"
-        yield _refuse("apiServer", "anonymous-auth", "turns off the anonymous requests that health checks need", hint)
+        yield _create_flag_error("apiServer", "anonymous-auth", "turns off the anonymous requests that health checks need", hint)
     oidc = next((flag for flag in flags if flag.startswith("oidc-")), None)
     if oidc and "authentication-config" in flags:
-        yield _refuse("apiServer", oidc, "stops an API server that also has `authentication-config`", "remove the `oidc-*` flags")
+        yield _create_flag_error(
+            "apiServer", oidc, "stops an API server that also has `authentication-config`", "remove the `oidc-*` flags"
+        )
     elif oidc and anonymous is None and not anonymous_by_default:
-        yield _refuse("apiServer", oidc, "makes this distribution refuse the anonymous requests of health checks", _USE_FIELD)
+        yield _create_flag_error(
+            "apiServer", oidc, "makes this distribution refuse the anonymous requests of health checks", _USE_FIELD
+        )
 
 
 def _check_authorization(flags: Mapping[str, str]) -> Iterator[ConfigError]:
     modes = flags.get("authorization-mode")
     if modes is not None and _MAY_ALLOW_HEALTH.isdisjoint(modes.split(",")):
-        yield _refuse("apiServer", "authorization-mode", "has no mode that allows health checks", "add `RBAC` to its modes")
+        yield _create_flag_error(
+            "apiServer", "authorization-mode", "has no mode that allows health checks", "add `RBAC` to its modes"
+        )
 
 
 def _check_etcd(flags: Mapping[str, str]) -> Iterator[ConfigError]:
     urls = flags.get("listen-metrics-urls")
     if urls is not None and _ETCD_URLS.isdisjoint(url.strip() for url in urls.split(",")):
         hint = "add http://127.0.0.1:2381 to its addresses"
-        yield _refuse("etcd", "listen-metrics-urls", "closes the address of etcd's health check", hint)
+        yield _create_flag_error("etcd", "listen-metrics-urls", "closes the address of etcd's health check", hint)
 
 
-def _refuse(part: str, flag: str, effect: str, hint: str) -> ConfigError:
+def _create_flag_error(part: str, flag: str, effect: str, hint: str) -> ConfigError:
     where = f"spec.kubernetes.{part}.args"
     return ConfigError("kubernetes/health-flag", f"{where}: flag `{flag}` {effect}", where=f"{where}.{flag}", hint=hint)

@@ -82,12 +82,12 @@ def host_kernel(*, swap: bool, more: Mapping[str, str] | None = None, shared: bo
             else "this kernel lacks overlay or br_netfilter: install the system's standard kernel",
         ),
         Do(title="apply kernel settings", unless=now, run=f"sysctl -q -p {_SETTINGS}"),
-        raise_watches(),
+        raise_inotify_limit_step(),
     ]
-    return steps if swap else [*steps, _swap_off()]
+    return steps if swap else [*steps, _disable_swap_step()]
 
 
-def raise_watches() -> Do:
+def raise_inotify_limit_step() -> Do:
     # The kernel's 128 is for the whole machine, containers included; a kubelet that gets none ends with `too many open files`.
     key, least = WATCHES_SYSCTL, MIN_WATCHES
     return Do(
@@ -98,7 +98,7 @@ def raise_watches() -> Do:
     )
 
 
-def _swap_off() -> Do:
+def _disable_swap_step() -> Do:
     return Do(
         title="turn off swap",
         unless="! tail -n +2 /proc/swaps | grep -q .",

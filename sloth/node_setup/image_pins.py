@@ -17,7 +17,7 @@ class NodeImage:
     labels: tuple[str, ...]  # `key=value`
 
 
-def pins_question(ctr: str, stamp: str) -> str:
+def build_pinned_images_query(ctr: str, stamp: str) -> str:
     """Return shell text that prints the pinned images, and the archives that sloth put into K3s' or RKE2's import directory.
 
     A download leaves a note of such an archive. An upload is only listed in the `stamp` of the last preparation.
@@ -33,7 +33,7 @@ def pins_question(ctr: str, stamp: str) -> str:
     )
 
 
-def read_pins(facts: Facts) -> list[NodeImage]:
+def parse_pinned_images(facts: Facts) -> list[NodeImage]:
     """Parse the pinned images from a node's facts. The list is empty if containerd did not respond."""
     rows = ((ref, *text.partition(" ")) for ref, text in facts.below("pin.").items())
     return [NodeImage(ref, digest, tuple(labels.split(","))) for ref, digest, _, labels in rows]

@@ -39,7 +39,7 @@ _SYSCTL = (
 )
 
 
-def owner(node: Node, cluster: Cluster) -> str:
+def format_owner_line(node: Node, cluster: Cluster) -> str:
     """Return the host's owner line, `CLUSTER NODE ID`.
 
     The id distinguishes clusters with the same name, such as a colleague's cluster with another record.
@@ -48,7 +48,7 @@ def owner(node: Node, cluster: Cluster) -> str:
     return f"{cluster.spec.name} {node.name} {hashlib.sha256(f'owner {seed}'.encode()).hexdigest()[:16]}"
 
 
-def note_steps(
+def begin_inventory_steps(
     stage: str, node: Node, cluster: Cluster, paths: Iterable[str], stop: Sequence[Do], *, digests: Mapping[str, str] = EMPTY
 ) -> list[Step]:
     """Return the steps that add `paths` to the host's inventory before a stage changes them.
@@ -63,16 +63,16 @@ def note_steps(
     added, mounts = HOSTING.text("added-files.sh"), HOSTING.text("mounts.sh")
     script = HOSTING.text("inventory.sh", SYSCTL=_SYSCTL, CONTAINERD=HAS_CONTAINERD, ADDED=added, MOUNTS=mounts)
     return [
-        Put(path=f"{FOLDER}/owner", content=f"{owner(node, cluster)}\n", mode=0o600),
+        Put(path=f"{FOLDER}/owner", content=f"{format_owner_line(node, cluster)}\n", mode=0o600),
         Put(path=SCRIPT, content=script, mode=0o700),
         Put(path=_NODE_FILES, content=HOSTING.text("node-files.txt"), mode=0o600),
         Put(path=f"{FOLDER}/stop-{stage}", content=stop_text, mode=0o600),
         Put(path=f"{FOLDER}/pods", content=f"{cluster.spec.network.pods}\n", mode=0o600),
-        *note_paths(stage, node, paths, digests),
+        *add_paths_to_inventory(stage, node, paths, digests),
     ]
 
 
-def note_paths(stage: str, node: Node, paths: Iterable[str], digests: Mapping[str, str] = EMPTY) -> list[Step]:
+def add_paths_to_inventory(stage: str, node: Node, paths: Iterable[str], digests: Mapping[str, str] = EMPTY) -> list[Step]:
     """Return the step that adds `paths` to the inventory, for a later stage that starts only units, which `undo` stops itself."""
     # Folders first: what lies in a new one needs no note.
     ordered = " ".join(map(quote, sorted(set(paths), key=lambda path: (path.count("/"), path))))
@@ -82,14 +82,14 @@ def note_paths(stage: str, node: Node, paths: Iterable[str], digests: Mapping[st
     return [Do(title="record the host's existing files", run=run)] if node.machine.existing else []
 
 
-def note_volumes(paths: Sequence[str]) -> list[Step]:
+def add_volumes_to_inventory(paths: Sequence[str]) -> list[Step]:
     """Return the step that adds volume directories to the inventory, so that restoring the host may delete them."""
     # In the list, a line break or `*` would mean something else. Such a folder stays.
     words = " ".join(path for path in sorted(set(paths)) if quote(path) == path)
     return [Do(title="record the node's volumes", run=f"sh {SCRIPT} volumes {words}")] if words else []
 
 
-def written_digests(steps: Iterable[Step]) -> dict[str, str]:
+def hash_written_files(steps: Iterable[Step]) -> dict[str, str]:
     """Return the SHA-256 of each file that the steps write, by path. Secrets are omitted: a digest would help to guess them."""
     digests = {}
     for step in steps:
@@ -101,16 +101,16 @@ def written_digests(steps: Iterable[Step]) -> dict[str, str]:
     return digests
 
 
-def written_paths(steps: Iterable[Step]) -> list[str]:
+def list_written_paths(steps: Iterable[Step]) -> list[str]:
     return [step.path for step in steps if isinstance(step, (Put, Upload))]
 
 
-def ask_packages(node: Node, cluster: Cluster) -> Ask:
+def ask_installed_packages(node: Node, cluster: Cluster) -> Ask:
     """Return a step that prints the packages that restoring the host removes unless they are in use.
 
     It prints nothing on a host of another cluster.
     """
-    is_ours = f"grep -qxF {quote(owner(node, cluster))} {FOLDER}/owner"
+    is_ours = f"grep -qxF {quote(format_owner_line(node, cluster))} {FOLDER}/owner"
     return Ask(
         title="list the packages that sloth installed",
         run=f"{is_ours} && cat {LIST} {SETUP_FOLDER}/packages | sed -En 's/^(package|reinstalled) //p'",
@@ -118,7 +118,7 @@ def ask_packages(node: Node, cluster: Cluster) -> Ask:
     )
 
 
-def undo_step() -> Do:
+def restore_host_step() -> Do:
     """Return the step that restores the host to its state before sloth. The step prints a line for each thing that stays."""
     return Do(
         title="remove what sloth installed, restore what was there",

@@ -9,8 +9,8 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Do, Step, Wait
 from sloth.node_setup.marks import read_mark
-from sloth.node_setup.nodes import node_port_networks
-from sloth.node_setup.sweep import forget_proxy_rules
+from sloth.node_setup.nodes import list_node_port_networks
+from sloth.node_setup.sweep import build_kube_proxy_cleanup
 from sloth.node_setup.text import merged
 
 MARK = "kube-proxy"  # on nodes whose kube-proxy may have other settings than the default ones
@@ -27,7 +27,7 @@ def kube_proxy_settings(node: Node, cluster: Cluster) -> dict[str, Any]:
     """Return KubeProxyConfiguration fields, by precedence: spec, machine, record."""
     kube_proxy, mode = cluster.spec.network.kube_proxy, _find_mode(node, cluster)
     is_iptables_chosen = _is_iptables_chosen(node, cluster)
-    networks = node_port_networks(cluster)
+    networks = list_node_port_networks(cluster)
     if is_iptables_chosen and not networks:  # this mode would open NodePorts on every address, public ones too
         networks = [cluster.spec.mesh.cidr]
     ports = {"nodePortAddresses": networks} if networks else {}
@@ -38,7 +38,7 @@ def kube_proxy_settings(node: Node, cluster: Cluster) -> dict[str, Any]:
     return settings
 
 
-def may_have_table(node: Node, cluster: Cluster) -> bool:
+def may_have_kube_proxy_table(node: Node, cluster: Cluster) -> bool:
     """Return whether the node may have kube-proxy's nftables table."""
     return cluster.spec.network.kube_proxy.enabled and not _is_iptables_chosen(node, cluster)
 
@@ -72,7 +72,7 @@ def find_lan_address(node: Node, cluster: Cluster) -> str:
 def remove_unused_rules(node: Node, cluster: Cluster) -> list[Step]:
     """Return the steps that delete an earlier kube-proxy's rules. A running kube-proxy deletes its other mode's rules itself."""
     kube_proxy = cluster.spec.network.kube_proxy
-    if may_have_table(node, cluster):
+    if may_have_kube_proxy_table(node, cluster):
         return []
     forget = Do(title="stop watching kube-proxy's table", unless=f"[ ! -e {_SEEN} ]", run=f"rm -f {_SEEN}", hint="sloth up")
     if kube_proxy.enabled:
@@ -82,6 +82,6 @@ def remove_unused_rules(node: Node, cluster: Cluster) -> list[Step]:
     has_rules = "nft list tables | grep -q ' kube-proxy$' || iptables -w -t nat -S KUBE-SERVICES >/dev/null 2>&1"
     return [
         Wait(title="wait until kube-proxy has stopped", until=f"! {running}", timeout=120.0, diagnose=running, hint=hint),
-        Do(title="delete kube-proxy's rules", unless=f"! {{ {has_rules}; }}", run=forget_proxy_rules(), hint=hint),
+        Do(title="delete kube-proxy's rules", unless=f"! {{ {has_rules}; }}", run=build_kube_proxy_cleanup(), hint=hint),
         forget,
     ]

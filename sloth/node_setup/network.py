@@ -7,12 +7,12 @@ from typing import Any
 
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.packet_filter import BYPASS_TEST, bypasses_filter
+from sloth.model.packet_filter import BYPASS_TEST, may_bypass_nftables
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Put, Step, Wait
 from sloth.node_setup.hardening import private_mode
 from sloth.node_setup.kube_proxy import MARK as KUBE_PROXY_MARK
-from sloth.node_setup.kube_proxy import may_have_table
+from sloth.node_setup.kube_proxy import may_have_kube_proxy_table
 from sloth.node_setup.marks import write_mark
 from sloth.node_setup.pod_dns import DNS_UNIT, pod_dns_steps
 from sloth.node_setup.text import HOSTING
@@ -61,7 +61,7 @@ def cni_config(node: Node, cluster: Cluster) -> dict[str, Any]:
     return {"cniVersion": "1.0.0", "name": "sloth", "plugins": [bridge, ports]}
 
 
-def cni_path(conf_dir: str = CONF_DIR) -> str:
+def get_cni_config_path(conf_dir: str = CONF_DIR) -> str:
     """Path of the CNI configuration, which differs between distributions."""
     return f"{conf_dir}/{_NAME}"
 
@@ -79,7 +79,7 @@ def _render_bypass_test(spec: ClusterSpec) -> str:
     """Render the shell test for a node on which eBPF may translate published ports without leaving a mark."""
     if spec.network.cni == "none" and spec.network.kube_proxy.enabled:
         return "[ -e /sys/class/net/cilium_host ]"  # of a Cilium whose version and values are not known
-    return "true" if bypasses_filter(spec) else BYPASS_TEST
+    return "true" if may_bypass_nftables(spec) else BYPASS_TEST
 
 
 def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *, restart: str = "") -> list[Step]:
@@ -88,7 +88,7 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
     `restart`: first lines of the shell function that restarts kube-proxy or kube-router (`$1`), where these are no pods.
     """
     network = cluster.spec.network
-    has_table = may_have_table(node, cluster)
+    has_table = may_have_kube_proxy_table(node, cluster)
     # Not in older clusters with this mode: another script would restart their unit.
     wakes = network.kube_proxy.enabled and not has_table and cluster.record.kube_proxy_mode == "iptables"
     outer_devices = HOSTING.text("outer-devices.sh", INTERFACE=cluster.record.mesh_interface) if network.cni == "none" else ""
@@ -111,7 +111,7 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
     )
     unit = Unit(name=POD_NETWORK_UNITS[0], reads=[_SCRIPT], binary="/usr/sbin/nft")
     text = json.dumps(cni_config(node, cluster), indent=2) + "\n"
-    config = Put(path=cni_path(conf_dir), content=text, mode=private_mode(cluster))
+    config = Put(path=get_cni_config_path(conf_dir), content=text, mode=private_mode(cluster))
     return [
         *([config] if network.cni == "mesh" else []),  # others write their own
         *([] if network.kube_proxy.is_default else [write_mark(KUBE_PROXY_MARK, "set")]),
@@ -127,7 +127,7 @@ def pod_network_steps(node: Node, cluster: Cluster, conf_dir: str = CONF_DIR, *,
     ]
 
 
-def pod_cidr_steps(cluster: Cluster, kubectl: str) -> list[Step]:
+def publish_pod_cidr_steps(cluster: Cluster, kubectl: str) -> list[Step]:
     """Publish the pod CIDR that the mesh routes to each node: other CNI plugins read it from the Node."""
     wanted = " ".join(f"{node.name}={node.lease.pod_cidr}" for node in cluster.answering)
     columns = "'{range .items[*]}{.metadata.name}={.spec.podCIDR} {end}'"

@@ -10,7 +10,13 @@ from sloth.files.yaml_text import yaml_text
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.node_setup.hardening import KUBELET_LEASE, hardened_kubelet
-from sloth.node_setup.reserve import choose_disk_limits, choose_eviction, choose_reserve, choose_shutdown, has_reserve
+from sloth.node_setup.reserve import (
+    choose_disk_limits,
+    choose_memory_eviction,
+    choose_shutdown_periods,
+    choose_system_reserved,
+    has_reserve,
+)
 from sloth.node_setup.text import merged
 
 ROLE_LABEL = "node-role.kubernetes.io/control-plane"
@@ -32,11 +38,11 @@ def kubelet_settings(node: Node, cluster: Cluster, ours: Mapping[str, Any]) -> d
         return given
     memory = cluster.fact(node.name).get("memory")
     size = int(memory) if memory.isdecimal() else 0
-    reserve = choose_reserve(cluster.spec, node.role, size, given, full=cluster.record.evicts_for_memory)
-    return merged(reserve, choose_eviction(cluster.record, given), choose_shutdown(given), given)
+    reserve = choose_system_reserved(cluster.spec, node.role, size, given, full=cluster.record.evicts_for_memory)
+    return merged(reserve, choose_memory_eviction(cluster.record, given), choose_shutdown_periods(given), given)
 
 
-def node_port_networks(cluster: Cluster) -> list[str]:
+def list_node_port_networks(cluster: Cluster) -> list[str]:
     """Return the networks on which NodePorts listen: the mesh, clouds' private networks for load balancers, and the spec's.
 
     Empty if kube-proxy's default does the same: with nftables that is the node's address in the mesh. In mode iptables, and with
@@ -56,14 +62,14 @@ def kubelet_file(settings: Mapping[str, Any]) -> str:
     return yaml_text({"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", **settings})
 
 
-def taint(text: str) -> dict[str, str]:
+def parse_taint(text: str) -> dict[str, str]:
     """Convert `key=value:Effect` or `key:Effect` to the API's format."""
     rest, _, effect = text.rpartition(":")
     key, _, value = rest.partition("=")
     return {"key": key, **({"value": value} if value else {}), "effect": effect}
 
 
-def taint_text(each: Mapping[str, str]) -> str:
+def format_taint(each: Mapping[str, str]) -> str:
     """Convert a taint to kubectl's format: `key=value:Effect`."""
     value = f"={each['value']}" if each.get("value") else ""
     return f"{each['key']}{value}:{each['effect']}"
@@ -71,11 +77,11 @@ def taint_text(each: Mapping[str, str]) -> str:
 
 def taints(node: Node, cluster: Cluster) -> list[dict[str, str]]:
     """Taints of this node."""
-    own = [taint(each) for each in node.taints]
-    return own if takes_pods(node, cluster) else [*own, dict(CONTROL_PLANE_TAINT)]
+    own = [parse_taint(each) for each in node.taints]
+    return own if accepts_ordinary_pods(node, cluster) else [*own, dict(CONTROL_PLANE_TAINT)]
 
 
-def takes_pods(node: Node, cluster: Cluster) -> bool:
+def accepts_ordinary_pods(node: Node, cluster: Cluster) -> bool:
     """Return whether the node runs ordinary pods. A control-plane node does if its pool says so, or if there are no workers."""
     if not node.is_control_plane or not has_workers(cluster):
         return True
@@ -87,7 +93,7 @@ def has_workers(cluster: Cluster) -> bool:
     return bool(cluster.workers) or any(pool.autoscale for pool in cluster.spec.pools)
 
 
-def labels(node: Node, *, role: bool = True) -> dict[str, str]:
+def get_node_labels(node: Node, *, role: bool = True) -> dict[str, str]:
     """Return the node's labels. With `role` false, the role label is omitted, because the distribution sets it itself."""
     mark = {ROLE_LABEL: ""} if role and node.is_control_plane else {}
     return {**node.labels, **mark, "sloth.dev/pool": node.lease.pool}
@@ -95,9 +101,9 @@ def labels(node: Node, *, role: bool = True) -> dict[str, str]:
 
 def own_labels(node: Node) -> list[str]:
     """Return, as `key=value`, the labels that a kubelet may set itself (NodeRestriction). A later step sets the others."""
-    return [f"{key}={value}" for key, value in sorted(labels(node).items()) if not _reserved(key)]
+    return [f"{key}={value}" for key, value in sorted(get_node_labels(node).items()) if not _is_reserved_label(key)]
 
 
-def _reserved(label: str) -> bool:
+def _is_reserved_label(label: str) -> bool:
     domain = label.partition("/")[0]
     return "/" in label and (domain.endswith("kubernetes.io") or domain.endswith("k8s.io"))

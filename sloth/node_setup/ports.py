@@ -17,14 +17,14 @@ CONTROL_PLANE_PORTS: Mapping[int, str] = {
     10259: "the scheduler",
 }
 # From `LISTEN 0 128 *:6443 *:* users:(("nginx",pid=12,fd=3))` to `port 6443 nginx 12`.
-_WHO = 'sed -nE \'s/^([^ ]+ +){3}[^ ]*:([0-9]+) .*users:\\(\\("([^"]+)",pid=([0-9]+).*/port \\2 \\3 \\4/p\''
+_PARSE_LISTENER = 'sed -nE \'s/^([^ ]+ +){3}[^ ]*:([0-9]+) .*users:\\(\\("([^"]+)",pid=([0-9]+).*/port \\2 \\3 \\4/p\''
 
 
 def listeners(ports: Iterable[int], *, own_address: str = "") -> str:
     """Shell text that prints `port NUMBER PROGRAM PID` for each used port, except at `own_address`."""
     wanted = " or ".join(f"sport = :{port}" for port in ports)
     foreign = f" | grep -vF ' {own_address}:'" if own_address else ""
-    return f"ss -Hltnp '( {wanted} )'{foreign} | {_WHO}"
+    return f"ss -Hltnp '( {wanted} )'{foreign} | {_PARSE_LISTENER}"
 
 
 def taken_port(node: Node, lines: Iterable[str], ports: Mapping[int, str] = CONTROL_PLANE_PORTS) -> KubernetesError | None:

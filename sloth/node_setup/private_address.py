@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shlex import quote
 
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.errors import StepError
 from sloth.model.cloud import PrivateLink
 from sloth.model.facts import Facts
@@ -17,18 +17,18 @@ from sloth.node_setup.unit import Unit
 SCRIPT = "/usr/local/lib/sloth/private-address"
 _UNIT = Unit(name="sloth-private-address", reads=[SCRIPT], binary=SCRIPT)
 _MISSING = "missing"
-_PATIENCE = 15  # seconds; some images configure the interface when the boot is nearly over
+_WAIT_SECONDS = 15  # seconds; some images configure the interface when the boot is nearly over
 
 
 def lacks_private_address(node: Node, spec: ClusterSpec, fact: Facts) -> bool:
     """Return whether a node, at a cloud that needs this set-up, has listed its addresses without its private address."""
     addresses = fact.below("ip.").values()
-    return bool(addresses) and node.machine.private_address not in addresses and _find_link(node, spec) is not None
+    return bool(addresses) and node.machine.private_address not in addresses and _find_private_link(node, spec) is not None
 
 
 def ensure_private_address(node: Node, spec: ClusterSpec) -> Script[None]:
     """Configure the interface, for later boots too, unless the image does. Raises StepError."""
-    link = _find_link(node, spec)
+    link = _find_private_link(node, spec)
     if link is None:
         return
     address = node.machine.private_address
@@ -37,7 +37,7 @@ def ensure_private_address(node: Node, spec: ClusterSpec) -> Script[None]:
     if not before.out.startswith(_MISSING):
         return
     *_, after = yield from run_steps(
-        [Put(path=SCRIPT, content=_script_text(address, link), mode=0o755), *_UNIT.steps(), question]
+        [Put(path=SCRIPT, content=_render_script(address, link), mode=0o755), *_UNIT.steps(), question]
     )
     if after.out.startswith(_MISSING):
         raise StepError(
@@ -49,19 +49,19 @@ def ensure_private_address(node: Node, spec: ClusterSpec) -> Script[None]:
         )
 
 
-def _find_link(node: Node, spec: ClusterSpec) -> PrivateLink | None:
-    cloud = cloud_named(node.lease.provider) if node.machine.private_address else None
+def _find_private_link(node: Node, spec: ClusterSpec) -> PrivateLink | None:
+    cloud = find_cloud(node.lease.provider) if node.machine.private_address else None
     return cloud.private_link(spec) if cloud else None
 
 
 def _ask_for_address(address: str) -> Ask:
     has_it = f"ip -4 -o address show to {quote(address)} | grep -q ."
-    wait = f"for _ in $(seq {_PATIENCE}); do sleep 1; {has_it} && break; done"
+    wait = f"for _ in $(seq {_WAIT_SECONDS}); do sleep 1; {has_it} && break; done"
     return Ask(
         title="find the private address", run=f"{has_it} || {{ {wait}; {has_it}; }} || {{ echo {_MISSING}; ip -brief link; }}"
     )
 
 
-def _script_text(address: str, link: PrivateLink) -> str:
+def _render_script(address: str, link: PrivateLink) -> str:
     values = {"ADDRESS": address, "NETWORK": link.network, "ROUTER": link.router, "MTU": str(link.mtu), "MAC": link.mac_prefix}
     return HOSTING.text("private-address.sh", **{name: quote(value) for name, value in values.items()})

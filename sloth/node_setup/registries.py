@@ -22,15 +22,15 @@ _FOLDER = "/etc/containerd/certs.d"
 _SERVERS = {"docker.io": "registry-1.docker.io"}
 
 
-def registries_text(spec: ClusterSpec, *, shared: bool = False) -> str:
+def render_registries_yaml(spec: ClusterSpec, *, shared: bool = False) -> str:
     """Render registries.yaml for K3s and RKE2. The text may contain passwords, so write it with `file_with_logins`.
 
     `shared`: the embedded registry is on. It serves only listed registries (docs.k3s.io "Embedded Registry Mirror").
     """
-    mirrors = {name: {"endpoint": _addresses(urls)} for name, urls in spec.kubernetes.registries.items()}
+    mirrors = {name: {"endpoint": _strip_trailing_slashes(urls)} for name, urls in spec.kubernetes.registries.items()}
     if shared:
         mirrors.setdefault("*", {})
-    configs = {host: {"auth": login} for host, login in _logins(spec).items()}
+    configs = {host: {"auth": login} for host, login in _get_logins_by_host(spec).items()}
     return yaml_text({"mirrors": mirrors, **({"configs": configs} if configs else {})})
 
 
@@ -40,9 +40,9 @@ def logins_toml(spec: ClusterSpec) -> str:
     Write them with `file_with_logins`.
     """
     return "".join(
-        f"\n[plugins.'io.containerd.cri.v1.images'.registry.configs.{_toml(host)}.auth]\n"
-        + "".join(f"  {key} = {_toml(value)}\n" for key, value in login.items())
-        for host, login in _logins(spec).items()
+        f"\n[plugins.'io.containerd.cri.v1.images'.registry.configs.{_quote_toml_string(host)}.auth]\n"
+        + "".join(f"  {key} = {_quote_toml_string(value)}\n" for key, value in login.items())
+        for host, login in _get_logins_by_host(spec).items()
     )
 
 
@@ -53,7 +53,7 @@ def file_with_logins(path: str, text: str, spec: ClusterSpec, *, mode: int = 0o6
     return Put(path=path, content=text, mode=mode)
 
 
-def _logins(spec: ClusterSpec) -> dict[str, dict[str, str]]:
+def _get_logins_by_host(spec: ClusterSpec) -> dict[str, dict[str, str]]:
     """Return the registry logins by the host that containerd connects to. It looks them up by that name, not by the image's."""
     return {
         _SERVERS.get(host, host): {"username": login.username, "password": login.password.value.reveal()}
@@ -61,7 +61,7 @@ def _logins(spec: ClusterSpec) -> dict[str, dict[str, str]]:
     }
 
 
-def _toml(text: str) -> str:
+def _quote_toml_string(text: str) -> str:
     """Quote `text` as a TOML string, which is like a JSON string except that DEL must be escaped too."""
     return json.dumps(text, ensure_ascii=False).replace("\x7f", "\\u007f")
 
@@ -80,21 +80,26 @@ def registries_steps(spec: ClusterSpec) -> list[Step]:
         run=f"{drop}; mkdir -p {_LIST.rpartition('/')[0]} && echo {quote(wanted)} >{_LIST}",
         hint=f"ls {_FOLDER}",
     )
-    files = [Put(path=f"{_FOLDER}/{name}/hosts.toml", content=_hosts(name, mirrors[name])) for name in sorted(mirrors)]
+    files = [
+        Put(path=f"{_FOLDER}/{name}/hosts.toml", content=_render_hosts_toml(name, mirrors[name])) for name in sorted(mirrors)
+    ]
     return [*files, forget]
 
 
-def _hosts(name: str, urls: Sequence[str]) -> str:
-    hosts = "".join(f'\n[host."{url}"]\n  capabilities = ["pull", "resolve"]\n{_own_path(url)}' for url in _addresses(urls))
+def _render_hosts_toml(name: str, urls: Sequence[str]) -> str:
+    hosts = "".join(
+        f'\n[host."{url}"]\n  capabilities = ["pull", "resolve"]\n{_render_override_path(url)}'
+        for url in _strip_trailing_slashes(urls)
+    )
     return f'# Written by sloth.\nserver = "https://{_SERVERS.get(name, name)}"\n{hosts}'
 
 
-def _addresses(urls: Sequence[str]) -> list[str]:
+def _strip_trailing_slashes(urls: Sequence[str]) -> list[str]:
     """Remove a trailing slash, which containerd would keep (core/remotes/docker/config/hosts.go, parseHostConfig)."""
     return [url.rstrip("/") for url in urls]
 
 
-def _own_path(url: str) -> str:
+def _render_override_path(url: str) -> str:
     """Return the `override_path` line that makes a URL's path the root of the registry's API, as in K3s.
 
     Otherwise containerd would add `/v2`.

@@ -8,7 +8,7 @@ from typing import Any
 
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
-from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK, needs_of
+from sloth.model.host_needs import EVICTION_PERCENT, LARGE_DISK, get_host_needs
 from sloth.model.node import Node
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, Role
@@ -35,9 +35,11 @@ def has_reserve(node: Node, cluster: Cluster) -> bool:
     return cluster.record.reserves_memory and not node.machine.profile.shared_kernel
 
 
-def choose_reserve(spec: ClusterSpec, role: Role, memory: int, given: Mapping[str, Any], *, full: bool = False) -> dict[str, Any]:
+def choose_system_reserved(
+    spec: ClusterSpec, role: Role, memory: int, given: Mapping[str, Any], *, full: bool = False
+) -> dict[str, Any]:
     """Return `systemReserved` for a node with that many MiB (0: unknown), without what the `given` settings reserve."""
-    needs = needs_of(spec.kubernetes.distribution)
+    needs = get_host_needs(spec.kubernetes.distribution)
     if role != "control-plane":
         wanted, room = _WORKER, memory // 4
     elif full and needs.full_reserve:
@@ -46,16 +48,16 @@ def choose_reserve(spec: ClusterSpec, role: Role, memory: int, given: Mapping[st
         wanted, room = needs.control_plane_reserve, memory // 4
     most = min(wanted, room) if memory else wanted
     amounts = {"cpu": "100m", "memory": f"{max((step for step in _STEPS if step <= most), default=_STEPS[0])}Mi"}
-    reserve = {name: amount for name, amount in amounts.items() if name not in _list_reserved(given)}
+    reserve = {name: amount for name, amount in amounts.items() if name not in _list_reserved_resources(given)}
     return {"systemReserved": reserve} if reserve else {}
 
 
-def choose_eviction(record: Record, given: Mapping[str, Any]) -> dict[str, Any]:
+def choose_memory_eviction(record: Record, given: Mapping[str, Any]) -> dict[str, Any]:
     """Return `evictionHard` for K3s and RKE2, unless the `given` settings have `reservedMemory`, whose sum includes it."""
     return {"evictionHard": _EVICTION} if record.evicts_for_memory and not given.get("reservedMemory") else {}
 
 
-def _scale_collection(facts: Facts) -> dict[str, int]:
+def _scale_image_gc_thresholds(facts: Facts) -> dict[str, int]:
     """Return image GC thresholds that keep as much space free on a large disk as on one of LARGE_DISK.
 
     The kubelet accepts only whole percentages.
@@ -68,7 +70,7 @@ def _scale_collection(facts: Facts) -> dict[str, int]:
 
 def choose_disk_limits(facts: Facts, given: Mapping[str, Any]) -> dict[str, Any]:
     """Return the kubelet's disk thresholds for eviction, and for deleting unused images unless `given` already sets those."""
-    limits: dict[str, Any] = {} if _IMAGE_COLLECTION.keys() & given.keys() else _scale_collection(facts)
+    limits: dict[str, Any] = {} if _IMAGE_COLLECTION.keys() & given.keys() else _scale_image_gc_thresholds(facts)
     for role in ("nodefs", "imagefs"):
         signal, size = f"{role}.available", facts.get(f"fs.{role}").partition(" ")[0]
         is_large = size.isdecimal() and int(size) > LARGE_DISK
@@ -79,16 +81,16 @@ def choose_disk_limits(facts: Facts, given: Mapping[str, Any]) -> dict[str, Any]
     return limits
 
 
-def choose_shutdown(given: Mapping[str, Any]) -> Mapping[str, str]:
+def choose_shutdown_periods(given: Mapping[str, Any]) -> Mapping[str, str]:
     """Return the graceful shutdown periods, unless `given` configures the shutdown: the kubelet refuses most mixtures."""
     is_off = (given.get("featureGates") or {}).get("GracefulNodeShutdown") is False
     return {} if is_off or any(field.startswith("shutdownGracePeriod") for field in given) else SHUTDOWN
 
 
-def advise_reserve(spec: ClusterSpec, record: Record) -> str:
+def advise_memory_reserve(spec: ClusterSpec, record: Record) -> str:
     """Return advice on how to add a memory reserve to a cluster created before these defaults, or "" if it has a reserve."""
     settings = (spec.kubernetes.kubelet, *(pool.kubelet for pool in spec.pools))
-    if record.reserves_memory or any("memory" in _list_reserved(each) for each in settings):
+    if record.reserves_memory or any("memory" in _list_reserved_resources(each) for each in settings):
         return ""
     periods = ", ".join(f"{field}: {period}" for field, period in SHUTDOWN.items())
     return (
@@ -97,7 +99,7 @@ def advise_reserve(spec: ClusterSpec, record: Record) -> str:
     )
 
 
-def _list_reserved(given: Mapping[str, Any]) -> set[str]:
+def _list_reserved_resources(given: Mapping[str, Any]) -> set[str]:
     names = {name for field in ("systemReserved", "kubeReserved") for name in given.get(field) or {}}
     # The kubelet starts only if `reservedMemory` equals the sum of all reserves.
     return names | {"memory"} if given.get("reservedMemory") else names

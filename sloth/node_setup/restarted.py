@@ -23,7 +23,7 @@ _NONE_BEFORE_BOOT = (
 READ_BOOT = "cat /proc/sys/kernel/random/boot_id; cut -d' ' -f22 /proc/1/stat"
 
 
-def until_reported(booted: Mapping[str, str], kubectl: str) -> list[Step]:
+def wait_for_restarted_nodes(booted: Mapping[str, str], kubectl: str) -> list[Step]:
     """Return the step that waits until restarted nodes report their status.
 
     `booted` has each node's restart time by its own clock.

@@ -12,12 +12,12 @@ _READYZ = f"https://127.0.0.1:{API_PORT}/readyz"
 _CURL_TIMEOUT = 28  # curl(1), exit codes
 
 
-def api_state(ask: str) -> str:
+def build_api_state_query(ask: str) -> str:
     """Return shell text that prints `answers` if the command `ask` finds the API server ready, or `slow` on a timeout."""
     return f'said=$({ask}); [ $? != {_CURL_TIMEOUT} ] || echo slow; [ "$said" != ok ] || echo answers'
 
 
-API_STATE = api_state(f"curl -sk -m 2 {_READYZ}")
+API_STATE = build_api_state_query(f"curl -sk -m 2 {_READYZ}")
 # A shell condition for decisions that may end in a reset: an answer that takes long is an answer.
 API_ANSWERS_EVENTUALLY = f'[ "$(curl -sk -m 60 {_READYZ})" = ok ]'
 

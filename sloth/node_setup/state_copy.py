@@ -17,7 +17,7 @@ from typing import Literal
 
 from sloth.model.limits import stretched
 from sloth.model.step import Ask, Feed, Result
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.node_setup.inventory import FOLDER as INVENTORY
 from sloth.node_setup.marks import mark_path
 
@@ -25,7 +25,7 @@ FOLDER = "/var/lib/sloth/state-copy"
 STATE_FILE = "state"
 LOCK_FILE = "/run/sloth-state.lock"  # not on the disk, which may be full
 TITLE = "sync the state"
-_PATIENCE = 10.0  # seconds, after which the API counts as down
+_API_TIMEOUT_SECONDS = 10.0  # seconds, after which the API counts as down
 _HEAD = re.compile(r"([0-9a-f]+) ([0-9]{1,9}) ([0-9a-f]+)( .*)?")
 Action = Literal["look", "lock", "take_lease", "store_files", "store", "free_lease", "unlock", "reserve", "unreserve"]
 
@@ -79,7 +79,7 @@ class Caller:
         values |= {
             "owner": f"{self.computer} " + re.sub(r"[^\w @.,()`-]", "?", self.description, flags=re.ASCII),
             "expiry": f"{self.expiry:.0f}",
-            "patience": f"{stretched(_PATIENCE):g}",
+            "patience": f"{stretched(_API_TIMEOUT_SECONDS):g}",
             "kubectl": self.kubectl,
             "evicts": "yes" if self.evicts else "",
             "borrows": "yes" if self.borrows else "",
@@ -91,12 +91,12 @@ class Caller:
         return " ".join(f"{name}={quote(value)}" for name, value in values.items()) + f"\n(\n{_read_script()})"
 
 
-def name_files(digest: str) -> str:
+def format_spec_archive_name(digest: str) -> str:
     """Return the name under which nodes keep the spec's files."""
     return f"files.{digest}"
 
 
-def read_packed(name: str) -> Feed:
+def read_replica_file_step(name: str) -> Feed:
     """Return the step that prints the packed content of one of the state replica's files."""
     return Feed(title=TITLE, run=f"tail -n 1 {quote(f'{FOLDER}/{name}')}", secret=True, check=False)
 
@@ -112,10 +112,10 @@ def parse_report(result: Result) -> Report | None:
     return Report(
         head=Head(head[1], int(head[2]), head[3]) if head else Head(),
         files=frozenset(key.removeprefix("files.") for key in values if key.startswith("files.")),
-        holder=printable(values.get("holder", "")),
+        holder=make_printable(values.get("holder", "")),
         has_lease="lease" in values,
         is_reserved="reserved" in values,
-        write_error=printable(result.err.rpartition("\n")[2] or "it arrived damaged") if "unstored" in values else "",
+        write_error=make_printable(result.err.rpartition("\n")[2] or "it arrived damaged") if "unstored" in values else "",
     )
 
 

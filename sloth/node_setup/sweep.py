@@ -42,13 +42,13 @@ def sweep_network() -> Do:
         f"had cni-chains || pgrep -x conmon >/dev/null || forget_chains '{_CNI}'",
         "true",
     ]
-    return Do(title="delete the pod network", run=_functions() + "\n".join(commands), hint="sloth down")
+    return Do(title="delete the pod network", run=_get_shell_functions() + "\n".join(commands), hint="sloth down")
 
 
-def forget_proxy_rules() -> str:
+def build_kube_proxy_cleanup() -> str:
     """Return shell text that deletes the rules of kube-proxy in both modes, and leaves those of the kubelet."""
-    return f"{_functions()}{_DELETE_PROXY_TABLES}\nforget_chains '{_PROXY}'"
+    return f"{_get_shell_functions()}{_DELETE_PROXY_TABLES}\nforget_chains '{_PROXY}'"
 
 
-def _functions() -> str:
+def _get_shell_functions() -> str:
     return HOSTING.text("kernel-owner.sh") + HOSTING.text("forget-chains.sh")

@@ -64,7 +64,7 @@ class Unit:
         return Do(
             title=f"start {self.name}",
             unless=f"{enabled} && {current}",
-            run=f"{enable(self.name)} && {{ {start}; }} || {{ {why}; false; }}",
+            run=f"{build_enable_command(self.name)} && {{ {start}; }} || {{ {why}; false; }}",
             timeout=self.timeout,
             hint=f"journalctl -u {self.name} -n 50",
         )
@@ -87,7 +87,7 @@ def list_restarted_units(steps: Sequence[Step], changing: Collection[str]) -> li
     return names
 
 
-def enable(name: str) -> str:
+def build_enable_command(name: str) -> str:
     """Shell command that enables a unit. It runs `daemon-reload`, a quarter of a second, only if systemd's copy is stale."""
     known = f"systemctl show -p NeedDaemonReload,LoadState {name} | sort | tr '\\n' ' '"
     reload = f'[ "$({known})" = "LoadState=loaded NeedDaemonReload=no " ] || systemctl daemon-reload'

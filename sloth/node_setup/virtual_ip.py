@@ -33,7 +33,7 @@ class Router:
     priority: int
 
 
-def virtual_ip_question(node: Node, cluster: Cluster) -> str:
+def build_virtual_ip_query(node: Node, cluster: Cluster) -> str:
     """Return shell text that prints the facts for `VirtualIpFacts`, or "" if the node takes no part in the virtual IP."""
     wanted = cluster.spec.kubernetes.virtual_ip
     if wanted is None or not node.is_control_plane:
@@ -46,7 +46,7 @@ def _render_script(name: str, address: str, interface: str, **more: str) -> str:
     return HOSTING.text(name, ADDRESS=quote(address), INTERFACE=quote(interface), ARP=arp, UNIT=UNIT, LABEL=LABEL, **more)
 
 
-def install_steps(router: Router, ask_ready: str) -> list[Step]:
+def install_keepalived_steps(router: Router, ask_ready: str) -> list[Step]:
     """Return the steps that install and start keepalived. A change of peers only reloads it, which does not move the address.
 
     `ask_ready` is a shell command that prints `ok` if the node's API server is ready.
@@ -83,7 +83,7 @@ def wait_for_holder(node: Node, address: str, macs: Iterable[str]) -> Wait:
     )
 
 
-def remove_step(stamp: str) -> Do:
+def remove_virtual_ip_step(stamp: str) -> Do:
     """Return the step that releases the virtual IP and deletes its files.
 
     The script is deleted last, so that the next run can detect an interrupted removal.

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.contracts.aws_roles import find_mfa_key
 from sloth.errors import SlothError, StateError
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model.limits import stretched
-from sloth.object_store.google_login import google_login
-from sloth.object_store.transfers import PAUSES
-from sloth.object_store.url import StateUrl, account_of
+from sloth.object_store.google_login import load_google_credentials
+from sloth.object_store.transfers import RETRY_PAUSES
+from sloth.object_store.url import StateUrl, get_storage_account
 
 if TYPE_CHECKING:
     from obstore.store import ObjectStore as Bucket
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 SMALLEST_PART = 8 << 20  # bytes
 _RETRIES = 3
-_SILENCE = 15  # seconds without a byte, after which a request fails
-_SLOWEST = 32 << 10  # bytes a second that a line must carry upwards
+_READ_TIMEOUT_SECONDS = 15  # seconds without a byte, after which a request fails
+_MIN_UPLOAD_RATE = 32 << 10  # bytes a second that a line must carry upwards
 _S3_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 # The sets of variables that obstore takes before it asks the metadata service.
 _S3_LOGINS = (
@@ -36,7 +36,7 @@ _S3_LOGINS = (
 )
 
 
-def quote_error(error: Exception) -> str:
+def summarize_store_error(error: Exception) -> str:
     """The first lines of a store's message, which name the request and the reason."""
     return shorten(str(error).partition("\n\nDebug source")[0], 2000, placeholder=" …", break_on_hyphens=False)
 
@@ -50,16 +50,16 @@ def open_client(address: StateUrl, credentials: Mapping[str, str] | None = None)
             "state/no-obstore",
             "the library for state in an object store is not installed",
             where=f"--state {address.at('')}",
-            hint=extra_hint("state"),
+            hint=suggest_extra_install("state"),
         ) from error
     kind: Callable[..., Bucket]
     try:
         if address.scheme == "gs":
-            kind, login = GCSStore, google_login(address.at(""))
+            kind, login = GCSStore, load_google_credentials(address.at(""))
         elif address.scheme == "azblob":
-            kind, login = AzureStore, {"config": {"account_name": account_of(address)}}
+            kind, login = AzureStore, {"config": {"account_name": get_storage_account(address)}}
         else:
-            kind, login = S3Store, _s3(address, credentials)
+            kind, login = S3Store, _get_s3_login(address, credentials)
 
         def open_bucket(size: int) -> Bucket:
             return kind(address.bucket, **login, **_configure_client(address, size))
@@ -71,7 +71,7 @@ def open_client(address: StateUrl, credentials: Mapping[str, str] | None = None)
         raise StateError(
             "state/denied",
             "cannot use the object store with these settings",
-            detail=quote_error(error),
+            detail=summarize_store_error(error),
             where=address.at(""),
             hint="check --state and the credentials in the environment: docs/reference/state.md",
         ) from error
@@ -79,30 +79,30 @@ def open_client(address: StateUrl, credentials: Mapping[str, str] | None = None)
 
 def _configure_client(address: StateUrl, size: int) -> dict[str, Any]:
     """Return the settings of a client that sends `size` bytes at a time."""
-    silence = timedelta(seconds=round(stretched(_SILENCE + size / _SLOWEST)))
+    silence = timedelta(seconds=round(stretched(_READ_TIMEOUT_SECONDS + size / _MIN_UPLOAD_RATE)))
     retries: dict[str, Any] = {"max_retries": _RETRIES, "retry_timeout": silence + timedelta(seconds=5)}
     if size >= SMALLEST_PART:
-        retries |= {"max_retries": 2 * len(PAUSES), "backoff": {"init_backoff": timedelta(seconds=1), "base": 3}}
+        retries |= {"max_retries": 2 * len(RETRY_PAUSES), "backoff": {"init_backoff": timedelta(seconds=1), "base": 3}}
     client = {
         "timeout": "1year",  # it covers the whole body, and cannot be turned off
         "read_timeout": silence,
         "connect_timeout": timedelta(seconds=round(stretched(5))),
-        "allow_http": _plain_http(address),
+        "allow_http": _is_plain_http_allowed(address),
     }
     return {"prefix": address.prefix or None, "client_options": client, "retry_config": retries}
 
 
-def _s3(address: StateUrl, credentials: Mapping[str, str] | None) -> dict[str, Any]:
+def _get_s3_login(address: StateUrl, credentials: Mapping[str, str] | None) -> dict[str, Any]:
     if not find_spec("boto3"):  # now, and not in the middle of a backup
         raise StateError(
-            "state/no-boto3", "S3 needs boto3, which is not installed", where=address.at(""), hint=extra_hint("state")
+            "state/no-boto3", "S3 needs boto3, which is not installed", where=address.at(""), hint=suggest_extra_install("state")
         )
     config: dict[str, Any] = {name: address.params[name] for name in ("region", "endpoint") if name in address.params}
     if "endpoint" in config:
         config["virtual_hosted_style_request"] = False  # whatever the environment says: the address decides
     if credentials:
         return {"config": {**config, **credentials}}
-    session = _session(address)
+    session = _create_boto3_session(address)
     if session is None or session.get_credentials() is None:
         _refuse_metadata_login(address)
         return {"config": config}
@@ -133,7 +133,7 @@ def _is_anonymous() -> bool:
     return os.environ.get("AWS_SKIP_SIGNATURE", "").lower() in ("1", "true", "on", "yes", "y")
 
 
-def _session(address: StateUrl) -> Any:
+def _create_boto3_session(address: StateUrl) -> Any:
     """Return a boto3 session that reads the user's AWS files, which obstore does not read, or None if none is needed."""
     profile = address.params.get("profile") or os.environ.get("AWS_PROFILE")
     named = (("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), ("AWS_CONFIG_FILE", "~/.aws/config"))
@@ -158,13 +158,13 @@ def _session(address: StateUrl) -> Any:
         raise StateError(
             "state/denied",
             f"cannot use the AWS profile {profile}",
-            detail=quote_error(error),
+            detail=summarize_store_error(error),
             where=address.at(""),
             hint="aws configure list-profiles",
         ) from error
 
 
-def _plain_http(address: StateUrl) -> bool:
+def _is_plain_http_allowed(address: StateUrl) -> bool:
     """Allow plain HTTP only if the user wrote it, for a store in a private network."""
     names = ("AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AZURE_STORAGE_ENDPOINT")
     given = [address.params.get("endpoint", ""), *(os.environ.get(name, "") for name in names)]

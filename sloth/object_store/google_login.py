@@ -14,20 +14,25 @@ from textwrap import shorten
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 
-_FILE = "GOOGLE_APPLICATION_CREDENTIALS"
-_USUAL = "~/.config/gcloud/application_default_credentials.json"
-_FIRST = ("GOOGLE_SERVICE_ACCOUNT", "GOOGLE_SERVICE_ACCOUNT_PATH", "GOOGLE_SERVICE_ACCOUNT_KEY", "GOOGLE_BEARER_TOKEN")
-_READ = ("", "service_account", "authorized_user")
+_CREDENTIALS_VARIABLE = "GOOGLE_APPLICATION_CREDENTIALS"
+_DEFAULT_CREDENTIALS_PATH = "~/.config/gcloud/application_default_credentials.json"
+_OVERRIDING_VARIABLES = (
+    "GOOGLE_SERVICE_ACCOUNT",
+    "GOOGLE_SERVICE_ACCOUNT_PATH",
+    "GOOGLE_SERVICE_ACCOUNT_KEY",
+    "GOOGLE_BEARER_TOKEN",
+)
+_SUPPORTED_TYPES = ("", "service_account", "authorized_user")
 _SCOPE = "https://www.googleapis.com/auth/devstorage.read_write"
 
 
-def google_login(where: str) -> dict[str, Any]:
+def load_google_credentials(where: str) -> dict[str, Any]:
     """Return obstore's settings for Google credentials; empty if obstore finds the credentials itself. Raises StateError."""
-    path = Path(os.environ.get(_FILE) or _USUAL).expanduser()
-    kind = "" if any(os.environ.get(name) for name in _FIRST) else _kind(path)
-    if kind in _READ:
+    path = Path(os.environ.get(_CREDENTIALS_VARIABLE) or _DEFAULT_CREDENTIALS_PATH).expanduser()
+    kind = "" if any(os.environ.get(name) for name in _OVERRIDING_VARIABLES) else _read_credentials_type(path)
+    if kind in _SUPPORTED_TYPES:
         return {}
     try:
         import google.auth
@@ -38,7 +43,7 @@ def google_login(where: str) -> dict[str, Any]:
             f"credentials of type {kind} need google-auth",
             detail=f"file: {path}",
             where=where,
-            hint=extra_hint("gcs"),
+            hint=suggest_extra_install("gcs"),
         ) from error
     load: Any = google.auth.load_credentials_from_file  # it has no types
     try:
@@ -51,12 +56,12 @@ def google_login(where: str) -> dict[str, Any]:
             f"cannot use the credentials in {path}",
             detail=shorten(str(error), 600, placeholder=" …"),
             where=where,
-            hint=f"fill in `export {_FILE}=FILE`",
+            hint=f"fill in `export {_CREDENTIALS_VARIABLE}=FILE`",
         ) from error
     return {"credential_provider": GoogleCredentialProvider(credentials)}
 
 
-def _kind(path: Path) -> str:
+def _read_credentials_type(path: Path) -> str:
     """Return the type of a credentials file, or "" if the file has none, so that obstore reports the error."""
     try:
         return str(json.loads(path.read_bytes()).get("type", ""))

@@ -54,7 +54,7 @@ class S3Denied(S3Error, PermissionError):
     """The store rejected the key."""
 
 
-class NoKey(PermissionError):
+class NoAccessKey(PermissionError):
     """There is no key to sign a request with."""
 
 
@@ -64,7 +64,7 @@ class S3Client:
     def __init__(self, bucket: S3Store, address: StateUrl) -> None:
         self._bucket, self._name, self._calls = bucket, address.bucket, threading.local()
         self._region = bucket.config.get("region") or os.getenv("AWS_REGION") or os.getenv("AWS_DEFAULT_REGION") or "us-east-1"
-        self.url = address.locate_bucket(self._region)
+        self.url = address.build_bucket_url(self._region)
 
     def call(self, operation: str, silence: float, count: Callable[[int], None] | None = None, **fields: Any) -> Any:
         """Call a method of boto3's client once, with `silence` as the timeout. `count` receives the number of bytes sent so far.
@@ -121,11 +121,11 @@ class S3Client:
         try:
             key: Mapping[str, Any] = provider() if provider else self._bucket.config
         except Exception as error:  # of any of botocore's logins
-            raise NoKey(f"the login failed with {type(error).__name__}") from error
+            raise NoAccessKey(f"the login failed with {type(error).__name__}") from error
         if not key.get("secret_access_key"):
             key = {name: os.environ.get(variable, "") for name, variable in _KEY_VARIABLES.items()}
         if not key["secret_access_key"]:
-            raise NoKey("that needs an access key or a profile")
+            raise NoAccessKey("that needs an access key or a profile")
         return key
 
     def _send(self, request: Any, **_: Any) -> Any:

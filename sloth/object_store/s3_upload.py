@@ -17,13 +17,13 @@ from urllib.parse import unquote
 
 from sloth.model.limits import stretched
 from sloth.model.secret import Secret
-from sloth.net.parts import cut_parts
+from sloth.net.parts import split_into_parts
 from sloth.object_store import transfers
-from sloth.object_store.s3_client import NoKey, S3Client, S3Error
+from sloth.object_store.s3_client import NoAccessKey, S3Client, S3Error
 
-_SILENCE = 60.0  # seconds without a byte
-_JOIN_SILENCE = 900.0  # while the store joins the parts
-_BRIEF_SILENCE = 15.0  # of requests without a body
+_IDLE_TIMEOUT = 60.0  # seconds without a byte
+_JOIN_TIMEOUT = 900.0  # while the store joins the parts
+_SHORT_TIMEOUT = 15.0  # of requests without a body
 _IN_FLIGHT = 32 << 20  # bytes; small parts need more connections to fill a line
 _LIBRARY_SETTINGS = ("AWS_SERVER_SIDE_ENCRYPTION", "AWS_SSE_", "AWS_PROXY_", "AWS_CHECKSUM_ALGORITHM")
 _log = logging.getLogger(__name__)
@@ -45,7 +45,7 @@ class S3Upload:
         if any(name.startswith(_LIBRARY_SETTINGS) for name in os.environ) or not self._url.startswith(f"{self._client.url}/"):
             return False
         try:
-            self._id = self._call("create_multipart_upload").get("UploadId", "")
+            self._id = self._call_s3("create_multipart_upload").get("UploadId", "")
         except OSError as error:
             _log.debug("obstore uploads %s: %s", self._url, error)
         return bool(self._id)
@@ -63,14 +63,14 @@ class S3Upload:
 
         try:
             count(0)
-            for part in cut_parts(pieces, part_size):
+            for part in split_into_parts(pieces, part_size):
                 number = len(self._sent) + 1
                 self._sent[number] = 0
-                running.add(transfers.start_thread(partial(self._repeat, partial(self._send_part, number, part))))
+                running.add(transfers.start_thread(partial(self._retry_request, partial(self._send_part, number, part))))
                 del part  # its thread frees it
                 wait_for_room(max(transfers.PARTS_AT_ONCE, _IN_FLIGHT // part_size) - 1)
             wait_for_room(0)
-            self._repeat(self._join_parts)
+            self._retry_request(self._join_parts)
         except BaseException:
             self._cancelled.set()
             wait(running, 2)  # a part that arrives after the abort may stay
@@ -83,29 +83,29 @@ class S3Upload:
                 raise InterruptedError
             self._sent[number] = max(sent, self._sent[number])
 
-        response = self._call("upload_part", _SILENCE, count=count, UploadId=self._id, PartNumber=number, Body=part)
+        response = self._call_s3("upload_part", _IDLE_TIMEOUT, count=count, UploadId=self._id, PartNumber=number, Body=part)
         self._tags[number] = response.get("ETag", "")
 
     def _join_parts(self) -> None:
         parts = {"Parts": [{"PartNumber": number, "ETag": tag} for number, tag in sorted(self._tags.items())]}
-        if "ETag" not in self._call("complete_multipart_upload", _JOIN_SILENCE, UploadId=self._id, MultipartUpload=parts):
+        if "ETag" not in self._call_s3("complete_multipart_upload", _JOIN_TIMEOUT, UploadId=self._id, MultipartUpload=parts):
             raise OSError("the object store did not join the parts")
 
     def _abort(self) -> None:
         try:
-            self._call("abort_multipart_upload", UploadId=self._id)
+            self._call_s3("abort_multipart_upload", UploadId=self._id)
         except OSError as error:
             _log.warning("the parts of %s stay until a rule of the bucket removes them: %s", self._url, error)
 
-    def _repeat(self, request: Callable[[], None]) -> None:
-        for pause in transfers.PAUSES:
+    def _retry_request(self, request: Callable[[], None]) -> None:
+        for pause in transfers.RETRY_PAUSES:
             try:
                 return request()
             except OSError as error:
-                is_final = isinstance(error, NoKey) or (isinstance(error, S3Error) and not error.may_pass)
+                is_final = isinstance(error, NoAccessKey) or (isinstance(error, S3Error) and not error.may_pass)
                 if is_final or self._cancelled.wait(stretched(pause)):
                     raise
         return request()
 
-    def _call(self, operation: str, silence: float = _BRIEF_SILENCE, **fields: Any) -> Any:
+    def _call_s3(self, operation: str, silence: float = _SHORT_TIMEOUT, **fields: Any) -> Any:
         return self._client.call(operation, silence, Key=self._url.removeprefix(f"{self._client.url}/"), **fields)

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.errors import StateError
 from sloth.model.secret import Secret
-from sloth.object_store.client import SMALLEST_PART, open_client, quote_error
+from sloth.object_store.client import SMALLEST_PART, open_client, summarize_store_error
 from sloth.object_store.s3_client import S3Client
 from sloth.object_store.s3_upload import S3Upload
-from sloth.object_store.transfers import PARTS_AT_ONCE, SourceFailed, download, interruptibly, mark_source_errors, upload
+from sloth.object_store.transfers import PARTS_AT_ONCE, SourceFailed, download, mark_source_errors, run_interruptibly, upload
 from sloth.object_store.url import StateUrl
 from sloth.object_store.versioning import Versioning
 
@@ -35,7 +35,7 @@ _MOST_PARTS = 10_000  # of an upload, at S3
 _LARGEST_STREAM = 520 << 30  # 500 GiB, and room for what packing adds. Parts cannot grow on the way: R2 wants them equal.
 _LONGEST_SIGNATURE = 7 * 86400  # seconds, at S3 and GCS
 _ARCHIVED = "InvalidObjectState"  # S3: Glacier and its like
-_MISSING = ("NoSuchBucket", "bucket does not exist", "ContainerNotFound")  # what S3, GCS and Azure say
+_NO_BUCKET_TEXTS = ("NoSuchBucket", "bucket does not exist", "ContainerNotFound")  # what S3, GCS and Azure say
 
 
 @dataclass(frozen=True)
@@ -89,20 +89,20 @@ class ObjectStore:
     def get(self, path: str) -> Found | None:
         import obstore
 
-        with self._explained(path):
+        with self._translate_errors(path):
             try:
-                answer, data = interruptibly(lambda: _fetched(obstore.get(self._bucket, path)))
+                answer, data = run_interruptibly(lambda: _read_response(obstore.get(self._bucket, path)))
             except FileNotFoundError as error:
-                if any(text in str(error) for text in _MISSING):
+                if any(text in str(error) for text in _NO_BUCKET_TEXTS):
                     raise
                 return None
             meta: Mapping[str, Any] = answer.meta
-            return Found(data, _version(meta), meta["last_modified"].timestamp())
+            return Found(data, _extract_version(meta), meta["last_modified"].timestamp())
 
     def put(self, path: str, data: bytes, expected: Found | None) -> Found:
         """Write `data` if the object is still `expected` (None = it does not exist). Raises Conflict otherwise."""
         try:
-            return self._swap(path, data, expected)
+            return self._compare_and_swap(path, data, expected)
         except _ConditionRefused as refusal:
             self.probe_conditions(path)
             if self._address.is_s3_outside_aws():
@@ -113,7 +113,7 @@ class ObjectStore:
                     where=self.at(path),
                     hint="sloth explain state/no-conditions",
                 ) from refusal
-            with self._explained(path):
+            with self._translate_errors(path):
                 raise OSError(str(refusal)) from refusal
 
     def probe_conditions(self, beside: str) -> bool:
@@ -122,11 +122,11 @@ class ObjectStore:
             return True
         path = f"{beside}.probe-{os.urandom(8).hex()}"
         try:
-            first = self._swap(path, b"created", None)
-            self._swap(path, b"replaced", first)
+            first = self._compare_and_swap(path, b"created", None)
+            self._compare_and_swap(path, b"replaced", first)
             for stale in (None, first):
                 with suppress(Conflict):
-                    self._swap(path, b"stale", stale)
+                    self._compare_and_swap(path, b"stale", stale)
                     return False
             return True
         except (_ConditionRefused, Conflict) as refusal:
@@ -138,7 +138,7 @@ class ObjectStore:
     def _explain_refused_conditions(self, refusal: Exception) -> StateError:
         address, versioning = self._address, self.find_versioning()
         summary = f"bucket {address.bucket} refuses the conditional writes that the state needs"
-        lines = [quote_error(refusal)]
+        lines = [summarize_store_error(refusal)]
         with suppress(StateError):  # the key need not be allowed to ask
             if versioning and versioning.is_enabled():
                 summary += ", as Ceph does while versioning is on"
@@ -150,7 +150,7 @@ class ObjectStore:
         hint = "sloth explain state/no-conditions"
         return StateError("state/no-conditions", summary, detail="\n".join(lines), where=self.at(""), hint=hint)
 
-    def _swap(self, path: str, data: bytes, expected: Found | None) -> Found:
+    def _compare_and_swap(self, path: str, data: bytes, expected: Found | None) -> Found:
         """Write conditionally. Raises Conflict, _ConditionRefused.
 
         Ceph's gateway compares a condition with the bare ETag, S3 with the quoted one. If a store refuses although the object is
@@ -162,15 +162,15 @@ class ObjectStore:
             try:
                 found: Found | None = self._put(path, data, expected, bare=bare)
             except Exception as error:  # whatever it says, the object tells what happened
-                found, refusal = self._settled(path, data, expected, error), error
+                found, refusal = self._check_failed_write(path, data, expected, error), error
             if found:
                 self._bare |= bare
                 return found
             if expected is None or not isinstance(refusal, PreconditionError):
                 break
         if isinstance(refusal, PreconditionError | AlreadyExistsError) or "501 Not Implemented" in str(refusal):
-            raise _ConditionRefused(quote_error(refusal)) from refusal
-        with self._explained(path):
+            raise _ConditionRefused(summarize_store_error(refusal)) from refusal
+        with self._translate_errors(path):
             raise refusal
 
     def _put(self, path: str, data: bytes, expected: Found | None, *, bare: bool) -> Found:
@@ -179,30 +179,30 @@ class ObjectStore:
         mode: Any = "create" if expected is None else dict(expected.version)
         if bare and "e_tag" in mode:
             mode["e_tag"] = mode["e_tag"].strip('"')
-        bucket = self._open_for(len(data))
-        answer: Mapping[str, Any] = interruptibly(lambda: obstore.put(bucket, path, data, mode=mode, use_multipart=False))
-        return Found(data, _version(answer), 0)
+        bucket = self._open_for_size(len(data))
+        answer: Mapping[str, Any] = run_interruptibly(lambda: obstore.put(bucket, path, data, mode=mode, use_multipart=False))
+        return Found(data, _extract_version(answer), 0)
 
     def overwrite(self, path: str, data: bytes) -> None:
         """Write unconditionally."""
         import obstore
 
-        with self._explained(path):
-            interruptibly(lambda: obstore.put(self._open_for(len(data)), path, data, use_multipart=False))
+        with self._translate_errors(path):
+            run_interruptibly(lambda: obstore.put(self._open_for_size(len(data)), path, data, use_multipart=False))
 
     def delete(self, path: str) -> None:
         """Delete the object if it exists."""
         import obstore
 
-        with self._explained(path), suppress(FileNotFoundError):
-            interruptibly(lambda: obstore.delete(self._bucket, path))
+        with self._translate_errors(path), suppress(FileNotFoundError):
+            run_interruptibly(lambda: obstore.delete(self._bucket, path))
 
     def measure(self, path: str) -> int | None:
         """Bytes of the object; None if it does not exist."""
         import obstore
 
-        with self._explained(path), suppress(FileNotFoundError):
-            return int(interruptibly(lambda: obstore.head(self._bucket, path))["size"])
+        with self._translate_errors(path), suppress(FileNotFoundError):
+            return int(run_interruptibly(lambda: obstore.head(self._bucket, path))["size"])
         return None
 
     def read(self, path: str) -> bytes:
@@ -214,7 +214,7 @@ class ObjectStore:
         """Upload unconditionally; a `size` of 0 is unknown. A failure leaves no object. Errors of `pieces` pass unchanged."""
         part_size = max(SMALLEST_PART, math.ceil((size or _LARGEST_STREAM) / _MOST_PARTS))
         try:
-            with self._explained(path):
+            with self._translate_errors(path):
                 self._upload(path, mark_source_errors(pieces), part_size, lambda done: report(done, size) if report else None)
             return
         except SourceFailed as failure:
@@ -239,9 +239,9 @@ class ObjectStore:
             own.send(pieces, part_size, count)
         else:
             self._list(path)  # a store that is away fails here, and not after the long patience with a part
-            upload(self._open_for(PARTS_AT_ONCE * part_size), path, pieces, part_size, count)
+            upload(self._open_for_size(PARTS_AT_ONCE * part_size), path, pieces, part_size, count)
 
-    def _open_for(self, size: int) -> Bucket:
+    def _open_for_size(self, size: int) -> Bucket:
         """Return a client whose timeout allows sending `size` bytes over a slow connection."""
         # The library counts the time in which it sends as silence, and tells nothing about its progress.
         return self._reopen(size) if self._reopen and size > _SMALL else self._bucket
@@ -253,7 +253,7 @@ class ObjectStore:
         bucket: Any = self._bucket
         lifetime = timedelta(seconds=min(seconds, _LONGEST_SIGNATURE))
         try:
-            return Secret(interruptibly(lambda: obstore.sign(bucket, "GET", path, lifetime)))
+            return Secret(run_interruptibly(lambda: obstore.sign(bucket, "GET", path, lifetime)))
         except Exception:  # also those of a login's own library
             return None
 
@@ -261,12 +261,12 @@ class ObjectStore:
         """Read the first bytes of an object. Raises an error if it does not exist."""
         import obstore
 
-        with self._explained(path):
-            return bytes(interruptibly(lambda: obstore.get_range(self._bucket, path, start=0, end=count)))
+        with self._translate_errors(path):
+            return bytes(run_interruptibly(lambda: obstore.get_range(self._bucket, path, start=0, end=count)))
 
     def pieces(self, path: str, version: str = "") -> Iterator[bytes]:
         """Yield the content of the object, or of that version, in chunks. Raises an error if it does not exist."""
-        with self._explained(path):
+        with self._translate_errors(path):
             yield from download(self._bucket, path, version)
 
     def names(self, folder: str) -> list[str]:
@@ -277,13 +277,13 @@ class ObjectStore:
         """Names and sizes in bytes of the objects directly below a folder."""
         return {name: size for name, (size, _) in self.survey(folder)[0].items()}
 
-    def sizes_after(self, folder: str, after: str) -> dict[str, int]:
+    def list_sizes_after(self, folder: str, after: str) -> dict[str, int]:
         """Return the names and sizes of the objects that sort after `after`. The directory must have no subdirectories."""
         import obstore
 
         offset = f"{folder}/{after}" if after else None
-        with self._explained(folder):
-            listed = interruptibly(lambda: obstore.list(self._bucket, folder, offset=offset).collect())
+        with self._translate_errors(folder):
+            listed = run_interruptibly(lambda: obstore.list(self._bucket, folder, offset=offset).collect())
         return {found["path"].rpartition("/")[2]: found["size"] for found in listed}
 
     def survey(self, folder: str) -> tuple[dict[str, tuple[int, str]], list[str]]:
@@ -312,11 +312,11 @@ class ObjectStore:
     def _list(self, folder: str) -> Mapping[str, Any]:
         import obstore
 
-        with self._explained(folder):
-            found: Mapping[str, Any] = interruptibly(lambda: obstore.list_with_delimiter(self._bucket, folder))
+        with self._translate_errors(folder):
+            found: Mapping[str, Any] = run_interruptibly(lambda: obstore.list_with_delimiter(self._bucket, folder))
             return found
 
-    def _settled(self, path: str, data: bytes, expected: Found | None, error: Exception) -> Found | None:
+    def _check_failed_write(self, path: str, data: bytes, expected: Found | None, error: Exception) -> Found | None:
         """Read the object after a failed write.
 
         Return the object if the write succeeded after all, or None if the object is unchanged. Raises Conflict if another run
@@ -325,7 +325,7 @@ class ObjectStore:
         try:
             now = self.get(path)
         except StateError:
-            with self._explained(path):
+            with self._translate_errors(path):
                 raise error from None
         if now and now.data == data:
             return now
@@ -333,38 +333,38 @@ class ObjectStore:
             raise Conflict(now) from error
         return None
 
-    def _archived(self, path: str, error: Exception) -> StateError:
+    def _archived_error(self, path: str, error: Exception) -> StateError:
         bucket, _, key = self.at(path).partition("://")[2].partition("/")
         return StateError(
             "state/archived",
             f"{path} was moved to an archive tier and must be restored first",
-            detail=quote_error(error),
+            detail=summarize_store_error(error),
             where=self.at(path),
             hint=f"aws s3api restore-object --bucket {bucket} --key {quote(key)} --restore-request Days=3",
         )
 
     @contextmanager
-    def _explained(self, path: str) -> Iterator[None]:
+    def _translate_errors(self, path: str) -> Iterator[None]:
         from obstore.exceptions import BaseError, PermissionDeniedError, UnauthenticatedError
 
         try:
             yield
         except (PermissionDeniedError, UnauthenticatedError, PermissionError) as error:
             if _ARCHIVED in str(error):
-                raise self._archived(path, error) from error
+                raise self._archived_error(path, error) from error
             raise StateError(
                 "state/denied",
                 "the object store rejected the credentials",
-                detail=quote_error(error),
+                detail=summarize_store_error(error),
                 where=self.at(path),
                 hint="check the credentials of the object store: docs/reference/state.md lists the required permissions",
             ) from error
         except (BaseError, OSError, ValueError, TypeError) as error:
-            if any(text in str(error) for text in _MISSING):
+            if any(text in str(error) for text in _NO_BUCKET_TEXTS):
                 raise StateError(
                     "state/no-bucket",
                     f"bucket {self._address.bucket} not found",
-                    detail=quote_error(error),
+                    detail=summarize_store_error(error),
                     where=self.at(path),
                     hint="create it as a private bucket, or correct --state",
                 ) from error
@@ -375,7 +375,7 @@ class ObjectStore:
             raise StateError(
                 "state/unreachable",
                 "the object store timed out" if _is_timeout(error) else "the request to the object store failed",
-                detail=quote_error(error),
+                detail=summarize_store_error(error),
                 where=self.at(path),
                 hint="run the same command again; it first checks what was saved",
             ) from error
@@ -385,11 +385,11 @@ def _is_timeout(error: Exception) -> bool:
     return any(text in str(error) for text in ("timed out", "TimedOut"))
 
 
-def _version(meta: Mapping[str, Any]) -> dict[str, str]:
+def _extract_version(meta: Mapping[str, Any]) -> dict[str, str]:
     return {name: meta[name] for name in ("e_tag", "version") if meta.get(name) is not None}
 
 
-def _fetched(answer: GetResult) -> tuple[GetResult, bytes]:
+def _read_response(answer: GetResult) -> tuple[GetResult, bytes]:
     return answer, bytes(answer.bytes())
 
 

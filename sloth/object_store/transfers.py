@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 PARTS_AT_ONCE = 2
-PAUSES = (0.2, 1, 2, 4, 8, 15, 30)  # seconds before each further attempt after a break
+RETRY_PAUSES = (0.2, 1, 2, 4, 8, 15, 30)  # seconds before each further attempt after a break
 _PIECE = 1 << 18  # bytes; what has arrived of a piece is lost in a break
 _ABORT_SECONDS = 10
 
@@ -53,7 +53,7 @@ def start_thread(work: Callable[[], T]) -> Future[T]:
     return future
 
 
-def interruptibly(work: Callable[[], T]) -> T:
+def run_interruptibly(work: Callable[[], T]) -> T:
     """Run `work` in a thread so that Ctrl-C still works: obstore blocks its caller until an unresponsive store times out."""
     return start_thread(work).result() if threading.current_thread() is threading.main_thread() else work()
 
@@ -69,7 +69,7 @@ def download(bucket: Bucket, path: str, version: str) -> Iterator[bytes]:
     options: GetOptions = {"version": version} if version else {}
 
     def ask() -> GetResult:
-        return interruptibly(lambda: obstore.get(bucket, path, options=options))
+        return run_interruptibly(lambda: obstore.get(bucket, path, options=options))
 
     answer = ask()
     tag, size = answer.meta["e_tag"], answer.meta["size"]
@@ -88,15 +88,15 @@ def download(bucket: Bucket, path: str, version: str) -> Iterator[bytes]:
                 yield piece
             return
         except GenericError:
-            if failures == len(PAUSES):
+            if failures == len(RETRY_PAUSES):
                 raise
-            time.sleep(stretched(PAUSES[failures]))
+            time.sleep(stretched(RETRY_PAUSES[failures]))
             failures += 1
 
 
 def _read_body(answer: GetResult) -> Iterator[bytes]:
     stream = iter(answer.stream(min_chunk_size=_PIECE))
-    while (piece := interruptibly(lambda: next(stream, None))) is not None:
+    while (piece := run_interruptibly(lambda: next(stream, None))) is not None:
         yield bytes(piece)
 
 

@@ -15,11 +15,11 @@ from types import MappingProxyType
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from sloth.errors import UsageError
-from sloth.files.mounts import is_on_other_machine
+from sloth.files.mounts import is_on_network_file_system
 from sloth.model.secret import learn
 
 _PATH_STYLE = ("use_path_style", "s3ForcePathStyle")
-_KNOWN: Mapping[str, tuple[str, ...]] = MappingProxyType(
+_KNOWN_PARAMETERS: Mapping[str, tuple[str, ...]] = MappingProxyType(
     {
         "s3": ("region", "endpoint", "profile", *_PATH_STYLE),
         "gs": (),
@@ -28,7 +28,7 @@ _KNOWN: Mapping[str, tuple[str, ...]] = MappingProxyType(
     }
 )
 _ENDPOINT_VARIABLES = ("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT")
-_ENGINE = "engine"  # the engine's state lies below this
+_PULUMI_PREFIX = "engine"  # the engine's state lies below this
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,7 @@ class StateUrl:
         """The server of an `s3` URL, from the URL or the environment; empty for AWS's usual one."""
         return self.params.get("endpoint") or next(filter(None, map(os.environ.get, _ENDPOINT_VARIABLES)), "")
 
-    def locate_bucket(self, region: str) -> str:
+    def build_bucket_url(self, region: str) -> str:
         """Return the URL of an `s3` bucket, for this machine and for nodes."""
         # The bucket is in the path, as obstore has it: AWS's certificate covers no host name of a bucket with dots.
         return f"{self.endpoint.rstrip('/') or f'https://s3.{region}.amazonaws.com'}/{self.bucket}"
@@ -62,7 +62,7 @@ class StateUrl:
     def is_elsewhere(self) -> bool:
         """Return whether the files are known to be stored on another machine."""
         if self.scheme == "file":
-            return is_on_other_machine(self.folder)
+            return is_on_network_file_system(self.folder)
         host = urlsplit(self.params.get("endpoint", "")).hostname or ""
         return host not in ("localhost", "::1") and not host.startswith("127.")
 
@@ -78,35 +78,35 @@ def parse_url(url: str) -> StateUrl:
         query = parse_qsl(parts.query, strict_parsing=True) if parts.query else []
         secret = parts.password or parts.username
     except ValueError as error:
-        raise _wrong("not a valid URL", str(error)) from error
+        raise _invalid_url_error("not a valid URL", str(error)) from error
     if secret:
         learn(secret)
-        raise _wrong("it must not contain credentials", "other processes can read it; use the environment")
-    if parts.scheme not in _KNOWN:
-        raise _wrong(f"`{parts.scheme or url}` is not supported for state", "known: s3://, gs://, azblob://, file://")
-    unknown = [name for name, _ in query if name not in _KNOWN[parts.scheme]]
+        raise _invalid_url_error("it must not contain credentials", "other processes can read it; use the environment")
+    if parts.scheme not in _KNOWN_PARAMETERS:
+        raise _invalid_url_error(f"`{parts.scheme or url}` is not supported for state", "known: s3://, gs://, azblob://, file://")
+    unknown = [name for name, _ in query if name not in _KNOWN_PARAMETERS[parts.scheme]]
     if unknown or parts.fragment:
-        known = ", ".join(_KNOWN[parts.scheme]) or "none"
-        raise _wrong(f"unknown parameters for {parts.scheme}://: {', '.join(unknown) or '#'}", f"known: {known}")
+        known = ", ".join(_KNOWN_PARAMETERS[parts.scheme]) or "none"
+        raise _invalid_url_error(f"unknown parameters for {parts.scheme}://: {', '.join(unknown) or '#'}", f"known: {known}")
     if parts.scheme == "file":
-        return StateUrl("file", "", str(_folder(parts.netloc + parts.path)), {})
+        return StateUrl("file", "", str(_parse_absolute_path(parts.netloc + parts.path)), {})
     prefix = parts.path.strip("/")
     if not parts.netloc or any(part in ("", ".", "..") for part in prefix.split("/") if prefix):
-        raise _wrong("the bucket is missing, or the path has empty parts", f"given: {parts.netloc or '(no bucket)'}")
-    return StateUrl(parts.scheme, parts.netloc, prefix, _own_store(dict(query)))
+        raise _invalid_url_error("the bucket is missing, or the path has empty parts", f"given: {parts.netloc or '(no bucket)'}")
+    return StateUrl(parts.scheme, parts.netloc, prefix, _add_endpoint_defaults(dict(query)))
 
 
-def _own_store(params: dict[str, str]) -> dict[str, str]:
+def _add_endpoint_defaults(params: dict[str, str]) -> dict[str, str]:
     """Add path-style addressing and a region to the parameters of a URL with a custom endpoint, for both sloth and Pulumi."""
     if "endpoint" not in params:
         return params
     if any(params.get(name, "true").lower() not in ("true", "1") for name in _PATH_STYLE):
-        raise _wrong("with an endpoint, the bucket must be in the path", "remove use_path_style")
+        raise _invalid_url_error("with an endpoint, the bucket must be in the path", "remove use_path_style")
     style = {} if any(name in params for name in _PATH_STYLE) else {"use_path_style": "true"}
-    return {**params, **style, "region": params.get("region") or _region(params.get("profile", ""))}
+    return {**params, **style, "region": params.get("region") or _resolve_aws_region(params.get("profile", ""))}
 
 
-def _region(profile: str) -> str:
+def _resolve_aws_region(profile: str) -> str:
     """Return the region as AWS's tools determine it. The region is signed, so sloth and Pulumi must use the same one."""
     if found := os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION"):
         return found
@@ -117,20 +117,20 @@ def _region(profile: str) -> str:
     return config.get(f"profile {profile}" if profile not in ("", "default") else "default", "region", fallback="us-east-1")
 
 
-def engine_backend(url: str) -> tuple[str, Mapping[str, str]]:
+def build_pulumi_backend(url: str) -> tuple[str, Mapping[str, str]]:
     """Return Pulumi's backend URL, which is next to sloth's state, and the environment variables that Pulumi needs.
 
     Credentials that it finds itself (AWS_*, GOOGLE_APPLICATION_CREDENTIALS, AZURE_*) are not repeated. Raises UsageError.
     """
     address = parse_url(url)
     query = f"?{urlencode(address.params)}" if address.params else ""
-    return f"{address.at(_ENGINE)}{query}", _environment(address)
+    return f"{address.at(_PULUMI_PREFIX)}{query}", _build_azure_environment(address)
 
 
-def _environment(address: StateUrl) -> dict[str, str]:
+def _build_azure_environment(address: StateUrl) -> dict[str, str]:
     if address.scheme != "azblob":
         return {}
-    found = {"AZURE_STORAGE_ACCOUNT": account_of(address)}
+    found = {"AZURE_STORAGE_ACCOUNT": get_storage_account(address)}
     # The engine knows the first name only, the object store library both.
     if key := os.environ.get("AZURE_STORAGE_KEY") or os.environ.get("AZURE_STORAGE_ACCOUNT_KEY"):
         learn(key)
@@ -138,23 +138,25 @@ def _environment(address: StateUrl) -> dict[str, str]:
     return found
 
 
-def account_of(address: StateUrl) -> str:
+def get_storage_account(address: StateUrl) -> str:
     """Storage account of an azblob URL, else from the environment. Raises UsageError if there is none."""
     names = ("AZURE_STORAGE_ACCOUNT", "AZURE_STORAGE_ACCOUNT_NAME")
     account = address.params.get("storage_account") or next((os.environ[name] for name in names if os.environ.get(name)), "")
     if not account:
-        raise _wrong("the storage account is missing", "azblob://CONTAINER?storage_account=NAME, or AZURE_STORAGE_ACCOUNT")
+        raise _invalid_url_error(
+            "the storage account is missing", "azblob://CONTAINER?storage_account=NAME, or AZURE_STORAGE_ACCOUNT"
+        )
     return account
 
 
-def _folder(path: str) -> Path:
+def _parse_absolute_path(path: str) -> Path:
     found = Path(os.path.expanduser(path))  # pathlib raises for an unknown user
     if not found.is_absolute():
-        raise _wrong("the path must be absolute", f"given: {path or '(nothing)'}")
+        raise _invalid_url_error("the path must be absolute", f"given: {path or '(nothing)'}")
     return found
 
 
-def _wrong(why: str, detail: str) -> UsageError:
+def _invalid_url_error(why: str, detail: str) -> UsageError:
     return UsageError(
         "usage/state-url",
         f"invalid state address: {why}",

@@ -7,11 +7,11 @@ import time
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.object_store.s3_client import NoKey, S3Client, S3Error
+from sloth.object_store.s3_client import NoAccessKey, S3Client, S3Error
 from sloth.object_store.url import StateUrl
 from sloth.object_store.version import Version
 
-_SILENCE = 8  # seconds without a byte
+_IDLE_TIMEOUT = 8  # seconds without a byte
 _PAUSES = (0.2, 1.0)  # seconds before further attempts
 
 
@@ -61,7 +61,7 @@ class Versioning:
         pauses = list(_PAUSES)
         while True:
             try:
-                return self._client.call(operation, _SILENCE, **fields)
+                return self._client.call(operation, _IDLE_TIMEOUT, **fields)
             except OSError as error:
                 kind = _classify_error(error)
                 if kind is not StoreOutage or not pauses:
@@ -77,4 +77,4 @@ def _classify_error(error: OSError) -> type[StateError]:
     if isinstance(error, S3Error):
         return NoVersioning if error.status in (405, 501) else StoreOutage if error.may_pass else StateError
     # obstore has settings of its own for TLS, so it may read a bucket that is never trusted here.
-    return StateError if isinstance(error, NoKey | ssl.SSLCertVerificationError) else StoreOutage
+    return StateError if isinstance(error, NoAccessKey | ssl.SSLCertVerificationError) else StoreOutage

@@ -9,13 +9,19 @@ from typing import TYPE_CHECKING, Any
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.source import Fetcher
 from sloth.errors import Interrupted, ManyErrors, SlothError
-from sloth.model.addon_plan import AddonLosses, Compared
+from sloth.model.addon_plan import AddonComparisons, AddonLosses
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Order, Phase, PhaseRun
-from sloth.phases.addons import digest_key, had_api, list_dropped, list_held_deploys, order_comparison
-from sloth.phases.keyless_addons import has_identity
-from sloth.phases.mesh import with_mtu
-from sloth.phases.server import working_server
+from sloth.model.phase import Phase, PhaseRequest, PhaseRun
+from sloth.phases.addons import (
+    build_comparison_request,
+    get_digest_key,
+    had_api_before_run,
+    list_dropped_addons,
+    list_held_deploys,
+)
+from sloth.phases.keyless_addons import has_cloud_identity
+from sloth.phases.mesh import with_resolved_mtu
+from sloth.phases.server import find_working_server
 
 if TYPE_CHECKING:
     from sloth.catalogue.comparison import Comparison
@@ -43,7 +49,7 @@ class ListAddonLosses:
         If the comparison fails, no losses are listed. The run may repair the cause, and `Addons` then stops before any loss.
         """
         try:
-            compared = yield from self._compare(cluster)
+            compared = yield from self._compare_addons(cluster)
         except Interrupted:
             raise
         except (SlothError, ManyErrors):
@@ -53,23 +59,23 @@ class ListAddonLosses:
             return cluster
         return replace(cluster, shown_losses=self.agree(compared.losses if compared else {}))
 
-    def _compare(self, cluster: Cluster) -> Generator[Order, Any, Compared | None]:
+    def _compare_addons(self, cluster: Cluster) -> Generator[PhaseRequest, Any, AddonComparisons | None]:
         wanted = [each for each in chosen(cluster.spec, cluster.version) if not self.only or each.name in self.only]
-        wanted = [each for each in wanted if has_identity(each, cluster)]
-        dropped = list_dropped(cluster) if self.with_removals and not self.only else []
+        wanted = [each for each in wanted if has_cloud_identity(each, cluster)]
+        dropped = list_dropped_addons(cluster) if self.with_removals and not self.only else []
         if not (wanted or dropped) or cluster.record.kubeconfig is None:
             return None
         for phase in self.reach:
             cluster = yield from phase.run(cluster)
-        server = working_server(cluster)
+        server = find_working_server(cluster)
         is_down = server is None or cluster.fact(server.name).get("kube.api") == "down"
-        if (cluster.direct is None and is_down) or not had_api(None, cluster):
+        if (cluster.direct is None and is_down) or not had_api_before_run(None, cluster):
             return None
         if cluster.direct is None:
-            cluster = with_mtu(cluster)  # the values of a pod network addon include the MTU
-        key = digest_key(cluster.record)
+            cluster = with_resolved_mtu(cluster)  # the values of a pod network addon include the MTU
+        key = get_digest_key(cluster.record)
         present = [each for each in wanted if each.has_files(cluster.delivery)]
-        made = [each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in present]
+        made = [each.at(cluster).build_installation(cluster.delivery, key, self.fetcher) for each in present]
         notes: set[str] = set()
 
         def work(client: Client, say: Callable[[str], None]) -> dict[str, Comparison]:
@@ -77,7 +83,7 @@ class ListAddonLosses:
 
             return Installer(None, said=notes).compare(made, client, say)
 
-        order = order_comparison(wanted, server, cluster, work)
+        order = build_comparison_request(wanted, server, cluster, work)
         found = yield order
         held = list_held_deploys(wanted, found, cluster)
         plans = {name: comparison.plan for name, comparison in found.items() if name not in held}
@@ -85,4 +91,4 @@ class ListAddonLosses:
             from sloth.phases.addon_removal import plan_removals  # slow to import
 
             plans |= yield from plan_removals(dropped, key, cluster)
-        return Compared(inputs=order.inputs, found=found, notes=frozenset(notes), plans=plans)
+        return AddonComparisons(inputs=order.inputs, found=found, notes=frozenset(notes), plans=plans)

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from sloth.catalogue.choice import chosen
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Put, once
+from sloth.model.step import Do, Put, script_from_steps
 from sloth.node_setup.host import host_packages
-from sloth.node_setup.inventory import note_steps, written_digests
-from sloth.phases.stamp import digest, with_stamp
+from sloth.node_setup.inventory import begin_inventory_steps, hash_written_files
+from sloth.phases.stamp import digest_steps, with_stamp
 
 _STAMP = "addons"
 
@@ -30,20 +30,20 @@ class AddonPackages:
         starts = [
             Do(title=f"start {unit}", run=f"systemctl enable -q --now {unit}", hint=f"journalctl -u {unit}") for unit in units
         ]
-        files = [_put(file) for host in hosts for file in host.get("files", ())]
+        files = [_build_put_step(file) for host in hosts for file in host.get("files", ())]
         paths = [file.path for file in files]
         scripts = {}
         for node in cluster.answering if hosts else ():
-            notes = note_steps(_STAMP, node, cluster, paths, (), digests=written_digests(files)) if files else []
+            notes = begin_inventory_steps(_STAMP, node, cluster, paths, (), digests=hash_written_files(files)) if files else []
             steps = [*notes, *host_packages(node, packages), *files, *starts]
-            if not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
-                scripts[node.name] = once(with_stamp(_STAMP, steps, paths))
+            if not cluster.fact(node.name).stamped(_STAMP, digest_steps(steps)):
+                scripts[node.name] = script_from_steps(with_stamp(_STAMP, steps, paths))
         if scripts:
             yield Each(title="install packages for addons", scripts=scripts)
         return cluster
 
 
-def _put(file: Mapping[str, str]) -> Put:
+def _build_put_step(file: Mapping[str, str]) -> Put:
     unit = file.get("reload")
     reload = f"! systemctl is-active -q {unit} || systemctl reload {unit}" if unit else ""
     return Put(path=file["path"], content=file["content"], then=reload)

@@ -8,21 +8,21 @@ from functools import partial
 from typing import Any
 
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import in_catalogue
+from sloth.catalogue.folder import is_in_catalogue
 from sloth.catalogue.removal import RemovalPreview, describe_removal, remove, remove_release
 from sloth.model.addon_plan import WHOLE_ADDON, AddonLoss, AddonPlan, ObjectChange
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Order, PhaseRun, UpdateRecord
+from sloth.model.phase import PhaseRequest, PhaseRun, UpdateRecord
 from sloth.phases.crossplane_guard import CrossplaneGuard
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 
 def preview_removal(
     name: str, key: str, cluster: Cluster, kinds: Collection[str] = (), *, hooks: bool = True
-) -> Generator[Order, Any, RemovalPreview]:
+) -> Generator[PhaseRequest, Any, RemovalPreview]:
     """Find what the removal of an addon deletes and keeps. `key` is the cluster's key for digests."""
     work = partial(describe_removal, name, kinds, key, hooks=hooks)
-    preview: RemovalPreview = yield api_order("find what is deleted", None, cluster, work, changes=False)
+    preview: RemovalPreview = yield build_api_request("find what is deleted", None, cluster, work, changes=False)
     return preview
 
 
@@ -31,13 +31,13 @@ def remove_addon(name: str, key: str, cluster: Cluster, kinds: Collection[str] =
     yield from CrossplaneGuard(name).run(cluster)
     consent = Consent.of(cluster)
     work = partial(remove, name, kinds, consent=consent)
-    if not in_catalogue(name):
+    if not is_in_catalogue(name):
         work = partial(remove_release, name, kinds, key, consent=consent, hooks=hooks)
-    yield api_order(f"remove {name}", None, cluster, work, awaits=True)
+    yield build_api_request(f"remove {name}", None, cluster, work, awaits=True)
     return replace(cluster, record=(yield UpdateRecord(change=lambda record: record.without_addon(name))))
 
 
-def plan_removals(names: Sequence[str], key: str, cluster: Cluster) -> Generator[Order, Any, dict[str, AddonPlan]]:
+def plan_removals(names: Sequence[str], key: str, cluster: Cluster) -> Generator[PhaseRequest, Any, dict[str, AddonPlan]]:
     """Plan the removal of entries that have left the spec. The removal itself is a loss, so the run lists it and asks first."""
     plans = {}
     for name in names:
@@ -54,7 +54,7 @@ def plan_removals(names: Sequence[str], key: str, cluster: Cluster) -> Generator
     return plans
 
 
-def remove_dropped(names: Sequence[str], key: str, cluster: Cluster) -> PhaseRun:
+def remove_dropped_addons(names: Sequence[str], key: str, cluster: Cluster) -> PhaseRun:
     """Uninstall entries that have left the spec. Raises KubernetesError before the first deletion if a loss lacks consent."""
     plans = yield from plan_removals(names, key, cluster)
     Consent.of(cluster).require_all({name: plan.losses for name, plan in plans.items()})

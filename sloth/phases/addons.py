@@ -8,31 +8,31 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.application import list_applications
-from sloth.backup.claim_notes import list_loss_notes
-from sloth.catalogue.choice import Chosen, chosen, waves
+from sloth.backup.claim_notes import list_lost_volumes
+from sloth.catalogue.choice import SelectedAddon, chosen, group_into_install_waves
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import CNI, STAGES, catalogue, name_image_version
+from sloth.catalogue.folder import CNI, STAGES, catalogue, parse_image_version
 from sloth.catalogue.installation import Installation
 from sloth.catalogue.source import Fetcher
 from sloth.errors import ManyErrors, NotWorking, SlothError
-from sloth.model.addon_plan import AddonPlan, describe_kept_rollback
+from sloth.model.addon_plan import AddonPlan, describe_skipped_after_rollback
 from sloth.model.bundled import has_bundled_ingress
 from sloth.model.cluster import Cluster
-from sloth.model.missed import PERHAPS
+from sloth.model.missed import IF_ANY_SUFFIX
 from sloth.model.node import Node
-from sloth.model.phase import Api, Order, Phase, PhaseRun, Prefetch, Say, UpdateRecord
+from sloth.model.phase import Api, Phase, PhaseRequest, PhaseRun, Prefetch, Say, UpdateRecord
 from sloth.model.record import DeployedImage, Record
 from sloth.model.spec import AddonSpec
 from sloth.phases.addon_packages import AddonPackages
-from sloth.phases.keyless_addons import hold_back_keyless
-from sloth.phases.server import api_order, working_server
+from sloth.phases.keyless_addons import skip_addons_lacking_identity
+from sloth.phases.server import build_api_request, find_working_server
 
 if TYPE_CHECKING:
     from sloth.catalogue.comparison import Comparison
     from sloth.catalogue.live import Installer
     from sloth.kube import Client
     from sloth.kube.applying.redact_secrets import Seal
-    from sloth.phases.callers import Edit
+    from sloth.phases.callers import PolicyEdit
 
 
 @dataclass(frozen=True)
@@ -53,43 +53,45 @@ class Addons:
 
         Deleted entries are uninstalled last, so that they keep serving if the deploy of a successor fails.
         """
-        dropped = list_dropped(cluster) if self._follows_spec(cluster) else []
+        dropped = list_dropped_addons(cluster) if self._is_up_or_reconcile(cluster) else []
         if dropped:  # the applied spec may lose these entries before the removal has succeeded
-            yield UpdateRecord(change=partial(_with_specified, dropped[::-1], ()))
+            yield UpdateRecord(change=partial(_with_specified_addons, dropped[::-1], ()))
         cluster = yield from self._apply(cluster)
-        if dropped and had_api(working_server(cluster), cluster):  # otherwise no plan could list what the removal deletes
-            from sloth.phases.addon_removal import remove_dropped  # slow to import
+        if dropped and had_api_before_run(
+            find_working_server(cluster), cluster
+        ):  # otherwise no plan could list what the removal deletes
+            from sloth.phases.addon_removal import remove_dropped_addons  # slow to import
 
-            cluster = yield from remove_dropped(dropped, digest_key(cluster.record), cluster)
+            cluster = yield from remove_dropped_addons(dropped, get_digest_key(cluster.record), cluster)
         if not self.only:
-            yield from _name_leftovers(cluster)
+            yield from _warn_about_leftover_addons(cluster)
         return cluster
 
-    def _follows_spec(self, cluster: Cluster) -> bool:
+    def _is_up_or_reconcile(self, cluster: Cluster) -> bool:
         """Return whether this is `up` or `reconcile`. Repairs and changes of nodes have the same phases, but no `confirm`."""
         return self.is_part_of_up and cluster.confirm is not None
 
     def _apply(self, cluster: Cluster) -> PhaseRun:
         wanted = [each for each in chosen(cluster.spec, cluster.version) if not self.only or each.name in self.only]
-        server = working_server(cluster)
-        wanted = yield from hold_back_keyless(wanted, cluster, insist=self.insist)
+        server = find_working_server(cluster)
+        wanted = yield from skip_addons_lacking_identity(wanted, cluster, insist=self.insist)
         wanted = yield from _skip_applications(wanted, cluster)
         if not wanted:
             return cluster
         from sloth.catalogue.live import Installer  # imported late, so that commands that install nothing start faster
 
         for each in wanted:
-            each.addon.refuse_leap(each.release, cluster.record.addons.get(each.name, ""))
-        key = digest_key(cluster.record)
-        made = {each.name: each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in wanted}
+            each.addon.check_upgrade_path(each.release, cluster.record.addons.get(each.name, ""))
+        key = get_digest_key(cluster.record)
+        made = {each.name: each.at(cluster).build_installation(cluster.delivery, key, self.fetcher) for each in wanted}
         installer, found = Installer(self.seal, self.insist, Consent.of(cluster), silent=cluster.silent_members), {}
-        installer.collects_failures = self._follows_spec(cluster)
+        installer.collects_failures = self._is_up_or_reconcile(cluster)
         installer.said.update(cluster.compared.notes if cluster.compared else ())
-        if had_api(server, cluster):
+        if had_api_before_run(server, cluster):
             work = partial(installer.compare, [made[each.name] for each in wanted if each.has_files(cluster.delivery)])
-            found = yield from _compare(order_comparison(wanted, server, cluster, work), cluster)
+            found = yield from _compare_addons(build_comparison_request(wanted, server, cluster, work), cluster)
         wanted = [_with_image(each, found[each.name].plan.image) if each.name in found else each for each in wanted]
-        held = {name: _explain_held(name, cluster.record) for name in list_held_deploys(wanted, found, cluster)}
+        held = {name: _build_held_deploy_error(name, cluster.record) for name in list_held_deploys(wanted, found, cluster)}
         wanted = [each for each in wanted if each.name not in held]
         found = {name: comparison for name, comparison in found.items() if name not in held}
         if cluster.confirm:
@@ -103,59 +105,63 @@ class Addons:
                 wanted = [addon for addon in wanted if addon.name != name]
         yield from AddonPackages().run(cluster)
         plans: dict[str, AddonPlan] = {}
-        unready = _find_unready(wanted, found, cluster.record) if self.wait and cluster.confirm else []
+        unready = _find_unready_addons(wanted, found, cluster.record) if self.wait and cluster.confirm else []
         done = {name for name, comparison in found.items() if comparison.settled and not self.insist}.difference(unready)
-        yield from _name_unready(cluster, unready)
+        yield from _warn_about_unready_addons(cluster, unready)
         edits = yield from self._allow_callers([each.spec for each in wanted if each.name not in done], cluster)
-        for group in waves(wanted):
+        for group in group_into_install_waves(wanted):
             if changing := [each for each in group if each.name not in done]:
                 # Save the versions first, so that the next run can complete an interrupted upgrade and a failed installation can
                 # be removed. An application keeps its old version if its deploy fails.
                 begun = [each for each in changing if not (each.spec.use and each.name in cluster.record.addons)]
                 unproven = [each.name for each in changing if not self.insist and each.spec.wait is not False]
-                yield UpdateRecord(change=partial(_begin_changes, begun, unproven))
+                yield UpdateRecord(change=partial(_with_started_changes, begun, unproven))
                 title = f"{'install' if self.wait else 'start'} {', '.join(each.title for each in changing)}"
                 install = partial(installer.install if self.wait else installer.start, [made[each.name] for each in changing])
-                order = api_order(title, server, cluster, install, awaits=True)
+                order = build_api_request(title, server, cluster, install, awaits=True)
                 order = replace(order, may_need_nodes=self.wait and self.may_need_nodes)
-                yield from _install(order, installer, changing, found if self.is_part_of_up else {})
+                yield from _run_installation(order, installer, changing, found if self.is_part_of_up else {})
                 changing = [each for each in changing if each.name not in unready]
-                plans |= {each.name: found[each.name].plan if each.name in found else _not_compared(each) for each in changing}
+                plans |= {
+                    each.name: found[each.name].plan if each.name in found else _build_predicted_plan(each) for each in changing
+                }
         yield from self._block_callers(edits, cluster)
         cluster = _with_plans(cluster, (plans | installer.applied).values())  # in a dry run, `applied` is empty
         broken = held | installer.broken
-        has_waited = self.insist or self._follows_spec(cluster)
+        has_waited = self.insist or self._is_up_or_reconcile(cluster)
         # A site is proven only by a request, which `up` sends at its end.
         proven = [each.name for each in wanted if has_waited and each.name not in broken and not each.spec.has_domain]
-        record = yield UpdateRecord(change=lambda old: _installed(wanted, old).with_unproven(proven=proven))
+        record = yield UpdateRecord(change=lambda old: _with_installed_addons(wanted, old).with_unproven(proven=proven))
         return replace(cluster, record=record, broken_addons=broken)
 
-    def _allow_callers(self, changing: Sequence[AddonSpec], cluster: Cluster) -> Generator[Order, Any, list[Edit]]:
+    def _allow_callers(self, changing: Sequence[AddonSpec], cluster: Cluster) -> Generator[PhaseRequest, Any, list[PolicyEdit]]:
         """Open the policies of the installed applications that these entries call, and return all edits of those policies."""
-        has_policies = any(entry.is_isolated for entry in cluster.spec.addons) and had_api(working_server(cluster), cluster)
+        has_policies = any(entry.is_isolated for entry in cluster.spec.addons) and had_api_before_run(
+            find_working_server(cluster), cluster
+        )
         if not (changing and has_policies and self.seal and cluster.confirm):
             return []
-        from sloth.phases.callers import allow_callers, find_edits  # slow to import
+        from sloth.phases.callers import allow_callers, find_policy_edits  # slow to import
 
-        edits = yield from find_edits(changing, cluster, self.fetcher)
+        edits = yield from find_policy_edits(changing, cluster, self.fetcher)
         yield from allow_callers(edits, cluster, self.seal)
         return edits
 
-    def _block_callers(self, edits: Sequence[Edit], cluster: Cluster) -> Generator[Order, Any, None]:
+    def _block_callers(self, edits: Sequence[PolicyEdit], cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
         if edits and self.only and self.seal:  # otherwise the called entries have been applied too
             from sloth.phases.callers import block_callers
 
             yield from block_callers(edits, cluster, self.seal)
 
     def _skip_rolled_back(
-        self, wanted: list[Chosen], found: Mapping[str, Comparison], cluster: Cluster
-    ) -> Generator[Order, Any, list[Chosen]]:
+        self, wanted: list[SelectedAddon], found: Mapping[str, Comparison], cluster: Cluster
+    ) -> Generator[PhaseRequest, Any, list[SelectedAddon]]:
         """Return the addons to install, omitting those whose rollback this run must not undo. Warn about each omitted addon."""
         if cluster.confirm:
             return wanted
-        names = _find_rolled_back(wanted, found, cluster)
+        names = _find_rolled_back_addons(wanted, found, cluster)
         for name in names:
-            yield Say(text=describe_kept_rollback(name), warning=True)
+            yield Say(text=describe_skipped_after_rollback(name), warning=True)
         return [addon for addon in wanted if addon.name not in names]
 
 
@@ -169,22 +175,22 @@ class PrefetchAddons:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Start the comparison, unless the run will change something or an addon needs a download, Helm or a secret."""
         is_complete = all(cluster.record.node(node.name).joined for node in cluster.nodes)
-        if cluster.changed or not is_complete or not cluster.control_plane or not had_api(None, cluster):
+        if cluster.changed or not is_complete or not cluster.control_plane or not had_api_before_run(None, cluster):
             return cluster
         wanted = chosen(cluster.spec, cluster.version)
         if not wanted or any(each.spec.external or each.addon.files for each in wanted):
             return cluster
-        key = digest_key(cluster.record)
-        made = [each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in wanted]
+        key = get_digest_key(cluster.record)
+        made = [each.at(cluster).build_installation(cluster.delivery, key, self.fetcher) for each in wanted]
         if any(isinstance(each, Installation) and each.confidential for each in made):
             return cluster
 
         def work(client: Client, say: Callable[[str], None]) -> dict[str, Comparison]:
-            from sloth.catalogue.live import compare  # imported in the background because the import is slow
+            from sloth.catalogue.live import compare_addons  # imported in the background because the import is slow
 
-            return compare(made, client, say)
+            return compare_addons(made, client, say)
 
-        yield Prefetch(order_comparison(wanted, None, cluster, work))
+        yield Prefetch(build_comparison_request(wanted, None, cluster, work))
         return cluster
 
 
@@ -203,17 +209,19 @@ class DomainOwners:
         may_route = cluster.record.addons or cluster.addon_plans or has_bundled_ingress(cluster.spec) or cluster.direct
         if self.is_part_of_up and not (cluster.confirm and may_route):  # a repair or a change of nodes skips the applications
             return cluster
-        from sloth.applications.owners import enforce_owners, list_outdated  # slow to import
+        from sloth.applications.owners import apply_ownership_policy, list_policy_changes  # slow to import
 
-        server = working_server(cluster)
-        is_new = not had_api(server, cluster)
-        order = partial(api_order, server=server, cluster=cluster)
+        server = find_working_server(cluster)
+        is_new = not had_api_before_run(server, cluster)
+        order = partial(build_api_request, server=server, cluster=cluster)
         if is_new:
             is_needed = any(app.domains for app in list_applications(cluster.spec))
         else:  # check with a read-only request first, because a request that may write takes the cluster's lock
-            is_needed = yield order("read the owners of domains", work=lambda api, _: bool(list_outdated(api)), changes=False)
+            is_needed = yield order(
+                "read the owners of domains", work=lambda api, _: bool(list_policy_changes(api)), changes=False
+            )
         if is_needed:
-            yield order("record the owner of each domain", work=lambda api, _: enforce_owners(api), awaits=is_new)
+            yield order("record the owner of each domain", work=lambda api, _: apply_ownership_policy(api), awaits=is_new)
         return cluster
 
 
@@ -226,13 +234,13 @@ class SealRevisions:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Encrypt the revisions, if there are any."""
-        server, seal = working_server(cluster), self.seal
-        if seal and cluster.confirm and cluster.record.addons and had_api(server, cluster):
-            from sloth.catalogue.apply_set import list_unsealed_sets, seal_revisions  # slow to import
+        server, seal = find_working_server(cluster), self.seal
+        if seal and cluster.confirm and cluster.record.addons and had_api_before_run(server, cluster):
+            from sloth.catalogue.apply_set import encrypt_stored_revisions, list_unencrypted_sets  # slow to import
 
-            order = partial(api_order, server=server, cluster=cluster)
-            if (yield order("read the addons' histories", work=lambda api, _: list_unsealed_sets(api), changes=False)):
-                yield order("encrypt the addons' histories", work=lambda api, _: seal_revisions(api, seal))
+            order = partial(build_api_request, server=server, cluster=cluster)
+            if (yield order("read the addons' histories", work=lambda api, _: list_unencrypted_sets(api), changes=False)):
+                yield order("encrypt the addons' histories", work=lambda api, _: encrypt_stored_revisions(api, seal))
         return cluster
 
 
@@ -241,19 +249,19 @@ def addon_phases(seal: Seal | None, fetcher: Fetcher) -> list[Phase]:
     return [Addons(seal, fetcher, is_part_of_up=True), DomainOwners(is_part_of_up=True), SealRevisions(seal)]
 
 
-def _with_image(addon: Chosen, image: str) -> Chosen:
+def _with_image(addon: SelectedAddon, image: str) -> SelectedAddon:
     """Return the application addon with `image`, the image that stays deployed in the cluster.
 
     The state may have an older image, because a deploy from a computer that has only a kubeconfig does not update the state.
     """
     if image in ("", addon.spec.values.get("image")):
         return addon
-    return replace(addon, spec=addon.spec.with_image(image), release=replace(addon.release, version=name_image_version(image)))
+    return replace(addon, spec=addon.spec.with_image(image), release=replace(addon.release, version=parse_image_version(image)))
 
 
-def _skip_applications(wanted: list[Chosen], cluster: Cluster) -> Generator[Order, Any, list[Chosen]]:
+def _skip_applications(wanted: list[SelectedAddon], cluster: Cluster) -> Generator[PhaseRequest, Any, list[SelectedAddon]]:
     """Skip the installed applications whose deploy would delay work on nodes, or would wait for data that is restored later."""
-    claims = [*(note.claim for note in list_loss_notes(cluster.record)), *(volume.claim for volume in cluster.lost_volumes)]
+    claims = [*(note.claim for note in list_lost_volumes(cluster.record)), *(volume.claim for volume in cluster.lost_volumes)]
     without_data = {claim.partition("/")[0] for claim in claims}
     kept = []
     for addon in wanted:
@@ -266,7 +274,7 @@ def _skip_applications(wanted: list[Chosen], cluster: Cluster) -> Generator[Orde
     return kept
 
 
-def _compare(order: Api, cluster: Cluster) -> Generator[Order, Any, dict[str, Comparison]]:
+def _compare_addons(order: Api, cluster: Cluster) -> Generator[PhaseRequest, Any, dict[str, Comparison]]:
     """Compare the addons, reusing the earlier comparison that listed the losses if the run has changed nothing since."""
     is_untouched = not (cluster.changed or cluster.fresh or cluster.addon_plans)
     if cluster.compared and is_untouched and cluster.compared.inputs == order.inputs:
@@ -275,13 +283,15 @@ def _compare(order: Api, cluster: Cluster) -> Generator[Order, Any, dict[str, Co
     return found
 
 
-def order_comparison(wanted: Iterable[Chosen], server: Node | None, cluster: Cluster, work: Callable[..., object]) -> Api:
+def build_comparison_request(
+    wanted: Iterable[SelectedAddon], server: Node | None, cluster: Cluster, work: Callable[..., object]
+) -> Api:
     """Build the request that compares these addons with the cluster. Requests with equal `inputs` have the same result."""
-    order = api_order("compare addons with the cluster", server, cluster, work, changes=False)
-    return replace(order, inputs=([each.at(cluster) for each in wanted], cluster.delivery, digest_key(cluster.record)))
+    order = build_api_request("compare addons with the cluster", server, cluster, work, changes=False)
+    return replace(order, inputs=([each.at(cluster) for each in wanted], cluster.delivery, get_digest_key(cluster.record)))
 
 
-def digest_key(record: Record) -> str:
+def get_digest_key(record: Record) -> str:
     """Return the secret key for hashing values whose digests are visible to people without access to Secrets.
 
     The key comes from the state, so every computer calculates the same digests.
@@ -289,13 +299,13 @@ def digest_key(record: Record) -> str:
     return record.mesh_seed.reveal() if record.mesh_seed else ""
 
 
-def had_api(server: Node | None, cluster: Cluster) -> bool:
+def had_api_before_run(server: Node | None, cluster: Cluster) -> bool:
     """Return whether the API existed before this run, because a dry run can only query an API that already exists."""
     kubeconfig = cluster.direct or cluster.record.kubeconfig
     return not (server and server.name in cluster.fresh) and kubeconfig is not None and "clusters" in kubeconfig.reveal()
 
 
-def _find_rolled_back(wanted: Iterable[Chosen], found: Mapping[str, Comparison], cluster: Cluster) -> list[str]:
+def _find_rolled_back_addons(wanted: Iterable[SelectedAddon], found: Mapping[str, Comparison], cluster: Cluster) -> list[str]:
     """List the rolled-back addons whose rollback would be undone by applying the spec."""
     if cluster.control_plane and all(node.name in cluster.fresh for node in cluster.control_plane):
         return []  # the control plane is new, so the rollbacks in the state belong to a cluster that no longer exists
@@ -303,7 +313,7 @@ def _find_rolled_back(wanted: Iterable[Chosen], found: Mapping[str, Comparison],
     return [name for name in names if name not in found or found[name].plan.changes]
 
 
-def _find_unready(wanted: Iterable[Chosen], found: Mapping[str, Comparison], record: Record) -> list[str]:
+def _find_unready_addons(wanted: Iterable[SelectedAddon], found: Mapping[str, Comparison], record: Record) -> list[str]:
     """List the unchanged addons that are not ready, and either have `wait` set or have not worked since their last change.
 
     Without this check, the run after a failed run would succeed immediately.
@@ -317,19 +327,19 @@ def _find_unready(wanted: Iterable[Chosen], found: Mapping[str, Comparison], rec
     return unready
 
 
-def list_held_deploys(wanted: Iterable[Chosen], found: Mapping[str, Comparison], cluster: Cluster) -> list[str]:
+def list_held_deploys(wanted: Iterable[SelectedAddon], found: Mapping[str, Comparison], cluster: Cluster) -> list[str]:
     """List the applications that `reconcile` skips, because a deploy of the same entry was rolled back."""
     failed = {} if cluster.repeats_deploys else cluster.record.rolled_back_deploys
     changing = [each for each in wanted if each.name in failed and each.name in found and not found[each.name].settled]
     return [each.name for each in changing if failed[each.name] == _digest_entry(each, found[each.name])]
 
 
-def _digest_entry(entry: Chosen, comparison: Comparison) -> str:
+def _digest_entry(entry: SelectedAddon, comparison: Comparison) -> str:
     """Identify what a deploy applies, including its files and secrets. A longer `timeout` can also correct a deploy."""
     return f"{comparison.plan.digest}/{entry.spec.timeout:g}"
 
 
-def _explain_held(name: str, record: Record) -> NotWorking:
+def _build_held_deploy_error(name: str, record: Record) -> NotWorking:
     return NotWorking(
         "addons/not-ready",
         f"{name}: its deploy was rolled back, and is not repeated until its entry changes",
@@ -338,7 +348,7 @@ def _explain_held(name: str, record: Record) -> NotWorking:
     )
 
 
-def list_dropped(cluster: Cluster) -> list[str]:
+def list_dropped_addons(cluster: Cluster) -> list[str]:
     """List the installed addons whose entry was deleted or disabled since it was applied, in the order of their removal.
 
     The pod network and addons that never had an entry stay, because workloads outside the spec may depend on them.
@@ -354,13 +364,13 @@ def list_dropped(cluster: Cluster) -> list[str]:
     return sorted(dropped, key=lambda name: stages.get(name, len(STAGES)))[::-1]
 
 
-def _name_unready(cluster: Cluster, names: Iterable[str]) -> PhaseRun:
+def _warn_about_unready_addons(cluster: Cluster, names: Iterable[str]) -> PhaseRun:
     for name in names:
         yield Say(text=f"{name} is unchanged, but has not become ready", warning=True)
     return cluster
 
 
-def _not_compared(addon: Chosen) -> AddonPlan:
+def _build_predicted_plan(addon: SelectedAddon) -> AddonPlan:
     return AddonPlan(name=addon.name, version=addon.release.version, predicted=True)
 
 
@@ -368,20 +378,20 @@ def _with_plans(cluster: Cluster, plans: Iterable[AddonPlan]) -> Cluster:
     """Add the addon plans to the cluster. A plan without changes does not replace the plan from an earlier phase."""
     new = {each.name: each for each in plans if each.changes or each.name not in cluster.addon_plans}
     for name in (name for name, plan in new.items() if plan.changes):
-        cluster = cluster.with_waiting(f"its pods of {name}{PERHAPS}", cluster.silent_members)
+        cluster = cluster.with_waiting(f"its pods of {name}{IF_ANY_SUFFIX}", cluster.silent_members)
     return replace(cluster, addon_plans={**cluster.addon_plans, **new})
 
 
-def _name_leftovers(cluster: Cluster) -> PhaseRun:
+def _warn_about_leftover_addons(cluster: Cluster) -> PhaseRun:
     """Warn about the addons that stay installed although the spec does not ask for them."""
     for name in sorted(set(cluster.record.addons) - {each.name for each in chosen(cluster.spec, cluster.version)}):
         yield Say(text=f"{name} is installed, but no longer in the spec: sloth addons remove {name}", warning=True)
     return cluster
 
 
-def _install(
-    order: Api, installer: Installer, addons: Sequence[Chosen], found: Mapping[str, Comparison]
-) -> Generator[Order, Any, None]:
+def _run_installation(
+    order: Api, installer: Installer, addons: Sequence[SelectedAddon], found: Mapping[str, Comparison]
+) -> Generator[PhaseRequest, Any, None]:
     """Run the installation request. If a deploy fails, save the failure and the earlier successful deploys in the state."""
     try:
         yield order
@@ -392,7 +402,7 @@ def _install(
             digests = {each.name: _digest_entry(each, found[each.name]) for each in rolled_back}
 
             def note(record: Record) -> Record:
-                record = _installed(deployed, record)
+                record = _with_installed_addons(deployed, record)
                 record = record.with_entry_notes(rolled_back_deploys={**record.rolled_back_deploys, **digests})
                 return replace(record, failed_deploys={**record.failed_deploys, **installer.failed})
 
@@ -400,24 +410,24 @@ def _install(
         raise
 
 
-def _installed(addons: Sequence[Chosen], record: Record) -> Record:
+def _with_installed_addons(addons: Sequence[SelectedAddon], record: Record) -> Record:
     for entry in (each.spec for each in addons if each.spec.use):
         image = DeployedImage(image=entry.values["image"], written=entry.written_image) if entry.written_image else None
         record = record.with_deploy(entry.name, image)
-    return _with_versions(addons, record)
+    return _with_addon_versions(addons, record)
 
 
-def _begin_changes(addons: Sequence[Chosen], unproven: Collection[str], record: Record) -> Record:
-    return _with_versions(addons, record).with_unproven(unproven)
+def _with_started_changes(addons: Sequence[SelectedAddon], unproven: Collection[str], record: Record) -> Record:
+    return _with_addon_versions(addons, record).with_unproven(unproven)
 
 
-def _with_specified(names: Iterable[str], implied: Collection[str], record: Record) -> Record:
+def _with_specified_addons(names: Iterable[str], implied: Collection[str], record: Record) -> Record:
     """Note which addons have an entry, because the applied spec does not list the entries of a run that has failed."""
     specified = dict.fromkeys([*record.specified_addons, *names])
     return record.with_entry_notes(specified_addons=tuple(name for name in specified if name not in implied))
 
 
-def _with_versions(addons: Sequence[Chosen], record: Record) -> Record:
+def _with_addon_versions(addons: Sequence[SelectedAddon], record: Record) -> Record:
     versions = {each.name: each.release.version for each in addons}
-    record = _with_specified(versions, [each.name for each in addons if each.spec.is_implied], record)
+    record = _with_specified_addons(versions, [each.name for each in addons if each.spec.is_implied], record)
     return replace(record.without_rollbacks(versions), addons={**record.addons, **versions})

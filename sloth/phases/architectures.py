@@ -11,7 +11,7 @@ from dataclasses import replace
 from sloth.model.architecture import ARCHITECTURES
 from sloth.model.cluster import Cluster
 from sloth.model.phase import FetchArtifacts, PhaseRun, UpdateRecord
-from sloth.phases.etcd_version import follow_members
+from sloth.phases.etcd_version import fetch_running_etcd_version
 
 
 def ensure_artifacts(cluster: Cluster, names: Iterable[str]) -> PhaseRun:
@@ -25,10 +25,10 @@ def ensure_artifacts(cluster: Cluster, names: Iterable[str]) -> PhaseRun:
         # List the existing architectures first, so that the new ones get the same origin and therefore the same image tags.
         deliveries = yield FetchArtifacts(architectures=(*have, *missing))
         cluster = replace(cluster, delivery=next(iter(deliveries.values())), deliveries=deliveries)
-    return (yield from follow_members(cluster))
+    return (yield from fetch_running_etcd_version(cluster))
 
 
-def recorded(cluster: Cluster) -> PhaseRun:
+def record_architectures(cluster: Cluster) -> PhaseRun:
     """Save each node's architecture, so that later runs know it before they connect."""
     found = {node.name: cluster.architecture(node.name) for node in cluster.nodes}
     record = cluster.record

@@ -6,17 +6,17 @@ from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.backup.coverage import END, ask_for_volumes, parse_claims
+from sloth.backup.coverage import END, build_list_volumes_command, parse_claims
 from sloth.backup.node_files import COPY_VOLUMES
-from sloth.backup.selection import scheduled_volumes
+from sloth.backup.selection import get_scheduled_selection
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, PhaseRun, Say
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say
 from sloth.model.step import Ask, run_step
-from sloth.phases.server import server_of, working_server
+from sloth.phases.server import find_working_server, require_working_server
 
-_SECONDS = 240.0
+_QUERY_TIMEOUT = 240.0
 _LIST_SCHEDULED = f"test ! -e {COPY_VOLUMES} || sh {COPY_VOLUMES} list"
 
 
@@ -30,29 +30,29 @@ class FindVolumes:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         if isinstance(self.distribution, HasKubectl):
-            command = ask_for_volumes(self.distribution.kubectl(), with_claims=False)
-            listing = yield from _ask(server_of(cluster).name, "list volumes", command)
+            command = build_list_volumes_command(self.distribution.kubectl(), with_claims=False)
+            listing = yield from _query_node(require_working_server(cluster).name, "list volumes", command)
             self.may_have_volumes = listing.strip() != END
         return cluster
 
 
-def announce_claims(cluster: Cluster, distribution: Distribution) -> Generator[Order, Any, None]:
+def warn_about_scheduled_claims(cluster: Cluster, distribution: Distribution) -> Generator[PhaseRequest, Any, None]:
     """Name the PVCs that the new schedule adds to the backups, and those that will make the backups partial."""
-    wanted, server = scheduled_volumes(cluster.spec.backup), working_server(cluster)
+    wanted, server = get_scheduled_selection(cluster.spec.backup), find_working_server(cluster)
     if wanted is None or server is None or not isinstance(distribution, HasKubectl):
         return
-    listing = yield from _ask(server.name, "list volumes", ask_for_volumes(distribution.kubectl()))
+    listing = yield from _query_node(server.name, "list volumes", build_list_volumes_command(distribution.kubectl()))
     claims = [claim for claim in parse_claims([line.split("\t") for line in listing.splitlines()]) if claim.is_wanted(wanted)]
     if not claims:
         return
-    installed = yield from _ask(server.name, "list the PVCs of the schedule", _LIST_SCHEDULED)
+    installed = yield from _query_node(server.name, "list the PVCs of the schedule", _LIST_SCHEDULED)
     copied = {line.partition(" ")[0] for line in installed.splitlines()}
     added = []
     for claim in claims:
         volume = claim.volume
         if volume.name in copied:
             continue
-        if reason := claim.explain_gap(wanted):
+        if reason := claim.explain_why_not_backed_up(wanted):
             problem = f"backups will be partial, because they cannot include PVC {volume.claim}: {reason}"
             yield Say(text=f"{problem}; see: sloth explain backup-claim-uncopied", warning=True)
         else:
@@ -62,7 +62,7 @@ def announce_claims(cluster: Cluster, distribution: Distribution) -> Generator[O
         yield Say(text=f"{text}; to leave a PVC out, add it to spec.backup.volumes.exclude", warning=True)
 
 
-def _ask(node: str, title: str, command: str) -> Generator[Order, Any, str]:
-    ask = Ask(title=title, run=command, check=False, timeout=_SECONDS)
+def _query_node(node: str, title: str, command: str) -> Generator[PhaseRequest, Any, str]:
+    ask = Ask(title=title, run=command, check=False, timeout=_QUERY_TIMEOUT)
     answers = yield Each(title=title, scripts={node: run_step(ask)})
     return str(answers[node].out)

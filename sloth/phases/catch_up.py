@@ -20,16 +20,16 @@ from sloth.mesh.layout import layout_of
 from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
-from sloth.model.step import once
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
+from sloth.model.step import script_from_steps
 from sloth.phases.loaded_images import catch_up_images
 from sloth.phases.mesh_key import new_key_step, without_mesh_stamp
-from sloth.phases.prepare import as_prepared
-from sloth.phases.server import kubectl_of, server_of, working_server
-from sloth.phases.silence import wait_for_servers
-from sloth.phases.ssh_key import shut_out_old_keys
+from sloth.phases.prepare import mark_prepared
+from sloth.phases.server import find_working_server, get_kubectl_command, require_working_server
+from sloth.phases.silence import postpone_until_servers_return
+from sloth.phases.ssh_key import remove_old_keys
 from sloth.phases.tools import Tools
-from sloth.phases.upgrade_node import HOLDS, upgrade_node
+from sloth.phases.upgrade_node import CORDON_REASON, upgrade_node
 
 
 @dataclass(frozen=True)
@@ -44,12 +44,12 @@ class AdmitReturned:
 
         A node that missed a rotation of the mesh keys also generates a new mesh key.
         """
-        stale = _find_behind(cluster, missed.ETCD_DATA)
-        cluster = yield from _reset(self.distribution, stale, cluster)
-        cluster = yield from _forget(cluster, stale, [missed.ETCD_DATA])
-        for node in _find_behind(cluster, missed.MESH_KEY):
+        stale = _find_nodes_that_missed(cluster, missed.ETCD_DATA)
+        cluster = yield from _reset_nodes(self.distribution, stale, cluster)
+        cluster = yield from _clear_missed_markers(cluster, stale, [missed.ETCD_DATA])
+        for node in _find_nodes_that_missed(cluster, missed.MESH_KEY):
             if cluster.fact(node.name).get("mesh.public_key"):  # a new machine gets a fresh key anyway
-                script = once(new_key_step(layout_of(cluster.record)))
+                script = script_from_steps(new_key_step(layout_of(cluster.record)))
                 yield Each(title=f"generate a new mesh key on {node.name}", scripts={node.name: script})
                 cluster = without_mesh_stamp(cluster, node.name)
         return cluster
@@ -67,22 +67,26 @@ class CatchUp:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Apply the missed changes. No node is contacted unless a reachable node has missed something."""
-        cluster = yield from shut_out_old_keys(_find_behind(cluster, missed.SSH_KEY), cluster, self.tools.login_for)
-        cluster = yield from _forget(cluster, _find_behind(cluster, missed.MESH_KEY), [missed.MESH_KEY])
-        if working_server(cluster) is None:
+        cluster = yield from remove_old_keys(_find_nodes_that_missed(cluster, missed.SSH_KEY), cluster, self.tools.login_for)
+        cluster = yield from _clear_missed_markers(cluster, _find_nodes_that_missed(cluster, missed.MESH_KEY), [missed.MESH_KEY])
+        if find_working_server(cluster) is None:
             return cluster
         # Handle a missed restore first, because the other tasks need a node that the control plane knows.
-        tasks = ((missed.RESTORE, self._rejoin), (missed.POD_TOKENS, self._renew_tokens), (missed.UPGRADE, self._upgrade))
+        tasks = (
+            (missed.RESTORE, self._rejoin_workers),
+            (missed.POD_TOKENS, self._renew_tokens),
+            (missed.UPGRADE, self._upgrade_workers),
+        )
         for what, work in tasks:
-            nodes = _find_behind(cluster, what)
-            cluster = yield from work(_members(nodes, cluster), cluster)
-            cluster = yield from _forget(cluster, nodes, [what])
-        cluster = yield from self._renew(cluster)
-        for node in _in_reach(cluster):
+            nodes = _find_nodes_that_missed(cluster, what)
+            cluster = yield from work(_select_joined_nodes(nodes, cluster), cluster)
+            cluster = yield from _clear_missed_markers(cluster, nodes, [what])
+        cluster = yield from self._renew_certificates(cluster)
+        for node in _list_changeable_nodes(cluster):
             cluster = yield from self._load_images(node, cluster)
         return cluster
 
-    def _rejoin(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
+    def _rejoin_workers(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
         """Rejoin the workers that missed a restore, which stops their pods that are not in the restored data.
 
         A worker that the restored control plane does not trust is reset instead, and a later phase joins it again.
@@ -90,8 +94,8 @@ class CatchUp:
         if not workers:
             return cluster
         distribution = self.tools.distribution
-        strangers = yield from find_strangers(distribution, server_of(cluster), workers, cluster)
-        cluster = yield from _reset(distribution, strangers, cluster)
+        strangers = yield from find_untrusted_workers(distribution, require_working_server(cluster), workers, cluster)
+        cluster = yield from _reset_nodes(distribution, strangers, cluster)
         scripts = {node.name: require_backups(distribution).revive(node, cluster) for node in workers if node not in strangers}
         yield Each(title="rejoin the restored cluster", scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
@@ -99,58 +103,67 @@ class CatchUp:
     def _renew_tokens(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
         """Renew the tokens of the workers' pods. Do not wait for restarted pods, because some may need a later phase to work."""
         for node in workers:
-            cluster = yield from renew_pod_tokens(self.tools.distribution, node, server_of(cluster), cluster, waits=False)
+            cluster = yield from renew_pod_tokens(
+                self.tools.distribution, node, require_working_server(cluster), cluster, waits=False
+            )
         return cluster
 
-    def _upgrade(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
+    def _upgrade_workers(self, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
         """Upgrade the workers one at a time.
 
         Failing workloads do not block the upgrade, because sloth does not know how many were failing before the node returned.
         """
         distribution = self.tools.distribution
         for node in workers:
-            from sloth.phases.rolling.gate import workloads_are_well
-            from sloth.phases.rolling.turn import Turn
+            from sloth.phases.rolling.gate import wait_for_healthy_workloads
+            from sloth.phases.rolling.turn import RollingBatch
 
             own = cluster.at(node.name)
-            any_state = workloads_are_well(kubectl_of(distribution), failing=1, total=1)
-            batch = Turn(distribution, server_of(cluster), why=HOLDS, resume="sloth up", workloads=any_state, version=own.version)
+            any_state = wait_for_healthy_workloads(get_kubectl_command(distribution), failing=1, total=1)
+            batch = RollingBatch(
+                distribution,
+                require_working_server(cluster),
+                why=CORDON_REASON,
+                resume="sloth up",
+                workloads=any_state,
+                version=own.version,
+            )
             work = {node.name: upgrade_node(distribution, node, own)}
-            cluster = as_prepared(distribution, node, (yield from batch.take(cluster, work, f"upgrade {node.name}")))
+            cluster = mark_prepared(distribution, node, (yield from batch.take(cluster, work, f"upgrade {node.name}")))
         return cluster
 
-    def _renew(self, cluster: Cluster) -> PhaseRun:
-        nodes = _find_behind(cluster, missed.CERTIFICATES)
+    def _renew_certificates(self, cluster: Cluster) -> PhaseRun:
+        nodes = _find_nodes_that_missed(cluster, missed.CERTIFICATES)
         if cluster.silent_servers:  # no other control-plane node may restart while one is unreachable
-            for node in _members([node for node in nodes if node.is_control_plane], cluster):
-                cluster = wait_for_servers(cluster, f"the renewal of the certificates of {node.name}")
+            for node in _select_joined_nodes([node for node in nodes if node.is_control_plane], cluster):
+                cluster = postpone_until_servers_return(cluster, f"the renewal of the certificates of {node.name}")
                 nodes.remove(node)
-        if members := _members(nodes, cluster):
+        if members := _select_joined_nodes(nodes, cluster):
             cluster = yield from RenewCertificates(self.tools.distribution).renew(members, cluster)
-        return (yield from _forget(cluster, nodes, [missed.CERTIFICATES]))
+        return (yield from _clear_missed_markers(cluster, nodes, [missed.CERTIFICATES]))
 
     def _load_images(self, node: Node, cluster: Cluster) -> PhaseRun:
-        images = missed.missed_images(cluster.record, node.name)
+        images = missed.get_missed_images(cluster.record, node.name)
         if not images:
             return cluster
-        if _members([node], cluster):
+        if _select_joined_nodes([node], cluster):
             yield from catch_up_images(self.tools.distribution, self.tools.kept_images(), node.name, images, cluster)
             cluster = replace(cluster, changed=cluster.changed | {node.name})
-        return (yield from _forget(cluster, [node], [missed.IMAGE + image for image in images]))
+        return (yield from _clear_missed_markers(cluster, [node], [missed.IMAGE + image for image in images]))
 
 
-def note_missed(cluster: Cluster, what: str, value: str = "", names: Iterable[str] | None = None) -> PhaseRun:
+def record_missed_change(cluster: Cluster, what: str, value: str = "", names: Iterable[str] | None = None) -> PhaseRun:
     """Record that the given nodes, or by default all unreachable nodes, have missed a change."""
     away = list(cluster.silent_members if names is None else names)
     if not away:
         return cluster
-    record = yield UpdateRecord(change=lambda record: missed.with_missed(record, away, what, value))
+    record = yield UpdateRecord(change=lambda record: missed.add_missed_change(record, away, what, value))
     return replace(cluster, record=record)
 
 
-def find_strangers(
+def find_untrusted_workers(
     distribution: Distribution, server: Node, workers: Sequence[Node], cluster: Cluster
-) -> Generator[Order, Any, list[Node]]:
+) -> Generator[PhaseRequest, Any, list[Node]]:
     """Return the workers that the restored control plane does not trust."""
     if not workers or not isinstance(distribution, Recognizes):
         return []
@@ -160,20 +173,20 @@ def find_strangers(
     return [node for node in workers if not known[node.name]]
 
 
-def _find_behind(cluster: Cluster, what: str) -> list[Node]:
-    return [node for node in _in_reach(cluster) if what in cluster.record.node(node.name).missed]
+def _find_nodes_that_missed(cluster: Cluster, what: str) -> list[Node]:
+    return [node for node in _list_changeable_nodes(cluster) if what in cluster.record.node(node.name).missed]
 
 
-def _in_reach(cluster: Cluster) -> list[Node]:
+def _list_changeable_nodes(cluster: Cluster) -> list[Node]:
     """List the nodes that this run may change."""
     return [node for node in cluster.answering if not cluster.fact(node.name).is_untouched]
 
 
-def _members(nodes: Sequence[Node], cluster: Cluster) -> list[Node]:
+def _select_joined_nodes(nodes: Sequence[Node], cluster: Cluster) -> list[Node]:
     return [node for node in nodes if cluster.fact(node.name).get("kube.state") == "joined"]
 
 
-def _reset(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
+def _reset_nodes(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
     """Stop Kubernetes and its pods on these nodes, and move their data and credentials aside. Later phases rejoin the nodes."""
     if not nodes:
         return cluster
@@ -181,12 +194,12 @@ def _reset(distribution: Distribution, nodes: Sequence[Node], cluster: Cluster) 
     yield Each(
         title="move the data from before the restore aside", scripts={node.name: saves.halt(node, cluster) for node in nodes}
     )
-    facts = {node.name: missed.as_no_member(cluster.fact(node.name)) for node in nodes}
+    facts = {node.name: missed.strip_kubernetes_facts(cluster.fact(node.name)) for node in nodes}
     return replace(cluster, facts={**cluster.facts, **facts}, changed=cluster.changed | frozenset(facts))
 
 
-def _forget(cluster: Cluster, nodes: Sequence[Node], done: Collection[str]) -> PhaseRun:
+def _clear_missed_markers(cluster: Cluster, nodes: Sequence[Node], done: Collection[str]) -> PhaseRun:
     if not nodes:
         return cluster
-    change = partial(missed.without_missed, names=[node.name for node in nodes], done=done)
+    change = partial(missed.clear_missed_changes, names=[node.name for node in nodes], done=done)
     return replace(cluster, record=(yield UpdateRecord(change=change)))

@@ -9,13 +9,13 @@ from typing import Any
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, Client
 from sloth.kube.threads import sleep
-from sloth.model.volume import Volume, claims_of
+from sloth.model.volume import Volume, list_pod_claims
 
 Object = Mapping[str, Any]
-END_SECONDS = 300  # how long to wait for pods to terminate
+POD_TERMINATION_SECONDS = 300  # how long to wait for pods to terminate
 
 
-def refuse_unmanaged(client: Client, volume: Volume, *, but_pending: bool = False) -> None:
+def refuse_unmanaged_pods(client: Client, volume: Volume, *, but_pending: bool = False) -> None:
     """Raise KubernetesError if a pod that uses the PVC has no controller to recreate it.
 
     With `but_pending`, pending pods are ignored. They are waiting for the volume's directory and need no restart.
@@ -35,19 +35,19 @@ def restart_pods(volume: Volume, client: Client, _say: object = None, *, but_pen
     """Delete the unfinished pods that use the volume, and wait until they are gone. Raises SlothError."""
     if not volume.bound:
         return False
-    refuse_unmanaged(client, volume, but_pending=but_pending)
+    refuse_unmanaged_pods(client, volume, but_pending=but_pending)
     pods = [pod for pod in list_pods(client, volume) if pod["metadata"].get("ownerReferences") and not has_ended(pod)]
     for meta in (pod["metadata"] for pod in pods):
-        with ignoring(404, 409):
+        with ignore_api_statuses(404, 409):
             client.delete("pods", meta["name"], meta["namespace"], uid=meta["uid"])
     deleted = {pod["metadata"]["uid"] for pod in pods}
-    for _ in range(END_SECONDS):
+    for _ in range(POD_TERMINATION_SECONDS):
         if not (left := [pod["metadata"] for pod in list_pods(client, volume) if pod["metadata"]["uid"] in deleted]):
             return bool(pods)
         sleep(1.0)
     raise KubernetesError(
         "kube/still-there",
-        f"pod {left[0]['name']} has not ended after {END_SECONDS} s, and still has the earlier data of {volume.title}",
+        f"pod {left[0]['name']} has not ended after {POD_TERMINATION_SECONDS} s, and still has the earlier data of {volume.title}",
         hint=f"sloth kube describe pod {left[0]['name']} --namespace {left[0]['namespace']}",
     )
 
@@ -59,15 +59,15 @@ def delete_claim(client: Client, volume: Volume, meta: Object, deleted_nodes: Co
     client.delete("persistentvolumeclaims", meta["name"], meta["namespace"], uid=meta["uid"])
     for pod in list_pods(client, volume):
         grace = 0 if pod["spec"].get("nodeName") in deleted_nodes else None  # no kubelet is left to confirm the termination
-        with ignoring(404, 409):
+        with ignore_api_statuses(404, 409):
             client.delete("pods", pod["metadata"]["name"], meta["namespace"], uid=pod["metadata"]["uid"], grace=grace)
-    for _ in range(END_SECONDS):
+    for _ in range(POD_TERMINATION_SECONDS):
         if find_bound_claim(client, volume) is None:
             return
         sleep(1.0)
     raise KubernetesError(
         "kube/still-there",
-        f"PVC {volume.claim} still exists after {END_SECONDS} s",
+        f"PVC {volume.claim} still exists after {POD_TERMINATION_SECONDS} s",
         detail="\n".join(f"pod {pod['metadata']['name']} uses it" for pod in list_pods(client, volume)),
         hint=f"sloth kube describe persistentvolumeclaim {meta['name']} --namespace {meta['namespace']}",
     )
@@ -89,11 +89,11 @@ def _is_pending(pod: Object) -> bool:
 
 
 def list_pods(client: Client, volume: Volume) -> list[Object]:
-    return [pod for pod in client.each("pods", volume.claim.partition("/")[0]) if volume.claim in claims_of(pod)]
+    return [pod for pod in client.each("pods", volume.claim.partition("/")[0]) if volume.claim in list_pod_claims(pod)]
 
 
 @contextmanager
-def ignoring(*statuses: int) -> Iterator[None]:
+def ignore_api_statuses(*statuses: int) -> Iterator[None]:
     try:
         yield
     except ApiError as error:

@@ -9,39 +9,44 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from typing import Any
 
-from sloth.clouds.node_identity import IDENTITY, cloud_named
+from sloth.clouds.node_identity import IDENTITY, find_cloud
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order
-from sloth.model.step import Put, Step, once
-from sloth.node_setup.cloud_filter import filter_steps, lockout_guard, neighbour_chains, token_chain
-from sloth.phases.stamp import digest, with_stamp
+from sloth.model.phase import Each, PhaseRequest
+from sloth.model.step import Put, Step, script_from_steps
+from sloth.node_setup.cloud_filter import (
+    install_filter_steps,
+    render_credential_block_chain,
+    render_private_network_chains,
+    ssh_lockout_check_step,
+)
+from sloth.phases.stamp import digest_steps, with_stamp
 
 STAMP = "filter"
 
 
-def install_filters(nodes: Sequence[Node], cluster: Cluster) -> Generator[Order, Any, None]:
+def install_filters(nodes: Sequence[Node], cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
     """Install the filters before the nodes are prepared. The mesh phase has already installed nftables."""
-    if scripts := {node.name: once(steps) for node in nodes if (steps := cloud_filter_steps(node, cluster))}:
+    if scripts := {node.name: script_from_steps(steps) for node in nodes if (steps := cloud_filter_steps(node, cluster))}:
         yield Each(title="install the packet filter", scripts=scripts)
 
 
 def cloud_filter_steps(node: Node, cluster: Cluster) -> list[Step]:
     """List the steps that bring the node's filter up to date."""
     spec, provider = cluster.spec, node.lease.provider
-    cloud = cloud_named(provider)
+    cloud = find_cloud(provider)
     if cloud is None:
         return []
     placement = cluster.record.placements(provider).get(node.name, {})
-    chains = [token_chain(cloud.token_addresses)] if placement.get(IDENTITY) else []
+    chains = [render_credential_block_chain(cloud.token_addresses)] if placement.get(IDENTITY) else []
     guards = []
     if cloud.has_unfiltered_neighbours(spec):
-        chains.append(neighbour_chains(spec, cloud.cidr(spec), cloud.balancer_subnet(spec)))
-        guards = [] if placement.get("public", True) else [lockout_guard(spec)]
+        chains.append(render_private_network_chains(spec, cloud.cidr(spec), cloud.balancer_subnet(spec)))
+        guards = [] if placement.get("public", True) else [ssh_lockout_check_step(spec)]
     if not chains:
         return []
-    steps = filter_steps(chains)
+    steps = install_filter_steps(chains)
     fact = cluster.fact(node.name)
-    if fact.stamped(STAMP, digest(steps)) and fact.get("filter") != "lost":
+    if fact.stamped(STAMP, digest_steps(steps)) and fact.get("filter") != "lost":
         return []
     return [*guards, *with_stamp(STAMP, steps, [step.path for step in steps if isinstance(step, Put)])]

@@ -13,7 +13,7 @@ from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.model.words import pluralize
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 ADDON = "crossplane"
 IN_USE = "addons/crossplane-in-use"
 _PROVIDERS = "providers.pkg.crossplane.io"
-_SHOWN = 30
+_MAX_LISTED = 30
 
 
 @dataclass(frozen=True)
@@ -33,22 +33,22 @@ class CrossplaneGuard:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raise KubernetesError if Crossplane manages any resources."""
-        found = yield api_order("list managed resources", None, cluster, self._find, changes=False)
+        found = yield build_api_request("list managed resources", None, cluster, self._find_managed_resources, changes=False)
         if found:
-            more = [f"and {len(found) - _SHOWN} more"] if len(found) > _SHOWN else []
+            more = [f"and {len(found) - _MAX_LISTED} more"] if len(found) > _MAX_LISTED else []
             raise KubernetesError(
                 IN_USE,
                 f"Crossplane manages {pluralize(len(found), 'resource')} that would stay at their clouds: nothing was deleted",
-                detail="\n".join([*found[:_SHOWN], *more]),
+                detail="\n".join([*found[:_MAX_LISTED], *more]),
                 hint="sloth kube get managed --all-namespaces",
             )
         return cluster
 
-    def _find(self, client: Client, _say: object = None) -> list[str]:
-        return list_managed(client, self.addon)
+    def _find_managed_resources(self, client: Client, _say: object = None) -> list[str]:
+        return list_managed_resources(client, self.addon)
 
 
-def list_managed(client: Client, addon: str = "") -> list[str]:
+def list_managed_resources(client: Client, addon: str = "") -> list[str]:
     """List the managed resources that Crossplane would delete, or none if `addon` does not run Crossplane. Raises ApiError."""
     from sloth.catalogue.render import LABEL
 

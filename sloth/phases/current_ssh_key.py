@@ -13,23 +13,23 @@ from sloth.errors import ConnectError, StepError, raise_all
 from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, Say, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, once
-from sloth.model.words import name_some
+from sloth.model.step import Ask, script_from_steps
+from sloth.model.words import format_short_list
 from sloth.phases.connect import Connect
 from sloth.phases.leases import MakeKey
 from sloth.phases.logins import LoginFor
-from sloth.phases.ssh_key import list_key_holders, list_unfit_clouds, with_next_key, with_rotation_ended
+from sloth.phases.ssh_key import list_clouds_without_rotation, list_key_holders, with_next_key, with_rotation_ended
 
 _TITLE = "check the SSH key"
 _FRESH_KEY = "the existing machines cannot confirm that the state's SSH key is current, so the cluster gets a new one"
 
 
-def ensure_current_key(
+def ensure_current_ssh_key(
     cluster: Cluster, new: Collection[str], make_key: MakeKey, login_for: LoginFor, *, restores: bool = False
-) -> Generator[Order, Any, Record]:
+) -> Generator[PhaseRequest, Any, Record]:
     """Return a state whose SSH key is safe to give to the `new` machines. Raises ConnectError.
 
     `cluster.nodes` must contain the machines that already exist.
@@ -39,13 +39,13 @@ def ensure_current_key(
     if _is_key_unused(record, holders):
         return record
     witnesses = [node for node in cluster.nodes if node.name in holders and record.node(node.name).was_reached]
-    opened = yield from log_in(cluster, witnesses, login_for)
-    if _is_confirmed([node for node in witnesses if not record.node(node.name).ssh_key], opened):
+    opened = yield from find_nodes_accepting_key(cluster, witnesses, login_for)
+    if _is_key_confirmed([node for node in witnesses if not record.node(node.name).ssh_key], opened):
         return record
     if not restores and any(node.is_control_plane for node in witnesses):
         # No node can join until these servers accept the key. A new key would lock every exported state out of them.
         return record
-    if list_unfit_clouds([lease for lease in record.leases if record.node(lease.name).was_reached]):
+    if list_clouds_without_rotation([lease for lease in record.leases if record.node(lease.name).was_reached]):
         return record  # the key cannot have been replaced, because one of the cluster's clouds does not support rotation
     yield Say(text=_FRESH_KEY, warning=True)
     private, public = make_key(f"sloth-{cluster.spec.name}")
@@ -54,13 +54,13 @@ def ensure_current_key(
     return saved
 
 
-def refuse_replaced_key(cluster: Cluster, login_for: LoginFor) -> Generator[Order, Any, None]:
+def refuse_replaced_key(cluster: Cluster, login_for: LoginFor) -> Generator[PhaseRequest, Any, None]:
     """Raise ConnectError if a control-plane machine rejects the SSH key. This is for runs that must not create a new key.
 
     Invited hosts are not checked, because two hosts that have lost the key would block each other's invitations.
     """
     made = [node for node in cluster.control_plane if not node.machine.existing]
-    yield from log_in(cluster, [node for node in made if cluster.record.node(node.name).was_reached], login_for)
+    yield from find_nodes_accepting_key(cluster, [node for node in made if cluster.record.node(node.name).was_reached], login_for)
 
 
 def _is_key_unused(record: Record, holders: Sequence[str]) -> bool:
@@ -71,12 +71,12 @@ def _is_key_unused(record: Record, holders: Sequence[str]) -> bool:
     return (is_invited or is_ordered) and not any(node.mesh_public_key for node in nodes)
 
 
-def log_in(
+def find_nodes_accepting_key(
     cluster: Cluster, nodes: Sequence[Node], login_for: LoginFor, *, is_reopened: bool = False
-) -> Generator[Order, Any, set[str]]:
+) -> Generator[PhaseRequest, Any, set[str]]:
     """Return the nodes that accept the state's SSH key. Raises ConnectError if a node that the plan keeps rejects the key."""
     asked = [node.name for node in nodes if node.machine.running and cluster.answers(node.name)]
-    scripts = {name: once(Ask(title=_TITLE, run="true")) for name in asked}
+    scripts = {name: script_from_steps(Ask(title=_TITLE, run="true")) for name in asked}
     if not scripts:
         return set()
     ways = tuple(node for node in cluster.nodes if node.machine.running and cluster.record.node(node.name).was_reached)
@@ -88,7 +88,7 @@ def log_in(
     if refusing := sorted(name for name, error in failures.items() if error.code == "connect/auth-refused" and name in staying):
         raise ConnectError(
             "connect/auth-refused",
-            f"the state's SSH key does not open {name_some(refusing)}: no machine was created",
+            f"the state's SSH key does not open {format_short_list(refusing)}: no machine was created",
             detail=f"{failures[refusing[0]].summary}\nThe key may have been replaced after this state was copied or exported.",
             where=refusing[0],
             hint="sloth explain connect/auth-refused",
@@ -96,7 +96,7 @@ def log_in(
     return set(answers) - set(failures)
 
 
-def _is_confirmed(witnesses: Sequence[Node], opened: Collection[str]) -> bool:
+def _is_key_confirmed(witnesses: Sequence[Node], opened: Collection[str]) -> bool:
     """Return whether the successful logins prove that the key is current.
 
     Any single node may have missed a rotation, but half of the control plane cannot have, because a rotation needs a quorum.
@@ -114,5 +114,5 @@ def _with_fresh_key(record: Record, private: Secret, public: str, away: list[str
     """
     for name in away:
         doubtful = [*missed.list_old_ssh_keys(record, name), record.ssh_next_public]
-        record = missed.with_missed(record, [name], missed.SSH_KEY, "\n".join(doubtful))
+        record = missed.add_missed_change(record, [name], missed.SSH_KEY, "\n".join(doubtful))
     return with_rotation_ended(with_next_key(replace(record, ssh_next=private, ssh_next_public=public), away), away)

@@ -8,9 +8,9 @@ from sloth.errors import MachinesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import DestroyMachines, PhaseRun, Together, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.originals import record_originals
-from sloth.phases.survey import providers
-from sloth.phases.tailnet import name_deleted_devices
+from sloth.phases.originals import record_created_resources
+from sloth.phases.survey import list_provider_names
+from sloth.phases.tailnet import report_leftover_devices
 
 
 @dataclass(frozen=True)
@@ -22,8 +22,8 @@ class Destroy:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Delete the resources at all providers in parallel. Raises an error that lists any resources that remain."""
-        cluster = yield from record_originals(cluster, only_missing=True)
-        everywhere = dict.fromkeys([*providers(cluster), *self.clouds])
+        cluster = yield from record_created_resources(cluster, only_missing=True)
+        everywhere = dict.fromkeys([*list_provider_names(cluster), *self.clouds])
         answers = yield Together(orders=tuple(DestroyMachines(provider=provider) for provider in everywhere))
         left = [text for answer in answers for text in answer]
         if left:
@@ -34,7 +34,7 @@ class Destroy:
                 hint="sloth down",
             )
 
-        yield from name_deleted_devices(cluster, cluster.record.leases)
+        yield from report_leftover_devices(cluster, cluster.record.leases)
 
         def forget(record: Record) -> Record:
             names = [lease.name for lease in record.leases]

@@ -11,14 +11,14 @@ from sloth.errors import ConfigError, CredentialsError, Interrupted, MachinesErr
 from sloth.mesh.ways import is_local, is_private, is_public
 from sloth.model.cluster import Cluster
 from sloth.model.dns_services import is_octodns
-from sloth.model.identity import id_of, predates_id
+from sloth.model.identity import get_cluster_id, predates_cluster_id
 from sloth.model.names import NamePlan
 from sloth.model.phase import BalanceApi, PhaseRun, PublishDns, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.virtual_ip_check import is_installed
 
-_MEMORY = "dns"  # the key within a provider's entry in the state
-_KEPT = ("host", "zone", "ttl", "targets")
+_STATE_KEY = "dns"  # the key within a provider's entry in the state
+_SAVED_FIELDS = ("host", "zone", "ttl", "targets")
 
 
 @dataclass(frozen=True)
@@ -34,16 +34,16 @@ class Dns:
         """Update the DNS name. A new name is saved in the state before it is published."""
         dns = cluster.spec.network.dns
         for provider, known in published_names(cluster).items():
-            if not _is_chosen(cluster, provider, known):
-                cluster = yield from _withdraw(cluster, provider, known)
+            if not _can_spec_provider_change(cluster, provider, known):
+                cluster = yield from _delete_dns_name(cluster, provider, known)
         if not dns.provider:
             return cluster
         before = published_names(cluster).get(dns.provider)
-        wanted = replace(_plan(cluster), targets=(yield from _targets(cluster)))
+        wanted = replace(_build_name_plan(cluster), targets=(yield from _find_dns_targets(cluster)))
         options = dict(dns.options) if is_octodns(dns.provider) else None
-        remember = partial(_remembered, provider=dns.provider, options=options)
+        remember = partial(_with_dns_name, provider=dns.provider, options=options)
         if before is None:
-            yield UpdateRecord(change=partial(remember, plan=wanted if options is None else _plan(cluster)))
+            yield UpdateRecord(change=partial(remember, plan=wanted if options is None else _build_name_plan(cluster)))
         try:
             changed = yield PublishDns(provider=dns.provider, wanted=wanted, before=before, options=options)
         except SlothError as error:
@@ -53,7 +53,7 @@ class Dns:
             yield Say(text=f"{error.summary}, so it was not compared: {error.detail}", warning=True)
             return cluster
         if changed:
-            cluster = _with_changed(cluster, wanted)
+            cluster = _with_changed_name(cluster, wanted)
         return replace(cluster, record=(yield UpdateRecord(change=partial(remember, plan=wanted))))
 
 
@@ -70,7 +70,7 @@ class DeleteDns:
     def run(self, cluster: Cluster) -> PhaseRun:
         for provider, known in published_names(cluster).items():
             try:
-                cluster = yield from _withdraw(cluster, provider, known)
+                cluster = yield from _delete_dns_name(cluster, provider, known)
             except SlothError as error:
                 if isinstance(error, Interrupted) or not self.again_later:
                     raise
@@ -78,20 +78,20 @@ class DeleteDns:
         return cluster
 
 
-def _is_chosen(cluster: Cluster, provider: str, known: NamePlan) -> bool:
+def _can_spec_provider_change(cluster: Cluster, provider: str, known: NamePlan) -> bool:
     """Return whether the spec's DNS provider can change this name. The options for octoDNS may cover only one zone."""
     dns = cluster.spec.network.dns
     return provider == dns.provider and (known.zone == dns.zone or not is_octodns(provider))
 
 
-def _withdraw(cluster: Cluster, provider: str, known: NamePlan) -> PhaseRun:
+def _delete_dns_name(cluster: Cluster, provider: str, known: NamePlan) -> PhaseRun:
     """Delete a DNS name.
 
     If the name's provider is no longer in the spec, a failure is only a warning, because that provider may be gone.
     """
-    chosen, options = _is_chosen(cluster, provider, known), None
+    chosen, options = _can_spec_provider_change(cluster, provider, known), None
     if is_octodns(provider):
-        options = cluster.spec.network.dns.options if chosen else cluster.record.providers[provider][_MEMORY]["options"]
+        options = cluster.spec.network.dns.options if chosen else cluster.record.providers[provider][_STATE_KEY]["options"]
     try:
         changed = yield PublishDns(provider=provider, wanted=None, before=known, options=options)
     except (ConfigError, CredentialsError, MachinesError) as error:
@@ -103,36 +103,38 @@ def _withdraw(cluster: Cluster, provider: str, known: NamePlan) -> PhaseRun:
             return cluster
         changed = False
     if changed:
-        cluster = _with_changed(cluster, known)
-    return replace(cluster, record=(yield UpdateRecord(change=partial(forgotten, provider=provider))))
+        cluster = _with_changed_name(cluster, known)
+    return replace(cluster, record=(yield UpdateRecord(change=partial(without_dns_name, provider=provider))))
 
 
-def _with_changed(cluster: Cluster, name: NamePlan) -> Cluster:
+def _with_changed_name(cluster: Cluster, name: NamePlan) -> Cluster:
     return replace(cluster, changed_names=cluster.changed_names | {name.host})
 
 
 def published_names(cluster: Cluster) -> dict[str, NamePlan]:
     """Return the published or planned DNS names, keyed by provider."""
-    memories = {provider: memory.get(_MEMORY) for provider, memory in cluster.record.providers.items()}
-    return {provider: _known(cluster, provider, memory) for provider, memory in memories.items() if memory}
+    memories = {provider: memory.get(_STATE_KEY) for provider, memory in cluster.record.providers.items()}
+    return {provider: _parse_saved_name(cluster, provider, memory) for provider, memory in memories.items() if memory}
 
 
-def forgotten(record: Record, provider: str) -> Record:
+def without_dns_name(record: Record, provider: str) -> Record:
     """Return the state without the DNS name at this provider."""
-    kept = {key: value for key, value in record.providers.get(provider, {}).items() if key != _MEMORY}
+    kept = {key: value for key, value in record.providers.get(provider, {}).items() if key != _STATE_KEY}
     return replace(record, providers={**record.providers, provider: kept})
 
 
-def _remembered(record: Record, provider: str, plan: NamePlan, options: Mapping[str, Any] | None) -> Record:
+def _with_dns_name(record: Record, provider: str, plan: NamePlan, options: Mapping[str, Any] | None) -> Record:
     """Return the state with the DNS name saved. `options` contains only references to secrets, not their values."""
-    memory: dict[str, Any] = {key: list(value) if isinstance(value := getattr(plan, key), tuple) else value for key in _KEPT}
+    memory: dict[str, Any] = {
+        key: list(value) if isinstance(value := getattr(plan, key), tuple) else value for key in _SAVED_FIELDS
+    }
     memory |= {} if options is None else {"options": options}
-    return replace(record, providers={**record.providers, provider: {**record.providers.get(provider, {}), _MEMORY: memory}})
+    return replace(record, providers={**record.providers, provider: {**record.providers.get(provider, {}), _STATE_KEY: memory}})
 
 
-def _known(cluster: Cluster, provider: str, memory: Mapping[str, Any]) -> NamePlan:
+def _parse_saved_name(cluster: Cluster, provider: str, memory: Mapping[str, Any]) -> NamePlan:
     return replace(
-        _plan(cluster),
+        _build_name_plan(cluster),
         host=str(memory["host"]),
         zone=str(memory["zone"]),
         ttl=int(memory["ttl"]),
@@ -140,19 +142,19 @@ def _known(cluster: Cluster, provider: str, memory: Mapping[str, Any]) -> NamePl
     )
 
 
-def _plan(cluster: Cluster) -> NamePlan:
+def _build_name_plan(cluster: Cluster) -> NamePlan:
     spec = cluster.spec
     return NamePlan(
         cluster=spec.name,
         host=spec.kubernetes.hostname,
         zone=spec.network.dns.zone,
         ttl=spec.network.dns.ttl,
-        cluster_id=id_of(cluster.record),
-        predates_id=predates_id(cluster.record),
+        cluster_id=get_cluster_id(cluster.record),
+        predates_id=predates_cluster_id(cluster.record),
     )
 
 
-def _targets(cluster: Cluster) -> Any:
+def _find_dns_targets(cluster: Cluster) -> Any:
     """Return the DNS targets: the virtual IP once it is set up, else the load balancer, else the control plane's addresses."""
     virtual_ip = cluster.spec.kubernetes.virtual_ip
     published = [name.targets for name in published_names(cluster).values()]

@@ -13,18 +13,18 @@ from sloth.errors import KubernetesError, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
 from sloth.model.node import Node
-from sloth.model.phase import Api, Each, Order
+from sloth.model.phase import Api, Each, PhaseRequest
 from sloth.model.waiver import Waiver
-from sloth.model.words import name_some, pluralize
+from sloth.model.words import format_short_list, pluralize
 from sloth.node_setup.kubectl.api import check_node_alive
-from sloth.phases.pod_security import name_refused
-from sloth.phases.server import kubectl_of
+from sloth.phases.pod_security import warn_refused_workloads
+from sloth.phases.server import get_kubectl_command
 
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.workloads.drain_rules import Rules
 
-SECONDS = 300.0  # the drain timeout for a node whose pool is no longer in the spec
+DEFAULT_DRAIN_TIMEOUT = 300.0  # the drain timeout for a node whose pool is no longer in the spec
 CONTROL_PLANE_SECONDS = 60.0
 
 
@@ -41,7 +41,7 @@ def drain_if_alive(
     cut_off: bool = False,
     in_turn: bool = False,
     work: Callable[..., bool] | None = None,
-) -> Generator[Order, Any, bool | None]:
+) -> Generator[PhaseRequest, Any, bool | None]:
     """Drain a node if it exists in Kubernetes. Return whether it is alive, or None if it is not in Kubernetes.
 
     A node is alive if both `server` and its kubelet say so. If `ready` is False, only the kubelet counts. The drain times out
@@ -51,19 +51,21 @@ def drain_if_alive(
 
     Raises UsageError, or a KubernetesError that lists the blocking disruption budgets.
     """
-    alive_check = check_node_alive(name, cluster, kubectl_of(distribution), ready=ready)
+    alive_check = check_node_alive(name, cluster, get_kubectl_command(distribution), ready=ready)
     answers = yield Each(title=f"check whether {name} is alive", scripts={server.name: alive_check})
     lives: bool | None = answers[server.name]
     if lives is not None:
-        how = rules(seconds or limit(name, cluster), lives=lives and not cut_off, budgets=budgets, pods=cluster.lost_pods)
+        how = build_drain_rules(
+            seconds or get_drain_timeout(name, cluster), lives=lives and not cut_off, budgets=budgets, pods=cluster.lost_pods
+        )
         how = replace(how, in_turn=in_turn)
         if not how.dead:  # pods that are no longer running have nothing to lose
-            yield from name_refused(server, cluster, draining=[name])
-        yield from _drain_or_ask(distribution, server, name, how, cluster, why=why, work=work)
+            yield from warn_refused_workloads(server, cluster, draining=[name])
+        yield from _drain_with_budget_prompt(distribution, server, name, how, cluster, why=why, work=work)
     return lives
 
 
-def _drain_or_ask(
+def _drain_with_budget_prompt(
     distribution: Distribution,
     server: Node,
     name: str,
@@ -72,13 +74,13 @@ def _drain_or_ask(
     *,
     why: str,
     work: Callable[..., bool] | None,
-) -> Generator[Order, Any, None]:
+) -> Generator[PhaseRequest, Any, None]:
     """Drain the node. If disruption budgets block the drain and the user agrees to override them, retry without them."""
     from sloth.kube.workloads.drain_rules import DrainBlocked
 
     while True:
         try:
-            order = drain_order({name: how}, server, cluster, why=why, work=work)
+            order = build_drain_request({name: how}, server, cluster, why=why, work=work)
             yield (yield from with_kubeconfig(order, distribution, cluster))
             return
         except DrainBlocked as error:
@@ -89,7 +91,7 @@ def _drain_or_ask(
         how = replace(how, budgets=(*how.budgets, *budgets))
 
 
-def with_kubeconfig(order: Api, distribution: Distribution, cluster: Cluster) -> Generator[Order, Any, Api]:
+def with_kubeconfig(order: Api, distribution: Distribution, cluster: Cluster) -> Generator[PhaseRequest, Any, Api]:
     """Return the API request with a kubeconfig from its first control-plane node, if the state has no kubeconfig.
 
     The state has none during a restore onto new machines.
@@ -101,7 +103,7 @@ def with_kubeconfig(order: Api, distribution: Distribution, cluster: Cluster) ->
     return replace(order, kubeconfig=read[server.name])
 
 
-def drain_order(
+def build_drain_request(
     nodes: Mapping[str, Rules],
     server: Node,
     cluster: Cluster,
@@ -114,23 +116,23 @@ def drain_order(
 
     `then` is the command to rerun after a failure. `work` replaces the default drain function.
 
-    `then` is the command to rerun after a failure. `work` replaces the default drain function, `empty`.
+    `then` is the command to rerun after a failure. `work` replaces the default drain function, `drain_nodes`.
     """
     others = [node for node in cluster.control_plane if node.name not in {server.name, *nodes}]
     members = [node for node in others if cluster.record.node(node.name).joined]
     names = list(nodes)
-    work = partial(work or empty, nodes, why, then)
-    return Api(title=f"drain {name_some(names)}", node=names[0], servers=(server, *members), work=work, awaits=True)
+    work = partial(work or drain_nodes, nodes, why, then)
+    return Api(title=f"drain {format_short_list(names)}", node=names[0], servers=(server, *members), work=work, awaits=True)
 
 
-def limit(name: str, cluster: Cluster) -> float:
+def get_drain_timeout(name: str, cluster: Cluster) -> float:
     """Return the drain timeout of the node's pool, in seconds."""
     leases = (*cluster.plan.leases, *cluster.plan.remove, *cluster.record.leases)
     pools = {lease.pool for lease in leases if lease.name == name}
-    return next((pool.drain_timeout for pool in cluster.spec.pools if pool.name in pools), SECONDS)
+    return next((pool.drain_timeout for pool in cluster.spec.pools if pool.name in pools), DEFAULT_DRAIN_TIMEOUT)
 
 
-def rules(seconds: float, *, lives: bool = True, budgets: Collection[str] = (), pods: Collection[str] = ()) -> Rules:
+def build_drain_rules(seconds: float, *, lives: bool = True, budgets: Collection[str] = (), pods: Collection[str] = ()) -> Rules:
     """Return sloth's drain rules, which delete emptyDir data but protect pods that have no controller.
 
     Such pods are not protected on a dead node, where they no longer run, or if they are listed in `pods`.
@@ -142,7 +144,7 @@ def rules(seconds: float, *, lives: bool = True, budgets: Collection[str] = (), 
     return Rules(allow, seconds, budgets=tuple(budgets), dead=not lives, command="sloth nodes drain")
 
 
-def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: Callable[[str], None]) -> bool:
+def drain_nodes(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: Callable[[str], None]) -> bool:
     """Drain the nodes in parallel, and return True once they are empty.
 
     `why` is the reason for which the nodes are temporarily cordoned, or "" if they leave permanently. `say` reports temporary
@@ -153,31 +155,35 @@ def empty(nodes: Mapping[str, Rules], why: str, then: str, client: Client, say: 
     from sloth.phases.copies import await_switchover
 
     client.maintenance.wait_for_api(stretched(CONTROL_PLANE_SECONDS))
-    raise_failures(nodes, outcomes([partial(guard_files, name, how, client) for name, how in nodes.items()], SlothError), then)
+    raise_failures(
+        nodes, outcomes([partial(refuse_container_file_loss, name, how, client) for name, how in nodes.items()], SlothError), then
+    )
     _wait_for_storage(nodes, then, client, say)
     if why:
-        raise_failures(nodes, outcomes([partial(_hold, client, name, why) for name in nodes], SlothError), then)
+        raise_failures(nodes, outcomes([partial(_cordon_with_reason, client, name, why) for name in nodes], SlothError), then)
         living = {name: how.seconds for name, how in nodes.items() if not how.dead}
         await_switchover(living, max(living.values(), default=0), client, say)
     client.maintenance.wait_for_leaders(stretched(CONTROL_PLANE_SECONDS))
-    raise_failures(nodes, outcomes([partial(_drained, client, name, how, say) for name, how in nodes.items()], SlothError), then)
+    raise_failures(
+        nodes, outcomes([partial(_drain_node, client, name, how, say) for name, how in nodes.items()], SlothError), then
+    )
     return True
 
 
-def guard_files(name: str, how: Rules, client: Client) -> None:
+def refuse_container_file_loss(name: str, how: Rules, client: Client) -> None:
     """Refuse a drain that would delete files in an application's VOLUME which no PVC keeps. Raises SlothError."""
-    from sloth.applications.losses import list_endangered_pods
-    from sloth.kube.resource import key_of
+    from sloth.applications.losses import list_pods_losing_files
+    from sloth.kube.resource import format_object_key
 
     if how.dead:
         return
     spared = {*how.allow.pods, *(how.keep if how.turn == "work" else ())}  # a reboot also ends the pods that stay
-    pods = [pod for pod in client.list("pods", "*", fields=f"spec.nodeName={name}") if key_of(pod) not in spared]
-    if endangered := list_endangered_pods(pods, client):
+    pods = [pod for pod in client.list("pods", "*", fields=f"spec.nodeName={name}") if format_object_key(pod) not in spared]
+    if endangered := list_pods_losing_files(pods, client):
         raise KubernetesError(
             "kube/would-be-lost",
             f"the files of {pluralize(len(endangered), 'pod')} of {name} would be lost: nothing was evicted",
-            detail="\n".join(f"{key_of(pod)}: {why}" for pod, why in endangered),
+            detail="\n".join(f"{format_object_key(pod)}: {why}" for pod, why in endangered),
             where=name,
             hint=f"sloth nodes drain {name} --dry-run",
         )
@@ -200,7 +206,7 @@ def _wait_for_storage(nodes: Mapping[str, Rules], then: str, client: Client, say
         raise
 
 
-def _hold(client: Client, name: str, why: str) -> None:
+def _cordon_with_reason(client: Client, name: str, why: str) -> None:
     """Cordon the node, and annotate it with the reason.
 
     A node that is already cordoned is left alone, because sloth would otherwise uncordon it at the end of the operation.
@@ -210,7 +216,7 @@ def _hold(client: Client, name: str, why: str) -> None:
         client.maintenance.hold(name, why)
 
 
-def _drained(client: Client, name: str, how: Rules, say: Callable[[str], None]) -> None:
+def _drain_node(client: Client, name: str, how: Rules, say: Callable[[str], None]) -> None:
 
     try:
         client.maintenance.drain(name, how, refused=say)
@@ -228,6 +234,6 @@ def raise_failures(names: Iterable[str], results: Sequence[object], then: str) -
     (_, first), *others = failed
     if not others and not then:
         raise first
-    nor = f"; {name_some([name for name, _ in others])} could not be drained either" if others else ""
+    nor = f"; {format_short_list([name for name, _ in others])} could not be drained either" if others else ""
     hint = f"{first.hint}; then {then}" if then else first.hint
     raise KubernetesError(first.code, f"{first.summary}{nor}", detail=first.detail, where=first.where, hint=hint) from first

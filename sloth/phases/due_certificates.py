@@ -7,20 +7,20 @@ from dataclasses import dataclass, replace
 
 from sloth.certificates.abilities import Certificates, RenewsWorkers
 from sloth.certificates.clocks import check_clock
-from sloth.certificates.kubelets import sign_kubelets
+from sloth.certificates.kubelets import sign_kubelet_certificates
 from sloth.certificates.renew import RenewCertificates
 from sloth.contracts.distribution import Distribution
-from sloth.health.certificates import read
+from sloth.health.certificates import parse_node_certificates
 from sloth.model.cluster import Cluster
-from sloth.model.missed import CERTIFICATES, with_missed, without_missed
+from sloth.model.missed import CERTIFICATES, add_missed_change, clear_missed_changes
 from sloth.model.node import Node
 from sloth.model.phase import PhaseRun, Say, UpdateRecord
 from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.quorum import guard_restart, other_server
-from sloth.phases.silence import wait_for_servers
+from sloth.phases.quorum import find_other_server, guard_restart
+from sloth.phases.silence import postpone_until_servers_return
 
 
-def find_due(distribution: Distribution, cluster: Cluster) -> dict[str, bool]:
+def find_nodes_due_for_renewal(distribution: Distribution, cluster: Cluster) -> dict[str, bool]:
     """Map each node whose certificates are due for renewal to whether the renewal restarts its services."""
     record = cluster.record
     if not isinstance(distribution, Certificates) or record.authorities:  # a CA rotation renews all certificates
@@ -34,7 +34,7 @@ def find_due(distribution: Distribution, cluster: Cluster) -> dict[str, bool]:
         fact = cluster.fact(node.name)
         if fact.get("kube.state") != "joined" or fact.is_untouched or record.node(node.name).leaving:
             continue
-        own = read(node.name, fact, files, control_plane=node.is_control_plane)
+        own = parse_node_certificates(node.name, fact, files, control_plane=node.is_control_plane)
         paths = {each.path for each in own if (days := each.days(now)) is not None and days < limits[each.path]}
         if CERTIFICATES in record.node(node.name).missed:
             due[node.name] = True
@@ -52,25 +52,29 @@ class RenewDueCertificates:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Renew the certificates one node at a time. Raises StepError, or KubernetesError with the code `etcd/quorum`."""
-        due = find_due(self.distribution, cluster)
+        due = find_nodes_due_for_renewal(self.distribution, cluster)
         for node in [node for node in cluster.nodes if due.get(node.name)]:
             if node.is_control_plane and cluster.silent_servers:
-                cluster = wait_for_servers(cluster, f"the renewal of the certificates of {node.name}")
+                cluster = postpone_until_servers_return(cluster, f"the renewal of the certificates of {node.name}")
             elif node.is_control_plane and (skew := next(check_clock(node, cluster.fact(node.name)), None)):
                 yield Say(text=f"{skew.summary}, so its certificates were not renewed: {skew.hint}", warning=True)
             else:
-                cluster = yield from self._renew(node, cluster)
-        return (yield from sign_kubelets(self.distribution, [x for x in cluster.nodes if due.get(x.name) is False], cluster))
+                cluster = yield from self._renew_node(node, cluster)
+        return (
+            yield from sign_kubelet_certificates(
+                self.distribution, [x for x in cluster.nodes if due.get(x.name) is False], cluster
+            )
+        )
 
-    def _renew(self, node: Node, cluster: Cluster) -> PhaseRun:
+    def _renew_node(self, node: Node, cluster: Cluster) -> PhaseRun:
         if node.is_control_plane:
-            yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then="sloth up")
+            yield from guard_restart(self.distribution, cluster, find_other_server(node, cluster), node, then="sloth up")
         # Mark the renewal as pending in the state first. If the run is killed, the services may keep using the old certificates
         # although the files are new, and only this marker tells the next run to repeat the renewal.
-        record = yield UpdateRecord(change=lambda record: with_missed(record, [node.name], CERTIFICATES))
+        record = yield UpdateRecord(change=lambda record: add_missed_change(record, [node.name], CERTIFICATES))
         cluster = yield from RenewCertificates(self.distribution).renew([node], replace(cluster, record=record))
         if node.is_control_plane:
             cluster = yield from ReadKubeconfig(self.distribution).run(cluster)
             yield Say(text="kubeconfigs keep their old certificate until `sloth kubeconfig --merge`", warning=True)
-        record = yield UpdateRecord(change=lambda record: without_missed(record, [node.name], [CERTIFICATES]))
+        record = yield UpdateRecord(change=lambda record: clear_missed_changes(record, [node.name], [CERTIFICATES]))
         return replace(cluster, record=record)

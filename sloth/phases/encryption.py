@@ -13,13 +13,21 @@ from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import EncryptsSecrets
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.encryption import IDENTITY, Encryption, advance, founding, parse, to_identity, to_new_key
-from sloth.model.missed import is_shut_out
+from sloth.model.encryption import (
+    IDENTITY,
+    Encryption,
+    advance_rotation,
+    create_initial_encryption,
+    parse,
+    start_key_rotation,
+    start_rotation_to_plaintext,
+)
+from sloth.model.missed import is_excluded_from_mesh
 from sloth.model.node import Lease, Node
 from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.immutable_fields import refuse_switched_encryption
-from sloth.phases.silence import wait_for_servers
+from sloth.phases.silence import postpone_until_servers_return
 
 _NEW_KEYS = "the change of the encryption of Secrets"
 
@@ -42,31 +50,35 @@ class EncryptionKey:
         if not isinstance(self.distribution, EncryptsSecrets):
             refuse_switched_encryption(cluster)
             return cluster
-        if self.found_only and has_data(cluster):
+        if self.found_only and has_etcd_data(cluster):
             return cluster
         now = parse(cluster.record.encryption)
-        wanted = self._wanted(now, cluster)
+        wanted = self._choose_settings(now, cluster)
         if self.renew:
-            _refuse_absent(cluster)  # check before the state gets a key that no server would receive
+            _refuse_if_servers_absent(cluster)  # check before the state gets a key that no server would receive
         if wanted is not None and wanted != now and cluster.silent_servers:
-            return wait_for_servers(cluster, _NEW_KEYS)
+            return postpone_until_servers_return(cluster, _NEW_KEYS)
         if wanted is not None and wanted != now:
             kept = wanted.dump()
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, encryption=kept))))
         return cluster
 
-    def _wanted(self, now: Encryption | None, cluster: Cluster) -> Encryption | None:
+    def _choose_settings(self, now: Encryption | None, cluster: Cluster) -> Encryption | None:
         asked = cluster.spec.kubernetes.encryption or self.renew
         if now is None:
             if not asked:
                 return None
-            return to_new_key(Encryption(), self.make_seed()) if has_data(cluster) else founding(self.make_seed())
+            return (
+                start_key_rotation(Encryption(), self.make_seed())
+                if has_etcd_data(cluster)
+                else create_initial_encryption(self.make_seed())
+            )
         if self.renew or (asked and not now.on):
-            return to_new_key(now, self.make_seed()) if now.settled else now
-        return now if asked else to_identity(now)
+            return start_key_rotation(now, self.make_seed()) if now.settled else now
+        return now if asked else start_rotation_to_plaintext(now)
 
 
-def has_data(cluster: Cluster) -> bool:
+def has_etcd_data(cluster: Cluster) -> bool:
     """Return whether an API server may have written data, including a server that started but is not in the state."""
     seen = {cluster.fact(node.name).get("kube.state") for node in cluster.control_plane}
     return cluster.record.founded or not seen.isdisjoint({"joined", "broken"})
@@ -85,14 +97,14 @@ class EncryptSecrets:
         now = parse(cluster.record.encryption)
         if now is None or not isinstance(self.distribution, EncryptsSecrets):
             return cluster
-        if now.settled and all(self._in_force(node, cluster) for node in cluster.control_plane):
+        if now.settled and all(self._has_current_settings(node, cluster) for node in cluster.control_plane):
             return cluster
         if cluster.silent_servers:
-            return wait_for_servers(cluster, _NEW_KEYS)
-        _refuse_absent(cluster, cluster.plan.remove if self.restored else ())
+            return postpone_until_servers_return(cluster, _NEW_KEYS)
+        _refuse_if_servers_absent(cluster, cluster.plan.remove if self.restored else ())
         if not now.settled and now.providers[0] != now.target and len(cluster.control_plane) == 1:
-            now = advance(now)  # a single API server can read its own writes, so no other server needs the key first
-            cluster = yield from _keep(cluster, now)
+            now = advance_rotation(now)  # a single API server can read its own writes, so no other server needs the key first
+            cluster = yield from _save_encryption_stage(cluster, now)
         turning = not now.settled
         while True:
             yield from self._apply(cluster, everywhere=turning)
@@ -101,11 +113,11 @@ class EncryptSecrets:
             if now.must_rewrite:
                 server = cluster.answering_control_plane[0]
                 yield Each(title="rewrite all Secrets", scripts={server.name: self.distribution.rewrite_secrets(server, cluster)})
-                now = advance(now)  # the Secrets are rewritten, and the next stage needs a different configuration
-            now = advance(now)
-            cluster = yield from _keep(cluster, now)
+                now = advance_rotation(now)  # the Secrets are rewritten, and the next stage needs a different configuration
+            now = advance_rotation(now)
+            cluster = yield from _save_encryption_stage(cluster, now)
 
-    def _in_force(self, node: Node, cluster: Cluster) -> bool:
+    def _has_current_settings(self, node: Node, cluster: Cluster) -> bool:
         assert isinstance(self.distribution, EncryptsSecrets)  # noqa: S101  `run` looks first
         fact = cluster.fact(node.name)
         # A node that had no API server when it was inspected has since started with the settings from the state.
@@ -114,13 +126,13 @@ class EncryptSecrets:
     def _apply(self, cluster: Cluster, *, everywhere: bool) -> PhaseRun:
         assert isinstance(self.distribution, EncryptsSecrets)  # noqa: S101  `run` looks first
         for node in cluster.answering_control_plane:
-            if everywhere or not self._in_force(node, cluster):
+            if everywhere or not self._has_current_settings(node, cluster):
                 own = cluster.at(node.name)  # during an upgrade, the API servers have different versions
                 yield Each(title=f"configure {node.name}", scripts={node.name: self.distribution.apply_encryption(node, own)})
         return cluster
 
 
-def _keep(cluster: Cluster, now: Encryption) -> PhaseRun:
+def _save_encryption_stage(cluster: Cluster, now: Encryption) -> PhaseRun:
     if now.settled:
         word = "stored as plain text" if now.providers[0] == IDENTITY else f"encrypted with {now.providers[0]} only"
         yield Say(text=f"all Secrets are now {word}")
@@ -128,13 +140,17 @@ def _keep(cluster: Cluster, now: Encryption) -> PhaseRun:
     return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, encryption=kept))))
 
 
-def _refuse_absent(cluster: Cluster, former: Collection[Lease] = ()) -> None:
+def _refuse_if_servers_absent(cluster: Cluster, former: Collection[Lease] = ()) -> None:
     """Refuse to change keys while a control-plane node is absent, because it could not read data written with a new key."""
     here = {node.name for node in cluster.control_plane}
     leases = [lease.name for lease in cluster.record.leases if lease.role == "control-plane" and lease not in former]
     # A node that has not joined yet receives the keys when it joins.
     leases = [name for name in leases if cluster.answers(name) or cluster.record.node(name).joined]
-    absent = [name for name in leases if name not in here or not cluster.fact(name).values or is_shut_out(cluster.record, name)]
+    absent = [
+        name
+        for name in leases
+        if name not in here or not cluster.fact(name).values or is_excluded_from_mesh(cluster.record, name)
+    ]
     if absent:
         raise KubernetesError(
             "encryption/servers-absent",

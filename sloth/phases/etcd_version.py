@@ -9,40 +9,44 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from sloth.etcd.versions import delivered_etcd, installed_etcd, newest
+from sloth.etcd.versions import find_newest_version, get_delivered_etcd_version, get_installed_etcd_version
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import FetchArtifacts, PhaseRun, UpdateRecord
 
 
-def follow_members(cluster: Cluster) -> PhaseRun:
+def fetch_running_etcd_version(cluster: Cluster) -> PhaseRun:
     """Fetch the image of the newest etcd version that the inspected control-plane nodes run.
 
     For the Kubernetes version that an upgrade moves to, an etcd image that is even newer is kept.
     """
-    installed = installed_etcd(cluster)
+    installed = get_installed_etcd_version(cluster)
     if not installed:
         return cluster
     wanted = {
-        version: installed if version == cluster.record.kubernetes_version else newest([installed, delivered_etcd(delivery)])
-        for version, delivery in _deliveries(cluster).items()
+        version: installed
+        if version == cluster.record.kubernetes_version
+        else find_newest_version([installed, get_delivered_etcd_version(delivery)])
+        for version, delivery in _get_deliveries_by_version(cluster).items()
     }
     return (yield from fetch_etcd(cluster, wanted))
 
 
 def fetch_etcd(cluster: Cluster, wanted: Mapping[str, str]) -> PhaseRun:
     """Fetch the given etcd version for each Kubernetes version, unless the run already has it or uses no etcd image."""
-    delivered = {version: delivered_etcd(delivery) for version, delivery in _deliveries(cluster).items()}
+    delivered = {
+        version: get_delivered_etcd_version(delivery) for version, delivery in _get_deliveries_by_version(cluster).items()
+    }
     missing = {version: etcd for version, etcd in wanted.items() if delivered[version] not in ("", etcd)}
     if not missing:
         return cluster
     deliveries = yield FetchArtifacts(architectures=tuple(cluster.delivery.by_architecture or ()), etcd=missing)
-    nodes = tuple(unbaked(node) if node.is_control_plane else node for node in cluster.nodes)
+    nodes = tuple(without_baked_artifacts(node) if node.is_control_plane else node for node in cluster.nodes)
     return replace(cluster, nodes=nodes, delivery=deliveries[cluster.version], deliveries=deliveries)
 
 
-def record_etcd(cluster: Cluster) -> PhaseRun:
+def record_component_versions(cluster: Cluster) -> PhaseRun:
     """Save the run's component versions, so that the etcd version is known before connecting or if all members are lost."""
     components = cluster.delivery.components
     if not components or components == cluster.record.components.get(cluster.version):
@@ -51,10 +55,10 @@ def record_etcd(cluster: Cluster) -> PhaseRun:
     return replace(cluster, record=saved)
 
 
-def unbaked(node: Node) -> Node:
+def without_baked_artifacts(node: Node) -> Node:
     """Return the node marked as needing artifacts that are not baked into its machine image."""
     return replace(node, machine=replace(node.machine, profile=replace(node.machine.profile, baked=False)))
 
 
-def _deliveries(cluster: Cluster) -> dict[str, Delivery]:
+def _get_deliveries_by_version(cluster: Cluster) -> dict[str, Delivery]:
     return {**cluster.deliveries, cluster.version: cluster.delivery}

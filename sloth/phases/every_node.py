@@ -7,7 +7,7 @@ from typing import Any
 
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.silence import refuse_silent
+from sloth.phases.silence import raise_unreachable_errors
 
 _CUT_OFF = "a node that misses the change is cut off from the mesh"
 
@@ -27,15 +27,15 @@ class RequireEveryNode:
             ("spec.network.kubeProxy.enabled", spec.network.kube_proxy.enabled, "Services would stop until its pods have moved"),
         ]
         for field, value, reason in wanted if cluster.silent_members else ():
-            recorded = _read(cluster, field)
+            recorded = _read_recorded_field(cluster, field)
             if recorded is not None and recorded != value:
                 hint = f"set {field} back to {str(recorded).lower()} until every node responds, then `sloth up`"
-                refuse_silent(cluster, f"{field} cannot change now: {reason}; no node was changed", hint)
+                raise_unreachable_errors(cluster, f"{field} cannot change now: {reason}; no node was changed", hint)
         return cluster
         yield  # phases must be generators
 
 
-def _read(cluster: Cluster, field: str) -> Any:
+def _read_recorded_field(cluster: Cluster, field: str) -> Any:
     """Return a field of the spec in the state, or None if the field is not set."""
     value: Any = cluster.record.nodes_document
     for key in field.split("."):

@@ -8,21 +8,21 @@ from functools import partial
 from shlex import join
 from typing import Any
 
-from sloth.clouds.user_data import label
+from sloth.clouds.user_data import filesystem_label
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.sizes import GROWING, SYSTEM_DISK, describe_disk, list_disks, with_growing
+from sloth.model.sizes import GROWING, SYSTEM_DISK, describe_disk, list_disks, with_pending_growth
 from sloth.model.step import Do, Step, run_steps
 from sloth.node_setup.text import HOSTING
 from sloth.phases.disk_space import forget_free_space
 
-_DISK_TIME = 20  # how many seconds a node may take to see the new size
+_RESIZE_WAIT_SECONDS = 20  # how many seconds a node may take to see the new size
 _TIMEOUT = 1800.0  # seconds, because ext4 writes metadata for all of the new space
 # grow.sh prints a keyword if it could not grow a file system. For these keywords, sloth shows the advice and tries again in the
 # next run. For any other keyword, sloth stops tracking the disk.
-_NEXT = {
+_RETRY_ADVICE = {
     "small": "sloth nodes reboot {node}, then sloth up",
     "unmounted": "mount it, then sloth up",
     "lacking": "install it, then sloth up",
@@ -55,21 +55,23 @@ class GrowFileSystems:
             for disk, result in zip(placements[node.name][GROWING], answers[node.name], strict=True):
                 word, _, reason = result.out.partition(" ")
                 if word:
-                    advice = _NEXT.get(word, "the disk is larger, so grow what is on it yourself").format(node=node.name)
+                    advice = _RETRY_ADVICE.get(word, "the disk is larger, so grow what is on it yourself").format(node=node.name)
                     text = f"{node.name}: the file system of its {describe_disk(disk)} has not grown: {reason}; {advice}"
                     yield Say(text=text, warning=True)
-                if word not in _NEXT:
+                if word not in _RETRY_ADVICE:
                     finished.append((node, disk))
                 if result.changed and not word:
                     cluster = replace(forget_free_space(cluster, node.name), changed=cluster.changed | {node.name})
         if not finished:
             return cluster
-        return replace(cluster, record=(yield UpdateRecord(change=partial(_without_notes, finished=finished))))
+        return replace(cluster, record=(yield UpdateRecord(change=partial(_without_grown_disks, finished=finished))))
 
 
-def list_grow_steps(node: str, placement: Mapping[str, Any], seconds: int = _DISK_TIME) -> list[Step]:
+def list_grow_steps(node: str, placement: Mapping[str, Any], seconds: int = _RESIZE_WAIT_SECONDS) -> list[Step]:
     """Return a step for each enlarged disk. The steps do not upload a script first, because the disk may be full."""
-    mounts = {volume["name"]: (volume.get("mount") or "-", label(volume["name"])) for volume in placement.get("volumes", ())}
+    mounts = {
+        volume["name"]: (volume.get("mount") or "-", filesystem_label(volume["name"])) for volume in placement.get("volumes", ())
+    }
     mounts[SYSTEM_DISK] = ("/", "-")
     script = ["sh", "-c", HOSTING.text("grow.sh"), "grow.sh"]
     steps: list[Step] = []
@@ -87,8 +89,8 @@ def list_grow_steps(node: str, placement: Mapping[str, Any], seconds: int = _DIS
     return steps
 
 
-def _without_notes(record: Record, finished: list[tuple[Node, str]]) -> Record:
+def _without_grown_disks(record: Record, finished: list[tuple[Node, str]]) -> Record:
     for node, disk in finished:
         placement = record.placements(node.lease.provider)[node.name]
-        record = record.with_placements(node.lease.provider, {node.name: with_growing(placement, disk, None)})
+        record = record.with_placements(node.lease.provider, {node.name: with_pending_growth(placement, disk, None)})
     return record

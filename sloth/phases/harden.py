@@ -9,23 +9,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from sloth.backup.record import unfinished_restore
-from sloth.certificates.kubelets import sign_missing
+from sloth.backup.record import get_unfinished_restore
+from sloth.certificates.kubelets import sign_missing_certificates
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Hardens
 from sloth.errors import ConfigError
-from sloth.k3s_family.hardening import hardening_warnings
+from sloth.k3s_family.hardening import list_hardening_warnings
 from sloth.model.cluster import Cluster
-from sloth.model.hardening import CIS, NONE, wanted_level
+from sloth.model.hardening import CIS, NONE, get_requested_level
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.step import Script, Wait
 from sloth.node_setup.admin import WHY
-from sloth.phases.encryption import has_data
-from sloth.phases.pod_security import name_refused
-from sloth.phases.prepare import as_prepared, preparations
-from sloth.phases.server import working_server
-from sloth.phases.silence import wait_for_servers
+from sloth.phases.encryption import has_etcd_data
+from sloth.phases.pod_security import warn_refused_workloads
+from sloth.phases.prepare import build_prepare_scripts, mark_prepared
+from sloth.phases.server import find_working_server
+from sloth.phases.silence import postpone_until_servers_return
 
 
 @dataclass(frozen=True)
@@ -41,61 +41,61 @@ class Harden:
         """Apply the hardening level. Raises ConfigError if the spec turns off the safe defaults in a cluster that has them."""
         if not isinstance(self.distribution, Hardens):
             return cluster
-        level = wanted_level(cluster.spec)
-        if _is_new(cluster):
-            return (yield from _keep(cluster, level, switching=False))
+        level = get_requested_level(cluster.spec)
+        if _is_new_cluster(cluster):
+            return (yield from _save_hardening_level(cluster, level, switching=False))
         stays = self.found_only or not (self.is_up or cluster.record.hardening)
         coming = cluster if stays else replace(cluster, record=replace(cluster.record, hardening=level))
-        for text in hardening_warnings(coming):
+        for text in list_hardening_warnings(coming):
             yield Say(text=text, warning=True)
         if stays or (level == cluster.record.hardening and not cluster.record.hardening_under_way):
             return cluster
         if level == NONE:
-            raise _cannot_turn_off(cluster)
+            raise _build_safe_defaults_error(cluster)
         if cluster.record.upgrade:
             yield Say(text="the hardening changes only after the upgrade: sloth upgrade apply", warning=True)
             return cluster
         if cluster.silent_servers:
-            return wait_for_servers(cluster, "the change of the hardening")
-        yield Say(text=_announcement(cluster.record.hardening, level), warning=True)
+            return postpone_until_servers_return(cluster, "the change of the hardening")
+        yield Say(text=_describe_level_change(cluster.record.hardening, level), warning=True)
         members = [node for node in cluster.nodes if cluster.fact(node.name).get("kube.state") == "joined"]
         # Sign the kubelet certificates before saving the level, because any API server that restarts afterwards will verify them.
         ahead = replace(cluster, record=replace(cluster.record, hardening=level))
         if level == CIS:
-            yield from name_refused(working_server(cluster), ahead)
-        signed = yield from sign_missing(self.distribution, members, ahead)
-        cluster = yield from _keep(replace(signed, record=cluster.record), level, switching=True)
-        cluster = yield from self._in_turn(members, cluster)
+            yield from warn_refused_workloads(find_working_server(cluster), ahead)
+        signed = yield from sign_missing_certificates(self.distribution, members, ahead)
+        cluster = yield from _save_hardening_level(replace(signed, record=cluster.record), level, switching=True)
+        cluster = yield from self._harden_nodes_one_by_one(members, cluster)
         cluster = cluster.with_waiting("its hardening", cluster.silent_members)
-        return (yield from _keep(cluster, level, switching=bool(cluster.silent_members)))
+        return (yield from _save_hardening_level(cluster, level, switching=bool(cluster.silent_members)))
 
-    def _in_turn(self, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
+    def _harden_nodes_one_by_one(self, nodes: Sequence[Node], cluster: Cluster) -> PhaseRun:
         for node in nodes:
-            for name, script in preparations(self.distribution, [node], cluster).items():
-                yield Each(title=f"harden {name}", scripts={name: _until_working(script, node)})
-                cluster = as_prepared(self.distribution, node, cluster)
+            for name, script in build_prepare_scripts(self.distribution, [node], cluster).items():
+                yield Each(title=f"harden {name}", scripts={name: _run_and_wait_for_kubelet(script, node)})
+                cluster = mark_prepared(self.distribution, node, cluster)
         return cluster
 
 
-def _keep(cluster: Cluster, level: str, *, switching: bool) -> PhaseRun:
+def _save_hardening_level(cluster: Cluster, level: str, *, switching: bool) -> PhaseRun:
     if (cluster.record.hardening, cluster.record.hardening_under_way) == (level, switching):
         return cluster
     record = yield UpdateRecord(change=lambda old: replace(old, hardening=level, hardening_under_way=switching))
     return replace(cluster, record=record)
 
 
-def _is_new(cluster: Cluster) -> bool:
+def _is_new_cluster(cluster: Cluster) -> bool:
     """Return whether the cluster is new, which means that no node has ever joined.
 
     Kubernetes files on a host do not count as a join, because they may be from an earlier cluster.
     """
-    if unfinished_restore(cluster.record):
-        return not has_data(cluster)
+    if get_unfinished_restore(cluster.record):
+        return not has_etcd_data(cluster)
     # Also ask the nodes, because a node gets its `joined` marker just before the join is saved in the state.
-    return not cluster.record.founded and working_server(cluster) is None
+    return not cluster.record.founded and find_working_server(cluster) is None
 
 
-def _until_working(script: Script[None], node: Node) -> Script[None]:
+def _run_and_wait_for_kubelet(script: Script[None], node: Node) -> Script[None]:
     yield from script
     yield Wait(
         title="wait until the kubelet responds",
@@ -106,14 +106,14 @@ def _until_working(script: Script[None], node: Node) -> Script[None]:
     )
 
 
-def _announcement(before: str, level: str) -> str:
+def _describe_level_change(before: str, level: str) -> str:
     defaults = "gets the safe defaults (an audit log and verified kubelet certificates; `safeDefaults: false` declines them)"
     what = "gets the CIS settings" if level == CIS else "loses the CIS settings" if before == CIS else defaults
     restart = "API servers and kubelets restart" if CIS in (before, level) else "API servers restart"
     return f"the cluster {what}, one node at a time: {restart}, and pods keep running"
 
 
-def _cannot_turn_off(cluster: Cluster) -> ConfigError:
+def _build_safe_defaults_error(cluster: Cluster) -> ConfigError:
     return ConfigError(
         "plan/field-fixed",
         f"spec.kubernetes.safeDefaults cannot be turned off: {cluster.spec.name} has them",

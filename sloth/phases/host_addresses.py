@@ -9,21 +9,29 @@ from shlex import quote
 from sloth.errors import ConnectError, SlothError, StepError
 from sloth.mesh.layout import layout_of
 from sloth.mesh.probe import advise_endpoint
-from sloth.mesh.ways import choose_relays, has_private_address, host_of, is_local, is_name, own_ways, relays_between
+from sloth.mesh.ways import (
+    choose_relays,
+    has_private_address,
+    host_of,
+    is_dns_endpoint,
+    is_local,
+    list_direct_endpoints,
+    relays_between,
+)
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.node_setup.text import HOSTING
 from sloth.phases.new_host import Verdict
 
-_MOST_NAMES = 64  # the limit on DNS names that one node looks up in parallel; the mesh test covers the rest
+_MAX_DNS_NAMES = 64  # the limit on DNS names that one node looks up in parallel; the mesh test covers the rest
 
 
-def addresses_question(node: Node, cluster: Cluster) -> str:
+def build_address_query(node: Node, cluster: Cluster) -> str:
     """Build the shell script that prints the facts for the address checks, and the node's private routes."""
     machine = node.machine
-    names = _list_names(node, cluster)
+    names = _list_peer_dns_names(node, cluster)
     if not machine.existing and not names:
         return ""
     layout = layout_of(cluster.record)
@@ -38,16 +46,16 @@ def addresses_question(node: Node, cluster: Cluster) -> str:
     )
 
 
-def judge_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Verdict:
+def check_host_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Verdict:
     """Find private addresses that their hosts do not have, and hostnames that other nodes cannot resolve."""
     if cluster.spec.mesh.kind == "tailscale":
         return Verdict()
-    found = [*_check_private_addresses(cluster, facts), *_check_names(cluster, facts)]
+    found = [*_check_private_addresses(cluster, facts), *_check_name_resolution(cluster, facts)]
     problems = tuple(finding for finding in found if isinstance(finding, SlothError))
     return Verdict(problems, tuple(finding for finding in found if isinstance(finding, str)))
 
 
-def _list_names(node: Node, cluster: Cluster) -> list[str]:
+def _list_peer_dns_names(node: Node, cluster: Cluster) -> list[str]:
     """List the DNS names of the node's peers. Pairs of nodes that have both joined are skipped, as they are known to work."""
     if cluster.spec.mesh.kind == "tailscale":
         return []
@@ -56,8 +64,12 @@ def _list_names(node: Node, cluster: Cluster) -> list[str]:
     for peer in cluster.nodes:
         if not peer.machine.existing or peer.name == node.name or (is_member and cluster.record.node(peer.name).joined):
             continue
-        names += [host_of(way) for way in own_ways(peer, seen_from=node, port=cluster.spec.mesh.port) if is_name(way)]
-    return list(dict.fromkeys(names))[:_MOST_NAMES]
+        names += [
+            host_of(way)
+            for way in list_direct_endpoints(peer, seen_from=node, port=cluster.spec.mesh.port)
+            if is_dns_endpoint(way)
+        ]
+    return list(dict.fromkeys(names))[:_MAX_DNS_NAMES]
 
 
 def _check_private_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[SlothError | str]:
@@ -79,7 +91,7 @@ def _check_private_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         )
 
 
-def _check_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[SlothError | str]:
+def _check_name_resolution(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[SlothError | str]:
     """Refuse a host if its unresolvable name leaves a pair of nodes without any route.
 
     A pair can connect as long as one end can reach the other, or both can reach a relay.
@@ -92,7 +104,7 @@ def _check_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Sloth
     relays = choose_relays(cluster.nodes, cluster.spec.mesh.relays, cluster.record.mesh_relays, facts)
 
     def can_call(caller: str, peer: str) -> bool:
-        ways = own_ways(nodes[peer], seen_from=nodes[caller], port=port)
+        ways = list_direct_endpoints(nodes[peer], seen_from=nodes[caller], port=port)
         return any(host_of(way) not in unresolved.get(caller, ()) for way in ways)
 
     def is_connected(one: str, other: str) -> bool:
@@ -106,7 +118,7 @@ def _check_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Sloth
         callers = [other for other in nodes if address in unresolved.get(other, ()) and not can_call(other, name)]
         if not callers:
             continue
-        summary = f"{name}: its name {address} cannot be resolved on {name_some(callers)}"
+        summary = f"{name}: its name {address} cannot be resolved on {format_short_list(callers)}"
         advice = advise_endpoint(name, _guess_address(facts.get(name, Facts())), port)
         if any((min(name, caller), max(name, caller)) in cut_off for caller in callers):
             detail = "nothing was changed; nodes look names up themselves, and do not have this machine's /etc/hosts or DNS"

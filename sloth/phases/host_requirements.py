@@ -14,21 +14,21 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.host_needs import MIN_FREE_DISK, OLDEST_SYSTEMS, SUPPORTED_SYSTEMS, HostNeeds
 from sloth.model.node import Node
-from sloth.model.packet_filter import OWN_POLICIES, bypasses_filter
+from sloth.model.packet_filter import OWN_POLICIES, may_bypass_nftables
 from sloth.node_setup.pod_dns import RELAY_PORT
 
 # TCP ports that Kubernetes listens on (kubernetes.io, "Ports and Protocols"), and those of the API balancer and the DNS relay.
-_EVERY = (6444, RELAY_PORT, 10248, 10249, 10250, 10256)
-PORTS = {"worker": _EVERY, "control-plane": (2379, 2380, 2381, 6443, *_EVERY, 10257, 10259)}
+_COMMON_PORTS = (6444, RELAY_PORT, 10248, 10249, 10250, 10256)
+PORTS = {"worker": _COMMON_PORTS, "control-plane": (2379, 2380, 2381, 6443, *_COMMON_PORTS, 10257, 10259)}
 # Processes that may already listen on those ports, because an interrupted run of sloth can leave them running. The names are as
 # `ss` shows them, with at most 15 characters.
-_OWN = {
+_OWN_PROCESSES = {
     "etcd", "haproxy", "kube-apiserver", "kube-controller", "kube-proxy", "kube-scheduler", "kubelet", "wireguard-go",
     "k3s", "k3s-server", "k3s-agent", "rke2", "containerd", "pod-dns",
 }  # fmt: skip
 # For each host firewall: the command that opens a port, the command that trusts an interface, and any command that activates the
 # changes.
-_OPENING = {
+_FIREWALL_COMMANDS = {
     "ufw": ("ufw allow {}", "ufw allow in on {}"),
     "firewalld": (
         "firewall-cmd --permanent --add-port={}",
@@ -39,31 +39,31 @@ _OPENING = {
 FILTER_REMOVAL = "`sloth up` removes the early filter from"
 
 
-def list_ports(node: Node, needs: HostNeeds) -> list[int]:
+def list_required_ports(node: Node, needs: HostNeeds) -> list[int]:
     """List the TCP ports that must be free on a node."""
     of_role = needs.control_plane_ports if node.is_control_plane else ()
     return sorted({*PORTS[node.role], *needs.ports, *of_role})
 
 
-def problems(node: Node, facts: Facts) -> list[SlothError]:
+def list_host_problems(node: Node, facts: Facts) -> list[SlothError]:
     """List the reasons why sloth cannot work on this host.
 
     A node that has joined needs only root access. Its other problems must not stop work on the cluster, especially a repair.
     Operations that need disk space or a correct clock therefore check the affected nodes themselves.
     """
-    return [*_root(node, facts), *([] if _is_member(facts) else _list_unmet(node, facts))]
+    return [*_check_root_access(node, facts), *([] if _is_member(facts) else _list_unmet_requirements(node, facts))]
 
 
 def list_member_warnings(node: Node, facts: Facts) -> list[str]:
     """Describe the requirements that a joined node no longer meets."""
-    return [problem.summary for problem in _list_unmet(node, facts)] if _is_member(facts) else []
+    return [problem.summary for problem in _list_unmet_requirements(node, facts)] if _is_member(facts) else []
 
 
 def _is_member(facts: Facts) -> bool:
     return facts.get("kube.state") == "joined"
 
 
-def _list_unmet(node: Node, facts: Facts) -> list[SlothError]:
+def _list_unmet_requirements(node: Node, facts: Facts) -> list[SlothError]:
     return [problem for rule in _RULES for problem in rule(node, facts)]
 
 
@@ -74,7 +74,7 @@ def list_firewall_warnings(cluster: Cluster) -> list[str]:
         "dropped": "other traffic from outside the cluster to pods and ClusterIPs is dropped after `sloth up`",
         "firewalld": "traffic from outside the cluster to ClusterIPs is dropped after `sloth up`, also from trusted zones",
     }
-    exception = ", unless the pod network delivers it with eBPF" if bypasses_filter(cluster.spec) else ""
+    exception = ", unless the pod network delivers it with eBPF" if may_bypass_nftables(cluster.spec) else ""
     warnings = []
     for firewall, limit in limits.items():
         names = [name for name, facts in cluster.facts.items() if facts.get("forwarding") == firewall]
@@ -91,7 +91,7 @@ def list_firewall_warnings(cluster: Cluster) -> list[str]:
     return warnings
 
 
-def _root(node: Node, facts: Facts) -> Iterator[SlothError]:
+def _check_root_access(node: Node, facts: Facts) -> Iterator[SlothError]:
     if facts.get("user", "0") != "0":
         yield ConnectError(
             "node/not-root",
@@ -101,7 +101,7 @@ def _root(node: Node, facts: Facts) -> Iterator[SlothError]:
         )
 
 
-def _system(node: Node, facts: Facts) -> Iterator[SlothError]:
+def _check_operating_system(node: Node, facts: Facts) -> Iterator[SlothError]:
     system, _, version = facts.get("os").partition(" ")
     if not system:
         return
@@ -116,8 +116,8 @@ def _system(node: Node, facts: Facts) -> Iterator[SlothError]:
     )
 
 
-def _disk(node: Node, facts: Facts) -> Iterator[SlothError]:
-    free = _number(facts, "disk_free")
+def _check_free_disk_space(node: Node, facts: Facts) -> Iterator[SlothError]:
+    free = _read_integer_fact(facts, "disk_free")
     if free is not None and free < MIN_FREE_DISK:
         yield StepError(
             "node/disk-full",
@@ -127,7 +127,7 @@ def _disk(node: Node, facts: Facts) -> Iterator[SlothError]:
         )
 
 
-def _wireguard(node: Node, facts: Facts) -> Iterator[SlothError]:
+def _check_wireguard(node: Node, facts: Facts) -> Iterator[SlothError]:
     if facts.get("wireguard") == "none":
         yield StepError(
             "node/no-wireguard",
@@ -137,12 +137,12 @@ def _wireguard(node: Node, facts: Facts) -> Iterator[SlothError]:
         )
 
 
-def _firewall(node: Node, facts: Facts) -> Iterator[SlothError]:
-    name = next((name for name in _OPENING if facts.get(f"firewall.{name}")), "")
+def _check_firewall(node: Node, facts: Facts) -> Iterator[SlothError]:
+    name = next((name for name in _FIREWALL_COMMANDS if facts.get(f"firewall.{name}")), "")
     if not name or _is_member(facts):  # a joined node already works with its firewall rules
         return
     shut = facts.get(f"firewall.{name}").split()
-    port, interface, *end = _OPENING[name]
+    port, interface, *end = _FIREWALL_COMMANDS[name]
     sudo = "" if node.machine.user == "root" else "sudo "
     commands = [*((port if "/" in word else interface).format(word) for word in shut), *end]
     yield StepError(
@@ -154,11 +154,11 @@ def _firewall(node: Node, facts: Facts) -> Iterator[SlothError]:
     )
 
 
-def _ports(node: Node, facts: Facts) -> Iterator[SlothError]:
+def _check_free_ports(node: Node, facts: Facts) -> Iterator[SlothError]:
     if _is_member(facts):
         return
     seen = {key.removeprefix("port."): who for key, who in facts.values.items() if key.startswith("port.")}
-    own = _OWN if not node.machine.existing or facts.get("host.prepared") else ()
+    own = _OWN_PROCESSES if not node.machine.existing or facts.get("host.prepared") else ()
     taken = {port: who for port, who in seen.items() if who and who not in own}
     if taken:
         listed = ", ".join(f"{port} by {taken[port]}" for port in sorted(taken, key=int))
@@ -171,9 +171,9 @@ def _ports(node: Node, facts: Facts) -> Iterator[SlothError]:
         )
 
 
-def _number(facts: Facts, key: str) -> int | None:
+def _read_integer_fact(facts: Facts, key: str) -> int | None:
     value = facts.get(key)
     return int(value) if value.isdigit() else None
 
 
-_RULES = (_system, check_clock, _disk, _wireguard, _firewall, _ports)
+_RULES = (_check_operating_system, check_clock, _check_free_disk_space, _check_wireguard, _check_firewall, _check_free_ports)

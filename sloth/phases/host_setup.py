@@ -17,22 +17,22 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.host_setup import STAMP, UNFINISHED
 from sloth.model.node import Node
-from sloth.model.outage import in_turn
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.outage import list_rolling_steps
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Script, Step, once, run_step, run_steps
+from sloth.model.step import Ask, Do, Script, Step, run_step, run_steps, script_from_steps
 from sloth.node_setup.custom.entries import Entry, list_entries, list_packages
-from sloth.node_setup.custom.notes import ASK_NOTES, Note, install_script, parse_notes
-from sloth.node_setup.custom.values import read_recorded
-from sloth.node_setup.host import WATCHES_SYSCTL, raise_watches
-from sloth.node_setup.inventory import written_paths
+from sloth.node_setup.custom.notes import ASK_NOTES, Note, install_script_steps, parse_notes
+from sloth.node_setup.custom.values import read_recorded_value
+from sloth.node_setup.host import WATCHES_SYSCTL, raise_inotify_limit_step
+from sloth.node_setup.inventory import list_written_paths
 from sloth.phases.cloud_filter import install_filters
-from sloth.phases.new_host import judge_new_host, new_host_question
+from sloth.phases.new_host import build_preflight_query, check_new_host
 from sloth.phases.outages import PredictOutages
 from sloth.phases.quorum import guard_restart
 from sloth.phases.reboot import Reboot, reboot_new_host
-from sloth.phases.server import server_of
-from sloth.phases.stamp import FOLDER, digest, with_stamp
+from sloth.phases.server import require_working_server
+from sloth.phases.stamp import FOLDER, digest_steps, with_stamp
 from sloth.phases.tools import Tools
 
 # Marks the host setup as unfinished. Other completion markers are removed while their work runs, but this one must remain,
@@ -41,7 +41,7 @@ _BEGIN = Do(title=f"begin {STAMP}", run=f"mkdir -p -m 0700 {FOLDER} && echo {UNF
 
 
 @dataclass(frozen=True)
-class Comparison:
+class SetupComparison:
     """The differences between a host and its setup in the spec."""
 
     due: Sequence[Entry]
@@ -65,19 +65,19 @@ class SetUpNewHosts:
         nodes = [node for node in cluster.nodes if has_setup(node, cluster) and not _is_member(node, cluster)]
         if not nodes:
             return cluster
-        entries = {node.name: entries_of(node, cluster, recorded=self.recorded) for node in nodes}
+        entries = {node.name: list_setup_entries(node, cluster, recorded=self.recorded) for node in nodes}
         waiting = [name for name in entries if any(entry.after_join for entry in entries[name])]
-        cluster = yield from _mark_pending(
+        cluster = yield from _mark_setup_pending(
             cluster, [name for name in waiting if not cluster.record.node(name).joined], is_pending=True
         )
         early = {name: [entry for entry in entries[name] if not entry.after_join] for name in entries}
         yield from install_filters(nodes, cluster)  # packages and commands may open ports
-        yield from _begin(nodes, entries, cluster)
-        rests = yield Each(title=self.title, scripts={name: _apply(early[name]) for name in early})
+        yield from _begin_setup(nodes, entries, cluster)
+        rests = yield Each(title=self.title, scripts={name: _apply_until_reboot(early[name]) for name in early})
         for name in early:
             while rests[name]:
                 cluster = yield from reboot_new_host(cluster.node(name), cluster, self.tools.login_for)
-                rests |= yield Each(title=self.title, scripts={name: _resume(rests[name])})
+                rests |= yield Each(title=self.title, scripts={name: _resume_after_reboot(rests[name])})
         rebooting = [node for node in nodes if cluster.spec.host_setup(node.lease.pool).reboots]
         yield Each(title="check the kernel", scripts={node.name: _check_kernel(node, cluster) for node in rebooting})
         return replace(cluster, changed=cluster.changed | set(entries), new_hosts=frozenset(entries))
@@ -96,42 +96,44 @@ class SetUpMembers:
         nodes = [node for node in (*cluster.workers, *cluster.control_plane) if has_setup(node, cluster)]
         if not nodes:
             return cluster
-        entries = {node.name: entries_of(node, cluster, recorded=self.recorded) for node in nodes}
+        entries = {node.name: list_setup_entries(node, cluster, recorded=self.recorded) for node in nodes}
         members = [node.name for node in nodes if node.name not in cluster.new_hosts]
-        cluster = yield from self._finish_new({name: entries[name] for name in entries if name not in members}, cluster)
-        comparisons = yield Each(title="compare the host set-up", scripts={name: compare(entries[name]) for name in members})
+        cluster = yield from self._finish_new_nodes({name: entries[name] for name in entries if name not in members}, cluster)
+        comparisons = yield Each(
+            title="compare the host set-up", scripts={name: compare_host_setup(entries[name]) for name in members}
+        )
         rebooting = [[name] for name in members if any(entry.after_reboot for entry in comparisons[name].due)]
-        yield from PredictOutages(in_turn(rebooting), warns=True).run(cluster)
+        yield from PredictOutages(list_rolling_steps(rebooting), warns=True).run(cluster)
         for name in members:
-            if comparisons[name].titles and (awaited := _find_awaited(cluster.node(name), cluster)):
+            if comparisons[name].titles and (awaited := _find_blocking_nodes(cluster.node(name), cluster)):
                 cluster = cluster.with_waiting(f"the host set-up of {name}", awaited)
                 continue
-            if comparisons[name].titles or not _is_stamped(cluster.fact(name), entries[name]):
-                cluster = yield from self._update(cluster.node(name), entries[name], cluster)
-            cluster = yield from _mark_pending(cluster, [name], is_pending=False)
-            cluster = yield from _mark_begun(cluster, name, is_begun=False)
+            if comparisons[name].titles or not _has_completion_marker(cluster.fact(name), entries[name]):
+                cluster = yield from self._update_node_setup(cluster.node(name), entries[name], cluster)
+            cluster = yield from _mark_setup_pending(cluster, [name], is_pending=False)
+            cluster = yield from _mark_setup_begun(cluster, name, is_begun=False)
         return cluster
 
-    def _finish_new(self, entries: dict[str, list[Entry]], cluster: Cluster) -> PhaseRun:
+    def _finish_new_nodes(self, entries: dict[str, list[Entry]], cluster: Cluster) -> PhaseRun:
         scripts = {}
         for name, own in entries.items():
             steps = [step for entry in own if entry.after_join for step in entry.steps]
-            scripts[name] = once([*steps, _stamp(own)])
+            scripts[name] = script_from_steps([*steps, _build_completion_marker_step(own)])
         answers = yield Each(title=self.title, scripts=scripts, gather=True)
         failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
-        cluster = yield from _mark_pending(cluster, answers.keys() - failures.keys(), is_pending=False)
+        cluster = yield from _mark_setup_pending(cluster, answers.keys() - failures.keys(), is_pending=False)
         raise_all("commands failed after the join", list(failures.values()))
         return cluster
 
-    def _update(self, node: Node, entries: list[Entry], cluster: Cluster) -> PhaseRun:
+    def _update_node_setup(self, node: Node, entries: list[Entry], cluster: Cluster) -> PhaseRun:
         name = node.name
-        cluster = yield from _mark_begun(cluster, name, is_begun=True)
-        yield from _begin([node], {name: entries}, cluster)
-        rests = yield Each(title=self.title, scripts={name: _apply(entries)})
+        cluster = yield from _mark_setup_begun(cluster, name, is_begun=True)
+        yield from _begin_setup([node], {name: entries}, cluster)
+        rests = yield Each(title=self.title, scripts={name: _apply_until_reboot(entries)})
         while rests[name]:
             cluster = yield from self._reboot(node, cluster)
-            rests = yield Each(title=self.title, scripts={name: _resume(rests[name])})
-        yield Each(title=self.title, scripts={name: once(_stamp(entries))})
+            rests = yield Each(title=self.title, scripts={name: _resume_after_reboot(rests[name])})
+        yield Each(title=self.title, scripts={name: script_from_steps(_build_completion_marker_step(entries))})
         return replace(cluster, changed=cluster.changed | {name})
 
     def _reboot(self, node: Node, cluster: Cluster) -> PhaseRun:
@@ -141,7 +143,9 @@ class SetUpMembers:
         """
         distribution = self.tools.distribution
         if node.is_control_plane:
-            yield from guard_restart(distribution, cluster, server_of(cluster, avoid=(node.name,)), node, then="sloth up")
+            yield from guard_restart(
+                distribution, cluster, require_working_server(cluster, avoid=(node.name,)), node, then="sloth up"
+            )
         has_no_spare = len(cluster.control_plane) < 3
         return (yield from Reboot(distribution, self.tools.login_for, (node.name,), accept_outage=has_no_spare).run(cluster))
 
@@ -154,15 +158,15 @@ def has_setup(node: Node, cluster: Cluster) -> bool:
     return may_touch and (has_begun or not cluster.spec.host_setup(node.lease.pool).is_empty)
 
 
-def entries_of(node: Node, cluster: Cluster, *, recorded: bool = False) -> list[Entry]:
+def list_setup_entries(node: Node, cluster: Cluster, *, recorded: bool = False) -> list[Entry]:
     """List the entries of a node's host setup. Raises CredentialsError."""
     setup = cluster.spec.host_setup(node.lease.pool)
     if recorded:
-        return list_entries(setup, node, partial(read_recorded, cluster.record))
+        return list_entries(setup, node, partial(read_recorded_value, cluster.record))
     return list_entries(setup, node, lambda reference: reference.value)
 
 
-def compare(entries: Sequence[Entry]) -> Script[Comparison]:
+def compare_host_setup(entries: Sequence[Entry]) -> Script[SetupComparison]:
     """Find the setup entries that a host lacks, and those that it has but the spec no longer lists, in one round trip.
 
     The host itself is queried, because a completion marker cannot reflect a removed package or the result of `unless`.
@@ -172,15 +176,15 @@ def compare(entries: Sequence[Entry]) -> Script[Comparison]:
     ]
     notes, *answers = yield from run_steps([ASK_NOTES, *questions])
     due = [entry for entry, answer in zip(entries, answers, strict=True) if not answer.ok]
-    return Comparison(due, _find_stale(notes.out, entries))
+    return SetupComparison(due, _find_stale_entries(notes.out, entries))
 
 
-def _find_stale(notes: str, entries: Sequence[Entry]) -> list[Note]:
+def _find_stale_entries(notes: str, entries: Sequence[Entry]) -> list[Note]:
     wanted = {note.id for entry in entries for note in entry.notes}
     return [note for note in parse_notes(notes) if note.id not in wanted]
 
 
-def _find_awaited(node: Node, cluster: Cluster) -> list[str]:
+def _find_blocking_nodes(node: Node, cluster: Cluster) -> list[str]:
     """List the unreachable nodes that must return before this node's setup can change.
 
     A node that became unreachable during its own setup may have been cut off by the change. Repeating that change on the control
@@ -190,7 +194,7 @@ def _find_awaited(node: Node, cluster: Cluster) -> list[str]:
     return [*suspects, *(cluster.silent_servers if node.is_control_plane else ())]
 
 
-def _mark_begun(cluster: Cluster, name: str, *, is_begun: bool) -> PhaseRun:
+def _mark_setup_begun(cluster: Cluster, name: str, *, is_begun: bool) -> PhaseRun:
     if cluster.record.node(name).setup_begun == is_begun:
         return cluster
     return replace(cluster, record=(yield UpdateRecord(change=lambda record: record.with_node(name, setup_begun=is_begun))))
@@ -202,18 +206,18 @@ def _is_member(node: Node, cluster: Cluster) -> bool:
     return state == "joined" or (state != "none" and cluster.record.node(node.name).joined)
 
 
-def _begin(nodes: Sequence[Node], entries: dict[str, list[Entry]], cluster: Cluster) -> Generator[Order, Any, None]:
-    scripts = {node.name: _undo_stale(node, entries[node.name], cluster) for node in nodes}
+def _begin_setup(nodes: Sequence[Node], entries: dict[str, list[Entry]], cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
+    scripts = {node.name: _undo_stale_entries(node, entries[node.name], cluster) for node in nodes}
     remarks = yield Each(title="begin the host set-up", scripts=scripts)
     for name, lines in remarks.items():
         for line in lines:
             yield Say(text=f"{name}: {line}", warning=True)
 
 
-def _undo_stale(node: Node, entries: Sequence[Entry], cluster: Cluster) -> Script[list[str]]:
+def _undo_stale_entries(node: Node, entries: Sequence[Entry], cluster: Cluster) -> Script[list[str]]:
     """Undo the entries that are no longer in the spec, and return a message for each item that remains on the host."""
-    notes, *_ = yield from run_steps([ASK_NOTES, _BEGIN, *install_script()])
-    stale = _find_stale(notes.out, entries)
+    notes, *_ = yield from run_steps([ASK_NOTES, _BEGIN, *install_script_steps()])
+    stale = _find_stale_entries(notes.out, entries)
     if not stale:
         return []
     packages = list_packages(cluster.spec.host_setup(node.lease.pool))
@@ -221,12 +225,12 @@ def _undo_stale(node: Node, entries: Sequence[Entry], cluster: Cluster) -> Scrip
         packages += choice.addon.host["packages"].values() if choice.addon.host else ()
     steps: list[Step] = [note.undo(packages) for note in stale]
     if any(note.name == WATCHES_SYSCTL for note in stale):  # the host's own value may be too low for a kubelet
-        steps.append(raise_watches())
+        steps.append(raise_inotify_limit_step())
     results = yield from run_steps(steps)
     return [line for result in results for line in result.out.splitlines()]
 
 
-def _apply(entries: Sequence[Entry]) -> Script[Sequence[Entry]]:
+def _apply_until_reboot(entries: Sequence[Entry]) -> Script[Sequence[Entry]]:
     """Apply entries until one requires a reboot, and return that entry and the entries after it."""
     steps: list[Step] = []
     for index, entry in enumerate(entries):
@@ -236,37 +240,37 @@ def _apply(entries: Sequence[Entry]) -> Script[Sequence[Entry]]:
             if results[-1].changed:
                 return entries[index:]
             steps = list(entry.after_reboot)
-    yield from once(steps)
+    yield from script_from_steps(steps)
     return []
 
 
-def _resume(rest: Sequence[Entry]) -> Script[Sequence[Entry]]:
+def _resume_after_reboot(rest: Sequence[Entry]) -> Script[Sequence[Entry]]:
     """Continue to apply the setup entries after a reboot."""
     yield list(rest[0].after_reboot)
-    return (yield from _apply(rest[1:]))
+    return (yield from _apply_until_reboot(rest[1:]))
 
 
-def _is_stamped(facts: Facts, entries: Sequence[Entry]) -> bool:
+def _has_completion_marker(facts: Facts, entries: Sequence[Entry]) -> bool:
     """Return whether the node's completion marker matches these setup entries."""
-    return facts.stamped(STAMP, digest([])) if entries else not facts.get(f"stamp.{STAMP}")
+    return facts.stamped(STAMP, digest_steps([])) if entries else not facts.get(f"stamp.{STAMP}")
 
 
-def _stamp(entries: Sequence[Entry]) -> Step:
+def _build_completion_marker_step(entries: Sequence[Entry]) -> Step:
     if not entries:
         return Do(title=f"stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")
-    return with_stamp(STAMP, [], written_paths(step for entry in entries for step in entry.steps))[-1]
+    return with_stamp(STAMP, [], list_written_paths(step for entry in entries for step in entry.steps))[-1]
 
 
 def _check_kernel(node: Node, cluster: Cluster) -> Script[None]:
     """Run the kernel checks that the inspection postponed until after the reboot."""
-    question = f'echo "kernel=$(uname -r)"; (\n{new_host_question(node, cluster)}\n) 2>/dev/null; true'
+    question = f'echo "kernel=$(uname -r)"; (\n{build_preflight_query(node, cluster)}\n) 2>/dev/null; true'
     answer = yield from run_step(Ask(title="inspect the kernel", run=question))
     if not answer.predicted:
         facts = Facts(values={**cluster.fact(node.name).values, **Facts.parse(answer.out).values})
-        raise_all(f"{node.name} does not meet the requirements", judge_new_host(node, facts, cluster, is_set_up=True).problems)
+        raise_all(f"{node.name} does not meet the requirements", check_new_host(node, facts, cluster, is_set_up=True).problems)
 
 
-def _mark_pending(cluster: Cluster, names: Collection[str], *, is_pending: bool) -> PhaseRun:
+def _mark_setup_pending(cluster: Cluster, names: Collection[str], *, is_pending: bool) -> PhaseRun:
     differing = [name for name in names if cluster.record.node(name).setup_pending != is_pending]
     if not differing:
         return cluster

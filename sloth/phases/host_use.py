@@ -13,12 +13,12 @@ from sloth.mesh.layout import SHARED, layout_of
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
-from sloth.node_setup.inventory import HAS_CONTAINERD, UNINSTALL, owner
-from sloth.node_setup.network import CONF_DIR, cni_path
+from sloth.node_setup.inventory import HAS_CONTAINERD, UNINSTALL, format_owner_line
+from sloth.node_setup.network import CONF_DIR, get_cni_config_path
 from sloth.node_setup.text import HOSTING
 
 # Maps each kind of conflict to a description and to advice.
-_USES = {
+_CONFLICT_TEXTS = {
     "kubernetes": ("Kubernetes of its own", "uninstall it with the tool that installed it, or use another host"),
     "etcd": ("data of an etcd of its own", "move that directory elsewhere, or use another host"),
     "cni": ("a container network of its own, which pods would get", "remove it, or rename its file to begin with `90-`"),
@@ -26,7 +26,7 @@ _USES = {
 }
 
 
-def use_question(node: Node, cluster: Cluster) -> str:
+def build_host_ownership_query(node: Node, cluster: Cluster) -> str:
     """Return the shell script that prints the `host.*` facts, or "" for a machine that sloth created."""
     if not node.machine.existing:
         return ""
@@ -36,40 +36,40 @@ def use_question(node: Node, cluster: Cluster) -> str:
         CONTAINERD=HAS_CONTAINERD,
         ETCD="/var/lib/etcd/*/member" if node.is_control_plane else "",
         # The container runtime uses the first CNI file in alphabetical order. Other pod networks choose their own file names.
-        CNI=cni_path() if cluster.spec.network.cni == "mesh" else f"{CONF_DIR}/11",
+        CNI=get_cni_config_path() if cluster.spec.network.cni == "mesh" else f"{CONF_DIR}/11",
         INTERFACE=layout.interface,
         KEY=layout.private_key,
     )
 
 
-def is_ours(node: Node, facts: Facts, cluster: Cluster) -> bool:
+def is_owned_by_this_cluster(node: Node, facts: Facts, cluster: Cluster) -> bool:
     """Return whether this cluster has made changes to the host."""
     if noted := facts.get("host.owner"):
-        return noted == owner(node, cluster)
+        return noted == format_owner_line(node, cluster)
     # Older versions of sloth recorded only the node's name.
     return facts.get("host.unnoted") == node.name and layout_of(cluster.record) == SHARED
 
 
-def other_owner(node: Node, facts: Facts, cluster: Cluster) -> str:
+def describe_other_owner(node: Node, facts: Facts, cluster: Cluster) -> str:
     """Describe the other node that the host belongs to, or return "" if the host is unused or is this node."""
-    if is_ours(node, facts, cluster):
+    if is_owned_by_this_cluster(node, facts, cluster):
         return ""
-    if own_node := _name_own_node(node, facts, cluster):
+    if own_node := _read_marker_node_name(node, facts, cluster):
         return f"this cluster as node {own_node}"
     if noted := facts.get("host.owner").split():
         return f"another cluster, {noted[0]}, as node {' '.join(noted[1:2])}"
     return f"another cluster as node {other}" if (other := facts.get("host.unnoted")) else ""
 
 
-def _name_own_node(node: Node, facts: Facts, cluster: Cluster) -> str:
+def _read_marker_node_name(node: Node, facts: Facts, cluster: Cluster) -> str:
     """Return the node name in the host's ownership marker if the marker is from this cluster, or "" otherwise."""
     noted = facts.get("host.owner").split()
-    return " ".join(noted[1:2]) if noted[2:] == owner(node, cluster).split()[2:] else ""
+    return " ".join(noted[1:2]) if noted[2:] == format_owner_line(node, cluster).split()[2:] else ""
 
 
-def conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:
+def find_host_conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:
     """Yield the reasons why the host cannot safely become this node."""
-    if other := other_owner(node, facts, cluster):
+    if other := describe_other_owner(node, facts, cluster):
         by_hand = f"; if its state is lost, `sudo {UNINSTALL}` on the host deletes the node" if facts.get("host.owner") else ""
         error = HostTakenError(
             "node/other-owner",
@@ -78,13 +78,13 @@ def conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError
             where=node.name,
             hint="sloth state list",
         )
-        error.own_node = _name_own_node(node, facts, cluster)
+        error.own_node = _read_marker_node_name(node, facts, cluster)
         yield error
         return
     uses = facts.below("host.uses.")
     # Another Kubernetes installation explains all the other conflicts, so report only that.
     for kind, path in ({"kubernetes": uses["kubernetes"]} if "kubernetes" in uses else uses).items():
-        what, advice = _USES[kind]
+        what, advice = _CONFLICT_TEXTS[kind]
         yield StepError(
             "node/in-use",
             f"{node.name}: the host has {what}: {path}",
@@ -93,10 +93,10 @@ def conflicts(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError
             hint=f"sloth ssh {node.name} -- ls -ld {path}",
         )
     if "kubernetes" not in uses:
-        yield from _overlaps(node, facts, cluster)
+        yield from _find_network_overlaps(node, facts, cluster)
 
 
-def _overlaps(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:
+def _find_network_overlaps(node: Node, facts: Facts, cluster: Cluster) -> Iterator[SlothError]:
     """Yield an error for each host network that lies inside one of the cluster's ranges, because the cluster would take it over.
 
     A wider route is allowed, because it loses only the overlapping part.

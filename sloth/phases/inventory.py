@@ -19,18 +19,18 @@ from sloth.mesh.layout import layout_of
 from sloth.mesh.tailscale import host as tailscale
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, Say
-from sloth.model.step import Ask, Do, Put, Result, Script, Step, once, run_step
+from sloth.model.phase import Each, PhaseRequest, Say
+from sloth.model.step import Ask, Do, Put, Result, Script, Step, run_step, script_from_steps
 from sloth.node_setup.balancer import BALANCER_CONFIG, BALANCER_UNIT
 from sloth.node_setup.custom.notes import UNDO_ALL
 from sloth.node_setup.host import HOST_FILES
-from sloth.node_setup.inventory import note_steps, written_digests, written_paths
-from sloth.node_setup.network import CONF_DIR, POD_NETWORK_UNITS, cni_path
+from sloth.node_setup.inventory import begin_inventory_steps, hash_written_files, list_written_paths
+from sloth.node_setup.network import CONF_DIR, POD_NETWORK_UNITS, get_cni_config_path
 from sloth.node_setup.nodes import kubelet_settings
-from sloth.node_setup.outbound import OUTBOUND_FILES, outbound_removal
+from sloth.node_setup.outbound import OUTBOUND_FILES, remove_proxy_and_ca_steps
 from sloth.node_setup.packages import BEGUN
 from sloth.node_setup.reserve import LOGIND_FILE, LOGIND_TEXT, SHUTDOWN
-from sloth.phases.stamp import FOLDER, digest, with_stamp
+from sloth.phases.stamp import FOLDER, digest_steps, with_stamp
 
 _STAMP = "inventory"
 # The paths that nodes of every distribution receive. sloth's directories are listed by subdirectory, because a host may also keep
@@ -41,7 +41,7 @@ _NODE_PATHS = (
     *(f"/etc/systemd/system/{unit}.service" for unit in (BALANCER_UNIT, *POD_NETWORK_UNITS)),
     *HOST_FILES,
     BALANCER_CONFIG,
-    cni_path(),
+    get_cni_config_path(),
     "/var/lib/kubelet",
     "/var/lib/cni",
     "/var/log/pods",
@@ -52,33 +52,35 @@ _NODE_PATHS = (
 _CNI_PATHS = (CONF_DIR, "/opt/cni/bin")  # written by the pods of other pod networks
 
 
-def take_inventory(cluster: Cluster) -> Generator[Order, Any, None]:
+def take_inventory(cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
     """Take the inventory of each existing host. This is the first change, after which the host belongs to this cluster."""
     scripts = {}
     for node in cluster.answering:
-        steps = mesh_notes(node, cluster)
-        if steps and not cluster.fact(node.name).stamped(_STAMP, digest(steps)):
-            scripts[node.name] = once(with_stamp(_STAMP, steps, written_paths(steps)))
+        steps = build_mesh_inventory_steps(node, cluster)
+        if steps and not cluster.fact(node.name).stamped(_STAMP, digest_steps(steps)):
+            scripts[node.name] = script_from_steps(with_stamp(_STAMP, steps, list_written_paths(steps)))
     if scripts:
         yield Each(title="take the inventory of existing hosts", scripts=scripts)
 
 
-def mesh_notes(node: Node, cluster: Cluster) -> list[Step]:
+def build_mesh_inventory_steps(node: Node, cluster: Cluster) -> list[Step]:
     paths = (FOLDER, BEGUN, "/usr/local/lib/sloth", *OUTBOUND_FILES, *mesh.host_paths(layout_of(cluster.record)))
     if cluster.spec.mesh.kind == "tailscale":
         paths = (*paths, ARTIFACTS, *tailscale.HOST_PATHS)
     if cluster.spec.mesh.trusted:
         paths = (*paths, *trusted.HOST_PATHS)
     has_setup = not cluster.spec.host_setup(node.lease.pool).is_empty
-    return note_steps("mesh", node, cluster, paths, [*([UNDO_ALL] if has_setup else []), *mesh_stop(cluster)])
+    return begin_inventory_steps(
+        "mesh", node, cluster, paths, [*([UNDO_ALL] if has_setup else []), *build_mesh_stop_steps(cluster)]
+    )
 
 
-def mesh_stop(cluster: Cluster) -> list[Do]:
-    tailnet = [tailscale.leave()] if cluster.spec.mesh.kind == "tailscale" else []
-    return [*tailnet, mesh.stop(layout_of(cluster.record)), *outbound_removal()]
+def build_mesh_stop_steps(cluster: Cluster) -> list[Do]:
+    tailnet = [tailscale.leave_tailnet()] if cluster.spec.mesh.kind == "tailscale" else []
+    return [*tailnet, mesh.stop_mesh(layout_of(cluster.record)), *remove_proxy_and_ca_steps()]
 
 
-def prepare_notes(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequence[Step]) -> list[Step]:
+def build_prepare_inventory_steps(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequence[Step]) -> list[Step]:
     """Return steps that record what sloth is about to change on an existing host, so that the changes can be undone later.
 
     `steps` are the steps that prepare the host for Kubernetes, and the returned steps must run before them. The returned steps
@@ -91,35 +93,35 @@ def prepare_notes(distribution: Distribution, node: Node, cluster: Cluster, step
         steps = [*steps, Put(path=LOGIND_FILE, content=LOGIND_TEXT)]  # only for the inventory; the kubelet writes this file
     paths = [
         *_NODE_PATHS,
-        *_paths(distribution, node, cluster, steps),
+        *_list_changed_paths(distribution, node, cluster, steps),
         *(_CNI_PATHS if cluster.spec.network.cni != "mesh" else ()),
     ]
     installed = {step.installs for step in steps if isinstance(step, Do) and step.installs}
     downloads = {artifact.path: artifact.sha256 for artifact in cluster.delivery.artifacts if artifact.path in installed}
-    stop = [*_commands(distribution.remove(node, cluster)), remove_timer()]
-    return note_steps("prepare", node, cluster, paths, stop, digests=downloads | written_digests(steps))
+    stop = [*_collect_do_steps(distribution.remove(node, cluster)), remove_timer()]
+    return begin_inventory_steps("prepare", node, cluster, paths, stop, digests=downloads | hash_written_files(steps))
 
 
-def announce_replaced(distribution: Distribution, cluster: Cluster) -> Generator[Order, Any, None]:
+def warn_about_replaced_files(distribution: Distribution, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
     """Before a host is first prepared, warn about the existing files that sloth will move aside."""
     scripts = {}
     for node in cluster.answering:
         if node.machine.existing and not cluster.fact(node.name).get("host.prepared"):
             there = cluster.at(node.name)
-            paths = _paths(distribution, node, there, distribution.prepare(node, there))
+            paths = _list_changed_paths(distribution, node, there, distribution.prepare(node, there))
             # The mesh phase has already written the proxy and CA files, so they belong to sloth.
-            scripts[node.name] = _files_among([path for path in paths if path not in OUTBOUND_FILES])
+            scripts[node.name] = _find_existing_files([path for path in paths if path not in OUTBOUND_FILES])
     found = (yield Each(title="check for conflicting files", scripts=scripts)) if scripts else {}
     for name, files in found.items():
         if files:
             yield Say(text=f"{name}: sloth replaces {', '.join(files)}, and puts them back when the host leaves", warning=True)
 
 
-def _paths(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequence[Step]) -> list[str]:
-    return [*distribution.host_paths(node, cluster), *written_paths(steps)]
+def _list_changed_paths(distribution: Distribution, node: Node, cluster: Cluster, steps: Sequence[Step]) -> list[str]:
+    return [*distribution.host_paths(node, cluster), *list_written_paths(steps)]
 
 
-def _files_among(paths: Sequence[str]) -> Script[list[str]]:
+def _find_existing_files(paths: Sequence[str]) -> Script[list[str]]:
     words = " ".join(map(quote, sorted(set(paths))))
     result = yield from run_step(
         Ask(title="check for conflicting files", run=f'for path in {words}; do [ ! -f "$path" ] || echo "$path"; done')
@@ -127,7 +129,7 @@ def _files_among(paths: Sequence[str]) -> Script[list[str]]:
     return result.out.splitlines()
 
 
-def _commands(script: Script[None]) -> list[Do]:
+def _collect_do_steps(script: Script[None]) -> list[Do]:
     """Collect the `Do` steps that a script yields if all its steps succeed."""
     found: list[Step] = []
     with suppress(StopIteration):

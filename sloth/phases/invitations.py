@@ -13,16 +13,16 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from sloth.errors import ConnectError, is_silence, raise_all
-from sloth.mesh.invitations.entry import Call, Offers, ask_offers, close_step, parse_offers
-from sloth.mesh.invitations.host import end_wait
+from sloth.mesh.invitations.entry import Call, EntryInvitations, close_invitation_step, parse_invitations, read_invitations_step
+from sloth.mesh.invitations.host import end_adoption_wait
 from sloth.mesh.invitations.login import find_invitation, list_hosts
 from sloth.model.cluster import Cluster
 from sloth.model.invitation import Invitation, State
 from sloth.model.node import Lease, Node
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Script, once, run_step
-from sloth.phases.clean import clean_left
+from sloth.model.step import Script, run_step, script_from_steps
+from sloth.phases.clean import clean_removed_host
 from sloth.phases.connect import Connect
 from sloth.phases.tools import Tools
 
@@ -30,7 +30,7 @@ _CLOCK_SLACK = 120  # in seconds; colleagues' clocks differ, and the entry node 
 
 
 @dataclass(frozen=True)
-class ReadCalls:
+class ReadInvitationCalls:
     """A phase that pins the host keys of the invited hosts that have connected, so that `Connect` can reach them.
 
     Hosts that have not connected count as unreachable. With `ends_cluster`, they are dropped instead, because the cluster has
@@ -46,42 +46,44 @@ class ReadCalls:
         """Read and process the invitations. No node is contacted if the cluster has no invitations."""
         if cluster.record.invitations:
             cluster = yield from Connect(self.tools.login_for, rotate=False).run(cluster)
-            offers = yield from read_offers({each.entry for each in cluster.record.invitations}, cluster)
+            offers = yield from read_entry_node_invitations({each.entry for each in cluster.record.invitations}, cluster)
             for invitation in cluster.record.invitations:
-                cluster = yield from self._follow(invitation, offers.get(invitation.entry), cluster)
-            cluster = yield from tell_entries(cluster, offers)
+                cluster = yield from self._update_invitation(invitation, offers.get(invitation.entry), cluster)
+            cluster = yield from close_finished_invitations(cluster, offers)
         absent = {
-            node.name: _explain_absence(node, cluster.record) for node in cluster.nodes if _has_no_way(node, cluster.record)
+            node.name: _build_not_connected_error(node, cluster.record)
+            for node in cluster.nodes
+            if _has_no_route(node, cluster.record)
         }
         if self.ends_cluster:
             return replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in absent))
         return cluster.with_silent(absent)
 
-    def _follow(self, invitation: Invitation, offers: Offers | None, cluster: Cluster) -> PhaseRun:
+    def _update_invitation(self, invitation: Invitation, offers: EntryInvitations | None, cluster: Cluster) -> PhaseRun:
         """Update an invitation in the state from the entry node's data. `offers` is None if the entry node is unreachable."""
         name = invitation.node
         if invitation.state == "adopted":  # `CloseInvitations` finishes this invitation
             return cluster
-        if reason := _why_void(invitation, offers, cluster):
-            if not invitation.is_closed and self._stays(name, cluster):
+        if reason := _explain_invalid_invitation(invitation, offers, cluster):
+            if not invitation.is_closed and self._is_host_staying(name, cluster):
                 yield Say(text=f"{name}: its invitation {reason}", warning=True)
             if offers and offers.has(invitation):
-                return (yield from set_state(cluster, invitation, "cancelled"))
-            return (yield from _forget(cluster, [invitation]))
+                return (yield from set_invitation_state(cluster, invitation, "cancelled"))
+            return (yield from _forget_invitations(cluster, [invitation]))
         if offers and invitation.state == "open" and (call := offers.calls.get(invitation.number)):
-            cluster = yield from _pin(cluster, invitation, call)
-        elif self._stays(name, cluster) and (text := _describe_wait(invitation, offers, cluster.record)):
+            cluster = yield from _pin_host_key(cluster, invitation, call)
+        elif self._is_host_staying(name, cluster) and (text := _describe_pending_invitation(invitation, offers, cluster.record)):
             yield Say(text=text, warning=True)
         current = find_invitation(cluster.record, name)
-        if current is None or current.key != invitation.key or self._stays(name, cluster):
+        if current is None or current.key != invitation.key or self._is_host_staying(name, cluster):
             return cluster
         if current.state == "called" and any(lease.name == name for lease in cluster.record.leases):
             return cluster  # the host is cleaned through its tunnel, along with the other hosts
         if current.state == "called":
-            yield from clean_left(self.tools.distribution, self.tools.login_for, _lend_lease(name), cluster)
-        return (yield from set_state(cluster, current, "removed"))
+            yield from clean_removed_host(self.tools.distribution, self.tools.login_for, _build_placeholder_lease(name), cluster)
+        return (yield from set_invitation_state(cluster, current, "removed"))
 
-    def _stays(self, name: str, cluster: Cluster) -> bool:
+    def _is_host_staying(self, name: str, cluster: Cluster) -> bool:
         return not self.ends_cluster and (not self.follows_spec or name in list_hosts(cluster.spec))
 
 
@@ -102,33 +104,38 @@ class CloseInvitations:
         known = cluster.record.nodes  # excludes the nodes that this run has removed
         for invitation in cluster.record.invitations:
             if invitation.state == "called" and invitation.node in answering and known[invitation.node].was_reached:
-                cluster = yield from set_state(cluster, invitation, "adopted")
+                cluster = yield from set_invitation_state(cluster, invitation, "adopted")
                 host = known[invitation.node]
                 text = f"{invitation.node} is the host with the SSH host key {host.invited_key}"
                 yield Say(text=text, warning=host.is_key_unconfirmed)
             elif not invitation.is_closed and invitation.node not in known:
-                cluster = yield from set_state(cluster, invitation, "removed")
+                cluster = yield from set_invitation_state(cluster, invitation, "removed")
         adopted = [each for each in cluster.record.invitations if each.state == "adopted"]
-        yield Each(title=self.title, scripts={each.node: once(end_wait()) for each in adopted if each.node in answering})
+        yield Each(
+            title=self.title,
+            scripts={each.node: script_from_steps(end_adoption_wait()) for each in adopted if each.node in answering},
+        )
         done = [each for each in adopted if each.node in answering or each.node not in known]
-        return (yield from tell_entries(cluster, answering, adopted=done))
+        return (yield from close_finished_invitations(cluster, answering, adopted=done))
 
 
-def read_offers(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, dict[str, Offers]]:
+def read_entry_node_invitations(
+    names: Collection[str], cluster: Cluster
+) -> Generator[PhaseRequest, Any, dict[str, EntryInvitations]]:
     """Read the invitations on these nodes. Unreachable nodes are omitted, and other failures are raised."""
-    scripts = {node.name: _ask_offers() for node in cluster.answering if node.name in names}
+    scripts = {node.name: _query_invitations() for node in cluster.answering if node.name in names}
     answers: Mapping[str, Any] = yield Each(title="read the invitations", scripts=scripts, gather=True)
     raise_all(
         "cannot read the invitations", [each for each in answers.values() if isinstance(each, Exception) and not is_silence(each)]
     )
-    return {name: answer for name, answer in answers.items() if isinstance(answer, Offers)}
+    return {name: answer for name, answer in answers.items() if isinstance(answer, EntryInvitations)}
 
 
-def _ask_offers() -> Script[Offers]:
-    return parse_offers((yield from run_step(ask_offers())).out)
+def _query_invitations() -> Script[EntryInvitations]:
+    return parse_invitations((yield from run_step(read_invitations_step())).out)
 
 
-def set_state(cluster: Cluster, invitation: Invitation, state: State) -> PhaseRun:
+def set_invitation_state(cluster: Cluster, invitation: Invitation, state: State) -> PhaseRun:
     def change(record: Record) -> Record:
         changed = tuple(replace(each, state=state) if each.key == invitation.key else each for each in record.invitations)
         return replace(record, invitations=changed)
@@ -136,7 +143,7 @@ def set_state(cluster: Cluster, invitation: Invitation, state: State) -> PhaseRu
     return replace(cluster, record=(yield UpdateRecord(change=change)))
 
 
-def tell_entries(cluster: Cluster, answering: Collection[str], adopted: Collection[Invitation] = ()) -> PhaseRun:
+def close_finished_invitations(cluster: Cluster, answering: Collection[str], adopted: Collection[Invitation] = ()) -> PhaseRun:
     """Close finished invitations on the reachable entry nodes, and drop them from the state.
 
     An invitation is finished if it was cancelled, its host was removed, or it is listed in `adopted`.
@@ -145,13 +152,15 @@ def tell_entries(cluster: Cluster, answering: Collection[str], adopted: Collecti
     told = [each for each in closed if each.entry in answering]
     if told:
         entries = dict.fromkeys(each.entry for each in told)
-        scripts = {entry: once([close_step(each) for each in told if each.entry == entry]) for entry in entries}
+        scripts = {
+            entry: script_from_steps([close_invitation_step(each) for each in told if each.entry == entry]) for entry in entries
+        }
         yield Each(title="close invitations", scripts=scripts)
     nodes = {lease.name for lease in cluster.record.leases}
-    return (yield from _forget(cluster, [*told, *(each for each in closed if each.entry not in nodes)]))
+    return (yield from _forget_invitations(cluster, [*told, *(each for each in closed if each.entry not in nodes)]))
 
 
-def _forget(cluster: Cluster, invitations: Iterable[Invitation]) -> PhaseRun:
+def _forget_invitations(cluster: Cluster, invitations: Iterable[Invitation]) -> PhaseRun:
     """Remove invitations from the state, along with their hosts that never became nodes."""
     gone = {each.key: each.node for each in invitations}
     if not gone:
@@ -167,7 +176,7 @@ def _forget(cluster: Cluster, invitations: Iterable[Invitation]) -> PhaseRun:
     return replace(cluster, record=(yield UpdateRecord(change=change)))
 
 
-def _why_void(invitation: Invitation, offers: Offers | None, cluster: Cluster) -> str:
+def _explain_invalid_invitation(invitation: Invitation, offers: EntryInvitations | None, cluster: Cluster) -> str:
     """Return the reason why no host can use the invitation or keep waiting on it, or "" if the invitation is still valid."""
     entry = invitation.entry
     if cluster.record.node(entry).mesh_public_key != invitation.entry_key:
@@ -185,7 +194,7 @@ def _why_void(invitation: Invitation, offers: Offers | None, cluster: Cluster) -
     return ""
 
 
-def _describe_wait(invitation: Invitation, offers: Offers | None, record: Record) -> str:
+def _describe_pending_invitation(invitation: Invitation, offers: EntryInvitations | None, record: Record) -> str:
     """Return a message for the user about an invitation that this run leaves unchanged, or "" if there is nothing to report."""
     name, entry = invitation.node, invitation.entry
     if offers and offers.is_bypassed:
@@ -198,7 +207,7 @@ def _describe_wait(invitation: Invitation, offers: Offers | None, record: Record
     return ""
 
 
-def _pin(cluster: Cluster, invitation: Invitation, call: Call) -> PhaseRun:
+def _pin_host_key(cluster: Cluster, invitation: Invitation, call: Call) -> PhaseRun:
     """Save the SSH host key that an invited host reported, or cancel the invitation if a different key is expected.
 
     The SSH login later proves that the host really has the key.
@@ -208,7 +217,7 @@ def _pin(cluster: Cluster, invitation: Invitation, call: Call) -> PhaseRun:
     expected = invitation.fingerprints
     if expected and call.fingerprint not in expected:
         yield Say(text=f"{said}, but its key is {expected[0]}: the call is refused", warning=True)
-        return (yield from set_state(cluster, invitation, "cancelled"))
+        return (yield from set_invitation_state(cluster, invitation, "cancelled"))
     yield Say(text=said, warning=not expected)  # if nothing vouches for the key, use a warning, which no output mode hides
 
     def change(record: Record) -> Record:
@@ -223,19 +232,19 @@ def _pin(cluster: Cluster, invitation: Invitation, call: Call) -> PhaseRun:
     return replace(cluster, record=(yield UpdateRecord(change=change)))
 
 
-def _lend_lease(name: str) -> Lease:
+def _build_placeholder_lease(name: str) -> Lease:
     """Return a placeholder address allocation for cleaning a host that never received one."""
     return Lease(name=name, pool="", role="worker", provider="ssh", mesh_address="", pod_cidr="")
 
 
-def _has_no_way(node: Node, record: Record) -> bool:
+def _has_no_route(node: Node, record: Record) -> bool:
     if not node.machine.existing or node.machine.address or record.node(node.name).was_reached:
         return False
     invitation = find_invitation(record, node.name)
     return invitation is None or invitation.state != "called"
 
 
-def _explain_absence(node: Node, record: Record) -> ConnectError:
+def _build_not_connected_error(node: Node, record: Record) -> ConnectError:
     name, invitation = node.name, find_invitation(record, node.name)
     invite = f"sloth nodes invite {name}"
     if invitation is None:

@@ -8,38 +8,38 @@ from functools import partial
 from shlex import join
 from typing import Any, Protocol
 
-from sloth.backup.disk_notes import with_strays
-from sloth.backup.unpack import Swapped, Target, normalize_member, unpack_copy
+from sloth.backup.disk_notes import with_stray_directories
+from sloth.backup.unpack import SwapResult, Target, normalize_member, unpack_volume_backup
 from sloth.backup.volumes import (
-    DecryptedCopy,
     KeptVolume,
-    ask_for_mark,
-    kept_volumes,
-    mark_step,
+    OpenedVolumeBackup,
+    check_restored_mark_step,
+    list_kept_volumes,
+    mark_restored_step,
     without_kept_volume,
 )
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import once, run_step
+from sloth.model.step import run_step, script_from_steps
 from sloth.model.volume import VolumeCopy
 from sloth.model.volume_view import VolumeView
 
 
-class Copies(Protocol):
+class KeptVolumeStorage(Protocol):
     """The storage for the copies of kept volumes. Both methods can raise SlothError."""
 
-    def open(self, kept: KeptVolume) -> DecryptedCopy: ...
+    def open(self, kept: KeptVolume) -> OpenedVolumeBackup: ...
 
     def delete(self, kept: KeptVolume) -> None: ...
 
 
 @dataclass(frozen=True)
-class KeptVolumes:
+class RestoreKeptVolumes:
     """A phase that restores the kept volumes. It runs before nodes join, so that no pod sees a volume without its data."""
 
-    copies: Copies | None
+    copies: KeptVolumeStorage | None
     required: bool = True  # if False, an unreadable copy is left waiting instead of failing the run
     title: str = "Kept volumes"
 
@@ -50,11 +50,11 @@ class KeptVolumes:
         """
         if self.copies is None:
             return cluster
-        for kept in kept_volumes(cluster.record):
+        for kept in list_kept_volumes(cluster.record):
             copy = kept.copy
             if copy.node not in {node.name for node in cluster.answering}:
                 continue
-            marked = yield Each(title=f"find {copy.title}", scripts={copy.node: run_step(ask_for_mark(copy))})
+            marked = yield Each(title=f"find {copy.title}", scripts={copy.node: run_step(check_restored_mark_step(copy))})
             known = cluster.record.node(copy.node)
             half_cleaned = known.leaving and known.host
             has_data = bool(marked[copy.node].out) and not half_cleaned
@@ -66,14 +66,14 @@ class KeptVolumes:
                         raise
                     yield Say(text=f"{error.summary}; {error.detail}", warning=True)
                     continue
-            record = yield UpdateRecord(change=partial(_finish, copy))
+            record = yield UpdateRecord(change=partial(_without_restored_volume, copy))
             cluster = replace(cluster, record=record)
             if has_data:
                 cluster = replace(cluster, kept_volumes=cluster.kept_volumes | {copy.volume})
                 self.copies.delete(kept)
         return cluster
 
-    def _put_back(self, copies: Copies, kept: KeptVolume, cluster: Cluster) -> Generator[Order, Any, bool]:
+    def _put_back(self, copies: KeptVolumeStorage, kept: KeptVolume, cluster: Cluster) -> Generator[PhaseRequest, Any, bool]:
         copy = kept.copy
         try:
             yield from put_back(copies.open(kept), copy)
@@ -83,12 +83,12 @@ class KeptVolumes:
             if cluster.lose_volumes and cluster.shown_losses is None:
                 yield Say(text=f"data is lost: {error.summary}", warning=True)
                 return False
-            raise missing_copy(kept, error) from error
-        yield Each(title=f"record {copy.title}", scripts={copy.node: once(mark_step(copy))})
+            raise build_missing_backup_error(kept, error) from error
+        yield Each(title=f"record {copy.title}", scripts={copy.node: script_from_steps(mark_restored_step(copy))})
         return True
 
 
-def missing_copy(kept: KeptVolume, cause: KubernetesError) -> KubernetesError:
+def build_missing_backup_error(kept: KeptVolume, cause: KubernetesError) -> KubernetesError:
     """Return the error for a volume copy that should be restored but cannot be read."""
     copy = kept.copy
     give_up = join(["sloth", "volumes", "reset", copy.id, "--allow-data-loss"])
@@ -100,7 +100,7 @@ def missing_copy(kept: KeptVolume, cause: KubernetesError) -> KubernetesError:
     )
 
 
-def refuse_waiting(views: Sequence[VolumeView]) -> None:
+def refuse_if_restore_pending(views: Sequence[VolumeView]) -> None:
     """Raise KubernetesError if the newest data of any of these volumes is in a copy that is waiting to be restored."""
     for view in views:
         if view.waiting:
@@ -108,27 +108,29 @@ def refuse_waiting(views: Sequence[VolumeView]) -> None:
             raise KubernetesError("volumes/half-replaced", summary, hint=view.waiting.hint)
 
 
-def _finish(copy: VolumeCopy, record: Record) -> Record:
+def _without_restored_volume(copy: VolumeCopy, record: Record) -> Record:
     """Remove a volume copy from the state.
 
     After a node's last copy, the node's `leaving` mark is cleared too, because a restore may have put the node back in service.
     """
     record = without_kept_volume(record, copy.volume)
-    record = with_strays(record, [copy.as_volume()])
-    if any(kept.copy.node == copy.node for kept in kept_volumes(record)):
+    record = with_stray_directories(record, [copy.as_volume()])
+    if any(kept.copy.node == copy.node for kept in list_kept_volumes(record)):
         return record
     return record.with_node(copy.node, leaving=False)
 
 
-def put_back(archive: DecryptedCopy, copy: VolumeCopy, *, inside: bool = False, member: str = "") -> Generator[Order, Any, str]:
+def put_back(
+    archive: OpenedVolumeBackup, copy: VolumeCopy, *, inside: bool = False, member: str = ""
+) -> Generator[PhaseRequest, Any, str]:
     """Unpack a volume copy at its node and path. Return the directory with the previous data, or "" if there was none.
 
     `inside` means that the path is a mount point, so the previous data is moved to a directory within it. `member` restores only
     that file or directory. Raises SlothError, which is a KubernetesError only if the copy is damaged.
     """
     target = Target(copy.node, copy.path.rstrip("/"), inside, normalize_member(member) if member else "")
-    done = yield Each(title=f"restore {copy.title}", scripts={copy.node: unpack_copy(archive, target)})
-    swapped: Swapped = done[copy.node]
+    done = yield Each(title=f"restore {copy.title}", scripts={copy.node: unpack_volume_backup(archive, target)})
+    swapped: SwapResult = done[copy.node]
     if swapped.aside:
         where = f"{swapped.aside.rpartition('/')[2]} within the volume" if inside else f"{swapped.aside} on {copy.node}"
         yield Say(text=f"the earlier data of {copy.title} is in {where}")

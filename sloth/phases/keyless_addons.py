@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Generator, Sequence
 from typing import Any
 
-from sloth.catalogue.choice import Chosen
-from sloth.catalogue.clouds import ROLE_POOL, provider_of
-from sloth.clouds.node_identity import IDENTITY, identity_of
+from sloth.catalogue.choice import SelectedAddon
+from sloth.catalogue.clouds import ROLE_POOL, get_addon_provider
+from sloth.clouds.node_identity import IDENTITY, pool_identity
 from sloth.errors import ConfigError
 from sloth.model.cluster import Cluster
 from sloth.model.gone_node import REPLACING_DELETES
-from sloth.model.phase import Order, Say
+from sloth.model.phase import PhaseRequest, Say
 
 
-def hold_back_keyless(wanted: Sequence[Chosen], cluster: Cluster, *, insist: bool) -> Generator[Order, Any, list[Chosen]]:
+def skip_addons_lacking_identity(
+    wanted: Sequence[SelectedAddon], cluster: Cluster, *, insist: bool
+) -> Generator[PhaseRequest, Any, list[SelectedAddon]]:
     """Return the addons that can log in to their cloud, and warn about the others.
 
     Raises ConfigError only with `insist`, because a run that replaces the nodes must be able to continue.
@@ -33,14 +35,14 @@ def hold_back_keyless(wanted: Sequence[Chosen], cluster: Cluster, *, insist: boo
     return usable
 
 
-def has_identity(addon: Chosen, cluster: Cluster) -> bool:
+def has_cloud_identity(addon: SelectedAddon, cluster: Cluster) -> bool:
     """Return whether all machines in the addon's pool have the cloud identity that it needs. True if the addon needs none."""
     return not _find_nodes_without_identity(addon, cluster)
 
 
-def _find_nodes_without_identity(addon: Chosen, cluster: Cluster) -> list[str]:
+def _find_nodes_without_identity(addon: SelectedAddon, cluster: Cluster) -> list[str]:
     pool = next((pool for pool in cluster.spec.pools if pool.name == addon.spec.values.get(ROLE_POOL)), None)
-    if pool is None or provider_of(addon.spec) != pool.provider or not identity_of(pool):
+    if pool is None or get_addon_provider(addon.spec) != pool.provider or not pool_identity(pool):
         return []
     placements = cluster.record.placements(pool.provider)
     names = [lease.name for lease in cluster.plan.leases if lease.pool == pool.name]

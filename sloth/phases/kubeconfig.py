@@ -13,14 +13,14 @@ from sloth.certificates.file import RENEWAL_DAYS
 from sloth.contracts.api import SERVER_NAME, expires_within, with_expiry
 from sloth.contracts.distribution import Distribution
 from sloth.files.yaml_text import yaml_text
-from sloth.mesh.ways import bracketed
+from sloth.mesh.ways import bracket_ipv6
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import BalanceApi, Each, Order, PhaseRun, UpdateRecord
+from sloth.model.phase import BalanceApi, Each, PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.phases.dns import published_names
-from sloth.phases.server import working_server
-from sloth.phases.silence import NEW_SETTINGS, NEW_VIRTUAL_IP, is_waiting
+from sloth.phases.server import find_working_server
+from sloth.phases.silence import NEW_SETTINGS, NEW_VIRTUAL_IP, is_change_postponed
 
 API_PORT = 6443
 
@@ -34,7 +34,7 @@ class Kubeconfig:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Ask the provider for the API's address. Read the kubeconfig if it is missing, expires soon or has another address."""
-        server = working_server(cluster)
+        server = find_working_server(cluster)
         if server is None:
             return cluster
         targets = tuple(node.name for node in cluster.control_plane)
@@ -43,18 +43,20 @@ class Kubeconfig:
         balanced: str = yield BalanceApi(provider=server.lease.provider, targets=targets, ingress=ingress_nodes, forward=mesh)
         virtual_ip = cluster.spec.kubernetes.virtual_ip
         address = virtual_ip.address if virtual_ip else server.machine.address
-        endpoint = _by_name(cluster, balanced) or f"{cluster.spec.kubernetes.hostname or bracketed(address)}:{API_PORT}"
+        endpoint = (
+            _prefer_dns_name(cluster, balanced) or f"{cluster.spec.kubernetes.hostname or bracket_ipv6(address)}:{API_PORT}"
+        )
         kept = cluster.record.kubeconfig
         # Keep the old address while a change is postponed, because the API's certificates may still lack the new name, or no node
         # may hold the new virtual IP yet.
-        is_early = is_waiting(cluster, NEW_SETTINGS) or is_waiting(cluster, NEW_VIRTUAL_IP)
+        is_early = is_change_postponed(cluster, NEW_SETTINGS) or is_change_postponed(cluster, NEW_VIRTUAL_IP)
         if kept and is_early and not balanced and (virtual_ip or cluster.spec.kubernetes.hostname):
             return replace(cluster, endpoint=read_endpoint(kept.reveal()))
         words = kept.reveal().split() if kept else []
-        tls_name = _tls_name(cluster, endpoint)
+        tls_name = _choose_tls_server_name(cluster, endpoint)
         is_due = kept and expires_within(kept, RENEWAL_DAYS)
         if is_due or f"https://{endpoint}" not in words or (tls_name and tls_name not in words):
-            text = yield from _issue(self.distribution, server, cluster, endpoint)
+            text = yield from _issue_kubeconfig(self.distribution, server, cluster, endpoint)
             record = yield UpdateRecord(change=lambda record: replace(record, kubeconfig=text))
             cluster = replace(cluster, record=record)
         return replace(cluster, endpoint=endpoint)
@@ -70,30 +72,34 @@ class ReadKubeconfig:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Read the kubeconfig again. If the state has no kubeconfig yet, do nothing and leave the first read to `up`."""
-        kept, server = cluster.record.kubeconfig, working_server(cluster)
+        kept, server = cluster.record.kubeconfig, find_working_server(cluster)
         endpoint = read_endpoint(kept.reveal()) if kept else ""
         if server is None or not endpoint:
             return cluster
-        text = yield from _issue(self.distribution, server, cluster, endpoint)
+        text = yield from _issue_kubeconfig(self.distribution, server, cluster, endpoint)
         if self.report:
             self.report(text)
             return cluster
         return replace(cluster, record=(yield UpdateRecord(change=partial(replace, kubeconfig=text))), endpoint=endpoint)
 
 
-def _issue(distribution: Distribution, server: Node, cluster: Cluster, endpoint: str) -> Generator[Order, Any, Secret]:
+def _issue_kubeconfig(
+    distribution: Distribution, server: Node, cluster: Cluster, endpoint: str
+) -> Generator[PhaseRequest, Any, Secret]:
     read = yield Each(title=Kubeconfig.title, scripts={server.name: distribution.kubeconfig(server, cluster)})
     text, end = read[server.name], None
     if isinstance(distribution, SignsAdministrators):
-        from sloth.certificates.admin_login import issue_login  # an idle `up` does not need it
+        from sloth.certificates.admin_login import issue_admin_kubeconfig  # an idle `up` does not need it
 
-        issued = yield Each(title=Kubeconfig.title, scripts={server.name: issue_login(text, distribution.client_authority())})
+        issued = yield Each(
+            title=Kubeconfig.title, scripts={server.name: issue_admin_kubeconfig(text, distribution.client_authority())}
+        )
         text, end = issued[server.name]
-    text = named(text, cluster.spec.name, endpoint, _tls_name(cluster, endpoint))
+    text = build_named_kubeconfig(text, cluster.spec.name, endpoint, _choose_tls_server_name(cluster, endpoint))
     return with_expiry(text, end) if end else text
 
 
-def _by_name(cluster: Cluster, balancer: str) -> str:
+def _prefer_dns_name(cluster: Cluster, balancer: str) -> str:
     """Replace the load balancer's address with the DNS name that sloth has pointed at it, if there is such a name.
 
     The name is preferred because it stays valid if the load balancer is recreated.
@@ -109,7 +115,7 @@ def read_endpoint(kubeconfig: str) -> str:
     return next((word.removeprefix("https://") for word in words if word.startswith("https://")), "")
 
 
-def _tls_name(cluster: Cluster, endpoint: str) -> str:
+def _choose_tls_server_name(cluster: Cluster, endpoint: str) -> str:
     """Return the kubeconfig's `tls-server-name`, or "" if none is needed.
 
     The name is needed behind a cloud's load balancer, whose address is not in the API server's certificate.
@@ -122,7 +128,7 @@ def _tls_name(cluster: Cluster, endpoint: str) -> str:
     return SERVER_NAME
 
 
-def named(kubeconfig: Secret, name: str, endpoint: str, tls_name: str = "") -> Secret:
+def build_named_kubeconfig(kubeconfig: Secret, name: str, endpoint: str, tls_name: str = "") -> Secret:
     """Return a kubeconfig for `endpoint` that has one cluster and context called `name`, and one user called `NAME-admin`."""
     import yaml
 

@@ -17,10 +17,10 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
 
-NOTICED = 10.0  # milliseconds; above this, API writes are noticeably slower. Latency within a region is lower.
-ELECTION = 1000.0  # milliseconds; etcd's default
-HEARTBEAT = 100.0  # milliseconds; etcd's default
-_TIMES = 10  # round trips that must fit into the election timeout
+NOTICEABLE_LATENCY_MS = 10.0  # milliseconds; above this, API writes are noticeably slower. Latency within a region is lower.
+ELECTION_TIMEOUT_MS = 1000.0  # milliseconds; etcd's default
+HEARTBEAT_INTERVAL_MS = 100.0  # milliseconds; etcd's default
+_ROUND_TRIPS_PER_ELECTION = 10  # round trips that must fit into the election timeout
 _REGION, _ZONE = "topology.kubernetes.io/region", "topology.kubernetes.io/zone"
 
 Measured = Mapping[tuple[str, str], float]  # pair of nodes -> average round trip, milliseconds
@@ -35,27 +35,27 @@ class Latency:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Measure the round-trip times from the new members to all members. Raises KubernetesError if etcd could not work."""
         servers = cluster.answering_control_plane
-        if len({place(node) for node in servers}) > 1:
+        if len({get_node_location(node) for node in servers}) > 1:
             new = [node for node in servers if cluster.fact(node.name).get("kube.state") != "joined"]
-            scripts = {node.name: _ask(node, [peer for peer in servers if peer is not node]) for node in new}
+            scripts = {node.name: _ping_peers(node, [peer for peer in servers if peer is not node]) for node in new}
             answers: Mapping[str, Mapping[str, float] | None] = yield Each(title="measure round trips", scripts=scripts)
             found = {(node, peer): time for node, times in answers.items() for peer, time in (times or {}).items()}
-            for text in judge(found, _milliseconds(cluster, "election-timeout", ELECTION)):
+            for text in check_latencies(found, _read_etcd_flag_ms(cluster, "election-timeout", ELECTION_TIMEOUT_MS)):
                 yield Say(text=text, warning=True)
         return cluster
 
 
-def place(node: Node) -> tuple[str, str, str]:
+def get_node_location(node: Node) -> tuple[str, str, str]:
     """Return a node's location as provider, region and zone."""
     return (node.lease.provider, node.labels.get(_REGION, ""), node.labels.get(_ZONE, ""))
 
 
-def _milliseconds(cluster: Cluster, flag: str, default: float) -> float:
+def _read_etcd_flag_ms(cluster: Cluster, flag: str, default: float) -> float:
     given = cluster.spec.kubernetes.args.get("etcd", {}).get(flag, "")
     return float(given) if given.isdigit() else default
 
 
-def _ask(node: Node, peers: Sequence[Node]) -> Script[Mapping[str, float] | None]:
+def _ping_peers(node: Node, peers: Sequence[Node]) -> Script[Mapping[str, float] | None]:
     """Return the average round-trip time to each peer, or None in a dry run."""
     words = " ".join(quote(f"{peer.name}={peer.mesh_address}") for peer in peers)
     result = yield from run_step(
@@ -66,10 +66,10 @@ def _ask(node: Node, peers: Sequence[Node]) -> Script[Mapping[str, float] | None
             check=False,
         )
     )
-    return None if result.predicted else parse(result.out)
+    return None if result.predicted else parse_ping_times(result.out)
 
 
-def parse(output: str) -> dict[str, float]:
+def parse_ping_times(output: str) -> dict[str, float]:
     """Parse each peer's average round-trip time in ms from lines such as `cp-2 rtt min/avg/max/mdev = 0.1/0.2/0.3/0.0 ms`."""
     found = {}
     for line in output.splitlines():
@@ -80,35 +80,37 @@ def parse(output: str) -> dict[str, float]:
     return found
 
 
-def judge(measured: Measured, election: float) -> list[str]:
+def check_latencies(measured: Measured, election: float) -> list[str]:
     """Return warnings about distant pairs, or raise KubernetesError if a pair is too slow for etcd.
 
     `election` is etcd's election timeout in milliseconds.
     """
-    slow = sorted(((time, pair) for pair, time in _pairs(measured).items() if time > NOTICED), reverse=True)
+    slow = sorted(
+        ((time, pair) for pair, time in _merge_directions(measured).items() if time > NOTICEABLE_LATENCY_MS), reverse=True
+    )
     lines = [f"{one} and {other}: {time:.0f} ms" for time, (one, other) in slow]
     if not slow:
         return []
     worst, (one, other) = slow[0]
-    if worst * _TIMES > election:
-        beat = max(HEARTBEAT, ceil(worst / 50) * 50)
+    if worst * _ROUND_TRIPS_PER_ELECTION > election:
+        beat = max(HEARTBEAT_INTERVAL_MS, ceil(worst / 50) * 50)
         raise KubernetesError(
             "etcd/latency",
             (
                 f"{one} and {other} are {worst:.0f} ms apart; with its election timeout of {election:.0f} ms, etcd "
-                f"tolerates {election / _TIMES:.0f} ms"
+                f"tolerates {election / _ROUND_TRIPS_PER_ELECTION:.0f} ms"
             ),
             detail="\n".join(lines),
             where=f"{one} {other}",
             hint=(
                 f"move the control-plane pools closer together, or set spec.kubernetes.etcd.args to {{heartbeat-interval: "
-                f'"{beat:.0f}", election-timeout: "{beat * _TIMES:.0f}"}}'
+                f'"{beat:.0f}", election-timeout: "{beat * _ROUND_TRIPS_PER_ELECTION:.0f}"}}'
             ),
         )
     return [f"control-plane nodes are far apart, which slows down every change in the cluster: {'; '.join(lines)}"]
 
 
-def _pairs(measured: Measured) -> dict[tuple[str, str], float]:
+def _merge_directions(measured: Measured) -> dict[tuple[str, str], float]:
     """Merge the two directions of each pair, keeping the longer time."""
     found: dict[tuple[str, str], float] = {}
     for (one, other), time in measured.items():

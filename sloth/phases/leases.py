@@ -9,8 +9,8 @@ from sloth import registry
 from sloth.contracts.node_services import HasKubeProxyMode
 from sloth.mesh.layout import OWN
 from sloth.model.cluster import Cluster
-from sloth.model.host_needs import needs_of
-from sloth.model.identity import with_identity
+from sloth.model.host_needs import get_host_needs
+from sloth.model.identity import ensure_cluster_identity
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.plan import Plan
 from sloth.model.record import Record
@@ -30,12 +30,12 @@ class Leases:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Save any missing addresses, cluster ID, SSH key and mesh seed, and mark the leaving nodes."""
-        wanted = self._complete(cluster.record, cluster)
+        wanted = self._with_missing_allocations(cluster.record, cluster)
         if wanted != cluster.record:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda _: wanted)))
         return cluster
 
-    def _complete(self, record: Record, cluster: Cluster) -> Record:
+    def _with_missing_allocations(self, record: Record, cluster: Cluster) -> Record:
         if record.ssh_key is None:
             private, public = self.make_key(f"sloth-{cluster.spec.name}")
             record = replace(record, ssh_key=private, ssh_public_key=public)
@@ -45,8 +45,8 @@ class Leases:
             record = replace(record, mesh_interface=OWN.interface, kube_proxy_mode=_choose_kube_proxy_mode(cluster))
             # Reserve memory for the system only in a new cluster, because adding the reserve to a full node would kill pods.
             record = replace(record, reserves_memory=True)
-            record = replace(record, evicts_for_memory=needs_of(cluster.spec.kubernetes.distribution).lacks_memory_eviction)
-        record = with_identity(record, self.make_seed)
+            record = replace(record, evicts_for_memory=get_host_needs(cluster.spec.kubernetes.distribution).lacks_memory_eviction)
+        record = ensure_cluster_identity(record, self.make_seed)
         record = _with_removals(record, cluster.plan)
         if not record.founded:
             record = replace(record, kubernetes_version=cluster.version)

@@ -14,7 +14,7 @@ from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Script
 from sloth.phases.quorum import guard_removal
-from sloth.phases.server import require_members, server_of
+from sloth.phases.server import require_known_names, require_working_server
 
 
 @dataclass(frozen=True)
@@ -27,11 +27,11 @@ class LeaveCheck:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Run the checks. Raises UsageError for an unknown node, KubernetesError `etcd/quorum`, or StepError `node/disk-full`."""
-        names = require_members(cluster, self.names)
+        names = require_known_names(cluster, self.names)
         roles = {lease.name: lease.role for lease in cluster.record.leases}
         servers = [name for name in names if roles[name] == "control-plane"]
         if servers and isinstance(self.distribution, HasEtcd):
-            server = server_of(cluster, avoid=names)
+            server = require_working_server(cluster, avoid=names)
             leaving = yield from guard_removal(self.distribution, server, servers, cluster)
             if any(not member.learner for member in leaving):
                 asked = _room(self.distribution.etcd_access())

@@ -9,32 +9,36 @@ from typing import Any
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Machine, Node
-from sloth.model.phase import Order, SurveyMachines, UseLogins
+from sloth.model.phase import PhaseRequest, SurveyMachines, UseLogins
 from sloth.model.record import Record
 from sloth.phases.clean import build_leaving_login, recall_machine
 from sloth.phases.logins import LoginFor
-from sloth.phases.machines import node_of
+from sloth.phases.machines import build_node
 
 
-def find_running(leases: Sequence[Lease], cluster: Cluster) -> Generator[Order, Any, list[Node]]:
+def find_running_nodes(leases: Sequence[Lease], cluster: Cluster) -> Generator[PhaseRequest, Any, list[Node]]:
     """Return the given nodes whose machines are running."""
     machines: dict[str, Machine] = {}
     for provider in dict.fromkeys(lease.provider for lease in leases):
         machines |= {machine.name: machine for machine in (yield SurveyMachines(provider=provider))}
     for lease in leases:
-        is_listed = lease.name in machines and not _is_successor(machines[lease.name], cluster.record)
+        is_listed = lease.name in machines and not _is_name_reassigned(machines[lease.name], cluster.record)
         if not is_listed and cluster.record.node(lease.name).host:  # the provider lists only the hosts in the spec
             machines[lease.name] = recall_machine(lease, cluster.record)
     running = [lease for lease in leases if lease.name in machines and machines[lease.name].running]
-    return [node_of(lease, machines[lease.name], cluster.spec) for lease in running]
+    return [build_node(lease, machines[lease.name], cluster.spec) for lease in running]
 
 
-def reach_leaving(names: Collection[str], login_for: LoginFor, cluster: Cluster) -> Generator[Order, Any, dict[str, Node]]:
+def connect_to_leaving_nodes(
+    names: Collection[str], login_for: LoginFor, cluster: Cluster
+) -> Generator[PhaseRequest, Any, dict[str, Node]]:
     """Set up logins for the given nodes whose machines are running, and return those nodes by name."""
-    nodes = {node.name: node for node in cluster.nodes if node.name in names and not _is_successor(node.machine, cluster.record)}
+    nodes = {
+        node.name: node for node in cluster.nodes if node.name in names and not _is_name_reassigned(node.machine, cluster.record)
+    }
     others = [lease for lease in cluster.record.leases if lease.name in names and lease.name not in nodes]
     logins = []
-    for node in (yield from find_running(others, cluster)):
+    for node in (yield from find_running_nodes(others, cluster)):
         with suppress(SlothError):  # the host's key may have been removed from the spec along with the host
             logins.append(build_leaving_login(login_for, node, cluster))
             nodes[node.name] = node
@@ -42,7 +46,7 @@ def reach_leaving(names: Collection[str], login_for: LoginFor, cluster: Cluster)
     return nodes
 
 
-def _is_successor(machine: Machine, record: Record) -> bool:
+def _is_name_reassigned(machine: Machine, record: Record) -> bool:
     """Return whether the spec has reassigned the name of a leaving host to a different host."""
     known = record.node(machine.name).host
     return bool(known) and (known["address"], known["port"]) != (machine.address, machine.port)

@@ -12,21 +12,21 @@ from sloth.contracts.distribution import Distribution
 from sloth.errors import ConfigError, ManyErrors, SlothError
 from sloth.mesh import guests
 from sloth.mesh.clients import check_clients
-from sloth.mesh.link_names import DNS_OBJECTS, ZONE, DnsObject, server_blocks
-from sloth.mesh.links import Link, check_links, links_of, recorded_clusters
+from sloth.mesh.link_names import DNS_OBJECTS, ZONE, DnsObject, render_server_blocks
+from sloth.mesh.links import Link, check_links, list_active_links, read_linked_clusters
 from sloth.model.cluster import Cluster
 from sloth.model.link import LinkedCluster
 from sloth.model.node import Machine, Node
-from sloth.model.packet_filter import KEEP_FILTER, bypasses_filter, list_limited_clients
+from sloth.model.packet_filter import KEEP_FILTER, list_limited_clients, may_bypass_nftables
 from sloth.model.phase import Each, PhaseRun, Say, SurveyMachines, UpdateRecord
 from sloth.model.spec import ClusterSpec, LinkSpec
-from sloth.model.step import Do, Step, once
-from sloth.node_setup.inventory import note_paths, written_paths
-from sloth.phases.link_check import warn_of_dead_pairs
-from sloth.phases.revoked_guests import note_revoked
-from sloth.phases.server import api_order, working_server
-from sloth.phases.stamp import FOLDER, digest, with_stamp
-from sloth.phases.survey import providers
+from sloth.model.step import Do, Step, script_from_steps
+from sloth.node_setup.inventory import add_paths_to_inventory, list_written_paths
+from sloth.phases.link_check import warn_about_unroutable_pairs
+from sloth.phases.revoked_guests import record_revoked_access
+from sloth.phases.server import build_api_request, find_working_server
+from sloth.phases.stamp import FOLDER, digest_steps, with_stamp
+from sloth.phases.survey import list_provider_names
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -47,7 +47,7 @@ class ReadLinks:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Save the current details of the linked clusters, for later phases and for the autoscaler. Raises ConfigError."""
         check_clients(cluster.spec, cluster.record)
-        known = recorded_clusters(cluster.record)
+        known = read_linked_clusters(cluster.record)
         for link in cluster.spec.mesh.links:
             name = link.cluster
             try:
@@ -66,71 +66,73 @@ class ReadLinks:
         links = tuple(each.as_dict() for each in known.values())
         if links:
             spec = cluster.spec
-            networks = [text for name in providers(cluster) for text in registry.provider(name).networks(spec).values()]
+            networks = [text for name in list_provider_names(cluster) for text in registry.provider(name).networks(spec).values()]
             hosts: list[Machine] = []
             for provider in dict.fromkeys(pool.provider for pool in spec.pools if pool.hosts):
                 hosts += yield SurveyMachines(provider=provider)
-            check_links(spec, cluster.record, links_of(spec, replace(cluster.record, links=links)), networks, hosts)
+            check_links(spec, cluster.record, list_active_links(spec, replace(cluster.record, links=links)), networks, hosts)
         if links == cluster.record.links:
             return cluster
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, links=links))))
 
 
 @dataclass(frozen=True)
-class Guests:
+class SetUpLinksAndClients:
     """A phase that sets up links and mesh clients on the nodes. It does nothing in clusters that never had either."""
 
     title: str = "Links and clients"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Update the nodes whose completion marker is outdated or whose service has stopped."""
-        links, scripts = links_of(cluster.spec, cluster.record), {}
+        links, scripts = list_active_links(cluster.spec, cluster.record), {}
         for node in cluster.answering:
             fact = cluster.fact(node.name)
-            if files := guests.guest_files(node, cluster, links):
-                steps = guests.install(files)
+            if files := guests.render_guest_files(node, cluster, links):
+                steps = guests.install_steps(files)
                 stopped = fact.get(f"stamp.{STAMP}") and fact.get("guests.applied") != "ok"
-                if stopped or not fact.stamped(STAMP, digest(steps)):
-                    scripts[node.name] = once(_stamped(node, steps))
+                if stopped or not fact.stamped(STAMP, digest_steps(steps)):
+                    scripts[node.name] = script_from_steps(_with_completion_marker(node, steps))
             elif fact.get(f"stamp.{STAMP}"):
-                scripts[node.name] = once([guests.removal(), Do(title=f"remove stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")])
+                scripts[node.name] = script_from_steps(
+                    [guests.removal_step(), Do(title=f"remove stamp {STAMP}", run=f"rm -f {FOLDER}/{STAMP}")]
+                )
         if scripts:
-            yield Say(text=_admitted(cluster.spec, links))
+            yield Say(text=_describe_allowed_guests(cluster.spec, links))
             yield Each(title=self.title, scripts=scripts)
-        if text := _describe_bypass(cluster):
+        if text := _describe_ebpf_bypass(cluster):
             yield Say(text=text, warning=True)
-        yield from warn_of_dead_pairs(cluster, links)
-        return (yield from note_revoked(replace(cluster, changed=cluster.changed | frozenset(scripts))))
+        yield from warn_about_unroutable_pairs(cluster, links)
+        return (yield from record_revoked_access(replace(cluster, changed=cluster.changed | frozenset(scripts))))
 
 
-def _describe_bypass(cluster: Cluster) -> str:
+def _describe_ebpf_bypass(cluster: Cluster) -> str:
     """Describe how eBPF routing affects the clients with a limited `reach`, or return "" if it does not affect them."""
-    if list_limited_clients(cluster.spec) and bypasses_filter(cluster.spec):
+    if list_limited_clients(cluster.spec) and may_bypass_nftables(cluster.spec):
         return f"clients may reach pods and Services whatever their `reach` is: eBPF routing bypasses it; {KEEP_FILTER}"
     if nodes := [node.name for node in cluster.answering if cluster.fact(node.name).get("guests.bypassed")]:
         return f"clients with a limited `reach` are shut out of {', '.join(nodes)} until Cilium there has the spec's routing"
     return ""
 
 
-def _admitted(spec: ClusterSpec, links: Sequence[Link]) -> str:
+def _describe_allowed_guests(spec: ClusterSpec, links: Sequence[Link]) -> str:
     """Describe who will be allowed into the mesh. A plan must show this, and the steps list only file names."""
     clients = [f"client {client.name} ({', '.join(client.reach)})" for client in spec.mesh.clients]
     names = [*(f"cluster {link.name}" for link in links), *clients]
     return f"the mesh will let in {', '.join(names) or 'only its nodes'}"
 
 
-def _stamped(node: Node, steps: list[Step]) -> list[Step]:
+def _with_completion_marker(node: Node, steps: list[Step]) -> list[Step]:
     """Add a completion marker to the steps.
 
     The marker is first invalidated instead of removed, so that links and clients from an interrupted run are still found.
     """
-    _, *rest = with_stamp(STAMP, steps, written_paths(steps))
+    _, *rest = with_stamp(STAMP, steps, list_written_paths(steps))
     begin = Do(title=f"begin {STAMP}", run=f"mkdir -p -m 0700 {FOLDER} && echo unfinished >{FOLDER}/{STAMP}")
-    return [*note_paths(STAMP, node, [guests.FOLDER, *written_paths(steps)]), begin, *rest]
+    return [*add_paths_to_inventory(STAMP, node, [guests.FOLDER, *list_written_paths(steps)]), begin, *rest]
 
 
 @dataclass(frozen=True)
-class LinkNames:
+class ConfigureLinkDns:
     """A phase that configures CoreDNS to resolve the Services of linked clusters.
 
     A link that was removed from the spec stays in the state until its DNS names are deleted.
@@ -141,14 +143,14 @@ class LinkNames:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Update CoreDNS. It is compared on every run, because distributions and their upgrades also write these objects."""
-        server = working_server(cluster)
+        server = find_working_server(cluster)
         if not cluster.record.links or server is None:
             return cluster
-        blocks = server_blocks(cluster.spec, links_of(cluster.spec, cluster.record))
+        blocks = render_server_blocks(cluster.spec, list_active_links(cluster.spec, cluster.record))
         target = DNS_OBJECTS[self.distribution.coredns]
         title = f"{'serve' if blocks else 'stop serving'} {ZONE}: {target.kind} {target.name}"
-        work = partial(write_blocks, target, blocks)
-        if (yield api_order(title, server, cluster, work, awaits=server.name in cluster.fresh)):
+        work = partial(write_coredns_blocks, target, blocks)
+        if (yield build_api_request(title, server, cluster, work, awaits=server.name in cluster.fresh)):
             cluster = replace(cluster, changed=cluster.changed | {server.name})
         wanted = {link.cluster for link in cluster.spec.mesh.links}
         kept = tuple(each for each in cluster.record.links if each["name"] in wanted)
@@ -157,7 +159,7 @@ class LinkNames:
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, links=kept))))
 
 
-def write_blocks(target: DnsObject, blocks: str, client: Client, say: Callable[[str], None]) -> bool:
+def write_coredns_blocks(target: DnsObject, blocks: str, client: Client, say: Callable[[str], None]) -> bool:
     """Write the server blocks to the CoreDNS object, and return whether the object changed.
 
     CoreDNS reloads the configuration by itself, and keeps the old configuration if the new one is invalid.

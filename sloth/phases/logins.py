@@ -8,14 +8,14 @@ from dataclasses import replace
 from functools import cached_property
 
 from sloth.errors import SlothError
-from sloth.mesh.invitations.login import find_waiting_way
+from sloth.mesh.invitations.login import find_route_to_waiting_host
 from sloth.mesh.ways import is_private
 from sloth.model.address import normalize_address
 from sloth.model.cluster import Cluster
-from sloth.model.maintenance import ROUND_SSH_PORT, own_node
+from sloth.model.maintenance import MAINTENANCE_SSH_PORT, get_local_node_name
 from sloth.model.node import Login, Node
 from sloth.model.record import NodeRecord, Record
-from sloth.phases.plan import is_specified
+from sloth.phases.plan import is_node_in_spec
 
 LoginFor = Callable[[Node, Record], Login]
 MAX_RELAYS = 6  # per node, regardless of the cluster's size
@@ -49,27 +49,29 @@ class Logins:
     def build(self, node: Node) -> Login:
         """Build the node's login with all its routes. Raises SlothError."""
         login = self.build_direct(node)
-        twins = [other for other in self._hosts_by_place.get(_find_place(node), ()) if other.name != node.name]
+        twins = [other for other in self._hosts_by_endpoint.get(_get_ssh_endpoint(node), ()) if other.name != node.name]
         if twins:
-            login = replace(login, twin_keys=tuple(key for twin in self._build_all(twins) for key in twin.host_keys))
+            login = replace(login, twin_keys=tuple(key for twin in self._build_direct_logins(twins) for key in twin.host_keys))
         return self.add_relays(login, node)
 
     def build_direct(self, node: Node) -> Login:
         """Build the login to the node's own address. Raises SlothError."""
         record = self._cluster.record
-        if _admits_round(node, record):
+        if _uses_maintenance_login(node, record):
             keys = tuple(filter(None, [record.node(node.name).round_host_key]))
-            return Login(node=node.name, address=node.mesh_address, port=ROUND_SSH_PORT, host_keys=keys, key=record.round_key)
+            return Login(
+                node=node.name, address=node.mesh_address, port=MAINTENANCE_SSH_PORT, host_keys=keys, key=record.round_key
+            )
         login = self._login_for(node, record)
-        if record.node(node.name).host and not is_specified(self._cluster.spec, node.lease):
+        if record.node(node.name).host and not is_node_in_spec(self._cluster.spec, node.lease):
             login = replace(login, host_keys=recall_host_keys(login, node.name, record))
         return replace(login, host_keys=accepted_host_keys(record.node(node.name)) or login.host_keys)
 
     def add_relays(self, login: Login, node: Node) -> Login:
         """Add routes through other nodes to the login, if the node is in the mesh or has connected with an invitation."""
-        if _admits_round(node, self._cluster.record):
+        if _uses_maintenance_login(node, self._cluster.record):
             return login
-        if waiting := find_waiting_way(self._cluster, node.name):
+        if waiting := find_route_to_waiting_host(self._cluster, node.name):
             entry, address = waiting
             return replace(login, mesh_address=address, relays=(self.build_direct(entry),))
         relays = tuple(relay for relay in self._relays if relay.node != node.name)[:MAX_RELAYS]
@@ -81,17 +83,17 @@ class Logins:
     def _relays(self) -> list[Login]:
         callable_nodes = [node for node in self._cluster.nodes if node.machine.address and self._is_in_mesh(node)]
         # One extra relay is needed because a node cannot be its own relay.
-        return self._build_all(_rank_relays(callable_nodes, self._cluster)[: MAX_RELAYS + 1])
+        return self._build_direct_logins(_rank_relays(callable_nodes, self._cluster)[: MAX_RELAYS + 1])
 
     @cached_property
-    def _hosts_by_place(self) -> dict[tuple[str, int], list[Node]]:
+    def _hosts_by_endpoint(self) -> dict[tuple[str, int], list[Node]]:
         found: dict[tuple[str, int], list[Node]] = {}
         for node in self._cluster.nodes:
             if node.machine.existing and node.machine.address:
-                found.setdefault(_find_place(node), []).append(node)
+                found.setdefault(_get_ssh_endpoint(node), []).append(node)
         return found
 
-    def _build_all(self, nodes: Sequence[Node]) -> list[Login]:
+    def _build_direct_logins(self, nodes: Sequence[Node]) -> list[Login]:
         logins = []
         for node in nodes:
             with suppress(SlothError):  # one host's bad settings must not block access to the other hosts
@@ -104,12 +106,12 @@ class Logins:
         return known.was_reached and not is_new_machine
 
 
-def _admits_round(node: Node, record: Record) -> bool:
+def _uses_maintenance_login(node: Node, record: Record) -> bool:
     """Return whether sloth is running on a node and should use the maintenance login for `node`.
 
     That login does not work for a machine that sloth has just created, because the machine is not in the mesh yet.
     """
-    return bool(own_node() and record.round_key and (record.node(node.name).round_host_key or node.machine.existing))
+    return bool(get_local_node_name() and record.round_key and (record.node(node.name).round_host_key or node.machine.existing))
 
 
 def _rank_relays(nodes: Sequence[Node], cluster: Cluster) -> list[Node]:
@@ -121,16 +123,16 @@ def _rank_relays(nodes: Sequence[Node], cluster: Cluster) -> list[Node]:
     # Removing a relay would cut the sessions that pass through it.
     unfit = {*cluster.silent, *(lease.name for lease in cluster.plan.remove)}
     ordered = sorted(nodes, key=lambda node: (node.name not in record.mesh_relays, not node.is_control_plane))
-    leaders = {_name_site(node): node.name for node in reversed(ordered)}
+    leaders = {_get_site_key(node): node.name for node in reversed(ordered)}
     first = {*record.mesh_relays, *leaders.values()}
     return sorted(ordered, key=lambda node: (node.name in unfit, node.name not in first))
 
 
-def _find_place(node: Node) -> tuple[str, int]:
+def _get_ssh_endpoint(node: Node) -> tuple[str, int]:
     return normalize_address(node.machine.address), node.machine.port
 
 
-def _name_site(node: Node) -> tuple[str, str, str]:
+def _get_site_key(node: Node) -> tuple[str, str, str]:
     machine = node.machine
     subnet = machine.address.rpartition(".")[0] if is_private(machine.address) else ""
     return node.lease.provider, machine.network, subnet

@@ -10,7 +10,7 @@ from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def phases(tools: Tools, more: str = "") -> list[Phase]:
+def health_probe_phases(tools: Tools, more: str = "") -> list[Phase]:
     """List the phases of `status` and `health`. `more` is a shell script that prints additional facts."""
     from sloth.phases.health_probe import HealthProbe
 

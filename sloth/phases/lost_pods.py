@@ -13,7 +13,7 @@ from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.phase import PhaseRun
 from sloth.model.waiver import Waiver
 from sloth.model.words import pluralize
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -46,7 +46,9 @@ class ListLostPods:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """List the lost pods. Raises KubernetesError `kube/would-be-lost` if the drain would raise it."""
-        found: list[LostPod] = yield api_order("list pods", None, cluster, partial(_list, self.names), changes=False)
+        found: list[LostPod] = yield build_api_request(
+            "list pods", None, cluster, partial(_find_lost_pods, self.names), changes=False
+        )
         text = "\n".join(["These are lost in the drain:", *(f"  {pod}" for pod in found)])
         if found:
             self.report(text)
@@ -57,24 +59,24 @@ class ListLostPods:
         return replace(cluster, lost_pods=frozenset(pod.key for pod in refused))
 
 
-def _list(names: Sequence[str], client: Client, _say: object) -> list[LostPod]:
-    from sloth.applications.losses import list_endangered_pods
-    from sloth.kube.resource import key_of
+def _find_lost_pods(names: Sequence[str], client: Client, _say: object) -> list[LostPod]:
+    from sloth.applications.losses import list_pods_losing_files
+    from sloth.kube.resource import format_object_key
     from sloth.kube.workloads.triage import Allow, triage
 
     found = []
     for name in dict.fromkeys(names):
         pods = client.list("pods", "*", fields=f"spec.nodeName={name}")
         unmanaged = triage(pods, Allow(empty_dirs=True)).refused
-        is_alive = bool(unmanaged) and _has_kubelet(name, client)  # the pods of a dead node are evicted in any case
-        found += [LostPod(name, key_of(pod), why, is_alive) for pod, why in unmanaged]
-        endangered = list_endangered_pods(pods, client, inspects=False) if pods and _has_kubelet(name, client) else []
-        found += [LostPod(name, key_of(pod), why, True) for pod, why in endangered]
-        found += [LostPod(name, key_of(pod), why, False) for pod, why in triage(pods, Allow(unmanaged=True)).refused]
+        is_alive = bool(unmanaged) and _is_kubelet_reporting(name, client)  # the pods of a dead node are evicted in any case
+        found += [LostPod(name, format_object_key(pod), why, is_alive) for pod, why in unmanaged]
+        endangered = list_pods_losing_files(pods, client, inspects=False) if pods and _is_kubelet_reporting(name, client) else []
+        found += [LostPod(name, format_object_key(pod), why, True) for pod, why in endangered]
+        found += [LostPod(name, format_object_key(pod), why, False) for pod, why in triage(pods, Allow(unmanaged=True)).refused]
     return found
 
 
-def _has_kubelet(name: str, client: Client) -> bool:
+def _is_kubelet_reporting(name: str, client: Client) -> bool:
     """Return whether the node's kubelet is reporting. Kubernetes sets a node's conditions to Unknown when the kubelet stops."""
     conditions = (client.get("nodes", name).get("status") or {}).get("conditions") or ()
     return not any(each["type"] == "Ready" and each["status"] == "Unknown" for each in conditions)

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
-from sloth.catalogue.clouds import balancer_labels
+from sloth.catalogue.clouds import get_balancer_exclusion_labels
 from sloth.clouds.node_roles import with_roles
 from sloth.clouds.refusals import NoCapacity
 from sloth.errors import ManyErrors
@@ -17,14 +17,14 @@ from sloth.model.phase import BeginChange, MakeMachines, PhaseRun, SurveyMachine
 from sloth.model.plan import MachineRequest, Plan
 from sloth.model.recorded_machine import dump_machine
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
-from sloth.phases.clean import remember
-from sloth.phases.current_ssh_key import ensure_current_key, log_in
-from sloth.phases.fallback import fall_back, forget_refusals
+from sloth.phases.clean import record_host_logins
+from sloth.phases.current_ssh_key import ensure_current_ssh_key, find_nodes_accepting_key
+from sloth.phases.fallback import fall_back_to_next_choice, forget_refusals
 from sloth.phases.leases import MakeKey
 from sloth.phases.logins import LoginFor
-from sloth.phases.originals import record_originals
-from sloth.phases.outdated_machines import report_outdated
-from sloth.phases.sizes import follow_sizes
+from sloth.phases.originals import record_created_resources
+from sloth.phases.outdated_machines import report_outdated_machines
+from sloth.phases.sizes import save_new_sizes
 
 
 @dataclass(frozen=True)
@@ -47,16 +47,17 @@ class Machines:
         surveys = yield Together(orders=tuple(SurveyMachines(provider=provider, complete=True) for provider in by_provider))
         before = {machine.name: machine for survey in surveys for machine in survey}
         if self.strict:
-            cluster = yield from follow_sizes(cluster, self.targets)
-        yield from report_outdated(cluster, before, strict=self.strict)
-        cluster = yield from self._check_state(cluster, before)
+            cluster = yield from save_new_sizes(cluster, self.targets)
+        yield from report_outdated_machines(cluster, before, strict=self.strict)
+        cluster = yield from self._ensure_newest_state(cluster, before)
         cluster = yield from self._check_ssh_key(cluster, before)
-        cluster = yield from self._give_boot_keys(cluster, [x.name for x in cluster.plan.leases if x.name not in before])
-        off = _find_staying_off(cluster, before, self.targets) if self.skips_silent else frozenset()
+        cluster = yield from self._save_one_time_host_keys(cluster, [x.name for x in cluster.plan.leases if x.name not in before])
+        off = _find_nodes_staying_off(cluster, before, self.targets) if self.skips_silent else frozenset()
         while True:  # each attempt rules out one size in one location
             orders = tuple(
                 MakeMachines(
-                    provider=provider, wanted=tuple(request(lease, cluster, may_stay_off=lease.name in off) for lease in leases)
+                    provider=provider,
+                    wanted=tuple(build_machine_request(lease, cluster, may_stay_off=lease.name in off) for lease in leases),
                 )
                 for provider, leases in by_provider.items()
             )
@@ -64,18 +65,18 @@ class Machines:
                 made = yield Together(orders=orders)
                 break
             except (NoCapacity, ManyErrors) as failure:
-                cluster = yield from fall_back(cluster, failure)
+                cluster = yield from fall_back_to_next_choice(cluster, failure)
         cluster = yield from forget_refusals(cluster, by_provider)
-        cluster = yield from record_originals(cluster)
+        cluster = yield from record_created_resources(cluster)
         cluster = yield from _record_roles(cluster)
         machines: dict[str, Machine] = {machine.name: machine for each in made for machine in each}
         fresh = {x.name for x in cluster.plan.leases if x.name not in before or not before[x.name].running} - off
-        nodes = tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in cluster.plan.leases)
+        nodes = tuple(build_node(lease, machines[lease.name], cluster.spec) for lease in cluster.plan.leases)
         cluster = replace(cluster, nodes=nodes, fresh=frozenset(fresh), changed=cluster.changed | fresh)
         cluster = yield from _record_machines(cluster)
-        return (yield from remember(cluster))
+        return (yield from record_host_logins(cluster))
 
-    def _check_state(self, cluster: Cluster, surveyed: Mapping[str, Machine]) -> PhaseRun:
+    def _ensure_newest_state(self, cluster: Cluster, surveyed: Mapping[str, Machine]) -> PhaseRun:
         """Ensure that the state is the newest before creating a machine, because an old state may list removed nodes."""
         leases = [lease for lease in cluster.plan.leases if lease.name in surveyed]
         if not cluster.record.founded or len(leases) == len(cluster.plan.leases):
@@ -85,7 +86,7 @@ class Machines:
         servers = {lease.name for lease in leases if lease.role == "control-plane"}
         if servers and self.login_for:  # The servers may be stopped, or their firewall may not allow this computer's address.
             started = yield from replace(self, strict=False).run(replace(cluster, plan=Plan(leases=tuple(leases))))
-            yield from log_in(started, started.control_plane, self.login_for, is_reopened=True)
+            yield from find_nodes_accepting_key(started, started.control_plane, self.login_for, is_reopened=True)
             cluster = replace(cluster, record=started.record)
         yield BeginChange()
         return cluster
@@ -101,13 +102,13 @@ class Machines:
             survey = yield SurveyMachines(provider=provider)
             machines |= {machine.name: machine for machine in survey}
         leases = [lease for lease in (*plan.leases, *plan.remove) if lease.name in machines]
-        nodes = tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in leases)
-        record = yield from ensure_current_key(
+        nodes = tuple(build_node(lease, machines[lease.name], cluster.spec) for lease in leases)
+        record = yield from ensure_current_ssh_key(
             replace(cluster, nodes=nodes), new, self.make_key, self.login_for, restores=self.restores
         )
         return replace(cluster, record=record)
 
-    def _give_boot_keys(self, cluster: Cluster, born: list[str]) -> PhaseRun:
+    def _save_one_time_host_keys(self, cluster: Cluster, born: list[str]) -> PhaseRun:
         """Save a one-time host key for each new machine, and remove the keys of any earlier machine with the same name."""
         record = cluster.record
         known = {name: record.node(name) for name in born}
@@ -123,7 +124,7 @@ class Machines:
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: record.with_nodes(changes))))
 
 
-def _find_staying_off(cluster: Cluster, machines: Mapping[str, Machine], targets: Collection[str]) -> frozenset[str]:
+def _find_nodes_staying_off(cluster: Cluster, machines: Mapping[str, Machine], targets: Collection[str]) -> frozenset[str]:
     """Return the joined nodes that this run cannot or may not start.
 
     The result is empty if etcd needs those nodes for a quorum, so that no machines are paid for in vain.
@@ -132,7 +133,7 @@ def _find_staying_off(cluster: Cluster, machines: Mapping[str, Machine], targets
     found = [machines[lease.name] for lease in members if lease.name in machines]
     off = frozenset(each.name for each in found if each.start_hint or (targets and each.name not in targets and not each.running))
     servers = {lease.name for lease in members if lease.role == "control-plane"}
-    return off if Tally(voting=len(servers), healthy=len(servers - off)).decides else frozenset()
+    return off if Tally(voting=len(servers), healthy=len(servers - off)).has_quorum else frozenset()
 
 
 def _record_machines(cluster: Cluster) -> PhaseRun:
@@ -152,7 +153,7 @@ def _record_roles(cluster: Cluster) -> PhaseRun:
     return replace(cluster, record=(yield UpdateRecord(change=lambda record: with_roles(record, cluster.spec))))
 
 
-def request(lease: Lease, cluster: Cluster, *, may_stay_off: bool = False) -> MachineRequest:
+def build_machine_request(lease: Lease, cluster: Cluster, *, may_stay_off: bool = False) -> MachineRequest:
     """Build the machine request that is sent to the provider for a node."""
     pool = cluster.spec.pool(lease.pool)
     known = cluster.record.node(lease.name)
@@ -165,19 +166,19 @@ def request(lease: Lease, cluster: Cluster, *, may_stay_off: bool = False) -> Ma
         boot_key_private=known.boot_key,
         boot_key_public=known.boot_public_key,
         options=pool.options,
-        host=_host(lease, pool),
+        host=_find_host_spec(lease, pool),
         placement=cluster.record.placements(lease.provider).get(lease.name, {}),
         may_stay_off=may_stay_off,
     )
 
 
-def _host(lease: Lease, pool: PoolSpec) -> HostSpec | None:
+def _find_host_spec(lease: Lease, pool: PoolSpec) -> HostSpec | None:
     return next((host for host in pool.hosts if f"{pool.name}-{host.name}" == lease.name), None)
 
 
-def node_of(lease: Lease, machine: Machine, spec: ClusterSpec) -> Node:
+def build_node(lease: Lease, machine: Machine, spec: ClusterSpec) -> Node:
     """Build a `Node` from its addresses and machine, with the labels and taints of its pool if the pool still exists."""
     pool = next((pool for pool in spec.pools if pool.name == lease.pool), None)
     labels = {**spec.labels, **machine.labels, **(pool.labels if pool else {}), "sloth.dev/pool": lease.pool}
-    labels |= balancer_labels(spec, lease.provider, machine)
+    labels |= get_balancer_exclusion_labels(spec, lease.provider, machine)
     return Node(lease=lease, machine=machine, labels=labels, taints=pool.taints if pool else ())

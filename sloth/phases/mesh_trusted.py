@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.mesh.trusted import HOST_PATHS, find_members, list_trusted_steps, remove_trusted
+from sloth.mesh.trusted import HOST_PATHS, find_members, list_trusted_steps, remove_trusted_network
 from sloth.mesh.wireguard import MeshView
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Put, Step, once
-from sloth.model.words import name_some
-from sloth.phases.stamp import FOLDER, digest, with_stamp
+from sloth.model.step import Put, Step, script_from_steps
+from sloth.model.words import format_short_list
+from sloth.phases.stamp import FOLDER, digest_steps, with_stamp
 
 UNENCRYPTED = "pods talk unencrypted on the trusted network, where any machine can read and forge their packets"
 _STAMP = "mesh-trusted"
@@ -27,7 +27,7 @@ def find_trusted_changes(cluster: Cluster, view: MeshView) -> dict[str, list[Ste
         if steps and _is_outdated(fact, steps):
             changes[node.name] = with_stamp(_STAMP, steps, HOST_PATHS)
         elif not steps and fact.get("mesh.trusted"):
-            changes[node.name] = [remove_trusted(f"{FOLDER}/{_STAMP}")]
+            changes[node.name] = [remove_trusted_network(f"{FOLDER}/{_STAMP}")]
     return changes
 
 
@@ -39,16 +39,16 @@ def _is_outdated(fact: Facts, steps: list[Step]) -> bool:
     """
     if fact.get("mesh.trusted") != "running":
         return not fact.is_untouched
-    return fact.get(f"stamp.{_STAMP}") != f"{digest(steps)} ok"
+    return fact.get(f"stamp.{_STAMP}") != f"{digest_steps(steps)} ok"
 
 
-def update_trusted(cluster: Cluster, view: MeshView) -> PhaseRun:
+def update_trusted_neighbours(cluster: Cluster, view: MeshView) -> PhaseRun:
     """Add or remove the nodes' trusted neighbours. The order does not matter, because each pair negotiates its own route."""
     changes = find_trusted_changes(cluster, view)
     if not changes:
         return cluster
     trusting = [name for name, steps in changes.items() if any(isinstance(step, Put) for step in steps)]
     if trusting:
-        yield Say(text=f"{UNENCRYPTED}: {name_some(trusting)}", warning=True)
-    yield Each(title="update the trusted network", scripts={name: once(steps) for name, steps in changes.items()})
+        yield Say(text=f"{UNENCRYPTED}: {format_short_list(trusting)}", warning=True)
+    yield Each(title="update the trusted network", scripts={name: script_from_steps(steps) for name, steps in changes.items()})
     return replace(cluster, changed=cluster.changed | set(changes))

@@ -7,10 +7,10 @@ from dataclasses import dataclass, replace
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import once
+from sloth.model.step import script_from_steps
 from sloth.node_setup.migrations.known import MIGRATIONS
 from sloth.node_setup.migrations.migration import NodeMigration
-from sloth.phases.server import kubectl_of, working_server
+from sloth.phases.server import find_working_server, get_kubectl_command
 
 
 @dataclass(frozen=True)
@@ -23,21 +23,24 @@ class MigrateNodes:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Migrate the affected nodes. A restart waits for a later run if no control-plane node works."""
         for migration in MIGRATIONS:
-            cluster = yield from self._migrate(cluster, migration)
+            cluster = yield from self._run_migration(cluster, migration)
         return cluster
 
-    def _migrate(self, cluster: Cluster, migration: NodeMigration) -> PhaseRun:
+    def _run_migration(self, cluster: Cluster, migration: NodeMigration) -> PhaseRun:
         names = [node.name for node in cluster.answering if cluster.fact(node.name).get(migration.fact)]
         if not names:
             return cluster
         changed = set(names)
         if restart := migration.restart:
-            server = working_server(cluster)
+            server = find_working_server(cluster)
             if server is None:
                 return cluster
-            yield Each(title=self.title, scripts={name: once(list(restart.checks)) for name in names})
+            yield Each(title=self.title, scripts={name: script_from_steps(list(restart.checks)) for name in names})
             yield Say(text=restart.notice)
-            yield Each(title=self.title, scripts={server.name: once([restart.build_step(kubectl_of(self.distribution))])})
+            yield Each(
+                title=self.title,
+                scripts={server.name: script_from_steps([restart.build_step(get_kubectl_command(self.distribution))])},
+            )
             changed.add(server.name)
-        yield Each(title=self.title, scripts={name: once([migration.build_step(name)]) for name in names})
+        yield Each(title=self.title, scripts={name: script_from_steps([migration.build_step(name)]) for name in names})
         return replace(cluster, changed=cluster.changed | changed)

@@ -17,7 +17,7 @@ from importlib.resources import files
 from sloth.errors import SlothError, StepError
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
-from sloth.model.host_needs import MIN_FREE_DISK, HostNeeds, needs_of
+from sloth.model.host_needs import MIN_FREE_DISK, HostNeeds, get_host_needs
 from sloth.model.node import Node
 from sloth.node_setup.nodes import kubelet_settings
 
@@ -36,7 +36,7 @@ _NO_UPPER_LAYER = {"overlay", "ecryptfs", "fuseblk", *_REMOTE}
 _MIN_ZFS = (2, 2)
 # Maps a fact's name, up to its first dot, to the pattern of a valid value and to a description. If the value does not match,
 # sloth warns that it could not check what the description names.
-_READABLE = {
+_FACT_PATTERNS = {
     "os": (r".+", "the operating system"),
     "kernel": (r"\d+\.\d+.*", "the kernel's version"),
     "cpus": (r"\d+", "the number of CPUs"),
@@ -70,7 +70,7 @@ class _Host:
 
     @property
     def needs(self) -> HostNeeds:
-        return needs_of(self.cluster.spec.kubernetes.distribution)
+        return get_host_needs(self.cluster.spec.kubernetes.distribution)
 
     @property
     def image_folder(self) -> str:
@@ -86,26 +86,31 @@ def _read_script() -> str:
     return files(__package__).joinpath("new_host.sh").read_text(encoding="utf-8")
 
 
-def new_host_question(node: Node, cluster: Cluster) -> str:
+def build_preflight_query(node: Node, cluster: Cluster) -> str:
     """Build the shell script that prints the facts for the preflight checks of a new host."""
-    needs = needs_of(cluster.spec.kubernetes.distribution)
-    folders = " ".join(dict.fromkeys([*_list_folders(node, needs), needs.image_folder, needs.image_folder_beside_docker]))
+    needs = get_host_needs(cluster.spec.kubernetes.distribution)
+    folders = " ".join(dict.fromkeys([*_list_written_folders(node, needs), needs.image_folder, needs.image_folder_beside_docker]))
     modules = " ".join(_MODULES)
     if node.machine.profile.shared_kernel:  # for containers, the provider sets up and checks directories and modules
         folders = modules = ""
     return _read_script().replace("@MODULES@", modules).replace("@FOLDERS@", folders)
 
 
-def judge_new_host(node: Node, facts: Facts, cluster: Cluster, *, is_set_up: bool = False) -> Verdict:
+def check_new_host(node: Node, facts: Facts, cluster: Cluster, *, is_set_up: bool = False) -> Verdict:
     """Check a host's facts against the needs of the cluster's distribution."""
     if facts.get("kube.state") == "joined":
         return Verdict()
     host = _Host(node, facts, cluster)
-    found = [*_check_size(host), *_check_controllers(host), *_check_kernel_log(host), *_name_unchecked(host)]
+    found = [
+        *_check_cpu_and_memory(host),
+        *_check_cgroup_controllers(host),
+        *_check_kernel_log(host),
+        *_report_unchecked_facts(host),
+    ]
     if not node.machine.profile.shared_kernel:
-        found += [*_check_system(host), *_check_cgroup_version(host), *_check_folders(host), *_check_apparmor(host)]
+        found += [*_check_init_and_kernel(host), *_check_cgroup_version(host), *_check_folders(host), *_check_apparmor(host)]
     if not is_set_up and cluster.spec.host_setup(node.lease.pool).reboots:
-        found = [_put_off(finding, node) for finding in found]
+        found = [_postpone_kernel_problem(finding, node) for finding in found]
     problems = tuple(finding for finding in found if isinstance(finding, SlothError))
     warnings = tuple(f"{node.name}: {finding}" for finding in found if isinstance(finding, str))
     if cluster.record.node(node.name).joined:  # a restore resets joined nodes, and must not stop halfway, so only warn
@@ -113,14 +118,14 @@ def judge_new_host(node: Node, facts: Facts, cluster: Cluster, *, is_set_up: boo
     return Verdict(problems, warnings)
 
 
-def _put_off(finding: SlothError | str, node: Node) -> SlothError | str:
+def _postpone_kernel_problem(finding: SlothError | str, node: Node) -> SlothError | str:
     """Turn a problem into a warning if a boot option or another kernel could fix it."""
     if isinstance(finding, SlothError) and finding.code in ("node/cgroups", "node/kernel"):
         return f"{finding.summary.removeprefix(f'{node.name}: ')}; this is checked again after the host set-up"
     return finding
 
 
-def _check_size(host: _Host) -> _Findings:
+def _check_cpu_and_memory(host: _Host) -> _Findings:
     profile = host.node.machine.profile
     cpus = 0 if "NumCPU" in profile.ignore_preflight else _parse_amount(host.facts.get("cpus"))
     memory = 0 if "Mem" in profile.ignore_preflight else _parse_amount(host.facts.get("memory"))
@@ -130,11 +135,11 @@ def _check_size(host: _Host) -> _Findings:
     enforced = HostNeeds() if profile.shared_kernel else host.needs
     if shortfall := enforced.minimum(role).describe_shortfall(cpus, memory):
         yield host.refuse("node/too-small", f"has {shortfall} that {subject} needs", "use a larger machine", "'nproc; free -m'")
-    elif shortfall := host.needs.advised(role).describe_shortfall(cpus, memory):
+    elif shortfall := host.needs.get_recommended_capacity(role).describe_shortfall(cpus, memory):
         yield f"has {shortfall} that {subject} should have"
 
 
-def _check_controllers(host: _Host) -> _Findings:
+def _check_cgroup_controllers(host: _Host) -> _Findings:
     words = host.facts.get("cgroups").split()
     missing = [name for name in _CONTROLLERS if name not in words]
     if not words or not missing:
@@ -170,13 +175,13 @@ def _check_cgroup_version(host: _Host) -> _Findings:
     yield host.refuse("node/cgroups", "uses cgroup v1; Kubernetes needs v2", fix, "cat /proc/cmdline")
 
 
-def _check_system(host: _Host) -> _Findings:
+def _check_init_and_kernel(host: _Host) -> _Findings:
     if host.facts.get("init") == "other":
         yield host.refuse("node/unsupported-system", "systemd does not run", "boot the host with systemd", "cat /proc/1/comm")
     kernel = host.facts.get("kernel")
     install = "install the system's standard kernel with all its modules, and reboot"
     uses_nftables = host.node.machine.profile.kube_proxy.get("mode", "nftables") == "nftables"
-    if uses_nftables and _is_older(kernel, _MIN_KERNEL):
+    if uses_nftables and _is_older_version(kernel, _MIN_KERNEL):
         summary = f"kernel {kernel} is too old; nodes need {_MIN_KERNEL[0]}.{_MIN_KERNEL[1]}"
         yield host.refuse("node/kernel", summary, install, "uname -r")
     fixes = {"missing": install, "blocked": "remove their `install` lines in /etc/modprobe.d, or `kernel.modules_disabled`"}
@@ -186,7 +191,7 @@ def _check_system(host: _Host) -> _Findings:
             yield host.refuse("node/kernel", f"kernel modules are {state}: {', '.join(names)}", fix, "lsmod")
 
 
-def _list_folders(node: Node, needs: HostNeeds) -> list[str]:
+def _list_written_folders(node: Node, needs: HostNeeds) -> list[str]:
     """List the directories that a node writes to, except the directory for container images."""
     etcd = [needs.etcd_folder] if node.is_control_plane else []
     return [*_PROGRAM_FOLDERS, *needs.program_folders, *_DATA_FOLDERS, *etcd]
@@ -194,7 +199,7 @@ def _list_folders(node: Node, needs: HostNeeds) -> list[str]:
 
 def _check_folders(host: _Host) -> _Findings:
     unfit: dict[tuple[str, str], list[str]] = {}  # (mount point, problem) -> the affected directories
-    for folder in (*_list_folders(host.node, host.needs), host.image_folder):
+    for folder in (*_list_written_folders(host.node, host.needs), host.image_folder):
         fields = host.facts.get(f"mount.{folder}").split(" ")
         if len(fields) != 4:
             continue
@@ -231,7 +236,7 @@ def _find_mount_fault(host: _Host, folder: str, kind: str, options: list[str]) -
 
 
 def _find_overlay_fault(host: _Host, kind: str) -> str:
-    if kind == "zfs" and _is_older(host.facts.get("zfs"), _MIN_ZFS):
+    if kind == "zfs" and _is_older_version(host.facts.get("zfs"), _MIN_ZFS):
         return "containerd's overlayfs needs ZFS 2.2 or newer"
     if host.facts.get(f"ftype.{host.image_folder}") == "0":
         return "containerd's overlayfs needs XFS with ftype=1"
@@ -246,12 +251,12 @@ def _check_apparmor(host: _Host) -> _Findings:
         yield "the kernel has no WireGuard, so /etc/apparmor.d/local/wg must allow wireguard-go's socket in /run/wireguard"
 
 
-def _name_unchecked(host: _Host) -> _Findings:
+def _report_unchecked_facts(host: _Host) -> _Findings:
     subjects = []
     for key, value in host.facts.values.items():
         kind, _, name = key.partition(".")
-        if kind in _READABLE:
-            pattern, subject = _READABLE[kind]
+        if kind in _FACT_PATTERNS:
+            pattern, subject = _FACT_PATTERNS[kind]
             if not re.fullmatch(pattern, value):
                 subjects.append(subject.format(name))
     if subjects:
@@ -262,6 +267,6 @@ def _parse_amount(text: str) -> int:
     return int(text) if text.isdigit() else 0
 
 
-def _is_older(version: str, oldest: tuple[int, int]) -> bool:
+def _is_older_version(version: str, oldest: tuple[int, int]) -> bool:
     match = re.match(r"(\d+)\.(\d+)", version)
     return match is not None and (int(match[1]), int(match[2])) < oldest

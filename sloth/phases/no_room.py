@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 
 from sloth.errors import ConfigError, HostTakenError, SlothError
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
-from sloth.phases.plan import list_leaving
+from sloth.phases.plan import list_leaving_nodes
 
 _NO_ROOM = ("cloud/quota", "plan/addresses-exhausted")
 _COMMAND = "sloth up --remove-first"
@@ -16,7 +16,7 @@ _COMMAND = "sloth up --remove-first"
 
 def advise_removing_first(error: SlothError, spec: ClusterSpec, record: Record) -> None:
     """Extend a quota or address error with the old nodes that are in the way, and the advice to remove them first."""
-    goal = record.goal or Goal()
+    goal = record.goal or PendingChange()
     if error.code == "cloud/capacity" and goal.spares:
         serving = " ".join(spare if spare in goal.idle_spares else node for spare, node in goal.spares.items())
         error.detail = f"{error.detail}\n{serving} still serves; to keep it: sloth nodes uncordon {serving}".strip()
@@ -25,7 +25,7 @@ def advise_removing_first(error: SlothError, spec: ClusterSpec, record: Record) 
         return
     old: list[str] = []
     with suppress(ConfigError):
-        old = [lease.name for lease in list_leaving(spec, record) if record.node(lease.name).joined]
+        old = [lease.name for lease in list_leaving_nodes(spec, record) if record.node(lease.name).joined]
     if error.code == "node/other-owner":
         old = [name for name in old if isinstance(error, HostTakenError) and name == error.own_node]
     servers = {lease.name for lease in record.leases if lease.role == "control-plane" and record.node(lease.name).joined}

@@ -16,11 +16,11 @@ from sloth.contracts.node_services import RefreshesWorkers, UpdatesKubeProxy
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import Ask, Script, Wait, once
+from sloth.model.step import Ask, Script, Wait, script_from_steps
 from sloth.node_setup.kube_proxy import MARK, has_kube_proxy_field, remove_unused_rules
 from sloth.node_setup.marks import write_mark
-from sloth.phases.server import kubectl_of, server_of
-from sloth.phases.silence import wait_for_servers
+from sloth.phases.server import get_kubectl_command, require_working_server
+from sloth.phases.silence import postpone_until_servers_return
 
 
 @dataclass(frozen=True)
@@ -37,9 +37,9 @@ class WorkerSettings:
         if not isinstance(self.distribution, RefreshesWorkers) or cluster.record.upgrade:
             return cluster
         steps = {node.name: self.distribution.refresh_worker(node, cluster) for node in cluster.answering_workers}
-        scripts = {name: once(list(own)) for name, own in steps.items() if own}
+        scripts = {name: script_from_steps(list(own)) for name, own in steps.items() if own}
         if scripts and cluster.silent_servers:  # the workers could fetch the old settings again
-            return wait_for_servers(cluster, "the restart of workers with new settings")
+            return postpone_until_servers_return(cluster, "the restart of workers with new settings")
         if scripts:
             yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
@@ -63,26 +63,29 @@ class KubeProxy:
         may_differ = has_kube_proxy_field(cluster) or (self.restored and isinstance(self.distribution, UpdatesKubeProxy))
         if wanted.enabled == self.removes or cluster.record.upgrade or not may_differ:
             return cluster
-        server = server_of(cluster)
+        server = require_working_server(cluster)
         if cluster.silent_members:
             # A DaemonSet restarts one pod at a time, and would get stuck at the pod on an unreachable node.
-            differs = yield from self._differs(server, cluster)
+            differs = yield from self._differs_from_spec(server, cluster)
             return cluster.with_waiting("the change of kube-proxy", cluster.silent_members) if differs else cluster
-        if self.restored and (yield from self._differs(server, cluster)):
+        if self.restored and (yield from self._differs_from_spec(server, cluster)):
             # Update kube-proxy during the restore instead of in the next `up`, because the backup's proxy mode may not work on
             # these hosts, and its NodePorts may be open to other networks.
             yield Say(text="the backup's kube-proxy differs, and gets the settings of spec.network.kubeProxy", warning=True)
         if self.removes and cluster.spec.network.cni == "cilium":
-            yield Each(title=self.title, scripts={server.name: once([_until_cilium_runs(kubectl_of(self.distribution))])})
+            yield Each(
+                title=self.title,
+                scripts={server.name: script_from_steps([_build_cilium_wait_step(get_kubectl_command(self.distribution))])},
+            )
         if isinstance(self.distribution, UpdatesKubeProxy):
             yield Each(title=self.title, scripts={server.name: self.distribution.update_kube_proxy(server, cluster)})
         unmark = [write_mark(MARK, "")] if wanted.is_default and has_kube_proxy_field(cluster) else []
         steps = {node.name: [*remove_unused_rules(node, cluster), *unmark] for node in cluster.answering}
-        if scripts := {name: once(own) for name, own in steps.items() if own}:
+        if scripts := {name: script_from_steps(own) for name, own in steps.items() if own}:
             yield Each(title=self.title, scripts=scripts)
         return cluster
 
-    def _differs(self, server: Node, cluster: Cluster) -> Generator[Each, Any, bool]:
+    def _differs_from_spec(self, server: Node, cluster: Cluster) -> Generator[Each, Any, bool]:
         """Return whether kube-proxy differs from the spec, without changing anything."""
         if not isinstance(self.distribution, UpdatesKubeProxy):
             return False
@@ -103,7 +106,7 @@ def _would_change(script: Script[None]) -> Script[bool]:
     return False
 
 
-def _until_cilium_runs(kubectl: str) -> Wait:
+def _build_cilium_wait_step(kubectl: str) -> Wait:
     """Return the step that waits until Cilium handles Services.
 
     `Addons` does not wait for a slow addon, and continuing too early here would leave nodes without Services.

@@ -16,25 +16,25 @@ from sloth.errors import Interrupted, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts, Untouched
 from sloth.model.node import Lease, Node
-from sloth.model.phase import Each, Order, Phase, PhaseRun, Say
+from sloth.model.phase import Each, Phase, PhaseRequest, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
 from sloth.phases.connect import Connect
-from sloth.phases.control_plane import member_facts
+from sloth.phases.control_plane import build_facts_after_join
 from sloth.phases.dns import Dns
-from sloth.phases.inspect import parse, question
+from sloth.phases.inspect import build_inspection_script, parse_inspection_facts
 from sloth.phases.kubeconfig import Kubeconfig
-from sloth.phases.leaving_nodes import find_running
+from sloth.phases.leaving_nodes import find_running_nodes
 from sloth.phases.quorum import guard_removal
 from sloth.phases.remove_nodes import RemoveNodes
-from sloth.phases.server import api_order, working_server
-from sloth.phases.server_move import explain_lost_server, list_dns_changes, require_images
-from sloth.phases.successors import require_successors
+from sloth.phases.server import build_api_request, find_working_server
+from sloth.phases.server_move import build_lost_server_error, list_dns_changes, require_images_preserved
+from sloth.phases.successors import wait_for_successors
 from sloth.phases.tools import Tools
 from sloth.phases.unknown_keys import refuse_unknown_keys
 
 # An old node's facts with these prefixes are dropped. They report drift, which would make sloth prepare the node again from a
 # pool that may no longer be in the spec.
-_REPAIRED = ("unit.", "drift.")
+_DRIFT_FACT_PREFIXES = ("unit.", "drift.")
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class KeepOldNodes:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Inspect the old nodes and keep those that work. Raises KubernetesError `etcd/quorum`, or ConfigError."""
-        server, moving = working_server(cluster), cluster.plan.moving_server
+        server, moving = find_working_server(cluster), cluster.plan.moving_server
         if not cluster.plan.later or not (server or moving):
             return cluster
         listed = cluster.fact(server.name).get("kube.nodes") if server else ""
@@ -58,23 +58,25 @@ class KeepOldNodes:
             for lease in cluster.plan.remove
             if lease.name in cluster.plan.later and (not states or states.get(lease.name) == "Ready")
         ]
-        nodes = yield from find_running(ready, cluster)
-        answers = yield from self._inspect(nodes, cluster)
-        cluster = _with_old_nodes(cluster, [node for node in nodes if _works(node, answers[node.name])], answers)
+        nodes = yield from find_running_nodes(ready, cluster)
+        answers = yield from self._inspect_old_nodes(nodes, cluster)
+        cluster = _with_old_nodes(cluster, [node for node in nodes if _is_worth_keeping(node, answers[node.name])], answers)
         if server:
             yield from self._guard_quorum(server, cluster)
         elif moving not in cluster.plan.later:
-            raise explain_lost_server(moving, cluster.record)
+            raise build_lost_server_error(moving, cluster.record)
         if moving in cluster.plan.later:
             refuse_unknown_keys(cluster)  # the inspection has not seen the old server
-            yield from require_images(cluster.node(moving), self.tools, cluster)
+            yield from require_images_preserved(cluster.node(moving), self.tools, cluster)
         return cluster
 
-    def _inspect(self, nodes: Sequence[Node], cluster: Cluster) -> Generator[Order, Any, Mapping[str, Facts | Exception]]:
+    def _inspect_old_nodes(
+        self, nodes: Sequence[Node], cluster: Cluster
+    ) -> Generator[PhaseRequest, Any, Mapping[str, Facts | Exception]]:
         whole = replace(cluster, nodes=(*cluster.nodes, *nodes))
         yield from Connect(self.tools.login_for).run(whole)
         scripts = {
-            node.name: _ask(question(node, whole, self.tools.distribution.probe()), self.now)
+            node.name: _inspect_node(build_inspection_script(node, whole, self.tools.distribution.probe()), self.now)
             for node in nodes
             if cluster.answers(node.name)
         }
@@ -88,7 +90,7 @@ class KeepOldNodes:
                 yield Say(text=f"{answer.summary}: {name} and the new nodes will not reach each other", warning=True)
         return {**cluster.silent, **answers}
 
-    def _guard_quorum(self, server: Node, cluster: Cluster) -> Generator[Order, Any, None]:
+    def _guard_quorum(self, server: Node, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
         """Check the quorum before the first change, instead of letting the guard refuse after the new nodes have joined."""
         kept = {node.name for node in cluster.nodes}
         servers = [lease.name for lease in cluster.plan.remove if lease.role == "control-plane"]
@@ -96,12 +98,14 @@ class KeepOldNodes:
             yield from guard_removal(self.tools.distribution, server, sorted(servers, key=kept.__contains__), cluster)
 
 
-def _ask(text: str, now: Callable[[], float]) -> Script[Facts]:
+def _inspect_node(text: str, now: Callable[[], float]) -> Script[Facts]:
     result = yield from run_step(Ask(title="inspect the node", run=text))
-    return parse(result, now())  # an old server signs the new kubelets' certificates, which requires a correct clock
+    return parse_inspection_facts(
+        result, now()
+    )  # an old server signs the new kubelets' certificates, which requires a correct clock
 
 
-def _works(node: Node, answer: Facts | Exception) -> bool:
+def _is_worth_keeping(node: Node, answer: Facts | Exception) -> bool:
     """Return whether an old node is worth keeping in service.
 
     A worker serves its pods even if SSH fails. A control-plane node must be reachable, because an etcd member that does not get
@@ -119,7 +123,7 @@ def _with_old_nodes(cluster: Cluster, nodes: Sequence[Node], answers: Mapping[st
         if isinstance(answer, Exception):
             unreachable[node.name] = answer
         else:
-            values = {key: value for key, value in answer.values.items() if not key.startswith(_REPAIRED)}
+            values = {key: value for key, value in answer.values.items() if not key.startswith(_DRIFT_FACT_PREFIXES)}
             facts[node.name] = Untouched(values=values, asked_at=answer.asked_at, predicted=answer.predicted)
     plan = replace(cluster.plan, later=tuple(node.name for node in nodes))
     return replace(cluster, plan=plan, nodes=(*cluster.nodes, *nodes), facts=facts).with_silent(unreachable)
@@ -148,28 +152,30 @@ class RetireOldNodes:
         if absent:  # the successors are unreachable, or are waiting for an unreachable control-plane node
             unreachable = [name for name in absent if name in cluster.silent] or cluster.silent_servers
             return cluster.with_waiting(f"the removal of {', '.join(names)}", unreachable)
-        work = partial(require_successors, cluster.plan.successors, names)
+        work = partial(wait_for_successors, cluster.plan.successors, names)
         title = "wait for DaemonSets on the new nodes"
-        yield api_order(title, working_server(cluster), cluster, work, changes=False, awaits=True)
+        yield build_api_request(title, find_working_server(cluster), cluster, work, changes=False, awaits=True)
         new_servers = _list_new_servers(cluster)
         if moving := cluster.plan.moving_server:
             addresses = [node.machine.address for node in new_servers if node.machine.address]
             for line in list_dns_changes(cluster.spec, moving, addresses):
                 yield Say(text=line, warning=True)
         tools = self.tools
-        removal = RemoveNodes(tools.distribution, tools.login_for, tools.transfers, release=self._release, joined=new_servers)
+        removal = RemoveNodes(
+            tools.distribution, tools.login_for, tools.transfers, release=self._stop_routing_to_node, joined=new_servers
+        )
         cluster = yield from removal.remove(old, cluster)
-        return (yield from self._forget(cluster))
+        return (yield from self._update_remaining_nodes(cluster))
 
-    def _release(self, lease: Lease, cluster: Cluster) -> PhaseRun:
+    def _stop_routing_to_node(self, lease: Lease, cluster: Cluster) -> PhaseRun:
         """Remove a drained node from the API's DNS name and the load balancers, while the node still forwards traffic."""
         if lease.role == "control-plane":
-            if working_server(cluster) is None:
-                cluster = replace(cluster, facts=member_facts(cluster, _list_new_servers(cluster)))
+            if find_working_server(cluster) is None:
+                cluster = replace(cluster, facts=build_facts_after_join(cluster, _list_new_servers(cluster)))
             cluster = yield from Dns().run(cluster)
         return (yield from Kubeconfig(self.tools.distribution).run(cluster))
 
-    def _forget(self, before: Cluster) -> PhaseRun:
+    def _update_remaining_nodes(self, before: Cluster) -> PhaseRun:
         inspect, *rest = self.again
         plan = replace(before.plan, remove=(), later=())
         cluster = yield from inspect.run(replace(before, plan=plan, fresh=frozenset(), new_hosts=frozenset()))

@@ -6,20 +6,20 @@ from dataclasses import replace
 from functools import partial
 
 from sloth.model.cluster import Cluster
-from sloth.model.originals import read_originals, with_originals
-from sloth.model.phase import ListOriginals, PhaseRun, UpdateRecord
+from sloth.model.originals import read_created_resources, with_created_resources
+from sloth.model.phase import ListCreatedResources, PhaseRun, UpdateRecord
 
 
-def record_originals(cluster: Cluster, *, only_missing: bool = False) -> PhaseRun:
+def record_created_resources(cluster: Cluster, *, only_missing: bool = False) -> PhaseRun:
     """Update the saved lists of resources.
 
     A deletion passes `only_missing`, because an earlier deletion may have emptied part of the Pulumi state.
     """
     record = cluster.record
     for cloud in cluster.record.providers:
-        if not record.placements(cloud) or (only_missing and read_originals(record, cloud).nodes):
+        if not record.placements(cloud) or (only_missing and read_created_resources(record, cloud).nodes):
             continue
-        originals = yield ListOriginals(provider=cloud)
+        originals = yield ListCreatedResources(provider=cloud)
         if originals is not None:
-            record = yield UpdateRecord(change=partial(with_originals, cloud=cloud, originals=originals))
+            record = yield UpdateRecord(change=partial(with_created_resources, cloud=cloud, originals=originals))
     return replace(cluster, record=record)

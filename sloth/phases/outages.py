@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 from sloth.errors import Interrupted, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.outage import Leave, NodeStep, Outages, Pending
-from sloth.model.phase import Order, PhaseRun, Say
-from sloth.phases.server import api_order, working_server
+from sloth.model.phase import PhaseRequest, PhaseRun, Say
+from sloth.phases.server import build_api_request, find_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -27,13 +27,13 @@ class PredictOutages:
     title: str = "Predict the outage"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        self.outages = yield from predict(cluster, self.steps)
+        self.outages = yield from predict_workload_outages(cluster, self.steps)
         for line in self.outages.lines if self.warns else ():
             yield Say(text=line, warning=True)
         return cluster
 
 
-def predict(cluster: Cluster, steps: Sequence[NodeStep]) -> Generator[Order, Any, Outages]:
+def predict_workload_outages(cluster: Cluster, steps: Sequence[NodeStep]) -> Generator[PhaseRequest, Any, Outages]:
     """Predict which workloads the steps take down, by reading the cluster once and simulating the steps.
 
     If the cluster cannot be read, the error is returned in the result instead of being raised, so that it cannot block a repair.
@@ -41,9 +41,11 @@ def predict(cluster: Cluster, steps: Sequence[NodeStep]) -> Generator[Order, Any
     if not any(isinstance(step, Leave) and step.nodes for step in steps):
         return Outages()
     off = cluster.stopped | {node.name for node in cluster.nodes if not node.machine.running}
-    work = partial(read_and_predict, steps, off)
+    work = partial(simulate_steps_on_cluster, steps, off)
     try:
-        outages: Outages = yield api_order("read nodes, pods and volumes", working_server(cluster), cluster, work, changes=False)
+        outages: Outages = yield build_api_request(
+            "read nodes, pods and volumes", find_working_server(cluster), cluster, work, changes=False
+        )
     except Interrupted:
         raise
     except SlothError as error:
@@ -51,7 +53,7 @@ def predict(cluster: Cluster, steps: Sequence[NodeStep]) -> Generator[Order, Any
     return outages
 
 
-def read_and_predict(steps: Sequence[NodeStep], off: Collection[str], client: Client, _say: object = None) -> Outages:
+def simulate_steps_on_cluster(steps: Sequence[NodeStep], off: Collection[str], client: Client, _say: object = None) -> Outages:
     """Simulate the steps on the objects that the API currently lists. `off` lists nodes known to be down. Raises SlothError."""
     from sloth.analytics.maintenance import KINDS, build_lean_snapshot, predict_outages  # slow to import
 
@@ -60,7 +62,7 @@ def read_and_predict(steps: Sequence[NodeStep], off: Collection[str], client: Cl
 
 
 @dataclass
-class FindPending:
+class FindPendingPods:
     """A read-only phase that looks for Pending pods after the drains, and stores them in `pending`."""
 
     predicted: Callable[[], Outages]
@@ -71,9 +73,11 @@ class FindPending:
         outages = self.predicted()
         if not (outages.evicted or outages.unknown):
             return cluster
-        work = partial(_list_pending, outages)
+        work = partial(_list_pending_pods, outages)
         try:
-            self.pending = yield api_order("list Pending pods", working_server(cluster), cluster, work, changes=False)
+            self.pending = yield build_api_request(
+                "list Pending pods", find_working_server(cluster), cluster, work, changes=False
+            )
         except Interrupted:
             raise
         except SlothError as error:  # the drain itself has succeeded
@@ -81,13 +85,13 @@ class FindPending:
         return cluster
 
 
-def _list_pending(outages: Outages, client: Client, _say: object) -> Pending:
-    from sloth.analytics.pending import LOOKS, PAUSE, UNSCHEDULED, judge_pending
+def _list_pending_pods(outages: Outages, client: Client, _say: object) -> Pending:
+    from sloth.analytics.pending import MAX_POLLS, POLL_INTERVAL, UNSCHEDULED, find_pending_pods
     from sloth.kube.threads import sleep
 
-    for attempt in range(LOOKS):
-        sleep(PAUSE if attempt else 0)
-        pending, is_settled = judge_pending(client.each("pods", "*", fields=UNSCHEDULED), outages)
+    for attempt in range(MAX_POLLS):
+        sleep(POLL_INTERVAL if attempt else 0)
+        pending, is_settled = find_pending_pods(client.each("pods", "*", fields=UNSCHEDULED), outages)
         if is_settled:
             break
     return pending

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from sloth.clouds.node_identity import outdated_identity
+from sloth.clouds.node_identity import outdated_identity_fields
 from sloth.contracts.cloud_spec import words
 from sloth.errors import ConfigError
 from sloth.model.cluster import Cluster
@@ -17,7 +17,7 @@ _EXPLAIN = "sloth explain plan/machine-fixed"
 _CHOICE = "to keep a machine and its data, write what it has into the spec"
 
 
-def report_outdated(cluster: Cluster, machines: Mapping[str, Machine], *, strict: bool) -> Iterator[Say]:
+def report_outdated_machines(cluster: Cluster, machines: Mapping[str, Machine], *, strict: bool) -> Iterator[Say]:
     """Warn about outdated machines, or raise ConfigError if `strict` is set.
 
     A run that adds, removes or starts nodes only warns, because it may be replacing the machines one by one.
@@ -36,10 +36,10 @@ def report_outdated(cluster: Cluster, machines: Mapping[str, Machine], *, strict
         )
     for name, difference in outdated.items():
         yield Say(text=f"{name} keeps its {difference}: {_EXPLAIN}", warning=True)
-    yield from _report_placements(cluster, machines)
+    yield from _report_outdated_placements(cluster, machines)
 
 
-def _report_placements(cluster: Cluster, machines: Mapping[str, Machine]) -> Iterator[Say]:
+def _report_outdated_placements(cluster: Cluster, machines: Mapping[str, Machine]) -> Iterator[Say]:
     """Warn about cloud machines whose settings no longer match their pool. The change may be meant only for new nodes."""
     for pool in cluster.spec.pools:
         wanted = {**cluster.spec.providers.get(pool.provider, {}), **pool.options}
@@ -49,14 +49,14 @@ def _report_placements(cluster: Cluster, machines: Mapping[str, Machine]) -> Ite
             if lease.pool != pool.name or lease.name not in machines:
                 continue
             placement = placements.get(lease.name, {})
-            if fields := [*list_differences(placement, wanted), *outdated_identity(pool, placement)]:
+            if fields := [*list_differing_pool_fields(placement, wanted), *outdated_identity_fields(pool, placement)]:
                 nodes.setdefault(", ".join(fields), []).append(lease.name)
         for changed, names in nodes.items():
             text = f"pool {pool.name}: the change of {changed} is only for new machines, not for {', '.join(names)}"
             yield Say(text=f"{text}: {_EXPLAIN}", warning=True)
 
 
-def list_differences(placement: Mapping[str, Any], options: Mapping[str, Any]) -> list[str]:
+def list_differing_pool_fields(placement: Mapping[str, Any], options: Mapping[str, Any]) -> list[str]:
     """List the pool fields that a machine with this placement does not match."""
     sizes = words(options.get("size"))
     fits = {

@@ -11,11 +11,11 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import chain, count, islice
 
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.volumes import list_kept_volumes
 from sloth.catalogue.ingress import find_address_pool
 from sloth.errors import ConfigError
-from sloth.mesh.addressing import POD_PREFIX, capacity, free_mesh_addresses, free_pod_cidrs, inside
-from sloth.model.goal import Goal
+from sloth.mesh.addressing import POD_PREFIX, count_max_nodes, free_mesh_addresses, free_pod_cidrs, is_in_network
+from sloth.model.goal import PendingChange
 from sloth.model.node import Lease
 from sloth.model.plan import Plan
 from sloth.model.record import Record
@@ -37,7 +37,7 @@ class _PlannedNode:
         return (self.pool.role != "control-plane", self.pool.name, self.ordinal, self.name)
 
 
-def plan(spec: ClusterSpec, record: Record, *, awaited: Collection[str] = ()) -> Plan:
+def plan_node_changes(spec: ClusterSpec, record: Record, *, awaited: Collection[str] = ()) -> Plan:
     """Compare the nodes in the spec with the nodes in the state. Raises a ConfigError that lists all problems.
 
     A node whose removal has started is removed even if the spec contains it again, and its number is freed afterwards. New nodes
@@ -46,28 +46,28 @@ def plan(spec: ClusterSpec, record: Record, *, awaited: Collection[str] = ()) ->
     """
     planned = _plan_nodes(spec, record, awaited)
     kept = [node.lease for node in planned if node.lease]
-    made = _make([node for node in planned if not node.lease], spec, record)
+    made = _allocate_leases([node for node in planned if not node.lease], spec, record)
     found = Plan(
         leases=tuple(node.lease or made[node.name] for node in planned),
         add=tuple(node.name for node in planned if not node.lease),
         keep=tuple(lease.name for lease in kept),
         remove=_list_removed(planned, record),
     )
-    return with_order(found, record)
+    return with_removal_order(found, record)
 
 
-def list_leaving(spec: ClusterSpec, record: Record) -> tuple[Lease, ...]:
-    """List the nodes that `plan` would remove. This works even if no addresses are left for new nodes. Raises ConfigError."""
+def list_leaving_nodes(spec: ClusterSpec, record: Record) -> tuple[Lease, ...]:
+    """List the nodes that `plan_node_changes` would remove. This works even if no addresses are left for new nodes. Raises ConfigError."""
     return _list_removed(_plan_nodes(spec, record, ()), record)
 
 
-def is_specified(spec: ClusterSpec, lease: Lease) -> bool:
+def is_node_in_spec(spec: ClusterSpec, lease: Lease) -> bool:
     """Return whether the spec still has the node's pool and host, which the phases of `up` need."""
     pools = [pool for pool in spec.pools if pool.name == lease.pool]
     return any(lease.ordinal or any(f"{pool.name}-{host.name}" == lease.name for host in pool.hosts) for pool in pools)
 
 
-def with_order(nodes: Plan, record: Record) -> Plan:
+def with_removal_order(nodes: Plan, record: Record) -> Plan:
     """Determine which removals must wait for which new nodes.
 
     A removal that has started, or that was requested by name, does not wait for a node that an earlier run failed to join.
@@ -84,31 +84,31 @@ def with_order(nodes: Plan, record: Record) -> Plan:
 
 
 def _plan_nodes(spec: ClusterSpec, record: Record, awaited: Collection[str]) -> list[_PlannedNode]:
-    goal = record.goal or Goal()
+    goal = record.goal or PendingChange()
     idle = goal.idle_spares
     staying = {lease.name: lease for lease in record.leases if not (record.node(lease.name).leaving or lease.name in idle)}
     leaving = frozenset(lease.name for lease in record.leases) - frozenset(staying)
     by_pool: dict[str, list[Lease]] = {}
     for lease in staying.values():
         by_pool.setdefault(lease.pool, []).append(lease)
-    names_with_data = dict.fromkeys([*(kept.copy.node for kept in kept_volumes(record)), *awaited, *goal.add])
+    names_with_data = dict.fromkeys([*(kept.copy.node for kept in list_kept_volumes(record)), *awaited, *goal.add])
     first = [name for name in names_with_data if name not in staying and name not in leaving]
     planned = []
     for pool in spec.pools:
         has_address = bool(pool.autoscale) and pool == find_address_pool(spec)
         planned += _plan_pool(pool, by_pool.get(pool.name, []), staying, leaving, first, keeps_first=has_address)
-    _raise_problems([*_changed_roles(planned), *_moved(spec, [node.lease for node in planned if node.lease])])
+    _raise_problems([*_find_role_changes(planned), *_find_cidr_changes(spec, [node.lease for node in planned if node.lease])])
     return planned
 
 
 def _list_removed(planned: Sequence[_PlannedNode], record: Record) -> tuple[Lease, ...]:
     names = {node.name for node in planned}
     removed = [lease for lease in record.leases if lease.name not in names]
-    _keep_one_server(planned, removed, record)
+    _require_control_plane_node(planned, removed, record)
     return tuple(sorted(removed, key=lambda lease: (lease.role == "control-plane", lease.pool, -lease.ordinal, lease.name)))
 
 
-def with_counts(spec: ClusterSpec, counts: Mapping[str, int]) -> ClusterSpec:
+def with_pool_counts(spec: ClusterSpec, counts: Mapping[str, int]) -> ClusterSpec:
     """Return the spec with each autoscaled pool sized to at least the given count, within the pool's limits."""
     return replace(spec, pools=tuple(replace(pool, count=pool.size(counts.get(pool.name, 0))) for pool in spec.pools))
 
@@ -138,7 +138,7 @@ def _plan_pool(
     return sorted([*(_PlannedNode(pool, x.name, x.ordinal, x) for x in numbered), *fresh], key=lambda node: node.ordinal)
 
 
-def _make(planned: Sequence[_PlannedNode], spec: ClusterSpec, record: Record) -> dict[str, Lease]:
+def _allocate_leases(planned: Sequence[_PlannedNode], spec: ClusterSpec, record: Record) -> dict[str, Lease]:
     """Assign addresses to new nodes. The addresses of leaving nodes are not free until those nodes are gone."""
     addresses = free_mesh_addresses(spec.mesh.cidr, (lease.mesh_address for lease in record.leases))
     pods = free_pod_cidrs(spec.network.pods, (lease.pod_cidr for lease in record.leases))
@@ -146,7 +146,7 @@ def _make(planned: Sequence[_PlannedNode], spec: ClusterSpec, record: Record) ->
     for node in sorted(planned, key=lambda node: node.order):
         address, cidr = next(addresses, ""), next(pods, "")
         if not address or not cidr:
-            raise _exhausted(node.name, spec, len(record.leases) + len(planned), mesh=not address)
+            raise _build_no_address_error(node.name, spec, len(record.leases) + len(planned), mesh=not address)
         made[node.name] = Lease(
             name=node.name,
             pool=node.pool.name,
@@ -159,8 +159,8 @@ def _make(planned: Sequence[_PlannedNode], spec: ClusterSpec, record: Record) ->
     return made
 
 
-def _exhausted(name: str, spec: ClusterSpec, nodes: int, *, mesh: bool) -> ConfigError:
-    room = capacity(spec.mesh.cidr, spec.network.pods)[0 if mesh else 1]
+def _build_no_address_error(name: str, spec: ClusterSpec, nodes: int, *, mesh: bool) -> ConfigError:
+    room = count_max_nodes(spec.mesh.cidr, spec.network.pods)[0 if mesh else 1]
     field, cidr = ("spec.mesh.cidr", spec.mesh.cidr) if mesh else ("spec.network.pods", spec.network.pods)
     what = "addresses for nodes" if mesh else f"pod networks (/{POD_PREFIX}, one per node)"
     return ConfigError(
@@ -171,7 +171,7 @@ def _exhausted(name: str, spec: ClusterSpec, nodes: int, *, mesh: bool) -> Confi
     )
 
 
-def _changed_roles(planned: Iterable[_PlannedNode]) -> list[ConfigError]:
+def _find_role_changes(planned: Iterable[_PlannedNode]) -> list[ConfigError]:
     return [
         ConfigError(
             "plan/role-changed",
@@ -186,13 +186,13 @@ def _changed_roles(planned: Iterable[_PlannedNode]) -> list[ConfigError]:
     ]
 
 
-def _moved(spec: ClusterSpec, leases: Iterable[Lease]) -> list[ConfigError]:
+def _find_cidr_changes(spec: ClusterSpec, leases: Iterable[Lease]) -> list[ConfigError]:
     """Return an error for each network that no longer contains the addresses of the existing nodes."""
     problems = []
     held = [(lease.name, lease.mesh_address, lease.pod_cidr) for lease in leases]
     networks = {"spec.mesh.cidr": (spec.mesh.cidr, 1), "spec.network.pods": (spec.network.pods, 2)}
     for field, (cidr, column) in networks.items():
-        lost = [row for row in held if not inside(row[column], cidr)]
+        lost = [row for row in held if not is_in_network(row[column], cidr)]
         if lost:
             problems.append(
                 ConfigError(
@@ -206,7 +206,7 @@ def _moved(spec: ClusterSpec, leases: Iterable[Lease]) -> list[ConfigError]:
     return problems
 
 
-def _keep_one_server(planned: Iterable[_PlannedNode], removed: Iterable[Lease], record: Record) -> None:
+def _require_control_plane_node(planned: Iterable[_PlannedNode], removed: Iterable[Lease], record: Record) -> None:
     """Refuse to remove all control-plane nodes, unless a single one hands the cluster's data over to new ones."""
     members = [lease.name for lease in removed if lease.role == "control-plane" and record.node(lease.name).joined]
     servers = [node for node in planned if node.pool.role == "control-plane"]

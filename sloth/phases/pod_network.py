@@ -10,7 +10,7 @@ from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Script, Wait
 from sloth.phases.addons import Addons
-from sloth.phases.server import kubectl_of, server_of
+from sloth.phases.server import get_kubectl_command, require_working_server
 from sloth.phases.tools import Tools
 
 _MISSING = (
@@ -33,15 +33,15 @@ class PodNetwork:
         names = [each.name for each in chosen(cluster.spec, cluster.version) if CNI in each.addon.provides]
         if names:
             return (yield from Addons(self.tools.seal, self.tools.fetcher, names, may_need_nodes=False).run(cluster))
-        yield Each(title=self.title, scripts={server_of(cluster).name: self._installed()})
+        yield Each(title=self.title, scripts={require_working_server(cluster).name: self._wait_for_ready_node()})
         return cluster
 
-    def _installed(self) -> Script[None]:
+    def _wait_for_ready_node(self) -> Script[None]:
         """Wait briefly for a Ready node, so that a missing pod network fails early and with an explanation."""
         ready = "'{.items[*].status.conditions[?(@.type==\"Ready\")].status}'"
         yield Wait(
             title="wait for a pod network",
-            until=f"{kubectl_of(self.tools.distribution)} get nodes -o jsonpath={ready} | grep -q True",
+            until=f"{get_kubectl_command(self.tools.distribution)} get nodes -o jsonpath={ready} | grep -q True",
             timeout=30.0,
             diagnose=f"echo '{_MISSING}'",
             hint="sloth up",

@@ -10,9 +10,9 @@ from sloth.errors import Interrupted, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.hardening import CIS
 from sloth.model.node import Node
-from sloth.model.phase import Order, PhaseRun, Say
+from sloth.model.phase import PhaseRequest, PhaseRun, Say
 from sloth.node_setup.hardening import EXEMPT_NAMESPACES
-from sloth.phases.server import api_order, working_server
+from sloth.phases.server import build_api_request, find_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -21,7 +21,7 @@ REFUSED = "Pod Security will refuse new pods of"
 
 
 @dataclass(frozen=True)
-class NameRefusedWorkloads:
+class WarnRefusedWorkloads:
     """A phase that warns, after a restore, about workloads whose new pods Pod Security would reject.
 
     A restore brings back the old namespace labels, but not the old hardening level.
@@ -30,25 +30,30 @@ class NameRefusedWorkloads:
     title: str = "Pod Security"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield from name_refused(working_server(cluster), cluster)
+        yield from warn_refused_workloads(find_working_server(cluster), cluster)
         return cluster
 
 
-def name_refused(server: Node | None, cluster: Cluster, *, draining: Collection[str] = ()) -> Generator[Order, Any, None]:
+def warn_refused_workloads(
+    server: Node | None, cluster: Cluster, *, draining: Collection[str] = ()
+) -> Generator[PhaseRequest, Any, None]:
     """Warn about each workload whose pods would be rejected. `draining` limits this to the pods on the nodes being drained."""
     if cluster.direct is None and (server is None or cluster.record.kubeconfig is None):
         return
-    from sloth.kube.pod_security import ENFORCE, refused_workloads  # imported late, so that a run without changes stays fast
+    from sloth.kube.pod_security import (
+        ENFORCE,
+        find_violating_workloads,
+    )  # imported late, so that a run without changes stays fast
 
     def find(client: Client, _say: object) -> dict[str, list[str]]:
         if cluster.record.hardening == CIS:
-            return refused_workloads(client, EXEMPT_NAMESPACES, nodes=draining)
-        return refused_workloads(client, (), default="privileged", nodes=draining)
+            return find_violating_workloads(client, EXEMPT_NAMESPACES, nodes=draining)
+        return find_violating_workloads(client, (), default="privileged", nodes=draining)
 
     # Use the same servers as the drain, so that both share one connection.
     staying = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in draining))
     try:
-        refused = yield api_order("find workloads that Pod Security would refuse", server, staying, find, changes=False)
+        refused = yield build_api_request("find workloads that Pod Security would refuse", server, staying, find, changes=False)
     except Interrupted:
         raise
     except SlothError as error:  # a failed check for warnings must not block a repair

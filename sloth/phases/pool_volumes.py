@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 PoolVolumes = Mapping[str, list[Mapping[str, Any]]]  # node -> the `volumes` in its placement
 # Node agents mount these directories. They belong to the node, or to provisioners whose volumes the volume guard checks
 # individually.
-_NODE_FOLDERS = (
+_NODE_DIRECTORIES = (
     "/var/lib/kubelet", "/var/lib/containerd", "/var/lib/etcd", "/var/lib/rancher", "/var/lib/cni", "/var/lib/calico", "/var/log",
     "/var/run", "/var/lib/longhorn", "/var/openebs", "/opt/cni", "/opt/local-path-provisioner",
 )  # fmt: skip
@@ -48,7 +48,7 @@ def list_used_by_pods(client: Client, pool_volumes: PoolVolumes) -> list[Volume]
         mounts = [volume["mount"] for volume in volumes if volume.get("mount")]
         pods = list(client.each("pods", "*", fields=f"spec.nodeName={node}")) if mounts else []
         for mount in mounts:
-            if any(_keeps_data_in(pod, PurePosixPath(mount)) for pod in pods):
+            if any(_can_write_to_mount(pod, PurePosixPath(mount)) for pod in pods):
                 used.append(Volume(name=f"{node}:{mount}", nodes=(node,), path=mount, on_pool_disk=True))
     return used
 
@@ -58,19 +58,19 @@ def list_host_path_data(client: Client, node: str, known: Collection[Volume]) ->
     covered = [volume.path for volume in known if volume.has_folder_on(node)]
     paths: set[str] = set()
     for pod in client.each("pods", "*", fields=f"spec.nodeName={node}"):
-        ignored = (*covered, *_NODE_FOLDERS, *_WITHOUT_DATA, *(_SYSTEM_DIRECTORIES if _is_agent(pod) else ()))
+        ignored = (*covered, *_NODE_DIRECTORIES, *_WITHOUT_DATA, *(_SYSTEM_DIRECTORIES if _is_node_agent_pod(pod) else ()))
         paths.update(str(path) for path in _list_writable_paths(pod) if path.name and not any(map(path.is_relative_to, ignored)))
     return [Volume(name=f"{node}:{path}", nodes=(node,), path=path, is_host_path=True) for path in sorted(paths)]
 
 
-def _is_agent(pod: Mapping[str, Any]) -> bool:
+def _is_node_agent_pod(pod: Mapping[str, Any]) -> bool:
     return any(owner["kind"] in ("DaemonSet", "Node") for owner in pod["metadata"].get("ownerReferences", ()))
 
 
-def _keeps_data_in(pod: Mapping[str, Any], mount: PurePosixPath) -> bool:
+def _can_write_to_mount(pod: Mapping[str, Any], mount: PurePosixPath) -> bool:
     for path in _list_writable_paths(pod):
-        is_inside = path.is_relative_to(mount) and not any(map(path.is_relative_to, _NODE_FOLDERS))
-        is_above = path in mount.parents and bool(path.name) and not _is_agent(pod)
+        is_inside = path.is_relative_to(mount) and not any(map(path.is_relative_to, _NODE_DIRECTORIES))
+        is_above = path in mount.parents and bool(path.name) and not _is_node_agent_pod(pod)
         if is_inside or is_above:
             return True
     return False

@@ -12,14 +12,14 @@ from typing import Any
 
 from sloth.clouds.places import FIRST_PRICE, INHERITED, Placements
 from sloth.clouds.prices import make_bill_item
-from sloth.clouds.succession import expect_locations, inherit_locations
+from sloth.clouds.succession import inherit_locations, predict_locations
 from sloth.errors import ConfigError, ManyErrors, SlothError, flat, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.phase import ChoosePlacements as Choose
-from sloth.model.phase import Order, PhaseRun, SurveyMachines, UpdateRecord
+from sloth.model.phase import PhaseRequest, PhaseRun, SurveyMachines, UpdateRecord
 from sloth.model.record import Record
 from sloth.phases.architectures import ensure_artifacts
-from sloth.phases.outdated_machines import list_differences
+from sloth.phases.outdated_machines import list_differing_pool_fields
 from sloth.phases.purchase import Fallback, announce_fallbacks, announce_purchase
 
 _IMAGE = ("image", "image_name", "withdrawn_image")
@@ -38,12 +38,12 @@ class Preflight:
         """Save the placements of new nodes. The problems of all providers are raised together."""
         if self.renews_images:
             cluster = yield from _renew_images(cluster)
-        new = yield from _new(cluster)
+        new = yield from _find_unplaced_nodes(cluster)
         if not new:
             return cluster
         chosen = yield from choose_placements(cluster, new)
         for provider, placements in chosen.items():
-            yield from _announce(cluster, provider, placements)
+            yield from _announce_placements(cluster, provider, placements)
         if chosen:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: with_placements(record, chosen))))
         return (yield from ensure_artifacts(cluster, [name for placements in chosen.values() for name in placements]))
@@ -59,7 +59,7 @@ class LocateSuccessors:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Find the locations, and raise the problems of all providers. Quotas are ignored, as the old machines still count."""
-        self.locations = expect_locations(cluster.spec, cluster.record, cluster.plan, self.names)
+        self.locations = predict_locations(cluster.spec, cluster.record, cluster.plan, self.names)
         leases = [lease for lease in cluster.plan.leases if lease.name in self.names]
         leases = [lease for lease in leases if lease.name in self.locations or cluster.record.is_at_cloud(lease.name)]
         if not leases:
@@ -70,10 +70,10 @@ class LocateSuccessors:
         inherited = inherit_locations(cluster.spec, cluster.record, cluster.plan, self.names)
         order = Choose(
             names={each: tuple(probes[lease.name] for lease in leases if lease.provider == each) for each in providers},
-            known={each: _staying(cluster, each, self.names) for each in providers},
+            known={each: _get_remaining_placements(cluster, each, self.names) for each in providers},
             inherited={probes[name]: location for name, location in inherited.items()},
         )
-        chosen = yield from _ask(order, counts=lambda code: code != "cloud/quota")
+        chosen = yield from _request_placements(order, counts=lambda code: code != "cloud/quota")
         for lease in leases:
             if placement := chosen.get(lease.provider, {}).get(probes[lease.name]):
                 self.locations[lease.name] = placement["location"]
@@ -94,17 +94,17 @@ def _renew_images(cluster: Cluster) -> PhaseRun:
             continue
         chosen = yield from choose_placements(cluster, {provider: names}, counts=lambda code: code == "cloud/unknown-image")
         old = cluster.record.placements(provider)
-        successors = {name: _renew(cluster, name, old[name], new) for name, new in chosen.get(provider, {}).items()}
+        successors = {name: _renew_placement(cluster, name, old[name], new) for name, new in chosen.get(provider, {}).items()}
         renewed = {name: placement for name, placement in successors.items() if placement != old[name]}
         unmoved = [name for name, new in successors.items() if all(new[key] == old[name][key] for key in ("size", "location"))]
-        yield from _announce(cluster, provider, successors, agreed=unmoved)
+        yield from _announce_placements(cluster, provider, successors, agreed=unmoved)
         if renewed:
             record = yield UpdateRecord(change=partial(with_placements, chosen={provider: renewed}))
             cluster = replace(cluster, record=record)
     return cluster
 
 
-def _renew(cluster: Cluster, name: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Mapping[str, Any]:
+def _renew_placement(cluster: Cluster, name: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the placement for a vanished server.
 
     The server moves to another location only if the spec has dropped its size, and never if it has volumes.
@@ -113,36 +113,36 @@ def _renew(cluster: Cluster, name: str, old: Mapping[str, Any], new: Mapping[str
 
     pool = cluster.spec.pool(pool_of(name))
     options = {**cluster.spec.providers.get(pool.provider, {}), **pool.options}
-    if new["location"] == old["location"] or "size" in list_differences(old, options):
+    if new["location"] == old["location"] or "size" in list_differing_pool_fields(old, options):
         kept = {key: value for key, value in old.items() if key not in _CHOSEN}
         return {**kept, **{key: value for key, value in new.items() if key in _CHOSEN}}
-    return {**old, **{key: new[key] for key in _IMAGE if key in new}} if _image_fits(new, old) else old
+    return {**old, **{key: new[key] for key in _IMAGE if key in new}} if _is_image_compatible(new, old) else old
 
 
-def _image_fits(new: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
+def _is_image_compatible(new: Mapping[str, Any], old: Mapping[str, Any]) -> bool:
     is_elsewhere = new["location"] != old["location"] and new["location"] in new["image_name"].split("@")
     return not is_elsewhere and new.get("architecture") == old.get("architecture")
 
 
 def choose_placements(
     cluster: Cluster, new: Mapping[str, tuple[str, ...]], *, counts: Callable[[str], bool] = lambda code: True
-) -> Generator[Order, Any, dict[str, Placements]]:
+) -> Generator[PhaseRequest, Any, dict[str, Placements]]:
     """Ask the providers to place these nodes, and raise their problems together.
 
     A problem with the spec is raised only if `counts` returns True for its error code.
     """
-    known = {provider: _staying(cluster, provider, names) for provider, names in new.items()}
+    known = {provider: _get_remaining_placements(cluster, provider, names) for provider, names in new.items()}
     inherited = inherit_locations(cluster.spec, cluster.record, cluster.plan, {name for names in new.values() for name in names})
-    return (yield from _ask(Choose(names=new, known=known, inherited=inherited), counts))
+    return (yield from _request_placements(Choose(names=new, known=known, inherited=inherited), counts))
 
 
-def _ask(order: Choose, counts: Callable[[str], bool]) -> Generator[Order, Any, dict[str, Placements]]:
+def _request_placements(order: Choose, counts: Callable[[str], bool]) -> Generator[PhaseRequest, Any, dict[str, Placements]]:
     answers: dict[str, Placements | Exception] = yield order
-    _raise([answer for answer in answers.values() if isinstance(answer, Exception)], counts)
+    _raise_provider_problems([answer for answer in answers.values() if isinstance(answer, Exception)], counts)
     return {provider: answer for provider, answer in answers.items() if not isinstance(answer, Exception)}
 
 
-def _new(cluster: Cluster) -> Generator[Order, Any, dict[str, tuple[str, ...]]]:
+def _find_unplaced_nodes(cluster: Cluster) -> Generator[PhaseRequest, Any, dict[str, tuple[str, ...]]]:
     """Return, by provider, the nodes that have no placement or whose machine was never created.
 
     Nodes without a machine are placed again, so that changing the size in the spec takes effect after a failed creation.
@@ -159,7 +159,7 @@ def _new(cluster: Cluster) -> Generator[Order, Any, dict[str, tuple[str, ...]]]:
     return found
 
 
-def _staying(cluster: Cluster, provider: str, new: Collection[str]) -> Placements:
+def _get_remaining_placements(cluster: Cluster, provider: str, new: Collection[str]) -> Placements:
     others = {*new, *cluster.plan.leaving.get(provider, ())}
     return {name: placement for name, placement in cluster.record.placements(provider).items() if name not in others}
 
@@ -172,11 +172,11 @@ def with_placements(record: Record, chosen: Mapping[str, Placements]) -> Record:
     return record
 
 
-def _raise(errors: Sequence[Exception], counts: Callable[[str], bool]) -> None:
+def _raise_provider_problems(errors: Sequence[Exception], counts: Callable[[str], bool]) -> None:
     """Raise the problems of all providers together. Problems with the spec are merged into one error, as in spec validation."""
     if not all(isinstance(error, (SlothError, ManyErrors)) for error in errors):
         raise_all("preflight", errors)
-    problems = [problem for error in flat(errors) for problem in _parts(error)]
+    problems = [problem for error in flat(errors) for problem in _split_problems(error)]
     problems = [problem for problem in problems if not isinstance(problem, ConfigError) or counts(problem.code)]
     of_spec = tuple(problem for problem in problems if isinstance(problem, ConfigError))
     if len(problems) > 1 and len(of_spec) == len(problems):
@@ -190,13 +190,13 @@ def _raise(errors: Sequence[Exception], counts: Callable[[str], bool]) -> None:
     raise_all("preflight", problems)
 
 
-def _parts(error: SlothError) -> Sequence[SlothError]:
+def _split_problems(error: SlothError) -> Sequence[SlothError]:
     return error.problems if isinstance(error, ConfigError) and error.problems else (error,)
 
 
-def _announce(
+def _announce_placements(
     cluster: Cluster, provider: str, placements: Placements, agreed: Collection[str] = ()
-) -> Generator[Order, Any, None]:
+) -> Generator[PhaseRequest, Any, None]:
     """Report the price of the new machines, and the fallbacks of all nodes that are not in `agreed`."""
     fallbacks = [
         Fallback(

@@ -12,20 +12,20 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Put, Script, Step, Upload, once
+from sloth.model.step import Put, Script, Step, Upload, script_from_steps
 from sloth.node_setup.disks import DISK_CHECK
 from sloth.node_setup.history import FOLDER as HISTORY_FOLDER
 from sloth.node_setup.history import history_steps
-from sloth.node_setup.inventory import note_paths
-from sloth.node_setup.node_artifacts import with_images_everywhere
-from sloth.phases.architectures import recorded
+from sloth.node_setup.inventory import add_paths_to_inventory
+from sloth.node_setup.node_artifacts import with_images_on_all_nodes
+from sloth.phases.architectures import record_architectures
 from sloth.phases.cloud_filter import cloud_filter_steps
 from sloth.phases.disk_space import require_disk_space
-from sloth.phases.etcd_version import record_etcd
-from sloth.phases.inventory import announce_replaced, prepare_notes
+from sloth.phases.etcd_version import record_component_versions
+from sloth.phases.inventory import build_prepare_inventory_steps, warn_about_replaced_files
 from sloth.phases.nat import nat_steps
 from sloth.phases.stamp import FOLDER as STAMPS
-from sloth.phases.stamp import digest, is_stamped, with_stamp
+from sloth.phases.stamp import digest_steps, is_stamped, with_stamp
 
 STAMP = "prepare"
 HISTORY_STAMP = "history"
@@ -48,20 +48,20 @@ class Prepare:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Run the distribution's preparation on the nodes whose completion marker is outdated."""
-        cluster = yield from recorded(cluster)
-        cluster = yield from record_etcd(cluster)
-        only_founder = self.founder_first and start_together(self.distribution, cluster)
+        cluster = yield from record_architectures(cluster)
+        cluster = yield from record_component_versions(cluster)
+        only_founder = self.founder_first and can_start_together(self.distribution, cluster)
         nodes = cluster.control_plane[:1] if only_founder else cluster.answering
         is_damaged = any(cluster.fact(node.name).get("kube.api") != "ok" for node in cluster.answering_control_plane)
         is_damaged = is_damaged or bool(cluster.silent_servers)  # restarting another control-plane node would lose the quorum
-        scripts = preparations(self.distribution, nodes, cluster, without_api=self.before_restore and is_damaged)
+        scripts = build_prepare_scripts(self.distribution, nodes, cluster, without_api=self.before_restore and is_damaged)
         require_disk_space([node for node in nodes if node.name in scripts], cluster)
-        yield from announce_replaced(self.distribution, cluster)
+        yield from warn_about_replaced_files(self.distribution, cluster)
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
 
-def start_together(distribution: Distribution, cluster: Cluster) -> bool:
+def can_start_together(distribution: Distribution, cluster: Cluster) -> bool:
     """Return whether all nodes can start together.
 
     This requires hosts without data, because the leftovers of an earlier join must be cleared node by node.
@@ -70,7 +70,7 @@ def start_together(distribution: Distribution, cluster: Cluster) -> bool:
     return bare and isinstance(distribution, JoinsTogether) and distribution.joins_together(cluster)
 
 
-def preparations(
+def build_prepare_scripts(
     distribution: Distribution, nodes: Sequence[Node], cluster: Cluster, *, without_api: bool = False
 ) -> dict[str, Script[None]]:
     """Return a script for each node whose completion markers are outdated or whose preparation has been undone."""
@@ -78,27 +78,27 @@ def preparations(
     # preparation's round trip.
     steps = {
         node.name: [
-            *_prepare(distribution, node, cluster, without_api=without_api),
+            *_build_pending_steps(distribution, node, cluster, without_api=without_api),
             *cloud_filter_steps(node, cluster),
             *nat_steps(node, cluster),
-            *_keep_history(node, cluster),
-            *_report_metrics(distribution, node, cluster),
+            *_build_history_steps(node, cluster),
+            *_build_metrics_steps(distribution, node, cluster),
         ]
         for node in nodes
     }
-    return {name: once(each) for name, each in steps.items() if each}
+    return {name: script_from_steps(each) for name, each in steps.items() if each}
 
 
-def as_prepared(distribution: Distribution, node: Node, cluster: Cluster) -> Cluster:
+def mark_prepared(distribution: Distribution, node: Node, cluster: Cluster) -> Cluster:
     """Mark a node as prepared after an earlier phase ran its preparation script, so that `Prepare` does not repeat it."""
     fact = cluster.fact(node.name)
-    stamp = {f"stamp.{STAMP}": f"{digest(_steps(distribution, node, cluster))} ok"}
+    stamp = {f"stamp.{STAMP}": f"{digest_steps(_build_full_prepare_steps(distribution, node, cluster))} ok"}
     facts = {**cluster.facts, node.name: replace(fact, values={**fact.values, **stamp})}
     return replace(cluster, facts=facts, changed=cluster.changed | {node.name})
 
 
-def _steps(distribution: Distribution, node: Node, cluster: Cluster) -> list[Step]:
-    return with_notes(distribution, node, cluster, list(distribution.prepare(node, cluster.at(node.name))))
+def _build_full_prepare_steps(distribution: Distribution, node: Node, cluster: Cluster) -> list[Step]:
+    return with_inventory_steps(distribution, node, cluster, list(distribution.prepare(node, cluster.at(node.name))))
 
 
 def _has_every_image(distribution: Distribution, node: Node, cluster: Cluster) -> bool:
@@ -108,11 +108,11 @@ def _has_every_image(distribution: Distribution, node: Node, cluster: Cluster) -
     """
     if not cluster.delivery.untainted_images:
         return False
-    steps = list(distribution.prepare(node, with_images_everywhere(cluster.at(node.name))))
-    return is_stamped(cluster.fact(node.name), STAMP, with_notes(distribution, node, cluster, steps))
+    steps = list(distribution.prepare(node, with_images_on_all_nodes(cluster.at(node.name))))
+    return is_stamped(cluster.fact(node.name), STAMP, with_inventory_steps(distribution, node, cluster, steps))
 
 
-def with_notes(distribution: Distribution, node: Node, cluster: Cluster, steps: list[Step]) -> list[Step]:
+def with_inventory_steps(distribution: Distribution, node: Node, cluster: Cluster, steps: list[Step]) -> list[Step]:
     """Return the preparation steps that the completion marker covers.
 
     On an existing host, they include the inventory steps that let `down` undo the preparation.
@@ -121,39 +121,41 @@ def with_notes(distribution: Distribution, node: Node, cluster: Cluster, steps: 
     # as this node's data.
     checks = [step for step in steps if step.title == DISK_CHECK]
     changes = [step for step in steps if step.title != DISK_CHECK]
-    return [*checks, *prepare_notes(distribution, node, cluster.at(node.name), steps), *changes]
+    return [*checks, *build_prepare_inventory_steps(distribution, node, cluster.at(node.name), steps), *changes]
 
 
-def _prepare(distribution: Distribution, node: Node, cluster: Cluster, *, without_api: bool) -> list[Step]:
-    steps = _steps(distribution, node, cluster)
+def _build_pending_steps(distribution: Distribution, node: Node, cluster: Cluster, *, without_api: bool) -> list[Step]:
+    steps = _build_full_prepare_steps(distribution, node, cluster)
     fact = cluster.fact(node.name)
     is_prepared = is_stamped(fact, STAMP, steps) or _has_every_image(distribution, node, cluster)
-    if is_prepared and not _drifted(fact):
+    if is_prepared and not _has_drifted(fact):
         return []
     if without_api and fact.get("kube.state") == "joined" and isinstance(distribution, WaitsForApi):
         # Write no completion marker, because the next `up` must restart the node if the restore ends early.
-        return with_notes(distribution, node, cluster, list(distribution.prepare_without_api(node, cluster.at(node.name))))
-    return with_stamp(STAMP, steps, managed_paths(steps))
+        return with_inventory_steps(
+            distribution, node, cluster, list(distribution.prepare_without_api(node, cluster.at(node.name)))
+        )
+    return with_stamp(STAMP, steps, list_managed_paths(steps))
 
 
-def _keep_history(node: Node, cluster: Cluster) -> list[Step]:
+def _build_history_steps(node: Node, cluster: Cluster) -> list[Step]:
     steps = history_steps()
-    steps = [*note_paths("history", node, [HISTORY_FOLDER, *managed_paths(steps)]), *steps]
+    steps = [*add_paths_to_inventory("history", node, [HISTORY_FOLDER, *list_managed_paths(steps)]), *steps]
     fact = cluster.fact(node.name)
     is_current = is_stamped(fact, HISTORY_STAMP, steps) and fact.get("history") != "stopped"
-    return [] if is_current else with_stamp(HISTORY_STAMP, steps, managed_paths(steps))
+    return [] if is_current else with_stamp(HISTORY_STAMP, steps, list_managed_paths(steps))
 
 
-def _report_metrics(distribution: Distribution, node: Node, cluster: Cluster) -> list[Step]:
+def _build_metrics_steps(distribution: Distribution, node: Node, cluster: Cluster) -> list[Step]:
     fact = cluster.fact(node.name)
     if not _has_monitoring(cluster):
-        return [node_metrics.remove_step(f"{STAMPS}/{METRICS_STAMP}")] if fact.get(f"stamp.{METRICS_STAMP}") else []
-    from sloth.phases.health_probe import files_of
+        return [node_metrics.build_remove_step(f"{STAMPS}/{METRICS_STAMP}")] if fact.get(f"stamp.{METRICS_STAMP}") else []
+    from sloth.phases.health_probe import list_certificate_files
 
-    steps = node_metrics.install_steps(files_of(distribution), control_plane=node.is_control_plane)
-    steps = [*note_paths("metrics", node, managed_paths(steps)), *steps]
+    steps = node_metrics.build_install_steps(list_certificate_files(distribution), control_plane=node.is_control_plane)
+    steps = [*add_paths_to_inventory("metrics", node, list_managed_paths(steps)), *steps]
     is_current = is_stamped(fact, METRICS_STAMP, steps) and fact.get("metrics") != "stopped"
-    return [] if is_current else with_stamp(METRICS_STAMP, steps, managed_paths(steps))
+    return [] if is_current else with_stamp(METRICS_STAMP, steps, list_managed_paths(steps))
 
 
 def _has_monitoring(cluster: Cluster) -> bool:
@@ -161,12 +163,12 @@ def _has_monitoring(cluster: Cluster) -> bool:
     return node_metrics.ADDON in {*cluster.record.addons, *(each.name for each in cluster.spec.addons if each.enabled)}
 
 
-def _drifted(fact: Facts) -> bool:
+def _has_drifted(fact: Facts) -> bool:
     """Return whether a joined node's kernel settings or services have drifted. Completion markers cover only files."""
     stopped = any(state in ("inactive", "failed") for state in fact.below("unit.").values())
     return fact.get("kube.state") == "joined" and (stopped or bool(fact.below("drift.")))
 
 
-def managed_paths(steps: list[Step]) -> list[str]:
+def list_managed_paths(steps: list[Step]) -> list[str]:
     """List the files whose manual changes the completion marker must detect."""
     return [step.path for step in steps if isinstance(step, Put) or (isinstance(step, Upload) and not step.have)]

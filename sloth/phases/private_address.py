@@ -7,11 +7,11 @@ from typing import Any
 
 from sloth.errors import SlothError, raise_all
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, Say
+from sloth.model.phase import Each, PhaseRequest, Say
 from sloth.node_setup.private_address import ensure_private_address, lacks_private_address
 
 
-def repair_private_addresses(cluster: Cluster) -> Generator[Order, Any, None]:
+def repair_private_addresses(cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
     """Configure the private interface on each node that lacks its private address.
 
     Raises SlothError if a repair fails while there are nodes that still have to join.

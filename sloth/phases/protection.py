@@ -9,7 +9,7 @@ from typing import Any
 from sloth.clouds.protection import refuse_protected_resources
 from sloth.model.cloud import Found
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Order, PhaseRun, SurveyProtections
+from sloth.model.phase import PhaseRequest, PhaseRun, SurveyProtections
 
 
 @dataclass(frozen=True)
@@ -21,19 +21,19 @@ class CheckProtections:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Raise UsageError if a node has a protected resource, or MachinesError if a cloud does not report its protections."""
-        yield from guard_protected(self.names, cluster)
+        yield from refuse_protected_nodes(self.names, cluster)
         return cluster
 
 
-def guard_protected(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, None]:
+def refuse_protected_nodes(names: Collection[str], cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
     """Refuse to remove these nodes if they have protected resources. Call this before draining the first node.
 
     Raises UsageError, or MachinesError if a cloud does not report its protections.
     """
-    refuse_protected_resources((yield from list_protected(names, cluster)), "nodes cannot be removed")
+    refuse_protected_resources((yield from list_protected_resources(names, cluster)), "nodes cannot be removed")
 
 
-def list_protected(names: Collection[str], cluster: Cluster) -> Generator[Order, Any, list[Found]]:
+def list_protected_resources(names: Collection[str], cluster: Cluster) -> Generator[PhaseRequest, Any, list[Found]]:
     """List the protected resources that would be deleted with these nodes."""
     found: list[Found] = []
     for provider, placed in group_by_cloud(names, cluster).items():

@@ -9,7 +9,7 @@ from typing import Any
 from sloth.clouds.places import Placement
 from sloth.model.bill import BillItem, describe_total
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Order, Say
+from sloth.model.phase import PhaseRequest, Say
 from sloth.model.words import pluralize
 
 
@@ -22,7 +22,7 @@ class Fallback:
     placement: Placement
     wanted_price: float | None
 
-    def compare_prices(self) -> str:
+    def describe_prices(self) -> str:
         """Describe the prices of the fallback and of the first choice, as far as they are known."""
         if "price" not in self.placement:
             return "at an unknown spot price" if self.placement.get("spot") else "at an unknown price"
@@ -34,16 +34,16 @@ class Fallback:
         return f"at {price:.2f} instead of {self.wanted_price:.2f} {unit}"
 
 
-def announce_fallbacks(fallbacks: Sequence[Fallback]) -> Generator[Order, Any, None]:
+def announce_fallbacks(fallbacks: Sequence[Fallback]) -> Generator[PhaseRequest, Any, None]:
     """Warn about each fallback, with both prices."""
     names_by_text: dict[str, list[str]] = {}
     for fallback in fallbacks:
-        names_by_text.setdefault(f"{fallback.reason}; {fallback.compare_prices()}", []).append(fallback.name)
+        names_by_text.setdefault(f"{fallback.reason}; {fallback.describe_prices()}", []).append(fallback.name)
     for text, names in names_by_text.items():
         yield Say(text=f"{', '.join(names)}: {text}", warning=True)
 
 
-def announce_purchase(cluster: Cluster, items: Sequence[BillItem]) -> Generator[Order, Any, None]:
+def announce_purchase(cluster: Cluster, items: Sequence[BillItem]) -> Generator[PhaseRequest, Any, None]:
     """Report the total cost of one cloud's new machines in a single line."""
     count = sum(item.count for item in items)
     if count and not cluster.shows_bill:

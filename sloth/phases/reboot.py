@@ -14,28 +14,28 @@ from sloth.etcd.steps import wait_healthy
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Each, MakeMachines, Order, PhaseRun, Say, SurveyMachines, Together, UseLogins
+from sloth.model.phase import Each, MakeMachines, PhaseRequest, PhaseRun, Say, SurveyMachines, Together, UseLogins
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Script, Step, Wait, once, run_steps
+from sloth.model.step import Ask, Do, Script, Step, Wait, run_steps, script_from_steps
 from sloth.node_setup import admin
-from sloth.node_setup.kubectl.api import KUBELET_PORT, unknown, wait_api, wait_ready
-from sloth.node_setup.kubectl.cordon import release
-from sloth.node_setup.restarted import READ_BOOT, until_reported
+from sloth.node_setup.kubectl.api import KUBELET_PORT, create_node_not_found_error, wait_for_api, wait_for_node_ready
+from sloth.node_setup.kubectl.cordon import uncordon_step
+from sloth.node_setup.restarted import READ_BOOT, wait_for_restarted_nodes
 from sloth.phases.drain import drain_if_alive
 from sloth.phases.logins import Logins
-from sloth.phases.machines import node_of, request
-from sloth.phases.quorum import guard_pause
-from sloth.phases.server import kubectl_of, require_running, server_of
+from sloth.phases.machines import build_machine_request, build_node
+from sloth.phases.quorum import guard_temporary_stop
+from sloth.phases.server import get_kubectl_command, require_running, require_working_server
 
 LoginFor = Callable[[Node, Record], Login]
 OWN_REBOOT_DELAY = 30  # seconds for a sloth process on the node itself to save its state and release the lock
-WHY = "reboot"  # the reason in the cordoned node's annotation
+CORDON_REASON = "reboot"  # the reason in the cordoned node's annotation
 # The timeout of each successive login attempt, in seconds. Between attempts, the provider is asked whether the machine is off,
 # because some machines (containers) do not restart by themselves. The last timeout allows for a slow server to boot.
-_PATIENCE = (2.0, 5.0, 15.0, 60.0, 420.0)
-_MAY_BOOT = {"connect/unreachable", "connect/lost", "connect/refused", "connect/no-banner"}
+_LOGIN_TIMEOUTS = (2.0, 5.0, 15.0, 60.0, 420.0)
+_BOOTING_ERROR_CODES = {"connect/unreachable", "connect/lost", "connect/refused", "connect/no-banner"}
 # By default, a systemd timer can fire up to a minute late (systemd.timer(5), AccuracySec).
-_GO = "systemd-run --quiet --collect --on-active={}s --timer-property=AccuracySec=100ms systemctl reboot"
+_REBOOT_COMMAND = "systemd-run --quiet --collect --on-active={}s --timer-property=AccuracySec=100ms systemctl reboot"
 
 
 @dataclass(frozen=True)
@@ -55,57 +55,65 @@ class Reboot:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Reboot the nodes one after another, and stop at the first failure. Raises SlothError."""
-        from sloth.phases.release import release_on_failure  # imported late, because an idle `up` does not need it
+        from sloth.phases.release import uncordon_on_failure  # imported late, because an idle `up` does not need it
 
         require_running(cluster, self.names)
         for name in dict.fromkeys(self.names):
-            node, server = cluster.node(name), server_of(cluster, avoid=(name,))
+            node, server = cluster.node(name), require_working_server(cluster, avoid=(name,))
             if node.is_control_plane:
                 yield from self._guard_quorum(node, server, cluster)
-            node_reboot = self._one(node, server, cluster)
-            cluster = yield from release_on_failure(
-                node_reboot, [name], server, cluster, kubectl=kubectl_of(self.distribution), why=WHY
+            node_reboot = self._reboot_node(node, server, cluster)
+            cluster = yield from uncordon_on_failure(
+                node_reboot, [name], server, cluster, kubectl=get_kubectl_command(self.distribution), why=CORDON_REASON
             )
         return cluster
 
-    def _guard_quorum(self, node: Node, server: Node, cluster: Cluster) -> Generator[Order, Any, None]:
+    def _guard_quorum(self, node: Node, server: Node, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
         is_alone = sum(lease.role == "control-plane" for lease in cluster.record.leases) == 1
         hint = "add --accept-outage" if is_alone else "bring the others back first, or add --accept-outage"
         try:
-            yield from guard_pause(self.distribution, server, [node.name], cluster, accept=self.accept_outage, hint=hint)
+            yield from guard_temporary_stop(self.distribution, server, [node.name], cluster, accept=self.accept_outage, hint=hint)
         except KubernetesError as error:
             if cluster.silent_servers:  # the user should first find out why the servers are unreachable
                 error.detail, error.hint = f"{error.detail}\n{hint}", "sloth health"
             raise
 
-    def _one(self, node: Node, server: Node, cluster: Cluster) -> PhaseRun:
-        kubectl = kubectl_of(self.distribution)
-        yield from self._empty(node.name, server, cluster)
-        begun = yield Each(title=f"reboot {node.name}", scripts={node.name: begin_reboot()})
+    def _reboot_node(self, node: Node, server: Node, cluster: Cluster) -> PhaseRun:
+        kubectl = get_kubectl_command(self.distribution)
+        yield from self._drain_node(node.name, server, cluster)
+        begun = yield Each(title=f"reboot {node.name}", scripts={node.name: schedule_reboot()})
         before, time = begun[node.name]
         booted = partial(wait_for_boot, node, before, self.distribution.kubelet_unit(node.role))
         node, boot = yield from log_in_again(node, cluster, self.login_for, booted)
         nodes = tuple(node if each.name == node.name else each for each in cluster.nodes)
         cluster = replace(cluster, nodes=nodes, changed=cluster.changed | {node.name})
-        steps = [*wait_until_back(self.distribution, node, boot, time), release(node.name, kubectl)]
-        yield Each(title=f"wait for {node.name}", scripts={server.name: once(steps)})
+        steps = [*build_health_wait_steps(self.distribution, node, boot, time), uncordon_step(node.name, kubectl)]
+        yield Each(title=f"wait for {node.name}", scripts={server.name: script_from_steps(steps)})
         yield Say(text=Activity(f"{node.name} was rebooted"))
         return cluster
 
-    def _empty(self, name: str, server: Node, cluster: Cluster) -> Generator[Order, Any, None]:
-        from sloth.phases.vacate import Vacate  # imported late, because an idle `up` does not need it
+    def _drain_node(self, name: str, server: Node, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
+        from sloth.phases.vacate import TemporaryDrain  # imported late, because an idle `up` does not need it
 
-        work = Vacate(reboots=True)
+        work = TemporaryDrain(reboots=True)
         lives = yield from drain_if_alive(
-            self.distribution, server, name, cluster, ready=False, seconds=self.seconds, budgets=self.force, why=WHY, work=work
+            self.distribution,
+            server,
+            name,
+            cluster,
+            ready=False,
+            seconds=self.seconds,
+            budgets=self.force,
+            why=CORDON_REASON,
+            work=work,
         )
         if lives is None:
-            raise unknown(name)
+            raise create_node_not_found_error(name)
 
 
 def reboot_new_host(node: Node, cluster: Cluster, login_for: LoginFor) -> PhaseRun:
     """Reboot a host that has not joined yet, and wait until it has started its services."""
-    begun = yield Each(title=f"reboot {node.name}", scripts={node.name: begin_reboot()})
+    begun = yield Each(title=f"reboot {node.name}", scripts={node.name: schedule_reboot()})
     before, _ = begun[node.name]
     node, _ = yield from log_in_again(node, cluster, login_for, partial(_wait_for_system, before))
     return replace(cluster, nodes=tuple(node if each.name == node.name else each for each in cluster.nodes))
@@ -124,52 +132,52 @@ def _wait_for_system(before: str) -> Script[str]:
 
 def log_in_again(
     node: Node, cluster: Cluster, login_for: LoginFor, script: Callable[[], Script[str]]
-) -> Generator[Order, Any, tuple[Node, str]]:
+) -> Generator[PhaseRequest, Any, tuple[Node, str]]:
     """Retry logging in to a rebooting machine until the script succeeds. The provider starts the machine if it stays off.
 
     Returns the node, whose address may have changed, and the script's result.
     """
     error: Exception = InternalError("engine/no-login", f"{node.name} was not attempted", hint="sloth up --debug")
-    for patience in _PATIENCE:
+    for patience in _LOGIN_TIMEOUTS:
         yield UseLogins(logins=(replace(Logins(cluster, login_for).build(node), patience=patience, is_booting=True),))
-        answers = yield Each(title=f"wait for {node.name}", scripts={node.name: _allow_silence(script())}, gather=True)
+        answers = yield Each(title=f"wait for {node.name}", scripts={node.name: _tolerate_unreachable(script())}, gather=True)
         if isinstance(answers[node.name], str):
             return node, answers[node.name]
         error = answers[node.name]
-        if not isinstance(error, ConnectError) or error.code not in _MAY_BOOT:
+        if not isinstance(error, ConnectError) or error.code not in _BOOTING_ERROR_CODES:
             break
         started = yield from start_if_off(node.lease, cluster)
         node = started or node
     raise error
 
 
-def _allow_silence(script: Script[str]) -> Script[str | ConnectError]:
+def _tolerate_unreachable(script: Script[str]) -> Script[str | ConnectError]:
     """Return the connection error of a rebooting machine as a result, so that it is not displayed as a failure."""
     try:
         return (yield from script)
     except ConnectError as error:
-        if error.code not in _MAY_BOOT:
+        if error.code not in _BOOTING_ERROR_CODES:
             raise
         return error
 
 
-def wait_until_back(distribution: Distribution, node: Node, boot: str, time: str) -> list[Step]:
+def build_health_wait_steps(distribution: Distribution, node: Node, boot: str, time: str) -> list[Step]:
     """Return the steps that wait, on a control-plane node, until a rebooted node is healthy again.
 
     `boot` is the node's new boot ID, and `time` is the time of the reboot according to the node's clock.
     """
-    kubectl = kubectl_of(distribution)
-    steps: list[Step] = [wait_api(kubectl, 180.0)]
+    kubectl = get_kubectl_command(distribution)
+    steps: list[Step] = [wait_for_api(kubectl, 180.0)]
     if node.is_control_plane and isinstance(distribution, HasEtcd):
         steps.append(wait_healthy(distribution.etcd_access(), node.mesh_address, node.name))
     # A container keeps its boot ID, so the node must also report after `time`. This is a `Wait` step, because a dry run would
     # execute an `Ask` step and wait for a reboot that it only predicted.
-    questions = until_reported({node.name: time}, kubectl)
+    questions = wait_for_restarted_nodes({node.name: time}, kubectl)
     steps += [Wait(title=ask.title, until=ask.run, timeout=ask.timeout) for ask in questions if isinstance(ask, Ask)]
-    return [*steps, wait_ready(node.name, kubectl, unit=distribution.kubelet_unit(node.role), boot=boot)]
+    return [*steps, wait_for_node_ready(node.name, kubectl, unit=distribution.kubelet_unit(node.role), boot=boot)]
 
 
-def begin_reboot(delay: int = 1) -> Script[tuple[str, str]]:
+def schedule_reboot(delay: int = 1) -> Script[tuple[str, str]]:
     """Schedule a reboot, and return the node's boot ID and time from before the reboot.
 
     The reboot starts after `delay` seconds, so that the node can still send its response.
@@ -177,7 +185,9 @@ def begin_reboot(delay: int = 1) -> Script[tuple[str, str]]:
     questions: list[Step] = [Ask(title="read the boot id", run=READ_BOOT), Ask(title="read the clock", run="date -u +%FT%TZ")]
     boot, time = (result.out for result in (yield from run_steps(questions)))
     # A batch is sent again if its connection is lost, and by then the node may already have rebooted.
-    yield Do(title="reboot", unless=f"[ \"$({READ_BOOT})\" != '{boot}' ]", run=_GO.format(delay), hint="systemctl reboot")
+    yield Do(
+        title="reboot", unless=f"[ \"$({READ_BOOT})\" != '{boot}' ]", run=_REBOOT_COMMAND.format(delay), hint="systemctl reboot"
+    )
     return boot, time
 
 
@@ -195,7 +205,7 @@ def wait_for_boot(node: Node, before: str, unit: str) -> Script[str]:
     return boot.out
 
 
-def start_if_off(lease: Lease, cluster: Cluster) -> Generator[Order, Any, Node | None]:
+def start_if_off(lease: Lease, cluster: Cluster) -> Generator[PhaseRequest, Any, Node | None]:
     """Start the machine through its provider if it is off, and return its node, whose address or port may have changed.
 
     A deleted machine is not recreated here, because that would be a different node.
@@ -205,5 +215,5 @@ def start_if_off(lease: Lease, cluster: Cluster) -> Generator[Order, Any, Node |
     seen = machines.get(lease.name)
     if seen is None or seen.running:
         return None
-    (made,) = yield MakeMachines(provider=lease.provider, wanted=(request(lease, cluster),))
-    return node_of(lease, made, cluster.spec)
+    (made,) = yield MakeMachines(provider=lease.provider, wanted=(build_machine_request(lease, cluster),))
+    return build_node(lease, made, cluster.spec)

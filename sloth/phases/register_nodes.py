@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.registration import find_registering_unit, list_unregistered
-from sloth.model.step import Do, once
+from sloth.model.registration import find_registering_unit, list_unregistered_nodes
+from sloth.model.step import Do, script_from_steps
 
 
 @dataclass(frozen=True)
@@ -20,13 +20,13 @@ class RegisterNodes:
     title: str = "Register nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        unregistered = list_unregistered(cluster.record, cluster.facts)
+        unregistered = list_unregistered_nodes(cluster.record, cluster.facts)
         scripts = {}
         for node in cluster.answering:
             if node.name in unregistered and (unit := find_registering_unit(cluster.fact(node.name))):
                 yield Say(text=f"{node.name}: its Node object was deleted, so its kubelet restarts to register it again")
                 run = f"systemctl restart --no-block {unit}"
-                scripts[node.name] = once([Do(title=f"restart {unit}", run=run, hint=f"journalctl -u {unit} -n 50")])
+                scripts[node.name] = script_from_steps([Do(title=f"restart {unit}", run=run, hint=f"journalctl -u {unit} -n 50")])
         if scripts:
             yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))

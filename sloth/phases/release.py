@@ -8,32 +8,32 @@ from typing import Any, TypeVar
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, Say
+from sloth.model.phase import Each, PhaseRequest, Say
 from sloth.model.step import Script
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.node_setup.kubectl.api import check_node_alive
-from sloth.node_setup.kubectl.cordon import release_all
+from sloth.node_setup.kubectl.cordon import uncordon_nodes
 
 T = TypeVar("T")
 
 
-def release_on_failure(
-    part: Generator[Order, Any, T], names: Sequence[str], server: Node, cluster: Cluster, *, kubectl: str, why: str
-) -> Generator[Order, Any, T]:
+def uncordon_on_failure(
+    part: Generator[PhaseRequest, Any, T], names: Sequence[str], server: Node, cluster: Cluster, *, kubectl: str, why: str
+) -> Generator[PhaseRequest, Any, T]:
     """Run part of a phase. If it fails, uncordon the Ready nodes that were cordoned for `why`, and re-raise the error."""
     try:
         return (yield from part)
     except Interrupted:
         raise
     except (SlothError, ManyErrors):
-        title = f"put {name_some(names)} back into service"
-        answers = yield Each(title=title, scripts={server.name: release_ready(names, cluster, kubectl, why)}, gather=True)
+        title = f"put {format_short_list(names)} back into service"
+        answers = yield Each(title=title, scripts={server.name: uncordon_ready_nodes(names, cluster, kubectl, why)}, gather=True)
         if isinstance(failure := answers[server.name], SlothError | ManyErrors):
-            yield Say(text=f"{name_some(names)} may still be cordoned: {flat([failure])[0].summary}", warning=True)
+            yield Say(text=f"{format_short_list(names)} may still be cordoned: {flat([failure])[0].summary}", warning=True)
         raise
 
 
-def release_ready(names: Sequence[str], cluster: Cluster, kubectl: str, why: str) -> Script[None]:
+def uncordon_ready_nodes(names: Sequence[str], cluster: Cluster, kubectl: str, why: str) -> Script[None]:
     """Uncordon the Ready nodes that were cordoned for `why`.
 
     A node that is not Ready keeps its annotation, which tells the next run to finish the work on that node.
@@ -44,4 +44,4 @@ def release_ready(names: Sequence[str], cluster: Cluster, kubectl: str, why: str
         if is_alive:
             ready.append(name)
     if ready:
-        yield from release_all(ready, kubectl, why)
+        yield from uncordon_nodes(ready, kubectl, why)

@@ -7,33 +7,33 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.move_notes import list_move_notes, without_moves_from
-from sloth.backup.node_transfer import UNSEEN, TransferView
+from sloth.backup.move_notes import list_moved_volumes, without_moves_from
+from sloth.backup.node_transfer import NULL_VIEW, TransferView
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.node import HELD, Lease, Login, Node
-from sloth.model.phase import DeleteMachines, Each, Order, PhaseRun, UpdateRecord
+from sloth.model.node import CORDONED_ANNOTATION, Lease, Login, Node
+from sloth.model.phase import DeleteMachines, Each, PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.volume import Volume
-from sloth.model.words import name_some
-from sloth.phases.clean import clean_left
+from sloth.model.words import format_short_list
+from sloth.phases.clean import clean_removed_host
 from sloth.phases.drain import drain_if_alive, with_kubeconfig
 from sloth.phases.leave_check import mark_leaving
-from sloth.phases.longhorn import leave_longhorn
-from sloth.phases.plan import list_leaving
-from sloth.phases.protection import guard_protected
-from sloth.phases.quorum import guard
-from sloth.phases.server import api_order, working_server
-from sloth.phases.tailnet import name_deleted_devices
-from sloth.phases.volume_guard import accept_loss, find_endangered, guard_new_volumes
+from sloth.phases.longhorn import remove_node_from_longhorn
+from sloth.phases.plan import list_leaving_nodes
+from sloth.phases.protection import refuse_protected_nodes
+from sloth.phases.quorum import guard_and_snapshot
+from sloth.phases.server import build_api_request, find_working_server
+from sloth.phases.tailnet import report_leftover_devices
+from sloth.phases.volume_guard import accept_loss, find_volumes_at_risk, guard_new_volumes
 
 if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.phases.claims.receivers import MovePlan
 
-_WHY = "removal"  # the reason in the cordoned node's annotation
+_CORDON_REASON = "removal"  # the reason in the cordoned node's annotation
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ class RemoveNodes:
 
     distribution: Distribution
     login_for: Callable[[Node, Record], Login]
-    transfers: TransferView = UNSEEN
+    transfers: TransferView = NULL_VIEW
     title: str = "Remove nodes"
     # Called for each drained node, with a cluster that no longer contains the node.
     release: Callable[[Lease, Cluster], PhaseRun] | None = None
@@ -54,22 +54,22 @@ class RemoveNodes:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Complete the plan's removals, including interrupted ones, except for nodes still in service. Raises KubernetesError."""
         serving = {node.name for node in cluster.nodes}
-        if list_move_notes(cluster.record) and working_server(cluster):  # needed even after a removal was cancelled
-            from sloth.phases.claims.hand_over import settle_moves
+        if list_moved_volumes(cluster.record) and find_working_server(cluster):  # needed even after a removal was cancelled
+            from sloth.phases.claims.hand_over import resolve_interrupted_moves
 
-            cluster = yield from settle_moves(cluster)
+            cluster = yield from resolve_interrupted_moves(cluster)
         return (yield from self.remove([lease for lease in cluster.plan.remove if lease.name not in serving], cluster))
 
     def remove(self, leases: Sequence[Lease], cluster: Cluster) -> PhaseRun:
         """Remove these nodes in this order. Raises KubernetesError."""
         names = [lease.name for lease in leases]
-        yield from guard_protected(names, cluster)
+        yield from refuse_protected_nodes(names, cluster)
         if any(cluster.record.node(name).successors for name in names):  # `Leases` marks only nodes without successors
             cluster = replace(cluster, record=(yield UpdateRecord(change=partial(mark_leaving, names=names))))
         for done, lease in enumerate(leases):
-            server = working_server(_without(cluster, names)) or next(iter(self.joined), None)
+            server = find_working_server(_without_nodes(cluster, names)) or next(iter(self.joined), None)
             if server:
-                cluster = yield from self._leave(server, lease, names[done:], cluster, is_first=not done)
+                cluster = yield from self._remove_from_kubernetes(server, lease, names[done:], cluster, is_first=not done)
             elif cluster.record.node(lease.name).joined:
                 raise KubernetesError(
                     "kubernetes/no-server",
@@ -78,37 +78,41 @@ class RemoveNodes:
                 )
             yield DeleteMachines(provider=lease.provider, names=(lease.name,))
             if not lease.ordinal:  # an existing host
-                yield from clean_left(self.distribution, self.login_for, lease, cluster)
+                yield from clean_removed_host(self.distribution, self.login_for, lease, cluster)
             if server:
-                yield from leave_longhorn(self.distribution, server, lease.name, cluster)
-                yield from self._drop_copies(server, lease.name, cluster)
-            record = yield UpdateRecord(change=partial(_forget, lease.name))
-            cluster = replace(_without(cluster, [lease.name]), record=record, changed=cluster.changed | {lease.name})
-        yield from name_deleted_devices(cluster, leases)
+                yield from remove_node_from_longhorn(self.distribution, server, lease.name, cluster)
+                yield from self._delete_replica_claims(server, lease.name, cluster)
+            record = yield UpdateRecord(change=partial(_remove_node_from_record, lease.name))
+            cluster = replace(_without_nodes(cluster, [lease.name]), record=record, changed=cluster.changed | {lease.name})
+        yield from report_leftover_devices(cluster, leases)
         return cluster
 
-    def _leave(self, server: Node, lease: Lease, going: Sequence[str], cluster: Cluster, *, is_first: bool) -> PhaseRun:
+    def _remove_from_kubernetes(
+        self, server: Node, lease: Lease, going: Sequence[str], cluster: Cluster, *, is_first: bool
+    ) -> PhaseRun:
         """Remove the first node in `going` from Kubernetes and etcd."""
-        from sloth.phases.claims.hand_over import DrainUsersLast, hand_over, prepare_moves  # slow to import
+        from sloth.phases.claims.hand_over import DrainUsersLast, migrate_volumes, prepare_moves  # slow to import
 
         if lease.role == "control-plane":
-            yield from guard(self.distribution, server, [lease.name], cluster)
+            yield from guard_and_snapshot(self.distribution, server, [lease.name], cluster)
         # A new server does not exist in a dry run, so the old server's API is used until that server leaves.
-        api_server = working_server(_without(cluster, going)) or working_server(cluster) or server
+        api_server = find_working_server(_without_nodes(cluster, going)) or find_working_server(cluster) or server
         cluster, plan = yield from self._guard_volumes(api_server, going, cluster, is_first=is_first)
         moves = [move for move in plan.moves if move.volume.has_folder_on(lease.name)]
         if moves:
             yield from prepare_moves(moves)
         members = [name for name in going if cluster.record.node(name).joined]
         if is_first and members and len(going) > 1:  # so that no pod moves to a node that leaves next
-            yield from self._order(f"cordon {name_some(members)}", partial(_hold, members), api_server, cluster)
+            yield from self._run_api_request(
+                f"cordon {format_short_list(members)}", partial(_cordon_for_removal, members), api_server, cluster
+            )
         work = DrainUsersLast(moves) if moves else None
         is_alive = yield from drain_if_alive(self.distribution, api_server, lease.name, cluster, in_turn=True, work=work)
         if moves:
-            cluster = yield from hand_over(moves, plan.sources[lease.name], self.transfers, cluster)
-        if is_alive or _list_rebuilt(lease.name, cluster):
+            cluster = yield from migrate_volumes(moves, plan.sources[lease.name], self.transfers, cluster)
+        if is_alive or _list_rebuilt_volumes(lease.name, cluster):
             cluster = yield from guard_new_volumes(self.distribution, api_server, lease.name, cluster)
-        cluster = _without(cluster, [lease.name])
+        cluster = _without_nodes(cluster, [lease.name])
         if self.release:
             cluster = yield from self.release(lease, cluster)
         yield Each(title=f"remove {lease.name}", scripts={server.name: self.distribution.evict(server, lease.name, cluster)})
@@ -116,45 +120,51 @@ class RemoveNodes:
 
     def _guard_volumes(
         self, server: Node, names: Sequence[str], cluster: Cluster, *, is_first: bool
-    ) -> Generator[Order, Any, tuple[Cluster, MovePlan]]:
+    ) -> Generator[PhaseRequest, Any, tuple[Cluster, MovePlan]]:
         """Plan the volume moves, and refuse to continue if a volume cannot move and its loss was not accepted.
 
         This runs before each drain, because a node may have received a volume since the last check.
         """
         from sloth.phases.claims.receivers import describe_departure, plan_moves
 
-        volumes = yield from find_endangered(self.distribution, server, names, cluster)
+        volumes = yield from find_volumes_at_risk(self.distribution, server, names, cluster)
         rebuilt = [volume for volume in volumes if volume.is_rebuilt]
         earlier = [volume for volume in cluster.rebuilt_volumes if volume not in volumes]
         cluster = replace(cluster, rebuilt_volumes=(*earlier, *rebuilt))
         volumes = [volume for volume in volumes if not volume.is_rebuilt]
         plan = yield from plan_moves(volumes, [describe_departure(names, cluster)], self.login_for, cluster)
         try:
-            return (yield from accept_loss(plan.list_left(volumes), cluster, list(plan.obstacles.values()))), plan
+            return (yield from accept_loss(plan.list_unmoved_volumes(volumes), cluster, list(plan.obstacles.values()))), plan
         except KubernetesError as error:
             if error.code == "volumes/would-be-lost":
                 if not is_first:
-                    yield from self._order(f"uncordon {name_some(names)}", partial(_free, names), server, cluster)
-                yield UpdateRecord(change=partial(_unmark, cluster.spec, names))
+                    yield from self._run_api_request(
+                        f"uncordon {format_short_list(names)}", partial(_undo_removal_cordons, names), server, cluster
+                    )
+                yield UpdateRecord(change=partial(_clear_leaving_marks, cluster.spec, names))
             raise
 
-    def _drop_copies(self, server: Node, name: str, cluster: Cluster) -> Generator[Order, Any, None]:
+    def _delete_replica_claims(self, server: Node, name: str, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
         """Delete the PVCs of a node that has left, so that their controllers build new copies on other nodes."""
-        if volumes := _list_rebuilt(name, cluster):
-            from sloth.phases.copies import drop_copies  # slow to import
+        if volumes := _list_rebuilt_volumes(name, cluster):
+            from sloth.phases.copies import delete_spare_copies  # slow to import
 
-            yield from self._order(f"delete the copies of {name}", partial(drop_copies, volumes), server, cluster)
+            yield from self._run_api_request(
+                f"delete the copies of {name}", partial(delete_spare_copies, volumes), server, cluster
+            )
 
-    def _order(self, title: str, work: Callable[..., bool], server: Node, cluster: Cluster) -> Generator[Order, Any, None]:
-        order = api_order(title, server, cluster, work, awaits=True)
+    def _run_api_request(
+        self, title: str, work: Callable[..., bool], server: Node, cluster: Cluster
+    ) -> Generator[PhaseRequest, Any, None]:
+        order = build_api_request(title, server, cluster, work, awaits=True)
         yield (yield from with_kubeconfig(order, self.distribution, cluster))
 
 
-def _list_rebuilt(name: str, cluster: Cluster) -> list[Volume]:
+def _list_rebuilt_volumes(name: str, cluster: Cluster) -> list[Volume]:
     return [volume for volume in cluster.rebuilt_volumes if name in volume.nodes]
 
 
-def _without(cluster: Cluster, names: Collection[str]) -> Cluster:
+def _without_nodes(cluster: Cluster, names: Collection[str]) -> Cluster:
     return replace(
         cluster,
         nodes=tuple(node for node in cluster.nodes if node.name not in names),
@@ -164,32 +174,36 @@ def _without(cluster: Cluster, names: Collection[str]) -> Cluster:
     )
 
 
-def _forget(name: str, record: Record) -> Record:
+def _remove_node_from_record(name: str, record: Record) -> Record:
     return without_moves_from(record, name).without_node(name)
 
 
-def _hold(names: Sequence[str], client: Client, _say: object) -> bool:
+def _cordon_for_removal(names: Sequence[str], client: Client, _say: object) -> bool:
     client.maintenance.wait_for_api()
-    return sum(client.maintenance.hold(name, _WHY) for name in _read_holders(client, names)) > 0
+    return sum(client.maintenance.hold(name, _CORDON_REASON) for name in _read_cordon_reasons(client, names)) > 0
 
 
-def _free(names: Sequence[str], client: Client, _say: object) -> bool:
+def _undo_removal_cordons(names: Sequence[str], client: Client, _say: object) -> bool:
     """Uncordon only the nodes that were cordoned for the removal."""
-    return sum(client.uncordon(name) for name, why in _read_holders(client, names).items() if why == _WHY) > 0
+    return sum(client.uncordon(name) for name, why in _read_cordon_reasons(client, names).items() if why == _CORDON_REASON) > 0
 
 
-def _read_holders(client: Client, names: Sequence[str]) -> dict[str, str]:
+def _read_cordon_reasons(client: Client, names: Sequence[str]) -> dict[str, str]:
     """Map each given node that still exists in Kubernetes to the reason for which sloth cordoned it."""
     resource = client.resource("nodes")
     items = client.look_up((resource, "", name) for name in names)
-    return {item["metadata"]["name"]: (item["metadata"].get("annotations") or {}).get(HELD, "") for item in items if item}
+    return {
+        item["metadata"]["name"]: (item["metadata"].get("annotations") or {}).get(CORDONED_ANNOTATION, "")
+        for item in items
+        if item
+    }
 
 
-def _unmark(spec: ClusterSpec, names: Sequence[str], record: Record) -> Record:
+def _clear_leaving_marks(spec: ClusterSpec, names: Sequence[str], record: Record) -> Record:
     """Clear the nodes' `leaving` marks if the spec alone removes them, so that the user can keep them by undoing the edit."""
     unmarked = record
     for name in names:
         unmarked = unmarked.with_node(name, leaving=False)
-    by_spec = {lease.name for lease in list_leaving(spec, unmarked)}
+    by_spec = {lease.name for lease in list_leaving_nodes(spec, unmarked)}
     waiting = {name for name in by_spec if record.node(name).successors}
     return unmarked if by_spec - waiting <= set(names) <= by_spec else record

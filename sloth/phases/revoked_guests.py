@@ -10,7 +10,7 @@ from sloth.model.node import Node
 from sloth.model.phase import PhaseRun, UpdateRecord
 
 
-def note_revoked(cluster: Cluster) -> PhaseRun:
+def record_revoked_access(cluster: Cluster) -> PhaseRun:
     """Record the revoked clients and links that unreachable nodes still allow, and report them on every run.
 
     Call this after the reachable nodes have been updated to allow only the clients and links in the spec.
@@ -19,7 +19,7 @@ def note_revoked(cluster: Cluster) -> PhaseRun:
     for node in cluster.nodes:
         known = cluster.record.node(node.name)
         is_behind = known.was_reached and not cluster.answers(node.name)
-        guests = tuple(dict.fromkeys([*known.revoked_guests, *_list_revoked(node, cluster)])) if is_behind else ()
+        guests = tuple(dict.fromkeys([*known.revoked_guests, *_list_revoked_guests(node, cluster)])) if is_behind else ()
         if guests:
             cluster = cluster.with_waiting(f"shutting out {', '.join(guests)}, which it still lets in", [node.name])
         if guests != known.revoked_guests and not cluster.fact(node.name).is_untouched:
@@ -29,7 +29,7 @@ def note_revoked(cluster: Cluster) -> PhaseRun:
     return replace(cluster, record=(yield UpdateRecord(change=lambda record: record.with_nodes(changes))))
 
 
-def _list_revoked(node: Node, cluster: Cluster) -> list[str]:
+def _list_revoked_guests(node: Node, cluster: Cluster) -> list[str]:
     """List the clients and links from the saved spec that the node allowed, and that now lose some or all of their access."""
     mesh = cluster.spec.mesh
     recorded = cluster.record.document.get("spec", {}).get("mesh", {})

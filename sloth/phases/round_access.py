@@ -11,16 +11,16 @@ from ipaddress import IPv4Address, ip_network
 
 from sloth.clouds import public_address as lookup
 from sloth.clouds.access import AUTO
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.errors import ConfigError
 from sloth.mesh.ways import is_public
 from sloth.model.cluster import Cluster
-from sloth.model.maintenance import own_node
+from sloth.model.maintenance import get_local_node_name
 from sloth.model.phase import PhaseRun, Say, UpdateRecord
 
 
 @dataclass(frozen=True)
-class AdmitOwnNode:
+class AllowOwnNode:
     """A phase that saves the addresses of the node on which sloth runs as allowed SSH sources.
 
     The addresses are saved in the state, so that the next firewall update from any computer includes them.
@@ -30,8 +30,8 @@ class AdmitOwnNode:
     title: str = "Allow access from the control plane"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        own = next((node for node in cluster.nodes if node.name == own_node()), None)
-        if own is None or not cloud_named(self.provider):
+        own = next((node for node in cluster.nodes if node.name == get_local_node_name()), None)
+        if own is None or not find_cloud(self.provider):
             return cluster
         known, address = cluster.record.node(own.name).ssh_sources, _parse_ipv4(own.machine.address)
         found = [f"{address}/32"] if address and (is_public(address) or own.lease.provider == self.provider) else []

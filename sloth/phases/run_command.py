@@ -45,7 +45,7 @@ class RunCommand:
         """Run the command on all selected nodes in parallel, with one round trip per node."""
         scripts = {node.name: self._script() for node in self.choose(cluster)}
         answers = yield Each(title=self.title, scripts=scripts, width=self.width, gather=True)
-        self.said = [_said(name, answer) for name, answer in answers.items()]
+        self.said = [_to_command_result(name, answer) for name, answer in answers.items()]
         return cluster
 
     def _script(self) -> Script[Result]:
@@ -55,7 +55,7 @@ class RunCommand:
         return (yield from run_step(Do(title="run a command", run=run, timeout=self.seconds, exact=True)))
 
 
-def _said(name: str, answer: Result | Exception) -> CommandResult:
+def _to_command_result(name: str, answer: Result | Exception) -> CommandResult:
     """Convert a step's result or error to a `CommandResult`. Errors that are unrelated to the command are raised."""
     if isinstance(answer, Result):
         end = _END.search(answer.out)

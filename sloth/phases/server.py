@@ -11,12 +11,12 @@ from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import ConnectError, KubernetesError, UsageError, is_silence, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
-from sloth.model.missed import as_recorded
+from sloth.model.missed import get_effective_facts
 from sloth.model.node import Node
 from sloth.model.phase import Api, Each, PhaseRun
 from sloth.model.record import Record
 from sloth.model.step import Ask, Script, run_step
-from sloth.phases.inspect import parse
+from sloth.phases.inspect import parse_inspection_facts
 
 
 @dataclass(frozen=True)
@@ -30,26 +30,33 @@ class FindServer:
         """Query all control-plane nodes in parallel, with one query each."""
         scripts = {node.name: self._ask() for node in cluster.answering_control_plane}
         answers = yield Each(title=self.title, scripts=scripts, gather=True, may_fail=True)
-        raise_all("no usable control-plane node", [x for x in answers.values() if isinstance(x, Exception) and not _silent(x)])
-        seen = {name: as_recorded(cluster.record, name, answer) for name, answer in answers.items() if isinstance(answer, Facts)}
+        raise_all(
+            "no usable control-plane node",
+            [x for x in answers.values() if isinstance(x, Exception) and not _is_unreachable_error(x)],
+        )
+        seen = {
+            name: get_effective_facts(cluster.record, name, answer)
+            for name, answer in answers.items()
+            if isinstance(answer, Facts)
+        }
         unreachable = {name: answer for name, answer in answers.items() if is_silence(answer)}
         cluster = replace(cluster, facts={**cluster.facts, **seen}).with_silent(unreachable)
-        server_of(cluster)
+        require_working_server(cluster)
         return cluster
 
     def _ask(self) -> Script[Facts]:
         result = yield from run_step(Ask(title="read the Kubernetes state", run=self.distribution.probe()))
-        return parse(result, 0.0)
+        return parse_inspection_facts(result, 0.0)
 
 
-def _silent(error: Exception) -> bool:
+def _is_unreachable_error(error: Exception) -> bool:
     return isinstance(error, ConnectError) or is_silence(error)
 
 
-def server_of(cluster: Cluster, avoid: Collection[str] = ()) -> Node:
+def require_working_server(cluster: Cluster, avoid: Collection[str] = ()) -> Node:
     """Return a working control-plane node, preferably one that is not in `avoid`. Raises KubernetesError."""
     others = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in avoid))
-    server = working_server(others) or working_server(cluster)
+    server = find_working_server(others) or find_working_server(cluster)
     if server is None:
         raise KubernetesError(
             "kubernetes/no-server",
@@ -62,7 +69,7 @@ def server_of(cluster: Cluster, avoid: Collection[str] = ()) -> Node:
     return server
 
 
-def api_servers(cluster: Cluster) -> tuple[Node, ...]:
+def list_api_servers(cluster: Cluster) -> tuple[Node, ...]:
     """Return the joined control-plane nodes through which to reach the API. Raises KubernetesError if none is running."""
     servers = tuple(node for node in cluster.answering_control_plane if cluster.record.node(node.name).joined)
     if not servers:
@@ -72,7 +79,7 @@ def api_servers(cluster: Cluster) -> tuple[Node, ...]:
     return servers
 
 
-def api_order(
+def build_api_request(
     title: str, server: Node | None, cluster: Cluster, work: Callable[..., Any], *, changes: bool = True, awaits: bool = False
 ) -> Api:
     """Build an API request that goes through `server` or another control-plane node, or connects directly.
@@ -82,13 +89,13 @@ def api_order(
     order = Api(title=title, node="", servers=(), work=work, changes=changes, awaits=awaits)
     if cluster.direct is not None:
         return replace(order, kubeconfig=cluster.direct)
-    first = server or api_servers(cluster)[0]
+    first = server or list_api_servers(cluster)[0]
     members = [node for node in cluster.answering_control_plane if cluster.record.node(node.name).joined]
     others = [node for node in members if node.name != first.name]
     return replace(order, node=first.name, servers=(first, *others))
 
 
-def kubectl_of(distribution: Distribution) -> str:
+def get_kubectl_command(distribution: Distribution) -> str:
     """Return the administrator's kubectl command. Raises UsageError if the distribution does not provide one."""
     if not isinstance(distribution, HasKubectl):
         raise UsageError(
@@ -99,7 +106,7 @@ def kubectl_of(distribution: Distribution) -> str:
     return distribution.kubectl()
 
 
-def require_members(cluster: Cluster, names: Collection[str]) -> list[str]:
+def require_known_names(cluster: Cluster, names: Collection[str]) -> list[str]:
     """Return the names in the given order, without duplicates. Raises UsageError for an unknown node."""
     require_recorded(cluster.record, names)
     return list(dict.fromkeys(names))
@@ -120,7 +127,7 @@ def require_recorded(record: Record, names: Collection[str]) -> None:
 def require_running(cluster: Cluster, names: Collection[str]) -> list[Node]:
     """Return the nodes with these names. Raises UsageError if a node is unknown or not running."""
     nodes = {node.name: node for node in cluster.nodes}
-    off = [name for name in require_members(cluster, names) if name not in nodes]
+    off = [name for name in require_known_names(cluster, names) if name not in nodes]
     if off:
         raise UsageError(
             "usage/not-running",
@@ -131,12 +138,12 @@ def require_running(cluster: Cluster, names: Collection[str]) -> list[Node]:
     return [nodes[name] for name in dict.fromkeys(names)]
 
 
-def working_server(cluster: Cluster) -> Node | None:
+def find_working_server(cluster: Cluster) -> Node | None:
     """Return a control-plane node that reports having joined, or None. Nodes whose etcd and API are up are preferred."""
     members = [node for node in cluster.control_plane if cluster.fact(node.name).get("kube.state") == "joined"]
-    return min(members, key=lambda node: _down(cluster, node), default=None)
+    return min(members, key=lambda node: _count_down_components(cluster, node), default=None)
 
 
-def _down(cluster: Cluster, node: Node) -> int:
+def _count_down_components(cluster: Cluster, node: Node) -> int:
     fact = cluster.fact(node.name)
     return [fact.get("kube.etcd"), fact.get("kube.api")].count("down")

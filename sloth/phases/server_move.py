@@ -14,20 +14,20 @@ from sloth.contracts.lifecycle import HasContainerd
 from sloth.errors import ConfigError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order
+from sloth.model.phase import Each, PhaseRequest
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, run_step
-from sloth.phases.loaded_images import mark, read_marks
+from sloth.phases.loaded_images import parse_loaded_images, shorten_digest
 from sloth.phases.tools import Tools
 
 
-def explain_blocked(name: str, reason: str, hint: str, detail: str = "") -> ConfigError:
+def build_move_blocked_error(name: str, reason: str, hint: str, detail: str = "") -> ConfigError:
     """Return the error for a move that cannot be made safely yet."""
     return ConfigError("plan/move-blocked", f"{name} cannot move: {reason}", detail=detail, where=name, hint=hint)
 
 
-def explain_lost_server(name: str, record: Record) -> ConfigError:
+def build_lost_server_error(name: str, record: Record) -> ConfigError:
     """Return the error for a spec that replaces the only control-plane node although that node does not work."""
     detail = "A move copies the data from the running server. Start or repair the server, and repeat the command."
     if record.node(name).host:
@@ -38,7 +38,7 @@ def explain_lost_server(name: str, record: Record) -> ConfigError:
     return ConfigError("plan/control-plane-replaced", summary, detail=detail, where="spec.pools", hint="sloth status")
 
 
-def require_images(old: Node, tools: Tools, cluster: Cluster) -> Generator[Order, Any, None]:
+def require_images_preserved(old: Node, tools: Tools, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
     """Raise ConfigError if a loaded image would be deleted with the old server, because no new server has it or will get it."""
     if not cluster.record.loaded_images or not isinstance(tools.distribution, HasContainerd):
         return
@@ -46,22 +46,22 @@ def require_images(old: Node, tools: Tools, cluster: Cluster) -> Generator[Order
     members = [name for name in new if cluster.fact(name).get("kube.state") == "joined"]
     ask = Ask(title="list images", run=f"{tools.distribution.ctr()} images ls")
     answers = yield Each(title=ask.title, scripts={name: run_step(ask) for name in (old.name, *members)})
-    held = {name: set(read_marks(answer.out).items()) for name, answer in answers.items()}
+    held = {name: set(parse_loaded_images(answer.out).items()) for name, answer in answers.items()}
     lost = set()
     for name in new:
         if name in members:  # `LoadedImages` serves only the nodes that have yet to join
             present = {image for image, _ in held[name]}
             lost |= {image for image, _ in held[old.name] if image not in present}
         else:
-            kept = [image for image in tools.kept_images() if image.is_for(name, cluster.architecture(name))]
-            builds = {(image.name, mark(image.sha256)) for image in kept}
+            kept = [image for image in tools.kept_images() if image.is_for_node(name, cluster.architecture(name))]
+            builds = {(image.name, shorten_digest(image.sha256)) for image in kept}
             if cluster.architecture(name) != cluster.architecture(old.name):  # the builds differ in any case
                 builds |= {(image, build) for image, build in held[old.name] if any(each.name == image for each in kept)}
             lost |= {image for image, _ in held[old.name] - builds}
     if images := sorted(lost.intersection(cluster.record.loaded_images)):
         reason = "it has loaded images that this computer cannot give to the new server"
         detail = "\n".join([*images, "Load each image again, or remove it with `sloth images remove`."])
-        raise explain_blocked(old.name, reason, f"sloth images load {images[0]}", detail)
+        raise build_move_blocked_error(old.name, reason, f"sloth images load {images[0]}", detail)
 
 
 def list_dns_changes(spec: ClusterSpec, old: str, addresses: Sequence[str]) -> list[str]:

@@ -14,9 +14,9 @@ from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
-from sloth.phases.inspect import parse
-from sloth.phases.quorum import guard_restart, other_server
-from sloth.phases.silence import NEW_SETTINGS, wait_for_servers
+from sloth.phases.inspect import parse_inspection_facts
+from sloth.phases.quorum import find_other_server, guard_restart
+from sloth.phases.silence import NEW_SETTINGS, postpone_until_servers_return
 
 
 @dataclass(frozen=True)
@@ -45,12 +45,12 @@ class Settings:
             if distribution.settings_applied(facts, cluster):
                 continue
             if cluster.silent_servers:
-                return wait_for_servers(cluster, NEW_SETTINGS)
-            yield from guard_restart(distribution, cluster, other_server(node, cluster), node, then="sloth up")
+                return postpone_until_servers_return(cluster, NEW_SETTINGS)
+            yield from guard_restart(distribution, cluster, find_other_server(node, cluster), node, then="sloth up")
             yield Each(title=f"configure {node.name}", scripts={node.name: distribution.apply_settings(node, cluster)})
             cluster = replace(cluster, changed=cluster.changed | {node.name})
         return cluster
 
     def _ask(self) -> Script[Facts]:
         result = yield from run_step(Ask(title="read the Kubernetes state", run=self.distribution.probe()))
-        return parse(result, 0.0)
+        return parse_inspection_facts(result, 0.0)

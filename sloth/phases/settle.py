@@ -5,16 +5,16 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass
 
-from sloth.catalogue.networking import cilium_values
+from sloth.catalogue.networking import derive_cilium_values
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, Phase, PhaseRun
 from sloth.model.step import Do, Script
-from sloth.node_setup.network import pod_cidr_steps
+from sloth.node_setup.network import publish_pod_cidr_steps
 from sloth.node_setup.nodes import has_workers
-from sloth.phases.server import kubectl_of, working_server
-from sloth.phases.stamp import digest, with_stamp
+from sloth.phases.server import find_working_server, get_kubectl_command
+from sloth.phases.stamp import digest_steps, with_stamp
 
 STAMP = "settle"
 
@@ -32,8 +32,8 @@ class ClusterServices:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Run the distribution's `settle` on one control-plane node, and then write the completion marker on that node."""
-        server = working_server(cluster)
-        if server and (cluster.changed or not settled(cluster, server)):
+        server = find_working_server(cluster)
+        if server and (cluster.changed or not is_ready_and_current(cluster, server)):
             if cluster.spec.network.cni != "mesh":
                 yield Each(title="pod CIDRs", scripts={server.name: self._publish(cluster)})
                 cluster = (yield from self.network.run(cluster)) if self.network else cluster
@@ -41,37 +41,39 @@ class ClusterServices:
         return cluster
 
     def _publish(self, cluster: Cluster) -> Script[None]:
-        yield pod_cidr_steps(cluster, kubectl_of(self.distribution))
+        yield publish_pod_cidr_steps(cluster, get_kubectl_command(self.distribution))
 
     def _settle(self, server: Node, cluster: Cluster) -> Script[None]:
         yield from self.distribution.settle(server, cluster)
-        yield with_stamp(STAMP, [wanted(cluster)], [])
+        yield with_stamp(STAMP, [build_fingerprint_step(cluster)], [])
 
 
-def wanted(cluster: Cluster) -> Do:
+def build_fingerprint_step(cluster: Cluster) -> Do:
     """Return a no-op step that contains all inputs of `settle`, so that its digest can serve as the completion marker."""
-    nodes = {node.name: [dict(node.labels), list(node.taints), *_known(node)] for node in cluster.nodes}
+    nodes = {node.name: [dict(node.labels), list(node.taints), *_list_provider_id(node)] for node in cluster.nodes}
     alone = [] if has_workers(cluster) else ["no workers"]  # control-plane nodes then run pods and receive load balancer traffic
     schedulable = [pool.name for pool in cluster.spec.pools if pool.schedulable]
-    network = sorted(cilium_values(cluster).items())  # included so that the pod network changes before the addons that rely on it
+    network = sorted(
+        derive_cilium_values(cluster).items()
+    )  # included so that the pod network changes before the addons that rely on it
     # Include the unreachable nodes, so that the phase runs again after they return.
     text = json.dumps([cluster.version, nodes, *alone, *schedulable, *network, *sorted(cluster.silent)], sort_keys=True)
     return Do(title="settled", run=f": {digest_text(text)}")
 
 
-def _known(node: Node) -> list[str]:
+def _list_provider_id(node: Node) -> list[str]:
     return [node.machine.provider_id] if node.machine.provider_id else []
 
 
 def digest_text(text: str) -> str:
     """Return a short, stable digest of a text."""
-    return digest([Do(title="", run=text)])
+    return digest_steps([Do(title="", run=text)])
 
 
-def settled(cluster: Cluster, server: Node) -> bool:
+def is_ready_and_current(cluster: Cluster, server: Node) -> bool:
     """Return whether the inspection found exactly the planned nodes, all Ready or unreachable, and a valid completion marker."""
     fact = cluster.fact(server.name)
     seen = dict(word.rpartition(":")[::2] for word in fact.get("kube.nodes").split())
     seen = {name: state for name, state in seen.items() if cluster.answers(name)}
     ready = set(seen) == {node.name for node in cluster.answering} and set(seen.values()) == {"Ready"}
-    return ready and fact.stamped(STAMP, digest([wanted(cluster)]))
+    return ready and fact.stamped(STAMP, digest_steps([build_fingerprint_step(cluster)]))

@@ -11,12 +11,12 @@ from typing import Any, NoReturn
 
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import ConnectError, MachinesError, ManyErrors, SlothError, flat, is_silence, raise_all
-from sloth.etcd.quorum import Tally, tally
+from sloth.etcd.quorum import Tally, count_voters
 from sloth.etcd.steps import query_members
 from sloth.model.cluster import Cluster
-from sloth.model.missed import is_shut_out
+from sloth.model.missed import is_excluded_from_mesh
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun
+from sloth.model.phase import Each, PhaseRequest, PhaseRun
 from sloth.model.step import Script
 
 NEW_SETTINGS = "the restart of the control plane with new settings"
@@ -24,9 +24,9 @@ NEW_VIRTUAL_IP = "the change of the virtual IP"
 _TITLE = "nodes are unreachable"
 
 
-def ask_answering(
+def run_on_reachable_nodes(
     cluster: Cluster, title: str, scripts: Mapping[str, Script[Any]]
-) -> Generator[Order, Any, tuple[Cluster, dict[str, Any]]]:
+) -> Generator[PhaseRequest, Any, tuple[Cluster, dict[str, Any]]]:
     """Run scripts like `Each`, but mark the nodes that do not respond as unreachable instead of failing.
 
     Returns the updated cluster and the results of the other nodes. Every other failure is raised.
@@ -40,7 +40,7 @@ def ask_answering(
     return cluster.with_silent(failures), results
 
 
-def go_on_without_silent(distribution: object, cluster: Cluster) -> PhaseRun:
+def continue_without_unreachable(distribution: object, cluster: Cluster) -> PhaseRun:
     """Return the cluster with which the run continues, or raise the unreachable nodes' errors if continuing is unsafe."""
     if not cluster.silent:
         return cluster
@@ -48,24 +48,24 @@ def go_on_without_silent(distribution: object, cluster: Cluster) -> PhaseRun:
         raise_all(_TITLE, list(cluster.silent.values()))
     if cluster.silent_servers:
         yield from _require_quorum(distribution, cluster)
-    return _without_newcomers(cluster)
+    return _without_unjoinable_nodes(cluster)
 
 
-def stopped_error(name: str, start_hint: str = "") -> MachinesError | ConnectError:
+def build_stopped_error(name: str, start_hint: str = "") -> MachinesError | ConnectError:
     """Build the error for a node that its provider reports as stopped."""
     if start_hint:
         return MachinesError("cloud/switched-off", f"{name}: switched off", where=name, hint=start_hint)
     return ConnectError("connect/unreachable", f"{name}: its machine does not run", where=name, hint="sloth up")
 
 
-def with_stopped(cluster: Cluster) -> Cluster:
+def mark_stopped_unreachable(cluster: Cluster) -> Cluster:
     """Mark the stopped nodes that `Survey` omitted as unreachable."""
     running = {node.name for node in cluster.nodes}
     stopped = [lease.name for lease in cluster.record.leases if lease.name in cluster.stopped - running]
-    return cluster.with_silent({name: stopped_error(name) for name in stopped})
+    return cluster.with_silent({name: build_stopped_error(name) for name in stopped})
 
 
-def refuse_silent(cluster: Cluster, reason: str, hint: str = "") -> NoReturn:
+def raise_unreachable_errors(cluster: Cluster, reason: str, hint: str = "") -> NoReturn:
     """Raise the errors of the unreachable nodes, along with the reason why the command needs those nodes."""
     errors = flat(list(cluster.silent.values()))
     for error in errors:
@@ -74,12 +74,12 @@ def refuse_silent(cluster: Cluster, reason: str, hint: str = "") -> NoReturn:
     raise errors[0] if len(errors) == 1 else ManyErrors(_TITLE, errors)
 
 
-def wait_for_servers(cluster: Cluster, what: str) -> Cluster:
+def postpone_until_servers_return(cluster: Cluster, what: str) -> Cluster:
     """Record that a cluster-wide change is postponed until the unreachable control-plane nodes are back."""
     return cluster.with_waiting(what, cluster.silent_servers)
 
 
-def is_waiting(cluster: Cluster, what: str) -> bool:
+def is_change_postponed(cluster: Cluster, what: str) -> bool:
     """Return whether an earlier phase has postponed this change."""
     return any(what in changes for changes in cluster.waiting.values())
 
@@ -95,7 +95,7 @@ def _has_control_plane(cluster: Cluster) -> bool:
     return cluster.answering_control_plane == cluster.control_plane
 
 
-def _require_quorum(distribution: object, cluster: Cluster) -> Generator[Order, Any, None]:
+def _require_quorum(distribution: object, cluster: Cluster) -> Generator[PhaseRequest, Any, None]:
     """Refuse to continue if etcd has no quorum.
 
     If too few members respond to sloth, etcd itself is asked, because it may reach a node that this machine cannot.
@@ -105,27 +105,27 @@ def _require_quorum(distribution: object, cluster: Cluster) -> Generator[Order, 
     members = [node for node in cluster.answering_control_plane if cluster.fact(node.name).get("kube.state") == "joined"]
     healthy = [node for node in members if cluster.fact(node.name).get("kube.etcd") != "down"]
     count = Tally(voting=len(voters), healthy=len(healthy))
-    if not count.decides and healthy and isinstance(distribution, HasEtcd):
+    if not count.has_quorum and healthy and isinstance(distribution, HasEtcd):
         server = healthy[0]
         script = query_members(distribution.etcd_access(), server, cluster)
         answers = yield Each(title="count etcd members", scripts={server.name: script}, gather=True)
         if not isinstance(answers[server.name], (SlothError, ManyErrors)):
-            count = tally(answers[server.name])
-    if not count.decides:
-        refuse_silent(cluster, f"etcd has no quorum ({count.members}), so no node was changed", "sloth recover")
+            count = count_voters(answers[server.name])
+    if not count.has_quorum:
+        raise_unreachable_errors(cluster, f"etcd has no quorum ({count.members}), so no node was changed", "sloth recover")
 
 
-def _without_newcomers(cluster: Cluster) -> Cluster:
+def _without_unjoinable_nodes(cluster: Cluster) -> Cluster:
     """Exclude the new nodes that cannot join in this run. They keep their addresses, and the next run joins them."""
     absent = {name for name in cluster.silent if not cluster.record.node(name).was_reached}
-    absent |= {name for name in cluster.silent if is_shut_out(cluster.record, name)}
+    absent |= {name for name in cluster.silent if is_excluded_from_mesh(cluster.record, name)}
     unjoined = [name for name in cluster.silent if not cluster.record.node(name).joined]
-    cluster = cluster.with_waiting("its join", [name for name in unjoined if not is_shut_out(cluster.record, name)])
+    cluster = cluster.with_waiting("its join", [name for name in unjoined if not is_excluded_from_mesh(cluster.record, name)])
     # etcd refuses to add a member while another member is unreachable (`mayAddMember` in server/etcdserver/server.go of etcd
     # 3.6).
     for node in cluster.answering_control_plane if cluster.silent_servers else ():
         if not _is_member(node, cluster) and cluster.fact(node.name).get("kube.state", "none") == "none":
-            cluster = wait_for_servers(cluster, f"the join of {node.name}")
+            cluster = postpone_until_servers_return(cluster, f"the join of {node.name}")
             absent.add(node.name)
     if not absent:
         return cluster

@@ -11,15 +11,15 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from sloth.clouds.node_identity import cloud_named
-from sloth.clouds.resize import PoolSizes, Resized, resize
+from sloth.clouds.node_identity import find_cloud
+from sloth.clouds.resize import PoolSizes, Resized, resize_placement
 from sloth.errors import ConfigError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease
-from sloth.model.phase import MeasureMachines, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import MeasureMachines, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.sizes import Measured
-from sloth.model.words import name_some
+from sloth.model.sizes import MeasuredSizes
+from sloth.model.words import format_short_list
 
 ByProvider = dict[str, dict[str, Resized]]
 
@@ -33,7 +33,7 @@ class CheckSizes:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Check the disk sizes. Raises ConfigError if the spec shrinks a disk."""
-        yield from _resize_nodes(cluster, {lease.name for lease in cluster.plan.leases} - set(self.leaving))
+        yield from _compute_new_sizes(cluster, {lease.name for lease in cluster.plan.leases} - set(self.leaving))
         return cluster
 
 
@@ -41,7 +41,7 @@ class CheckSizes:
 class ReadPlacement:
     """A read-only phase that reads a node's placement with its current machine and disk sizes, and stores it in `placement`.
 
-    The result is what `follow_sizes` would save in the state.
+    The result is what `save_new_sizes` would save in the state.
     """
 
     lease: Lease
@@ -51,22 +51,22 @@ class ReadPlacement:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Ask the cloud if the size differs from the spec. Raises ConfigError if the spec shrinks a disk."""
         name, provider = self.lease.name, self.lease.provider
-        resized = (yield from _resize_nodes(cluster, [name]))[provider]
+        resized = (yield from _compute_new_sizes(cluster, [name]))[provider]
         self.placement = resized[name].placement if name in resized else cluster.record.placements(provider)[name]
         return cluster
 
 
-def follow_sizes(cluster: Cluster, targets: Collection[str] = ()) -> PhaseRun:
+def save_new_sizes(cluster: Cluster, targets: Collection[str] = ()) -> PhaseRun:
     """Save the new sizes of the targets, or of all nodes. Raises ConfigError if the spec shrinks a disk."""
-    resized = yield from _resize_nodes(cluster, targets or {lease.name for lease in cluster.plan.leases})
-    for text, nodes in _group(resized, "staying").items():
-        yield Say(text=f"{name_some(nodes)}: {text}", warning=True)
+    resized = yield from _compute_new_sizes(cluster, targets or {lease.name for lease in cluster.plan.leases})
+    for text, nodes in _group_nodes_by_message(resized, "staying").items():
+        yield Say(text=f"{format_short_list(nodes)}: {text}", warning=True)
     if _with_sizes(cluster.record, resized).providers == cluster.record.providers:
         return cluster
     return replace(cluster, record=(yield UpdateRecord(change=partial(_with_sizes, resized=resized))))
 
 
-def _resize_nodes(cluster: Cluster, names: Collection[str]) -> Generator[Order, Any, ByProvider]:
+def _compute_new_sizes(cluster: Cluster, names: Collection[str]) -> Generator[PhaseRequest, Any, ByProvider]:
     """Compute the nodes' new sizes, querying the clouds only for the given nodes that differ from their pools."""
     resized: ByProvider = {}
     for provider in dict.fromkeys(lease.provider for lease in cluster.plan.leases):
@@ -74,16 +74,16 @@ def _resize_nodes(cluster: Cluster, names: Collection[str]) -> Generator[Order, 
         recorded = cluster.record.placements(provider)
         placements = {name: sizes.complete(recorded[name]) for name, sizes in wanted.items()}
         differing = tuple(name for name in wanted if name in names and wanted[name].needs_measuring(placements[name]))
-        measured: Mapping[str, Measured] = (yield MeasureMachines(provider=provider, names=differing)) if differing else {}
+        measured: Mapping[str, MeasuredSizes] = (yield MeasureMachines(provider=provider, names=differing)) if differing else {}
         resized[provider] = {
-            name: resize(placement, wanted[name], measured[name]) if name in measured else Resized(placement)
+            name: resize_placement(placement, wanted[name], measured[name]) if name in measured else Resized(placement)
             for name, placement in placements.items()
         }
-    if shrinking := _group(resized, "shrinking"):
+    if shrinking := _group_nodes_by_message(resized, "shrinking"):
         raise ConfigError(
             "cloud/shrink",
             "the spec makes a disk smaller, and no disk can shrink; nothing was changed",
-            detail="\n".join(f"{name_some(nodes)}: {text}" for text, nodes in shrinking.items()),
+            detail="\n".join(f"{format_short_list(nodes)}: {text}" for text, nodes in shrinking.items()),
             where="spec.pools",
             hint="put the size back; for smaller disks, add a pool and move the data there",
         )
@@ -93,7 +93,7 @@ def _resize_nodes(cluster: Cluster, names: Collection[str]) -> Generator[Order, 
 def _list_pool_sizes(cluster: Cluster, provider: str) -> dict[str, PoolSizes]:
     """Return the sizes that the spec requests for each node that is placed at this cloud."""
     placements = cluster.record.placements(provider)
-    cloud = cloud_named(provider) if placements else None
+    cloud = find_cloud(provider) if placements else None
     if cloud is None:
         return {}
     # Until the cluster has been created, the state contains the spec of the current run instead of an applied spec.
@@ -102,7 +102,7 @@ def _list_pool_sizes(cluster: Cluster, provider: str) -> dict[str, PoolSizes]:
     return {lease.name: pools[lease.pool] for lease in cluster.plan.leases if lease.pool in pools and lease.name in placements}
 
 
-def _group(resized: ByProvider, attribute: str) -> dict[str, list[str]]:
+def _group_nodes_by_message(resized: ByProvider, attribute: str) -> dict[str, list[str]]:
     """Map each message to the nodes that it concerns. `attribute` names the list of messages in a node's resize result."""
     nodes: dict[str, list[str]] = {}
     for results in resized.values():

@@ -7,14 +7,14 @@ from dataclasses import replace
 from shlex import quote
 from typing import Any
 
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Node
-from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
-from sloth.model.public_key import bare
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
+from sloth.model.public_key import strip_key_comment
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Step, once
+from sloth.model.step import Ask, Do, Step, script_from_steps
 from sloth.node_setup.sshd import RELOAD_SSHD
 from sloth.node_setup.text import HOSTING
 from sloth.phases.connect import Connect
@@ -25,7 +25,7 @@ _REVOKED = "/etc/ssh/sloth-revoked-keys"
 _HOME = '[ -z "${SUDO_USER:-}" ] || HOME=$(getent passwd "$SUDO_USER" | cut -d: -f6); '
 
 
-def shut_out_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor) -> PhaseRun:
+def remove_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor) -> PhaseRun:
     """Remove every replaced SSH key from these nodes.
 
     The steps are ordered so that the state always has a working key for each node, even if the run is interrupted.
@@ -43,10 +43,12 @@ def shut_out_old_keys(nodes: Sequence[Node], cluster: Cluster, login_for: LoginF
     yield from check_logins(nodes, replace(cluster, record=with_present_key(record)), login_for)
     if lacking:
         yield UpdateRecord(change=with_present_key)
-    scripts = {node.name: once(_forbid(node, missed.list_old_ssh_keys(record, node.name))) for node in nodes}
+    scripts = {
+        node.name: script_from_steps(_build_revoke_steps(node, missed.list_old_ssh_keys(record, node.name))) for node in nodes
+    }
     yield Each(title="remove the old key", scripts=scripts)
     if behind := [name for name in names if missed.SSH_KEY in record.node(name).missed]:
-        record = yield UpdateRecord(change=lambda record: missed.without_missed(record, behind, [missed.SSH_KEY]))
+        record = yield UpdateRecord(change=lambda record: missed.clear_missed_changes(record, behind, [missed.SSH_KEY]))
     return replace(cluster, record=record, changed=cluster.changed | set(names))
 
 
@@ -58,21 +60,21 @@ def list_key_holders(cluster: Cluster) -> list[str]:
     return list(dict.fromkeys([*made, *(name for name, known in record.nodes.items() if known.invited_key)]))
 
 
-def check_logins(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor) -> Generator[Order, Any, None]:
+def check_logins(nodes: Sequence[Node], cluster: Cluster, login_for: LoginFor) -> Generator[PhaseRequest, Any, None]:
     """Test the login to these nodes with the keys in `cluster.record`, which does not have to be saved yet."""
     # Reconnect to all nodes, because their relays may be machines whose key is changing.
     yield from Connect(login_for, rotate=False).run(cluster)
-    yield Each(title="log in with the new key", scripts={node.name: once(_check_login()) for node in nodes})
+    yield Each(title="log in with the new key", scripts={node.name: script_from_steps(_check_login()) for node in nodes})
 
 
-def add_key(names: Sequence[str], line: str) -> Generator[Order, Any, None]:
+def add_key(names: Sequence[str], line: str) -> Generator[PhaseRequest, Any, None]:
     """Authorize a public key on these nodes."""
-    yield Each(title="add the new key", scripts={name: once(_allow(line)) for name in names})
+    yield Each(title="add the new key", scripts={name: script_from_steps(_build_add_key_step(line)) for name in names})
 
 
-def list_unfit_clouds(leases: Sequence[Lease]) -> list[str]:
+def list_clouds_without_rotation(leases: Sequence[Lease]) -> list[str]:
     """List the clouds of these nodes whose plugin does not declare how its SSH key can be rotated."""
-    plugins = map(cloud_named, sorted({lease.provider for lease in leases}))
+    plugins = map(find_cloud, sorted({lease.provider for lease in leases}))
     return [cloud.name for cloud in plugins if cloud and cloud.ssh_keys is None]
 
 
@@ -91,7 +93,7 @@ def with_next_key(record: Record, away: list[str]) -> Record:
         ssh_next=None,
         ssh_next_public="",
     )
-    return _with_notes(promoted, away)
+    return _with_missed_key_removal(promoted, away)
 
 
 def with_rotation_ended(record: Record, away: list[str]) -> Record:
@@ -99,25 +101,25 @@ def with_rotation_ended(record: Record, away: list[str]) -> Record:
 
     A node may have become unreachable after an interruption, while it still had both keys.
     """
-    return replace(_with_notes(record, away), ssh_old_public="")
+    return replace(_with_missed_key_removal(record, away), ssh_old_public="")
 
 
-def _with_notes(record: Record, away: list[str]) -> Record:
+def _with_missed_key_removal(record: Record, away: list[str]) -> Record:
     for name in away:
-        record = missed.with_missed(record, [name], missed.SSH_KEY, "\n".join(missed.list_old_ssh_keys(record, name)))
+        record = missed.add_missed_change(record, [name], missed.SSH_KEY, "\n".join(missed.list_old_ssh_keys(record, name)))
     return record
 
 
-def _allow(line: str) -> Do:
+def _build_add_key_step(line: str) -> Do:
     return Do(
         title="add the new key",
-        unless=f"{_HOME}grep -qF {quote(bare(line))} {_FILE}",
+        unless=f"{_HOME}grep -qF {quote(strip_key_comment(line))} {_FILE}",
         run=f'{_HOME}[ -z "$(tail -c 1 {_FILE})" ] || echo >>{_FILE}; echo {quote(line)} >>{_FILE} && sync {_FILE}',
     )
 
 
-def _forbid(node: Node, lines: Sequence[str]) -> list[Step]:
-    keys = [bare(line) for line in lines]
+def _build_revoke_steps(node: Node, lines: Sequence[str]) -> list[Step]:
+    keys = [strip_key_comment(line) for line in lines]
     removals: list[Step] = [Do(title="remove the old key", run=HOSTING.text("remove-ssh-key.sh", KEY=quote(key))) for key in keys]
     if node.machine.existing:  # the host's owner manages its sshd, and no user data contains the key
         return removals

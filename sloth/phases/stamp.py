@@ -23,9 +23,26 @@ FOLDER = "/var/lib/sloth/stamps"
 _STAT = "stat -c '%n %s %Y %a %U:%G'"
 _LENGTH = 32  # the number of hexadecimal digits in a digest
 # The digest ignores these fields. A step's display, its timeout and the local path of its file do not affect what it does.
-_WORDS = {"title", "hint", "timeout", "retry", "every", "diagnose", "expected", "secret", "check", "source", "have", "exact"}
-_WORDS |= {"installs", "is_placeholder"}  # these only repeat what `run` says
-_WORDS |= {"download", "downloads", "tidy"}  # how a file arrives, and whether a used archive is removed, do not matter either
+_IGNORED_FIELDS = {
+    "title",
+    "hint",
+    "timeout",
+    "retry",
+    "every",
+    "diagnose",
+    "expected",
+    "secret",
+    "check",
+    "source",
+    "have",
+    "exact",
+}
+_IGNORED_FIELDS |= {"installs", "is_placeholder"}  # these only repeat what `run` says
+_IGNORED_FIELDS |= {
+    "download",
+    "downloads",
+    "tidy",
+}  # how a file arrives, and whether a used archive is removed, do not matter either
 
 # A read-only script that prints `stamp.NAME=DIGEST ok|drift` for every stamp, using two processes per stamp. Managed paths must
 # not contain spaces.
@@ -50,7 +67,7 @@ done
 """
 
 
-def digest(steps: Sequence[Step]) -> str:
+def digest_steps(steps: Sequence[Step]) -> str:
     """Return a short digest of what the steps do. Secrets are included only as hashes."""
     return hashlib.sha256(b"\n".join(map(_encode_step, steps))).hexdigest()[:_LENGTH]
 
@@ -59,44 +76,46 @@ def is_stamped(fact: Facts, name: str, steps: Sequence[Step]) -> bool:
     """Return whether the node has finished the stage with these steps. The digest is calculated only if the node has a stamp."""
     if not fact.get(f"stamp.{name}"):
         return fact.is_untouched
-    return fact.stamped(name, digest(steps))
+    return fact.stamped(name, digest_steps(steps))
 
 
 def _encode_step(step: Step) -> bytes:
     kind: type = type(step)
-    values = _make_reader(kind)(step)
+    values = _make_field_reader(kind)(step)
     if isinstance(step, Do) and step.env:
-        return _encode(kind, values, step.env)
+        return _encode_step_fields(kind, values, step.env)
     if isinstance(step, Put) and not isinstance(step.content, str):
-        return _encode(kind, values)
+        return _encode_step_fields(kind, values)
     return _encode_cached(kind, values)
 
 
 @cache
 def _list_fields(kind: type) -> tuple[str, ...]:
     """List the fields that define what a step does, except `env`, which cannot be part of a cache key."""
-    return tuple(field.name for field in fields(kind) if field.name not in {*_WORDS, "env"})
+    return tuple(field.name for field in fields(kind) if field.name not in {*_IGNORED_FIELDS, "env"})
 
 
 @cache
-def _make_reader(kind: type) -> Callable[[Step], tuple[Any, ...]]:
+def _make_field_reader(kind: type) -> Callable[[Step], tuple[Any, ...]]:
     names = _list_fields(kind)
     read = attrgetter(*names)
     return read if len(names) > 1 else lambda step: (read(step),)
 
 
-def _encode(kind: type, values: tuple[Any, ...], env: Mapping[str, Secret] = NO_ENV) -> bytes:
+def _encode_step_fields(kind: type, values: tuple[Any, ...], env: Mapping[str, Secret] = NO_ENV) -> bytes:
     """Encode a step for its digest. The stamps on running nodes depend on this format, so a change prepares all nodes again."""
     content = dict(zip(_list_fields(kind), values, strict=True))
     if issubclass(kind, Do):
         content["env"] = env
-    return json.dumps([kind.__name__, content], sort_keys=True, default=_plain).encode()
+    return json.dumps([kind.__name__, content], sort_keys=True, default=_to_json_value).encode()
 
 
-_encode_cached = lru_cache(maxsize=512)(_encode)  # Most steps are identical within a pool. Steps with secrets bypass the cache.
+_encode_cached = lru_cache(maxsize=512)(
+    _encode_step_fields
+)  # Most steps are identical within a pool. Steps with secrets bypass the cache.
 
 
-def _plain(value: Any) -> Any:
+def _to_json_value(value: Any) -> Any:
     if isinstance(value, Secret):
         return {"secret": hashlib.sha256(value.reveal().encode()).hexdigest()}
     if isinstance(value, bytes):
@@ -117,6 +136,6 @@ def with_stamp(name: str, steps: Sequence[Step], paths: Sequence[str]) -> list[S
     stamp = f"{FOLDER}/{name}"
     stat = f" && {_STAT} {' '.join(map(quote, paths))}" if paths else ""
     begin = Do(title=f"begin {name}", run=f"rm -f {stamp}", unless=f"[ ! -e {stamp} ]")
-    write = f"{{ echo {digest(steps)}{stat}; }} >{FOLDER}/.{name} && {FLUSH} && mv -fT {FOLDER}/.{name} {stamp}"
+    write = f"{{ echo {digest_steps(steps)}{stat}; }} >{FOLDER}/.{name} && {FLUSH} && mv -fT {FOLDER}/.{name} {stamp}"
     end = Do(title=f"stamp {name}", run=f"mkdir -p -m 0700 {FOLDER} && {write}")
     return [begin, *steps, end]

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.catalogue.choice import chosen, defaults
+from sloth.catalogue.choice import chosen, list_default_addons
 from sloth.contracts.lifecycle import HasKubectl, ScalesDns
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Ask, once
+from sloth.model.step import Ask, script_from_steps
 from sloth.phases.addons import Addons
-from sloth.phases.server import working_server
+from sloth.phases.server import find_working_server
 from sloth.phases.tools import Tools
 
 
@@ -30,18 +30,22 @@ class StartAddons:
         new = all(node.name in cluster.fresh for node in cluster.control_plane) and not cluster.record.addons
         if not new or spec.network.cni != "mesh":
             return cluster
-        names = [each.name for each in chosen(spec, cluster.version) if each.name in defaults(spec.kubernetes.distribution)]
+        names = [
+            each.name for each in chosen(spec, cluster.version) if each.name in list_default_addons(spec.kubernetes.distribution)
+        ]
         if not names:
             return cluster
-        server = working_server(cluster)
+        server = find_working_server(cluster)
         if server and isinstance(tools.distribution, ScalesDns):  # otherwise the DNS pods would be the last that `up` waits for
             yield Each(title="scale DNS", scripts={server.name: tools.distribution.scale_dns(server, cluster)})
         if server and isinstance(tools.distribution, HasKubectl):
-            yield Each(title=self.title, scripts={server.name: once([_until_proxies(tools.distribution.kubectl())])})
+            yield Each(
+                title=self.title, scripts={server.name: script_from_steps([_wait_for_kube_proxy(tools.distribution.kubectl())])}
+            )
         return (yield from Addons(tools.seal, tools.fetcher, names, wait=False).run(cluster))
 
 
-def _until_proxies(kubectl: str) -> Ask:
+def _wait_for_kube_proxy(kubectl: str) -> Ask:
     """Return a step that waits for kube-proxy, because a pod that starts before it cannot reach the API and crashes.
 
     The step is allowed to fail. K3s and RKE2 have no such DaemonSet, and `ClusterServices` reports a kube-proxy that does not

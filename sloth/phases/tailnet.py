@@ -17,72 +17,74 @@ from sloth.mesh import host as wireguard
 from sloth.mesh.layout import layout_of
 from sloth.mesh.tailscale import host
 from sloth.mesh.tailscale.routes import ask_for_routes, refuse_covering_routes
-from sloth.mesh.tailscale.state import find_unrouted, is_carrying, is_logged_in, read_peers
+from sloth.mesh.tailscale.state import find_unrouted_nodes, is_carrying_traffic, is_logged_in, read_peers
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Lease, Node
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.model.step import Do, Script, Step, once, run_step, run_steps
+from sloth.model.step import Do, Script, Step, run_step, run_steps, script_from_steps
 from sloth.phases.inventory import take_inventory
-from sloth.phases.outbound import update_outbound
-from sloth.phases.stamp import FOLDER, digest, with_stamp
-from sloth.phases.tailnet_check import check_tailnet, raise_faults, refuse_login
+from sloth.phases.outbound import update_proxy_and_cas
+from sloth.phases.stamp import FOLDER, digest_steps, with_stamp
+from sloth.phases.tailnet_check import check_tailnet, raise_tailnet_problems, refuse_unusable_login
 
 STAMP = "tailnet"
-Orders = Generator[Order, Any, None]
+Requests = Generator[PhaseRequest, Any, None]
 
 
 def join_tailnet(cluster: Cluster) -> PhaseRun:
     """Join all nodes to the tailnet, and remove WireGuard from the nodes that have it."""
     facts = {node.name: cluster.fact(node.name) for node in cluster.answering}
     old = [name for name, fact in facts.items() if fact.get("mesh.files") or fact.get("mesh.public_key")]
-    trial = bool(old) and not any(map(is_carrying, facts.values()))
+    trial = bool(old) and not any(map(is_carrying_traffic, facts.values()))
     if not any(fact.get("tailnet.mode") for fact in facts.values()):
-        yield Say(text=f"the tailnet's policy must contain: {json.dumps(host.policy(cluster.spec))}")
-    joined = yield from _join(cluster, cluster.answering, "standby" if trial else "on")
+        yield Say(text=f"the tailnet's policy must contain: {json.dumps(host.build_required_policy(cluster.spec))}")
+    joined = yield from _join_nodes(cluster, cluster.answering, "standby" if trial else "on")
     if trial:
         yield from check_tailnet(cluster, old, among=old)
-        yield _on_each("move to Tailscale", facts, host.set_mode("on"))
-    doubtful = [name for name, fact in facts.items() if name in joined or _is_doubtful(fact)]
+        yield _run_on_each_node("move to Tailscale", facts, host.set_mode("on"))
+    doubtful = [name for name, fact in facts.items() if name in joined or _has_failing_peer(fact)]
     yield from check_tailnet(cluster, {name for name in doubtful if not (trial and name in old)}, among=facts)
-    yield _on_each("remove WireGuard", old, _remove_wireguard(cluster.record))
+    yield _run_on_each_node("remove WireGuard", old, _remove_wireguard(cluster.record))
     if any(node.mesh_public_key for node in cluster.record.nodes.values()):
         cluster = replace(cluster, record=(yield UpdateRecord(change=_without_wireguard)))
     return replace(cluster, changed=cluster.changed | {*joined, *old})
 
 
-def add_to_tailnet(cluster: Cluster, new: Collection[str]) -> Orders:
+def add_to_tailnet(cluster: Cluster, new: Collection[str]) -> Requests:
     """Join the `new` nodes to the tailnet. The other reachable nodes only receive the new nodes' names."""
-    text = host.peers_text(cluster)
+    text = host.render_peers_file(cluster)
     others = [name for name in cluster.facts if name not in new and not _has_peers(cluster.fact(name), text)]
-    yield from _join(cluster, [node for node in cluster.nodes if node.name in new], "on")
-    yield _on_each("update peers", others, host.put_peers(text))
+    yield from _join_nodes(cluster, [node for node in cluster.nodes if node.name in new], "on")
+    yield _run_on_each_node("update peers", others, host.put_peers(text))
     yield from check_tailnet(cluster, new, among=cluster.facts)
 
 
 def leave_tailnet(cluster: Cluster, set_up_wireguard: Callable[[Cluster], PhaseRun]) -> PhaseRun:
     """Set up WireGuard alongside Tailscale, move the traffic to WireGuard, and then leave the tailnet."""
     names = [node.name for node in cluster.nodes if cluster.fact(node.name).get("tailnet.mode")]
-    yield _on_each("prepare for WireGuard", [x for x in names if is_carrying(cluster.fact(x))], host.set_mode("handover"))
+    yield _run_on_each_node(
+        "prepare for WireGuard", [x for x in names if is_carrying_traffic(cluster.fact(x))], host.set_mode("handover")
+    )
     cluster = yield from set_up_wireguard(cluster)
-    yield _on_each("move to WireGuard", names, host.set_mode("standby"))
-    yield _on_each("leave the tailnet", names, host.leave())
-    yield _name_devices(cluster, names)
+    yield _run_on_each_node("move to WireGuard", names, host.set_mode("standby"))
+    yield _run_on_each_node("leave the tailnet", names, host.leave_tailnet())
+    yield _build_delete_devices_notice(cluster, names)
     return replace(cluster, changed=cluster.changed | set(names))
 
 
-def name_deleted_devices(cluster: Cluster, leases: Sequence[Lease]) -> Orders:
+def report_leftover_devices(cluster: Cluster, leases: Sequence[Lease]) -> Requests:
     """Tell the user to delete these nodes' devices from the tailnet.
 
     A deleted machine cannot log out, and sloth has no permissions on the coordination server.
     """
     if cluster.spec.mesh.kind == "tailscale" and leases:
-        yield _name_devices(cluster, [lease.name for lease in leases])
+        yield _build_delete_devices_notice(cluster, [lease.name for lease in leases])
 
 
-def _name_devices(cluster: Cluster, names: Sequence[str]) -> Say:
+def _build_delete_devices_notice(cluster: Cluster, names: Sequence[str]) -> Say:
     devices = ", ".join(host.device_name(cluster.spec, name) for name in names)
     return Say(text=f"if the tailnet still lists these devices, delete them there: {devices}")
 
@@ -97,48 +99,48 @@ def is_on_tailnet(cluster: Cluster) -> bool:
 def find_drift(node: Node, cluster: Cluster) -> str:
     """Describe how the node's Tailscale login, routes, rules or peers have drifted, or return "" if they have not.
 
-    The files that `host.setup` writes are not checked here.
+    The files that `host.setup_steps` writes are not checked here.
     """
     fact = cluster.fact(node.name)
     if not _is_joined(fact, "on"):
         return "its login, routes or rules differ from the spec"
-    return "" if _has_peers(fact, host.peers_text(cluster)) else "its peers differ from the state"
+    return "" if _has_peers(fact, host.render_peers_file(cluster)) else "its peers differ from the state"
 
 
-def _join(cluster: Cluster, nodes: Sequence[Node], mode: host.Mode) -> Generator[Order, Any, set[str]]:
+def _join_nodes(cluster: Cluster, nodes: Sequence[Node], mode: host.Mode) -> Generator[PhaseRequest, Any, set[str]]:
     """Join the nodes to the tailnet, and return the nodes that needed more than an update of their peer list."""
     yield from take_inventory(replace(cluster, nodes=tuple(nodes)))
-    yield from update_outbound(replace(cluster, nodes=tuple(nodes)))
-    text = host.peers_text(cluster)
-    scripts, others, unrouted = {}, [], find_unrouted(cluster.facts.values())
+    yield from update_proxy_and_cas(replace(cluster, nodes=tuple(nodes)))
+    text = host.render_peers_file(cluster)
+    scripts, others, unrouted = {}, [], find_unrouted_nodes(cluster.facts.values())
     for node in nodes:
-        fact, steps = cluster.fact(node.name), host.setup(node, cluster.spec)
+        fact, steps = cluster.fact(node.name), host.setup_steps(node, cluster.spec)
         if is_logged_in(fact):
-            refuse_login(node, fact, cluster.spec)  # check before the node's settings point to another server
+            refuse_unusable_login(node, fact, cluster.spec)  # check before the node's settings point to another server
         dropped = node.name in unrouted and _is_cut_off(fact)
-        if dropped or not (fact.stamped(STAMP, digest(steps)) and _is_joined(fact, mode)):
-            stamped = [*host.install(node, cluster), host.put_peers(text), *with_stamp(STAMP, steps, host.MANAGED_FILES)]
-            scripts[node.name] = _join_node(node, cluster, [*stamped, *[host.restart()] * dropped], mode)
+        if dropped or not (fact.stamped(STAMP, digest_steps(steps)) and _is_joined(fact, mode)):
+            stamped = [*host.install_steps(node, cluster), host.put_peers(text), *with_stamp(STAMP, steps, host.MANAGED_FILES)]
+            scripts[node.name] = _join_node(node, cluster, [*stamped, *[host.restart_daemon()] * dropped], mode)
         elif not _has_peers(fact, text):
             others.append(node.name)
-    raise_faults(cluster, (yield Each(title="join the tailnet", scripts=scripts)))
-    yield _on_each("update peers", others, host.put_peers(text))
+    raise_tailnet_problems(cluster, (yield Each(title="join the tailnet", scripts=scripts)))
+    yield _run_on_each_node("update peers", others, host.put_peers(text))
     return set(scripts)
 
 
 def _join_node(node: Node, cluster: Cluster, steps: list[Step], mode: host.Mode) -> Script[Facts]:
     yield from _check_routes(node)  # refuse a host that is already logged in before changing it
     yield from run_steps(steps)
-    result = yield from run_step(host.show())
+    result = yield from run_step(host.read_tailnet_state())
     fact, key = Facts.parse(result.out), cluster.spec.mesh.tailscale.auth_key
     if fact.values or not result.predicted:
-        refuse_login(node, fact, cluster.spec)
+        refuse_unusable_login(node, fact, cluster.spec)
     login = (
         [] if is_logged_in(fact) or not key else [host.login(Secret("") if result.predicted and not fact.values else key.value)]
     )
     yield from run_steps([host.set_mode(mode), *login])
     yield from _check_routes(node)
-    result = yield from run_step(host.advertise(node))
+    result = yield from run_step(host.advertise_routes(node))
     return Facts.parse(result.out)
 
 
@@ -160,19 +162,19 @@ def _is_cut_off(fact: Facts) -> bool:
     return fact.get("tailnet.state") == "Running" and all(peer.verdict != "ok" for peer in read_peers(fact).values())
 
 
-def _is_doubtful(fact: Facts) -> bool:
+def _has_failing_peer(fact: Facts) -> bool:
     return any(peer.verdict != "ok" for peer in read_peers(fact).values())
 
 
-def _on_each(title: str, names: Collection[str], step: Step) -> Each:
-    return Each(title=title, scripts={name: once(step) for name in names})
+def _run_on_each_node(title: str, names: Collection[str], step: Step) -> Each:
+    return Each(title=title, scripts={name: script_from_steps(step) for name in names})
 
 
 def _remove_wireguard(record: Record) -> Do:
     layout = layout_of(record)
     # The script is removed last.
     paths = " ".join(path for path in reversed(wireguard.host_paths(layout)) if path != "/run/sloth")
-    run = f"{wireguard.stop(layout).run}; systemctl disable -q sloth-mesh; rm -rf {FOLDER}/mesh /run/sloth/mesh.* {paths}"
+    run = f"{wireguard.stop_mesh(layout).run}; systemctl disable -q sloth-mesh; rm -rf {FOLDER}/mesh /run/sloth/mesh.* {paths}"
     return Do(title="remove the WireGuard interface and its keys", run=run)
 
 

@@ -12,34 +12,34 @@ from sloth.mesh.tailscale.state import is_logged_in, is_same_server, read_peers
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order
+from sloth.model.phase import Each, PhaseRequest
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Script, run_step
 
-_SHOWN = 20  # the maximum number of pairs listed in an error
+_MAX_LISTED_PAIRS = 20  # the maximum number of pairs listed in an error
 
 
-def check_tailnet(cluster: Cluster, names: Collection[str], *, among: Collection[str]) -> Generator[Order, Any, None]:
+def check_tailnet(cluster: Cluster, names: Collection[str], *, among: Collection[str]) -> Generator[PhaseRequest, Any, None]:
     """Test the connections between the nodes in `names` and the nodes in `among`, from both ends. Raises ConnectError."""
     every = sorted(among) if len(among) < len(cluster.nodes) else []
     scripts = {
-        x: try_tailnet_peers(x, every if x in names else sorted(names), len(cluster.nodes))
+        x: probe_tailnet_peers(x, every if x in names else sorted(names), len(cluster.nodes))
         for x in among
         if names and len(among) > 1
     }
-    raise_faults(cluster, (yield Each(title="test the mesh", scripts=scripts)))
+    raise_tailnet_problems(cluster, (yield Each(title="test the mesh", scripts=scripts)))
 
 
-def try_tailnet_peers(name: str, only: list[str], nodes: int) -> Script[Facts]:
+def probe_tailnet_peers(name: str, only: list[str], nodes: int) -> Script[Facts]:
     """Test the connections from a node to the peers in `only`, or to all peers if the list is empty."""
     run, hint = " ".join([host.SCRIPT, "check", *only]), f"sloth ssh {name} -- {host.SCRIPT} check"
     result = yield from run_step(Do(title="test mesh peers", run=run, timeout=(nodes // 64 + 2) * 45.0, hint=hint))
     return Facts.parse(result.out)
 
 
-def raise_faults(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+def raise_tailnet_problems(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Raise an error for the first problem that the output of `sloth-tailnet check` shows."""
-    policy = f"the tailnet's policy must contain:\n{json.dumps(host.policy(cluster.spec))}"
+    policy = f"the tailnet's policy must contain:\n{json.dumps(host.build_required_policy(cluster.spec))}"
     if rivals := [f"{name}: {rival}" for name, fact in facts.items() if (rival := fact.get("tailnet.rival"))]:
         raise ConnectError(
             "mesh/routes-taken",
@@ -60,12 +60,12 @@ def raise_faults(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         raise ConnectError(
             "mesh/tailnet-silent",
             "nodes cannot reach each other in the tailnet",
-            detail="\n".join([*map(" ".join, failed[:_SHOWN]), policy]),
+            detail="\n".join([*map(" ".join, failed[:_MAX_LISTED_PAIRS]), policy]),
             hint=f"sloth ssh {failed[0][0]} -- {host.SCRIPT} tailscale status",
         )
 
 
-def refuse_login(node: Node, fact: Facts, spec: ClusterSpec) -> None:
+def refuse_unusable_login(node: Node, fact: Facts, spec: ClusterSpec) -> None:
     """Raise StepError or ConfigError if the node's Tailscale login is unusable.
 
     sloth neither replaces an existing login nor starts a service that the host's owner has stopped.

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.backup.node_transfer import UNSEEN, TransferView
-from sloth.backup.scripts import Sending
+from sloth.backup.node_transfer import NULL_VIEW, TransferView
+from sloth.backup.scripts import UploadSettings
 from sloth.catalogue.source import Fetcher
 from sloth.contracts.distribution import Distribution
 from sloth.model.kept_image import KeptImage
@@ -16,7 +16,7 @@ from sloth.model.node import Login, Node
 from sloth.model.phase import Phase
 from sloth.model.record import Record
 from sloth.model.spec import LinkSpec
-from sloth.phases.kept_volumes import Copies
+from sloth.phases.kept_volumes import KeptVolumeStorage
 from sloth.phases.leases import MakeKey, MakeSeed
 from sloth.phases.maintenance import Installer
 
@@ -34,11 +34,11 @@ class Tools:
     login_for: Callable[[Node, Record], Login]
     fetcher: Fetcher  # fetches charts, addons that are not in the catalogue, and their secrets
     newest_backup: Callable[[], str] = str  # returns the name of the newest usable backup, or ""
-    backup_sending: Callable[[], Sending | None] = lambda: None  # how nodes store scheduled backups; raises SlothError
+    backup_sending: Callable[[], UploadSettings | None] = lambda: None  # how nodes store scheduled backups; raises SlothError
     kept_images: Callable[[], Sequence[KeptImage]] = tuple
     read_link: Callable[[LinkSpec], LinkedCluster | None] = lambda _: None
-    kept_volumes: Copies | None = None
-    transfers: TransferView = UNSEEN
+    kept_volumes: KeptVolumeStorage | None = None
+    transfers: TransferView = NULL_VIEW
     seal: Seal | None = None  # encrypts the Secrets in addon histories; None disables the histories
     installer: Installer | None = None  # None if sloth is neither installed on the nodes nor requested there
     reach: Sequence[Phase] = ()  # if set, these phases connect to the API directly and replace the SSH login phases

@@ -1,6 +1,6 @@
 """Finds the unfinished operations in the state, and decides whether a command must wait for them.
 
-`run_context` calls `pass_gate` for every command. `backup restore` and `down` never wait, so every cluster can at least be
+`run_context` calls `refuse_if_blocked` for every command. `backup restore` and `down` never wait, so every cluster can at least be
 restored or deleted. An imported state without a run history counts as unfinished until it has been brought up to date, or until
 the user trusts it.
 """
@@ -12,30 +12,32 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from sloth import registry
+from sloth.backup.record import get_unfinished_restore
 from sloth.backup.record import is_unchecked_import as is_unchecked_import  # noqa: PLC0414
-from sloth.backup.record import unfinished_restore
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.volumes import list_kept_volumes
 from sloth.certificates.abilities import SealsTokenKeys
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError
-from sloth.model.command_needs import Gate, Kind
+from sloth.model.command_needs import Gate, UnfinishedWork
 from sloth.model.gone_node import REFRESH, TRUST_IMPORT
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.volume_view import WaitingCopy
 from sloth.model.waiver import Waiver
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 
 
 @dataclass(frozen=True)
 class Unfinished:
     """An unfinished operation. `error.hint` is the command that finishes it."""
 
-    kind: Kind
+    kind: UnfinishedWork
     error: KubernetesError
     nodes: frozenset[str] = frozenset()  # replacing these nodes finishes the operation
 
 
-def pass_gate(spec: ClusterSpec, record: Record, gate: Gate, *, replacing: Collection[str] = (), changes: bool = True) -> None:
+def refuse_if_blocked(
+    spec: ClusterSpec, record: Record, gate: Gate, *, replacing: Collection[str] = (), changes: bool = True
+) -> None:
     """Raise SlothError if a command must wait for an unfinished operation.
 
     `replacing` lists the nodes that the command replaces. `changes` is False for a preview.
@@ -43,12 +45,12 @@ def pass_gate(spec: ClusterSpec, record: Record, gate: Gate, *, replacing: Colle
     blocker = find_blocker(spec, record, gate, replacing=replacing)
     error: SlothError | None = blocker.error if blocker else None
     if not error and changes and is_unchecked_import(record) and gate.needs_checked_import:
-        error = explain_unchecked_import(record)
+        error = build_unchecked_import_error(record)
     if error:
         raise error
 
 
-def explain_unchecked_import(record: Record) -> StateError:
+def build_unchecked_import_error(record: Record) -> StateError:
     """Build the error that refuses a change with an unchecked imported state.
 
     If the cluster has a state replica, the run's guard updates the state from that replica instead.
@@ -78,22 +80,22 @@ def find_blocker(spec: ClusterSpec, record: Record, gate: Gate, *, replacing: Co
 
 def find_unfinished(spec: ClusterSpec, record: Record) -> Iterator[Unfinished]:
     """Yield all unfinished operations, in an order in which they can be finished."""
-    if restore := unfinished_restore(record):
+    if restore := get_unfinished_restore(record):
         source = f"--survivor {restore.node}" if restore.survivor else restore.name
         summary = f"the restore of {restore.name} is not finished"
         error = KubernetesError("backup/restore-unfinished", summary, where=restore.node, hint=f"sloth backup restore {source}")
-        yield Unfinished(Kind.RESTORE, error)
-    if replacement := find_replacement(spec, record):
+        yield Unfinished(UnfinishedWork.RESTORE, error)
+    if replacement := find_unfinished_replacement(spec, record):
         yield replacement
     # The rotation of the service account key waits for unfinished rotations of the CAs and the join tokens. While one of those is
     # unfinished, the key rotation must not block it in turn.
     is_next = not (record.authorities or record.join_tokens)
     is_sealed = record.service_account_key and isinstance(registry.distribution(spec.kubernetes.distribution), SealsTokenKeys)
-    token_key = Kind.SEALED_TOKEN_KEY if is_next and is_sealed else Kind.TOKEN_KEY
+    token_key = UnfinishedWork.SEALED_TOKEN_KEY if is_next and is_sealed else UnfinishedWork.TOKEN_KEY
     rotations = (
-        (Kind.AUTHORITIES, record.authorities, "CAs", "sloth certs rotate --ca"),
-        (Kind.TOKENS, record.join_tokens, "join tokens", "sloth certs rotate --join-tokens"),
-        (Kind.SSH_KEY, record.ssh_next or record.ssh_old_public or None, "the SSH key", "sloth certs rotate --ssh-key"),
+        (UnfinishedWork.AUTHORITIES, record.authorities, "CAs", "sloth certs rotate --ca"),
+        (UnfinishedWork.TOKENS, record.join_tokens, "join tokens", "sloth certs rotate --join-tokens"),
+        (UnfinishedWork.SSH_KEY, record.ssh_next or record.ssh_old_public or None, "the SSH key", "sloth certs rotate --ssh-key"),
         (token_key, record.service_account_key, "the service account key", "sloth certs rotate --service-account-key"),
     )
     for kind, new_keys, what, command in rotations:
@@ -102,15 +104,17 @@ def find_unfinished(spec: ClusterSpec, record: Record) -> Iterator[Unfinished]:
             yield Unfinished(kind, error)
     if record.upgrade:
         summary = f"an upgrade of {record.cluster} is not finished"
-        yield Unfinished(Kind.UPGRADE, KubernetesError("upgrade/unfinished", summary, hint="sloth upgrade apply --resume"))
+        yield Unfinished(
+            UnfinishedWork.UPGRADE, KubernetesError("upgrade/unfinished", summary, hint="sloth upgrade apply --resume")
+        )
     if record.update:
         summary = f"an update of the nodes of {record.cluster} is not finished"
-        yield Unfinished(Kind.UPDATE, KubernetesError("update/unfinished", summary, hint="sloth nodes update --resume"))
+        yield Unfinished(UnfinishedWork.UPDATE, KubernetesError("update/unfinished", summary, hint="sloth nodes update --resume"))
 
 
-def find_replacement(spec: ClusterSpec, record: Record) -> Unfinished | None:
+def find_unfinished_replacement(spec: ClusterSpec, record: Record) -> Unfinished | None:
     """Return the unfinished `nodes replace --keep-volumes`, if any. A backup for a node that left the spec blocks nothing."""
-    copies = [waiting for waiting in find_waiting_copies(spec, record) if waiting.has_node]
+    copies = [waiting for waiting in find_unrestored_backups(spec, record) if waiting.has_node]
     if not copies:
         return None
     nodes = frozenset(waiting.copy.node for waiting in copies)
@@ -121,25 +125,27 @@ def find_replacement(spec: ClusterSpec, record: Record) -> Unfinished | None:
         detail="\n".join(f"the backup of {waiting.copy.title} waits for the new {waiting.copy.node}" for waiting in copies),
         hint=copies[0].hint,
     )
-    return Unfinished(Kind.OLD_NODE if leaving else Kind.COPIES, error, leaving)
+    return Unfinished(UnfinishedWork.OLD_NODE if leaving else UnfinishedWork.COPIES, error, leaving)
 
 
-def find_waiting_copies(spec: ClusterSpec, record: Record) -> list[WaitingCopy]:
+def find_unrestored_backups(spec: ClusterSpec, record: Record) -> list[WaitingCopy]:
     """List the volume backups made by `--keep-volumes`, each with the command that restores the backup."""
-    copies = [kept.copy for kept in kept_volumes(record)]
+    copies = [kept.copy for kept in list_kept_volumes(record)]
     if not copies:
         return []
     nodes = {copy.node for copy in copies}
     with suppress(ConfigError):  # the next command that needs the plan reports the error
-        nodes &= {lease.name for lease in (*record.leases, *plan(spec, record).leases)}
+        nodes &= {lease.name for lease in (*record.leases, *plan_node_changes(spec, record).leases)}
     finish = f"sloth nodes replace {' '.join(sorted(nodes))} --keep-volumes"
     return [
-        WaitingCopy(copy, finish) if copy.node in nodes else WaitingCopy(copy, _advise_adding(spec, copy.node), has_node=False)
+        WaitingCopy(copy, finish)
+        if copy.node in nodes
+        else WaitingCopy(copy, _build_add_node_hint(spec, copy.node), has_node=False)
         for copy in copies
     ]
 
 
-def _advise_adding(spec: ClusterSpec, node: str) -> str:
+def _build_add_node_hint(spec: ClusterSpec, node: str) -> str:
     name = node.rpartition("-")[0]
     if any(pool.name == name and not pool.hosts for pool in spec.pools):
         return f"sloth nodes add {name}"

@@ -8,15 +8,15 @@ from pathlib import PurePosixPath
 from shlex import quote
 
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import addon, catalogue, in_catalogue
+from sloth.catalogue.folder import catalogue, is_in_catalogue, load_addon
 from sloth.contracts.delivery import FOLDER, PINNED, RELEASED
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasContainerd
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, Step, once
-from sloth.node_setup.image_pins import read_pins, strip_tag
+from sloth.model.step import Do, Step, script_from_steps
+from sloth.node_setup.image_pins import parse_pinned_images, strip_tag
 from sloth.phases.loaded_images import LABEL
 
 
@@ -36,20 +36,23 @@ class UnpinImages:
         is_known = bool(artifacts) and all(artifact.sha256 for artifact in artifacts)
         if cluster.record.upgrade or not is_known or not isinstance(self.distribution, HasContainerd):
             return cluster
-        held, scripts = _list_held_images(cluster), {}
+        held, scripts = _list_images_to_keep_pinned(cluster), {}
         for node in cluster.answering:
             facts = cluster.fact(node.name)
             if facts.is_untouched or cluster.record.node(node.name).missed:
                 continue
             # Remove the archives last, because they prove that sloth delivered an image.
-            if steps := [*_change_pins(self.distribution.ctr(), facts, cluster, held), *_remove_archives(facts, cluster, held)]:
-                scripts[node.name] = once(steps)
+            if steps := [
+                *_build_pin_steps(self.distribution.ctr(), facts, cluster, held),
+                *_remove_archives(facts, cluster, held),
+            ]:
+                scripts[node.name] = script_from_steps(steps)
         if scripts:
             yield Each(title=self.title, scripts=scripts)
         return cluster
 
 
-def _list_held_images(cluster: Cluster) -> set[str]:
+def _list_images_to_keep_pinned(cluster: Cluster) -> set[str]:
     """List the images that must stay pinned because an installed addon may still use them.
 
     These are the addons whose installed version differs from the lock file, such as an addon that was removed from the spec but
@@ -58,12 +61,12 @@ def _list_held_images(cluster: Cluster) -> set[str]:
     record = cluster.record
     locked = {each.name: each.release.version for each in chosen(cluster.spec, cluster.version, strict=False)}
     names = [name for name, version in record.addons.items() if locked.get(name) != version or name in record.rolled_back_addons]
-    return {image["name"] for name in names if in_catalogue(name) for image in addon(name).images}
+    return {image["name"] for name in names if is_in_catalogue(name) for image in load_addon(name).images}
 
 
-def _change_pins(ctr: str, facts: Facts, cluster: Cluster, held: Collection[str]) -> list[Step]:
+def _build_pin_steps(ctr: str, facts: Facts, cluster: Cluster, held: Collection[str]) -> list[Step]:
     wanted = {artifact.ref for artifact in cluster.delivery.artifacts if artifact.kind == "image"}
-    images = read_pins(facts)
+    images = parse_pinned_images(facts)
     unnamed = [
         image
         for image in images
@@ -77,8 +80,8 @@ def _change_pins(ctr: str, facts: Facts, cluster: Cluster, held: Collection[str]
     old = [image for image in images if image.ref in twins] + old
     # After a rollback, the node still has the image, so no import would pin it again.
     back = [image for image in images if RELEASED in image.labels and image.ref in wanted]
-    unpin = [label_step(ctr, "unpin", each.ref, RELEASED) for each in old]
-    return [*unpin, *(label_step(ctr, "pin", each.ref, PINNED) for each in back)]
+    unpin = [build_image_label_step(ctr, "unpin", each.ref, RELEASED) for each in old]
+    return [*unpin, *(build_image_label_step(ctr, "pin", each.ref, PINNED) for each in back)]
 
 
 def _list_own_repositories(facts: Facts, cluster: Cluster, held: Collection[str]) -> set[str]:
@@ -91,7 +94,7 @@ def _list_own_repositories(facts: Facts, cluster: Cluster, held: Collection[str]
     return own - {repository for name, repository in known if name in held}
 
 
-def label_step(ctr: str, verb: str, ref: str, label: str) -> Do:
+def build_image_label_step(ctr: str, verb: str, ref: str, label: str) -> Do:
     """Return the step that labels an image if the node has it."""
     is_gone = f"! {ctr} images ls -q {quote(f'name=={ref}')} | grep -q ."
     return Do(title=f"{verb} {ref}", unless=is_gone, run=f"{ctr} images label {quote(ref)} {label} >/dev/null", hint="sloth up")

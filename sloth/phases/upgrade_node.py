@@ -7,14 +7,14 @@ from sloth.contracts.lifecycle import SettlesUpgrade, Upgrades
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Script
-from sloth.phases.inventory import prepare_notes
-from sloth.phases.prepare import STAMP, managed_paths, with_notes
+from sloth.phases.inventory import build_prepare_inventory_steps
+from sloth.phases.prepare import STAMP, list_managed_paths, with_inventory_steps
 from sloth.phases.stamp import with_stamp
 
-HOLDS = "upgrade"  # the `sloth.dev/cordoned` annotation of a node that an upgrade has cordoned and will uncordon
+CORDON_REASON = "upgrade"  # the `sloth.dev/cordoned` annotation of a node that an upgrade has cordoned and will uncordon
 # The key in `record.upgrade` that lists the nodes of the most recent batch. The `sloth.dev/cordoned` annotation cannot identify
 # those nodes, because they lose it if they are uncordoned early.
-BEGUN = "begun"
+LAST_BATCH_KEY = "begun"
 
 
 def upgrade_node(distribution: Distribution, node: Node, cluster: Cluster, *, first: bool = False) -> Script[None]:
@@ -22,9 +22,9 @@ def upgrade_node(distribution: Distribution, node: Node, cluster: Cluster, *, fi
     assert isinstance(distribution, Upgrades)  # noqa: S101  `sloth upgrade` refuses others before it records anything
     steps = list(distribution.prepare(node, cluster))
     if node.machine.existing:
-        yield prepare_notes(distribution, node, cluster, steps)
+        yield build_prepare_inventory_steps(distribution, node, cluster, steps)
     yield from distribution.upgrade(node, cluster, first=first)
-    steps = with_notes(distribution, node, cluster, steps)  # so that the completion marker matches what `up` expects
-    yield with_stamp(STAMP, steps, managed_paths(steps))
+    steps = with_inventory_steps(distribution, node, cluster, steps)  # so that the completion marker matches what `up` expects
+    yield with_stamp(STAMP, steps, list_managed_paths(steps))
     if isinstance(distribution, SettlesUpgrade) and (waits := distribution.settle_upgrade(node, cluster)):
         yield list(waits)

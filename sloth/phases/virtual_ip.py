@@ -10,15 +10,15 @@ from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import AsksReady
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Step, once
+from sloth.model.step import Step, script_from_steps
 from sloth.model.virtual_ip import INSTALLED, VirtualIpFacts
-from sloth.node_setup.admin import ask_ready_anonymously
-from sloth.node_setup.inventory import note_paths, written_paths
-from sloth.node_setup.virtual_ip import READY_SECONDS, Router, install_steps, remove_step, wait_for_holder
+from sloth.node_setup.admin import build_anonymous_readyz_command
+from sloth.node_setup.inventory import add_paths_to_inventory, list_written_paths
+from sloth.node_setup.virtual_ip import READY_SECONDS, Router, install_keepalived_steps, remove_virtual_ip_step, wait_for_holder
 from sloth.phases.dns import Dns
-from sloth.phases.silence import NEW_VIRTUAL_IP, wait_for_servers
-from sloth.phases.stamp import FOLDER, digest, with_stamp
-from sloth.phases.virtual_ip_check import is_installed, read_facts, refuse_unusable
+from sloth.phases.silence import NEW_VIRTUAL_IP, postpone_until_servers_return
+from sloth.phases.stamp import FOLDER, digest_steps, with_stamp
+from sloth.phases.virtual_ip_check import is_installed, read_virtual_ip_facts, refuse_unusable_virtual_ip
 
 _STAMP = "virtual-ip"
 _ROUTER_IDS = 255
@@ -38,12 +38,12 @@ class VirtualIp:
         """Make the virtual IP match the spec. Raises ConfigError for an unusable address, or StepError if no node takes it."""
         wanted = cluster.spec.kubernetes.virtual_ip
         if cluster.silent_servers:  # each router's configuration depends on the facts of all the others
-            installed = {facts.installed for facts in read_facts(cluster).values()}
+            installed = {facts.installed for facts in read_virtual_ip_facts(cluster).values()}
             is_current = installed == {wanted.address if wanted else ""}
-            return cluster if is_current else wait_for_servers(cluster, NEW_VIRTUAL_IP)
+            return cluster if is_current else postpone_until_servers_return(cluster, NEW_VIRTUAL_IP)
         if wanted is None:
             return (yield from self._remove(cluster))
-        refuse_unusable(cluster)
+        refuse_unusable_virtual_ip(cluster)
         is_new = not is_installed(cluster)
         cluster = yield from self._install(cluster, wanted.address)
         if is_new:  # until now, the API's DNS name has pointed to the nodes
@@ -51,26 +51,28 @@ class VirtualIp:
         return cluster
 
     def _install(self, cluster: Cluster, address: str) -> PhaseRun:
-        seen = read_facts(cluster)
+        seen = read_virtual_ip_facts(cluster)
         scripts = {}
         for name, changes in plan_steps(self.distribution, cluster).items():
-            paths = written_paths(changes)
-            steps = [*note_paths(_STAMP, cluster.node(name), paths), *changes]
+            paths = list_written_paths(changes)
+            steps = [*add_paths_to_inventory(_STAMP, cluster.node(name), paths), *changes]
             # Do not use `Facts.stamped`, because the other nodes must learn about a new peer even with `--target`.
-            is_current = cluster.fact(name).get(f"stamp.{_STAMP}") == f"{digest(steps)} ok"
+            is_current = cluster.fact(name).get(f"stamp.{_STAMP}") == f"{digest_steps(steps)} ok"
             if not (is_current and seen[name].runs and seen[name].is_loaded):
-                scripts[name] = once(with_stamp(_STAMP, steps, paths))
+                scripts[name] = script_from_steps(with_stamp(_STAMP, steps, paths))
         if scripts:
             yield Each(title="set up keepalived", scripts=scripts)
         if scripts or sum(facts.holds for facts in seen.values()) != 1:
             macs = {mac for facts in seen.values() for mac in facts.macs}
-            waits = {node.name: once(wait_for_holder(node, address, macs)) for node in cluster.answering_control_plane}
+            waits = {
+                node.name: script_from_steps(wait_for_holder(node, address, macs)) for node in cluster.answering_control_plane
+            }
             yield Each(title=f"wait for {address}", scripts=waits)
         updated = {name: replace(cluster.fact(name), values={**cluster.fact(name).values, INSTALLED: address}) for name in seen}
         return replace(cluster, facts={**cluster.facts, **updated}, changed=cluster.changed | frozenset(scripts))
 
     def _remove(self, cluster: Cluster) -> PhaseRun:
-        scripts = {name: once(steps) for name, steps in plan_steps(self.distribution, cluster).items()}
+        scripts = {name: script_from_steps(steps) for name, steps in plan_steps(self.distribution, cluster).items()}
         if scripts:
             yield Each(title="remove the virtual IP", scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
@@ -79,14 +81,18 @@ class VirtualIp:
 def plan_steps(distribution: Distribution, cluster: Cluster) -> dict[str, list[Step]]:
     """Return the steps that give each control-plane node the spec's virtual IP, or remove one that has left the spec."""
     wanted = cluster.spec.kubernetes.virtual_ip
-    seen = read_facts(cluster)
+    seen = read_virtual_ip_facts(cluster)
     if wanted is None:
-        return {name: [remove_step(f"{FOLDER}/{_STAMP}")] for name, facts in seen.items() if facts.installed or facts.is_stamped}
+        return {
+            name: [remove_virtual_ip_step(f"{FOLDER}/{_STAMP}")]
+            for name, facts in seen.items()
+            if facts.installed or facts.is_stamped
+        }
     if isinstance(distribution, AsksReady):
         ask_ready = distribution.ask_ready(READY_SECONDS)
     else:
-        ask_ready = ask_ready_anonymously(seconds=READY_SECONDS)
-    return {name: install_steps(router, ask_ready) for name, router in plan_routers(wanted.address, seen).items()}
+        ask_ready = build_anonymous_readyz_command(seconds=READY_SECONDS)
+    return {name: install_keepalived_steps(router, ask_ready) for name, router in plan_routers(wanted.address, seen).items()}
 
 
 def plan_routers(address: str, seen: Mapping[str, VirtualIpFacts]) -> dict[str, Router]:

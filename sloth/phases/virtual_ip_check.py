@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from sloth.catalogue.address_pool import distant_range_warnings
+from sloth.catalogue.address_pool import describe_off_network_ranges
 from sloth.errors import ConfigError, raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
@@ -24,21 +24,21 @@ class CheckVirtualIp:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Validate the virtual IP, and raise the problems of all nodes together."""
-        refuse_unusable(cluster)
+        refuse_unusable_virtual_ip(cluster)
         wanted = cluster.spec.kubernetes.virtual_ip
-        installed = {facts.installed for facts in read_facts(cluster).values()}
+        installed = {facts.installed for facts in read_virtual_ip_facts(cluster).values()}
         for address in sorted(installed - {"", wanted.address if wanted else ""}):
             yield Say(text=f"the API leaves {address}: kubeconfigs with that address must be written again", warning=True)
         # Nodes report their networks only for the virtual IP. Warn only if all nodes did, because a node that did not may have
         # the missing network.
         reported = [VirtualIpFacts.read(cluster.fact(node.name)).networks for node in cluster.nodes]
         if reported and all(reported):
-            for text in distant_range_warnings(cluster.spec, [own.network for networks in reported for _, own in networks]):
+            for text in describe_off_network_ranges(cluster.spec, [own.network for networks in reported for _, own in networks]):
                 yield Say(text=text, warning=True)
         return cluster
 
 
-def read_facts(cluster: Cluster) -> dict[str, VirtualIpFacts]:
+def read_virtual_ip_facts(cluster: Cluster) -> dict[str, VirtualIpFacts]:
     """Return the facts that each control-plane node reported about the virtual IP."""
     return {node.name: VirtualIpFacts.read(cluster.fact(node.name)) for node in cluster.answering_control_plane}
 
@@ -46,10 +46,10 @@ def read_facts(cluster: Cluster) -> dict[str, VirtualIpFacts]:
 def is_installed(cluster: Cluster) -> bool:
     """Return whether the spec has a virtual IP, and at least one node is already set up for that address."""
     wanted = cluster.spec.kubernetes.virtual_ip
-    return wanted is not None and any(facts.installed == wanted.address for facts in read_facts(cluster).values())
+    return wanted is not None and any(facts.installed == wanted.address for facts in read_virtual_ip_facts(cluster).values())
 
 
-def refuse_unusable(cluster: Cluster) -> None:
+def refuse_unusable_virtual_ip(cluster: Cluster) -> None:
     """Raise ConfigError, or ManyErrors, if the spec's virtual IP cannot be set up."""
     wanted = cluster.spec.kubernetes.virtual_ip
     if wanted is None:
@@ -57,7 +57,7 @@ def refuse_unusable(cluster: Cluster) -> None:
     for node in cluster.nodes:
         if node.machine.address == wanted.address:  # spec validation sees only a host's SSH alias
             raise ConfigError("vip/in-use", f"{wanted.address} is the address of {node.name}", where=_FIELD, hint=_CHOOSE_ANOTHER)
-    seen = read_facts(cluster)
+    seen = read_virtual_ip_facts(cluster)
     # A machine that exists only in a plan has no facts.
     nodes = [node for node in cluster.control_plane if cluster.fact(node.name).values]
     problems = [problem for node in nodes for problem in _check_host(node, seen[node.name], wanted.address)]

@@ -9,19 +9,19 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.claim_notes import list_exchanged
-from sloth.backup.disk_notes import list_noted_strays
-from sloth.backup.volumes import ask_for_folders, read_disk
+from sloth.backup.claim_notes import list_volumes_being_replaced
+from sloth.backup.disk_notes import list_recorded_stray_dirs
+from sloth.backup.volumes import list_directories_step, parse_directory_listing
 from sloth.errors import Interrupted
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Api, Each, Order, PhaseRun
+from sloth.model.phase import Api, Each, PhaseRequest, PhaseRun
 from sloth.model.step import Result, run_step
-from sloth.model.volume import SET_ASIDE, Volume, stray_folder
-from sloth.model.volume_view import BackupCopy, Disk, Sources, VolumeView, find_pool_mounts, with_disks
-from sloth.node_setup.disks import volume_roots
+from sloth.model.volume import SET_ASIDE, Volume, create_stray_volume
+from sloth.model.volume_view import BackupCopy, Disk, Sources, VolumeView, find_pool_mounts, list_nodes_with_disks
+from sloth.node_setup.disks import list_volume_root_dirs
 from sloth.phases.local_volumes import list_volumes
-from sloth.phases.server import api_servers
-from sloth.phases.unfinished import find_waiting_copies
+from sloth.phases.server import list_api_servers
+from sloth.phases.unfinished import find_unrestored_backups
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -30,7 +30,7 @@ _NAMED_BY_UID = re.compile(r"pvc-[0-9a-f]{8}-")
 
 
 @dataclass(frozen=True)
-class OnDisks:
+class DiskInspection:
     """The nodes' reports about their disks, and the stray directories that no volume refers to."""
 
     disks: Mapping[str, Disk] = field(default_factory=dict)
@@ -51,15 +51,15 @@ class ViewVolumes:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Collect the views. Raises SlothError if the API does not respond."""
-        servers, leases = api_servers(cluster), cluster.record.leases
-        work = partial(_list, [lease.name for lease in leases])
+        servers, leases = list_api_servers(cluster), cluster.record.leases
+        work = partial(_list_volumes_and_nodes, [lease.name for lease in leases])
         volumes, members = yield Api(title="list volumes", node=servers[0].name, servers=servers, work=work, changes=False)
         existing = {node.name for node in cluster.nodes} | cluster.stopped
         former_paths = [stored.copy.path for stored in self.backups if not stored.copy.mounted]
-        found = yield from look_at_disks(cluster, existing, volumes, former_paths)
-        waiting = find_waiting_copies(cluster.spec, cluster.record)
-        machines = with_disks(leases, existing, members)
-        exchanged = {volume.name: volume for volume in list_exchanged(cluster.record)}
+        found = yield from inspect_disks(cluster, existing, volumes, former_paths)
+        waiting = find_unrestored_backups(cluster.spec, cluster.record)
+        machines = list_nodes_with_disks(leases, existing, members)
+        exchanged = {volume.name: volume for volume in list_volumes_being_replaced(cluster.record)}
         sources = Sources(
             machines=machines,
             disks=found.disks,
@@ -77,20 +77,22 @@ class ViewVolumes:
         return cluster
 
 
-def look_at_disks(
+def inspect_disks(
     cluster: Cluster, names: Collection[str], volumes: Sequence[Volume], former_paths: Sequence[str] = ()
-) -> Generator[Order, Any, OnDisks]:
+) -> Generator[PhaseRequest, Any, DiskInspection]:
     """Inspect the volume directories on these nodes, using the state for any node that is unreachable.
 
     `volumes` must contain all volumes of the cluster, including the disposable ones.
     """
-    found = yield from _ask_nodes(cluster, names, volumes, former_paths)
+    found = yield from _read_node_disks(cluster, names, volumes, former_paths)
     adopted = {volume.path for volume in volumes}
-    noted = list_noted_strays(cluster.record, set(names) - set(found.disks))
-    return OnDisks(found.disks, [*found.strays, *(folder for folder in noted if folder.path not in adopted)])
+    noted = list_recorded_stray_dirs(cluster.record, set(names) - set(found.disks))
+    return DiskInspection(found.disks, [*found.strays, *(folder for folder in noted if folder.path not in adopted)])
 
 
-def find_left_behind(cluster: Cluster, names: Collection[str], volumes: Sequence[Volume]) -> Generator[Order, Any, list[Volume]]:
+def find_data_left_by_pods(
+    cluster: Cluster, names: Collection[str], volumes: Sequence[Volume]
+) -> Generator[PhaseRequest, Any, list[Volume]]:
     """Find the data that pods left on these nodes when they moved to another node. The API does not know about this data.
 
     This affects manually created volumes that match several nodes, because each node that ran the pods has its own directory.
@@ -99,48 +101,54 @@ def find_left_behind(cluster: Cluster, names: Collection[str], volumes: Sequence
     if not roaming or not names:
         return []
     paths = [volume.path for volume in roaming.values()]
-    answers = yield Each(title="find data that pods left", scripts={name: run_step(ask_for_folders(paths)) for name in names})
+    answers = yield Each(
+        title="find data that pods left", scripts={name: run_step(list_directories_step(paths)) for name in names}
+    )
     known = {(volume.name, volume.nodes) for volume in volumes}
     found = []
     for name in names:
-        disk = read_disk(answers[name].out) or Disk(present=paths)  # if the result is unknown, assume that there is data
+        disk = parse_directory_listing(answers[name].out) or Disk(
+            present=paths
+        )  # if the result is unknown, assume that there is data
         left = [volume for volume in roaming.values() if volume.path in disk.present and (volume.name, (name,)) not in known]
         found += [replace(volume, nodes=(name,)) for volume in left]
     return found
 
 
-def _ask_nodes(
+def _read_node_disks(
     cluster: Cluster, names: Collection[str], volumes: Sequence[Volume], former_paths: Sequence[str]
-) -> Generator[Order, Any, OnDisks]:
+) -> Generator[PhaseRequest, Any, DiskInspection]:
     nodes = [node for node in cluster.nodes if node.name in names]
     if not nodes:
-        return OnDisks()
-    former_paths = [*former_paths, *(folder.path for folder in list_noted_strays(cluster.record, names))]
-    provisioned = [PurePosixPath(path) for path in (*former_paths, *(volume.path for volume in volumes if volume.can_be_copied))]
-    roots = sorted({*volume_roots(cluster.spec), *(str(path.parent) for path in provisioned)} - {"/"})
+        return DiskInspection()
+    former_paths = [*former_paths, *(folder.path for folder in list_recorded_stray_dirs(cluster.record, names))]
+    provisioned = [
+        PurePosixPath(path) for path in (*former_paths, *(volume.path for volume in volumes if volume.can_be_backed_up))
+    ]
+    roots = sorted({*list_volume_root_dirs(cluster.spec), *(str(path.parent) for path in provisioned)} - {"/"})
     # With a `pathPattern`, any directory next to a volume may once have been a volume.
     freely_named = {path.parent for path in provisioned if not path.name.startswith("pvc-")}
     scripts = {}
     for node in nodes:
         paths = [volume.path for volume in volumes if volume.has_folder_on(node.name)]
-        scripts[node.name] = run_step(ask_for_folders(paths, roots))
+        scripts[node.name] = run_step(list_directories_step(paths, roots))
     answers = yield Each(title="inspect the directories of volumes", scripts=scripts, gather=True)
     disks, strays = {}, []
     for node in nodes:
         answer = answers[node.name]
         if isinstance(answer, Interrupted):
             raise answer
-        disk = read_disk(answer.out) if isinstance(answer, Result) else None
+        disk = parse_directory_listing(answer.out) if isinstance(answer, Result) else None
         if disk is None:
             continue
         disks[node.name] = disk
-        for folder in _without_volume(disk, volumes):
-            if _was_volume(folder, freely_named, shared=node.machine.existing):
-                strays.append(stray_folder(node.name, str(folder)))
-    return OnDisks(disks, strays)
+        for folder in _list_unused_directories(disk, volumes):
+            if _is_former_volume(folder, freely_named, shared=node.machine.existing):
+                strays.append(create_stray_volume(node.name, str(folder)))
+    return DiskInspection(disks, strays)
 
 
-def _list(recorded: Collection[str], client: Client, _say: object) -> tuple[list[Volume], list[str]]:
+def _list_volumes_and_nodes(recorded: Collection[str], client: Client, _say: object) -> tuple[list[Volume], list[str]]:
     """Return all volumes, and also the Kubernetes nodes if any volume is on a node that sloth did not create."""
     volumes = list_volumes(client, recorded, disposable=True)
     if all(node in recorded for volume in volumes for node in volume.nodes):
@@ -148,7 +156,7 @@ def _list(recorded: Collection[str], client: Client, _say: object) -> tuple[list
     return volumes, [node["metadata"]["name"] for node in client.each("nodes")]
 
 
-def _without_volume(disk: Disk, volumes: Sequence[Volume]) -> list[PurePosixPath]:
+def _list_unused_directories(disk: Disk, volumes: Sequence[Volume]) -> list[PurePosixPath]:
     """List the directories on the disk that no volume refers to.
 
     The volumes of all nodes count, because nodes may share a disk and may reach it through a symlink.
@@ -159,7 +167,7 @@ def _without_volume(disk: Disk, volumes: Sequence[Volume]) -> list[PurePosixPath
     return [folder for folder in map(PurePosixPath, disk.listed) if folder not in used and folder.name not in unique_names]
 
 
-def _was_volume(folder: PurePosixPath, freely_named: Collection[PurePosixPath], *, shared: bool) -> bool:
+def _is_former_volume(folder: PurePosixPath, freely_named: Collection[PurePosixPath], *, shared: bool) -> bool:
     """Return whether a directory without a PersistentVolume appears to hold a former volume's data.
 
     The test is stricter on an existing (`shared`) host, where other directories belong to the host's owner and are kept.

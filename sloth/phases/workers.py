@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.certificates.kubelets import sign_missing
+from sloth.certificates.kubelets import sign_missing_certificates
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.phases.control_plane import evict_predecessor, join_at_once, missing_members, remember_members
-from sloth.phases.server import working_server
+from sloth.phases.control_plane import evict_predecessor, join_nodes_in_parallel, list_unjoined_nodes, record_reported_joins
+from sloth.phases.server import find_working_server
 
 
 @dataclass(frozen=True)
@@ -21,12 +21,12 @@ class Workers:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Join the missing workers with a single join token, and sign any missing kubelet certificates."""
-        cluster = yield from remember_members(cluster, cluster.workers)
-        missing = missing_members(cluster, cluster.workers)
-        server = working_server(cluster)
+        cluster = yield from record_reported_joins(cluster, cluster.workers)
+        missing = list_unjoined_nodes(cluster, cluster.workers)
+        server = find_working_server(cluster)
         if missing and server:
             for node in missing:
                 cluster = yield from evict_predecessor(self.distribution, server, node, cluster)
-            cluster = yield from join_at_once(self.distribution, server, missing, cluster, "workers")
+            cluster = yield from join_nodes_in_parallel(self.distribution, server, missing, cluster, "workers")
         members = [node for node in cluster.nodes if node.name in cluster.facts and cluster.record.node(node.name).joined]
-        return (yield from sign_missing(self.distribution, members, cluster))
+        return (yield from sign_missing_certificates(self.distribution, members, cluster))

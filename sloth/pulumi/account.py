@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from sloth.contracts.cloud import Cloud
 from sloth.errors import CredentialsError
-from sloth.model.ownership import key_of
+from sloth.model.ownership import get_resource_key
 from sloth.model.spec import ClusterSpec
 from sloth.pulumi.inventory import Inventory
 
@@ -31,10 +31,10 @@ def refuse_empty_account(spec: ClusterSpec, inventory: Inventory, *, has_account
     Raises CredentialsError.
     """
     cloud = inventory.cloud
-    known, source = inventory.known_servers(), "Pulumi's state"
+    known, source = inventory.list_servers_in_state(), "Pulumi's state"
     if not known and not has_accounts:
         known, source = inventory.list_untracked_servers(has_had_state=has_had_state), "the state"
-    listed = {key_of(item) for item in inventory.owners().namesakes if item.kind == "server"}
+    listed = {get_resource_key(item) for item in inventory.owners().namesakes if item.kind == "server"}
     if known and listed.isdisjoint(inventory.created()):
         advice = cloud.advise_login(spec, "the cluster's own project")
         raise CredentialsError(

@@ -23,7 +23,7 @@ from sloth.pulumi.events import Change, Report
 
 
 @dataclass
-class Added:
+class ExternalAdditions:
     """The firewall rules and other resources that were added at a cloud outside sloth."""
 
     rules: list[AddedRule] = field(default_factory=list)  # `up` deletes these
@@ -31,7 +31,7 @@ class Added:
     unread: str = ""  # why the search is incomplete
 
     @classmethod
-    def of_entries(cls, entries: Mapping[str, Sequence[AddedEntry]]) -> Added:
+    def from_entries(cls, entries: Mapping[str, Sequence[AddedEntry]]) -> ExternalAdditions:
         """Create a result that contains the added list entries of existing resources."""
         return cls(kept=[entry for found in entries.values() for entry in found])
 
@@ -41,7 +41,7 @@ class Added:
         return [item for item in self.kept if item.is_drift]
 
     @contextmanager
-    def searching(self) -> Iterator[None]:
+    def tolerate_lookup_errors(self) -> Iterator[None]:
         """Record a LookupError in `unread` instead of raising it, so that `up` can still repair other resources."""
         try:
             yield
@@ -64,7 +64,7 @@ class Added:
         return texts
 
 
-def live_resources(report: Report) -> dict[str, LiveResource]:
+def get_live_resources(report: Report) -> dict[str, LiveResource]:
     """Return the resources that a refresh has found at the cloud, by logical name."""
     return {
         reading.name: LiveResource(token=reading.token, id=reading.id, properties=reading.live)
@@ -73,14 +73,14 @@ def live_resources(report: Report) -> dict[str, LiveResource]:
     }
 
 
-def find_entries(rules: DriftRules, resources: Mapping[str, LiveResource]) -> dict[str, list[AddedEntry]]:
+def find_added_entries(rules: DriftRules, resources: Mapping[str, LiveResource]) -> dict[str, list[AddedEntry]]:
     """Find the entries that were added outside sloth to the list properties of these resources, by logical name."""
     if rules.entries is None:
         return {}
     return {name: entries for name, resource in resources.items() if (entries := list(rules.entries(resource)))}
 
 
-def find_attached(rules: DriftRules, report: Report) -> list[Addition]:
+def find_added_attachments(rules: DriftRules, report: Report) -> list[Addition]:
     """Find the resources that were attached outside sloth.
 
     A resource that is about to be created counts as sloth's own, because an interrupted run may have attached it.
@@ -89,14 +89,14 @@ def find_attached(rules: DriftRules, report: Report) -> list[Addition]:
         return []
     creations = [change for change in report.changes.values() if change.action == "create"]
     planned = [LiveResource(token=change.token, id="", properties=change.inputs) for change in creations]
-    return list(rules.attached([*live_resources(report).values(), *planned]))
+    return list(rules.attached([*get_live_resources(report).values(), *planned]))
 
 
-def find_added(rules: DriftRules, live: LiveStack, reader: CloudReader, *, has_network: bool) -> Added:
+def find_external_additions(rules: DriftRules, live: LiveStack, reader: CloudReader, *, has_network: bool) -> ExternalAdditions:
     """Find the entries, rules and resources that were added outside sloth to the resources of one stack."""
-    added = Added.of_entries(find_entries(rules, live.resources))
+    added = ExternalAdditions.from_entries(find_added_entries(rules, live.resources))
     for find in (rules.added_rules if has_network else None, rules.additions):
-        with added.searching():
+        with added.tolerate_lookup_errors():
             for item in find(live, reader) if find else ():
                 if isinstance(item, AddedRule):
                     added.rules.append(item)
@@ -105,20 +105,20 @@ def find_added(rules: DriftRules, live: LiveStack, reader: CloudReader, *, has_n
     return added
 
 
-def find_added_records(rules: DriftRules, plan: NamePlan, reader: CloudReader) -> Added:
+def find_added_dns_records(rules: DriftRules, plan: NamePlan, reader: CloudReader) -> ExternalAdditions:
     """Find the unplanned addresses of a published DNS name.
 
     These records may be older than the cluster's ownership mark, so the mark does not prove who owns them.
     """
-    added = Added()
+    added = ExternalAdditions()
     if rules.addresses:
-        with added.searching():
-            others = set(map(_canonical, rules.addresses(plan, reader))) - set(map(_canonical, plan.targets))
+        with added.tolerate_lookup_errors():
+            others = set(map(_normalize_address, rules.addresses(plan, reader))) - set(map(_normalize_address, plan.targets))
             added.kept = [Addition("record", f"{plan.host} -> {address}") for address in sorted(others)]
     return added
 
 
-def _canonical(address: str) -> str:
+def _normalize_address(address: str) -> str:
     try:
         return str(ip_address(address))
     except ValueError:

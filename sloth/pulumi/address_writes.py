@@ -11,12 +11,12 @@ from sloth.contracts.cloud import Cloud
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.model.cloud import Found, PublicAddress
-from sloth.model.ownership import key_of
-from sloth.pulumi.program import declaring
-from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.restore import SHAPE
-from sloth.pulumi.stack import EngineStack
-from sloth.pulumi.supervise import supervise
+from sloth.model.ownership import get_resource_key
+from sloth.pulumi.program import build_program_from_function
+from sloth.pulumi.reader import PulumiReader
+from sloth.pulumi.restore import RAW_STATE_DELTA_KEY
+from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.supervise import run_supervised
 from sloth.pulumi.workspace import Engine
 
 
@@ -35,19 +35,19 @@ def write_addresses(cloud: Cloud, engine: Engine, stop: Stop, writes: Sequence[A
     """Create or tag the addresses. Raises SlothError. After an interruption, the next survey shows which were written."""
     save = cloud.address_rules().save
     if save is None:
-        jobs = {"addresses": partial(_write_with_engine, cloud, engine, writes)}
-        supervise(jobs, engine.command, stop, title=f"addresses at {cloud.name}", pulse=engine.pulse)
+        jobs = {"addresses": partial(_write_with_pulumi, cloud, engine, writes)}
+        run_supervised(jobs, engine.command, stop, title=f"addresses at {cloud.name}", pulse=engine.pulse)
         return
     for write in writes:
         try:
             if write.address:
-                save(EngineReader(cloud, engine), write.address, write.name, write.tags)
+                save(PulumiReader(cloud, engine), write.address, write.name, write.tags)
         except LookupError as error:
             summary = f"{cloud.name}: could not keep the address of {write.node}"
             raise MachinesError("cloud/failed", summary, detail=str(error), where=write.node, hint="sloth up") from None
 
 
-def _write_with_engine(cloud: Cloud, engine: Engine, writes: Sequence[AddressWrite]) -> None:
+def _write_with_pulumi(cloud: Cloud, engine: Engine, writes: Sequence[AddressWrite]) -> None:
     """Create or tag the addresses through a temporary Pulumi stack, which is always removed but never destroyed."""
     declare = cloud.address_rules().declare
 
@@ -59,25 +59,25 @@ def _write_with_engine(cloud: Cloud, engine: Engine, writes: Sequence[AddressWri
             if declare:
                 declare(write.node, write.address.id if write.address else "", write.tags, options)
 
-    stack = EngineStack(engine, f"{cloud.name}-addresses")
+    stack = PulumiStack(engine, f"{cloud.name}-addresses")
     stack.remove(force=True)
     stack.take_over(cloud, {(write.address.token, write.node): write.address.id for write in writes if write.address})
-    stack.up(declaring(declare_all))
+    stack.up(build_program_from_function(declare_all))
     stack.remove(force=True)
 
 
-def remove_from_stacks(cloud: Cloud, stacks: Iterable[EngineStack], kept: Sequence[Found]) -> bool:
+def remove_from_stacks(cloud: Cloud, stacks: Iterable[PulumiStack], kept: Sequence[Found]) -> bool:
     """Remove these addresses from the Pulumi state of the stacks. Return whether a stack changed. Raises SlothError."""
     changed = False
     for stack in stacks:
-        if _forget(cloud, stack.resources(), kept):
+        if _remove_address_references(cloud, stack.resources(), kept):
             with stack.editing() as resources:
-                changed = _forget(cloud, resources, kept)
+                changed = _remove_address_references(cloud, resources, kept)
     return changed
 
 
-def _forget(cloud: Cloud, resources: list[dict[str, Any]], kept: Sequence[Found]) -> bool:
-    keys = set(map(key_of, kept))
+def _remove_address_references(cloud: Cloud, resources: list[dict[str, Any]], kept: Sequence[Found]) -> bool:
+    keys = set(map(get_resource_key, kept))
     urns = {each["urn"] for each in resources if (each["type"], each.get("id", "").lower()) in keys}
     resources[:] = [each for each in resources if each["urn"] not in urns]
     ips = [item.address.ip for item in kept if item.address]
@@ -92,6 +92,6 @@ def _forget(cloud: Cloud, resources: list[dict[str, Any]], kept: Sequence[Found]
         if key in inputs and any(value in ips for value in outputs.values()):
             del inputs[key]
             outputs.pop(key, None)
-            outputs.pop(SHAPE, None)
+            outputs.pop(RAW_STATE_DELTA_KEY, None)
             changed = True
     return changed

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from functools import partial
 
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.node import Machine
 from sloth.model.plan import MachineRequest
 from sloth.pulumi import notes
-from sloth.pulumi.events import name_of
+from sloth.pulumi.events import get_logical_name
 from sloth.pulumi.machines import CloudMachines
 from sloth.pulumi.settle import import_nodes
-from sloth.pulumi.stack import EngineStack
-from sloth.pulumi.supervise import supervise
-from sloth.pulumi.task import node_of
+from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.supervise import run_supervised
+from sloth.pulumi.task import find_owner_node
 
 
 class AdoptingMachines(CloudMachines):
@@ -22,20 +22,20 @@ class AdoptingMachines(CloudMachines):
 
     def list_unproven(self) -> Sequence[Machine]:
         """List the servers that carry the cluster's ID but may be copies of the cluster's servers."""
-        own_id = id_of(self.record())
+        own_id = get_cluster_id(self.record())
         return [item.machine for item in self._inventory.owners().unproven if item.machine and item.cluster_id == own_id]
 
     def adopt(self, wanted: Sequence[MachineRequest], names: Collection[str]) -> None:
         """Import the current resources of these nodes into Pulumi's state, replacing the former ones. Raises SlothError."""
         for name in self._stacks():
-            notes.drop(self.engine.work, name)  # a note says that the state has missed nothing
+            notes.clear_success_marker(self.engine.work, name)  # a note says that the state has missed nothing
         self._inventory.reset()
         plans = self._plans(self._recorded(), {request.name: request for request in wanted})
         shared = None
         for number in sorted(plans):
             [(name, task)] = self._tasks({number: plans[number]}, shared).items()
             jobs = {name: partial(import_nodes, task, names)}
-            answers = supervise(jobs, self.engine.command, self.stop, title="import", pulse=self.engine.pulse)[name]
+            answers = run_supervised(jobs, self.engine.command, self.stop, title="import", pulse=self.engine.pulse)[name]
             if number == 0:
                 shared = answers.shared
         self._inventory.reset()
@@ -46,6 +46,6 @@ class AdoptingMachines(CloudMachines):
         Raises SlothError.
         """
         nodes = set(self._recorded())
-        for stack in (EngineStack(self.engine, name) for name in self._stacks()):
-            parts = [part for part in stack.resources() if node_of(name_of(part["urn"]), nodes) in names]
+        for stack in (PulumiStack(self.engine, name) for name in self._stacks()):
+            parts = [part for part in stack.resources() if find_owner_node(get_logical_name(part["urn"]), nodes) in names]
             stack.spare([(part["type"], part["id"]) for part in parts])

@@ -14,7 +14,7 @@ _log = logging.getLogger(__name__)
 T = TypeVar("T")
 
 
-class Hush:
+class SdkWarningFilter:
     """Suppresses warnings about the program's coroutine and event loop, which the SDK leaves behind after a failed operation.
 
     Installed once, before the first operation; everything else is passed on.
@@ -29,11 +29,11 @@ class Hush:
     @classmethod
     def install(cls) -> None:
         if not isinstance(getattr(sys.unraisablehook, "__self__", None), cls):
-            sys.unraisablehook = cls()._hear
+            sys.unraisablehook = cls()._filter_unraisable
         for text in cls._NOISE:
             warnings.filterwarnings("ignore", text)
 
-    def _hear(self, what: Any) -> None:
+    def _filter_unraisable(self, what: Any) -> None:
         code = getattr(what.object, "cr_code", None)
         if (code and "/pulumi/" in code.co_filename) or self._LITTER.search(f"{what.object!r} {what.exc_value}"):
             _log.debug("the Pulumi program was cut off: %s", what.exc_value)

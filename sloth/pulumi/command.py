@@ -22,15 +22,15 @@ from typing import TYPE_CHECKING
 
 from sloth import tracing
 from sloth.errors import Interrupted
-from sloth.pulumi.private_servers import name_sockets
+from sloth.pulumi.private_servers import substitute_socket_addresses
 
 if TYPE_CHECKING:
     from pulumi.automation import CommandResult
 
 Say = Callable[[str], object]
-_KEPT = 4000  # lines of stderr that are kept for errors
-_REST = 10.0  # seconds for what is still in the pipes after the CLI's end
-_LOOK = 0.2  # seconds until it is looked whether the CLI ended while somebody else holds its pipes
+_MAX_STDERR_LINES = 4000  # lines of stderr that are kept for errors
+_PIPE_DRAIN_SECONDS = 10.0  # seconds for what is still in the pipes after the CLI's end
+_POLL_SECONDS = 0.2  # seconds until it is looked whether the CLI ended while somebody else holds its pipes
 _CHUNK = 65536  # bytes at a time: what a pipe holds
 
 
@@ -61,17 +61,17 @@ class Command:
         from pulumi.automation import CommandResult
         from pulumi.automation.errors import create_command_error
 
-        _keep_calls_local()
-        words = [self.command, "--non-interactive", *name_sockets(args)]
+        _exempt_loopback_from_proxy()
+        words = [self.command, "--non-interactive", *substitute_socket_addresses(args)]
         # Ctrl-C is raised in the main thread: begun in another one, the process is known to whoever ends it, whenever that comes.
         with tracing.span(" ".join(["pulumi", *args[:1]])), ThreadPoolExecutor(1) as pool:
             begun = pool.submit(self._begun, words, cwd, {**self._environment, **additional_env})
             try:
                 process = begun.result()
-                out, err = _drained(process, on_output, on_error)
+                out, err = _read_output(process, on_output, on_error)
             except BaseException:  # a second Ctrl-C in a thread that waits itself: a question, which changes nothing
                 if begun.exception() is None:
-                    _killed(begun.result())
+                    _kill_process(begun.result())
                 raise
             finally:
                 if begun.exception() is None:
@@ -125,7 +125,7 @@ class Command:
                 process.kill()
 
 
-def _keep_calls_local() -> None:
+def _exempt_loopback_from_proxy() -> None:
     """Exempt loopback from gRPC's proxy. The SDK's calls to Pulumi carry plaintext secrets and would go to `http_proxy`."""
     # gRPC reads `no_proxy` only without its own variable (grpc/grpc, doc/core/default_http_proxy_mapper.md).
     own, common = "no_grpc_proxy", "no_proxy"
@@ -146,7 +146,7 @@ def build_environment(given: Mapping[str, str]) -> dict[str, str]:
     return {name: value for name, value in whole.items() if value or name not in given or name.startswith("PULUMI_")}
 
 
-def _killed(process: subprocess.Popen[bytes]) -> None:
+def _kill_process(process: subprocess.Popen[bytes]) -> None:
     process.kill()
     process.wait()
     for pipe in (process.stdout, process.stderr):
@@ -154,31 +154,31 @@ def _killed(process: subprocess.Popen[bytes]) -> None:
             pipe.close()
 
 
-def _drained(process: subprocess.Popen[bytes], on_output: Say | None, on_error: Say | None) -> tuple[str, str]:
+def _read_output(process: subprocess.Popen[bytes], on_output: Say | None, on_error: Say | None) -> tuple[str, str]:
     """Read both streams to the end, because a full pipe would block the CLI.
 
     The caller's thread reads both, so that an interrupt leaves no reader behind.
     """
     assert process.stdout is not None and process.stderr is not None  # noqa: S101  both were asked for
     # All of stdout: an exported state is 50 lines for each server.
-    out, err = _Lines(on_output, 0), _Lines(on_error, _KEPT)
+    out, err = _LineBuffer(on_output, 0), _LineBuffer(on_error, _MAX_STDERR_LINES)
     with process.stdout, process.stderr, selectors.DefaultSelector() as ready:
         ready.register(process.stdout, selectors.EVENT_READ, out)
         ready.register(process.stderr, selectors.EVENT_READ, err)
         until = math.inf
         while ready.get_map() and time.monotonic() < until:
-            for key, _ in ready.select(_LOOK):
+            for key, _ in ready.select(_POLL_SECONDS):
                 chunk = os.read(key.fd, _CHUNK)
                 key.data.take(chunk)
                 if not chunk:
                     ready.unregister(key.fileobj)
             if until == math.inf and process.poll() is not None:
-                until = time.monotonic() + _REST  # a grandchild may hold the pipes open
+                until = time.monotonic() + _PIPE_DRAIN_SECONDS  # a grandchild may hold the pipes open
     process.wait()
     return out.text, err.text
 
 
-class _Lines:
+class _LineBuffer:
     """Reports each line of a stream as soon as it is complete, and keeps the last `most` (0: all)."""
 
     def __init__(self, say: Say | None, most: int) -> None:

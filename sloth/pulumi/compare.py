@@ -9,18 +9,31 @@ from typing import Any
 from sloth.errors import MachinesError
 from sloth.model.cloud_drift import Corrections, DriftRules, LiveResource, LiveStack, LiveValues, Marks
 from sloth.model.event import Event
-from sloth.pulumi.additions import Added, find_added, find_attached, find_entries, live_resources
-from sloth.pulumi.drift import Policy, StateUpdate, Tolerated, find_tolerated, plan_state_update, presume_drift
-from sloth.pulumi.events import Change, Reading, Report
-from sloth.pulumi.keeping import correct_stored
+from sloth.pulumi.additions import (
+    ExternalAdditions,
+    find_added_attachments,
+    find_added_entries,
+    find_external_additions,
+    get_live_resources,
+)
+from sloth.pulumi.drift import (
+    Policy,
+    StateUpdate,
+    ToleratedDrift,
+    find_tolerated_drift,
+    plan_state_update,
+    treat_import_diffs_as_drift,
+)
+from sloth.pulumi.events import Change, Report, ResourceReading
+from sloth.pulumi.keeping import correct_stored_inputs
 from sloth.pulumi.kept import Kept
-from sloth.pulumi.mentions import mention_kept, mention_lost
+from sloth.pulumi.mentions import report_newly_kept, warn_about_lost_settings
 from sloth.pulumi.program import Adjustments, Answers
-from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.sizes import count_as_drift, find_small_disks
-from sloth.pulumi.stack import camel
+from sloth.pulumi.reader import PulumiReader
+from sloth.pulumi.sizes import find_small_disks, treat_resizes_as_drift
+from sloth.pulumi.stack import to_camel_case
 from sloth.pulumi.task import Task
-from sloth.pulumi.unlisted import has_marks, server_ids, was_moved
+from sloth.pulumi.unlisted import has_original_name_and_tags, is_on_other_server, map_server_ids
 
 
 @dataclass(kw_only=True)
@@ -33,8 +46,8 @@ class Comparison:
     update: StateUpdate
     unrestored: list[Change] = field(default_factory=list)  # drift that stays
     lost_volumes: list[Change] = field(default_factory=list)  # deleted data volumes of servers that still exist
-    spared: dict[str, Reading] = field(default_factory=dict)  # by URN: taken volumes of nodes that go
-    added: Added = field(default_factory=Added)
+    spared: dict[str, ResourceReading] = field(default_factory=dict)  # by URN: taken volumes of nodes that go
+    added: ExternalAdditions = field(default_factory=ExternalAdditions)
     small_disks: dict[str, LiveResource] = field(default_factory=dict)  # by node: servers whose system disks must grow
 
     def as_plan(self) -> Report:
@@ -52,7 +65,7 @@ class Comparison:
 
 
 @dataclass
-class _Question:
+class _CloudQuery:
     """A cloud query that runs inside a Pulumi program. A failure is recorded, and does not end the program."""
 
     ask: Callable[[], Any] | None
@@ -68,28 +81,28 @@ class _Question:
             self.failure = str(error)
 
 
-def compare(task: Task) -> Comparison:
+def compare_stack_with_cloud(task: Task) -> Comparison:
     """Read every resource from the cloud and preview the program.
 
     This runs Pulumi once, or twice if the program needs adjustments. Raises SlothError.
     """
     rules = task.cloud.drift_rules()
-    question = _Question(rules.question)
+    question = _CloudQuery(rules.question)
     plain = Adjustments(question=question)
     report, answers = _preview(task, plain)
-    _refuse_misread(task, rules, report)
-    imported = correct_stored(task.stack, report, plain.marks)
-    taken = _taken_volumes(task, report)
-    resources = {name: resource for name, resource in live_resources(report).items() if name not in taken}
+    _refuse_unreadable_resources(task, rules, report)
+    imported = correct_stored_inputs(task.stack, report, plain.marks)
+    taken = _find_repurposed_volumes(task, report)
+    resources = {name: resource for name, resource in get_live_resources(report).items() if name not in taken}
     live = LiveStack(plan=task.plan, resources=resources, found=task.found, answer=question.answer)
     corrections = rules.corrections(live) if rules.corrections else {}
-    added, hidden = _search(task, rules, live, question)
-    _show_hidden(report, hidden)
-    policy = replace(_policy(task, rules), taken=taken, marks=_need_corrected(plain.marks, corrections))
-    entries = find_entries(rules, live.resources)
-    tolerated = _tolerate(task, report, policy, imported)
-    with added.searching():
-        _keep_added_keys(task, live, tolerated, policy)
+    added, hidden = _find_additions_and_hidden(task, rules, live, question)
+    _add_hidden_updates(report, hidden)
+    policy = replace(_build_drift_policy(task, rules), taken=taken, marks=_mark_corrected_as_needed(plain.marks, corrections))
+    entries = find_added_entries(rules, live.resources)
+    tolerated = _find_tolerated_drift(task, report, policy, imported)
+    with added.tolerate_lookup_errors():
+        _tolerate_added_keys(task, live, tolerated, policy)
     unrestored = [
         replace(change, action="keep", causes=tuple(sorted(tolerated.reported[change.name])))
         for change in report.changes.values()
@@ -102,13 +115,13 @@ def compare(task: Task) -> Comparison:
     # What remains may only follow from a change that is ignored now.
     if corrections or entries or (report.changes and tolerated):
         report, answers = _preview(task, adjustments)
-        _show_hidden(report, hidden)
+        _add_hidden_updates(report, hidden)
     update = plan_state_update(report, policy, tolerated)
     for urn, reading in report.readings.items():
         if urn in report.changes and reading.name in hidden:  # a refresh would not tell them
             update.patch.setdefault(urn, {}).update(hidden[reading.name])
     if not question.failure:
-        added.kept += find_attached(rules, report)
+        added.kept += find_added_attachments(rules, report)
     return Comparison(
         report=report,
         answers=answers,
@@ -118,40 +131,44 @@ def compare(task: Task) -> Comparison:
         small_disks=find_small_disks(task, live.resources),
         unrestored=unrestored,
         spared={urn: item for urn, item in report.readings.items() if item.name in task.gone_volumes.intersection(policy.taken)},
-        lost_volumes=[change for change in _deleted_volumes(task, report) if task.node_of(change.name) in live.resources],
+        lost_volumes=[
+            change for change in _find_deleted_volumes(task, report) if task.find_owner_node(change.name) in live.resources
+        ],
     )
 
 
-def _tolerate(task: Task, report: Report, policy: Policy, imported: Collection[str]) -> Tolerated:
+def _find_tolerated_drift(task: Task, report: Report, policy: Policy, imported: Collection[str]) -> ToleratedDrift:
     """Find the differences that `up` does not restore, including those on servers whose URN is in `imported`."""
     disk = task.cloud.sizing.system_disk
-    ordered = {disk.path if disk else "", *(camel(key) for key, _, _ in task.cloud.starts.values())}
+    ordered = {disk.path if disk else "", *(to_camel_case(key) for key, _, _ in task.cloud.starts.values())}
     ordered.update(task.cloud.write_only.values())
     servers = {server.name for server in task.plan.servers}
     presumed = {}
     for urn, change in report.changes.items():
         if urn in imported and change.name in servers and change.action in ("update", "replace"):
-            presumed[change.name] = presume_drift(change, report.readings[urn], policy, ordered)
-    tolerated = find_tolerated(report, policy)
+            presumed[change.name] = treat_import_diffs_as_drift(change, report.readings[urn], policy, ordered)
+    tolerated = find_tolerated_drift(report, policy)
     for name, items in presumed.items():
         if items:  # `keeping` stores sloth's own values, so that later runs see drift too
             tolerated.kept.setdefault(name, []).extend(items)
     return tolerated
 
 
-def _search(task: Task, rules: DriftRules, live: LiveStack, question: _Question) -> tuple[Added, LiveValues]:
+def _find_additions_and_hidden(
+    task: Task, rules: DriftRules, live: LiveStack, question: _CloudQuery
+) -> tuple[ExternalAdditions, LiveValues]:
     """Find the added resources and the values that the plugin does not read. A refresh shows neither."""
     if question.failure:
-        return Added(unread=question.failure), {}
-    added = find_added(rules, live, EngineReader(task.cloud, task.stack.engine), has_network=task.shared is None)
+        return ExternalAdditions(unread=question.failure), {}
+    added = find_external_additions(rules, live, PulumiReader(task.cloud, task.stack.engine), has_network=task.shared is None)
     hidden: LiveValues = {}
     if rules.hidden:
-        with added.searching():
+        with added.tolerate_lookup_errors():
             hidden = rules.hidden(live)
-    return added, {name: values for name, values in hidden.items() if task.node_of(name) not in task.leaving | task.gone}
+    return added, {name: values for name, values in hidden.items() if task.find_owner_node(name) not in task.leaving | task.gone}
 
 
-def _keep_added_keys(task: Task, live: LiveStack, tolerated: Tolerated, policy: Policy) -> None:
+def _tolerate_added_keys(task: Task, live: LiveStack, tolerated: ToleratedDrift, policy: Policy) -> None:
     """Do not count a sealed property as drift if keys were only added to it outside sloth.
 
     Pulumi masks such a property, so the cloud plugin must inspect it.
@@ -161,32 +178,32 @@ def _keep_added_keys(task: Task, live: LiveStack, tolerated: Tolerated, policy: 
     servers = {name: live.resources[name] for name in sealed if name in live.resources}
     if find is None or not servers:
         return
-    for name, keys in find(replace(live, resources=servers), EngineReader(task.cloud, task.stack.engine)).items():
+    for name, keys in find(replace(live, resources=servers), PulumiReader(task.cloud, task.stack.engine)).items():
         tolerated.reported[name].remove(sealed[name])
         tolerated.kept.setdefault(name, []).extend(Kept(path=(sealed[name], key)) for key in keys)
 
 
-def _need_corrected(marks: Mapping[str, Marks], corrections: Corrections) -> dict[str, Marks]:
+def _mark_corrected_as_needed(marks: Mapping[str, Marks], corrections: Corrections) -> dict[str, Marks]:
     """Return `marks` with the properties that the plugin's rules correct marked as needed."""
     result = dict(marks)
     for name, values in corrections.items():
         before = marks.get(name, Marks())
-        result[name] = replace(before, needed=[*before.needed, *map(camel, values)])
+        result[name] = replace(before, needed=[*before.needed, *map(to_camel_case, values)])
     return result
 
 
-def warn(task: Task, comparison: Comparison, *, remember: bool = True) -> None:
+def warn_about_drift(task: Task, comparison: Comparison, *, remember: bool = True) -> None:
     """Report the drift that `up` cannot undo, and the outside changes that `up` newly keeps.
 
     With `remember`, the kept changes are not reported again.
     """
-    mention_kept(task.stack, task.cloud.name, comparison.adjustments.kept, comparison.added, remember=remember)
-    mention_lost(task, comparison.report, comparison.adjustments.kept, remember=remember)
+    report_newly_kept(task.stack, task.cloud.name, comparison.adjustments.kept, comparison.added, remember=remember)
+    warn_about_lost_settings(task, comparison.report, comparison.adjustments.kept, remember=remember)
     texts = [
         f"{change.name}: {', '.join(change.causes)} changed at the cloud; not restored, because that could disrupt its use"
         for change in comparison.unrestored
     ]
-    for volume in _deleted_volumes(task, comparison.report):
+    for volume in _find_deleted_volumes(task, comparison.report):
         if volume in comparison.lost_volumes:
             texts.append(f"volume {volume.name} was deleted at the cloud, with its data")
         else:
@@ -201,13 +218,13 @@ def _preview(task: Task, adjustments: Adjustments) -> tuple[Report, Answers]:
     """Preview against the cloud. Nothing is recreated for a node that leaves, or for which this run has no user-data."""
     answers = Answers()
     report = task.stack.preview(task.program(answers, adjustments), refresh=True)
-    count_as_drift(task, report)
+    treat_resizes_as_drift(task, report)
     skipped = task.leaving | {server.name for server in task.plan.servers if not server.user_data.reveal()}
     deleted = {urn: reading.name for urn, reading in report.readings.items() if reading.live is None}
     lost_servers = skipped & set(deleted.values())
-    unattached = {f"{name}-attachment" for name in _taken_volumes(task, report)}
+    unattached = {f"{name}-attachment" for name in _find_repurposed_volumes(task, report)}
     for urn, reading in list(report.readings.items()):
-        node = task.node_of(reading.name)
+        node = task.find_owner_node(reading.name)
         if node in lost_servers or (urn in deleted and (node in skipped or reading.name in unattached)):
             report.changes.pop(urn, None)
             # The state keeps it as it is, so that `up` sees no reason to create it.
@@ -215,7 +232,7 @@ def _preview(task: Task, adjustments: Adjustments) -> tuple[Report, Answers]:
     return report, answers
 
 
-def _refuse_misread(task: Task, rules: DriftRules, report: Report) -> None:
+def _refuse_unreadable_resources(task: Task, rules: DriftRules, report: Report) -> None:
     """Raise MachinesError if a resource could not be read although the survey lists it, to avoid creating a duplicate."""
     listed = {(found.token, found.id) for found in task.found if found.token in rules.misread}
     for reading in report.readings.values():
@@ -229,7 +246,7 @@ def _refuse_misread(task: Task, rules: DriftRules, report: Report) -> None:
             )
 
 
-def _show_hidden(report: Report, hidden: LiveValues) -> None:
+def _add_hidden_updates(report: Report, hidden: LiveValues) -> None:
     """Add to `report` the updates that Pulumi will find once its state contains the cloud's `hidden` values."""
     for urn, reading in report.readings.items():
         if values := hidden.get(reading.name):
@@ -240,7 +257,7 @@ def _show_hidden(report: Report, hidden: LiveValues) -> None:
             report.changes[urn] = replace(change, diffs=(*change.diffs, *values))
 
 
-def _policy(task: Task, rules: DriftRules) -> Policy:
+def _build_drift_policy(task: Task, rules: DriftRules) -> Policy:
     return Policy(
         protected={server.name for server in task.plan.servers} | _volume_names(task),
         attaching={rules.holder, *rules.restored},
@@ -254,23 +271,27 @@ def _volume_names(task: Task) -> set[str]:
     return {f"{server.name}-{volume.name}" for server in task.plan.servers for volume in server.volumes}
 
 
-def _taken_volumes(task: Task, report: Report) -> set[str]:
+def _find_repurposed_volumes(task: Task, report: Report) -> set[str]:
     """Find the data volumes that someone has attached to another server, or whose cluster tags were removed."""
     key = task.cloud.drift_rules().holder
     names = _volume_names(task) | task.gone_volumes
-    ids = {reading.name: reading.id for reading in report.readings.values()} | server_ids(task.found)
+    ids = {reading.name: reading.id for reading in report.readings.values()} | map_server_ids(task.found)
     taken = set()
     for reading in report.readings.values():
         if reading.name not in names or not reading.live:
             continue
-        is_moved = was_moved(reading.stored, reading.live, holder=key, server=ids.get(task.node_of(reading.name)))
-        is_marked = has_marks(reading.stored, reading.live, name=task.plan.named(reading.name), cluster_id=task.plan.cluster_id)
+        is_moved = is_on_other_server(
+            reading.stored, reading.live, holder=key, server=ids.get(task.find_owner_node(reading.name))
+        )
+        is_marked = has_original_name_and_tags(
+            reading.stored, reading.live, name=task.plan.named(reading.name), cluster_id=task.plan.cluster_id
+        )
         if is_moved or not (is_marked or any(found.id == reading.id for found in task.found)):
             taken.add(reading.name)
     return taken
 
 
-def _deleted_volumes(task: Task, report: Report) -> list[Change]:
+def _find_deleted_volumes(task: Task, report: Report) -> list[Change]:
     names = _volume_names(task)
     recreated = [change for urn, change in report.changes.items() if change.action == "create" and urn in report.readings]
     return [change for change in recreated if change.name in names]

@@ -35,7 +35,7 @@ class _Mocks(pulumi.runtime.Mocks):
             return {}, []
 
 
-def declared_by(program: Callable[[], None], answer: Answer) -> list[Declared]:
+def list_declared_resources(program: Callable[[], None], answer: Answer) -> list[Declared]:
     """Return the resources that `program` declares, in order. Exceptions from `program` and `answer` are re-raised."""
     mocks = _Mocks(answer)
     seen: list[tuple[str, str, tuple[str, ...]]] = []
@@ -68,15 +68,18 @@ def declared_by(program: Callable[[], None], answer: Answer) -> list[Declared]:
             loop.close()
     if mocks.failure:
         raise mocks.failure
-    return [Declared(token=token, name=name, properties=_plain(mocks.inputs[name]), pinned=paths) for token, name, paths in seen]
+    return [
+        Declared(token=token, name=name, properties=_to_plain_value(mocks.inputs[name]), pinned=paths)
+        for token, name, paths in seen
+    ]
 
 
-def _plain(value: Any) -> Any:
+def _to_plain_value(value: Any) -> Any:
     """Convert a mocked input to plain values. Whole floats become integers, because Pulumi's protocol has no integers."""
     if isinstance(value, Mapping):
-        return {key: _plain(each) for key, each in sorted(value.items())}
+        return {key: _to_plain_value(each) for key, each in sorted(value.items())}
     if isinstance(value, list):
-        return [_plain(each) for each in value]
+        return [_to_plain_value(each) for each in value]
     if isinstance(value, str) and value.startswith(_MARK):
         return Output(value.removeprefix(_MARK))
     return int(value) if isinstance(value, float) and value.is_integer() else value

@@ -15,11 +15,11 @@ from sloth.model.cloud_api import DirectResource, Properties
 from sloth.pulumi.events import SECRET_KEY, UNKNOWN
 
 
-def _check(kind: DirectResource, request: pb.CheckRequest) -> pb.CheckResponse:
+def _handle_check(kind: DirectResource, request: pb.CheckRequest) -> pb.CheckResponse:
     return pb.CheckResponse(inputs=request.news)
 
 
-def _diff(kind: DirectResource, request: pb.DiffRequest) -> pb.DiffResponse:
+def _handle_diff(kind: DirectResource, request: pb.DiffRequest) -> pb.DiffResponse:
     changed = sorted(_find_changes(kind, request))
     return pb.DiffResponse(
         changes=pb.DiffResponse.DIFF_SOME if changed else pb.DiffResponse.DIFF_NONE,
@@ -28,30 +28,30 @@ def _diff(kind: DirectResource, request: pb.DiffRequest) -> pb.DiffResponse:
     )
 
 
-def _create(kind: DirectResource, request: pb.CreateRequest) -> pb.CreateResponse:
+def _handle_create(kind: DirectResource, request: pb.CreateRequest) -> pb.CreateResponse:
     if request.preview:
         return pb.CreateResponse(properties=request.properties)
-    live = kind.create(_read_values(request.properties))
-    return pb.CreateResponse(id=live["id"], properties=_write_values(live))
+    live = kind.create(_decode_properties(request.properties))
+    return pb.CreateResponse(id=live["id"], properties=_encode_properties(live))
 
 
-def _read(kind: DirectResource, request: pb.ReadRequest) -> pb.ReadResponse:
+def _handle_read(kind: DirectResource, request: pb.ReadRequest) -> pb.ReadResponse:
     live = kind.read(request.id)
     if live is None:
         return pb.ReadResponse()
     inputs = struct_pb2.Struct()
     inputs.CopyFrom(request.inputs)  # also those that the cloud does not return
     inputs.update({key: live[key] for key in kind.inputs})
-    return pb.ReadResponse(id=live["id"], properties=_write_values(live), inputs=inputs)
+    return pb.ReadResponse(id=live["id"], properties=_encode_properties(live), inputs=inputs)
 
 
-def _update(kind: DirectResource, request: pb.UpdateRequest) -> pb.UpdateResponse:
+def _handle_update(kind: DirectResource, request: pb.UpdateRequest) -> pb.UpdateResponse:
     if request.preview:
         return pb.UpdateResponse(properties=request.news)
-    return pb.UpdateResponse(properties=_write_values(kind.update(request.id, _find_changes(kind, request))))
+    return pb.UpdateResponse(properties=_encode_properties(kind.update(request.id, _find_changes(kind, request))))
 
 
-def _delete(kind: DirectResource, request: pb.DeleteRequest) -> empty_pb2.Empty:
+def _handle_delete(kind: DirectResource, request: pb.DeleteRequest) -> empty_pb2.Empty:
     kind.delete(request.id)
     return empty_pb2.Empty()
 
@@ -60,12 +60,12 @@ def _find_changes(kind: DirectResource, request: pb.DiffRequest | pb.UpdateReque
     """Return the properties that differ from the state and are not ignored, with their declared values; None if undeclared."""
     if "*" in request.ignoreChanges:
         return {}
-    known = _read_values(request.old_inputs) | _read_values(request.olds)
-    wanted = {key: value for key, value in _read_values(request.news).items() if value is not None}
+    known = _decode_properties(request.old_inputs) | _decode_properties(request.olds)
+    wanted = {key: value for key, value in _decode_properties(request.news).items() if value is not None}
     return {key: wanted.get(key) for key in kind.compare(known, wanted) if key not in request.ignoreChanges}
 
 
-def _read_values(message: struct_pb2.Struct) -> dict[str, Any]:
+def _decode_properties(message: struct_pb2.Struct) -> dict[str, Any]:
     return {key: _unwrap(value) for key, value in json_format.MessageToDict(message).items()}
 
 
@@ -80,16 +80,16 @@ def _unwrap(value: Any) -> Any:
     return int(value) if isinstance(value, float) and value.is_integer() else value
 
 
-def _write_values(values: Properties) -> struct_pb2.Struct:
+def _encode_properties(values: Properties) -> struct_pb2.Struct:
     return json_format.ParseDict(dict(values), struct_pb2.Struct())
 
 
 # Method -> its request, and what answers it.
 CALLS: Mapping[str, tuple[Any, Callable[[DirectResource, Any], Any]]] = {
-    "Check": (pb.CheckRequest, _check),
-    "Diff": (pb.DiffRequest, _diff),
-    "Create": (pb.CreateRequest, _create),
-    "Read": (pb.ReadRequest, _read),
-    "Update": (pb.UpdateRequest, _update),
-    "Delete": (pb.DeleteRequest, _delete),
+    "Check": (pb.CheckRequest, _handle_check),
+    "Diff": (pb.DiffRequest, _handle_diff),
+    "Create": (pb.CreateRequest, _handle_create),
+    "Read": (pb.ReadRequest, _handle_read),
+    "Update": (pb.UpdateRequest, _handle_update),
+    "Delete": (pb.DeleteRequest, _handle_delete),
 }

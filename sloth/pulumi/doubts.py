@@ -15,14 +15,14 @@ from sloth.files.presence import exists
 from sloth.model.ownership import Key
 
 
-def save(folder: Path, cluster_id: str, keys: Set[Key]) -> None:
+def save_unproven_keys(folder: Path, cluster_id: str, keys: Set[Key]) -> None:
     """Save the keys of the unproven resources for the next `down` of this cluster. Raises StateError."""
     with explain_write_errors(folder):
         private(folder)
         replace_file(_path(folder, cluster_id), json.dumps(sorted(keys)).encode())
 
 
-def load(folder: Path, cluster_id: str) -> set[Key]:
+def load_unproven_keys(folder: Path, cluster_id: str) -> set[Key]:
     """Read the keys of the unproven resources that an earlier `down` of this cluster has saved. Raises StateError."""
     path = _path(folder, cluster_id)
     with explain_read_errors(folder):

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.model.cloud_drift import Marks
-from sloth.pulumi.events import UNKNOWN, Change, Reading, Report, contains_secret
-from sloth.pulumi.kept import DERIVED_TAGS, Finding, Kept, Path, disown, examine
+from sloth.pulumi.events import UNKNOWN, Change, Report, ResourceReading, contains_secret
+from sloth.pulumi.kept import DERIVED_TAGS, Kept, Path, PropertyDiff, examine_property, remove_kept_from_inputs
 
 TAGS = ("tags", "labels")
 _ALL_TAGS = DERIVED_TAGS | frozenset(TAGS)
@@ -32,18 +32,18 @@ class Policy:
     taken: Collection[str] = ()  # logical names of volumes that somebody has taken for another use
     resent: Collection[str] = ()  # as in DriftRules
 
-    def marks_of(self, name: str) -> Marks:
+    def get_marks(self, name: str) -> Marks:
         return self.marks.get(name, Marks())
 
     def may_restore(self, name: str, key: str) -> bool:
         """Return whether updating the property is known to be harmless. Any other update might restart a server."""
-        marks = self.marks_of(name)
-        is_harmless = key in {*_IDENTITY, *self.attaching, *_roots([*marks.needed, *marks.shared])}
+        marks = self.get_marks(name)
+        is_harmless = key in {*_IDENTITY, *self.attaching, *_get_top_level_keys([*marks.needed, *marks.shared])}
         return name not in self.protected or (is_harmless and key not in self.sealed)
 
 
 @dataclass
-class Tolerated:
+class ToleratedDrift:
     """The differences between a stack and its cloud that are not restored, by logical name."""
 
     ignored: dict[str, set[str]] = field(default_factory=dict)  # paths that the program must ignore
@@ -69,34 +69,34 @@ class StateUpdate:
 
 def changed_properties(change: Change) -> set[str]:
     """Return the top-level properties that differ."""
-    return _roots((*change.causes, *change.diffs))
+    return _get_top_level_keys((*change.causes, *change.diffs))
 
 
-def drifted_properties(change: Change, reading: Reading) -> set[str]:
+def drifted_properties(change: Change, reading: ResourceReading) -> set[str]:
     """Return the properties that differ from the cloud although the program's declaration has not changed."""
     return {key for key in changed_properties(change) if reading.declared.get(key) == reading.stored.get(key)}
 
 
-def find_tolerated(report: Report, policy: Policy) -> Tolerated:
+def find_tolerated_drift(report: Report, policy: Policy) -> ToleratedDrift:
     """Find the differences that are not restored: values that sloth does not own, and those whose restoration is unsafe.
 
     Restoring is unsafe if it could restart or replace a resource.
     """
-    tolerated = Tolerated()
+    tolerated = ToleratedDrift()
     for urn, change in report.changes.items():
         reading = report.readings.get(urn)
         if reading is None or change.action not in ("update", "replace"):
             continue
         findings = _examine_change(change, reading, policy)
-        unsafe = _find_unsafe(change, findings, policy)
-        kept = _list_kept(change.name, findings, unsafe, policy)
+        unsafe = _find_unsafe_to_restore(change, findings, policy)
+        kept = _list_kept_values(change.name, findings, unsafe, policy)
         ignored = unsafe | {key for key, finding in findings.items() if finding.is_settled}
         if changed_properties(change) - ignored <= DERIVED_TAGS and ignored & _ALL_TAGS:
             ignored |= changed_properties(change)
         else:
             ignored -= _ALL_TAGS - unsafe  # beside another change, plugins compute their derived tags from what is declared
         paths = [item.path for item in kept if item.is_ignored and item.path[0] not in ignored]
-        ignored |= {_write_path(path) for path in paths if _has_block(reading.stored, path[:-1])}
+        ignored |= {_format_property_path(path) for path in paths if _has_block(reading.stored, path[:-1])}
         if ignored:
             tolerated.ignored[change.name] = ignored
         if kept:
@@ -108,37 +108,37 @@ def find_tolerated(report: Report, policy: Policy) -> Tolerated:
     return tolerated
 
 
-def find_imported(change: Change, reading: Reading, marks: Mapping[str, Marks]) -> list[Kept]:
+def find_imported_additions(change: Change, reading: ResourceReading, marks: Mapping[str, Marks]) -> list[Kept]:
     """Find the values that were set outside sloth on an imported resource, whose import stored all its values as inputs."""
     findings = _examine_change(change, replace(reading, stored={}), Policy(marks=marks))
     return [item for finding in findings.values() for item in finding.kept]
 
 
-def presume_drift(change: Change, reading: Reading, policy: Policy, ordered: Collection[str]) -> list[Kept]:
+def treat_import_diffs_as_drift(change: Change, reading: ResourceReading, policy: Policy, ordered: Collection[str]) -> list[Kept]:
     """Treat the differences of an imported server as drift, and return the values to correct in its stored inputs.
 
     An import stores the cloud's values as sloth's, so an owner's change looks like an edit of the spec, which may restart the
     server. Tags and the `ordered` paths remain edits.
     """
     findings = _examine_change(change, replace(reading, stored=reading.declared), policy)
-    replacing = _roots(change.causes) if change.action == "replace" else set()  # the guard refuses these
+    replacing = _get_top_level_keys(change.causes) if change.action == "replace" else set()  # the guard refuses these
     risky = [key for key in findings if not policy.may_restore(change.name, key) and key not in {*policy.sealed, *replacing}]
     drifted = [item for key in risky for item in findings[key].drifted if UNKNOWN not in json.dumps(item.own)]
     presumed = [item for item in drifted if not item.is_tag and ".".join(item.path) not in ordered]
-    reading.stored = disown(reading.stored, presumed)
+    reading.stored = remove_kept_from_inputs(reading.stored, presumed)
     return presumed
 
 
-def _examine_change(change: Change, reading: Reading, policy: Policy) -> dict[str, Finding]:
-    marks = policy.marks_of(change.name)
+def _examine_change(change: Change, reading: ResourceReading, policy: Policy) -> dict[str, PropertyDiff]:
+    marks = policy.get_marks(change.name)
     keys = sorted(changed_properties(change) - DERIVED_TAGS)
-    return {key: examine(reading, key, marks, exact=change.name not in policy.protected) for key in keys}
+    return {key: examine_property(reading, key, marks, exact=change.name not in policy.protected) for key in keys}
 
 
-def _find_unsafe(change: Change, findings: Mapping[str, Finding], policy: Policy) -> set[str]:
+def _find_unsafe_to_restore(change: Change, findings: Mapping[str, PropertyDiff], policy: Policy) -> set[str]:
     """Find sloth's own properties that were changed at the cloud, and whose restoration could disrupt something."""
     is_replaced = change.action == "replace" and policy.fluid is not None and change.token not in policy.fluid
-    replacing = _roots(change.causes) if is_replaced else set()
+    replacing = _get_top_level_keys(change.causes) if is_replaced else set()
     differing = {key for key, finding in findings.items() if not finding.is_settled}
     if change.name in policy.taken:
         return differing
@@ -146,7 +146,7 @@ def _find_unsafe(change: Change, findings: Mapping[str, Finding], policy: Policy
     return {key for key in drifted if key in replacing or not policy.may_restore(change.name, key)}
 
 
-def _list_kept(name: str, findings: Mapping[str, Finding], unsafe: Collection[str], policy: Policy) -> list[Kept]:
+def _list_kept_values(name: str, findings: Mapping[str, PropertyDiff], unsafe: Collection[str], policy: Policy) -> list[Kept]:
     kept = []
     for key, finding in findings.items():
         if key in unsafe:
@@ -157,7 +157,7 @@ def _list_kept(name: str, findings: Mapping[str, Finding], unsafe: Collection[st
     return kept
 
 
-def plan_state_update(report: Report, policy: Policy, tolerated: Tolerated) -> StateUpdate:
+def plan_state_update(report: Report, policy: Policy, tolerated: ToleratedDrift) -> StateUpdate:
     """Choose between a refresh and a patch of Pulumi's state for each resource that is deleted or about to change.
 
     A refresh stores all that the cloud returns. That would put user-data into the state, and make what is kept look like
@@ -182,7 +182,9 @@ def plan_state_update(report: Report, policy: Policy, tolerated: Tolerated) -> S
     return update
 
 
-def _choose_live_values(change: Change | None, reading: Reading, policy: Policy, tolerated: Tolerated) -> dict[str, Any]:
+def _choose_live_values(
+    change: Change | None, reading: ResourceReading, policy: Policy, tolerated: ToleratedDrift
+) -> dict[str, Any]:
     """Choose the cloud values to write to Pulumi's state for a resource that is not refreshed."""
     live = reading.live or {}
     changed = changed_properties(change) if change else set()
@@ -208,9 +210,9 @@ def _has_block(inputs: Any, path: Path) -> bool:
     return isinstance(inputs, Mapping) and (not path or _has_block(inputs.get(path[0]), path[1:]))
 
 
-def _write_path(path: Path) -> str:
+def _format_property_path(path: Path) -> str:
     return path[0] + "".join(f".{step}" if step.isalnum() else f"[{json.dumps(step)}]" for step in path[1:])
 
 
-def _roots(paths: Collection[str]) -> set[str]:
+def _get_top_level_keys(paths: Collection[str]) -> set[str]:
     return {re.split(r"[.\[]", path)[0] for path in paths}

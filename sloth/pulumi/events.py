@@ -14,7 +14,7 @@ from sloth.model.event import Event
 Emit = Callable[[Event], None]
 CHANGES = ("create", "update", "delete", "replace", "import")
 _REPLACING = ("create-replacement", "delete-replaced", "replace")
-_WORDS = {"create": "create", "update": "update", "delete": "delete", "replace": "replace", "import": "import"}
+_ACTION_LABELS = {"create": "create", "update": "update", "delete": "delete", "replace": "replace", "import": "import"}
 SECRET_KEY = "4dabf18193072939515e22adb298388d"  # noqa: S105  marks a secret (pulumi/pulumi, sdk/go/common/resource/sig)
 _PENDING = re.compile(r"pending (operation|create)", re.IGNORECASE)
 
@@ -33,7 +33,7 @@ class Change:
 
 
 @dataclass(kw_only=True)
-class Reading:
+class ResourceReading:
     """One resource that Pulumi has read from the cloud. It may contain user data, so never store or print all of it."""
 
     token: str
@@ -58,25 +58,25 @@ class Report:
     failed: dict[str, str] = field(default_factory=dict)  # logical name -> what went wrong with it
     kept: set[str] = field(default_factory=set)  # logical names of what stays as it is, and is in the state
     pending: bool = False  # an earlier operation was cut off: something may exist that the state does not know
-    readings: dict[str, Reading] = field(default_factory=dict)  # by URN, if the operation has read the cloud
+    readings: dict[str, ResourceReading] = field(default_factory=dict)  # by URN, if the operation has read the cloud
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def take(self, event: Any) -> None:
         """Process one event of `pulumi.automation`. Must not raise: the SDK would drop the event with a warning."""
         with self._lock:
             if event.resource_pre_event:
-                self._begin(event.resource_pre_event.metadata)
+                self._record_step_start(event.resource_pre_event.metadata)
             elif event.res_outputs_event:
-                self._finish(event.res_outputs_event.metadata)
+                self._record_reading(event.res_outputs_event.metadata)
             elif event.diagnostic_event:
                 self._say(event.diagnostic_event)
 
-    def _begin(self, meta: Any) -> None:
-        action = _action(str(getattr(meta.op, "value", meta.op)))
+    def _record_step_start(self, meta: Any) -> None:
+        action = _normalize_action(str(getattr(meta.op, "value", meta.op)))
         if meta.urn in self.readings and meta.new:
             self.readings[meta.urn].declared = meta.new.inputs or {}
         if action == "same":
-            self.kept.add(name_of(meta.urn))
+            self.kept.add(get_logical_name(meta.urn))
         if action not in CHANGES or meta.type.startswith("pulumi:"):
             return
         known = self.changes.get(meta.urn)
@@ -84,17 +84,19 @@ class Report:
         if known is None or known.action != "replace" or (action == "replace" and not known.causes):
             causes = tuple(meta.keys or meta.diffs or ())
             inputs = (meta.new.inputs or {}) if action == "create" and meta.new else {}
-            change = Change(token=meta.type, name=name_of(meta.urn), action=action, causes=causes, urn=meta.urn, inputs=inputs)
+            change = Change(
+                token=meta.type, name=get_logical_name(meta.urn), action=action, causes=causes, urn=meta.urn, inputs=inputs
+            )
             self.changes[meta.urn] = replace(change, diffs=tuple(meta.diffs or ()))
 
-    def _finish(self, meta: Any) -> None:
+    def _record_reading(self, meta: Any) -> None:
         if getattr(meta.op, "value", meta.op) not in ("refresh", "read", "import") or meta.type.startswith("pulumi:"):
             return
         old = meta.old or meta.new
         live = (meta.new.outputs or {}) if meta.new else None
-        self.readings[meta.urn] = Reading(
+        self.readings[meta.urn] = ResourceReading(
             token=meta.type,
-            name=name_of(meta.urn),
+            name=get_logical_name(meta.urn),
             id=old.id,
             live=live,
             stored=old.inputs or {},
@@ -103,13 +105,13 @@ class Report:
         )
 
     def _say(self, diagnostic: Any) -> None:
-        text = plain(diagnostic.message)
+        text = strip_color_markup(diagnostic.message)
         if _PENDING.search(text):
             self.pending = True
         if diagnostic.severity == "error":
             self.errors.append(text)
             if diagnostic.urn:
-                self.failed[name_of(diagnostic.urn)] = text
+                self.failed[get_logical_name(diagnostic.urn)] = text
 
 
 def contains_secret(value: Any) -> bool:
@@ -117,16 +119,16 @@ def contains_secret(value: Any) -> bool:
     return SECRET_KEY in json.dumps(value)
 
 
-def _action(op: str) -> str:
+def _normalize_action(op: str) -> str:
     return "replace" if op in _REPLACING else op
 
 
-def name_of(urn: str) -> str:
+def get_logical_name(urn: str) -> str:
     """Return the logical name at the end of a URN (`urn:pulumi:STACK::PROJECT::TYPE::NAME`)."""
     return urn.rpartition("::")[2]
 
 
-def plain(text: str) -> str:
+def strip_color_markup(text: str) -> str:
     """Remove Pulumi's colour markup (`<{%reset%}>`)."""
     return re.sub(r"<\{%[^%]*%\}>", "", text).strip()
 
@@ -158,13 +160,13 @@ class Progress:
                 self._say(f"{self._done} done", self._done)
 
     def _step(self, meta: Any, *, begun: bool) -> None:
-        action = _action(str(getattr(meta.op, "value", meta.op)))
+        action = _normalize_action(str(getattr(meta.op, "value", meta.op)))
         if action not in CHANGES or meta.type.startswith("pulumi:"):
             return
         self._done += not begun
         total = self._total if self._done < self._total else 0  # only the end is the end, and there may be more than planned
         so_far = f", {self._done} so far" if self._done and not total else ""
-        detail = f"{_WORDS[action]} {meta.type.rpartition(':')[2]} {name_of(meta.urn)}"
+        detail = f"{_ACTION_LABELS[action]} {meta.type.rpartition(':')[2]} {get_logical_name(meta.urn)}"
         self._say(f"{detail}{'' if begun else ': done'}{so_far}", total)
 
     def _say(self, detail: str, total: int) -> None:

@@ -6,8 +6,8 @@ from sloth.contracts.cloud import Cloud
 from sloth.contracts.managed import Managed
 from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
-from sloth.pulumi.questions import ask
-from sloth.pulumi.reader import EngineReader
+from sloth.pulumi.questions import query_cloud
+from sloth.pulumi.reader import PulumiReader
 from sloth.pulumi.workspace import Engine
 
 
@@ -15,11 +15,11 @@ def check_existing_network(cloud: Cloud, spec: ClusterSpec, engine: Engine, serv
     """Raise ConfigError if the spec does not fit the existing network that it names."""
     if not cloud.options(spec).get("existing"):
         return
-    problems = ask(engine, lambda: cloud.network_problems(spec))
+    problems = query_cloud(engine, lambda: cloud.network_problems(spec))
     if service and not problems:
-        problems = ask(engine, lambda: service.network_problems(cloud, spec))
+        problems = query_cloud(engine, lambda: service.network_problems(cloud, spec))
     try:
-        problems += cloud.read_network_problems(spec, EngineReader(cloud, engine))
+        problems += cloud.read_network_problems(spec, PulumiReader(cloud, engine))
     except LookupError as error:
         problems.append(f"the network cannot be read: {error}")
     if problems:

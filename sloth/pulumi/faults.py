@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from sloth.errors import ConfigError, CredentialsError, MachinesError, SlothError, StateError
 
-_LINES = 25  # of evidence
+_MAX_DETAIL_LINES = 25  # of evidence
 
 _NUMBER = r"(?:status|code|error|http)\W{{1,3}}(?:code\W{{1,3}})?{}\b"  # a bare number is as often part of a node's name or an id
 _FRAMES = re.compile(
@@ -77,7 +77,7 @@ class Fault(NamedTuple):
     hint: str
 
 
-def classify(text: str, own: Sequence[tuple[str, str, str]]) -> Fault | None:
+def classify_error_text(text: str, own: Sequence[tuple[str, str, str]]) -> Fault | None:
     r"""Return the fault of the first pattern that matches `text`, or None. The cloud's `own` patterns are tried first.
 
     `\1` in a hint is the pattern's first group.
@@ -88,11 +88,13 @@ def classify(text: str, own: Sequence[tuple[str, str, str]]) -> Fault | None:
     return None
 
 
-def translate(cloud: str, verb: str, texts: Sequence[str], output: str, own: Sequence[tuple[str, str, str]] = ()) -> SlothError:
+def translate_failure(
+    cloud: str, verb: str, texts: Sequence[str], output: str, own: Sequence[tuple[str, str, str]] = ()
+) -> SlothError:
     """Convert a failed operation's error diagnostics (`texts`) and the CLI's `output` to one SlothError."""
     said = [text for text in dict.fromkeys(texts) if text and not text.startswith("update failed")]
-    evidence = "\n".join(said or _last(output))
-    fault = classify(evidence, own) or classify(output, own)
+    evidence = "\n".join(said or _get_last_lines(output))
+    fault = classify_error_text(evidence, own) or classify_error_text(output, own)
     make, code, words = _ERRORS[fault.kind if fault else "failed"]
     if fault:  # the cloud has refused; only an unknown failure may be a bug in the program
         evidence = _drop_tracebacks(evidence)
@@ -101,7 +103,7 @@ def translate(cloud: str, verb: str, texts: Sequence[str], output: str, own: Seq
     return make(code, f"{cloud}: {verb} failed{why}", detail=evidence, where=cloud, hint=hint)
 
 
-def says_absent(output: str, ident: str) -> bool:
+def is_missing_resource_error(output: str, ident: str) -> bool:
     """Return whether an import failed because the resource `ident` does not exist.
 
     Some plugins fail before Pulumi can report that.
@@ -116,5 +118,5 @@ def _drop_tracebacks(text: str) -> str:
     return "\n".join(line for line in lines if line.strip())
 
 
-def _last(output: str) -> list[str]:
-    return [line for line in output.splitlines() if line.strip()][-_LINES:]
+def _get_last_lines(output: str) -> list[str]:
+    return [line for line in output.splitlines() if line.strip()][-_MAX_DETAIL_LINES:]

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 from sloth.contracts.cloud import Cloud
-from sloth.files.durable import explain_write_errors, write_aside
+from sloth.files.durable import explain_write_errors, write_temp_file
 from sloth.files.folders import private
 from sloth.pulumi import plugins
 
@@ -23,7 +23,7 @@ BEHIND = "behind-front"  # in ATTACHED, the name of a plugin that only the front
 _SCRIPT = f'#!/bin/sh\nexec "${_PYTHON}" -P -m sloth.pulumi.front_server "$@"\n'.encode()
 
 
-def prepare_front(cloud: Cloud, home: Path, attached: str | None = None) -> dict[str, str]:
+def prepare_plugin_proxy(cloud: Cloud, home: Path, attached: str | None = None) -> dict[str, str]:
     """Write the proxy's launch script if the cloud needs a proxy, and return Pulumi's variables for it. Raises StateError.
 
     `attached` replaces the environment's PULUMI_DEBUG_PROVIDERS.
@@ -36,7 +36,7 @@ def prepare_front(cloud: Cloud, home: Path, attached: str | None = None) -> dict
         _write_script(script)
     variables = {
         CLOUD: cloud.name,
-        PLUGIN: os.path.abspath(shutil.which(name) or plugins.folder(home, cloud.sdk) / name),
+        PLUGIN: os.path.abspath(shutil.which(name) or plugins.get_plugin_directory(home, cloud.sdk) / name),
         _PYTHON: sys.executable,
         "PATH": os.pathsep.join([str(script.parent), os.environ.get("PATH", os.defpath)]),
         "PULUMI_IGNORE_AMBIENT_PLUGINS": "false",
@@ -54,7 +54,7 @@ def _write_script(script: Path) -> None:
     if os.access(script, os.X_OK) and script.read_bytes() == _SCRIPT:
         return
     private(script.parent)
-    with write_aside(script, _SCRIPT) as aside:
+    with write_temp_file(script, _SCRIPT) as aside:
         aside.chmod(0o700)
         aside.replace(script)
     # The engine would pass over it, and take the plugin that cannot do the work.

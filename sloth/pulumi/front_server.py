@@ -22,13 +22,13 @@ import grpc
 from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud_api import DirectResource
-from sloth.pulumi.callers import is_own_caller
+from sloth.pulumi.callers import is_caller_current_user
 from sloth.pulumi.direct_calls import CALLS
 from sloth.pulumi.front import ATTACHED, BEHIND, CLOUD, PLUGIN
 from sloth.pulumi.plugin_api import PluginApi
 
 _THREADS = 128  # more than the engine's parallel operations, so that a cancellation gets through
-_LOOK = 0.2  # seconds between checks whether the engine and the plugin still run
+_POLL_SECONDS = 0.2  # seconds between checks whether the engine and the plugin still run
 _REFUSAL = "sloth responds only to its own user; /proc/net/tcp (macOS: lsof) does not list this connection as theirs"
 _OPTIONS = (
     ("grpc.max_receive_message_length", 400 << 20),  # the engine's own limit
@@ -50,13 +50,13 @@ class Router:
         """Return the handler for a gRPC method, or None if Pulumi plugins have no such method."""
         if not details.method.startswith("/pulumirpc."):
             return None
-        return grpc.unary_unary_rpc_method_handler(partial(self._answer, details.method))
+        return grpc.unary_unary_rpc_method_handler(partial(self._handle_call, details.method))
 
-    def _answer(self, method: str, request: bytes, context: Any) -> bytes:
-        if not is_own_caller(context.peer(), self._port):
+    def _handle_call(self, method: str, request: bytes, context: Any) -> bytes:
+        if not is_caller_current_user(context.peer(), self._port):
             context.abort(grpc.StatusCode.PERMISSION_DENIED, _REFUSAL)
         try:
-            own = self._find_own_call(method, request)
+            own = self._find_direct_handler(method, request)
             answer: bytes = own().SerializeToString() if own else self._plugin.unary_unary(method)(request)
         except LookupError as error:
             context.abort(grpc.StatusCode.UNKNOWN, str(error))
@@ -65,7 +65,7 @@ class Router:
             context.abort(error.code(), error.details())
         return answer
 
-    def _find_own_call(self, method: str, request: bytes) -> Callable[[], Any] | None:
+    def _find_direct_handler(self, method: str, request: bytes) -> Callable[[], Any] | None:
         call = CALLS.get(method.removeprefix("/pulumirpc.ResourceProvider/"))
         if call is None:
             return None
@@ -90,7 +90,7 @@ def main() -> None:
         server.start()
         os.write(1, b"%d\n" % own_port)
         while os.getppid() == engine != 1 and (plugin is None or plugin.poll() is None):
-            time.sleep(_LOOK)
+            time.sleep(_POLL_SECONDS)
     finally:
         if plugin:
             plugin.kill()
@@ -112,11 +112,11 @@ def _start_plugin() -> tuple[int, subprocess.Popen[bytes] | None]:
     if not port.isdigit():
         plugin.kill()
         raise SystemExit(f"could not load plugin: {os.environ[PLUGIN]} did not print its port")
-    threading.Thread(target=_pass_on, args=(plugin.stdout,), daemon=True).start()
+    threading.Thread(target=_forward_plugin_output, args=(plugin.stdout,), daemon=True).start()
     return int(port), plugin
 
 
-def _pass_on(output: IO[bytes]) -> None:
+def _forward_plugin_output(output: IO[bytes]) -> None:
     """Copy the plugin's further output to stderr, because Pulumi reads the first line of stdout as the proxy's port."""
     for line in output:
         os.write(2, line)

@@ -16,20 +16,22 @@ from urllib.parse import unquote, urlsplit
 from sloth.errors import StateError
 from sloth.model.event import Activity, Event
 from sloth.pulumi.events import Emit
-from sloth.state.owner import process_start
+from sloth.state.owner import read_process_start_time
 
-PATIENCE = 120.0  # seconds for a living holder to finish
+LOCK_WAIT_SECONDS = 120.0  # seconds for a living holder to finish
 # Seconds after which a lock of another host is a dead run's. Whoever changes something has the cluster's own lock, which a living
 # run would hold; and a killed run's engine begins nothing new: at most it waits for the cloud, which then refuses others as busy.
-ABANDONED = 2700.0
+ABANDONED_LOCK_SECONDS = 2700.0
 _URL = re.compile(r"^\s*(\S+/locks/\S+\.json(?:\?\S*)?): created by", re.MULTILINE)
 _LINE = re.compile(r"created by (?P<user>\S+?)@(?P<host>\S+) \(pid (?P<pid>\d+)\) at (?P<at>\S+)")
 
 
-class Holders:
+class LockHolders:
     """Handles the stack locks that one Pulumi operation runs into."""
 
-    def __init__(self, cloud: str, emit: Emit, patience: float = PATIENCE, sweep: Callable[[], Sequence[str]] = tuple) -> None:
+    def __init__(
+        self, cloud: str, emit: Emit, patience: float = LOCK_WAIT_SECONDS, sweep: Callable[[], Sequence[str]] = tuple
+    ) -> None:
         """Set up the lock handling. `sweep` removes the locks of dead Pulumi processes and returns their owners."""
         self._cloud, self._emit, self._sweep = cloud, emit, sweep
         self._deadline = time.monotonic() + patience
@@ -45,20 +47,24 @@ class Holders:
         here = [holder for holder in found if holder["host"] == socket.gethostname()]
         away = len(found) > len(here)
         if away and (gone := self._sweep()):
-            self._took_over(gone[0])
+            self._report_takeover(gone[0])
             return False
-        if found and not away and not any(lives(int(holder["pid"])) for holder in here):
-            self._took_over(_who(found[0]))
+        if found and not away and not any(is_pulumi_running(int(holder["pid"])) for holder in here):
+            self._report_takeover(_describe_holder(found[0]))
             return True
         if away or not found or time.monotonic() > self._deadline:
-            raise self._locked(found, text)
+            raise self._build_locked_error(found, text)
         if not self._reported:
             self._reported = True
-            self._emit(Event(kind="note", title=Activity(f"{self._cloud}: waiting for another run to finish ({_who(here[0])})")))
+            self._emit(
+                Event(
+                    kind="note", title=Activity(f"{self._cloud}: waiting for another run to finish ({_describe_holder(here[0])})")
+                )
+            )
         time.sleep(0.5)
         return False
 
-    def _took_over(self, who: str) -> None:
+    def _report_takeover(self, who: str) -> None:
         self._emit(Event(kind="note", title=f"{self._cloud}: took over the lock of a dead run ({who})"))
 
     def forget(self, text: str) -> None:
@@ -66,12 +72,12 @@ class Holders:
         urls = _URL.findall(text)
         files = [Path(unquote(urlsplit(url).path)) for url in urls if url.startswith("file://")]
         if not files or len(files) < len(urls):
-            raise self._locked([], "\n".join(urls) or text)
+            raise self._build_locked_error([], "\n".join(urls) or text)
         for file in files:
             file.unlink(missing_ok=True)
 
-    def _locked(self, found: list[dict[str, str]], text: str) -> StateError:
-        who = ", ".join(map(_who, found)) or "another run"
+    def _build_locked_error(self, found: list[dict[str, str]], text: str) -> StateError:
+        who = ", ".join(map(_describe_holder, found)) or "another run"
         return StateError(
             "engine/locked",
             f"{self._cloud}: {who} is changing this cluster's machines",
@@ -80,9 +86,9 @@ class Holders:
         )
 
 
-def lives(pid: int) -> bool:
+def is_pulumi_running(pid: int) -> bool:
     """Return whether a Pulumi process has this PID. After a reboot, the PID often belongs to another program."""
-    if not process_start(pid):
+    if not read_process_start_time(pid):
         return False
     try:
         return Path(f"/proc/{pid}/comm").read_text(encoding="utf-8", errors="replace").startswith("pulumi")
@@ -90,5 +96,5 @@ def lives(pid: int) -> bool:
         return not Path("/proc/self").exists()
 
 
-def _who(holder: dict[str, str]) -> str:
+def _describe_holder(holder: dict[str, str]) -> str:
     return f"{holder['user']}@{holder['host']}, process {holder['pid']}, since {holder['at']}"

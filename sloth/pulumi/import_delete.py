@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 
 ImportIds = Mapping[tuple[str, str], str]  # (token, logical name) -> id at the cloud
 
 
 def import_and_destroy(
-    stack: EngineStack,
+    stack: PulumiStack,
     batches: Iterable[ImportIds],
     take_over: Callable[[ImportIds], object],
     destroy: Callable[[], object],

@@ -6,51 +6,53 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from sloth.artifacts.layout import Variant
-from sloth.artifacts.local_program import MIRROR, fetch_program, install_program, quiet
-from sloth.artifacts.lock import share
-from sloth.artifacts.obstacles import is_obstacle
+from sloth.artifacts.local_program import MIRROR, fetch_program, ignore_event, install_program
+from sloth.artifacts.lock import share_pin
+from sloth.artifacts.obstacles import is_tls_or_proxy_error
 from sloth.contracts.cloud import Sdk
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir, data_dir
-from sloth.model.architecture import this_machine
+from sloth.model.architecture import get_local_platform
 from sloth.pulumi import plugins, tool
 
 LOCK = "sloth.lock"  # in the data directory: what this machine pins, whichever spec is at hand
 
 
-def engine_home() -> Path:
+def get_pulumi_home() -> Path:
     """Return the PULUMI_HOME that all clusters share, because plugins are large."""
     return cache_dir() / "engine" / "home"
 
 
-def install_tool(emit: Emit = quiet, *, authorities: str = "") -> Path:
+def install_pulumi_cli(emit: Emit = ignore_event, *, authorities: str = "") -> Path:
     """Install the pinned Pulumi CLI from a mirror, its release, or its Go module. Raises MachinesError."""
     try:
-        return install_program(tool.need(), tool.pinned(cache_dir()), emit, sources=tool.SOURCE, authorities=authorities)
+        return install_program(
+            tool.build_cli_need(), tool.get_pinned_cli_path(cache_dir()), emit, sources=tool.SOURCE, authorities=authorities
+        )
     except MachinesError as error:
         if error.code == "artifacts/servers-refuse":  # spec.artifacts says nothing about the engine
             error.hint = f"run the command again later, or fill in `export {MIRROR}=URL`"
         raise
 
 
-def install_plugin(sdk: Sdk, emit: Emit = quiet, *, locks: Sequence[Path] = (), authorities: str = "") -> Path:
+def install_plugin(sdk: Sdk, emit: Emit = ignore_event, *, locks: Sequence[Path] = (), authorities: str = "") -> Path:
     """Install the SDK's plugin as pinned in the lock files `locks` (default: this machine's), and pin it in all of them.
 
     Raises MachinesError, ConfigError, StateError.
     """
-    need = plugins.need(sdk)
+    need = plugins.build_plugin_need(sdk)
     locks = locks or (data_dir() / LOCK,)
-    variant = Variant(need=need, origin="upstream", arch=this_machine()[1])
+    variant = Variant(need=need, origin="upstream", arch=get_local_platform()[1])
     private(locks[0].parent)
-    share(variant, locks)
+    share_pin(variant, locks)
     try:
         binary = fetch_program(need, emit, sources=tool.SOURCE, lock=locks[0], authorities=authorities)
-        share(variant, locks)
-        return plugins.place(engine_home(), sdk, binary)
+        share_pin(variant, locks)
+        return plugins.install_plugin_binary(get_pulumi_home(), sdk, binary)
     except MachinesError as error:
-        if is_obstacle(error):
+        if is_tls_or_proxy_error(error):
             raise
         raise MachinesError(
             "engine/plugin-not-had",

@@ -11,18 +11,27 @@ from typing import Any
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, CredentialsError, MachinesError
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.identity import id_of, predates_id
+from sloth.model.identity import get_cluster_id, predates_cluster_id
 from sloth.model.kept_address import is_kept
-from sloth.model.originals import Originals, read_originals
-from sloth.model.ownership import Deletion, Evidence, Key, Owners, has_founded, key_of, may_serve_others, sort_owners
+from sloth.model.originals import CreatedResources, read_created_resources
+from sloth.model.ownership import (
+    Deletion,
+    Evidence,
+    Key,
+    Owners,
+    classify_by_owner,
+    get_resource_key,
+    has_created_cluster,
+    may_serve_others,
+)
 from sloth.model.record import Record
 from sloth.pulumi import doubts, notes
-from sloth.pulumi.events import name_of
+from sloth.pulumi.events import get_logical_name
 from sloth.pulumi.keeping import is_only_imported
 from sloth.pulumi.obstacles import list_network_users, select_foreign
-from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.stack import EngineStack
-from sloth.pulumi.unlisted import describe_stored, find_moved, find_unlisted
+from sloth.pulumi.reader import PulumiReader
+from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.unlisted import describe_state_resources, find_moved_volumes, find_unlisted
 
 
 @dataclass(kw_only=True)
@@ -32,7 +41,7 @@ class Inventory:
     cloud: Cloud
     survey: Callable[[], Sequence[Found]]
     record: Callable[[], Record | None]
-    stacks: Callable[[], Sequence[EngineStack]]
+    stacks: Callable[[], Sequence[PulumiStack]]
     finds_obstacles: bool = False  # not for managed clusters, whose nodes are in no survey
     deletion: Deletion = field(default_factory=Deletion)
     _listed: Sequence[Found] | None = None
@@ -57,8 +66,8 @@ class Inventory:
 
     def owners(self) -> Owners:
         """Classify the surveyed resources by owner. Pulumi's state is read only if the cluster IDs leave a doubt."""
-        evidence = self._evidence()
-        owners = sort_owners(self._list(), evidence)
+        evidence = self._collect_evidence()
+        owners = classify_by_owner(self._list(), evidence)
         untagged = any(not (item.cluster_id or item.parent) for item in owners.ours)
         copies = [item for item in owners.unproven if item.node and item.cluster_id == evidence.cluster_id]
         servers = [item for item in (*owners.ours, *copies) if item.kind == "server"]
@@ -74,42 +83,44 @@ class Inventory:
     def verified(self) -> Owners:
         """Classify the resources by owner for a deletion, checking at the cloud each one that Pulumi's state lacks."""
         created = self.created()
-        listed = {key_of(item) for item in self._list()}
+        listed = {get_resource_key(item) for item in self._list()}
         detached = [item for key, item in self._attached.items() if key not in listed and key not in self._checked]
         self._listed = [*self._list(), *detached]
-        self._listed = self._mark_moved([*self._listed, *self._unlisted()])
-        self._drop_deleted(item for item in self._listed if key_of(item) not in created)
-        if any(key_of(item) in created for item in sort_owners(self._listed, self._evidence()).namesakes):
+        self._listed = self._mark_moved_volumes([*self._listed, *self._find_unsurveyed()])
+        self._drop_deleted(item for item in self._listed if get_resource_key(item) not in created)
+        if any(get_resource_key(item) in created for item in classify_by_owner(self._listed, self._collect_evidence()).namesakes):
             self._drop_deleted(self.owners().ours)  # the cluster has a successor, so a list that lags may be all that is left
         if self._settled is None:
-            self._settled = self._settled_by_notes() | self._settled_by_record()
-            self._doubted |= doubts.load(self.stacks()[0].engine.work, id_of(self._record()))
+            self._settled = self._complete_nodes_by_markers() | self._complete_nodes_by_record()
+            self._doubted |= doubts.load_unproven_keys(self.stacks()[0].engine.work, get_cluster_id(self._record()))
         owners = self.owners()
         kept = [item for item in (*owners.unproven, *owners.retained) if item.kind == "volume"]
-        self._attached = {key_of(item): item for item in self._listed if item.token and (item.external or item in kept)}
-        self._proven |= {key_of(item) for item in owners.ours if key_of(item) in created}
+        self._attached = {get_resource_key(item): item for item in self._listed if item.token and (item.external or item in kept)}
+        self._proven |= {get_resource_key(item) for item in owners.ours if get_resource_key(item) in created}
         self._foreign |= {(item.kind, item.name) for item in owners.namesakes}
-        self._doubted |= {key_of(item) for item in owners.unproven}
-        return replace(owners, obstacles=tuple(self._find_obstacles(owners)))
+        self._doubted |= {get_resource_key(item) for item in owners.unproven}
+        return replace(owners, obstacles=tuple(self._find_foreign_network_users(owners)))
 
     def addresses(self) -> Sequence[Found]:
         """Return the kept addresses that carry the cluster's name. `KeptAddresses` decides who owns them."""
         self._list()
         return self._addresses
 
-    def save_doubts(self) -> None:
+    def save_unproven(self) -> None:
         """Save the resources whose ownership is unproven, for a later deletion that continues this one."""
-        cluster_id = id_of(self._record())
+        cluster_id = get_cluster_id(self._record())
         if cluster_id and self._doubted:
-            doubts.save(self.stacks()[0].engine.work, cluster_id, self._doubted)
+            doubts.save_unproven_keys(self.stacks()[0].engine.work, cluster_id, self._doubted)
 
     def disks(self) -> list[Found]:
         """Return the nodes' disks, including the disks that appear only in Pulumi's state."""
         return [
-            item for item in self._mark_moved([*self.owners().ours, *self._unlisted()]) if item.kind == "volume" and item.node
+            item
+            for item in self._mark_moved_volumes([*self.owners().ours, *self._find_unsurveyed()])
+            if item.kind == "volume" and item.node
         ]
 
-    def list_unmarked(self) -> list[Found]:
+    def list_untagged_in_state(self) -> list[Found]:
         """List the resources in Pulumi's state that the survey does not assign to the cluster or to their node.
 
         Such a resource has lost its tags or was deleted.
@@ -118,42 +129,44 @@ class Inventory:
         owners = self.owners()
         if not owners.trusts_state:
             return []
-        nodes = {key_of(item): item.node for item in owners.ours if key_of(item) in self._surveyed}
-        listed = {key_of(item): item for item in self._list()}
+        nodes = {get_resource_key(item): item.node for item in owners.ours if get_resource_key(item) in self._surveyed}
+        listed = {get_resource_key(item): item for item in self._list()}
         unmarked = [
-            item for item in describe_stored(resources, self._record(), self.cloud) if nodes.get(key_of(item)) != item.node
+            item
+            for item in describe_state_resources(resources, self._record(), self.cloud)
+            if nodes.get(get_resource_key(item)) != item.node
         ]
         # A data volume that no longer counts as ours is not deleted.
-        going = [item for item in unmarked if item.kind != "volume" or key_of(item) in nodes]
-        return [replace(item, protection=listed.get(key_of(item), item).protection) for item in going]
+        going = [item for item in unmarked if item.kind != "volume" or get_resource_key(item) in nodes]
+        return [replace(item, protection=listed.get(get_resource_key(item), item).protection) for item in going]
 
     def created(self) -> frozenset[Key]:
         """Return the keys of the resources in Pulumi's state."""
         return frozenset(map(_key_in_state, self._resources()))
 
-    def list_originals(self, *, has_changed: bool) -> Originals | None:
+    def list_originals(self, *, has_changed: bool) -> CreatedResources | None:
         """List the resources in Pulumi's state for the record. Return None if the record has them, or the state is lost."""
         record = self._record()
-        recorded = read_originals(record, self.cloud.name)
+        recorded = read_created_resources(record, self.cloud.name)
         if not has_changed and recorded.nodes.issuperset(record.placements(self.cloud.name)):
             return None
-        servers = self.known_servers()
-        return Originals.of(servers, self.created()) if servers else None
+        servers = self.list_servers_in_state()
+        return CreatedResources.of(servers, self.created()) if servers else None
 
-    def known_servers(self) -> list[str]:
+    def list_servers_in_state(self) -> list[str]:
         """Return the names of the servers in Pulumi's state."""
-        return [name_of(resource["urn"]) for resource in self._resources() if resource["type"] in self.cloud.sealed]
+        return [get_logical_name(resource["urn"]) for resource in self._resources() if resource["type"] in self.cloud.sealed]
 
     def list_untracked_servers(self, *, has_had_state: bool) -> list[str]:
         """Return the recorded nodes that had a server, if Pulumi's state was lost rather than emptied by `down`."""
         if has_had_state and not any(map(is_only_imported, self._resources())):
             return []
         record = self._record()
-        was_complete = bool(read_originals(record, self.cloud.name).digests)
-        nodes = list(record.placements(self.cloud.name)) if was_complete else self._entered(record)
+        was_complete = bool(read_created_resources(record, self.cloud.name).digests)
+        nodes = list(record.placements(self.cloud.name)) if was_complete else self._list_logged_in_nodes(record)
         return [node for node in nodes if not record.node(node).leaving]
 
-    def _find_obstacles(self, owners: Owners) -> list[Found]:
+    def _find_foreign_network_users(self, owners: Owners) -> list[Found]:
         """List the foreign resources in the cluster's network.
 
         The cloud is queried only once, so that the resources that were announced as staying do stay.
@@ -163,7 +176,7 @@ class Inventory:
         if self._obstacles is None:
             users = select_foreign(list_network_users(self.cloud, self.stacks()[0].engine, owners.ours), owners.ours)
             gone = self._find_deleted(item for item in users if item.token)
-            self._obstacles = [item for item in users if key_of(item) not in gone]
+            self._obstacles = [item for item in users if get_resource_key(item) not in gone]
         self._obstacles = select_foreign(self._obstacles, owners.ours)  # the cluster's API may have proven more since
         return self._obstacles
 
@@ -171,36 +184,40 @@ class Inventory:
         if self._listed is None:
             found = self.survey()
             self._addresses = [item for item in found if is_kept(item) and item.address]
-            self._listed = [resolved for item in found if not is_kept(item) for resolved in self._resolve(item)]
-            self._surveyed = frozenset(map(key_of, self._listed))
+            self._listed = [resolved for item in found if not is_kept(item) for resolved in self._resolve_ambiguous_name(item)]
+            self._surveyed = frozenset(map(get_resource_key, self._listed))
         return self._listed
 
-    def _mark_moved(self, items: Sequence[Found]) -> list[Found]:
+    def _mark_moved_volumes(self, items: Sequence[Found]) -> list[Found]:
         """Mark the volumes that someone has attached to another server as foreign. The volumes are read once per run."""
         created = self.created()
-        own = created | set(map(key_of, self.owners().ours))
-        disks = [item for item in items if item.kind == "volume" and key_of(item) in own]
-        disks = [disk for disk in disks if key_of(disk) in created or (disk.token and disk.node and not disk.external)]
+        own = created | set(map(get_resource_key, self.owners().ours))
+        disks = [item for item in items if item.kind == "volume" and get_resource_key(item) in own]
+        disks = [disk for disk in disks if get_resource_key(disk) in created or (disk.token and disk.node and not disk.external)]
         if self._moved is None and disks and (holder := self.cloud.drift_rules().holder):
-            reader = EngineReader(self.cloud, self.stacks()[0].engine)
-            self._moved = set(map(key_of, find_moved(disks, self.owners().ours, self._resources(), holder, reader)))
+            reader = PulumiReader(self.cloud, self.stacks()[0].engine)
+            self._moved = set(
+                map(get_resource_key, find_moved_volumes(disks, self.owners().ours, self._resources(), holder, reader))
+            )
         moved = self._moved or ()
-        return [replace(item, cluster_id=FOREIGN_ID, external=True) if key_of(item) in moved else item for item in items]
+        return [
+            replace(item, cluster_id=FOREIGN_ID, external=True) if get_resource_key(item) in moved else item for item in items
+        ]
 
-    def _unlisted(self) -> Iterator[Found]:
+    def _find_unsurveyed(self) -> Iterator[Found]:
         """Yield the servers and volumes that the survey does not list, but that deleting the stacks would delete."""
-        listed = {key_of(item) for item in self._list()}
+        listed = {get_resource_key(item) for item in self._list()}
         missing = [resource for resource in self._resources() if _key_in_state(resource) not in listed]
-        return find_unlisted(missing, self._record(), self.cloud.name, EngineReader(self.cloud, self.stacks()[0].engine))
+        return find_unlisted(missing, self._record(), self.cloud.name, PulumiReader(self.cloud, self.stacks()[0].engine))
 
-    def _resolve(self, item: Found) -> Iterator[Found]:
+    def _resolve_ambiguous_name(self, item: Found) -> Iterator[Found]:
         """Split an ambiguous name into the resource in Pulumi's state, and one foreign entry for its namesakes."""
         if not item.ambiguous:
             yield item
             return
         cluster = self._record().cluster
         for resource in self._resources():
-            if (resource["type"], f"{cluster}-{name_of(resource['urn'])}") == (item.token, item.name):
+            if (resource["type"], f"{cluster}-{get_logical_name(resource['urn'])}") == (item.token, item.name):
                 yield replace(item, id=resource["id"], ambiguous=False)
         yield replace(item, id="one of several", token="", cluster_id=FOREIGN_ID)
 
@@ -212,15 +229,15 @@ class Inventory:
             self._state = [resource for stack in self.stacks() for resource in stack.resources()]
         return self._state
 
-    def _evidence(self) -> Evidence:
+    def _collect_evidence(self) -> Evidence:
         record = self._record()
         nodes = frozenset(record.placements(self.cloud.name))
-        originals = read_originals(record, self.cloud.name)
-        has_names = self._has_founded(record) if nodes else self._has_left_network(originals)
+        originals = read_created_resources(record, self.cloud.name)
+        has_names = self._were_names_free(record) if nodes else self._has_leftover_network(originals)
         evidence = Evidence(
-            cluster_id=id_of(record),
+            cluster_id=get_cluster_id(record),
             reserved=bool(record.managed) or has_names,
-            predates_id=predates_id(record),
+            predates_id=predates_cluster_id(record),
             nodes=nodes,
             foreign=frozenset(self._foreign),
             doubted=frozenset(self._doubted),
@@ -231,69 +248,71 @@ class Inventory:
         )
         if self._state is None:
             return evidence
-        settled = self._settled_by_notes() if self._settled is None else self._settled
+        settled = self._complete_nodes_by_markers() if self._settled is None else self._settled
         return replace(
             evidence,
             created=self.created() | self._proven,
-            had_servers=bool(self.known_servers()),
+            had_servers=bool(self.list_servers_in_state()),
             settled=settled if self.cloud.reads_id else frozenset(),  # else a resource without an id may still have tags
         )
 
-    def _has_founded(self, record: Record) -> bool:
+    def _were_names_free(self, record: Record) -> bool:
         """Return whether the resource names were free when this cluster was created.
 
         That was not checked before clusters had IDs, so an older cluster needs a node login or Pulumi's state as proof.
         """
-        if not (id_of(record) and predates_id(record)) or self._entered(record):
+        if not (get_cluster_id(record) and predates_cluster_id(record)) or self._list_logged_in_nodes(record):
             return True
         if self._founded is None:
             imported = {_key_in_state(resource) for resource in self._resources() if is_only_imported(resource)}
             found = [item for item in self._list() if not item.external]
-            self._founded = has_founded(found, id_of(record), created=self.created(), imported=imported)
+            self._founded = has_created_cluster(found, get_cluster_id(record), created=self.created(), imported=imported)
         return self._founded
 
-    def _has_left_network(self, originals: Originals) -> bool:
+    def _has_leftover_network(self, originals: CreatedResources) -> bool:
         """Return whether shared resources have outlived the cluster's last node at this cloud.
 
         A resource whose ID is only a name counts only if Pulumi's state has it.
         """
         left = [item for item in self._list() if may_serve_others(item) and originals.has(item) and not item.reusable]
-        return any(item.name not in item.id or key_of(item) in self.created() for item in left)
+        return any(item.name not in item.id or get_resource_key(item) in self.created() for item in left)
 
-    def _entered(self, record: Record) -> list[str]:
+    def _list_logged_in_nodes(self, record: Record) -> list[str]:
         """Return the nodes at this cloud that sloth has logged in to."""
         return [node for node in record.placements(self.cloud.name) if record.node(node).host_keys]
 
-    def _settled_by_notes(self) -> frozenset[str]:
+    def _complete_nodes_by_markers(self) -> frozenset[str]:
         """Return the nodes of the stacks whose last operation succeeded, plus "" if the first stack is one of those."""
         settled: set[str] = set()
-        for stack in self.stacks() if self.known_servers() else ():
-            if note := notes.read(stack.engine.work, stack.name):
+        for stack in self.stacks() if self.list_servers_in_state() else ():
+            if note := notes.read_success_marker(stack.engine.work, stack.name):
                 settled.update(note.servers, [""] if stack.name == self.cloud.name else [])
         return frozenset(settled)
 
-    def _settled_by_record(self) -> frozenset[str]:
+    def _complete_nodes_by_record(self) -> frozenset[str]:
         """Return the nodes that the record shows as once complete, plus "" if there are any.
 
         Unlike the success markers, the record is shared and outlasts a failure.
         """
         record = self._record()
-        state_is_lost = not self.known_servers() and any(item.kind == "server" for item in self._list())
-        complete = [node for node in self._entered(record) if not record.node(node).leaving]
+        state_is_lost = not self.list_servers_in_state() and any(item.kind == "server" for item in self._list())
+        complete = [node for node in self._list_logged_in_nodes(record) if not record.node(node).leaving]
         return frozenset(["", *complete] if complete and not state_is_lost else ())
 
     def _drop_deleted(self, suspects: Iterable[Found]) -> bool:
         """Remove the `suspects` that no longer exist from the survey, and return whether any were removed."""
-        unchecked = {key_of(item): item for item in suspects if item.token and key_of(item) not in self._checked}
+        unchecked = {
+            get_resource_key(item): item for item in suspects if item.token and get_resource_key(item) not in self._checked
+        }
         if not unchecked:
             return False
         self._checked |= unchecked.keys()
         gone = self._find_deleted(unchecked.values())
-        self._listed = [item for item in self._list() if key_of(item) not in gone]
+        self._listed = [item for item in self._list() if get_resource_key(item) not in gone]
         return bool(gone)
 
     def _find_deleted(self, items: Iterable[Found]) -> set[Key]:
-        ids = import_ids(items)
+        ids = build_import_ids(items)
         gone: set[Key] = set()
         with suppress(MachinesError, CredentialsError, ConfigError):  # what cannot be read may exist
             while ids and (absent := self.stacks()[0].absent(self.cloud, ids)):
@@ -306,6 +325,6 @@ def _key_in_state(resource: dict[str, Any]) -> Key:
     return resource["type"], resource["id"].lower()
 
 
-def import_ids(items: Iterable[Found]) -> dict[tuple[str, str], str]:
+def build_import_ids(items: Iterable[Found]) -> dict[tuple[str, str], str]:
     """Map (token, unique name) to the cloud ID, for an import. IDs such as ARNs may contain characters that names must not."""
     return {(item.token, f"{item.name.replace(':', '-')}-{number}"): item.id for number, item in enumerate(items)}

@@ -17,8 +17,8 @@ from typing import Any
 import yaml
 
 from sloth.model.cloud_drift import EntryTest, Marks, Merge
-from sloth.model.versions import numbers
-from sloth.pulumi.events import SECRET_KEY, Reading, contains_secret
+from sloth.model.versions import parse_version_numbers
+from sloth.pulumi.events import SECRET_KEY, ResourceReading, contains_secret
 
 Path = tuple[str, ...]
 DERIVED_TAGS = frozenset({"tagsAll", "allTags", "effectiveLabels", "pulumiLabels"})  # plugins compute these from tags
@@ -50,7 +50,7 @@ class Kept:
 
 
 @dataclass
-class Finding:
+class PropertyDiff:
     """The differences in one top-level property, sorted by owner."""
 
     kept: list[Kept] = field(default_factory=list)
@@ -64,56 +64,56 @@ class Finding:
         return bool(self.kept) and not self.drifted and not self.is_edited
 
 
-def examine(reading: Reading, key: str, marks: Marks, *, exact: bool = True) -> Finding:
+def examine_property(reading: ResourceReading, key: str, marks: Marks, *, exact: bool = True) -> PropertyDiff:
     """Sort the parts of the property `key` into values that sloth owns and values that were set outside sloth.
 
     `exact`: an entry of sloth's list is sloth's as a whole, so that a firewall rule cannot gain another kind of source.
     """
     values = [_without_defaults(source).get(key) for source in (reading.declared, reading.stored, reading.live or {})]
-    if key in marks.merged and all(_is_block(read_document(text)) for text in (values[0], values[2])):
+    if key in marks.merged and all(_is_block(parse_document(text)) for text in (values[0], values[2])):
         return _examine_merged(key, marks.merged[key], values)
     is_document = key in marks.shared and any(isinstance(value, str) for value in values[:2])
     if is_document:
-        values = [read_document(value) for value in values]
+        values = [parse_document(value) for value in values]
     declared, stored, live = values
     if declared is None and live is True and key.endswith("Protection"):
         stored = None  # sloth lifts none, and earlier releases have left those of others in the stored inputs
     if _is_block(declared) and isinstance(stored, Mapping) and SECRET_KEY in stored:
         stored = declared  # an import has sealed the block whole, with the keys of others: that shows no edit of the spec
-    finding = Finding(is_declared=declared is not None, is_edited=not _is_same(declared, stored))
-    walk = _Walk(marks, exact, is_document, finding)
+    finding = PropertyDiff(is_declared=declared is not None, is_edited=not _is_same(declared, stored))
+    walk = _PropertyWalker(marks, exact, is_document, finding)
     walk.visit((key,), declared, stored, live, reading.known.get(key))
     return finding
 
 
-def _examine_merged(key: str, merge: Merge, texts: Sequence[Any]) -> Finding:
-    declared, stored, live = map(read_document, texts)
-    finding = Finding(is_declared=True, is_edited=not _is_same(declared, stored))
+def _examine_merged(key: str, merge: Merge, texts: Sequence[Any]) -> PropertyDiff:
+    declared, stored, live = map(parse_document, texts)
+    finding = PropertyDiff(is_declared=True, is_edited=not _is_same(declared, stored))
     merged = merge(declared, live)
     if merged != declared:
-        finding.kept.append(Kept(path=(key,), own=texts[0], value=write_document(merged)))
+        finding.kept.append(Kept(path=(key,), own=texts[0], value=serialize_document(merged)))
     if not _is_same(merged, live) and not finding.is_edited:
         finding.drifted.append(Kept(path=(key,), own=texts[0], is_news=False))
     return finding
 
 
 @dataclass
-class _Walk:
+class _PropertyWalker:
     marks: Marks
     exact: bool
     is_document: bool
-    finding: Finding
+    finding: PropertyDiff
     new_blocks: set[Path] = field(default_factory=set)  # that the state's inputs lack
 
     def visit(self, path: Path, declared: Any, stored: Any, live: Any, known: Any) -> None:
         name = ".".join(path)
-        is_changed_default = name in self.marks.defaults and _has_left(stored, live)
-        is_newer = name in self.marks.floors and _version(live) > _version(declared)
+        is_changed_default = name in self.marks.defaults and _is_default_changed(stored, live)
+        is_newer = name in self.marks.floors and _parse_version(live) > _parse_version(declared)
         if is_changed_default or is_newer:
-            self._keep(path, declared, live, is_news=name not in self.marks.computed)
+            self._record_kept_value(path, declared, live, is_news=name not in self.marks.computed)
         elif declared is None and stored is None:
             self._visit_undeclared(path, live, known)
-        elif _is_block(live) and self._has_parts(path, declared, stored):
+        elif _is_block(live) and self._can_compare_by_key(path, declared, stored):
             if not _is_block(stored):
                 self.new_blocks.add(path)
             for key in sorted({*live, *(declared or ()), *(stored or ())} - DERIVED_TAGS):
@@ -121,12 +121,12 @@ class _Walk:
                 self.visit((*path, key), *parts)
         elif isinstance(live, list) and (name in self.marks.shared or path in (("tags",), ("labels",))):
             self._visit_shared(path, declared, stored, live, self.marks.shared.get(name, bool))
-        elif not _holds(declared, live, exact=self.exact):
-            self._note_difference(path, declared, stored)
-        elif not _holds(declared, live, exact=True) and _is_same(declared, stored):
-            self._keep(path, declared, live, is_news=live != known)
+        elif not _matches_live_value(declared, live, exact=self.exact):
+            self._record_drift(path, declared, stored)
+        elif not _matches_live_value(declared, live, exact=True) and _is_same(declared, stored):
+            self._record_kept_value(path, declared, live, is_news=live != known)
 
-    def _has_parts(self, path: Path, declared: Any, stored: Any) -> bool:
+    def _can_compare_by_key(self, path: Path, declared: Any, stored: Any) -> bool:
         """Return whether to compare the value key by key.
 
         A block that the program has dropped is removed as a whole, but in tags and documents only sloth's own keys are removed.
@@ -141,54 +141,57 @@ class _Walk:
         test = self.marks.shared.get(name, bool)
         if name in self.marks.needed:
             if live:
-                self._note_difference(path, None, None)
+                self._record_drift(path, None, None)
         elif test is not bool and isinstance(live, list):
             self._visit_shared(path, None, None, live, test)
         elif self._has_free_keys(path[:-1]) and live is not None:  # a tag may have no value
-            self._keep(path, None, live)
+            self._record_kept_value(path, None, live)
         elif not _is_empty(live):
-            self._keep(path, None, live, is_news=live != known and name not in self.marks.computed)
+            self._record_kept_value(path, None, live, is_news=live != known and name not in self.marks.computed)
 
     def _visit_shared(self, path: Path, declared: Any, stored: Any, live: list[Any], may_stay: EntryTest) -> None:
         own = [entry for entries in (declared, stored) if isinstance(entries, list) for entry in entries]
         others = {
             index: _without_empty(entry)  # plugins refuse their own empty texts
             for index, entry in enumerate(live)
-            if may_stay(entry) and not contains_secret(entry) and not any(_is_entry(mine, entry) for mine in own)
+            if may_stay(entry) and not contains_secret(entry) and not any(_is_same_entry(mine, entry) for mine in own)
         }
         if others:
             self.finding.kept.append(Kept(path=path, entries=tuple(others.items())))
         rest = [entry for index, entry in enumerate(live) if index not in others]
-        if not _holds(declared, rest, exact=self.exact):
-            self._note_difference(path, declared, stored)
+        if not _matches_live_value(declared, rest, exact=self.exact):
+            self._record_drift(path, declared, stored)
 
-    def _keep(self, path: Path, own: Any, live: Any, *, is_news: bool = True) -> None:
+    def _record_kept_value(self, path: Path, own: Any, live: Any, *, is_news: bool = True) -> None:
         # The engine cannot ignore a part of a text or of a new block, and plugins write ignored tags from their derived ones.
         is_passed = self._has_free_keys(path[:-1]) or (is_news and path[:-1] in self.new_blocks)
         value = live if is_passed and not contains_secret(live) else None
         self.finding.kept.append(Kept(path=path, own=own, value=value, in_document=self.is_document, is_news=is_news))
 
-    def _note_difference(self, path: Path, declared: Any, stored: Any) -> None:
+    def _record_drift(self, path: Path, declared: Any, stored: Any) -> None:
         if _is_same(declared, stored):
             self.finding.drifted.append(Kept(path=path, own=declared, is_news=False))
 
 
-def merge_entries(reading: Reading, key: str, is_wanted: Callable[[Any], bool]) -> list[Kept]:
+def merge_entries(reading: ResourceReading, key: str, is_wanted: Callable[[Any], bool]) -> list[Kept]:
     """Keep the cloud's value of a property, adding the program's wanted entries and removing the entries that it dropped.
 
     Returns nothing if that is the declared value.
     """
     declared, stored, live = (_without_defaults(source).get(key) for source in (reading.declared, reading.stored, reading.live))
-    merged = _merge(declared, stored, live, is_wanted)
+    merged = _merge_wanted_entries(declared, stored, live, is_wanted)
     return [] if _is_same(declared, merged) else [Kept(path=(key,), own=reading.declared[key], value=merged)]
 
 
-def _merge(declared: Any, stored: Any, live: Any, is_wanted: Callable[[Any], bool]) -> Any:
+def _merge_wanted_entries(declared: Any, stored: Any, live: Any, is_wanted: Callable[[Any], bool]) -> Any:
     if not is_wanted(declared):
         return _without_empty(live)
     if _is_block(declared) and _is_block(live):
         before = stored if _is_block(stored) else {}
-        parts = {key: _merge(declared.get(key), before.get(key), live.get(key), is_wanted) for key in {**declared, **live}}
+        parts = {
+            key: _merge_wanted_entries(declared.get(key), before.get(key), live.get(key), is_wanted)
+            for key in {**declared, **live}
+        }
         return _without_empty(parts)
     if not (isinstance(declared, list) and isinstance(live, list)):
         return declared
@@ -196,7 +199,7 @@ def _merge(declared: Any, stored: Any, live: Any, is_wanted: Callable[[Any], boo
     for entry in live:
         new, old = (next((own for own in entries or () if _is_same_rule(own, entry)), None) for entries in (declared, stored))
         if new is not None or old is None:
-            merged.append(_merge(new, old, entry, is_wanted))
+            merged.append(_merge_wanted_entries(new, old, entry, is_wanted))
     return merged + [own for own in declared if is_wanted(own) and not any(_is_same_rule(own, entry) for entry in live)]
 
 
@@ -206,85 +209,89 @@ def _is_same_rule(own: Any, live: Any) -> bool:
         return bool(own == live)
     lists = [key for key, value in own.items() if value and isinstance(value, list)]
     rest = {key: value for key, value in own.items() if not isinstance(value, list)}
-    return _is_entry(rest, live) and (not lists or any(map(live.get, lists)))
+    return _is_same_entry(rest, live) and (not lists or any(map(live.get, lists)))
 
 
-def disown(inputs: Mapping[str, Any], kept: Iterable[Kept]) -> dict[str, Any]:
+def remove_kept_from_inputs(inputs: Mapping[str, Any], kept: Iterable[Kept]) -> dict[str, Any]:
     """Return the stored inputs without the kept values, which the next run would mistake for values removed from the spec."""
     result = dict(inputs)
     for item in kept:
-        result = _disown(result, item.path, item)
+        result = _remove_kept_value(result, item.path, item)
     return result
 
 
-def _disown(value: Any, path: Path, item: Kept) -> Any:
+def _remove_kept_value(value: Any, path: Path, item: Kept) -> Any:
     if not path and item.entries:
         if not isinstance(value, list):
             return value
-        return [entry for entry in value if not any(_holds(other, entry, exact=False) for _, other in item.entries)] or None
+        return [
+            entry for entry in value if not any(_matches_live_value(other, entry, exact=False) for _, other in item.entries)
+        ] or None
     if not path:
         return item.own
-    if isinstance(value, str) and _is_block(document := read_document(value)):
-        rest = _disown(document, path, item)
-        return write_document(rest) if rest else None
+    if isinstance(value, str) and _is_block(document := parse_document(value)):
+        rest = _remove_kept_value(document, path, item)
+        return serialize_document(rest) if rest else None
     if not _is_block(value):
         return value
-    changed = {**value, path[0]: _disown(value.get(path[0]), path[1:], item)}
+    changed = {**value, path[0]: _remove_kept_value(value.get(path[0]), path[1:], item)}
     return {key: part for key, part in changed.items() if part is not None}
 
 
-def read_document(text: Any) -> Any:
+def parse_document(text: Any) -> Any:
     """Parse a string that contains a JSON or YAML object. Any other value is returned unchanged."""
     if not isinstance(text, str):
         return text
     for parse in (json.loads, yaml.safe_load):  # YAML refuses JSON that is indented with tabs
         with suppress(ValueError, yaml.YAMLError):
             document = parse(text)
-            return json.loads(write_document(document)) if isinstance(document, Mapping) else text
+            return json.loads(serialize_document(document)) if isinstance(document, Mapping) else text
     return text
 
 
-def write_document(document: Any) -> str:
+def serialize_document(document: Any) -> str:
     return json.dumps(document, default=str)
 
 
-def _has_left(default: Any, live: Any) -> bool:
+def _is_default_changed(default: Any, live: Any) -> bool:
     """Return whether someone has changed a default value.
 
     A default that was never applied, as after an import, is used only if the cloud has no value.
     """
-    return not _is_empty(live) if default is None else not _holds(default, live, exact=False)
+    return not _is_empty(live) if default is None else not _matches_live_value(default, live, exact=False)
 
 
-def _version(text: Any) -> tuple[int, ...]:
-    return numbers(text) if isinstance(text, str) else ()
+def _parse_version(text: Any) -> tuple[int, ...]:
+    return parse_version_numbers(text) if isinstance(text, str) else ()
 
 
-def _is_entry(own: Any, live: Any) -> bool:
+def _is_same_entry(own: Any, live: Any) -> bool:
     """Return whether the cloud's list entry `live` is sloth's entry `own`, even if it was edited."""
     if isinstance(own, str) and isinstance(live, str) and "=" in own:  # a taint
         return own.partition("=")[0] == live.partition("=")[0]
     if _is_block(own) and _is_block(live) and any(own.get(key) and own[key] == live.get(key) for key in _IDENTITIES):
         return True
-    return _holds(own, live, exact=False)
+    return _matches_live_value(own, live, exact=False)
 
 
-def _holds(own: Any, live: Any, *, exact: bool) -> bool:
+def _matches_live_value(own: Any, live: Any, *, exact: bool) -> bool:
     """Return whether the cloud has sloth's value. Order is ignored, and a block's extra keys count only with `exact`."""
     if not own and not live:
         return True
     if _is_block(own) and _is_block(live):
         keys = {*own, *live} if exact else own
-        return all(_holds(own.get(key), live.get(key), exact=exact) for key in keys)
+        return all(_matches_live_value(own.get(key), live.get(key), exact=exact) for key in keys)
     if isinstance(own, list) and isinstance(live, list):
-        return len(own) == len(live) and all(any(_holds(mine, entry, exact=exact) for entry in live) for mine in own)
+        return len(own) == len(live) and all(any(_matches_live_value(mine, entry, exact=exact) for entry in live) for mine in own)
     if isinstance(own, str) and isinstance(live, str) and own.startswith("projects/"):  # Google answers with links
         return own == live or live.endswith(f"/{own}")
     return bool(own == live) and not contains_secret(live)
 
 
 def _is_same(declared: Any, stored: Any) -> bool:
-    return bool(declared == stored) or (_holds(declared, stored, exact=True) and _holds(stored, declared, exact=True))
+    return bool(declared == stored) or (
+        _matches_live_value(declared, stored, exact=True) and _matches_live_value(stored, declared, exact=True)
+    )
 
 
 def _is_block(value: Any) -> bool:

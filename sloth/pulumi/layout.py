@@ -11,20 +11,20 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.catalogue.clouds import BALANCERS, VOLUMES, named_targets, providers_with
-from sloth.clouds.node_identity import IDENTITY, cloud_named, identity_of
-from sloth.clouds.node_roles import groups_of, roles_of
+from sloth.catalogue.clouds import BALANCERS, VOLUMES, list_node_named_pools, list_providers_with_addon
+from sloth.clouds.node_identity import IDENTITY, find_cloud, pool_identity
+from sloth.clouds.node_roles import firewalls_by_pool, roles_by_pool
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan, ServerPlan, Volume
 from sloth.model.secret import Secret
-from sloth.model.sizes import DISK, SYSTEM_DISK, is_ordered_larger, list_wanted_disks, parse_gib
+from sloth.model.sizes import DISK, SYSTEM_DISK, is_disk_growth_requested, list_wanted_disks, parse_gib
 from sloth.model.spec import AccessSpec, ClusterSpec
 
 STACK_SIZE = 100  # servers
 Placement = Mapping[str, Any]
 
 
-def assign(names: Sequence[str], roles: Mapping[str, str], known: Mapping[str, Placement]) -> dict[str, int]:
+def assign_stacks(names: Sequence[str], roles: Mapping[str, str], known: Mapping[str, Placement]) -> dict[str, int]:
     """Assign each new node to the first stack that has room. Control-plane nodes are always in stack 0."""
     used = Counter(int(placement.get("stack", 0)) for placement in known.values())
     large = len(names) + len(known) > STACK_SIZE
@@ -38,11 +38,11 @@ def assign(names: Sequence[str], roles: Mapping[str, str], known: Mapping[str, P
     return answer
 
 
-def details(spec: ClusterSpec, pool_name: str) -> dict[str, Any]:
+def build_placement_settings(spec: ClusterSpec, pool_name: str) -> dict[str, Any]:
     """Return the pool settings to save in a placement, so that a server's declaration does not change when its pool does."""
     pool = spec.pool(pool_name)
     options = pool.options
-    cloud = cloud_named(pool.provider)
+    cloud = find_cloud(pool.provider)
     disks = list_wanted_disks(cloud.sizing, cloud.options(spec), options) if cloud else {}
     return {
         "pool": pool.name,
@@ -51,12 +51,12 @@ def details(spec: ClusterSpec, pool_name: str) -> dict[str, Any]:
         "spot": options.get("spot", False),
         "volumes": [dict(volume) for volume in options.get("volumes", ())],
         **({DISK: disks[SYSTEM_DISK]} if SYSTEM_DISK in disks else {}),
-        **({"sameName": True} if pool in named_targets(spec) else {}),
-        **({IDENTITY: identity_of(pool)} if identity_of(pool) else {}),
+        **({"sameName": True} if pool in list_node_named_pools(spec) else {}),
+        **({IDENTITY: pool_identity(pool)} if pool_identity(pool) else {}),
     }
 
 
-def server(name: str, placement: Placement, user_data: Secret | None) -> ServerPlan:
+def build_server_plan(name: str, placement: Placement, user_data: Secret | None) -> ServerPlan:
     """Build a server from its placement."""
     return ServerPlan(
         name=name,
@@ -70,18 +70,18 @@ def server(name: str, placement: Placement, user_data: Secret | None) -> ServerP
         spot=bool(placement.get("spot", False)),
         same_name=bool(placement.get("sameName", False)),
         identity=str(placement.get(IDENTITY, "")),
-        volumes=tuple(_volume(each, placement) for each in placement.get("volumes", ())),
+        volumes=tuple(_build_volume(each, placement) for each in placement.get("volumes", ())),
         disk=int(placement.get(DISK, 0)),
-        is_disk_growing=is_ordered_larger(placement, SYSTEM_DISK),
+        is_disk_growing=is_disk_growth_requested(placement, SYSTEM_DISK),
     )
 
 
-def _volume(fields: Mapping[str, Any], placement: Placement) -> Volume:
+def _build_volume(fields: Mapping[str, Any], placement: Placement) -> Volume:
     name, size = fields["name"], parse_gib(fields["size"])
-    return Volume(name=name, size=size, mount=fields.get("mount", ""), is_growing=is_ordered_larger(placement, name))
+    return Volume(name=name, size=size, mount=fields.get("mount", ""), is_growing=is_disk_growth_requested(placement, name))
 
 
-def plans(
+def build_stack_plans(
     cloud: Cloud,
     spec: ClusterSpec,
     placements: Mapping[str, Placement],
@@ -92,7 +92,7 @@ def plans(
     cluster_id: str = "",
 ) -> dict[int, CloudPlan]:
     """Return the plan of each stack, by stack number. The first stack always exists, because it contains the network."""
-    servers = {name: server(name, placement, user_data.get(name)) for name, placement in placements.items()}
+    servers = {name: build_server_plan(name, placement, user_data.get(name)) for name, placement in placements.items()}
     numbers = {name: int(placement.get("stack", 0)) for name, placement in placements.items()}
     members = tuple(name for name, one in servers.items() if one.role == "control-plane")
     balance = members if spec.kubernetes.load_balancer == "provider" and cloud.abilities.balancer else ()
@@ -110,10 +110,10 @@ def plans(
         open_ports=access.ports,
         mesh_port=spec.mesh.port,
         labels=spec.labels,
-        ccm=cloud.name in providers_with(spec, BALANCERS),
-        csi=cloud.name in providers_with(spec, VOLUMES),
-        roles=roles_of(cloud, spec, placements),
-        groups=groups_of(cloud, spec, placements),
+        ccm=cloud.name in list_providers_with_addon(spec, BALANCERS),
+        csi=cloud.name in list_providers_with_addon(spec, VOLUMES),
+        roles=roles_by_pool(cloud, spec, placements),
+        groups=firewalls_by_pool(cloud, spec, placements),
         private=any(not one.public for one in servers.values()),
     )
     return {

@@ -14,14 +14,14 @@ from typing import Protocol
 
 from sloth.errors import StateError
 from sloth.files.durable import replace_file
-from sloth.files.folders import age, private
+from sloth.files.folders import get_file_age, private
 from sloth.files.presence import is_dir, is_file
-from sloth.pulumi.holders import ABANDONED, lives
+from sloth.pulumi.holders import ABANDONED_LOCK_SECONDS, is_pulumi_running
 
 _FOLDER = ".pulumi/locks/organization"
 
 
-class Shelf(Protocol):
+class StateStorage(Protocol):
     """The storage operations needed here; implemented by `sloth.object_store.store`."""
 
     def names(self, folder: str) -> list[str]:
@@ -43,17 +43,17 @@ class Shelf(Protocol):
         """Return the seconds since a file was written, by the storage's clock, or 0 if the file does not exist."""
 
 
-class Directory:
+class DirectoryStorage:
     """The storage operations for a local directory."""
 
     def __init__(self, root: Path) -> None:
         self._root = root
 
     def names(self, folder: str) -> list[str]:
-        return sorted(path.name for path in self._in(folder) if is_file(path))
+        return sorted(path.name for path in self._list_entries(folder) if is_file(path))
 
     def folders(self, folder: str) -> list[str]:
-        return sorted(path.name for path in self._in(folder) if is_dir(path))
+        return sorted(path.name for path in self._list_entries(folder) if is_dir(path))
 
     def read(self, path: str) -> bytes:
         try:
@@ -70,16 +70,16 @@ class Directory:
 
     def age(self, path: str) -> float:
         try:
-            return age(self._root / path)
+            return get_file_age(self._root / path)
         except FileNotFoundError:
             return 0.0
 
-    def _in(self, folder: str) -> Iterator[Path]:
+    def _list_entries(self, folder: str) -> Iterator[Path]:
         path = self._root / folder
         return path.iterdir() if is_dir(path) else iter(())
 
 
-def unlock(shelf: Shelf, project: str, below: str = "") -> list[str]:
+def unlock_all_stacks(shelf: StateStorage, project: str, below: str = "") -> list[str]:
     """Remove the locks of all stacks, and return their owners.
 
     Raises StateError, and removes nothing, if an owner is still running on this machine.
@@ -91,9 +91,9 @@ def unlock(shelf: Shelf, project: str, below: str = "") -> list[str]:
     for stack in shelf.folders(folder):
         for name in shelf.names(f"{folder}/{stack}"):
             path = f"{folder}/{stack}/{name}"
-            found[path] = _holder(shelf.read(path))
+            found[path] = _parse_lock_holder(shelf.read(path))
     for stack_path, (host, pid, who) in found.items():
-        if host == socket.gethostname() and lives(pid):
+        if host == socket.gethostname() and is_pulumi_running(pid):
             raise StateError(
                 "engine/locked",
                 f"{who} is changing this cluster's machines ({stack_path.split('/')[-2]})",
@@ -104,20 +104,22 @@ def unlock(shelf: Shelf, project: str, below: str = "") -> list[str]:
     return [who for _, _, who in found.values()]
 
 
-def sweep(shelf: Shelf, project: str, stack: str, below: str = "") -> list[str]:
+def remove_dead_locks(shelf: StateStorage, project: str, stack: str, below: str = "") -> list[str]:
     """Remove a stack's locks whose Pulumi process is certainly dead, and return their owners."""
     folder = f"{below}{_FOLDER}/{project}/{stack}"
     gone = []
     for name in shelf.names(folder):
-        host, pid, who = _holder(shelf.read(f"{folder}/{name}"))
+        host, pid, who = _parse_lock_holder(shelf.read(f"{folder}/{name}"))
         here = host == socket.gethostname()
-        if (here and not lives(pid)) or (host and not here and shelf.age(f"{folder}/{name}") > ABANDONED):
+        if (here and not is_pulumi_running(pid)) or (
+            host and not here and shelf.age(f"{folder}/{name}") > ABANDONED_LOCK_SECONDS
+        ):
             shelf.delete(f"{folder}/{name}")
             gone.append(who)
     return gone
 
 
-def purge(shelf: Shelf, project: str, below: str = "") -> int:
+def purge_removed_stack_files(shelf: StateStorage, project: str, below: str = "") -> int:
     """Delete Pulumi's files of stacks that no longer exist, and return the number of deleted files.
 
     `stack rm` leaves history, backups and a copy of the last state (pulumi/pulumi, pkg/backend/diy/state.go).
@@ -128,17 +130,17 @@ def purge(shelf: Shelf, project: str, below: str = "") -> int:
     for name in copies:
         shelf.delete(f"{folder}/{name}")
     kinds = ("history", "backups") if len(copies) == len(names) else ()  # else a stack is there still
-    return len(copies) + sum(_purge(shelf, f"{below}.pulumi/{kind}/{project}") for kind in kinds)
+    return len(copies) + sum(_delete_recursively(shelf, f"{below}.pulumi/{kind}/{project}") for kind in kinds)
 
 
-def _purge(shelf: Shelf, folder: str) -> int:
+def _delete_recursively(shelf: StateStorage, folder: str) -> int:
     names = shelf.names(folder)
     for name in names:
         shelf.delete(f"{folder}/{name}")
-    return len(names) + sum(_purge(shelf, f"{folder}/{name}") for name in shelf.folders(folder))
+    return len(names) + sum(_delete_recursively(shelf, f"{folder}/{name}") for name in shelf.folders(folder))
 
 
-def _holder(text: bytes) -> tuple[str, int, str]:
+def _parse_lock_holder(text: bytes) -> tuple[str, int, str]:
     """Return the host, PID and description of a lock's owner, or an unknown owner if the lock cannot be parsed."""
     try:
         known = json.loads(text)

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 
 from sloth.catalogue.ingress import list_keeping_pools
-from sloth.clouds.access import with_node_sources
-from sloth.clouds.choose import catalogue_request, doubtful_size_notes, skipped_size_notes
-from sloth.clouds.faults import obstacle_fault
+from sloth.clouds.access import with_control_plane_sources
+from sloth.clouds.choose import catalogue_request, skipped_size_notes, undersized_node_notes
+from sloth.clouds.faults import unusable_cloud_error
 from sloth.clouds.images import Images
 from sloth.clouds.places import Placements
 from sloth.contracts.cloud import Cloud
@@ -19,44 +19,44 @@ from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.model.cloud import CloudPlan, Found
 from sloth.model.event import Activity, Event
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
-from sloth.model.originals import Originals
-from sloth.model.ownership import Deletion, Owners, describe, key_of
+from sloth.model.originals import CreatedResources
+from sloth.model.ownership import Deletion, Owners, describe_resource, get_resource_key
 from sloth.model.plan import SERVER, MachineChange, MachineRequest
 from sloth.model.record import EMPTY, Record
 from sloth.model.secret import Secret
-from sloth.model.sizes import Measured
+from sloth.model.sizes import MeasuredSizes
 from sloth.model.spec import AccessSpec, ClusterSpec
 from sloth.pulumi import layout, notes, settle
 from sloth.pulumi.account import ALL_IS_GONE, refuse_empty_account, refuse_other_account
-from sloth.pulumi.additions import find_added_records
+from sloth.pulumi.additions import find_added_dns_records
 from sloth.pulumi.addresses import KeptAddresses
-from sloth.pulumi.admission import admit_at
-from sloth.pulumi.capacity import clear_refused
+from sloth.pulumi.admission import allow_address_in_stack
+from sloth.pulumi.capacity import clean_up_refused_servers
 from sloth.pulumi.events import Report
 from sloth.pulumi.existing import check_existing_network
 from sloth.pulumi.inventory import Inventory
-from sloth.pulumi.missing import require_deleted, select_held
-from sloth.pulumi.names import Names, stack_name
-from sloth.pulumi.patience import patiently
+from sloth.pulumi.missing import require_servers_deleted, select_unchanged_placements
+from sloth.pulumi.names import ApiDnsRecords, get_dns_stack_name
+from sloth.pulumi.patience import retry_while_busy
 from sloth.pulumi.placing import measure_nodes, place_nodes
-from sloth.pulumi.plan_rows import in_plan
+from sloth.pulumi.plan_rows import to_plan_row
 from sloth.pulumi.program import Answers
-from sloth.pulumi.protections import find_protected
-from sloth.pulumi.questions import ask
-from sloth.pulumi.reader import EngineReader
+from sloth.pulumi.protections import find_protected_resources
+from sloth.pulumi.questions import query_cloud
+from sloth.pulumi.reader import PulumiReader
 from sloth.pulumi.settle import Task
 from sloth.pulumi.ssh_key import list_retired_keys
-from sloth.pulumi.stack import EngineStack
-from sloth.pulumi.supervise import LAST, supervise
-from sloth.pulumi.switched_off import refuse_off, with_start_hint
+from sloth.pulumi.stack import PulumiStack
+from sloth.pulumi.supervise import STOP_TIMEOUT, run_supervised
+from sloth.pulumi.switched_off import refuse_stopped_servers, with_start_hint
 from sloth.pulumi.taken_names import refuse_taken_names
 from sloth.pulumi.teardown import Teardown
 from sloth.pulumi.workspace import Engine
 
-_SEEN = 120.0  # seconds until a server that was made must be listed by its cloud
+_LISTING_TIMEOUT = 120.0  # seconds until a server that was made must be listed by its cloud
 
 
 @dataclass(kw_only=True)
@@ -90,19 +90,19 @@ class CloudMachines(Machines):
         own = [item for item in self._find_resources() if item.node in names and not item.external]
         if self._recorded().keys() <= set(names):
             return self.select_protected(self._inventory.owners().deletable)
-        unmarked = [item for item in self._inventory.list_unmarked() if item.node in names]
-        return find_protected(self.cloud, self.engine, own, unmarked)
+        unmarked = [item for item in self._inventory.list_untagged_in_state() if item.node in names]
+        return find_protected_resources(self.cloud, self.engine, own, unmarked)
 
     def select_protected(self, items: Sequence[Found]) -> Sequence[Found]:
         """Return the protected resources for a deletion of everything, including resources that have lost their tags."""
-        return find_protected(self.cloud, self.engine, items, self._inventory.list_unmarked())
+        return find_protected_resources(self.cloud, self.engine, items, self._inventory.list_untagged_in_state())
 
-    def measure(self, names: Sequence[str]) -> Mapping[str, Measured]:
+    def measure(self, names: Sequence[str]) -> Mapping[str, MeasuredSizes]:
         """Read how large these nodes' servers and disks are now."""
         placements = {name: placement for name, placement in self._recorded().items() if name in names}
         return measure_nodes(self.cloud, self.spec, placements, self._find_resources(), self.engine)
 
-    def originals(self) -> Originals | None:
+    def originals(self) -> CreatedResources | None:
         """List the resources that Pulumi has created, or return None if the record needs no update."""
         return self._inventory.list_originals(has_changed=self.has_changed)
 
@@ -111,18 +111,18 @@ class CloudMachines(Machines):
         record = self.record() or Record(cluster=self.spec.name)
         listed = {machine.name for machine in self.survey()}
         if missing := [name for name in self._recorded() if name not in listed and record.node(name).host_keys]:
-            state = [resource for name in self._stacks() for resource in EngineStack(self.engine, name).resources()]
-            require_deleted(missing, state, EngineReader(self.cloud, self.engine))
+            state = [resource for name in self._stacks() for resource in PulumiStack(self.engine, name).resources()]
+            require_servers_deleted(missing, state, PulumiReader(self.cloud, self.engine))
 
     def preflight(self, new: Sequence[str], known: Placements, inherited: Mapping[str, str] = EMPTY) -> Placements:
         """Choose size, location and image of each new node. Raises ConfigError."""
         request = catalogue_request(self.cloud, self.spec, self.pinned)
-        account, catalogue, obstacle = ask(
+        account, catalogue, obstacle = query_cloud(
             self.engine, lambda: (self.cloud.account(self.spec), self.cloud.catalogue(self.spec, request), self.cloud.obstacle())
         )
         refuse_other_account(self.cloud, self.spec, self._accounts, account)
         if obstacle:
-            raise obstacle_fault(self.cloud.name, obstacle)
+            raise unusable_cloud_error(self.cloud.name, obstacle)
         self._refuse_taken_names(new)
         check_existing_network(self.cloud, self.spec, self.engine)
         if catalogue.untold:
@@ -133,7 +133,7 @@ class CloudMachines(Machines):
         images = Images(self.cloud, self.spec, self.pinned)
         place = partial(place_nodes, images=images, catalogue=catalogue, record=self.record(), engine=self.engine)
         placements = place(new, known, inherited, tied=self._addresses.locate(new))
-        for text in doubtful_size_notes(self.spec, catalogue, placements):
+        for text in undersized_node_notes(self.spec, catalogue, placements):
             self.engine.emit(Event(kind="note", title=text))
         whose = {"account": account} if account else {}
         return {name: {**placement, **whose} for name, placement in placements.items()}
@@ -142,8 +142,8 @@ class CloudMachines(Machines):
         """Create or update these servers and their shared resources. The resources of leaving nodes stay until `delete`."""
         requests = {request.name: request for request in wanted}
         self._refuse_taken_names()
-        off = self._off(requests)
-        others = self._select_held(requests)
+        off = self._find_servers_to_start(requests)
+        others = self._select_unchanged_placements(requests)
         placements = {**others, **{name: request.placement for name, request in requests.items()}}
         self._staying = frozenset(requests)
         self.has_changed |= self._addresses.keep(self._plans(placements, requests))
@@ -151,7 +151,7 @@ class CloudMachines(Machines):
         machines = self._seen(list(requests))
         self.has_changed |= self._addresses.keep(self._plans(placements, requests))  # adopts the addresses of new servers
         self._addresses.report(leaving=())
-        refuse_off(self.cloud, [machine for machine in machines if machine.name in off and not machine.running])
+        refuse_stopped_servers(self.cloud, [machine for machine in machines if machine.name in off and not machine.running])
         return machines
 
     def delete(self, names: Sequence[str]) -> None:
@@ -161,24 +161,24 @@ class CloudMachines(Machines):
         self._addresses.report(leaving=names)
         if self._recorded().keys() <= set(names):
             self._teardown.delete_all()
-            self._teardown.report_left(self.owners())
+            self._teardown.report_leftovers(self.owners())
             return
         self._refuse_taken_names()
         found = self._find_resources()
-        placements = self._select_held(names)
+        placements = self._select_unchanged_placements(names)
         later = [item for item in found if item.node in names and item.token in self.cloud.clinging]
         taken_over = [disk for disk in self.disks() if disk.node in names and disk.external]
-        later = [item for item in later if key_of(item) not in map(key_of, taken_over)]
+        later = [item for item in later if get_resource_key(item) not in map(get_resource_key, taken_over)]
         self._teardown.spare([*later, *taken_over])
         self._teardown.report_kept(taken_over)
         self._apply_plans(self._plans(placements, {}), gone=frozenset(names), leaving=frozenset(placements) - self._staying)
-        self._teardown.delete_strays(later)
+        self._teardown.delete_untracked(later)
 
     def preview(self, wanted: Sequence[MachineRequest], leaving: Sequence[str]) -> Sequence[MachineChange]:
         """Predict the changes of `apply` and `delete`. Replacements are shown, not refused."""
         requests = {request.name: request for request in wanted}
         self._refuse_taken_names()
-        off = sorted(self._off(requests))
+        off = sorted(self._find_servers_to_start(requests))
         starts = [MachineChange(node=name, action="start", kind=SERVER, name=name, provider=self.cloud.name) for name in off]
         placements = {**self._recorded(), **{name: request.placement for name, request in requests.items()}}
         with_leaving = self._plans(placements, requests)
@@ -191,7 +191,9 @@ class CloudMachines(Machines):
         # Servers beyond the first stack need ids that may not exist yet: unknown ones in a plan.
         reports += self._preview_stacks(self._tasks(self._others(plans), answers.shared, gone=gone))[0]
         known = {*placements, *leaving}
-        rows = [in_plan(self.cloud.name, change, known, placements) for report in reports for change in report.changes.values()]
+        rows = [
+            to_plan_row(self.cloud.name, change, known, placements) for report in reports for change in report.changes.values()
+        ]
         self._addresses.report(leaving)
         return starts + self._addresses.preview(with_leaving, rows, leaving)
 
@@ -200,12 +202,14 @@ class CloudMachines(Machines):
         there = {found.node for found in self._find_resources() if found.kind == "server"}
         if there.isdisjoint(self._recorded()):
             return False
-        there.update(self._inventory.known_servers())  # also deleted ones: the engine fails at a target's undeclared dependents
+        there.update(
+            self._inventory.list_servers_in_state()
+        )  # also deleted ones: the engine fails at a target's undeclared dependents
         placements = {name: placement for name, placement in self._recorded().items() if name in there}
         plan = replace(self, spec=spec, access=lambda: spec.access)._plans(placements, {})[0]
         tasks = self._tasks({0: plan}, None, leaving=frozenset(there))
-        jobs = {name: partial(admit_at, task, cidr) for name, task in tasks.items()}
-        return all(supervise(jobs, self.engine.command, self.stop, title="firewall", pulse=self.engine.pulse).values())
+        jobs = {name: partial(allow_address_in_stack, task, cidr) for name, task in tasks.items()}
+        return all(run_supervised(jobs, self.engine.command, self.stop, title="firewall", pulse=self.engine.pulse).values())
 
     def destroy(self) -> None:
         """Delete all resources that provably belong to the cluster."""
@@ -214,7 +218,7 @@ class CloudMachines(Machines):
         self._addresses.detach()
         self._teardown.delete_all()
         if announced:
-            self._teardown.delete_strays([item for item in self._addresses.list_releasable() if item in announced])
+            self._teardown.delete_untracked([item for item in self._addresses.list_releasable() if item in announced])
 
     def expect(self, deletion: Deletion) -> None:
         """Use the evidence in `deletion` for all later decisions about who owns a resource."""
@@ -223,11 +227,11 @@ class CloudMachines(Machines):
     def owners(self) -> Owners:
         """Classify the existing resources by owner."""
         self._find_resources()
-        return self._addresses.add_to(self._inventory.verified())
+        return self._addresses.add_descriptions(self._inventory.verified())
 
     def publish(self, wanted: NamePlan | None, before: NamePlan | None) -> bool:
         """Publish the API's name in this cloud's DNS, or delete it."""
-        names = Names(cloud=self.cloud, engine=self.engine)
+        names = ApiDnsRecords(cloud=self.cloud, engine=self.engine)
 
         def job() -> bool:
             if wanted is not None:
@@ -237,7 +241,7 @@ class CloudMachines(Machines):
             return before is not None
 
         title = f"DNS record at {self.cloud.name}"
-        changed = supervise({"dns": job}, self.engine.command, self.stop, title=title, pulse=self.engine.pulse)["dns"]
+        changed = run_supervised({"dns": job}, self.engine.command, self.stop, title=title, pulse=self.engine.pulse)["dns"]
         self.has_changed |= changed
         if wanted is not None:
             self.added_records(wanted)
@@ -245,25 +249,25 @@ class CloudMachines(Machines):
 
     def differs(self, wanted: NamePlan) -> bool:
         """Return whether `publish` would change the DNS records."""
-        jobs = {"dns": partial(Names(cloud=self.cloud, engine=self.engine).differs, wanted)}
-        return supervise(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
+        jobs = {"dns": partial(ApiDnsRecords(cloud=self.cloud, engine=self.engine).differs, wanted)}
+        return run_supervised(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
 
     def added_records(self, published: NamePlan) -> Sequence[MachineChange]:
         """Warn about other addresses of the DNS name, which `publish` leaves in place, and return them as plan rows."""
-        find = partial(find_added_records, self.cloud.drift_rules(), published, EngineReader(self.cloud, self.engine))
-        added = supervise({"dns": find}, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
+        find = partial(find_added_dns_records, self.cloud.drift_rules(), published, PulumiReader(self.cloud, self.engine))
+        added = run_supervised({"dns": find}, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)["dns"]
         for text in added.warnings():
             self.engine.emit(Event(kind="warning", title=f"{self.cloud.name}: {text}"))
-        return [in_plan(self.cloud.name, change, (), {}) for change in added.changes()]
+        return [to_plan_row(self.cloud.name, change, (), {}) for change in added.changes()]
 
     def end(self) -> None:
         """Stop all Pulumi processes at the end of a run."""
-        self.engine.command.end(LAST)
+        self.engine.command.end(STOP_TIMEOUT)
 
     def leftovers(self) -> Sequence[str]:
         """Describe what `destroy` would delete."""
         owners = self.owners()
-        return [*(describe(item, self.cloud.name) for item in owners.deletable), *owners.released_addresses]
+        return [*(describe_resource(item, self.cloud.name) for item in owners.deletable), *owners.released_addresses]
 
     def balance(self, targets: Sequence[str]) -> str:
         """Return the address of the API's load balancer, which `apply` has created, if the spec has one."""
@@ -275,8 +279,8 @@ class CloudMachines(Machines):
 
     @cached_property
     def _inventory(self) -> Inventory:
-        def stacks() -> list[EngineStack]:
-            return [EngineStack(self.engine, name) for name in self._stacks()]
+        def stacks() -> list[PulumiStack]:
+            return [PulumiStack(self.engine, name) for name in self._stacks()]
 
         return Inventory(cloud=self.cloud, survey=self._list, record=self.record, stacks=stacks, finds_obstacles=True)
 
@@ -288,12 +292,14 @@ class CloudMachines(Machines):
 
     @property
     def _teardown(self) -> Teardown:
-        stack = partial(EngineStack, self.engine)
+        stack = partial(PulumiStack, self.engine)
         return Teardown(cloud=self.cloud, engine=self.engine, stop=self.stop, inventory=self._inventory, stack=stack)
 
     def _list(self) -> Sequence[Found]:
         asks = bool(self._accounts)
-        account, found = ask(self.engine, lambda: (self.cloud.account(self.spec) if asks else "", self.cloud.survey(self.spec)))
+        account, found = query_cloud(
+            self.engine, lambda: (self.cloud.account(self.spec) if asks else "", self.cloud.survey(self.spec))
+        )
         refuse_other_account(self.cloud, self.spec, self._accounts, account)
         return found
 
@@ -313,12 +319,12 @@ class CloudMachines(Machines):
         self._find_resources()
         refuse_taken_names(self.cloud.name, self.spec.name, self._inventory.owners(), new)
 
-    def _off(self, requests: Mapping[str, MachineRequest]) -> frozenset[str]:
+    def _find_servers_to_start(self, requests: Mapping[str, MachineRequest]) -> frozenset[str]:
         """Return the stopped servers that Pulumi must start. Raises MachinesError if this cloud cannot start servers."""
         off = [machine for machine in self.survey() if machine.name in requests and not machine.running]
         off = [machine for machine in off if not requests[machine.name].may_stay_off]
         if not self.cloud.starts:
-            refuse_off(self.cloud, off)
+            refuse_stopped_servers(self.cloud, off)
         return frozenset(machine.name for machine in off)
 
     @property
@@ -330,22 +336,22 @@ class CloudMachines(Machines):
         record = self.record()
         return dict(record.placements(self.cloud.name)) if record else {}
 
-    def _select_held(self, changing: Collection[str]) -> Placements:
+    def _select_unchanged_placements(self, changing: Collection[str]) -> Placements:
         record = self.record() or Record(cluster=self.spec.name)
-        return select_held(self.cloud.name, record, changing, self._find_resources(), self._inventory)
+        return select_unchanged_placements(self.cloud.name, record, changing, self._find_resources(), self._inventory)
 
     def _plans(self, placements: Placements, requests: Mapping[str, MachineRequest]) -> dict[int, CloudPlan]:
         record = self.record()
         key = next((each.ssh_public_key for each in requests.values()), record.ssh_public_key if record else "")
         boot = {name: self.user_data(request) for name, request in requests.items()}
-        plan = partial(layout.plans, self.cloud, self.spec, placements, ssh_public_key=key, user_data=boot)
-        access = with_node_sources(self.access(), self.spec, record, self.cloud.name)
-        return self._addresses.assign(plan(access=access, cluster_id=id_of(record)))
+        plan = partial(layout.build_stack_plans, self.cloud, self.spec, placements, ssh_public_key=key, user_data=boot)
+        access = with_control_plane_sources(self.access(), self.spec, record, self.cloud.name)
+        return self._addresses.assign(plan(access=access, cluster_id=get_cluster_id(record)))
 
     def _preview_stacks(self, tasks: Mapping[str, Task]) -> tuple[list[Report], Answers]:
         """Preview these stacks; return the changes and the outputs of the first."""
         jobs = {name: lambda task=task: settle.preview_changes(task) for name, task in tasks.items()}
-        seen = supervise(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)
+        seen = run_supervised(jobs, self.engine.command, self.stop, title="plan", pulse=self.engine.pulse)
         return [report for report, _ in seen.values()], next((answers for _, answers in seen.values()), Answers())
 
     def _tasks(
@@ -358,13 +364,13 @@ class CloudMachines(Machines):
         off: frozenset[str] = frozenset(),
     ) -> dict[str, Task]:
         found = self._find_resources()
-        going = [layout.server(name, placement, None) for name, placement in self._recorded().items() if name in gone]
+        going = [layout.build_server_plan(name, placement, None) for name, placement in self._recorded().items() if name in gone]
         tasks = {}
         for number, plan in plans.items():
             name = layout.stack_name(self.cloud.name, number)
             tasks[name] = Task(
                 cloud=self.cloud,
-                stack=EngineStack(self.engine, name),
+                stack=PulumiStack(self.engine, name),
                 plan=plan,
                 shared=(shared or {}) if number else None,
                 found=found,
@@ -394,19 +400,24 @@ class CloudMachines(Machines):
         return {number: plan for number, plan in {**empty, **plans}.items() if number}
 
     def _settle(self, tasks: Mapping[str, Task]) -> dict[str, tuple[bool, Answers]]:
-        jobs = {name: partial(patiently, partial(self._apply_task, task), self.engine, self.stop) for name, task in tasks.items()}
-        return supervise(jobs, self.engine.command, self.stop, title=f"machines at {self.cloud.name}", pulse=self.engine.pulse)
+        jobs = {
+            name: partial(retry_while_busy, partial(self._apply_task, task), self.engine, self.stop)
+            for name, task in tasks.items()
+        }
+        return run_supervised(
+            jobs, self.engine.command, self.stop, title=f"machines at {self.cloud.name}", pulse=self.engine.pulse
+        )
 
     def _apply_task(self, task: Task) -> tuple[bool, Answers]:
         try:
-            return settle.settle(task)
+            return settle.apply_stack_plan(task)
         except MachinesError as error:
             task.stack.take_back(self.cloud.halves)
             if error.code == "cloud/capacity":
-                raise clear_refused(task, task.stack.failure, error, self._find_again) from None
+                raise clean_up_refused_servers(task, task.stack.failure, error, self._survey_uncached) from None
             raise
 
-    def _find_again(self) -> Sequence[Found]:
+    def _survey_uncached(self) -> Sequence[Found]:
         """Survey the cloud in the middle of changes, without caching the result."""
         self._inventory.reset()
         found = self._find_resources()
@@ -415,7 +426,7 @@ class CloudMachines(Machines):
 
     def _seen(self, names: Sequence[str]) -> Sequence[Machine]:
         """Return the machines of these nodes, in order. Retries, because some clouds list new servers and addresses late."""
-        for _ in range(int(_SEEN / 2)):
+        for _ in range(int(_LISTING_TIMEOUT / 2)):
             machines = {machine.name: machine for machine in self.survey()}
             missing = [
                 name for name in names if name not in machines or not (machines[name].address or machines[name].start_hint)
@@ -437,5 +448,5 @@ class CloudMachines(Machines):
         """Return the names of all stacks in the record or on this machine."""
         numbers = {int(str(placement.get("stack", 0))) for placement in self._recorded().values()}
         names = {layout.stack_name(self.cloud.name, number) for number in {0, *numbers}}
-        apart = {stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these
-        return sorted(names | (set(notes.stacks(self.engine.work)) - apart))
+        apart = {get_dns_stack_name(self.cloud.name), f"{self.cloud.name}-strays"}  # `publish` and Teardown see to these
+        return sorted(names | (set(notes.list_local_stacks(self.engine.work)) - apart))

@@ -9,43 +9,43 @@ from pathlib import Path
 from sloth.files.durable import replace_file
 from sloth.files.folders import private
 from sloth.model.event import Event
-from sloth.model.words import name_some
-from sloth.pulumi.additions import Added
+from sloth.model.words import format_short_list
+from sloth.pulumi.additions import ExternalAdditions
 from sloth.pulumi.events import Report
 from sloth.pulumi.keeping import KeptByName
 from sloth.pulumi.kept import Kept
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.task import Task
 
 
-def mention_kept(stack: EngineStack, cloud: str, kept: KeptByName, added: Added, *, remember: bool) -> None:
+def report_newly_kept(stack: PulumiStack, cloud: str, kept: KeptByName, added: ExternalAdditions, *, remember: bool) -> None:
     """Report the external settings that are kept for the first time, without their values.
 
     With `remember`, a setting is not reported again as long as it exists.
     """
     path = stack.engine.work / f"{stack.name}.kept"
-    told = _read(path)
-    properties = {_identify(name, item): (name, item) for name, items in kept.items() for item in items if item.is_news}
+    told = _read_reported(path)
+    properties = {_compute_notice_key(name, item): (name, item) for name, items in kept.items() for item in items if item.is_news}
     additions = [f"{item.kind} {item.name}" for item in added.kept if not item.is_drift]
     resources: dict[str, list[str]] = {}
     for key, (name, item) in properties.items():
         if key not in told:
             resources.setdefault(".".join(item.path), []).append(name)
-    news = [f"{words} of {name_some(sorted(names))}" for words, names in sorted(resources.items())]
+    news = [f"{words} of {format_short_list(sorted(names))}" for words, names in sorted(resources.items())]
     for text in (*news, *(text for text in additions if text not in told)):
         stack.engine.emit(Event(kind="note", title=f"{cloud}: keeping what was set at the cloud: {text}"))
     present = {*properties, *additions}
     if remember and present != told:
-        _write(path, present)
+        _write_reported(path, present)
 
 
-def mention_lost(task: Task, report: Report, kept: KeptByName, *, remember: bool) -> None:
+def warn_about_lost_settings(task: Task, report: Report, kept: KeptByName, *, remember: bool) -> None:
     """Warn that a new server lacks the external settings that were kept on the earlier server of its name.
 
     With `remember`, save the settings that are kept now.
     """
     path = task.stack.engine.work / f"{task.stack.name}.kept-on-servers"
-    noted = _read(path)  # each is `NODE PATH`
+    noted = _read_reported(path)  # each is `NODE PATH`
     servers = {server.name for server in task.plan.servers} - task.leaving - task.gone
     created = servers & {change.name for change in report.changes.values() if change.action == "create"}
     existing = servers & {reading.name for reading in report.readings.values() if reading.live}
@@ -58,21 +58,21 @@ def mention_lost(task: Task, report: Report, kept: KeptByName, *, remember: bool
         lines = {f"{name} {'.'.join(item.path)}": item for item in kept.get(name, ())}
         present |= {line for line, item in lines.items() if item.is_news or line in noted}
     if remember and present != noted:
-        _write(path, present)
+        _write_reported(path, present)
 
 
-def _identify(name: str, item: Kept) -> str:
+def _compute_notice_key(name: str, item: Kept) -> str:
     """Return a key for a kept value. The key covers the list entries, so that a further entry is reported too."""
     entries = sorted(json.dumps(entry, sort_keys=True) for _, entry in item.entries)
     return hashlib.sha256(json.dumps([name, item.path, entries]).encode()).hexdigest()[:16]
 
 
-def _write(path: Path, lines: set[str]) -> None:
+def _write_reported(path: Path, lines: set[str]) -> None:
     private(path.parent)
     replace_file(path, json.dumps(sorted(lines)).encode())
 
 
-def _read(path: Path) -> set[str]:
+def _read_reported(path: Path) -> set[str]:
     try:
         return set(json.loads(path.read_text(encoding="utf-8")))
     except (OSError, ValueError, TypeError):

@@ -11,14 +11,14 @@ from sloth.model.cloud import Found
 from sloth.model.cloud_drift import CloudReader
 from sloth.model.record import Record
 from sloth.pulumi.drift import TAGS
-from sloth.pulumi.events import name_of
+from sloth.pulumi.events import get_logical_name
 from sloth.pulumi.inventory import Inventory
 
 
-def require_deleted(nodes: Collection[str], state: Iterable[Mapping[str, Any]], reader: CloudReader) -> None:
+def require_servers_deleted(nodes: Collection[str], state: Iterable[Mapping[str, Any]], reader: CloudReader) -> None:
     """Look up these nodes' servers at the cloud by their IDs in Pulumi's state. Raises MachinesError unless all are gone."""
     for resource in state:
-        node = name_of(resource["urn"])
+        node = get_logical_name(resource["urn"])
         if node not in nodes:
             continue
         try:
@@ -37,7 +37,7 @@ def require_deleted(nodes: Collection[str], state: Iterable[Mapping[str, Any]], 
         )
 
 
-def select_held(
+def select_unchanged_placements(
     cloud: str, record: Record, changing: Collection[str], found: Iterable[Found], inventory: Inventory
 ) -> Placements:
     """Return the placements of the nodes outside `changing`, whose resources stay as they are. Raises MachinesError.
@@ -48,7 +48,7 @@ def select_held(
     held = {item.node for item in found if item.kind == "server"}
     lost = {name for name in others.keys() - held if record.node(name).is_staying}
     if lost:
-        held |= lost.intersection(inventory.known_servers())
+        held |= lost.intersection(inventory.list_servers_in_state())
     if endangered := sorted({disk.node for disk in inventory.disks()} & (lost - held)):
         summary = f"{cloud} is not changed while volumes are without their machine: {', '.join(endangered)}"
         raise MachinesError("autoscaler/machine-missing", summary, hint="sloth up")

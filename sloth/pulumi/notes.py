@@ -17,7 +17,7 @@ from sloth.files.presence import is_dir
 from sloth.model.cloud import CloudPlan, ServerPlan
 
 # User data and image count only when a server is made. The comparison with the cloud shows a change of the kept address.
-_ONCE = ("user_data", "image", "address")
+_CREATION_ONLY_FIELDS = ("user_data", "image", "address")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,20 +30,22 @@ class Note:
     balancer: str = ""
 
 
-def digest(plan: CloudPlan, shared: Mapping[str, str] | None, versions: str) -> str:
+def compute_program_digest(plan: CloudPlan, shared: Mapping[str, str] | None, versions: str) -> str:
     """Return a digest of all inputs of the program, except the image and user data, which matter only for new servers."""
-    servers = [{key: value for key, value in vars(server).items() if key not in _ONCE} for server in _sorted(plan)]
+    servers = [
+        {key: value for key, value in vars(server).items() if key not in _CREATION_ONLY_FIELDS} for server in _sort_servers(plan)
+    ]
     rest = {key: value for key, value in vars(plan).items() if key != "servers"}
-    text = json.dumps([servers, rest, shared, versions], sort_keys=True, default=_plain)
+    text = json.dumps([servers, rest, shared, versions], sort_keys=True, default=_to_json_value)
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def _sorted(plan: CloudPlan) -> list[ServerPlan]:
+def _sort_servers(plan: CloudPlan) -> list[ServerPlan]:
     """Return the plan's servers sorted by name, because their order does not matter to Pulumi."""
     return sorted(plan.servers, key=lambda server: server.name)
 
 
-def _plain(value: object) -> object:
+def _to_json_value(value: object) -> object:
     if isinstance(value, Mapping):
         return dict(value)
     if is_dataclass(value):
@@ -51,7 +53,7 @@ def _plain(value: object) -> object:
     raise TypeError(f"a cloud's plan cannot contain {type(value).__name__}")
 
 
-def read(folder: Path, stack: str) -> Note | None:
+def read_success_marker(folder: Path, stack: str) -> Note | None:
     """Read the stack's success marker. Return None if it is missing or unreadable."""
     try:
         known = json.loads(_path(folder, stack).read_text(encoding="utf-8"))
@@ -60,17 +62,17 @@ def read(folder: Path, stack: str) -> Note | None:
         return None
 
 
-def write(folder: Path, stack: str, note: Note) -> None:
+def write_success_marker(folder: Path, stack: str, note: Note) -> None:
     private(folder)
     replace_file(_path(folder, stack), json.dumps(asdict(note)).encode())
 
 
-def drop(folder: Path, stack: str) -> None:
+def clear_success_marker(folder: Path, stack: str) -> None:
     """Delete the success marker before an operation starts, so that an interrupted operation never looks complete."""
     _path(folder, stack).unlink(missing_ok=True)
 
 
-def stacks(folder: Path) -> list[str]:
+def list_local_stacks(folder: Path) -> list[str]:
     """Return the names of all stacks that have a success marker or settings on this machine."""
     if not is_dir(folder):
         return []

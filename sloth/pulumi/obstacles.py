@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import Found
-from sloth.model.ownership import key_of
-from sloth.pulumi.protections import refuse_unknown
-from sloth.pulumi.reader import EngineReader
+from sloth.model.ownership import get_resource_key
+from sloth.pulumi.protections import refuse_after_failed_check
+from sloth.pulumi.reader import PulumiReader
 from sloth.pulumi.workspace import Engine
 
 
@@ -16,13 +16,15 @@ def list_network_users(cloud: Cloud, engine: Engine, ours: Sequence[Found]) -> l
     """List the resources that use the networks and firewalls in `ours`. Raises MachinesError if the cloud cannot report them."""
     find = cloud.drift_rules().obstacles
     try:
-        return list(find(ours, EngineReader(cloud, engine))) if find else []
+        return list(find(ours, PulumiReader(cloud, engine))) if find else []
     except LookupError as error:
-        refuse_unknown(engine, f"{cloud.name}: cannot tell whether a server of others is in the cluster's network", error)
+        refuse_after_failed_check(
+            engine, f"{cloud.name}: cannot tell whether a server of others is in the cluster's network", error
+        )
         return []
 
 
 def select_foreign(users: Sequence[Found], ours: Sequence[Found]) -> list[Found]:
     """Return the `users` that are not in `ours`, without duplicates. A resource without a token is compared by ID alone."""
-    own = {*map(key_of, ours), *(("", item.id.lower()) for item in ours)}
-    return list({key_of(item): item for item in users if key_of(item) not in own}.values())
+    own = {*map(get_resource_key, ours), *(("", item.id.lower()) for item in ours)}
+    return list({get_resource_key(item): item for item in users if get_resource_key(item) not in own}.values())

@@ -17,7 +17,7 @@ PAUSE = 10.0  # seconds between them
 BUSY_PAUSE = 30.0  # seconds between tries while another operation runs, such as a cluster's own upgrade
 
 
-def patiently(act: Callable[[], T], engine: Engine, stop: Stop) -> T:
+def retry_while_busy(act: Callable[[], T], engine: Engine, stop: Stop) -> T:
     """Call `act`, retrying for a minute while a resource is in use, and up to the operation timeout while it is busy."""
     waits = {
         "cloud/in-use": ("a resource is still in use; trying again", PAUSE, TRIES),

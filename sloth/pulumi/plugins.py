@@ -15,14 +15,14 @@ from pathlib import Path
 from sloth.contracts.cloud import Sdk
 from sloth.errors import ConfigError, MachinesError
 from sloth.files.folders import private
-from sloth.install_hints import extra_hint
-from sloth.model.architecture import this_machine
+from sloth.install_hints import suggest_extra_install
+from sloth.model.architecture import get_local_platform
 from sloth.model.artifact import Need
 
 _GITHUB = "github://api.github.com/"  # how SDKs write a download server that is a project's releases
 
 
-def installed(sdk: Sdk) -> bool:
+def is_sdk_installed(sdk: Sdk) -> bool:
     """Return whether the cloud's SDK is installed, without importing it."""
     return importlib.util.find_spec(sdk.module) is not None
 
@@ -34,7 +34,7 @@ def version(sdk: Sdk) -> str:
         raise ConfigError(
             "cloud/no-sdk",
             f"the SDK of {sdk.plugin} is not installed",
-            hint=extra_hint(sdk.extra),
+            hint=suggest_extra_install(sdk.extra),
         )
     if sdk.version:
         return sdk.version
@@ -42,14 +42,14 @@ def version(sdk: Sdk) -> str:
     return str(about["version"])
 
 
-def need(sdk: Sdk) -> Need:
+def build_plugin_need(sdk: Sdk) -> Need:
     """Describe the plugin as an artifact, with its upstream URL and published checksums.
 
     Pulumi's own projects publish what plain `shasum` prints, which is SHA-1 (`.github/workflows/publish.yml` of pulumi-hcloud).
     """
     project = sdk.server.removeprefix(_GITHUB) if sdk.server else f"pulumi/pulumi-{sdk.plugin}"
     base = f"https://github.com/{project}/releases/download/{{version}}/"
-    system, _ = this_machine()
+    system, _ = get_local_platform()
     return Need(
         name=f"pulumi-resource-{sdk.plugin}",
         version=f"v{version(sdk)}",
@@ -62,29 +62,31 @@ def need(sdk: Sdk) -> Need:
     )
 
 
-def folder(home: Path, sdk: Sdk) -> Path:
+def get_plugin_directory(home: Path, sdk: Sdk) -> Path:
     """Return the directory in which Pulumi looks for exactly this plugin version."""
     return home / "plugins" / f"resource-{sdk.plugin}-v{version(sdk)}"
 
 
-def there(home: Path, sdk: Sdk) -> bool:
+def is_plugin_available(home: Path, sdk: Sdk) -> bool:
     """Return whether Pulumi can find the plugin: attached manually, in PATH, or in Pulumi's plugin directory."""
     attached = [each.partition(":")[0] for each in os.environ.get("PULUMI_DEBUG_PROVIDERS", "").split(",")]
     program = f"pulumi-resource-{sdk.plugin}"
     if sdk.plugin in attached or shutil.which(program) is not None:
         return True
-    return (folder(home, sdk) / program).is_file() and not _aside(folder(home, sdk)).exists()
+    return (get_plugin_directory(home, sdk) / program).is_file() and not _get_partial_path(
+        get_plugin_directory(home, sdk)
+    ).exists()
 
 
-def _aside(target: Path) -> Path:
+def _get_partial_path(target: Path) -> Path:
     """Return the temporary path of a plugin installation. While that path exists, Pulumi ignores the plugin."""
     return target.with_name(f"{target.name}.partial")
 
 
-def place(home: Path, sdk: Sdk, binary: Path) -> Path:
+def install_plugin_binary(home: Path, sdk: Sdk, binary: Path) -> Path:
     """Install a plugin's binary atomically in Pulumi's plugin directory."""
-    target = folder(home, sdk)
-    aside = _aside(target)
+    target = get_plugin_directory(home, sdk)
+    aside = _get_partial_path(target)
     shutil.rmtree(aside, ignore_errors=True)
     private(aside)
     program = aside / f"pulumi-resource-{sdk.plugin}"
@@ -95,12 +97,12 @@ def place(home: Path, sdk: Sdk, binary: Path) -> Path:
     return target
 
 
-def require(home: Path, sdk: Sdk) -> None:
+def require_plugin(home: Path, sdk: Sdk) -> None:
     """Raise MachinesError if the plugin is missing, before Pulumi fails because of it."""
-    if not there(home, sdk):
+    if not is_plugin_available(home, sdk):
         raise MachinesError(
             "engine/no-plugin",
             f"the Pulumi plugin for {sdk.plugin} (pulumi-resource-{sdk.plugin} v{version(sdk)}) is not installed",
-            detail=f"searched PATH and {folder(home, sdk)}",
+            detail=f"searched PATH and {get_plugin_directory(home, sdk)}",
             hint="sloth doctor --fix",
         )

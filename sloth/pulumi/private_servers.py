@@ -34,7 +34,7 @@ _sockets: ContextVar[_Sockets | None] = ContextVar("sockets", default=None)
 
 
 @contextmanager
-def serve_privately() -> Iterator[None]:
+def use_private_unix_sockets() -> Iterator[None]:
     """Make the gRPC servers that the SDK starts in this thread listen on Unix sockets. Raises StateError."""
     sdk: Any = import_module("pulumi.automation._stack")
     sdk.grpc = _Grpc()
@@ -49,13 +49,13 @@ def serve_privately() -> Iterator[None]:
             _sockets.reset(token)
 
 
-def name_sockets(arguments: Sequence[str]) -> list[str]:
+def substitute_socket_addresses(arguments: Sequence[str]) -> list[str]:
     """Return Pulumi's arguments with the servers' socket addresses. Raises MachinesError if a server listens on a port."""
     sockets = _sockets.get()
-    return [_name_socket(word, sockets) if sockets else word for word in arguments]
+    return [_substitute_socket_address(word, sockets) if sockets else word for word in arguments]
 
 
-def _name_socket(word: str, sockets: _Sockets) -> str:
+def _substitute_socket_address(word: str, sockets: _Sockets) -> str:
     match = _ADDRESS.fullmatch(word)
     if not match:
         return word

@@ -10,12 +10,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from sloth.clouds.owning import collect_marks
+from sloth.clouds.owning import collect_ownership_marks
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan
 from sloth.model.cloud_drift import AddedEntry, Corrections, Marks
-from sloth.pulumi.keeping import KeptByName, declare_kept, write_receipt
-from sloth.pulumi.stack import Program, camel
+from sloth.pulumi.keeping import KeptByName, add_kept_to_properties, encode_receipt
+from sloth.pulumi.stack import Program, to_camel_case
 
 BATCH = 50  # servers declared at once: each keeps most of a megabyte busy until it is known
 Ids = Mapping[tuple[str, str], str]  # (type token, logical name) -> id of a resource that exists and is taken over
@@ -29,12 +29,12 @@ class Answers:
     balancer: str = ""
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def keep_shared(self, name: str, value: Any) -> None:
+    def store_shared_id(self, name: str, value: Any) -> None:
         """Store an id of a shared resource."""
         with self._lock:
             self.shared[name] = str(value)
 
-    def keep_balancer(self, value: Any) -> None:
+    def store_balancer_address(self, value: Any) -> None:
         """Store the address of the API's load balancer."""
         self.balancer = str(value)
 
@@ -51,7 +51,7 @@ class Adjustments:
     marks: dict[str, Marks] = field(default_factory=dict)  # the run fills them in
 
 
-def program(
+def build_stack_program(
     cloud: Cloud,
     plan: CloudPlan,
     answers: Answers,
@@ -70,45 +70,47 @@ def program(
     """
 
     async def run() -> None:
-        _no_call_stacks()
+        _disable_stack_traces()
         if adopt:
-            taking_over(adopt)
+            import_instead_of_create(adopt)
         if still is not None:
-            _leave_alone(still)
+            _ignore_all_changes(still)
         if cloud.starts:
-            _start(cloud, off)
+            _declare_servers_running(cloud, off)
         if adjustments:
-            _adjust(adjustments)
-        common = _Ids(shared) if shared is not None else _network(cloud, plan, answers)
+            _apply_adjustments(adjustments)
+        common = _SharedIds(shared) if shared is not None else _declare_network(cloud, plan, answers)
         servers: dict[str, Mapping[str, Any]] = {}
         for start in range(0, len(plan.servers), BATCH):
             batch = plan.servers[start : start + BATCH]
             servers |= {server.name: cloud.server(plan, server, common) for server in batch}
-            await _settled()
+            await _wait_for_outputs()
         if plan.balance:
             members = {name: servers[name] for name in plan.balance}
-            _capture(cloud.balancer(plan, common, members), answers.keep_balancer)
-        await _settled()
+            _capture_output(cloud.balancer(plan, common, members), answers.store_balancer_address)
+        await _wait_for_outputs()
 
     return run
 
 
-def declaring(declare: Callable[[], None], adopt: Ids | None = None, adjustments: Adjustments | None = None) -> Program:
+def build_program_from_function(
+    declare: Callable[[], None], adopt: Ids | None = None, adjustments: Adjustments | None = None
+) -> Program:
     """Build a Pulumi program from a function that declares resources."""
 
     async def run() -> None:
-        _no_call_stacks()
+        _disable_stack_traces()
         if adopt:
-            taking_over(adopt)
+            import_instead_of_create(adopt)
         if adjustments:
-            _adjust(adjustments)
+            _apply_adjustments(adjustments)
         declare()
-        await _settled()
+        await _wait_for_outputs()
 
     return run
 
 
-def _no_call_stacks() -> None:
+def _disable_stack_traces() -> None:
     """Keep Python call stacks out of the resources' state: they name files of this machine and add 2.3 kB each.
 
     The engine writes its whole state at every step, and the state may be shared. (pulumi, runtime/resource.py, _get_stack_trace;
@@ -120,7 +122,7 @@ def _no_call_stacks() -> None:
     resource._get_stack_trace = source_pb2.StackTrace
 
 
-async def _settled() -> None:
+async def _wait_for_outputs() -> None:
     """Wait until the outputs of all declared resources are known, or until one has failed.
 
     The SDK itself waits at the end for the first of all outstanding outputs, again and again, which is N² work (pulumi,
@@ -138,7 +140,7 @@ async def _settled() -> None:
             return  # the SDK finds it, too, and tells of it
 
 
-class _Ids(dict[str, Any]):
+class _SharedIds(dict[str, Any]):
     """The resource IDs from another stack. In a preview, a missing ID is an unknown output."""
 
     def __missing__(self, name: str) -> Any:
@@ -150,33 +152,33 @@ class _Ids(dict[str, Any]):
         return pulumi.Output.from_input(pulumi.UNKNOWN)
 
 
-def strays(found: Ids) -> Program:
+def build_import_program(found: Ids) -> Program:
     """Build a program that imports resources by token and ID, so that they can be deleted."""
 
     def run() -> None:
         import pulumi
 
-        taking_over(found)
+        import_instead_of_create(found)
         for token, name in found:
             pulumi.CustomResource(token, name, {})
 
     return run
 
 
-def _network(cloud: Cloud, plan: CloudPlan, answers: Answers) -> Mapping[str, Any]:
+def _declare_network(cloud: Cloud, plan: CloudPlan, answers: Answers) -> Mapping[str, Any]:
     shared = cloud.network(plan)
     for name, value in shared.items():
-        _capture(value, partial(answers.keep_shared, name))
+        _capture_output(value, partial(answers.store_shared_id, name))
     return shared
 
 
-def _capture(value: Any, keep: Callable[[Any], None]) -> None:
+def _capture_output(value: Any, keep: Callable[[Any], None]) -> None:
     import pulumi
 
     pulumi.Output.from_input(value).apply(keep)
 
 
-def _leave_alone(still: Callable[[str], bool]) -> None:
+def _ignore_all_changes(still: Callable[[str], bool]) -> None:
     """Ignore all changes to the resources for whose names `still` returns True, so that they stay as in the state."""
     import pulumi
     from pulumi.runtime import register_stack_transformation
@@ -192,7 +194,7 @@ def _leave_alone(still: Callable[[str], bool]) -> None:
     register_stack_transformation(transform)
 
 
-def _adjust(adjustments: Adjustments) -> None:
+def _apply_adjustments(adjustments: Adjustments) -> None:
     """Apply the adjustments to all resources that are declared from now on."""
     import pulumi
     from pulumi.runtime import register_stack_transformation
@@ -200,24 +202,24 @@ def _adjust(adjustments: Adjustments) -> None:
     def transform(args: pulumi.ResourceTransformationArgs) -> pulumi.ResourceTransformationResult:
         corrections = adjustments.corrections.get(args.name, {})
         kept = adjustments.kept.get(args.name, ())
-        props = {**declare_kept(args.props, kept), **corrections}
+        props = {**add_kept_to_properties(args.props, kept), **corrections}
         for entry in adjustments.entries.get(args.name, ()):
             props[entry.key] = [*(props.get(entry.key) or ()), entry.value]
-        corrected = {camel(key) for key in corrections}
+        corrected = {to_camel_case(key) for key in corrections}
         ignored = [*(args.opts.ignore_changes or ()), *sorted(adjustments.ignored.get(args.name, ()))]
         if kept:
-            ignored.append(write_receipt(kept))
+            ignored.append(encode_receipt(kept))
         opts = copy.copy(args.opts)  # resources may share their options
-        opts.ignore_changes = [path for path in ignored if camel(path) not in corrected]
+        opts.ignore_changes = [path for path in ignored if to_camel_case(path) not in corrected]
         return pulumi.ResourceTransformationResult(props=props, opts=opts)
 
-    collect_marks(adjustments.marks)
+    collect_ownership_marks(adjustments.marks)
     if adjustments.question:
         adjustments.question()
     register_stack_transformation(transform)
 
 
-def _start(cloud: Cloud, off: Collection[str]) -> None:
+def _declare_servers_running(cloud: Cloud, off: Collection[str]) -> None:
     """Declare that the servers in `off` are running. Other servers are not affected."""
     import pulumi
     from pulumi.runtime import register_stack_transformation
@@ -228,13 +230,13 @@ def _start(cloud: Cloud, off: Collection[str]) -> None:
         field, on, _ = cloud.starts[args.type_]
         if args.name in off:
             return pulumi.ResourceTransformationResult(props={**args.props, field: on}, opts=args.opts)
-        opts = pulumi.ResourceOptions.merge(args.opts, pulumi.ResourceOptions(ignore_changes=[camel(field)]))
+        opts = pulumi.ResourceOptions.merge(args.opts, pulumi.ResourceOptions(ignore_changes=[to_camel_case(field)]))
         return pulumi.ResourceTransformationResult(props=args.props, opts=opts)
 
     register_stack_transformation(transform)
 
 
-def taking_over(ids: Ids) -> None:
+def import_instead_of_create(ids: Ids) -> None:
     """Import these resources unchanged instead of creating them. The next operation changes what differs."""
     import pulumi
     from pulumi.runtime import register_stack_transformation

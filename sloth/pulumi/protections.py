@@ -11,14 +11,14 @@ from sloth.errors import MachinesError
 from sloth.model.cloud import Found
 from sloth.model.cloud_drift import CloudReader, LiveResource
 from sloth.model.event import Event
-from sloth.model.ownership import key_of
-from sloth.pulumi.reader import EngineReader
+from sloth.model.ownership import get_resource_key
+from sloth.pulumi.reader import PulumiReader
 from sloth.pulumi.workspace import Engine
 
 UNPROTECTED = "SLOTH_NOTHING_IS_PROTECTED"  # set by a user whose credentials cannot read protections
 
 
-def find_protected(cloud: Cloud, engine: Engine, items: Sequence[Found], unmarked: Sequence[Found] = ()) -> list[Found]:
+def find_protected_resources(cloud: Cloud, engine: Engine, items: Sequence[Found], unmarked: Sequence[Found] = ()) -> list[Found]:
     """Return the resources that are protected against deletion. Raises MachinesError if the cloud cannot report that.
 
     `unmarked`: further ones, from `Inventory.list_unmarked`.
@@ -26,18 +26,20 @@ def find_protected(cloud: Cloud, engine: Engine, items: Sequence[Found], unmarke
     surveyed = [item for item in (*items, *unmarked) if item.protection]
     if surveyed or not (items or unmarked):
         return surveyed
-    reader = EngineReader(cloud, engine)
+    reader = PulumiReader(cloud, engine)
     try:
-        read = list(_read_unmarked(cloud, unmarked, reader))
-        known = set(map(key_of, items))
-        candidates = [*items, *(item for item in read if key_of(item) not in known)]
+        read = list(_read_untagged_protections(cloud, unmarked, reader))
+        known = set(map(get_resource_key, items))
+        candidates = [*items, *(item for item in read if get_resource_key(item) not in known)]
         return [item for item in read if item.protection] or list(cloud.read_protected(candidates, reader))
     except LookupError as error:
-        refuse_unknown(engine, f"{cloud.name}: cannot tell whether the resources are protected against deletion", error)
+        refuse_after_failed_check(
+            engine, f"{cloud.name}: cannot tell whether the resources are protected against deletion", error
+        )
         return []
 
 
-def refuse_unknown(engine: Engine, summary: str, error: LookupError) -> None:
+def refuse_after_failed_check(engine: Engine, summary: str, error: LookupError) -> None:
     """Raise MachinesError for a failed check before a deletion; only warn if the user has waived such checks."""
     if os.environ.get(UNPROTECTED) != "1":
         hint = f"correct that; or, if you know that none is, run the same command with {UNPROTECTED}=1"
@@ -45,7 +47,7 @@ def refuse_unknown(engine: Engine, summary: str, error: LookupError) -> None:
     engine.emit(Event(kind="warning", title=summary, detail=str(error)))
 
 
-def _read_unmarked(cloud: Cloud, unmarked: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
+def _read_untagged_protections(cloud: Cloud, unmarked: Sequence[Found], reader: CloudReader) -> Iterator[Found]:
     """Yield the `unmarked` resources with the protections that their properties show.
 
     Deleted servers are omitted, because no API reports on them. Raises LookupError.

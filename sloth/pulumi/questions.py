@@ -9,15 +9,15 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from sloth.contracts.cloud_answers import fill_null_collections
-from sloth.pulumi.stack import SCRATCH, EngineStack
+from sloth.pulumi.stack import SCRATCH, PulumiStack
 from sloth.pulumi.workspace import Engine
 
 T = TypeVar("T")
 
 
-def ask(engine: Engine, question: Callable[[], T]) -> T:
+def query_cloud(engine: Engine, question: Callable[[], T]) -> T:
     """Run `question`, a program that only calls provider functions, and return its result. Raises SlothError."""
     fill_null_collections()  # also for plugins that answer in their class, without a module `questions`
     answers: list[T] = []
-    EngineStack(engine.scratch(), SCRATCH).of_nothing(lambda: answers.append(question()))
+    PulumiStack(engine.scratch(), SCRATCH).preview_from_scratch(lambda: answers.append(question()))
     return answers[-1]

@@ -14,18 +14,18 @@ from sloth.errors import ConfigError, CredentialsError, MachinesError
 from sloth.model.secret import mask
 from sloth.net.requests import Rules, read_url
 from sloth.net.trust import create_private_tls_context
-from sloth.pulumi.faults import says_absent
+from sloth.pulumi.faults import is_missing_resource_error
 from sloth.pulumi.plugin_api import MAX_ANSWER, PluginApi
 from sloth.pulumi.plugins import version
-from sloth.pulumi.questions import ask
-from sloth.pulumi.stack import SCRATCH, EngineStack
+from sloth.pulumi.questions import query_cloud
+from sloth.pulumi.stack import SCRATCH, PulumiStack
 from sloth.pulumi.workspace import Engine
 
 _METADATA_SERVICE = "169.254.169.254"  # of the machine that sloth runs on; it has no TLS
 
 
 @dataclass(frozen=True)
-class EngineReader(PluginApi):
+class PulumiReader(PluginApi):
     """Reads resources from one cloud through Pulumi. Failures raise LookupError."""
 
     cloud: Cloud
@@ -39,7 +39,7 @@ class EngineReader(PluginApi):
             return self._read_all(token, ids)
         except (ConfigError, CredentialsError, MachinesError) as error:
             # The detail is masked, and a part of an id may be among the secrets, such as Google's project.
-            if not any(says_absent(error.detail, ident) for ident in (*ids, *map(mask, ids))):
+            if not any(is_missing_resource_error(error.detail, ident) for ident in (*ids, *map(mask, ids))):
                 raise LookupError(f"{error.summary}: {error.detail}") from None
         if len(ids) == 1:
             return {}
@@ -50,7 +50,7 @@ class EngineReader(PluginApi):
     def ask(self, question: Callable[[], Any]) -> Any:
         """Run `question`, which calls provider functions, in a separate Pulumi run."""
         try:
-            return ask(self.engine, question)
+            return query_cloud(self.engine, question)
         except (ConfigError, CredentialsError, MachinesError) as error:
             raise LookupError(f"{error.summary}: {error.detail}") from None
 
@@ -84,5 +84,5 @@ class EngineReader(PluginApi):
                 options = pulumi.ResourceOptions(id=ident, version=version(sdk), plugin_download_url=sdk.server or None)
                 pulumi.CustomResource(token, str(index), {}, options)
 
-        report = EngineStack(self.engine.scratch(), SCRATCH).of_nothing(declare)
+        report = PulumiStack(self.engine.scratch(), SCRATCH).preview_from_scratch(declare)
         return {ids[int(reading.name)]: reading.live for reading in report.readings.values() if reading.live}

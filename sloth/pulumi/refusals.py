@@ -11,7 +11,7 @@ from sloth.errors import ConfigError, Interrupted, SlothError
 
 
 @contextmanager
-def keeping_refusal(program: Callable[[], Any]) -> Iterator[Callable[[], Any]]:
+def preserve_config_error(program: Callable[[], Any]) -> Iterator[Callable[[], Any]]:
     """Yield a wrapped `program` to run. If the program raises a ConfigError, that error replaces Pulumi's failure."""
     refusals: list[ConfigError] = []
 

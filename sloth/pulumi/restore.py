@@ -13,42 +13,44 @@ from sloth.model.event import Event
 from sloth.model.gone_node import REPLACING_DELETES
 from sloth.pulumi.compare import Comparison
 from sloth.pulumi.drift import StateUpdate, drifted_properties
-from sloth.pulumi.events import name_of
+from sloth.pulumi.events import get_logical_name
 from sloth.pulumi.import_delete import import_and_destroy
-from sloth.pulumi.keeping import KeptByName, clean_resource, is_only_imported
+from sloth.pulumi.keeping import KeptByName, is_only_imported, remove_kept_from_resource
 from sloth.pulumi.kept import DERIVED_TAGS
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.task import Task
 
-_EMPTY = "SLOTH_EMPTY_VOLUMES"  # deleted volumes that may be recreated; the only control plane cannot be replaced
+_EMPTY_VOLUMES_VARIABLE = (
+    "SLOTH_EMPTY_VOLUMES"  # deleted volumes that may be recreated; the only control plane cannot be replaced
+)
 # A bridged plugin describes the shape of its outputs here. The description is optional, and wrong after an edit.
-SHAPE = "__pulumi_raw_state_delta"
+RAW_STATE_DELTA_KEY = "__pulumi_raw_state_delta"
 
 
 def refuse_lost_volumes(task: Task, comparison: Comparison) -> None:
     """Refuse to give a running node an empty volume in place of a deleted one. Raises MachinesError."""
-    accepted = os.environ.get(_EMPTY, "").split(",")
+    accepted = os.environ.get(_EMPTY_VOLUMES_VARIABLE, "").split(",")
     names = sorted(volume.name for volume in comparison.lost_volumes if volume.name not in accepted)
     if not names:
         return
-    nodes = sorted({task.node_of(name) for name in names})
+    nodes = sorted({task.find_owner_node(name) for name in names})
     raise MachinesError(
         "cloud/volume-deleted",
         f"{task.cloud.name}: {', '.join(names)}: the volume was deleted at the cloud",
-        detail=f"a new one would be empty; to create it without replacing the node: {_EMPTY}={','.join(names)} sloth up\n"
+        detail=f"a new one would be empty; to create it without replacing the node: {_EMPTY_VOLUMES_VARIABLE}={','.join(names)} sloth up\n"
         f"{REPLACING_DELETES}",
         where=nodes[0],
         hint=f"sloth up {' '.join(f'--replace {node}' for node in nodes)}",
     )
 
 
-def update_state(task: Task, comparison: Comparison) -> None:
+def write_drift_to_state(task: Task, comparison: Comparison) -> None:
     """Write the drift that will be undone into Pulumi's state, so that Pulumi sees the drift. Raises SlothError."""
-    _announce(task, comparison)
-    write_update(task.stack, comparison.update, comparison.adjustments.kept)
+    _announce_restored_drift(task, comparison)
+    write_state_update(task.stack, comparison.update, comparison.adjustments.kept)
 
 
-def write_update(stack: EngineStack, update: StateUpdate, kept: KeptByName) -> None:
+def write_state_update(stack: PulumiStack, update: StateUpdate, kept: KeptByName) -> None:
     """Write the cloud's values in `update` to Pulumi's state, by refresh or by patch. Raises SlothError."""
     stack.refresh(update.refresh)
     if not update.patch:
@@ -56,27 +58,27 @@ def write_update(stack: EngineStack, update: StateUpdate, kept: KeptByName) -> N
     with stack.editing() as resources:
         for resource in resources:
             if values := update.patch.get(resource["urn"]):
-                _patch(resource, values)
-                clean_resource(resource, kept.get(name_of(resource["urn"]), ()))
+                _patch_resource(resource, values)
+                remove_kept_from_resource(resource, kept.get(get_logical_name(resource["urn"]), ()))
 
 
-def _patch(resource: dict[str, Any], values: Mapping[str, Any]) -> None:
+def _patch_resource(resource: dict[str, Any], values: Mapping[str, Any]) -> None:
     inputs = resource.setdefault("inputs", {})
-    inputs.update({key: _shape_like(inputs[key], value) for key, value in values.items() if key in inputs})
+    inputs.update({key: _restrict_to_stored_keys(inputs[key], value) for key, value in values.items() if key in inputs})
     outputs = resource.setdefault("outputs", {})
     outputs.update(values)
-    outputs.pop(SHAPE, None)
+    outputs.pop(RAW_STATE_DELTA_KEY, None)
 
 
-def _shape_like(stored: Any, live: Any) -> Any:
+def _restrict_to_stored_keys(stored: Any, live: Any) -> Any:
     """Reduce a block to the keys of its stored input, because values that the cloud computes are not valid inputs."""
     if not (isinstance(stored, Mapping) and isinstance(live, Mapping)):
         return live
     notes = {key: value for key, value in stored.items() if key.startswith("__")}
-    return {key: _shape_like(stored[key], value) for key, value in live.items() if key in stored} | notes
+    return {key: _restrict_to_stored_keys(stored[key], value) for key, value in live.items() if key in stored} | notes
 
 
-def _announce(task: Task, comparison: Comparison) -> None:
+def _announce_restored_drift(task: Task, comparison: Comparison) -> None:
     names = []
     for urn, change in comparison.report.changes.items():
         if task.retired_ssh_keys and change.token in (task.cloud.ssh_keys or ()):
@@ -85,16 +87,20 @@ def _announce(task: Task, comparison: Comparison) -> None:
         if reading and reading.stale and (reading.live is None or drifted_properties(change, reading) - DERIVED_TAGS):
             names.append(change.name)
     if names:
-        _note(task, f"restoring what was changed at the cloud: {', '.join(sorted(names))}")
+        _emit_note(task, f"restoring what was changed at the cloud: {', '.join(sorted(names))}")
 
 
-def list_unfinished_imports(stack: EngineStack) -> set[tuple[str, str]]:
+def list_unfinished_imports(stack: PulumiStack) -> set[tuple[str, str]]:
     """Return the token and name of each resource that an interrupted run has imported. Raises SlothError."""
     imported = filter(is_only_imported, stack.resources())
-    return {(resource["type"], name_of(resource["urn"])) for resource in imported if not resource["type"].startswith("pulumi:")}
+    return {
+        (resource["type"], get_logical_name(resource["urn"]))
+        for resource in imported
+        if not resource["type"].startswith("pulumi:")
+    }
 
 
-def store_pinned(task: Task) -> None:
+def store_pinned_inputs(task: Task) -> None:
     """Copy the ignored properties that an import omitted into the stored inputs, where Pulumi reads them. Raises SlothError."""
     pinned = task.cloud.drift_rules().pinned
 
@@ -113,11 +119,11 @@ def delete_added_rules(task: Task, rules: Sequence[AddedRule]) -> None:
     """Delete firewall rules that were added at the cloud, by importing them into a scratch stack. Raises SlothError."""
     if not rules:
         return
-    _note(task, f"deleting firewall rules that were added at the cloud: {', '.join(rule.name for rule in rules)}")
-    stack = EngineStack(task.stack.engine, f"{task.stack.name}-rules")
+    _emit_note(task, f"deleting firewall rules that were added at the cloud: {', '.join(rule.name for rule in rules)}")
+    stack = PulumiStack(task.stack.engine, f"{task.stack.name}-rules")
     ids = {(rule.token, f"added-{index}"): rule.id for index, rule in enumerate(rules)}
     import_and_destroy(stack, [ids], partial(stack.take_over, task.cloud), stack.destroy)
 
 
-def _note(task: Task, text: str) -> None:
+def _emit_note(task: Task, text: str) -> None:
     task.stack.engine.emit(Event(kind="note", title=f"{task.cloud.name}: {text}"))

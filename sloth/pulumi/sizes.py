@@ -10,25 +10,25 @@ from sloth.errors import MachinesError
 from sloth.model.cloud import Found
 from sloth.model.cloud_drift import CloudReader, LiveResource
 from sloth.model.event import Event
-from sloth.model.sizes import SYSTEM_DISK, Measured, Sizing
-from sloth.pulumi.events import Reading, Report, name_of
-from sloth.pulumi.faults import translate
-from sloth.pulumi.reader import EngineReader
+from sloth.model.sizes import SYSTEM_DISK, MeasuredSizes, Sizing
+from sloth.pulumi.events import Report, ResourceReading, get_logical_name
+from sloth.pulumi.faults import translate_failure
+from sloth.pulumi.reader import PulumiReader
 from sloth.pulumi.task import Task
 
 Live = Mapping[str, Mapping[str, Any]]  # logical name -> properties at the cloud
 
 
-def list_parts(node: str, placement: Placement) -> dict[str, str]:
+def map_disks_to_resources(node: str, placement: Placement) -> dict[str, str]:
     """Map each of a node's disks to the logical name of the resource that holds the disk."""
     return {SYSTEM_DISK: node, **{volume["name"]: f"{node}-{volume['name']}" for volume in placement.get("volumes", ())}}
 
 
-def read_parts(
+def read_servers_and_volumes(
     parts: Iterable[str], state: Sequence[Mapping[str, Any]], found: Sequence[Found], cluster: str, reader: CloudReader
 ) -> Live:
     """Read the properties of the given servers and volumes, omitting those that do not exist. Raises MachinesError."""
-    keys = {name_of(resource["urn"]): (resource["type"], resource["id"]) for resource in state if resource.get("id")}
+    keys = {get_logical_name(resource["urn"]): (resource["type"], resource["id"]) for resource in state if resource.get("id")}
     # The state lacks what an interrupted run has created.
     keys |= {item.node: (item.token, item.id) for item in found if item.kind == "server" and item.token and item.node not in keys}
     listed = {item.name.removeprefix(f"{cluster}-"): item for item in found if item.kind == "volume" and item.token}
@@ -44,25 +44,25 @@ def read_parts(
         raise MachinesError("cloud/failed", summary, detail=str(error), hint="sloth plan") from None
 
 
-def measure_node(sizing: Sizing, node: str, placement: Placement, live: Live) -> Measured:
+def measure_node(sizing: Sizing, node: str, placement: Placement, live: Live) -> MeasuredSizes:
     """Extract a node's machine type and disk sizes from the `live` properties of its server and volumes."""
     disk_path = sizing.system_disk.path if sizing.system_disk else ""
     disks = {
         disk: int(_value_at(live[part], disk_path if disk == SYSTEM_DISK else sizing.volume) or 0)
-        for disk, part in list_parts(node, placement).items()
+        for disk, part in map_disks_to_resources(node, placement).items()
         if part in live
     }
     size = (_value_at(live[node], sizing.server) or placement["size"]) if node in live else ""
-    return Measured(size=str(size), disks=disks)
+    return MeasuredSizes(size=str(size), disks=disks)
 
 
-def count_as_drift(task: Task, report: Report) -> None:
+def treat_resizes_as_drift(task: Task, report: Report) -> None:
     """Treat a larger disk or a different machine type as drift that is not undone, regardless of Pulumi's state.
 
     The state has the cloud's size after an import, and a former one after a smaller increase in the spec. The engine would then
     replace the volume, or switch the server off.
     """
-    for urn, reading, path in _list_sizes(task, report):
+    for urn, reading, path in _list_size_properties(task, report):
         live, declared = _value_at(reading.live, path), _value_at(reading.declared, path)
         if urn not in report.changes or live is None or declared is None:
             continue
@@ -91,14 +91,14 @@ def grow_system_disks(task: Task, small: Mapping[str, LiveResource]) -> None:
             continue
         engine.emit(Event(kind="note", title=f"{server.name}: enlarging the system disk to {server.disk} GiB"))
         try:
-            grow(small[server.name], server.disk, EngineReader(task.cloud, engine))
+            grow(small[server.name], server.disk, PulumiReader(task.cloud, engine))
         except LookupError as error:
-            raise translate(
+            raise translate_failure(
                 engine.cloud, f"enlarging the system disk of {server.name}", [str(error)], "", engine.faults
             ) from None
 
 
-def _list_sizes(task: Task, report: Report) -> list[tuple[str, Reading, str]]:
+def _list_size_properties(task: Task, report: Report) -> list[tuple[str, ResourceReading, str]]:
     """Return URN, reading and path of each size in a stack."""
     sizing = task.cloud.sizing
     of_server = (sizing.server, sizing.system_disk.path if sizing.system_disk else "")

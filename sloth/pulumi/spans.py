@@ -7,7 +7,7 @@ from contextvars import copy_context
 from typing import Any
 
 from sloth import tracing
-from sloth.pulumi.events import name_of
+from sloth.pulumi.events import get_logical_name
 
 _UNCHANGED = ("same", "read", "refresh")
 
@@ -24,18 +24,18 @@ class ResourceSpans:
 
     def take(self, event: Any) -> None:
         if event.resource_pre_event and not event.resource_pre_event.planning:
-            self._started[_identify(event.resource_pre_event.metadata)] = time.time()
+            self._started[_get_step_key(event.resource_pre_event.metadata)] = time.time()
         elif ended := event.res_outputs_event or event.res_op_failed_event:
             self._end(ended.metadata, "failed" if event.res_op_failed_event else "")
 
     def _end(self, meta: Any, error: str) -> None:
-        action, urn = _identify(meta)
+        action, urn = _get_step_key(meta)
         start = self._started.pop((action, urn), None)
         if start is not None and action not in _UNCHANGED and not meta.type.startswith("pulumi:"):
             name = f"{action} {meta.type.rpartition(':')[2]}"
-            attributes = {"sloth.resource.type": meta.type, "sloth.resource.name": name_of(urn)}
+            attributes = {"sloth.resource.type": meta.type, "sloth.resource.name": get_logical_name(urn)}
             self._context.copy().run(tracing.add_span, name, attributes, start, time.time(), error)
 
 
-def _identify(meta: Any) -> tuple[str, str]:
+def _get_step_key(meta: Any) -> tuple[str, str]:
     return str(getattr(meta.op, "value", meta.op)), meta.urn

@@ -12,16 +12,16 @@ from functools import partial
 
 from sloth.errors import MachinesError
 from sloth.model.event import Event
-from sloth.model.public_key import bare
+from sloth.model.public_key import strip_key_comment
 from sloth.model.record import Record
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.pulumi import notes
-from sloth.pulumi.compare import Comparison, compare
+from sloth.pulumi.compare import Comparison, compare_stack_with_cloud
 from sloth.pulumi.events import Change, Report
 from sloth.pulumi.import_delete import import_and_destroy
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.task import Task
-from sloth.pulumi.unlisted import server_ids
+from sloth.pulumi.unlisted import map_server_ids
 
 
 @dataclass(frozen=True)
@@ -39,11 +39,11 @@ def list_retired_keys(record: Record | None, wanted: str) -> tuple[str, ...]:
 
 def compare_for_plan(task: Task) -> Comparison:
     """Compare the stack with its cloud; a retired key is one update, which affects nothing else. Raises SlothError."""
-    comparison = compare(task)
+    comparison = compare_stack_with_cloud(task)
     key = _find_retired_key(task, comparison.report)
     if key is None or not key.text:
         return comparison
-    comparison = compare(replace(task, plan=replace(task.plan, ssh_public_key=key.text)))
+    comparison = compare_stack_with_cloud(replace(task, plan=replace(task.plan, ssh_public_key=key.text)))
     comparison.report.changes[key.change.urn] = key.change
     return comparison
 
@@ -56,11 +56,11 @@ def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
     cloud = task.cloud.name
     task.stack.engine.before_change()
     task.stack.engine.emit(Event(kind="note", title=f"{cloud}: replacing the SSH key for new machines"))
-    notes.drop(task.folder, task.stack.name)
-    stack = EngineStack(task.stack.engine, f"{cloud}-strays")
+    notes.clear_success_marker(task.folder, task.stack.name)
+    stack = PulumiStack(task.stack.engine, f"{cloud}-strays")
     ids = {(key.change.token, key.change.name): key.id}
     import_and_destroy(stack, [ids], partial(stack.take_over, task.cloud), stack.destroy)
-    comparison = compare(task)
+    comparison = compare_stack_with_cloud(task)
     if _find_retired_key(task, comparison.report):
         raise MachinesError(
             "cloud/failed",
@@ -74,17 +74,17 @@ def delete_retired_key(task: Task, comparison: Comparison) -> Comparison:
 
 def refuse_foreign_key(task: Task, report: Report) -> None:
     """Raise MachinesError if servers would be created while the cloud has a different key under the cluster key's name."""
-    new = sorted(task.wanted.difference(server_ids(task.found)))
+    new = sorted(task.wanted.difference(map_server_ids(task.found)))
     if not new:
         return
     for reading in report.readings.values():
         field = (task.cloud.ssh_keys or {}).get(reading.token, "")
         text = str((reading.live or {}).get(field) or "")
-        if text and bare(text) != bare(task.plan.ssh_public_key):
+        if text and strip_key_comment(text) != strip_key_comment(task.plan.ssh_public_key):
             raise MachinesError(
                 "cloud/foreign-key",
                 f"{task.cloud.name}: {task.plan.named(reading.name)} is not the SSH key of this state: no machine was created",
-                detail=f"its id is {reading.id}; {name_some(new)} would get that key",
+                detail=f"its id is {reading.id}; {format_short_list(new)} would get that key",
                 where=task.cloud.name,
                 hint="sloth explain cloud/foreign-key",
             )
@@ -95,21 +95,21 @@ def _find_retired_key(task: Task, report: Report) -> _RetiredKey | None:
 
     Any other key may belong to a newer record or to someone else.
     """
-    retired = [bare(line) for line in task.retired_ssh_keys]
+    retired = [strip_key_comment(line) for line in task.retired_ssh_keys]
     for urn, reading in report.readings.items():
         field = (task.cloud.ssh_keys or {}).get(reading.token)
         if not (retired and field and reading.live):
             continue
         text = str(reading.live.get(field) or reading.stored.get(field) or "")
         # An import cannot read the key at every cloud, and what is unknown may be the old one.
-        if not text or bare(text) in retired or _is_left_over(task, reading.token, reading.id, text):
+        if not text or strip_key_comment(text) in retired or _is_orphaned_key(task, reading.token, reading.id, text):
             change = Change(token=reading.token, name=reading.name, action="update", causes=(field,), urn=urn)
             return _RetiredKey(change, reading.id, text)
     return None
 
 
-def _is_left_over(task: Task, token: str, key_id: str, text: str) -> bool:
+def _is_orphaned_key(task: Task, token: str, key_id: str, text: str) -> bool:
     """Return whether a different key of this cluster has outlived all servers, as after an earlier restore of the same export."""
     is_ours = any((item.token, item.id) == (token, key_id) for item in task.found)
     has_servers = any(item.kind == "server" for item in task.found)
-    return is_ours and not has_servers and bare(text) != bare(task.plan.ssh_public_key)
+    return is_ours and not has_servers and strip_key_comment(text) != strip_key_comment(task.plan.ssh_public_key)

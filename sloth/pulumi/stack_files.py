@@ -14,26 +14,26 @@ import zlib
 from collections.abc import Mapping
 from datetime import datetime
 
-from sloth.pulumi.locks import Shelf
+from sloth.pulumi.locks import StateStorage
 
 _ENDINGS = (".json", ".json.gz", ".json.zst")  # the user's PULUMI_DIY_BACKEND_GZIP and _ZSTD choose (pkg/backend/diy/store.go)
 _META = ".pulumi/meta.yaml"
 _LAYOUT = b"version: 1\n"  # stacks are in a folder for each project (pkg/backend/diy/meta.go)
 
 
-def read_stacks(shelf: Shelf, project: str, below: str = "") -> dict[str, bytes]:
+def read_stacks(shelf: StateStorage, project: str, below: str = "") -> dict[str, bytes]:
     """Return the content of each stack, by file name."""
     folder = f"{below}.pulumi/stacks/{project}"
     return {name: shelf.read(f"{folder}/{name}") for name in shelf.names(folder) if name.endswith(_ENDINGS)}
 
 
-def has_had_stack(shelf: Shelf, project: str, stack: str, below: str = "") -> bool:
+def has_had_stack(shelf: StateStorage, project: str, stack: str, below: str = "") -> bool:
     """Return whether the store has this stack, or the backup file that deleting the stack leaves."""
     return any(name.startswith(f"{stack}.json") for name in shelf.names(f"{below}.pulumi/stacks/{project}"))
 
 
 def write_stacks(
-    shelf: Shelf, project: str, stacks: Mapping[str, bytes], below: str = "", *, overwrites: bool = False
+    shelf: StateStorage, project: str, stacks: Mapping[str, bytes], below: str = "", *, overwrites: bool = False
 ) -> list[str]:
     """Write the stacks that the store lacks or has in an older version, and return their names.
 
@@ -58,11 +58,11 @@ def write_stacks(
 def _is_newer(stack: bytes, other: bytes) -> bool:
     """Return whether `stack` was saved later than `other`, or False if that cannot be determined, as with zstd."""
     try:
-        return _read_time(stack) > _read_time(other)
+        return _read_checkpoint_time(stack) > _read_checkpoint_time(other)
     except (ValueError, KeyError, TypeError, OSError, EOFError, zlib.error):
         return False
 
 
-def _read_time(stack: bytes) -> datetime:
+def _read_checkpoint_time(stack: bytes) -> datetime:
     plain = gzip.decompress(stack) if stack.startswith(b"\x1f\x8b") else stack
     return datetime.fromisoformat(json.loads(plain)["checkpoint"]["latest"]["manifest"]["time"])

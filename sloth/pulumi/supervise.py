@@ -14,8 +14,8 @@ from sloth.model.cloud import LONGEST_WAIT
 from sloth.model.limits import stretched
 
 T = TypeVar("T")
-GRACE = 600.0  # seconds of silence beyond a plugin's own limit, so that the plugin reports what it waited for
-LAST = 20.0  # seconds that the engine gets to stop after the second interrupt
+STALL_GRACE_SECONDS = 600.0  # seconds of silence beyond a plugin's own limit, so that the plugin reports what it waited for
+STOP_TIMEOUT = 20.0  # seconds that the engine gets to stop after the second interrupt
 
 
 class Interruptible(Protocol):
@@ -28,14 +28,14 @@ class Interruptible(Protocol):
         """Stop every running CLI within the given seconds, then kill it."""
 
 
-class Pulse:
+class ActivityTimer:
     """Tracks the time of Pulumi's last output. Pulumi prints nothing while a plugin waits, for up to `longest_wait` seconds."""
 
     def __init__(self, longest_wait: float = LONGEST_WAIT) -> None:
         self.longest_wait = longest_wait
         self._at = time.monotonic()
 
-    def beat(self) -> None:
+    def record_output(self) -> None:
         """Record that Pulumi has just printed output."""
         self._at = time.monotonic()
 
@@ -45,13 +45,13 @@ class Pulse:
         return time.monotonic() - self._at
 
 
-def supervise(
+def run_supervised(
     jobs: Mapping[str, Callable[[], T]],
     command: Interruptible,
     stop: Stop,
     *,
     title: str,
-    pulse: Pulse,
+    pulse: ActivityTimer,
     stall: float | None = None,
     width: int = 8,
 ) -> dict[str, T]:
@@ -62,26 +62,26 @@ def supervise(
 
     Raises the jobs' errors, Interrupted, or MachinesError for a stopped engine.
     """
-    pulse.beat()  # an engine that had nothing to do until now was not silent
-    stall = stretched(stall or pulse.longest_wait + GRACE)
-    guard = _Guard(command, stop, pulse, stall)
+    pulse.record_output()  # an engine that had nothing to do until now was not silent
+    stall = stretched(stall or pulse.longest_wait + STALL_GRACE_SECONDS)
+    guard = _Watchdog(command, stop, pulse, stall)
     guard.start()
     try:
         return fan_out(jobs, title=title, stop=stop, width=width)  # type: ignore[return-value]  # failures were raised
     except KeyboardInterrupt:
-        command.end(LAST)
+        command.end(STOP_TIMEOUT)
         raise
     except Exception as error:
         if guard.stalled and not stop.requested:
-            raise _stalled(title, stall, error) from error
+            raise _build_stalled_error(title, stall, error) from error
         raise
     finally:
         guard.over.set()
         guard.join()
 
 
-class _Guard(threading.Thread):
-    def __init__(self, command: Interruptible, stop: Stop, pulse: Pulse, stall: float) -> None:
+class _Watchdog(threading.Thread):
+    def __init__(self, command: Interruptible, stop: Stop, pulse: ActivityTimer, stall: float) -> None:
         super().__init__(name="engine-guard", daemon=True)
         self._command, self._stop_token, self._pulse, self._stall = command, stop, pulse, stall
         self.over = threading.Event()
@@ -95,11 +95,11 @@ class _Guard(threading.Thread):
                 self._command.interrupt()
             self.stalled = self._pulse.silence > self._stall
             if self._stop_token.insisted or self.stalled:
-                self._command.end(LAST)
+                self._command.end(STOP_TIMEOUT)
                 return
 
 
-def _stalled(title: str, stall: float, error: Exception) -> MachinesError:
+def _build_stalled_error(title: str, stall: float, error: Exception) -> MachinesError:
     return MachinesError(
         "engine/stalled",
         f"{title}: Pulumi printed nothing for {stall / 60:.0f} minutes and was stopped",

@@ -8,15 +8,15 @@ from dataclasses import replace
 from sloth.contracts.cloud import Cloud
 from sloth.errors import MachinesError
 from sloth.model.node import Machine
-from sloth.pulumi.settle import Word
+from sloth.pulumi.settle import SplittableText
 
 
 def with_start_hint(cloud: Cloud, machine: Machine) -> Machine:
     """Return the machine with a hint on how to start it, if it is stopped and only the user can start it."""
-    return machine if machine.running or cloud.starts else replace(machine, start_hint=_advise(cloud, [machine]))
+    return machine if machine.running or cloud.starts else replace(machine, start_hint=_build_start_hint(cloud, [machine]))
 
 
-def refuse_off(cloud: Cloud, off: Sequence[Machine]) -> None:
+def refuse_stopped_servers(cloud: Cloud, off: Sequence[Machine]) -> None:
     """Raise MachinesError if there are stopped servers. This fails early, because waiting for those servers would be futile."""
     if off:
         raise MachinesError(
@@ -24,13 +24,13 @@ def refuse_off(cloud: Cloud, off: Sequence[Machine]) -> None:
             f"{cloud.name}: {', '.join(machine.name for machine in off)}: switched off",
             detail="Pulumi cannot start servers at this cloud",
             where=off[0].name,
-            hint=_advise(cloud, off),
+            hint=_build_start_hint(cloud, off),
         )
 
 
-def _advise(cloud: Cloud, off: Sequence[Machine]) -> str:
+def _build_start_hint(cloud: Cloud, off: Sequence[Machine]) -> str:
     commands = [
-        cloud.power_on.format(id=Word(machine.id), region=machine.labels.get("topology.kubernetes.io/region", ""))
+        cloud.power_on.format(id=SplittableText(machine.id), region=machine.labels.get("topology.kubernetes.io/region", ""))
         for machine in off
     ]
     names = ", ".join(machine.name for machine in off)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from sloth.errors import StateError
-from sloth.model.ownership import Owners, describe
+from sloth.model.ownership import Owners, describe_resource
 
 
 def refuse_taken_names(cloud: str, cluster: str, owners: Owners, new: Collection[str]) -> None:
@@ -18,7 +18,7 @@ def refuse_taken_names(cloud: str, cluster: str, owners: Owners, new: Collection
         raise StateError(
             "cloud/exists",
             f"{cloud}: the name {cluster} is taken by resources that are not in the state here",
-            detail="\n".join(["nothing was changed there", *(describe(item, cloud) for item in taken)]),
+            detail="\n".join(["nothing was changed there", *(describe_resource(item, cloud) for item in taken)]),
             where="metadata.name",
             hint=f"{advice}, or choose another metadata.name",
         )

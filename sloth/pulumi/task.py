@@ -9,8 +9,8 @@ from pathlib import Path
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import CloudPlan, Found
 from sloth.pulumi import notes
-from sloth.pulumi.program import Adjustments, Answers, Ids, program
-from sloth.pulumi.stack import EngineStack, Program
+from sloth.pulumi.program import Adjustments, Answers, Ids, build_stack_program
+from sloth.pulumi.stack import Program, PulumiStack
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -18,7 +18,7 @@ class Task:
     """One stack and its plan."""
 
     cloud: Cloud
-    stack: EngineStack
+    stack: PulumiStack
     plan: CloudPlan
     shared: Mapping[str, str] | None = None  # ids from the first stack; None = this is the first
     found: Sequence[Found] = ()  # what the survey saw
@@ -37,15 +37,15 @@ class Task:
     def digest(self) -> str:
         """Digest of the plan."""
         engine = self.stack.engine
-        return notes.digest(self.plan, self.shared, f"{engine.command.version} {self.cloud.sdk.module}")
+        return notes.compute_program_digest(self.plan, self.shared, f"{engine.command.version} {self.cloud.sdk.module}")
 
-    def node_of(self, name: str) -> str:
+    def find_owner_node(self, name: str) -> str:
         """Return the node that a resource belongs to; "" if it is shared."""
-        return node_of(name, {server.name for server in self.plan.servers} | self.gone)
+        return find_owner_node(name, {server.name for server in self.plan.servers} | self.gone)
 
     def program(self, answers: Answers, adjustments: Adjustments | None = None, adopt: Ids | None = None) -> Program:
         """Build the stack's program. Changes of leaving nodes are ignored, so that they cannot block the removal."""
-        return program(
+        return build_stack_program(
             self.cloud,
             self.plan,
             answers,
@@ -57,10 +57,10 @@ class Task:
         )
 
     def _is_leaving(self, name: str) -> bool:
-        return self.node_of(name) in self.leaving
+        return self.find_owner_node(name) in self.leaving
 
 
-def node_of(name: str, nodes: frozenset[str] | set[str]) -> str:
+def find_owner_node(name: str, nodes: frozenset[str] | set[str]) -> str:
     """Return the node that the resource `name` (`NODE` or `NODE-part`) belongs to, or "" if the resource is shared."""
     if name in nodes:
         return name

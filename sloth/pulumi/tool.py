@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 
 from sloth.errors import MachinesError
-from sloth.model.architecture import AMD64, this_machine
+from sloth.model.architecture import AMD64, get_local_platform
 from sloth.model.artifact import Need
 
 VERSION = "v3.259.0"  # the newest whose Go module can be had; the SDK in requirements/ drives it (docs/decisions/0012)
@@ -19,9 +19,9 @@ _RELEASES = "https://github.com/pulumi/pulumi/releases/download/{version}/"
 SOURCE = Path(__file__).parent / "source"
 
 
-def need() -> Need:
+def build_cli_need() -> Need:
     """Describe the pinned CLI as an artifact with all its sources. Without the linker flag, the SDK refuses the version."""
-    system, arch = this_machine()
+    system, arch = get_local_platform()
     return Need(
         name="pulumi",
         version=VERSION,
@@ -37,18 +37,18 @@ def need() -> Need:
     )
 
 
-def pinned(cache_dir: Path) -> Path:
+def get_pinned_cli_path(cache_dir: Path) -> Path:
     """Return the path at which the pinned CLI is installed."""
     return cache_dir / "engine" / f"pulumi-{VERSION}"
 
 
-def find(cache_dir: Path) -> tuple[str, str]:
+def find_cli(cache_dir: Path) -> tuple[str, str]:
     """Return the path and version of the pinned CLI, or else of a recent CLI in PATH. Raises MachinesError."""
-    if (path := pinned(cache_dir)).is_file():
+    if (path := get_pinned_cli_path(cache_dir)).is_file():
         return str(path), VERSION
     if path_of := shutil.which("pulumi"):
-        version = version_of(path_of)
-        if _usable(version):
+        version = read_cli_version(path_of)
+        if _is_supported_version(version):
             return path_of, version
     raise MachinesError(
         "engine/no-cli",
@@ -58,7 +58,7 @@ def find(cache_dir: Path) -> tuple[str, str]:
 
 
 @cache
-def version_of(path: str) -> str:
+def read_cli_version(path: str) -> str:
     """Return the version that the program at `path` reports (`v3.259.0`), or "" if it reports none."""
     environment = {**os.environ, "PULUMI_SKIP_UPDATE_CHECK": "true"}  # else it calls api.pulumi.com
     try:
@@ -68,6 +68,6 @@ def version_of(path: str) -> str:
     return done.stdout.strip()
 
 
-def _usable(version: str) -> bool:
+def _is_supported_version(version: str) -> bool:
     match = re.fullmatch(r"v?(\d+)\.(\d+)\.\d+\S*", version)
     return match is not None and (int(match[1]), int(match[2])) >= _OLDEST and match[1] == "3"

@@ -10,11 +10,11 @@ from typing import Any
 from sloth.contracts.cloud import Cloud
 from sloth.model.cloud import FOREIGN_ID, Found, Kind
 from sloth.model.cloud_drift import CloudReader
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.record import Record
 from sloth.pulumi import layout
-from sloth.pulumi.events import name_of
-from sloth.pulumi.task import node_of
+from sloth.pulumi.events import get_logical_name
+from sloth.pulumi.task import find_owner_node
 
 
 def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud: str, reader: CloudReader) -> Iterator[Found]:
@@ -22,10 +22,10 @@ def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud:
 
     A volume that has lost its name or tags no longer belongs to the cluster.
     """
-    nodes = _map_volumes(record, cloud)
+    nodes = _map_volumes_to_nodes(record, cloud)
     nodes |= {node: node for node in record.placements(cloud) if record.node(node).host_keys}
     for resource in resources:
-        part = name_of(resource["urn"])
+        part = get_logical_name(resource["urn"])
         if part not in nodes:
             continue
         item = Found(kind="volume", id=resource["id"], name=f"{record.cluster}-{part}", node=nodes[part], token=resource["type"])
@@ -38,31 +38,31 @@ def find_unlisted(resources: Iterable[Mapping[str, Any]], record: Record, cloud:
         if part == item.node:  # it goes, and must be in the question: kept, it would be left without its firewall
             yield replace(item, kind="server")
             continue
-        is_intact = has_marks(resource.get("inputs"), live, name=item.name, cluster_id=id_of(record))
+        is_intact = has_original_name_and_tags(resource.get("inputs"), live, name=item.name, cluster_id=get_cluster_id(record))
         yield item if is_intact else replace(item, cluster_id=FOREIGN_ID, external=True)
 
 
-def describe_stored(resources: Iterable[Mapping[str, Any]], record: Record, cloud: Cloud) -> Iterator[Found]:
+def describe_state_resources(resources: Iterable[Mapping[str, Any]], record: Record, cloud: Cloud) -> Iterator[Found]:
     """Describe the state's resources, except for those that are only a part of another."""
     nodes = set(record.placements(cloud.name))
-    volumes = _map_volumes(record, cloud.name)
+    volumes = _map_volumes_to_nodes(record, cloud.name)
     for resource in resources:
-        token, part = resource["type"], name_of(resource["urn"])
+        token, part = resource["type"], get_logical_name(resource["urn"])
         if token.startswith("pulumi:") or token in cloud.tagless:
             continue
         kind: Kind = "server" if token in cloud.sealed else "resource"
         if part in volumes:
             kind = "volume"
-        yield Found(kind=kind, id=resource["id"], name=f"{record.cluster}-{part}", node=node_of(part, nodes), token=token)
+        yield Found(kind=kind, id=resource["id"], name=f"{record.cluster}-{part}", node=find_owner_node(part, nodes), token=token)
 
 
-def _map_volumes(record: Record, cloud: str) -> dict[str, str]:
+def _map_volumes_to_nodes(record: Record, cloud: str) -> dict[str, str]:
     """Map the logical names of data volumes to their nodes."""
-    servers = (layout.server(node, placement, None) for node, placement in record.placements(cloud).items())
+    servers = (layout.build_server_plan(node, placement, None) for node, placement in record.placements(cloud).items())
     return {f"{server.name}-{volume.name}": server.name for server in servers for volume in server.volumes}
 
 
-def find_moved(
+def find_moved_volumes(
     disks: Sequence[Found], ours: Iterable[Found], state: Sequence[Mapping[str, Any]], holder: str, reader: CloudReader
 ) -> list[Found]:
     """Return the volumes that someone has attached to another server, or all `disks` if they cannot be read."""
@@ -70,35 +70,35 @@ def find_moved(
         live = reader.read(disks[0].token, [disk.id for disk in disks])
     except LookupError:
         return list(disks)
-    ids = {name_of(resource["urn"]): resource["id"] for resource in state} | server_ids(ours)
+    ids = {get_logical_name(resource["urn"]): resource["id"] for resource in state} | map_server_ids(ours)
     stored = {resource["id"]: resource.get("inputs") or {} for resource in state if resource["type"] == disks[0].token}
     # A state may have learned a stranger's server, so its holder counts only if the node's server is unknown.
     stored |= {disk.id: {} for disk in disks if disk.node in ids}
     return [
         disk
         for disk in disks
-        if was_moved(stored.get(disk.id, {}), live.get(disk.id, {}), holder=holder, server=ids.get(disk.node))
+        if is_on_other_server(stored.get(disk.id, {}), live.get(disk.id, {}), holder=holder, server=ids.get(disk.node))
     ]
 
 
-def server_ids(ours: Iterable[Found]) -> dict[str, str]:
+def map_server_ids(ours: Iterable[Found]) -> dict[str, str]:
     """Map each node to its server's ID in the survey. Pulumi's state lacks that ID if the cloud's response was lost."""
     return {item.node: item.id for item in ours if item.kind == "server"}
 
 
-def was_moved(stored: Mapping[str, Any], live: Mapping[str, Any], *, holder: str, server: str | None) -> bool:
+def is_on_other_server(stored: Mapping[str, Any], live: Mapping[str, Any], *, holder: str, server: str | None) -> bool:
     """Return whether the volume's property `holder` names a server other than its node's `server`."""
-    new = _read_holders(live, holder) - _read_holders(stored, holder)
+    new = _read_attached_server_ids(live, holder) - _read_attached_server_ids(stored, holder)
     return any(ident != server and not ident.endswith(f"/{server}") for ident in new)  # Google gives links
 
 
-def _read_holders(properties: Mapping[str, Any], path: str) -> set[str]:
+def _read_attached_server_ids(properties: Mapping[str, Any], path: str) -> set[str]:
     key, _, part = path.partition(".")
     value = properties.get(key)
     entries = value if isinstance(value, list) else [value]
     return {str(entry.get(part) if part else entry) for entry in entries if entry}
 
 
-def has_marks(stored: object, live: object, *, name: str, cluster_id: str) -> bool:
+def has_original_name_and_tags(stored: object, live: object, *, name: str, cluster_id: str) -> bool:
     """Whether a volume still has the name and the tags that sloth gave it."""
     return all(mark in json.dumps(live) for mark in (name, cluster_id, "sloth") if mark in json.dumps(stored))

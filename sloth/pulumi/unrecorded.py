@@ -8,25 +8,25 @@ from __future__ import annotations
 from sloth.contracts.cloud import Cloud
 from sloth.errors import MachinesError
 from sloth.model.cloud import Found
-from sloth.model.ownership import is_own_part
-from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.settle import import_id
-from sloth.pulumi.stack import EngineStack
+from sloth.model.ownership import matches_declared_resource
+from sloth.pulumi.reader import PulumiReader
+from sloth.pulumi.settle import format_import_id
+from sloth.pulumi.stack import PulumiStack
 
 
-def find_unrecorded_rules(cloud: Cloud, stack: EngineStack) -> list[Found]:
+def find_unrecorded_rules(cloud: Cloud, stack: PulumiStack) -> list[Found]:
     """List the firewall rules whose creation is pending in Pulumi's state, and that exist as declared. Raises MachinesError."""
     patterns = {token: pattern for token, pattern in cloud.tagless.items() if token.endswith(":Firewall")}
     found = []
-    for token, name, declared in stack.half_made() if patterns else ():
-        ident = import_id(patterns.get(token, ""), declared)
+    for token, name, declared in stack.list_pending_creations() if patterns else ():
+        ident = format_import_id(patterns.get(token, ""), declared)
         if not ident:
             continue
         try:
-            live = EngineReader(cloud, stack.engine).read(token, [ident]).get(ident)
+            live = PulumiReader(cloud, stack.engine).read(token, [ident]).get(ident)
         except LookupError as error:
             summary = f"{cloud.name}: cannot read the firewall rule {name}"
             raise MachinesError("cloud/failed", summary, detail=str(error), hint="run the command again") from None
-        if live and is_own_part(declared, live):
+        if live and matches_declared_resource(declared, live):
             found.append(Found(kind="firewall", id=ident, name=name, token=token))
     return found

@@ -6,12 +6,12 @@ from collections.abc import Collection
 from contextlib import suppress
 
 from sloth.errors import ConfigError, MachinesError
-from sloth.pulumi.events import name_of
-from sloth.pulumi.faults import classify
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.events import get_logical_name
+from sloth.pulumi.faults import classify_error_text
+from sloth.pulumi.stack import PulumiStack
 
 
-def destroy_remaining(stack: EngineStack, only: Collection[str] | None = None) -> None:
+def destroy_remaining(stack: PulumiStack, only: Collection[str] | None = None) -> None:
     """Delete all resources of the stack, or `only` these URNs with their dependents. Raises SlothError.
 
     Many plugins fail at what is gone, so forget that and repeat.
@@ -27,21 +27,21 @@ def destroy_remaining(stack: EngineStack, only: Collection[str] | None = None) -
         except (ConfigError, MachinesError) as error:
             # Without a failed resource, the engine itself has ended.
             doubtful = error.code in ("cloud/not-found", "cloud/failed") and stack.failure.failed
-            gone = _find_gone(stack) - forgotten if doubtful else set()
+            gone = _find_already_deleted(stack) - forgotten if doubtful else set()
             if not gone:
                 raise
         stack.spare(gone)
         forgotten |= gone
 
 
-def _find_gone(stack: EngineStack) -> set[tuple[str, str]]:
+def _find_already_deleted(stack: PulumiStack) -> set[tuple[str, str]]:
     """Return the token and ID of each resource that the failed deletion or a refresh did not find.
 
     Both are checked, because some plugins crash at one or the other.
     """
-    faults = {name: classify(text, stack.engine.faults) for name, text in stack.failure.failed.items()}
+    faults = {name: classify_error_text(text, stack.engine.faults) for name, text in stack.failure.failed.items()}
     names = {name for name, fault in faults.items() if fault and fault.kind == "not-found"}
     with suppress(ConfigError, MachinesError):
         readings = stack.preview(lambda: None, refresh=True).readings.values()
         names |= {reading.name for reading in readings if reading.live is None}
-    return {(resource["type"], resource["id"]) for resource in stack.resources() if name_of(resource["urn"]) in names}
+    return {(resource["type"], resource["id"]) for resource in stack.resources() if get_logical_name(resource["urn"]) in names}

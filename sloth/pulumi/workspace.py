@@ -14,13 +14,13 @@ from sloth.model.cloud import PriceList, Wanted
 from sloth.model.secret import Secret
 from sloth.pulumi.command import Command
 from sloth.pulumi.events import Emit
-from sloth.pulumi.supervise import Pulse
+from sloth.pulumi.supervise import ActivityTimer
 
 if TYPE_CHECKING:
     from pulumi.automation import Stack as _Stack
 
 SCRATCH_KEY = Secret("scratch", known=False)  # nothing is kept there
-_FEW = 20  # nodes up to which the engine needs little memory
+_SMALL_CLUSTER_NODES = 20  # nodes up to which the engine needs little memory
 PARALLEL = 64  # resource operations at once in one stack: most of them only wait for a server to boot
 
 
@@ -42,7 +42,7 @@ class Engine:
     parallel: int = PARALLEL
     nodes: int = 0  # of the cluster
     emit: Emit = lambda event: None
-    pulse: Pulse = field(default_factory=Pulse)
+    pulse: ActivityTimer = field(default_factory=ActivityTimer)
     before_change: Callable[[], object] = lambda: None  # of machines; raises StateError if the record is outdated
     sweep: Callable[[str], Sequence[str]] = lambda stack: ()  # takes dead engines' locks on a stack away, answers whose
     find_prices: Callable[[Wanted], PriceList] = lambda wanted: PriceList()
@@ -57,7 +57,7 @@ class Engine:
         """Return the environment variables for the CLI. Secrets are passed only this way."""
         given = {key: value.reveal() if isinstance(value, Secret) else value for key, value in self.environment.items()}
         return {
-            "PULUMI_BACKEND_URL": _durable(self.backend),
+            "PULUMI_BACKEND_URL": _without_attribute_files(self.backend),
             "PULUMI_CONFIG_PASSPHRASE": self.passphrase.reveal(),
             "PULUMI_FALLBACK_TO_STATE_SECRETS_MANAGER": "true",  # another machine has no settings file of this stack
             # Else a refresh also plans the way back to the state, and fails where there is none, as for a volume that has grown.
@@ -67,12 +67,12 @@ class Engine:
             "PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS": "true",  # the history keeps one after every update already
             # The engine writes its whole state at every step. Frequent garbage collection saves a third of its memory with 100
             # servers, but nearly doubles the CPU time of each start (go.dev/doc/gc-guide, GOGC).
-            "GOGC": os.environ.get("GOGC", "25" if self.nodes > _FEW else "300"),
+            "GOGC": os.environ.get("GOGC", "25" if self.nodes > _SMALL_CLUSTER_NODES else "300"),
             **given,
         }
 
 
-def _durable(url: str) -> str:
+def _without_attribute_files(url: str) -> str:
     """Return a backend URL that stores local state without attribute files.
 
     Those files are not replaced atomically, so Pulumi cannot read its state if it was killed while writing one (gocloud.dev,
@@ -81,7 +81,7 @@ def _durable(url: str) -> str:
     return f"{url}{'&' if '?' in url else '?'}metadata=skip" if url.startswith("file://") else url
 
 
-def prepare(engine: Engine) -> None:
+def prepare_work_directory(engine: Engine) -> None:
     """Create the working directory with its project file."""
     private(engine.work)
     private(engine.home)
@@ -108,7 +108,7 @@ def open_stack(engine: Engine, name: str) -> _Stack:
         def info(self, show_secrets: bool = True) -> Any:
             return object()
 
-    prepare(engine)
+    prepare_work_directory(engine)
     workspace = LocalWorkspace(
         work_dir=str(engine.work),
         pulumi_home=str(engine.home),

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from sloth.catalogue.address_pool import moved_address_warnings
-from sloth.catalogue.notices import addon_warnings, enforcement_warnings, removal_warnings
-from sloth.config.load import from_document
+from sloth.catalogue.address_pool import describe_removed_addresses
+from sloth.catalogue.notices import list_addon_warnings, list_component_removal_warnings, list_network_policy_warnings
+from sloth.config.load import load_recorded_spec
 from sloth.model.bundled import BUNDLED
 from sloth.model.command_needs import Command
 from sloth.model.record import Record
@@ -14,14 +14,14 @@ from sloth.model.spec import ClusterSpec
 def check_addons(spec: ClusterSpec, record: Record, command: Command, *, names_untested: bool = True) -> list[str]:
     """Return the warnings of a run. Raises ConfigError if an addon cannot work, or would delete a bundled component."""
     version = record.kubernetes_version or spec.kubernetes.version
-    warnings = addon_warnings(spec, version, names_untested=names_untested) if command.applies_addons else []
+    warnings = list_addon_warnings(spec, version, names_untested=names_untested) if command.applies_addons else []
     keeps_metallb = "metallb" in record.addons and any(entry.name == "metallb" and entry.enabled for entry in spec.addons)
     if command.applies_spec and keeps_metallb and record.document:
-        warnings += moved_address_warnings(from_document(record.document).spec, spec)
+        warnings += describe_removed_addresses(load_recorded_spec(record.document).spec, spec)
     if not command.applies_spec or spec.kubernetes.distribution not in BUNDLED:
         return warnings
     if record.founded and record.document:
-        warnings += removal_warnings(from_document(record.document).spec, spec, version)
+        warnings += list_component_removal_warnings(load_recorded_spec(record.document).spec, spec, version)
     if record.founded or command.lifecycle == "restores":
-        warnings += enforcement_warnings(spec, record)
+        warnings += list_network_policy_warnings(spec, record)
     return warnings

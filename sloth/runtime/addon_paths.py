@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from sloth.catalogue.source import missing_version
+from sloth.catalogue.source import build_missing_version_error
 from sloth.config.load import Loaded
 from sloth.errors import ConfigError, raise_all
 from sloth.manifests.external_addon import ExternalAddons
@@ -23,7 +23,7 @@ def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]]
     folder, problems = file.resolve().parent, []
     for addon in (each for each in loaded.spec.addons if each.enabled):
         if ExternalAddons(folder).lacks_version(addon) and addon.name not in installed():
-            problems.append(missing_version(addon))
+            problems.append(build_missing_version_error(addon))
         paths = [*addon.values_files, addon.chart if addon.has_local_chart else "", "" if addon.git or addon.oci else addon.path]
         secret_paths = list(filter(None, [addon.env_file, *addon.config_files.values()]))
         if secret_paths and addon.name not in installed():  # else the cluster has their values
@@ -42,11 +42,11 @@ def require_addon_paths(loaded: Loaded, installed: Callable[[], Collection[str]]
 def _check_env_file(loaded: Loaded, entry: AddonSpec, folder: Path) -> list[ConfigError]:
     """Read an application's `envFile`, and check the references that the spec's rules had to assume to be in that file."""
     # Slow to import, and most clusters have no application.
-    from sloth.applications.texts import list_text_errors
+    from sloth.applications.texts import list_resolution_errors
     from sloth.manifests.template_source import read_env_file
 
     try:
-        errors = list_text_errors(entry, read_env_file(entry, folder))
+        errors = list_resolution_errors(entry, read_env_file(entry, folder))
     except ConfigError as error:
         return [error]
     values = ("spec", "addons", loaded.spec.addons.index(entry), "values")

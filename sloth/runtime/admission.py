@@ -11,41 +11,41 @@ from dataclasses import replace
 
 from sloth import registry
 from sloth.clouds import public_address as lookup
-from sloth.clouds.access import AUTO, access_of, admitted_at, keep_applied, with_admitted
+from sloth.clouds.access import AUTO, get_auto_cidr, keep_applied_access, resolve_access, with_auto_cidr
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Admits, Ends
 from sloth.errors import ConfigError, Interrupted, SlothError
-from sloth.managed.layout import layout_of, plan_of, plugins_of
+from sloth.managed.layout import build_managed_plan, find_service_and_cloud, read_layout
 from sloth.model.event import Activity, Event
-from sloth.model.identity import id_of
-from sloth.model.maintenance import own_node
+from sloth.model.identity import get_cluster_id
+from sloth.model.maintenance import get_local_node_name
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.recorded_machines import RecordedMachines
 
 # What a command meets when firewalls drop its packets.
-_SHUT_OUT: tuple[str, ...] = ("connect/unreachable", "kubernetes/no-server", "upgrade/no-server", "volumes/unknown")
-_SHUT_OUT += ("kube/no-way", "kube/no-route", "kube/unreachable")
+_FIREWALL_ERROR_CODES: tuple[str, ...] = ("connect/unreachable", "kubernetes/no-server", "upgrade/no-server", "volumes/unknown")
+_FIREWALL_ERROR_CODES += ("kube/no-way", "kube/no-route", "kube/unreachable")
 _DISPLACED = "another computer may have taken this machine's place in the cloud's firewall (`auto` in spec.access)"
 
 
-def admit_operator(context: OpenRun) -> None:
+def allow_current_address(context: OpenRun) -> None:
     """Update the firewalls if the address that `auto` stands for has changed.
 
     A failure is only a warning, because the command may still get through.
     """
     lookup.forget()  # a server or a watch runs for weeks
-    if not context.record.founded or own_node():  # a node's address must not replace the operator's
+    if not context.record.founded or get_local_node_name():  # a node's address must not replace the operator's
         return
     with _warn_of_failure(context):
         if context.is_managed:
-            _admit_at_service(context)
+            _allow_at_managed_service(context)
         else:
-            _admit_at_providers(context)
+            _allow_at_providers(context)
 
 
-def readmit_operator(context: OpenRun, record: Record) -> bool:
+def reallow_recorded_address(context: OpenRun, record: Record) -> bool:
     """Allow again the address that the run's initial `record` lists as allowed, because another computer may have replaced it.
 
     Returns whether a cloud lets it in now. It saves no record: a phase may be running.
@@ -53,11 +53,11 @@ def readmit_operator(context: OpenRun, record: Record) -> bool:
     is_admitted = False
     here = _find_own_address(context.loaded.spec, record)
     for name in _list_providers(record):
-        if here and admitted_at(record, name) == here and _can_ask(context, name):
+        if here and get_auto_cidr(record, name) == here and _can_query_provider(context, name):
             title = Activity(f"{name}: no control-plane node responds; making sure that the firewall allows {here}")
             context.adapters.emit(Event(kind="note", title=title))
             with _warn_of_failure(context):
-                is_admitted |= _admit_at_provider(context, name, here)
+                is_admitted |= _allow_at_provider(context, name, here)
     return is_admitted
 
 
@@ -73,37 +73,37 @@ def _warn_of_failure(context: OpenRun) -> Iterator[None]:
         )
 
 
-def remember_admitted(context: OpenRun) -> None:
+def record_allowed_address(context: OpenRun) -> None:
     """Record the address with which a complete `up` has configured the firewalls."""
-    if context.rehearsal or not _has_auto(context.loaded.spec):
+    if context.rehearsal or not _has_auto_access(context.loaded.spec):
         return
     for name in _list_providers(context.record):
         if isinstance(context.machines(name), Admits):
             with suppress(ConfigError):
-                _save(context, with_admitted(context.record, name, lookup.public_address()))
+                _save_record(context, with_auto_cidr(context.record, name, lookup.public_address()))
 
 
-def _admit_at_providers(context: OpenRun) -> None:
+def _allow_at_providers(context: OpenRun) -> None:
     record = context.record
-    names = [name for name in _list_providers(record) if admitted_at(record, name) or _is_cloud(name)]
+    names = [name for name in _list_providers(record) if get_auto_cidr(record, name) or _is_cloud(name)]
     if not names:
         return
     here = ""
     try:
-        here = lookup.public_address() if _has_auto(context.loaded.spec) else ""
+        here = lookup.public_address() if _has_auto_access(context.loaded.spec) else ""
     finally:
         # Unknown from here on, until a cloud has confirmed it: this run may set other rules, or be killed.
-        moved = [name for name in names if admitted_at(record, name) != here and _can_ask(context, name)]
+        moved = [name for name in names if get_auto_cidr(record, name) != here and _can_query_provider(context, name)]
         for name in moved:
-            _save(context, with_admitted(context.record, name, ""))
+            _save_record(context, with_auto_cidr(context.record, name, ""))
     for name in moved if here else ():
-        if admitted_at(record, name):
-            _announce(context, name, admitted_at(record, name), here)
-        if _admit_at_provider(context, name, here):
-            _save(context, with_admitted(context.record, name, here))
+        if get_auto_cidr(record, name):
+            _announce_new_address(context, name, get_auto_cidr(record, name), here)
+        if _allow_at_provider(context, name, here):
+            _save_record(context, with_auto_cidr(context.record, name, here))
 
 
-def _admit_at_provider(context: OpenRun, provider: str, here: str) -> bool:
+def _allow_at_provider(context: OpenRun, provider: str, here: str) -> bool:
     machines = context.make_machines(provider)  # its own, because a command may yet change the spec or the artifacts
     try:
         return isinstance(machines, Admits) and machines.admit(_find_applied_spec(context, provider, here), here)
@@ -112,7 +112,7 @@ def _admit_at_provider(context: OpenRun, provider: str, here: str) -> bool:
             machines.end()
 
 
-def _can_ask(context: OpenRun, provider: str) -> bool:
+def _can_query_provider(context: OpenRun, provider: str) -> bool:
     if not _is_cloud(provider):
         return True
     machines = context.make_machines(provider)
@@ -121,101 +121,105 @@ def _can_ask(context: OpenRun, provider: str) -> bool:
     return not isinstance(machines, RecordedMachines)
 
 
-def _admit_at_service(context: OpenRun) -> None:
-    layout = layout_of(context.record)
+def _allow_at_managed_service(context: OpenRun) -> None:
+    layout = read_layout(context.record)
     # `up` sets the list itself before it calls the API.
-    if AUTO not in context.loaded.spec.access.api or layout.deleting or context.command.reconciles:
+    if AUTO not in context.loaded.spec.access.api or layout.deleting or context.command.reconciles_cluster:
         return
     here = lookup.public_address()
     if here in layout.access:
         return
-    from sloth.managed.cloud import FindCluster, current  # slow to import for other clusters
+    from sloth.managed.cloud import FindCluster, current_layout  # slow to import for other clusters
 
     cluster = context.attempt([FindCluster()], context.cluster())
     if cluster.seen.cluster is None:
         return
-    spec = _find_applied_spec(context, plugins_of(cluster.spec)[1].name, here)
+    spec = _find_applied_spec(context, find_service_and_cloud(cluster.spec)[1].name, here)
     access = spec.access.api
-    _announce(context, spec.kubernetes.distribution, ", ".join(x for x in layout.access if x not in access), here)
-    plan = plan_of(spec, replace(current(cluster), access=access), cluster.seen.cluster, cluster_id=id_of(context.record))
+    _announce_new_address(context, spec.kubernetes.distribution, ", ".join(x for x in layout.access if x not in access), here)
+    plan = build_managed_plan(
+        spec, replace(current_layout(cluster), access=access), cluster.seen.cluster, cluster_id=get_cluster_id(context.record)
+    )
     if context.service.admit(plan, here):
-        _save(context, replace(layout, access=access).into(context.record))
+        _save_record(context, replace(layout, access=access).into(context.record))
 
 
 def _find_applied_spec(context: OpenRun, provider: str, here: str) -> ClusterSpec:
     """Return the spec of the last `up`, with `auto` resolved, so that no edit of the spec is applied as a side effect."""
-    from sloth.config.load import from_document
+    from sloth.config.load import load_recorded_spec
 
     wanted = context.loaded.spec
-    applied = from_document(context.record.nodes_document).spec if context.record.document else wanted
+    applied = load_recorded_spec(context.record.nodes_document).spec if context.record.document else wanted
     if all(pool.provider != provider for pool in applied.pools):  # the `up` that brought it was interrupted
         applied = wanted
-    applied = replace(applied, access=keep_applied(applied.access, wanted.access))
-    return replace(applied, access=access_of(applied, lambda: here))
+    applied = replace(applied, access=keep_applied_access(applied.access, wanted.access))
+    return replace(applied, access=resolve_access(applied, lambda: here))
 
 
-def _announce(context: OpenRun, where: str, before: str, here: str) -> None:
+def _announce_new_address(context: OpenRun, where: str, before: str, here: str) -> None:
     title = f"{where}: admitting this machine's address {here}" + (f" in place of {before}" if before else "")
     context.adapters.emit(Event(kind="note", title=title))
 
 
-def may_be_shut_out(spec: ClusterSpec, record: Record) -> bool:
+def may_be_blocked_by_firewall(spec: ClusterSpec, record: Record) -> bool:
     """Return whether the firewalls of the cluster's machines may lack this machine's address."""
     at_cloud = any(map(_is_cloud, _list_providers(record)))
-    return record.founded and _has_auto(spec) and (at_cloud or bool(describe_move(spec, record)))
+    return record.founded and _has_auto_access(spec) and (at_cloud or bool(describe_address_change(spec, record)))
 
 
-def describe_move(spec: ClusterSpec, record: Record) -> str:
+def describe_address_change(spec: ClusterSpec, record: Record) -> str:
     """Describe that the clouds allow a different address than this machine's. Return "" if they do not, or if that is unknown."""
     lookup.forget()
-    here, admitted = _find_own_address(spec, record), _list_admitted(spec, record)
+    here, admitted = _find_own_address(spec, record), _list_allowed_addresses(spec, record)
     if not here or admitted == [here]:
         return ""
     return f"this machine's address is now {here}, and the cloud's firewall allows {', '.join(admitted)} (`auto` in spec.access)"
 
 
-def explain_move(errors: Sequence[SlothError], spec: ClusterSpec, record: Record, *, is_unconfirmed: bool = True) -> None:
+def explain_address_change(
+    errors: Sequence[SlothError], spec: ClusterSpec, record: Record, *, is_unconfirmed: bool = True
+) -> None:
     """Add this machine's new address to the connection errors that it explains.
 
     `is_unconfirmed` means that only the record shows which address is allowed.
     """
-    shut_out = [error for error in errors if error.code in _SHUT_OUT]
-    moved = describe_move(spec, record) if shut_out else ""
+    shut_out = [error for error in errors if error.code in _FIREWALL_ERROR_CODES]
+    moved = describe_address_change(spec, record) if shut_out else ""
     for error in shut_out:
         if moved:
             error.detail = f"{error.detail}\n{moved}".strip()
             error.hint = "sloth up"
-        elif is_unconfirmed and _list_admitted(spec, record) and _DISPLACED not in error.detail:
+        elif is_unconfirmed and _list_allowed_addresses(spec, record) and _DISPLACED not in error.detail:
             error.detail = f"{error.detail}\n{_DISPLACED}: `sloth up` allows it again".strip()
 
 
-def warn_of_move(context: OpenRun) -> None:
+def warn_of_address_change(context: OpenRun) -> None:
     """Warn about the firewall after a command that has reported unreachable nodes but ended without an error."""
     if not context.transport.has_failed:
         return
-    if moved := describe_move(context.loaded.spec, context.record):
+    if moved := describe_address_change(context.loaded.spec, context.record):
         context.warn(f"{moved}: `sloth up` allows it")
-    elif is_admission_unconfirmed(context) and _list_admitted(context.loaded.spec, context.record):
+    elif is_access_unconfirmed(context) and _list_allowed_addresses(context.loaded.spec, context.record):
         context.warn(f"{_DISPLACED}: `sloth up` allows it again")
 
 
-def is_admission_unconfirmed(context: OpenRun) -> bool:
+def is_access_unconfirmed(context: OpenRun) -> bool:
     """Return whether the run has reached no node and, because it is read-only, has not checked the cloud's firewall."""
     only_reads = context.adapters.state is not context.guard.state
     return only_reads and not context.transport.round_trips
 
 
-def _list_admitted(spec: ClusterSpec, record: Record) -> list[str]:
+def _list_allowed_addresses(spec: ClusterSpec, record: Record) -> list[str]:
     """List the recorded addresses that `auto` stands for. The list is empty on a node, which connects through the mesh."""
-    if not _has_auto(spec) or own_node():
+    if not _has_auto_access(spec) or get_local_node_name():
         return []
-    return sorted({admitted_at(record, name) for name in _list_providers(record)} - {""})
+    return sorted({get_auto_cidr(record, name) for name in _list_providers(record)} - {""})
 
 
 def _find_own_address(spec: ClusterSpec, record: Record) -> str:
     """Return this machine's public address, or "" if the lookup fails or the record has no address to compare it with."""
     try:
-        return lookup.public_address() if _list_admitted(spec, record) else ""
+        return lookup.public_address() if _list_allowed_addresses(spec, record) else ""
     except ConfigError:
         return ""
 
@@ -224,7 +228,7 @@ def _is_cloud(provider: str) -> bool:
     return isinstance(registry.provider(provider), Cloud)
 
 
-def _has_auto(spec: ClusterSpec) -> bool:
+def _has_auto_access(spec: ClusterSpec) -> bool:
     return AUTO in (*spec.access.ssh, *spec.access.api)
 
 
@@ -232,6 +236,6 @@ def _list_providers(record: Record) -> list[str]:
     return list(dict.fromkeys(lease.provider for lease in record.leases))
 
 
-def _save(context: OpenRun, record: Record) -> None:
+def _save_record(context: OpenRun, record: Record) -> None:
     if record != context.record:
         context.record = context.adapters.state.save(record)

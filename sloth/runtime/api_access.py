@@ -16,12 +16,12 @@ from urllib.parse import urlsplit
 
 from sloth.contracts.api import ApiEndpoint, endpoints, expires_within
 from sloth.errors import SlothError, UsageError
-from sloth.hints import advise_renewal
+from sloth.hints import suggest_cert_renewal
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.missing_record import fetch_record
-from sloth.runtime.spec import cluster_name, known_clusters, known_spec, state_of
+from sloth.runtime.spec import cluster_name, list_cluster_names, load_selected_spec, state_of
 
 if TYPE_CHECKING:
     from sloth.kube.connection import Connection
@@ -38,21 +38,21 @@ def load_admin_kubeconfig(options: Options) -> tuple[Record, str]:
         fetch_record(options)
         record = state_of(options, name).load()
     if record is None and options.cluster:
-        known = ", ".join(known_clusters(options)) or "none"
+        known = ", ".join(list_cluster_names(options)) or "none"
         raise UsageError(
             "kubeconfig/none", f"cluster {name} not found", detail=f"known: {known}", hint="sloth kube clusters list"
         )
     if record is None or record.kubeconfig is None:
         raise UsageError("kubeconfig/none", f"{name} has no kubeconfig yet", hint="sloth up")
     if record.managed:
-        from sloth.runtime.managed import for_this_machine
+        from sloth.runtime.managed import localize_exec_entry
 
-        return record, for_this_machine(record.kubeconfig.reveal(), options, record)
+        return record, localize_exec_entry(record.kubeconfig.reveal(), options, record)
     if expires_within(record.kubeconfig, 1):
         from sloth.runtime.api_transport import renew_if_expired
         from sloth.runtime.context import run_context
 
-        return record, renew_if_expired(record.kubeconfig, partial(run_context, options, known_spec(options))).reveal()
+        return record, renew_if_expired(record.kubeconfig, partial(run_context, options, load_selected_spec(options))).reveal()
     return record, record.kubeconfig.reveal()
 
 
@@ -64,17 +64,17 @@ def connection(
     A fallback is reported to `tell`, else to `options.user`. Raises UsageError, StateError, KubernetesError.
     """
     record, text = load_admin_kubeconfig(options)
-    found = connection_in(text, namespace)
+    found = parse_kubeconfig(text, namespace)
     if record.managed and not via_ssh:
-        from sloth.runtime.managed import recorded_tokens
+        from sloth.runtime.managed import make_recorded_tokens
 
-        return replace(recorded_tokens(options, record).serve(found), renewal="sloth up")
-    route = _route(options, record, found.server, tell or options.user.notify, via_ssh=via_ssh)
-    renewal = advise_renewal(is_rotating_authorities=bool(record.authorities))
+        return replace(make_recorded_tokens(options, record).serve(found), renewal="sloth up")
+    route = _choose_route(options, record, found.server, tell or options.user.notify, via_ssh=via_ssh)
+    renewal = suggest_cert_renewal(is_rotating_authorities=bool(record.authorities))
     return replace(found, route=route, renewal=f"{renewal} --cluster {record.cluster}")
 
 
-def connection_in(kubeconfig: str, namespace: str = "") -> Connection:
+def parse_kubeconfig(kubeconfig: str, namespace: str = "") -> Connection:
     """Parse a record's kubeconfig. Raises KubernetesError."""
     from sloth.kube.kubeconfig import merge, read
 
@@ -87,9 +87,9 @@ def is_api_closed(record: Record) -> bool:
     return (spec.get("access") or {}).get("api") == []
 
 
-def _route(options: Options, record: Record, server: str, report: Callable[[str], None], *, via_ssh: bool) -> Route | None:
-    from sloth.kube.proxies import named
-    from sloth.runtime.direct_route import DirectFirst
+def _choose_route(options: Options, record: Record, server: str, report: Callable[[str], None], *, via_ssh: bool) -> Route | None:
+    from sloth.kube.proxies import find_environment_proxy
+    from sloth.runtime.direct_route import DirectFirstRoute
     from sloth.ssh.route import SshRoute
 
     members = [lease for lease in record.leases if lease.role == "control-plane" and record.node(lease.name).joined]
@@ -100,24 +100,26 @@ def _route(options: Options, record: Record, server: str, report: Callable[[str]
     at = urlsplit(server)
     if not members or not at.hostname:
         return None
-    through = SshRoute(lambda: ways_in(options), report, explain=lambda error: _explain_move(error, options, record))
+    through = SshRoute(
+        lambda: list_api_endpoints(options), report, explain=lambda error: _explain_address_change(error, options, record)
+    )
     if via_ssh or is_api_closed(record):
         return through
-    return None if named(server) else DirectFirst(at.hostname, at.port or 443, through, report)
+    return None if find_environment_proxy(server) else DirectFirstRoute(at.hostname, at.port or 443, through, report)
 
 
-def _explain_move(error: SlothError, options: Options, record: Record) -> None:
-    from sloth.runtime.admission import explain_move
+def _explain_address_change(error: SlothError, options: Options, record: Record) -> None:
+    from sloth.runtime.admission import explain_address_change
 
-    explain_move([error], known_spec(options).spec, record)
+    explain_address_change([error], load_selected_spec(options).spec, record)
 
 
-def ways_in(options: Options) -> list[ApiEndpoint]:
+def list_api_endpoints(options: Options) -> list[ApiEndpoint]:
     """Return the API endpoints of the control-plane nodes that their providers report as running. Raises SlothError."""
     from sloth.phases.survey import Survey
     from sloth.runtime.context import run_context
 
-    with run_context(options, known_spec(options), _KUBE, lock=False, quiet=True) as context:
+    with run_context(options, load_selected_spec(options), _KUBE, lock=False, quiet=True) as context:
         cluster = context.run([Survey()], context.cluster(as_recorded=True))
         members = [node for node in cluster.control_plane if context.record.node(node.name).joined]
         found = [(node.mesh_address, context.login(node, cluster)) for node in members]

@@ -15,17 +15,17 @@ from sloth.files.durable import replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir
 from sloth.files.prepared_types import prepare
-from sloth.health.addons import list_observed
+from sloth.health.addons import list_observed_entries
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.applications.visit import SECONDS
 from sloth.health.observation import Observation, collect_tallies
 from sloth.health.tally import Tally
-from sloth.managed.reach import Reach
+from sloth.managed.reach import ReachApi
 from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
 from sloth.model.phase import Phase, PhaseRun
 from sloth.phases.connect import Connect
-from sloth.phases.server import api_order, working_server
+from sloth.phases.server import build_api_request, find_working_server
 from sloth.runtime.context import RunContext
 
 if TYPE_CHECKING:
@@ -41,23 +41,25 @@ class _Query(Generic[T]):
     result: T = field(init=False)
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        self.result = yield api_order(self.title.lower(), working_server(cluster), cluster, self._work, changes=False)
+        self.result = yield build_api_request(
+            self.title.lower(), find_working_server(cluster), cluster, self._read_from_api, changes=False
+        )
         return cluster
 
-    def _work(self, client: Client, _say: object) -> T:
+    def _read_from_api(self, client: Client, _say: object) -> T:
         return self.read(client)
 
 
-def reach_api(context: RunContext) -> Phase:
+def choose_connect_phase(context: RunContext) -> Phase:
     """Return the phase that connects to the cluster, which must run before any API request."""
-    return Reach() if context.is_managed else Connect(context.tools.login_for, rotate=False)
+    return ReachApi() if context.is_managed else Connect(context.tools.login_for, rotate=False)
 
 
 def query_api(context: RunContext, cluster: Cluster, title: str, read: Callable[[Client], T]) -> T | SlothError:
     """Call `read` with an API client, and return its result, or the SlothError that occurred. Raises Interrupted."""
     query = _Query(title, read)
     try:
-        context.attempt([reach_api(context), query], cluster)
+        context.attempt([choose_connect_phase(context), query], cluster)
     except Interrupted:
         raise
     except SlothError as error:
@@ -67,7 +69,7 @@ def query_api(context: RunContext, cluster: Cluster, title: str, read: Callable[
 
 def observe_applications(context: RunContext, cluster: Cluster, shared: Mapping[str, object]) -> dict[str, Observation]:
     """Observe the cluster's applications. `shared` has the request counters of the last maintenance run. Raises Interrupted."""
-    entries = list_observed(cluster.spec, cluster.record)
+    entries = list_observed_entries(cluster.spec, cluster.record)
     path = cache_dir() / "requests" / f"{cluster.spec.name}.json"
     known: list[tuple[str, Tally]] = []
     with suppress(msgspec.MsgspecError):

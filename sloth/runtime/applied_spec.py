@@ -6,66 +6,66 @@ from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
 
-from sloth.backup.agreed_keep import with_former_keep
-from sloth.backup.record import installed_schedule
-from sloth.catalogue.choice import defaults
-from sloth.config.load import Loaded, from_document
+from sloth.backup.agreed_keep import with_previous_retention
+from sloth.backup.record import get_installed_schedule
+from sloth.catalogue.choice import list_default_addons
+from sloth.config.load import Loaded, load_recorded_spec
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.versions import RUNTIMES
-from sloth.node_setup.custom.values import collect_values
-from sloth.phases.plan import is_specified
+from sloth.node_setup.custom.values import collect_host_values
+from sloth.phases.plan import is_node_in_spec
 from sloth.runtime.cluster_pins import collect_pins
 from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.spec import known_spec, peek_record
+from sloth.runtime.spec import load_selected_spec, peek_record
 
 _PERMISSIONS = ("protect", "state", "selfHeal")  # they are for commands, and no node gets them
-_ROUNDS = ("maintenance", "notify", "selfHeal")  # only `up` installs what they need
+_MAINTENANCE_KEYS = ("maintenance", "notify", "selfHeal")  # only `up` installs what they need
 _LABELS = ("labels", "taints", "schedulable")  # of pools
 Document = Mapping[str, Any]
 
 
-def find_applied(options: Options) -> Loaded:
+def find_applied_spec(options: Options) -> Loaded:
     """Return the applied spec, for a command that changes nodes but must not apply edits of the spec file. Raises SlothError."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     record = peek_record(options, loaded.spec.name)
-    return load_applied(loaded, record) if record and record.founded else loaded
+    return load_applied_spec(loaded, record) if record and record.founded else loaded
 
 
-def find_with_members(options: Options) -> Loaded:
+def find_spec_with_dropped_hosts(options: Options) -> Loaded:
     """Return the spec plus the hosts that were removed from it but are still nodes, for commands that inspect them.
 
     Raises SlothError.
     """
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     has_hosts = any(pool.hosts for pool in loaded.spec.pools)
     record = peek_record(options, loaded.spec.name) if has_hosts else None
-    if record is None or not record.document or all(is_specified(loaded.spec, lease) for lease in record.leases):
+    if record is None or not record.document or all(is_node_in_spec(loaded.spec, lease) for lease in record.leases):
         return loaded
-    dropped = {lease.name for lease in record.leases if not is_specified(loaded.spec, lease)}
+    dropped = {lease.name for lease in record.leases if not is_node_in_spec(loaded.spec, lease)}
     pools = {pool.name: pool for pool in loaded.spec.pools}
-    for former in from_document(record.document, spec_folder(loaded)).spec.pools:
+    for former in load_recorded_spec(record.document, spec_folder(loaded)).spec.pools:
         if hosts := [host for host in former.hosts if f"{former.name}-{host.name}" in dropped]:
             pool = pools.get(former.name, replace(former, hosts=(), count=0))
             pools[pool.name] = replace(pool, hosts=(*pool.hosts, *hosts), count=pool.count + len(hosts))
     return replace(loaded, spec=replace(loaded.spec, pools=tuple(pools.values())))
 
 
-def load_applied(loaded: Loaded, record: Record) -> Loaded:
+def load_applied_spec(loaded: Loaded, record: Record) -> Loaded:
     """Return the spec that was applied to the nodes, with the spec file's settings for reaching them. Raises ConfigError."""
     applied, written = record.nodes_document, loaded.raw["spec"]
     if not applied or applied == dict(loaded.raw):
         return loaded
-    spec = {key: value for key, value in applied["spec"].items() if key not in _PERMISSIONS} | _select(written, *_PERMISSIONS)
+    spec = {key: value for key, value in applied["spec"].items() if key not in _PERMISSIONS} | _pick_keys(written, *_PERMISSIONS)
     backup = loaded.spec.backup
-    if installed_schedule(record) == (backup.schedule, backup.to if backup.schedule else ""):  # perhaps by `backup schedule`
-        spec |= _select(written, "backup")
+    if get_installed_schedule(record) == (backup.schedule, backup.to if backup.schedule else ""):  # perhaps by `backup schedule`
+        spec |= _pick_keys(written, "backup")
     if providers := written.get("providers"):
         spec["providers"] = {**spec.get("providers", {}), **providers}
     if "ssh" in written.get("access", {}):
         spec["access"] = {**spec.get("access", {}), "ssh": written["access"]["ssh"]}
     spec["pools"] = _merge_pools(spec["pools"], written["pools"], record)
-    merged = from_document({**applied, "spec": spec}, spec_folder(loaded))
+    merged = load_recorded_spec({**applied, "spec": spec}, spec_folder(loaded))
     environment = replace(loaded.environment, replaced={})  # `providers` comes from the files, and the other secrets do not
     return replace(merged, files=loaded.files, copied=loaded.copied, environment=environment)
 
@@ -95,13 +95,13 @@ def with_addons_of(document: Document, source: Document, names: Collection[str] 
     return {**document, "spec": {**document["spec"], "addons": addons}}
 
 
-def select_upgraded(raw: Document, record: Record) -> dict[str, Any]:
+def select_upgrade_settings(raw: Document, record: Record) -> dict[str, Any]:
     """Return the spec that an upgrade applies: new node settings, but the applied nodes, addons, mesh and maintenance runs."""
     applied = record.nodes_document.get("spec", raw["spec"])
     written = {pool["name"]: pool for pool in raw["spec"]["pools"]}
-    pools = [{**written.get(pool["name"], pool), **_select(pool, "count", "hosts")} for pool in applied["pools"]]
-    spec = _replace_keys(raw["spec"], applied, *_ROUNDS, "isolateApplications")
-    return {**raw, "spec": {**spec, **_select(applied, "addons", "mesh"), "pools": pools}}
+    pools = [{**written.get(pool["name"], pool), **_pick_keys(pool, "count", "hosts")} for pool in applied["pools"]]
+    spec = _replace_keys(raw["spec"], applied, *_MAINTENANCE_KEYS, "isolateApplications")
+    return {**raw, "spec": {**spec, **_pick_keys(applied, "addons", "mesh"), "pools": pools}}
 
 
 def with_runtimes_of(document: Document, source: Document) -> dict[str, Any]:
@@ -112,8 +112,8 @@ def with_runtimes_of(document: Document, source: Document) -> dict[str, Any]:
 
 def load_for_runtime_patch(loaded: Loaded, record: Record) -> Loaded:
     """Return the applied spec with the file's containerd and runc. Raises ConfigError."""
-    document = with_runtimes_of(load_applied(loaded, record).raw, loaded.raw)
-    return replace(from_document(document, spec_folder(loaded)), files=loaded.files, copied=loaded.copied)
+    document = with_runtimes_of(load_applied_spec(loaded, record).raw, loaded.raw)
+    return replace(load_recorded_spec(document, spec_folder(loaded)), files=loaded.files, copied=loaded.copied)
 
 
 def with_applied_runtimes(record: Record, loaded: Loaded) -> Record:
@@ -126,10 +126,10 @@ def with_applied_runtimes(record: Record, loaded: Loaded) -> Record:
 
 
 def _replace_keys(values: Document, source: Document, *keys: str) -> dict[str, Any]:
-    return {key: value for key, value in values.items() if key not in keys} | _select(source, *keys)
+    return {key: value for key, value in values.items() if key not in keys} | _pick_keys(source, *keys)
 
 
-def _select(values: Document, *keys: str) -> dict[str, Any]:
+def _pick_keys(values: Document, *keys: str) -> dict[str, Any]:
     return {key: values[key] for key in keys if key in values}
 
 
@@ -140,15 +140,17 @@ def index_addons(document: Document) -> dict[str, object]:
 
 def is_new_reference(record: Record, loaded: Loaded, addon: str, key: str) -> bool:
     """Return whether the reference to a secret under this key of an addon's entry has not been applied yet."""
-    return addon not in record.addons or _find_reference(record.document, addon, key) not in _list_same(loaded, addon, key)
+    return addon not in record.addons or _find_reference(record.document, addon, key) not in _list_equivalent_references(
+        loaded, addon, key
+    )
 
 
 def is_replaced_reference(record: Record, loaded: Loaded, addon: str, key: str) -> bool:
     """Return whether the applied entry has another reference under this key, as after the rotation of a secret."""
-    return _find_reference(record.document, addon, key) not in (None, *_list_same(loaded, addon, key))
+    return _find_reference(record.document, addon, key) not in (None, *_list_equivalent_references(loaded, addon, key))
 
 
-def _list_same(loaded: Loaded, addon: str, key: str) -> list[object]:
+def _list_equivalent_references(loaded: Loaded, addon: str, key: str) -> list[object]:
     """List the spec's reference, and the main cluster's reference that it replaces in an environment."""
     reference = _find_reference(loaded.raw, addon, key)
     inherited = loaded.environment.replaced.get(str(reference.get("env"))) if isinstance(reference, Mapping) else None
@@ -179,25 +181,25 @@ def with_applied_labels(record: Record, loaded: Loaded) -> Record:
         name = pool["name"]
         if any(lease.pool == name for lease in record.leases):
             settings = {key: value for key, value in pools[name].items() if key not in _LABELS}
-            pools[name] = settings | _select(pool, *_LABELS)
+            pools[name] = settings | _pick_keys(pool, *_LABELS)
     spec = {**applied, "pools": list(pools.values())}
     if providers := written.get("providers"):  # a new pool may be the first at its cloud
         spec["providers"] = {**providers, **applied.get("providers", {})}
     document = {**record.document, "metadata": loaded.raw["metadata"], "spec": spec}
-    merged = from_document(document, spec_folder(loaded))
-    values = collect_values(merged.spec, record) | dict(record.host_values)
+    merged = load_recorded_spec(document, spec_folder(loaded))
+    values = collect_host_values(merged.spec, record) | dict(record.host_values)
     return replace(record, document=document, pins=collect_pins(record, loaded, is_whole_spec=False), host_values=values)
 
 
 def with_applied_spec(record: Record, loaded: Loaded, document: Document) -> Record:
     """Return the record after a run that has written all nodes from this document."""
     return replace(
-        with_former_keep(record, document),
+        with_previous_retention(record, document),
         document=dict(document),
         goal=replace(record.goal, document={}) if record.goal else None,
-        default_addons=record.default_addons if record.founded else defaults(loaded.spec.kubernetes.distribution),
+        default_addons=record.default_addons if record.founded else list_default_addons(loaded.spec.kubernetes.distribution),
         pins=collect_pins(record, loaded, is_whole_spec=document == loaded.raw),
-        host_values=collect_values(loaded.spec, record),
+        host_values=collect_host_values(loaded.spec, record),
     )
 
 

@@ -24,10 +24,10 @@ def expected_architectures(spec: ClusterSpec, record: Record | None = None) -> t
     return tuple(dict.fromkeys(filter(None, found)))
 
 
-def refuse_other_tags(artifacts: Sequence[Artifact]) -> None:
+def refuse_mixed_image_tags(artifacts: Sequence[Artifact]) -> None:
     """Raise ConfigError if an image's tag depends on the architecture: pods name one image for all nodes."""
     images = [each for each in artifacts if each.kind == "image"]
-    odd = [each for each in images if any(_differ(each, other) for other in images)]
+    odd = [each for each in images if any(_has_conflicting_tag(each, other) for other in images)]
     if odd:
         raise ConfigError(
             "artifacts/mixed-origins",
@@ -37,5 +37,5 @@ def refuse_other_tags(artifacts: Sequence[Artifact]) -> None:
         )
 
 
-def _differ(one: Artifact, other: Artifact) -> bool:
+def _has_conflicting_tag(one: Artifact, other: Artifact) -> bool:
     return one.name == other.name and one.origin != other.origin and one.ref != other.ref

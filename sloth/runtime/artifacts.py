@@ -25,10 +25,10 @@ from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import Components, minor, nearest_release
 from sloth.node_setup.credential_provider import credential_provider_needs
-from sloth.runtime.architectures import expected_architectures, refuse_other_tags
+from sloth.runtime.architectures import expected_architectures, refuse_mixed_image_tags
 from sloth.runtime.cluster_pins import with_cluster_pins
-from sloth.runtime.kept_version import version_of
-from sloth.runtime.local_engine import refuse_unsupported_engines
+from sloth.runtime.kept_version import choose_cluster_version
+from sloth.runtime.local_engine import require_supported_docker
 from sloth.runtime.lock_file import lock_path, peek_lock
 from sloth.runtime.references import require_cloud_addon_secrets
 
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from sloth.contracts.transport import Transport
 
 
-def deliver_versions(loaded: Loaded, command: Command, emit: Emit, record: Record | None = None) -> Mapping[str, Delivery]:
+def prepare_deliveries(loaded: Loaded, command: Command, emit: Emit, record: Record | None = None) -> Mapping[str, Delivery]:
     """Return the artifacts for the cluster's version and for the target of an unfinished upgrade, by version.
 
     A command that does not fetch gets placeholders for what is missing.
@@ -50,26 +50,30 @@ def deliver_versions(loaded: Loaded, command: Command, emit: Emit, record: Recor
         return {}
     may_found = command.lifecycle in ("creates", "restores")
     if record and may_found:
-        refuse_unsupported_engines(loaded.spec, record)
+        require_supported_docker(loaded.spec, record)
     if command.lifecycle == "restores" and not (record and record.kubernetes_version):  # the backup decides
         return {}
-    if command.reconciles and not (record and record.founded):
+    if command.reconciles_cluster and not (record and record.founded):
         require_cloud_addon_secrets(loaded)
-    version = choose_version(loaded, record, emit) if command.lifecycle == "creates" else version_of(loaded.spec, record)
+    version = (
+        choose_version(loaded, record, emit) if command.lifecycle == "creates" else choose_cluster_version(loaded.spec, record)
+    )
     wanted = [version, *([str(record.upgrade["to"])] if record and record.upgrade else [])]
-    if command.reconciles and not (record and record.founded) and uses_helm(chosen(loaded.spec, wanted[0])):
+    if command.reconciles_cluster and not (record and record.founded) and uses_helm(chosen(loaded.spec, wanted[0])):
         from sloth.manifests.helm import find_helm
 
         find_helm(loaded.spec.artifacts.mirror, loaded.spec.network.authorities_pem())  # before machines are paid for
     kinds = expected_architectures(loaded.spec, record)
     if not kinds and record and may_found:  # these ask the hosts first
         asking = emit if command.fetches else None
-        return {each: Delivery(by_architecture={}, components=_components(loaded, each, record, asking)) for each in wanted}
-    deliver_one = partial(deliver, fetching=command.fetches, compares=command.is_preview)
+        return {
+            each: Delivery(by_architecture={}, components=_choose_components(loaded, each, record, asking)) for each in wanted
+        }
+    deliver_one = partial(prepare_delivery, fetching=command.fetches, compares=command.is_preview)
     return {each: deliver_one(loaded, each, emit, beside=wanted, architectures=kinds, record=record) for each in wanted}
 
 
-def deliver(
+def prepare_delivery(
     loaded: Loaded,
     version: str,
     emit: Emit,
@@ -89,12 +93,14 @@ def deliver(
     spec = loaded.spec
     makers = [registry.provider(name) for name in dict.fromkeys(pool.provider for pool in spec.pools)]
     kinds = architectures or (AMD64,)
-    if registry.managed(spec.kubernetes.distribution) and not _own_needs(spec, version):  # its addons have no files
+    if registry.managed(spec.kubernetes.distribution) and not _list_version_needs(spec, version):  # its addons have no files
         return Delivery()
-    components = _components(loaded, version, record, emit if fetching else None, etcd=etcd)
-    with with_cluster_pins(loaded, record, partial(_needs, loaded, version, components), kinds, writes=fetching) as pinned:
+    components = _choose_components(loaded, version, record, emit if fetching else None, etcd=etcd)
+    with with_cluster_pins(
+        loaded, record, partial(_list_all_needs, loaded, version, components), kinds, writes=fetching
+    ) as pinned:
         if fetching:
-            artifacts = fetch(
+            artifacts = fetch_artifacts(
                 pinned,
                 emit,
                 version=version,
@@ -106,7 +112,7 @@ def deliver(
                 node_source=choose_node_source(spec),
             )
         else:
-            find = partial(_known_or_pinned, emit=emit) if compares and record and record.founded else known
+            find = partial(_find_known_or_pinned, emit=emit) if compares and record and record.founded else find_known_artifacts
             artifacts = tuple(each for kind in kinds for each in find(pinned, version, kind, components))
     files = tuple(each for each in artifacts if each.kind == "file" and each.architecture == kinds[0])
     nodes = {kind: tuple(each for each in artifacts if each.kind != "file" and each.architecture == kind) for kind in kinds}
@@ -119,7 +125,7 @@ def deliver(
         store=str(mirror_dir()),
         blobs=str(mirror_dir().with_name("blobs")),
         components=components,
-        nodes_download=do_nodes_download(spec),
+        nodes_download=uses_node_downloads(spec),
         untainted_images=list_untainted_images(chosen(spec, version, strict=False)),
     )
 
@@ -144,29 +150,29 @@ def choose_node_source(spec: ClusterSpec) -> NodeSource:
     return "mirror" if _get_mirror_url(spec) and spec.artifacts.source != "upstream" else "upload"
 
 
-def do_nodes_download(spec: ClusterSpec) -> bool:
+def uses_node_downloads(spec: ClusterSpec) -> bool:
     """Return whether nodes try to download their artifacts from the release servers."""
     return choose_node_source(spec) == "releases"
 
 
 def with_node_downloads(transport: Transport, spec: ClusterSpec, emit: Emit) -> Transport:
     """Return a transport that lets nodes download their artifacts, and that fetches locally any artifact it must upload."""
-    if not do_nodes_download(spec):
+    if not uses_node_downloads(spec):
         return transport
     from sloth.artifacts.fetch import Http, tls_context
     from sloth.artifacts.node_download.transport import DownloadingTransport
-    from sloth.artifacts.on_demand import OnDemand
+    from sloth.artifacts.on_demand import OnDemandDownloader
     from sloth.files.paths import cache_dir
 
     @cache
-    def open_store() -> OnDemand:
+    def open_store() -> OnDemandDownloader:
         http = Http(context=tls_context(spec.network.authorities_pem()))
-        return OnDemand(cache_dir(), emit, http=http, registries=_registries(spec, emit))
+        return OnDemandDownloader(cache_dir(), emit, http=http, registries=_build_registry_access(spec, emit))
 
     return DownloadingTransport(transport, spec, lambda artifacts: open_store().fetch(artifacts), emit)
 
 
-def _components(
+def _choose_components(
     loaded: Loaded, version: str, record: Record | None, emit: Emit | None = None, *, etcd: str = "", renew: bool = False
 ) -> Components:
     from sloth.runtime.components import choose_components
@@ -181,7 +187,7 @@ def mirror_dir() -> Path:
     return cache_dir() / "mirror"
 
 
-def fetch(
+def fetch_artifacts(
     loaded: Loaded,
     emit: Emit,
     *,
@@ -204,23 +210,25 @@ def fetch(
     `providers` that use the artifacts can work ahead during a build. The artifacts named in `update` get new pins.
     The mirror may lack what nodes get from `node_source`. Raises ConfigError, MachinesError, StateError or UsageError.
     """
-    from sloth.artifacts.ensure import ensure_each
+    from sloth.artifacts.ensure import ensure_for_architectures
     from sloth.runtime.components import pin_components
 
     spec = loaded.spec
-    exactly = version or version_of(spec)
+    exactly = version or choose_cluster_version(spec)
     with _artifacts_phase(emit), _explain_unreleased(spec, exactly):
         older = older or any(minor(other) < minor(exactly) for other in beside)
-        components = components or _components(loaded, exactly, record, emit, renew="all" in update)
-        needs = _needs(loaded, exactly, components, older=older, update=update)
-        others = [_own_needs(spec, other, _components(loaded, other, record)) for other in beside if other != exactly]
+        components = components or _choose_components(loaded, exactly, record, emit, renew="all" in update)
+        needs = _list_all_needs(loaded, exactly, components, older=older, update=update)
+        others = [
+            _list_version_needs(spec, other, _choose_components(loaded, other, record)) for other in beside if other != exactly
+        ]
         is_target = exactly != next(iter(beside), exactly)  # of an upgrade
         pinned = components
         if is_target and components and not update:
             # etcd may pass through the running version's current patch. Both pins stay, and the lock names the final one.
             pinned = peek_lock(loaded.files[0]).components(exactly) or components
-            others += [_own_needs(spec, exactly, pinned), _own_needs(spec, beside[0])]
-        artifacts = ensure_each(
+            others += [_list_version_needs(spec, exactly, pinned), _list_version_needs(spec, beside[0])]
+        artifacts = ensure_for_architectures(
             architectures,
             needs,
             source="build" if from_source else spec.artifacts.source,
@@ -232,12 +240,12 @@ def fetch(
             directory=directory,
             beside=[need for other in others for need in other],
             meanwhile=[ahead.work_ahead for ahead in providers if isinstance(ahead, WorksAhead)],
-            update=_names(update, needs),
-            registries=_registries(spec, emit),
+            update=_resolve_update_names(update, needs),
+            registries=_build_registry_access(spec, emit),
             authorities=spec.network.authorities_pem(),
             node_source=node_source,
         )
-        refuse_other_tags(artifacts)
+        refuse_mixed_image_tags(artifacts)
         pin_components(loaded, exactly, pinned)
         if not is_target:
             _pin_addons(loaded, exactly, artifacts)
@@ -255,14 +263,14 @@ def _artifacts_phase(emit: Emit) -> Iterator[None]:
         emit(Event(kind="phase-finished", phase="Artifacts", title="Artifacts", ok=ok))
 
 
-def _registries(spec: ClusterSpec, emit: Emit) -> Registries:
+def _build_registry_access(spec: ClusterSpec, emit: Emit) -> Registries:
     from sloth.artifacts.registry_access import Registries
 
     given = spec.kubernetes
     return Registries(mirrors=given.registries, logins=given.logins, note=lambda text: emit(Event(kind="note", title=text)))
 
 
-def _names(asked: Sequence[str], needs: Sequence[Need]) -> set[str]:
+def _resolve_update_names(asked: Sequence[str], needs: Sequence[Need]) -> set[str]:
     """Return the artifact names that `asked` selects, individually or as `all`. Raises UsageError for an unknown name."""
     names = {need.name for need in needs}
     if unknown := set(asked) - names - {"all"}:
@@ -275,7 +283,7 @@ def _names(asked: Sequence[str], needs: Sequence[Need]) -> set[str]:
     return names if "all" in asked else set(asked)
 
 
-def with_addons(loaded: Loaded, record: Record | None) -> Loaded:
+def with_default_addons(loaded: Loaded, record: Record | None) -> Loaded:
     """Return the spec with the default addons, and with the addon versions that are installed or else pinned in sloth.lock."""
     pinned = peek_lock(loaded.files[0]).addons()
     return replace(loaded, spec=with_defaults(loaded.spec, record, pinned))
@@ -315,21 +323,23 @@ def _explain_unreleased(spec: ClusterSpec, version: str) -> Iterator[None]:
         ) from None
 
 
-def known(loaded: Loaded, version: str = "", arch: str = AMD64, components: Components | None = None) -> tuple[Artifact, ...]:
+def find_known_artifacts(
+    loaded: Loaded, version: str = "", arch: str = AMD64, components: Components | None = None
+) -> tuple[Artifact, ...]:
     """Return the artifacts that are cached here or pinned for nodes to download.
 
     If any artifact is neither, return placeholders without digests.
     """
-    from sloth.artifacts.ensure import find_complete, required_needs
+    from sloth.artifacts.ensure import find_local_artifacts, select_required_needs
     from sloth.artifacts.layout import Variant
     from sloth.artifacts.lock import read_lock
     from sloth.files.paths import cache_dir
 
     spec = loaded.spec
     distribution = registry.distribution(spec.kubernetes.distribution)
-    version = version or version_of(spec)
-    needs = _needs(loaded, version, components or _components(loaded, version, None))
-    found = find_complete(
+    version = version or choose_cluster_version(spec)
+    needs = _list_all_needs(loaded, version, components or _choose_components(loaded, version, None))
+    found = find_local_artifacts(
         needs,
         cache=cache_dir(),
         lock_path=lock_path(loaded),
@@ -341,7 +351,7 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64, components: Comp
         return found
     needs = [
         need
-        for need in required_needs(needs, read_lock(lock_path(loaded)), arch=arch)
+        for need in select_required_needs(needs, read_lock(lock_path(loaded)), arch=arch)
         if not need.optional or spec.artifacts.source != "build"
     ]
     blank = [Artifact(name=n.name, version=n.version, kind=n.kind, sha256="", size=0, file="", roles=n.roles) for n in needs]
@@ -352,16 +362,16 @@ def known(loaded: Loaded, version: str = "", arch: str = AMD64, components: Comp
     )
 
 
-def _known_or_pinned(loaded: Loaded, version: str, arch: str, components: Components, *, emit: Emit) -> tuple[Artifact, ...]:
-    from sloth.artifacts.pinned import find_pinned
+def _find_known_or_pinned(loaded: Loaded, version: str, arch: str, components: Components, *, emit: Emit) -> tuple[Artifact, ...]:
+    from sloth.artifacts.pinned import find_pinned_artifacts
 
     spec = loaded.spec
-    artifacts = known(loaded, version, arch, components)
+    artifacts = find_known_artifacts(loaded, version, arch, components)
     if not any(each.is_placeholder for each in artifacts):
         return artifacts
     with _artifacts_phase(emit):
-        pinned = find_pinned(
-            _needs(loaded, version, components),
+        pinned = find_pinned_artifacts(
+            _list_all_needs(loaded, version, components),
             lock_path=lock_path(loaded),
             arch=arch,
             mirror=spec.artifacts.mirror,
@@ -379,14 +389,16 @@ def refuse_unbuildable(spec: ClusterSpec, version: str, delivery: Delivery) -> N
     """Raise the MachinesError that `up` would raise for an artifact that must be built but has no recipe."""
     if spec.artifacts.source != "build":
         return
-    from sloth.artifacts.build_from_source.source import require_recipes
+    from sloth.artifacts.build_from_source.source import require_buildable
 
     present = {artifact.name for artifact in delivery.artifacts if artifact.sha256 and artifact.origin == "source"}
-    missing = [need for need in _own_needs(spec, version, delivery.components) if not need.optional and need.name not in present]
-    require_recipes(missing, source_dirs(registry.distribution(spec.kubernetes.distribution)))
+    missing = [
+        need for need in _list_version_needs(spec, version, delivery.components) if not need.optional and need.name not in present
+    ]
+    require_buildable(missing, source_dirs(registry.distribution(spec.kubernetes.distribution)))
 
 
-def _needs(
+def _list_all_needs(
     loaded: Loaded, version: str, components: Components | None = None, *, older: bool = False, update: Sequence[str] = ()
 ) -> list[Need]:
     """List all needed artifacts. The artifacts for older clusters are included if the lock file pins them."""
@@ -402,20 +414,20 @@ def _needs(
     )
     own = [
         keep_pinned_version(need, read_lock(lock_path(loaded))) if need.earlier and not {need.name, "all"} & {*update} else need
-        for need in _own_needs(loaded.spec, version, components)
+        for need in _list_version_needs(loaded.spec, version, components)
     ]
     return [*own, *(more if older or pinned else ())]
 
 
-def _own_needs(spec: ClusterSpec, version: str, components: Components | None = None) -> list[Need]:
+def _list_version_needs(spec: ClusterSpec, version: str, components: Components | None = None) -> list[Need]:
     """List the artifacts that the spec's distribution, mesh, clouds and addons need for `version`."""
-    from sloth.runtime.components import distribution_needs
+    from sloth.runtime.components import list_distribution_needs
 
     addons = [need for each in chosen(spec, version, strict=False) for need in each.needs()]
     if registry.managed(spec.kubernetes.distribution):  # its nodes pull images themselves
         addons = [need for need in addons if need.kind == "file"]
-    own = distribution_needs(spec, version, components or {})
-    mesh = tailscale.needs() if spec.mesh.kind == "tailscale" else ()
+    own = list_distribution_needs(spec, version, components or {})
+    mesh = tailscale.list_needed_artifacts() if spec.mesh.kind == "tailscale" else ()
     return list(dict.fromkeys([*own, *mesh, *credential_provider_needs(spec), *addons]))  # addons share images
 
 
@@ -425,7 +437,7 @@ def source_dirs(distribution: Distribution) -> Path:
     return Path(str(module.__file__)).resolve().parent / "source"
 
 
-def pinned_images(loaded: Loaded, cloud: str) -> Mapping[str, str]:
+def read_pinned_images(loaded: Loaded, cloud: str) -> Mapping[str, str]:
     """A cloud's image ids by name, as pinned in sloth.lock. Raises StateError."""
     from sloth.artifacts.lock import read_lock
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sloth.model.event import Event
 
 # Commands, and groups of commands, that change neither a cluster nor its state.
-_READING = (
+_READ_ONLY_COMMANDS = (
     "addons history", "addons list", "addons outdated", "addons plan", "addons show", "app list", "app logs", "audit show",
     "audit verify", "autoscaler status", "backup list", "backup show", "certs check", "config", "cost", "doctor", "explain",
     "export", "forecast", "health", "help", "images list", "init", "list", "mesh check", "mesh export", "mesh status", "metrics",
@@ -32,10 +32,21 @@ _READING = (
     "tenants list", "tenants show", "tenants storage", "upgrade plan", "validate", "volumes list",
 )  # fmt: skip
 # These commands are idle most of the time, or write their own entries. Each of their runs that changes something is logged.
-_UNLOGGED = (*_READING, "approve", "ask", "autoscaler serve", "kubeconfig", "maintain", "mcp", "propose", "reconcile", "ui")
+_UNLOGGED = (
+    *_READ_ONLY_COMMANDS,
+    "approve",
+    "ask",
+    "autoscaler serve",
+    "kubeconfig",
+    "maintain",
+    "mcp",
+    "propose",
+    "reconcile",
+    "ui",
+)
 # The parameters that name a command's targets. Any other value may be a secret, and is left out.
 _TARGETS = ("name", "names", "node", "pool", "image", "images", "claim", "revision", "holder", "target", "replace")
-_OPEN: ContextVar[CommandEntry | None] = ContextVar("audited_command", default=None)
+_CURRENT_ENTRY: ContextVar[CommandEntry | None] = ContextVar("audited_command", default=None)
 
 
 class CommandEntry:
@@ -53,7 +64,7 @@ class CommandEntry:
         self._has_begun = True
         self._append({"event": "begin", **describe_change("run", "commands", self._command, cluster=self._cluster)})
 
-    def name_cluster(self, cluster: str) -> None:
+    def set_cluster(self, cluster: str) -> None:
         if cluster and not self._cluster:
             self._cluster = cluster
             self.begin()  # readers keep the last beginning with an ID
@@ -106,7 +117,7 @@ def run_logged(
     targets = [values[key] for key in _TARGETS if values.get(key)]
     words = [str(word) for target in targets for word in (target if isinstance(target, list) else [target])]
     entry = CommandEntry(options, " ".join([command, *(redact(word) for word in words if "=" not in word), *switches]))
-    token = _OPEN.set(entry)
+    token = _CURRENT_ENTRY.set(entry)
     try:
         with entry.ending():
             entry.begin()
@@ -115,17 +126,17 @@ def run_logged(
                 entry.result = flat([outcome.failure])[0].code if outcome.failure else f"exit {outcome.exit}"
             return outcome
     finally:
-        _OPEN.reset(token)
+        _CURRENT_ENTRY.reset(token)
 
 
 def is_in_logged_command() -> bool:
-    return _OPEN.get() is not None
+    return _CURRENT_ENTRY.get() is not None
 
 
-def name_cluster(cluster: str) -> None:
+def set_audited_cluster(cluster: str) -> None:
     """Add the cluster to the entry of the running command. The first cluster that a command opens is its target."""
-    if entry := _OPEN.get():
-        entry.name_cluster(cluster)
+    if entry := _CURRENT_ENTRY.get():
+        entry.set_cluster(cluster)
 
 
 class WriteLog:
@@ -142,9 +153,9 @@ class WriteLog:
         return self._log.waits(about)
 
     def begin(self, about: About) -> Begun | None:
-        from sloth.kube.request import is_dry
+        from sloth.kube.request import is_dry_run
 
-        if about.subject.is_connection or is_dry(about.request):
+        if about.subject.is_connection or is_dry_run(about.request):
             return None
         try:
             return self._log.begin(about)

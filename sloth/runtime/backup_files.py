@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from sloth.backup.age_header import MAX_HEADER, OneTimeKey, make_one_time_key
-from sloth.backup.cms import NotSealed
+from sloth.backup.cms import DecryptionError
 from sloth.backup.formats import decrypt_cms_volume, is_encrypted_with_cms
-from sloth.backup.place import Place
-from sloth.backup.state import note_damage
-from sloth.backup.stored_file import Damage, decrypt_pieces
-from sloth.backup.volumes import DecryptedCopy, KeptVolume
+from sloth.backup.place import BackupLocation
+from sloth.backup.state import record_damage
+from sloth.backup.stored_file import DamagedFileError, decrypt_chunks
+from sloth.backup.volumes import KeptVolume, OpenedVolumeBackup
 from sloth.engine.adapters import Adapters
 from sloth.errors import KubernetesError
 from sloth.files.folders import private
@@ -32,7 +32,7 @@ from sloth.runtime.transfer_progress import show_transfer
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
 
-_VALID = 6 * 3600  # seconds in which a node can begin or resume a download, even if this machine is away
+_URL_LIFETIME = 6 * 3600  # seconds in which a node can begin or resume a download, even if this machine is away
 
 
 class Run(Protocol):
@@ -49,37 +49,41 @@ class Run(Protocol):
 
 
 @contextmanager
-def scratch(context: Run) -> Iterator[Path]:
+def open_scratch_directory(context: Run) -> Iterator[Path]:
     """Yield a private temporary directory. The next run that holds the lock deletes the directories of killed runs."""
-    from sloth.backup.places import OPENED
+    from sloth.backup.places import DECRYPTED_PREFIX
 
     root = private(data_root(context.options) / "clusters" / context.loaded.spec.name)
-    with tempfile.TemporaryDirectory(prefix=OPENED, dir=root) as folder:
+    with tempfile.TemporaryDirectory(prefix=DECRYPTED_PREFIX, dir=root) as folder:
         yield Path(folder)
 
 
 @contextmanager
-def decrypted(context: Run, location: Place, file: str, *, sha256: str, key: Secret, title: str) -> Iterator[tuple[Path, str]]:
+def open_decrypted_file(
+    context: Run, location: BackupLocation, file: str, *, sha256: str, key: Secret, title: str
+) -> Iterator[tuple[Path, str]]:
     """Download, verify and decrypt a file; yields the result and its SHA-256. Raises SlothError."""
-    with scratch(context) as folder:
+    with open_scratch_directory(context) as folder:
         plain = folder / "opened"
         with closing(read_decrypted(context, location, file, sha256=sha256, key=key, title=title)) as pieces:
-            digest = _write(plain, pieces)
+            digest = _write_private_file(plain, pieces)
         yield plain, digest
 
 
 def read_decrypted(
-    context: Run, location: Place, file: str, *, sha256: str, key: Secret, title: str
+    context: Run, location: BackupLocation, file: str, *, sha256: str, key: Secret, title: str
 ) -> Generator[bytes, None, None]:
     """Yield a file's decrypted chunks without writing them to disk. Raises SlothError, at the latest after the last chunk."""
     try:
         with closing(read_with_progress(context.adapters.emit, location, file, title)) as pieces:
-            yield from decrypt_pieces(pieces, sha256=sha256, key=key, title=title)
-    except Damage as damage:
-        raise _noted(context, location, file, damage) from damage
+            yield from decrypt_chunks(pieces, sha256=sha256, key=key, title=title)
+    except DamagedFileError as damage:
+        raise _record_damage(context, location, file, damage) from damage
 
 
-def read_with_progress(emit: Callable[[Event], None], location: Place, file: str, title: str) -> Generator[bytes, None, None]:
+def read_with_progress(
+    emit: Callable[[Event], None], location: BackupLocation, file: str, title: str
+) -> Generator[bytes, None, None]:
     """Yield the chunks of a stored file, and report the download's progress. Raises StateError."""
     done, total = 0, location.size(file) or 0
     with show_transfer(emit, f"download {title}") as report:
@@ -90,30 +94,30 @@ def read_with_progress(emit: Callable[[Event], None], location: Place, file: str
             yield piece
 
 
-def open_copy(context: Run, location: Place, copy: VolumeCopy, key: Secret) -> DecryptedCopy:
+def open_volume_backup(context: Run, location: BackupLocation, copy: VolumeCopy, key: Secret) -> OpenedVolumeBackup:
     """Read and check the header of a volume backup and of its full backup. Raises KubernetesError for damage, or StateError."""
     base = _open_file(context, location, copy.parts[0], key) if copy.base else None
     return replace(_open_file(context, location, copy, key), base=base)
 
 
-def _open_file(context: Run, location: Place, copy: VolumeCopy, key: Secret) -> DecryptedCopy:
+def _open_file(context: Run, location: BackupLocation, copy: VolumeCopy, key: Secret) -> OpenedVolumeBackup:
     title = f"the backup of {copy.title}"
     size = location.size(copy.file)
     if size is None:
-        raise damaged(f"{title} was not found", location, copy.file)
+        raise build_damaged_error(f"{title} was not found", location, copy.file)
     if size != copy.size:
-        raise damaged(f"{title} does not match its manifest", location, f"it has {size} of {copy.size} bytes")
+        raise build_damaged_error(f"{title} does not match its manifest", location, f"it has {size} of {copy.size} bytes")
     head = location.head(copy.file, min(size, MAX_HEADER)) if size else b""
     try:
         one_time_key = None if is_encrypted_with_cms(head) else make_one_time_key(head, key)
-    except NotSealed as error:
-        raise _noted(context, location, copy.file, Damage(f"cannot open {title}: {error}")) from error
-    return _describe_copy(context, location, copy, key, one_time_key)
+    except DecryptionError as error:
+        raise _record_damage(context, location, copy.file, DamagedFileError(f"cannot open {title}: {error}")) from error
+    return _build_decrypted_backup(context, location, copy, key, one_time_key)
 
 
-def _describe_copy(
-    context: Run, location: Place, copy: VolumeCopy, key: Secret, one_time_key: OneTimeKey | None
-) -> DecryptedCopy:
+def _build_decrypted_backup(
+    context: Run, location: BackupLocation, copy: VolumeCopy, key: Secret, one_time_key: OneTimeKey | None
+) -> OpenedVolumeBackup:
     title, emit = f"the backup of {copy.title}", context.adapters.emit
     scheme, _, folder = location.address.partition("://")
 
@@ -121,54 +125,54 @@ def _describe_copy(
         pieces = location.pieces(copy.file)
         return pieces if one_time_key else decrypt_cms_volume(pieces, copy, key)
 
-    return DecryptedCopy(
+    return OpenedVolumeBackup(
         copy=copy,
         key=one_time_key,
         file=f"{folder}/{copy.file}" if scheme == "file" else "",
-        presign=partial(location.presign, copy.file, _VALID),
+        presign=partial(location.presign, copy.file, _URL_LIFETIME),
         read=read,
         show=partial(show_transfer, emit, f"read {title}"),
         note=lambda text: emit(Event(kind="note", title=text)),
-        note_damage=partial(_noted, context, location, copy.file),
+        note_damage=partial(_record_damage, context, location, copy.file),
     )
 
 
 @dataclass(frozen=True)
-class KeptCopies:
+class KeptVolumeBackups:
     """The volume backups made by `nodes replace --keep-volumes`. A dry run neither reads nor deletes them."""
 
     context: Run
     rehearse: bool
 
-    def open(self, kept: KeptVolume) -> DecryptedCopy:
+    def open(self, kept: KeptVolume) -> OpenedVolumeBackup:
         """Open the backup of a kept volume. Raises SlothError."""
         if self.rehearse:
-            return _describe_copy(self.context, self._place(), kept.copy, kept.require_key(), None)
-        return open_copy(self.context, self._place(), kept.copy, kept.require_key())
+            return _build_decrypted_backup(self.context, self._open_location(), kept.copy, kept.require_key(), None)
+        return open_volume_backup(self.context, self._open_location(), kept.copy, kept.require_key())
 
     def delete(self, kept: KeptVolume) -> None:
         if not self.rehearse:
-            self._place().delete(kept.copy.file)
+            self._open_location().delete(kept.copy.file)
 
-    def _place(self) -> Place:
-        from sloth.backup.catalogue import place_of
+    def _open_location(self) -> BackupLocation:
+        from sloth.backup.catalogue import open_backup_location
 
-        return place_of(self.context.options, self.context.loaded.spec)
+        return open_backup_location(self.context.options, self.context.loaded.spec)
 
 
-def damaged(summary: str, location: Place, detail: str = "") -> KubernetesError:
+def build_damaged_error(summary: str, location: BackupLocation, detail: str = "") -> KubernetesError:
     return KubernetesError("backup/damaged", summary, where=location.address, detail=detail, hint="sloth backup list")
 
 
-def _noted(context: Run, location: Place, file: str, damage: Damage) -> KubernetesError:
+def _record_damage(context: Run, location: BackupLocation, file: str, damage: DamagedFileError) -> KubernetesError:
     """Record the damage, whichever command found it, and return the error to raise. A dry run writes nothing."""
     location.seen.damaged[file] = damage.summary
     if context.options.dry_run is None:
-        note_damage(location, file, damage.summary)
-    return damaged(damage.summary, location, damage.detail)
+        record_damage(location, file, damage.summary)
+    return build_damaged_error(damage.summary, location, damage.detail)
 
 
-def _write(path: Path, pieces: Iterator[bytes]) -> str:
+def _write_private_file(path: Path, pieces: Iterator[bytes]) -> str:
     """Write a file with mode 0600; return its SHA-256."""
     from sloth.files.durable import explain_write_errors
 

@@ -7,11 +7,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from sloth.backup.catalogue import place_of
-from sloth.backup.on_control_plane import ControlPlanePlace, build_listing_command, is_on_control_plane
-from sloth.backup.place import Place
-from sloth.backup.places import OPENED, FolderPlace
-from sloth.backup.record import keyring
+from sloth.backup.catalogue import open_backup_location
+from sloth.backup.on_control_plane import ControlPlaneLocation, build_listing_command, is_on_control_plane
+from sloth.backup.place import BackupLocation
+from sloth.backup.places import DECRYPTED_PREFIX, DirectoryLocation
+from sloth.backup.record import get_keyring
 from sloth.config.load import Loaded
 from sloth.errors import Interrupted, ManyErrors, SlothError, StepError, flat
 from sloth.files.folders import private
@@ -22,38 +22,40 @@ from sloth.model.node import Login
 from sloth.model.options import Options
 from sloth.model.phase import PhaseRun
 from sloth.model.step import Ask, run_step
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.phases.looks import connect_phases
-from sloth.phases.silence import ask_answering
+from sloth.phases.silence import run_on_reachable_nodes
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import data_root, peek_record
 
 _HEAD_SIZE = 4096  # bytes; more than the encryption header of a volume backup
 
 
-def open_location(options: Options, loaded: Loaded) -> Place:
+def open_location(options: Options, loaded: Loaded) -> BackupLocation:
     """Open the backup location that holds all backups of a cluster. Raises SlothError."""
-    location = place_of(options, loaded.spec)
+    location = open_backup_location(options, loaded.spec)
     if not is_on_control_plane(loaded.spec):
         return location
-    nodes = _ControlPlane(options, loaded)
-    return ControlPlanePlace(location, nodes.list_files, nodes.download)
+    nodes = _ControlPlaneBackups(options, loaded)
+    return ControlPlaneLocation(location, nodes.list_files, nodes.download)
 
 
 @dataclass(frozen=True)
-class _ListStored:
+class _ListStoredBackups:
     by_node: dict[str, str] = field(default_factory=dict)
     title: str = "List the backups on the control plane"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         ask = Ask(title="list the stored backups", run=build_listing_command(_HEAD_SIZE))
-        cluster, answers = yield from ask_answering(cluster, self.title, {x.name: run_step(ask) for x in cluster.control_plane})
+        cluster, answers = yield from run_on_reachable_nodes(
+            cluster, self.title, {x.name: run_step(ask) for x in cluster.control_plane}
+        )
         self.by_node.update({name: answer.out for name, answer in answers.items()})
         return cluster
 
 
 @dataclass(frozen=True)
-class _ControlPlane:
+class _ControlPlaneBackups:
     options: Options
     loaded: Loaded
     logins: dict[str, Login] = field(default_factory=dict)
@@ -64,12 +66,12 @@ class _ControlPlane:
         An unreachable node causes only a warning, because it may be the reason for a restore.
         """
         record = peek_record(self.options, self.loaded.spec.name)
-        if record is None or not keyring(record):
+        if record is None or not get_keyring(record):
             return []
         servers = {lease.name for lease in record.leases if lease.role == "control-plane" and record.node(lease.name).joined}
         if not servers:
             return []
-        phase, cause = _ListStored(), "no response"
+        phase, cause = _ListStoredBackups(), "no response"
         try:
             with run_context(self.options, self.loaded, LOOKUP, lock=False, quiet=True) as context:
                 cluster = context.attempt([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
@@ -79,7 +81,7 @@ class _ControlPlane:
         except (SlothError, ManyErrors) as error:
             cause = flat([error])[0].summary
         if unreachable := sorted(servers - set(self.logins)):
-            self.options.user.warn(f"the backups on {name_some(unreachable)} cannot be used: {cause}")
+            self.options.user.warn(f"the backups on {format_short_list(unreachable)} cannot be used: {cause}")
         return [(name, phase.by_node[name]) for name in self.logins]
 
     def download(self, node: str, path: str) -> Iterator[bytes]:
@@ -88,10 +90,10 @@ class _ControlPlane:
 
         parent = cluster_dir(data_root(self.options), self.loaded.spec.name)
         private(parent)
-        with TemporaryDirectory(prefix=OPENED, dir=parent) as folder:
+        with TemporaryDirectory(prefix=DECRYPTED_PREFIX, dir=parent) as folder:
             done = save_output(self.logins[node], 'cat -- "$1"', f"fetch {path}", Path(folder, "file"), path=path)
             if done.exit:
                 raise StepError(
                     "backup/fetch", f"{node}: cannot read {path}", detail=done.err, where=node, hint="sloth backup list"
                 )
-            yield from FolderPlace(Path(folder)).pieces("file")
+            yield from DirectoryLocation(Path(folder)).pieces("file")

@@ -6,14 +6,14 @@ from dataclasses import dataclass, replace
 
 from sloth.backup.catalogue import search_catalogue
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import Place
-from sloth.backup.record import keyring, require_private_key, with_keyring
-from sloth.backup.rotation import describe_newer_key, make_successor, with_successor
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import get_keyring, require_private_key, with_merged_keys
+from sloth.backup.rotation import describe_newer_key, generate_successor_keys, with_successor_keys
 from sloth.errors import KubernetesError
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.runtime.confirmation import ask
+from sloth.runtime.confirmation import ask_yes_no
 
 
 @dataclass(frozen=True)
@@ -26,18 +26,20 @@ class Consent:
     def apply(self, record: Record) -> Record:
         """Return the record that trusts the backup from now on. A replaced key is not reused in the restored cluster."""
         if self.is_key_replaced:
-            record = with_successor(record, make_successor(record))
+            record = with_successor_keys(record, generate_successor_keys(record))
         if not self.digest:
             return record
-        return with_keyring(record, [replace(keyring(record)[0], vouches_for=frozenset([self.digest]))])
+        return with_merged_keys(record, [replace(get_keyring(record)[0], vouches_for=frozenset([self.digest]))])
 
 
-def require_trust(options: Options, location: Place, record: Record, manifest: Manifest, *, allowed: bool | None) -> Consent:
+def require_trusted_backup(
+    options: Options, location: BackupLocation, record: Record, manifest: Manifest, *, allowed: bool | None
+) -> Consent:
     """Require the backup's private key and, if the backup is doubtful, the user's consent. Raises SlothError.
 
     `allowed`: whether `--allow-data-loss` was given. A command without that flag passes None, and asks.
     """
-    require_private_key(keyring(record), manifest.sealed_for, f"open {manifest.name}")
+    require_private_key(get_keyring(record), manifest.sealed_for, f"open {manifest.name}")
     rows = search_catalogue(location, manifest.cluster, record, named=manifest.name).rows
     row = next((row for row in rows if row.contents == manifest), None)
     if row is None:
@@ -53,7 +55,7 @@ def require_trust(options: Options, location: Place, record: Record, manifest: M
     elif allowed is not None:
         hint = f"if you know that it is genuine, add {ALLOW_DATA_LOSS}"
         raise KubernetesError("backup/untrusted", summary, detail=reason, where=location.address, hint=hint)
-    elif not options.user.can_answer or not ask(options.user, f"{summary}; {reason}. Continue?"):
+    elif not options.user.can_answer or not ask_yes_no(options.user, f"{summary}; {reason}. Continue?"):
         hint = "sloth explain backup/untrusted"
         raise KubernetesError("backup/untrusted", summary, detail=reason, where=location.address, hint=hint)
     return Consent(row.digest, is_key_replaced=bool(newer))

@@ -27,7 +27,7 @@ def collect_pins(record: Record, loaded: Loaded, *, is_whole_spec: bool) -> str:
 
     A run that has applied only a part of the spec may come from an older checkout, so the other stored pins are kept.
     """
-    from sloth.artifacts.entries import dump, load
+    from sloth.artifacts.entries import dump_index, parse_index
     from sloth.artifacts.lock import read_lock
 
     path = lock_path(loaded)
@@ -35,8 +35,8 @@ def collect_pins(record: Record, loaded: Loaded, *, is_whole_spec: bool) -> str:
         return record.pins
     own = read_lock(path)
     files = {pin.file for pin in own.entries}
-    others = [pin for pin in load(record.pins) if pin.file not in files] if record.pins and not is_whole_spec else []
-    return dump([*own.entries, *others], own.images, own.more) if others else path.read_text(encoding="utf-8-sig")
+    others = [pin for pin in parse_index(record.pins) if pin.file not in files] if record.pins and not is_whole_spec else []
+    return dump_index([*own.entries, *others], own.images, own.more) if others else path.read_text(encoding="utf-8-sig")
 
 
 @contextmanager
@@ -48,24 +48,24 @@ def with_cluster_pins(
     The user's lock file is changed only if `writes` is set.
     """
     from sloth.artifacts.ensure import is_pinned
-    from sloth.artifacts.entries import dump, load
+    from sloth.artifacts.entries import dump_index, parse_index
     from sloth.artifacts.lock import Lock, read_lock
 
     own, missing = Lock(None), []
     if record and record.founded and record.pins:
         own = read_lock(lock_path(loaded))
         files = {pin.file for pin in own.entries}
-        missing = [pin for pin in load(record.pins) if pin.file not in files]
+        missing = [pin for pin in parse_index(record.pins) if pin.file not in files]
     if missing and own.entries:  # a pin that the file has dropped, with its addon or its version, must not come back
         unpinned = {need.name for need in list_needs() if not all(is_pinned(need, own, each) for each in architectures)}
         missing = [pin for pin in missing if pin.name in unpinned]
     if not missing:
         yield loaded
     elif writes and own.path:
-        own.add_missing(missing)
+        own.add_missing_pins(missing)
         yield loaded
     else:
-        with with_temporary_lock(loaded, dump([*own.entries, *missing], own.images, own.more)) as pinned:
+        with with_temporary_lock(loaded, dump_index([*own.entries, *missing], own.images, own.more)) as pinned:
             yield pinned
 
 

@@ -25,7 +25,7 @@ from sloth.kube.connection import Connection, Impersonation
 from sloth.kube.kubeconfig import NO_OVERRIDES, Overrides, load
 from sloth.kube.retry import Policy
 from sloth.model.options import Options
-from sloth.runtime.audit import name_cluster
+from sloth.runtime.audit import set_audited_cluster
 
 if TYPE_CHECKING:
     from contextlib import AbstractContextManager
@@ -75,9 +75,9 @@ class Fleet:
     @cached_property
     def managed(self) -> list[str]:
         """Names of the clusters that sloth created. Raises UsageError, StateError."""
-        from sloth.runtime.spec import known_clusters
+        from sloth.runtime.spec import list_cluster_names
 
-        return known_clusters(self._options)
+        return list_cluster_names(self._options)
 
     @cached_property
     def stored(self) -> list[str]:
@@ -159,7 +159,7 @@ class Fleet:
         if selection.timeout:
             settings = {"policy": Policy(attempts=1), **settings}
         connection = self.resolve(selection, report)
-        name_cluster(connection.name)
+        set_audited_cluster(connection.name)
         observers = [audit, *observers, *tracing.list_observers()]
         return Client(connection, cache=lambda: cache_dir() / "kube", observers=observers, **settings)
 

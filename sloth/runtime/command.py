@@ -20,15 +20,15 @@ from typer._click import exceptions as click
 from typer.core import TyperCommand, TyperGroup
 
 from sloth.model import limits
-from sloth.model.commands import list_idle_options, opens_runs
+from sloth.model.commands import can_connect_to_nodes, list_ineffective_options
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
-from sloth.model.words import printable
-from sloth.runtime.duration_option import Duration, find_durations
+from sloth.model.words import make_printable
+from sloth.runtime.duration_option import DurationOption, find_durations
 from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets
 from sloth.runtime.flags import Json, output_format_flag
 from sloth.runtime.forwarded_words import find_misread_option
-from sloth.runtime.help_text import PANEL, format_command
-from sloth.runtime.prompts import with_terminal
+from sloth.runtime.help_text import PANEL, format_command_help
+from sloth.runtime.prompts import with_terminal_user
 from sloth.runtime.run_command import execute
 
 Files = Annotated[
@@ -65,7 +65,7 @@ StateUrl = Annotated[
 ]
 
 
-def _valid_factor(text: str) -> str:
+def _validate_timeout_factor(text: str) -> str:
     try:
         limits.parse_factor(text)
     except ValueError as error:
@@ -79,12 +79,12 @@ TimeoutFactor = Annotated[
         limits.OPTION,
         envvar=limits.VARIABLE,
         metavar="NUMBER",
-        callback=_valid_factor,
-        help=f"Multiply all time limits, for slow machines: 1 to {limits.LARGEST}.",
+        callback=_validate_timeout_factor,
+        help=f"Multiply all time limits, for slow machines: 1 to {limits.MAX_FACTOR}.",
         show_default=False,
     ),
 ]
-_LOCK_TIMEOUT = Duration(
+_LOCK_TIMEOUT = DurationOption(
     "--lock-timeout", max="1d", help="Wait for another run's lock. Default: 10m for the autoscaler, backups and maintenance."
 )
 LockTimeout = Annotated[str | None, typer.Option(_LOCK_TIMEOUT.name, metavar="TIME", help=_LOCK_TIMEOUT.help, show_default=False)]
@@ -93,12 +93,12 @@ SummaryFile = Annotated[
     typer.Option("--summary", help="Append a Markdown summary to this file ($GITHUB_STEP_SUMMARY).", show_default=False),
 ]
 SpecFile = Annotated[Path | None, typer.Argument(metavar="[FILE]", help="Cluster spec. Default: the nearest sloth.yaml.")]
-_TYPED: ContextVar[tuple[str, ...]] = ContextVar("typed", default=())
-_NAME: ContextVar[str] = ContextVar("name", default="")
-_EMPTY: ContextVar[tuple[str, ...]] = ContextVar("empty", default=())
+_TYPED_WORDS: ContextVar[tuple[str, ...]] = ContextVar("typed", default=())
+_COMMAND_NAME: ContextVar[str] = ContextVar("name", default="")
+_EMPTY_TARGETS: ContextVar[tuple[str, ...]] = ContextVar("empty", default=())
 
 
-def _shared(panel: str = PANEL, output: Any = Output) -> list[inspect.Parameter]:
+def _build_shared_parameters(panel: str = PANEL, output: Any = Output) -> list[inspect.Parameter]:
     hints: dict[str, tuple[Any, Any]] = {
         "files": (Files, None),
         "env": (Env, ""),
@@ -121,7 +121,7 @@ def _shared(panel: str = PANEL, output: Any = Output) -> list[inspect.Parameter]
     return parameters
 
 
-def verb(
+def subcommand(
     app: typer.Typer,
     name: str,
     *,
@@ -155,26 +155,26 @@ def verb(
             }
             shared["verbose"] = values.pop("verbose") or shared["debug"]
             files = tuple(values.pop("files") or ())
-            options = with_terminal(Options(files=files, command=_TYPED.get(), **shared))
+            options = with_terminal_user(Options(files=files, command=_TYPED_WORDS.get(), **shared))
 
             def work() -> Outcome:
                 for key, duration in durations.items():
                     if values[key] is not None:
                         values[key] = duration.parse(values[key])
                 options.lock_wait.timeout = values.pop("lock_timeout")
-                with limits.factor_of(options.timeout_factor):
-                    outcome = _run_verb(function, options, values, hints)
-                return replace(outcome, text=printable(outcome.text, lines=True))  # it may quote nodes and clusters
+                with limits.override_timeout_factor(options.timeout_factor):
+                    outcome = _run_subcommand(function, options, values, hints)
+                return replace(outcome, text=make_printable(outcome.text, lines=True))  # it may quote nodes and clusters
 
-            code = execute(options, work, _NAME.get() or name)
+            code = execute(options, work, _COMMAND_NAME.get() or name)
             if code:
                 raise typer.Exit(code)
 
-        parameters = [*own, *_shared(output=output)]
+        parameters = [*own, *_build_shared_parameters(output=output)]
         command.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
         command.__annotations__ = {parameter.name: parameter.annotation for parameter in parameters}
         del command.__wrapped__  # Typer would look through it to the original signature
-        app.command(name, **{"cls": Verb, **settings})(command)
+        app.command(name, **{"cls": ClusterCommand, **settings})(command)
         return command
 
     return register
@@ -185,7 +185,7 @@ def _refuse_file_as_cluster(name: str) -> None:
         raise click.UsageError("-c and --cluster take a cluster's name, not a file")
 
 
-def _run_verb(function: Callable[..., Outcome], options: Options, values: dict[str, Any], hints: dict[str, Any]) -> Outcome:
+def _run_subcommand(function: Callable[..., Outcome], options: Options, values: dict[str, Any], hints: dict[str, Any]) -> Outcome:
     from sloth.runtime.audit import run_logged
     from sloth.runtime.lock_retry import retry_while_locked
     from sloth.runtime.restart import restart_after_catch_up
@@ -199,11 +199,11 @@ def _run_verb(function: Callable[..., Outcome], options: Options, values: dict[s
     parameters = {str(each.default): name for name, each in declared if isinstance(each, typer.models.OptionInfo)}
     is_selected = options.files or options.env or options.cluster or values.get("kubeconfig")
     refuse_empty_targets(
-        _EMPTY.get(),
-        uses_data_dir=not options.state_dir and "--state-dir" not in list_idle_options(_NAME.get()),
+        _EMPTY_TARGETS.get(),
+        uses_data_dir=not options.state_dir and "--state-dir" not in list_ineffective_options(_COMMAND_NAME.get()),
         uses_kubeconfig="kubeconfig" in values and not is_selected,
     )
-    if (options.env or options.files[1:]) and opens_runs(_NAME.get()):
+    if (options.env or options.files[1:]) and can_connect_to_nodes(_COMMAND_NAME.get()):
         from sloth.runtime.missing_record import fetch_main_record
 
         fetch_main_record(options)
@@ -211,25 +211,27 @@ def _run_verb(function: Callable[..., Outcome], options: Options, values: dict[s
         from sloth.runtime.overlays import refuse_other_cluster
 
         refuse_other_cluster(options)
-    return run_logged(options, _NAME.get(), values, parameters, lambda: run_with_waivers(attempt, options, values, parameters))
+    return run_logged(
+        options, _COMMAND_NAME.get(), values, parameters, lambda: run_with_waivers(attempt, options, values, parameters)
+    )
 
 
-def _words_of(ctx: Any) -> tuple[str, ...]:
-    return (*_words_of(ctx.parent), ctx.info_name) if ctx.parent else ()
+def _get_command_path(ctx: Any) -> tuple[str, ...]:
+    return (*_get_command_path(ctx.parent), ctx.info_name) if ctx.parent else ()
 
 
-class Verb(TyperCommand):
+class ClusterCommand(TyperCommand):
     """A command for one cluster. The cluster's name is an option, because most people work in the folder of its spec."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> Any:
         """Parse the arguments. Raises Typer's UsageError: exit code 2."""
-        _TYPED.set((*_words_of(ctx), *args))
-        _NAME.set(" ".join(_words_of(ctx)))
+        _TYPED_WORDS.set((*_get_command_path(ctx), *args))
+        _COMMAND_NAME.set(" ".join(_get_command_path(ctx)))
         own = args[: args.index("--")] if "--" in args else list(args)
         has_dashes, rest = "--" in args, super().parse_args(ctx, args)
         if not (has_dashes or ctx.resilient_parsing) and (misread := find_misread_option(self, own)):
             raise click.UsageError(f"{misread} is an option of sloth here; write the other program's options after `--`")
-        _EMPTY.set(self._find_empty_targets(ctx, own))
+        _EMPTY_TARGETS.set(self._find_empty_targets(ctx, own))
         return rest
 
     def _find_empty_targets(self, ctx: Any, own: list[str]) -> tuple[str, ...]:
@@ -237,7 +239,7 @@ class Verb(TyperCommand):
         if not any(not word.strip() or word.rstrip().endswith("=") for word in own):
             return ()
         values, _, given = self.make_parser(ctx).parse_args(own)
-        targets = TARGET_OPTIONS - list_idle_options(_NAME.get())
+        targets = TARGET_OPTIONS - list_ineffective_options(_COMMAND_NAME.get())
         names = []
         for parameter in given:
             value = values.get(parameter.name or "")
@@ -251,14 +253,14 @@ class Verb(TyperCommand):
         return tuple(dict.fromkeys(names))
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
-        formatter.write(format_command(self, " ".join(_words_of(ctx))))
+        formatter.write(format_command_help(self, " ".join(_get_command_path(ctx))))
 
 
 class Group(TyperGroup):
     """A group of commands, with sloth's layout of help."""
 
     def format_help(self, ctx: Any, formatter: Any) -> None:
-        formatter.write(format_command(self, " ".join(_words_of(ctx))))
+        formatter.write(format_command_help(self, " ".join(_get_command_path(ctx))))
 
 
 def take_spec_argument(values: dict[str, Any], key: str = "file") -> None:

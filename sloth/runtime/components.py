@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth import registry
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.artifacts.entries import Entry
 from sloth.artifacts.lock import read_lock
 from sloth.artifacts.store import Store
@@ -17,17 +17,17 @@ from sloth.contracts.components import PinsComponents
 from sloth.contracts.provider import Emit
 from sloth.errors import MachinesError
 from sloth.files.paths import cache_dir
-from sloth.model.architecture import this_machine
+from sloth.model.architecture import get_local_platform
 from sloth.model.artifact import Need
 from sloth.model.event import Event
 from sloth.model.limits import stretched
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
-from sloth.model.versions import RUNTIMES, Components, minor_text, numbers
-from sloth.node_setup.cni import raised_cni, with_cni_version
-from sloth.runtime.kept_version import is_untested, listed_versions, written_runtimes
+from sloth.model.versions import RUNTIMES, Components, format_minor_version, parse_version_numbers
+from sloth.node_setup.cni import choose_cni_component, with_cni_version
+from sloth.runtime.kept_version import get_spec_runtime_versions, is_untested, list_distribution_versions
 from sloth.runtime.lock_file import lock_path, peek_lock
-from sloth.runtime.mirror_versions import list_mirror, uses_mirror
+from sloth.runtime.mirror_versions import read_mirror_index, uses_mirror
 from sloth.versions.data import version_data
 
 if TYPE_CHECKING:
@@ -52,37 +52,42 @@ def choose_components(
     """
     spec = loaded.spec
     plugin = registry.distribution(spec.kubernetes.distribution)
-    found = _recorded(version, record)
-    running = _recorded(record.kubernetes_version, record) if record and record.founded else {}
+    found = _get_recorded_components(version, record)
+    running = _get_recorded_components(record.kubernetes_version, record) if record and record.founded else {}
     if not isinstance(plugin, PinsComponents):
         is_listed = spec.kubernetes.distribution in version_data().releases
-        return raised_cni(found, running) if is_listed else {}
+        return choose_cni_component(found, running) if is_listed else {}
     if not found and not renew:
         lock = peek_lock(loaded.files[0])
-        found = lock.components(version) or _listed(spec, plugin, version, lock.entries)
+        found = lock.components(version) or _detect_legacy_components(spec, plugin, version, lock.entries)
     if not found and emit and is_untested(spec, version):
-        found = _named(loaded, plugin, version, emit)
+        found = _query_release_components(loaded, plugin, version, emit)
     if not found:
-        found = _listed(spec, plugin, version, list_mirror(spec))
+        found = _detect_legacy_components(spec, plugin, version, read_mirror_index(spec))
     default = plugin.default_components(version)
-    components = {**_with_newest_runtimes({**default, **found}, default, running), **written_runtimes(spec)}
+    components = {**_with_newest_runtimes({**default, **found}, default, running), **get_spec_runtime_versions(spec)}
     return plugin.with_etcd(components, etcd) if etcd else components
 
 
-def restored_components(loaded: Loaded, version: str, record: Record, etcd: str, emit: Emit) -> Components:
+def choose_restore_components(loaded: Loaded, version: str, record: Record, etcd: str, emit: Emit) -> Components:
     """Return the components for new machines, preferring those with the backup's `etcd`. Raises SlothError."""
     current = choose_components(loaded, version, None, emit)
     if not current:
         return {}
     recorded = record.components.get(version, current)
-    for components in (recorded, current, _unrecorded(loaded.spec, version)):
-        needs = [need for need in distribution_needs(loaded.spec, version, {**current, **components}) if need.name == "etcdutl"]
-        if any(numbers(etcd) in (numbers(need.version), numbers(need.source_version)) for need in needs):
+    for components in (recorded, current, _get_legacy_components(loaded.spec, version)):
+        needs = [
+            need for need in list_distribution_needs(loaded.spec, version, {**current, **components}) if need.name == "etcdutl"
+        ]
+        if any(
+            parse_version_numbers(etcd) in (parse_version_numbers(need.version), parse_version_numbers(need.source_version))
+            for need in needs
+        ):
             return _with_newest_runtimes({**current, **components}, recorded)
     return recorded
 
 
-def distribution_needs(spec: ClusterSpec, version: str, components: Components) -> Sequence[Need]:
+def list_distribution_needs(spec: ClusterSpec, version: str, components: Components) -> Sequence[Need]:
     plugin = registry.distribution(spec.kubernetes.distribution)
     if components and isinstance(plugin, PinsComponents):
         return with_cni_version(plugin.needs_with(version, components), components)
@@ -92,33 +97,33 @@ def distribution_needs(spec: ClusterSpec, version: str, components: Components) 
 
 def pin_components(loaded: Loaded, version: str, components: Components) -> None:
     """Write the components to sloth.lock, unless it is a lock of an earlier sloth, which stays as it is. Raises StateError."""
-    earlier = _unrecorded(loaded.spec, version)
+    earlier = _get_legacy_components(loaded.spec, version)
     implied = bool(earlier) and earlier.items() <= components.items()
     read_lock(lock_path(loaded)).pin_components(version, {} if implied else components)
 
 
 def _with_newest_runtimes(components: Components, *others: Components) -> Components:
     """Raise runtimes and CNI plugins to the newest of all. The result is recorded, so that older data never lowers them."""
-    raised = {**components, **raised_cni(components, *others)}
+    raised = {**components, **choose_cni_component(components, *others)}
     for name in raised.keys() & RUNTIMES:
-        raised[name] = max((row.get(name, "") for row in (components, *others)), key=numbers)
+        raised[name] = max((row.get(name, "") for row in (components, *others)), key=parse_version_numbers)
     return raised
 
 
-def _recorded(version: str, record: Record | None) -> Components:
+def _get_recorded_components(version: str, record: Record | None) -> Components:
     if not record or version not in (record.kubernetes_version, record.upgrade.get("to")):
         return {}
     return record.components.get(version, {})
 
 
-def _unrecorded(spec: ClusterSpec, version: str) -> Components:
-    return version_data().unrecorded.get(spec.kubernetes.distribution, {}).get(minor_text(version), {})
+def _get_legacy_components(spec: ClusterSpec, version: str) -> Components:
+    return version_data().unrecorded.get(spec.kubernetes.distribution, {}).get(format_minor_version(version), {})
 
 
-def _listed(spec: ClusterSpec, plugin: PinsComponents, version: str, entries: Sequence[Entry]) -> Components:
+def _detect_legacy_components(spec: ClusterSpec, plugin: PinsComponents, version: str, entries: Sequence[Entry]) -> Components:
     """Return the components of an earlier sloth release if the lock file or mirror has only those, and otherwise nothing."""
-    earlier = _unrecorded(spec, version)
-    if not earlier or version not in listed_versions(entries, spec.kubernetes.distribution):
+    earlier = _get_legacy_components(spec, version)
+    if not earlier or version not in list_distribution_versions(entries, spec.kubernetes.distribution):
         return {}
     listed = {(entry.name, entry.version) for entry in entries}
 
@@ -129,10 +134,10 @@ def _listed(spec: ClusterSpec, plugin: PinsComponents, version: str, entries: Se
     return earlier if has_images(earlier) and not has_images(plugin.default_components(version)) else {}
 
 
-def _named(loaded: Loaded, plugin: PinsComponents, version: str, emit: Emit) -> Components:
+def _query_release_components(loaded: Loaded, plugin: PinsComponents, version: str, emit: Emit) -> Components:
     program = f"{loaded.spec.kubernetes.distribution} {version}"
     try:
-        return plugin.named_components(version, partial(_run, loaded, emit))
+        return plugin.named_components(version, partial(_download_and_run, loaded, emit))
     except _CannotRunHere as error:
         text = f"{program} cannot name its components here ({error}): using those of the newest known release"
         emit(Event(kind="warning", title=text))
@@ -146,10 +151,10 @@ def _named(loaded: Loaded, plugin: PinsComponents, version: str, emit: Emit) -> 
         ) from None
 
 
-def _run(loaded: Loaded, emit: Emit, need: Need, arguments: Sequence[str]) -> str:
+def _download_and_run(loaded: Loaded, emit: Emit, need: Need, arguments: Sequence[str]) -> str:
     """Download and verify a program, run it on this machine, and return its output."""
     spec = loaded.spec
-    system, arch = this_machine()
+    system, arch = get_local_platform()
     if system != need.system:
         raise _CannotRunHere(f"it runs only on {need.system}")
     if spec.artifacts.source == "build":
@@ -158,7 +163,7 @@ def _run(loaded: Loaded, emit: Emit, need: Need, arguments: Sequence[str]) -> st
     # A mirror of its own: the local one must not list a version of which it has a single file.
     with store.scratch() as folder:
         try:
-            (artifact,) = ensure(
+            (artifact,) = ensure_artifacts(
                 [need],
                 source="mirror" if uses_mirror(spec) else "upstream",
                 mirror=spec.artifacts.mirror,

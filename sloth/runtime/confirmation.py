@@ -18,7 +18,7 @@ def can_ask(options: Options) -> bool:
     return options.user.can_answer and options.dry_run is None and not has_yes
 
 
-def require_answers(user: User, question: str) -> None:
+def require_interactive_user(user: User, question: str) -> None:
     """Raise UsageError with the question if nobody can answer it, as in CI."""
     if not user.can_answer:
         raise UsageError(
@@ -29,7 +29,7 @@ def require_answers(user: User, question: str) -> None:
         )
 
 
-def is_accepted(user: User, question: str) -> bool:
+def is_auto_accepted(user: User, question: str) -> bool:
     """Return whether a flag answers every question. If so, the question is printed, or noted for a dry run."""
     if not isinstance(user, AcceptingUser):
         return False
@@ -37,17 +37,17 @@ def is_accepted(user: User, question: str) -> bool:
     return True
 
 
-def ask(user: User, question: str) -> bool:
+def ask_yes_no(user: User, question: str) -> bool:
     """Ask for yes or no. Raises UsageError if nobody can answer."""
-    if user.has_confirmed(question) or is_accepted(user, question):
+    if user.has_confirmed(question) or is_auto_accepted(user, question):
         return True
-    require_answers(user, question)
+    require_interactive_user(user, question)
     return user.ask(question)
 
 
 def confirm(user: User, question: str) -> None:
     """Continue only after a yes. Raises UsageError."""
-    if not ask(user, question):
+    if not ask_yes_no(user, question):
         raise UsageError("usage/not-confirmed", "not confirmed: nothing was changed", hint="add --yes")
 
 
@@ -58,19 +58,19 @@ def make_confirm(user: User, *, yes: bool) -> Callable[[str], None]:
 
 def confirm_data_loss(user: User, cluster: str, text: str) -> None:
     """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
-    if not _ask_name(user, cluster, text, "continue"):
+    if not _ask_for_cluster_name(user, cluster, text, "continue"):
         raise UsageError("usage/not-confirmed", "the cluster's name was not confirmed: nothing was changed", hint="add --yes")
 
 
 def confirm_deletion(user: User, cluster: str, resources: list[str], more: str = "") -> None:
     """Show what will be deleted, and continue only after the cluster's name was typed. Raises UsageError."""
     listed = "\n  ".join([f"These {len(resources)} resources of {cluster} will be deleted:", *resources])
-    if not _ask_name(user, cluster, f"{listed}\n{more}" if more else listed, "delete it"):
+    if not _ask_for_cluster_name(user, cluster, f"{listed}\n{more}" if more else listed, "delete it"):
         raise UsageError("down/not-confirmed", "the cluster's name was not confirmed: nothing was deleted", hint="sloth down")
 
 
-def _ask_name(user: User, cluster: str, text: str, purpose: str) -> bool:
-    if is_accepted(user, text):
+def _ask_for_cluster_name(user: User, cluster: str, text: str, purpose: str) -> bool:
+    if is_auto_accepted(user, text):
         return True
-    require_answers(user, text)
+    require_interactive_user(user, text)
     return user.ask_text(f"{text}\nType the cluster's name to {purpose} ({cluster}):") == cluster

@@ -15,18 +15,18 @@ from typing import TYPE_CHECKING, Any
 
 from sloth import registry, tracing
 from sloth.backup.record import record_after_delete
-from sloth.backup.scripts import Sending
+from sloth.backup.scripts import UploadSettings
 from sloth.contracts.provider import Ends, Machines
 from sloth.contracts.state import hold_lock
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import Rehearsal, wrap_for_rehearsal
+from sloth.engine.rehearse import DryRunAdapters, wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
 from sloth.files.durable import explain_read_errors
 from sloth.managed.refusals import NO_MACHINES, NO_MESH, refuse_managed
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.manifests.seal import RecordSeal
-from sloth.mesh.links_export import describe
+from sloth.mesh.links_export import build_export
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
@@ -43,39 +43,39 @@ from sloth.model.spec import LinkSpec
 from sloth.names.zone import OctoDns
 from sloth.phases.dns import published_names
 from sloth.phases.logins import Logins
-from sloth.phases.plan import plan
-from sloth.phases.survey import providers
+from sloth.phases.plan import plan_node_changes
+from sloth.phases.survey import list_provider_names
 from sloth.phases.tools import Tools
-from sloth.phases.unfinished import pass_gate
-from sloth.runtime.admission import admit_operator, warn_of_move
+from sloth.phases.unfinished import refuse_if_blocked
+from sloth.runtime.admission import allow_current_address, warn_of_address_change
 from sloth.runtime.applied_spec import with_applied_spec
-from sloth.runtime.artifacts import deliver, deliver_versions, pin_images, with_addons, with_node_downloads
-from sloth.runtime.backup_files import KeptCopies
-from sloth.runtime.cloud_engine import forget_engine
+from sloth.runtime.artifacts import pin_images, prepare_deliveries, prepare_delivery, with_default_addons, with_node_downloads
+from sloth.runtime.backup_files import KeptVolumeBackups
+from sloth.runtime.cloud_engine import delete_pulumi_files
 from sloth.runtime.counting_transport import CountingTransport
 from sloth.runtime.earlier_runs import resume_journal
 from sloth.runtime.kept_images import KeptImages
-from sloth.runtime.kept_version import version_of, with_kept_minor
-from sloth.runtime.linked_clusters import other_record, read_export
+from sloth.runtime.kept_version import choose_cluster_version, with_current_minor
+from sloth.runtime.linked_clusters import load_linked_record, read_link_export
 from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.logins import login_for, make_key, make_seed
-from sloth.runtime.machines import are_all_stopped, make_machines, warn_if_recorded
+from sloth.runtime.logins import build_node_login, generate_mesh_seed, generate_ssh_key
+from sloth.runtime.machines import are_all_stopped, make_machines, warn_if_provider_not_queried
 from sloth.runtime.maintenance import make_installer
-from sloth.runtime.missing_requirements import require_clouds
+from sloth.runtime.missing_requirements import ensure_cloud_requirements
 from sloth.runtime.references import read_references
-from sloth.runtime.run_errors import completing_errors, hide_failure
-from sloth.runtime.run_events import open_events
-from sloth.runtime.run_start import settle_spec, spec_warnings, with_offered_minor
-from sloth.runtime.spec import copies_folder, data_root, state_address, state_of
-from sloth.runtime.spec_place import forget_place, remember_applied
-from sloth.runtime.sync.first_fetch import follow_repository
+from sloth.runtime.run_errors import enrich_errors_on_failure, hide_failure
+from sloth.runtime.run_events import open_event_bus
+from sloth.runtime.run_start import collect_spec_warnings, finalize_spec, with_offered_minor
+from sloth.runtime.spec import data_root, git_cache_dir, state_address, state_of
+from sloth.runtime.spec_place import forget_spec_location, remember_applied_spec
+from sloth.runtime.sync.first_fetch import sync_with_repository
 from sloth.runtime.sync.guard import StateGuard
-from sloth.runtime.sync.older_spec import Scope, is_any, is_in_spec, with_edits
-from sloth.runtime.sync.own_key import uses_own_key
-from sloth.runtime.sync.packing import collect_applied
-from sloth.runtime.sync.server_pins import write_pin
-from sloth.runtime.sync.wiring import guarded_by, is_idle_up, make_fetcher, make_guard
-from sloth.runtime.transfer_progress import view_transfers
+from sloth.runtime.sync.older_spec import Scope, is_any_path, is_in_spec, with_applied_edits
+from sloth.runtime.sync.own_key import uses_user_key
+from sloth.runtime.sync.packing import collect_applied_files
+from sloth.runtime.sync.server_pins import write_cluster_pin
+from sloth.runtime.sync.wiring import guarded_by, is_idle_up, make_addon_fetcher, make_state_guard
+from sloth.runtime.transfer_progress import make_transfer_view
 from sloth.runtime.waivers import ask_waiver
 from sloth.state.import_note import forget_import_note
 from sloth.state.places import forget_pointer
@@ -83,7 +83,7 @@ from sloth.state.places import forget_pointer
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.kube import Connection
-    from sloth.pulumi.managed import EngineService
+    from sloth.pulumi.managed import PulumiManagedService
     from sloth.terminal.streams import LogFile
 
 MESH_EXPORT = Command("mesh-export", READING, on_managed=NO_MESH)
@@ -101,7 +101,7 @@ class RunContext:
     delivery: Delivery
     transport: CountingTransport
     deliveries: Mapping[str, Delivery] = field(default_factory=dict)  # by version, where there are several
-    rehearsal: Rehearsal | None = None
+    rehearsal: DryRunAdapters | None = None
     first_revision: int = 0  # of the record, before this run saved anything
     outages: Outages = field(default_factory=Outages)  # that the run has announced
     started: float = field(default_factory=time.monotonic)
@@ -120,18 +120,18 @@ class RunContext:
         """The adapters for phases."""
         return Tools(
             distribution=registry.distribution(self.loaded.spec.kubernetes.distribution),
-            make_key=make_key,
-            make_seed=make_seed,
+            make_key=generate_ssh_key,
+            make_seed=generate_mesh_seed,
             login_for=self._login_for,
-            newest_backup=self._newest_backup,
-            backup_sending=self._backup_sending,
+            newest_backup=self._find_newest_backup,
+            backup_sending=self._prepare_backup_upload,
             kept_images=KeptImages(data_root(self.options), self.loaded.spec.name).read,
-            kept_volumes=KeptCopies(self, rehearse=self.rehearsal is not None),
-            transfers=view_transfers(self.adapters.emit),
+            kept_volumes=KeptVolumeBackups(self, rehearse=self.rehearsal is not None),
+            transfers=make_transfer_view(self.adapters.emit),
             seal=self.fetcher.seal,
             fetcher=self.fetcher,
             installer=make_installer(self),
-            reach=self._reach(),
+            reach=self._build_reach_phases(),
             read_link=self._read_link,
         )
 
@@ -140,14 +140,14 @@ class RunContext:
         """Whether a cloud runs the control plane and the nodes."""
         return registry.managed(self.loaded.spec.kubernetes.distribution) is not None
 
-    def _reach(self) -> tuple[Phase, ...]:
+    def _build_reach_phases(self) -> tuple[Phase, ...]:
         if not self.is_managed:
             return ()
         from sloth.managed.cloud import FindCluster
-        from sloth.managed.reach import Reach
+        from sloth.managed.reach import ReachApi
 
         # `down` has a survey anyway, and with it credentials that may be newer than the record's.
-        return (FindCluster(), Reach()) if self.command.lifecycle == "deletes" else (Reach(), self.pin_images)
+        return (FindCluster(), ReachApi()) if self.command.lifecycle == "deletes" else (ReachApi(), self.pin_images)
 
     @property
     def pin_images(self) -> Phase:
@@ -157,54 +157,54 @@ class RunContext:
         return images.PinImages(images.find_digest if self.command.fetches else None)
 
     @cached_property
-    def service(self) -> EngineService:
+    def service(self) -> PulumiManagedService:
         """The adapter for a managed cluster's cloud. Raises MachinesError or CredentialsError for missing requirements."""
-        from sloth.runtime.managed import engine_service
+        from sloth.runtime.managed import build_managed_service
 
-        return engine_service(self.options, self.loaded, self.record, self.adapters)
+        return build_managed_service(self.options, self.loaded, self.record, self.adapters)
 
     def with_tokens(self, connection: Connection) -> Connection:
-        from sloth.runtime.managed import tokens_of
+        from sloth.runtime.managed import make_spec_tokens
 
-        return tokens_of(self.options, self.loaded.spec).serve(connection)
+        return make_spec_tokens(self.options, self.loaded.spec).serve(connection)
 
     @cached_property
     def fetcher(self) -> ExternalAddons:
         """The reader of the addons' sources, which is created once per run."""
-        return make_fetcher(self, RecordSeal(data_root(self.options), self._seed))
+        return make_addon_fetcher(self, RecordSeal(data_root(self.options), self._load_mesh_seed))
 
     def warn(self, text: str) -> None:
         self.adapters.emit(Event(kind="warning", title=text))
 
-    def _seed(self) -> Secret | None:
+    def _load_mesh_seed(self) -> Secret | None:
         """Return the cluster's mesh seed. The saved state is read too, because a new cluster gets its seed during the run."""
         return self.record.mesh_seed or (self.adapters.state.load() or self.record).mesh_seed
 
-    def _newest_backup(self) -> str:
-        from sloth.backup.catalogue import newest_usable
+    def _find_newest_backup(self) -> str:
+        from sloth.backup.catalogue import find_newest_usable_name
 
-        return newest_usable(self.options, self.loaded.spec, self.record)
+        return find_newest_usable_name(self.options, self.loaded.spec, self.record)
 
-    def _backup_sending(self) -> Sending:
-        from sloth.backup.catalogue import prepare_sending
+    def _prepare_backup_upload(self) -> UploadSettings:
+        from sloth.backup.catalogue import prepare_node_uploads
 
         options = replace(self.options, state=state_address(self.options, self.loaded.spec.name))
-        return prepare_sending(options, self.loaded.spec, self.record, rehearse=self.rehearsal is not None)
+        return prepare_node_uploads(options, self.loaded.spec, self.record, rehearse=self.rehearsal is not None)
 
     def export(self, seen_from: str = "") -> LinkedCluster:
         """Describe the cluster for other clusters that link to it. This queries the providers, but no node. Raises SlothError."""
-        machines = [each for name in providers(self.cluster(as_recorded=True)) for each in self.machines(name).survey()]
-        return describe(self.loaded.spec, self.record, machines, seen_from=seen_from)
+        machines = [each for name in list_provider_names(self.cluster(as_recorded=True)) for each in self.machines(name).survey()]
+        return build_export(self.loaded.spec, self.record, machines, seen_from=seen_from)
 
     def _read_link(self, link: LinkSpec) -> LinkedCluster | None:
-        from sloth.config.load import from_document
+        from sloth.config.load import load_recorded_spec
 
         if link.file:
-            return read_export(spec_folder(self.loaded), link)
-        if (record := other_record(self.options, link.cluster)) is None:
+            return read_link_export(spec_folder(self.loaded), link)
+        if (record := load_linked_record(self.options, link.cluster)) is None:
             return None
         options = replace(self.options, log_file=False)
-        with run_context(options, from_document(record.document), MESH_EXPORT, lock=False, quiet=True) as other:
+        with run_context(options, load_recorded_spec(record.document), MESH_EXPORT, lock=False, quiet=True) as other:
             return other.export(self.loaded.spec.name)
 
     def machines(self, provider: str) -> Machines:
@@ -215,7 +215,7 @@ class RunContext:
         refuse_managed(self.loaded.spec, NO_MACHINES)
         if provider not in self._made:
             self._made[provider] = self.make_machines(provider)
-            warn_if_recorded(self, self._made[provider])
+            warn_if_provider_not_queried(self, self._made[provider])
         return self._made[provider]
 
     def make_machines(self, provider: str) -> Machines:
@@ -229,7 +229,7 @@ class RunContext:
 
     def load_artifacts(self) -> None:
         """Get the artifacts that the command declares. Raises SlothError."""
-        self.supplied(deliver_versions(self.loaded, self.command, self.adapters.emit, self.record))
+        self.supplied(prepare_deliveries(self.loaded, self.command, self.adapters.emit, self.record))
 
     def require_artifacts(self) -> None:
         """Fetch the missing artifacts, in a run that has found nodes to prepare. Raises SlothError."""
@@ -248,7 +248,7 @@ class RunContext:
         fetching = self.command.fetches or self.command.artifacts == "on demand"
         self._etcd |= etcd
         beside = [*([self.record.kubernetes_version] if self.record.founded else []), *self.deliveries]
-        get = partial(deliver, fetching=fetching, beside=beside, architectures=architectures)
+        get = partial(prepare_delivery, fetching=fetching, beside=beside, architectures=architectures)
         get = partial(get, self.loaded, emit=emit, record=self.record, compares=self.command.is_preview)
         self.supplied({version: get(version, etcd=self._etcd.get(version, "")) for version in self.deliveries})
         return self.deliveries
@@ -260,10 +260,10 @@ class RunContext:
         return Cluster(
             spec=spec,
             record=self.record,
-            plan=Plan(leases=self.record.leases) if as_recorded or self.is_managed else plan(spec, self.record),
+            plan=Plan(leases=self.record.leases) if as_recorded or self.is_managed else plan_node_changes(spec, self.record),
             delivery=self.delivery,
             deliveries=self.deliveries,
-            version=version_of(spec, self.record, next(iter(self.deliveries), "")),
+            version=choose_cluster_version(spec, self.record, next(iter(self.deliveries), "")),
             shown_losses=self.options.shown_losses,
             repeats_deploys=self.options.repeats_deploys,
             ask_waiver=partial(ask_waiver, self.options),
@@ -288,20 +288,20 @@ class RunContext:
         if self.rehearsal:
             return
         pin_images(self.loaded, self.record)
-        write_pin(self)
-        self.loaded = with_kept_minor(self.loaded, self.record)  # an upgrade has moved it
+        write_cluster_pin(self)
+        self.loaded = with_current_minor(self.loaded, self.record)  # an upgrade has moved it
         record = with_applied_spec(self.record, self.loaded, applied or self.loaded.raw)
-        self.save_applied(record, is_in_spec if applied else is_any)
-        remember_applied(data_root(self.options), self.loaded, () if applied else self.record.spec_edits)
+        self.save_applied(record, is_in_spec if applied else is_any_path)
+        remember_applied_spec(data_root(self.options), self.loaded, () if applied else self.record.spec_edits)
 
-    def save_applied(self, record: Record, scope: Scope = is_any) -> None:
+    def save_applied(self, record: Record, scope: Scope = is_any_path) -> None:
         """Save the record after the spec's files were applied, so that the nodes get those files too. Raises StateError."""
         if (folder := spec_folder(self.loaded)) and not (self.is_managed or self.rehearsal):
             with explain_read_errors(folder):
-                self.guard.files = collect_applied(self.loaded)
+                self.guard.files = collect_applied_files(self.loaded)
             record = replace(record, applied_files=self.guard.files.digest)
             forget_import_note(data_root(self.options), record.cluster)
-        self.save(with_edits(self, record, scope))
+        self.save(with_applied_edits(self, record, scope))
 
     def save(self, record: Record) -> None:
         """Save the record if it has changed. Raises StateError."""
@@ -334,7 +334,7 @@ class RunContext:
         return Logins(known, self._login_for).build(node)
 
     def _login_for(self, node: Node, record: Record) -> Login:
-        return login_for(node, record, self.loaded.spec, self.options.user, own_key=uses_own_key(self.options, record))
+        return build_node_login(node, record, self.loaded.spec, self.options.user, own_key=uses_user_key(self.options, record))
 
     def is_switched_off(self) -> bool:
         """Whether all nodes are stopped and `sloth start` can start them. Asks only providers that this run has used."""
@@ -359,9 +359,9 @@ class RunContext:
     def forget(self, *, backups: bool = False) -> None:
         """Delete all stored data of the cluster. The keys of its backups are deleted only if `backups` is set."""
         if address := state_address(self.options, self.loaded.spec.name):
-            forget_engine(self.loaded.spec.name, data_root(self.options), address)
-        forget_place(data_root(self.options), self.loaded.spec.name)
-        shutil.rmtree(copies_folder(self.options, self.loaded.spec.name), ignore_errors=True)
+            delete_pulumi_files(self.loaded.spec.name, data_root(self.options), address)
+        forget_spec_location(data_root(self.options), self.loaded.spec.name)
+        shutil.rmtree(git_cache_dir(self.options, self.loaded.spec.name), ignore_errors=True)
         self.adapters.state.delete(None if backups else record_after_delete(self.record))
         forget_pointer(address, data_root(self.options), self.loaded.spec.name)
 
@@ -397,10 +397,10 @@ def run_context(
         if lock:
             stack.enter_context(hold_lock(state, command.name))
         record = state.load() or Record(cluster=spec.name)
-        loaded = settle_spec(options, loaded, record, command, changes=lock)
+        loaded = finalize_spec(options, loaded, record, command, changes=lock)
         if options.dry_run is not None and command.fetches:
             command = command.as_preview()
-        log, bus = open_events(stack, options, spec.name, command.name, changes=lock, quiet=quiet)
+        log, bus = open_event_bus(stack, options, spec.name, command.name, changes=lock, quiet=quiet)
         transport = CountingTransport(SshTransport())
         renew = partial(renew_if_expired, open_run=partial(run_context, options, loaded))
         adapters = Adapters(
@@ -421,33 +421,33 @@ def run_context(
         context = RunContext(command, options, loaded, adapters, record, Delivery(), transport, first_revision=record.revision)
         stack.callback(context.end)
         stack.callback(context.report_rehearsal)
-        context.guard = make_guard(context, changes=lock, rehearses=rehearse, quiet=quiet, silent=silent)
-        with completing_errors(context, log):
-            with follow_repository(context, has_lock=lock), guarded_by(context.guard, needs_newest=lock or rehearse):
-                _start(context, log, replacing, rehearse=rehearse, lock=lock)
+        context.guard = make_state_guard(context, changes=lock, rehearses=rehearse, quiet=quiet, silent=silent)
+        with enrich_errors_on_failure(context, log):
+            with sync_with_repository(context, has_lock=lock), guarded_by(context.guard, needs_newest=lock or rehearse):
+                _start_run(context, log, replacing, rehearse=rehearse, lock=lock)
                 yield context
-            warn_of_move(context)
+            warn_of_address_change(context)
 
 
-def _start(context: RunContext, log: LogFile | None, replacing: Sequence[str], *, rehearse: bool, lock: bool) -> None:
+def _start_run(context: RunContext, log: LogFile | None, replacing: Sequence[str], *, rehearse: bool, lock: bool) -> None:
     """Start a run: complete the spec, show its warnings, and check for unfinished operations.
 
     Then get the artifacts, and allow this machine in the firewalls. Raises SlothError.
     """
     if log and log.trouble:
         context.warn(log.trouble)
-    require_clouds(context)
+    ensure_cloud_requirements(context)
     if context.command.lifecycle == "creates":
         context.loaded = with_offered_minor(context.options, context.loaded, context.record, context.adapters)
-    context.loaded = with_addons(context.loaded, context.record)
-    for text in spec_warnings(context.options, context.loaded, context.record, context.command):
+    context.loaded = with_default_addons(context.loaded, context.record)
+    for text in collect_spec_warnings(context.options, context.loaded, context.record, context.command):
         context.warn(text)
-    pass_gate(context.loaded.spec, context.record, context.command.gate, replacing=replacing, changes=lock)
+    refuse_if_blocked(context.loaded.spec, context.record, context.command.gate, replacing=replacing, changes=lock)
     context.load_artifacts()
     if rehearse:
-        context.adapters, context.rehearsal = wrap_for_rehearsal(context.adapters)
+        context.adapters, context.rehearsal = wrap_for_dry_run(context.adapters)
     if lock:
-        admit_operator(context)
+        allow_current_address(context)
     if (lock or rehearse) and (replacing or not is_idle_up(context)):
         context.guard.ask_cluster()
         context.adapters.stop.check()

@@ -46,9 +46,9 @@ class CountingTransport:
         except ConnectError:
             self.has_failed = True
             raise
-        self._add(login.node, 0)
-        return _CountedSession(session, lambda count: self._add(login.node, count))
+        self._add_round_trips(login.node, 0)
+        return _CountedSession(session, lambda count: self._add_round_trips(login.node, count))
 
-    def _add(self, node: str, count: int) -> None:
+    def _add_round_trips(self, node: str, count: int) -> None:
         with self._lock:  # a new mapping, so that a result keeps the numbers of its moment
             self.round_trips = {**self.round_trips, node: self.round_trips.get(node, 0) + count}

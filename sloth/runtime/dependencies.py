@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from functools import partial
 
-from sloth.applications.application import is_application, name_database
+from sloth.applications.application import get_database_name, is_application
 from sloth.catalogue.ingress import list_site_addresses
 from sloth.errors import SlothError
 from sloth.health.applications.dependencies import Dependency, describe_dependencies, predict_dependencies, read_dependencies
@@ -14,7 +14,7 @@ from sloth.model.spec import EMPTY
 from sloth.runtime.applications import query_api
 from sloth.runtime.context import RunContext
 
-_MOST_NODES = 50  # in a larger cluster, listing all pods would slow every command down
+_MAX_NODES = 50  # in a larger cluster, listing all pods would slow every command down
 
 
 def list_dependency_lines(
@@ -32,7 +32,7 @@ def list_dependency_lines(
     """
     spec = cluster.spec
     entries = [entry for entry in spec.addons if is_application(entry) and entry.values.get("replicas", 1)]
-    if sum(pool.most for pool in spec.pools) < 2 or len(cluster.nodes) > _MOST_NODES:
+    if sum(pool.most for pool in spec.pools) < 2 or len(cluster.nodes) > _MAX_NODES:
         return {}
     found = {entry.name: predict_dependencies(entry, spec) for entry in entries if entry.name in changing}
     if len(found) < len(entries):
@@ -40,15 +40,15 @@ def list_dependency_lines(
         found = found if isinstance(simulated, SlothError) else simulated | found
     lines = {}
     for entry in (entry for entry in entries if entry.name in found):
-        dependencies = [*found[entry.name], *_judge_records(resolved.get(entry.name, ()), cluster)]
-        row_loss = losses.get(f"{entry.namespace}/{name_database(entry)}")
+        dependencies = [*found[entry.name], *_find_dns_dependency(resolved.get(entry.name, ()), cluster)]
+        row_loss = losses.get(f"{entry.namespace}/{get_database_name(entry)}")
         lines[entry.name] = describe_dependencies(entry.name, dependencies, row_loss=row_loss)
         if not dependencies and entry.name in changing and "volume" not in entry.values:
             lines[entry.name] += ", unless its image declares a VOLUME"
     return lines
 
 
-def _judge_records(resolved: Sequence[str], cluster: Cluster) -> list[Dependency]:
+def _find_dns_dependency(resolved: Sequence[str], cluster: Cluster) -> list[Dependency]:
     """Return a dependency if the domain leads to only one of several nodes that serve the site."""
     nodes = [node.name for node in cluster.nodes if [node.machine.address] == list(resolved)]
     spare = [address for address in list_site_addresses(cluster) if address not in resolved] if nodes else []

@@ -30,15 +30,15 @@ class _DryRunEnded(BaseException):
     """Ends a dry run early. It is not an Exception, so that no handler before the command mistakes it for a failure."""
 
 
-class _RehearsingUser(AcceptingUser):
+class _DryRunUser(AcceptingUser):
     """The user of a dry run."""
 
     def make_listeners(self) -> list[EventListener]:
-        return [_WithoutResults(view) for view in super().make_listeners()]
+        return [_DryRunNoteFilter(view) for view in super().make_listeners()]
 
 
 @dataclass
-class _WithoutResults:
+class _DryRunNoteFilter:
     """Hides the notes that follow a predicted change: "work-1 was rebooted" is not true in a dry run."""
 
     view: EventListener
@@ -61,7 +61,7 @@ def run_destructive(options: Options, work: Callable[[Options], Outcome], *, dry
     `accepted`: the question is printed instead of asked.
     """
     if dry_run:
-        return _rehearse(options, work)
+        return _run_dry_run(options, work)
     return work(accept_losses(options) if accepted else options)
 
 
@@ -81,7 +81,7 @@ def end_dry_run(options: Options, *lines: str) -> None:
         raise _DryRunEnded
 
 
-def refuse_summary(summary: Path | None, *, dry_run: bool) -> None:
+def refuse_summary_in_dry_run(summary: Path | None, *, dry_run: bool) -> None:
     """Raise UsageError for a `--summary` that a dry run would not write."""
     from sloth.errors import UsageError
 
@@ -89,7 +89,7 @@ def refuse_summary(summary: Path | None, *, dry_run: bool) -> None:
         raise UsageError("usage/not-together", "this dry run cannot be combined with --summary", hint="leave --summary out")
 
 
-def _rehearse(options: Options, work: Callable[[Options], Outcome]) -> Outcome:
+def _run_dry_run(options: Options, work: Callable[[Options], Outcome]) -> Outcome:
     """Run `work` as a dry run. A refusal that `--allow-data-loss` would lift becomes part of the result.
 
     Any other error is raised, as in a real run.
@@ -99,19 +99,19 @@ def _rehearse(options: Options, work: Callable[[Options], Outcome]) -> Outcome:
     report = DryRunReport()
     try:
         with suppress(_DryRunEnded):
-            work(replace(options, dry_run=report, user=_RehearsingUser(options.user, report.add)))
+            work(replace(options, dry_run=report, user=_DryRunUser(options.user, report.add)))
     except (SlothError, ManyErrors) as error:
         if isinstance(error, SlothError) and (error.code == "addons/data-loss" or flags.ALLOW_DATA_LOSS in error.hint):
-            return _describe(options, report, error)
+            return _build_dry_run_outcome(options, report, error)
         if report.lines:
             options.user.notify("\n".join(report.lines))
         raise
-    return _describe(options, report, None)
+    return _build_dry_run_outcome(options, report, None)
 
 
-def _describe(options: Options, report: DryRunReport, refusal: SlothError | None) -> Outcome:
+def _build_dry_run_outcome(options: Options, report: DryRunReport, refusal: SlothError | None) -> Outcome:
     words = [word for word in options.command if word not in flags.DRY_RUN]
-    lines = [*report.lines, *_list_steps(report.steps)] or ["nothing to change"]
+    lines = [*report.lines, *_format_steps(report.steps)] or ["nothing to change"]
     data: dict[str, Any] = {"lines": report.lines, "steps": report.steps, "refusal": None}
     if refusal:
         data["refusal"] = {"code": refusal.code, "summary": refusal.summary, "detail": refusal.detail}
@@ -126,7 +126,7 @@ def _end_of_options(words: Sequence[str]) -> int:
     return words.index("--") if "--" in words else len(words)
 
 
-def _list_steps(steps: Sequence[Mapping[str, Any]]) -> list[str]:
+def _format_steps(steps: Sequence[Mapping[str, Any]]) -> list[str]:
     """Format the steps as lines below their phases. A step that runs on several nodes gets one line."""
     phases: dict[str, dict[str, list[str]]] = {}
     for step in steps:

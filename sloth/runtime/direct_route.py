@@ -12,10 +12,10 @@ from sloth.errors import SlothError
 if TYPE_CHECKING:
     from sloth.ssh.route import SshRoute
 
-PATIENCE = 3.0  # seconds for a connection; a firewall that drops packets costs them once
+CONNECT_TIMEOUT = 3.0  # seconds for a connection; a firewall that drops packets costs them once
 
 
-class DirectFirst:
+class DirectFirstRoute:
     """Connects to `host` and `port` directly until a connection fails, then through `detour`.
 
     `report` is called once with the reason.
@@ -35,9 +35,9 @@ class DirectFirst:
         """Open a connection. If the fallback route fails too, its error is raised with the reason for the fallback."""
         if not self._why:
             try:
-                return self._direct(min(seconds, PATIENCE))
+                return self._connect_directly(min(seconds, CONNECT_TIMEOUT))
             except OSError as error:
-                self._give_up(str(error.strerror or error))
+                self._switch_to_fallback(str(error.strerror or error))
         try:
             return self._detour.dial(seconds)
         except SlothError as error:
@@ -50,18 +50,18 @@ class DirectFirst:
         if self._why:
             self._detour.failed(why)
         else:
-            self._give_up(why)
+            self._switch_to_fallback(why)
 
     def close(self) -> None:
         self._detour.close()
 
-    def _direct(self, seconds: float) -> socket.socket:
+    def _connect_directly(self, seconds: float) -> socket.socket:
         sock = socket.create_connection((self._host, self._port), timeout=seconds)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         sock.settimeout(None)
         return sock
 
-    def _give_up(self, why: str) -> None:
+    def _switch_to_fallback(self, why: str) -> None:
         with self._lock:
             if self._why:
                 return

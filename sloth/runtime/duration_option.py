@@ -13,7 +13,7 @@ from sloth.model.durations import parse_duration
 
 
 @dataclass(frozen=True)
-class Duration:
+class DurationOption:
     """Declares an option that takes `30s`, `1h30m` or a number of seconds: `Annotated[float, Duration("--every", …)]`.
 
     The command gets seconds. `verb` parses the value, not Typer, so that a refusal has its code and obeys `--output`.
@@ -40,23 +40,23 @@ class Duration:
         try:
             seconds = parse_duration(text.replace("min", "m"))  # `5min` is how services write it
         except ValueError:
-            raise self._refuse("a duration such as 90s or 1h30m", text, "30m") from None
+            raise self._build_usage_error("a duration such as 90s or 1h30m", text, "30m") from None
         if seconds < parse_duration(self.min):
-            raise self._refuse(f"at least {self.min}", text, self.min)
+            raise self._build_usage_error(f"at least {self.min}", text, self.min)
         if self.max and seconds > parse_duration(self.max):
-            raise self._refuse(f"at most {self.max}", text, self.max)
+            raise self._build_usage_error(f"at most {self.max}", text, self.max)
         return seconds
 
-    def _refuse(self, wanted: str, text: str, example: str) -> UsageError:
+    def _build_usage_error(self, wanted: str, text: str, example: str) -> UsageError:
         return UsageError(self.code, f"{self.name} must be {wanted}, not {text[:80]!r}", hint=f"use {self.name} {example}")
 
 
-def find_durations(hints: dict[str, Any]) -> dict[str, Duration]:
+def find_durations(hints: dict[str, Any]) -> dict[str, DurationOption]:
     """Return the durations among a function's type hints, by parameter."""
     found = {}
     for name, hint in hints.items():
         for mark in getattr(hint, "__metadata__", ()):
-            if isinstance(mark, Duration):
+            if isinstance(mark, DurationOption):
                 found[name] = mark
     return found
 

@@ -15,16 +15,16 @@ if TYPE_CHECKING:
 
 def resume_journal(state: StoredState, folder: Path, emit: Emit) -> Journal:
     """Clean up and report the leftovers of earlier runs, and open the operation log. The caller must hold the lock."""
-    from sloth.backup.places import sweep
+    from sloth.backup.places import delete_decrypted_leftovers
     from sloth.engine.journal import Journal
 
-    sweep(folder)
-    for text in _news(state, folder / "journal.jsonl"):
+    delete_decrypted_leftovers(folder)
+    for text in _list_earlier_run_notes(state, folder / "journal.jsonl"):
         emit(Event(kind="note", title=text))
     return Journal(folder / "journal.jsonl")
 
 
-def _news(state: StoredState, journal: Path) -> list[str]:
+def _list_earlier_run_notes(state: StoredState, journal: Path) -> list[str]:
     """Return the notes about earlier runs, such as a lock that was taken over or a run that was interrupted."""
     from sloth.engine.journal import find_interrupted_run
 

@@ -16,8 +16,8 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.object_store.url import parse_url
 from sloth.runtime.spec import data_root
-from sloth.state.export_note import BACKUP_KEY_PART, read_note
-from sloth.state.passphrase import uses_own_key_file
+from sloth.state.export_note import BACKUP_KEY_PART, read_export_note
+from sloth.state.passphrase import uses_generated_key
 from sloth.state.places import find_local_address
 
 
@@ -28,12 +28,12 @@ def find_export_gap(options: Options, record: Record) -> ExportGap | None:
     """
     if not has_backups(record) or lacks_private_key(record) or _has_key_elsewhere(options, record):
         return None
-    note = read_note(data_root(options), record.cluster)
-    hint = advise_export(options, record.cluster)
+    note = read_export_note(data_root(options), record.cluster)
+    hint = build_export_command(options, record.cluster)
     if note is None:
         text = f"the only key to the backups of {record.cluster} is on this machine"
         return ExportGap(kind="missing", text=text, hint=hint)
-    lacking = note.list_lacking(record)
+    lacking = note.list_missing_parts(record)
     if not lacking:
         return None
     day = time.strftime("%Y-%m-%d", time.gmtime(note.at))
@@ -45,44 +45,44 @@ def has_unexported_key(options: Options, record: Record) -> bool:
     """Whether a backup key may be lost with this machine."""
     if _has_key_elsewhere(options, record):
         return False
-    note = read_note(data_root(options), record.cluster)
-    return note is None or BACKUP_KEY_PART in note.list_lacking(record)
+    note = read_export_note(data_root(options), record.cluster)
+    return note is None or BACKUP_KEY_PART in note.list_missing_parts(record)
 
 
-def advise_export(options: Options, cluster: str) -> str:
+def build_export_command(options: Options, cluster: str) -> str:
     """Return the command for a new state export. The file name contains the time, because an export overwrites no file."""
     state = f" --state {quote(options.state)}" if options.state and options.state != os.environ.get("SLOTH_STATE") else ""
     return f"sloth state export {cluster}-{time.strftime('%Y%m%d-%H%M%S', time.gmtime())}.sloth --cluster {cluster}{state}"
 
 
-def note_key_file(options: Options, record: Record, status: Literal["pending", "opens here", "opens elsewhere"]) -> None:
+def save_key_file_status(options: Options, record: Record, status: Literal["pending", "opens here", "opens elsewhere"]) -> None:
     """Save the status of the key file that is stored with the backups. If saving fails, `sloth status` just keeps warning."""
     with suppress(OSError):
-        _locate_key_note(options, record).write_text(status, encoding="utf-8")
+        _get_key_status_path(options, record).write_text(status, encoding="utf-8")
 
 
-def read_key_note(options: Options, record: Record) -> str:
+def read_key_file_status(options: Options, record: Record) -> str:
     """Return the noted status, or "" if this computer has never tried to store the key file."""
     try:
-        return _locate_key_note(options, record).read_text(encoding="utf-8", errors="replace")
+        return _get_key_status_path(options, record).read_text(encoding="utf-8", errors="replace")
     except OSError:
         return ""
 
 
-def _locate_key_note(options: Options, record: Record) -> Path:
+def _get_key_status_path(options: Options, record: Record) -> Path:
     return cluster_dir(data_root(options), record.cluster) / "key-file-status"
 
 
 def _has_key_elsewhere(options: Options, record: Record) -> bool:
-    status = read_key_note(options, record)
+    status = read_key_file_status(options, record)
     is_stored = status == "opens elsewhere" if status else record.is_fetched  # a fetched key came from another computer
-    return is_stored or _outlives_this_machine(options, record.cluster)
+    return is_stored or _is_state_usable_elsewhere(options, record.cluster)
 
 
-def _outlives_this_machine(options: Options, cluster: str) -> bool:
+def _is_state_usable_elsewhere(options: Options, cluster: str) -> bool:
     """Whether the state is on another machine, and opens with a key service or with a passphrase of the user's own."""
     address = options.state or find_local_address(data_root(options), cluster)
     if not address or not parse_url(address).is_elsewhere():  # the record was read from it
         return False
     has_service = os.environ.get("SLOTH_SECRETS_PROVIDER", "passphrase").strip() != "passphrase"
-    return has_service or not uses_own_key_file(data_root(options))
+    return has_service or not uses_generated_key(data_root(options))

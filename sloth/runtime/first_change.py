@@ -10,28 +10,28 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import Interrupted, ManyErrors, SlothError
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Order, Phase, PhaseRun
+from sloth.model.phase import Phase, PhaseRequest, PhaseRun
 from sloth.runtime.destructive import end_dry_run
 
 if TYPE_CHECKING:
-    from sloth.engine.rehearse import Rehearsal
+    from sloth.engine.rehearse import DryRunAdapters
     from sloth.runtime.context import RunContext
 
 
-def rehearse_checks(context: RunContext, phases: Sequence[Phase], cluster: Cluster) -> None:
+def dry_run_until_first_change(context: RunContext, phases: Sequence[Phase], cluster: Cluster) -> None:
     """In a dry run, run the phases up to their first change, and end the dry run there. Earlier refusals are raised."""
     if context.options.dry_run is None or context.rehearsal is None:
         return
-    context.run([_UntilChange(phase, context.rehearsal) for phase in phases], cluster)
+    context.run([_UntilFirstChange(phase, context.rehearsal) for phase in phases], cluster)
     end_dry_run(context.options, "The checks have passed. Later steps depend on earlier ones, and are not shown.")
 
 
 @dataclass(frozen=True)
-class _UntilChange:
+class _UntilFirstChange:
     """A wrapper that passes on a phase's requests until the dry run has predicted a change."""
 
     phase: Phase
-    rehearsal: Rehearsal
+    rehearsal: DryRunAdapters
 
     @property
     def title(self) -> str:
@@ -39,7 +39,7 @@ class _UntilChange:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         with closing(self.phase.run(cluster)) as orders:
-            advance: Callable[[], Order] = orders.__next__
+            advance: Callable[[], PhaseRequest] = orders.__next__
             while not self.rehearsal.changes:
                 try:
                     order = advance()

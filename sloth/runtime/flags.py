@@ -17,7 +17,7 @@ class SharedFlag(OptionInfo):
     """An option that is declared in this module. tests/cli/test_shared_flags.py rejects its spellings in any other option."""
 
 
-def _make_declaration(spellings: tuple[str, ...], **shared: Any) -> Callable[..., SharedFlag]:
+def _make_flag_factory(spellings: tuple[str, ...], **shared: Any) -> Callable[..., SharedFlag]:
     """Return a function that declares the flag from its help, and from further settings of `typer.Option`."""
 
     def declare(text: str, **settings: Any) -> SharedFlag:
@@ -27,13 +27,13 @@ def _make_declaration(spellings: tuple[str, ...], **shared: Any) -> Callable[...
     return declare
 
 
-data_loss_flag = _make_declaration(flags.DATA_LOSS)
-dry_run_flag = _make_declaration(flags.DRY_RUN)
-yes_flag = _make_declaration(flags.YES)
-secrets_flag = _make_declaration(flags.SECRETS)
-node_flag = _make_declaration(flags.NODE, metavar="NODE", show_default=False)
-output_format_flag = _make_declaration(flags.OUTPUT_FORMAT)
-output_path_flag = _make_declaration(flags.OUTPUT_PATH, metavar="FILE", show_default=False)
+data_loss_flag = _make_flag_factory(flags.DATA_LOSS)
+dry_run_flag = _make_flag_factory(flags.DRY_RUN)
+yes_flag = _make_flag_factory(flags.YES)
+secrets_flag = _make_flag_factory(flags.SECRETS)
+node_flag = _make_flag_factory(flags.NODE, metavar="NODE", show_default=False)
+output_format_flag = _make_flag_factory(flags.OUTPUT_FORMAT)
+output_path_flag = _make_flag_factory(flags.OUTPUT_PATH, metavar="FILE", show_default=False)
 
 AllowDataLoss = Annotated[bool, data_loss_flag("Accept the losses of data that the command lists before its first change.")]
 AllowDrains = Annotated[bool, data_loss_flag("Do not ask for confirmation; drains delete the data in emptyDirs.")]
@@ -43,8 +43,8 @@ Nodes = Annotated[list[str] | None, node_flag("Only this node; can be repeated."
 Targets = Annotated[list[str] | None, node_flag("Only this node; can be repeated. Other nodes stay as they are.")]
 RestoredSecrets = Annotated[
     list[str] | None,
-    _make_declaration((flags.RESTORE_SECRET,), metavar="NAME", show_default=False)(
+    _make_flag_factory((flags.RESTORE_SECRET,), metavar="NAME", show_default=False)(
         "Put back a replaced value of this secret on purpose; can be repeated."
     ),
 ]
-Json = Annotated[bool, _make_declaration(flags.JSON)("Same as --output json.")]
+Json = Annotated[bool, _make_flag_factory(flags.JSON)("Same as --output json.")]

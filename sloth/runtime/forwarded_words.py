@@ -10,7 +10,7 @@ from typing import Any
 from sloth.model.options import YAML_SUFFIXES
 
 
-def forwards_words(command: Any) -> bool:
+def has_forwarded_arguments(command: Any) -> bool:
     """Return whether the command passes the words after `--` on to another program."""
     return any(each.param_type_name == "argument" and "--" in (each.metavar or "") for each in command.params)
 
@@ -29,7 +29,7 @@ def find_misread_option(command: Any, words: Sequence[str]) -> str:
 
     Such an option has a value that sloth cannot use, or stands between the program's words, as in `grep -v TEXT FILE`.
     """
-    if not forwards_words(command):
+    if not has_forwarded_arguments(command):
         return ""
     known = {name: each for each in command.params for name in each.opts if name.startswith("-")}
     names = 0 if "--node" in known else 1  # of a node or an application, before the program

@@ -13,13 +13,13 @@ from typing import Any
 from sloth.config.load import Loaded, load
 from sloth.errors import ConfigError, ManyErrors, SlothError, flat
 from sloth.git.copy import LINK, SUBMODULE, Blob
-from sloth.kube.applying.manifests import Manifest, for_apply, read
-from sloth.manifests.rendered import kustomize
-from sloth.manifests.repository import overlaps
+from sloth.kube.applying.manifests import Manifest, parse_manifests, prepare_for_apply
+from sloth.manifests.rendered import render_kustomization
+from sloth.manifests.repository import is_overlapping_path
 from sloth.manifests.sources import ENDINGS, KUSTOMIZATIONS, Sources, Text
 from sloth.model.dns_services import is_octodns
 from sloth.model.spec import ClusterSpec
-from sloth.runtime.git_source import GitSource, is_outside
+from sloth.runtime.git_source import GitSource, is_outside_repository
 from sloth.runtime.spec_references import find_env_file
 
 # A path that leaves the kustomization's folder, or a component.
@@ -38,25 +38,25 @@ class GitFiles:
 
 
 @contextmanager
-def open_files(source: GitSource, tree: str = "") -> Iterator[GitFiles]:
+def open_commit_files(source: GitSource, tree: str = "") -> Iterator[GitFiles]:
     """Write out the files of the branch, or of another `tree`, and yield them. Raises SlothError.
 
     Errors from the `with` block also name files by their paths in the repository.
     """
     tree, label = (tree, "the proposal") if tree else (source.commit, source.label)
     listed = source.copy.list_files(tree)
-    with source.copy.write_out(tree) as root:
+    with source.copy.check_out_tree(tree) as root:
         try:
-            foreign = _remove_foreign(root, listed)
-            _refuse_foreign(foreign, source.paths, label)
+            foreign = _remove_escaping_links(root, listed)
+            _refuse_links_and_submodules(foreign, source.paths, label)
             loaded = _load_spec(source, root, label)
-            _refuse_foreign(foreign, list_used_paths(source, loaded.spec), label)
+            _refuse_links_and_submodules(foreign, list_used_paths(source, loaded.spec), label)
             named = [source.locate(folder) for folder in loaded.spec.git.manifests]
-            folders = [_read_folder(source, root, folder, named, label) for folder in named]
+            folders = [_read_manifest_directory(source, root, folder, named, label) for folder in named]
             texts = list(dict(text for folder in folders for text in folder).items())
-            manifests = [for_apply(each) for each in read(texts)]
-            _refuse_empty(source, loaded.spec, manifests, label)
-            if _lend_secret_files(source, root, loaded):
+            manifests = [prepare_for_apply(each) for each in parse_manifests(texts)]
+            _refuse_empty_directories(source, loaded.spec, manifests, label)
+            if _link_local_secret_files(source, root, loaded):
                 loaded = _load_spec(source, root, label)
             yield GitFiles(source=source, root=root, loaded=loaded, texts=texts, manifests=manifests)
         except (SlothError, ManyErrors) as failure:
@@ -71,10 +71,10 @@ def list_used_paths(source: GitSource, spec: ClusterSpec) -> list[str]:
     for addon in spec.addons:
         named += [*addon.values_files, "" if addon.git or addon.oci else addon.path, "" if "://" in addon.chart else addon.chart]
     located = (source.locate(path) for path in named if path and not path.startswith("~"))
-    return [*source.paths, *(path for path in located if not is_outside(path))]
+    return [*source.paths, *(path for path in located if not is_outside_repository(path))]
 
 
-def find_references(value: Any, path: str = "") -> Iterator[tuple[str, str, Any]]:
+def find_sensitive_references(value: Any, path: str = "") -> Iterator[tuple[str, str, Any]]:
     """Yield the path, kind and value of each reference in a spec that a commit alone must not add."""
     if isinstance(value, Mapping):
         if path == ".spec.network.dns" and is_octodns(str(value.get("provider"))):
@@ -88,10 +88,12 @@ def find_references(value: Any, path: str = "") -> Iterator[tuple[str, str, Any]
             if len(value) == 1 and _uses_this_machine(path, name, inner):
                 yield path.removeprefix("."), name, inner
             else:
-                yield from find_references(inner, f"{path}.{name}")
+                yield from find_sensitive_references(inner, f"{path}.{name}")
     elif isinstance(value, list) and not path.endswith(".patches"):
         for number, inner in enumerate(value):
-            yield from find_references(inner, f"{path}.{inner.get('name', number) if isinstance(inner, Mapping) else number}")
+            yield from find_sensitive_references(
+                inner, f"{path}.{inner.get('name', number) if isinstance(inner, Mapping) else number}"
+            )
 
 
 def _uses_this_machine(path: str, kind: str, source: Any) -> bool:
@@ -105,11 +107,11 @@ def _uses_this_machine(path: str, kind: str, source: Any) -> bool:
 
 def refuse_new_references(files: GitFiles, recorded: Mapping[str, Any]) -> None:
     """Raise ConfigError if the commit adds references that would make this machine run a command or read a local file."""
-    trusted = [*find_references(recorded), *find_references(files.source.known.raw)]
+    trusted = [*find_sensitive_references(recorded), *find_sensitive_references(files.source.known.raw)]
     folder = Path(files.loaded.files[0]).parent
     new = [
         f"{spec_path}: {{{kind}: …}}"
-        for spec_path, kind, value in find_references(files.loaded.raw)
+        for spec_path, kind, value in find_sensitive_references(files.loaded.raw)
         if (spec_path, kind, value) not in trusted and not (kind == "file" and _is_file_in(files.root, folder, str(value)))
     ]
     if new:
@@ -123,7 +125,7 @@ def _is_file_in(root: Path, folder: Path, name: str) -> bool:
     return not name.startswith("~") and path.is_relative_to(root) and path.is_file()
 
 
-def _remove_foreign(root: Path, listed: Mapping[str, Blob]) -> dict[str, str]:
+def _remove_escaping_links(root: Path, listed: Mapping[str, Blob]) -> dict[str, str]:
     """Delete the symbolic links that lead out of `root`. Return descriptions of those links and of the submodules, by path."""
     links = [name for name, blob in listed.items() if blob.mode == LINK]
     leaving = [name for name in links if not Path(os.path.realpath(root / name)).is_relative_to(root)]
@@ -133,10 +135,10 @@ def _remove_foreign(root: Path, listed: Mapping[str, Blob]) -> dict[str, str]:
     return dict.fromkeys(leaving, "a symbolic link that leaves the repository") | dict.fromkeys(modules, "a submodule")
 
 
-def _refuse_foreign(foreign: Mapping[str, str], used: Sequence[str], label: str) -> None:
+def _refuse_links_and_submodules(foreign: Mapping[str, str], used: Sequence[str], label: str) -> None:
     """Raise ConfigError if a used path overlaps a removed link or a submodule, whose objects would count as deleted."""
     for name, what in foreign.items():
-        if any(overlaps(name, path) for path in used):
+        if any(is_overlapping_path(name, path) for path in used):
             raise ConfigError("git/outside", f"{name} of {label} is {what}", where=name, hint="commit its files in its place")
 
 
@@ -151,19 +153,23 @@ def _load_spec(source: GitSource, root: Path, label: str) -> Loaded:
     return loaded
 
 
-def _read_folder(source: GitSource, root: Path, folder: str, named: Sequence[str], label: str) -> list[Text]:
-    if is_outside(folder):
+def _read_manifest_directory(source: GitSource, root: Path, folder: str, named: Sequence[str], label: str) -> list[Text]:
+    if is_outside_repository(folder):
         raise ConfigError("git/outside", f"the directory {folder} is outside the repository", hint="correct spec.git.manifests")
     directory = root / folder
     if any((directory / name).is_file() for name in KUSTOMIZATIONS):
-        return [(f"{folder}/{KUSTOMIZATIONS[0]}", kustomize(str(directory), source.known.spec.artifacts.mirror)[1])]
+        return [(f"{folder}/{KUSTOMIZATIONS[0]}", render_kustomization(str(directory), source.known.spec.artifacts.mirror)[1])]
     if not (directory.is_dir() and any(each.suffix in ENDINGS for each in directory.rglob("*"))):
-        raise _refuse_folder(folder, label)
+        raise _build_no_manifests_error(folder, label)
     texts = [(Path(name).relative_to(root).as_posix(), text) for name, text in Sources(files=[str(directory)]).read()]
     overlays = source.locate("sloth.d")
     nested = _find_kustomizations(root, directory, named)
-    plain = [(name, text) for name, text in texts if not any(overlaps(name, path) for path in (*source.paths, overlays, *nested))]
-    return [*plain, *(text for inner in nested for text in _read_folder(source, root, inner, named, label))]
+    plain = [
+        (name, text)
+        for name, text in texts
+        if not any(is_overlapping_path(name, path) for path in (*source.paths, overlays, *nested))
+    ]
+    return [*plain, *(text for inner in nested for text in _read_manifest_directory(source, root, inner, named, label))]
 
 
 def _find_kustomizations(root: Path, directory: Path, named: Sequence[str]) -> list[str]:
@@ -183,23 +189,23 @@ def _find_kustomizations(root: Path, directory: Path, named: Sequence[str]) -> l
     return folders
 
 
-def _refuse_empty(source: GitSource, spec: ClusterSpec, manifests: Sequence[Manifest], label: str) -> None:
+def _refuse_empty_directories(source: GitSource, spec: ClusterSpec, manifests: Sequence[Manifest], label: str) -> None:
     names = {PurePosixPath(each.where) for each in manifests}
     for folder in map(source.locate, spec.git.manifests):
         if not any(name.is_relative_to(folder) for name in names):
-            raise _refuse_folder(folder, label)
+            raise _build_no_manifests_error(folder, label)
 
 
-def _refuse_folder(folder: str, label: str) -> ConfigError:
+def _build_no_manifests_error(folder: str, label: str) -> ConfigError:
     summary = f"{label} has no objects in the directory {folder}; nothing was changed"
     return ConfigError("git/no-manifests", summary, hint="restore its files, or take it out of spec.git.manifests")
 
 
-def _lend_secret_files(source: GitSource, root: Path, loaded: Loaded) -> bool:
+def _link_local_secret_files(source: GitSource, root: Path, loaded: Loaded) -> bool:
     """Link the secret files, which are next to the local spec and not in Git, into `root`. Return whether any were linked."""
     lent = False
-    for _, kind, name in find_references(loaded.raw):
-        if kind == "file" and isinstance(name, str) and not is_outside(path := source.locate(name)):
+    for _, kind, name in find_sensitive_references(loaded.raw):
+        if kind == "file" and isinstance(name, str) and not is_outside_repository(path := source.locate(name)):
             there, here = root / path, source.home / name
             if os.path.isfile(here) and not os.path.lexists(there):
                 there.parent.mkdir(parents=True, exist_ok=True)

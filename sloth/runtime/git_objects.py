@@ -8,7 +8,7 @@ from dataclasses import replace
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.kube import Client
 from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.manifests import Manifest, as_new
+from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.workloads.view import part
@@ -20,24 +20,24 @@ SET_NAME, SET_NAMESPACE = "sloth-git", "kube-system"
 _AUTOSCALER = "HorizontalPodAutoscaler"
 
 
-def open_client(options: Options, cluster: str) -> Client:
+def open_admin_client(options: Options, cluster: str) -> Client:
     """Open an audited API client as the cluster's administrator. Raises SlothError."""
     return Fleet(replace(options, log_file=False)).open_client(Selection(cluster=cluster))
 
 
-def compare_objects(files: GitFiles, client: Client) -> Proposal:
+def compare_commit_with_cluster(files: GitFiles, client: Client) -> Proposal:
     """Plan the changes that would apply the commit's manifests.
 
     Git overrides whoever else set a field, and the audit log identifies the plan by the commit. Raises SlothError or ManyErrors.
     """
-    found = _plan(client, files, {})
-    if counts := _find_autoscaled(client, found):
-        found = _plan(client, files, counts)
+    found = _plan_apply(client, files, {})
+    if counts := _find_autoscaled_replicas(client, found):
+        found = _plan_apply(client, files, counts)
     return replace(found, saved_digest=files.source.commit)
 
 
-def _plan(client: Client, files: GitFiles, counts: Mapping[tuple[str, str], int]) -> Proposal:
-    manifests = (_prepare(each, counts.get((each.where, each.name))) for each in files.manifests)
+def _plan_apply(client: Client, files: GitFiles, counts: Mapping[tuple[str, str], int]) -> Proposal:
+    manifests = (_prepare_manifest(each, counts.get((each.where, each.name))) for each in files.manifests)
     try:
         return client.manifests.plan(
             *manifests, set_name=SET_NAME, namespace=SET_NAMESPACE, prune_guarded=True, force=True, try_new=True
@@ -48,18 +48,18 @@ def _plan(client: Client, files: GitFiles, counts: Mapping[tuple[str, str], int]
         raise
 
 
-def _prepare(manifest: Manifest, replicas: int | None) -> Manifest:
+def _prepare_manifest(manifest: Manifest, replicas: int | None) -> Manifest:
     """Remove the fields that the cluster writes from a manifest.
 
     An exported object's version is soon stale, and aggregated rules would be emptied.
     """
-    item = as_new(manifest.object)
+    item = strip_stored_metadata(manifest.object)
     if item["kind"] == "ClusterRole" and item.get("aggregationRule"):
         item.pop("rules", None)
     return replace(manifest, object=item if replicas is None else {**item, "spec": {**item["spec"], "replicas": replicas}})
 
 
-def _find_autoscaled(client: Client, proposal: Proposal) -> dict[tuple[str, str], int]:
+def _find_autoscaled_replicas(client: Client, proposal: Proposal) -> dict[tuple[str, str], int]:
     """Return the current replica counts that were removed from Git in favour of an autoscaler, by manifest.
 
     The API server would reset them to 1 unless the autoscaler has already written them.
@@ -80,6 +80,6 @@ def list_changes(proposal: Proposal) -> list[Change]:
     return [change for change in proposal.changes if change.action not in ("same", "keep")]
 
 
-def name_object(entry: Entry) -> str:
+def format_object_name(entry: Entry) -> str:
     """Format an object's kind, namespace and name, such as `Deployment shop/web`."""
     return f"{entry.kind} {'/'.join(filter(None, (entry.namespace, entry.name)))}"

@@ -9,14 +9,14 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from sloth.config.load import Loaded, file_names
+from sloth.config.load import Loaded, list_spec_files
 from sloth.errors import ConfigError, SlothError
 from sloth.git.checkout import Checkout, find_checkout
-from sloth.git.copy import Copy, open_copy
+from sloth.git.copy import BareClone, open_bare_clone
 from sloth.git.remote import parse_remote
 from sloth.model.options import Options
-from sloth.runtime.spec import copies_folder, data_root, known_clusters, known_spec, load_files, spec_files
-from sloth.runtime.spec_place import find_place
+from sloth.runtime.spec import data_root, git_cache_dir, list_cluster_names, load_files, load_selected_spec, require_spec_files
+from sloth.runtime.spec_place import find_spec_location
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -30,7 +30,7 @@ class GitSource:
     home: Path
     checkout: Checkout | None
     paths: tuple[str, ...]
-    copy: Copy
+    copy: BareClone
     branch: str
     commit: str  # the newest of the branch
 
@@ -48,12 +48,12 @@ class GitSource:
         return posixpath.normpath(posixpath.join(posixpath.dirname(self.paths[0]), path))
 
 
-def fetch_source(options: Options) -> GitSource:
+def fetch_git_source(options: Options) -> GitSource:
     """Find the repository and fetch its branch. Raises SlothError."""
     known, files = _find_spec(options)
     git, home = known.spec.git, files[0].parent if files else Path.cwd()
     checkout = find_checkout(home) if files else None
-    address = git.repository or (checkout.find_address() if checkout else "")
+    address = git.repository or (checkout.find_remote_url() if checkout else "")
     if not address:
         where = f"{home} is not in a Git checkout" if files else f"the spec's file of {known.spec.name} is not on this machine"
         raise ConfigError("git/no-repository", f"{where}, and spec.git.repository is not set", hint="set spec.git.repository")
@@ -61,10 +61,10 @@ def fetch_source(options: Options) -> GitSource:
     first = git.path or (names[0].relative_to(checkout.root).as_posix() if checkout else names[0].name)
     overlays = (posixpath.join(posixpath.dirname(first), os.path.relpath(name, home)) for name in names[1:])
     paths = tuple(posixpath.normpath(path) for path in (first, *overlays))
-    if outside := [path for path in paths if is_outside(path)]:
+    if outside := [path for path in paths if is_outside_repository(path)]:
         raise ConfigError("git/outside", f"{outside[0]} is outside the repository", hint="move the file into the repository")
     remote = replace(parse_remote(address, git), settings=checkout.read_login_settings() if checkout else {})
-    copy = open_copy(remote, copies_folder(options, known.spec.name))
+    copy = open_bare_clone(remote, git_cache_dir(options, known.spec.name))
     branch = git.branch or copy.default
     return GitSource(known=known, home=home, checkout=checkout, paths=paths, copy=copy, branch=branch, commit=copy.fetch(branch))
 
@@ -77,7 +77,7 @@ def has_repository(options: Options) -> bool:
     return False
 
 
-def is_outside(path: str) -> bool:
+def is_outside_repository(path: str) -> bool:
     """Whether a normalized path leads out of the repository."""
     return path == ".." or path.startswith(("/", "../"))
 
@@ -87,21 +87,23 @@ def _find_spec(options: Options) -> tuple[Loaded, list[Path]]:
 
     If the files are broken or gone, the record's spec is returned.
     """
-    last_used = find_place(data_root(options), options.cluster) if options.cluster else None
+    last_used = find_spec_location(data_root(options), options.cluster) if options.cluster else None
     if last_used:
         with suppress(ConfigError):
             if (loaded := load_files(options, last_used.files)).spec.name == options.cluster:
-                return loaded, _resolve(last_used.files)
+                return loaded, _resolve_existing_files(last_used.files)
     try:
-        loaded = known_spec(options)
+        loaded = load_selected_spec(options)
     except ConfigError:
-        files = [] if options.cluster else _resolve(file_names(spec_files(options), options.env or None))
-        for name in known_clusters(options) if files else ():
-            if (last_used := find_place(data_root(options), name)) and _resolve(last_used.files) == files:
-                return known_spec(replace(options, cluster=name)), files
+        files = (
+            [] if options.cluster else _resolve_existing_files(list_spec_files(require_spec_files(options), options.env or None))
+        )
+        for name in list_cluster_names(options) if files else ():
+            if (last_used := find_spec_location(data_root(options), name)) and _resolve_existing_files(last_used.files) == files:
+                return load_selected_spec(replace(options, cluster=name)), files
         raise
-    return loaded, _resolve(last_used.files if last_used else loaded.files)
+    return loaded, _resolve_existing_files(last_used.files if last_used else loaded.files)
 
 
-def _resolve(names: Sequence[str]) -> list[Path]:
+def _resolve_existing_files(names: Sequence[str]) -> list[Path]:
     return [Path(name).resolve() for name in names if Path(name).is_file()]

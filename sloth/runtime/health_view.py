@@ -8,15 +8,15 @@ from pathlib import Path
 
 from sloth import registry
 from sloth.backup.offboarding import read_offboarding
-from sloth.backup.recent import read_recent
+from sloth.backup.recent import read_recent_backups
 from sloth.backup.revocations import explain_due_rotations
 from sloth.catalogue.ingress import has_ingress
 from sloth.contracts.provider import Exposes
 from sloth.errors import Interrupted, SlothError
 from sloth.files.paths import cluster_dir
-from sloth.health.addons import list_observed
-from sloth.health.backups import list_claims, list_sent
-from sloth.health.rounds import read_round_state
+from sloth.health.addons import list_observed_entries
+from sloth.health.backups import list_included_pvcs, list_uploaded_backups
+from sloth.health.rounds import read_maintenance_state
 from sloth.health.view import ADDONS, View
 from sloth.managed.cloud import FindCluster
 from sloth.managed.health import ManagedProbe
@@ -24,17 +24,17 @@ from sloth.model.cluster import Cluster
 from sloth.model.options import Options
 from sloth.model.phase import Phase
 from sloth.model.record import Record
-from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.phases.health_probe import HealthProbe, build_health_view
 from sloth.phases.looks import connect_phases
 from sloth.phases.unfinished import find_unfinished
 from sloth.runtime.context import RunContext
 from sloth.runtime.export_gap import find_export_gap
-from sloth.runtime.linked_clusters import other_record
+from sloth.runtime.linked_clusters import load_linked_record
 from sloth.runtime.spec import data_root
-from sloth.runtime.volume_views import with_backup_copies
+from sloth.runtime.volume_views import with_volume_backups
 
 
-def probe_view(
+def probe_cluster_health(
     context: RunContext, *, more: str = "", first: str = "", quick: bool = False, api: bool = True, patience: float | None = None
 ) -> tuple[View, Cluster]:
     """Probe a cluster of any kind. Raises SlothError.
@@ -47,21 +47,21 @@ def probe_view(
         managed = ManagedProbe(surveyed=not quick)
         survey: list[Phase] = [] if quick else [FindCluster()]
         cluster = context.run([*survey, managed], context.cluster())
-        return _with_applications(context, cluster, complete_view(context, managed.view_of(cluster))), cluster
+        return _with_applications(context, cluster, complete_view(context, managed.build_health_view(cluster))), cluster
     distribution = context.tools.distribution
     probe = HealthProbe(distribution, impatient=quick, api=api, more=more, first=first, patience=patience)
     cluster = context.run([*connect_phases(context.tools), probe], context.cluster(as_recorded=True))
-    view = complete_view(context, view_of(cluster, distribution, time.time()))
+    view = complete_view(context, build_health_view(cluster, distribution, time.time()))
     return _with_applications(context, cluster, view), cluster
 
 
 def _with_applications(context: RunContext, cluster: Cluster, view: View) -> View:
     has_api = not view.managed.api_error if view.managed else bool(view.spoken(ADDONS))
-    if not has_api or not list_observed(view.spec, view.record):
+    if not has_api or not list_observed_entries(view.spec, view.record):
         return view
     from sloth.runtime.applications import observe_applications  # loads the Kubernetes client
 
-    observed = observe_applications(context, cluster, read_round_state(view).tallies)
+    observed = observe_applications(context, cluster, read_maintenance_state(view).tallies)
     local = "" if view.managed else (find_local_ingress(context) or {}).get("https", "")
     return replace(view, applications=observed, local_https_port=int(local.rpartition(":")[2] or 0))
 
@@ -74,22 +74,22 @@ def complete_view(context: RunContext, view: View) -> View:
         spec=spec,
         record=record,
         switched_off=not view.managed and not view.running and context.is_switched_off(),
-        backups=read_recent(
+        backups=read_recent_backups(
             context.options,
             spec,
             record,
-            list_claims(view, spec.backup).values(),
-            list_sent(view),
+            list_included_pvcs(view, spec.backup).values(),
+            list_uploaded_backups(view),
             listings=view.spoken("backup.stored"),
         ),
-        local_round=read_local_round(context.options, spec.name),
+        local_round=read_local_maintenance_state(context.options, spec.name),
         runs_here=not view.managed and all(registry.provider(name).runs_here for name in {pool.provider for pool in spec.pools}),
         export_gap=find_export_gap(context.options, record),
         unfinished=[*(unfinished.error for unfinished in find_unfinished(spec, record)), *explain_due_rotations(record)],
         offboarding=read_offboarding(data_root(context.options), record),
         linked_records={link.cluster: _read_record(context, link.cluster) for link in spec.mesh.links if not link.file},
     )
-    return with_backup_copies(context, view)
+    return with_volume_backups(context, view)
 
 
 def find_local_ingress(context: RunContext) -> dict[str, str] | None:
@@ -104,22 +104,22 @@ def find_local_ingress(context: RunContext) -> dict[str, str] | None:
     return next(({"http": "", "https": "", **each.exposed()} for each in machines if isinstance(each, Exposes)), None)
 
 
-def local_round_file(options: Options, cluster: str) -> Path:
+def get_maintenance_state_path(options: Options, cluster: str) -> Path:
     """Return the path of the file in which this computer saves the state of its last maintenance run."""
     return cluster_dir(data_root(options), cluster) / "round.json"
 
 
-def read_local_round(options: Options, cluster: str) -> str:
+def read_local_maintenance_state(options: Options, cluster: str) -> str:
     """Return the saved state of this computer's last maintenance run as text, or "" if there is none."""
     try:
-        return local_round_file(options, cluster).read_text(encoding="utf-8", errors="replace")
+        return get_maintenance_state_path(options, cluster).read_text(encoding="utf-8", errors="replace")
     except OSError:
         return ""
 
 
 def _read_record(context: RunContext, name: str) -> Record | SlothError | None:
     try:
-        return other_record(context.options, name)
+        return load_linked_record(context.options, name)
     except Interrupted:
         raise
     except SlothError as error:

@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.model.commands import MORE_SECTIONS, SECTIONS, list_idle_options
+from sloth.model.commands import MORE_SECTIONS, SECTIONS, list_ineffective_options
 
 PANEL = "Common options"
 _WIDEST_TERM = 28  # a longer one gets a line of its own
@@ -23,13 +23,15 @@ def format_overview(root: Any) -> str:
     return "\n\n".join([root.help, "Usage: sloth COMMAND [OPTIONS]  |  sloth --version", *sections, more])
 
 
-def format_all(root: Any) -> str:
+def format_full_help(root: Any) -> str:
     """Return `sloth help --all`: every command, and the options that may come before one."""
     commands = {title: list(lines.items()) for title, lines in SECTIONS.items()}
-    commands |= {title: [(name, _summarize(root.commands[name])) for name in names] for title, names in MORE_SECTIONS.items()}
+    commands |= {
+        title: [(name, _summarize_command(root.commands[name])) for name in names] for title, names in MORE_SECTIONS.items()
+    }
     options = {
-        "Options": [_describe(option) for option in root.params],
-        f"{PANEL}, before or after the command": [_describe(option) for option in list_common_options(root)],
+        "Options": [_describe_option(option) for option in root.params],
+        f"{PANEL}, before or after the command": [_describe_option(option) for option in list_common_options(root)],
     }
     return "\n\n".join([root.help, "Usage: sloth COMMAND [OPTIONS]", *_format_sections(commands), *_format_sections(options)])
 
@@ -39,33 +41,35 @@ def list_common_options(root: Any) -> list[Any]:
     return [option for option in root.commands["status"].params if option.rich_help_panel == PANEL]
 
 
-def format_command(command: Any, name: str) -> str:
+def format_command_help(command: Any, name: str) -> str:
     """Return the help of a command or group. `name`: its words after `sloth`."""
     arguments = [each for each in command.params if each.param_type_name == "argument"]
     sections: dict[str, list[Row]] = {
-        "Commands": [(word, _summarize(each)) for word, each in getattr(command, "commands", {}).items() if not each.hidden],
-        "Arguments": [(_name_argument(each), each.help or "") for each in arguments],
+        "Commands": [
+            (word, _summarize_command(each)) for word, each in getattr(command, "commands", {}).items() if not each.hidden
+        ],
+        "Arguments": [(_format_argument_name(each), each.help or "") for each in arguments],
     }
-    idle = list_idle_options(name)
+    idle = list_ineffective_options(name)
     for option in command.params:
         is_idle = option.rich_help_panel == PANEL and option.opts[0] in idle
         if option not in arguments and not option.hidden and not is_idle:
-            sections.setdefault(option.rich_help_panel or "Options", []).append(_describe(option))
-    usage = ["[OPTIONS]", *map(_name_argument, arguments)] if command.params else ["COMMAND", "[OPTIONS]"]
+            sections.setdefault(option.rich_help_panel or "Options", []).append(_describe_option(option))
+    usage = ["[OPTIONS]", *map(_format_argument_name, arguments)] if command.params else ["COMMAND", "[OPTIONS]"]
     about = [_wrap(paragraph) for paragraph in (*(command.help or "").split("\n\n"), command.epilog) if paragraph]
     return "\n\n".join([*about, " ".join(["Usage: sloth", name, *usage]), *_format_sections(sections)])
 
 
-def _summarize(command: Any) -> str:
+def _summarize_command(command: Any) -> str:
     return " ".join((command.help or "").split("\n\n")[0].split()).split(". ")[0].removesuffix(".")
 
 
-def _name_argument(argument: Any) -> str:
+def _format_argument_name(argument: Any) -> str:
     name = str(argument.metavar or argument.name.upper() + ("..." if argument.nargs < 0 else ""))
     return name if argument.required or name.startswith("[") else f"[{name}]"
 
 
-def _describe(option: Any) -> Row:
+def _describe_option(option: Any) -> Row:
     short = "".join(f"{name}, " for name in option.opts if not name.startswith("--"))
     current = next(name for name in option.opts if name.startswith("--"))  # further long names are former spellings
     term = f"{short:4}{', '.join([current, *option.secondary_opts])}"

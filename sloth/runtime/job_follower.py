@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from shlex import join
 
-from sloth.backup.place import Place
+from sloth.backup.place import BackupLocation
 from sloth.backup.scripts import MANUAL
 from sloth.errors import SlothError, StateError, StepError
 from sloth.model.event import Event
@@ -21,10 +21,10 @@ _MIN_WAIT, _MAX_WAIT = 2, 30  # seconds for one status
 _WAIT_SHARE = 0.05  # of the job's age, so that a long one costs the line little
 
 
-class Follower(ExitStack):
+class BackupJobFollower(ExitStack):
     """Follows a backup job by calling `manual_backup.sh` outside the runner, whose operation log would record every call."""
 
-    def __init__(self, login: Login, place: Place, emit: Callable[[Event], None]) -> None:
+    def __init__(self, login: Login, place: BackupLocation, emit: Callable[[Event], None]) -> None:
         super().__init__()
         self.store_error: StateError | None = None  # why this machine last refused a copy
         self._node = login.node
@@ -62,13 +62,13 @@ class Follower(ExitStack):
                 self._call("take", offer)
                 following = self._wait()["offer"]
                 if not following or following[0].split()[0] != file:
-                    raise _CutOff
+                    raise _BackupAbandoned
                 offer = following[0]
                 yield self._call("part")
 
         try:
             self._place.store_stream(file, fetch_parts())
-        except _CutOff:
+        except _BackupAbandoned:
             return
         except StateError as error:  # the other volumes may still fit
             self.store_error = error
@@ -107,5 +107,5 @@ class Follower(ExitStack):
         return done.out
 
 
-class _CutOff(Exception):
+class _BackupAbandoned(Exception):
     """The node has abandoned a volume backup, and records that in the manifest."""

@@ -14,13 +14,13 @@ from sloth.errors import StateError
 from sloth.files.encoding import decode_file
 from sloth.files.folders import private
 from sloth.files.presence import exists
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 from sloth.kube.kubeconfig import paths
-from sloth.kube.kubeconfig_write import locked, write
+from sloth.kube.kubeconfig_write import lock_kubeconfig, write_kubeconfig
 
 SECTIONS = {"clusters": "cluster", "users": "user", "contexts": "context"}
 # Where a cluster is and who somebody is can be said in several ways, of which only one may be there.
-_WAYS = {
+_EXCLUSIVE_KEYS = {
     "clusters": {"server", "certificate-authority", "certificate-authority-data", "insecure-skip-tls-verify"},
     "users": {
         "client-certificate", "client-certificate-data", "client-key", "client-key-data", "token", "tokenFile", "username",
@@ -30,25 +30,27 @@ _WAYS = {
 }  # fmt: skip
 
 
-def target() -> Path:
+def choose_target_file() -> Path:
     """Return the file for new entries: the first file in $KUBECONFIG that exists, or else the last file listed."""
     listed = paths()
     return next((path for path in listed if exists(path)), listed[-1])
 
 
-def merge(kubeconfig: str) -> tuple[Path, list[str]]:
+def merge_kubeconfig(kubeconfig: str) -> tuple[Path, list[str]]:
     """Merge the cluster, user and context into the files that contain them, or else the target file. Select the context.
 
     Returns the file with the current context, and notes for the user. Raises StateError.
     """
-    new, main, notes = load(kubeconfig), target(), []
+    new, main, notes = load(kubeconfig), choose_target_file(), []
     name = new["clusters"][0]["name"]
-    there = {path: read(path, name) for path in paths() if exists(path)}
+    there = {path: read_kubeconfig(path, name) for path in paths() if exists(path)}
     for section in SECTIONS:
         entry = new[section][0]
-        home = next((path for path, document in there.items() if place_of(document, section, entry["name"]) >= 0), main)
+        home = next((path for path, document in there.items() if find_entry_index(document, section, entry["name"]) >= 0), main)
         if home != main:
-            notes += change(home, name, lambda document, section=section, entry=entry: _put(document, section, entry))  # type: ignore[misc]
+            notes += edit_kubeconfig(
+                home, name, lambda document, section=section, entry=entry: _upsert_entry(document, section, entry)
+            )  # type: ignore[misc]
             new[section] = []
     return main, notes + merge_into(main, new)
 
@@ -56,17 +58,17 @@ def merge(kubeconfig: str) -> tuple[Path, list[str]]:
 def merge_into(path: Path, new: Mapping[str, Any]) -> list[str]:
     """Merge the entries of a kubeconfig into this file, with its current context. Raises StateError."""
 
-    def merged(document: Edited) -> None:
+    def merged(document: YamlEditor) -> None:
         if document.empty:
             document.fill(new)
             return
         for section in SECTIONS:
             for entry in new[section]:
-                _put(document, section, entry)
+                _upsert_entry(document, section, entry)
         if document.get("current-context") != new["current-context"]:
             document.put(("current-context",), new["current-context"])
 
-    notes = change(path, new["current-context"], merged)
+    notes = edit_kubeconfig(path, new["current-context"], merged)
     if path.stat().st_mode & 0o077:
         notes.append(f"others on this machine can read {path}, which contains a private key: chmod 600 {quote(str(path))}")
     return notes
@@ -79,22 +81,22 @@ def load(kubeconfig: str) -> dict[str, Any]:
     return dict(yaml.safe_load(kubeconfig))
 
 
-def entries(document: Edited, section: str) -> list[dict[str, Any]]:
+def list_section_entries(document: YamlEditor, section: str) -> list[dict[str, Any]]:
     """Entries of a section, including empty ones (`-`)."""
     return [each or {} for each in document.get(section) or []]
 
 
-def place_of(document: Edited, section: str, name: str) -> int:
+def find_entry_index(document: YamlEditor, section: str, name: str) -> int:
     """Index of the entry with that name in a section; -1 if there is none."""
-    return next((at for at, each in enumerate(entries(document, section)) if each.get("name") == name), -1)
+    return next((at for at, each in enumerate(list_section_entries(document, section)) if each.get("name") == name), -1)
 
 
-def _put(document: Edited, section: str, entry: Mapping[str, Any]) -> None:
+def _upsert_entry(document: YamlEditor, section: str, entry: Mapping[str, Any]) -> None:
     """Update an entry field by field, so that the user's namespace, proxy and comments stay; replace it if that fails."""
-    at, inner = place_of(document, section, entry["name"]), SECTIONS[section]
+    at, inner = find_entry_index(document, section, entry["name"]), SECTIONS[section]
     if at >= 0:
         try:
-            _update(document, (section, at, inner), entry[inner], _WAYS[section])
+            _update_fields(document, (section, at, inner), entry[inner], _EXCLUSIVE_KEYS[section])
             return
         except ValueError:  # an alias to another entry, for example
             document.drop((section, at))
@@ -102,7 +104,7 @@ def _put(document: Edited, section: str, entry: Mapping[str, Any]) -> None:
     document.put((section, len(there)) if there else (section,), entry if there else [entry])
 
 
-def _update(document: Edited, key_path: tuple[str | int, ...], new: Mapping[str, str], ways: set[str]) -> None:
+def _update_fields(document: YamlEditor, key_path: tuple[str | int, ...], new: Mapping[str, str], ways: set[str]) -> None:
     have = document.get(*key_path)
     if not have:
         document.put(key_path, new)
@@ -114,16 +116,16 @@ def _update(document: Edited, key_path: tuple[str | int, ...], new: Mapping[str,
         document.drop((*key_path, key))
 
 
-def change(path: Path, cluster: str, edit: Callable[[Edited], None]) -> list[str]:
+def edit_kubeconfig(path: Path, cluster: str, edit: Callable[[YamlEditor], None]) -> list[str]:
     """Edit a file in place under kubectl's lock. Returns a note about a removed stale lock. Raises StateError."""
     try:
         private(path.resolve().parent)
-        with locked(path) as note:
-            document, content = _opened(path, cluster)
+        with lock_kubeconfig(path) as note:
+            document, content = _read_document_and_bytes(path, cluster)
             before = document.text
             edit(document)
             if document.text != before:
-                write(path, document.text, content)
+                write_kubeconfig(path, document.text, content)
             return [note] if note else []
     except OSError as error:
         if isinstance(error, FileExistsError) and str(error.filename).endswith(".lock"):
@@ -135,7 +137,7 @@ def change(path: Path, cluster: str, edit: Callable[[Edited], None]) -> list[str
                 hint=f"sloth kubeconfig --merge --cluster {cluster}",
             ) from error
         raise StateError(
-            "kubeconfig/not-written", f"cannot write {path}: {error.strerror}", where=str(path), hint=_apart(cluster)
+            "kubeconfig/not-written", f"cannot write {path}: {error.strerror}", where=str(path), hint=_separate_file_hint(cluster)
         ) from error
     except ValueError as error:
         raise StateError(
@@ -143,27 +145,29 @@ def change(path: Path, cluster: str, edit: Callable[[Edited], None]) -> list[str
             f"{path} was not changed: other entries depend on an entry of this cluster",
             detail=str(error),
             where=str(path),
-            hint=_apart(cluster),
+            hint=_separate_file_hint(cluster),
         ) from error
 
 
-def read(path: Path, cluster: str) -> Edited:
+def read_kubeconfig(path: Path, cluster: str) -> YamlEditor:
     """Read the file without changing it. Raises StateError if it is not a kubeconfig."""
-    return _opened(path, cluster)[0]
+    return _read_document_and_bytes(path, cluster)[0]
 
 
-def _opened(path: Path, cluster: str) -> tuple[Edited, bytes]:
+def _read_document_and_bytes(path: Path, cluster: str) -> tuple[YamlEditor, bytes]:
     try:
         content = path.read_bytes()
-        document = Edited(decode_file(content))
+        document = YamlEditor(decode_file(content))
     except FileNotFoundError:
-        return Edited(""), b""
+        return YamlEditor(""), b""
     except UnicodeDecodeError as error:
-        raise _unusable(path, cluster, f"byte {error.start + 1} is neither UTF-8 nor UTF-16 with a byte-order mark") from error
+        raise _invalid_kubeconfig_error(
+            path, cluster, f"byte {error.start + 1} is neither UTF-8 nor UTF-16 with a byte-order mark"
+        ) from error
     except (OSError, ValueError) as error:
-        raise _unusable(path, cluster, str(error)) from error
+        raise _invalid_kubeconfig_error(path, cluster, str(error)) from error
     if not document.empty and not _is_kubeconfig(document.get()):
-        raise _unusable(path, cluster, "its top level is not that of a kubeconfig")
+        raise _invalid_kubeconfig_error(path, cluster, "its top level is not that of a kubeconfig")
     return document, content
 
 
@@ -174,16 +178,16 @@ def _is_kubeconfig(whole: Any) -> bool:
     return all(isinstance(each, list) and all(isinstance(entry, dict | None) for entry in each) for each in listed)
 
 
-def _unusable(path: Path, cluster: str, why: str) -> StateError:
+def _invalid_kubeconfig_error(path: Path, cluster: str, why: str) -> StateError:
     return StateError(
         "kubeconfig/not-a-kubeconfig",
         f"{path} is not a valid kubeconfig, so it was not changed",
         detail=why,
         where=str(path),
-        hint=_apart(cluster),
+        hint=_separate_file_hint(cluster),
     )
 
 
-def _apart(cluster: str) -> str:
+def _separate_file_hint(cluster: str) -> str:
     """Command that writes a separate kubeconfig, for `kubectl --kubeconfig`."""
     return f"sloth kubeconfig --cluster {cluster} > {cluster}.kubeconfig"

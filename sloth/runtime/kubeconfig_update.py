@@ -17,12 +17,12 @@ from sloth.errors import StateError
 from sloth.files.durable import replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cluster_dir
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 from sloth.kube.kubeconfig import paths
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.runtime.kubeconfig_merge import change, load, place_of, read
-from sloth.runtime.kubeconfig_remove import ADDRESSES, remembered_files
+from sloth.runtime.kubeconfig_merge import edit_kubeconfig, find_entry_index, load, read_kubeconfig
+from sloth.runtime.kubeconfig_remove import ADDRESSES, list_merged_files
 from sloth.runtime.spec import data_root
 
 MERGE = "sloth kubeconfig --merge"
@@ -76,11 +76,11 @@ def update_kubeconfigs(options: Options, record: Record) -> KubeconfigUpdate:
     folder = cluster_dir(data_root(options), name)
     known = _read_addresses(folder) or []
     updated, failed = [], {}
-    for path in dict.fromkeys([*paths(), *paths(env={}), *remembered_files(folder)]):
+    for path in dict.fromkeys([*paths(), *paths(env={}), *list_merged_files(folder)]):
         if not _is_outdated(_read_entry(path, name), wanted, known):
             continue
         try:
-            change(path, name, partial(_move, name, wanted, known))
+            edit_kubeconfig(path, name, partial(_update_server_address, name, wanted, known))
             updated.append(path)
         except StateError as error:
             failed[path] = error.summary
@@ -104,12 +104,12 @@ def _is_outdated(entry: _Entry, wanted: _Entry, known: Sequence[str]) -> bool:
     return is_own and entry["server"] != wanted["server"]
 
 
-def _move(name: str, wanted: _Entry, known: Sequence[str], document: Edited) -> None:
+def _update_server_address(name: str, wanted: _Entry, known: Sequence[str], document: YamlEditor) -> None:
     if not _is_outdated(_find_entry(document, name), wanted, known):  # only now is the file locked
         return
     for key in ("server", "tls-server-name"):
         if key in wanted:
-            document.put(("clusters", place_of(document, "clusters", name), "cluster", key), wanted[key])
+            document.put(("clusters", find_entry_index(document, "clusters", name), "cluster", key), wanted[key])
 
 
 def _recorded_entry(record: Record) -> _Entry:
@@ -119,13 +119,13 @@ def _recorded_entry(record: Record) -> _Entry:
 
 def _read_entry(path: Path, name: str) -> _Entry:
     try:
-        return _find_entry(read(path, name), name) if path.is_file() else {}
+        return _find_entry(read_kubeconfig(path, name), name) if path.is_file() else {}
     except (OSError, StateError):  # kubectl cannot use it either
         return {}
 
 
-def _find_entry(document: Edited, name: str) -> _Entry:
-    at = place_of(document, "clusters", name)
+def _find_entry(document: YamlEditor, name: str) -> _Entry:
+    at = find_entry_index(document, "clusters", name)
     entry = document.get("clusters", at, "cluster") if at >= 0 else None
     return entry if isinstance(entry, dict) else {}
 

@@ -8,7 +8,7 @@ from sloth.model.node import Lease
 from sloth.model.options import Options
 
 
-def warn_of_left_out(options: Options, leases: Sequence[Lease]) -> tuple[str, ...]:
+def warn_about_stopped_nodes(options: Options, leases: Sequence[Lease]) -> tuple[str, ...]:
     """Warn that the nodes in `leases` are not running and are skipped. Return the warnings for the outcome."""
     if not leases:
         return ()

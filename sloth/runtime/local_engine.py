@@ -8,7 +8,7 @@ from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 
 
-def refuse_unsupported_engines(spec: ClusterSpec, record: Record) -> None:
+def require_supported_docker(spec: ClusterSpec, record: Record) -> None:
     """Raise a provider's error about the container engine.
 
     A provider that already has members is known to work and is skipped.

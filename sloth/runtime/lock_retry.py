@@ -29,14 +29,14 @@ def retry_while_locked(options: Options, work: Callable[[], T]) -> T:
         except StateError as error:
             if error.code != "state/locked":
                 raise
-            if wait.end is None and (seconds := wait.choose_seconds(error.summary)):
+            if wait.end is None and (seconds := wait.choose_timeout(error.summary)):
                 wait.end = time.monotonic() + seconds
                 options.user.notify(f"waiting up to {format_age(round(seconds))} (--lock-timeout): {error.summary}")
             if not _await_lock(options, wait.end or 0.0):
                 raise
 
 
-def run_later_step(options: Options, work: Callable[[], T]) -> T:
+def run_step_with_retry(options: Options, work: Callable[[], T]) -> T:
     """Run a later step of a command that has already made changes. A held lock or a newer state repeats only this step."""
     options.lock_wait.end = None  # the earlier steps may have outlasted an earlier wait
     return restart_after_catch_up(lambda: retry_while_locked(options, work))
@@ -54,12 +54,12 @@ def require_unlocked(options: Options, loaded: Loaded) -> None:
 
 def _await_lock(options: Options, end: float) -> bool:
     """Wait until `end` for the lock, and return whether it became free. Rerunning the command would repeat output and prompts."""
-    from sloth.runtime.spec import known_spec
+    from sloth.runtime.spec import load_selected_spec
 
     while (left := end - time.monotonic()) > 0:
         time.sleep(min(_RETRY_SECONDS, left))
         try:
-            require_unlocked(options, known_spec(options))
+            require_unlocked(options, load_selected_spec(options))
         except (SlothError, ManyErrors) as error:
             if isinstance(error, StateError) and error.code == "state/locked":
                 continue

@@ -7,29 +7,29 @@ from dataclasses import replace
 from functools import partial
 
 from sloth import registry
-from sloth.clouds.access import list_node_providers
+from sloth.clouds.access import list_node_managed_providers
 from sloth.contracts.cloud import DEFAULT_LOGIN, Cloud
 from sloth.contracts.provider import Ends, Machines, MakesMachines, RecallsHosts, Stops
 from sloth.contracts.state import State
 from sloth.errors import InternalError, SlothError
-from sloth.model.maintenance import own_node
+from sloth.model.maintenance import get_local_node_name
 from sloth.model.record import Record
-from sloth.runtime.artifacts import pinned_images
+from sloth.runtime.artifacts import read_pinned_images
 from sloth.runtime.cloud_engine import cloud_machines
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.recorded_machines import RecordedMachines, has_recorded_machines
 from sloth.runtime.spec import data_root, state_address
 
-NOT_EQUIPPED = ("engine/no-cli", "engine/no-plugin", "cloud/no-sdk", "cloud/no-credentials", "credentials/")
+MISSING_REQUIREMENT_CODES = ("engine/no-cli", "engine/no-plugin", "cloud/no-sdk", "cloud/no-credentials", "credentials/")
 
 
 def make_machines(context: OpenRun, provider: str, *, quiet: bool = False) -> Machines:
     """Create the provider's adapter. Fall back to the record if this computer lacks a requirement. Raises SlothError."""
-    is_equipped = not own_node() or provider in list_node_providers(context.loaded.spec)
+    is_equipped = not get_local_node_name() or provider in list_node_managed_providers(context.loaded.spec)
     if (context.command.needs_provider and is_equipped) or not has_recorded_machines(context.record, provider):
         return _make_adapter(context, provider, quiet=quiet)
     plugin = registry.provider(provider)
-    if plugin.runs_here and own_node():
+    if plugin.runs_here and get_local_node_name():
         summary = f"a node cannot manage the machines of provider {provider}"
         reason = InternalError("plugin/no-machines", summary, hint="run the command on the computer that has them")
         return RecordedMachines(context, provider, reason)
@@ -38,7 +38,7 @@ def make_machines(context: OpenRun, provider: str, *, quiet: bool = False) -> Ma
         if isinstance(plugin, Cloud) and plugin.finds_login and plugin.name_login(context.loaded.spec) == DEFAULT_LOGIN:
             _try_login(machines)
     except SlothError as error:
-        if not error.code.startswith(NOT_EQUIPPED):
+        if not error.code.startswith(MISSING_REQUIREMENT_CODES):
             raise
         return RecordedMachines(context, provider, error)
     return machines
@@ -51,7 +51,7 @@ def require_provider(context: OpenRun, provider: str) -> None:
         raise machines.reason
 
 
-def warn_if_recorded(context: OpenRun, machines: Machines) -> None:
+def warn_if_provider_not_queried(context: OpenRun, machines: Machines) -> None:
     if isinstance(machines, RecordedMachines):
         text = f"{machines.provider} was not queried, so its machines are as last recorded"
         context.options.user.warn(f"{text}: {machines.reason.summary}")
@@ -89,7 +89,7 @@ def _make_adapter(context: OpenRun, provider: str, *, quiet: bool) -> Machines:
             emit=adapters.emit,
             stop=adapters.stop,
             record=partial(_load_record, context, adapters.state),
-            pinned=pinned_images(context.loaded, plugin.name),
+            pinned=read_pinned_images(context.loaded, plugin.name),
             before_change=partial(context.guard.before_change, may_be_unchecked=True),  # it may have to open the way
         )
     raise InternalError("plugin/no-machines", f"provider {plugin.name} cannot create machines", hint="report it to its author")

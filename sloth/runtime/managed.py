@@ -10,8 +10,8 @@ from functools import cache
 from typing import TYPE_CHECKING
 
 from sloth.files.paths import cluster_dir
-from sloth.managed.layout import changed_fields, plugins_of
-from sloth.managed.tokens import Tokens
+from sloth.managed.layout import changed_fields, find_service_and_cloud
+from sloth.managed.tokens import TokenCache
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
@@ -20,25 +20,25 @@ from sloth.runtime.spec import data_root, find_spec_folder, find_state_option, s
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.engine.adapters import Adapters
-    from sloth.pulumi.managed import EngineService
+    from sloth.pulumi.managed import PulumiManagedService
     from sloth.pulumi.workspace import Engine
 
 
-def engine_service(options: Options, loaded: Loaded, record: Record, adapters: Adapters) -> EngineService:
+def build_managed_service(options: Options, loaded: Loaded, record: Record, adapters: Adapters) -> PulumiManagedService:
     """Build a managed cluster's Pulumi service. A missing requirement raises MachinesError, ConfigError or CredentialsError."""
-    from sloth.clouds.access import access_of
+    from sloth.clouds.access import resolve_access
     from sloth.clouds.public_address import public_address
-    from sloth.pulumi.managed import EngineService
-    from sloth.pulumi.supervise import Pulse
+    from sloth.pulumi.managed import PulumiManagedService
+    from sloth.pulumi.supervise import ActivityTimer
     from sloth.pulumi.workspace import SCRATCH_KEY
-    from sloth.runtime.cloud_engine import engine_of
+    from sloth.runtime.cloud_engine import build_pulumi_settings
 
     spec = loaded.spec
-    service, cloud = plugins_of(spec)
-    made = engine_of(
+    service, cloud = find_service_and_cloud(spec)
+    made = build_pulumi_settings(
         cloud, spec, data_root(options), adapters.emit, state=state_address(options, spec.name), key=record.engine_key
     )
-    made = replace(made, faults=(*service.faults, *made.faults), pulse=Pulse(service.patience))
+    made = replace(made, faults=(*service.faults, *made.faults), pulse=ActivityTimer(service.patience))
     if adapters.guard:
         made = replace(made, before_change=adapters.guard.before_change)
 
@@ -49,36 +49,36 @@ def engine_service(options: Options, loaded: Loaded, record: Record, adapters: A
         return made
 
     only_api = replace(spec, access=replace(spec.access, ssh=()))
-    return EngineService(
+    return PulumiManagedService(
         service=service,
         cloud=cloud,
         spec=spec,
         engine=engine,
         stop=adapters.stop,
         record=adapters.state.load,
-        access=lambda: access_of(only_api, public_address).api,
+        access=lambda: resolve_access(only_api, public_address).api,
         edited=changed_fields(record.document, loaded.raw) if record.document else (),
         written=frozenset(key for key in spec.kubernetes.options if loaded.is_written(("spec", "kubernetes", key))),
     )
 
 
-def tokens_of(options: Options, spec: ClusterSpec) -> Tokens:
-    return Tokens(cluster_dir(data_root(options), spec.name), lambda: spec)
+def make_spec_tokens(options: Options, spec: ClusterSpec) -> TokenCache:
+    return TokenCache(cluster_dir(data_root(options), spec.name), lambda: spec)
 
 
-def recorded_tokens(options: Options, record: Record) -> Tokens:
+def make_recorded_tokens(options: Options, record: Record) -> TokenCache:
     """Return the cluster's token source, which uses the credentials that the recorded spec names."""
 
     @cache
     def spec() -> ClusterSpec:
-        from sloth.config.load import from_document
+        from sloth.config.load import load_recorded_spec
 
-        return from_document(record.document, find_spec_folder(options, record.cluster)).spec
+        return load_recorded_spec(record.document, find_spec_folder(options, record.cluster)).spec
 
-    return Tokens(cluster_dir(data_root(options), record.cluster), spec)
+    return TokenCache(cluster_dir(data_root(options), record.cluster), spec)
 
 
-def for_this_machine(kubeconfig: str, options: Options, record: Record) -> str:
+def localize_exec_entry(kubeconfig: str, options: Options, record: Record) -> str:
     """Rewrite the kubeconfig's exec entry so that it finds this sloth, the record and the login from any directory and shell."""
     import yaml
 
@@ -103,9 +103,9 @@ def for_this_machine(kubeconfig: str, options: Options, record: Record) -> str:
 
 def _login_variables(record: Record) -> dict[str, str]:
     """Return the non-secret environment variables that select a cloud login, such as a profile, a project or a path."""
-    from sloth.config.load import from_document
+    from sloth.config.load import load_recorded_spec
 
-    service, cloud = plugins_of(from_document(record.document).spec)
+    service, cloud = find_service_and_cloud(load_recorded_spec(record.document).spec)
     names = [name for each in cloud.credentials if not each.secret for name in (each.variable, *each.also)]
     found = {name: value for name in (*names, *service.token_files) if (value := os.environ.get(name))}
     return {name: os.path.abspath(os.path.expanduser(x)) if name in service.token_files else x for name, x in found.items()}

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from sloth.artifacts.entries import Entry
 from sloth.artifacts.fetch import tls_context
-from sloth.artifacts.from_mirror import MIRROR_HTTP, ForeignMirror
-from sloth.artifacts.newest_release import TIMEOUT, may_ask_servers
+from sloth.artifacts.from_mirror import MIRROR_HTTP, ExternalMirror
+from sloth.artifacts.newest_release import TIMEOUT, is_version_check_enabled
 from sloth.artifacts.store import Store
 from sloth.contracts.provider import Emit
 from sloth.errors import ConfigError, MachinesError
@@ -21,10 +21,10 @@ def uses_mirror(spec: ClusterSpec) -> bool:
     return bool(spec.artifacts.mirror) and spec.artifacts.source in ("auto", "mirror")
 
 
-def list_mirror(spec: ClusterSpec) -> list[Entry]:
+def read_mirror_index(spec: ClusterSpec) -> list[Entry]:
     """Return the index of the mirror; empty if there is none to read."""
     try:
-        mirror = _open(spec)
+        mirror = _open_mirror(spec)
         return mirror.index() if mirror else []
     except (ConfigError, MachinesError):
         return []
@@ -33,7 +33,7 @@ def list_mirror(spec: ClusterSpec) -> list[Entry]:
 def adopt_mirror_data(spec: ClusterSpec, emit: Emit) -> None:
     """Take over the mirror's version data if it is newer."""
     try:
-        mirror = _open(spec)
+        mirror = _open_mirror(spec)
         adopted = mirror is not None and adopt_data(mirror.read(FILE, MAX_BYTES))
     except (ConfigError, MachinesError):  # older mirrors have no such file
         return
@@ -44,9 +44,9 @@ def adopt_mirror_data(spec: ClusterSpec, emit: Emit) -> None:
         emit(Event(kind="note", title=Activity(f"using the mirror's version data of {version_data().updated}")))
 
 
-def _open(spec: ClusterSpec) -> ForeignMirror | None:
+def _open_mirror(spec: ClusterSpec) -> ExternalMirror | None:
     address = spec.artifacts.mirror
-    if not uses_mirror(spec) or ("://" in address and not may_ask_servers()):
+    if not uses_mirror(spec) or ("://" in address and not is_version_check_enabled()):
         return None
     http = replace(MIRROR_HTTP, attempts=1, timeout=TIMEOUT, context=tls_context(spec.network.authorities_pem()))
-    return ForeignMirror(address, Store(cache_dir()), lambda event: None, http=http)
+    return ExternalMirror(address, Store(cache_dir()), lambda event: None, http=http)

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.errors import SlothError
-from sloth.hints import with_options
-from sloth.model.maintenance import own_node
+from sloth.hints import add_selection_options
+from sloth.model.maintenance import get_local_node_name
 from sloth.runtime.confirmation import can_ask
 from sloth.runtime.lock_file import LOCK, lock_path
-from sloth.runtime.machines import NOT_EQUIPPED
+from sloth.runtime.machines import MISSING_REQUIREMENT_CODES
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.recorded_machines import has_recorded_machines
 from sloth.runtime.references import read_references
@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 _ALSO = "also missing:"
 
 
-def require_clouds(context: OpenRun) -> None:
+def ensure_cloud_requirements(context: OpenRun) -> None:
     """Offer to fetch what the run's clouds need, then raise the error of the first requirement that is still missing."""
-    clouds = _list_needed_clouds(context) if _applies_spec(context) else []
+    clouds = _list_needed_clouds(context) if _is_applying_spec(context) else []
     missing = _list_missing(context, clouds)
     if any(each.fetch for each in missing) and can_ask(context.options) and context.options.user.is_terminal_only:
         _offer_fetch(context, missing)
@@ -36,32 +36,34 @@ def require_clouds(context: OpenRun) -> None:
         raise missing[0].error
 
 
-def add_other_missing(error: SlothError, context: OpenRun) -> None:
+def append_missing_requirements(error: SlothError, context: OpenRun) -> None:
     """If `error` reports one missing requirement, add all other missing requirements to its detail."""
-    is_about_missing = error.code.startswith((*NOT_EQUIPPED, "dns/not-installed", "state/no-obstore", "state/no-boto3"))
-    if not is_about_missing or not _applies_spec(context) or _ALSO in error.detail:
+    is_about_missing = error.code.startswith(
+        (*MISSING_REQUIREMENT_CODES, "dns/not-installed", "state/no-obstore", "state/no-boto3")
+    )
+    if not is_about_missing or not _is_applying_spec(context) or _ALSO in error.detail:
         return
-    from sloth.runtime.requirements import FIX, check_spec
+    from sloth.runtime.requirements import FIX_COMMAND, check_spec_requirements
 
     missing = _list_missing(context, _list_clouds(context))
     if not any(each.error and each.error.summary == error.summary for each in missing):
         missing = _list_missing(context, _list_needed_clouds(context))
-    missing += check_spec(context.loaded, missing)
+    missing += check_spec_requirements(context.loaded, missing)
     lines: dict[str, str] = {}
     for each in missing:
         if each.error and each.error.summary == error.summary and each.fetch:
-            error.hint = FIX
+            error.hint = FIX_COMMAND
     for each in missing:
         if each.error and each.error.summary != error.summary:
-            hint = FIX if each.fetch else each.error.hint
-            advice = "" if hint == error.hint else f": {with_options(hint, context.options)}"
+            hint = FIX_COMMAND if each.fetch else each.error.hint
+            advice = "" if hint == error.hint else f": {add_selection_options(hint, context.options)}"
             lines.setdefault(each.error.summary, f"- {each.error.summary}{advice}")
     if lines:
         error.detail = "\n".join([error.detail, _ALSO, *lines.values()]).strip()
 
 
-def _applies_spec(context: OpenRun) -> bool:
-    return context.command.lifecycle == "creates" and not own_node()
+def _is_applying_spec(context: OpenRun) -> bool:
+    return context.command.lifecycle == "creates" and not get_local_node_name()
 
 
 def _list_clouds(context: OpenRun) -> list[Cloud]:
@@ -88,10 +90,10 @@ def _list_missing(context: OpenRun, clouds: Sequence[Cloud]) -> list[Requirement
 
 
 def _offer_fetch(context: OpenRun, of_clouds: Sequence[Requirement]) -> None:
-    from sloth.runtime.requirements import check_spec
+    from sloth.runtime.requirements import check_spec_requirements
 
     user = context.options.user
-    missing = [*of_clouds, *check_spec(context.loaded, of_clouds)]
+    missing = [*of_clouds, *check_spec_requirements(context.loaded, of_clouds)]
     lines = ["This computer lacks what the cluster needs. sloth can:"]
     lines += [f"+ {each.fix}: {each.command}" if each.command else f"+ {each.fix}" for each in missing if each.fetch]
     if left := dict.fromkeys(f"- {each.error.summary}" for each in missing if each.error and not each.fetch):

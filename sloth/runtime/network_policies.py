@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sloth.catalogue.bundled import enforces_policies
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.model.bundled import NETWORK_POLICY
 from sloth.model.options import Options
 from sloth.model.record import Record
@@ -12,7 +12,7 @@ from sloth.runtime.api_access import load_admin_kubeconfig
 
 def is_enforcing(record: Record) -> bool | None:
     """Return whether the cluster enforces NetworkPolicies, or None if the pod network is unknown. Raises ConfigError."""
-    return enforces_policies(from_document(record.document).spec, record.addons)
+    return enforces_policies(load_recorded_spec(record.document).spec, record.addons)
 
 
 def explain_unenforced(options: Options) -> str:

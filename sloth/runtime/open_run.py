@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 from sloth.contracts.provider import Machines
 from sloth.contracts.state import ChangeGuard
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import Rehearsal
+from sloth.engine.rehearse import DryRunAdapters
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import Command
@@ -21,7 +21,7 @@ from sloth.runtime.counting_transport import CountingTransport
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
     from sloth.manifests.external_addon import ExternalAddons
-    from sloth.pulumi.managed import EngineService
+    from sloth.pulumi.managed import PulumiManagedService
 
 
 class OpenRun(Protocol):
@@ -34,7 +34,7 @@ class OpenRun(Protocol):
     record: Record
     delivery: Delivery
     transport: CountingTransport
-    rehearsal: Rehearsal | None
+    rehearsal: DryRunAdapters | None
 
     @property
     def guard(self) -> ChangeGuard: ...
@@ -52,7 +52,7 @@ class OpenRun(Protocol):
     def fetcher(self) -> ExternalAddons: ...
 
     @property
-    def service(self) -> EngineService: ...
+    def service(self) -> PulumiManagedService: ...
 
     def machines(self, provider: str) -> Machines: ...
 

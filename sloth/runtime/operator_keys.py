@@ -16,8 +16,8 @@ from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.user import User
 from sloth.runtime.spec import data_root
-from sloth.ssh.keys import Encrypted, KeyFile, parse
-from sloth.state.passphrase import chosen_source, passphrase, uses_own_key_file
+from sloth.ssh.keys import Encrypted, KeyFile, parse_private_key
+from sloth.state.passphrase import find_passphrase_variable, passphrase, uses_generated_key
 
 _PUBLIC_KEY = re.compile(r"(?:^|\s)((?:ssh|ecdsa|sk)-\S+)\s+(AAAA\S+)")
 _NO_OWN_SHELL = re.compile(r"(^|,)(command=|cert-authority)", re.IGNORECASE)
@@ -39,7 +39,7 @@ def find_login_keys(spec: ClusterSpec) -> dict[str, KeyFile]:
         file = KeyFile(Path("spec.providers.ssh.key"))
         with suppress(SlothError, Encrypted):  # the login reports it
             file.private = resolve(reference)
-            return {_format_public(parse(file.private).asbytes()): file}
+            return {_format_public_key(parse_private_key(file.private).asbytes()): file}
     hosts = [host.address or host.name for pool in spec.pools if pool.role == "control-plane" for host in pool.hosts]
     paths = find_files(DEFAULT_KEYS)
     if hosts:
@@ -69,10 +69,10 @@ def unlock_key(file: KeyFile, user: User) -> Secret | None:
     return None
 
 
-def find_passphrase(options: Options) -> Secret | None:
+def find_state_passphrase(options: Options) -> Secret | None:
     """Return the state's passphrase, unless it is the generated key, which is lost with this computer. Raises SlothError."""
     root = data_root(options)
-    return passphrase(root) if chosen_source() and not uses_own_key_file(root) else None
+    return passphrase(root) if find_passphrase_variable() and not uses_generated_key(root) else None
 
 
 def _read_keys(paths: Iterable[Path]) -> dict[str, KeyFile]:
@@ -81,10 +81,10 @@ def _read_keys(paths: Iterable[Path]) -> dict[str, KeyFile]:
         with suppress(OSError, SlothError, Encrypted):
             file.read()
             if file.private and "PRIVATE KEY" in file.private.reveal():
-                found[_format_public(file.public or parse(file.private).asbytes())] = file
+                found[_format_public_key(file.public or parse_private_key(file.private).asbytes())] = file
     return found
 
 
-def _format_public(key: bytes) -> str:
+def _format_public_key(key: bytes) -> str:
     kind = key[4 : 4 + int.from_bytes(key[:4])]
     return f"{kind.decode(errors='replace')} {base64.b64encode(key).decode()}"

@@ -11,18 +11,18 @@ from sloth.model.options import Outcome
 from sloth.model.outage import Leave, NodeStep, Outages, Pending
 from sloth.model.phase import Phase
 from sloth.phases.looks import api_phases
-from sloth.phases.outages import FindPending, PredictOutages
+from sloth.phases.outages import FindPendingPods, PredictOutages
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 
-def find_outages(context: RunContext, steps: Sequence[NodeStep]) -> Outages:
+def predict_outages(context: RunContext, steps: Sequence[NodeStep]) -> Outages:
     """Predict the outages that `steps` cause. If the API cannot be queried, the result is marked as unknown."""
     if not any(isinstance(step, Leave) and step.nodes for step in steps):
         return Outages()
     phase = PredictOutages(steps)
-    failure = attempt_with_api(context, phase)
+    failure = try_api_phase(context, phase)
     return Outages(unknown=failure) if failure else phase.outages
 
 
@@ -36,19 +36,19 @@ def announce_outages(context: RunContext, outages: Outages, *, asks: bool) -> st
 
 def describe_outage(context: RunContext) -> dict[str, Any]:
     """Return the result's fields for the announced outages and for the pods that the run's drains left without a node."""
-    return {"outage": context.outages.as_dict(), "pending": _find_pending(context).as_dict()}
+    return {"outage": context.outages.as_dict(), "pending": _find_pending_pods(context).as_dict()}
 
 
-def _find_pending(context: RunContext) -> Pending:
+def _find_pending_pods(context: RunContext) -> Pending:
     outages = context.outages
     if not (outages.evicted or outages.unknown):
         return Pending()
-    phase = FindPending(lambda: outages)
-    failure = attempt_with_api(context, phase)
+    phase = FindPendingPods(lambda: outages)
+    failure = try_api_phase(context, phase)
     return Pending(unknown=failure) if failure else phase.pending
 
 
-def attempt_with_api(context: RunContext, phase: Phase) -> str:
+def try_api_phase(context: RunContext, phase: Phase) -> str:
     """Run a phase that reads from the API. Returns why that failed, or ""."""
     try:
         context.attempt([*api_phases(context.tools), phase], context.cluster(as_recorded=True))

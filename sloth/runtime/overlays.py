@@ -5,12 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.clouds.access import list_node_clouds
+from sloth.clouds.access import list_node_managed_clouds
 from sloth.errors import UsageError
 from sloth.model.options import OVERLAY_FOLDER, Options
 from sloth.model.record import Record
 from sloth.runtime.spec import data_root, load
-from sloth.runtime.spec_place import list_applied_files, name_spec_files
+from sloth.runtime.spec_place import list_applied_files, list_relative_spec_paths
 from sloth.runtime.spec_references import list_references
 from sloth.runtime.spec_search import find_spec_files, peek_spec
 
@@ -28,9 +28,9 @@ def refuse_other_cluster(options: Options) -> None:
         raise UsageError("usage/other-cluster", summary, hint="use only one of the two options")
 
 
-def refuse_left_out_overlays(options: Options, loaded: Loaded, record: Record) -> None:
+def refuse_omitted_overlays(options: Options, loaded: Loaded, record: Record) -> None:
     """Raise UsageError if the run would undo an applied overlay that still exists, unless `--file` lists the files."""
-    spec, given = Path(loaded.files[0]), name_spec_files(loaded.files)
+    spec, given = Path(loaded.files[0]), list_relative_spec_paths(loaded.files)
     if options.files or not (record.founded and spec.is_file()):
         return
     for name in list_applied_files(data_root(options), record)[1:]:
@@ -53,9 +53,9 @@ def describe_inherited_secrets(loaded: Loaded, record: Record) -> list[str]:
         target = source[0] if kind == "command" else source
         if (kind, target) in applied and applied.isdisjoint({("env", own), ("file", own)}):
             shared.append(f"{kind} {target} (now {own})")
-    for cloud in list_node_clouds(loaded.spec) if record.round_key else ():
+    for cloud in list_node_managed_clouds(loaded.spec) if record.round_key else ():
         logins = [f"providers.{cloud.name}.{each.option}" for each in cloud.credentials if each.secret and each.needed]
-        if logins and all(map(loaded.environment.inherits, logins)):
+        if logins and all(map(loaded.environment.inherits_option, logins)):
             shared.append(f"the login of {cloud.name} (now spec.{logins[0]} in the overlay)")
     text = f"{record.cluster} has the main cluster's secrets until you give it its own: {', '.join(shared)}"
     return [text] if shared else []

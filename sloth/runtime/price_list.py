@@ -21,18 +21,18 @@ from sloth.model.host_needs import HostNeeds
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.net.no_proxy import bypasses_proxy, is_loopback
-from sloth.net.requests import is_allowed
+from sloth.net.requests import is_url_allowed
 from sloth.net.trust import create_tls_context
 
 T = TypeVar("T")
 _TIMEOUT = 10  # seconds
 _CONNECT_TIMEOUT = 3  # seconds
-_KEPT = 600  # seconds for which a process remembers prices, and that it could not read them
-_HOURS = 730  # of an average month
+_CACHE_SECONDS = 600  # seconds for which a process remembers prices, and that it could not read them
+_HOURS_PER_MONTH = 730  # of an average month
 
 
 @dataclass
-class _Source:
+class _PriceSource:
     """The address of a cloud's price list, and the token that the list needs."""
 
     cloud: Cloud
@@ -55,14 +55,14 @@ class _Source:
             url = _reveal(self.variables.get(variable, url))
         return url.strip().rstrip("/") + path if url.strip() else ""
 
-    def find_api(self) -> str:
+    def find_api_url(self) -> str:
         """Return the URL of the price API. Raises MachinesError."""
         api = self.endpoint or self.cloud.price_api
-        if not is_allowed(api):
-            raise _unreadable(self.cloud, "its address is not https")
+        if not is_url_allowed(api):
+            raise _unreadable_prices_error(self.cloud, "its address is not https")
         # As in `PluginApi.endpoint`: whoever has started the plugin may have led it elsewhere, with a token for that place.
         if os.environ.get("PULUMI_DEBUG_PROVIDERS") and not (self.endpoint or is_loopback(urlsplit(api).hostname or "")):
-            raise _unreadable(self.cloud, "the API of an attached plugin is unknown")
+            raise _unreadable_prices_error(self.cloud, "the API of an attached plugin is unknown")
         return api
 
     def find_token(self, variable: str) -> str:
@@ -75,7 +75,7 @@ class _Source:
 
 
 @dataclass
-class _Known:
+class _CachedPrices:
     """The prices that this process has read from one price list."""
 
     since: float = field(default_factory=time.monotonic)
@@ -84,7 +84,7 @@ class _Known:
     failure: str = ""
 
 
-_known: dict[tuple[str, str], _Known] = {}  # by cloud and cluster
+_known: dict[tuple[str, str], _CachedPrices] = {}  # by cloud and cluster
 
 
 def price_list(cloud: Cloud) -> Catalogue | None:
@@ -92,8 +92,8 @@ def price_list(cloud: Cloud) -> Catalogue | None:
 
     Raises CredentialsError or MachinesError.
     """
-    with _reading(cloud):
-        listed = cloud.price_list(partial(_get, _Source(cloud)))
+    with _translate_read_errors(cloud):
+        listed = cloud.price_list(partial(_fetch_price_page, _PriceSource(cloud)))
     if listed is None:
         return None
     sizes = {
@@ -103,13 +103,13 @@ def price_list(cloud: Cloud) -> Catalogue | None:
     return replace(listed, sizes=sizes)
 
 
-def monthly_price(cloud: Cloud, location: str, size: str) -> float | None:
+def fetch_monthly_price(cloud: Cloud, location: str, size: str) -> float | None:
     """Fetch the monthly price in US dollars of one machine that is billed by the hour. Return None if the cloud lists no price.
 
     Raises CredentialsError or MachinesError.
     """
-    with _reading(cloud):
-        return _per_month(cloud.hourly(partial(_get, _Source(cloud)), location, size))
+    with _translate_read_errors(cloud):
+        return _to_monthly_price(cloud.hourly(partial(_fetch_price_page, _PriceSource(cloud)), location, size))
 
 
 def find_prices(cloud: Cloud, spec: ClusterSpec, wanted: Wanted, log_in: Callable[[], str] = str) -> PriceList:
@@ -120,13 +120,13 @@ def find_prices(cloud: Cloud, spec: ClusterSpec, wanted: Wanted, log_in: Callabl
     if not cloud.has_prices:
         return PriceList()
     known = _known.get((cloud.name, spec.name))
-    if known is None or time.monotonic() - known.since > _KEPT:
-        known = _known[cloud.name, spec.name] = _Known()
+    if known is None or time.monotonic() - known.since > _CACHE_SECONDS:
+        known = _known[cloud.name, spec.name] = _CachedPrices()
     locations = {(size, cloud.region(location)): location for size, location in product(wanted.sizes, wanted.locations)}
     missing = {key: location for key, location in locations.items() if key not in known.single}
     if missing and not (known.whole or known.failure):
         try:
-            _read_missing(_Source(cloud, spec), known, missing, log_in)
+            _fetch_missing_prices(_PriceSource(cloud, spec), known, missing, log_in)
         except (ConfigError, CredentialsError, MachinesError) as error:
             known.failure = error.summary
     if known.whole:
@@ -145,21 +145,25 @@ def fits_control_plane(size: Size) -> bool:
     return bool(size.prices) and size.architecture == "amd64" and size.cpus >= minimum.cpus and size.memory >= minimum.memory
 
 
-def _read_missing(source: _Source, known: _Known, missing: Mapping[tuple[str, str], str], log_in: Callable[[], str]) -> None:
+def _fetch_missing_prices(
+    source: _PriceSource, known: _CachedPrices, missing: Mapping[tuple[str, str], str], log_in: Callable[[], str]
+) -> None:
     cloud = source.cloud
-    get = cache(partial(_get, source))  # the sizes of a region are on the same pages
-    with _reading(cloud):
+    get = cache(partial(_fetch_price_page, source))  # the sizes of a region are on the same pages
+    with _translate_read_errors(cloud):
         if cloud.price_api:
-            source.find_api()  # here, because a login may ask the user, and must not count as the list's time
+            source.find_api_url()  # here, because a login may ask the user, and must not count as the list's time
         source.engine_token = log_in()
-        known.whole = _wait_for(partial(cloud.price_list, get), cloud.price_wait)
+        known.whole = _call_with_timeout(partial(cloud.price_list, get), cloud.price_wait)
         if known.whole:
             return
         for (size, region), location in missing.items():
-            known.single[size, region] = _per_month(_wait_for(partial(cloud.hourly, get, location, size), cloud.price_wait))
+            known.single[size, region] = _to_monthly_price(
+                _call_with_timeout(partial(cloud.hourly, get, location, size), cloud.price_wait)
+            )
 
 
-def _wait_for(read: Callable[[], T], seconds: float) -> T:
+def _call_with_timeout(read: Callable[[], T], seconds: float) -> T:
     """Call `read`, and raise TimeoutError after `seconds`.
 
     A socket's timeout covers neither DNS nor a slowly arriving response.
@@ -176,21 +180,21 @@ def _wait_for(read: Callable[[], T], seconds: float) -> T:
     return result.result(seconds)
 
 
-def _per_month(hourly: float | None) -> float | None:
-    return round(hourly * _HOURS, 2) if hourly else None
+def _to_monthly_price(hourly: float | None) -> float | None:
+    return round(hourly * _HOURS_PER_MONTH, 2) if hourly else None
 
 
 def _reveal(value: Secret | str) -> str:
     return value.reveal() if isinstance(value, Secret) else value
 
 
-def _get(source: _Source, url: str, variable: str) -> Any:
+def _fetch_price_page(source: _PriceSource, url: str, variable: str) -> Any:
     if source.cloud.price_api:
-        url = url.replace(source.cloud.price_api, source.find_api(), 1)
-    return _download(url, {"Authorization": f"Bearer {source.find_token(variable)}"} if variable else {})
+        url = url.replace(source.cloud.price_api, source.find_api_url(), 1)
+    return _download_json(url, {"Authorization": f"Bearer {source.find_token(variable)}"} if variable else {})
 
 
-def _download(url: str, headers: Mapping[str, str]) -> Any:
+def _download_json(url: str, headers: Mapping[str, str]) -> Any:
     import httpx2
 
     timeout = httpx2.Timeout(_TIMEOUT, connect=_CONNECT_TIMEOUT)
@@ -199,7 +203,7 @@ def _download(url: str, headers: Mapping[str, str]) -> Any:
 
 
 @contextmanager
-def _reading(cloud: Cloud) -> Iterator[None]:
+def _translate_read_errors(cloud: Cloud) -> Iterator[None]:
     import httpx2  # slow to import
 
     try:
@@ -213,9 +217,9 @@ def _reading(cloud: Cloud) -> Iterator[None]:
         reason = type(error).__name__  # its text may quote a header
     except (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError):
         reason = "unexpected response"
-    raise _unreadable(cloud, reason)
+    raise _unreadable_prices_error(cloud, reason)
 
 
-def _unreadable(cloud: Cloud, reason: str) -> MachinesError:
+def _unreadable_prices_error(cloud: Cloud, reason: str) -> MachinesError:
     summary = f"cannot read the price list of {cloud.name}: {reason}"
     return MachinesError("cloud/no-prices", summary, hint=f"sloth providers show {cloud.name}")

@@ -11,37 +11,37 @@ from functools import cached_property
 from threading import RLock, current_thread, main_thread
 from typing import TYPE_CHECKING, Literal
 
-from sloth.hints import with_environment
+from sloth.hints import add_environment_options
 from sloth.model.options import Options
 from sloth.model.user import CONFIRMED, PROCESS, SHOWN_LOSSES, User, digest_question
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 if TYPE_CHECKING:
     from rich.console import Console
 
     from sloth.model.event import Event, EventListener
     from sloth.terminal.display import Display
-    from sloth.terminal.told import Told
+    from sloth.terminal.told import OutputHistory
 
-_ONE_QUESTION = RLock()
+_PROMPT_LOCK = RLock()
 
 
 def say(text: str) -> None:
     """Print a permanent line to stderr."""
-    _get_display().print(lambda: sys.stderr.write(printable(text, lines=True) + "\n"))
+    _get_display().print(lambda: sys.stderr.write(make_printable(text, lines=True) + "\n"))
 
 
 def fit_to_terminal(text: str) -> str:
     """Prepare text for stderr. If stderr is a terminal, wrap the text between words."""
-    text = printable(text, lines=True)
+    text = make_printable(text, lines=True)
     if not _is_on_terminal():
         return text
     from rich.text import Text
 
-    from sloth.terminal.console import stderr
+    from sloth.terminal.console import make_stderr_console
     from sloth.terminal.sentences import wrap_sentences
 
-    return wrap_sentences(stderr(Options()), Text(text)).plain
+    return wrap_sentences(make_stderr_console(Options()), Text(text)).plain
 
 
 def read_answer(prompt: str) -> str:
@@ -57,7 +57,7 @@ def read_answer(prompt: str) -> str:
     return line
 
 
-def with_terminal(options: Options) -> Options:
+def with_terminal_user(options: Options) -> Options:
     """Return the options with a user on this process's standard streams. That user also answers the process's login prompts."""
     if SHOWN_LOSSES in os.environ:
         options = replace(options, shown_losses=frozenset(os.environ[SHOWN_LOSSES].split()))
@@ -81,7 +81,7 @@ class _WarningList:
         """Keep the list, because a command can have several runs."""
 
 
-class _InEnvironment:
+class _EnvHintListener:
     """A listener that adds the selected environment to the commands in notes and warnings, and forwards all events."""
 
     def __init__(self, listener: EventListener, options: Options) -> None:
@@ -89,7 +89,7 @@ class _InEnvironment:
 
     def take(self, event: Event) -> None:
         is_advice = event.kind in ("note", "warning")
-        self._listener.take(replace(event, title=with_environment(event.title, self._options)) if is_advice else event)
+        self._listener.take(replace(event, title=add_environment_options(event.title, self._options)) if is_advice else event)
 
     def close(self) -> None:
         self._listener.close()
@@ -103,7 +103,7 @@ class TerminalUser(User):
         self._warned: set[str] = set()
         self._warnings = _WarningList()
         self._confirmed: set[str] = set()
-        self._told: Told | None = None
+        self._told: OutputHistory | None = None
         self._has_ending = False
 
     @property
@@ -122,7 +122,7 @@ class TerminalUser(User):
 
     def make_listeners(self) -> list[EventListener]:
         listeners = [self._make_view(), self._warnings]
-        return [_InEnvironment(each, self._options) for each in listeners] if self._options.env else listeners
+        return [_EnvHintListener(each, self._options) for each in listeners] if self._options.env else listeners
 
     def _make_view(self) -> EventListener:
         """Return the view on stderr: JSON lines, a live display, plain lines, or groups in CI."""
@@ -132,17 +132,17 @@ class TerminalUser(User):
 
             return JsonLines(sys.stderr)
         if not (self._told or options.verbose or options.debug):
-            from sloth.terminal.told import Told
+            from sloth.terminal.told import OutputHistory
 
-            self._told = Told(has_ending=self._has_ending)
+            self._told = OutputHistory(has_ending=self._has_ending)
         if self._has_live_view:
             from sloth.terminal.rich_view import RichView
 
             return RichView(self._console, self._told)
-        from sloth.terminal.actions_view import ActionsView, on_actions
+        from sloth.terminal.actions_view import ActionsView, is_github_actions
         from sloth.terminal.streams import PlainView
 
-        view = ActionsView if on_actions(sys.stderr) else PlainView
+        view = ActionsView if is_github_actions(sys.stderr) else PlainView
         return view(sys.stderr, self._told, debug=options.debug)
 
     @property
@@ -152,9 +152,9 @@ class TerminalUser(User):
     @cached_property
     def _console(self) -> Console:
         """The console that all runs share, because only the console that draws the live display can print above it."""
-        from sloth.terminal.console import stderr
+        from sloth.terminal.console import make_stderr_console
 
-        return stderr(self._options)
+        return make_stderr_console(self._options)
 
     def begin_command(self) -> None:
         self._has_ending = True
@@ -164,7 +164,7 @@ class TerminalUser(User):
     def end_command(self, ending: str) -> None:
         try:
             _get_display().settle()
-            self._release_warnings(ending)
+            self._print_postponed_warnings(ending)
         finally:  # also after one more Ctrl-C
             _get_display().end()
 
@@ -175,7 +175,7 @@ class TerminalUser(User):
         self._write("note", text)
 
     def warn(self, text: str) -> None:
-        text = with_environment(text, self._options)
+        text = add_environment_options(text, self._options)
         if text not in self._warned:
             self._warned.add(text)
             self._warnings.texts[text] = None
@@ -193,29 +193,29 @@ class TerminalUser(User):
             return read_answer(fit_to_terminal(question) + (" " if _is_on_terminal() else " \n")).strip()
 
     def ask_secret(self, question: str) -> str:
-        from sloth.terminal.hidden_input import read_hidden
+        from sloth.terminal.hidden_input import read_password
 
-        with _ONE_QUESTION, _get_display().paused():
-            return read_hidden(printable(question), sys.stdin.fileno())
+        with _PROMPT_LOCK, _get_display().paused():
+            return read_password(make_printable(question), sys.stdin.fileno())
 
     @contextmanager
     def _asking(self) -> Iterator[None]:
         """Flush all output that may affect the answer, then pause the display while the question is open."""
-        with _ONE_QUESTION:
+        with _PROMPT_LOCK:
             _get_display().settle()
-            self._release_warnings("")
-            with _get_display().paused(), _ending_at_ctrl_c():
-                _get_display().print_waiting()
+            self._print_postponed_warnings("")
+            with _get_display().paused(), _interrupt_on_ctrl_c():
+                _get_display().print_held_lines()
                 yield
 
-    def _release_warnings(self, ending: str) -> None:
+    def _print_postponed_warnings(self, ending: str) -> None:
         """Print the postponed warnings, except those that the final output `ending` already contains."""
         if not (self._told and self._told.postponed):
             return
-        from sloth.terminal.alike import generalize, group_alike
+        from sloth.terminal.alike import group_similar_items, strip_names_and_numbers
 
         texts = [str(event.title) for event in self._told.release() if event.title not in ending]
-        for first, *others in group_alike(texts, lambda text: generalize(text, [text.partition(":")[0]])):
+        for first, *others in group_similar_items(texts, lambda text: strip_names_and_numbers(text, [text.partition(":")[0]])):
             self.warn(f"{first} (and {len(others)} more like it)" if others else first)
 
     def _write(self, kind: Literal["note", "warning"], text: str) -> None:
@@ -243,7 +243,7 @@ def _is_on_terminal() -> bool:
 
 
 @contextmanager
-def _ending_at_ctrl_c() -> Iterator[None]:
+def _interrupt_on_ctrl_c() -> Iterator[None]:
     """Let the first Ctrl-C abort a question. A run's own handler would only note the signal and keep waiting for the answer."""
     import signal
 

@@ -40,11 +40,11 @@ class RecordedMachines(Machines):
     reason: SlothError
 
     def survey(self) -> Sequence[Machine]:
-        nodes = map(self.context.record.node, self._list_names())
+        nodes = map(self.context.record.node, self._list_node_names())
         return [parse_machine(node.machine) for node in nodes if node.machine]
 
     def refuse_unlisted(self) -> None:
-        if len(self.survey()) != len(self._list_names()):
+        if len(self.survey()) != len(self._list_node_names()):
             raise self.reason
 
     def apply(self, wanted: Sequence[MachineRequest]) -> Sequence[Machine]:
@@ -106,5 +106,5 @@ class RecordedMachines(Machines):
     def release(self, names: Collection[str]) -> NoReturn:
         raise self.reason
 
-    def _list_names(self) -> list[str]:
+    def _list_node_names(self) -> list[str]:
         return [lease.name for lease in self.context.record.leases if lease.provider == self.provider]

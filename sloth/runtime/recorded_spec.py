@@ -8,15 +8,15 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from sloth.config.load import Loaded, from_document
+from sloth.config.load import Loaded, load_recorded_spec
 from sloth.model.record import Record
 from sloth.runtime.lock_file import LOCK
 
 
-def laid_out(record: Record, folder: Path, document: Mapping[str, Any] | None = None) -> Loaded:
+def write_recorded_spec(record: Record, folder: Path, document: Mapping[str, Any] | None = None) -> Loaded:
     """Write the spec of the last `up`, or `document`, and its sloth.lock into `folder`. Return the loaded spec."""
     path = folder / "sloth.yaml"
     path.write_text(json.dumps(document or record.document), encoding="utf-8")
     if record.pins:
         (folder / LOCK).write_text(record.pins, encoding="utf-8")
-    return replace(from_document(document or record.document), files=(str(path),))
+    return replace(load_recorded_spec(document or record.document), files=(str(path),))

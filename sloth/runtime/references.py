@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.clouds import provider_of
-from sloth.catalogue.folder import addon_of
-from sloth.clouds.node_identity import cloud_named
+from sloth.catalogue.clouds import get_addon_provider
+from sloth.catalogue.folder import load_addon_for_spec
+from sloth.clouds.node_identity import find_cloud
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import ConfigError, CredentialsError
 from sloth.model.command_needs import Command
@@ -19,7 +19,10 @@ if TYPE_CHECKING:
     from sloth.model.secret import Secret
     from sloth.model.spec import AddonSpec
 
-SILENT_KINDS = ("env", "file")  # the others run a program or ask a server, and a password manager would ask its owner twice
+NON_INTERACTIVE_KINDS = (
+    "env",
+    "file",
+)  # the others run a program or ask a server, and a password manager would ask its owner twice
 
 
 def require_cloud_addon_secrets(loaded: Loaded) -> None:
@@ -28,20 +31,20 @@ def require_cloud_addon_secrets(loaded: Loaded) -> None:
     Raises CredentialsError if a variable or file is missing, ConfigError if pods cannot use it.
     """
     for addon_spec in loaded.spec.addons:
-        if addon_spec.enabled and provider_of(addon_spec):
-            for name in filter(addon_spec.values.get, addon_of(addon_spec).secrets()):
+        if addon_spec.enabled and get_addon_provider(addon_spec):
+            for name in filter(addon_spec.values.get, load_addon_for_spec(addon_spec).secrets()):
                 reference = addon_spec.values[name]
-                if reference.keys() & SILENT_KINDS:
+                if reference.keys() & NON_INTERACTIVE_KINDS:
                     try:
-                        _refuse_unfit_secret(addon_spec, name, resolve(reference))
+                        _refuse_unusable_secret(addon_spec, name, resolve(reference))
                     except CredentialsError as error:
                         advice = f"{addon_spec.name} stores its `{name}` in the cluster, so create a separate one for the cluster"
                         error.detail = f"{error.detail}\n{advice}".strip()
                         raise
 
 
-def _refuse_unfit_secret(addon_spec: AddonSpec, name: str, secret: Secret) -> None:
-    cloud = cloud_named(provider_of(addon_spec))
+def _refuse_unusable_secret(addon_spec: AddonSpec, name: str, secret: Secret) -> None:
+    cloud = find_cloud(get_addon_provider(addon_spec))
     if not cloud or name not in cloud.unfit_addon_secrets:
         return
     pattern, what, hint = cloud.unfit_addon_secrets[name]
@@ -61,7 +64,7 @@ def read_references(loaded: Loaded, command: Command) -> None:
     for reference in loaded.spec.node_references() if "nodes" in command.secrets else ():
         _ = reference.value
     if "control plane" in command.secrets:
-        for reference in loaded.spec.kubernetes.config_references():
+        for reference in loaded.spec.kubernetes.list_config_secret_refs():
             _ = reference.value
     for reference in loaded.spec.host_references() if "host set-up" in command.secrets else ():
         _ = reference.value

@@ -8,29 +8,29 @@ from sloth.errors import InternalError, Interrupted, ManyErrors, SlothError
 from sloth.model.options import Options
 
 
-def report(error: BaseException, options: Options, *, brief: str = "") -> int:
+def report_error(error: BaseException, options: Options, *, brief: str = "") -> int:
     """Print an error in the selected format, and return its exit code. In text output, `brief` replaces the full error."""
     from contextlib import nullcontext
 
-    from sloth.terminal.actions_view import annotate, no_commands, on_actions
+    from sloth.terminal.actions_view import is_github_actions, suspend_workflow_commands, write_error_annotations
 
     failure = as_failure(error)
-    actions = options.log_format == "text" and on_actions(sys.stderr)
+    actions = options.log_format == "text" and is_github_actions(sys.stderr)
     if options.output == "json":
-        from sloth.terminal.json_view import envelope
+        from sloth.terminal.json_view import format_json_envelope
 
-        sys.stdout.write(envelope("Error", error=failure) + "\n")
+        sys.stdout.write(format_json_envelope("Error", error=failure) + "\n")
     elif brief:
         sys.stderr.write(f"{brief}\n")
     else:
-        from sloth.terminal.error_panel import show
+        from sloth.terminal.error_panel import print_error
 
         if isinstance(error, KeyboardInterrupt) and sys.stderr.isatty():
             sys.stderr.write("\r")  # over the terminal's own `^C`
-        with no_commands(sys.stderr) if actions else nullcontext():
-            show(failure, options, log_path=getattr(error, "log_path", ""), debug=options.debug)
+        with suspend_workflow_commands(sys.stderr) if actions else nullcontext():
+            print_error(failure, options, log_path=getattr(error, "log_path", ""), debug=options.debug)
     if actions:
-        annotate(failure, sys.stderr)
+        write_error_annotations(failure, sys.stderr)
     return failure.exit
 
 
@@ -44,10 +44,10 @@ def as_failure(error: BaseException) -> SlothError | ManyErrors:
     if isinstance(error, KeyboardInterrupt):
         return Interrupted("run/interrupted", "stopped by Ctrl-C", hint="run the same command again to continue")
     if isinstance(error, OSError):
-        from sloth.files.os_refusals import refusal
+        from sloth.files.os_refusals import convert_os_error
         from sloth.files.paths import cache_dir, data_dir
 
-        refused = refusal(error, (data_dir(), cache_dir()))
+        refused = convert_os_error(error, (data_dir(), cache_dir()))
         if refused:
             return refused
     import traceback

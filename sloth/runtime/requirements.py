@@ -17,22 +17,22 @@ from sloth.contracts.provider import Emit
 from sloth.contracts.secret_ref import next_to_spec, require_present
 from sloth.errors import ConfigError, MachinesError, SlothError
 from sloth.files.paths import cache_dir
-from sloth.install_hints import extra_hint, find_install_command, list_absent_libraries
+from sloth.install_hints import find_install_command, list_absent_libraries, suggest_extra_install
 from sloth.model.event import Event
 from sloth.model.redaction import redact
 from sloth.model.spec import NetworkSpec
 from sloth.pulumi import plugins, tool
-from sloth.pulumi.install import engine_home, install_plugin, install_tool
+from sloth.pulumi.install import get_pulumi_home, install_plugin, install_pulumi_cli
 from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.references import SILENT_KINDS
+from sloth.runtime.references import NON_INTERACTIVE_KINDS
 from sloth.runtime.spec_references import list_references
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
 
 Say = Callable[[str], None]
-FIX = "sloth doctor --fix"
-_EVERY = 10.0  # seconds between two lines about one download
+FIX_COMMAND = "sloth doctor --fix"
+_PROGRESS_INTERVAL = 10.0  # seconds between two lines about one download
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,7 +51,7 @@ class Requirement:
 
 def check_programs(clouds: Sequence[Cloud], locks: Sequence[Path], network: NetworkSpec) -> list[Requirement]:
     """Check Pulumi, and each cloud's SDK and plugin, in the order in which to fetch them. Plugins are pinned in `locks`."""
-    found = [_check_engine(network)] if clouds else []
+    found = [_check_pulumi(network)] if clouds else []
     for cloud in clouds:
         sdk = _check_sdk(cloud)
         found += [sdk, _check_plugin(cloud, sdk, locks, network)]
@@ -60,17 +60,17 @@ def check_programs(clouds: Sequence[Cloud], locks: Sequence[Path], network: Netw
 
 def check_logins(clouds: Iterable[Cloud], loaded: Loaded) -> Iterator[Requirement]:
     """Check that each cloud's credentials are set, if that is possible without a prompt, a program or a server."""
-    asking = {each.path[:3] for each in list_references(loaded.raw) if each.kind not in SILENT_KINDS}
+    asking = {each.path[:3] for each in list_references(loaded.raw) if each.kind not in NON_INTERACTIVE_KINDS}
     for cloud in clouds:
         if not cloud.finds_login and ("spec", "providers", cloud.name) not in asking:
-            error = _find_error(cloud.environment, loaded.spec)
+            error = _capture_error(cloud.environment, loaded.spec)
             options = cloud.options(loaded.spec)
             names = [each.variable for each in cloud.credentials if not options.get(each.option)]
             names += [each.target for each in list_references(options, ("spec", "providers", cloud.name))]
             yield Requirement(id=f"credentials-{cloud.name}", title=f"credentials of {cloud.name}", error=error, names=names)
 
 
-def check_spec(loaded: Loaded, of_clouds: Sequence[Requirement]) -> list[Requirement]:
+def check_spec_requirements(loaded: Loaded, of_clouds: Sequence[Requirement]) -> list[Requirement]:
     """List the libraries, variables and files that the rest of the spec needs and lacks.
 
     Omit what `of_clouds` already reports.
@@ -79,7 +79,7 @@ def check_spec(loaded: Loaded, of_clouds: Sequence[Requirement]) -> list[Require
     return [each for each in (*_check_extras(loaded), *_check_references(loaded)) if not named.issuperset(each.names)]
 
 
-def _find_error(check: Callable[..., object], *arguments: object) -> SlothError | None:
+def _capture_error(check: Callable[..., object], *arguments: object) -> SlothError | None:
     try:
         check(*arguments)
     except SlothError as error:
@@ -87,41 +87,41 @@ def _find_error(check: Callable[..., object], *arguments: object) -> SlothError 
     return None
 
 
-def _check_engine(network: NetworkSpec) -> Requirement:
+def _check_pulumi(network: NetworkSpec) -> Requirement:
     try:
-        path, version = tool.find(cache_dir())
+        path, version = tool.find_cli(cache_dir())
     except SlothError as error:
         return Requirement(
             id="engine",
             title=f"Pulumi engine {tool.VERSION}",
             error=error,
             fix=f"download the Pulumi engine {tool.VERSION}, or build it from its Go module (minutes, once)",
-            fetch=lambda say: install_tool(_report_to(say), authorities=network.authorities_pem()),
+            fetch=lambda say: install_pulumi_cli(_make_progress_reporter(say), authorities=network.authorities_pem()),
         )
     return Requirement(id="engine", title="Pulumi engine", error=None, detail=f"{version}, {path}")
 
 
 def _check_sdk(cloud: Cloud) -> Requirement:
     name, title = f"sdk-{cloud.name}", f"SDK of {cloud.name}"
-    if error := _find_error(plugins.version, cloud.sdk):
-        return _describe_extra(name, title, cloud.sdk.extra, error)
+    if error := _capture_error(plugins.version, cloud.sdk):
+        return _missing_extra_requirement(name, title, cloud.sdk.extra, error)
     return Requirement(id=name, title=title, error=None, detail=cloud.sdk.module)
 
 
 def _check_plugin(cloud: Cloud, sdk: Requirement, locks: Sequence[Path], network: NetworkSpec) -> Requirement:
     def fetch(say: Say) -> None:
-        if not plugins.there(engine_home(), cloud.sdk):  # it may have outlived its SDK
-            install_plugin(cloud.sdk, _report_to(say), locks=locks, authorities=network.authorities_pem())
+        if not plugins.is_plugin_available(get_pulumi_home(), cloud.sdk):  # it may have outlived its SDK
+            install_plugin(cloud.sdk, _make_progress_reporter(say), locks=locks, authorities=network.authorities_pem())
 
     name, title = f"plugin-{cloud.name}", f"engine's plugin for {cloud.name}"
     program = f"pulumi-resource-{cloud.sdk.plugin}"
     fix = f"download {program}"
     if not sdk.error:
-        error = _find_error(plugins.require, engine_home(), cloud.sdk)
+        error = _capture_error(plugins.require_plugin, get_pulumi_home(), cloud.sdk)
         return Requirement(
             id=name, title=title, error=error, detail=f"{program} v{plugins.version(cloud.sdk)}", fix=fix, fetch=fetch
         )
-    error = MachinesError("engine/no-plugin", f"the {title} is needed in the version of the SDK", hint=FIX)
+    error = MachinesError("engine/no-plugin", f"the {title} is needed in the version of the SDK", hint=FIX_COMMAND)
     if sdk.fetch:
         return Requirement(id=name, title=title, error=error, fix=fix, fetch=fetch)
     return Requirement(id=name, title=title, error=error)
@@ -135,11 +135,13 @@ def _check_extras(loaded: Loaded) -> Iterator[Requirement]:
         extras.append("state")
     for extra in filter(None, extras):
         if absent := list_absent_libraries(extra):
-            error = ConfigError("cloud/no-sdk", f"the extra `{extra}` lacks {', '.join(absent)}", hint=extra_hint(extra))
-            yield _describe_extra(f"extra-{extra}", f"extra `{extra}`", extra, error)
+            error = ConfigError(
+                "cloud/no-sdk", f"the extra `{extra}` lacks {', '.join(absent)}", hint=suggest_extra_install(extra)
+            )
+            yield _missing_extra_requirement(f"extra-{extra}", f"extra `{extra}`", extra, error)
 
 
-def _describe_extra(name: str, title: str, extra: str, error: SlothError) -> Requirement:
+def _missing_extra_requirement(name: str, title: str, extra: str, error: SlothError) -> Requirement:
     missing = Requirement(id=name, title=title, error=error, names=list_absent_libraries(extra))
     if command := find_install_command(extra):
         return replace(missing, fix=f"install the {title}", command=command, fetch=lambda _: _run_installer(command))
@@ -162,20 +164,20 @@ def _check_references(loaded: Loaded) -> Iterator[Requirement]:
     # `up` reads nothing of `assistant`; `check_logins` covers the providers.
     parts = {name: part for name, part in loaded.raw["spec"].items() if name not in ("assistant", "providers")}
     parts["addons"] = [each for each in parts.get("addons", ()) if not isinstance(each, str) and each.get("enabled", True)]
-    references = [each for each in list_references({"spec": parts}) if each.kind in SILENT_KINDS]
+    references = [each for each in list_references({"spec": parts}) if each.kind in NON_INTERACTIVE_KINDS]
     for kind, target in dict.fromkeys((each.kind, each.target) for each in references):
         source = next_to_spec({kind: target}, folder, lambda _: None) if folder else {kind: target}
-        if error := _find_error(require_present, source):
+        if error := _capture_error(require_present, source):
             yield Requirement(id=f"{kind}-{target}", title="secret of the spec", error=error, names=[target])
 
 
-def _report_to(say: Say) -> Emit:
+def _make_progress_reporter(say: Say) -> Emit:
     """Return a callback that passes the events of a download or build to `say`, with progress limited to occasional lines."""
     last = 0.0
 
     def report(event: Event) -> None:
         nonlocal last
-        if event.kind in ("note", "warning") or time.monotonic() - last > _EVERY:
+        if event.kind in ("note", "warning") or time.monotonic() - last > _PROGRESS_INTERVAL:
             last = time.monotonic()
             share = f" {100 * event.done / event.total:.0f}%" if event.total else ""
             say(f"  {event.title}{share} {event.detail}".rstrip())

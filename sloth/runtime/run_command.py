@@ -11,9 +11,9 @@ from dataclasses import replace
 from sloth import tracing
 from sloth.model.options import Options, Outcome
 
-UNREAD = 141  # as of a program that SIGPIPE ended
+SIGPIPE_EXIT_CODE = 141  # as of a program that SIGPIPE ended
 # Kinds of outcomes whose text is sentences. Any other may be a document or a script, which a line break would damage.
-_IN_SENTENCES = frozenset({
+_PROSE_OUTCOME_KINDS = frozenset({
     "AddonRemoved", "AddonRolledBack", "AddonsApplied", "Backup", "BackupDrill", "BackupPrune", "BackupRestore",
     "BackupVerified", "BackupVersioning", "Down", "DryRun", "ImagesLoaded", "Maintenance", "Mirror", "NamespaceRestore",
     "NodesUpdate", "NodesUpdateAbort", "Offboarded", "Recovery", "Rotated", "Started", "StateExport", "StateImport",
@@ -43,14 +43,14 @@ def execute(options: Options, work: Callable[[], Outcome], name: str = "") -> in
 
                 tracing.mark_failed(flat([outcome.failure])[0].code)
     except (Exception, KeyboardInterrupt) as error:
-        if isinstance(error, BrokenPipeError) and _nobody_reads():
-            return UNREAD
-        from sloth.runtime.report import report
+        if isinstance(error, BrokenPipeError) and _is_stdout_reader_gone():
+            return SIGPIPE_EXIT_CODE
+        from sloth.runtime.report import report_error
 
         _complete_hints(error, options)
-        code = report(error, options)
+        code = report_error(error, options)
         if isinstance(error, OSError):
-            _drop_output()  # perhaps it was stdout that took nothing, and what is left for it would fail again at the end
+            _discard_stdout()  # perhaps it was stdout that took nothing, and what is left for it would fail again at the end
         return code
     if outcome.failure:
         _complete_hints(outcome.failure, options)
@@ -58,7 +58,7 @@ def execute(options: Options, work: Callable[[], Outcome], name: str = "") -> in
         show_outcome(options, outcome)
         sys.stdout.flush()
     except OSError as error:
-        return output_lost(error, options)
+        return handle_stdout_error(error, options)
     return outcome.exit
 
 
@@ -67,14 +67,14 @@ def _run_with_progress(options: Options, work: Callable[[], Outcome]) -> Outcome
     try:
         outcome = work()
     except BaseException as error:
-        options.user.end_command(_summarize(error) if options.output == "text" else "")
+        options.user.end_command(_summarize_failure(error) if options.output == "text" else "")
         raise
-    ending = "\n".join([outcome.text, _summarize(outcome.failure) if outcome.failure else ""])
+    ending = "\n".join([outcome.text, _summarize_failure(outcome.failure) if outcome.failure else ""])
     options.user.end_command(ending if options.output == "text" else "")
     return outcome
 
 
-def _summarize(failure: BaseException) -> str:
+def _summarize_failure(failure: BaseException) -> str:
     from sloth.errors import flat
 
     return "\n".join(f"{error.summary}\n{error.detail}" for error in flat([failure]))
@@ -83,26 +83,26 @@ def _summarize(failure: BaseException) -> str:
 def _complete_hints(error: BaseException, options: Options) -> None:
     """Add options such as `-f` or `--cluster` to the errors' hints, so that the hinted commands can be run as shown."""
     from sloth.errors import Interrupted, flat
-    from sloth.hints import continue_command, with_environment, with_options
+    from sloth.hints import add_environment_options, add_selection_options, build_resume_command
 
     for each in flat([error]):
-        again = continue_command(options) if isinstance(each, Interrupted) and not each.keeps_hint else ""
-        each.hint = again or with_environment(with_options(each.hint, options), options)
+        again = build_resume_command(options) if isinstance(each, Interrupted) and not each.keeps_hint else ""
+        each.hint = again or add_environment_options(add_selection_options(each.hint, options), options)
 
 
-def output_lost(error: OSError, options: Options) -> int:
+def handle_stdout_error(error: OSError, options: Options) -> int:
     """Handle a failed write to stdout: its reader ended, which is fine, or the disk is full. Returns the exit code."""
-    if isinstance(error, BrokenPipeError) and _nobody_reads():
-        return UNREAD
+    if isinstance(error, BrokenPipeError) and _is_stdout_reader_gone():
+        return SIGPIPE_EXIT_CODE
     from sloth.errors import MachinesError
-    from sloth.runtime.report import report
+    from sloth.runtime.report import report_error
 
-    _drop_output()
+    _discard_stdout()
     failure = MachinesError("host/output", f"cannot write the output: {error.strerror}", hint="df -h .")
-    return report(failure, replace(options, output="text"))
+    return report_error(failure, replace(options, output="text"))
 
 
-def _nobody_reads() -> bool:
+def _is_stdout_reader_gone() -> bool:
     """Whether stdout's reader has ended, such as `head`. Remaining output is then dropped silently."""
     import select
 
@@ -111,11 +111,11 @@ def _nobody_reads() -> bool:
     ends.register(out, 0)
     if not any(event & select.POLLERR for _, event in ends.poll(0)):
         return False
-    _drop_output()
+    _discard_stdout()
     return True
 
 
-def _drop_output() -> None:
+def _discard_stdout() -> None:
     """Discard remaining output, or Python would complain at exit."""
     import os
 
@@ -129,9 +129,9 @@ def show_outcome(options: Options, outcome: Outcome) -> None:
     if not outcome.kind:
         return
     if options.output == "json":
-        from sloth.terminal.json_view import envelope
+        from sloth.terminal.json_view import format_json_envelope
 
-        text = envelope(outcome.kind, data=outcome.data, warnings=outcome.warnings, error=outcome.failure)
+        text = format_json_envelope(outcome.kind, data=outcome.data, warnings=outcome.warnings, error=outcome.failure)
         sys.stdout.write(text + "\n")
         return
     if outcome.show:
@@ -139,10 +139,10 @@ def show_outcome(options: Options, outcome: Outcome) -> None:
     elif outcome.text:
         text = outcome.text.rstrip("\n")
         if "next: " in text:
-            from sloth.hints import with_next
+            from sloth.hints import complete_next_lines
 
-            text = with_next(text, options)
-        if outcome.kind in _IN_SENTENCES and sys.stdout.isatty():
+            text = complete_next_lines(text, options)
+        if outcome.kind in _PROSE_OUTCOME_KINDS and sys.stdout.isatty():
             from sloth.terminal.console import stdout
             from sloth.terminal.sentences import print_sentences
 
@@ -150,8 +150,8 @@ def show_outcome(options: Options, outcome: Outcome) -> None:
         else:
             sys.stdout.write(text + "\n")
     if outcome.reports_failure:
-        from sloth.runtime.report import report
+        from sloth.runtime.report import report_error
 
         sys.stdout.flush()  # in a log of both streams, the failure comes last too
         brief = outcome.brief_failure(options) if outcome.brief_failure and not options.verbose else ""
-        report(outcome.failure, options, brief=brief)
+        report_error(outcome.failure, options, brief=brief)

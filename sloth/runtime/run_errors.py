@@ -9,9 +9,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sloth.backup.record import has_backups, is_unchecked_import
-from sloth.clouds.access import explain_firewall
+from sloth.clouds.access import add_firewall_hint
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.hints import advises_up, replace_up, with_cluster
+from sloth.hints import add_cluster_option, has_plain_up, replace_plain_up
 from sloth.model.command_needs import CHANGING_NODES
 from sloth.model.event import Event
 from sloth.model.gone_node import REFRESH
@@ -19,8 +19,8 @@ from sloth.model.record import Record
 from sloth.model.secret_guesses import has_guessable_secret
 from sloth.phases.no_room import advise_removing_first
 from sloth.phases.unfinished import find_blocker
-from sloth.runtime.admission import explain_move, is_admission_unconfirmed
-from sloth.runtime.missing_requirements import add_other_missing
+from sloth.runtime.admission import explain_address_change, is_access_unconfirmed
+from sloth.runtime.missing_requirements import append_missing_requirements
 from sloth.runtime.open_run import OpenRun
 
 if TYPE_CHECKING:
@@ -34,47 +34,47 @@ _log = logging.getLogger(__name__)
 
 
 @contextmanager
-def completing_errors(context: OpenRun, log: LogFile | None) -> Iterator[None]:
+def enrich_errors_on_failure(context: OpenRun, log: LogFile | None) -> Iterator[None]:
     try:
         yield
     except (Exception, KeyboardInterrupt) as error:
-        complete_errors(error, context, log)
+        enrich_errors(error, context, log)
         raise
 
 
-def complete_errors(error: BaseException, context: OpenRun, log: LogFile | None) -> None:
+def enrich_errors(error: BaseException, context: OpenRun, log: LogFile | None) -> None:
     """Add details and hints from the run's context to the errors that end a run, and log unexpected exceptions."""
     if not isinstance(error, (SlothError, ManyErrors)):
         _log.error("%s ended with %s", context.adapters.verb, type(error).__name__, exc_info=error)
     for each in flat([error]):
-        explain_firewall(each, context.record)
-    explain_move(flat([error]), context.loaded.spec, context.record, is_unconfirmed=is_admission_unconfirmed(context))
+        add_firewall_hint(each, context.record)
+    explain_address_change(flat([error]), context.loaded.spec, context.record, is_unconfirmed=is_access_unconfirmed(context))
     for each in flat([error]):
-        _complete(each, context)
+        _enrich_error(each, context)
         if has_guessable_secret():  # the member gets no evidence
             _log.info("%s: %s\n%s", each.code, each.summary, each.detail)
     error.log_path = str(log.path) if log and not log.trouble else ""  # type: ignore[attr-defined]
 
 
-def _complete(error: SlothError, context: OpenRun) -> None:
+def _enrich_error(error: SlothError, context: OpenRun) -> None:
     """Adjust one error's summary, detail and hint with information from the run's context."""
     if context.command.lifecycle == "creates":
         advise_removing_first(error, context.loaded.spec, context.record)
     if error.code in _NOT_RUNNING and context.is_switched_off():
         error.detail, error.hint = f"{context.record.cluster} is stopped", "sloth start"
-    if error.code in (*_NOT_RUNNING, "usage/unknown-node", "backup/none") and _awaits_first_up(error, context):
+    if error.code in (*_NOT_RUNNING, "usage/unknown-node", "backup/none") and _is_awaiting_first_up(error, context):
         error.summary, error.detail, error.hint = f"{context.record.cluster} is not created yet", "", "sloth up"
-    if advises_up(error.hint):  # no advice while the gate would refuse it
+    if has_plain_up(error.hint):  # no advice while the gate would refuse it
         with suppress(SlothError):  # the state may be what has failed
             blocker = find_blocker(context.loaded.spec, context.adapters.state.load() or context.record, CHANGING_NODES)
             if blocker:
-                error.hint = replace_up(error.hint, blocker.error.hint)
+                error.hint = replace_plain_up(error.hint, blocker.error.hint)
     if error.code == "connect/host-key-mismatch" and (line := _locate_host_key(error.where, context.loaded)):
         error.detail += f"\nthe expected key is the `hostKey` at {line}"
     if context.command.lifecycle not in ("restores", "deletes"):  # the user has chosen these, and their hints continue them
         _advise_refresh(error, context.record)
-    add_other_missing(error, context)
-    error.hint = with_cluster(error.hint, context.record.cluster)
+    append_missing_requirements(error, context)
+    error.hint = add_cluster_option(error.hint, context.record.cluster)
 
 
 def _locate_host_key(node: str, loaded: Loaded) -> str:
@@ -87,13 +87,13 @@ def _locate_host_key(node: str, loaded: Loaded) -> str:
     return ""
 
 
-def _awaits_first_up(error: SlothError, context: OpenRun) -> bool:
+def _is_awaiting_first_up(error: SlothError, context: OpenRun) -> bool:
     """Whether the cluster is not created, and neither this run nor a backup is about to change that."""
     if context.record.is_created or context.command.is_preview or context.command.lifecycle == "restores":
         return False
     if error.code == "backup/none":
         return error.hint == "sloth backup create" and not error.detail  # else there are backups, of a lost cluster
-    return not context.command.reconciles or error.code == "usage/unknown-node"
+    return not context.command.reconciles_cluster or error.code == "usage/unknown-node"
 
 
 def _advise_refresh(error: SlothError, record: Record) -> None:

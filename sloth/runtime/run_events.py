@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
-from sloth.engine.bus import Bus
-from sloth.model.commands import name_command
+from sloth.engine.bus import EventBus
+from sloth.model.commands import get_command_for_verb
 from sloth.model.options import Options
 from sloth.runtime.audit import CommandEntry, is_in_logged_command
 from sloth.runtime.logs import rotate_logs
@@ -17,14 +17,17 @@ if TYPE_CHECKING:
     from sloth.terminal.streams import LogFile
 
 
-def open_events(
+def open_event_bus(
     stack: ExitStack, options: Options, cluster: str, verb: str, *, changes: bool, quiet: bool
-) -> tuple[LogFile | None, Bus]:
+) -> tuple[LogFile | None, EventBus]:
     from sloth.terminal.streams import LogFile
 
     name = options.log_name or verb
     log = LogFile(rotate_logs(data_root(options), cluster, name, changes=changes)) if options.log_file else None
     views = [OnlyUploads(options.user.make_listeners)] if quiet else options.user.make_listeners()
     if changes and not is_in_logged_command():  # a run of maintenance, of the autoscaler, or of a program
-        views = [*views, stack.enter_context(CommandEntry(options, name_command(verb).removeprefix("sloth "), cluster).ending())]
-    return log, stack.enter_context(Bus([*([log] if log else []), *views]))
+        views = [
+            *views,
+            stack.enter_context(CommandEntry(options, get_command_for_verb(verb).removeprefix("sloth "), cluster).ending()),
+        ]
+    return log, stack.enter_context(EventBus([*([log] if log else []), *views]))

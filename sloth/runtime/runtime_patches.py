@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from sloth.artifacts.newest_release import ask_newest_tag, may_ask_servers
+from sloth.artifacts.newest_release import fetch_newest_github_tag, is_version_check_enabled
 from sloth.model.record import Record
 from sloth.model.versions import RUNTIMES, Components, list_later_patches
 from sloth.runtime.components import choose_components
-from sloth.runtime.kept_version import written_runtimes
-from sloth.runtime.mirror_versions import list_mirror, uses_mirror
+from sloth.runtime.kept_version import get_spec_runtime_versions
+from sloth.runtime.mirror_versions import read_mirror_index, uses_mirror
 from sloth.runtime.versions import builds_artifacts
 from sloth.versions.data import version_data
 
@@ -25,12 +25,12 @@ def find_runtime_patches(loaded: Loaded, version: str, record: Record) -> dict[s
     """
     if record.upgrade or builds_artifacts(loaded):
         return {}
-    components, written = choose_components(loaded, version, record), written_runtimes(loaded.spec)
+    components, written = choose_components(loaded, version, record), get_spec_runtime_versions(loaded.spec)
     names = [name for name in RUNTIMES if name in components and name not in written]
     return {name: patch for name in names if (patch := _find_patch(loaded, name, components[name]))}
 
 
-def with_runtimes(loaded: Loaded, patches: Components) -> Loaded:
+def with_runtime_patches(loaded: Loaded, patches: Components) -> Loaded:
     """Return the spec as if it named these patches. Its document stays as it was written."""
     if not patches:
         return loaded
@@ -45,6 +45,10 @@ def describe_patches(patches: Components) -> str:
 def _find_patch(loaded: Loaded, name: str, current: str) -> str:
     spec = loaded.spec
     if uses_mirror(spec):
-        offered = [entry.version for entry in list_mirror(spec) if entry.name == name and entry.origin == "upstream"]
+        offered = [entry.version for entry in read_mirror_index(spec) if entry.name == name and entry.origin == "upstream"]
         return next(iter(list_later_patches(current, offered)), "")
-    return ask_newest_tag(version_data().newest[name], current, spec.network.authorities_pem()) if may_ask_servers() else ""
+    return (
+        fetch_newest_github_tag(version_data().newest[name], current, spec.network.authorities_pem())
+        if is_version_check_enabled()
+        else ""
+    )

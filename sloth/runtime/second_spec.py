@@ -17,7 +17,7 @@ from sloth.model.record import Record
 from sloth.runtime.confirmation import can_ask
 from sloth.runtime.lock_file import LOCK
 from sloth.runtime.spec import data_root, peek_record, state_address, state_of
-from sloth.runtime.spec_place import find_place, list_places, remember_place
+from sloth.runtime.spec_place import find_spec_location, list_spec_locations, remember_spec_location
 from sloth.runtime.spec_search import find_remembered_spec, find_spec_files, peek_document
 from sloth.runtime.sync.older_spec import advise_saved_plan
 from sloth.state.places import follow_pointers, is_same_store
@@ -26,11 +26,11 @@ if TYPE_CHECKING:
     from sloth.config.load import Loaded
 
 
-def guard_protection(options: Options, loaded: Loaded, consequence: str, *, code: str = "usage/protected") -> None:
+def enforce_protection(options: Options, loaded: Loaded, consequence: str, *, code: str = "usage/protected") -> None:
     """Refuse if the spec sets `protect`, or if the cluster is protected and this spec may not lift that. Raises SlothError."""
     name = loaded.spec.name
     refuse_if_protected(loaded.spec, consequence, code=code)
-    if not _is_protection_held(options, loaded, state_of(options, name).load()):
+    if not _is_still_protected(options, loaded, state_of(options, name).load()):
         return
     if first := find_remembered_spec(options, name):
         detail = f"its spec is {' with '.join(map(str, first))}, which was applied with spec.protect"
@@ -40,30 +40,30 @@ def guard_protection(options: Options, loaded: Loaded, consequence: str, *, code
         hint = "apply this spec first with `sloth up`, or run the command on a terminal without --yes"
         # A cluster that needs a restore cannot take an `up` first.
         if can_ask(options) and options.user.ask_text(f"{detail}.\nType the cluster's name to lift it ({name}):") == name:
-            remember_place(data_root(options), name, loaded.files)
+            remember_spec_location(data_root(options), name, loaded.files)
             return
     raise UsageError(code, f"{name} is protected: {consequence}", detail=detail, hint=hint)
 
 
-def settle_place(options: Options, loaded: Loaded, record: Record, *, changes: bool) -> Loaded:
+def check_spec_location(options: Options, loaded: Loaded, record: Record, *, changes: bool) -> Loaded:
     """If the run `changes` the cluster, refuse a spec from another project. Return the spec for the run. Raises SlothError."""
     name = loaded.spec.name
     if changes and loaded.spec.state and not options.state:
         _refuse_other_store(options, loaded)
     if changes:
-        refuse_second_spec(options, loaded, record)
-    if record.managed and _is_protection_held(options, loaded, record):  # its guard is in a phase, which sees only the spec
+        refuse_conflicting_spec(options, loaded, record)
+    if record.managed and _is_still_protected(options, loaded, record):  # its guard is in a phase, which sees only the spec
         options.user.warn(f"{name} stays protected until `sloth up` has applied this spec without a loss of pools")
         return replace(loaded, spec=replace(loaded.spec, protect=True))
     return loaded
 
 
-def refuse_second_spec(options: Options, loaded: Loaded, record: Record) -> None:
+def refuse_conflicting_spec(options: Options, loaded: Loaded, record: Record) -> None:
     """Raise SlothError if this computer knows the cluster from another project, or if a copy would lift `protect`."""
-    first = _find_first_spec(options, loaded, record)
+    first = _find_original_spec(options, loaded, record)
     if first and not loaded.spec.protect:
-        guard_protection(options, loaded, "a second spec cannot lift that")
-    if first and not options.has_saved_plan and not _is_copy(first.resolve(), Path(loaded.files[0]).resolve()):
+        enforce_protection(options, loaded, "a second spec cannot lift that")
+    if first and not options.has_saved_plan and not _is_same_project(first.resolve(), Path(loaded.files[0]).resolve()):
         advice = advise_saved_plan(options)
         raise UsageError(
             "usage/other-cluster",
@@ -73,7 +73,7 @@ def refuse_second_spec(options: Options, loaded: Loaded, record: Record) -> None
         )
 
 
-def _is_copy(first: Path, second: Path) -> bool:
+def _is_same_project(first: Path, second: Path) -> bool:
     """Tell whether two specs belong to one project: by their Git repository, or else by their sloth.lock."""
     from sloth.git.history import read_history  # rarely needed
 
@@ -86,27 +86,30 @@ def _is_copy(first: Path, second: Path) -> bool:
     return second.with_name(name).is_file() and filecmp.cmp(first.with_name(name), second.with_name(name), shallow=False)
 
 
-def remember_unapplied(options: Options, loaded: Loaded) -> None:
+def remember_unapplied_spec(options: Options, loaded: Loaded) -> None:
     """Remember a spec that the user has named but not applied, unless it could then lift `protect`."""
     name = loaded.spec.name
-    if _is_protection_held(options, loaded, peek_record(options, name)):
+    if _is_still_protected(options, loaded, peek_record(options, name)):
         options.user.warn(f"{loaded.files[0]} is not remembered as the spec of {name}, because it lacks its spec.protect")
     else:
-        remember_place(data_root(options), name, loaded.files)
+        remember_spec_location(data_root(options), name, loaded.files)
 
 
-def list_place_warnings(options: Options, loaded: Loaded, record: Record, command: Command) -> list[str]:
+def list_spec_conflict_warnings(options: Options, loaded: Loaded, record: Record, command: Command) -> list[str]:
     """Return warnings if the cluster was applied from another spec, or if this spec previously named another cluster."""
     name = loaded.spec.name
-    if first := _find_first_spec(options, loaded, record):
+    if first := _find_original_spec(options, loaded, record):
         return [f"{name} exists, and its spec is {first}; if {loaded.files[0]} is for another cluster, change metadata.name"]
-    if command.lifecycle != "creates" or record.document or not _is_selected(options, loaded):
+    if command.lifecycle != "creates" or record.document or not _is_from_user_file(options, loaded):
         return []
-    files, locations = _resolve(loaded.files), list_places(data_root(options))
+    files, locations = _resolve_paths(loaded.files), list_spec_locations(data_root(options))
     return [
         f"metadata.name was {other}: {name} is a second cluster, and {other} stays until `sloth down --cluster {other}`"
         for other, location in locations.items()
-        if other != name and _resolve(location.files) == files and (former := peek_record(options, other)) and former.document
+        if other != name
+        and _resolve_paths(location.files) == files
+        and (former := peek_record(options, other))
+        and former.document
     ]
 
 
@@ -117,7 +120,7 @@ def _refuse_other_store(options: Options, loaded: Loaded) -> None:
     """
     root, name = data_root(options), loaded.spec.name
     first = find_remembered_spec(options, name)
-    if not first or _resolve(first) == _resolve(loaded.files) or not _is_selected(options, loaded):
+    if not first or _resolve_paths(first) == _resolve_paths(loaded.files) or not _is_from_user_file(options, loaded):
         return
     address = state_address(options, name)
     if not is_same_store(address, follow_pointers(loaded.spec.state, root, name), root):
@@ -129,32 +132,36 @@ def _refuse_other_store(options: Options, loaded: Loaded) -> None:
         )
 
 
-def _is_protection_held(options: Options, loaded: Loaded, record: Record | None) -> bool:
+def _is_still_protected(options: Options, loaded: Loaded, record: Record | None) -> bool:
     """Return whether the applied `protect` overrides a spec that lacks it.
 
     Changing the applied files, by hand or with Git, lifts the protection.
     """
     if loaded.spec.protect or loaded.copied or not (record and record.document.get("spec", {}).get("protect")):
         return False
-    location = find_place(data_root(options), loaded.spec.name)
-    if location is None or not set(_resolve(location.files)) <= set(_resolve(loaded.files)):
+    location = find_spec_location(data_root(options), loaded.spec.name)
+    if location is None or not set(_resolve_paths(location.files)) <= set(_resolve_paths(loaded.files)):
         return True
     # An overlay that was never applied may be meant for another environment, so only the applied files can lift it.
     return bool((peek_document([Path(name) for name in location.files]).get("spec") or {}).get("protect"))
 
 
-def _find_first_spec(options: Options, loaded: Loaded, record: Record) -> Path | None:
+def _find_original_spec(options: Options, loaded: Loaded, record: Record) -> Path | None:
     """Return the cluster's remembered spec, if the user has selected another one."""
-    location = find_place(data_root(options), loaded.spec.name) if record.document else None
-    if location is None or _resolve(location.files[:1]) == _resolve(loaded.files[:1]) or not _is_selected(options, loaded):
+    location = find_spec_location(data_root(options), loaded.spec.name) if record.document else None
+    if (
+        location is None
+        or _resolve_paths(location.files[:1]) == _resolve_paths(loaded.files[:1])
+        or not _is_from_user_file(options, loaded)
+    ):
         return None
     return next(iter(find_remembered_spec(options, loaded.spec.name)), None)
 
 
-def _is_selected(options: Options, loaded: Loaded) -> bool:
+def _is_from_user_file(options: Options, loaded: Loaded) -> bool:
     """Tell whether the spec is from the user's file, and not from the record, a pipe or a copy."""
-    return os.path.isfile(loaded.files[0]) and _resolve(find_spec_files(options)[:1]) == _resolve(loaded.files[:1])
+    return os.path.isfile(loaded.files[0]) and _resolve_paths(find_spec_files(options)[:1]) == _resolve_paths(loaded.files[:1])
 
 
-def _resolve(files: Iterable[str | Path]) -> list[str]:
+def _resolve_paths(files: Iterable[str | Path]) -> list[str]:
     return [os.path.realpath(name) for name in files]

@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.errors import SlothError, UsageError, is_lack_of_access
 from sloth.files.presence import is_file
-from sloth.hints import advise_first_spec
-from sloth.model.maintenance import RUN_FOLDER, own_node
+from sloth.hints import suggest_init_command
+from sloth.model.maintenance import RUN_FOLDER, get_local_node_name
 from sloth.model.options import Options
 from sloth.model.spec import ClusterSpec
-from sloth.runtime.audit import name_cluster
+from sloth.runtime.audit import set_audited_cluster
 from sloth.runtime.spec_search import DEFAULT_SPEC as DEFAULT_SPEC  # noqa: PLC0414
 from sloth.runtime.spec_search import SpecHead, find_spec_files, peek_spec, search_upward
 
@@ -38,7 +38,7 @@ def data_root(options: Options) -> Path:
     return data_dir(options.state_dir)
 
 
-def copies_folder(options: Options, cluster: str) -> Path:
+def git_cache_dir(options: Options, cluster: str) -> Path:
     """The folder with sloth's own copy of a cluster's Git repository."""
     return data_root(options) / "git" / cluster
 
@@ -48,24 +48,24 @@ def load(options: Options, *, offline: bool = False, texts: Mapping[str, bytes] 
 
     Raises SlothError.
     """
-    loaded = load_files(options, spec_files(options), options.env, offline=offline, texts=texts)
+    loaded = load_files(options, require_spec_files(options), options.env, offline=offline, texts=texts)
     if options.cluster not in ("", loaded.spec.name):
         raise UsageError(
             "usage/other-cluster",
             f"--cluster names {options.cluster}, but this command works from the spec file, which is of {loaded.spec.name}",
             where=str(loaded.files[0]),
-            hint=_advise_file(options.cluster),
+            hint=_use_file_hint(options.cluster),
         )
     for text in loaded.warnings:
         options.user.warn(text)
     if not (offline or options.state) and (loaded.spec.state or _find_local_address(options, loaded.spec.name)):
-        from sloth.runtime.state_move import settle_state
+        from sloth.runtime.state_move import reconcile_state_address
 
-        settle_state(options, loaded.spec)
+        reconcile_state_address(options, loaded.spec)
     return loaded
 
 
-def load_to_show(options: Options) -> Loaded:
+def load_for_display(options: Options) -> Loaded:
     """Load the spec for display, even if the cluster's state is not accessible. Raises SlothError."""
     try:
         return load(options)
@@ -90,11 +90,11 @@ def load_files(
     """
     from sloth.config.load import load as load_spec
 
-    return load_spec(files, env=env or None, texts=texts, kept=_Recorded(options, files[0], offline))
+    return load_spec(files, env=env or None, texts=texts, kept=_RecordLookup(options, files[0], offline))
 
 
 @dataclass(frozen=True)
-class _Recorded:
+class _RecordLookup:
     """Implements `sloth.config.tolerated.Kept` by reading the cluster's record."""
 
     options: Options
@@ -102,9 +102,9 @@ class _Recorded:
     offline: bool
 
     def kept_minor(self, cluster: str, distribution: str) -> str:
-        from sloth.runtime.kept_version import kept_minor
+        from sloth.runtime.kept_version import find_current_minor
 
-        return kept_minor(self._read(cluster), self.spec_file, distribution)
+        return find_current_minor(self._read(cluster), self.spec_file, distribution)
 
     def applied_document(self, cluster: str) -> Mapping[str, Any]:
         record = self._read(cluster)
@@ -120,9 +120,9 @@ class _Recorded:
         Raises SlothError if that is unknown, because a guess would change the main cluster or create a second one.
         """
         from sloth.runtime.lock_file import peek_lock
-        from sloth.runtime.spec_place import list_applied_files, name_spec_files
+        from sloth.runtime.spec_place import list_applied_files, list_relative_spec_paths
 
-        if self.options.selects_main or (self.offline and _state_is_remote(self.options, cluster)):
+        if self.options.selects_main or (self.offline and _is_state_remote(self.options, cluster)):
             return self.options.selects_main
         try:
             record = _open_state(self.options, cluster).load()
@@ -140,10 +140,10 @@ class _Recorded:
                 f"sloth cannot tell whether {file} was applied to {cluster}: nothing was changed",
                 hint=f"set metadata.name in {file}: {derived} for a separate cluster, or else {cluster}",
             )
-        return name_spec_files([str(self.spec_file), file])[1] in applied[1:]
+        return list_relative_spec_paths([str(self.spec_file), file])[1] in applied[1:]
 
     def _read(self, cluster: str) -> Record | None:
-        return None if self.offline and _state_is_remote(self.options, cluster) else peek_record(self.options, cluster)
+        return None if self.offline and _is_state_remote(self.options, cluster) else peek_record(self.options, cluster)
 
 
 def list_installed_addons(options: Options, spec: ClusterSpec) -> list[str]:
@@ -151,7 +151,7 @@ def list_installed_addons(options: Options, spec: ClusterSpec) -> list[str]:
 
     If the state is remote, assume that all the spec's addons are installed.
     """
-    if _state_is_remote(options, spec.name):
+    if _is_state_remote(options, spec.name):
         return [addon.name for addon in spec.addons]
     record = peek_record(options, spec.name)
     return list(record.addons) if record else []
@@ -159,20 +159,20 @@ def list_installed_addons(options: Options, spec: ClusterSpec) -> list[str]:
 
 def peek_local_record(options: Options, cluster: str) -> Record | None:
     """Read a record if that needs no network."""
-    return None if not cluster or _state_is_remote(options, cluster) else peek_record(options, cluster)
+    return None if not cluster or _is_state_remote(options, cluster) else peek_record(options, cluster)
 
 
-def _state_is_remote(options: Options, cluster: str) -> bool:
+def _is_state_remote(options: Options, cluster: str) -> bool:
     address = options.state or _find_local_address(options, cluster)
     if address is None:
-        address = _peek_selected(options).state
+        address = _peek_selected_spec(options).state
     in_bucket = "://" in address and not address.startswith("file://")
     return in_bucket or bool(os.environ.get("SLOTH_SECRETS_PROVIDER"))
 
 
 def peek_record(options: Options, cluster: str) -> Record | None:
     """Read a cluster's record, or return None if that fails. Every run reads the record again and reports the error then."""
-    if not (options.state or (data_root(options) / "clusters" / cluster).is_dir() or _peek_selected(options).state):
+    if not (options.state or (data_root(options) / "clusters" / cluster).is_dir() or _peek_selected_spec(options).state):
         return None
     try:
         return state_of(options, cluster).load()
@@ -180,11 +180,11 @@ def peek_record(options: Options, cluster: str) -> Record | None:
         return None
 
 
-def spec_files(options: Options) -> tuple[Path, ...]:
+def require_spec_files(options: Options) -> tuple[Path, ...]:
     """Return the files of the spec that the options or the folder select. Raises UsageError if there is none."""
     files = find_spec_files(options)
     if not files:
-        hint = _advise_file(options.cluster) if options.cluster else advise_first_spec("ls -ld sloth.yaml")
+        hint = _use_file_hint(options.cluster) if options.cluster else suggest_init_command("ls -ld sloth.yaml")
         foreign = search_upward()
         detail = f"{foreign} belongs to another user: if you trust it, name it with --file" if foreign else ""
         summary = "no sloth.yaml in this directory or above, and --file is not set"
@@ -195,23 +195,23 @@ def spec_files(options: Options) -> tuple[Path, ...]:
     return files
 
 
-def _advise_file(cluster: str) -> str:
+def _use_file_hint(cluster: str) -> str:
     return f"use --file with the spec of {cluster} in place of --cluster"
 
 
-def mirror_spec() -> Loaded:
+def make_default_spec() -> Loaded:
     """Return the spec that `sloth init` would write, for commands that also work without a spec."""
     import yaml
 
-    from sloth.config.load import from_document
-    from sloth.config.templates import first_spec
+    from sloth.config.load import load_recorded_spec
+    from sloth.config.templates import render_starter_spec
 
-    return from_document(yaml.safe_load(first_spec("demo")))
+    return load_recorded_spec(yaml.safe_load(render_starter_spec("demo")))
 
 
-def known_spec(options: Options) -> Loaded:
+def load_selected_spec(options: Options) -> Loaded:
     """Load the spec from its file or, with `--cluster`, from that cluster's record."""
-    from sloth.config.load import from_document
+    from sloth.config.load import load_recorded_spec
 
     if not options.cluster:
         return load(options)
@@ -220,23 +220,23 @@ def known_spec(options: Options) -> Loaded:
         raise UsageError(
             "usage/unknown-cluster",
             f"cluster `{options.cluster}` not found in {state_address(options, options.cluster) or data_root(options)}",
-            detail=f"known: {', '.join(known_clusters(options)) or 'none'}",
+            detail=f"known: {', '.join(list_cluster_names(options)) or 'none'}",
             hint="sloth state list",
         )
-    if own_node() and Path.cwd() == Path(RUN_FOLDER, "spec"):  # anew at each start, since the round may have caught up
-        from sloth.runtime.recorded_spec import laid_out
+    if get_local_node_name() and Path.cwd() == Path(RUN_FOLDER, "spec"):  # anew at each start, since the round may have caught up
+        from sloth.runtime.recorded_spec import write_recorded_spec
 
-        return laid_out(record, Path.cwd(), record.nodes_document)
-    return from_document(record.nodes_document, find_spec_folder(options, options.cluster))
+        return write_recorded_spec(record, Path.cwd(), record.nodes_document)
+    return load_recorded_spec(record.nodes_document, find_spec_folder(options, options.cluster))
 
 
 def find_spec_folder(options: Options, cluster: str) -> Path | None:
     """Return the folder in which the relative paths of a recorded spec start; None if its file is unknown."""
-    from sloth.runtime.spec_place import find_place
+    from sloth.runtime.spec_place import find_spec_location
 
-    if location := find_place(data_root(options), cluster):
+    if location := find_spec_location(data_root(options), cluster):
         return Path(location.files[0]).resolve().parent
-    return find_spec_files(options)[0].resolve().parent if _peek_selected(options).may_select(cluster) else None
+    return find_spec_files(options)[0].resolve().parent if _peek_selected_spec(options).may_select(cluster) else None
 
 
 def cluster_name(options: Options) -> str:
@@ -244,28 +244,28 @@ def cluster_name(options: Options) -> str:
     return options.cluster or load(options).spec.name
 
 
-def known_clusters(options: Options, *, deleted: bool = False) -> list[str]:
+def list_cluster_names(options: Options, *, deleted: bool = False) -> list[str]:
     """Return the names of all clusters. With `deleted`, include deleted clusters that had backups.
 
     Raises UsageError or StateError.
     """
-    from sloth.state.places import clusters_at
+    from sloth.state.places import list_clusters_at
 
     root = data_root(options)
-    names = clusters_at(options.state, root)
-    if not options.state and (shared := _peek_selected(options).state):
+    names = list_clusters_at(options.state, root)
+    if not options.state and (shared := _peek_selected_spec(options).state):
         try:
-            names = sorted({*names, *clusters_at(shared, root)})
+            names = sorted({*names, *list_clusters_at(shared, root)})
         except SlothError as error:
             options.user.warn(f"the clusters in spec.state are not listed: {error.summary}")
     return names if deleted else [name for name in names if not _is_deleted(options, name)]
 
 
 def _is_deleted(options: Options, cluster: str) -> bool:
-    from sloth.state.places import state_at
+    from sloth.state.places import open_state_store
 
     with suppress(SlothError):  # one bucket that does not answer hides no cluster
-        state = state_at(state_address(options, cluster), data_root(options), cluster)
+        state = open_state_store(state_address(options, cluster), data_root(options), cluster)
         return state.deleted or not (options.state or state.exists)
     return False
 
@@ -276,14 +276,14 @@ def state_address(options: Options, cluster: str) -> str:
     `--state` wins. Then comes this computer's record or pointer, so that no edit of `spec.state` loses a cluster, and then
     that field. It also counts for the other clusters that are there, such as linked ones.
     """
-    from sloth.state.places import follow_pointers, state_at
+    from sloth.state.places import follow_pointers, open_state_store
 
     if options.state:
         return options.state
     root, address = data_root(options), _find_local_address(options, cluster)
     if address is None:
-        name, address, _ = _peek_selected(options)
-        if address and name != cluster and not state_at(address, root, cluster).exists:
+        name, address, _ = _peek_selected_spec(options)
+        if address and name != cluster and not open_state_store(address, root, cluster).exists:
             return ""
     return follow_pointers(address, root, cluster)
 
@@ -307,7 +307,7 @@ def _find_local_address(options: Options, cluster: str) -> str | None:
         return ""
 
 
-def _peek_selected(options: Options) -> SpecHead:
+def _peek_selected_spec(options: Options) -> SpecHead:
     try:
         return peek_spec(find_spec_files(options), options.env)
     except OSError:  # `--cluster` also works in a folder that cannot be read
@@ -316,11 +316,11 @@ def _peek_selected(options: Options) -> SpecHead:
 
 def state_of(options: Options, name: str) -> StoredState:
     """Open the state of the cluster `name`. Raises UsageError or StateError."""
-    name_cluster(name)
+    set_audited_cluster(name)
     return _open_state(options, name)
 
 
 def _open_state(options: Options, name: str) -> StoredState:
-    from sloth.state.places import state_at
+    from sloth.state.places import open_state_store
 
-    return state_at(state_address(options, name), data_root(options), name)
+    return open_state_store(state_address(options, name), data_root(options), name)

@@ -12,7 +12,7 @@ from typing import Any
 
 import yaml
 
-from sloth.config.load import Loaded, from_document
+from sloth.config.load import Loaded, load_recorded_spec
 from sloth.errors import ManyErrors, SlothError
 from sloth.files.presence import is_file
 from sloth.files.yaml_text import yaml_text
@@ -20,7 +20,7 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.lock_file import LOCK
 from sloth.runtime.spec import DEFAULT_SPEC, data_root, load_files
-from sloth.runtime.spec_place import find_place, name_below, name_spec_files
+from sloth.runtime.spec_place import find_spec_location, list_relative_spec_paths, portable_relative_path
 from sloth.runtime.spec_references import list_references
 from sloth.runtime.spec_search import find_nearest_spec
 
@@ -40,27 +40,27 @@ class SpecFiles:
 
 def collect_spec(options: Options, record: Record, *, recorded: bool) -> SpecFiles:
     """Collect the spec's files; if they are not on this machine, or with `recorded`, the spec of the last `up`."""
-    loaded = None if recorded else find_own_spec(options, record.cluster)
-    return collect_files(loaded, _MAX_BYTES) if loaded else _from_record(record)
+    loaded = None if recorded else find_cluster_spec(options, record.cluster)
+    return collect_files(loaded, _MAX_BYTES) if loaded else _collect_from_record(record)
 
 
 def collect_files(loaded: Loaded, max_bytes: int) -> SpecFiles:
     """Collect the files of a spec that came from files. Raises OSError."""
     first = Path(loaded.files[0]).resolve()
     found = SpecFiles(loaded)
-    found.spec = name_spec_files(loaded.files)
+    found.spec = list_relative_spec_paths(loaded.files)
     found.files = {inside: Path(name).resolve().read_bytes() for inside, name in zip(found.spec, loaded.files, strict=True)}
     collector = _Collector(first.parent, found, _list_secret_files(loaded, first.parent), max_bytes)
     if is_file(first.parent / LOCK):
         found.files[LOCK] = (first.parent / LOCK).read_bytes()
-    for name in _list_referred(loaded):
+    for name in _list_referenced_paths(loaded):
         collector.add(name)
     return found
 
 
-def find_own_spec(options: Options, cluster: str) -> Loaded | None:
+def find_cluster_spec(options: Options, cluster: str) -> Loaded | None:
     """Load the cluster's spec from the files that the user named, else those of the last `up` with overlays, else the nearest."""
-    location = find_place(data_root(options), cluster)
+    location = find_spec_location(data_root(options), cluster)
     remembered = [Path(name) for name in location.files] if location else []
     here = [nearest] if (nearest := find_nearest_spec()) else []
     choices = [remembered, here]
@@ -76,7 +76,7 @@ def find_own_spec(options: Options, cluster: str) -> Loaded | None:
     return None
 
 
-def _from_record(record: Record) -> SpecFiles:
+def _collect_from_record(record: Record) -> SpecFiles:
     if not record.document:
         return SpecFiles()
     found = SpecFiles(spec=[DEFAULT_SPEC.name], files={DEFAULT_SPEC.name: yaml_text(dict(record.document)).encode()})
@@ -85,12 +85,12 @@ def _from_record(record: Record) -> SpecFiles:
     else:
         found.left_out.append(f"{LOCK}: the spec is from the state")
     with suppress(SlothError, ManyErrors):
-        found.loaded = from_document(record.document)
-        found.left_out += [f"{name}: the spec is from the state" for name in _list_referred(found.loaded)]
+        found.loaded = load_recorded_spec(record.document)
+        found.left_out += [f"{name}: the spec is from the state" for name in _list_referenced_paths(found.loaded)]
     return found
 
 
-def _list_referred(loaded: Loaded) -> list[str]:
+def _list_referenced_paths(loaded: Loaded) -> list[str]:
     """List the files, folders and patterns that the spec refers to, without the user's secrets."""
     spec = loaded.spec
     names = [*spec.git.manifests, *(link.file for link in spec.mesh.links)]
@@ -145,7 +145,7 @@ class _Collector:
 
     def _add_folder(self, path: Path) -> str:
         real = path.resolve()
-        if not name_below(path / "file", self.folder) or not real.is_relative_to(self.folder):
+        if not portable_relative_path(path / "file", self.folder) or not real.is_relative_to(self.folder):
             return "outside the spec's directory, or hidden"
         if path.is_symlink() and any(parent.resolve() == real for parent in path.parents):
             return "a link to a directory above it"
@@ -156,7 +156,7 @@ class _Collector:
         return ""
 
     def _add_file(self, path: Path) -> str:
-        name = name_below(path, self.folder)
+        name = portable_relative_path(path, self.folder)
         if not name or not path.resolve().is_relative_to(self.folder):
             return "outside the spec's directory, or hidden"
         if not path.is_file():
@@ -165,22 +165,22 @@ class _Collector:
             return f"at most {self.max_bytes >> 20} MiB of files are kept"
         self.found.files[name] = path.read_bytes()
         if path.name in _KUSTOMIZATIONS:
-            for base in _list_bases(self.found.files[name], path.parent):
+            for base in _list_kustomize_bases(self.found.files[name], path.parent):
                 self._add_path(base)
         return ""
 
 
-def _list_bases(kustomization: bytes, folder: Path) -> Iterator[Path]:
+def _list_kustomize_bases(kustomization: bytes, folder: Path) -> Iterator[Path]:
     """Yield the existing paths that a kustomization refers to above its own directory."""
     with suppress(yaml.YAMLError):
-        for text in _list_texts(yaml.safe_load(kustomization)):
+        for text in _walk_strings(yaml.safe_load(kustomization)):
             if text.startswith("../") and os.path.exists(folder / text):
                 yield Path(os.path.normpath(folder / text))
 
 
-def _list_texts(value: Any) -> Iterator[str]:
+def _walk_strings(value: Any) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, (Mapping, list)):
         for child in value.values() if isinstance(value, Mapping) else value:
-            yield from _list_texts(child)
+            yield from _walk_strings(child)

@@ -24,7 +24,7 @@ SPEC_FILE = "spec file: "  # begins the keys of `Record.applied_values` that onl
 
 
 @dataclass(frozen=True)
-class SpecPlace:
+class SpecLocation:
     """The spec's files, and the folder in which they were used: relative paths of secrets start there."""
 
     files: Sequence[str]
@@ -32,7 +32,7 @@ class SpecPlace:
     last_edit: str = ""  # the ID of an applied edit that the files have contained, with all earlier edits
 
 
-def remember_place(
+def remember_spec_location(
     root: Path, cluster: str, files: Sequence[str], folder: Path | None = None, *, edits: Sequence[SpecEdit] = ()
 ) -> None:
     """Remember the location of a spec's `files`, which contain the applied `edits`. A failure to save does not fail the run."""
@@ -41,41 +41,45 @@ def remember_place(
             # A subfolder in which the command ran may be gone tomorrow, so neither path leads through it.
             paths = [Path(name).parent.resolve() / Path(name).name for name in files]
             folder = folder or (paths[0].parent if Path.cwd().is_relative_to(paths[0].parent) else Path.cwd())
-            location = SpecPlace(
+            location = SpecLocation(
                 [str(path) for path in paths], str(folder), next((each.id for each in edits[::-1] if each.former), "")
             )
-            if location != find_place(root, cluster):
-                private(_path(root, cluster).parent)
-                replace_file(_path(root, cluster), json.dumps(asdict(location)).encode())
+            if location != find_spec_location(root, cluster):
+                private(_location_file_path(root, cluster).parent)
+                replace_file(_location_file_path(root, cluster), json.dumps(asdict(location)).encode())
 
 
-def remember_applied(root: Path, loaded: Loaded, edits: Sequence[SpecEdit]) -> None:
+def remember_applied_spec(root: Path, loaded: Loaded, edits: Sequence[SpecEdit]) -> None:
     """Remember the location of a spec that a run has applied, unless its files are a temporary copy."""
     if not loaded.copied:
-        remember_place(root, loaded.spec.name, loaded.files, edits=edits)
+        remember_spec_location(root, loaded.spec.name, loaded.files, edits=edits)
 
 
-def find_place(root: Path, cluster: str) -> SpecPlace | None:
+def find_spec_location(root: Path, cluster: str) -> SpecLocation | None:
     """Return the remembered location of the cluster's spec, or None if its files no longer exist."""
     try:
-        location = SpecPlace(**json.loads(_path(root, cluster).read_bytes()))
+        location = SpecLocation(**json.loads(_location_file_path(root, cluster).read_bytes()))
         return location if all(Path(name).is_file() for name in location.files) else None
     except (OSError, ValueError, TypeError):
         return None
 
 
-def list_places(root: Path) -> dict[str, SpecPlace]:
+def list_spec_locations(root: Path) -> dict[str, SpecLocation]:
     """Return the remembered spec locations whose files still exist, by cluster name."""
-    return {path.stem: location for path in sorted(root.glob("spec-places/*.json")) if (location := find_place(root, path.stem))}
+    return {
+        path.stem: location
+        for path in sorted(root.glob("spec-places/*.json"))
+        if (location := find_spec_location(root, path.stem))
+    }
 
 
-def name_spec_files(files: Sequence[str]) -> list[str]:
+def list_relative_spec_paths(files: Sequence[str]) -> list[str]:
     """Name a spec and its overlays by their paths below the spec's directory, which are the same on every computer."""
     paths = [Path(name).resolve() for name in files]
-    return [name_below(path, paths[0].parent) or f"overlay-{number}-{path.name}" for number, path in enumerate(paths)]
+    return [portable_relative_path(path, paths[0].parent) or f"overlay-{number}-{path.name}" for number, path in enumerate(paths)]
 
 
-def name_below(path: Path, folder: Path) -> str:
+def portable_relative_path(path: Path, folder: Path) -> str:
     """Return `path` relative to `folder`, or "" if an export cannot contain that path."""
     from sloth.state.export_file import is_portable_path  # `sloth validate` does without the state's modules
 
@@ -88,15 +92,15 @@ def list_applied_files(root: Path, record: Record) -> list[str]:
     if files := sorted((number, path) for path, number in record.applied_values.items() if path.startswith(SPEC_FILE)):
         return [path.removeprefix(SPEC_FILE) for _, path in files]
     # The state of 0.4.0 does not list the files, but the computer that applied them remembers them.
-    location = find_place(root, record.cluster)
-    return name_spec_files(location.files) if location else []
+    location = find_spec_location(root, record.cluster)
+    return list_relative_spec_paths(location.files) if location else []
 
 
-def forget_place(root: Path, cluster: str) -> None:
+def forget_spec_location(root: Path, cluster: str) -> None:
     with suppress(OSError):
-        _path(root, cluster).unlink()
-        _path(root, cluster).parent.rmdir()
+        _location_file_path(root, cluster).unlink()
+        _location_file_path(root, cluster).parent.rmdir()
 
 
-def _path(root: Path, cluster: str) -> Path:
+def _location_file_path(root: Path, cluster: str) -> Path:
     return root / "spec-places" / f"{cluster}.json"

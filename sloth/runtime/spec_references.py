@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.config.secret_files import takes_reference
+from sloth.config.secret_files import can_be_reference
 from sloth.config.tree import Path
 
 _KINDS = ("env", "file", "command", "vault", "sops")
@@ -62,4 +62,4 @@ def _is_reference(path: Path, kind: str) -> bool:
         if path[3:5] == ("values", "workers"):  # their commands run in pods
             return False
         return len(path) > 3 and path[3] != "patches" and (path[3:], kind) != (("values",), "file")
-    return takes_reference(path)
+    return can_be_reference(path)

@@ -35,27 +35,27 @@ def find_spec_files(options: Options) -> tuple[Path, ...]:
     if not options.cluster:
         return found
     # Scripts add --cluster to check the name in ./sloth.yaml. If that is broken, no other file takes its place.
-    if nearest == DEFAULT_SPEC and _may_describe(peek_spec(found, options.env), options.cluster):
+    if nearest == DEFAULT_SPEC and _may_be_spec_of(peek_spec(found, options.env), options.cluster):
         return found
     remembered = find_remembered_spec(options, options.cluster)
     return (remembered[:1] if options.env else remembered) or found
 
 
-def names_cluster(options: Options) -> bool:
+def is_cluster_selected(options: Options) -> bool:
     """Return whether an option or the current directory selects a cluster. If not, the kubeconfig's current context applies."""
     return bool(options.cluster or options.env or find_spec_files(options))
 
 
 def find_remembered_spec(options: Options, cluster: str) -> tuple[Path, ...]:
     """Return the files that this computer last applied to the cluster, unless they are gone or now name another cluster."""
-    from sloth.runtime.spec_place import find_place
+    from sloth.runtime.spec_place import find_spec_location
 
-    location = find_place(data_dir(options.state_dir), cluster)
+    location = find_spec_location(data_dir(options.state_dir), cluster)
     files = tuple(map(Path, location.files)) if location else ()
-    return files if _may_describe(peek_spec(files), cluster) else ()
+    return files if _may_be_spec_of(peek_spec(files), cluster) else ()
 
 
-def _may_describe(head: SpecHead, cluster: str) -> bool:
+def _may_be_spec_of(head: SpecHead, cluster: str) -> bool:
     return not head.name or head.may_select(cluster)
 
 
@@ -78,7 +78,7 @@ def search_upward() -> Path | None:
             return Path(name)
     folder, home = Path(), os.path.realpath(os.path.expanduser("~"))
     try:
-        while not _ends_search(folder, home):
+        while not _is_search_boundary(folder, home):
             folder /= os.pardir
             for name in SPEC_NAMES:
                 if is_file(folder / name):
@@ -88,7 +88,7 @@ def search_upward() -> Path | None:
     return None
 
 
-def _ends_search(folder: Path, home: str) -> bool:
+def _is_search_boundary(folder: Path, home: str) -> bool:
     # A spec that is a broken link still marks the folder of another cluster than the one above.
     return os.path.realpath(folder) in (home, os.sep) or any(os.path.lexists(folder / name) for name in (".git", *SPEC_NAMES))
 
@@ -98,7 +98,7 @@ def peek_spec(files: Sequence[Path], env: str = "") -> SpecHead:
 
     Both are empty for a broken spec or a pipe, which is readable only once.
     """
-    document, main = _peek(files, env)
+    document, main = _read_merged_document(files, env)
     try:
         return SpecHead(str(document["metadata"]["name"]), str(document["spec"].get("state") or ""), main)
     except (KeyError, TypeError, AttributeError):
@@ -107,16 +107,16 @@ def peek_spec(files: Sequence[Path], env: str = "") -> SpecHead:
 
 def peek_document(files: Sequence[Path], env: str = "") -> dict[str, Any]:
     """Read and merge the spec's files without validation. Return an empty document if a file is broken or is a pipe."""
-    return _peek(files, env)[0]
+    return _read_merged_document(files, env)[0]
 
 
-def _peek(files: Sequence[Path], env: str) -> tuple[dict[str, Any], str]:
+def _read_merged_document(files: Sequence[Path], env: str) -> tuple[dict[str, Any], str]:
     """Return the merged document, and `SpecHead.main`."""
     if not files or not all(map(os.path.isfile, files)):
         return {}, ""
     from sloth.config.environments import merge_overlays
-    from sloth.config.load import file_bytes, file_names
-    from sloth.config.reader import read
+    from sloth.config.load import list_spec_files, read_spec_file
+    from sloth.config.reader import parse_spec_file
 
     mains: list[str] = []
 
@@ -125,7 +125,9 @@ def _peek(files: Sequence[Path], env: str) -> tuple[dict[str, Any], str]:
         return False
 
     try:
-        document = merge_overlays([read(file_bytes(name), name) for name in file_names(files, env or None)], note_main)[0].plain()
+        document = merge_overlays(
+            [parse_spec_file(read_spec_file(name), name) for name in list_spec_files(files, env or None)], note_main
+        )[0].plain()
     except ConfigError:
         return {}, ""
     return (document, next(iter(mains), "")) if isinstance(document, dict) else ({}, "")

@@ -12,20 +12,20 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.backup.record import keyring, with_keyring
+from sloth.backup.record import get_keyring, with_merged_keys
 from sloth.errors import SlothError, StateError, UsageError
 from sloth.files.paths import cluster_dir, data_dir
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.confirmation import confirm
-from sloth.state.places import find_local_address, follow_pointers, is_same_store, open_before_move, state_at
+from sloth.state.places import find_local_address, follow_pointers, is_same_store, open_move_source, open_state_store
 
 if TYPE_CHECKING:
     from sloth.state.store import RecordStore
 
 
-def settle_state(options: Options, spec: ClusterSpec) -> None:
+def reconcile_state_address(options: Options, spec: ClusterSpec) -> None:
     """Compare `spec.state` with the address that this computer knows, so that no command uses a second record.
 
     Raises SlothError.
@@ -35,12 +35,12 @@ def settle_state(options: Options, spec: ClusterSpec) -> None:
         raise UsageError("usage/state-url", "spec.state names sloth's own data directory", hint="remove spec.state")
     known = find_local_address(root, name)
     if known is None:
-        if spec.state and state_at(spec.state, root, name).exists:
-            _note_address(root, name, spec.state)
+        if spec.state and open_state_store(spec.state, root, name).exists:
+            _write_local_pointer(root, name, spec.state)
     elif not is_same_store(known, spec.state, root):
         _compare_stores(options, name, known, follow_pointers(spec.state, root, name))
     elif known != spec.state:  # such as with another profile
-        _note_address(root, name, spec.state)
+        _write_local_pointer(root, name, spec.state)
 
 
 def _compare_stores(options: Options, name: str, known: str, new: str) -> None:
@@ -51,30 +51,30 @@ def _compare_stores(options: Options, name: str, known: str, new: str) -> None:
     root = data_dir(options.state_dir)
     try:
         old = follow_pointers(known, root, name)
-        is_gone = bool(old) and not state_at(old, root, name).exists
+        is_gone = bool(old) and not open_state_store(old, root, name).exists
     except StateError as error:
         if error.code != "state/no-bucket":
             raise
         old, is_gone = known, True
     # After a colleague's move, the team may delete the old store, and with it the pointer there.
-    if new and (is_same_store(old, new, root) or (is_gone and state_at(new, root, name).exists)):
+    if new and (is_same_store(old, new, root) or (is_gone and open_state_store(new, root, name).exists)):
         if not is_same_store(known, new, root):
-            _note_address(root, name, new)
+            _write_local_pointer(root, name, new)
         return
     if is_gone:
         hint = f"if the cluster does not exist, or to import an export, remove the directory {cluster_dir(root, name)}"
         raise StateError("state/moved", f"the state of {name} has moved to {old}, and is not there", hint=hint)
     if not new:
         return
-    if state_at(new, root, name).exists:
-        _require_successor(root, name, old, new)
+    if open_state_store(new, root, name).exists:
+        _require_newer_record(root, name, old, new)
         if not old:  # a colleague has moved it, or a move was cut off. Only `up` writes a pointer into shared state.
-            _move(options, name, old, new)
+            _move_state(options, name, old, new)
             return
     options.user.warn(f"the state of {name} is still in {old or root}: `sloth up` moves it to {new}")
 
 
-def offer_move(options: Options, spec: ClusterSpec, *, yes: bool) -> bool:
+def offer_state_move(options: Options, spec: ClusterSpec, *, yes: bool) -> bool:
     """Ask the user, then move the state to `spec.state`. Return whether it moved. For a new cluster, only note the address.
 
     Raises SlothError.
@@ -86,17 +86,17 @@ def offer_move(options: Options, spec: ClusterSpec, *, yes: bool) -> bool:
     if new != spec.state:
         options.user.warn(f"the state of {name} has moved to {new}: write that in spec.state")
     if known is None:
-        with _locked(state_at(new, root, name)):  # an address that cannot be written is not noted
-            _note_address(root, name, new)
+        with _lock_stores(open_state_store(new, root, name)):  # an address that cannot be written is not noted
+            _write_local_pointer(root, name, new)
     elif not is_same_store(old := follow_pointers(known, root, name), new, root):
         if not yes:
             confirm(options.user, f"Move the state of {name}, with all its keys, from {old or root} to {new}?")
-        _move(options, name, old, new)
+        _move_state(options, name, old, new)
         return True
     return False
 
 
-def retire_after_import(options: Options, imported: Record) -> list[str]:
+def retire_local_state(options: Options, imported: Record) -> list[str]:
     """Replace this computer's record with a pointer if the record was just imported into `--state`.
 
     Return messages for the user.
@@ -104,7 +104,7 @@ def retire_after_import(options: Options, imported: Record) -> list[str]:
     root, name = data_dir(options.state_dir), imported.cluster
     if is_same_store("", options.state, root) or find_local_address(root, name) != "":
         return []
-    with suppress(SlothError), _locked(source := open_before_move("", root, name)):
+    with suppress(SlothError), _lock_stores(source := open_move_source("", root, name)):
         if _has_same_content(source.revision(), imported):
             source.point_to(options.state)
             return [f"the state on this computer is now a pointer to {options.state}; write that in spec.state for your team"]
@@ -112,29 +112,29 @@ def retire_after_import(options: Options, imported: Record) -> list[str]:
     return []
 
 
-def _move(options: Options, name: str, old: str, new: str) -> None:
-    from sloth.runtime.cloud_engine import read_engine_state, write_engine_state
+def _move_state(options: Options, name: str, old: str, new: str) -> None:
+    from sloth.runtime.cloud_engine import read_pulumi_state, write_pulumi_state
 
     root = data_dir(options.state_dir)
-    source, target = open_before_move(old, root, name), state_at(new, root, name)
-    with _locked(source, target):  # the second lock also fails if both are one store under two names
+    source, target = open_move_source(old, root, name), open_state_store(new, root, name)
+    with _lock_stores(source, target):  # the second lock also fails if both are one store under two names
         record, present = source.revision(), target.load()
         if present is None:
-            write_engine_state(name, root, new, read_engine_state(name, root, old))
+            write_pulumi_state(name, root, new, read_pulumi_state(name, root, old))
             target.receive(record)
         else:
-            _require_successor(root, name, old, new)
-            if (merged := with_keyring(present, keyring(record))) != present:
+            _require_newer_record(root, name, old, new)
+            if (merged := with_merged_keys(present, get_keyring(record))) != present:
                 target.save(merged)
         source.point_to(new)
     if old:
-        _note_address(root, name, new)
+        _write_local_pointer(root, name, new)
     options.user.notify(f"the state of {name} is now in {new}; a pointer stays in {old or root}")
 
 
-def _require_successor(root: Path, name: str, old: str, new: str) -> None:
+def _require_newer_record(root: Path, name: str, old: str, new: str) -> None:
     """Raise StateError unless the record at `new` supersedes the record at `old`, apart from the backup keys."""
-    source, target = open_before_move(old, root, name), state_at(new, root, name)
+    source, target = open_move_source(old, root, name), open_state_store(new, root, name)
     ours, theirs = source.revision(), target.revision()
     if source.deleted or _has_same_content(ours, theirs):
         return
@@ -161,16 +161,16 @@ def _has_same_content(one: Record, other: Record) -> bool:
     return replace(one, revision=other.revision, loaded_images=other.loaded_images) == other  # an export adds images
 
 
-def _note_address(root: Path, name: str, address: str) -> None:
+def _write_local_pointer(root: Path, name: str, address: str) -> None:
     """Write this computer's pointer to the state.
 
     `--cluster`, cluster lists and specs without `spec.state` follow that pointer.
     """
-    state_at("", root, name).point_to(address)
+    open_state_store("", root, name).point_to(address)
 
 
 @contextmanager
-def _locked(*stores: RecordStore) -> Iterator[None]:
+def _lock_stores(*stores: RecordStore) -> Iterator[None]:
     with ExitStack() as stack:
         for store in stores:
             store.lock("up")

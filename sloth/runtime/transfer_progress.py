@@ -26,6 +26,6 @@ def show_transfer(
         reporter.close(ok=ok)
 
 
-def view_transfers(emit: Callable[[Event], None]) -> TransferView:
+def make_transfer_view(emit: Callable[[Event], None]) -> TransferView:
     """Return the view for transfers between nodes."""
     return TransferView(show=partial(show_transfer, emit), note=lambda text: emit(Event(kind="note", title=text)))

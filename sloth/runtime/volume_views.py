@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from sloth.backup.catalogue import read_catalogue, read_row, sort_newest_first
-from sloth.backup.certificate import fingerprint
+from sloth.backup.catalogue import inspect_backup, read_catalogue, sort_newest_first
+from sloth.backup.certificate import compute_fingerprint
 from sloth.backup.lineage import read_lineages
-from sloth.backup.names import backup_of_volume, manifests_in, taken_at
+from sloth.backup.names import list_backups_with_manifest, parse_backup_time, parse_owning_backup
 from sloth.backup.newest import find_ambiguity
-from sloth.backup.record import keyring, other_place
-from sloth.backup.state import Row, good_copies
+from sloth.backup.record import find_other_location, get_keyring
+from sloth.backup.state import Row, list_intact_volume_backups
 from sloth.errors import Interrupted, SlothError
 from sloth.model.volume import Volume, VolumeCopy
 from sloth.model.volume_view import BackupCopy, VolumeView
@@ -29,7 +29,7 @@ _ReadCopies = Callable[[str, Volume], Sequence[VolumeCopy]]  # those that a back
 
 
 @dataclass(frozen=True)
-class FoundCopies:
+class FoundVolumeBackups:
     """The volume backups that can be restored, best first."""
 
     copies: Sequence[BackupCopy] = ()
@@ -38,31 +38,31 @@ class FoundCopies:
 
     def find_doubt(self, volume: Volume) -> str:
         """Return why `volume` may have a backup that was not found, or "" if the list is complete."""
-        unread = (row.find_unread_copy(volume) for row in self.rows if not row.superseded)
-        return next((each.summary for each in unread if each), self.doubt) if volume.can_be_copied else ""
+        unread = (row.find_unread_volume_file(volume) for row in self.rows if not row.superseded)
+        return next((each.summary for each in unread if each), self.doubt) if volume.can_be_backed_up else ""
 
 
-def view_volumes(context: RunContext, copies: Sequence[BackupCopy] | None = None) -> ViewVolumes:
+def inspect_volumes(context: RunContext, copies: Sequence[BackupCopy] | None = None) -> ViewVolumes:
     """Query the API, the nodes and, without `copies`, the backup location. Raises SlothError if the API does not respond."""
-    found = ViewVolumes(find_backup_copies(context) if copies is None else copies)
+    found = ViewVolumes(list_volume_backups(context) if copies is None else copies)
     context.run([*connect_phases(context.tools), found], context.cluster(as_recorded=True))
     return found
 
 
-def find_backup_copies(context: RunContext) -> list[BackupCopy]:
+def list_volume_backups(context: RunContext) -> list[BackupCopy]:
     """List the volume backups without saying whether the list is complete.
 
     Only for callers that lose nothing if one is missed.
     """
-    return list(search_backups(context).copies)
+    return list(search_volume_backups(context).copies)
 
 
-def search_backups(context: RunContext) -> FoundCopies:
+def search_volume_backups(context: RunContext) -> FoundVolumeBackups:
     """Find the volume backups. If the backup location cannot be read, warn and set the result's `doubt`."""
     from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
 
-    if not keyring(context.record):
-        return FoundCopies()
+    if not get_keyring(context.record):
+        return FoundVolumeBackups()
     spec = context.loaded.spec
     try:
         location = open_location(context.options, context.loaded)
@@ -71,45 +71,48 @@ def search_backups(context: RunContext) -> FoundCopies:
         raise
     except SlothError as error:
         context.warn(f"cannot tell which volumes are in backups: {error.summary}")
-        return FoundCopies(doubt=error.summary)
+        return FoundVolumeBackups(doubt=error.summary)
     ambiguity = find_ambiguity(rows, lineages)
     rows = sort_newest_first(rows)
-    lacking = {fingerprint(keys.certificate) for keys in keyring(context.record) if keys.key is None}
-    copies = [BackupCopy(each.manifest.name, each.copy, each.manifest.sealed_for in lacking) for each in good_copies(rows)]
+    lacking = {compute_fingerprint(keys.certificate) for keys in get_keyring(context.record) if keys.key is None}
+    copies = [
+        BackupCopy(each.manifest.name, each.copy, each.manifest.sealed_for in lacking)
+        for each in list_intact_volume_backups(rows)
+    ]
     if ambiguity:
-        return FoundCopies(copies, ambiguity)
-    if elsewhere := other_place(context.record, location.address):
-        return FoundCopies(copies, f"the last backup was stored at {elsewhere}")
-    return FoundCopies(copies, rows[0].problem if rows and rows[0].contents is None else "", rows)
+        return FoundVolumeBackups(copies, ambiguity)
+    if elsewhere := find_other_location(context.record, location.address):
+        return FoundVolumeBackups(copies, f"the last backup was stored at {elsewhere}")
+    return FoundVolumeBackups(copies, rows[0].problem if rows and rows[0].contents is None else "", rows)
 
 
-def with_backup_copies(context: RunContext, probe: View) -> View:
+def with_volume_backups(context: RunContext, probe: View) -> View:
     """Add the volume backups to a health probe, because only they show that a volume was emptied or can be restored.
 
     Probes are frequent, so all backups are read only for a lost volume.
     """
     from sloth.health import volumes as health
 
-    views = health.view_volumes(probe)
+    views = health.build_volume_views(probe)
     if not views or probe.backups.problem or not probe.backups.rows:
         return probe
     if any(view.state == "lost" for view in views):
-        return replace(probe, backup_copies=find_backup_copies(context))
+        return replace(probe, backup_copies=list_volume_backups(context))
     claims = [view for view in views if view.volume.bound and view.volume.created]
     rows = {row.name: row for row in probe.backups.rows}
     try:
-        _add_earlier_data(rows, context, claims)
+        _read_earlier_backups(rows, context, claims)
     except Interrupted:
         raise
     except SlothError as error:
         context.warn(f"cannot tell which volumes are in backups: {error.summary}")
-    copies = good_copies(sort_newest_first(rows.values()))
+    copies = list_intact_volume_backups(sort_newest_first(rows.values()))
     return replace(probe, backup_copies=[BackupCopy(stored.manifest.name, stored.copy) for stored in copies])
 
 
-def _add_earlier_data(rows: dict[str, Row], context: RunContext, claims: Sequence[VolumeView]) -> None:
+def _read_earlier_backups(rows: dict[str, Row], context: RunContext, claims: Sequence[VolumeView]) -> None:
     """Read into `rows` the backups that may hold data which these PVCs have lost. The file list rules out most other backups."""
-    from sloth.backup.search import read_until_former
+    from sloth.backup.search import read_until_previous_volume
     from sloth.runtime.backup_location import open_location  # most runs of `up` read no backup
 
     if not claims:
@@ -119,25 +122,25 @@ def _add_earlier_data(rows: dict[str, Row], context: RunContext, claims: Sequenc
     files = location.sizes()
     sizes = defaultdict(list)
     for file, size in files.items():
-        sizes[backup_of_volume(file)].append(size)
-    names = [name for name in manifests_in(files, spec.name) if name in sizes]
+        sizes[parse_owning_backup(file)].append(size)
+    names = [name for name in list_backups_with_manifest(files, spec.name) if name in sizes]
     lineages = read_lineages(location, spec.name, record, files)
 
     def read_copies(name: str, volume: Volume) -> list[VolumeCopy]:
         if name not in rows:
-            rows[name] = read_row(location, name, keyring(record), files, lineages)
-        return [stored.copy for stored in good_copies([rows[name]]) if stored.copy.is_of(volume)]
+            rows[name] = inspect_backup(location, name, get_keyring(record), files, lineages)
+        return [stored.copy for stored in list_intact_volume_backups([rows[name]]) if stored.copy.is_backup_of(volume)]
 
     for view in claims:
         unaccepted = {name: sizes[name] for name in names if name > view.volume.loss_accepted}
         if view.state == "empty":
-            _read_until_files(view.volume, unaccepted, read_copies)
+            _read_until_nonempty_backup(view.volume, unaccepted, read_copies)
         if not view.volume.continues:
-            earlier = {name: files for name, files in unaccepted.items() if taken_at(name) <= _created_at(view.volume)}
-            read_until_former(view.volume, earlier, read_copies)
+            earlier = {name: files for name, files in unaccepted.items() if parse_backup_time(name) <= _created_at(view.volume)}
+            read_until_previous_volume(view.volume, earlier, read_copies)
 
 
-def _read_until_files(volume: Volume, sizes: Mapping[str, Sequence[int]], read: _ReadCopies) -> None:
+def _read_until_nonempty_backup(volume: Volume, sizes: Mapping[str, Sequence[int]], read: _ReadCopies) -> None:
     """Read backwards to the last volume backup with files.
 
     A file with the size of an empty volume backup is assumed to be one.
@@ -146,7 +149,7 @@ def _read_until_files(volume: Volume, sizes: Mapping[str, Sequence[int]], read: 
     for name in sizes:
         if not of_empty.intersection(sizes[name]):
             copies = read(name, volume)
-            if any(not copy.empty for copy in copies) or (not copies and taken_at(name) < _created_at(volume)):
+            if any(not copy.empty for copy in copies) or (not copies and parse_backup_time(name) < _created_at(volume)):
                 return
             of_empty.update(copy.size for copy in copies)
 

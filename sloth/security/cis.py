@@ -8,15 +8,15 @@ from typing import Any, NamedTuple
 
 from sloth.model.cis import CisLayout
 from sloth.security.controls import API, CONTROLS, ETCD, KUBELET, MANAGER, PROXY, SCHEDULER, TRUE, Control, Files, Setting
-from sloth.security.finding import STATUSES, ControlResult, NotChecked, ScanFinding, ScanReport, Status, list_some
-from sloth.security.probe import File, NodeAnswer
+from sloth.security.finding import STATUSES, ControlResult, NotChecked, ScanFinding, ScanReport, Status, abbreviate_names
+from sloth.security.probe import File, NodeProbeResult
 
 # Flags whose values add up when they are repeated (pflag's StringSlice). Of any other, the last one counts.
-_LISTS = ("enable-admission-plugins", "disable-admission-plugins", "tls-cipher-suites")
+_ACCUMULATING_FLAGS = ("enable-admission-plugins", "disable-admission-plugins", "tls-cipher-suites")
 _IN_SPEC = {API: "apiServer", MANAGER: "controllerManager", SCHEDULER: "scheduler", ETCD: "etcd"}
 _LEVELS = {"": "", "standard": "safeDefaults: true", "cis": "hardening: cis"}  # each includes those before it
 _ENCRYPT = "Set `encryption: true` in `spec.kubernetes` and run `sloth up`."
-_MENDS = {
+_FIXES = {
     "1.2.11": "Add AlwaysPullImages to `spec.kubernetes.apiServer.args.enable-admission-plugins` only if a registry has every"
     " image that runs here: those of `sloth images load` and of mirrors would stop working. Else add an exception.",
     "1.2.27": _ENCRYPT,
@@ -32,7 +32,9 @@ class Verdict(NamedTuple):
     mend: str = ""
 
 
-def judge_nodes(answers: Mapping[str, tuple[NodeAnswer | None, bool]], layout: CisLayout, hardening: str = "") -> ScanReport:
+def evaluate_nodes(
+    answers: Mapping[str, tuple[NodeProbeResult | None, bool]], layout: CisLayout, hardening: str = ""
+) -> ScanReport:
     """Evaluate all controls on all nodes.
 
     `answers` maps each node to its probe result, if any, and whether it is a control-plane node. `hardening` is the level in
@@ -42,20 +44,20 @@ def judge_nodes(answers: Mapping[str, tuple[NodeAnswer | None, bool]], layout: C
     gaps: dict[str, list[str]] = {}
     for control in CONTROLS:
         verdicts = {
-            name: judge(control, answer, layout) if answer else Verdict("not-checked")
+            name: evaluate_control(control, answer, layout) if answer else Verdict("not-checked")
             for name, (answer, control_plane) in answers.items()
             if control_plane or control.number.startswith("4.")
         }
         for name, (status, detail, fix) in verdicts.items():
             if status == "fail":
-                report.add([_describe_failure(control, name, detail, _choose_mend(control, hardening) or fix)])
+                report.add([_describe_failure(control, name, detail, _choose_fix(control, hardening) or fix)])
             elif status == "not-checked" and detail:
                 gaps.setdefault(f"{name}: {detail}", []).append(control.number)
         nodes = {name: verdict.status for name, verdict in verdicts.items()}
         worst: Status = min(nodes.values(), key=STATUSES.index, default="not-checked")
         result = ControlResult(number=control.number, title=control.title, automated=control.automated, status=worst, nodes=nodes)
         report.controls.append(result)
-    report.add(NotChecked("cis", f"{why} ({list_some(numbers, 3)})") for why, numbers in gaps.items())
+    report.add(NotChecked("cis", f"{why} ({abbreviate_names(numbers, 3)})") for why, numbers in gaps.items())
     return report
 
 
@@ -64,19 +66,19 @@ def _describe_failure(control: Control, node: str, detail: str, fix: str) -> Sca
     return ScanFinding(check=check, severity=control.severity, title=title, subject=node, detail=detail, mend=fix)
 
 
-def advise_level(level: str) -> str:
+def describe_hardening_fix(level: str) -> str:
     """Return the fix for the controls of a level of hardening that is not in force."""
     return f"Set `{_LEVELS[level]}` in `spec.kubernetes` and run `sloth up`."
 
 
-def _choose_mend(control: Control, hardening: str) -> str:
+def _choose_fix(control: Control, hardening: str) -> str:
     levels = list(_LEVELS)
     if levels.index(control.level) > levels.index(hardening if hardening in levels else ""):
-        return advise_level(control.level)
-    return _MENDS.get(control.number, "")
+        return describe_hardening_fix(control.level)
+    return _FIXES.get(control.number, "")
 
 
-def judge(control: Control, answer: NodeAnswer, layout: CisLayout) -> Verdict:
+def evaluate_control(control: Control, answer: NodeProbeResult, layout: CisLayout) -> Verdict:
     """Evaluate one control on one node, and return the worst verdict of the control's checks."""
     if control.number in layout.exempt:
         return Verdict("not-applicable", layout.exempt[control.number])
@@ -88,33 +90,37 @@ def judge(control: Control, answer: NodeAnswer, layout: CisLayout) -> Verdict:
             why = "the journal no longer has the flags of {}" if layout.embedded_etcd_config else "{} is not running"
             verdicts.append(Verdict("not-checked", why.format(check.component)))
         else:
-            verdicts.append(_judge_files(check, answer, layout) if isinstance(check, Files) else _judge_setting(check, answer))
+            verdicts.append(
+                _evaluate_files(check, answer, layout) if isinstance(check, Files) else _evaluate_setting(check, answer)
+            )
     return min(verdicts, key=lambda each: STATUSES.index(each.status), default=Verdict("manual"))
 
 
-def _judge_files(check: Files, answer: NodeAnswer, layout: CisLayout) -> Verdict:
+def _evaluate_files(check: Files, answer: NodeProbeResult, layout: CisLayout) -> Verdict:
     files = [each for each in answer.files.get(check.group, ()) if each.path.endswith(check.suffix)]
     missing = [each.path for each in files if each.mode is None]
     if check.optional and len(missing) == len(files):
         return Verdict("not-applicable", "there is no such file")
     if missing or not files:
-        detail = f"{list_some(missing)} is missing" if missing else "no such file was found"
+        detail = f"{abbreviate_names(missing)} is missing" if missing else "no such file was found"
         return Verdict("fail", detail, "Put the file back, or replace the node; `sloth status --drift` shows what else differs.")
     want = check.want
     if isinstance(want, int):
         wrong = {each.path: f"{each.path} has mode {each.mode:o}" for each in files if (each.mode or 0) & ~want}
     else:
-        wrong = {each.path: f"{each.path} belongs to {each.owner}" for each in files if not _may_own(each, want, layout)}
+        wrong = {
+            each.path: f"{each.path} belongs to {each.owner}" for each in files if not _has_allowed_owner(each, want, layout)
+        }
     command = join(["chmod", f"{want:o}", *wrong] if isinstance(want, int) else ["chown", want, *wrong])
-    return Verdict("fail", list_some(wrong.values()), f"Run `{command}` on the node.") if wrong else Verdict("pass")
+    return Verdict("fail", abbreviate_names(wrong.values()), f"Run `{command}` on the node.") if wrong else Verdict("pass")
 
 
-def _may_own(file: File, owner: str, layout: CisLayout) -> bool:
+def _has_allowed_owner(file: File, owner: str, layout: CisLayout) -> bool:
     of_etcd = bool(layout.etcd_pki) and file.path.startswith(f"{layout.etcd_pki}/")
     return file.owner == owner or (of_etcd and file.owner == "etcd:etcd")
 
 
-def _judge_setting(check: Setting, answer: NodeAnswer) -> Verdict:
+def _evaluate_setting(check: Setting, answer: NodeProbeResult) -> Verdict:
     try:
         name, value = _read_setting(check, answer)
     except LookupError as error:
@@ -129,25 +135,25 @@ def _judge_setting(check: Setting, answer: NodeAnswer) -> Verdict:
     return Verdict("fail", f"{name} is {value or 'not set'}", fix)
 
 
-def _read_setting(check: Setting, answer: NodeAnswer) -> tuple[str, str]:
+def _read_setting(check: Setting, answer: NodeProbeResult) -> tuple[str, str]:
     """Return the name of the flag or field that sets a value, and the value. Raises LookupError if its file could not be read."""
     component, flags = check.component, answer.flags[check.component]
-    if special := _read_special(check, answer):
+    if special := _read_indirect_setting(check, answer):
         return special
     # With a file, etcd and kube-proxy ignore their flags. The kubelet's flags win over its files.
     only_file = {ETCD: "config-file", PROXY: "config"}.get(component) in flags
     values = [] if only_file else flags.get(check.flag, [])
     if values:
-        adds_up = check.flag in _LISTS or (component, check.flag) == (API, "authorization-mode")
+        adds_up = check.flag in _ACCUMULATING_FLAGS or (component, check.flag) == (API, "authorization-mode")
         return f"--{check.flag}", ",".join(filter(None, values)) if adds_up else values[-1]
     if check.field and (only_file or component == KUBELET):
-        value = ",".join(_look_up(answer, component, check.field))
+        value = ",".join(_look_up_config_values(answer, component, check.field))
         # Without --config the kubelet starts from its old defaults, drop-ins or not (cmd/kubelet/app/options).
         return check.field, value or ("10255" if check.field == "readOnlyPort" and "config" not in flags else "")
     return f"--{check.flag}", ""
 
 
-def _read_special(check: Setting, answer: NodeAnswer) -> tuple[str, str] | None:
+def _read_indirect_setting(check: Setting, answer: NodeProbeResult) -> tuple[str, str] | None:
     """Read a setting that another flag or file replaces. Return None for an ordinary setting. Raises LookupError."""
     flags = answer.flags[check.component]
     if check.flag == "first-provider":
@@ -155,13 +161,13 @@ def _read_special(check: Setting, answer: NodeAnswer) -> tuple[str, str] | None:
     if check.flag == "feature-gates":
         gates = {key.strip(): on for value in flags.get(check.flag, ()) for key, _, on in _split_pairs(value)}
         gate = "RotateKubeletServerCertificate"
-        state = gates.get(gate) or (next(_look_up(answer, check.component, check.field), "") if check.field else "")
+        state = gates.get(gate) or (next(_look_up_config_values(answer, check.component, check.field), "") if check.field else "")
         return "--feature-gates", f"{gate}={str(TRUE.test(state.strip())).lower()}" if state else ""
     if check.component == API and check.flag == "authorization-mode" and "authorization-config" in flags:
-        return "the list of authorizers", ",".join(_look_up(answer, "authorization", "authorizers.type"))
+        return "the list of authorizers", ",".join(_look_up_config_values(answer, "authorization", "authorizers.type"))
     if check.component == API and check.flag == "anonymous-auth" and "authentication-config" in flags:
-        enabled = next(_look_up(answer, "authentication", "anonymous.enabled"), "")
-        limited = any(_look_up(answer, "authentication", "anonymous.conditions.path"))
+        enabled = next(_look_up_config_values(answer, "authentication", "anonymous.enabled"), "")
+        limited = any(_look_up_config_values(answer, "authentication", "anonymous.conditions.path"))
         return ("anonymous.enabled", "false" if limited else enabled) if enabled else None
     if check.component == KUBELET and check.flag in ("tls-cert-file", "tls-private-key-file"):
         asks = _read_setting(Setting(KUBELET, "rotate-server-certificates", TRUE, "serverTLSBootstrap"), answer)
@@ -173,7 +179,7 @@ def _split_pairs(value: str) -> list[tuple[str, str, str]]:
     return [pair.partition("=") for pair in value.split(",")]
 
 
-def _look_up(answer: NodeAnswer, config: str, path: str) -> Iterator[str]:
+def _look_up_config_values(answer: NodeProbeResult, config: str, path: str) -> Iterator[str]:
     """Yield the values at a dotted `path` in a configuration, also inside lists, formatted like flag values.
 
     Raises LookupError.

@@ -46,40 +46,42 @@ def list_components(server: str, nodes: Iterable[Object], images: Iterable[str])
     systems = [(node.get("status") or {}).get("nodeInfo") or {} for node in nodes]
     found: list[Component] = []
     for text in (server, *(each.get("kubeletVersion", "") for each in systems)):
-        found += _versioned("kubernetes", text, "k8s.io/kubernetes")
-        found += [each for name, module in _BUNDLES.items() if f"+{name}" in text for each in _versioned(name, text, module)]
+        found += _parse_component("kubernetes", text, "k8s.io/kubernetes")
+        found += [
+            each for name, module in _BUNDLES.items() if f"+{name}" in text for each in _parse_component(name, text, module)
+        ]
     for system in systems:
         runtime, _, version = system.get("containerRuntimeVersion", "").partition("://")
         if runtime in ("containerd", "cri-o"):
-            found += _versioned(runtime, version, f"github.com/{runtime}/{runtime}")
+            found += _parse_component(runtime, version, f"github.com/{runtime}/{runtime}")
         if name := re.match(r"(Debian|Ubuntu)\D*(\d+(?:\.\d\d)?)", system.get("osImage", "")):
             found.append(Component(name[1].lower(), name[2], how="choose a newer image and replace the nodes"))
     for image in images:
-        found += from_image(image)
+        found += identify_image(image)
     return list(dict.fromkeys(found))
 
 
-def from_image(image: str) -> Iterator[Component]:
+def identify_image(image: str) -> Iterator[Component]:
     """Yield the component that an image contains. Yield nothing for an unknown image, or if the tag has no version."""
     repository, _, tag = image.partition("@")[0].rpartition(":")
     for end, module in _MODULES.items():
         if f"/{repository}".endswith(f"/{end}"):
             path = module if "." in module else f"github.com/{module}"
-            yield from _versioned(module.rpartition("/")[2], tag, path, _UPGRADE if "etcd" in end else _ADDON)
+            yield from _parse_component(module.rpartition("/")[2], tag, path, _UPGRADE if "etcd" in end else _ADDON)
 
 
-def from_runc(version: str) -> list[Component]:
+def identify_runc(version: str) -> list[Component]:
     """Return the runc component, or nothing for a Linux distribution's build, which gets fixes without a new version number."""
-    return list(_versioned("runc", version, "github.com/opencontainers/runc")) if re.fullmatch(r"[\d.]+", version) else []
+    return list(_parse_component("runc", version, "github.com/opencontainers/runc")) if re.fullmatch(r"[\d.]+", version) else []
 
 
-def _versioned(name: str, text: str, module: str, how: str = _UPGRADE) -> Iterator[Component]:
+def _parse_component(name: str, text: str, module: str, how: str = _UPGRADE) -> Iterator[Component]:
     if found := re.match(r"v?((\d+)\.\d+\.\d+(?:-(?:alpha|beta|rc)\.?\d+)?)", text):
         path = module if int(found[2]) < 2 or name == "prometheus" else f"{module}/v{found[2]}"
         yield Component(name, found[1], (path, f"{module}/server/v3") if name == "etcd" else (path,), how)
 
 
-def module_version(component: Component) -> str:
+def to_module_version(component: Component) -> str:
     """Return the Go module version. Prometheus tags release 3.5.1 as v0.305.1, and 2.53.1 as v0.53.1 (see its README)."""
     if component.name != "prometheus":
         return component.version

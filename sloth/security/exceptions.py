@@ -18,14 +18,14 @@ def apply_exceptions(report: ScanReport, exceptions: Sequence[ScanException], to
         name = each.check if each.subject == "*" else f"{each.check} for {each.subject}"
         if each.until < today.isoformat():
             report.notes.append(f"The exception of {name} ended on {each.until}.")
-        elif not any(_covers(each, finding) for finding in findings):
+        elif not any(_is_finding_covered(each, finding) for finding in findings):
             report.notes.append(f"The exception of {name} matches no finding.")
         else:
-            covered = [finding for finding in report.findings if _covers(each, finding)]
+            covered = [finding for finding in report.findings if _is_finding_covered(each, finding)]
             report.accepted += [replace(finding, reason=each.reason, until=each.until) for finding in covered]
-            report.findings = [finding for finding in report.findings if not _covers(each, finding)]
+            report.findings = [finding for finding in report.findings if not _is_finding_covered(each, finding)]
 
 
-def _covers(exception: ScanException, finding: ScanFinding) -> bool:
+def _is_finding_covered(exception: ScanException, finding: ScanFinding) -> bool:
     pairs = ((finding.check, exception.check), (finding.subject, exception.subject))
     return all(fnmatchcase(text, pattern.replace("[", "[[]").replace("?", "[?]")) for text, pattern in pairs)

@@ -73,12 +73,12 @@ class NodeScan:
     runc: list[str] = field(default_factory=list)
 
 
-def rank(severity: Severity) -> int:
+def severity_rank(severity: Severity) -> int:
     """Return the sort position of a severity. The worst severity is 0."""
     return SEVERITIES.index(severity)
 
 
-def list_some(names: Iterable[str], most: int = 5) -> str:
+def abbreviate_names(names: Iterable[str], most: int = 5) -> str:
     """Join up to `most` distinct names, as in `a, b and 3 more`."""
     every = list(dict.fromkeys(names))
     return ", ".join(every[:most]) + (f" and {len(every) - most} more" if len(every) > most else "")

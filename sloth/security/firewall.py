@@ -16,7 +16,7 @@ _MATCH = re.compile(
     r"(?P<key>(?:tcp|udp|th) [ds]port|ct (?:state|status)|iif(?:name)?|ip6? saddr|ip protocol|ip6 nexthdr|icmp(?:v6)? type"
     r"|meta (?:l4proto|nfproto|mark(?: & \w+ ==)?)|fib daddr type) (?P<not>!= )?(?P<value>\{[^}]*\}|(?!vmap\b)[^\s@]+)(?= |$)"
 )
-_DEEPEST = 16  # jumps: the kernel's limit
+_MAX_JUMP_DEPTH = 16  # jumps: the kernel's limit
 _FAMILIES = {4: "ip", 6: "ip6"}
 _NUMBERS = {"tcp": "6", "udp": "17"}  # as nft prints them without /etc/protocols
 Chains = dict[str, list[str]]
@@ -58,15 +58,15 @@ class Firewall:
     def drops(self, packet: Packet) -> bool:
         """Return whether one of the input chains certainly drops the packet."""
         return any(
-            {policy if each == "return" else each for each in _follow(table, chain, packet, 0)} == {"drop"}
+            {policy if each == "return" else each for each in _evaluate_chain(table, chain, packet, 0)} == {"drop"}
             for family, table, chain, policy in self._inputs
             if family in ("inet", _FAMILIES[packet.version])
         )
 
 
-def _follow(table: Chains, chain: str, packet: Packet, depth: int) -> set[str]:
+def _evaluate_chain(table: Chains, chain: str, packet: Packet, depth: int) -> set[str]:
     """Return the possible outcomes of the chain for the packet: `accept`, `drop` or `return`."""
-    if chain not in table or depth > _DEEPEST:
+    if chain not in table or depth > _MAX_JUMP_DEPTH:
         return {"accept", "return"}
     ends: set[str] = set()
     for rule in table[chain]:
@@ -75,12 +75,14 @@ def _follow(table: Chains, chain: str, packet: Packet, depth: int) -> set[str]:
             if " vmap " in rule and not (rule.startswith("ct state vmap {") and "new" not in rule):
                 ends.add("accept")
             continue
-        applies = _applies(rule[: verdict.start()], packet)
+        applies = _evaluate_rule_matches(rule[: verdict.start()], packet)
         if applies is False:
             continue
         action, _, target = verdict[1].partition(" ")
         found = (
-            _follow(table, target, packet, depth + 1) if target else {{"reject": "drop", "queue": "accept"}.get(action, action)}
+            _evaluate_chain(table, target, packet, depth + 1)
+            if target
+            else {{"reject": "drop", "queue": "accept"}.get(action, action)}
         )
         goes_on = action == "jump" and "return" in found
         ends |= found - {"return"} if goes_on else found
@@ -89,15 +91,15 @@ def _follow(table: Chains, chain: str, packet: Packet, depth: int) -> set[str]:
     return ends | {"return"}
 
 
-def _applies(matches: str, packet: Packet) -> bool | None:
+def _evaluate_rule_matches(matches: str, packet: Packet) -> bool | None:
     """Return whether all of a rule's `matches` apply to the packet, or None if that depends on something unknown."""
-    results = [_matches(found, packet) for found in _MATCH.finditer(matches)]
+    results = [_evaluate_match(found, packet) for found in _MATCH.finditer(matches)]
     if False in results:
         return False
     return None if None in results or _NO_MATCH.sub("", _MATCH.sub("", matches)).strip() else True
 
 
-def _matches(match: re.Match[str], packet: Packet) -> bool | None:
+def _evaluate_match(match: re.Match[str], packet: Packet) -> bool | None:
     key, values = match["key"], [each.strip(' "') for each in match["value"].strip("{}").split(",")]
     layer = key.split()[0]
     if layer in ("tcp", "udp", "icmp", "icmpv6", "ip", "ip6") and layer not in (packet.protocol, _FAMILIES[packet.version]):

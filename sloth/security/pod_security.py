@@ -10,7 +10,7 @@ from typing import Any
 from sloth.kube.request import Request
 from sloth.kube.server_warnings import parse_warnings
 from sloth.kube.wire import Answer, fault
-from sloth.security.finding import NotChecked, ScanFinding, Severity, list_some
+from sloth.security.finding import NotChecked, ScanFinding, Severity, abbreviate_names
 
 _ENFORCE = "pod-security.kubernetes.io/enforce"
 _DRY = (("dryRun", "All"),)
@@ -21,24 +21,28 @@ _VIOLATION = re.compile(r"[a-z0-9.-]+( \(and \d+ other pods?\))?: ")
 _INCOMPLETE = ("failed to list pods", "new PodSecurity enforce level only checked")
 
 
-def build_requests(namespace: str) -> list[Request]:
+def build_dry_run_requests(namespace: str) -> list[Request]:
     """Build the dry runs that label the namespace `baseline`, label it `restricted`, and create a pod with `hostPID`."""
     pod = {"hostPID": True, "containers": [{"name": "scan", "image": "sloth.invalid/scan"}]}
     body = {"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "sloth-scan-"}, "spec": pod}
     path, headers = f"/api/v1/namespaces/{namespace}/pods", {"Content-Type": "application/json"}
     create = Request("POST", path, _DRY, headers, json.dumps(body).encode())
-    return [_label(namespace, "baseline"), _label(namespace, "restricted"), *([] if namespace in _SYSTEM else [create])]
+    return [
+        _build_label_request(namespace, "baseline"),
+        _build_label_request(namespace, "restricted"),
+        *([] if namespace in _SYSTEM else [create]),
+    ]
 
 
-def build_control_request(namespace: str) -> Request:
+def build_invalid_level_request(namespace: str) -> Request:
     """Build a request with an invalid level.
 
     A server that accepts it has Pod Security off, so a lack of warnings means nothing.
     """
-    return _label(namespace, "no-such-level")
+    return _build_label_request(namespace, "no-such-level")
 
 
-def _label(namespace: str, level: str) -> Request:
+def _build_label_request(namespace: str, level: str) -> Request:
     body = json.dumps({"metadata": {"labels": {_ENFORCE: level, f"{_ENFORCE}-version": _VERSION}}}).encode()
     return Request("PATCH", f"/api/v1/namespaces/{namespace}", _DRY, {"Content-Type": "application/merge-patch+json"}, body)
 
@@ -46,7 +50,7 @@ def _label(namespace: str, level: str) -> Request:
 def check_namespace(namespace: Mapping[str, Any], answers: Sequence[Answer]) -> Iterator[ScanFinding | NotChecked]:
     """Yield a namespace's Pod Security findings. `answers` are the API server's responses to the namespace's dry runs."""
     name, level = namespace["metadata"]["name"], (namespace["metadata"].get("labels") or {}).get(_ENFORCE)
-    for request, answer in zip(build_requests(name)[:2], answers, strict=False):
+    for request, answer in zip(build_dry_run_requests(name)[:2], answers, strict=False):
         if answer.status >= 400:
             if answer.status != 404:  # deleted meanwhile
                 yield NotChecked("pod-security", f"{name}: {fault(answer, request).summary}")
@@ -59,13 +63,13 @@ def check_namespace(namespace: Mapping[str, Any], answers: Sequence[Answer]) -> 
     intended = name in _SYSTEM or level == "privileged"
     if pods := [each for each in baseline if _VIOLATION.match(each)]:
         fix = "Remove these privileges from the pods, or add an exception if they need them."
-        yield _finding("baseline", "low" if intended else "high", "Pods can take over their node", name, (pods, fix))
+        yield _make_finding("baseline", "low" if intended else "high", "Pods can take over their node", name, (pods, fix))
     elif pods := [each for each in restricted if _VIOLATION.match(each)]:
         fix = (
             "Give their containers a `securityContext` with `runAsNonRoot: true`, `allowPrivilegeEscalation: false`,"
             " `capabilities: {drop: [ALL]}` and `seccompProfile: {type: RuntimeDefault}`."
         )
-        yield _finding("restricted", "low", "Pods have more permissions than most programs need", name, (pods, fix))
+        yield _make_finding("restricted", "low", "Pods have more permissions than most programs need", name, (pods, fix))
     if answers[2:] and not intended:
         yield from _check_enforcement(name, answers[2], is_violated=any(map(_VIOLATION.match, baseline)))
 
@@ -76,13 +80,15 @@ def _check_enforcement(name: str, answer: Answer, *, is_violated: bool) -> Itera
         if is_violated:
             fix = f"First remove the privileges of its pods, or they cannot be created again. {fix}"
         words = ["a dry run of a pod with hostPID was accepted"], fix
-        yield _finding("not-enforced", "medium", "Whoever may create a pod may take over a node", name, words)
+        yield _make_finding("not-enforced", "medium", "Whoever may create a pod may take over a node", name, words)
     elif not re.search(rb"violates PodSecurity|denied (the )?request", answer.body):  # the latter: a webhook or a policy
-        why = fault(answer, build_requests(name)[2]).summary
+        why = fault(answer, build_dry_run_requests(name)[2]).summary
         yield NotChecked("pod-security", f"{name}: whether a level is enforced: {why}", failed=False)
 
 
-def _finding(check: str, severity: Severity, title: str, namespace: str, words: tuple[list[str], str]) -> ScanFinding:
+def _make_finding(check: str, severity: Severity, title: str, namespace: str, words: tuple[list[str], str]) -> ScanFinding:
     seen, fix = words
-    detail = "; ".join(seen[:5]) + (f"; also {list_some(each.split()[0].rstrip(':') for each in seen[5:])}" if seen[5:] else "")
+    detail = "; ".join(seen[:5]) + (
+        f"; also {abbreviate_names(each.split()[0].rstrip(':') for each in seen[5:])}" if seen[5:] else ""
+    )
     return ScanFinding(check=f"pod-security/{check}", severity=severity, title=title, subject=namespace, detail=detail, mend=fix)

@@ -7,7 +7,7 @@ from shlex import join, quote
 from typing import Any
 
 from sloth.files import go_yaml
-from sloth.files.yaml_nodes import NotReadable, TooLarge
+from sloth.files.yaml_nodes import TooLarge, UnreadableYaml
 from sloth.model.cis import CisLayout
 from sloth.node_setup.text import Texts, merged
 from sloth.security.controls import CONTROL_PLANE, ON_EVERY_NODE, SETTINGS
@@ -27,7 +27,7 @@ class File:
 
 
 @dataclass
-class NodeAnswer:
+class NodeProbeResult:
     """The parsed output of the probe on one node."""
 
     flags: dict[str, dict[str, list[str]]] = field(default_factory=dict)  # running component -> flag -> values, in order
@@ -42,7 +42,7 @@ class NodeAnswer:
     ebpf: str = ""  # `bypass`: its pod network delivers past its firewall; `early-filter`: it will after the next `up`
 
 
-def build_question(layout: CisLayout | None, unit: str, *, control_plane: bool) -> str:
+def build_probe_script(layout: CisLayout | None, unit: str, *, control_plane: bool) -> str:
     """Return the probe's shell script. Without a `layout`, the script reports only the ports."""
     paths = [path.split(".") for path in (*_FIELDS, *(each.field for each in SETTINGS if each.field))]
     components = (*(CONTROL_PLANE if control_plane else ()), *ON_EVERY_NODE) if layout else ()
@@ -62,12 +62,12 @@ def build_question(layout: CisLayout | None, unit: str, *, control_plane: bool) 
     )
 
 
-def parse_answer(text: str) -> NodeAnswer:
+def parse_probe_output(text: str) -> NodeProbeResult:
     """Parse the probe's output. Raises ValueError if the output is incomplete or malformed."""
     lines = text.rstrip().split("\n")
     if lines[-1] != "end":
         raise ValueError("its response is incomplete")
-    answer = NodeAnswer()
+    answer = NodeProbeResult()
     documents: list[tuple[str, list[str]]] = []
     for line in lines:
         kind, _, rest = line.partition(" ")
@@ -80,11 +80,11 @@ def parse_answer(text: str) -> NodeAnswer:
         elif kind == "nft":
             answer.firewall.append(rest)
         else:
-            _read_line(answer, kind, rest)
+            _parse_probe_line(answer, kind, rest)
     for name, content in documents:
         try:
-            found: Any = next((value for value, _ in go_yaml.documents("\n".join(content))), {})
-        except (NotReadable, TooLarge):
+            found: Any = next((value for value, _ in go_yaml.parse_documents("\n".join(content))), {})
+        except (UnreadableYaml, TooLarge):
             found = None
         if isinstance(found, dict):
             answer.configs[name] = merged(answer.configs.get(name, {}), found)
@@ -93,7 +93,7 @@ def parse_answer(text: str) -> NodeAnswer:
     return answer
 
 
-def _read_line(answer: NodeAnswer, kind: str, rest: str) -> None:
+def _parse_probe_line(answer: NodeProbeResult, kind: str, rest: str) -> None:
     first, _, more = rest.partition(" ")
     match kind:
         case "running":

@@ -7,12 +7,12 @@ from shlex import join
 from typing import Any
 
 from sloth.model.tenant import TENANT_LABEL
-from sloth.security.finding import ScanFinding, Severity, list_some
-from sloth.security.tenant_roles import read_rules
+from sloth.security.finding import ScanFinding, Severity, abbreviate_names
+from sloth.security.tenant_roles import read_tenant_role_rules
 
 Object = Mapping[str, Any]
-_STRANGERS = ("User system:anonymous", "Group system:unauthenticated")
-_EVERYBODY = (*_STRANGERS, "Group system:authenticated", "Group system:serviceaccounts")
+_ANONYMOUS_SUBJECTS = ("User system:anonymous", "Group system:unauthenticated")
+_EVERYBODY = (*_ANONYMOUS_SUBJECTS, "Group system:authenticated", "Group system:serviceaccounts")
 # The groups of the administrator's own certificate: without them nobody could run the cluster.
 _ADMINISTRATORS = ("Group system:masters", "Group kubeadm:cluster-admins")
 # Health, version, and the signed address that a joining node reads.
@@ -21,7 +21,10 @@ _PUBLIC_ROLES = ("ClusterRole system:public-info-viewer", "Role kube-public/kube
 
 def check_rbac(roles: Sequence[Object], bindings: Sequence[Object]) -> Iterator[ScanFinding]:
     """Yield the RBAC findings. `roles` and `bindings` include both the cluster-wide objects and those of all namespaces."""
-    almighty = {"ClusterRole cluster-admin", *(_name(role, "Role") for role in roles if any(map(_allows_all, _rules(role))))}
+    almighty = {
+        "ClusterRole cluster-admin",
+        *(_format_object_name(role, "Role") for role in roles if any(map(_allows_all, _get_rules(role)))),
+    }
     holders: dict[str, list[str]] = {}
     for binding in bindings:
         reference, namespace = binding["roleRef"], binding["metadata"].get("namespace")
@@ -34,15 +37,15 @@ def check_rbac(roles: Sequence[Object], bindings: Sequence[Object]) -> Iterator[
     for role in roles:
         wild = _find_wildcards(role)
         if wild and not _is_built_in(role) and not role.get("aggregationRule"):  # its parts are reported
-            name = _name(role, "Role")
-            held = f"bound to {list_some(holders[name], 3)}" if name in holders else "bound to nobody"
+            name = _format_object_name(role, "Role")
+            held = f"bound to {abbreviate_names(holders[name], 3)}" if name in holders else "bound to nobody"
             yield ScanFinding(
                 check="rbac/wildcard",
                 severity="medium" if name in holders else "low",
                 title="A role has wildcards, which also cover what is added later",
                 subject=name,
-                detail=f"{list_some(map(_describe_rule, wild), 3)}; {held}",
-                mend=f"Name its verbs and resources: `{_edit(role, 'role')}`.",
+                detail=f"{abbreviate_names(map(_describe_rule, wild), 3)}; {held}",
+                mend=f"Name its verbs and resources: `{_format_edit_command(role, 'role')}`.",
             )
 
 
@@ -52,7 +55,7 @@ def _check_binding(binding: Object, role: str, who: str, *, almighty: bool) -> I
     if almighty and who not in _ADMINISTRATORS:
         check, title = "rbac/cluster-admin", "Somebody may do everything"
         severity = "critical" if who in _EVERYBODY else "medium" if namespace not in (None, "kube-system") else "high"
-    elif who in _STRANGERS and role not in _PUBLIC_ROLES:
+    elif who in _ANONYMOUS_SUBJECTS and role not in _PUBLIC_ROLES:
         check, title, severity = "rbac/anonymous", "A role is given to people who have not logged in", "high"
     else:
         return
@@ -61,12 +64,12 @@ def _check_binding(binding: Object, role: str, who: str, *, almighty: bool) -> I
         severity=severity,
         title=title,
         subject=f"{who} in {namespace}" if namespace else who,
-        detail=f"{_name(binding, 'RoleBinding')} gives {role}",
-        mend=f"Bind a narrower role, then remove the subject: `{_edit(binding, 'rolebinding')}`.",
+        detail=f"{_format_object_name(binding, 'RoleBinding')} gives {role}",
+        mend=f"Bind a narrower role, then remove the subject: `{_format_edit_command(binding, 'rolebinding')}`.",
     )
 
 
-def _rules(role: Object) -> Sequence[Object]:
+def _get_rules(role: Object) -> Sequence[Object]:
     return role.get("rules") or ()
 
 
@@ -77,8 +80,8 @@ def _find_wildcards(role: Object) -> list[Object]:
     """
     meta = role["metadata"]
     of_tenant = meta.get("namespace") and (meta.get("labels") or {}).get(TENANT_LABEL) == meta["namespace"]
-    given = read_rules(meta["name"]) if of_tenant else []
-    added = [rule for rule in _rules(role) if rule not in given]
+    given = read_tenant_role_rules(meta["name"]) if of_tenant else []
+    added = [rule for rule in _get_rules(role) if rule not in given]
     return [rule for rule in added if any("*" in rule.get(key, ()) for key in ("verbs", "resources", "apiGroups"))]
 
 
@@ -93,7 +96,7 @@ def _is_built_in(role: Object) -> bool:
     return labelled and (meta["name"].startswith("system:") or meta["name"] == "cluster-admin")
 
 
-def _name(item: Object, kind: str) -> str:
+def _format_object_name(item: Object, kind: str) -> str:
     meta = item["metadata"]
     return f"{kind} {meta['namespace']}/{meta['name']}" if meta.get("namespace") else f"Cluster{kind} {meta['name']}"
 
@@ -104,7 +107,7 @@ def _describe_rule(rule: Object) -> str:
     return f"{'|'.join(rule.get('verbs', ()))} on {target}"
 
 
-def _edit(item: Object, kind: str) -> str:
+def _format_edit_command(item: Object, kind: str) -> str:
     meta = item["metadata"]
     words = [f"{kind}/{meta['name']}", "-n", meta["namespace"]] if meta.get("namespace") else [f"cluster{kind}/{meta['name']}"]
     return join(["sloth", "kube", "edit", *words])

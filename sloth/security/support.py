@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from datetime import date, timedelta
 
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 from sloth.security.components import Component
 from sloth.security.finding import NotChecked, ScanFinding
 from sloth.versions.data import version_data
@@ -13,7 +13,7 @@ from sloth.versions.data import version_data
 _NOTICE = timedelta(days=90)
 
 
-def check_support(components: Iterable[Component], today: date) -> Iterator[ScanFinding | NotChecked]:
+def check_end_of_life(components: Iterable[Component], today: date) -> Iterator[ScanFinding | NotChecked]:
     """Report the components whose support has ended or ends soon.
 
     A release older than all listed ones ended before the oldest.
@@ -22,8 +22,8 @@ def check_support(components: Iterable[Component], today: date) -> Iterator[Scan
     releases = {(each.name, ".".join(each.version.split(".")[:2])): each for each in components if each.name in support}
     for (name, release), component in releases.items():
         ends = support[name]
-        oldest = min(ends, key=numbers)
-        end = ends.get(release) or (ends[oldest] if numbers(release) < numbers(oldest) else "")
+        oldest = min(ends, key=parse_version_numbers)
+        end = ends.get(release) or (ends[oldest] if parse_version_numbers(release) < parse_version_numbers(oldest) else "")
         if not end:
             yield NotChecked("support", f"this sloth knows no end of support for {name} {release}", failed=False)
         elif date.fromisoformat(end) < today + _NOTICE:

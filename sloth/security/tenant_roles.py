@@ -6,7 +6,7 @@ from importlib.resources import files
 from typing import Any
 
 
-def read_rules(role: str) -> list[dict[str, Any]]:
+def read_tenant_role_rules(role: str) -> list[dict[str, Any]]:
     """Return the rules of a tenant's role, with those of the weaker roles; none for another name."""
     import yaml
 

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 import msgspec
 
 from sloth.files.prepared_types import prepare
-from sloth.security.components import Component, module_version, release_version
-from sloth.security.finding import ScanFinding, Severity, list_some, rank
+from sloth.security.components import Component, release_version, to_module_version
+from sloth.security.finding import ScanFinding, Severity, abbreviate_names, severity_rank
 
 _RATINGS: dict[str, Severity] = {"CRITICAL": "critical", "HIGH": "high", "MODERATE": "medium", "MEDIUM": "medium", "LOW": "low"}
 
@@ -51,33 +51,33 @@ def check_component(component: Component, advisories: Iterable[Advisory]) -> Ite
     """Yield one finding for each vulnerability of a component, even if several databases describe the vulnerability."""
     groups: dict[str, list[tuple[Advisory, str]]] = {}
     for advisory in advisories:
-        if not advisory.withdrawn and (fixed := find_fix(advisory, component)) is not None:
+        if not advisory.withdrawn and (fixed := find_fixed_version(advisory, component)) is not None:
             names = sorted([advisory.id, *(advisory.aliases or ())])
             name = next((each for each in names if each.startswith(("CVE-", "GHSA-"))), advisory.id)
             groups.setdefault(name, []).append((advisory, fixed))
     for name, group in groups.items():
         rated = [_RATINGS.get(str((each.database_specific or {}).get("severity"))) for each, _ in group]
-        fixed = max((release_version(component, version) for _, version in group if version), key=_order, default="")
+        fixed = max((release_version(component, version) for _, version in group if version), key=_semver_sort_key, default="")
         yield ScanFinding(
             check=f"vulnerability/{name}",
-            severity=min(filter(None, rated), key=rank, default="medium"),
+            severity=min(filter(None, rated), key=severity_rank, default="medium"),
             title=next((each.summary for each, _ in group if each.summary), name),
             subject=f"{component.name} {component.version}",
-            detail=f"OSV: {list_some(sorted(each.id for each, _ in group))}{'' if any(rated) else '; not rated'}",
+            detail=f"OSV: {abbreviate_names(sorted(each.id for each, _ in group))}{'' if any(rated) else '; not rated'}",
             mend=f"Upgrade to {fixed} or later: {component.how}." if fixed else "No fix is known: see its advisory at osv.dev.",
         )
 
 
-def find_fix(advisory: Advisory, component: Component) -> str | None:
+def find_fixed_version(advisory: Advisory, component: Component) -> str | None:
     """Return the first version with the fix, "" if there is no fix, or None if the component is not affected."""
-    version, found = module_version(component), None
+    version, found = to_module_version(component), None
     for affected in advisory.affected or ():
         if affected.package.ecosystem != "Go" or affected.package.name not in component.modules:
             continue
         if version in (each.removeprefix("v") for each in affected.versions or ()):
             found = found or ""
         for each, own in _choose_ranges(affected, component):
-            if each.type != "GIT" and (fixed := _find_in_range(each.events, own)) is not None:
+            if each.type != "GIT" and (fixed := _find_fix_in_range(each.events, own)) is not None:
                 found = found or fixed
     return found
 
@@ -94,21 +94,21 @@ def _choose_ranges(affected: _Affected, component: Component) -> list[tuple[_Ran
         standard = []
     else:  # the end of an open one is in `ranges`
         custom = [each for each in custom if each.events and "introduced" not in each.events[-1]]
-    return [*((each, module_version(component)) for each in standard), *((each, component.version) for each in custom)]
+    return [*((each, to_module_version(component)) for each in standard), *((each, component.version) for each in custom)]
 
 
-def _find_in_range(events: list[dict[str, str]], version: str) -> str | None:
-    inside, own = False, _order(version)
+def _find_fix_in_range(events: list[dict[str, str]], version: str) -> str | None:
+    inside, own = False, _semver_sort_key(version)
     pairs = [pair for event in events for pair in event.items() if pair[0] != "limit"]
     # At one version: the fix of a range, the start of the next, its last version.
-    for kind, at in sorted(pairs, key=lambda pair: (_order(pair[1]), pair[0])):
-        if _order(at) > own or (kind == "last_affected" and _order(at) == own):
+    for kind, at in sorted(pairs, key=lambda pair: (_semver_sort_key(pair[1]), pair[0])):
+        if _semver_sort_key(at) > own or (kind == "last_affected" and _semver_sort_key(at) == own):
             return (at if kind == "fixed" else "") if inside else None
         inside = kind == "introduced"
     return "" if inside else None
 
 
-def _order(version: str) -> tuple[Any, ...]:
+def _semver_sort_key(version: str) -> tuple[Any, ...]:
     """Return a sort key that follows the precedence of semver.org. `0` sorts before all versions."""
     release, _, early = version.removeprefix("v").partition("+")[0].partition("-")
     numbers = [int(each) for each in re.findall(r"[0-9]{1,18}", release)]
@@ -116,7 +116,7 @@ def _order(version: str) -> tuple[Any, ...]:
     return ([] if version == "0" else [*numbers, 0, 0][:3]), not early, parts
 
 
-class Flaw(NamedTuple):
+class ImageVulnerability(NamedTuple):
     """A vulnerable package in an image."""
 
     id: str
@@ -127,7 +127,7 @@ class Flaw(NamedTuple):
     title: str
 
 
-def read_operator_report(item: Mapping[str, Any]) -> tuple[str, list[Flaw]]:
+def read_operator_report(item: Mapping[str, Any]) -> tuple[str, list[ImageVulnerability]]:
     """Return the image and vulnerabilities in a VulnerabilityReport.
 
     The format is in aquasecurity/trivy-operator, v1alpha1/vulnerability_types.go.
@@ -136,7 +136,7 @@ def read_operator_report(item: Mapping[str, Any]) -> tuple[str, list[Flaw]]:
     artifact = report.get("artifact") or {}
     name = "/".join(filter(None, ((report.get("registry") or {}).get("server"), artifact.get("repository"))))
     keys = ("vulnerabilityID", "resource", "installedVersion", "fixedVersion", "severity", "title")
-    flaws = [Flaw(*(str(each.get(key) or "") for key in keys)) for each in report.get("vulnerabilities") or ()]
+    flaws = [ImageVulnerability(*(str(each.get(key) or "") for key in keys)) for each in report.get("vulnerabilities") or ()]
     return f"{name}:{artifact['tag']}" if artifact.get("tag") else f"{name}@{artifact.get('digest', '')}", flaws
 
 
@@ -159,7 +159,7 @@ class _TrivyReport(msgspec.Struct):
     Results: list[_TrivyResult] | None = None
 
 
-def read_trivy_report(content: bytes) -> tuple[str, list[Flaw]]:
+def read_trivy_report(content: bytes) -> tuple[str, list[ImageVulnerability]]:
     """Return the image and vulnerabilities from `trivy image --format json`. Raises ValueError.
 
     The format is in aquasecurity/trivy, pkg/types/report.go.
@@ -167,23 +167,27 @@ def read_trivy_report(content: bytes) -> tuple[str, list[Flaw]]:
     report = msgspec.json.decode(content, type=prepare(_TrivyReport))
     if report.SchemaVersion != 2:
         raise ValueError(f"its SchemaVersion is {report.SchemaVersion}, not 2")
-    flaws = [Flaw(*msgspec.structs.astuple(each)) for result in report.Results or () for each in result.Vulnerabilities or ()]
+    flaws = [
+        ImageVulnerability(*msgspec.structs.astuple(each))
+        for result in report.Results or ()
+        for each in result.Vulnerabilities or ()
+    ]
     return report.ArtifactName, flaws
 
 
-def check_image(image: str, flaws: Iterable[Flaw]) -> Iterator[ScanFinding]:
+def check_image(image: str, flaws: Iterable[ImageVulnerability]) -> Iterator[ScanFinding]:
     """Yield one finding for each vulnerability in an image, even if several packages have the vulnerability."""
-    groups: dict[str, list[Flaw]] = {}
+    groups: dict[str, list[ImageVulnerability]] = {}
     for flaw in flaws:
         groups.setdefault(flaw.id, []).append(flaw)
     for name, group in groups.items():
-        fixes = list_some(f"{each.package} {each.fixed}" for each in group if each.fixed)
+        fixes = abbreviate_names(f"{each.package} {each.fixed}" for each in group if each.fixed)
         yield ScanFinding(
             check=f"vulnerability/{name}",
-            severity=min((_RATINGS.get(each.severity, "medium") for each in group), key=rank),
+            severity=min((_RATINGS.get(each.severity, "medium") for each in group), key=severity_rank),
             title=group[0].title or name,
             subject=image,
-            detail=f"Trivy: {list_some(f'{each.package} {each.installed}' for each in group)}",
+            detail=f"Trivy: {abbreviate_names(f'{each.package} {each.installed}' for each in group)}",
             mend=f"Use an image with {fixes}." if fixes else "No fix is known: use an image without the package.",
         )
 

@@ -14,18 +14,18 @@ from typing import TYPE_CHECKING
 from sloth.errors import ConnectError
 from sloth.model.limits import stretched
 from sloth.model.node import Login
-from sloth.model.public_key import bare
-from sloth.ssh.errors import name_place
-from sloth.ssh.identities import Keyring, describe_ignored
-from sloth.ssh.keys import fingerprint, public_line
+from sloth.model.public_key import strip_key_comment
+from sloth.ssh.errors import describe_destination
+from sloth.ssh.identities import Keyring, describe_ignored_options
+from sloth.ssh.keys import fingerprint, format_public_key
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
 _AUTH_TIMEOUT = 20.0  # seconds for one key
 
 
-def authenticate(wire: Wire, login: Login) -> None:
+def authenticate(wire: SshConnection, login: Login) -> None:
     """Log in with the first accepted key. Raises paramiko.AuthenticationException, ConnectError if there is no key."""
     import paramiko
 
@@ -37,7 +37,7 @@ def authenticate(wire: Wire, login: Login) -> None:
             try:
                 further_methods = wire.auth_publickey(login.user, key)
             except paramiko.BadAuthenticationType as cause:
-                raise _needs_other_method(login, cause.allowed_types) from cause
+                raise _other_auth_method_error(login, cause.allowed_types) from cause
             except paramiko.AuthenticationException as cause:
                 if not wire.is_active() or str(cause) == "Authentication timeout.":  # the host has had enough (MaxAuthTries)
                     raise
@@ -49,14 +49,14 @@ def authenticate(wire: Wire, login: Login) -> None:
                 if not further_methods:
                     return
                 if "publickey" not in further_methods:
-                    raise _needs_other_method(login, further_methods)
+                    raise _other_auth_method_error(login, further_methods)
                 refusal = "the host wants a further key"
     if not refusal:
         raise keyring.explain_absence()
-    raise paramiko.AuthenticationException("\n".join([refusal, *keyring.skipped, *describe_ignored(login)]))
+    raise paramiko.AuthenticationException("\n".join([refusal, *keyring.skipped, *describe_ignored_options(login)]))
 
 
-def _needs_other_method(login: Login, methods: Sequence[str]) -> ConnectError:
+def _other_auth_method_error(login: Login, methods: Sequence[str]) -> ConnectError:
     return ConnectError(
         "connect/auth-refused",
         f"{login.node}: the host wants {' or '.join(methods) or 'another method'} for {login.user}; sloth logs in only with keys",
@@ -76,12 +76,12 @@ ALGORITHMS = {
 _CERTIFICATES = tuple(f"{name}-cert-v01@openssh.com" for names in ALGORITHMS.values() for name in names)
 
 
-class Trust:
+class HostKeyVerifier:
     """Verifies host keys against the public keys or fingerprints that one login accepts."""
 
     def __init__(self, login: Login) -> None:
         self._login = login
-        self._keys = frozenset(bare(key) for key in login.host_keys if not key.startswith("SHA256:"))
+        self._keys = frozenset(strip_key_comment(key) for key in login.host_keys if not key.startswith("SHA256:"))
         self._prints = frozenset(fingerprint(key) for key in login.host_keys)
 
     def rounds(self) -> Sequence[tuple[str, ...]]:
@@ -99,11 +99,11 @@ class Trust:
 
     def accepts(self, shown: str, certificate: str = "") -> bool:
         """Return whether the host key `shown`, with its optional `certificate`, is accepted for this host."""
-        if bare(shown) in self._login.revoked_keys:
+        if strip_key_comment(shown) in self._login.revoked_keys:
             return False
         if certificate and self._is_certified(shown, certificate):
             return True
-        return bare(shown) in self._keys or fingerprint(shown) in self._prints
+        return strip_key_comment(shown) in self._keys or fingerprint(shown) in self._prints
 
     def _is_certified(self, shown: str, text: str) -> bool:
         """Check a host certificate (OpenSSH: PROTOCOL.certkeys)."""
@@ -121,8 +121,8 @@ class Trust:
         principals = certificate.valid_principals
         return (
             certificate.type == SSHCertificateType.HOST
-            and public_line(certificate.signature_key()) in self._login.host_authorities
-            and public_line(certificate.public_key()) == bare(shown)
+            and format_public_key(certificate.signature_key()) in self._login.host_authorities
+            and format_public_key(certificate.public_key()) == strip_key_comment(shown)
             and certificate.valid_after <= time.time() < certificate.valid_before
             and not certificate.critical_options
             and (not principals or any(fnmatchcase(name, each.replace(b"[", b"[[]")) for each in principals))
@@ -132,28 +132,28 @@ class Trust:
         """Build the error for a host whose keys `shown` are not accepted."""
         login = self._login
         if login.address and set(map(fingerprint, shown)) & set(map(fingerprint, login.twin_keys)):
-            return _in_other_network(login)
+            return _other_network_error(login)
         expected = [fingerprint(key) for key in login.host_keys]
         expected += [f"one that {fingerprint(key)} has certified for {login.certified_name}" for key in login.host_authorities]
         verdict, hint = ("not the expected one", _HINT) if expected else ("unknown", _HINT_UNKNOWN)
-        if any(bare(key) in login.revoked_keys for key in shown):
+        if any(strip_key_comment(key) in login.revoked_keys for key in shown):
             verdict, hint = "revoked", "do not connect; ask whoever marked it @revoked in known_hosts"
         seen = ", ".join(f"{fingerprint(key)} ({key.split()[0]})" for key in shown) or "none usable"
-        lines = [f"expected host key: {', '.join(expected) or 'unknown'}", f"seen: {seen}", *describe_ignored(login)]
+        lines = [f"expected host key: {', '.join(expected) or 'unknown'}", f"seen: {seen}", *describe_ignored_options(login)]
         return ConnectError(
             "connect/host-key-mismatch",
-            f"{login.node}: the SSH host key of {name_place(login)} is {verdict}",
+            f"{login.node}: the SSH host key of {describe_destination(login)} is {verdict}",
             detail="\n".join(lines),
             where=login.node,
             hint=hint,
         )
 
 
-def _in_other_network(login: Login) -> ConnectError:
+def _other_network_error(login: Login) -> ConnectError:
     """Build the error for an address at which another known node responds. That is no attack: the host is only unreachable."""
     return ConnectError(
         "connect/unreachable",
-        f"{login.node}: {name_place(login)} does not respond in this network, where another node has that address",
+        f"{login.node}: {describe_destination(login)} does not respond in this network, where another node has that address",
         where=login.node,
         hint="check that the machine is running, then run the same command in its network",
     )

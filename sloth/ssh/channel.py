@@ -15,19 +15,21 @@ from typing import TYPE_CHECKING, Any
 
 from sloth.model.limits import stretched
 from sloth.model.node import Login
-from sloth.ssh.errors import flooded, lost, overdue, says_sudo_refused
+from sloth.ssh.errors import connection_lost_error, is_sudo_refusal, timeout_error, too_much_output_error
 from sloth.ssh.frame import Frame, Outcome
-from sloth.ssh.sudo import as_logged_in, explain_refusal, may_be_asked, start_as_root
+from sloth.ssh.sudo import can_sudo_prompt, handle_sudo_refusal, start_as_root, with_accepted_user
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
 PLAIN_PATH = re.compile(r"/[A-Za-z0-9_./-]*")  # means the same to every login shell
 _MAX_NOISE = 16 << 20  # bytes
 _CHUNK = 32 * 1024  # bytes; paramiko's largest packet
-_GATHER = 256 * 1024  # bytes of output that may wait; well below the window of 2 MiB, so that the peer never has to stop
+_OUTPUT_BUFFER_BYTES = (
+    256 * 1024
+)  # bytes of output that may wait; well below the window of 2 MiB, so that the peer never has to stop
 _PROBE_AFTER = 15.0  # seconds of silence before the peer is asked whether it lives
-_DEAF_AFTER = 60.0  # seconds of silence, probes included, after which it is taken for dead
+_PEER_DEAD_AFTER = 60.0  # seconds of silence, probes included, after which it is taken for dead
 _WINDOW_POLL = 0.01  # seconds; only while data waits to be sent
 _TICK = 5.0  # seconds between looks at the clock while nothing comes
 _OPEN_TIMEOUT = 30.0  # seconds
@@ -46,7 +48,14 @@ class Flood(Exception):
 
 
 def run_script(
-    wire: Wire, login: Login, frame: Frame, *, doing: str, timeout: float, data: Iterable[bytes] | None = None, path: str = ""
+    wire: SshConnection,
+    login: Login,
+    frame: Frame,
+    *,
+    doing: str,
+    timeout: float,
+    data: Iterable[bytes] | None = None,
+    path: str = "",
 ) -> Outcome:
     """Run the frame's script as root, with `data` as its input. Raises ConnectError or StepError unless it ran to its end.
 
@@ -54,25 +63,27 @@ def run_script(
     """
     if path and not PLAIN_PATH.fullmatch(path):
         raise ValueError(f"a login shell may misread {path!r}")
-    login = as_logged_in(login, wire)
+    login = with_accepted_user(login, wire)
     try:
-        status = _Exchange(wire, frame, timeout).run(login, f"sh -s {path}" if path else "sh", data)
+        status = _ChannelCommand(wire, frame, timeout).run(login, f"sh -s {path}" if path else "sh", data)
     except Lost as cause:
-        raise lost(login, doing, str(cause), frame.noise) from cause
+        raise connection_lost_error(login, doing, str(cause), frame.noise) from cause
     except Overdue as cause:
-        raise overdue(login, doing, timeout, frame.noise) from cause
+        raise timeout_error(login, doing, timeout, frame.noise) from cause
     except Flood as cause:
-        raise flooded(login, f"the login of {login.user}", _MAX_NOISE) from cause
+        raise too_much_output_error(login, f"the login of {login.user}", _MAX_NOISE) from cause
     if frame.outcome is not None:
         return frame.outcome
     if frame.begun:
-        raise lost(login, doing, f"the remote shell exited early, with status {status}", frame.noise)
-    if login.sudo and says_sudo_refused(frame.noise):
-        raise explain_refusal(login, frame.noise)
-    raise lost(login, doing, f"the login of {login.user} ended with status {status} before `sh` ran the script", frame.noise)
+        raise connection_lost_error(login, doing, f"the remote shell exited early, with status {status}", frame.noise)
+    if login.sudo and is_sudo_refusal(frame.noise):
+        raise handle_sudo_refusal(login, frame.noise)
+    raise connection_lost_error(
+        login, doing, f"the login of {login.user} ended with status {status} before `sh` ran the script", frame.noise
+    )
 
 
-class _Bell(threading.Event):
+class _DataReadyEvent(threading.Event):
     """Wakes the waiting thread only when enough data has arrived.
 
     Paramiko sets its event for each packet, and clears it when one stream is drained while the other may still wait. A batch
@@ -85,7 +96,11 @@ class _Bell(threading.Event):
         self._streams = (channel.in_buffer, channel.in_stderr_buffer)
 
     def set(self) -> None:
-        if self._channel.eof_received or self._channel.closed or sum(len(s._buffer) for s in self._streams) > _GATHER:
+        if (
+            self._channel.eof_received
+            or self._channel.closed
+            or sum(len(s._buffer) for s in self._streams) > _OUTPUT_BUFFER_BYTES
+        ):
             super().set()
 
     def clear(self) -> None:
@@ -97,14 +112,14 @@ class _Bell(threading.Event):
         super().clear()
 
 
-class _Exchange:
+class _ChannelCommand:
     """Runs one command on an SSH channel. An instance can be used only once."""
 
-    def __init__(self, wire: Wire, frame: Frame, timeout: float) -> None:
+    def __init__(self, wire: SshConnection, frame: Frame, timeout: float) -> None:
         self._wire = wire
         self._frame = frame
         self._timeout = timeout
-        self._renew()
+        self._reset_deadline()
         self._probed = 0.0
         self._taken = 0.0  # when the sink last took output
 
@@ -117,16 +132,16 @@ class _Exchange:
         except (paramiko.SSHException, EOFError, OSError) as cause:
             raise Lost(f"cannot open a channel: {cause or type(cause).__name__}") from cause
         try:
-            self._bell = _Bell(channel)
+            self._bell = _DataReadyEvent(channel)
             channel.in_buffer.set_event(self._bell)
             channel.in_stderr_buffer.set_event(self._bell)
-            self._feed(channel, [self._frame.program])
+            self._send_data(channel, [self._frame.program])
             if data is not None:
-                self._await_begin(channel)
-                self._feed(channel, data)
+                self._wait_for_script_start(channel)
+                self._send_data(channel, data)
             if not channel.closed:
                 channel.shutdown_write()
-            return self._finish(channel)
+            return self._wait_for_exit(channel)
         except (paramiko.SSHException, EOFError, OSError) as cause:
             raise Lost(str(cause) or type(cause).__name__) from cause
         finally:
@@ -136,42 +151,42 @@ class _Exchange:
     def _start(self, login: Login, command: str) -> Any:
         """Open a channel on which the command runs as root."""
         open_channel = partial(self._wire.open_session, timeout=stretched(_OPEN_TIMEOUT))
-        if may_be_asked(login):
+        if can_sudo_prompt(login):
             channel = start_as_root(self._wire, login, open_channel, f"exec {command}")
-            self._renew()  # the user may have taken their time
+            self._reset_deadline()  # the user may have taken their time
             return channel
         channel = open_channel()
         self._wire.launch(channel, f"sudo -n {command}" if login.sudo else command)
         return channel
 
-    def _await_begin(self, channel: Any) -> None:
+    def _wait_for_script_start(self, channel: Any) -> None:
         """Wait until `sh` has the whole script: it reads ahead, and would swallow data that came sooner."""
         while not (self._frame.begun or self._has_ended(channel)):
             self._bell.next(_WINDOW_POLL)
             self._poll_channel(channel)
 
-    def _feed(self, channel: Any, source: Iterable[bytes]) -> None:
+    def _send_data(self, channel: Any, source: Iterable[bytes]) -> None:
         """Send without blocking, because a command that prints while it reads could deadlock both sides."""
         for chunk in source:
             view = memoryview(chunk)
             while view and not self._has_ended(channel):
                 if channel.send_ready():
                     view = view[channel.send(view[:_CHUNK].tobytes()) :]
-                    self._renew()
+                    self._reset_deadline()
                 else:
                     self._bell.next(_WINDOW_POLL)
                     self._poll_channel(channel)
             if self._has_ended(channel):
                 return  # it ended without reading all: its exit and stderr say why
 
-    def _finish(self, channel: Any) -> int:
+    def _wait_for_exit(self, channel: Any) -> int:
         # End of file closes both buffers; a closed channel also (or the loss of the connection) sets the status event.
         # Neither comes while a program that the login started in the background holds the channel, so the frame decides.
         while not self._has_ended(channel):
-            self._bell.next(self._tick())
+            self._bell.next(self._next_poll_timeout())
             self._poll_channel(channel)
         self._drain(channel)
-        while not (self._frame.outcome or channel.status_event.wait(self._tick())):
+        while not (self._frame.outcome or channel.status_event.wait(self._next_poll_timeout())):
             self._poll_channel(channel)
         if not self._frame.outcome and channel.exit_status == -1 and self._wire.has_ended():
             raise Lost("the connection ended")
@@ -180,10 +195,10 @@ class _Exchange:
     def _has_ended(self, channel: Any) -> bool:
         return bool(self._frame.outcome or channel.eof_received or channel.closed)
 
-    def _renew(self) -> None:
+    def _reset_deadline(self) -> None:
         self._until = time.monotonic() + self._timeout
 
-    def _tick(self) -> float:
+    def _next_poll_timeout(self) -> float:
         return max(0.01, min(_TICK, self._until - time.monotonic()))
 
     def _poll_channel(self, channel: Any) -> None:
@@ -196,7 +211,7 @@ class _Exchange:
         if now > self._until:
             raise Overdue
         # A peer cannot send while a slow sink keeps the window shut.
-        if min(self._wire.silence, now - self._taken) > stretched(_DEAF_AFTER):
+        if min(self._wire.silence, now - self._taken) > stretched(_PEER_DEAD_AFTER):
             raise Lost(f"no data for {self._wire.silence:.0f} s")
         if self._wire.silence > _PROBE_AFTER and now - self._probed > _PROBE_AFTER:
             self._probed = now
@@ -205,10 +220,10 @@ class _Exchange:
     def _drain(self, channel: Any) -> None:
         while channel.recv_ready() or channel.recv_stderr_ready():
             if channel.recv_ready():
-                self._frame.feed(channel.recv(_GATHER))
+                self._frame.feed(channel.recv(_OUTPUT_BUFFER_BYTES))
                 self._taken = time.monotonic()
-                self._renew()
+                self._reset_deadline()
             else:
-                self._frame.add_noise(channel.recv_stderr(_GATHER))
+                self._frame.add_noise(channel.recv_stderr(_OUTPUT_BUFFER_BYTES))
             if self._frame.noise_size > _MAX_NOISE:
                 raise Flood

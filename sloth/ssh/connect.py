@@ -15,28 +15,28 @@ from typing import TYPE_CHECKING, Any
 from sloth.errors import ConnectError
 from sloth.model.limits import stretched
 from sloth.model.node import Login
-from sloth.ssh.auth import Trust, authenticate
-from sloth.ssh.errors import RelayDown, Trouble, explain, explain_no_way, explain_ways
-from sloth.ssh.open_files import raise_open_files
+from sloth.ssh.auth import HostKeyVerifier, authenticate
+from sloth.ssh.errors import ConnectFailure, RelayDown, classify_failure, combine_route_errors, no_route_error
+from sloth.ssh.open_files import raise_open_file_limit
 from sloth.ssh.proxy import ProxySocket
-from sloth.ssh.race import Beaten, Race, Turn
+from sloth.ssh.race import Beaten, Contender, Race
 from sloth.ssh.refusals import RefusedLogins
-from sloth.ssh.relays import DIAL, Relays
+from sloth.ssh.relays import RELAY_CONNECT_TIMEOUT, Relays
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
 log = logging.getLogger(__name__)
 
 _USER_TIMEOUT = 60_000  # milliseconds that sent data may stay unacknowledged before the kernel gives the connection up
-_PROMPT = 0.5  # seconds for a TCP connection to a node's own address, before other nodes are asked too
+_FAST_CONNECT_TIMEOUT = 0.5  # seconds for a TCP connection to a node's own address, before other nodes are asked too
 _HEAD_START = 4.0  # seconds, likewise, for all up to its banner, such as a name or a bastion
 _STAGGER = 0.5  # seconds between two ways through other nodes
 _KEEPALIVE = 30  # seconds between signs of life on an idle connection, below the usual NAT timeouts
 
 
 @dataclass(frozen=True, kw_only=True)
-class Patience:
+class ConnectTimeouts:
     """The time limits for connection attempts, in seconds."""
 
     total: float = 60.0  # for a machine that does not answer (yet)
@@ -47,11 +47,11 @@ class Patience:
 
 
 @dataclass
-class _Shared:
+class _SharedBastion:
     """A bastion connection shared by all sessions through it."""
 
     lock: threading.Lock = field(default_factory=threading.Lock)
-    wire: Wire | None = None
+    wire: SshConnection | None = None
     users: int = 0
     failed: tuple[float, ConnectError] | None = None  # when (monotonic), and why
 
@@ -59,74 +59,76 @@ class _Shared:
 class Connector:
     """Opens authenticated connections. Thread-safe."""
 
-    def __init__(self, patience: Patience, refused: RefusedLogins | None = None) -> None:
-        raise_open_files()
+    def __init__(self, patience: ConnectTimeouts, refused: RefusedLogins | None = None) -> None:
+        raise_open_file_limit()
         self._patience = patience
         self._refused = refused or RefusedLogins()
-        self._bastions: dict[Login, _Shared] = {}
+        self._bastions: dict[Login, _SharedBastion] = {}
         self._lock = threading.Lock()
         self._relays = Relays(self._open_relay)
 
-    def connect(self, login: Login) -> Wire:
+    def connect(self, login: Login) -> SshConnection:
         """Open a verified, authenticated connection. Raises ConnectError on timeout, or at once if retrying cannot help."""
         with self._refused.attempt(login):
             return self._connect(login)
 
-    def _connect(self, login: Login) -> Wire:
+    def _connect(self, login: Login) -> SshConnection:
         if not login.address and not login.mesh_address:
-            raise explain_no_way(login)
+            raise no_route_error(login)
         if login.address and not login.relays:
-            return self._keep_trying(login, partial(self._attempt, login), Turn(), time.monotonic())
-        way, verified = self._find_way(login)
+            return self._retry_until_timeout(login, partial(self._attempt, login), Contender(), time.monotonic())
+        way, verified = self._find_route(login)
         unused = [verified]
 
-        def attempt(banner: float) -> Wire:
+        def attempt(banner: float) -> SshConnection:
             return self._attempt(way, banner, unused.pop() if unused else None)
 
         try:
-            wire = self._keep_trying(way, attempt, Turn(), time.monotonic())
+            wire = self._retry_until_timeout(way, attempt, Contender(), time.monotonic())
         except RelayDown as cause:
-            raise explain_ways(login, None, [cause]) from cause
+            raise combine_route_errors(login, None, [cause]) from cause
         if way.address:
             self._relays.note_answer(way)
         else:
             wire.relay = way.relays[0].node
-            self._count_user(login)
+            self._count_bastion_user(login)
             log.debug("%s: reached through %s", login.node, wire.relay)
         return wire
 
-    def _find_way(self, login: Login) -> tuple[Login, Wire]:
+    def _find_route(self, login: Login) -> tuple[Login, SshConnection]:
         """Return the first route on which the host shows its key, and that connection. No login has been attempted yet."""
-        race: Race[tuple[Login, Wire]] = Race(lambda late: self._drop(late[1], late[0]))
+        race: Race[tuple[Login, SshConnection]] = Race(lambda late: self._drop(late[1], late[0]))
         start = time.monotonic()
-        found = race.run((partial(self._follow, way, start), seconds) for way, seconds in self._list_ways(login))
+        found = race.run((partial(self._follow, way, start), seconds) for way, seconds in self._list_routes(login))
         if found is None:
             own = race.failures.pop(0) if login.address else None
-            raise explain_ways(login, own, [race.failures[index] for index in sorted(race.failures)])
+            raise combine_route_errors(login, own, [race.failures[index] for index in sorted(race.failures)])
         return found
 
-    def _list_ways(self, login: Login) -> Iterator[tuple[Login, float]]:
+    def _list_routes(self, login: Login) -> Iterator[tuple[Login, float]]:
         """Yield each route to the host, with the seconds to wait before the next route is tried too."""
         if login.address:
             yield login, stretched(_HEAD_START)
-        for way in self._relays.list_ways(login) if login.mesh_address else ():
+        for way in self._relays.list_routes(login) if login.mesh_address else ():
             yield way, stretched(_STAGGER)
 
-    def _follow(self, way: Login, start: float, contender: Turn) -> tuple[Login, Wire]:
+    def _follow(self, way: Login, start: float, contender: Contender) -> tuple[Login, SshConnection]:
         with ExitStack() as stack:
             if not way.address:  # one login to the relay serves all attempts
                 stack.enter_context(self._relays.hold(way.relays[0]))
-            return way, self._keep_trying(way, partial(self._verified, way, turn=contender), contender, start)
+            return way, self._retry_until_timeout(way, partial(self._verified, way, turn=contender), contender, start)
 
-    def _open_relay(self, relay: Login, cleanup: ExitStack) -> Wire:
+    def _open_relay(self, relay: Login, cleanup: ExitStack) -> SshConnection:
         """Log in to a relay node. Try only once, because other relays are available."""
-        patience = replace(self._patience, total=0.0, auth=0.0, dial=min(self._patience.dial, DIAL), slow=1)
+        patience = replace(self._patience, total=0.0, auth=0.0, dial=min(self._patience.dial, RELAY_CONNECT_TIMEOUT), slow=1)
         connector = Connector(patience, self._refused)
         wire = connector.connect(relay)
         cleanup.callback(connector._drop, wire, relay)
         return wire
 
-    def _keep_trying(self, login: Login, attempt: Callable[[float], Wire], contender: Turn, start: float) -> Wire:
+    def _retry_until_timeout(
+        self, login: Login, attempt: Callable[[float], SshConnection], contender: Contender, start: float
+    ) -> SshConnection:
         """Repeat `attempt` until the login's time limit, counted from `start`, expires. `attempt` gets the banner timeout."""
         tries, slow = 0, False
         while True:
@@ -137,8 +139,8 @@ class Connector:
             except (ConnectError, RelayDown, Beaten):
                 raise
             except Exception as cause:
-                trouble = explain(cause, login, waited=time.monotonic() - began >= banner)
-                pause = _pause(tries, trouble, loopback=login.address == "127.0.0.1")
+                trouble = classify_failure(cause, login, waited=time.monotonic() - began >= banner)
+                pause = _retry_delay(tries, trouble, loopback=login.address == "127.0.0.1")
                 tries += 1
                 once_more = trouble.kind == "slow" and not slow and self._patience.slow > 1
                 slow = slow or once_more
@@ -147,7 +149,7 @@ class Connector:
                 if is_over and not once_more:
                     raise trouble.final(tries, time.monotonic() - start) from cause
                 log.debug("%s: %s; trying again in %.1f s", login.node, cause, pause)
-            contender.give_way()
+            contender.end_head_start()
             contender.pause(pause)
 
     def release(self, login: Login) -> None:
@@ -168,10 +170,10 @@ class Connector:
         finally:
             shared.lock.release()
 
-    def _attempt(self, login: Login, banner: float, verified: Wire | None = None) -> Wire:
+    def _attempt(self, login: Login, banner: float, verified: SshConnection | None = None) -> SshConnection:
         import paramiko
 
-        wire = verified or self._verified(login, banner, Turn())
+        wire = verified or self._verified(login, banner, Contender())
         try:
             authenticate(wire, login)
         except BaseException as cause:
@@ -180,7 +182,7 @@ class Connector:
                 raise
             other = replace(login, user=login.other_user, other_user="")
             try:
-                wire = self._verified(other, banner, Turn())  # sshd allows one user for each connection
+                wire = self._verified(other, banner, Contender())  # sshd allows one user for each connection
             except (paramiko.SSHException, EOFError, OSError):
                 cause.add_note(f"the host then took no connection for {other.user}: it may have banned this address for a while")
                 raise cause from None
@@ -188,11 +190,11 @@ class Connector:
         wire.packetizer.set_keepalive(_KEEPALIVE, wire.probe)
         return wire
 
-    def _verified(self, login: Login, banner: float, turn: Turn) -> Wire:
+    def _verified(self, login: Login, banner: float, turn: Contender) -> SshConnection:
         """Open a connection whose host has shown an accepted key. Nothing is sent before that check."""
         import paramiko
 
-        trust = Trust(login)
+        trust = HostKeyVerifier(login)
         shown: list[str] = []
         for key_types in trust.rounds():
             try:
@@ -211,16 +213,16 @@ class Connector:
 
     def _read_host_keys(self, login: Login, banner: float) -> list[str]:
         """Read the host's actual keys, only to show them in the error."""
-        wire = self._handshake(login, (), banner, Turn())
+        wire = self._handshake(login, (), banner, Contender())
         shown = wire.host_key_line
         self._drop(wire, login)
         return [shown]
 
-    def _handshake(self, login: Login, key_types: tuple[str, ...], banner: float, contender: Turn) -> Wire:
-        from sloth.ssh.transport import Wire
+    def _handshake(self, login: Login, key_types: tuple[str, ...], banner: float, contender: Contender) -> SshConnection:
+        from sloth.ssh.transport import SshConnection
 
         sock = self._dial(login, contender)
-        wire = Wire(sock, key_types, banner)
+        wire = SshConnection(sock, key_types, banner)
         contender.is_answered = lambda: bool(wire.remote_version)
         try:
             contender.pause()  # a way that has lost meanwhile is not worth a handshake
@@ -232,17 +234,17 @@ class Connector:
             raise
         return wire
 
-    def _drop(self, wire: Wire, login: Login) -> None:
+    def _drop(self, wire: SshConnection, login: Login) -> None:
         wire.end()
         self.release(login)
 
-    def _dial(self, login: Login, contender: Turn) -> Any:
+    def _dial(self, login: Login, contender: Contender) -> Any:
         if not login.address:
             return self._relays.dial(login)
         if login.direct_first:
             with suppress(OSError):
                 sock = self._dial_directly(login, contender)
-                self._count_user(login)
+                self._count_bastion_user(login)
                 return sock
         if login.bastion is not None:
             return self._through(login.bastion, login, self._patience.dial)
@@ -250,22 +252,22 @@ class Connector:
             return ProxySocket(login.proxy_command)
         return self._dial_directly(login, contender)
 
-    def _count_user(self, login: Login) -> None:
+    def _count_bastion_user(self, login: Login) -> None:
         """Count a user of the login's bastion, even if the connection bypassed it, because `release` cannot tell the route."""
         if login.bastion is not None:
             shared = self._shared(login.bastion)
             with self._lock:
                 shared.users += 1
 
-    def _dial_directly(self, login: Login, contender: Turn) -> socket.socket:
+    def _dial_directly(self, login: Login, contender: Contender) -> socket.socket:
         address, seconds = (login.address, login.port), stretched(self._patience.dial)
         sock = None
         if contender.has_head_start:
             # The kernel decides whether the host is late. By our own clock, every host would be while this process is busy.
             with suppress(TimeoutError):
-                sock = socket.create_connection(address, timeout=min(seconds, stretched(_PROMPT)))
+                sock = socket.create_connection(address, timeout=min(seconds, stretched(_FAST_CONNECT_TIMEOUT)))
         if sock is None:
-            contender.give_way()
+            contender.end_head_start()
             sock = socket.create_connection(address, timeout=seconds)
         # Without it, small packets of ours wait for the peer's delayed acknowledgement: 40 ms for each exchange.
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -279,15 +281,15 @@ class Connector:
         with shared.lock:
             if shared.failed and shared.failed[0] > came:
                 raise shared.failed[1]  # while we queued; waiting as long once more, host by host, helps nobody
-            wire = self._bastion_wire(bastion, shared)
-            self._count_user(login)
+            wire = self._ensure_bastion_connection(bastion, shared)
+            self._count_bastion_user(login)
         try:
             return wire.open_channel("direct-tcpip", (login.address, login.port), ("127.0.0.1", 0), timeout=stretched(seconds))
         except BaseException:
             self.release(login)
             raise
 
-    def _bastion_wire(self, bastion: Login, shared: _Shared) -> Wire:
+    def _ensure_bastion_connection(self, bastion: Login, shared: _SharedBastion) -> SshConnection:
         if shared.wire is not None and shared.wire.is_active():
             return shared.wire
         if shared.wire is not None:
@@ -300,12 +302,12 @@ class Connector:
             raise
         return shared.wire
 
-    def _shared(self, bastion: Login) -> _Shared:
+    def _shared(self, bastion: Login) -> _SharedBastion:
         with self._lock:
-            return self._bastions.setdefault(bastion, _Shared())
+            return self._bastions.setdefault(bastion, _SharedBastion())
 
 
-def _pause(tries: int, trouble: Trouble, *, loopback: bool = False) -> float:
+def _retry_delay(tries: int, trouble: ConnectFailure, *, loopback: bool = False) -> float:
     """Seconds until the next attempt.
 
     Booting machines are tried often at first. Refused logins are repeated slowly, because hosts ban frequent attempts (fail2ban:

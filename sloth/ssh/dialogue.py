@@ -16,13 +16,13 @@ from typing import Protocol
 
 from sloth.model.limits import stretched
 from sloth.model.node import Login
-from sloth.ssh.connect import Connector, Patience
+from sloth.ssh.connect import Connector, ConnectTimeouts
 from sloth.ssh.frame import Frame
-from sloth.ssh.sudo import as_logged_in, may_be_asked, start_as_root
+from sloth.ssh.sudo import can_sudo_prompt, start_as_root, with_accepted_user
 
-_SILENCE = 900.0  # seconds in which an answer must begin
-_OPENING = 30.0  # seconds
-_CLOSING = 30.0  # seconds for the script to clean up
+_RESPONSE_TIMEOUT = 900.0  # seconds in which an answer must begin
+_OPEN_TIMEOUT = 30.0  # seconds
+_CLOSE_TIMEOUT = 30.0  # seconds for the script to clean up
 _BLOCK = 256 * 1024  # bytes
 
 
@@ -39,7 +39,7 @@ class Stream(Protocol):
     def shutdown(self, how: int, /) -> None: ...
 
 
-class Dialogue:
+class InteractiveScript:
     """A running script. It reads a request from each line, and ends each answer with the line `$mark EXIT-CODE`."""
 
     def __init__(self, stream: Stream, script: str) -> None:
@@ -49,7 +49,7 @@ class Dialogue:
         self._output = bytearray()
         self._ending = f"\n{mark} ".encode()
         self._frame = Frame(f"mark={mark}\n{script}".encode(), self._output.extend)
-        stream.settimeout(stretched(_SILENCE))
+        stream.settimeout(stretched(_RESPONSE_TIMEOUT))
         self._send(self._frame.program)
         while not self._frame.begun:
             self._receive()
@@ -66,7 +66,7 @@ class Dialogue:
     def close(self) -> None:
         """End the input, and wait for the script's end."""
         with suppress(Ended, OSError, EOFError):
-            self._stream.settimeout(stretched(_CLOSING))
+            self._stream.settimeout(stretched(_CLOSE_TIMEOUT))
             self._stream.shutdown(socket.SHUT_WR)
             while self._frame.outcome is None:
                 self._receive()
@@ -91,21 +91,21 @@ class Dialogue:
 
 
 @contextmanager
-def start_on_node(login: Login, script: str) -> Iterator[Dialogue]:
+def start_script_on_node(login: Login, script: str) -> Iterator[InteractiveScript]:
     """Run the script as root on a node. Raises ConnectError, StepError, Ended."""
     import paramiko
 
-    connector = Connector(Patience())
+    connector = Connector(ConnectTimeouts())
     wire = connector.connect(login)
     try:
-        user = as_logged_in(login, wire)
-        open_channel = partial(wire.open_session, timeout=stretched(_OPENING))
-        if may_be_asked(user):
+        user = with_accepted_user(login, wire)
+        open_channel = partial(wire.open_session, timeout=stretched(_OPEN_TIMEOUT))
+        if can_sudo_prompt(user):
             channel = start_as_root(wire, user, open_channel, "exec sh")
         else:
             channel = open_channel()
             wire.launch(channel, "sudo -n sh" if user.sudo else "sh")
-        dialogue = Dialogue(channel, script)
+        dialogue = InteractiveScript(channel, script)
         try:
             yield dialogue
         finally:
@@ -118,7 +118,7 @@ def start_on_node(login: Login, script: str) -> Iterator[Dialogue]:
 
 
 @contextmanager
-def start_here(script: str) -> Iterator[Dialogue]:
+def start_here(script: str) -> Iterator[InteractiveScript]:
     """Run the script on this machine in its own session, so that signals for sloth do not interrupt its cleanup. Raises Ended."""
     near, far = socket.socketpair()
     environment = {"PATH": os.environ.get("PATH", os.defpath)}
@@ -126,7 +126,7 @@ def start_here(script: str) -> Iterator[Dialogue]:
         end = far.fileno()
         process = subprocess.Popen(["/bin/sh"], stdin=end, stdout=end, stderr=end, env=environment, start_new_session=True)
     with process, near:
-        dialogue = Dialogue(near, script)
+        dialogue = InteractiveScript(near, script)
         try:
             yield dialogue
         finally:

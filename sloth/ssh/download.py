@@ -17,19 +17,19 @@ from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.ssh.channel import PLAIN_PATH, run_script
 from sloth.ssh.connect import Connector as Connector  # noqa: PLC0414
-from sloth.ssh.connect import Patience
-from sloth.ssh.errors import garbled
+from sloth.ssh.connect import ConnectTimeouts
+from sloth.ssh.errors import corrupted_data_error
 from sloth.ssh.frame import Frame
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
-_SECONDS = 3600.0  # without a byte
+_IDLE_TIMEOUT = 3600.0  # without a byte
 Report = Callable[[int], None]  # gets the bytes so far
 
 
 @dataclass(frozen=True)
-class Saved:
+class SavedOutput:
     """A command's exit code and stderr, and the digest of its output, on which the node and this machine agree."""
 
     exit: int
@@ -37,8 +37,8 @@ class Saved:
     sha256: str
 
 
-def fetch(
-    login: Login, path: str, target: Path, sha256: str, patience: Patience | None = None, *, report: Report | None = None
+def download_file(
+    login: Login, path: str, target: Path, sha256: str, patience: ConnectTimeouts | None = None, *, report: Report | None = None
 ) -> None:
     """Copy `path` on the node to `target` (mode 0600). Raises ConnectError, StepError, and leaves no file then."""
     if PLAIN_PATH.fullmatch(path):  # as an argument, so that sudo's log says which file left the node
@@ -61,11 +61,11 @@ def save_output(
     command: str,
     doing: str,
     target: Path,
-    patience: Patience | None = None,
+    patience: ConnectTimeouts | None = None,
     *,
     path: str = "",
     report: Report | None = None,
-) -> Saved:
+) -> SavedOutput:
     """Run a script as root, with its output in `target` (mode 0600). Raises ConnectError, StepError, and leaves no file then."""
     try:
         target.touch(mode=0o600)
@@ -78,7 +78,7 @@ def save_output(
                     report(file.tell())
 
             with _connect(login, patience) as wire:
-                return _pass_output(wire, login, command, doing, write, path=path)
+                return _stream_output(wire, login, command, doing, write, path=path)
     except BaseException:
         with suppress(OSError):
             target.unlink()
@@ -86,8 +86,8 @@ def save_output(
 
 
 @contextmanager
-def _connect(login: Login, patience: Patience | None) -> Iterator[Wire]:
-    connector = Connector(patience or Patience())
+def _connect(login: Login, patience: ConnectTimeouts | None) -> Iterator[SshConnection]:
+    connector = Connector(patience or ConnectTimeouts())
     wire = connector.connect(login)
     try:
         yield wire
@@ -96,7 +96,9 @@ def _connect(login: Login, patience: Patience | None) -> Iterator[Wire]:
         connector.release(login)
 
 
-def _pass_output(wire: Wire, login: Login, command: str, doing: str, sink: Callable[[bytes], None], *, path: str = "") -> Saved:
+def _stream_output(
+    wire: SshConnection, login: Login, command: str, doing: str, sink: Callable[[bytes], None], *, path: str = ""
+) -> SavedOutput:
     digest = hashlib.sha256()
 
     def take(piece: bytes) -> None:
@@ -104,7 +106,7 @@ def _pass_output(wire: Wire, login: Login, command: str, doing: str, sink: Calla
         sink(piece)
 
     frame = Frame(os.fsencode(command), take, digest=True)
-    outcome = run_script(wire, login, frame, doing=doing, timeout=stretched(_SECONDS), path=path)
+    outcome = run_script(wire, login, frame, doing=doing, timeout=stretched(_IDLE_TIMEOUT), path=path)
     if outcome.sha256 != digest.hexdigest():
-        raise garbled(login, doing, sent=outcome.sha256, received=digest.hexdigest(), err=outcome.err)
-    return Saved(outcome.exit, outcome.err.decode(errors="replace").strip(), outcome.sha256)
+        raise corrupted_data_error(login, doing, sent=outcome.sha256, received=digest.hexdigest(), err=outcome.err)
+    return SavedOutput(outcome.exit, outcome.err.decode(errors="replace").strip(), outcome.sha256)

@@ -26,7 +26,7 @@ class RelayDown(Exception):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Trouble:
+class ConnectFailure:
     """A failed connection attempt: the error, and the kind of failure, which decides whether to retry."""
 
     kind: Kind
@@ -47,25 +47,25 @@ class Trouble:
         return self.error
 
 
-def explain(cause: Exception, login: Login, *, waited: bool = False) -> Trouble:
+def classify_failure(cause: Exception, login: Login, *, waited: bool = False) -> ConnectFailure:
     """Classify a network or paramiko exception. Any other exception is a defect and is raised again.
 
     `waited`: the attempt took all the time that a handshake may take.
     """
     import paramiko
 
-    if waited and _is_silence(cause):
-        return _slow(cause, login)
+    if waited and _is_paramiko_timeout(cause):
+        return _handshake_timeout_failure(cause, login)
     if isinstance(cause, OSError) and cause.errno == errno.EMFILE:
-        return _no_room(login)
-    meanings: tuple[tuple[tuple[type[Exception], ...], Callable[[Exception, Login], Trouble]], ...] = (
-        ((paramiko.AuthenticationException, paramiko.BadAuthenticationType), _auth),
-        ((paramiko.ChannelException,), _bastion),
-        ((paramiko.ssh_exception.IncompatiblePeer,), _incompatible),
-        ((socket.gaierror,), _unknown_name),
-        ((ConnectionRefusedError,), _refused),
-        ((paramiko.SSHException, EOFError, ConnectionResetError, BrokenPipeError), _silent),
-        ((OSError,), _unreachable),
+        return _open_files_failure(login)
+    meanings: tuple[tuple[tuple[type[Exception], ...], Callable[[Exception, Login], ConnectFailure]], ...] = (
+        ((paramiko.AuthenticationException, paramiko.BadAuthenticationType), _auth_failure),
+        ((paramiko.ChannelException,), _bastion_failure),
+        ((paramiko.ssh_exception.IncompatiblePeer,), _incompatible_failure),
+        ((socket.gaierror,), _dns_failure),
+        ((ConnectionRefusedError,), _refused_failure),
+        ((paramiko.SSHException, EOFError, ConnectionResetError, BrokenPipeError), _no_banner_failure),
+        ((OSError,), _unreachable_failure),
     )
     for kinds, meaning in meanings:
         if isinstance(cause, kinds):
@@ -75,14 +75,14 @@ def explain(cause: Exception, login: Login, *, waited: bool = False) -> Trouble:
     raise cause
 
 
-def explain_no_way(login: Login) -> ConnectError:
+def no_route_error(login: Login) -> ConnectError:
     """Build the error of a host that has no address, and is not in the mesh or has no other node to be reached through."""
     summary = f"{login.node} has no address, and no node leads to it yet"
     detail = f"it joins by `sloth nodes invite {login.node}`; `sloth up` says what is left to do"
     return ConnectError("connect/not-called", summary, detail=detail, where=login.node, hint="sloth up")
 
 
-def explain_ways(login: Login, own: Exception | None, others: Sequence[Exception]) -> Exception:
+def combine_route_errors(login: Login, own: Exception | None, others: Sequence[Exception]) -> Exception:
     """Build one error for a node that no route has reached.
 
     `own` is the error of its own address, `others` those of the relays.
@@ -105,7 +105,7 @@ def explain_ways(login: Login, own: Exception | None, others: Sequence[Exception
     return ConnectError(first.code, first.summary, detail=detail, where=first.where, hint=first.hint)
 
 
-def _is_silence(cause: Exception) -> bool:
+def _is_paramiko_timeout(cause: Exception) -> bool:
     """Return whether `cause` is a paramiko timeout.
 
     These have no class: they are plain SSHExceptions, or "Authentication timeout." (auth_handler.py).
@@ -117,22 +117,22 @@ def _is_silence(cause: Exception) -> bool:
     return type(cause) in (paramiko.SSHException, HandshakeTimeout) or str(cause) == "Authentication timeout."
 
 
-def name_place(login: Login) -> str:
+def describe_destination(login: Login) -> str:
     """Describe the address and port of a login. A login without an address stands for one route through the mesh."""
     if not login.address and login.relays:
         return f"{login.mesh_address} port {login.port} through {login.relays[0].node}"
     return f"{login.address} port {login.port}"
 
 
-def _at(login: Login) -> str:
+def _describe_route(login: Login) -> str:
     via = f" through {login.bastion.node}" if login.bastion else " through its ProxyCommand" if login.proxy_command else ""
-    return name_place(login) + via
+    return describe_destination(login) + via
 
 
-def _auth(cause: Exception, login: Login) -> Trouble:
+def _auth_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/auth-refused",
-        f"{login.node}: {_at(login)} rejected the login of {' and of '.join(filter(None, (login.user, login.other_user)))}",
+        f"{login.node}: {_describe_route(login)} rejected the login of {' and of '.join(filter(None, (login.user, login.other_user)))}",
         detail=str(cause),
         where=login.node,
         hint=f"add the public key to ~{login.user}/.ssh/authorized_keys on {login.node}, "
@@ -140,10 +140,10 @@ def _auth(cause: Exception, login: Login) -> Trouble:
     )
     if login.other_user:  # both names were guesses
         error.hint = "set providers.ssh.user to the name with which you log in; if it is one of these, set providers.ssh.key"
-    return Trouble(kind="auth" if login.is_booting else "final", error=error)
+    return ConnectFailure(kind="auth" if login.is_booting else "final", error=error)
 
 
-def _bastion(cause: Exception, login: Login) -> Trouble:
+def _bastion_failure(cause: Exception, login: Login) -> ConnectFailure:
     """Classify a channel that a bastion did not open.
 
     In RFC 4254, 5.1, reason 1 is "administratively prohibited" and 2 is "connect failed".
@@ -159,22 +159,22 @@ def _bastion(cause: Exception, login: Login) -> Trouble:
             where=login.node,
             hint=f"set `AllowTcpForwarding yes` in /etc/ssh/sshd_config on {bastion} and reload sshd",
         )
-        return Trouble(kind="final", error=error)
-    return _unreachable(cause, login)
+        return ConnectFailure(kind="final", error=error)
+    return _unreachable_failure(cause, login)
 
 
-def _incompatible(cause: Exception, login: Login) -> Trouble:
+def _incompatible_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/incompatible",
-        f"{login.node}: the SSH server at {_at(login)} has no algorithm in common with sloth",
+        f"{login.node}: the SSH server at {_describe_route(login)} has no algorithm in common with sloth",
         detail=str(cause),
         where=login.node,
         hint="update the SSH server; OpenSSH 6.7 or newer with default settings works",
     )
-    return Trouble(kind="final", error=error)
+    return ConnectFailure(kind="final", error=error)
 
 
-def _unknown_name(cause: Exception, login: Login) -> Trouble:
+def _dns_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/unknown-name",
         f"{login.node}: cannot resolve the name {login.address}",
@@ -182,10 +182,10 @@ def _unknown_name(cause: Exception, login: Login) -> Trouble:
         where=login.node,
         hint=f"getent hosts {login.address}",
     )
-    return Trouble(kind="boot" if getattr(cause, "errno", 0) == socket.EAI_AGAIN else "final", error=error)
+    return ConnectFailure(kind="boot" if getattr(cause, "errno", 0) == socket.EAI_AGAIN else "final", error=error)
 
 
-def _no_room(login: Login) -> Trouble:
+def _open_files_failure(login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/too-many-files",
         f"{login.node}: cannot connect, because sloth has reached this machine's limit of open files",
@@ -193,46 +193,46 @@ def _no_room(login: Login) -> Trouble:
         where=login.node,
         hint="ulimit -Hn",
     )
-    return Trouble(kind="final", error=error)
+    return ConnectFailure(kind="final", error=error)
 
 
-def _refused(cause: Exception, login: Login) -> Trouble:
+def _refused_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/refused",
-        f"{login.node}: connection refused by {_at(login)}",
+        f"{login.node}: connection refused by {_describe_route(login)}",
         detail=str(cause),
         where=login.node,
         hint="start sshd there: on the machine's console, `systemctl status ssh` shows why it is not running",
     )
-    return Trouble(kind="boot", error=error)
+    return ConnectFailure(kind="boot", error=error)
 
 
-def _silent(cause: Exception, login: Login) -> Trouble:
+def _no_banner_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/no-banner",
-        f"{login.node}: the SSH handshake with {_at(login)} did not complete",
+        f"{login.node}: the SSH handshake with {_describe_route(login)} did not complete",
         detail=str(cause) or type(cause).__name__,
         where=login.node,
         hint="try again in a minute; if the error persists, check whether another service uses that port",
     )
-    return Trouble(kind="boot", error=error)
+    return ConnectFailure(kind="boot", error=error)
 
 
-def _slow(cause: Exception, login: Login) -> Trouble:
+def _handshake_timeout_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/no-banner",
-        f"{login.node}: {_at(login)} accepts connections, but the SSH handshake timed out: the machine is too slow, or cut off",
+        f"{login.node}: {_describe_route(login)} accepts connections, but the SSH handshake timed out: the machine is too slow, or cut off",
         detail=str(cause) or type(cause).__name__,
         where=login.node,
         hint=with_larger_factor("sloth up"),
     )
-    return Trouble(kind="slow", error=error)
+    return ConnectFailure(kind="slow", error=error)
 
 
-def _unreachable(cause: Exception, login: Login) -> Trouble:
+def _unreachable_failure(cause: Exception, login: Login) -> ConnectFailure:
     error = ConnectError(
         "connect/unreachable",
-        f"{login.node}: {_at(login)} does not respond",
+        f"{login.node}: {_describe_route(login)} does not respond",
         detail=str(cause) or type(cause).__name__,
         where=login.node,
         hint=f"check that the machine is running and that firewalls allow connections to port {login.port}",
@@ -241,52 +241,52 @@ def _unreachable(cause: Exception, login: Login) -> Trouble:
     if sys.platform == "darwin" and getattr(cause, "errno", 0) == errno.EHOSTUNREACH:
         error.detail += "\nmacOS also says so if the terminal lacks the permission Local Network"
         error.hint = "if the machine is running, allow your terminal in System Settings > Privacy & Security > Local Network"
-    return Trouble(kind="boot", error=error)
+    return ConnectFailure(kind="boot", error=error)
 
 
 _TAIL = 2000  # characters of stderr that go into an error
 
 
-def _evidence(reason: str, err: bytes) -> str:
+def _with_stderr_tail(reason: str, err: bytes) -> str:
     tail = err.decode(errors="replace").rstrip()[-_TAIL:]
     return f"{reason}\n{tail}".rstrip()
 
 
-def lost(login: Login, doing: str, reason: str, err: bytes = b"") -> ConnectError:
+def connection_lost_error(login: Login, doing: str, reason: str, err: bytes = b"") -> ConnectError:
     """Build the error for a connection that was lost during an operation, which may or may not have completed."""
     return ConnectError(
         "connect/lost",
         f"{login.node}: connection lost during: {doing}",
-        detail=_evidence(reason, err),
+        detail=_with_stderr_tail(reason, err),
         where=login.node,
         hint="run the same command again; completed steps are skipped",
     )
 
 
-def garbled(login: Login, doing: str, *, sent: str, received: str, err: bytes) -> ConnectError:
+def corrupted_data_error(login: Login, doing: str, *, sent: str, received: str, err: bytes) -> ConnectError:
     """Build the error for received data whose digest differs from the digest of the data that the node sent."""
     cause = f"a program that the login of {login.user} starts in the background may print into the stream"
     return ConnectError(
         "connect/garbled",
         f"{login.node}: the data changed in transit during: {doing}",
-        detail=_evidence(f"sent     sha256 {sent or 'unknown'}\nreceived sha256 {received}\n{cause}", err),
+        detail=_with_stderr_tail(f"sent     sha256 {sent or 'unknown'}\nreceived sha256 {received}\n{cause}", err),
         where=login.node,
         hint=f"sloth ssh {login.node} -- sleep 10",
     )
 
 
-def overdue(login: Login, doing: str, seconds: float, err: bytes) -> StepError:
+def timeout_error(login: Login, doing: str, seconds: float, err: bytes) -> StepError:
     """Build the error for steps that did not finish within their time limit."""
     return StepError(
         "step/overdue",
         f"{login.node}: timed out after {seconds:.0f} s: {doing}",
-        detail=_evidence("", err),
+        detail=_with_stderr_tail("", err),
         where=login.node,
         hint=f"sloth ssh {login.node} -- ps axf",
     )
 
 
-def flooded(login: Login, doing: str, limit: int) -> StepError:
+def too_much_output_error(login: Login, doing: str, limit: int) -> StepError:
     """Build the error for output that exceeded its size limit."""
     return StepError(
         "step/too-much-output",
@@ -296,11 +296,11 @@ def flooded(login: Login, doing: str, limit: int) -> StepError:
     )
 
 
-def says_sudo_refused(noise: bytes) -> bool:
+def is_sudo_refusal(noise: bytes) -> bool:
     return bool(_SUDO_REFUSAL.search(noise))
 
 
-def needs_sudo_password(login: Login, evidence: str) -> ConnectError:
+def missing_sudo_password_error(login: Login, evidence: str) -> ConnectError:
     """Build the error for a host on which sudo asks for a password that sloth cannot give."""
     if login.unconfirmed_key:
         return ConnectError(
@@ -320,7 +320,7 @@ def needs_sudo_password(login: Login, evidence: str) -> ConnectError:
     )
 
 
-def wrong_sudo_password(login: Login) -> ConnectError:
+def wrong_sudo_password_error(login: Login) -> ConnectError:
     return ConnectError(
         "connect/sudo-password",
         f"{login.node}: sudo rejected the password of {login.user}",
@@ -331,17 +331,17 @@ def wrong_sudo_password(login: Login) -> ConnectError:
     )
 
 
-def refused_sudo(login: Login, err: bytes) -> ConnectError:
+def sudo_refused_error(login: Login, err: bytes) -> ConnectError:
     """Build the error for a sudo that needs a password or a terminal, or that does not allow the user."""
     if _SUDO_ASKS.search(err):
-        return needs_sudo_password(login, _evidence("", err).strip())
+        return missing_sudo_password_error(login, _with_stderr_tail("", err).strip())
     problem, rule = "may not use sudo", f"{login.user} ALL=(ALL) ALL"
     if b"must have a tty" in err:  # sudoers(5), requiretty
         problem, rule = "may use sudo only in a terminal", f"Defaults:{login.user} !requiretty"
     return ConnectError(
         "connect/sudo-refused",
         f"{login.node}: {login.user} {problem}",
-        detail=_evidence("", err),
+        detail=_with_stderr_tail("", err),
         where=login.node,
         hint=f"as root on {login.node}: echo '{rule}' >> /etc/sudoers.d/sloth",
     )

@@ -77,7 +77,7 @@ class Frame:
             boundary, take = self._parts[0]
             content, found, rest = data.partition(boundary)
             if not found:
-                certain = len(data) - _overlap(data, boundary)
+                certain = len(data) - _count_partial_boundary(data, boundary)
                 self._pending = data[certain:]
                 take(data[:certain])
                 return
@@ -105,6 +105,6 @@ class Frame:
         return Outcome(exit=int(status[1]), err=self._trailer[: status.start()], sha256=digest[0].decode() if digest else "")
 
 
-def _overlap(data: bytes, boundary: bytes) -> int:
+def _count_partial_boundary(data: bytes, boundary: bytes) -> int:
     """Count the last bytes of `data` that may be the beginning of `boundary`."""
     return next((size for size in range(len(boundary) - 1, 0, -1) if data.endswith(boundary[:size])), 0)

@@ -19,7 +19,14 @@ from typing import TYPE_CHECKING
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.secret import Secret
-from sloth.ssh.keys import Encrypted, KeyFile, as_agent_holds, certified, parse, tolerate_refusal
+from sloth.ssh.keys import (
+    Encrypted,
+    KeyFile,
+    attach_certificates,
+    parse_private_key,
+    sign_with_agent_certificate,
+    tolerate_agent_refusal,
+)
 
 if TYPE_CHECKING:
     import paramiko
@@ -41,8 +48,8 @@ class Keyring:
     def offer(self) -> Generator[paramiko.PKey, None, None]:
         """Yield the keys, each after its certificates. Raises ConnectError if the spec's key is unreadable."""
         if self._login.first_key is not None:
-            yield parse(self._login.first_key, self._login.node)
-        yield from self._offer_own()
+            yield parse_private_key(self._login.first_key, self._login.node)
+        yield from self._offer_configured_keys()
 
     def list_public(self) -> set[bytes]:
         """Return the public part of every key that the login may offer, without asking for a passphrase."""
@@ -50,31 +57,33 @@ class Keyring:
         files = [] if self._login.key else quiet._read_files()
         return {key.asbytes() for key in quiet.offer()} | {file.public for file in files}
 
-    def _offer_own(self) -> Generator[paramiko.PKey, None, None]:
+    def _offer_configured_keys(self) -> Generator[paramiko.PKey, None, None]:
         login = self._login
         if login.key is not None:
             try:
-                yield parse(login.key, login.node)
+                yield parse_private_key(login.key, login.node)
             except Encrypted:
                 self.skipped.append("the private key needs a passphrase")
             return
         files = self._read_files()
-        if login.key_file and files and (key := self._load(files[0])):
+        if login.key_file and files and (key := self._load_unencrypted_key(files[0])):
             yield from self._with_certificates(files[0], key)
             return
         with _open_agent(login.identities.agent) as held:
-            for key in self._offer_held(held, files):
-                yield tolerate_refusal(key, partial(self.skipped.append, f"the SSH agent did not sign with {key.fingerprint}"))
+            for key in self._offer_agent_keys(held, files):
+                yield tolerate_agent_refusal(
+                    key, partial(self.skipped.append, f"the SSH agent did not sign with {key.fingerprint}")
+                )
             files = [file for file in files if all(key.asbytes() != file.public for key in held)]
         for file in files:
-            if key := self._load(file):
+            if key := self._load_unencrypted_key(file):
                 yield from self._with_certificates(file, key)
         for file in files:  # last, so that nobody is asked for a key that is not needed
-            if key := self._unlock(file):
+            if key := self._unlock_with_passphrase(file):
                 yield from self._with_certificates(file, key)
             elif file.why:
                 self.skipped.append(f"{file.path} {file.why}, and no SSH agent has it")
-                self._cure = self._cure or file.cure or f"ssh-add {_typed(str(login.key_file or file.path))}"
+                self._cure = self._cure or file.cure or f"ssh-add {_quote_path(str(login.key_file or file.path))}"
 
     def explain_absence(self) -> ConnectError:
         """The error for a login that had no key to offer."""
@@ -85,7 +94,7 @@ class Keyring:
         return ConnectError(
             "connect/no-key",
             f"{login.node}: no private key to log in with as {login.user}",
-            detail="\n".join([*detail, *describe_ignored(login)]),
+            detail="\n".join([*detail, *describe_ignored_options(login)]),
             where=login.node,
             hint=self._cure or _NAME_A_KEY,
         )
@@ -102,7 +111,7 @@ class Keyring:
                 files.append(file)
         return files
 
-    def _offer_held(self, held: Sequence[paramiko.AgentKey], files: Sequence[KeyFile]) -> Iterator[paramiko.PKey]:
+    def _offer_agent_keys(self, held: Sequence[paramiko.AgentKey], files: Sequence[KeyFile]) -> Iterator[paramiko.PKey]:
         """Yield the agent's keys, first those that belong to the files."""
         login, others = self._login, list(held)
         for file in files:
@@ -117,15 +126,15 @@ class Keyring:
                 yield from self._with_certificates(None, key)
 
     def _with_certificates(self, file: KeyFile | None, key: paramiko.PKey) -> Iterator[paramiko.PKey]:
-        yield from certified(key, [*self._login.identities.certificates, *([file.certificate] if file else [])])
-        yield as_agent_holds(key)
+        yield from attach_certificates(key, [*self._login.identities.certificates, *([file.certificate] if file else [])])
+        yield sign_with_agent_certificate(key)
 
-    def _load(self, file: KeyFile) -> paramiko.PKey | None:
+    def _load_unencrypted_key(self, file: KeyFile) -> paramiko.PKey | None:
         """The file's key, if it needs no passphrase."""
         if not file.private or file.is_encrypted:
             return None
         try:
-            key = parse(file.private, self._login.node)
+            key = parse_private_key(file.private, self._login.node)
         except Encrypted:
             file.is_encrypted, file.why = True, "needs a passphrase"
             return None
@@ -137,7 +146,7 @@ class Keyring:
         file.why = ""
         return key
 
-    def _unlock(self, file: KeyFile) -> paramiko.PKey | None:
+    def _unlock_with_passphrase(self, file: KeyFile) -> paramiko.PKey | None:
         """Decrypt the file's key with a passphrase from the user. Each key is asked for only once per process."""
         ask = self._login.ask_secret
         if not file.private or not file.is_encrypted or ask is None:
@@ -148,12 +157,12 @@ class Keyring:
                 if not passphrase:
                     break
                 with suppress(ConnectError):
-                    _unlocked[file.private] = parse(file.private, passphrase=Secret(passphrase))
+                    _unlocked[file.private] = parse_private_key(file.private, passphrase=Secret(passphrase))
                     break
             return _unlocked.setdefault(file.private, None)
 
 
-def describe_ignored(login: Login) -> list[str]:
+def describe_ignored_options(login: Login) -> list[str]:
     """Return an error detail line for each option of the user's SSH configuration that sloth ignores."""
     return [f"sloth does not follow {option} of your SSH configuration" for option in login.ignored_options]
 
@@ -173,6 +182,6 @@ def _open_agent(path: str | None) -> Iterator[Sequence[paramiko.AgentKey]]:
         yield agent.get_keys()
 
 
-def _typed(path: str) -> str:
+def _quote_path(path: str) -> str:
     """Quote a path for a shell. A `~` would not expand inside quotes, so it is replaced."""
     return path if quote(path.removeprefix("~")) == path.removeprefix("~") else quote(str(Path(path).expanduser()))

@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Any, BinaryIO, NamedTuple, TextIO
 
 from sloth.model.limits import stretched
 from sloth.model.node import Login
-from sloth.ssh.errors import lost
-from sloth.ssh.sudo import as_logged_in, may_be_asked, start_as_root
+from sloth.ssh.errors import connection_lost_error
+from sloth.ssh.sudo import can_sudo_prompt, start_as_root, with_accepted_user
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
 _CHUNK = 32 * 1024  # bytes
-_LOOK = 0.1  # seconds between two looks at the size of the window
+_RESIZE_POLL_INTERVAL = 0.1  # seconds between two looks at the size of the window
 
 
 class Streams(NamedTuple):
@@ -29,24 +29,26 @@ class Streams(NamedTuple):
     stderr: TextIO
 
 
-def interact(wire: Wire, login: Login, command: str, streams: Streams) -> int:
+def attach_streams(wire: SshConnection, login: Login, command: str, streams: Streams) -> int:
     """Connect the streams to a login shell or to `command`; returns the exit code.
 
     With a terminal on both ends, a PTY is used and window sizes are forwarded; otherwise the streams stay separate and binary.
     """
     import paramiko
 
-    login = as_logged_in(login, wire)
+    login = with_accepted_user(login, wire)
     size = os.get_terminal_size(streams.stdin.fileno()) if streams.stdin.isatty() and streams.stdout.isatty() else None
     try:
-        channel = _start(wire, login, command, size)
-        with _terminal(channel, streams.stdin, size) if size else contextlib.nullcontext(_nothing) as forward_resize:
-            return _pump(wire, channel, streams, forward_resize)
+        channel = _open_shell_channel(wire, login, command, size)
+        with _raw_terminal(channel, streams.stdin, size) if size else contextlib.nullcontext(_ignore_resize) as forward_resize:
+            return _forward_streams(wire, channel, streams, forward_resize)
     except (paramiko.SSHException, EOFError, OSError) as cause:
-        raise lost(login, _text(login, command) or "a shell", str(cause) or type(cause).__name__) from cause
+        raise connection_lost_error(
+            login, _build_remote_command(login, command) or "a shell", str(cause) or type(cause).__name__
+        ) from cause
 
 
-def _start(wire: Wire, login: Login, command: str, size: os.terminal_size | None) -> Any:
+def _open_shell_channel(wire: SshConnection, login: Login, command: str, size: os.terminal_size | None) -> Any:
     """Open a channel on which the command or a shell runs as root; with a size, in a PTY."""
 
     def open_channel() -> Any:
@@ -55,30 +57,30 @@ def _start(wire: Wire, login: Login, command: str, size: os.terminal_size | None
             channel.get_pty(os.environ.get("TERM", "xterm"), *size)
         return channel
 
-    if may_be_asked(login) and command:
+    if can_sudo_prompt(login) and command:
         return start_as_root(wire, login, open_channel, 'exec sh -c "$1"', command)
-    if may_be_asked(login):
+    if can_sudo_prompt(login):
         return start_as_root(wire, login, open_channel, 'cd; exec "${SHELL:-sh}" -l')
     channel = open_channel()
-    if text := _text(login, command):
+    if text := _build_remote_command(login, command):
         channel.exec_command(text)
     else:
         channel.invoke_shell()
     return channel
 
 
-def _text(login: Login, command: str) -> str:
+def _build_remote_command(login: Login, command: str) -> str:
     if not login.sudo:
         return command
     return f"sudo -n sh -c {shlex.quote(command)}" if command else "sudo -n -i"
 
 
-def _nothing() -> None:
+def _ignore_resize() -> None:
     """Do nothing without a terminal."""
 
 
 @contextlib.contextmanager
-def _terminal(channel: Any, stdin: TextIO, sent_size: os.terminal_size) -> Iterator[Callable[[], None]]:
+def _raw_terminal(channel: Any, stdin: TextIO, sent_size: os.terminal_size) -> Iterator[Callable[[], None]]:
     """Set the terminal to raw mode, so that Ctrl-C goes to the remote side. Yields a function that forwards window sizes.
 
     The size is polled: a SIGWINCH handler could send in the middle of other data, and a signal just before a wait would be
@@ -103,7 +105,7 @@ def _terminal(channel: Any, stdin: TextIO, sent_size: os.terminal_size) -> Itera
         termios.tcsetattr(stdin, termios.TCSADRAIN, before)
 
 
-def _pump(wire: Wire, channel: Any, streams: Streams, forward_resize: Callable[[], None]) -> int:
+def _forward_streams(wire: SshConnection, channel: Any, streams: Streams, forward_resize: Callable[[], None]) -> int:
     import paramiko
 
     # The reader of stdin may wait for a key for ever: a daemon thread, so that the far end's exit ends the program.
@@ -116,8 +118,8 @@ def _pump(wire: Wire, channel: Any, streams: Streams, forward_resize: Callable[[
     for receiver in receivers:
         receiver.start()
     while any(receiver.is_alive() for receiver in receivers) and not broken:
-        receivers[0].join(_LOOK)
-        receivers[1].join(0 if receivers[0].is_alive() else _LOOK)
+        receivers[0].join(_RESIZE_POLL_INTERVAL)
+        receivers[1].join(0 if receivers[0].is_alive() else _RESIZE_POLL_INTERVAL)
         with contextlib.suppress(OSError, EOFError, paramiko.SSHException):  # the far end may have ended meanwhile
             forward_resize()
     if broken:

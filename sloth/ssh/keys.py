@@ -17,7 +17,7 @@ from shlex import quote
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sloth.errors import ConnectError
-from sloth.model.public_key import bare
+from sloth.model.public_key import strip_key_comment
 from sloth.model.secret import Secret
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class KeyPair:
     public: str
 
 
-def new_pair(comment: str = "") -> KeyPair:
+def generate_key_pair(comment: str = "") -> KeyPair:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
@@ -70,7 +70,7 @@ def host_pattern(address: str, port: int = 22) -> str:
 def known_hosts(address: str, keys: tuple[str, ...], port: int = 22) -> str:
     """Lines for a known_hosts file, one per key. Fingerprints are omitted, because the format does not support them."""
     host = host_pattern(address, port)
-    return "".join(f"{host} {bare(key)}\n" for key in keys if not key.startswith("SHA256:"))
+    return "".join(f"{host} {strip_key_comment(key)}\n" for key in keys if not key.startswith("SHA256:"))
 
 
 _OPENSSH = re.compile(r"-----BEGIN OPENSSH PRIVATE KEY-----(.*?)-----END", re.DOTALL)
@@ -99,8 +99,8 @@ class KeyFile:
     def read(self) -> None:
         """Read the file. Like ssh, ignores a key that others can read. Raises OSError."""
         text = self.path.read_text(encoding="utf-8", errors="replace")
-        self.public = _public(text) or _line(self._beside(".pub"))
-        if _line(text):
+        self.public = _extract_public_key(text) or _parse_public_line(self._read_sibling_file(".pub"))
+        if _parse_public_line(text):
             return
         found = self.path.stat()
         if found.st_uid == os.getuid() and found.st_mode & 0o077:
@@ -113,14 +113,14 @@ class KeyFile:
         """The path at which ssh looks for the key's certificate."""
         return f"{str(self.path).removesuffix('.pub')}-cert.pub"
 
-    def _beside(self, ending: str) -> str:
+    def _read_sibling_file(self, ending: str) -> str:
         try:
             return Path(f"{str(self.path).removesuffix('.pub')}{ending}").read_text(encoding="utf-8", errors="replace")
         except OSError:
             return ""
 
 
-def certified(key: paramiko.PKey, paths: Iterable[str]) -> Iterator[paramiko.PKey]:
+def attach_certificates(key: paramiko.PKey, paths: Iterable[str]) -> Iterator[paramiko.PKey]:
     """Yield a copy of `key` for each certificate in `paths` that belongs to the key."""
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives import serialization
@@ -131,25 +131,25 @@ def certified(key: paramiko.PKey, paths: Iterable[str]) -> Iterator[paramiko.PKe
             certificate = serialization.load_ssh_public_identity(text.encode())
             if (
                 isinstance(certificate, serialization.SSHCertificate)
-                and _line(public_line(certificate.public_key())) == key.asbytes()
+                and _parse_public_line(format_public_key(certificate.public_key())) == key.asbytes()
             ):
-                made = _copy(key)
+                made = _copy_key(key)
                 made.load_certificate(text)
                 yield made
 
 
-def as_agent_holds(key: paramiko.PKey) -> paramiko.PKey:
+def sign_with_agent_certificate(key: paramiko.PKey) -> paramiko.PKey:
     """Make an agent's certificate sign as a certificate. Paramiko would ask for the plain key, which the agent may not hold."""
     import paramiko
 
     if not isinstance(key, paramiko.AgentKey) or "-cert-" not in key.name:
         return key
-    made = _copy(key)
+    made = _copy_key(key)
     made.inner_key = None  # type: ignore[attr-defined]
     return made
 
 
-def tolerate_refusal(key: paramiko.PKey, report: Callable[[], None]) -> paramiko.PKey:
+def tolerate_agent_refusal(key: paramiko.PKey, report: Callable[[], None]) -> paramiko.PKey:
     """Treat an agent's refusal to sign as a rejected key, so that the next key is tried. Paramiko would end the connection.
 
     Unlike ssh, paramiko has each key sign before it knows whether the host takes it, also a security key that is not plugged in.
@@ -163,26 +163,26 @@ def tolerate_refusal(key: paramiko.PKey, report: Callable[[], None]) -> paramiko
             report()
             return b""
 
-    made = _copy(key)
+    made = _copy_key(key)
     made.sign_ssh_data = sign  # type: ignore[method-assign]
     return made
 
 
-def public_line(key: Any) -> str:
+def format_public_key(key: Any) -> str:
     """A public key of `cryptography` as `type base64`."""
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
     return str(key.public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH).decode())
 
 
-def _copy(key: _Key) -> _Key:
+def _copy_key(key: _Key) -> _Key:
     """Return a shallow copy of a key. Connections share their keys, and the `copy` module cannot copy an agent's key."""
     made = object.__new__(type(key))
     made.__dict__.update(key.__dict__)
     return made
 
 
-def _line(text: str) -> bytes:
+def _parse_public_line(text: str) -> bytes:
     """Return the key's bytes from a line such as `ssh-ed25519 AAAA… comment`, or empty bytes for any other text."""
     words = text.split(None, 2)
     try:
@@ -192,7 +192,7 @@ def _line(text: str) -> bytes:
     return blob if blob[4 : 4 + len(words[0])] == words[0].encode() else b""
 
 
-def _public(text: str) -> bytes:
+def _extract_public_key(text: str) -> bytes:
     """Return the public key inside an OpenSSH private key, which is readable without the passphrase (OpenSSH: PROTOCOL.key)."""
     import paramiko
 
@@ -211,7 +211,7 @@ def _public(text: str) -> bytes:
 
 
 @lru_cache(maxsize=64)
-def parse(private: Secret, node: str = "", passphrase: Secret | None = None) -> paramiko.PKey:
+def parse_private_key(private: Secret, node: str = "", passphrase: Secret | None = None) -> paramiko.PKey:
     """Parse a private key. Raises Encrypted, or ConnectError without a supported key."""
     import paramiko
     from cryptography.exceptions import UnsupportedAlgorithm
@@ -241,7 +241,7 @@ def parse(private: Secret, node: str = "", passphrase: Secret | None = None) -> 
         raise ConnectError(
             "connect/key-unreadable",
             f"{node}: cannot read the private SSH key",
-            detail=_why(private.reveal()) or str(cause),
+            detail=_explain_invalid_key(private.reveal()) or str(cause),
             where=node,
             hint="convert the key with puttygen, and use the new file"
             if private.reveal().startswith(_PUTTY_HEADER)
@@ -249,11 +249,11 @@ def parse(private: Secret, node: str = "", passphrase: Secret | None = None) -> 
         ) from cause
 
 
-def _why(text: str) -> str:
+def _explain_invalid_key(text: str) -> str:
     """The known reason why a text is not a valid key."""
     if text.startswith(_PUTTY_HEADER):
         return "it is in PuTTY's format: puttygen KEY -O private-openssh -o NEW"
-    if _public(text)[4:].startswith(b"sk-"):
+    if _extract_public_key(text)[4:].startswith(b"sk-"):
         return "it is on a security key, which sloth uses only through an agent"
     if "PRIVATE KEY" not in text:
         return "it contains no private key"

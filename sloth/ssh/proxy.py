@@ -10,7 +10,7 @@ from contextlib import ExitStack, suppress
 
 from sloth.model.user import PROCESS
 
-_ENDING = 2.0  # seconds
+_TERMINATE_TIMEOUT = 2.0  # seconds
 _TAIL = 2000  # bytes of its stderr that go into an error
 
 
@@ -50,7 +50,7 @@ class ProxySocket(socket.socket):
             return
         self._process.terminate()
         try:
-            self._process.wait(_ENDING)
+            self._process.wait(_TERMINATE_TIMEOUT)
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()

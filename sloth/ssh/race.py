@@ -23,7 +23,7 @@ class _Signals:
     changed: threading.Condition = field(default_factory=threading.Condition)
 
 
-class Turn:
+class Contender:
     """One route's handle on its race. Created without `signals`, it represents a route that has no competitor."""
 
     def __init__(self, signals: _Signals | None = None) -> None:
@@ -39,7 +39,7 @@ class Turn:
         """Tell all routes that retrying cannot help. Each route still makes one attempt."""
         self._signals.last_round.set()
 
-    def give_way(self) -> None:
+    def end_head_start(self) -> None:
         """Let the next route start now. This route continues too."""
         self.has_head_start = False
         with self._signals.changed:
@@ -63,11 +63,11 @@ class Race(Generic[T]):
         self._running = 0
         self._winner: T | None = None
 
-    def run(self, ways: Iterable[tuple[Callable[[Turn], T], float]]) -> T | None:
+    def run(self, ways: Iterable[tuple[Callable[[Contender], T], float]]) -> T | None:
         """Return the first result, or None if all routes fail. `ways` pairs each route with its head start in seconds."""
         try:
             for index, (way, head_start) in enumerate(ways):
-                self._await_turn(self._start(index, way), head_start)
+                self._wait_for_head_start(self._start(index, way), head_start)
                 if self._over.is_set():
                     break
             with self._changed:
@@ -76,24 +76,24 @@ class Race(Generic[T]):
         finally:
             self._over.set()
 
-    def _start(self, index: int, way: Callable[[Turn], T]) -> Turn:
-        contender = Turn(self._signals)
+    def _start(self, index: int, way: Callable[[Contender], T]) -> Contender:
+        contender = Contender(self._signals)
         with self._changed:
             self._running += 1
         # A daemon: a loser may still wait for its TCP connection when the command ends.
-        threading.Thread(target=self._follow, args=(index, way, contender), name="ssh-way", daemon=True).start()
+        threading.Thread(target=self._run_route, args=(index, way, contender), name="ssh-way", daemon=True).start()
         return contender
 
-    def _await_turn(self, contender: Turn, seconds: float) -> None:
+    def _wait_for_head_start(self, contender: Contender, seconds: float) -> None:
         with self._changed:
             for _ in range(_HEAD_STARTS):
                 has_ended = self._changed.wait_for(lambda: self._over.is_set() or not contender.has_head_start, seconds)
                 if has_ended or not contender.is_answered():
                     return
 
-    def _follow(self, index: int, way: Callable[[Turn], T], contender: Turn) -> None:
+    def _run_route(self, index: int, way: Callable[[Contender], T], contender: Contender) -> None:
         try:
-            self._finish(way(contender))
+            self._submit_result(way(contender))
         except Beaten:
             pass
         except Exception as error:
@@ -101,9 +101,9 @@ class Race(Generic[T]):
         finally:
             with self._changed:
                 self._running -= 1
-            contender.give_way()
+            contender.end_head_start()
 
-    def _finish(self, result: T) -> None:
+    def _submit_result(self, result: T) -> None:
         with self._changed:
             if not self._over.is_set():
                 self._winner = result

@@ -12,14 +12,14 @@ from sloth.model.node import Login
 from sloth.net.reconnect import Reconnect
 from sloth.ssh import download
 from sloth.ssh.channel import run_script
-from sloth.ssh.connect import Patience
-from sloth.ssh.errors import garbled
+from sloth.ssh.connect import ConnectTimeouts
+from sloth.ssh.errors import corrupted_data_error
 from sloth.ssh.frame import Frame
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
-_MAX_SILENCE = 300.0  # seconds
+_IDLE_TIMEOUT = 300.0  # seconds
 
 
 @dataclass(frozen=True)
@@ -37,8 +37,8 @@ class Reader:
     def __init__(self, login: Login, doing: str) -> None:
         self._login = login
         self._doing = doing
-        self._connector = download.Connector(Patience())
-        self._wire: Wire | None = None
+        self._connector = download.Connector(ConnectTimeouts())
+        self._wire: SshConnection | None = None
 
     def read(self, script: str, path: str) -> Output:
         """Run the script with `path` as its `$1`. After an interruption, wait, reconnect and run the script again."""
@@ -55,11 +55,11 @@ class Reader:
         self._wire = self._wire or self._connector.connect(self._login)
         pieces: list[bytes] = []
         frame = Frame(script.encode(), pieces.append, digest=True)
-        outcome = run_script(self._wire, self._login, frame, doing=self._doing, timeout=stretched(_MAX_SILENCE), path=path)
+        outcome = run_script(self._wire, self._login, frame, doing=self._doing, timeout=stretched(_IDLE_TIMEOUT), path=path)
         out = b"".join(pieces)
         digest = hashlib.sha256(out).hexdigest()
         if outcome.sha256 != digest:
-            raise garbled(self._login, self._doing, sent=outcome.sha256, received=digest, err=outcome.err)
+            raise corrupted_data_error(self._login, self._doing, sent=outcome.sha256, received=digest, err=outcome.err)
         return Output(outcome.exit, out, outcome.err.decode(errors="replace").strip())
 
     def close(self) -> None:

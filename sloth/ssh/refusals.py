@@ -10,7 +10,7 @@ from dataclasses import replace
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 
-REST_IF_REFUSED = 300.0  # seconds; a server outlives the repair of a host
+REFUSAL_BACKOFF = 300.0  # seconds; a server outlives the repair of a host
 _FRESH = 30.0  # seconds in which nobody has repaired it yet
 
 
@@ -31,19 +31,19 @@ class RefusedLogins:
         key = replace(login, patience=0.0, waits_once=False, mesh_address="")
         until, earlier = self._refusals.get(key, (0.0, None))
         if earlier and self._clock() < until and not login.is_booting and login.node not in self._admitting:
-            repeated = _copy(earlier)
-            if until - self._clock() < REST_IF_REFUSED - _FRESH:
-                repeated.detail += f"\nthat was an earlier attempt: this process waits {REST_IF_REFUSED:.0f} s before the next"
+            repeated = _copy_error(earlier)
+            if until - self._clock() < REFUSAL_BACKOFF - _FRESH:
+                repeated.detail += f"\nthat was an earlier attempt: this process waits {REFUSAL_BACKOFF:.0f} s before the next"
             raise repeated
         try:
             yield
         except ConnectError as error:
             if error.code == "connect/auth-refused" and error.where == login.node:  # else it is a jump host's
-                self._refusals[key] = (self._clock() + REST_IF_REFUSED, _copy(error))
+                self._refusals[key] = (self._clock() + REFUSAL_BACKOFF, _copy_error(error))
             raise
         self._admitting.add(login.node)
 
 
-def _copy(error: ConnectError) -> ConnectError:
+def _copy_error(error: ConnectError) -> ConnectError:
     """Copy an error, since callers add to its text."""
     return ConnectError(error.code, error.summary, detail=error.detail, where=error.where, hint=error.hint)

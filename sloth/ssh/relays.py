@@ -14,17 +14,17 @@ from sloth.errors import ConnectError
 from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.ssh.errors import RelayDown
-from sloth.ssh.refusals import REST_IF_REFUSED
+from sloth.ssh.refusals import REFUSAL_BACKOFF
 
 if TYPE_CHECKING:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
 Open = Callable[[Login, ExitStack], "Wire"]  # logs in, and leaves the closing to the stack
 
-DIAL = 4.0  # seconds for a TCP connection to a relay, and for one from there to the node
+RELAY_CONNECT_TIMEOUT = 4.0  # seconds for a TCP connection to a relay, and for one from there to the node
 _SSHD_PORT = 22
 _SPARES = 2  # nodes that have answered in this run, besides those that a login names
-_REST = 10.0  # seconds for which a relay that did not answer is left alone
+_UNREACHABLE_BACKOFF = 10.0  # seconds for which a relay that did not answer is left alone
 _MAX_SESSIONS = 8  # sshd allows ten on a connection (MaxSessions)
 _SEGMENT = 536  # bytes that fit every path of IPv4 (RFC 879)
 _CONNECTED = b"starting data transfer loop"  # what `socat -d -d` says then
@@ -35,7 +35,7 @@ class _Relay:
     """The connection to one relay, which all routes through that relay share."""
 
     connecting: threading.Lock = field(default_factory=threading.Lock)
-    wire: Wire | None = None
+    wire: SshConnection | None = None
     cleanup: ExitStack = field(default_factory=ExitStack)
     users: int = 0
     sessions: threading.Semaphore = field(default_factory=lambda: threading.Semaphore(_MAX_SESSIONS))
@@ -58,7 +58,7 @@ class Relays:
             if login.node in self._spares or len(self._spares) < _SPARES:
                 self._spares[login.node] = replace(login, mesh_address="", relays=(), patience=0.0, waits_once=False)
 
-    def list_ways(self, login: Login) -> Iterator[Login]:
+    def list_routes(self, login: Login) -> Iterator[Login]:
         """Yield a login without an address for each relay and port. This is lazy, as more nodes may respond meanwhile."""
         inside = replace(login, address="", bastion=None, proxy_command="", direct_first=False)
         for relay in self._list_relays(login):
@@ -67,7 +67,7 @@ class Relays:
                 yield replace(inside, port=port, relays=(relay,))
 
     def _list_relays(self, login: Login) -> Iterator[Login]:
-        yield from sorted(login.relays, key=lambda relay: self._find(relay).wire is None)
+        yield from sorted(login.relays, key=lambda relay: self._get_relay(relay).wire is None)
         tried = {login.node, *(relay.node for relay in login.relays)}
         with self._lock:
             spares = [spare for name, spare in self._spares.items() if name not in tried]
@@ -76,7 +76,7 @@ class Relays:
     @contextmanager
     def hold(self, login: Login) -> Iterator[_Relay]:
         """Keep the relay's connection open during the block. This does not open the connection."""
-        relay = self._find(login)
+        relay = self._get_relay(login)
         with self._lock:
             relay.users += 1
         try:
@@ -99,12 +99,12 @@ class Relays:
                 channel = _dial_with_small_segments(wire, way)
             if channel is None:
                 target = (way.mesh_address, way.port)
-                channel = wire.open_channel("direct-tcpip", target, ("127.0.0.1", 0), timeout=stretched(DIAL))
+                channel = wire.open_channel("direct-tcpip", target, ("127.0.0.1", 0), timeout=stretched(RELAY_CONNECT_TIMEOUT))
             stack.callback(channel.close)
             channel.close = stack.pop_all().close
             return channel
 
-    def _connect(self, login: Login, relay: _Relay) -> Wire:
+    def _connect(self, login: Login, relay: _Relay) -> SshConnection:
         with relay.connecting:
             if relay.wire is not None and relay.wire.is_active():
                 return relay.wire
@@ -116,16 +116,18 @@ class Relays:
                 relay.wire = self._open(login, relay.cleanup)
             except ConnectError as error:
                 relay.failure = error.summary
-                relay.rests_until = time.monotonic() + (REST_IF_REFUSED if error.code == "connect/auth-refused" else _REST)
+                relay.rests_until = time.monotonic() + (
+                    REFUSAL_BACKOFF if error.code == "connect/auth-refused" else _UNREACHABLE_BACKOFF
+                )
                 raise RelayDown(relay.failure) from error
             return relay.wire
 
-    def _find(self, login: Login) -> _Relay:
+    def _get_relay(self, login: Login) -> _Relay:
         with self._lock:
             return self._relays.setdefault(login, _Relay())
 
 
-def _dial_with_small_segments(wire: Wire, way: Login) -> Any:
+def _dial_with_small_segments(wire: SshConnection, way: Login) -> Any:
     """Connect to the node through socat on the relay, or return None if socat cannot run. Raises OSError.
 
     A forwarded connection has full-size segments. It would stall on a path that has narrowed, and only SSH can repair that.
@@ -133,13 +135,13 @@ def _dial_with_small_segments(wire: Wire, way: Login) -> Any:
     import paramiko
 
     try:
-        channel = wire.open_session(timeout=stretched(DIAL))
+        channel = wire.open_session(timeout=stretched(RELAY_CONNECT_TIMEOUT))
     except paramiko.ChannelException:
         return None
-    target = f"TCP4:{IPv4Address(way.mesh_address)}:{way.port},mss={_SEGMENT},nodelay,connect-timeout={stretched(DIAL):.0f}"
+    target = f"TCP4:{IPv4Address(way.mesh_address)}:{way.port},mss={_SEGMENT},nodelay,connect-timeout={stretched(RELAY_CONNECT_TIMEOUT):.0f}"
     with ExitStack() as stack:
         stack.callback(channel.close)
-        channel.settimeout(stretched(2 * DIAL))
+        channel.settimeout(stretched(2 * RELAY_CONNECT_TIMEOUT))
         # SSH skips the lines before its banner, so what the login shell prints only has to end with a line break.
         wire.launch(channel, f"echo; exec socat -d -d - {target}")
         said = _read_until_connected(channel)

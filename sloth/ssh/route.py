@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import paramiko
 
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
 import logging
 from collections.abc import Mapping, Sequence
@@ -25,20 +25,22 @@ from sloth.contracts.api import SERVER_NAME, ApiEndpoint
 from sloth.errors import ConnectError
 from sloth.model.limits import stretched
 from sloth.model.node import Login
-from sloth.ssh.connect import Connector, Patience
-from sloth.ssh.race import Race, Turn
-from sloth.ssh.shared_logins import Link, SharedLogins
+from sloth.ssh.connect import Connector, ConnectTimeouts
+from sloth.ssh.race import Contender, Race
+from sloth.ssh.shared_logins import SharedConnection, SharedLogins
 
 if TYPE_CHECKING:
     import socket
 
     import paramiko
 
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
 log = logging.getLogger(__name__)
 
-QUICK = Patience(total=4.0, auth=2.0, dial=4.0, slow=1)  # nothing is booting here, and there may be another control plane
+QUICK_TIMEOUTS = ConnectTimeouts(
+    total=4.0, auth=2.0, dial=4.0, slow=1
+)  # nothing is booting here, and there may be another control plane
 _HEAD_START = 1.5  # seconds before the next node is tried too
 _FORBIDDEN = 1  # RFC 4254, 5.1: administratively prohibited
 _LINGER = 15.0  # seconds that the connection outlives its last channel
@@ -58,7 +60,7 @@ class SshRoute:
         self,
         endpoints: Callable[[], Sequence[ApiEndpoint]],
         report: Callable[[str], None] = log.info,
-        patience: Patience = QUICK,
+        patience: ConnectTimeouts = QUICK_TIMEOUTS,
         *,
         explain: Callable[[ConnectError], None] = lambda _error: None,
         shared: SharedLogins | None = None,
@@ -71,11 +73,11 @@ class SshRoute:
         self._endpoints: tuple[ApiEndpoint, ...] = ()
         self._before: ApiEndpoint | None = None  # the last one that was connected to
         self._lost = ""  # what happened to the connection before this one
-        self._link: Link | None = None
-        self._users: dict[Wire, int] = {}
+        self._link: SharedConnection | None = None
+        self._users: dict[SshConnection, int] = {}
 
     @property
-    def _wire(self) -> Wire | None:
+    def _wire(self) -> SshConnection | None:
         link = self._link
         return link.wire if link else None
 
@@ -90,14 +92,14 @@ class SshRoute:
 
         lost: BaseException | None = None
         for _ in range(2):  # a connection that was lost unnoticed shows now
-            wire, endpoint = self._connected()
+            wire, endpoint = self._ensure_connection()
             try:
-                return self._through(wire, endpoint, seconds)
+                return self._open_api_channel(wire, endpoint, seconds)
             except ConnectionRefusedError:
                 raise
             except (paramiko.SSHException, EOFError, OSError) as cause:
                 lost = cause
-                self._forget(wire, endpoint)
+                self._handle_lost_connection(wire, endpoint)
         raise ConnectError(
             "kube/route-lost",
             "the SSH connection to the control plane keeps breaking",
@@ -112,9 +114,9 @@ class SshRoute:
     def close(self) -> None:
         """Close the SSH connection with all its channels, unless the connection is shared."""
         with self._lock:
-            self._drop()
+            self._release_link()
 
-    def _through(self, wire: Wire, endpoint: ApiEndpoint, seconds: float) -> socket.socket:
+    def _open_api_channel(self, wire: SshConnection, endpoint: ApiEndpoint, seconds: float) -> socket.socket:
         import paramiko
 
         refused: list[str] = []
@@ -123,7 +125,7 @@ class SshRoute:
                 channel = wire.open_channel("direct-tcpip", target, ("127.0.0.1", 0), timeout=seconds)
             except paramiko.ChannelException as cause:
                 if cause.code == _FORBIDDEN:
-                    raise _forbids(endpoint.login, cause) from cause
+                    raise _forwarding_forbidden_error(endpoint.login, cause) from cause
                 refused.append(f"{target[0]} port {target[1]}: {cause.text}")
             except paramiko.SSHException as cause:
                 # Paramiko keeps one reason for a whole connection: of two refusals at once, one comes without it.
@@ -135,30 +137,30 @@ class SshRoute:
                     self._users[wire] = self._users.get(wire, 0) + 1
                 return Bridge(wire, channel, lambda: self._over(wire)).near
         if len(self._endpoints) > 1:
-            self._forget(wire, endpoint)  # the mesh may be broken there
+            self._handle_lost_connection(wire, endpoint)  # the mesh may be broken there
         # Not final: it may just be starting.
         raise ConnectionRefusedError(f"no API server responds on {endpoint.login.node} ({', '.join(refused)})")
 
-    def _connected(self) -> tuple[Wire, ApiEndpoint]:
+    def _ensure_connection(self) -> tuple[SshConnection, ApiEndpoint]:
         """The SSH connection; opens one if necessary. Raises ConnectError."""
         with self._lock:
-            if self._wire is not None and (not self._wire.is_active() or self._wire.silence > DEAF):
-                self._pass_over(f"{self._endpoints[0].login.node}: the SSH connection was lost")
+            if self._wire is not None and (not self._wire.is_active() or self._wire.silence > DEAD_CONNECTION_SECONDS):
+                self._rotate_to_next_node(f"{self._endpoints[0].login.node}: the SSH connection was lost")
             if not self._endpoints:
                 self._endpoints = tuple(self._find())
             if self._link is None:
-                self._link = self._first()
+                self._link = self._connect_to_first_node()
             return self._link.wire, self._endpoints[0]
 
-    def _first(self) -> Link:
+    def _connect_to_first_node(self) -> SharedConnection:
         """Log in to the first node that accepts; skipped nodes move to the end of the list. Raises ConnectError.
 
         Each node has a head start on the next, so a silent one costs no timeout.
         """
-        race: Race[tuple[ApiEndpoint, Link]] = Race(self._discard)
+        race: Race[tuple[ApiEndpoint, SharedConnection]] = Race(self._release_late_link)
         won = race.run((partial(self._log_in, endpoint), stretched(_HEAD_START)) for endpoint in self._endpoints)
         if won is not None:
-            return self._adopt(*won, race.failures)
+            return self._adopt_winner(*won, race.failures)
         failures = [error for _, error in sorted(race.failures.items()) if isinstance(error, ConnectError)]
         for error in race.failures.values():
             if not isinstance(error, ConnectError):
@@ -173,13 +175,13 @@ class SshRoute:
         self._explain(failure)
         raise failure
 
-    def _log_in(self, endpoint: ApiEndpoint, _turn: Turn) -> tuple[ApiEndpoint, Link]:
+    def _log_in(self, endpoint: ApiEndpoint, _turn: Contender) -> tuple[ApiEndpoint, SharedConnection]:
         return endpoint, self._shared.connect(endpoint.login, self._connector)
 
-    def _discard(self, late: tuple[ApiEndpoint, Link]) -> None:
+    def _release_late_link(self, late: tuple[ApiEndpoint, SharedConnection]) -> None:
         self._shared.release(late[1])
 
-    def _adopt(self, endpoint: ApiEndpoint, link: Link, failures: Mapping[int, Exception]) -> Link:
+    def _adopt_winner(self, endpoint: ApiEndpoint, link: SharedConnection, failures: Mapping[int, Exception]) -> SharedConnection:
         """Move the node that won the race to the front of the list, and report why the nodes before it were skipped."""
         position = self._endpoints.index(endpoint)
         reasons = [_describe_skip(skipped, failures.get(index)) for index, skipped in enumerate(self._endpoints[:position])]
@@ -190,39 +192,39 @@ class SshRoute:
         self._endpoints = (*self._endpoints[position:], *self._endpoints[:position])
         return link
 
-    def _forget(self, wire: Wire, endpoint: ApiEndpoint) -> None:
+    def _handle_lost_connection(self, wire: SshConnection, endpoint: ApiEndpoint) -> None:
         with self._lock:
             if self._wire is wire:
-                self._pass_over(f"{endpoint.login.node}: the SSH connection was lost")
+                self._rotate_to_next_node(f"{endpoint.login.node}: the SSH connection was lost")
 
-    def _pass_over(self, why: str) -> None:
+    def _rotate_to_next_node(self, why: str) -> None:
         """Move this node to the end of the list. Needs the lock."""
         self._lost = why
-        self._drop(has_failed=True)
+        self._release_link(has_failed=True)
         self._endpoints = (*self._endpoints[1:], *self._endpoints[:1])
 
-    def _drop(self, *, has_failed: bool = False) -> None:
+    def _release_link(self, *, has_failed: bool = False) -> None:
         link, self._link = self._link, None
         if link is not None:
             self._shared.release(link, has_failed=has_failed)
 
-    def _over(self, wire: Wire) -> None:
+    def _over(self, wire: SshConnection) -> None:
         """Count a closed channel. Some time after the last channel has closed, the SSH connection is closed too."""
         with self._count:
             self._users[wire] -= 1
             idle = not self._users[wire]
         if idle:
-            timer = threading.Timer(_LINGER, self._rest, (wire,))
+            timer = threading.Timer(_LINGER, self._close_if_idle, (wire,))
             timer.daemon = True
             timer.start()
 
-    def _rest(self, wire: Wire) -> None:
+    def _close_if_idle(self, wire: SshConnection) -> None:
         with self._lock, self._count:
             if self._users.get(wire):
                 return
             self._users.pop(wire, None)
             if self._wire is wire:
-                self._drop()
+                self._release_link()
 
 
 def _describe_skip(endpoint: ApiEndpoint, failure: Exception | None) -> str:
@@ -233,7 +235,7 @@ def _describe_skip(endpoint: ApiEndpoint, failure: Exception | None) -> str:
     )
 
 
-def _forbids(login: Login, cause: paramiko.ChannelException) -> ConnectError:
+def _forwarding_forbidden_error(login: Login, cause: paramiko.ChannelException) -> ConnectError:
     return ConnectError(
         "kube/route-forbidden",
         f"{login.node}: its SSH server does not forward connections",
@@ -249,22 +251,22 @@ _BLOCK = 64 * 1024  # bytes
 _TICK = 15.0  # seconds between looks at the connection while nothing comes or goes
 
 
-DEAF = 75.0  # seconds of silence after which an SSH connection counts as dead; a living one answers every 30 s
+DEAD_CONNECTION_SECONDS = 75.0  # seconds of silence after which an SSH connection counts as dead; a living one answers every 30 s
 
 
 class Bridge:
     """Copies data between an SSH channel and a socket pair. When either side ends, both are closed and `over` is called once."""
 
-    def __init__(self, wire: Wire, channel: paramiko.Channel, over: Callable[[], None]) -> None:
+    def __init__(self, wire: SshConnection, channel: paramiko.Channel, over: Callable[[], None]) -> None:
         self._wire, self._channel, self._over = wire, channel, over
         self.near, self._far = socket.socketpair()
         self._left = 2  # threads
         self._lock = threading.Lock()
         channel.settimeout(_TICK)
-        for work in (self._inward, self._outward):
-            threading.Thread(target=self._carry, args=(work,), name="ssh-bridge", daemon=True).start()
+        for work in (self._copy_channel_to_socket, self._copy_socket_to_channel):
+            threading.Thread(target=self._run_copy_loop, args=(work,), name="ssh-bridge", daemon=True).start()
 
-    def _carry(self, work: Callable[[], None]) -> None:
+    def _run_copy_loop(self, work: Callable[[], None]) -> None:
         import paramiko
 
         try:
@@ -274,7 +276,7 @@ class Bridge:
         finally:
             self._end()
 
-    def _inward(self) -> None:
+    def _copy_channel_to_socket(self) -> None:
         while True:
             try:
                 data = self._channel.recv(_BLOCK)
@@ -285,7 +287,7 @@ class Bridge:
                 return
             self._far.sendall(data)
 
-    def _outward(self) -> None:
+    def _copy_socket_to_channel(self) -> None:
         while data := self._far.recv(_BLOCK):
             view = memoryview(data)
             while view:
@@ -300,7 +302,7 @@ class Bridge:
 
     def _check_alive(self) -> None:
         """Raise EOFError if the host was silent for so long that the connection counts as dead."""
-        if self._wire.silence > DEAF:
+        if self._wire.silence > DEAD_CONNECTION_SECONDS:
             raise EOFError
 
     def _end(self) -> None:

@@ -15,13 +15,13 @@ from sloth.model.limits import stretched
 from sloth.model.node import Login
 from sloth.model.step import Ask, Feed, Result, Step, Upload, Wait
 from sloth.ssh.channel import run_script
-from sloth.ssh.connect import Connector, Patience
-from sloth.ssh.errors import flooded, lost
+from sloth.ssh.connect import Connector, ConnectTimeouts
+from sloth.ssh.errors import connection_lost_error, too_much_output_error
 from sloth.ssh.frame import Frame, Outcome
-from sloth.ssh.interactive import Streams, interact
+from sloth.ssh.interactive import Streams, attach_streams
 from sloth.ssh.shared_logins import SharedLogins, get_shared_logins
-from sloth.ssh.silent import SilentNodes
-from sloth.ssh.upload import UploadMeter, as_step, is_absent, receiver
+from sloth.ssh.silent import UnreachableNodes
+from sloth.ssh.upload import UploadMeter, is_upload_needed, render_receive_script, to_batch_step
 
 _GRACE = 90.0  # seconds of silence beyond the steps' own times: the node ends overdue steps, this ends a hung node
 
@@ -30,13 +30,13 @@ class SshSession:
     """A persistent connection to one node with a verified host key. Not thread-safe."""
 
     def __init__(
-        self, login: Login, connector: Connector, silent: SilentNodes | None = None, shared: SharedLogins | None = None
+        self, login: Login, connector: Connector, silent: UnreachableNodes | None = None, shared: SharedLogins | None = None
     ) -> None:
         """Connect. Raises ConnectError."""
         self._login = login
         self._connector = connector
         self.round_trips = 0  # commands sent to the node
-        self._silent = silent or SilentNodes()
+        self._silent = silent or UnreachableNodes()
         self._shared = shared or SharedLogins()
         with self._silent.attempt(login):
             self._link = self._shared.connect(login, connector)
@@ -50,18 +50,18 @@ class SshSession:
         Raises ConnectError, or StepError if the time or output limit is exceeded.
         """
         if len(steps) == 1 and isinstance(steps[0], Feed):
-            return [self._feed(steps[0])]
+            return [self._run_feed_step(steps[0])]
         done: list[Result] = []
-        meter = UploadMeter(steps, self._batch)
+        meter = UploadMeter(steps, self._run_batch)
         while len(done) < len(steps):
-            done += self._batch([as_step(step) for step in steps[len(done) :]])
+            done += self._run_batch([to_batch_step(step) for step in steps[len(done) :]])
             upload = steps[len(done) - 1]
-            if not isinstance(upload, Upload) or not is_absent(done[-1]):
+            if not isinstance(upload, Upload) or not is_upload_needed(done[-1]):
                 break
-            done[-1] = self._send(upload, meter.read_pieces(len(done) - 1))
+            done[-1] = self._upload_file(upload, meter.read_pieces(len(done) - 1))
             if not done[-1].ok:
                 break
-        if done and not shell.failed(steps[len(done) - 1], done[-1]):
+        if done and not shell.has_failed(steps[len(done) - 1], done[-1]):
             meter.finish()
         relay = self._link.wire.relay
         return [replace(result, through=relay) for result in done] if relay else done
@@ -75,7 +75,7 @@ class SshSession:
             self._shared.release(self._link, has_failed=self._has_failed)
 
     @contextmanager
-    def _take_turn(self) -> Iterator[None]:
+    def _reserve_connection(self) -> Iterator[None]:
         """Reserve the connection for one command, or log in again if another session's command is running."""
         if not self._link.command.acquire(blocking=False):
             busy, self._link = self._link, self._shared.connect(self._login, self._connector, is_private=True)
@@ -91,49 +91,51 @@ class SshSession:
             self._is_busy = False
             self._link.command.release()
 
-    def _batch(self, steps: Sequence[Step]) -> list[Result]:
+    def _run_batch(self, steps: Sequence[Step]) -> list[Result]:
         # Two batches that change things never work on a node at once, even if the first one's connection was lost.
         changes = any(not isinstance(step, (Ask, Wait)) for step in steps)
         if changes:
             self._shared.withdraw_all()
-        program = shell.render(steps, lock=self._login.node if changes else "")
+        program = shell.render_batch(steps, lock=self._login.node if changes else "")
         doing = ", ".join(step.title for step in steps[:3]) + (" …" if len(steps) > 3 else "")
-        limit = (2 * len(steps) + 1) * shell.LIMIT
-        seconds = shell.longest_silence(steps, locked=changes)
+        limit = (2 * len(steps) + 1) * shell.MAX_OUTPUT_BYTES
+        seconds = shell.compute_hang_timeout(steps, locked=changes)
         observe = step_observer.get()
 
         def follow(piece: bytes) -> None:
-            if step := shell.find_running(steps, piece):
+            if step := shell.find_running_step(steps, piece):
                 observe(step)
 
-        outcome, out = self._exchange(program, None, seconds, limit, doing, follow=follow)
+        outcome, out = self._run_and_collect(program, None, seconds, limit, doing, follow=follow)
         try:
-            return shell.parse(steps, out)
-        except shell.Truncated as cause:
-            raise lost(
+            return shell.parse_batch_output(steps, out)
+        except shell.TruncatedOutput as cause:
+            raise connection_lost_error(
                 self._login,
                 steps[max(cause.begun, 1) - 1].title,
                 f"the remote shell exited early, with status {outcome.exit}",
                 outcome.err,
             ) from cause
 
-    def _feed(self, step: Feed) -> Result:
+    def _run_feed_step(self, step: Feed) -> Result:
         data = [step.data] if step.data else None
-        outcome, out = self._exchange(os.fsencode(step.run), data, shell.seconds_for(step), shell.LIMIT, step.title)
+        outcome, out = self._run_and_collect(
+            os.fsencode(step.run), data, shell.get_step_timeout(step), shell.MAX_OUTPUT_BYTES, step.title
+        )
         said, err = (text.decode(errors="replace").rstrip("\n") for text in (out, outcome.err))
         return Result(exit=outcome.exit, out=said, err=err)
 
-    def _send(self, step: Upload, pieces: Iterable[bytes]) -> Result:
+    def _upload_file(self, step: Upload, pieces: Iterable[bytes]) -> Result:
         """Send the file. It appears under its name only if its digest is correct."""
         if not os.access(step.source, os.R_OK):
             return Result(exit=66, err=f"cannot read the local file {step.source}")
-        script = os.fsencode(receiver(step))
+        script = os.fsencode(render_receive_script(step))
         start = time.monotonic()
-        outcome, _ = self._exchange(script, pieces, shell.seconds_for(step), shell.LIMIT, step.title)
+        outcome, _ = self._run_and_collect(script, pieces, shell.get_step_timeout(step), shell.MAX_OUTPUT_BYTES, step.title)
         err = outcome.err.decode(errors="replace").rstrip("\n")
         return Result(exit=outcome.exit, err=err, changed=True, seconds=time.monotonic() - start)
 
-    def _exchange(
+    def _run_and_collect(
         self,
         script: bytes,
         data: Iterable[bytes] | None,
@@ -149,11 +151,11 @@ class SshSession:
             out.extend(piece)
             follow(piece)
             if len(out) > limit:
-                raise flooded(self._login, doing, limit)
+                raise too_much_output_error(self._login, doing, limit)
 
         self.round_trips += 1
         timeout = seconds + stretched(_GRACE)
-        with self._silent.attempt(self._login), self._take_turn():
+        with self._silent.attempt(self._login), self._reserve_connection():
             outcome = run_script(self._link.wire, self._login, Frame(script, collect), doing=doing, timeout=timeout, data=data)
         self._silent.note_answer(self._login)
         return outcome, bytes(out)
@@ -162,9 +164,9 @@ class SshSession:
 class SshTransport:
     """Creates SSH sessions. One instance is shared by all threads of a run."""
 
-    def __init__(self, patience: Patience | None = None) -> None:
-        self._connector = Connector(patience or Patience())
-        self._silent = SilentNodes()
+    def __init__(self, patience: ConnectTimeouts | None = None) -> None:
+        self._connector = Connector(patience or ConnectTimeouts())
+        self._silent = UnreachableNodes()
         self._shared = get_shared_logins()
 
     def open(self, login: Login) -> SshSession:
@@ -172,12 +174,12 @@ class SshTransport:
         return SshSession(login, self._connector, self._silent, self._shared)
 
 
-def interactive(login: Login, command: str, streams: Streams, patience: Patience | None = None) -> int:
+def interactive(login: Login, command: str, streams: Streams, patience: ConnectTimeouts | None = None) -> int:
     """Run a login shell or a command (shell text) on these streams; returns its exit code. Raises ConnectError."""
-    connector = Connector(patience or Patience())
+    connector = Connector(patience or ConnectTimeouts())
     wire = connector.connect(login)
     try:
-        return interact(wire, login, command, streams)
+        return attach_streams(wire, login, command, streams)
     finally:
         wire.end()
         connector.release(login)

@@ -13,16 +13,16 @@ from sloth.model.node import Login
 
 if TYPE_CHECKING:
     from sloth.ssh.connect import Connector
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
-_MAX_SILENCE = 10.0  # seconds, after which a new login is the quicker way to learn whether the host is still there
+_MAX_IDLE_SECONDS = 10.0  # seconds, after which a new login is the quicker way to learn whether the host is still there
 
 
 @dataclass(eq=False)
-class Link:
+class SharedConnection:
     """A connection with the number of its users."""
 
-    wire: Wire
+    wire: SshConnection
     login: Login
     connector: Connector
     users: int = 1
@@ -35,29 +35,29 @@ class SharedLogins:
     def __init__(self, *, is_sharing: bool = False) -> None:
         self._is_sharing = is_sharing
         self._lock = threading.Lock()
-        self._offered: dict[Login, Link] = {}
+        self._offered: dict[Login, SharedConnection] = {}
 
-    def connect(self, login: Login, connector: Connector, *, is_private: bool = False) -> Link:
+    def connect(self, login: Login, connector: Connector, *, is_private: bool = False) -> SharedConnection:
         """Return a connection, which the caller must release. Raises ConnectError.
 
         A login without `waits_once` follows a boot or a new key or firewall, so it must prove that the way in still works.
         """
-        key = _identify(login)
+        key = _sharing_key(login)
         with self._lock:
             link = self._offered.get(key) if login.waits_once and not is_private else None
-            if link and link.wire.is_active() and link.wire.silence < _MAX_SILENCE:
+            if link and link.wire.is_active() and link.wire.silence < _MAX_IDLE_SECONDS:
                 link.users += 1
                 return link
-        link = Link(connector.connect(login), login, connector)
+        link = SharedConnection(connector.connect(login), login, connector)
         with self._lock:
             if self._is_sharing and not is_private:
                 self._withdraw(key)
                 self._offered[key] = link
         return link
 
-    def release(self, link: Link, *, has_failed: bool = False) -> None:
+    def release(self, link: SharedConnection, *, has_failed: bool = False) -> None:
         """Stop using a connection. With `has_failed`, the connection is not offered to further users."""
-        key = _identify(link.login)
+        key = _sharing_key(link.login)
         with self._lock:
             link.users -= 1
             if self._offered.get(key) is not link:
@@ -80,11 +80,11 @@ class SharedLogins:
             _end_if_unused(link)
 
 
-def _identify(login: Login) -> Login:
+def _sharing_key(login: Login) -> Login:
     return replace(login, patience=0.0, waits_once=False)
 
 
-def _end_if_unused(link: Link) -> None:
+def _end_if_unused(link: SharedConnection) -> None:
     if not link.users:
         link.wire.end()
         link.connector.release(link.login)

@@ -12,7 +12,7 @@ from sloth.errors import SlothError, is_silence
 from sloth.model.limits import stretched
 from sloth.model.node import Login
 
-_KEPT = 300.0  # seconds; in a long command the node may have been repaired since
+_FAILURE_LIFETIME = 300.0  # seconds; in a long command the node may have been repaired since
 _HUNG = 30.0  # seconds; a connection that is lost sooner has broken, and is worth another try
 
 
@@ -22,7 +22,7 @@ class _Failure(NamedTuple):
     error: SlothError
 
 
-class SilentNodes:
+class UnreachableNodes:
     """The nodes that have timed out. Thread-safe if each node is used by one thread at a time.
 
     A node that has answered once is never given up: it may be restarting, or have work that must be undone.
@@ -48,7 +48,7 @@ class SilentNodes:
         way = replace(login, patience=0.0, waits_once=False)  # another address, host key or relay is worth a new try
         began = self._clock()
         earlier = self._failures.get(login.node)
-        if login.waits_once and earlier and earlier.way == way and began - earlier.at < stretched(_KEPT):
+        if login.waits_once and earlier and earlier.way == way and began - earlier.at < stretched(_FAILURE_LIFETIME):
             raise earlier.error
         try:
             yield

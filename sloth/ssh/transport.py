@@ -33,7 +33,7 @@ class HandshakeTimeout(paramiko.SSHException):
     """The key exchange timed out."""
 
 
-class Packets(Packetizer):
+class TimedPacketizer(Packetizer):
     """Records when data last arrived, and times the handshake without a thread."""
 
     def __init__(self, sock: Any) -> None:
@@ -60,10 +60,10 @@ class Packets(Packetizer):
         return message
 
 
-class Wire(paramiko.Transport):
+class SshConnection(paramiko.Transport):
     """One SSH connection. After `handshake` it is encrypted, and the caller must check the host key."""
 
-    packetizer: Packets
+    packetizer: TimedPacketizer
     relay = ""  # the node through which it runs, if it leads to a mesh address
     _active_check_timeout = 1.0  # seconds a read waits before it looks whether it is still wanted
     _preferred_ciphers = (
@@ -82,7 +82,7 @@ class Wire(paramiko.Transport):
 
     def __init__(self, sock: Any, key_types: Sequence[str], banner_timeout: float = _BANNER_TIMEOUT) -> None:
         """Wrap `sock`. `key_types` are the host key algorithms to negotiate; if empty, all that paramiko supports."""
-        super().__init__(sock, packetizer_class=Packets)
+        super().__init__(sock, packetizer_class=TimedPacketizer)
         self.banner_timeout = self.handshake_timeout = banner_timeout
         if key_types:
             self._preferred_keys = tuple(key_types)

@@ -8,7 +8,7 @@ from pathlib import Path
 from shlex import quote
 
 from sloth.contracts.transport import upload_observer
-from sloth.engine.shell import upload_check
+from sloth.engine.shell import build_upload_check
 from sloth.model.step import Result, Step, Upload
 
 _ABSENT = "sloth:absent"
@@ -23,20 +23,20 @@ _DIGEST_WRONG = 65  # sysexits(3): the data are not as promised
 _PIECE = 256 * 1024  # bytes read from a local file at a time; progress advances by as much
 
 
-def as_step(step: Step) -> Step:
+def to_batch_step(step: Step) -> Step:
     """Convert an upload to a batch step that stops the batch if the file is missing or differs. Other steps stay unchanged."""
     if not isinstance(step, Upload):
         return step
-    check = upload_check(step)
+    check = build_upload_check(step)
     return replace(check, run=f"{{ {check.run}\n}} || {{ echo {_ABSENT}; exit {_ABSENT_EXIT}; }}", check=True)
 
 
-def is_absent(result: Result) -> bool:
+def is_upload_needed(result: Result) -> bool:
     """Whether the batch stopped because the file must be sent."""
     return result.exit == _ABSENT_EXIT and result.out == _ABSENT
 
 
-def receiver(step: Upload) -> str:
+def render_receive_script(step: Upload) -> str:
     """Shell text that stores standard input. The file appears under its name only if its digest is correct."""
     path, folder = quote(step.path), quote(str(Path(step.path).parent))
     return (
@@ -63,7 +63,7 @@ class UploadMeter:
             self._later_sizes = self._measure_absent_files(after=index)
         later = sum(size for at, size in self._later_sizes.items() if at > index)
         upload = self._uploads[index]
-        return self._read_counting(upload.source, due=self._sent + _measure(upload) + later)
+        return self._read_with_progress(upload.source, due=self._sent + _get_source_size(upload) + later)
 
     def finish(self) -> None:
         """Report that nothing more is due: a step of the batch may have made a file unnecessary."""
@@ -74,10 +74,10 @@ class UploadMeter:
         later = {index: upload for index, upload in self._uploads.items() if index > after}
         if not later:
             return {}
-        answers = self._run_batch([upload_check(upload) for upload in later.values()])
-        return {index: _measure(later[index]) for index, answer in zip(later, answers, strict=True) if not answer.ok}
+        answers = self._run_batch([build_upload_check(upload) for upload in later.values()])
+        return {index: _get_source_size(later[index]) for index, answer in zip(later, answers, strict=True) if not answer.ok}
 
-    def _read_counting(self, path: str, *, due: int) -> Iterator[bytes]:
+    def _read_with_progress(self, path: str, *, due: int) -> Iterator[bytes]:
         self._observe(self._sent, due)
         with Path(path).open("rb") as file:
             while piece := file.read(_PIECE):
@@ -86,7 +86,7 @@ class UploadMeter:
                 self._observe(self._sent, due)
 
 
-def _measure(upload: Upload) -> int:
+def _get_source_size(upload: Upload) -> int:
     try:
         return Path(upload.source).stat().st_size
     except OSError:  # the step fails with that reason when its turn comes

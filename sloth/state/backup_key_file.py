@@ -14,16 +14,16 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from sloth.backup.certificate import fingerprint, list_replaced
-from sloth.backup.place import Place
-from sloth.backup.record import Keys, keyring, with_keyring
+from sloth.backup.certificate import compute_fingerprint, list_replaced_fingerprints
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import Keys, get_keyring, with_merged_keys
 from sloth.backup.seal import is_sealed, with_seal
 from sloth.files.prepared_types import prepare
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.state import crypt
 from sloth.state.encryption import UNREADABLE
-from sloth.state.record_json import dump, parse
+from sloth.state.record_json import dump_record, parse_record
 
 _SUFFIX = ".keys"
 
@@ -56,12 +56,12 @@ def parse_key_file(text: bytes) -> KeyFile:
         return KeyFile()
 
 
-def read_own_key_file(location: Place, record: Record) -> KeyFile:
+def read_own_key_file(location: BackupLocation, record: Record) -> KeyFile:
     """Return the file of the current backup key, or an empty file unless that key has sealed it. Raises StateError."""
-    ring = keyring(record)[:1]
+    ring = get_keyring(record)[:1]
     if not (ring and ring[0].key):
         return KeyFile()
-    name = _name_file(record.cluster, fingerprint(ring[0].certificate))
+    name = _key_file_name(record.cluster, compute_fingerprint(ring[0].certificate))
     text = location.read(name)
     with suppress(ValueError, AttributeError):
         if is_sealed(json.loads(text), name, ring):
@@ -70,7 +70,7 @@ def read_own_key_file(location: Place, record: Record) -> KeyFile:
 
 
 def update_key_file(
-    location: Place,
+    location: BackupLocation,
     record: Record,
     *,
     team: Collection[str],
@@ -82,12 +82,12 @@ def update_key_file(
 
     With `only_passphrase`, the passphrases of earlier calls stop opening the file.
     """
-    ring, stored = keyring(record), read_own_key_file(location, record)
+    ring, stored = get_keyring(record), read_own_key_file(location, record)
     wanted = replace(
         stored,
-        team=_select_readers(team),
-        operators=_select_readers({*stored.operators, *own}.difference(team)),
-        keys=tuple(fingerprint(keys.certificate) for keys in ring if keys.key),
+        team=_select_age_recipients(team),
+        operators=_select_age_recipients({*stored.operators, *own}.difference(team)),
+        keys=tuple(compute_fingerprint(keys.certificate) for keys in ring if keys.key),
         rotated_at=max(stored.rotated_at, record.rotated_at),
     )
     others = tuple(each for each in stored.for_passphrases if not (passphrase and _open_with_passphrase(each, passphrase)))
@@ -96,14 +96,14 @@ def update_key_file(
         others = ()
     elif wanted == stored and not lacks_passphrase:
         return stored
-    plain = dump(with_keyring(Record(cluster=record.cluster), ring))
+    plain = dump_record(with_merged_keys(Record(cluster=record.cluster), ring))
     added = [base64.b64encode(crypt.seal(plain, passphrase, {})).decode()] if passphrase else []
     wanted = replace(wanted, for_ssh=_encrypt_for_ssh(plain, wanted.readers), for_passphrases=(*others, *added))
-    name = _name_file(record.cluster, wanted.keys[0])
+    name = _key_file_name(record.cluster, wanted.keys[0])
     location.write(name, json.dumps(with_seal(msgspec.to_builtins(wanted), name, ring[0])).encode() + b"\n")
     if not stored.keys and (wanted.readers or wanted.for_passphrases):  # otherwise only the old file still opens older backups
-        for replaced in list_replaced(ring[0].certificate):
-            location.delete(_name_file(record.cluster, replaced))
+        for replaced in list_replaced_fingerprints(ring[0].certificate):
+            location.delete(_key_file_name(record.cluster, replaced))
     return wanted
 
 
@@ -118,12 +118,12 @@ def open_with_ssh_key(file: KeyFile, private_key: Secret) -> Sequence[Keys]:
 
     try:
         identity = pyrage.ssh.Identity.from_buffer(private_key.reveal().encode())
-        return keyring(parse(pyrage.decrypt(base64.b64decode(file.for_ssh), [identity])))
+        return get_keyring(parse_record(pyrage.decrypt(base64.b64decode(file.for_ssh), [identity])))
     except (pyrage.IdentityError, pyrage.DecryptError, OSError, *UNREADABLE):
         return ()
 
 
-def list_proven(ring: Sequence[Keys]) -> Iterator[str]:
+def list_proven_fingerprints(ring: Sequence[Keys]) -> Iterator[str]:
     """Yield the fingerprints of the certificates whose private keys are in the ring. A certificate alone is public."""
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
     from cryptography.x509 import load_pem_x509_certificate
@@ -132,15 +132,15 @@ def list_proven(ring: Sequence[Keys]) -> Iterator[str]:
         with suppress(*UNREADABLE):
             public = load_pem_x509_certificate(keys.certificate.encode()).public_key()
             if keys.key and load_pem_private_key(keys.key.reveal().encode(), None).public_key() == public:
-                yield fingerprint(keys.certificate)
+                yield compute_fingerprint(keys.certificate)
 
 
-def _name_file(cluster: str, key: str) -> str:
+def _key_file_name(cluster: str, key: str) -> str:
     """Return a file name that contains `key`, so that a new cluster of the same name does not overwrite older backups' keys."""
     return f"{cluster}-{key[:16]}{_SUFFIX}"
 
 
-def _select_readers(keys: Collection[str]) -> tuple[str, ...]:
+def _select_age_recipients(keys: Collection[str]) -> tuple[str, ...]:
     """Keep the keys for which age can encrypt, which excludes ECDSA keys and hardware tokens."""
     readers = []
     for key in sorted(keys):
@@ -162,6 +162,6 @@ def _encrypt_for_ssh(plain: bytes, readers: Collection[str]) -> str:
 
 def _open_with_passphrase(text: str, passphrase: Secret) -> Sequence[Keys]:
     try:
-        return keyring(parse(crypt.unseal(crypt.split(base64.b64decode(text)), passphrase)))
+        return get_keyring(parse_record(crypt.unseal(crypt.parse_sealed(base64.b64decode(text)), passphrase)))
     except UNREADABLE:
         return ()

@@ -22,10 +22,10 @@ def vault_in(root: Path) -> Vault:
         return seal(plain, passphrase(root), about)
 
     def reopen(blob: bytes) -> tuple[Mapping[str, Any], bytes]:
-        from sloth.state.crypt import split, unseal
+        from sloth.state.crypt import parse_sealed, unseal
         from sloth.state.passphrase import passphrase
 
-        taken = split(blob)
+        taken = parse_sealed(blob)
         return taken.header, unseal(taken, passphrase(root))
 
     return Vault(root / "connections", close, reopen, replace_file)

@@ -22,12 +22,12 @@ from functools import lru_cache
 from typing import Any, Protocol
 
 from sloth.model.secret import Secret
-from sloth.state.passphrase import KEY_PREFIX, readings
+from sloth.state.passphrase import KEY_PREFIX, list_passphrase_encodings
 
 MAGIC = "sloth-record"
-_COST = 1 << 16  # scrypt's N: 64 MiB, about 0.2 s; derived once per run (RFC 7914; OWASP's password storage guidance)
-_OLD_COST = 1 << 15  # where the header does not say
-_WORST_COST = 1 << 20  # 1 GiB; a header that asks for more is not followed
+_SCRYPT_COST = 1 << 16  # scrypt's N: 64 MiB, about 0.2 s; derived once per run (RFC 7914; OWASP's password storage guidance)
+_OLD_SCRYPT_COST = 1 << 15  # where the header does not say
+_MAX_SCRYPT_COST = 1 << 20  # 1 GiB; a header that asks for more is not followed
 
 
 class Unsealable(Exception):
@@ -79,35 +79,35 @@ def seal(plain: bytes, keys: Keys, about: dict[str, Any], *, like: Sealed | None
     """Encrypt `plain`. `about` stays readable but is authenticated. Passing `like` reuses its salt, and so its derived key."""
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-    how = _as_before(keys, like) or _new_key_settings(keys)
-    key, check = next(_keys_and_checks(keys, how))
+    how = _reuse_key_settings(keys, like) or _new_key_settings(keys)
+    key, check = next(_derive_candidate_keys(keys, how))
     nonce = os.urandom(12)  # random: fewer than 2^32 records under one key (NIST SP 800-38D)
-    header = {"magic": MAGIC, **about, **how, "nonce": _text(nonce), "check": _text(check)}
-    body = AESGCM(key).encrypt(nonce, plain, _line(header))
-    return _line({**header, "digest": _digest(header, body)}) + body
+    header = {"magic": MAGIC, **about, **how, "nonce": _to_base64(nonce), "check": _to_base64(check)}
+    body = AESGCM(key).encrypt(nonce, plain, _encode_header(header))
+    return _encode_header({**header, "digest": _digest(header, body)}) + body
 
 
-def _kind(keys: Keys) -> dict[str, Any]:
+def _get_kdf_settings(keys: Keys) -> dict[str, Any]:
     if not isinstance(keys, Secret):
         return {"kdf": "kms", "kms": keys.name}
-    return {"kdf": "hkdf"} if keys.reveal().startswith(KEY_PREFIX) else {"kdf": "scrypt", "cost": _COST}
+    return {"kdf": "hkdf"} if keys.reveal().startswith(KEY_PREFIX) else {"kdf": "scrypt", "cost": _SCRYPT_COST}
 
 
 def _new_key_settings(keys: Keys) -> dict[str, Any]:
-    how = {**_kind(keys), "salt": _text(os.urandom(16))}
+    how = {**_get_kdf_settings(keys), "salt": _to_base64(os.urandom(16))}
     if not isinstance(keys, Secret):
-        how["wrapped"] = _text(keys.fresh()[1])
+        how["wrapped"] = _to_base64(keys.fresh()[1])
     return how
 
 
-def _as_before(keys: Keys, like: Sealed | None) -> dict[str, Any] | None:
-    kind = _kind(keys)
+def _reuse_key_settings(keys: Keys, like: Sealed | None) -> dict[str, Any] | None:
+    kind = _get_kdf_settings(keys)
     if like is None or any(like.header.get(name) != value for name, value in kind.items()):
         return None
     return {**kind, **{name: like.header[name] for name in ("salt", "wrapped") if name in like.header}}
 
 
-def split(blob: bytes) -> Sealed:
+def parse_sealed(blob: bytes) -> Sealed:
     """Split an encrypted file into its header and body. Raises Unsealable if it is malformed or its digest shows a change."""
     line, newline, body = blob.partition(b"\n")
     try:
@@ -119,9 +119,9 @@ def split(blob: bytes) -> Sealed:
     line += newline
     if "digest" in header:
         digest = header.pop("digest")
-        if digest != _digest(header, body) or line != _line({**header, "digest": digest}):
+        if digest != _digest(header, body) or line != _encode_header({**header, "digest": digest}):
             raise Unsealable("it is truncated or was changed")
-        line = _line(header)
+        line = _encode_header(header)
     return Sealed(header=header, line=line, body=body)
 
 
@@ -132,7 +132,7 @@ def unseal(sealed: Sealed, keys: Keys) -> bytes:
 
     try:
         nonce, check = (base64.b64decode(sealed.header[name], validate=True) for name in ("nonce", "check"))
-        for key, ours in _keys_and_checks(keys, sealed.header):
+        for key, ours in _derive_candidate_keys(keys, sealed.header):
             if hmac.compare_digest(check, ours):
                 return AESGCM(key).decrypt(nonce, sealed.body, sealed.line)
         raise WrongPassphrase("it was encrypted with another passphrase")
@@ -140,7 +140,7 @@ def unseal(sealed: Sealed, keys: Keys) -> bytes:
         raise Unsealable("its authentication tag is wrong") from error
 
 
-def _keys_and_checks(keys: Keys, header: dict[str, Any]) -> Iterator[tuple[bytes, bytes]]:
+def _derive_candidate_keys(keys: Keys, header: dict[str, Any]) -> Iterator[tuple[bytes, bytes]]:
     """The key, and a check value that detects a wrong passphrase without revealing the key.
 
     Then those for older encodings of the same passphrase.
@@ -150,27 +150,27 @@ def _keys_and_checks(keys: Keys, header: dict[str, Any]) -> Iterator[tuple[bytes
         # The header is not trusted before it is opened: only the service that the user named is asked, never the one named there.
         if isinstance(keys, Secret):
             raise WrongPassphrase("it was encrypted with a key management service")
-        yield _expand(keys.unwrapped(base64.b64decode(header["wrapped"], validate=True)), salt)
+        yield _expand_key_and_check(keys.unwrapped(base64.b64decode(header["wrapped"], validate=True)), salt)
         return
     passphrase = keys if isinstance(keys, Secret) else keys.before()
-    for secret in readings(passphrase.reveal()):
-        yield _keys(secret, kdf, salt, header.get("cost", _OLD_COST))
+    for secret in list_passphrase_encodings(passphrase.reveal()):
+        yield _derive_key(secret, kdf, salt, header.get("cost", _OLD_SCRYPT_COST))
 
 
 @lru_cache(maxsize=16)
-def _keys(secret: bytes, kdf: str, salt: bytes, cost: int) -> tuple[bytes, bytes]:
+def _derive_key(secret: bytes, kdf: str, salt: bytes, cost: int) -> tuple[bytes, bytes]:
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
     if kdf == "scrypt":
-        if not 2 <= cost <= _WORST_COST:
+        if not 2 <= cost <= _MAX_SCRYPT_COST:
             raise ValueError(cost)
         secret = Scrypt(salt=salt, length=32, n=cost, r=8, p=1).derive(secret)
     elif kdf != "hkdf":
         raise ValueError(kdf)
-    return _expand(secret, salt)
+    return _expand_key_and_check(secret, salt)
 
 
-def _expand(secret: bytes, salt: bytes) -> tuple[bytes, bytes]:
+def _expand_key_and_check(secret: bytes, salt: bytes) -> tuple[bytes, bytes]:
     from cryptography.hazmat.primitives.hashes import SHA256
     from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
@@ -178,13 +178,13 @@ def _expand(secret: bytes, salt: bytes) -> tuple[bytes, bytes]:
     return both[:32], both[32:]
 
 
-def _line(header: dict[str, Any]) -> bytes:
+def _encode_header(header: dict[str, Any]) -> bytes:
     return json.dumps(header, sort_keys=True).encode() + b"\n"
 
 
 def _digest(header: dict[str, Any], body: bytes) -> str:
-    return hashlib.sha256(_line(header) + body).hexdigest()
+    return hashlib.sha256(_encode_header(header) + body).hexdigest()
 
 
-def _text(data: bytes) -> str:
+def _to_base64(data: bytes) -> str:
     return base64.b64encode(data).decode()

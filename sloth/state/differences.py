@@ -11,17 +11,17 @@ from sloth.model.record import Record
 from sloth.model.redaction import hide_secrets
 from sloth.model.secret import Secret, mask
 
-_OF_EVERY_SAVE = ("revision", "runs", "history", "spec_edits", "applied_values", "secret_histories")
+_IGNORED_FIELDS = ("revision", "runs", "history", "spec_edits", "applied_values", "secret_histories")
 Path = tuple[str, ...]
 
 
-def differences(old: Record, new: Record) -> list[dict[str, Any]]:
+def diff_records(old: Record, new: Record) -> list[dict[str, Any]]:
     """Return each difference's path, old value and new value, in the record's order.
 
     A wholly added or removed part is one row.
     """
     before, after = (_children(_mark_secrets(record)) for record in (old, new))
-    return [row for name in before if name not in _OF_EVERY_SAVE for row in _compared((name,), before[name], after[name])]
+    return [row for name in before if name not in _IGNORED_FIELDS for row in _diff_values((name,), before[name], after[name])]
 
 
 def _mark_secrets(record: Record) -> Record:
@@ -30,7 +30,7 @@ def _mark_secrets(record: Record) -> Record:
     return replace(record, document=hide(record.document), goal=goal)
 
 
-def lines(rows: Sequence[Mapping[str, Any]]) -> str:
+def format_differences(rows: Sequence[Mapping[str, Any]]) -> str:
     """Format the differences for people, with `~` for changed, `+` for added and `-` for removed."""
     found = []
     for row in rows:
@@ -40,21 +40,25 @@ def lines(rows: Sequence[Mapping[str, Any]]) -> str:
     return "\n".join(found) or "no difference"
 
 
-def _compared(path: Path, old: Any, new: Any) -> Iterator[dict[str, Any]]:
+def _diff_values(path: Path, old: Any, new: Any) -> Iterator[dict[str, Any]]:
     before, after = _children(old), _children(new)
     if old == new:
         return
-    if not (_has_parts(old) and _has_parts(new)):
-        yield {"path": ".".join(path), "before": _shown(old), "after": _shown(new)}
+    if not (_is_container(old) and _is_container(new)):
+        yield {"path": ".".join(path), "before": _format_value(old), "after": _format_value(new)}
         return
     for name in [*before, *(each for each in after if each not in before)]:
         if name in before and name in after:
-            yield from _compared((*path, name), before[name], after[name])
+            yield from _diff_values((*path, name), before[name], after[name])
         else:
-            yield {"path": ".".join((*path, name)), "before": _shown(before.get(name)), "after": _shown(after.get(name))}
+            yield {
+                "path": ".".join((*path, name)),
+                "before": _format_value(before.get(name)),
+                "after": _format_value(after.get(name)),
+            }
 
 
-def _has_parts(value: Any) -> bool:
+def _is_container(value: Any) -> bool:
     return is_dataclass(value) or isinstance(value, (Mapping, list, tuple))
 
 
@@ -65,17 +69,17 @@ def _children(value: Any) -> dict[str, Any]:
     if isinstance(value, Mapping):
         return {str(key): item for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return {str(_name(item) or number): item for number, item in enumerate(value)}
+        return {str(_get_item_name(item) or number): item for number, item in enumerate(value)}
     return {}
 
 
-def _name(item: Any) -> Any:
+def _get_item_name(item: Any) -> Any:
     return item.get("name") if isinstance(item, Mapping) else getattr(item, "name", "")
 
 
-def _shown(value: Any) -> str:
+def _format_value(value: Any) -> str:
     if value is None or value == "":
         return ""
-    if _has_parts(value):
+    if _is_container(value):
         return "present"
     return "a secret" if isinstance(value, Secret) else mask(str(value))

@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from sloth.errors import StateError
-from sloth.install_hints import upgrade_hint
+from sloth.install_hints import suggest_sloth_upgrade
 from sloth.model.record import Record
-from sloth.state.crypt import MAGIC, Keys, Sealed, Unsealable, WrongPassphrase, seal, split, unseal
-from sloth.state.record_json import NewerRecord, dump, parse, require_known_schema
+from sloth.state.crypt import MAGIC, Keys, Sealed, Unsealable, WrongPassphrase, parse_sealed, seal, unseal
+from sloth.state.record_json import NewerRecord, dump_record, parse_record, require_known_schema
 
 UNREADABLE = (Unsealable, ValueError, TypeError, KeyError, AttributeError)
 
 
-class OthersRecord(Unsealable):
+class OtherClusterRecord(Unsealable):
     """The record is intact but belongs to another cluster."""
 
 
@@ -39,8 +39,8 @@ class Vault:
     def seal(self, record: Record, note: dict[str, Any]) -> bytes:
         """Encrypt the record. `note` (time and user) is readable and authenticated. Raises CredentialsError."""
         about = {**note, "schema": record.schema, "cluster": self.cluster, "revision": record.revision}
-        plain = dump(record)
-        parse(plain)  # a value of the wrong type must fail now, instead of making the saved state unreadable
+        plain = dump_record(record)
+        parse_record(plain)  # a value of the wrong type must fail now, instead of making the saved state unreadable
         return seal(plain, self._keys, about, like=self._last)
 
     def open(self, blob: bytes, where: str, way_back: Callable[[], str]) -> Record:
@@ -49,12 +49,12 @@ class Vault:
             self._last, record = self._parse(blob)
         except WrongPassphrase as error:
             raise self.error(
-                "state/wrong-passphrase", "was encrypted with another passphrase", where, self._other_key(blob)
+                "state/wrong-passphrase", "was encrypted with another passphrase", where, self._wrong_key_hint(blob)
             ) from error
         except NewerRecord as error:
-            hint = upgrade_hint()
+            hint = suggest_sloth_upgrade()
             raise self.error("state/newer", f"was written by a newer sloth ({error})", where, hint) from error
-        except OthersRecord as error:
+        except OtherClusterRecord as error:
             raise self.error("state/other-cluster", f"belongs to another cluster: {error}", where, way_back()) from error
         except UNREADABLE as error:
             raise self.error("state/damaged", f"is damaged ({error})", where, way_back()) from error
@@ -74,8 +74,8 @@ class Vault:
         """An error about the cluster's record."""
         return StateError(code, f"the state of {self.cluster} {what}", where=where, hint=hint)
 
-    def _other_key(self, blob: bytes) -> str:
-        sealed = split(blob)
+    def _wrong_key_hint(self, blob: bytes) -> str:
+        sealed = parse_sealed(blob)
         if sealed.service:
             return f"export SLOTH_SECRETS_PROVIDER={sealed.service}, if that key is yours"
         if sealed.generated:
@@ -83,11 +83,11 @@ class Vault:
         return "set SLOTH_PASSPHRASE (or SLOTH_PASSPHRASE_FILE) to the one that it was encrypted with"
 
     def _parse(self, blob: bytes) -> tuple[Sealed, Record]:
-        sealed = split(blob)
+        sealed = parse_sealed(blob)
         require_known_schema(int(sealed.header.get("schema", 0)))
         if sealed.header.get("cluster") != self.cluster:
-            raise OthersRecord(f"it is the state of cluster {sealed.header.get('cluster')}")
-        return sealed, parse(unseal(sealed, self._keys))
+            raise OtherClusterRecord(f"it is the state of cluster {sealed.header.get('cluster')}")
+        return sealed, parse_record(unseal(sealed, self._keys))
 
 
 def is_sealed(blob: bytes) -> bool:

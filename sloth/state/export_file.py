@@ -15,7 +15,7 @@ from typing import Any
 from sloth.model.record import Record
 from sloth.state.crypt import Keys, seal
 from sloth.state.migrations import build_missing_kit, migrate_stored_spec
-from sloth.state.record_json import NewerRecord, dump, parse
+from sloth.state.record_json import NewerRecord, dump_record, parse_record
 
 _KIT = "kit"
 _FIELDS = {"spec", "files", "stacks", "needs"}
@@ -34,8 +34,13 @@ class Export:
 
 def dump_export(export: Export, keys: Keys | None) -> bytes:
     """Return the file's content: encrypted with `keys`, or plain JSON without. Raises CredentialsError."""
-    kit = {"spec": export.spec, "files": _encode(export.files), "stacks": _encode(export.stacks), "needs": export.needs}
-    values = {**json.loads(dump(export.record)), _KIT: kit}
+    kit = {
+        "spec": export.spec,
+        "files": _encode_files(export.files),
+        "stacks": _encode_files(export.stacks),
+        "needs": export.needs,
+    }
+    values = {**json.loads(dump_record(export.record)), _KIT: kit}
     if keys is None:
         return json.dumps(values, indent=2).encode() + b"\n"
     about = {"schema": export.record.schema, "cluster": export.record.cluster, "revision": export.record.revision}
@@ -46,11 +51,11 @@ def parse_export(plain: bytes) -> Export:
     """Parse decrypted content. Raises NewerRecord; ValueError, TypeError, KeyError or AttributeError for other input."""
     values = json.loads(plain)
     kit = values.pop(_KIT, None)
-    record = parse(json.dumps(values).encode())
+    record = parse_record(json.dumps(values).encode())
     kit = kit or build_missing_kit(dict(record.document))
     if unknown := set(kit) - _FIELDS:
         raise NewerRecord(f"unknown fields: {', '.join(sorted(unknown))}")
-    files, stacks = _decode(kit["files"]), _decode(kit["stacks"])
+    files, stacks = _decode_files(kit["files"]), _decode_files(kit["stacks"])
     if any("/" in name for name in stacks) or not set(kit["spec"]) <= set(files):
         raise ValueError("its list of files is wrong")
     files |= {name: migrate_stored_spec(files[name]) for name in kit["spec"]}
@@ -64,11 +69,11 @@ def is_portable_path(name: str) -> bool:
     return is_plain and path.name != ".." and not any(part.startswith(".") for part in path.parts[:-1])
 
 
-def _encode(files: Mapping[str, bytes]) -> dict[str, str]:
+def _encode_files(files: Mapping[str, bytes]) -> dict[str, str]:
     return {name: base64.b64encode(data).decode() for name, data in files.items()}
 
 
-def _decode(files: Mapping[str, Any]) -> dict[str, bytes]:
+def _decode_files(files: Mapping[str, Any]) -> dict[str, bytes]:
     for name in files:
         if not is_portable_path(name):
             raise ValueError(f"the path {name!r} is not allowed")

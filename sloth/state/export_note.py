@@ -12,7 +12,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from sloth.backup.record import Keys, installed_schedule, keyring, keys_of
+from sloth.backup.record import Keys, get_current_keys, get_installed_schedule, get_keyring
 from sloth.files.durable import explain_write_errors, replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cluster_dir
@@ -30,43 +30,43 @@ class ExportNote:
     at: int  # Unix seconds
     parts: dict[str, list[str]]  # digests of the backup keys, and the backups' locations
 
-    def list_lacking(self, record: Record) -> list[str]:
+    def list_missing_parts(self, record: Record) -> list[str]:
         """Name what the export lacks to find and open new backups."""
         noted = set(self.parts.get(BACKUP_KEY_PART, ()))
-        has_keys = any(noted.issuperset(_digest_keys(record, keys)) for keys in keyring(record))
-        location = _find_location(record)
+        has_keys = any(noted.issuperset(_digest_keys(record, keys)) for keys in get_keyring(record))
+        location = _find_backup_location(record)
         has_location = location in self.parts.get(_LOCATION_PART, [location])  # an earlier release has noted none
         return [part for part, has in ((BACKUP_KEY_PART, has_keys), (_LOCATION_PART, has_location)) if not has]
 
 
 def _digest_keys(record: Record, keyed_with: Keys) -> list[str]:
     key = keyed_with.signing_key.reveal().encode()
-    return [hmac.new(key, keys.certificate.encode(), "sha256").hexdigest() for keys in keyring(record) if keys.key]
+    return [hmac.new(key, keys.certificate.encode(), "sha256").hexdigest() for keys in get_keyring(record) if keys.key]
 
 
-def _find_location(record: Record) -> str:
-    return installed_schedule(record)[1] or _read_location(record.document)
+def _find_backup_location(record: Record) -> str:
+    return get_installed_schedule(record)[1] or _read_spec_backup_location(record.document)
 
 
-def _read_location(document: Mapping[str, Any]) -> str:
+def _read_spec_backup_location(document: Mapping[str, Any]) -> str:
     return str(document.get("spec", {}).get("backup", {}).get("to") or "")
 
 
-def read_note(root: Path, cluster: str) -> ExportNote | None:
+def read_export_note(root: Path, cluster: str) -> ExportNote | None:
     """Return the note; None if there is none, or if it cannot be read."""
     try:
-        values = json.loads(_path(root, cluster).read_bytes())
+        values = json.loads(_note_path(root, cluster).read_bytes())
         parts = {str(name): list(map(str, digests)) for name, digests in values["parts"].items()}
         return ExportNote(file=str(values["file"]), at=int(values["at"]), parts=parts)
     except (OSError, ValueError, TypeError, KeyError, AttributeError):
         return None
 
 
-def write_note(root: Path, record: Record, document: Mapping[str, Any], file: Path, at: int) -> None:
+def write_export_note(root: Path, record: Record, document: Mapping[str, Any], file: Path, at: int) -> None:
     """Note that `file` contains the record and the spec `document`, and can be opened without this machine. Raises StateError."""
-    path = _path(root, record.cluster)
-    keys = keys_of(record)
-    locations = [_find_location(record), _read_location(document)]
+    path = _note_path(root, record.cluster)
+    keys = get_current_keys(record)
+    locations = [_find_backup_location(record), _read_spec_backup_location(document)]
     parts = {BACKUP_KEY_PART: _digest_keys(record, keys) if keys else [], _LOCATION_PART: locations}
     note = ExportNote(file=str(file.absolute()), at=at, parts=parts)
     with explain_write_errors(path.parent):
@@ -74,5 +74,5 @@ def write_note(root: Path, record: Record, document: Mapping[str, Any], file: Pa
         replace_file(path, json.dumps(asdict(note)).encode())
 
 
-def _path(root: Path, cluster: str) -> Path:
+def _note_path(root: Path, cluster: str) -> Path:
     return cluster_dir(root, cluster) / "export.json"

@@ -32,14 +32,14 @@ def digest_file(data: bytes) -> str:
 def read_import_note(root: Path, cluster: str) -> ImportNote | None:
     """Return the note; None if there is none, or if it cannot be read."""
     try:
-        return ImportNote(**json.loads(_path(root, cluster).read_bytes()))
+        return ImportNote(**json.loads(_note_path(root, cluster).read_bytes()))
     except (OSError, ValueError, TypeError):
         return None
 
 
 def write_import_note(root: Path, cluster: str, note: ImportNote) -> None:
     """Replace the note. Raises StateError."""
-    path = _path(root, cluster)
+    path = _note_path(root, cluster)
     with explain_write_errors(path.parent):
         private(path.parent)
         replace_file(path, json.dumps(asdict(note)).encode())
@@ -47,8 +47,8 @@ def write_import_note(root: Path, cluster: str, note: ImportNote) -> None:
 
 def forget_import_note(root: Path, cluster: str) -> None:
     with suppress(OSError):
-        _path(root, cluster).unlink()
+        _note_path(root, cluster).unlink()
 
 
-def _path(root: Path, cluster: str) -> Path:
+def _note_path(root: Path, cluster: str) -> Path:
     return cluster_dir(root, cluster) / "import.json"

@@ -12,7 +12,7 @@ from sloth.object_store.store import Conflict, Found, ObjectStore
 from sloth.state.crypt import Keys
 from sloth.state.encryption import Vault
 from sloth.state.object_lock import ObjectLock
-from sloth.state.store import KEPT, RecordStore
+from sloth.state.store import KEPT_REVISIONS, RecordStore
 
 
 class StateObject(RecordStore):
@@ -44,7 +44,7 @@ class StateObject(RecordStore):
 
     def _older(self) -> list[int]:
         names = (name.split(".") for name in self._store.names(self._folder))
-        return [int(parts[1]) for parts in names if _is_older(parts)]
+        return [int(parts[1]) for parts in names if _is_revision_name(parts)]
 
     def _read_older(self, revision: int) -> bytes | None:
         found = self._store.get(self._path_of(revision))
@@ -65,12 +65,12 @@ class StateObject(RecordStore):
             self._prune(old)
 
     def _prune(self, old: int) -> None:
-        if old % KEPT == 0:  # now and then also what a run that was cut off has left
+        if old % KEPT_REVISIONS == 0:  # now and then also what a run that was cut off has left
             for revision in self._older():
-                if revision <= old - KEPT:
+                if revision <= old - KEPT_REVISIONS:
                     self._store.delete(self._path_of(revision))
-        elif old > KEPT:
-            self._store.delete(self._path_of(old - KEPT))
+        elif old > KEPT_REVISIONS:
+            self._store.delete(self._path_of(old - KEPT_REVISIONS))
 
     def _remove(self) -> None:
         if not self._own_lock.verb:
@@ -87,10 +87,10 @@ class StateObject(RecordStore):
             self._store.delete(self._path_of(revision))
 
 
-def _is_older(parts: list[str]) -> bool:
+def _is_revision_name(parts: list[str]) -> bool:
     return len(parts) == 3 and parts[0] == "record" and parts[2] == "sloth" and parts[1].isascii() and parts[1].isdigit()
 
 
-def clusters_in(store: ObjectStore) -> list[str]:
+def list_bucket_clusters(store: ObjectStore) -> list[str]:
     """Names of all clusters with stored data, sorted. Raises StateError."""
     return [name for name in store.folders("clusters") if any(x.startswith("record") for x in store.names(f"clusters/{name}"))]

@@ -9,13 +9,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from sloth.files.durable import explain_read_errors, explain_write_errors, hold_flock, keep_copy, sync_folder, write_aside
+from sloth.files.durable import explain_read_errors, explain_write_errors, hold_flock, link_or_copy, sync_folder, write_temp_file
 from sloth.files.folders import folder_exists, private
 from sloth.files.paths import cluster_dir
 from sloth.state.crypt import Keys
 from sloth.state.encryption import Vault
 from sloth.state.lock_file import LockFile
-from sloth.state.store import KEPT, RecordStore
+from sloth.state.store import KEPT_REVISIONS, RecordStore
 
 _OLDER = re.compile(r"record\.([0-9]+)\.sloth")
 _GUARDS = ("lock", "guard", "record.guard")
@@ -71,13 +71,13 @@ class StateFile(RecordStore):
     def _replace(self, blob: bytes, old: int) -> None:
         private(self.folder)
         real = self._path.resolve()  # a link stays a link
-        with write_aside(real, blob) as aside:
+        with write_temp_file(real, blob) as aside:
             if old and real.exists():
-                keep_copy(real, self._path_of(old))
+                link_or_copy(real, self._path_of(old))
             os.replace(aside, real)
         sync_folder(real.parent)
         for revision in self._older():
-            if not old - KEPT < revision <= old:
+            if not old - KEPT_REVISIONS < revision <= old:
                 with suppress(OSError):  # it is saved; one file too many is no failure
                     self._path_of(revision).unlink(missing_ok=True)
 
@@ -107,10 +107,10 @@ def list_clusters(root: Path) -> list[str]:
     """
     folder = root / "clusters"
     with explain_read_errors(folder):
-        return sorted(each.name for each in folder.iterdir() if _remembered(each)) if folder_exists(folder) else []
+        return sorted(each.name for each in folder.iterdir() if _has_record_files(each)) if folder_exists(folder) else []
 
 
-def _remembered(folder: Path) -> bool:
+def _has_record_files(folder: Path) -> bool:
     try:
         return any(name.startswith("record") and name.endswith(".sloth") for name in os.listdir(folder))
     except PermissionError:

@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from sloth.contracts.aws_roles import find_mfa_key
 from sloth.errors import CredentialsError
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model.secret import Secret
 from sloth.state.crypt import WrongPassphrase
 
@@ -25,7 +25,7 @@ class AwsKms:
 
     def __init__(self, address: str, cluster: str, before: Callable[[], Secret]) -> None:
         self.name = address
-        self._key, self._params = _parse(address)
+        self._key, self._params = _parse_kms_address(address)
         self._context = {"sloth:cluster": cluster}
         self._before = before
         self._known: dict[bytes, bytes] = {}  # wrapped -> data key, so that the service is asked once
@@ -54,7 +54,7 @@ class AwsKms:
             from botocore.exceptions import BotoCoreError, ClientError
         except ImportError as error:
             raise CredentialsError(
-                "credentials/no-boto3", "the library for AWS KMS is not installed", hint=extra_hint("awskms")
+                "credentials/no-boto3", "the library for AWS KMS is not installed", hint=suggest_extra_install("awskms")
             ) from error
         try:
             profile, region = self._params.get("profile"), self._params.get("region")
@@ -63,12 +63,12 @@ class AwsKms:
         except ClientError as error:
             if what == "decrypt" and error.response.get("Error", {}).get("Code") in _NOT_OURS:
                 raise WrongPassphrase("it was encrypted with another AWS KMS key, or for another cluster") from error
-            raise self._refused(error) from error
+            raise self._refusal_error(error) from error
         except (BotoCoreError, ValueError) as error:
-            raise self._refused(error) from error
+            raise self._refusal_error(error) from error
         return answer
 
-    def _refused(self, error: Exception) -> CredentialsError:
+    def _refusal_error(self, error: Exception) -> CredentialsError:
         return CredentialsError(
             "credentials/kms",
             f"AWS KMS refused the request for {self.name}",
@@ -78,7 +78,7 @@ class AwsKms:
         )
 
 
-def _parse(address: str) -> tuple[str, dict[str, str]]:
+def _parse_kms_address(address: str) -> tuple[str, dict[str, str]]:
     parts = urlsplit(address)
     key = (parts.netloc + parts.path).lstrip("/")
     try:

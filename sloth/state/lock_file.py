@@ -20,9 +20,9 @@ from pathlib import Path
 
 from sloth.errors import StateError
 from sloth.files.durable import create_file, explain_read_errors, explain_write_errors, hold_flock, replace_file
-from sloth.files.folders import age, folder_exists
+from sloth.files.folders import folder_exists, get_file_age
 from sloth.files.presence import exists, is_dir
-from sloth.state.owner import EXPIRY, WAIT_HINT, Owner, parse_owner, this_process
+from sloth.state.owner import EXPIRY, WAIT_HINT, Owner, make_current_owner, parse_owner
 
 HEARTBEAT = 5.0  # seconds
 WATCH = 3 * HEARTBEAT  # seconds for which a lock that seems dead is looked at before it is taken
@@ -44,25 +44,27 @@ class LockFile:
 
     def take(self, verb: str) -> None:
         """Take the lock, or raise StateError (`state/locked`) that names its owner."""
-        with explain_write_errors(self._folder), self._claimed(self._locked) as dead:
+        with explain_write_errors(self._folder), self._guard_if_unowned(self._locked_error) as dead:
             self._path.unlink(missing_ok=True)
-            mine = this_process(verb)
+            mine = make_current_owner(verb)
             create_file(self._path, mine.as_json())
         if dead:
             self.note = f"took over the lock of {dead.in_words()}, which died"
             _log.warning("%s: %s", self._cluster, self.note)
         self._mine = mine
         self._stop = threading.Event()
-        self._beating = threading.Thread(target=self._beat, args=(mine, self._stop), name="lock-heartbeat", daemon=True)
+        self._beating = threading.Thread(
+            target=self._send_heartbeats, args=(mine, self._stop), name="lock-heartbeat", daemon=True
+        )
         self._beating.start()
         atexit.register(self.give_back)
 
     def give_back(self) -> None:
         """Release the lock if this process holds it. A forked child does not."""
-        mine = self._forget()
+        mine = self._stop_heartbeat()
         if mine and exists(self._path):
             with explain_write_errors(self._folder), self._guarded():
-                if mine.same_run(self.holder()):
+                if mine.is_same_run(self.holder()):
                     self._path.unlink(missing_ok=True)
 
     def remove_folder(self, first: Iterable[Path]) -> None:
@@ -70,15 +72,15 @@ class LockFile:
         if not is_dir(self._folder):
             return
         self.check()
-        mine = self._forget()  # a heartbeat would make the folder again
-        ours = mine is not None and mine.same_run(self.holder())
-        with explain_write_errors(self._folder), self._guarded() if ours else self._claimed(self._locked):
+        mine = self._stop_heartbeat()  # a heartbeat would make the folder again
+        ours = mine is not None and mine.is_same_run(self.holder())
+        with explain_write_errors(self._folder), self._guarded() if ours else self._guard_if_unowned(self._locked_error):
             for path in first:
                 path.unlink(missing_ok=True)
             shutil.rmtree(self._folder.resolve())
             self._folder.unlink(missing_ok=True)  # if it was a link
 
-    def _forget(self) -> Owner | None:
+    def _stop_heartbeat(self) -> Owner | None:
         """Stop the heartbeat; return our owner data if we held the lock."""
         mine, self._mine = self._mine, None
         if mine is None or mine.pid != os.getpid():
@@ -94,7 +96,7 @@ class LockFile:
         with explain_read_errors(self._folder):
             if not folder_exists(self._folder) or not exists(self._path):
                 return
-        with explain_write_errors(self._folder), self._claimed(self._at_work):
+        with explain_write_errors(self._folder), self._guard_if_unowned(self._owner_alive_error):
             self._path.unlink(missing_ok=True)
 
     @property
@@ -109,7 +111,7 @@ class LockFile:
 
     def check(self) -> None:
         """Raise StateError (`state/lock-lost`) if another run took our lock over."""
-        if self._mine and not self._mine.same_run(held := self.holder()):
+        if self._mine and not self._mine.is_same_run(held := self.holder()):
             raise StateError(
                 "state/lock-lost",
                 f"the lock of {self._cluster} was taken over during this run"
@@ -126,7 +128,7 @@ class LockFile:
             return b""
 
     @contextmanager
-    def _claimed(self, refusal: Callable[[Owner], StateError]) -> Iterator[Owner | None]:
+    def _guard_if_unowned(self, refusal: Callable[[Owner], StateError]) -> Iterator[Owner | None]:
         """Hold the flock while no live run has the lock, and yield the last owner. Raises `refusal(owner)` if that is alive."""
         while True:
             seen, living = self._read_owner()
@@ -143,7 +145,7 @@ class LockFile:
         held = parse_owner(before)
         if held is None or (seen := held.seen()) == "dead":
             return before, None
-        if seen or (abs(self._silence()) <= EXPIRY and abs(time.time() - held.heartbeat) <= EXPIRY):
+        if seen or (abs(self._seconds_since_write()) <= EXPIRY and abs(time.time() - held.heartbeat) <= EXPIRY):
             return before, held
         end = time.monotonic() + WATCH
         while time.monotonic() < end:
@@ -152,12 +154,12 @@ class LockFile:
                 return now, parse_owner(now)
         return before, None
 
-    def _silence(self) -> float:
+    def _seconds_since_write(self) -> float:
         with suppress(FileNotFoundError):
-            return age(self._path)
+            return get_file_age(self._path)
         return 0.0
 
-    def _locked(self, held: Owner) -> StateError:
+    def _locked_error(self, held: Owner) -> StateError:
         return StateError(
             "state/locked",
             f"{self._cluster} has been locked by {held.in_words()} for {held.age:.0f} s",
@@ -165,7 +167,7 @@ class LockFile:
             hint=WAIT_HINT,
         )
 
-    def _at_work(self, held: Owner) -> StateError:
+    def _owner_alive_error(self, held: Owner) -> StateError:
         return StateError(
             "state/owner-alive",
             f"{self._cluster} is locked by {held.in_words()}",
@@ -173,11 +175,11 @@ class LockFile:
             hint=WAIT_HINT,
         )
 
-    def _beat(self, mine: Owner, stop: threading.Event) -> None:
+    def _send_heartbeats(self, mine: Owner, stop: threading.Event) -> None:
         while not stop.wait(HEARTBEAT):
             try:
                 with self._guarded():
-                    if not mine.same_run(parse_owner(self._read())):
+                    if not mine.is_same_run(parse_owner(self._read())):
                         _log.error("%s: the lock was taken away", self._cluster)
                         return
                     replace_file(self._path, replace(mine, heartbeat=time.time()).as_json())

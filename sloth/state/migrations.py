@@ -15,7 +15,7 @@ from typing import Any
 from sloth.files.yaml_text import yaml_text
 from sloth.model.record import FIRST_SCHEMA
 from sloth.model.secret import Secret
-from sloth.model.versions import minor_text
+from sloth.model.versions import format_minor_version
 from sloth.versions.data import version_data
 
 Values = dict[str, Any]
@@ -75,7 +75,9 @@ def _add_components(values: Values) -> Values:
         return values
     distribution = values.get("document", {}).get("spec", {}).get("kubernetes", {}).get("distribution", "kubeadm")
     by_minor = version_data().unrecorded.get(distribution, {})
-    added = {version: dict(by_minor[minor_text(version)]) for version in missing if minor_text(version) in by_minor}
+    added = {
+        version: dict(by_minor[format_minor_version(version)]) for version in missing if format_minor_version(version) in by_minor
+    }
     return values | {"components": known | added}
 
 

@@ -17,7 +17,7 @@ from dataclasses import replace
 from sloth.errors import StateError
 from sloth.object_store.store import Conflict, Found, ObjectStore
 from sloth.state import owner
-from sloth.state.owner import WAIT_HINT, Owner, parse_owner, this_process
+from sloth.state.owner import WAIT_HINT, Owner, make_current_owner, parse_owner
 
 HEARTBEAT = 10.0  # seconds
 _FREE = b"{}"
@@ -46,12 +46,12 @@ class ObjectLock:
 
     def take(self, verb: str) -> None:
         """Take the lock, or raise StateError (`state/locked`) that names its owner."""
-        mine = this_process(verb)
+        mine = make_current_owner(verb)
         for _ in range(_TRIES):
             found = self._store.get(self._path)
-            dead = self._refuse_living(found)
+            dead = self._require_dead_owner(found)
             if found is None:  # the cluster is new here
-                self._check_store()
+                self._check_conditional_writes()
             try:
                 self._object = self._store.put(self._path, mine.as_json(), found)
             except Conflict:
@@ -59,10 +59,10 @@ class ObjectLock:
             self.note = f"took over the lock of {dead.in_words()}, which died" if dead else ""
             if dead:
                 _log.warning("%s: %s", self._cluster, self.note)
-            return self._begin(mine)
-        raise self._locked("other runs, which keep taking and releasing it", 0)
+            return self._start_heartbeat(mine)
+        raise self._locked_error("other runs, which keep taking and releasing it", 0)
 
-    def _check_store(self) -> None:
+    def _check_conditional_writes(self) -> None:
         """Warn if the store ignores conditional writes. Raises StateError if the store rejects them."""
         honours_conditions = self._store.probe_conditions(self._path)
         if not honours_conditions:
@@ -77,18 +77,18 @@ class ObjectLock:
         mine, self._mine = self._mine, None
         if mine is None or mine.pid != os.getpid():
             return
-        self._halt()
+        self._stop_heartbeat()
         for _ in range(_TRIES):
             try:
-                self._store.put(self._path, _FREE + _unique(mine), self._object)
+                self._store.put(self._path, _FREE + _make_unique_suffix(mine), self._object)
             except Conflict as conflict:
-                if conflict.now and mine.same_run(parse_owner(conflict.now.data)):
+                if conflict.now and mine.is_same_run(parse_owner(conflict.now.data)):
                     self._object = conflict.now  # a heartbeat that the store had put off
                     continue
                 _log.warning("%s: the lock was not ours any more when it was to be given back", self._cluster)
             return
 
-    def _at_exit(self) -> None:
+    def _release_at_exit(self) -> None:
         """Release the lock at exit. If the store does not answer, the next run takes it over."""
         try:
             self.give_back()
@@ -99,7 +99,7 @@ class ObjectLock:
         """Delete the lock object, after all other objects. Only the lock's owner may call this. Raises StateError."""
         self.check()
         self._mine = None
-        self._halt()
+        self._stop_heartbeat()
         self._store.delete(self._clock)
         self._store.delete(self._path)
 
@@ -110,7 +110,7 @@ class ObjectLock:
             held = parse_owner(found.data) if found else None
             if held is None or found is None:
                 return
-            if self._alive(held, found):
+            if self._is_owner_alive(held, found):
                 raise StateError(
                     "state/owner-alive",
                     f"{self._cluster} is locked by {held.in_words()}",
@@ -118,7 +118,7 @@ class ObjectLock:
                     hint=WAIT_HINT,
                 )
             try:
-                self._store.put(self._path, _FREE + _unique(this_process("unlock")), found)
+                self._store.put(self._path, _FREE + _make_unique_suffix(make_current_owner("unlock")), found)
             except Conflict:
                 continue  # it was renewed or taken over meanwhile: look again
             return
@@ -130,7 +130,7 @@ class ObjectLock:
 
     def check(self) -> None:
         """Raise StateError (`state/lock-lost`) if another run took our lock over."""
-        if self._mine and not self._mine.same_run(held := self.holder()):
+        if self._mine and not self._mine.is_same_run(held := self.holder()):
             raise StateError(
                 "state/lock-lost",
                 f"the lock of {self._cluster} was taken over during this run"
@@ -139,19 +139,19 @@ class ObjectLock:
                 hint="when nobody else is working on the cluster, run the same command again",
             )
 
-    def _refuse_living(self, found: Found | None) -> Owner | None:
+    def _require_dead_owner(self, found: Found | None) -> Owner | None:
         """Return the dead owner of the lock, if any. Raises StateError if the owner is alive."""
         held = parse_owner(found.data) if found else None
-        if held and found and self._alive(held, found):
-            raise self._locked(held.in_words(), held.age)
+        if held and found and self._is_owner_alive(held, found):
+            raise self._locked_error(held.in_words(), held.age)
         return held
 
-    def _alive(self, held: Owner, found: Found) -> bool:
+    def _is_owner_alive(self, held: Owner, found: Found) -> bool:
         if seen := held.seen():
             return seen == "alive"
         return self._store.clock(self._clock) - found.written <= owner.EXPIRY
 
-    def _locked(self, words: str, age: float) -> StateError:
+    def _locked_error(self, words: str, age: float) -> StateError:
         return StateError(
             "state/locked",
             f"{self._cluster} is locked by {words}" + (f" for {age:.0f} s" if age else ""),
@@ -159,25 +159,27 @@ class ObjectLock:
             hint=WAIT_HINT,
         )
 
-    def _begin(self, mine: Owner) -> None:
+    def _start_heartbeat(self, mine: Owner) -> None:
         self._mine = mine
         self._stop = threading.Event()
-        self._beating = threading.Thread(target=self._beat, args=(mine, self._stop), name="lock-heartbeat", daemon=True)
+        self._beating = threading.Thread(
+            target=self._send_heartbeats, args=(mine, self._stop), name="lock-heartbeat", daemon=True
+        )
         self._beating.start()
-        atexit.register(self._at_exit)
+        atexit.register(self._release_at_exit)
 
-    def _halt(self) -> None:
+    def _stop_heartbeat(self) -> None:
         self._stop.set()
         if self._beating:
             self._beating.join()
-        atexit.unregister(self._at_exit)
+        atexit.unregister(self._release_at_exit)
 
-    def _beat(self, mine: Owner, stop: threading.Event) -> None:
+    def _send_heartbeats(self, mine: Owner, stop: threading.Event) -> None:
         while not stop.wait(HEARTBEAT):
             try:
                 self._object = self._store.put(self._path, replace(mine, heartbeat=time.time()).as_json(), self._object)
             except Conflict as conflict:
-                if not (conflict.now and mine.same_run(parse_owner(conflict.now.data))):
+                if not (conflict.now and mine.is_same_run(parse_owner(conflict.now.data))):
                     _log.error("%s: the lock was taken away", self._cluster)
                     return
                 self._object = conflict.now  # an earlier heartbeat, whose answer was lost
@@ -185,6 +187,6 @@ class ObjectLock:
                 _log.warning("%s: the lock's heartbeat could not be written: %s", self._cluster, error)
 
 
-def _unique(mine: Owner) -> bytes:
+def _make_unique_suffix(mine: Owner) -> bytes:
     """Return a suffix that makes each free lock's content unique, so that the writer can recognize its own write."""
     return f"\n\n{mine.pid} {time.time_ns()} {os.urandom(6).hex()}".encode()

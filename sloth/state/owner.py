@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Literal
 
 from sloth.model.author import MAINTENANCE, NODE_VARIABLE, find_user, person
-from sloth.model.commands import name_command
+from sloth.model.commands import get_command_for_verb
 
 EXPIRY = 60.0  # seconds without a heartbeat by the clock of the place, after which an owner elsewhere may be dead
 WAIT_HINT = "wait for that run, then run the same command again"
@@ -34,16 +34,16 @@ class Owner:
     def as_json(self) -> bytes:
         return json.dumps(asdict(self)).encode()
 
-    def same_run(self, other: Owner | None) -> bool:
+    def is_same_run(self, other: Owner | None) -> bool:
         """Whether both are the same run of the same process."""
         keys = ("host", "place", "pid", "started", "since")
         return other is not None and all(getattr(self, key) == getattr(other, key) for key in keys)
 
     def seen(self) -> Literal["", "alive", "dead"]:
         """Return "alive" or "dead" if the owner's process runs on this machine, or "" if it runs elsewhere."""
-        if self.place != place() or self.host != socket.gethostname():
+        if self.place != get_pid_namespace_id() or self.host != socket.gethostname():
             return ""
-        started = process_start(self.pid)
+        started = read_process_start_time(self.pid)
         return "alive" if started and started == self.started else "dead"
 
     @property
@@ -58,24 +58,24 @@ class Owner:
 
     def in_words(self) -> str:
         """Description for messages."""
-        return f"{self.user} on {self.host} (pid {self.pid}, `{name_command(self.verb)}`)"
+        return f"{self.user} on {self.host} (pid {self.pid}, `{get_command_for_verb(self.verb)}`)"
 
 
 _UNKNOWN = Owner(user="somebody", host="another machine", pid=0, started="", verb="", since=0.0, heartbeat=0.0, place="unknown")
 
 
-def this_process(verb: str) -> Owner:
+def make_current_owner(verb: str) -> Owner:
     """Owner data of this process."""
     now, pid = time.time(), os.getpid()
     return Owner(
         user=MAINTENANCE if os.environ.get(NODE_VARIABLE) else find_user(),
         host=socket.gethostname(),
         pid=pid,
-        started=process_start(pid),
+        started=read_process_start_time(pid),
         verb=verb,
         since=now,
         heartbeat=now,
-        place=place(),
+        place=get_pid_namespace_id(),
     )
 
 
@@ -103,7 +103,7 @@ def parse_owner(text: bytes) -> Owner | None:
 
 
 @cache
-def place() -> str:
+def get_pid_namespace_id() -> str:
     """Identifies the boot and the pid namespace in which pids are valid. Empty without /proc."""
     try:
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
@@ -112,16 +112,16 @@ def place() -> str:
         return ""
 
 
-def process_start(pid: int) -> str:
+def read_process_start_time(pid: int) -> str:
     """Start time of a process in clock ticks since boot (proc(5), stat: fields 3 and 22); empty if it ended or is a zombie."""
     try:
         words = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
         return "" if words[0] in "ZX" else words[19]
     except (OSError, IndexError):
-        return _without_proc(pid)
+        return _probe_pid_with_signal(pid)
 
 
-def _without_proc(pid: int) -> str:
+def _probe_pid_with_signal(pid: int) -> str:
     """Fallback without /proc (macOS): only whether the process is alive."""
     if Path("/proc/self").exists():
         return ""

@@ -14,7 +14,7 @@ from pathlib import Path
 from sloth.errors import CredentialsError
 from sloth.files.durable import create_file, explain_write_errors
 from sloth.files.folders import private
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model import own_secrets
 from sloth.model.secret import Secret
 
@@ -28,20 +28,20 @@ def passphrase(root: Path) -> Secret:
 
     Raises CredentialsError; StateError if the key file cannot be created.
     """
-    given = own_secrets.environment()
+    given = own_secrets.get_environment_with_secrets()
     name = next((name for name in SOURCES if name in given), "")
     if name and not given[name]:  # a secret that a CI job has not: with a key made up instead, the record would be lost
         raise CredentialsError("credentials/passphrase", f"${name} is set but empty", where=f"${name}", hint=f"unset {name}")
     if name == "SLOTH_PASSPHRASE":
-        return _checked(one_text(os.fsencode(given[name])), f"${name}")
+        return _validate_passphrase(normalize_passphrase(os.fsencode(given[name])), f"${name}")
     if name == "SLOTH_PASSPHRASE_FILE":
-        return _from_file(Path(given[name]))
+        return _read_passphrase_file(Path(given[name]))
     if name == "SLOTH_KEYRING":
-        return _from_keyring(given[name])
-    return _key_file(root / "key")
+        return _read_keyring_passphrase(given[name])
+    return _read_or_create_key_file(root / "key")
 
 
-def one_text(raw: bytes) -> str:
+def normalize_passphrase(raw: bytes) -> str:
     """Decode and normalize a passphrase, which may come from any locale, Notepad, PowerShell or a Mac's keyboard."""
     encoding = "utf-16" if raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
     try:
@@ -51,7 +51,7 @@ def one_text(raw: bytes) -> str:
     return unicodedata.normalize("NFC", text.rstrip("\r\n"))
 
 
-def readings(text: str) -> list[bytes]:
+def list_passphrase_encodings(text: str) -> list[bytes]:
     """Return the encodings from which to derive keys: the current one, then those of records from before normalization.
 
     A variable kept its line ending, a file its byte-order mark, letters stayed decomposed, and the locale decoded the bytes.
@@ -64,7 +64,7 @@ def readings(text: str) -> list[bytes]:
     return list(dict.fromkeys([now, *before]))
 
 
-def _checked(text: str, whence: str) -> Secret:
+def _validate_passphrase(text: str, whence: str) -> Secret:
     """Refuse an empty passphrase, and a passphrase that imitates a generated key, because generated keys are not stretched."""
     if not text or (text.startswith(KEY_PREFIX) and not _KEY.fullmatch(text)):
         why = f"starts with {KEY_PREFIX} but is not a generated key" if text else "is empty"
@@ -77,9 +77,9 @@ def _checked(text: str, whence: str) -> Secret:
     return Secret(text, quotable=False)
 
 
-def _from_file(path: Path) -> Secret:
+def _read_passphrase_file(path: Path) -> Secret:
     try:
-        text = one_text(path.read_bytes())
+        text = normalize_passphrase(path.read_bytes())
     except OSError as error:
         raise CredentialsError(
             "credentials/passphrase-file",
@@ -88,10 +88,10 @@ def _from_file(path: Path) -> Secret:
             where=str(path),
             hint=f"ls -l {path}",
         ) from error
-    return _checked(text, str(path))
+    return _validate_passphrase(text, str(path))
 
 
-def _from_keyring(entry: str) -> Secret:
+def _read_keyring_passphrase(entry: str) -> Secret:
     """Read the entry $SLOTH_KEYRING of service `sloth` from the user's keyring (extra `keyring`).
 
     It must be configured, because searching all keyrings takes longer than a run without changes.
@@ -101,7 +101,7 @@ def _from_keyring(entry: str) -> Secret:
         from keyring.errors import KeyringError
     except ImportError as error:
         raise CredentialsError(
-            "credentials/no-keyring", "the keyring library is not installed", hint=extra_hint("keyring")
+            "credentials/no-keyring", "the keyring library is not installed", hint=suggest_extra_install("keyring")
         ) from error
     try:
         found = keyring.get_password("sloth", entry)
@@ -111,10 +111,10 @@ def _from_keyring(entry: str) -> Secret:
         ) from error
     if not found:
         raise CredentialsError("credentials/keyring", f"the keyring has no entry {entry}", hint=f"keyring set sloth {entry}")
-    return _checked(one_text(found.encode(errors="surrogateescape")), f"keyring entry {entry}")
+    return _validate_passphrase(normalize_passphrase(found.encode(errors="surrogateescape")), f"keyring entry {entry}")
 
 
-def _key_file(path: Path) -> Secret:
+def _read_or_create_key_file(path: Path) -> Secret:
     if not path.exists():
         with explain_write_errors(path.parent):
             private(path.parent)
@@ -126,7 +126,7 @@ def _key_file(path: Path) -> Secret:
 def _read_key(path: Path) -> Secret:
     try:
         mode = stat.S_IMODE(path.stat().st_mode)
-        text = one_text(path.read_bytes()).strip()
+        text = normalize_passphrase(path.read_bytes()).strip()
     except OSError as error:
         raise CredentialsError(
             "credentials/key-damaged",
@@ -152,12 +152,12 @@ def _read_key(path: Path) -> Secret:
     return Secret(text)
 
 
-def chosen_source() -> str:
+def find_passphrase_variable() -> str:
     """Return the variable with which the user has chosen the passphrase of records; "" if there is none."""
-    return next((name for name in SOURCES if name in own_secrets.environment()), "")
+    return next((name for name in SOURCES if name in own_secrets.get_environment_with_secrets()), "")
 
 
-def own_key(root: Path) -> Secret | None:
+def read_generated_key(root: Path) -> Secret | None:
     """Return the key that sloth has generated in this data directory; None if there is no usable one."""
     try:
         return _read_key(root / "key")
@@ -165,29 +165,29 @@ def own_key(root: Path) -> Secret | None:
         return None
 
 
-def uses_own_key_file(root: Path) -> bool:
+def uses_generated_key(root: Path) -> bool:
     """Whether the passphrase in force is the key that sloth has generated in this data directory. Creates no key."""
     try:
-        return not chosen_source() or passphrase(root) == own_key(root)
+        return not find_passphrase_variable() or passphrase(root) == read_generated_key(root)
     except CredentialsError:
         return False
 
 
-def given_passphrase(variable: str, file: Path | None) -> Secret | None:
+def read_given_passphrase(variable: str, file: Path | None) -> Secret | None:
     """Read a passphrase from `file`, else from the variable, else from the file in VARIABLE_FILE. Raises CredentialsError."""
     if file is not None:
-        return _from_file(file)
-    variables = own_secrets.environment()
+        return _read_passphrase_file(file)
+    variables = own_secrets.get_environment_with_secrets()
     name = next((name for name in (variable, f"{variable}_FILE") if name in variables), "")
     if not name:
         return None
     if not variables[name]:
         raise CredentialsError("credentials/passphrase", f"${name} is set but empty", where=f"${name}", hint=f"unset {name}")
     if name == variable:
-        return _checked(one_text(os.fsencode(variables[name])), f"${name}")
-    return _from_file(Path(variables[name]))
+        return _validate_passphrase(normalize_passphrase(os.fsencode(variables[name])), f"${name}")
+    return _read_passphrase_file(Path(variables[name]))
 
 
-def typed_passphrase(text: str) -> Secret:
+def parse_typed_passphrase(text: str) -> Secret:
     """Normalise a passphrase from the terminal. Raises CredentialsError."""
-    return _checked(one_text(os.fsencode(text)), "the terminal")
+    return _validate_passphrase(normalize_passphrase(os.fsencode(text)), "the terminal")

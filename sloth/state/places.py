@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import StateError, UsageError
 from sloth.object_store.url import parse_url
-from sloth.state.secrets_provider import keys_for
+from sloth.state.secrets_provider import select_state_key
 
 if TYPE_CHECKING:
     from sloth.state.store import RecordStore
 
 
-def _here(url: str) -> bool:
+def _is_local_state(url: str) -> bool:
     """Return whether no state address is set. Raises UsageError if $SLOTH_STATE is set but empty.
 
     It usually comes from a missing CI secret: `up` would find no cluster in the local state and create a second one.
@@ -31,39 +31,39 @@ def _here(url: str) -> bool:
     return not url
 
 
-def state_at(url: str, data: Path, cluster: str) -> RecordStore:
+def open_state_store(url: str, data: Path, cluster: str) -> RecordStore:
     """Open one cluster's state at `url`, or in the data directory `data` if `url` is empty. Raises UsageError or StateError."""
     from sloth.state.in_files import StateFile
 
-    if _here(url):
-        return StateFile(data, cluster, lambda: keys_for(data, cluster, shared=False))
+    if _is_local_state(url):
+        return StateFile(data, cluster, lambda: select_state_key(data, cluster, shared=False))
     location = parse_url(url)
     if location.scheme == "file":
-        return StateFile(location.folder, cluster, lambda: keys_for(data, cluster, shared=False), data)
+        return StateFile(location.folder, cluster, lambda: select_state_key(data, cluster, shared=False), data)
     from sloth.object_store.store import connect
     from sloth.state.in_bucket import StateObject
 
-    return StateObject(connect(location), cluster, lambda: keys_for(data, cluster, shared=True), data)
+    return StateObject(connect(location), cluster, lambda: select_state_key(data, cluster, shared=True), data)
 
 
-def clusters_at(url: str, data: Path) -> list[str]:
+def list_clusters_at(url: str, data: Path) -> list[str]:
     """Return the sorted names of all clusters at `url`, or in `data` if `url` is empty. Raises UsageError or StateError."""
     from sloth.state.in_files import list_clusters
 
-    if _here(url):
+    if _is_local_state(url):
         return list_clusters(data)
     location = parse_url(url)
     if location.scheme == "file":
         return list_clusters(location.folder)
     from sloth.object_store.store import connect
-    from sloth.state.in_bucket import clusters_in
+    from sloth.state.in_bucket import list_bucket_clusters
 
-    return clusters_in(connect(location))
+    return list_bucket_clusters(connect(location))
 
 
 def find_local_address(data: Path, cluster: str) -> str | None:
     """Return the address in this computer's pointer; "" if the record itself is here, None if neither. Raises UsageError."""
-    local = state_at("", data, cluster)
+    local = open_state_store("", data, cluster)
     try:
         return local.moved_to if local.exists else None
     except StateError:  # whoever loads the record reports it
@@ -75,7 +75,7 @@ def follow_pointers(url: str, data: Path, cluster: str) -> str:
     seen = set()
     while url and url not in seen:  # in a circle, loading names the pointer
         seen.add(url)
-        url = state_at(url, data, cluster).moved_to or url
+        url = open_state_store(url, data, cluster).moved_to or url
     return url
 
 
@@ -91,18 +91,18 @@ def is_same_store(one: str, other: str, data: Path) -> bool:
     return identify(one) == identify(other)
 
 
-def open_before_move(url: str, data: Path, cluster: str) -> RecordStore:
+def open_move_source(url: str, data: Path, cluster: str) -> RecordStore:
     """Open a state that is about to move.
 
     Use the generated key if it fits, as the passphrase is already that of the new location.
     """
-    from sloth.state.crypt import Unsealable, split
+    from sloth.state.crypt import Unsealable, parse_sealed
     from sloth.state.in_files import StateFile
-    from sloth.state.passphrase import own_key
+    from sloth.state.passphrase import read_generated_key
 
-    state, key = state_at(url, data, cluster), own_key(data)
+    state, key = open_state_store(url, data, cluster), read_generated_key(data)
     with suppress(StateError, Unsealable):
-        if key and isinstance(state, StateFile) and split(state.sealed()).generated:
+        if key and isinstance(state, StateFile) and parse_sealed(state.sealed()).generated:
             with_key = StateFile(state.folder.parents[1], cluster, lambda: key, data)
             with_key.load()
             return with_key
@@ -114,7 +114,7 @@ def forget_pointer(url: str, data: Path, cluster: str) -> None:
     with suppress(StateError, UsageError):  # the cluster is deleted all the same
         known = find_local_address(data, cluster)
         if known and is_same_store(follow_pointers(known, data, cluster), url, data):
-            has_keys = state_at(url, data, cluster).exists
-            state_at("", data, cluster).delete()
+            has_keys = open_state_store(url, data, cluster).exists
+            open_state_store("", data, cluster).delete()
             if has_keys:
-                state_at("", data, cluster).point_to(url)
+                open_state_store("", data, cluster).point_to(url)

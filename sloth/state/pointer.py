@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from sloth.state.crypt import MAGIC, Unsealable, split
+from sloth.state.crypt import MAGIC, Unsealable, parse_sealed
 
 # Releases without pointers take this for a record of a newer sloth: they stop, and never overwrite it.
 _SCHEMA = 1000
@@ -19,6 +19,6 @@ def build_pointer(cluster: str, revision: int, address: str) -> bytes:
 def read_pointer(blob: bytes | None) -> str:
     """Return the address in a pointer file, or "" if `blob` is not a pointer."""
     try:
-        return str(split(blob).header.get("movedTo", "")) if blob and b'"movedTo"' in blob else ""
+        return str(parse_sealed(blob).header.get("movedTo", "")) if blob and b'"movedTo"' in blob else ""
     except Unsealable:
         return ""

@@ -36,26 +36,26 @@ def require_known_schema(schema: int) -> None:
         raise NewerRecord(f"schema {schema}; this version knows {SCHEMA}")
 
 
-def dump(record: Record) -> bytes:
+def dump_record(record: Record) -> bytes:
     """Convert to UTF-8 JSON. Raises TypeError if `providers`, `document` or `runs` contain unsupported values."""
-    return json.dumps(_plain(record), separators=(",", ":"), sort_keys=True).encode()
+    return json.dumps(_to_json_value(record), separators=(",", ":"), sort_keys=True).encode()
 
 
-def readable(record: Record) -> dict[str, Any]:
+def to_masked_dict(record: Record) -> dict[str, Any]:
     """The record as plain JSON values with masked secrets, for display."""
     record = replace(record, document=hide_secrets(record.document))
     if record.goal:
         record = replace(record, goal=replace(record.goal, document=hide_secrets(record.goal.document)))
-    return {field.name: _masked(getattr(record, field.name)) for field in fields(record)}
+    return {field.name: _mask_secrets(getattr(record, field.name)) for field in fields(record)}
 
 
-def parse(text: bytes) -> Record:
+def parse_record(text: bytes) -> Record:
     """Parse a state of any release. Raises NewerRecord; ValueError, TypeError, KeyError or AttributeError for other input."""
     import msgspec  # not needed by commands that find no state
 
     from sloth.files.prepared_types import prepare
 
-    values = _alive(json.loads(text))
+    values = _restore_secrets(json.loads(text))
     require_known_schema(values["schema"])
     values = migrate_state(values)
     record = msgspec.convert(values, prepare(Record))
@@ -77,47 +77,49 @@ def _list_unknown_fields(stored: Any, converted: Any) -> Iterator[str]:
             yield from _list_unknown_fields(*pair)
 
 
-def _plain(value: Any) -> Any:
+def _to_json_value(value: Any) -> Any:
     if isinstance(value, Secret):
         return {_SECRET: value.reveal()}
     if is_dataclass(value):
-        return {field.name: _plain(getattr(value, field.name)) for field in fields(value) if _is_written(value, field)}
+        return {
+            field.name: _to_json_value(getattr(value, field.name)) for field in fields(value) if _should_write_field(value, field)
+        }
     if isinstance(value, Mapping):
-        return {_escaped(str(key)): _plain(item) for key, item in value.items()}
+        return {_escape_key(str(key)): _to_json_value(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_plain(item) for item in value]
+        return [_to_json_value(item) for item in value]
     return value
 
 
-def _is_written(holder: Any, field: Field[Any]) -> bool:
+def _should_write_field(holder: Any, field: Field[Any]) -> bool:
     always = _ALWAYS_WRITTEN.get(type(holder))
-    return always is None or field.name in always or getattr(holder, field.name) != _default(field)
+    return always is None or field.name in always or getattr(holder, field.name) != _get_field_default(field)
 
 
-def _default(field: Field[Any]) -> Any:
+def _get_field_default(field: Field[Any]) -> Any:
     return field.default if field.default_factory is MISSING else field.default_factory()
 
 
-def _masked(value: Any) -> Any:
+def _mask_secrets(value: Any) -> Any:
     if is_dataclass(value):
-        return {field.name: _masked(getattr(value, field.name)) for field in fields(value)}
+        return {field.name: _mask_secrets(getattr(value, field.name)) for field in fields(value)}
     if isinstance(value, Mapping):
-        return {str(key): _masked(item) for key, item in value.items()}
+        return {str(key): _mask_secrets(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_masked(item) for item in value]
+        return [_mask_secrets(item) for item in value]
     return mask(str(value)) if isinstance(value, (str, Secret)) else value
 
 
-def _escaped(key: str) -> str:
+def _escape_key(key: str) -> str:
     """Escape a user's key that looks like our marker."""
     return f"${key}" if key.startswith("$") else key
 
 
-def _alive(value: Any) -> Any:
+def _restore_secrets(value: Any) -> Any:
     if isinstance(value, dict):
         if set(value) == {_SECRET}:
             return Secret(value[_SECRET])
-        return {key[1:] if key.startswith("$$") else key: _alive(item) for key, item in value.items()}
+        return {key[1:] if key.startswith("$$") else key: _restore_secrets(item) for key, item in value.items()}
     if isinstance(value, list):
-        return [_alive(item) for item in value]
+        return [_restore_secrets(item) for item in value]
     return value

@@ -11,12 +11,12 @@ from sloth.errors import UsageError
 from sloth.model import own_secrets
 from sloth.model.record import Record
 
-NEW = "SLOTH_NEW_PASSPHRASE"
-NEW_FILE = "SLOTH_NEW_PASSPHRASE_FILE"
-_IN_FORCE = ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING", "SLOTH_SECRETS_PROVIDER")
+NEW_PHRASE_VARIABLE = "SLOTH_NEW_PASSPHRASE"
+NEW_PHRASE_FILE_VARIABLE = "SLOTH_NEW_PASSPHRASE_FILE"
+_KEY_VARIABLES = ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING", "SLOTH_SECRETS_PROVIDER")
 
 
-def reseal(make: Callable[[], StoredState], cluster: str) -> Record:
+def reencrypt_record(make: Callable[[], StoredState], cluster: str) -> Record:
     """Save the record with $SLOTH_NEW_PASSPHRASE or the content of $SLOTH_NEW_PASSPHRASE_FILE. Raises SlothError.
 
     Older revisions keep their passphrase.
@@ -36,18 +36,22 @@ def reseal(make: Callable[[], StoredState], cluster: str) -> Record:
 
 def use_new_passphrase() -> AbstractContextManager[None]:
     """Return a context in which the new passphrase is the one in force. Raises UsageError if there is none."""
-    return own_secrets.replaced(_IN_FORCE, _new())
+    return own_secrets.override_variables(_KEY_VARIABLES, _read_new_passphrase_variable())
 
 
-def _new() -> dict[str, str]:
-    given = {name: value for name, value in own_secrets.environment().items() if name in (NEW, NEW_FILE) and value}
+def _read_new_passphrase_variable() -> dict[str, str]:
+    given = {
+        name: value
+        for name, value in own_secrets.get_environment_with_secrets().items()
+        if name in (NEW_PHRASE_VARIABLE, NEW_PHRASE_FILE_VARIABLE) and value
+    }
     if len(given) != 1:
         raise UsageError(
             "usage/no-new-passphrase",
             "the new passphrase is missing" if not given else "the new passphrase is set twice",
-            detail=f"set either ${NEW} or ${NEW_FILE}; passphrases are never passed as arguments",
-            hint=f"export {NEW_FILE}=/path/to/file",
+            detail=f"set either ${NEW_PHRASE_VARIABLE} or ${NEW_PHRASE_FILE_VARIABLE}; passphrases are never passed as arguments",
+            hint=f"export {NEW_PHRASE_FILE_VARIABLE}=/path/to/file",
         )
-    if NEW in given:
-        return {"SLOTH_PASSPHRASE": given[NEW]}
-    return {"SLOTH_PASSPHRASE_FILE": str(Path(given[NEW_FILE]))}
+    if NEW_PHRASE_VARIABLE in given:
+        return {"SLOTH_PASSPHRASE": given[NEW_PHRASE_VARIABLE]}
+    return {"SLOTH_PASSPHRASE_FILE": str(Path(given[NEW_PHRASE_FILE_VARIABLE]))}

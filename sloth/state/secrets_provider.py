@@ -10,10 +10,10 @@ from sloth.model import own_secrets
 from sloth.state.crypt import Keys
 from sloth.state.passphrase import SOURCES, passphrase
 
-_UNTRIED = ("gcpkms://", "azurekeyvault://", "hashivault://")
+_UNSUPPORTED_SCHEMES = ("gcpkms://", "azurekeyvault://", "hashivault://")
 
 
-def keys_for(root: Path, cluster: str, *, shared: bool) -> Keys:
+def select_state_key(root: Path, cluster: str, *, shared: bool) -> Keys:
     """Return the passphrase, or the service's key for this cluster.
 
     `shared` = the state is not on this machine, so no key may be generated here. Raises CredentialsError, StateError.
@@ -32,7 +32,7 @@ def keys_for(root: Path, cluster: str, *, shared: bool) -> Keys:
         return AwsKms(provider, cluster, lambda: passphrase(root))
     if provider != "passphrase":
         known = "passphrase, awskms://KEY?region=REGION"
-        what = "is not supported" if provider.startswith(_UNTRIED) else "is unknown"
+        what = "is not supported" if provider.startswith(_UNSUPPORTED_SCHEMES) else "is unknown"
         raise CredentialsError(
             "credentials/secrets-provider",
             f"the secrets provider {provider} {what}",
@@ -40,7 +40,7 @@ def keys_for(root: Path, cluster: str, *, shared: bool) -> Keys:
             where="$SLOTH_SECRETS_PROVIDER",
             hint="export SLOTH_SECRETS_PROVIDER=passphrase",
         )
-    if shared and not any(name in own_secrets.environment() for name in SOURCES):
+    if shared and not any(name in own_secrets.get_environment_with_secrets() for name in SOURCES):
         raise CredentialsError(
             "credentials/shared-passphrase",
             "shared state needs a passphrase that others can use too, not a key generated on this machine",

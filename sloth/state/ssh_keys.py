@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.model.missed import SSH_KEY, with_missed
+from sloth.model.missed import SSH_KEY, add_missed_change
 from sloth.model.record import NodeRecord, Record
 
 
@@ -13,14 +13,18 @@ def with_newer_ssh_keys(record: Record, present: Record) -> Record:
     has_same_key = record.ssh_public_key == present.ssh_public_key
     if not record.ssh_public_key:
         return record
-    if has_same_key and _rank_stage(record) == _rank_stage(present):
-        further = [name for name, node in present.nodes.items() if _count_due(node) < _count_due(record.node(name))]
+    if has_same_key and _rank_rotation_stage(record) == _rank_rotation_stage(present):
+        further = [
+            name for name, node in present.nodes.items() if _count_missed_steps(node) < _count_missed_steps(record.node(name))
+        ]
         return _with_node_keys(record, present, further)
     is_replaced = record.ssh_public_key in (*present.ssh_retired_public, present.ssh_old_public)
-    is_behind = has_same_key and _rank_stage(record) < _rank_stage(present)
+    is_behind = has_same_key and _rank_rotation_stage(record) < _rank_rotation_stage(present)
     if not (is_replaced or is_behind):  # it is the later one, or another cluster's
         return record
-    behind = [name for name, node in present.nodes.items() if _count_due(node)]  # `record` lacks those that were added later
+    behind = [
+        name for name, node in present.nodes.items() if _count_missed_steps(node)
+    ]  # `record` lacks those that were added later
     merged = _with_node_keys(record, present, [*record.nodes, *behind])
     return replace(
         _with_keys_of_other_machines(merged, record, present) if is_replaced else merged,
@@ -42,16 +46,16 @@ def _with_keys_of_other_machines(merged: Record, record: Record, present: Record
     """
     made = {name: node for name, node in record.nodes.items() if node.host_keys and not node.host}
     unknown = [name for name, node in made.items() if set(node.host_keys).isdisjoint(present.node(name).host_keys)]
-    keys = {name: {"ssh_key": record.ssh_key_for(name)} for name in unknown if not _count_due(merged.node(name))}
-    return with_missed(merged.with_nodes(keys), keys, SSH_KEY, record.ssh_public_key)
+    keys = {name: {"ssh_key": record.ssh_key_for(name)} for name in unknown if not _count_missed_steps(merged.node(name))}
+    return add_missed_change(merged.with_nodes(keys), keys, SSH_KEY, record.ssh_public_key)
 
 
-def _rank_stage(record: Record) -> tuple[bool, bool]:
+def _rank_rotation_stage(record: Record) -> tuple[bool, bool]:
     """Rank records with the same key by rotation stage: the old key is being removed, no rotation, a new key is being added."""
     return not record.ssh_old_public, bool(record.ssh_next_public)
 
 
-def _count_due(node: NodeRecord) -> int:
+def _count_missed_steps(node: NodeRecord) -> int:
     """Count what a node that has missed a rotation still needs: the new key, then the removal of the old one."""
     return (node.ssh_key is not None) + (SSH_KEY in node.missed)
 

@@ -14,21 +14,21 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Protocol
 
-from sloth.backup.record import keyring, with_keyring
-from sloth.backup.volumes import kept_volumes, with_kept_volume
+from sloth.backup.record import get_keyring, with_merged_keys
+from sloth.backup.volumes import list_kept_volumes, with_kept_volume
 from sloth.contracts.state import Version
 from sloth.errors import StateError
-from sloth.install_hints import upgrade_hint
+from sloth.install_hints import suggest_sloth_upgrade
 from sloth.model.author import find_author
 from sloth.model.record import SCHEMA, Record
-from sloth.state.crypt import Unsealable, split
+from sloth.state.crypt import Unsealable, parse_sealed
 from sloth.state.encryption import Vault
 from sloth.state.owner import Owner
 from sloth.state.pointer import build_pointer, read_pointer
 from sloth.state.ssh_keys import with_newer_ssh_keys
 
 DELETED = "deleted"  # in the place of the verb: the cluster is gone, and only what opens its backups is kept
-KEPT = 10  # older revisions beside the current one, as record.REVISION.sloth
+KEPT_REVISIONS = 10  # older revisions beside the current one, as record.REVISION.sloth
 
 
 class Lock(Protocol):
@@ -105,9 +105,9 @@ class RecordStore(ABC):
         """Return the record, or None. Raises StateError if it is damaged, newer, or encrypted with another passphrase."""
         blob = self._read_record()
         if blob is not None:
-            return self._vault.open(blob, self._where, self._way_back)
+            return self._vault.open(blob, self._where, self._recovery_hint)
         if self._older():
-            raise self._error("state/damaged", "is missing, but older revisions of it exist", self._way_back())
+            raise self._error("state/damaged", "is missing, but older revisions of it exist", self._recovery_hint())
         return None
 
     def save(self, record: Record) -> Record:
@@ -127,7 +127,7 @@ class RecordStore(ABC):
         """
         with self._changing():
             self._lock.check()
-            return self._put(self._with_present_keys(record), self._there())
+            return self._put(self._with_present_keys(record), self._current_revision_number())
 
     def receive(self, record: Record) -> None:
         """Save a record from another store under its own revision, which saved plans name. Raises StateError if one exists."""
@@ -142,7 +142,7 @@ class RecordStore(ABC):
         with self._changing():
             self._lock.check()
             blob = self._read()
-            old = _version(blob, 0).revision if blob else 0
+            old = _parse_revision_header(blob, 0).revision if blob else 0
             self._replace(build_pointer(self._cluster, old + 1, address), old)
 
     @property
@@ -176,7 +176,7 @@ class RecordStore(ABC):
         else:
             with self._changing():
                 self._lock.check()
-                self._put(keep, self._there(), DELETED)
+                self._put(keep, self._current_revision_number(), DELETED)
             self._remove_others()
         if self._local and not any(self._local.glob("record*.sloth")):  # else another state of that name lives there
             shutil.rmtree(self._local, ignore_errors=True)
@@ -186,7 +186,7 @@ class RecordStore(ABC):
         """Whether the cluster was deleted and only its backup keys remain. False for unreadable records."""
         with suppress(StateError, Unsealable):
             blob = self._read()
-            return blob is not None and split(blob).header.get("verb") == DELETED
+            return blob is not None and parse_sealed(blob).header.get("verb") == DELETED
         return False
 
     def owner(self) -> Owner | None:
@@ -212,16 +212,16 @@ class RecordStore(ABC):
 
     def versions(self) -> list[Version]:
         """All revisions, newest first. Raises StateError."""
-        found = [_version(blob, 0, current=True)] if (blob := self._read()) is not None else []
+        found = [_parse_revision_header(blob, 0, current=True)] if (blob := self._read()) is not None else []
         for revision in sorted(self._older(), reverse=True):
             if (blob := self._read_older(revision)) is not None:
-                found.append(_version(blob, revision))
+                found.append(_parse_revision_header(blob, revision))
         return found
 
     def sealed(self, revision: int = 0) -> bytes:
         """One revision, encrypted; 0 = the current one. Raises StateError (`state/no-revision`)."""
         blob = self._read_record()
-        if blob is not None and revision and _version(blob, 0).revision != revision:
+        if blob is not None and revision and _parse_revision_header(blob, 0).revision != revision:
             blob = None
         if blob is None and revision:
             blob = self._read_older(revision)
@@ -237,7 +237,7 @@ class RecordStore(ABC):
 
     def opened(self, blob: bytes, where: str) -> Record:
         """Decrypt a record. Raises StateError."""
-        return self._vault.open(blob, where, self._way_back if where == self._where else lambda: "use another one")
+        return self._vault.open(blob, where, self._recovery_hint if where == self._where else lambda: "use another one")
 
     def _read_record(self) -> bytes | None:
         blob = self._read()
@@ -252,19 +252,19 @@ class RecordStore(ABC):
         self._replace(self._vault.seal(saved, {"saved": now, "by": find_author(), "verb": verb or self._lock.verb}), old)
         return saved
 
-    def _there(self) -> int:
+    def _current_revision_number(self) -> int:
         """Return the number of the current revision. An unreadable revision counts as the successor of the older ones."""
         blob = self._read_record()
         lost = max(self._older(), default=-1) + 1
         if blob is None:
             return lost
         try:
-            header = split(blob).header
+            header = parse_sealed(blob).header
             revision = int(header["revision"])
         except (Unsealable, ValueError, TypeError, KeyError):
             return max(lost, 1)
         if int(header.get("schema", 0)) > SCHEMA:
-            raise self._error("state/newer", "was written by a newer sloth", upgrade_hint())
+            raise self._error("state/newer", "was written by a newer sloth", suggest_sloth_upgrade())
         return max(revision, lost)
 
     def _with_present_keys(self, record: Record) -> Record:
@@ -275,11 +275,11 @@ class RecordStore(ABC):
         if present is None:
             return record
         record = with_newer_ssh_keys(_keep_schema(record, present), present)
-        for kept in kept_volumes(present):
+        for kept in list_kept_volumes(present):
             record = with_kept_volume(record, kept)
-        return with_keyring(record, keyring(present))
+        return with_merged_keys(record, get_keyring(present))
 
-    def _way_back(self) -> str:
+    def _recovery_hint(self) -> str:
         for revision in sorted(self._older(), reverse=True):
             blob = self._read_older(revision)
             if blob is not None and self._vault.opens(blob):
@@ -299,9 +299,9 @@ def _keep_schema(record: Record, stored: Record | None) -> Record:
     return replace(record, schema=max(record.schema, stored.schema)) if stored else record
 
 
-def _version(blob: bytes, revision: int, *, current: bool = False) -> Version:
+def _parse_revision_header(blob: bytes, revision: int, *, current: bool = False) -> Version:
     try:
-        header: dict[str, Any] = split(blob).header
+        header: dict[str, Any] = parse_sealed(blob).header
         saved, by, verb = (str(header.get(name, "")) for name in ("saved", "by", "verb"))
         return Version(revision=int(header["revision"]), current=current, saved=saved, by=by, verb=verb, size=len(blob))
     except (Unsealable, ValueError, TypeError, KeyError):

@@ -42,7 +42,7 @@ class Vault:
         Raises UsageError, StateError.
         """
         path = self._path(name)
-        plain = msgspec.json.encode(replace(connection, route=None), enc_hook=_out)
+        plain = msgspec.json.encode(replace(connection, route=None), enc_hook=_encode_hook)
         blob = self._seal(plain, {"connection": name})
         try:
             private(self._folder)
@@ -83,7 +83,7 @@ class Vault:
             about, plain = self._unseal(blob)
             if about.get("connection") != name:
                 raise ValueError("it is that of another name")
-            return msgspec.json.decode(plain, type=prepare(Connection), dec_hook=_in)
+            return msgspec.json.decode(plain, type=prepare(Connection), dec_hook=_decode_hook)
         except Exception as error:
             raise StateError(
                 "kube/vault-sealed",
@@ -132,7 +132,7 @@ class Vault:
         return self._folder / f"{name}.sealed"
 
 
-def _out(value: object) -> object:
+def _encode_hook(value: object) -> object:
     if isinstance(value, Secret):
         return value.reveal()
     if isinstance(value, Path):
@@ -140,7 +140,7 @@ def _out(value: object) -> object:
     raise NotImplementedError(type(value).__name__)
 
 
-def _in(kind: type, value: object) -> object:
+def _decode_hook(kind: type, value: object) -> object:
     if kind is object:
         return value
     if kind in (Secret, Path) and isinstance(value, str):

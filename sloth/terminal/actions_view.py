@@ -18,16 +18,16 @@ from typing import TextIO
 from sloth.errors import ManyErrors, SlothError
 from sloth.model.event import Event
 from sloth.model.redaction import redact
-from sloth.terminal.json_view import errors_of
+from sloth.terminal.json_view import list_individual_errors
 from sloth.terminal.progress import Phase
 from sloth.terminal.streams import PlainView
-from sloth.terminal.told import Told
+from sloth.terminal.told import OutputHistory
 
-_PLACE = re.compile(r"(?P<file>[^:]+\.ya?ml):(?P<line>\d+)(?::(?P<column>\d+))?")
-_MOST = 10  # annotations of one step that GitHub shows
+_SPEC_POSITION = re.compile(r"(?P<file>[^:]+\.ya?ml):(?P<line>\d+)(?::(?P<column>\d+))?")
+_MAX_ANNOTATIONS = 10  # annotations of one step that GitHub shows
 
 
-def on_actions(stream: TextIO, env: Mapping[str, str] | None = None) -> bool:
+def is_github_actions(stream: TextIO, env: Mapping[str, str] | None = None) -> bool:
     """Whether a GitHub Actions runner reads this stream."""
     return (env if env is not None else os.environ).get("GITHUB_ACTIONS") == "true" and not stream.isatty()
 
@@ -35,7 +35,7 @@ def on_actions(stream: TextIO, env: Mapping[str, str] | None = None) -> bool:
 class ActionsView(PlainView):
     """The plain view with a group per phase. Phases without work have none."""
 
-    def __init__(self, stream: TextIO, told: Told | None = None, *, debug: bool = False) -> None:
+    def __init__(self, stream: TextIO, told: OutputHistory | None = None, *, debug: bool = False) -> None:
         super().__init__(stream, told, debug=debug)
         self._open = ""  # title of the group that is open; the runner knows no groups in groups
 
@@ -44,7 +44,7 @@ class ActionsView(PlainView):
             self._end()
         if not self._open:
             self._open = phase.title
-            self._command(f"::group::{_data(phase.title)}")
+            self._command(f"::group::{_escape_data(phase.title)}")
 
     def _finished(self, event: Event, phase: Phase) -> None:
         if self._open == phase.title:
@@ -56,7 +56,7 @@ class ActionsView(PlainView):
         super()._say(event)
         if event.kind == "warning":
             where = f"{event.node}: " if event.node else ""
-            self._command(f"::warning title=sloth::{_data(redact(where + event.title))}")
+            self._command(f"::warning title=sloth::{_escape_data(redact(where + event.title))}")
 
     def close(self) -> None:
         """Close the open group of an interrupted run."""
@@ -72,27 +72,27 @@ class ActionsView(PlainView):
         super()._line(text)
 
     def _line(self, text: str) -> None:
-        super()._line(harmless(text))
+        super()._line(escape_workflow_commands(text))
 
 
-def harmless(text: str) -> str:
+def escape_workflow_commands(text: str) -> str:
     """Remove everything that the runner would interpret as a command."""
     lines = text.replace("##[", "## [").splitlines()
     return "\n".join(re.sub(r"^(\s*):(?=:)", r"\1: ", line) for line in lines)
 
 
-def annotate(error: SlothError | ManyErrors, stream: TextIO, env: Mapping[str, str] | None = None) -> None:
+def write_error_annotations(error: SlothError | ManyErrors, stream: TextIO, env: Mapping[str, str] | None = None) -> None:
     """Print one `::error::` per error, at its place in the spec if it has one."""
-    found = errors_of(error)
-    for each in found[:_MOST]:
-        values = {"title": f"sloth {each.code}", **_place(each.where, env if env is not None else os.environ)}
-        properties = ",".join(f"{key}={_property(value)}" for key, value in values.items())
-        stream.write(f"::error {properties}::{_data(redact(_message(each)))}\n")
+    found = list_individual_errors(error)
+    for each in found[:_MAX_ANNOTATIONS]:
+        values = {"title": f"sloth {each.code}", **_parse_spec_position(each.where, env if env is not None else os.environ)}
+        properties = ",".join(f"{key}={_escape_property(value)}" for key, value in values.items())
+        stream.write(f"::error {properties}::{_escape_data(redact(_format_error_message(each)))}\n")
     stream.flush()
 
 
 @contextmanager
-def no_commands(stream: TextIO) -> Iterator[None]:
+def suspend_workflow_commands(stream: TextIO) -> Iterator[None]:
     """Disable workflow commands within the block."""
     token = secrets.token_hex(16)
     stream.write(f"::stop-commands::{token}\n")
@@ -103,14 +103,14 @@ def no_commands(stream: TextIO) -> Iterator[None]:
         stream.flush()
 
 
-def _message(error: SlothError) -> str:
+def _format_error_message(error: SlothError) -> str:
     where = f" ({error.where})" if error.where and error.where not in error.summary else ""
     return f"{error.summary}{where}\nnext: {error.hint}"
 
 
-def _place(where: str, env: Mapping[str, str]) -> dict[str, str]:
+def _parse_spec_position(where: str, env: Mapping[str, str]) -> dict[str, str]:
     """File, line and column for `sloth.yaml:12:5`, with the path relative to the checkout."""
-    found = _PLACE.match(where)
+    found = _SPEC_POSITION.match(where)
     if not found:
         return {}
     file = Path(found["file"]).absolute()
@@ -119,9 +119,9 @@ def _place(where: str, env: Mapping[str, str]) -> dict[str, str]:
     return {"file": str(name), "line": found["line"], **({"col": found["column"]} if found["column"] else {})}
 
 
-def _data(text: str) -> str:
+def _escape_data(text: str) -> str:
     return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
 
 
-def _property(text: str) -> str:
-    return _data(text).replace(":", "%3A").replace(",", "%2C")
+def _escape_property(text: str) -> str:
+    return _escape_data(text).replace(":", "%3A").replace(",", "%2C")

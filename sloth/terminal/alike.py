@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import Any, TypeVar
 
-from sloth.model.words import name_some, sort_names
+from sloth.model.words import format_short_list, sort_node_names
 
 MANY = 20  # up to so many lines that are alike are shown one by one
 _NUMBER = re.compile(r"(?P<version>\bv\d+\.[\w.+]+)|\d+")
@@ -19,7 +19,7 @@ T = TypeVar("T")
 Row = dict[str, Any]
 
 
-def group_alike(items: Sequence[T], key: Callable[[T], Hashable]) -> list[list[T]]:
+def group_similar_items(items: Sequence[T], key: Callable[[T], Hashable]) -> list[list[T]]:
     """Group the items if more than MANY share a key, at the position of the first. Every other item forms its own group."""
     keys = [key(item) for item in items]
     counts = Counter(keys)
@@ -29,15 +29,17 @@ def group_alike(items: Sequence[T], key: Callable[[T], Hashable]) -> list[list[T
     return list(groups.values())
 
 
-def generalize(text: str, names: Iterable[str]) -> str:
+def strip_names_and_numbers(text: str, names: Iterable[str]) -> str:
     """Return the text without these names and without numbers, such as addresses and seconds. Versions stay."""
     own = set(names)
     return _NUMBER.sub(r"\g<version>", _WORD.sub(lambda word: "" if word[0] in own else word[0], text))
 
 
-def fold_nodes(rows: Sequence[Row]) -> list[Row]:
+def merge_similar_nodes(rows: Sequence[Row]) -> list[Row]:
     """Combine rows of nodes that differ only in their names and addresses."""
-    groups = group_alike(rows, lambda row: tuple(str(value) for column, value in row.items() if column not in _OWN_COLUMNS))
+    groups = group_similar_items(
+        rows, lambda row: tuple(str(value) for column, value in row.items() if column not in _OWN_COLUMNS)
+    )
     return [_combine_nodes(group) for group in groups]
 
 
@@ -45,19 +47,21 @@ def _combine_nodes(group: Sequence[Row]) -> Row:
     if len(group) == 1:
         return group[0]
     shared = {column: "" if column in _OWN_COLUMNS else value for column, value in group[0].items()}
-    return {**shared, "name": name_some([row["name"] for row in group], "nodes")}
+    return {**shared, "name": format_short_list([row["name"] for row in group], "nodes")}
 
 
-def fold_findings(rows: Sequence[Row]) -> list[Row]:
+def merge_similar_findings(rows: Sequence[Row]) -> list[Row]:
     """Combine findings of one area and severity that differ only in their subjects and in numbers."""
-    groups = group_alike(rows, lambda row: (row["area"], row["severity"], generalize(row["summary"], row["subject"].split())))
+    groups = group_similar_items(
+        rows, lambda row: (row["area"], row["severity"], strip_names_and_numbers(row["summary"], row["subject"].split()))
+    )
     combined = map(_combine_findings, groups)
     return [{**row, "summary": shorten_lists(row["summary"])} for row in combined]
 
 
 def shorten_lists(text: str) -> str:
     """Shorten each list of more than MANY names in a text."""
-    return _LONG_LIST.sub(lambda found: name_some(sort_names(found[0].split(", ")), "in all"), text)
+    return _LONG_LIST.sub(lambda found: format_short_list(sort_node_names(found[0].split(", ")), "in all"), text)
 
 
 def _combine_findings(group: Sequence[Row]) -> Row:
@@ -67,4 +71,4 @@ def _combine_findings(group: Sequence[Row]) -> Row:
     summary = first["summary"]
     if any(row["summary"] != summary for row in group):
         summary += f" (the first of {len(group)})"
-    return {**first, "subject": name_some([row["subject"] for row in group], "in all"), "summary": summary}
+    return {**first, "subject": format_short_list([row["subject"] for row in group], "in all"), "summary": summary}

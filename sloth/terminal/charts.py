@@ -10,7 +10,7 @@ _ROWS, _COLUMNS = 6, 56
 
 
 @dataclass(frozen=True)
-class Signs:
+class ChartSymbols:
     """The characters with which a chart is drawn. `levels` range from an empty cell to a full cell."""
 
     levels: str
@@ -19,21 +19,21 @@ class Signs:
     axis: str
 
 
-BLOCKS, ASCII = Signs(" ▁▂▃▄▅▆▇█", "░", "╌", "│"), Signs(" _#", ":", "-", "|")
+BLOCKS, ASCII = ChartSymbols(" ▁▂▃▄▅▆▇█", "░", "╌", "│"), ChartSymbols(" _#", ":", "-", "|")
 
 
-def choose_signs(encoding: str | None) -> Signs:
+def choose_chart_symbols(encoding: str | None) -> ChartSymbols:
     """Return the chart characters that a stream with this encoding can show."""
     return BLOCKS if (encoding or "").lower().replace("-", "") == "utf8" else ASCII
 
 
-def draw_bar(share: float, signs: Signs, width: int = 24) -> str:
+def draw_bar(share: float, signs: ChartSymbols, width: int = 24) -> str:
     """Draw a horizontal bar that fills the fraction `share`, from 0 to 1, of `width`."""
     return signs.levels[-1] * round(width * share)
 
 
 def draw_columns(
-    points: Sequence[tuple[float, float]], limit: float, expected: tuple[float, float] | None, signs: Signs
+    points: Sequence[tuple[float, float]], limit: float, expected: tuple[float, float] | None, signs: ChartSymbols
 ) -> tuple[list[str], float, float]:
     """Draw a column chart. Return its rows, top first, and the values at the top and bottom.
 

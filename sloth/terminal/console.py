@@ -12,7 +12,7 @@ from rich.segment import Segment
 from rich.table import Table
 
 from sloth.model.options import Options
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.terminal.display import DISPLAY
 
 
@@ -22,7 +22,7 @@ class _SafeConsole(Console):
     def render(self, renderable: RenderableType, options: ConsoleOptions | None = None) -> Iterable[Segment]:
         for segment in super().render(renderable, options):
             plain = segment.control or segment.text.isprintable()
-            yield segment if plain else Segment(printable(segment.text, lines=True), segment.style)
+            yield segment if plain else Segment(make_printable(segment.text, lines=True), segment.style)
 
 
 def stdout(options: Options) -> Console:
@@ -31,7 +31,7 @@ def stdout(options: Options) -> Console:
     return _SafeConsole(file=sys.stdout, no_color=options.colorless or None, highlight=False)
 
 
-def stderr(options: Options) -> Console:
+def make_stderr_console(options: Options) -> Console:
     """Console for progress and errors."""
     return _SafeConsole(file=sys.stderr, no_color=options.colorless or None, highlight=False)
 

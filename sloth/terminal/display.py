@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from rich.console import Console, RenderableType
     from rich.live import Live
 
-_EVERY = 1 / 8  # seconds between two pictures
-_LEAVING = (signal.SIGTSTP, signal.SIGTERM, signal.SIGQUIT)  # these return to the shell without any `finally`
+_REFRESH_INTERVAL = 1 / 8  # seconds between two pictures
+_EXIT_SIGNALS = (signal.SIGTSTP, signal.SIGTERM, signal.SIGQUIT)  # these return to the shell without any `finally`
 ACTIVITY = "activity"  # owner of the line about work outside any phase; it lasts until something else is shown
 
 
@@ -38,11 +38,11 @@ class Display:
 
     def begin(self) -> None:
         """Install signal handlers, active until `end`, that restore the terminal before the process is suspended or ended."""
-        for number in _LEAVING:
+        for number in _EXIT_SIGNALS:
             if current_thread() is main_thread() and signal.getsignal(number) is signal.SIG_DFL:
-                signal.signal(number, self._leave)
+                signal.signal(number, self._handle_exit_signal)
 
-    def _leave(self, number: int, _frame: object) -> None:
+    def _handle_exit_signal(self, number: int, _frame: object) -> None:
         erased, resumed = Event(), Event()
 
         def stand_back() -> None:
@@ -61,7 +61,7 @@ class Display:
             signal.raise_signal(number)
         finally:
             resumed.set()
-            signal.signal(number, self._leave)
+            signal.signal(number, self._handle_exit_signal)
 
     def print(self, write: Callable[[], object]) -> None:
         """Write permanent lines, at once or after the current pause. Never blocks while a prompt waits for an answer."""
@@ -106,10 +106,10 @@ class Display:
             with self._lock:
                 self._pauses.discard(pause)
                 if not self._pauses:
-                    self.print_waiting()
+                    self.print_held_lines()
                 self._start()
 
-    def print_waiting(self) -> None:
+    def print_held_lines(self) -> None:
         """Write the held-back lines. Another thread's pause, such as for an unreachable host, can outlast the command."""
         with self._lock:
             while self._waiting:
@@ -120,9 +120,9 @@ class Display:
         with self._lock:
             self._pictures.clear()
             self._stop()
-            self.print_waiting()
-        for number in _LEAVING:
-            if current_thread() is main_thread() and signal.getsignal(number) == self._leave:
+            self.print_held_lines()
+        for number in _EXIT_SIGNALS:
+            if current_thread() is main_thread() and signal.getsignal(number) == self._handle_exit_signal:
                 signal.signal(number, signal.SIG_DFL)
 
     def _start(self) -> None:
@@ -142,16 +142,16 @@ class Display:
                 redirect_stdout=sys.stdout.isatty(),  # results that go to a file stay out of the picture
             )
             self._live.start(refresh=True)
-            Thread(target=self._draw, args=(self._live,), name="picture", daemon=True).start()
+            Thread(target=self._refresh_loop, args=(self._live,), name="picture", daemon=True).start()
 
     def _render(self) -> RenderableType:
         from rich.console import Group
 
         return Group(*(render() for _, render in list(self._pictures.values())))
 
-    def _draw(self, live: Live) -> None:
+    def _refresh_loop(self, live: Live) -> None:
         while True:
-            time.sleep(_EVERY)
+            time.sleep(_REFRESH_INTERVAL)
             with self._lock:
                 if self._live is not live:
                     return

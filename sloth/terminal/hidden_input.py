@@ -10,7 +10,7 @@ _INTERRUPT, _END, _ERASE_LINE = b"\x03", b"\x04", b"\x15"
 _ERASE = (b"\x7f", b"\x08")
 
 
-def read_hidden(question: str, terminal: int) -> str:
+def read_password(question: str, terminal: int) -> str:
     """Read a line without echo from the file descriptor `terminal`. Return "" after Ctrl-D or Ctrl-C.
 
     `getpass` will not do: Ctrl-C reaches only the main thread, and would leave this one waiting with the echo off.

@@ -13,20 +13,22 @@ from sloth.model.secret import mask
 from sloth.model.secret_guesses import has_guessable_secret
 
 API_VERSION = "sloth.dev/v1"
-_LARGE = 500_000  # characters, from which loading msgspec pays
+_MSGSPEC_THRESHOLD = 500_000  # characters, from which loading msgspec pays
 
 
-def envelope(kind: str, *, data: Any = None, warnings: Sequence[str] = (), error: SlothError | ManyErrors | None = None) -> str:
+def format_json_envelope(
+    kind: str, *, data: Any = None, warnings: Sequence[str] = (), error: SlothError | ManyErrors | None = None
+) -> str:
     """Return a command's result as a JSON document. Everything but `data` is masked, because `data` may be a requested secret."""
     document = {
         "apiVersion": API_VERSION,
         "kind": kind,
         "ok": error is None,
-        "data": data_of(error) if data is None else data,
+        "data": get_error_data(error) if data is None else data,
         "warnings": [mask(text) for text in warnings],
-        "errors": [_describe_error(each) for each in errors_of(error)],
+        "errors": [_describe_error(each) for each in list_individual_errors(error)],
     }
-    return _write_indented(document)
+    return _dump_indented(document)
 
 
 def _describe_error(error: SlothError) -> dict[str, object]:
@@ -38,35 +40,35 @@ def _describe_error(error: SlothError) -> dict[str, object]:
     return {**error.as_dict(), "detail": quote_output(error.detail)}
 
 
-def _write_indented(document: Mapping[str, Any]) -> str:
+def _dump_indented(document: Mapping[str, Any]) -> str:
     """Serialize to indented JSON.
 
     Large documents use msgspec, because `json` skips its C encoder when indenting and is much slower.
     """
-    compact = json.dumps(document, ensure_ascii=False, default=_plain)
-    if len(compact) > _LARGE:
+    compact = json.dumps(document, ensure_ascii=False, default=_to_json_value)
+    if len(compact) > _MSGSPEC_THRESHOLD:
         import msgspec
 
         with suppress(msgspec.DecodeError, UnicodeError):  # NaN, half a surrogate pair
             return msgspec.json.format(compact, indent=2)
-    return json.dumps(document, indent=2, ensure_ascii=False, default=_plain)
+    return json.dumps(document, indent=2, ensure_ascii=False, default=_to_json_value)
 
 
-def data_of(error: BaseException | None) -> dict[str, object] | None:
+def get_error_data(error: BaseException | None) -> dict[str, object] | None:
     """Return the data that comes with an error, if any does."""
     return error.as_data() if isinstance(error, SlothError) else None
 
 
-def errors_of(error: SlothError | ManyErrors | None) -> list[SlothError]:
+def list_individual_errors(error: SlothError | ManyErrors | None) -> list[SlothError]:
     """All individual errors in an error: members of groups, problems of a spec."""
     if error is None:
         return []
     if isinstance(error, ManyErrors):
-        return [single for each in flat([error]) for single in errors_of(each)]
+        return [single for each in flat([error]) for single in list_individual_errors(each)]
     return list(error.problems) if isinstance(error, ConfigError) and error.problems else [error]
 
 
-def _plain(value: Any) -> Any:
+def _to_json_value(value: Any) -> Any:
     """Convert other types: read-only mappings, dataclasses, paths, and secrets (masked by their `str`)."""
     if isinstance(value, Mapping):
         return dict(value)

@@ -6,13 +6,13 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from sloth.model.event import TRANSFER, Activity, Event
-from sloth.model.words import name_some, pluralize, sort_names
-from sloth.terminal.alike import MANY, generalize
+from sloth.model.words import format_short_list, pluralize, sort_node_names
+from sloth.terminal.alike import MANY, strip_names_and_numbers
 from sloth.terminal.uploads import Uploads, is_transfer, is_upload
 
 
 @dataclass
-class Work:
+class NodeProgress:
     """The progress of one node's scripts in one phase."""
 
     began: float
@@ -89,7 +89,7 @@ class Phase:
 
     title: str
     began: float
-    nodes: dict[str, Work] = field(default_factory=dict)
+    nodes: dict[str, NodeProgress] = field(default_factory=dict)
     items: dict[tuple[str, str], Item] = field(default_factory=dict)
     uploads: Uploads = field(default_factory=Uploads)  # each is also among the items
     machines: dict[str, list[str]] = field(default_factory=dict)  # what providers reported, by node
@@ -119,11 +119,11 @@ class Phase:
         work = self.nodes.get(node)
         if work is None or work.ok:
             return ""
-        return generalize(event.title if event.kind == "warning" else f"failed at: {work.last}", [node])
+        return strip_names_and_numbers(event.title if event.kind == "warning" else f"failed at: {work.last}", [node])
 
     def describe_unlisted(self) -> str:
         """Name the failed nodes that got no line of their own; empty if there are none."""
-        return f"also failed: {name_some(sort_names(list(self.unlisted)), 'nodes')}" if self.unlisted else ""
+        return f"also failed: {format_short_list(sort_node_names(list(self.unlisted)), 'nodes')}" if self.unlisted else ""
 
     def fold(self, event: Event) -> None:
         """Process one event of this phase."""
@@ -133,7 +133,7 @@ class Phase:
             self._item(event)
         elif event.node:
             if event.node not in self.nodes:
-                self.nodes[event.node] = Work(began=event.at)
+                self.nodes[event.node] = NodeProgress(began=event.at)
             self.nodes[event.node].fold(event)
         if event.kind == "machine" and event.node and event.ok:
             self.machines.setdefault(event.node, []).append(f"{event.title} {event.detail}".strip())
@@ -170,7 +170,7 @@ class Progress:
         """List the running phases, and the running transfers as one more."""
         return [*self.running.values(), *([self._transfers] if self._transfers.items else [])]
 
-    def _fold_transfer(self, event: Event) -> None:
+    def _update_transfer(self, event: Event) -> None:
         if not self._transfers.items:
             self._transfers.began = event.at
         self._transfers.fold(event)
@@ -180,7 +180,7 @@ class Progress:
     def fold(self, event: Event) -> Phase | None:
         """Process an event; return the phase that it belongs to."""
         if is_transfer(event):
-            self._fold_transfer(event)
+            self._update_transfer(event)
             return None
         key = event.phase or (event.title if event.kind.startswith("phase-") else next(reversed(self.running), ""))
         if event.kind == "phase-started":
@@ -198,7 +198,7 @@ class Progress:
         return phase
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format a duration, as in `0.4 s`, `12.3 s`, `2 min 05 s` or `1 h 02 min`."""
     if seconds < 60:
         return f"{max(seconds, 0):.1f} s"

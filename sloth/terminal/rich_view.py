@@ -18,10 +18,10 @@ from rich.text import Text
 
 from sloth.model.event import UPLOAD, Activity, Event
 from sloth.terminal.display import ACTIVITY, DISPLAY
-from sloth.terminal.progress import Item, Phase, Progress, Work, duration
+from sloth.terminal.progress import Item, NodeProgress, Phase, Progress, format_duration
 from sloth.terminal.sentences import print_sentences
 from sloth.terminal.streams import PlainView
-from sloth.terminal.told import WARNING, Told, unify_warning
+from sloth.terminal.told import WARNING, OutputHistory, unify_warning
 
 _ROWS = 16  # nodes shown at once, less on a low terminal; the rest is counted
 _LONGEST_DELAY = 600  # seconds for which a warning waits for the command's ending
@@ -38,7 +38,7 @@ def can_redraw(console: Console) -> bool:
 class RichView:
     """Shows events on a terminal. Without the filter `told`, it is verbose: it names steps and prints each phase and note."""
 
-    def __init__(self, console: Console, told: Told | None = None, *, clock: Callable[[], float] = time.time) -> None:
+    def __init__(self, console: Console, told: OutputHistory | None = None, *, clock: Callable[[], float] = time.time) -> None:
         self._console = console
         self._told = told
         self._clock = clock
@@ -59,7 +59,7 @@ class RichView:
         event = unify_warning(event)
         with self._lock:
             phase = self._progress.fold(event)
-            line = self._line(event, phase) if self._stays(event, phase) else None
+            line = self._format_permanent_line(event, phase) if self._is_permanent(event, phase) else None
             running = bool(self._progress.list_shown())
         if line:
             DISPLAY.print(partial(print_sentences, self._console, line))
@@ -77,7 +77,7 @@ class RichView:
         DISPLAY.hide(ACTIVITY)
         DISPLAY.hide(self)
 
-    def _stays(self, event: Event, phase: Phase | None) -> bool:
+    def _is_permanent(self, event: Event, phase: Phase | None) -> bool:
         told = self._told
         if told and told.postpone(event):
             return False
@@ -93,30 +93,32 @@ class RichView:
     def _title_width(self) -> int:
         return max(12, min(36, self._console.width - 40))
 
-    def _line(self, event: Event, phase: Phase | None) -> Text | None:
+    def _format_permanent_line(self, event: Event, phase: Phase | None) -> Text | None:
         """A permanent line above the display."""
         if event.kind == "phase-finished" and phase:
             unlisted = phase.describe_unlisted()
-            above = Text.assemble(_mark(False), (f"{unlisted}\n", "red")) if unlisted else Text()
-            return Text.assemble(above, self._finished(event, phase), no_wrap=True)
+            above = Text.assemble(_status_symbol(False), (f"{unlisted}\n", "red")) if unlisted else Text()
+            return Text.assemble(above, self._format_finished_phase(event, phase), no_wrap=True)
         where = f"{event.node}: " if event.node else ""
         if event.kind == "note":
-            return Text.assemble(where + event.title, _below(event.detail))
+            return Text.assemble(where + event.title, _indent_detail(event.detail))
         if event.kind == "warning":
-            return Text.assemble((WARNING, "bold yellow"), where + event.title, _below(event.detail))
+            return Text.assemble((WARNING, "bold yellow"), where + event.title, _indent_detail(event.detail))
         if event.kind == "failure":
-            return Text.assemble(_mark(False), (where + event.title, "red"), _below(event.detail))
+            return Text.assemble(_status_symbol(False), (where + event.title, "red"), _indent_detail(event.detail))
         if event.kind == "script-finished" and not event.ok and phase:
             at = phase.nodes[event.node].last
-            return Text.assemble(_mark(False), (event.node, "red"), (f"  failed at: {at}" if at else "  failed", "dim"))
+            return Text.assemble(_status_symbol(False), (event.node, "red"), (f"  failed at: {at}" if at else "  failed", "dim"))
         return None
 
-    def _finished(self, event: Event, phase: Phase) -> Text:
+    def _format_finished_phase(self, event: Event, phase: Phase) -> Text:
         width = self._title_width
         title = Text(phase.title, style="" if event.ok else "red")
         title.truncate(width, overflow="ellipsis", pad=True)
         words = phase.in_words(changed=event.changed)
-        line = Text.assemble(_mark(event.ok), title, (f"{duration(event.at - phase.began):>12}", "dim"), no_wrap=True)
+        line = Text.assemble(
+            _status_symbol(event.ok), title, (f"{format_duration(event.at - phase.began):>12}", "dim"), no_wrap=True
+        )
         nodes, comma, changed = words.partition(", ") if phase.nodes or phase.items else ("", "", words)
         return line.append(f"  {nodes}{comma}", style="dim").append(changed, style="cyan")
 
@@ -125,25 +127,25 @@ class RichView:
         with self._lock:
             phases = self._progress.list_shown()
             room = max(3, min(_ROWS, self._console.height - 4 - 3 * len(phases)))
-            return Group(*(part for phase in phases for part in self._picture(phase, now, room // max(1, len(phases)))))
+            return Group(*(part for phase in phases for part in self._render_phase(phase, now, room // max(1, len(phases)))))
 
-    def _picture(self, phase: Phase, now: float, room: int) -> Iterator[RenderableType]:
+    def _render_phase(self, phase: Phase, now: float, room: int) -> Iterator[RenderableType]:
         over = sum(work.over for work in phase.nodes.values())
         facts = [f"{over}/{len(phase.nodes)} nodes"] if phase.nodes else []
         if phase.changed and not self._told:
             facts.append(f"{len(phase.changed)} {'would change' if phase.predicted else 'changed'}")
         title = Text(phase.title, style="bold")
-        passed = ("" if self._told else f"  {duration(now - phase.began)}", "dim")
+        passed = ("" if self._told else f"  {format_duration(now - phase.began)}", "dim")
         head = Table.grid()
         head.add_column(width=2)
         head.add_column(no_wrap=True, overflow="ellipsis")
         head.add_row(self._spinner, Text.assemble(title, passed, (f"  {', '.join(facts)}", "dim")))
         yield head
-        yield from self._rows(phase, now, room)
+        yield from self._render_rows(phase, now, room)
         if self._told and phase.activity:
             yield Padding(Text(phase.activity, style="dim"), (0, 0, 0, 2))
 
-    def _rows(self, phase: Phase, now: float, room: int) -> Iterator[RenderableType]:
+    def _render_rows(self, phase: Phase, now: float, room: int) -> Iterator[RenderableType]:
         works = list(phase.nodes.items())
         if len(works) > room:  # who is done makes room for who is not
             works = [(name, work) for name, work in works if not work.over or not work.ok][:room]
@@ -159,12 +161,17 @@ class RichView:
         for name, work in works:
             if name in phase.uploads.running:  # its steps all end together, so their count would stand still
                 upload = phase.items[name, UPLOAD]
-                table.add_row(name, *_progress(replace(upload, detail=f"↑ {upload.detail}"), now))
+                table.add_row(name, *_render_item_progress(replace(upload, detail=f"↑ {upload.detail}"), now))
             else:
                 words = _describe_state(work) if self._told else _describe_step(work)
-                table.add_row(Text(name), _bar(work.done, work.total, work.ok, over=work.over), _steps(work), words)
+                table.add_row(
+                    Text(name),
+                    _make_progress_bar(work.done, work.total, work.ok, over=work.over),
+                    _format_percent_done(work),
+                    words,
+                )
         for item in items:
-            table.add_row(Text(item.name), *_progress(item, now))
+            table.add_row(Text(item.name), *_render_item_progress(item, now))
         if works or items:
             yield Padding(table, (0, 0, 0, 2))
         hidden = len(phase.nodes) - len(works)
@@ -185,15 +192,15 @@ def _list_items(phase: Phase) -> list[Item]:
     return items
 
 
-def _mark(ok: bool) -> tuple[str, str]:
+def _status_symbol(ok: bool) -> tuple[str, str]:
     return ("✓ ", "green") if ok else ("✗ ", "bold red")
 
 
-def _below(detail: str) -> tuple[str, str]:
+def _indent_detail(detail: str) -> tuple[str, str]:
     return ("".join(f"\n    {line}" for line in detail.strip().splitlines()), "dim")
 
 
-def _bar(done: float, total: float, ok: bool, *, over: bool) -> ProgressBar:
+def _make_progress_bar(done: float, total: float, ok: bool, *, over: bool) -> ProgressBar:
     colour = "red" if not ok else "green" if over else "cyan"
     return ProgressBar(
         total=total or (1 if over else 100),
@@ -204,11 +211,11 @@ def _bar(done: float, total: float, ok: bool, *, over: bool) -> ProgressBar:
     )
 
 
-def _steps(work: Work) -> Text:
+def _format_percent_done(work: NodeProgress) -> Text:
     return Text(f"{100 * work.done / work.total:.0f}%" if work.total else "")
 
 
-def _describe_state(work: Work) -> Text:
+def _describe_state(work: NodeProgress) -> Text:
     if work.over:
         return Text("done", style="dim") if work.ok else Text("failed", style="red")
     # Slow work and waits explain a bar that stands still: a batch reports only at its end. Other steps are internals.
@@ -220,16 +227,18 @@ def _describe_state(work: Work) -> Text:
     return Text(f"waiting {awaited[0]}" if len(awaited) == len(work.pending) > 0 else "", style="dim")
 
 
-def _describe_step(work: Work) -> Text:
+def _describe_step(work: NodeProgress) -> Text:
     if work.over:
         return Text("done" if work.ok else f"failed at: {work.last}", style="dim" if work.ok else "red")
     return Text(work.title, style="" if work.ok else "yellow", no_wrap=True, overflow="ellipsis")
 
 
-def _progress(item: Item, now: float) -> tuple[RenderableType, RenderableType, RenderableType]:
+def _render_item_progress(item: Item, now: float) -> tuple[RenderableType, RenderableType, RenderableType]:
     if not item.total:
         return Text(""), Text(""), Text(item.detail, style="dim")
     left = item.left(now)
     has_estimate = "left" in item.detail  # it has a better estimate of its own
-    words = Text.assemble((item.detail, ""), (f"  about {duration(left)} left" if left and not has_estimate else "", "dim"))
-    return _bar(item.done, item.total, True, over=item.over), Text(f"{100 * item.done / item.total:.0f}%"), words
+    words = Text.assemble(
+        (item.detail, ""), (f"  about {format_duration(left)} left" if left and not has_estimate else "", "dim")
+    )
+    return _make_progress_bar(item.done, item.total, True, over=item.over), Text(f"{100 * item.done / item.total:.0f}%"), words

@@ -18,19 +18,19 @@ from typing import NamedTuple, TextIO
 from sloth.files.folders import private
 from sloth.model.event import BatchListener, Event
 from sloth.model.secret_guesses import has_guessable_secret, work_for_owner
-from sloth.model.words import name_some, pluralize, printable, sort_names
-from sloth.terminal.alike import generalize, group_alike
+from sloth.model.words import format_short_list, make_printable, pluralize, sort_node_names
+from sloth.terminal.alike import group_similar_items, strip_names_and_numbers
 from sloth.terminal.display import DISPLAY
-from sloth.terminal.progress import Phase, Progress, Work, duration
-from sloth.terminal.told import WARNING, Told, unify_warning
+from sloth.terminal.progress import NodeProgress, Phase, Progress, format_duration
+from sloth.terminal.told import WARNING, OutputHistory, unify_warning
 from sloth.terminal.uploads import Uploads, is_upload
 
-_EVERY = 10  # seconds between two lines about one long thing, at first
-_SHARE = 0.2  # of its age: the longer it takes, the rarer they become
-_SILENCE = 30  # seconds after which a long phase shows that it goes on: CI systems end silent jobs
+_PROGRESS_INTERVAL = 10  # seconds between two lines about one long thing, at first
+_INTERVAL_AGE_FRACTION = 0.2  # of its age: the longer it takes, the rarer they become
+_HEARTBEAT_INTERVAL = 30  # seconds after which a long phase shows that it goes on: CI systems end silent jobs
 _UPLOAD_DELAY = 8  # seconds from an upload's first event to its first line
 _UPLOAD_EVERY = 30  # seconds between two lines about uploads
-_WORTH = 1.0  # seconds after which a node that was only looked at gets a line all the same
+_SLOW_NODE_SECONDS = 1.0  # seconds after which a node that was only looked at gets a line all the same
 
 
 class _NodeLine(NamedTuple):
@@ -41,8 +41,8 @@ class _NodeLine(NamedTuple):
     changes: int = 0
 
     @property
-    def likeness(self) -> tuple[str, int]:
-        return generalize(self.text, [self.node]), self.changes
+    def grouping_key(self) -> tuple[str, int]:
+        return strip_names_and_numbers(self.text, [self.node]), self.changes
 
 
 class PlainView:
@@ -54,7 +54,7 @@ class PlainView:
     With `told`, a phase that comes again is silent until it has news, and the error alone tells of a failed node.
     """
 
-    def __init__(self, stream: TextIO, told: Told | None = None, *, debug: bool = False) -> None:
+    def __init__(self, stream: TextIO, told: OutputHistory | None = None, *, debug: bool = False) -> None:
         self._told = told
         self._stream = stream
         self._debug = debug
@@ -87,13 +87,13 @@ class PlainView:
         elif event.kind in ("machine", "progress"):
             self._show_progress(event, phase)
         elif event.kind == "script-finished" and phase:
-            self._script_finished(event, phase)
+            self._show_finished_script(event, phase)
         elif event.kind == "step-finished" and self._debug:
             how = "changed" if event.changed else ""
             self._line(f"    {self._mark(event.ok)} {event.node}: {event.title}{_in_brackets(how, event.predicted)}")
 
-    def _is_withheld(self, event: Event, phase: Phase | None, told: Told) -> bool:
-        for overdue in told.release_overdue(event.at - _SILENCE):
+    def _is_withheld(self, event: Event, phase: Phase | None, told: OutputHistory) -> bool:
+        for overdue in told.release_overdue(event.at - _HEARTBEAT_INTERVAL):
             self._say(overdue)
         if told.postpone(event):
             return True
@@ -104,7 +104,7 @@ class PlainView:
         if event.kind == "phase-finished":
             told.phases.add(phase.title)
         has_failed = event.kind == "phase-finished" and not event.ok
-        if event.changed or has_failed or event.kind in ("machine", "progress") or event.at - phase.began >= _SILENCE:
+        if event.changed or has_failed or event.kind in ("machine", "progress") or event.at - phase.began >= _HEARTBEAT_INTERVAL:
             phase.is_repeated = False
         return phase.is_repeated and event.kind not in ("note", "warning", "failure")
 
@@ -115,20 +115,20 @@ class PlainView:
 
     def _finished(self, event: Event, phase: Phase) -> None:
         words = phase.in_words(changed=event.changed)
-        took = duration(event.at - phase.began)
+        took = format_duration(event.at - phase.began)
         self._line(f"{self._mark(event.ok)} {phase.title}: {took}{', ' if words else ''}{words}")
         self._announced.discard(phase.title)
 
-    def _script_finished(self, event: Event, phase: Phase) -> None:
+    def _show_finished_script(self, event: Event, phase: Phase) -> None:
         if event.ok or self._told:
             self._show_heartbeat(event, phase)
         else:
-            self._line(f"  {self._bad} {event.node}: {_describe(phase.nodes[event.node])}")
+            self._line(f"  {self._bad} {event.node}: {_describe_node_result(phase.nodes[event.node])}")
 
     def _show_heartbeat(self, event: Event, phase: Phase) -> None:
-        if event.at - max(phase.began, self._heartbeat) >= _SILENCE:
+        if event.at - max(phase.began, self._heartbeat) >= _HEARTBEAT_INTERVAL:
             self._heartbeat = event.at
-            self._line(f"  after {duration(event.at - phase.began)}: {phase.in_words(changed=False)}")
+            self._line(f"  after {format_duration(event.at - phase.began)}: {phase.in_words(changed=False)}")
 
     def _show_progress(self, event: Event, phase: Phase | None) -> None:
         if phase and event.kind == "machine" and event.node and event.ok:
@@ -152,9 +152,9 @@ class PlainView:
     def _list_nodes(self, phase: Phase) -> None:
         """Print one line for each node, or one combined line for many similar nodes."""
         lines = list(self._describe_nodes(phase))
-        for group in group_alike(lines, lambda line: line.node if self._debug else line.likeness):
+        for group in group_similar_items(lines, lambda line: line.node if self._debug else line.grouping_key):
             slowest = max(group, key=lambda line: line.seconds)
-            names = name_some(sort_names([line.node for line in group]), "nodes")
+            names = format_short_list(sort_node_names([line.node for line in group]), "nodes")
             example = f", such as {slowest.node}" if len(group) > 1 else ""
             self._line(f"  {slowest.mark}{names}{example}: {slowest.text}")
         unlisted = phase.describe_unlisted()
@@ -169,8 +169,10 @@ class PlainView:
             if work and work.over and work.ok:
                 changed = node in phase.changed and not work.predicted  # what would change is in the plan itself
                 seconds = work.at - work.began
-                if facts or changed or seconds >= _WORTH:
-                    yield _NodeLine(f"{self._good} ", node, ", ".join([_describe(work), *facts]), seconds, work.changes)
+                if facts or changed or seconds >= _SLOW_NODE_SECONDS:
+                    yield _NodeLine(
+                        f"{self._good} ", node, ", ".join([_describe_node_result(work), *facts]), seconds, work.changes
+                    )
             elif facts:
                 yield _NodeLine("", node, ", ".join(facts))
 
@@ -188,7 +190,7 @@ class PlainView:
         complete = event.total > 0 and event.done >= event.total
         first, last = self._reported.get(name, (event.at, -math.inf))
         new = event.kind == "machine" and not event.total
-        if new or complete or event.at - last >= max(_EVERY, _SHARE * (event.at - first)):
+        if new or complete or event.at - last >= max(_PROGRESS_INTERVAL, _INTERVAL_AGE_FRACTION * (event.at - first)):
             self._reported[name] = first, event.at
             share = f" {100 * event.done / event.total:.0f}%" if event.total and event.ok else ""
             self._line(f"  {name}{share}{' ' + event.detail if event.detail else ''}")
@@ -199,7 +201,7 @@ class PlainView:
         return self._good if ok else self._bad
 
     def _line(self, text: str) -> None:
-        DISPLAY.print(partial(print, printable(text, lines=True) + "\n", end="", file=self._stream, flush=True))
+        DISPLAY.print(partial(print, make_printable(text, lines=True) + "\n", end="", file=self._stream, flush=True))
 
     def close(self) -> None:
         """Print the nodes of phases that an interruption left open."""
@@ -208,8 +210,8 @@ class PlainView:
         self._progress.running.clear()
 
 
-def _describe(work: Work) -> str:
-    words = [duration(work.at - work.began)]
+def _describe_node_result(work: NodeProgress) -> str:
+    words = [format_duration(work.at - work.began)]
     if not work.ok:
         words.append(f"failed at: {work.last}" if work.last else "failed")
     if work.changes:
@@ -250,7 +252,7 @@ class LogFile(BatchListener):
         self.trouble = ""
         self._stream = self._open(path)
         self._lock = Lock()
-        self._handler = _Handler(self._write)
+        self._handler = _LogFileHandler(self._write)
         self._logger = logging.getLogger("sloth")
         self._level = self._logger.level
         self._logger.setLevel(logging.DEBUG)  # other libraries keep the root logger's level: warnings
@@ -302,7 +304,7 @@ def _format_event(event: Event) -> str:
 
 
 def _format_line(at: float, text: str) -> str:
-    return f"{_format_time(int(at * 1000))} {printable(text, lines=True)}\n"
+    return f"{_format_time(int(at * 1000))} {make_printable(text, lines=True)}\n"
 
 
 @lru_cache(maxsize=16)
@@ -311,7 +313,7 @@ def _format_time(milliseconds: int) -> str:
     return f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(seconds))}.{rest:03d}Z"
 
 
-class _Handler(logging.Handler):
+class _LogFileHandler(logging.Handler):
     def __init__(self, write: Callable[[str], None]) -> None:
         super().__init__()
         self._to = write

@@ -12,7 +12,7 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from sloth.hints import for_shell, with_options
+from sloth.hints import add_program_path, add_selection_options
 from sloth.model.options import Options
 from sloth.terminal.console import natural_width, print_table, stdout
 
@@ -26,17 +26,23 @@ _COLOUR = {
     "broken": "red",
 }
 _BAD = {"NotReady", "unknown", "missing", "stopped", "broken"}
-_SPARE = ("pods", "provider", "machine", "state", "version")  # columns that a narrow terminal can do without, first one first
+_OPTIONAL_COLUMNS = (
+    "pods",
+    "provider",
+    "machine",
+    "state",
+    "version",
+)  # columns that a narrow terminal can do without, first one first
 
 
-def _grid(*columns: str) -> Table:
+def _make_table(*columns: str) -> Table:
     table = Table(box=None, pad_edge=False, header_style="bold", show_header=any(columns))
     for column in columns:
         table.add_column(column.upper(), no_wrap=True)
     return table
 
 
-def nodes(data: dict[str, Any], options: Options) -> None:
+def print_nodes_table(data: dict[str, Any], options: Options) -> None:
     """Table of `status` and `nodes list`."""
     show_nodes(data, stdout(options))
 
@@ -49,7 +55,9 @@ def is_for_terminal(options: Options) -> bool:
 def show_not_created(cluster: str, options: Options) -> None:
     """Print the notice that replaces a table before the first `up`."""
     stdout(options).print(f"{cluster}: not created yet")
-    stdout(options).print(Text(f"next: {for_shell(with_options('sloth up', options))}", style="yellow"), soft_wrap=True)
+    stdout(options).print(
+        Text(f"next: {add_program_path(add_selection_options('sloth up', options))}", style="yellow"), soft_wrap=True
+    )
 
 
 def show_nodes(data: dict[str, Any], console: Console) -> None:
@@ -60,7 +68,7 @@ def show_nodes(data: dict[str, Any], console: Console) -> None:
         return
     columns = [column for column in rows[0] if column != "port"]
     table = _nodes_table(rows, columns)
-    for needed, spare in product((_BAD, _BAD - {"unknown"}), _SPARE):
+    for needed, spare in product((_BAD, _BAD - {"unknown"}), _OPTIONAL_COLUMNS):
         if not console.is_terminal or natural_width(console, table) <= console.width:
             break
         if spare in columns and not any(str(row[spare]) in needed for row in rows):
@@ -70,13 +78,13 @@ def show_nodes(data: dict[str, Any], console: Console) -> None:
 
 
 def _nodes_table(rows: Sequence[dict[str, Any]], columns: Sequence[str]) -> Table:
-    table = _grid(*columns)
+    table = _make_table(*columns)
     for row in rows:
         table.add_row(*(Text(str(row[column]), style=_COLOUR.get(str(row[column]), "")) for column in columns))
     return table
 
 
-def doctor(data: dict[str, Any], options: Options) -> None:
+def print_doctor_checks(data: dict[str, Any], options: Options) -> None:
     """Print a line for each check that was made, with its fix, and the steps that are left."""
     console = stdout(options)
     for check in (each for each in data["checks"] if each["checked"]):
@@ -93,16 +101,16 @@ def doctor(data: dict[str, Any], options: Options) -> None:
 
 def _print_hint(console: Console, line: str, hint: str) -> None:
     # Spaces push a word to the terminal's next row. A newline would cut a command in two when it is pasted.
-    for word in re.findall(r"""(?:\B'[^']*'|"[^"]*"|[^ ])+""", for_shell(hint)):
+    for word in re.findall(r"""(?:\B'[^']*'|"[^"]*"|[^ ])+""", add_program_path(hint)):
         room = -cell_len(f"{line} ") % console.width if console.is_terminal else 0
         line += " " * (room + 1 if room < cell_len(word) else 1) + word
     console.print(Text(line, style="yellow"), soft_wrap=True)
 
 
-def providers(rows: Sequence[dict[str, Any]], options: Options) -> None:
+def print_providers_table(rows: Sequence[dict[str, Any]], options: Options) -> None:
     """Table of `providers list`."""
     console = stdout(options)
-    table = _grid("name", "kind", "sdk", "can", "about")
+    table = _make_table("name", "kind", "sdk", "can", "about")
     for row in rows:
         sdk = "" if row["kind"] != "cloud" else "installed" if row["installed"] else "missing"
         cells = (row["name"], row["kind"], sdk, ", ".join(row["abilities"]), row["about"])

@@ -6,7 +6,7 @@ import time
 
 from sloth.model.words import format_age
 
-AHEAD = "the last one has a time in the future: a node's clock or this machine's is wrong"
+FUTURE_TIME_WARNING = "the last one has a time in the future: a node's clock or this machine's is wrong"
 age = format_age
 
 

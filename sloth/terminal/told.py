@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 
-from sloth.model.event import Event, NodeTrouble
+from sloth.model.event import Event, NodeErrorWarning
 
 WARNING = "warning: "
 
 
 @dataclass
-class Told:
+class OutputHistory:
     """The phases and warnings that one command has shown, and the warnings that it has postponed."""
 
     phases: set[str] = field(default_factory=set)
@@ -20,7 +20,7 @@ class Told:
 
     def postpone(self, event: Event) -> bool:
         """Hold back a warning that the command's final output will probably repeat. Return whether it was held back."""
-        if not (self.has_ending and isinstance(event.title, NodeTrouble)):
+        if not (self.has_ending and isinstance(event.title, NodeErrorWarning)):
             return False
         self.postponed.setdefault(event.title, event)
         return True

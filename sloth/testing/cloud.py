@@ -26,8 +26,8 @@ _FAULTS = {"credentials", "no-credentials", "quota", "capacity", "not-found", "r
 def check_cloud(plugin: Cloud) -> list[str]:
     """Check parts, imports, credentials and data of a cloud."""
     folder, name = Path(inspect.getfile(type(plugin))).parent, plugin.name
-    complaints = _check_parts(plugin, folder)
-    if plugin.sdk.module in _top_imports(Path(inspect.getfile(type(plugin))).read_text(encoding="utf-8")):
+    complaints = _check_required_functions(plugin, folder)
+    if plugin.sdk.module in _list_top_level_imports(Path(inspect.getfile(type(plugin))).read_text(encoding="utf-8")):
         complaints.append(
             f"{name}: the class's module imports {plugin.sdk.module}: that belongs into program.py and questions.py"
         )
@@ -42,10 +42,10 @@ def check_cloud(plugin: Cloud) -> list[str]:
             complaints.append(f"{name}: the credential {each.variable} has no description")
     if not plugin.credentials:
         complaints.append(f"{name}: it names no credentials")
-    return [*complaints, *_check_data(plugin)]
+    return [*complaints, *_check_declared_data(plugin)]
 
 
-def _check_parts(plugin: Cloud, folder: Path) -> list[str]:
+def _check_required_functions(plugin: Cloud, folder: Path) -> list[str]:
     """Check that each function in CLOUD_PARTS exists in its module, or as a method of the plugin's class."""
     complaints = []
     for module, functions in CLOUD_PARTS.items():
@@ -60,7 +60,7 @@ def _check_parts(plugin: Cloud, folder: Path) -> list[str]:
     return complaints
 
 
-def _check_data(plugin: Cloud) -> list[str]:
+def _check_declared_data(plugin: Cloud) -> list[str]:
     """Check example, network and faults."""
     complaints = [f"{plugin.name}: the example has no {field}" for field in ("size", "location") if not plugin.example.get(field)]
     for pattern, kind, _hint in plugin.faults:
@@ -76,7 +76,7 @@ def _check_data(plugin: Cloud) -> list[str]:
     return complaints
 
 
-def _top_imports(text: str) -> set[str]:
+def _list_top_level_imports(text: str) -> set[str]:
     """Top-level packages that a module imports when it is loaded."""
     found = set()
     for node in ast.parse(text).body:

@@ -59,14 +59,14 @@ _ASSIGNMENT = re.compile(r"[A-Za-z_][A-Za-z0-9_]*=")
 def reads_only(text: str) -> bool:
     """Return whether shell text begins with a read-only command, ignoring comments, brackets and assignments."""
     for line in text.splitlines():
-        words = _words(line)
+        words = _split_command_words(line)
         if words:
             allowed = READING_VERBS.get(words[0])
             return allowed == () or any(" ".join(words[1:]).startswith(start) for start in allowed or ())
     return False
 
 
-def _words(line: str) -> list[str]:
+def _split_command_words(line: str) -> list[str]:
     """Words of a line, starting with its first command."""
     code = line.strip(" \t({")
     try:
@@ -104,7 +104,7 @@ def check_provider(plugin: Provider) -> list[str]:
         if part not in ("provider", "pool"):
             complaints.append(f"{plugin.name}: options_schema has the unknown key `{part}`; known are `provider` and `pool`")
     for part in ("provider", "pool"):
-        complaints += _check_schema(plugin.name, part, schema.get(part, {}), _readme(plugin))
+        complaints += _check_schema(plugin.name, part, schema.get(part, {}), _read_readme(plugin))
     spec = ClusterSpec(name="sample", pools=(PoolSpec(name="a", role="control-plane", provider=plugin.name, count=1),))
     list(plugin.check(spec))
     list(plugin.networks(spec))
@@ -114,7 +114,7 @@ def check_provider(plugin: Provider) -> list[str]:
 def check_distribution(plugin: Distribution) -> list[str]:
     """Check name, folder, README, versions, needs, and the steps of every script on a sample cluster."""
     complaints = _check_folder(plugin, plugin.name)
-    complaints += _check_schema(plugin.name, "kubernetes", plugin.options_schema(), _readme(plugin))
+    complaints += _check_schema(plugin.name, "kubernetes", plugin.options_schema(), _read_readme(plugin))
     versions = list(plugin.versions())
     complaints += [f"{plugin.name}: `{v}` is not an exact version" for v in versions if not re.fullmatch(r"v\d+\.\d+\.\d+\S*", v)]
     if not versions:
@@ -170,7 +170,7 @@ _PLAUSIBLE: Mapping[str, str] = {}
 
 def sample_cluster(distribution: str, version: str) -> Cluster:
     """Two control-plane nodes and one worker with documentation addresses (RFC 5737)."""
-    nodes = tuple(_node(name, role, n) for n, (name, role) in enumerate(_NODES.items(), start=1))
+    nodes = tuple(_make_sample_node(name, role, n) for n, (name, role) in enumerate(_NODES.items(), start=1))
     pools = (
         PoolSpec(name="cp", role="control-plane", provider="sample", count=2),
         PoolSpec(name="work", role="worker", provider="sample", count=1),
@@ -190,7 +190,7 @@ def sample_cluster(distribution: str, version: str) -> Cluster:
 _NODES: Mapping[str, Role] = {"cp-1": "control-plane", "cp-2": "control-plane", "work-1": "worker"}
 
 
-def _node(name: str, role: Role, number: int) -> Node:
+def _make_sample_node(name: str, role: Role, number: int) -> Node:
     pool = name.partition("-")[0]
     lease = Lease(
         name=name,
@@ -204,21 +204,21 @@ def _node(name: str, role: Role, number: int) -> Node:
     return Node(lease=lease, machine=Machine(name=name, id=name, address=f"192.0.2.{number}"))
 
 
-def _folder(plugin: object) -> Path:
+def _plugin_directory(plugin: object) -> Path:
     return Path(inspect.getfile(type(plugin))).parent
 
 
-def _readme(plugin: object) -> str:
-    file = _folder(plugin) / "README.md"
+def _read_readme(plugin: object) -> str:
+    file = _plugin_directory(plugin) / "README.md"
     return file.read_text(encoding="utf-8") if file.is_file() else ""
 
 
 def _check_folder(plugin: object, name: str) -> list[str]:
-    folder = _folder(plugin)
+    folder = _plugin_directory(plugin)
     complaints = []
     if folder.name != name:
         complaints.append(f"{name}: its directory is called {folder.name}")
-    if not _readme(plugin).strip():
+    if not _read_readme(plugin).strip():
         complaints.append(f"{name}: {folder.name}/README.md is missing or empty")
     return complaints
 

@@ -16,7 +16,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
-from sloth.engine.shell import failed
+from sloth.engine.shell import has_failed
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.secret import Secret
@@ -91,7 +91,7 @@ class FakeHost:
             results.append(self._step(step))
             self._save()
             self.after_step(step)
-            if failed(step, results[-1]):
+            if has_failed(step, results[-1]):
                 break
         return results
 
@@ -156,7 +156,7 @@ class FakeHost:
         for pattern, handler in self.handlers:
             match = pattern.fullmatch(text)
             if match:
-                return _result(handler(self, match))
+                return _convert_to_result(handler(self, match))
         if text in ("true", ":"):
             return Result()
         if text == "false":
@@ -179,7 +179,7 @@ class FakeHost:
         fresh.replace(self._store)
 
 
-def _result(answer: str | int | Result | None) -> Result:
+def _convert_to_result(answer: str | int | Result | None) -> Result:
     if isinstance(answer, Result):
         return answer
     if isinstance(answer, int):

@@ -20,11 +20,11 @@ from urllib.parse import parse_qsl, urlsplit
 
 from sloth.kube.connection import Connection
 from sloth.model.secret import Secret
-from sloth.testing.kube_serve import Asked, Reply, reply
+from sloth.testing.kube_serve import ParsedRequest, Reply, handle_request
 from sloth.testing.kube_state import State
 
 if TYPE_CHECKING:
-    from sloth.testing.kube_http2 import Conversation
+    from sloth.testing.kube_http2 import Http2Connection
 
 PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
 TOKEN = "fake-token-0123456789"  # noqa: S105  of a server that lives in a test
@@ -67,7 +67,7 @@ class FakeKube:
         self.requests: list[tuple[str, str]] = []
         self.headers: list[dict[str, str]] = []
         self.connections: set[socket.socket] = set()
-        self.conversations: list[Conversation] = []
+        self.conversations: list[Http2Connection] = []
         self._listen(0)
 
     def _listen(self, port: int) -> None:
@@ -95,7 +95,7 @@ class FakeKube:
         """Serve one stream to a pod, after the connection has been upgraded."""
         from sloth.testing import kube_streams
 
-        kube_streams.serve(sock, target, protocol, cut)
+        kube_streams.serve_stream(sock, target, protocol, cut)
 
     def __enter__(self) -> FakeKube:
         self._thread.start()
@@ -136,8 +136,8 @@ class FakeKube:
         if user:
             user = headers.get("impersonate-user", user)
         parts = urlsplit(target)
-        asked = Asked(method, parts.path, dict(parse_qsl(parts.query)), headers, body)
-        return reply(self.state, asked, user, self.stopping)
+        asked = ParsedRequest(method, parts.path, dict(parse_qsl(parts.query)), headers, body)
+        return handle_request(self.state, asked, user, self.stopping)
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -167,9 +167,9 @@ class _Handler(BaseHTTPRequestHandler):
         if chosen != "h2":
             super().handle()
             return
-        from sloth.testing.kube_http2 import Conversation
+        from sloth.testing.kube_http2 import Http2Connection
 
-        spoken = Conversation(self.connection, self._stream_answer)
+        spoken = Http2Connection(self.connection, self._stream_answer)
         self.of.conversations.append(spoken)
         spoken.serve()
         self.of.conversations.remove(spoken)
@@ -209,16 +209,16 @@ class _Handler(BaseHTTPRequestHandler):
         found = self.of.answer("GET", path.rpartition("/")[0], headers, b"")
         if self.of.requests:
             self.of.requests[-1] = ("GET", self.path)
-        protocol = kube_streams.chosen(headers, self.of.protocols)
+        protocol = kube_streams.choose_protocol(headers, self.of.protocols)
         if found.status == 200 and not protocol:
             found = Reply(400, b"unable to upgrade: no protocol in common", {})
-        if found.status == 200 and (why := kube_streams.refused(found.body, self.path)):
+        if found.status == 200 and (why := kube_streams.check_container(found.body, self.path)):
             found = Reply(400, why, {"Content-Type": "application/json"})
         assert isinstance(found.body, bytes)  # noqa: S101  a pod or a Status
         if found.status != 200:
             self._whole(found, found.body, -1)
             return
-        self.wfile.write(kube_streams.head(headers, protocol))
+        self.wfile.write(kube_streams.build_upgrade_response(headers, protocol))
         self.of.serve_stream(self.connection, found.body, self.path, protocol, cut)
 
     do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = _serve

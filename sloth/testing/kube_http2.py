@@ -20,10 +20,10 @@ from sloth.testing.kube_serve import Reply
 
 Answering = Callable[[str, str, dict[str, str], bytes], tuple[Reply, int]]
 """Method, target, headers and body to an answer, and after how many bytes of its body the stream is cut (-1: never)."""
-STREAMS = 100  # at once, as a kube-apiserver allows
+MAX_STREAMS = 100  # at once, as a kube-apiserver allows
 
 
-class Conversation:
+class Http2Connection:
     """A connection that negotiated `h2`. `serve` returns when the connection ends.
 
     After a GOAWAY, no new streams are accepted.
@@ -41,14 +41,14 @@ class Conversation:
         """Read until the client is gone."""
         self._sock.setblocking(False)
         with self._turn:
-            self._h2.local_settings = Settings(client=False, initial_values={SettingCodes.MAX_CONCURRENT_STREAMS: STREAMS})
+            self._h2.local_settings = Settings(client=False, initial_values={SettingCodes.MAX_CONCURRENT_STREAMS: MAX_STREAMS})
             self._h2.initiate_connection()
             self._flush()
         try:
             while data := self._receive():
                 with self._turn:
                     for event in self._h2.receive_data(data):
-                        self._happened(event)
+                        self._handle_event(event)
                     self._flush()
                     self._turn.notify_all()
         except (OSError, H2Error):
@@ -66,7 +66,7 @@ class Conversation:
             frame = b"\x00\x00\x08\x07\x00\x00\x00\x00\x00" + self._last.to_bytes(4, "big") + b"\x00\x00\x00\x00"
             self._flush(frame)  # h2 would take the connection for closed: RFC 9113, 6.8 does not
 
-    def _happened(self, event: Event) -> None:
+    def _handle_event(self, event: Event) -> None:
         if isinstance(event, RequestReceived) and event.stream_id <= self._last:
             self._asked[event.stream_id] = ({str(name): str(value) for name, value in event.headers}, bytearray())
         elif isinstance(event, DataReceived):
@@ -74,13 +74,13 @@ class Conversation:
                 self._asked[event.stream_id][1].extend(event.data)
             self._h2.acknowledge_received_data(event.flow_controlled_length, event.stream_id)
         elif isinstance(event, StreamEnded) and event.stream_id in self._asked:
-            threading.Thread(target=self._work, args=(event.stream_id,), daemon=True).start()
+            threading.Thread(target=self._serve_request, args=(event.stream_id,), daemon=True).start()
         elif isinstance(event, StreamReset):
             self._asked.pop(event.stream_id, None)
         elif isinstance(event, ConnectionTerminated):
             self._over = True
 
-    def _work(self, number: int) -> None:
+    def _serve_request(self, number: int) -> None:
         headers, body = self._asked[number]
         named = {name: value for name, value in headers.items() if not name.startswith(":")}
         given, cut = self._answer(headers[":method"], headers[":path"], named, bytes(body))
@@ -90,16 +90,16 @@ class Conversation:
                 head = [(":status", str(given.status)), *((name.lower(), value) for name, value in given.headers.items())]
                 self._h2.send_headers(number, head)
                 self._flush()
-            self._stream(number, pieces, cut)
+            self._send_body(number, pieces, cut)
         with self._turn:
             self._asked.pop(number, None)
 
-    def _stream(self, number: int, pieces: Iterator[bytes], cut: int) -> None:
+    def _send_body(self, number: int, pieces: Iterator[bytes], cut: int) -> None:
         for piece in pieces:
             data = piece if cut < 0 else piece[:cut]
             cut = cut if cut < 0 else cut - len(data)
             while data:
-                data = data[self._send(number, data) :]
+                data = data[self._send_chunk(number, data) :]
             if cut == 0:
                 break
         with self._turn:
@@ -109,7 +109,7 @@ class Conversation:
                 self._h2.reset_stream(number, ErrorCodes.INTERNAL_ERROR)
             self._flush()
 
-    def _send(self, number: int, data: bytes) -> int:
+    def _send_chunk(self, number: int, data: bytes) -> int:
         """Wait for room in the client's window, and send as much as fits. Raises KeyError if the client wants no more data."""
         with self._turn:
             self._turn.wait_for(lambda: self._over or number not in self._asked or self._h2.local_flow_control_window(number) > 0)

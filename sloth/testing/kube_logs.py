@@ -16,10 +16,10 @@ from sloth.testing.kube_state import State
 
 _KINDS = ("initContainers", "containers", "ephemeralContainers")
 Key = tuple[str, str, str, bool]
-_OVER = ("Succeeded", "Failed")
+_FINAL_PHASES = ("Succeeded", "Failed")
 
 
-def write(
+def write_log_lines(
     state: State,
     pod: str,
     *texts: str | bytes,
@@ -35,20 +35,20 @@ def write(
         state.lock.notify_all()
 
 
-def log(state: State, pod: dict[str, Any], query: Mapping[str, str], stopping: threading.Event) -> bytes | Iterator[bytes]:
+def read_log(state: State, pod: dict[str, Any], query: Mapping[str, str], stopping: threading.Event) -> bytes | Iterator[bytes]:
     """Return the requested log, or with `follow` an iterator that yields new lines as they arrive. Raises Refused."""
     meta = pod["metadata"]
-    container, previous = _container(pod, query.get("container", "")), query.get("previous") == "true"
+    container, previous = _resolve_container(pod, query.get("container", "")), query.get("previous") == "true"
     key = (meta["namespace"], meta["name"], container, previous)
     if previous and key not in state.logs:
         raise Refused(400, "BadRequest", f'previous terminated container "{container}" in pod "{meta["name"]}" not found')
     if query.get("follow") != "true":
-        whole = b"".join(_wanted(state.logs.get(key, []), query))
+        whole = b"".join(_select_lines(state.logs.get(key, []), query))
         return whole[: int(query.get("limitBytes") or len(whole))]
-    return _followed(state, key, meta["uid"], list(state.logs.get(key, [])), query=query, stopping=stopping)
+    return _follow_log(state, key, meta["uid"], list(state.logs.get(key, [])), query=query, stopping=stopping)
 
 
-def _container(pod: Mapping[str, Any], wanted: str) -> str:
+def _resolve_container(pod: Mapping[str, Any], wanted: str) -> str:
     names = [str(each["name"]) for kind in _KINDS for each in pod["spec"].get(kind) or ()]
     if wanted and wanted not in names:
         raise Refused(400, "BadRequest", f"container {wanted} is not valid for pod {pod['metadata']['name']}")
@@ -59,7 +59,7 @@ def _container(pod: Mapping[str, Any], wanted: str) -> str:
     return wanted or names[0]
 
 
-def _wanted(lines: list[tuple[datetime, bytes]], query: Mapping[str, str]) -> list[bytes]:
+def _select_lines(lines: list[tuple[datetime, bytes]], query: Mapping[str, str]) -> list[bytes]:
     since = datetime.min.replace(tzinfo=UTC)
     if "sinceSeconds" in query:
         since = datetime.now(UTC) - timedelta(seconds=int(query["sinceSeconds"]))
@@ -67,20 +67,20 @@ def _wanted(lines: list[tuple[datetime, bytes]], query: Mapping[str, str]) -> li
         since = datetime.fromisoformat(query["sinceTime"])
     found = [(at, text) for at, text in lines if at >= since]
     tail = int(query.get("tailLines", len(found)))
-    return [_line(at, text, query) for at, text in found[len(found) - min(tail, len(found)) :]]
+    return [_format_line(at, text, query) for at, text in found[len(found) - min(tail, len(found)) :]]
 
 
-def _line(at: datetime, text: bytes, query: Mapping[str, str]) -> bytes:
+def _format_line(at: datetime, text: bytes, query: Mapping[str, str]) -> bytes:
     stamp = at.strftime("%Y-%m-%dT%H:%M:%S.%fZ ").encode() if query.get("timestamps") == "true" else b""
     return stamp + text + b"\n"
 
 
-def _followed(
+def _follow_log(
     state: State, key: Key, uid: str, seen: list[tuple[datetime, bytes]], *, query: Mapping[str, str], stopping: threading.Event
 ) -> Iterator[bytes]:
     """Yield log lines until the pod has finished or is deleted."""
     pods = state.resource("", "v1", "pods")
-    if first := _wanted(seen, query):
+    if first := _select_lines(seen, query):
         yield b"".join(first)
 
     def unseen() -> list[tuple[datetime, bytes]]:
@@ -89,7 +89,7 @@ def _followed(
 
     def over() -> bool:
         pod = state.objects.get((pods.group, pods.plural, *key[:2]))
-        return stopping.is_set() or pod is None or pod["metadata"]["uid"] != uid or pod["status"].get("phase") in _OVER
+        return stopping.is_set() or pod is None or pod["metadata"]["uid"] != uid or pod["status"].get("phase") in _FINAL_PHASES
 
     while True:
         with state.lock:
@@ -97,4 +97,4 @@ def _followed(
             seen = unseen()
         if not seen:
             return
-        yield b"".join(_line(at, text, query) for at, text in seen)
+        yield b"".join(_format_line(at, text, query) for at, text in seen)

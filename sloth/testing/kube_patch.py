@@ -6,8 +6,8 @@ import copy
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.kube.json_patch import json_patch as apply_json_patch
-from sloth.kube.shape import Shape
+from sloth.kube.json_patch import apply_json_patch
+from sloth.kube.shape import MergeSchema
 from sloth.kube.strategic_merge import PatchError, strategic_merge
 
 
@@ -40,7 +40,7 @@ def json_patch(target: Any, operations: list[dict[str, Any]]) -> Any:
         raise Refused(422, "Invalid", str(error)) from error
 
 
-def strategic(target: Mapping[str, Any], patch: Any, shape: Shape) -> dict[str, Any]:
+def strategic_merge_patch(target: Mapping[str, Any], patch: Any, shape: MergeSchema) -> dict[str, Any]:
     """Apply a strategic merge patch. Raises Refused if the patch cannot be applied."""
     try:
         return strategic_merge(target, patch, shape)
@@ -48,12 +48,12 @@ def strategic(target: Mapping[str, Any], patch: Any, shape: Shape) -> dict[str, 
         raise Refused(400, "BadRequest", str(error)) from error
 
 
-def changed(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
+def has_changed(before: Mapping[str, Any], after: Mapping[str, Any]) -> bool:
     """Return whether the object has changed, ignoring the metadata that the server itself maintains."""
-    return _bare(before) != _bare(after)
+    return _strip_server_fields(before) != _strip_server_fields(after)
 
 
-def _bare(item: Mapping[str, Any]) -> dict[str, Any]:
+def _strip_server_fields(item: Mapping[str, Any]) -> dict[str, Any]:
     meta = {
         key: value
         for key, value in item.get("metadata", {}).items()

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from sloth.kube.workloads import jsonpath
-from sloth.kube.workloads.times import age
+from sloth.kube.workloads.times import format_age
 
 _TERM = re.compile(r"^(!?)([\w./-]+)\s*(?:(=|==|!=|\s+in\s+|\s+notin\s+)\s*(?:\(([^)]*)\)|([\w.-]*)))?$")
 
@@ -17,19 +17,19 @@ _TERM = re.compile(r"^(!?)([\w./-]+)\s*(?:(=|==|!=|\s+in\s+|\s+notin\s+)\s*(?:\(
 _PARTIAL = {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1"}
 
 
-def selected(item: Mapping[str, Any], query: Mapping[str, str]) -> bool:
+def matches_selectors(item: Mapping[str, Any], query: Mapping[str, str]) -> bool:
     """Return whether the object matches the label and field selectors of the query."""
     labels = item["metadata"].get("labels") or {}
-    return all(_takes(term, labels) for term in _terms(query.get("labelSelector", ""))) and all(
-        _has(item, term) for term in _terms(query.get("fieldSelector", ""))
+    return all(_matches_label_term(term, labels) for term in _split_selector(query.get("labelSelector", ""))) and all(
+        _matches_field_term(item, term) for term in _split_selector(query.get("fieldSelector", ""))
     )
 
 
-def _terms(text: str) -> list[str]:
+def _split_selector(text: str) -> list[str]:
     return [term.strip() for term in re.split(r",(?![^(]*\))", text) if term.strip()]
 
 
-def _takes(term: str, labels: Mapping[str, str]) -> bool:
+def _matches_label_term(term: str, labels: Mapping[str, str]) -> bool:
     found = _TERM.match(term)
     if not found:
         return False
@@ -41,7 +41,7 @@ def _takes(term: str, labels: Mapping[str, str]) -> bool:
     return not inside if operator.strip() in ("!=", "notin") else inside
 
 
-def _has(item: Mapping[str, Any], term: str) -> bool:
+def _matches_field_term(item: Mapping[str, Any], term: str) -> bool:
     key, operator, value = re.split(r"(!=|==?)", term, maxsplit=1)
     found: Any = item
     for part in key.split("."):
@@ -49,7 +49,7 @@ def _has(item: Mapping[str, Any], term: str) -> bool:
     return (str(found) == value) == (operator != "!=")
 
 
-def table(
+def build_table(
     printed: Sequence[Mapping[str, Any]], items: Sequence[Mapping[str, Any]], include: str = "Metadata", *, head: bool = True
 ) -> dict[str, Any]:
     """Build the Table for `items`, with the name and either a custom kind's `printed` columns or the creation time.
@@ -73,16 +73,16 @@ def table(
         "apiVersion": "meta.k8s.io/v1",
         "metadata": {},
         "columnDefinitions": columns if head else None,
-        "rows": [{"cells": fill(item), **_included(item, include)} for item in items],
+        "rows": [{"cells": fill(item), **_build_row_object(item, include)} for item in items],
     }
 
 
 def _read_cell(column: Mapping[str, Any], item: Mapping[str, Any]) -> Any:
-    found = next(iter(json.loads(jsonpath.render(jsonpath.relaxed(column["jsonPath"]), item, as_json=True))), None)
-    return age(found, datetime.now(UTC)) if found and column["type"] == "date" else found
+    found = next(iter(json.loads(jsonpath.render(jsonpath.parse_relaxed_path(column["jsonPath"]), item, as_json=True))), None)
+    return format_age(found, datetime.now(UTC)) if found and column["type"] == "date" else found
 
 
-def _included(item: Mapping[str, Any], include: str) -> dict[str, Any]:
+def _build_row_object(item: Mapping[str, Any], include: str) -> dict[str, Any]:
     if include == "None":
         return {}
     return {"object": item if include == "Object" else {**_PARTIAL, "metadata": item["metadata"]}}

@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote
 
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.kube.resource import Resource
-from sloth.kube.shape import Shape, served
+from sloth.kube.shape import MergeSchema, list_builtin_resources
 from sloth.testing import kube_discovery, kube_logs, kube_patch, kube_workloads
 from sloth.testing.kube_patch import Refused
-from sloth.testing.kube_select import selected, table
+from sloth.testing.kube_select import build_table, matches_selectors
 from sloth.testing.kube_state import Change, State
 
 
@@ -25,7 +25,7 @@ def _decode_protobuf(body: bytes) -> Any:
     try:
         from sloth.kube.protobuf.decoding import NotUnderstoodError, decode
     except ImportError as error:
-        message = f"the fake API server needs the extra `protobuf` to read this request: {extra_hint('protobuf')}"
+        message = f"the fake API server needs the extra `protobuf` to read this request: {suggest_extra_install('protobuf')}"
         raise Refused(415, "UnsupportedMediaType", message) from error
     try:
         return decode(body)
@@ -43,7 +43,7 @@ class Reply:
 
 
 @dataclass(frozen=True, slots=True)
-class Asked:
+class ParsedRequest:
     """A parsed HTTP request. Header names are in lower case."""
 
     method: str
@@ -62,7 +62,7 @@ class Asked:
             raise Refused(400, "BadRequest", "the object provided is unrecognized") from error
 
     @property
-    def as_table(self) -> bool:
+    def wants_table(self) -> bool:
         """Whether the client requests the Table format."""
         return "as=Table" in self.headers.get("accept", "")
 
@@ -90,63 +90,65 @@ class _Target:
     part: str
 
 
-def reply(state: State, asked: Asked, user: str | None, stopping: threading.Event) -> Reply:
+def handle_request(state: State, asked: ParsedRequest, user: str | None, stopping: threading.Event) -> Reply:
     """Respond to one request. Failures are returned as Status objects."""
     try:
         if user is None:
             raise Refused(401, "Unauthorized", "Unauthorized")
         with state.lock:
-            return _fixed(state, asked) or _review(state, asked, user) or _objects(state, asked, stopping)
+            return _serve_fixed_path(state, asked) or _serve_review(state, asked, user) or _serve_resource(state, asked, stopping)
     except Refused as refused:
         status = {
             "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "message": refused.message,
             "reason": refused.reason, "code": refused.status, "details": {"causes": refused.causes},
         }  # fmt: skip
-        return _json(status, refused.status)
+        return _build_json_reply(status, refused.status)
 
 
-def _json(value: Any, status: int = 200, **headers: str) -> Reply:
-    return Reply(status, dumps(value), {"Content-Type": "application/json", **headers})
+def _build_json_reply(value: Any, status: int = 200, **headers: str) -> Reply:
+    return Reply(status, encode_json(value), {"Content-Type": "application/json", **headers})
 
 
-def dumps(value: Any) -> bytes:
+def encode_json(value: Any) -> bytes:
     """Encode the value as compact JSON."""
     return json.dumps(value, separators=(",", ":")).encode()
 
 
-def _fixed(state: State, asked: Asked) -> Reply | None:
+def _serve_fixed_path(state: State, asked: ParsedRequest) -> Reply | None:
     """Serve the paths that do not address objects, such as discovery, health and version. Return None for other paths."""
     if asked.path in ("/api", "/apis"):
-        return _discovery(state, asked)
-    if asked.path.count("/") < 4 and (kinds := kube_discovery.one(state.resources, asked.path)):
-        return _json(kinds)
+        return _serve_discovery(state, asked)
+    if asked.path.count("/") < 4 and (kinds := kube_discovery.list_api_resources(state.resources, asked.path)):
+        return _build_json_reply(kinds)
     if asked.path in ("/readyz", "/livez"):
         return Reply(200, b"ok", {"Content-Type": "text/plain"})
     if asked.path == "/version":
-        return _json({"major": "1", "minor": "36", "gitVersion": "v1.36.0"})
+        return _build_json_reply({"major": "1", "minor": "36", "gitVersion": "v1.36.0"})
     if asked.path == "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews":
-        return _json({**asked.document(), "status": {"allowed": True}}, 201)
+        return _build_json_reply({**asked.document(), "status": {"allowed": True}}, 201)
     return None
 
 
-def _review(state: State, asked: Asked, user: str) -> Reply | None:
-    found = kube_workloads.reviews(state, asked.path, asked.document(), user) if asked.method == "POST" else None
-    return _json(found, 201) if found else None
+def _serve_review(state: State, asked: ParsedRequest, user: str) -> Reply | None:
+    found = kube_workloads.serve_auth_review(state, asked.path, asked.document(), user) if asked.method == "POST" else None
+    return _build_json_reply(found, 201) if found else None
 
 
-def _objects(state: State, asked: Asked, stopping: threading.Event) -> Reply:
-    target = _parse(state, asked.path)
+def _serve_resource(state: State, asked: ParsedRequest, stopping: threading.Event) -> Reply:
+    target = _parse_resource_path(state, asked.path)
     if target.name:
-        return _one(state, asked, target, stopping)
+        return _serve_object(state, asked, target, stopping)
     if asked.method == "GET":
         watch = asked.query.get("watch") == "true"
-        return _watch(state, asked, target, stopping) if watch else _list(state, asked, target)
+        return _serve_watch(state, asked, target, stopping) if watch else _serve_list(state, asked, target)
     if asked.method == "POST":
-        return _json(state.create(target.resource, target.namespace, asked.document(), asked.manager, dry=asked.dry), 201)
+        return _build_json_reply(
+            state.create(target.resource, target.namespace, asked.document(), asked.manager, dry=asked.dry), 201
+        )
     raise Refused(405, "MethodNotAllowed", "the server does not allow this method on the requested resource")
 
 
-def _parse(state: State, path: str) -> _Target:
+def _parse_resource_path(state: State, path: str) -> _Target:
     parts = [unquote(part) for part in path.strip("/").split("/")]
     try:
         group, version, *rest = ["", *parts[1:]] if parts[0] == "api" else parts[1:]
@@ -159,52 +161,52 @@ def _parse(state: State, path: str) -> _Target:
     return _Target(state.resource(group, version, plural), namespace, name, part)
 
 
-def _one(state: State, asked: Asked, target: _Target, stopping: threading.Event) -> Reply:
+def _serve_object(state: State, asked: ParsedRequest, target: _Target, stopping: threading.Event) -> Reply:
     resource, namespace, name = target.resource, target.namespace, target.name
     if target.part == "scale":
         live = state.get(resource, namespace, name)
-        return _json(
-            kube_workloads.scale(
+        return _build_json_reply(
+            kube_workloads.serve_scale(
                 state, resource, live, method=asked.method, body=asked.body, manager=asked.manager, dry=asked.dry
             )
         )
     if resource.plural == "pods" and target.part in ("eviction", "log"):
-        return _of_pod(state, asked, target, stopping)
+        return _serve_pod_subresource(state, asked, target, stopping)
     if asked.method == "GET":
         item = state.get(resource, namespace, name)
-        return _json(table(state.get_columns(resource), [item], asked.included) if asked.as_table else item)
+        return _build_json_reply(build_table(state.get_columns(resource), [item], asked.included) if asked.wants_table else item)
     if asked.method == "DELETE":
-        return _json(state.delete(resource, namespace, name, asked.document() if asked.body else {}))
+        return _build_json_reply(state.delete(resource, namespace, name, asked.document() if asked.body else {}))
     if asked.headers.get("content-type") == "application/apply-patch+yaml":
         made = (resource.group, resource.plural, namespace, name) not in state.objects
         force = asked.query.get("force") == "true"
         item = state.apply(resource, namespace, name, asked.document(), asked.manager, force=force, dry=asked.dry)
-        return _json(item, 201 if made else 200)
+        return _build_json_reply(item, 201 if made else 200)
     live = state.get(resource, namespace, name)
-    item = asked.document() if asked.method == "PUT" else _patched(live, asked, resource, state.shape(resource))
-    item = _part(live, item, target.part)
-    return _json(state.update(resource, namespace, name, item, asked.manager, dry=asked.dry, part=target.part))
+    item = asked.document() if asked.method == "PUT" else _apply_patch(live, asked, resource, state.shape(resource))
+    item = _limit_to_subresource(live, item, target.part)
+    return _build_json_reply(state.update(resource, namespace, name, item, asked.manager, dry=asked.dry, part=target.part))
 
 
-def _of_pod(state: State, asked: Asked, target: _Target, stopping: threading.Event) -> Reply:
+def _serve_pod_subresource(state: State, asked: ParsedRequest, target: _Target, stopping: threading.Event) -> Reply:
     pod = state.get(target.resource, target.namespace, target.name)
     if target.part == "eviction":
-        return _json(kube_workloads.evict(state, target.resource, pod, asked.document()), 201)
-    return Reply(200, kube_logs.log(state, pod, asked.query, stopping), {"Content-Type": "text/plain"})
+        return _build_json_reply(kube_workloads.evict_pod(state, target.resource, pod, asked.document()), 201)
+    return Reply(200, kube_logs.read_log(state, pod, asked.query, stopping), {"Content-Type": "text/plain"})
 
 
-def _patched(live: dict[str, Any], asked: Asked, resource: Resource, shape: Shape) -> Any:
+def _apply_patch(live: dict[str, Any], asked: ParsedRequest, resource: Resource, shape: MergeSchema) -> Any:
     kind, patch = asked.headers.get("content-type", ""), asked.document()
     if kind == "application/merge-patch+json":
         return kube_patch.merge_patch(live, patch)
     if kind == "application/json-patch+json":
         return kube_patch.json_patch(live, patch)
-    if kind == "application/strategic-merge-patch+json" and resource in served():
-        return kube_patch.strategic(live, patch, shape)
+    if kind == "application/strategic-merge-patch+json" and resource in list_builtin_resources():
+        return kube_patch.strategic_merge_patch(live, patch, shape)
     raise Refused(415, "UnsupportedMediaType", f"the body of the request was in an unknown format: {kind}")
 
 
-def _part(live: dict[str, Any], item: dict[str, Any], sub: str) -> dict[str, Any]:
+def _limit_to_subresource(live: dict[str, Any], item: dict[str, Any], sub: str) -> dict[str, Any]:
     """Apply only the status for a request to the `status` subresource, and everything but the status for other requests."""
     if sub == "status":
         return {
@@ -218,9 +220,9 @@ def _part(live: dict[str, Any], item: dict[str, Any], sub: str) -> dict[str, Any
     }
 
 
-def _list(state: State, asked: Asked, target: _Target) -> Reply:
+def _serve_list(state: State, asked: ParsedRequest, target: _Target) -> Reply:
     query, resource = asked.query, target.resource
-    items = [item for item in state.listed(resource, target.namespace) if selected(item, query)]
+    items = [item for item in state.listed(resource, target.namespace) if matches_selectors(item, query)]
     limit, version, start = int(query.get("limit") or 0), state.version, 0
     if query.get("continue"):
         version, start = json.loads(base64.urlsafe_b64decode(query["continue"]))
@@ -228,16 +230,18 @@ def _list(state: State, asked: Asked, target: _Target) -> Reply:
             raise Refused(410, "Expired", "The provided continue parameter is too old to display a consistent list result.")
     meta: dict[str, Any] = {"resourceVersion": str(version)}
     if limit and start + limit < len(items):
-        meta["continue"] = base64.urlsafe_b64encode(dumps([version, start + limit])).decode()
+        meta["continue"] = base64.urlsafe_b64encode(encode_json([version, start + limit])).decode()
         meta["remainingItemCount"] = len(items) - start - limit
     page = items[start : start + limit if limit else None]
-    if asked.as_table:
-        return _json({**table(state.get_columns(resource), page, asked.included), "metadata": meta})
+    if asked.wants_table:
+        return _build_json_reply({**build_table(state.get_columns(resource), page, asked.included), "metadata": meta})
     bare = [{key: value for key, value in item.items() if key not in ("apiVersion", "kind")} for item in page]
-    return _json({"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": meta, "items": bare})
+    return _build_json_reply(
+        {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": meta, "items": bare}
+    )
 
 
-def _watch(state: State, asked: Asked, target: _Target, stopping: threading.Event) -> Reply:
+def _serve_watch(state: State, asked: ParsedRequest, target: _Target, stopping: threading.Event) -> Reply:
     """Start a watch from a resource version.
 
     Without a version, all existing objects are sent first (kubernetes.io, "Kubernetes API Concepts", Semantics for watch).
@@ -247,27 +251,31 @@ def _watch(state: State, asked: Asked, target: _Target, stopping: threading.Even
     whole = streaming == "true" or (query.get("resourceVersion", "0") in ("", "0") and streaming != "false")
     since = state.version if whole else int(query.get("resourceVersion") or state.version)
     if since < state.floor:
-        return Reply(200, iter([_gone(f"too old resource version: {since} ({state.floor})")]), kind)
+        return Reply(200, iter([_build_expired_event(f"too old resource version: {since} ({state.floor})")]), kind)
     there = state.listed(target.resource, target.namespace) if whole else []
-    first = [("ADDED", item) for item in there if selected(item, query)]
+    first = [("ADDED", item) for item in there if matches_selectors(item, query)]
     if streaming == "true":
-        first.append(("BOOKMARK", _mark(target.resource, since, {"k8s.io/initial-events-end": "true"})))
-    return Reply(200, _events(state, asked, target, stopping, (since, first)), kind)
+        first.append(("BOOKMARK", _build_bookmark(target.resource, since, {"k8s.io/initial-events-end": "true"})))
+    return Reply(200, _stream_watch_events(state, asked, target, stopping, (since, first)), kind)
 
 
-def _mark(resource: Resource, version: int, notes: Mapping[str, str]) -> dict[str, Any]:
+def _build_bookmark(resource: Resource, version: int, notes: Mapping[str, str]) -> dict[str, Any]:
     meta = {"resourceVersion": str(version), **({"annotations": notes} if notes else {})}
     return {"kind": resource.kind, "apiVersion": resource.api_version, "metadata": meta}
 
 
-def _gone(message: str) -> bytes:
+def _build_expired_event(message: str) -> bytes:
     """Return the 410 error event of a watch. A real server also sends this event inside a response with status 200."""
     status = {"kind": "Status", "code": 410, "reason": "Expired", "message": message}
-    return dumps({"type": "ERROR", "object": status}) + b"\n"
+    return encode_json({"type": "ERROR", "object": status}) + b"\n"
 
 
-def _events(
-    state: State, asked: Asked, target: _Target, stopping: threading.Event, start: tuple[int, list[tuple[str, dict[str, Any]]]]
+def _stream_watch_events(
+    state: State,
+    asked: ParsedRequest,
+    target: _Target,
+    stopping: threading.Event,
+    start: tuple[int, list[tuple[str, dict[str, Any]]]],
 ) -> Iterator[bytes]:
     """Yield the events of a watch. `start` holds a version and the events up to that version; later changes follow."""
     head, resource = True, target.resource
@@ -276,37 +284,39 @@ def _events(
         lines = []
         for word, item in new:
             # As a real server does it: titles once.
-            tabled = asked.as_table and word != "BOOKMARK"
-            shown = table(state.get_columns(resource), [item], asked.included, head=head) if tabled else item
-            lines.append(dumps({"type": word, "object": shown}) + b"\n")
+            tabled = asked.wants_table and word != "BOOKMARK"
+            shown = build_table(state.get_columns(resource), [item], asked.included, head=head) if tabled else item
+            lines.append(encode_json({"type": word, "object": shown}) + b"\n")
             head = head and not tabled
         if lines:
             yield b"".join(lines)
-        changes, at, expired = _news(state, since, stopping)
+        changes, at, expired = _wait_for_changes(state, since, stopping)
         if expired:
-            yield _gone("the history is gone")
+            yield _build_expired_event("the history is gone")
             return
-        new = [found for change in changes if (found := _seen(change, resource, target.namespace, asked.query))]
+        new = [found for change in changes if (found := _convert_to_watch_event(change, resource, target.namespace, asked.query))]
         if not new and asked.query.get("allowWatchBookmarks") == "true" and at > since:
-            new = [("BOOKMARK", _mark(resource, at, {}))]
+            new = [("BOOKMARK", _build_bookmark(resource, at, {}))]
         since = at
 
 
-def _news(state: State, since: int, stopping: threading.Event) -> tuple[list[Change], int, bool]:
+def _wait_for_changes(state: State, since: int, stopping: threading.Event) -> tuple[list[Change], int, bool]:
     """Wait for changes after `since`. Return the changes, the current version, and whether `since` has expired."""
     with state.lock:
         state.lock.wait_for(lambda: stopping.is_set() or state.version > since or state.floor > since)
         return [change for change in state.history if change.version > since], state.version, state.floor > since
 
 
-def _seen(change: Change, resource: Resource, namespace: str, query: Mapping[str, str]) -> tuple[str, dict[str, Any]] | None:
+def _convert_to_watch_event(
+    change: Change, resource: Resource, namespace: str, query: Mapping[str, str]
+) -> tuple[str, dict[str, Any]] | None:
     """Return the watch event for a change, or None. Entering the selection is ADDED, and leaving the selection is DELETED."""
     if (change.resource.group, change.resource.plural) != (resource.group, resource.plural) or namespace not in (
         "",
         change.namespace,
     ):
         return None
-    was, now = change.before is not None and selected(change.before, query), selected(change.object, query)
+    was, now = change.before is not None and matches_selectors(change.before, query), matches_selectors(change.object, query)
     kind = change.type
     if kind == "MODIFIED":
         kind = "MODIFIED" if was and now else "ADDED" if now else "DELETED" if was else ""
@@ -315,11 +325,11 @@ def _seen(change: Change, resource: Resource, namespace: str, query: Mapping[str
     return (kind, change.object) if kind else None
 
 
-def _discovery(state: State, asked: Asked) -> Reply:
+def _serve_discovery(state: State, asked: ParsedRequest) -> Reply:
     core = asked.path == "/api"
     if "as=APIGroupDiscoveryList" not in asked.headers.get("accept", ""):
-        return _json(kube_discovery.names(state.resources, core=core))
-    document = dumps(kube_discovery.aggregated(state.resources, core=core))
+        return _build_json_reply(kube_discovery.list_api_groups(state.resources, core=core))
+    document = encode_json(kube_discovery.build_aggregated_discovery(state.resources, core=core))
     tag = f'"{hashlib.sha256(document).hexdigest()}"'
     if asked.headers.get("if-none-match") == tag:
         return Reply(304, b"", {"ETag": tag})

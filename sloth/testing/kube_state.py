@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from sloth.kube.resource import Resource
-from sloth.kube.shape import Shape, builtin, custom, served
+from sloth.kube.shape import MergeSchema, build_custom_merge_schema, get_builtin_merge_schema, list_builtin_resources
 from sloth.testing import kube_owners, kube_patch
 from sloth.testing.kube_owners import Manager, Owners
 from sloth.testing.kube_patch import Refused
@@ -35,9 +35,9 @@ class Change:
 class State:
     """All data of the fake API server. `lock` also notifies watches of changes."""
 
-    resources: list[Resource] = field(default_factory=lambda: list(served()))
+    resources: list[Resource] = field(default_factory=lambda: list(list_builtin_resources()))
     objects: dict[Key, dict[str, Any]] = field(default_factory=dict)
-    shapes: dict[tuple[str, str], Shape] = field(default_factory=dict)  # of custom kinds, by apiVersion and kind
+    shapes: dict[tuple[str, str], MergeSchema] = field(default_factory=dict)  # of custom kinds, by apiVersion and kind
     history: list[Change] = field(default_factory=list)
     version: int = 1
     floor: int = 0
@@ -60,10 +60,10 @@ class State:
             raise Refused(404, "NotFound", "the server could not find the requested resource")
         return found
 
-    def shape(self, resource: Resource) -> Shape:
+    def shape(self, resource: Resource) -> MergeSchema:
         """Return the shape that defines how objects of this kind are merged."""
         key = (resource.api_version, resource.kind)
-        return self.shapes.get(key) or builtin(*key)
+        return self.shapes.get(key) or get_builtin_merge_schema(*key)
 
     def get_columns(self, resource: Resource) -> list[dict[str, Any]]:
         """The `additionalPrinterColumns` of a custom kind."""
@@ -73,7 +73,7 @@ class State:
 
     def get(self, resource: Resource, namespace: str, name: str) -> dict[str, Any]:
         """Return the stored object. Raises Refused (404) if the object is not found."""
-        found = self.objects.get(_key(resource, namespace, name))
+        found = self.objects.get(_build_object_key(resource, namespace, name))
         if found is None:
             raise Refused(404, "NotFound", f'{resource.full_name} "{name}" not found')
         return found
@@ -99,9 +99,9 @@ class State:
                 422,
                 "Invalid",
                 "name or generateName is required",
-                [_cause("metadata.name", "FieldValueRequired", "Required value")],
+                [_build_status_cause("metadata.name", "FieldValueRequired", "Required value")],
             )
-        key = _key(resource, namespace, meta["name"])
+        key = _build_object_key(resource, namespace, meta["name"])
         if key in self.objects:
             raise Refused(409, "AlreadyExists", f'{resource.full_name} "{meta["name"]}" already exists')
         if resource.namespaced and ("", "namespaces", "", namespace) not in self.objects:
@@ -120,10 +120,10 @@ class State:
         if isinstance(who, Manager):
             # A client may change the owners themselves; one that knows nothing of them changes nothing (fieldmanager.go there).
             given = meta.get("managedFields") or (before or {}).get("metadata", {}).get("managedFields") or []
-            owners = kube_owners.decoded([] if given == [{}] else given)
-            kube_owners.updated(owners, before, item, self.shape(resource), who, now=_now())
+            owners = kube_owners.decode_managed_fields([] if given == [{}] else given)
+            kube_owners.record_update(owners, before, item, self.shape(resource), who, now=_now())
             who = owners
-        meta["managedFields"] = kube_owners.encoded(who)
+        meta["managedFields"] = kube_owners.encode_managed_fields(who)
 
     def update(
         self,
@@ -157,23 +157,25 @@ class State:
         }
         item = {**item, "metadata": {**meta, **kept}}
         self._owned(resource, before, item, Manager("Update", manager, part) if isinstance(manager, str) else manager)
-        if not kube_patch.changed(before, item):
+        if not kube_patch.has_changed(before, item):
             return before
-        return self._store(resource, namespace, _key(resource, namespace, name), before, item, dry=dry)
+        return self._store(resource, namespace, _build_object_key(resource, namespace, name), before, item, dry=dry)
 
     def apply(
         self, resource: Resource, namespace: str, name: str, item: dict[str, Any], manager: str, *, force: bool, dry: bool
     ) -> dict[str, Any]:
         """Perform a server-side apply. Raises Refused (409) with the fields that other managers own."""
-        live = self.objects.get(_key(resource, namespace, name))
+        live = self.objects.get(_build_object_key(resource, namespace, name))
         if item.get("metadata", {}).get("managedFields") is not None:
             raise Refused(400, "BadRequest", "metadata.managedFields must be nil")
         if item.get("apiVersion") != resource.api_version:
             raise Refused(400, "BadRequest", f"Incorrect version specified in apply patch: {item.get('apiVersion')}")
         item = copy.deepcopy(item)
         item.setdefault("metadata", {}).setdefault("name", name)
-        owners = kube_owners.decoded((live or {}).get("metadata", {}).get("managedFields") or [])
-        found = kube_owners.applied(live, item, owners, self.shape(resource), Manager("Apply", manager), now=_now(), force=force)
+        owners = kube_owners.decode_managed_fields((live or {}).get("metadata", {}).get("managedFields") or [])
+        found = kube_owners.server_side_apply(
+            live, item, owners, self.shape(resource), Manager("Apply", manager), now=_now(), force=force
+        )
         if live:
             return self.update(resource, namespace, name, found, owners, dry=dry)
         return self.create(resource, namespace, found, owners, dry=dry)
@@ -194,7 +196,7 @@ class State:
                 {**before, "metadata": {**before["metadata"], "deletionTimestamp": _now()}},
                 "kube-apiserver",
             )
-        key = _key(resource, namespace, name)
+        key = _build_object_key(resource, namespace, name)
         del self.objects[key]
         if resource.plural == "namespaces":
             for other in [each for each in self.objects if each[2] == name]:
@@ -246,9 +248,9 @@ class State:
         """Rebuild the custom kinds from the current CustomResourceDefinitions, if `resource` is the CRD resource."""
         if resource.plural == "customresourcedefinitions":
             crds = [item["spec"] for key, item in self.objects.items() if key[1] == "customresourcedefinitions"]
-            self.resources = [*served(), *(each for spec in crds for each in _custom(spec))]
+            self.resources = [*list_builtin_resources(), *(each for spec in crds for each in _list_crd_resources(spec))]
             self.shapes = {
-                (f"{spec['group']}/{version['name']}", spec["names"]["kind"]): custom(
+                (f"{spec['group']}/{version['name']}", spec["names"]["kind"]): build_custom_merge_schema(
                     (version.get("schema") or {}).get("openAPIV3Schema") or {}
                 )
                 for spec in crds
@@ -256,7 +258,7 @@ class State:
             }
 
 
-def _custom(spec: dict[str, Any]) -> list[Resource]:
+def _list_crd_resources(spec: dict[str, Any]) -> list[Resource]:
     """The resources of a CustomResourceDefinition."""
     names = spec["names"]
     words = (names.get("singular", ""), tuple(names.get("shortNames", ())), tuple(names.get("categories", ())))
@@ -267,11 +269,11 @@ def _custom(spec: dict[str, Any]) -> list[Resource]:
     ]
 
 
-def _key(resource: Resource, namespace: str, name: str) -> Key:
+def _build_object_key(resource: Resource, namespace: str, name: str) -> Key:
     return resource.group, resource.plural, namespace if resource.namespaced else "", name
 
 
-def _cause(name: str, reason: str, message: str) -> dict[str, str]:
+def _build_status_cause(name: str, reason: str, message: str) -> dict[str, str]:
     return {"field": name, "reason": reason, "message": message}
 
 

@@ -20,13 +20,13 @@ from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
 from sloth.kube.streams.channels import Channels, Piece
-from sloth.kube.streams.handshake import accepting
+from sloth.kube.streams.handshake import compute_accept_key
 from sloth.kube.streams.remote import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V5
 
 _BLOCK = 64 * 1024
 
 
-class Wire:
+class ServerWebSocket:
     """The server side of one WebSocket. `cut` is the number of bytes to send before the connection breaks, or -1 for no limit."""
 
     def __init__(self, sock: socket.socket, cut: int = -1) -> None:
@@ -80,13 +80,13 @@ def is_upgrade(headers: Mapping[str, str]) -> bool:
     return headers.get("upgrade", "").lower() == "websocket"
 
 
-def chosen(headers: Mapping[str, str], spoken: tuple[str, ...]) -> str:
+def choose_protocol(headers: Mapping[str, str], spoken: tuple[str, ...]) -> str:
     """Return the first protocol offered by the client that the server supports, or "" if there is none."""
     offered = [each.strip() for each in headers.get("sec-websocket-protocol", "").split(",")]
     return next((each for each in offered if each in spoken), "")
 
 
-def refused(pod: Any, target: str) -> bytes:
+def check_container(pod: Any, target: str) -> bytes:
     """Return an error Status if the requested container is not in the pod, or empty bytes if the stream is allowed."""
     wanted = dict(parse_qsl(urlsplit(target).query)).get("container")
     if wanted in (None, *(each["name"] for each in json.loads(pod)["spec"]["containers"])):
@@ -94,31 +94,31 @@ def refused(pod: Any, target: str) -> bytes:
     return json.dumps({"kind": "Status", "reason": "BadRequest", "message": f"container {wanted} is not valid for pod"}).encode()
 
 
-def head(headers: Mapping[str, str], protocol: str) -> bytes:
+def build_upgrade_response(headers: Mapping[str, str], protocol: str) -> bytes:
     """Build the `101 Switching Protocols` response."""
     lines = [
         "HTTP/1.1 101 Switching Protocols", "Upgrade: websocket", "Connection: Upgrade",
-        f"Sec-WebSocket-Accept: {accepting(headers.get('sec-websocket-key', ''))}", f"Sec-WebSocket-Protocol: {protocol}",
+        f"Sec-WebSocket-Accept: {compute_accept_key(headers.get('sec-websocket-key', ''))}", f"Sec-WebSocket-Protocol: {protocol}",
     ]  # fmt: skip
     return ("\r\n".join(lines) + "\r\n\r\n").encode()
 
 
-def serve(sock: socket.socket, target: str, protocol: str, cut: int = -1) -> None:
+def serve_stream(sock: socket.socket, target: str, protocol: str, cut: int = -1) -> None:
     """Serve one exec, attach or port-forward stream, from the upgrade until the stream ends."""
     parts = urlsplit(target)
     query = parse_qsl(parts.query, keep_blank_values=True)
-    with open_wire(sock, cut) as wire:
+    with open_websocket(sock, cut) as wire:
         if parts.path.endswith("/portforward"):
-            _forward(wire, int(dict(query)["ports"]))
+            _forward_port(wire, int(dict(query)["ports"]))
         else:
             words = [value for key, value in query if key == "command"]
-            _run(wire, words or ["cat"], dict(query), half_close=protocol == V5)
+            _run_process(wire, words or ["cat"], dict(query), half_close=protocol == V5)
 
 
 @contextmanager
-def open_wire(sock: socket.socket, cut: int = -1) -> Iterator[Wire]:
+def open_websocket(sock: socket.socket, cut: int = -1) -> Iterator[ServerWebSocket]:
     """Yield the server side of a WebSocket, and close it gracefully at the end. A client that has left is not an error."""
-    wire = Wire(sock, cut)
+    wire = ServerWebSocket(sock, cut)
     with suppress(OSError):
         yield wire
     wire.close()
@@ -128,7 +128,7 @@ def open_wire(sock: socket.socket, cut: int = -1) -> Iterator[Wire]:
             pass
 
 
-def _run(wire: Wire, words: list[str], query: Mapping[str, str], *, half_close: bool) -> None:
+def _run_process(wire: ServerWebSocket, words: list[str], query: Mapping[str, str], *, half_close: bool) -> None:
     """Run a process with its pipes or terminal connected to the channels, and send the status when the process exits."""
     tty = query.get("tty") == "true"
     ours, theirs = os.openpty() if tty else (-1, -1)
@@ -136,7 +136,7 @@ def _run(wire: Wire, words: list[str], query: Mapping[str, str], *, half_close: 
     try:
         process = subprocess.Popen(words, stdin=pipe, stdout=pipe, stderr=pipe, start_new_session=True)
     except OSError:
-        wire.send(STATUS, _no_program(words[0]))
+        wire.send(STATUS, _build_not_found_status(words[0]))
         return
     finally:
         if tty:
@@ -148,14 +148,14 @@ def _run(wire: Wire, words: list[str], query: Mapping[str, str], *, half_close: 
         out = [*zip(both, (STDOUT, STDERR), strict=True)]
     if query.get("stdin") != "true" and process.stdin:
         process.stdin.close()
-    readers = [threading.Thread(target=_copy, args=(handle, channel, wire), daemon=True) for handle, channel in out]
-    listener = threading.Thread(target=_hear, args=(wire, process, into), kwargs={"half_close": half_close}, daemon=True)
+    readers = [threading.Thread(target=_forward_output, args=(handle, channel, wire), daemon=True) for handle, channel in out]
+    listener = threading.Thread(target=_forward_input, args=(wire, process, into), kwargs={"half_close": half_close}, daemon=True)
     for thread in (*readers, listener):
         thread.start()
     try:
         for thread in readers:
             thread.join()
-        wire.send(STATUS, describe_exit(process.wait()))
+        wire.send(STATUS, build_exit_status(process.wait()))
     finally:
         wire.close()
         listener.join(2)
@@ -167,19 +167,19 @@ def _run(wire: Wire, words: list[str], query: Mapping[str, str], *, half_close: 
             os.close(ours)
 
 
-def _copy(handle: int, channel: int, wire: Wire) -> None:
+def _forward_output(handle: int, channel: int, wire: ServerWebSocket) -> None:
     with suppress(OSError):
         while data := os.read(handle, _BLOCK):
             wire.send(channel, data)
 
 
-def _hear(wire: Wire, process: subprocess.Popen[bytes], into: int, *, half_close: bool) -> None:
+def _forward_input(wire: ServerWebSocket, process: subprocess.Popen[bytes], into: int, *, half_close: bool) -> None:
     """Pass the client's input to the process. When the client leaves, end the process, so that no test leaves one running."""
     while not wire.over:
         for channel, data in wire.receive():
             with suppress(OSError, ValueError):
                 if channel == STDIN:
-                    _write(into, data)
+                    _write_all(into, data)
                 elif channel == RESIZE:
                     size = json.loads(data)
                     fcntl.ioctl(into, termios.TIOCSWINSZ, struct.pack("HHHH", size["Height"], size["Width"], 0, 0))
@@ -191,32 +191,32 @@ def _hear(wire: Wire, process: subprocess.Popen[bytes], into: int, *, half_close
         process.terminate()
 
 
-def _write(handle: int, data: bytes) -> None:
+def _write_all(handle: int, data: bytes) -> None:
     while data:
         data = data[os.write(handle, data) :]
 
 
-def _status(**more: Any) -> bytes:
+def _encode_status(**more: Any) -> bytes:
     return json.dumps({"metadata": {}, **more}).encode()
 
 
-def describe_exit(code: int) -> bytes:
+def build_exit_status(code: int) -> bytes:
     """Build the Status that reports the exit code of a process."""
     if code == 0:
-        return _status(status="Success")
+        return _encode_status(status="Success")
     code = code if code > 0 else 128 - code
     cause = {"causes": [{"reason": "ExitCode", "message": str(code)}]}
     message = f"command terminated with non-zero exit code: command terminated with exit code {code}"
-    return _status(status="Failure", reason="NonZeroExitCode", message=message, details=cause)
+    return _encode_status(status="Failure", reason="NonZeroExitCode", message=message, details=cause)
 
 
-def _no_program(name: str) -> bytes:
+def _build_not_found_status(name: str) -> bytes:
     why = f'exec: "{name}": executable file not found in $PATH'
     message = f"Internal error occurred: error executing command in container: failed to exec in container: {why}"
-    return _status(status="Failure", reason="InternalError", message=message, code=500)
+    return _encode_status(status="Failure", reason="InternalError", message=message, code=500)
 
 
-def _forward(wire: Wire, number: int) -> None:
+def _forward_port(wire: ServerWebSocket, number: int) -> None:
     """Connect the stream to a port on the loopback interface."""
     for channel in (0, 1):
         wire.send(channel, struct.pack("<H", number))
@@ -226,7 +226,7 @@ def _forward(wire: Wire, number: int) -> None:
         wire.send(1, f"error forwarding port {number} to pod: failed to connect to localhost:{number}: {error}".encode())
         return
     there.settimeout(None)
-    sender = threading.Thread(target=_toward, args=(wire, there), daemon=True)
+    sender = threading.Thread(target=_relay_client_data, args=(wire, there), daemon=True)
     sender.start()
     with suppress(OSError):
         while data := there.recv(_BLOCK):
@@ -238,7 +238,7 @@ def _forward(wire: Wire, number: int) -> None:
     there.close()
 
 
-def _toward(wire: Wire, there: socket.socket) -> None:
+def _relay_client_data(wire: ServerWebSocket, there: socket.socket) -> None:
     """Relay the client's data to the forwarded port. When the client's stream ends, shut down both directions."""
     with suppress(OSError):
         while not wire.over:

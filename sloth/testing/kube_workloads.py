@@ -20,24 +20,24 @@ _UNKNOWN = Refused(404, "NotFound", "the server could not find the requested res
 _USERS = "/apis/authentication.k8s.io/v1/"
 
 
-def scale(
+def serve_scale(
     state: State, resource: Resource, live: dict[str, Any], *, method: str, body: bytes, manager: str, dry: bool
 ) -> dict[str, Any]:
     """Return the Scale of an object, after applying the requested change, if any. Raises Refused."""
     if resource.plural not in _SCALED:
         raise _UNKNOWN
     if method != "GET":
-        before = _scale_of(live)
+        before = _build_scale(live)
         asked = json.loads(body) if method == "PUT" else kube_patch.merge_patch(before, json.loads(body))
         version = asked["metadata"].get("resourceVersion")
         item = {**live, "spec": {**live["spec"], "replicas": asked["spec"]["replicas"]}}
         item["metadata"] = {**live["metadata"], **({"resourceVersion": version} if version else {})}
         meta = live["metadata"]
         live = state.update(resource, meta["namespace"], meta["name"], item, manager, dry=dry, part="scale")
-    return _scale_of(live)
+    return _build_scale(live)
 
 
-def _scale_of(item: Mapping[str, Any]) -> dict[str, Any]:
+def _build_scale(item: Mapping[str, Any]) -> dict[str, Any]:
     kept = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
     return {
         "apiVersion": "autoscaling/v1",
@@ -48,19 +48,19 @@ def _scale_of(item: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def evict(state: State, resource: Resource, pod: dict[str, Any], asked: dict[str, Any]) -> dict[str, Any]:
+def evict_pod(state: State, resource: Resource, pod: dict[str, Any], asked: dict[str, Any]) -> dict[str, Any]:
     """Delete a pod if its disruption budget allows it. Raises Refused: 429 if the budget forbids it, 500 for two budgets."""
     meta, options = pod["metadata"], asked.get("deleteOptions") or {}
     for key, value in (options.get("preconditions") or {}).items():
         if meta.get(key) != value:
             raise Refused(409, "Conflict", f"the {key} in the precondition ({value}) does not match")
     if (pod.get("status") or {}).get("phase") == "Running":  # of others a budget counts nothing
-        _use_budget(state, meta, dry=bool(options.get("dryRun")))
+        _consume_disruption_budget(state, meta, dry=bool(options.get("dryRun")))
     state.delete(resource, meta["namespace"], meta["name"], options)
     return {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
 
 
-def _use_budget(state: State, meta: Mapping[str, Any], *, dry: bool) -> None:
+def _consume_disruption_budget(state: State, meta: Mapping[str, Any], *, dry: bool) -> None:
     kind = state.resource("policy", "v1", "poddisruptionbudgets")
     budgets = [
         each for each in state.listed(kind, meta["namespace"]) if selects(each["spec"].get("selector"), meta.get("labels") or {})
@@ -82,22 +82,22 @@ def _use_budget(state: State, meta: Mapping[str, Any], *, dry: bool) -> None:
             state.update(kind, meta["namespace"], name, used, "kube-apiserver")
 
 
-def reviews(state: State, path: str, document: Mapping[str, Any], user: str) -> dict[str, Any] | None:
+def serve_auth_review(state: State, path: str, document: Mapping[str, Any], user: str) -> dict[str, Any] | None:
     """Respond to a SelfSubjectReview, TokenReview or SelfSubjectRulesReview. Return None for any other path."""
     if path == "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews":
         every = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}
         rules = {"resourceRules": [every], "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}], "incomplete": False}
         return {**document, "status": rules}
     if path == f"{_USERS}selfsubjectreviews":
-        return {**document, "status": {"userInfo": _info(user)}}
+        return {**document, "status": {"userInfo": _build_user_info(user)}}
     if path != f"{_USERS}tokenreviews":
         return None
     spec = document.get("spec") or {}
     found = state.users.get(spec.get("token", ""))
     if found is None:
         return {**document, "status": {"user": {}, "error": "[invalid bearer token, unknown token]"}}
-    return {**document, "status": {"authenticated": True, "user": _info(found)}}
+    return {**document, "status": {"authenticated": True, "user": _build_user_info(found)}}
 
 
-def _info(user: str) -> dict[str, Any]:
+def _build_user_info(user: str) -> dict[str, Any]:
     return {"username": user, "groups": ["system:authenticated"]}

@@ -60,7 +60,7 @@ class FakeMachines(Machines):
 
     def _machine(self, name: str) -> Machine:
         known = self._made[name]
-        return _describe(name, known["id"], known["host_key"], is_running=known["running"])
+        return _build_machine(name, known["id"], known["host_key"], is_running=known["running"])
 
     def _change(self, name: str, value: dict[str, Any] | None) -> None:
         if value is None:
@@ -74,6 +74,6 @@ class FakeMachines(Machines):
 
 
 @lru_cache(maxsize=1024)  # fake hosts survey each other at most steps
-def _describe(name: str, machine_id: str, host_key: str, *, is_running: bool) -> Machine:
+def _build_machine(name: str, machine_id: str, host_key: str, *, is_running: bool) -> Machine:
     number = int(machine_id.rpartition("-")[2])
     return Machine(name=name, id=machine_id, address=f"192.0.2.{number % 256}", host_key=host_key, running=is_running)

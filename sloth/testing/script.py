@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.engine.rehearse import predict
+from sloth.engine.rehearse import predict_result
 from sloth.model.step import Do, Put, Result, Script, Step, Upload
 
 
@@ -22,13 +22,13 @@ def rehearse(script: Script[Any], answers: Mapping[str, Result | str] | None = N
         while True:
             batch = wanted if isinstance(wanted, list) else [wanted]
             steps += batch
-            results = [_answer(step, given.get(step.title)) for step in batch]
+            results = [_choose_result(step, given.get(step.title)) for step in batch]
             wanted = script.send(results if isinstance(wanted, list) else results[0])
     except StopIteration:
         return steps
 
 
-def _answer(step: Step, given: Result | str | None) -> Result:
+def _choose_result(step: Step, given: Result | str | None) -> Result:
     if isinstance(given, Result):
         return given
-    return predict(step) if given is None else Result(out=given, changed=isinstance(step, (Do, Put, Upload)))
+    return predict_result(step) if given is None else Result(out=given, changed=isinstance(step, (Do, Put, Upload)))

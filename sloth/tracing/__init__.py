@@ -23,7 +23,7 @@ _active: list[Tracer] = []  # contains one tracer while a traced command runs
 @contextmanager
 def trace_command(name: str, warn: Callable[[str], None]) -> Iterator[None]:
     """Trace the command `sloth NAME` and export its spans at the end. A tracing failure only causes a single warning."""
-    tracer = _start(warn) if is_tracing_requested() else None
+    tracer = _start_tracer(warn) if is_tracing_requested() else None
     if tracer is None:
         yield
         return
@@ -38,15 +38,15 @@ def trace_command(name: str, warn: Callable[[str], None]) -> Iterator[None]:
             warn("the trace is incomplete: the collector in OTEL_EXPORTER_OTLP_ENDPOINT did not accept it")
 
 
-def _start(warn: Callable[[str], None]) -> Tracer | None:
+def _start_tracer(warn: Callable[[str], None]) -> Tracer | None:
     try:
         from sloth.tracing.tracer import Tracer
 
         return Tracer()
     except ImportError:
-        from sloth.install_hints import extra_hint
+        from sloth.install_hints import suggest_extra_install
 
-        warn(f"no trace is sent, because the extra `otel` is missing: {extra_hint('otel')}")
+        warn(f"no trace is sent, because the extra `otel` is missing: {suggest_extra_install('otel')}")
     except Exception as error:  # the SDK raises several exception types, and their messages may quote a secret header
         from sloth.tracing.tracer import UnsupportedSetting
 
@@ -81,7 +81,7 @@ def mark_failed(code: str) -> None:
         _active[-1].mark_failed(code)
 
 
-def is_on() -> bool:
+def is_enabled() -> bool:
     return bool(_active)
 
 

@@ -47,7 +47,7 @@ class _Exporter(OTLPSpanExporter):
         return result
 
 
-class _Requests(Spans):
+class _RequestSpans(Spans):
     """Records spans only for Kubernetes requests that belong to a trace, and not for a server's own requests."""
 
     def begin(self, about: About) -> Begun:
@@ -75,19 +75,19 @@ class Tracer:
         queue = None if os.environ.get("OTEL_BSP_MAX_QUEUE_SIZE") else _QUEUE
         self._provider.add_span_processor(BatchSpanProcessor(self._exporter, max_queue_size=queue))
         self._tracer = self._provider.get_tracer("sloth", __version__)
-        self.requests = _Requests(self._provider)
+        self.requests = _RequestSpans(self._provider)
 
     @contextmanager
     def span(self, name: str, attributes: Attributes, *, root: bool) -> Iterator[None]:
         if _CURRENT.get() is None and not root:
             yield
             return
-        opened = self._tracer.start_span(redact(name), _find_parent(), attributes=_mask_all(attributes))
+        opened = self._tracer.start_span(redact(name), _find_parent_context(), attributes=_redact_attributes(attributes))
         token = _CURRENT.set(opened)
         try:
             yield
         except (Exception, KeyboardInterrupt) as error:
-            _fail(opened, next((each.code for each in flat([error])), type(error).__name__))
+            _mark_span_failed(opened, next((each.code for each in flat([error])), type(error).__name__))
             raise
         finally:
             _CURRENT.reset(token)
@@ -96,18 +96,20 @@ class Tracer:
     def add_span(self, name: str, attributes: Attributes, start: float, end: float, error: str) -> None:
         if _CURRENT.get() is not None:
             began = int(start * 1e9)
-            opened = self._tracer.start_span(redact(name), _find_parent(), attributes=_mask_all(attributes), start_time=began)
+            opened = self._tracer.start_span(
+                redact(name), _find_parent_context(), attributes=_redact_attributes(attributes), start_time=began
+            )
             if error:
-                _fail(opened, error)
+                _mark_span_failed(opened, error)
             opened.end(int(end * 1e9))
 
     def annotate(self, attributes: Attributes) -> None:
         if (current := _CURRENT.get()) is not None:
-            current.set_attributes(_mask_all(attributes))
+            current.set_attributes(_redact_attributes(attributes))
 
     def mark_failed(self, code: str) -> None:
         if (current := _CURRENT.get()) is not None:
-            _fail(current, code)
+            _mark_span_failed(current, code)
 
     def close(self) -> bool:
         """Export the remaining spans within the timeout. Return whether the collector has received all spans."""
@@ -122,7 +124,7 @@ def _read_setting(name: str) -> str:
     return os.environ.get(f"OTEL_EXPORTER_OTLP_TRACES_{name}") or os.environ.get(f"OTEL_EXPORTER_OTLP_{name}", "")
 
 
-def _find_parent() -> Context:
+def _find_parent_context() -> Context:
     """Return the context of the current span, or else of the CI job's span.
 
     See opentelemetry.io, "Environment Variables as Context Propagation Carriers".
@@ -133,10 +135,10 @@ def _find_parent() -> Context:
     return TraceContextTextMapPropagator().extract({name: value for name, value in carrier.items() if value})
 
 
-def _fail(span: trace.Span, code: str) -> None:
+def _mark_span_failed(span: trace.Span, code: str) -> None:
     span.set_attribute("error.type", code)
     span.set_status(trace.StatusCode.ERROR)
 
 
-def _mask_all(attributes: Attributes) -> Attributes:
+def _redact_attributes(attributes: Attributes) -> Attributes:
     return {key: redact(value) if isinstance(value, str) else value for key, value in attributes.items()}

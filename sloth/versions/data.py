@@ -12,7 +12,7 @@ from sloth.errors import ConfigError
 from sloth.files.durable import replace_file
 from sloth.files.folders import private
 from sloth.files.paths import cache_dir
-from sloth.model.versions import newest_first, numbers
+from sloth.model.versions import parse_version_numbers, sort_newest_first
 from sloth.versions.format import VersionData, parse_data
 
 FILE = "versions.toml"
@@ -25,18 +25,20 @@ _parse = lru_cache(maxsize=4)(parse_data)
 
 def version_data() -> VersionData:
     """Return the data in effect. A server that keeps running sees a replaced file. Raises ConfigError."""
-    bundled = _bundled()
+    bundled = _load_bundled_data()
     if os.environ.get(_VARIABLE):
-        return replace(_read(data_file()), newest=bundled.newest, source=bundled.source, unrecorded=bundled.unrecorded)
-    mirrored = _mirrored()
-    return _with_additions(bundled, mirrored) if mirrored else bundled
+        return replace(
+            _read_data_file(find_data_file()), newest=bundled.newest, source=bundled.source, unrecorded=bundled.unrecorded
+        )
+    mirrored = _load_mirror_data()
+    return _merge_newer_data(bundled, mirrored) if mirrored else bundled
 
 
-def data_file() -> Path:
+def find_data_file() -> Path:
     """Return the path of the newest file in effect."""
     if given := os.environ.get(_VARIABLE):
         return Path(given).expanduser()
-    return cache_dir() / FILE if _mirrored() else BUNDLED
+    return cache_dir() / FILE if _load_mirror_data() else BUNDLED
 
 
 def adopt_data(content: bytes) -> bool:
@@ -53,19 +55,19 @@ def adopt_data(content: bytes) -> bool:
 
 
 @cache
-def _bundled() -> VersionData:
-    return _read(BUNDLED)
+def _load_bundled_data() -> VersionData:
+    return _read_data_file(BUNDLED)
 
 
-def _mirrored() -> VersionData | None:
+def _load_mirror_data() -> VersionData | None:
     try:
         data = _parse((cache_dir() / FILE).read_bytes())
     except (OSError, ValueError):  # only a copy: the next run with the mirror replaces it
         return None
-    return data if data.updated > _bundled().updated else None
+    return data if data.updated > _load_bundled_data().updated else None
 
 
-def _read(path: Path) -> VersionData:
+def _read_data_file(path: Path) -> VersionData:
     try:
         with path.open("rb") as stream:
             content = stream.read(MAX_BYTES + 1)
@@ -83,7 +85,7 @@ def _read(path: Path) -> VersionData:
         ) from None
 
 
-def _with_additions(own: VersionData, newer: VersionData) -> VersionData:
+def _merge_newer_data(own: VersionData, newer: VersionData) -> VersionData:
     """Add the releases and end-of-support dates of `newer` to `own`.
 
     Known releases and the default version stay unchanged, because clusters without that mirror use the result too.
@@ -91,9 +93,9 @@ def _with_additions(own: VersionData, newer: VersionData) -> VersionData:
     releases = {}
     for name, known in own.releases.items():
         rows = {**newer.releases[name], **known}
-        releases[name] = {version: rows[version] for version in newest_first(rows)}
+        releases[name] = {version: rows[version] for version in sort_newest_first(rows)}
     support = {}
     for product, known_days in own.support.items():
         days = {**known_days, **newer.support.get(product, {})}
-        support[product] = {release: days[release] for release in sorted(days, key=numbers, reverse=True)}
+        support[product] = {release: days[release] for release in sorted(days, key=parse_version_numbers, reverse=True)}
     return replace(own, updated=newer.updated, releases=releases, support=support)

@@ -10,7 +10,7 @@ from datetime import date
 from typing import Any
 
 from sloth.files.encoding import decode_file
-from sloth.model.versions import Components, is_component_version, minor_text, newest_first, numbers
+from sloth.model.versions import Components, format_minor_version, is_component_version, parse_version_numbers, sort_newest_first
 
 SCHEMA = 1
 _NUMBER = r"v1\.[1-9]\d{0,3}\.(0|[1-9]\d{0,3})"
@@ -37,9 +37,11 @@ class VersionData:
     source: Mapping[str, Mapping[str, str]]  # program -> version -> folder of Go module files
     unrecorded: Mapping[str, Mapping[str, Components]]  # distribution or `shared` -> minor or `all` -> components
 
-    def newest_source(self, program: str, prefix: str = "") -> str:
+    def find_newest_buildable(self, program: str, prefix: str = "") -> str:
         """Return the newest version with that prefix that can be built; "" if there is none."""
-        return max((version for version in self.source[program] if version.startswith(prefix)), key=numbers, default="")
+        return max(
+            (version for version in self.source[program] if version.startswith(prefix)), key=parse_version_numbers, default=""
+        )
 
 
 def parse_data(content: bytes) -> VersionData:
@@ -50,21 +52,21 @@ def parse_data(content: bytes) -> VersionData:
         raise ValueError("it is nested too deeply") from None
     if document.get("schema") != SCHEMA:
         raise ValueError(f"this sloth reads only files with `schema = {SCHEMA}`")
-    releases = {name: _releases(document, name) for name in _RELEASES}
-    products = dict.fromkeys([*_table(document, "support"), *_SERVICES])
+    releases = {name: _parse_releases(document, name) for name in _RELEASES}
+    products = dict.fromkeys([*_get_table(document, "support"), *_SERVICES])
     return VersionData(
-        updated=_day(document.get("updated"), "updated"),
-        default_minor=minor_text(next(iter(releases["kubeadm"]))),
-        shared=_components(document, ("shared",), ("cni-plugins",)),
+        updated=_parse_date(document.get("updated"), "updated"),
+        default_minor=format_minor_version(next(iter(releases["kubeadm"]))),
+        shared=_parse_components(document, ("shared",), ("cni-plugins",)),
         releases=releases,
-        support={product: _support(document, product) for product in products},
+        support={product: _parse_support_dates(document, product) for product in products},
         newest=document.get("newest", {}),
         source=document.get("source", {}),
         unrecorded=document.get("unrecorded", {}),
     )
 
 
-def _table(document: Mapping[str, Any], *path: str) -> Mapping[str, Any]:
+def _get_table(document: Mapping[str, Any], *path: str) -> Mapping[str, Any]:
     table = document
     for key in path:
         inner = table.get(key)
@@ -74,34 +76,36 @@ def _table(document: Mapping[str, Any], *path: str) -> Mapping[str, Any]:
     return table
 
 
-def _releases(document: Mapping[str, Any], name: str) -> dict[str, Components]:
+def _parse_releases(document: Mapping[str, Any], name: str) -> dict[str, Components]:
     suffix, required = _RELEASES[name]
-    versions = _table(document, "releases", name)
+    versions = _get_table(document, "releases", name)
     for version in versions:
         if not re.fullmatch(_NUMBER + suffix, version, re.ASCII):
             raise ValueError(f"releases.{name}: {version!r} is not an exact version of {name}, with `v` and in quotes")
-    return {version: _components(document, ("releases", name, version), required) for version in newest_first(versions)}
+    return {
+        version: _parse_components(document, ("releases", name, version), required) for version in sort_newest_first(versions)
+    }
 
 
-def _components(document: Mapping[str, Any], path: Sequence[str], required: Sequence[str]) -> Components:
-    components = _table(document, *path)
+def _parse_components(document: Mapping[str, Any], path: Sequence[str], required: Sequence[str]) -> Components:
+    components = _get_table(document, *path)
     for name in required:
         if not is_component_version(components.get(name)):
             raise ValueError(f"{'.'.join(path)}: `{name}` is missing or not a version")
     return {name: text for name, text in components.items() if isinstance(text, str) and _DESCRIPTION.fullmatch(text)}
 
 
-def _support(document: Mapping[str, Any], product: str) -> dict[str, str]:
+def _parse_support_dates(document: Mapping[str, Any], product: str) -> dict[str, str]:
     pattern = r"1\.[1-9]\d" if product in _SERVICES else r"\d{1,4}(\.\d{1,4})?"
     days = {}
-    for release, day in _table(document, "support", product).items():
+    for release, day in _get_table(document, "support", product).items():
         if isinstance(day, dict) or not re.fullmatch(pattern, release, re.ASCII):
             raise ValueError(f'support.{product}: {release!r} is not a release in quotes, such as "1.36"')
-        days[release] = "" if day == "unknown" else _day(day, f"support.{product}.{release}").isoformat()
-    return {release: days[release] for release in sorted(days, key=numbers, reverse=True)}
+        days[release] = "" if day == "unknown" else _parse_date(day, f"support.{product}.{release}").isoformat()
+    return {release: days[release] for release in sorted(days, key=parse_version_numbers, reverse=True)}
 
 
-def _day(value: object, field_path: str) -> date:
+def _parse_date(value: object, field_path: str) -> date:
     try:
         return date.fromisoformat(str(value))
     except ValueError:

@@ -15,7 +15,7 @@ from sloth.model.versions import minor
 
 
 @dataclass(frozen=True, kw_only=True)
-class Removed:
+class RemovedApi:
     """A resource of an API version, and the minor version that removes it."""
 
     minor: tuple[int, int]
@@ -24,7 +24,7 @@ class Removed:
     instead: str = ""  # API version to use in its place; "" = none
 
     @property
-    def qualified(self) -> str:
+    def qualified_name(self) -> str:
         """The resource's fully qualified name for kubectl, such as `workloads.v1alpha2.scheduling.k8s.io`."""
         group, _, version = self.api.partition("/")
         return f"{self.resource}.{version}.{group}"
@@ -60,28 +60,28 @@ _LINES: tuple[tuple[int, str, tuple[str, ...], str], ...] = (
     (40, f"{_ADMISSION}/v1beta1", ("mutatingadmissionpolicies", "mutatingadmissionpolicybindings"), f"{_ADMISSION}/v1"),
 )
 TABLE = tuple(
-    Removed(minor=(1, number), api=api, resource=resource, instead=instead)
+    RemovedApi(minor=(1, number), api=api, resource=resource, instead=instead)
     for number, api, resources, instead in _LINES
     for resource in resources
 )
 # Alpha versions whose stored objects no later API server can read (CHANGELOG-1.37.md). They were never deprecated, so the metric
 # does not show them.
-DROPPED = tuple(Removed(minor=(1, 37), api="scheduling.k8s.io/v1alpha2", resource=name) for name in ("podgroups", "workloads"))
+DROPPED = tuple(RemovedApi(minor=(1, 37), api="scheduling.k8s.io/v1alpha2", resource=name) for name in ("podgroups", "workloads"))
 _METRIC = "apiserver_requested_deprecated_apis"
 _LABEL = re.compile(r'(\w+)="([^"]*)"')
 
 
-def between(running: str, target: str) -> list[Removed]:
+def list_removed_apis(running: str, target: str) -> list[RemovedApi]:
     """List the APIs that the `running` version serves and the `target` version does not."""
     return [each for each in (*TABLE, *DROPPED) if minor(running) < each.minor <= minor(target)]
 
 
-def dropped_between(running: str, target: str) -> list[Removed]:
+def list_dropped_apis(running: str, target: str) -> list[RemovedApi]:
     """List the APIs whose objects must be deleted before this upgrade."""
-    return [removed for removed in between(running, target) if removed in DROPPED]
+    return [removed for removed in list_removed_apis(running, target) if removed in DROPPED]
 
 
-def requested(metrics: str) -> list[Removed]:
+def parse_requested_apis(metrics: str) -> list[RemovedApi]:
     """Parse the requested deprecated APIs from the metrics, sorted and without duplicates.
 
     Lines without a removal release are skipped.
@@ -96,9 +96,11 @@ def requested(metrics: str) -> list[Removed]:
             api = "/".join(filter(None, (labels.get("group", ""), labels.get("version", ""))))
             resource = "/".join(filter(None, (labels.get("resource", ""), labels.get("subresource", ""))))
             key = (int(number[1]), int(number[2])), api, resource
-            found[key] = Removed(minor=key[0], api=api, resource=resource, instead=_instead(api, labels.get("resource", "")))
+            found[key] = RemovedApi(
+                minor=key[0], api=api, resource=resource, instead=_find_replacement_api(api, labels.get("resource", ""))
+            )
     return [found[key] for key in sorted(found)]
 
 
-def _instead(api: str, resource: str) -> str:
+def _find_replacement_api(api: str, resource: str) -> str:
     return next((each.instead for each in TABLE if (each.api, each.resource) == (api, resource)), "")

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.model.spec import ClusterSpec
-from sloth.model.versions import minor, minor_text, numbers
-from sloth.versions.removed_apis import dropped_between
+from sloth.model.versions import format_minor_version, minor, parse_version_numbers
+from sloth.versions.removed_apis import list_dropped_apis
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -58,30 +58,32 @@ class Settings:
     kubelets: Mapping[str, Mapping[str, Any]]  # field of the spec -> its content
 
 
-def spec_settings(spec: ClusterSpec) -> Settings:
+def get_spec_settings(spec: ClusterSpec) -> Settings:
     kubernetes = spec.kubernetes
     pools = {f"spec.pools[{pool.name}].kubelet": pool.kubelet for pool in spec.pools}
     return Settings(kubernetes.args, {"spec.kubernetes.kubelet.config": kubernetes.kubelet, **pools})
 
 
-def unusable_settings(spec: ClusterSpec, version: str) -> list[str]:
+def find_removed_settings(spec: ClusterSpec, version: str) -> list[str]:
     """Describe the settings of a spec that this version, or an earlier one, has removed."""
     found: list[str] = []
     for (major, number), changes in _CHANGES.items():
-        if (major, number) <= numbers(version)[:2]:
-            found += refused_settings(spec_settings(spec), f"{major}.{number - 1}.0", f"{major}.{number}.0", changes.etcd)
+        if (major, number) <= parse_version_numbers(version)[:2]:
+            found += find_upgrade_blockers(
+                get_spec_settings(spec), f"{major}.{number - 1}.0", f"{major}.{number}.0", changes.etcd
+            )
     return found
 
 
-def refused_settings(settings: Settings, running: str, target: str, etcd: str) -> Iterator[str]:
+def find_upgrade_blockers(settings: Settings, running: str, target: str, etcd: str) -> Iterator[str]:
     """Describe the settings that `running` accepts, and `target` with that etcd does not."""
     if etcd and minor(etcd) >= _ETCD_WITHOUT_EXPERIMENTAL:
         for flag in settings.args.get("etcd", {}):
             if flag.startswith("experimental-"):
-                yield f"spec.kubernetes.etcd.args: etcd {minor_text(etcd)} has no flag {flag}"
-    version = f"Kubernetes {minor_text(target)}"
-    switches = _pairs(settings.args.get("apiServer", {}).get("runtime-config", ""))
-    for api in dict.fromkeys(dropped.api for dropped in dropped_between(running, target)):
+                yield f"spec.kubernetes.etcd.args: etcd {format_minor_version(etcd)} has no flag {flag}"
+    version = f"Kubernetes {format_minor_version(target)}"
+    switches = _parse_key_value_pairs(settings.args.get("apiServer", {}).get("runtime-config", ""))
+    for api in dict.fromkeys(dropped.api for dropped in list_dropped_apis(running, target)):
         if any(f"{switch}/".startswith(f"{api}/") for switch in switches):
             yield f"spec.kubernetes.apiServer.args: {version} has no {api} for runtime-config"
     changes = _CHANGES.get(minor(target))
@@ -90,13 +92,13 @@ def refused_settings(settings: Settings, running: str, target: str, etcd: str) -
     gates = {field: kubelet.get("featureGates") or {} for field, kubelet in settings.kubelets.items()}
     for part, flags in settings.args.items():
         field = f"spec.kubernetes.{part}.args"
-        gates[field] = _pairs(flags.get("feature-gates", ""))
+        gates[field] = _parse_key_value_pairs(flags.get("feature-gates", ""))
         yield from (f"{field}: {version} has no flag {flag}" for flag in changes.flags.get(part, "").split() if flag in flags)
     for field, values in gates.items():
-        yield from (f"{field}: {version} {problem}" for problem in _refused_gates(values, changes))
+        yield from (f"{field}: {version} {problem}" for problem in _find_rejected_gates(values, changes))
 
 
-def _refused_gates(gates: Mapping[str, Any], changes: Changes) -> Iterator[str]:
+def _find_rejected_gates(gates: Mapping[str, Any], changes: Changes) -> Iterator[str]:
     for name, value in gates.items():
         gate = name.removeprefix("kube:")
         is_on = str(value).lower() in ("true", "t", "1")
@@ -106,7 +108,7 @@ def _refused_gates(gates: Mapping[str, Any], changes: Changes) -> Iterator[str]:
             yield f"cannot turn the feature gate {gate} {'on' if is_on else 'off'}"
 
 
-def _pairs(text: object) -> dict[str, str]:
+def _parse_key_value_pairs(text: object) -> dict[str, str]:
     """Parse `a=true, b=false`."""
     pairs = [item.partition("=") for item in str(text).split(",")]
     return {name.strip(): value.strip() for name, _, value in pairs}

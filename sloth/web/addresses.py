@@ -12,7 +12,7 @@ DEFAULT_PORT = 8642
 _HOST = r"[a-z0-9_.-]+|\[[0-9a-f:.]+\]"
 
 
-def listen(port: int | None, host: str = "127.0.0.1") -> socket.socket:
+def open_listening_socket(port: int | None, host: str = "127.0.0.1") -> socket.socket:
     """Listen on `port`, or without a port on the default port if it is free. An empty `host` means every address.
 
     Raises UsageError.
@@ -23,12 +23,12 @@ def listen(port: int | None, host: str = "127.0.0.1") -> socket.socket:
         return socket.create_server((host, DEFAULT_PORT if port is None else port), family=family, dualstack_ipv6=both)
     except (OSError, UnicodeError) as error:
         if port is None:
-            return listen(0, host)
-        summary, detail = f"cannot listen on {bracket(host)}:{port}", str(getattr(error, "strerror", error))
+            return open_listening_socket(0, host)
+        summary, detail = f"cannot listen on {bracket_ipv6_host(host)}:{port}", str(getattr(error, "strerror", error))
         raise UsageError("web/listen", summary, detail=detail, hint="choose another port; 0 takes a free one") from None
 
 
-def parse_listen(text: str) -> tuple[int, str]:
+def parse_listen_address(text: str) -> tuple[int, str]:
     """Return port and host of `:8443`, `10.0.0.5:8443` or `[::1]:8443`. Raises UsageError."""
     found = re.fullmatch(rf"(?:({_HOST})?:)?([0-9]{{1,5}})", text.lower())
     if not found or int(found[2]) > 65535:
@@ -36,7 +36,7 @@ def parse_listen(text: str) -> tuple[int, str]:
     return int(found[2]), (found[1] or "").strip("[]")
 
 
-def parse_url(text: str) -> tuple[str, str]:
+def parse_public_url(text: str) -> tuple[str, str]:
     """Return the origin of a public URL, as browsers write it, and the path without a trailing slash. Raises UsageError."""
     found = re.fullmatch(rf"https://({_HOST})(?::([0-9]{{1,5}}))?((?:/\w[\w.~-]*)*)/?", text, re.IGNORECASE | re.ASCII)
     hint = "sloth ui --listen :8443 --url https://sloth.example.com"
@@ -48,14 +48,14 @@ def parse_url(text: str) -> tuple[str, str]:
 
 
 def format_origin(host: str, port: int) -> str:
-    return f"https://{bracket(host)}{'' if port == 443 else f':{port}'}"
+    return f"https://{bracket_ipv6_host(host)}{'' if port == 443 else f':{port}'}"
 
 
-def bracket(host: str) -> str:
+def bracket_ipv6_host(host: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 
-def list_own_names(host: str) -> list[str]:
+def list_local_hostnames(host: str) -> list[str]:
     """List the names and addresses of this machine, best first. `host` is the address on which the server listens."""
     own = socket.gethostname()
     names = [own, socket.getfqdn(), f"{own.partition('.')[0]}.local"]
@@ -63,4 +63,4 @@ def list_own_names(host: str) -> list[str]:
         names += [str(each[4][0]) for each in socket.getaddrinfo(own, None)]
     chosen = [] if host in ("", "0.0.0.0", "::") else [host]  # noqa: S104
     found = (name.lower() for name in (*chosen, *names, "localhost", "127.0.0.1", "::1"))
-    return [name for name in dict.fromkeys(found) if re.fullmatch(_HOST, bracket(name))]
+    return [name for name in dict.fromkeys(found) if re.fullmatch(_HOST, bracket_ipv6_host(name))]

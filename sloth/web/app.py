@@ -17,10 +17,10 @@ from starlette.exceptions import HTTPException
 
 from sloth import __version__
 from sloth.web import metrics
-from sloth.web.depends import admit
-from sloth.web.failures import Failure, handle_errors
+from sloth.web.depends import enforce_request_limits
+from sloth.web.failures import Failure, register_error_handlers
 from sloth.web.guard import Guard
-from sloth.web.login.streams import EndStreams
+from sloth.web.login.streams import StreamExpiryMiddleware
 from sloth.web.openapi import Api
 from sloth.web.routes import PRIVATE, PUBLIC
 from sloth.web.server import Server
@@ -52,16 +52,16 @@ def create_app(server: Server) -> FastAPI:
     )
     # Fixed windows: the storage never forgets the key of a moving one, and anybody can invent names to log in with.
     app.state.server, app.state.limiter, app.state.sockets = server, FixedWindowRateLimiter(MemoryStorage()), Counter()
-    app.add_middleware(EndStreams, logins=server.logins, stopping=server.stopping)
+    app.add_middleware(StreamExpiryMiddleware, logins=server.logins, stopping=server.stopping)
     app.add_middleware(Guard, origins=server.origins, logins=server.logins, base_path=server.base_path)
     app.state.metrics = metrics.Metrics()
-    app.add_middleware(metrics.Meter, metrics=app.state.metrics)
-    handle_errors(app)
+    app.add_middleware(metrics.MetricsMiddleware, metrics=app.state.metrics)
+    register_error_handlers(app)
     for router in PUBLIC:
         app.include_router(router, prefix="/api", responses=_FAILURES)
     for router in PRIVATE:
-        app.include_router(router, prefix="/api", responses=_FAILURES, dependencies=[Depends(admit)])
-    app.include_router(metrics.router, responses=_FAILURES, dependencies=[Depends(admit)])
+        app.include_router(router, prefix="/api", responses=_FAILURES, dependencies=[Depends(enforce_request_limits)])
+    app.include_router(metrics.router, responses=_FAILURES, dependencies=[Depends(enforce_request_limits)])
     app.mount("/static", StaticFiles(directory=STATIC))
     app.add_api_route("/{path:path}", _serve_page, include_in_schema=False)
     return app

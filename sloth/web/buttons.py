@@ -11,7 +11,7 @@ from sloth.fleet import review
 from sloth.fleet.plans.actions import ACTIONS
 from sloth.fleet.plans.nodes import BY_API
 from sloth.fleet.plans.plan import Plan
-from sloth.fleet.plans.propose import clean, make_plan
+from sloth.fleet.plans.propose import make_plan, sanitize_line
 from sloth.fleet.scope import Scope
 from sloth.kube import Resource
 from sloth.kube.losses import Loss
@@ -30,14 +30,14 @@ class ButtonPlan(BaseModel):
     container: str = Field(default="", description="The name of the debug container that the action adds.")
 
 
-async def plan_button(scope: Scope, fix: Mend) -> ButtonPlan:
+async def plan_button_action(scope: Scope, fix: Mend) -> ButtonPlan:
     """Plan the action of a button, and store the plan for the scope's user. Raises SlothError or ManyErrors."""
     warnings: list[str] = []
     listening = replace(scope, client=scope.client.with_warnings(warnings.append))
     plan, parts = await make_plan(listening, fix, via="page", queue="buttons")
     steps = [step for part in parts for step in part.steps]
-    losses = dict.fromkeys(replace(loss, text=clean(loss.text)) for step in steps for loss in step.losses)
-    return ButtonPlan(plan=plan, losses=list(losses), warnings=list(map(clean, warnings)), confirm=plan.confirm)
+    losses = dict.fromkeys(replace(loss, text=sanitize_line(loss.text)) for step in steps for loss in step.losses)
+    return ButtonPlan(plan=plan, losses=list(losses), warnings=list(map(sanitize_line, warnings)), confirm=plan.confirm)
 
 
 async def list_buttons(scope: Scope, resource: Resource, namespace: str, name: str) -> list[str]:

@@ -18,13 +18,13 @@ from sloth.fleet import ClusterInfo
 from sloth.fleet.scope import Scope, open_scope
 from sloth.kube import AsyncClient
 from sloth.web.callers import CURRENT_CALLER, Caller
-from sloth.web.failures import Refusal, not_logged_in
-from sloth.web.read_only import require_reading
+from sloth.web.failures import Refusal, build_not_logged_in_error
+from sloth.web.read_only import require_read_only_request
 from sloth.web.server import Server
 
 T = TypeVar("T")
-DEFAULT_LIMIT, LARGEST_LIMIT = 500, 5000
-MOST_SOCKETS = 128  # for each user
+DEFAULT_LIMIT, MAX_LIMIT = 500, 5000
+MAX_SOCKETS = 128  # for each user
 
 
 async def get_server(connection: HTTPConnection) -> Server:
@@ -39,7 +39,7 @@ async def identify_caller(connection: HTTPConnection, server: ServerDep) -> Call
     """Return the logged-in caller of the request. Raises Refusal (401) if nobody is logged in."""
     caller = await server.logins.identify(connection)
     if caller is None:
-        raise not_logged_in()
+        raise build_not_logged_in_error()
     connection.state.caller = caller  # EndStreams compares it
     CURRENT_CALLER.set(caller)
     return caller
@@ -57,15 +57,15 @@ def limit_rate(connection: HTTPConnection, rate: str, *key: str) -> None:
         raise Refusal(429, "web/rate-limit", summary, hint=hint, headers={"Retry-After": str(seconds)})
 
 
-async def admit(connection: HTTPConnection, server: ServerDep, caller: CallerDep) -> AsyncIterator[None]:
+async def enforce_request_limits(connection: HTTPConnection, server: ServerDep, caller: CallerDep) -> AsyncIterator[None]:
     """Enforce read-only mode and the caller's limits on requests and WebSockets. Raises Refusal (401, 403, 429)."""
     if server.read_only:
-        require_reading(connection)
+        require_read_only_request(connection)
     limit_rate(connection, server.request_rate, "requests", caller.name)
     sockets: Counter[str] = connection.app.state.sockets
     own = Counter([caller.name] if connection.scope["type"] == "websocket" else [])
-    if own and sockets[caller.name] >= MOST_SOCKETS:
-        summary = f"you have {MOST_SOCKETS} WebSockets open"
+    if own and sockets[caller.name] >= MAX_SOCKETS:
+        summary = f"you have {MAX_SOCKETS} WebSockets open"
         raise Refusal(429, "web/rate-limit", summary, hint="close one of them", headers={"Retry-After": "10"})
     sockets += own
     try:
@@ -117,7 +117,7 @@ class Page(BaseModel, Generic[T]):
 class Paging:
     """The parameters of every list."""
 
-    limit: Annotated[int, Query(ge=1, le=LARGEST_LIMIT, description="The most items to return.")] = DEFAULT_LIMIT
+    limit: Annotated[int, Query(ge=1, le=MAX_LIMIT, description="The most items to return.")] = DEFAULT_LIMIT
     token: Annotated[str, Query(alias="continue", max_length=4096, description="From the previous page.")] = ""
 
     def cut(self, items: Sequence[T]) -> Page[T]:

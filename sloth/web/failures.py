@@ -18,10 +18,10 @@ from sloth.errors import InternalError, ManyErrors, SlothError
 from sloth.kube import ApiError
 from sloth.model.redaction import redact
 from sloth.runtime.report import as_failure
-from sloth.terminal.json_view import envelope, errors_of
-from sloth.web.login.rejection import explain_rejection, hide_machine
+from sloth.terminal.json_view import format_json_envelope, list_individual_errors
+from sloth.web.login.rejection import explain_api_rejection, hide_server_details
 
-LARGEST_BODY = 8 << 20  # bytes
+MAX_BODY_BYTES = 8 << 20  # bytes
 _THEN_VALIDATE = ", then run `sloth validate`"
 _log = logging.getLogger(__name__)
 _BY_CLASS: tuple[tuple[type[SlothError], int], ...] = (
@@ -45,7 +45,7 @@ _BY_CODE = {
     "web/spec-not-applied": 409,
 }
 # pydantic's types of errors, as the rest of a sentence about a field.
-_DEMANDS = {
+_VALIDATION_MESSAGES = {
     "missing": "is missing",
     "extra_forbidden": "is not a known field",
     "greater_than": "must be more than {gt}",
@@ -95,62 +95,62 @@ class Failure(BaseModel):
     errors: list[Problem]
 
 
-def convert(error: BaseException) -> SlothError | ManyErrors:
+def convert_exception(error: BaseException) -> SlothError | ManyErrors:
     """Convert any exception to an error for the caller. The traceback of an internal error goes only to the server's log."""
     if isinstance(error, RequestValidationError):
-        return refuse_values([_explain_fault(each) for each in error.errors()[:20]])
+        return build_validation_error([_explain_invalid_field(each) for each in error.errors()[:20]])
     if isinstance(error, HTTPException):
         if error.status_code in (401, 413):
-            return too_large() if error.status_code == 413 else not_logged_in()
+            return build_too_large_error() if error.status_code == 413 else build_not_logged_in_error()
         return Refusal(
             error.status_code, "web/invalid-request", error.detail.lower(), hint="see /api/docs", headers=error.headers
         )
     failure = as_failure(error)
     if isinstance(failure, ApiError):
-        return explain_rejection(failure)
+        return explain_api_rejection(failure)
     if isinstance(failure, InternalError):
         _log.error("%s\n%s", failure.summary, redact(failure.detail))
         return InternalError(failure.code, f"internal error: {type(error).__name__}", hint="report the output of `sloth ui`")
-    for each in errors_of(failure):  # the text may exist only in an editor, where no command reaches it
+    for each in list_individual_errors(failure):  # the text may exist only in an editor, where no command reaches it
         each.hint = "replace the tab with spaces" if each.code == "config/tab" else each.hint.removesuffix(_THEN_VALIDATE)
-    return hide_machine(failure) if isinstance(failure, SlothError) else failure
+    return hide_server_details(failure) if isinstance(failure, SlothError) else failure
 
 
-def refuse_values(faults: Sequence[str]) -> Refusal:
+def build_validation_error(faults: Sequence[str]) -> Refusal:
     """Return the error for a request with wrong values. Each fault is a sentence about one field."""
     first, *others = dict.fromkeys(faults)
     return Refusal(422, "web/invalid-request", first, detail="\n".join(others), hint="correct the value, and try again")
 
 
-def _explain_fault(fault: Mapping[str, Any]) -> str:
+def _explain_invalid_field(fault: Mapping[str, Any]) -> str:
     """Describe a pydantic error in a sentence. The input is left out, because the input may be a password."""
     names = [step for step in fault["loc"][1:] if isinstance(step, str)]
-    demand = _DEMANDS.get(fault["type"], "is not valid").format_map(fault.get("ctx", {}))
+    demand = _VALIDATION_MESSAGES.get(fault["type"], "is not valid").format_map(fault.get("ctx", {}))
     return f"`{names[-1]}` {demand}" if names else f"the request {demand}"
 
 
-def describe(error: BaseException) -> dict[str, object]:
+def serialize_error(error: BaseException) -> dict[str, object]:
     """Return the JSON form of an error that ends a stream."""
-    return errors_of(convert(error))[0].as_dict()
+    return list_individual_errors(convert_exception(error))[0].as_dict()
 
 
-def too_large() -> Refusal:
-    return Refusal(413, "web/too-large", f"the body is larger than {LARGEST_BODY >> 20} MiB", hint="send it in smaller parts")
+def build_too_large_error() -> Refusal:
+    return Refusal(413, "web/too-large", f"the body is larger than {MAX_BODY_BYTES >> 20} MiB", hint="send it in smaller parts")
 
 
-def not_logged_in() -> Refusal:
+def build_not_logged_in_error() -> Refusal:
     hint, headers = "log in, or send a token of `sloth ui tokens create`", {"WWW-Authenticate": "Bearer"}
     return Refusal(401, "web/not-logged-in", "you are not logged in", hint=hint, headers=headers)
 
 
-def respond(error: BaseException) -> Response:
-    failure = convert(error)
-    first = errors_of(failure)[0]
+def build_error_response(error: BaseException) -> Response:
+    failure = convert_exception(error)
+    first = list_individual_errors(failure)[0]
     headers = first.headers if isinstance(first, Refusal) else None
-    return Response(envelope("Error", error=failure), _choose_status(first), headers, "application/json")
+    return Response(format_json_envelope("Error", error=failure), _choose_http_status(first), headers, "application/json")
 
 
-def _choose_status(error: SlothError) -> int:
+def _choose_http_status(error: SlothError) -> int:
     if isinstance(error, Refusal):
         return error.status
     if isinstance(error, ApiError):
@@ -159,9 +159,9 @@ def _choose_status(error: SlothError) -> int:
     return _BY_CODE.get(error.code) or next((status for kind, status in _BY_CLASS if isinstance(error, kind)), 502)
 
 
-def handle_errors(app: FastAPI) -> None:
+def register_error_handlers(app: FastAPI) -> None:
     async def handle(connection: HTTPConnection, error: Exception) -> Response:
-        return respond(error)
+        return build_error_response(error)
 
     for kind in (SlothError, ManyErrors, HTTPException, RequestValidationError, Exception):
         app.add_exception_handler(kind, handle)

@@ -14,7 +14,7 @@ from starlette.datastructures import State
 from sloth.files.prepared_types import prepare
 from sloth.kube import AsyncClient
 from sloth.web.callers import Caller
-from sloth.web.failures import refuse_values
+from sloth.web.failures import build_validation_error
 from sloth.web.server import Server
 
 T = TypeVar("T")
@@ -35,7 +35,7 @@ class FeedRequest:
             return msgspec.convert(self.message, prepare(shape))
         except msgspec.ValidationError as error:
             field = re.search(r"`\$\.(\w+)", str(error))
-            raise refuse_values([f"`{field[1]}` is not valid" if field else str(error)]) from None
+            raise build_validation_error([f"`{field[1]}` is not valid" if field else str(error)]) from None
 
     def open_client(self, cluster: str) -> AbstractAsyncContextManager[AsyncClient]:
         return self.server.clusters.open(cluster, self.caller.actor)

@@ -11,7 +11,7 @@ from pydantic import BaseModel, Field
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.reader import Ages
 from sloth.assistant.diagnosis.wording import describe_cause
-from sloth.assistant.names import find_builtin
+from sloth.assistant.names import find_builtin_resource
 from sloth.fleet.timeline import Reference
 
 _MOST_AFFECTED = 100
@@ -54,18 +54,18 @@ def locate_subject(subject: str) -> Reference | None:
     words = _SUBJECT.fullmatch(subject)
     if not words:
         return None
-    builtin = find_builtin(words["kind"])
+    builtin = find_builtin_resource(words["kind"])
     if not builtin and "." not in words["kind"]:
         return None
     return Reference(builtin.full_name if builtin else words["kind"], words["namespace"] or "", words["name"])
 
 
-def link_finding(row: Mapping[str, Any]) -> ShownFinding:
+def link_finding_objects(row: Mapping[str, Any]) -> ShownFinding:
     """Convert one of an answer's `causes` to a finding with references to the Kubernetes objects that it names."""
     affects = [Mention(subject=subject, about=locate_subject(subject)) for subject in row["affects"][:_MOST_AFFECTED]]
     return ShownFinding.model_validate({**row, "about": locate_subject(row["subject"]), "affects": affects})
 
 
-def show_cause(cause: Cause, ages: Ages | None = None) -> ShownFinding:
+def convert_cause(cause: Cause, ages: Ages | None = None) -> ShownFinding:
     """Convert a cause to a finding for the web UI, without a plan."""
-    return link_finding(describe_cause(cause, "", (), ages))
+    return link_finding_objects(describe_cause(cause, "", (), ages))

@@ -15,7 +15,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from sloth.errors import SlothError
 from sloth.model.secret_guesses import work_for_member
-from sloth.web.failures import LARGEST_BODY, Refusal, respond, too_large
+from sloth.web.failures import MAX_BODY_BYTES, Refusal, build_error_response, build_too_large_error
 from sloth.web.login.logins import Logins
 
 # Trusted Types make the browser refuse `innerHTML`, so no text of a cluster can become markup. The nonce is for the style
@@ -58,12 +58,12 @@ class Guard:
                 headers.setdefault("cache-control", "no-cache" if scope["path"].startswith("/static/") else "no-store")
             await send(message)
 
-        refusal = None if scope["path"] == _PROBE else self._check(scope)
-        app = respond(refusal) if refusal else self._app
+        refusal = None if scope["path"] == _PROBE else self._check_request(scope)
+        app = build_error_response(refusal) if refusal else self._app
         with work_for_member() if self._logins.team else nullcontext():
             return await app(scope, self._limit_body(scope, receive), send_with_headers)
 
-    def _check(self, scope: Scope) -> Refusal | None:
+    def _check_request(self, scope: Scope) -> Refusal | None:
         headers, hint = Headers(scope=scope), f"open {self._origins[0]}{self._base_path}"
         host = headers.get("host", "").lower()
         # Any port, for tunnels and containers. The address at which the request arrived is this machine's, and no DNS name.
@@ -73,7 +73,7 @@ class Guard:
         if "origin" in headers and headers["origin"] not in (f"{self._scheme}://{host}", *self._origins):
             return Refusal(403, "web/foreign-origin", "requests from other sites are refused", hint=hint)
         size = headers.get("content-length", "")
-        return too_large() if size.isdecimal() and int(size) > LARGEST_BODY else None
+        return build_too_large_error() if size.isdecimal() and int(size) > MAX_BODY_BYTES else None
 
     def _limit_body(self, scope: Scope, receive: Receive) -> Receive:
         """Wrap `receive` to limit the body size, even for a body without a declared length.
@@ -88,7 +88,7 @@ class Guard:
             nonlocal size
             before, message = size, await receive()
             size += len(message.get("body", b""))
-            if size > LARGEST_BODY:
+            if size > MAX_BODY_BYTES:
                 raise HTTPException(413)
             if before <= LARGEST_ANONYMOUS_BODY < size and not await self._is_logged_in(scope):
                 raise HTTPException(401)

@@ -39,7 +39,7 @@ class Metrics:
         self.informers = Gauge("sloth_web_informers", "Informers of live tables.", registry=registry)
 
 
-class Meter:
+class MetricsMiddleware:
     """ASGI middleware that counts requests and sockets."""
 
     def __init__(self, app: ASGIApp, metrics: Metrics) -> None:
@@ -47,18 +47,18 @@ class Meter:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "http":
-            await self._measure(scope, receive, send)
+            await self._measure_request(scope, receive, send)
         elif scope["type"] == "websocket":
             with self._metrics.sockets.track_inprogress():
                 await self._app(scope, receive, send)
         else:
             await self._app(scope, receive, send)
 
-    async def _measure(self, scope: Scope, receive: Receive, send: Send) -> None:
+    async def _measure_request(self, scope: Scope, receive: Receive, send: Send) -> None:
         start, answered = time.monotonic(), False
 
         def count(status: int) -> None:
-            labels = (scope["method"] if scope["method"] in _METHODS else "other", _name_route(scope))
+            labels = (scope["method"] if scope["method"] in _METHODS else "other", _get_route_label(scope))
             self._metrics.requests.labels(*labels, status).inc()
             self._metrics.durations.labels(*labels).observe(time.monotonic() - start)
 
@@ -77,7 +77,7 @@ class Meter:
             raise
 
 
-def _name_route(scope: Scope) -> str:
+def _get_route_label(scope: Scope) -> str:
     """Return the route's path as a metric label. The prefix is added here, because a route does not know its own prefix."""
     route = scope.get("route")
     if route is None or not getattr(route, "include_in_schema", False):

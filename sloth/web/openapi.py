@@ -9,14 +9,14 @@ from fastapi import APIRouter, FastAPI
 from fastapi.openapi.utils import get_openapi
 from fastapi.routing import APIWebSocketRoute
 
-from sloth.web.depends import DEFAULT_LIMIT, LARGEST_LIMIT
+from sloth.web.depends import DEFAULT_LIMIT, MAX_LIMIT
 from sloth.web.feeds import FEEDS
 from sloth.web.routes import PRIVATE, PUBLIC
 
 _ABOUT = f"""This is the API behind `sloth ui`. Send a token as `Authorization: Bearer TOKEN`. Browsers use a cookie.
 
 A route that returns a list responds with `items` and `continue`. Set the page size with `limit` ({DEFAULT_LIMIT} by default,
-{LARGEST_LIMIT} at most), and pass `continue` to get the next page. A response with a status of 400 or more is a `Failure`, with
+{MAX_LIMIT} at most), and pass `continue` to get the next page. A response with a status of 400 or more is a `Failure`, with
 the same error code and hint as on the command line."""
 
 
@@ -38,12 +38,12 @@ class Api(FastAPI):
         for operation in (each for methods in schema["paths"].values() for each in methods.values()):
             if operation["operationId"] in public:
                 operation["security"] = []
-        schema["x-websockets"] = _describe_sockets()
+        schema["x-websockets"] = _describe_websockets()
         schema["x-feeds"] = {name: inspect.getdoc(feed) or "" for name, feed in sorted(FEEDS.items())}
         return schema
 
 
-def _describe_sockets() -> dict[str, Any]:
+def _describe_websockets() -> dict[str, Any]:
     """Describe each WebSocket path by the GET operation that opens the socket."""
     handshakes = APIRouter(prefix="/api")
     for route in (route for router in PRIVATE for route in router.routes if isinstance(route, APIWebSocketRoute)):

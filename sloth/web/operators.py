@@ -12,9 +12,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from pydantic import BaseModel, Field
 
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import Tone, judge
+from sloth.kube.workloads.verdict import Tone, summarize_state
 from sloth.kube.workloads.view import Map, part, parts, text
 
 _WRITES = {"update", "patch", "*"}
@@ -54,8 +54,8 @@ class Operator(BaseModel):
     unread: list[str] = Field(description="Kinds that you may not list, so `controllers` may be incomplete.")
 
 
-def summarize_definition(item: Object) -> Definition:
-    spec, (tone, state) = part(item, "spec"), judge(item)
+def summarize_crd(item: Object) -> Definition:
+    spec, (tone, state) = part(item, "spec"), summarize_state(item)
     return Definition(
         name=item["metadata"]["name"],
         group=text(spec, "group"),
@@ -71,15 +71,15 @@ async def find_operators(client: AsyncClient) -> list[Operator]:
     """List the operators, one for each API group of custom kinds. Raises SlothError, also if the CRDs may not be listed."""
     groups = defaultdict[str, list[Definition]](list)
     async for item in client.each("crds", limit=50):  # their schemas are large
-        groups[item["spec"]["group"]].append(summarize_definition(item))
+        groups[item["spec"]["group"]].append(summarize_crd(item))
     if not groups:
         return []
     kinds = (*_RBAC, *_WORKLOADS)
     lists = dict(zip(kinds, await asyncio.gather(*(_list_if_allowed(client, kind) for kind in kinds)), strict=True))
-    writable, controllers = _find_writable_groups(lists), defaultdict[str, list[Controller]](list)
+    writable, controllers = _map_accounts_to_groups(lists), defaultdict[str, list[Controller]](list)
     for kind in _WORKLOADS:
         for item in lists[kind] or ():
-            meta, (tone, state) = item["metadata"], judge(item)
+            meta, (tone, state) = item["metadata"], summarize_state(item)
             account = text(part(part(part(item, "spec"), "template"), "spec"), "serviceAccountName") or "default"
             names = {"kind": kind, "namespace": meta["namespace"], "name": meta["name"], "service_account": account}
             for group in writable.get((meta["namespace"], account), ()):
@@ -100,13 +100,13 @@ async def _list_if_allowed(client: AsyncClient, kind: str) -> list[Object] | Non
         raise
 
 
-def _find_writable_groups(lists: Mapping[str, Sequence[Object] | None]) -> dict[tuple[str, str], set[str]]:
+def _map_accounts_to_groups(lists: Mapping[str, Sequence[Object] | None]) -> dict[tuple[str, str], set[str]]:
     """Map each service account's namespace and name to the API groups that the account may write.
 
     A rule for the group `*` counts for no group, because it would match every administrator.
     """
     cluster_roles, roles, cluster_bindings, bindings = (lists[kind] or () for kind in _RBAC)
-    by_role = {key_of(role): set(_list_groups(role)) for role in (*cluster_roles, *roles)}
+    by_role = {format_object_key(role): set(_list_writable_groups(role)) for role in (*cluster_roles, *roles)}
     found = defaultdict[tuple[str, str], set[str]](set)
     for binding in (*cluster_bindings, *bindings):
         role, namespace = part(binding, "roleRef"), text(binding["metadata"], "namespace")
@@ -117,7 +117,7 @@ def _find_writable_groups(lists: Mapping[str, Sequence[Object] | None]) -> dict[
     return found
 
 
-def _list_groups(role: Map) -> Iterator[str]:
+def _list_writable_groups(role: Map) -> Iterator[str]:
     for rule in parts(role, "rules"):
         if _WRITES.intersection(rule.get("verbs") or ()):
             yield from rule.get("apiGroups") or ()

@@ -13,15 +13,15 @@ from sloth.errors import KubernetesError, SlothError
 from sloth.files.yaml_text import yaml_text
 from sloth.fleet.changes.draft import Action, Draft, Outcome, Source, Step
 from sloth.fleet.changes.fields import FieldChange
-from sloth.fleet.changes.history import History
-from sloth.fleet.changes.merge import strip
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.changes.history import ChangeHistory
+from sloth.fleet.changes.merge import strip_server_fields
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.fleet.plans.app_settings import SettingsChange, find_settings_change, looks_secret, unescape_value
 from sloth.fleet.plans.previews import Previews, compute_digest
-from sloth.fleet.plans.risks import warn_of_spec
+from sloth.fleet.plans.risks import describe_spec_conflict
 from sloth.fleet.plans.typed_name import choose_typed_name
 from sloth.fleet.scope import Scope
-from sloth.kube.applying.redact_secrets import bare
+from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.losses import Loss
 
 _UNFOLDED = 2**30
@@ -64,7 +64,7 @@ class Plan(BaseModel):
 class Planner:
     """Plans and applies changes for one request. All methods raise SlothError and ManyErrors."""
 
-    def __init__(self, scope: Scope, history: History) -> None:
+    def __init__(self, scope: Scope, history: ChangeHistory) -> None:
         self.history = history
         self._cluster = scope.cluster.name
         self._has_spec = not scope.cluster.is_demo
@@ -75,7 +75,7 @@ class Planner:
     async def plan(self, source: Source) -> Plan:
         """Compare the source with the cluster, and store the resulting plan."""
         draft = await source.compare(self._client)
-        return await self._describe(await self._previews.add(source, draft), draft)
+        return await self._describe_plan(await self._previews.add(source, draft), draft)
 
     async def find_source(self, digest: str) -> Source:
         """Return the upload, edit or undo from which a pending plan was created."""
@@ -84,31 +84,31 @@ class Planner:
     async def apply(self, digest: str, *, force: bool) -> Plan:
         """Apply a pending plan. A plan can be applied only once."""
         source, draft = await self._previews.take(digest, partial(_require_force, force=force))
-        return await self._carry_out(source, digest, draft)
+        return await self._apply_draft(source, digest, draft)
 
     async def apply_at_once(self, source: Source, *, force: bool, dry_run: bool) -> Plan:
         """Compare the source with the cluster and apply the change, without storing a plan."""
         draft = await source.compare(self._client)
         _require_force(draft, force=force)
         digest = await asyncio.to_thread(compute_digest, source, draft)
-        return await (self._describe(digest, draft) if dry_run else self._carry_out(source, digest, draft))
+        return await (self._describe_plan(digest, draft) if dry_run else self._apply_draft(source, digest, draft))
 
-    async def _carry_out(self, source: Source, digest: str, draft: Draft) -> Plan:
+    async def _apply_draft(self, source: Source, digest: str, draft: Draft) -> Plan:
         done: list[Outcome] = []
         try:
             await draft.carry_out(self._client.part_of(digest), done)
         finally:
-            change = await self._remember(source, done) if done else ""
-        return await self._describe(digest, draft, change)
+            change = await self._record_for_undo(source, done) if done else ""
+        return await self._describe_plan(digest, draft, change)
 
-    async def _remember(self, source: Source, done: Sequence[Outcome]) -> str:
+    async def _record_for_undo(self, source: Source, done: Sequence[Outcome]) -> str:
         try:
             return (await asyncio.to_thread(self.history.add, source.verb, done)).id
         except SlothError as error:  # the change is made; an error would say that it is not
             self._warnings.append(f"this change cannot be undone: {error.summary}")
             return ""
 
-    async def _describe(self, digest: str, draft: Draft, change: str = "") -> Plan:
+    async def _describe_plan(self, digest: str, draft: Draft, change: str = "") -> Plan:
         objects = await asyncio.to_thread(lambda: [_describe_step(each) for each in draft.steps])
         return Plan(
             digest=digest,
@@ -123,9 +123,9 @@ class Planner:
 
 
 def _find_entry_change(steps: Sequence[Step]) -> EntryChange | None:
-    if len(steps) != 1 or not (steps[0].live and steps[0].result and (found := find_app_part(steps[0].live))):
+    if len(steps) != 1 or not (steps[0].live and steps[0].result and (found := identify_app_workload(steps[0].live))):
         return None
-    settings = find_settings_change(found, strip(steps[0].live), strip(steps[0].result))
+    settings = find_settings_change(found, strip_server_fields(steps[0].live), strip_server_fields(steps[0].result))
     if not settings:
         return None
     variables = {name: value and unescape_value(value) for name, value in settings.variables.items()}
@@ -150,7 +150,7 @@ def _require_force(draft: Draft, *, force: bool) -> None:
 def _describe_step(step: Step) -> PlannedObject:
     entry, shown = step.entry, {"create": step.result, "delete": step.live}.get(step.action)
     if shown:
-        shown = bare(strip(shown))
+        shown = mask_secret_values(strip_server_fields(shown))
         shown["metadata"] = {key: value for key, value in shown["metadata"].items() if value}
     return PlannedObject(
         action=step.action,
@@ -160,6 +160,6 @@ def _describe_step(step: Step) -> PlannedObject:
         name=entry.name,
         fields=list(step.fields),
         yaml=yaml_text(shown, width=_UNFOLDED) if shown else "",
-        note=step.note or warn_of_spec(step),
+        note=step.note or describe_spec_conflict(step),
         losses=list(step.losses),
     )

@@ -11,12 +11,12 @@ from sloth.web.failures import Refusal
 _READING_ROUTES = frozenset({"ask_question", "create_ticket", "live", "stream_answer"})
 
 
-def require_reading(connection: HTTPConnection) -> None:
+def require_read_only_request(connection: HTTPConnection) -> None:
     """Refuse a request that could change something, including shells and forwarded ports. Raises Refusal (403)."""
     if connection.scope.get("method") == "GET" or connection.scope["route"].name in _READING_ROUTES:
         return
-    raise refuse_read_only()
+    raise build_read_only_error()
 
 
-def refuse_read_only() -> Refusal:
+def build_read_only_error() -> Refusal:
     return Refusal(403, "web/read-only", "this server is read-only", hint="use a server that was started without --read-only")

@@ -30,7 +30,7 @@ async def is_allowed(caller: Caller, client: AsyncClient, verb: Verb, subject: S
     return await review.is_allowed(caller.actor, client, verb, subject)
 
 
-async def list_allowed(caller: Caller, client: AsyncClient) -> dict[str, list[str]]:
+async def list_allowed_verbs(caller: Caller, client: AsyncClient) -> dict[str, list[str]]:
     """Return the verbs that the caller may use on each of sloth's own subjects. Raises SlothError."""
     pairs = [(verb, subject) for subject, verbs in VERBS.items() for verb in verbs]
     answers = await asyncio.gather(*(is_allowed(caller, client, *pair) for pair in pairs))
@@ -38,6 +38,6 @@ async def list_allowed(caller: Caller, client: AsyncClient) -> dict[str, list[st
     return {subject: [verb for verb in verbs if (verb, subject) in allowed] for subject, verbs in VERBS.items()}
 
 
-async def require(caller: Caller, client: AsyncClient, verb: Verb, subject: Subject) -> None:
+async def require_permission(caller: Caller, client: AsyncClient, verb: Verb, subject: Subject) -> None:
     """Raise SlothError unless the caller may use `verb` on `subject`."""
-    await review.require(caller.actor, client, verb, subject)
+    await review.require_permission(caller.actor, client, verb, subject)

@@ -16,17 +16,17 @@ import uvicorn
 
 from sloth.fleet import ClusterManager
 from sloth.model.options import Options
-from sloth.web.addresses import format_origin, list_own_names, listen, parse_listen, parse_url
+from sloth.web.addresses import format_origin, list_local_hostnames, open_listening_socket, parse_listen_address, parse_public_url
 from sloth.web.app import create_app
 from sloth.web.demo import start_demo
 from sloth.web.login.logins import Logins
-from sloth.web.login.running import find_running, register_running
-from sloth.web.login.store import find_folder
+from sloth.web.login.running import find_running_server, register_running_server
+from sloth.web.login.store import get_ui_directory
 from sloth.web.server import Server
 
 
 @dataclass(frozen=True)
-class Started:
+class StartupInfo:
     """Describes a started server. The owner's `address` has a ticket, and `entry` has a second ticket.
 
     `reused` means that another process runs the server.
@@ -54,7 +54,7 @@ class TeamSettings:
     oidc: Path | None = None
 
 
-Announce = Callable[[Started], None]
+Announce = Callable[[StartupInfo], None]
 
 
 class Runner(uvicorn.Server):
@@ -95,26 +95,26 @@ def serve_owner(
 
     If a server with the same options is already running, only announce that server. Raises SlothError.
     """
-    with _end_on_signals(), ExitStack() as stack:
+    with _exit_cleanly_on_signals(), ExitStack() as stack:
         page = f"clusters/{asyncio.run(ClusterManager(options).find(cluster)).id}" if cluster else ""
 
         def announce_origin(origin: str, logins: Logins, *, reused: bool) -> None:
-            first, second = (f"{origin}/{page}#ticket={logins.issue()}" for _ in range(2))
-            announce(Started(first, second, reused))
+            first, second = (f"{origin}/{page}#ticket={logins.issue_ticket()}" for _ in range(2))
+            announce(StartupInfo(first, second, reused))
 
-        if not demo and (running := find_running(options, port, read_only=read_only)):
+        if not demo and (running := find_running_server(options, port, read_only=read_only)):
             announce_origin(running.origin, running.logins, reused=True)
             return
-        listener = stack.enter_context(listen(port))
+        listener = stack.enter_context(open_listening_socket(port))
         port = listener.getsockname()[1]
         clusters = stack.enter_context(start_demo()) if demo else ClusterManager(options)
         if not page and len(known := asyncio.run(clusters.list())) == 1:  # a list of one is not worth a click
             page = f"clusters/{known[0].id}"
-        logins = Logins(find_folder(clusters.options))
+        logins = Logins(get_ui_directory(clusters.options))
         server = Server(
             clusters, logins, (f"http://127.0.0.1:{port}", f"http://localhost:{port}"), demo=demo, read_only=read_only
         )
-        stack.enter_context(register_running(clusters.options, port, logins, read_only=read_only))
+        stack.enter_context(register_running_server(clusters.options, port, logins, read_only=read_only))
         announce_origin(server.origins[0], logins, reused=False)
         Runner(server, debug=options.debug).run([listener])
 
@@ -122,32 +122,34 @@ def serve_owner(
 def serve_team(options: Options, settings: TeamSettings, announce: Announce, *, read_only: bool = False) -> None:
     """Serve until a signal comes. Raises SlothError."""
     from sloth.web.login import certificate as tls  # not for the owner, whose page must appear quickly
-    from sloth.web.login.team import form_team
+    from sloth.web.login.team import configure_team
 
-    port, host = parse_listen(settings.listen or "")
-    origin, base_path = parse_url(settings.url) if settings.url else ("", "")
+    port, host = parse_listen_address(settings.listen or "")
+    origin, base_path = parse_public_url(settings.url) if settings.url else ("", "")
     public = [origin] if origin else []
-    with _end_on_signals(), listen(port, host) as listener:
-        team = form_team(options, asyncio.run(ClusterManager(options).list()), settings.share, settings.oidc)
-        folder, names, files, fingerprint = find_folder(options), list_own_names(host), {}, ""
+    with _exit_cleanly_on_signals(), open_listening_socket(port, host) as listener:
+        team = configure_team(options, asyncio.run(ClusterManager(options).list()), settings.share, settings.oidc)
+        folder, names, files, fingerprint = get_ui_directory(options), list_local_hostnames(host), {}, ""
         if settings.tls:
             if settings.certificate:
                 pair = settings.certificate, settings.key or settings.certificate
-                names = [*tls.list_names(tls.read_certificate(*pair)), *names]
+                names = [*tls.list_dns_names(tls.read_certificate(*pair)), *names]
             else:
-                pair = tls.keep_self_signed(folder, [*(urlsplit(each).hostname or "" for each in public), *names])
+                pair = tls.ensure_self_signed(folder, [*(urlsplit(each).hostname or "" for each in public), *names])
                 fingerprint = tls.format_fingerprint(tls.read_certificate(*pair))
             files = {"ssl_certfile": pair[0], "ssl_keyfile": pair[1]}
             public += [format_origin(name, listener.getsockname()[1]) for name in names]
         clusters = ClusterManager(options, only=team.clusters)
         server = Server(clusters, Logins(folder, team), tuple(dict.fromkeys(public)), read_only=read_only, base_path=base_path)
         issuer = team.provider.spec.issuer if team.provider else ""
-        warnings = list(_find_gaps(server.logins))
-        announce(Started(server.url, clusters=sorted(team.clusters), fingerprint=fingerprint, provider=issuer, warnings=warnings))
+        warnings = list(_list_login_warnings(server.logins))
+        announce(
+            StartupInfo(server.url, clusters=sorted(team.clusters), fingerprint=fingerprint, provider=issuer, warnings=warnings)
+        )
         Runner(server, debug=options.debug, **files).run([listener])
 
 
-def _find_gaps(logins: Logins) -> Iterator[str]:
+def _list_login_warnings(logins: Logins) -> Iterator[str]:
     _ = logins.keys.pair  # a wrong passphrase shows now, not at the first log-in
     if not logins.users.list() and not logins.provider:
         yield "nobody can log in yet: sloth ui users add NAME"
@@ -156,7 +158,7 @@ def _find_gaps(logins: Logins) -> Iterator[str]:
 
 
 @contextmanager
-def _end_on_signals() -> Iterator[None]:
+def _exit_cleanly_on_signals() -> Iterator[None]:
     """Let cleanup run after a signal.
 
     Uvicorn stops gracefully and then raises the signal again, which by default would skip all cleanup.

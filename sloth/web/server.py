@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 
 from sloth.fleet import ClusterManager
 from sloth.web.login.logins import Logins
-from sloth.web.login.store import find_folder
+from sloth.web.login.store import get_ui_directory
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class Server:
     @property
     def folder(self) -> Path:
         """Where the server keeps its own files."""
-        return find_folder(self.clusters.options)
+        return get_ui_directory(self.clusters.options)
 
     @property
     def is_secure(self) -> bool:
@@ -58,6 +58,6 @@ class Server:
         return f"{prefix if self.is_secure else ''}sloth-{urlsplit(self.origins[0]).port or 443}"
 
     @property
-    def cookie_scope(self) -> dict[str, Any]:
+    def cookie_attributes(self) -> dict[str, Any]:
         """The attributes that keep a cookie from plain HTTP, and from other applications of the host."""
         return {"secure": self.is_secure, "path": self.base_path or "/"}

@@ -17,10 +17,10 @@ from sloth.kube import ApiError, AsyncClient, Event
 from sloth.kube.watch import Follow, Watch
 from sloth.kube.wire import JSON
 
-ROUND = 20.0  # seconds after which rights that were taken away take effect
-PATIENCE = 10.0  # seconds for a watch to open
-LIST_PATIENCE = 30.0  # seconds for a page of a list
-PAUSE = 1.0  # seconds before the next try
+WATCH_SECONDS = 20.0  # seconds after which rights that were taken away take effect
+OPEN_TIMEOUT = 10.0  # seconds for a watch to open
+LIST_TIMEOUT = 30.0  # seconds for a page of a list
+RETRY_SECONDS = 1.0  # seconds before the next try
 NAMESPACE = r"^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$"
 """The pattern of a namespace's name, or `*` for all."""
 
@@ -37,12 +37,12 @@ async def limit_time(seconds: float) -> AsyncIterator[None]:
         ) from None
 
 
-def is_temporary(error: SlothError) -> bool:
+def is_temporary_error(error: SlothError) -> bool:
     """Whether the same request may work later."""
     return error.status >= 500 or error.status in (408, 429) if isinstance(error, ApiError) else isinstance(error, ConnectError)
 
 
-async def watch_round(
+async def run_short_watch(
     client: AsyncClient, watch: Watch, accept: str = JSON, query: tuple[tuple[str, str], ...] = (), end: float = math.inf
 ) -> AsyncGenerator[list[Event], None]:
     """Yield an empty batch when the watch is open, then the changes after `watch.version`, which advances. Raises SlothError.
@@ -53,11 +53,11 @@ async def watch_round(
     wanted, clock = watch.plan(), asyncio.get_running_loop().time
     assert isinstance(wanted, Follow)  # noqa: S101  it has a version
     # The server ends it, after a bookmark; our own deadline is for a server that does not.
-    words = dict(wanted.request.query) | dict(query) | {"timeoutSeconds": str(max(1, int(ROUND) - 1))}
+    words = dict(wanted.request.query) | dict(query) | {"timeoutSeconds": str(max(1, int(WATCH_SECONDS) - 1))}
     request = msgspec.structs.replace(wanted.request, query=tuple(words.items()), headers={"Accept": accept})
-    deadline, soonest = min(clock() + ROUND, end), min(clock() + PAUSE, end)
+    deadline, soonest = min(clock() + WATCH_SECONDS, end), min(clock() + RETRY_SECONDS, end)
     async with AsyncExitStack() as stack:
-        async with limit_time(PATIENCE):
+        async with limit_time(OPEN_TIMEOUT):
             pieces = await stack.enter_async_context(client.open(request))
         yield []
         while clock() < deadline:

@@ -17,4 +17,4 @@ def isolated(tmp_path, monkeypatch):
     monkeypatch.delenv("SLOTH_STATE", raising=False)
     types = [server_type("cx23", "3.65"), server_type("cx33", "7.30"), server_type("cx43", "14.60")]
     answer = {"server_types": types, "pricing": {"currency": "EUR"}}
-    monkeypatch.setattr(price_list, "_get", lambda *_: answer)
+    monkeypatch.setattr(price_list, "_fetch_price_page", lambda *_: answer)

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from tests.accept.reports import list_steps
 from tests.accept.test_run import LOCAL, assert_deleted, assert_nothing_created, commands, stand_in
 from tests.runner.suites import ROOT
@@ -38,7 +38,7 @@ def load_with(names, provider):
     apply_settings(document["spec"], {}, provider)
     document["spec"]["kubernetes"]["version"] = find_upgrade("kubeadm")[0]
     add_addons(document, names, provider)
-    return from_document(document).spec
+    return load_recorded_spec(document).spec
 
 
 def check_with(name, kube):

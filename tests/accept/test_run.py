@@ -14,7 +14,7 @@ from typer.testing import CliRunner
 
 from sloth import registry
 from sloth.cli.main import app
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from tests.accept.reports import SITE_STEPS, list_steps, read_cluster_name, read_report
 from tests.accept.site import serve_site
 from tests.cli.test_init_file import IDS
@@ -38,8 +38,8 @@ def quick(monkeypatch):
 def installed(monkeypatch):
     """Stand in for the downloads, on a machine that has no plugin."""
     names = []
-    monkeypatch.setattr("sloth.pulumi.tool.find", lambda _cache: None)
-    monkeypatch.setattr("sloth.pulumi.plugins.there", lambda *_: False)
+    monkeypatch.setattr("sloth.pulumi.tool.find_cli", lambda _cache: None)
+    monkeypatch.setattr("sloth.pulumi.plugins.is_plugin_available", lambda *_: False)
     monkeypatch.setattr("sloth.pulumi.install.install_plugin", lambda sdk, **_: names.append(sdk.plugin))
     return names
 
@@ -119,7 +119,7 @@ def test_price_is_shown_and_nothing_is_created_without_a_yes(typed, terminal, mo
 def test_price_of_several_sizes_is_never_too_low(sizes, text):
     document = read_first_spec("shop", "hcloud", "kubeadm")
     apply_settings(document["spec"], {"providers": {"hcloud": {"size": sizes}}}, "hcloud")
-    assert text in describe_price(from_document(document).spec)
+    assert text in describe_price(load_recorded_spec(document).spec)
 
 
 @pytest.mark.parametrize(
@@ -165,7 +165,7 @@ def test_spec_is_valid_without_settings(provider, distribution, monkeypatch):
         monkeypatch.setenv(name, value)
     document = read_first_spec("accept-01234567", provider, distribution)
     add_site(document, provider)
-    spec = from_document(document).spec
+    spec = load_recorded_spec(document).spec
     assert {pool.provider for pool in spec.pools} == {provider}
     assert spec.kubernetes.distribution == distribution
 

@@ -1,6 +1,6 @@
 """Nodes and pods for analytics, as the API has them."""
 
-from sloth.analytics.snapshot import PRICE, build_snapshot
+from sloth.analytics.snapshot import PRICE_ANNOTATION, build_snapshot
 
 READY = [{"type": "Ready", "status": "True"}]
 HOST, ZONE = "kubernetes.io/hostname", "topology.kubernetes.io/zone"
@@ -13,7 +13,7 @@ def node(name, cpu="4", memory="8Gi", *, price="", zone="a", pods="110", labels=
     return {
         "apiVersion": "v1",
         "kind": "Node",
-        "metadata": {"name": name, "labels": labels, "annotations": {PRICE: price}},
+        "metadata": {"name": name, "labels": labels, "annotations": {PRICE_ANNOTATION: price}},
         "spec": {"taints": [{"key": CONTROL, "effect": "NoSchedule"}] if pool == "cp" else [], **spec},
         "status": {"allocatable": {"cpu": cpu, "memory": memory, "pods": pods}, "conditions": READY},
     }

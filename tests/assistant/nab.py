@@ -15,9 +15,9 @@ from math import inf
 from pathlib import Path
 from statistics import linear_regression, median
 
-from sloth.analytics.anomalies import LEAST_DAYS, find_anomalies
+from sloth.analytics.anomalies import MIN_DAYS, find_anomalies
 from sloth.analytics.history import DAY, HOUR
-from sloth.analytics.runaway import find_runaway
+from sloth.analytics.runaway import find_runaway_growth
 
 
 class Recording:
@@ -89,7 +89,7 @@ def score_anomalies(series, detect):
     count = Counter()
     for name, recording, windows in series:
         alarms = []
-        for now in range(recording.start + LEAST_DAYS * DAY, recording.end + DAY, DAY):
+        for now in range(recording.start + MIN_DAYS * DAY, recording.end + DAY, DAY):
             points = recording.read(now)
             least = 20 if "cpu_util" in name else max(value for at, value in points if at <= now - DAY) / 10
             today = detect(points, now, least)
@@ -139,7 +139,7 @@ def tabulate(checkout):
     counts = {}
     for trial, *given in (check for _, recording, _ in servers for check in list_checks(recording)):
         count = counts.setdefault(trial, Counter())
-        count.update(checks=1, sloth=int(bool(find_runaway(*given))), line=int(warn_by_line(*given)))
+        count.update(checks=1, sloth=int(bool(find_runaway_growth(*given))), line=int(warn_by_line(*given)))
     yield f"\n| of {count['checks']:,} hourly checks | sloth | straight line |\n|---|---|---|"
     for trial, count in counts.items():
         yield f"| {trial} | {100 * count['sloth'] / count['checks']:.1f} % | {100 * count['line'] / count['checks']:.1f} % |"

@@ -12,7 +12,7 @@ from email.utils import format_datetime
 from functools import cache
 from pathlib import Path
 
-from sloth.assistant.names import find_builtin
+from sloth.assistant.names import find_builtin_resource
 from sloth.fleet.scope import Scope
 from sloth.fleet.sources import ClusterInfo
 from sloth.kube import AsyncClient
@@ -74,7 +74,7 @@ class Recorded(FakeKube):
 
     def put(self, *items):
         for item in items:
-            kind, meta = find_builtin(f"{item['apiVersion']}/{item['kind']}"), item["metadata"]
+            kind, meta = find_builtin_resource(f"{item['apiVersion']}/{item['kind']}"), item["metadata"]
             meta.setdefault("uid", f"{item['kind']}-{meta['name']}")
             meta.setdefault("resourceVersion", "1")
             self.state.objects[kind.group, kind.plural, meta.get("namespace", ""), meta["name"]] = item
@@ -86,7 +86,7 @@ class Recorded(FakeKube):
     def write_log(self, namespace, pod, text, container="app", previous=False):
         self.state.logs.pop((namespace, pod, container, previous), None)
         lines = [f"{line}\n" for line in text.splitlines()]
-        kube_logs.write(self.state, pod, *lines, namespace=namespace, container=container, previous=previous)
+        kube_logs.write_log_lines(self.state, pod, *lines, namespace=namespace, container=container, previous=previous)
 
     def answer(self, method, target, headers, body):
         return super().answer(method, target, headers, body) if not self.forbidden(target) else Reply(403, b"{}")

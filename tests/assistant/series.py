@@ -7,7 +7,7 @@ import sys
 from dataclasses import dataclass, field
 from itertools import combinations
 
-from sloth.analytics.forecast import HORIZON, predict_full
+from sloth.analytics.forecast import HORIZON, forecast_time_to_limit
 from sloth.analytics.history import DAY
 
 SHAPES = ("growth", "steps", "clean-ups", "weekly rhythm", "gaps", "resized disk", "change of pace", "mixed")
@@ -70,7 +70,7 @@ def draw_series(shape, seed, *, grows):
 
 
 def predict_sloth(points, limit):
-    found = predict_full(points, limit, NOW)
+    found = forecast_time_to_limit(points, limit, NOW)
     return (found.early, found.likely, found.late) if found.state == "filling" else None
 
 

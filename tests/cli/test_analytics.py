@@ -12,7 +12,7 @@ from sloth.analytics.history import DAY, HOUR
 from sloth.assistant.insights import evidence, prices
 from sloth.assistant.insights.evidence import Evidence
 from sloth.assistant.insights.questions import Question, build_report
-from sloth.fleet.scope import open_only
+from sloth.fleet.scope import open_owner_scope
 from sloth.kube import Client
 from sloth.model.cloud import Catalogue, Size
 from sloth.model.options import Options
@@ -65,7 +65,7 @@ def ask(name, **more):
     """The report, and the changes of each finding's mend."""
 
     async def work():
-        async with open_only(Options(), "record", "demo") as scope:
+        async with open_owner_scope(Options(), "record", "demo") as scope:
             return await build_report(Evidence(scope), Question(report=name, **more))
 
     report = asyncio.run(work())
@@ -198,7 +198,7 @@ def test_a_cheaper_type_is_put_into_the_spec_and_then_replaces_nodes(world, monk
     sizes = [("big", 4, 8192, 8.0), ("small", 2, 4096, 4.5), ("tiny", 2, 1024, 3.0)]
     sizes = {name: Size(name=name, cpus=cpus, memory=memory, prices={"fsn1": price}) for name, cpus, memory, price in sizes}
     listed = Catalogue(locations=frozenset(), sizes=sizes, images={}, currency="EUR")
-    monkeypatch.setattr(evidence, "_load_record", lambda _: evidence.Recorded(record, replace(recorded.spec, pools=pools)))
+    monkeypatch.setattr(evidence, "_load_record", lambda _: evidence.RecordedCluster(record, replace(recorded.spec, pools=pools)))
     for module in ("pools", "prices"):
         monkeypatch.setattr(f"sloth.assistant.insights.{module}.registry", SimpleNamespace(provider=lambda name: cloud))
     monkeypatch.setattr(type(cloud), "price_list", lambda *_: listed)
@@ -215,13 +215,13 @@ def test_cost_asks_a_cloud_that_charges_by_the_hour(sloth, monkeypatch, hourly, 
     place = {"size": f"type-{hourly}", "location": "eu-central-1a"}
     record = recorded.record.with_placements("local", {"work-1": place, "work-2": place})
     spec = replace(recorded.spec, pools=tuple(replace(each, price="") for each in recorded.spec.pools))
-    monkeypatch.setattr(evidence, "_load_record", lambda _: evidence.Recorded(record, spec))
+    monkeypatch.setattr(evidence, "_load_record", lambda _: evidence.RecordedCluster(record, spec))
     monkeypatch.setattr(prices, "registry", SimpleNamespace(provider=lambda name: cloud))
     answer = (
         {"x": {"code": "eu-central-1", "name": "F"}},
         {"regions": {"F": {"x": {"Instance Type": place["size"], "price": hourly}}}},
     )
-    monkeypatch.setattr("sloth.runtime.price_list._get", lambda cloud, url, variable: answer["/Linux/" in url])
+    monkeypatch.setattr("sloth.runtime.price_list._fetch_price_page", lambda cloud, url, variable: answer["/Linux/" in url])
     assert told in " ".join(sloth("cost").stdout.split())
 
 

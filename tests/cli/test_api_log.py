@@ -7,7 +7,7 @@ import os
 import pytest
 
 from sloth.operations.audit.api_log import NodeLog, merge_logs
-from sloth.operations.audit.filters import Wanted
+from sloth.operations.audit.filters import AuditFilter
 from tests.observe.nodes import keep_logs
 
 COVERS = ("sloth/operations/audit",)
@@ -149,5 +149,5 @@ def test_filter_that_nothing_passes_is_pointed_out(sloth, words):
 
 
 def test_own_log_finds_a_kind_without_its_group():
-    assert Wanted(kind="deployments").takes({"kind": "deployments.apps"})
-    assert not Wanted(kind="deployments.other").takes({"kind": "deployments.apps"})
+    assert AuditFilter(kind="deployments").takes({"kind": "deployments.apps"})
+    assert not AuditFilter(kind="deployments.other").takes({"kind": "deployments.apps"})

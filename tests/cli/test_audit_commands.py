@@ -9,7 +9,7 @@ from sloth.cli.main import app
 from sloth.cluster.up_action import bring_up
 from sloth.model.author import find_author, format_user_agent, parse_user_agent, person
 from sloth.runtime import audit
-from sloth.runtime.command import Verb
+from sloth.runtime.command import ClusterCommand
 from tests.cli.test_destructive import BY_APPROVAL, DESTRUCTIVE, KEEPING, READING, USERS_OWN, split
 
 COVERS = ("sloth/runtime/audit.py", "sloth/runtime/run_events.py", "sloth/model/author.py")
@@ -34,7 +34,7 @@ def test_only_commands_that_change_nothing_are_left_out():
         command = typer.main.get_command(app)
         for word in name.split():
             command = command.get_command(typer.Context(command), word)
-        assert isinstance(command, Verb), f"{name} bypasses the audit log"
+        assert isinstance(command, ClusterCommand), f"{name} bypasses the audit log"
 
 
 def test_changes_of_nodes_are_listed_and_dry_runs_are_not(sloth):

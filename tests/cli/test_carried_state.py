@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.backup.record import record_after_delete, with_keyring, with_keys, without_private_keys
+from sloth.backup.record import record_after_delete, with_keys, with_merged_keys, without_private_keys
 from sloth.cluster.takeover import newest_state, update_folder
 from sloth.cluster.takeover.merge_spec import merge_spec, render_spec
 from sloth.config.load import load
 from sloth.errors import Interrupted
 from sloth.model.record import Record
 from sloth.model.run_history import MAX_RUNS, RunHistory
-from sloth.runtime.sync.catch_up import follows
-from sloth.runtime.sync.packing import make_head
+from sloth.runtime.sync.catch_up import is_descendant
+from sloth.runtime.sync.packing import make_replica_header
 from sloth.state import crypt
 from tests.search.volumes.shop import Shop
 from tests.unit.backup.material import keys
@@ -69,7 +69,7 @@ def lose_laptop(shop):
 @pytest.fixture
 def shop(monkeypatch):
     """Its spec, files and nodes have changed between the export and the backup."""
-    monkeypatch.setattr(crypt, "_COST", 1 << 4)
+    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)
     with Shop() as made:
         ship(settings="1", retired="1")
         edit("  pools:", "  addons: [{name: site, path: deploy}]\n  pools:")
@@ -102,7 +102,9 @@ def test_two_commands_bring_back_the_last_day(shop):
     assert "state export" not in must(shop, RESTORE)
     record, copy = shop.world.state.load(), toy_state.folder_of(shop.world.host("cp-1"))
     assert read_folder() == last_day and len(shop.world.living()) == 4 and history.last in record.history.ids
-    assert (copy / "state").read_text().startswith(str(make_head(record))) and (copy / f"files.{record.applied_files}").exists()
+    assert (copy / "state").read_text().startswith(str(make_replica_header(record))) and (
+        copy / f"files.{record.applied_files}"
+    ).exists()
     assert "nothing to change" in must(shop, "up")
 
 
@@ -289,9 +291,9 @@ def test_each_state_follows_only_its_ancestors():
     successor = after(replace(deleted, cluster_id="two"), "c", at=4)
     much_later = after(second, *map(str, range(MAX_RUNS)), at=5)
     for line in ([first, second, deleted, successor], [second, with_network, successor], [first, much_later]):
-        assert all(follows(newer, older) and not follows(older, newer) for older, newer in combinations(line, 2))
-    assert not follows(successor, after(first, "trial", at=3))
-    assert not follows(much_later, replace(first, cluster_id="namesake"))
+        assert all(is_descendant(newer, older) and not is_descendant(older, newer) for older, newer in combinations(line, 2))
+    assert not is_descendant(successor, after(first, "trial", at=3))
+    assert not is_descendant(much_later, replace(first, cluster_id="namesake"))
 
 
 def test_replace_without_the_key_says_who_can_restore_the_claim():
@@ -307,6 +309,6 @@ def test_replace_without_the_key_says_who_can_restore_the_claim():
             assert "this one lacks that key" in said and "before its pods start" not in said
         assert "private backup key" in shop.run("nodes replace work-1 --yes --allow-data-loss").output
         assert "this one lacks that key" in shop.run("status").output
-        state.save(with_keyring(state.load(), [keys()]))
+        state.save(with_merged_keys(state.load(), [keys()]))
         must(shop, "up --yes")
         assert shop.read("orders") == {written}

@@ -12,11 +12,11 @@ from sloth.contracts import ssh_config
 from sloth.errors import ConnectError, StateError
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
-from sloth.node_setup.inventory import owner
+from sloth.node_setup.inventory import format_owner_line
 from sloth.phases import host_setup, host_use
 from sloth.registry import provider
 from sloth.runtime.prompts import TerminalUser
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 from tests.cli.test_two_computers import Computer, describe
 
 COVERS = (
@@ -30,7 +30,7 @@ COVERS = (
     "sloth/cluster/down_action.py",
 )
 
-ADMIT = f'  host: {{authorizedKeys: ["{new_pair("bob").public.strip()}"]}}\n'
+ADMIT = f'  host: {{authorizedKeys: ["{generate_key_pair("bob").public.strip()}"]}}\n'
 
 
 class Team:
@@ -42,7 +42,7 @@ class Team:
         self._open = world.open
         monkeypatch.setattr(world, "open", self.open)
         monkeypatch.setattr(host_setup, "has_setup", lambda *_: False)
-        monkeypatch.setattr(ssh_config, "_evaluate", _Unconfigured())
+        monkeypatch.setattr(ssh_config, "_query_ssh_config", _Unconfigured())
         for name in ("data", "bob"):
             (world.directory / name).mkdir(mode=0o700)
         self.alice, self.bob = Computer(world, sloth, "data"), Computer(world, sloth, "bob")
@@ -86,7 +86,7 @@ def team(new_team):
 @pytest.fixture
 def on_hosts(new_team, world, monkeypatch):
     """Return a function that writes a spec with one existing host."""
-    keys = {name: new_pair(name).public.strip() for name in ("cp-a", "cp-b")}
+    keys = {name: generate_key_pair(name).public.strip() for name in ("cp-a", "cp-b")}
     wanted = [
         MachineRequest(
             name=name, cluster="", pool="", role="worker", ssh_public_key="", boot_key_private=None, boot_key_public=key
@@ -101,10 +101,10 @@ def on_hosts(new_team, world, monkeypatch):
 
     def other_owner(node, facts, cluster):
         if not world.host(node.name).has("/var/lib/toy/member"):
-            marks[node.name] = owner(node, cluster)
-        return "" if marks[node.name] == owner(node, cluster) else "another cluster"
+            marks[node.name] = format_owner_line(node, cluster)
+        return "" if marks[node.name] == format_owner_line(node, cluster) else "another cluster"
 
-    monkeypatch.setattr(host_use, "other_owner", other_owner)
+    monkeypatch.setattr(host_use, "describe_other_owner", other_owner)
 
     def write(name="a", more="", cluster="demo", **fields):
         host = {"name": name, "address": addresses[f"cp-{name}"], "user": "root", "hostKey": keys[f"cp-{name}"], **fields}
@@ -163,7 +163,7 @@ def test_existing_hosts_are_found_by_the_spec(new_team, on_hosts, more):
     new_team.alice.must("up -y")
     assert_first_commands_fetch(new_team)
     new_team.empty_bobs_home()
-    for key in ("", new_pair("stranger").public.strip()):
+    for key in ("", generate_key_pair("stranger").public.strip()):
         on_hosts(more=more, hostKey=key)
         assert "could not fetch" in new_team.bob("status").output
         assert new_team.bob.record is None
@@ -197,7 +197,7 @@ def test_job_without_an_admitted_key_only_validates_but_fails_at_a_wrong_host_ke
     new_team.alice.must("up -y")
     new_team.is_admitted = False
     assert "no plan was made" in new_team.bob.must("plan --or-validate").stderr
-    on_hosts(more=ADMIT, hostKey=new_pair("stranger").public.strip())
+    on_hosts(more=ADMIT, hostKey=generate_key_pair("stranger").public.strip())
     assert new_team.bob.fails("plan --or-validate")["code"] == "state/unchecked"
 
 
@@ -309,5 +309,5 @@ def test_clone_without_the_state_s_address_founds_nothing_and_lifts_no_protectio
 
 
 def test_outdated_host_key_is_named_by_its_line(new_team, on_hosts):
-    on_hosts(hostKey=new_pair("before the reinstallation").public.strip())
+    on_hosts(hostKey=generate_key_pair("before the reinstallation").public.strip())
     assert "`hostKey` at " in (detail := new_team.alice.fails("up -y")["detail"]) and "sloth.yaml:5:" in detail

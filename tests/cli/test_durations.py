@@ -12,14 +12,14 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.lookup import load
+from sloth.cli.kube.lookup import load_subcommand_modules
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from sloth.errors import UsageError
 from sloth.model.options import Outcome
 from sloth.operations.audit import filters
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 
 COVERS = ("sloth/runtime/duration_option.py", "sloth/model/durations.py")
 
@@ -59,7 +59,7 @@ def find_time_options(command, path="sloth"):
 
 
 def find_kube_time_options():
-    load()
+    load_subcommand_modules()
     for word in VERBS:
         for name, option in Parser(VERBS[word]).by_name.items():
             if option.kind is not bool and takes_time(name, option.mark.help, option.mark.metavar):
@@ -85,8 +85,8 @@ def test_every_time_option_takes_units_and_bare_seconds(monkeypatch):
 def run_toy_command(*words):
     toy = typer.Typer()
 
-    @verb(toy, "poll")
-    def poll(options, every: Annotated[float, Duration("--every", min="1s", max="1d", help="")] = 120):
+    @subcommand(toy, "poll")
+    def poll(options, every: Annotated[float, DurationOption("--every", min="1s", max="1d", help="")] = 120):
         return Outcome("Poll", data={"every": every})
 
     done = CliRunner().invoke(toy, [*words, "--output", "json"])
@@ -106,7 +106,7 @@ def test_wrong_duration_is_a_usage_error(text):
 
 
 def test_grace_period_is_never_rounded_to_zero_and_keeps_its_default():
-    load("delete")
+    load_subcommand_modules("delete")
 
     def read(text):
         return Parser(VERBS["delete"]).read(["pod/web", f"--grace-period={text}"], print)["--grace-period"]

@@ -10,7 +10,7 @@ from sloth.demo.server import DemoKube
 from sloth.kube.audit import reading
 from sloth.model.options import Options
 from sloth.operations.audit.actions import show_entries
-from sloth.operations.audit.filters import Wanted
+from sloth.operations.audit.filters import AuditFilter
 from tools.bench.everyday import open_home, write_deploys
 
 COVERS = (
@@ -81,7 +81,7 @@ def count_show(monkeypatch):
         sizes.clear()
         with monkeypatch.context() as patch:
             patch.setattr(Path, "open", open_counted)
-            calls = show_entries(Options(state_dir=folder), Wanted()).data["calls"]
+            calls = show_entries(Options(state_dir=folder), AuditFilter()).data["calls"]
         assert (len(calls), calls[-1]["name"]) == (50, "app deploy")
         return sum(sizes)
 
@@ -96,7 +96,7 @@ def test_audit_show_reads_as_much_of_a_long_log_as_of_a_short_one(tmp_path, coun
 
 
 def test_result_without_a_beginning_causes_no_full_read(tmp_path, count_show, monkeypatch):
-    monkeypatch.setattr(reading, "_MOST_WAITING", 60)
+    monkeypatch.setattr(reading, "_MAX_PENDING_CALLS", 60)
     write_deploys(tmp_path / "audit", 30)
     with (log := tmp_path / "audit/audit.jsonl").open("a") as file:
         file.write('{"event": "end", "id": "begun on a full disk"}\n')

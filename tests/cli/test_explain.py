@@ -6,7 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.config.reference import markdown
+from sloth.config.reference import render_spec_reference
 
 COVERS = ("sloth/cli/explain.py", "sloth/cli/help.py", "sloth/config/describe.py", "sloth/config/reference.py")
 
@@ -36,7 +36,7 @@ def test_a_map_lists_its_fields():
 
 def test_every_field_of_the_reference_can_be_explained():
     section, checked = "", 0
-    for line in markdown().splitlines():
+    for line in render_spec_reference().splitlines():
         if line.startswith("## "):
             section = line.split("`")[1] if "`" in line else ""
         elif line.startswith("| `"):

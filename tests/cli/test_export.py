@@ -122,7 +122,7 @@ def test_ssh_reads_the_way_through_a_bastion(tmp_path, address):
     login = Login(node="cp-1", address="2001:db8::2", port=22, user="root", host_keys=(), bastion=bastion)
     node = SimpleNamespace(name="cp-1", role="control-plane", mesh_address="10.90.0.1", lease=SimpleNamespace(pool="cp"))
     cluster = formats.Cluster("rack", ((node, login),))
-    ssh = ssh_folder.write(tmp_path / 'a "b" 100%', cluster)
+    ssh = ssh_folder.write_ssh_files(tmp_path / 'a "b" 100%', cluster)
 
     def settings(*words):
         return dict(line.split(" ", 1) for line in read("ssh", "-G", *words).splitlines())
@@ -130,5 +130,7 @@ def test_ssh_reads_the_way_through_a_bastion(tmp_path, address):
     jump = settings("-F", ssh.config, settings("-F", ssh.config, "cp-1.rack")["proxyjump"])
     assert (jump["hostname"], jump["port"], jump["user"]) == (address, "2222", "ann@corp")
     assert jump["userknownhostsfile"] == str(ssh.known_hosts)
-    words = shlex.split(yaml.safe_load(formats.ansible(cluster, None))["all"]["hosts"]["cp-1"]["ansible_ssh_common_args"])
+    words = shlex.split(
+        yaml.safe_load(formats.render_ansible_inventory(cluster, None))["all"]["hosts"]["cp-1"]["ansible_ssh_common_args"]
+    )
     assert re.sub(r"[][]", "", settings("-F", "/dev/null", *words, "host")["proxyjump"]) == f"ann@corp@{address}:2222"

@@ -11,11 +11,11 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from sloth.cli import habits
-from sloth.cli.command_line import split_line
+from sloth.cli.command_line import split_command_line
 from sloth.cli.main import app
-from sloth.cli.mistakes import explain_mistake
+from sloth.cli.mistakes import explain_usage_error
 from sloth.config.describe import describe_field
-from sloth.runtime.help_text import format_command
+from sloth.runtime.help_text import format_command_help
 from tools.release.manual import list_commands
 
 COVERS = (
@@ -82,7 +82,7 @@ def test_help_is_short_and_all_has_the_rest(sloth, monkeypatch):
     assert set(ROOT.commands) <= set(re.findall(r"\w+", short))
     assert sorted(re.findall(r"^  ([a-z]+)  ", sloth("help", "--all").stdout, re.M)) == sorted(ROOT.commands)
     for name, command in list_commands(ROOT, ""):
-        text = format_command(command, name.strip())
+        text = format_command_help(command, name.strip())
         assert max(map(len, text.splitlines())) <= 80
         assert not re.search("--lose-volumes|--target", text)
 
@@ -170,13 +170,13 @@ def test_pasted_text_gets_its_remedy(world, envelope, pasted, hint):
 
 
 def test_dry_run_of_a_hint_stays_an_option():
-    error = explain_mistake(ROOT, ["delete", "pod", "--", "web"], UsageError("no such command"))
+    error = explain_usage_error(ROOT, ["delete", "pod", "--", "web"], UsageError("no such command"))
     assert error.hint == "sloth kube delete pod --dry-run=server -- web"
 
 
 def test_habits_lead_to_commands_and_fields():
     for ours in set(habits.COMMANDS.values()):
-        assert ours.startswith("--") or not split_line(ROOT, ours.split()).is_group
+        assert ours.startswith("--") or not split_command_line(ROOT, ours.split()).is_group
     assert all(describe_field(path)["description"] for path in set(habits.FIELDS.values()))
 
 

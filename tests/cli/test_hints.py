@@ -19,8 +19,8 @@ from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from sloth.health.applications.verdict import Verdict
-from sloth.hints import continue_command, on_node, with_cluster, with_options
-from sloth.model.commands import name_command
+from sloth.hints import add_cluster_option, add_selection_options, build_resume_command, wrap_in_ssh
+from sloth.model.commands import get_command_for_verb
 from sloth.model.options import Options
 from tests.command_needs import list_declared
 from tools.release.manual import list_commands
@@ -127,7 +127,7 @@ def test_every_verb_of_a_lock_names_a_command():
     verbs |= {command.name for command in list_declared()} - {"history", "kube"}  # which take no lock
     assert "restore-namespace" in verbs
     commands = [f"{name} " for name in COMMANDS]
-    named = {name_command(verb).partition(" --")[0] for verb in verbs}
+    named = {get_command_for_verb(verb).partition(" --")[0] for verb in verbs}
     assert {name for name in named if not any(command.startswith(f"{name} ") for command in commands)} == set()
 
 
@@ -163,7 +163,7 @@ PROD = Options(files=(Path("my spec.yaml"),), env="prod")
     ],
 )
 def test_the_same_cluster_is_meant(hint, options, typed):
-    assert with_options(hint, options) == typed
+    assert add_selection_options(hint, options) == typed
 
 
 COMMANDS = {name: command for name, command in list_commands(get_command(app), "sloth") if name != "sloth init"}
@@ -172,8 +172,8 @@ COMMANDS = {name: command for name, command in list_commands(get_command(app), "
 @pytest.mark.parametrize("name", sorted(set(COMMANDS) - {"sloth state list"}))  # that one selects no cluster
 def test_options_follow_the_whole_name_of_every_command(name):
     assert {"-f", "--cluster"} <= {option for parameter in COMMANDS[name].params for option in parameter.opts}
-    assert with_options(name, Options(files=(Path("prod.yaml"),))) == f"{name} -f prod.yaml"
-    assert with_options(f"{name} word", Options(cluster="shop")) == f"{name} --cluster shop word"
+    assert add_selection_options(name, Options(files=(Path("prod.yaml"),))) == f"{name} -f prod.yaml"
+    assert add_selection_options(f"{name} word", Options(cluster="shop")) == f"{name} --cluster shop word"
 
 
 @pytest.mark.parametrize(
@@ -187,26 +187,26 @@ def test_options_follow_the_whole_name_of_every_command(name):
     ],
 )
 def test_hint_after_ctrl_c_keeps_the_flags(typed, hint):
-    assert continue_command(Options(command=tuple(typed.split()))) == hint
+    assert build_resume_command(Options(command=tuple(typed.split()))) == hint
 
 
 def test_options_are_added_once():
     options = replace(PROD, state_dir=Path("data"), timeout_factor="2")
-    once = with_options("sloth up", options)
-    assert with_options(once, options) == once
+    once = add_selection_options("sloth up", options)
+    assert add_selection_options(once, options) == once
 
 
 def test_a_nodes_own_commands_are_typed_here():
-    assert on_node("journalctl -u kubelet -n 50", "work-1") == "sloth ssh work-1 -- journalctl -u kubelet -n 50"
-    assert on_node("free some space on that node", "work-1") == "free some space on that node"
+    assert wrap_in_ssh("journalctl -u kubelet -n 50", "work-1") == "sloth ssh work-1 -- journalctl -u kubelet -n 50"
+    assert wrap_in_ssh("free some space on that node", "work-1") == "free some space on that node"
 
 
 def test_kubectls_current_context_may_be_another_cluster():
-    assert with_cluster("kubectl get pods -A", "shop") == "sloth kube --cluster shop get pods -A"
-    assert with_cluster("sloth kube --context x get pods", "shop") == "sloth kube --context x get pods"
-    assert with_cluster("sloth up", "shop") == "sloth up"
+    assert add_cluster_option("kubectl get pods -A", "shop") == "sloth kube --cluster shop get pods -A"
+    assert add_cluster_option("sloth kube --context x get pods", "shop") == "sloth kube --context x get pods"
+    assert add_cluster_option("sloth up", "shop") == "sloth up"
 
 
 def test_what_the_environment_says_is_not_repeated(monkeypatch):
     monkeypatch.setitem(os.environ, "SLOTH_STATE", "s3://b/p")
-    assert with_options("sloth up", Options(state="s3://b/p")) == "sloth up"
+    assert add_selection_options("sloth up", Options(state="s3://b/p")) == "sloth up"

@@ -11,20 +11,20 @@ import pytest
 
 from sloth import registry
 from sloth.backup.record import with_keys
-from sloth.backup.volumes import KeptVolume, kept_volumes, with_kept_volume
-from sloth.config.assemble import assemble, resolve
+from sloth.backup.volumes import KeptVolume, list_kept_volumes, with_kept_volume
+from sloth.config.assemble import assemble_schema, resolve_ref
 from sloth.config.load import load
 from sloth.errors import StateError
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AutoscaleSpec
 from sloth.model.volume import VolumeCopy
-from sloth.node_setup.custom.values import collect_values
+from sloth.node_setup.custom.values import collect_host_values
 from sloth.runtime.spec_references import list_references
-from sloth.runtime.sync.packing import collect_applied, make_head, pack, unpack
-from sloth.runtime.sync.private_parts import add_private_parts
+from sloth.runtime.sync.packing import collect_applied_files, make_replica_header, pack_replica, unpack_replica
+from sloth.runtime.sync.private_parts import restore_local_data
 from sloth.runtime.sync.spec_effects import FIELDS, list_spec_effects
 from sloth.runtime.sync.vetting import list_new_effects
 from sloth.state.export_file import Export, dump_export
@@ -102,19 +102,19 @@ def test_no_canary_is_in_the_copy_and_the_owner_gets_all_back(tmp_path, monkeypa
         Path(name).write_text(text)
     loaded, key = load(["sloth.yaml"]), Secret("the-backup-key")
     scaled = replace(loaded.spec, pools=(replace(loaded.spec.pool("work"), autoscale=AutoscaleSpec(min=1, max=2)),))
-    own = replace(EMPTY, document=loaded.raw, host_values=collect_values(scaled, EMPTY))
+    own = replace(EMPTY, document=loaded.raw, host_values=collect_host_values(scaled, EMPTY))
     volume = VolumeCopy(volume="v", claim="a/b", node="work-1", path="/v", file="v", taken=1, size=1, sha256="0")
     own = with_kept_volume(with_keys(own, replace(keys(), key=key)), KeptVolume(copy=volume, key=key, place=""))
     Path("app/export.json").write_bytes(dump_export(Export(record=own), None))
     stacks = {"hcloud.json.gz": gzip.compress(make_stack(token="canary-plugin", version="1"))}
 
-    copy = unpack(pack(replace(collect_applied(loaded).export, record=own, stacks=stacks)), "cp-1")
+    copy = unpack_replica(pack_replica(replace(collect_applied_files(loaded).export, record=own, stacks=stacks)), "cp-1")
     everything = b"".join([dump_export(copy, None), *copy.files.values(), *map(gzip.decompress, copy.stacks.values())])
     assert b"canary-" not in everything and b"hello-hosts" in everything and b"kind: Service" in everything
-    back, colleagues = add_private_parts(copy.record, own), add_private_parts(copy.record, EMPTY)
-    assert (back.host_values, kept_volumes(back)) == (own.host_values, kept_volumes(own))
-    assert make_head(own) == make_head(back) == make_head(colleagues)
-    assert kept_volumes(colleagues)[0].require_key() == key
+    back, colleagues = restore_local_data(copy.record, own), restore_local_data(copy.record, EMPTY)
+    assert (back.host_values, list_kept_volumes(back)) == (own.host_values, list_kept_volumes(own))
+    assert make_replica_header(own) == make_replica_header(back) == make_replica_header(colleagues)
+    assert list_kept_volumes(colleagues)[0].require_key() == key
 
 
 def list_schema_fields(schema, node, path=()):
@@ -124,7 +124,7 @@ def list_schema_fields(schema, node, path=()):
     if node.get("$ref") == "#/$defs/secret":
         yield path, None
         return
-    node = resolve(schema, node)
+    node = resolve_ref(schema, node)
     yield path, node
     for name, child in [*node.get("properties", {}).items(), ("*", node.get("additionalProperties")), (0, node.get("items"))]:
         yield from list_schema_fields(schema, child, (*path, name))
@@ -133,7 +133,7 @@ def list_schema_fields(schema, node, path=()):
 
 
 def test_every_field_that_may_act_on_this_computer_is_classified():
-    schema = assemble(registry.names("providers"), registry.names("distributions"))
+    schema = assemble_schema(registry.names("providers"), registry.names("distributions"))
     known = [*ELSEWHERE.split(), *FIELDS, *(f"{field}.*" for field in FIELDS)]
     samples = ("/a/b", "../a", "a/b", "~/a", "file:///a", "https://a.example", "sh -c a")
     unclassified = set()
@@ -156,9 +156,12 @@ def test_every_field_that_may_act_on_this_computer_is_classified():
     [
         with_fields(document={"spec": {"backup": {"to": "file:///marker"}}}),
         with_fields(document={"spec": {"addons": [{"name": "a", "values": {"file": ["marker"], "b": 1}}]}}),
-        with_fields(goal=Goal(document={"spec": {"git": {"token": {"vault": "marker#a"}}}})),
+        with_fields(goal=PendingChange(document={"spec": {"git": {"token": {"vault": "marker#a"}}}})),
         Export(record=EMPTY, spec=("a", "b"), files={"a": b"spec: {}", "b": b"spec: {git: {token: {sops: marker}}}"}),
-        unpack(pack(Export(record=EMPTY, spec=("a",), files={"a": "spec: {git: {token: {sops: marker}}}".encode("utf-32")})), ""),
+        unpack_replica(
+            pack_replica(Export(record=EMPTY, spec=("a",), files={"a": "spec: {git: {token: {sops: marker}}}".encode("utf-32")})),
+            "",
+        ),
         with_host(notes={"sudoPassword": {"command": ["echo", "marker"]}}),
         with_host(notes={"name": "alias", "inSpec": [], "keyFiles": ["marker", "/home/colleague/key"]}),
         with_stack(make_stack("marker")),
@@ -186,7 +189,7 @@ def test_stack_of_the_real_engine_passes_unchanged(options):
     stack = json.loads((Path(__file__).parents[1] / "clouds/stored/vultr-60eb651f.json").read_text())["stack"]
     copy = with_stack(json.dumps(stack, indent=4).encode())
     assert not list_new_effects(options, copy, EMPTY)
-    assert unpack(pack(copy), "cp-1").stacks == copy.stacks
+    assert unpack_replica(pack_replica(copy), "cp-1").stacks == copy.stacks
 
 
 @pytest.mark.parametrize(

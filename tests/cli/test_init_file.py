@@ -11,15 +11,15 @@ from typer.testing import CliRunner
 
 from sloth import registry
 from sloth.cli.main import app
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.config.load import load
-from sloth.config.templates import first_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import ConfigError
 from sloth.runtime.references import require_cloud_addon_secrets
 
 COVERS = ("sloth/cli/init_file.py", "sloth/cli/init.py", "sloth/config/first_addons.py", "sloth/runtime/references.py")
 
-CLOUDS = [name for name in registry.names("providers") if cloud_named(name)]
+CLOUDS = [name for name in registry.names("providers") if find_cloud(name)]
 WITH_ADDONS = ["aws", "azure", "digitalocean", "gcp", "hcloud"]
 IDS = dict.fromkeys(("ARM_CLIENT_ID", "ARM_TENANT_ID", "ARM_SUBSCRIPTION_ID"), "00000000-0000-0000-0000-000000000001")
 IDS["GOOGLE_PROJECT"] = "shop-1234"
@@ -35,10 +35,10 @@ def enter(tmp_path, monkeypatch):
         (tmp_path / name).mkdir()
         monkeypatch.chdir(tmp_path / name)
 
-    for variable in (name for cloud in CLOUDS for each in cloud_named(cloud).credentials for name in each.names):
+    for variable in (name for cloud in CLOUDS for each in find_cloud(cloud).credentials for name in each.names):
         monkeypatch.delenv(variable, raising=False)
     monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
-    monkeypatch.setattr("sloth.cli.init.writes_file", lambda: True)
+    monkeypatch.setattr("sloth.cli.init.should_write_file", lambda: True)
     enter_folder("shop")
     return enter_folder
 
@@ -80,7 +80,7 @@ def test_a_spec_without_a_cloud_is_valid_in_an_empty_home(provider, tmp_path, mo
 
 
 def test_json_writes_nothing():
-    assert json.loads(run("init -o json").stdout)["data"]["spec"] == first_spec("demo")
+    assert json.loads(run("init -o json").stdout)["data"]["spec"] == render_starter_spec("demo")
     assert not list(Path().iterdir())
 
 
@@ -93,7 +93,7 @@ def test_any_folder_gives_a_valid_name(enter, folder, name):
 
 @pytest.mark.parametrize(("words", "name"), [("", "shop-3"), ("shop", "shop"), ("--from -", "shop-2")])
 def test_a_known_name_is_avoided_or_pointed_out(monkeypatch, words, name):
-    monkeypatch.setattr("sloth.cli.init_file.known_clusters", lambda *_, **__: ["shop", "shop-2"])
+    monkeypatch.setattr("sloth.cli.init_file.list_cluster_names", lambda *_, **__: ["shop", "shop-2"])
     done = run(f"init {words}", typed=f"{KIND}name: shop-2\n")
     assert read_spec()["metadata"]["name"] == name
     assert ("the state has a cluster" in done.stderr) == bool(words)
@@ -144,7 +144,7 @@ def test_the_addons_of_aws_use_the_role_of_the_control_plane():
 
 @pytest.mark.parametrize(("typed", "has_addons"), [("\n", False), ("My Shop\n" + f"{IDS['ARM_CLIENT_ID']}\n" * 3, True)])
 def test_it_asks_for_a_missing_id(monkeypatch, typed, has_addons):
-    monkeypatch.setattr("sloth.cli.init.interactive", lambda: True)
+    monkeypatch.setattr("sloth.cli.init.is_interactive", lambda: True)
     done = run("init --provider azure", typed + "\n")  # the last answer declines a backup location
     assert ("addons" in read_spec()["spec"]) == has_addons == ("fill in " not in done.stderr)
 

@@ -18,7 +18,7 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.config.load import load
-from sloth.config.templates import first_spec, templates
+from sloth.config.templates import list_spec_templates, render_starter_spec
 
 COVERS = ("sloth/cli/init_questions.py", "sloth/runtime/price_list.py")
 
@@ -98,7 +98,7 @@ class Prices(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def init(monkeypatch):
-    monkeypatch.setattr("sloth.cli.init.interactive", lambda: True)
+    monkeypatch.setattr("sloth.cli.init.is_interactive", lambda: True)
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     for name in ("HCLOUD_TOKEN", "DIGITALOCEAN_TOKEN", "GOOGLE_OAUTH_ACCESS_TOKEN"):
         monkeypatch.setenv(name, TOKEN)
@@ -130,7 +130,7 @@ def test_only_a_cluster_that_is_not_local_is_asked_for_a_backup_location(init):
 
 
 def test_enter_alone_gives_the_first_template(init):
-    assert init().stdout == first_spec("demo")
+    assert init().stdout == render_starter_spec("demo")
 
 
 @pytest.mark.parametrize("name", sorted(set(registry.names("providers")) - {"local", "ssh"}))
@@ -223,7 +223,9 @@ def test_clouds_are_asked_for_maintenance_and_messages(init, answers, fields):
     assert yaml.safe_load(init(*HETZNER, "", "", *answers).stdout)["spec"].keys() & {"maintenance", "notify"} == fields
 
 
-@pytest.mark.parametrize("template", [*(x for x in templates() if "provider: local" not in first_spec("a", x)), "aks", "gke"])
+@pytest.mark.parametrize(
+    "template", [*(x for x in list_spec_templates() if "provider: local" not in render_starter_spec("a", x)), "aks", "gke"]
+)
 def test_templates_for_hosts_and_clouds_offer_valid_maintenance(template, tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
@@ -231,7 +233,7 @@ def test_templates_for_hosts_and_clouds_offer_valid_maintenance(template, tmp_pa
     text = CliRunner().invoke(app, ["init", "--template", template]).stdout
     text = text.replace("# maintenance:", "maintenance:").replace("# notify:", "notify:")
     spec = load(["new"], texts={"new": text.encode()}).spec
-    assert spec.maintenance and bool(spec.notify.url) == (template in templates())
+    assert spec.maintenance and bool(spec.notify.url) == (template in list_spec_templates())
 
 
 def test_options_leave_out_the_providers_that_would_ignore_them(init):
@@ -241,12 +243,12 @@ def test_options_leave_out_the_providers_that_would_ignore_them(init):
 
 
 @pytest.mark.parametrize("distribution", ["kubeadm", "k3s", "rke2"])
-@pytest.mark.parametrize("template", templates())
+@pytest.mark.parametrize("template", list_spec_templates())
 def test_options_change_a_template_and_nothing_else(template, distribution, tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
     (tmp_path / ".ssh/id_ed25519").write_text("the key that templates name")
-    expected = yaml.safe_load(first_spec("demo", template))
+    expected = yaml.safe_load(render_starter_spec("demo", template))
     expected["spec"].setdefault("kubernetes", {})["distribution"] = distribution
     bundled = {"k3s": ["traefik", "gateway-api-crd"], "rke2": ["rke2-traefik", "rke2-traefik-crd", "rke2-gateway-api-crd"]}
     if distribution in bundled:
@@ -314,7 +316,7 @@ def test_in_a_terminal_it_saves_the_spec_but_overwrites_none(tmp_path):
 )
 def test_a_redirected_file_gets_only_the_spec_and_scripts_are_not_asked(tmp_path, command, typed):
     assert in_terminal(f"{command} > sloth.yaml", typed, tmp_path) == 0
-    assert (tmp_path / "sloth.yaml").read_text() == first_spec("demo")
+    assert (tmp_path / "sloth.yaml").read_text() == render_starter_spec("demo")
 
 
 @pytest.mark.parametrize(("typed", "code"), [(signal.SIGINT, 130), ("\x04", 2)])

@@ -11,17 +11,17 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.catalogue.ingress import ingress_facts
+from sloth.catalogue.ingress import build_ingress_facts
 from sloth.cluster.commands import UP
 from sloth.cluster.down_action import DOWN
-from sloth.config.load import from_document
-from sloth.engine.rehearse import RehearsalTransport
+from sloth.config.load import load_recorded_spec
+from sloth.engine.rehearse import DryRunTransport
 from sloth.errors import ConfigError, UsageError
 from sloth.mesh.invitations.entry import FOLDER
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.packet_filter import BYPASS_TEST
 from sloth.model.spec import AddonSpec, ClientSpec
-from sloth.operations.recover.flow import again
+from sloth.operations.recover.flow import up_phases_for_repair
 from sloth.phases.immutable_fields import refuse_bypassed_filter, refuse_widened_reach
 from sloth.runtime.context import run_context
 from sloth.testing.contract import sample_cluster
@@ -150,13 +150,13 @@ def test_a_plan_logs_in_to_a_caller_only_if_the_spec_has_its_key(world, sloth, w
     age_invitation(world, 3600)
     call(world, ago=4000)  # in time
     world.spec.write_text(world.spec.read_text().replace("{name: pi}", host))
-    opened, open_session = {}, RehearsalTransport.open
+    opened, open_session = {}, DryRunTransport.open
 
     def note(transport, login):
         opened[login.node] = login
         return open_session(transport, login)
 
-    monkeypatch.setattr(RehearsalTransport, "open", note)
+    monkeypatch.setattr(DryRunTransport, "open", note)
     planned = sloth("plan")
     assert CALLER in planned.output
     assert ("home-pi does not respond" in planned.output) is is_asked, "there is no such toy, so a login shows as silence"
@@ -231,7 +231,7 @@ def test_ingresses_get_the_address_of_a_node_that_has_one():
     cluster = sample_cluster("kubeadm", "v1.36.3")
     server, *_ = cluster.control_plane
     worker = replace(cluster.workers[0], machine=replace(cluster.workers[0].machine, address=""))
-    facts = ingress_facts(AddonSpec(name="traefik"), replace(cluster, nodes=(server, worker)))
+    facts = build_ingress_facts(AddonSpec(name="traefik"), replace(cluster, nodes=(server, worker)))
     assert list(facts.values()) == [server.machine.address]
 
 
@@ -243,8 +243,8 @@ def test_a_host_without_an_address_is_not_replaced(sloth, envelope, waiting):
 def test_a_repair_with_an_older_spec_keeps_the_invitation(world, sloth, waiting):
     sloth("nodes", "invite", "pi")
     before = world.state.load().invitations
-    with run_context(world.options, from_document(world.state.load().document), Command("recover", RECOVERING)) as context:
-        context.run(again(context.tools, []), context.cluster(as_recorded=True))
+    with run_context(world.options, load_recorded_spec(world.state.load().document), Command("recover", RECOVERING)) as context:
+        context.run(up_phases_for_repair(context.tools, []), context.cluster(as_recorded=True))
     assert world.state.load().invitations == before
 
 

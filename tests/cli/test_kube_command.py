@@ -9,7 +9,7 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.lookup import find, load
+from sloth.cli.kube.lookup import find, load_subcommand_modules
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 from sloth.errors import UsageError
@@ -23,7 +23,7 @@ COVERS = (
     "sloth/cli/kube/typer_command.py",
 )
 
-load()
+load_subcommand_modules()
 ENV = {"COLUMNS": "100", "NO_COLOR": "1"}
 
 

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.state.owner import this_process
+from sloth.state.owner import make_current_owner
 from tests.unit.commands import toy_state
 
 COVERS = ("sloth/runtime/lock_retry.py", "sloth/model/lock_wait.py")
@@ -55,7 +55,7 @@ def test_the_wait_for_an_unattended_run_is_bounded_and_says_why(world, sloth, cl
 def test_any_step_of_a_maintenance_window_on_a_node_is_waited_for(world, sloth, clock, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setenv("SLOTH_NODE", "cp-1")
-        holder = this_process("nodes-update").in_words()
+        holder = make_current_owner("nodes-update").in_words()
     lock = toy_state.lock_of(world.host("cp-1"))
     lock.write_text(f"{int(time.time())} other {holder}\n")
     clock.free, clock.frees_at = lock.unlink, 300

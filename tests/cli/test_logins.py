@@ -58,7 +58,7 @@ def test_oidc_asks_for_offered_scopes_and_has_no_client_secret(monkeypatch):
     monkeypatch.setattr(oidc, "read_url", lambda *_, limit: json.dumps({"scopes_supported": ["openid", "groups", "phone"]}))
     secret = Reference({"env": "X"}, lambda _: Secret("client-secret-1"))
     warnings = []
-    user = oidc.describe_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth", client_secret=secret), warnings.append)
+    user = oidc.build_oidc_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth", client_secret=secret), warnings.append)
     assert [word for word in user["exec"]["args"] if "scope" in word] == ["--oidc-extra-scope=groups"]
     assert "client-secret" not in json.dumps(user)
     assert "secret is not in this kubeconfig" in warnings[0]
@@ -70,7 +70,7 @@ def test_oidc_provider_that_does_not_answer_is_a_warning(monkeypatch):
 
     monkeypatch.setattr(oidc, "read_url", refuse)
     warnings = []
-    user = oidc.describe_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth"), warnings.append)
+    user = oidc.build_oidc_user(OidcSpec(issuer="https://127.0.0.1:1", client_id="sloth"), warnings.append)
     assert user["exec"]["args"][-2:] == ["--oidc-extra-scope=email", "--oidc-extra-scope=profile"]
     assert "set spec.access.oidc.scopes" in warnings[0]
 

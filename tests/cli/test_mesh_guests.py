@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.config.templates import templates
-from sloth.mesh.links_export import parse
+from sloth.config.templates import list_spec_templates
+from sloth.mesh.links_export import parse_export
 from sloth.model.phase import Say
 from sloth.model.spec import ClientSpec
-from sloth.phases.links import Guests
+from sloth.phases.links import SetUpLinksAndClients
 from sloth.testing.contract import sample_cluster
 
 COVERS = (
@@ -118,7 +118,7 @@ def test_plan_names_who_gets_in_and_relays_that_are_no_nodes(world, sloth, runni
 def test_export_is_read_in_both_output_formats(sloth, running):
     printed = [sloth("mesh", "export", "-o", form).stdout for form in ("text", "json")]
     real = [re.sub(r'(?<="publicKey": ")[^"]+', "A" * 43 + "=", each) for each in printed]  # a toy machine's key is none
-    assert parse(real[0].encode(), "demo", "a.json") == parse(real[1].encode(), "demo", "a.json")
+    assert parse_export(real[0].encode(), "demo", "a.json") == parse_export(real[1].encode(), "demo", "a.json")
 
 
 def test_export_has_keys_endpoints_and_ranges(world, sloth, running):
@@ -141,7 +141,7 @@ def test_down_names_the_cluster_that_keeps_its_side_of_a_link(world, sloth, runn
 
 def test_init_avoids_the_ranges_of_other_clusters(sloth, running):
     assert "network" not in yaml.safe_load(sloth("init", "demo").stdout)["spec"]
-    for template in templates():
+    for template in list_spec_templates():
         network = yaml.safe_load(sloth("init", "west", "--template", template).stdout)["spec"]["network"]
         assert network == {"pods": "10.142.0.0/16", "services": "10.143.0.0/16"}
 
@@ -151,5 +151,5 @@ def test_up_warns_where_the_pod_network_bypasses_the_reach_of_clients(cni, warns
     cluster = sample_cluster("kubeadm", "v1.36.3")
     mesh = replace(cluster.spec.mesh, clients=(ClientSpec(name="laptop", public_key=f"{'A' * 43}="),))
     spec = replace(cluster.spec, mesh=mesh, network=replace(cluster.spec.network, cni=cni))
-    orders = Guests().run(replace(cluster, spec=spec, nodes=()))
+    orders = SetUpLinksAndClients().run(replace(cluster, spec=spec, nodes=()))
     assert any(isinstance(order, Say) and order.warning and "`reach`" in order.text for order in orders) == warns

@@ -15,7 +15,7 @@ from sloth.errors import ConnectError
 from sloth.health import node_metrics
 from sloth.model.user import User
 from sloth.operations.health import metrics_server
-from sloth.operations.health.metrics_server import ClusterMetrics, listen
+from sloth.operations.health.metrics_server import ClusterMetrics, serve_http
 from sloth.phases import prepare
 
 COVERS = (
@@ -64,10 +64,10 @@ def test_scrape_neither_waits_for_a_check_nor_shows_an_old_one(sloth, world, mon
         with pytest.raises(ConnectError):
             metrics.update(world.options)
 
-    with listen(metrics, "127.0.0.1", 0) as url:
+    with serve_http(metrics, "127.0.0.1", 0) as url:
         assert scrape(url) == {"sloth_up": 0}
         metrics.update(world.options)
-        monkeypatch.setattr(metrics_server, "read_view", hang)
+        monkeypatch.setattr(metrics_server, "read_health_view", hang)
         thread = threading.Thread(target=check, daemon=True)
         thread.start()
         began.wait()
@@ -83,14 +83,14 @@ def test_scrape_neither_waits_for_a_check_nor_shows_an_old_one(sloth, world, mon
 
 def test_serve_outlasts_a_failed_check_and_ends_on_request(sloth, world, monkeypatch):
     sloth("up", "--yes")
-    said, stop, read_view, failures = queue.SimpleQueue(), Stop(), metrics_server.read_view, ["once"]
+    said, stop, read_view, failures = queue.SimpleQueue(), Stop(), metrics_server.read_health_view, ["once"]
 
     def flaky(*arguments, **more):
         if failures:
             raise ConnectError("connect/unreachable", f"down {failures.pop()}", hint="wait")
         return read_view(*arguments, **more)
 
-    monkeypatch.setattr(metrics_server, "read_view", flaky)
+    monkeypatch.setattr(metrics_server, "read_health_view", flaky)
     monkeypatch.setattr(metrics_server, "Stop", lambda verb: stop)
     options = replace(world.options, user=type("Listener", (User,), {"notify": staticmethod(said.put)})())
     thread = threading.Thread(target=metrics_server.serve_metrics, args=(options, "127.0.0.1", 0, 1), daemon=True)

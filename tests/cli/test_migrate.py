@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from sloth.config import renamed
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 
 COVERS = ("sloth/config/migrate.py", "sloth/config/renamed.py", "sloth/cli/config.py", "sloth/model/deprecation.py")
 
@@ -49,7 +49,7 @@ def test_then_it_is_refused_but_migration_and_records_still_work(envelope, monke
     code, document = envelope("validate")
     assert (code, [error["code"] for error in document["errors"]]) == (10, ["config/renamed"] * 2)
     assert envelope(*document["errors"][0]["hint"].split()[1:])[0] == envelope("validate")[0] == 0
-    assert from_document(yaml.safe_load(OLD)).spec.pools[1].count == 2
+    assert load_recorded_spec(yaml.safe_load(OLD)).spec.pools[1].count == 2
 
 
 @pytest.mark.parametrize(("encoding", "ending"), [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")])
@@ -112,7 +112,7 @@ def test_a_removed_field_is_refused_until_migration_deletes_it_and_stored_specs_
     assert (code, [error["code"] for error in document["errors"]]) == (10, ["config/renamed"] * 2)
     assert envelope(*document["errors"][0]["hint"].split()[1:])[0] == envelope("validate")[0] == 0
     assert spec.read_text() == NEW
-    assert from_document(yaml.safe_load(text)).raw == from_document(yaml.safe_load(NEW)).raw
+    assert load_recorded_spec(yaml.safe_load(text)).raw == load_recorded_spec(yaml.safe_load(NEW)).raw
 
 
 def test_migration_does_not_turn_a_section_of_an_overlay_into_a_null(envelope, spec, monkeypatch):

@@ -92,7 +92,7 @@ def test_removing_is_asked_about_with_what_it_does_to_the_spec(up, sloth):
 
 @pytest.mark.parametrize("moment", ["marked", "written"])
 def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, monkeypatch, moment):
-    real = spec_edit.write_back
+    real = spec_edit.write_spec_files
 
     def cut(texts, before):
         if moment == "written":
@@ -100,7 +100,7 @@ def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, m
         raise KeyboardInterrupt
 
     with monkeypatch.context() as patched:
-        patched.setattr(spec_edit, "write_back", cut)
+        patched.setattr(spec_edit, "write_spec_files", cut)
         assert sloth("nodes", "remove", "work-1", "--yes").exit_code == 130
     assert up.state.load().node("work-1").leaving
     assert sloth("nodes", "remove", "work-1", "--yes").exit_code == 0
@@ -110,7 +110,7 @@ def test_a_removal_that_was_cut_off_is_finished_by_the_same_command(up, sloth, m
 
 def test_up_also_finishes_a_removal_that_was_cut_off_before_the_spec_was_written(up, sloth, monkeypatch):
     with monkeypatch.context() as patched:
-        patched.setattr(spec_edit, "write_back", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
+        patched.setattr(spec_edit, "write_spec_files", lambda *_: (_ for _ in ()).throw(KeyboardInterrupt))
         sloth("nodes", "remove", "work-1", "--yes")
     assert sloth("up", "--yes").exit_code == 0
     assert names(up) == ["cp-1", "work-2"]

@@ -13,7 +13,7 @@ import yaml
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.cluster.summary import plain
+from sloth.cluster.summary import escape_markdown
 from sloth.config.load import load
 from sloth.errors import CredentialsError
 from sloth.fleet.remedies import repair_nodes
@@ -23,10 +23,22 @@ from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.operations.backup import action_prune
 from sloth.runtime.prompts import TerminalUser
-from sloth.runtime.sync.older_spec import advise_saved_plan, describe_undone, find_undone, is_any, select_addons, with_edits
-from sloth.runtime.sync.replaced_secrets import list_replaced, refuse_older_revision, refuse_replaced, with_secrets
+from sloth.runtime.sync.older_spec import (
+    advise_saved_plan,
+    describe_undone_edits,
+    find_undone_edits,
+    is_any_path,
+    make_addon_scope,
+    with_applied_edits,
+)
+from sloth.runtime.sync.replaced_secrets import (
+    list_replaced_secrets,
+    refuse_older_revision,
+    refuse_replaced_secrets,
+    with_secret_digests,
+)
 from sloth.state.owner import whoami
-from sloth.state.record_json import dump, parse
+from sloth.state.record_json import dump_record, parse_record
 from tests.cli.test_two_computers import describe, team  # noqa: F401
 
 COVERS = (
@@ -61,7 +73,7 @@ def test_every_command_names_the_change_and_stops(world, behind, monkeypatch):
     (warning,) = json.loads(desktop.must(f"plan --json --summary {page} --out {saved}").stdout)["warnings"]
     assert whoami() in warning
     assert warning.endswith(": spec.backup.keep.last")
-    assert plain(warning) in page.read_text() and "❌" not in page.read_text()
+    assert escape_markdown(warning) in page.read_text() and "❌" not in page.read_text()
     monkeypatch.setattr(TerminalUser, "ask", lambda _, question: pytest.fail(question))
     for has_terminal in (False, True):
         monkeypatch.setattr(TerminalUser, "can_answer", has_terminal)
@@ -293,14 +305,14 @@ def test_every_kind_of_stored_secret_is_remembered(tmp_path, monkeypatch, fields
     for value in ("leaked", "rotated", "leaked"):
         monkeypatch.setenv("VALUE", f"https://example.com/{value}")
         run = make_run(record, load([tmp_path / "sloth.yaml"]))
-        found.append(list_replaced(run, is_any))
-        record = parse(dump(with_secrets(run, record, is_any)))
-    assert found == [[], [], [name]] == [[], [], list_replaced(make_run(record, run.loaded), is_any)]
+        found.append(list_replaced_secrets(run, is_any_path))
+        record = parse_record(dump_record(with_secret_digests(run, record, is_any_path)))
+    assert found == [[], [], [name]] == [[], [], list_replaced_secrets(make_run(record, run.loaded), is_any_path)]
     with pytest.raises(CredentialsError) as refusal:
-        refuse_replaced(make_run(record, run.loaded, env="staging"), is_any)
+        refuse_replaced_secrets(make_run(record, run.loaded, env="staging"), is_any_path)
     assert refusal.value.detail.endswith(f"sloth up --env staging --put-back {name}")
-    assert b"example.com" not in dump(record)
-    assert with_secrets(run, Record(cluster="x", schema=1, mesh_seed=record.mesh_seed), is_any).secret_histories == {}
+    assert b"example.com" not in dump_record(record)
+    assert with_secret_digests(run, Record(cluster="x", schema=1, mesh_seed=record.mesh_seed), is_any_path).secret_histories == {}
     if "/" in name:
         refuse_older_revision(make_run(record, run.loaded), name.partition("/")[0], "2100-01-01T00:00:00Z")
         with pytest.raises(CredentialsError, match=name):
@@ -370,10 +382,10 @@ def test_only_former_values_undo_an_edit(tmp_path, applied, mine, path):
     for fields in ({}, {}, *applied):
         loaded = write_project(tmp_path / "theirs", **fields)
         run = make_run(record, loaded)
-        record = parse(dump(with_edits(run, replace(record, document=dict(loaded.raw)), is_any)))
-    assert b"hunter2" not in dump(record)
+        record = parse_record(dump_record(with_applied_edits(run, replace(record, document=dict(loaded.raw)), is_any_path)))
+    assert b"hunter2" not in dump_record(record)
     loaded = write_project(tmp_path / "mine", **mine)
-    lines = describe_undone(find_undone(Options(), loaded, record))
+    lines = describe_undone_edits(find_undone_edits(Options(), loaded, record))
     assert {line.split(": ", 1)[1] for line in lines} == {path} - {""}
-    assert bool(find_undone(Options(), loaded, record, select_addons(["web"]))) == ("[web]" in path)
-    assert not find_undone(Options(), replace(loaded, copied=True), record)
+    assert bool(find_undone_edits(Options(), loaded, record, make_addon_scope(["web"]))) == ("[web]" in path)
+    assert not find_undone_edits(Options(), replace(loaded, copied=True), record)

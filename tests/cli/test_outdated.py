@@ -12,15 +12,15 @@ from typer.testing import CliRunner
 from sloth.artifacts.fetch import Http
 from sloth.catalogue.folder import catalogue
 from sloth.cli.main import app
-from sloth.operations.outdated.pins import pins
-from sloth.operations.outdated.releases import newer
-from sloth.runtime.spec import mirror_spec
+from sloth.operations.outdated.pins import list_pins
+from sloth.operations.outdated.releases import find_newer_versions
+from sloth.runtime.spec import make_default_spec
 from tests.unit.artifacts.web import reply, running
 from tests.version_data import MINOR, NEWEST
 
 COVERS = ("sloth/operations/outdated",)
 
-PINS = pins(mirror_spec().spec, NEWEST, everything=True)
+PINS = list_pins(make_default_spec().spec, NEWEST, everything=True)
 CONTAINERD = "/api.github.com/repos/containerd/containerd/releases"
 BUSYBOX = "/registry-1.docker.io/v2/library/busybox/tags/list"
 
@@ -137,4 +137,4 @@ def test_all_failures_are_named_and_the_rest_is_shown(web):
     ],
 )
 def test_only_releases_of_the_same_form_count(pinned, published, found):
-    assert newer(pinned, published.split()) == found
+    assert find_newer_versions(pinned, published.split()) == found

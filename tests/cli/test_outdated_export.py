@@ -17,7 +17,7 @@ from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.operations.state import refresh
 from sloth.runtime.spec import state_of
-from sloth.ssh.keys import fingerprint, new_pair
+from sloth.ssh.keys import fingerprint, generate_key_pair
 from tests.cli.conftest import next_command
 from tests.cli.test_takeover import GIVEN, cheap_keys, export_as_earlier_release, move, refusal, run, works  # noqa: F401
 from tests.screen import run_on_screen
@@ -118,13 +118,13 @@ def test_restore_is_advised_once_no_machine_is_left(world, lose_laptop):
 
 def test_key_without_a_witness_needs_its_fingerprint_and_then_vouches_for_others(world, lose_laptop, monkeypatch):
     lose_laptop("nodes replace work-1")
-    key = world.host("cp-1").facts["active"] = new_pair().public
+    key = world.host("cp-1").facts["active"] = generate_key_pair().public
     before = load_record().nodes
     with monkeypatch.context() as patch:
         for name in ("cp-1", "work-1"):
             patch.setattr(world.host(name), "run", lambda _: pytest.fail("a machine without proof was asked"))
         assert "--host-key cp-1=FINGERPRINT" in refusal("state", "refresh")["hint"]
-        wrong = f"cp-1={fingerprint(new_pair().public)}"
+        wrong = f"cp-1={fingerprint(generate_key_pair().public)}"
         assert refusal("state", "refresh", "--host-key", wrong)["code"] == "state/node-not-accepted"
         assert refusal("state", "refresh", "--host-key", "cp-1=yes")["code"] == "usage/host-key"
     assert load_record().nodes == before
@@ -163,7 +163,7 @@ def test_existing_host_needs_its_place_and_key_in_the_spec(world, move, monkeypa
     toy_provider, connect = registry.provider("local"), world.open
     monkeypatch.setattr(registry, "provider", lambda name: SSH if name == "ssh" else toy_provider)
     monkeypatch.setattr(world, "open", lambda login: connect(replace(login, key=Secret("the user's own"))))
-    key = new_pair().public
+    key = generate_key_pair().public
     world.machines._change("rack-a", {"id": "fake-99", "running": True, "host_key": key})
     world.host("rack-a").facts["active"] = key
     pool = "    - {name: rack, role: worker, provider: ssh, hosts: [{name: a, address: 192.0.2.99, user: root, hostKey: '%s'}]}\n"
@@ -175,7 +175,7 @@ def test_existing_host_needs_its_place_and_key_in_the_spec(world, move, monkeypa
     move()
     works("state", "import", world.directory / "old.sloth", env=GIVEN)
     assert "add the pool or the host of rack-a" in refusal("state", "refresh")["hint"]
-    Path("sloth.yaml").write_text(old + pool % new_pair().public)
+    Path("sloth.yaml").write_text(old + pool % generate_key_pair().public)
     assert f"set its `hostKey` to {fingerprint(key)}" in refusal("state", "refresh")["hint"]
     Path("sloth.yaml").write_text(old + pool % fingerprint(key))
     follow_hints("state refresh")
@@ -186,10 +186,10 @@ def test_existing_host_needs_its_place_and_key_in_the_spec(world, move, monkeypa
 @pytest.mark.parametrize("steps", [0, 1, 3])
 def test_newer_key_of_secrets_is_recorded_and_an_older_one_is_not(steps, world, lose_laptop, monkeypatch):
     lose_laptop()
-    first = encryption.founding(Secret("1" * 64))
-    newer = encryption.to_new_key(first, Secret("2" * 64))
+    first = encryption.create_initial_encryption(Secret("1" * 64))
+    newer = encryption.start_key_rotation(first, Secret("2" * 64))
     for _ in range(steps):
-        newer = encryption.advance(newer)
+        newer = encryption.advance_rotation(newer)
     facts = toy._kube
     monkeypatch.setattr(toy, "_kube", lambda host: [*facts(host), "kube.encryption=digest"])
     monkeypatch.setattr(toy.Toy, "encryption_file", lambda _: "/keys", raising=False)
@@ -202,11 +202,11 @@ def test_newer_key_of_secrets_is_recorded_and_an_older_one_is_not(steps, world, 
     assert encryption.parse(load_record().encryption) == newer
 
 
-@pytest.mark.parametrize("recorded", [None, encryption.founding(Secret("1" * 64)).dump()])
+@pytest.mark.parametrize("recorded", [None, encryption.create_initial_encryption(Secret("1" * 64)).dump()])
 def test_copied_record_without_the_key_of_secrets_needs_a_refresh(recorded, world, monkeypatch):
     works("up", "--yes")
     world.state.save(replace(world.state.load(), encryption=recorded))
-    held = encryption.founding(Secret("2" * 64))
+    held = encryption.create_initial_encryption(Secret("2" * 64))
     digest = hashlib.sha256(held.keys["key1"].reveal().encode()).hexdigest()[:16]
     facts = toy._kube
     monkeypatch.setattr(toy, "_kube", lambda host: [*facts(host), *[f"kube.secret_keys=key1:{digest}"] * host.has("/keys")])
@@ -263,7 +263,7 @@ def test_upgrade_is_proven_by_an_api_server_and_by_no_worker(world, lose_laptop,
 
 def test_node_that_no_mesh_shows_is_named(world, lose_laptop, monkeypatch):
     lose_laptop("nodes add work")
-    monkeypatch.setattr(comparison, "ask_witnesses", lambda *_: [])  # as with Tailscale
+    monkeypatch.setattr(comparison, "run_on_witnesses", lambda *_: [])  # as with Tailscale
     assert "Kubernetes also has work-3" in say("state refresh")
 
 

@@ -234,7 +234,9 @@ def test_a_job_needs_no_secret_but_its_identity(forge, aws, monkeypatch):  # noq
 def test_a_new_runner_gets_the_engine(forge, action, monkeypatch):
     """`pip install --help` installs nothing."""
     fixes = []
-    monkeypatch.setattr("sloth.operations.doctor.actions.examine", lambda _, **how: fixes.append(how["fix"]) or Outcome("Doctor"))
+    monkeypatch.setattr(
+        "sloth.operations.doctor.actions.run_doctor", lambda _, **how: fixes.append(how["fix"]) or Outcome("Doctor")
+    )
     assert forge.github(action, "pull_request", 1, install="--help")[0] == 0
     assert forge.gitlab(yaml.safe_load(CI.joinpath("gitlab.yml").read_text()), "sloth-plan", install="--help")[0] == 0
     assert forge.github(action, "pull_request", 2, install="")[0] == 0, "sloth's image has sloth, but no Pulumi"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.hints import _program, for_shell
+from sloth.hints import _find_program_name, add_program_path
 
 COVERS = ("sloth/cli/entry.py", "sloth/cli/completion.py", "sloth/__main__.py", "sloth/runtime/run_command.py")
 
@@ -162,7 +162,7 @@ def test_how_a_hint_names_the_program(tmp_path, monkeypatch, called, found, firs
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("PATH", str(tmp_path / "bin") if found else "/nowhere")
     monkeypatch.setattr(sys, "argv", [called.replace("HERE", str(tmp_path))])
-    _program.cache_clear()
-    assert for_shell("sloth up --yes") == f"{first.replace('HERE', str(tmp_path))} up --yes"
-    assert for_shell("kubectl get nodes") == "kubectl get nodes"
-    _program.cache_clear()
+    _find_program_name.cache_clear()
+    assert add_program_path("sloth up --yes") == f"{first.replace('HERE', str(tmp_path))} up --yes"
+    assert add_program_path("kubectl get nodes") == "kubectl get nodes"
+    _find_program_name.cache_clear()

@@ -8,11 +8,11 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.cli.providers import describe, lines, list_providers, show_provider, summary
-from sloth.config.load import from_document
+from sloth.cli.providers import describe_provider, format_provider, list_providers, show_provider, summarize_provider
+from sloth.config.load import load_recorded_spec
 from sloth.contracts.cloud import Abilities, Credential
 from sloth.errors import UsageError
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model.cloud import Quota
 from sloth.model.options import Options
 from tests.unit.clouds.toy import TOY, ToyCloud, catalogue
@@ -41,9 +41,9 @@ def test_listing_and_showing_load_no_sdk():
 
 
 def test_an_sdk_that_is_not_installed_is_named_with_how_to_get_it():
-    row = summary(TOY)
+    row = summarize_provider(TOY)
     assert row["installed"] is False
-    assert row["install"] == extra_hint("toy")
+    assert row["install"] == suggest_extra_install("toy")
     assert row["abilities"] == ["volumes"]
 
 
@@ -56,11 +56,11 @@ def test_an_unknown_provider_is_refused():
 @pytest.mark.parametrize("name", registry.names("providers"))
 def test_every_option_is_told_with_a_description_and_no_value_of_this_machine(name, monkeypatch):
     monkeypatch.setenv("HCLOUD_TOKEN", "a-token-that-must-not-be-shown")
-    data = describe(registry.provider(name))
+    data = describe_provider(registry.provider(name))
     for field in (*data["options"], *data["pool_options"]):
         assert field["description"], field
         assert field["type"], field
-    page = "\n".join(lines(data))
+    page = "\n".join(format_provider(data))
     for field in (*data["options"], *data["pool_options"], *data["credentials"]):
         assert field["name"] in page
     assert "must-not-be-shown" not in page + json.dumps(data)
@@ -68,17 +68,17 @@ def test_every_option_is_told_with_a_description_and_no_value_of_this_machine(na
 
 @pytest.mark.parametrize("name", CLOUDS)
 def test_every_cloud_has_credentials_and_an_example_that_is_valid(name):
-    data = describe(registry.provider(name))
+    data = describe_provider(registry.provider(name))
     assert data["credentials"]
     assert yaml.safe_load(data["example"])["spec"]["pools"][0]["provider"] == name
 
 
 def test_the_example_is_a_spec():
-    assert from_document(yaml.safe_load(describe(registry.provider("hcloud"))["example"])).spec.pools[0].count == 3
+    assert load_recorded_spec(yaml.safe_load(describe_provider(registry.provider("hcloud"))["example"])).spec.pools[0].count == 3
 
 
 def test_what_is_impossible_is_not_offered():
-    fields = {field["name"] for field in describe(registry.provider("linode"))["pool_options"]}
+    fields = {field["name"] for field in describe_provider(registry.provider("linode"))["pool_options"]}
     assert {"size", "location", "image", "volumes"} <= fields
     assert not {"public", "spot"} & fields
 
@@ -93,19 +93,19 @@ def test_credentials_are_the_variables_of_the_plugin_and_the_fields_that_give_th
 
     monkeypatch.setattr(registry, "names", lambda _kind: ("toy",))
     monkeypatch.setattr(registry, "provider", lambda _name: Told())
-    data = describe(Told())
+    data = describe_provider(Told())
     text = "A region; or spec.providers.toy.region; for login by key or user; optional"
     assert data["credentials"] == [
         {"name": "TOY_TOKEN", "field": "", "needed": True, "description": "A token"},
         {"name": "TOY_REGION", "field": "spec.providers.toy.region", "needed": False, "description": text},
     ]
-    assert "TOY_TOKEN" in "\n".join(lines(data))
+    assert "TOY_TOKEN" in "\n".join(format_provider(data))
 
 
 def test_live_tells_what_the_cloud_offers(monkeypatch):
     asked = []
     monkeypatch.setattr(
-        "sloth.runtime.cloud_engine.query_offer",
+        "sloth.runtime.cloud_engine.query_catalogue",
         lambda cloud, spec: asked.append((cloud.name, spec.name)) or catalogue(quotas=QUOTAS),
     )
     outcome = show_provider("hcloud", Options())
@@ -126,9 +126,9 @@ def test_live_asks_with_the_credentials_of_a_given_spec(monkeypatch, tmp_path):
         asked.append(cloud.choices(spec, spec.pools[0], "size"))
         return catalogue()
 
-    monkeypatch.setattr("sloth.runtime.cloud_engine.query_offer", offer)
+    monkeypatch.setattr("sloth.runtime.cloud_engine.query_catalogue", offer)
     file = tmp_path / "sloth.yaml"
-    file.write_text(describe(registry.provider("hcloud"))["example"])
+    file.write_text(describe_provider(registry.provider("hcloud"))["example"])
     show_provider("hcloud", Options(files=(file,)))
     assert asked == [("cx33",)]
 

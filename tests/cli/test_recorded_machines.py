@@ -6,7 +6,7 @@ import pytest
 
 from sloth import registry
 from sloth.clouds import public_address
-from sloth.clouds.access import with_admitted
+from sloth.clouds.access import with_auto_cidr
 from sloth.errors import CredentialsError
 from sloth.model.node import Machine, Profile
 from sloth.model.recorded_machine import dump_machine, parse_machine
@@ -46,7 +46,7 @@ def found_at(cloud, world, sloth, monkeypatch):
         equipped.setattr(machines, "cloud_machines", lambda *_, **__: world.machines)
         done = sloth("up", "-y")
         assert done.exit_code == 0, done.output
-        world.state.save(with_admitted(world.state.load(), cloud, "198.51.100.7/32"))
+        world.state.save(with_auto_cidr(world.state.load(), cloud, "198.51.100.7/32"))
     monkeypatch.setenv("PATH", "")
 
 

@@ -9,7 +9,7 @@ from sloth.errors import MachinesError
 from sloth.pulumi import plugins, tool
 from sloth.registry import provider
 from sloth.runtime import context, requirements
-from sloth.runtime.missing_requirements import require_clouds
+from sloth.runtime.missing_requirements import ensure_cloud_requirements
 from sloth.runtime.prompts import TerminalUser
 
 COVERS = (
@@ -42,7 +42,7 @@ def fetched(world, monkeypatch):
 
     def install_tool(*_, **__):
         done.append("engine")
-        monkeypatch.setattr(tool, "find", lambda _: ("pulumi", tool.VERSION))
+        monkeypatch.setattr(tool, "find_cli", lambda _: ("pulumi", tool.VERSION))
 
     def install_sdk(_):
         done.append("sdk")
@@ -57,13 +57,13 @@ def fetched(world, monkeypatch):
     monkeypatch.delenv("HCLOUD_TOKEN", raising=False)
     monkeypatch.setitem(sys.modules, "pulumi_hcloud", None)
     monkeypatch.setattr(registry, "provider", provider)
-    monkeypatch.setattr(context, "require_clouds", require_clouds)
+    monkeypatch.setattr(context, "ensure_cloud_requirements", ensure_cloud_requirements)
     monkeypatch.setattr(context, "with_offered_minor", go_on)
     monkeypatch.setattr(requirements, "find_install_command", lambda _: "pip install sdk")
     monkeypatch.setattr(requirements, "_run_installer", install_sdk)
-    monkeypatch.setattr(requirements, "install_tool", install_tool)
+    monkeypatch.setattr(requirements, "install_pulumi_cli", install_tool)
     monkeypatch.setattr(requirements, "install_plugin", lambda *_, **__: done.append("plugin"))
-    monkeypatch.setattr(plugins, "there", lambda *_: "plugin" in done)
+    monkeypatch.setattr(plugins, "is_plugin_available", lambda *_: "plugin" in done)
     monkeypatch.setattr("sloth.operations.doctor.look._ALWAYS", ())
     monkeypatch.setattr("sloth.operations.doctor.look._LAST", ())
     return done

@@ -9,16 +9,16 @@ import pytest
 from typer.main import get_command
 
 import sloth as package
-from sloth.backup.record import keyring
+from sloth.backup.record import get_keyring
 from sloth.cli.main import app
 from sloth.errors import StateError
-from sloth.model.commands import SERVERS, list_idle_options
+from sloth.model.commands import SERVERS, list_ineffective_options
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.run_history import RunHistory
-from sloth.runtime.cloud_engine import read_engine_state, write_engine_state
-from sloth.runtime.spec import known_clusters, state_address, state_of
-from sloth.state.places import state_at
+from sloth.runtime.cloud_engine import read_pulumi_state, write_pulumi_state
+from sloth.runtime.spec import list_cluster_names, state_address, state_of
+from sloth.state.places import open_state_store
 from sloth.state.store import RecordStore
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
@@ -62,7 +62,7 @@ def local(world, must):
     name_state(world, "")
     must("up")
     must("state export demo.sloth")
-    write_engine_state("demo", world.directory / "data", "", STACKS)
+    write_pulumi_state("demo", world.directory / "data", "", STACKS)
     return world.directory / "data"
 
 
@@ -82,8 +82,8 @@ def test_move_is_offered_and_resumed(world, local, sloth, must, monkeypatch, kil
     assert world.state.load() == before
     must("up plan.json")
     assert state_address(Options(), "demo") == team and world.machines.survey() == machines
-    assert keyring(open_at(team).load()) == keyring(before) and keyring(before)
-    assert read_engine_state("demo", local, team) == STACKS
+    assert get_keyring(open_at(team).load()) == get_keyring(before) and get_keyring(before)
+    assert read_pulumi_state("demo", local, team) == STACKS
 
 
 def test_every_way_to_the_cluster_follows_each_edit(world, local, sloth, must, monkeypatch, tmp_path_factory):
@@ -100,13 +100,13 @@ def test_every_way_to_the_cluster_follows_each_edit(world, local, sloth, must, m
         name_state(world, folder)
         must("up")
         must("plan --exit-code", env=colleague)
-    assert world.machines.survey() == machines and read_engine_state("demo", local, second) == STACKS
+    assert world.machines.survey() == machines and read_pulumi_state("demo", local, second) == STACKS
     assert f"has moved to {second}" in sloth("up", "--state", first).stderr
     monkeypatch.chdir(tmp_path_factory.mktemp("elsewhere"))
-    assert known_clusters(Options()) == ["demo"]
+    assert list_cluster_names(Options()) == ["demo"]
     for line in ("plan", "nodes list", "kubeconfig", "state show", "unlock", "addons list", "down --yes --forget-backups"):
         must(f"{line} -c demo")
-    assert known_clusters(Options(), deleted=True) == []
+    assert list_cluster_names(Options(), deleted=True) == []
 
 
 def test_colleagues_outlast_the_deletion_of_the_old_store(world, must):
@@ -159,9 +159,9 @@ def test_each_command_opens_the_state_of_a_spec_above_it(world, monkeypatch):
 
     monkeypatch.setattr(RecordStore, "_read_record", stop)
     for line in list_commands(root):
-        if not line.startswith((*SERVERS, "doctor", "mirror", "config", "validate")) and "--cluster" not in list_idle_options(
-            line
-        ):
+        if not line.startswith(
+            (*SERVERS, "doctor", "mirror", "config", "validate")
+        ) and "--cluster" not in list_ineffective_options(line):
             with pytest.raises(SystemExit):
                 root.main(line.split(), "sloth")
     assert len(opened) > 40 and set(opened.values()) == {world.directory / "team/clusters/demo"}
@@ -173,11 +173,11 @@ def test_move_to_a_bucket_needs_a_passphrase_and_survives_a_second_name(world, l
     assert "credentials/shared-passphrase" in sloth("up", "--yes").stderr and state_address(Options(), "demo") == ""
     monkeypatch.setenv("SLOTH_PASSPHRASE", "words of the team")
     must("up --yes")
-    assert state_address(Options(), "demo") == bucket and read_engine_state("demo", local, bucket) == STACKS
+    assert state_address(Options(), "demo") == bucket and read_pulumi_state("demo", local, bucket) == STACKS
     world.spec.write_text(world.spec.read_text().replace("127.0.0.1", "localhost"))
     assert "state/locked" in sloth("up", "--yes").stderr
     must("nodes list -c demo")
-    state_at("", local, "demo").point_to(bucket.replace(BUCKET, "deleted-bucket"))
+    open_state_store("", local, "demo").point_to(bucket.replace(BUCKET, "deleted-bucket"))
     must("state show")
 
 
@@ -199,7 +199,7 @@ def test_no_module_opens_the_state_by_the_option():
 def test_flag_wins_without_a_word(world, must):
     name_state(world, "team")
     assert "team" not in must(f"up --state file://{world.directory}/own")
-    assert not Path("team").exists() and known_clusters(Options()) == []
+    assert not Path("team").exists() and list_cluster_names(Options()) == []
 
 
 def test_new_cluster_is_not_lost_with_the_field_or_the_disk(world, sloth, must):
@@ -234,7 +234,7 @@ def test_only_a_later_record_of_the_cluster_takes_over(world, local, sloth, must
         shutil.rmtree("team")
     open_at(team).restore(replace(other, history=RunHistory(ids=("first", "second", "third"))))
     assert "a pointer stays" in must("kubeconfig")
-    assert keyring(open_at(team).load()) == keyring(ours)
+    assert get_keyring(open_at(team).load()) == get_keyring(ours)
 
 
 def test_import_leaves_a_pointer_that_older_releases_refuse(world, local, must, monkeypatch):

@@ -8,7 +8,7 @@ import pytest
 from sloth.errors import StateError
 from sloth.model.secret import known_values
 from sloth.state import crypt
-from sloth.state.store import KEPT
+from sloth.state.store import KEPT_REVISIONS
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
 
@@ -20,7 +20,7 @@ PASSPHRASE = "some words that are mine"
 @pytest.fixture(params=["local", "file", "s3"])
 def place(request, world, monkeypatch):
     """Where the records of a test are; the address, which is in $SLOTH_STATE too."""
-    monkeypatch.setattr(crypt, "_COST", 1 << 4)  # stretching is not what is tested here
+    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)  # stretching is not what is tested here
     monkeypatch.setenv("SLOTH_PASSPHRASE", PASSPHRASE)
     url = ""
     if request.param == "file":
@@ -198,7 +198,7 @@ def test_rolling_back_saves_an_older_revision_as_a_new_one(place, sloth, envelop
 def test_who_goes_back_behind_a_nodes_host_key_is_told(place, sloth, envelope):
     sloth("up")
     before = newest(envelope)["revision"]
-    code, document = envelope("state", "rollback", str(max(2, before - KEPT)), "--yes")
+    code, document = envelope("state", "rollback", str(max(2, before - KEPT_REVISIONS)), "--yes")
     (warning,) = document["warnings"]
     assert code == 0
     assert "cp-1, work-1, work-2" in warning

@@ -75,8 +75,8 @@ def test_drill_on_another_architecture_passes_with_a_note(shop, monkeypatch):
     def restore(_options, _request, _copy, _place, result):
         result.restore_seconds, result.architecture = 1.0, "riscv64"
 
-    monkeypatch.setattr(drill, "CopyCluster", MagicMock())
-    monkeypatch.setattr(drill, "require_room", lambda *_: None)
-    monkeypatch.setattr(drill, "_run", restore)
+    monkeypatch.setattr(drill, "DrillCluster", MagicMock())
+    monkeypatch.setattr(drill, "require_disk_and_memory", lambda *_: None)
+    monkeypatch.setattr(drill, "_run_drill", restore)
     text = shop.must("backup drill").stdout
     assert "note: the copy ran on riscv64" in text and ": passed" in text

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import MachinesError, UsageError
 from sloth.model.plan import MachineRequest
-from sloth.runtime.api_access import ways_in
+from sloth.runtime.api_access import list_api_endpoints
 
 COVERS = ("sloth/operations/power", "sloth/phases/outdated_machines.py", "sloth/runtime/left_out.py")
 
@@ -49,7 +49,7 @@ def test_commands_that_need_a_stopped_cluster_say_start(stoppable, sloth, envelo
     sloth("stop")
     assert {line: envelope(*line.split())[1]["errors"][0]["hint"] for line in lines} == dict.fromkeys(lines, "sloth start")
     with pytest.raises(UsageError) as caught:
-        ways_in(stoppable.options)  # of `sloth kube` and `sloth tenants`
+        list_api_endpoints(stoppable.options)  # of `sloth kube` and `sloth tenants`
     assert caught.value.hint == "sloth start"
     sloth("start")
     stoppable.machines.stop("cp-1")

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.artifacts.entries import load
+from sloth.artifacts.entries import parse_index
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.store import Store
@@ -83,7 +83,7 @@ def test_stored_pin_refuses_other_content(cluster, envelope, tmp_path):
 def test_partial_run_from_an_older_checkout_keeps_the_other_pins(cluster):
     drop_pin(cluster, "runc")
     record = with_applied_addons(cluster.state.load(), load_spec([cluster.spec]), ["shop"])
-    assert [pin.name for pin in load(record.pins)] == ["kubelet", "runc"]
+    assert [pin.name for pin in parse_index(record.pins)] == ["kubelet", "runc"]
 
 
 def test_unknown_digest_is_not_compared(cluster, envelope):

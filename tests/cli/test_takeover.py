@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from typer.testing import CliRunner
 
-from sloth.backup.agreed_keep import is_imported_keep
-from sloth.backup.record import with_keys, with_place
+from sloth.backup.agreed_keep import is_imported_retention
+from sloth.backup.record import with_backup_location, with_keys
 from sloth.cli.main import app
 from sloth.errors import StateError
 from sloth.model.command_needs import STRICT
@@ -19,9 +19,9 @@ from sloth.model.join_tokens import JoinTokens
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret, known_values
-from sloth.operations.autoscaler.waiting import require_finished
+from sloth.operations.autoscaler.waiting import require_no_unfinished_work
 from sloth.operations.state.transfer import mark_imported
-from sloth.phases.unfinished import pass_gate
+from sloth.phases.unfinished import refuse_if_blocked
 from sloth.runtime.export_gap import find_export_gap
 from sloth.runtime.prompts import TerminalUser
 from sloth.runtime.spec import load
@@ -53,8 +53,8 @@ GIVEN = {"SLOTH_EXPORT_PASSPHRASE": WORDS}
 
 @pytest.fixture(autouse=True)
 def cheap_keys(monkeypatch):
-    monkeypatch.setattr(crypt, "_COST", 1 << 4)
-    monkeypatch.setattr("sloth.operations.state.first_key.make_keys", lambda _: keys())
+    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)
+    monkeypatch.setattr("sloth.operations.state.first_key.generate_backup_keys", lambda _: keys())
 
 
 @pytest.fixture
@@ -209,7 +209,7 @@ def test_no_repair_turns_the_mesh_back_to_an_outdated_export(change, world, move
 def test_import_marks_its_keep_as_unconfirmed():
     record = replace(with_keys(Record(cluster="lost"), keys()), document={"spec": {"backup": {"keep": {"last": 1}}}})
     policy = {"last": 1, "hourly": 0, "daily": 0, "weekly": 0}
-    assert [is_imported_keep(each, policy) for each in (record, mark_imported(record))] == [False, True]
+    assert [is_imported_retention(each, policy) for each in (record, mark_imported(record))] == [False, True]
 
 
 def test_down_after_an_import_minds_only_unknown_nodes(world, move):
@@ -226,10 +226,10 @@ def test_down_after_an_import_minds_only_unknown_nodes(world, move):
 def test_gate_refuses_a_change_that_has_not_compared_the_import(world, exported):
     spec, record = load(world.options).spec, replace(world.state.load(), imported_at=1)
     with pytest.raises(StateError, match="may be outdated"):
-        pass_gate(spec, record, STRICT)
+        refuse_if_blocked(spec, record, STRICT)
     with pytest.raises(StateError, match="may be outdated"):
-        require_finished(spec, record)
-    pass_gate(spec, record, STRICT, changes=False)
+        require_no_unfinished_work(spec, record)
+    refuse_if_blocked(spec, record, STRICT, changes=False)
 
 
 def test_node_that_was_replaced_after_the_export_has_a_way_on_and_its_copy_is_named(world, move):
@@ -364,7 +364,7 @@ def test_reminder_comes_with_backups_and_lasts_until_a_current_export_opens_else
         return found.kind if found else None
 
     assert "state export" not in works("up")
-    world.state.save(with_place(with_keys(world.state.load(), keys()), "file:///nas"))
+    world.state.save(with_backup_location(with_keys(world.state.load(), keys()), "file:///nas"))
     assert "only key to the backups of demo" in works("up")
     works("state", "export", "tied.sloth")
     assert gap() == "missing"

@@ -5,8 +5,8 @@ import os
 import pytest
 
 from sloth.errors import TooSlow
-from sloth.hints import with_options
-from sloth.model.limits import VARIABLE, factor, with_larger_factor
+from sloth.hints import add_selection_options
+from sloth.model.limits import VARIABLE, get_timeout_factor, with_larger_factor
 from sloth.model.options import Options
 
 COVERS = ("sloth/model/limits.py", "sloth/runtime/command.py")
@@ -21,9 +21,9 @@ def test_invalid_factor_is_refused(sloth, value):
 
 def test_option_wins_over_the_variable_and_ends_with_the_command(sloth, monkeypatch):
     def too_slow(*_args, **_kwargs):
-        raise TooSlow("step/timed-out", f"too slow at {factor():g}", hint=with_larger_factor("sloth up"))
+        raise TooSlow("step/timed-out", f"too slow at {get_timeout_factor():g}", hint=with_larger_factor("sloth up"))
 
-    monkeypatch.setattr("sloth.operations.certificates.actions.known_spec", too_slow)
+    monkeypatch.setattr("sloth.operations.certificates.actions.load_selected_spec", too_slow)
     monkeypatch.setenv(VARIABLE, "7")
     done = sloth("certs", "rotate", "--timeout-factor", "1.5", "--yes")
     assert "too slow at 1.5" in done.output
@@ -48,9 +48,9 @@ def test_factor_changes_no_plan_and_no_stamp(sloth, tmp_path):
     ],
 )
 def test_hint_continues_the_command_with_a_larger_factor(command, hint):
-    assert with_options("sloth up --timeout-factor 6", Options(command=command, timeout_factor="2")) == hint
+    assert add_selection_options("sloth up --timeout-factor 6", Options(command=command, timeout_factor="2")) == hint
 
 
 def test_other_hints_keep_the_option(monkeypatch):
     monkeypatch.delenv(VARIABLE, raising=False)
-    assert with_options("sloth up", Options(timeout_factor="2")) == "sloth up --timeout-factor 2"
+    assert add_selection_options("sloth up", Options(timeout_factor="2")) == "sloth up --timeout-factor 2"

@@ -161,5 +161,5 @@ def test_steps_have_the_durations_that_the_node_reports(collector, monkeypatch):
 
 def test_shell_reports_how_long_a_step_took():
     steps = [Ask(title="pause", run="sleep 0.2")]
-    done = subprocess.run(["sh"], input=shell.render(steps), capture_output=True, check=True)
-    assert shell.parse(steps, done.stdout)[0].seconds >= 0.18
+    done = subprocess.run(["sh"], input=shell.render_batch(steps), capture_output=True, check=True)
+    assert shell.parse_batch_output(steps, done.stdout)[0].seconds >= 0.18

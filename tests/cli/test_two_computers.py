@@ -12,15 +12,15 @@ from sloth.cluster import unrecorded_nodes
 from sloth.errors import StateError
 from sloth.model.phase import Each
 from sloth.model.record import Record
-from sloth.model.step import Put, once
+from sloth.model.step import Put, script_from_steps
 from sloth.operations.nodes.action_exec import EXEC
 from sloth.phases.looks import connect_phases
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
 from sloth.runtime.sync import node_lock
 from sloth.runtime.sync.catch_up import describe_divergence
-from sloth.runtime.sync.packing import unpack
-from sloth.state.places import state_at
+from sloth.runtime.sync.packing import unpack_replica
+from sloth.state.places import open_state_store
 from tests.unit.commands import toy, toy_state
 
 COVERS = (
@@ -61,7 +61,7 @@ class Computer:
 
     @property
     def record(self):
-        return state_at("", self.home, load(self.options).spec.name).load()
+        return open_state_store("", self.home, load(self.options).spec.name).load()
 
 
 @pytest.fixture
@@ -79,7 +79,7 @@ def describe(world):
 
 
 def read_copy(world, node):
-    return unpack((toy_state.folder_of(world.host(node)) / "state").read_text().splitlines()[-1], node).record
+    return unpack_replica((toy_state.folder_of(world.host(node)) / "state").read_text().splitlines()[-1], node).record
 
 
 def write_file(context, path):
@@ -87,7 +87,7 @@ def write_file(context, path):
         title = "Write"
 
         def run(self, cluster):
-            yield Each(title=self.title, scripts={"work-1": once(Put(path=path, content=""))})
+            yield Each(title=self.title, scripts={"work-1": script_from_steps(Put(path=path, content=""))})
             return cluster
 
     context.run([*connect_phases(context.tools), Write()], context.cluster(as_recorded=True))
@@ -256,7 +256,7 @@ def test_cluster_of_an_earlier_release_gets_the_copy_and_nothing_else(world, tea
     laptop.must("up")
     assert describe(world) == before
     files = toy_state.folder_of(world.host("cp-1")) / f"files.{read_copy(world, 'cp-1').applied_files}"
-    assert unpack(files.read_text(), "cp-1").files["sloth.yaml"] == world.spec.read_bytes()
+    assert unpack_replica(files.read_text(), "cp-1").files["sloth.yaml"] == world.spec.read_bytes()
     assert "stores a state replica" not in laptop.must("plan").output
 
 

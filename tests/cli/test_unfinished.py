@@ -7,7 +7,7 @@ from itertools import combinations
 import pytest
 import typer.main
 
-from sloth.backup.record import Restoring, with_restoring
+from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
 from sloth.backup.volumes import KeptVolume, with_kept_volume
 from sloth.cli.main import app
 from sloth.errors import SlothError, UsageError
@@ -17,7 +17,7 @@ from sloth.model.updates import UpdateProgress
 from sloth.model.volume import VolumeCopy
 from sloth.operations.backup.action_schedule import _SCHEDULE
 from sloth.operations.recover.actions import _SELF_HEALING
-from sloth.phases.unfinished import find_blocker, pass_gate
+from sloth.phases.unfinished import find_blocker, refuse_if_blocked
 from sloth.runtime import context
 from sloth.runtime.spec import load
 from tests.command_needs import declared
@@ -36,7 +36,9 @@ KEY = Secret("{}", known=False)
 COPY = VolumeCopy(volume="pvc-1", claim="shop/db", node="work-1", path="/opt/db", file="f", size=1, sha256="0", taken=1)
 KEPT = KeptVolume(copy=COPY, key=KEY, place="here")
 STATES = {
-    "restore": lambda record: with_restoring(record, Restoring(name="cp-1", begun=1, node="cp-1", survivor=True)),
+    "restore": lambda record: with_unfinished_restore(
+        record, UnfinishedRestore(name="cp-1", begun=1, node="cp-1", survivor=True)
+    ),
     "leaving": lambda record: with_kept_volume(record, KEPT).with_node("work-1", leaving=True),
     "deleted": lambda record: with_kept_volume(record, KEPT).without_node("work-1"),
     "ca": lambda record: replace(record, authorities=KEY),
@@ -140,7 +142,7 @@ def attempt(sloth, monkeypatch):
         return "" if "the gate was passed" in output else output
 
     assert sloth("up").exit_code == 0
-    monkeypatch.setattr(context, "deliver_versions", stop)
+    monkeypatch.setattr(context, "prepare_deliveries", stop)
     yield run
     sloth("--version")  # or the fixture `sloth` would type the last hint
 
@@ -175,5 +177,5 @@ def test_unknown_operation_is_refused_and_no_two_states_block_each_other(world, 
         record = reduce(lambda record, state: STATES[state](record), states, healthy)
         world.state.save(replace(record, revision=world.state.load().revision))
         with pytest.raises(SlothError) as refusal:
-            pass_gate(spec, record, Command("new").gate)
+            refuse_if_blocked(spec, record, Command("new").gate)
         assert not attempt(f"{refusal.value.hint.removeprefix('sloth ')} --yes"), states

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.backup.catalogue import mark_mounted
+from sloth.backup.catalogue import mark_location_if_mounted
 from sloth.backup.names import MARK
-from sloth.backup.places import FolderPlace
-from sloth.backup.record import with_place
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.record import with_backup_location
 from sloth.errors import StateError
 from sloth.model.record import Record
 from sloth.model.step import Put
@@ -97,13 +97,13 @@ def test_each_distribution_tells_what_a_kubelet_setting_restarts(name, unit):
 
 
 def test_a_missing_backup_folder_is_created_only_on_a_mounted_disk_that_never_had_it(tmp_path, monkeypatch):
-    place, record = FolderPlace(tmp_path / "demo"), Record(cluster="demo")
-    mark_mounted(place, "demo", record)
+    place, record = DirectoryLocation(tmp_path / "demo"), Record(cluster="demo")
+    mark_location_if_mounted(place, "demo", record)
     monkeypatch.setattr(Path, "is_mount", lambda path: path == tmp_path)
     with pytest.raises(StateError):
-        mark_mounted(place, "demo", with_place(record, place.address))
+        mark_location_if_mounted(place, "demo", with_backup_location(record, place.address))
     assert not place.folder.exists()
-    mark_mounted(place, "demo", record)
+    mark_location_if_mounted(place, "demo", record)
     assert place.read(MARK)
 
 

@@ -11,7 +11,7 @@ import typer
 
 from sloth import errors
 from sloth.cli.main import app
-from sloth.cluster.plan_action import CHANGES
+from sloth.cluster.plan_action import EXIT_CODE_CHANGES
 from sloth.errors import CredentialsError, MachinesError, SlothError
 from sloth.model.node import Login
 from sloth.model.options import Options, Outcome
@@ -221,7 +221,7 @@ def test_every_verb_fails_in_json_too(world, envelope, words):
 
 
 def test_up_counts_the_changes_that_it_does_not_name(world, sloth, monkeypatch):
-    monkeypatch.setattr("sloth.cluster.change.view._NAMED", 1)
+    monkeypatch.setattr("sloth.cluster.change.view._MAX_LISTED_CHANGES", 1)
     sloth("up")
     for host in world.living().values():
         host.write("/etc/toy.conf", "edited")
@@ -306,7 +306,7 @@ def a_ctrl_c(world, patch):
 
 
 def a_ctrl_c_before_the_run(_world, patch):
-    patch.setattr("sloth.runtime.artifacts.fetch", raising(KeyboardInterrupt()))
+    patch.setattr("sloth.runtime.artifacts.fetch_artifacts", raising(KeyboardInterrupt()))
 
 
 def no_spec(world, _patch):
@@ -365,10 +365,10 @@ def test_the_documented_exit_codes_are_those_of_the_errors():
     documented = {int(code) for code in re.findall(r"^\| (\d+) \|", text, re.M)}
     kinds = [kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, SlothError)]
     can_i_denied = 1
-    told = {can_i_denied, CHANGES, Severity.WARNING.exit, Severity.UNKNOWN.exit}  # results, not failures
+    told = {can_i_denied, EXIT_CODE_CHANGES, Severity.WARNING.exit, Severity.UNKNOWN.exit}  # results, not failures
     assert documented - told == {0} | {kind.exit for kind in kinds} - {Severity.WARNING.exit}  # NotWorking shares it
     assert documented - told == {0} | {code for code, _ in CODES.values()}
-    assert CHANGES in documented  # of `plan --exit-code`: no failure
+    assert EXIT_CODE_CHANGES in documented  # of `plan --exit-code`: no failure
 
 
 def test_down_asks_and_without_a_terminal_that_is_no(world, sloth, envelope):

@@ -10,7 +10,7 @@ import pytest
 import sloth as package
 from sloth.cli.kube.command import run as run_kube
 from sloth.cli.scope import choose_cluster
-from sloth.config.secret_files import with_secret_files
+from sloth.config.secret_files import resolve_secret_files
 from sloth.config.tree import Mark, build_tree
 from sloth.model.options import Options
 from sloth.runtime.prompts import TerminalUser
@@ -85,7 +85,7 @@ def test_relative_paths_start_at_the_spec(world):
 
     Path("a/b").mkdir(parents=True)
     enter(world.directory / "below")
-    located = with_secret_files(build_tree(build("a/b"), Mark("spec", 1, 1)), world.directory, pytest.fail)
+    located = resolve_secret_files(build_tree(build("a/b"), Mark("spec", 1, 1)), world.directory, pytest.fail)
     assert located.plain() == build(f"{world.directory}/a/b")
 
 

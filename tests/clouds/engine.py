@@ -15,11 +15,11 @@ from sloth.model.cloud import CloudPlan
 from sloth.model.secret import Secret
 from sloth.pulumi import stack as adapter
 from sloth.pulumi.command import Command
-from sloth.pulumi.front import prepare_front
-from sloth.pulumi.tool import pinned, version_of
+from sloth.pulumi.front import prepare_plugin_proxy
+from sloth.pulumi.tool import get_pinned_cli_path, read_cli_version
 from tests.clouds.fakes.base import Fake
 
-TOOL = Path(os.environ.get("SLOTH_PULUMI") or pinned(cache_dir()))  # tests/runner/services.py puts it there
+TOOL = Path(os.environ.get("SLOTH_PULUMI") or get_pinned_cli_path(cache_dir()))  # tests/runner/services.py puts it there
 
 
 PROJECT, STACK = "fakes", "servers"
@@ -33,7 +33,7 @@ class Engine:
         self._folder = folder
         for name in ("home", "state", "work"):
             (folder / name).mkdir()
-        self._plugin = {"PULUMI_DEBUG_PROVIDERS": provider, **prepare_front(cloud, folder / "home", provider)}
+        self._plugin = {"PULUMI_DEBUG_PROVIDERS": provider, **prepare_plugin_proxy(cloud, folder / "home", provider)}
         if cloud.has_direct_resources():
             self._plugin |= {credential.variable: "valid" for credential in cloud.credentials}
         self._env = {
@@ -57,14 +57,14 @@ class Engine:
 
     def take_over(self, ids: Mapping[tuple[str, str], str]) -> None:
         """Have the state know resources that exist, as sloth's adapter does it: (type token, logical name) -> id."""
-        adapter.EngineStack(self.adapter(), STACK).take_over(self._cloud, ids)
+        adapter.PulumiStack(self.adapter(), STACK).take_over(self._cloud, ids)
 
     def adapter(self) -> adapter.Engine:
         """sloth's own adapter over the same files."""
         return adapter.Engine(
             cloud=self._cloud.name,
             project=PROJECT,
-            command=Command(str(TOOL), version_of(str(TOOL)), {}),
+            command=Command(str(TOOL), read_cli_version(str(TOOL)), {}),
             home=self._folder / "home",
             work=self._folder / "work",
             backend=self._env["PULUMI_BACKEND_URL"],

@@ -10,7 +10,7 @@ from sloth.model.cloud import CloudPlan, ServerPlan, Volume
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, OpenPort, PoolSpec, Role
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 
 NAMES = ("single", "ha", "pools", "private", "balanced")
 USER_DATA = "#cloud-config\nusers: [{name: sloth}]\n"
@@ -19,7 +19,7 @@ KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIE9zVbK2cW5aLJ0Q3mZ4oF0m7d7n3y0dYbB0b
 
 def with_new_ssh_key(record: Record) -> Record:
     """Return the record as `sloth certs rotate --ssh-key` leaves it."""
-    pair = new_pair("sloth")
+    pair = generate_key_pair("sloth")
     retired = (*record.ssh_retired_public, record.ssh_public_key)
     return replace(record, ssh_key=pair.private, ssh_public_key=pair.public, ssh_retired_public=retired)
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import catalogue_request, choose
+from sloth.clouds.choose import catalogue_request, choose_placements
 from sloth.model.spec import ClusterSpec, PoolSpec
 from tests.clouds import fakes, specs
 from tests.clouds.graph import asked, graph
@@ -30,7 +30,7 @@ def placed(cloud, **options):
     spec = spec_of(cloud, cloud.example["size"], ARM[cloud.name][0], **options)
     pinned = {cloud.default_image: PINNED[cloud.name]}
     offer = asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec, pinned)))
-    return choose(cloud, spec, offer, ["p0-1", "p1-1"], {}, pinned=pinned)
+    return choose_placements(cloud, spec, offer, ["p0-1", "p1-1"], {}, pinned=pinned)
 
 
 @pytest.mark.parametrize("name", ARM)

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import catalogue_request, choose
+from sloth.clouds.choose import catalogue_request, choose_placements
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
-from sloth.model.ownership import Evidence, sort_owners
+from sloth.model.ownership import Evidence, classify_by_owner
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec, KubernetesSpec, PoolSpec
 from tests.clouds import fakes, specs
@@ -258,7 +258,7 @@ def test_aws_counts_spot_instances_and_others_apart_and_only_families_of_the_quo
     fake.limit, fake.spot_limit = on_demand, spot
     offer = asked(AWS, lambda: AWS.catalogue(made, catalogue_request(AWS, made)), fake)
     nodes = [f"{pool.name}-{number}" for pool in pools for number in range(1, pool.count + 1)]
-    _, problems = choose(AWS, made, offer, nodes, {})
+    _, problems = choose_placements(AWS, made, offer, nodes, {})
     assert codes(problems) == ["cloud/quota"] * len(refused)
     assert all(words in problem.summary for words, problem in zip(refused, problems, strict=True))
 
@@ -285,5 +285,5 @@ def test_a_controllers_balancer_in_the_clusters_vpc_is_the_clusters_and_shows_it
     subnet = fake.create(aws.SUBNET, "subnet", {"vpcId": vpc.id, "cidrBlock": "10.120.0.0/24", "availabilityZone": aws.ZONES[0]})
     inputs = {"subnets": [subnet.id], "tags": {"elbv2.k8s.aws/cluster": "shop"}, "enableDeletionProtection": protected}
     balancer = fake.create(aws.BALANCER, "service", inputs)
-    owners = sort_owners(asked(AWS, lambda: AWS.survey(ClusterSpec(name="shop")), fake), Evidence(cluster_id="a"))
+    owners = classify_by_owner(asked(AWS, lambda: AWS.survey(ClusterSpec(name="shop")), fake), Evidence(cluster_id="a"))
     assert {item.id: bool(item.protection) for item in owners.deletable}[balancer.id] == protected

@@ -8,7 +8,7 @@ from types import SimpleNamespace as Some
 import pytest
 
 from sloth.api import Addition, LiveResource, LiveStack, Volume
-from sloth.pulumi.additions import find_attached
+from sloth.pulumi.additions import find_added_attachments
 from tests.clouds import fakes, specs
 from tests.clouds.graph import asked, graph
 from tests.clouds.plugins import CLOUDS
@@ -62,7 +62,7 @@ def test_a_policy_counts_as_added_unless_the_stack_has_or_plans_it():
     role = Some(name="role", token="aws:Role", id="nodes", live=policies)
     own = Some(name="own", token="aws:RolePolicy", id="nodes:own", live={"role": "nodes", "name": "own"})
     planned = Some(action="create", token="aws:RolePolicyAttachment", inputs={"role": "nodes", "policyArn": "planned"})
-    added = find_attached(CLOUDS["aws"].drift_rules(), Some(readings={"a": role, "b": own}, changes={"c": planned}))
+    added = find_added_attachments(CLOUDS["aws"].drift_rules(), Some(readings={"a": role, "b": own}, changes={"c": planned}))
     assert [item.name for item in added] == ["admin of role nodes", "extra of role nodes"]
 
 

@@ -11,9 +11,9 @@ import pytest
 
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, OpenPort
-from sloth.pulumi.program import Answers, program
-from sloth.pulumi.settle import Word
-from sloth.pulumi.stack import camel
+from sloth.pulumi.program import Answers, build_stack_program
+from sloth.pulumi.settle import SplittableText
+from sloth.pulumi.stack import to_camel_case
 from tests.clouds import fakes, sdk, specs
 from tests.clouds.graph import SECRET, _Monitor, _run, asked, graph
 from tests.clouds.plugins import CLOUDS
@@ -242,19 +242,19 @@ def test_whose_the_credentials_are(name, variable, value, account, monkeypatch):
 def test_only_servers_that_are_off_are_told_to_run(name):
     """Of the others nothing is said, nor does it matter what was said before."""
     cloud, monitor = CLOUDS[name], _Monitor(fakes.functions(name), show_secrets=False)
-    _run(program(cloud, specs.plan(cloud, "ha"), Answers(), off={"work-1"}), {}, monitor)
+    _run(build_stack_program(cloud, specs.plan(cloud, "ha"), Answers(), off={"work-1"}), {}, monitor)
     (kind, (field, on, _)), *_ = cloud.starts.items()
     servers = {key.split(" ")[1]: made for key, made in monitor.seen.items() if key.split(" ")[0] == kind}
-    assert servers["work-1"]["inputs"][camel(field)] == on
-    assert camel(field) not in servers["work-1"]["ignoreChanges"]
+    assert servers["work-1"]["inputs"][to_camel_case(field)] == on
+    assert to_camel_case(field) not in servers["work-1"]["ignoreChanges"]
     for node in ("control-1", "work-2"):
-        assert camel(field) not in servers[node]["inputs"]
-        assert camel(field) in servers[node]["ignoreChanges"]
+        assert to_camel_case(field) not in servers[node]["inputs"]
+        assert to_camel_case(field) in servers[node]["ignoreChanges"]
 
 
 @pytest.mark.parametrize("name", CLOUDS)
 def test_every_cloud_says_how_a_server_is_switched_on(name):
-    command = CLOUDS[name].power_on.format(id=Word("projects/p/zones/z/instances/shop-work-1"), region="r")
+    command = CLOUDS[name].power_on.format(id=SplittableText("projects/p/zones/z/instances/shop-work-1"), region="r")
     assert "shop-work-1" in command
     assert "{" not in command
 

@@ -6,7 +6,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from sloth.clouds.choose import catalogue_request, choose
+from sloth.clouds.choose import catalogue_request, choose_placements
 from sloth.config.load import load
 from tests.clouds import fakes
 from tests.clouds.graph import asked
@@ -30,7 +30,7 @@ def place(name, *, retired=(), pinned=None, **options):
         )
         spec = load([file]).spec
     offer = asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec, pinned)), fake)
-    placements, problems = choose(cloud, spec, offer, ["work-1"], {}, pinned=pinned)
+    placements, problems = choose_placements(cloud, spec, offer, ["work-1"], {}, pinned=pinned)
     (result,) = [*placements.values(), *problems]
     return result
 

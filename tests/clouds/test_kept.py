@@ -10,10 +10,10 @@ from types import SimpleNamespace as Some
 import pytest
 from pulumi import _types
 
-from sloth.clouds.owning import collect_marks
+from sloth.clouds.owning import collect_ownership_marks
 from sloth.model.cloud_drift import Marks
-from sloth.pulumi.drift import Policy, find_tolerated
-from sloth.pulumi.events import Change, Reading, Report
+from sloth.pulumi.drift import Policy, find_tolerated_drift
+from sloth.pulumi.events import Change, Report, ResourceReading
 from sloth.pulumi.kept import DERIVED_TAGS
 from tests.clouds import fakes, sdk, specs, strict
 from tests.clouds.fakes.wire import at, with_value
@@ -30,7 +30,7 @@ def declare(name: str) -> tuple[list, dict[str, Marks]]:
     marks: dict[str, Marks] = {}
 
     def collecting(part, *arguments):
-        collect_marks(marks)
+        collect_ownership_marks(marks)
         return part(*arguments)
 
     if name in samples.SERVICES:
@@ -77,10 +77,12 @@ def test_what_the_program_leaves_out_is_kept_and_no_drift(name, action):
             if next(at(item.inputs, path), None) is not None or path in mark.needed or is_derived:
                 continue
             live = with_value(item.inputs, path, "set by hand")
-            reading = Reading(token=item.token, name=item.name, id="1", live=live, stored=item.inputs, declared=item.inputs)
+            reading = ResourceReading(
+                token=item.token, name=item.name, id="1", live=live, stored=item.inputs, declared=item.inputs
+            )
             change = Change(token=item.token, name=item.name, action=action, causes=(path,))
             report = Report(changes={"it": change}, readings={"it": reading})
-            tolerated = find_tolerated(report, Policy(marks=marks, fluid=()))
+            tolerated = find_tolerated_drift(report, Policy(marks=marks, fluid=()))
             assert tolerated.covers(change) and not tolerated.reported, f"{item.name}: {path}"
             tried += 1
     assert tried
@@ -105,7 +107,7 @@ def test_what_would_let_somebody_in_is_restored(name, resource, path, value):
     items, marks = declare(name)
     item = next(item for item in items if item.token.endswith(resource))
     live = with_value(item.inputs, path, value)
-    reading = Reading(token=item.token, name=item.name, id="1", live=live, stored=item.inputs, declared=item.inputs)
+    reading = ResourceReading(token=item.token, name=item.name, id="1", live=live, stored=item.inputs, declared=item.inputs)
     change = Change(token=item.token, name=item.name, action="update", causes=(path,))
     policy = Policy(marks=marks, protected=[item.name] if resource == ":Instance" else ())
-    assert not find_tolerated(Report(changes={"it": change}, readings={"it": reading}), policy)
+    assert not find_tolerated_drift(Report(changes={"it": change}, readings={"it": reading}), policy)

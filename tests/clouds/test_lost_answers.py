@@ -13,9 +13,9 @@ from itertools import islice
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.pulumi.questions import ask
-from sloth.pulumi.settle import Task, settle
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.questions import query_cloud
+from sloth.pulumi.settle import Task, apply_stack_plan
+from sloth.pulumi.stack import PulumiStack
 from tests.clouds import fakes
 from tests.clouds.engine import STACK, Engine
 from tests.clouds.graph import graph
@@ -41,11 +41,11 @@ def test_nothing_is_made_twice_whatever_answer_is_lost(name, tmp_path):
     first = {token: part for token, part in reversed(parts) if token in meant}
     fake.faults.lost = set(first.values())
     with fake.serve() as provider:
-        stack = EngineStack(Engine(tmp_path, cloud, provider).adapter(), STACK)
+        stack = PulumiStack(Engine(tmp_path, cloud, provider).adapter(), STACK)
 
         def run():
-            found = ask(stack.engine, lambda: cloud.survey(spec))
-            return settle(Task(cloud=cloud, stack=stack, plan=plan, found=found))[0]
+            found = query_cloud(stack.engine, lambda: cloud.survey(spec))
+            return apply_stack_plan(Task(cloud=cloud, stack=stack, plan=plan, found=found))[0]
 
         failures = [*islice(iter(lambda: _failure(run), None), RUNS)]
         assert failures and len(failures) < RUNS, failures[-1:]

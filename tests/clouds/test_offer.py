@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.runtime.cloud_engine import query_offer
+from sloth.runtime.cloud_engine import query_catalogue
 from tests.clouds.engine import TOOL
 from tests.clouds.fakes.hcloud import Fake
 from tests.clouds.plugins import CLOUDS
@@ -28,7 +28,7 @@ def attached(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Path]:
 
 def test_what_the_account_can_have(attached: Path) -> None:
     pool = PoolSpec(name="work", role="worker", provider="hcloud", count=1, options={"size": "cx33", "location": "fsn1"})
-    found = query_offer(CLOUDS["hcloud"], ClusterSpec(name="demo", pools=(pool,)))
+    found = query_catalogue(CLOUDS["hcloud"], ClusterSpec(name="demo", pools=(pool,)))
     assert "fsn1" in found.locations
     assert found.sizes["cx33"].cpus == 4
     assert found.prices.quote("cx33", "fsn1") == {"price": 8, "currency": "EUR"}
@@ -37,5 +37,5 @@ def test_what_the_account_can_have(attached: Path) -> None:
 
 
 def test_without_a_spec_the_example_is_asked_about(attached: Path) -> None:
-    assert CLOUDS["hcloud"].example["size"] in query_offer(CLOUDS["hcloud"], ClusterSpec(name="providers")).sizes
+    assert CLOUDS["hcloud"].example["size"] in query_catalogue(CLOUDS["hcloud"], ClusterSpec(name="providers")).sizes
     assert list(attached.iterdir()) == []

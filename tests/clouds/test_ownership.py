@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.ownership import Deletion, Evidence, sort_owners
+from sloth.model.ownership import Deletion, Evidence, classify_by_owner
 from sloth.model.spec import KubernetesSpec
 from tests.clouds import fakes, specs, strict
 from tests.clouds.plugins import CLOUDS
@@ -33,7 +33,7 @@ def cluster(request):
 def test_the_record_or_force_proves_all_of_the_cluster_and_nothing_else(cluster, lost):
     nodes, found, strangers = cluster
     evidence = Evidence(deletion=Deletion(by_name=True)) if lost else Evidence(cluster_id=ID, reserved=True, nodes=nodes)
-    owners = sort_owners(found, evidence)
+    owners = classify_by_owner(found, evidence)
     assert list(owners.ours) == [item for item in found if item.id not in strangers]
     assert {item.node: item.cluster_id for item in owners.ours if item.kind == "server"} == dict.fromkeys(nodes, ID)
 
@@ -41,7 +41,7 @@ def test_the_record_or_force_proves_all_of_the_cluster_and_nothing_else(cluster,
 @pytest.mark.parametrize("reserved", [False, True])
 def test_another_record_of_the_same_name_proves_nothing(cluster, reserved):
     nodes, found, _ = cluster
-    owners = sort_owners(found, Evidence(cluster_id="f" * 16, reserved=reserved, predates_id=True, nodes=nodes))
+    owners = classify_by_owner(found, Evidence(cluster_id="f" * 16, reserved=reserved, predates_id=True, nodes=nodes))
     assert owners.ours == ()
     assert owners.name_is_taken
 

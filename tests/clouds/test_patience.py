@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from sloth import registry
-from sloth.pulumi.faults import classify
+from sloth.pulumi.faults import classify_error_text
 
 PASSING = [
     # hetznercloud/hcloud-go, error.go: another action is running; client_handler_retry.go tries again after conflicts only
@@ -37,6 +37,6 @@ PASSING = [
 
 @pytest.mark.parametrize(("name", "text"), PASSING)
 def test_what_passes_by_itself_is_tried_again(name, text):
-    fault = classify(text, registry.provider(name).faults)
+    fault = classify_error_text(text, registry.provider(name).faults)
     assert fault is not None
     assert fault.kind == "in-use"

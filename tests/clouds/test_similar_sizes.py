@@ -8,7 +8,7 @@ from sloth import registry
 from sloth.clouds.choose import catalogue_request
 from sloth.clouds.images import Images
 from sloth.clouds.places import ADVICE
-from sloth.clouds.refusals import Choice, with_refused
+from sloth.clouds.refusals import Choice, with_refused_choices
 from sloth.model.cloud import PriceList, Size
 from sloth.model.record import Record
 from sloth.pulumi import placing
@@ -40,7 +40,7 @@ def test_only_a_size_that_the_cloud_lists_there_is_advised(monkeypatch, name, pr
         monkeypatch.setitem(aws.TYPES, size, aws.TYPES["m7i.large"])
     monkeypatch.setitem(gcp.TYPES, "n2-standard-2", gcp.TYPES["e2-standard-2"])
     cloud = registry.provider(name)
-    monkeypatch.setattr(placing, "ask", lambda engine, question: asked(cloud, question))
+    monkeypatch.setattr(placing, "query_cloud", lambda engine, question: asked(cloud, question))
     spec = spec_of(cloud, cloud.example["size"])
     placements = placing.place_nodes(
         ["p0-1"],
@@ -48,7 +48,9 @@ def test_only_a_size_that_the_cloud_lists_there_is_advised(monkeypatch, name, pr
         {},
         images=Images(cloud, spec, {}),
         catalogue=asked(cloud, lambda: cloud.catalogue(spec, catalogue_request(cloud, spec))),
-        record=with_refused(Record(cluster="shop"), name, [Choice("p0", cloud.example["size"], cloud.example["location"])]),
+        record=with_refused_choices(
+            Record(cluster="shop"), name, [Choice("p0", cloud.example["size"], cloud.example["location"])]
+        ),
         engine=SimpleNamespace(cloud=name, find_prices=find_prices),
     )
     assert placements["p0-1"].get(ADVICE, "").partition(" to ")[2] == advised

@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from sloth import registry
-from sloth.pulumi.faults import classify
+from sloth.pulumi.faults import classify_error_text
 from tests.clouds import strict
 from tests.clouds.fakes.vultr import INSTANCE, VPC
 from tests.clouds.fakes.vultr_api import REMOVED
@@ -20,7 +20,7 @@ BAD_GATEWAY = (502, "<html>Bad Gateway</html>")
 
 
 def kind_of(error):
-    fault = classify(str(error), registry.provider("vultr").faults)
+    fault = classify_error_text(str(error), registry.provider("vultr").faults)
     return fault.kind if fault else "failed"
 
 

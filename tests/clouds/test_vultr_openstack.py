@@ -307,12 +307,12 @@ def test_openstack_takes_an_entry_of_clouds_yaml(monkeypatch):
 @pytest.mark.parametrize("name", NAMES)
 def test_refusals_are_understood(name):
     """The texts of the fake are the cloud's own, as far as its sources tell them."""
-    from sloth.pulumi.faults import classify
+    from sloth.pulumi.faults import classify_error_text
 
     fake, own = fakes.find(name), registry.provider(name).faults
     words = {"size": "m", "location": "l", "what": "Port a", "by": "Instance b", "seconds": 1}
     conflicts = ("conflict",) if name == "openstack" else ()  # names at Vultr need not differ
     for kind in ("credentials", "quota", "capacity", "rate-limit", "in-use", "not-found", *conflicts):
-        fault = classify(fake.texts[kind].format(**words), own)
+        fault = classify_error_text(fake.texts[kind].format(**words), own)
         assert fault is not None, kind
         assert fault.kind == kind, fake.texts[kind]

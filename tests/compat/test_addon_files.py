@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.ensure import ensure
-from sloth.artifacts.entries import load
+from sloth.artifacts.ensure import ensure_artifacts
+from sloth.artifacts.entries import parse_index
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.lock import read_lock
 from sloth.artifacts.store import Store
 from sloth.catalogue.choice import chosen, with_defaults
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.errors import StateError
 from sloth.model.artifact import Delivery
 from sloth.model.record import Record
@@ -44,7 +44,7 @@ VERSIONS = [(name, version) for name, versions in RELEASED.items() for version i
 
 
 def files(name, version):
-    return [need for need in addon(name).needs(addon(name).exactly(version)) if need.kind == "file"]
+    return [need for need in load_addon(name).needs(load_addon(name).exactly(version)) if need.kind == "file"]
 
 
 class Old:
@@ -53,7 +53,7 @@ class Old:
     def __init__(self, folder, origin):
         self.folder, self.lock, self.mirror, self.events = folder, folder / "sloth.lock", folder / "mirror", []
         shutil.copy(SAMPLES / f"{origin}.lock", self.lock)
-        self.pins = load(self.lock.read_text())
+        self.pins = parse_index(self.lock.read_text())
         for each in self.pins:
             (self.mirror / each.file).parent.mkdir(parents=True)
             shutil.copy(SAMPLES / ("chart.json" if each.name.endswith("-chart") else "objects.json"), self.mirror / each.file)
@@ -61,7 +61,7 @@ class Old:
 
     def ensure(self, needs, **more):
         where = {"cache": self.folder / "cache", "source_dirs": self.folder, "lock_path": self.lock}
-        return ensure(needs, source="auto", emit=self.events.append, **where, **more)
+        return ensure_artifacts(needs, source="auto", emit=self.events.append, **where, **more)
 
 
 @pytest.fixture(params=["upstream", "source"])

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from sloth.model.round_state import read_newest
-from sloth.runtime.sync.packing import unpack
+from sloth.model.round_state import parse_newest_state
+from sloth.runtime.sync.packing import unpack_replica
 from sloth.state.pointer import read_pointer
 from tests.compat.conftest import RELEASES
 from tests.compat.test_further_fields import open_record  # noqa: F401
@@ -21,7 +21,7 @@ def release(request):
 
 
 def test_the_replica_on_a_node_has_the_state(free):
-    replica = unpack((folder_of(free.host("cp-1")) / "state").read_text().splitlines()[-1], "cp-1").record
+    replica = unpack_replica((folder_of(free.host("cp-1")) / "state").read_text().splitlines()[-1], "cp-1").record
     local = free.state.load()
     assert replica.history.ids
     for field in ("cluster_id", "history", "leases", "document", "applied_files"):
@@ -39,7 +39,7 @@ def test_maintenance_keeps_its_keys_and_stays_halted(release, open_record):  # n
     record = open_record("other-fields")
     assert record.round_key.reveal() == "sample-round-key" and record.node("cp-1").round_version in ("0.3.0", "0.4.0")
     text = (release / "stored/round.json").read_text()
-    state = read_newest([text])
+    state = parse_newest_state([text])
     assert state.halted_node == "work-1" and within(json.loads(text), json.loads(state.as_json()))
 
 

@@ -5,8 +5,8 @@ import shutil
 import pytest
 
 from sloth.artifacts.lock import read_lock
-from sloth.backup.manifest import split
-from sloth.model.originals import Originals, read_originals
+from sloth.backup.manifest import split_signature
+from sloth.model.originals import CreatedResources, read_created_resources
 from sloth.pulumi import doubts
 from sloth.state.in_files import StateFile
 from sloth.state.passphrase import passphrase
@@ -60,7 +60,7 @@ def test_a_killed_upgrade_keeps_its_target_and_components(open_record):
 def test_ids_originals_and_pending_set_up(open_record):
     record = open_record("other-fields")
     assert record.cluster_id and record.predates_id
-    assert read_originals(record, "hcloud") == Originals.of(["work-1"], [(SERVER, "42")])
+    assert read_created_resources(record, "hcloud") == CreatedResources.of(["work-1"], [(SERVER, "42")])
     assert not record.node("work-1").is_complete
     assert [value.reveal() for value in record.host_values.values()] == ["sample-agent-token"]
 
@@ -70,12 +70,12 @@ def test_the_lock_pins_components(release):
 
 
 def test_unproven_resources_stay_so(release):
-    assert doubts.load(release / "stored/engine", "sample-id") == {(SERVER, "43")}
+    assert doubts.load_unproven_keys(release / "stored/engine", "sample-id") == {(SERVER, "43")}
 
 
 def test_a_backup_tells_how_its_volumes_were_copied(release):
     [file] = (release / "stored/backup-with-volume").glob("*Z.json")
-    manifest = split(file.read_bytes()).manifest
+    manifest = split_signature(file.read_bytes()).manifest
     assert (manifest.volume_scope, manifest.volume_methods) == ("spec", {"default/orders": "command"})
     assert list(manifest.volume_problems) == ["default/orders"]
 

@@ -11,7 +11,7 @@ from sloth.artifacts.lock import read_lock
 from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.store import Stored
 from sloth.model.artifact import Artifact
-from sloth.state.owner import this_process
+from sloth.state.owner import make_current_owner
 from tests.compat.conftest import RELEASES
 from tests.compat.stores import cluster_with
 
@@ -74,7 +74,7 @@ def test_a_member_that_left_a_set_is_still_deleted(free, server, sloth):
 def test_the_lock_of_a_run_that_goes_on(free, sloth, change):
     """On another machine, where only the heartbeat shows that it is alive."""
     lock = free.directory / "data/clusters/shop/lock"
-    lock.write_text(json.dumps(change(json.loads(replace(this_process("up"), host="elsewhere").as_json()))))
+    lock.write_text(json.dumps(change(json.loads(replace(make_current_owner("up"), host="elsewhere").as_json()))))
     refused = sloth("up", "--yes", "--output", "json")
     assert [error["code"] for error in json.loads(refused.stdout)["errors"]] == ["state/locked"]
     assert lock.exists()

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.backup.inventory import Inventory
 from sloth.backup.lineage import read_lineages
-from sloth.backup.places import FolderPlace
+from sloth.backup.places import DirectoryLocation
 from sloth.state.in_files import StateFile
 from sloth.state.passphrase import passphrase
 from tests.compat.conftest import RELEASES
@@ -27,7 +27,7 @@ def test_an_export_gives_a_new_machine_the_spec_the_lineage_and_the_inventory(re
 
     record = StateFile(data, "shop", lambda: passphrase(data)).load()
     folder = shutil.copytree(samples / "place", tmp_path / "place")
-    place, restored = FolderPlace(folder), min(folder.glob("*Z.json"))
+    place, restored = DirectoryLocation(folder), min(folder.glob("*Z.json"))
     lineages = read_lineages(place, "shop", record, place.names())
     assert lineages.current.source == restored.stem and not lineages.unreadable
 

@@ -4,7 +4,7 @@ import json
 import shlex
 from pathlib import Path
 
-from sloth.engine.plan_data import read_plan, write_plan
+from sloth.engine.plan_data import parse_plan, serialize_plan
 
 COVERS = ("sloth/cluster/plan_file.py", "sloth/engine/plan_data.py")
 
@@ -25,5 +25,5 @@ def test_plan_is_refused_and_its_hint_saves_one_that_is_applied(free, sloth):
 def test_typed_plan_loses_nothing_of_a_stored_one(release):
     """The web UI stores the same JSON with each run, and shows the runs of earlier releases."""
     saved = json.loads((release / "stored" / OLD).read_bytes())["plan"]
-    written = write_plan(read_plan(saved))
+    written = serialize_plan(parse_plan(saved))
     assert {key: written[key] for key in saved} == saved

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from sloth.model.record import FIRST_SCHEMA, SCHEMA
-from sloth.runtime.sync.packing import unpack
-from sloth.state.record_json import dump, parse
+from sloth.runtime.sync.packing import unpack_replica
+from sloth.state.record_json import dump_record, parse_record
 from tests import tools
 from tests.compat.conftest import RELEASES, ROOT
 from tests.unit.commands.toy_state import folder_of
@@ -59,7 +59,7 @@ def released(release, checkouts):
 
 
 def read_replica(world):
-    return unpack((folder_of(world.host("cp-1")) / "state").read_text().splitlines()[-1], "cp-1").record
+    return unpack_replica((folder_of(world.host("cp-1")) / "state").read_text().splitlines()[-1], "cp-1").record
 
 
 def assert_refused(done):
@@ -138,7 +138,7 @@ def test_older_data_does_not_lower_the_schema(free, sloth, line):
 def test_a_state_of_the_last_release_is_written_back_unchanged(file):
     """Otherwise each release would take the other's replica for outdated, and replace it."""
     stored = {name: value for name, value in json.loads(file.read_text()).items() if name != "kit"}
-    written = json.loads(dump(parse(json.dumps(stored).encode())))
+    written = json.loads(dump_record(parse_record(json.dumps(stored).encode())))
     for values in (stored, written):  # the simulated distribution records none, so a migration adds them
         values.pop("components", None)
     assert written == stored

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.record import keys_of
-from sloth.backup.stored_file import check_pieces
+from sloth.backup.record import get_current_keys
+from sloth.backup.stored_file import verify_chunks
 from sloth.web.login.store import Store
 from sloth.web.login.users import Users
 from tests.compat.conftest import COMMITS, RELEASES
@@ -48,8 +48,8 @@ def test_a_backup_has_its_volume(free, sloth):
     [backup] = sloth("backup", "list", "--output", "json").data["backups"]
     assert (backup["volumes"], backup["problem"]) == (["default/orders"], "")
     [copy] = place.glob("*volume*")
-    key, stored = keys_of(free.state.load()).key, copy.read_bytes()
-    check_pieces([stored], sha256=hashlib.sha256(stored).hexdigest(), key=key, title=copy.name)
+    key, stored = get_current_keys(free.state.load()).key, copy.read_bytes()
+    verify_chunks([stored], sha256=hashlib.sha256(stored).hexdigest(), key=key, title=copy.name)
     packed = read_copy(copy, key)
     with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
         assert tar.extractfile("./orders.txt").read() == b"three orders"

@@ -8,7 +8,7 @@ import pytest
 
 from sloth.artifacts.lock import read_lock
 from sloth.artifacts.mirror import Mirror
-from sloth.engine.journal import read
+from sloth.engine.journal import read_operation_log
 from sloth.kube import Connection
 from sloth.state.connections import vault_in
 from tests.compat.stores import cluster_with
@@ -71,7 +71,7 @@ def test_the_lock_of_a_run_that_was_killed_on_another_machine(stored, sloth, mon
 
 
 def test_the_journal(free):
-    steps = read(free.directory / "data/clusters/shop/journal.jsonl")
+    steps = read_operation_log(free.directory / "data/clusters/shop/journal.jsonl")
     assert steps
 
 

@@ -95,7 +95,7 @@ def open_cloud(server, patch):
             cloud.spec = loaded.spec
             return cloud
 
-        patch.setattr("sloth.runtime.managed.engine_service", connect)
+        patch.setattr("sloth.runtime.managed.build_managed_service", connect)
         yield cloud
 
 
@@ -108,7 +108,7 @@ def enter_project(folder, server, patch):
         return images | {role: create_base(folder, role) for role in roles}
 
     patch.setattr("sloth.operations.micro.deployment.release.build_images", build)
-    patch.setattr("sloth.operations.micro.images.delivery.ToRegistry.deliver", lambda *_: 0)
+    patch.setattr("sloth.operations.micro.images.delivery.RegistryDelivery.deliver", lambda *_: 0)
     (folder / "kubeconfig").write_text(json.dumps(kubeconfig(server)))
     patch.setenv("KUBECONFIG", str(folder / "kubeconfig"))
     patch.chdir(folder / "shop")

@@ -24,4 +24,4 @@ def test_a_command_that_declares_nothing_gets_the_strictest_gate():
 def test_no_dry_run_fetches_or_reads_secrets():
     previews = [command.as_preview() for command in list_declared() if command.fetches]
     assert previews
-    assert not any(preview.fetches or preview.secrets or preview.reconciles for preview in previews)
+    assert not any(preview.fetches or preview.secrets or preview.reconciles_cluster for preview in previews)

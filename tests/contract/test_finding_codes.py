@@ -9,7 +9,7 @@ from typing import get_args
 import pytest
 from typer.testing import CliRunner
 
-from sloth.cli.explain import explain_field, finding_entries
+from sloth.cli.explain import explain_field, read_finding_entries
 from sloth.cli.main import app
 from sloth.errors import UsageError
 from sloth.health.pods import WORKLOAD_CODES
@@ -53,15 +53,15 @@ def read_codes(value, path):
 
 
 def test_reference_has_exactly_the_codes_of_the_rules():
-    assert set(finding_entries()) == list_codes()
+    assert set(read_finding_entries()) == list_codes()
 
 
 def test_every_entry_says_what_to_type():
-    assert [code for code, text in finding_entries().items() if not re.search(r"`sloth\s", text)] == []
+    assert [code for code, text in read_finding_entries().items() if not re.search(r"`sloth\s", text)] == []
 
 
 def test_no_code_hides_a_field_of_the_spec():
-    for code in finding_entries():
+    for code in read_finding_entries():
         with pytest.raises(UsageError):
             explain_field(code)
 

@@ -9,12 +9,12 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.errors import ConfigError, CredentialsError
 from sloth.model.step import Do
 from sloth.node_setup.custom.entries import list_entries
 from sloth.node_setup.custom.notes import OWN_PACKAGES
-from sloth.node_setup.inventory import written_paths
+from sloth.node_setup.inventory import list_written_paths
 from sloth.operations.support.redact import redact_spec
 from sloth.testing.contract import sample_cluster
 
@@ -37,7 +37,7 @@ def make_document(host, of_pool=None):
 
 
 def load_spec(host, of_pool=None):
-    return from_document(make_document(host, of_pool)).spec
+    return load_recorded_spec(make_document(host, of_pool)).spec
 
 
 def write_spec(folder: Path, document):
@@ -113,7 +113,7 @@ def test_no_entry_can_take_a_file_or_package_from_a_distribution(tmp_path, name)
     cluster = sample_cluster(name, distribution.versions()[0])
     steps = [step for node in cluster.nodes for step in distribution.prepare(node, cluster)]
     changes = [step for step in steps if isinstance(step, Do)]
-    paths = {*written_paths(steps), *(step.installs for step in changes if step.installs)}
+    paths = {*list_written_paths(steps), *(step.installs for step in changes if step.installs)}
     assert {error.summary.split()[0] for error in list_errors(tmp_path, make_document(files(*paths)))} == paths
     tools = " ".join(found for step in changes for found in re.findall(r"for tool in ([^;]*);", step.unless))
     assert {"haproxy"} <= set(re.findall(r":(\S+)", tools)) <= set(OWN_PACKAGES)
@@ -145,7 +145,7 @@ def test_a_file_next_to_the_spec_is_read_whole_or_refused(tmp_path):
 
 def test_a_support_file_has_no_content_and_no_command():
     host = {"files": [{"path": "/a", "content": "private"}], **commands("enrol private")}
-    assert "private" not in redact_spec(from_document(make_document(host, host)))
+    assert "private" not in redact_spec(load_recorded_spec(make_document(host, host)))
 
 
 def test_the_examples_of_the_guide_are_valid(tmp_path):

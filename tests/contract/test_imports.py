@@ -73,7 +73,7 @@ TERMINAL_MODULES = (
     "sloth.terminal.console",
     "sloth.terminal.error_panel",
     "sloth.runtime.prompts",
-    "sloth.runtime.report.report",
+    "sloth.runtime.report.report_error",
     "sloth.runtime.run_command",
     "sys.stdin",
     "sys.stdout",

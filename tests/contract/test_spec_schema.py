@@ -16,14 +16,14 @@ import yaml
 from jsonschema import Draft202012Validator
 
 from sloth import registry
-from sloth.config.assemble import assemble, core, own_pool_fields, pool_schema, resolve
-from sloth.config.check import schema
+from sloth.config.assemble import assemble_schema, load_core_schema, pool_schema, provider_pool_fields, resolve_ref
+from sloth.config.check import build_published_schema
 from sloth.config.load import Loaded, load
-from sloth.config.reference import markdown
+from sloth.config.reference import render_spec_reference
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError
 from sloth.model import spec as model
-from sloth.model.hardening import wanted_level
+from sloth.model.hardening import get_requested_level
 from sloth.model.versions import RUNTIMES
 from sloth.testing.contract import sample_cluster
 
@@ -68,13 +68,13 @@ ATTRIBUTES = {
 }
 
 
-DOCUMENT = assemble(registry.names("providers"), registry.names("distributions"))
+DOCUMENT = assemble_schema(registry.names("providers"), registry.names("distributions"))
 
 
 def leaves(node: dict[str, Any], path: tuple[Any, ...] = ()) -> Iterator[tuple[tuple[Any, ...], dict[str, Any]]]:
     """Every field that holds a value, not more fields. Pools and hosts are entered as index 0."""
     for name, declared in node.get("properties", {}).items():
-        field = dict(resolve(DOCUMENT, declared))
+        field = dict(resolve_ref(DOCUMENT, declared))
         here = (*path, name)
         if here == ("spec", "pools"):
             yield from leaves(DOCUMENT["$defs"]["pool"]["x-common"], (*here, 0))
@@ -94,12 +94,13 @@ def plugin_fields() -> list[tuple[str, str, dict[str, Any]]]:
     found = []
     for name in registry.names("providers"):
         found += [
-            (name, f"spec.providers.{name}.{key}", dict(resolve(DOCUMENT, value)))
+            (name, f"spec.providers.{name}.{key}", dict(resolve_ref(DOCUMENT, value)))
             for key, value in options[name]["properties"].items()
         ]
         pool = pool_schema(DOCUMENT, name)["properties"]
         found += [
-            (name, f"spec.pools[].{key}", dict(resolve(DOCUMENT, pool[key]))) for key in sorted(own_pool_fields(DOCUMENT, name))
+            (name, f"spec.pools[].{key}", dict(resolve_ref(DOCUMENT, pool[key])))
+            for key in sorted(provider_pool_fields(DOCUMENT, name))
         ]
     return found
 
@@ -124,9 +125,9 @@ def title(path: tuple[Any, ...]) -> str:
 
 
 def test_it_is_a_schema_and_is_json():
-    Draft202012Validator.check_schema(schema())
-    assert json.loads(json.dumps(schema())) == schema()
-    assert "x-common" not in json.dumps(schema())
+    Draft202012Validator.check_schema(build_published_schema())
+    assert json.loads(json.dumps(build_published_schema())) == build_published_schema()
+    assert "x-common" not in json.dumps(build_published_schema())
 
 
 @pytest.mark.parametrize("path", TEMPLATES, ids=lambda path: path.stem)
@@ -136,7 +137,7 @@ def test_examples_are_valid(path: Path, tmp_path, monkeypatch):
     (tmp_path / ".ssh" / "id_ed25519").touch()
     spec = load([path]).spec
     assert spec.name
-    Draft202012Validator(schema()).validate(yaml.safe_load(path.read_text()))
+    Draft202012Validator(build_published_schema()).validate(yaml.safe_load(path.read_text()))
 
 
 def test_the_first_spec_is_short():
@@ -174,7 +175,7 @@ def test_every_plugin_field_is_documented_and_consumed(provider: str, where: str
 )
 def test_every_field_of_a_distribution_has_an_effect(distribution: str, key: str, field: dict[str, Any], tmp_path: Path):
     """Set to its example, it reaches the spec, and a file or command on a node changes with it."""
-    assert key not in core()["properties"]["spec"]["properties"]["kubernetes"]["properties"], "it would be shadowed"
+    assert key not in load_core_schema()["properties"]["spec"]["properties"]["kubernetes"]["properties"], "it would be shadowed"
     plugin = registry.distribution(distribution)
     given = base()
     del given["spec"]["artifacts"]
@@ -188,7 +189,7 @@ def test_every_field_of_a_distribution_has_an_effect(distribution: str, key: str
         of = sample_cluster(distribution, plugin.versions()[0])
         kubernetes = dataclasses.replace(of.spec.kubernetes, options=each.kubernetes.options)
         of = dataclasses.replace(of, spec=dataclasses.replace(of.spec, kubernetes=kubernetes))
-        record = dataclasses.replace(of.record, hardening=wanted_level(of.spec))
+        record = dataclasses.replace(of.record, hardening=get_requested_level(of.spec))
         steps.append(list(plugin.prepare(of.nodes[0], dataclasses.replace(of, record=record))))
     assert steps[0] != steps[1]
     if key in registry.distribution("kubeadm").options_schema()["properties"]:
@@ -200,7 +201,7 @@ def test_every_field_of_a_distribution_has_an_effect(distribution: str, key: str
 
 
 def test_the_page_is_current(golden):
-    golden(PAGE, markdown())
+    golden(PAGE, render_spec_reference())
 
 
 @pytest.mark.parametrize(("path", "field"), LEAVES, ids=lambda value: title(value) if isinstance(value, tuple) else "")

@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
 from sloth.certificates.file import CertificateFile
-from sloth.model.calendar import next_run
+from sloth.model.calendar import find_next_run
 from sloth.operations.maintain import actions, jobs, window
 from sloth.operations.maintain import round as round_module
 from sloth.runtime import health_view
@@ -82,7 +82,7 @@ class Rounds:
         self.run(2)
 
     def open_window(self):
-        self.now = next_run(self.window, self.now)
+        self.now = find_next_run(self.window, self.now)
 
     def run(self, count=1, on="cp-1"):
         """Return the messages of so many rounds. Only the nodes' copies of round.json carry over between nodes."""
@@ -94,7 +94,7 @@ class Rounds:
                 self.now += 300
                 self.last = self.world.sloth("maintain")
                 if on:
-                    health_view.local_round_file(self.world.options, "shop").unlink(missing_ok=True)
+                    health_view.get_maintenance_state_path(self.world.options, "shop").unlink(missing_ok=True)
         return [body["content"] for body in self.webhook.bodies]
 
     def having(self, fact):

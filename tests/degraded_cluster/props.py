@@ -13,10 +13,10 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from sloth.backup.keys import sign
-from sloth.backup.manifest import split
-from sloth.backup.names import MANIFEST, volume_file
-from sloth.backup.node_files import install_packers
+from sloth.backup.keys import append_signature
+from sloth.backup.manifest import split_signature
+from sloth.backup.names import MANIFEST, build_volume_filename
+from sloth.backup.node_files import install_age_and_zstd
 from sloth.backup.unpack import PROGRAM
 from sloth.kube import Client
 from sloth.model.volume import VolumeCopy
@@ -115,12 +115,14 @@ def add_volume_backup(world):
     (manifest,) = folder.glob(f"*{MANIFEST}")
     (world.directory / "orders").mkdir()
     (world.directory / "orders/rows").write_text("rows")
-    packed, file = pack(world.directory / "orders").stdout, volume_file(manifest.name.removesuffix(MANIFEST), 1)
+    packed, file = pack(world.directory / "orders").stdout, build_volume_filename(manifest.name.removesuffix(MANIFEST), 1)
     (folder / file).write_bytes(packed)
     stored = {"file": file, "size": len(packed), "sha256": hashlib.sha256(packed).hexdigest(), "taken": 1}
     copy = VolumeCopy(volume="pv-orders", claim="default/orders", node="work-2", path=ORDERS, **stored)
     manifest.write_bytes(
-        sign(line_with_volumes(split(manifest.read_bytes()).line, [copy], [], volume_scope="chosen"), keys().signing_key)
+        append_signature(
+            line_with_volumes(split_signature(manifest.read_bytes()).line, [copy], [], volume_scope="chosen"), keys().signing_key
+        )
     )
 
     def unpack(host, match):
@@ -129,6 +131,6 @@ def add_volume_backup(world):
             host.facts["restored volume"] = re.search(r"folder=(\S+)", match[0])[1]
         return "state ready" if match[1] == "follow" else ""
 
-    own = [(rf"sh {PROGRAM} (\w+) .*", unpack), (re.escape(install_packers().unless), lambda *_: 0)]
+    own = [(rf"sh {PROGRAM} (\w+) .*", unpack), (re.escape(install_age_and_zstd().unless), lambda *_: 0)]
     for host in world.living().values():
         host.handlers[:0] = [(re.compile(pattern, re.DOTALL), handler) for pattern, handler in own]

@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import StepError
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.link import LinkedCluster, LinkedNode
-from sloth.phases.links import Guests
-from sloth.runtime.spec_place import remember_place
+from sloth.phases.links import SetUpLinksAndClients
+from sloth.runtime.spec_place import remember_spec_location
 
 COVERS = (
     "sloth/operations/backup/after_restore.py",
@@ -79,7 +79,7 @@ def test_plan_shows_only_edits_of_addons(world, event, is_edited):
 
 
 def test_restore_ends_a_replacement_and_keeps_its_node(world):
-    goal = Goal(commands=("nodes replace work-1",), replace=("work-1",))
+    goal = PendingChange(commands=("nodes replace work-1",), replace=("work-1",))
     world.state.save(replace(world.state.load().with_node("work-1", leaving=True), goal=goal))
     machines = world.machines.survey()
     world.must(RESTORE)
@@ -92,11 +92,11 @@ def test_failure_after_the_data_is_left_to_up(world):
     def fail(*_):
         raise StepError("step/failed", "it failed", hint="run the same command again")
 
-    remember_place(world.directory / "data", "shop", [world.spec])  # the world is a copy, which would be a second project
+    remember_spec_location(world.directory / "data", "shop", [world.spec])  # the world is a copy, which would be a second project
     applied = world.state.load().document
     add_guests_and_schedule(world)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Guests, "run", fail)
+        patch.setattr(SetUpLinksAndClients, "run", fail)
         done = world.sloth(RESTORE)
     assert done.exit_code and "restored shop-" in done.stdout and "next: sloth plan" in done.stdout
     assert "same command" not in done.output  # it would replace the data once more

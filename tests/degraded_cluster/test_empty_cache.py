@@ -7,11 +7,11 @@ import pytest
 
 from sloth.artifacts.upstream import Upstream
 from sloth.contracts.delivery import deliver
-from sloth.engine.drive import drive
-from sloth.engine.journal import NoJournal
+from sloth.engine.drive import run_script
+from sloth.engine.journal import NullOperationLog
 from sloth.errors import StepError
 from sloth.model.artifact import Artifact, Delivery, Need
-from sloth.model.step import Put, once
+from sloth.model.step import Put, script_from_steps
 from sloth.runtime.context import RunContext
 from sloth.testing import FakeHost
 from tests.degraded_cluster import toy
@@ -138,6 +138,13 @@ def test_a_placeholder_stops_its_batch_before_the_first_step(kind, base, baked):
     placeholder = Artifact(name="toylet", version="v1", kind=kind, sha256="", size=0, file="", path=BINARY, ref="toylet:v1")
     steps = deliver(placeholder, Delivery(base=base), baked=baked)
     with pytest.raises(StepError) as caught:
-        drive(once([Put(path="/etc/first", content=""), *steps]), None, node="a", phase="", emit=[].append, journal=NoJournal())
+        run_script(
+            script_from_steps([Put(path="/etc/first", content=""), *steps]),
+            None,
+            node="a",
+            phase="",
+            emit=[].append,
+            journal=NullOperationLog(),
+        )
     assert caught.value.code == "artifacts/not-fetched"
     assert not FakeHost("a").run([replace(steps[0], unless="") if base or baked else steps[0]])[0].ok

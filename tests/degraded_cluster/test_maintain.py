@@ -193,20 +193,20 @@ def test_failed_drain_leaves_no_cordon(world, rounds, job):
 
     world.edit(toy.OLD, '"1.36"')
     open_window(rounds, job)
-    world.monkeypatch.setattr(drain, "_drained", refuse)
+    world.monkeypatch.setattr(drain, "_drain_node", refuse)
     (message,) = rounds.run(2)
     assert "a budget refuses" in message and ("--resume" in message) == (job == "patches")
     assert (world.picture()["cordoned"], world.state.load().update, rounds.reboots) == ([], None, [])
 
 
 def test_patch_without_a_spec_file_records_its_pins(world, rounds):
-    def pin_and_supply(context, version, supply=jobs.supply_version):  # toys have no artifacts
+    def pin_and_supply(context, version, supply=jobs.fetch_version_artifacts):  # toys have no artifacts
         read_lock(lock_path(context.loaded)).pin_images("toy", {"marker": version})
         supply(context, version)
 
     world.edit(toy.OLD, '"1.36"')
     open_window(rounds, "patches")
-    world.monkeypatch.setattr(jobs, "supply_version", pin_and_supply)
+    world.monkeypatch.setattr(jobs, "fetch_version_artifacts", pin_and_supply)
     world.spec.unlink()
     world.must("maintain --cluster shop")
     assert toy.NEW in world.state.load().pins

@@ -40,7 +40,7 @@ def test_window_drains_nothing_in_doubt(world, rounds):
     assert "not finished" in rounds.run(2)[0]
     world.must("nodes update --abort")
     lost = Downtime(kind="Pod", namespace="shop", name="db", fate="stays-down")
-    world.monkeypatch.setattr(jobs, "find_outages", lambda *_: Outages(workloads=[lost]))
+    world.monkeypatch.setattr(jobs, "predict_outages", lambda *_: Outages(workloads=[lost]))
     assert "shop/db is down and stays down. Next: sloth nodes update --dry-run" in rounds.run()[-1]
     rounds.open_window()
     override(world.host("cp-1"), ".*etcdctl snapshot save .*", lambda *_: 1)

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.model.maintenance import ROUND_FILE
+from sloth.model.maintenance import MAINTENANCE_STATE_FILE
 from sloth.model.step import Wait
 from tests.degraded_cluster import toy
 from tests.degraded_cluster import world as degraded
@@ -112,7 +112,7 @@ def test_a_halt_of_the_last_release_ends_by_itself(world, rounds):
     rounds.run()
     for host in (world.host(f"cp-{number}") for number in "123"):
         halted = {"halt": "Maintenance is halted: it is late", "halted_node": "work-1", "jobs": []}
-        host.write(ROUND_FILE, json.dumps({**json.loads(host.text(ROUND_FILE)), **halted}))
+        host.write(MAINTENANCE_STATE_FILE, json.dumps({**json.loads(host.text(MAINTENANCE_STATE_FILE)), **halted}))
     world.bring_back()
     assert "no longer halted" in rounds.run()[0]
     assert (world.picture()["cordoned"], world.state.load().update) == ([], None)

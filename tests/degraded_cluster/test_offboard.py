@@ -6,20 +6,20 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.backup.certificate import replaces
+from sloth.backup.certificate import is_successor_of
 from sloth.backup.offboarding import Offboarding, find_offboarding, with_offboarding, without_backup_step
-from sloth.backup.record import keys_of
-from sloth.certificates.begun_rotations import list_begun_rotations
+from sloth.backup.record import get_current_keys
+from sloth.certificates.begun_rotations import list_unfinished_rotations
 from sloth.cli.offboard import action, keys
 from sloth.errors import StateError, StepError
 from sloth.model import encryption
 from sloth.model.record import Record
 from sloth.operations.certificates import actions
 from sloth.phases import host_setup
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 
 COVERS = ("sloth/cli/offboard", "sloth/backup/offboarding.py", "sloth/certificates/begun_rotations.py")
-ANA, BOB = new_pair("ana@laptop"), new_pair("bob")
+ANA, BOB = generate_key_pair("ana@laptop"), generate_key_pair("bob")
 LINES = f'  host:\n    authorizedKeys:\n      - "{ANA.public}"\n      - "{BOB.public}"  # stays\n'
 ROTATIONS = [f"certs rotate --{name}" for name in ("ssh-key", "ca", "service-account-key", "join-tokens", "encryption-key")]
 
@@ -56,14 +56,14 @@ def test_one_question_names_the_key_and_all_steps(world, team):
 
 def test_backup_key_is_always_replaced(world, team):
     world.must("backup create")
-    known = keys_of(world.state.load())
+    known = get_current_keys(world.state.load())
     world.must("offboard ana --yes")
-    assert replaces(keys_of(world.state.load()).certificate, known.certificate)
+    assert is_successor_of(get_current_keys(world.state.load()).certificate, known.certificate)
 
 
 def test_interrupted_removal_continues_with_the_unfinished_step(world, team):
     world.must("backup create")
-    first_key, rotate = world.state.load().ssh_public_key, actions._rotate
+    first_key, rotate = world.state.load().ssh_public_key, actions._run_rotation
 
     def fail_at_authorities(options, name, spared):
         if name == "ca":
@@ -71,7 +71,7 @@ def test_interrupted_removal_continues_with_the_unfinished_step(world, team):
         return rotate(options, name, spared)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(actions, "_rotate", fail_at_authorities)
+        patch.setattr(actions, "_run_rotation", fail_at_authorities)
         assert "then run `sloth offboard ana --yes`" in world.sloth("offboard ana --yes").output
     second_key = world.state.load().ssh_public_key
     assert second_key != first_key and ANA.public not in world.spec.read_text()
@@ -168,7 +168,7 @@ def test_killed_rotation_of_the_encryption_key_is_reported(world):
 
 @pytest.mark.parametrize("line", ["certs rotate", "certs rotate --mesh-keys"])
 def test_killed_rotation_without_keys_in_the_state_is_reported(world, line):
-    assert world.kill(f"{line} --yes", lambda _: bool(list_begun_rotations(world.state.load())))
+    assert world.kill(f"{line} --yes", lambda _: bool(list_unfinished_rotations(world.state.load())))
     world.must("up")
     assert [hint for _, hint in list_unfinished(world)] == [f"sloth {line}"]
     world.must(f"{line} --yes")
@@ -176,14 +176,14 @@ def test_killed_rotation_without_keys_in_the_state_is_reported(world, line):
 
 
 def test_a_lock_between_two_steps_repeats_only_the_next_step(world, team):
-    rotate, holders = actions._rotate, ["`sloth autoscaler`"]
+    rotate, holders = actions._run_rotation, ["`sloth autoscaler`"]
 
     def meet_a_lock(options, name, spared):
         if name == "ca" and holders:
             raise StateError("state/locked", f"demo is locked by {holders.pop()}", hint="wait")
         return rotate(options, name, spared)
 
-    world.monkeypatch.setattr(actions, "_rotate", meet_a_lock)
+    world.monkeypatch.setattr(actions, "_run_rotation", meet_a_lock)
     world.monkeypatch.setattr("sloth.runtime.lock_retry._RETRY_SECONDS", 0.0)
     done = world.must("offboard ana --yes --json")
     steps = ["up", ROTATIONS[0], "certs rotate --backup-key", *ROTATIONS[1:]]
@@ -220,4 +220,4 @@ def test_keys_of_pools_and_keys_with_options_are_removed():
     text = f"spec:\n  pools:\n    - name: a\n      host:\n        authorizedKeys:\n          - no-pty {ANA.public}\n"
     found = keys.select_keys(keys.list_keys({"spec": {"host": {"authorizedKeys": [f"no-pty {ANA.public}", BOB.public]}}}), "ana")
     assert list(found.values()) == ["ana@laptop"]
-    assert keys.Edited(keys._without_keys(text, found)).get("spec", "pools", 0, "host") == {"authorizedKeys": []}
+    assert keys.YamlEditor(keys._without_keys(text, found)).get("spec", "pools", 0, "host") == {"authorizedKeys": []}

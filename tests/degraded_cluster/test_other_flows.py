@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from sloth.gitops.rounds import run_round, watch_rounds
+from sloth.gitops.rounds import reconcile_once, reconcile_repeatedly
 from tests.degraded_cluster.props import add_repository
 from tests.degraded_cluster.rows import MORE_WORKERS, OTHER_GREETING
 
@@ -43,7 +43,7 @@ def test_a_silent_node_does_not_slow_the_watch(world, commit):
         pauses.append(seconds)
         raise KeyboardInterrupt
 
-    assert watch_rounds(partial(run_round, world.options), 60.0, lambda _: None, pause) == 13
+    assert reconcile_repeatedly(partial(reconcile_once, world.options), 60.0, lambda _: None, pause) == 13
     assert pauses == [60.0]
 
 

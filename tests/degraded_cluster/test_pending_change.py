@@ -7,10 +7,10 @@ import pytest
 
 from sloth.cluster.change import spec_edit
 from sloth.errors import ConfigError, StateError
-from sloth.operations.autoscaler.waiting import require_finished
+from sloth.operations.autoscaler.waiting import require_no_unfinished_work
 from sloth.phases import zone_guard
-from sloth.phases.plan import plan
-from sloth.runtime.applied_spec import find_with_members, with_applied_labels
+from sloth.phases.plan import plan_node_changes
+from sloth.runtime.applied_spec import find_spec_with_dropped_hosts, with_applied_labels
 from sloth.runtime.spec import load
 
 COVERS = (
@@ -78,7 +78,7 @@ def test_spec_that_cannot_be_written_leaves_no_goal(world, monkeypatch):
     def refuse(*_):
         raise ConfigError("config/unwritable", "read-only", hint="ls")
 
-    monkeypatch.setattr(spec_edit, "write_back", refuse)
+    monkeypatch.setattr(spec_edit, "write_spec_files", refuse)
     before = world.state.load()
     assert "config/unwritable" in world.sloth("nodes remove work-1 --yes").output
     assert replace(world.state.load(), revision=before.revision, history=before.history) == before
@@ -104,7 +104,7 @@ def test_successor_of_a_member_is_not_removed_with_it(world):
     refusal = world.sloth("nodes remove work-3 --yes").output
     assert "plan/node-awaited" in refusal and "sloth nodes uncordon work-1" in refusal
     with pytest.raises(StateError, match="is not finished"):
-        require_finished(load(world.options).spec, world.state.load())
+        require_no_unfinished_work(load(world.options).spec, world.state.load())
     world.machines.stop("cp-3")
     assert "will be drained and deleted: work-1" in world.sloth("recover --dry-run").output
     world.must("nodes uncordon work-1")
@@ -134,9 +134,12 @@ def test_host_that_has_left_the_spec_is_reached_while_it_is_a_node(world):
     pool = "    - {name: own, role: worker, provider: ssh, hosts: [{name: old, address: 192.0.2.1}]}\n"
     world.edit("  pools:\n", f"  pools:\n{pool}")
     loaded, record = load(world.options), world.state.load()
-    world.state.save(replace(record, document=dict(loaded.raw), leases=plan(loaded.spec, record).leases))
+    world.state.save(replace(record, document=dict(loaded.raw), leases=plan_node_changes(loaded.spec, record).leases))
     world.edit("old, address: 192.0.2.1", "new, address: 192.0.2.2")
-    assert [host.address for host in find_with_members(world.options).spec.pool("own").hosts] == ["192.0.2.2", "192.0.2.1"]
+    assert [host.address for host in find_spec_with_dropped_hosts(world.options).spec.pool("own").hosts] == [
+        "192.0.2.2",
+        "192.0.2.1",
+    ]
 
 
 def test_lower_count_warns_of_a_majority_in_one_location(world, monkeypatch):
@@ -154,7 +157,7 @@ def test_autoscaler_waits_after_a_run_with_targets_has_narrowed_access(world):
     world.edit("  pools:", "  access: {api: [192.0.2.0/24]}\n  pools:")
     world.must("up --yes --target work-1")
     with pytest.raises(StateError, match="not finished"):
-        require_finished(load(world.options).spec, world.state.load())
+        require_no_unfinished_work(load(world.options).spec, world.state.load())
 
 
 def test_host_that_a_run_with_targets_has_added_is_recorded(world):
@@ -162,5 +165,5 @@ def test_host_that_a_run_with_targets_has_added_is_recorded(world):
     record = replace(world.state.load(), document=dict(load(world.options).raw))
     world.edit("192.0.2.1}", "192.0.2.1}, {name: b, address: 192.0.2.2}")
     loaded = load(world.options)
-    record = with_applied_labels(replace(record, leases=plan(loaded.spec, record).leases), loaded)
+    record = with_applied_labels(replace(record, leases=plan_node_changes(loaded.spec, record).leases), loaded)
     assert "192.0.2.2" in str(record.document)

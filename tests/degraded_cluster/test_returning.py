@@ -8,7 +8,7 @@ from sloth import registry
 from sloth.errors import KubernetesError
 from sloth.model.step import Ask
 from sloth.operations.certificates.phase_absent import DeferMeshKeys
-from sloth.phases.silence import stopped_error
+from sloth.phases.silence import build_stopped_error
 from sloth.testing.contract import sample_cluster
 from tests.degraded_cluster import toy
 from tests.unit.commands.restore_flow import ASIDE
@@ -153,7 +153,7 @@ def test_only_way_is_seen_without_a_public_ip_address_in_the_spec(worker, server
     fields = {"control-plane": servers, "worker": {"address": worker}}
     nodes = tuple(replace(node, machine=replace(node.machine, existing=True, **fields[node.role])) for node in cluster.nodes)
     cluster = replace(cluster, nodes=nodes, record=cluster.record.with_node("work-1", joined=True))
-    run = DeferMeshKeys().run(cluster.with_silent({"work-1": stopped_error("work-1")}))
+    run = DeferMeshKeys().run(cluster.with_silent({"work-1": build_stopped_error("work-1")}))
     if stay:
         with pytest.raises(KubernetesError, match="cannot rotate the mesh keys"):
             next(run)

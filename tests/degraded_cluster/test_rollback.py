@@ -6,12 +6,18 @@ from secrets import token_hex
 
 import pytest
 
-from sloth.backup.record import Restoring, is_unchecked_import, keys_of, unfinished_restore, with_restoring
+from sloth.backup.record import (
+    UnfinishedRestore,
+    get_current_keys,
+    get_unfinished_restore,
+    is_unchecked_import,
+    with_unfinished_restore,
+)
 from sloth.model import missed
 from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.model.step import Do
-from sloth.operations.certificates.actions import WORDS
+from sloth.operations.certificates.actions import ROTATION_TEXTS
 from sloth.runtime.api_access import connection
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.test_ssh_key import TRUST
@@ -35,7 +41,7 @@ def list_keys(record):
     """Every secret field counts, so that a new one cannot be forgotten."""
     secrets = {name: value.reveal() for name, value in vars(record).items() if isinstance(value, Secret)}
     nodes = {name: (x.mesh_public_key, x.mesh_rotations, x.ssh_key, dict(x.missed)) for name, x in record.nodes.items()}
-    return secrets, nodes, keys_of(record).certificate
+    return secrets, nodes, get_current_keys(record).certificate
 
 
 def save(world, record, **changes):
@@ -77,7 +83,7 @@ def rotate(world, monkeypatch):
 
 
 def test_no_revision_of_any_rotation_brings_a_key_back(world, rotate):
-    history = rotate(*sorted(WORDS.keys() - {"passphrase"}))
+    history = rotate(*sorted(ROTATION_TEXTS.keys() - {"passphrase"}))
     world.off.add("work-1")
     history += rotate("mesh-keys", "service-account-key")
     history = list({repr(list_keys(record)): record for record in history}.values())
@@ -124,9 +130,9 @@ def test_unreadable_revisions_may_hide_the_end_of_a_rotation(world, monkeypatch,
 
 def test_finished_restore_stays_finished(world):
     present = world.state.load()
-    target = save(world, with_restoring(present, Restoring(name="old", begun=1, node="cp-1")))
+    target = save(world, with_unfinished_restore(present, UnfinishedRestore(name="old", begun=1, node="cp-1")))
     save(world, present)
-    assert not unfinished_restore(roll_back(world, target))
+    assert not get_unfinished_restore(roll_back(world, target))
 
 
 def test_key_of_a_removed_node_is_no_peer_until_the_node_shows_it(world):

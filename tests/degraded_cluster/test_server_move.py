@@ -6,13 +6,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.change.server_move import check_move
-from sloth.cluster.change.turns import Turn
+from sloth.cluster.change.server_move import check_server_move
+from sloth.cluster.change.turns import Batch
 from sloth.errors import ConfigError
 from sloth.kube import Client
 from sloth.model.options import Options
 from sloth.model.virtual_ip import VirtualIpSpec
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 from sloth.runtime.spec import load
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.test_pending_change_kills import IS_LONG, list_machines, watch
@@ -290,4 +290,4 @@ def test_virtual_ip_blocks_the_move(world):
     spec = replace(spec, kubernetes=replace(spec.kubernetes, virtual_ip=VirtualIpSpec(address="192.168.1.50")))
     context = SimpleNamespace(record=record, loaded=SimpleNamespace(spec=spec))  # only existing hosts can have a virtual IP
     with pytest.raises(ConfigError, match="virtual IP"):
-        check_move(context, [Turn(kind="converge", plan=plan(spec, record), record=record)])
+        check_server_move(context, [Batch(kind="converge", plan=plan_node_changes(spec, record), record=record)])

@@ -9,7 +9,7 @@ import pytest
 
 from sloth.model.record import Record
 from sloth.phases import ssh_key
-from sloth.runtime.logins import make_key
+from sloth.runtime.logins import generate_ssh_key
 from sloth.state.ssh_keys import with_newer_ssh_keys
 from tests.degraded_cluster import props
 from tests.degraded_cluster.test_returning import RESTORE, ROTATE_SSH_KEY, assert_only_present_key_opens
@@ -49,7 +49,7 @@ def test_of_any_two_revisions_the_later_keys_stay(world, monkeypatch):
     for earlier, later in combinations(history, 2):
         assert describe_keys(with_newer_ssh_keys(earlier, later)) == describe_keys(later)
         assert with_newer_ssh_keys(later, earlier) == later
-    private, public = make_key("sloth-shop")
+    private, public = generate_ssh_key("sloth-shop")
     for other in (Record(cluster="shop"), Record(cluster="shop", ssh_key=private, ssh_public_key=public)):
         assert with_newer_ssh_keys(other, history[-1]) == other
 
@@ -189,7 +189,7 @@ def test_a_confirmed_key_stays_while_nodes_are_off(world):
 
 
 def test_the_key_stays_at_a_cloud_that_cannot_change_it(world, monkeypatch):
-    monkeypatch.setattr(ssh_key, "cloud_named", lambda name: SimpleNamespace(name=name, ssh_keys=None))
+    monkeypatch.setattr(ssh_key, "find_cloud", lambda name: SimpleNamespace(name=name, ssh_keys=None))
     key = world.state.load().ssh_key
     world.machines.delete([name for name in world.living() if name != AT_HOME])
     world.must(RESTORE)
@@ -198,7 +198,7 @@ def test_the_key_stays_at_a_cloud_that_cannot_change_it(world, monkeypatch):
 
 def test_a_restore_onto_other_machines_does_not_take_the_key_of_the_first_ones(world):
     exported = world.state.load()
-    private, public = make_key("sloth-shop")
+    private, public = generate_ssh_key("sloth-shop")
     others = exported.with_nodes({name: {"host_keys": (public,)} for name in exported.nodes if name != AT_HOME})
     world.state.save(replace(others, ssh_key=private, ssh_public_key=public, ssh_retired_public=(exported.ssh_public_key,)))
     assert "moves them to that key" in " ".join(world.sloth(f"state rollback {exported.revision} --dry-run").output.split())

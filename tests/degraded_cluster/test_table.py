@@ -11,7 +11,7 @@ import pytest
 import typer.main
 
 from sloth.cli.main import app
-from sloth.state.places import state_at
+from sloth.state.places import open_state_store
 from tests.cli.test_unfinished import list_commands, split
 from tests.degraded_cluster.rows import READING, ROWS, WITHOUT_ROW
 
@@ -170,7 +170,7 @@ def test_cell_with_an_old_copy(copy_world, twin_of, row):
     with copy_world() as world:
         prepare(world, row)
         world.must(f"certs rotate --yes --encryption-key --cluster shop {world.copy_home()}")
-        newer = state_at("", world.directory / "other", "shop").load()
+        newer = open_state_store("", world.directory / "other", "shop").load()
         before, known_at_change = everything(world), []
         world._tick = lambda what: what == "saved" or known_at_change or note_change(world, before, known_at_change)
         answer = type_in(world, row.line)

@@ -7,7 +7,7 @@ import pytest
 
 from sloth.kube import Client
 from sloth.runtime.prompts import TerminalUser
-from sloth.runtime.spec_place import remember_place
+from sloth.runtime.spec_place import remember_spec_location
 from tests.degraded_cluster import props
 from tests.degraded_cluster.world import DegradedCluster, build
 from tests.screen import run_on_screen
@@ -25,7 +25,9 @@ REMOVE = "nodes remove work-2"
 
 @pytest.fixture
 def world(world):
-    remember_place(world.directory / "data", "shop", [world.spec])  # or each command would first ask about the copied spec
+    remember_spec_location(
+        world.directory / "data", "shop", [world.spec]
+    )  # or each command would first ask about the copied spec
     return world
 
 

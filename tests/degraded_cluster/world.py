@@ -26,8 +26,8 @@ from sloth.model.plan import MachineRequest
 from sloth.runtime import api_access, api_transport, direct_route
 from sloth.ssh import download, route
 from sloth.ssh import session as ssh
-from sloth.ssh.keys import bare, parse
-from sloth.ssh.silent import SilentNodes
+from sloth.ssh.keys import parse_private_key, strip_key_comment
+from sloth.ssh.silent import UnreachableNodes
 from sloth.testing import FakeMachines
 from sloth.testing.host import Unexpected
 from tests.degraded_cluster import toy
@@ -85,7 +85,7 @@ class Machines(FakeMachines):
         self.admitted = self.operator
         for request in wanted:
             if not any(machine.name == request.name for machine in self.survey()):
-                (self._seeds / f"{request.name}.pub").write_text(bare(request.ssh_public_key))
+                (self._seeds / f"{request.name}.pub").write_text(strip_key_comment(request.ssh_public_key))
         return super().apply(wanted)
 
     def stop_all(self):
@@ -109,7 +109,7 @@ class Transport:
 
     def __init__(self, world):
         self._world = world
-        self._silent = SilentNodes()
+        self._silent = UnreachableNodes()
 
     def open(self, login):
         with self._silent.attempt(login):
@@ -191,7 +191,7 @@ class DegradedCluster(World):
 
     def opens(self, key, name):
         """Whether that private key is in the node's authorized_keys."""
-        return name == AT_HOME or f"ssh-ed25519 {parse(key).get_base64()}" in self.host(name).facts["ssh keys"]
+        return name == AT_HOME or f"ssh-ed25519 {parse_private_key(key).get_base64()}" in self.host(name).facts["ssh keys"]
 
     def _has_way(self, login):
         if login.node not in self.hidden:
@@ -225,11 +225,11 @@ class DegradedCluster(World):
         monkeypatch.setattr(registry, "distribution", lambda name: able)
         monkeypatch.setattr(ssh, "SshTransport", lambda: Transport(self))
         monkeypatch.setattr(ssh, "interactive", lambda login, *_: self.reach(login) or 0)
-        monkeypatch.setattr(download, "fetch", self._fetch)
+        monkeypatch.setattr(download, "download_file", self._fetch)
         monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: self.api)
-        monkeypatch.setattr(api_access, "connection_in", self.api.connection_in)
+        monkeypatch.setattr(api_access, "parse_kubeconfig", self.api.connection_in)
         monkeypatch.setattr(route, "SshRoute", self.api.route)
-        monkeypatch.setattr(direct_route, "DirectFirst", lambda *_: None)
+        monkeypatch.setattr(direct_route, "DirectFirstRoute", lambda *_: None)
         monkeypatch.setattr(os, "fsync", lambda _descriptor: None)  # no test here cuts the power
         monkeypatch.setattr(public_address, "ask", lambda *_: self.machines.operator)
         shutil.rmtree(self.directory / "addons", ignore_errors=True)

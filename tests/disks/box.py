@@ -6,8 +6,8 @@ from dataclasses import replace
 from functools import cache
 from shlex import quote
 
-from sloth.backup.record import Restoring, with_restoring
-from sloth.backup.way_back import WayBack, with_way_back
+from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
+from sloth.backup.way_back import RollbackPoint, with_rollback_point
 from sloth.model.step import Do, Put
 from tests.tools import missing, require
 from tests.unit.distributions.kubeadm import clusters as kubeadm
@@ -57,9 +57,9 @@ class Box:
     def __init__(self, name):
         self.plugin = {"kubeadm": kubeadm.KUBEADM, "k3s": rancher.K3S, "rke2": rancher.RKE2}[name]
         self.idle = kubeadm.cluster(1, 0) if name == "kubeadm" else rancher.cluster(self.plugin, 1, 0)
-        back = WayBack(generation=GENERATION, members=(), was_serving=True, joined=())
-        record = with_restoring(self.idle.record, Restoring(name="backup", begun=0, node="control-1"))
-        self.cluster = replace(self.idle, record=with_way_back(record, back))
+        back = RollbackPoint(generation=GENERATION, members=(), was_serving=True, joined=())
+        record = with_unfinished_restore(self.idle.record, UnfinishedRestore(name="backup", begun=0, node="control-1"))
+        self.cluster = replace(self.idle, record=with_rollback_point(record, back))
         node = self.cluster.nodes[0]
         self.node = replace(node, machine=replace(node.machine, existing=True))
         self.state = self.plugin.node_state(self.node, self.cluster)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.aside import ASIDE, keep_copy_step, put_back_step, reset_step, set_aside_step
+from sloth.backup.aside import ASIDE, keep_copy_step, reset_step, restore_old_data_step, set_aside_step
 from sloth.etcd.access import EtcdAccess
 from sloth.testing.script import rehearse
 from tests.disks.box import GENERATION, Box
@@ -34,7 +34,7 @@ def steps_of(box, **changes):
         "halt": [set_aside_step(state, box.node, box.cluster)],
         "halt_member": [set_aside_step(state, box.node, box.idle)],
         "copy": [keep_copy_step(state, box.node, box.cluster)],
-        "back": [put_back_step(state, box.node, box.cluster)],
+        "back": [restore_old_data_step(state, box.node, box.cluster)],
     }
 
 

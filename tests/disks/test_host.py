@@ -6,10 +6,10 @@ import pytest
 
 from sloth.model.spec import AddonSpec
 from sloth.node_setup.disks import SCRIPT
-from sloth.node_setup.inventory import LIST, undo_step
-from sloth.phases.host_use import use_question
-from sloth.phases.inventory import prepare_notes
-from sloth.phases.prepare import preparations
+from sloth.node_setup.inventory import LIST, restore_host_step
+from sloth.phases.host_use import build_host_ownership_query
+from sloth.phases.inventory import build_prepare_inventory_steps
+from sloth.phases.prepare import build_prepare_scripts
 from sloth.testing.script import rehearse
 from tests.disks.box import Box
 
@@ -41,22 +41,22 @@ def test_down_leaves_the_disks_with_only_the_owners_files(name, kind, is_later):
     """
     box.run(
         script,
-        note=prepare_notes(box.plugin, box.node, box.idle, ()),
+        note=build_prepare_inventory_steps(box.plugin, box.node, box.idle, ()),
         halt=rehearse(box.plugin.halt(box.node, box.idle)),
-        down=[*rehearse(box.plugin.remove(box.node, box.idle)), undo_step()],
+        down=[*rehearse(box.plugin.remove(box.node, box.idle)), restore_host_step()],
     )
 
 
 @pytest.mark.parametrize("name", ["kubeadm", "k3s"])
 def test_a_host_is_in_use_for_data_and_not_for_disks(name):
     box = Box(name)
-    ask = f"(set +e\n{use_question(box.node, box.idle)}\n) | grep -c '^host.uses.*=/var' || true"
+    ask = f"(set +e\n{build_host_ownership_query(box.node, box.idle)}\n) | grep -c '^host.uses.*=/var' || true"
     assert box.run(f"add_disks mount; {ask}; write {box.database} 1; {ask}").split() == ["0", "1"]
 
 
 def test_a_host_without_its_disk_does_not_count_as_prepared():
     box = Box("kubeadm")
-    steps = rehearse(preparations(box.plugin, [box.node], box.idle)[box.node.name])
+    steps = rehearse(build_prepare_scripts(box.plugin, [box.node], box.idle)[box.node.name])
     titles = [step.title for step in steps]
     script = f"echo 'LABEL=a /var/lib/etcd ext4 nofail' >/etc/fstab; refused 'is not mounted' begin; [ ! -e {LIST} ]"
     box.run(script, begin=steps[: titles.index("record the host's existing files") + 1])
@@ -96,7 +96,7 @@ def test_down_keeps_the_files_of_others_on_a_shared_disk(kind, is_later):
     fill old; down; is_empty
     cd $data; ls {files}
     """
-    said = box.run(script, note=prepare_notes(box.plugin, box.node, box.idle, ()), down=[undo_step()])
+    said = box.run(script, note=build_prepare_inventory_steps(box.plugin, box.node, box.idle, ()), down=[restore_host_step()])
     assert said.count("snapshots/owners-file") == 1
 
 

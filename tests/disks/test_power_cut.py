@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 
 from sloth.contracts.delivery import deliver
-from sloth.engine.shell import render
-from sloth.k3s_family.config import containerd_text
+from sloth.engine.shell import render_batch
+from sloth.k3s_family.config import render_containerd_config
 from sloth.model.step import Ask, Do, Put, Upload
-from sloth.phases.loaded_images import import_steps
+from sloth.phases.loaded_images import build_image_import_steps
 from sloth.phases.stamp import with_stamp
-from sloth.ssh.upload import receiver
+from sloth.ssh.upload import render_receive_script
 from tests.mirrored import find_newest
 from tests.tools import missing, system
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
@@ -108,7 +108,7 @@ def list_delivery_steps():
     return deliver(image, replace(CLUSTER.delivery, base=""))
 
 
-@pytest.mark.parametrize("steps", [import_steps("ctr -n k8s.io", "", "0" * 64, [IMAGE]), list_delivery_steps()])
+@pytest.mark.parametrize("steps", [build_image_import_steps("ctr -n k8s.io", "", "0" * 64, [IMAGE]), list_delivery_steps()])
 def test_imported_image_survives_with_any_configuration(survives, config, steps):
     upload, step = steps
     survives(f"start; install -D image.tar {upload.path}\n{step.run}", UNPACKED)
@@ -123,7 +123,7 @@ def test_image_that_kubernetes_pulls_survives(survives, config):
 
 def test_image_that_k3s_imports_survives_its_first_use(survives, config):
     config.write_text("version = 3\nimports = ['drop-in.toml']\n")
-    config.with_name("drop-in.toml").write_text(containerd_text(CLUSTER.nodes[0]))
+    config.with_name("drop-in.toml").write_text(render_containerd_config(CLUSTER.nodes[0]))
     survives(f"start; ctr images import --local --no-unpack image.tar; ctr containers create {IMAGE} shop", UNPACKED)
 
 
@@ -141,13 +141,13 @@ COPY = Do(title="copy", run="cp program /var/lib/file")
     ids=["put", "command", "unchanged end", "failure"],
 )
 def test_changes_of_a_batch_survive(survives, tmp_path, steps):
-    (tmp_path / "batch").write_bytes(render(steps))
+    (tmp_path / "batch").write_bytes(render_batch(steps))
     survives("sh -s <batch", "file")
 
 
 def test_upload_survives(survives):
     upload = Upload(path="/var/lib/file", source="", sha256=hashlib.sha256(PROGRAM).hexdigest())
-    survives(f"({receiver(upload)}) <program", "file")
+    survives(f"({render_receive_script(upload)}) <program", "file")
 
 
 def test_stamp_does_not_reach_the_disk_before_its_stage(survives):

@@ -24,7 +24,7 @@ with_bind = pytest.mark.parametrize("service", ["bind"], indirect=True)
 
 @pytest.fixture
 def world(tmp_path, monkeypatch, service):
-    monkeypatch.setattr(clouds, "_is_public", lambda *_: True)  # the toy's provider has the name of local containers
+    monkeypatch.setattr(clouds, "_can_be_public", lambda *_: True)  # the toy's provider has the name of local containers
     found = World(tmp_path).install(monkeypatch)
     write(found, service)
     return found
@@ -134,7 +134,7 @@ def test_a_missing_extra_stops_up_before_any_machine_exists(world, monkeypatch):
 
 @with_bind
 def test_a_restore_after_down_publishes_the_name_with_the_new_id(tmp_path, monkeypatch, service):
-    monkeypatch.setattr(clouds, "_is_public", lambda *_: True)
+    monkeypatch.setattr(clouds, "_can_be_public", lambda *_: True)
     world = standing(tmp_path, monkeypatch)
     old_id = world.state.load().cluster_id
     take_down(world.options, yes=True)

@@ -68,12 +68,12 @@ class Lab:
         """Build the servers' image, with or without Kubernetes."""
         from sloth import registry
         from sloth.config.default_addons import with_defaults
-        from sloth.runtime.artifacts import deliver_versions
-        from sloth.runtime.spec import mirror_spec
+        from sloth.runtime.artifacts import prepare_deliveries
+        from sloth.runtime.spec import make_default_spec
 
-        loaded = mirror_spec()
+        loaded = make_default_spec()
         loaded = replace(loaded, spec=with_defaults(loaded.spec, None))
-        (delivery,) = deliver_versions(loaded, PLAN, lambda event: None).values() if baked else [Delivery()]
+        (delivery,) = prepare_deliveries(loaded, PLAN, lambda event: None).values() if baked else [Delivery()]
         machines: Any = registry.provider("local").machines(loaded.spec, lambda event: None, delivery)  # type: ignore[attr-defined]
         self.mode = machines.image.ensure()
         self.image = machines.image.ref
@@ -185,9 +185,9 @@ class CloudBed(Bed):
 @contextmanager
 def cloud_bed(folder: Path, name: str, clouds: tuple[str, ...]) -> Iterator[CloudBed]:
     """Fakes in this process, a lab, and a cluster's bed; everything is gone afterwards."""
-    from sloth.pulumi.install import install_tool
+    from sloth.pulumi.install import install_pulumi_cli
 
-    install_tool()
+    install_pulumi_cli()
     lab = Lab(name)
     with ExitStack() as stack:
         stack.callback(lab.stop)

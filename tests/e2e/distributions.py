@@ -16,12 +16,12 @@ from pathlib import Path
 
 from sloth import registry
 from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.entries import dump, entry, load
+from sloth.artifacts.entries import dump_index, parse_index, to_index_entry
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import INDEX
 from sloth.artifacts.store import Store
-from sloth.catalogue.choice import defaults
-from sloth.catalogue.folder import addon
+from sloth.catalogue.choice import list_default_addons
+from sloth.catalogue.folder import load_addon
 from sloth.files.paths import cache_dir
 from sloth.model.artifact import Artifact, Need
 from sloth.runtime.artifacts import source_dirs
@@ -54,7 +54,7 @@ def mirror(distro: str, root: Path, *, old: bool = False) -> str:
     version = release(distro, old=old)
     real = os.environ.get(_variable(distro, old))
     made = StandIn(Path(real), Path(real), None) if real else build(distro, version)
-    found = {each.file: each for each in load((root / INDEX).read_text())} if (root / INDEX).exists() else {}
+    found = {each.file: each for each in parse_index((root / INDEX).read_text())} if (root / INDEX).exists() else {}
     plugin = registry.distribution(distro)
     files = _default_addon_images(distro)
     for need in (*plugin.needs(version), *plugin.older_needs(version)):
@@ -68,14 +68,14 @@ def mirror(distro: str, root: Path, *, old: bool = False) -> str:
         target.parent.mkdir(parents=True, exist_ok=True)
         if not target.exists():
             _have(source, target)
-        found[artifact.file] = entry(artifact)
-    (root / INDEX).write_text(dump(found.values()))
+        found[artifact.file] = to_index_entry(artifact)
+    (root / INDEX).write_text(dump_index(found.values()))
     return version
 
 
 def _default_addon_images(distro: str) -> list[tuple[Artifact, Path]]:
     """Build the images of the addons that its new clusters get, once on each machine."""
-    needs = [need for declared in map(addon, defaults(distro)) for need in declared.needs(declared.releases[0])]
+    needs = [need for declared in map(load_addon, list_default_addons(distro)) for need in declared.needs(declared.releases[0])]
     builder = GoBuilder(Store(cache_dir()), source_dirs(registry.distribution("kubeadm")), lambda _event: None)
     return [(artifact, stored.path) for artifact, stored in builder.build(needs)]
 

@@ -43,7 +43,7 @@ def write_official_archive(folder: Path, reference: str = REFERENCE) -> Path:
     rootfs = {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]}
     config = {"architecture": "amd64", "os": "linux", "config": CONFIG, "rootfs": rootfs}
     archive = folder / "postgres-official.tar"
-    oci.write_archive(archive, reference, config=oci.bytes_blob(oci.CONFIG, oci.compact(config)), layers=layers)
+    oci.write_archive(archive, reference, config=oci.bytes_blob(oci.CONFIG, oci.encode_canonical_json(config)), layers=layers)
     server.unlink()
     return archive
 

@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from sloth.backup.names import taken_at
-from sloth.backup.retention import week_of
+from sloth.backup.names import parse_backup_time
+from sloth.backup.retention import compute_week_number
 from tests.realistic_lab.files import CLAIM, Files
 from tests.realistic_lab.lab import MB, realistic_lab
 
@@ -42,9 +42,12 @@ def test_copy_is_encrypted_and_nodes_are_held_to_their_policy(lab):
 
 def test_scheduled_backup_stores_only_what_has_changed(lab):
     Files(lab).run("echo new | tee edited added; rm deleted; mv renamed moved; chown 7:7 moved")
-    weeks = {week_of(taken_at(name)) for name in re.findall(r"<Key>[^<]*/([^<]+)\.volume-", lab.bucket.request(""))}
+    weeks = {
+        compute_week_number(parse_backup_time(name))
+        for name in re.findall(r"<Key>[^<]*/([^<]+)\.volume-", lab.bucket.request(""))
+    }
     lab.run_scheduled_backup()
-    if weeks != {week_of(int(time.time()))}:  # Monday has begun, with a new base
+    if weeks != {compute_week_number(int(time.time()))}:  # Monday has begun, with a new base
         lab.run_scheduled_backup()
     [copy] = json.loads(lab.laptop.type("sloth backup show --output json"))["data"]["copies"]
     assert copy["size"] < SIZE / 100 and copy["base"]["size"] > SIZE

@@ -52,16 +52,16 @@ class Hosts:
 
     def make(self, names=("a", "b"), options=None):
         from sloth import registry
-        from sloth.config.load import from_document
+        from sloth.config.load import load_recorded_spec
         from sloth.model.artifact import Delivery
         from sloth.model.plan import MachineRequest
-        from sloth.ssh.keys import new_pair
+        from sloth.ssh.keys import generate_key_pair
 
         pools = [{"name": "h", "role": "control-plane", "count": 1}]
-        spec = from_document(
+        spec = load_recorded_spec(
             {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": self.bed.name}, "spec": {"pools": pools}}
         ).spec
-        login, boot = new_pair("user"), {name: new_pair(name) for name in names}
+        login, boot = generate_key_pair("user"), {name: generate_key_pair(name) for name in names}
         key = self.bed.folder / "id"
         key.touch(mode=0o600)
         key.write_text(login.private.reveal())

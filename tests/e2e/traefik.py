@@ -8,12 +8,12 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from sloth.artifacts.entries import dump, load_more
+from sloth.artifacts.entries import dump_index, parse_unknown_fields
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import INDEX, Mirror
 from sloth.artifacts.oci import open_replacement, write_image
 from sloth.artifacts.store import Store
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.files.paths import cache_dir
 from tests import release_files, tools
 
@@ -23,7 +23,7 @@ PROGRAM = "usr/local/bin/traefik"
 
 def mirror(folder: Path) -> Path:
     """All that the local mirror has, and what the addon needs. Skips the test if this machine cannot have its files."""
-    made = addon("traefik")
+    made = load_addon("traefik")
     image, *files = made.needs(made.releases[0])
     found = release_files.fetch(files)
     variant, store = Variant(need=image, origin="upstream"), Store(folder / "store")
@@ -42,10 +42,10 @@ def forget() -> None:
     local = Mirror(cache_dir() / "mirror")
     with local._alone():
         index = local.root / INDEX
-        more = load_more(index.read_text(encoding="utf-8"))
+        more = parse_unknown_fields(index.read_text(encoding="utf-8"))
         entries = [each for each in local.entries() if each.name != "traefik"]
         with open_replacement(index) as stream:
-            stream.write(dump(entries, more=more).encode())
+            stream.write(dump_index(entries, more=more).encode())
 
 
 def program() -> Path:

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from sloth.engine.shell import failed
+from sloth.engine.shell import has_failed
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.step import Do, Put, Result, Step, Upload
@@ -63,7 +63,7 @@ class FakeNode:
         for step in steps:
             self.received.append(step)
             results.append(self._answer(step))
-            if failed(step, results[-1]):
+            if has_failed(step, results[-1]):
                 break
         return results
 

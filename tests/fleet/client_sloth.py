@@ -7,8 +7,8 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from sloth.engine.bus import Bus
-from sloth.engine.drive import drive
+from sloth.engine.bus import EventBus
+from sloth.engine.drive import run_script
 from sloth.engine.fan_out import fan_out
 from sloth.engine.journal import Journal
 from sloth.engine.stop import Stop
@@ -74,12 +74,12 @@ def main() -> None:
         session: SshSession = transport.open(login)
         try:
             script = prepare(host["home"])
-            out = drive(script, session, node=login.node, phase="Prepare", emit=bus.emit, journal=journal, stop=stop)
+            out = run_script(script, session, node=login.node, phase="Prepare", emit=bus.emit, journal=journal, stop=stop)
             return out, session.round_trips
         finally:
             session.close()
 
-    with Bus([count]) as bus:
+    with EventBus([count]) as bus:
         jobs = {host["name"]: partial(work, host) for host in inventory["hosts"]}
         answers = fan_out(jobs, title="Prepare", stop=stop, width=WIDTH)
     outs = {answer[0] for answer in answers.values() if isinstance(answer, tuple)}

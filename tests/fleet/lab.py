@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 
 PINNED = ("pyinfra==3.10.0", "asyncssh==2.24.1")
 HERE = Path(__file__).resolve().parent
@@ -73,7 +73,7 @@ def fleet(count: int) -> Iterator[Fleet]:
     """So many hosts, until the block ends; then nothing of them is left."""
     with tempfile.TemporaryDirectory(prefix="sloth-fleet-") as folder:
         work = Path(folder)
-        pair = new_pair("fleet")
+        pair = generate_key_pair("fleet")
         key, public = work / "id_ed25519", work / "id_ed25519.pub"
         key.touch(0o600)
         key.write_text(pair.private.reveal())

@@ -8,7 +8,7 @@ from sloth.artifacts.build_from_source.source import GoBuilder
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.store import Store
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.files.paths import cache_dir
 from sloth.model.artifact import Need
 from tests import release_files
@@ -34,7 +34,7 @@ def fill_mirror(
 ) -> None:
     """Add the addons' newest releases and these versions of Kubernetes. Skips the test if an addon's files cannot be had."""
     mirror, store = Mirror(folder), Store(cache_dir())
-    needs = [need for found in map(addon, addons) for each in found.releases[:releases] for need in found.needs(each)]
+    needs = [need for found in map(load_addon, addons) for each in found.releases[:releases] for need in found.needs(each)]
     mirror.publish(release_files.fetch(map(_choose_file, needs)))
     builder = GoBuilder(store, _SOURCES, lambda _event: None)
     for wanted in (*map(registry.distribution("kubeadm").needs, versions), needs):

@@ -10,7 +10,7 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts.build_from_source import debian
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.files.paths import cache_dir
 from sloth.runtime.artifacts import source_dirs
 from tests import tools
@@ -28,7 +28,7 @@ def qemu():
 
 def compiled(names, mirror):
     where = {"cache": cache_dir() / "test-arm64", "source_dirs": source_dirs(KUBEADM), "directory": mirror}
-    return ensure([NEEDS[name] for name in names], source="build", arch="arm64", emit=lambda event: None, **where)
+    return ensure_artifacts([NEEDS[name] for name in names], source="build", arch="arm64", emit=lambda event: None, **where)
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from sloth import registry
 from sloth.files.paths import cache_dir
 from sloth.model.node import Machine
 from sloth.operations.autoscaler import worker
-from sloth.operations.autoscaler.messages import message
-from sloth.pulumi.install import install_tool
+from sloth.operations.autoscaler.messages import get_message_class
+from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds.fakes import aws, hcloud
 from tests.clouds.runs.bed import CREDENTIALS, STRANGERS
 from tests.unit.autoscaler.conftest import Scaled
@@ -41,7 +41,7 @@ class CloudWorld(World):
 
 @pytest.fixture
 def scaled(tmp_path, monkeypatch):
-    install_tool()
+    install_pulumi_cli()
     providers, cache = registry.provider, cache_dir()
     for name in [name for name in os.environ if name.startswith(STRANGERS)]:
         monkeypatch.delenv(name)
@@ -60,7 +60,7 @@ def scaled(tmp_path, monkeypatch):
 def test_from_zero_at_two_clouds_through_a_quota_and_a_reclaimed_machine_to_zero(scaled):
     near, far = scaled.world.fakes.values()
     scaled.worker.step()
-    nodes = {name: message("Node").FromString(raw) for name, raw in scaled.caller.loop().templates.items()}
+    nodes = {name: get_message_class("Node").FromString(raw) for name, raw in scaled.caller.loop().templates.items()}
     memory = {name: x.value.string for name, node in nodes.items() for x in node.status.capacity if x.key == "memory"}
     assert memory == {"near": "3284Mi", "far": "7052Mi"}, scaled.said
 

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from sloth import __version__
-from sloth.config.templates import first_spec
+from sloth.config.templates import render_starter_spec
 from sloth.kube import Client
-from sloth.runtime.api_access import connection_in
+from sloth.runtime.api_access import parse_kubeconfig
 from sloth.testing import FakeMachines
 from tests.tools import conda
 from tests.unit.commands.world import SPEC
@@ -221,11 +221,11 @@ def test_a_wrong_setting(toy, setting, message):
 @pytest.mark.timeout(1800)
 def test_a_real_cluster(tmp_path, plugins):
     project, name = Project(tmp_path, plugins), f"tf{secrets.token_hex(3)}"
-    (tmp_path / "sloth.yaml").write_text(first_spec(name, "ci"))
+    (tmp_path / "sloth.yaml").write_text(render_starter_spec(name, "ci"))
     try:
         assert "client-key-data" not in project.terraform(APPLY)
         with Client(
-            connection_in(json.loads((tmp_path / "terraform.tfstate").read_text())["outputs"]["kubeconfig"]["value"])
+            parse_kubeconfig(json.loads((tmp_path / "terraform.tfstate").read_text())["outputs"]["kubeconfig"]["value"])
         ) as client:
             assert client.get("nodes", "control-1")["status"]["nodeInfo"]["kubeletVersion"].startswith("v1.")
             project.terraform(PLAN)

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.config.templates import first_spec
+from sloth.config.templates import render_starter_spec
 from tests import tools
 from tests.tools import conda
 from tools.release import facts, vscode
@@ -60,7 +60,7 @@ def workspace(tmp_path):
     """A spec with a typo, a wrong overlay, and a program of its own: the real sloth on toy machines, with a log of its calls."""
     folder = tmp_path / "my cluster"
     files = {
-        "sloth.yaml": first_spec("demo").replace("count: 2\n", "cuont: 2"),
+        "sloth.yaml": render_starter_spec("demo").replace("count: 2\n", "cuont: 2"),
         "sloth.d/prod.yaml": "spec:\n  pools: [{name: work, count: -1}]\n",
         ".vscode/settings.json": json.dumps({"sloth.path": "bin/sloth"}),
         "bin/sloth": f'#!/bin/sh\necho "$@" >>calls\nexec "{sys.executable}" -m tests.integrations.toy_sloth "$@"\n',

@@ -16,7 +16,7 @@ from pathlib import Path
 from sloth import registry
 from sloth.errors import ConnectError
 from sloth.kube import ApiError, Client, Connection
-from sloth.kube.calls import ask
+from sloth.kube.calls import request_response
 from sloth.kube.retry import Policy
 from sloth.kube.wire import Request
 from sloth.model.secret import Secret
@@ -181,7 +181,7 @@ class RealKube:
                 with Client(self.connection, policy=Policy(attempts=1)) as client:
                     client.get("namespaces", "default")
                     client.get("namespaces", "kube-system")
-                    client.run(ask(Request("GET", "/readyz")))
+                    client.run(request_response(Request("GET", "/readyz")))
                     if client.create(ANYBODY)["status"]["allowed"]:
                         return
                 problem = "an ordinary user may not do anything yet"

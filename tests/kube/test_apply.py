@@ -11,9 +11,9 @@ from sloth.files.yaml_text import yaml_text
 from sloth.kube import ApiError
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.plan import make_plan
-from sloth.kube.applying.difference import Field, difference
-from sloth.kube.applying.inventory import PART_OF, Entry, members, parent, set_id
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.difference import Field, diff_objects
+from sloth.kube.applying.inventory import PART_OF, Entry, compute_apply_set_id, members, parent
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.kube.applying.plan import ApplySet
 from tests.kube.test_contract import CRD, config, deployment, remove_widgets
 
@@ -21,7 +21,7 @@ WIDGET = {"apiVersion": "sloth.test/v1", "kind": "Widget", "metadata": {"name": 
 
 
 def manifests(*items):
-    return read([("test.yaml", yaml_text(*items).encode())])
+    return parse_manifests([("test.yaml", yaml_text(*items).encode())])
 
 
 @pytest.fixture
@@ -85,7 +85,7 @@ def test_a_set_is_pruned_only_of_what_is_its_own(apply, client, space):
     chosen = ApplySet("app", space, prune=True)
     kept = {**config("kept"), "metadata": {"name": "kept", "annotations": {"sloth.dev/keep": "true"}}}
     apply(config("a"), config("b"), config("c"), kept, chosen=chosen)
-    assert client.get("cm", "a", space)["metadata"]["labels"][PART_OF] == set_id("app", space)
+    assert client.get("cm", "a", space)["metadata"]["labels"][PART_OF] == compute_apply_set_id("app", space)
     client.delete("cm", "b", space)
     client.create(config("b", other="mine"), space)  # of somebody else, by the same name
     assert apply(config("a"), chosen=chosen) == {"ConfigMap a": "same", "ConfigMap c": "delete", "ConfigMap kept": "keep"}
@@ -137,8 +137,8 @@ def test_secrets_are_masked_in_every_difference():
         "type": "Opaque",
     }
     wanted = {**live, "data": {"a": "bmV3", "same": "eA=="}, "type": "other"}
-    assert difference(live, wanted) == (Field("data.a", "***", "***"), Field("type", "Opaque", "other"))
-    assert "b2xk" not in str(difference(live, wanted))
+    assert diff_objects(live, wanted) == (Field("data.a", "***", "***"), Field("type", "Opaque", "other"))
+    assert "b2xk" not in str(diff_objects(live, wanted))
 
 
 @given(st.lists(st.sampled_from("abcd"), unique=True), st.lists(st.sampled_from("abcd"), unique=True))
@@ -151,7 +151,7 @@ def test_items_of_a_list_are_told_apart_by_their_names(before, after):
             "spec": {"containers": [{"name": name, "image": "i"} for name in names]},
         }
 
-    paths = {each.path for each in difference(pod(before), pod(after))}
+    paths = {each.path for each in diff_objects(pod(before), pod(after))}
     if before and after:
         assert paths == {f"spec.containers[{name}]" for name in set(before) ^ set(after)}
     else:
@@ -169,8 +169,10 @@ def test_the_inventory_is_what_other_tools_expect():
     notes = made["metadata"]["annotations"]
     assert notes["applyset.kubernetes.io/contains-group-kinds"] == "ConfigMap,Deployment.apps,Namespace"
     assert notes["applyset.kubernetes.io/additional-namespaces"] == "z"
-    assert made["metadata"]["labels"]["applyset.kubernetes.io/id"] == set_id("app", "x")
-    assert set_id("app", "x").startswith("applyset-") and len(set_id("app", "x")) == len("applyset-") + 43 + len("-v1")
+    assert made["metadata"]["labels"]["applyset.kubernetes.io/id"] == compute_apply_set_id("app", "x")
+    assert compute_apply_set_id("app", "x").startswith("applyset-") and len(compute_apply_set_id("app", "x")) == len(
+        "applyset-"
+    ) + 43 + len("-v1")
     assert members({"data": {"members": "{"}}) == members({"data": None}) == members(None) == []
 
 
@@ -201,7 +203,7 @@ def test_the_inventory_is_what_other_tools_expect():
 )
 def test_what_is_no_manifest_is_said_with_its_line(text, where, why):
     with pytest.raises(UsageError) as caught:
-        read([("f", text.encode())])
+        parse_manifests([("f", text.encode())])
     assert caught.value.summary.startswith(where if where == "f:" else f"{where} ")
     assert why in caught.value.detail
 
@@ -217,7 +219,7 @@ def test_lists_are_taken_apart_and_empty_documents_passed_over():
           - {apiVersion: v1, kind: ConfigMap, metadata: {name: a}}
           - {apiVersion: v1, kind: ConfigMap, metadata: {name: b, namespace: shop}}
     """)
-    assert [(each.kind, each.namespace, each.name) for each in read([("f", text.encode())])] == [
+    assert [(each.kind, each.namespace, each.name) for each in parse_manifests([("f", text.encode())])] == [
         ("v1/ConfigMap", "", "a"),
         ("v1/ConfigMap", "shop", "b"),
     ]

@@ -10,7 +10,7 @@ import pytest
 from sloth.cli.kube.command import run
 from sloth.kube.connection import Connection
 from sloth.kube.http_sync import Connections, Stream
-from sloth.kube.proxies import proxy_url
+from sloth.kube.proxies import find_proxy_url
 from sloth.kube.wire import Answer, Broken, Request
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}"
@@ -290,8 +290,8 @@ def test_a_header_is_never_more_than_one(header):
     ],
 )
 def test_a_proxy_is_asked_where_there_is_one(server, env, asked):
-    assert bool(proxy_url(Connection(server), env)) is asked
-    assert proxy_url(Connection(server, proxy="http://named"), {}) == "http://named"
+    assert bool(find_proxy_url(Connection(server), env)) is asked
+    assert find_proxy_url(Connection(server, proxy="http://named"), {}) == "http://named"
 
 
 class Pieces(Stream):

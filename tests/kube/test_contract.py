@@ -11,7 +11,7 @@ from sloth.errors import ConnectError, CredentialsError, UsageError
 from sloth.kube import ApiError, AsyncClient, Client, Connection, Impersonation, Informer
 from sloth.kube.api import Select
 from sloth.kube.builtin import BUILTIN
-from sloth.kube.calls import asked
+from sloth.kube.calls import request_object
 from sloth.kube.connection import ExecPlugin
 from sloth.kube.watch import Watch
 from sloth.kube.wire import JSON, Request, dumps
@@ -351,7 +351,7 @@ def who_am_i():
     """A SelfSubjectReview, whose answer is what the server took us for."""
     body = dumps({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"})
     path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
-    found = yield from asked(Request("POST", path, (), {"Content-Type": JSON}, body, "who am I"))
+    found = yield from request_object(Request("POST", path, (), {"Content-Type": JSON}, body, "who am I"))
     return found["status"]["userInfo"]
 
 

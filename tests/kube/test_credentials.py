@@ -7,7 +7,7 @@ import pytest
 
 from sloth.errors import CredentialsError
 from sloth.kube.connection import Connection, ExecPlugin
-from sloth.kube.credentials import Credentials, exec_info
+from sloth.kube.credentials import Credentials, build_exec_info
 from sloth.model.secret import Secret
 
 V1 = "client.authentication.k8s.io/v1"
@@ -87,7 +87,7 @@ def test_what_a_plugin_is_told(tmp_path, clock):
             "cluster": {"server": "https://h", "certificate-authority-data": "Q0E=", "config": {"audience": "x"}},
         },
     }
-    assert "cluster" not in exec_info(ExecPlugin("x"), Connection("https://h"), interactive=True)["spec"]
+    assert "cluster" not in build_exec_info(ExecPlugin("x"), Connection("https://h"), interactive=True)["spec"]
 
 
 @pytest.mark.parametrize(

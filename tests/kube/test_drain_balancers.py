@@ -6,18 +6,18 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.fleet.plans.nodes import try_by_api
+from sloth.fleet.plans.nodes import plan_maintenance_by_api
 from sloth.health import nodes as health
 from sloth.kube import AsyncClient, Client
 from sloth.kube._sync import balancers
 from sloth.kube.wire import Answer
-from sloth.kube.workloads.balancer_targets import get_exclusion
+from sloth.kube.workloads.balancer_targets import get_exclusion_label
 from sloth.kube.workloads.drain_rules import Rules, silent
 from sloth.kube.workloads.triage import Allow
 from sloth.model.node import BY_DRAIN, NO_BALANCERS_LABEL, TO_BE_DELETED
-from sloth.node_setup.kubectl.cordon import release
-from sloth.operations.autoscaler.phase_keep import readmit
-from sloth.phases.drain import empty, rules
+from sloth.node_setup.kubectl.cordon import uncordon_step
+from sloth.operations.autoscaler.phase_keep import undo_autoscaler_cordon
+from sloth.phases.drain import build_drain_rules, drain_nodes
 from tests.kube.real import RealKube
 from tests.kube.workloads.conftest import make_node
 from tests.kube.workloads.things import pod
@@ -85,7 +85,7 @@ def label(client, name, value):
 
 
 def list_excluded(client):
-    return [node["metadata"]["name"] for node in client.list("nodes") if get_exclusion(node) == BY_DRAIN]
+    return [node["metadata"]["name"] for node in client.list("nodes") if get_exclusion_label(node) == BY_DRAIN]
 
 
 def test_the_other_targets_get_time_then_the_node_leaves_and_then_its_pods(client, space, pauses):
@@ -126,7 +126,7 @@ def test_with_the_policy_cluster_any_node_is_a_target(client, space):
 
 
 def test_nodes_that_are_drained_together_do_not_rely_on_each_other(client):
-    empty(dict.fromkeys((A, B), rules(5)), "upgrade", "", client, silent)
+    drain_nodes(dict.fromkeys((A, B), build_drain_rules(5)), "upgrade", "", client, silent)
     assert list_excluded(client) == []
 
 
@@ -161,7 +161,7 @@ def test_a_user_who_may_not_list_services_is_warned(server):
 
 def keep_for_autoscaler(client, name):
     client.patch("nodes", name, DELETING)
-    readmit(name, client)
+    undo_autoscaler_cordon(name, client)
 
 
 def uncordon_after_kubectl(client, name):
@@ -175,9 +175,9 @@ def test_an_uncordon_restores_the_label(client, uncordon, value):
     label(client, A, value)
     client.drain(A)
     assert not client.cordon(A)
-    assert get_exclusion(client.get("nodes", A)) == (BY_DRAIN if value is None else value)
+    assert get_exclusion_label(client.get("nodes", A)) == (BY_DRAIN if value is None else value)
     uncordon(client, A)
-    assert get_exclusion(client.get("nodes", A)) == value
+    assert get_exclusion_label(client.get("nodes", A)) == value
 
 
 def test_the_next_drain_returns_a_node_that_kubectl_has_uncordoned(client):
@@ -207,15 +207,15 @@ def test_the_step_after_a_reboot_returns_only_its_node_also_if_interrupted(reque
     server, program = request.getfixturevalue("real_server"), request.getfixturevalue("kubectl_path")
     label(client, A, value)
     client.drain(C)
-    empty({A: rules(5)}, "reboot", "", client, silent)
+    drain_nodes({A: build_drain_rules(5)}, "reboot", "", client, silent)
     kubectl = f"{program} --server {server.connection.server} --token {server.token} --insecure-skip-tls-verify"
-    step = release(A, "k")
+    step = uncordon_step(A, "k")
     for verb in (failing, "none"):
         script = f'k() {{ [ "$1" != {verb} ] && {kubectl} "$@"; }}; {{ {step.unless}; }} || {{ {step.run}; }}'
         done = subprocess.run(["/bin/sh", "-c", script], env={"HOME": str(tmp_path)}, check=False)
         assert (done.returncode == 0) == (verb == "none")
     node = client.get("nodes", A)
-    assert (get_exclusion(node), node["spec"].get("unschedulable"), list_excluded(client)) == (value, None, [C])
+    assert (get_exclusion_label(node), node["spec"].get("unschedulable"), list_excluded(client)) == (value, None, [C])
 
 
 @pytest.mark.kube
@@ -225,12 +225,12 @@ def test_the_probe_reads_a_drains_label_and_the_planned_uncordon_removes_it(requ
     login = ["--server", server.connection.server, "--token", server.token, "--insecure-skip-tls-verify"]
     label(client, A, BY_DRAIN)
     words = [program, *login, "get", "nodes", "-o", f"jsonpath={{range .items[*]}}{health.COLUMNS}{{end}}"]
-    seen = health.read(subprocess.check_output(words, env={"HOME": str(tmp_path)}, text=True).strip())
+    seen = health.parse_kube_nodes(subprocess.check_output(words, env={"HOME": str(tmp_path)}, text=True).strip())
     assert {name: node.exclusion for name, node in seen.items()} == {A: BY_DRAIN, B: "", C: ""}
 
     async def repair():
         async with AsyncClient(server.connection) as user:
-            part = await try_by_api(user, "nodes-uncordon", SimpleNamespace(nodes=[A, B], force_budgets=()))
+            part = await plan_maintenance_by_api(user, "nodes-uncordon", SimpleNamespace(nodes=[A, B], force_budgets=()))
             await part.carry_out(user, ())
         return part.lines
 

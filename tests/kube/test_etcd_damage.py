@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from sloth.health.damage import damage
+from sloth.health.damage import find_corruption_message
 from tests.kube.real import binary
 from tests.mirrored import find_newest, newest
 from tests.ports import free_port
@@ -95,7 +95,7 @@ def test_damaged_data_is_told_from_what_etcd_says(etcd, tmp_path, spoil):
     spoil(data)
     with Member(program, data) as member:
         words = member.said()
-    assert damage(words), words[-3000:]
+    assert find_corruption_message(words), words[-3000:]
 
 
 def test_a_port_that_is_taken_and_an_address_that_is_not_here_are_no_damage(etcd):
@@ -105,6 +105,6 @@ def test_a_port_that_is_taken_and_an_address_that_is_not_here_are_no_damage(etcd
         taken.listen()
         address = f"http://127.0.0.1:{taken.getsockname()[1]}"
         with Member(program, whole, f"--listen-client-urls={address}") as member:
-            assert damage(member.said()) == ""
+            assert find_corruption_message(member.said()) == ""
     with Member(program, whole, "--listen-client-urls=http://192.0.2.1:2379") as member:
-        assert damage(member.said()) == ""
+        assert find_corruption_message(member.said()) == ""

@@ -4,7 +4,7 @@ import pytest
 
 from sloth.errors import ConnectError, InternalError
 from sloth.kube import ApiError
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.testing.kube import Fault
 from tests.kube.blocking import Fronts, Loop
 from tests.kube.conftest import QUICK
@@ -56,13 +56,13 @@ def test_it_follows_and_indexes(front, either, client, space):
         until(changes, "ADDED", "a")
         client.create(config("b", colour="red"), space)
         until(changes, "ADDED", "b")
-        assert [key_of(item) for item in informer.store.by("colour", "red")] == [f"{space}/a", f"{space}/b"]
+        assert [format_object_key(item) for item in informer.store.by("colour", "red")] == [f"{space}/a", f"{space}/b"]
         client.patch("cm", "b", {"data": {"colour": "blue"}}, space)
         until(changes, "MODIFIED", "b")
         client.delete("cm", "a", space)
         until(changes, "DELETED", "a")
         assert informer.store.by("colour", "red") == [] and informer.store.get(f"{space}/a") is None
-        assert [key_of(item) for item in informer.store.by("colour", "blue")] == [f"{space}/b"]
+        assert [format_object_key(item) for item in informer.store.by("colour", "blue")] == [f"{space}/b"]
     assert changes.take() is None  # closed, and its reader comes to an end
 
 
@@ -79,7 +79,9 @@ def test_no_event_is_lost_and_what_comes_late_hears_of_all(front, either, client
                 client.patch("cm", f"c{number}", {"data": {"n": str(turn + 1)}}, space)
         for number in range(0, 30, 5):
             client.delete("cm", f"c{number}", space)
-        truth = {key_of(item): item["metadata"]["resourceVersion"] for item in client.list("cm", space, labels="mine=1")}
+        truth = {
+            format_object_key(item): item["metadata"]["resourceVersion"] for item in client.list("cm", space, labels="mine=1")
+        }
         last = client.create({**config("last"), "metadata": {"name": "last", "labels": {"mine": "1"}}}, space)
         truth[f"{space}/last"] = last["metadata"]["resourceVersion"]
         for changes in (early, informer.subscribe()):
@@ -87,13 +89,13 @@ def test_no_event_is_lost_and_what_comes_late_hears_of_all(front, either, client
             while name != "last":
                 event = changes.take(60)
                 assert event
-                name, key = event.object["metadata"]["name"], key_of(event.object)
+                name, key = event.object["metadata"]["name"], format_object_key(event.object)
                 assert (key in told) == (event.type != "ADDED")
                 told.pop(key, None)
                 if event.type != "DELETED":
                     told[key] = event.object["metadata"]["resourceVersion"]
             assert told == truth
-        assert {key_of(item): item["metadata"]["resourceVersion"] for item in informer.store.all()} == truth
+        assert {format_object_key(item): item["metadata"]["resourceVersion"] for item in informer.store.all()} == truth
 
 
 def test_it_outlives_cuts_anywhere(front, faced, fake, fake_client):
@@ -166,8 +168,8 @@ def test_iterating_ends_with_the_informer(front, faced, fake_client):
     with front.informer(faced, "cm", "default") as informer:
         informer.synced(60)
         changes = informer.subscribe()
-    assert [key_of(event.object) for event in changes] == ["default/a"]
-    assert [key_of(event.object) for event in informer.subscribe()] == ["default/a"]  # and of one that came too late
+    assert [format_object_key(event.object) for event in changes] == ["default/a"]
+    assert [format_object_key(event.object) for event in informer.subscribe()] == ["default/a"]  # and of one that came too late
 
 
 def test_what_ends_it_is_told(front, faced, fake, fake_client):

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.kube.lazy_list import lazy_list
+from sloth.kube.lazy_list import decode_page_lazily
 from sloth.kube.wire import Answer
 from tests.kube.conftest import QUICK
 from tests.kube.test_contract import config
@@ -20,7 +20,7 @@ def page(items, token="", kind="PodList"):
 
 
 def taken(document):
-    token, items = lazy_list(Answer(200, msgspec.json.encode(document)))
+    token, items = decode_page_lazily(Answer(200, msgspec.json.encode(document)))
     return token, list(items)
 
 
@@ -39,13 +39,13 @@ def test_what_an_item_says_of_itself_stays():
 @pytest.mark.parametrize("body", [b"", b"[]", b"{", b'{"items": 3}', b'{"metadata": []}', b"\xff"])
 def test_what_is_no_list_is_refused(body):
     with pytest.raises(KubernetesError) as caught:
-        lazy_list(Answer(200, body))
+        decode_page_lazily(Answer(200, body))
     assert caught.value.code == "kube/not-an-api"
 
 
 @pytest.mark.parametrize("item", [3, None, "x", {"metadata": 3}, []])
 def test_an_item_of_another_form_is_refused_when_it_is_taken(item):
-    _, items = lazy_list(Answer(200, msgspec.json.encode(page([{"metadata": {"name": "a"}}, item]))))
+    _, items = decode_page_lazily(Answer(200, msgspec.json.encode(page([{"metadata": {"name": "a"}}, item]))))
     assert next(items)["metadata"] == {"name": "a"}
     with pytest.raises(KubernetesError) as caught:
         next(items)

@@ -9,7 +9,7 @@ import json
 import pytest
 
 from sloth.kube import ApiError
-from sloth.kube.shape import builtin, custom
+from sloth.kube.shape import build_custom_merge_schema, get_builtin_merge_schema
 from tests.kube.test_contract import deployment
 from tests.merging import TARGET, packed
 
@@ -86,18 +86,20 @@ def test_two_ports_of_one_number(client, space):
 
 
 def test_keys_are_those_of_the_place():
-    assert builtin("v1", "Service").field("spec").field("ports").keys == ("port", "protocol")
-    container = builtin("apps/v1", "Deployment").field("spec").field("template").field("spec").field("containers").item
+    assert get_builtin_merge_schema("v1", "Service").field("spec").field("ports").keys == ("port", "protocol")
+    container = (
+        get_builtin_merge_schema("apps/v1", "Deployment").field("spec").field("template").field("spec").field("containers").item
+    )
     assert container.field("ports").keys == ("containerPort", "protocol")
     assert container.field("ports").key({"containerPort": 80}) == 'k:{"containerPort":80,"protocol":"TCP"}'
     assert (container.field("ports").merge_key, container.field("args").keys) == ("containerPort", ())
-    assert builtin("v1", "ServiceAccount").field("secrets").merge_key == "name"
-    assert not builtin("no/v1", "Such").field("spec").keys
+    assert get_builtin_merge_schema("v1", "ServiceAccount").field("secrets").merge_key == "name"
+    assert not get_builtin_merge_schema("no/v1", "Such").field("spec").keys
 
 
 def test_a_custom_kind_says_it_itself():
     parts = {"type": "array", "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["id"], "items": {"type": "object"}}
-    shape = custom({"properties": {"spec": {"properties": {"parts": parts}}}})
+    shape = build_custom_merge_schema({"properties": {"spec": {"properties": {"parts": parts}}}})
     assert shape.field("spec").field("parts").keys == ("id",)
     assert shape.field("metadata").field("finalizers").is_set
 

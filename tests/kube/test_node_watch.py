@@ -7,7 +7,7 @@ from contextlib import contextmanager
 import pytest
 
 from sloth.kube import Client
-from sloth.node_setup.kubectl.api import wait_ready
+from sloth.node_setup.kubectl.api import wait_for_node_ready
 from tests.kube.real import RealKube
 
 pytestmark = pytest.mark.kube
@@ -36,7 +36,7 @@ def test_a_wait_ends_with_its_event_and_the_next_try_follows_a_restarted_server(
         f"--certificate-authority {tmp_path}/certs/apiserver.crt --tls-server-name kubernetes.default.svc "
         f"--token {server.token} --request-timeout=10s -v=6"
     )
-    condition = wait_ready("work-1", kubectl, unit="kubelet", boot="new").until
+    condition = wait_for_node_ready("work-1", kubectl, unit="kubelet", boot="new").until
 
     def register(boot):
         status = {"conditions": [{"type": "Ready", "status": "True"}], "nodeInfo": {"bootID": boot}}

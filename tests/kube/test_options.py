@@ -11,7 +11,7 @@ import pytest
 
 import sloth.cli.kube
 from sloth.cli.kube import kubectl_words as words
-from sloth.cli.kube.arguments import Argument, Parameter, parameters
+from sloth.cli.kube.arguments import Argument, Parameter, list_cli_parameters
 from sloth.cli.kube.lookup import find
 from sloth.errors import UsageError
 from tests.kube.verbs import parsers
@@ -57,20 +57,20 @@ def test_verb_uses_every_parameter(verb):
     parser = parsers()[verb]
     [function] = ast.parse(textwrap.dedent(inspect.getsource(parser.verb.function))).body
     used = {node.id for statement in function.body for node in ast.walk(statement) if isinstance(node, ast.Name)}
-    assert set(parameters(parser.verb.function)) <= used
+    assert set(list_cli_parameters(parser.verb.function)) <= used
 
 
 def test_every_field_of_an_option_group_is_read():
     groups = {group for parser in parsers().values() for group in parser.parts if isinstance(group, type)}
     attributes = set(re.findall(r"\.(\w+)", SOURCE))
-    unread = {f"{group.__name__}.{name}" for group in groups for name in parameters(group) if name not in attributes}
+    unread = {f"{group.__name__}.{name}" for group in groups for name in list_cli_parameters(group) if name not in attributes}
     assert {name for name in unread if name.partition(".")[0] not in HANDED_ON} == set()
 
 
 @pytest.mark.parametrize("verb", parsers())
 def test_no_option_of_a_verb_hides_another_of_its_own(verb):
     def keys(function):
-        for part in parameters(function).values():
+        for part in list_cli_parameters(function).values():
             if not isinstance(part, Parameter):
                 yield from keys(part)
             elif not isinstance(part.mark, Argument):
@@ -96,7 +96,7 @@ def test_missing_option_is_refused_with_advice(typed, advice):
 
 def test_only_options_without_meaning_are_ignored_and_each_with_a_note():
     parser = parsers()["config current-context"]
-    for name in (*words.NO_MEANING_FLAGS, *words.NO_MEANING_VALUED):
+    for name in (*words.IGNORED_FLAGS, *words.IGNORED_VALUE_OPTIONS):
         assert read(parser, f"{name}=1") == ({}, [f"{name} has no effect here"])
     assert read(parser, *words.ALWAYS_ON, *(f"{name}=false" for name in words.ALWAYS_OFF)) == ({}, [])
 
@@ -130,9 +130,9 @@ def test_every_verb_and_option_of_kubectl_is_known(kubectl_path, tmp_path):
             elif option == "--append-server-path":  # off by default there; the guide lists the difference
                 known = option in words.ALWAYS_ON
             elif default in ("true", "false"):
-                known = option in (*words.NO_MEANING_FLAGS, *(words.ALWAYS_ON if default == "true" else words.ALWAYS_OFF))
+                known = option in (*words.IGNORED_FLAGS, *(words.ALWAYS_ON if default == "true" else words.ALWAYS_OFF))
             else:
-                known = option in (*words.NO_MEANING_VALUED, *words.MISSING)
+                known = option in (*words.IGNORED_VALUE_OPTIONS, *words.MISSING)
             unknown += [] if known else [f"{name} {short} {option}={default}"]
     assert unknown == []
     assert checked > 600

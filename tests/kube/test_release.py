@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from sloth.cluster.release import find, release
+from sloth.cluster.release import delete_cloud_resources, find_cloud_resources
 from sloth.kube import ApiError, Client
 from tests.kube.addons.test_bundled import definition
 from tests.kube.real import RealKube
@@ -125,12 +125,12 @@ def names(client, kind, space):
 
 
 def test_controllers_delete_what_they_made_and_nothing_else_goes(client, server, used):
-    made = find(DRIVERS, client)
+    made = find_cloud_resources(DRIVERS, client)
     assert made.services == ((used, "web"),)
     assert [(disk.claim[1], disk.stays) for disk in made.disks] == [("data", False), ("kept", True)]
     assert made.knows(f"volume pvc-1 (hcloud, {used}-kept-disk)") and not made.knows("volume shop-work-1-data (hcloud, 7)")
     with Controllers(server.connection, used):
-        left = release(made, client)
+        left = delete_cloud_resources(made, client)
     assert (left.going, len(left.staying)) == ([], 1)
     assert names(client, "services", used) == ["inner"]
     assert names(client, "pods", used) == names(client, "persistentvolumeclaims", used) == ["kept", "nfs"]
@@ -156,16 +156,16 @@ def test_balancers_of_ingresses_and_gateways_go_and_those_left_are_named(own_cli
         client.create({"metadata": {"name": name, "finalizers": finalizers}, "spec": backend}, space, kind="ingresses")
     held = {"name": "edge", "finalizers": ["gateway.finalizer.networking.gke.io"]}
     client.create({"apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway", "metadata": held}, space)
-    made = find(DRIVERS, client)
+    made = find_cloud_resources(DRIVERS, client)
     assert made.going == ["load balancer of ingress default/shop", "load balancer of gateway default/edge"]
-    assert release(made, client, seconds=0.1).going == made.going
+    assert delete_cloud_resources(made, client, seconds=0.1).going == made.going
     release_finalizers(client, "ingresses", "shop", space)
     release_finalizers(client, "gateways", "edge", space)
     assert (names(client, "gateways", space), names(client, "ingresses", space)) == ([], ["inner"])
 
 
 def test_what_no_controller_deletes_is_left_and_named(client, server, used):
-    work = partial(release, find(DRIVERS, client), client, seconds=0.3)
+    work = partial(delete_cloud_resources, find_cloud_resources(DRIVERS, client), client, seconds=0.3)
     with Controllers(server.connection, used, dead=("services", "persistentvolumeclaims")):
         left = work()
     assert left.going == [

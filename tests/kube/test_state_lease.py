@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from sloth.kube import Client
-from sloth.model.limits import factor_of
+from sloth.model.limits import override_timeout_factor
 from tests.unit.commands.test_state_script import caller, make_node, run_on
 
 pytestmark = pytest.mark.kube
@@ -22,7 +22,7 @@ def test_computers_that_share_no_node_exclude_each_other(real_server, kubectl_pa
     def call(name, action="take_lease", **more):
         return run_on(nodes[name], caller(name, kubectl=kubectl, **more).call(action))
 
-    with factor_of("10"), ThreadPoolExecutor(len(nodes)) as pool, Client(real_server.connection) as client:
+    with override_timeout_factor("10"), ThreadPoolExecutor(len(nodes)) as pool, Client(real_server.connection) as client:
         for _ in ("creates the Lease", "replaces it"):
             reports = dict(zip(nodes, pool.map(call, nodes), strict=True))
             (winner,) = (name for name, report in reports.items() if report.has_lease)

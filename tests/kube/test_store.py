@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.store import Store, Subscription
 from sloth.kube.watch import Event
 
@@ -32,13 +32,13 @@ def test_a_store_and_its_indexes_are_the_sum_of_the_events(events):
     store, truth = Store({"label": lambda each: [each["label"]]}), {}
     for event in events:
         store.apply(event)
-        truth.pop(key_of(event.object), None)
+        truth.pop(format_object_key(event.object), None)
         if event.type != "DELETED":
-            truth[key_of(event.object)] = event.object
-    assert {key_of(each): each for each in store.all()} == truth
+            truth[format_object_key(event.object)] = event.object
+    assert {format_object_key(each): each for each in store.all()} == truth
     assert len(store) == len(truth)
     for label in "xy":
-        assert [key_of(each) for each in store.by("label", label)] == sorted(
+        assert [format_object_key(each) for each in store.by("label", label)] == sorted(
             key for key, each in truth.items() if each["label"] == label
         )
 
@@ -52,7 +52,7 @@ def test_a_subscriber_that_reads_when_it_likes_comes_to_the_same(events, reads):
         event = queue.take(0)
         if event is None:
             return False
-        key = key_of(event.object)
+        key = format_object_key(event.object)
         assert (key in seen) == (event.type != "ADDED")
         seen.pop(key, None)
         if event.type != "DELETED":
@@ -61,9 +61,9 @@ def test_a_subscriber_that_reads_when_it_likes_comes_to_the_same(events, reads):
 
     for event in events:
         queue.put(event)
-        truth.pop(key_of(event.object), None)
+        truth.pop(format_object_key(event.object), None)
         if event.type != "DELETED":
-            truth[key_of(event.object)] = event.object
+            truth[format_object_key(event.object)] = event.object
         if reads and reads.pop():
             read()
     while read():
@@ -96,7 +96,7 @@ def test_many_changes_of_one_object_become_one():
 def test_changes_that_come_without_a_word_are_seen_by_one_who_waits_for_ever(first):
     """Within moments of being woken, a reader is not woken again; it looks by itself, and if the first was nothing, too."""
     queue, seen = Subscription(10), []
-    reader = threading.Thread(target=lambda: seen.extend(key_of(event.object) for event in queue), daemon=True)
+    reader = threading.Thread(target=lambda: seen.extend(format_object_key(event.object) for event in queue), daemon=True)
     reader.start()
     for kind in first:
         queue.put(Event(kind, item("first", 1)))
@@ -114,4 +114,4 @@ def test_a_closed_queue_gives_what_it_has_and_ends():
     queue = Subscription(10)
     queue.put(Event("ADDED", item("a", 1)))
     queue.close()
-    assert [key_of(event.object) for event in queue] == ["a"]
+    assert [format_object_key(event.object) for event in queue] == ["a"]

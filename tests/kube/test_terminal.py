@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.kube.plain_table import aligned
+from sloth.kube.plain_table import align_columns
 from sloth.model.options import Options
-from sloth.model.words import printable
-from sloth.terminal.error_panel import show
+from sloth.model.words import make_printable
+from sloth.terminal.error_panel import print_error
 from sloth.testing.kube import Fault
 from tests.kube.command import command
 from tests.kube.test_contract import config, deployment
@@ -70,13 +70,16 @@ def test_a_value_of_several_lines_forges_none(run):
 
 
 def test_failures_of_all_kinds(capsys):
-    show(KubernetesError("x/y", f"a {EVIL}", detail=EVIL, where=EVIL, hint=f"do {EVIL}"), Options(no_color=True))
+    print_error(KubernetesError("x/y", f"a {EVIL}", detail=EVIL, where=EVIL, hint=f"do {EVIL}"), Options(no_color=True))
     assert not ACTS & set(capsys.readouterr().err)
 
 
 def test_signs():
-    assert printable("a\tb\n\x1b[1m\x7f\x9b \U0001f469\u200d\U0001f4bb", lines=True) == "a\tb\n␛[1m␡� \U0001f469\u200d\U0001f4bb"
-    assert aligned([["a\nb", "\x1b"], ["c", "d"]]) == "a b   ␛\nc     d"
+    assert (
+        make_printable("a\tb\n\x1b[1m\x7f\x9b \U0001f469\u200d\U0001f4bb", lines=True)
+        == "a\tb\n␛[1m␡� \U0001f469\u200d\U0001f4bb"
+    )
+    assert align_columns([["a\nb", "\x1b"], ["c", "d"]]) == "a b   ␛\nc     d"
 
 
 @pytest.mark.parametrize("form", ["json", "yaml", "jsonpath={.data.a}"])

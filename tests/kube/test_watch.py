@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from sloth.errors import ConnectError
 from sloth.kube.builtin import BUILTIN
-from sloth.kube.faults import ApiError, fault_of
-from sloth.kube.resource import key_of
+from sloth.kube.faults import ApiError, build_error_from_status
+from sloth.kube.resource import format_object_key
 from sloth.kube.retry import Policy
 from sloth.kube.watch import Follow, Relist, Watch
 from sloth.kube.wire import Pause
@@ -74,7 +74,7 @@ def test_a_stream_cut_at_any_byte_is_resumed_without_loss_or_repetition(steps, c
         machine.ended()
     told = [int(event.object["metadata"]["resourceVersion"]) for event in events]
     assert told == [version for version, _ in history.lines]
-    assert machine.known == {key_of(item): item for item in history.now.values()}
+    assert machine.known == {format_object_key(item): item for item in history.now.values()}
 
 
 def test_every_byte_position_of_one_frame():
@@ -96,16 +96,16 @@ def test_a_forgotten_version_makes_a_new_list_whose_difference_is_told(before, b
     machine.plan()
     machine.feed(first.after(0))
     known = dict(machine.known)
-    machine.failed(fault_of({"code": 410, "reason": "Expired"}, 410, "watch"))
+    machine.failed(build_error_from_status({"code": 410, "reason": "Expired"}, 410, "watch"))
     assert machine.plan() == Relist()
     for event in machine.listed(both.now.values(), str(both.version)):
         if event.type == "DELETED":
-            del known[key_of(event.object)]
+            del known[format_object_key(event.object)]
         else:
-            assert (key_of(event.object) in known) == (event.type == "MODIFIED")
-            known[key_of(event.object)] = event.object
+            assert (format_object_key(event.object) in known) == (event.type == "MODIFIED")
+            known[format_object_key(event.object)] = event.object
     assert known == machine.known
-    assert {key_of(item) for item in both.now.values()} == set(known)
+    assert {format_object_key(item) for item in both.now.values()} == set(known)
 
 
 def test_an_object_recreated_in_the_gap_went_first():
@@ -140,7 +140,7 @@ def test_what_came_before_a_wrong_frame_is_told_first():
     machine.plan()
     gone = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Expired"}}
     events = machine.feed(History([("a", False), ("b", False)]).after(0) + json.dumps(gone).encode() + b"\n")
-    assert [key_of(event.object) for event in events] == ["x/a", "x/b"]
+    assert [format_object_key(event.object) for event in events] == ["x/a", "x/b"]
     with pytest.raises(ApiError) as caught:
         machine.check()
     machine.check()  # once
@@ -178,7 +178,7 @@ def test_pauses_grow_until_something_comes():
 
 def test_a_server_that_forgets_at_once_again_is_not_hurried():
     machine = started()
-    gone = fault_of({"code": 410, "reason": "Expired"}, 410, "watch")
+    gone = build_error_from_status({"code": 410, "reason": "Expired"}, 410, "watch")
     machine.failed(gone)
     assert machine.plan() == Relist()
     machine.listed([], "5")
@@ -190,4 +190,4 @@ def test_a_server_that_forgets_at_once_again_is_not_hurried():
 @pytest.mark.parametrize("status", [401, 403, 404, 422])
 def test_what_waiting_cannot_mend_ends_the_watch(status):
     with pytest.raises(ApiError):
-        started().failed(fault_of({"code": status}, status, "watch"))
+        started().failed(build_error_from_status({"code": status}, status, "watch"))

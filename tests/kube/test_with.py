@@ -22,7 +22,7 @@ from sloth.kube import Client
 from sloth.kube.connection import Impersonation
 from sloth.kube.kubeconfig import load
 from sloth.kube.streams.relay import MAX_BODY
-from sloth.kube.streams.splice import splice
+from sloth.kube.streams.splice import splice_sockets
 from sloth.runtime.programs import pinned
 from sloth.runtime.programs.access import grant_access
 from tests.kube.command import command
@@ -165,7 +165,7 @@ def test_a_slow_reader_that_pings_gets_the_end_of_the_output():
 
     def serve(client):
         with client, server:
-            splice(client, server, data)
+            splice_sockets(client, server, data)
 
     with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as program:
         relay = threading.Thread(target=serve, args=[listener.accept()[0]])
@@ -186,7 +186,7 @@ def test_only_a_namespace_that_was_asked_for_overrules_that_of_helm(kube, monkey
 
 
 def test_the_pinned_kubectl_fits_cluster_and_machine(monkeypatch):
-    monkeypatch.setattr(pinned, "this_machine", lambda: ("darwin", "arm64"))
+    monkeypatch.setattr(pinned, "get_local_platform", lambda: ("darwin", "arm64"))
     need = pinned.choose_kubectl("1.36")
     assert need.version.startswith("v1.36.")
     assert need.checksum_url.endswith("/bin/darwin/{arch}/kubectl.sha256")

@@ -6,9 +6,9 @@ import socket
 
 import pytest
 
-from sloth.cli.kube.kubectl_words import verb_first
+from sloth.cli.kube.kubectl_words import move_subcommand_first
 from sloth.kube.connection import Connection
-from sloth.kube.label_selectors import selected
+from sloth.kube.label_selectors import matches_selector
 from sloth.model.secret import Secret
 from tests.kube.command import command
 from tests.kube.test_contract import config, deployment
@@ -58,7 +58,7 @@ def test_spellings_of_kubectl(typed, same):
     ],
 )
 def test_options_may_stand_before_the_verb(typed, read):
-    assert verb_first(typed.split()) == read.split()
+    assert move_subcommand_first(typed.split()) == read.split()
 
 
 @pytest.fixture
@@ -127,8 +127,8 @@ def test_what_is_not_there_is_told_with_what_to_type_instead(run, line, said):
 
 @pytest.mark.parametrize("text", ["app=web,tier!=db", "app in (web, x),!old", "app", "tier notin (db)", " app == web ", ""])
 def test_selectors_for_manifests(text):
-    assert selected({"app": "web"}, text)
-    assert not text or not selected({"tier": "db", "old": "1"}, text)
+    assert matches_selector({"app": "web"}, text)
+    assert not text or not matches_selector({"tier": "db", "old": "1"}, text)
 
 
 def test_a_selector_takes_a_part_of_the_manifests(run, tmp_path):

@@ -3,12 +3,12 @@
 from functools import cache
 
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.lookup import load
+from sloth.cli.kube.lookup import load_subcommand_modules
 from sloth.cli.kube.parser import Parser
 
 
 @cache
 def parsers():
     """The parser of each verb, by its words."""
-    load()
+    load_subcommand_modules()
     return {name: Parser(verb) for name, verb in sorted(VERBS.items())}

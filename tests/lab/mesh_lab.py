@@ -15,7 +15,7 @@ from sloth import registry
 from sloth.contracts.transport import Session
 from sloth.engine.adapters import Adapters
 from sloth.engine.runner import run_phases
-from sloth.engine.shell import parse, render
+from sloth.engine.shell import parse_batch_output, render_batch
 from sloth.mesh.layout import OWN
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
@@ -29,7 +29,7 @@ from sloth.model.spec import ClusterSpec, MeshSpec, NetworkSpec, PoolSpec
 from sloth.model.step import Result, Step
 from sloth.phases.inspect import Inspect
 from sloth.phases.mesh import Mesh
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 from tests.fakes.state import MemoryState
 
 
@@ -64,9 +64,9 @@ class _ExecSession:
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
         self._trips.append((self._node, [step.title for step in steps]))
         command = ["docker", "exec", "-i", self._container, "sh", "-s"]
-        done = subprocess.run(command, input=render(steps), capture_output=True, check=False, timeout=300)
+        done = subprocess.run(command, input=render_batch(steps), capture_output=True, check=False, timeout=300)
         assert done.returncode == 0, done.stderr.decode()
-        return parse(steps, done.stdout)
+        return parse_batch_output(steps, done.stdout)
 
     def close(self) -> None:
         pass
@@ -115,7 +115,7 @@ class Lab:
         spec = self.spec(count, **mesh)
         record = self.state.load()
         assert record is not None
-        made = plan(spec, record)
+        made = plan_node_changes(spec, record)
         if made.leases != record.leases:
             record = self.state.save(replace(record, leases=made.leases))
         nodes = tuple(Node(lease=lease, machine=self._machine(lease.name)) for lease in made.leases)

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth.backup.names import MARK
-from sloth.backup.scripts import fill, send_to_folder
+from sloth.backup.scripts import render_template, send_to_folder
 from sloth.backup.timer import OWN
 from tests.lab.mesh_lab import Lab, docker, eventually
 from tests.unit.backup.material import keys
@@ -53,10 +53,10 @@ class PausingNode:
         self.run(f"rm -rf {HOME} {OWN} /var/lib/sloth/backup; mkdir -p {HOME}/volumes {HOME}/place {OWN}; : >{HOME}/place/{MARK}")
         values = {"KUBECTL": f"sh {OWN}/kubectl", "PORT": "0", "ADDRESS": "127.0.0.1", "ABSENT": "absent"}
         files = {
-            "pack": fill("pack_volume.sh"),
-            "pause": fill("pause_pods.sh"),
-            "serve": fill("serve_volume.sh", NODE="worker").replace("reserve=20 ", "reserve=0 "),
-            "volumes": fill("copy_volumes.sh", **values),
+            "pack": render_template("pack_volume.sh"),
+            "pause": render_template("pause_pods.sh"),
+            "serve": render_template("serve_volume.sh", NODE="worker").replace("reserve=20 ", "reserve=0 "),
+            "volumes": render_template("copy_volumes.sh", **values),
             "kubectl": f"cat {HOME}/pods.json",
             "volumes.json": "{}",
             "nodes": "worker self\n",

@@ -12,14 +12,14 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts.oci import write_image
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.files.paths import cache_dir
 from sloth.model.node import Profile
 from sloth.model.phase import Each
-from sloth.model.step import once
+from sloth.model.step import script_from_steps
 from sloth.node_setup.registries import registries_steps
 from sloth.phases.inspect import Inspect
-from sloth.phases.outbound import update_outbound
+from sloth.phases.outbound import update_proxy_and_cas
 from tests.kube.trust.loopback import authority
 from tests.lab.company import LOGIN, NAMES, PROXY_LOGIN, company_network
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker
@@ -42,15 +42,17 @@ class Runtime:
         runtime = importlib.import_module(type(registry.distribution("kubeadm")).__module__.rpartition(".")[0] + ".runtime")
         [node] = cluster.nodes
         node = replace(node, machine=replace(node.machine, profile=Profile(containerd={"restrict_oom_score_adj": True})))
-        yield from update_outbound(cluster)
-        yield Each(title=self.title, scripts={NODE: once([*runtime.steps(node, cluster), *registries_steps(cluster.spec)])})
+        yield from update_proxy_and_cas(cluster)
+        yield Each(
+            title=self.title, scripts={NODE: script_from_steps([*runtime.steps(node, cluster), *registries_steps(cluster.spec)])}
+        )
         return cluster
 
 
 def apply(lab, **sections):
     """Returns the titles of the steps that changed something."""
     document = {"metadata": {"name": "lab"}, "spec": {"pools": [{"name": "n", "role": "control-plane"}], **sections}}
-    spec, cluster = from_document(document).spec, lab.cluster(1)
+    spec, cluster = load_recorded_spec(document).spec, lab.cluster(1)
     cluster = replace(cluster, spec=replace(cluster.spec, kubernetes=spec.kubernetes, network=spec.network), version="v1.36.3")
     lab.events.clear()
     lab.phases(cluster, LogIn(), Inspect(Bare()), Runtime())

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.model.node import Login
 from sloth.model.secret import Secret
-from sloth.phases.connect import STAGE, Connect
+from sloth.phases.connect import KEY_STAGING_DIR, Connect
 from tests.lab.mesh_lab import Lab
 
 pytestmark = pytest.mark.lab
@@ -51,7 +51,7 @@ def test_a_one_time_key_is_replaced(lab):
     assert boot.startswith("ssh-ed25519 ") and boot not in known.host_keys
     assert [shown(lab, "ed25519"), shown(lab, "ecdsa")] == list(known.host_keys)
     assert known.boot_key is None and known.boot_public_key == ""
-    assert lab.inside("n-1", f"ls {STAGE}").split() == ["ssh_host_ecdsa_key.pub", "ssh_host_ed25519_key.pub"]
+    assert lab.inside("n-1", f"ls {KEY_STAGING_DIR}").split() == ["ssh_host_ecdsa_key.pub", "ssh_host_ed25519_key.pub"]
     assert shown(lab, "rsa") == ""
     assert lab.inside("n-1", "stat -c '%a %U' /etc/ssh/ssh_host_ed25519_key") == "600 root"
 
@@ -63,7 +63,7 @@ def test_once_recorded_nothing_is_asked(lab):
 
 def test_a_run_that_was_cut_off_after_recording_goes_on_with_the_same_keys(lab):
     boot = booted(lab)
-    lab.inside("n-1", f"rm -r {STAGE}")
+    lab.inside("n-1", f"rm -r {KEY_STAGING_DIR}")
     driver = Connect(lambda node, _record: Login(node=node.name, address="127.0.0.1"))
     orders = driver.run(lab.cluster(1))
     next(orders)

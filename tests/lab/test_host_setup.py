@@ -9,7 +9,7 @@ import pytest
 
 from sloth.cluster.login_phases import machine_phases
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_rehearsal
+from sloth.engine.rehearse import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.errors import StepError
 from sloth.model.command_needs import Command
@@ -131,7 +131,7 @@ class Host:
 
     def plan(self, setup):
         real = Adapters(transport=self.lab.transport, state=self.lab.state, machines=None, emit=self.lab.events.append)
-        adapters, rehearsal = wrap_for_rehearsal(real)
+        adapters, rehearsal = wrap_for_dry_run(real)
         rehearsal.existing.add("n-1")
         run_phases(self.flow(setup), view(self.lab), adapters)
         return [line.title for line in rehearsal.changes]

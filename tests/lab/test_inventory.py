@@ -7,16 +7,16 @@ import pytest
 
 from sloth.backup import node_files
 from sloth.backup.aside import ASIDE
-from sloth.backup.keys import make_keys
-from sloth.backup.scripts import PROGRAM, Sending
+from sloth.backup.keys import generate_backup_keys
+from sloth.backup.scripts import PROGRAM, UploadSettings
 from sloth.errors import StepError
-from sloth.k3s_family.clean import reset, stop_all
-from sloth.k3s_family.restore import halt
+from sloth.k3s_family.clean import build_reset_step, render_stop_script
+from sloth.k3s_family.restore import stop_and_move_data_aside
 from sloth.mesh.layout import SHARED
 from sloth.mesh.tailscale import host as tailscale
 from sloth.model.phase import Each
 from sloth.model.secret import Secret
-from sloth.model.step import Ask, Do, Put, once
+from sloth.model.step import Ask, Do, Put, script_from_steps
 from sloth.model.volume import Volume
 from sloth.node_setup.inventory import LIST, PUT_BACK, SET_ASIDE, UNINSTALL
 from sloth.node_setup.packages import BEGUN, install_packages
@@ -109,7 +109,7 @@ class Wide(Tiny):
         return [*super().host_paths(node, cluster), "/opt/cni/bin", "/etc/cni/net.d", K3S.variant.etc, K3S.variant.data]
 
     def remove(self, node, cluster):
-        yield reset(node, cluster, K3S.variant)
+        yield build_reset_step(node, cluster, K3S.variant)
         yield Do(title="as kubeadm reset", run=f"{SET_ASIDE} && {EMPTY_FOLDERS}")
 
 
@@ -120,7 +120,7 @@ class RunSteps:
         self.steps = list(steps)
 
     def run(self, cluster):
-        yield Each(title=self.title, scripts={"n-1": once(self.steps)})
+        yield Each(title=self.title, scripts={"n-1": script_from_steps(self.steps)})
         return cluster
 
 
@@ -223,8 +223,8 @@ def test_snapshots_made_by_hand_outlast_a_join_a_restore_and_down(lab):
     snapshot = f"{database}/snapshots/on-demand-n-1-1700000000"
     fill = Do(title="fill", run=f"mkdir -p {database}/etcd/member && touch {database}/snapshots/etcd-snapshot-n-1-1700000000")
     lab.inside("n-1", f"mkdir -p {database}/snapshots && echo mine >{snapshot}")
-    stop = next(halt(node, cluster, K3S.variant))
-    lab.phases(cluster, LogIn(), RunSteps(fill, reset(node, cluster, K3S.variant), fill, stop, stop))
+    stop = next(stop_and_move_data_aside(node, cluster, K3S.variant))
+    lab.phases(cluster, LogIn(), RunSteps(fill, build_reset_step(node, cluster, K3S.variant), fill, stop, stop))
     assert lab.inside("n-1", f"{stop.unless} && ls {ASIDE} | wc -l && find {database} -name 'on-*'").split() == ["1", snapshot]
     cut_off = f"{SET_ASIDE} && rm {snapshot} && echo mi >{snapshot}"
     lab.inside("n-1", f"{fill.run} && {cut_off}")
@@ -240,10 +240,10 @@ def test_snapshots_made_by_hand_outlast_a_join_a_restore_and_down(lab):
 def test_down_ends_a_running_backup_and_removes_its_units(lab):
     cluster = up(lab)
     steps = [
-        *node_files.server_steps(cluster.nodes[0], make_keys("lab"), cluster.spec.mesh.cidr),
-        *(step for step in node_files.hold_steps(cluster.nodes[0], "false") if step.title != "install jq"),
+        *node_files.volume_server_steps(cluster.nodes[0], generate_backup_keys("lab"), cluster.spec.mesh.cidr),
+        *(step for step in node_files.workload_hold_steps(cluster.nodes[0], "false") if step.title != "install jq"),
         Put(path=PROGRAM, content="sleep 600\n"),
-        *node_files.timer_steps("yearly", Sending(program="", curl=None), volumes=True),
+        *node_files.timer_steps("yearly", UploadSettings(program="", curl=None), volumes=True),
         Do(title="begin a backup", run="systemctl start --no-block sloth-backup.service"),
     ]
     lab.phases(cluster, LogIn(), RunSteps(*steps))
@@ -411,7 +411,7 @@ def test_k3s_stops_only_its_own_pods_and_unmounts_their_volumes(lab):
     ):
         lab.inside("n-1", command)
     eventually(lambda: lab.inside("n-1", "ip netns pids cni-pod"), timeout=30)
-    lab.inside("n-1", f"sh -c {quote(stop_all(K3S.variant))}")
+    lab.inside("n-1", f"sh -c {quote(render_stop_script(K3S.variant))}")
     assert lab.inside("n-1", "ls /run/netns") == "cni-podman"
     lab.inside(
         "n-1", "rmdir /var/lib/kubelet/pods/a /var/lib/kubelet/pods && rm /var/lib/kubelet && mv '/srv/a b' /var/lib/kubelet"
@@ -455,7 +455,7 @@ def test_host_without_notes_keeps_what_is_older(lab, updated):
     """Machines that sloth made get no inventory, like existing hosts in earlier releases."""
     lab.inside("n-1", "systemctl stop wg-quick@wg0 && cp -a /usr/local/bin/kubectl /srv/ && sleep 1")
     with pytest.MonkeyPatch.context() as earlier_release:
-        earlier_release.setattr("sloth.phases.prepare._keep_history", lambda *_: [])
+        earlier_release.setattr("sloth.phases.prepare._build_history_steps", lambda *_: [])
         up(lab, existing=False, mesh_interface=SHARED.interface)
     if updated:
         up(lab)

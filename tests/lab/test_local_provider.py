@@ -24,15 +24,15 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from sloth import registry
-from sloth.clouds.user_data import user_data
+from sloth.clouds.user_data import render_user_data
 from sloth.files.paths import cache_dir
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.cloud import Volume
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.runtime.artifacts import known
-from sloth.runtime.spec import mirror_spec
+from sloth.runtime.artifacts import find_known_artifacts
+from sloth.runtime.spec import make_default_spec
 
 pytestmark = pytest.mark.lab
 
@@ -122,7 +122,7 @@ def check_user_data(container: str, request: MachineRequest) -> None:
     """Debian's cloud-init accepts what this node got, and what machines at clouds get."""
     volumes = [Volume(name="data", size=10, mount="/data")]
     local = docker("exec", container, "cat", "/var/lib/cloud/seed/nocloud/user-data")
-    for text in (local, user_data(request, ["runc"], volumes, files={"/etc/a": "b"}).reveal()):
+    for text in (local, render_user_data(request, ["runc"], volumes, files={"/etc/a": "b"}).reveal()):
         check = "cat >/run/user-data && cloud-init schema --config-file /run/user-data 2>&1"
         command = ["docker", "exec", "-i", container, "sh", "-c", check]
         done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
@@ -287,7 +287,7 @@ def test_deleted_files_of_an_image_stay_deleted(tmp_path: Path) -> None:
     index = cache_dir() / "mirror" / "index.json"
     assert index.is_file(), "needs the local mirror: sloth mirror create"
     wanted = ("containerd", "containerd-shim-runc-v2", "ctr")
-    tools = [artifact for artifact in known(mirror_spec()) if artifact.name in wanted]
+    tools = [artifact for artifact in find_known_artifacts(make_default_spec()) if artifact.name in wanted]
     for tool in tools:
         (tmp_path / tool.file).parent.mkdir(parents=True)
         shutil.copyfile(index.parent / tool.file, tmp_path / tool.file)

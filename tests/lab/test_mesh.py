@@ -8,7 +8,7 @@ import pytest
 
 from sloth.errors import ConnectError
 from sloth.health.mesh import PROBE
-from sloth.mesh.host import stop
+from sloth.mesh.host import stop_mesh
 from sloth.mesh.layout import OWN
 from tests.lab.mesh_lab import Lab, docker, eventually
 
@@ -193,7 +193,7 @@ def test_relay_carries_a_blocked_pair_also_after_restarts(lab):
     lab.inside("n-2", "nft delete table inet t")
     eventually(lambda: endpoint_of(lab, "n-2", "n-3") == f"{lab.address('n-3')}:51820", timeout=120)
     assert lab.up(4, relays=("n-1",)).changed == frozenset()
-    lab.inside("n-1", stop(OWN).run)
+    lab.inside("n-1", stop_mesh(OWN).run)
     left = "nft list tables | grep sloth_mesh; ip route show type unreachable; ss -Hltn sport = 51820"
     assert lab.inside("n-1", f"{left}; systemctl is-active sloth-mesh-watch", check=False) == "inactive"
     lab.up(4)

@@ -23,7 +23,7 @@ def run():
     with closing(Lab()) as lab:
         cluster = lab.up(2)
         steps = pod_network_steps(cluster.nodes[0], cluster)
-        steps += guests.install({f"{guests.FOLDER}/{name}": text for name, text in GUEST_FILES.items()})
+        steps += guests.install_steps({f"{guests.FOLDER}/{name}": text for name, text in GUEST_FILES.items()})
         results = lab.transport.open(Login(node="n-1", address="")).run(steps)
         assert results[-1].ok, results[-1].err
         yield lambda command: lab.inside("n-1", command)

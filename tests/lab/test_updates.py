@@ -10,16 +10,16 @@ import pytest
 
 from sloth.errors import StepError
 from sloth.model.phase import Each
-from sloth.model.step import once
+from sloth.model.step import script_from_steps
 from sloth.model.updates import Updates
 from sloth.node_setup.updates import (
     REFRESHED,
     UNIT,
+    build_updates_query,
     download_updates,
     install_updates,
     list_updates,
-    probe_updates,
-    refresh_lists,
+    refresh_package_lists,
 )
 from sloth.phases.health_probe import HealthProbe
 from tests.lab.apt_archive import ROOT, Archive
@@ -55,12 +55,12 @@ class Host:
         return answers["n-1"]
 
     def look(self):
-        self.execute(once(refresh_lists()))
+        self.execute(script_from_steps(refresh_package_lists()))
         return self.execute(list_updates())
 
     def update(self):
         if self.look().packages:
-            self.execute(once(download_updates()))
+            self.execute(script_from_steps(download_updates()))
         return self.execute(install_updates())
 
     def wait_for_stall(self):
@@ -119,7 +119,7 @@ def test_lists_that_are_missing_old_or_damaged_prove_nothing(host, archive):
 def test_the_inspection_of_health_reads_the_same(host, archive):
     archive.outdate("lab-ssl", suite="lab-security")
     host.look()
-    facts = host.lab.phases(host.cluster, LogIn(), HealthProbe(Bare(), more=probe_updates(25))).fact("n-1")
+    facts = host.lab.phases(host.cluster, LogIn(), HealthProbe(Bare(), more=build_updates_query(25))).fact("n-1")
     assert Updates.read(facts).security == ("lab-ssl",)
     assert facts.get("clock") and not facts.below("stamp.")
 
@@ -162,7 +162,7 @@ def test_dpkg_outlives_the_step_that_started_it(host, archive):
     host.look()
     put, start = next(install_updates())
     with pytest.raises(StepError):
-        host.execute(once([put, replace(start, timeout=5.0, exact=True)]))
+        host.execute(script_from_steps([put, replace(start, timeout=5.0, exact=True)]))
     host.wait_for_stall()
     assert host.look().unfinished
     host.run(f"systemctl daemon-reexec; systemctl is-active {UNIT} && systemd-run sh -c 'sleep 3; touch /srv/go'")

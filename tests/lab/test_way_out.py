@@ -18,7 +18,7 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
-from sloth.clouds.user_data import text
+from sloth.clouds.user_data import read_template
 
 NETWORK, ROUTER, INTERNET = "10.110.0.0/16", "10.110.0.1", "203.0.113.1"
 HOSTS = ("private", "router", "gateway", "internet")
@@ -56,7 +56,7 @@ class Lab:
     def keeping(self):
         """The private node's service at work, looking more often than in life."""
         (self.folder / "way-out").write_text(f"{ROUTER} {INTERNET}\n")
-        code = self.own(text("sloth-way-out")).replace("/etc/sloth/", f"{self.folder}/").replace("sleep 5", "sleep 0.1")
+        code = self.own(read_template("sloth-way-out")).replace("/etc/sloth/", f"{self.folder}/").replace("sleep 5", "sleep 0.1")
         with subprocess.Popen(["ip", "netns", "exec", self.names["private"], "sh", "-c", code]) as service:
             try:
                 yield service
@@ -117,7 +117,7 @@ def lab(tmp_path):
 
 def forward(lab):
     """What a public node does at every boot."""
-    lab.run("gateway", "sh", "-c", text("forward.sh"), "sh", NETWORK)
+    lab.run("gateway", "sh", "-c", read_template("forward.sh"), "sh", NETWORK)
 
 
 def test_a_private_node_gets_out_although_its_address_comes_late(lab):

@@ -4,7 +4,7 @@ import re
 from contextlib import closing, contextmanager
 
 from sloth.engine.api_requests import ApiRequests
-from sloth.engine.shell import failed
+from sloth.engine.shell import has_failed
 from sloth.errors import KubernetesError
 from sloth.model.step import Result
 from sloth.node_setup import state_copy
@@ -95,10 +95,10 @@ class Upkeep(Rounds):
             for number, step in enumerate(steps):
                 if (has_effect := self._take_fault(step.title, login.node)) is not None:
                     done = run_steps(transport, login, session, steps[: number + has_effect])
-                    if any(map(failed, steps[:number], done)):
+                    if any(map(has_failed, steps[:number], done)):
                         return done
                     result = Result(exit=124 if has_effect else 1, err="a passing fault")
-                    rest = [] if failed(step, result) else run(transport, login, session, steps[number + 1 :])
+                    rest = [] if has_failed(step, result) else run(transport, login, session, steps[number + 1 :])
                     return [*done[:number], result, *rest]
             return run_steps(transport, login, session, steps) if steps else []
 

@@ -23,7 +23,7 @@ from sloth.state.in_files import StateFile
 # Besides the first ones, which lead up to the inspection.
 _KEPT = ("Dns", "RemoveNodes", "Mesh", "Guests", "CloseInvitations")
 KILLED = 137
-_list_all_phases = up.phases
+_list_all_phases = up.list_up_phases
 
 
 @dataclass(frozen=True)
@@ -73,7 +73,7 @@ def die_after_new_change(noted: Path) -> None:
 if __name__ == "__main__":
     if noted := os.environ.get("LAB_KILLS"):
         die_after_new_change(Path(noted))
-    up.phases = list_phases
-    inspect.judge_new_host = lambda *_: Verdict()  # it wants systemd, cgroups and disks
-    artifacts.deliver_versions = lambda *_, **__: {}
+    up.list_up_phases = list_phases
+    inspect.check_new_host = lambda *_: Verdict()  # it wants systemd, cgroups and disks
+    artifacts.prepare_deliveries = lambda *_, **__: {}
     run()

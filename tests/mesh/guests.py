@@ -6,12 +6,12 @@ import io
 import tarfile
 from pathlib import Path
 
-from sloth.mesh.link_names import server_blocks
-from sloth.mesh.links import links_of
-from sloth.mesh.links_export import describe
+from sloth.mesh.link_names import render_server_blocks
+from sloth.mesh.links import list_active_links
+from sloth.mesh.links_export import build_export
 from sloth.model.cluster import Cluster
 from sloth.node_setup.text import HOSTING
-from sloth.phases.links import Guests, ReadLinks
+from sloth.phases.links import ReadLinks, SetUpLinksAndClients
 from sloth.phases.mesh import Mesh
 from tests import tools
 from tests.mesh.lab import Host, Lab, Site
@@ -109,15 +109,15 @@ class Town(Site):
     def link(self, *others: Town, **mesh) -> Cluster:
         """What `up` does for `spec.mesh`, with these clusters in the state store."""
         store = {
-            each.name: describe(each.cluster().spec, each.record, [x.node.machine for x in each.members.values()])
+            each.name: build_export(each.cluster().spec, each.record, [x.node.machine for x in each.members.values()])
             for each in others
         }
-        self.done = self.phases(ReadLinks(lambda link: store.get(link.cluster)), Mesh(), Guests(), **mesh)
+        self.done = self.phases(ReadLinks(lambda link: store.get(link.cluster)), Mesh(), SetUpLinksAndClients(), **mesh)
         return self.done
 
     def start_dns(self) -> None:
         """With the blocks for the links of the last `link`."""
-        pod, blocks = self.last.pod, server_blocks(self.done.spec, links_of(self.done.spec, self.done.record))
+        pod, blocks = self.last.pod, render_server_blocks(self.done.spec, list_active_links(self.done.spec, self.done.record))
         pod("[ ! -e /run/dns.pid ] || kill -KILL $(cat /run/dns.pid)")
         pod.put("/run/Corefile", f".:53 {{\n    file /run/zone cluster.local\n}}\n{blocks}")
         pod.start(f"exec {coredns()} -conf /run/Corefile -pidfile /run/dns.pid >/run/dns.log 2>&1")

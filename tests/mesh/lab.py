@@ -18,9 +18,9 @@ from shlex import quote
 from typing import Any
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_rehearsal
+from sloth.engine.rehearse import wrap_for_dry_run
 from sloth.engine.runner import run_phases
-from sloth.engine.shell import parse, render
+from sloth.engine.shell import parse_batch_output, render_batch
 from sloth.mesh.host import SCRIPT
 from sloth.mesh.layout import OWN, layout_of
 from sloth.model.cluster import Cluster
@@ -227,7 +227,7 @@ class Site:
 
     def planned(self, **mesh: Any) -> set[str]:
         """The changes that `sloth plan` shows."""
-        adapters, rehearsal = wrap_for_rehearsal(self.adapters())
+        adapters, rehearsal = wrap_for_dry_run(self.adapters())
         rehearsal.existing.update(self.members)
         run_phases([LogIn(), Inspect(Bare(), lenient=True), Mesh()], self.cluster(**mesh), adapters)
         return {change.title for change in rehearsal.changes}
@@ -241,7 +241,7 @@ class _Session:
         self._host = host
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
-        results = parse(steps, self._host.run(["sh", "-s"], render(steps))[1])
+        results = parse_batch_output(steps, self._host.run(["sh", "-s"], render_batch(steps))[1])
         self._host.outputs |= {step.title: result.out for step, result in zip(steps, results, strict=False)}
         return results
 

@@ -9,14 +9,14 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import SlothError
-from sloth.health.mesh import mesh as mesh_rules
-from sloth.health.mesh import pairs
+from sloth.health.mesh import check_mesh as mesh_rules
+from sloth.health.mesh import list_pair_rows
 from sloth.mesh.host import UNCHANGED
 from sloth.node_setup.network import pod_network_steps
-from sloth.operations.autoscaler.phase_join import Peers
+from sloth.operations.autoscaler.phase_join import UpdatePeers
 from sloth.operations.certificates.phase_rotate import RotateMeshKey
-from sloth.phases.health_probe import view_of
-from sloth.phases.host_addresses import judge_addresses
+from sloth.phases.health_probe import build_health_view
+from sloth.phases.host_addresses import check_host_addresses
 from tests.lab.mesh_lab import Bare
 from tests.mesh import released
 from tests.mesh.handshake import from_the_future
@@ -59,7 +59,7 @@ def cut(lab: Lab, one: Host, other: Host) -> None:
 
 def findings(lab: Lab, **mesh) -> list[str]:
     """What `sloth health` complains about."""
-    return [each.summary for each in mesh_rules(view_of(lab.phases(**mesh), Bare(), 0.0)) if each.hint]
+    return [each.summary for each in mesh_rules(build_health_view(lab.phases(**mesh), Bare(), 0.0)) if each.hint]
 
 
 def restart_cold(*hosts: Host) -> None:
@@ -99,7 +99,7 @@ def two_strict_nats(lab: Lab) -> Figures:
     secret = a("sed -n 's/^PresharedKey = //p' /etc/wireguard/sloth/peers.d/b.conf")
     assert secret not in relay("cat /etc/wireguard/sloth/peers.d/*")
     assert not a.pod(f"socat -T 1 -u TCP:{relay.mesh}:51820,connect-timeout=1 - 2>/dev/null", check=False)
-    row = next(row for row in pairs(view_of(lab.phases(), Bare(), 0.0)) if row["nodes"] == ["a", "b"])
+    row = next(row for row in list_pair_rows(build_health_view(lab.phases(), Bare(), 0.0)) if row["nodes"] == ["a", "b"])
     assert (row["way"], row["relay"], row["why"], row["mtu"]) == ("relayed", "r", "both are behind NAT", 1360)
     assert "1 pair of nodes depends on the only relay, r" in findings(lab)
     relay("nft flush ruleset; iptables -P FORWARD DROP")  # a reload of the host's firewall
@@ -256,13 +256,13 @@ def unknown_names(lab: Lab) -> Figures:
     for host in (a, b):
         host.describe(address=f"rack-{host.name}", existing=True)
     inspected = lab.phases()
-    problems = judge_addresses(inspected, inspected.facts).problems
+    problems = check_host_addresses(inspected, inspected.facts).problems
     assert [problem.code for problem in problems] == ["mesh/unknown-name"] * 2
     assert f'`endpoints: ["{b.address}:51820"]`' in problems[1].hint
     with pytest.raises(SlothError, match="cannot resolve the name rack-"):
         lab.up()
     b.describe(endpoints=(f"{b.address}:51820",))
-    assert not judge_addresses(lab.cluster(), lab.phases().facts).problems
+    assert not check_host_addresses(lab.cluster(), lab.phases().facts).problems
     lab.up()
     return {"connected": talk(a, b)}
 
@@ -321,7 +321,7 @@ def private_address_comes_and_goes(lab: Lab) -> Figures:
     lab.up()
     a.describe(private_address="192.168.77.11")
     b.describe(private_address="192.168.77.21")
-    (problem,) = judge_addresses(lab.cluster(), lab.phases().facts).problems
+    (problem,) = check_host_addresses(lab.cluster(), lab.phases().facts).problems
     assert (problem.code, problem.where) == ("node/private-address", "b") and "192.168.77.12" in problem.detail
     b.describe(private_address="192.168.77.12")
     traffic = Traffic(a, b)
@@ -377,7 +377,7 @@ def autoscaler_adds_a_node(lab: Lab) -> Figures:
     _, (a, _) = public(lab, "r", "s"), at_home(lab, "a", 11, random=True)
     lab.up()
     new, _ = at_home(lab, "new", 12, random=True)
-    lab.phases(Peers(new=("new",)))
+    lab.phases(UpdatePeers(new=("new",)))
     assert a.outputs["list peers"].startswith(UNCHANGED)
     Traffic(a, new).end()
     assert lab.up().changed == frozenset()

@@ -9,10 +9,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.files.paths import cache_dir
 from sloth.mesh.tailscale import release
-from sloth.mesh.tailscale.host import policy
+from sloth.mesh.tailscale.host import build_required_policy
 from sloth.model.artifact import Delivery
 from sloth.model.cluster import Cluster
 from sloth.model.secret import Reference, Secret
@@ -27,7 +27,9 @@ TAG = "tag:node"
 @cache
 def programs() -> tuple[Delivery, Path]:
     """Tailscale in this machine's mirror, and headscale."""
-    artifacts = ensure(release.needs(), source="build", cache=_CACHE, source_dirs=Path(), emit=lambda _: None)
+    artifacts = ensure_artifacts(
+        release.list_needed_artifacts(), source="build", cache=_CACHE, source_dirs=Path(), emit=lambda _: None
+    )
     return Delivery(artifacts=artifacts, base=f"file://{_CACHE}/mirror"), HEADSCALE.build()
 
 
@@ -83,7 +85,7 @@ class Tailnet(Lab):
         )
 
     def set_policy(self, **changes: Any) -> None:
-        self.server.put("/run/policy.json", json.dumps(policy(self.cluster(**self.mesh()).spec) | changes))
+        self.server.put("/run/policy.json", json.dumps(build_required_policy(self.cluster(**self.mesh()).spec) | changes))
         self.server(f"{self._command} policy set -f /run/policy.json")
 
     def devices(self) -> dict[str, Any]:

@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from sloth.engine.shell import parse, render
+from sloth.engine.shell import parse_batch_output, render_batch
 from sloth.model.step import Ask
 from sloth.node_setup.migrations.early_filter import EARLY_FILTER
 from sloth.node_setup.network import pod_network_steps
 from sloth.node_setup.sweep import sweep_network
-from sloth.operations.scan.nodes import judge_cluster
+from sloth.operations.scan.nodes import evaluate_node_results
 from sloth.phases.host_requirements import list_firewall_warnings
-from sloth.security.probe import build_question
+from sloth.security.probe import build_probe_script
 from tests.mesh import ebpf_programs, released, test_closed_hosts
 from tests.mesh.test_closed_hosts import POD, PUBLISHED, SCRIPT, list_reached, with_network
 
@@ -22,7 +22,7 @@ LOADER = "/usr/local/lib/sloth/early-filter.pl"
 
 def run(host, steps):
     steps = [step for step in steps if "pod-dns" not in step.title]
-    return parse(steps, host.run(["sh", "-s"], render(steps))[1])
+    return parse_batch_output(steps, host.run(["sh", "-s"], render_batch(steps))[1])
 
 
 def apply(host, steps):
@@ -59,8 +59,8 @@ def list_traces(host):
 
 
 def scan(host):
-    [result] = apply(host, [Ask(title="scan", run=build_question(None, "kubelet", control_plane=False))])
-    findings = judge_cluster(host.lab.cluster(), None, {host.name: result}).report.findings
+    [result] = apply(host, [Ask(title="scan", run=build_probe_script(None, "kubelet", control_plane=False))])
+    findings = evaluate_node_results(host.lab.cluster(), None, {host.name: result}).report.findings
     return [finding for finding in findings if finding.check == "exposure/bypassed-firewall"]
 
 

@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from sloth.mesh.clients import client_address, client_file
+from sloth.mesh.clients import client_address, render_client_file
 from sloth.mesh.guests import SCRIPT
 from sloth.mesh.links import transit_range
 from sloth.model.spec import ClientSpec, LinkSpec
@@ -163,7 +163,7 @@ def a_laptop_reaches_what_it_may_until_it_is_removed(lab):
     before = traces(town.first)
     private = laptop("wg genkey")
     client = ClientSpec(name="laptop", public_key=laptop("wg pubkey", stdin=private), reach=("nodes", "pods", "services"))
-    text = client_file(town.link(clients=(client,)), client, private, town.first.node, f"{town.first.address}:51820")
+    text = render_client_file(town.link(clients=(client,)), client, private, town.first.node, f"{town.first.address}:51820")
     laptop.put("/etc/wireguard/laptop.conf", text)
     laptop("wg-quick up laptop")
     laptop(count("input", "tcp dport 22"))

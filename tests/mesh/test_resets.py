@@ -6,7 +6,7 @@ from shlex import join
 
 import pytest
 
-from sloth.mesh.host import WATCHER, stop
+from sloth.mesh.host import WATCHER, stop_mesh
 from sloth.mesh.layout import OWN
 from tests.mesh.lab import Lab, install, until
 from tests.mesh.scenes import public, talk
@@ -158,7 +158,7 @@ def test_rules_fail_open_without_the_watcher_and_go_with_the_mesh(nodes):
     a("systemctl restart sloth-mesh-watch")
     until(lambda: not has_table(a))
     assert has_table(c)
-    c(stop(OWN).run)
+    c(stop_mesh(OWN).run)
     assert not has_table(c) and not c(f"{WATCHER} clear")
 
 

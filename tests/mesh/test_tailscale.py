@@ -7,13 +7,13 @@ from functools import partial
 import pytest
 
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.health.mesh import mesh, pairs
-from sloth.mesh.tailscale.host import HOST_PATHS, SCRIPT, policy
+from sloth.health.mesh import check_mesh, list_pair_rows
+from sloth.mesh.tailscale.host import HOST_PATHS, SCRIPT, build_required_policy
 from sloth.model.secret import Reference, Secret
-from sloth.operations.autoscaler.phase_join import Peers
-from sloth.operations.mesh.phases import AskPeers, CheckPairs
+from sloth.operations.autoscaler.phase_join import UpdatePeers
+from sloth.operations.mesh.phases import CheckPairs, QueryPeers
 from sloth.phases.clean import CleanHosts
-from sloth.phases.health_probe import view_of
+from sloth.phases.health_probe import build_health_view
 from tests.lab.mesh_lab import Bare
 from tests.mesh.lab import install, until
 from tests.mesh.tailnet import Tailnet
@@ -41,11 +41,11 @@ def fail(work):
 
 
 def view(lab, *phases):
-    return view_of(lab.phases(*phases, **lab.mesh()), Bare(), 0)
+    return build_health_view(lab.phases(*phases, **lab.mesh()), Bare(), 0)
 
 
 def troubles(lab):
-    return [f"{each.subject}: {each.summary}" for each in mesh(view(lab)) if each.hint]
+    return [f"{each.subject}: {each.summary}" for each in check_mesh(view(lab)) if each.hint]
 
 
 def check(lab):
@@ -65,19 +65,19 @@ def source(client, server, address):
 def test_nodes_behind_two_nats_keep_their_addresses(lab):
     a, b = (lab.member(lab.host(name).behind(lab.nat(f"box{name}", number))) for number, name in enumerate("ab", 11))
     assert {"log in to the tailnet", "send the cluster's traffic through Tailscale"} <= lab.planned(**lab.mesh())
-    assert any(json.dumps(policy(lab.cluster(**lab.mesh()).spec)) in event.title for event in lab.events)
+    assert any(json.dumps(build_required_policy(lab.cluster(**lab.mesh()).spec)) in event.title for event in lab.events)
     assert lab.devices() == {}
     lab.join()
     assert (source(a.pod, b.pod, b.pod_ip), source(a, b, b.mesh)) == (a.pod_ip, a.mesh)
     assert not lab.join().changed and lab.planned(**lab.mesh()) == set()
-    until(lambda: [(row["answers"], row["way"]) for row in pairs(view(lab))] == [(True, "direct")])
+    until(lambda: [(row["answers"], row["way"]) for row in list_pair_rows(view(lab))] == [(True, "direct")])
     assert troubles(lab) == []
     assert "--no-logs-no-support" in a("pgrep --ns $$ --nslist net -a tailscaled")
     assert lab.key not in f"{lab.events}{lab.record}" and not a("grep -rlFf - /etc/sloth /var/lib /run", False, lab.key)
 
     traffic = Traffic(a, b)
     lab.fault("meta l4proto udp drop")
-    until(lambda: [(row["way"], row["relay"]) for row in pairs(view(lab, AskPeers()))] == [("relayed", "DERP lab")])
+    until(lambda: [(row["way"], row["relay"]) for row in list_pair_rows(view(lab, QueryPeers()))] == [("relayed", "DERP lab")])
     assert check(lab) == ([("ok", "DERP lab")], [])
     traffic.end()
 
@@ -185,14 +185,14 @@ def test_a_node_is_removed_and_its_addresses_go_to_a_new_one(lab):
     a, b = public(lab)
     lab.join()
     del lab.members["b"]
-    assert not lab.join().changed and pairs(view(lab)) == []
+    assert not lab.join().changed and list_pair_rows(view(lab)) == []
     c = lab.member(lab.host("c").public(13))
     assert c.mesh == b.mesh
-    error = fail(lambda: lab.phases(Peers(["c"]), **lab.mesh()))
+    error = fail(lambda: lab.phases(UpdatePeers(["c"]), **lab.mesh()))
     assert (error.code, error.detail) == ("mesh/routes-taken", "c: lab-b") and a.pod.answers(b.pod_ip)
     b("kill -KILL $(cat /run/unit.sloth-tailscaled)")  # its machine is deleted
-    lab.phases(Peers(["c"]), **lab.mesh())
-    assert source(a.pod, c.pod, c.pod_ip) == a.pod_ip and [row["nodes"] for row in pairs(view(lab))] == [["a", "c"]]
+    lab.phases(UpdatePeers(["c"]), **lab.mesh())
+    assert source(a.pod, c.pod, c.pod_ip) == a.pod_ip and [row["nodes"] for row in list_pair_rows(view(lab))] == [["a", "c"]]
 
 
 def test_health_names_faults_and_up_repairs_them(lab):

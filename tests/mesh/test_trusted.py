@@ -7,8 +7,8 @@ import pytest
 from sloth.mesh.trusted import HOST_PATHS, SETTINGS, UNIT
 from sloth.node_setup.inventory import UNINSTALL
 from sloth.node_setup.network import pod_network_steps
-from sloth.security.exposure import check_trusted
-from sloth.security.probe import build_question, parse_answer
+from sloth.security.exposure import check_trusted_networks
+from sloth.security.probe import build_probe_script, parse_probe_output
 from tests.mesh.lab import Lab, install, until
 from tests.mesh.traffic import Traffic
 from tests.mesh.trusted import TRUSTED, await_direct, is_direct, measure_way, plug_hosts
@@ -135,8 +135,8 @@ def test_the_filters_of_a_node_admit_only_what_is_announced(direct):
 
 
 def test_scan_names_the_network(direct):
-    answer = direct[2](f"set +e\n{build_question(None, 'kubelet', control_plane=False)}")
-    (finding,) = check_trusted({"a": parse_answer(answer)})
+    answer = direct[2](f"set +e\n{build_probe_script(None, 'kubelet', control_plane=False)}")
+    (finding,) = check_trusted_networks({"a": parse_probe_output(answer)})
     assert (finding.check, finding.subject) == ("exposure/trusted-network", TRUSTED[0])
 
 

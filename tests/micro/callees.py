@@ -8,7 +8,7 @@ from typing import Annotated
 from msgspec import Struct
 
 from sloth.micro import Fault, Header, Service, current, get, on, post, publish, stream
-from sloth.micro.context import remaining
+from sloth.micro.context import remaining_seconds
 
 
 class Note(Struct):
@@ -69,7 +69,7 @@ class Notes(Service):
 
     @get("/seen")
     async def seen(self, x_tag: Annotated[str | None, Header()] = None) -> Seen:
-        return Seen(dict(current().headers), remaining())
+        return Seen(dict(current().headers), remaining_seconds())
 
     @get("/hang")
     async def hang(self) -> int:

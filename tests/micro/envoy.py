@@ -16,7 +16,7 @@ from pathlib import Path
 import msgspec
 
 from sloth.micro.gateway.claims import Claimant, decide_claims
-from sloth.micro.gateway.envoy.common import Place
+from sloth.micro.gateway.envoy.common import GatewayLayout
 from sloth.micro.gateway.pod import envoy_arguments
 from sloth.micro.gateway.publisher import open_publisher
 from sloth.micro.gateway.settings import read_settings
@@ -181,7 +181,7 @@ class Gateway:
     def __enter__(self):
         self._thread.start()
         self.folder, self.port, self.status_port = self._stack.enter_context(short_folder()), free_port(), free_port()
-        place = Place(self.folder, "127.0.0.1", self.port, self.status_port)
+        place = GatewayLayout(self.folder, "127.0.0.1", self.port, self.status_port)
         self.publisher = self.wait(self._stack.enter_async_context(open_publisher(place)))
         self.envoy = self._stack.enter_context(running_envoy(self.folder))
         until(lambda: send(self.status_port, "GET /live").status == 200)

@@ -16,7 +16,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.backup.catalogue import choose
+from sloth.backup.catalogue import choose_backup
 from sloth.backup.record import with_keys
 from sloth.backup.scripts import RUN, Origin, program
 from sloth.backup.timer import OWN
@@ -177,7 +177,7 @@ def shop(kube, world, sloth, monkeypatch, tmp_path):  # noqa: F811
         monkeypatch.setattr(restore_flow, "HANDLERS", [*handlers, *restore_flow.HANDLERS])
         monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: Transport())
         monkeypatch.setattr(dialogue, "Connector", Connector)
-        monkeypatch.setattr(dialogue, "as_logged_in", lambda login, _wire: replace(login, sudo=False))
+        monkeypatch.setattr(dialogue, "with_accepted_user", lambda login, _wire: replace(login, sudo=False))
         monkeypatch.setattr(reader, "RUN", str(made.reading))
         world.spec.write_text(f"{world.spec.read_text()}  backup: {{schedule: never, to: 'file://{made.place}'}}\n")
         assert sloth("up").exit_code == 0
@@ -209,11 +209,11 @@ def back_up(shop, monkeypatch):
     def make():
         name = shop.back_up()
         snapshot = Snapshot(shop.list_keys(), start=lambda: None, get=lambda path: shop.client.send(Request("GET", path)).body)
-        found = saved._read(snapshot, None, shop.name, {}, is_named=True)
+        found = saved._read_namespace(snapshot, None, shop.name, {}, is_named=True)
 
         def find(context, place, _namespace, backup, **_):
             shop.asked_for = backup
-            return saved.Saved(**{**vars(found), "manifest": choose(place, "shop", context.record, name)})
+            return saved.SavedNamespace(**{**vars(found), "manifest": choose_backup(place, "shop", context.record, name)})
 
         monkeypatch.setattr(action, "find_namespace", find)
         return name

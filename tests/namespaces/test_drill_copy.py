@@ -7,7 +7,7 @@ from sloth.kube import ApiError
 from sloth.operations.backup.drill import confine
 from sloth.operations.backup.drill.confine import ConfinePods
 from sloth.operations.backup.drill.copy_spec import LEASE_NAMESPACE
-from sloth.operations.backup.drill.escapes import POLICY, explain_escape
+from sloth.operations.backup.drill.escapes import POLICY, explain_escape_risk
 from sloth.operations.backup.drill.login import create_token
 from tests.kube.workloads.conftest import eventually
 from tests.namespaces.objects import CLAIM, POD, owned_by
@@ -90,7 +90,7 @@ def test_pods_that_could_leave_are_refused_or_deleted_and_named_before_any_is_sc
     assert copy.client.get("pv", spare)["spec"]["claimRef"]["name"] == "held-back"
     for spec in (*STAYING, *LEAVING):
         pod = {"kind": "Pod", "metadata": {"namespace": copy.name, "name": "a"}, "spec": {**POD, **spec}}
-        assert admits(copy, spec) == (not explain_escape(pod, phase.host_claims)) == (spec in STAYING), spec
+        assert admits(copy, spec) == (not explain_escape_risk(pod, phase.host_claims)) == (spec in STAYING), spec
     proxy = owned_by({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "kube-proxy", "uid": "1"}})
     assert admits(copy, LEAVING[0], namespace="kube-system", **proxy) and not admits(copy, LEAVING[0], **proxy)
     assert not admits(copy, LEAVING[0], namespace="kube-system")
@@ -104,7 +104,7 @@ def test_pods_that_could_leave_are_refused_or_deleted_and_named_before_any_is_sc
 def test_nothing_is_scheduled_without_the_confinement(copy, monkeypatch, fault):
     if fault == "no policy":
         monkeypatch.setattr(confine, "build_policy", lambda _claims: [])
-        monkeypatch.setattr(confine, "_SECONDS", 0)
+        monkeypatch.setattr(confine, "_POLICY_TIMEOUT", 0)
     else:
         copy.create("Pod", "early", spec={**POD, "nodeName": NODE})
     with pytest.raises(MachinesError) as refusal:

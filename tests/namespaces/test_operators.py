@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sloth.operations.backup.namespace import with_status, write
-from sloth.operations.backup.namespace.manifests import VERSION
+from sloth.operations.backup.namespace.manifests import RESTORE_VERSION
 from tests.namespaces.objects import JOB, POD, WORKLOAD, bind_claim, define_databases, owned_by
 
 
@@ -44,7 +44,7 @@ def test_an_object_never_exists_without_its_status_and_its_definition_ends_as_it
         with monkeypatch.context() as patch:
             patch.setattr(write if step == "create_with_status" else with_status, step, die)
             if step == "create_with_status":  # kill -9 runs no `finally`
-                patch.setattr(with_status, "remove_versions", die)
+                patch.setattr(with_status, "remove_temporary_versions", die)
             assert sloth("backup", "restore", "--namespace", shop.name, "--yes").exit_code == 9
         assert read_definition(shop, databases) != before
 
@@ -55,7 +55,7 @@ def test_an_object_never_exists_without_its_status_and_its_definition_ends_as_it
     first = json.loads(shop.etcd("get", key, f"--rev={stored['create_revision']}", "--print-value-only"))
     assert (first["apiVersion"], first["status"]) == (api, {"bootstrapped": True})
     assert read_definition(shop, databases) == before
-    assert VERSION not in str(shop.get(databases, "orders"))
+    assert RESTORE_VERSION not in str(shop.get(databases, "orders"))
     shop.client.apply({"apiVersion": api, "kind": "Database", "metadata": {"name": "orders"}, "spec": {"size": 2}}, shop.name)
 
 
@@ -80,7 +80,7 @@ def test_an_object_that_its_schema_refuses_is_not_created(shop, back_up, restore
     schema = {"type": "object", "required": [field], "properties": {field: {"type": "object", "required": ["size"]}}}
     shop.client.patch("crd", databases, [{"op": "replace", "path": "/spec/versions/0/schema/openAPIV3Schema", "value": schema}])
     assert "Required value" in restore(error="backup/incomplete")["Database orders"][1]
-    assert shop.names(databases) == [] and VERSION not in str(shop.client.get("crd", databases))
+    assert shop.names(databases) == [] and RESTORE_VERSION not in str(shop.client.get("crd", databases))
 
 
 def test_no_work_is_repeated(shop, back_up, restore, sloth):

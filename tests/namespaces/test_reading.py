@@ -20,7 +20,7 @@ import yaml
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from sloth import registry
-from sloth.backup.cluster_keys import PUBLISHED_AUTHORITIES, read_key_entries
+from sloth.backup.cluster_keys import PUBLISHED_AUTHORITIES, read_snapshot_key_entries
 from sloth.k3s_family.distribution import K3sFamily
 from sloth.operations.backup.snapshot import programs, reader
 from sloth.operations.backup.snapshot.objects import Snapshot
@@ -160,7 +160,7 @@ def test_without_a_cluster_this_machine_prints_a_secret_with_the_backups_own_key
     assert shop.client.create(secret)["data"] == {"password": encode(PASSWORD)}
     assert list(tmp_path.rglob("reading.*")) == []
 
-    monkeypatch.setattr(reader, "this_machine", lambda: ("darwin", "arm64"))
+    monkeypatch.setattr(reader, "get_local_platform", lambda: ("darwin", "arm64"))
     assert "backup/not-readable" in sloth("backup", "show", "--objects", "--output", "json").stdout
 
 
@@ -237,5 +237,5 @@ def test_published_authorities_are_found_in_a_real_snapshot(shop, tmp_path):
         shop.client.patch("configmaps", "kube-root-ca.crt", {"data": {"ca.crt": bundle}}, namespace="kube-system")
         shop.etcd("snapshot", "save", tmp_path / "etcd.db")
         with (tmp_path / "etcd.db").open("rb") as snapshot:
-            published = read_key_entries(snapshot)[PUBLISHED_AUTHORITIES]
+            published = read_snapshot_key_entries(snapshot)[PUBLISHED_AUTHORITIES]
         assert [body for body in bodies if body in published] == trusted

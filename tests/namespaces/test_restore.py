@@ -261,7 +261,7 @@ def test_refusals_change_nothing(shop, back_up, restore, run, world, monkeypatch
     back_up()
     shop.client.delete("namespaces", shop.name)
     before = own_keys(shop)
-    monkeypatch.setattr(action, "TERMINATION", 0.1)
+    monkeypatch.setattr(action, "TERMINATION_TIMEOUT", 0.1)
     restore(error="backup/namespace-terminating")
     run("backup restore --namespace kube-system --yes", "backup/system-namespace")
     run("backup restore --namespace '' --yes", "usage/command-line")

@@ -18,6 +18,8 @@ def keep_logs(monkeypatch, logs):
         if PATH not in getattr(steps[0], "run", ""):
             return run(host, steps)
         steps = [replace(steps[0], run=steps[0].run.replace(PATH, str(logs[host.name])))]
-        return shell.parse(steps, subprocess.run(["sh"], input=shell.render(steps), capture_output=True, check=True).stdout)
+        return shell.parse_batch_output(
+            steps, subprocess.run(["sh"], input=shell.render_batch(steps), capture_output=True, check=True).stdout
+        )
 
     monkeypatch.setattr(ToyHost, "run", answer)

@@ -15,7 +15,7 @@ from sloth import errors
 from sloth.cli.kube.arguments import VERBS
 from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
-from sloth.config.check import schema
+from sloth.config.check import build_published_schema
 from tests.contract.test_error_codes import ENTRY, FAMILIES
 from tests.runner.suites import SUITES
 
@@ -287,7 +287,7 @@ def test_error_codes_exist():
 
 
 def test_spec_fields_exist():
-    spec = schema()["properties"]["spec"]
+    spec = build_published_schema()["properties"]["spec"]
 
     def exists(field):
         node = spec

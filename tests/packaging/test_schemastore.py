@@ -8,8 +8,8 @@ import yaml
 from jsonschema import Draft7Validator, Draft202012Validator
 
 from integrations.schemastore import export
-from sloth.config.check import schema
-from sloth.config.reader import read
+from sloth.config.check import build_published_schema
+from sloth.config.reader import parse_spec_file
 from sloth.errors import ConfigError
 
 COVERS = ("integrations/schemastore", "sloth/config/schema")
@@ -25,11 +25,11 @@ def test_the_exported_examples_pass_and_fail_as_they_should(tmp_path):
 
 
 def test_both_schemas_agree_on_the_golden_specs():
-    ours, theirs = Draft202012Validator(schema()), Draft7Validator(export.editor_schema())
+    ours, theirs = Draft202012Validator(build_published_schema()), Draft7Validator(export.editor_schema())
     verdicts = set()
     for path in Path(__file__).parents[1].glob("golden/specs/*.yaml"):
         with suppress(ConfigError):  # not YAML
-            spec = read(path.read_bytes(), path.name).plain()
+            spec = parse_spec_file(path.read_bytes(), path.name).plain()
             verdicts.add(verdict := ours.is_valid(spec))
             assert theirs.is_valid(spec) == verdict, path.name
     assert verdicts == {True, False}

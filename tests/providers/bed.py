@@ -13,7 +13,7 @@ from unittest.mock import patch
 
 from sloth.files.paths import cache_dir
 from sloth.model.options import Options
-from sloth.pulumi.install import install_tool
+from sloth.pulumi.install import install_pulumi_cli
 from sloth.runtime.spec import state_of
 from tests.clouds.runs.bed import Done, Forks
 from tests.providers.adapter import Adapter
@@ -106,7 +106,7 @@ def open_adapter(folder: Path, api: StandIn, inside: Callable = operator.call) -
 @contextmanager
 def open_bed(folder: Path, stand_in: Callable[[Path], StandIn], allows: Callable[[str], bool]) -> Iterator[Bed]:
     require_no_route()
-    install_tool()
+    install_pulumi_cli()
     with ExitStack() as stack:
         api = stack.enter_context(closing(stand_in(folder)))
         api.allows = allows

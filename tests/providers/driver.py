@@ -23,12 +23,12 @@ class Server(driver.Server):
 def cut_flows() -> None:
     driver.PHASES += ("Dns",)
     driver.cut()
-    all_phases = managed.phases
+    all_phases = managed.list_managed_up_phases
 
     def list_cloud_phases(*args, **options):
-        return list(takewhile(lambda phase: not isinstance(phase, managed.Reach), all_phases(*args, **options)))
+        return list(takewhile(lambda phase: not isinstance(phase, managed.ReachApi), all_phases(*args, **options)))
 
-    managed.phases = list_cloud_phases
+    managed.list_managed_up_phases = list_cloud_phases
 
 
 def preload(cloud: str) -> None:

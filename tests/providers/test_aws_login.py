@@ -10,7 +10,7 @@ import pytest
 from sloth import registry
 from sloth.api import ClusterSpec, CredentialsError
 from sloth.model.user import PROCESS
-from sloth.pulumi.faults import translate
+from sloth.pulumi.faults import translate_failure
 from tests.providers.aws_logins import CODE, KEY, MFA, OWN_KEY, SSO, WEB, prepare, serve
 from tests.providers.logins import log_in
 from tests.providers.terraform.provider import ProviderError
@@ -80,7 +80,7 @@ def test_a_failed_login_is_explained_and_no_other_is_tried(tmp_path, services, o
     shell = prepare(tmp_path, services, variables, sso_end="2020-01-01T00:00:00Z")
     with pytest.raises(ProviderError) as caught, log_in("aws", spec, shell, tmp_path, settings_for(shell)):
         pass
-    error = translate("aws", "plan", [str(caught.value)], "", AWS.list_faults(spec))
+    error = translate_failure("aws", "plan", [str(caught.value)], "", AWS.list_faults(spec))
     assert (error.code, error.hint[: len(hint)], services.signed) == (code, hint, set())
     if options:
         with patch.dict(os.environ, {"HOME": str(tmp_path), **shell}, clear=True), pytest.raises(CredentialsError):

@@ -10,7 +10,7 @@ import pytest
 
 from sloth import registry
 from sloth.api import ClusterSpec, Found, revealed
-from sloth.pulumi.reader import EngineReader
+from sloth.pulumi.reader import PulumiReader
 from tests.managed.services.fence import fenced
 from tests.providers.azure.api import Azure
 from tests.providers.azure.catalogue import PUBLIC
@@ -51,7 +51,7 @@ def log_in_for_locks(api, folder):
     azure = registry.provider("azure")
     group = Found(kind="group", id=api.locked[0], name="locked")
     with patch.dict(os.environ, api.env, clear=True), patch("socket.getaddrinfo", fenced):
-        (found,) = azure.read_protected([group], EngineReader(azure, SimpleNamespace(variables=dict)))
+        (found,) = azure.read_protected([group], PulumiReader(azure, SimpleNamespace(variables=dict)))
     assert found.protection.startswith(f"az lock delete --ids {group.id}/")
 
 

@@ -9,7 +9,7 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from sloth.pulumi.install import install_tool
+from sloth.pulumi.install import install_pulumi_cli
 from tests.e2e.cloud_bed import CloudBed, Lab
 from tests.providers.aws.api import Aws
 from tests.providers.aws.internet import serve_proxy
@@ -69,7 +69,7 @@ class AwsBed(CloudBed):
 @pytest.fixture(scope="module")
 def bed(tmp_path_factory):
     folder = tmp_path_factory.mktemp("cluster")
-    install_tool()
+    install_pulumi_cli()
     lab = Lab(NAME)
     with ExitStack() as stack:
         inside = stack.enter_context(loopback_only())

@@ -113,7 +113,7 @@ def main() -> None:
     parser.add_argument("--site", action="store_true", help="add DNS, an ACME server and an application, for guide/publish.md")
     parser.add_argument("--hetzner", action="store_true", help="a fake Hetzner in place of hosts, for autoscaling")
     asked = parser.parse_args()
-    if os.geteuid() or not services.answers() or not find_newest("kubectl"):
+    if os.geteuid() or not services.is_docker_running() or not find_newest("kubectl"):
         parser.error("the lab needs root, Docker and the mirror: sloth doctor --fix && sloth mirror create")
     for number in _SIGNALS:
         signal.signal(number, _stop)

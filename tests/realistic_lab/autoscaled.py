@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from sloth.model.maintenance import ROUND_FILE
+from sloth.model.maintenance import MAINTENANCE_STATE_FILE
 from tests.clouds.fakes.hcloud import SERVER
 from tests.e2e.cluster import eventually
 from tests.realistic_lab.hetzner import HetznerLab
@@ -158,7 +158,7 @@ class Autoscaled:
         """Make the next run due, unless one is under way. Return whether none is."""
         is_idle = set(self.read_all("systemctl show --value -p MainPID sloth-maintain")) == {"0"}
         if is_idle:
-            self.read_all(f"touch -c -d @0 {ROUND_FILE}")
+            self.read_all(f"touch -c -d @0 {MAINTENANCE_STATE_FILE}")
         return is_idle
 
     def wait_for_workers(self, *names: str) -> None:

@@ -81,5 +81,7 @@ def write_image(folder: Path, build: str) -> Path:
     layers = [oci.file_blob(oci.LAYER, path) for path in (base, program, own)]
     rootfs = {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]}
     config = {"architecture": "amd64", "os": "linux", "config": _CONFIG, "rootfs": rootfs}
-    oci.write_archive(archive, f"sloth.test/gitea:{build}", config=oci.bytes_blob(oci.CONFIG, oci.compact(config)), layers=layers)
+    oci.write_archive(
+        archive, f"sloth.test/gitea:{build}", config=oci.bytes_blob(oci.CONFIG, oci.encode_canonical_json(config)), layers=layers
+    )
     return archive

@@ -25,10 +25,10 @@ from sloth.artifacts.local_program import MIRROR
 from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.oci import write_image
 from sloth.artifacts.store import Store
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.files.paths import cache_dir
 from sloth.pulumi import tool
-from sloth.pulumi.install import install_tool
+from sloth.pulumi.install import install_pulumi_cli
 from tests import tools
 from tests.clouds.fakes import hcloud
 from tests.clouds.fakes.rules import Item
@@ -223,7 +223,7 @@ class HetznerLab:
 
     def _furnish_laptop(self, relays: list[str]) -> None:
         container = self.laptop.container
-        shutil.copy(install_tool(), self.laptop.programs / "pulumi")
+        shutil.copy(install_pulumi_cli(), self.laptop.programs / "pulumi")
         run("docker", "exec", "--user=root", container, "sh", "-c", f"echo nameserver {self.gateway} >/etc/resolv.conf")
         for relay in relays:
             run("docker", "exec", "--detach", container, *relay.split())
@@ -255,10 +255,10 @@ def _fill_mirror(target: Path, scratch: Path) -> None:
     program, image = scratch / "cluster-autoscaler", scratch / "image.tar"
     source = Path(__file__).with_name("cluster_autoscaler")
     run("env", "CGO_ENABLED=0", tools.require("go"), "build", "-C", source, "-trimpath", "-ldflags=-s -w", "-o", program)
-    autoscaler = addon("autoscaler")
+    autoscaler = load_addon("autoscaler")
     stand_in = Variant(need=autoscaler.needs(autoscaler.releases[0])[0], origin="upstream")
     write_image(image, stand_in.ref, {program.name: program}, entrypoint=[f"/{program.name}"])
-    for variant, file in ((stand_in, image), (Variant(need=tool.need(), origin="source"), install_tool())):
+    for variant, file in ((stand_in, image), (Variant(need=tool.build_cli_need(), origin="source"), install_pulumi_cli())):
         blob = Store(scratch / "store").put([file.read_bytes()])
         Mirror(target).publish([(variant.artifact(sha256=blob.sha256, size=blob.size), blob)])
 

@@ -11,7 +11,7 @@ from importlib import import_module
 from pathlib import Path
 
 from sloth import registry
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 
 USER_ID = 4711
 _FILES = {
@@ -39,7 +39,7 @@ class Network:
         local = import_module(f"{type(registry.provider('local')).__module__}.network")
         self.name = local.network_name(cluster)
         self._stack = stack
-        spec = from_document(describe_cluster(cluster, {"pools": [{"name": "h", "role": "control-plane", "count": 1}]})).spec
+        spec = load_recorded_spec(describe_cluster(cluster, {"pools": [{"name": "h", "role": "control-plane", "count": 1}]})).spec
         options = ("--internal", "--label", f"sloth.cluster={cluster}")
         self.subnet = local.create(local.Docker(), spec, self.name, *options, fixed=subnet)
         self._image = f"sloth.test/empty:{cluster}"

@@ -42,7 +42,9 @@ def write_image(folder, tag):
         "config": {"Env": [oci.PATH], "Cmd": ["perl", "/server.pl"], "Volumes": {"/srv/files": {}} if tag == "files" else {}},
         "rootfs": rootfs,
     }
-    oci.write_archive(archive, f"sloth.test/shop:{tag}", config=oci.bytes_blob(oci.CONFIG, oci.compact(config)), layers=layers)
+    oci.write_archive(
+        archive, f"sloth.test/shop:{tag}", config=oci.bytes_blob(oci.CONFIG, oci.encode_canonical_json(config)), layers=layers
+    )
     return archive
 
 

@@ -23,7 +23,7 @@ from pathlib import Path
 import yaml
 
 from sloth.files.paths import cache_dir
-from sloth.model.maintenance import ROUND_FILE
+from sloth.model.maintenance import MAINTENANCE_STATE_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.long.addons.servers import self_signed
 from tests.e2e.postgres_image import write_official_archive
@@ -166,7 +166,7 @@ class ThreeServers:
         waiting = [host for host, boot in boots.items() if self.lab.inside(host, _READ_BOOT) == boot]
         waiting += self.kubectl("get", "nodes", "-o", "name", "--field-selector", "spec.unschedulable=true").split()
         for host in self.hosts if waiting else ():
-            self.lab.inside(host, f"touch -c -d @0 {ROUND_FILE}")
+            self.lab.inside(host, f"touch -c -d @0 {MAINTENANCE_STATE_FILE}")
         assert not waiting
 
     def request(self, method: str, path: str, body: object = None) -> bytes:

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from sloth.model.maintenance import ROUND_FILE, ROUND_SECONDS
+from sloth.model.maintenance import MAINTENANCE_INTERVAL, MAINTENANCE_STATE_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.probe_image import build_probe_image
 from tests.realistic_lab.lab import Lab, realistic_lab
@@ -107,7 +107,7 @@ class Unattended:
         self.type("find . -mindepth 1 ! -path ./sloth.yaml ! -path ./sloth.lock ! -path ./id -delete")
 
     def read_round(self, host: str = "a") -> dict:
-        return json.loads(self.lab.inside(host, f"cat {ROUND_FILE}"))
+        return json.loads(self.lab.inside(host, f"cat {MAINTENANCE_STATE_FILE}"))
 
     def wait_until(self, condition: Callable[[], object], timeout: float = 1200) -> None:
         """Let each node take its turn, so that there is a round every 100 seconds."""
@@ -117,7 +117,7 @@ class Unattended:
             assert is_idle
             if not condition():
                 for host in HOSTS:
-                    self.lab.inside(host, f"touch -c -d @0 {ROUND_FILE}")
+                    self.lab.inside(host, f"touch -c -d @0 {MAINTENANCE_STATE_FILE}")
                 raise AssertionError("no round has done it")
 
         try:
@@ -186,11 +186,11 @@ class Unattended:
             return [int(self.lab.inside(host, _READ_CPU)) / 1e6 for host in HOSTS]
 
         before, heartbeats = read_seconds(), self.heartbeats
-        time.sleep(periods * 2 * ROUND_SECONDS + 20)  # the last round must end too
+        time.sleep(periods * 2 * MAINTENANCE_INTERVAL + 20)  # the last round must end too
         cpu = [round(now - then, 2) for now, then in zip(read_seconds(), before, strict=True)]
         return {
             "cpu": cpu,
-            "seconds": periods * 2 * ROUND_SECONDS,
+            "seconds": periods * 2 * MAINTENANCE_INTERVAL,
             "rounds": self.heartbeats - heartbeats,
             "load": os.getloadavg()[1],
         }

@@ -12,14 +12,14 @@ from pathlib import Path
 import pytest
 
 from sloth import registry
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.model.spec import OpenPort
 from sloth.model.step import Put
 from sloth.phases.nat import nat_steps
 from tests.request_path.hosts import Host
 from tests.request_path.worker import PASSING, PROXIES, PUBLIC, VISITOR, wait_for
 
-CLOUDS = [name for name in registry.names("providers") if cloud_named(name)]
+CLOUDS = [name for name in registry.names("providers") if find_cloud(name)]
 SHAPES = (PROXIES[0], PASSING[0])
 SERVED = f"200 shop {VISITOR} 0"
 

@@ -21,8 +21,8 @@ from sloth.cli.main import app
 from sloth.model.step import Put
 from sloth.node_setup.kube_proxy import kube_proxy_settings
 from sloth.node_setup.network import cni_config, pod_network_steps
-from sloth.phases.machines import request
-from sloth.runtime.cloud_engine import _user_data
+from sloth.phases.machines import build_machine_request
+from sloth.runtime.cloud_engine import _build_user_data
 from tests.cli.test_init_file import IDS
 from tests.kube.addons.test_client_addresses import ANNOTATIONS
 from tests.kube.addons.test_clouds import cluster_of, of, rendered
@@ -83,8 +83,8 @@ class Worker:
         host.connect("public", f"{PUBLIC}/24", outside, f"{ROUTER}/24")
         host.connect("private", f"{self.private}/{length}", outside, f"{self.neighbour}/{length}")
         host.shell(f"ip route add default via {ROUTER}; ip address add {self.node.mesh_address}/32 dev lo")
-        wanted = request(self.node.lease, self.cluster)
-        user_data = _user_data(registry.provider(self.cloud), self.cluster.spec, wanted).reveal()
+        wanted = build_machine_request(self.node.lease, self.cluster)
+        user_data = _build_user_data(registry.provider(self.cloud), self.cluster.spec, wanted).reveal()
         for words in json.loads(user_data.partition("\n")[2])["bootcmd"]:
             if words[0] == "sh":  # the others install packages and files, which a network namespace does not confine
                 host.run(*words)

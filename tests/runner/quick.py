@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from tests.mirrored import find_newest
 from tests.runner.changes import NoBaseError, list_changed_files, list_edited_lines
 from tests.runner.homes import memory, new_home
@@ -46,7 +46,7 @@ def describe_unexecuted(executed: Mapping[str, Collection[int]], base: str) -> I
         with suppress(NoBaseError):  # the files were named, in a copy without Git
             edited = list_edited_lines(ROOT, base, file)
         if names := find_unexecuted((ROOT / file).read_text("utf-8"), lines, edited):
-            yield f"{file}: its quick tests never execute {name_some(names)}"
+            yield f"{file}: its quick tests never execute {format_short_list(names)}"
 
 
 def run_tests(tests: Sequence[str], measured: Sequence[str], *, with_server: bool) -> tuple[int, dict[str, set[int]]]:

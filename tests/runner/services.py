@@ -11,9 +11,9 @@ from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
-from sloth.operations.doctor.engine import answers
+from sloth.operations.doctor.engine import is_docker_running
 from sloth.operations.doctor.look import stop_engine
-from sloth.pulumi.install import install_tool
+from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds.govultr import download as download_govultr
 from tests.providers.install import PINNED, install
 from tests.runner.homes import new_home
@@ -34,7 +34,7 @@ def docker() -> Iterator[None]:
     """Provide a Docker engine and the mirror. An engine that was started here is stopped afterwards."""
     if not can_use_docker():
         raise UnavailableError("needs Docker")
-    ours = not answers()
+    ours = not is_docker_running()
     # An ordinary user is not asked for sudo's password in the middle of a run.
     fix = [] if os.geteuid() else ["--fix", "--yes"]
     with new_home() as env:
@@ -51,7 +51,7 @@ def docker() -> Iterator[None]:
 @contextmanager
 def pulumi() -> Iterator[None]:
     """Download or build Pulumi."""
-    install_tool(lambda event: print(f"  {event.title} {event.detail}", flush=True) if event.kind == "note" else None)
+    install_pulumi_cli(lambda event: print(f"  {event.title} {event.detail}", flush=True) if event.kind == "note" else None)
     yield
 
 

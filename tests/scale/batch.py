@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from sloth.engine.shell import LIMIT
+from sloth.engine.shell import MAX_OUTPUT_BYTES
 from sloth.model.step import Ask, Do, Put, Result, Step, Wait
 
 _WORD = re.compile(r"""(?:'[^']*'|"'"|[^\s'"]+)++""")  # as shlex.quote writes it
@@ -55,7 +55,7 @@ def write_batch(program: str, results: Sequence[Result]) -> str:
     """Return what a batch of steps prints. As on a node, only the end of a long output is kept."""
     mark = re.findall(r"sloth-batch (\w{32})", program)[0]
     outcomes = "".join(f"{mark} r {number} {each.exit} {each.changed:d}\n" for number, each in enumerate(results, 1))
-    streams = "".join(f"{text[-LIMIT:]}\n{mark}\n" for each in results for text in (each.out, each.err))
+    streams = "".join(f"{text[-MAX_OUTPUT_BYTES:]}\n{mark}\n" for each in results for text in (each.out, each.err))
     return f"sloth-batch {mark} {len(results)}\n{outcomes}{mark} d\n{streams}{mark} end\n"
 
 

@@ -55,7 +55,7 @@ def main() -> None:
     lab = json.loads(Path("lab.json").read_text())
     provider = LabProvider(lab)
     registry.provider = lambda _name: provider
-    context.make_key = lambda _comment: (Secret(lab["private"]), lab["public"])
+    context.generate_ssh_key = lambda _comment: (Secret(lab["private"]), lab["public"])
     choice.catalogue = list  # no addon is on by default: nothing would start its pods
     resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
     entry.run()

@@ -88,7 +88,7 @@ class Host(FakeHost):
 
 def _inspect(host: Host, text: str) -> str:
     lines = [f"{key}={value}" for key, value in {**_SIGNS, **host.facts}.items()]
-    sample = random.sample(list(host.peers), min(len(host.peers), mesh.SAMPLE))
+    sample = random.sample(list(host.peers), min(len(host.peers), mesh.PING_SAMPLE_SIZE))
     lines += [f"mesh.path.{peer}=1420 0.412" for peer in sample]
     if "mesh.seen." in text:
         lines += [f"mesh.seen.{peer}=12" for peer in (host.peers if mesh.PROBE in text else sample)]

@@ -21,7 +21,7 @@ from urllib.parse import urlsplit
 import asyncssh
 
 from sloth.model.step import Feed, Result
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 from tests.fleet.simulator import OPTIONS
 from tests.kube.real import MINORS
 from tests.scale.api import Api
@@ -85,7 +85,7 @@ class Lab:
         self.broken: set[str] = set()  # hosts whose shell exits at once
         self.env = {name: value for name, value in os.environ.items() if name == "SLOTH_CACHE_DIR" or "SLOTH_" not in name}
         self.env |= {"SLOTH_DATA_DIR": str(folder / "data"), "SLOTH_VERSION_CHECK": "off", "PYTHONPATH": str(_ROOT)}
-        self._key = new_pair("lab")
+        self._key = generate_key_pair("lab")
         self._traffic = Traffic()
 
     def grow(self, nodes: int) -> None:

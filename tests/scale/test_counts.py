@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from sloth.health.mesh import SAMPLE
+from sloth.health.mesh import PING_SAMPLE_SIZE
 from sloth.kube import Client
-from sloth.node_setup.kubectl.watch import watch_until
+from sloth.node_setup.kubectl.watch import build_watch_condition
 from tests.scale.lab import COMMANDS, start_lab
 from tests.unit.commands.toy_state import folder_of
 
@@ -39,7 +39,7 @@ def test_a_node_is_asked_no_more_in_a_large_cluster(runs, name):
     (small, _), (large, _) = runs[name, SMALL], runs[name, LARGE]
     assert 0 < large.round_trips["work-1"] == small.round_trips["work-1"] <= ROUND_TRIPS[name]
     assert large.round_trips["cp-1"] == small.round_trips["cp-1"]
-    assert large.bytes["work-1"] - small.bytes["work-1"] < SAMPLE * 50  # two short lines for each peer of the sample
+    assert large.bytes["work-1"] - small.bytes["work-1"] < PING_SAMPLE_SIZE * 50  # two short lines for each peer of the sample
 
 
 def _may_vary(request):
@@ -92,4 +92,4 @@ def test_every_node_of_a_large_pool_gets_its_label(lab):
 @pytest.mark.usefixtures("runs")
 def test_a_wait_sees_more_nodes_than_fit_a_page(lab):
     get = "kubectl get nodes --kubeconfig /etc/kubernetes/admin.conf --chunk-size=20"  # in place of the default, 500
-    assert lab.api.run_shell(watch_until(get, list(lab.hosts)), 60).ok
+    assert lab.api.run_shell(build_watch_condition(get, list(lab.hosts)), 60).ok

@@ -205,8 +205,8 @@ def test_all_screens_give_one_verdict_and_one_version(lab, sloth, monkeypatch):
     with serve(ClusterManager(Options(state_dir=lab.folder / "data"))) as site:
         check_web(site.http, expected)
 
-    view = probe.read_view(Options(state_dir=lab.folder / "data"))  # one probe for all questions, to save time
-    monkeypatch.setattr(probe, "read_view", lambda *_, **__: view)
+    view = probe.read_health_view(Options(state_dir=lab.folder / "data"))  # one probe for all questions, to save time
+    monkeypatch.setattr(probe, "read_health_view", lambda *_, **__: view)
     for name, verdict in expected.items():
         answer = sloth("ask", "--no-model", f"check namespace {name}")["data"]
         assert [(row["severity"], row["words"], row["version"]) for row in answer["applications"]] == [verdict], answer

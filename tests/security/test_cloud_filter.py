@@ -9,7 +9,12 @@ from threading import get_native_id
 import pytest
 
 from sloth.model.spec import AccessSpec, ClusterSpec, OpenPort
-from sloth.node_setup.cloud_filter import filter_steps, lockout_guard, neighbour_chains, token_chain
+from sloth.node_setup.cloud_filter import (
+    install_filter_steps,
+    render_credential_block_chain,
+    render_private_network_chains,
+    ssh_lockout_check_step,
+)
 from tests import tools
 from tests.providers.namespace import loopback_only
 
@@ -65,7 +70,7 @@ def hosts():
 
 def install(node, folder, chains):
     script = folder / "cloud-filter"
-    script.write_text("systemctl() { :; }\n" + filter_steps([chains])[0].content.replace("/run/sloth", str(folder)))
+    script.write_text("systemctl() { :; }\n" + install_filter_steps([chains])[0].content.replace("/run/sloth", str(folder)))
     node.run(f"sh {script} up")
     return script
 
@@ -78,7 +83,7 @@ def test_neighbours_reach_only_what_the_spec_allows(hosts, tmp_path):
         return {source: {port for port in PORTS if outside.reaches(NODE, port, source)} for source in wanted}
 
     assert scan() == dict.fromkeys(wanted, PORTS)
-    install(node, tmp_path, neighbour_chains(SPEC, "10.20.0.0/16", "10.20.2.0/24"))
+    install(node, tmp_path, render_private_network_chains(SPEC, "10.20.0.0/16", "10.20.2.0/24"))
     assert scan() == wanted
     assert not outside.reaches(POD, 80, NEIGHBOUR)
     for host in (node, pod):
@@ -89,7 +94,7 @@ def test_neighbours_reach_only_what_the_spec_allows(hosts, tmp_path):
 def test_pods_get_names_but_no_token(hosts, tmp_path):
     node, pod, outside = hosts
     assert pod.reaches(TOKENS, 80)
-    install(node, tmp_path, token_chain([TOKENS]))
+    install(node, tmp_path, render_credential_block_chain([TOKENS]))
     assert not pod.reaches(TOKENS, 80)
     assert pod.reaches(TOKENS, 53)
     assert pod.reaches(NEIGHBOUR, 80)
@@ -100,7 +105,7 @@ def test_pods_get_names_but_no_token(hosts, tmp_path):
 @pytest.mark.parametrize("damage", ["flush ruleset", "flush chain ip sloth_cloud tokens"])
 def test_lost_rules_are_reported_and_come_back(hosts, tmp_path, damage):
     node, pod, _ = hosts
-    script = install(node, tmp_path, token_chain([TOKENS]))
+    script = install(node, tmp_path, render_credential_block_chain([TOKENS]))
     assert node.run(f"sh {script} state") == ""
     assert node.run(f"nft {damage}; sh {script} state") == "filter=lost\n"
     node.run(f"sleep() {{ exit; }}; set -- watch; . {script}")
@@ -109,7 +114,7 @@ def test_lost_rules_are_reported_and_come_back(hosts, tmp_path, damage):
 
 def test_a_filter_that_would_lock_out_the_bastion_is_refused(hosts):
     node, _, outside = hosts
-    guard = lockout_guard(SPEC)
+    guard = ssh_lockout_check_step(SPEC)
     check = f"{guard.unless} || {{ {guard.run}; }} 2>&1 || echo refused"
     assert outside.reaches(NODE, 22, NEIGHBOUR)
     assert NEIGHBOUR in node.run(check)

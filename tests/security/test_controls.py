@@ -3,9 +3,9 @@
 import pytest
 
 from sloth import registry
-from sloth.security.cis import judge_nodes
-from sloth.security.defaults import is_default
-from sloth.security.probe import parse_answer
+from sloth.security.cis import evaluate_nodes
+from sloth.security.defaults import is_default_finding
+from sloth.security.probe import parse_probe_output
 from tests.security import recorded, spoil
 
 COVERS = ("sloth/security/controls.py", "sloth/security/cis.py", "sloth/security/defaults.py", "sloth/model/cis.py")
@@ -13,7 +13,7 @@ COVERS = ("sloth/security/controls.py", "sloth/security/cis.py", "sloth/security
 
 def judge(name, hardening=""):
     layout = registry.distribution(name.partition("-")[0]).cis_layout()
-    return judge_nodes({"a": (parse_answer(recorded.load(name)[0]), True)}, layout, hardening)
+    return evaluate_nodes({"a": (parse_probe_output(recorded.load(name)[0]), True)}, layout, hardening)
 
 
 @pytest.mark.parametrize("name", ["kubeadm", "kubeadm-spoiled", "kubeadm-hidden", "kubeadm-restored"])
@@ -57,8 +57,8 @@ def test_mend_names_a_level_of_hardening_only_until_it_is_in_force():
 
 
 def test_silent_node_leaves_its_controls_not_checked():
-    answers = {"a": (parse_answer(recorded.load("kubeadm")[0]), True), "b": (None, False)}
-    controls = {each.number: each for each in judge_nodes(answers, registry.distribution("kubeadm").cis_layout()).controls}
+    answers = {"a": (parse_probe_output(recorded.load("kubeadm")[0]), True), "b": (None, False)}
+    controls = {each.number: each for each in evaluate_nodes(answers, registry.distribution("kubeadm").cis_layout()).controls}
     assert (controls["4.2.1"].status, controls["4.2.1"].nodes) == ("not-checked", {"a": "pass", "b": "not-checked"})
     assert controls["2.1"].nodes == {"a": "pass"}
 
@@ -70,8 +70,8 @@ def test_nobody_is_told_to_bring_a_kubelet_certificate_since_that_ends_verificat
 
 def test_only_what_a_new_node_fails_is_a_default():
     new = judge("kubeadm", "standard").findings
-    assert [finding for finding in new if not is_default(finding)] == []
+    assert [finding for finding in new if not is_default_finding(finding)] == []
     checks = {finding.check for finding in new}
     spoiled = [finding for finding in judge("kubeadm-spoiled", "standard").findings if finding.check not in checks]
-    assert spoiled and not any(map(is_default, spoiled))
-    assert [finding.check for finding in judge("kubeadm", "cis").findings if is_default(finding)] == ["cis/1.2.11"]
+    assert spoiled and not any(map(is_default_finding, spoiled))
+    assert [finding.check for finding in judge("kubeadm", "cis").findings if is_default_finding(finding)] == ["cis/1.2.11"]

@@ -8,14 +8,14 @@ import pytest
 
 from sloth.model.spec import AccessSpec, OpenPort
 from sloth.security.exposure import (
-    check_access,
     check_bypassed_firewalls,
     check_bypassed_ranges,
-    check_host,
+    check_cloud_firewall,
     check_host_ports,
+    check_open_ports,
     check_services,
 )
-from sloth.security.probe import NodeAnswer, build_question, parse_answer
+from sloth.security.probe import NodeProbeResult, build_probe_script, parse_probe_output
 from tests import tools
 
 PORTS = (22, 2379, 8080, 9000, 10250)
@@ -64,12 +64,12 @@ def test_open_ports_are_those_that_a_stranger_reaches(name):
     for program, package in (("nft", "nftables"), ("iptables-nft", "iptables"), ("ss", "iproute2")):
         tools.system(program, package)
     command = ["unshare", "--net", sys.executable, "-c", SCENE, FIREWALLS[name], *map(str, PORTS)]
-    question = build_question(None, "kubelet", control_plane=False)
+    question = build_probe_script(None, "kubelet", control_plane=False)
     done = subprocess.run(command, input=question, capture_output=True, text=True, check=False, timeout=120)
     assert done.returncode == 0, done.stderr
     answer, _, reached = done.stdout.rstrip().rpartition("\n")
     assert "hunter2" not in answer
-    found = list(check_host("a", parse_answer(answer), "", 51820))
+    found = list(check_open_ports("a", parse_probe_output(answer), "", 51820))
     assert [each.subject for each in found] == [f"a {port}/tcp" for port in reached.split()]
     assert (len(found) == len(PORTS)) == (name == "none")
 
@@ -80,7 +80,7 @@ SOCKETS = [
     'tcp LISTEN 0 128 0.0.0.0:22 0.0.0.0:* users:(("sshd",pid=1,fd=2))',
     "udp UNCONN 0 0 0.0.0.0:51820 0.0.0.0:*",
 ]
-BEHIND_NAT = NodeAnswer(sockets=SOCKETS, addresses=[("sloth0", "10.90.0.1"), ("eth0", "192.168.1.2")])
+BEHIND_NAT = NodeProbeResult(sockets=SOCKETS, addresses=[("sloth0", "10.90.0.1"), ("eth0", "192.168.1.2")])
 
 
 def brief(findings):
@@ -88,19 +88,19 @@ def brief(findings):
 
 
 def test_severity_follows_the_address():
-    assert brief(check_host("a", BEHIND_NAT, "192.168.1.2", 51820)) == [("a 10250/tcp", "low")]
-    assert brief(check_host("a", BEHIND_NAT, "203.0.113.1", 51820)) == [("a 22/tcp", "low"), ("a 10250/tcp", "high")]
-    assert next(check_host("a", NodeAnswer(), "", 51820)).failed
+    assert brief(check_open_ports("a", BEHIND_NAT, "192.168.1.2", 51820)) == [("a 10250/tcp", "low")]
+    assert brief(check_open_ports("a", BEHIND_NAT, "203.0.113.1", 51820)) == [("a 22/tcp", "low"), ("a 10250/tcp", "high")]
+    assert next(check_open_ports("a", NodeProbeResult(), "", 51820)).failed
 
 
 def test_advice_does_not_close_the_way_in():
-    ssh, kubelet = check_host("a", BEHIND_NAT, "203.0.113.1", 51820)
+    ssh, kubelet = check_open_ports("a", BEHIND_NAT, "203.0.113.1", 51820)
     assert (ssh.mend.split()[0], kubelet.mend.split()[0]) == ("Limit", "Close")
 
 
 def test_cloud_firewall_is_judged_by_the_spec():
     ports = (OpenPort(port=443), OpenPort(port=10250), OpenPort(port=5432, sources=("198.51.100.0/24",)))
-    found = list(check_access(AccessSpec(api=("0.0.0.0/0",), ports=ports), {"a": BEHIND_NAT}))
+    found = list(check_cloud_firewall(AccessSpec(api=("0.0.0.0/0",), ports=ports), {"a": BEHIND_NAT}))
     assert brief(found) == [("api", "medium"), ("443/tcp", "low"), ("10250/tcp", "high")]
     assert found[-1].detail.endswith("kubelet listens there")
 
@@ -150,7 +150,7 @@ def test_host_port_behind_source_ranges(namespace, change, bypassed):
 
 def test_all_hosts_whose_firewall_ebpf_bypasses_are_one_finding():
     lines = {"a": "ebpf bypass", "b": "", "c": "ebpf early-filter"}
-    answers = {name: parse_answer(f"{line}\nend") for name, line in lines.items()}
+    answers = {name: parse_probe_output(f"{line}\nend") for name, line in lines.items()}
     [finding] = check_bypassed_firewalls(answers)
     assert " on a, c, so " in finding.detail
     assert " guards c only " in finding.detail

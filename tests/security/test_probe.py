@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from sloth.model.cis import CisLayout
-from sloth.security.cis import judge
+from sloth.security.cis import evaluate_control
 from sloth.security.controls import CONTROLS
-from sloth.security.probe import build_question, parse_answer
+from sloth.security.probe import build_probe_script, parse_probe_output
 from tests import tools
 
 SECRET = "hunter2"
@@ -34,13 +34,15 @@ class Node:
         for name in ("etcd", "kubelet", "kube-apiserver", "kube-proxy"):
             self.write(f"bin/{name}", "#!/bin/sh\necho >@/ready\nread x <@/never\n", 0o755)
         lines += [f"{each.replace('@', str(self.folder))} & read x <{self.folder}/ready" for each in commands]
-        script = "\n".join([*lines, build_question(self.layout, "k3s.service", control_plane=True)])
+        script = "\n".join([*lines, build_probe_script(self.layout, "k3s.service", control_plane=True)])
         command = [tools.require("unshare"), "--pid", "--net", "--fork", "--kill-child", "--mount-proc", "sh", "-s"]
         self.text = subprocess.run(command, input=script, capture_output=True, text=True, check=True, timeout=120).stdout
         assert SECRET not in self.text
 
     def __getitem__(self, number):
-        return judge(next(each for each in CONTROLS if each.number == number), parse_answer(self.text), self.layout)
+        return evaluate_control(
+            next(each for each in CONTROLS if each.number == number), parse_probe_output(self.text), self.layout
+        )
 
     def statuses(self, numbers):
         return " ".join(self[number].status for number in numbers.split())
@@ -134,4 +136,4 @@ def test_embedded_components_are_read_from_the_journal(node):
 
 def test_truncated_answer_is_refused():
     with pytest.raises(ValueError, match="incomplete"):
-        parse_answer("running kubelet\n")
+        parse_probe_output("running kubelet\n")

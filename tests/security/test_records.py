@@ -53,7 +53,7 @@ def test_managed_cluster_has_its_api_firewall_checked_and_no_node(load, tmp_path
       providers: {aws: {location: [eu-west-1a, eu-west-1b]}}
       access: {api: [0.0.0.0/0]}
       pools: [{name: work, role: worker, provider: aws, count: 1, size: t3.medium}]""")
-    monkeypatch.setattr(nodes, "known_spec", lambda _: loaded)
+    monkeypatch.setattr(nodes, "load_selected_spec", lambda _: loaded)
     monkeypatch.setattr(nodes, "run_context", None)
     report = nodes.scan_nodes(World(tmp_path).options).report
     assert [(each.check, each.subject) for each in report.findings] == [("exposure/cloud-firewall", "api")]

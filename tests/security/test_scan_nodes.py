@@ -6,7 +6,7 @@ import secrets
 import pytest
 
 from sloth import registry
-from sloth.security.probe import build_question
+from sloth.security.probe import build_probe_script
 from tests.e2e.cluster import Bed, eventually
 from tests.security import kube_bench, recorded, spoil
 
@@ -42,7 +42,7 @@ def failing(report):
 
 def ask(bed):
     layout = registry.distribution("kubeadm").cis_layout()
-    return bed.inside(NODE, build_question(layout, "kubelet", control_plane=True))
+    return bed.inside(NODE, build_probe_script(layout, "kubelet", control_plane=True))
 
 
 def compare(bed, name, report):

@@ -6,7 +6,7 @@ import secrets
 import pytest
 
 from sloth import registry
-from sloth.security.probe import build_question
+from sloth.security.probe import build_probe_script
 from tests.e2e import distributions
 from tests.e2e.cluster import Bed
 from tests.security import kube_bench, recorded
@@ -24,7 +24,7 @@ def test_every_control_is_checked(tmp_path, name):
         bed.up()
         if os.environ.get("SLOTH_TEST_RECORD"):
             plugin = registry.distribution(name)
-            question = build_question(plugin.cis_layout(), plugin.kubelet_unit("control-plane"), control_plane=True)
+            question = build_probe_script(plugin.cis_layout(), plugin.kubelet_unit("control-plane"), control_plane=True)
             verdicts = kube_bench.run(bed.container("control-1"), name)
             recorded.save(name, bed.inside("control-1", question), {n: x.status for n, x in verdicts.items() if x.automated})
         report = bed.json("scan", "--fail-on", "never")["data"]

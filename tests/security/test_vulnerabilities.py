@@ -8,11 +8,11 @@ import pytest
 
 from sloth import registry
 from sloth.errors import UsageError
-from sloth.operations.scan.inputs import read_trivy
+from sloth.operations.scan.inputs import read_trivy_file
 from sloth.operations.scan.osv import check_osv
-from sloth.security.components import from_image, from_runc, list_components, module_version
+from sloth.security.components import identify_image, identify_runc, list_components, to_module_version
 from sloth.security.finding import NotChecked
-from sloth.security.support import check_support
+from sloth.security.support import check_end_of_life
 from sloth.security.vulnerabilities import check_image, normalize_image
 from tests.security.osv_service import advisory, serve
 
@@ -114,24 +114,24 @@ def test_without_a_source_nothing_is_asked_and_nothing_is_clean():
     ],
 )
 def test_image_names_its_module(image, module, version):
-    (found,) = from_image(image)
-    assert (found.modules[0], module_version(found)) == (module, version)
+    (found,) = identify_image(image)
+    assert (found.modules[0], to_module_version(found)) == (module, version)
 
 
 @pytest.mark.parametrize(("running", "fixed", "release"), [("3.2.0", "0.305.2", "3.5.2"), ("2.53.0", "0.53.4", "2.53.4")])
 def test_fix_of_prometheus_is_named_by_its_release(running, fixed, release):
     with serve([advisory("GO-8", "github.com/prometheus/prometheus", "introduced=0", f"fixed={fixed}")]) as (url, _):
-        (found,) = check_osv(url, list(from_image(f"prometheus/prometheus:v{running}")), TODAY)
+        (found,) = check_osv(url, list(identify_image(f"prometheus/prometheus:v{running}")), TODAY)
     assert found.mend.startswith(f"Upgrade to {release} ")
 
 
 def test_runc_of_a_linux_distribution_is_not_judged_by_its_number():
-    assert (len(from_runc("1.1.5")), from_runc("1.1.5+ds1"), from_runc("1.1.12-0ubuntu3")) == (1, [], [])
+    assert (len(identify_runc("1.1.5")), identify_runc("1.1.5+ds1"), identify_runc("1.1.12-0ubuntu3")) == (1, [], [])
 
 
 def test_end_of_support():
     nodes = [node("v1.34.1+k3s1", "containerd://1.6.20~ds1", "Ubuntu 20.04.6 LTS"), node("v1.99.0")]
-    found = brief(check_support(list_components("v1.35.2", nodes, []), TODAY))
+    found = brief(check_end_of_life(list_components("v1.35.2", nodes, []), TODAY))
     ended = [("support/ended", "high", name) for name in ("kubernetes 1.34", "containerd 1.6", "ubuntu 20.04")]
     unknown = NotChecked("support", "this sloth knows no end of support for kubernetes 1.99", failed=False)
     assert set(found) == {("support/ends-soon", "low", "kubernetes 1.35"), unknown, *ended}
@@ -139,7 +139,7 @@ def test_end_of_support():
 
 def test_every_kubernetes_that_sloth_installs_has_an_end():
     for version in registry.distribution("kubeadm").versions():
-        assert not any(isinstance(each, NotChecked) for each in check_support(list_components(version, [], []), TODAY))
+        assert not any(isinstance(each, NotChecked) for each in check_end_of_life(list_components(version, [], []), TODAY))
 
 
 def test_trivy_file_gives_one_finding_for_all_packages_of_a_vulnerability(tmp_path):
@@ -149,7 +149,7 @@ def test_trivy_file_gives_one_finding_for_all_packages_of_a_vulnerability(tmp_pa
     ]
     report = {"SchemaVersion": 2, "ArtifactName": "web:1", "Results": [{"Target": "a"}, {"Vulnerabilities": flaws}]}
     (tmp_path / "report").write_text(json.dumps(report), encoding="utf-16")
-    (found,) = check_image(*read_trivy(tmp_path / "report"))
+    (found,) = check_image(*read_trivy_file(tmp_path / "report"))
     assert (found.check, found.severity, found.mend) == (
         "vulnerability/CVE-2",
         "critical",
@@ -161,7 +161,7 @@ def test_trivy_file_gives_one_finding_for_all_packages_of_a_vulnerability(tmp_pa
 def test_other_file_is_refused(tmp_path, content):
     (tmp_path / "report").write_text(content)
     with pytest.raises(UsageError, match="not a report of Trivy"):
-        read_trivy(tmp_path / "report")
+        read_trivy_file(tmp_path / "report")
 
 
 def test_spellings_of_an_image():

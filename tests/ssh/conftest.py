@@ -6,18 +6,18 @@ import time
 import pytest
 
 from sloth import registry
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.model.artifact import Delivery
 from sloth.model.node import Lease, Node
 from sloth.model.record import Record
 from sloth.model.step import Ask
-from sloth.runtime.logins import login_for
+from sloth.runtime.logins import build_node_login
 from sloth.ssh import identities, sudo
-from sloth.ssh.connect import Patience
+from sloth.ssh.connect import ConnectTimeouts
 from sloth.ssh.session import SshTransport
 from tests.ssh.lab import Host, Operator
 
-ONE_TRY = Patience(total=0, auth=0, slow=1)
+ONE_TRY = ConnectTimeouts(total=0, auth=0, slow=1)
 
 
 @pytest.fixture(scope="session")
@@ -36,7 +36,7 @@ def alice(host, tmp_path, monkeypatch):
     monkeypatch.setattr(pwd, "getpwuid", lambda _: pwd.struct_passwd(("alice", "x", 0, 0, "", str(made.home), "/bin/sh")))
     for name in ("SSH_AUTH_SOCK", "SLOTH_SUDO_PASSWORD"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(sudo, "_memory", sudo._Memory())
+    monkeypatch.setattr(sudo, "_memory", sudo._SudoCache())
     monkeypatch.setattr(identities, "_unlocked", {})
     return made
 
@@ -62,10 +62,10 @@ def make_document(*hosts, **options):
 
 def make_login(address="rack1", fields=None, provider=None, user=None):
     """The login to a new host of a spec."""
-    spec = from_document(make_document({"name": "a", "address": address, **(fields or {})}, **(provider or {}))).spec
+    spec = load_recorded_spec(make_document({"name": "a", "address": address, **(fields or {})}, **(provider or {}))).spec
     (machine,) = registry.provider("ssh").machines(spec, lambda _: None, Delivery()).survey()
     lease = Lease(name="rack-a", pool="rack", role="control-plane", provider="ssh", mesh_address="", pod_cidr="")
-    return login_for(Node(lease=lease, machine=machine), Record(cluster="lab"), spec, user)
+    return build_node_login(Node(lease=lease, machine=machine), Record(cluster="lab"), spec, user)
 
 
 def run_as_root(login, command='printf %s "$(id -u) ${SUDO_USER:-root}"'):

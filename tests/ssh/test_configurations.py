@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.errors import ConfigError, SlothError
 from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options
@@ -286,7 +286,7 @@ def test_a_proxy_command_ends_with_its_connection(alice):
 @pytest.mark.parametrize(("key", "user"), [("key", "alice"), ("root_key", "root")])
 def test_the_user_that_got_in_is_recorded(host, alice, key, user):
     alice.copy_key(getattr(host, key), "id_ed25519")
-    loaded = from_document(make_document({"name": "a", "address": "127.0.0.1", "port": host.port}))
+    loaded = load_recorded_spec(make_document({"name": "a", "address": "127.0.0.1", "port": host.port}))
     with run_context(Options(state_dir=alice.home / "data", log_file=False), loaded, LOOKUP) as context:
         tools = context.tools
         phases = [Leases(tools.make_key, tools.make_seed), Machines(tools.make_key, tools.login_for), Connect(tools.login_for)]

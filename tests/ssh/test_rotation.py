@@ -13,8 +13,8 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Do
 from sloth.operations.certificates.phase_rotate import RotateSshKey
-from sloth.runtime.logins import make_key
-from sloth.ssh.connect import Patience
+from sloth.runtime.logins import generate_ssh_key
+from sloth.ssh.connect import ConnectTimeouts
 from sloth.ssh.session import SshTransport
 from tests.ssh.lab import Host, read_public
 from tests.unit.phases.driving import Driver, cluster, node
@@ -43,7 +43,7 @@ class Machine(Driver):
 
     def __init__(self, host):
         self.host = host
-        self.first_key, self.first_public = make_key("sloth-c")
+        self.first_key, self.first_public = generate_ssh_key("sloth-c")
         self.node = node("a-1")
         super().__init__(Record(cluster="c", leases=(self.node.lease,), ssh_key=self.first_key, ssh_public_key=self.first_public))
         self.shell(f"key={quote(self.first_public)}{AS_AT_A_CLOUD}")
@@ -55,7 +55,7 @@ class Machine(Driver):
         )
 
     def run(self, login, step):
-        with closing(SshTransport(Patience(total=30, auth=0)).open(login)) as session:
+        with closing(SshTransport(ConnectTimeouts(total=30, auth=0)).open(login)) as session:
             (result,) = session.run([step])
         if not result.ok:
             raise RuntimeError(f"{step.title}: {result.err}")
@@ -66,7 +66,7 @@ class Machine(Driver):
 
     def opens(self, key, user):
         try:
-            SshTransport(Patience(total=30, auth=0)).open(self.login(user, key)).close()
+            SshTransport(ConnectTimeouts(total=30, auth=0)).open(self.login(user, key)).close()
         except SlothError as error:
             return error.code != "connect/auth-refused"
         return True
@@ -77,7 +77,7 @@ class Machine(Driver):
     def rotate(self, killed_after=""):
         self._killed_after = killed_after
         self._login = self.login("free", self.record.ssh_key)
-        phase = RotateSshKey(make_key, lambda _, record: self.login("free", record.ssh_key))
+        phase = RotateSshKey(generate_ssh_key, lambda _, record: self.login("free", record.ssh_key))
         self.follow(phase.run(cluster([self.node], record=self.record, facts={"a-1": {"x": "y"}})))
 
     def _do(self, order):

@@ -15,7 +15,7 @@ import pytest
 
 from sloth.errors import SlothError
 from sloth.model.step import Upload
-from sloth.ssh.download import fetch
+from sloth.ssh.download import download_file
 from sloth.ssh.interactive import Streams
 from sloth.ssh.session import SshTransport, interactive
 from tests.ssh.conftest import ONE_TRY, make_login, run_as_root
@@ -58,7 +58,7 @@ def test_batches_uploads_downloads_and_commands(name, tmp_path, caplog):
     session = SshTransport(ONE_TRY).open(login)
     assert session.run([Upload(source=str(tmp_path / "up"), path=f"/root/{name}", sha256=digest)])[0].ok
     session.close()
-    fetch(login, f"/root/{name}", tmp_path / "down", digest)
+    download_file(login, f"/root/{name}", tmp_path / "down", digest)
     with (tmp_path / "up").open() as stdin, (tmp_path / "out").open("w") as out:
         assert interactive(login, "id -u; sha256sum; exit 7", Streams(stdin, out, out)) == 7
     assert (tmp_path / "out").read_text() == f"0\n{digest}  -\n"

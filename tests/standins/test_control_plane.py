@@ -14,10 +14,10 @@ import pytest
 
 from sloth import registry
 from sloth.certificates.rotation import Rotation
-from sloth.k3s_family.authorities import fingerprint
+from sloth.k3s_family.authorities import compute_root_fingerprint
 from sloth.model.secret import Secret
 from sloth.model.step import Put, Result
-from sloth.operations.certificates.authority import cross_sign, make_authority
+from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
 from tests.standins.lab import eventually
 from tests.unit.distributions.kubeadm.run import run
 from tests.unit.k3s_family.clusters import cluster
@@ -257,7 +257,7 @@ def rotation(machine, stage, made=None):
         made = {}
         for name, path in plugin.authorities().items():
             own, key = (machine.root / each.lstrip("/") for each in (path, plugin.authority_keys()[name]))
-            made[name] = cross_sign(f"{name} new", own.read_text(), Secret(key.read_text()))
+            made[name] = create_cross_signed_ca(f"{name} new", own.read_text(), Secret(key.read_text()))
     return Rotation(id="20260102T030405Z", stage=stage, authorities=made)
 
 
@@ -278,7 +278,7 @@ def staged(machine, now, only=""):
 def test_authorities_that_do_not_lead_to_the_old_ones_are_refused(lab):
     first = lab.machines[0]
     now = rotation(first, "trust")
-    stranger = {name: cross_sign("x", *make_authority("nobody's")) for name in now.authorities}
+    stranger = {name: create_cross_signed_ca("x", *create_ca("nobody's")) for name in now.authorities}
     at = staged(first, rotation(first, "trust", stranger), only="client-ca")
     said = first.run("certificate", "rotate-ca", f"--path={at}", code=1).stderr
     assert "see server log for details" in said and "cannot be verified using old CA chain" in said
@@ -316,7 +316,7 @@ def test_authorities_are_replaced_without_a_moment_at_which_somebody_is_not_trus
             machine.start()
             assert (machine.data / "server/tls/server-ca.crt").read_text() == bundle
             eventually(lambda: works_together(lab))
-        assert first.token()[:67] == f"K10{fingerprint(now.authorities['server'])}" != before[:67]
+        assert first.token()[:67] == f"K10{compute_root_fingerprint(now.authorities['server'])}" != before[:67]
         if stage == "trust":
             now = rotation(first, "drop", now.authorities)
             first.run("certificate", "rotate-ca", f"--path={staged(first, now)}")

@@ -14,7 +14,7 @@ import dns.message
 import dns.rrset
 import pytest
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.k3s_family.proxy import FORWARDER_ADDRESS, FORWARDER_CONFIG
 from tests.e2e.cluster import eventually
 from tests.kube.trust.loopback import authority, server_context
@@ -51,7 +51,7 @@ def proxy():
 def render_config(monkeypatch, scheme, address):
     monkeypatch.setenv("TEST_PROXY", f"{scheme}://{quote(USER)}:{quote(PASSWORD)}@{address}")
     fields = {"pools": [{"name": "a", "role": "control-plane"}], "network": {"proxy": {"url": {"env": "TEST_PROXY"}}}}
-    network = from_document({"metadata": {"name": "shop"}, "spec": fields}).spec.network
+    network = load_recorded_spec({"metadata": {"name": "shop"}, "spec": fields}).spec.network
     of = cluster(RKE2)
     of = replace(of, spec=replace(of.spec, network=network))
     return next(step.content.reveal() for step in RKE2.prepare(of.nodes[0], of) if getattr(step, "path", "") == FORWARDER_CONFIG)

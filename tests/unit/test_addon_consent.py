@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.guard import describe_renewals
-from sloth.catalogue.renderings import find_random
+from sloth.catalogue.guard import describe_regenerated_values
+from sloth.catalogue.renderings import find_random_fields
 from sloth.cluster import managed
 from sloth.errors import KubernetesError
 from sloth.model.addon_plan import AddonLoss
@@ -40,7 +40,7 @@ def test_loss_is_refused_without_its_consent(needs, confirm):
 )
 def test_password_beside_a_volume_needs_more_than_yes(keys, volumes, needs):
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "db"}}
-    (loss,) = describe_renewals([secret], [("Secret db", key) for key in keys], volumes)
+    (loss,) = describe_regenerated_values([secret], [("Secret db", key) for key in keys], volumes)
     assert loss.needs == needs
 
 
@@ -53,11 +53,11 @@ def test_approved_plan_allows_only_its_own_losses(needs, lose_data):
 
 
 def test_consent_for_nodes_of_a_managed_cluster_is_none_for_addons(monkeypatch):
-    monkeypatch.setattr(managed, "phases", Mock())
+    monkeypatch.setattr(managed, "list_managed_up_phases", Mock())
     context = Mock(cluster=lambda: cluster("cp-1"), run=lambda _, start: Consent.of(start).require("shop", lose("yes")))
     context.options.command = ("up", "--yes")
     with pytest.raises(KubernetesError):
-        managed.run_up(context, (), managed.Consent(yes=True, allows_data_loss=True))
+        managed.run_managed_up(context, (), managed.Consent(yes=True, allows_data_loss=True))
 
 
 def test_loss_is_asked_about_and_named_once():
@@ -79,4 +79,4 @@ def test_loss_is_asked_about_and_named_once():
 )
 def test_order_is_not_random(one, other, paths):
     first, second = ([{"kind": "Thing", "metadata": {"name": "a"}, "spec": spec}] for spec in (one, other))
-    assert find_random(first, second).get(("Thing", "", "a"), []) == paths
+    assert find_random_fields(first, second).get(("Thing", "", "a"), []) == paths

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.catalogue.patches import patched
+from sloth.catalogue.patches import apply_addon_patches
 from sloth.errors import ConfigError
 from sloth.model.spec import AddonSpec
 
@@ -15,7 +15,7 @@ WIDGET = {**POD, "apiVersion": "example.com/v1", "kind": "Widget"}
 
 def apply(objects, patch, **target):
     entry = {"kind": objects[0]["kind"], "name": "web", "patch": patch, **target}
-    return patched(objects, AddonSpec(name="shop", namespace="shop", patches=(entry,)))
+    return apply_addon_patches(objects, AddonSpec(name="shop", namespace="shop", patches=(entry,)))
 
 
 def test_containers_are_merged_in_built_in_and_custom_kinds():

@@ -7,7 +7,7 @@ from typer.testing import CliRunner
 
 from sloth import __version__
 from sloth.cli import main
-from sloth.commit import STAMP, find_commit
+from sloth.commit import COMMIT_FILE, find_commit
 from sloth.operations.support import collect
 
 COVERS = ("sloth/commit.py",)
@@ -55,14 +55,14 @@ def test_repository_around_the_source_is_not_taken_for_sloths(package, tmp_path)
 
 def test_package_installed_into_a_repository_keeps_its_own_commit(package):
     (package.parent / "tools/build_hook.py").unlink()
-    (package / STAMP).write_text(f"{STAMPED}\n")
+    (package / COMMIT_FILE).write_text(f"{STAMPED}\n")
     commit_all(package.parent)
     assert find_commit(package) == STAMPED
 
 
 @pytest.mark.parametrize("content", [b"", b"main\n", b"\xff"])
 def test_damaged_stamp_names_none(package, content):
-    (package / STAMP).write_bytes(content)
+    (package / COMMIT_FILE).write_bytes(content)
     assert find_commit(package) == ""
 
 
@@ -76,4 +76,4 @@ def test_version_keeps_its_stdout(monkeypatch, commit, told):
 @pytest.mark.parametrize(("commit", "told"), [(STAMPED, STAMPED), ("", "unknown")])
 def test_support_file_names_the_commit(monkeypatch, tmp_path, commit, told):
     monkeypatch.setattr(collect, "find_commit", lambda: commit)
-    assert dict(collect.of_this_machine("", tmp_path, "shop"))["versions.txt"].endswith(f"\ncommit {told}\n")
+    assert dict(collect.list_local_files("", tmp_path, "shop"))["versions.txt"].endswith(f"\ncommit {told}\n")

@@ -7,7 +7,7 @@ from functools import cache
 
 import pytest
 
-from sloth.operations.micro.dependencies.declared import name_requirement
+from sloth.operations.micro.dependencies.declared import parse_requirement_name
 from sloth.operations.micro.dependencies.pins import read_pins
 from sloth.operations.micro.images.wheels import _LIBRARY
 from sloth.runtime.maintenance import program
@@ -109,11 +109,11 @@ def test_the_smaller_wheels(tmp_path):
 def test_the_image_of_a_service():
     shipped = {"sloth"} | {name for name in read_modules() if f"{name}.".split(".")[1] in map(name_module, _LIBRARY)}
     used = [name for name in shipped if name.startswith("sloth.micro")]
-    assert list_failures(used, set(map(name_requirement, read_pins())), {**EXTRAS, "micro": []}, shipped) == []
+    assert list_failures(used, set(map(parse_requirement_name, read_pins())), {**EXTRAS, "micro": []}, shipped) == []
 
 
 def test_the_code_on_nodes():
-    assert list_failures(name_modules(program.list_files()), {pin.name for pin in program.select_pins([])}) == []
+    assert list_failures(name_modules(program.list_source_files()), {pin.name for pin in program.select_pins([])}) == []
 
 
 @pytest.mark.parametrize("extra", ["", "state", *(name for name in CLOUDS if name != "vultr")])  # Vultr's SDK has no wheel

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from sloth.config.check import schema
+from sloth.config.check import build_published_schema
 from sloth.errors import KubernetesError
 from sloth.manifests.repository import clone
 from sloth.model.spec import AddonSpec
@@ -35,6 +35,6 @@ def test_tags_and_short_commits_give_their_files(tmp_path):
 
 
 def test_the_schema_takes_tags_but_no_options_or_refspecs():
-    pattern = schema()["$defs"]["addon"]["properties"]["ref"]["pattern"]
+    pattern = build_published_schema()["$defs"]["addon"]["properties"]["ref"]["pattern"]
     candidates = (*TAGS, "--upload-pack=x", "+main", "a:b", "a b", "v*")
     assert tuple(ref for ref in candidates if re.search(pattern, ref)) == TAGS

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from sloth.install_hints import extra_hint, find_install_command, upgrade_hint
+from sloth.install_hints import find_install_command, suggest_extra_install, suggest_sloth_upgrade
 
 COVERS = ("sloth/install_hints.py",)
 
@@ -28,7 +28,7 @@ def test_installer_adds_libraries_of_extra(tmp_path, monkeypatch, files, own_pip
     monkeypatch.setattr("sys.prefix", str(tmp_path))
     monkeypatch.setattr("sloth.install_hints.find_spec", lambda _: own_pip)
     monkeypatch.setattr("shutil.which", lambda name: name == "pip3")
-    assert extra_hint("autoscaler") == f"{start.format(place=tmp_path)} {LIBRARIES}"
+    assert suggest_extra_install("autoscaler") == f"{start.format(place=tmp_path)} {LIBRARIES}"
 
 
 @pytest.mark.parametrize(("place", "word"), [("/nix/store/abc-python3", "flake.nix"), ("/opt/sloth-of-no-test", "image")])
@@ -36,7 +36,7 @@ def test_environment_without_installer_gets_sentence(monkeypatch, place, word):
     monkeypatch.setattr("sys.prefix", place)
     monkeypatch.setattr("sloth.install_hints.find_spec", lambda _: None)
     monkeypatch.setattr("shutil.which", lambda _: None)
-    assert word in extra_hint("autoscaler") and LIBRARIES in extra_hint("autoscaler")
+    assert word in suggest_extra_install("autoscaler") and LIBRARIES in suggest_extra_install("autoscaler")
 
 
 @pytest.mark.parametrize("obstacle", ["", "the system's Python", "root's folder", "no installer"])
@@ -46,12 +46,12 @@ def test_sloth_installs_only_into_an_environment_of_the_user(tmp_path, monkeypat
     monkeypatch.setattr("sys.prefix", str(tmp_path))
     monkeypatch.setattr("os.access", lambda *_: obstacle != "root's folder")
     monkeypatch.setattr("shutil.which", lambda _: obstacle != "no installer")
-    assert find_install_command("hcloud") == ("" if obstacle else extra_hint("hcloud"))
+    assert find_install_command("hcloud") == ("" if obstacle else suggest_extra_install("hcloud"))
 
 
 def test_unknown_extra_guesses_no_package():
-    assert extra_hint("toy") == f"install the libraries of the extra `toy` for {sys.executable}"
+    assert suggest_extra_install("toy") == f"install the libraries of the extra `toy` for {sys.executable}"
 
 
 def test_upgrade_names_origin():
-    assert "which came from /" in upgrade_hint()  # the tests' sloth is installed from a clone
+    assert "which came from /" in suggest_sloth_upgrade()  # the tests' sloth is installed from a clone

@@ -8,7 +8,7 @@ import pytest
 from sloth.artifacts.lock import lock_digest, read_lock
 from sloth.errors import StateError
 from sloth.files.presence import exists, is_dir, is_file
-from sloth.kube.audit.files import old_files
+from sloth.kube.audit.files import list_rotated_files
 from sloth.pulumi import doubts, locks, notes
 
 COVERS = ("sloth/files/presence.py",)
@@ -17,12 +17,12 @@ READERS = {
     "exists": exists,
     "is_file": is_file,
     "is_dir": is_dir,
-    "unproven resources": lambda path: doubts.load(path, "id"),
-    "the engine's locks": lambda path: locks.unlock(locks.Directory(path), "project"),
-    "stacks": notes.stacks,
+    "unproven resources": lambda path: doubts.load_unproven_keys(path, "id"),
+    "the engine's locks": lambda path: locks.unlock_all_stacks(locks.DirectoryStorage(path), "project"),
+    "stacks": notes.list_local_stacks,
     "pins": read_lock,
     "digest of pins": lock_digest,
-    "audit log": old_files,
+    "audit log": list_rotated_files,
 }
 
 

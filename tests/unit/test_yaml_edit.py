@@ -7,7 +7,7 @@ import yaml
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 
 COVERS = ("sloth/files/yaml_edit.py", "sloth/files/yaml_nodes.py", "sloth/files/yaml_signs.py")
 
@@ -65,7 +65,7 @@ def test_a_value_is_put_where_it_belongs_and_nowhere_else(go_yaml, document, sty
     text = written(document, style)
     assume(read(go_yaml, text) == document)  # PyYAML writes some texts so that Go takes them for numbers
     place = data.draw(st.sampled_from(sorted(places(document), key=str)))
-    edited = Edited(text)
+    edited = YamlEditor(text)
     edited.put(place, value)
     above = inside(document, place)
     if isinstance(above, list) and place[-1] == len(above):
@@ -81,7 +81,7 @@ def test_what_is_dropped_is_gone_and_nothing_else(go_yaml, document, style, data
     assume(read(go_yaml, text) == document)
     there = [place for place in places(document) if place[-1] != "new" and place[-1] != len(inside(document, place))]
     place = data.draw(st.sampled_from(sorted(there, key=str)))
-    edited = Edited(text)
+    edited = YamlEditor(text)
     edited.drop(place)
     del inside(document, place)[place[-1]]
     found = read(go_yaml, edited.text)
@@ -95,5 +95,5 @@ def test_what_is_dropped_is_gone_and_nothing_else(go_yaml, document, style, data
 @pytest.mark.parametrize("text", ["secret: [", "a: *secret", "secret\x00", "secret:\n\t- b\n\tc: d", "? {secret: b}\n: c\n"])
 def test_what_cannot_be_read_is_refused_without_its_words(text):
     with pytest.raises(ValueError) as caught:
-        Edited(text).get()
+        YamlEditor(text).get()
     assert "secret" not in str(caught.value)

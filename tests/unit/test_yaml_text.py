@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.files.yaml_text import write_editable, yaml_line, yaml_text
+from sloth.files.yaml_text import format_editable_yaml, format_yaml_line, yaml_text
 
 COVERS = ("sloth/files/yaml_text.py", "sloth/files/go_yaml.py")
 
@@ -64,13 +64,13 @@ def same(go_yaml, text, meant):
 def test_a_text_stays_a_text(go_yaml, text):
     for meant in ({"a": text}, {text: "a"}, {"a": [text, {"b": text}]}, {"a": {"b": {text: [text]}}}):
         same(go_yaml, yaml_text(meant), meant)
-    same(go_yaml, f"a:   {yaml_line(text)}  # default\n", {"a": text})
+    same(go_yaml, f"a:   {format_yaml_line(text)}  # default\n", {"a": text})
 
 
 @given(values, st.sampled_from([80, 1000]))
 def test_whatever_is_written_is_read_as_it_was_meant(go_yaml, value, width):
     same(go_yaml, yaml_text({"a": value}, width=width), {"a": value})
-    line = yaml_line(value)
+    line = format_yaml_line(value)
     assert "\n" not in line
     same(go_yaml, f"a: {line}", {"a": value})
 
@@ -78,7 +78,7 @@ def test_whatever_is_written_is_read_as_it_was_meant(go_yaml, value, width):
 @given(values, st.text(st.sampled_from("a#\t \n😀"), max_size=6))
 def test_editable_text_keeps_its_lines_and_its_meaning(go_yaml, value, line):
     meant = {"a": value, "b": [f"{line}\n{line}"], "file": "a \n\tb"}
-    text = write_editable(meant)
+    text = format_editable_yaml(meant)
     assert "\nb:\n- |" in text and text.endswith("file: |-\n  a \n  \tb\n")
     same(go_yaml, text, meant)
 

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cli.kube.formats.objects import documents
+from sloth.cli.kube.formats.objects import format_documents
 from sloth.files.yaml_text import yaml_text
-from sloth.k3s_family.config import config_text
+from sloth.k3s_family.config import render_config_yaml
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, KubernetesSpec, NetworkSpec
 from sloth.node_setup.nodes import kubelet_file
-from sloth.node_setup.registries import registries_text
-from sloth.phases.kubeconfig import named
+from sloth.node_setup.registries import render_registries_yaml
+from sloth.phases.kubeconfig import build_named_kubeconfig
 from tests.unit.distributions.kubeadm import clusters
 from tests.unit.k3s_family.clusters import K3S
 from tests.unit.k3s_family.clusters import cluster as k3s_cluster
@@ -24,7 +24,7 @@ WORDS = ["098765432109", "1e3", "y", "off", "0o17", "2026-01-31", "12:30", "~", 
 def k3s(word):
     made = k3s_cluster(K3S)
     made = replace(made, spec=replace(made.spec, network=NetworkSpec(dns_domain=word)))
-    return config_text(made.nodes[0], made, K3S.variant, {"own": word})
+    return render_config_yaml(made.nodes[0], made, K3S.variant, {"own": word})
 
 
 def kubeadm(word):
@@ -38,7 +38,7 @@ def kubeadm(word):
 
 def kubeconfig(word):
     old = {"clusters": [{"name": "x", "cluster": {"server": ""}}], "users": [{"name": "x", "user": {"token": word}}]}
-    return named(Secret(yaml_text(old)), word, "10.0.0.1:6443").reveal()
+    return build_named_kubeconfig(Secret(yaml_text(old)), word, "10.0.0.1:6443").reveal()
 
 
 WRITERS = {
@@ -47,11 +47,11 @@ WRITERS = {
     "kubeconfig": (kubeconfig, lambda it: (it["current-context"], it["clusters"][0]["name"], it["users"][0]["user"]["token"])),
     "kubelet": (lambda word: kubelet_file({"clusterDomain": word}), lambda it: [it["clusterDomain"]]),
     "registries": (
-        lambda word: registries_text(ClusterSpec(name="a", kubernetes=KubernetesSpec(registries={word: (word,)}))),
+        lambda word: render_registries_yaml(ClusterSpec(name="a", kubernetes=KubernetesSpec(registries={word: (word,)}))),
         lambda it: [*it["mirrors"], *next(iter(it["mirrors"].values()))["endpoint"]],
     ),
     "kube get": (
-        lambda word: documents([{"data": {word: word}}], "yaml", single=True),
+        lambda word: format_documents([{"data": {word: word}}], "yaml", single=True),
         lambda it: [*it["data"], *it["data"].values()],
     ),
 }

@@ -9,7 +9,7 @@ from sloth.model.facts import Facts
 from sloth.model.step import Put
 from sloth.model.virtual_ip import VirtualIpFacts, VirtualIpSpec
 from sloth.node_setup.admin import Admin
-from sloth.node_setup.virtual_ip import CONFIG, READY_SECONDS, UNIT, install_steps, virtual_ip_question
+from sloth.node_setup.virtual_ip import CONFIG, READY_SECONDS, UNIT, build_virtual_ip_query, install_keepalived_steps
 from sloth.phases.virtual_ip import plan_routers
 from tests.mesh.lab import Lab, install, until
 from tests.unit.phases.orders import cluster
@@ -22,7 +22,7 @@ ASK_READY = Admin(kubeconfig="", port=0, certificate=CERTIFICATE).ask_ready(seco
 def inspect(host, address=ADDRESS, interface=""):
     made = cluster("cp-1")
     kubernetes = replace(made.spec.kubernetes, virtual_ip=VirtualIpSpec(address=address, interface=interface))
-    question = virtual_ip_question(made.nodes[0], replace(made, spec=replace(made.spec, kubernetes=kubernetes)))
+    question = build_virtual_ip_query(made.nodes[0], replace(made, spec=replace(made.spec, kubernetes=kubernetes)))
     return VirtualIpFacts.read(Facts.parse(host("sh", stdin=question)))
 
 
@@ -46,7 +46,7 @@ class Lan:
         """Write sloth's files, and start or reload keepalived."""
         routers = plan_routers(address, {host.name: inspect(host, address) for host in hosts})
         for host in hosts:
-            for step in install_steps(routers[host.name], ASK_READY):
+            for step in install_keepalived_steps(routers[host.name], ASK_READY):
                 if isinstance(step, Put):
                     host.put(step.path, step.content, step.mode)
             if host("cat /run/main.pid 2>/dev/null", check=False):

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_rehearsal
+from sloth.engine.rehearse import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.errors import ConfigError
 from sloth.model.virtual_ip import VirtualIpSpec
@@ -15,7 +15,7 @@ from sloth.phases.clean import CleanHosts
 from sloth.phases.inspect import Inspect
 from sloth.phases.mesh import Mesh
 from sloth.phases.virtual_ip import VirtualIp, plan_routers
-from sloth.phases.virtual_ip_check import CheckVirtualIp, read_facts
+from sloth.phases.virtual_ip_check import CheckVirtualIp, read_virtual_ip_facts
 from tests.lab import lived_in
 from tests.lab.mesh_lab import Bare, Lab, LogIn, docker
 from tests.mesh.lab import until
@@ -60,7 +60,7 @@ def up(lab, last=FREE):
 
 def plan(lab, last=FREE):
     real = Adapters(transport=lab.transport, state=lab.state, machines={}.__getitem__, emit=lab.events.append)
-    adapters, rehearsal = wrap_for_rehearsal(real)
+    adapters, rehearsal = wrap_for_dry_run(real)
     rehearsal.existing.update(NAMES)
     run_phases(PHASES, view(lab, last), adapters)
     return {(change.node, change.title) for change in rehearsal.changes}
@@ -83,7 +83,7 @@ def lab():
         for name in NAMES:
             offer_keepalived(made.container(name))
             docker("exec", "--detach", made.container(name), "python3", "-c", API)
-        made.router_id = plan_routers(address(made, FREE), read_facts(view(made)))[OWNER].router_id
+        made.router_id = plan_routers(address(made, FREE), read_virtual_ip_facts(view(made)))[OWNER].router_id
         made.inside(OWNER, OWN_KEEPALIVED.format(router_id=made.router_id, address=address(made, THEIRS)))
         yield made
     finally:

@@ -13,10 +13,10 @@ from importlib import import_module
 
 from sloth import registry
 from sloth.cli.main import run
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.model.artifact import Delivery
 from sloth.model.plan import MachineRequest
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 from tests.e2e.cluster import docker
 from tests.unit.providers.local.conftest import part
 
@@ -28,8 +28,8 @@ def create_container(cluster: str, login_key: str) -> Iterator[tuple[str, str]]:
     """Yields the id of its first process and its host key. It is in no network."""
     pools = [{"name": "control", "role": "control-plane", "count": 1}]
     document = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": cluster}, "spec": {"pools": pools}}
-    machines = registry.provider("local").machines(from_document(document).spec, lambda _: None, Delivery())
-    host_key = new_pair("host")
+    machines = registry.provider("local").machines(load_recorded_spec(document).spec, lambda _: None, Delivery())
+    host_key = generate_key_pair("host")
     request = MachineRequest(
         name="host",
         cluster=cluster,

@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from sloth.config.load import load
-from sloth.runtime.artifacts import deliver, mirror_dir, with_addons
-from sloth.runtime.kept_version import version_of
+from sloth.runtime.artifacts import mirror_dir, prepare_delivery, with_default_addons
+from sloth.runtime.kept_version import choose_cluster_version
 from tests.doctor_on_apt import fix_docker
 from tests.e2e.cluster import docker, eventually
 from tests.unit.providers.local.conftest import part
@@ -91,8 +91,8 @@ def load_node_image(guest, delivery):
 @pytest.fixture(scope="module")
 def laptop(bed):
     bed.write(workers=0, extra=ADDONS)
-    loaded = with_addons(load([bed.spec]), None)
-    delivery = deliver(loaded, version_of(loaded.spec), lambda _: None, fetching=True)
+    loaded = with_default_addons(load([bed.spec]), None)
+    delivery = prepare_delivery(loaded, choose_cluster_version(loaded.spec), lambda _: None, fetching=True)
     image = debian.build(("python3", *fix_docker(debian.RELEASE, bed.folder / "apt").requested))
     with Machine(bed.folder / "guest", image, "198.51.100.11", cpus=2, memory=4096, own_time=True) as guest:
         install_sloth(guest)

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from sloth.model.limits import factor_of
+from sloth.model.limits import override_timeout_factor
 from tests.mesh.lab import PROGRAMS, Lab
 from tests.mesh.scenes import SCENES, public
 from tests.vm import debian, network
@@ -20,7 +20,7 @@ def new_lab(tmp_path_factory):
         guest.write({"/etc/ssh/sshd_config.d/sessions.conf": "MaxSessions 100\n"})
         guest.pack()
         guest.start()
-        with guest.share_connection() as remote, factor_of(str(TIMEOUT_FACTOR)):
+        with guest.share_connection() as remote, override_timeout_factor(str(TIMEOUT_FACTOR)):
             yield partial(Lab, remote)
 
 

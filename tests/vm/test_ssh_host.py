@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from sloth.files.paths import cache_dir
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.verdict import read_state
 from tests.e2e.cluster import eventually
 from tests.e2e.policies import apply, policy
@@ -181,7 +181,7 @@ def test_node_stays_ready_beside_a_greedy_pod(cluster):
     def read_heartbeat():
         return cluster.get(f"lease/{NODE}", "-n", "kube-node-lease")["spec"]["renewTime"]
 
-    capacity = quantity(cluster.get(f"node/{NODE}")["status"]["capacity"]["memory"])
+    capacity = parse_quantity(cluster.get(f"node/{NODE}")["status"]["capacity"]["memory"])
     assert capacity - int(cluster.guest.run("cat /sys/fs/cgroup/kubepods.slice/memory.max")) == 384 << 20
     before = read_vitals()
     deploy(cluster, "pressure.yaml", "--selector=app=greedy")

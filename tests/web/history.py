@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from sloth.analytics.samples import Samples
 from sloth.kube.workloads.owners import Key
 from sloth.web.graphs.model import Graphs
-from sloth.web.graphs.traffic import add_traffic
+from sloth.web.graphs.traffic import add_traffic_charts
 from tests.assistant.node import Node
 from tests.web.overview import put
 
@@ -82,7 +82,7 @@ def draw_traffic(nodes, namespace, name, *, last, since=0, **span):
     first = next(iter(read.values()))
     samples = Samples(first.selection, first.at, {key: each.texts["node"] for key, each in read.items()}, {})
     graphs = Graphs(span="hour", times=samples.times)
-    add_traffic(graphs, samples, Key("deployments.apps", namespace, name), since, named=True)
+    add_traffic_charts(graphs, samples, Key("deployments.apps", namespace, name), since, named=True)
     drawn = {line.name: line.values[-last:] for chart in graphs.charts[::-1] for line in chart.lines}
     return drawn | {"texts": [*(gap.text for gap in graphs.gaps), *graphs.notes]}
 

@@ -5,7 +5,7 @@ import socket
 import subprocess
 from contextlib import contextmanager
 
-from sloth.web.login.certificate import keep_self_signed
+from sloth.web.login.certificate import ensure_self_signed
 from tests.e2e.pages import DOCS
 from tests.tools import debian_command, debian_root
 from tests.web.process import launch
@@ -24,7 +24,7 @@ def _is_listening(port):
 def serve_behind_nginx(folder, ports, *options, config=CONFIG):
     """Yield the public address. `ports` are those of nginx and of sloth."""
     public, inner = ports
-    certificate, key = keep_self_signed(folder, ["localhost"])
+    certificate, key = ensure_self_signed(folder, ["localhost"])
 
     def localize(text):
         text = text.replace(":8642", f":{inner}").replace("listen 443", f"listen 127.0.0.1:{public}")

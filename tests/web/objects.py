@@ -2,7 +2,7 @@
 
 import base64
 
-from sloth.kube.workloads.revisions import CAUSE, NUMBER
+from sloth.kube.workloads.revisions import CAUSE, REVISION_ANNOTATION
 
 C = "/clusters/test"
 
@@ -37,7 +37,7 @@ def revision(owner, number, image):
     kept = {**owner["spec"]["template"]}
     kept["spec"] = {**kept["spec"], "containers": [{**kept["spec"]["containers"][0], "image": image}]}
     if owner["kind"] == "Deployment":
-        meta["annotations"][NUMBER] = str(number)
+        meta["annotations"][REVISION_ANNOTATION] = str(number)
         spec = {"selector": owner["spec"]["selector"], "template": kept, "replicas": 1}
         return {"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": meta, "spec": spec}
     data = {"spec": {"template": {**kept, "$patch": "replace"}}}

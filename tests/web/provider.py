@@ -9,9 +9,9 @@ from pathlib import Path
 
 import yaml
 
-from sloth.config.load import from_document
-from sloth.config.templates import first_spec
-from sloth.web.login.certificate import keep_self_signed
+from sloth.config.load import load_recorded_spec
+from sloth.config.templates import render_starter_spec
+from sloth.web.login.certificate import ensure_self_signed
 from tests.ports import free_port
 from tests.tools import require
 from tools.web import install_modules
@@ -26,9 +26,9 @@ class RealProvider:
     process: subprocess.Popen
 
     def load_spec(self, **changes):
-        document = yaml.safe_load(first_spec("test"))
+        document = yaml.safe_load(render_starter_spec("test"))
         document["spec"]["access"] = {"oidc": {**self.fields, **changes}}
-        return from_document(document).spec
+        return load_recorded_spec(document).spec
 
     def visit(self, site, name):
         """Return a client, and the address to which the provider sends it back."""
@@ -49,7 +49,7 @@ class RealProvider:
 def start_provider(folder, *, secret="", seconds=3600, strict=False):
     """`seconds`: the lifetime of ID tokens."""
     require("npm")
-    (certificate, key), port = keep_self_signed(folder, ["127.0.0.1"]), free_port()
+    (certificate, key), port = ensure_self_signed(folder, ["127.0.0.1"]), free_port()
     files = {"modules": str(install_modules()), "certificate": str(certificate), "key": str(key)}
     settings = {"callback": f"http://127.0.0.1:{port}/api/oidc/callback", "secret": secret, "seconds": seconds, "strict": strict}
     command = ["node", "--no-warnings", str(Path(__file__).with_suffix(".mjs")), json.dumps({**files, **settings})]

@@ -12,9 +12,9 @@ import httpx2
 
 from sloth.fleet import ClusterManager
 from sloth.model.options import Options
-from sloth.web.addresses import listen
+from sloth.web.addresses import open_listening_socket
 from sloth.web.login.logins import Logins, Team
-from sloth.web.login.store import find_folder
+from sloth.web.login.store import get_ui_directory
 from sloth.web.serve import Runner
 from sloth.web.server import Server
 
@@ -33,7 +33,7 @@ class Site:
 
     def entry(self, path="/"):
         """An address that logs a browser in."""
-        return f"{self.url}{path}#ticket={self.server.logins.issue()}"
+        return f"{self.url}{path}#ticket={self.server.logins.issue_ticket()}"
 
     def connect(self, **settings):
         """Another client. `settings` are those of httpx."""
@@ -76,14 +76,14 @@ def serve(clusters, *, team=None, port=0, **settings):
     if team is True:
         with ThreadPoolExecutor(1) as thread:  # Playwright has a loop in this one
             team = Team(frozenset(each.name for each in thread.submit(asyncio.run, clusters.list()).result()))
-    with listen(port) as listener:
+    with open_listening_socket(port) as listener:
         origin = f"http://127.0.0.1:{listener.getsockname()[1]}"
-        server = Server(clusters, Logins(find_folder(clusters.options), team), (origin,), **settings)
+        server = Server(clusters, Logins(get_ui_directory(clusters.options), team), (origin,), **settings)
         with run(server, listener), ExitStack() as clients:
             site = Site(server, None, clients)
             site.http = site.connect()
             if not team:
-                site.http.post("/session", json={"ticket": server.logins.issue()}).raise_for_status()
+                site.http.post("/session", json={"ticket": server.logins.issue_ticket()}).raise_for_status()
             yield site
 
 

@@ -13,10 +13,10 @@ from typing import Any
 import yaml
 
 from sloth import registry
-from sloth.catalogue.bundled import rivals_of
-from sloth.catalogue.folder import CNI, addon
+from sloth.catalogue.bundled import list_conflicting_components
+from sloth.catalogue.folder import CNI, load_addon
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import minor_text
+from sloth.model.versions import format_minor_version
 from tools.accept.commands import Failed
 
 _ANY_KEY = Path(__file__).resolve().with_name("any-key.txt")
@@ -46,7 +46,7 @@ ENTRIES = {name: Entry(**row) for name, row in _ROWS.items()}
 def add_addons(document: dict[str, Any], names: Sequence[str], provider: str) -> None:
     """Put the addons in place of those of `init`. Raises Failed for one that this run cannot check."""
     spec = document["spec"]
-    spec["addons"] = [] if any("storage" in addon(name).provides for name in names) else [{"name": "local-path"}]
+    spec["addons"] = [] if any("storage" in load_addon(name).provides for name in names) else [{"name": "local-path"}]
     for pool in spec["pools"]:
         pool["count"] = 1  # the checks expect two workers, of which the run adds one
     for name in names:
@@ -61,7 +61,7 @@ def add_addons(document: dict[str, Any], names: Sequence[str], provider: str) ->
             spec["providers"]["local"].setdefault("network", _LOCAL_NETWORK)
         if "addresses" in values:
             values["addresses"] = [f"{address}/32" for address in list_spare_addresses(spec)]
-        if CNI in addon(name).provides:
+        if CNI in load_addon(name).provides:
             spec.setdefault("network", {})["cni"] = name
         spec["addons"].append({"name": name, "values": values})
 
@@ -84,18 +84,20 @@ def _read_value(name: str, value: str) -> str | dict[str, str]:
     variable = name_variable(value)
     if not os.environ.get(variable):
         raise Failed(f"{name} needs its value `{value}`: set {variable}")
-    return {"env": variable} if value in addon(name).secrets() else os.environ[variable]
+    return {"env": variable} if value in load_addon(name).secrets() else os.environ[variable]
 
 
 def refuse_bundled(spec: ClusterSpec, names: Sequence[str]) -> None:
     """Refuse an addon whose check the distribution's own component would pass. Raises Failed."""
     for name in names:
-        if addon(name).included_in(spec) or list(rivals_of(AddonSpec(name=name), spec, spec.kubernetes.version)):
+        if load_addon(name).is_included_in(spec) or list(
+            list_conflicting_components(AddonSpec(name=name), spec, spec.kubernetes.version)
+        ):
             raise Failed(f"{name} cannot be checked on {spec.kubernetes.distribution}, which bundles the same: choose kubeadm")
 
 
 def find_upgrade(distribution: str) -> tuple[str, str]:
     """Return the distribution's last two minors, the older one first."""
-    minors = {minor_text(version) for version in registry.distribution(distribution).versions()}
+    minors = {format_minor_version(version) for version in registry.distribution(distribution).versions()}
     *_, older, newest = sorted(minors, key=lambda minor: int(minor.split(".")[1]))
     return older, newest

@@ -18,8 +18,8 @@ from sloth.contracts.cloud import Cloud
 from sloth.errors import SlothError
 from sloth.files.paths import data_dir
 from sloth.files.yaml_text import yaml_text
-from sloth.model.redaction import learn_secrets
-from sloth.operations.autoscaler.recorded import install_engine
+from sloth.model.redaction import register_secrets_for_masking
+from sloth.operations.autoscaler.recorded import ensure_pulumi_installed
 from sloth.runtime.references import require_cloud_addon_secrets
 from tools.accept.addons import add_addons, find_upgrade, refuse_bundled
 from tools.accept.checks import Checks
@@ -84,7 +84,7 @@ def _split_names(text: str) -> list[str]:
 def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
     """Write the spec, check it with the provider, and show the price. Creates nothing there."""
     # PWD has the name of a password.
-    learn_secrets({name: value for name, value in os.environ.items() if name != "PWD"})
+    register_secrets_for_masking({name: value for name, value in os.environ.items() if name != "PWD"})
     settings = read_settings(arguments.settings) if arguments.settings else {}
     document = read_first_spec(sloth.cluster, arguments.provider, arguments.distribution)
     apply_settings(document["spec"], settings, arguments.provider)
@@ -106,7 +106,7 @@ def _prepare(sloth: Sloth, arguments: argparse.Namespace) -> Report:
         provider.environment(loaded.spec)  # refuses missing credentials, and masks the others from now on
         require_cloud_addon_secrets(loaded)
         say("Installing Pulumi and the cloud's plugin, if they are missing")
-        install_engine(loaded)
+        ensure_pulumi_installed(loaded)
     with sloth.catch_signals():
         sloth.run("plan")
     facts = {

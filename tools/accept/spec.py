@@ -8,16 +8,16 @@ from pathlib import Path
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.cli.init import draft_spec
 from sloth.config.first_addons import list_addon_credentials, list_cloud_addons
-from sloth.config.load import file_bytes
-from sloth.config.reader import read
+from sloth.config.load import read_spec_file
+from sloth.config.reader import parse_spec_file
 from sloth.contracts.cloud import Cloud
 from sloth.errors import SlothError
 from sloth.model.options import Options
 from sloth.model.spec import ClusterSpec
-from sloth.runtime.price_list import monthly_price, price_list
+from sloth.runtime.price_list import fetch_monthly_price, price_list
 from tools.accept.commands import Failed
 from tools.accept.probes import fill
 from tools.accept.site import SITE
@@ -29,7 +29,7 @@ _SETTINGS = ("providers", "access", "artifacts")
 
 def read_settings(file: Path) -> dict[str, Any]:
     """Read the user's own fields of the spec. Raises Failed, ConfigError."""
-    document = read(file_bytes(str(file)), str(file)).plain()
+    document = parse_spec_file(read_spec_file(str(file)), str(file)).plain()
     match document:
         case {"spec": dict(settings), **rest} if not rest and set(settings) <= set(_SETTINGS):
             return settings
@@ -46,7 +46,7 @@ def read_first_spec(name: str, provider: str, distribution: str) -> dict[str, An
         raise Failed(f"{distribution} is a managed service, which has no `sloth backup`: choose kubeadm, k3s or rke2")
     lacks_balancer = isinstance(plugin, Cloud) and not list_cloud_addons(plugin)
     text = draft_spec(Options(output="json"), name, provider, None, distribution=distribution, http_ports=lacks_balancer).text
-    return dict(read(text.encode(), "the spec of init").plain())
+    return dict(parse_spec_file(text.encode(), "the spec of init").plain())
 
 
 def apply_settings(spec: dict[str, Any], settings: Mapping[str, Any], provider: str) -> None:
@@ -71,7 +71,7 @@ def add_site(document: dict[str, Any], provider: str) -> None:
 
 def get_busybox() -> str:
     """Return the released image of local-path's helper."""
-    [image] = [image for image in addon("local-path").images if image["name"] == "busybox"]
+    [image] = [image for image in load_addon("local-path").images if image["name"] == "busybox"]
     return str(image["ref"].format_map(image))
 
 
@@ -102,7 +102,7 @@ def _find_max_price(cloud: Cloud, sizes: list[str], locations: list[str]) -> tup
         if catalogue and catalogue.sizes and size in catalogue.sizes:
             price = catalogue.sizes[size].prices.get(location)
         else:
-            price = monthly_price(cloud, location, size)
+            price = fetch_monthly_price(cloud, location, size)
         if price is None:
             raise Failed(f"{cloud.name} lists none for {size} in {location}")
         prices.append(price)

@@ -17,7 +17,7 @@ from pulumi.automation import LocalWorkspace, Stack
 
 from sloth.files.paths import cache_dir
 from sloth.pulumi.command import Command
-from sloth.pulumi.tool import find
+from sloth.pulumi.tool import find_cli
 
 PARALLEL = 64  # this and the backend's settings as in sloth/pulumi/workspace.py, whose import is no part of a floor
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJlbmNoYmVuY2hiZW5jaGJlbmNoYmVuY2hiZW5jaGJl bench"
@@ -52,7 +52,7 @@ def program(count: int) -> Callable[[], None]:
 
 def main(verb: str, count: int, folder: Path) -> None:
     """One operation."""
-    path, version = find(cache_dir())
+    path, version = find_cli(cache_dir())
     (folder / "state").mkdir(parents=True, exist_ok=True)
     (folder / "Pulumi.yaml").write_text("name: floor\nruntime: python\n")
     variables = {

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from sloth import registry
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.engine.stop import Stop
 from sloth.model.plan import MachineRequest
 from sloth.model.record import Record
@@ -37,7 +37,7 @@ def spec_of(clouds: list[str], count: int) -> ClusterSpec:
         "metadata": {"name": "b"},
         "spec": {"access": access, "providers": providers, "pools": pools, "network": {"pods": "10.16.0.0/14"}},
     }
-    return from_document(document).spec
+    return load_recorded_spec(document).spec
 
 
 def one(cloud: str, spec: ClusterSpec, verb: str, count: int, root: Path) -> None:

@@ -88,7 +88,7 @@ def _first(count: int, boot: float, *clouds: str) -> Figure:
 
 def run() -> dict[str, object]:
     """All of them."""
-    from sloth.pulumi.install import install_tool
+    from sloth.pulumi.install import install_pulumi_cli
 
-    install_tool()
+    install_pulumi_cli()
     return {**beside_the_floor(), **three_clouds(0.0), **three_clouds(BOOT, rounds=1), **boots(), **cloud_whole.run()}

@@ -10,25 +10,25 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.catalogue.choice import defaults
+from sloth.catalogue.choice import list_default_addons
 from sloth.cluster.commands import PLAN
 from sloth.config.default_addons import with_defaults
 from tests.e2e.cluster import Bed, docker
 from tools.bench.measure import once
 
 HERE = Path(__file__).parent
-NO_ADDONS = "  addons:\n" + "".join(f"    - {{name: {name}, enabled: false}}\n" for name in defaults("kubeadm"))
+NO_ADDONS = "  addons:\n" + "".join(f"    - {{name: {name}, enabled: false}}\n" for name in list_default_addons("kubeadm"))
 
 
 def node_image() -> str:
     """The baked node image that a cluster of the first spec uses."""
     from sloth import registry
-    from sloth.runtime.artifacts import deliver_versions
-    from sloth.runtime.spec import mirror_spec
+    from sloth.runtime.artifacts import prepare_deliveries
+    from sloth.runtime.spec import make_default_spec
 
-    loaded = mirror_spec()
+    loaded = make_default_spec()
     loaded = replace(loaded, spec=with_defaults(loaded.spec, None))
-    (delivery,) = deliver_versions(loaded, PLAN, lambda event: None).values()
+    (delivery,) = prepare_deliveries(loaded, PLAN, lambda event: None).values()
     return str(registry.provider("local").machines(loaded.spec, lambda event: None, delivery).image.ref)  # type: ignore[attr-defined]
 
 

@@ -25,19 +25,19 @@ from types import SimpleNamespace
 from typing import Any
 from urllib.parse import parse_qsl, urlsplit
 
-from sloth.backup.keys import fingerprint, sign
+from sloth.backup.keys import append_signature, compute_fingerprint
 from sloth.backup.manifest import Manifest
-from sloth.backup.names import ARCHIVE, MANIFEST, name_of, volume_file
-from sloth.backup.places import place_at
+from sloth.backup.names import ARCHIVE, MANIFEST, build_backup_name, build_volume_filename
+from sloth.backup.places import open_location
 from sloth.backup.record import with_keys
-from sloth.backup.scripts import RUN, fill, send_to_s3, upload_parts
+from sloth.backup.scripts import RUN, render_parts_upload, render_s3_upload, render_template
 from sloth.backup.timer import OWN
 from sloth.cluster.claims import copies
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy, stand_in_for
 from sloth.object_store.url import parse_url
-from sloth.runtime.backup_files import open_copy
+from sloth.runtime.backup_files import open_volume_backup
 from tests.ports import free_port
 from tests.tools import conda, system
 from tests.unit.backup.material import keys
@@ -165,15 +165,17 @@ def _install(home: Path, url: str) -> Callable[..., int]:
     volume = {"id": "shop/files", "volume": "pv", "claim": "shop/files", "node": "worker", "path": f"{home}/volume"}
     selected = {"absent": [], "groups": [{"volumes": [volume]}], "nodes": [{"name": "worker", "address": "127.0.0.1"}]}
     texts = {
-        "pack": fill("pack_volume.sh"),
-        "pause": fill("pause_pods.sh"),
+        "pack": render_template("pack_volume.sh"),
+        "pause": render_template("pause_pods.sh"),
         "kubectl": "echo {}",
-        "serve": fill("serve_volume.sh", NODE="worker").replace("systemctl", ":"),
-        "upload": upload_parts(),
-        "volumes": fill("copy_volumes.sh", KUBECTL=f"sh {home}/kubectl", PORT=port, ADDRESS="127.0.0.1", ABSENT="absent"),
+        "serve": render_template("serve_volume.sh", NODE="worker").replace("systemctl", ":"),
+        "upload": render_parts_upload(),
+        "volumes": render_template(
+            "copy_volumes.sh", KUBECTL=f"sh {home}/kubectl", PORT=port, ADDRESS="127.0.0.1", ABSENT="absent"
+        ),
         "select.jq": json.dumps(selected),
         "volumes.json": "{}",
-        "send": send_to_s3(f"{url}/bucket"),
+        "send": render_s3_upload(f"{url}/bucket"),
         "place.curl": 'aws-sigv4 = "aws:amz:us-east-1:s3"\nuser = "bench:bench"\nnoproxy = "*"\n',
         "certificate.pem": keys().certificate,
         "sign.pem": keys().signing_key.reveal(),
@@ -209,27 +211,28 @@ def _count_requests(url: str) -> int:
     facts |= {
         "cluster": "shop",
         "archive_size": len(content),
-        "sealed_for": fingerprint(keys().certificate),
+        "sealed_for": compute_fingerprint(keys().certificate),
         "volume_scope": "spec",
     }
     for step in range(BACKUPS):
         taken = int(time.time()) - step * 6 * 3600
-        name = name_of("shop", taken)
+        name = build_backup_name("shop", taken)
         describe = partial(VolumeCopy, node="worker", path="/", size=len(content), sha256=hashlib.sha256(content).hexdigest())
         # The claim to restore is younger than the oldest backup, which costs a search for its earlier volume.
         claims = ("files" if step < BACKUPS // 2 else "former", "db", "media")
         volumes = [
-            describe(volume=each, claim=f"shop/{each}", file=volume_file(name, n), taken=taken) for n, each in enumerate(claims)
+            describe(volume=each, claim=f"shop/{each}", file=build_volume_filename(name, n), taken=taken)
+            for n, each in enumerate(claims)
         ]
         line = json.dumps(asdict(Manifest(name=name, taken=taken, volumes=tuple(volumes), **facts))).encode() + b"\n"
-        objects |= {name + MANIFEST: sign(line, keys().signing_key), name + ARCHIVE: content}
+        objects |= {name + MANIFEST: append_signature(line, keys().signing_key), name + ARCHIVE: content}
         objects |= {copy.file: content for copy in volumes}
     _Bucket.objects = dict(sorted(objects.items()))
     before = _Bucket.counted["requests"]
-    place = place_at(parse_url(f"s3://bucket?endpoint={url}"), {"access_key_id": "bench", "secret_access_key": "bench"})
-    found = copies.search_copies(place, with_keys(Record(cluster="shop"), keys()), ["shop/files"])
+    place = open_location(parse_url(f"s3://bucket?endpoint={url}"), {"access_key_id": "bench", "secret_access_key": "bench"})
+    found = copies.search_volume_backups(place, with_keys(Record(cluster="shop"), keys()), ["shop/files"])
     context: Any = SimpleNamespace(options=Options(), adapters=SimpleNamespace(emit=print))
-    open_copy(context, place, found.choose(stand_in_for("shop/files")).stored.copy, keys().require_key())
+    open_volume_backup(context, place, found.choose(stand_in_for("shop/files")).stored.copy, keys().require_key())
     return _Bucket.counted["requests"] - before
 
 

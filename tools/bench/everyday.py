@@ -80,7 +80,7 @@ def write_deploys(folder: Path, deploys: int) -> None:
             entries += [{"event": "begin", "id": call, **write}, {"event": "end", "id": call, **describe_result()}]
         for entry in (*entries, {"event": "end", "id": str(deploy), **describe_result()}):
             if len(lines) == _FILE_LINES:
-                (folder / files.old_name(mark.seq - len(lines) + 1, mark.seq)).write_bytes(b"".join(lines))
+                (folder / files.format_rotated_name(mark.seq - len(lines) + 1, mark.seq)).write_bytes(b"".join(lines))
                 lines.clear()
             line, mark = sealed(at | entry, mark)
             lines.append(line)

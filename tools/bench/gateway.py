@@ -17,7 +17,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from sloth.kube import Client
-from sloth.micro.gateway.envoy.common import address, extension
+from sloth.micro.gateway.envoy.common import named_extension, socket_address
 from sloth.micro.gateway.pod import BOOTSTRAP
 from sloth.testing.kube import FakeKube
 from tests import tools
@@ -36,16 +36,16 @@ Side = tuple[int, str]  # process and address
 @contextmanager
 def _bare_envoy(routes: list[dict[str, Any]], upstream: int = 0) -> Iterator[SimpleNamespace]:
     """One listener with the router alone."""
-    port, router = free_port(), extension("router", "filters.http.router.v3.Router")
+    port, router = free_port(), named_extension("router", "filters.http.router.v3.Router")
     table = {"virtual_hosts": [{"name": "all", "domains": ["*"], "routes": routes}], "max_direct_response_body_size_bytes": 10**7}
     kind = "filters.network.http_connection_manager.v3.HttpConnectionManager"
-    manager = extension("http", kind, stat_prefix="bare", route_config=table, http_filters=[router])
+    manager = named_extension("http", kind, stat_prefix="bare", route_config=table, http_filters=[router])
     assignment = {
         "cluster_name": "a",
-        "endpoints": [{"lb_endpoints": [{"endpoint": {"address": address("127.0.0.1", upstream)}}]}],
+        "endpoints": [{"lb_endpoints": [{"endpoint": {"address": socket_address("127.0.0.1", upstream)}}]}],
     }
     resources = {
-        "listeners": [{"address": address("127.0.0.1", port), "filter_chains": [{"filters": [manager]}]}],
+        "listeners": [{"address": socket_address("127.0.0.1", port), "filter_chains": [{"filters": [manager]}]}],
         "clusters": [{"name": "a", "load_assignment": assignment}] if upstream else [],
     }
     with short_folder() as folder:

@@ -16,7 +16,7 @@ RUNS = 3
 
 def run() -> dict[str, object]:
     """Create the cluster, measure, and delete it."""
-    version = version_data().newest_source("kubernetes")
+    version = version_data().find_newest_buildable("kubernetes")
     with tempfile.TemporaryDirectory() as folder, home_network(Bed(Path(folder), f"b{secrets.token_hex(3)}"), [version]) as home:
         home.create_cluster(version)
         home.deploy()

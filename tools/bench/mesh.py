@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from sloth.health.mesh import PROBE
 from sloth.mesh.layout import OWN
-from sloth.mesh.wireguard import Bundle, MeshView, peer_files
+from sloth.mesh.wireguard import MeshView, PeerBundle, peer_files
 from sloth.model.facts import Facts
 from sloth.model.secret import Secret
 from sloth.phases.mesh import is_mesh_current
@@ -83,7 +83,7 @@ def _probe_seconds(count: int) -> float:
     with Lab() as lab:
         (host,) = public(lab, "a")
         lab.up()
-        host.put(OWN.incoming, Bundle(lambda: peer_files(view.nodes[0], view)).reveal())
+        host.put(OWN.incoming, PeerBundle(lambda: peer_files(view.nodes[0], view)).reveal())
         host.sync()
         assert len(host(PROBE).splitlines()) == count - 1
         host.put("/run/probe", PROBE)

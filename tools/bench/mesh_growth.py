@@ -13,10 +13,10 @@ from pathlib import Path
 
 from sloth.engine.adapters import Adapters
 from sloth.engine.runner import run_phases
-from sloth.mesh.host import UNCHANGED, read_peers, setup
+from sloth.mesh.host import UNCHANGED, read_peer_digests, setup_steps
 from sloth.mesh.layout import OWN
-from sloth.mesh.membership import build_note
-from sloth.mesh.wireguard import peer_files, settings
+from sloth.mesh.membership import build_inputs_fact
+from sloth.mesh.wireguard import peer_files, render_node_settings
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Lease, Login, Machine, Node
@@ -26,8 +26,8 @@ from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.model.step import Ask, Put, Result, Step
 from sloth.phases.connect import Connect
-from sloth.phases.mesh import Mesh, view_of
-from sloth.phases.stamp import digest
+from sloth.phases.mesh import Mesh, build_mesh_view
+from sloth.phases.stamp import digest_steps
 from sloth.testing.machines import FakeMachines
 from tests.fakes.state import MemoryState
 
@@ -55,7 +55,7 @@ class _Hosts:
         return [Result(out=self._answer(step)) for step in steps]
 
     def _answer(self, step: Step) -> str:
-        if step == read_peers(OWN, unless=_FILES):
+        if step == read_peer_digests(OWN, unless=_FILES):
             self.titles.append("list all peers")
             return self._listing
         self.titles.append(step.title)
@@ -81,12 +81,12 @@ def _make_cluster(count: int) -> Cluster:
         plan=Plan(leases=tuple(node.lease for node in nodes)),
         nodes=nodes,
     )
-    view = view_of(cluster)
+    view = build_mesh_view(cluster)
     current = {"mesh.applied": "ok", "mesh.passed": "ok", "mesh.files": _FILES}
     facts = {}
     for node in nodes:
-        stamp = digest(setup(settings(node, view), OWN))
-        own = {"mesh.public_key": view.keys[node.name], "mesh.inputs": build_note(node, view), "stamp.mesh": f"{stamp} ok"}
+        stamp = digest_steps(setup_steps(render_node_settings(node, view), OWN))
+        own = {"mesh.public_key": view.keys[node.name], "mesh.inputs": build_inputs_fact(node, view), "stamp.mesh": f"{stamp} ok"}
         facts[node.name] = Facts(values=current | own)
     return replace(cluster, facts=facts)
 
@@ -97,7 +97,7 @@ def measure_change(before: int, after: int) -> float:
     nodes = tuple(map(make_node, range(after)))
     record = old.record.without_node(make_node(after).name)
     cluster = replace(old, nodes=nodes, record=record, plan=Plan(leases=tuple(node.lease for node in nodes)))
-    hosts = _Hosts(peer_files(old.nodes[0], view_of(old)))
+    hosts = _Hosts(peer_files(old.nodes[0], build_mesh_view(old)))
     adapters = Adapters(transport=hosts, state=MemoryState(), machines=lambda _: FakeMachines(), emit=lambda _: None)
     connect = Connect(lambda node, _: Login(node=node.name, address=node.machine.address))
     begin = time.process_time()

@@ -80,11 +80,11 @@ def _by_hand(bed: Bed) -> float:
 def _artifacts(bed: Bed) -> dict[str, dict[str, dict[str, str]]]:
     """Version of Kubernetes -> name of an image -> its version and file, as the cluster's lock pins them."""
     from sloth.model.options import Options
-    from sloth.runtime.artifacts import known
+    from sloth.runtime.artifacts import find_known_artifacts
     from sloth.runtime.spec import load
 
     loaded = load(Options(files=(bed.spec,)))
     return {
-        version: {each.name: {"version": each.version, "file": each.file} for each in known(loaded, version)}
+        version: {each.name: {"version": each.version, "file": each.file} for each in find_known_artifacts(loaded, version)}
         for version in (OLD, NEW)
     }

@@ -10,9 +10,9 @@ from typing import Any
 from typer.main import get_command
 
 from sloth import __version__
-from sloth.cli.completion import make_script
+from sloth.cli.completion import render_completion_script
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.help import help_of, overview
+from sloth.cli.kube.help import format_subcommand_help, overview
 from sloth.cli.kube.parser import Parser
 from sloth.cli.main import app
 
@@ -59,7 +59,7 @@ def sloth_page() -> str:
 def kube_page() -> str:
     """sloth-kube(1): the help texts as they are."""
     first = overview()  # loads the verbs
-    texts = {"DESCRIPTION": first, **{name.upper(): help_of(Parser(verb)) for name, verb in sorted(VERBS.items())}}
+    texts = {"DESCRIPTION": first, **{name.upper(): format_subcommand_help(Parser(verb)) for name, verb in sorted(VERBS.items())}}
     lines = _head("sloth-kube", "look at and change what is in a cluster")
     for title, text in texts.items():
         lines += [f".SH {roff(title)}", ".nf", roff(text), ".fi"]
@@ -70,7 +70,7 @@ def write(share: Path) -> None:
     """Write everything below a folder like /usr/share."""
     texts = {"man/man1/sloth.1": sloth_page(), "man/man1/sloth-kube.1": kube_page()}
     for shell, name in SHELLS.items():
-        texts[name] = make_script(shell) + "\n"
+        texts[name] = render_completion_script(shell) + "\n"
     for name, text in texts.items():
         (share / name).parent.mkdir(parents=True, exist_ok=True)
         (share / name).write_text(text, "utf-8")

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 
-from sloth.artifacts.bar import Bar, cores
-from sloth.artifacts.build_from_source.go_build import Build, Work, find_work, find_work_offline, run_build
+from sloth.artifacts.bar import BuildProgress, count_cpu_cores
+from sloth.artifacts.build_from_source.go_build import Build, WorkEstimate, estimate_work, estimate_work_offline, run_build
 from sloth.artifacts.build_from_source.toolchain import Toolchain
 from sloth.artifacts.store import Store, Stored
 from sloth.contracts.provider import Emit
@@ -16,8 +16,8 @@ from sloth.model.event import Activity, Event
 from sloth.model.words import format_estimate
 
 _PACE = "pace"  # the store's note of how quick this machine was
-_UNKNOWN = 60.0  # CPU seconds of a module that nobody has measured
-_TELLING = 60.0  # CPU seconds of work that say something of a machine
+_DEFAULT_COST = 60.0  # CPU seconds of a module that nobody has measured
+_MIN_SAMPLE_SECONDS = 60.0  # CPU seconds of work that say something of a machine
 _MAJOR = re.compile(r"v\d+\Z")
 
 
@@ -35,43 +35,45 @@ class Batch:
         """Yield each package with its program as soon as it is built. `why` is shown with the estimate. Raises MachinesError."""
         folders: set[str] = set()
         beside: list[Future[object]] = []
-        works = [find_work_offline(build, self.toolchain, folders) for build in builds]
-        total, pace = sum(map(self._cost, builds, works)), float(self.store.note(_PACE) or 1)
-        bar = Bar(self.emit, total, pace, lambda: _ended_well(beside))
+        works = [estimate_work_offline(build, self.toolchain, folders) for build in builds]
+        total, pace = sum(map(self._estimate_cost, builds, works)), float(self.store.note(_PACE) or 1)
+        bar = BuildProgress(self.emit, total, pace, lambda: _raise_background_errors(beside))
         estimate = format_estimate(bar.left())
-        text = Activity(f"{why}building from source with {self.toolchain.version} takes {estimate} on {cores()} cores, once")
+        text = Activity(
+            f"{why}building from source with {self.toolchain.version} takes {estimate} on {count_cpu_cores()} cores, once"
+        )
         self.emit(Event(kind="note", title=text))
         with ThreadPoolExecutor() as pool:
             beside += [pool.submit(job) for job in self.meanwhile]
             for build, known in zip(builds, works, strict=True):
                 bar.report(build.title)
-                work = known or find_work(build, self.toolchain, folders)
-                bar.correct(self._cost(build, work) - self._cost(build, known))
+                work = known or estimate_work(build, self.toolchain, folders)
+                bar.correct(self._estimate_cost(build, work) - self._estimate_cost(build, known))
                 yield from self._build(build, work, bar)
             bar.report("waiting for Debian packages")
-        _ended_well(beside)
-        if bar.done >= _TELLING:
+        _raise_background_errors(beside)
+        if bar.done >= _MIN_SAMPLE_SECONDS:
             self.store.note(_PACE, f"{bar.pace():.3f}")
         bar.finish()
 
-    def _build(self, build: Build, work: Work, bar: Bar) -> Iterator[tuple[str, Stored]]:
+    def _build(self, build: Build, work: WorkEstimate, bar: BuildProgress) -> Iterator[tuple[str, Stored]]:
         with self.store.scratch() as folder:
             run_build(build, self.toolchain, folder, bar, work)
             for package in build.packages:
-                yield package, self.store.adopt(folder / _program(package))
+                yield package, self.store.adopt(folder / _get_program_name(package))
 
-    def _cost(self, build: Build, work: Work | None) -> float:
-        return work.total if work else self.costs.get(build.cost_name, _UNKNOWN)
+    def _estimate_cost(self, build: Build, work: WorkEstimate | None) -> float:
+        return work.total if work else self.costs.get(build.cost_name, _DEFAULT_COST)
 
 
-def _ended_well(beside: Sequence[Future[object]]) -> None:
+def _raise_background_errors(beside: Sequence[Future[object]]) -> None:
     """Raise failures of background jobs immediately instead of after the build."""
     for future in beside:
         if future.done():
             future.result()
 
 
-def _program(package: str) -> str:
+def _get_program_name(package: str) -> str:
     """Name that `go build -o FOLDER/` gives to a package's program."""
     names = [name for name in package.split("/") if not _MAJOR.match(name)]
     return names[-1]

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path, PurePosixPath
 
-from sloth.artifacts.full import disk_full, reports_full_disk
+from sloth.artifacts.full import build_disk_full_error, reports_full_disk
 from sloth.errors import MachinesError
 from sloth.files.growing import run_while_writing
 
@@ -37,7 +37,7 @@ def write_layer(target: Path, packages: Sequence[str], *, arch: str = "amd64") -
     with tempfile.TemporaryDirectory(dir=target.parent, prefix=".debian-") as folder:
         archives = _download(Path(folder), packages, arch)
         found = [_unpack(archive, Path(folder)) for archive in archives]
-        _merge(target, found)
+        _merge_archives(target, found)
 
 
 def _download(folder: Path, packages: Sequence[str], arch: str) -> list[Path]:
@@ -87,7 +87,7 @@ def _run(command: Sequence[str], folder: Path, stdout: int = subprocess.DEVNULL)
     except subprocess.CalledProcessError as error:
         said = error.stderr.decode(errors="replace")[-2000:]
         if reports_full_disk(said):
-            raise disk_full(said) from None
+            raise build_disk_full_error(said) from None
         raise MachinesError(
             "artifacts/packages-failed",
             f"{command[0]} failed with exit code {error.returncode}",
@@ -96,37 +96,37 @@ def _run(command: Sequence[str], folder: Path, stdout: int = subprocess.DEVNULL)
         ) from None
 
 
-def _merge(target: Path, sources: Sequence[Path]) -> None:
+def _merge_archives(target: Path, sources: Sequence[Path]) -> None:
     """Merge the archives in order of names, so that the same packages give the same bytes."""
     entries: dict[str, tuple[tarfile.TarInfo, tarfile.TarFile | None]] = {}
     with ExitStack() as stack:
         for source in sources:
             tar = stack.enter_context(tarfile.open(source))
-            named = ((_place(entry.name), entry) for entry in tar)
+            named = ((_get_layer_path(entry.name), entry) for entry in tar)
             entries |= {name: (entry, tar) for name, entry in named if name not in {"", "."} and not _LEFT_OUT.match(name)}
-        entries |= {name: (_link(destination), None) for name, destination in _TOP.items()}
+        entries |= {name: (_make_symlink_entry(destination), None) for name, destination in _TOP.items()}
         missing = {name: to for name, to in _ALTERNATIVES.items() if name not in entries}
         usable = {name: to for name, to in missing.items() if str(PurePosixPath(name).parent / to) in entries}
-        entries |= {name: (_link(to), None) for name, to in usable.items()}
+        entries |= {name: (_make_symlink_entry(to), None) for name, to in usable.items()}
         out = stack.enter_context(tarfile.open(target, "w", format=tarfile.PAX_FORMAT))
         for name, (entry, found_in) in sorted(entries.items()):
-            _copy(out, name, entry, found_in)
+            _copy_tar_entry(out, name, entry, found_in)
 
 
-def _place(name: str) -> str:
+def _get_layer_path(name: str) -> str:
     """Return the path of a package's entry in the layer: relative, with /bin, /lib and similar directories moved below /usr."""
     return _MERGED.sub(r"usr/\1", name.removeprefix("./").strip("/"))
 
 
-def _link(destination: str) -> tarfile.TarInfo:
+def _make_symlink_entry(destination: str) -> tarfile.TarInfo:
     entry = tarfile.TarInfo()
     entry.type, entry.linkname, entry.mode = tarfile.SYMTYPE, destination, 0o777
     return entry
 
 
-def _copy(out: tarfile.TarFile, name: str, entry: tarfile.TarInfo, source: tarfile.TarFile | None) -> None:
+def _copy_tar_entry(out: tarfile.TarFile, name: str, entry: tarfile.TarInfo, source: tarfile.TarFile | None) -> None:
     content = source.extractfile(entry) if source and entry.isfile() else None
     fresh = tarfile.TarInfo(name)
     fresh.type, fresh.mode, fresh.size = entry.type, entry.mode, entry.size if content else 0
-    fresh.linkname = _place(entry.linkname) if entry.islnk() else entry.linkname
+    fresh.linkname = _get_layer_path(entry.linkname) if entry.islnk() else entry.linkname
     out.addfile(fresh, content)

@@ -12,16 +12,16 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.artifacts.bar import Bar
+from sloth.artifacts.bar import BuildProgress
 from sloth.artifacts.build_from_source.module_file import DEFAULT
 from sloth.artifacts.build_from_source.toolchain import Toolchain
-from sloth.artifacts.full import disk_full, reports_full_disk
+from sloth.artifacts.full import build_disk_full_error, reports_full_disk
 from sloth.errors import MachinesError
 
 log = logging.getLogger(__name__)
-_KEPT = 40  # last lines of a failed build
-_BYTE = 5.7e-6  # CPU seconds that compiling a byte of source takes (docs/benchmarks.md says on what)
-_LINK = 3.0  # CPU seconds that linking a program takes, of which Go prints nothing
+_KEPT_LINES = 40  # last lines of a failed build
+_SECONDS_PER_BYTE = 5.7e-6  # CPU seconds that compiling a byte of source takes (docs/benchmarks.md says on what)
+_LINK_SECONDS = 3.0  # CPU seconds that linking a program takes, of which Go prints nothing
 # Nobody debugs these programs: the linker throws away what the compiler would take a sixth of its time to write.
 _PLAIN = "-gcflags=all=-dwarf=false"
 _FILES = '{{.ImportPath}}\t{{.Stale}}\t{{.Dir}}\t{{join .GoFiles "\t"}}'
@@ -50,19 +50,19 @@ class Build:
         flags = [*words, "-trimpath", _PLAIN, *([f"-tags={self.tags}"] if self.tags else [])]
         if self.module_file != DEFAULT:
             flags.append(f"-modfile={self.module_file}")
-        if not is_test(self.packages[0]):
+        if not is_test_binary(self.packages[0]):
             return [go, verb, *flags, *self.packages]
         start = ("test", "-c", "-vet=off") if verb == "build" else (verb, "-test")
         return [go, *start, *flags, *(package.removesuffix(".test") for package in self.packages)]
 
 
-def is_test(package: str) -> bool:
+def is_test_binary(package: str) -> bool:
     """Return whether `package` has the form `PACKAGE.test`, Go's name for the program with a package's tests."""
     return package.endswith(".test")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Work:
+class WorkEstimate:
     """Estimated CPU seconds: each package that is not in Go's cache, and linking."""
 
     packages: Mapping[str, float]
@@ -73,46 +73,46 @@ class Work:
         return sum(self.packages.values()) + self.linking
 
 
-def find_work(build: Build, toolchain: Toolchain, folders: set[str]) -> Work:
+def estimate_work(build: Build, toolchain: Toolchain, folders: set[str]) -> WorkEstimate:
     """Estimate the remaining work of a build, and download missing modules. Raises MachinesError.
 
     `folders`: packages that an earlier build of this run compiles; this one's are added.
     """
-    out, problem = _list(build, toolchain, {})
+    out, problem = _run_go_list(build, toolchain, {})
     if problem:
         raise problem
-    return _work(build, out, folders)
+    return _estimate_from_file_sizes(build, out, folders)
 
 
-def find_work_offline(build: Build, toolchain: Toolchain, folders: set[str]) -> Work | None:
+def estimate_work_offline(build: Build, toolchain: Toolchain, folders: set[str]) -> WorkEstimate | None:
     """Return the remaining work without network access; None if modules are missing."""
-    out, problem = _list(build, toolchain, {"GOPROXY": "off"})
-    return None if problem else _work(build, out, folders)
+    out, problem = _run_go_list(build, toolchain, {"GOPROXY": "off"})
+    return None if problem else _estimate_from_file_sizes(build, out, folders)
 
 
-def _list(build: Build, toolchain: Toolchain, settings: Mapping[str, str]) -> tuple[str, MachinesError | None]:
+def _run_go_list(build: Build, toolchain: Toolchain, settings: Mapping[str, str]) -> tuple[str, MachinesError | None]:
     command = build.command(toolchain.command, "list", "-deps", "-f", _FILES)
-    with _running(command, build, toolchain, stdout=subprocess.PIPE, settings=settings) as process:
+    with _start_go_process(command, build, toolchain, stdout=subprocess.PIPE, settings=settings) as process:
         out, err = process.communicate()
-    return out, _failure(build, process.returncode, err) if process.returncode else None
+    return out, _explain_build_failure(build, process.returncode, err) if process.returncode else None
 
 
-def _work(build: Build, listed: str, folders: set[str]) -> Work:
+def _estimate_from_file_sizes(build: Build, listed: str, folders: set[str]) -> WorkEstimate:
     """Estimate the compile time from the size of the source files."""
     packages = {}
     for line in listed.splitlines():
         name, stale, folder, *files = line.split("\t")
         if stale == "true" and folder not in folders:
             folders.add(folder)
-            packages[name] = _BYTE * sum((Path(folder) / file).stat().st_size for file in files if file)
-    return Work(packages=packages, linking=_LINK * len(build.packages))
+            packages[name] = _SECONDS_PER_BYTE * sum((Path(folder) / file).stat().st_size for file in files if file)
+    return WorkEstimate(packages=packages, linking=_LINK_SECONDS * len(build.packages))
 
 
-def run_build(build: Build, toolchain: Toolchain, target: Path, bar: Bar, work: Work) -> None:
+def run_build(build: Build, toolchain: Toolchain, target: Path, bar: BuildProgress, work: WorkEstimate) -> None:
     """Build into the folder `target`. Raises MachinesError."""
     command = build.command(toolchain.command, "build", "-v", f"-ldflags={build.ldflags}", "-o", f"{target}/")
-    last: deque[str] = deque(maxlen=_KEPT)
-    with _running(command, build, toolchain) as process:
+    last: deque[str] = deque(maxlen=_KEPT_LINES)
+    with _start_go_process(command, build, toolchain) as process:
         for line in map(str.strip, process.stderr or ()):
             if " " in line:
                 last.append(line)
@@ -120,12 +120,12 @@ def run_build(build: Build, toolchain: Toolchain, target: Path, bar: Bar, work: 
                 bar.add(work.packages.get(line, 0), f"{build.title}: {line}")
         code = process.wait()
     if code:
-        raise _failure(build, code, "\n".join(last))
+        raise _explain_build_failure(build, code, "\n".join(last))
     bar.add(work.linking, build.title)
 
 
 @contextmanager
-def _running(
+def _start_go_process(
     command: Sequence[str],
     build: Build,
     toolchain: Toolchain,
@@ -168,9 +168,9 @@ _CAUSES = {  # what is in Go's words: what that means, and what to do
 }
 
 
-def _failure(build: Build, code: int, text: str) -> MachinesError:
+def _explain_build_failure(build: Build, code: int, text: str) -> MachinesError:
     if reports_full_disk(text):
-        return disk_full(text[-4000:])
+        return build_disk_full_error(text[-4000:])
     known = (cause for words, cause in _CAUSES.items() if words in text)
     why, hint = next(known, (f"Go failed with exit code {code}", "run it again with --debug for the full output"))
     return MachinesError(

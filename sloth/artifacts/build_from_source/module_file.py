@@ -20,7 +20,7 @@ def list_module_files(folder: Path, other_folders: Collection[str] = ()) -> list
     return [*matching, DEFAULT, *remaining]
 
 
-def list_inputs(folder: Path, module_file: str) -> list[Path]:
+def list_build_inputs(folder: Path, module_file: str) -> list[Path]:
     """Return the files that decide what a build with this module file produces."""
     own = folder / module_file
     return sorted(path for path in (*folder.rglob("*.go"), own, own.with_suffix(".sum")) if path.is_file())

@@ -9,17 +9,17 @@ from functools import cache
 from shlex import join
 from urllib.parse import urlsplit
 
-from sloth.artifacts.docker_login import registry_name
+from sloth.artifacts.docker_login import normalize_registry_name
 from sloth.artifacts.fetch import Http
-from sloth.artifacts.registry_access import Endpoint, Registries, own_endpoint
-from sloth.artifacts.registry_pull import parse
+from sloth.artifacts.registry_access import Endpoint, Registries, build_origin_endpoint
+from sloth.artifacts.registry_pull import parse_image_reference
 from sloth.contracts.delivery import FOLDER
-from sloth.engine.shell import upload_check
+from sloth.engine.shell import build_upload_check
 from sloth.model.artifact import Artifact
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Do, Upload
-from sloth.node_setup.outbound import no_proxy
+from sloth.node_setup.outbound import list_no_proxy_entries
 from sloth.node_setup.text import Texts
 
 # Exit statuses of download.sh
@@ -40,48 +40,54 @@ class Source:
 def list_sources(upload: Upload, artifact: Artifact, spec: ClusterSpec) -> list[Source]:
     """List the servers in the order to try them: a registry's mirrors come before the registry. Raises CredentialsError."""
     if not artifact.ref:
-        return [_file_source(upload, artifact, spec)]
-    host, http = parse(artifact.ref).host, Http()
-    mirrors = Registries(mirrors=spec.kubernetes.registries).mirrors_of(host, http)
-    return [_image_source(upload, artifact, spec, endpoint) for endpoint in (*mirrors, own_endpoint(host, http))]
+        return [_build_file_source(upload, artifact, spec)]
+    host, http = parse_image_reference(artifact.ref).host, Http()
+    mirrors = Registries(mirrors=spec.kubernetes.registries).list_mirrors(host, http)
+    return [_build_image_source(upload, artifact, spec, endpoint) for endpoint in (*mirrors, build_origin_endpoint(host, http))]
 
 
-def probe_step(upload: Upload, servers: Iterable[str], spec: ClusterSpec) -> Do:
+def build_probe_step(upload: Upload, servers: Iterable[str], spec: ClusterSpec) -> Do:
     """Return a step that, if the node lacks the file, prints which servers respond and stops the batch."""
-    return _step(upload, f"{join(['probe_servers', *servers])}; exit {SERVER_UNUSABLE}", _proxy_variables(spec))
+    return _build_download_step(upload, f"{join(['probe_servers', *servers])}; exit {SERVER_UNUSABLE}", _proxy_variables(spec))
 
 
-def stop_if_absent(upload: Upload) -> Do:
+def build_stop_if_absent_step(upload: Upload) -> Do:
     """Return a step that stops the batch if the node lacks the file."""
-    return Do(title=upload.title, unless=upload_check(upload).run, run=f"exit {FILE_REFUSED}", timeout=upload.timeout)
+    return Do(title=upload.title, unless=build_upload_check(upload).run, run=f"exit {FILE_REFUSED}", timeout=upload.timeout)
 
 
-def remove_archives() -> Do:
+def build_archive_cleanup_step() -> Do:
     return Do(title="remove downloaded archives", run=f"rm -rf {WORK_FOLDER}")
 
 
-def _file_source(upload: Upload, artifact: Artifact, spec: ClusterSpec) -> Source:
+def _build_file_source(upload: Upload, artifact: Artifact, spec: ClusterSpec) -> Source:
     words = [upload.path, f"{upload.mode:o}", artifact.sha256, artifact.url]
     call = ["download_member", *words, artifact.member, str(artifact.size)] if artifact.member else ["download_file", *words]
-    return Source(server=f"https://{urlsplit(artifact.url).netloc}/", step=_step(upload, join(call), _proxy_variables(spec)))
+    return Source(
+        server=f"https://{urlsplit(artifact.url).netloc}/", step=_build_download_step(upload, join(call), _proxy_variables(spec))
+    )
 
 
-def _image_source(upload: Upload, artifact: Artifact, spec: ClusterSpec, endpoint: Endpoint) -> Source:
-    repository = f"{endpoint.root}/{parse(artifact.ref).repository}"
+def _build_image_source(upload: Upload, artifact: Artifact, spec: ClusterSpec, endpoint: Endpoint) -> Source:
+    repository = f"{endpoint.root}/{parse_image_reference(artifact.ref).repository}"
     query = f"?ns={endpoint.namespace}" if endpoint.namespace else ""
     sha256 = artifact.digest.removeprefix("sha256:")
     call = join(["download_image", upload.path, f"{upload.mode:o}", sha256, repository, query, artifact.ref])
     variables = {**_proxy_variables(spec), **_login_variables(spec, endpoint)}
-    return Source(server=f"{endpoint.root}/", step=_step(upload, call, variables, ",".join(sorted(endpoint.http.schemes))))
+    return Source(
+        server=f"{endpoint.root}/", step=_build_download_step(upload, call, variables, ",".join(sorted(endpoint.http.schemes)))
+    )
 
 
-def _step(upload: Upload, call: str, variables: Mapping[str, Secret], schemes: str = "https") -> Do:
-    run = f"work={WORK_FOLDER} schemes={schemes}\n{_read_functions()}\n{call}"
-    return Do(title=upload.title, unless=upload_check(upload).run, run=run, env=variables, timeout=upload.timeout, downloads=True)
+def _build_download_step(upload: Upload, call: str, variables: Mapping[str, Secret], schemes: str = "https") -> Do:
+    run = f"work={WORK_FOLDER} schemes={schemes}\n{_read_download_script()}\n{call}"
+    return Do(
+        title=upload.title, unless=build_upload_check(upload).run, run=run, env=variables, timeout=upload.timeout, downloads=True
+    )
 
 
 @cache
-def _read_functions() -> str:
+def _read_download_script() -> str:
     """Return download.sh without comments, because it is sent for every file."""
     lines = Texts(__package__).text("download.sh").splitlines()
     return "\n".join(line for line in lines if not line.lstrip().startswith("#"))
@@ -91,7 +97,7 @@ def _proxy_variables(spec: ClusterSpec) -> dict[str, Secret]:
     if not spec.network.proxy:
         return {}
     url = spec.network.proxy.url.value
-    return {"https_proxy": url, "http_proxy": url, "no_proxy": Secret(",".join(no_proxy(spec)), known=False)}
+    return {"https_proxy": url, "http_proxy": url, "no_proxy": Secret(",".join(list_no_proxy_entries(spec)), known=False)}
 
 
 def _login_variables(spec: ClusterSpec, endpoint: Endpoint) -> dict[str, Secret]:
@@ -100,7 +106,7 @@ def _login_variables(spec: ClusterSpec, endpoint: Endpoint) -> dict[str, Secret]
     Logins from `docker login` stay on this machine.
     """
     for host, login in spec.kubernetes.logins.items():
-        if registry_name(host) == endpoint.name:
+        if normalize_registry_name(host) == endpoint.name:
             pair = f"{login.username}:{login.password.value.reveal()}"
             return {"REGISTRY_LOGIN": Secret(base64.b64encode(pair.encode()).decode())}
     return {}

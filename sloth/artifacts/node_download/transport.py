@@ -14,16 +14,16 @@ from sloth.artifacts.node_download.steps import (
     SERVER_UNUSABLE,
     WRONG_CONTENT,
     Source,
+    build_archive_cleanup_step,
+    build_probe_step,
+    build_stop_if_absent_step,
     list_sources,
-    probe_step,
-    remove_archives,
-    stop_if_absent,
 )
 from sloth.artifacts.store import Stored
 from sloth.contracts.delivery import describe_wrong_download
 from sloth.contracts.provider import Emit
 from sloth.contracts.transport import Session, Transport
-from sloth.engine.shell import failed, upload_check
+from sloth.engine.shell import build_upload_check, has_failed
 from sloth.model.artifact import Artifact
 from sloth.model.event import Activity, Event
 from sloth.model.node import Login
@@ -35,7 +35,7 @@ FetchLocally = Callable[[Sequence[Artifact]], Sequence[Stored]]  # gets these fi
 
 
 @dataclass
-class _Reach:
+class _NodeReachability:
     """The servers and files that one node can reach, as learned during a run. The data outlasts a lost connection."""
 
     answered: dict[str, bool] = field(default_factory=dict)  # by server: whether it answered the probe
@@ -57,7 +57,7 @@ class DownloadingTransport:
         self._spec = spec
         self._fetch_locally = fetch_locally
         self._emit = emit
-        self._reach: dict[str, _Reach] = {}
+        self._reach: dict[str, _NodeReachability] = {}
 
     def open(self, login: Login) -> Session:
         """Open a session. Raises ConnectError."""
@@ -65,7 +65,7 @@ class DownloadingTransport:
         def note(text: str) -> None:
             self._emit(Event(kind="note", node=login.node, title=text))
 
-        reach = self._reach.setdefault(login.node, _Reach())
+        reach = self._reach.setdefault(login.node, _NodeReachability())
         return _DownloadingSession(self._real.open(login), self._spec, self._fetch_locally, note, reach)
 
 
@@ -75,7 +75,7 @@ class _DownloadingSession:
     spec: ClusterSpec
     fetch_locally: FetchLocally
     note: Callable[[str], None]
-    reach: _Reach
+    reach: _NodeReachability
 
     def run(self, steps: Sequence[Step]) -> Sequence[Result]:
         """Run the steps as `Session.run` does. The probe and each failed download cost one more round trip."""
@@ -85,9 +85,9 @@ class _DownloadingSession:
         while len(results) < len(steps):
             todo = steps[len(results) :]
             unprobed = self._list_unprobed_servers(todo)
-            came = list(self.real.run([self._translate(step, unprobed) for step in todo]))
+            came = list(self.real.run([self._rewrite_upload_step(step, unprobed) for step in todo]))
             last = todo[len(came) - 1]
-            if not (isinstance(last, Upload) and last.download and failed(last, came[-1])):
+            if not (isinstance(last, Upload) and last.download and has_failed(last, came[-1])):
                 results += came
                 break
             results += came[:-1]
@@ -100,7 +100,7 @@ class _DownloadingSession:
     def close(self) -> None:
         self.real.close()
 
-    def _translate(self, step: Step, unprobed: Sequence[str]) -> Step:
+    def _rewrite_upload_step(self, step: Step, unprobed: Sequence[str]) -> Step:
         """Return the step to send instead of `step`: a download, a probe, a stop, or an upload of a local copy."""
         if not isinstance(step, Upload) or not step.download:
             return step
@@ -108,10 +108,10 @@ class _DownloadingSession:
             return replace(step, source=str(copy.path), sha256=copy.sha256)
         source = self._choose_source(step, step.download)
         if source is None:
-            return stop_if_absent(step)
+            return build_stop_if_absent_step(step)
         if source.server in self.reach.answered:
             return source.step
-        return probe_step(step, unprobed, self.spec)
+        return build_probe_step(step, unprobed, self.spec)
 
     def _choose_source(self, upload: Upload, artifact: Artifact) -> Source | None:
         if self.reach.is_offline:
@@ -157,7 +157,7 @@ class _DownloadingSession:
         """Download the first step's file to this machine, with the later files that the node lacks and cannot download."""
         first, *later = _list_downloads(rest)
         later = [pair for pair in later if pair[1] not in self.reach.local_copies and not self._choose_source(*pair)]
-        answers = self.real.run([upload_check(upload) for upload, _ in later]) if later else []
+        answers = self.real.run([build_upload_check(upload) for upload, _ in later]) if later else []
         absent = [first[1], *(artifact for (_, artifact), answer in zip(later, answers, strict=True) if not answer.ok)]
         self.reach.local_copies.update(zip(absent, self.fetch_locally(absent), strict=True))
 
@@ -170,7 +170,7 @@ class _DownloadingSession:
     def _remove_archives(self, steps: Sequence[Step], results: Sequence[Result]) -> None:
         changed = [step for step, result in zip(steps, results, strict=False) if result.changed]
         if not self.reach.is_offline and any(artifact.member for _, artifact in _list_downloads(changed)):
-            self.real.run([remove_archives()])
+            self.real.run([build_archive_cleanup_step()])
 
 
 def _list_downloads(steps: Sequence[Step]) -> list[tuple[Upload, Artifact]]:

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from sloth.assistant.diagnosis.case import conclude, suspect
-from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
+from sloth.assistant.diagnosis.case import build_cause, build_suspicion
+from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import find_builtin, find_nearest
+from sloth.assistant.names import find_builtin_resource, find_similar_name
 from sloth.errors import SlothError
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
@@ -25,7 +25,7 @@ _UNKNOWN_NEED = "which right it needs is not known"
 
 
 @dataclass(frozen=True)
-class Right:
+class Permission:
     """An RBAC permission. `resource` may have a subresource, as in `pods/log`. An empty `namespace` means the whole cluster."""
 
     verb: str
@@ -35,7 +35,7 @@ class Right:
     name: str = ""
 
 
-async def review_right(client: AsyncClient, home: str, account: str, right: Right) -> Map:
+async def review_permission(client: AsyncClient, home: str, account: str, right: Permission) -> Map:
     """Return the status of an access review for a ServiceAccount. Raises SlothError."""
     resource, _, subresource = right.resource.partition("/")
     spec = {
@@ -49,11 +49,11 @@ async def review_right(client: AsyncClient, home: str, account: str, right: Righ
     return part(created, "status")
 
 
-async def is_allowed(reader: Reader, home: str, account: str, right: Right) -> bool | None:
+async def is_allowed(reader: Reader, home: str, account: str, right: Permission) -> bool | None:
     """Return whether the ServiceAccount has the permission, or None if the user may not review the access of others."""
     what = f"the permissions of ServiceAccount {home}/{account}"
     try:
-        status = await reader.once((what, right), lambda: review_right(reader.client, home, account, right))
+        status = await reader.once((what, right), lambda: review_permission(reader.client, home, account, right))
     except SlothError:  # its text may name a namespace that came from a log
         reader.gaps.append(f"{what}: the access review failed, or you may not make one")
         return None
@@ -64,61 +64,65 @@ async def is_allowed(reader: Reader, home: str, account: str, right: Right) -> b
 async def describe_bindings(reader: Reader, home: str, account: str) -> tuple[Evidence, ...]:
     """Describe the permissions that the account's roles grant, and the faulty bindings that seem meant for the account."""
     grants, flaws = await _read_bindings(reader, home, account)
-    return quote("spec", *[*flaws, *grants][:5]) or quote("spec", f"no binding that you may read names {account}")
+    return create_evidence("spec", *[*flaws, *grants][:5]) or create_evidence(
+        "spec", f"no binding that you may read names {account}"
+    )
 
 
 async def examine_account(reader: Reader, account: Object) -> list[Cause]:
     home, name = account["metadata"]["namespace"], account["metadata"]["name"]
-    if causes := await check_account(reader, account, name):
+    if causes := await check_account_permissions(reader, account, name):
         return causes
     evidence = await describe_bindings(reader, home, name)
-    return [conclude(account, "rights", each.text, weight="passing") for each in evidence]
+    return [build_cause(account, "rights", each.text, weight="passing") for each in evidence]
 
 
 async def examine_binding(reader: Reader, binding: Object) -> list[Cause]:
     causes = []
     if await _lacks_role(reader, binding):
         role = binding["roleRef"]
-        causes.append(conclude(binding, "rbac-binding", f"its {role['kind']} {role['name']} is not found"))
+        causes.append(build_cause(binding, "rbac-binding", f"its {role['kind']} {role['name']} is not found"))
     for home, name in _list_accounts(binding):
         existing = await reader.list_names("serviceaccounts", home)
         if existing is not None and name not in existing:
-            causes.append(conclude(binding, "rbac-binding", f"its ServiceAccount {home}/{name} is not found"))
+            causes.append(build_cause(binding, "rbac-binding", f"its ServiceAccount {home}/{name} is not found"))
     return [replace(each, weight="suspicion", doubt="nothing may need it") for each in causes] if reader.surveyed else causes
 
 
-async def check_account(reader: Reader, item: Object, account: str) -> list[Cause]:
+async def check_account_permissions(reader: Reader, item: Object, account: str) -> list[Cause]:
     """Review the permission that the question names, or else look for broken bindings. `item` is the account or its workload."""
     home = item["metadata"]["namespace"]
-    for right in await _find_asked_rights(reader, home):
+    for right in await _find_asked_permissions(reader, home):
         if await is_allowed(reader, home, account, right) is False:
             where = f"in {right.namespace}" if right.namespace else "in the whole cluster"
             summary = f"the ServiceAccount {account} may not {right.verb} {right.resource} {where}"
             evidence = await describe_bindings(reader, home, account)
             advice = "If it should have this right, add it to its role, or bind a role that has it."
             if item["kind"] == "ServiceAccount":
-                return [conclude(item, "rbac-denied", summary, evidence, advice=advice)]
+                return [build_cause(item, "rbac-denied", summary, evidence, advice=advice)]
             return [
-                suspect(item, "rbac-denied", summary, "the question names this right, but no log does", evidence, advice=advice)
+                build_suspicion(
+                    item, "rbac-denied", summary, "the question names this right, but no log does", evidence, advice=advice
+                )
             ]
     if account == "default":
         return []
     _, flaws = await _read_bindings(reader, home, account)
-    return [suspect(item, "rbac-binding", flaw, _UNKNOWN_NEED) for flaw in flaws]
+    return [build_suspicion(item, "rbac-binding", flaw, _UNKNOWN_NEED) for flaw in flaws]
 
 
-async def _find_asked_rights(reader: Reader, home: str) -> list[Right]:
+async def _find_asked_permissions(reader: Reader, home: str) -> list[Permission]:
     words = [each for each in reader.complaint.words if each not in ("the", "a", "any", "its", "all")]
     rights = []
-    for at, word in enumerate(words[:-1]) if reader.complaint.is_about_rights else ():
-        kind = find_builtin(words[at + 1]) if word in _VERBS and len(words[at + 1]) > 2 else None
+    for at, word in enumerate(words[:-1]) if reader.complaint.is_about_permissions else ():
+        kind = find_builtin_resource(words[at + 1]) if word in _VERBS and len(words[at + 1]) > 2 else None
         if kind is None or words[at + 1] == "service":  # "cannot access the service" is about the network
             continue
         namespaces = await reader.list_names("namespaces") or []
         namespace = next((each for each in words[at + 2 : at + 6] if each in namespaces), home)
         everywhere = not kind.namespaced or {"namespaces", "cluster-wide"} & set(words[at + 2 :])
         resource = "pods/log" if words[at + 1 : at + 3] == ["pod", "logs"] else kind.plural
-        rights.append(Right(_VERBS[word], kind.group, resource, "" if everywhere else namespace))
+        rights.append(Permission(_VERBS[word], kind.group, resource, "" if everywhere else namespace))
     return rights[:3]
 
 
@@ -130,7 +134,7 @@ async def _read_bindings(reader: Reader, home: str, account: str) -> tuple[list[
         role_label, accounts = f"{reference['kind']} {reference['name']}", _list_accounts(binding)
         if (home, account) not in accounts:
             for namespace, name in accounts:
-                alike = name == account or (namespace == home and find_nearest(account, [name]))
+                alike = name == account or (namespace == home and find_similar_name(account, [name]))
                 existing = await reader.list_names("serviceaccounts", namespace) if alike else None
                 if existing is not None and name not in existing:
                     flaws.append(f"{label} names the ServiceAccount {namespace}/{name}, not {home}/{account}")
@@ -140,7 +144,7 @@ async def _read_bindings(reader: Reader, home: str, account: str) -> tuple[list[
             flaws.append(f"{label} names the {role_label}, which is not found")
         elif role := await reader.get(reference["kind"].lower(), text(binding["metadata"], "namespace"), reference["name"]):
             grants.append(f"{role_label} allows {'; '.join(map(_describe_rule, parts(role, 'rules'))) or 'nothing'}")
-            flaws += [f"{role_label} {flaw}" for rule in parts(role, "rules") for flaw in _find_misnamed(rule)]
+            flaws += [f"{role_label} {flaw}" for rule in parts(role, "rules") for flaw in _find_misnamed_resources(rule)]
     return grants, flaws
 
 
@@ -154,11 +158,11 @@ async def _lacks_role(reader: Reader, binding: Object) -> bool:
     return names is not None and binding["roleRef"]["name"] not in names
 
 
-def _find_misnamed(rule: Map) -> list[str]:
+def _find_misnamed_resources(rule: Map) -> list[str]:
     """Find built-in kinds that a rule puts into the core group by mistake, or names in the singular."""
     flaws = []
     for name in rule.get("resources") or () if rule.get("apiGroups") == [""] else ():
-        kind = find_builtin(name) if name.isalpha() else None
+        kind = find_builtin_resource(name) if name.isalpha() else None
         if kind and (kind.group or kind.plural != name):
             flaws.append(f"names {name} in the core API group, but the resource is {kind.plural} in {kind.group or 'core'}")
     return flaws

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import Target, find_builtin
+from sloth.assistant.names import Target, find_builtin_resource
 from sloth.health.addons import name_owning_entry
 from sloth.health.applications.rule import CERTIFICATE_CODES, JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
 from sloth.health.applications.verdict import Fault, Verdict
 from sloth.kube.wire import Object
-from sloth.model.finding import Part
+from sloth.model.finding import ObjectRef
 from sloth.model.severity import Severity
 
 _JUDGED_KINDS = ("Deployment", "StatefulSet", "CronJob", "Service", "Ingress")
@@ -36,16 +36,16 @@ async def examine_applications(reader: Reader, items: Sequence[Object]) -> list[
             f"the application {verdict.name} ({each.summary})" for each in verdict.faults if each.severity == "unknown"
         ]
     faults = [fault for verdict in reader.verdicts for fault in verdict.faults if fault.code in _TRACED]
-    return [locate(fault.about) for fault in faults if fault.about]
+    return [part_to_target(fault.about) for fault in faults if fault.about]
 
 
-def locate(part: Part) -> Target:
+def part_to_target(part: ObjectRef) -> Target:
     """Convert an application's part into a Target that can be diagnosed."""
-    resource = find_builtin(part.kind)
+    resource = find_builtin_resource(part.kind)
     return Target(resource.full_name if resource else part.kind, part.namespace, part.name)
 
 
-def list_well_parts(verdicts: Sequence[Verdict]) -> set[str]:
+def list_healthy_parts(verdicts: Sequence[Verdict]) -> set[str]:
     """Return the names of the workloads that a verdict has evaluated and found healthy."""
     known = [verdict for verdict in verdicts if verdict.severity != "unknown"]
     ill = {part for verdict in verdicts for fault in verdict.faults for part in (fault.about, *fault.affects)}
@@ -57,13 +57,15 @@ def apply_verdicts(found: Sequence[Cause], verdicts: Sequence[Verdict], *, is_ro
 
     Unless the user has reported trouble, the log lines and guesses about a workload that is well are left out.
     """
-    well = list_well_parts(verdicts) if is_routine else set()
+    well = list_healthy_parts(verdicts) if is_routine else set()
     causes = [each for each in found if not (each.subject in well and _is_overruled(each))]
     for verdict in reversed(verdicts):
-        causes = _subordinate(causes, verdict)
+        causes = _cap_causes_by_verdict(causes, verdict)
         for fault in reversed(verdict.faults):
             if fault.severity != "unknown":
-                causes = _fold_into_fault(causes, fault, fault.about or Part("Deployment", verdict.namespace, verdict.name))
+                causes = _merge_causes_into_fault(
+                    causes, fault, fault.about or ObjectRef("Deployment", verdict.namespace, verdict.name)
+                )
     return causes
 
 
@@ -79,19 +81,19 @@ def _is_overruled(cause: Cause) -> bool:
     return cause.weight == "suspicion" or cause.code in _JUDGED or is_logged
 
 
-def _subordinate(causes: Sequence[Cause], verdict: Verdict) -> list[Cause]:
+def _cap_causes_by_verdict(causes: Sequence[Cause], verdict: Verdict) -> list[Cause]:
     """Cap the severity of a faulty application's causes at its verdict. Drop causes that only repeat that a part is missing."""
     if verdict.severity not in ("warning", "critical"):
         return list(causes)
-    own = {*map(str, verdict.parts), *(str(Part(kind, verdict.namespace, verdict.name)) for kind in ("Service", "Ingress"))}
-    own.add(str(Part("Service", verdict.namespace, f"{verdict.name}-db")))
+    own = {*map(str, verdict.parts), *(str(ObjectRef(kind, verdict.namespace, verdict.name)) for kind in ("Service", "Ingress"))}
+    own.add(str(ObjectRef("Service", verdict.namespace, f"{verdict.name}-db")))
     repeated = _AFTER_DELETION if any(fault.code == "addon-missing" for fault in verdict.faults) else ()
     limit = Severity[verdict.severity.upper()]
     kept = [each for each in causes if not (each.subject in own and each.code in repeated)]
     return [replace(each, severity=min(each.severity, limit)) if each.subject in own else each for each in kept]
 
 
-def _fold_into_fault(causes: Sequence[Cause], fault: Fault, about: Part) -> list[Cause]:
+def _merge_causes_into_fault(causes: Sequence[Cause], fault: Fault, about: ObjectRef) -> list[Cause]:
     subject, affected = str(about), [str(part) for part in fault.affects]
     own = [each for each in causes if subject in (each.subject, *each.affects)] if fault.code in _TRACED else []
     lead = next((each for each in own if each.weight != "suspicion"), None)
@@ -109,7 +111,7 @@ def _fold_into_fault(causes: Sequence[Cause], fault: Fault, about: Part) -> list
         severity=Severity[fault.severity.upper()],
         weight="fault",
         hint=fault.hint,
-        evidence=(*evidence, *quote("effect", *effects, *fault.effects)),
+        evidence=(*evidence, *create_evidence("effect", *effects, *fault.effects)),
         affects=tuple(dict.fromkeys((*affected, *base.affects))),
     )
     rest = [each for each in causes if each is not lead and each not in folded]

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 from sloth.assistant.names import Target
-from sloth.model.finding import Evidence, Finding, quote
+from sloth.model.finding import Evidence, Finding, create_evidence
 from sloth.model.severity import Severity
 
-__all__ = ["Cause", "Evidence", "Weight", "quote"]
+__all__ = ["Cause", "Evidence", "Weight", "create_evidence"]
 
 # fault: something does not work. choice: a setting that may be meant, such as a cordon; it is a cause only for who asks about
 # that object. passing: under way or over, so no cause. suspicion: odd, though Kubernetes sees no failure; a cause only

@@ -27,7 +27,7 @@ DOUBTS = {
 }  # fmt: skip
 
 
-def settle(cause: Cause) -> Cause:
+def demote_uncertain_fix(cause: Cause) -> Cause:
     """Turn the fix of a possible cause into a guess, which is only shown."""
     if cause.doubt and cause.fix:
         return replace(cause, fix=None, guess=cause.fix.title)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 
-from sloth.assistant.diagnosis.case import conclude
+from sloth.assistant.diagnosis.case import build_cause
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.kube.wire import Object
@@ -23,13 +23,13 @@ async def check_certificate(reader: Reader, ingress: Object, entry: Map) -> list
         certificate = x509.load_pem_x509_certificate(base64.b64decode(text(part(secret, "data"), "tls.crt")))
         lists = [each.value for each in certificate.extensions if isinstance(each.value, x509.SubjectAlternativeName)]
     except (ValueError, x509.DuplicateExtension, x509.InvalidVersion):
-        return [conclude(ingress, "ingress-tls", f"its TLS Secret {name} has no certificate in tls.crt")]
+        return [build_cause(ingress, "ingress-tls", f"its TLS Secret {name} has no certificate in tls.crt")]
     if certificate.not_valid_after_utc < reader.now:
         summary = f"the certificate in its TLS Secret {name} expired on {certificate.not_valid_after_utc:%Y-%m-%d}"
-        return [conclude(ingress, "ingress-tls", summary, advice="Renew it.")]
+        return [build_cause(ingress, "ingress-tls", summary, advice="Renew it.")]
     names = {host.lower() for each in lists for host in each.get_values_for_type(x509.DNSName)}
     uncovered = [host for host in entry.get("hosts") or () if names.isdisjoint({host, f"*.{host.partition('.')[2]}"})]
     if not uncovered:
         return []
     summary = f"the certificate in its TLS Secret {name} is for {', '.join(sorted(names)[:5]) or 'no host'}, not {uncovered[0]}"
-    return [conclude(ingress, "ingress-tls", summary)]
+    return [build_cause(ingress, "ingress-tls", summary)]

@@ -6,9 +6,9 @@ import re
 from dataclasses import dataclass
 from functools import cached_property
 
-from sloth.assistant.english.grammar import Request, understand
+from sloth.assistant.english.grammar import Request, parse_sentence
 from sloth.assistant.english.rules import RULES
-from sloth.assistant.english.words import simplify
+from sloth.assistant.english.words import normalize_sentence
 
 _WELL = r"ok|okay|fine|healthy|well|good|alright|all right|up|ready|running|working(?: properly)?"
 _CHECK = re.compile(rf"(?:is|are) (?:(?!not )\S+ ){{1,5}}(?:{_WELL})|how is (?:\S+ ){{1,3}}doing")
@@ -35,8 +35,8 @@ class Complaint:
         return re.findall(r"[a-z0-9]+(?:-[a-z0-9]+)*", self.text.lower())
 
     @property
-    def asks_if_well(self) -> bool:
-        return bool(_CHECK.fullmatch(simplify(self.text).lower()))
+    def is_health_question(self) -> bool:
+        return bool(_CHECK.fullmatch(normalize_sentence(self.text).lower()))
 
     @cached_property
     def names_symptom(self) -> bool:
@@ -46,57 +46,59 @@ class Complaint:
         """
         if not self.text:
             return False
-        request, plain = self._request, simplify(self.text).lower()
+        request, plain = self._request, normalize_sentence(self.text).lower()
         if request and not request.unsure and request.intent in ("why", "health", "fix", "again"):
             names = {request.namespace, *request.words.split()}
             plain = " ".join("it" if word in names else word for word in plain.split())
-        elif not self.asks_if_well:
+        elif not self.is_health_question:
             return True
         said = Complaint(plain)
-        return said.is_about_speed or said.is_about_calls or said.is_about_updates or said._has(_UNSEEN)
+        return said.is_about_speed or said.is_about_calls or said.is_about_updates or said._matches(_UNSEEN)
 
     @cached_property
     def reports_trouble(self) -> bool:
         """Whether the user may have seen a fault, and does not only ask if there is one."""
         if self.names_symptom or self._request is None:
             return self.names_symptom
-        plain = simplify(self.text).lower()
-        is_open = self._request.intent in ("health", "again") or _OPEN_QUESTION.match(plain) or self._has(r"health\b")
-        return not is_open or Complaint(plain)._has(_CLAIM)
+        plain = normalize_sentence(self.text).lower()
+        is_open = self._request.intent in ("health", "again") or _OPEN_QUESTION.match(plain) or self._matches(r"health\b")
+        return not is_open or Complaint(plain)._matches(_CLAIM)
 
     @cached_property
     def _request(self) -> Request | None:
-        return understand(self.text, RULES) if self.text else None
+        return parse_sentence(self.text, RULES) if self.text else None
 
     @property
     def is_about_restarts(self) -> bool:
-        return self._has(r"restart|crash|\boom|kill|die[sd]|dying|happened")
+        return self._matches(r"restart|crash|\boom|kill|die[sd]|dying|happened")
 
     @property
     def is_about_refusals(self) -> bool:
-        return self._has(r"40\d|not found|missing|forbidden|unauthori|denied")
+        return self._matches(r"40\d|not found|missing|forbidden|unauthori|denied")
 
     @property
     def is_about_speed(self) -> bool:
-        return self._has(r"slow|latenc|sluggish|lag|throttl|perform|takes? (?:\w+ )?(?:long|ages|seconds)|response time")
+        return self._matches(r"slow|latenc|sluggish|lag|throttl|perform|takes? (?:\w+ )?(?:long|ages|seconds)|response time")
 
     @property
     def is_about_calls(self) -> bool:
-        return self._has(r"refus|(?:un)?reach|connect|time[ds]? ?out|timing out|50[234]|gateway|answer|respond|talk|call|traffic")
+        return self._matches(
+            r"refus|(?:un)?reach|connect|time[ds]? ?out|timing out|50[234]|gateway|answer|respond|talk|call|traffic"
+        )
 
     @property
-    def is_about_rights(self) -> bool:
-        return self._has(r"forbidden|403|permission|rbac|denied|allowed|cannot|can ?not|can't|unable|why can")
+    def is_about_permissions(self) -> bool:
+        return self._matches(r"forbidden|403|permission|rbac|denied|allowed|cannot|can ?not|can't|unable|why can")
 
     @property
     def is_about_updates(self) -> bool:
-        return self._has(r"old\b|stale|outdated|previous|new (?:version|code|image|value|build)|pick|updat|chang|rotat")
+        return self._matches(r"old\b|stale|outdated|previous|new (?:version|code|image|value|build)|pick|updat|chang|rotat")
 
     @property
     def is_about_drains(self) -> bool:
-        return self._has(r"drain|evict")
+        return self._matches(r"drain|evict")
 
-    def _has(self, pattern: str) -> bool:
+    def _matches(self, pattern: str) -> bool:
         """Return whether the text matches `pattern`. Ignores names such as `slow/web`, which say nothing about the problem."""
         prose = " ".join(word for word in self.text.split() if "/" not in word and "-" not in word)
         return bool(re.search(rf"\b(?:{pattern})", prose, re.IGNORECASE))

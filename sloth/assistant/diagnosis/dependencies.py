@@ -6,11 +6,18 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.assistant.diagnosis.calls import check_call, check_resolver, explain_name, find_service, list_services, tells_of_call
-from sloth.assistant.diagnosis.case import Case, refer
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.calls import (
+    check_path_to_service,
+    check_resolver,
+    explain_unknown_service,
+    find_service,
+    list_services,
+    reports_unanswered_call,
+)
+from sloth.assistant.diagnosis.case import Case, to_target
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.environment import read_variables
-from sloth.assistant.diagnosis.logs import is_about_telemetry
+from sloth.assistant.diagnosis.logs import is_irrelevant_telemetry
 from sloth.assistant.diagnosis.policies import check_dns_policy
 from sloth.assistant.diagnosis.reader import get_labels
 from sloth.kube.wire import Object
@@ -32,11 +39,15 @@ async def check_dependencies(case: Case, errors: Sequence[str]) -> list[Cause]:
     for variable, host, port in addresses if services else ():
         if service := find_service(case, host, services or ()):
             called.append((service, port))
-            if said := quote("log", *(line for line in errors if tells_of_call(case, line, service))):
-                proved += [replace(each, evidence=(*each.evidence, said[0])) for each in await check_call(case, service, port)]
+            if said := create_evidence("log", *(line for line in errors if reports_unanswered_call(case, line, service))):
+                proved += [
+                    replace(each, evidence=(*each.evidence, said[0])) for each in await check_path_to_service(case, service, port)
+                ]
         else:
-            found.append(await explain_name(case, host, services or (), quote("env", f"{variable} names {host}")))
-    if complaint.is_about_calls and refer(case.owner) == case.reader.asked:
+            found.append(
+                await explain_unknown_service(case, host, services or (), create_evidence("env", f"{variable} names {host}"))
+            )
+    if complaint.is_about_calls and to_target(case.owner) == case.reader.asked:
         places = (case.namespace, *complaint.words)
         named = [x for x in services or () if x["metadata"]["name"] in complaint.words and x["metadata"]["namespace"] in places]
         called += [(each, None) for each in named]
@@ -44,8 +55,8 @@ async def check_dependencies(case: Case, errors: Sequence[str]) -> list[Cause]:
     for service, port in called:
         selector = part(service["spec"], "selector")
         if not selector or not selector.items() <= get_labels(case.pod).items():
-            found += await check_call(case, service, port)
-            leads.append(refer(service))
+            found += await check_path_to_service(case, service, port)
+            leads.append(to_target(service))
     doubt = "its errors may be about another call" if errors else "no log shows that this call is made"
     causes = proved + [replace(each, doubt=doubt, weight="suspicion") for each in found if each]
     return causes + [case.conclude("depends", f"it is set to call {x}", leads=(x,), weight="passing", doubt=doubt) for x in leads]
@@ -56,7 +67,7 @@ async def _list_addresses(case: Case) -> list[tuple[str, str, int | None]]:
     variables, addresses = await read_variables(case), []
     for name, value in variables.items():
         found = _HOST.fullmatch(value[:500])
-        if not found or not _NAMES_HOST.search(name.upper()) or is_about_telemetry(case, f"{name} {value}"):
+        if not found or not _NAMES_HOST.search(name.upper()) or is_irrelevant_telemetry(case, f"{name} {value}"):
             continue
         scheme, host, port = found.groups("")
         if scheme in ("s3", "gs", "file", "sqlite") or not (scheme or port or "HOST" in name.upper()):

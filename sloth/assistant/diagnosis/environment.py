@@ -10,15 +10,17 @@ async def read_variables(case: Case) -> dict[str, str]:
     """Return the variables from `env` and from ConfigMaps. Variables from other sources have an empty value."""
     variables: dict[str, str] = {}
     for source in parts(case.container, "envFrom"):
-        data = await _read_data(case, part(source, "configMapRef"))
+        data = await _read_config_map_data(case, part(source, "configMapRef"))
         variables |= {text(source, "prefix") + key: value for key, value in data.items()}
     for entry in parts(case.container, "env"):
         reference = part(part(entry, "valueFrom"), "configMapKeyRef")
-        variables[entry["name"]] = text(entry, "value") or text(await _read_data(case, reference), text(reference, "key"))
+        variables[entry["name"]] = text(entry, "value") or text(
+            await _read_config_map_data(case, reference), text(reference, "key")
+        )
     return variables
 
 
-def list_sources(case: Case) -> list[tuple[str, Map, str]]:
+def list_config_sources(case: Case) -> list[tuple[str, Map, str]]:
     """Return the ConfigMaps and Secrets that the container uses: kind, reference, and `env`, `subPath` or `volume`."""
     found = []
     holders = [*parts(case.container, "envFrom"), *(part(each, "valueFrom") for each in parts(case.container, "env"))]
@@ -33,5 +35,5 @@ def list_sources(case: Case) -> list[tuple[str, Map, str]]:
     return [each for each in found if each[1].get("name")]
 
 
-async def _read_data(case: Case, reference: Map) -> Map:
+async def _read_config_map_data(case: Case, reference: Map) -> Map:
     return part(await case.reader.get("configmaps", case.namespace, text(reference, "name")) or {}, "data")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import last_seen
+from sloth.kube.workloads.events import get_last_seen_time
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import Map, number, part
 
@@ -21,7 +21,7 @@ def count_event(event: Object) -> int:
     return number(part(event, "series"), "count") or number(event, "count") or 1
 
 
-def select_at_end(events: Sequence[Object], pod: Map, ended: Map) -> list[Object]:
+def select_events_at_exit(events: Sequence[Object], pod: Map, ended: Map) -> list[Object]:
     """Select the events from the last moments of a container's run. `ended` is its state `terminated`."""
     grace = number(part(pod, "spec"), "terminationGracePeriodSeconds", 30)
     start = max(_read_time(ended.get("startedAt"), 0), _read_time(ended.get("finishedAt"), 0) - grace - _DELAY)
@@ -30,12 +30,12 @@ def select_at_end(events: Sequence[Object], pod: Map, ended: Map) -> list[Object
     if ended.get("exitCode") in STOPPED:
         return selected
     # It looks like the program's own end, so an event that came before and after the run is not enough.
-    return [event for event in selected if _read_time(last_seen(event), 0) <= end]
+    return [event for event in selected if _read_time(get_last_seen_time(event), 0) <= end]
 
 
-def select_while_unready(events: Sequence[Object], pod: Map, running: Map) -> list[Object]:
+def select_events_while_unready(events: Sequence[Object], pod: Map, running: Map) -> list[Object]:
     """Select the events of a container's current run since its pod was last ready. `running` is the container's state."""
-    unready = _read_time(conditions(pod).get("Ready", {}).get("lastTransitionTime"), 0)
+    unready = _read_time(index_conditions(pod).get("Ready", {}).get("lastTransitionTime"), 0)
     return _select_between(events, max(_read_time(running.get("startedAt"), 0), unready - _DELAY), _NEVER)
 
 
@@ -48,8 +48,8 @@ def _select_between(events: Sequence[Object], start: float, end: float) -> list[
     """Select the events that overlap a time range, because a repeated event records only its first and last time."""
 
     def overlaps(event: Object) -> bool:
-        first = event.get("firstTimestamp") or event.get("eventTime") or last_seen(event)
-        return _read_time(first, 0) <= end and _read_time(last_seen(event), _NEVER) >= start
+        first = event.get("firstTimestamp") or event.get("eventTime") or get_last_seen_time(event)
+        return _read_time(first, 0) <= end and _read_time(get_last_seen_time(event), _NEVER) >= start
 
     return list(filter(overlaps, events))
 

@@ -10,12 +10,18 @@ from typing import Any
 from sloth.assistant.answer import Answer
 from sloth.assistant.diagnosis.case import CONTROL_PLANE, DNS, MACHINES
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.questions import Start, start_at, start_at_drain, start_between, start_everywhere
+from sloth.assistant.diagnosis.questions import Start, start_at_connection, start_at_drain, start_at_target, start_survey
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.tree import investigate
-from sloth.assistant.diagnosis.wording import MOST_SHOWN, describe_cause, describe_facts, write_answer, write_details
+from sloth.assistant.diagnosis.wording import (
+    MOST_SHOWN,
+    describe_cause,
+    describe_facts,
+    format_detailed_answer,
+    format_short_answer,
+)
 from sloth.assistant.names import Target, find_ingress, find_target
-from sloth.assistant.waiting import name_step
+from sloth.assistant.waiting import label_progress_step
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import propose
@@ -38,7 +44,7 @@ _RARE_KINDS = ("serviceaccounts", "networkpolicies", "rolebindings", "persistent
 _PORT = re.compile(r"(?:\s+(?:on|at|over|via)?\s*port\s+|\s+on\s+|:)(\d{1,5})\s*$")
 
 
-class _Asking:
+class _SubjectResolver:
     """Resolves the words of a question to objects. Words are resolved only after the API server is known to respond."""
 
     def __init__(self, scope: Scope) -> None:
@@ -55,7 +61,7 @@ class _Asking:
         plain = re.sub(r"^(the|my|our|a) ", "", str(words).strip().lower())
         topic = next((each for each in _TOPICS if isinstance(words, str) and re.fullmatch(each[0], plain)), None)
         if topic is None:
-            return await self.find(await _find_any(self.scope, words) if isinstance(words, str) else words)
+            return await self.find(await _find_target_of_any_kind(self.scope, words) if isinstance(words, str) else words)
         try:
             exact = await find_target(self.scope, plain)
         except UsageError as error:
@@ -68,7 +74,7 @@ class _Asking:
         return topic[1]
 
 
-async def _find_any(scope: Scope, words: str) -> Target:
+async def _find_target_of_any_kind(scope: Scope, words: str) -> Target:
     """Resolve words to an object.
 
     An Ingress's host or the exact name of a rarer kind takes precedence over a guess among the usual kinds. Raises SlothError.
@@ -76,14 +82,14 @@ async def _find_any(scope: Scope, words: str) -> Target:
     try:
         usual = await find_target(scope, words)
     except UsageError as error:
-        rare = await _find_rare(scope, words) if error.code == "assistant/unknown-name" else None
+        rare = await _find_target_of_rare_kind(scope, words) if error.code == "assistant/unknown-name" else None
         if rare is None:
             raise
         return rare
-    return (await _find_rare(scope, words) or usual) if usual.note else usual
+    return (await _find_target_of_rare_kind(scope, words) or usual) if usual.note else usual
 
 
-async def _find_rare(scope: Scope, words: str) -> Target | None:
+async def _find_target_of_rare_kind(scope: Scope, words: str) -> Target | None:
     if ingress := await find_ingress(scope, words):
         return ingress
     try:
@@ -93,27 +99,29 @@ async def _find_rare(scope: Scope, words: str) -> Target | None:
     return None if target.note else target
 
 
-async def explain(scope: Scope, target: Target | str | None, *, withhold: Collection[str] = (), complaint: str = "") -> Answer:
+async def diagnose_target(
+    scope: Scope, target: Target | str | None, *, withhold: Collection[str] = (), complaint: str = ""
+) -> Answer:
     """Diagnose an object, or the whole cluster. Raises SlothError.
 
     `target` may be plain words, which are answered even while the API server is down.
 
     `withhold`: sources of evidence whose texts are left out. `complaint`: the user's own sentence, which chooses further checks.
     """
-    asking = _Asking(scope)
+    asking = _SubjectResolver(scope)
 
     async def start(reader: Reader) -> Start:
         found = await asking.find_subject(target) if target else None
-        return await (start_at(reader, found) if found else start_everywhere(reader))
+        return await (start_at_target(reader, found) if found else start_survey(reader))
 
-    return await _answer(asking, start, withhold, complaint)
+    return await _run_diagnosis(asking, start, withhold, complaint)
 
 
-async def explain_reach(
+async def diagnose_connection(
     scope: Scope, source: str, destination: str, *, withhold: Collection[str] = (), complaint: str = ""
 ) -> Answer:
     """Diagnose why `source` cannot call `destination`, which may end with a port. Raises SlothError."""
-    asking, port = _Asking(scope), _PORT.search(destination)
+    asking, port = _SubjectResolver(scope), _PORT.search(destination)
 
     async def start(reader: Reader) -> Start:
         caller, words = await asking.find(source), _PORT.sub("", destination)
@@ -126,30 +134,30 @@ async def explain_reach(
                 raise
             callee = await asking.find(f"{words} in {caller.namespace}")  # as DNS would take it
         asking.subject = f"the way from {caller} to {callee}"
-        return await start_between(reader, caller, callee, int(port[1]) if port else None)
+        return await start_at_connection(reader, caller, callee, int(port[1]) if port else None)
 
-    return await _answer(asking, start, withhold, complaint)
+    return await _run_diagnosis(asking, start, withhold, complaint)
 
 
-async def explain_drain(scope: Scope, node: str) -> Answer:
+async def diagnose_drain(scope: Scope, node: str) -> Answer:
     """Diagnose what would block the drain of a node. Raises SlothError."""
-    asking = _Asking(scope)
+    asking = _SubjectResolver(scope)
 
     async def start(reader: Reader) -> Start:
         target = await asking.find(node, ["nodes"])
         asking.subject = f"a drain of {target.name}"
         return await start_at_drain(reader, target)
 
-    return await _answer(asking, start, (), "")
+    return await _run_diagnosis(asking, start, (), "")
 
 
-async def _answer(
-    asking: _Asking, start: Callable[[Reader], Awaitable[Start]], withhold: Collection[str], complaint: str
+async def _run_diagnosis(
+    asking: _SubjectResolver, start: Callable[[Reader], Awaitable[Start]], withhold: Collection[str], complaint: str
 ) -> Answer:
     report = await investigate(asking.scope, start, complaint)
-    fixes = _choose_mends(report.causes[:MOST_SHOWN])
+    fixes = _choose_fixes(report.causes[:MOST_SHOWN])
     seconds = stretched(_OUTAGE_SECONDS if report.api_is_down else _PLAN_SECONDS)
-    with name_step(f"Planning the fix, for at most {seconds:g} s"):
+    with label_progress_step(f"Planning the fix, for at most {seconds:g} s"):
         proposed = await asyncio.gather(*(_try_propose(asking.scope, each, seconds) for each in fixes))
     data: dict[str, Any] = {
         "subject": asking.subject,
@@ -162,13 +170,13 @@ async def _answer(
     }
     return Answer(
         kind="diagnosis",
-        text=write_answer(data, asking.guesses),
-        data=data | {"notes": [*asking.guesses, *data["notes"]], "details": write_details(data, asking.guesses)},
+        text=format_short_answer(data, asking.guesses),
+        data=data | {"notes": [*asking.guesses, *data["notes"]], "details": format_detailed_answer(data, asking.guesses)},
         plans=tuple(each for each in proposed if isinstance(each, Plan)),
     )
 
 
-def _choose_mends(causes: Sequence[Cause]) -> list[Mend]:
+def _choose_fixes(causes: Sequence[Cause]) -> list[Mend]:
     """Choose the fixes to plan. Few operations are chosen, because each plan costs a process and an inspection of all nodes."""
     fixes: list[Mend] = []
     for fix in (each.fix for each in causes):

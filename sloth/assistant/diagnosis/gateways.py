@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.assistant.diagnosis.case import conclude, refer
+from sloth.assistant.diagnosis.case import build_cause, to_target
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.names import Target
@@ -31,7 +31,7 @@ async def check_references(reader: Reader, item: Object) -> list[Cause]:
     if wanted := text(spec, "gatewayClassName"):
         classes = await reader.list_names(f"gatewayclasses.{GROUP}")
         if classes is not None and wanted not in classes:
-            causes.append(conclude(item, "gateway-class", f"its GatewayClass {wanted} is not found"))
+            causes.append(build_cause(item, "gateway-class", f"its GatewayClass {wanted} is not found"))
     for parent in parts(spec, "parentRefs"):
         if parent.get("kind", "Gateway") == "Gateway":
             causes += await _check_reference(reader, item, parent, "Gateway")
@@ -49,13 +49,13 @@ async def _check_reference(reader: Reader, route: Object, reference: Map, kind: 
     listed = await reader.try_list(resource, target.namespace)
     found = next((each for each in listed or () if each["metadata"]["name"] == target.name), None)
     if found is None:
-        return [] if listed is None else [conclude(route, code, f"its {label} is not found")]
+        return [] if listed is None else [build_cause(route, code, f"its {label} is not found")]
     ports = [each["port"] for each in parts(part(found, "spec"), "ports")]
     if ports and reference.get("port") not in ports:
         summary = f"it sends to port {reference.get('port')} of {label}, which has {', '.join(map(str, ports))}"
-        return [conclude(route, code, summary)]
+        return [build_cause(route, code, summary)]
     listeners = parts(part(found, "spec"), "listeners")
     allowed = {part(part(each, "allowedRoutes"), "namespaces").get("from", "Same") for each in listeners}
     if allowed == {"Same"} and target.namespace != home:
-        return [conclude(route, code, f"its {label} allows only routes of its own namespace")]
-    return [conclude(route, "backend", f"it uses the {label}", leads=(refer(found),), weight="passing")]
+        return [build_cause(route, code, f"its {label} allows only routes of its own namespace")]
+    return [build_cause(route, "backend", f"it uses the {label}", leads=(to_target(found),), weight="passing")]

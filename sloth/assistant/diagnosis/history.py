@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from sloth.assistant.diagnosis.case import refer
+from sloth.assistant.diagnosis.case import to_target
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.diagnosis.rollouts import list_changes
+from sloth.assistant.diagnosis.rollouts import list_pod_spec_changes
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.view import Map, part, parts, text
@@ -34,15 +34,15 @@ def find_last_write(item: Map) -> LastChange:
 
 
 async def describe_last_change(reader: Reader, item: Object) -> LastChange:
-    change = replace(find_last_write(item), subject=str(refer(item)))
+    change = replace(find_last_write(item), subject=str(to_target(item)))
     if item["kind"] not in revisions.ROLLING or item["apiVersion"] != "apps/v1":
         return change
-    kept = await reader.list(revisions.kept_as(item)[0], item["metadata"]["namespace"], item["spec"]["selector"])
-    known = revisions.of(item, kept)
+    kept = await reader.list(revisions.locate_revisions(item)[0], item["metadata"]["namespace"], item["spec"]["selector"])
+    known = revisions.list_revisions(item, kept)
     if len(known) < 2:
         return change
     before, newest = known[-2:]
-    fields = "; ".join(list_changes(part(before.template, "spec"), part(newest.template, "spec"))[:5]) or "only metadata"
+    fields = "; ".join(list_pod_spec_changes(part(before.template, "spec"), part(newest.template, "spec"))[:5]) or "only metadata"
     at = max(change.at, text(newest.kept_in["metadata"], "creationTimestamp"))
     who = change.text if change.text.startswith("changed") else "changed"
     return replace(change, at=at, text=f"{who}; its last rollout, revision {newest.number}, changed {fields}")

@@ -6,10 +6,10 @@ import re
 from dataclasses import replace
 
 from sloth.assistant.diagnosis.case import Case
-from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
-from sloth.assistant.diagnosis.references import explain_missing
+from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
+from sloth.assistant.diagnosis.references import explain_missing_object
 from sloth.assistant.diagnosis.symptoms import Symptom
-from sloth.assistant.names import find_nearest
+from sloth.assistant.names import find_similar_name
 from sloth.kube.workloads.view import part, parts, text
 
 _LOAD = "Correct its name, or bring it to the nodes with `sloth images load`."
@@ -28,58 +28,58 @@ _SIGNS = (
 )  # fmt: skip
 
 
-async def explain_image(case: Case, symptom: Symptom) -> Cause:
+async def explain_pull_failure(case: Case, symptom: Symptom) -> Cause:
     image, waiting = text(case.container, "image"), part(part(case.status, "state"), "waiting")
     said = f"{text(waiting, 'reason')}: {symptom.detail} {text(waiting, 'message')}".replace(image, "")
     code, _, words, advice = next(sign for sign in _SIGNS if re.search(sign[1], said, re.IGNORECASE))
-    evidence = quote("event", symptom.detail)
+    evidence = create_evidence("event", symptom.detail)
     cause = case.conclude(code, f"the image {image} of {case.who} {words}", evidence, advice=advice)
     if code in ("image-architecture", "registry-limit"):
         return cause
     known = {
-        _shorten(name): node["metadata"]["name"]
+        _shorten_image_name(name): node["metadata"]["name"]
         for node in sorted(await case.reader.list("nodes"), key=lambda x: x["metadata"]["name"] == case.spec.get("nodeName"))
         for each in parts(part(node, "status"), "images")
         for name in each.get("names") or ()
         if "@" not in name
     }
     fix, guess = None, ""
-    if known.get(_shorten(image)) == case.spec.get("nodeName") and case.container.get("imagePullPolicy") == "Always":
+    if known.get(_shorten_image_name(image)) == case.spec.get("nodeName") and case.container.get("imagePullPolicy") == "Always":
         title = f"Let {case.label} use the image that the node has"
         cause = replace(cause, summary=f"the image {image} of {case.who} is on the node, but is pulled Always, which fails")
         if code == "registry-unreachable":
-            fix = case.fix_container(title, {"imagePullPolicy": "IfNotPresent"})
+            fix = case.build_container_fix(title, {"imagePullPolicy": "IfNotPresent"})
         else:  # the image may have been withdrawn
             guess = title
-    elif _shorten(image) in known:
-        evidence += quote("status", f"node {known[_shorten(image)]} has this image")
-    elif near := _find_near_image(_shorten(image), list(known), other_tag=code != "image-denied"):
-        evidence += quote("status", f"node {known[near]} has the image {near}")
+    elif _shorten_image_name(image) in known:
+        evidence += create_evidence("status", f"node {known[_shorten_image_name(image)]} has this image")
+    elif near := _find_similar_image(_shorten_image_name(image), list(known), other_tag=code != "image-denied"):
+        evidence += create_evidence("status", f"node {known[near]} has the image {near}")
         guess = f"Set the image of {case.label} to {near}"
     if code == "image-denied" and not guess and (found := await _check_pull_secrets(case, cause.summary, evidence)):
         return found
     return case.conclude(code, cause.summary, evidence, fix, advice="" if fix else advice, guess=guess)
 
 
-def _shorten(image: str) -> str:
+def _shorten_image_name(image: str) -> str:
     """Return the image's name as people write it: without `docker.io/library/`, and always with a tag."""
     image = image.strip().removeprefix("docker.io/").removeprefix("library/")
     return image if ":" in image.rpartition("/")[2] else f"{image}:latest"
 
 
-def _find_near_image(image: str, known: list[str], *, other_tag: bool) -> str:
+def _find_similar_image(image: str, known: list[str], *, other_tag: bool) -> str:
     """The same repository with another tag, or the same tag in a repository whose name differs by a typo."""
     repository, _, tag = image.lower().rpartition(":")
     pairs = [each.rpartition(":")[::2] for each in known]
     if tags := [their_tag for theirs, their_tag in pairs if theirs == repository]:
-        near = tag if tag in tags else tags[0] if len(tags) == 1 else find_nearest(tag, tags)
+        near = tag if tag in tags else tags[0] if len(tags) == 1 else find_similar_name(tag, tags)
         return f"{repository}:{near}" if near and other_tag else ""
     prefix, _, name = repository.rpartition("/")
     alike = [theirs.rpartition("/")[::2] for theirs, their_tag in pairs if their_tag == tag]
     # One part at a time: a long registry in common would make all names look near.
-    if near := find_nearest(name, [theirs for their_prefix, theirs in alike if their_prefix == prefix]):
+    if near := find_similar_name(name, [theirs for their_prefix, theirs in alike if their_prefix == prefix]):
         return f"{prefix}/{near}:{tag}".lstrip("/")
-    near = find_nearest(prefix, [their_prefix for their_prefix, theirs in alike if theirs == name])
+    near = find_similar_name(prefix, [their_prefix for their_prefix, theirs in alike if theirs == name])
     return f"{near}/{name}:{tag}" if near else ""
 
 
@@ -89,13 +89,13 @@ async def _check_pull_secrets(case: Case, summary: str, evidence: tuple[Evidence
     if existing is None:
         return None
     if missing := [each for each in named if each not in existing]:
-        return await explain_missing(case, "Secret", missing[0], evidence)
+        return await explain_missing_object(case, "Secret", missing[0], evidence)
     usable = await case.reader.list_names("secrets", case.namespace, fields="type=kubernetes.io/dockerconfigjson") or []
     if wrong := [each for each in named if each not in usable]:
-        evidence += quote("spec", f"its pull Secret {wrong[0]} is not of the type kubernetes.io/dockerconfigjson")
+        evidence += create_evidence("spec", f"its pull Secret {wrong[0]} is not of the type kubernetes.io/dockerconfigjson")
         return case.conclude("image-denied", summary, evidence)
     if named:
         return None
-    evidence += quote("spec", "the pod has no imagePullSecrets")
+    evidence += create_evidence("spec", "the pod has no imagePullSecrets")
     guess = f"Let {case.label} pull with the Secret {usable[0]}" if len(usable) == 1 else ""
     return case.conclude("image-denied", summary, evidence, guess=guess, advice="Check its name, or add imagePullSecrets.")

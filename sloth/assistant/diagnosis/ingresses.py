@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from copy import deepcopy
 from typing import Any
 
-from sloth.assistant.diagnosis.case import conclude, mend_object, refer, suspect
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.case import build_cause, build_patch_fix, build_suspicion, to_target
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.certificates import check_certificate
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import Target, find_nearest
+from sloth.assistant.names import Target, find_similar_name
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text
 
@@ -36,12 +36,12 @@ async def _check_paths(reader: Reader, ingress: Object) -> list[Cause]:
     for other in await reader.list("ingresses"):
         same_class = other["spec"].get("ingressClassName") == ingress["spec"].get("ingressClassName")
         shared = sorted(path for path in own.keys() & _list_paths(other) if not path.startswith("/"))
-        if shared and same_class and refer(other) != refer(ingress):
-            summary = f"{refer(other)} also claims {shared[0]}"
-            causes.append(suspect(ingress, "ingress-conflict", summary, "which one wins depends on the controller"))
+        if shared and same_class and to_target(other) != to_target(ingress):
+            summary = f"{to_target(other)} also claims {shared[0]}"
+            causes.append(build_suspicion(ingress, "ingress-conflict", summary, "which one wins depends on the controller"))
     if own and {"404", "404s"} & set(reader.complaint.words):
         summary = "it routes only " + ", ".join(f"{path} (pathType {how})" for path, how in list(own.items())[:8])
-        causes.append(suspect(ingress, "ingress-path", summary, "the program may give the 404 itself"))
+        causes.append(build_suspicion(ingress, "ingress-path", summary, "the program may give the 404 itself"))
     return causes
 
 
@@ -74,37 +74,43 @@ async def _check_class(reader: Reader, ingress: Object) -> list[Cause]:
     if not names:
         advice = "Install one, such as the addon traefik."
         return [
-            conclude(
+            build_cause(
                 ingress, "no-ingress-controller", "the cluster has no ingress class, so no controller serves it", advice=advice
             )
         ]
-    meant = names[0] if len(names) == 1 else find_nearest(wanted or "", names)
-    guess = f"Give {refer(ingress)} the class {meant}" if meant else ""  # another class may be open to the internet
+    meant = names[0] if len(names) == 1 else find_similar_name(wanted or "", names)
+    guess = f"Give {to_target(ingress)} the class {meant}" if meant else ""  # another class may be open to the internet
     summary = f"its class {wanted} is not found" if wanted else "it names no class, and none is the default"
-    return [conclude(ingress, "ingress-class", summary, quote("status", f"ingress classes: {', '.join(names)}"), guess=guess)]
+    return [
+        build_cause(
+            ingress, "ingress-class", summary, create_evidence("status", f"ingress classes: {', '.join(names)}"), guess=guess
+        )
+    ]
 
 
 def _check_backend(ingress: Object, backend: Map, services: dict[str, Object]) -> Cause:
     name, port = backend["name"], part(backend, "port")
-    meant = name if name in services else find_nearest(name, services)
+    meant = name if name in services else find_similar_name(name, services)
     ports = parts(services[meant]["spec"], "ports") if meant else []
     is_alias = bool(meant) and services[meant]["spec"].get("type") == "ExternalName"  # a name in DNS: every port may be open
     fits = is_alias or not ports or any(x["port"] == port.get("number") or x.get("name", "") == port.get("name") for x in ports)
     if name in services and fits:
-        return conclude(ingress, "backend", f"it sends requests to {name}", leads=(refer(services[name]),), weight="passing")
+        return build_cause(
+            ingress, "backend", f"it sends requests to {name}", leads=(to_target(services[name]),), weight="passing"
+        )
     if name not in services:
-        evidence = quote("status", f"Services in its namespace: {', '.join(list(services)[:8]) or 'none'}")
-        guess = f"Let {refer(ingress)} send to {meant}" if meant else ""
-        return conclude(ingress, "ingress-backend", f"its backend, the Service {name}, is not found", evidence, guess=guess)
+        evidence = create_evidence("status", f"Services in its namespace: {', '.join(list(services)[:8]) or 'none'}")
+        guess = f"Let {to_target(ingress)} send to {meant}" if meant else ""
+        return build_cause(ingress, "ingress-backend", f"its backend, the Service {name}, is not found", evidence, guess=guess)
     spec, port_fix = deepcopy(ingress["spec"]), None
     if len(ports) == 1:
         for each in list_backends(spec):
             each.update({"port": {"number": ports[0]["port"]}} if each == backend else {})
         patch = {"spec": {key: spec[key] for key in ("rules", "defaultBackend") if key in spec}}
-        port_fix = mend_object(ingress, f"Let {refer(ingress)} send to {name}:{ports[0]['port']}", patch)
+        port_fix = build_patch_fix(ingress, f"Let {to_target(ingress)} send to {name}:{ports[0]['port']}", patch)
     offered = ", ".join(str(each["port"]) for each in ports)
     summary = f"it sends to port {port.get('number') or port.get('name')} of {name}, which has {offered}"
-    return conclude(ingress, "ingress-port", summary, fix=port_fix)
+    return build_cause(ingress, "ingress-port", summary, fix=port_fix)
 
 
 async def _check_secrets(reader: Reader, ingress: Object) -> list[Cause]:
@@ -117,9 +123,9 @@ async def _check_secrets(reader: Reader, ingress: Object) -> list[Cause]:
         near = (
             ""
             if issued
-            else find_nearest(name, await reader.list_names("secrets", namespace, fields="type=kubernetes.io/tls") or ())
+            else find_similar_name(name, await reader.list_names("secrets", namespace, fields="type=kubernetes.io/tls") or ())
         )
-        guess = f"Let {refer(ingress)} use the Secret {near}" if near else ""
+        guess = f"Let {to_target(ingress)} use the Secret {near}" if near else ""
         leads = (Target("certificates.cert-manager.io", namespace, name),) if issued else ()
-        causes.append(conclude(ingress, "ingress-tls", f"its TLS Secret {name} is not found", guess=guess, leads=leads))
+        causes.append(build_cause(ingress, "ingress-tls", f"its TLS Secret {name} is not found", guess=guess, leads=leads))
     return causes

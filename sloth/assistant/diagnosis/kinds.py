@@ -8,25 +8,25 @@ from contextlib import suppress
 from datetime import datetime
 
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import find_builtin
+from sloth.assistant.names import find_builtin_resource
 from sloth.errors import SlothError
 from sloth.kube import EVERYWHERE, ApiError, Resource
-from sloth.kube.resource import preferred
+from sloth.kube.resource import select_preferred_versions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.problems import is_problem
-from sloth.kube.workloads.runs import drop_history, is_repeated
-from sloth.kube.workloads.verdict import is_sick, judge, read_state
-from sloth.model.words import name_some, pluralize
+from sloth.kube.workloads.runs import drop_outdated_runs, is_recurring_run
+from sloth.kube.workloads.verdict import is_sick, read_state, summarize_state
+from sloth.model.words import format_short_list, pluralize
 
 _AT_ONCE = 8
-_SILENCE, _SECONDS = 15, 60  # for the next objects of one kind, and for all kinds
+_IDLE_TIMEOUT, _SECONDS = 15, 60  # for the next objects of one kind, and for all kinds
 _MOST, _LEAST = 500, 3  # objects to examine: in all, and beyond that of each kind
 _BATCH = 250  # objects
 
 
-async def list_sick_objects(reader: Reader, namespace: str) -> list[Object]:
+async def list_unhealthy_objects(reader: Reader, namespace: str) -> list[Object]:
     """List each kind once, and return the unhealthy objects. Unread kinds and omitted objects are noted in `reader`."""
-    served = filter(_may_have_state, preferred(await reader.client.resources()))
+    served = filter(_may_have_state, select_preferred_versions(await reader.client.resources()))
     kinds = [kind for kind in served if kind.namespaced or namespace == EVERYWHERE]
     unfinished = {kind.full_name for kind in kinds}
     slots, sample = asyncio.Semaphore(_AT_ONCE), _Sample(reader.now)
@@ -36,7 +36,7 @@ async def list_sick_objects(reader: Reader, namespace: str) -> list[Object]:
             async with slots:
                 await _read_kind(reader, kind, namespace, sample)
         except TimeoutError:
-            reader.note_failure(kind.full_name, f"timed out after {_SILENCE} s")
+            reader.note_failure(kind.full_name, f"timed out after {_IDLE_TIMEOUT} s")
         except SlothError as error:
             status = error.status if isinstance(error, ApiError) else 0
             if status == 403:
@@ -49,10 +49,10 @@ async def list_sick_objects(reader: Reader, namespace: str) -> list[Object]:
         async with asyncio.timeout(_SECONDS):
             await asyncio.gather(*map(read, kinds))
     if unfinished:
-        why = f"the {_SECONDS} s for all kinds ended before {name_some(sorted(unfinished), 'kinds')}; choose a namespace"
+        why = f"the {_SECONDS} s for all kinds ended before {format_short_list(sorted(unfinished), 'kinds')}; choose a namespace"
         reader.note_failure(pluralize(len(unfinished), "kind"), why)
     if sample.left_out:
-        why = f"too many have a problem, among {name_some(sorted(sample.left_out), 'kinds')}; choose a namespace"
+        why = f"too many have a problem, among {format_short_list(sorted(sample.left_out), 'kinds')}; choose a namespace"
         reader.note_failure(pluralize(sample.left_out.total(), "more object"), why)
     return [*(item for kind in kinds for item in sample.problems[kind.full_name]), *sample.under_way]
 
@@ -81,29 +81,29 @@ async def _read_kind(reader: Reader, kind: Resource, namespace: str, sample: _Sa
     """Add the unhealthy objects of one kind to the sample. Raises SlothError, TimeoutError."""
     repeated: list[Object] = []
     count, crowded = 0, _BATCH
-    async with asyncio.timeout(_SILENCE) as deadline:
+    async with asyncio.timeout(_IDLE_TIMEOUT) as deadline:
         async for item in reader.client.each(kind, namespace):
-            if is_repeated(item):
+            if is_recurring_run(item):
                 repeated.append(item)
-            elif _is_sick(item) and drop_history([item], reader.now):
+            elif _is_unhealthy(item) and drop_outdated_runs([item], reader.now):
                 sample.add(kind.full_name, item)
             if len(repeated) > crowded:
-                repeated = drop_history(repeated, reader.now)
+                repeated = drop_outdated_runs(repeated, reader.now)
                 crowded = _BATCH + 2 * len(repeated)
             count += 1
             if count % _BATCH == 0:
-                deadline.reschedule(asyncio.get_running_loop().time() + _SILENCE)
+                deadline.reschedule(asyncio.get_running_loop().time() + _IDLE_TIMEOUT)
                 await asyncio.sleep(0)  # the server has other requests to answer
-    for item in filter(_is_sick, drop_history(repeated, reader.now)):
+    for item in filter(_is_unhealthy, drop_outdated_runs(repeated, reader.now)):
         sample.add(kind.full_name, item)
 
 
-def _is_sick(item: Object) -> bool:
-    return is_sick(judge(item)[0])
+def _is_unhealthy(item: Object) -> bool:
+    return is_sick(summarize_state(item)[0])
 
 
 def _may_have_state(kind: Resource) -> bool:
     """Return whether a kind is worth listing. Metrics cannot be watched, and scanners' reports are large and are not faults."""
-    if find_builtin(kind.full_name):
+    if find_builtin_resource(kind.full_name):
         return kind.full_name == "persistentvolumes"
     return "watch" in kind.verbs and not kind.plural.endswith("reports")

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from sloth.assistant.diagnosis.case import Case, suspect
-from sloth.assistant.diagnosis.cause import Cause, quote
-from sloth.assistant.diagnosis.logs import quote_groups
-from sloth.assistant.diagnosis.symptoms import find_named
+from sloth.assistant.diagnosis.case import Case, build_suspicion
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
+from sloth.assistant.diagnosis.logs import quote_error_groups
+from sloth.assistant.diagnosis.symptoms import find_by_name
 from sloth.assistant.names import Target
 from sloth.health.logs.error_lines import group_errors
-from sloth.kube.workloads.quantity import mebibytes, millicores, quantity
+from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, parse_quantity
 from sloth.kube.workloads.view import part, parts, text
 
 _SMALL_CPU = "200m"
@@ -22,7 +22,7 @@ _SLOW = re.compile(
 )
 
 
-async def check_load(case: Case, log: Sequence[str]) -> list[Cause]:
+async def check_slowness(case: Case, log: Sequence[str]) -> list[Cause]:
     causes = await _check_limits(case)
     node = Target("nodes", "", text(case.spec, "nodeName"))
     causes.append(
@@ -30,7 +30,9 @@ async def check_load(case: Case, log: Sequence[str]) -> list[Cause]:
     )
     if slow := group_errors(log, lambda line: _SLOW.search(line[:2000])):
         summary = f"{case.who} logs slow work"
-        causes.append(suspect(case.owner, "slow-work", summary, "what is usual for it is not known", quote_groups(slow)))
+        causes.append(
+            build_suspicion(case.owner, "slow-work", summary, "what is usual for it is not known", quote_error_groups(slow))
+        )
     return causes
 
 
@@ -41,14 +43,19 @@ async def _check_limits(case: Case) -> list[Cause]:
         lambda: case.reader.client.with_timeout(5).get("metrics.k8s.io/v1beta1/PodMetrics", name, case.namespace),
         key=(case.namespace, name),
     )
-    usage = part(find_named(parts(metrics or {}, "containers"), case.name), "usage")
+    usage = part(find_by_name(parts(metrics or {}, "containers"), case.name), "usage")
     causes = []
-    for resource, show, effect in (("cpu", millicores, "is throttled"), ("memory", mebibytes, "has no room for caches")):
-        limit, used = text(limits, resource), quantity(usage.get(resource))
+    for resource, show, effect in (
+        ("cpu", format_millicores, "is throttled"),
+        ("memory", format_mebibytes, "has no room for caches"),
+    ):
+        limit, used = text(limits, resource), parse_quantity(usage.get(resource))
         summary, guess = f"{case.who} {effect} at its {resource} limit of {limit}", f"Raise the {resource} limit of {case.label}"
-        if limit and 10 * used >= 9 * quantity(limit):
-            evidence = quote("status", f"it uses {show(used)}")
-            causes.append(suspect(case.owner, f"{resource}-limit", summary, "this is one sample", evidence, guess=guess))
-        elif limit and not usage and resource == "cpu" and quantity(limit) <= quantity(_SMALL_CPU):
-            causes.append(suspect(case.owner, "cpu-limit", summary, "the limit is low, but its use is not known", guess=guess))
+        if limit and 10 * used >= 9 * parse_quantity(limit):
+            evidence = create_evidence("status", f"it uses {show(used)}")
+            causes.append(build_suspicion(case.owner, f"{resource}-limit", summary, "this is one sample", evidence, guess=guess))
+        elif limit and not usage and resource == "cpu" and parse_quantity(limit) <= parse_quantity(_SMALL_CPU):
+            causes.append(
+                build_suspicion(case.owner, "cpu-limit", summary, "the limit is low, but its use is not known", guess=guess)
+            )
     return causes

@@ -11,16 +11,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from sloth.assistant.diagnosis.access import Right, describe_bindings, is_allowed
+from sloth.assistant.diagnosis.access import Permission, describe_bindings, is_allowed
 from sloth.assistant.diagnosis.calls import explain_failed_call
 from sloth.assistant.diagnosis.case import Case, Fix
-from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
+from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.certainty import GOES_ON
 from sloth.assistant.diagnosis.scheduling import list_claims
-from sloth.assistant.diagnosis.symptoms import find_named, list_containers
+from sloth.assistant.diagnosis.symptoms import find_by_name, list_containers
 from sloth.assistant.names import Target
-from sloth.health.logs.error_lines import ErrorGroup, has_gone_on, is_error, is_stack_frame, is_warning
-from sloth.health.logs.signs import is_telemetry, name_error
+from sloth.health.logs.error_lines import ErrorGroup, has_resumed_work, is_error, is_stack_frame, is_warning
+from sloth.health.logs.signs import identify_known_error, is_telemetry
 from sloth.kube.workloads.view import part, parts, text
 from sloth.model.change import ApplyManifests, Mend
 
@@ -39,19 +39,19 @@ def quote_log(log: Sequence[str]) -> tuple[Evidence, ...]:
     """Quote the last log lines. If they contain no error, quote the most recent earlier errors before them."""
     last = log[-_SHOWN:]
     earlier = [] if any(map(is_error, last)) else list(filter(is_error, log))[-2:]
-    return quote("log", *earlier, *last)
+    return create_evidence("log", *earlier, *last)
 
 
-def quote_groups(groups: Sequence[ErrorGroup]) -> tuple[Evidence, ...]:
-    return quote("log", *(group.line for group in groups[:3]))
+def quote_error_groups(groups: Sequence[ErrorGroup]) -> tuple[Evidence, ...]:
+    return create_evidence("log", *(group.line for group in groups[:3]))
 
 
-def is_about_telemetry(case: Case, line: str) -> bool:
+def is_irrelevant_telemetry(case: Case, line: str) -> bool:
     """Return whether a line is about telemetry such as traces, which programs work without, and the question is not."""
-    return is_telemetry(line) and not is_telemetry(name_topic(case))
+    return is_telemetry(line) and not is_telemetry(get_question_topic(case))
 
 
-def name_topic(case: Case) -> str:
+def get_question_topic(case: Case) -> str:
     """Return the words that describe the topic of the user's question: the workload's name and the complaint."""
     return f"{case.owner['metadata']['name']} {case.reader.complaint.text}"
 
@@ -67,11 +67,13 @@ async def explain_log(case: Case, log: Sequence[str], evidence: Sequence[Evidenc
     for at, line in reversed(list(enumerate(lines))):
         later = lines[at + 1 :]
         was_survived = any(map(is_error, later))
-        if is_about_telemetry(case, line) or (ended and was_survived and (is_warning(line) or not is_error(line))):
+        if is_irrelevant_telemetry(case, line) or (ended and was_survived and (is_warning(line) or not is_error(line))):
             continue
         context = [] if case.status.get("ready") and not ended else later[-_SHOWN + 1 :]
-        found = await _explain_line(case, line, (*evidence, *quote("log", *dict.fromkeys([line, *context]))), ended=ended)
-        if found and not found.doubt and (at < len(earlier) or (ended and (is_warning(line) or has_gone_on(later)))):
+        found = await _explain_line(
+            case, line, (*evidence, *create_evidence("log", *dict.fromkeys([line, *context]))), ended=ended
+        )
+        if found and not found.doubt and (at < len(earlier) or (ended and (is_warning(line) or has_resumed_work(later)))):
             return replace(found, doubt="the program may have gone on after this line")
         if found:
             return found
@@ -81,10 +83,10 @@ async def explain_log(case: Case, log: Sequence[str], evidence: Sequence[Evidenc
 async def _explain_line(case: Case, line: str, evidence: Sequence[Evidence], *, ended: bool) -> Cause | None:
     doubt = "" if ended else GOES_ON
     if denied := _DENIED.search(line.replace("\\", "")):
-        return await _explain_denial(case, denied, evidence)
+        return await _explain_rbac_denial(case, denied, evidence)
     if re.search(r"read-only file system", line, re.IGNORECASE):
         return replace(_explain_read_only(case, line, evidence), doubt=doubt)
-    known = name_error(line) if ended or is_error(line) else None
+    known = identify_known_error(line) if ended or is_error(line) else None
     if known is None:
         return await explain_failed_call(case, line, evidence)
     code, words, advice = known
@@ -92,7 +94,7 @@ async def _explain_line(case: Case, line: str, evidence: Sequence[Evidence], *, 
     if code == "permission-denied":
         context = {**part(case.spec, "securityContext"), **part(case.container, "securityContext")}
         settings = ", ".join(f"{key}: {context.get(key, 'not set')}" for key in ("runAsUser", "fsGroup"))
-        evidence = (*evidence, *quote("spec", settings))
+        evidence = (*evidence, *create_evidence("spec", settings))
     return case.conclude(code, f"{case.who} {words}", evidence, advice=advice, leads=leads, doubt=doubt)
 
 
@@ -109,15 +111,15 @@ def _explain_read_only(case: Case, line: str, evidence: Sequence[Evidence]) -> C
     name = re.sub(r"[^a-z0-9]+", "-", f"scratch{scratch[1]}".lower())[:60].strip("-")
 
     def mount(spec: dict[str, Any]) -> None:
-        container: Any = find_named(list_containers(spec), case.name)
+        container: Any = find_by_name(list_containers(spec), case.name)
         container.setdefault("volumeMounts", []).append({"name": name, "mountPath": scratch[1]})
-        if not find_named(parts(spec, "volumes"), name):
+        if not find_by_name(parts(spec, "volumes"), name):
             spec.setdefault("volumes", []).append({"name": name, "emptyDir": {}})
 
     return case.conclude("read-only", summary, evidence, Fix(f"Give {case.label} a writable scratch directory", mount))
 
 
-async def _explain_denial(case: Case, denied: re.Match[str], evidence: Sequence[Evidence]) -> Cause | None:
+async def _explain_rbac_denial(case: Case, denied: re.Match[str], evidence: Sequence[Evidence]) -> Cause | None:
     """Explain an RBAC denial in a log.
 
     The fix grants only read access, in the pod's own namespace, to the pod's own ServiceAccount, and never to Secrets.
@@ -131,7 +133,7 @@ async def _explain_denial(case: Case, denied: re.Match[str], evidence: Sequence[
     if (denied["home"], denied["account"]) != (case.namespace, account):
         return None
     named = re.search(r'"([\w.:-]+)" is forbidden', denied.string)
-    right = Right(verb, group, resource, denied["place"] or "", named[1] if named else "")
+    right = Permission(verb, group, resource, denied["place"] or "", named[1] if named else "")
     allowed = await is_allowed(case.reader, case.namespace, account, right)
     if allowed:
         return case.conclude("rbac-denied", f"its ServiceAccount {account} was refused, and has the right now", weight="passing")

@@ -10,19 +10,19 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from sloth.assistant.diagnosis import pressure
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.waiting import NODE_SECONDS
 from sloth.health.addons import judge_applications, list_applications
 from sloth.health.applications.rule import AREA
 from sloth.health.applications.verdict import Verdict
 from sloth.health.finding import RECOVER
 from sloth.health.pods import WORKLOAD_CODES
-from sloth.health.report import assess
-from sloth.health.view import SILENT_CODE, WORDS, View
+from sloth.health.report import assess_health
+from sloth.health.view import ETCD_LOG, UNREACHABLE_CODE, View
 from sloth.model.finding import Finding
 from sloth.model.options import Options
 from sloth.model.severity import Severity
-from sloth.operations.recover.diagnosis import Problem, Snapshot, diagnose
+from sloth.operations.recover.diagnosis import DiagnosisInput, Problem, diagnose
 from sloth.runtime.spec import state_of
 
 _AWAY = ("machine-stopped", "machine-lost", "node-silent")
@@ -33,7 +33,7 @@ _TRACED_AREAS = ("machines", "nodes", "cluster")
 _UNTRACED_CODES = ("node-unrecorded", "node-excluded")
 _TRACED_CODES = (*WORKLOAD_CODES, "dns-down", "nodes-not-ready", "load-balancer-failed", "no-load-balancer")
 # `sloth recover` names these, or what they follow from.
-_SAID_BY_RECOVER = ("certificate-expired", "etcd-member-missing", "etcd-no-quorum", "etcd-no-spare")
+_REPORTED_BY_RECOVER = ("certificate-expired", "etcd-member-missing", "etcd-no-quorum", "etcd-no-spare")
 _FULL_MIB = 16
 # Between two crashes systemd calls a unit active. A start by hand resets NRestarts.
 _CRASHES = r"""
@@ -46,32 +46,34 @@ done
 """
 
 
-def read_machines(options: Options, *, api: bool) -> tuple[list[Cause], list[str], list[Verdict]]:
+def diagnose_machines(options: Options, *, api: bool) -> tuple[list[Cause], list[str], list[Verdict]]:
     """Return the machines' causes, the control-plane nodes' names, and the applications' verdicts. Blocks. Raises SlothError."""
-    from sloth.operations.health.probe import read_view  # loads the SSH library, which most questions do without
+    from sloth.operations.health.probe import read_health_view  # loads the SSH library, which most questions do without
 
-    view, cluster = read_view(options, more=_CRASHES + pressure.PROBE, api=api, patience=NODE_SECONDS)
+    view, cluster = read_health_view(options, more=_CRASHES + pressure.PROBE, api=api, patience=NODE_SECONDS)
     members = frozenset(name for name in view.names if cluster.record.node(name).joined)
-    causes = find_causes(Snapshot(view=view, members=members, stopped=view.stopped))
-    causes = _doubt_late_nodes(view, causes)
+    causes = find_machine_causes(DiagnosisInput(view=view, members=members, stopped=view.stopped))
+    causes = _mark_slow_nodes_uncertain(view, causes)
     holder = state_of(options, cluster.spec.name).holder if causes else ""
-    causes = pressure.consider_pressure(mention_run(causes, holder), {x: view.fact(x).get(pressure.FACT) for x in view.names})
+    causes = pressure.add_cpu_pressure_causes(
+        add_lock_holder_evidence(causes, holder), {x: view.fact(x).get(pressure.FACT) for x in view.names}
+    )
     return causes + list_unchecked(view, api=api), [each.name for each in view.servers], judge_applications(view)
 
 
 def read_verdicts(options: Options) -> list[Verdict]:
     """Return the verdict on each application. Blocks. Raises SlothError."""
-    from sloth.operations.health.probe import read_view
+    from sloth.operations.health.probe import read_health_view
 
-    return judge_applications(read_view(options, patience=NODE_SECONDS)[0])
+    return judge_applications(read_health_view(options, patience=NODE_SECONDS)[0])
 
 
-def _doubt_late_nodes(view: View, causes: list[Cause]) -> list[Cause]:
+def _mark_slow_nodes_uncertain(view: View, causes: list[Cause]) -> list[Cause]:
     """Mark the causes about nodes that did not respond in time as uncertain.
 
     Nobody should replace such a node, or restore etcd, only because the check did not wait.
     """
-    late = {name for name in view.names if view.fact(name).get(SILENT_CODE) == "step/overdue"}
+    late = {name for name in view.names if view.fact(name).get(UNREACHABLE_CODE) == "step/overdue"}
     subjects = {f"Node {name}" for name in late}
     if any(server.name in late for server in view.servers):
         subjects.add("etcd")
@@ -85,7 +87,7 @@ def _doubt_late_nodes(view: View, causes: list[Cause]) -> list[Cause]:
 
 def list_unchecked(view: View, *, api: bool) -> list[Cause]:
     """Return the checks that could not run, with one entry for each node that does not respond."""
-    unknown = [x for x in assess(view).problems if x.severity == Severity.UNKNOWN and x.area not in _TRACED_AREAS]
+    unknown = [x for x in assess_health(view).problems if x.severity == Severity.UNKNOWN and x.area not in _TRACED_AREAS]
     unknown = [x for x in unknown if api or x.area in _AREAS]  # the API was not asked
     unreachable = sorted({x.subject for x in unknown if x.subject in view.names and not view.answered(x.subject)})
     rows = [(x.code, f"{x.area} {x.subject}", x.summary) for x in unknown if x.subject not in unreachable]
@@ -98,16 +100,18 @@ def list_unchecked(view: View, *, api: bool) -> list[Cause]:
     ]
 
 
-def mention_run(causes: list[Cause], holder: str) -> list[Cause]:
+def add_lock_holder_evidence(causes: list[Cause], holder: str) -> list[Cause]:
     """Add the cluster lock's holder to the evidence, because a node that `sloth up` is adding looks broken.
 
     The causes are kept, because the holder may have died.
     """
-    evidence = quote("status", f"a run may still be at work on this: the cluster is locked by {holder}") if holder else ()
+    evidence = (
+        create_evidence("status", f"a run may still be at work on this: the cluster is locked by {holder}") if holder else ()
+    )
     return [replace(each, evidence=(*each.evidence, *evidence)) for each in causes]
 
 
-def find_causes(snapshot: Snapshot) -> list[Cause]:
+def find_machine_causes(snapshot: DiagnosisInput) -> list[Cause]:
     """Return the causes in a snapshot of the machines, starting with the problems that `sloth recover` would repair."""
     view = snapshot.view
     if view.switched_off:
@@ -115,26 +119,26 @@ def find_causes(snapshot: Snapshot) -> list[Cause]:
     problems = [] if view.managed else diagnose(snapshot)
     away = {each.node for each in problems if each.kind in _AWAY}
     explained = away | {each.node for each in problems if each.kind != "api-down"}
-    findings = [x for x in assess(view).problems if x.severity != Severity.UNKNOWN and away.isdisjoint(x.subject.split())]
+    findings = [x for x in assess_health(view).problems if x.severity != Severity.UNKNOWN and away.isdisjoint(x.subject.split())]
     applications = list_applications(view.spec, view.record)  # their verdicts join the diagnosis later
     findings = [each for each in findings if not (each.area == AREA and each.subject in applications)]
-    causes = list(_find_crashing(view))
+    causes = list(_find_crashing_services(view))
     crashing = {("service-stopped", each.subject) for each in causes}  # to start it once more would not help
     causes += [
-        _from_problem(x)
+        _cause_from_problem(x)
         for x in problems
         if x.kind not in ("api-down", "mesh-cut") and (x.kind, f"Node {x.node}") not in crashing
     ]
-    found = {_identify(cause): cause for each in findings[::-1] if (cause := _from_finding(view, each, explained))}
-    causes += _join_pairs(view, list(found.values())[::-1])
+    found = {_get_dedup_key(cause): cause for each in findings[::-1] if (cause := _cause_from_finding(view, each, explained))}
+    causes += _merge_mesh_pair_causes(view, list(found.values())[::-1])
     causes += _find_full_disks(view, causes)
     if not any(each.code in ("mesh-pair-silent", "mesh-down") for each in causes):
-        causes += [_from_problem(each) for each in problems if each.kind == "mesh-cut"]
+        causes += [_cause_from_problem(each) for each in problems if each.kind == "mesh-cut"]
     known = {each.subject for each in causes if each.code.startswith("etcd-")} | {f"Node {each}" for each in explained}
-    return causes + [each for each in _find_stopped_servers(view) if each.subject not in known and "etcd" not in known]
+    return causes + [each for each in _find_down_control_plane(view) if each.subject not in known and "etcd" not in known]
 
 
-def _identify(cause: Cause) -> tuple[str, str, str]:
+def _get_dedup_key(cause: Cause) -> tuple[str, str, str]:
     """Return the key by which duplicate causes are merged. Findings about one node share a cause.
 
     Standalone findings are all kept, because several may be about the backups.
@@ -142,36 +146,36 @@ def _identify(cause: Cause) -> tuple[str, str, str]:
     return cause.code, cause.subject, cause.summary if cause.area else ""
 
 
-def _find_crashing(view: View) -> Iterator[Cause]:
+def _find_crashing_services(view: View) -> Iterator[Cause]:
     for name in (each for each in view.names if view.fact(each).get("kube.state") == "joined"):
         for unit, line in view.fact(name).below("crashes.").items():
             yield Cause(
                 code="service-crashing",
                 subject=f"Node {name}",
                 summary=f"its service {unit} ends again and again",
-                evidence=quote("log", line),
+                evidence=create_evidence("log", line),
                 advice=f"Next: `sloth ssh {name} -- journalctl -u {unit} -n 50`",
             )
 
 
-def _from_problem(problem: Problem) -> Cause:
+def _cause_from_problem(problem: Problem) -> Cause:
     fix = problem.as_finding().fix
     subject, advice = f"Node {problem.node}" if problem.node else "etcd", "" if fix else f"Next: `{problem.command}`"
     return Cause(code=problem.kind, subject=subject, summary=problem.cause, fix=fix, advice=advice)
 
 
-def _from_finding(view: View, finding: Finding, explained: set[str]) -> Cause | None:
+def _cause_from_finding(view: View, finding: Finding, explained: set[str]) -> Cause | None:
     code = finding.code
     if finding.area not in _AREAS:
-        return _from_lone_finding(finding)
-    if code in _SAID_BY_RECOVER:
+        return _convert_standalone_finding(finding)
+    if code in _REPORTED_BY_RECOVER:
         return None
     nodes = [each for each in finding.subject.split() if each in view.names]
     if finding.area == "etcd" and code != "etcd-alarm" and explained.intersection(nodes or explained):
         return None
     subject = f"Node {nodes[0]}" if len(nodes) == 1 else f"{finding.area} {' and '.join(nodes) or finding.subject}".strip()
     if code == "etcd-alarm":  # every member reports it
-        return _explain_alarm(finding)
+        return _explain_etcd_alarm(finding)
     # `sloth recover` repairs only its own problems, and these are known already.
     fix = finding.fix if finding.fix != RECOVER.fix else None
     return Cause(
@@ -179,14 +183,16 @@ def _from_finding(view: View, finding: Finding, explained: set[str]) -> Cause | 
         subject=subject,
         summary=f"etcd: {finding.summary}" if nodes and finding.area == "etcd" else finding.summary,
         severity=finding.severity,
-        evidence=quote("log", *view.fact(nodes[0]).get(WORDS).splitlines()[-3:]) if nodes and finding.area == "etcd" else (),
+        evidence=create_evidence("log", *view.fact(nodes[0]).get(ETCD_LOG).splitlines()[-3:])
+        if nodes and finding.area == "etcd"
+        else (),
         fix=fix,
         advice="" if fix else f"Next: `{finding.hint}`",
         affects=tuple(f"Node {each}" for each in nodes) if len(nodes) > 1 else (),
     )
 
 
-def _from_lone_finding(finding: Finding) -> Cause | None:
+def _convert_standalone_finding(finding: Finding) -> Cause | None:
     """Convert a standalone finding to a Cause. The cause keeps the area, which shows that it explains no other failure."""
     if finding.code in _TRACED_CODES or (finding.area in _TRACED_AREAS and finding.code not in _UNTRACED_CODES):
         return None
@@ -202,7 +208,7 @@ def _from_lone_finding(finding: Finding) -> Cause | None:
     )
 
 
-def _explain_alarm(finding: Finding) -> Cause:
+def _explain_etcd_alarm(finding: Finding) -> Cause:
     """Return the cause for an etcd alarm (etcd.io, "Maintenance", Space quota)."""
     summary, advice = "it reports an error", f"Next: `{finding.hint}`"
     alarms = " ".join(fact.text for fact in finding.evidence)  # in etcd's words
@@ -213,7 +219,7 @@ def _explain_alarm(finding: Finding) -> Cause:
     return Cause(code="etcd-alarm", subject="etcd", summary=summary, evidence=finding.evidence, advice=advice)
 
 
-def _join_pairs(view: View, causes: list[Cause]) -> list[Cause]:
+def _merge_mesh_pair_causes(view: View, causes: list[Cause]) -> list[Cause]:
     """Merge the unreachable mesh pairs into one cause for a node whose own mesh is down, or that no peer reaches."""
     pairs = [each for each in causes if each.code == "mesh-pair-silent"]
     rest = [each for each in causes if each not in pairs]
@@ -222,7 +228,7 @@ def _join_pairs(view: View, causes: list[Cause]) -> list[Cause]:
         if any(each.code == "mesh-down" and each.subject == node for each in rest):
             pairs = [each for each in pairs if each not in own]
         elif own and count == len(view.running) - 1 > 1:
-            evidence = quote("node", *(each.summary for each in own[:3]))
+            evidence = create_evidence("node", *(each.summary for each in own[:3]))
             rest.append(replace(own[0], subject=node, summary="no peer reaches it in the mesh", evidence=evidence, affects=()))
             pairs = [each for each in pairs if each not in own]
     return rest + pairs
@@ -241,12 +247,12 @@ def _find_full_disks(view: View, known: list[Cause]) -> Iterator[Cause]:
                 yield Cause(code="disk-full", subject=f"Node {name}", summary=summary, advice=advice)
 
 
-def _find_stopped_servers(view: View) -> Iterator[Cause]:
+def _find_down_control_plane(view: View) -> Iterator[Cause]:
     """Yield a cause for each node whose etcd or API server is down. etcd is checked first, because the API server needs it."""
     for name in (lease.name for lease in view.servers):
         fact, advice = view.fact(name), f"Next: `sloth ssh {name} -- /usr/local/lib/sloth/kube-why`"
         if fact.get("kube.etcd") == "down":
-            evidence = quote("log", *fact.get(WORDS).splitlines()[-3:])
+            evidence = create_evidence("log", *fact.get(ETCD_LOG).splitlines()[-3:])
             yield Cause(
                 code="etcd-down", subject=f"Node {name}", summary="its etcd is not ready", evidence=evidence, advice=advice
             )

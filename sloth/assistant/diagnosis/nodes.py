@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import re
 
-from sloth.assistant.diagnosis.case import MACHINES, WORKLOADS, conclude, mend_object, refer, suspect
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.case import MACHINES, WORKLOADS, build_cause, build_patch_fix, build_suspicion, to_target
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.certainty import MAY_BE_MEANT
 from sloth.assistant.diagnosis.pods import examine_pods
 from sloth.assistant.diagnosis.policies import DNS_PODS
 from sloth.assistant.diagnosis.reader import Reader, gather_lists
-from sloth.assistant.diagnosis.running import look_closely
-from sloth.assistant.diagnosis.scheduling import explain_cordon, list_repelling
+from sloth.assistant.diagnosis.running import inspect_running_pods
+from sloth.assistant.diagnosis.scheduling import explain_cordon, list_deliberate_taints
 from sloth.assistant.names import Target
-from sloth.assistant.probing.kubelet import reach_kubelet
+from sloth.assistant.probing.kubelet import probe_kubelet
 from sloth.health.pods import CONTROLLERS
 from sloth.health.system import find_dns_outage
-from sloth.kube.kstatus import conditions, reports_ready
+from sloth.kube.kstatus import has_ready_condition, index_conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.verdict import count_pods
 from sloth.kube.workloads.view import number, part, text
@@ -32,7 +32,7 @@ _JOINING = 90  # seconds in which a new node gets ready
 
 
 async def examine_node(reader: Reader, node: Object) -> list[Cause]:
-    found, below = conditions(node), (Target(MACHINES.kind, "", node["metadata"]["name"]),)
+    found, below = index_conditions(node), (Target(MACHINES.kind, "", node["metadata"]["name"]),)
     ready = found.get("Ready", {})
     causes = [explain_cordon(reader, node)] if part(node, "spec").get("unschedulable") else []
     if ready.get("status") != "True":
@@ -40,28 +40,30 @@ async def examine_node(reader: Reader, node: Object) -> list[Cause]:
         summary = "its kubelet has stopped reporting" if is_unreachable else "its kubelet says that it is not ready"
         advice = "Check that its machine runs, and that its kubelet and container runtime run and reach the API server."
         new = reader.measure_age(node["metadata"].get("creationTimestamp")) < _JOINING and ready.get("status") != "Unknown"
-        evidence, weight = quote("status", text(ready, "message")), "passing" if new else "fault"
-        return [*causes, conclude(node, "node-not-ready", summary, evidence, advice=advice, leads=below, weight=weight)]
+        evidence, weight = create_evidence("status", text(ready, "message")), "passing" if new else "fault"
+        return [*causes, build_cause(node, "node-not-ready", summary, evidence, advice=advice, leads=below, weight=weight)]
     for name, (code, summary) in _PRESSURES.items():
         if found.get(name, {}).get("status") == "True":
             leads = below if name in ("DiskPressure", "NetworkUnavailable") else ()
-            causes.append(conclude(node, code, summary, quote("status", text(found[name], "message")), leads=leads))
-    causes += _list_oddities(node) if reader.asked == refer(node) else []
+            causes.append(build_cause(node, code, summary, create_evidence("status", text(found[name], "message")), leads=leads))
+    causes += _suspect_taints_and_conditions(node) if reader.asked == to_target(node) else []
     # Kubernetes takes most of a minute to miss a kubelet.
-    return [*causes, conclude(node, "ready", "Kubernetes has it as Ready", leads=below, weight="passing")]
+    return [*causes, build_cause(node, "ready", "Kubernetes has it as Ready", leads=below, weight="passing")]
 
 
-def _list_oddities(node: Object) -> list[Cause]:
+def _suspect_taints_and_conditions(node: Object) -> list[Cause]:
     """Return possible causes for the node's taints, and for the conditions that node-problem-detector adds."""
     causes = []
-    for name, each in conditions(node).items():
+    for name, each in index_conditions(node).items():
         if each.get("status") == "True" and _PROBLEM.search(name):
-            evidence = quote("status", text(each, "message"))
-            causes.append(suspect(node, "node-problem", f"it has the condition {name}", "it is ready all the same", evidence))
-    for taint in list_repelling({}, node):
+            evidence = create_evidence("status", text(each, "message"))
+            causes.append(
+                build_suspicion(node, "node-problem", f"it has the condition {name}", "it is ready all the same", evidence)
+            )
+    for taint in list_deliberate_taints({}, node):
         if not taint["key"].startswith("node-role.kubernetes.io/"):
             summary = f"its taint {taint['key']}:{taint['effect']} keeps most pods away"
-            causes.append(suspect(node, "taint", summary, MAY_BE_MEANT))
+            causes.append(build_suspicion(node, "taint", summary, MAY_BE_MEANT))
     return causes
 
 
@@ -71,16 +73,16 @@ async def examine_kubelet(reader: Reader, name: str) -> list[Cause]:
     A kubelet reports over its own connection, so its node stays Ready even while the kubelet is unreachable.
     """
     node = await reader.get("nodes", "", name)
-    if node is None or not reports_ready(node):
+    if node is None or not has_ready_condition(node):
         return []
-    outcome = await reader.attempt(f"the API server's path to the kubelet of {name}", lambda: reach_kubelet(reader.client, node))
+    outcome = await reader.attempt(f"the API server's path to the kubelet of {name}", lambda: probe_kubelet(reader.client, node))
     if outcome is None or outcome.works:
         return []
-    cause = conclude(
+    cause = build_cause(
         node,
         "kubelet-unreachable",
         f"{outcome.summary}, so logs, shells and port forwards fail",
-        quote("probe", outcome.detail),
+        create_evidence("probe", outcome.detail),
         advice="Check that its machine runs; then its firewall, its address, and the kubelet's certificate.",
         doubt="" if outcome.detail else "the node may only be busy",
         leads=(Target(MACHINES.kind, "", name),),
@@ -90,7 +92,7 @@ async def examine_kubelet(reader: Reader, name: str) -> list[Cause]:
 
 async def examine_dns_logs(reader: Reader) -> list[Cause]:
     servers = await gather_lists(reader.list(kind, "kube-system", DNS_PODS) for kind in WORKLOADS)
-    return await gather_lists(look_closely(reader, each) for each in servers)
+    return await gather_lists(inspect_running_pods(reader, each) for each in servers)
 
 
 async def examine_control_plane(reader: Reader) -> list[Cause]:
@@ -104,9 +106,9 @@ async def examine_control_plane(reader: Reader) -> list[Cause]:
                 code="control-plane-down",
                 subject=name,
                 summary=f"it does not run on any control-plane node, so {effect}",
-                evidence=quote("status", f"its lease was last renewed at {spec.get('renewTime')}"),
+                evidence=create_evidence("status", f"its lease was last renewed at {spec.get('renewTime')}"),
                 advice="`sloth up` puts its manifest back." if reader.scope.reaches_nodes and not pods else "",
-                leads=(*map(refer, pods), Target(MACHINES.kind, "", "control-plane")),
+                leads=(*map(to_target, pods), Target(MACHINES.kind, "", "control-plane")),
             )
             causes.append(cause)
     return causes
@@ -126,13 +128,13 @@ async def examine_dns(reader: Reader) -> list[Cause]:
     for each in servers:
         outage = find_dns_outage(each)
         if outage and (count_pods(each)[1] or each["kind"] == "DaemonSet"):
-            causes.append(conclude(each, outage.code, outage.summary, leads=(refer(each),)))
+            causes.append(build_cause(each, outage.code, outage.summary, leads=(to_target(each),)))
         elif outage:
-            fix = mend_object(each, f"Scale kube-system/{each['metadata']['name']} to 2", {"spec": {"replicas": 2}})
-            causes.append(conclude(each, outage.code, outage.summary, fix=fix))
+            fix = build_patch_fix(each, f"Scale kube-system/{each['metadata']['name']} to 2", {"spec": {"replicas": 2}})
+            causes.append(build_cause(each, outage.code, outage.summary, fix=fix))
     if not servers:  # only the spec says whether there should be one
         return [each for each in await reader.read_machines() if each.subject == "DNS"]
     if causes:
         return causes
     service = Target("services", "kube-system", "kube-dns")
-    return [conclude(servers[0], "dns", "the cluster's DNS has ready pods", leads=(service,), weight="passing")]
+    return [build_cause(servers[0], "dns", "the cluster's DNS has ready pods", leads=(service,), weight="passing")]

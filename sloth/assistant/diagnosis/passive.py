@@ -10,12 +10,12 @@ from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.reader import LogCounts, Objects, Reader, get_labels
 from sloth.assistant.names import Target
 from sloth.errors import SlothError
-from sloth.fleet.allowed import read_allowed
+from sloth.fleet.allowed import list_if_permitted
 from sloth.fleet.scope import Scope
 from sloth.health.applications.verdict import Verdict
 from sloth.health.logs.dated import DatedLine
 from sloth.kube.wire import Object, dumps
-from sloth.kube.workloads.verdict import judge
+from sloth.kube.workloads.verdict import summarize_state
 from sloth.kube.workloads.view import Map, part
 
 T = TypeVar("T")
@@ -68,20 +68,20 @@ class SurveyReader(PassiveReader):
         return False
 
     async def get(self, kind: str, namespace: str, name: str) -> Object | None:
-        if kind not in _OWNERS or self._admit_read((kind, namespace, name)):
+        if kind not in _OWNERS or self._allow_single_read((kind, namespace, name)):
             return await super().get(kind, namespace, name)
         return next((item for item in await self.list(kind, namespace) if item["metadata"]["name"] == name), None)
 
     async def list_events(self, item: Map) -> Objects:
         uid = item["metadata"].get("uid")
-        if self._admit_read(uid):
+        if self._allow_single_read(uid):
             return await super().list_events(item)
         return (await self.once("warnings by uid", self._index_warnings)).get(uid, [])
 
     async def read_dated_log(self, pod: Map, container: str, *, previous: bool = False) -> list[DatedLine]:
         return await super().read_dated_log(pod, container, previous=previous) if self.may_read_logs(pod) else []
 
-    def _admit_read(self, key: Hashable) -> bool:
+    def _allow_single_read(self, key: Hashable) -> bool:
         if len(self._single_reads) < SINGLE_READS:
             self._single_reads.add(key)
         return key in self._single_reads
@@ -99,16 +99,16 @@ class SurveyReader(PassiveReader):
         seen: set[Hashable] = set()
         shared: dict[bytes, Any] = {}
         refused: list[str] = []
-        async for pod in read_allowed(self.client, kind, namespace, refused):
+        async for pod in list_if_permitted(self.client, kind, namespace, refused):
             pod["metadata"].pop("managedFields", None)
-            likeness = pod["metadata"]["namespace"], frozenset(get_labels(pod).items()), judge(pod, self.now)
+            likeness = pod["metadata"]["namespace"], frozenset(get_labels(pod).items()), summarize_state(pod, self.now)
             if len(pods) < EXACT_PODS or likeness not in seen:
-                pods.append(_share_parts(pod, shared))
+                pods.append(_deduplicate_spec_parts(pod, shared))
             seen.add(likeness)
         return None if refused else pods
 
 
-def _share_parts(pod: Object, shared: dict[bytes, Any]) -> Object:
+def _deduplicate_spec_parts(pod: Object, shared: dict[bytes, Any]) -> Object:
     """Save memory by storing equal lists of variables, volumes and so on once for all pods. Replicas differ in few of them."""
     spec = pod.get("spec") or {}
     for holder in (*(spec.get("containers") or ()), *(spec.get("initContainers") or ()), spec):

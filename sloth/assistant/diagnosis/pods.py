@@ -8,23 +8,30 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.assistant.diagnosis import scheduling
-from sloth.assistant.diagnosis.case import SETTLING, Case, find_owner
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.case import SETTLING_SECONDS, Case, find_owner
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.certainty import REPLACED
-from sloth.assistant.diagnosis.containers import explain_crash, explain_start, explain_tiny_limit
-from sloth.assistant.diagnosis.images import explain_image
+from sloth.assistant.diagnosis.containers import explain_crash, explain_start_failure, explain_tiny_memory_limit
+from sloth.assistant.diagnosis.images import explain_pull_failure
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
 from sloth.assistant.diagnosis.objects import examine_deletion
 from sloth.assistant.diagnosis.probes import explain_unready
 from sloth.assistant.diagnosis.reader import Reader, gather_lists
-from sloth.assistant.diagnosis.references import explain_reference
-from sloth.assistant.diagnosis.rollouts import consider_revisions
+from sloth.assistant.diagnosis.references import explain_broken_reference
+from sloth.assistant.diagnosis.rollouts import relate_causes_to_rollout
 from sloth.assistant.diagnosis.symptoms import Symptom, find_pod_symptoms
 from sloth.assistant.names import Target
-from sloth.kube.kstatus import conditions, reports_ready
+from sloth.kube.kstatus import has_ready_condition, index_conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.verdict import find_awaited_init, is_left_over, is_sick, judge, list_looping, list_statuses
+from sloth.kube.workloads.verdict import (
+    find_blocking_init_container,
+    is_leftover_pod,
+    is_sick,
+    list_container_statuses,
+    list_crash_looping,
+    summarize_state,
+)
 from sloth.kube.workloads.view import Map, part, parts, text
 
 _MOST_GROUPS = 60  # each costs requests for events and logs
@@ -32,9 +39,9 @@ _RECENT, _SLOW = 600, 300  # seconds: an eviction is news for ten minutes; a sta
 
 
 async def examine_pods(reader: Reader, pods: Sequence[Object]) -> list[Cause]:
-    suspects = [(pod, state) for pod in pods if (state := _name_trouble(reader, pod))]
+    suspects = [(pod, state) for pod in pods if (state := _describe_unhealthy_state(reader, pod))]
     nodes = await reader.list("nodes") if suspects else []
-    down = {x["metadata"]["name"] for x in nodes if not reports_ready(x)}
+    down = {x["metadata"]["name"] for x in nodes if not has_ready_condition(x)}
     groups = defaultdict(list)
     for pod, state in sorted(suspects, key=lambda each: text(each[0]["metadata"], "creationTimestamp")):
         node = text(pod["spec"], "nodeName")
@@ -50,10 +57,10 @@ def _has_failed(pod: Map) -> bool:
     return part(pod, "status").get("phase") == "Failed"
 
 
-def _name_trouble(reader: Reader, pod: Object) -> str:
-    tone, words = judge(pod, reader.now)
+def _describe_unhealthy_state(reader: Reader, pod: Object) -> str:
+    tone, words = summarize_state(pod, reader.now)
     if pod["metadata"].get("deletionTimestamp"):
-        return "Terminating" if reader.measure_age(pod["metadata"]["deletionTimestamp"]) > SETTLING else ""
+        return "Terminating" if reader.measure_age(pod["metadata"]["deletionTimestamp"]) > SETTLING_SECONDS else ""
     if part(pod, "status").get("phase") == "Succeeded":
         return ""
     return words if is_sick(tone) else ""
@@ -68,48 +75,54 @@ async def _examine_pod(reader: Reader, pod: Object, *, node_is_down: bool) -> li
         stuck = case.conclude("pod-not-ending", f"the kubelet has not ended its pod {pod['metadata']['name']}", leads=(node,))
         return await examine_deletion(reader, pod) or [stuck]
     case = replace(case, events=await reader.list_events(pod))
-    looping = [each["name"] for each in list_looping(pod, reader.now)]
+    looping = [each["name"] for each in list_crash_looping(pod, reader.now)]
     symptoms = [each for each in find_pod_symptoms(pod, case.events) if each.container not in looping]
-    if any("running" in part(each, "state") for each in list_statuses(pod)):  # then its mounts and its network work by now
+    if any(
+        "running" in part(each, "state") for each in list_container_statuses(pod)
+    ):  # then its mounts and its network work by now
         symptoms = [each for each in symptoms if each.branch not in ("mount", "sandbox")]
     symptoms += [Symptom("crash", "", container=name) for name in looping]
-    causes = [await _follow_branch(replace(case, name=each.container), each) for each in symptoms]
-    causes = causes or [await _explain_silence(case, node)]
+    causes = [await _explain_symptom(replace(case, name=each.container), each) for each in symptoms]
+    causes = causes or [await _explain_without_symptom(case, node)]
     manager = text(controller(pod) or {}, "kind")
-    if manager not in ("", "Job") and is_left_over(text(pod["status"], "phase"), manager):
+    if manager not in ("", "Job") and is_leftover_pod(text(pod["status"], "phase"), manager):
         # It was replaced, and stays only as a record.
-        ended = min(map(reader.measure_age, (x.get("lastTransitionTime") for x in conditions(pod).values())), default=_RECENT)
+        ended = min(
+            map(reader.measure_age, (x.get("lastTransitionTime") for x in index_conditions(pod).values())), default=_RECENT
+        )
         causes = [
             x if x.code == "storage-limit" and ended < _RECENT else replace(x, weight="suspicion", doubt=REPLACED, leads=())
             for x in causes
         ]
-    return await consider_revisions(case, causes)
+    return await relate_causes_to_rollout(case, causes)
 
 
-async def _follow_branch(case: Case, symptom: Symptom) -> Cause:
-    if symptom.branch not in ("gate", "scheduling") and (found := explain_tiny_limit(case, quote("status", symptom.detail))):
+async def _explain_symptom(case: Case, symptom: Symptom) -> Cause:
+    if symptom.branch not in ("gate", "scheduling") and (
+        found := explain_tiny_memory_limit(case, create_evidence("status", symptom.detail))
+    ):
         return found
     match symptom.branch:
         case "gate":
-            return scheduling.explain_gate(case)
+            return scheduling.explain_scheduling_gate(case)
         case "scheduling":
             return await scheduling.explain_unschedulable(case, symptom.detail)
         case "image":
-            return await explain_image(case, symptom)
+            return await explain_pull_failure(case, symptom)
         case "crash":
             return await explain_crash(case)
         case "start":
-            return await explain_start(case, symptom)
+            return await explain_start_failure(case, symptom)
         case "probe":
             return await explain_unready(case)
-    return await _explain_by_node(case, symptom)
+    return await _explain_pod_level_symptom(case, symptom)
 
 
-async def _explain_by_node(case: Case, symptom: Symptom) -> Cause:
+async def _explain_pod_level_symptom(case: Case, symptom: Symptom) -> Cause:
     """Explain a symptom that the kubelet reports for the whole pod, such as an eviction or a failed mount."""
     message, node = symptom.detail, Target("nodes", "", text(case.spec, "nodeName"))
-    young = case.reader.measure_age(case.pod["metadata"].get("creationTimestamp")) < SETTLING
-    evidence, weight = quote("event", message), "passing" if young else "fault"
+    young = case.reader.measure_age(case.pod["metadata"].get("creationTimestamp")) < SETTLING_SECONDS
+    evidence, weight = create_evidence("event", message), "passing" if young else "fault"
     if symptom.branch == "eviction" and re.search(r"exceed(s|ed) (the|its)", message):
         advice = "Raise its limit of ephemeral-storage or the sizeLimit of its emptyDir, or let it write less."
         return case.conclude("storage-limit", "its pod was evicted: it wrote more than its limit", evidence, advice=advice)
@@ -119,8 +132,8 @@ async def _explain_by_node(case: Case, symptom: Symptom) -> Cause:
         summary = f"node {node.name} cannot set up the network or sandbox of its pod"
         return case.conclude("sandbox-failed", summary, evidence, leads=(node,), weight=weight)
     if symptom.branch != "mount":
-        return case.conclude("pod-failed", "its pod has failed", quote("status", message))
-    if found := await explain_reference(case, message, "event"):
+        return case.conclude("pod-failed", "its pod has failed", create_evidence("status", message))
+    if found := await explain_broken_reference(case, message, "event"):
         return found
     if "Multi-Attach" in message:
         advice = "A ReadWriteOnce volume serves one node: run one replica, with the strategy Recreate."
@@ -130,27 +143,29 @@ async def _explain_by_node(case: Case, symptom: Symptom) -> Cause:
     return case.conclude("mount-failed", "a volume of its pod cannot be mounted", evidence, weight=weight)
 
 
-async def _explain_silence(case: Case, node: Target) -> Cause:
+async def _explain_without_symptom(case: Case, node: Target) -> Cause:
     """Return the cause for an unhealthy pod when no status and no event says what is wrong."""
     pod, age = case.pod, case.reader.measure_age(case.pod["metadata"].get("creationTimestamp"))
     if not node.name:
-        return scheduling.explain_unseen(case)
+        return scheduling.explain_not_scheduled(case)
     nodes = await case.reader.list_names("nodes")
-    if nodes and node.name not in nodes and not list_statuses(pod):
+    if nodes and node.name not in nodes and not list_container_statuses(pod):
         return case.conclude("node-not-found", f"its pod has the nodeName {node.name}, and that node is not found")
-    if init := find_awaited_init(pod):
+    if init := find_blocking_init_container(pod):
         case, log = replace(case, name=init), await case.reader.read_log(pod, init)
-        slow = age > (_SLOW if case.reader.surveyed else SETTLING)
-        found = await explain_log(case, log, (), ended=False) if age > SETTLING else None
+        slow = age > (_SLOW if case.reader.surveyed else SETTLING_SECONDS)
+        found = await explain_log(case, log, (), ended=False) if age > SETTLING_SECONDS else None
         weight = "fault" if slow else "passing"
         return found or case.conclude("init-running", f"{case.who} has not finished", quote_log(log), weight=weight)
     for status in parts(part(pod, "status"), "containerStatuses"):
         if "running" in part(status, "state") and not status.get("ready"):
             return await explain_unready(replace(case, name=status["name"]))
     for gate in (text(each, "conditionType") for each in parts(case.spec, "readinessGates")):
-        if conditions(pod).get(gate, {}).get("status") != "True" and age > SETTLING:
+        if index_conditions(pod).get(gate, {}).get("status") != "True" and age > SETTLING_SECONDS:
             return case.conclude("readiness-gate", f"no controller has passed its readiness gate {gate}")
-    evidence = quote("event", *(text(each, "message") for each in case.events[:1]))
+    evidence = create_evidence("event", *(text(each, "message") for each in case.events[:1]))
     if age < _SLOW:
-        return case.conclude("starting", "its pod is starting", evidence, weight="passing", leads=(node,) * (age > SETTLING))
-    return case.conclude("pod-stuck", f"its pod stays {judge(pod)[1]} on node {node.name}", evidence, leads=(node,))
+        return case.conclude(
+            "starting", "its pod is starting", evidence, weight="passing", leads=(node,) * (age > SETTLING_SECONDS)
+        )
+    return case.conclude("pod-stuck", f"its pod stays {summarize_state(pod)[1]} on node {node.name}", evidence, leads=(node,))

@@ -9,8 +9,8 @@ from ipaddress import ip_address, ip_network
 from typing import Any, Literal
 
 from sloth.applications.network_policy import ALLOW_WITH
-from sloth.assistant.diagnosis.case import Case, find_owner, refer
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.case import Case, find_owner, to_target
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.reader import Reader, get_labels
 from sloth.assistant.diagnosis.symptoms import list_containers
 from sloth.catalogue.render import LABEL
@@ -42,7 +42,7 @@ class _Call:
     protocol: str
 
 
-async def list_served(reader: Reader, service: Map) -> list[Object]:
+async def list_service_pods(reader: Reader, service: Map) -> list[Object]:
     """The pods that a Service selects, except those that have ended."""
     labels = part(service["spec"], "selector")
     pods = await reader.list("pods", service["metadata"]["namespace"], {"matchLabels": labels}) if labels else []
@@ -55,7 +55,7 @@ def resolve_target_port(port: Map, pod: Map) -> int | None:
     return target if isinstance(target, int) else _find_named_port(pod, target)
 
 
-async def list_isolating(reader: Reader, pod: Map, direction: Direction) -> list[Object]:
+async def list_isolating_policies(reader: Reader, pod: Map, direction: Direction) -> list[Object]:
     """Return the NetworkPolicies that select the pod. Only the traffic that one of these policies allows can pass."""
     policies = [] if pod["spec"].get("hostNetwork") else await reader.list("networkpolicies", pod["metadata"]["namespace"])
     return [
@@ -66,7 +66,7 @@ async def list_isolating(reader: Reader, pod: Map, direction: Direction) -> list
     ]
 
 
-def opens_port(rule: Map, pod: Map, port: int | None, protocol: str) -> bool:
+def rule_allows_port(rule: Map, pod: Map, port: int | None, protocol: str) -> bool:
     """Return whether a NetworkPolicy rule allows this port and protocol of the pod. If `port` is None, any port matches."""
 
     def fits(entry: Map) -> bool:
@@ -80,26 +80,30 @@ def opens_port(rule: Map, pod: Map, port: int | None, protocol: str) -> bool:
 async def check_policies(case: Case, destination: Object, port: int | None, protocol: str = "TCP") -> list[Cause]:
     """Return one cause for each direction (egress, ingress) in which policies block the pod's call to `destination`."""
     call, causes = _Call(case.pod, destination, port, protocol), []
-    source, callee = refer(case.owner), refer(await find_owner(case.reader, destination))
+    source, callee = to_target(case.owner), to_target(await find_owner(case.reader, destination))
     directions: tuple[Direction, ...] = ("egress", "ingress")
     for direction in directions:
-        if blocking := await _find_blocking(case.reader, call, direction):
+        if blocking := await _find_blocking_policies(case.reader, call, direction):
             summary = f"no {direction} rule lets {source} call {callee}{f' on port {port}' if port else ''}"
             name = f"{source.name}-to-{callee.name}"
-            allow_fix = _allow(call, direction, name, f"Allow {direction} from {source} to {callee}")
-            cause = _blame(blocking, f"policy-blocks-{direction}", summary, allow_fix, str(source))
-            if advice := _advise_entry(blocking, case.pod["metadata"]["namespace"]):  # a second policy would hide from the spec
+            allow_fix = _build_allow_policy_fix(call, direction, name, f"Allow {direction} from {source} to {callee}")
+            cause = _build_policy_cause(blocking, f"policy-blocks-{direction}", summary, allow_fix, str(source))
+            if advice := _advise_allow_from(
+                blocking, case.pod["metadata"]["namespace"]
+            ):  # a second policy would hide from the spec
                 cause = replace(cause, fix=None, advice=advice)
             peer, pod = (source, case.pod) if direction == "ingress" else (callee, destination)
             labels = ",".join(f"{key}={value}" for key, value in get_labels(pod).items() if not key.endswith(_PER_POD))
-            causes.append(replace(cause, evidence=(*cause.evidence, *quote("spec", f"{peer} has {labels or 'no labels'}"))))
+            causes.append(
+                replace(cause, evidence=(*cause.evidence, *create_evidence("spec", f"{peer} has {labels or 'no labels'}")))
+            )
     if len(causes) == 2 and causes[0].fix and causes[1].fix:  # neither helps alone
         both = Mend(title=f"Allow {source} to call {callee}", changes=causes[0].fix.changes + causes[1].fix.changes)
         causes = [replace(each, fix=both) for each in causes]
     return causes
 
 
-def _advise_entry(policies: list[Object], namespace: str) -> str:
+def _advise_allow_from(policies: list[Object], namespace: str) -> str:
     """Return advice that names the `allowFrom` value for the namespace, if one of these policies isolates a spec's entry."""
     for policy in policies:
         value, entry = text(part(policy["metadata"], "annotations"), ALLOW_WITH), get_labels(policy).get(LABEL)
@@ -109,60 +113,64 @@ def _advise_entry(policies: list[Object], namespace: str) -> str:
 
 
 async def check_dns_policy(case: Case) -> Cause | None:
-    if not await list_isolating(case.reader, case.pod, "egress"):
+    if not await list_isolating_policies(case.reader, case.pod, "egress"):
         return None
     stand_in = {"metadata": {"namespace": "kube-system", "labels": DNS_PODS["matchLabels"]}, "spec": {}}
     server = next(iter(await case.reader.list("pods", "kube-system", DNS_PODS)), stand_in)
-    call, source = _Call(case.pod, server, 53, "UDP"), refer(case.owner)
-    blocking = await _find_blocking(case.reader, call, "egress")
+    call, source = _Call(case.pod, server, 53, "UDP"), to_target(case.owner)
+    blocking = await _find_blocking_policies(case.reader, call, "egress")
     if not blocking:
         return None
-    fix = _allow(call, "egress", f"{source.name}-to-dns", f"Allow {source} to ask the cluster's DNS")
-    return _blame(blocking, "policy-blocks-dns", f"no egress rule lets {source} ask DNS on port 53", fix, str(source))
+    fix = _build_allow_policy_fix(call, "egress", f"{source.name}-to-dns", f"Allow {source} to ask the cluster's DNS")
+    return _build_policy_cause(
+        blocking, "policy-blocks-dns", f"no egress rule lets {source} ask DNS on port 53", fix, str(source)
+    )
 
 
-async def check_way_out(case: Case) -> Cause | None:
+async def check_external_egress(case: Case) -> Cause | None:
     """Return a possible cause that names the policies which may block a call to an address that is not a Service."""
-    policies = await list_isolating(case.reader, case.pod, "egress")
+    policies = await list_isolating_policies(case.reader, case.pod, "egress")
     if not policies or any(not rule for each in policies for rule in parts(each["spec"], "egress")):
         return None
-    source = str(refer(case.owner))
-    cause = _blame(policies, "policy-blocks-egress", f"it limits the egress of {source}, whose call fails", None, source)
+    source = str(to_target(case.owner))
+    cause = _build_policy_cause(
+        policies, "policy-blocks-egress", f"it limits the egress of {source}, whose call fails", None, source
+    )
     return replace(cause, doubt="the address that it calls is no Service, so the rules were not reckoned")
 
 
-def _blame(policies: list[Object], code: str, summary: str, fix: Mend | None, affected: str) -> Cause:
+def _build_policy_cause(policies: list[Object], code: str, summary: str, fix: Mend | None, affected: str) -> Cause:
     direction = "ingress" if code.endswith("ingress") else "egress"
     rules = [
         f"{x['metadata']['name']} allows {json.dumps(x['spec'][direction]) if x['spec'].get(direction) else 'nothing'}"
         for x in policies
     ]
-    evidence = quote("spec", *rules[:4])
-    return Cause(code=code, subject=str(refer(policies[0])), summary=summary, evidence=evidence, fix=fix, affects=(affected,))
+    evidence = create_evidence("spec", *rules[:4])
+    return Cause(code=code, subject=str(to_target(policies[0])), summary=summary, evidence=evidence, fix=fix, affects=(affected,))
 
 
-async def _find_blocking(reader: Reader, call: _Call, direction: Direction) -> list[Object]:
+async def _find_blocking_policies(reader: Reader, call: _Call, direction: Direction) -> list[Object]:
     own, other = (call.destination, call.source) if direction == "ingress" else (call.source, call.destination)
-    policies, namespace = await list_isolating(reader, own, direction), other["metadata"]["namespace"]
+    policies, namespace = await list_isolating_policies(reader, own, direction), other["metadata"]["namespace"]
     if not policies:
         return []
     namespace_labels = get_labels(await reader.get("namespaces", "", namespace) or {}) | {_NAME_LABEL: namespace}
 
     def is_other(peer: Map) -> bool:
         if "ipBlock" in peer:
-            return _holds(peer["ipBlock"], text(part(other, "status"), "podIP"))
+            return _is_in_ip_block(peer["ipBlock"], text(part(other, "status"), "podIP"))
         same = namespace == own["metadata"]["namespace"]
         there = selects(peer["namespaceSelector"], namespace_labels) if "namespaceSelector" in peer else same
         return there and selects(peer.get("podSelector") or {}, get_labels(other))
 
     for rule in (rule for each in policies for rule in parts(each["spec"], direction)):
         peers = parts(rule, "from" if direction == "ingress" else "to")
-        if opens_port(rule, call.destination, call.port, call.protocol) and (not peers or any(map(is_other, peers))):
+        if rule_allows_port(rule, call.destination, call.port, call.protocol) and (not peers or any(map(is_other, peers))):
             return []
     return policies
 
 
-def _holds(block: Map, address: str) -> bool:
+def _is_in_ip_block(block: Map, address: str) -> bool:
     with suppress(ValueError):
         inside = [ip_address(address) in ip_network(each, strict=False) for each in (block["cidr"], *block.get("except", ()))]
         return inside[0] and not any(inside[1:])
@@ -174,7 +182,7 @@ def _find_named_port(pod: Map, name: str) -> int | None:
     return next((each["containerPort"] for each in ports if each.get("name") == name), None)
 
 
-def _allow(call: _Call, direction: Direction, name: str, title: str) -> Mend | None:
+def _build_allow_policy_fix(call: _Call, direction: Direction, name: str, title: str) -> Mend | None:
     """Return a fix that adds a NetworkPolicy for only this call.
 
     Return None if a pod has no labels, because an empty selector would match all pods.

@@ -29,6 +29,6 @@ def list_declared_ports(container: Map, protocol: str = "TCP") -> list[int]:
     return [each["containerPort"] for each in parts(container, "ports") if each.get("protocol", "TCP") == protocol]
 
 
-def find_listening(log: Sequence[str]) -> dict[int, str]:
+def find_logged_listen_ports(log: Sequence[str]) -> dict[int, str]:
     """Map each port to the log line in which the program says that it listens on that port."""
     return {int(found[1]): line for line in log if (found := _LISTENING.search(line[:400])) and 0 < int(found[1]) < 1 << 16}

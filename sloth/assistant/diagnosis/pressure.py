@@ -17,7 +17,7 @@ _STARVED = 60  # percent
 _BY_TIMEOUT = ("mesh-path-narrow", "mesh-pair-silent")
 
 
-def consider_pressure(causes: list[Cause], pressures: Mapping[str, str]) -> list[Cause]:
+def add_cpu_pressure_causes(causes: list[Cause], pressures: Mapping[str, str]) -> list[Cause]:
     """Add a cause for each CPU-starved node, and mark the causes that rely on a ping of such a node as uncertain.
 
     `pressures` holds the measured CPU pressure of each node.

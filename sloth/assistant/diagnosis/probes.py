@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.assistant.diagnosis.case import Case
-from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
+from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.certainty import EARLIER_RUN, UNDECLARED
-from sloth.assistant.diagnosis.events import STOPPED, are_throttled, select_at_end, select_while_unready
+from sloth.assistant.diagnosis.events import STOPPED, are_throttled, select_events_at_exit, select_events_while_unready
 from sloth.assistant.diagnosis.logs import explain_log, quote_log
 from sloth.assistant.diagnosis.ports import HANDLERS, get_probe_port, list_declared_ports, resolve_port
-from sloth.assistant.diagnosis.sockets import find_sockets
-from sloth.assistant.diagnosis.symptoms import is_about
+from sloth.assistant.diagnosis.sockets import find_listening_ports
+from sloth.assistant.diagnosis.symptoms import is_about_container
 from sloth.health.logs.rates import PROBES
 from sloth.kube.workloads.verdict import list_sidecars
 from sloth.kube.workloads.view import Map, number, part, text
@@ -33,23 +33,23 @@ def find_killing_probe(case: Case, ended: Map) -> str:
 
     A failed probe alone is no proof, because probes also fail while a program crashes by itself.
     """
-    return _name_killing_probe(replace(case, events=select_at_end(case.events, case.pod, ended)), ended)
+    return _identify_killing_probe(replace(case, events=select_events_at_exit(case.events, case.pod, ended)), ended)
 
 
-async def explain_killing(case: Case, ended: Map, log: Sequence[str]) -> Cause | None:
+async def explain_probe_kill(case: Case, ended: Map, log: Sequence[str]) -> Cause | None:
     """Return the cause for the probe that ended this run of the container, or None if no probe did."""
-    at_end = replace(case, events=select_at_end(case.events, case.pod, ended))
-    name = _name_killing_probe(at_end, ended)
-    if name and _find_failure(at_end, name):
-        return await explain_probe(at_end, name, log, kills=True)
+    at_end = replace(case, events=select_events_at_exit(case.events, case.pod, ended))
+    name = _identify_killing_probe(at_end, ended)
+    if name and _find_failure_message(at_end, name):
+        return await explain_probe_failure(at_end, name, log, kills=True)
     # Late in a crash loop the events of a run are often dropped. The run itself must then look like the probe's work.
-    earlier = _name_killing_probe(case, ended)
-    if earlier and are_throttled(case.events) and _ends_on_schedule(case, earlier, ended):
-        return replace(await explain_probe(case, earlier, log, kills=True), doubt=EARLIER_RUN)
-    return await explain_probe(at_end, name, log, kills=True) if name else None
+    earlier = _identify_killing_probe(case, ended)
+    if earlier and are_throttled(case.events) and _matches_probe_deadline(case, earlier, ended):
+        return replace(await explain_probe_failure(case, earlier, log, kills=True), doubt=EARLIER_RUN)
+    return await explain_probe_failure(at_end, name, log, kills=True) if name else None
 
 
-def _ends_on_schedule(case: Case, name: str, ended: Map) -> bool:
+def _matches_probe_deadline(case: Case, name: str, ended: Map) -> bool:
     """Tell whether a run was stopped at the time when a probe that never passes would stop it."""
     probe = part(case.container, f"{name}Probe")
     period, failures = number(probe, "periodSeconds", 10), number(probe, "failureThreshold", 3)
@@ -60,10 +60,12 @@ def _ends_on_schedule(case: Case, name: str, ended: Map) -> bool:
     return ended.get("exitCode") in STOPPED and (failures - 1) * period <= probed <= latest
 
 
-def _name_killing_probe(case: Case, ended: Map) -> str:
+def _identify_killing_probe(case: Case, ended: Map) -> str:
     for name in ("liveness", "startup"):
-        killed = _find_killing(case, name)
-        if f"{name}Probe" in case.container and (killed or (_find_failure(case, name) and ended.get("exitCode") in _SIGNALLED)):
+        killed = _find_kill_message(case, name)
+        if f"{name}Probe" in case.container and (
+            killed or (_find_failure_message(case, name) and ended.get("exitCode") in _SIGNALLED)
+        ):
             return name
     return ""
 
@@ -73,13 +75,13 @@ async def explain_unready(case: Case) -> Cause:
     name = "startup" if "startupProbe" in case.container and not case.status.get("started") else "readiness"
     probe = part(case.container, f"{name}Probe")
     run = part(part(case.status, "state"), "running")
-    case = replace(case, events=select_while_unready(case.events, case.pod, run))
+    case = replace(case, events=select_events_while_unready(case.events, case.pod, run))
     running = case.reader.measure_age(run.get("startedAt"))
     running -= number(probe, "initialDelaySeconds")
     if running < 0:
         summary = f"{case.who} waits for its first {name} probe, after {probe['initialDelaySeconds']} s"
         return case.conclude("probe-delay", summary, weight="choice" if -running > _UNASKED else "passing")
-    cause = await explain_probe(case, name, await case.reader.read_log(case.pod, case.name), kills=False)
+    cause = await explain_probe_failure(case, name, await case.reader.read_log(case.pod, case.name), kills=False)
     allowed = number(probe, "periodSeconds", 10) * number(probe, "failureThreshold", 3) if name == "startup" else 0
     patience = max(allowed, _UNASKED if case.reader.surveyed else _ASKED)
     if running < (patience if cause.code in ("probe-failing", "probe-timeout") else _PLAIN):
@@ -87,12 +89,12 @@ async def explain_unready(case: Case) -> Cause:
     return cause
 
 
-async def explain_probe(case: Case, name: str, log: Sequence[str], *, kills: bool) -> Cause:
+async def explain_probe_failure(case: Case, name: str, log: Sequence[str], *, kills: bool) -> Cause:
     """Return the cause for a failing probe. `name` is `liveness`, `readiness` or `startup`."""
-    probe, failure = part(case.container, f"{name}Probe"), _find_failure(case, name)
+    probe, failure = part(case.container, f"{name}Probe"), _find_failure_message(case, name)
     words = f"the {name} probe of {case.who}"
     effect = ", so the kubelet restarts it" if kills else ""
-    evidence = quote("event", failure or _find_killing(case, name))
+    evidence = create_evidence("event", failure or _find_kill_message(case, name))
     refused = bool(re.search(r"connection refused|failed to connect service", failure))
     if (refused or isinstance(resolve_port(case.container, get_probe_port(probe)), str)) and (
         found := await _check_port(case, probe, log, f"{words} asks port {get_probe_port(probe)}", evidence)
@@ -103,14 +105,14 @@ async def explain_probe(case: Case, name: str, log: Sequence[str], *, kills: boo
         advice = _BAD_REQUEST if status[1] == "400" else "Probe a path that needs no login, and allow requests from the node."
         return case.conclude("probe-refused", summary, (*evidence, *quote_log(log)), advice=advice)
     if re.search(r"statuscode: 40[45]", failure):
-        return _explain_path(case, name, f"{words} asks {part(probe, 'httpGet').get('path')}", effect, evidence)
+        return _explain_wrong_path(case, name, f"{words} asks {part(probe, 'httpGet').get('path')}", effect, evidence)
     if "server gave HTTP response to HTTPS" in failure:
-        fix = case.fix_container(f"Probe {case.label} over HTTP", {f"{name}Probe": {"httpGet": {"scheme": "HTTP"}}})
+        fix = case.build_container_fix(f"Probe {case.label} over HTTP", {f"{name}Probe": {"httpGet": {"scheme": "HTTP"}}})
         return case.conclude("probe-scheme", f"{words} speaks HTTPS to a port of HTTP{effect}", evidence, fix)
     if re.search(r"executable file not found|exec: .*no such file", failure):
         return case.conclude("probe-command", f"the command of {words} is not found in the image{effect}", evidence)
     if found := await explain_log(case, log, evidence, ended=False):
-        return replace(found, evidence=(*found.evidence, *quote("effect", f"{words} fails{effect}")))
+        return replace(found, evidence=(*found.evidence, *create_evidence("effect", f"{words} fails{effect}")))
     evidence += quote_log(log)
     if kills and refused and (name == "startup" or "startupProbe" not in case.container):
         waited = number(probe, "initialDelaySeconds") + number(probe, "periodSeconds", 10) * number(probe, "failureThreshold", 3)
@@ -125,13 +127,13 @@ async def explain_probe(case: Case, name: str, log: Sequence[str], *, kills: boo
     return case.conclude("probe-failing", f"{words} fails{why}{effect}", evidence, advice="Compare the probe with the program.")
 
 
-def _find_killing(case: Case, name: str) -> str:
+def _find_kill_message(case: Case, name: str) -> str:
     messages = (text(event, "message") for event in case.events)
     return next((message for message in messages if f" {case.name} failed {name} probe" in message), "")
 
 
-def _find_failure(case: Case, name: str) -> str:
-    messages = (text(each, "message") for each in case.events if is_about(each, case.name))
+def _find_failure_message(case: Case, name: str) -> str:
+    messages = (text(each, "message") for each in case.events if is_about_container(each, case.name))
     return next((each for each in messages if each.startswith(f"{name.title()} probe")), "")
 
 
@@ -140,23 +142,23 @@ async def _check_port(case: Case, probe: Map, log: Sequence[str], words: str, ev
     port = resolve_port(case.container, written)
     # The kernel lists the sockets of the whole pod, and those of a sidecar say nothing about this container.
     is_alone = len(case.spec["containers"]) == 1 and not list_sidecars(case.pod)
-    listening = await find_sockets(case.reader, case.pod, log, may_probe=is_alone)
+    listening = await find_listening_ports(case.reader, case.pod, log, may_probe=is_alone)
     if isinstance(port, int) and port in listening.loopback:
         summary = f"{words}, where the program listens only on {listening.loopback[port]}"
         return case.conclude("listens-on-loopback", summary, (*evidence, *listening.evidence), advice="Let it listen on 0.0.0.0.")
-    others = [part(case.container, each) for each in PROBES if not _find_failure(case, each.removesuffix("Probe"))]
+    others = [part(case.container, each) for each in PROBES if not _find_failure_message(case, each.removesuffix("Probe"))]
     answering = [each for other in others if isinstance(each := resolve_port(case.container, get_probe_port(other)), int)]
     ports = listening.ports or list_declared_ports(case.container) or sorted(set(answering) - {port})
     if not ports or port in ports:
         return None
-    evidence = (*evidence, *(listening.evidence or quote("spec", f"its ports: {', '.join(map(str, ports))}")))
+    evidence = (*evidence, *(listening.evidence or create_evidence("spec", f"its ports: {', '.join(map(str, ports))}")))
     values = {
         name: {handler: {"port": ports[0]}}
         for name in PROBES
         for handler in HANDLERS
         if part(part(case.container, name), handler).get("port") == written
     }
-    fix = case.fix_container(f"Probe {case.label} on port {ports[0]}", values) if len(ports) == 1 else None
+    fix = case.build_container_fix(f"Probe {case.label} on port {ports[0]}", values) if len(ports) == 1 else None
     doubt = "" if listening.probed or isinstance(port, str) else UNDECLARED
     if port in list_declared_ports(case.container) and len(list_declared_ports(case.container)) > 1:
         doubt = "it declares that port too, and may open it later"
@@ -165,11 +167,11 @@ async def _check_port(case: Case, probe: Map, log: Sequence[str], words: str, ev
     )
 
 
-def _explain_path(case: Case, name: str, words: str, effect: str, evidence: Sequence[Evidence]) -> Cause:
+def _explain_wrong_path(case: Case, name: str, words: str, effect: str, evidence: Sequence[Evidence]) -> Cause:
     own, guess = part(part(case.container, f"{name}Probe"), "httpGet"), ""
     for other in PROBES:
         theirs = part(part(case.container, other), "httpGet")
-        works = theirs and "statuscode" not in _find_failure(case, other.removesuffix("Probe")) and name != "startup"
+        works = theirs and "statuscode" not in _find_failure_message(case, other.removesuffix("Probe")) and name != "startup"
         same_port = resolve_port(case.container, theirs.get("port", "")) == resolve_port(case.container, own.get("port", ""))
         if works and same_port and theirs.get("path") != own.get("path"):
             guess = f"Let the {name} probe of {case.label} ask {theirs.get('path')}, as its {other} does"

@@ -13,17 +13,17 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from sloth.assistant.diagnosis import pressure
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.complaint import Complaint
-from sloth.assistant.names import Target, find_builtin
-from sloth.assistant.probing.kubelet import NO_PATH
-from sloth.assistant.probing.pods import Socket, list_listening
-from sloth.assistant.waiting import wait_for_machines
+from sloth.assistant.names import Target, find_builtin_resource
+from sloth.assistant.probing.kubelet import KUBELET_CONNECTION_ERROR
+from sloth.assistant.probing.pods import Socket, list_listening_sockets
+from sloth.assistant.waiting import read_machines_with_timeout
 from sloth.errors import ConnectError, KubernetesError, SlothError
 from sloth.fleet.scope import Scope
 from sloth.health.logs.dated import LOST_LOG, DatedLine, parse_log
 from sloth.kube import EVERYWHERE, ApiError, Resource
-from sloth.kube.api import selector_text
+from sloth.kube.api import format_label_selector
 from sloth.kube.wire import METADATA, Object, Request
-from sloth.kube.workloads.events import drop_overcome, in_order, last_seen
+from sloth.kube.workloads.events import drop_resolved_failures, get_last_seen_time, sort_by_last_seen
 from sloth.kube.workloads.listing import selects
 from sloth.kube.workloads.times import measure_age, read_http_date
 from sloth.kube.workloads.view import Map, part
@@ -146,7 +146,7 @@ class Reader:
 
     async def list_sockets(self, pod: Map) -> builtins.list[Socket]:
         """Run the probe `ports` in a pod."""
-        return await list_listening(self.client, pod)
+        return await list_listening_sockets(self.client, pod)
 
     async def aclose(self) -> None:
         """Cancel the requests that are no longer awaited."""
@@ -248,15 +248,15 @@ class Reader:
         if found is None:
             self.unread.add("events")
         for event in found or ():
-            self.ages.add(event.get("message") or "", self.measure_age(last_seen(event)))
-        return drop_overcome(in_order(found or ())[::-1])
+            self.ages.add(event.get("message") or "", self.measure_age(get_last_seen_time(event)))
+        return drop_resolved_failures(sort_by_last_seen(found or ())[::-1])
 
     async def list_warnings(self, namespace: str) -> Objects:
         """Return the Warning events of a namespace, oldest first."""
         found = await self.once(("warnings", namespace), lambda: self._read("events", namespace, fields="type=Warning"))
         if found is None:
             self.unread.add("events")
-        return in_order(found or ())
+        return sort_by_last_seen(found or ())
 
     async def read_log(self, pod: Map, container: str, *, previous: bool = False) -> builtins.list[str]:
         """Return the last lines of a container's log, or an empty list if the node does not respond."""
@@ -292,12 +292,12 @@ class Reader:
                     return await read(len(texts) // 3)
                 if is_cut:
                     self.gaps.append(f"the end of the log of {namespace}/{name}, whose lines are very long")
-                return await self._date_lines(texts, f"{namespace}/{name}", previous=previous)
+                return await self._parse_dated_lines(texts, f"{namespace}/{name}", previous=previous)
             return []
 
         return await self.once(("log", namespace, name, container, previous, count), lambda: read(count))
 
-    async def _date_lines(self, texts: builtins.list[str], label: str, *, previous: bool) -> builtins.list[DatedLine]:
+    async def _parse_dated_lines(self, texts: builtins.list[str], label: str, *, previous: bool) -> builtins.list[DatedLine]:
         log = await asyncio.to_thread(parse_log, texts, self.now)
         if not log and not previous and any(LOST_LOG in line for line in texts):
             self.gaps.append(f"the log of {label}, which its node no longer has")
@@ -308,7 +308,7 @@ class Reader:
     def _note_unread_log(self, pod: Map, error: SlothError | None) -> None:
         """Record why a pod's log could not be read. `error` is None after a timeout."""
         node = part(pod, "spec").get("nodeName", "")
-        if error is None or NO_PATH.search(f"{error.summary} {error.detail}"):
+        if error is None or KUBELET_CONNECTION_ERROR.search(f"{error.summary} {error.detail}"):
             self.silent_kubelets.add(node)
             self.gaps.append(f"logs on node {node}, whose kubelet does not respond")
         elif isinstance(error, ApiError) and error.status == 403:
@@ -326,12 +326,12 @@ class Reader:
             return []
 
         def read() -> tuple[builtins.list[Cause], builtins.list[str], builtins.list[Verdict]]:
-            from sloth.assistant.diagnosis.machines import read_machines  # slow to import, and most questions do without
+            from sloth.assistant.diagnosis.machines import diagnose_machines  # slow to import, and most questions do without
 
-            return read_machines(self.scope.options, api=api)
+            return diagnose_machines(self.scope.options, api=api)
 
         try:
-            causes, servers, verdicts = await self.once("machines", lambda: wait_for_machines(read))
+            causes, servers, verdicts = await self.once("machines", lambda: read_machines_with_timeout(read))
         except SlothError as error:
             self.gaps.append(f"the machines ({error.summary}): `sloth health` checks disks, mesh, etcd, certificates and clocks")
             return []
@@ -355,7 +355,7 @@ class Reader:
 
         try:
             if self.scope.reaches_nodes:
-                return await self.once("verdicts", lambda: wait_for_machines(read))
+                return await self.once("verdicts", lambda: read_machines_with_timeout(read))
             if self.scope.read_shared_verdicts and (shared := await self.scope.read_shared_verdicts()) is not None:
                 return shared
             self.notes.append("No request was sent to the application: that needs the cluster's state.")
@@ -364,7 +364,7 @@ class Reader:
         return []
 
     async def _find(self, kind: str) -> Resource:
-        return find_builtin(kind) or await self.client.resource(kind)
+        return find_builtin_resource(kind) or await self.client.resource(kind)
 
     async def _list(self, kind: str, namespace: str, selector: Map | None) -> Objects | None:
         if self.surveyed in (EVERYWHERE, namespace) and (
@@ -373,7 +373,7 @@ class Reader:
             label = next(iter(part(selector or {}, "matchLabels").items()), None)
             items = index.get((namespace, label), [])
             return items if selector is None else [x for x in items if selects(dict(selector), get_labels(x))]
-        labels = selector_text(dict(selector)) if selector else ""
+        labels = format_label_selector(dict(selector)) if selector else ""
         return await self.once(("some", kind, namespace, labels), lambda: self._read(kind, namespace, labels=labels))
 
     async def _index(self, kind: str) -> dict[tuple[str, tuple[str, str] | None], Objects] | None:

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from sloth.assistant.diagnosis.case import Case
-from sloth.assistant.diagnosis.cause import Cause, Evidence, quote
+from sloth.assistant.diagnosis.cause import Cause, Evidence, create_evidence
 from sloth.assistant.diagnosis.released import find_former_volumes
-from sloth.assistant.names import find_nearest
+from sloth.assistant.names import find_similar_name
 from sloth.kube.workloads.view import part
 from sloth.model.change import ApplyManifests, Mend
 
@@ -36,23 +36,23 @@ _NO_ITEM = re.compile(r'volume "([^"]+)".*references non-existent (config|secret
 _MOST_LISTED = 8
 
 
-async def explain_reference(case: Case, message: str, source: str) -> Cause | None:
+async def explain_broken_reference(case: Case, message: str, source: str) -> Cause | None:
     """Return the cause for a message about a missing object or key, or None if the message is about something else."""
-    evidence = quote(source, message)
+    evidence = create_evidence(source, message)
     if found := _MISSING.search(message):
-        return await explain_missing(case, _BY_LOWER[found[1].lower()], found[2] or found[3], evidence)
+        return await explain_missing_object(case, _BY_LOWER[found[1].lower()], found[2] or found[3], evidence)
     if found := _NO_KEY.search(message):
-        return await _explain_key(case, found["kind"], found["name"], found["key"], evidence)
+        return await _explain_missing_key(case, found["kind"], found["name"], found["key"], evidence)
     if found := _NO_ITEM.search(message):
         kind = "ConfigMap" if found[2] == "config" else "Secret"
         volume = [each for each in case.spec.get("volumes") or () if each["name"] == found[1]]
         for holder, key in _find_references(volume, kind):
             if any(each["key"] == found[3] for each in holder.get("items") or ()):
-                return await _explain_key(case, kind, holder[key], found[3], evidence)
+                return await _explain_missing_key(case, kind, holder[key], found[3], evidence)
     return None
 
 
-async def explain_missing(case: Case, kind: str, name: str, evidence: Sequence[Evidence]) -> Cause:
+async def explain_missing_object(case: Case, kind: str, name: str, evidence: Sequence[Evidence]) -> Cause:
     resource, code, _ = _KINDS[kind]
     existing = await case.reader.list_names(resource, case.namespace) or []
     if name in existing:
@@ -63,12 +63,15 @@ async def explain_missing(case: Case, kind: str, name: str, evidence: Sequence[E
         names = ", ".join(volume["metadata"]["name"] for volume in former)
         advice = "Create the PVC again with that volume as its spec.volumeName, and ask again."
         return case.conclude(code, f"{summary}; its data is on the released volume {names}", evidence, advice=advice)
-    used = list_referenced(case.spec, kind) if kind == "PersistentVolumeClaim" else set()
-    if near := find_nearest(name, set(existing) - used):
+    used = list_referenced_names(case.spec, kind) if kind == "PersistentVolumeClaim" else set()
+    if near := find_similar_name(name, set(existing) - used):
         guess = f"Let {case.label} use the {kind} {near}, which has a similar name"
         guess += ", unless another workload keeps its data there" if kind == "PersistentVolumeClaim" else ""
         namespaces = await case.reader.find_namespaces(resource, name)
-        evidence = (*evidence, *quote("status", *(f"the namespace {each} has one of this name" for each in namespaces[:3])))
+        evidence = (
+            *evidence,
+            *create_evidence("status", *(f"the namespace {each} has one of this name" for each in namespaces[:3])),
+        )
         return case.conclude(code, summary, evidence, guess=guess, advice=f"Create the {kind} {name}, or correct the name.")
     if kind == "ServiceAccount":
         account = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": case.namespace}}
@@ -79,23 +82,23 @@ async def explain_missing(case: Case, kind: str, name: str, evidence: Sequence[E
         return case.conclude(
             code, summary, evidence, advice=f"A pod can use only those of its own namespace: create {name} there."
         )
-    others = quote("status", f"{resource} that exist: {', '.join(existing[:_MOST_LISTED])}" if existing else "")
+    others = create_evidence("status", f"{resource} that exist: {', '.join(existing[:_MOST_LISTED])}" if existing else "")
     return case.conclude(code, summary, (*evidence, *others), advice=f"Create the {kind} {name}, or correct the name.")
 
 
-async def _explain_key(case: Case, kind: str, name: str, key: str, evidence: Sequence[Evidence]) -> Cause:
+async def _explain_missing_key(case: Case, kind: str, name: str, key: str, evidence: Sequence[Evidence]) -> Cause:
     item = await case.reader.get(_KINDS[kind][0], case.namespace, name) or {}
     keys = [*part(item, "data"), *part(item, "binaryData")]
     summary = f"it needs the key {key}, which the {kind} {name} lacks"
     if key in keys:
         return case.conclude("missing-key", f"the key {key} of the {kind} {name} was missing and exists now", weight="passing")
-    evidence = (*evidence, *quote("status", f"its keys: {', '.join(keys[:_MOST_LISTED])}" if keys else ""))
-    near = find_nearest(key, keys)
+    evidence = (*evidence, *create_evidence("status", f"its keys: {', '.join(keys[:_MOST_LISTED])}" if keys else ""))
+    near = find_similar_name(key, keys)
     guess = f"Let {case.label} use the key {near} of {name}" if near else ""
     return case.conclude("missing-key", summary, evidence, guess=guess, advice=f"Add the key to the {kind}, or correct the name.")
 
 
-def list_referenced(spec: Any, kind: str) -> set[str]:
+def list_referenced_names(spec: Any, kind: str) -> set[str]:
     """Return the names of the objects of this kind that a pod's spec uses."""
     return {holder[key] for holder, key in _find_references(spec, kind)}
 

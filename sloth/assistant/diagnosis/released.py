@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.assistant.diagnosis.case import conclude, mend_object
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.case import build_cause, build_patch_fix
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.view import part, text
 
 
@@ -25,7 +25,7 @@ def find_former_volumes(volumes: Sequence[Object], namespace: str, name: str, ui
     return found
 
 
-def explain_released(claim: Object, volumes: Sequence[Object]) -> Cause | None:
+def explain_released_volume(claim: Object, volumes: Sequence[Object]) -> Cause | None:
     """Return the cause for a pending PVC whose data is on a released volume, or None if there is no such volume."""
     meta = claim["metadata"]
     former = find_former_volumes(volumes, meta["namespace"], meta["name"], meta["uid"])
@@ -37,20 +37,20 @@ def explain_released(claim: Object, volumes: Sequence[Object]) -> Cause | None:
         return None
     names = ", ".join(volume["metadata"]["name"] for volume in candidates)
     summary = f"the data of an earlier PVC is on {names}, which is released and still reserved for that PVC"
-    evidence = quote("status", *map(describe_volume, candidates))
+    evidence = create_evidence("status", *map(describe_volume, candidates))
     volume = candidates[0]
     if len(candidates) > 1:
         advice = "Find out which volume has the right data, and remove spec.claimRef.uid from that one."
     elif volume not in former:
         advice = "That PVC had another name. If the data is meant for this one, remove spec.claimRef from the volume."
     else:
-        advice = _find_obstacle(claim, volume)
+        advice = _find_binding_obstacle(claim, volume)
     if advice:
-        return conclude(claim, "volume-released", summary, evidence, advice=advice)
+        return build_cause(claim, "volume-released", summary, evidence, advice=advice)
     # The claim's name stays in the reference, so that no other claim can take the volume.
     patch = {"spec": {"claimRef": {"uid": None, "resourceVersion": None}}}
-    fix = mend_object(volume, f"Bind the volume {names}, with its data, to the PVC {meta['name']}", patch)
-    return conclude(claim, "volume-released", summary, evidence, fix=fix)
+    fix = build_patch_fix(volume, f"Bind the volume {names}, with its data, to the PVC {meta['name']}", patch)
+    return build_cause(claim, "volume-released", summary, evidence, fix=fix)
 
 
 def describe_volume(volume: Object) -> str:
@@ -59,7 +59,7 @@ def describe_volume(volume: Object) -> str:
     return f"{volume['metadata']['name']}: {', '.join(facts)}, class {spec.get('storageClassName') or 'none'}"
 
 
-def _find_obstacle(claim: Object, volume: Object) -> str:
+def _find_binding_obstacle(claim: Object, volume: Object) -> str:
     """Return advice on what to do first if the PVC cannot be bound to the volume unchanged, or else ""."""
     asked = claim["spec"]
     offered = volume["spec"]
@@ -67,7 +67,7 @@ def _find_obstacle(claim: Object, volume: Object) -> str:
         return "The volume is about to be deleted. If you need its data, set its reclaim policy to Retain now."
     fits = {
         "class": text(asked, "storageClassName") == text(offered, "storageClassName"),
-        "size": quantity(asked["resources"]["requests"]["storage"]) <= quantity(offered["capacity"]["storage"]),
+        "size": parse_quantity(asked["resources"]["requests"]["storage"]) <= parse_quantity(offered["capacity"]["storage"]),
         "access modes": set(asked["accessModes"]) <= set(offered["accessModes"]),
         "volume mode": asked.get("volumeMode") == offered.get("volumeMode"),
     }

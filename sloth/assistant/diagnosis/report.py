@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from sloth.assistant.diagnosis.applications import apply_verdicts, list_well_parts
-from sloth.assistant.diagnosis.basis import describe_basis, find_reservation
+from sloth.assistant.diagnosis.applications import apply_verdicts, list_healthy_parts
+from sloth.assistant.diagnosis.basis import describe_healthy_evidence, find_health_doubt
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.certainty import GOES_ON, MAY_BE_HARMLESS, MAY_BE_MEANT, REPLACED, SYMPTOM, settle
+from sloth.assistant.diagnosis.certainty import GOES_ON, MAY_BE_HARMLESS, MAY_BE_MEANT, REPLACED, SYMPTOM, demote_uncertain_fix
 from sloth.assistant.diagnosis.facts import Facts
 from sloth.assistant.diagnosis.headline import describe_subject
 from sloth.assistant.diagnosis.reader import Ages, Reader
@@ -62,7 +62,9 @@ class Report:
 
 async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> Report:
     state = await describe_subject(reader)
-    causes = _put_causes_first([settle(each) for each in _join_counts(_choose_causes(reader, found))])
+    causes = _sort_causes_before_symptoms(
+        [demote_uncertain_fix(each) for each in _merge_log_failures(_choose_causes(reader, found))]
+    )
     complaint = reader.complaint
     is_routine = not complaint.names_symptom if reader.surveyed else not complaint.reports_trouble
     causes = apply_verdicts(causes, reader.verdicts, is_routine=is_routine)
@@ -71,21 +73,21 @@ async def build_report(reader: Reader, found: Sequence[Cause], facts: Facts) -> 
     weight = "choice" if reader.surveyed else "passing"
     shown = {(each.code, each.subject) for each in causes}
     noted = [x for x in found if x.weight == weight and (x.code, x.subject) not in shown and x.code not in _UNREMARKABLE]
-    if complaint.text and is_routine and all(_is_usual(reader, cause) for cause in causes):
+    if complaint.text and is_routine and all(_is_commonly_harmless(reader, cause) for cause in causes):
         causes, noted = [], [*causes, *noted]
     notes = [f"{each.subject}: {each.summary}." for each in noted if each.doubt not in _ONLY_LOGGED]
-    only_warns = any(each.code == "log-warnings" and each.subject not in list_well_parts(reader.verdicts) for each in noted)
-    reservation = "" if causes else await find_reservation(reader, facts, only_warns=only_warns)
+    only_warns = any(each.code == "log-warnings" and each.subject not in list_healthy_parts(reader.verdicts) for each in noted)
+    reservation = "" if causes else await find_health_doubt(reader, facts, only_warns=only_warns)
     if reader.unread:
         reader.gaps.append(f"these could not be read, so a cause may be missing: {', '.join(sorted(reader.unread))}")
     gaps = sorted({*reader.gaps, *reader.trusted_ports})
     if reader.trusted_ports and not causes:
         state = ", ".join(filter(None, (state, "listening ports not checked")))
     unknown_words = ["failures that a log reports in unknown words"] if reader.logs_read else []
-    verdict = _decide(reader, causes, reservation)
+    verdict = _decide_verdict(reader, causes, reservation)
     return Report(
         verdict=verdict,
-        basis=await describe_basis(reader, facts) if verdict == "healthy" else "",
+        basis=await describe_healthy_evidence(reader, facts) if verdict == "healthy" else "",
         reservation=reservation,
         causes=causes,
         facts=facts,
@@ -122,7 +124,7 @@ def _choose_causes(reader: Reader, found: Sequence[Cause]) -> list[Cause]:
     return causes
 
 
-def _join_counts(causes: Sequence[Cause]) -> list[Cause]:
+def _merge_log_failures(causes: Sequence[Cause]) -> list[Cause]:
     """Replace a counted log failure with the cause that explains it, and mark no error of a failing workload as harmless."""
     joined = list(causes)
     for counted in causes:
@@ -144,13 +146,13 @@ def _hurts_only_callers(cause: Cause, other: Cause) -> bool:
     return cause.code == "listens-on-loopback" and other.code in _COUNTED and cause.subject == other.subject
 
 
-def _is_usual(reader: Reader, cause: Cause) -> bool:
+def _is_commonly_harmless(reader: Reader, cause: Cause) -> bool:
     if cause.weight == "suspicion" and cause.doubt in _ONLY_LOGGED:
         return not reader.complaint.reports_trouble
     return cause.weight == "suspicion" and (cause.code in _USUAL or cause.doubt == REPLACED)
 
 
-def _put_causes_first(causes: Sequence[Cause]) -> list[Cause]:
+def _sort_causes_before_symptoms(causes: Sequence[Cause]) -> list[Cause]:
     """Move each cause above the first symptom that it may explain."""
     ordered: list[Cause] = []
     for cause in causes:
@@ -179,14 +181,14 @@ def _is_symptom(cause: Cause) -> bool:
     )
 
 
-def _decide(reader: Reader, causes: Sequence[Cause], reservation: str) -> Verdict:
+def _decide_verdict(reader: Reader, causes: Sequence[Cause], reservation: str) -> Verdict:
     if causes:
         return "possible" if all(each.doubt for each in causes) else "proved"
     has_looked = reader.examined or reader.checked or reader.surveyed
-    return "healthy" if not reservation and has_looked and not reader.gaps and _can_vouch(reader) else "unknown"
+    return "healthy" if not reservation and has_looked and not reader.gaps and _can_confirm_health(reader) else "unknown"
 
 
-def _can_vouch(reader: Reader) -> bool:
+def _can_confirm_health(reader: Reader) -> bool:
     """Return whether finding no cause proves health. For a problem that no status shows, it only means the checks fall short."""
     item, complaint = reader.subject, reader.complaint
     if complaint.names_symptom:

@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from sloth.assistant.diagnosis.cause import Evidence, quote
-from sloth.assistant.diagnosis.ports import find_listening
+from sloth.assistant.diagnosis.cause import Evidence, create_evidence
+from sloth.assistant.diagnosis.ports import find_logged_listen_ports
 from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.probing.outcome import ProbeTimeout
 from sloth.assistant.probing.pods import Socket
@@ -18,7 +18,7 @@ _LOOPBACK = re.compile(r"127\.0\.0\.1|localhost|::1\b")
 
 
 @dataclass(frozen=True)
-class Listening:
+class ListeningPorts:
     """The ports on which a pod listens. `loopback` maps the ports that only the pod itself can reach to their addresses.
 
     `probed` is true if the kernel listed the ports.
@@ -30,9 +30,9 @@ class Listening:
     probed: bool = False
 
 
-async def find_sockets(
+async def find_listening_ports(
     reader: Reader, pod: Map, log: Sequence[str], *, may_probe: bool = True, optional: bool = False
-) -> Listening:
+) -> ListeningPorts:
     """Return the pod's listening ports, from a probe or else from `log`.
 
     A survey never runs a probe, because that would start a program in pods that the user has not asked about.
@@ -43,13 +43,13 @@ async def find_sockets(
     if sockets:
         outside = {each.port for each in sockets if not each.address.is_loopback}
         loopback = {each.port: str(each.address) for each in sockets if each.port not in outside}
-        evidence = quote("probe", f"it listens on {', '.join(map(str, sockets))}")
-        return Listening(sorted({each.port for each in sockets}), loopback, evidence, probed=True)
-    said = find_listening(log)
+        evidence = create_evidence("probe", f"it listens on {', '.join(map(str, sockets))}")
+        return ListeningPorts(sorted({each.port for each in sockets}), loopback, evidence, probed=True)
+    said = find_logged_listen_ports(log)
     # Flask names each of its addresses in a line of its own.
-    outside = set(find_listening([line for line in log if not _LOOPBACK.search(line)]))
+    outside = set(find_logged_listen_ports([line for line in log if not _LOOPBACK.search(line)]))
     loopback = {port: found[0] for port, line in said.items() if port not in outside and (found := _LOOPBACK.search(line))}
-    return Listening(list(said), loopback, quote("log", *list(said.values())[:5]))
+    return ListeningPorts(list(said), loopback, create_evidence("log", *list(said.values())[:5]))
 
 
 async def _probe_ports(reader: Reader, pod: Map, *, optional: bool) -> list[Socket]:

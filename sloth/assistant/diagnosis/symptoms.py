@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import is_sick, judge, judge_container, list_statuses
+from sloth.kube.workloads.verdict import evaluate_container, is_sick, list_container_statuses, summarize_state
 from sloth.kube.workloads.view import Map, part, parts, text
 
 Branch = Literal["gate", "scheduling", "eviction", "image", "crash", "start", "probe", "mount", "sandbox", "failure", "refusal"]
@@ -40,7 +40,7 @@ class Symptom:
 
 def find_workload_symptoms(item: Object, events: Sequence[Object]) -> list[Symptom]:
     """Return the symptoms of a workload that its pods do not show. `events` are the workload's events, newest first."""
-    found = conditions(item)
+    found = index_conditions(item)
     failure = found.get("ReplicaFailure", {})
     refusal = text(failure, "message") if failure.get("status") == "True" else ""
     if item["kind"] != "Deployment" and events and events[0].get("reason") == "FailedCreate":  # these have no such condition
@@ -51,11 +51,11 @@ def find_workload_symptoms(item: Object, events: Sequence[Object]) -> list[Sympt
     return [Symptom("failure", "It has given up", text(failed, "message"))] if failed.get("status") == "True" else []
 
 
-def group_alike(pods: Sequence[Object]) -> list[list[Object]]:
+def group_similar_sick_pods(pods: Sequence[Object]) -> list[list[Object]]:
     """Group the unhealthy pods by state and images, worst first. One pod of each group is then examined."""
     groups: dict[tuple[str, ...], list[Object]] = {}
     for pod in pods:
-        tone, words = judge(pod)
+        tone, words = summarize_state(pod)
         if is_sick(tone) and not pod["metadata"].get("deletionTimestamp"):
             groups.setdefault((tone, words, *(text(each, "image") for each in pod["spec"]["containers"])), []).append(pod)
     return [groups[key] for key in sorted(groups)]
@@ -63,7 +63,7 @@ def group_alike(pods: Sequence[Object]) -> list[list[Object]]:
 
 def find_pod_symptoms(pod: Object, events: Sequence[Object]) -> list[Symptom]:
     """Return the symptoms that keep a pod from being ready. `events` are the pod's events, newest first."""
-    status, scheduled = part(pod, "status"), conditions(pod).get("PodScheduled", {})
+    status, scheduled = part(pod, "status"), index_conditions(pod).get("PodScheduled", {})
     if scheduled.get("status") == "False":
         if scheduled.get("reason") == "SchedulingGated":
             return [Symptom("gate", "A scheduling gate holds the pod", text(scheduled, "message"))]
@@ -71,7 +71,7 @@ def find_pod_symptoms(pod: Object, events: Sequence[Object]) -> list[Symptom]:
     if status.get("reason") == "Evicted":
         return [Symptom("eviction", "Its node evicted the pod", text(status, "message"))]
     warnings = [each for each in events if each.get("type") == "Warning"]
-    if symptoms := [found for each in list_statuses(pod) if (found := _examine_container(pod, each, warnings))]:
+    if symptoms := [found for each in list_container_statuses(pod) if (found := _find_container_symptom(pod, each, warnings))]:
         return symptoms
     known = next((each for each in warnings if each.get("reason") in _BY_EVENT), None)
     if known and (known["reason"] != "FailedScheduling" or not pod["spec"].get("nodeName")):
@@ -84,20 +84,20 @@ def list_containers(spec: Map) -> list[Map]:
     return [*parts(spec, "initContainers"), *parts(spec, "containers")]
 
 
-def find_named(items: Sequence[Map], name: str) -> Map:
+def find_by_name(items: Sequence[Map], name: str) -> Map:
     return next((each for each in items if each.get("name") == name), {})
 
 
-def _examine_container(pod: Object, container: Map, warnings: Sequence[Object]) -> Symptom | None:
+def _find_container_symptom(pod: Object, container: Map, warnings: Sequence[Object]) -> Symptom | None:
     name, state = text(container, "name"), part(container, "state")
     waiting, ended = part(state, "waiting"), part(state, "terminated")
-    own = [text(each, "message") for each in warnings if is_about(each, name)]
+    own = [text(each, "message") for each in warnings if is_about_container(each, name)]
     reason = text(waiting, "reason")
-    code = judge_container(container).code
+    code = evaluate_container(container).code
     if code == "image-pull":
-        image = text(find_named(list_containers(pod["spec"]), name) or container, "image")
+        image = text(find_by_name(list_containers(pod["spec"]), name) or container, "image")
         pulls = [message for message in own if not _names_other_image(message, image)]
-        detail = _find(pulls, "Failed to pull") or text(waiting, "message")
+        detail = _find_by_prefix(pulls, "Failed to pull") or text(waiting, "message")
         return Symptom("image", f"The image {image} cannot be pulled", detail, name)
     if code == "crash":
         last = ended or part(part(container, "lastState"), "terminated")
@@ -107,7 +107,7 @@ def _examine_container(pod: Object, container: Map, warnings: Sequence[Object]) 
     if code == "cannot-start":
         return Symptom("start", f"Container {name} cannot start: {reason}", text(waiting, "message"), name)
     if "running" in state and not container.get("ready"):
-        probe = _find(own, "Readiness probe", "Startup probe", "Liveness probe")
+        probe = _find_by_prefix(own, "Readiness probe", "Startup probe", "Liveness probe")
         if probe:
             return Symptom("probe", f"The {probe.split()[0].lower()} probe of container {name} fails", probe, name)
     return None
@@ -119,13 +119,13 @@ def _names_other_image(message: str, image: str) -> bool:
     return named not in ("", image, f"{image}:latest")
 
 
-def is_about(event: Object, container: str) -> bool:
+def is_about_container(event: Object, container: str) -> bool:
     """Whether an event of a pod concerns this container, or the whole pod."""
     path = text(part(event, "involvedObject"), "fieldPath")  # spec.containers{app}
     return not path or path.endswith(f"{{{container}}}")
 
 
-def _find(messages: Sequence[str], *beginnings: str) -> str:
+def _find_by_prefix(messages: Sequence[str], *beginnings: str) -> str:
     return next((each for each in messages if each.startswith(beginnings)), "")
 
 

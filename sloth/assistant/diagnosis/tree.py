@@ -12,22 +12,22 @@ from dataclasses import replace
 from sloth.assistant.diagnosis import gateways, nodes, scaling, workloads
 from sloth.assistant.diagnosis.access import examine_account, examine_binding
 from sloth.assistant.diagnosis.admission import examine_webhooks
-from sloth.assistant.diagnosis.case import CONTROL_PLANE, DNS, DNS_LOGS, KUBELET, MACHINES, NETWORK, refer
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.case import CONTROL_PLANE, DNS, DNS_LOGS, KUBELET, MACHINES, NETWORK, to_target
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.assistant.diagnosis.facts import Facts, gather_facts
-from sloth.assistant.diagnosis.failures import survey_failures
+from sloth.assistant.diagnosis.failures import survey_log_failures
 from sloth.assistant.diagnosis.ingresses import examine_ingress
-from sloth.assistant.diagnosis.objects import agree_with_judge, examine_conditions, examine_deletion
+from sloth.assistant.diagnosis.objects import align_with_health_status, examine_conditions, examine_deletion
 from sloth.assistant.diagnosis.pods import examine_pods
-from sloth.assistant.diagnosis.questions import Start, start_at, start_everywhere
+from sloth.assistant.diagnosis.questions import Start, start_at_target, start_survey
 from sloth.assistant.diagnosis.reader import Reader, gather_lists
 from sloth.assistant.diagnosis.report import Report, build_report
-from sloth.assistant.diagnosis.running import look_closely
+from sloth.assistant.diagnosis.running import inspect_running_pods
 from sloth.assistant.diagnosis.services import examine_service
 from sloth.assistant.diagnosis.storage import examine_claim
-from sloth.assistant.diagnosis.traffic import examine_policy
+from sloth.assistant.diagnosis.traffic import examine_network_policy
 from sloth.assistant.names import Target
-from sloth.assistant.waiting import name_step
+from sloth.assistant.waiting import label_progress_step
 from sloth.errors import SlothError
 from sloth.fleet.foreign_hints import choose_hint
 from sloth.fleet.scope import Scope
@@ -42,10 +42,10 @@ _RULES: dict[str, Callable[[Reader, Object], Awaitable[list[Cause]]]] = {
     "ingresses.networking.k8s.io": examine_ingress,
     "jobs.batch": workloads.examine_job,
     "mutatingwebhookconfigurations.admissionregistration.k8s.io": examine_webhooks,
-    "networkpolicies.networking.k8s.io": examine_policy,
+    "networkpolicies.networking.k8s.io": examine_network_policy,
     "nodes": nodes.examine_node,
     "persistentvolumeclaims": examine_claim,
-    "poddisruptionbudgets.policy": scaling.examine_budget,
+    "poddisruptionbudgets.policy": scaling.examine_disruption_budget,
     "pods": lambda reader, pod: examine_pods(reader, [pod]),
     "replicasets.apps": workloads.examine_workload,
     "replicationcontrollers": workloads.examine_workload,
@@ -56,14 +56,14 @@ _RULES: dict[str, Callable[[Reader, Object], Awaitable[list[Cause]]]] = {
     "validatingwebhookconfigurations.admissionregistration.k8s.io": examine_webhooks,
 }
 _WEIGHTS = ("fault", "choice", "suspicion", "passing")
-_DEEPEST, _MOST_EFFECTS = 7, 3
+_MAX_DEPTH, _MOST_EFFECTS = 7, 3
 # Worth knowing, and no reason why a pod or a node fails today.
-_HARMLESS_YET = ("certificate-expiring", "etcd-full", "etcd-learner", "volume-lost")
+_NOT_YET_HARMFUL_CODES = ("certificate-expiring", "etcd-full", "etcd-learner", "volume-lost")
 
 
 async def diagnose(scope: Scope, target: Target | None) -> list[Cause]:
     """Return the root causes for `target`, or for the whole cluster if `target` is None. Raises SlothError."""
-    return (await investigate(scope, lambda reader: start_at(reader, target) if target else start_everywhere(reader))).causes
+    return (await investigate(scope, lambda reader: start_at_target(reader, target) if target else start_survey(reader))).causes
 
 
 async def investigate(scope: Scope, start: Callable[[Reader], Awaitable[Start]], complaint: str = "") -> Report:
@@ -71,33 +71,38 @@ async def investigate(scope: Scope, start: Callable[[Reader], Awaitable[Start]],
 
     `start` selects the first objects to examine, and `complaint` is the user's question. Raises SlothError.
     """
-    with name_step("Reading objects, events and logs"):
-        return await investigate_with(Reader(scope, complaint), start)
+    with label_progress_step("Reading objects, events and logs"):
+        return await investigate_with_reader(Reader(scope, complaint), start)
 
 
-async def investigate_with(reader: Reader, start: Callable[[Reader], Awaitable[Start]]) -> Report:
+async def investigate_with_reader(reader: Reader, start: Callable[[Reader], Awaitable[Start]]) -> Report:
     """Run a diagnosis with `reader`, then close the reader's open requests. Raises SlothError."""
     async with aclosing(reader):
         if outage := await reader.check_api():
-            return await _report_outage(reader, outage)
+            return await _report_api_outage(reader, outage)
         first = await start(reader)
         found = await gather_lists([
-            *(_trace(reader, item, ()) for item in first.objects),
-            *(_trace(reader, lead, ()) for lead in first.leads),
-            *(_follow(reader, cause, ()) for cause in first.causes),
+            *(_trace_root_causes(reader, item, ()) for item in first.objects),
+            *(_trace_root_causes(reader, lead, ()) for lead in first.leads),
+            *(_follow_leads(reader, cause, ()) for cause in first.causes),
         ])  # fmt: skip
         facts = await gather_facts(reader)
         if reader.surveyed:
-            found += await survey_failures(reader)
+            found += await survey_log_failures(reader)
         # A routine look reads most logs only now. They fail before Kubernetes misses a node.
-        found += await gather_lists(_trace(reader, replace(KUBELET, name=node), ()) for node in sorted(reader.silent_kubelets))
-        return await build_report(reader, _merge(found), facts)
+        found += await gather_lists(
+            _trace_root_causes(reader, replace(KUBELET, name=node), ()) for node in sorted(reader.silent_kubelets)
+        )
+        return await build_report(reader, _merge_duplicate_causes(found), facts)
 
 
-async def _report_outage(reader: Reader, outage: SlothError) -> Report:
+async def _report_api_outage(reader: Reader, outage: SlothError) -> Report:
     causes = await reader.read_machines(api=False)
     if all(_is_harmless(each) or each.weight != "fault" for each in causes):
-        evidence, advice = quote("status", outage.summary, outage.detail), f"Next: {choose_hint(outage, reader.scope.cluster)}"
+        evidence, advice = (
+            create_evidence("status", outage.summary, outage.detail),
+            f"Next: {choose_hint(outage, reader.scope.cluster)}",
+        )
         causes.insert(
             0,
             Cause(code="api-down", subject="API server", summary="it cannot be used from here", evidence=evidence, advice=advice),
@@ -108,18 +113,18 @@ async def _report_outage(reader: Reader, outage: SlothError) -> Report:
 
 def _is_harmless(cause: Cause) -> bool:
     """Return whether the cause breaks no pod or node. Only `sloth health` findings that are not about machines have an area."""
-    return cause.code in _HARMLESS_YET or cause.area not in ("", "pods", "addons")
+    return cause.code in _NOT_YET_HARMFUL_CODES or cause.area not in ("", "pods", "addons")
 
 
-async def _trace(reader: Reader, start: Object | Target, trail: tuple[Target, ...]) -> list[Cause]:
-    target = start if isinstance(start, Target) else refer(start)
-    if target in trail or len(trail) > _DEEPEST:
+async def _trace_root_causes(reader: Reader, start: Object | Target, trail: tuple[Target, ...]) -> list[Cause]:
+    target = start if isinstance(start, Target) else to_target(start)
+    if target in trail or len(trail) > _MAX_DEPTH:
         return []
-    causes = await reader.once(target, lambda: examine(reader, target, None if isinstance(start, Target) else start))
-    return [found for cause in causes for found in await _follow(reader, cause, (*trail, target))]
+    causes = await reader.once(target, lambda: examine_target(reader, target, None if isinstance(start, Target) else start))
+    return [found for cause in causes for found in await _follow_leads(reader, cause, (*trail, target))]
 
 
-async def examine(reader: Reader, target: Target, item: Object | None) -> list[Cause]:
+async def examine_target(reader: Reader, target: Target, item: Object | None) -> list[Cause]:
     """Apply the rule for one object or lead, without following further leads."""
     if target.kind == MACHINES.kind:
         return await reader.read_machines(target.name)
@@ -134,37 +139,37 @@ async def examine(reader: Reader, target: Target, item: Object | None) -> list[C
     item = item or await reader.get(target.kind, target.namespace, target.name)
     if item is None:
         return []
-    reader.examined[refer(item)] = item
-    return [*await _apply_rules(reader, item), *await _look_further(reader, item)]
+    reader.examined[to_target(item)] = item
+    return [*await _apply_rules(reader, item), *await _find_hidden_faults(reader, item)]
 
 
-async def _look_further(reader: Reader, item: Object) -> list[Cause]:
+async def _find_hidden_faults(reader: Reader, item: Object) -> list[Cause]:
     """Find faults that the object's status does not show."""
-    target = refer(item)
+    target = to_target(item)
     if not reader.is_thorough or not reader.concerns(target):
         return []
     if target.kind.endswith(gateways.GROUP):
         return await gateways.check_references(reader, item)
-    return await look_closely(reader, item) if target.kind in workloads.WITH_PODS else []
+    return await inspect_running_pods(reader, item) if target.kind in workloads.KINDS_WITH_PODS else []
 
 
 async def _apply_rules(reader: Reader, item: Object) -> list[Cause]:
-    kind = refer(item).kind
+    kind = to_target(item).kind
     if item["metadata"].get("deletionTimestamp") and kind != "pods":
-        return agree_with_judge(reader, item, await examine_deletion(reader, item))
-    return agree_with_judge(reader, item, await _RULES.get(kind, examine_conditions)(reader, item))
+        return align_with_health_status(reader, item, await examine_deletion(reader, item))
+    return align_with_health_status(reader, item, await _RULES.get(kind, examine_conditions)(reader, item))
 
 
-async def _follow(reader: Reader, cause: Cause, trail: tuple[Target, ...]) -> list[Cause]:
+async def _follow_leads(reader: Reader, cause: Cause, trail: tuple[Target, ...]) -> list[Cause]:
     if not cause.leads:
         return [cause]
-    behind = await gather_lists(_trace(reader, lead, trail) for lead in cause.leads)
+    behind = await gather_lists(_trace_root_causes(reader, lead, trail) for lead in cause.leads)
     # A cordon explains only a pod that is not scheduled, and that rule names it itself.
     roots = [x for x in behind if x.weight in ("fault", "choice") and x.code != "node-cordoned" and not _is_harmless(x)]
     suspicions = [replace(x, affects=(*x.affects, cause.subject)) for x in behind if x.weight == "suspicion"]
     if not roots:
         return [replace(cause, leads=()), *suspicions, *(each for each in behind if each.weight == "passing" == cause.weight)]
-    effect = quote("effect", f"{cause.subject}: {cause.summary}") if cause.code not in ("ready", "dns", "way") else ()
+    effect = create_evidence("effect", f"{cause.subject}: {cause.summary}") if cause.code not in ("ready", "dns", "way") else ()
     if cause.code == "depends":  # the fault there is real, but only a setting ties it to the question
         roots = [replace(each, doubt=each.doubt or cause.doubt, weight="suspicion") for each in roots]
     return suspicions + [
@@ -178,7 +183,7 @@ async def _follow(reader: Reader, cause: Cause, trail: tuple[Target, ...]) -> li
     ]
 
 
-def _merge(causes: Iterable[Cause]) -> list[Cause]:
+def _merge_duplicate_causes(causes: Iterable[Cause]) -> list[Cause]:
     """Merge duplicates into one finding per cause, however many objects are affected."""
     merged: dict[tuple[str, str, str], Cause] = {}
     for cause in sorted(causes, key=lambda each: (_WEIGHTS.index(each.weight), bool(each.doubt))):

@@ -6,10 +6,10 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from sloth.assistant.english.grammar import ASKING, GLUE, compile_words
+from sloth.assistant.english.grammar import FILLER_WORDS, QUESTION_WORDS, compile_word_pattern
 from sloth.assistant.english.question_rules import BROKEN
 from sloth.assistant.english.tasks import Task, find_task
-from sloth.assistant.english.words import correct, simplify
+from sloth.assistant.english.words import correct_typo, normalize_sentence
 from sloth.health.applications.verdict import Verdict
 
 # The earlier topic wins: `did the backup fail` is about backups.
@@ -34,7 +34,7 @@ _ROLES = {
     "web": "(?:web ?)?sites?|(?:web ?)?apps?|applications?|homepage|customers?|visitors?",
 }
 _FILLERS = (
-    f"{GLUE}|{ASKING}|it|its|that|when|who|where|last|latest|newest|recent(?:ly)?|previous|next|today|tonight|yesterday|night"
+    f"{FILLER_WORDS}|{QUESTION_WORDS}|it|its|that|when|who|where|last|latest|newest|recent(?:ly)?|previous|next|today|tonight|yesterday|night"
     "|overnight|morning|week|time|ago|still|yet|ever|run|runs|running|ran|succeed(?:ed)?|successful(?:ly)?|finish(?:ed)?|go|went"
     r"|through|out|use[sd]?|using|often|long|old|expires?|valid|safe|prod|production|(?:any|every)thing|new"
 )
@@ -46,7 +46,7 @@ _CLUSTER = "cluster|kubernetes|k8s|kubelet|etcd|nodes?|machines?|namespaces?|con
 
 
 @dataclass(frozen=True)
-class Recognized:
+class ApplicationQuestion:
     """A parsed question about applications.
 
     `applications` are the applications that the text names, directly, by a domain or by the name of one of their `processes`.
@@ -62,28 +62,28 @@ class Recognized:
     task: Task | None
 
 
-def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
+def parse_application_question(text: str, known: Sequence[Verdict]) -> ApplicationQuestion:
     """Take names, topics and roles out of the text, and keep the words that remain."""
-    rest = re.sub(r"https?://([^\s/:]+)\S*", r"\1", simplify(text).lower())
-    rest = " ".join(correct(word, _OFTEN_MISTYPED) for word in rest.split())
+    rest = re.sub(r"https?://([^\s/:]+)\S*", r"\1", normalize_sentence(text).lower())
+    rest = " ".join(correct_typo(word, _OFTEN_MISTYPED) for word in rest.split())
     sentence = rest
 
     def take(pattern: str) -> list[str]:
         nonlocal rest
-        found = [each[0] for each in compile_words(pattern).finditer(rest)]
-        rest = compile_words(pattern).sub("~", rest)
+        found = [each[0] for each in compile_word_pattern(pattern).finditer(rest)]
+        rest = compile_word_pattern(pattern).sub("~", rest)
         return found
 
     named = [app for app in known if take("|".join(map(re.escape, (app.name, f"{app.namespace}/{app.name}", *app.domains))))]
     parts = [(app, process) for app in named or known for process in app.processes if process.role != "web"]
-    parts = [(app, process) for app, process in parts if re.search(_spell(process.about.name, process.name), rest)]
+    parts = [(app, process) for app, process in parts if re.search(_build_name_pattern(process.about.name, process.name), rest)]
     for _, process in parts:
-        take(_spell(process.about.name, process.name))
+        take(_build_name_pattern(process.about.name, process.name))
     topics = [topic for topic, pattern in _TOPICS.items() if take(pattern)]
     roles = {role: words for role, pattern in _ROLES.items() if (words := take(pattern))}
-    is_about_cluster = bool(compile_words(_CLUSTER).search(rest))
+    is_about_cluster = bool(compile_word_pattern(_CLUSTER).search(rest))
     take(_FILLERS)
-    return Recognized(
+    return ApplicationQuestion(
         applications=named or [app for app in known if any(app is owner for owner, _ in parts)],
         processes=[process.about.name for _, process in parts],
         roles=list(roles),
@@ -95,7 +95,7 @@ def recognize(text: str, known: Sequence[Verdict]) -> Recognized:
     )
 
 
-def _spell(workload: str, process: str) -> str:
+def _build_name_pattern(workload: str, process: str) -> str:
     """Return a pattern for the names of a process, such as `emails` for `mail`. `db` is left out: it is every database's role."""
     names = re.escape(workload) if process == "db" else f"{re.escape(workload)}|e?{re.escape(process.removesuffix('s'))}(?:s|er)?"
     return rf"(?<!\S)(?:{names})(?!\S)"

@@ -12,11 +12,11 @@ from difflib import get_close_matches
 from functools import cache, lru_cache
 from typing import Literal
 
-from sloth.assistant.english.words import SPACE, correct, simplify, split_namespace
+from sloth.assistant.english.words import SPACE, correct_typo, normalize_sentence, split_namespace
 
-LONGEST, _MOST_WORDS = 500, 40
-GLUE = "the|my|our|of|for|on|in|please|named|called"
-ASKING = (
+MAX_SENTENCE_LENGTH, _MOST_WORDS = 500, 40
+FILLER_WORDS = "the|my|our|of|for|on|in|please|named|called"
+QUESTION_WORDS = (
     "a|an|any|all|some|me|us|i|we|you|am|is|are|was|were|be|been|being|do|does|did|has|have|had|can|will|would|there|here|what|which"
     "|how|show|list|get|give|display|print|see|view|check|look|at|about|to|from|with|cluster|current|currently|so|much|many|got|this"
 )
@@ -68,29 +68,29 @@ class Request:
     is_corrected: bool = field(default=False, compare=False)  # a word was taken for a typo
 
 
-def understand(text: str, rules: Sequence[Rule]) -> Request | None:
+def parse_sentence(text: str, rules: Sequence[Rule]) -> Request | None:
     """Parse `text` with the first rule that matches all words, correcting typos if needed.
 
     Otherwise use the first rule that leaves some words unmatched.
     """
-    if len(text) > LONGEST or len(text.split()) > _MOST_WORDS:
+    if len(text) > MAX_SENTENCE_LENGTH or len(text.split()) > _MOST_WORDS:
         return None
-    plain = simplify(text)
-    best = _match_all(plain, rules)
+    plain = normalize_sentence(text)
+    best = _match_rules(plain, rules)
     if best and not best.unsure:
         return best
     words = plain.split()
-    corrected = [x if _NEVER_A_NAME.fullmatch(x.lower()) else correct(x, _list_vocabulary(tuple(rules))) for x in words]
+    corrected = [x if _NEVER_A_NAME.fullmatch(x.lower()) else correct_typo(x, _list_vocabulary(tuple(rules))) for x in words]
     singly = [[*words[:at], word, *words[at + 1 :]] for at, word in enumerate(corrected) if word != words[at]]
     for variant in [*singly[:8], corrected] if singly else []:
-        if (request := _match_all(simplify(" ".join(variant)), rules)) and not request.unsure:
+        if (request := _match_rules(normalize_sentence(" ".join(variant)), rules)) and not request.unsure:
             return replace(request, is_corrected=True)
     return best
 
 
-def find_examples(text: str, examples: Iterable[str], most: int = 3) -> list[str]:
+def find_similar_examples(text: str, examples: Iterable[str], most: int = 3) -> list[str]:
     """Return the examples most similar to `text`: those that share the most words with `text`, with rare words counting more."""
-    typed = simplify(text[:LONGEST]).lower().split()
+    typed = normalize_sentence(text[:MAX_SENTENCE_LENGTH]).lower().split()
     known = {each: each.lower().split() for each in examples}
     scores = dict.fromkeys(known, 0.0)
     for word in set(typed):
@@ -100,33 +100,33 @@ def find_examples(text: str, examples: Iterable[str], most: int = 3) -> list[str
     return sorted(scores, key=lambda each: -scores[each])[:most]
 
 
-def _match_all(text: str, rules: Sequence[Rule]) -> Request | None:
+def _match_rules(text: str, rules: Sequence[Rule]) -> Request | None:
     text, namespace = split_namespace(text)
     unsure = None
     for rule in rules:
-        if request := _match(text, namespace, rule):
+        if request := _match_rule(text, namespace, rule):
             if not request.unsure:
                 return request
             unsure = unsure or request
     return unsure
 
 
-def _match(text: str, namespace: str, rule: Rule) -> Request | None:
+def _match_rule(text: str, namespace: str, rule: Rule) -> Request | None:
     values: dict[str, str] = {}
     for pattern in rule.needs:
-        if not (found := compile_words(pattern).search(text)) or not _keep_values(values, found):
+        if not (found := compile_word_pattern(pattern).search(text)) or not _collect_group_values(values, found):
             return None
         text = f"{text[: found.start()]}~{text[found.end() :]}"  # so that no phrase is found across the gap
     for pattern in rule.takes:
-        if not all(_keep_values(values, each) for each in compile_words(pattern).finditer(text)):
+        if not all(_collect_group_values(values, each) for each in compile_word_pattern(pattern).finditer(text)):
             return None
-        text = compile_words(pattern).sub("~", text)
-    text = compile_words(GLUE if rule.changes else f"{GLUE}|{ASKING}").sub("~", text)
+        text = compile_word_pattern(pattern).sub("~", text)
+    text = compile_word_pattern(FILLER_WORDS if rule.changes else f"{FILLER_WORDS}|{QUESTION_WORDS}").sub("~", text)
     left = [word for word in f"{values.pop('name', '')} {text}".lower().split() if word != "~"]
-    return _add_name(Request(rule.intent, "", namespace, values, rule.changes), left, rule)
+    return _add_object_name(Request(rule.intent, "", namespace, values, rule.changes), left, rule)
 
 
-def _add_name(request: Request, left: list[str], rule: Rule) -> Request | None:
+def _add_object_name(request: Request, left: list[str], rule: Rule) -> Request | None:
     """Use the words in `left` as the request's object name. Return None if they cannot be the name that `rule` requires."""
     names = [word for word in left if word not in _PRONOUNS and not _KINDS.fullmatch(word)]
     if names:
@@ -152,7 +152,7 @@ def _add_name(request: Request, left: list[str], rule: Rule) -> Request | None:
     return replace(request, words=words, unsure=is_group or (not is_list and (len(names) > 1 or len(left) > 2)))
 
 
-def _keep_values(values: dict[str, str], found: re.Match[str]) -> bool:
+def _collect_group_values(values: dict[str, str], found: re.Match[str]) -> bool:
     """Store the matched groups in `values`, and return False if a value conflicts with an earlier one.
 
     Digits at the end of a group's name only distinguish alternative wordings.
@@ -168,7 +168,7 @@ def restore_spaces(value: str) -> str:
 
 
 @lru_cache(maxsize=1024)
-def compile_words(pattern: str) -> re.Pattern[str]:
+def compile_word_pattern(pattern: str) -> re.Pattern[str]:
     """Compile a pattern that matches only whole words."""
     return re.compile(rf"(?<!\S)(?:{pattern})(?!\S)", re.IGNORECASE)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import yaml
 
-from sloth.assistant.english.grammar import compile_words
+from sloth.assistant.english.grammar import compile_word_pattern
 from sloth.health.applications.verdict import Verdict
 
 _SHORTHANDS = {
@@ -44,4 +44,4 @@ def read_tasks() -> list[Task]:
 
 def find_task(plain: str) -> Task | None:
     """Return the first task whose words all occur in a simplified sentence."""
-    return next((task for task in read_tasks() if all(compile_words(each).search(plain) for each in task.words)), None)
+    return next((task for task in read_tasks() if all(compile_word_pattern(each).search(plain) for each in task.words)), None)

@@ -47,7 +47,7 @@ _BETWEEN_CLAUSES = re.compile(r"[,;.]? (?:and then|and|then) |[,;.?!] ", re.IGNO
 _EVERYWHERE = re.compile(r" (?:-A|--all-namespaces|everywhere|(?:in|across|from|of) (?:all|every) namespaces?)(?= |$)")
 
 
-def simplify(text: str) -> str:
+def normalize_sentence(text: str) -> str:
     """Normalize a sentence to plain words. Upper case is kept for the names and values of variables."""
     text = unicodedata.normalize("NFKC", text).translate({0x2018: "'", 0x2019: "'", 0x201C: '"', 0x201D: '"', 0xFEFF: None})
     text = re.sub(r"""(?<![^ =])(["'`])(.*?)\1(?![^ ,.?!])""", _join_quoted, " ".join(text.split()))
@@ -75,27 +75,29 @@ def split_namespace(text: str) -> tuple[str, str]:
     return text, "*" if count else ""
 
 
-def list_namespaces(text: str, known: Collection[str]) -> list[str]:
+def list_mentioned_namespaces(text: str, known: Collection[str]) -> list[str]:
     """List the namespaces that a free sentence names. Unless it says `in namespace NAME`, only known names count."""
     sure = [name for found in _NAMESPACE.finditer(text) for name in found.groups()[:3] if name and name not in _ANY_NAMESPACE]
     beside = [name for found in _BESIDE_NAMESPACE.finditer(text) for name in found.groups() if name in known]
     return list(dict.fromkeys([*sure, *beside]))
 
 
-def correct(word: str, vocabulary: Collection[str]) -> str:
+def correct_typo(word: str, vocabulary: Collection[str]) -> str:
     """Return the only known word that is one typo away from `word`, or else `word`. `deleted` is not a typo of `delete`."""
     typed = word.lower()
     if len(typed) < 3 or typed in vocabulary or not typed.isalpha():
         return word
     near = {
-        each for each in vocabulary if each[0] == typed[0] and _is_slip(typed, each) and typed not in (f"{each}d", f"{each}s")
+        each
+        for each in vocabulary
+        if each[0] == typed[0] and _is_one_edit_apart(typed, each) and typed not in (f"{each}d", f"{each}s")
     }
     near = {each for each in near if sorted(each) == sorted(typed)} or near
     near = {each for each in near if f"{each}s" not in near}
     return near.pop() if len(near) == 1 else word
 
 
-def _is_slip(one: str, other: str) -> bool:
+def _is_one_edit_apart(one: str, other: str) -> bool:
     """Return whether two words differ by one added, missing or wrong letter, or by two swapped letters."""
     at = next((at for at, pair in enumerate(zip(one, other, strict=False)) if pair[0] != pair[1]), min(len(one), len(other)))
     one, other = one[at:], other[at:]

@@ -8,7 +8,7 @@ from dataclasses import asdict
 from sloth.analytics.cost import Grouping
 from sloth.assistant.answer import Answer
 from sloth.assistant.insights.anomalies import report_anomalies
-from sloth.assistant.insights.capacity import report_failure, report_fit
+from sloth.assistant.insights.capacity import report_node_failure, report_pod_fit
 from sloth.assistant.insights.cost import report_cost
 from sloth.assistant.insights.evidence import Evidence
 from sloth.assistant.insights.findings import Report, add_plans
@@ -18,35 +18,35 @@ from sloth.assistant.insights.text import format_cost, format_report
 from sloth.assistant.names import Target
 from sloth.fleet.scope import Scope
 
-__all__ = ["anomalies", "cost", "count_fitting", "forecast", "simulate_failure", "suggest"]
+__all__ = ["anomalies", "cost", "count_fitting_pods", "forecast", "simulate_failure", "suggest"]
 
 
 async def forecast(scope: Scope) -> Answer:
     """Predict when disks, memory, pod capacity and etcd will be full. Like the other functions here, it raises SlothError."""
-    return await _answer(scope, "forecast", await report_forecasts(Evidence(scope)))
+    return await _build_answer(scope, "forecast", await report_forecasts(Evidence(scope)))
 
 
 async def anomalies(scope: Scope) -> Answer:
     """Report unusual measurements from the last day, and the changes that preceded them."""
-    return await _answer(scope, "anomalies", await report_anomalies(Evidence(scope)))
+    return await _build_answer(scope, "anomalies", await report_anomalies(Evidence(scope)))
 
 
 async def suggest(scope: Scope) -> Answer:
     """Suggest resource requests, autoscalers and machine sizes based on the usage history."""
-    return await _answer(scope, "suggestions", await report_suggestions(Evidence(scope)))
+    return await _build_answer(scope, "suggestions", await report_suggestions(Evidence(scope)))
 
 
 async def simulate_failure(scope: Scope, nodes: Sequence[str] = (), zone: str = "") -> Answer:
     """Simulate the failure of the given nodes, or of a zone or region. By default, simulate each single node failing."""
-    return await _answer(scope, "failure", await report_failure(Evidence(scope), nodes, zone))
+    return await _build_answer(scope, "failure", await report_node_failure(Evidence(scope), nodes, zone))
 
 
-async def count_fitting(scope: Scope, what: Target | Mapping[str, str]) -> Answer:
+async def count_fitting_pods(scope: Scope, what: Target | Mapping[str, str]) -> Answer:
     """Count how many more pods would fit into the cluster.
 
     `what` is a workload, a pod, or resource requests such as `{"cpu": "500m", "memory": "1Gi"}`.
     """
-    return await _answer(scope, "fit", await report_fit(Evidence(scope), what))
+    return await _build_answer(scope, "fit", await report_pod_fit(Evidence(scope), what))
 
 
 async def cost(scope: Scope, by: Grouping = "namespace") -> Answer:
@@ -55,7 +55,7 @@ async def cost(scope: Scope, by: Grouping = "namespace") -> Answer:
     return Answer(kind="cost", text=format_cost(report), data=asdict(report))
 
 
-async def _answer(scope: Scope, kind: str, report: Report) -> Answer:
+async def _build_answer(scope: Scope, kind: str, report: Report) -> Answer:
     report = await add_plans(scope, report)
     plans = tuple({each.plan.digest: each.plan for each in report.findings if each.plan}.values())
     return Answer(kind=kind, text=format_report(report), data=report.as_data(), plans=plans)

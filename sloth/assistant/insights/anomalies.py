@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import NamedTuple
 
-from sloth.analytics.anomalies import LEAST_DAYS, Anomaly, count_days, find_anomalies
+from sloth.analytics.anomalies import MIN_DAYS, Anomaly, count_sampled_days, find_anomalies
 from sloth.analytics.history import DAY, HOUR, History, Series
 from sloth.assistant.insights.evidence import Evidence
 from sloth.assistant.insights.findings import Chart, Report, Unit
-from sloth.assistant.insights.mends import grow_pool, roll
+from sloth.assistant.insights.mends import build_add_nodes_fix, build_rollout_fix
 from sloth.assistant.insights.text import format_amount
 from sloth.fleet.timeline import Change, read_changes
 from sloth.kube.workloads.owners import Key
@@ -32,7 +32,7 @@ _RECENT = 660  # seconds: two samples
 _SAMPLE, _LASTING = 300, 14 * 60  # seconds; a shorter peak gets no plan
 
 
-class _Found(NamedTuple):
+class _NodeAnomaly(NamedTuple):
     node: str
     key: str
     series: Series
@@ -41,31 +41,35 @@ class _Found(NamedTuple):
 
 async def report_anomalies(evidence: Evidence) -> Report:
     """Report the anomalies of the last 24 hours. Raises SlothError."""
-    past = await evidence.read_past()
-    found = await asyncio.to_thread(lambda: sorted(_search(past.history, evidence.now), key=lambda each: -each.anomaly.end))
+    past = await evidence.read_usage_history()
+    found = await asyncio.to_thread(
+        lambda: sorted(_find_latest_anomalies(past.history, evidence.now), key=lambda each: -each.anomaly.end)
+    )
     report = Report(notes=list(past.notes), sources=list(past.sources))
     changes = await read_changes(evidence.scope) if found else []
     for each in found:
         await _add_finding(report, evidence, each, changes)
     every = [series for node in past.history.nodes.values() for series in node.series.values()]
-    days = max((count_days(each.points, evidence.now) for each in every), default=0)
-    if days < LEAST_DAYS:
-        report.summary = f"Too little history to know what is usual: {days} of {LEAST_DAYS} days."
+    days = max((count_sampled_days(each.points, evidence.now) for each in every), default=0)
+    if days < MIN_DAYS:
+        report.summary = f"Too little history to know what is usual: {days} of {MIN_DAYS} days."
     else:
         report.summary = f"{pluralize(len(found), 'unusual period') if found else 'Nothing unusual'} in the last 24 hours."
     return report
 
 
-def _search(history: History, now: float) -> Iterator[_Found]:
+def _find_latest_anomalies(history: History, now: float) -> Iterator[_NodeAnomaly]:
     """Yield the latest anomaly of each series."""
     for name, node in history.nodes.items():
         for key, series in node.series.items():
             if known := _SERIES.get(key.partition(":")[0]):
                 least = series.total * (0.2 if key == "cpu" else 0.1) or known[2]
-                yield from (_Found(name, key, series, each) for each in list(find_anomalies(series.points, now, least))[-1:])
+                yield from (
+                    _NodeAnomaly(name, key, series, each) for each in list(find_anomalies(series.points, now, least))[-1:]
+                )
 
 
-async def _add_finding(report: Report, evidence: Evidence, found: _Found, changes: Sequence[Change]) -> None:
+async def _add_finding(report: Report, evidence: Evidence, found: _NodeAnomaly, changes: Sequence[Change]) -> None:
     (node, key, series, anomaly), now, snapshot = found, evidence.now, await evidence.read_snapshot()
     kind, _, detail = key.partition(":")
     title, unit, _ = _SERIES[kind]
@@ -78,9 +82,9 @@ async def _add_finding(report: Report, evidence: Evidence, found: _Found, change
     # Only the latest revision can be taken back.
     later = {Key(**vars(x.about)) for x in changes if x.about and x.source == "rollout" and x.at.timestamp() > anomaly.start}
     suspect = next((each for each in rollouts if each in here and each not in later), None)
-    fix, price = (roll("undo", "Roll back", suspect) if suspect else None), ""
+    fix, price = (build_rollout_fix("undo", "Roll back", suspect) if suspect else None), ""
     if not suspect and kind in ("cpu", "memory", "pressure", "pods"):
-        fix, price = grow_pool(await evidence.read_record(), node)
+        fix, price = build_add_nodes_fix(await evidence.read_record(), node)
     lasted = age(max(_SAMPLE, int(anomaly.end - anomaly.start)))
     needs_plan = goes_on and anomaly.end - anomaly.start >= _LASTING
     why_not = "it has just begun, so there is no plan yet" if goes_on else "it is over, so no plan is needed"

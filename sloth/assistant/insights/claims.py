@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from sloth.analytics.history import History, Series, choose_longer
-from sloth.kube.resource import key_of
+from sloth.analytics.history import History, Series, choose_longer_series
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import part, text
 from sloth.model.change import Mend, PatchObject
@@ -16,7 +16,7 @@ from sloth.model.change import Mend, PatchObject
 _GROWTH, _GIB = 1.5, 1 << 30
 
 
-def find_series(claim: Object, history: History) -> Series:
+def find_claim_usage(claim: Object, history: History) -> Series:
     """Return the usage history of a PVC. Samples from all nodes are joined, since a volume moves with its pod.
 
     Without history, the series has no points.
@@ -27,16 +27,16 @@ def find_series(claim: Object, history: History) -> Series:
     noted = Series(sorted(point for piece in pieces for point in piece.points), latest.total)
     # Prometheus knows only the name, which an earlier claim may have had.
     created = when(claim["metadata"].get("creationTimestamp"))
-    scraped = history.claims.get(key_of(claim), Series())
+    scraped = history.claims.get(format_object_key(claim), Series())
     points = [point for point in scraped.points if not created or point[0] >= created.timestamp()]
-    return choose_longer(noted, Series(points, scraped.total))
+    return choose_longer_series(noted, Series(points, scraped.total))
 
 
-def expand_claim(claim: Object, classes: Sequence[Object]) -> tuple[Mend | None, str]:
+def build_expansion_fix(claim: Object, classes: Sequence[Object]) -> tuple[Mend | None, str]:
     """Return a fix that expands the PVC and a note on the consequences, or None and the reason why there is no fix."""
     spec, meta = part(claim, "spec"), claim["metadata"]
-    requested = quantity(part(part(spec, "resources"), "requests").get("storage"))
-    size = quantity(part(part(claim, "status"), "capacity").get("storage")) or requested
+    requested = parse_quantity(part(part(spec, "resources"), "requests").get("storage"))
+    size = parse_quantity(part(part(claim, "status"), "capacity").get("storage")) or requested
     if requested > size:
         return None, "a larger size is requested already, and the volume has not grown yet"
     expanding = {item["metadata"]["name"] for item in classes if item.get("allowVolumeExpansion")}
@@ -46,5 +46,5 @@ def expand_claim(claim: Object, classes: Sequence[Object]) -> tuple[Mend | None,
     patch = {"spec": {"resources": {"requests": {"storage": wanted}}}}
     change = PatchObject(kind="persistentvolumeclaims", name=meta["name"], namespace=meta["namespace"], patch=patch)
     return Mend(
-        title=f"Expand {key_of(claim)} to {wanted}", changes=(change,)
+        title=f"Expand {format_object_key(claim)} to {wanted}", changes=(change,)
     ), "an expanded volume costs more, and cannot shrink"

@@ -35,7 +35,7 @@ class Chart:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Outlook:
+class SeriesForecast:
     """The forecast for one series. `what` is `disk`, `inodes`, `memory`, `pods`, `etcd` or `claim`.
 
     For a PVC, `claim` is NAMESPACE/NAME and `node` is empty. `urgent` means that the resource may be full within a week.
@@ -81,7 +81,7 @@ class Report:
     findings: list[Finding] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     sources: list[str] = field(default_factory=list)
-    outlooks: list[Outlook] = field(default_factory=list)
+    outlooks: list[SeriesForecast] = field(default_factory=list)
     failures: list[Failure] = field(default_factory=list)
     fit: Fit | None = None
 
@@ -99,7 +99,7 @@ class Report:
         return data
 
 
-async def plan_finding(scope: Scope, report: Report, name: str) -> Plan:
+async def plan_fix_for_finding(scope: Scope, report: Report, name: str) -> Plan:
     """Create the plan for the fix of the finding with the ID `name`. Raises SlothError or ManyErrors."""
     if name not in report.mends:
         known = ", ".join(report.mends) or "none"
@@ -114,21 +114,23 @@ async def add_plans(scope: Scope, report: Report, wanted: str = "") -> Report:
     A dry run takes seconds, so at most one of the plans may need a dry run.
     """
     if wanted:
-        plan = await plan_finding(scope, report, wanted)
+        plan = await plan_fix_for_finding(scope, report, wanted)
         report.findings = [replace(each, plan=plan) for each in report.findings if each.id == wanted]
         return report
 
     async def add_plan(finding: Finding) -> Finding:
         try:
-            return replace(finding, plan=await plan_finding(scope, report, finding.id)) if finding.id in chosen else finding
+            return (
+                replace(finding, plan=await plan_fix_for_finding(scope, report, finding.id)) if finding.id in chosen else finding
+            )
         except (SlothError, ManyErrors) as error:
             return replace(finding, no_plan=error.summary if isinstance(error, SlothError) else error.message)
 
-    slow = [name for name, fix in report.mends.items() if any(map(_needs_rehearsal, fix.changes))]
+    slow = [name for name, fix in report.mends.items() if any(map(_needs_dry_run, fix.changes))]
     chosen = [name for name in report.mends if name not in slow[1:]][:_MOST_PLANNED]
     report.findings = list(await asyncio.gather(*map(add_plan, report.findings)))
     return report
 
 
-def _needs_rehearsal(change: object) -> bool:
+def _needs_dry_run(change: object) -> bool:
     return isinstance(change, EditSpec) or (isinstance(change, RunOperation) and change.verb.startswith("nodes-"))

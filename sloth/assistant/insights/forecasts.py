@@ -7,39 +7,48 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from sloth.analytics.forecast import HORIZON, find_daily_peaks, predict_full
+from sloth.analytics.forecast import HORIZON, find_daily_peaks, forecast_time_to_limit
 from sloth.analytics.history import DAY, Series
-from sloth.analytics.limits import ETCD_QUOTA, ETCD_QUOTA_FLAG, MOST_ETCD_QUOTA, find_etcd_quota, find_limit, list_thresholds
+from sloth.analytics.limits import (
+    ETCD_QUOTA,
+    ETCD_QUOTA_FLAG,
+    MAX_ETCD_QUOTA,
+    find_etcd_quota,
+    find_eviction_limit,
+    list_eviction_thresholds,
+)
 from sloth.analytics.snapshot import Snapshot, read_amounts
-from sloth.assistant.insights.claims import expand_claim, find_series
-from sloth.assistant.insights.evidence import Evidence, Past, Recorded
-from sloth.assistant.insights.findings import Chart, Outlook, Report, Unit
-from sloth.assistant.insights.mends import grow_pool, roll
-from sloth.assistant.insights.text import format_amount, format_when, name_series
+from sloth.assistant.insights.claims import build_expansion_fix, find_claim_usage
+from sloth.assistant.insights.evidence import Evidence, RecordedCluster, UsageHistory
+from sloth.assistant.insights.findings import Chart, Report, SeriesForecast, Unit
+from sloth.assistant.insights.mends import build_add_nodes_fix, build_rollout_fix
+from sloth.assistant.insights.text import format_amount, format_series_name, format_time_until_full
 from sloth.kube import EVERYWHERE
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.owners import WORKLOADS, Key, name_subject
+from sloth.kube.workloads.owners import WORKLOADS, Key, format_key
 from sloth.kube.workloads.view import part, text
 from sloth.model.change import EditSpec, Mend
-from sloth.model.words import name_some, pluralize
+from sloth.model.words import format_short_list, pluralize
 
 _UNITS: dict[str, Unit] = {"disk": "bytes", "inodes": "count", "memory": "bytes", "pods": "count", "etcd": "bytes"}
-_URGENT = 7  # days
+_URGENT_DAYS = 7  # days
 
 
 async def report_forecasts(evidence: Evidence) -> Report:
     """Report when disks, PVCs, memory, pod capacity and etcd will be full. Raises SlothError."""
-    past, recorded, snapshot = await asyncio.gather(evidence.read_past(), evidence.read_record(), evidence.read_snapshot())
+    past, recorded, snapshot = await asyncio.gather(
+        evidence.read_usage_history(), evidence.read_record(), evidence.read_snapshot()
+    )
     nodes = {each["metadata"]["name"]: each for each in await evidence.reader.list("nodes")}
-    outlooks = await asyncio.to_thread(lambda: list(_predict(past, nodes, recorded, evidence.now)))
+    outlooks = await asyncio.to_thread(lambda: list(_forecast_nodes(past, nodes, recorded, evidence.now)))
     claims = {
-        key_of(claim): claim
+        format_object_key(claim): claim
         for claim in await evidence.list("persistentvolumeclaims")
         if part(claim, "spec").get("volumeName") and evidence.scope.namespace in ("", EVERYWHERE, claim["metadata"]["namespace"])
     }
-    outlooks += await asyncio.to_thread(lambda: list(_predict_claims(past, claims, evidence.now)))
-    outlooks.sort(key=_rank)
+    outlooks += await asyncio.to_thread(lambda: list(_forecast_claims(past, claims, evidence.now)))
+    outlooks.sort(key=_rank_by_urgency)
     report = Report(outlooks=outlooks, notes=list(past.notes), sources=list(past.sources))
     for outlook in outlooks:
         # All members hold the same data.
@@ -47,12 +56,12 @@ async def report_forecasts(evidence: Evidence) -> Report:
         if outlook.forecast.state not in ("full", "filling") or is_reported:
             continue
         if outlook.claim:
-            _add_claim(report, outlook, claims[outlook.claim], await evidence.reader.list("storageclasses"))
+            _add_claim_finding(report, outlook, claims[outlook.claim], await evidence.reader.list("storageclasses"))
         else:
-            _add_finding(report, outlook, past, recorded, snapshot)
+            _add_node_finding(report, outlook, past, recorded, snapshot)
     unmeasured = sorted(claims.keys() - {outlook.claim for outlook in outlooks})
     if unmeasured and outlooks:
-        names = name_some(unmeasured, "claims")
+        names = format_short_list(unmeasured, "claims")
         report.notes.append(f"PVCs without history: {names}. A directory on a node is full with its disk.")
     unknown = sum(each.forecast.state == "unknown" for each in outlooks)
     if report.findings:
@@ -64,13 +73,15 @@ async def report_forecasts(evidence: Evidence) -> Report:
     return report
 
 
-def _predict(past: Past, nodes: Mapping[str, Object], recorded: Recorded | None, now: float) -> Iterator[Outlook]:
+def _forecast_nodes(
+    past: UsageHistory, nodes: Mapping[str, Object], recorded: RecordedCluster | None, now: float
+) -> Iterator[SeriesForecast]:
     quota = find_etcd_quota(recorded.spec) if recorded else ETCD_QUOTA
     for name, history in past.history.nodes.items():
         if nodes and name not in nodes:  # Prometheus remembers nodes that are gone
             continue
         status = part(nodes.get(name, {}), "status")
-        thresholds = list_thresholds(past.kubelets.get(name, {}), text(part(status, "nodeInfo"), "kubeletVersion"))
+        thresholds = list_eviction_thresholds(past.kubelets.get(name, {}), text(part(status, "nodeInfo"), "kubeletVersion"))
         for key, series in history.series.items():
             what, _, mount = key.partition(":")
             if what not in _UNITS or not series.points:
@@ -81,38 +92,38 @@ def _predict(past: Past, nodes: Mapping[str, Object], recorded: Recorded | None,
                 limit = (
                     read_amounts(part(status, "allocatable")).get("pods", 0)
                     if what == "pods"
-                    else find_limit(key, history, thresholds)
+                    else find_eviction_limit(key, history, thresholds)
                 )
             if limit > 0 and series.points[-1][0] > now - 7 * DAY:
-                yield replace(_build_outlook(what, series, limit, now), node=name, mount=mount)
+                yield replace(_build_series_forecast(what, series, limit, now), node=name, mount=mount)
 
 
-def _predict_claims(past: Past, claims: Mapping[str, Object], now: float) -> Iterator[Outlook]:
+def _forecast_claims(past: UsageHistory, claims: Mapping[str, Object], now: float) -> Iterator[SeriesForecast]:
     for name, claim in claims.items():
-        series = find_series(claim, past.history)
+        series = find_claim_usage(claim, past.history)
         if series.total and series.points and series.points[-1][0] > now - 7 * DAY:
-            yield replace(_build_outlook("claim", series, series.total, now), claim=name)
+            yield replace(_build_series_forecast("claim", series, series.total, now), claim=name)
 
 
-def _build_outlook(what: str, series: Series, limit: float, now: float) -> Outlook:
+def _build_series_forecast(what: str, series: Series, limit: float, now: float) -> SeriesForecast:
     """Forecast one series, and chart the forecast's input: the daily peaks, or the last two days if growth is rapid."""
-    forecast = predict_full(series.points, limit, now)
+    forecast = forecast_time_to_limit(series.points, limit, now)
     if forecast.hours is None:
         shown = {round(now + day * DAY): peak for day, peak in find_daily_peaks(series.points, now).items()}
     else:
         shown = {round(at): value for at, value in series.points if at > now - 2 * DAY}
     chart = Chart(unit=_UNITS.get(what, "bytes"), times=[*shown], values=[*shown.values()], limit=limit)
-    urgent = forecast.state in ("full", "filling") and (forecast.early or 0) <= _URGENT
-    return Outlook(node="", what=what, mount="", used=series.points[-1][1], forecast=forecast, chart=chart, urgent=urgent)
+    urgent = forecast.state in ("full", "filling") and (forecast.early or 0) <= _URGENT_DAYS
+    return SeriesForecast(node="", what=what, mount="", used=series.points[-1][1], forecast=forecast, chart=chart, urgent=urgent)
 
 
-def _rank(outlook: Outlook) -> tuple[bool, float, float, str]:
+def _rank_by_urgency(outlook: SeriesForecast) -> tuple[bool, float, float, str]:
     forecast = outlook.forecast
     days = (forecast.likely or HORIZON + 1) if forecast.hours is None else forecast.hours / 24
     return forecast.state != "full", days, -outlook.used / outlook.chart.limit, outlook.node
 
 
-def _describe_use(outlook: Outlook, meaning: str, *, is_disk: bool) -> str:
+def _describe_usage(outlook: SeriesForecast, meaning: str, *, is_disk: bool) -> str:
     forecast, unit, growth = outlook.forecast, outlook.chart.unit, ""
     if forecast.per_day and forecast.hours is not None:
         growth = f", and lately it grows by {format_amount(forecast.per_day / 24, unit)} an hour"
@@ -122,14 +133,14 @@ def _describe_use(outlook: Outlook, meaning: str, *, is_disk: bool) -> str:
     return f"{format_amount(outlook.used, unit)} {use}{growth}; at {format_amount(outlook.chart.limit, unit)} {meaning}"
 
 
-def _add_claim(report: Report, outlook: Outlook, claim: Object, classes: Sequence[Object]) -> None:
-    fix, remark = expand_claim(claim, classes)
+def _add_claim_finding(report: Report, outlook: SeriesForecast, claim: Object, classes: Sequence[Object]) -> None:
+    fix, remark = build_expansion_fix(claim, classes)
     report.add(
         "forecast-claim",
         outlook.claim,
-        f"{name_series(outlook)} {format_when(outlook.forecast)}",
+        f"{format_series_name(outlook)} {format_time_until_full(outlook.forecast)}",
         fix,
-        evidence=[_describe_use(outlook, "writes fail", is_disk=True), remark],
+        evidence=[_describe_usage(outlook, "writes fail", is_disk=True), remark],
         urgent=outlook.urgent,
         command=f"sloth kube describe pvc {claim['metadata']['name']} --namespace {claim['metadata']['namespace']}",
         chart=outlook.chart,
@@ -137,21 +148,23 @@ def _add_claim(report: Report, outlook: Outlook, claim: Object, classes: Sequenc
     )
 
 
-def _add_finding(report: Report, outlook: Outlook, past: Past, recorded: Recorded | None, snapshot: Snapshot) -> None:
+def _add_node_finding(
+    report: Report, outlook: SeriesForecast, past: UsageHistory, recorded: RecordedCluster | None, snapshot: Snapshot
+) -> None:
     node, what, forecast, unit = outlook.node, outlook.what, outlook.forecast, outlook.chart.unit
     meaning = {"etcd": "etcd refuses writes", "pods": "it takes no more pods"}.get(what, "the kubelet evicts pods")
     history = past.history.nodes[node]
     if outlook.mount and outlook.chart.limit >= history.series[f"{what}:{outlook.mount}"].total:
         meaning = "writes fail"
-    lines = [_describe_use(outlook, meaning, is_disk=what == "disk")]
-    fix, price = grow_pool(recorded, node) if what != "etcd" else (None, "")
+    lines = [_describe_usage(outlook, meaning, is_disk=what == "disk")]
+    fix, price = build_add_nodes_fix(recorded, node) if what != "etcd" else (None, "")
     command = f"sloth kube get pods --all-namespaces --field-selector spec.nodeName={node}"
     if what == "etcd":
         command = "sloth kube get --raw /metrics | grep ^apiserver_storage_objects"
-        fix = _raise_quota(outlook.chart.limit) if recorded else None
-    elif what == "memory" and (leak := _find_leak(outlook, past, snapshot)):
-        lines.append(f"{name_subject(leak[0])} grows by {format_amount(leak[1], unit)} a day there")
-        fix, price = roll("restart", "Free the memory by restarting", leak[0]), ""
+        fix = _build_etcd_quota_fix(outlook.chart.limit) if recorded else None
+    elif what == "memory" and (leak := _find_memory_leak(outlook, past, snapshot)):
+        lines.append(f"{format_key(leak[0])} grows by {format_amount(leak[1], unit)} a day there")
+        fix, price = build_rollout_fix("restart", "Free the memory by restarting", leak[0]), ""
     elif outlook.mount:
         command = (
             f"sloth ssh {node} -- du {'--inodes ' if what == 'inodes' else ''}-xhd2 {outlook.mount}" if recorded else command
@@ -166,7 +179,7 @@ def _add_finding(report: Report, outlook: Outlook, past: Past, recorded: Recorde
     report.add(
         f"forecast-{what}",
         "etcd" if what == "etcd" else f"{node} {outlook.mount}".rstrip(),
-        f"{name_series(outlook)} {format_when(forecast)}",
+        f"{format_series_name(outlook)} {format_time_until_full(forecast)}",
         fix,
         evidence=lines,
         urgent=outlook.urgent,
@@ -177,13 +190,13 @@ def _add_finding(report: Report, outlook: Outlook, past: Past, recorded: Recorde
     )
 
 
-def _raise_quota(quota: float) -> Mend | None:
-    wanted = min(MOST_ETCD_QUOTA, int(2 * quota))
+def _build_etcd_quota_fix(quota: float) -> Mend | None:
+    wanted = min(MAX_ETCD_QUOTA, int(2 * quota))
     change = EditSpec(values={f"kubernetes.etcd.args.{ETCD_QUOTA_FLAG}": str(wanted)})
     return Mend(title=f"Raise etcd's quota to {format_amount(wanted, 'bytes')}", changes=(change,)) if wanted > quota else None
 
 
-def _find_leak(outlook: Outlook, past: Past, snapshot: Snapshot) -> tuple[Key, float] | None:
+def _find_memory_leak(outlook: SeriesForecast, past: UsageHistory, snapshot: Snapshot) -> tuple[Key, float] | None:
     """Return the workload whose pod explains at least half of the node's memory growth, and that pod's growth per day."""
     pods = {(x.namespace, x.name): x.workload for x in snapshot.by_node[outlook.node] if x.workload.kind in WORKLOADS.values()}
     days: dict[tuple[str, str, str], dict[int, float]] = defaultdict(dict)

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from sloth.analytics.snapshot import Snapshot
-from sloth.assistant.insights.evidence import Recorded
+from sloth.assistant.insights.evidence import RecordedCluster
 from sloth.health.addons import LABEL as ADDON
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.owners import Key, name_subject
+from sloth.kube.workloads.owners import Key, format_key
 from sloth.kube.workloads.view import part
 from sloth.model.change import EditSpec, Mend, RunOperation
 from sloth.model.words import pluralize
 
 
-def grow_pool(recorded: Recorded | None, node: str, count: int = 1) -> tuple[Mend | None, str]:
+def build_add_nodes_fix(recorded: RecordedCluster | None, node: str, count: int = 1) -> tuple[Mend | None, str]:
     """Return a fix that adds `count` nodes like `node`, and their price.
 
     There is no fix for a pool of existing hosts, or if an autoscaler can still add the nodes.
@@ -29,30 +29,30 @@ def grow_pool(recorded: Recorded | None, node: str, count: int = 1) -> tuple[Men
     price, field = recorded.find_price(node), "autoscale.max" if pool.autoscale else "count"
     title = f"{'Allow' if pool.autoscale else 'Add'} {pluralize(count, 'more node')} in pool {pool.name}"
     fix = Mend(title=title, changes=(EditSpec(values={f"pools.{pool.name}.{field}": present + count}),))
-    return fix, price.as_change(count) if price else ""
+    return fix, price.format_monthly_change(count) if price else ""
 
 
-def can_edit(key: Key, item: Object) -> bool:
+def can_edit_workload(key: Key, item: Object) -> bool:
     """Return whether a workload can be edited without an operator or the next `sloth up` reverting the change."""
     return key.namespace != "kube-system" and not controller(item) and ADDON not in part(item["metadata"], "labels")
 
 
-def can_replace(recorded: Recorded | None, snapshot: Snapshot, node: str) -> bool:
+def can_replace_node(recorded: RecordedCluster | None, snapshot: Snapshot, node: str) -> bool:
     """Return whether `node` can be replaced without losing data that Kubernetes knows of."""
     pool = recorded.find_pool(node) if recorded else None
     if not recorded or not pool or pool.hosts or pool.options.get("volumes") or node not in snapshot.nodes:
         return False
     members = sum(lease.role == "control-plane" for lease in recorded.record.leases)
     pods = [each for each in snapshot.by_node[node] if not each.belongs_to_node]
-    can_move = all(each.owner and not each.volumes and not each.uses_host_folder for each in pods)
+    can_move = all(each.owner and not each.volumes and not each.uses_host_path for each in pods)
     return (pool.role != "control-plane" or members >= 3) and can_move
 
 
-def replace_node(node: str, why: str) -> Mend:
+def build_replace_node_fix(node: str, why: str) -> Mend:
     return Mend(title=f"Replace {node} {why}", changes=(RunOperation(verb="nodes-replace", values={"nodes": [node]}),))
 
 
-def roll(verb: str, title: str, workload: Key) -> Mend:
+def build_rollout_fix(verb: str, title: str, workload: Key) -> Mend:
     """Build a fix that restarts or rolls back a workload. `verb` is `restart` or `undo`."""
     change = RunOperation(verb=f"rollout-{verb}", values=workload._asdict())
-    return Mend(title=f"{title} {name_subject(workload)}", changes=(change,))
+    return Mend(title=f"{title} {format_key(workload)}", changes=(change,))

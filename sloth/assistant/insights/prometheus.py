@@ -18,7 +18,7 @@ Query = Callable[[Mapping[str, str]], Awaitable[Object]]  # the parameters of /a
 # Only where administrators put it: anybody may call a Service of their own `prometheus`.
 _NAMESPACES = ("monitoring", "prometheus", "observability")
 _SERVICES = ("prometheus", "prometheus-k8s", "prometheus-server", "prometheus-operated")
-_PATIENCE, _STEP = 20.0, 300
+_TIMEOUT, _STEP = 20.0, 300
 _DISKS = '{fstype=~"ext.|xfs|btrfs|zfs",mountpoint!~"/(boot|etc|run|snap|var/lib/kubelet/).*"}'
 _IDLE = 'node_cpu_seconds_total{mode=~"idle|iowait"}'
 # What is used, and the total. Names of node-exporter, the kubelet and etcd.
@@ -46,7 +46,7 @@ _CONTAINERS = (
 )
 
 
-async def read_prometheus(reader: Reader, now: float) -> tuple[str, History, list[str]]:
+async def read_prometheus_history(reader: Reader, now: float) -> tuple[str, History, list[str]]:
     """Return the name of the cluster's Prometheus, its history, and any errors. All are empty if there is no Prometheus."""
     listed = await asyncio.gather(*(reader.list("services", each) for each in _NAMESPACES))
     service = next((x for some in listed for name in _SERVICES for x in some if x["metadata"]["name"] == name), None)
@@ -63,12 +63,12 @@ async def read_prometheus(reader: Reader, now: float) -> tuple[str, History, lis
     nodes = await reader.list("nodes")
     names = {x["address"]: node["metadata"]["name"] for node in nodes for x in parts(part(node, "status"), "addresses")}
     try:
-        async with asyncio.timeout(_PATIENCE):
+        async with asyncio.timeout(_TIMEOUT):
             return title, await query_history(query, now, names), []
     except SlothError as error:
         why = error.summary
     except TimeoutError:
-        why = f"timed out after {_PATIENCE:.0f} s"
+        why = f"timed out after {_TIMEOUT:.0f} s"
     except (LookupError, TypeError, ValueError):
         why = "unexpected response"
     return title, History(), [f"{title} could not be read: {why}"]
@@ -88,9 +88,9 @@ async def query_history(query: Query, now: float, names: Mapping[str, str]) -> H
         old = await fetch(f"{group} (max_over_time(({used})[1h:5m]))", edge - SPAN + DAY, edge, HOUR)
         points: dict[tuple[str, str], dict[float, float]] = defaultdict(dict)
         for labels, some in (*old, *await fetch(f"{group} ({used})", now - DAY + _STEP, now, _STEP)):
-            points[_name_series(kind, labels, names)].update(some)
+            points[_get_series_key(kind, labels, names)].update(some)
         sizes = await fetch(f"{group} ({total})", now - DAY, now, HOUR) if total and points else []
-        totals = {_name_series(kind, labels, names): some[-1][1] for labels, some in sizes if some}
+        totals = {_get_series_key(kind, labels, names): some[-1][1] for labels, some in sizes if some}
         for (node, key), values in points.items():
             series = Series(sorted(values.items()), totals.get((node, key), 0))
             kept = history.claims if kind == "claim" else history.nodes.setdefault(node, NodeHistory()).series
@@ -109,18 +109,18 @@ async def query_history(query: Query, now: float, names: Mapping[str, str]) -> H
         if outcome:
             raise outcome
     history.containers = [ContainerDay(*key, x.get(0, 0), x[1], x.get(2), x.get(3)) for key, x in days.items() if 1 in x]
-    history.nodes = {name: _add_roles(each) for name, each in history.nodes.items()}
+    history.nodes = {name: _assign_nodefs_and_imagefs(each) for name, each in history.nodes.items()}
     return history
 
 
-def _name_series(kind: str, labels: Object, names: Mapping[str, str]) -> tuple[str, str]:
+def _get_series_key(kind: str, labels: Object, names: Mapping[str, str]) -> tuple[str, str]:
     if kind == "claim":
         return "", f"{labels.get('namespace')}/{labels.get('persistentvolumeclaim')}"
     host = labels.get("instance", "").rsplit(":", 1)[0].strip("[]")
     return labels.get("node") or names.get(host, host), f"{kind}:{labels['mountpoint']}" if "mountpoint" in labels else kind
 
 
-def _add_roles(node: NodeHistory) -> NodeHistory:
+def _assign_nodefs_and_imagefs(node: NodeHistory) -> NodeHistory:
     mounts = [key.removeprefix("disk:") for key in node.series if key.startswith("disk:")]
     holding = ([x for x in mounts if f"/var/lib/{each}/".startswith(f"{x}/")] for each in ("kubelet", "containerd"))
     return NodeHistory(node.series, *(max(each, key=len, default="/") for each in holding))

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from sloth.assistant.insights.anomalies import report_anomalies
-from sloth.assistant.insights.capacity import report_failure, report_fit
+from sloth.assistant.insights.capacity import report_node_failure, report_pod_fit
 from sloth.assistant.insights.evidence import Evidence
 from sloth.assistant.insights.findings import Report
 from sloth.assistant.insights.forecasts import report_forecasts
@@ -32,12 +32,12 @@ class Question:
 async def build_report(evidence: Evidence, question: Question) -> Report:
     """Build the report that `question` asks for, without plans. Raises SlothError."""
     if question.report == "failure":
-        return await report_failure(evidence, question.without)
+        return await report_node_failure(evidence, question.without)
     if question.report != "fit":
         reports = {"forecast": report_forecasts, "anomalies": report_anomalies, "suggestions": report_suggestions}
         return await reports[question.report](evidence)
-    await evidence.require_whole()
+    await evidence.require_complete_snapshot()
     if "=" not in question.pod:
-        return await report_fit(evidence, await find_target(evidence.scope, question.pod, _WITH_PODS))
+        return await report_pod_fit(evidence, await find_target(evidence.scope, question.pod, _WITH_PODS))
     pairs = (each.partition("=") for each in question.pod.replace(",", " ").split())
-    return await report_fit(evidence, {name: amount for name, _, amount in pairs})
+    return await report_pod_fit(evidence, {name: amount for name, _, amount in pairs})

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 
-from sloth.analytics.forecast import FAR, Forecast
+from sloth.analytics.forecast import MAX_FORECAST_DAYS, Forecast
 from sloth.assistant.insights.cost import CostReport
-from sloth.assistant.insights.findings import Finding, Outlook, Report, Unit
-from sloth.kube.plain_table import aligned
+from sloth.assistant.insights.findings import Finding, Report, SeriesForecast, Unit
+from sloth.kube.plain_table import align_columns
 from sloth.model.money import format_sums
-from sloth.model.words import name_some, pluralize, printable
+from sloth.model.words import format_short_list, make_printable, pluralize
 
 _MOST_FINDINGS, _MOST_ROWS = 20, 40
 
@@ -25,7 +25,7 @@ def format_amount(value: float, unit: Unit) -> str:
     return f"{value:.2f} cores" if unit == "cores" else f"{value:.0f} %"
 
 
-def name_series(outlook: Outlook) -> str:
+def format_series_name(outlook: SeriesForecast) -> str:
     """Return a readable name for the forecast resource, such as `the disk of work-2`."""
     if outlook.claim:
         return f"the PVC {outlook.claim}"
@@ -34,13 +34,13 @@ def name_series(outlook: Outlook) -> str:
     return names.get(outlook.what, f"the room for pods on {outlook.node}")
 
 
-def format_when(forecast: Forecast) -> str:
+def format_time_until_full(forecast: Forecast) -> str:
     """Describe when the resource will be full, such as `is full in 35 to 37 days`."""
     if forecast.hours is not None:
         return "is full within an hour" if forecast.hours < 1 else f"is full in about {format_hours(forecast.hours)}"
     if forecast.early is None or forecast.late is None:
         return "is full" if forecast.state == "full" else forecast.why
-    if forecast.late >= FAR:
+    if forecast.late >= MAX_FORECAST_DAYS:
         return f"is full in {pluralize(forecast.early, 'day')} at the earliest"
     return f"is full in {forecast.early} to {pluralize(forecast.late, 'day')}"
 
@@ -51,7 +51,7 @@ def format_hours(hours: float) -> str:
 
 
 def format_table(rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
-    return aligned(rows, gap=2, right=right).split("\n")
+    return align_columns(rows, gap=2, right=right).split("\n")
 
 
 def format_report(report: Report, extend: Callable[[Finding], Sequence[str]] | None = None, table: Sequence[str] = ()) -> str:
@@ -67,8 +67,8 @@ def format_report(report: Report, extend: Callable[[Finding], Sequence[str]] | N
         rooms = sorted(report.fit.nodes, key=lambda each: -each.count)[:_MOST_ROWS]
         blocks.append(format_table([("NODE", "FIT", "THEN"), *((x.node, str(x.count), x.limit) for x in rooms)], (1,)))
     sources = [f"History from {' and '.join(report.sources)}."] if report.sources else []
-    blocks.append([*_explain_silence(() if table else report.outlooks), *report.notes, *sources])
-    return "\n\n".join("\n".join(map(printable, each)) for each in blocks if each)
+    blocks.append([*_explain_missing_forecasts(() if table else report.outlooks), *report.notes, *sources])
+    return "\n\n".join("\n".join(map(make_printable, each)) for each in blocks if each)
 
 
 def _format_finding(finding: Finding) -> Iterator[str]:
@@ -82,14 +82,14 @@ def _format_finding(finding: Finding) -> Iterator[str]:
         yield f"  look: {finding.command}"
 
 
-def _explain_silence(outlooks: Sequence[Outlook]) -> Iterator[str]:
+def _explain_missing_forecasts(outlooks: Sequence[SeriesForecast]) -> Iterator[str]:
     missing: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for each in outlooks:
         if each.forecast.state == "unknown":
             missing[each.forecast.why][each.what].append(each.node or each.claim)
     for why, kinds in missing.items():
         nodes = sorted({name for some in kinds.values() for name in some})
-        yield f"No forecast for {', '.join(sorted(kinds))} on {name_some(nodes, 'nodes')}: {why}."
+        yield f"No forecast for {', '.join(sorted(kinds))} on {format_short_list(nodes, 'nodes')}: {why}."
 
 
 def format_cost(report: CostReport, draw: Callable[[float], str] | None = None) -> str:
@@ -102,4 +102,4 @@ def format_cost(report: CostReport, draw: Callable[[float], str] | None = None) 
         rows.append([line.name, f"{line.cpu:.2f}", format_amount(line.memory, "bytes"), money, bar])
     rows.append(["total", "", "", format_sums(report.monthly) + (" + unknown" if report.unpriced else ""), ""])
     table = format_table(rows if report.monthly else [each[:3] for each in rows[:-1]], (1, 2, 3))
-    return "\n".join(map(printable, [*table, *([""] if report.notes else []), *report.notes]))
+    return "\n".join(map(make_printable, [*table, *([""] if report.notes else []), *report.notes]))

@@ -9,11 +9,11 @@ from dataclasses import replace
 
 from sloth.assistant.answer import Answer
 from sloth.assistant.applications import describe_applications, list_applications, select_processes
-from sloth.assistant.diagnosis.applications import locate
-from sloth.assistant.english.applications import Recognized, recognize
-from sloth.assistant.english.grammar import LONGEST, Request
+from sloth.assistant.diagnosis.applications import part_to_target
+from sloth.assistant.english.applications import ApplicationQuestion, parse_application_question
+from sloth.assistant.english.grammar import MAX_SENTENCE_LENGTH, Request
 from sloth.assistant.english.words import split_clauses
-from sloth.assistant.intents.complaints import reports_trouble, starts_with_order
+from sloth.assistant.intents.complaints import describes_fault, starts_with_change_verb
 from sloth.assistant.intents.mentions import find_mentions
 from sloth.assistant.intents.question import Question
 from sloth.assistant.intents.table import INTENTS
@@ -22,8 +22,21 @@ from sloth.errors import SlothError, UsageError
 from sloth.health.applications.verdict import Verdict
 from sloth.health.observation import Process
 
-_OF_ONE_PART = ("logs", "describe", "top", "why", "pods", "events", "changed", "cost", "fit", "forecast", "suggest", "images")
-_OF_CLUSTER = ("versions", "backups", "certificates", "changed", "show", "health", "why")
+_WORKLOAD_INTENTS = (
+    "logs",
+    "describe",
+    "top",
+    "why",
+    "pods",
+    "events",
+    "changed",
+    "cost",
+    "fit",
+    "forecast",
+    "suggest",
+    "images",
+)
+_CLUSTER_INTENTS = ("versions", "backups", "certificates", "changed", "show", "health", "why")
 _CLUSTER_KINDS = ("workers", "jobs", "cronjobs")
 _DEFINITION = re.compile("what (?:is|are) an? ", re.IGNORECASE)
 _ASKS = re.compile(r"(?:how|what|where|when|why|which|if|is|are|does|did|will|would|should|(?:do|can) (?:i|we))\b", re.IGNORECASE)
@@ -39,12 +52,12 @@ async def answer_about_applications(question: Question, *, may_guess: bool) -> A
     Unless `may_guess` is true, all words must be known. Raises SlothError.
     """
     request, text = question.request, question.text
-    is_order = bool(request.changes or starts_with_order(text))
-    if len(text) > LONGEST or not (may_guess or (not is_order and _is_worth_reading(request, text))):
+    is_order = bool(request.changes or starts_with_change_verb(text))
+    if len(text) > MAX_SENTENCE_LENGTH or not (may_guess or (not is_order and _may_concern_application(request, text))):
         return None
     try:
         known = [app for app in await list_applications(question.scope) if request.namespace in ("", "*", app.namespace)]
-        found = recognize(text, known)
+        found = parse_application_question(text, known)
         if not may_guess and _has_reliable_intent(request):
             found = replace(found, task=None)
         if (
@@ -56,7 +69,7 @@ async def answer_about_applications(question: Question, *, may_guess: bool) -> A
     except SlothError:  # the other intents work without the API server, or report its failure
         return None
     is_plural = any(word.endswith("s") for word in found.role_words)
-    apps = found.applications or (() if is_plural else _recall(question, known)) or known
+    apps = found.applications or (() if is_plural else _recall_application(question, known)) or known
     if found.task and (advice := found.task.explain(apps[0] if len(apps) == 1 else _ANY_APPLICATION)):
         if is_order and not any(map(_ASKS.match, split_clauses(text))):  # a script must not take advice for a change
             raise UsageError("assistant/not-understood", "nothing was planned", detail=advice, hint="sloth ask help")
@@ -64,15 +77,15 @@ async def answer_about_applications(question: Question, *, may_guess: bool) -> A
     return await _answer_topic(question, found, apps, may_guess=may_guess)
 
 
-async def _answer_topic(question: Question, found: Recognized, apps: Sequence[Verdict], *, may_guess: bool) -> Answer:
+async def _answer_topic(question: Question, found: ApplicationQuestion, apps: Sequence[Verdict], *, may_guess: bool) -> Answer:
     request = question.request
     parts = found.processes or [role for role in found.roles if role != "web"]
     processes = [each for app in apps for each in select_processes(app, parts or ["web"])]
-    is_complaint = may_guess and found.topic != "logs" and reports_trouble(question.text)
+    is_complaint = may_guess and found.topic != "logs" and describes_fault(question.text)
     topic = "why" if is_complaint else _choose_topic(request, found)
     if found.task:
-        topic = "health" if found.task.topic in _OF_ONE_PART and len(processes) != 1 else found.task.topic
-    if topic in ("", "summary") or not _fits(topic, processes):
+        topic = "health" if found.task.topic in _WORKLOAD_INTENTS and len(processes) != 1 else found.task.topic
+    if topic in ("", "summary") or not _is_topic_useful(topic, processes):
         topic = "processes" if parts else "summary"
     if may_guess and not (found.task and found.task.text):
         title = (
@@ -82,12 +95,12 @@ async def _answer_topic(question: Question, found: Recognized, apps: Sequence[Ve
         )
         lead = "sloth has no closer answer than" if topic == "summary" else "This is taken as:"
         question.notes += (f"{lead} the {title} of {', '.join(app.name for app in apps)}.",)
-    workloads = [locate(each.about) for each in processes]
-    if topic in _OF_ONE_PART:
+    workloads = [part_to_target(each.about) for each in processes]
+    if topic in _WORKLOAD_INTENTS:
         return await _ask_about_workload(question, topic, workloads)
     answer = await describe_applications(question.scope, apps, topic, parts, with_commands=not found.task)
     may_mean_cluster = request.words in _CLUSTER_KINDS or not (request.words or found.applications)
-    if may_mean_cluster and request.intent in _OF_CLUSTER and not may_guess:
+    if may_mean_cluster and request.intent in _CLUSTER_INTENTS and not may_guess:
         with suppress(UsageError):  # `which version` may also mean Kubernetes, so both are answered
             whole = await INTENTS[request.intent](replace(question, notes=()))
             return replace(whole, text=f"{answer.text}\n\nIn the whole cluster:\n{whole.text}")
@@ -97,23 +110,25 @@ async def _answer_topic(question: Question, found: Recognized, apps: Sequence[Ve
     return answer
 
 
-def _recall(question: Question, known: Sequence[Verdict]) -> list[Verdict]:
+def _recall_application(question: Question, known: Sequence[Verdict]) -> list[Verdict]:
     """Return the application whose site the conversation is about, if any."""
     return [app for app in known if question.subject == f"deployments.apps/{app.name} in {app.namespace}"]
 
 
-def _is_worth_reading(request: Request, text: str) -> bool:
+def _may_concern_application(request: Request, text: str) -> bool:
     """Return whether the sentence may be about an application.
 
     This avoids API requests for a sentence that a rule matches and that has no word for an application or its topics.
     """
-    if request.intent not in ("", *_OF_ONE_PART, *_OF_CLUSTER) or _DEFINITION.match(text):
+    if request.intent not in ("", *_WORKLOAD_INTENTS, *_CLUSTER_INTENTS) or _DEFINITION.match(text):
         return False
-    found = recognize(text, ())
+    found = parse_application_question(text, ())
     return request.intent in ("", "show") or bool(found.roles) or found.topic not in ("", "why", "summary", "top", "describe")
 
 
-async def _is_about_application(question: Question, found: Recognized, known: Sequence[Verdict], *, may_guess: bool) -> bool:
+async def _is_about_application(
+    question: Question, found: ApplicationQuestion, known: Sequence[Verdict], *, may_guess: bool
+) -> bool:
     request = question.request
     unexplained = [word for word in found.unknown if not request.intent or word in request.words.split()]
     is_named = bool(found.applications)
@@ -121,8 +136,8 @@ async def _is_about_application(question: Question, found: Recognized, known: Se
         return False
     if not (is_named or found.roles):
         has_other_name = unexplained and request.intent and not request.unsure
-        means_subject = found.topic in _OF_ONE_PART or re.search(r"\bits?\b", question.text)
-        has_other_subject = means_subject and question.subject and not _recall(question, known)
+        means_subject = found.topic in _WORKLOAD_INTENTS or re.search(r"\bits?\b", question.text)
+        has_other_subject = means_subject and question.subject and not _recall_application(question, known)
         has_topic = found.topic not in ("", "why", "summary", "top") or (may_guess and found.task)
         if not has_topic or (has_other_name and not found.task) or has_other_subject:
             return False
@@ -137,7 +152,7 @@ async def _is_about_application(question: Question, found: Recognized, known: Se
     return not others and not set(mentions.namespaces).intersection(unexplained)
 
 
-def _choose_topic(request: Request, found: Recognized) -> str:
+def _choose_topic(request: Request, found: ApplicationQuestion) -> str:
     if found.topic in ("versions", "backups", "certificate", "address"):
         return found.topic
     return request.intent if _has_reliable_intent(request) else found.topic
@@ -148,17 +163,17 @@ def _has_reliable_intent(request: Request) -> bool:
 
     The rules mistake `uses` for a question about load, and `sent` for a typo of `spent`.
     """
-    return request.intent in _OF_ONE_PART and request.intent not in ("why", "top") and not request.is_corrected
+    return request.intent in _WORKLOAD_INTENTS and request.intent not in ("why", "top") and not request.is_corrected
 
 
-def _fits(topic: str, processes: Sequence[Process]) -> bool:
+def _is_topic_useful(topic: str, processes: Sequence[Process]) -> bool:
     """Return whether `topic` is more useful than the states of the parts.
 
     It is not for a diagnosis of several parts, or for the log of a job that has not run.
     """
     if topic == "why":
         return len(processes) == 1 and processes[0].role != "job"
-    return topic not in _OF_ONE_PART or any(each.role != "job" or each.last_run or topic != "logs" for each in processes)
+    return topic not in _WORKLOAD_INTENTS or any(each.role != "job" or each.last_run or topic != "logs" for each in processes)
 
 
 async def _ask_about_workload(question: Question, intent: str, workloads: Sequence[Target]) -> Answer:

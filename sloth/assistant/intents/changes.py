@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from sloth.assistant.answer import Answer
 from sloth.assistant.intents.question import NotUnderstoodError, Question
-from sloth.assistant.intents.workloads import build_patch, read_pairs
-from sloth.assistant.names import find_nearest
+from sloth.assistant.intents.workloads import build_patch, parse_key_value_pairs
+from sloth.assistant.names import find_similar_name
 from sloth.fleet.plans.part import refuse_change
 from sloth.model.change import DeleteObject, RunOperation
 from sloth.model.words import pluralize
@@ -19,7 +19,7 @@ _OPERATIONS = {
 }
 
 
-async def delete(question: Question) -> Answer:
+async def propose_deletion(question: Question) -> Answer:
     target = await question.find(guess=False)
     if target.kind == "nodes" and question.scope.cluster.source == "record":
         return await question.propose(f"Remove {target.name}", RunOperation(verb="nodes-remove", values={"nodes": [target.name]}))
@@ -28,15 +28,15 @@ async def delete(question: Question) -> Answer:
     )
 
 
-async def label(question: Question) -> Answer:
-    target, pairs = await question.find(), read_pairs(question)
+async def propose_label_change(question: Question) -> Answer:
+    target, pairs = await question.find(), parse_key_value_pairs(question)
     if question.request.intent == "unlabel":
         patch = {"metadata": {"labels": dict.fromkeys(pairs)}}
         return await question.propose(f"Remove the label {', '.join(pairs)} from {target}", build_patch(target, patch))
     return await question.propose(f"Label {target}", build_patch(target, {"metadata": {"labels": pairs}}))
 
 
-async def operate_nodes(question: Question) -> Answer:
+async def propose_node_operation(question: Question) -> Answer:
     verb = question.request.intent
     if verb == "replace":
         targets = [await question.find(["nodes"], guess=False)]
@@ -51,7 +51,7 @@ async def operate_nodes(question: Question) -> Answer:
     )
 
 
-async def resize_pool(question: Question) -> Answer:
+async def propose_pool_resize(question: Question) -> Answer:
     if question.get("pool") and question.request.namespace:
         raise NotUnderstoodError
     count, pool = int(question.get("count", "1")), question.get("pool", question.request.namespace).lower()
@@ -63,17 +63,17 @@ async def resize_pool(question: Question) -> Answer:
     return await question.propose(title, RunOperation(verb=verb, values={"pool": pool, "count": count}))
 
 
-async def install_addon(question: Question) -> Answer:
+async def propose_addon_install(question: Question) -> Answer:
     from sloth.catalogue.folder import catalogue
 
     typed, known = question.request.words.replace(" ", "-"), [each.name for each in catalogue()]
-    name = typed if typed in known else find_nearest(typed, known)
+    name = typed if typed in known else find_similar_name(typed, known)
     if not name:
         raise refuse_change(f"addon {typed} not found in the catalogue", f"addons: {', '.join(known)}")
     question.notes += () if name == typed else (f"“{question.request.words}” is taken as the addon {name}.",)
     return await question.propose(f"Install {name}", RunOperation(verb="addons-install", values={"name": name}))
 
 
-async def operate(question: Question) -> Answer:
+async def propose_cluster_operation(question: Question) -> Answer:
     verb, title = _OPERATIONS[question.request.intent]
     return await question.propose(title, RunOperation(verb=verb))

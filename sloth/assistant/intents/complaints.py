@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from sloth.assistant.answer import Answer
 from sloth.assistant.diagnosis.complaint import Complaint
-from sloth.assistant.diagnosis.explain import explain
+from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.assistant.english.grammar import Request, restore_spaces
 from sloth.assistant.english.question_rules import BROKEN
-from sloth.assistant.english.words import simplify, split_clauses
-from sloth.assistant.intents.choices import spell_target
+from sloth.assistant.english.words import normalize_sentence, split_clauses
+from sloth.assistant.intents.choices import format_target
 from sloth.assistant.intents.mentions import Mentions
 from sloth.assistant.intents.question import Question
 
@@ -21,7 +21,7 @@ _TROUBLE = re.compile(
     r"|nothing|nobody|no longer|anymore|bad gateway|no route|no such|no space|4\d\ds?)\b"
 )
 # An order that was not understood must end as such. `the update` and `will not scale` are none.
-_ORDER = re.compile(
+_CHANGE_VERB = re.compile(
     r"(?<!the )(?<!last )(?<!\ba )(?<!\ban )(?<!will not )(?<!does not )(?<!can not )(?<!did not )(?<!\S)"
     r"(?<!fails to )(?<!failed to )(?<!failing to )(?<!could not )(?<!pods )(?<!they )(?<!after )(?<!every )(?<!image )"
     r"(?:(?:auto)?scale|resize|restart|reboot|bounce|redeploy|delete|remove|destroy|kill|stop|shut|roll|rollback|revert|undo|set"
@@ -38,35 +38,35 @@ _OTHER_QUESTION = re.compile(
 _QUESTION = re.compile(r"(?:what|which|how|is|are|does|do|did|can|should)\b")
 
 
-def is_misread_order(text: str, request: Request) -> bool:
+def is_misparsed_change_request(text: str, request: Request) -> bool:
     """Return whether a question rule matched a request for a change, as in `delete failing pods` or `upgrade to 1.35`."""
-    verb = _ORDER.match(simplify(text).lower())
+    verb = _CHANGE_VERB.match(normalize_sentence(text).lower())
     if request.changes or not verb or verb[0] == "backup":  # a usual name
         return False
     return verb[0] in request.words.split() or (verb[0], request.intent) == ("upgrade", "versions")
 
 
-def starts_with_order(text: str) -> bool:
+def starts_with_change_verb(text: str) -> bool:
     """Return whether a clause begins with a verb that asks for a change, or that forbids a change."""
-    return any(_ORDER.match(simplify(clause).lower().removeprefix("do not ")) for clause in split_clauses(text))
+    return any(_CHANGE_VERB.match(normalize_sentence(clause).lower().removeprefix("do not ")) for clause in split_clauses(text))
 
 
-def reports_trouble(text: str) -> bool:
+def describes_fault(text: str) -> bool:
     """Return whether the text describes a fault, and does not ask for a fact."""
-    plain = simplify(text).lower()
+    plain = normalize_sentence(text).lower()
     return bool(_TROUBLE.search(plain)) and not (_QUESTION.match(plain) or _OTHER_QUESTION.match(plain))
 
 
-def _has_order(text: str, mentions: Mentions) -> bool:
+def _has_change_request(text: str, mentions: Mentions) -> bool:
     """Return whether the text requests a change.
 
     A question about a cause uses verbs to describe the fault, so in such a question only the first word of a clause counts.
     """
-    plain = simplify(text).lower()
-    if _LIMITED_FIX.search(plain) or starts_with_order(text):
+    plain = normalize_sentence(text).lower()
+    if _LIMITED_FIX.search(plain) or starts_with_change_verb(text):
         return True
     names = {target.name for target in mentions.targets}
-    return not _ASKS_CAUSE.search(plain) and any(verb not in names for verb in _ORDER.findall(plain))
+    return not _ASKS_CAUSE.search(plain) and any(verb not in names for verb in _CHANGE_VERB.findall(plain))
 
 
 async def answer_complaint(question: Question, mentions: Mentions) -> Answer | None:
@@ -75,21 +75,21 @@ async def answer_complaint(question: Question, mentions: Mentions) -> Answer | N
     Return None unless the text describes a fault, asks whether an object is healthy, or mentions an unhealthy object. Raises
     SlothError.
     """
-    plain = simplify(question.text).lower()
-    if _has_order(question.text, mentions) or _OTHER_QUESTION.match(plain):
+    plain = normalize_sentence(question.text).lower()
+    if _has_change_request(question.text, mentions) or _OTHER_QUESTION.match(plain):
         return None
     if len(mentions.objects[0] if mentions.objects else mentions.namespaces) > 1:
         return None
     named = next(iter(mentions.targets), None)
-    complains = bool(_TROUBLE.search(restore_spaces(plain)) or (named and Complaint(question.text).asks_if_well))
+    complains = bool(_TROUBLE.search(restore_spaces(plain)) or (named and Complaint(question.text).is_health_question))
     if not complains and (not named or _QUESTION.match(plain)):
         return None
-    answer = await explain(question.scope, named, complaint=question.text)
+    answer = await diagnose_target(question.scope, named, complaint=question.text)
     if not (complains or answer.data["causes"]):
         return None
     question.subject = ""
     if named:
         question.remember(named)
     lines = [f"This is taken as: what is wrong with {named or 'the cluster'}?"]
-    lines += [f"You can also ask: what is wrong with {spell_target(other)}" for other in mentions.targets[1:4]]
+    lines += [f"You can also ask: what is wrong with {format_target(other)}" for other in mentions.targets[1:4]]
     return replace(answer, text="\n".join([*lines, answer.text]))

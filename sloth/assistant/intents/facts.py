@@ -10,24 +10,24 @@ from typing import Any
 
 from sloth.assistant.answer import Answer
 from sloth.assistant.intents.question import NotUnderstoodError, Question
-from sloth.assistant.intents.reading import find_kind, make_table
+from sloth.assistant.intents.reading import build_table_answer, find_kind
 from sloth.errors import UsageError
-from sloth.fleet.threads import run_detached
+from sloth.fleet.threads import run_in_daemon_thread
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
 from sloth.kube.wire import Object
 from sloth.kube.workloads import usage
 from sloth.kube.workloads.missing_metrics import explain_missing_metrics
-from sloth.kube.workloads.times import span
+from sloth.kube.workloads.times import format_duration
 from sloth.model.options import Options, Outcome
 from sloth.model.user import User
 from sloth.runtime.restart import restart_after_catch_up
 
-_TOP = 15  # pods
+_MAX_TOP_PODS = 15  # pods
 _VERBS = {"read": "get", "see": "get", "view": "get", "access": "get", "remove": "delete", "exec": "create"}
 _VERBS |= dict.fromkeys(("edit", "change", "modify", "write"), "update")
 
 
-async def show_top(question: Question) -> Answer:
+async def show_resource_usage(question: Question) -> Answer:
     client, by = question.scope.client, question.get("resource", "cpu").lower()
     target = await question.find() if question.names_object else None
     of_nodes = target.kind == "nodes" if target else question.get("what").lower().startswith("node")
@@ -45,14 +45,16 @@ async def show_top(question: Question) -> Answer:
     found = usage.node_usage(measured, await client.list("nodes")) if of_nodes else usage.pod_usage(measured, containers=False)
     if target and target.kind != "namespaces":
         found = [each for each in found if f"{each.name}-".startswith(f"{target.name}-")]
-    found = usage.ordered(found, "cpu" if by == "cpu" else "memory")
+    found = usage.sort_usage(found, "cpu" if by == "cpu" else "memory")
     heads, *rows = (
-        usage.node_rows(found) if of_nodes else usage.pod_rows(found[:_TOP], namespaces=True, containers=False, total=False)
+        usage.node_rows(found)
+        if of_nodes
+        else usage.pod_rows(found[:_MAX_TOP_PODS], namespaces=True, containers=False, total=False)
     )
-    return make_table("usage", heads, rows, "Nothing has been measured yet.")
+    return build_table_answer("usage", heads, rows, "Nothing has been measured yet.")
 
 
-async def _read_access(question: Question) -> tuple[str, Resource, str, str]:
+async def _parse_access_question(question: Question) -> tuple[str, Resource, str, str]:
     """Return the verb, kind, subresource and namespace of a question about permissions."""
     verb, words = question.get("verb").lower(), question.request.words
     subresource = "exec" if verb == "exec" else "log" if words in ("logs", "pod logs") else ""
@@ -63,7 +65,7 @@ async def _read_access(question: Question) -> tuple[str, Resource, str, str]:
 
 
 async def check_access(question: Question) -> Answer:
-    verb, kind, subresource, namespace = await _read_access(question)
+    verb, kind, subresource, namespace = await _parse_access_question(question)
     allowed = await question.scope.client.can_i(verb, kind, namespace, subresource=subresource)
     where = "in the whole cluster" if namespace == EVERYWHERE else f"in {namespace}"
     what = "/".join(filter(None, (kind.plural, subresource)))
@@ -74,11 +76,11 @@ async def check_access(question: Question) -> Answer:
     )
 
 
-async def list_allowed(question: Question) -> Answer:
-    return await list_subjects(question.scope.client, *await _read_access(question))
+async def answer_who_can(question: Question) -> Answer:
+    return await list_permitted_subjects(question.scope.client, *await _parse_access_question(question))
 
 
-async def list_subjects(client: AsyncClient, verb: str, kind: Resource, subresource: str, namespace: str) -> Answer:
+async def list_permitted_subjects(client: AsyncClient, verb: str, kind: Resource, subresource: str, namespace: str) -> Answer:
     """List the subjects that RBAC allows to use `verb` on `kind` (see kubernetes.io, "Using RBAC Authorization")."""
     what = "/".join(filter(None, (kind.plural, subresource)))
     reads = [client.list(each, namespace) for each in ("roles", "rolebindings")] if kind.namespaced else []
@@ -106,7 +108,7 @@ async def list_subjects(client: AsyncClient, verb: str, kind: Resource, subresou
             for who in binding.get("subjects") or ():
                 name = "/".join(filter(None, (who.get("namespace"), who["name"])))
                 rows.append([who["kind"], name, binding_namespace or "all", f"{role['kind']} {role['name']}", ",".join(names)])
-    table = make_table("subjects", ["KIND", "NAME", "NAMESPACE", "BY", "ONLY"], sorted(rows), "Nobody.")
+    table = build_table_answer("subjects", ["KIND", "NAME", "NAMESPACE", "BY", "ONLY"], sorted(rows), "Nobody.")
     return replace(table, text=f"RBAC lets these {verb} {what}:\n{table.text}")
 
 
@@ -121,7 +123,7 @@ async def show_versions(question: Question) -> Answer:
         if error.status != 403:
             raise
     question.notes += ("`sloth upgrade plan` shows the next upgrade.",) if question.scope.reaches_nodes else ()
-    return make_table("versions", ["NAME", "VERSION", "RUNTIME"], rows, "")
+    return build_table_answer("versions", ["NAME", "VERSION", "RUNTIME"], rows, "")
 
 
 async def _call_action(question: Question, action: Callable[[Options], Outcome]) -> Any:
@@ -130,7 +132,7 @@ async def _call_action(question: Question, action: Callable[[Options], Outcome])
         summary = f"this needs the state of {scope.cluster.name}: sloth did not create it, or you cannot read the state"
         raise UsageError("assistant/no-record", summary, hint="use the tool that created it, or ask its administrator")
     work = partial(action, replace(scope.options, user=User(), log_file=False))
-    return (await run_detached(lambda: restart_after_catch_up(work))).data
+    return (await run_in_daemon_thread(lambda: restart_after_catch_up(work))).data
 
 
 async def show_certificates(question: Question) -> Answer:
@@ -138,15 +140,17 @@ async def show_certificates(question: Question) -> Answer:
 
     found = sorted((await _call_action(question, check_certificates))["certificates"], key=lambda each: each["expires"])
     rows = [[each[key] for key in ("node", "name", "left", "expires")] for each in found]
-    return make_table("certificates", ["NODE", "CERTIFICATE", "DAYS", "EXPIRES"], rows, "No certificates found.")
+    return build_table_answer("certificates", ["NODE", "CERTIFICATE", "DAYS", "EXPIRES"], rows, "No certificates found.")
 
 
 async def show_backups(question: Question) -> Answer:
     from sloth.operations.backup.action_list import list_backups
 
     found = sorted((await _call_action(question, list_backups))["backups"], key=lambda each: each["age"])
-    rows = [[each["name"], each["taken"], span(each["age"]), each["verified"] or "no", each["state"]] for each in found]
-    return make_table(
+    rows = [
+        [each["name"], each["taken"], format_duration(each["age"]), each["verified"] or "no", each["state"]] for each in found
+    ]
+    return build_table_answer(
         "backups", ["NAME", "TAKEN", "AGE", "VERIFIED", "STATE"], rows, "There is no backup. To get one: back up the cluster"
     )
 
@@ -157,7 +161,7 @@ async def show_drift(question: Question) -> Answer:
     return await find_drift(question.scope)
 
 
-async def show_scan(question: Question) -> Answer:
-    from sloth.assistant.scan import answer_scan
+async def show_security_scan(question: Question) -> Answer:
+    from sloth.assistant.scan import build_scan_answer
 
-    return await answer_scan(question.scope)
+    return await build_scan_answer(question.scope)

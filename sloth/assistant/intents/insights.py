@@ -7,17 +7,17 @@ from datetime import UTC, datetime
 
 from sloth.assistant.answer import Answer
 from sloth.assistant.intents.question import WORKLOADS, NotUnderstoodError, Question
-from sloth.assistant.intents.reading import find_kind, make_table, read_seconds
-from sloth.assistant.intents.workloads import read_amount
+from sloth.assistant.intents.reading import build_table_answer, find_kind, parse_time_span
+from sloth.assistant.intents.workloads import parse_resource_amount
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE
-from sloth.kube.workloads.times import span
+from sloth.kube.workloads.times import format_duration
 
 _MOST_CHANGES = 30
 
 
-async def _narrow(question: Question) -> Scope:
+async def _narrow_scope(question: Question) -> Scope:
     """Return the scope narrowed to the namespace that the question names, or to the namespace of the named object."""
     namespace = question.request.namespace or question.scope.namespace
     if question.names_object and not await find_kind(question, question.request.words):
@@ -39,26 +39,26 @@ async def show_changes(question: Question) -> Answer:
         (target.name if target.kind == "namespaces" else target.namespace) if target else question.request.namespace
     )
     found = await read_changes(replace(question.scope, namespace=target_namespace or question.scope.namespace))
-    now, seconds = datetime.now(UTC), read_seconds(question) or float("inf")
+    now, seconds = datetime.now(UTC), parse_time_span(question) or float("inf")
     if target and target.kind != "namespaces":
         found = [each for each in found if each.about and f"{each.about.name}-".startswith(f"{target.name}-")]
     ages = [((now - each.at).total_seconds(), each) for each in found if each.source != "event" or each.tone == "neutral"]
-    rows = [[span(max(age, 0)), each.subject, each.summary, each.by] for age, each in ages if age <= seconds]
+    rows = [[format_duration(max(age, 0)), each.subject, each.summary, each.by] for age, each in ages if age <= seconds]
     question.notes += (f"The newest {_MOST_CHANGES} of {len(rows)}:",) if len(rows) > _MOST_CHANGES else ()
-    return make_table("changes", ["AGO", "WHAT", "CHANGE", "BY"], rows[:_MOST_CHANGES], "No change is known.")
+    return build_table_answer("changes", ["AGO", "WHAT", "CHANGE", "BY"], rows[:_MOST_CHANGES], "No change is known.")
 
 
-async def report(question: Question) -> Answer:
+async def show_report(question: Question) -> Answer:
     from sloth.assistant import insights  # its rules are slow to import
 
     find = {"forecast": insights.forecast, "anomalies": insights.anomalies, "suggest": insights.suggest}[question.request.intent]
-    return await find(await _narrow(question))
+    return await find(await _narrow_scope(question))
 
 
 async def show_cost(question: Question) -> Answer:
     from sloth.assistant import insights
 
-    scope, by = await _narrow(question), question.get("by").lower()
+    scope, by = await _narrow_scope(question), question.get("by").lower()
     if by in ("pool", "node"):
         return await insights.cost(scope, "pool")
     return await insights.cost(scope, "namespace" if by == "namespace" or not (by or scope.namespace) else "workload")
@@ -79,11 +79,11 @@ async def simulate_failure(question: Question) -> Answer:
     return await insights.simulate_failure(replace(question.scope, namespace=""), names, question.get("zone"))
 
 
-async def count_fitting(question: Question) -> Answer:
+async def count_fitting_pods(question: Question) -> Answer:
     from sloth.assistant import insights
 
     requests = {"cpu": question.get("cpu")} if question.get("cpu") else {}
     if question.get("memory"):
-        requests["memory"] = read_amount("memory", question.get("memory"), question.get("unit"))
+        requests["memory"] = parse_resource_amount("memory", question.get("memory"), question.get("unit"))
     what = requests or await question.find((*WORKLOADS, "pods"))
-    return await insights.count_fitting(replace(question.scope, namespace=""), what)
+    return await insights.count_fitting_pods(replace(question.scope, namespace=""), what)

@@ -6,13 +6,13 @@ import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from sloth.assistant.english.words import list_namespaces, simplify
-from sloth.assistant.names import USUAL, Target, find_builtin, list_targets, may_exist
+from sloth.assistant.english.words import list_mentioned_namespaces, normalize_sentence
+from sloth.assistant.names import DEFAULT_KINDS, Target, find_builtin_resource, list_targets, may_namespace_exist
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE
 
-_KINDS = (*USUAL, "serviceaccounts")
+_KINDS = (*DEFAULT_KINDS, "serviceaccounts")
 _IN_EVERY_CLUSTER = (("services", "kubernetes"), ("serviceaccounts", "default"))
 _NAME = r"[a-z0-9](?:[a-z0-9./-]*[a-z0-9])?"
 _QUOTED = re.compile(rf"(?:named |called |(?<!\w)[\"'`])({_NAME})")
@@ -39,20 +39,20 @@ class Mentions:
 
 async def find_mentions(scope: Scope, text: str) -> Mentions:
     """Find the objects and namespaces that `text` names. Raises SlothError, or UsageError if a namespace is not found."""
-    resources = [resource for resource in map(find_builtin, _KINDS) if resource]
+    resources = [resource for resource in map(find_builtin_resource, _KINDS) if resource]
     known = await list_targets(scope, resources)
     visible = {target.name if target.kind == "namespaces" else target.namespace for target in known} - {""}
     bound = await _find_namespaces(scope, text, visible)
     for namespace in bound:
         if not any(target.namespace == namespace for target in known):  # the user may not list across namespaces
             known += await list_targets(scope, resources, namespace)
-    words = _list_words(text.lower())
-    by_spelling = _index(known)
+    words = _list_candidate_names(text.lower())
+    by_spelling = _index_by_spelling(known)
     objects = []
     for word in words:
         found = by_spelling.get(word, [])
         if bound:
-            found = [target for target in found if target.namespace in ("", *bound) or _has_namespace(word, target)]
+            found = [target for target in found if target.namespace in ("", *bound) or _is_qualified_name(word, target)]
         else:
             found = [target for target in found if target.namespace in words] or found
         if found:
@@ -61,24 +61,24 @@ async def find_mentions(scope: Scope, text: str) -> Mentions:
 
 
 async def _find_namespaces(scope: Scope, text: str, visible: Collection[str]) -> list[str]:
-    named = list_namespaces(simplify(text).lower(), visible)[:_MOST_NAMESPACES]
+    named = list_mentioned_namespaces(normalize_sentence(text).lower(), visible)[:_MOST_NAMESPACES]
     for name in named:
-        if name not in visible and not await may_exist(scope, name):
+        if name not in visible and not await may_namespace_exist(scope, name):
             raise UsageError("assistant/unknown-name", f"namespace {name[:80]} not found", hint="sloth kube get namespaces")
     return named or ([] if scope.namespace in ("", EVERYWHERE) else [scope.namespace])
 
 
-def _list_words(text: str) -> list[str]:
+def _list_candidate_names(text: str) -> list[str]:
     """List the words that may be names, quoted names first. In "my web app 'cart'", `web` may be a name only by chance."""
     words = [*_QUOTED.findall(text), *re.findall(_NAME, text)]
     return list(dict.fromkeys(address[1] if (address := _ADDRESS.search(word)) else word for word in words))
 
 
-def _index(known: Sequence[Target]) -> dict[str, list[Target]]:
+def _index_by_spelling(known: Sequence[Target]) -> dict[str, list[Target]]:
     """Map each way to write a name to the matching objects. Within one namespace, the first kind wins."""
     index: dict[str, dict[str, Target]] = {}
     for target in known:
-        resource = find_builtin(target.kind)
+        resource = find_builtin_resource(target.kind)
         if not resource or target.kind == "namespaces" or (target.kind, target.name) in _IN_EVERY_CLUSTER:
             continue
         leads = (target.namespace, resource.plural, resource.kind.lower(), *resource.short)
@@ -90,5 +90,5 @@ def _index(known: Sequence[Target]) -> dict[str, list[Target]]:
     return {spelling: list(found.values()) for spelling, found in index.items()}
 
 
-def _has_namespace(word: str, target: Target) -> bool:
+def _is_qualified_name(word: str, target: Target) -> bool:
     return word in (f"{target.namespace}/{target.name}", f"{target.name}.{target.namespace}")

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from sloth.assistant.answer import Answer
 from sloth.assistant.english.grammar import Request
-from sloth.assistant.names import Target, find_target, is_named_kind
+from sloth.assistant.names import Target, find_target, matches_named_kind
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.kube.wire import Object
@@ -43,7 +43,7 @@ class Question:
     def names_object(self) -> bool:
         return bool(self.request.words) and (self.request.words != "it" or bool(self.subject))
 
-    def spell(self, words: str = "") -> str:
+    def build_target_query(self, words: str = "") -> str:
         """Return the words to pass to `find_target`. Raises UsageError or NotUnderstoodError."""
         words = words or self.request.words
         if words in ("", "it"):
@@ -59,13 +59,15 @@ class Question:
     async def find(self, kinds: Collection[str] = (), words: str = "", *, guess: bool = True) -> Target:
         """Resolve the object that the question names, and make it the subject. Raises SlothError or NotUnderstoodError."""
         if self.request.unsure and not words:
-            target = await self._find_among_words(kinds)
+            target = await self._resolve_multiword_name(kinds)
         else:
-            target = await find_target(self.scope, self.spell(words), kinds, guess_namespace=not self.request.changes)
-        if self.request.changes and not await self._fits_order(target):
+            target = await find_target(
+                self.scope, self.build_target_query(words), kinds, guess_namespace=not self.request.changes
+            )
+        if self.request.changes and not await self._uses_all_words(target):
             raise NotUnderstoodError
         if target.note and not guess:
-            if not await is_named_kind(self.scope, self.spell(words), target):
+            if not await matches_named_kind(self.scope, self.build_target_query(words), target):
                 raise NotUnderstoodError  # who wants to delete a pod must not be led to its Deployment
             full = f"{target.kind.partition('.')[0]}/{target.name}" + (f" in {target.namespace}" if target.namespace else "")
             summary = f"“{words or self.request.words}” may mean {target}, but this change needs the exact name"
@@ -93,20 +95,20 @@ class Question:
             return Answer(kind="no-change", text=f"{error.summary[0].upper()}{error.summary[1:]}.")
         return Answer(kind="plan", text="", plans=(plan,))
 
-    async def _fits_order(self, target: Target) -> bool:
+    async def _uses_all_words(self, target: Target) -> bool:
         """Return False if the change would ignore a word: `shop` in `drain work-1 in shop`, or `pods` in `delete its pods`."""
         request = self.request
         if request.namespace and not target.namespace and request.intent != "fix":
             return False
         if not request.kind or (request.intent, request.kind) == ("restart", "pods"):
             return True
-        return await is_named_kind(self.scope, f"{request.kind} name", target)
+        return await matches_named_kind(self.scope, f"{request.kind} name", target)
 
-    async def _find_among_words(self, kinds: Collection[str]) -> Target:
+    async def _resolve_multiword_name(self, kinds: Collection[str]) -> Target:
         """Resolve several words as one name. Together they must spell the name exactly, as in `shop web` or `cart api`."""
         words = self.request.words
         try:
-            target = await find_target(self.scope, self.spell(), kinds, guess_namespace=False)
+            target = await find_target(self.scope, self.build_target_query(), kinds, guess_namespace=False)
         except UsageError:
             raise NotUnderstoodError from None
         if target.note and words.replace(" ", "-") not in (target.name, f"{target.namespace}-{target.name}"):

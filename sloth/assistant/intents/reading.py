@@ -12,7 +12,7 @@ from sloth.assistant import reading
 from sloth.assistant.answer import Answer
 from sloth.assistant.diagnosis import explain as explaining
 from sloth.assistant.english.rules import EXAMPLES
-from sloth.assistant.english.words import simplify
+from sloth.assistant.english.words import normalize_sentence
 from sloth.assistant.intents.question import WITH_LOGS, NotUnderstoodError, Question
 from sloth.assistant.intents.workloads import find_workload, list_containers
 from sloth.assistant.log_search import MOST_LINES, LogSearch, search_logs
@@ -20,10 +20,10 @@ from sloth.errors import SlothError, UsageError
 from sloth.fleet.plans.store import PlanStore
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE, Resource
-from sloth.kube.api import Select, selector_text
-from sloth.kube.plain_table import aligned, cell
-from sloth.kube.resource import key_of
-from sloth.kube.workloads.verdict import judge
+from sloth.kube.api import Select, format_label_selector
+from sloth.kube.plain_table import align_columns, format_cell
+from sloth.kube.resource import format_object_key
+from sloth.kube.workloads.verdict import summarize_state
 
 _SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 7 * 86400, "t": 86400, "y": 2 * 86400}  # also today, yesterday
 _OBJECT = re.compile(r"[A-Z]\w+ \S+/\S+|Node \S+")
@@ -33,27 +33,27 @@ _KIND_WORDS = {"workloads": "deployments", "apps": "deployments", "workers": "no
 _KIND_WORDS |= {"autoscalers": "hpa", "budgets": "pdb", "claims": "pvc"}
 
 
-def describe_help() -> Answer:
+def build_help_answer() -> Answer:
     parts = ["\n  ".join([f"{title}:", *examples]) for title, examples in EXAMPLES.items()]
     ending = "Other wordings work, too. A plan changes nothing until you approve it: sloth approve DIGEST"
     return Answer(kind="help", text="\n\n".join([*parts, ending]), data={"examples": EXAMPLES})
 
 
 async def show_help(question: Question) -> Answer:
-    return describe_help()
+    return build_help_answer()
 
 
 async def list_plans(question: Question) -> Answer:
     """List the waiting plans. This also answers `yes`, because a sentence never approves a plan."""
     kept = await asyncio.to_thread(PlanStore.of(question.scope).list)
-    plans = tuple(each.plan for each in reversed(kept) if each.origin.means(question.scope.cluster))
+    plans = tuple(each.plan for each in reversed(kept) if each.origin.matches_cluster(question.scope.cluster))
     text = ""
     if question.request.intent == "approve":
         text, plans = "A plan is approved by its digest only. This is the latest:", plans[-1:]
     return Answer(kind="plans", text=text if plans else "No plan is waiting.", plans=plans)
 
 
-def read_seconds(question: Question) -> float | None:
+def parse_time_span(question: Question) -> float | None:
     unit = question.get("unit")[:1].lower()
     return float(question.get("span", "1")) * _SECONDS[unit] if unit else None
 
@@ -67,73 +67,80 @@ async def find_kind(question: Question, words: str) -> Resource | None:
     return None
 
 
-async def show(question: Question) -> Answer:
+async def show_objects(question: Question) -> Answer:
     """Show the table of a kind, or the row of one object."""
     if only := question.get("only"):
         question.request = replace(question.request, words=only.lower(), unsure=True)
     if kind := await find_kind(question, question.request.words):
-        return await _look(question.scope, kind.full_name, question.request.namespace, Select(question.get("labels")))
+        return await _fetch_table(question.scope, kind.full_name, question.request.namespace, Select(question.get("labels")))
     target = await question.find()
-    return await _look(question.scope, target.kind, target.namespace, Select(fields=f"metadata.name={target.name}"))
+    return await _fetch_table(question.scope, target.kind, target.namespace, Select(fields=f"metadata.name={target.name}"))
 
 
-async def _look(scope: Scope, kind: str, namespace: str, select: Select) -> Answer:
+async def _fetch_table(scope: Scope, kind: str, namespace: str, select: Select) -> Answer:
     """Return the API server's table. If the table shows no status, as for many custom kinds, sloth's verdict is added."""
-    table = await reading.look(scope, kind, namespace, labels=str(select.labels), fields=str(select.fields))
+    table = await reading.list_as_table(scope, kind, namespace, labels=str(select.labels), fields=str(select.fields))
     heads, rows = table.data["columns"], table.data["rows"]
     if not rows or heads[-2:] not in (["NAME", "CREATED AT"], ["NAME", "AGE"]) or not table.data["complete"]:
         return table
     list_namespace = EVERYWHERE if heads[0] == "NAMESPACE" else namespace or scope.namespace or None
     items = (await scope.client.page(kind, list_namespace, select=select, limit=len(rows))).items
-    states = {key_of(each) if list_namespace == EVERYWHERE else each["metadata"]["name"]: judge(each)[1] for each in items}
+    states = {
+        format_object_key(each) if list_namespace == EVERYWHERE else each["metadata"]["name"]: summarize_state(each)[1]
+        for each in items
+    }
     if not any(states.values()):
         return table
     rows = [[*row[:-1], states.get("/".join(row[:-1]), ""), row[-1]] for row in rows]
-    return make_table(kind, [*heads[:-1], "STATUS", heads[-1]], rows, "")
+    return build_table_answer(kind, [*heads[:-1], "STATUS", heads[-1]], rows, "")
 
 
 async def show_pods(question: Question) -> Answer:
     target, scope = await question.find(), question.scope
     if target.kind == "namespaces":
-        return await reading.look(scope, "pods", target.name)
+        return await reading.list_as_table(scope, "pods", target.name)
     if target.kind == "nodes":
-        return await reading.look(scope, "pods", question.request.namespace or EVERYWHERE, fields=f"spec.nodeName={target.name}")
+        return await reading.list_as_table(
+            scope, "pods", question.request.namespace or EVERYWHERE, fields=f"spec.nodeName={target.name}"
+        )
     item = await question.read(target)
     selector = (item.get("spec") or {}).get("selector")
     if target.kind == "pods":
         pods = [item]
     elif selector:
-        labels = selector_text({"matchLabels": selector} if target.kind == "services" else selector)
+        labels = format_label_selector({"matchLabels": selector} if target.kind == "services" else selector)
         pods = (await scope.client.page("pods", target.namespace, select=Select(labels), limit=reading.MOST_ROWS)).items
     else:
-        return Answer(kind="table", text=cell(f"{target} selects no pods."))
-    rows = [[pod["metadata"]["name"], cell(judge(pod)[1]), pod["spec"].get("nodeName", "<none>")] for pod in pods]
-    return make_table("pods", ["NAME", "STATUS", "NODE"], rows, f"{target} has no pods.")
+        return Answer(kind="table", text=format_cell(f"{target} selects no pods."))
+    rows = [
+        [pod["metadata"]["name"], format_cell(summarize_state(pod)[1]), pod["spec"].get("nodeName", "<none>")] for pod in pods
+    ]
+    return build_table_answer("pods", ["NAME", "STATUS", "NODE"], rows, f"{target} has no pods.")
 
 
 async def show_all_pods(question: Question) -> Answer:
-    return await reading.look(question.scope, "pods", question.request.namespace)
+    return await reading.list_as_table(question.scope, "pods", question.request.namespace)
 
 
-def make_table(kind: str, heads: list[str], rows: list[list[str]], if_empty: str) -> Answer:
-    rows = [[cell(each) for each in row] for row in rows]
+def build_table_answer(kind: str, heads: list[str], rows: list[list[str]], if_empty: str) -> Answer:
+    rows = [[format_cell(each) for each in row] for row in rows]
     data = {"kind": kind, "columns": heads, "rows": rows, "complete": True}
-    return Answer(kind="table", text=aligned([heads, *rows]) if rows else cell(if_empty), data=data)
+    return Answer(kind="table", text=align_columns([heads, *rows]) if rows else format_cell(if_empty), data=data)
 
 
 async def show_images(question: Question) -> Answer:
     target, item = await find_workload(question)
     rows = [[each["name"], each.get("image", "")] for each in list_containers(target, item)]
-    return make_table("containers", ["CONTAINER", "IMAGE"], rows, "")
+    return build_table_answer("containers", ["CONTAINER", "IMAGE"], rows, "")
 
 
-async def describe(question: Question) -> Answer:
+async def describe_object(question: Question) -> Answer:
     target = await question.find()
-    return await reading.describe(question.scope, target.kind, target.name, target.namespace)
+    return await reading.describe_object(question.scope, target.kind, target.name, target.namespace)
 
 
 async def show_logs(question: Question) -> Answer:
-    target, since = await question.find(WITH_LOGS), read_seconds(question)
+    target, since = await question.find(WITH_LOGS), parse_time_span(question)
     search = LogSearch(
         container=question.get("container"),
         previous=bool(question.get("previous")),
@@ -145,7 +152,7 @@ async def show_logs(question: Question) -> Answer:
 
 
 async def show_events(question: Question) -> Answer:
-    read = partial(reading.events, question.scope, warnings=bool(question.get("warnings")), since=read_seconds(question))
+    read = partial(reading.list_events, question.scope, warnings=bool(question.get("warnings")), since=parse_time_span(question))
     if not question.names_object:
         return await read(question.request.namespace)
     target = await question.find()
@@ -157,8 +164,8 @@ async def show_events(question: Question) -> Answer:
 async def show_health(question: Question) -> Answer:
     """Report the health of both nodes and workloads. A cluster with healthy nodes but a crashing workload is not healthy."""
     if question.names_object or question.request.namespace:
-        return await explain(question)
-    health, found = await asyncio.gather(reading.health(question.scope), explaining.explain(question.scope, None))
+        return await explain_problem(question)
+    health, found = await asyncio.gather(reading.check_health(question.scope), explaining.diagnose_target(question.scope, None))
     text = found.text
     if not health.data["healthy"]:
         below = "\n".join(line for line in health.text.splitlines() if not line.startswith("healthy  "))
@@ -170,7 +177,7 @@ async def show_health(question: Question) -> Answer:
     )
 
 
-async def explain(question: Question) -> Answer:
+async def explain_problem(question: Question) -> Answer:
     """Diagnose the subject of the question.
 
     The words are passed on unresolved, because the diagnosis also works while the API server is down.
@@ -182,14 +189,14 @@ async def explain(question: Question) -> Answer:
         except SlothError:  # the API server may be down, which the diagnosis of a complaint finds out
             raise NotUnderstoodError from None
         question.notes = ()  # the diagnosis shows the guess
-        return await explaining.explain(scope, target, complaint=question.text)
+        return await explaining.diagnose_target(scope, target, complaint=question.text)
     is_follow_up = not request.words and not request.namespace and (request.intent == "fix" or question.get("bare"))
     if question.names_object or (is_follow_up and question.subject):
-        words = question.spell()
+        words = question.build_target_query()
     else:
         namespace = request.namespace or scope.namespace
         words = f"namespaces/{namespace}" if namespace not in ("", EVERYWHERE) else ""
-    answer = await explaining.explain(scope, words or None, complaint=question.text)
+    answer = await explaining.diagnose_target(scope, words or None, complaint=question.text)
     subjects = {each["subject"] for each in answer.data["causes"]}
     if (not words or words.startswith("namespaces/")) and len(subjects) == 1 and _OBJECT.fullmatch(only := subjects.pop()):
         words = only
@@ -197,15 +204,17 @@ async def explain(question: Question) -> Answer:
     return answer
 
 
-async def explain_reach(question: Question) -> Answer:
+async def explain_connectivity(question: Question) -> Answer:
     source, destination = (question.get(each).lower() for each in ("source", "destination"))
     namespace, callee = question.request.namespace, _PLAIN_CALLEE.fullmatch(destination)
-    if callee and namespace in simplify(question.text).lower().split()[-2:]:  # at the end, it is that of both
+    if callee and namespace in normalize_sentence(question.text).lower().split()[-2:]:  # at the end, it is that of both
         destination = f"{callee[1]} in {namespace}{callee[2] or ''}"
-    return await explaining.explain_reach(question.scope, question.spell(source), destination, complaint=question.text)
+    return await explaining.diagnose_connection(
+        question.scope, question.build_target_query(source), destination, complaint=question.text
+    )
 
 
-async def explain_drain(question: Question) -> Answer:
+async def explain_blocked_drain(question: Question) -> Answer:
     if not question.request.words and not question.subject:
-        return await explaining.explain(question.scope, None)
-    return await explaining.explain_drain(question.scope, (await question.find(["nodes"])).name)
+        return await explaining.diagnose_target(question.scope, None)
+    return await explaining.diagnose_drain(question.scope, (await question.find(["nodes"])).name)

@@ -13,11 +13,11 @@ from sloth.assistant.english.grammar import restore_spaces
 from sloth.assistant.intents.question import WORKLOADS, NotUnderstoodError, Question
 from sloth.assistant.names import Target, find_target
 from sloth.catalogue.render import LABEL
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.fleet.plans.part import refuse_change
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.model.change import ApplyManifests, DeleteObject, PatchObject, RunOperation
 
 _TAG = re.compile(r"v?\d[\w.-]*|latest")
@@ -45,7 +45,7 @@ def build_patch(target: Target, patch: Mapping[str, Any]) -> PatchObject:
     return PatchObject(kind=target.kind, name=target.name, namespace=target.namespace, patch=patch)
 
 
-async def scale(question: Question) -> Answer:
+async def propose_scaling(question: Question) -> Answer:
     target, item = await find_workload(question)
     now, intent = (item.get("spec") or {}).get("replicas"), question.request.intent
     if now is None:
@@ -59,7 +59,7 @@ async def scale(question: Question) -> Answer:
     return await question.propose(f"Scale {target} to {wanted}", build_patch(target, {"spec": {"replicas": wanted}}))
 
 
-async def restart(question: Question) -> Answer:
+async def propose_restart(question: Question) -> Answer:
     target = await question.find((*WORKLOADS, "nodes", "pods"))
     if target.kind == "nodes":
         return await question.propose(f"Reboot {target.name}", RunOperation(verb="nodes-reboot", values={"nodes": [target.name]}))
@@ -69,33 +69,33 @@ async def restart(question: Question) -> Answer:
         change = DeleteObject(kind="pods", name=target.name, namespace=target.namespace)
         return await question.propose(f"Restart {target}", change)
     target, item = await find_workload(question, target)
-    workers = await _list_workers(question, item)
+    workers = await _list_application_workers(question, item)
     title = f"Restart {target} and its workers" if workers else f"Restart {target}"
-    return await question.propose(title, *(_build_rollout("rollout-restart", each) for each in (target, *workers)))
+    return await question.propose(title, *(_build_rollout_operation("rollout-restart", each) for each in (target, *workers)))
 
 
-async def _list_workers(question: Question, item: Object) -> list[Target]:
+async def _list_application_workers(question: Question, item: Object) -> list[Target]:
     """List the workers of an application's site, which has the application's name. Other workloads have no workers."""
-    site, namespace = find_app_part(item), item["metadata"]["namespace"]
+    site, namespace = identify_app_workload(item), item["metadata"]["namespace"]
     if not site or site.role != "web":
         return []
     found = await question.scope.client.list("deployments.apps", namespace, labels=f"{LABEL}={site.application}")
-    workers = [each for each in found if (member := find_app_part(each)) and member.role == "worker"]
+    workers = [each for each in found if (member := identify_app_workload(each)) and member.role == "worker"]
     return [Target("deployments.apps", namespace, each["metadata"]["name"]) for each in workers]
 
 
-async def roll_back(question: Question) -> Answer:
+async def propose_rollback(question: Question) -> Answer:
     target, _ = await find_workload(question)
     revision = int(question.get("revision", "0"))
     title = f"Roll {target} back to {f'revision {revision}' if revision else 'its previous revision'}"
-    return await question.propose(title, _build_rollout("rollout-undo", target, to=revision))
+    return await question.propose(title, _build_rollout_operation("rollout-undo", target, to=revision))
 
 
-def _build_rollout(verb: str, target: Target, **more: int) -> RunOperation:
+def _build_rollout_operation(verb: str, target: Target, **more: int) -> RunOperation:
     return RunOperation(verb=verb, values={"kind": target.kind, "name": target.name, "namespace": target.namespace, **more})
 
 
-async def pause(question: Question) -> Answer:
+async def propose_pause_or_resume(question: Question) -> Answer:
     target, item = await find_workload(question)
     field = {"Deployment": "paused", "CronJob": "suspend", "Job": "suspend"}.get(item["kind"])
     if not field:
@@ -104,24 +104,24 @@ async def pause(question: Question) -> Answer:
     return await question.propose(f"{question.request.intent.title()} {target}", build_patch(target, patch))
 
 
-async def set_image(question: Question) -> Answer:
+async def propose_image_change(question: Question) -> Answer:
     target, item = await find_workload(question)
     image = question.get("image")
     same = [each["name"] for each in list_containers(target, item) if _strip_tag(each["image"]) == _strip_tag(image)]
     container = _choose_container(target, item, question.get("container") or (same[0] if len(same) == 1 else ""))
     if _TAG.fullmatch(image) or (question.get("tag") and not re.search("[:/]", image)):
         image = f"{_strip_tag(container['image'])}:{image}"
-    return await question.propose(f"Set the image of {target} to {image}", _patch_container(target, container, image=image))
+    return await question.propose(f"Set the image of {target} to {image}", _build_container_patch(target, container, image=image))
 
 
 def _strip_tag(image: str) -> str:
     return re.sub(r"(:[\w.-]+)?(@.*)?$", "", image, count=1)
 
 
-async def set_env(question: Question) -> Answer:
+async def propose_env_change(question: Question) -> Answer:
     target, item = await find_workload(question)
     container = _choose_container(target, item, question.get("container"))
-    pairs = read_pairs(question)
+    pairs = parse_key_value_pairs(question)
     if question.request.intent == "unset-env":
         env: list[Object] = [{"name": name, "$patch": "delete"} for name in pairs if container.get("env")]
     else:
@@ -130,10 +130,10 @@ async def set_env(question: Question) -> Answer:
     # Without the order, a new variable would come first, before those that it may refer to.
     names = [each["name"] for each in container.get("env") or ()]
     order = [{"name": name} for name in dict.fromkeys([*names, *pairs]) if question.request.intent == "env" or name not in pairs]
-    return await question.propose(title, _patch_container(target, container, env=env, **{"$setElementOrder/env": order}))
+    return await question.propose(title, _build_container_patch(target, container, env=env, **{"$setElementOrder/env": order}))
 
 
-def read_pairs(question: Question) -> dict[str, str]:
+def parse_key_value_pairs(question: Question) -> dict[str, str]:
     if question.get("key"):
         return {question.get("key"): restore_spaces(question.get("value"))}
     *others, last = [each for each in question.get("pairs").split() if "=" in each]
@@ -141,15 +141,15 @@ def read_pairs(question: Question) -> dict[str, str]:
     return {key: restore_spaces(value) for key, _, value in pairs}
 
 
-async def set_resources(question: Question) -> Answer:
+async def propose_resource_change(question: Question) -> Answer:
     resource = "memory" if question.get("resource").lower() in ("memory", "mem", "ram") else "cpu"
-    amount = read_amount(resource, question.get("amount"), question.get("unit"))
+    amount = parse_resource_amount(resource, question.get("amount"), question.get("unit"))
     target, item = await find_workload(question)
     container = _choose_container(target, item, question.get("container"))
     word = question.get("bound", "limit" if resource == "memory" else "request").lower()
     bound, now = "requests" if word.startswith("request") else "limits", container.get("resources") or {}
     if present := (now.get(bound) or {}).get(resource):
-        growth = quantity(amount) - quantity(present)
+        growth = parse_quantity(amount) - parse_quantity(present)
         if (question.get("up") and growth < 0) or (question.get("down") and growth > 0):
             raise refuse_change(
                 f"the {resource} {bound[:-1]} of {target} is {present}: {amount} is {'less' if growth < 0 else 'more'}"
@@ -157,13 +157,13 @@ async def set_resources(question: Question) -> Answer:
     wanted = {bound: {resource: amount}}
     other = "limits" if bound == "requests" else "requests"
     sign = 1 if bound == "requests" else -1
-    if (old := (now.get(other) or {}).get(resource)) and sign * (quantity(amount) - quantity(old)) > 0:
+    if (old := (now.get(other) or {}).get(resource)) and sign * (parse_quantity(amount) - parse_quantity(old)) > 0:
         wanted[other] = {resource: amount}  # the server refuses a request above the limit
     title = f"Set the {resource} {bound[:-1]} of {target} to {amount}"
-    return await question.propose(title, _patch_container(target, container, resources=wanted))
+    return await question.propose(title, _build_container_patch(target, container, resources=wanted))
 
 
-def read_amount(resource: str, number: str, unit: str) -> str:
+def parse_resource_amount(resource: str, number: str, unit: str) -> str:
     """Convert a typed amount to a Kubernetes quantity. For memory, `512m` and `512 MB` mean mebibytes. Raises UsageError."""
     if not re.fullmatch(r"\d+(\.\d+)?", number) or not Decimal(number):
         raise refuse_change(f"{number} is not an amount of {resource}")
@@ -174,7 +174,7 @@ def read_amount(resource: str, number: str, unit: str) -> str:
     return f"{number}{unit}" if unit in ("M", "G") else f"{number}{unit[0].upper()}i"
 
 
-async def autoscale(question: Question) -> Answer:
+async def propose_autoscaler(question: Question) -> Answer:
     target, item = await find_workload(question)
     if "replicas" not in item["spec"]:
         raise refuse_change(f"{target} has no replicas to scale")
@@ -192,10 +192,12 @@ async def autoscale(question: Question) -> Answer:
             existing = Target(kind, target.namespace, each["metadata"]["name"])
             return await question.propose(title, build_patch(existing, {"spec": {**spec, **(metrics if percent else {})}}))
     spec = {"scaleTargetRef": {"apiVersion": item["apiVersion"], **reference}, "minReplicas": 1, **spec, **metrics}
-    return await question.propose(title, await _build_new(question, "autoscaling/v2", "HorizontalPodAutoscaler", target, spec))
+    return await question.propose(
+        title, await _build_create_change(question, "autoscaling/v2", "HorizontalPodAutoscaler", target, spec)
+    )
 
 
-async def expose(question: Question) -> Answer:
+async def propose_service(question: Question) -> Answer:
     target, item = await find_workload(question)
     known = [port for each in list_containers(target, item) for port in each.get("ports") or ()]
     selector = (item["spec"].get("selector") or {}).get("matchLabels")
@@ -214,10 +216,10 @@ async def expose(question: Question) -> Answer:
         "selector": selector,
         "ports": ports,
     }
-    return await question.propose(f"Expose {target}", await _build_new(question, "v1", "Service", target, spec))
+    return await question.propose(f"Expose {target}", await _build_create_change(question, "v1", "Service", target, spec))
 
 
-async def _build_new(question: Question, version: str, kind: str, target: Target, spec: Object) -> ApplyManifests:
+async def _build_create_change(question: Question, version: str, kind: str, target: Target, spec: Object) -> ApplyManifests:
     client = question.scope.client
     if any(await client.look_up([(await client.resource(f"{version}/{kind}"), target.namespace, target.name)])):
         raise refuse_change(f"{kind} {target.namespace}/{target.name} exists already")
@@ -245,6 +247,6 @@ def _choose_container(target: Target, item: Object, name: str) -> Object:
     return found[0]
 
 
-def _patch_container(target: Target, container: Object, **fields: Any) -> PatchObject:
+def _build_container_patch(target: Target, container: Object, **fields: Any) -> PatchObject:
     patch: Object = {"spec": {"template": {"spec": {"containers": [{"name": container["name"], **fields}]}}}}
     return build_patch(target, {"spec": {"jobTemplate": patch}} if target.kind == "cronjobs.batch" else patch)

@@ -33,7 +33,7 @@ class Budget:
         return (self.context - self.answer_tokens) * _BYTES_PER_TOKEN - self.fixed
 
     @property
-    def result_size(self) -> int:
+    def max_result_size(self) -> int:
         return max(300, min(LARGEST_RESULT, self.room // 2))
 
     def shrink(self, stated: int, sent: Sequence[Message]) -> None:
@@ -41,32 +41,32 @@ class Budget:
         if 0 < stated < self.context:
             self.context = stated
         else:
-            self.fixed += self.room - measure(sent) // 2
+            self.fixed += self.room - measure_json_bytes(sent) // 2
 
-    def was_cut(self, sent: Sequence[Message], prompt_tokens: int) -> bool:
+    def was_prompt_truncated(self, sent: Sequence[Message], prompt_tokens: int) -> bool:
         """Return whether the server read far less than was sent. Ollama silently drops the oldest messages."""
-        return 0 < prompt_tokens * _BYTES_PER_TOKEN * 3 < self.fixed + measure(sent)
+        return 0 < prompt_tokens * _BYTES_PER_TOKEN * 3 < self.fixed + measure_json_bytes(sent)
 
     def fit(self, messages: list[Message]) -> bool:
         """Drop the oldest exchanges, then shorten the tool results. Return False if the messages still do not fit."""
-        while measure(messages) > self.room:
+        while measure_json_bytes(messages) > self.room:
             questions = [at for at, each in enumerate(messages) if each.get("role") == "user"]
             if len(questions) < 2:
                 break
             del messages[: questions[1]]  # whole, since servers refuse a result without its call
         results = [each for each in messages if each.get("role") == "tool" and isinstance(each.get("content"), str)]
         for each in results:
-            if (excess := measure(messages) - self.room) > 0 and len(each["content"]) > len(DROPPED):
+            if (excess := measure_json_bytes(messages) - self.room) > 0 and len(each["content"]) > len(DROPPED):
                 kept = len(each["content"]) - excess
-                each["content"] = cut(each["content"], kept) if kept >= 200 else DROPPED
-        return measure(messages) <= self.room
+                each["content"] = truncate_middle(each["content"], kept) if kept >= 200 else DROPPED
+        return measure_json_bytes(messages) <= self.room
 
 
-def measure(value: object) -> int:
+def measure_json_bytes(value: object) -> int:
     return len(json.dumps(value, ensure_ascii=False).encode(errors="replace"))
 
 
-def cut(text: str, size: int) -> str:
+def truncate_middle(text: str, size: int) -> str:
     """Shorten `text` to `size` characters.
 
     The middle is cut, since a table's header is at the top and new log lines at the end.

@@ -13,7 +13,7 @@ from typing import Any
 
 import httpx2
 
-from sloth.assistant.model.refusals import explain_refusal, is_passing
+from sloth.assistant.model.refusals import build_server_error, is_transient_error
 from sloth.assistant.model.reply import Message, Reply
 from sloth.assistant.model.settings import Model
 from sloth.errors import ConnectError, UsageError
@@ -23,7 +23,7 @@ from sloth.net.trust import create_tls_context
 ATTEMPTS = 3
 _LONGEST_WAIT = 30  # seconds; a person is waiting
 _LONGEST_ANSWER = 900  # seconds
-_LARGEST = 16 << 20  # bytes of an answer with its framing
+_MAX_RESPONSE_BYTES = 16 << 20  # bytes of an answer with its framing
 _ANSWER_LIMIT = re.compile(r"supports at most (\d{1,9}) completion tokens")  # OpenAI's and Azure's older models
 
 
@@ -46,7 +46,7 @@ class ModelClient:
         try:
             async with (
                 self._connect() as http,
-                aclosing(await self._send(http, request, most_tokens)) as response,
+                aclosing(await self._send_with_retries(http, request, most_tokens)) as response,
                 aclosing(self._read(response, reply)) as pieces,
             ):
                 async for piece in pieces:
@@ -77,7 +77,7 @@ class ModelClient:
             transport=httpx2.AsyncHTTPTransport(verify=tls) if bypasses_proxy(model.url) else None,
         )
 
-    async def _send(self, http: httpx2.AsyncClient, request: dict[str, Any], most_tokens: int) -> httpx2.Response:
+    async def _send_with_retries(self, http: httpx2.AsyncClient, request: dict[str, Any], most_tokens: int) -> httpx2.Response:
         attempt = 1
         while True:
             usage = {"stream_options": {"include_usage": True}} if self._asks_usage else {}
@@ -90,9 +90,9 @@ class ModelClient:
                 status, text = response.status_code, await _read_body(response)
             if status in (400, 422) and self._drop_refused_field(text):
                 continue
-            wait = _choose_wait(response, attempt)
-            if attempt == ATTEMPTS or wait > _LONGEST_WAIT or not is_passing(status, text):
-                raise self._key_context.run(explain_refusal, self._model.url, status, text)
+            wait = _choose_retry_delay(response, attempt)
+            if attempt == ATTEMPTS or wait > _LONGEST_WAIT or not is_transient_error(status, text):
+                raise self._key_context.run(build_server_error, self._model.url, status, text)
             await asyncio.sleep(wait)
             attempt += 1
 
@@ -118,23 +118,23 @@ class ModelClient:
                 if text == "[DONE]":
                     return
                 size += len(text)
-                if size > _LARGEST or time.monotonic() - began > _LONGEST_ANSWER:
-                    raise self._refuse_answer("the model's response does not end")
+                if size > _MAX_RESPONSE_BYTES or time.monotonic() - began > _LONGEST_ANSWER:
+                    raise self._build_response_error("the model's response does not end")
                 if piece := self._add_chunk(reply, text):
                     yield piece
         if not reply.finish:
-            raise self._refuse_answer("the model's response broke off")
+            raise self._build_response_error("the model's response broke off")
 
     def _add_chunk(self, reply: Reply, text: str) -> str:
         try:
             chunk = json.loads(text)
             if chunk.get("error"):
-                raise self._key_context.run(explain_refusal, self._model.url, 200, text)
+                raise self._key_context.run(build_server_error, self._model.url, 200, text)
             return reply.add(chunk)
         except (ValueError, TypeError, AttributeError, LookupError, RecursionError):
-            raise self._refuse_answer("the response is not from OpenAI's chat API") from None
+            raise self._build_response_error("the response is not from OpenAI's chat API") from None
 
-    def _refuse_answer(self, summary: str) -> ConnectError:
+    def _build_response_error(self, summary: str) -> ConnectError:
         hint = "ask again; check the address, which for most servers ends with /v1"
         return ConnectError("assistant/model-failed", summary, where=self._model.url, hint=hint)
 
@@ -153,12 +153,12 @@ async def _read_body(response: httpx2.Response) -> str:
     body = bytearray()
     async for part in response.aiter_bytes():
         body += part
-        if len(body) > _LARGEST:
+        if len(body) > _MAX_RESPONSE_BYTES:
             break
     return body.decode(errors="replace")
 
 
-def _choose_wait(response: httpx2.Response, attempt: int) -> float:
+def _choose_retry_delay(response: httpx2.Response, attempt: int) -> float:
     try:
         return max(0.0, float(response.headers["retry-after"]))
     except (KeyError, ValueError):

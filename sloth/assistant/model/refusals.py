@@ -7,7 +7,7 @@ import re
 
 from sloth.errors import ConnectError, CredentialsError, SlothError, UsageError
 from sloth.model.redaction import redact
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 _OVERFLOW = re.compile(
     r"context[ _](size|length|window)|prompt is too long|exceeds the maximum number of tokens|max_model_len"
@@ -19,29 +19,29 @@ _NO_TOOLS = re.compile(r"does not support tools|enable-auto-tool-choice|--jinja"
 _BUSY = (408, 429, 500, 502, 503, 504, 529)
 
 
-class Overflow(Exception):
+class ContextOverflow(Exception):
     """Raised if the request does not fit the model's context. `context` is the context's size in tokens, or 0."""
 
     def __init__(self, context: int) -> None:
         self.context = context
 
 
-def is_passing(status: int, body: str) -> bool:
+def is_transient_error(status: int, body: str) -> bool:
     """Return whether a later retry may succeed. OpenAI also responds with 429 when the account has no credit."""
     return status in _BUSY and "insufficient_quota" not in body and not _OVERFLOW.search(body) and not _NO_TOOLS.search(body)
 
 
-def explain_refusal(url: str, status: int, body: str) -> SlothError | Overflow:
+def build_server_error(url: str, status: int, body: str) -> SlothError | ContextOverflow:
     """Convert an error response to an exception. A `status` of 200 means an error within a stream."""
     if _OVERFLOW.search(body):
         size = _CONTEXT_SIZE.search(body)
-        return Overflow(int(size[1] or size[2] or size[3]) if size else 0)
+        return ContextOverflow(int(size[1] or size[2] or size[3]) if size else 0)
     if status in (401, 403):  # without the body: OpenAI quotes a part of the key
         hint = "check SLOTH_MODEL_KEY, or `key` in spec.assistant.model"
         return CredentialsError(
             "assistant/model-key", f"the model's server rejected the key: HTTP {status}", where=url, hint=hint
         )
-    detail = printable(redact(_read_message(body))[:500], lines=True)
+    detail = make_printable(redact(_read_error_message(body))[:500], lines=True)
     if _NO_TOOLS.search(body):
         hint = "choose a model that can call tools; start vLLM with --enable-auto-tool-choice and --tool-call-parser"
         return UsageError("assistant/model-no-tools", "this model cannot call tools", detail=detail, where=url, hint=hint)
@@ -56,7 +56,7 @@ def explain_refusal(url: str, status: int, body: str) -> SlothError | Overflow:
     return ConnectError("assistant/model-failed", summary, detail=detail, where=url, hint=hint)
 
 
-def _read_message(body: str) -> str:
+def _read_error_message(body: str) -> str:
     try:
         found = json.loads(body)
         error = (found[0] if isinstance(found, list) else found)["error"]  # Gemini sends a list

@@ -54,15 +54,15 @@ class Reply:
             if isinstance(delta.get(name), str):
                 self._thoughts[name] = self._thoughts.get(name, "") + delta[name]
         for fragment in delta.get("tool_calls") or ():
-            self._add_fragment(fragment)
+            self._add_tool_call_fragment(fragment)
         text = delta.get("content") or delta.get("refusal") or ""
         if isinstance(text, list):  # Mistral's parts
             text = "".join(each["text"] for each in text if each.get("type") == "text")
         self._content += text.encode(errors="replace").decode()
-        shown, self.text = len(self.text), _drop_thoughts(self._content)
+        shown, self.text = len(self.text), _strip_reasoning(self._content)
         return self.text[shown:]
 
-    def _add_fragment(self, fragment: dict[str, Any]) -> None:
+    def _add_tool_call_fragment(self, fragment: dict[str, Any]) -> None:
         """Add a fragment of a tool call. Only a call's first fragment has the ID and name.
 
         Gemini sends no index, and Ollama has sent 0 for every call.
@@ -95,7 +95,7 @@ class Reply:
         return {"role": "assistant", "content": self.text, **({"tool_calls": calls, **self._thoughts} if calls else {})}
 
 
-def _drop_thoughts(content: str) -> str:
+def _strip_reasoning(content: str) -> str:
     """Remove a leading `<think>` block. A server without a parser for its model's reasoning leaves the block in the text."""
     start = content.lstrip()
     return start.partition("</think>")[2].lstrip() if "<think>".startswith(start[:7]) else content

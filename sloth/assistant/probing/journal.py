@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from sloth.assistant.probing.outcome import refuse
-from sloth.assistant.waiting import wait_for_machines
+from sloth.assistant.probing.outcome import build_probe_error
+from sloth.assistant.waiting import read_machines_with_timeout
 from sloth.fleet.scope import Scope
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
@@ -25,7 +25,7 @@ _DATA = "/var/lib/rancher"
 _FILES = {"kubelet": "agent/logs/kubelet.log", "runtime": "agent/containerd/containerd.log"}
 
 
-def write_command(unit: Unit, data: str = _DATA) -> str:
+def build_journal_command(unit: Unit, data: str = _DATA) -> str:
     """Return the command that prints the end of the journal, and of the unit's own log file if it has one."""
     command = f"journalctl {_MATCHES[unit]} -n {_LINES} -o short-iso --no-hostname --no-pager -q"
     if unit in _FILES:
@@ -42,31 +42,31 @@ class _ReadJournal:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         if self.node not in [each.name for each in cluster.nodes]:
-            raise refuse("the cluster has no running machine of that name", "sloth status")
+            raise build_probe_error("the cluster has no running machine of that name", "sloth status")
         yield Each(title=self.title, scripts={self.node: self._ask()})
         return cluster
 
     def _ask(self) -> Script[None]:
-        result = yield from run_step(Ask(title="read the journal", run=write_command(self.unit), timeout=30))
+        result = yield from run_step(Ask(title="read the journal", run=build_journal_command(self.unit), timeout=30))
         if not result.ok:
-            raise refuse(f"journalctl failed on {self.node}", "sloth health")
+            raise build_probe_error(f"journalctl failed on {self.node}", "sloth health")
         self.lines.extend(redact(result.out).splitlines())
 
 
 async def read_journal(scope: Scope, node: str, unit: Unit = "kubelet") -> list[str]:
     """Return the last lines, redacted. Raises SlothError."""
     if not scope.reaches_nodes:
-        raise refuse("a journal is read over SSH, and you have no access to these machines")
+        raise build_probe_error("a journal is read over SSH, and you have no access to these machines")
     phase = _ReadJournal(node, unit)
-    await wait_for_machines(lambda: _run(replace(scope.options, log_file=False), phase))
+    await read_machines_with_timeout(lambda: _run_journal_phase(replace(scope.options, log_file=False), phase))
     return phase.lines
 
 
-def _run(options: Options, phase: _ReadJournal) -> None:
+def _run_journal_phase(options: Options, phase: _ReadJournal) -> None:
     # These load the SSH library, which most questions do without.
     from sloth.phases.looks import connect_phases
     from sloth.runtime.context import run_context
-    from sloth.runtime.spec import known_spec
+    from sloth.runtime.spec import load_selected_spec
 
-    with run_context(options, known_spec(options), Command("health", READING), lock=False, quiet=True) as context:
+    with run_context(options, load_selected_spec(options), Command("health", READING), lock=False, quiet=True) as context:
         context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))

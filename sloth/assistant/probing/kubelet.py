@@ -5,21 +5,21 @@ from __future__ import annotations
 import json
 import re
 
-from sloth.assistant.probing.outcome import Outcome, refuse
+from sloth.assistant.probing.outcome import Outcome, build_probe_error
 from sloth.errors import ConnectError
 from sloth.kube import EVERYWHERE, AsyncClient
 from sloth.kube.api import Select
 from sloth.kube.wire import Request
 from sloth.kube.workloads.view import Map, part
 
-_SECONDS = 8
+_TIMEOUT = 8
 # Errors of Go's net and crypto/tls, of Konnectivity, and of the kubelet's authorizer.
-NO_PATH = re.compile(
+KUBELET_CONNECTION_ERROR = re.compile(
     r"(?:dial|read|write) tcp|error dialing backend|x509:|tls:|TLS handshake|No agent available|resource=nodes, subresource"
 )
 
 
-async def reach_kubelet(client: AsyncClient, node: Map) -> Outcome:
+async def probe_kubelet(client: AsyncClient, node: Map) -> Outcome:
     """Test whether the API server reaches the node's kubelet.
 
     Request one byte of a pod's log, or /healthz if the node has no pod. Raises SlothError.
@@ -28,18 +28,18 @@ async def reach_kubelet(client: AsyncClient, node: Map) -> Outcome:
     port = part(part(part(node, "status"), "daemonEndpoints"), "kubeletEndpoint").get("Port") or 10250
     kubelet = f"the kubelet of {name} on port {port}"
     request = await _build_request(client, name)
-    impatient = client.with_timeout(_SECONDS)
+    impatient = client.with_timeout(_TIMEOUT)
     try:
         answer = await impatient.send(request)
     except ConnectError:
         await impatient.get("nodes", name)  # raises if the API server itself is the one that does not answer
-        return Outcome(False, f"the API server's request to {kubelet} timed out after {_SECONDS} s")
+        return Outcome(False, f"the API server's request to {kubelet} timed out after {_TIMEOUT} s")
     if answer.status == 200:
         return Outcome(True, f"the API server reaches {kubelet}")
-    said = _read_message(answer.body)
-    if NO_PATH.search(said):
+    said = _read_error_message(answer.body)
+    if KUBELET_CONNECTION_ERROR.search(said):
         return Outcome(False, f"the API server cannot reach {kubelet}", said)
-    raise refuse(f"the API server responded to the request for {kubelet} with status {answer.status}")
+    raise build_probe_error(f"the API server responded to the request for {kubelet} with status {answer.status}")
 
 
 async def _build_request(client: AsyncClient, node: str) -> Request:
@@ -52,7 +52,7 @@ async def _build_request(client: AsyncClient, node: str) -> Request:
     return Request("GET", f"/api/v1/nodes/{node}/proxy/healthz", what=what)
 
 
-def _read_message(body: bytes) -> str:
+def _read_error_message(body: bytes) -> str:
     try:
         return str(json.loads(body)["message"])
     except (ValueError, KeyError, TypeError):

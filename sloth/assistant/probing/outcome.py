@@ -23,5 +23,5 @@ class ProbeTimeout(UsageError):
         super().__init__("assistant/no-probe", reason, hint="sloth ask what is wrong")
 
 
-def refuse(reason: str, hint: str = "sloth ask what is wrong") -> UsageError:
+def build_probe_error(reason: str, hint: str = "sloth ask what is wrong") -> UsageError:
     return UsageError("assistant/no-probe", reason, hint=hint)

@@ -10,13 +10,13 @@ import re
 from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv6Address, ip_address
 
-from sloth.assistant.probing.outcome import Outcome, ProbeTimeout, refuse
+from sloth.assistant.probing.outcome import Outcome, ProbeTimeout, build_probe_error
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 
-_SECONDS, _MOST_BYTES, _MOST_SOCKETS = 15, 256 << 10, 200
+_TIMEOUT, _MOST_BYTES, _MOST_SOCKETS = 15, 256 << 10, 200
 _TIMED_OUT, _NOT_EXECUTABLE, _NOT_FOUND, _TERMINATED = 124, 126, 127, 143
 # The kernel's Documentation/networking/proc_net_tcp.rst. State 0A is LISTEN; those sockets come first.
 _LISTENING = re.compile(r"^ *\d+: ([0-9A-F]{8}|[0-9A-F]{32}):([0-9A-F]{4}) \S+ 0A ", re.MULTILINE)
@@ -48,22 +48,22 @@ class Socket:
         return f"[{self.address}]:{self.port}" if self.address.version == 6 else f"{self.address}:{self.port}"
 
 
-async def list_listening(client: AsyncClient, pod: Map) -> list[Socket]:
+async def list_listening_sockets(client: AsyncClient, pod: Map) -> list[Socket]:
     """Return the TCP sockets on which the pod's containers listen."""
-    _, four = await _run(client, pod, "sh", "-c", "cat /proc/net/tcp")
+    _, four = await _exec_in_pod(client, pod, "sh", "-c", "cat /proc/net/tcp")
     if "local_address" not in four:
-        raise refuse(f"pod {pod['metadata']['name']} does not show its sockets")
-    _, six = await _run(client, pod, "sh", "-c", "cat /proc/net/tcp6")  # not found without IPv6
-    sockets = {Socket(_read_address(address), int(port, 16)) for address, port in _LISTENING.findall(f"{four}\n{six}")}
+        raise build_probe_error(f"pod {pod['metadata']['name']} does not show its sockets")
+    _, six = await _exec_in_pod(client, pod, "sh", "-c", "cat /proc/net/tcp6")  # not found without IPv6
+    sockets = {Socket(_decode_proc_net_address(address), int(port, 16)) for address, port in _LISTENING.findall(f"{four}\n{six}")}
     if len(sockets) > _MOST_SOCKETS:
-        raise refuse(f"pod {pod['metadata']['name']} listens on more than {_MOST_SOCKETS} sockets")
+        raise build_probe_error(f"pod {pod['metadata']['name']} listens on more than {_MOST_SOCKETS} sockets")
     return sorted(sockets, key=lambda each: (each.port, str(each)))
 
 
-async def resolve_service(client: AsyncClient, pod: Map, service: Map) -> Outcome:
+async def probe_service_dns(client: AsyncClient, pod: Map, service: Map) -> Outcome:
     """Look up the name of a Service from inside the pod."""
-    name = _name_service(service)
-    code, output = await _run(client, pod, "sh", "-c", _RESOLVE, "sh", name)
+    name = _get_probeable_service_name(service)
+    code, output = await _exec_in_pod(client, pod, "sh", "-c", _RESOLVE, "sh", name)
     addresses = [each for each in service["spec"].get("clusterIPs") or () if each != "None"]
     if found := [each for each in addresses if each in output.split("Name:", 1)[-1].split()]:
         return Outcome(True, f"{name} resolves to {found[0]}")
@@ -74,17 +74,17 @@ async def resolve_service(client: AsyncClient, pod: Map, service: Map) -> Outcom
     return Outcome(True, f"{name} is resolved")
 
 
-async def connect_to_service(client: AsyncClient, pod: Map, service: Map, port: int = 0) -> Outcome:
+async def probe_service_connection(client: AsyncClient, pod: Map, service: Map, port: int = 0) -> Outcome:
     """Open a TCP connection from the pod to a port of a Service, by default its first. Nothing is sent."""
-    name = _name_service(service)
+    name = _get_probeable_service_name(service)
     ports = [each["port"] for each in parts(service["spec"], "ports") if each.get("protocol", "TCP") == "TCP"]
     if not ports or port not in (0, *ports):
-        raise refuse(f"only the TCP ports of {name} can be probed: {', '.join(map(str, ports)) or 'it has none'}")
+        raise build_probe_error(f"only the TCP ports of {name} can be probed: {', '.join(map(str, ports)) or 'it has none'}")
     address = text(service["spec"], "clusterIP")
     if address in ("", "None"):
-        raise refuse(f"{name} is headless, so it has no address to connect to; probe the ports of its pods")
+        raise build_probe_error(f"{name} is headless, so it has no address to connect to; probe the ports of its pods")
     port = port or ports[0]
-    code, output = await _run(client, pod, "sh", "-c", _CONNECT, "sh", str(ip_address(address)), str(port))
+    code, output = await _exec_in_pod(client, pod, "sh", "-c", _CONNECT, "sh", str(ip_address(address)), str(port))
     if not code:
         return Outcome(True, f"{name}:{port} accepts a connection")
     if code in (_TIMED_OUT, _TERMINATED) or "timed out" in output:
@@ -92,21 +92,21 @@ async def connect_to_service(client: AsyncClient, pod: Map, service: Map, port: 
     return Outcome(False, f"a connection to {name}:{port} {'is refused' if 'refused' in output else 'fails'}")
 
 
-def _name_service(service: Map) -> str:
+def _get_probeable_service_name(service: Map) -> str:
     """Return NAME.NAMESPACE. An ExternalName and hand-made endpoints may lead to any host, so they are refused."""
     name = f"{service['metadata']['name']}.{service['metadata']['namespace']}"
     if service["spec"].get("type") == "ExternalName" or not service["spec"].get("selector"):
-        raise refuse(f"{name} selects no pods, and probes stay inside the cluster")
+        raise build_probe_error(f"{name} selects no pods, and probes stay inside the cluster")
     return name
 
 
-def _read_address(digits: str) -> IPv4Address | IPv6Address:
+def _decode_proc_net_address(digits: str) -> IPv4Address | IPv6Address:
     """Decode an address from /proc/net/tcp, which consists of 32-bit words in the byte order of amd64 and arm64."""
     address = ip_address(b"".join(bytes.fromhex(digits[at : at + 8])[::-1] for at in range(0, len(digits), 8)))
     return address.ipv4_mapped or address if isinstance(address, IPv6Address) else address
 
 
-async def _run(client: AsyncClient, pod: Map, *command: str) -> tuple[int, str]:
+async def _exec_in_pod(client: AsyncClient, pod: Map, *command: str) -> tuple[int, str]:
     """Run `command` in the first container that has the program, and return the exit code and output.
 
     All containers of a pod share one network.
@@ -115,23 +115,23 @@ async def _run(client: AsyncClient, pod: Map, *command: str) -> tuple[int, str]:
     running = [each["name"] for each in parts(part(pod, "status"), "containerStatuses") if "running" in part(each, "state")]
     for container in running[:3]:
         try:
-            async with asyncio.timeout(_SECONDS):
-                with marking_probes():
-                    code, output = await _run_in(client, pod, container, command)
+            async with asyncio.timeout(_TIMEOUT):
+                with mark_as_probes():
+                    code, output = await _exec_in_container(client, pod, container, command)
         except TimeoutError:
-            raise ProbeTimeout(f"the probe in pod {name} timed out after {_SECONDS} s") from None
+            raise ProbeTimeout(f"the probe in pod {name} timed out after {_TIMEOUT} s") from None
         except ApiError:
             raise
         except KubernetesError:  # the program did not start
             continue
         if code not in (_NOT_EXECUTABLE, _NOT_FOUND):
             return code, output
-    raise refuse(f"the probe could not start in any container of pod {name}")
+    raise build_probe_error(f"the probe could not start in any container of pod {name}")
 
 
-async def _run_in(client: AsyncClient, pod: Map, container: str, command: tuple[str, ...]) -> tuple[int, str]:
+async def _exec_in_container(client: AsyncClient, pod: Map, container: str, command: tuple[str, ...]) -> tuple[int, str]:
     meta, output = pod["metadata"], bytearray()
-    async with await client.with_timeout(_SECONDS).start(
+    async with await client.with_timeout(_TIMEOUT).start(
         meta["name"], command, meta["namespace"], container=container
     ) as process:
         async for piece in process:

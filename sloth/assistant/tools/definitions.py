@@ -11,19 +11,19 @@ from msgspec import Meta
 from sloth.assistant import insights, reading
 from sloth.assistant.answer import Answer
 from sloth.assistant.applications import describe_applications, list_applications
-from sloth.assistant.diagnosis.explain import explain
+from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.assistant.drift import find_drift
 from sloth.assistant.english.grammar import Request
-from sloth.assistant.intents.facts import list_subjects, show_top
+from sloth.assistant.intents.facts import list_permitted_subjects, show_resource_usage
 from sloth.assistant.intents.insights import show_changes
 from sloth.assistant.intents.question import WITH_LOGS, Question
-from sloth.assistant.log_search import LogSearch, read_age, search_logs
+from sloth.assistant.log_search import LogSearch, parse_seconds_ago, search_logs
 from sloth.assistant.names import Target, find_target
-from sloth.assistant.scan import answer_scan
+from sloth.assistant.scan import build_scan_answer
 from sloth.assistant.tools.patches import read_patch
 from sloth.assistant.tools.probing import probe
-from sloth.assistant.tools.rights import review_account
-from sloth.assistant.tools.tool import Access, Tool
+from sloth.assistant.tools.rights import check_account_permission
+from sloth.assistant.tools.tool import Tool, ToolContext
 from sloth.errors import UsageError
 from sloth.fleet.plans.operations import OPERATIONS
 from sloth.fleet.plans.propose import propose
@@ -45,25 +45,25 @@ else:
 TOOLS: dict[str, Tool] = {}
 
 
-def _offer(function: Callable[..., Awaitable[Answer]]) -> None:
+def _register_tool(function: Callable[..., Awaitable[Answer]]) -> None:
     TOOLS[function.__name__] = Tool(function)
 
 
-@_offer
-async def look(access: Access, kind: Name, namespace: str = "", labels: str = "") -> Answer:
+@_register_tool
+async def look(access: ToolContext, kind: Name, namespace: str = "", labels: str = "") -> Answer:
     """List objects of a kind, such as pods, with labels and nodes. Without a namespace: in all."""
-    return await reading.look(access.scope, kind, namespace, labels=labels, wide=True)
+    return await reading.list_as_table(access.scope, kind, namespace, labels=labels, wide=True)
 
 
-@_offer
-async def describe(access: Access, kind: Name, name: Name, namespace: str = "") -> Answer:
+@_register_tool
+async def describe(access: ToolContext, kind: Name, name: Name, namespace: str = "") -> Answer:
     """One object as YAML, with its events."""
-    return await reading.describe(access.scope, kind, name, namespace, env=access.env, output=access.logs)
+    return await reading.describe_object(access.scope, kind, name, namespace, env=access.env, output=access.logs)
 
 
-@_offer
+@_register_tool
 async def logs(
-    access: Access,
+    access: ToolContext,
     name: Name,
     *,
     namespace: str = "",
@@ -80,7 +80,12 @@ async def logs(
         hint = "the user can read them with `sloth kube logs`, or allow it in spec.assistant.share"
         raise UsageError("assistant/not-shared", "this cluster does not share logs with this model", hint=hint)
     search = LogSearch(
-        container=container, previous=previous, since=read_age(since), until=read_age(until), pattern=pattern, tail=lines
+        container=container,
+        previous=previous,
+        since=parse_seconds_ago(since),
+        until=parse_seconds_ago(until),
+        pattern=pattern,
+        tail=lines,
     )
     if kind:
         return await search_logs(access.scope, f"{kind}/{name}", namespace, search, access.hide)
@@ -89,50 +94,50 @@ async def logs(
     return replace(answer, text=f"{target.note}\n{answer.text}".lstrip())
 
 
-@_offer
-async def events(access: Access, namespace: str = "", *, warnings: bool = False) -> Answer:
+@_register_tool
+async def events(access: ToolContext, namespace: str = "", *, warnings: bool = False) -> Answer:
     """Recent events; optionally only warnings."""
-    return await reading.events(access.scope, namespace, warnings=warnings)
+    return await reading.list_events(access.scope, namespace, warnings=warnings)
 
 
-@_offer
-async def who_can(access: Access, verb: Word, kind: Name, namespace: str = "", account: str = "") -> Answer:
+@_register_tool
+async def who_can(access: ToolContext, verb: Word, kind: Name, namespace: str = "", account: str = "") -> Answer:
     """Who may do this, as in: list pods. account: ask only about this ServiceAccount, NAMESPACE/NAME."""
     scope = access.scope
     if account:
-        return await review_account(scope, account, verb, kind, namespace)
+        return await check_account_permission(scope, account, verb, kind, namespace)
     plural, _, subresource = kind.partition("/")
     resource = await scope.client.resource(plural)
-    return await list_subjects(scope.client, verb, resource, subresource, namespace or scope.namespace or EVERYWHERE)
+    return await list_permitted_subjects(scope.client, verb, resource, subresource, namespace or scope.namespace or EVERYWHERE)
 
 
-@_offer
+@_register_tool
 async def top(
-    access: Access, of: Literal["pods", "nodes"] = "pods", by: Literal["cpu", "memory"] = "cpu", namespace: str = ""
+    access: ToolContext, of: Literal["pods", "nodes"] = "pods", by: Literal["cpu", "memory"] = "cpu", namespace: str = ""
 ) -> Answer:
     """Present use of CPU and memory."""
-    return await show_top(Question(access.scope, Request("top", "", namespace, {"what": of, "resource": by})))
+    return await show_resource_usage(Question(access.scope, Request("top", "", namespace, {"what": of, "resource": by})))
 
 
-@_offer
-async def changes(access: Access, namespace: str = "", name: str = "", since: str = "") -> Answer:
+@_register_tool
+async def changes(access: ToolContext, namespace: str = "", name: str = "", since: str = "") -> Answer:
     """What changed, when and by whom."""
-    values = {"span": str(read_age(since)), "unit": "s"} if since else {}
+    values = {"span": str(parse_seconds_ago(since)), "unit": "s"} if since else {}
     question = Question(access.scope, Request("changed", name, namespace, values))
     answer = await show_changes(question)
     return replace(answer, text="\n".join([*question.notes, answer.text]))
 
 
-@_offer
-async def health(access: Access) -> Answer:
+@_register_tool
+async def health(access: ToolContext) -> Answer:
     """State of nodes, etcd, mesh, disks and certificates."""
-    answer = await reading.health(access.scope)
+    answer = await reading.check_health(access.scope)
     verdict, *rows = answer.text.splitlines()  # the end of a long result is cut off
     return replace(answer, text="\n".join([verdict, "Not checked: workloads and custom objects. The tool why does that.", *rows]))
 
 
-@_offer
-async def applications(access: Access, name: str = "") -> Answer:
+@_register_tool
+async def applications(access: ToolContext, name: str = "") -> Answer:
     """The user's applications: health, domains, version, deploys, workers, jobs, database, backups. name: or a domain."""
     known = await list_applications(access.scope)
     chosen = [app for app in known if name in ("", app.name, *app.domains)]
@@ -142,96 +147,103 @@ async def applications(access: Access, name: str = "") -> Answer:
     return await describe_applications(access.scope, chosen, "details" if name else "summary")
 
 
-@_offer
-async def why(access: Access, target: str = "", symptom: str = "") -> Answer:
+@_register_tool
+async def why(access: ToolContext, target: str = "", symptom: str = "") -> Answer:
     """Diagnose NAMESPACE/NAME, a node, or the whole cluster: cause, evidence and fix. Use it first for any fault."""
     withheld = [source for source, shared in (("log", access.logs), ("env", access.env)) if not shared]
-    answer = await explain(access.scope, target or None, withhold=withheld, complaint=symptom[:2000])
+    answer = await diagnose_target(access.scope, target or None, withhold=withheld, complaint=symptom[:2000])
     return answer.with_evidence()
 
 
-_offer(probe)
+_register_tool(probe)
 
 
-@_offer
-async def drift(access: Access) -> Answer:
+@_register_tool
+async def drift(access: ToolContext) -> Answer:
     """How the cluster differs from its spec and from Git."""
     return await find_drift(access.scope)
 
 
-@_offer
-async def scan(access: Access) -> Answer:
+@_register_tool
+async def scan(access: ToolContext) -> Answer:
     """Security findings, each with its fix."""
-    return await answer_scan(access.scope)
+    return await build_scan_answer(access.scope)
 
 
-@_offer
-async def report(access: Access, topic: Literal["forecast", "anomalies", "suggestions"]) -> Answer:
+@_register_tool
+async def report(access: ToolContext, topic: Literal["forecast", "anomalies", "suggestions"]) -> Answer:
     """forecast: what runs full, and when. suggestions: requests, autoscalers, cheaper machines."""
     reports = {"forecast": insights.forecast, "anomalies": insights.anomalies, "suggestions": insights.suggest}
     return await reports[topic](access.scope)
 
 
-@_offer
-async def cost(access: Access, by: Literal["namespace", "workload", "pool"] = "namespace") -> Answer:
+@_register_tool
+async def cost(access: ToolContext, by: Literal["namespace", "workload", "pool"] = "namespace") -> Answer:
     """Monthly cost."""
     return await insights.cost(access.scope, by)
 
 
-@_offer
-async def simulate_failure(access: Access, node: str = "", zone: str = "") -> Answer:
+@_register_tool
+async def simulate_failure(access: ToolContext, node: str = "", zone: str = "") -> Answer:
     """What would happen if a node or zone failed."""
     return await insights.simulate_failure(access.scope, [node] if node else (), zone)
 
 
-@_offer
-async def count_fitting(access: Access, workload: Name) -> Answer:
+@_register_tool
+async def count_fitting(access: ToolContext, workload: Name) -> Answer:
     """How many more pods of NAMESPACE/NAME fit."""
-    return await insights.count_fitting(access.scope, await find_target(access.scope, workload))
+    return await insights.count_fitting_pods(access.scope, await find_target(access.scope, workload))
 
 
-@_offer
-async def propose_patch(access: Access, kind: Name, name: Name, patch: Name, namespace: str = "") -> Answer:
+@_register_tool
+async def propose_patch(access: ToolContext, kind: Name, name: Name, patch: Name, namespace: str = "") -> Answer:
     """Plan a change of one object. patch: as for kubectl patch, such as {"spec":{"replicas":3}}, or a JSON patch."""
     resource = await access.scope.client.resource(kind)
     change = await read_patch(access.scope, Target(resource.full_name, namespace, name), patch)
-    return await _propose(access, f"Change {resource.kind} {name}", change)
+    return await _propose_change(access, f"Change {resource.kind} {name}", change)
 
 
-@_offer
-async def propose_manifests(access: Access, yaml: Name, namespace: str = "") -> Answer:
+@_register_tool
+async def propose_manifests(access: ToolContext, yaml: Name, namespace: str = "") -> Answer:
     """Plan to apply whole manifests. A Secret keeps its other keys."""
-    return await _propose(access, "Apply manifests", ApplyManifests(text=yaml, namespace=namespace))
+    return await _propose_change(access, "Apply manifests", ApplyManifests(text=yaml, namespace=namespace))
 
 
-@_offer
-async def propose_delete(access: Access, kind: Name, name: Name, namespace: str = "") -> Answer:
+@_register_tool
+async def propose_delete(access: ToolContext, kind: Name, name: Name, namespace: str = "") -> Answer:
     """Plan to delete one object."""
     resource = await access.scope.client.resource(kind)
     change = DeleteObject(kind=resource.full_name, name=name, namespace=namespace)
-    return await _propose(access, f"Delete {resource.kind} {name}", change)
+    return await _propose_change(access, f"Delete {resource.kind} {name}", change)
 
 
 # No tool edits the spec freely: a field may name a command that reads a secret, and the rehearsal would run it.
-@_offer
-async def propose_pool(access: Access, pool: Word, count: Count = 0, size: str = "") -> Answer:
+@_register_tool
+async def propose_pool(access: ToolContext, pool: Word, count: Count = 0, size: str = "") -> Answer:
     """Plan another count of nodes, or another machine size, for a pool."""
     values = {f"pools.{pool}.{field}": value for field, value in (("count", count), ("size", size)) if value}
     if not values:
         raise UsageError("assistant/bad-call", "propose_pool: neither count nor size is given", hint="give one of them")
-    return await _propose(access, f"Change pool {pool}", EditSpec(values=values))
+    return await _propose_change(access, f"Change pool {pool}", EditSpec(values=values))
 
 
-@_offer
+@_register_tool
 async def propose_operation(
-    access: Access, verb: Operation, *, node: str = "", kind: str = "", name: str = "", namespace: str = "", version: str = ""
+    access: ToolContext,
+    verb: Operation,
+    *,
+    node: str = "",
+    kind: str = "",
+    name: str = "",
+    namespace: str = "",
+    version: str = "",
 ) -> Answer:
     """Plan an operation. nodes-*: give node. rollout-*: give kind, name, namespace. addons-*: give name."""
     values = {"nodes": [node] if node else [], "kind": kind, "name": name, "namespace": namespace, "to": version}
-    return await _propose(access, f"Run {verb} {node or name}".strip(), RunOperation(verb=verb, values=values))
+    return await _propose_change(access, f"Run {verb} {node or name}".strip(), RunOperation(verb=verb, values=values))
 
 
-async def _propose(access: Access, title: str, change: Change) -> Answer:
+async def _propose_change(access: ToolContext, title: str, change: Change) -> Answer:
     """Create a plan for `change`. sloth writes the title, because a title from the model could hide what the plan does."""
     has_values = isinstance(change, (PatchObject, ApplyManifests))
     plan = await propose(access.scope, Mend(title=title, changes=(change,)), by_model=has_values)

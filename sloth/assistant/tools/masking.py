@@ -7,7 +7,7 @@ import time
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.model.redaction import NO_RELEASES, SecretValues
 
-_FRESH = 10  # seconds
+_CACHE_SECONDS = 10  # seconds
 
 
 class SecretMask:
@@ -23,16 +23,16 @@ class SecretMask:
 
         Raises SlothError.
         """
-        self.is_partial = not await self._learn(EVERYWHERE)
+        self.is_partial = not await self._load_secrets(EVERYWHERE)
         if self.is_partial:
             for namespace in filter(None, {*namespaces, self._client.namespace}):
-                await self._learn(namespace)
+                await self._load_secrets(namespace)
 
     def hide(self, text: str) -> str:
         return self._values.redact(text)
 
-    async def _learn(self, namespace: str) -> bool:
-        if time.monotonic() - self._read.get(namespace, -_FRESH) < _FRESH:
+    async def _load_secrets(self, namespace: str) -> bool:
+        if time.monotonic() - self._read.get(namespace, -_CACHE_SECONDS) < _CACHE_SECONDS:
             return True
         try:
             async for secret in self._client.each("secrets", namespace, fields=NO_RELEASES):

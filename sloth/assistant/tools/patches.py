@@ -7,22 +7,22 @@ from typing import Any
 from sloth.assistant.names import Target
 from sloth.errors import UsageError
 from sloth.files import go_yaml
-from sloth.files.yaml_nodes import NotReadable, TooLarge
-from sloth.fleet.changes.manifests import check_segments
+from sloth.files.yaml_nodes import TooLarge, UnreadableYaml
+from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.scope import Scope
-from sloth.kube.json_patch import json_patch
-from sloth.kube.merge_patch import difference
+from sloth.kube.json_patch import apply_json_patch
+from sloth.kube.merge_patch import create_merge_patch
 from sloth.kube.strategic_merge import PatchError
 from sloth.model.change import PatchObject
 
-_WRITING = ("add", "replace", "remove")  # `copy`, `move` and `test` read values, also those that the model may not see
+_WRITE_OPERATIONS = ("add", "replace", "remove")  # `copy`, `move` and `test` read values, also those that the model may not see
 
 
-def read_documents(text: str) -> list[Any]:
+def parse_yaml_documents(text: str) -> list[Any]:
     """Parse YAML or JSON documents. Return an empty list if `text` is neither."""
     try:
-        return [value for value, _ in go_yaml.documents(text)]
-    except (NotReadable, TooLarge):
+        return [value for value, _ in go_yaml.parse_documents(text)]
+    except (UnreadableYaml, TooLarge):
         return []
 
 
@@ -32,24 +32,24 @@ async def read_patch(scope: Scope, target: Target, text: str) -> PatchObject:
     A JSON patch becomes a merge patch, because its list positions could refer to other entries by the time of the approval.
     Raises SlothError.
     """
-    documents = read_documents(text)
+    documents = parse_yaml_documents(text)
     patch = documents[0] if len(documents) == 1 else None
     if isinstance(patch, dict):
         return PatchObject(kind=target.kind, name=target.name, namespace=target.namespace, patch=patch)
-    if not isinstance(patch, list) or not all(isinstance(step, dict) and step.get("op") in _WRITING for step in patch):
-        raise _refuse("the patch is not one object, nor a list of add, replace and remove")
-    check_segments(target.name, target.namespace)
+    if not isinstance(patch, list) or not all(isinstance(step, dict) and step.get("op") in _WRITE_OPERATIONS for step in patch):
+        raise _build_bad_patch_error("the patch is not one object, nor a list of add, replace and remove")
+    check_path_segments(target.name, target.namespace)
     live = await scope.client.get(target.kind, target.name, target.namespace or scope.namespace or None)
     try:
-        patched = json_patch(live, patch)
+        patched = apply_json_patch(live, patch)
     except PatchError as error:
-        raise _refuse(str(error)) from None
+        raise _build_bad_patch_error(str(error)) from None
     if not isinstance(patched, dict):
-        raise _refuse("the patch leaves no object")
+        raise _build_bad_patch_error("the patch leaves no object")
     return PatchObject(
-        kind=target.kind, name=target.name, namespace=target.namespace, patch=difference(live, patched), how="merge"
+        kind=target.kind, name=target.name, namespace=target.namespace, patch=create_merge_patch(live, patched), how="merge"
     )
 
 
-def _refuse(why: str) -> UsageError:
+def _build_bad_patch_error(why: str) -> UsageError:
     return UsageError("assistant/bad-call", f"propose_patch: {why}", hint='{"spec":{"replicas":3}}')

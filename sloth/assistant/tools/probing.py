@@ -13,22 +13,22 @@ from sloth.assistant.diagnosis.reader import Reader
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.assistant.names import find_target
 from sloth.assistant.probing.journal import Unit, read_journal
-from sloth.assistant.probing.kubelet import reach_kubelet
-from sloth.assistant.probing.outcome import refuse
-from sloth.assistant.probing.pods import connect_to_service, list_listening, resolve_service
-from sloth.assistant.tools.tool import Access
+from sloth.assistant.probing.kubelet import probe_kubelet
+from sloth.assistant.probing.outcome import build_probe_error
+from sloth.assistant.probing.pods import list_listening_sockets, probe_service_connection, probe_service_dns
+from sloth.assistant.tools.tool import ToolContext
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.health.logs.error_lines import group_errors
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import part
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 _MOST_ERRORS, _LAST_LINES = 10, 20
 
 
 async def probe(
-    access: Access,
+    access: ToolContext,
     what: Literal["ports", "resolve", "connect", "kubelet", "journal"],
     target: Annotated[str, Meta(min_length=1)],
     *,
@@ -41,27 +41,29 @@ async def probe(
     if what == "journal":
         text = await _show_journal(access, target, unit)
     elif what == "kubelet":
-        outcome = await reach_kubelet(client, await _find(access.scope, target, "nodes"))
+        outcome = await probe_kubelet(client, await _fetch_exact_object(access.scope, target, "nodes"))
         text = f"{outcome.summary}\n{outcome.detail}".strip()
     else:
         pod = await _find_running_pod(access.scope, target)
         found = await _probe_pod(access.scope, pod, what, service, port)
         text = f"Pod {pod['metadata']['namespace']}/{pod['metadata']['name']}: {found}"
-    return Answer(kind="probe", text=printable(text, lines=True))
+    return Answer(kind="probe", text=make_printable(text, lines=True))
 
 
 async def _probe_pod(scope: Scope, pod: Object, what: str, name: str, port: int) -> str:
     if what == "ports":
-        return f"it listens on {', '.join(map(str, await list_listening(scope.client, pod))) or 'no TCP port'}"
+        return f"it listens on {', '.join(map(str, await list_listening_sockets(scope.client, pod))) or 'no TCP port'}"
     if not name:
         raise UsageError("assistant/bad-call", f"probe: {what} needs a service", hint="give service as NAME or NAMESPACE/NAME")
-    service = await _find(scope, name if "/" in name else f"services/{name} in {pod['metadata']['namespace']}", "services")
+    service = await _fetch_exact_object(
+        scope, name if "/" in name else f"services/{name} in {pod['metadata']['namespace']}", "services"
+    )
     if what == "resolve":
-        return (await resolve_service(scope.client, pod, service)).summary
-    return (await connect_to_service(scope.client, pod, service, port)).summary
+        return (await probe_service_dns(scope.client, pod, service)).summary
+    return (await probe_service_connection(scope.client, pod, service, port)).summary
 
 
-async def _show_journal(access: Access, node: str, unit: Unit) -> str:
+async def _show_journal(access: ToolContext, node: str, unit: Unit) -> str:
     # The kubelet logs whole containers with their `env` when one does not start.
     if not (access.logs and access.env):
         hint = "the user can read it with `sloth ssh`, or allow logs and env in spec.assistant.share"
@@ -71,19 +73,19 @@ async def _show_journal(access: Access, node: str, unit: Unit) -> str:
     return "\n".join([f"Errors in the last {len(lines)} lines:", *(errors or ["none"]), "Last lines:", *lines[-_LAST_LINES:]])
 
 
-async def _find(scope: Scope, words: str, *kinds: str) -> Object:
+async def _fetch_exact_object(scope: Scope, words: str, *kinds: str) -> Object:
     """Return the object of exactly this name. A probe never runs on a guess."""
     target = await find_target(scope, words, kinds)
     if target.note or target.kind not in kinds:
-        raise refuse(f"this probe needs the exact name of one of: {', '.join(kinds)}; the nearest object is {target}")
+        raise build_probe_error(f"this probe needs the exact name of one of: {', '.join(kinds)}; the nearest object is {target}")
     return await scope.client.get(target.kind, target.name, target.namespace or None)
 
 
 async def _find_running_pod(scope: Scope, words: str) -> Object:
-    item = await _find(scope, words, *WORKLOADS, "jobs.batch", "pods")
+    item = await _fetch_exact_object(scope, words, *WORKLOADS, "jobs.batch", "pods")
     async with aclosing(Reader(scope)) as reader:
         pods = await list_pods_of(reader, item)
     for pod in pods:
         if part(pod, "status").get("phase") == "Running":
             return pod
-    raise refuse(f"{item['kind']} {item['metadata']['name']} has no running pod that you may list")
+    raise build_probe_error(f"{item['kind']} {item['metadata']['name']} has no running pod that you may list")

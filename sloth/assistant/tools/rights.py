@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from sloth.assistant.answer import Answer
-from sloth.assistant.diagnosis.access import Right, review_right
+from sloth.assistant.diagnosis.access import Permission, review_permission
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
-from sloth.kube.plain_table import cell
+from sloth.kube.plain_table import format_cell
 
 
-async def review_account(scope: Scope, account: str, verb: str, kind: str, namespace: str) -> Answer:
+async def check_account_permission(scope: Scope, account: str, verb: str, kind: str, namespace: str) -> Answer:
     """Ask the API server whether a ServiceAccount may use `verb` on `kind`. `kind` may have a subresource, as in `pods/exec`.
 
     The namespace defaults to the account's own. Raises SlothError.
@@ -22,9 +22,11 @@ async def review_account(scope: Scope, account: str, verb: str, kind: str, names
     plural, _, subresource = kind.partition("/")
     resource = await scope.client.resource(plural)
     review_namespace = (namespace or home).strip("*") if resource.namespaced else ""
-    status = await review_right(
-        scope.client, home, name, Right(verb, resource.group, f"{resource.plural}/{subresource}", review_namespace)
+    status = await review_permission(
+        scope.client, home, name, Permission(verb, resource.group, f"{resource.plural}/{subresource}", review_namespace)
     )
     verdict = f"{home}/{name} {'may' if status.get('allowed') else 'may not'} {verb} {kind} in {review_namespace or 'the whole cluster'}."
     lines = [verdict, status.get("reason"), status.get("evaluationError")]
-    return Answer(kind="access", text="\n".join(map(cell, filter(None, lines))), data={"allowed": bool(status.get("allowed"))})
+    return Answer(
+        kind="access", text="\n".join(map(format_cell, filter(None, lines))), data={"allowed": bool(status.get("allowed"))}
+    )

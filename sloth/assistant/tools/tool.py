@@ -17,7 +17,7 @@ from sloth.fleet.scope import Scope
 
 
 @dataclass(frozen=True)
-class Access:
+class ToolContext:
     """The context of a tool call. `logs` and `env` say whether the model may see logs and environment variables.
 
     `hide` masks the secrets in a text from a namespace.
@@ -52,7 +52,7 @@ class Tool:
         }
         return {"type": "object", "properties": properties, "required": whole["required"], "additionalProperties": False}
 
-    async def call(self, access: Access, arguments: Mapping[str, Any]) -> Answer:
+    async def call(self, access: ToolContext, arguments: Mapping[str, Any]) -> Answer:
         """Validate `arguments`, and call the tool's function. Raises SlothError."""
         given = {name: value for name, value in arguments.items() if value is not None}  # models write null for "not given"
         given |= {name: json.dumps(value) for name, value in given.items() if _is_document(value)}  # and JSON unquoted

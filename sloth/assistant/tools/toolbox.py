@@ -14,8 +14,8 @@ from sloth.assistant.answer import Answer
 from sloth.assistant.intents.question import NotUnderstoodError
 from sloth.assistant.tools.definitions import TOOLS
 from sloth.assistant.tools.masking import SecretMask
-from sloth.assistant.tools.patches import read_documents
-from sloth.assistant.tools.tool import Access
+from sloth.assistant.tools.patches import parse_yaml_documents
+from sloth.assistant.tools.tool import ToolContext
 from sloth.errors import ManyErrors, SlothError
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.scope import Scope
@@ -55,53 +55,53 @@ class Toolbox:
     """
 
     def __init__(self, scope: Scope, share: Collection[str]) -> None:
-        self._access = Access(scope, logs="logs" in share, env="env" in share, hide=self._hide_log)
+        self._access = ToolContext(scope, logs="logs" in share, env="env" in share, hide=self._mask_log)
         self._mask = SecretMask(scope.client)
 
     async def call(self, name: str, arguments: Mapping[str, Any]) -> Result:
         """Run the tool `name`. A failure is returned as a result too, so that the model can learn from it."""
         if name not in TOOLS:
             return Result.refuse(f"unknown tool; the tools are: {', '.join(TOOLS)}")
-        if _has_cut(arguments):
+        if _has_omission_marker(arguments):
             return Result.refuse("an argument has … or ***, which stand for text that was left out: write it in full")
         try:
-            answer = await TOOLS[name].call(await self._prepare(name, arguments.get("namespace")), arguments)
+            answer = await TOOLS[name].call(await self._prepare_context(name, arguments.get("namespace")), arguments)
         except NotUnderstoodError:
             return Result.refuse("the name is not that of an object")
         except SlothError as error:
-            text = await self._hide(self._write_error(error))
+            text = await self._mask_text(self._format_error(error))
             return Result(text, failed=True, malformed=error.code == "assistant/bad-call")
         except ManyErrors as group:
             errors = (each for each in group.exceptions if isinstance(each, SlothError))
-            return Result(await self._hide("\n".join(map(self._write_error, errors))), failed=True)
-        return Result(await self._hide(self._write_answer(answer, arguments)), answer.plans)
+            return Result(await self._mask_text("\n".join(map(self._format_error, errors))), failed=True)
+        return Result(await self._mask_text(self._format_answer(answer, arguments)), answer.plans)
 
     async def hide_secrets(self, text: str) -> str:
         """Mask the secrets in a text that the user has typed or pasted."""
         with suppress(SlothError):
             await self._mask.refresh(self._access.scope.namespace)
-        return await self._hide(text)
+        return await self._mask_text(text)
 
-    async def _hide(self, text: str) -> str:
+    async def _mask_text(self, text: str) -> str:
         """Mask the secrets in `text`.
 
         A user who may not list all Secrets may still read the Secrets of the namespaces that `text` names.
         """
         if self._mask.is_partial:
             with suppress(SlothError):
-                await self._mask.refresh(*_list_namespaces(text))
+                await self._mask.refresh(*_list_mentioned_namespaces(text))
         return self._mask.hide(text)
 
-    async def _hide_log(self, text: str, namespace: str) -> str:
+    async def _mask_log(self, text: str, namespace: str) -> str:
         """Mask a log before it is searched.
 
         All Secrets that would later be masked in the result are loaded first, so that nothing is masked only after the search.
         Raises SlothError.
         """
-        await self._mask.refresh(namespace, *_list_namespaces(text))
+        await self._mask.refresh(namespace, *_list_mentioned_namespaces(text))
         return await asyncio.to_thread(self._mask.hide, text)
 
-    async def _prepare(self, tool: str, namespace: object) -> Access:
+    async def _prepare_context(self, tool: str, namespace: object) -> ToolContext:
         """Load the Secrets, and return the context for `tool`.
 
         If Secrets cannot be read, only the tools that are needed while the API server is down may run.
@@ -111,61 +111,61 @@ class Toolbox:
         except SlothError:
             if tool not in ("health", "why"):
                 raise
-            return Access(self._access.scope)
+            return ToolContext(self._access.scope)
         return self._access
 
-    def _write_answer(self, answer: Answer, arguments: Mapping[str, Any]) -> str:
+    def _format_answer(self, answer: Answer, arguments: Mapping[str, Any]) -> str:
         given = arguments.get("patch") or arguments.get("yaml") or ""
-        sent = set(_list_values(read_documents(given) if isinstance(given, str) else given))
+        sent = set(_list_scalar_values(parse_yaml_documents(given) if isinstance(given, str) else given))
         parts = [answer.text] if answer.text else []
         for plan in answer.plans:
             head = f"Plan {plan.digest[:12]} waits for the user's approval; nothing has changed: {plan.title}"
-            lines = [_hide_values(line, sent) for line in plan.lines]
+            lines = [_hide_plan_values(line, sent) for line in plan.lines]
             parts.append("\n".join(filter(None, [head, *lines, *plan.risks, plan.price])))
         return "\n\n".join(parts)
 
-    def _write_error(self, error: SlothError) -> str:
+    def _format_error(self, error: SlothError) -> str:
         texts = [error.summary, *error.detail.splitlines()]
         if not self._access.env and error.code.startswith("kube"):  # API servers quote whole objects, or their difference
             texts = [_QUOTED_OBJECT.sub("…", each) for each in (error.summary, error.detail)]
         return "\n".join(filter(None, [f"error: {texts[0]}", *texts[1:], f"hint: {error.hint}"]))
 
 
-def _has_cut(arguments: Mapping[str, Any]) -> bool:
+def _has_omission_marker(arguments: Mapping[str, Any]) -> bool:
     """Return whether an argument contains `…` or `***`.
 
     Part of a secret is masked next to these markers, so an answer that repeats the argument would confirm a guess.
     """
     for name, value in arguments.items():
         if name in ("patch", "yaml"):  # a plan refuses masks itself
-            if "…" in f"{value} {read_documents(str(value))}":
+            if "…" in f"{value} {parse_yaml_documents(str(value))}":
                 return True
         elif name != "pattern" and ("…" in f"{name} {value}" or "***" in f"{name} {value}"):
             return True
     return False
 
 
-def _list_namespaces(text: str) -> list[str]:
+def _list_mentioned_namespaces(text: str) -> list[str]:
     return list(dict.fromkeys(map("".join, _NAMESPACE.findall(text))))[:_MOST_NAMESPACES]
 
 
-def _list_values(document: object) -> Iterator[str]:
+def _list_scalar_values(document: object) -> Iterator[str]:
     """Yield the plain values, as a plan writes them."""
     if isinstance(document, (dict, list)):
         for inner in document.values() if isinstance(document, dict) else document:
-            yield from _list_values(inner)
+            yield from _list_scalar_values(inner)
     else:
         yield document if isinstance(document, str) else json.dumps(document, default=str)
 
 
-def _was_sent(shown: str, sent: Collection[str]) -> bool:
+def _was_sent_by_model(shown: str, sent: Collection[str]) -> bool:
     """Return whether a value shown in a plan came from the model. A plan shows lists and maps as JSON."""
     with suppress(ValueError):
-        return shown in sent or all(value in sent for value in _list_values(json.loads(shown)))
+        return shown in sent or all(value in sent for value in _list_scalar_values(json.loads(shown)))
     return False
 
 
-def _hide_values(line: str, sent: Collection[str]) -> str:
+def _hide_plan_values(line: str, sent: Collection[str]) -> str:
     """Hide the values in a plan line that the model has not `sent`.
 
     Otherwise, the model could read `env` or a password by proposing to overwrite it.
@@ -175,5 +175,5 @@ def _hide_values(line: str, sent: Collection[str]) -> str:
         return line
     changed, new, created, value = found.groups()
     if created:
-        return line if _was_sent(value, sent) else f"{created} {SHOWN_TO_USER}"
-    return f"{changed} {WITHHELD} → {new}" if _was_sent(new, sent) else f"{changed} {SHOWN_TO_USER}"
+        return line if _was_sent_by_model(value, sent) else f"{created} {SHOWN_TO_USER}"
+    return f"{changed} {WITHHELD} → {new}" if _was_sent_by_model(new, sent) else f"{changed} {SHOWN_TO_USER}"

@@ -10,7 +10,7 @@ from itertools import groupby
 
 from sloth.backup.keys import check_signature
 from sloth.backup.names import ARCHIVE
-from sloth.backup.place import Place
+from sloth.backup.place import BackupLocation
 from sloth.errors import KubernetesError
 from sloth.model.volume import VolumeCopy
 
@@ -41,7 +41,7 @@ class Batch:
     @property
     def segments(self) -> range:
         """The sequence numbers of its segments."""
-        return range(_number_segment(self.first), _number_segment(self.last) + 1)[:_MAX_SEGMENTS]
+        return range(_parse_segment_number(self.first), _parse_segment_number(self.last) + 1)[:_MAX_SEGMENTS]
 
     def is_signed_by(self, public_key: str) -> bool:
         signature = self.signature.replace("-", "+").replace("_", "/") + "=" * (-len(self.signature) % 4)
@@ -62,19 +62,19 @@ class Chain:
     last: str  # the name of the last segment
 
 
-def list_archives(location: Place, cluster: str, keys: Collection[str]) -> list[str]:
+def list_archives(location: BackupLocation, cluster: str, keys: Collection[str]) -> list[str]:
     """List a cluster's WAL archives. `keys` are the fingerprints of its backup keys. Raises StateError."""
     found = filter(None, map(_FOLDER.fullmatch, location.folders()))
     return [each[0] for each in found if each["cluster"] == cluster and any(key.startswith(each["key"]) for key in keys)]
 
 
-def has_archive(location: Place, volume: str) -> bool:
+def has_archive(location: BackupLocation, volume: str) -> bool:
     """Tell whether the backup location has a WAL archive of that PersistentVolume. Raises StateError."""
     digest = hashlib.sha256(volume.encode()).hexdigest()
     return any(digest.startswith(each["volume"]) for each in map(_FOLDER.fullmatch, location.folders()) if each)
 
 
-def list_batches(location: Place, archive: str, after: str = "") -> Iterator[Batch]:
+def list_batches(location: BackupLocation, archive: str, after: str = "") -> Iterator[Batch]:
     """Yield the batches that end after the segment `after`, without checking their signatures. Raises StateError."""
     for file, size in location.list_folder(archive, after).items():
         found = _BATCH.fullmatch(file)
@@ -83,7 +83,7 @@ def list_batches(location: Place, archive: str, after: str = "") -> Iterator[Bat
             yield Batch(file=file, size=size, until=int(found["until"]), **names)
 
 
-def read_chain(location: Place, base: VolumeCopy, public_key: str | None, damaged: Collection[str] = ()) -> Chain:
+def read_chain(location: BackupLocation, base: VolumeCopy, public_key: str | None, damaged: Collection[str] = ()) -> Chain:
     """Find the batches that can be replayed on a base backup. Without a key, signatures are not checked. Raises StateError."""
     batches = [
         batch
@@ -94,8 +94,8 @@ def read_chain(location: Place, base: VolumeCopy, public_key: str | None, damage
         batches = list(_select_signed(location, base.log, batches, public_key))
     chain: list[Batch] = []
     last, until = base.log_after, base.log_since
-    for batch in _drop_abandoned(batches):
-        if _number_segment(batch.first) > _number_segment(last) + 1 or not batch.size:
+    for batch in _drop_superseded_batches(batches):
+        if _parse_segment_number(batch.first) > _parse_segment_number(last) + 1 or not batch.size:
             return Chain(tuple(chain), until, has_gap=True, last=last)
         if batch.last > last:
             chain.append(batch)
@@ -103,7 +103,7 @@ def read_chain(location: Place, base: VolumeCopy, public_key: str | None, damage
     return Chain(tuple(chain), until, has_gap=False, last=last)
 
 
-def _select_signed(location: Place, archive: str, batches: Sequence[Batch], public_key: str) -> Iterator[Batch]:
+def _select_signed(location: BackupLocation, archive: str, batches: Sequence[Batch], public_key: str) -> Iterator[Batch]:
     """Yield the batches with a valid signature. A group of names that this computer has verified before is not verified again.
 
     A name contains the signature and all that is signed, so the same name always has the same result.
@@ -119,7 +119,7 @@ def _select_signed(location: Place, archive: str, batches: Sequence[Batch], publ
         yield from signed
 
 
-def forget_pruned_batches(location: Place, bases: Collection[VolumeCopy]) -> None:
+def forget_pruned_batches(location: BackupLocation, bases: Collection[VolumeCopy]) -> None:
     """Remove the cached signature checks of the batches that no base backup in `bases` needs."""
     for name in location.seen.list_all("signed"):
         archive, _, start = name.rpartition("/")
@@ -127,7 +127,7 @@ def forget_pruned_batches(location: Place, bases: Collection[VolumeCopy]) -> Non
             location.seen.put("signed", name, "")
 
 
-def _drop_abandoned(batches: Sequence[Batch]) -> list[Batch]:
+def _drop_superseded_batches(batches: Sequence[Batch]) -> list[Batch]:
     """Sort the batches. If two contain the same segment, the later batch replaces all earlier batches from that segment on.
 
     A batch whose confirmation was lost is sent again, perhaps with more segments. A server that was rolled back to a
@@ -145,6 +145,6 @@ def _drop_abandoned(batches: Sequence[Batch]) -> list[Batch]:
     return sorted(present, key=lambda batch: batch.first)
 
 
-def _number_segment(segment: str) -> int:
+def _parse_segment_number(segment: str) -> int:
     """Convert a segment name to a sequence number, assuming 16 MiB segments. A timeline switch appears as a gap."""
     return int(segment[:16], 16) * 256 + int(segment[16:], 16)

@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from itertools import takewhile
 
-from sloth.backup.certificate import fingerprint
-from sloth.backup.place import Place
+from sloth.backup.certificate import compute_fingerprint
+from sloth.backup.place import BackupLocation
 from sloth.backup.record import Keys
-from sloth.backup.state import StoredCopy
+from sloth.backup.state import StoredVolumeBackup
 from sloth.backup.wal.batches import SEGMENT_BYTES, Batch, Chain, read_chain
 from sloth.errors import UsageError
-from sloth.model.words import format_moment
+from sloth.model.words import format_timestamp
 
 LATEST = math.inf
 LIST_RANGES = "sloth backup list --ranges"
@@ -50,7 +50,7 @@ class Replay:
         return segments * SEGMENT_BYTES + 3 * max((batch.size for batch in self.batches), default=0)
 
 
-def parse_moment(text: str) -> float:
+def parse_recovery_target(text: str) -> float:
     """Return the Unix seconds of `--at`, or LATEST. Raises UsageError."""
     if text == "latest":
         return LATEST
@@ -64,25 +64,29 @@ def parse_moment(text: str) -> float:
     return moment.replace(tzinfo=moment.tzinfo or UTC).timestamp()
 
 
-def write_moment(seconds: float) -> str:
+def format_recovery_target(seconds: float) -> str:
     """Format a time for `--at`."""
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
-def read_signed_chain(location: Place, base: StoredCopy, ring: Sequence[Keys], damaged: Collection[str] = ()) -> Chain:
+def read_signed_chain(
+    location: BackupLocation, base: StoredVolumeBackup, ring: Sequence[Keys], damaged: Collection[str] = ()
+) -> Chain:
     """Find the batches that follow a base backup and are signed with its key. Raises StateError."""
-    keys = next(keys for keys in ring if fingerprint(keys.certificate) == base.manifest.sealed_for)
+    keys = next(keys for keys in ring if compute_fingerprint(keys.certificate) == base.manifest.sealed_for)
     return read_chain(location, base.copy, keys.signing_public, damaged)
 
 
-def plan_replay(location: Place, base: StoredCopy, ring: Sequence[Keys], target: float, damaged: Mapping[str, str]) -> Replay:
+def plan_replay(
+    location: BackupLocation, base: StoredVolumeBackup, ring: Sequence[Keys], target: float, damaged: Mapping[str, str]
+) -> Replay:
     """Select the batches that lead from a base backup to the target. Raises UsageError if they end before it, and StateError.
 
     `damaged` maps the name of each corrupt file to an error message.
     """
     copy = base.copy
     chain = read_signed_chain(location, base, ring, damaged)
-    end = f"the WAL archive of {copy.title} ends at {format_moment(chain.until)}"
+    end = f"the WAL archive of {copy.title} ends at {format_timestamp(chain.until)}"
     problems = [problem for file, problem in damaged.items() if file.startswith(f"{copy.log}/")]
     cause = problems[-1] if problems else "a batch is missing" if chain.has_gap else ""
     notes = (f"a replaced key has signed the WAL of {copy.title}, so it may be false",) if has_replaced_key(base, ring) else ()
@@ -93,11 +97,11 @@ def plan_replay(location: Place, base: StoredCopy, ring: Sequence[Keys], target:
         is_in_transit = not cause and 0 <= time.time() - target < _MAX_ARCHIVE_LAG  # an earlier target would lose good writes
         detail = cause or "Either the database wrote nothing after that, or its WAL did not reach the backup location."
         hint = "run the same command again in a minute" if is_in_transit else LIST_RANGES
-        raise UsageError("volumes/no-copy", f"{end}, before {format_moment(target)}", detail=detail, hint=hint)
+        raise UsageError("volumes/no-copy", f"{end}, before {format_timestamp(target)}", detail=detail, hint=hint)
     count = len(list(takewhile(lambda batch: batch.until <= target, chain.batches))) + 1
     return Replay(chain.batches[:count], target, stops_early=True, notes=notes)
 
 
-def has_replaced_key(base: StoredCopy, ring: Sequence[Keys]) -> bool:
+def has_replaced_key(base: StoredVolumeBackup, ring: Sequence[Keys]) -> bool:
     """Return whether the key of a base backup was replaced. A rotation keeps existing backups trusted, but not later batches."""
-    return base.manifest.sealed_for != fingerprint(ring[0].certificate)
+    return base.manifest.sealed_for != compute_fingerprint(ring[0].certificate)

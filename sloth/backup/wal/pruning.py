@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
-from sloth.backup.certificate import fingerprint
-from sloth.backup.place import Place
-from sloth.backup.record import keyring
+from sloth.backup.certificate import compute_fingerprint
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import get_keyring
 from sloth.backup.retention import DAY, HOUR, WEEK
-from sloth.backup.state import Row, StoredCopy, good_copies
+from sloth.backup.state import Row, StoredVolumeBackup, list_intact_volume_backups
 from sloth.backup.wal.batches import Batch, list_archives, list_batches, read_chain
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy
@@ -18,11 +18,13 @@ RECOVERY_WINDOW = 7 * DAY  # an older backup restores only the time at which it 
 _DELETERS = 8
 
 
-def find_range_starts(location: Place, rows: Sequence[Row]) -> set[str]:
+def find_range_starts(location: BackupLocation, rows: Sequence[Row]) -> set[str]:
     """Return the files of the base backups that the WAL of no earlier base backup reaches. Raises StateError."""
     starts: set[str] = set()
     reached: dict[str, str] = {}  # the last segment of each archive's latest range
-    for base in sorted((stored.copy for stored in good_copies(rows) if stored.copy.log), key=lambda base: base.log_after):
+    for base in sorted(
+        (stored.copy for stored in list_intact_volume_backups(rows) if stored.copy.log), key=lambda base: base.log_after
+    ):
         if base.log_after > reached.get(base.log, ""):
             starts.add(base.file)
             reached[base.log] = read_chain(location, base, None).last
@@ -30,7 +32,7 @@ def find_range_starts(location: Place, rows: Sequence[Row]) -> set[str]:
 
 
 def select_wal_bases(
-    history: Sequence[StoredCopy],
+    history: Sequence[StoredVolumeBackup],
     kept: Collection[str],
     policy: Mapping[str, int],
     now: float,
@@ -58,19 +60,19 @@ def select_wal_bases(
     return {*bases.values(), *after_gaps}
 
 
-def prune_wal(location: Place, record: Record, kept: Sequence[Row], now: float) -> None:
+def prune_wal(location: BackupLocation, record: Record, kept: Sequence[Row], now: float) -> None:
     """Delete the batches that the kept backups do not need. Raises StateError."""
     if any(row.contents is None and not row.lacks_key for row in kept):  # an unreadable backup may need any archive
         return
     bases = [stored.copy for row in kept for stored in row.copies if stored.copy.log and not stored.problem]
-    for name in list_archives(location, record.cluster, [fingerprint(keys.certificate) for keys in keyring(record)]):
+    for name in list_archives(location, record.cluster, [compute_fingerprint(keys.certificate) for keys in get_keyring(record)]):
         own = [base for base in bases if base.log == name]
-        unneeded = _select_unneeded(list(list_batches(location, name)), own, now - RECOVERY_WINDOW)
+        unneeded = _select_unneeded_batches(list(list_batches(location, name)), own, now - RECOVERY_WINDOW)
         with ThreadPoolExecutor(_DELETERS) as pool:
             list(pool.map(location.delete, [batch.file for batch in unneeded]))
 
 
-def _select_unneeded(batches: Sequence[Batch], bases: Sequence[VolumeCopy], limit: float) -> list[Batch]:
+def _select_unneeded_batches(batches: Sequence[Batch], bases: Sequence[VolumeCopy], limit: float) -> list[Batch]:
     if not bases:  # the archive's first backup may still be running
         return [batch for batch in batches if batch.until < limit]
     earlier = [base.log_after for base in bases if base.log_since <= limit]

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
-from sloth.backup.place import Place
+from sloth.backup.place import BackupLocation
 from sloth.backup.record import Keys
-from sloth.backup.state import StoredCopy
-from sloth.backup.wal.moment import read_signed_chain, write_moment
+from sloth.backup.state import StoredVolumeBackup
+from sloth.backup.wal.moment import format_recovery_target, read_signed_chain
 
 
 @dataclass(frozen=True)
@@ -20,13 +20,13 @@ class TimeRange:
     backup: str  # with which the period begins
     archive: str  # "" for a backup without WAL
 
-    def write_option(self, seconds: int) -> str:
+    def format_restore_option(self, seconds: int) -> str:
         """Return the option of `volumes restore` for a time in this period."""
-        return f"--at {write_moment(seconds)}" if self.archive else f"--backup {self.backup}"
+        return f"--at {format_recovery_target(seconds)}" if self.archive else f"--backup {self.backup}"
 
 
-def find_ranges(
-    location: Place, copies: Sequence[StoredCopy], ring: Sequence[Keys], damaged: Collection[str] = ()
+def find_recoverable_ranges(
+    location: BackupLocation, copies: Sequence[StoredVolumeBackup], ring: Sequence[Keys], damaged: Collection[str] = ()
 ) -> list[TimeRange]:
     """Return the periods that the backups of one database cover, oldest first. Raises StateError."""
     ranges: list[TimeRange] = []
@@ -44,8 +44,8 @@ def find_ranges(
     return ranges
 
 
-def list_nearest(ranges: Sequence[TimeRange], target: float) -> list[tuple[str, int, str]]:
+def list_nearest_recovery_times(ranges: Sequence[TimeRange], target: float) -> list[tuple[str, int, str]]:
     """Return the nearest recoverable time on each side of the target: `earlier` or `later`, the time, and its option."""
-    earlier = [("earlier", each.end, each.write_option(each.end)) for each in ranges if each.end <= target]
-    later = [("later", each.start, each.write_option(each.start)) for each in ranges if each.start > target]
+    earlier = [("earlier", each.end, each.format_restore_option(each.end)) for each in ranges if each.end <= target]
+    later = [("later", each.start, each.format_restore_option(each.start)) for each in ranges if each.start > target]
     return [*earlier[-1:], *later[:1]]

@@ -11,13 +11,13 @@ from datetime import UTC, datetime
 from functools import partial
 
 from sloth.backup.age_header import make_one_time_key
-from sloth.backup.cms import NotSealed
-from sloth.backup.place import Place
+from sloth.backup.cms import DecryptionError
+from sloth.backup.place import BackupLocation
 from sloth.backup.wal.batches import Batch
 from sloth.backup.wal.moment import Replay
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
-from sloth.model.words import format_moment
+from sloth.model.words import format_timestamp
 
 _HEADER_BYTES = 1024  # enough for the age header of an RSA key
 _BATCHES_PER_STEP = 100
@@ -29,7 +29,7 @@ class DamagedBatch(KubernetesError):
     """The content of a batch does not match its signed digest."""
 
     def __init__(self, batch: Batch) -> None:
-        summary = f"its batch up to {format_moment(batch.until)} is damaged"
+        summary = f"its batch up to {format_timestamp(batch.until)} is damaged"
         super().__init__("backup/damaged", summary, where=batch.file, hint="sloth backup list")
         self.file = batch.file
 
@@ -38,7 +38,7 @@ class DamagedBatch(KubernetesError):
 class OpenedWal:
     """The batches of a replay and their key, as input for unpack_log.sh."""
 
-    place: Place
+    place: BackupLocation
     replay: Replay
     key: Secret
 
@@ -47,7 +47,7 @@ class OpenedWal:
         """The value of `recovery_target_time`, or "" to replay all batches."""
         return str(datetime.fromtimestamp(self.replay.target, UTC)) if self.replay.stops_early else ""
 
-    def write_inputs(self, way: str) -> Iterator[tuple[bytes, int]]:
+    def build_step_inputs(self, way: str) -> Iterator[tuple[bytes, int]]:
         """Yield the input of each step, and the total bytes fetched after it. `way` is the node's method. Raises SlothError."""
         batches = self.replay.batches
         count = 1 if way == "parts" else _BATCHES_PER_STEP
@@ -55,7 +55,7 @@ class OpenedWal:
         for start in range(0, len(batches), count):
             some = batches[start : start + count]
             with ThreadPoolExecutor(_READERS) as pool:
-                lines = list(pool.map(partial(self._describe, way), some))
+                lines = list(pool.map(partial(self._build_batch_input, way), some))
             done += sum(batch.size for batch in some)
             yield b"".join(lines), done
 
@@ -66,16 +66,16 @@ class OpenedWal:
             if batch.sha256 in digests:
                 raise DamagedBatch(batch)
 
-    def _describe(self, way: str, batch: Batch) -> bytes:
+    def _build_batch_input(self, way: str, batch: Batch) -> bytes:
         data = self.place.read(batch.file) if way == "parts" else b""
         head = data or (self.place.head(batch.file, min(batch.size, _HEADER_BYTES)) if batch.size else b"")
         try:
             key = make_one_time_key(head[:_HEADER_BYTES], self.key)
-        except NotSealed as error:
+        except DecryptionError as error:
             raise DamagedBatch(batch) from error
         url = self.place.presign(batch.file, _URL_LIFETIME) if way == "url" else None
         if way == "url" and not url:
-            summary = f"the node cannot get a signed URL for the WAL batch up to {format_moment(batch.until)}"
+            summary = f"the node cannot get a signed URL for the WAL batch up to {format_timestamp(batch.until)}"
             raise KubernetesError("backup/unreadable", summary, where=batch.file, hint="sloth backup list")
         source = url.reveal() if url else f"{self.place.address.removeprefix('file://')}/{batch.file}"
         header = base64.b64encode(key.header.reveal().encode()).decode()

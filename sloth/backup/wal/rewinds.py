@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, replace
 
-from sloth.backup.state import StoredCopy
+from sloth.backup.state import StoredVolumeBackup
 from sloth.model.record import Record
 
 _KEY = "rewinds"
@@ -23,7 +23,7 @@ class Rewind:
     newest: str  # the newest backup when the restore began
     finished: int = 0  # Unix seconds at which the data was in place
 
-    def has_undone(self, stored: StoredCopy) -> bool:
+    def has_undone(self, stored: StoredVolumeBackup) -> bool:
         """Return whether a backup has data from before the restore. Such a backup may also have been created during the restore.
 
         An archive is named after its first backup, and a restored database begins a new one. So a wrong clock cannot make its

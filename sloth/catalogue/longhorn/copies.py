@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from sloth.catalogue.folder import addon_of
+from sloth.catalogue.folder import load_addon_for_spec
 from sloth.catalogue.longhorn.state import ADDON
-from sloth.catalogue.site_address import count_lasting_nodes
+from sloth.catalogue.site_address import count_permanent_nodes
 from sloth.model.spec import ClusterSpec
 from sloth.model.words import pluralize
 
 
-def list_copy_warnings(spec: ClusterSpec) -> list[str]:
+def list_replica_warnings(spec: ClusterSpec) -> list[str]:
     """Warn of volumes that stay degraded, and of those that block drains."""
     entry = next((entry for entry in spec.addons if entry.name == ADDON and entry.enabled), None)
-    field = addon_of(entry).values.get("properties", {}).get("replicas") if entry else None
+    field = load_addon_for_spec(entry).values.get("properties", {}).get("replicas") if entry else None
     if entry is None or field is None:  # the latter: a user's own addon of that name
         return []
     wanted = entry.values.get("replicas", field.get("default"))
     if not isinstance(wanted, int):
         return []
-    nodes = count_lasting_nodes(spec, with_tainted="toleration" in str(entry.patches))
+    nodes = count_permanent_nodes(spec, with_tainted="toleration" in str(entry.patches))
     warnings = []
     if nodes < wanted:
         advice = f"add workers, or set its value `replicas: {nodes}`" if nodes else "add workers"

@@ -15,18 +15,18 @@ from sloth.catalogue.apply_set import delete_object
 from sloth.catalogue.longhorn.state import NAMESPACE, Object, list_objects, read_replicas
 from sloth.errors import KubernetesError
 from sloth.model.limits import stretched
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 _NODE = "longhorn.io/v1beta2/Node"
 _REPLICA = "longhorn.io/v1beta2/Replica"
-_PATIENCE = 120.0  # seconds
+_TIMEOUT = 120.0  # seconds
 _PAUSE = 3.0  # seconds
 
 
-def forget_node(name: str, client: Client, say: Callable[[str], None]) -> bool:
+def remove_longhorn_node(name: str, client: Client, say: Callable[[str], None]) -> bool:
     """Delete Longhorn's Node and its spare replicas; return whether Longhorn had the node. Raises ApiError.
 
     A refusal is only a warning: Longhorn's webhook may be down until the node's successor has joined.
@@ -34,7 +34,7 @@ def forget_node(name: str, client: Client, say: Callable[[str], None]) -> bool:
     client.maintenance.wait_for_api()
     if _find_node(name, client) is None:
         return False
-    obstacle = _delete_patiently(name, client)
+    obstacle = _delete_node_with_retries(name, client)
     if obstacle:
         say(
             f"Warning: Longhorn still lists {name}: {obstacle}\n"
@@ -43,19 +43,19 @@ def forget_node(name: str, client: Client, say: Callable[[str], None]) -> bool:
     return True
 
 
-def _delete_patiently(name: str, client: Client) -> str:
+def _delete_node_with_retries(name: str, client: Client) -> str:
     """Try to delete Longhorn's Node until the timeout. Return what prevents the deletion, or "" once the Node is gone."""
     from sloth.kube.threads import sleep  # the client is slow to import
 
     obstacle = ""
-    for _ in range(int(stretched(_PATIENCE) / _PAUSE)):
+    for _ in range(int(stretched(_TIMEOUT) / _PAUSE)):
         try:
             node = _find_node(name, client)
             if node is None:
                 return ""
             last_copies = _delete_spare_replicas(name, client)
             if last_copies:
-                return f"no other node has a usable replica of {name_some(last_copies)}"
+                return f"no other node has a usable replica of {format_short_list(last_copies)}"
             if node["spec"].get("allowScheduling"):
                 client.patch(_NODE, name, {"spec": {"allowScheduling": False}}, NAMESPACE)
             delete_object(client, _NODE, name, NAMESPACE)

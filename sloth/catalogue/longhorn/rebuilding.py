@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sloth.catalogue.longhorn.state import describe_volume, list_objects, read_replicas
 from sloth.errors import KubernetesError
 from sloth.model.event import Activity
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -18,7 +18,7 @@ _PAUSE = 5.0  # seconds
 
 
 @dataclass(frozen=True)
-class _Shortage:
+class _DegradedVolume:
     """A volume that lacks a replica, and would lose another replica through the drain."""
 
     text: str
@@ -33,20 +33,20 @@ def wait_for_replicas(names: Collection[str], seconds: float, client: Client, sa
     """
     from sloth.kube.threads import sleep  # the client is slow to import
 
-    shortages = _list_shortages(names, client)
+    shortages = _list_degraded_volumes(names, client)
     for attempt in range(int(seconds / _PAUSE)):
         awaited = [shortage.text for shortage in shortages if shortage.may_rebuild]
         if not awaited:
             break
         if not attempt:
-            say(Activity(f"waiting for Longhorn to rebuild: {name_some(awaited)}"))
+            say(Activity(f"waiting for Longhorn to rebuild: {format_short_list(awaited)}"))
         sleep(_PAUSE)
-        shortages = _list_shortages(names, client)
+        shortages = _list_degraded_volumes(names, client)
     unfinished = [shortage.text for shortage in shortages if shortage.is_rebuilding]
     if unfinished:
         raise KubernetesError(
             "volumes/rebuilding",
-            f"Longhorn is still rebuilding after {seconds:g} s, so the drain of {name_some(list(names))} has not begun",
+            f"Longhorn is still rebuilding after {seconds:g} s, so the drain of {format_short_list(list(names))} has not begun",
             detail="\n".join(unfinished),
             hint="sloth kube get volumes.longhorn.io --all-namespaces",
         )
@@ -54,12 +54,12 @@ def wait_for_replicas(names: Collection[str], seconds: float, client: Client, sa
         say(f"Warning: {shortage.text} before this drain, and Longhorn is not rebuilding it")
 
 
-def _list_shortages(names: Collection[str], client: Client) -> list[_Shortage]:
+def _list_degraded_volumes(names: Collection[str], client: Client) -> list[_DegradedVolume]:
     volumes = list_objects(client, "Volume")
     if not volumes:
         return []
     by_volume = read_replicas(client)
-    targets = _list_targets(client).difference(names)
+    targets = _list_schedulable_nodes(client).difference(names)
     shortages = []
     for volume in volumes:
         replicas = by_volume.get(volume["metadata"]["name"], [])
@@ -72,12 +72,12 @@ def _list_shortages(names: Collection[str], client: Client) -> list[_Shortage]:
         is_rebuilding = is_in_use and any(replica.is_rebuilding and replica.node in targets for replica in replicas)
         may_rebuild = is_rebuilding or (is_in_use and bool(targets.difference(holders)))
         shortages.append(
-            _Shortage(f"{describe_volume(volume)} has {len(holders)} of {wanted} replicas", may_rebuild, is_rebuilding)
+            _DegradedVolume(f"{describe_volume(volume)} has {len(holders)} of {wanted} replicas", may_rebuild, is_rebuilding)
         )
     return shortages
 
 
-def _list_targets(client: Client) -> set[str]:
+def _list_schedulable_nodes(client: Client) -> set[str]:
     """List the nodes that take new replicas. Kubernetes knows of an uncordon sooner than Longhorn does."""
     from sloth.kube.workloads.verdict import is_node_ready  # the client is slow to import
 

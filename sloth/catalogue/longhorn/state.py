@@ -87,7 +87,7 @@ def _find_ready_condition(status: Object) -> Object:
     return next((condition for condition in status.get("conditions") or () if condition["type"] == "Ready"), {})
 
 
-def find_holders(replicas: Sequence[Replica], nodes: Collection[str]) -> tuple[str, ...]:
+def find_best_replica_nodes(replicas: Sequence[Replica], nodes: Collection[str]) -> tuple[str, ...]:
     """Return the `nodes` that have the best replicas of one volume. A replica on a node that is down may never return."""
     placed = [replica for replica in replicas if replica.node in nodes]
     usable = [replica for replica in placed if replica.is_usable]
@@ -96,7 +96,7 @@ def find_holders(replicas: Sequence[Replica], nodes: Collection[str]) -> tuple[s
     return tuple(sorted({replica.node for replica in usable or complete or salvageable or placed}))
 
 
-def read_handle(persistent_volume: Object) -> str:
+def get_volume_handle(persistent_volume: Object) -> str:
     """Return the name that Longhorn has for a PersistentVolume; "" for one of another driver."""
     csi = persistent_volume["spec"].get("csi", {})
     return str(csi["volumeHandle"]) if csi.get("driver") == _DRIVER else ""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sloth.catalogue.apply_set import delete_object
-from sloth.catalogue.longhorn.state import NAMESPACE, read_handle, selects_instance_manager
+from sloth.catalogue.longhorn.state import NAMESPACE, get_volume_handle, selects_instance_manager
 from sloth.errors import KubernetesError
 from sloth.model.words import pluralize
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 def refuse_volumes_in_use(client: Client) -> None:
     """Raise KubernetesError if a pod has one of Longhorn's volumes, which nothing could detach or repair afterwards."""
-    owners = (item["spec"].get("claimRef") for item in client.each("persistentvolumes") if read_handle(item))
+    owners = (item["spec"].get("claimRef") for item in client.each("persistentvolumes") if get_volume_handle(item))
     claims = {(owner["namespace"], owner["name"]) for owner in owners if owner}
     users = [
         f"{namespace}/{pod['metadata']['name']}"

@@ -11,10 +11,10 @@ from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.kube import ApiError
 from sloth.kube.kubeconfig import load
-from sloth.kube.retry import patiently
+from sloth.kube.retry import retry_through_outages
 from sloth.model.options import Options
-from sloth.runtime.spec import known_spec, peek_record
-from sloth.runtime.spec_search import names_cluster
+from sloth.runtime.spec import load_selected_spec, peek_record
+from sloth.runtime.spec_search import is_cluster_selected
 
 
 @dataclass(frozen=True)
@@ -44,9 +44,9 @@ def find_kube_target(options: Options, access: Access) -> KubeTarget | None:
 
 def _find_implied_context(options: Options) -> str:
     """Return the current context if there is no spec, or if this computer lacks the state and has an application's login."""
-    if not names_cluster(options):
+    if not is_cluster_selected(options):
         return load().current
-    spec = known_spec(options).spec
+    spec = load_selected_spec(options).spec
     if (record := peek_record(options, spec.name)) and record.founded:
         return ""
     config = load()
@@ -55,9 +55,9 @@ def _find_implied_context(options: Options) -> str:
     return config.current if is_member and context.get("cluster") == spec.name else ""
 
 
-def list_deployed(target: KubeTarget, name: str) -> list[Application]:
+def list_deployed_apps(target: KubeTarget, name: str) -> list[Application]:
     """List the applications in the target's namespace. A name is also looked for in its own namespace. Raises SlothError."""
-    with target.client(warns=False) as client, patiently(target.say):
+    with target.client(warns=False) as client, retry_through_outages(target.say):
         for namespace in dict.fromkeys(filter(None, [client.namespace, "" if target.namespace else name])):
             try:
                 apps = find_applications(client, namespace)
@@ -76,7 +76,7 @@ def list_deployed(target: KubeTarget, name: str) -> list[Application]:
         )
 
 
-def choose_deployed(apps: list[Application], name: str) -> Application:
+def choose_deployed_app(apps: list[Application], name: str) -> Application:
     """Return the application with this name, or the only one. Raises UsageError."""
     fitting = [app for app in apps if name in ("", app.name)]
     if len(fitting) == 1:

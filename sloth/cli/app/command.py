@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from sloth.cli.command_line import cut_at_dashes
+from sloth.cli.command_line import split_at_double_dash
 from sloth.model.options import YAML_SUFFIXES, Options, Outcome
-from sloth.runtime.command import Verb, verb
+from sloth.runtime.command import ClusterCommand, subcommand
 from sloth.runtime.destructive import run_destructive
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 if TYPE_CHECKING:
@@ -43,7 +43,9 @@ Follow = Annotated[bool, typer.Option("--follow", help="Keep following until Ctr
 Tail = Annotated[
     int, typer.Option("--tail", metavar="LINES", show_default=False, help="Only this many lines from the end of each log.")
 ]
-Since = Annotated[float | None, Duration("--since", code="usage/command-line", help="Only lines newer than this, such as 10m.")]
+Since = Annotated[
+    float | None, DurationOption("--since", code="usage/command-line", help="Only lines newer than this, such as 10m.")
+]
 Previous = Annotated[bool, typer.Option("--previous", help="The logs from before the last restart or deploy.")]
 Failed = Annotated[bool, typer.Option("--failed", help="The last lines of the last deploy that failed.")]
 Secrets = Annotated[bool, typer.Option("--secrets", help="Also restore the values that the secret variables had then.")]
@@ -56,11 +58,11 @@ Namespace = Annotated[
 ]
 Holder = Annotated[str, typer.Option("--user", metavar="NAME", help="The pipeline or developer, such as `ci`.")]
 Lifetime = Annotated[
-    float | None, Duration("--ttl", code="usage/command-line", help="How long the credential is valid. Default: 365d.")
+    float | None, DurationOption("--ttl", code="usage/command-line", help="How long the credential is valid. Default: 365d.")
 ]
 
 
-class _Logs(Verb):
+class _LogsCommand(ClusterCommand):
     """Reads `-f` as kubectl and Docker do, unless a spec follows it."""
 
     def parse_args(self, ctx: Any, args: list[str]) -> Any:
@@ -72,7 +74,7 @@ class _Logs(Verb):
 def register(group: typer.Typer) -> None:
     """Add the subcommands."""
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List the applications with their versions, addresses and states. Also just `sloth app`."""
         from sloth.cli.app.listing import list_apps
@@ -86,7 +88,7 @@ def register(group: typer.Typer) -> None:
 
 
 def _register_version_commands(group: typer.Typer) -> None:
-    @verb(group, "deploy")
+    @subcommand(group, "deploy")
     def deploy(
         options: Options,
         name: Name = "",
@@ -102,7 +104,7 @@ def _register_version_commands(group: typer.Typer) -> None:
         """Deploy an image: migration, site, workers and jobs. It is kept until you edit `image` in the spec."""
         from sloth.cli.app.access import find_kube_target
 
-        if target := find_kube_target(options, _read_access(kubeconfig, context, namespace)):
+        if target := find_kube_target(options, _build_access_options(kubeconfig, context, namespace)):
             from sloth.cli.app.namespaced import deploy_image
 
             work = partial(deploy_image, target=target, name=name, image=image, lose_volumes=lose_volumes)
@@ -112,7 +114,7 @@ def _register_version_commands(group: typer.Typer) -> None:
             work = partial(deploy_app, name=name, image=image, yes=yes, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)
 
-    @verb(group, "rollback")
+    @subcommand(group, "rollback")
     def rollback(
         options: Options,
         name: Name = "",
@@ -129,7 +131,7 @@ def _register_version_commands(group: typer.Typer) -> None:
         """Take site, workers and jobs back to the previous deploy. No migration is undone."""
         from sloth.cli.app.access import find_kube_target
 
-        if target := find_kube_target(options, _read_access(kubeconfig, context, namespace)):
+        if target := find_kube_target(options, _build_access_options(kubeconfig, context, namespace)):
             from sloth.cli.app.namespaced import roll_back_image
 
             needs_history = bool(to or secrets)
@@ -144,25 +146,27 @@ def _register_version_commands(group: typer.Typer) -> None:
 
 
 def _register_pod_commands(group: typer.Typer) -> None:
-    @verb(group, "restart")
+    @subcommand(group, "restart")
     def restart(
         options: Options, name: Name = "", *, kubeconfig: Kubeconfig = None, context: Context = "", namespace: Namespace = ""
     ) -> Outcome:
         """Replace the pods of the site and its workers, in the version that runs."""
         from sloth.cli.app.namespaced import restart_app
 
-        return restart_app(options, name, _read_access(kubeconfig, context, namespace))
+        return restart_app(options, name, _build_access_options(kubeconfig, context, namespace))
 
-    @verb(group, "run")
+    @subcommand(group, "run")
     def run(
         options: Options, words: Words = None, *, kubeconfig: Kubeconfig = None, context: Context = "", namespace: Namespace = ""
     ) -> Outcome:
         """Run a command in a new pod with the site's image, variables and files, and exit with its exit code."""
         from sloth.cli.app.one_off import run_in_new_pod
 
-        return run_in_new_pod(options, *_split_words(options, words), _read_access(kubeconfig, context, namespace))
+        return run_in_new_pod(
+            options, *_split_at_double_dash(options, words), _build_access_options(kubeconfig, context, namespace)
+        )
 
-    @verb(group, "exec")
+    @subcommand(group, "exec")
     def execute(
         options: Options,
         words: Words = None,
@@ -175,9 +179,14 @@ def _register_pod_commands(group: typer.Typer) -> None:
         """Run a command in a pod that serves, and exit with its exit code."""
         from sloth.cli.app.pods import run_in_pod
 
-        return run_in_pod(options, *_split_words(options, words), _read_access(kubeconfig, context, namespace), process=process)
+        return run_in_pod(
+            options,
+            *_split_at_double_dash(options, words),
+            _build_access_options(kubeconfig, context, namespace),
+            process=process,
+        )
 
-    @verb(group, "psql")
+    @subcommand(group, "psql")
     def psql(
         options: Options,
         words: Arguments = None,
@@ -190,18 +199,20 @@ def _register_pod_commands(group: typer.Typer) -> None:
         """Open the database, or run the SQL on stdin. A dump on stdin replaces the database, and the former one is kept."""
         from sloth.cli.app.psql import open_database
 
-        return open_database(options, *_split_words(options, words), _read_access(kubeconfig, context, namespace), yes=yes)
+        return open_database(
+            options, *_split_at_double_dash(options, words), _build_access_options(kubeconfig, context, namespace), yes=yes
+        )
 
 
 def _register_credential_commands(group: typer.Typer) -> None:
-    @verb(group, "grant")
+    @subcommand(group, "grant")
     def grant(options: Options, name: Name = "", *, user: Holder, ttl: Lifetime = None) -> Outcome:
         """Print a kubeconfig with which a pipeline or a developer can operate only this application's namespace."""
         from sloth.cli.app.credentials import grant_access
 
         return grant_access(options, name, user, _YEAR if ttl is None else ttl)
 
-    @verb(group, "revoke")
+    @subcommand(group, "revoke")
     def revoke(
         options: Options, name: Annotated[str, typer.Argument(metavar="NAME", help="The application.")], *, user: Holder
     ) -> Outcome:
@@ -211,14 +222,14 @@ def _register_credential_commands(group: typer.Typer) -> None:
         return revoke_access(options, name, user)
 
 
-def _read_access(kubeconfig: Path | None, context: str, namespace: str) -> Access:
+def _build_access_options(kubeconfig: Path | None, context: str, namespace: str) -> Access:
     from sloth.cli.app.access import Access
 
     return Access(kubeconfig, context, namespace)
 
 
 def _register_log_commands(group: typer.Typer) -> None:
-    @verb(group, "logs", cls=_Logs)
+    @subcommand(group, "logs", cls=_LogsCommand)
     def logs(
         options: Options,
         name: Name = "",
@@ -238,11 +249,13 @@ def _register_log_commands(group: typer.Typer) -> None:
         from sloth.kube.workloads.log_lines import LogOptions
 
         wanted = LogOptions("", follow, previous, False, tail if tail >= 0 else None, since)
-        return print_app_logs(options, name, process, wanted, _read_access(kubeconfig, context, namespace), failed=failed)
+        return print_app_logs(
+            options, name, process, wanted, _build_access_options(kubeconfig, context, namespace), failed=failed
+        )
 
 
-def _split_words(options: Options, words: list[str] | None) -> tuple[list[str], list[str]]:
+def _split_at_double_dash(options: Options, words: list[str] | None) -> tuple[list[str], list[str]]:
     """Return the arguments before `--`, and those after it."""
     given = words or []
-    at = len(given) - len(cut_at_dashes(options.command)[1][1:])
+    at = len(given) - len(split_at_double_dash(options.command)[1][1:])
     return given[:at], given[at:]

@@ -12,7 +12,7 @@ from sloth.cli.app.pods import find_app
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.files.yaml_text import yaml_text
-from sloth.kube.spare_servers import render_extension
+from sloth.kube.spare_servers import render_hosts_extension
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.runtime.api_access import is_api_closed
@@ -40,7 +40,7 @@ def grant_access(options: Options, name: str, holder: str, seconds: float) -> Ou
     record = peek_record(options, cluster)
     hosts = _list_control_plane_hosts(record) if record else []
     if len(hosts) > 1 and urlsplit(connection.server).hostname in hosts:  # else a load balancer or a virtual IP is in front
-        server |= render_extension(hosts)
+        server |= render_hosts_extension(hosts)
     context = f"{user}@{cluster}"
     config = {
         "apiVersion": "v1",

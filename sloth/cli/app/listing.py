@@ -12,12 +12,12 @@ from rich.text import Text
 from sloth.applications.application import Application, list_applications
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.operations.addons.app_actions import find_cluster
-from sloth.operations.addons.target import cluster_of
+from sloth.operations.addons.target import load_spec_and_record
 from sloth.operations.health.actions import check_cluster
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.severity import hints, print_next_step
+from sloth.terminal.severity import print_next_step, print_top_hints
 
 _HEALTHY, _NOT_DEPLOYED, _UNKNOWN = "healthy", "not deployed", "unknown"
 Row = dict[str, Any]
@@ -30,15 +30,15 @@ def list_apps(options: Options) -> Outcome:
     if record and record.founded and list_applications(loaded.spec):
         status, _ = check_cluster(options, "status", quiet=True)
         verdicts = {verdict["name"]: verdict for verdict in status.get("applications", ())}
-        loaded, record = cluster_of(options)  # the check may have fetched a newer state
-    rows = [_describe(app, record, verdicts.get(app.name, {})) for app in list_applications(loaded.spec)]
+        loaded, record = load_spec_and_record(options)  # the check may have fetched a newer state
+    rows = [_build_app_row(app, record, verdicts.get(app.name, {})) for app in list_applications(loaded.spec)]
     data = {"cluster": loaded.spec.name, "apps": rows}
     if not rows:
         return Outcome("Apps", data=data, text=f"{loaded.spec.name} has no application\nnext: sloth addons show app")
-    return Outcome("Apps", data=data, show=partial(_show, rows))
+    return Outcome("Apps", data=data, show=partial(_print_app_table, rows))
 
 
-def _describe(app: Application, record: Record | None, verdict: Row) -> Row:
+def _build_app_row(app: Application, record: Record | None, verdict: Row) -> Row:
     # After an interrupted deploy or rollback, the state has another version than the pods.
     version = verdict.get("version") or (record.addons.get(app.name, "") if record else "")
     faults = verdict.get("faults", [])
@@ -57,16 +57,18 @@ def _describe(app: Application, record: Record | None, verdict: Row) -> Row:
     }
 
 
-def _show(rows: Sequence[dict[str, Any]], options: Options) -> None:
+def _print_app_table(rows: Sequence[dict[str, Any]], options: Options) -> None:
     console, table = stdout(options), Table(box=None, pad_edge=False, header_style="bold")
     for column in ("NAME", "VERSION", "STATE", "VERDICT", "ADDRESS"):
         table.add_column(column, no_wrap=True)
     for row in rows:
         state = Text(row["state"], style="green" if row["state"] == _HEALTHY else "yellow")
-        table.add_row(row["name"], Text(row["version"]), state, Text(printable(row["verdict"])), Text(" ".join(row["urls"][:1])))
+        table.add_row(
+            row["name"], Text(row["version"]), state, Text(make_printable(row["verdict"])), Text(" ".join(row["urls"][:1]))
+        )
     print_table(console, table, shrink="ADDRESS")
     for row in rows:
         for fault in row["faults"]:
-            console.print(Text(printable(f"{row['name']}: {fault['summary']}")), soft_wrap=True)
+            console.print(Text(make_printable(f"{row['name']}: {fault['summary']}")), soft_wrap=True)
             print_next_step(console, fault["effects"], fault["hint"])
-    hints([row for row in rows if not row["faults"]], console)
+    print_top_hints([row for row in rows if not row["faults"]], console)

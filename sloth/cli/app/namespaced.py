@@ -9,21 +9,21 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.application import Application
-from sloth.applications.images import ImageChange, change_image
+from sloth.applications.images import ImageChange, begin_image_change
 from sloth.applications.journal import lock_application
-from sloth.applications.losses import inspect_running, list_live_losses, refuse_lossy_restart
+from sloth.applications.losses import inspect_running_image, list_restart_losses, refuse_lossy_restart
 from sloth.applications.marker import read_marker
-from sloth.applications.pods import list_own
+from sloth.applications.pods import list_application_objects
 from sloth.applications.switch import Switch
-from sloth.catalogue.consent import describe_losses, refuse_addons, select_consenting
-from sloth.catalogue.folder import name_image_version
-from sloth.cli.app.access import Access, choose_deployed, list_deployed
+from sloth.catalogue.consent import build_data_loss_error, describe_losses, select_losses_needing_consent
+from sloth.catalogue.folder import parse_image_version
+from sloth.cli.app.access import Access, choose_deployed_app, list_deployed_apps
 from sloth.cli.app.pods import find_app
 from sloth.cli.kube.target import KubeTarget
 from sloth.engine.stop import Stop
 from sloth.errors import UsageError
-from sloth.kube.retry import patiently
-from sloth.kube.snapshot import read_ahead, remembering_reads
+from sloth.kube.retry import retry_through_outages
+from sloth.kube.snapshot import cache_reads, read_ahead
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options, Outcome
 from sloth.model.waiver import Waiver
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def open_interruptible(target: KubeTarget, verb: str) -> Iterator[Client]:
+def open_interruptible_client(target: KubeTarget, verb: str) -> Iterator[Client]:
     """Open a client whose next request fails after Ctrl-C or SIGTERM, so that a deploy can roll back. Raises SlothError.
 
     As for an administrator, an audit log that cannot be written stops no request.
@@ -47,7 +47,7 @@ def open_interruptible(target: KubeTarget, verb: str) -> Iterator[Client]:
     stop = Stop(verb)
     observers, audit = [CheckBeforeRequest(stop.check)], WriteLog(target.options)
     with (
-        stop.on_signals(lambda: target.say("stopping; press Ctrl-C again to leave the application as it is now")),
+        stop.handle_signals(lambda: target.say("stopping; press Ctrl-C again to leave the application as it is now")),
         target.fleet.open_client(target.selection(), target.say, observers, audit=audit) as client,
     ):
         yield client
@@ -57,11 +57,11 @@ def deploy_image(options: Options, target: KubeTarget, name: str, image: str, *,
     """Deploy an image, or the newest build of the present tag. Raises SlothError."""
     started = time.monotonic()
     name, image = split_name_and_image(name, image)
-    app = choose_deployed(list_deployed(target, name), name)
+    app = choose_deployed_app(list_deployed_apps(target, name), name)
     refuse_bare_tag(image, app)
-    _guard_unkept_files(options, target, app, allowed=lose_volumes)
+    _refuse_losing_pod_files(options, target, app, allowed=lose_volumes)
     end_dry_run(options, f"{app.name}: deploy {image or app.image}")
-    with open_interruptible(target, "app-deploy") as client, change_image(app, client, target.say) as change:
+    with open_interruptible_client(target, "app-deploy") as client, begin_image_change(app, client, target.say) as change:
         switched = change.deploy(image)
         data = switched.describe(client.connection.name, app.name, time.monotonic() - started)
     return report_deploy(app.name, switched.image, data, changed=switched.changed)
@@ -74,35 +74,39 @@ def roll_back_image(
     if needs_history:
         summary = "--to and --secrets need the cluster's state, which a kubeconfig does not give"
         raise UsageError("usage/command-line", summary, detail="You can deploy an earlier image.", hint="sloth app deploy --help")
-    app = choose_deployed(list_deployed(target, name), name)
-    with target.client(warns=False) as client, patiently(target.say, app.namespace):
-        image, build = ImageChange(app, client, target.say).find_previous()
-    _guard_unkept_files(options, target, app, allowed=lose_volumes)
+    app = choose_deployed_app(list_deployed_apps(target, name), name)
+    with target.client(warns=False) as client, retry_through_outages(target.say, app.namespace):
+        image, build = ImageChange(app, client, target.say).find_previous_build()
+    _refuse_losing_pod_files(options, target, app, allowed=lose_volumes)
     if not yes:
         confirm(options.user, f"Go back to {image}?")
     end_dry_run(options)
-    with open_interruptible(target, "app-rollback") as client, change_image(app, client, target.say) as change:
+    with open_interruptible_client(target, "app-rollback") as client, begin_image_change(app, client, target.say) as change:
         change.roll_back(image, build)
         data = {
             "cluster": client.connection.name,
             "addon": app.name,
-            "to": name_image_version(image),
+            "to": parse_image_version(image),
             "revision": 0,
             "image": image,
         }
     return Outcome("AddonRolledBack", data=data, text=f"{app.name} runs {image}")
 
 
-def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, *, allowed: bool) -> None:
+def _refuse_losing_pod_files(options: Options, target: KubeTarget, app: Application, *, allowed: bool) -> None:
     """Refuse to delete files that only the present pods have, unless that is `allowed`. Raises KubernetesError."""
-    with target.client(warns=False, audit=WriteLog(options)) as client, patiently(target.say, app.namespace), remembering_reads():
-        read_ahead(partial(read_marker, app, client), partial(list_own, app, client, "deployments"))
+    with (
+        target.client(warns=False, audit=WriteLog(options)) as client,
+        retry_through_outages(target.say, app.namespace),
+        cache_reads(),
+    ):
+        read_ahead(partial(read_marker, app, client), partial(list_application_objects, app, client, "deployments"))
         if options.dry_run is None:
-            inspect_running(app.name, app.namespace, client)
-        losses = list_live_losses(app, client, inspects_later=options.dry_run is not None)
-    refused = select_consenting({app.name: losses})
+            inspect_running_image(app.name, app.namespace, client)
+        losses = list_restart_losses(app, client, inspects_later=options.dry_run is not None)
+    refused = select_losses_needing_consent({app.name: losses})
     if refused and not (allowed or ask_waiver(options, Waiver(ALLOW_DATA_LOSS, "\n".join(describe_losses(refused)), app.name))):
-        raise refuse_addons(refused)
+        raise build_data_loss_error(refused)
     for loss in losses:
         options.user.warn(loss.text)
 
@@ -110,7 +114,7 @@ def _guard_unkept_files(options: Options, target: KubeTarget, app: Application, 
 def restart_app(options: Options, name: str, access: Access) -> Outcome:
     """Replace the pods of an application's site and workers. Raises SlothError."""
     app, _, target = find_app(options, [name], (), "restart", access)
-    with open_interruptible(target, "app-restart") as client, lock_application(app, client, target.say):
+    with open_interruptible_client(target, "app-restart") as client, lock_application(app, client, target.say):
         refuse_lossy_restart(app, client)
         Switch(app, client, target.say).restart()
     return Outcome("AppRestarted", data={"app": app.name}, text=f"{app.name} was restarted")

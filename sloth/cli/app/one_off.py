@@ -15,17 +15,17 @@ from typing import TYPE_CHECKING
 from sloth.applications.app import COMPONENT
 from sloth.applications.application import Application
 from sloth.applications.marker import read_configuration, read_marker
-from sloth.applications.pods import CONTAINER, get_container, stay_with_volume
-from sloth.applications.rollout import STUCK_SECONDS, examine_pod
-from sloth.applications.service_wait import add_wait
-from sloth.applications.texts import escape
+from sloth.applications.pods import CONTAINER, get_container, pin_to_volume_node
+from sloth.applications.rollout import STUCK_SECONDS, diagnose_pod
+from sloth.applications.service_wait import add_wait_container
+from sloth.applications.texts import escape_for_pod_spec
 from sloth.catalogue.placement import name_of
 from sloth.catalogue.source import Object
 from sloth.cli.app.access import NO_ACCESS, Access
 from sloth.cli.app.pods import find_app, is_interactive
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.exec import pass_stdin_on, run_process
-from sloth.cli.kube.verbs.logs import Which, print_logs
+from sloth.cli.kube.verbs.exec import forward_stdin, run_process
+from sloth.cli.kube.verbs.logs import LogSelection, print_logs
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube.wire import SILENCE
 from sloth.kube.workloads.log_lines import LogOptions
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
 _START_SECONDS = 600
 _STATUS_SECONDS = 20
-_LONGEST_SECONDS = 86400  # as for scheduled jobs; it ends a console whose terminal is gone
+_MAX_RUN_SECONDS = 86400  # as for scheduled jobs; it ends a console whose terminal is gone
 _LEFTOVER_SECONDS = 600  # after which Kubernetes deletes an ended Job that a killed sloth has left
 _NOT_STARTED = 127  # as in a shell
 
@@ -55,13 +55,13 @@ def run_in_new_pod(options: Options, before: Sequence[str], after: Sequence[str]
     with target.client(warns=False) as client:
         job = client.create(_render_job(app, command, client, tty=tty))
         try:
-            pod = _await_start(job, client)
-            (_use_terminal if tty else _use_pipes)(target, client, pod)
-            [ended] = client.wait("pods", pod, until=_has_ended, seconds=_LONGEST_SECONDS)
+            pod = _await_pod_start(job, client)
+            (_attach_with_terminal if tty else _attach_with_pipes)(target, client, pod)
+            [ended] = client.wait("pods", pod, until=_has_ended, seconds=_MAX_RUN_SECONDS)
         finally:
             with suppress(SlothError):
                 client.delete("jobs", name_of(job))
-    state = _read_state(ended)["terminated"]
+    state = _read_container_state(ended)["terminated"]
     if state.get("reason") in ("StartError", "OOMKilled"):
         target.say(f"{command[0]}: {state.get('message') or state['reason']}")
     return Outcome("", exit=_NOT_STARTED if state.get("reason") == "StartError" else state["exitCode"])
@@ -69,11 +69,14 @@ def run_in_new_pod(options: Options, before: Sequence[str], after: Sequence[str]
 
 def _render_job(app: Application, command: Sequence[str], client: Client, *, tty: bool) -> Object:
     web = copy.deepcopy(client.get("deployments", app.name))
-    placement = stay_with_volume(web, client)
+    placement = pin_to_volume_node(web, client)
     container, template = get_container(web), web["spec"]["template"]
     configuration = read_configuration(read_marker(app, client))
     entrypoint = (configuration.application if configuration else app).entrypoint
-    words = [*container.get("command", ())[: len(entrypoint or ())], *map(escape, command)]  # the site's are resolved
+    words = [
+        *container.get("command", ())[: len(entrypoint or ())],
+        *map(escape_for_pod_spec, command),
+    ]  # the site's are resolved
     for key in ("ports", "readinessProbe", "livenessProbe", "startupProbe", "lifecycle", "command", "args"):
         container.pop(key, None)
     container |= {"args" if entrypoint is None else "command": words, "stdin": True, "stdinOnce": True, "tty": tty}
@@ -81,29 +84,29 @@ def _render_job(app: Application, command: Sequence[str], client: Client, *, tty
     template["spec"] |= placement | {"restartPolicy": "Never", "topologySpreadConstraints": []}
     if configuration:
         is_down = not web.get("status", {}).get("readyReplicas")  # the command may be meant to repair the site
-        add_wait(template["spec"], configuration.wait, other_than=app.name if is_down else "")
+        add_wait_container(template["spec"], configuration.wait, other_than=app.name if is_down else "")
     meta = {"generateName": f"{app.name}-run-", "namespace": app.namespace, "labels": template["metadata"]["labels"]}
-    limits = {"backoffLimit": 0, "activeDeadlineSeconds": _LONGEST_SECONDS, "ttlSecondsAfterFinished": _LEFTOVER_SECONDS}
+    limits = {"backoffLimit": 0, "activeDeadlineSeconds": _MAX_RUN_SECONDS, "ttlSecondsAfterFinished": _LEFTOVER_SECONDS}
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": meta, "spec": {**limits, "template": forbid_eviction(template)}}
 
 
-def _read_state(pod: Object) -> Object:
+def _read_container_state(pod: Object) -> Object:
     states = (each["state"] for each in pod["status"].get("containerStatuses", ()) if each["name"] == CONTAINER)
     return next(states, {})
 
 
 def _has_ended(pod: Object) -> bool:
-    return "terminated" in _read_state(pod)
+    return "terminated" in _read_container_state(pod)
 
 
-def _await_start(job: Object, client: Client) -> str:
+def _await_pod_start(job: Object, client: Client) -> str:
     """Return the name of the Job's pod once the command runs or has ended. Raises KubernetesError."""
     start = time.monotonic()
     while True:
         pod = next(iter(client.list("pods", labels=f"batch.kubernetes.io/controller-uid={job['metadata']['uid']}")), None)
-        if pod and _read_state(pod).keys() - {"waiting"}:
+        if pod and _read_container_state(pod).keys() - {"waiting"}:
             return name_of(pod)
-        problem = examine_pod("", pod) if pod else None
+        problem = diagnose_pod("", pod) if pod else None
         is_stuck = not (pod and problem and pod["spec"].get("nodeName")) or problem.stuck
         has_failed = pod and pod["status"].get("phase") == "Failed"
         if has_failed or time.monotonic() - start > stretched(STUCK_SECONDS if is_stuck else _START_SECONDS):
@@ -113,32 +116,32 @@ def _await_start(job: Object, client: Client) -> str:
         time.sleep(0.3)
 
 
-def _use_pipes(target: KubeTarget, client: Client, pod: str) -> None:
+def _attach_with_pipes(target: KubeTarget, client: Client, pod: str) -> None:
     """Forward stdin to the pod and print the pod's log. The log has all output, whereas attaching would miss earlier output."""
 
     def feed() -> None:
         with suppress(SlothError), client.attach(pod, container=CONTAINER, stdin=True) as process:
-            threading.Thread(target=pass_stdin_on, args=(process, []), daemon=True).start()
+            threading.Thread(target=forward_stdin, args=(process, []), daemon=True).start()
             process.wait()
 
     threading.Thread(target=feed, daemon=True).start()
-    print_logs(target, Which(pod), LogOptions(CONTAINER, follow=True))
+    print_logs(target, LogSelection(pod), LogOptions(CONTAINER, follow=True))
 
 
-def _use_terminal(target: KubeTarget, client: Client, pod: str) -> None:
+def _attach_with_terminal(target: KubeTarget, client: Client, pod: str) -> None:
     attached: list[Process] = []
     try:
-        run_process(target, partial(_attach_with_past, pod, attached), True, True)
+        run_process(target, partial(_attach_and_replay_log, pod, attached), True, True)
     except KubernetesError as error:
         try:  # a short command has ended already, which the pod's status says a moment later
             client.wait("pods", pod, until=_has_ended, seconds=stretched(_STATUS_SECONDS))
         except KubernetesError:
             raise error from None
         if not attached:
-            print_logs(target, Which(pod), LogOptions(CONTAINER))
+            print_logs(target, LogSelection(pod), LogOptions(CONTAINER))
 
 
-def _attach_with_past(pod: str, attached: list[Process], client: Client) -> Process:
+def _attach_and_replay_log(pod: str, attached: list[Process], client: Client) -> Process:
     """Attach to the pod, and print the earlier output from the log. Output that is in both streams is printed once."""
     process = client.attach(pod, container=CONTAINER, stdin=True, tty=True)
     [source] = client.log_sources(pod, LogOptions(CONTAINER))

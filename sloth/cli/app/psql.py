@@ -11,8 +11,8 @@ from functools import partial
 from itertools import chain
 
 from sloth.applications.application import Application
-from sloth.applications.commands import spell_for_run
-from sloth.applications.dump import DumpLoader, detect_format, refuse_dump
+from sloth.applications.commands import convert_for_app_run
+from sloth.applications.dump import DumpLoader, build_dump_error, detect_format
 from sloth.applications.postgres import CONTAINER, Primary, find_primary
 from sloth.cli.app.access import NO_ACCESS, Access
 from sloth.cli.app.pods import find_app, run_attached
@@ -21,8 +21,10 @@ from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
 
 _BLOCK = 1 << 16
-_PACKERS = {b"\x28\xb5": "zstd", b"\x04\x22": "lz4", b"\xfd7": "xz", b"BZ": "bzip2"}
-_UNREADABLE = {magic: (f"stdin is packed with {name}", f"Pipe it through `{name} -dc`.") for magic, name in _PACKERS.items()}
+_COMPRESSION_MAGIC = {b"\x28\xb5": "zstd", b"\x04\x22": "lz4", b"\xfd7": "xz", b"BZ": "bzip2"}
+_UNREADABLE = {
+    magic: (f"stdin is packed with {name}", f"Pipe it through `{name} -dc`.") for magic, name in _COMPRESSION_MAGIC.items()
+}
 _UNREADABLE[b"\xff\xfe"] = ("stdin is UTF-16, as PowerShell's `>` writes it", "Write the dump with `pg_dump --file`.")
 
 
@@ -40,10 +42,10 @@ def open_database(
     blocks = _read_stdin()
     head = next(blocks, b"")
     if not head.strip():
-        raise refuse_dump("stdin is empty", "The command that writes it may have failed.")
+        raise build_dump_error("stdin is empty", "The command that writes it may have failed.")
     kind, primary = detect_format(head), _find_primary(target, database)
     if kind:
-        return _load(app, target, primary, kind, chain([head], blocks), yes=yes)
+        return _load_dump(app, target, primary, kind, chain([head], blocks), yes=yes)
     command = [*primary.as_owner, "psql", "--set=ON_ERROR_STOP=1", "--file=-"]
     with target.client() as client, client.start(primary.pod, command, container=CONTAINER, stdin=True) as process:
         for piece in process.feed(chain([head], blocks)):
@@ -63,14 +65,16 @@ def _read_stdin() -> Iterator[bytes]:
     source = sys.stdin.buffer
     magic = source.peek(2)[:2] if hasattr(source, "peek") else b""
     if magic in _UNREADABLE:
-        raise refuse_dump(*_UNREADABLE[magic])
+        raise build_dump_error(*_UNREADABLE[magic])
     try:
         yield from iter(partial((gzip.GzipFile(fileobj=source) if magic == b"\x1f\x8b" else source).read, _BLOCK), b"")
     except (OSError, EOFError, zlib.error) as error:
-        raise refuse_dump("stdin cannot be read to its end", str(error)) from error
+        raise build_dump_error("stdin cannot be read to its end", str(error)) from error
 
 
-def _load(app: Application, target: KubeTarget, primary: Primary, kind: str, blocks: Iterator[bytes], *, yes: bool) -> Outcome:
+def _load_dump(
+    app: Application, target: KubeTarget, primary: Primary, kind: str, blocks: Iterator[bytes], *, yes: bool
+) -> Outcome:
     database = app.database
     target.say(f"loading the dump beside the database of {database}, which it then replaces")
     with target.client() as client:
@@ -78,5 +82,5 @@ def _load(app: Application, target: KubeTarget, primary: Primary, kind: str, blo
     drop = f"sloth app psql {app.name} -- -c 'drop database {former}'"
     lines = [f"{database} has the dump's data", f"Its former data is kept in the database {former}. To delete that: {drop}"]
     if app.migrate:
-        lines.append(f"next: sloth app run {app.name} -- {shlex.join(spell_for_run(app.migrate))}")
+        lines.append(f"next: sloth app run {app.name} -- {shlex.join(convert_for_app_run(app.migrate))}")
     return Outcome("DumpLoaded", data={"app": app.name, "database": database, "former": former}, text="\n".join(lines))

@@ -21,7 +21,7 @@ from sloth.model.options import Outcome
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 HELP = ("-h", "--help")
-OWN = "Options"
+DEFAULT_SECTION = "Options"
 
 
 class Argument(msgspec.Struct, frozen=True):
@@ -43,7 +43,7 @@ class Option(msgspec.Struct, frozen=True):
     help: str = ""
     metavar: str = ""
     read: Callable[[str], Any] | None = None
-    section: str = OWN
+    section: str = DEFAULT_SECTION
     hidden: bool = False
 
 
@@ -92,7 +92,7 @@ def verb(name: str, *examples: str, many: bool = False) -> Callable[[Function], 
 Parameters: TypeAlias = "dict[str, Parameter | type[OptionGroup]]"
 
 
-def parameters(function: Callable[..., Any]) -> Parameters:
+def list_cli_parameters(function: Callable[..., Any]) -> Parameters:
     """The parameters of a function, or the fields of an option group, that are on the command line."""
     found: Parameters = {}
     hints = get_type_hints(function, include_extras=True)
@@ -110,7 +110,7 @@ def parameters(function: Callable[..., Any]) -> Parameters:
     return found
 
 
-def count(text: str) -> int:
+def parse_non_negative_int(text: str) -> int:
     """Read a number that is not negative. Raises ArgumentTypeError."""
     if not text.isdecimal():
         raise argparse.ArgumentTypeError(f"`{text}` is not a whole number from 0 up")

@@ -49,17 +49,17 @@ def parse_document(text: bytes, what: str, hint: str) -> Any:
     """Parse one JSON or YAML document by the rules of Go's parsers. Raises UsageError."""
     import json
 
-    from sloth.files.go_yaml import NotReadable, decoded, documents
+    from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
 
     try:
-        content = decoded(text)
+        content = decode_yaml_bytes(text)
         if content.lstrip().startswith("["):  # YAML allows neither tabs nor surrogate pairs, JSON does
             try:
                 return json.loads(content, parse_constant=str)
             except (ValueError, RecursionError):
                 pass
-        values = [value for value, _ in documents(content)]
-    except NotReadable as error:
+        values = [value for value, _ in parse_documents(content)]
+    except UnreadableYaml as error:
         detail = f"line {error.line}: {error.why}"
         raise UsageError("kube/patch", f"{what} is neither JSON nor YAML", detail=detail, hint=hint) from None
     if len(values) != 1:

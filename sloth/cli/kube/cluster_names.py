@@ -10,7 +10,7 @@ from sloth.cli.kube.target import Clusters, KubeTarget, Login
 from sloth.errors import UsageError
 
 
-def names_of(target: KubeTarget, clusters: Clusters) -> list[str]:
+def resolve_cluster_names(target: KubeTarget, clusters: Clusters) -> list[str]:
     """Return the selected cluster names. "All" means all that sloth knows, or else the kubeconfig's contexts.
 
     Raises UsageError.
@@ -28,7 +28,7 @@ def names_of(target: KubeTarget, clusters: Clusters) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def place(target: KubeTarget, name: str) -> KubeTarget:
+def with_cluster(target: KubeTarget, name: str) -> KubeTarget:
     """Return the target for one name: a cluster that sloth created, else a stored cluster, else a context of the kubeconfig."""
     selected = target.fleet.select(name, target.kubeconfig)
     return msgspec.structs.replace(target, options=replace(target.options, cluster=selected.cluster), context=selected.context)

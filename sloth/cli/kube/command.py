@@ -11,8 +11,8 @@ from typing import Any
 import msgspec
 
 from sloth.cli.kube.arguments import VERBS
-from sloth.cli.kube.help import help_of, no_verb
-from sloth.cli.kube.hints import guide, name_kubectl
+from sloth.cli.kube.help import format_subcommand_help, handle_missing_subcommand
+from sloth.cli.kube.hints import add_cluster_to_hints, suggest_real_kubectl
 from sloth.cli.kube.lookup import find
 from sloth.cli.kube.parser import Parser
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
@@ -20,7 +20,7 @@ from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import MASK
 from sloth.runtime.empty_targets import TARGET_OPTIONS, refuse_empty_targets
-from sloth.runtime.prompts import say, with_terminal
+from sloth.runtime.prompts import say, with_terminal_user
 from sloth.runtime.run_command import execute
 
 SECRET_OPTIONS = ("--token", "--password", "--docker-password", "--from-literal", "--helm-set")  # whatever their values are
@@ -36,34 +36,34 @@ def run(words: Sequence[str]) -> int:
     try:
         name, rest = find([*words[1:], "--help"] if [*words[:1]] == ["help"] else words)
         if name not in VERBS:
-            return no_verb(name, rest)
+            return handle_missing_subcommand(name, rest)
         parser = Parser(VERBS[name])
         values = parser.read(rest, say)
     except UsageError as error:
-        from sloth.runtime.report import report
+        from sloth.runtime.report import report_error
 
-        name_kubectl(error, words)
-        return report(error, Options(no_color="--no-color" in words))
+        suggest_real_kubectl(error, words)
+        return report_error(error, Options(no_color="--no-color" in words))
     if values is None:
-        sys.stdout.write(help_of(parser))
+        sys.stdout.write(format_subcommand_help(parser))
         return 0
     common = msgspec.structs.asdict(Common(**parser.bound(Common, values)))
-    options = with_terminal(Options(**common | {"env": parser.overlay or common["env"]}))
+    options = with_terminal_user(Options(**common | {"env": parser.overlay or common["env"]}))
     target = KubeTarget(options, **parser.bound(KubeTarget, values))
     if values.get("--record"):
-        target.once.command_line = _without_secrets(words)
+        target.once.command_line = _redact_command_line(words)
     work = partial(_run_verb, parser, values, target, words)
     if target.strict_warnings:
         work = partial(_fail_on_warnings, target, work)
     if target.metrics:
-        work = partial(_with_metrics, target, target.metrics, work)
+        work = partial(_run_with_metrics, target, target.metrics, work)
     return execute(target.options, work, f"kube {name}")
 
 
 def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words: Sequence[str]) -> Outcome:
     """Run the subcommand in one or several clusters. The hints of failures name the cluster. Raises SlothError, ManyErrors."""
     verb = parser.verb
-    _check_targets(parser, target)
+    _refuse_empty_target(parser, target)
     if target.options.env:
         from sloth.runtime.missing_record import fetch_main_record
         from sloth.runtime.overlays import refuse_other_cluster
@@ -75,18 +75,18 @@ def _run_verb(parser: Parser, values: dict[str, Any], target: KubeTarget, words:
         given = parser.bound(verb.function, values)  # here, where a wrong value is reported as every other failure
         if not verb.many or {"--clusters", "--all-clusters"}.isdisjoint(values):
             return verb.function(target, **given)
-        from sloth.cli.kube.cluster_names import names_of
-        from sloth.cli.kube.multi_cluster import everywhere
+        from sloth.cli.kube.cluster_names import resolve_cluster_names
+        from sloth.cli.kube.multi_cluster import run_in_clusters
 
-        names = names_of(target, Clusters(**parser.bound(Clusters, values)))
-        return everywhere(target, names, lambda each: verb.function(each, **given))
+        names = resolve_cluster_names(target, Clusters(**parser.bound(Clusters, values)))
+        return run_in_clusters(target, names, lambda each: verb.function(each, **given))
     except (SlothError, ManyErrors) as error:
-        guide(target, error)
-        name_kubectl(error, words)
+        add_cluster_to_hints(target, error)
+        suggest_real_kubectl(error, words)
         raise
 
 
-def _check_targets(parser: Parser, target: KubeTarget) -> None:
+def _refuse_empty_target(parser: Parser, target: KubeTarget) -> None:
     """Raise UsageError for an empty target, except where kubectl gives the empty value a harmless meaning."""
     name, options = parser.verb.name, target.options
     if name in _READING_VERBS:
@@ -98,7 +98,7 @@ def _check_targets(parser: Parser, target: KubeTarget) -> None:
     refuse_empty_targets(empty, uses_data_dir=not options.state_dir, uses_kubeconfig=not is_selected)
 
 
-def _without_secrets(words: Sequence[str]) -> str:
+def _redact_command_line(words: Sequence[str]) -> str:
     """Return the command line for --record without secrets, because everybody who may read the object can read the annotation."""
     from sloth.model.redaction import redact_document
 
@@ -120,7 +120,7 @@ def _fail_on_warnings(target: KubeTarget, work: Callable[[], Outcome]) -> Outcom
     return with_errors(target, outcome, [error])
 
 
-def _with_metrics(target: KubeTarget, path: Path, work: Callable[[], Outcome]) -> Outcome:
+def _run_with_metrics(target: KubeTarget, path: Path, work: Callable[[], Outcome]) -> Outcome:
     """Run `work` and write its request metrics to `path`, even if it fails. Raises the errors of `work`, and StateError."""
     from sloth.files.durable import explain_write_errors, replace_file
     from sloth.kube.telemetry.metrics import Metrics

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from sloth.cli.kube.printing import Results
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import quantity
-from sloth.model.words import printable
+from sloth.kube.workloads.quantity import parse_quantity
+from sloth.model.words import make_printable
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -28,16 +28,16 @@ def list_variables(item: Object, container: Object, results: Results, client: Cl
         source, value = each.get("valueFrom"), each.get("value", "")
         if source and client:
             try:
-                value = _resolve(client, item, container, source)
+                value = _resolve_value_from(client, item, container, source)
                 source = None
             except SlothError as error:
                 if all(other.summary != error.summary for other in results.errors):
                     results.errors.append(error)
-        lines.append(f"# {each['name']} from {_describe(source)}" if source else f"{each['name']}={value}")
-    results.lines += [printable(line, lines=True) for line in lines]
+        lines.append(f"# {each['name']} from {_describe_value_from(source)}" if source else f"{each['name']}={value}")
+    results.lines += [make_printable(line, lines=True) for line in lines]
 
 
-def _resolve(client: Client, item: Object, container: Object, source: Object) -> str:
+def _resolve_value_from(client: Client, item: Object, container: Object, source: Object) -> str:
     """The value of a reference (kubectl: pkg/cmd/set/env/env_resolve.go). Raises KubernetesError."""
     meta = item["metadata"]
     for kind, field in REFERENCES.items():
@@ -47,8 +47,8 @@ def _resolve(client: Client, item: Object, container: Object, source: Object) ->
                 return base64.b64decode(value).decode(errors="replace") if kind == "Secret" else str(value)
     if reference := source.get("resourceFieldRef"):
         part, _, name = reference["resource"].partition(".")
-        amount = quantity(((container.get("resources") or {}).get(part) or {}).get(name))
-        return str(math.ceil(amount / (quantity(reference.get("divisor")) or 1)))
+        amount = parse_quantity(((container.get("resources") or {}).get(part) or {}).get(name))
+        return str(math.ceil(amount / (parse_quantity(reference.get("divisor")) or 1)))
     if path := _METADATA.fullmatch((source.get("fieldRef") or {}).get("fieldPath", "")):
         value = meta.get(path["field"]) or ""
         if not isinstance(value, dict):
@@ -57,13 +57,13 @@ def _resolve(client: Client, item: Object, container: Object, source: Object) ->
         return str(value.get(path["key"], "")) if path["key"] else "\n".join(pairs)
     raise KubernetesError(
         "kube/not-found",
-        f"cannot resolve {_describe(source)}",
+        f"cannot resolve {_describe_value_from(source)}",
         detail="the key is missing, or only a running pod has the value",
         hint="fill in `sloth kube exec POD -- env`",
     )
 
 
-def _describe(source: Object) -> str:
+def _describe_value_from(source: Object) -> str:
     for kind, field in REFERENCES.items():
         if field in source:
             return f"{kind.lower()} {source[field].get('name', '')}, key {source[field]['key']}"

@@ -8,7 +8,7 @@ from sloth.errors import SlothError
 from sloth.kube.client import Client
 from sloth.model.options import Options
 from sloth.runtime.programs.pinned import find_program
-from sloth.runtime.report import report
+from sloth.runtime.report import report_error
 
 
 def main(kubeconfig: str, name: str, *arguments: str) -> None:
@@ -17,7 +17,7 @@ def main(kubeconfig: str, name: str, *arguments: str) -> None:
         with Client.from_kubeconfig(kubeconfig) as client:
             program = find_program(name, client)
     except SlothError as error:
-        sys.exit(report(error, Options()))
+        sys.exit(report_error(error, Options()))
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, which the program would inherit
     os.execvp(program, [name, *arguments])  # noqa: S606
 

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 
 from sloth.cli.kube.arguments import GROUPS, HELP, VERBS, Argument, Parameter
 from sloth.cli.kube.kubectl_words import VERBS as ELSEWHERE
-from sloth.cli.kube.kubectl_words import verb_first
-from sloth.cli.kube.lookup import load
+from sloth.cli.kube.kubectl_words import move_subcommand_first
+from sloth.cli.kube.lookup import load_subcommand_modules
 from sloth.cli.kube.parser import Parser
 from sloth.errors import UsageError
 
@@ -25,14 +25,14 @@ _SECTIONS = {
 """Verbs in the help of `sloth kube`; one that is missing here is listed at the end."""
 
 
-def help_of(parser: Parser) -> str:
+def format_subcommand_help(parser: Parser) -> str:
     """Format the help of a subcommand, followed by an overview of the subcommands below it."""
     verb = parser.verb
-    parser.formatter_class, parser.description = _Help, verb.summary
+    parser.formatter_class, parser.description = _HelpFormatter, verb.summary
     parser.epilog = "\n  ".join(["examples:", *verb.examples]) if verb.examples else None
     section = parser.sections["Other options"]
     section.add_argument(*HELP, action="store_true", default=None, help="Show this help.")
-    words = [_usage(each) for each in parser.parts[verb.function].values() if isinstance(each, Parameter)]
+    words = [_format_usage_argument(each) for each in parser.parts[verb.function].values() if isinstance(each, Parameter)]
     behind = [word for word in words if "-- " in word]
     usual = [word for word in words if word and word not in behind]
     parser.usage = " ".join([parser.prog, *usual, "[options]", *behind])
@@ -40,9 +40,9 @@ def help_of(parser: Parser) -> str:
     return parser.format_help() + more
 
 
-def no_verb(name: str, rest: Sequence[str]) -> int:
+def handle_missing_subcommand(name: str, rest: Sequence[str]) -> int:
     """Print the help of a group, or of all subcommands, and return the exit code. Raises UsageError for an unknown subcommand."""
-    first = next(iter(verb_first(rest)), "")
+    first = next(iter(move_subcommand_first(rest)), "")
     if first and first not in HELP:
         program = f"sloth kube {name}".strip()
         if not name and first in ELSEWHERE:
@@ -62,7 +62,7 @@ def no_verb(name: str, rest: Sequence[str]) -> int:
     return 0 if first else 2
 
 
-def _usage(parameter: Parameter) -> str:
+def _format_usage_argument(parameter: Parameter) -> str:
     """Return an argument's form in the usage line, such as `POD` or `[NAME ...]`, or "" for an option."""
     if not isinstance(parameter.mark, Argument):
         return ""
@@ -70,7 +70,7 @@ def _usage(parameter: Parameter) -> str:
     return name if parameter.required else f"[{name}]"
 
 
-class _Help(argparse.RawDescriptionHelpFormatter):
+class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
     """Formats each option as `-n, --namespace NAME`, with room for long options."""
 
     def __init__(self, prog: str) -> None:
@@ -85,7 +85,7 @@ class _Help(argparse.RawDescriptionHelpFormatter):
 
 def overview(group: str = "") -> str:
     """Format the help of a group of subcommands, or of `sloth kube` itself."""
-    load(group.split(" ", maxsplit=1)[0])
+    load_subcommand_modules(group.split(" ", maxsplit=1)[0])
     program, before = f"sloth kube {group}".strip(), f"{group} " if group else ""
     found: dict[str, str] = {}
     for name, verb in sorted(VERBS.items()):

@@ -7,27 +7,27 @@ from collections.abc import Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
-from sloth.cli.kube.kubectl_words import verb_first
+from sloth.cli.kube.kubectl_words import move_subcommand_first
 from sloth.errors import ManyErrors, SlothError, UsageError, flat
 
 if TYPE_CHECKING:
     from sloth.cli.kube.target import KubeTarget
 
-_OURS = "sloth status"  # looks at clusters that sloth made
+_STATUS_HINT = "sloth status"  # looks at clusters that sloth made
 _SELECTORS = ("--cluster", "--env", "--context", "--kubeconfig", "--state-dir", "--state", "--server", "-s")
 _REFUSALS = ("usage/command-line", "kube/owned")  # besides the usage errors of the family `kube`
 _NO_CLUSTER = ("kube/unknown-context", "kube/no-config", "kube/via-ssh")  # kubectl would get none either
 
 
-def guide(target: KubeTarget, error: SlothError | ManyErrors) -> None:
+def add_cluster_to_hints(target: KubeTarget, error: SlothError | ManyErrors) -> None:
     """Rewrite the hints of an error so that they select the same cluster as `target`."""
     for each in flat([error]):
-        each.hint = _with_options(target, each.hint)
+        each.hint = _with_cluster_options(target, each.hint)
 
 
-def name_kubectl(error: SlothError | ManyErrors, words: Sequence[str]) -> None:
+def suggest_real_kubectl(error: SlothError | ManyErrors, words: Sequence[str]) -> None:
     """Add the command for the real kubectl to a refusal. The user's arguments are not repeated, because they may hold secrets."""
-    if verb_first(words)[:1] == ["with"]:
+    if move_subcommand_first(words)[:1] == ["with"]:
         return
     command = shlex.join(["sloth", "kube", "with", *_find_selectors(words), "kubectl"])
     for each in flat([error]):
@@ -43,17 +43,17 @@ def _find_selectors(words: Sequence[str]) -> list[str]:
     return [word for before, word in pairs if before in _SELECTORS or word.partition("=")[0] in (*_SELECTORS, "--via-ssh")]
 
 
-def _with_options(target: KubeTarget, hint: str) -> str:
-    if hint == _OURS:
-        return _status(target)
+def _with_cluster_options(target: KubeTarget, hint: str) -> str:
+    if hint == _STATUS_HINT:
+        return _build_status_hint(target)
     before, found, behind = hint.partition("sloth kube ")
-    named = _named(target)
+    named = _format_cluster_options(target)
     if not found or not named or "--cluster" in hint or "--context" in hint:
         return hint
     return f"{before}sloth kube {named} {behind}"
 
 
-def _named(target: KubeTarget) -> str:
+def _format_cluster_options(target: KubeTarget) -> str:
     """The options that select the cluster."""
     pairs: tuple[tuple[str, object], ...] = (
         ("--kubeconfig", target.kubeconfig),
@@ -65,11 +65,11 @@ def _named(target: KubeTarget) -> str:
     return " ".join(f"{option} {shlex.quote(str(value))}" for option, value in pairs if value)
 
 
-def _status(target: KubeTarget) -> str:
+def _build_status_hint(target: KubeTarget) -> str:
     """Return `sloth status` as the hint for a cluster that sloth created, or else a request to the server itself."""
     try:
-        if target.made_by_sloth():
-            return f"{_OURS} --cluster {target.options.cluster}" if target.options.cluster else _OURS
+        if target.is_managed_by_sloth():
+            return f"{_STATUS_HINT} --cluster {target.options.cluster}" if target.options.cluster else _STATUS_HINT
         return f"curl -k {target.connection().server}/readyz"
     except SlothError:
         return "sloth kube whoami"

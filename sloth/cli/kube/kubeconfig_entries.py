@@ -8,42 +8,44 @@ from typing import Any, Self
 
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 from sloth.kube import kubeconfig
 from sloth.runtime import kubeconfig_merge
-from sloth.runtime.kubeconfig_merge import SECTIONS, place_of
+from sloth.runtime.kubeconfig_merge import SECTIONS, find_entry_index
 
 _HEAD = {"apiVersion": "v1", "kind": "Config"}
 
 
-def load(target: KubeTarget) -> kubeconfig.Kubeconfig:
+def load_kubeconfig(target: KubeTarget) -> kubeconfig.Kubeconfig:
     return kubeconfig.load(target.kubeconfig)
 
 
-def _documents(target: KubeTarget) -> dict[Path, dict[str, Any]]:
+def _read_kubeconfig_files(target: KubeTarget) -> dict[Path, dict[str, Any]]:
     return {path: kubeconfig.read(path.read_bytes(), str(path)) for path in kubeconfig.paths(target.kubeconfig) if path.is_file()}
 
 
 def _default_file(target: KubeTarget) -> Path:
-    return target.kubeconfig or kubeconfig_merge.target()
+    return target.kubeconfig or kubeconfig_merge.choose_target_file()
 
 
-def change_file(target: KubeTarget, edit: Callable[[Edited], None], path: Path | None = None, *, current: bool = False) -> Path:
+def edit_kubeconfig_file(
+    target: KubeTarget, edit: Callable[[YamlEditor], None], path: Path | None = None, *, current: bool = False
+) -> Path:
     """Edit a kubeconfig file, and return its path.
 
     The file is `path`, or with `current` the file that sets the current context, or else the file for new entries, which is
     created. Raises StateError.
     """
     if current:
-        path = next((path for path, document in _documents(target).items() if document.get("current-context")), None)
+        path = next((path for path, document in _read_kubeconfig_files(target).items() if document.get("current-context")), None)
     path = path or _default_file(target)
 
-    def edit_filled(document: Edited) -> None:
+    def edit_filled(document: YamlEditor) -> None:
         if document.empty:
             document.fill(_HEAD)
         edit(document)
 
-    for note in kubeconfig_merge.change(path, "", edit_filled):
+    for note in kubeconfig_merge.edit_kubeconfig(path, "", edit_filled):
         target.say(note)
     return path
 
@@ -59,14 +61,14 @@ class Entry:
         if not name:
             raise UsageError("kube/target", f"the name of the {self._kind} is empty", hint="sloth kube config --help")
         self.path, self.exists, self.fields = _default_file(target), False, dict[str, Any]()
-        for path, document in _documents(target).items():
+        for path, document in _read_kubeconfig_files(target).items():
             for each in document.get(section) or ():
                 if not self.exists and isinstance(each, dict) and each.get("name") == name:
                     self.path, self.exists, self.fields = path, True, each.get(self._kind) or {}
 
     def require(self) -> Self:
         if not self.exists:
-            known = ", ".join(sorted(getattr(load(self._target), self._section))) or "none"
+            known = ", ".join(sorted(getattr(load_kubeconfig(self._target), self._section))) or "none"
             summary = f"the kubeconfig has no {self._kind} `{self._name}`"
             raise UsageError("kube/unknown-context", summary, detail=f"known: {known}", hint="sloth kube config view")
         return self
@@ -75,8 +77,8 @@ class Entry:
         """Set fields, and remove those whose new value is empty or false. Raises StateError."""
         wanted = {key: value for key, value in changes.items() if value}
 
-        def edit(document: Edited) -> None:
-            index, listed = place_of(document, self._section, self._name), document.get(self._section)
+        def edit(document: YamlEditor) -> None:
+            index, listed = find_entry_index(document, self._section, self._name), document.get(self._section)
             entry_path = (self._section, index, self._kind)
             if index < 0:
                 entry = {"name": self._name, self._kind: wanted}
@@ -90,16 +92,16 @@ class Entry:
                     if key in (document.get(*entry_path) or ()):
                         document.drop((*entry_path, key))
 
-        change_file(self._target, edit, self.path)
+        edit_kubeconfig_file(self._target, edit, self.path)
 
     def rename(self, name: str) -> None:
-        def edit(document: Edited) -> None:
-            document.put((self._section, place_of(document, self._section, self._name), "name"), name)
+        def edit(document: YamlEditor) -> None:
+            document.put((self._section, find_entry_index(document, self._section, self._name), "name"), name)
 
-        change_file(self._target, edit, self.path)
+        edit_kubeconfig_file(self._target, edit, self.path)
 
     def delete(self) -> Path:
-        def edit(document: Edited) -> None:
-            document.drop((self._section, place_of(document, self._section, self._name)))
+        def edit(document: YamlEditor) -> None:
+            document.drop((self._section, find_entry_index(document, self._section, self._name)))
 
-        return change_file(self._target, edit, self.path)
+        return edit_kubeconfig_file(self._target, edit, self.path)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 # Options that may stand before the verb, and whose value is the next word.
-_VALUED = (
+_OPTIONS_WITH_VALUE = (
     "-n", "--namespace", "--context", "--kubeconfig", "--cluster", "--as", "--as-group", "--as-uid", "--as-user-extra",
     "--request-timeout", "--metrics", "--state-dir", "--state", "-s", "--server", "--token", "--user", "--username", "--password",
     "--certificate-authority", "--client-certificate", "--client-key", "--tls-server-name", "-v", "--v", "--cache-dir",
@@ -38,11 +38,11 @@ VERBS = {
 }
 """Verbs of kubectl that sloth does not have, and what to type instead."""
 
-NO_MEANING_FLAGS = frozenset({
+IGNORED_FLAGS = frozenset({
     "--cached", "--disable-compression", "--match-server-version", "--openapi-patch", "--use-openapi-print-columns",
     "--use-protocol-buffers",
 })  # fmt: skip
-NO_MEANING_VALUED = frozenset({
+IGNORED_VALUE_OPTIONS = frozenset({
     "--cache-dir", "--chunk-size", "--concurrency", "--keepalive", "--log-flush-frequency", "--max-log-requests",
     "--profile", "--profile-output", "--vmodule",
 })  # fmt: skip
@@ -107,14 +107,14 @@ LONG_NAMES = {
 }
 
 
-def verb_first(words: Sequence[str]) -> list[str]:
+def move_subcommand_first(words: Sequence[str]) -> list[str]:
     """Move the options that precede the subcommand to after it. `auth can-i` counts as one subcommand."""
     at = 0
     while at < len(words) and words[at].startswith("-") and words[at] not in ("-h", "--help", "--"):
-        at += 2 if words[at] in _VALUED else 1
+        at += 2 if words[at] in _OPTIONS_WITH_VALUE else 1
     if at >= len(words) or words[at].startswith("-"):
         return list(words)
     rest = [*words[:at], *words[at + 1 :]]
-    if words[at] == "auth" and (below := verb_first(rest)) and below[0] in _BELOW_AUTH:
+    if words[at] == "auth" and (below := move_subcommand_first(rest)) and below[0] in _BELOW_AUTH:
         return below
     return [words[at], *rest]

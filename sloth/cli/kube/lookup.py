@@ -8,7 +8,7 @@ from importlib import import_module
 
 from sloth.cli.kube import verbs
 from sloth.cli.kube.arguments import GROUPS, VERBS
-from sloth.cli.kube.kubectl_words import SHORT, verb_first
+from sloth.cli.kube.kubectl_words import SHORT, move_subcommand_first
 
 
 def find(words: Sequence[str]) -> tuple[str, list[str]]:
@@ -17,10 +17,10 @@ def find(words: Sequence[str]) -> tuple[str, list[str]]:
     while rest:
         first, *others = rest
         if first.startswith("-") or first == "auth" or name in GROUPS:  # kubectl has more ways to say it
-            first, *others = verb_first(rest)
+            first, *others = move_subcommand_first(rest)
             first = SHORT.get(f"{name} {first}", first)
         if not name and not first.startswith("-"):
-            load(first)
+            load_subcommand_modules(first)
         longer = f"{name} {first}".strip()
         if not first or not any(each == longer or each.startswith(f"{longer} ") for each in VERBS):
             break  # an empty word is the value of an option: --api-group ''
@@ -28,7 +28,7 @@ def find(words: Sequence[str]) -> tuple[str, list[str]]:
     return name, rest
 
 
-def load(word: str = "") -> None:
+def load_subcommand_modules(word: str = "") -> None:
     """Import the modules that are named after `word`.
 
     If they define no subcommand that begins with `word`, import all modules.

@@ -13,16 +13,16 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
-from sloth.cli.kube.cluster_names import place
-from sloth.cli.kube.hints import guide
+from sloth.cli.kube.cluster_names import with_cluster
+from sloth.cli.kube.hints import add_cluster_to_hints
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.kube.plain_table import aligned
+from sloth.kube.plain_table import align_columns
 from sloth.kube.wire import Object
 from sloth.model.options import Options, Outcome
 
-WIDE = 16  # clusters at once
-MARK = "sloth.dev/cluster"  # annotation of whole objects: the cluster that they are from
+MAX_PARALLEL_CLUSTERS = 16  # clusters at once
+CLUSTER_ANNOTATION = "sloth.dev/cluster"  # annotation of whole objects: the cluster that they are from
 Verb = Callable[[KubeTarget], Outcome]
 
 
@@ -41,26 +41,26 @@ class _Result:
     error: SlothError | ManyErrors | None = None
 
 
-def tabled(kind: str, rows: Sequence[Sequence[str]], *, head: bool = True) -> Outcome:
+def build_table_outcome(kind: str, rows: Sequence[Sequence[str]], *, head: bool = True) -> Outcome:
     """Return an outcome with a table that can be merged with the tables of other clusters."""
     shown = rows if head else rows[1:]
-    return Outcome(kind, data=Rows(rows, head), text=aligned(shown) if shown else "")
+    return Outcome(kind, data=Rows(rows, head), text=align_columns(shown) if shown else "")
 
 
-def everywhere(target: KubeTarget, names: Sequence[str], verb: Verb) -> Outcome:
+def run_in_clusters(target: KubeTarget, names: Sequence[str], verb: Verb) -> Outcome:
     """Run a subcommand in all named clusters. The exit code is that of the first failure."""
     results: dict[str, _Result] = {}
-    for each in _runs(target, names, verb):
+    for each in _run_in_parallel(target, names, verb):
         results[each.name] = each
         if each.error:  # now, not at the end: other clusters may be followed until Ctrl-C
             msgspec.structs.replace(target, label=each.name).say(_error_text(each.error))
     ordered = [results[name] for name in names]
     outcomes = [(each.name, each.outcome) for each in ordered if each.outcome]
     codes = [*(each.error.exit for each in ordered if each.error), *(each.exit for _, each in outcomes)]
-    return replace(_joined(outcomes), exit=next((code for code in codes if code), 0))
+    return replace(_join_outcomes(outcomes), exit=next((code for code in codes if code), 0))
 
 
-def _runs(target: KubeTarget, names: Sequence[str], verb: Verb) -> Iterator[_Result]:
+def _run_in_parallel(target: KubeTarget, names: Sequence[str], verb: Verb) -> Iterator[_Result]:
     """Yield each cluster's result as soon as it is ready.
 
     The threads are daemons, so Ctrl-C ends a subcommand that follows a stream.
@@ -77,15 +77,15 @@ def _runs(target: KubeTarget, names: Sequence[str], verb: Verb) -> Iterator[_Res
                 return
             each = target
             try:
-                each = msgspec.structs.replace(place(target, name), label=name)
+                each = msgspec.structs.replace(with_cluster(target, name), label=name)
                 results.put(_Result(name, verb(each)))
             except (SlothError, ManyErrors) as error:
-                guide(each, error)
+                add_cluster_to_hints(each, error)
                 results.put(_Result(name, error=error))
             except BaseException as error:
                 results.put(error)
 
-    for number in range(min(WIDE, len(names))):
+    for number in range(min(MAX_PARALLEL_CLUSTERS, len(names))):
         threading.Thread(target=work, name=f"cluster-{number}", daemon=True).start()
     for _ in names:
         each = results.get()
@@ -101,10 +101,10 @@ def _error_text(error: SlothError | ManyErrors) -> str:
     return "\n".join(lines)
 
 
-def _joined(outcomes: Sequence[tuple[str, Outcome]]) -> Outcome:
+def _join_outcomes(outcomes: Sequence[tuple[str, Outcome]]) -> Outcome:
     """Join the outcomes, in the order of the cluster names."""
     if all(isinstance(each.data, Rows) for _, each in outcomes):
-        return _one_table([(name, each.data) for name, each in outcomes])
+        return _merge_tables([(name, each.data) for name, each in outcomes])
 
     def write(options: Options) -> None:
         import sys
@@ -119,7 +119,7 @@ def _joined(outcomes: Sequence[tuple[str, Outcome]]) -> Outcome:
     return Outcome("KubeClusters" if any(each.kind for _, each in outcomes) else "", show=write)
 
 
-def _one_table(tables: Sequence[tuple[str, Rows]]) -> Outcome:
+def _merge_tables(tables: Sequence[tuple[str, Rows]]) -> Outcome:
     """Merge the clusters' tables into one table, with the columns of the first cluster."""
     titles = next((table.rows[0] for _, table in tables if table.rows), [])
     rows = [["CLUSTER", *titles]]
@@ -127,7 +127,7 @@ def _one_table(tables: Sequence[tuple[str, Rows]]) -> Outcome:
         rows += [[name, *align_row(row, table.rows[0], titles)] for row in table.rows[1:]]
     head = all(table.head for _, table in tables)
     shown = rows if head else rows[1:]
-    return Outcome("KubeClusters", text=aligned(shown) if len(rows) > 1 else "")
+    return Outcome("KubeClusters", text=align_columns(shown) if len(rows) > 1 else "")
 
 
 def align_row(row: Sequence[str], titles: Sequence[str], wanted: Sequence[str]) -> list[str]:
@@ -136,7 +136,7 @@ def align_row(row: Sequence[str], titles: Sequence[str], wanted: Sequence[str]) 
     return [cells.get(title, "") for title in wanted]
 
 
-def marked(name: str, item: Object) -> Object:
+def with_cluster_annotation(name: str, item: Object) -> Object:
     """The object with an annotation that names its cluster."""
     meta = item.get("metadata") or {}
-    return {**item, "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), MARK: name}}}
+    return {**item, "metadata": {**meta, "annotations": {**(meta.get("annotations") or {}), CLUSTER_ANNOTATION: name}}}

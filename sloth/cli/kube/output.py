@@ -31,7 +31,7 @@ Render = Callable[[Sequence[Object], bool, bool], str]
 """Takes objects, whether a single one was named, and whether to print a header row; returns the text."""
 
 
-def renderer(form: str, *, strict: bool = False) -> Render | None:
+def choose_renderer(form: str, *, strict: bool = False) -> Render | None:
     """Return the function that renders objects in the format `form`, or None for the server's tables. Raises UsageError.
 
     `strict`: a template fails for a missing field.
@@ -40,9 +40,9 @@ def renderer(form: str, *, strict: bool = False) -> Render | None:
     if form in TABLES or form == "name":
         return None
     if form in ("json", "yaml"):
-        from sloth.cli.kube.formats.objects import documents
+        from sloth.cli.kube.formats.objects import format_documents
 
-        return lambda items, single, head: documents(items, form, single=single)
+        return lambda items, single, head: format_documents(items, form, single=single)
     if name not in TEMPLATES or not sign or not text:
         raise UsageError(
             "kube/output",
@@ -50,33 +50,35 @@ def renderer(form: str, *, strict: bool = False) -> Render | None:
             detail=f"{', '.join(PLAIN)}, {', '.join(f'{each}=…' for each in TEMPLATES)}",
             hint="-o json",
         )
-    chosen = custom(form)
+    chosen = parse_custom_columns(form)
     if chosen is not None:
         from sloth.cli.kube.formats import columns
 
-        return lambda items, single, head: columns.table(chosen, items, head=head)
+        return lambda items, single, head: columns.format_columns_table(chosen, items, head=head)
     if name.startswith("go-template"):
         from sloth.cli.kube.formats import go_template
 
-        parsed = go_template.parse(_read(text) if name.endswith("-file") else text)
-        return lambda items, single, head: go_template.render(parsed, _whole(items, single), strict=strict)
+        parsed = go_template.parse(_read_format_file(text) if name.endswith("-file") else text)
+        return lambda items, single, head: go_template.render(parsed, _as_single_document(items, single), strict=strict)
     from sloth.kube.workloads.jsonpath import parse
 
-    template = parse(_read(text) if name == "jsonpath-file" else text)
-    return lambda items, single, head: _filled(template, items, single, as_json=name == "jsonpath-as-json", strict=strict)
+    template = parse(_read_format_file(text) if name == "jsonpath-file" else text)
+    return lambda items, single, head: _render_jsonpath(
+        template, items, single, as_json=name == "jsonpath-as-json", strict=strict
+    )
 
 
-def custom(form: str) -> list[tuple[str, tuple[Part, ...]]] | None:
+def parse_custom_columns(form: str) -> list[tuple[str, tuple[Part, ...]]] | None:
     """The columns of `custom-columns=…` and `custom-columns-file=…`; None for any other form. Raises UsageError."""
     name, _, text = form.partition("=")
     if name not in ("custom-columns", "custom-columns-file"):
         return None
     from sloth.cli.kube.formats import columns
 
-    return columns.of_file(_read(text)) if name.endswith("-file") else columns.columns(text)
+    return columns.parse_columns_file(_read_format_file(text)) if name.endswith("-file") else columns.parse_columns(text)
 
 
-def _read(name: str) -> str:
+def _read_format_file(name: str) -> str:
     try:
         return Path(name).read_text(encoding="utf-8") if Path(name).is_file() else _read_pipe(name)
     except (OSError, UnicodeDecodeError) as error:
@@ -89,24 +91,24 @@ def _read_pipe(name: str) -> str:
     return Path(name).read_text(encoding="utf-8")
 
 
-def _filled(template: Sequence[Part], items: Sequence[Object], single: bool, *, as_json: bool, strict: bool) -> str:
+def _render_jsonpath(template: Sequence[Part], items: Sequence[Object], single: bool, *, as_json: bool, strict: bool) -> str:
     from sloth.kube.workloads.jsonpath import render
 
-    return render(template, _whole(items, single), as_json=as_json, strict=strict) + "\n" * as_json
+    return render(template, _as_single_document(items, single), as_json=as_json, strict=strict) + "\n" * as_json
 
 
-def _whole(items: Sequence[Object], single: bool) -> Object:
+def _as_single_document(items: Sequence[Object], single: bool) -> Object:
     from sloth.cli.kube.formats.objects import as_document
 
     return as_document(items, single=single)
 
 
-def is_exact(form: str) -> bool:
+def is_verbatim_format(form: str) -> bool:
     """Return whether the format is a template, which defines the entire output, including the final line break."""
     return form.startswith(("jsonpath", "go-template"))
 
 
-def exactly(kind: str, text: str) -> Outcome:
+def build_verbatim_outcome(kind: str, text: str) -> Outcome:
     """An outcome that is printed as it is, without a line break at the end."""
 
     def write(options: Options) -> None:

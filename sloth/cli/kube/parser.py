@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any, Literal, NoReturn, get_args, get_origin
 
 from sloth.cli.kube import kubectl_words
-from sloth.cli.kube.arguments import GROUPS, HELP, Argument, Option, Parameter, Parameters, Verb, parameters
-from sloth.cli.kube.kubectl_words import ALWAYS_OFF, ALWAYS_ON, LONG_NAMES, MISSING, NO_MEANING_FLAGS, NO_MEANING_VALUED
+from sloth.cli.kube.arguments import GROUPS, HELP, Argument, Option, Parameter, Parameters, Verb, list_cli_parameters
+from sloth.cli.kube.kubectl_words import ALWAYS_OFF, ALWAYS_ON, IGNORED_FLAGS, IGNORED_VALUE_OPTIONS, LONG_NAMES, MISSING
 from sloth.cli.kube.target import Clusters, Common, KubeTarget
 from sloth.errors import UsageError
 
@@ -53,7 +53,7 @@ class Parser(argparse.ArgumentParser):
 
     def _collect(self, function: Callable[..., Any]) -> None:
         self.parts[function] = {}
-        for name, part in parameters(function).items():
+        for name, part in list_cli_parameters(function).items():
             if not isinstance(part, Parameter):
                 self._collect(part)
             elif part.key in self.by_name:
@@ -92,13 +92,15 @@ class Parser(argparse.ArgumentParser):
             section.add_argument(parameter.key, metavar=mark.name, help=mark.help, nargs=count)
             return
         names = [parameter.key, *filter(None, [mark.other])]
-        self.by_name |= dict.fromkeys(filter(None, [*names, _negation(mark)]), parameter)
+        self.by_name |= dict.fromkeys(filter(None, [*names, _get_negated_name(mark)]), parameter)
         text = argparse.SUPPRESS if mark.hidden else mark.help.replace("%", "%%")
         if kind is bool:
             section.add_argument(*names, help=text, action="store_true")
         else:
-            metavar = mark.metavar or "|".join(_choices(kind)) or {int: "NUMBER", Path: "FILE"}.get(kind, "TEXT")
-            section.add_argument(*names, help=text, metavar=metavar, choices=_choices(kind) or None, required=parameter.required)
+            metavar = mark.metavar or "|".join(_list_choices(kind)) or {int: "NUMBER", Path: "FILE"}.get(kind, "TEXT")
+            section.add_argument(
+                *names, help=text, metavar=metavar, choices=_list_choices(kind) or None, required=parameter.required
+            )
 
     def read(self, words: Sequence[str], say: Callable[[str], None]) -> dict[str, Any] | None:
         """Parse `words`. Return the given values by the keys of their parameters, or None if help was requested.
@@ -108,17 +110,17 @@ class Parser(argparse.ArgumentParser):
         options, before, after = self._split(words)
         if any(name in HELP for name, _ in options):
             return None
-        self._check_subverb(before)
+        self._check_unknown_subcommand(before)
         for name, text in options:
             if name not in self.by_name:
-                self._check_foreign(name, text, say)
-        values = self._assign(before, after)
+                self._check_unknown_option(name, text, say)
+        values = self._assign_arguments(before, after)
         self.has_empty_argument = not all(map(str.strip, before))
         for name, text in options:
             parameter = self.by_name.get(name)
             if parameter and text is not None and not text.strip():
                 self.empty_options.append(parameter.key)
-            if name == "--env" and text and parameter and parameter.many and not _is_variable(text):
+            if name == "--env" and text and parameter and parameter.many and not _is_env_assignment(text):
                 self.overlay = text
             elif parameter:
                 value = self._convert(parameter, name, text)
@@ -139,11 +141,13 @@ class Parser(argparse.ArgumentParser):
                     break
                 continue
             name, sign, text = word.partition("=")
-            for each, value in [(name, text if sign else None)] if word.startswith("--") else self._split_short(word):
-                options.append((each, self._next_value(each, rest) if value is None and self._takes_value(each) else value))
+            for each, value in [(name, text if sign else None)] if word.startswith("--") else self._split_short_options(word):
+                options.append(
+                    (each, self._take_option_value(each, rest) if value is None and self._takes_value(each) else value)
+                )
         return options, others, [*reversed(rest)]
 
-    def _split_short(self, word: str) -> Iterator[tuple[str, str | None]]:
+    def _split_short_options(self, word: str) -> Iterator[tuple[str, str | None]]:
         """Split combined short options, such as `-itn=shop` into `-i`, `-t` and `-n shop`."""
         for at in range(1, len(word)):
             name, behind = f"-{word[at]}", word[at + 1 :]
@@ -155,16 +159,16 @@ class Parser(argparse.ArgumentParser):
     def _takes_value(self, name: str) -> bool:
         if parameter := self.by_name.get(name):
             return parameter.kind is not bool
-        return name in NO_MEANING_VALUED
+        return name in IGNORED_VALUE_OPTIONS
 
-    def _next_value(self, name: str, rest: list[str]) -> str | None:
+    def _take_option_value(self, name: str, rest: list[str]) -> str | None:
         if name in _OPTIONAL_VALUES:
             default, pattern = _OPTIONAL_VALUES[name]
             if not rest or not re.fullmatch(pattern, rest[-1]):
                 return default
         return rest.pop() if rest else None
 
-    def _check_subverb(self, words: Sequence[str]) -> None:
+    def _check_unknown_subcommand(self, words: Sequence[str]) -> None:
         """Raise UsageError for an unknown subcommand, so that `create nothing --value 1` is not reported as an unknown option."""
         name = f"{self.verb.name} {words[0]}" if words else ""
         if name in kubectl_words.VERBS or (name and self.verb.name in GROUPS):
@@ -172,10 +176,10 @@ class Parser(argparse.ArgumentParser):
             summary = f"`{self.prog}` has no subcommand {words[0]}. Instead: {advice}"
             raise UsageError("usage/command-line", summary, hint=f"{self.prog} --help")
 
-    def _check_foreign(self, name: str, text: str | None, say: Callable[[str], None]) -> None:
+    def _check_unknown_option(self, name: str, text: str | None, say: Callable[[str], None]) -> None:
         """Raise UsageError for an unknown option, unless it has no effect or asks for what sloth does anyway."""
         long, on = LONG_NAMES.get(name, name), True if text is None else _BOOLEANS.get(text)
-        if long in NO_MEANING_FLAGS or long in NO_MEANING_VALUED:
+        if long in IGNORED_FLAGS or long in IGNORED_VALUE_OPTIONS:
             say(f"{name} has no effect here")
             return
         if (long in ALWAYS_ON and on is True) or (long in ALWAYS_OFF and on is False):
@@ -189,7 +193,7 @@ class Parser(argparse.ArgumentParser):
         near = get_close_matches(name, self.options, 1, cutoff=0.8) if name.startswith("--") else []
         raise UsageError("usage/command-line", f"`{self.prog}` has no option {name}", hint=f"use {near[0]}" if near else hint)
 
-    def _assign(self, before: list[str], after: list[str]) -> dict[str, Any]:
+    def _assign_arguments(self, before: list[str], after: list[str]) -> dict[str, Any]:
         """Assign the words to the positional arguments. Words after `--` belong to a command, if the subcommand takes one."""
         has_command = any(each.mark.name.startswith("-- ") for each in self.arguments)
         words, command = ([*before], after) if has_command else ([*before, *after], [])
@@ -210,13 +214,13 @@ class Parser(argparse.ArgumentParser):
         if kind is bool:
             if text is not None and text not in _BOOLEANS:
                 self.error(f"{name} is true or false, not `{text}`")
-            return _BOOLEANS[text or "true"] != (name == _negation(mark))
+            return _BOOLEANS[text or "true"] != (name == _get_negated_name(mark))
         if text is None:
             self.error(f"{name}: expected one argument")
         if name in _FORMER_FLAGS and text in _BOOLEANS and not (name == "--wait" and text.isdecimal()):
             text = _FORMER_FLAGS[name][not _BOOLEANS[text]]
         if get_origin(kind) is Literal and text not in get_args(kind):
-            self.error(f"{name}: invalid choice: '{text}' (choose from {', '.join(_choices(kind))})")
+            self.error(f"{name}: invalid choice: '{text}' (choose from {', '.join(_list_choices(kind))})")
         try:
             return (mark.read or (kind if kind in (int, float, Path) else str))(text)
         except argparse.ArgumentTypeError as error:
@@ -241,14 +245,14 @@ class Parser(argparse.ArgumentParser):
         raise UsageError("usage/command-line", f"{self.prog}: {message}", hint=f"{self.prog} --help")
 
 
-def _is_variable(text: str) -> bool:
+def _is_env_assignment(text: str) -> bool:
     """Return whether an `--env` value is `NAME=VALUE`, `NAME-` or `-`, as `run` and `set env` take, and not an overlay's name."""
     return "=" in text or text.endswith("-")
 
 
-def _negation(option: Option) -> str:
+def _get_negated_name(option: Option) -> str:
     return option.name.partition("/")[2]
 
 
-def _choices(kind: Any) -> list[str]:
+def _list_choices(kind: Any) -> list[str]:
     return [each for each in get_args(kind) if each] if get_origin(kind) is Literal else []

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from sloth.kube.applying.difference import Field
 from sloth.kube.applying.refusals import describe_interruption
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 if TYPE_CHECKING:
     from sloth.kube.applying.inventory import Entry
@@ -24,39 +24,45 @@ _WORDS = {
 }
 
 
-def render(plan: Plan) -> str:
+def format_apply_plan(plan: Plan) -> str:
     """Format a plan with one line per object, indented lines for the object's fields, and the totals."""
     lines: list[str] = []
     for change in plan.changes:
         if change.action == "same" and not change.stays:
             continue
-        lines.append(f"{_SIGNS[change.action]} {named(change)}{'  (predicted)' if change.predicted else ''}")
+        lines.append(f"{_SIGNS[change.action]} {format_object_name(change)}{'  (predicted)' if change.predicted else ''}")
         lines += [f"    {why}" for why in change.why]
         lines += [f"    recreated: {describe_interruption(change.entry.kind)}"] if change.why else []
-        lines += [f"    {each.path}: {_value(each.before)} → {_value(each.after)}" for each in map(Field.redact, change.fields)]
-        lines += [f"    {each.path}: {_value(each.before)} stays, {_holders(change)}" for each in map(Field.redact, change.stays)]
-        lines += [f"    Warning: {_value(loss.text)}" for loss in change.losses]
+        lines += [
+            f"    {each.path}: {_indent_value(each.before)} → {_indent_value(each.after)}"
+            for each in map(Field.redact, change.fields)
+        ]
+        lines += [
+            f"    {each.path}: {_indent_value(each.before)} stays, {_describe_field_owners(change)}"
+            for each in map(Field.redact, change.stays)
+        ]
+        lines += [f"    Warning: {_indent_value(loss.text)}" for loss in change.losses]
     counts: Counter[str] = Counter(change.action for change in plan.changes)
     words = [f"{counts[action]} {word}" for action, word in _WORDS.items() if counts[action]]
-    return printable("\n".join([*lines, ", ".join(words) or "nothing to apply"]), lines=True)
+    return make_printable("\n".join([*lines, ", ".join(words) or "nothing to apply"]), lines=True)
 
 
-def _value(text: str) -> str:
+def _indent_value(text: str) -> str:
     """Indent further lines, so that a value cannot look like a line of the plan."""
     return text.replace("\n", "\n        ") or "-"
 
 
-def _kind(entry: Entry) -> str:
+def _format_kind(entry: Entry) -> str:
     return f"{entry.kind.lower()}.{entry.group}".rstrip(".")
 
 
-def _holders(change: Change) -> str:
+def _describe_field_owners(change: Change) -> str:
     """Name the managers that set a field that the manifest lacks, and the option that removes the field."""
     options = " ".join(f"--take-over {name}" for name in change.holders)
     return f"set by {', '.join(change.holders)}; {options} removes it"
 
 
-def named(change: Change) -> str:
+def format_object_name(change: Change) -> str:
     """Format the changed object's kind and name, such as `deployment.apps shop/web`."""
     entry = change.entry
-    return f"{_kind(entry)} {entry.namespace}/{entry.name}" if entry.namespace else f"{_kind(entry)} {entry.name}"
+    return f"{_format_kind(entry)} {entry.namespace}/{entry.name}" if entry.namespace else f"{_format_kind(entry)} {entry.name}"

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup
-from sloth.cli.kube.hints import guide
-from sloth.cli.kube.output import exactly, is_exact, renderer
+from sloth.cli.kube.hints import add_cluster_to_hints
+from sloth.cli.kube.output import build_verbatim_outcome, choose_renderer, is_verbatim_format
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError, flat, raise_all
 from sloth.kube.wire import Object
 from sloth.model.options import Options, Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 if TYPE_CHECKING:
     from sloth.cli.kube.target import KubeTarget
@@ -43,7 +43,7 @@ class Printing(msgspec.Struct, OptionGroup, frozen=True):
 
     def __post_init__(self) -> None:
         # Refused before anything is changed.
-        if self.form not in ("", "name") and renderer(self.form) is None:
+        if self.form not in ("", "name") and choose_renderer(self.form) is None:
             raise UsageError("kube/output", f"only `get` has the output format `{self.form}`", hint="-o name")
 
     @property
@@ -54,19 +54,19 @@ class Printing(msgspec.Struct, OptionGroup, frozen=True):
 
     def render(self, items: Sequence[Object], *, as_list: bool = False) -> Outcome:
         """Render the objects one after the other, or as one List."""
-        from sloth.cli.kube.formats.objects import without_managers
+        from sloth.cli.kube.formats.objects import without_managed_fields
 
-        render = renderer(self.form, strict=not self.missing_keys)
+        render = choose_renderer(self.form, strict=not self.missing_keys)
         if render is None:
             return Outcome("KubeChange", text="\n".join(map(name_of, items)))
         if self.form in ("json", "yaml") and not self.managers:
-            items = [without_managers(item) if "metadata" in item else item for item in items]
+            items = [without_managed_fields(item) if "metadata" in item else item for item in items]
         if as_list or self.form.startswith("custom-columns"):
             texts = [render(items, False, True)]
         else:
             texts = [render([item], True, True) for item in items]
-        if is_exact(self.form):
-            return exactly("KubeChange", "".join(texts))
+        if is_verbatim_format(self.form):
+            return build_verbatim_outcome("KubeChange", "".join(texts))
         separator = "\n---\n" if self.form == "yaml" else "\n"
         return Outcome("KubeChange", text=separator.join(text.rstrip("\n") for text in texts))
 
@@ -83,14 +83,14 @@ def output_format(output: str, template: str) -> str:
     return f"{name}={template}"
 
 
-def kind_of(item: Object) -> str:
+def format_kind(item: Object) -> str:
     """Return an object's kind with its group, such as `deployment.apps`."""
     return f"{item['kind'].lower()}.{str(item['apiVersion']).rpartition('/')[0]}".rstrip(".")
 
 
 def name_of(item: Object) -> str:
     """Return an object's kind and name, such as `deployment.apps/web`."""
-    return f"{kind_of(item)}/{(item.get('metadata') or {}).get('name') or '<unknown>'}"
+    return f"{format_kind(item)}/{(item.get('metadata') or {}).get('name') or '<unknown>'}"
 
 
 class Results:
@@ -109,7 +109,7 @@ class Results:
             self.add_line(f"{name_of(item)} {action}")
 
     def add_line(self, line: str) -> None:
-        self.lines.append(printable(line) + self._note)
+        self.lines.append(make_printable(line) + self._note)
 
     def for_each(self, items: Iterable[T], act: Callable[[T], object]) -> None:
         """Call `act` on each item, and collect the errors. Stop early only if the cluster can no longer be used."""
@@ -140,12 +140,12 @@ def with_errors(target: KubeTarget, done: Outcome, errors: Sequence[SlothError])
     failure = errors[0] if len(errors) == 1 else ManyErrors(title, errors)
 
     def show(options: Options) -> None:
-        from sloth.runtime.report import report
+        from sloth.runtime.report import report_error
         from sloth.runtime.run_command import show_outcome
 
         show_outcome(options, done)
         sys.stdout.flush()
-        guide(target, failure)
-        report(failure, options)
+        add_cluster_to_hints(target, failure)
+        report_error(failure, options)
 
     return replace(done, kind=done.kind or "KubeChange", data=None, show=show, exit=failure.exit)

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from sloth.kube.applying.consent import add_losses
-from sloth.kube.applying.handover import entries
-from sloth.kube.applying.inventory import asks_to_be_kept
-from sloth.kube.applying.plan import Change, Plan, entry_of
+from sloth.kube.applying.handover import list_manager_entries
+from sloth.kube.applying.inventory import has_keep_annotation
+from sloth.kube.applying.plan import Change, Plan, build_inventory_entry
 from sloth.kube.resource import Resource
 from sloth.kube.well_known import KINDS_WITH_CONTENT, LAST_APPLIED
 from sloth.kube.wire import Object
@@ -39,10 +39,12 @@ def find_prunable(
     for kind in kinds:
         searched_namespaces = namespaces if kind.namespaced else [] if namespace and not allowlist else [""]
         for item in (item for searched in searched_namespaces for item in client.list(kind, searched or None, labels=labels)):
-            entry = entry_of(item, item)
+            entry = build_inventory_entry(item, item)
             if entry.key not in seen and _was_applied(item, client.manager):
                 seen.add(entry.key)
-                changes.append(Change("keep" if _is_kept(kind, item, guarded=guarded) else "delete", entry, live=item))
+                changes.append(
+                    Change("keep" if _is_exempt_from_pruning(kind, item, guarded=guarded) else "delete", entry, live=item)
+                )
     return list(client.run(add_losses(changes, (client.manager,))))
 
 
@@ -50,9 +52,9 @@ def _was_applied(item: Object, manager: str) -> bool:
     meta = item["metadata"]
     if meta.get("ownerReferences") or any(key.startswith(_FOREIGN_LABELS) for key in meta.get("labels") or ()):
         return False
-    ours = any((each.get("manager"), each.get("operation")) == (manager, "Apply") for each in entries(item))
+    ours = any((each.get("manager"), each.get("operation")) == (manager, "Apply") for each in list_manager_entries(item))
     return ours or LAST_APPLIED in (meta.get("annotations") or {})
 
 
-def _is_kept(kind: Resource, item: Object, *, guarded: bool) -> bool:
-    return asks_to_be_kept(item) or (kind.kind in KINDS_WITH_CONTENT and not guarded)
+def _is_exempt_from_pruning(kind: Resource, item: Object, *, guarded: bool) -> bool:
+    return has_keep_annotation(item) or (kind.kind in KINDS_WITH_CONTENT and not guarded)

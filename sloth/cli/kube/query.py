@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from sloth.cli.kube.output import TABLES, exactly, is_exact, renderer
+from sloth.cli.kube.output import TABLES, build_verbatim_outcome, choose_renderer, is_verbatim_format
 from sloth.cli.kube.printing import Results, name_of, with_errors
 from sloth.cli.kube.selection import Selection, parse_targets
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import SlothError, UsageError
 from sloth.kube.api import EVERY, PAGE, Select
 from sloth.kube.faults import ApiError
-from sloth.kube.plain_table import aligned, cell
+from sloth.kube.plain_table import align_columns, format_cell
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import JSON, TABLE, Object, Request, document
 from sloth.model.options import Outcome
@@ -67,23 +67,23 @@ class Part(msgspec.Struct):
         """Return the table's rows, titles first. With `several` kinds, each name is prefixed with the kind."""
         columns = next((page["columnDefinitions"] for page in self.pages if page.get("columnDefinitions")), ())
         shown = [at for at, column in enumerate(columns) if question.form == "wide" or not column.get("priority")]
-        kind = f"{word(self.resource)}/" if shown and (several or question.kinds) else ""
+        kind = f"{format_resource_kind(self.resource)}/" if shown and (several or question.kinds) else ""
         spaces = bool(question.namespace) and self.resource.namespaced
         labels = [each.rpartition("/")[2].upper() for each in question.columns] + ["LABELS"] * question.all_labels
         rows = [["NAMESPACE"] * spaces + [str(columns[at]["name"]).upper() for at in shown] + labels]
         for row in (row for page in self.pages for row in page.get("rows") or ()):
             meta = (row.get("object") or {}).get("metadata") or {}
-            cells = [str(meta.get("namespace", ""))] * spaces + [cell(row["cells"][at]) for at in shown]
+            cells = [str(meta.get("namespace", ""))] * spaces + [format_cell(row["cells"][at]) for at in shown]
             if kind:
                 cells[int(spaces)] = kind + cells[int(spaces)]
-            rows.append(cells + (_labels(meta.get("labels") or {}, question) if labels else []))
+            rows.append(cells + (_format_label_cells(meta.get("labels") or {}, question) if labels else []))
         return rows
 
 
-def _labels(there: dict[str, str], question: Question) -> list[str]:
+def _format_label_cells(there: dict[str, str], question: Question) -> list[str]:
     """Return a cell for each label that has its own column, and one cell with all labels if that was requested."""
     whole = ",".join(f"{key}={value}" for key, value in sorted(there.items())) or "<none>"
-    return [cell(there.get(each, "")) for each in question.columns] + [cell(whole)] * question.all_labels
+    return [format_cell(there.get(each, "")) for each in question.columns] + [format_cell(whole)] * question.all_labels
 
 
 class Answer(msgspec.Struct):
@@ -100,50 +100,50 @@ class Answer(msgspec.Struct):
 
     def items(self, question: Question) -> list[Object]:
         """Return all objects. JSON and YAML hide managedFields. Raises UsageError if no object has the field to sort by."""
-        from sloth.cli.kube.formats.objects import without_managers
+        from sloth.cli.kube.formats.objects import without_managed_fields
 
         found = [item for part in self.parts for item in part.items]
         if question.sort:
-            from sloth.cli.kube.formats.ordering import ordered
+            from sloth.cli.kube.formats.ordering import sort_by_field
 
-            found = ordered(found, question.sort, lambda item: item)
-        return found if question.shows_managers else [without_managers(item) for item in found]
+            found = sort_by_field(found, question.sort, lambda item: item)
+        return found if question.shows_managers else [without_managed_fields(item) for item in found]
 
     def names(self, question: Question) -> list[str]:
         """Return the objects' names with their kinds, such as `pod/web`."""
-        return [cell(name_of(item)) for item in self.items(question)]
+        return [format_cell(name_of(item)) for item in self.items(question)]
 
 
-def word(resource: Resource) -> str:
+def format_resource_kind(resource: Resource) -> str:
     """Return the kind as it precedes a name, such as `pod` or `deployment.apps`."""
     return f"{resource.kind.lower()}.{resource.group}".rstrip(".")
 
 
-def rendered(question: Question, items: Sequence[Object], *, single: bool) -> Outcome:
+def render_objects(question: Question, items: Sequence[Object], *, single: bool) -> Outcome:
     """Render full objects in the requested output format."""
     if not items and (single or question.missing_ok):
         return Outcome("KubeGet")
-    render = renderer(question.form, strict=not question.missing_keys)
+    render = choose_renderer(question.form, strict=not question.missing_keys)
     text = render(items, single, question.head) if render else ""
-    return exactly("KubeGet", text) if is_exact(question.form) else Outcome("KubeGet", text=text)
+    return build_verbatim_outcome("KubeGet", text) if is_verbatim_format(question.form) else Outcome("KubeGet", text=text)
 
 
 def get_objects(target: KubeTarget, question: Question) -> Outcome:
     """Run `sloth kube get` in one cluster, from an already parsed query. Raises SlothError."""
     if question.form not in TABLES:
-        renderer(question.form)  # a form that is none is said before anything is asked
+        choose_renderer(question.form)  # a form that is none is said before anything is asked
     with target.client() as client:
-        answer = ask(client, question, target)
-    return with_errors(target, _show(target, question, answer), answer.errors)
+        answer = query_cluster(client, question, target)
+    return with_errors(target, _format_result(target, question, answer), answer.errors)
 
 
-def _show(target: KubeTarget, question: Question, answer: Answer) -> Outcome:
+def _format_result(target: KubeTarget, question: Question, answer: Answer) -> Outcome:
     if question.form == "name":
         return Outcome("KubeGet", text="\n".join(answer.names(question)))
     if question.form not in TABLES:
-        return rendered(question, answer.items(question), single=answer.single)
+        return render_objects(question, answer.items(question), single=answer.single)
     tables = [part.rows(question, several=len(answer.parts) > 1) for part in answer.parts]
-    texts = [aligned(rows if question.head else rows[1:]) for rows in tables if len(rows) > 1]
+    texts = [align_columns(rows if question.head else rows[1:]) for rows in tables if len(rows) > 1]
     if not (texts or question.missing_ok or answer.errors):
         in_one = not question.namespace and any(part.resource.namespaced for part in answer.parts)
         in_namespace = f" in {answer.namespace} namespace." if in_one else ""
@@ -151,17 +151,21 @@ def _show(target: KubeTarget, question: Question, answer: Answer) -> Outcome:
     return Outcome("KubeGet", text="\n\n".join(texts))
 
 
-def ask(client: Client, question: Question, target: KubeTarget) -> Answer:
+def query_cluster(client: Client, question: Question, target: KubeTarget) -> Answer:
     """Query one cluster. Errors for single objects, or for one of several kinds, are part of the result. Raises SlothError."""
     results = Results(target)
-    parts = parts_of(client, question, target, results)
+    parts = resolve_query_targets(client, question, target, results)
     tables = question.form in TABLES
     # What the server sends of each object with its table row. Without objects, a table is half as long.
     some = "Metadata" if question.namespace or question.columns or question.all_labels else "None"
     query = {"includeObject": "Object" if question.sort else some} if tables else {}
     for part in parts:
         try:
-            found = _named(client, part, question, query, results) if part.named else _listed(client, part, question, query)
+            found = (
+                _get_named_objects(client, part, question, query, results)
+                if part.named
+                else _list_objects(client, part, question, query)
+            )
         except ApiError as error:
             if len(parts) == 1:
                 raise
@@ -170,13 +174,13 @@ def ask(client: Client, question: Question, target: KubeTarget) -> Answer:
             (part.pages if tables else part.items).extend(found)
     parts = _join_tables(parts) if tables else parts
     for part in parts if tables and question.sort else ():
-        part.pages = sorted_pages(part.pages, question.sort)
+        part.pages = sort_table_pages(part.pages, question.sort)
     return Answer(parts, client.namespace, results.errors)
 
 
-def _listed(client: Client, part: Part, question: Question, query: Mapping[str, str]) -> list[Object]:
+def _list_objects(client: Client, part: Part, question: Question, query: Mapping[str, str]) -> list[Object]:
     if query:
-        return _pages(client, part.resource, question, query)
+        return _fetch_table_pages(client, part.resource, question, query)
     select = question.select
     return client.list(part.resource, question.namespace or None, labels=select.labels, fields=select.fields, limit=question.size)
 
@@ -192,7 +196,7 @@ def _join_tables(parts: Sequence[Part]) -> list[Part]:
     return joined
 
 
-def parts_of(client: Client, question: Question, target: KubeTarget, results: Results) -> list[Part]:
+def resolve_query_targets(client: Client, question: Question, target: KubeTarget, results: Results) -> list[Part]:
     """Resolve the query to the kinds and names to request from one cluster. Raises UsageError, KubernetesError."""
     if bool(question.what) == bool(question.files):
         raise UsageError("kube/target", "name a kind, or a file with --filename", hint="sloth kube get pods")
@@ -212,15 +216,17 @@ def parts_of(client: Client, question: Question, target: KubeTarget, results: Re
     return parts
 
 
-def sorted_pages(pages: list[Object], path: str) -> list[Object]:
+def sort_table_pages(pages: list[Object], path: str) -> list[Object]:
     """Merge the pages into one page, with the rows sorted by the field `path` of their objects. Raises UsageError."""
-    from sloth.cli.kube.formats.ordering import ordered
+    from sloth.cli.kube.formats.ordering import sort_by_field
 
-    rows = ordered([row for page in pages for row in page.get("rows") or ()], path, lambda row: row["object"])
+    rows = sort_by_field([row for page in pages for row in page.get("rows") or ()], path, lambda row: row["object"])
     return [{**page, "rows": rows} for page in pages[:1]]
 
 
-def _named(client: Client, part: Part, question: Question, query: Mapping[str, str], results: Results) -> list[Object]:
+def _get_named_objects(
+    client: Client, part: Part, question: Question, query: Mapping[str, str], results: Results
+) -> list[Object]:
     """Get objects by their names in parallel, each as a table or whole. Failures go into `results`."""
     resource, namespace = part.resource, client.place(part.resource, part.place or None)
     if namespace == EVERYWHERE:
@@ -239,7 +245,7 @@ def _named(client: Client, part: Part, question: Question, query: Mapping[str, s
     return found
 
 
-def _pages(client: Client, resource: Resource, question: Question, query: Mapping[str, str]) -> list[Object]:
+def _fetch_table_pages(client: Client, resource: Resource, question: Question, query: Mapping[str, str]) -> list[Object]:
     """The server's table of a kind, page by page. Raises ApiError."""
     query = {**query, **dict(question.select.query(question.size))}
     path, pages = resource.path(question.namespace or client.namespace), list[Object]()

@@ -36,7 +36,7 @@ def send_raw(target: KubeTarget, method: str, path: str, files: Sequence[str] | 
     request = Request(method, address, words, headers, body, what=f"{method.lower()} {address}")
     with target.client() as client:
         if body:
-            _check_masks(client, request)
+            _refuse_masked_values(client, request)
         if method != "GET" or {"watch", "follow"}.isdisjoint(dict(words)):
             sys.stdout.buffer.write(ok(client.send(request), request).body)
             return Outcome("")
@@ -47,12 +47,12 @@ def send_raw(target: KubeTarget, method: str, path: str, files: Sequence[str] | 
     return Outcome("")
 
 
-def _check_masks(client: Client, request: Request) -> None:
+def _refuse_masked_values(client: Client, request: Request) -> None:
     """Raise UsageError if the body would store a mask as a value."""
-    from sloth.kube.masked_values import check_request
+    from sloth.kube.masked_values import refuse_masked_request
 
     try:
         content = parse_document(request.body, "the body", "")
     except UsageError:
         return  # the server judges what is neither JSON nor YAML
-    client.run(check_request(request, content))
+    client.run(refuse_masked_request(request, content))

@@ -10,8 +10,8 @@ import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup
 from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.durations import seconds
-from sloth.cli.kube.sources import manifests, require_objects, warn_of_subfolders, with_labels
+from sloth.cli.kube.durations import parse_seconds
+from sloth.cli.kube.sources import filter_by_labels, read_manifests, require_objects, warn_of_subfolders
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.kube.faults import ApiError
@@ -24,7 +24,9 @@ if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.applying.manifests import Manifest
 
-Seconds = Annotated[float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit: 90s, 5m, 1h30m; 0 checks once.")]
+Seconds = Annotated[
+    float, Option("--timeout", read=parse_seconds, metavar="TIME", help="Time limit: 90s, 5m, 1h30m; 0 checks once.")
+]
 
 Fields = Annotated[str, Option("--field-selector", metavar="FIELDS", help="Objects with these fields: status.phase=Failed.")]
 Every = Annotated[bool, Option("--all", help="All objects of the kind.")]
@@ -75,7 +77,7 @@ class Filenames(msgspec.Struct, OptionGroup, frozen=True):
         from sloth.manifests.sources import Sources
 
         sources = Sources(self.files or (), self.kustomize or (), below=self.recursive is not False)
-        found = manifests(target, sources, check_namespace=not local)
+        found = read_manifests(target, sources, check_namespace=not local)
         if self.recursive is None:
             warn_of_subfolders(target, sources, found)
         return found
@@ -99,7 +101,7 @@ class Selection(Filenames, frozen=True):
         return bool(self.labels or self.fields or self.every)
 
     def read(self, target: KubeTarget, *, local: bool = False) -> list[Manifest]:
-        return with_labels(Filenames.read(self, target, local=local), self.labels)
+        return filter_by_labels(Filenames.read(self, target, local=local), self.labels)
 
     def resolve(
         self,
@@ -120,9 +122,9 @@ class Selection(Filenames, frozen=True):
         self._check(what, hint)
         found: list[Selected] = []
         if self.has_files:
-            results.for_each(self.read(target), lambda manifest: found.append(_of_manifest(client, manifest)))
+            results.for_each(self.read(target), lambda manifest: found.append(_select_by_manifest(client, manifest)))
         else:
-            found = self._of_words(client, what, hint, whole_kind=whole_kind)
+            found = self._select_by_arguments(client, what, hint, whole_kind=whole_kind)
         if only_one and len(found) > 1:
             raise UsageError("kube/target", f"--resource-version is about one object, not {len(found)}", hint=hint)
         return found
@@ -146,7 +148,7 @@ class Selection(Filenames, frozen=True):
         results.errors += [each for each in found if isinstance(each, ApiError)]
         return [each for each in found if not isinstance(each, ApiError)]
 
-    def local_objects(
+    def read_local_objects(
         self, target: KubeTarget, what: Sequence[str], hint: str, *, on_server: bool, version: str = ""
     ) -> list[Object]:
         """The objects of the manifests, for --local. Raises UsageError, KubernetesError."""
@@ -165,7 +167,7 @@ class Selection(Filenames, frozen=True):
         }
         refuse_if(problems, hint)
 
-    def _of_words(self, client: Client, what: Sequence[str], hint: str, *, whole_kind: bool) -> list[Selected]:
+    def _select_by_arguments(self, client: Client, what: Sequence[str], hint: str, *, whole_kind: bool) -> list[Selected]:
         found: list[Selected] = []
         for resource, names in parse_targets(client, what):
             problems = {
@@ -183,7 +185,7 @@ class Selection(Filenames, frozen=True):
         return found
 
 
-def _of_manifest(client: Client, manifest: Manifest) -> Selected:
+def _select_by_manifest(client: Client, manifest: Manifest) -> Selected:
     resource = client.resource(manifest.kind)
     return Selected(resource, client.place(resource, manifest.namespace or None), manifest.name, manifest=manifest.object)
 

@@ -57,18 +57,20 @@ class ManifestOptions(msgspec.Struct, OptionGroup, frozen=True):
         return Sources(files, folders, charts, digests, self.plain_http, self.below is not False)
 
 
-def manifests(target: KubeTarget, sources: Sources, *, check_namespace: bool = True, need_names: bool = True) -> list[Manifest]:
+def read_manifests(
+    target: KubeTarget, sources: Sources, *, check_namespace: bool = True, need_names: bool = True
+) -> list[Manifest]:
     """All objects of the sources, which are read once for all clusters. Raises UsageError, KubernetesError.
 
     Charts are rendered for each cluster: they depend on its version, kinds and objects. They may use other namespaces.
     """
-    from sloth.kube.applying.manifests import read
+    from sloth.kube.applying.manifests import parse_manifests
 
     if not all((*sources.files, *sources.kustomize)):  # an unset variable in a script must not mean the current folder
         raise UsageError("kube/no-file", "the name of a file or directory is empty", hint="--filename FILE")
     files = replace(sources, charts=())
     texts = target.shared("texts", files.read) if files.named or not sources.charts else []
-    found = read(texts, need_names=need_names)
+    found = parse_manifests(texts, need_names=need_names)
     if check_namespace:
         _check_namespace(target, found)
     if not sources.charts:
@@ -77,7 +79,7 @@ def manifests(target: KubeTarget, sources: Sources, *, check_namespace: bool = T
 
     with target.client() as client:
         rendered = Sources(charts=[replace(chart, client=client, warn=target.say) for chart in sources.charts]).read()
-    return read([*texts, *rendered], need_names=need_names)
+    return parse_manifests([*texts, *rendered], need_names=need_names)
 
 
 def _check_namespace(target: KubeTarget, found: Sequence[Manifest]) -> None:
@@ -99,10 +101,10 @@ def _check_namespace(target: KubeTarget, found: Sequence[Manifest]) -> None:
             )
 
 
-def with_labels(found: Sequence[Manifest], selector: str) -> list[Manifest]:
-    from sloth.kube.label_selectors import selected
+def filter_by_labels(found: Sequence[Manifest], selector: str) -> list[Manifest]:
+    from sloth.kube.label_selectors import matches_selector
 
-    return [each for each in found if selected(each.object["metadata"].get("labels") or {}, selector)]
+    return [each for each in found if matches_selector(each.object["metadata"].get("labels") or {}, selector)]
 
 
 def require_objects(found: list[T], action: str) -> list[T]:

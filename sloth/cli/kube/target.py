@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeVar, cast
 import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup
-from sloth.cli.kube.durations import seconds
+from sloth.cli.kube.durations import parse_seconds
 from sloth.errors import UsageError
 from sloth.kube.connection import Connection, Impersonation
 from sloth.kube.kubeconfig import Overrides
 from sloth.model.options import Options
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.runtime.clusters import Fleet, Selection
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.prompts import say
-from sloth.runtime.spec_search import names_cluster
+from sloth.runtime.spec_search import is_cluster_selected
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -147,7 +147,11 @@ class KubeTarget(msgspec.Struct, frozen=True):
     patience: Annotated[
         float,
         Option(
-            "--request-timeout", read=seconds, metavar="TIME", help="Give up on a request after this time: 10s.", section=_OTHER
+            "--request-timeout",
+            read=parse_seconds,
+            metavar="TIME",
+            help="Give up on a request after this time: 10s.",
+            section=_OTHER,
         ),
     ] = 0
     metrics: Annotated[
@@ -176,13 +180,13 @@ class KubeTarget(msgspec.Struct, frozen=True):
             summary = "--as-group, --as-uid and --as-user-extra need --as: without it you would act with your own permissions"
             raise UsageError("kube/as-extra", summary, hint="add --as USER")
         if self.user:
-            acting_as = Impersonation(self.user, tuple(self.groups or ()), self.as_uid, _extra(self.as_extra or ()))
+            acting_as = Impersonation(self.user, tuple(self.groups or ()), self.as_uid, _parse_user_extra(self.as_extra or ()))
         is_named = self.options.cluster or self.context or self.kubeconfig or self.login.server or self.via_ssh
         return Selection(
             cluster=self.options.cluster,
             context=self.context,
             kubeconfig=self.kubeconfig,
-            from_spec=not is_named and names_cluster(self.options),
+            from_spec=not is_named and is_cluster_selected(self.options),
             namespace=self.namespace,
             via_ssh=self.via_ssh,
             acting_as=acting_as,
@@ -194,7 +198,7 @@ class KubeTarget(msgspec.Struct, frozen=True):
         """Address and credentials of the selected cluster. Raises SlothError."""
         return self.fleet.resolve(self.selection(), self.say)
 
-    def made_by_sloth(self) -> bool:
+    def is_managed_by_sloth(self) -> bool:
         """Whether `sloth status` knows this cluster. Raises SlothError."""
         return self.fleet.is_managed(self.selection())
 
@@ -225,7 +229,7 @@ class KubeTarget(msgspec.Struct, frozen=True):
 
     def say(self, text: str) -> None:
         """Print progress on stderr, with the cluster's name if there are several."""
-        text = printable(text, lines=True)
+        text = make_printable(text, lines=True)
         with self.once.lock:
             say("\n".join(f"{self.label}: {line}" for line in text.split("\n")) if self.label else text)
 
@@ -247,7 +251,7 @@ class KubeTarget(msgspec.Struct, frozen=True):
             return cast(T, self.once.kept[name])
 
 
-def _extra(given: Sequence[str]) -> tuple[tuple[str, tuple[str, ...]], ...]:
+def _parse_user_extra(given: Sequence[str]) -> tuple[tuple[str, tuple[str, ...]], ...]:
     found: dict[str, list[str]] = {}
     for each in given:
         key, sign, value = each.partition("=")

@@ -12,13 +12,13 @@ if TYPE_CHECKING:
     from typer._click.shell_completion import CompletionItem
 
 
-def completions(words: Sequence[str], incomplete: str) -> list[tuple[str, str]]:
+def list_completions(words: Sequence[str], incomplete: str) -> list[tuple[str, str]]:
     """Return the subcommands or options that can come next on the command line, each with its help text."""
     from sloth.cli.kube.arguments import VERBS
-    from sloth.cli.kube.lookup import find, load
+    from sloth.cli.kube.lookup import find, load_subcommand_modules
     from sloth.cli.kube.parser import Parser
 
-    load()
+    load_subcommand_modules()
     name, _ = find(words)
     if incomplete.startswith("-"):
         parser = Parser(VERBS[name]) if name in VERBS else None
@@ -40,7 +40,7 @@ class KubeCommand(TyperCommand):
         """Complete subcommands, or the options of a subcommand."""
         from typer._click.shell_completion import CompletionItem
 
-        return [CompletionItem(word, help=text) for word, text in completions(ctx.args, incomplete)]
+        return [CompletionItem(word, help=text) for word, text in list_completions(ctx.args, incomplete)]
 
 
 def register(app: typer.Typer, text: str) -> None:

@@ -9,10 +9,10 @@ if TYPE_CHECKING:
     from sloth.kube.applying.plan import Plan
 
 
-def warn_unenforced(target: KubeTarget, plan: Plan) -> None:
+def warn_unenforced_policies(target: KubeTarget, plan: Plan) -> None:
     """Warn once if the plan creates NetworkPolicies that nothing enforces, in a cluster that sloth created. Raises SlothError."""
     new = any(each.action == "create" and each.entry.kind == "NetworkPolicy" for each in plan.changes)
-    if not new or not target.made_by_sloth():
+    if not new or not target.is_managed_by_sloth():
         return
     from sloth.runtime.network_policies import explain_unenforced
 

@@ -9,22 +9,22 @@ from sloth.kube.workloads.missing_metrics import explain_missing_metrics
 from sloth.kube.workloads.usage import Usage, node_usage, pod_usage
 
 
-def top_nodes(client: Client, labels: str = "", *, capacity: bool = False) -> list[Usage]:
+def read_node_usage(client: Client, labels: str = "", *, capacity: bool = False) -> list[Usage]:
     """Return each node's usage, and its allocatable resources or, with `capacity`, its total capacity.
 
     Raises KubernetesError (no metrics API), ApiError.
     """
-    measured = _measured(client, "NodeMetrics", None, labels)
+    measured = _list_metrics(client, "NodeMetrics", None, labels)
     if not measured:
         _require_measurements(client)
     return node_usage(measured, client.list("nodes", labels=labels), capacity=capacity)
 
 
-def top_pods(
+def read_pod_usage(
     client: Client, namespace: str | None = None, labels: str = "", *, fields: str = "", containers: bool = False
 ) -> list[Usage]:
     """Return the resource usage of each pod, or of each container. Raises KubernetesError (no metrics API), ApiError."""
-    measured = _measured(client, "PodMetrics", namespace, labels)
+    measured = _list_metrics(client, "PodMetrics", namespace, labels)
     if not measured:
         _require_measurements(client)
     if fields:  # metrics have no fields of their pods, such as spec.nodeName
@@ -40,7 +40,7 @@ def _pod_key(item: Object) -> tuple[str, str]:
 def _require_measurements(client: Client) -> None:
     """Raise KubernetesError if not even a node has been measured: an empty table would look like an idle cluster."""
     try:
-        measured = _measured(client, "NodeMetrics", None, "")
+        measured = _list_metrics(client, "NodeMetrics", None, "")
     except ApiError:  # a tenant may not see nodes
         return
     if not measured:
@@ -52,7 +52,7 @@ def _require_measurements(client: Client) -> None:
         )
 
 
-def _measured(client: Client, kind: str, namespace: str | None, labels: str) -> list[Object]:
+def _list_metrics(client: Client, kind: str, namespace: str | None, labels: str) -> list[Object]:
     try:
         return client.list(f"metrics.k8s.io/v1beta1/{kind}", namespace, labels=labels)
     except UsageError as error:

@@ -9,28 +9,28 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from sloth.cli.kube.formats import columns
-from sloth.cli.kube.formats.objects import without_managers
+from sloth.cli.kube.formats.objects import without_managed_fields
 from sloth.cli.kube.formats.table_watch import TableWatch
-from sloth.cli.kube.output import TABLES, custom, is_exact, renderer
+from sloth.cli.kube.output import TABLES, choose_renderer, is_verbatim_format, parse_custom_columns
 from sloth.cli.kube.printing import Results
-from sloth.cli.kube.query import Part, Question, parts_of, sorted_pages, word
+from sloth.cli.kube.query import Part, Question, format_resource_kind, resolve_query_targets, sort_table_pages
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import SlothError, UsageError, raise_all
 from sloth.kube import Client
 from sloth.kube.api import Select
-from sloth.kube.plain_table import NARROWEST, cell
+from sloth.kube.plain_table import MIN_COLUMN_WIDTH, format_cell
 from sloth.kube.threads import alarm
 from sloth.kube.watch import Deadline, Event, Follow, Relist, Watch
 from sloth.kube.wire import JSON, SILENCE, TABLE, Object, Pause
 from sloth.model.options import Outcome
 
-HERE = Clusters()  # none but the one that the target means
+TARGET_CLUSTER_ONLY = Clusters()  # none but the one that the target means
 
 
 def watch_objects(
     target: KubeTarget,
     question: Question,
-    clusters: Clusters = HERE,
+    clusters: Clusters = TARGET_CLUSTER_ONLY,
     *,
     only: bool = False,
     words: bool = False,
@@ -42,29 +42,29 @@ def watch_objects(
 
     Raises SlothError.
     """
-    _check(question)
+    _check_watch_options(question)
     stop = stop or threading.Event()
-    out = Printer(question, words=words, clusters=clusters != HERE)
-    if clusters != HERE:
-        from sloth.cli.kube.cluster_names import names_of
-        from sloth.cli.kube.multi_cluster import everywhere
+    out = Printer(question, words=words, clusters=clusters != TARGET_CLUSTER_ONLY)
+    if clusters != TARGET_CLUSTER_ONLY:
+        from sloth.cli.kube.cluster_names import resolve_cluster_names
+        from sloth.cli.kube.multi_cluster import run_in_clusters
 
-        names = names_of(target, clusters)
-        return everywhere(target, names, lambda each: _watch(each, question, out, only=only, stop=stop))
-    return _watch(target, question, out, only=only, stop=stop)
+        names = resolve_cluster_names(target, clusters)
+        return run_in_clusters(target, names, lambda each: _watch_cluster(each, question, out, only=only, stop=stop))
+    return _watch_cluster(target, question, out, only=only, stop=stop)
 
 
-def _check(question: Question) -> None:
+def _check_watch_options(question: Question) -> None:
     if question.form not in TABLES:
-        renderer(question.form)  # a form that is none is said before anything is asked
+        choose_renderer(question.form)  # a form that is none is said before anything is asked
     if question.subresource:
         raise UsageError("kube/watch-what", "a subresource cannot be watched", hint="leave --subresource out")
 
 
-def _watch(target: KubeTarget, question: Question, out: Printer, *, only: bool, stop: threading.Event) -> Outcome:
+def _watch_cluster(target: KubeTarget, question: Question, out: Printer, *, only: bool, stop: threading.Event) -> Outcome:
     with target.client() as client:
         results = Results(target)
-        parts = parts_of(client, question, target, results)
+        parts = resolve_query_targets(client, question, target, results)
         raise_all("not everything can be watched", results.errors)
         if len(parts) != 1 or len(parts[0].named) > 1:
             raise UsageError(
@@ -73,15 +73,15 @@ def _watch(target: KubeTarget, question: Question, out: Printer, *, only: bool, 
         [part] = parts
         if part.named and not question.missing_ok:
             client.get(part.resource, part.named[0], part.place or None)  # else a typo would be watched for ever
-        machine, deadline = machine_of(client, part, question), Deadline(threading.Event())
+        machine, deadline = create_watch(client, part, question), Deadline(threading.Event())
         with alarm(deadline.end, stop, target.patience or None):
-            for index, events in enumerate(batches(client, machine, question, deadline)):
+            for index, events in enumerate(stream_event_batches(client, machine, question, deadline)):
                 if index or not only:
                     out.take(events, machine, target.label, sort="" if index else question.sort)
     return Outcome("")
 
 
-def machine_of(client: Client, part: Part, question: Question) -> Watch:
+def create_watch(client: Client, part: Part, question: Question) -> Watch:
     """Create the watch for the output format: a TableWatch for tables, otherwise a Watch of objects."""
     select = Select(fields=f"metadata.name={part.named[0]}") if part.named else question.select
     kind: Callable[..., Watch] = TableWatch if question.form in TABLES else Watch
@@ -89,7 +89,7 @@ def machine_of(client: Client, part: Part, question: Question) -> Watch:
     return kind(part.resource, namespace, select, client.transport.policy)
 
 
-def batches(client: Client, machine: Watch, question: Question, deadline: Deadline) -> Iterator[list[Event]]:
+def stream_event_batches(client: Client, machine: Watch, question: Question, deadline: Deadline) -> Iterator[list[Event]]:
     """Yield the existing objects as one batch, then each batch of changes until the deadline. Raises SlothError."""
     stop = deadline.ended
     while not stop.is_set():
@@ -98,15 +98,15 @@ def batches(client: Client, machine: Watch, question: Question, deadline: Deadli
             if isinstance(wanted, Pause):
                 stop.wait(wanted.seconds)
             elif isinstance(wanted, Relist):
-                yield _listed(client, machine, question)
+                yield _list_as_events(client, machine, question)
             else:
-                yield from _stream(client, machine, wanted, deadline)
+                yield from _stream_events(client, machine, wanted, deadline)
         except SlothError as error:
             if not stop.is_set():
                 machine.failed(error)
 
 
-def _listed(client: Client, machine: Watch, question: Question) -> list[Event]:
+def _list_as_events(client: Client, machine: Watch, question: Question) -> list[Event]:
     tables = isinstance(machine, TableWatch)
     query = (("includeObject", "Object"),) if tables and question.sort else ()
     items: list[Object] = []
@@ -127,7 +127,7 @@ def _listed(client: Client, machine: Watch, question: Question) -> list[Event]:
             return machine.listed(items, version)
 
 
-def _stream(client: Client, machine: Watch, wanted: Follow, deadline: Deadline) -> Iterator[list[Event]]:
+def _stream_events(client: Client, machine: Watch, wanted: Follow, deadline: Deadline) -> Iterator[list[Event]]:
     with client.transport.stream(wanted.request, SILENCE) as chunks:
         deadline.opened(chunks)
         for chunk in chunks:
@@ -157,27 +157,27 @@ class Printer:
         if not events:
             return
         with self.lock:
-            chosen = custom(self.question.form)
+            chosen = parse_custom_columns(self.question.form)
             if chosen is not None:
-                rows = [columns.row(chosen, each.object) for each in self._ordered(events, sort)]
-                self._rows(columns.titles(chosen), rows, [each.type for each in events], cluster)
+                rows = [columns.format_row(chosen, each.object) for each in self._sort_events(events, sort)]
+                self._print_rows(columns.list_titles(chosen), rows, [each.type for each in events], cluster)
             elif isinstance(machine, TableWatch):
-                self._rows(*self._table(events, machine, sort), [each.type for each in events], cluster)
+                self._print_rows(*self._build_table(events, machine, sort), [each.type for each in events], cluster)
             elif self.question.form == "name":
-                self._lines(events, machine, cluster)
+                self._print_names(events, machine, cluster)
             else:
-                self._whole(events, cluster, sort)
+                self._print_objects(events, cluster, sort)
             sys.stdout.flush()
 
-    def _table(self, events: Sequence[Event], machine: TableWatch, sort: str) -> tuple[list[str], list[list[str]]]:
+    def _build_table(self, events: Sequence[Event], machine: TableWatch, sort: str) -> tuple[list[str], list[list[str]]]:
         question = self.question
         page = machine.page([each.object for each in events])
-        (page,) = sorted_pages([page], sort) if sort else [page]
+        (page,) = sort_table_pages([page], sort) if sort else [page]
         part = Part(machine.resource, (), pages=[page])
         rows = part.rows(question, several=False)
         return rows[0], rows[1:]
 
-    def _rows(self, titles: list[str], rows: list[list[str]], types: Sequence[str], cluster: str) -> None:
+    def _print_rows(self, titles: list[str], rows: list[list[str]], types: Sequence[str], cluster: str) -> None:
         if self.words:
             titles = ["EVENT", *titles]
             rows = [[kind, *row] for kind, row in zip(types, rows, strict=True)]
@@ -188,38 +188,38 @@ class Printer:
         shown = [titles, *rows] if head else rows
         self.widths = [
             max(old, *(len(row[at]) for row in (titles, *rows)))
-            for at, old in enumerate(self.widths or [NARROWEST] * len(titles))
+            for at, old in enumerate(self.widths or [MIN_COLUMN_WIDTH] * len(titles))
         ]
         for row in shown:
             cells = [cell.ljust(width) for cell, width in zip(row, self.widths, strict=False)]
             sys.stdout.write("   ".join(cells).rstrip() + "\n")
 
-    def _lines(self, events: Sequence[Event], machine: Watch, cluster: str) -> None:
+    def _print_names(self, events: Sequence[Event], machine: Watch, cluster: str) -> None:
         for each in events:
-            line = f"{word(machine.resource)}/{cell(each.object['metadata']['name'])}"
+            line = f"{format_resource_kind(machine.resource)}/{format_cell(each.object['metadata']['name'])}"
             before = ([cluster] if self.clusters else []) + ([each.type] if self.words else [])
             sys.stdout.write("   ".join([*before, line]) + "\n")
 
-    def _whole(self, events: Sequence[Event], cluster: str, sort: str) -> None:
-        render = renderer(self.question.form, strict=not self.question.missing_keys)
-        for each in self._ordered(events, sort):
-            item = each.object if self.question.shows_managers else without_managers(each.object)
+    def _print_objects(self, events: Sequence[Event], cluster: str, sort: str) -> None:
+        render = choose_renderer(self.question.form, strict=not self.question.missing_keys)
+        for each in self._sort_events(events, sort):
+            item = each.object if self.question.shows_managers else without_managed_fields(each.object)
             text = render([self._event_document(item, each.type, cluster)], True, True) if render else ""
             if self.question.form == "yaml" and self.written:
                 sys.stdout.write("---\n")
             self.written = True
-            sys.stdout.write(text if is_exact(self.question.form) else text.rstrip("\n") + "\n")
+            sys.stdout.write(text if is_verbatim_format(self.question.form) else text.rstrip("\n") + "\n")
 
-    def _ordered(self, events: Sequence[Event], sort: str) -> Sequence[Event]:
+    def _sort_events(self, events: Sequence[Event], sort: str) -> Sequence[Event]:
         if not sort:
             return events
-        from sloth.cli.kube.formats.ordering import ordered
+        from sloth.cli.kube.formats.ordering import sort_by_field
 
-        return ordered(events, sort, lambda each: each.object)
+        return sort_by_field(events, sort, lambda each: each.object)
 
     def _event_document(self, item: Object, kind: str, cluster: str) -> Any:
         if self.clusters:
-            from sloth.cli.kube.multi_cluster import marked
+            from sloth.cli.kube.multi_cluster import with_cluster_annotation
 
-            item = marked(cluster, item)
+            item = with_cluster_annotation(cluster, item)
         return {"type": kind, "object": item} if self.words else item

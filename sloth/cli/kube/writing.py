@@ -14,7 +14,7 @@ from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
 from sloth.kube.faults import ApiError
-from sloth.kube.merge_patch import difference, patched
+from sloth.kube.merge_patch import apply_merge_patch, create_merge_patch
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
@@ -43,7 +43,7 @@ _HELD_BY_OLD = re.compile(r"already allocated|exceeded quota|already marked as d
 _TRIES = 10  # controllers write the status of an object while it is changed
 
 
-class Writing(Printing, frozen=True):
+class WriteOptions(Printing, frozen=True):
     """The options of every verb that changes objects."""
 
     dry_run: DryRun = "none"
@@ -73,16 +73,16 @@ class Writing(Printing, frozen=True):
 
     def annotate(self, target: KubeTarget, item: Object) -> Object:
         """The object with the annotations that the options ask for."""
-        return patched(item, change_cause(target)) if self.record else item
+        return apply_merge_patch(item, change_cause_patch(target)) if self.record else item
 
     def record_change(self, target: KubeTarget, client: Client, item: Object) -> Object:
         """Annotate an object that was changed by another request, if --record asks for it. Raises ApiError."""
         if not self.record or self.dry_run != "none":
             return self.annotate(target, item)
-        return patch_object(client, item, change_cause(target))
+        return patch_object(client, item, change_cause_patch(target))
 
 
-class Creating(Writing, frozen=True):
+class Creating(WriteOptions, frozen=True):
     """The options of every verb that sends whole objects."""
 
     save_config: Annotated[bool, Option("--save-config", help="Store the manifest in an annotation, for `kubectl apply`.")] = (
@@ -90,7 +90,7 @@ class Creating(Writing, frozen=True):
     )
 
     def annotate(self, target: KubeTarget, item: Object) -> Object:
-        item = Writing.annotate(self, target, item)
+        item = WriteOptions.annotate(self, target, item)
         return with_last_applied(item) if self.save_config else item
 
     def create(self, target: KubeTarget, client: Client, item: Object) -> Object:
@@ -103,16 +103,16 @@ def set_validation(client: Client, mode: str) -> None:
     client.strict, client.warn_of_unknown_fields = mode in ("strict", "true"), mode == "warn"
 
 
-def change_cause(target: KubeTarget) -> Object:
+def change_cause_patch(target: KubeTarget) -> Object:
     """Return the merge patch for --record, which stores the command line in the change-cause annotation."""
     return {"metadata": {"annotations": {_CHANGE_CAUSE: target.once.command_line}}}
 
 
 def with_last_applied(item: Object) -> Object:
     """The object with the annotation that client-side apply compares with (kubectl: pkg/util/apply.go)."""
-    bare = patched(item, {"metadata": {"annotations": {LAST_APPLIED: None}}})
+    bare = apply_merge_patch(item, {"metadata": {"annotations": {LAST_APPLIED: None}}})
     text = json.dumps(bare, separators=(",", ":"), sort_keys=True, ensure_ascii=False)
-    return patched(bare, {"metadata": {"annotations": {LAST_APPLIED: f"{text}\n"}}})
+    return apply_merge_patch(bare, {"metadata": {"annotations": {LAST_APPLIED: f"{text}\n"}}})
 
 
 def check_creation(client: Client, item: Object) -> None:
@@ -134,7 +134,7 @@ def edit_objects(
     target: KubeTarget,
     what: Sequence[str],
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
     edit: Edit,
     *,
     hint: str,
@@ -153,7 +153,7 @@ def edit_objects(
         return writing.annotate(target, new), action
 
     if local:
-        items = selection.local_objects(target, what, hint, on_server=writing.on_server, version=version)
+        items = selection.read_local_objects(target, what, hint, on_server=writing.on_server, version=version)
         results.for_each(items, lambda item: results.add(*edit_copy(item)))
         return results.outcome()
     with writing.client(target) as client:
@@ -172,7 +172,7 @@ def _send_edit(
     tries = 1 if version else _TRIES
     while True:
         new, action = edit(item)
-        patch, meta = difference(item, new), item["metadata"]
+        patch, meta = create_merge_patch(item, new), item["metadata"]
         if not patch and not version:
             return item, action
         if version or _replaces_list(patch):  # else items that others have added meanwhile would be lost

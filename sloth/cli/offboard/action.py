@@ -16,38 +16,38 @@ from sloth.backup.offboarding import (
     read_offboarding,
     with_offboarding,
 )
-from sloth.backup.record import has_backups, keyring
+from sloth.backup.record import get_keyring, has_backups
 from sloth.certificates.pod_tokens import require_token_key_rotation
-from sloth.cli.kubeconfig import give_kubeconfig
+from sloth.cli.kubeconfig import export_admin_kubeconfig
 from sloth.cli.offboard.keys import FIELD, RequireKeysGone, describe_key, list_keys, refuse_own_key, remove_from_spec, select_keys
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ManyErrors, SlothError, UsageError
 from sloth.files.durable import explain_write_errors
 from sloth.files.paths import cluster_dir
-from sloth.hints import continue_command
+from sloth.hints import build_resume_command
 from sloth.managed.refusals import NO_CERTIFICATES
-from sloth.model.command_needs import Command, Gate, Kind
+from sloth.model.command_needs import Command, Gate, UnfinishedWork
 from sloth.model.options import Options, Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.operations.backup.action_create import create_backup
-from sloth.operations.certificates.actions import WORDS, announce_restarts, rotate_keys
-from sloth.operations.certificates.mesh_guests import describe_shut_out, list_shut_out
+from sloth.operations.certificates.actions import ROTATION_TEXTS, announce_restarts, rotate_keys
+from sloth.operations.certificates.mesh_guests import describe_locked_out, list_locked_out
 from sloth.phases.looks import connect_phases
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.kubeconfig_remove import remembered_files
-from sloth.runtime.lock_retry import run_later_step
+from sloth.runtime.kubeconfig_remove import list_merged_files
+from sloth.runtime.lock_retry import run_step_with_retry
 from sloth.runtime.spec import data_root, load
-from sloth.runtime.sync.older_spec import list_unapplied
+from sloth.runtime.sync.older_spec import list_unapplied_paths
 
-_OFFBOARD = Command("offboard", Gate(Kind.NODES_MISSING), on_managed=NO_CERTIFICATES, artifacts="cached")
+_OFFBOARD = Command("offboard", Gate(UnfinishedWork.NODES_MISSING), on_managed=NO_CERTIFICATES, artifacts="cached")
 _UP, _ROTATE = "up", "certs rotate --"
 _EFFECTS = {
     _UP: "The keys are deleted from the spec and from all nodes.",
     MERGE_STEP: "Your kubeconfig gets the new certificate, and its context becomes the current context.",
     BACKUP_STEP: "The restore of an older backup would have to repeat the rotations.",
-    **{_ROTATE + name: words.asked for name, words in WORDS.items()},
+    **{_ROTATE + name: words.asked for name, words in ROTATION_TEXTS.items()},
 }
 _KEY_PATH = re.compile(rf"spec(\.pools\[[^]]+\])?\.host(\.{FIELD}(\[#\w+\])?)?")
 _SHARED_STATE = "First revoke the colleague's access to the shared state, which will contain the new keys."
@@ -66,7 +66,7 @@ def offboard(options: Options, *, name: str | None, yes: bool) -> Outcome:
     loaded = load(options)
     cluster = loaded.spec.name
     with run_context(options, loaded, _OFFBOARD, rehearse=True, quiet=True) as context:  # a rehearsal fetches the newest state
-        progress = _plan(context, read_offboarding(data_root(options), context.record), name)
+        progress = _plan_offboarding(context, read_offboarding(data_root(options), context.record), name)
         steps = _add_merge_step(context, progress.steps)
         leaving = [each for each in progress.keys.items() if _UP in steps or each[0] in list_keys(loaded.raw)]
         lines = [f"remove the SSH key {describe_key(*each)}" for each in leaving]
@@ -74,8 +74,8 @@ def offboard(options: Options, *, name: str | None, yes: bool) -> Outcome:
         lines += ["Logins with certificates and the credentials from `sloth app grant` stop working for everybody."]
         lines += [_SHARED_STATE] if _has_shared_state(context) else []
     outage = announce_restarts(options, asks=True)[0] if f"{_ROTATE}ca" in progress.steps else ""
-    shut_out = describe_shut_out(list_shut_out(options, loaded.spec, "ssh-key"))
-    plan = printable("".join([*(f"{line}\n" for line in lines), shut_out, outage]), lines=True)
+    shut_out = describe_locked_out(list_locked_out(options, loaded.spec, "ssh-key"))
+    plan = make_printable("".join([*(f"{line}\n" for line in lines), shut_out, outage]), lines=True)
     if yes:
         options.user.notify(plan.rstrip())
     else:
@@ -83,14 +83,14 @@ def offboard(options: Options, *, name: str | None, yes: bool) -> Outcome:
     end_dry_run(options)
     if unfinished := _run_steps(options, progress, steps):
         return unfinished
-    return _report(cluster, replace(progress, steps=steps), list_keys(load(options).raw))
+    return _build_summary(cluster, replace(progress, steps=steps), list_keys(load(options).raw))
 
 
 def _has_shared_state(context: RunContext) -> bool:
     return bool(context.loaded.spec.state or context.options.state)
 
 
-def _plan(context: RunContext, earlier: Offboarding | None, name: str | None) -> Offboarding:
+def _plan_offboarding(context: RunContext, earlier: Offboarding | None, name: str | None) -> Offboarding:
     """Return the keys to remove and the steps that remain. Raises UsageError."""
     record, spec = context.record, context.loaded.spec
     if not record.founded:
@@ -109,7 +109,7 @@ def _plan(context: RunContext, earlier: Offboarding | None, name: str | None) ->
         )
     keys |= earlier.keys if earlier else {}  # a second removal repeats all steps, and so finishes the first removal too
     # Nobody confirms the questions of the first step, so that step must apply nothing but the removal.
-    others = [path for path in list_unapplied(context.loaded, record) if not _KEY_PATH.fullmatch(path)]
+    others = [path for path in list_unapplied_paths(context.loaded, record) if not _KEY_PATH.fullmatch(path)]
     others += [describe_key(key, (applied | written)[key]) for key in (applied.keys() ^ written.keys()) - keys.keys()]
     if others or (record.goal and not (earlier and _UP in earlier.steps)):
         summary = "the spec has other changes that are not applied: nothing was changed"
@@ -118,7 +118,7 @@ def _plan(context: RunContext, earlier: Offboarding | None, name: str | None) ->
     wanted = {
         _UP: bool(keys),
         f"{_ROTATE}ssh-key": True,
-        f"{_ROTATE}backup-key": bool(keyring(record)),  # before the other keys, which later backups contain
+        f"{_ROTATE}backup-key": bool(get_keyring(record)),  # before the other keys, which later backups contain
         f"{_ROTATE}ca": True,  # before the keys that the old kubeconfig could read
         f"{_ROTATE}service-account-key": True,
         f"{_ROTATE}join-tokens": True,
@@ -130,7 +130,7 @@ def _plan(context: RunContext, earlier: Offboarding | None, name: str | None) ->
 
 def _add_merge_step(context: RunContext, steps: Sequence[str]) -> list[str]:
     """Renew this computer's kubeconfig as soon as the CAs are new. The step is not stored, because it concerns one computer."""
-    if not remembered_files(cluster_dir(data_root(context.options), context.record.cluster)):
+    if not list_merged_files(cluster_dir(data_root(context.options), context.record.cluster)):
         return list(steps)
     at = steps.index(f"{_ROTATE}ca") + 1 if f"{_ROTATE}ca" in steps else 0
     return [*steps[:at], MERGE_STEP, *steps[at:]]
@@ -140,24 +140,24 @@ def _run_steps(options: Options, progress: Offboarding, steps: Sequence[str]) ->
     """Run the remaining steps. Return the outcome of a step that has skipped a node. Raises SlothError, ManyErrors."""
     actions: dict[str, Callable[[], Outcome]] = {
         _UP: partial(_remove_keys, options, progress.keys),
-        MERGE_STEP: partial(give_kubeconfig, options, merge=True),
+        MERGE_STEP: partial(export_admin_kubeconfig, options, merge=True),
         BACKUP_STEP: partial(create_backup, options),
-        **{_ROTATE + name: partial(rotate_keys, options, [name], yes=True) for name in WORDS},
+        **{_ROTATE + name: partial(rotate_keys, options, [name], yes=True) for name in ROTATION_TEXTS},
     }
-    run_later_step(options, partial(_save_progress, options, progress))
-    advice = f"the removal is not finished: correct the problem, then run `{continue_command(options) or progress.command}`"
+    run_step_with_retry(options, partial(_save_progress, options, progress))
+    advice = f"the removal is not finished: correct the problem, then run `{build_resume_command(options) or progress.command}`"
     try:
         if _UP not in steps:
             remove_from_spec(load(options), progress.keys)
         for at, step in enumerate(steps):
             options.user.notify(f"step {at + 1} of {len(steps)}: sloth {step}")
-            outcome = run_later_step(options, actions[step])
+            outcome = run_step_with_retry(options, actions[step])
             if outcome.exit:
                 options.user.warn(advice)
                 return outcome
             if step in progress.steps:
                 rest = replace(progress, steps=progress.steps[1:])
-                run_later_step(options, partial(_save_progress, options, rest, replaces=progress))
+                run_step_with_retry(options, partial(_save_progress, options, rest, replaces=progress))
                 progress = rest
     except (SlothError, ManyErrors):
         options.user.warn(advice)
@@ -186,7 +186,7 @@ def _remove_keys(options: Options, keys: Mapping[str, str]) -> Outcome:
     return outcome
 
 
-def _report(cluster: str, progress: Offboarding, kept: dict[str, str]) -> Outcome:
+def _build_summary(cluster: str, progress: Offboarding, kept: dict[str, str]) -> Outcome:
     # A colleague's second key may have another comment, or none.
     valid = [*_STILL_VALID, *(f"the SSH key {describe_key(*each)}" for each in kept.items())]
     todo = [

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
@@ -25,7 +25,7 @@ Name = Annotated[
 def register(app: typer.Typer) -> None:
     """Register the command."""
 
-    @verb(app, "offboard")
+    @subcommand(app, "offboard")
     def offboard(
         options: Options,
         *,

@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from shlex import quote
 from typing import Any
 
-from sloth.cluster.spec_file import write_back
-from sloth.config.load import Loaded, file_bytes, load
+from sloth.cluster.spec_file import write_spec_files
+from sloth.config.load import Loaded, load, read_spec_file
 from sloth.errors import ConfigError, UsageError
 from sloth.files.encoding import decode_file, encode_file
-from sloth.files.yaml_edit import Edited
+from sloth.files.yaml_edit import YamlEditor
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, run_step
@@ -22,24 +22,24 @@ from sloth.ssh.identities import Keyring
 from sloth.ssh.keys import fingerprint
 
 FIELD = "authorizedKeys"
-_Place = tuple[str | int, ...]
+_SpecPath = tuple[str | int, ...]
 
 
 def list_keys(document: Mapping[str, Any]) -> dict[str, str]:
     """Map the Base64 text of each key in a spec to its comment."""
-    return dict(_split(line) for lines in _find_lists(document).values() for line in lines)
+    return dict(_split_key_line(line) for lines in _find_key_lists(document).values() for line in lines)
 
 
-def _find_lists(document: Mapping[str, Any]) -> dict[_Place, list[str]]:
+def _find_key_lists(document: Mapping[str, Any]) -> dict[_SpecPath, list[str]]:
     spec = document.get("spec") or {}
-    owners: dict[_Place, Any] = {
+    owners: dict[_SpecPath, Any] = {
         ("spec",): spec,
         **{("spec", "pools", at): pool for at, pool in enumerate(spec.get("pools") or ())},
     }
     return {(*path, "host", FIELD): list((owner.get("host") or {}).get(FIELD) or ()) for path, owner in owners.items()}
 
 
-def _split(line: str) -> tuple[str, str]:
+def _split_key_line(line: str) -> tuple[str, str]:
     words = line.split()
     at = next(at for at, word in enumerate(words) if word.startswith("AAAA"))  # options may precede the key's type
     return words[at], " ".join(words[at + 1 :])
@@ -62,7 +62,7 @@ def remove_from_spec(loaded: Loaded, keys: Collection[str]) -> None:
     """Delete the keys from the spec's files. Raises ConfigError, and then changes no file."""
     if not list_keys(loaded.raw).keys() & keys:
         return
-    before = {name: file_bytes(name) for name in loaded.files}
+    before = {name: read_spec_file(name) for name in loaded.files}
     try:
         texts = {name: encode_file(_without_keys(decode_file(text), keys), like=text) for name, text in before.items()}
         if loaded.copied or list_keys(load(loaded.files, texts=texts, kept=loaded).raw).keys() & keys:
@@ -70,13 +70,13 @@ def remove_from_spec(loaded: Loaded, keys: Collection[str]) -> None:
     except ValueError as error:
         hint = f"delete the key from {FIELD} by hand, then run the same command again"
         raise ConfigError("config/not-editable", "cannot edit the spec", detail=str(error), hint=hint) from None
-    write_back({name: text for name, text in texts.items() if text != before[name]}, before)
+    write_spec_files({name: text for name, text in texts.items() if text != before[name]}, before)
 
 
 def _without_keys(text: str, keys: Collection[str]) -> str:
-    document = Edited(text)
-    for path, lines in _find_lists(document.get() or {}).items():
-        leaving = [at for at, line in enumerate(lines) if _split(line)[0] in keys]
+    document = YamlEditor(text)
+    for path, lines in _find_key_lists(document.get() or {}).items():
+        leaving = [at for at, line in enumerate(lines) if _split_key_line(line)[0] in keys]
         if leaving and len(leaving) == len(lines):
             document.put(path, [])
             continue

@@ -9,16 +9,16 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.ingress import find_address_pool, list_balanced_addons
-from sloth.config.load import from_document
+from sloth.catalogue.ingress import find_address_pool, list_ingress_with_balancer
+from sloth.config.load import load_recorded_spec
 from sloth.errors import Interrupted, ManyErrors, SlothError
-from sloth.model.autoscaling import KEPT, SCALE_DOWN_DISABLED
+from sloth.model.autoscaling import KEEP_REASON_ANNOTATION, SCALE_DOWN_DISABLED
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.phases.looks import find_server_phases
-from sloth.phases.server import api_order, server_of
+from sloth.phases.server import build_api_request, require_working_server
 from sloth.runtime.context import RunContext
 
 if TYPE_CHECKING:
@@ -45,11 +45,11 @@ def keep_former_address_node(context: RunContext) -> None:
 def _find_former_node(spec: ClusterSpec, record: Record) -> str:
     """Return the node that had the recommended address and that this spec would let the autoscaler remove, or ""."""
     scaled = {pool.name for pool in spec.pools if pool.autoscale}
-    before = find_address_pool(from_document(record.document).spec) if scaled and record.document else None
+    before = find_address_pool(load_recorded_spec(record.document).spec) if scaled and record.document else None
     if before is None or before.name not in scaled:
         return ""
     now = find_address_pool(spec)
-    has_moved = now.name != before.name if now else bool(list_balanced_addons(spec))
+    has_moved = now.name != before.name if now else bool(list_ingress_with_balancer(spec))
     members = [lease for lease in record.leases if lease.pool == before.name and record.node(lease.name).is_staying]
     return min(members, key=lambda lease: lease.ordinal).name if has_moved and members else ""
 
@@ -60,10 +60,14 @@ class _KeepNode:
     title: str = "Keep the node of the DNS records"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield api_order(f"disable the scale-down of {self.name}", server_of(cluster), cluster, self._annotate)
+        yield build_api_request(
+            f"disable the scale-down of {self.name}", require_working_server(cluster), cluster, self._annotate
+        )
         return cluster
 
     def _annotate(self, client: Client, _say: object) -> bool:
-        # Clear the `KEPT` annotation, so that sloth's autoscaler treats the protection as set by the user and never removes it.
-        client.patch("nodes", self.name, {"metadata": {"annotations": {SCALE_DOWN_DISABLED: "true", KEPT: None}}})
+        # Clear the `KEEP_REASON_ANNOTATION` annotation, so that sloth's autoscaler treats the protection as set by the user and never removes it.
+        client.patch(
+            "nodes", self.name, {"metadata": {"annotations": {SCALE_DOWN_DISABLED: "true", KEEP_REASON_ANNOTATION: None}}}
+        )
         return True

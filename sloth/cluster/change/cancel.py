@@ -7,25 +7,25 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from sloth.backup.move_notes import list_move_notes
-from sloth.backup.volumes import kept_volumes
-from sloth.cluster.change.spec_edit import write_edit
+from sloth.backup.move_notes import list_moved_volumes
+from sloth.backup.volumes import list_kept_volumes
+from sloth.cluster.change.spec_edit import write_spec_edit
 from sloth.config.differences import list_edited_settings
-from sloth.config.edit import edit
+from sloth.config.edit import edit_pool_nodes
 from sloth.config.load import Loaded
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.model.cluster import Cluster
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.phase import PhaseRun
 from sloth.model.record import Record
-from sloth.model.volume import Move
-from sloth.phases.kept_volumes import KeptVolumes
+from sloth.model.volume import VolumeMove
+from sloth.phases.kept_volumes import RestoreKeptVolumes
 from sloth.phases.leave_check import mark_leaving
 from sloth.phases.looks import find_server_phases
-from sloth.phases.plan import list_leaving
-from sloth.phases.quorum import count_members
-from sloth.phases.server import server_of
+from sloth.phases.plan import list_leaving_nodes
+from sloth.phases.quorum import read_etcd_members
+from sloth.phases.server import require_working_server
 from sloth.phases.tools import Tools
 from sloth.runtime.context import RunContext
 
@@ -33,7 +33,7 @@ from sloth.runtime.context import RunContext
 def list_cancellable(context: RunContext, names: Sequence[str]) -> list[str]:
     """List the given nodes that have a pending removal. Raises KubernetesError if such a node has already left etcd."""
     record, distribution = context.record, context.tools.distribution
-    pending = record.goal or Goal()
+    pending = record.goal or PendingChange()
     marked = {name for name, node in record.nodes.items() if node.leaving or node.successors}
     going = [name for name in dict.fromkeys(names) if name in {*marked, *pending.replace, *pending.idle_spares}]
     servers = [lease.name for lease in record.leases if lease.name in going and lease.role == "control-plane"]
@@ -44,14 +44,14 @@ def list_cancellable(context: RunContext, names: Sequence[str]) -> list[str]:
     return going
 
 
-def settle_hand_over(context: RunContext, names: Sequence[str]) -> Sequence[Move]:
+def finish_volume_moves(context: RunContext, names: Sequence[str]) -> Sequence[VolumeMove]:
     """Finish interrupted volume migrations so that each pod's PVCs are on a single node, and return the moves.
 
     Call this while the given nodes are still cordoned.
     """
-    if not (names and list_move_notes(context.record)):
+    if not (names and list_moved_volumes(context.record)):
         return ()
-    phases = [*find_server_phases(context.tools), _SettleMoves(context.tools, names)]
+    phases = [*find_server_phases(context.tools), _FinishVolumeMoves(context.tools, names)]
     return context.run(phases, context.cluster(as_recorded=True)).moved_volumes
 
 
@@ -61,23 +61,25 @@ def cancel_removals(context: RunContext, loaded: Loaded, names: Sequence[str]) -
     Returns the nodes that the next `up` will still remove.
     """
     before = context.record
-    if counts := _count_with(loaded, before, names):
+    if counts := _pool_counts_to_keep(loaded, before, names):
         with suppress(ConfigError, UsageError):  # if the edit fails, the caller learns that `up` will still remove the node
-            change = edit(loaded, counts)
-            write_edit(context, change)
+            change = edit_pool_nodes(loaded, counts)
+            write_spec_edit(context, change)
             loaded = change.loaded
     context.save(_without_removals(before, names))
-    if kept_volumes(before):
-        context.run([*find_server_phases(context.tools), _DropCopies(context.tools, names)], context.cluster(as_recorded=True))
-    return [lease.name for lease in list_leaving(loaded.spec, context.record)]
+    if list_kept_volumes(before):
+        context.run(
+            [*find_server_phases(context.tools), _DeleteVolumeBackups(context.tools, names)], context.cluster(as_recorded=True)
+        )
+    return [lease.name for lease in list_leaving_nodes(loaded.spec, context.record)]
 
 
-def _count_with(loaded: Loaded, record: Record, names: Sequence[str]) -> dict[str, int]:
+def _pool_counts_to_keep(loaded: Loaded, record: Record, names: Sequence[str]) -> dict[str, int]:
     """Return the `count` that each pool needs in the spec to keep these nodes.
 
     A pool is skipped if the user has edited its count since the removal was requested.
     """
-    pending = record.goal or Goal()
+    pending = record.goal or PendingChange()
     kept = Counter(lease.pool for lease in record.leases if lease.name in names and lease.name in pending.remove)
     edited = [pool for pool in loaded.spec.pools if kept[pool.name] and pending.counts.get(pool.name) == pool.count]
     return {pool.name: pool.count + kept[pool.name] for pool in edited}
@@ -103,20 +105,20 @@ def _without_removals(record: Record, names: Sequence[str]) -> Record:
 
 
 @dataclass(frozen=True)
-class _SettleMoves:
+class _FinishVolumeMoves:
     tools: Tools
     names: Sequence[str]
     title: str = "Resolve interrupted volume moves"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        from sloth.phases.claims.hand_over import reunite_claims, settle_moves  # slow to import
+        from sloth.phases.claims.hand_over import migrate_left_behind_claims, resolve_interrupted_moves  # slow to import
 
-        cluster = yield from settle_moves(cluster)
-        return (yield from reunite_claims(self.names, self.tools.login_for, self.tools.transfers, cluster))
+        cluster = yield from resolve_interrupted_moves(cluster)
+        return (yield from migrate_left_behind_claims(self.names, self.tools.login_for, self.tools.transfers, cluster))
 
 
 @dataclass(frozen=True)
-class _DropCopies:
+class _DeleteVolumeBackups:
     """A phase that deletes the volume backups of the kept nodes, because their pods will make the backups outdated."""
 
     tools: Tools
@@ -125,7 +127,7 @@ class _DropCopies:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         kept = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name in self.names))
-        return (yield from KeptVolumes(self.tools.kept_volumes).run(kept))
+        return (yield from RestoreKeptVolumes(self.tools.kept_volumes).run(kept))
 
 
 @dataclass(frozen=True)
@@ -135,9 +137,9 @@ class _RequireInEtcd:
     title: str = "Find etcd members"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        server = server_of(cluster, avoid=self.names)
+        server = require_working_server(cluster, avoid=self.names)
         for name in self.names:
-            _, found = yield from count_members(self.distribution.etcd_access(), server, [name], cluster)
+            _, found = yield from read_etcd_members(self.distribution.etcd_access(), server, [name], cluster)
             if not found:
                 summary = f"{name} has left etcd, so its removal cannot be cancelled: nothing was changed"
                 raise KubernetesError("node/not-joined", summary, where=name, hint="sloth plan")

@@ -7,7 +7,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from sloth.applications.domain import CERT_MANAGER, await_certificate
-from sloth.applications.issuance import is_requested_by, restart_issuance
+from sloth.applications.issuance import restart_issuance, triggers_issuance
 from sloth.cluster.change.result import Result
 from sloth.errors import SlothError
 from sloth.health.observation import Observation
@@ -27,7 +27,7 @@ def retry_certificates(context: RunContext, result: Result, observed: Mapping[st
         name
         for name, seen in observed.items()
         if seen.site and seen.site.issuance and (seen.site.issuance.has_failed or has_new_issuer)
-        if not is_requested_by(changes.get(name, ()))
+        if not triggers_issuance(changes.get(name, ()))
     ]
 
     def retry(name: str, client: Client) -> None:

@@ -7,19 +7,19 @@ from dataclasses import dataclass, replace
 
 from sloth.cluster.change.goal import with_request
 from sloth.cluster.change.request import Request
-from sloth.cluster.change.server_move import check_move, with_outgrown_server
-from sloth.cluster.change.turns import Turn, list_due, plan_scaling, plan_turns
+from sloth.cluster.change.server_move import check_server_move, with_server_move
+from sloth.cluster.change.turns import Batch, list_due_replacements, plan_batches, plan_scaling
 from sloth.cluster.consent import Consent
 from sloth.cluster.login_phases import machine_phases
-from sloth.cluster.replace import refuse_impossible
-from sloth.cluster.target_filter import narrow
-from sloth.cluster.versions import refuse_other_version
+from sloth.cluster.replace import require_replaceable
+from sloth.cluster.target_filter import narrow_plan_to_targets
+from sloth.cluster.versions import refuse_version_mismatch
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.phases.looks import find_server_phases
-from sloth.phases.plan import is_specified, with_order
+from sloth.phases.plan import is_node_in_spec, with_removal_order
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext
 
@@ -29,7 +29,7 @@ class Change:
     """A request together with the batches that carry it out."""
 
     request: Request
-    turns: Sequence[Turn]
+    turns: Sequence[Batch]
     before: Record
     replaced: Sequence[str] = ()  # nodes that get new machines
     kept: Sequence[str] = ()  # the replaced nodes whose volumes are temporarily stored in the backup location
@@ -46,27 +46,27 @@ def plan_change(context: RunContext, request: Request, consent: Consent) -> Chan
     spec, before = context.loaded.spec, context.record
     if request.is_scaling:
         return Change(request=request, turns=[plan_scaling(with_request(spec, before, request), request)], before=before)
-    refuse_other_version(context.cluster(as_recorded=True))
-    request = with_outgrown_server(context, request)
+    refuse_version_mismatch(context.cluster(as_recorded=True))
+    request = with_server_move(context, request)
     wanted = with_request(spec, before, request)
-    replaced = list_due(wanted, request)
-    refuse_impossible(before, replaced)
-    ready = _find_ready(context, wanted, request, consent) if replaced and not request.is_repair else []
-    batches = plan_turns(spec, wanted, request, ready)
+    replaced = list_due_replacements(wanted, request)
+    require_replaceable(before, replaced)
+    ready = _query_ready_nodes(context, wanted, request, consent) if replaced and not request.is_repair else []
+    batches = plan_batches(spec, wanted, request, ready)
     if request.targets:
-        batches = [replace(batches[0], plan=narrow(context.cluster(), request.targets).plan)]
-    check_move(context, batches)
+        batches = [replace(batches[0], plan=narrow_plan_to_targets(context.cluster(), request.targets).plan)]
+    check_server_move(context, batches)
     kept = [name for name in replaced if wanted.goal and name in wanted.goal.keep_volumes]
     return Change(request=request, turns=batches, before=before, replaced=replaced, kept=kept)
 
 
-def _find_ready(context: RunContext, wanted: Record, request: Request, consent: Consent) -> list[str]:
+def _query_ready_nodes(context: RunContext, wanted: Record, request: Request, consent: Consent) -> list[str]:
     """Query the control plane for the nodes that are Ready. Raises SlothError."""
     try:
-        return _list_ready(context.run(find_server_phases(context.tools), context.cluster(as_recorded=True)))
+        return _list_ready_nodes(context.run(find_server_phases(context.tools), context.cluster(as_recorded=True)))
     except KubernetesError as error:
-        begun = [name for name in list_due(wanted, request) if wanted.node(name).leaving]
-        if error.code != "kubernetes/no-server" or not (begun or request.finishes_goal):
+        begun = [name for name in list_due_replacements(wanted, request) if wanted.node(name).leaving]
+        if error.code != "kubernetes/no-server" or not (begun or request.finishes_pending_change):
             raise
         summary = error.summary
     # No control-plane node responds. Start the remaining machines here, because advising `up` would lead to this same error.
@@ -74,16 +74,16 @@ def _find_ready(context: RunContext, wanted: Record, request: Request, consent: 
         confirm(context.options.user, f"{summary}. The other machines and their firewalls are brought up first. Continue?")
     cluster = context.cluster(as_recorded=True)
     going = tuple(
-        lease for lease in cluster.plan.leases if not is_specified(cluster.spec, lease) or wanted.node(lease.name).leaving
+        lease for lease in cluster.plan.leases if not is_node_in_spec(cluster.spec, lease) or wanted.node(lease.name).leaving
     )
     staying = tuple(lease for lease in cluster.plan.leases if lease not in going)
-    nodes = with_order(Plan(leases=staying, remove=going), cluster.record)
+    nodes = with_removal_order(Plan(leases=staying, remove=going), cluster.record)
     if context.rehearsal is None:  # in a dry run, the first batch shows these changes
         context.run(machine_phases(context.tools), replace(cluster, plan=nodes))
     return [lease.name for lease in staying]  # a node that is still starting must not count as broken
 
 
-def _list_ready(seen: Cluster) -> list[str]:
+def _list_ready_nodes(seen: Cluster) -> list[str]:
     """List the nodes that are Ready. If the API did not respond, every running node counts as Ready."""
     states = dict(word.rpartition(":")[::2] for fact in seen.facts.values() for word in fact.get("kube.nodes").split())
     if not states:

@@ -8,22 +8,22 @@ from typing import Any
 
 from sloth.cluster.change.goal import with_request, without_request
 from sloth.cluster.change.request import Request
-from sloth.cluster.change.spec_edit import write_edit
+from sloth.cluster.change.spec_edit import write_spec_edit
 from sloth.config.differences import list_node_edits
 from sloth.errors import ConfigError
 from sloth.model.autoscaling import AUTOSCALER
 from sloth.model.cluster import Cluster
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 from sloth.runtime.applied_spec import with_addons_of, with_applied_labels
 from sloth.runtime.artifacts import pin_images
 from sloth.runtime.context import RunContext
-from sloth.runtime.sync.older_spec import is_in_spec, with_edits
+from sloth.runtime.sync.older_spec import is_in_spec, with_applied_edits
 
 
-def save_goal(context: RunContext, request: Request) -> None:
+def save_pending_change(context: RunContext, request: Request) -> None:
     """Save the pending change, and then write the request's edit to the spec file. Raises StateError or ConfigError."""
     # Check the state first, because a command that finds a newer state restarts, and must not edit the file twice.
     context.guard.before_change(may_be_unchecked=request.edit is None or context.is_managed)
@@ -32,7 +32,7 @@ def save_goal(context: RunContext, request: Request) -> None:
     if request.edit is None or context.record.goal is None:
         return
     try:
-        write_edit(context, request.edit)
+        write_spec_edit(context, request.edit)
     except ConfigError:
         context.save(replace(before, revision=context.record.revision))
         raise
@@ -40,14 +40,14 @@ def save_goal(context: RunContext, request: Request) -> None:
     context.save(replace(context.record, goal=replace(context.record.goal, is_edit_pending=False)))
 
 
-def record_applied(context: RunContext, request: Request) -> None:
+def record_applied_spec(context: RunContext, request: Request) -> None:
     """Save the spec in the state as the applied spec.
 
     If `--target` left some nodes without the edits, the spec stays pending in the goal instead, as it does after a failed run.
     """
-    if request.targets and _has_edits_left(context):
+    if request.targets and _has_unapplied_edits(context):
         pin_images(context.loaded, context.record)
-        context.save(with_edits(context, with_applied_labels(context.record, context.loaded), is_in_spec))
+        context.save(with_applied_edits(context, with_applied_labels(context.record, context.loaded), is_in_spec))
     else:
         context.remember_document()
 
@@ -60,7 +60,7 @@ def record_node_edits(context: RunContext) -> None:
         context.remember_document(document)
 
 
-def _has_edits_left(context: RunContext) -> bool:
+def _has_unapplied_edits(context: RunContext) -> bool:
     loaded, record = context.loaded, context.record
     if not (record.goal and record.goal.document):
         return False
@@ -68,10 +68,12 @@ def _has_edits_left(context: RunContext) -> bool:
     whole_pools = {
         f"spec.pools[{pool['name']}]" for each in (record.document, loaded.raw) for pool in each.get("spec", {}).get("pools", ())
     }
-    return plan(loaded.spec, record).changes or not whole_pools.issuperset(list_node_edits(record.document, loaded.raw))
+    return plan_node_changes(loaded.spec, record).changes or not whole_pools.issuperset(
+        list_node_edits(record.document, loaded.raw)
+    )
 
 
-def finish_goal(context: RunContext, request: Request) -> None:
+def finish_pending_change(context: RunContext, request: Request) -> None:
     """Remove the request from the pending change.
 
     This is the run's last save, after which the same command counts as a new request.
@@ -95,4 +97,4 @@ class RecordSpec:
         return replace(cluster, record=(yield UpdateRecord(change=self._add_document)))
 
     def _add_document(self, record: Record) -> Record:
-        return replace(record, goal=replace(record.goal or Goal(commands=(self.command,)), document=dict(self.document)))
+        return replace(record, goal=replace(record.goal or PendingChange(commands=(self.command,)), document=dict(self.document)))

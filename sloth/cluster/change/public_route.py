@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from ipaddress import ip_address
 
-from sloth.applications.domain import PRIVATE_DOMAINS, choose_host, is_below
-from sloth.health.applications.visit import SECONDS, Stream, read_certificate, visit_site
+from sloth.applications.domain import PRIVATE_DOMAINS, choose_request_host, is_within_domains
+from sloth.health.applications.visit import SECONDS, Stream, probe_site, read_certificate
 from sloth.health.observation import ServedCertificate, Site, Visit
 from sloth.kube.threads import together
 from sloth.model.limits import stretched
@@ -36,10 +36,10 @@ def check_public_route(site: Site, local: str = "") -> PublicRoute:
     if local:
         host, _, port = local.rpartition(":")
         route.url = site.list_urls(int(port))[0]
-        tried = [visit_site(partial(_connect, host, int(port)), domain, site.domains, site.path) for domain in site.domains]
+        tried = [probe_site(partial(_connect, host, int(port)), domain, site.domains, site.path) for domain in site.domains]
         visits = [visit if visit.certificate else None for visit in tried]
     elif site.visit.certificate if site.visit else site.addresses:
-        own = {address for name in site.addresses for address in resolve(name)}
+        own = {address for name in site.addresses for address in resolve_hostname(name)}
         visits = [_check_domain(route, site, domain, own) for domain in site.domains]
     else:
         return route
@@ -51,7 +51,7 @@ def check_public_route(site: Site, local: str = "") -> PublicRoute:
     return route
 
 
-def resolve(name: str) -> list[str]:
+def resolve_hostname(name: str) -> list[str]:
     """Resolve a hostname to its addresses, in the order in which a client would try them."""
     try:
         return list(dict.fromkeys(str(entry[4][0]) for entry in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)))
@@ -66,12 +66,12 @@ def fetch_certificate(address: str, domain: str) -> ServedCertificate | None:
 
 def _check_domain(route: PublicRoute, site: Site, domain: str, own: set[str]) -> Visit | None:
     """Request a domain, and return the visit if it reached the cluster. Any problems along the way are added to `route`."""
-    found = sorted(resolve(choose_host(domain)), key=lambda address: address not in own)
+    found = sorted(resolve_hostname(choose_request_host(domain)), key=lambda address: address not in own)
     if domain == site.domains[0]:
         route.resolved = found
     tried = [address for address in found if address == found[0] or address not in own]
     visits = together(
-        [partial(visit_site, partial(_connect, address, HTTPS_PORT), domain, site.domains, site.path) for address in tried]
+        [partial(probe_site, partial(_connect, address, HTTPS_PORT), domain, site.domains, site.path) for address in tried]
     )
     is_direct = not own.isdisjoint(found)
     # If the domain points to a router or another node, only the certificate shows that the request reached this cluster.
@@ -84,25 +84,27 @@ def _check_domain(route: PublicRoute, site: Site, domain: str, own: set[str]) ->
     if is_direct:
         route.problems.append(f"from this computer, {domain} {visits[0].failure}: check that port 443 of {found[0]} is open")
         return None
-    records = _list_records(domain, site.addresses)
+    records = _list_dns_records(domain, site.addresses)
     route.records += records
     state = f"points at {found[0]}; unless that forwards to the cluster, set" if found else "is not in DNS yet; create"
     wanted = f"the record{'s' * (len(records) > 1)} {' and '.join(records)}" if records else "a record with the address of a node"
     if " CNAME " in wanted:  # a name such as example.co.uk may be a zone apex without looking like one
         wanted += " (ALIAS at the apex of a zone)"
-    is_behind_router = own and not any(ip_address(each).is_global for each in own) and not is_below(domain, PRIVATE_DOMAINS)
+    is_behind_router = (
+        own and not any(ip_address(each).is_global for each in own) and not is_within_domains(domain, PRIVATE_DOMAINS)
+    )
     note = " (for the internet, use the public address that leads there)" if is_behind_router else ""
     route.problems.append(f"{domain} {state} {wanted}{note}")
     return None
 
 
-def _list_records(domain: str, addresses: Sequence[str]) -> list[str]:
+def _list_dns_records(domain: str, addresses: Sequence[str]) -> list[str]:
     try:
         parsed = [ip_address(address) for address in addresses]
     except ValueError:
         # A name can have only one CNAME record, so several hosts need their addresses.
-        if len(addresses) > 1 and (resolved := [each for name in addresses for each in resolve(name)]):
-            return _list_records(domain, list(dict.fromkeys(resolved)))
+        if len(addresses) > 1 and (resolved := [each for name in addresses for each in resolve_hostname(name)]):
+            return _list_dns_records(domain, list(dict.fromkeys(resolved)))
         kind = "ALIAS" if domain.count(".") == 1 else "CNAME"  # a zone apex cannot have a CNAME record
         return [f"{domain} {kind} {addresses[0]}"]
     public = [address for address in parsed if address.is_global]  # Hetzner also lists the load balancer's private address

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from sloth.cluster.up import phases
+from sloth.cluster.up import list_up_phases
 from sloth.config.edit import Edit
 from sloth.model.node import Lease
 from sloth.model.phase import Phase
@@ -14,7 +14,7 @@ from sloth.phases.tools import Tools
 
 UP = "up"
 # Whether a new node joins before the old node leaves. With `default`, it does at a cloud, and elsewhere if the names differ.
-Order = Literal["default", "add-first", "remove-first", "keep-volumes"]
+ReplacementOrder = Literal["default", "add-first", "remove-first", "keep-volumes"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -25,7 +25,7 @@ class Request:
     add: Sequence[Lease] = ()  # nodes to add beyond the counts in the spec
     remove: Sequence[str] = ()
     replace: Sequence[str] = ()
-    order: Order = "default"
+    order: ReplacementOrder = "default"
     edit: Edit | None = None  # an edit of the spec file, which is written after the user confirms
     counts: Mapping[str, int] = field(default_factory=dict)  # the pool counts that `edit` sets
     targets: Sequence[str] = ()  # the only nodes that may change
@@ -35,15 +35,15 @@ class Request:
     as_planned: bool = False  # whether a saved plan is being applied
     # The nodes that were unreachable in an earlier dry run, which therefore did not show their changes.
     silent: Mapping[str, Exception] = field(default_factory=dict)
-    list_phases: Callable[[Tools], list[Phase]] = phases
+    list_phases: Callable[[Tools], list[Phase]] = list_up_phases
 
     @property
-    def finishes_goal(self) -> bool:
+    def finishes_pending_change(self) -> bool:
         """Return whether this request also completes the pending work of other commands, including work they have not started."""
         return self.command == UP and not self.targets
 
     @property
-    def raises_schema(self) -> bool:
+    def upgrades_state_schema(self) -> bool:
         """Return whether this is an `up` for all nodes, which also replaces sloth's installation on the control plane."""
         return self.command.partition(" ")[0] == UP and not self.targets
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from sloth.cluster.aftermath import Aftermath
+from sloth.cluster.aftermath import LostVolumeReport
 from sloth.config.differences import list_edited_settings
 from sloth.errors import SlothError, flat
 from sloth.model.cluster import Cluster
@@ -42,7 +42,7 @@ class Result:
     edits: Sequence[str] = ()  # the paths at which the run changed the stored spec
     has_moved_state: bool = False
     has_raised_schema: bool = False
-    volumes: Aftermath = field(default_factory=Aftermath)
+    volumes: LostVolumeReport = field(default_factory=LostVolumeReport)
     kubeconfig: KubeconfigUpdate = field(default_factory=KubeconfigUpdate)
     sites: Sequence[SiteAddress] = ()
     balancer: Sequence[str] = ()  # addresses of the ingress controller's load balancer
@@ -55,7 +55,7 @@ class Result:
         return [*flat(list(self.cluster.broken_addons.values())), *self.site_errors, *self.volumes.errors]
 
 
-def collect_result(context: RunContext, before: Record, runs: Sequence[Cluster], volumes: Aftermath) -> Result:
+def collect_result(context: RunContext, before: Record, runs: Sequence[Cluster], volumes: LostVolumeReport) -> Result:
     """Combine the results of all batches."""
     moves = tuple(move for run in runs for move in run.moved_volumes)
     cluster = replace(runs[-1], record=context.record, moved_volumes=moves)
@@ -63,7 +63,7 @@ def collect_result(context: RunContext, before: Record, runs: Sequence[Cluster],
         {"node": x.name, "role": x.role, "provider": x.lease.provider, "address": x.machine.address, "mesh": x.mesh_address}
         for x in cluster.nodes
     ]
-    data = _build_data(context, runs, before)
+    data = _build_json_output(context, runs, before)
     if moves:
         data["moved_volumes"] = [move.as_dict() for move in moves]
     names = [lease.name for lease in context.record.leases]
@@ -80,7 +80,7 @@ def collect_result(context: RunContext, before: Record, runs: Sequence[Cluster],
     )
 
 
-def _build_data(context: RunContext, runs: Sequence[Cluster], before: Record) -> dict[str, Any]:
+def _build_json_output(context: RunContext, runs: Sequence[Cluster], before: Record) -> dict[str, Any]:
     """Build the JSON output of a finished command."""
     cluster = runs[-1]
     addons = list({each.name: each for run in runs for each in run.addon_plans.values() if each.changes}.values())

@@ -8,25 +8,25 @@ from dataclasses import dataclass, replace
 from sloth.catalogue.choice import chosen
 from sloth.cluster.change.locations import locate_new_nodes
 from sloth.cluster.change.planning import Change
-from sloth.cluster.change.server_move import require_intent, with_move_notice
+from sloth.cluster.change.server_move import require_intended_move, with_move_notice
 from sloth.cluster.consent import Consent, check_protections, compare_addons
-from sloth.cluster.keep_volumes import plan_copies
+from sloth.cluster.keep_volumes import plan_kept_volumes
 from sloth.cluster.outages import list_removal_steps
-from sloth.cluster.replace import RequireOwnWay
-from sloth.cluster.volume_loss import Loss, refuse_all, with_moves
+from sloth.cluster.replace import RequireDirectRoute
+from sloth.cluster.volume_loss import Loss, refuse_data_loss, with_volume_moves
 from sloth.errors import KubernetesError
-from sloth.model.addon_plan import Compared
+from sloth.model.addon_plan import AddonComparisons
 from sloth.model.outage import Leave, NodeStep, Outages
 from sloth.phases.leave_check import LeaveCheck
 from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.sizes import CheckSizes
 from sloth.phases.survey import Survey
-from sloth.phases.zone_guard import describe_majority, refuse_stranded_disks
+from sloth.phases.zone_guard import describe_etcd_location_risk, refuse_stranded_disks
 from sloth.runtime.addon_paths import require_addon_paths
 from sloth.runtime.context import RunContext
 from sloth.runtime.machines import require_provider
-from sloth.runtime.outages import find_outages
-from sloth.runtime.second_spec import guard_protection
+from sloth.runtime.outages import predict_outages
+from sloth.runtime.second_spec import enforce_protection
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -35,7 +35,9 @@ class Review:
 
     loss: Loss
     outages: Outages | None = None  # None if no node removal needs confirmation
-    compared: Compared | None = None  # the differences between the spec's addons and the cluster; None if not compared yet
+    compared: AddonComparisons | None = (
+        None  # the differences between the spec's addons and the cluster; None if not compared yet
+    )
 
 
 @dataclass(frozen=True)
@@ -48,9 +50,9 @@ class Guard:
 
 def review_change(context: RunContext, change: Change, consent: Consent) -> Review:
     """Run all guards, and then list the losses and outages. Raises SlothError."""
-    require_intent(context, change.request, change.turns, yes=consent.yes)
-    pass_guards(context, change)
-    warn_of_majority(context, change)
+    require_intended_move(context, change.request, change.turns, yes=consent.yes)
+    run_guards(context, change)
+    warn_of_single_location(context, change)
     outages = _review_outages(context, change, consent)
     compares = consent.covers_addons and _has_work_before_addons(context, change)
     compared = compare_addons(context, change.request.silent) if compares else None
@@ -58,9 +60,9 @@ def review_change(context: RunContext, change: Change, consent: Consent) -> Revi
     return Review(loss=loss, outages=outages, compared=compared)
 
 
-def warn_of_majority(context: RunContext, change: Change) -> None:
+def warn_of_single_location(context: RunContext, change: Change) -> None:
     """Warn if the control plane will depend on one location."""
-    if text := describe_majority(context.loaded.spec, change.before, change.turns[-1].plan.leases):
+    if text := describe_etcd_location_risk(context.loaded.spec, change.before, change.turns[-1].plan.leases):
         context.warn(text)
 
 
@@ -69,28 +71,28 @@ def _review_volumes(context: RunContext, change: Change, consent: Consent) -> Lo
     # A repair may bring the API back, so the volumes can be unknown for now. The guard before the drain then stops at any volume
     # that was not listed.
     may_be_unknown = consent.allows_data_loss or (change.request.is_repair and not change.request.replace)
-    loss = plan_copies(context, change.kept, change.going, keep=bool(change.kept), lose=may_be_unknown)
+    loss = plan_kept_volumes(context, change.kept, change.going, keep=bool(change.kept), lose=may_be_unknown)
     if not change.request.is_scaling:
-        _require_copies(change, loss)
-        return with_moves(context, loss, [batch.plan for batch in change.turns])
+        _require_redundant_volumes(change, loss)
+        return with_volume_moves(context, loss, [batch.plan for batch in change.turns])
     if loss.error:  # unlike other repairs, scaling cannot bring the API back
         raise loss.error
     loss = replace(loss, volumes=[*loss.volumes, *loss.rebuilt], rebuilt=())  # the autoscaler rebuilds nothing
-    refuse_all(loss)  # refuse before the prompt reads the backups, which the autoscaler may not be able to access
+    refuse_data_loss(loss)  # refuse before the prompt reads the backups, which the autoscaler may not be able to access
     return loss
 
 
-def _require_copies(change: Change, loss: Loss) -> None:
+def _require_redundant_volumes(change: Change, loss: Loss) -> None:
     """Refuse a removal whose drain would wait for a missing replica of a volume that the removal itself does not rebuild."""
     request = change.request
     if change.before.goal or not (request.replace or request.remove):
         return
     replaced = {volume.copy_of for volume in loss.rebuilt if volume.redundancy == "spare" and volume.claim != volume.copy_of}
     if needed := [volume for volume in loss.rebuilt if volume.redundancy == "serving" and volume.copy_of not in replaced]:
-        from sloth.phases.copies import refuse_drain  # slow to import
+        from sloth.phases.copies import build_drain_refusal  # slow to import
 
         shortages = {volume.copy_of: f"{volume.copy_of} lacks a copy" for volume in needed}
-        raise refuse_drain(sorted({volume.nodes[0] for volume in needed}), shortages)
+        raise build_drain_refusal(sorted({volume.nodes[0] for volume in needed}), shortages)
 
 
 def _review_outages(context: RunContext, change: Change, consent: Consent) -> Outages | None:
@@ -101,12 +103,12 @@ def _review_outages(context: RunContext, change: Change, consent: Consent) -> Ou
     is_agreed = consent.removals.issuperset(change.going)
     if is_agreed and (change.request.is_repair or not any(map(change.before.is_at_cloud, change.going))):
         return None
-    outages = find_outages(context, list_steps(context, change))
+    outages = predict_outages(context, list_node_steps(context, change))
     refuse_stranded_disks(outages)
     return None if is_agreed else with_move_notice(context, change.turns, outages)
 
 
-def pass_guards(context: RunContext, change: Change, *, without_api: bool = False) -> None:
+def run_guards(context: RunContext, change: Change, *, without_api: bool = False) -> None:
     """Run the guards and raise the first refusal. With `without_api`, skip the guards that need a working control plane."""
     for guard in GUARDS:
         if guard.needs_api and without_api:
@@ -114,17 +116,17 @@ def pass_guards(context: RunContext, change: Change, *, without_api: bool = Fals
         guard.check(context, change)
 
 
-def _guard_protect(context: RunContext, change: Change) -> None:
+def _guard_spec_protect(context: RunContext, change: Change) -> None:
     # Removing nodes by editing the spec is allowed, because whoever edits the spec could also turn off `protect`.
     waiting = [name for name in change.replaced if not change.before.node(name).leaving]
     if change.request.replace or change.request.order == "add-first":
-        guard_protection(context.options, context.loaded, "nodes cannot be replaced")
+        enforce_protection(context.options, context.loaded, "nodes cannot be replaced")
     elif waiting:
-        guard_protection(
+        enforce_protection(
             context.options, context.loaded, f"a replacement cannot go on; `sloth nodes uncordon {' '.join(waiting)}` ends it"
         )
     elif change.request.remove and not change.request.is_scaling:
-        guard_protection(context.options, context.loaded, "nodes cannot be removed")
+        enforce_protection(context.options, context.loaded, "nodes cannot be removed")
 
 
 def _guard_providers(context: RunContext, change: Change) -> None:
@@ -165,9 +167,9 @@ def _guard_quorum(context: RunContext, change: Change) -> None:
             raise
 
 
-def _guard_ways_to_hosts(context: RunContext, change: Change) -> None:
+def _guard_routes_to_hosts(context: RunContext, change: Change) -> None:
     if change.replaced:
-        context.run([*connect_phases(context.tools), RequireOwnWay(change.replaced)], context.cluster(as_recorded=True))
+        context.run([*connect_phases(context.tools), RequireDirectRoute(change.replaced)], context.cluster(as_recorded=True))
 
 
 def _guard_addon_paths(context: RunContext, change: Change) -> None:
@@ -177,17 +179,17 @@ def _guard_addon_paths(context: RunContext, change: Change) -> None:
 
 # `RemoveNodes` checks protections, quorum and volumes again before each drain.
 GUARDS = (
-    Guard(_guard_protect),
+    Guard(_guard_spec_protect),
     Guard(_guard_providers),
     Guard(_guard_cloud_protections),
     Guard(_guard_disk_sizes),
     Guard(_guard_quorum, needs_api=True),
-    Guard(_guard_ways_to_hosts),
+    Guard(_guard_routes_to_hosts),
     Guard(_guard_addon_paths),
 )
 
 
-def list_steps(context: RunContext, change: Change) -> list[NodeStep]:
+def list_node_steps(context: RunContext, change: Change) -> list[NodeStep]:
     """List the nodes that leave and join, in order, as input for predicting outages. Raises SlothError."""
     if not change.going:
         return []

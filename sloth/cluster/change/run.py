@@ -5,22 +5,22 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from sloth.cluster.aftermath import Aftermath, settle_volumes
-from sloth.cluster.change.goal import drop_done
+from sloth.cluster.aftermath import LostVolumeReport, recover_lost_volumes
+from sloth.cluster.change.goal import without_deleted_nodes
 from sloth.cluster.change.planning import plan_change
-from sloth.cluster.change.progress import finish_goal, record_applied, record_node_edits, save_goal
+from sloth.cluster.change.progress import finish_pending_change, record_applied_spec, record_node_edits, save_pending_change
 from sloth.cluster.change.question import require_consent
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.result import Result, collect_result
 from sloth.cluster.change.review import review_change
-from sloth.cluster.change.run_turns import run_turns
+from sloth.cluster.change.run_turns import run_batches
 from sloth.cluster.consent import Consent
 from sloth.config.differences import list_edited_settings
-from sloth.runtime.admission import remember_admitted
+from sloth.runtime.admission import record_allowed_address
 from sloth.runtime.context import RunContext
 from sloth.runtime.kubeconfig_update import track_api_address, update_kubeconfigs
 from sloth.runtime.outages import describe_outage
-from sloth.runtime.sync.older_spec import refuse_outdated
+from sloth.runtime.sync.older_spec import refuse_outdated_spec
 
 
 def change_nodes(context: RunContext, request: Request, consent: Consent) -> Result:
@@ -29,16 +29,16 @@ def change_nodes(context: RunContext, request: Request, consent: Consent) -> Res
     Raises SlothError or ManyErrors. Repeating the request, or running `up`, resumes a failed change.
     """
     if not request.is_repair:
-        refuse_outdated(context, document=request.unedited)
+        refuse_outdated_spec(context, document=request.unedited)
     if context.is_managed:
-        return _change_managed(context, request, consent)
-    change = plan_change(context, drop_done(request, context.record), consent)
+        return _change_managed_cluster(context, request, consent)
+    change = plan_change(context, without_deleted_nodes(request, context.record), consent)
     review = review_change(context, change, consent)
     require_consent(context, change, review, consent)
     if not context.record.founded:
         context.remember_document()  # save the new cluster's initial spec in case this run is interrupted
     if request.edit or any(batch.plan.changes for batch in change.turns):
-        save_goal(context, change.request)
+        save_pending_change(context, change.request)
     if not request.is_scaling:
         track_api_address(context.options, context.record)
     if not request.is_repair and any(pool.autoscale for pool in context.loaded.spec.pools):
@@ -47,30 +47,30 @@ def change_nodes(context: RunContext, request: Request, consent: Consent) -> Res
         keep_former_address_node(context)  # before the autoscaler learns of the new spec
     if context.adapters.lender and not (request.is_repair or request.targets):
         context.adapters.lender.prepare = partial(record_node_edits, context)
-    runs = run_turns(context, change, review, consent)
+    runs = run_batches(context, change, review, consent)
     if not request.is_repair:
-        record_applied(context, request)
-        remember_admitted(context)
-    volumes = Aftermath() if request.is_scaling else settle_volumes(context, change.before, runs)
+        record_applied_spec(context, request)
+        record_allowed_address(context)
+    volumes = LostVolumeReport() if request.is_scaling else recover_lost_volumes(context, change.before, runs)
     result = collect_result(context, change.before, runs, volumes)
-    finish_goal(context, request)
+    finish_pending_change(context, request)
     return result if request.is_scaling else replace(result, kubeconfig=update_kubeconfigs(context.options, context.record))
 
 
-def _change_managed(context: RunContext, request: Request, consent: Consent) -> Result:
+def _change_managed_cluster(context: RunContext, request: Request, consent: Consent) -> Result:
     """Change a managed cluster's nodes through its cloud service.
 
     The state tracks the added and removed pools in the managed cluster's layout, so the goal is saved only for an edit of the
     spec.
     """
-    from sloth.cluster.managed import run_up
+    from sloth.cluster.managed import run_managed_up
 
     if request.edit:
-        save_goal(context, request)
+        save_pending_change(context, request)
     track_api_address(context.options, context.record)
     before = context.record
-    data, rows, broken = run_up(
-        context, request.replace, consent, as_planned=request.as_planned, raises_schema=request.raises_schema
+    data, rows, broken = run_managed_up(
+        context, request.replace, consent, as_planned=request.as_planned, raises_schema=request.upgrades_state_schema
     )
     result = Result(
         data=data | describe_outage(context),
@@ -80,5 +80,5 @@ def _change_managed(context: RunContext, request: Request, consent: Consent) -> 
         edits=list_edited_settings(before.document, context.record.document),
         has_raised_schema=context.record.schema > before.schema,
     )
-    finish_goal(context, request)
+    finish_pending_change(context, request)
     return replace(result, kubeconfig=update_kubeconfigs(context.options, context.record))

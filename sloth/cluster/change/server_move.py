@@ -9,7 +9,7 @@ from typing import Any
 from sloth import registry
 from sloth.catalogue.ingress import list_keeping_pools
 from sloth.cluster.change.request import UP, Request
-from sloth.cluster.change.turns import Turn
+from sloth.cluster.change.turns import Batch
 from sloth.cluster.volume_loss import include_leaving_hosts
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.cloud_spec import words
@@ -19,16 +19,16 @@ from sloth.model.kept_address import KEEP_ADDRESSES
 from sloth.model.node import Lease
 from sloth.model.outage import Outages
 from sloth.phases.looks import find_server_phases
-from sloth.phases.server_move import explain_blocked, explain_lost_server, list_dns_changes
+from sloth.phases.server_move import build_lost_server_error, build_move_blocked_error, list_dns_changes
 from sloth.phases.sizes import ReadPlacement
 from sloth.runtime.context import RunContext
-from sloth.runtime.second_spec import guard_protection
+from sloth.runtime.second_spec import enforce_protection
 
 _PLACEMENT = ("size", "location")
 _MACHINE = ("provider", "image", *_PLACEMENT)
 
 
-def with_outgrown_server(context: RunContext, request: Request) -> Request:
+def with_server_move(context: RunContext, request: Request) -> Request:
     """Extend a plain `up` with a move, if the spec was edited to a size or location that the only server does not have.
 
     Only an edit counts, because a spec that is older than its machine must not move the server. Raises SlothError.
@@ -36,14 +36,16 @@ def with_outgrown_server(context: RunContext, request: Request) -> Request:
     record = context.record
     servers = [lease for lease in record.leases if lease.role == "control-plane"]
     pools = [pool for pool in context.loaded.spec.pools if pool.role == "control-plane" and pool.count]
-    if not request.finishes_goal or request.order != "default" or len(servers) != 1:
+    if not request.finishes_pending_change or request.order != "default" or len(servers) != 1:
         return request
     [server] = servers
     is_kept = [(pool.name, pool.provider, pool.count) for pool in pools] == [(server.pool, server.provider, 1)]
     is_successor = record.goal is not None and server.name in record.goal.add
     if not (is_kept and record.is_at_cloud(server.name) and record.node(server.name).joined) or is_successor:
         return request
-    wanted, applied = (_read_choices(document, server.pool, _PLACEMENT) for document in (context.loaded.raw, record.document))
+    wanted, applied = (
+        _read_pool_choices(document, server.pool, _PLACEMENT) for document in (context.loaded.raw, record.document)
+    )
     edited = [field for field in wanted if wanted[field] and applied.get(field, wanted[field]) != wanted[field]]
     if not edited:
         return request
@@ -69,7 +71,7 @@ def _explain_kept_address(server: Lease, applied: Mapping[str, Any]) -> ConfigEr
             lines.append("The address does not respond between the two moves, and cannot leave its location or region.")
         lines.append(f"To keep the address without a move, resize {name} in the cloud's console and run `sloth up` again.")
     reason = "its pool keeps its addresses, but the new server would get another address"
-    return explain_blocked(name, reason, f"{command} --dry-run", "\n".join(lines))
+    return build_move_blocked_error(name, reason, f"{command} --dry-run", "\n".join(lines))
 
 
 def _can_keep_address(server: Lease, applied: Mapping[str, Any]) -> bool:
@@ -81,7 +83,7 @@ def _can_keep_address(server: Lease, applied: Mapping[str, Any]) -> bool:
     return isinstance(cloud, Cloud) and cloud.address_rules().adopts
 
 
-def _read_choices(document: Mapping[str, Any], name: str, fields: Sequence[str]) -> dict[str, tuple[str, ...]]:
+def _read_pool_choices(document: Mapping[str, Any], name: str, fields: Sequence[str]) -> dict[str, tuple[str, ...]]:
     """Return the values that a spec allows for these fields of a pool, or nothing if the spec lacks that pool."""
     spec = document.get("spec", {})
     for pool in spec.get("pools", ()):
@@ -91,7 +93,7 @@ def _read_choices(document: Mapping[str, Any], name: str, fields: Sequence[str])
     return {}
 
 
-def check_move(context: RunContext, batches: Sequence[Turn]) -> None:
+def check_server_move(context: RunContext, batches: Sequence[Batch]) -> None:
     """Raise ConfigError if these batches would delete the last server too early, or would begin a move that is not safe."""
     for batch in batches:
         members = [x.name for x in batch.record.leases if x.role == "control-plane" and batch.record.node(x.name).joined]
@@ -105,33 +107,35 @@ def check_move(context: RunContext, batches: Sequence[Turn]) -> None:
 def _require_movable(context: RunContext, name: str) -> None:
     record = context.record
     if record.upgrade:
-        raise explain_blocked(name, "an upgrade is not finished", "sloth explain plan/move-blocked")
+        raise build_move_blocked_error(name, "an upgrade is not finished", "sloth explain plan/move-blocked")
     if record.authorities:
-        raise explain_blocked(name, "a rotation of the CAs is not finished", "sloth explain plan/move-blocked")
+        raise build_move_blocked_error(name, "a rotation of the CAs is not finished", "sloth explain plan/move-blocked")
     if context.loaded.spec.kubernetes.virtual_ip:
-        raise explain_blocked(name, "both servers would claim the virtual IP", "sloth explain plan/move-blocked")
+        raise build_move_blocked_error(name, "both servers would claim the virtual IP", "sloth explain plan/move-blocked")
     include_leaving_hosts(context, [name])
     try:
         context.attempt(find_server_phases(context.tools), context.cluster(as_recorded=True))
     except KubernetesError as error:
         if error.code != "kubernetes/no-server":
             raise
-        raise explain_lost_server(name, record) from error
+        raise build_lost_server_error(name, record) from error
 
 
-def require_intent(context: RunContext, request: Request, batches: Sequence[Turn], *, yes: bool) -> None:
+def require_intended_move(context: RunContext, request: Request, batches: Sequence[Batch], *, yes: bool) -> None:
     """Refuse to begin a move that may be the result of a typo or of an older checkout. Raises SlothError."""
     name = next((batch.plan.moving_server for batch in batches if batch.plan.moving_server), "")
     if not name or (context.record.goal and name in context.record.goal.remove):
         return
     if request.command != UP and name not in request.remove:
-        raise explain_blocked(name, "the spec replaces this server, and only a plain `sloth up` applies that edit", "sloth plan")
-    guard_protection(context.options, context.loaded, f"{name} cannot move to a new server")
+        raise build_move_blocked_error(
+            name, "the spec replaces this server, and only a plain `sloth up` applies that edit", "sloth plan"
+        )
+    enforce_protection(context.options, context.loaded, f"{name} cannot move to a new server")
     if request.command == UP and yes and not request.as_planned:
-        _refuse_mere_rename(context, name)
+        _refuse_move_for_rename(context, name)
 
 
-def _refuse_mere_rename(context: RunContext, name: str) -> None:
+def _refuse_move_for_rename(context: RunContext, name: str) -> None:
     """Raise ConfigError if a cloud server would be deleted in exchange for one identical server, which suggests a typo."""
     record = context.record
     [old] = [lease.pool for lease in record.leases if lease.name == name]
@@ -139,15 +143,17 @@ def _refuse_mere_rename(context: RunContext, name: str) -> None:
     if not record.is_at_cloud(name) or [pool.count for pool in pools] != [1] or pools[0].name == old:
         return
     new = pools[0].name
-    if _read_choices(context.loaded.raw, new, _MACHINE) == _read_choices(record.document, old, _MACHINE):
+    if _read_pool_choices(context.loaded.raw, new, _MACHINE) == _read_pool_choices(record.document, old, _MACHINE):
         detail = (
             f"The move would delete {name} and change the server's IP address.\n"
             f"If the name is a mistake, change it back to {old}. If you want the move, omit --yes or apply a saved plan."
         )
-        raise explain_blocked(name, f"the pool {old} is now named {new}, but describes the same machine", "sloth plan", detail)
+        raise build_move_blocked_error(
+            name, f"the pool {old} is now named {new}, but describes the same machine", "sloth plan", detail
+        )
 
 
-def with_move_notice(context: RunContext, batches: Sequence[Turn], outages: Outages) -> Outages:
+def with_move_notice(context: RunContext, batches: Sequence[Batch], outages: Outages) -> Outages:
     """Add what a move means for the whole cluster to the predicted outages of its workloads."""
     plan = next((batch.plan for batch in batches if batch.plan.moving_server), None)
     if plan is None:

@@ -9,11 +9,11 @@ from time import sleep, time
 
 from sloth.applications.application import Application
 from sloth.catalogue.ingress import (
-    list_balanced_addons,
     list_ingress_addons,
+    list_ingress_with_balancer,
     list_site_addresses,
     list_transient_addresses,
-    publishes_balancer,
+    publishes_balancer_address,
 )
 from sloth.cluster.change.certificates import retry_certificates
 from sloth.cluster.change.public_route import PublicRoute, check_public_route
@@ -36,14 +36,14 @@ _ROUTING_STATUSES = (None, 404, 502, 504)
 _RELOAD_SECONDS = 2  # Traefik's default for `providersThrottleDuration`
 
 
-def finish_up(context: RunContext, result: Result, *, waits: bool) -> Result:
+def check_sites_after_up(context: RunContext, result: Result, *, waits: bool) -> Result:
     """Add the addresses and the errors of the load balancer and the sites to the result. Raises SlothError."""
     refusal = await_ingress_balancer(context, result.cluster) if waits else None
     result = replace(result, site_errors=[refusal] if refusal else [])
-    return _with_addresses(context, result, retries=waits) if context.options.dry_run is None else result
+    return _with_site_checks(context, result, retries=waits) if context.options.dry_run is None else result
 
 
-def _with_addresses(context: RunContext, result: Result, *, retries: bool) -> Result:
+def _with_site_checks(context: RunContext, result: Result, *, retries: bool) -> Result:
     """Add the sites and the load balancer to the result.
 
     Only a site that has not worked since its last change, or since a change of its ingress controller, fails the command.
@@ -52,7 +52,7 @@ def _with_addresses(context: RunContext, result: Result, *, retries: bool) -> Re
     cluster = replace(result.cluster, record=context.record)
     published = read_ingress_balancer(context, cluster)
     # No DNS record can be suggested until the load balancer has an address. An Ingress may still show a node's address.
-    is_public = bool(published) or not any(map(publishes_balancer, list_balanced_addons(cluster.spec)))
+    is_public = bool(published) or not any(map(publishes_balancer_address, list_ingress_with_balancer(cluster.spec)))
     # K3s and RKE2 publish the addresses of their nodes, including mesh addresses.
     nodes = {address: node.machine.address for node in cluster.nodes for address in (node.mesh_address, node.machine.address)}
     balancer = [address for address in published if address not in nodes]
@@ -61,11 +61,11 @@ def _with_addresses(context: RunContext, result: Result, *, retries: bool) -> Re
     awaited -= cluster.broken_addons.keys()
     judged = changed & awaited
     rerouted = awaited if changed.intersection(list_ingress_addons(cluster.spec)) else set()
-    observed = _observe_settled(context, cluster, judged, rerouted)
+    observed = _observe_until_settled(context, cluster, judged, rerouted)
     if retries and (retried := retry_certificates(context, replace(result, cluster=cluster), observed)):
-        observed = _observe_settled(context, cluster, {*judged, *retried}, rerouted)
+        observed = _observe_until_settled(context, cluster, {*judged, *retried}, rerouted)
     local = (find_local_ingress(context) or {}).get("https", "") if observed and not context.is_managed else ""
-    stopped = _list_stopped(cluster)
+    stopped = _list_stopped_applications(cluster)
     transient, lasting = list_transient_addresses(cluster), list_site_addresses(cluster)
     checks = []
     for name, seen in observed.items():
@@ -74,7 +74,7 @@ def _with_addresses(context: RunContext, result: Result, *, retries: bool) -> Re
             addresses = lasting if addresses == lasting[:1] else addresses  # Traefik shows only the first
             addresses = [address for address in addresses if address not in transient]
             checks.append(
-                partial(_describe_address, name, seen, replace(seen.site, addresses=addresses), local, is_public=is_public)
+                partial(_check_site_address, name, seen, replace(seen.site, addresses=addresses), local, is_public=is_public)
             )
         elif seen.error:
             context.options.user.warn(f"{name} could not be checked: {seen.error}")
@@ -87,7 +87,7 @@ def _with_addresses(context: RunContext, result: Result, *, retries: bool) -> Re
     return replace(result, sites=sites, balancer=balancer, site_errors=[*result.site_errors, *errors.values()])
 
 
-def _observe_settled(
+def _observe_until_settled(
     context: RunContext, cluster: Cluster, deployed: Collection[str], rerouted: Collection[str] = ()
 ) -> dict[str, Observation]:
     """Check the applications, retrying while Traefik loads new deployments, or while new pods start."""
@@ -95,10 +95,12 @@ def _observe_settled(
         return {}
     observed = observe_applications(context, cluster, {})
     # Any site may depend on a migrated volume, because applications can share a database.
-    restarted = set(observed if cluster.moved_volumes else deployed) - _list_stopped(cluster)
+    restarted = set(observed if cluster.moved_volumes else deployed) - _list_stopped_applications(cluster)
     loading = {*deployed, *rerouted}
     for retry in range(_RETRIES_WHILE_STARTING):
-        is_loading = retry < _RETRIES and any(_list_problems(name, seen) for name, seen in observed.items() if name in loading)
+        is_loading = retry < _RETRIES and any(
+            _list_site_problems(name, seen) for name, seen in observed.items() if name in loading
+        )
         if not (is_loading or any(_is_starting(seen) for name, seen in observed.items() if name in restarted)):
             break
         sleep(_RELOAD_SECONDS)
@@ -106,7 +108,7 @@ def _observe_settled(
     return observed
 
 
-def _list_stopped(cluster: Cluster) -> set[str]:
+def _list_stopped_applications(cluster: Cluster) -> set[str]:
     return {entry.name for entry in cluster.spec.addons if not Application.from_entry(entry).replicas}
 
 
@@ -115,17 +117,17 @@ def _is_starting(seen: Observation) -> bool:
     return bool(seen.site and seen.site.visit and seen.site.visit.status in (502, 503))
 
 
-def _list_problems(name: str, seen: Observation) -> list[str]:
+def _list_site_problems(name: str, seen: Observation) -> list[str]:
     return [f"{each.summary}: {each.hint}" for each in check_site(name, seen, time())]
 
 
-def _describe_address(
+def _check_site_address(
     name: str, seen: Observation, site: Site, local: str, *, is_public: bool
 ) -> tuple[SiteAddress, NotWorking | None]:
     """Return a site's address, and an error if a request has reached the cluster and failed. DNS plays no part in that."""
     route = check_public_route(site, local) if is_public or local else PublicRoute(site.url)
     visit = site.visit or route.visit
-    problems = [*route.problems, *_list_problems(name, replace(seen, site=replace(site, visit=visit)))]
+    problems = [*route.problems, *_list_site_problems(name, replace(seen, site=replace(site, visit=visit)))]
     if visit and not visit.failure:
         summary = f"{route.url} responds with {visit.status}{'' if route.visit else ' inside the cluster'}"
         if visit.certificate and not visit.certificate.covers(site.domains[0]):

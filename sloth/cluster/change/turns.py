@@ -7,15 +7,15 @@ from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Literal
 
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.volumes import list_kept_volumes
 from sloth.cluster.change.goal import with_plan, with_successors
 from sloth.cluster.change.request import Request
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.phases.leave_check import mark_leaving
-from sloth.phases.plan import is_specified, list_leaving, plan, with_order
+from sloth.phases.plan import is_node_in_spec, list_leaving_nodes, plan_node_changes, with_removal_order
 
 # `converge`: make the nodes match the spec, with new nodes joining before old nodes leave.
 # `take-out`: remove nodes so that new machines can reuse their names.
@@ -24,7 +24,7 @@ Kind = Literal["converge", "take-out", "make-room"]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Turn:
+class Batch:
     """A batch of nodes that are added and removed in one pass through the phases."""
 
     kind: Kind
@@ -39,7 +39,7 @@ class Turn:
         return [lease.name for lease in self.plan.remove]
 
 
-def list_due(record: Record, request: Request) -> list[str]:
+def list_due_replacements(record: Record, request: Request) -> list[str]:
     """List the nodes that this run replaces.
 
     These are the nodes that the request names and the nodes whose replacement has started. A plain `up` also performs all other
@@ -48,17 +48,17 @@ def list_due(record: Record, request: Request) -> list[str]:
     pending = record.goal.replace if record.goal and not request.targets else ()
     if request.is_repair and record.goal:  # only the original command verifies the volume copies
         pending = tuple(name for name in pending if name not in record.goal.keep_volumes)
-    return [name for name in pending if request.finishes_goal or name in request.replace or record.node(name).leaving]
+    return [name for name in pending if request.finishes_pending_change or name in request.replace or record.node(name).leaving]
 
 
-def plan_turns(spec: ClusterSpec, record: Record, request: Request, ready: Collection[str]) -> list[Turn]:
+def plan_batches(spec: ClusterSpec, record: Record, request: Request, ready: Collection[str]) -> list[Batch]:
     """Plan the batches that complete the pending change, taking down one `ready` node at a time. Raises ConfigError."""
-    planner = _Planner(spec, record, request.is_repair)
-    if request.order == "remove-first" and request.finishes_goal:
-        planner.remove("make-room", [lease.name for lease in list_leaving(spec, record)])
-    due = list_due(planner.record, request)
-    planner.remove("take-out", [name for name in due if _goes_at_once(name, planner.record, ready)])
-    is_dropped = any(not is_specified(spec, lease) for lease in record.leases if lease.name in due)
+    planner = _BatchPlanner(spec, record, request.is_repair)
+    if request.order == "remove-first" and request.finishes_pending_change:
+        planner.remove("make-room", [lease.name for lease in list_leaving_nodes(spec, record)])
+    due = list_due_replacements(planner.record, request)
+    planner.remove("take-out", [name for name in due if _must_leave_immediately(name, planner.record, ready)])
+    is_dropped = any(not is_node_in_spec(spec, lease) for lease in record.leases if lease.name in due)
     if planner.turns or planner.goal.add or is_dropped or not due:  # finish half-done work before replacing the next node
         planner.converge()
     for name in due:
@@ -66,7 +66,7 @@ def plan_turns(spec: ClusterSpec, record: Record, request: Request, ready: Colle
     return planner.turns
 
 
-def plan_scaling(record: Record, request: Request) -> Turn:
+def plan_scaling(record: Record, request: Request) -> Batch:
     """Plan the single batch of an autoscaling request, which adds and removes only the requested nodes.
 
     Any other pending change is left to the command that started it.
@@ -76,10 +76,10 @@ def plan_scaling(record: Record, request: Request) -> Turn:
         add=tuple(lease.name for lease in request.add),
         remove=tuple(lease for lease in record.leases if lease.name in request.remove),
     )
-    return Turn(kind="converge", plan=nodes, record=record)
+    return Batch(kind="converge", plan=nodes, record=record)
 
 
-def begin_turn(record: Record, batch: Turn) -> Record:
+def begin_batch(record: Record, batch: Batch) -> Record:
     """Return the state with this batch's nodes added to its pending change."""
     record = with_plan(record, batch.plan)
     if not batch.spare_for or record.goal is None:
@@ -88,8 +88,8 @@ def begin_turn(record: Record, batch: Turn) -> Record:
     return mark_leaving(replace(record, goal=replace(record.goal, spares=spares)), [batch.spare_for])
 
 
-def _goes_at_once(name: str, record: Record, ready: Collection[str]) -> bool:
-    pending = record.goal or Goal()
+def _must_leave_immediately(name: str, record: Record, ready: Collection[str]) -> bool:
+    pending = record.goal or PendingChange()
     if name in pending.keep_volumes:  # the node's volume copies would become stale while other nodes are replaced
         return True
     if record.node(name).leaving:
@@ -98,26 +98,28 @@ def _goes_at_once(name: str, record: Record, ready: Collection[str]) -> bool:
 
 
 @dataclass
-class _Planner:
+class _BatchPlanner:
     """Collects batches, and tracks the state that they would produce."""
 
     spec: ClusterSpec
     record: Record
     is_repair: bool
-    turns: list[Turn] = field(default_factory=list)
+    turns: list[Batch] = field(default_factory=list)
 
     @property
-    def goal(self) -> Goal:
-        return self.record.goal or Goal()
+    def goal(self) -> PendingChange:
+        return self.record.goal or PendingChange()
 
     def replace_node(self, name: str) -> None:
         needs_spare = self.record.is_at_cloud(name) and name not in self.goal.remove_first and not self.is_repair
-        if needs_spare and self._plan().changes:  # converge first, so that the spare is the only new node in its batch
+        if needs_spare and self._plan_nodes().changes:  # converge first, so that the spare is the only new node in its batch
             self.converge()
         if name not in self.goal.replace:  # an earlier batch has already removed the node
             return
         if needs_spare:
-            self._take("converge", plan(self.spec, with_successors(self.spec, self.record, [name])), spare_for=name)
+            self._add_batch(
+                "converge", plan_node_changes(self.spec, with_successors(self.spec, self.record, [name])), spare_for=name
+            )
         else:
             self.remove("take-out", [name])
         self.converge()
@@ -128,21 +130,23 @@ class _Planner:
         leases = {lease.name: lease for lease in self.record.leases}
         unmade = [spare for spare, node in self.goal.spares.items() if node in names and not self.record.node(spare).joined]
         going = tuple(leases.pop(name) for name in (*unmade, *names) if name in leases)
-        self._take(kind, Plan(leases=tuple(leases.values()), keep=tuple(leases), remove=going))
+        self._add_batch(kind, Plan(leases=tuple(leases.values()), keep=tuple(leases), remove=going))
 
     def converge(self) -> None:
         replaced = self.goal.replace
-        self._take("converge", self._plan())
-        if self.goal.replace != replaced and self._plan().changes:  # a name has become free for its replacement machine
-            self._take("converge", self._plan())
+        self._add_batch("converge", self._plan_nodes())
+        if self.goal.replace != replaced and self._plan_nodes().changes:  # a name has become free for its replacement machine
+            self._add_batch("converge", self._plan_nodes())
 
-    def _plan(self) -> Plan:
-        return _plan_repair(self.spec, self.record) if self.is_repair else plan(self.spec, self.record)
+    def _plan_nodes(self) -> Plan:
+        return _plan_repair(self.spec, self.record) if self.is_repair else plan_node_changes(self.spec, self.record)
 
-    def _take(self, kind: Kind, nodes: Plan, spare_for: str = "") -> None:
-        only_removes = kind == "make-room" or (kind == "take-out" and not all(is_specified(self.spec, x) for x in nodes.leases))
-        batch = Turn(kind=kind, plan=nodes, record=self.record, spare_for=spare_for, only_removes=only_removes)
-        record = begin_turn(self.record, batch)
+    def _add_batch(self, kind: Kind, nodes: Plan, spare_for: str = "") -> None:
+        only_removes = kind == "make-room" or (
+            kind == "take-out" and not all(is_node_in_spec(self.spec, x) for x in nodes.leases)
+        )
+        batch = Batch(kind=kind, plan=nodes, record=self.record, spare_for=spare_for, only_removes=only_removes)
+        record = begin_batch(self.record, batch)
         self.turns.append(replace(batch, record=record))
         record = reduce(Record.without_node, batch.going, record)
         if not only_removes:
@@ -155,18 +159,18 @@ def _plan_repair(spec: ClusterSpec, record: Record) -> Plan:
 
     The plan keeps the recorded nodes, creates the nodes that the pending change has yet to add, and finishes started removals.
     """
-    pending = record.goal or Goal()
+    pending = record.goal or PendingChange()
     swapped = {lease for lease in record.leases if record.node(lease.name).successors or lease.name in pending.idle_spares}
-    dropped = swapped.intersection(list_leaving(spec, record)) if swapped else set()
+    dropped = swapped.intersection(list_leaving_nodes(spec, record)) if swapped else set()
     going = tuple(lease for lease in record.leases if record.node(lease.name).leaving or lease in dropped)
     staying = [lease for lease in record.leases if lease not in going]
-    with_copies = {kept.copy.node for kept in kept_volumes(record)}  # only the original command recreates these nodes
+    with_copies = {kept.copy.node for kept in list_kept_volumes(record)}  # only the original command recreates these nodes
     awaited = set(pending.add) - {lease.name for lease in record.leases} - with_copies
-    new = [lease for lease in plan(spec, record).leases if lease.name in awaited] if awaited else []
+    new = [lease for lease in plan_node_changes(spec, record).leases if lease.name in awaited] if awaited else []
     nodes = Plan(
         leases=(*staying, *new),
         add=tuple(lease.name for lease in new),
         keep=tuple(lease.name for lease in staying),
         remove=going,
     )
-    return with_order(nodes, record)
+    return with_removal_order(nodes, record)

@@ -30,7 +30,7 @@ def list_lost_databases(results: Sequence[ClaimResult]) -> list[str]:
     return [each.claim for each in results if each.is_database and each.action in ("moved", "filled") and "/" in each.claim]
 
 
-def resume_clients(context: RunContext, results: Sequence[ClaimResult]) -> tuple[list[str], list[SlothError]]:
+def restart_database_clients(context: RunContext, results: Sequence[ClaimResult]) -> tuple[list[str], list[SlothError]]:
     """Restart the clients of the lost databases among these results, and check their sites. Raises SlothError.
 
     Returns lines for the user, and the errors.
@@ -40,7 +40,7 @@ def resume_clients(context: RunContext, results: Sequence[ClaimResult]) -> tuple
         return [], []
     restarted: list[tuple[str, str]] = []
     cluster = context.run([Survey()], context.cluster(as_recorded=True))
-    found = query_api(context, cluster, "Restart applications", partial(_restart, claims, restarted))
+    found = query_api(context, cluster, "Restart applications", partial(_restart_and_wait, claims, restarted))
     errors = [found] if isinstance(found, SlothError) else found
     lines = [f"restarted Deployment {namespace}/{name}" for namespace, name in restarted]
     sites = [each.name for each in context.loaded.spec.addons if each.has_domain and (each.namespace, each.name) in restarted]
@@ -50,7 +50,7 @@ def resume_clients(context: RunContext, results: Sequence[ClaimResult]) -> tuple
     return [*lines, *responses], errors
 
 
-def _restart(claims: Sequence[str], restarted: list[tuple[str, str]], client: Client) -> list[SlothError]:
+def _restart_and_wait(claims: Sequence[str], restarted: list[tuple[str, str]], client: Client) -> list[SlothError]:
     """Start all rollouts and add them to `restarted`, and then return the errors of those that do not finish."""
     for claim in claims:
         namespace, _, database = claim.partition("/")

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.postgres import is_replicated, read_scripts
 from sloth.applications.replicas import Replicas
-from sloth.applications.rollout import Problem, examine_pod, read_log
+from sloth.applications.rollout import Problem, diagnose_pod, read_log
 from sloth.backup.formats import are_database_scripts_outdated
-from sloth.backup.wal.moment import parse_moment, write_moment
+from sloth.backup.wal.moment import format_recovery_target, parse_recovery_target
 from sloth.backup.wal.rewinds import with_rewinds
 from sloth.catalogue.render import DATABASE
 from sloth.cluster.claims.request import ClaimResult, Object
@@ -22,21 +22,21 @@ from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, f
 from sloth.kube import Client
 from sloth.kube.kstatus import health
 from sloth.kube.threads import sleep
-from sloth.kube.workloads.verdict import list_statuses
-from sloth.model.bookkeeping import marking_probes
+from sloth.kube.workloads.verdict import list_container_statuses
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.phases.claim_pods import restart_pods
 from sloth.phases.looks import connect_phases
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 Say = Callable[[str], None]
-_MAX_SILENCE = 900.0  # seconds without progress; the pod itself waits up to ten minutes for a WAL batch
+_MAX_SECONDS_STALLED = 900.0  # seconds without progress; the pod itself waits up to ten minutes for a WAL batch
 _MAX_STUCK = 180.0  # seconds in a state such as ImagePullBackOff
 _MAX_RESTARTS = 2
 _COPY_SECONDS = 4 * 3600.0  # for the operator to copy a restored database; a pod that fails ends the wait earlier
@@ -44,7 +44,7 @@ _PROGRESS = re.compile(r"sloth: (replaying WAL batch \d+ of \d+)")
 _ENDED_EARLY = re.compile(r"sloth: the WAL is damaged or incomplete; (?:restore with --at (\d{4}-\d\d-\d\dT[\d:.]{15}Z))?")
 
 
-def finish_databases(
+def finish_database_restores(
     context: RunContext, results: Sequence[ClaimResult], *, is_drill: bool = False, overwrites: bool = False
 ) -> list[SlothError]:
     """Complete the restore of the databases among these results, and wait until they accept connections.
@@ -61,7 +61,7 @@ def finish_databases(
         if not phase.awaited:
             raise
         summary = f"the data is restored, and database {phase.awaited} finishes its start without sloth"
-        stopped = Interrupted("run/interrupted", summary, hint=_write_log_command(phase.awaited))
+        stopped = Interrupted("run/interrupted", summary, hint=_format_logs_command(phase.awaited))
         stopped.keeps_hint = True  # the same command would restore the data once more
         raise stopped from None
     except (SlothError, ManyErrors) as error:
@@ -86,14 +86,20 @@ class _FinishDatabases:
             cluster = replace(cluster, record=(yield UpdateRecord(change=change)))
         for result in self.databases:
             if result.has_wal:
-                yield api_order(f"check the scripts of database {result.claim}", None, cluster, partial(_update_scripts, result))
+                yield build_api_request(
+                    f"check the scripts of database {result.claim}", None, cluster, partial(_update_scripts, result)
+                )
         for result in self.databases:
             if self.is_drill:
-                yield api_order(f"run database {result.claim} as a single instance", None, cluster, partial(_serve_alone, result))
+                yield build_api_request(
+                    f"run database {result.claim} as a single instance", None, cluster, partial(_run_without_replicas, result)
+                )
                 continue
             self.awaited = result.claim
             if error := (
-                yield api_order(f"wait for database {result.claim}", None, cluster, partial(self._start, result), changes=False)
+                yield build_api_request(
+                    f"wait for database {result.claim}", None, cluster, partial(self._start, result), changes=False
+                )
             ):
                 self.errors.append(error)
         return cluster
@@ -113,21 +119,21 @@ class _FinishDatabases:
 
 
 def _find_replicas(result: ClaimResult, client: Client, say: Say) -> Replicas | None:
-    server = _look_up_own(client, "statefulsets", result.claim)
+    server = _find_database_object(client, "statefulsets", result.claim)
     if not (server and is_replicated(dict(server)) and server["spec"].get("replicas")):
         return None
     namespace, _, name = result.claim.partition("/")
     return Replicas(client, namespace, name, say, stretched(_COPY_SECONDS))
 
 
-def _serve_alone(result: ClaimResult, client: Client, say: Say) -> bool:
+def _run_without_replicas(result: ClaimResult, client: Client, say: Say) -> bool:
     """Run a replicated database on one server, because a drill has only one node. Return whether it had replicas."""
     if replicas := _find_replicas(result, client, say):
-        replicas.serve_alone()
+        replicas.start_single_server()
     return bool(replicas)
 
 
-def _look_up_own(client: Client, kind: str, claim: str) -> Object | None:
+def _find_database_object(client: Client, kind: str, claim: str) -> Object | None:
     """Return the object of this kind that the `postgres` template created for a database, or None if there is none.
 
     The object has the same name as the database's PVC.
@@ -139,7 +145,7 @@ def _look_up_own(client: Client, kind: str, claim: str) -> Object | None:
 
 def _update_scripts(result: ClaimResult, client: Client, say: Say) -> bool:
     """Update a database's scripts if the restored backup has brought back scripts that cannot replay the WAL."""
-    scripts = _look_up_own(client, "configmaps", result.claim)
+    scripts = _find_database_object(client, "configmaps", result.claim)
     if scripts is None or not are_database_scripts_outdated(scripts.get("data") or ()):
         return False
     say(f"database {result.claim} gets the scripts of this sloth, which its replay needs")
@@ -154,7 +160,7 @@ def _await_database(
     """Wait until the database accepts connections, for as long as it makes progress. Return an error if it crashes or stalls."""
     claim = result.claim
     namespace, _, name = claim.partition("/")
-    server = _look_up_own(client, "statefulsets", claim)
+    server = _find_database_object(client, "statefulsets", claim)
     if server is None:
         return None
     if server["spec"].get("replicas") == 0:
@@ -172,7 +178,7 @@ def _await_database(
             else pod and health(pod).word == "Current" and _accepts_connections(client, namespace, name)
         ):
             return None
-        problem = examine_pod(name, pod) if pod else Problem(name, "its pod does not exist")
+        problem = diagnose_pod(name, pod) if pod else Problem(name, "its pod does not exist")
         lines = read_log(client, namespace, problem.pod, "") if pod else []
         now = time.monotonic()
         replayed = next((line for line in reversed(lines) if "restored log file" in line), last_replayed)
@@ -181,10 +187,10 @@ def _await_database(
         if (progress := [shown, *_PROGRESS.findall("\n".join(lines))][-1]) != shown:
             say(Activity(f"database {claim}: {progress}"))
             shown = progress
-        restarts = sum(each.get("restartCount", 0) for each in list_statuses(pod or {}))
+        restarts = sum(each.get("restartCount", 0) for each in list_container_statuses(pod or {}))
         restarts -= first_restarts.setdefault(pod["metadata"]["uid"] if pod else "", restarts)
         has_crashed = problem.crashed and restarts >= _MAX_RESTARTS
-        if has_crashed or now - unstuck > stretched(_MAX_STUCK) or now - progressed > stretched(_MAX_SILENCE):
+        if has_crashed or now - unstuck > stretched(_MAX_STUCK) or now - progressed > stretched(_MAX_SECONDS_STALLED):
             return _explain_failure(result, "\n".join([problem.text, *lines]))
         sleep(1.0)
 
@@ -192,13 +198,13 @@ def _await_database(
 def _explain_failure(result: ClaimResult, log: str) -> KubernetesError:
     """Build the error for a database that does not start. If its WAL ends early, the hint restores as much as possible."""
     summary = f"database {result.claim} has its data back, but does not accept connections"
-    hint = _write_log_command(result.claim)
+    hint = _format_logs_command(result.claim)
     if ended := _ENDED_EARLY.search(log):
-        reached = parse_moment(ended[1]) if ended[1] else 0
+        reached = parse_recovery_target(ended[1]) if ended[1] else 0
         if reached < result.wal_since:
             end, option = f"backup {result.backup}", f"--backup {result.backup}"
         else:  # the last commit can be a fraction of a second later than the end that the archive records
-            end = ended[1] if reached <= result.taken else write_moment(result.taken)
+            end = ended[1] if reached <= result.taken else format_recovery_target(result.taken)
             option = f"--at {end}"
         summary = f"database {result.claim} does not start, because its WAL is damaged or incomplete after {end}"
         hint = f"sloth volumes restore {result.claim} {option}"
@@ -210,11 +216,11 @@ def _accepts_connections(client: Client, namespace: str, name: str) -> bool:
 
     The pod's status is not enough, because after a restore of etcd it can still be the status from the backup.
     """
-    with suppress(SlothError), marking_probes():
+    with suppress(SlothError), mark_as_probes():
         return client.exec(f"{name}-0", ["pg_isready", "--quiet"], namespace).code == 0
     return False
 
 
-def _write_log_command(claim: str) -> str:
+def _format_logs_command(claim: str) -> str:
     namespace, _, name = claim.partition("/")
     return f"sloth kube logs statefulset/{name} --namespace {namespace}"

@@ -11,35 +11,35 @@ from functools import cached_property, partial
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from sloth.backup.volumes import DecryptedCopy
-from sloth.cluster.claims.copies import Choice, Copies
-from sloth.cluster.claims.mounting import Mounter, name_token
+from sloth.backup.volumes import OpenedVolumeBackup
+from sloth.cluster.claims.copies import BackupChoice, Copies
+from sloth.cluster.claims.mounting import Mounter, restore_token
 from sloth.cluster.claims.new_volume import NewVolume, plan_new_volume
-from sloth.cluster.claims.request import Action, ClaimResult, Object, Wanted
+from sloth.cluster.claims.request import Action, ClaimResult, Object, RestoreRequest
 from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Order, Say
-from sloth.model.volume import Volume, has_folder, read_volume, stand_in_for
+from sloth.model.phase import PhaseRequest, Say
+from sloth.model.volume import Volume, has_node_path, parse_persistent_volume, stand_in_for
 from sloth.model.volume_view import VolumeView
 from sloth.phases.claim_pods import restart_pods
 from sloth.phases.claims.objects import Objects
 from sloth.phases.claims.placement import Placement
 from sloth.phases.kept_volumes import put_back
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 T = TypeVar("T")
-Work = Generator[Order, Any, T]
+Work = Generator[PhaseRequest, Any, T]
 _HELD_BY = "sloth.dev/backup-hold"  # the label that hold.sh puts on the workloads that it stops
 _BEFORE_ANY_CHANGE = ("backup/damaged", "node/disk-full", "volumes/not-read")  # `put_back` raises these before it writes
 _STILL_STOPPED = "workloads stay stopped, because their data may be incomplete; to finish, run the same command again"
 
 
 @dataclass(kw_only=True)
-class MountedClaims:
+class MountedClaimRestorer:
     """Restores PVCs through a pod's mount, and keeps their workloads stopped while the data is replaced.
 
     The workloads of all restored PVCs in a namespace are started together, so that a database does not start with its data
@@ -59,26 +59,26 @@ class MountedClaims:
     def _mounter(self) -> Mounter:
         return Mounter(self.cluster, self.context.tools.distribution)
 
-    def handles(self, wanted: Wanted, view: VolumeView | None) -> bool:
+    def needs_mount(self, wanted: RestoreRequest, view: VolumeView | None) -> bool:
         """Return whether the PVC must be restored through a mount. For a PVC without a volume, its backups decide."""
         item = None if wanted.source else self.objects.volume_of(wanted.claim)
         if item:
-            return not has_folder(item["spec"])
+            return not has_node_path(item["spec"])
         if view or wanted.path or "/" not in wanted.claim:
             return False
         source = stand_in_for(wanted.source or wanted.claim)
-        return any(found.copy.mounted and found.copy.is_of(source) for found in self.copies.list_good())
+        return any(found.copy.mounted and found.copy.is_backup_of(source) for found in self.copies.list_good())
 
-    def restore(self, wanted: Wanted, view: VolumeView | None) -> Work[ClaimResult]:
+    def restore(self, wanted: RestoreRequest, view: VolumeView | None) -> Work[ClaimResult]:
         """Restore one PVC. The caller must call `start_workloads` afterwards. Raises SlothError."""
         item = None if wanted.source else self.objects.volume_of(wanted.claim)
-        volume = _read(item, wanted.claim) if item else stand_in_for(wanted.source or wanted.claim)
+        volume = _read_bound_volume(item, wanted.claim) if item else stand_in_for(wanted.source or wanted.claim)
         if wanted.path:
             work = partial(self._restore_path, wanted.path, volume)
         elif item is None or wanted.new_volume or (view and view.state == "lost"):
             work = partial(self._fill_new_volume, wanted, "moved" if item else "created")
         elif wanted.overwrite:
-            work = partial(self._fill, volume)
+            work = partial(self._overwrite_volume, volume)
         else:
             return ClaimResult(claim=wanted.claim, action="kept", volume=volume.name, mounted=True)
         # A PVC that is overwritten always has a PersistentVolume, so only `view` shows whether its data is lost.
@@ -87,7 +87,7 @@ class MountedClaims:
         copies = self.copies.over_present_data() if has_data or wanted.path else self.copies
         if self.plan_only:
             return (yield from work(copies.choose(volume), None))
-        token = self._name_stop(wanted.claim)
+        token = self._stop_token(wanted.claim)
         is_resumed = any(each["metadata"].get("labels", {}).get(_HELD_BY) == token for each in self.objects.workloads)
         if is_resumed and not wanted.path:
             self.stops[token] = True
@@ -100,14 +100,14 @@ class MountedClaims:
 
     def stop_workloads(self, claim: str) -> Work[None]:
         """Stop the workloads of a PVC that the caller restores, until `start_workloads`. Raises SlothError."""
-        token = self._name_stop(claim)
+        token = self._stop_token(claim)
         self.stops.setdefault(token, False)
         yield from self._mounter.stop_workloads(token, claim)
         self.stops[token] = True
 
     def start_workloads(self, results: Sequence[ClaimResult]) -> Work[None]:
         """Start the stopped workloads again, unless a failure may have left their PVCs partly restored. Raises SlothError."""
-        failed = {self._name_stop(result.claim) for result in results if result.error}
+        failed = {self._stop_token(result.claim) for result in results if result.error}
         for token, has_changed in self.stops.items():
             if has_changed and token in failed:
                 yield Say(text=_STILL_STOPPED, warning=True)
@@ -115,12 +115,12 @@ class MountedClaims:
             yield from self._mounter.close(token)
             yield from self._mounter.start_workloads(token)
 
-    def _fill(self, volume: Volume, choice: Choice, archive: DecryptedCopy | None) -> Work[ClaimResult]:
-        result = _describe(volume, "replaced", choice)
+    def _overwrite_volume(self, volume: Volume, choice: BackupChoice, archive: OpenedVolumeBackup | None) -> Work[ClaimResult]:
+        result = _build_result(volume, "replaced", choice)
         if archive is None:
             return result
         annotations = self.copies.annotate(choice, volume)
-        token = self._name_stop(volume.claim)
+        token = self._stop_token(volume.claim)
         had_changed = self.stops.setdefault(token, False)
         yield from self._mounter.stop_workloads(token, volume.claim)
         node, pod = yield from self._mounter.open(token, volume.claim, nodes=self.placement.list_fitting(volume.claim))
@@ -133,65 +133,71 @@ class MountedClaims:
                 self.stops[token] = had_changed
             if error.code == "node/disk-full":
                 # Only a restore of the same set of PVCs starts the stopped workloads again.
-                claims = " ".join(each for each in self.claims if self._name_stop(each) == token) if had_changed else volume.claim
+                claims = (
+                    " ".join(each for each in self.claims if self._stop_token(each) == token) if had_changed else volume.claim
+                )
                 error.hint = f"sloth volumes restore {claims} --backup {result.backup} --new-volume"
             raise
         yield from self._mounter.close(token)
-        if (yield self._order(f"finish {volume.title}", partial(_finish, volume, annotations))):
+        if (yield self._api_request(f"finish {volume.title}", partial(_annotate_and_restart, volume, annotations))):
             note = f"something else has started pods of {volume.title} during the restore, so they were restarted"
             result = replace(result, notes=(*result.notes, note))
         return replace(result, aside=PurePosixPath(aside).name)
 
-    def _restore_path(self, path: str, volume: Volume, choice: Choice, archive: DecryptedCopy | None) -> Work[ClaimResult]:
-        result = _describe(volume, "replaced", choice)
+    def _restore_path(
+        self, path: str, volume: Volume, choice: BackupChoice, archive: OpenedVolumeBackup | None
+    ) -> Work[ClaimResult]:
+        result = _build_result(volume, "replaced", choice)
         if archive is None:
             return result
-        token = f"path-{name_token([volume.claim])}"  # without the `restore-` prefix, the application's own pod may be used
+        token = f"path-{restore_token([volume.claim])}"  # without the `restore-` prefix, the application's own pod may be used
 
         def unpack() -> Work[str]:
             node, pod = yield from self._mounter.open(token, volume.claim)
             folder = yield from self._mounter.find_folder(volume.claim, node, pod, volume.name)
             return (yield from put_back(archive, replace(archive.copy, node=node, path=folder), inside=True, member=path))
 
-        aside = yield from self._close_after(token, unpack())
+        aside = yield from self._unmount_after(token, unpack())
         return replace(result, aside=PurePosixPath(aside).name)
 
     def _fill_new_volume(
-        self, wanted: Wanted, action: Action, choice: Choice, archive: DecryptedCopy | None
+        self, wanted: RestoreRequest, action: Action, choice: BackupChoice, archive: OpenedVolumeBackup | None
     ) -> Work[ClaimResult]:
         copy = choice.stored.copy
-        new: NewVolume = yield self._order(f"check PVC {wanted.claim}", partial(plan_new_volume, wanted, copy), changes=False)
+        new: NewVolume = yield self._api_request(
+            f"check PVC {wanted.claim}", partial(plan_new_volume, wanted, copy), changes=False
+        )
         volume = replace(stand_in_for(wanted.claim), name=new.filled)
         if archive is None:
-            return _describe(volume, action, choice, new.notes)
+            return _build_result(volume, action, choice, new.notes)
         if not new.filled:
-            token = name_token([new.scratch])
+            token = restore_token([new.scratch])
             try:
-                volume = yield from self._close_after(token, self._fill_scratch(token, wanted.claim, new, archive))
+                volume = yield from self._unmount_after(token, self._fill_scratch_volume(token, wanted.claim, new, archive))
             except SlothError:
                 command = f"sloth kube delete persistentvolumeclaim {new.scratch} --namespace {new.namespace}"
                 yield Say(text=f"the next try goes on with the PVC {new.scratch}; to give that up: {command}", warning=True)
                 raise
         work = partial(new.hand_over, volume.name, copy.file, self.copies.annotate(choice, volume))
-        yield self._order(f"give {volume.title} its new volume", work)
-        return _describe(volume, action, choice, new.notes)
+        yield self._api_request(f"give {volume.title} its new volume", work)
+        return _build_result(volume, action, choice, new.notes)
 
-    def _fill_scratch(self, token: str, claim: str, new: NewVolume, archive: DecryptedCopy) -> Work[Volume]:
+    def _fill_scratch_volume(self, token: str, claim: str, new: NewVolume, archive: OpenedVolumeBackup) -> Work[Volume]:
         """Provision the scratch PVC's volume where the real PVC's pods can run, and unpack the backup into the volume."""
-        yield self._order(f"request a volume for PVC {claim}", new.create_scratch)
+        yield self._api_request(f"request a volume for PVC {claim}", new.create_scratch_claim)
         node, pod = yield from self._mounter.open(
             token, f"{new.namespace}/{new.scratch}", nodes=self.placement.list_fitting(claim)
         )
-        item = yield self._order(f"read the new volume of PVC {claim}", new.read_volume, changes=False)
+        item = yield self._api_request(f"read the new volume of PVC {claim}", new.read_volume, changes=False)
         self.placement.other_volumes = {**self.placement.other_volumes, claim: item["spec"]}
         self.placement.homes.pop(claim, None)
-        volume = _read(item, claim)
+        volume = _read_bound_volume(item, claim)
         # The default storage class may provision plain directories on a node, whose path is already known.
         folder = volume.path or (yield from self._mounter.find_folder(claim, node, pod, volume.name))
         yield from put_back(archive, replace(archive.copy, claim=claim, node=node, path=folder), inside=True)
         return volume
 
-    def _close_after(self, token: str, work: Work[T]) -> Work[T]:
+    def _unmount_after(self, token: str, work: Work[T]) -> Work[T]:
         try:
             answer = yield from work
         except (SlothError, ManyErrors):
@@ -200,12 +206,12 @@ class MountedClaims:
         yield from self._mounter.close(token)
         return answer
 
-    def _name_stop(self, claim: str) -> str:
+    def _stop_token(self, claim: str) -> str:
         namespace = claim.partition("/")[0]
-        return name_token({each for each in self.claims if each.startswith(f"{namespace}/")})
+        return restore_token({each for each in self.claims if each.startswith(f"{namespace}/")})
 
-    def _order(self, title: str, work: Callable[..., Any], *, changes: bool = True) -> Order:
-        return api_order(title, None, self.cluster, work, changes=changes)
+    def _api_request(self, title: str, work: Callable[..., Any], *, changes: bool = True) -> PhaseRequest:
+        return build_api_request(title, None, self.cluster, work, changes=changes)
 
 
 def refuse_new_volume(claim: str) -> None:
@@ -214,17 +220,17 @@ def refuse_new_volume(claim: str) -> None:
     raise UsageError("usage/not-together", summary, hint=f"sloth volumes restore {claim} --dry-run")
 
 
-def _read(item: Object, claim: str) -> Volume:
-    volume = read_volume(item, disposable=True)
+def _read_bound_volume(item: Object, claim: str) -> Volume:
+    volume = parse_persistent_volume(item, disposable=True)
     assert volume  # noqa: S101  with `disposable`, there is always one
     return replace(volume, claim=claim, bound=True)
 
 
-def _describe(volume: Volume, action: Action, choice: Choice, notes: Sequence[str] = ()) -> ClaimResult:
+def _build_result(volume: Volume, action: Action, choice: BackupChoice, notes: Sequence[str] = ()) -> ClaimResult:
     return replace(choice.describe(volume.claim, action, volume, notes), mounted=True)
 
 
-def _finish(volume: Volume, annotations: dict[str, str], client: Client, _say: object) -> bool:
+def _annotate_and_restart(volume: Volume, annotations: dict[str, str], client: Client, _say: object) -> bool:
     """Record the backup in the volume's annotations, and restart any pods that started during the restore.
 
     Returns whether there were such pods.

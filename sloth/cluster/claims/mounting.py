@@ -9,22 +9,22 @@ from dataclasses import dataclass
 from shlex import join
 from typing import Any
 
-from sloth.backup.mounts import mount_program
-from sloth.backup.node_files import HOLD, hold_steps
-from sloth.backup.scripts import fill
+from sloth.backup.mounts import render_mount_script
+from sloth.backup.node_files import HOLD, workload_hold_steps
+from sloth.backup.scripts import render_template
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order
-from sloth.model.step import Do, once, run_step
-from sloth.phases.claim_pods import END_SECONDS
-from sloth.phases.server import FindServer, kubectl_of, server_of
+from sloth.model.phase import Each, PhaseRequest
+from sloth.model.step import Do, run_step, script_from_steps
+from sloth.phases.claim_pods import POD_TERMINATION_SECONDS
+from sloth.phases.server import FindServer, get_kubectl_command, require_working_server
 
 _MOUNT_SECONDS = 480  # as in mount_claim.sh
 _FAILED = "failed"
 
 
-def name_token(claims: Collection[str]) -> str:
+def restore_token(claims: Collection[str]) -> str:
     """Return the token that labels the stopped workloads and the helper pods of a restore of these PVCs.
 
     The token depends only on the PVC names, so repeating an interrupted command finds the same workloads and pods.
@@ -40,57 +40,57 @@ class Mounter:
     distribution: Distribution
     server: str = ""
 
-    def stop_workloads(self, token: str, claim: str) -> Generator[Order, Any, None]:
+    def stop_workloads(self, token: str, claim: str) -> Generator[PhaseRequest, Any, None]:
         """Scale the PVC's workloads to 0. Only `start_workloads` starts them again."""
-        hook = {"claims": [claim], "stop": True, "before": [], "after": [], "timeout": END_SECONDS}
+        hook = {"claims": [claim], "stop": True, "before": [], "after": [], "timeout": POD_TERMINATION_SECONDS}
         command = f"{join(['echo', json.dumps(hook)])} | sh {HOLD} stop {token}"
-        said = yield from self._try(f"stop the workloads of PVC {claim}", command)
+        said = yield from self._try_command(f"stop the workloads of PVC {claim}", command)
         if said[-1] == _FAILED:
             summary = f"the workloads of PVC {claim} cannot be stopped"
             reason = said[-2].partition("; ")[0]  # the rest is advice for backups
             raise KubernetesError("volumes/not-stopped", summary, detail=reason, hint="sloth explain volumes/not-stopped")
 
-    def start_workloads(self, token: str) -> Generator[Order, Any, None]:
+    def start_workloads(self, token: str) -> Generator[PhaseRequest, Any, None]:
         yield from self._run("start the workloads", f"sh {HOLD} start {token}")
 
     def open(
         self, token: str, claim: str, *, nodes: Sequence[str] = (), seconds: int = _MOUNT_SECONDS
-    ) -> Generator[Order, Any, tuple[str, str]]:
+    ) -> Generator[PhaseRequest, Any, tuple[str, str]]:
         """Mount the PVC in a pod, and return the pod's node and UID. If `nodes` is given, a new pod runs on one of them."""
         settings = ["env", f"MOUNT_NODES={' '.join(nodes)}", f"MOUNT_SECONDS={seconds}"]
-        said = yield from self._try(f"mount PVC {claim}", join([*settings, *self._call_mount("open", token, claim)]))
+        said = yield from self._try_command(f"mount PVC {claim}", join([*settings, *self._mount_command("open", token, claim)]))
         if said[-1] == _FAILED:
-            raise explain_no_mount(claim, said[-2])
+            raise mount_failure_error(claim, said[-2])
         node, pod = said[-1].split()
         if node not in {each.name for each in self.cluster.answering}:
-            raise explain_no_mount(claim, f"its pod is on {node}, which sloth cannot log in to")
+            raise mount_failure_error(claim, f"its pod is on {node}, which sloth cannot log in to")
         return node, pod
 
-    def find_folder(self, claim: str, node: str, pod: str, volume: str) -> Generator[Order, Any, str]:
+    def find_folder(self, claim: str, node: str, pod: str, volume: str) -> Generator[PhaseRequest, Any, str]:
         """Return the path on the node at which the volume is mounted for the given pod."""
-        command = join(["sh", "-c", fill("find_mount.sh"), "find-mount", pod, volume])
-        said = yield from self._try(f"find the mount of PVC {claim}", command, node)
+        command = join(["sh", "-c", render_template("find_mount.sh"), "find-mount", pod, volume])
+        said = yield from self._try_command(f"find the mount of PVC {claim}", command, node)
         if said[-1] == _FAILED:
-            raise explain_no_mount(claim, said[-2])
+            raise mount_failure_error(claim, said[-2])
         return said[-1]
 
-    def close(self, token: str) -> Generator[Order, Any, None]:
+    def close(self, token: str) -> Generator[PhaseRequest, Any, None]:
         """Delete the helper pods that were created to mount PVCs for this token."""
-        yield from self._run("unmount PVCs", join(self._call_mount("close", token)))
+        yield from self._run("unmount PVCs", join(self._mount_command("close", token)))
 
-    def _call_mount(self, *words: str) -> list[str]:
-        return ["sh", "-c", mount_program(kubectl_of(self.distribution)), "mount", *words]
+    def _mount_command(self, *words: str) -> list[str]:
+        return ["sh", "-c", render_mount_script(get_kubectl_command(self.distribution)), "mount", *words]
 
-    def _try(self, title: str, command: str, node: str = "") -> Generator[Order, Any, list[str]]:
+    def _try_command(self, title: str, command: str, node: str = "") -> Generator[PhaseRequest, Any, list[str]]:
         """Run a command that may fail, and return its output lines. A failure ends them with its reason and `_FAILED`."""
         said = yield from self._run(title, f"{command} 2>&1 || echo {_FAILED}", node)
         return ["", *said.splitlines()]
 
-    def _run(self, title: str, command: str, node: str = "") -> Generator[Order, Any, str]:
+    def _run(self, title: str, command: str, node: str = "") -> Generator[PhaseRequest, Any, str]:
         if not self.server:
-            server = server_of((yield from FindServer(self.distribution).run(self.cluster)))
-            steps = hold_steps(server, kubectl_of(self.distribution))
-            yield Each(title="prepare to mount PVCs", scripts={server.name: once(steps)})
+            server = require_working_server((yield from FindServer(self.distribution).run(self.cluster)))
+            steps = workload_hold_steps(server, get_kubectl_command(self.distribution))
+            yield Each(title="prepare to mount PVCs", scripts={server.name: script_from_steps(steps)})
             self.server = server.name
         node = node or self.server
         step = Do(title=title, run=command, timeout=2 * _MOUNT_SECONDS)
@@ -98,6 +98,6 @@ class Mounter:
         return str(answers[node].out)
 
 
-def explain_no_mount(claim: str, reason: str) -> KubernetesError:
+def mount_failure_error(claim: str, reason: str) -> KubernetesError:
     summary = f"PVC {claim} cannot be mounted"
     return KubernetesError("volumes/not-mounted", summary, detail=reason, hint="sloth explain volumes/not-mounted")

@@ -14,21 +14,21 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from sloth.backup.volumes import ask_for_size
+from sloth.backup.volumes import measure_size_step
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Api, Each, Order, PhaseRun
+from sloth.model.phase import Api, Each, PhaseRequest, PhaseRun
 from sloth.model.step import run_step
-from sloth.model.volume import CONTINUES, FILLED_FROM, PROVISIONED_BY, relocate, unbind
+from sloth.model.volume import CONTINUES, FILLED_FROM, PROVISIONED_BY, build_relocated_volume, build_unbound_claim
 from sloth.phases.claims.marks import mark_folder
-from sloth.phases.server import api_servers
+from sloth.phases.server import list_api_servers
 
 Object = Mapping[str, Any]
 _LABEL = r"[a-z0-9](?:[-a-z0-9]*[a-z0-9])?"
 _CLAIM = re.compile(rf"{_LABEL}/(?=.{{1,253}}$){_LABEL}(?:\.{_LABEL})*")
 _PROVISIONER = "sloth.dev/volumes"  # makes backups and `--keep-volumes` include the volume
-INHERITED = ("accessModes", "resources", "storageClassName")
+INHERITED_SPEC_FIELDS = ("accessModes", "resources", "storageClassName")
 
 
 def require_claim_name(claim: str) -> None:
@@ -56,7 +56,7 @@ def refuse_taken_name(claim: str) -> None:
     raise UsageError("volumes/claim-name", summary, detail="choose another name", hint="sloth volumes list")
 
 
-def name_volume(claim: str, source: str) -> str:
+def derive_volume_name(claim: str, source: str) -> str:
     """Derive a stable PersistentVolume name from the PVC's name and the source of its data."""
     return f"pvc-{uuid.uuid5(uuid.NAMESPACE_URL, f'{claim} {source}')}"
 
@@ -74,29 +74,29 @@ class CreateClaim:
     manifest: Object | None = None  # the PVC's manifest from a backup
     former_volume: Object | None = None  # the PersistentVolume from a backup, whose provisioner and reclaim policy are copied
     takes_unbound: bool = False  # whether an existing PVC with this name is used if it has no volume yet
-    fill: Callable[[], Generator[Order, Any, object]] | None = None
+    fill: Callable[[], Generator[PhaseRequest, Any, object]] | None = None
     title: str = "Create the PVC"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Create the PersistentVolume and the PVC. Raises SlothError."""
-        servers = api_servers(cluster)
+        servers = list_api_servers(cluster)
         order = partial(Api, node=servers[0].name, servers=servers)
-        yield order(title=f"check PVC {self.claim}", work=self._check, changes=False)
+        yield order(title=f"check PVC {self.claim}", work=self._check_can_create, changes=False)
         if self.fill:
             yield from self.fill()
-        sizes = yield Each(title=f"measure {self.path}", scripts={self.node: run_step(ask_for_size(self.path))})
+        sizes = yield Each(title=f"measure {self.path}", scripts={self.node: run_step(measure_size_step(self.path))})
         gibibytes = max(1, math.ceil(int(sizes[self.node].out or 0) / 2**20))
         yield from mark_folder(self.node, self.path, self.claim)
-        yield order(title=f"create PVC {self.claim}", work=partial(self._create, gibibytes))
+        yield order(title=f"create PVC {self.claim}", work=partial(self._create_volume_and_claim, gibibytes))
         return cluster
 
-    def _check(self, client: Client, _say: object) -> None:
-        if self._find_unbound(client):
+    def _check_can_create(self, client: Client, _say: object) -> None:
+        if self._find_unbound_claim(client):
             return
         require_namespace(client, self.claim, is_lost=self.takes_unbound)
         client.create(self._build_claim(client, 1), dry_run=True)  # detects problems such as an exhausted quota
 
-    def _find_unbound(self, client: Client) -> Object | None:
+    def _find_unbound_claim(self, client: Client) -> Object | None:
         """Return the PVC if it exists and waits for this volume. Raises UsageError if the name is taken."""
         claim = find_claim(client, self.claim)
         if claim is None:
@@ -106,8 +106,8 @@ class CreateClaim:
             refuse_taken_name(self.claim)
         return claim
 
-    def _create(self, gibibytes: int, client: Client, _say: object) -> bool:
-        existing = self._find_unbound(client)
+    def _create_volume_and_claim(self, gibibytes: int, client: Client, _say: object) -> bool:
+        existing = self._find_unbound_claim(client)
         claim = existing or self._build_claim(client, gibibytes)
         if client.look_up([(client.resource("persistentvolumes"), "", self.volume)])[0]:
             # The existing volume may still be reserved for a deleted PVC with the same name.
@@ -136,30 +136,30 @@ class CreateClaim:
             "storageClassName": "",
         }
         if self.manifest:
-            former = unbind(self.manifest)
+            former = build_unbound_claim(self.manifest)
             meta |= {key: value for key, value in former["metadata"].items() if key in ("labels", "annotations")}
             spec |= former["spec"]
         elif self.like and (old := find_claim(client, self.like)):
-            spec |= {key: value for key, value in old["spec"].items() if key in INHERITED}
+            spec |= {key: value for key, value in old["spec"].items() if key in INHERITED_SPEC_FIELDS}
         spec["volumeName"] = self.volume
         return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": meta, "spec": spec}
 
     def _build_volume(self, claim: Object) -> dict[str, Any]:
         blank = {"metadata": {}, "spec": {"persistentVolumeReclaimPolicy": "Retain"}}
-        volume = relocate(self.former_volume or blank, self.node, self.path)
+        volume = build_relocated_volume(self.former_volume or blank, self.node, self.path)
         notes = {PROVISIONED_BY: _PROVISIONER, **volume["metadata"].get("annotations", {}), FILLED_FROM: self.source}
         notes[CONTINUES] = self.source
         volume["metadata"] |= {"name": self.volume, "annotations": notes}
         volume["spec"] |= {
             "accessModes": claim["spec"]["accessModes"],
             "capacity": {"storage": claim["spec"]["resources"]["requests"]["storage"]},
-            "storageClassName": read_class(claim) or "",
+            "storageClassName": read_storage_class(claim) or "",
             "claimRef": {key: value for key, value in claim["metadata"].items() if key in ("namespace", "name", "uid")},
         }
         return volume
 
 
-def read_class(claim: Object) -> str | None:
+def read_storage_class(claim: Object) -> str | None:
     """Return a PVC's storage class. As in Kubernetes, the deprecated beta annotation overrides `storageClassName`."""
     notes = claim["metadata"].get("annotations") or {}
     found: str | None = notes.get("volume.beta.kubernetes.io/storage-class", claim["spec"].get("storageClassName"))

@@ -12,17 +12,23 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.backup.coverage import SCRATCH
-from sloth.cluster.claims.mounting import name_token
-from sloth.cluster.claims.new_claim import INHERITED, find_claim, read_class, refuse_taken_name, require_namespace
-from sloth.cluster.claims.request import Object, Wanted
+from sloth.cluster.claims.mounting import restore_token
+from sloth.cluster.claims.new_claim import (
+    INHERITED_SPEC_FIELDS,
+    find_claim,
+    read_storage_class,
+    refuse_taken_name,
+    require_namespace,
+)
+from sloth.cluster.claims.request import Object, RestoreRequest
 from sloth.errors import KubernetesError
 from sloth.kube import Client
-from sloth.model.volume import Volume, VolumeCopy, unbind
-from sloth.phases.claim_pods import delete_claim, ignoring, refuse_unmanaged
+from sloth.model.volume import Volume, VolumeCopy, build_unbound_claim
+from sloth.phases.claim_pods import delete_claim, ignore_api_statuses, refuse_unmanaged_pods
 
 _HANDOVER = "sloth.dev/handover"  # annotates a filled volume until it is bound, so that an interrupted run can resume
 _DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class"
-_ROOM = 2.5  # volume size as a multiple of the data size, because a later restore unpacks next to the existing data
+_SIZE_FACTOR = 2.5  # volume size as a multiple of the data size, because a later restore unpacks next to the existing data
 
 
 @dataclass(frozen=True)
@@ -38,7 +44,7 @@ class NewVolume:
     def namespace(self) -> str:
         return str(self.claim["metadata"]["namespace"])
 
-    def create_scratch(self, client: Client, _say: object = None) -> bool:
+    def create_scratch_claim(self, client: Client, _say: object = None) -> bool:
         meta = {"namespace": self.namespace, "name": self.scratch, "labels": {SCRATCH: "true"}}
         if find_claim(client, f"{self.namespace}/{self.scratch}"):
             return False
@@ -66,10 +72,10 @@ class NewVolume:
             delete_claim(client, _as_volume(scratch), scratch["metadata"])
         if present and present["spec"].get("volumeName", volume) != volume:
             former = _as_volume(present)
-            with ignoring(404):
+            with ignore_api_statuses(404):
                 client.patch("persistentvolumes", former.name, {"spec": {"persistentVolumeReclaimPolicy": "Retain"}})
             delete_claim(client, former, present["metadata"])
-        with ignoring(409):
+        with ignore_api_statuses(409):
             client.create({**self.claim, "spec": {**self.claim["spec"], "volumeName": volume}})
         # The API server rejects this patch if the PVC was bound to another volume in the meantime.
         client.patch("persistentvolumeclaims", name, {"spec": {"volumeName": volume}}, self.namespace)
@@ -77,9 +83,9 @@ class NewVolume:
         return True
 
 
-def plan_new_volume(wanted: Wanted, copy: VolumeCopy, client: Client, _say: object = None) -> NewVolume:
+def plan_new_volume(wanted: RestoreRequest, copy: VolumeCopy, client: Client, _say: object = None) -> NewVolume:
     """Build the PVC's manifest, and check that a storage class can provision its volume. Changes nothing. Raises SlothError."""
-    begun = _find_handover(client, wanted.claim, copy.file)
+    begun = _find_unfinished_handover(client, wanted.claim, copy.file)
     if begun:
         return begun
     present = find_claim(client, wanted.claim)
@@ -87,21 +93,21 @@ def plan_new_volume(wanted: Wanted, copy: VolumeCopy, client: Client, _say: obje
         refuse_taken_name(wanted.claim)
     if not wanted.manifest:  # a namespace restore makes its plan before it creates the namespace
         require_namespace(client, wanted.claim, is_lost=not wanted.source)
-    claim, notes = _describe_claim(client, wanted, copy, present)
+    claim, notes = _build_claim_manifest(client, wanted, copy, present)
     claim["spec"].pop("selector", None)  # provisioners do not create volumes for PVCs with a selector
-    storage_class = _choose_class(client, wanted.claim, read_class(claim))
+    storage_class = _choose_storage_class(client, wanted.claim, read_storage_class(claim))
     claim["spec"]["storageClassName"] = storage_class
     size = claim["spec"]["resources"]["requests"]["storage"]
     notes.insert(0, f"PVC {wanted.claim} gets a new volume of {size}, of the class {storage_class}")
     if present and present["spec"].get("volumeName"):
         former = _as_volume(present)
-        refuse_unmanaged(client, former)
+        refuse_unmanaged_pods(client, former)
         notes.append(f"the PVC and its pods are created again; its former volume {former.name} stays, with the policy Retain")
-    token = name_token([wanted.claim, storage_class, size, present["metadata"]["uid"] if present else ""])
+    token = restore_token([wanted.claim, storage_class, size, present["metadata"]["uid"] if present else ""])
     return NewVolume(claim, f"sloth-{token}", tuple(notes))
 
 
-def _find_handover(client: Client, claim: str, file: str) -> NewVolume | None:
+def _find_unfinished_handover(client: Client, claim: str, file: str) -> NewVolume | None:
     for item in client.each("persistentvolumes"):
         note = json.loads(item["metadata"].get("annotations", {}).get(_HANDOVER, "{}"))
         is_waiting = note.get("file") == file and not item["spec"].get("claimRef", {}).get("uid")
@@ -111,23 +117,29 @@ def _find_handover(client: Client, claim: str, file: str) -> NewVolume | None:
     return None
 
 
-def _describe_claim(client: Client, wanted: Wanted, copy: VolumeCopy, present: Object | None) -> tuple[dict[str, Any], list[str]]:
+def _build_claim_manifest(
+    client: Client, wanted: RestoreRequest, copy: VolumeCopy, present: Object | None
+) -> tuple[dict[str, Any], list[str]]:
     """Return the manifest of the PVC to create, and a note for the user if its class and size had to be guessed."""
     known = present or wanted.manifest
     if known:
-        return unbind(known), []
+        return build_unbound_claim(known), []
     namespace, _, name = wanted.claim.partition("/")
     meta = {"namespace": namespace, "name": name}
     source = find_claim(client, copy.claim)
     if source:
-        return unbind({"metadata": meta, "spec": {key: value for key, value in source["spec"].items() if key in INHERITED}}), []
-    gibibytes = max(1, math.ceil(_ROOM * max(max(part.unpacked, part.size) for part in copy.parts) / 2**30))
+        return build_unbound_claim(
+            {"metadata": meta, "spec": {key: value for key, value in source["spec"].items() if key in INHERITED_SPEC_FIELDS}}
+        ), []
+    gibibytes = max(1, math.ceil(_SIZE_FACTOR * max(max(part.unpacked, part.size) for part in copy.parts) / 2**30))
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": f"{gibibytes}Gi"}}}
     command = f"sloth backup restore --namespace {copy.claim.partition('/')[0]}"
-    return unbind({"metadata": meta, "spec": spec}), [f"a volume backup records no class or size; `{command}` restores those too"]
+    return build_unbound_claim({"metadata": meta, "spec": spec}), [
+        f"a volume backup records no class or size; `{command}` restores those too"
+    ]
 
 
-def _choose_class(client: Client, claim: str, name: str | None) -> str:
+def _choose_storage_class(client: Client, claim: str, name: str | None) -> str:
     """Return the named storage class, or the default class if `name` is None.
 
     Raises KubernetesError if the class does not exist or has no provisioner.

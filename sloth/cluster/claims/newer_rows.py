@@ -6,13 +6,13 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.backup.wal.moment import write_moment
+from sloth.backup.wal.moment import format_recovery_target
 from sloth.cluster.claims.copies import Copies
 from sloth.cluster.claims.request import ClaimResult
 from sloth.model.words import format_age
 
 
-def describe_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> dict[str, list[str]]:
+def describe_newer_databases(results: Sequence[ClaimResult], copies: Copies) -> dict[str, list[str]]:
     """Map each restored PVC that holds files to a warning for each database in its namespace that has newer data."""
     restored = {result.claim: result for result in results if result.is_restored}
     manifests = [copies.find_manifest(backup) for backup in sorted({result.backup for result in restored.values()})]
@@ -27,12 +27,12 @@ def describe_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> dict[
             matching = max(files.taken, base.log_since)
             if claim.partition("/")[0] == files.claim.partition("/")[0] and rows > matching:
                 gap = f"the rows of {claim} are {format_age(rows - files.taken)} newer than the files of {files.claim}"
-                command = f"sloth volumes restore {claim} --at {write_moment(matching)}"
+                command = f"sloth volumes restore {claim} --at {format_recovery_target(matching)}"
                 notes.setdefault(files.claim, []).append(f"{gap}; to take the database back to the files: {command}")
     return notes
 
 
-def with_newer_rows(results: Sequence[ClaimResult], copies: Copies) -> list[ClaimResult]:
+def with_newer_database_warnings(results: Sequence[ClaimResult], copies: Copies) -> list[ClaimResult]:
     """Add a warning to the notes of each restored PVC whose namespace has a database with newer data."""
-    notes = describe_newer_rows(results, copies)
+    notes = describe_newer_databases(results, copies)
     return [replace(result, notes=(*result.notes, *notes.get(result.claim, ()))) for result in results]

@@ -10,7 +10,7 @@ from typing import Any, Literal
 from sloth.backup.wal.rewinds import Rewind
 from sloth.errors import SlothError
 from sloth.model.volume import Volume
-from sloth.model.words import format_age, format_moment, format_size
+from sloth.model.words import format_age, format_size, format_timestamp
 
 Object = Mapping[str, Any]
 # What a restore did with a PVC. `created`: the PVC had no volume. `moved`: the PVC's node is gone, or the PVC got a new volume.
@@ -19,7 +19,7 @@ Action = Literal["created", "moved", "filled", "replaced", "kept", "failed"]
 
 
 @dataclass(frozen=True)
-class Wanted:
+class RestoreRequest:
     """A request to restore the data of one PVC from a backup, with the options for that restore."""
 
     claim: str  # `namespace/name`, or the name of a volume without a claim
@@ -84,7 +84,7 @@ class ClaimResult:
         if self.action == "kept":
             return f"{title} keeps its data"
         where = f" on {self.node}" if self.node else ""
-        when = format_moment(self.taken)
+        when = format_timestamp(self.taken)
         return f"{title}{where}: data of {when} ({format_age(self.age)} old, {format_size(self.size)}), from {self.backup}"
 
     def as_dict(self) -> dict[str, Any]:

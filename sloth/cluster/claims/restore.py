@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from sloth.cluster.claims.copies import Copies
-from sloth.cluster.claims.newer_rows import with_newer_rows
+from sloth.cluster.claims.newer_rows import with_newer_database_warnings
 from sloth.cluster.claims.phase import RestoreClaims
-from sloth.cluster.claims.request import ClaimResult, Object, Wanted
+from sloth.cluster.claims.request import ClaimResult, Object, RestoreRequest
 from sloth.phases.looks import connect_phases
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 def restore_claims(
     context: RunContext,
     copies: Copies,
-    wanted: Sequence[Wanted],
+    wanted: Sequence[RestoreRequest],
     *,
     workloads: Sequence[Object] = (),
     plan_only: bool = False,
@@ -39,4 +39,4 @@ def restore_claims(
     phase = RestoreClaims(context, copies, wanted, workloads=workloads, plan_only=plan_only, any_node=any_node)
     context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
     is_partial = any(each.path or each.source for each in wanted)  # the application's files are not rolled back as a whole
-    return phase.results if is_partial else with_newer_rows(phase.results, copies)
+    return phase.results if is_partial else with_newer_database_warnings(phase.results, copies)

@@ -14,18 +14,18 @@ from typing import Protocol, runtime_checkable
 from sloth.cluster.refresh.questions import Answer, AskNodes, Peer, read_peers, read_secret_keys
 from sloth.contracts.lifecycle import KeepsSecretKeys
 from sloth.errors import raise_all
-from sloth.health.nodes import readiness
-from sloth.health.view import SILENT_CODE, View
+from sloth.health.nodes import read_readiness
+from sloth.health.view import UNREACHABLE_CODE, View
 from sloth.mesh.layout import layout_of
 from sloth.model import encryption, versions
 from sloth.model.cluster import Cluster
-from sloth.model.missed import is_shut_out
+from sloth.model.missed import is_excluded_from_mesh
 from sloth.model.node import Lease, Machine
 from sloth.model.plan import MachineRequest
 from sloth.model.step import Script
-from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.phases.health_probe import HealthProbe, build_health_view
 from sloth.phases.looks import connect_phases
-from sloth.phases.survey import providers
+from sloth.phases.survey import list_provider_names
 from sloth.phases.unknown_keys import find_unknown_keys
 from sloth.runtime.context import RunContext
 
@@ -56,27 +56,27 @@ class Comparison:
     secret_keys: encryption.Encryption | None  # set if the API servers have keys that the state lacks
 
     @property
-    def is_control_plane_silent(self) -> bool:
+    def is_control_plane_unreachable(self) -> bool:
         """Return whether the control plane has machines but none of them responds."""
         servers = [lease.name for lease in self.view.servers if lease.name in self.machines]
         return bool(servers) and not any(map(self.view.answered, servers))
 
-    def list_unaccepted(self) -> dict[str, str]:
+    def find_unknown_machines(self) -> dict[str, str]:
         """Find the possibly healthy nodes that run on machines unknown to the state, and map each node to the evidence."""
-        ready = readiness(self.view)
+        ready = read_readiness(self.view)
         found = {}
         for name in dict.fromkeys([*self.view.names, *self.peers]):
-            if reason := self._find_reason(name, ready):
+            if reason := self._explain_unknown_machine(name, ready):
                 found[name] = reason
         return found
 
-    def _find_reason(self, name: str, ready: Mapping[str, str]) -> str:
+    def _explain_unknown_machine(self, name: str, ready: Mapping[str, str]) -> str:
         exists = self.has_created_machine(name) or ready.get(name) == "Ready"
         if name not in self.view.names:
             return "it is in the mesh, but not in the state" if exists else ""
         if self.view.answered(name):
             return ""
-        if self.view.fact(name).get(SILENT_CODE) == "connect/host-key-mismatch":
+        if self.view.fact(name).get(UNREACHABLE_CODE) == "connect/host-key-mismatch":
             return "its host key is not the known one"
         if name in self.machines and name not in self.view.running and name not in self.view.stopped:
             return "its server is not the recorded one"
@@ -89,19 +89,19 @@ class Comparison:
         """Return whether a provider lists a machine for the node. Existing hosts do not count, as their list repeats the spec."""
         return any(not machine.existing for machine in self.machines.get(name, ()))
 
-    def list_removed(self) -> list[str]:
+    def list_removed_nodes(self) -> list[str]:
         """List the nodes in the state that no longer exist in Kubernetes, in the mesh or at a provider."""
         record = self.cluster.record
-        in_kubernetes = readiness(self.view)
+        in_kubernetes = read_readiness(self.view)
         if not in_kubernetes or not self.witnesses or self.cluster.spec.mesh.kind == "tailscale":
             return []
         present = {*in_kubernetes, *self.peers, *self.witnesses}
         absent = [name for name in self.view.names if name not in present and not self.has_created_machine(name)]
         # Skip the removals that were started from this state, because `up` will finish them.
-        settled = [name for name in absent if not record.node(name).leaving and not is_shut_out(record, name)]
+        settled = [name for name in absent if not record.node(name).leaving and not is_excluded_from_mesh(record, name)]
         return [name for name in settled if record.node(name).joined]
 
-    def list_moved(self) -> list[Lease]:
+    def list_readdressed_leases(self) -> list[Lease]:
         """Return the current address allocations of the nodes that received new addresses when they were replaced."""
         moved = []
         for lease in self.view.leases:
@@ -110,9 +110,9 @@ class Comparison:
                 moved.append(replace(lease, mesh_address=peer.mesh_address, pod_cidr=peer.pod_cidr))
         return moved
 
-    def list_unrecorded(self) -> list[str]:
+    def list_unrecorded_nodes(self) -> list[str]:
         """List the nodes that exist in Kubernetes but not in the state, including nodes that are not in the mesh."""
-        return sorted(readiness(self.view).keys() - set(self.view.names))
+        return sorted(read_readiness(self.view).keys() - set(self.view.names))
 
     def find_missed_upgrade(self) -> tuple[str, str] | None:
         """Detect an upgrade that the state has missed, and return the oldest and newest versions that the nodes run.
@@ -124,19 +124,21 @@ class Comparison:
         witnessed = self._list_versions(self.witnesses)
         if not known or not witnessed:
             return None
-        if versions.parse(witnessed[-1]) > versions.parse(known[-1]):
+        if versions.parse_version(witnessed[-1]) > versions.parse_version(known[-1]):
             oldest = self._list_versions(self.view.names)[0]
-            return max(oldest, known[0], key=versions.parse), witnessed[-1]
+            return max(oldest, known[0], key=versions.parse_version), witnessed[-1]
         # A witness can lag behind if it was unreachable when an earlier refresh recorded the upgrade.
-        is_one_behind = versions.parse(witnessed[0]) < versions.parse(known[0]) and witnessed[-1] == known[-1]
+        is_one_behind = versions.parse_version(witnessed[0]) < versions.parse_version(known[0]) and witnessed[-1] == known[-1]
         return (witnessed[0], known[-1]) if is_one_behind else None
 
-    def list_silent_members(self) -> list[Lease]:
+    def list_unreachable_members(self) -> list[Lease]:
         """List the joined nodes that have a machine but are unreachable, so that their version cannot be verified."""
         record = self.cluster.record
         members = [name for name, node in record.nodes.items() if node.joined and not node.leaving]
         unreachable = [name for name in members if name in self.machines and not self.view.answered(name)]
-        return [lease for lease in self.view.leases if lease.name in unreachable and not is_shut_out(record, lease.name)]
+        return [
+            lease for lease in self.view.leases if lease.name in unreachable and not is_excluded_from_mesh(record, lease.name)
+        ]
 
     def _list_versions(self, names: Iterable[str]) -> list[str]:
         # kubeadm upgrades a node's API server before its kubelet.
@@ -144,8 +146,8 @@ class Comparison:
 
     def describe_gaps(self, *, ignored: Collection[str] = ()) -> list[str]:
         """List what `up` would disconnect or revert if it used this state. `ignored` lists nodes that the user has given up."""
-        lines = [f"{name}: {reason}" for name, reason in self.list_unaccepted().items() if name not in ignored]
-        lines += [f"{lease.name}: its mesh address is now {lease.mesh_address}" for lease in self.list_moved()]
+        lines = [f"{name}: {reason}" for name, reason in self.find_unknown_machines().items() if name not in ignored]
+        lines += [f"{lease.name}: its mesh address is now {lease.mesh_address}" for lease in self.list_readdressed_leases()]
         if self.secret_keys:
             lines.append("Secrets are encrypted with a newer key")
         if upgrade := self.find_missed_upgrade():
@@ -158,11 +160,11 @@ def _sort_versions(texts: Iterable[str]) -> list[str]:
     parsed = {}
     for text in texts:
         with suppress(ValueError):  # an unreachable node or a corrupt binary reports no version
-            parsed[versions.parse(text)] = text
+            parsed[versions.parse_version(text)] = text
     return [parsed[numbers] for numbers in sorted(parsed)]
 
 
-def compare_record(context: RunContext) -> Comparison:
+def compare_state_with_cluster(context: RunContext) -> Comparison:
     """Inspect the running cluster, so that the caller can find out whether the saved state is outdated.
 
     The result contains the nodes' health, the mesh peers that the control plane knows, the machines at the providers, and any
@@ -175,12 +177,12 @@ def compare_record(context: RunContext) -> Comparison:
     witnesses = [node.name for node in cluster.control_plane if cluster.fact(node.name).get("kube.state") == "joined"]
     peers: dict[str, Peer | None] = {}
     if cluster.spec.mesh.kind != "tailscale":
-        for answer in ask_witnesses(context, cluster, witnesses, lambda: read_peers(layout_of(cluster.record))):
+        for answer in run_on_witnesses(context, cluster, witnesses, lambda: read_peers(layout_of(cluster.record))):
             for name, peer in answer.items():
                 peers[name] = peer if peers.get(name, peer) == peer else None
     return Comparison(
         cluster=cluster,
-        view=view_of(cluster, distribution, 0.0),
+        view=build_health_view(cluster, distribution, 0.0),
         witnesses=witnesses,
         peers=peers,
         machines=_list_machines(context, cluster),
@@ -188,7 +190,7 @@ def compare_record(context: RunContext) -> Comparison:
     )
 
 
-def ask_witnesses(
+def run_on_witnesses(
     context: RunContext, cluster: Cluster, names: Sequence[str], make_script: Callable[[], Script[Answer]]
 ) -> list[Answer]:
     """Run a script on each witness (a known control-plane node) and return the results. Raises SlothError if any fails."""
@@ -204,7 +206,7 @@ def ask_witnesses(
 def _list_machines(context: RunContext, cluster: Cluster) -> dict[str, list[Machine]]:
     own: dict[str, list[Machine]] = {}
     unproven: dict[str, list[Machine]] = {}
-    for machines in map(context.machines, providers(cluster)):
+    for machines in map(context.machines, list_provider_names(cluster)):
         own |= {machine.name: [machine] for machine in machines.survey()}
         for machine in machines.list_unproven() if isinstance(machines, Adopts) else ():
             unproven.setdefault(machine.name, []).append(machine)
@@ -221,13 +223,13 @@ def _find_newer_secret_keys(context: RunContext, cluster: Cluster, witnesses: Se
         return None
     unknown = find_unknown_keys(cluster)
     encrypting = [name for name in witnesses if name in unknown or cluster.fact(name).get("kube.encryption")]
-    found = ask_witnesses(context, cluster, encrypting, lambda: read_secret_keys(distribution))
+    found = run_on_witnesses(context, cluster, encrypting, lambda: read_secret_keys(distribution))
     recorded = encryption.parse(cluster.record.encryption) or encryption.Encryption()
     newest = max(found, key=lambda each: (each.serial, len(each.keys)), default=recorded)
     if newest.serial <= recorded.serial:
         merged = recorded
         for server in found:
-            merged = encryption.with_keys_of(server, merged)
+            merged = encryption.merge_server_keys(server, merged)
         return merged if unknown and merged.keys != recorded.keys else None
     name = f"key{newest.serial}"
     is_finished = newest.providers == (name, encryption.IDENTITY)

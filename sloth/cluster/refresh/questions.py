@@ -18,7 +18,7 @@ from sloth.model.facts import Facts
 from sloth.model.node import Login, Node
 from sloth.model.phase import Each, PhaseRun, UseLogins
 from sloth.model.step import Ask, Script, run_step, run_steps
-from sloth.phases.inspect import parse, question
+from sloth.phases.inspect import build_inspection_script, parse_inspection_facts
 
 Answer = TypeVar("Answer")
 
@@ -89,7 +89,7 @@ def read_identity(node: Node, cluster: Cluster, distribution: Distribution) -> S
     keys, facts = yield from run_steps(
         [
             Ask(title="read the host keys", run=f"cat {files}", check=False),
-            Ask(title="inspect the node", run=question(node, cluster, distribution.probe())),
+            Ask(title="inspect the node", run=build_inspection_script(node, cluster, distribution.probe())),
         ]
     )
-    return tuple(_HOST_KEY.findall(keys.out)), parse(facts, 0.0)
+    return tuple(_HOST_KEY.findall(keys.out)), parse_inspection_facts(facts, 0.0)

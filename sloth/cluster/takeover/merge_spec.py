@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
-from sloth.backup.record import installed_schedule
+from sloth.backup.record import get_installed_schedule
 from sloth.config.edit_values import edit_values
-from sloth.config.load import Loaded, from_document, load
+from sloth.config.load import Loaded, load, load_recorded_spec
 from sloth.errors import ManyErrors, SlothError
 from sloth.files.yaml_text import yaml_text
 from sloth.model.record import Record
@@ -25,15 +25,15 @@ def merge_spec(imported: Document, edited: Loaded, record: Record, *, keeps_loca
     """
     if edited.omits_version:  # an omitted version comes from the state, so it is not an edit
         edited = edited.with_version(imported["spec"]["kubernetes"]["version"])
-    merged = _merge(imported, edited.raw, from_document(record.document).raw)
+    merged = _merge_three_way(imported, edited.raw, load_recorded_spec(record.document).raw)
     spec = dict(merged["spec"])
-    spec["pools"] = [_pass_on_hosts(pool, imported, edited.raw) if pool.get("hosts") else pool for pool in spec["pools"]]
+    spec["pools"] = [_carry_over_host_edits(pool, imported, edited.raw) if pool.get("hosts") else pool for pool in spec["pools"]]
     # `backup create` and `backup schedule` read the spec file without saving it in the state.
     backup = dict(spec.get("backup", {}))
     if keeps_location or not backup.get("to"):
         backup = {key: value for key, value in backup.items() if key not in _LOCATION}
         backup |= {key: value for key, value in edited.raw["spec"].get("backup", {}).items() if key in _LOCATION}
-    if (schedule := installed_schedule(record)[0]) and backup.get("to") and not backup.get("schedule"):
+    if (schedule := get_installed_schedule(record)[0]) and backup.get("to") and not backup.get("schedule"):
         backup["schedule"] = schedule
     return {**merged, "spec": {**spec, "backup": backup}}
 
@@ -45,7 +45,7 @@ def render_spec(document: Document, texts: Mapping[str, bytes]) -> dict[str, byt
     the changed values are edited, which preserves comments and formatting. Otherwise, the whole document is written to the main
     file, and the overlays are emptied.
     """
-    wanted = from_document(document)
+    wanted = load_recorded_spec(document)
     with suppress(SlothError, ManyErrors):
         loaded = load(list(texts), texts=texts, kept=wanted)
         edit = edit_values(loaded, dict(_list_changes(loaded.raw["spec"], wanted.raw["spec"], ())), texts)
@@ -56,7 +56,7 @@ def render_spec(document: Document, texts: Mapping[str, bytes]) -> dict[str, byt
     return {first: yaml_text(dict(document)).encode(), **dict.fromkeys(overlays, emptied)}
 
 
-def _pass_on_hosts(pool: Document, imported: Document, edited: Document) -> Document:
+def _carry_over_host_edits(pool: Document, imported: Document, edited: Document) -> Document:
     """Carry the user's edits of a host's address, port or host key over to the host that replaced it in the pool.
 
     Edited hosts that have left since the export are paired, in order, with the hosts that have joined since.
@@ -73,14 +73,14 @@ def _find_hosts(document: Document, pool: str) -> dict[str, Document]:
     return {host["name"]: host for each in document["spec"]["pools"] if each["name"] == pool for host in each.get("hosts", ())}
 
 
-def _merge(base: Any, ours: Any, theirs: Any) -> Any:
+def _merge_three_way(base: Any, ours: Any, theirs: Any) -> Any:
     """Perform a three-way merge. The user's value wins a conflict, but a host or pool that has left is never restored."""
     if ours == base or (theirs is None and isinstance(base, Mapping)):
         return theirs
-    old, own, new = _index(base) or {}, _index(ours), _index(theirs)
+    old, own, new = _index_by_name(base) or {}, _index_by_name(ours), _index_by_name(theirs)
     if theirs == base or own is None or new is None:
         return ours
-    merged = {key: _merge(old.get(key), own.get(key), new.get(key)) for key in {**new, **own}}
+    merged = {key: _merge_three_way(old.get(key), own.get(key), new.get(key)) for key in {**new, **own}}
     merged = {key: value for key, value in merged.items() if value is not None}
     return merged if isinstance(ours, Mapping) else list(merged.values())
 
@@ -88,7 +88,7 @@ def _merge(base: Any, ours: Any, theirs: Any) -> Any:
 def _list_changes(before: Any, after: Any, path: tuple[str, ...]) -> Iterator[tuple[str, Any]]:
     if before == after:
         return
-    old, new = _index(before), _index(after)
+    old, new = _index_by_name(before), _index_by_name(after)
     if old is None or new is None or old.keys() - new.keys() or any("." in key for key in new):
         yield ".".join(path), after
         return
@@ -97,7 +97,7 @@ def _list_changes(before: Any, after: Any, path: tuple[str, ...]) -> Iterator[tu
             yield from _list_changes(old.get(key), value, (*path, key))
 
 
-def _index(value: Any) -> Mapping[str, Any] | None:
+def _index_by_name(value: Any) -> Mapping[str, Any] | None:
     """Convert a list of named entries to a mapping by name. A mapping is returned unchanged, and anything else gives None."""
     if isinstance(value, list) and all(isinstance(item, Mapping) and "name" in item for item in value):
         return {item["name"]: item for item in value}

@@ -8,32 +8,38 @@ from contextlib import nullcontext, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from sloth.backup.catalogue import choose
+from sloth.backup.catalogue import choose_backup
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
 from sloth.backup.offboarding import without_backup_step
-from sloth.backup.record import full_history, keyring, list_predecessors, unfinished_restore, with_restoring
-from sloth.backup.way_back import with_way_back
-from sloth.cluster.takeover.update_folder import FolderUpdate, plan_folder
-from sloth.config.load import Loaded, from_document
+from sloth.backup.record import (
+    get_full_run_history,
+    get_keyring,
+    get_unfinished_restore,
+    list_deleted_cluster_ids,
+    with_unfinished_restore,
+)
+from sloth.backup.way_back import with_rollback_point
+from sloth.cluster.takeover.update_folder import FolderUpdate, plan_directory_update
+from sloth.config.load import Loaded, load_recorded_spec
 from sloth.contracts.state import hold_lock
 from sloth.errors import KubernetesError, SlothError, StateError
 from sloth.files.durable import explain_read_errors
 from sloth.model.command_needs import LOOKUP
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.node_setup.state_copy import STATE_FILE, name_files
-from sloth.runtime.backup_files import decrypted
+from sloth.node_setup.state_copy import STATE_FILE, format_spec_archive_name
+from sloth.runtime.backup_files import open_decrypted_file
 from sloth.runtime.backup_location import open_location
-from sloth.runtime.backup_trust import require_trust
+from sloth.runtime.backup_trust import require_trusted_backup
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.lock_file import spec_folder
 from sloth.runtime.spec import data_root, peek_record, state_of
-from sloth.runtime.sync.catch_up import follows, take_copy
-from sloth.runtime.sync.packing import unpack
+from sloth.runtime.sync.catch_up import adopt_replica, is_descendant
+from sloth.runtime.sync.packing import unpack_replica
 from sloth.runtime.sync.vetting import list_new_effects
-from sloth.runtime.volume_copies import key_of
+from sloth.runtime.volume_copies import require_backup_key
 from sloth.state.export_file import Export
 from sloth.state.import_note import ImportNote, read_import_note, write_import_note
 
@@ -65,27 +71,27 @@ class Takeover:
         state = state_of(options, name)
         with hold_lock(state, verb):
             own = state.load()
-            if self.copy and own and follows(self.record, own):
-                take_copy(options, state, self.copy, asks=True)
+            if self.copy and own and is_descendant(self.record, own):
+                adopt_replica(options, state, self.copy, asks=True)
                 options.user.notify(f"{name}: took the state from {self.source}, after {history.describe()}")
             if self.folder:
                 self.folder.apply()
-                document = from_document(self.record.document).raw
+                document = load_recorded_spec(self.record.document).raw
                 note = ImportNote(files=self.folder.digests, document=document, run=history.last, saves=history.saves)
                 write_import_note(data_root(options), name, note)
 
 
-def find_takeover(options: Options, loaded: Loaded, backup: str = "", *, allowed: bool | None = None) -> Takeover | None:
+def find_newer_state(options: Options, loaded: Loaded, backup: str = "", *, allowed: bool | None = None) -> Takeover | None:
     """Look for a state that is newer than the local state. Raises SlothError.
 
-    `backup` is a backup's name, or "" for the newest backup. `allowed` is passed to `require_trust`.
+    `backup` is a backup's name, or "" for the newest backup. `allowed` is passed to `require_trusted_backup`.
     """
     own = peek_record(options, loaded.spec.name)
-    if own is None or own.managed or unfinished_restore(own):
+    if own is None or own.managed or get_unfinished_restore(own):
         return None
     # Only the keys are left after `down`, and a new computer gets only the keys from the key file.
-    has_only_keys = not own.founded and bool(list_predecessors(own) or (keyring(own) and not id_of(own)))
-    if not (id_of(own) or list_predecessors(own) or has_only_keys):
+    has_only_keys = not own.founded and bool(list_deleted_cluster_ids(own) or (get_keyring(own) and not get_cluster_id(own)))
+    if not (get_cluster_id(own) or list_deleted_cluster_ids(own) or has_only_keys):
         return None
     note = read_import_note(data_root(options), own.cluster)
     if (note is None or has_only_keys) and not _is_behind_backup(options, loaded, own, backup):
@@ -100,17 +106,17 @@ def find_takeover(options: Options, loaded: Loaded, backup: str = "", *, allowed
         if context.guard.has_seen_copy:
             own = state_of(options, own.cluster).load() or own
             files = context.guard.fetch_files(own.applied_files) if note else None
-        elif manifest := _choose_newer(options, loaded, own, note, backup):
-            copy, files = _read_copy(context, manifest, allowed=allowed)
-    if copy and manifest and not (follows(copy.record, own) or follows(own, copy.record)):
+        elif manifest := _choose_newer_backup(options, loaded, own, note, backup):
+            copy, files = _read_state_from_backup(context, manifest, allowed=allowed)
+    if copy and manifest and not (is_descendant(copy.record, own) or is_descendant(own, copy.record)):
         options.user.warn(f"the state in {manifest.name} has not grown from that of this computer, which stays")
         return None
-    if copy and follows(own, copy.record):
+    if copy and is_descendant(own, copy.record):
         copy = None
     record, folder = copy.record if copy else own, None
     if note and spec_folder(loaded) and record.document and (record.history.last, record.history.saves) != (note.run, note.saves):
         with explain_read_errors(Path()):
-            folder = plan_folder(loaded, note, record, files, keeps_location=not context.guard.has_seen_copy)
+            folder = plan_directory_update(loaded, note, record, files, keeps_location=not context.guard.has_seen_copy)
         for text in folder.warnings:
             options.user.warn(text)
     source = manifest.name if manifest else "the cluster"
@@ -120,38 +126,44 @@ def find_takeover(options: Options, loaded: Loaded, backup: str = "", *, allowed
 
 def _is_behind_backup(options: Options, loaded: Loaded, record: Record, backup: str) -> bool:
     with nullcontext() if backup else suppress(SlothError):  # a restore reports the error later, when it selects a backup
-        return _choose_newer(options, loaded, record, None, backup) is not None
+        return _choose_newer_backup(options, loaded, record, None, backup) is not None
     return False
 
 
-def _choose_newer(options: Options, loaded: Loaded, record: Record, note: ImportNote | None, backup: str) -> Manifest | None:
+def _choose_newer_backup(
+    options: Options, loaded: Loaded, record: Record, note: ImportNote | None, backup: str
+) -> Manifest | None:
     """Return the backup's manifest if the backup has a newer state than the local state or the imported files, or else None."""
-    if not keyring(record):
+    if not get_keyring(record):
         return None
-    known = full_history(record)
+    known = get_full_run_history(record)
     if note:
         ids = known.ids[: known.ids.index(note.run) + 1] if note.run in known.ids else ()
         known = replace(known, ids=ids, saves=note.saves)
         # An exported state cannot tell whether a later restore onto other machines was only a trial.
         record = replace(record, imported_at=int(time.time()))
-    manifest = choose(open_location(options, loaded), record.cluster, record, backup, certain=True)
+    manifest = choose_backup(open_location(options, loaded), record.cluster, record, backup, certain=True)
     return None if known.includes(manifest.state_run, manifest.state_saves) else manifest
 
 
-def _read_copy(context: RunContext, manifest: Manifest, *, allowed: bool | None) -> tuple[Export | None, Export | None]:
+def _read_state_from_backup(
+    context: RunContext, manifest: Manifest, *, allowed: bool | None
+) -> tuple[Export | None, Export | None]:
     """Read the state and the spec files from a backup."""
     location, title = open_location(context.options, context.loaded), f"the state in {manifest.name}"
-    require_trust(context.options, location, context.record, manifest, allowed=allowed)
-    key = key_of(context, manifest)
-    with decrypted(context, location, manifest.name + ARCHIVE, sha256=manifest.archive_sha256, key=key, title=title) as (
+    require_trusted_backup(context.options, location, context.record, manifest, allowed=allowed)
+    key = require_backup_key(context, manifest)
+    with open_decrypted_file(
+        context, location, manifest.name + ARCHIVE, sha256=manifest.archive_sha256, key=key, title=title
+    ) as (
         plain,
         _,
     ):
-        packed = read_packed(plain, manifest.name)
+        packed = read_state_replica_files(plain, manifest.name)
     try:
-        copy = unpack(packed.get(STATE_FILE, b""), manifest.name)
-        line = packed.get(name_files(copy.record.applied_files))
-        files = unpack(line, manifest.name) if line else None
+        copy = unpack_replica(packed.get(STATE_FILE, b""), manifest.name)
+        line = packed.get(format_spec_archive_name(copy.record.applied_files))
+        files = unpack_replica(line, manifest.name) if line else None
     except StateError as error:
         if error.code != "state/damaged":
             raise
@@ -159,10 +171,10 @@ def _read_copy(context: RunContext, manifest: Manifest, *, allowed: bool | None)
         context.options.user.warn(f"{error.summary}, so that of this computer stays")
         return None, None
     # A scheduled backup may have run during a restore. Clear that restore, so that it does not resume unexpectedly.
-    return replace(copy, record=without_backup_step(with_way_back(with_restoring(copy.record, None), None))), files
+    return replace(copy, record=without_backup_step(with_rollback_point(with_unfinished_restore(copy.record, None), None))), files
 
 
-def read_packed(archive: Path, backup: str) -> dict[str, bytes]:
+def read_state_replica_files(archive: Path, backup: str) -> dict[str, bytes]:
     """Return the last line of each file of the state replica in a backup archive."""
     found = {}
     try:

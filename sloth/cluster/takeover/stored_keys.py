@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
-from sloth.backup.catalogue import place_of
-from sloth.backup.certificate import fingerprint, list_replaced
-from sloth.backup.manifest import Unreadable, split
-from sloth.backup.names import MANIFEST, manifests_in
-from sloth.backup.place import Place
-from sloth.backup.record import Keys, keyring, with_keyring
+from sloth.backup.catalogue import open_backup_location
+from sloth.backup.certificate import compute_fingerprint, list_replaced_fingerprints
+from sloth.backup.manifest import UnreadableManifest, split_signature
+from sloth.backup.names import MANIFEST, list_backups_with_manifest
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import Keys, get_keyring, with_merged_keys
 from sloth.config.load import Loaded
 from sloth.contracts.state import hold_lock
 from sloth.errors import KubernetesError
@@ -19,13 +19,13 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.runtime.destructive import end_dry_run
 from sloth.runtime.lock_file import peek_lock
-from sloth.runtime.operator_keys import find_all_keys, find_passphrase, unlock_key
+from sloth.runtime.operator_keys import find_all_keys, find_state_passphrase, unlock_key
 from sloth.runtime.spec import state_of
 from sloth.ssh.keys import fingerprint as ssh_fingerprint
 from sloth.state.backup_key_file import (
     KeyFile,
     list_key_files,
-    list_proven,
+    list_proven_fingerprints,
     open_with_passphrase,
     open_with_ssh_key,
     parse_key_file,
@@ -40,46 +40,48 @@ def fetch_missing_keys(options: Options, loaded: Loaded, backup: str, *, allowed
     name = loaded.spec.name
     if not loaded.spec.backup.to:
         return
-    state, location = state_of(options, name), place_of(options, loaded.spec)
+    state, location = state_of(options, name), open_backup_location(options, loaded.spec)
     record, files = state.load() or Record(cluster=name), location.names()
-    own = [fingerprint(keys.certificate) for keys in keyring(record) if keys.key]
+    own = [compute_fingerprint(keys.certificate) for keys in get_keyring(record) if keys.key]
     candidates = list_key_files(files, name)
-    needed = _read_needed_key(location, backup, manifests_in(files, name)) if candidates else ""
+    needed = _read_needed_key(location, backup, list_backups_with_manifest(files, name)) if candidates else ""
     if not candidates or needed in own or (own and not needed):
         return
-    replaced = {key for keys in keyring(record) for key in list_replaced(keys.certificate)}  # the checkout may be outdated
+    replaced = {
+        key for keys in get_keyring(record) for key in list_replaced_fingerprints(keys.certificate)
+    }  # the checkout may be outdated
     pins = set(peek_lock(loaded.files[0]).backup_keys(name)) - replaced
     found: list[Keys] = []
     refusals: list[KubernetesError] = []
     stored = {file: parse_key_file(location.read(file)) for file in candidates}
     for file in sorted(stored, key=lambda file: needed not in stored[file].keys):
         try:
-            found += _open(options, loaded, file, stored[file], pins, is_first=not keyring(record), allowed=allowed)
+            found += _open_key_file(options, loaded, file, stored[file], pins, is_first=not get_keyring(record), allowed=allowed)
         except KubernetesError as error:
             refusals.append(error)
-    if not found and not keyring(record):
+    if not found and not get_keyring(record):
         raise refusals[0]
-    if with_keyring(record, found) == record:
+    if with_merged_keys(record, found) == record:
         return  # the choice of the backup reports which key is missing
     end_dry_run(options, f"The backup keys at {location.address} open, and are added to the state. The nodes were not checked.")
     with hold_lock(state, "restore"):
-        state.save(with_keyring(state.load() or record, found))
+        state.save(with_merged_keys(state.load() or record, found))
     options.user.notify(f"{name}: took the backup keys from {location.address}")
 
 
-def _read_needed_key(location: Place, backup: str, backups: Sequence[str]) -> str:
+def _read_needed_key(location: BackupLocation, backup: str, backups: Sequence[str]) -> str:
     """Return the fingerprint of the key that a backup names, or "". The manifest's signature is checked later."""
     if backups and backup in ("", *backups):
-        with suppress(Unreadable):
-            return split(location.read((backup or backups[0]) + MANIFEST)).manifest.sealed_for
+        with suppress(UnreadableManifest):
+            return split_signature(location.read((backup or backups[0]) + MANIFEST)).manifest.sealed_for
     return ""
 
 
-def _open(
+def _open_key_file(
     options: Options, loaded: Loaded, name: str, file: KeyFile, pins: Collection[str], *, is_first: bool, allowed: bool
 ) -> Sequence[Keys]:
     """Decrypt a key file and return its keys. Raises KubernetesError if the file cannot be opened or may be forged."""
-    passphrase = find_passphrase(options)
+    passphrase = find_state_passphrase(options)
     ring = open_with_passphrase(file, passphrase) if passphrase else ()
     is_accepted = is_first and not pins and (bool(ring) or allowed)  # only somebody who knows a passphrase can encrypt with it
     ring = ring or _open_with_own_key(options, loaded, file)
@@ -89,7 +91,7 @@ def _open(
         detail = "\n".join(["it opens with:", *readers]) if readers else "it is damaged, or was stored for nobody"
         summary = f"this computer has no backup key, and cannot open the key file {name}"
         raise KubernetesError("backup/no-key", summary, detail=detail, hint="sloth explain backup/no-key")
-    if is_accepted or any(key in pins for key in list_proven(ring)):
+    if is_accepted or any(key in pins for key in list_proven_fingerprints(ring)):
         return ring
     detail = "sloth.lock pins another key"
     if not pins:

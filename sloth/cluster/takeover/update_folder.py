@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from sloth.cluster.takeover.merge_spec import merge_spec, render_spec
-from sloth.config.load import Loaded, from_document
+from sloth.config.load import Loaded, load_recorded_spec
 from sloth.files.durable import explain_write_errors, replace_file
 from sloth.model.record import Record
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.runtime.lock_file import spec_folder
 from sloth.state.export_file import Export
 from sloth.state.import_note import ImportNote, digest_file
@@ -28,7 +28,7 @@ class FolderUpdate:
 
     def add_write(self, path: Path, data: bytes, remark: str = "") -> None:
         self.writes[path] = data
-        self.lines.append(f"  {'replace' if path.exists() else 'create'} {_show(path)}{remark}")
+        self.lines.append(f"  {'replace' if path.exists() else 'create'} {_display_path(path)}{remark}")
 
     def apply(self) -> None:
         """Write and delete the files. An interrupted update is completed by planning it again. Raises StateError."""
@@ -41,10 +41,12 @@ class FolderUpdate:
                 path.unlink(missing_ok=True)
 
 
-def plan_folder(loaded: Loaded, note: ImportNote, record: Record, packed: Export | None, *, keeps_location: bool) -> FolderUpdate:
+def plan_directory_update(
+    loaded: Loaded, note: ImportNote, record: Record, packed: Export | None, *, keeps_location: bool
+) -> FolderUpdate:
     """Plan an update by comparing the directory with the state's spec and its `packed` files. Raises OSError or ConfigError."""
     update = FolderUpdate(digests=dict(note.files))
-    folder, applied = spec_folder(loaded), from_document(record.document).raw
+    folder, applied = spec_folder(loaded), load_recorded_spec(record.document).raw
     spec = [Path(name).resolve() for name in loaded.files]
     if folder and any(Path(name).is_relative_to(folder) for name in note.files):
         if packed:
@@ -77,15 +79,15 @@ def _plan_files(update: FolderUpdate, folder: Path, spec: list[Path], packed: Ex
             update.add_write(path, data)
             update.digests[str(path)] = digest_file(data)
         else:
-            update.warnings.append(f"{_show(path)} stays as you have it, and differs from the applied one")
+            update.warnings.append(f"{_display_path(path)} stays as you have it, and differs from the applied one")
     left_out = [folder / need.rpartition(": ")[0] for need in packed.needs]
     staying = {*spec, *left_out, *(folder / name for name in packed.files)}
     for path in map(Path, list(update.digests)):
         if path.is_relative_to(folder) and staying.isdisjoint([path, *path.parents]) and _is_untouched(update, path):
             update.deletions.append(path)
-            update.lines.append(f"  delete {_show(path)}")
+            update.lines.append(f"  delete {_display_path(path)}")
             del update.digests[str(path)]
-    update.warnings += [printable(f"not updated: {need}") for need in packed.needs]
+    update.warnings += [make_printable(f"not updated: {need}") for need in packed.needs]
 
 
 def _plan_spec_file(update: FolderUpdate, path: Path, text: bytes) -> None:
@@ -105,5 +107,5 @@ def _is_untouched(update: FolderUpdate, path: Path) -> bool:
     return path.is_file() and path.resolve() == path and update.digests.get(str(path)) == digest_file(path.read_bytes())
 
 
-def _show(path: Path) -> str:
-    return printable(os.path.relpath(path))
+def _display_path(path: Path) -> str:
+    return make_printable(os.path.relpath(path))

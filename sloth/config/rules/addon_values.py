@@ -5,7 +5,7 @@ from __future__ import annotations
 from base64 import b64decode
 from collections.abc import Iterator
 
-from sloth.catalogue.address_pool import find_range_fault, list_ranges
+from sloth.catalogue.address_pool import find_range_fault, list_metallb_ranges
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 
@@ -13,7 +13,7 @@ from sloth.config.rules.context import Rule, RuleContext
 def check_address_pool(context: RuleContext) -> Iterator[Finding]:
     """Refuse addresses that MetalLB cannot read, or that have another use."""
     for index, entry in enumerate(context.spec.addons):
-        ranges = list_ranges([entry])
+        ranges = list_metallb_ranges([entry])
         for position, text in enumerate(ranges):
             fault = find_range_fault(text, ranges[:position], context.spec)
             if fault:
@@ -45,7 +45,7 @@ def check_ca_bundle(context: RuleContext) -> Iterator[Finding]:
 
 
 def _find_bundle_fault(bundle: str) -> str:
-    from sloth.kube.pem import certificates  # `validate` does not load the client otherwise
+    from sloth.kube.pem import extract_certificates  # `validate` does not load the client otherwise
 
     try:
         text = b64decode(bundle)
@@ -53,7 +53,7 @@ def _find_bundle_fault(bundle: str) -> str:
         return "is cut off"
     if b"PRIVATE KEY" in text:
         return "contains a private key"
-    return "" if certificates(text) else "is cut off"
+    return "" if extract_certificates(text) else "is cut off"
 
 
 def check_source_ranges(context: RuleContext) -> Iterator[Finding]:

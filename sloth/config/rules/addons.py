@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from sloth.catalogue.choice import missing
-from sloth.catalogue.folder import CNI, POSTGRES, addon, addon_of, in_catalogue
+from sloth.catalogue.choice import list_missing_capabilities
+from sloth.catalogue.folder import CNI, POSTGRES, is_in_catalogue, load_addon, load_addon_for_spec
 from sloth.catalogue.release_identity import ReleaseIdentity
 from sloth.catalogue.ui import NAME as UI
-from sloth.config.problem import Finding, one_of
+from sloth.config.problem import Finding, format_choices
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
 
@@ -22,12 +22,12 @@ _FIELD_PATH = re.compile(r"[A-Za-z]\w*(\.[^\s.\[\]*]*|\[[^\[\]]+\])*(?<!\.)")
 _NOT_IGNORABLE = re.compile(r"apiVersion|kind|stringData.*|metadata(\.(name|namespace|labels|annotations))?")
 
 
-def versions(context: RuleContext) -> Iterator[Finding]:
+def check_versions(context: RuleContext) -> Iterator[Finding]:
     """Check that each addon has a release that is not known to fail on the cluster's Kubernetes version."""
     kubernetes = context.spec.kubernetes.version
     for index, addon_spec in enumerate(context.spec.addons):
-        each = addon_of(addon_spec)
-        included = each.included_in(context.spec)
+        each = load_addon_for_spec(addon_spec)
+        included = each.is_included_in(context.spec)
         exact = each.exactly(addon_spec.version)
         if addon_spec.version and (exact is None or exact.refusal(kubernetes)):
             known = [release.version for release in each.usable_releases(kubernetes)]
@@ -35,7 +35,7 @@ def versions(context: RuleContext) -> Iterator[Finding]:
                 "config/addon-version",
                 (*_PATH, index, "version"),
                 f"{each.name} {addon_spec.version} is not in the catalogue, or does not support Kubernetes {kubernetes}",
-                f"use {one_of(known)}" if known else f"remove `{each.name}`",
+                f"use {format_choices(known)}" if known else f"remove `{each.name}`",
                 rule=f"versions for Kubernetes {kubernetes}: {', '.join(known) or 'none'}",
                 depends=(("spec", "kubernetes", "version"),),
             )
@@ -50,7 +50,7 @@ def versions(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def ui_image(context: RuleContext) -> Iterator[Finding]:
+def check_ui_image(context: RuleContext) -> Iterator[Finding]:
     """Require the value `image` for the UI addon, because no image of sloth is published."""
     for index, addon_spec in enumerate(context.spec.addons):
         if addon_spec.name == UI and addon_spec.enabled and not addon_spec.external and not addon_spec.values.get("image"):
@@ -64,9 +64,11 @@ def ui_image(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def capabilities(context: RuleContext) -> Iterator[Finding]:
+def check_capabilities(context: RuleContext) -> Iterator[Finding]:
     """Check that no addon appears twice, that no two addons provide the same capability, and that requirements are met."""
-    enabled = [(index, addon_of(addon_spec)) for index, addon_spec in enumerate(context.spec.addons) if addon_spec.enabled]
+    enabled = [
+        (index, load_addon_for_spec(addon_spec)) for index, addon_spec in enumerate(context.spec.addons) if addon_spec.enabled
+    ]
     for number, (index, each) in enumerate(enabled):
         before = [other for _, other in enabled[:number]]
         rival = next((other for other in before if each.name == other.name or set(each.provides) & set(other.provides)), None)
@@ -76,19 +78,19 @@ def capabilities(context: RuleContext) -> Iterator[Finding]:
                 (*_PATH, index),
                 f"`{each.name}` appears twice" if rival.name == each.name else f"{each.name} and {rival.name} do the same",
                 f"remove `{each.name}`",
-                rule=f"one addon for each of {one_of(each.provides or (each.name,))}",
+                rule=f"one addon for each of {format_choices(each.provides or (each.name,))}",
             )
-        for capability in missing(each, [other for _, other in enabled]):
+        for capability in list_missing_capabilities(each, [other for _, other in enabled]):
             yield context.find(
                 "config/addon-requires",
                 (*_PATH, index),
                 f"{each.name} requires {capability}, which no addon of the spec provides",
                 f"add an addon for {capability}: sloth addons list",
-                rule=f"{each.name} requires {one_of(each.requires)}",
+                rule=f"{each.name} requires {format_choices(each.requires)}",
             )
 
 
-def sources(context: RuleContext) -> Iterator[Finding]:
+def check_sources(context: RuleContext) -> Iterator[Finding]:
     """Check that each addon from outside the catalogue has one source, a pinned version and a name that the catalogue lacks."""
     for index, addon_spec in enumerate(context.spec.addons):
         if not addon_spec.external:
@@ -99,7 +101,7 @@ def sources(context: RuleContext) -> Iterator[Finding]:
         remote = addon_spec.chart.startswith(("oci://", "https://")) and not _PINNED.search(addon_spec.chart)
         if len(given) > 1:
             why, advice = f"{addon_spec.name} has several sources: {', '.join(given)}", f"delete `{given[-1]}`"
-        elif in_catalogue(addon_spec.name):
+        elif is_in_catalogue(addon_spec.name):
             why, advice = (
                 f"{addon_spec.name} is an addon of the catalogue",
                 f"choose another `name`; a chart keeps its own with `releaseName: {addon_spec.name}`",
@@ -113,7 +115,7 @@ def sources(context: RuleContext) -> Iterator[Finding]:
         yield context.find("config/addon-source", (*_PATH, index), why, advice, rule="one source, and its version")
 
 
-def unused_fields(context: RuleContext) -> Iterator[Finding]:
+def check_unused_fields(context: RuleContext) -> Iterator[Finding]:
     """Refuse the fields of an addon entry that would have no effect."""
     for index, addon_spec in enumerate(context.spec.addons):
         unused = {"ref": "delete `ref`, or name its repository in `git`"} if not addon_spec.git else {}
@@ -122,7 +124,7 @@ def unused_fields(context: RuleContext) -> Iterator[Finding]:
         if not addon_spec.external:
             unused["releaseName"] = "delete `releaseName`, or name the release's `chart` under another `name`"
             unused["secrets"] = f"delete `secrets`; its secrets are among its values: sloth addons show {addon_spec.name}"
-            if addon_spec.namespace != (own := addon_of(addon_spec).namespace):
+            if addon_spec.namespace != (own := load_addon_for_spec(addon_spec).namespace):
                 unused["namespace"] = f"delete `namespace`: {addon_spec.name} is always in {own}"
         if addon_spec.use:
             unused["releaseName"] = "delete `releaseName`"
@@ -137,7 +139,7 @@ def unused_fields(context: RuleContext) -> Iterator[Finding]:
                 yield context.find("config/addon-source", (*_PATH, index, name), why, advice, rule="no unused fields", key=True)
 
 
-def secret_paths(context: RuleContext) -> Iterator[Finding]:
+def check_secret_paths(context: RuleContext) -> Iterator[Finding]:
     """Check that the keys of `secrets` are valid paths for Helm's `--set`."""
     for index, addon_spec in enumerate(context.spec.addons):
         for path in addon_spec.secrets:
@@ -152,7 +154,7 @@ def secret_paths(context: RuleContext) -> Iterator[Finding]:
                 )
 
 
-def release_names(context: RuleContext) -> Iterator[Finding]:
+def check_release_names(context: RuleContext) -> Iterator[Finding]:
     """Refuse two addons that would be the same Helm release."""
     seen: dict[str, str] = {}
     for index, addon_spec in enumerate(context.spec.addons):
@@ -170,7 +172,7 @@ def release_names(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def ignored_paths(context: RuleContext) -> Iterator[Finding]:
+def check_ignored_paths(context: RuleContext) -> Iterator[Finding]:
     """Check that the paths in `ignore` use the syntax that plans show, and name fields that can be ignored."""
     for index, addon_spec in enumerate(context.spec.addons):
         for number, rule in enumerate(addon_spec.ignore):
@@ -185,15 +187,15 @@ def ignored_paths(context: RuleContext) -> Iterator[Finding]:
                     )
 
 
-def pod_network(context: RuleContext) -> Iterator[Finding]:
+def check_pod_network(context: RuleContext) -> Iterator[Finding]:
     """Check that the addons agree with `spec.network.cni`, which alone selects the pod network.
 
     An entry in `spec.addons` only holds the pod network's settings.
     """
     cni = context.spec.network.cni
-    served = set(addon(cni).provides if in_catalogue(cni) else ())
+    served = set(load_addon(cni).provides if is_in_catalogue(cni) else ())
     for index, addon_spec in enumerate(context.spec.addons):
-        provides = addon_of(addon_spec).provides if addon_spec.enabled else ()
+        provides = load_addon_for_spec(addon_spec).provides if addon_spec.enabled else ()
         needed = "none" if addon_spec.external else addon_spec.name
         if CNI in provides and cni != needed:
             why, advice = (
@@ -210,7 +212,7 @@ def pod_network(context: RuleContext) -> Iterator[Finding]:
         yield context.find("config/addon-requires", (*_PATH, index), why, advice, rule="one pod network", depends=(field,))
 
 
-def applications(context: RuleContext) -> Iterator[Finding]:
+def check_template_entries(context: RuleContext) -> Iterator[Finding]:
     """Run the rules for entries that use a template. The rules are imported only if the spec has such an entry."""
     if any(addon_spec.use for addon_spec in context.spec.addons):
         from sloth.config.rules.applications import check_applications, check_object_names
@@ -220,14 +222,14 @@ def applications(context: RuleContext) -> Iterator[Finding]:
 
 
 RULES: tuple[Rule, ...] = (
-    applications,
-    pod_network,
-    versions,
-    ui_image,
-    capabilities,
-    sources,
-    unused_fields,
-    secret_paths,
-    release_names,
-    ignored_paths,
+    check_template_entries,
+    check_pod_network,
+    check_versions,
+    check_ui_image,
+    check_capabilities,
+    check_sources,
+    check_unused_fields,
+    check_secret_paths,
+    check_release_names,
+    check_ignored_paths,
 )

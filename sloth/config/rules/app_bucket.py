@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from sloth.applications.bucket import GARAGE, KEY_VARIABLES, describe_bucket, uses_garage
+from sloth.applications.bucket import GARAGE, KEY_VARIABLES, get_bucket_settings, uses_garage
 from sloth.config.rules.app_values import Problem
 from sloth.model.spec import AddonSpec, ClusterSpec
 
@@ -17,7 +17,7 @@ def check_bucket(entry: AddonSpec, spec: ClusterSpec, used: Sequence[str], insta
 
     `used` has the KEY of each `{bucket: KEY}` among the entry's variables, and `installed` names the enabled addons.
     """
-    bucket = describe_bucket(entry)
+    bucket = get_bucket_settings(entry)
     if not bucket:
         if used:
             yield "env", "has variables from a bucket, but no `bucket`", f"add `bucket: {GARAGE}` to its values"
@@ -30,7 +30,7 @@ def check_bucket(entry: AddonSpec, spec: ClusterSpec, used: Sequence[str], insta
 
 
 def _check_garage(entry: AddonSpec, spec: ClusterSpec, installed: Collection[str]) -> Iterator[Problem]:
-    name, nodes = describe_bucket(entry)["name"], _count_lasting_nodes(spec)
+    name, nodes = get_bucket_settings(entry)["name"], _count_permanent_nodes(spec)
     if GARAGE not in installed:
         yield "bucket", f"needs the addon {GARAGE} for its bucket", "switch that on, or name your own bucket"
     elif nodes < _COPIES:
@@ -42,7 +42,7 @@ def _check_garage(entry: AddonSpec, spec: ClusterSpec, installed: Collection[str
         yield "bucket", f"has the secret {variable}, which the key of its bucket would replace", "rename that secret"
 
 
-def _count_lasting_nodes(spec: ClusterSpec) -> int:
+def _count_permanent_nodes(spec: ClusterSpec) -> int:
     has_workers = any(pool.role == "worker" and pool.most for pool in spec.pools)
     pools = (pool for pool in spec.pools if pool.role == "worker" or pool.schedulable or not has_workers)
     return sum(pool.count for pool in pools if all(taint.endswith(":PreferNoSchedule") for taint in pool.taints))

@@ -10,15 +10,15 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from sloth.applications.app import list_ports
 from sloth.applications.application import list_workers
-from sloth.applications.folders import list_folders, normalize
+from sloth.applications.folders import list_volume_directories, normalize_path
 from sloth.catalogue.folder import APP, read_template
-from sloth.kube.workloads.quantity import quantity
-from sloth.model.calendar import calendar
+from sloth.kube.workloads.quantity import parse_quantity
+from sloth.model.calendar import convert_cron_to_calendar
 from sloth.model.images import is_image_reference
 from sloth.model.spec import AddonSpec
 
 Problem: TypeAlias = tuple[str, str, str]  # the value, what is wrong, and the advice
-_LEAST_LIMIT = quantity("6Mi")  # runc does not start below it
+_MIN_MEMORY_LIMIT = parse_quantity("6Mi")  # runc does not start below it
 
 
 def check_app_values(entry: AddonSpec) -> Iterator[Problem]:
@@ -34,14 +34,17 @@ def check_app_values(entry: AddonSpec) -> Iterator[Problem]:
 
 
 def _check_mounts(entry: AddonSpec) -> Iterator[Problem]:
-    mounts = [*(("volume", path) for path in list_folders(entry.values)), *(("files", path) for path in entry.config_files)]
-    counts = Counter(normalize(path) for _, path in mounts)
+    mounts = [
+        *(("volume", path) for path in list_volume_directories(entry.values)),
+        *(("files", path) for path in entry.config_files),
+    ]
+    counts = Counter(normalize_path(path) for _, path in mounts)
     for value, path in mounts:
-        if normalize(path) == "/" or re.match(r"/(proc|sys)(/|$)", normalize(path)):
+        if normalize_path(path) == "/" or re.match(r"/(proc|sys)(/|$)", normalize_path(path)):
             yield value, f"cannot mount {path}", "name the directory of its data"
         elif "${" in path:
             yield value, f"has a reference in the path {path}", "write the path itself"
-        elif counts.pop(normalize(path), 0) > 1:
+        elif counts.pop(normalize_path(path), 0) > 1:
             yield value, f"mounts {path} twice", "name it once"
         elif value == "files" and path.endswith("/"):
             yield value, f"has the directory {path} in `files`", "add the file's name"
@@ -52,7 +55,7 @@ def _check_memory(entry: AddonSpec) -> Iterator[Problem]:
     processes = {"": shared} | {f" for {name}": {**shared, **own} for name, own in list_workers(entry.values).items()}
     for whose, values in processes.items():
         request, limit = values["memory"], values["memoryLimit"]
-        if limit and quantity(limit) < max(quantity(request), _LEAST_LIMIT):
+        if limit and parse_quantity(limit) < max(parse_quantity(request), _MIN_MEMORY_LIMIT):
             summary = f"has a `memoryLimit` of {limit}{whose}, but reserves {request}"
             yield "workers" if whose else "memoryLimit", summary, "raise `memoryLimit`, or lower `memory`"
             return
@@ -60,14 +63,14 @@ def _check_memory(entry: AddonSpec) -> Iterator[Problem]:
 
 def _check_jobs(entry: AddonSpec) -> Iterator[Problem]:
     for name, job in entry.values.get("jobs", {}).items():
-        if problem := _explain_schedule(job["schedule"]):
+        if problem := _find_schedule_error(job["schedule"]):
             yield "jobs", f"has an invalid `schedule` for {name}: {problem}", 'write it as in a crontab, such as "0 3 * * *"'
         zone = job.get("timeZone")
-        if zone and not _is_zone(zone) and _is_zone("Europe/Berlin"):  # a computer may have no list
+        if zone and not _is_time_zone(zone) and _is_time_zone("Europe/Berlin"):  # a computer may have no list
             yield "jobs", f"has the unknown `timeZone` {zone} for {name}", "write a zone such as `Europe/Berlin`"
 
 
-def _explain_schedule(schedule: str) -> str:
+def _find_schedule_error(schedule: str) -> str:
     """Return the error in a cron schedule, or "".
 
     Each field is checked separately, because Kubernetes allows steps and combinations that a systemd timer cannot express.
@@ -75,13 +78,13 @@ def _explain_schedule(schedule: str) -> str:
     fields = re.sub(r"/[1-9][0-9]*", "/1", schedule).replace("?", "*").split()
     for at, field in enumerate(fields if len(fields) > 1 else ()):
         try:
-            calendar(" ".join(["*"] * at + [field] + ["*"] * (len(fields) - at - 1)))
+            convert_cron_to_calendar(" ".join(["*"] * at + [field] + ["*"] * (len(fields) - at - 1)))
         except ValueError as error:
             return str(error)
     return ""
 
 
-def _is_zone(name: str) -> bool:
+def _is_time_zone(name: str) -> bool:
     try:
         return bool(ZoneInfo(name))
     except (ZoneInfoNotFoundError, ValueError, OSError):

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from itertools import permutations
 
 from sloth.applications.app import MAX_NAME, list_public_ports, render_entry
-from sloth.applications.application import get_database_values, has_own_database, list_workers, name_database
+from sloth.applications.application import get_database_name, get_database_values, has_own_database, list_workers
 from sloth.applications.domain import (
     ACME,
     CERT_MANAGER,
@@ -15,20 +15,20 @@ from sloth.applications.domain import (
     TRAEFIK,
     choose_issuer,
     get_path,
-    is_below,
+    get_tls_secret_name,
     is_wildcard,
+    is_within_domains,
     list_domains,
     list_redirects,
-    name_issued_secret,
 )
-from sloth.applications.folders import is_shared, list_folders
+from sloth.applications.folders import is_shared_volume, list_volume_directories
 from sloth.applications.implied import get_cert_manager_values, is_site, needs_operator, with_site_addons
 from sloth.applications.postgres import render_database
-from sloth.applications.texts import list_text_errors
-from sloth.catalogue.bundled import is_provided, running_components
-from sloth.catalogue.folder import APP, POSTGRES, addon_of
+from sloth.applications.texts import list_resolution_errors
+from sloth.catalogue.bundled import is_provided, list_running_components
+from sloth.catalogue.folder import APP, POSTGRES, load_addon_for_spec
 from sloth.catalogue.render import MAJOR
-from sloth.catalogue.site_address import count_lasting_nodes
+from sloth.catalogue.site_address import count_permanent_nodes
 from sloth.config.problem import Finding
 from sloth.config.rules.app_bucket import check_bucket
 from sloth.config.rules.app_values import Problem, check_app_values
@@ -44,16 +44,18 @@ _OLDEST_REPLICATED = 15
 _MAX_CLUSTER_NAME = 50
 
 
-class _Others:
+class _OtherEntries:
     """The context for checking an entry: the entries above it in the spec, and the addons that serve all sites."""
 
     def __init__(self, spec: ClusterSpec) -> None:
         version, completed = spec.kubernetes.version, with_site_addons(spec)
-        bundled = [component.name for component in running_components(spec, version) if component.addon]
+        bundled = [component.name for component in list_running_components(spec, version) if component.addon]
         software = [*bundled, *(entry.chart for entry in spec.addons if entry.enabled)]
         self.has_nginx = any("ingress-nginx" in name for name in software)
         self.has_ingress = is_provided(INGRESS, completed, version)
-        self.installed = {entry.name for entry in completed.addons if entry.enabled and not addon_of(entry).included_in(spec)}
+        self.installed = {
+            entry.name for entry in completed.addons if entry.enabled and not load_addon_for_spec(entry).is_included_in(spec)
+        }
         self.unknown_controllers = {entry.name: entry.unknown_controller for entry in completed.addons}
         self.has_cert_manager = any(entry.name == CERT_MANAGER and entry.enabled for entry in completed.addons)
         self.cert_manager = get_cert_manager_values(spec)
@@ -64,7 +66,7 @@ class _Others:
 
     def add(self, entry: AddonSpec) -> None:
         if has_own_database(entry):
-            self.databases[name_database(entry)] = entry
+            self.databases[get_database_name(entry)] = entry
         self.addresses |= dict.fromkeys(_list_addresses(entry), entry.name)
         self.public_ports |= dict.fromkeys(list_public_ports(entry.values), entry.name)
 
@@ -80,7 +82,7 @@ def _list_hosts(entry: AddonSpec) -> list[str]:
 def check_applications(context: RuleContext) -> Iterator[Finding]:
     """Find values that are missing, have no effect, or do not fit the other addons."""
     spec = context.spec
-    others = _Others(spec)
+    others = _OtherEntries(spec)
     for index, entry in enumerate(spec.addons):
         if not (entry.use and entry.enabled):
             continue
@@ -108,14 +110,14 @@ def check_applications(context: RuleContext) -> Iterator[Finding]:
             where = (*path, value) if value in entry.values else path[:-1]
             rule = "`sloth addons show app` lists the values"
             yield context.find("config/addon-requires", where, f"{entry.name} {summary}", hint, rule=rule, depends=depends)
-        for env_path, error in list_text_errors(entry, None).items():
+        for env_path, error in list_resolution_errors(entry, None).items():
             rule = "a text means what it means in Docker Compose"
             yield context.find(error.code, (*path, *env_path), error.summary, error.hint, rule=rule, depends=(path,))
 
 
 def _check_replicas(context: RuleContext, index: int, entry: AddonSpec) -> Iterator[Finding]:
     """Find a database whose replicas the operator could never start."""
-    values, name, nodes = get_database_values(entry), name_database(entry), count_lasting_nodes(context.spec)
+    values, name, nodes = get_database_values(entry), get_database_name(entry), count_permanent_nodes(context.spec)
     major = render_database(name, entry.namespace, values, {})[0]["metadata"]["labels"][MAJOR]
     problems = []
     if nodes < values["replicas"]:
@@ -139,7 +141,7 @@ def check_object_names(context: RuleContext) -> Iterator[Finding]:
     entries = {index: entry for index, entry in enumerate(context.spec.addons) if entry.use and entry.enabled}
     for (at, first), (index, second) in permutations(entries.items(), 2):
         is_near = first.namespace == second.namespace and second.name.startswith(f"{first.name}-")
-        if is_near and (shared := sorted(_name_objects(first) & _name_objects(second))):
+        if is_near and (shared := sorted(_list_object_names(first) & _list_object_names(second))):
             yield context.find(
                 "config/addon-requires",
                 ("spec", "addons", index, "name"),
@@ -150,13 +152,13 @@ def check_object_names(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def _name_objects(entry: AddonSpec) -> set[str]:
+def _list_object_names(entry: AddonSpec) -> set[str]:
     try:
         names = {f"{item['kind']} {item['metadata']['name']}" for item in render_entry(entry, {}, env_file=None)}
     except ConfigError:  # another rule reports it
         return set()
-    names |= {f"Secret {name_database(entry)}"} if has_own_database(entry) else set()
-    return names | ({f"Secret {name_issued_secret(entry.name)}"} if is_site(entry) else set())
+    names |= {f"Secret {get_database_name(entry)}"} if has_own_database(entry) else set()
+    return names | ({f"Secret {get_tls_secret_name(entry.name)}"} if is_site(entry) else set())
 
 
 def _list_variables(entry: AddonSpec) -> Iterator[tuple[tuple[str, ...], str, object]]:
@@ -183,7 +185,7 @@ def _check_values(entry: AddonSpec, spec: ClusterSpec) -> Iterator[Problem]:
             yield value, f"has `{value}`, but no `{needed}`", f"add `{needed}` to its values"
     if values.get("entrypoint") == [] and "command" not in values:
         yield "entrypoint", "has an empty `entrypoint`, but no `command`", "add `command` to its values"
-    if list_folders(values) and values.get("replicas", 1) > 1 and not is_shared(values):
+    if list_volume_directories(values) and values.get("replicas", 1) > 1 and not is_shared_volume(values):
         yield (
             "replicas",
             "has several replicas on one volume",
@@ -197,7 +199,7 @@ def _check_names(entry: AddonSpec) -> Iterator[Problem]:
     for value in ("workers", "jobs"):
         for part in entry.values.get(value, {}):
             name = f"{entry.name}-{part}"
-            if len(name) > MAX_NAME or name == name_database(entry):
+            if len(name) > MAX_NAME or name == get_database_name(entry):
                 why = "is that of its database" if len(name) <= MAX_NAME else f"has more than {MAX_NAME} characters"
                 yield value, f"cannot have `{part}`: the name {name} {why}", f"rename `{part}`"
     for name in entry.secrets:
@@ -205,8 +207,8 @@ def _check_names(entry: AddonSpec) -> Iterator[Problem]:
             yield "", f"has the secret `{name}`, which is not the name of a variable", f"rename `{name}`"
 
 
-def _check_database(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
-    name, databases = name_database(entry), others.databases
+def _check_database(entry: AddonSpec, others: _OtherEntries) -> Iterator[Problem]:
+    name, databases = get_database_name(entry), others.databases
     if not name and any(isinstance(value, Mapping) and set(value) == {"database"} for _, _, value in _list_variables(entry)):
         yield "env", "has variables from a database, but no `database`", "add `database: postgres` to its values"
     elif entry.values.get("database") == POSTGRES and POSTGRES in databases:
@@ -225,10 +227,10 @@ def _check_database(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
         yield "database", f"is not in the namespace of {name}", f"add `namespace: {databases[name].namespace}` to its entry"
 
 
-def _check_database_references(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
+def _check_database_references(entry: AddonSpec, others: _OtherEntries) -> Iterator[Problem]:
     for env_path, variable, value in _list_variables(entry):
         name = value.get("from") if isinstance(value, Mapping) else None
-        if name is None or name == name_database(entry):
+        if name is None or name == get_database_name(entry):
             continue
         if name not in others.databases:
             hint = f"write `from: {name}-db`" if f"{name}-db" in others.databases else "move that database's entry above this one"
@@ -237,7 +239,7 @@ def _check_database_references(entry: AddonSpec, others: _Others) -> Iterator[Pr
             yield env_path[0], f"is not in the namespace of {name}", "give both entries the same `namespace`"
 
 
-def _check_ports(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
+def _check_ports(entry: AddonSpec, others: _OtherEntries) -> Iterator[Problem]:
     ports = list_public_ports(entry.values)
     for port in sorted(set(ports)):
         if port in others.node_ports:
@@ -257,7 +259,7 @@ def _check_ports(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
         yield "ports", f"needs the addon {TRAEFIK} for a public port", hint
 
 
-def _check_domains(site: AddonSpec, others: _Others) -> Iterator[Problem]:
+def _check_domains(site: AddonSpec, others: _OtherEntries) -> Iterator[Problem]:
     domains, redirects = list_domains(site.values), list_redirects(site.values)
     for address in sorted(others.addresses.keys() & _list_addresses(site)):
         yield "domain", f"and {others.addresses[address]} both have {address}", "give one of them another domain, or a `path`"
@@ -273,12 +275,12 @@ def _check_domains(site: AddonSpec, others: _Others) -> Iterator[Problem]:
         yield "redirect", "needs Traefik for `redirect`", "move the names to `domain`, and redirect them in your controller"
 
 
-def _check_certificate(site: AddonSpec, others: _Others) -> Iterator[Problem]:
+def _check_certificate(site: AddonSpec, others: _OtherEntries) -> Iterator[Problem]:
     domains, settings = _list_hosts(site), others.cert_manager
     if secret := site.values.get("tlsSecret"):
         if "issuer" in site.values:
             yield "issuer", "has both an `issuer` and its own certificate in `tlsSecret`", "remove one of the two values"
-        elif secret == name_issued_secret(site.name):
+        elif secret == get_tls_secret_name(site.name):
             yield (
                 "tlsSecret",
                 f"cannot use {secret}, which cert-manager may overwrite",
@@ -291,7 +293,7 @@ def _check_certificate(site: AddonSpec, others: _Others) -> Iterator[Problem]:
         yield "domain", "has a wildcard domain, which an HTTP challenge cannot prove", hint
     if "issuer" in site.values:
         return
-    outside = [domain for domain in domains if not is_below(domain, settings.get("privateDomains", domains))]
+    outside = [domain for domain in domains if not is_within_domains(domain, settings.get("privateDomains", domains))]
     if not others.has_cert_manager:
         yield (
             "domain",
@@ -304,13 +306,13 @@ def _check_certificate(site: AddonSpec, others: _Others) -> Iterator[Problem]:
         yield "domain", f"gets no certificate for {outside[0]}", f"add that name to `privateDomains` of {CERT_MANAGER}"
 
 
-def _check_isolation(entry: AddonSpec, others: _Others) -> Iterator[Problem]:
+def _check_isolation(entry: AddonSpec, others: _OtherEntries) -> Iterator[Problem]:
     if (unknown := others.unknown_controllers[entry.name]) and not entry.is_isolated_by_default:
         hint = "list the controller's namespace in `allowFrom`, or the nodes' network if the controller uses `hostNetwork`"
         yield "ingressClass", f"is isolated, and would refuse the requests of the ingress controller `{unknown}`", hint
 
 
-def _check_ingress(site: AddonSpec, others: _Others) -> Iterator[Problem]:
+def _check_ingress(site: AddonSpec, others: _OtherEntries) -> Iterator[Problem]:
     if "ingressClass" in site.values:
         return
     if others.has_nginx:

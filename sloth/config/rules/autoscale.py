@@ -9,27 +9,27 @@ from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
 from sloth.contracts.cloud import Cloud
-from sloth.model.autoscaling import find_autoscaler_spec, list_server_values, scales_on_nodes
+from sloth.model.autoscaling import find_autoscaler_spec, is_autoscaler_served_on_nodes, list_server_placement_keys
 from sloth.model.spec import AutoscaleSpec, ClusterSpec, PoolSpec
 
 Problem = tuple[Path, str, str]  # place, summary, hint
 _ADDONS: Path = ("spec", "addons")
 
 
-def autoscaling(context: RuleContext) -> Iterator[Finding]:
+def check_autoscaling(context: RuleContext) -> Iterator[Finding]:
     """Check that only workers that sloth creates are autoscaled, and that the autoscaler works without the user's machine."""
     spec = context.spec
     for index, pool in enumerate(spec.pools):
         here = context.pool_path(index)
-        for path, summary, hint in _of_pool(pool, pool.autoscale) if pool.autoscale else ():
+        for path, summary, hint in _check_autoscaled_pool(pool, pool.autoscale) if pool.autoscale else ():
             rule = "workers that sloth creates, from `min` to `max` of them"
             yield context.find("config/autoscale", (*here, *path), summary, hint, rule=rule, depends=(here,))
-    for path, summary, hint in _of_cluster(spec):
+    for path, summary, hint in _check_autoscaler(spec):
         rule = "the addon `autoscaler` scales pools with `autoscale`, from another machine than yours"
         yield context.find("config/autoscaler", path, summary, hint, rule=rule, depends=(("spec", "pools"), _ADDONS))
 
 
-def _of_pool(pool: PoolSpec, limits: AutoscaleSpec) -> Iterator[Problem]:
+def _check_autoscaled_pool(pool: PoolSpec, limits: AutoscaleSpec) -> Iterator[Problem]:
     name = f"pool `{pool.name}`"
     if pool.role == "control-plane" or pool.hosts:
         what = "existing hosts" if pool.hosts else "control-plane nodes"
@@ -46,14 +46,14 @@ def _of_pool(pool: PoolSpec, limits: AutoscaleSpec) -> Iterator[Problem]:
         yield ("autoscale",), summary, "add what one node offers, such as `resources: {cpu: 2, memory: 7Gi}`"
 
 
-def _of_cluster(spec: ClusterSpec) -> Iterator[Problem]:
-    yield from _of_services(spec)
+def _check_autoscaler(spec: ClusterSpec) -> Iterator[Problem]:
+    yield from _check_managed_autoscalers(spec)
     addon_spec = find_autoscaler_spec(spec)
     scaled = [index for index, pool in enumerate(spec.pools) if pool.autoscale]
-    if scales_on_nodes(spec):
-        yield from _on_nodes(spec)
+    if is_autoscaler_served_on_nodes(spec):
+        yield from _check_scaling_from_nodes(spec)
         return
-    if addon_spec and not addon_spec.enabled and not list_server_values(addon_spec):  # paused
+    if addon_spec and not addon_spec.enabled and not list_server_placement_keys(addon_spec):  # paused
         return
     if scaled and any(find_cloud(pool.provider) for pool in spec.pools) and "auto" in (*spec.access.ssh, *spec.access.api):
         summary = "with `auto` in spec.access, the autoscaler would replace your address in the firewalls with its own"
@@ -63,14 +63,14 @@ def _of_cluster(spec: ClusterSpec) -> Iterator[Problem]:
     here = (*_ADDONS, spec.addons.index(addon_spec))
     if not scaled:
         yield here, "autoscaler has no pool to scale", "add `autoscale: {min: 1, max: 5}` to a pool of workers"
-    given = list_server_values(addon_spec)
+    given = list_server_placement_keys(addon_spec)
     if given not in (set(), {"address"}, {"image", "environment"}):
         yield here, "autoscaler needs to know where sloth runs", "set no values, `image` and `environment`, or only `address`"
     elif "image" in given:
-        yield from _in_a_pod(spec, here)
+        yield from _check_scaling_from_pod(spec, here)
 
 
-def _of_services(spec: ClusterSpec) -> Iterator[Problem]:
+def _check_managed_autoscalers(spec: ClusterSpec) -> Iterator[Problem]:
     """Refuse the autoscaler of a managed service."""
     for index, addon_spec in enumerate(spec.addons):
         prefix, _, kind = addon_spec.name.rpartition("-")
@@ -79,7 +79,7 @@ def _of_services(spec: ClusterSpec) -> Iterator[Problem]:
             yield (*_ADDONS, index), f"{addon_spec.name} scales only pools of {service.title}", "use the addon `autoscaler`"
 
 
-def _on_nodes(spec: ClusterSpec) -> Iterator[Problem]:
+def _check_scaling_from_nodes(spec: ClusterSpec) -> Iterator[Problem]:
     for index, pool in enumerate(spec.pools):
         if pool.autoscale and not pool.hosts and not find_cloud(pool.provider):
             summary = f"the control plane cannot create machines of provider {pool.provider}"
@@ -91,7 +91,7 @@ def _on_nodes(spec: ClusterSpec) -> Iterator[Problem]:
             yield ("spec", "providers", name, "bastion"), summary, "set its `hostKey` and `key`"
 
 
-def _in_a_pod(spec: ClusterSpec, here: Path) -> Iterator[Problem]:
+def _check_scaling_from_pod(spec: ClusterSpec, here: Path) -> Iterator[Problem]:
     for name in dict.fromkeys(pool.provider for pool in spec.pools):
         cloud = find_cloud(name)
         if cloud is None:
@@ -112,4 +112,4 @@ def find_cloud(name: str) -> Cloud | None:
     return plugin if isinstance(plugin, Cloud) else None
 
 
-RULES: tuple[Rule, ...] = (autoscaling,)
+RULES: tuple[Rule, ...] = (check_autoscaling,)

@@ -7,15 +7,15 @@ from collections.abc import Iterator
 from sloth.catalogue.snapshots import SNAPSHOTS
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.model.calendar import calendar
+from sloth.model.calendar import convert_cron_to_calendar
 
 
-def schedule(context: RuleContext) -> Iterator[Finding]:
+def check_schedule(context: RuleContext) -> Iterator[Finding]:
     """The schedule must be a cron expression that a timer can express."""
     line = context.spec.backup.schedule
     try:
         if line:
-            calendar(line)
+            convert_cron_to_calendar(line)
     except ValueError as error:
         yield context.find(
             "config/backup-schedule",
@@ -46,7 +46,7 @@ def check_location(context: RuleContext) -> Iterator[Finding]:
     )
 
 
-def keys(context: RuleContext) -> Iterator[Finding]:
+def check_access_keys(context: RuleContext) -> Iterator[Finding]:
     """Check that each access key comes with its secret key, and that keys are set only for an S3 backup location."""
     backup = context.spec.backup
     yield from _check_key(context, "accessKey", "secretKey", (bool(backup.access_key), bool(backup.secret_key)))
@@ -75,7 +75,7 @@ def _check_key(context: RuleContext, access: str, secret: str, given: tuple[bool
         )
 
 
-def hooks(context: RuleContext) -> Iterator[Finding]:
+def check_hooks(context: RuleContext) -> Iterator[Finding]:
     """Each field of a hook must have an effect."""
     for index, hook in enumerate(context.spec.backup.volumes.hooks):
         path = ("spec", "backup", "volumes", "hooks", index)
@@ -93,7 +93,7 @@ def hooks(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def refuse_snapshots(context: RuleContext) -> Iterator[Finding]:
+def refuse_snapshot_addon(context: RuleContext) -> Iterator[Finding]:
     """The addon for the snapshots of managed clusters cannot run in a cluster with sloth's own nodes."""
     for index, addon in enumerate(context.spec.addons):
         if addon.name == SNAPSHOTS and addon.enabled and not addon.external:
@@ -101,4 +101,4 @@ def refuse_snapshots(context: RuleContext) -> Iterator[Finding]:
             yield context.find("config/managed", ("spec", "addons", index), summary, f"remove `{SNAPSHOTS}`", rule=rule)
 
 
-RULES: tuple[Rule, ...] = (schedule, check_location, keys, hooks, refuse_snapshots)
+RULES: tuple[Rule, ...] = (check_schedule, check_location, check_access_keys, check_hooks, refuse_snapshot_addon)

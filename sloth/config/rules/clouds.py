@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_network
 
 from sloth import registry
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
@@ -21,14 +21,14 @@ _HEARTBEAT, _ELECTION, _LONGEST = 100, 1000, 50000  # milliseconds: etcd's defau
 _BEATS = 5  # etcd does not start when fewer heartbeats fit into the election timeout (server/embed/config.go)
 
 
-def access(context: RuleContext) -> Iterator[Finding]:
+def check_access_networks(context: RuleContext) -> Iterator[Finding]:
     """Entries of `spec.access` must be networks."""
     given = context.spec.access
     lists: dict[Path, tuple[str, ...]] = {("ssh",): given.ssh, ("api",): given.api}
     lists |= {("ports", index, "from"): each.sources for index, each in enumerate(given.ports)}
     for path, words in lists.items():
         for index, word in enumerate(words):
-            fault = _fault(word) if word != "auto" else ""
+            fault = _suggest_valid_cidr(word) if word != "auto" else ""
             if fault:
                 yield context.find(
                     "config/access-network",
@@ -40,7 +40,7 @@ def access(context: RuleContext) -> Iterator[Finding]:
                 )
 
 
-def open_ports(context: RuleContext) -> Iterator[Finding]:
+def check_open_ports(context: RuleContext) -> Iterator[Finding]:
     """Refuse a port that is opened twice. Clouds either refuse a second firewall rule or silently widen the first rule."""
     taken = {("tcp", 22): "access.ssh", ("tcp", 6443): "access.api", ("udp", context.spec.mesh.port): "mesh.port"}
     for index, each in enumerate(context.spec.access.ports):
@@ -56,7 +56,7 @@ def open_ports(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def _fault(word: str) -> str:
+def _suggest_valid_cidr(word: str) -> str:
     """Return a hint that suggests a valid CIDR for `word`, or "" if `word` is valid."""
     try:
         network = ip_network(word, strict=False)
@@ -69,7 +69,7 @@ def _fault(word: str) -> str:
     )
 
 
-def spot(context: RuleContext) -> Iterator[Finding]:
+def refuse_spot_control_plane(context: RuleContext) -> Iterator[Finding]:
     """Spot machines cannot be control-plane nodes."""
     for index, pool in enumerate(context.spec.pools):
         if pool.role == "control-plane" and pool.options.get("spot"):
@@ -84,7 +84,7 @@ def spot(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def way_in(context: RuleContext) -> Iterator[Finding]:
+def check_private_pool_access(context: RuleContext) -> Iterator[Finding]:
     """Private machines need a bastion, or a public machine at the same cloud."""
     pools = context.spec.pools
     open_at = {pool.provider for pool in pools if pool.count and pool.options.get("public") is not False}
@@ -96,7 +96,7 @@ def way_in(context: RuleContext) -> Iterator[Finding]:
                 context.pool_path(index, "public"),
                 f"the nodes of pool `{pool.name}` cannot be reached, because no node at {pool.provider} has a public address",
                 f"remove `public: false` from one pool at {pool.provider}"
-                + (f", or set spec.providers.{pool.provider}.bastion" if _takes_bastion(pool.provider) else ""),
+                + (f", or set spec.providers.{pool.provider}.bastion" if _can_use_bastion(pool.provider) else ""),
                 rule="sloth connects to private machines through a bastion, or a public one at the same cloud",
                 value=False,
                 depends=tuple(
@@ -105,41 +105,41 @@ def way_in(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def bastion(context: RuleContext) -> Iterator[Finding]:
+def check_bastion(context: RuleContext) -> Iterator[Finding]:
     """A cloud's bastion must be able to reach the nodes."""
     spec = context.spec
     rule = "a bastion is in the existing network or routed to it, and spec.access.ssh allows it"
     for provider, options in spec.providers.items():
-        if not options.get("bastion") or not _takes_bastion(provider):
+        if not options.get("bastion") or not _can_use_bastion(provider):
             continue
         path = ("spec", "providers", provider, "bastion")
         if not options.get("existing"):
             summary = "the bastion has no route into a network that sloth creates"
             yield context.find("config/bastion", path, summary, f"set spec.providers.{provider}.existing", rule=rule)
-        elif not any(_may_be_inside(word, options.get("network", "")) for word in spec.access.ssh):
+        elif not any(_overlaps_private_network(word, options.get("network", "")) for word in spec.access.ssh):
             summary = "the nodes' firewall would block the bastion: spec.access.ssh has no private address"
             hint = "add the bastion's private address to spec.access.ssh, such as 10.20.0.5/32"
             yield context.find("config/bastion", path, summary, hint, rule=rule, depends=(("spec", "access"),))
 
 
-def _takes_bastion(provider: str) -> bool:
-    cloud = cloud_named(provider)
+def _can_use_bastion(provider: str) -> bool:
+    cloud = find_cloud(provider)
     return bool(cloud and cloud.abilities.existing)
 
 
-def _may_be_inside(source: str, network: str) -> bool:
+def _overlaps_private_network(source: str, network: str) -> bool:
     """Return whether the CIDR `source` overlaps a private range or `network`, and so may reach a private machine."""
-    inside = [cidr for cidr in (*map(str, PRIVATE_NETWORKS), network) if not _fault(cidr)]
-    return not _fault(source) and any(ip_network(source).overlaps(ip_network(cidr)) for cidr in inside)
+    inside = [cidr for cidr in (*map(str, PRIVATE_NETWORKS), network) if not _suggest_valid_cidr(cidr)]
+    return not _suggest_valid_cidr(source) and any(ip_network(source).overlaps(ip_network(cidr)) for cidr in inside)
 
 
-def balancer(context: RuleContext) -> Iterator[Finding]:
+def check_api_load_balancer(context: RuleContext) -> Iterator[Finding]:
     """Check that all control-plane nodes are at one provider with load balancers, which reach only that provider's machines."""
     if context.spec.kubernetes.load_balancer != "provider":
         return
     pools = [(index, pool) for index, pool in enumerate(context.spec.pools) if pool.role == "control-plane"]
     names = sorted({pool.provider for _, pool in pools})
-    unable = [name for name in names if not _balances(name)]
+    unable = [name for name in names if not _has_load_balancer(name)]
     if unable or len(names) > 1:
         why = (
             f"{unable[0]} has none"
@@ -157,7 +157,7 @@ def balancer(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-def closed(context: RuleContext) -> Iterator[Finding]:
+def refuse_closed_api_balancer(context: RuleContext) -> Iterator[Finding]:
     """Refuse an API load balancer if `spec.access.api` is empty.
 
     Without a list of networks, some load balancers are open to everybody.
@@ -175,13 +175,13 @@ def closed(context: RuleContext) -> Iterator[Finding]:
     )
 
 
-def name(context: RuleContext) -> Iterator[Finding]:
+def check_api_dns_name(context: RuleContext) -> Iterator[Finding]:
     """The API's name needs a supported DNS service, a name in its zone, and a public address."""
     spec, base = context.spec, ("spec", "network", "dns")
     dns, host = spec.network.dns, spec.kubernetes.hostname
     if not dns.provider:
         return
-    publishers = [each for each in registry.names("providers") if _publishes(each)]
+    publishers = [each for each in registry.names("providers") if _has_dns_service(each)]
     if dns.provider not in publishers and not is_octodns(dns.provider):
         yield context.find(
             "config/dns-provider",
@@ -202,7 +202,7 @@ def name(context: RuleContext) -> Iterator[Finding]:
             depends=(("spec", "kubernetes", "api", "hostname"),),
         )
     pools = [(index, pool) for index, pool in enumerate(spec.pools) if pool.role == "control-plane" and pool.count]
-    if all(not _is_public(pool, spec.kubernetes.load_balancer) for _, pool in pools):
+    if all(not _can_be_public(pool, spec.kubernetes.load_balancer) for _, pool in pools):
         only_local = all(pool.provider == DEFAULT_PROVIDER for _, pool in pools)
         yield context.find(
             "config/dns-targets",
@@ -216,24 +216,24 @@ def name(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-def _publishes(provider: str) -> bool:
+def _has_dns_service(provider: str) -> bool:
     plugin = registry.provider(provider)
     return isinstance(plugin, Cloud) and plugin.abilities.dns
 
 
-def _is_public(pool: PoolSpec, balancer: str) -> bool:
+def _can_be_public(pool: PoolSpec, balancer: str) -> bool:
     """Return whether the pool's machines can be reached at a public address. Local containers cannot."""
     return pool.provider != DEFAULT_PROVIDER and (balancer == "provider" or pool.options.get("public") is not False)
 
 
-def _balances(name: str) -> bool:
+def _has_load_balancer(name: str) -> bool:
     if name not in registry.names("providers"):
         return True  # said elsewhere
     plugin = registry.provider(name)
     return plugin.abilities.balancer if isinstance(plugin, Cloud) else name != HOSTS_PROVIDER
 
 
-def etcd(context: RuleContext) -> Iterator[Finding]:
+def check_etcd_timeouts(context: RuleContext) -> Iterator[Finding]:
     """Etcd's timeouts must be consistent."""
     args = context.spec.kubernetes.args.get("etcd", {})
     given = [
@@ -252,4 +252,14 @@ def etcd(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-RULES: tuple[Rule, ...] = (access, open_ports, spot, way_in, bastion, balancer, closed, name, etcd)
+RULES: tuple[Rule, ...] = (
+    check_access_networks,
+    check_open_ports,
+    refuse_spot_control_plane,
+    check_private_pool_access,
+    check_bastion,
+    check_api_load_balancer,
+    refuse_closed_api_balancer,
+    check_api_dns_name,
+    check_etcd_timeouts,
+)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
 from sloth.config.problem import Finding, format_value
-from sloth.config.tree import Path, Places
+from sloth.config.tree import Path, PositionIndex
 from sloth.errors import ConfigError
 from sloth.model.spec import ClusterSpec
 
@@ -17,7 +17,7 @@ class RuleContext:
     """A spec with the source positions of its fields."""
 
     spec: ClusterSpec
-    places: Places
+    places: PositionIndex
     effective: Mapping[str, Any] = field(default_factory=dict)  # the file with its defaults
     document: dict[str, Any] = field(default_factory=dict)  # its schema
 
@@ -37,7 +37,7 @@ class RuleContext:
 
         The finding is dropped if a path in `depends` is itself invalid.
         """
-        mark = self.places.of_key(path) if key else self.places.of(path)
+        mark = self.places.locate_key(path) if key else self.places.of(path)
         detail = f"value: {format_value(value)}\nrule: {rule}" if value != "" else f"rule: {rule}"
         problem = ConfigError(code, summary, where=str(mark), detail=detail, hint=hint)
         return Finding(path=path, problem=problem, mark=mark, depends=depends)

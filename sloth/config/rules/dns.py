@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from sloth.catalogue.external_dns import follows_field
-from sloth.config.problem import Finding, one_of
+from sloth.catalogue.external_dns import uses_cluster_dns_spec
+from sloth.config.problem import Finding, format_choices
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
 from sloth.model.dns_services import BY_CLASS, CLASS, SERVICES, is_octodns
@@ -22,7 +22,7 @@ _VALUES = {
 }
 
 
-def provider_class(context: RuleContext) -> Iterator[Finding]:
+def check_provider_class(context: RuleContext) -> Iterator[Finding]:
     """Check that a provider class is named like an octoDNS provider, and that external-dns does not rely on the class.
 
     The addon cannot use a provider that is given by its class.
@@ -40,17 +40,17 @@ def provider_class(context: RuleContext) -> Iterator[Finding]:
             value=provider,
         )
     for index, addon_spec in enumerate(context.spec.addons):
-        if addon_spec.enabled and follows_field(addon_spec) and "token" not in addon_spec.values:
+        if addon_spec.enabled and uses_cluster_dns_spec(addon_spec) and "token" not in addon_spec.values:
             yield context.find(
                 "config/dns-provider",
                 ("spec", "addons", index),
                 f"{addon_spec.name} cannot use a provider that is given by its class",
                 "give the addon its own `provider` and `token`, or remove it",
-                rule=f"the addon follows spec.network.dns for {one_of(list(SERVICES))}",
+                rule=f"the addon follows spec.network.dns for {format_choices(list(SERVICES))}",
             )
 
 
-def option_names(context: RuleContext) -> Iterator[Finding]:
+def check_option_names(context: RuleContext) -> Iterator[Finding]:
     """Providers with a short name take only their listed options; clouds take none."""
     dns = context.spec.network.dns
     if dns.options and not is_octodns(dns.provider):
@@ -62,14 +62,14 @@ def option_names(context: RuleContext) -> Iterator[Finding]:
     rule = f"{dns.provider} needs {', '.join(service.required)}, and takes {', '.join(service.optional)}"
     for name in (name for name in dns.options if name not in known):
         summary = f"{dns.provider} has no option `{name}`"
-        yield context.find("config/dns-options", (*_OPTIONS, name), summary, f"use {one_of(known)}", rule=rule, key=True)
+        yield context.find("config/dns-options", (*_OPTIONS, name), summary, f"use {format_choices(known)}", rule=rule, key=True)
     if missing := [name for name in service.required if name not in dns.options]:
         given = ", ".join(f"{name}: {'{env: NAME}' if name == service.secret else '…'}" for name in missing)
         summary = f"{dns.provider} lacks the option {', '.join(missing)}"
         yield context.find("config/dns-options", _DNS, summary, f"add `options: {{{given}}}`", rule=rule, depends=(_OPTIONS,))
 
 
-def option_secrets(context: RuleContext) -> Iterator[Finding]:
+def check_option_secrets(context: RuleContext) -> Iterator[Finding]:
     """Require secret references for credentials.
 
     For providers with a short name, refuse references in all other options, because the addon receives those options as text.
@@ -87,7 +87,7 @@ def option_secrets(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def option_values(context: RuleContext) -> Iterator[Finding]:
+def check_option_values(context: RuleContext) -> Iterator[Finding]:
     """Check the options `host`, `port` and `scheme`.
 
     The providers build URLs from these options without validation, and would only report an unreachable server.
@@ -101,4 +101,4 @@ def option_values(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-RULES: tuple[Rule, ...] = (provider_class, option_names, option_secrets, option_values)
+RULES: tuple[Rule, ...] = (check_provider_class, check_option_names, check_option_secrets, check_option_values)

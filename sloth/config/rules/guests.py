@@ -16,14 +16,14 @@ LINKS: Path = ("spec", "mesh", "links")
 CLIENTS: Path = ("spec", "mesh", "clients")
 
 
-def supported(context: RuleContext) -> Iterator[Finding]:
+def check_links_supported(context: RuleContext) -> Iterator[Finding]:
     spec = context.spec
     if spec.mesh.links and spec.network.cni != "mesh":
         summary = f"links need the pod network `mesh`, but spec.network.cni is `{spec.network.cni}`"
         yield context.find("config/mesh-link", LINKS, summary, "remove spec.mesh.links", rule="a link filters that network")
 
 
-def links(context: RuleContext) -> Iterator[Finding]:
+def check_links(context: RuleContext) -> Iterator[Finding]:
     seen = {context.spec.name}
     for index, link in enumerate(context.spec.mesh.links):
         if link.cluster in seen:
@@ -31,12 +31,12 @@ def links(context: RuleContext) -> Iterator[Finding]:
             rule = "each link names another cluster"
             yield context.find("config/mesh-link", (*LINKS, index, "cluster"), summary, "remove this link", rule=rule)
         seen.add(link.cluster)
-        if problem := _alias_problem(link):
+        if problem := _find_services_as_problem(link):
             rule = "`servicesAs` is a private network with an address for each of `services`"
             yield context.find("config/mesh-link", (*LINKS, index), *problem, rule=rule)
 
 
-def _alias_problem(link: LinkSpec) -> tuple[str, str] | None:
+def _find_services_as_problem(link: LinkSpec) -> tuple[str, str] | None:
     """Return the summary and hint for an invalid `services` or `servicesAs` of a link, or None if both are valid."""
     if not link.services_as:
         return ("`services` needs `servicesAs`", "remove `services`: this link reaches all of them") if link.services else None
@@ -49,7 +49,7 @@ def _alias_problem(link: LinkSpec) -> tuple[str, str] | None:
     return None
 
 
-def clients(context: RuleContext) -> Iterator[Finding]:
+def check_clients(context: RuleContext) -> Iterator[Finding]:
     """Check that the mesh has room for clients, and that each client has a unique name, key and address."""
     mesh = context.spec.mesh
     room = IPv4Network(mesh.cidr, strict=False).num_addresses - (1 << 32 - PREFIX)
@@ -71,4 +71,4 @@ def clients(context: RuleContext) -> Iterator[Finding]:
         owners |= dict.fromkeys(own.values(), client.name)
 
 
-RULES: tuple[Rule, ...] = (supported, links, clients)
+RULES: tuple[Rule, ...] = (check_links_supported, check_links, check_clients)

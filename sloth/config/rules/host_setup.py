@@ -51,7 +51,7 @@ _REBOOTS = re.compile(
 _QUOTED = re.compile(r"""<<-? *['"]?(\w+)['"]?.*?\n\s*\1$|'[^']*'|"[^"]*"|(?<!\S)#[^\n]*""", re.DOTALL | re.MULTILINE)
 
 
-def host_setups(context: RuleContext) -> Iterator[Finding]:
+def check_host_setups(context: RuleContext) -> Iterator[Finding]:
     """Check the cluster's set-up and that of each pool."""
     spec = context.spec
     setups: dict[Path, HostSetup] = {("spec", "host"): spec.host}
@@ -111,4 +111,4 @@ def _check_reboot(text: str, field_path: Path) -> Iterator[Problem]:
         yield field_path, summary, "remove that call; sloth reboots after a command with `reboot: true`"
 
 
-RULES: tuple[Rule, ...] = (host_setups,)
+RULES: tuple[Rule, ...] = (check_host_setups,)

@@ -29,7 +29,7 @@ _CODE_NAMES = {
 }
 
 
-def names_unsupported_system(image: str) -> bool:
+def is_unsupported_image(image: str) -> bool:
     """Return whether the image's name indicates an operating system that nodes cannot run. An opaque ID gives False."""
     name = re.sub(r"[^a-z0-9]+", "-", image.rpartition("/")[2].lower())
     for system, oldest in OLDEST_SYSTEMS.items():
@@ -40,7 +40,7 @@ def names_unsupported_system(image: str) -> bool:
     return bool(_OTHER_SYSTEM.search(name))
 
 
-def supported_images(context: RuleContext) -> Iterator[Finding]:
+def check_supported_images(context: RuleContext) -> Iterator[Finding]:
     """Report each field that gives a pool the image of an unsupported system."""
     reported: set[Path] = set()
     for index, pool in enumerate(context.spec.pools):
@@ -49,7 +49,7 @@ def supported_images(context: RuleContext) -> Iterator[Finding]:
             continue
         image = cloud.image(context.spec, pool)
         path = context.pool_path(index, "image") if pool.options.get("image") else ("spec", "providers", pool.provider, "image")
-        if path in reported or not names_unsupported_system(image):
+        if path in reported or not is_unsupported_image(image):
             continue
         reported.add(path)
         yield context.find(
@@ -62,4 +62,4 @@ def supported_images(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-RULES: tuple[Rule, ...] = (supported_images,)
+RULES: tuple[Rule, ...] = (check_supported_images,)

@@ -8,13 +8,13 @@ from ipaddress import IPv4Network
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
-from sloth.model.bundled import written_names
+from sloth.model.bundled import parse_disable_list
 from sloth.model.dns_cache import DNS_CACHE
 
 _PATH: Path = ("spec", "network", "kubeProxy")
 
 
-def replacement(context: RuleContext) -> Iterator[Finding]:
+def check_disabled_kube_proxy(context: RuleContext) -> Iterator[Finding]:
     """Without kube-proxy, the pod network must serve Services, and kube-proxy's settings have no effect."""
     network = context.spec.network
     if network.kube_proxy.enabled:
@@ -37,7 +37,7 @@ def replacement(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-def networks(context: RuleContext) -> Iterator[Finding]:
+def check_node_port_addresses(context: RuleContext) -> Iterator[Finding]:
     """Check that each entry of `nodePortAddresses` is a network, and is not a loopback network."""
     for index, text in enumerate(context.spec.network.kube_proxy.node_port_addresses):
         path = (*_PATH, "nodePortAddresses", index)
@@ -52,10 +52,10 @@ def networks(context: RuleContext) -> Iterator[Finding]:
             yield context.find("config/kube-proxy", path, "NodePorts cannot listen on loopback", f"remove `{text}`", rule=rule)
 
 
-def dns_cache(context: RuleContext) -> Iterator[Finding]:
+def check_dns_cache(context: RuleContext) -> Iterator[Finding]:
     """Check that the DNS cache addon has the distribution's CoreDNS, and kube-proxy or Cilium to deliver the queries."""
     spec = context.spec
-    if any(name.endswith("coredns") for name in written_names(spec)):
+    if any(name.endswith("coredns") for name in parse_disable_list(spec)):
         needed = "the distribution's CoreDNS"
     elif not spec.network.kube_proxy.enabled and spec.network.cni == "none":
         needed = "kube-proxy or `cni: cilium`"
@@ -67,4 +67,4 @@ def dns_cache(context: RuleContext) -> Iterator[Finding]:
             yield context.find("config/addon-requires", ("spec", "addons", index), summary, f"remove `{DNS_CACHE}`", rule=summary)
 
 
-RULES: tuple[Rule, ...] = (replacement, networks, dns_cache)
+RULES: tuple[Rule, ...] = (check_disabled_kube_proxy, check_node_port_addresses, check_dns_cache)

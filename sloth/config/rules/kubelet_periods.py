@@ -11,7 +11,7 @@ from typing import Any
 
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, show_path
+from sloth.config.tree import Path, format_path
 
 CODE = "config/kubelet-period"
 GRACE_PERIODS = "evictionSoftGracePeriod"
@@ -22,7 +22,7 @@ _NO_THRESHOLD = ("0%", "100%")  # the kubelet ignores these
 _Settings = dict[str, tuple[Any, Path]]  # key -> its value, and where the spec has it
 
 
-def periods(context: RuleContext) -> Iterator[Finding]:
+def check_kubelet_durations(context: RuleContext) -> Iterator[Finding]:
     """Check the durations in each pool's merged kubelet settings.
 
     The cluster may set a threshold while the pool sets its grace period.
@@ -33,7 +33,7 @@ def periods(context: RuleContext) -> Iterator[Finding]:
         flush = _merge_field(layers, "logging").get("flushFrequency")  # a number is nanoseconds
         for value, path in (*grace_periods.values(), *([flush] if flush else [])):
             if isinstance(value, str) and not _GO_DURATION.fullmatch(value):
-                summary = f"`{show_path(path)}` is not a duration"
+                summary = f"`{format_path(path)}` is not a duration"
                 yield context.find(
                     CODE, path, summary, "write it like 90s or 1m30s", rule="a duration such as `90s`", value=value
                 )
@@ -42,7 +42,7 @@ def periods(context: RuleContext) -> Iterator[Finding]:
                 yield context.find(
                     CODE,
                     path,
-                    f"`{show_path(path)}` has no grace period, so the kubelet would not start",
+                    f"`{format_path(path)}` has no grace period, so the kubelet would not start",
                     f"add `{GRACE_PERIODS}: {{{signal}: 1m}}` beside `evictionSoft`",
                     rule="each soft threshold has a grace period",
                     depends=tuple((*layer_path, GRACE_PERIODS) for layer_path, _ in layers),
@@ -58,4 +58,4 @@ def _merge_field(layers: tuple[tuple[Path, Mapping[str, Any]], ...], field: str)
     return merged
 
 
-RULES: tuple[Rule, ...] = (periods,)
+RULES: tuple[Rule, ...] = (check_kubelet_durations,)

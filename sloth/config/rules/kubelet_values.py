@@ -20,20 +20,20 @@ _SIGNALS = (
 )  # fmt: skip
 
 
-def _only(names: tuple[str, ...], each: dict[str, Any]) -> dict[str, Any]:
+def _build_closed_schema(names: tuple[str, ...], each: dict[str, Any]) -> dict[str, Any]:
     return {"additionalProperties": False, "properties": dict.fromkeys(names, each)}
 
 
 _PERCENT = {"minimum": 0, "maximum": 100}
-_RESERVED = _only(("cpu", "ephemeral-storage", "memory", "pid"), _SIZE)
+_RESERVED = _build_closed_schema(("cpu", "ephemeral-storage", "memory", "pid"), _SIZE)
 VALUES: dict[str, Any] = {
     "properties": {
         "containerLogMaxSize": _SIZE,
         "cpuManagerPolicy": {"enum": ["none", "static"]},
-        "evictionHard": _only(_SIGNALS, _LEAST),
-        "evictionMinimumReclaim": _only(_SIGNALS, _LEAST),
-        "evictionSoft": _only(_SIGNALS, _LEAST),
-        "evictionSoftGracePeriod": _only(_SIGNALS, {}),
+        "evictionHard": _build_closed_schema(_SIGNALS, _LEAST),
+        "evictionMinimumReclaim": _build_closed_schema(_SIGNALS, _LEAST),
+        "evictionSoft": _build_closed_schema(_SIGNALS, _LEAST),
+        "evictionSoftGracePeriod": _build_closed_schema(_SIGNALS, {}),
         "imageGCHighThresholdPercent": _PERCENT,
         "imageGCLowThresholdPercent": _PERCENT,
         "kubeReserved": _RESERVED,

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from sloth import registry
-from sloth.config.problem import Finding, nearest, one_of
+from sloth.config.problem import Finding, find_similar_word, format_choices
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, show_path
+from sloth.config.tree import Path, format_path
 from sloth.model import versions
 
 # Syntax: kubernetes.io/docs/concepts/overview/working-with-objects/labels
@@ -22,7 +22,7 @@ _MINORS_AHEAD = 3  # a year of releases; a minor without a patch beyond that is 
 OWN_LABELS = ("kubernetes.io/arch", "kubernetes.io/hostname", "kubernetes.io/os", "node-role.kubernetes.io/control-plane")
 
 
-def version(context: RuleContext) -> Iterator[Finding]:
+def check_version(context: RuleContext) -> Iterator[Finding]:
     """The distribution must be able to install the version."""
     kubernetes = context.spec.kubernetes
     if kubernetes.distribution not in registry.names("distributions"):
@@ -33,41 +33,41 @@ def version(context: RuleContext) -> Iterator[Finding]:
     numbers = [item.partition("+")[0] for item in known]  # of `1.36.2+k3s1`: its newest build is meant
     if kubernetes.version in (*known, *minors, *numbers) or distribution.release(kubernetes.version):
         return
-    ahead = versions.numbers(kubernetes.version)[1] - versions.numbers(known[0])[1]
+    ahead = versions.parse_version_numbers(kubernetes.version)[1] - versions.parse_version_numbers(known[0])[1]
     if ahead <= _MINORS_AHEAD and distribution.release(f"{kubernetes.version}.0"):
         return
-    meant = _meant(kubernetes.version, known, minors)
+    meant = _suggest_version(kubernetes.version, known, minors)
     any_patch = distribution.release(known[0])
-    exact = f"any exact release, such as `{known[0]}`" if any_patch else f"an exact one ({one_of(known[:8])})"
+    exact = f"any exact release, such as `{known[0]}`" if any_patch else f"an exact one ({format_choices(known[:8])})"
     yield context.find(
         "config/version",
         ("spec", "kubernetes", "version"),
         f"{kubernetes.distribution} {kubernetes.version} is not known to this sloth",
         f'write "{meant}"',
-        rule=f"a minor version ({one_of(minors)}) or {exact}",
+        rule=f"a minor version ({format_choices(minors)}) or {exact}",
         value=kubernetes.version,
         depends=(("spec", "kubernetes", "distribution"),),
     )
 
 
-def _meant(asked: str, known: Sequence[str], minors: Sequence[str]) -> str:
+def _suggest_version(asked: str, known: Sequence[str], minors: Sequence[str]) -> str:
     """Return the known version that is most similar to `asked`: a minor version if `asked` is minor, otherwise an exact one."""
     number = ".".join(asked.split(".")[:2])
-    near = nearest(number, minors) or minors[0]
+    near = find_similar_word(number, minors) or minors[0]
     if asked == number:
         return near
     there = [item for item in known if item.startswith(f"{near}.")]
-    return (nearest(asked, there) if near == number else "") or there[0]
+    return (find_similar_word(asked, there) if near == number else "") or there[0]
 
 
-def labels(context: RuleContext) -> Iterator[Finding]:
+def check_labels(context: RuleContext) -> Iterator[Finding]:
     """Check keys and values of labels."""
-    yield from _labels(context, ("metadata", "labels"), context.spec.labels)
+    yield from _check_label_map(context, ("metadata", "labels"), context.spec.labels)
     for index, pool in enumerate(context.spec.pools):
-        yield from _labels(context, context.pool_path(index, "labels"), pool.labels)
+        yield from _check_label_map(context, context.pool_path(index, "labels"), pool.labels)
 
 
-def _labels(context: RuleContext, path: Path, given: Mapping[str, str]) -> Iterator[Finding]:
+def _check_label_map(context: RuleContext, path: Path, given: Mapping[str, str]) -> Iterator[Finding]:
     for key, value in given.items():
         at = (*path, key)
         if not _KEY.match(key):
@@ -91,20 +91,20 @@ def _labels(context: RuleContext, path: Path, given: Mapping[str, str]) -> Itera
                 f"remove `{key}`",
                 value=key,
                 key=True,
-                rule=f"not one of {one_of([*OWN_LABELS, 'sloth.dev/…'])}",
+                rule=f"not one of {format_choices([*OWN_LABELS, 'sloth.dev/…'])}",
             )
         elif not _VALUE.match(value):
             yield context.find(
                 "config/label",
                 at,
-                f"`{show_path(at)}` is not a label value",
+                f"`{format_path(at)}` is not a label value",
                 "use at most 63 letters, digits, `-`, `_` and `.`",
                 value=value,
                 rule="empty, or at most 63 letters, digits, `-`, `_`, `.`, starting and ending with a letter or digit",
             )
 
 
-def taints(context: RuleContext) -> Iterator[Finding]:
+def check_taints(context: RuleContext) -> Iterator[Finding]:
     """Check taints: `key=value:Effect` or `key:Effect`, each key and effect once."""
     for index, pool in enumerate(context.spec.pools):
         seen: set[tuple[str, str]] = set()
@@ -113,7 +113,7 @@ def taints(context: RuleContext) -> Iterator[Finding]:
             pair, _, effect = taint.rpartition(":")
             key, _, value = pair.partition("=")
             if not _KEY.match(key) or not _VALUE.match(value) or effect not in _EFFECTS:
-                meant = nearest(effect, _EFFECTS) if _KEY.match(key) and _VALUE.match(value) else ""
+                meant = find_similar_word(effect, _EFFECTS) if _KEY.match(key) and _VALUE.match(value) else ""
                 hint = f"did you mean `{pair}:{meant}`?" if meant else "write `dedicated=db:NoSchedule`"
                 yield context.find(
                     "config/taint",
@@ -121,7 +121,7 @@ def taints(context: RuleContext) -> Iterator[Finding]:
                     f"`{taint}` is not a taint",
                     hint,
                     value=taint,
-                    rule=f"`key=value:Effect` or `key:Effect`; effects are {one_of(_EFFECTS)}",
+                    rule=f"`key=value:Effect` or `key:Effect`; effects are {format_choices(_EFFECTS)}",
                 )
             elif (key, effect) in seen:
                 yield context.find(
@@ -135,7 +135,7 @@ def taints(context: RuleContext) -> Iterator[Finding]:
             seen.add((key, effect))
 
 
-def artifacts(context: RuleContext) -> Iterator[Finding]:
+def check_artifact_mirror(context: RuleContext) -> Iterator[Finding]:
     """`source: mirror` needs a mirror."""
     path: Path = ("spec", "artifacts")
     if context.spec.artifacts.source == "mirror" and not context.spec.artifacts.mirror:
@@ -150,4 +150,4 @@ def artifacts(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-RULES: tuple[Rule, ...] = (version, labels, taints, artifacts)
+RULES: tuple[Rule, ...] = (check_version, check_labels, check_taints, check_artifact_mirror)

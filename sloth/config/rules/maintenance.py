@@ -8,7 +8,7 @@ from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.model.autoscaling import has_sloth_on_nodes
-from sloth.model.calendar import calendar, next_run
+from sloth.model.calendar import convert_cron_to_calendar, find_next_run
 from sloth.model.maintenance import NEWER_SYSTEM
 from sloth.model.spec import ClusterSpec, KeepSpec
 
@@ -23,8 +23,8 @@ def check_window(context: RuleContext) -> Iterator[Finding]:
     if maintenance is None:
         return
     try:
-        calendar(maintenance.window)
-        problem = "" if next_run(maintenance.window, 0) else "there is no such day"
+        convert_cron_to_calendar(maintenance.window)
+        problem = "" if find_next_run(maintenance.window, 0) else "there is no such day"
     except ValueError as error:
         problem = str(error)
     if problem:
@@ -77,7 +77,7 @@ def check_image(context: RuleContext) -> Iterator[Finding]:
             yield context.find(_CODE, ("spec", "pools", index), summary, NEWER_SYSTEM, rule="its Python is too old")
 
 
-def list_idle_fields(spec: ClusterSpec) -> Iterator[str]:
+def warn_of_ineffective_fields(spec: ClusterSpec) -> Iterator[str]:
     """Yield a warning for each valid field that has no automatic effect in this cluster."""
     service, maintenance = registry.managed(spec.kubernetes.distribution), spec.maintenance
     if spec.self_heal and not spec.has_rounds:

@@ -8,18 +8,18 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.clouds import provider_of
-from sloth.catalogue.folder import CNI, addon_of
-from sloth.config.defaults import fill
+from sloth.catalogue.clouds import get_addon_provider
+from sloth.catalogue.folder import CNI, load_addon_for_spec
+from sloth.config.defaults import fill_spec_defaults
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, show_path
+from sloth.config.tree import Path, format_path
 from sloth.contracts.managed import Managed
 from sloth.model.backup_settings import NEVER
 from sloth.model.spec import AddonSpec, PoolSpec
 
 Problem = tuple[Path, str, str]  # place, summary, hint
-_KEPT: Mapping[str, Any] = {
+_SUPPORTED_FIELDS: Mapping[str, Any] = {
     **dict.fromkeys(("protect", "state", "providers", "addons", "git", "assistant", "artifacts", "notify"), True),
     "isolateApplications": True,
     "maintenance": ("window", "duration", "updates"),
@@ -27,12 +27,12 @@ _KEPT: Mapping[str, Any] = {
     "access": ("api",),
     "network": ("pods", "services"),
 }
-_OF_POOL = (
+_SUPPORTED_POOL_FIELDS = (
     *("name", "role", "provider", "count", "labels", "taints", "autoscale"),
     *("size", "location", "disk", "spot", "public", "price"),
 )
 # The first of these keys in a path says why it is refused.
-_WHY = {
+_REFUSAL_REASONS = {
     "hosts": "all its nodes are machines of the cloud",
     "host": "the cloud sets up its nodes; use a DaemonSet",
     "volumes": "request disks through PersistentVolumeClaims",
@@ -60,14 +60,18 @@ _OWN_TASKS = {
 }
 
 
-def managed(context: RuleContext) -> Iterator[Finding]:
+def check_managed_cluster(context: RuleContext) -> Iterator[Finding]:
     """Report every setting and addon in the spec that the managed service does not support."""
     spec = context.spec
     service = registry.managed(spec.kubernetes.distribution)
     assert service  # noqa: S101  these rules are chosen by it
-    found = [*_of_cluster(context, service), *_of_autoscaler(context, service), *_unusable_fields(context, service)]
+    found = [
+        *_check_cluster_fields(context, service),
+        *_check_autoscaler_addon(context, service),
+        *_find_unsupported_fields(context, service),
+    ]
     for index, pool in enumerate(spec.pools):
-        found += [(context.pool_path(index, key), *words) for key, *words in _of_pool(pool, service)]  # type: ignore[misc]
+        found += [(context.pool_path(index, key), *words) for key, *words in _check_pool(pool, service)]  # type: ignore[misc]
     for index, addon in enumerate(spec.addons):
         if addon.enabled and (why := why_not(addon, service)):
             found.append(
@@ -77,7 +81,7 @@ def managed(context: RuleContext) -> Iterator[Finding]:
         yield context.find("config/managed", path, summary, hint, rule=f"{service.title} runs the control plane and the nodes")
 
 
-def _of_cluster(context: RuleContext, service: Managed) -> Iterator[Problem]:
+def _check_cluster_fields(context: RuleContext, service: Managed) -> Iterator[Problem]:
     spec = context.spec
     if not re.fullmatch(r"1\.[1-9]\d", spec.kubernetes.version):
         minor = re.search(r"1\.[1-9]\d", spec.kubernetes.version)
@@ -91,7 +95,7 @@ def _of_cluster(context: RuleContext, service: Managed) -> Iterator[Problem]:
         yield ("spec", "pools"), summary, f"name one pool `{service.inner_pool}`"
 
 
-def _of_autoscaler(context: RuleContext, service: Managed) -> Iterator[Problem]:
+def _check_autoscaler_addon(context: RuleContext, service: Managed) -> Iterator[Problem]:
     """Check that autoscaled pools and the service's autoscaler addon appear together, if the service uses such an addon.
 
     A disabled addon leaves the pools unchanged.
@@ -105,7 +109,7 @@ def _of_autoscaler(context: RuleContext, service: Managed) -> Iterator[Problem]:
         yield ("spec", "addons"), f"{name} has no pool to scale", "add `autoscale: {min: 1, max: 5}` to a pool"
 
 
-def _of_pool(pool: PoolSpec, service: Managed) -> Iterator[tuple[str, str, str]]:
+def _check_pool(pool: PoolSpec, service: Managed) -> Iterator[tuple[str, str, str]]:
     if pool.role == "control-plane":
         yield "role", f"pool `{pool.name}` is a control plane, which {service.title} runs itself", "remove the pool"
     elif pool.provider != service.provider:
@@ -124,53 +128,56 @@ def _of_pool(pool: PoolSpec, service: Managed) -> Iterator[tuple[str, str, str]]
 
 def why_not(addon: AddonSpec, service: Managed | None = None) -> str:
     """Return the reason why an addon cannot run on a managed cluster, or "" if the addon can run."""
-    declared = addon_of(addon)
+    declared = load_addon_for_spec(addon)
     if service and "snapshots" in declared.provides:
         return "" if service.has_snapshots else "it has no snapshot controller"
     if service and service.autoscaler and "autoscaling" in declared.provides:
         return "" if addon.name == service.autoscaler else f"its pools are scaled by {service.autoscaler}"
     if task := next((_OWN_TASKS[each] for each in declared.provides if each in _OWN_TASKS), ""):
         return f"the cloud sees to {task}"
-    return "the cloud runs its own" if provider_of(addon) else "it needs packages on the nodes" if declared.host else ""
+    return "the cloud runs its own" if get_addon_provider(addon) else "it needs packages on the nodes" if declared.host else ""
 
 
-def _unusable_fields(context: RuleContext, service: Managed) -> Iterator[Problem]:
+def _find_unsupported_fields(context: RuleContext, service: Managed) -> Iterator[Problem]:
     """Yield a problem for each field in which the spec differs from a copy that has only the supported fields."""
     given = copy.deepcopy(dict(context.effective["spec"]))
-    kept = {**_KEPT, "kubernetes": (*_KEPT["kubernetes"], *service.options_schema().get("properties", {}))}
-    usable = {key: value if kept[key] is True else _only(value, kept[key]) for key, value in given.items() if key in kept}
-    usable["pools"] = [_usable_pool(pool, service) for pool in given["pools"]]
+    kept = {
+        **_SUPPORTED_FIELDS,
+        "kubernetes": (*_SUPPORTED_FIELDS["kubernetes"], *service.options_schema().get("properties", {})),
+    }
+    usable = {key: value if kept[key] is True else _select_keys(value, kept[key]) for key, value in given.items() if key in kept}
+    usable["pools"] = [_keep_supported_pool_fields(pool, service) for pool in given["pools"]]
     usable["backup"] = {"schedule": NEVER} if context.spec.backup.is_off else {}
     if "volumes" in given["backup"]:
-        usable["backup"]["volumes"] = _only(given["backup"]["volumes"], ("exclude",))
+        usable["backup"]["volumes"] = _select_keys(given["backup"]["volumes"], ("exclude",))
     for options in usable["providers"].values():
         options.pop("image", None)
         options.pop("bastion", None)
     plain = {**copy.deepcopy(dict(context.effective)), "spec": usable}
-    fill(context.document, plain)
-    for path in _differences(context.effective["spec"], plain["spec"], ("spec",)):
-        why = next((_WHY[key] for key in path if key in _WHY and isinstance(key, str)), "")
-        yield path, f"`{show_path(path)}` has no effect at {service.title}{why and ': '}{why}", f"remove `{path[-1]}`"
+    fill_spec_defaults(context.document, plain)
+    for path in _find_differing_paths(context.effective["spec"], plain["spec"], ("spec",)):
+        why = next((_REFUSAL_REASONS[key] for key in path if key in _REFUSAL_REASONS and isinstance(key, str)), "")
+        yield path, f"`{format_path(path)}` has no effect at {service.title}{why and ': '}{why}", f"remove `{path[-1]}`"
 
 
-def _usable_pool(pool: Mapping[str, Any], service: Managed) -> dict[str, Any]:
+def _keep_supported_pool_fields(pool: Mapping[str, Any], service: Managed) -> dict[str, Any]:
     inner = {"disruption": ("drainTimeout",), "autoscale": ("min", "max")}
-    plain = _only(pool, (*_OF_POOL, *service.pool_fields))
-    return {**plain, **{key: _only(pool[key], keys) for key, keys in inner.items() if key in pool}}
+    plain = _select_keys(pool, (*_SUPPORTED_POOL_FIELDS, *service.pool_fields))
+    return {**plain, **{key: _select_keys(pool[key], keys) for key, keys in inner.items() if key in pool}}
 
 
-def _only(given: Mapping[str, Any], keys: tuple[str, ...]) -> dict[str, Any]:
+def _select_keys(given: Mapping[str, Any], keys: tuple[str, ...]) -> dict[str, Any]:
     return {key: value for key, value in given.items() if key in keys}
 
 
-def _differences(given: Any, plain: Any, path: Path) -> Iterator[Path]:
+def _find_differing_paths(given: Any, plain: Any, path: Path) -> Iterator[Path]:
     if path == ("spec", "pools"):
         given, plain = dict(enumerate(given)), dict(enumerate(plain))
     if isinstance(given, Mapping) and isinstance(plain, Mapping) and plain:
         for key, value in given.items():
-            yield from _differences(value, plain.get(key), (*path, key))
+            yield from _find_differing_paths(value, plain.get(key), (*path, key))
     elif given != plain:
         yield path
 
 
-RULES: tuple[Rule, ...] = (managed,)
+RULES: tuple[Rule, ...] = (check_managed_cluster,)

@@ -11,7 +11,7 @@ from sloth.config.rules.trusted import check_trusted_networks
 from sloth.model.spec import ClusterSpec
 
 
-def relays(context: RuleContext) -> Iterator[Finding]:
+def check_relays(context: RuleContext) -> Iterator[Finding]:
     """Check that each relay names a pool or a node."""
     pools = context.spec.pools
     known = {pool.name for pool in pools} | {f"{pool.name}-{host.name}" for pool in pools for host in pool.hosts}
@@ -30,7 +30,7 @@ def relays(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def endpoints(context: RuleContext) -> Iterator[Finding]:
+def check_endpoints(context: RuleContext) -> Iterator[Finding]:
     """Check the hosts' endpoints for errors that the schema's pattern misses: ports out of range and invalid IP addresses."""
     for index, pool in enumerate(context.spec.pools):
         for host_index, host in enumerate(pool.hosts):
@@ -57,7 +57,7 @@ def _is_endpoint(text: str) -> bool:
     return port.isdigit() and 0 < int(port) < 65536
 
 
-def private_addresses(context: RuleContext) -> Iterator[Finding]:
+def check_private_addresses(context: RuleContext) -> Iterator[Finding]:
     """Check that each `privateAddress` is a valid host address outside the cluster's own networks.
 
     Hosts at two sites may have the same address.
@@ -98,7 +98,7 @@ def _find_address_fault(text: str, spec: ClusterSpec) -> tuple[str, str] | None:
     return None
 
 
-def missing_addresses(context: RuleContext) -> Iterator[Finding]:
+def check_missing_addresses(context: RuleContext) -> Iterator[Finding]:
     """Require an `address` for each host that cannot join by invitation. Only workers of a WireGuard mesh can be invited."""
     has_tailnet = context.spec.mesh.kind == "tailscale"
     for index, pool in enumerate(context.spec.pools):
@@ -114,4 +114,10 @@ def missing_addresses(context: RuleContext) -> Iterator[Finding]:
                 )
 
 
-RULES: tuple[Rule, ...] = (relays, endpoints, private_addresses, missing_addresses, check_trusted_networks)
+RULES: tuple[Rule, ...] = (
+    check_relays,
+    check_endpoints,
+    check_private_addresses,
+    check_missing_addresses,
+    check_trusted_networks,
+)

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.tree import Path
-from sloth.model.address import DUPLICATE_HINT, SshServer, find_duplicates
+from sloth.model.address import DUPLICATE_HINT, SshServer, find_duplicate_hosts
 from sloth.model.spec import PoolSpec
 
 _LONGEST = 63  # characters of a host name's label: RFC 1123
 
 
-def duplicate_pools(context: RuleContext) -> Iterator[Finding]:
+def check_duplicate_pools(context: RuleContext) -> Iterator[Finding]:
     """Pool names must be unique."""
     first: dict[str, int] = {}
     for index, pool in enumerate(context.spec.pools):
@@ -31,7 +31,7 @@ def duplicate_pools(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def duplicate_hosts(context: RuleContext) -> Iterator[Finding]:
+def check_duplicate_hosts(context: RuleContext) -> Iterator[Finding]:
     """Host names must be unique in a pool, and no host may be listed twice."""
     by_name: dict[tuple[int, str], Path] = {}
     paths: list[Path] = []
@@ -51,7 +51,7 @@ def duplicate_hosts(context: RuleContext) -> Iterator[Finding]:
                 )
             paths.append(path)
             servers.append(SshServer(host.address, host.port, host.host_key))
-    for first, second in find_duplicates(servers):
+    for first, second in find_duplicate_hosts(servers):
         server = servers[second]
         yield context.find(
             "config/duplicate-address",
@@ -63,11 +63,11 @@ def duplicate_hosts(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-def node_names(context: RuleContext) -> Iterator[Finding]:
+def check_node_names(context: RuleContext) -> Iterator[Finding]:
     """Node names must be valid host names and unique."""
     owner: dict[str, int] = {}
     for index, pool in enumerate(context.spec.pools):
-        names = list(_names(pool))
+        names = list(_list_node_names(pool))
         longest = max(names, key=len, default="")
         if len(longest) > _LONGEST:
             yield context.find(
@@ -93,11 +93,11 @@ def node_names(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def _names(pool: PoolSpec) -> Iterator[str]:
+def _list_node_names(pool: PoolSpec) -> Iterator[str]:
     if pool.hosts:
         yield from (f"{pool.name}-{host.name}" for host in pool.hosts)
     else:
         yield from (f"{pool.name}-{ordinal}" for ordinal in range(1, pool.most + 1))
 
 
-RULES: tuple[Rule, ...] = (duplicate_pools, duplicate_hosts, node_names)
+RULES: tuple[Rule, ...] = (check_duplicate_pools, check_duplicate_hosts, check_node_names)

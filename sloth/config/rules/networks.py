@@ -9,7 +9,7 @@ from itertools import combinations
 from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, as_path, show_path
+from sloth.config.tree import Path, format_path, parse_path
 
 POD_PREFIX = 24  # prefix length of one node's pod network
 PRIVATE_NETWORKS = tuple(IPv4Network(text) for text in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10"))
@@ -21,13 +21,13 @@ SERVICES: Path = ("spec", "network", "services")
 _SIZES = {MESH: (8, 30), PODS: (8, POD_PREFIX), SERVICES: (12, 28)}
 
 
-def _own(context: RuleContext) -> dict[Path, str]:
+def _get_cluster_networks(context: RuleContext) -> dict[Path, str]:
     return {MESH: context.spec.mesh.cidr, PODS: context.spec.network.pods, SERVICES: context.spec.network.services}
 
 
-def shape(context: RuleContext) -> Iterator[Finding]:
+def check_cidrs(context: RuleContext) -> Iterator[Finding]:
     """Check for host bits, public networks and unusable sizes."""
-    for path, text in _own(context).items():
+    for path, text in _get_cluster_networks(context).items():
         network = IPv4Network(text, strict=False)
         shortest, longest = _SIZES[path]
         if str(network) != text:
@@ -43,7 +43,7 @@ def shape(context: RuleContext) -> Iterator[Finding]:
             yield context.find(
                 "config/cidr-size",
                 path,
-                f"`{show_path(path)}` is a /{network.prefixlen}",
+                f"`{format_path(path)}` is a /{network.prefixlen}",
                 f"use {IPv4Network((int(network.network_address), 16), strict=False)}",
                 rule=f"a prefix from /{shortest} to /{longest}",
                 value=text,
@@ -59,14 +59,14 @@ def shape(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def overlap(context: RuleContext) -> Iterator[Finding]:
+def check_overlap(context: RuleContext) -> Iterator[Finding]:
     """Networks of pods, services, mesh and providers must not overlap."""
-    own = {path: IPv4Network(text, strict=False) for path, text in _own(context).items()}
+    own = {path: IPv4Network(text, strict=False) for path, text in _get_cluster_networks(context).items()}
     if service := registry.managed(context.spec.kubernetes.distribution):
         del own[MESH]
         if not service.has_pod_network:
             del own[PODS]
-    for first, second in combinations([*own.items(), *_foreign(context)], 2):
+    for first, second in combinations([*own.items(), *_list_provider_networks(context)], 2):
         one_provider = first[0][:3] == second[0][:3] and first[0][:2] == ("spec", "providers")
         if one_provider or not first[1].overlaps(second[1]):
             continue
@@ -74,19 +74,19 @@ def overlap(context: RuleContext) -> Iterator[Finding]:
         yield context.find(
             "config/cidr-overlap",
             later[0],
-            f"`{show_path(later[0])}` ({later[1]}) overlaps `{show_path(earlier[0])}` ({earlier[1]})",
-            f"use {_free([*own.values(), *(network for _, network in _foreign(context))])}",
+            f"`{format_path(later[0])}` ({later[1]}) overlaps `{format_path(earlier[0])}` ({earlier[1]})",
+            f"use {_suggest_free_network([*own.values(), *(network for _, network in _list_provider_networks(context))])}",
             rule="pods, services, mesh and provider networks do not overlap",
             value=later[1],
             depends=(first[0], second[0]),
         )
 
 
-def _foreign(context: RuleContext) -> list[tuple[Path, IPv4Network]]:
+def _list_provider_networks(context: RuleContext) -> list[tuple[Path, IPv4Network]]:
     found = []
     for name in sorted({pool.provider for pool in context.spec.pools} & set(registry.names("providers"))):
         for where, text in registry.provider(name).networks(context.spec).items():
-            parts = as_path(where) or ("spec", "providers", name)
+            parts = parse_path(where) or ("spec", "providers", name)
             try:
                 found.append((parts, IPv4Network(text, strict=False)))
             except ValueError:
@@ -94,13 +94,13 @@ def _foreign(context: RuleContext) -> list[tuple[Path, IPv4Network]]:
     return found
 
 
-def _free(taken: list[IPv4Network]) -> str:
+def _suggest_free_network(taken: list[IPv4Network]) -> str:
     """A free /16 in 10.0.0.0/8, starting at 10.42.0.0/16."""
     candidates = (IPv4Network(f"10.{number % 256}.0.0/16") for number in range(42, 42 + 256))
     return str(next((item for item in candidates if not any(item.overlaps(other) for other in taken)), "a smaller network"))
 
 
-def capacity(context: RuleContext) -> Iterator[Finding]:
+def check_capacity(context: RuleContext) -> Iterator[Finding]:
     """Check that the networks have room for a mesh address and a pod network for every node."""
     nodes = sum(pool.most for pool in context.spec.pools)
     mesh = IPv4Network(context.spec.mesh.cidr, strict=False)
@@ -113,16 +113,16 @@ def capacity(context: RuleContext) -> Iterator[Finding]:
                 "config/capacity",
                 path,
                 f"{network} has {room[path]} {what[path]}, but the pools have {nodes} nodes",
-                f"use a network that is at least a /{_needed(path, nodes)}",
+                f"use a network that is at least a /{_compute_required_prefix(path, nodes)}",
                 rule="every node has one mesh address and one pod network",
                 value=network,
                 depends=context.sizes(),
             )
 
 
-def _needed(path: Path, nodes: int) -> int:
+def _compute_required_prefix(path: Path, nodes: int) -> int:
     """Return the longest prefix length that has room for `nodes` nodes."""
     return 32 - (nodes + 1).bit_length() if path == MESH else POD_PREFIX - (nodes - 1).bit_length()
 
 
-RULES: tuple[Rule, ...] = (shape, overlap, capacity)
+RULES: tuple[Rule, ...] = (check_cidrs, check_overlap, check_capacity)

@@ -11,7 +11,7 @@ from sloth.model.spec import OWN_AUTHENTICATION_FLAGS
 _PATH = ("spec", "access", "oidc")
 
 
-def own_flags(context: RuleContext) -> Iterator[Finding]:
+def refuse_authentication_flags(context: RuleContext) -> Iterator[Finding]:
     """Refuse API server flags that replace sloth's authentication file, because `spec.access.oidc` would have no effect."""
     for flag in context.spec.kubernetes.args.get("apiServer", {}) if context.spec.access.oidc else ():
         if flag.startswith(OWN_AUTHENTICATION_FLAGS):
@@ -25,7 +25,7 @@ def own_flags(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def issuer(context: RuleContext) -> Iterator[Finding]:
+def check_issuer(context: RuleContext) -> Iterator[Finding]:
     """Refuse an OIDC issuer that is also the issuer of service accounts."""
     oidc, spec = context.spec.access.oidc, context.spec
     own = spec.kubernetes.args.get("apiServer", {}).get("service-account-issuer")
@@ -40,4 +40,4 @@ def issuer(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-RULES: tuple[Rule, ...] = (own_flags, issuer)
+RULES: tuple[Rule, ...] = (refuse_authentication_flags, check_issuer)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from sloth import registry
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
-from sloth.config.tree import Path, Places
+from sloth.config.tree import Path, PositionIndex
 from sloth.contracts.cloud_spec import CloudSpec
 from sloth.model.spec import ClusterSpec
 
@@ -16,7 +16,7 @@ HOSTS_PROVIDER = "ssh"  # the provider of existing hosts
 CONTROL_PLANE_SIZES = (1, 3, 5, 7)
 
 
-def control_plane_size(context: RuleContext) -> Iterator[Finding]:
+def check_control_plane_size(context: RuleContext) -> Iterator[Finding]:
     """The control plane must have 1, 3, 5 or 7 nodes."""
     pools = [(index, pool) for index, pool in enumerate(context.spec.pools) if pool.role == "control-plane"]
     total = sum(pool.count for _, pool in pools)
@@ -47,7 +47,7 @@ def control_plane_size(context: RuleContext) -> Iterator[Finding]:
     )
 
 
-def existing_hosts(context: RuleContext) -> Iterator[Finding]:
+def check_existing_hosts(context: RuleContext) -> Iterator[Finding]:
     """Check that a pool has `hosts` exactly if its provider is `ssh`, and that `count` matches the number of hosts."""
     for index, pool in enumerate(context.spec.pools):
         path = context.pool_path(index)
@@ -83,7 +83,7 @@ def existing_hosts(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def schedulable(context: RuleContext) -> Iterator[Finding]:
+def check_schedulable(context: RuleContext) -> Iterator[Finding]:
     """Refuse `schedulable` on a worker pool, because workers accept pods regardless of this field."""
     for index, pool in enumerate(context.effective.get("spec", {}).get("pools", ())):
         if "schedulable" in pool and pool["role"] == "worker":
@@ -97,7 +97,7 @@ def schedulable(context: RuleContext) -> Iterator[Finding]:
             )
 
 
-def list_forgotten_providers(spec: ClusterSpec, defaulted: frozenset[Path], places: Places) -> Iterator[str]:
+def warn_of_missing_providers(spec: ClusterSpec, defaulted: frozenset[Path], places: PositionIndex) -> Iterator[str]:
     """Warn of each pool without `provider` in a spec that has a cloud."""
     clouds = [name for name in spec.providers if isinstance(registry.provider(name), CloudSpec)]
     for index, pool in enumerate(spec.pools):
@@ -109,4 +109,4 @@ def list_forgotten_providers(spec: ClusterSpec, defaulted: frozenset[Path], plac
             )
 
 
-RULES: tuple[Rule, ...] = (control_plane_size, existing_hosts, schedulable)
+RULES: tuple[Rule, ...] = (check_control_plane_size, check_existing_hosts, check_schedulable)

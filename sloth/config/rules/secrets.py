@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import Any
 
 from sloth.config.problem import Finding
-from sloth.config.tree import Path, Places, Tree, show_path
+from sloth.config.tree import Path, PositionIndex, Tree, format_path
 from sloth.errors import ConfigError
-from sloth.model.redaction import find_secrets, is_secret_field, list_web_logins, may_be_token, name_credential
+from sloth.model.redaction import detect_credential_kind, find_secrets, is_secret_field, list_url_credentials, may_be_token
 from sloth.model.redaction.masks import NUMBERED_MASK
 from sloth.model.secret import MASK, learn
 
@@ -18,22 +18,22 @@ _IN_PROXY = re.compile(r"^(.+)@", re.DOTALL)  # it has no path, so this is a log
 _REFERENCE = {"env", "file", "command", "vault", "sops"}
 
 
-def literals(tree: Tree) -> Iterator[Finding]:
+def find_literal_secrets(tree: Tree) -> Iterator[Finding]:
     """Find texts that look like private keys or tokens."""
     for path, node in tree.walk():
         if not isinstance(node.value, str) or _is_reference(path):
             continue
         if logins := _list_logins(path, node.value):
             learn(logins[0])
-            yield _finding(path, node, "password in a URL")
+            yield _report_literal_secret(path, node, "password in a URL")
             continue
-        kind = name_credential(node.value)
+        kind = detect_credential_kind(node.value)
         if kind or (is_secret_field(path) and may_be_token(node.value, min_length=20)):
             learn(node.value)
-            yield _finding(path, node, kind or "token")
+            yield _report_literal_secret(path, node, kind or "token")
 
 
-def masked_values(document: Any, places: Places) -> Iterator[Finding]:
+def find_masked_values(document: Any, places: PositionIndex) -> Iterator[Finding]:
     """Find the masks that sloth prints instead of secrets. If the spec were applied, a mask would replace a password."""
     masks = {path: MASK for path, secret in find_secrets(document, certain=True) if secret == MASK}
     for path, node in places.trees.items():
@@ -42,7 +42,7 @@ def masked_values(document: Any, places: Places) -> Iterator[Finding]:
     for path, mask in masks.items():
         problem = ConfigError(
             "config/masked-value",
-            f"`{show_path(path)}` is `{mask}`, which sloth prints in place of a secret",
+            f"`{format_path(path)}` is `{mask}`, which sloth prints in place of a secret",
             where=str(places.of(path)),
             hint="use the original spec, or the output of `sloth config show --show-secrets`",
         )
@@ -54,7 +54,7 @@ def _list_logins(path: Path, text: str) -> list[str]:
         return _IN_PROXY.findall(text)
     # Elsewhere, `oci://A@B` may be an image with its digest, or a bucket at Oracle.
     is_chart = path[:2] == ("spec", "addons") and path[3:] == ("chart",)
-    logins = list_web_logins(text.replace("oci://", "https://") if is_chart else text)
+    logins = list_url_credentials(text.replace("oci://", "https://") if is_chart else text)
     return [login for login in logins if not (path[:2] == ("spec", "addons") and re.fullmatch(r"\$\{\w+\}", login))]
 
 
@@ -63,10 +63,10 @@ def _is_reference(path: Path) -> bool:
     return any(part in _REFERENCE for part in path[-2:])
 
 
-def _finding(path: Path, node: Tree, kind: str) -> Finding:
+def _report_literal_secret(path: Path, node: Tree, kind: str) -> Finding:
     problem = ConfigError(
         "config/secret-literal",
-        f"`{show_path(path)}` contains what looks like a {kind}",
+        f"`{format_path(path)}` contains what looks like a {kind}",
         where=str(node.mark),
         detail="value: ***\nrule: refer to secrets, never write them into the spec",
         hint="remove it and revoke the secret, because it was stored in a file; fields for secrets take {env: NAME}",

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network
 from urllib.parse import urlsplit
 
-from sloth.catalogue.folder import addon_of
+from sloth.catalogue.folder import load_addon_for_spec
 from sloth.config.problem import Finding
 from sloth.config.rules.context import Rule, RuleContext
 from sloth.config.rules.networks import MESH, PODS, SERVICES
@@ -17,19 +17,19 @@ _MESH: Path = ("spec", "mesh")
 _OWN_RANGE = IPv4Network("100.64.0.0/10")
 
 
-def tailscale(context: RuleContext) -> Iterator[Finding]:
+def check_tailscale(context: RuleContext) -> Iterator[Finding]:
     """Refuse settings that do not work with Tailscale, and refuse `spec.mesh.tailscale` for another kind of mesh."""
     spec, rule = context.spec, "see docs/reference/tailscale.md"
     if spec.mesh.kind == "tailscale":
         depends = (("spec", "addons"), ("spec", "pools"), (*_MESH, "tailscale"))
-        for path, summary, hint in _problems(spec):
+        for path, summary, hint in _find_tailscale_problems(spec):
             yield context.find("config/tailscale", path, summary, hint, rule=rule, depends=depends)
     elif spec.mesh.tailscale != TailscaleSpec():
         summary, hint = f"`tailscale` has no effect for the kind {spec.mesh.kind}", "add `kind: tailscale`, or delete it"
         yield context.find("config/tailscale", (*_MESH, "tailscale"), summary, hint, rule=rule, key=True)
 
 
-def _problems(spec: ClusterSpec) -> Iterator[tuple[Path, str, str]]:
+def _find_tailscale_problems(spec: ClusterSpec) -> Iterator[tuple[Path, str, str]]:
     """Yield the path, summary and hint of each setting that does not work with Tailscale."""
     for path, text in ((MESH, spec.mesh.cidr), (PODS, spec.network.pods), (SERVICES, spec.network.services)):
         if IPv4Network(text, strict=False).overlaps(_OWN_RANGE):
@@ -48,7 +48,7 @@ def _problems(spec: ClusterSpec) -> Iterator[tuple[Path, str, str]]:
         )
     server = urlsplit(spec.mesh.tailscale.server).hostname
     for addon_spec in spec.addons:
-        declared = addon_of(addon_spec)
+        declared = load_addon_for_spec(addon_spec)
         if (
             addon_spec.enabled
             and "tailnet" in declared.provides
@@ -60,4 +60,4 @@ def _problems(spec: ClusterSpec) -> Iterator[tuple[Path, str, str]]:
             yield (*_MESH, "tailscale", "server"), summary, "use a server outside this cluster"
 
 
-RULES: tuple[Rule, ...] = (tailscale,)
+RULES: tuple[Rule, ...] = (check_tailscale,)

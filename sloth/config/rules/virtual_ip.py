@@ -45,7 +45,7 @@ def check_providers(context: RuleContext) -> Iterator[Finding]:
 def check_address(context: RuleContext) -> Iterator[Finding]:
     """The address must have no other use in the spec."""
     wanted = context.spec.kubernetes.virtual_ip
-    use = _find_use(wanted.address, context.spec) if wanted else ""
+    use = _describe_address_conflict(wanted.address, context.spec) if wanted else ""
     if wanted and use:
         yield context.find(
             "config/virtual-ip",
@@ -57,7 +57,7 @@ def check_address(context: RuleContext) -> Iterator[Finding]:
         )
 
 
-def _find_use(text: str, spec: ClusterSpec) -> str:
+def _describe_address_conflict(text: str, spec: ClusterSpec) -> str:
     try:
         address = IPv4Address(text)
     except ValueError:

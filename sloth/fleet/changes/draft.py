@@ -8,15 +8,15 @@ from typing import Literal, Protocol
 
 from sloth.errors import KubernetesError, SlothError
 from sloth.fleet.changes.fields import FieldChange
-from sloth.fleet.changes.merge import strip
+from sloth.fleet.changes.merge import strip_server_fields
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.api import PatchKind
-from sloth.kube.applying.difference import fingerprint
+from sloth.kube.applying.difference import fingerprint_change
 from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.plan import entry_of
+from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.losses import Loss, Write, find_all_losses
 from sloth.kube.losses.objects import is_custom
-from sloth.kube.merge_patch import patched
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.wire import Object
 
 Action = Literal["create", "change", "delete", "same"]
@@ -55,19 +55,23 @@ class Step:
 
         It depends on Secret values, so it is never shown.
         """
-        values = fingerprint(strip(self.live), strip(self.result)) if self.live and self.result else ""
+        values = (
+            fingerprint_change(strip_server_fields(self.live), strip_server_fields(self.result))
+            if self.live and self.result
+            else ""
+        )
         shown = [(each.path, each.before, each.after, each.changed_since) for each in self.fields]
         lost = sorted(loss.text for loss in self.losses)
         return repr((self.action, self.entry, values, shown, *lost))
 
 
-async def examine(client: AsyncClient, step: Step) -> Step:
+async def add_losses(client: AsyncClient, step: Step) -> Step:
     """Return the step with the data losses that the step would cause. Raises ConnectError."""
-    (examined,) = await examine_all(client, [step])
+    (examined,) = await add_losses_to_all(client, [step])
     return examined
 
 
-async def examine_all(client: AsyncClient, steps: Sequence[Step]) -> list[Step]:
+async def add_losses_to_all(client: AsyncClient, steps: Sequence[Step]) -> list[Step]:
     """Return the steps, which are applied together, each with the data losses that it would cause. Raises ConnectError."""
     writes = {
         index: Write("delete" if step.action == "delete" else "change", step.live, step.result, is_forced=step.is_forced)
@@ -77,18 +81,18 @@ async def examine_all(client: AsyncClient, steps: Sequence[Step]) -> list[Step]:
     for index, step in enumerate(steps):
         if step.action == "create" and step.result:  # a hook's manifest may lack name and namespace
             identity = {"name": step.entry.name, "namespace": step.entry.namespace}
-            writes[index] = Write("create", patched(step.result, {"metadata": identity}))
+            writes[index] = Write("create", apply_merge_patch(step.result, {"metadata": identity}))
     found = await client.run(find_all_losses(list(writes.values()), managers=(client.manager,)))
     losses = dict(zip(writes, found, strict=True))
     return [replace(step, losses=losses.get(index, ())) for index, step in enumerate(steps)]
 
 
-async def can_rehearse_deletion(client: AsyncClient, live: Object) -> bool:
+async def can_dry_run_deletion(client: AsyncClient, live: Object) -> bool:
     """Return whether a dry-run deletion of `live` is safe.
 
     An aggregated API server may ignore `dryRun` and delete the object, unless RBAC refuses first.
     """
-    entry = entry_of(live, live)
+    entry = build_inventory_entry(live, live)
     return not is_custom(live) or not await client.may("delete", entry.resource, entry.namespace, name=entry.name)
 
 
@@ -123,7 +127,7 @@ class Source(Protocol):
         """Compare the change with the cluster and return a draft, without changing anything. Raises SlothError."""
 
 
-def reword(error: SlothError) -> SlothError:
+def reword_for_browser(error: SlothError) -> SlothError:
     """Rewrite an error of the apply code for a browser, because the original hints name command-line flags and files."""
     mistyped = error.code == "kube/invalid" or "failed to create typed patch object" in error.detail
     if isinstance(error, ApiError) and error.status >= 500 and mistyped:  # how server-side apply answers a wrong field
@@ -133,7 +137,7 @@ def reword(error: SlothError) -> SlothError:
     return error
 
 
-def refuse_stale(labels: Sequence[str]) -> KubernetesError:
+def build_stale_plan_error(labels: Sequence[str]) -> KubernetesError:
     return KubernetesError(
         "kube/plan-stale",
         "the cluster has changed since the plan was made",

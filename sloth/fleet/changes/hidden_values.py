@@ -9,7 +9,7 @@ from sloth.kube.applying.redact_secrets import HIDDEN
 from sloth.kube.wire import Object
 
 
-def resolve_hidden(original: Object, edited: Object, live: Object) -> tuple[Object, Object]:
+def resolve_masked_values(original: Object, edited: Object, live: Object) -> tuple[Object, Object]:
     """Return the original and the edited Secret for the three-way merge, with all values moved under `data`.
 
     A value that the user left alone is equal in both, so the merge keeps the live one. A mask under a new key stays a mask,
@@ -19,7 +19,7 @@ def resolve_hidden(original: Object, edited: Object, live: Object) -> tuple[Obje
     shown, data, typed = base.get("data") or {}, wanted.get("data") or {}, wanted.get("stringData") or {}
     if not all(isinstance(values, dict) for values in (shown, data, typed)):
         return original, edited  # the server names the mistake
-    _move_to_data(typed, data, shown)
+    _move_string_data_to_data(typed, data, shown)
     data |= {key: shown[key] for key, value in data.items() if value == HIDDEN and key in shown}
     if data:
         wanted["data"] = data
@@ -28,11 +28,11 @@ def resolve_hidden(original: Object, edited: Object, live: Object) -> tuple[Obje
     # After a later write nobody knows what a mask stood for. It then differs from the live value, and the merge reports a clash.
     if base["metadata"].get("resourceVersion") in (None, live["metadata"]["resourceVersion"]):
         _reveal_replaced(shown, data, live.get("data") or {})
-        _reveal_replaced(_annotations(base), _annotations(wanted), _annotations(live))
+        _reveal_replaced(_get_annotations(base), _get_annotations(wanted), _get_annotations(live))
     return base, wanted
 
 
-def _move_to_data(typed: Object, data: Object, shown: Object) -> None:
+def _move_string_data_to_data(typed: Object, data: Object, shown: Object) -> None:
     """Move the values of `stringData` to `data`.
 
     Unchanged values are not encoded again, because a user who renames `data` to type one value does not mean the other values as
@@ -54,5 +54,5 @@ def _reveal_replaced(shown: Object, wanted: Object, stored: Object) -> None:
             shown[key] = value
 
 
-def _annotations(item: Object) -> Object:
+def _get_annotations(item: Object) -> Object:
     return item["metadata"].get("annotations") or {}

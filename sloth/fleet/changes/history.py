@@ -23,13 +23,19 @@ from sloth.files.durable import explain_read_errors, explain_write_errors, repla
 from sloth.files.folders import private
 from sloth.files.prepared_types import prepare
 from sloth.fleet.changes.draft import Outcome
-from sloth.fleet.changes.manifests import without_managers
-from sloth.kube.applying.plan import entry_of
-from sloth.kube.applying.redact_secrets import bare, closed, opened, values, whole
+from sloth.fleet.changes.manifests import strip_managed_fields
+from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.redact_secrets import (
+    decrypt_json,
+    encrypt_json,
+    extract_secret_values,
+    mask_secret_values,
+    restore_secret_values,
+)
 from sloth.kube.wire import Object, dumps
 from sloth.manifests.seal import KeySeal
 
-KEPT = 20
+KEPT_CHANGES = 20
 _ID = re.compile(r"[0-9]{20}-[0-9a-f]{8}")
 
 
@@ -62,7 +68,7 @@ class _Kept(msgspec.Struct):
     sealed: str
 
 
-class History:
+class ChangeHistory:
     """Stores one user's recent changes under `root`, sloth's data directory. All methods block, and can raise StateError."""
 
     def __init__(self, root: Path, cluster: str, user: str) -> None:
@@ -75,12 +81,14 @@ class History:
         Raises CredentialsError if the change has a Secret and there is no key.
         """
         now = datetime.now(UTC)
-        listed = [_list_object(after, created=before is None) for before, after in outcomes]
+        listed = [_summarize_object(after, created=before is None) for before, after in outcomes]
         change = AppliedChange(id=f"{now:%Y%m%d%H%M%S%f}-{secrets.token_hex(4)}", at=now, verb=verb, objects=listed)
-        objects = [without_managers(item) for outcome in outcomes for item in outcome if item]
-        hidden = values(objects)
-        sealed = base64.b64encode(closed(hidden, self._seal, self._purpose(change.id))).decode() if hidden else ""
-        kept = _Kept([before is None for before, _ in outcomes], [bare(each) for each in objects], sealed)
+        objects = [strip_managed_fields(item) for outcome in outcomes for item in outcome if item]
+        hidden = extract_secret_values(objects)
+        sealed = (
+            base64.b64encode(encrypt_json(hidden, self._seal, self._get_encryption_context(change.id))).decode() if hidden else ""
+        )
+        kept = _Kept([before is None for before, _ in outcomes], [mask_secret_values(each) for each in objects], sealed)
         self._write(change, dumps(kept))
         return change
 
@@ -102,10 +110,12 @@ class History:
                     (self._folder / f"{change}.jsonl").read_bytes().partition(b"\n")[2], type=prepare(_Kept)
                 )
         if kept is None:
-            summary = f"this change is not among your last {KEPT}, or has been undone"
+            summary = f"this change is not among your last {KEPT_CHANGES}, or has been undone"
             raise UsageError("web/no-change", summary, hint="edit the object to change it back")
-        hidden = opened(base64.b64decode(kept.sealed), self._seal, self._purpose(change)) if kept.sealed else {}
-        objects = iter(whole(kept.objects, hidden))
+        hidden = (
+            decrypt_json(base64.b64decode(kept.sealed), self._seal, self._get_encryption_context(change)) if kept.sealed else {}
+        )
+        objects = iter(restore_secret_values(kept.objects, hidden))
         return [(None if created else next(objects), next(objects)) for created in kept.created]
 
     def mark_undone(self, change: str) -> None:
@@ -117,17 +127,17 @@ class History:
     def _write(self, change: AppliedChange, objects: bytes) -> None:
         with explain_write_errors(self._folder):
             replace_file(private(self._folder) / f"{change.id}.jsonl", msgspec.json.encode(change) + b"\n" + objects)
-            for path in self._list_files()[KEPT:]:
+            for path in self._list_files()[KEPT_CHANGES:]:
                 path.unlink(missing_ok=True)
 
     def _list_files(self) -> list[Path]:
         return sorted(self._folder.glob("[0-9]*.jsonl"), reverse=True)
 
-    def _purpose(self, change: str) -> str:
+    def _get_encryption_context(self, change: str) -> str:
         return f"change {change} of {self._owner}"
 
 
-def _list_object(item: Object, *, created: bool) -> ChangedObject:
-    entry = entry_of(item, item)
+def _summarize_object(item: Object, *, created: bool) -> ChangedObject:
+    entry = build_inventory_entry(item, item)
     identity = {"group": entry.group, "kind": entry.kind, "namespace": entry.namespace, "name": entry.name, "uid": entry.uid}
     return ChangedObject(action="create" if created else "change", **identity)

@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Sequence
 
 from sloth.errors import UsageError
-from sloth.kube.applying.manifests import Manifest, read
+from sloth.kube.applying.manifests import Manifest, parse_manifests
 from sloth.kube.wire import Object
 
 
-def check_segments(*names: str) -> None:
+def check_path_segments(*names: str) -> None:
     """Refuse names that would lead to another URL path of the API (apimachinery, api/validation/path). Raises UsageError."""
     for name in names:
         if name in (".", "..") or "/" in name or "%" in name or not name.isprintable():
@@ -19,11 +19,11 @@ def check_segments(*names: str) -> None:
 
 async def read_manifests(files: Sequence[tuple[str, bytes]], *, need_names: bool = True) -> list[Manifest]:
     """Parse at least one object from pairs of file name and text. The names are only shown, never opened. Raises UsageError."""
-    manifests = await asyncio.to_thread(read, files, need_names=need_names)
+    manifests = await asyncio.to_thread(parse_manifests, files, need_names=need_names)
     if not manifests:
         raise UsageError("kube/no-object", "there is no object in the text", hint="add a manifest in YAML or JSON")
     for each in manifests:
-        check_segments(each.name, each.namespace)
+        check_path_segments(each.name, each.namespace)
         _check_mappings(each)
     return manifests
 
@@ -49,6 +49,6 @@ def _check_mappings(manifest: Manifest) -> None:
             raise UsageError("kube/no-object", f"`{path}` is not a mapping", where=where, hint="correct the text")
 
 
-def without_managers(item: Object) -> Object:
+def strip_managed_fields(item: Object) -> Object:
     """A copy without `managedFields`."""
     return {**item, "metadata": {key: value for key, value in item["metadata"].items() if key != "managedFields"}}

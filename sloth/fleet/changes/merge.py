@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from sloth.kube.applying.difference import find_list_key
-from sloth.kube.merge_patch import is_same
+from sloth.kube.merge_patch import is_json_equal
 from sloth.kube.wire import Object
 
 _ABSENT: Any = object()
@@ -15,23 +15,23 @@ _SERVER_FIELDS = {"managedFields", "resourceVersion", "generation", "uid", "crea
 _COUNTERS = {"deployment.kubernetes.io/revision", "deprecated.daemonset.template.generation"}
 
 
-def strip(item: Object) -> Object:
+def strip_server_fields(item: Object) -> Object:
     """Return the object without the status and the metadata that the cluster writes itself."""
     meta = {key: value for key, value in item["metadata"].items() if key not in _SERVER_FIELDS}
     meta["annotations"] = {key: value for key, value in (meta.get("annotations") or {}).items() if key not in _COUNTERS}
     return {**{key: value for key, value in item.items() if key != "status"}, "metadata": meta}
 
 
-def merge(base: Object, mine: Object, theirs: Object) -> tuple[Object, list[str]]:
+def merge_three_way(base: Object, mine: Object, theirs: Object) -> tuple[Object, list[str]]:
     """Return the merged object, and the paths that both sides changed differently. In such conflicts, `mine` wins."""
     clashes: list[str] = []
     return _merge_value(base, mine, theirs, "", clashes), clashes
 
 
 def _merge_value(base: Any, mine: Any, theirs: Any, path: str, clashes: list[str]) -> Any:
-    if is_same(mine, base):
+    if is_json_equal(mine, base):
         return theirs
-    if is_same(theirs, base) or is_same(theirs, mine):
+    if is_json_equal(theirs, base) or is_json_equal(theirs, mine):
         return mine
     if path.rpartition(".")[2] in _LOOSE:
         mine, theirs = ({} if each is _ABSENT else each for each in (mine, theirs))

@@ -8,12 +8,12 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Literal
 
-from sloth.fleet.changes.draft import Draft, Outcome, Step, examine_all
-from sloth.fleet.changes.edit import send_patch, try_merge
-from sloth.fleet.changes.fields import compare
-from sloth.fleet.changes.history import History
+from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all
+from sloth.fleet.changes.edit import dry_run_merge, send_patch
+from sloth.fleet.changes.fields import list_field_changes
+from sloth.fleet.changes.history import ChangeHistory
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.applying.plan import entry_of
+from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.wire import Object
 
 _CONTROL_PLANE = {"kube-controller-manager", "kube-scheduler", "kubelet", "k3s"}
@@ -23,7 +23,7 @@ _CONTROL_PLANE = {"kube-controller-manager", "kube-scheduler", "kubelet", "k3s"}
 class Undo:
     """A request to undo one change from a user's history."""
 
-    history: History
+    history: ChangeHistory
     change: str
     verb: Literal["undo"] = "undo"
 
@@ -33,16 +33,16 @@ class Undo:
 
     async def compare(self, client: AsyncClient) -> Draft:
         outcomes = await asyncio.to_thread(self.history.read, self.change)
-        steps = [await _try_undo(client, before, after) for before, after in reversed(outcomes)]
-        steps = await examine_all(client, steps)
+        steps = [await _plan_undo_step(client, before, after) for before, after in reversed(outcomes)]
+        steps = await add_losses_to_all(client, steps)
         reason = ""
         if any(field.changed_since for each in steps for field in each.fields):
             reason = "this overwrites later changes"
-        elif any(_loses_more(step) for step in steps):
+        elif any(_loses_unrelated_data(step) for step in steps):
             reason = "this can lose data that the change did not create"
-        return Draft(steps, partial(self._carry_out, steps), reason)
+        return Draft(steps, partial(self._apply_steps, steps), reason)
 
-    async def _carry_out(self, steps: Sequence[Step], client: AsyncClient, done: list[Outcome]) -> None:
+    async def _apply_steps(self, steps: Sequence[Step], client: AsyncClient, done: list[Outcome]) -> None:
         for step in steps:
             if step.action == "change":
                 await send_patch(client, step)
@@ -51,7 +51,7 @@ class Undo:
         await asyncio.to_thread(self.history.mark_undone, self.change)
 
 
-def _loses_more(step: Step) -> bool:
+def _loses_unrelated_data(step: Step) -> bool:
     """Return whether the step loses more than the keys and fields that are undone.
 
     Later changes to those keys and fields are reported as conflicts instead.
@@ -64,8 +64,8 @@ def _loses_more(step: Step) -> bool:
     return False
 
 
-async def _try_undo(client: AsyncClient, before: Object | None, after: Object) -> Step:
-    entry = entry_of(after, after)
+async def _plan_undo_step(client: AsyncClient, before: Object | None, after: Object) -> Step:
+    entry = build_inventory_entry(after, after)
     try:
         live = await client.get(entry.resource, entry.name, entry.namespace)
     except ApiError as error:
@@ -75,11 +75,11 @@ async def _try_undo(client: AsyncClient, before: Object | None, after: Object) -
     if live["metadata"]["uid"] != entry.uid:
         return Step("same", entry, note="It has been deleted and created again since; the new one is left alone.")
     if before is not None:
-        return await try_merge(client, after, before, live)
+        return await dry_run_merge(client, after, before, live)
     await client.delete(entry.resource, entry.name, entry.namespace, uid=entry.uid, dry_run=True)
     later = [
         replace(each, changed_since=True)
-        for each in compare(after, live, live=live, manager=client.manager)
+        for each in list_field_changes(after, live, live=live, manager=client.manager)
         if each.path != "spec.nodeName" and not (each.owners and _CONTROL_PLANE.issuperset(each.owners))
     ]
     return Step("delete", entry, live, fields=later)

@@ -9,18 +9,18 @@ from functools import partial
 from typing import Literal
 
 from sloth.errors import ManyErrors, SlothError
-from sloth.fleet.changes.draft import Draft, Outcome, Step, reword
-from sloth.fleet.changes.fields import compare
+from sloth.fleet.changes.draft import Draft, Outcome, Step, reword_for_browser
+from sloth.fleet.changes.fields import list_field_changes
 from sloth.fleet.changes.manifests import read_manifests
-from sloth.fleet.changes.merge import strip
+from sloth.fleet.changes.merge import strip_server_fields
 from sloth.kube import AsyncClient, Resource
-from sloth.kube.applying.manifests import Manifest, for_apply
+from sloth.kube.applying.manifests import Manifest, prepare_for_apply
 from sloth.kube.applying.plan import Change
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.faults import UnknownKindError
-from sloth.kube.merge_patch import is_same
+from sloth.kube.merge_patch import is_json_equal
 from sloth.kube.wire import Object
-from sloth.terminal.json_view import errors_of
+from sloth.terminal.json_view import list_individual_errors
 
 
 @dataclass(frozen=True)
@@ -36,20 +36,20 @@ class Upload:
         return [self.namespace.encode(), *(text for _, text in self.files)]
 
     async def compare(self, client: AsyncClient) -> Draft:
-        manifests = [for_apply(each) for each in await read_manifests(self.files)]
-        proposal = await _propose(self._adapt(client), manifests)
+        manifests = [prepare_for_apply(each) for each in await read_manifests(self.files)]
+        proposal = await _plan_apply(self._configure_client(client), manifests)
         steps = await list_steps(client, proposal)
         reason = "other managers own fields that this changes" if proposal.force else ""
-        return Draft(steps, partial(self._carry_out, proposal, steps), reason)
+        return Draft(steps, partial(self._apply_proposal, proposal, steps), reason)
 
-    def _adapt(self, client: AsyncClient) -> AsyncClient:
+    def _configure_client(self, client: AsyncClient) -> AsyncClient:
         own = client.part_of(client.plan)
         own.namespace, own.overrules_own_updates = self.namespace or client.namespace, True
         return own
 
-    async def _carry_out(self, proposal: Proposal, steps: Sequence[Step], client: AsyncClient, done: list[Outcome]) -> None:
+    async def _apply_proposal(self, proposal: Proposal, steps: Sequence[Step], client: AsyncClient, done: list[Outcome]) -> None:
         try:
-            await self._adapt(client).manifests.apply(replace(proposal, saved_digest=client.plan))
+            await self._configure_client(client).manifests.apply(replace(proposal, saved_digest=client.plan))
         finally:
             done += await _read_outcomes(client, [each for each in steps if each.action != "same"])
 
@@ -64,17 +64,17 @@ async def list_steps(client: AsyncClient, proposal: Proposal) -> list[Step]:
     )
 
 
-async def _propose(client: AsyncClient, manifests: Sequence[Manifest], *, force: bool = False) -> Proposal:
+async def _plan_apply(client: AsyncClient, manifests: Sequence[Manifest], *, force: bool = False) -> Proposal:
     """Plan the apply. If there are ownership conflicts, return the forced plan, so that each conflicting field can be shown."""
     try:
         return await client.manifests.plan(*manifests, force=force)
     except (SlothError, ManyErrors) as failure:
-        errors = errors_of(failure)
+        errors = list_individual_errors(failure)
         if force or all(each.code != "kube/owned" for each in errors):
             for each in errors:
-                reword(each)
+                reword_for_browser(each)
             raise
-    return await _propose(client, manifests, force=True)
+    return await _plan_apply(client, manifests, force=True)
 
 
 def _make_step(change: Change, live: Object | None, manager: str) -> Step:
@@ -84,7 +84,7 @@ def _make_step(change: Change, live: Object | None, manager: str) -> Step:
     if live is None or result is None:
         note = "The cluster has not checked it: its namespace or its kind is part of this plan." if change.predicted else ""
         return Step("create", change.entry, None, result, note=note, given=change.object, losses=change.losses)
-    fields = [] if change.settled else compare(live, result, live=live, manager=manager)
+    fields = [] if change.settled else list_field_changes(live, result, live=live, manager=manager)
     paths = ", ".join(each.path for each in change.stays)
     note = f"Set by {', '.join(change.holders)}, missing in the manifest, and kept: {paths}" if paths else ""
     return Step(
@@ -103,5 +103,5 @@ async def _read_outcomes(client: AsyncClient, steps: Sequence[Step]) -> list[Out
     return [
         (step.live, after)
         for (step, _), after in zip(served, found, strict=True)
-        if after and (step.live is None or not is_same(strip(step.live), strip(after)))
+        if after and (step.live is None or not is_json_equal(strip_server_fields(step.live), strip_server_fields(after)))
     ]

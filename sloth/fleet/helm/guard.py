@@ -9,18 +9,18 @@ from http import HTTPStatus
 from msgspec.structs import replace
 
 from sloth.errors import SlothError
-from sloth.fleet.changes.draft import Step, refuse_stale
-from sloth.fleet.helm.releases import Stored, decode_revision, read_history
+from sloth.fleet.changes.draft import Step, build_stale_plan_error
+from sloth.fleet.helm.releases import StoredRevision, decode_revision, read_history
 from sloth.kube import AsyncClient
 from sloth.kube.dry_run import as_dry_run
-from sloth.kube.resource import title_of
+from sloth.kube.resource import format_object_title
 from sloth.kube.wire import JSON, Answer, Request, document, dumps, loads, ok
 
 
 class Guard:
     """Checks and sends Helm's write requests. Errors are kept in `failures`, because Helm 3 ignores failed deletions."""
 
-    def __init__(self, client: AsyncClient, current: Stored, target: Stored, steps: Sequence[Step]) -> None:
+    def __init__(self, client: AsyncClient, current: StoredRevision, target: StoredRevision, steps: Sequence[Step]) -> None:
         self.failures: list[SlothError] = []
         self.has_begun = False
         self._client = client
@@ -32,11 +32,11 @@ class Guard:
         """Send one of Helm's write requests, unless the request deviates from the plan. Raises SlothError."""
         try:
             if not self.has_begun:
-                await self._check_record(request)
+                await self._check_new_revision(request)
                 self.has_begun = True
                 return await self._client.send(request)
             if request.method == "DELETE":
-                return await self._delete(request)
+                return await self._delete_if_planned(request)
         except SlothError as error:
             self.failures.append(error)
             raise
@@ -45,7 +45,7 @@ class Guard:
             self._deletable.add(loads(answer.body)["metadata"].get("uid", ""))
         return answer
 
-    async def _check_record(self, request: Request) -> None:
+    async def _check_new_revision(self, request: Request) -> None:
         """Compare Helm's first write, the new revision, with the plan. A dry run converts the request's protobuf to JSON."""
         trial = as_dry_run(replace(request, headers={**request.headers, "Accept": JSON}))
         new = await asyncio.to_thread(decode_revision, document(await self._client.send(trial), trial))
@@ -57,9 +57,11 @@ class Guard:
             or new.document.manifest != planned.manifest
             or (new.document.hooks or []) != (planned.hooks or [])
         ):
-            raise refuse_stale([f"Helm has read other revisions of {release.namespace}/{release.name} than the plan shows"])
+            raise build_stale_plan_error(
+                [f"Helm has read other revisions of {release.namespace}/{release.name} than the plan shows"]
+            )
 
-    async def _delete(self, request: Request) -> Answer:
+    async def _delete_if_planned(self, request: Request) -> Answer:
         reading = Request("GET", request.path, headers={"Accept": JSON})
         found = await self._client.send(reading)
         if found.status == HTTPStatus.NOT_FOUND:
@@ -67,7 +69,9 @@ class Guard:
         live = document(found, reading)
         uid = live["metadata"].get("uid", "")
         if uid not in self._deletable:
-            raise refuse_stale([f"{title_of(live)} stays: the plan did not show the deletion of this object"])
+            raise build_stale_plan_error(
+                [f"{format_object_title(live)} stays: the plan did not show the deletion of this object"]
+            )
         options = {**loads(request.body or b"{}"), "preconditions": {"uid": uid}}
         answer = await self._client.send(replace(request, body=dumps(options)))
         return answer if answer.status == HTTPStatus.NOT_FOUND else ok(answer, request)

@@ -8,7 +8,7 @@ from contextvars import copy_context
 from pathlib import Path
 from typing import Any
 
-from sloth.fleet.threads import run_detached
+from sloth.fleet.threads import run_in_daemon_thread
 from sloth.kube import AsyncClient, Client
 from sloth.kube.wire import Answer, Request
 from sloth.manifests.helm import run_helm
@@ -18,7 +18,7 @@ Writer = Callable[[Request], Coroutine[Any, Any, Answer]]
 _ACCESS = ("KUBECONFIG", "KUBECACHEDIR", "NO_PROXY", "no_proxy")
 
 
-async def run_as_user(client: AsyncClient, words: Sequence[str], write: Writer) -> None:
+async def run_helm_as_user(client: AsyncClient, words: Sequence[str], write: Writer) -> None:
     """Run Helm with the client's identity, route and audit log. Raises KubernetesError, whose detail may quote values."""
     loop = asyncio.get_running_loop()
     context = copy_context()  # Helm's errors quote the release, which a member may have written
@@ -36,4 +36,4 @@ async def run_as_user(client: AsyncClient, words: Sequence[str], write: Writer) 
             run_helm(words, settings)
 
     # Not in the loop's pool: the writes that it waits for need threads of that pool.
-    await run_detached(run, "helm")
+    await run_in_daemon_thread(run, "helm")

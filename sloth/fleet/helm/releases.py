@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from sloth.catalogue.helm_storage import DAMAGED, name_secret, unpack_release
+from sloth.catalogue.helm_storage import DECODE_ERRORS, format_revision_secret_name, unpack_release
 from sloth.catalogue.render import LABEL
 from sloth.errors import KubernetesError
 from sloth.files.prepared_types import prepare
@@ -75,7 +75,7 @@ class HelmRevision:
 
 
 @dataclass(frozen=True, repr=False)
-class Stored:
+class StoredRevision:
     """A revision with its content. `version` changes with its Secret."""
 
     summary: HelmRevision
@@ -85,24 +85,29 @@ class Stored:
 
 async def list_releases(client: AsyncClient, namespace: str) -> list[HelmRevision]:
     """Return the newest revision of each release; those that are not deployed come first. Raises ApiError."""
-    found = [each.summary async for each in _read(client, namespace, "status!=superseded")]
+    found = [each.summary async for each in _read_revisions(client, namespace, "status!=superseded")]
     newest = {(each.namespace, each.name): each for each in sorted(found, key=lambda each: each.revision)}
     return sorted(newest.values(), key=lambda each: (each.status == "deployed", each.namespace, each.name))
 
 
-async def read_history(client: AsyncClient, namespace: str, name: str) -> list[Stored]:
+async def read_history(client: AsyncClient, namespace: str, name: str) -> list[StoredRevision]:
     """Return the revisions of a release, newest first. Raises SlothError."""
-    found = [each async for each in _read(client, namespace, f"name={name}")]
+    found = [each async for each in _read_revisions(client, namespace, f"name={name}")]
     if not found:
-        raise _refuse_missing(f"Helm release {namespace}/{name}")
+        raise _build_not_found_error(f"Helm release {namespace}/{name}")
     return sorted(found, key=lambda each: -each.summary.revision)
 
 
-async def read_revision(client: AsyncClient, namespace: str, name: str, revision: int) -> Stored:
+async def read_revision(client: AsyncClient, namespace: str, name: str, revision: int) -> StoredRevision:
     """Read a revision by its Secret's name, as Helm does, because a copy of the Secret has the same labels. Raises SlothError."""
-    found = [each async for each in _read(client, namespace, f"name={name}", f"metadata.name={name_secret(name, revision)}")]
+    found = [
+        each
+        async for each in _read_revisions(
+            client, namespace, f"name={name}", f"metadata.name={format_revision_secret_name(name, revision)}"
+        )
+    ]
     if not found or found[0].summary.status == UNREADABLE:
-        raise _refuse_missing(f"Helm release {namespace}/{name}: a readable revision {revision}")
+        raise _build_not_found_error(f"Helm release {namespace}/{name}: a readable revision {revision}")
     return found[0]
 
 
@@ -113,7 +118,7 @@ def mask_values(values: Any) -> Any:
     return [mask_values(each) for each in values] if isinstance(values, list) else HIDDEN
 
 
-def hide_values(message: str, *documents: Document) -> str:
+def redact_values_in_message(message: str, *documents: Document) -> str:
     """Mask the user's chart values in a message from Helm, which may quote a whole object."""
     texts = {text for each in documents for text in _list_texts(each.config) if len(text) >= _SHORTEST_HIDDEN}
     for text in sorted(texts, key=len, reverse=True):
@@ -129,20 +134,20 @@ def _list_texts(value: object) -> Iterator[str]:
             yield from _list_texts(inner)
 
 
-async def _read(client: AsyncClient, namespace: str, labels: str, fields: str = "") -> AsyncIterator[Stored]:
+async def _read_revisions(client: AsyncClient, namespace: str, labels: str, fields: str = "") -> AsyncIterator[StoredRevision]:
     async for secret in client.each("secrets", namespace, labels=f"owner=helm,{labels}", fields=fields, limit=_PAGE):
         found = secret["metadata"]["labels"]
         if found.get("name") and found.get("version", "").isdecimal():
             yield await asyncio.to_thread(decode_revision, secret)
 
 
-def decode_revision(secret: Object) -> Stored:
+def decode_revision(secret: Object) -> StoredRevision:
     """Decode a revision from its Secret. A damaged revision is marked as unreadable, so that all revisions are still listed."""
     meta, labels = secret["metadata"], secret["metadata"]["labels"]
     try:
         document = msgspec.convert(unpack_release(secret), prepare(Document))
-        description = hide_values(document.info.description, document)
-    except (*DAMAGED, msgspec.ValidationError, RecursionError):
+        description = redact_values_in_message(document.info.description, document)
+    except (*DECODE_ERRORS, msgspec.ValidationError, RecursionError):
         document, description = Document(), ""
     chart = document.chart.metadata
     summary = HelmRevision(
@@ -156,8 +161,8 @@ def decode_revision(secret: Object) -> Stored:
         description=description,
         addon=labels.get(LABEL, ""),
     )
-    return Stored(summary, document, f"{meta['uid']}/{meta.get('resourceVersion')}")
+    return StoredRevision(summary, document, f"{meta['uid']}/{meta.get('resourceVersion')}")
 
 
-def _refuse_missing(what: str) -> KubernetesError:
+def _build_not_found_error(what: str) -> KubernetesError:
     return KubernetesError("fleet/no-release", f"{what} was not found", hint="open the list of Helm releases")

@@ -7,19 +7,19 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Literal
 
-from sloth.catalogue.helm_storage import name_secret
+from sloth.catalogue.helm_storage import format_revision_secret_name
 from sloth.catalogue.render import RELEASE_NAME, RELEASE_NAMESPACE
 from sloth.errors import KubernetesError, SlothError
-from sloth.fleet.changes.draft import Draft, Outcome, Step, examine_all
+from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all
 from sloth.fleet.changes.fields import FieldChange
 from sloth.fleet.changes.manifests import read_manifests
 from sloth.fleet.helm.guard import Guard
-from sloth.fleet.helm.program import Writer, run_as_user
+from sloth.fleet.helm.program import Writer, run_helm_as_user
 from sloth.fleet.helm.rehearsal import MANAGER, Rehearsal
-from sloth.fleet.helm.releases import UNREADABLE, Stored, hide_values, read_history, read_revision
+from sloth.fleet.helm.releases import UNREADABLE, StoredRevision, read_history, read_revision, redact_values_in_message
 from sloth.kube import AsyncClient
 from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.plan import entry_of
+from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.wire import ok
 from sloth.kube.workloads.view import part
 from sloth.model.redaction import redact_document
@@ -44,7 +44,7 @@ class Rollback:
 
     async def compare(self, client: AsyncClient) -> Draft:
         current = (await read_history(client, self.namespace, self.name))[0]
-        work = _Work(current, await read_revision(client, self.namespace, self.name, self.revision))
+        work = _RollbackJob(current, await read_revision(client, self.namespace, self.name, self.revision))
         if addon := current.summary.addon or work.target.summary.addon:
             raise work.refuse(f"it is the addon {addon}, which follows the spec", hint=f"sloth addons history {addon}")
         if current.summary.status == UNREADABLE:
@@ -54,19 +54,19 @@ class Rollback:
         steps += await _list_hook_steps(client, work.target)
         as_helm = client.part_of(client.plan)
         as_helm.manager = MANAGER
-        steps = await examine_all(as_helm, steps)
+        steps = await add_losses_to_all(as_helm, steps)
         doubts = "; ".join(work.list_doubts(steps, strangers))
         return Draft([work.describe(), *map(_hide_secrets, steps)], partial(work.carry_out, steps), doubts)
 
 
 @dataclass
-class _Work:
-    current: Stored
-    target: Stored
+class _RollbackJob:
+    current: StoredRevision
+    target: StoredRevision
     overrules: bool = False
 
     async def rehearse(self, client: AsyncClient) -> list[Step]:
-        recorder = Rehearsal(client, name_secret(self.current.summary.name, self.current.summary.revision + 1))
+        recorder = Rehearsal(client, format_revision_secret_name(self.current.summary.name, self.current.summary.revision + 1))
         try:
             await self._run(client, recorder.write, "the dry run failed; nothing was changed", "--no-hooks")
         except KubernetesError as error:
@@ -80,7 +80,7 @@ class _Work:
             try:
                 ok(answer, request)
             except SlothError as error:
-                error.detail = self._hide(error.detail)
+                error.detail = self._redact_values(error.detail)
                 raise
         if recorder.failures:
             raise recorder.failures[0]
@@ -97,7 +97,7 @@ class _Work:
                 raise
         if guard.failures:
             detail = "\n".join(f"{error.code}: {error.summary}; {error.detail}" for error in guard.failures)
-            raise self.refuse(failure if guard.has_begun else "nothing was changed", detail=self._hide(detail))
+            raise self.refuse(failure if guard.has_begun else "nothing was changed", detail=self._redact_values(detail))
 
     def is_stranger(self, step: Step) -> bool:
         """Return whether the step's object lacks this release's annotations.
@@ -144,17 +144,17 @@ class _Work:
         if self.overrules:
             words.append("--force-conflicts")
         try:
-            await run_as_user(client, [*words, "--", release.name, str(release.revision)], write)
+            await run_helm_as_user(client, [*words, "--", release.name, str(release.revision)], write)
         except KubernetesError as error:
             if error.code != "kube/render":
                 raise
-            raise self.refuse(failure, detail=self._hide(error.detail)) from None
+            raise self.refuse(failure, detail=self._redact_values(error.detail)) from None
 
-    def _hide(self, message: str) -> str:
-        return hide_values(message, self.current.document, self.target.document)
+    def _redact_values(self, message: str) -> str:
+        return redact_values_in_message(message, self.current.document, self.target.document)
 
 
-async def _list_hook_steps(client: AsyncClient, target: Stored) -> list[Step]:
+async def _list_hook_steps(client: AsyncClient, target: StoredRevision) -> list[Step]:
     """List the steps for the rollback hooks, which get no dry run because Helm waits for them.
 
     An existing object with a hook's name counts as deleted.
@@ -171,9 +171,9 @@ async def _list_hook_steps(client: AsyncClient, target: Stored) -> list[Step]:
             if manifest.name:
                 (live,) = await client.look_up([(resource, namespace, manifest.name)])
                 if live:
-                    steps.append(Step("delete", entry_of(live, live), live, note=f"A {events} hook replaces it."))
+                    steps.append(Step("delete", build_inventory_entry(live, live), live, note=f"A {events} hook replaces it."))
             name = manifest.name or item["metadata"].get("generateName", "")
-            entry = entry_of({**item, "metadata": {"name": name, "namespace": namespace}})
+            entry = build_inventory_entry({**item, "metadata": {"name": name, "namespace": namespace}})
             steps.append(Step("create", entry, None, item, note=f"A {events} hook. It was not tried; what it does is unknown."))
     return steps
 

@@ -11,18 +11,18 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from sloth.errors import SlothError, UsageError, raise_all
-from sloth.fleet.changes.draft import Draft, Outcome, Step, examine_all, refuse_stale
-from sloth.fleet.changes.fields import compare
-from sloth.fleet.changes.manifests import check_segments
-from sloth.fleet.plans.objects import describe_draft, try_delete, try_patch
+from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all, build_stale_plan_error
+from sloth.fleet.changes.fields import list_field_changes
+from sloth.fleet.changes.manifests import check_path_segments
+from sloth.fleet.plans.objects import describe_draft, dry_run_delete, dry_run_patch
 from sloth.fleet.plans.part import Part, refuse_change
-from sloth.fleet.plans.pod_actions import try_debug, try_force_delete, try_run
-from sloth.fleet.plans.rollouts import build_restart, build_rollback
+from sloth.fleet.plans.pod_actions import dry_run_cron_job, dry_run_debug_container, dry_run_force_delete
+from sloth.fleet.plans.rollouts import build_restart_patch, build_rollback_patch
 from sloth.kube import AsyncClient, Resource
-from sloth.kube.api import one_place
-from sloth.kube.applying.plan import entry_of
-from sloth.kube.losses.scaling import with_replicas
-from sloth.kube.resource import title_of
+from sloth.kube.api import resolve_single_namespace
+from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.losses.scaling import simulate_scaling
+from sloth.kube.resource import format_object_title
 from sloth.kube.tasks import outcomes
 from sloth.kube.wire import Object
 from sloth.model.change import ActOnObjects, ObjectName
@@ -47,13 +47,13 @@ class Action:
         return not self.kinds or resource.full_name in self.kinds or self.subresource in resource.subresources
 
 
-async def try_action(client: AsyncClient, change: ActOnObjects) -> Part:
+async def plan_action(client: AsyncClient, change: ActOnObjects) -> Part:
     """Dry-run an action on the selected objects, and return the resulting part of the plan. Raises SlothError or ManyErrors."""
     action = ACTIONS[change.action]
     resource = await client.resource(change.kind)
     if not action.fits(resource):
         raise refuse_change(f"`{change.action}` does not apply to a {resource.kind}")
-    objects = await read_chosen(client, resource, change.objects)
+    objects = await read_selected_objects(client, resource, change.objects)
     tried = await outcomes([partial(action.try_on, client, live, change) for live in objects], SlothError)
     _raise_failures(tried, "cannot be changed")
     drafts = [draft for draft in tried if isinstance(draft, Draft) and draft.steps[0].action != "same"]
@@ -62,7 +62,7 @@ async def try_action(client: AsyncClient, change: ActOnObjects) -> Part:
         results = await outcomes([partial(draft.carry_out, client, done) for draft in drafts], SlothError)
         _raise_failures(results, "were not changed")
 
-    steps = await examine_all(client, [step for draft in drafts for step in draft.steps])
+    steps = await add_losses_to_all(client, [step for draft in drafts for step in draft.steps])
     part = await describe_draft(client, Draft(steps, carry_out))
     if change.action == "run":  # every field of the Job would bury the one fact that matters
         return replace(part, lines=[f"{step.label}: create" for step in steps], marks=[*part.marks, *part.lines])
@@ -77,30 +77,30 @@ def _raise_failures(results: Sequence[object], predicate: str) -> None:
     raise_all(f"{len(failures)} of {len(results)} objects {predicate}", failures)
 
 
-async def read_chosen(client: AsyncClient, resource: Resource, chosen: Sequence[ObjectName]) -> list[Object]:
+async def read_selected_objects(client: AsyncClient, resource: Resource, chosen: Sequence[ObjectName]) -> list[Object]:
     """Read the selected objects, omitting those that no longer exist.
 
     Pods can disappear while rows are selected, and an interrupted deletion has already removed some objects.
     """
     uids = {}
     for each in chosen:
-        check_segments(each.name, each.namespace)
-        uids[resource, one_place(client, resource, each.namespace), each.name] = each.uid
+        check_path_segments(each.name, each.namespace)
+        uids[resource, resolve_single_namespace(client, resource, each.namespace), each.name] = each.uid
     found = await client.look_up(uids)
     for live, uid in zip(found, uids.values(), strict=True):
         if live and uid and live["metadata"]["uid"] != uid:
-            raise refuse_stale([f"{title_of(live)} was deleted and created again"])
+            raise build_stale_plan_error([f"{format_object_title(live)} was deleted and created again"])
     return [live for live in found if live]
 
 
-async def _try_scale(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
+async def _plan_scale(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
     """Plan scaling through the `scale` subresource.
 
     A role may allow only that subresource, and custom kinds can store the replica count in any field.
     """
-    entry = entry_of(live, live)
+    entry = build_inventory_entry(live, live)
     await client.scale(entry.resource, entry.name, change.replicas, entry.namespace, dry_run=True)
-    result = await client.run(with_replicas(live, change.replicas))
+    result = await client.run(simulate_scaling(live, change.replicas))
     if result is None:
         summary = f"the definition of {entry.kind} cannot be read, so what scaling changes is unknown"
         raise UsageError("kube/not-scalable", summary, hint="sloth kube scale --help")
@@ -109,12 +109,12 @@ async def _try_scale(client: AsyncClient, live: Object, change: ActOnObjects) ->
         await client.scale(entry.resource, entry.name, change.replicas, entry.namespace)
         done.append((live, result))
 
-    fields = compare(live, result, live=live, manager=client.manager)
+    fields = list_field_changes(live, result, live=live, manager=client.manager)
     return Draft([Step("change" if fields else "same", entry, live, result, fields)], scale)
 
 
-async def _try_rollback(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    return await try_patch(client, live, await build_rollback(client, live, change.to), "merge")
+async def _plan_rollback(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
+    return await dry_run_patch(client, live, await build_rollback_patch(client, live, change.to), "merge")
 
 
 async def _refuse_deploy(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
@@ -122,28 +122,28 @@ async def _refuse_deploy(client: AsyncClient, live: Object, change: ActOnObjects
 
     A deploy to an application was already converted to an operation.
     """
-    raise refuse_change(f"{title_of(live)} does not stand for one application of the spec", "edit its image instead")
+    raise refuse_change(f"{format_object_title(live)} does not stand for one application of the spec", "edit its image instead")
 
 
-async def _try_restart(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    return await try_patch(client, live, build_restart(change.at), "merge")
+async def _plan_restart(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
+    return await dry_run_patch(client, live, build_restart_patch(change.at), "merge")
 
 
-async def _try_spec(fields: Object, client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
-    return await try_patch(client, live, {"spec": fields}, "merge")
+async def _plan_spec_patch(fields: Object, client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
+    return await dry_run_patch(client, live, {"spec": fields}, "merge")
 
 
 ACTIONS = {
-    "delete": Action("Delete", lambda client, live, _: try_delete(client, live), verb="delete"),
-    "force-delete": Action("Force the deletion of", try_force_delete, ("pods",), verb="delete"),
-    "scale": Action("Scale", _try_scale, _SCALED, subresource="scale"),
-    "restart": Action("Restart", _try_restart, _ROLLING),
-    "rollback": Action("Roll back", _try_rollback, _ROLLING),
+    "delete": Action("Delete", lambda client, live, _: dry_run_delete(client, live), verb="delete"),
+    "force-delete": Action("Force the deletion of", dry_run_force_delete, ("pods",), verb="delete"),
+    "scale": Action("Scale", _plan_scale, _SCALED, subresource="scale"),
+    "restart": Action("Restart", _plan_restart, _ROLLING),
+    "rollback": Action("Roll back", _plan_rollback, _ROLLING),
     "deploy": Action("Deploy to", _refuse_deploy, ("deployments.apps", *_CRONJOBS)),
-    "pause": Action("Pause", partial(_try_spec, {"paused": True}), ("deployments.apps",)),
-    "resume": Action("Resume", partial(_try_spec, {"paused": None}), ("deployments.apps",)),
-    "suspend": Action("Suspend", partial(_try_spec, {"suspend": True}), _CRONJOBS),
-    "unsuspend": Action("Resume", partial(_try_spec, {"suspend": False}), _CRONJOBS),
-    "run": Action("Run", try_run, _CRONJOBS, verb="create", creates="jobs.batch"),
-    "debug": Action("Add a debug container to", try_debug, ("pods",), subresource="ephemeralcontainers"),
+    "pause": Action("Pause", partial(_plan_spec_patch, {"paused": True}), ("deployments.apps",)),
+    "resume": Action("Resume", partial(_plan_spec_patch, {"paused": None}), ("deployments.apps",)),
+    "suspend": Action("Suspend", partial(_plan_spec_patch, {"suspend": True}), _CRONJOBS),
+    "unsuspend": Action("Resume", partial(_plan_spec_patch, {"suspend": False}), _CRONJOBS),
+    "run": Action("Run", dry_run_cron_job, _CRONJOBS, verb="create", creates="jobs.batch"),
+    "debug": Action("Add a debug container to", dry_run_debug_container, ("pods",), subresource="ephemeralcontainers"),
 }

@@ -11,7 +11,7 @@ from sloth.kube.workloads.view import Map, part, text
 _KINDS = {"web": "Deployment", "worker": "Deployment", "job": "CronJob"}
 
 
-class AppPart(NamedTuple):
+class AppWorkload(NamedTuple):
     """A workload of an application. `role` is `web`, `worker` or `job`. `key` is the name of a worker or job in the entry."""
 
     application: str
@@ -19,7 +19,7 @@ class AppPart(NamedTuple):
     key: str
 
 
-def find_app_part(item: Map) -> AppPart | None:
+def identify_app_workload(item: Map) -> AppWorkload | None:
     """Return the object's application and role, or None for any other object, including a copy with another name."""
     meta = part(item, "metadata")
     labels = part(meta, "labels")
@@ -30,4 +30,4 @@ def find_app_part(item: Map) -> AppPart | None:
     name = f"{application}-{key}" if key else application
     if item.get("kind") != _KINDS.get(role) or meta.get("name") != name:
         return None
-    return AppPart(application, role, key)
+    return AppWorkload(application, role, key)

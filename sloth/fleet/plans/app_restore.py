@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.applications.application import has_own_database, is_application, list_used_databases, name_database
+from sloth.applications.application import get_database_name, has_own_database, is_application, list_used_databases
 from sloth.applications.folders import DISCARD
 from sloth.errors import UsageError
 from sloth.fleet.plans.operations import Request
@@ -18,7 +18,7 @@ _AGE = re.compile(r"\d+ \w+ (old, |(?=newer than))")  # ages grow between the pl
 
 def check_restore(spec: ClusterSpec, entry: AddonSpec, request: Request) -> list[str]:
     """Refuse PVCs that the spec does not assign to this application, and return the risks of the restore. Raises UsageError."""
-    values, database = request.values, name_database(entry)
+    values, database = request.values, get_database_name(entry)
     if bool(values.backup) == bool(values.at):  # the newest backup could be another one by the time of the run
         raise refuse_change("a restore needs either a backup or a time")
     may_have_volume = is_application(entry) and entry.values.get("volume") != DISCARD  # its image may declare one

@@ -9,9 +9,9 @@ from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from sloth.applications.application import DATABASE_URL, list_workers, name_database
-from sloth.applications.texts import escape, has_reference
-from sloth.fleet.plans.app_parts import AppPart
+from sloth.applications.application import DATABASE_URL, get_database_name, list_workers
+from sloth.applications.texts import escape_for_pod_spec, has_reference
+from sloth.fleet.plans.app_parts import AppWorkload
 from sloth.fleet.plans.operations import Request
 from sloth.fleet.plans.part import refuse_change
 from sloth.kube.wire import Object
@@ -48,7 +48,7 @@ def looks_secret(name: str, value: object) -> bool:
     return any(find_secrets({name: value}))
 
 
-def build_configure(application: str, change: SettingsChange) -> RunOperation:
+def build_configure_operation(application: str, change: SettingsChange) -> RunOperation:
     """Return the operation for a change. Raises UsageError, which quotes no value."""
     prefix = f"workers.{change.worker}." if change.worker else ""
     texts: dict[str, str | None] = {f"{prefix}{key}": amount for key, amount in change.resources.items()}
@@ -56,7 +56,7 @@ def build_configure(application: str, change: SettingsChange) -> RunOperation:
         _check_variable(name, value)
         escaped = name.replace(".", "\\.")
         # In quotes, `--set` never takes a value for a number, a map or a reference.
-        texts[f"{prefix}env.{escaped}"] = None if value is None else json.dumps(escape(value), ensure_ascii=False)
+        texts[f"{prefix}env.{escaped}"] = None if value is None else json.dumps(escape_for_pod_spec(value), ensure_ascii=False)
     settings = [f"{key}={text}" for key, text in texts.items() if text is not None]
     removals = [key for key, text in texts.items() if text is None]
     return RunOperation(verb="app-configure", values={"name": application, "settings": settings, "removals": removals})
@@ -88,7 +88,7 @@ def get_app_container(workload: Map) -> Object:
     return containers[0] if containers else {}
 
 
-def find_settings_change(found: AppPart, before: Object, after: Object) -> SettingsChange | None:
+def find_settings_change(found: AppWorkload, before: Object, after: Object) -> SettingsChange | None:
     """Return the difference between two versions of a workload, if the entry can express all of that difference."""
     (old_rest, old_env, old_amounts), (new_rest, new_env, new_amounts) = _split_settings(before), _split_settings(after)
     changed = {name: new_env.get(name) for name in {**old_env, **new_env} if old_env.get(name) != new_env.get(name)}
@@ -117,7 +117,7 @@ def _split_settings(workload: Object) -> tuple[Object, dict[str, Map], dict[Reso
 
 
 def list_new_values(request: Request) -> Iterator[tuple[str, str, str, str | None]]:
-    """Yield the worker, the variable or else the resource, and the new value of each setting that `build_configure` wrote."""
+    """Yield the worker, the variable or else the resource, and the new value of each setting that `build_configure_operation` wrote."""
     settings = (setting.partition("=")[::2] for setting in request.values.settings)
     for key, text in (*settings, *((key, None) for key in request.values.removals)):
         found = _KEY.fullmatch(key)
@@ -137,7 +137,7 @@ def describe_settings(entry: AddonSpec, request: Request, secret_names: Collecti
         is_reference = isinstance(shared if old is None else old, Mapping)
         if variable in secret_names and (new is not None or old is None):
             raise refuse_change(f"{name} is a secret variable of {entry.name}", "change it in the entry's `envFile` or `secrets`")
-        if new is not None and (is_reference or (name == DATABASE_URL and old is None and name_database(entry))):
+        if new is not None and (is_reference or (name == DATABASE_URL and old is None and get_database_name(entry))):
             raise refuse_change(f"{name} comes from the database of {entry.name}", "to replace the reference, edit the spec")
         if name == "PORT" and not worker and old is None and entry.values.get("port"):
             raise refuse_change(f"PORT comes from the value `port` of {entry.name}", "to change the port, edit the spec")
@@ -145,11 +145,11 @@ def describe_settings(entry: AddonSpec, request: Request, secret_names: Collecti
         if new is None and old is None:
             detail = "the worker inherits it from the application" if shared is not None else "only the running pods have it"
             raise refuse_change(f"the spec does not set {name} for {subject}, so it cannot be removed there", detail)
-        lines.append(f"{name} of {subject}: {_show(name, old)} → {_show(name, new)}")
+        lines.append(f"{name} of {subject}: {_format_setting_value(name, old)} → {_format_setting_value(name, new)}")
     return lines
 
 
-def _show(name: str, value: object) -> str:
+def _format_setting_value(name: str, value: object) -> str:
     if value is None:
         return "(none)"
     if looks_secret(name, value):

@@ -7,52 +7,52 @@ from contextlib import suppress
 
 from sloth.errors import UsageError
 from sloth.fleet import review
-from sloth.fleet.changes.manifests import check_segments
-from sloth.fleet.plans.actions import read_chosen
-from sloth.fleet.plans.app_parts import AppPart, find_app_part
-from sloth.fleet.plans.app_settings import build_configure, find_settings_change
+from sloth.fleet.changes.manifests import check_path_segments
+from sloth.fleet.plans.actions import read_selected_objects
+from sloth.fleet.plans.app_parts import AppWorkload, identify_app_workload
+from sloth.fleet.plans.app_settings import build_configure_operation, find_settings_change
 from sloth.fleet.plans.operations import Request, read_request
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError
-from sloth.kube.merge_patch import patched
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.strategic_merge import PatchError, strategic_merge
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts
 from sloth.model.change import ActOnObjects, Change, Mend, ObjectName, PatchObject, RunOperation
 
 _KINDS = ("deployments.apps", "cronjobs.batch")
-_LEFT_TO_A_TERMINAL = ("assistant/no-record", "web/forbidden", "web/spec-unknown")
+_TERMINAL_ONLY_CODES = ("assistant/no-record", "web/forbidden", "web/spec-unknown")
 
 
-async def widen_to_application(scope: Scope, fix: Mend) -> Mend:
+async def widen_fix_to_application(scope: Scope, fix: Mend) -> Mend:
     """Convert a fix of one workload into the matching operation on its application. Other fixes are returned unchanged.
 
     Raises SlothError; without the spec or the right, its hint is the operation's command.
     """
     item = await _read_workload(scope, fix.changes[0]) if len(fix.changes) == 1 else None
-    found = find_app_part(item) if item else None
+    found = identify_app_workload(item) if item else None
     operation = _choose_operation(fix.changes[0], item, found) if item and found else None
     if not (item and operation) or (scope.cluster.is_demo and operation.verb == "app-scale"):  # the demo has no spec to edit
         return fix
-    return await mend_application(scope, operation, item["metadata"]["namespace"]) or fix
+    return await build_application_fix(scope, operation, item["metadata"]["namespace"]) or fix
 
 
-async def mend_application(scope: Scope, operation: RunOperation, namespace: str) -> Mend | None:
+async def build_application_fix(scope: Scope, operation: RunOperation, namespace: str) -> Mend | None:
     """Wrap the operation in a fix. Returns None if the workloads in `namespace` are a copy or left over from a spec entry.
 
     Raises SlothError; without the spec or the right, its hint is the operation's command.
     """
     request = read_request(operation)
     try:
-        written = await _find_namespace(scope, request)
+        written = await _authorize_app_namespace(scope, request)
     except UsageError as error:
-        if error.code not in _LEFT_TO_A_TERMINAL:
+        if error.code not in _TERMINAL_ONLY_CODES:
             raise
-        raise _name_command(error, request) from None
+        raise _add_command_hint(error, request) from None
     return Mend(title=request.title, changes=(operation,)) if written == namespace else None
 
 
-async def require_workload_right(scope: Scope, namespace: str) -> None:
+async def require_workload_permission(scope: Scope, namespace: str) -> None:
     """Require permission to patch the Deployments in `namespace`. Raises SlothError.
 
     The permission for addons is not enough, because another image can read the application's secrets.
@@ -62,49 +62,49 @@ async def require_workload_right(scope: Scope, namespace: str) -> None:
         raise UsageError("web/forbidden", f"{scope.actor.name} may not change the Deployments in {namespace}", hint=hint)
 
 
-async def require_application_rights(scope: Scope, fix: Mend) -> None:
+async def require_app_permissions(scope: Scope, fix: Mend) -> None:
     """Check a member's permissions before `sloth approve` runs the plan with this machine's permissions. Raises SlothError."""
     for request in (read_request(each) for each in fix.changes if isinstance(each, RunOperation)):
-        await require_operation_right(scope, request)
+        await require_operation_permission(scope, request)
 
 
-async def require_operation_right(scope: Scope, request: Request) -> None:
+async def require_operation_permission(scope: Scope, request: Request) -> None:
     """Refuse an operation on an application or database if the user lacks permission in its namespace. Raises SlothError."""
     if request.operation.on_application:
-        await _find_namespace(scope, request)
+        await _authorize_app_namespace(scope, request)
     elif request.operation.right == "addons" and not scope.actor.is_owner:
         for namespace in await asyncio.to_thread(_list_entry_namespaces, scope, request.values.name):
-            await require_workload_right(scope, namespace)
+            await require_workload_permission(scope, namespace)
 
 
 def _list_entry_namespaces(scope: Scope, name: str) -> set[str]:
     """List the namespaces of the addon entry `name` in the spec and in the applied spec, which still has deleted entries."""
-    from sloth.config.load import from_document  # the spec's modules are slow to import
-    from sloth.fleet.plans.spec_edits import open_source
+    from sloth.config.load import load_recorded_spec  # the spec's modules are slow to import
+    from sloth.fleet.plans.spec_edits import open_spec_source
 
-    source = open_source(scope.options, scope.cluster.name_in_source, "optional")
-    specs = [source.loaded, from_document(source.record.document) if source.record.document else None]
+    source = open_spec_source(scope.options, scope.cluster.name_in_source, "optional")
+    specs = [source.loaded, load_recorded_spec(source.record.document) if source.record.document else None]
     return {entry.namespace for loaded in specs if loaded for entry in loaded.spec.addons if entry.use and entry.name == name}
 
 
-async def _find_namespace(scope: Scope, request: Request) -> str:
+async def _authorize_app_namespace(scope: Scope, request: Request) -> str:
     """Return the namespace of the application's spec entry, or "" without an entry. Refuses a user who lacks permission."""
-    from sloth.fleet.plans.spec_edits import locate_application, open_source  # the spec's modules are slow to import
+    from sloth.fleet.plans.spec_edits import find_app_namespace, open_spec_source  # the spec's modules are slow to import
 
     if scope.cluster.is_demo:
         raise UsageError("assistant/no-record", "the demo does not simulate this", hint="sloth app")
     if scope.cluster.source != "record":
         summary = f"this machine does not have the state of {scope.cluster.name}"
         raise UsageError("assistant/no-record", summary, hint="sloth app")
-    await review.require(scope.actor, scope.client, "create", request.operation.right or "addons")
-    source = await asyncio.to_thread(open_source, scope.options, scope.cluster.name_in_source, "needed")
-    namespace = locate_application(source, request.values.name)
+    await review.require_permission(scope.actor, scope.client, "create", request.operation.right or "addons")
+    source = await asyncio.to_thread(open_spec_source, scope.options, scope.cluster.name_in_source, "needed")
+    namespace = find_app_namespace(source, request.values.name)
     if namespace:
-        await require_workload_right(scope, namespace)
+        await require_workload_permission(scope, namespace)
     return namespace
 
 
-def _name_command(error: UsageError, request: Request) -> UsageError:
+def _add_command_hint(error: UsageError, request: Request) -> UsageError:
     detail = f"{request.values.name} is an application of the spec: run the command in the spec's directory"
     return UsageError(error.code, error.summary, detail=detail, hint=request.command_line.replace(" --yes", "", 1))
 
@@ -121,19 +121,21 @@ async def _read_workload(scope: Scope, change: Change) -> Object | None:
             kind, chosen = values.kind, ObjectName(name=values.name, namespace=values.namespace)
         case _:
             return None
-    check_segments(chosen.name, chosen.namespace)
+    check_path_segments(chosen.name, chosen.namespace)
     resource = await scope.client.resource(kind)
     if resource.full_name not in _KINDS:
         return None
     namespace = chosen.namespace or scope.namespace or scope.client.namespace
     try:
-        found = await read_chosen(scope.client, resource, [ObjectName(name=chosen.name, namespace=namespace, uid=chosen.uid)])
+        found = await read_selected_objects(
+            scope.client, resource, [ObjectName(name=chosen.name, namespace=namespace, uid=chosen.uid)]
+        )
     except ApiError:
         return None
     return found[0] if found else None
 
 
-def _choose_operation(change: Change, item: Object, found: AppPart) -> RunOperation | None:
+def _choose_operation(change: Change, item: Object, found: AppWorkload) -> RunOperation | None:
     def build(verb: str, **values: object) -> RunOperation:
         return RunOperation(verb=verb, values={"name": found.application, **values})
 
@@ -153,10 +155,10 @@ def _choose_operation(change: Change, item: Object, found: AppPart) -> RunOperat
             if image:
                 return build("app-deploy", image=image)
             with suppress(PatchError):  # the API server explains what is wrong with the patch
-                after = (strategic_merge if change.how == "strategic" else patched)(item, change.patch)
+                after = (strategic_merge if change.how == "strategic" else apply_merge_patch)(item, change.patch)
                 if settings := find_settings_change(found, item, after):
-                    return build_configure(found.application, settings)
-            count = _read_only(change.patch, "spec", "replicas")
+                    return build_configure_operation(found.application, settings)
+            count = _read_sole_value(change.patch, "spec", "replicas")
     return None if count is None or found.role == "job" else build("app-scale", setting=f"{field}={count}")
 
 
@@ -168,13 +170,13 @@ def _read_new_image(patch: Map, item: Object) -> object:
     for key in pod:
         live = part(live, key)
     old = parts(live, "containers")[0]
-    match _read_only(patch, *pod, "containers"):
+    match _read_sole_value(patch, *pod, "containers"):
         case [dict() as new] if {**old, **new} == {**old, "image": new.get("image")}:
             return new.get("image")
     return None
 
 
-def _read_only(patch: object, *path: str) -> object:
+def _read_sole_value(patch: object, *path: str) -> object:
     """Return the value at `path` if the patch sets nothing else, and otherwise None."""
     for key in path:
         if not isinstance(patch, dict) or list(patch) != [key]:

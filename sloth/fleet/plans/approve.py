@@ -14,12 +14,20 @@ from msgspec.structs import replace as replace_fields
 
 from sloth.errors import KubernetesError, SlothError, StateError, UsageError
 from sloth.fleet.changes.draft import Outcome, Step
-from sloth.fleet.plans.commands import run_command
+from sloth.fleet.plans.commands import run_sloth_command
 from sloth.fleet.plans.new_pods import watch_new_pods
 from sloth.fleet.plans.operations import LOSS_CODES, Request, read_request
 from sloth.fleet.plans.part import Command, Part
-from sloth.fleet.plans.plan import SHORT, Plan
-from sloth.fleet.plans.propose import clean, find_origin, find_plan, list_marks, needs_typed_name, require_rights, try_change
+from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan
+from sloth.fleet.plans.propose import (
+    find_plan,
+    identify_cluster,
+    list_fingerprints,
+    needs_typed_name,
+    require_permissions,
+    sanitize_line,
+    try_change,
+)
 from sloth.fleet.plans.store import PlanStore, Queue, StoredPlan
 from sloth.fleet.plans.undo import open_history
 from sloth.fleet.scope import Scope
@@ -29,7 +37,7 @@ from sloth.kube.audit.own_changes import describe_change, log_change
 from sloth.kube.workloads.deleting import Target
 from sloth.model.change import Change, RunOperation
 from sloth.model.options import Options
-from sloth.model.outage import read_pending
+from sloth.model.outage import parse_pending_pods
 from sloth.model.words import pluralize
 from sloth.runtime.spec import data_root
 
@@ -54,7 +62,7 @@ async def approve(
     began = time.monotonic()
     with ExitStack() as stack:
         kept, lock = await asyncio.to_thread(stack.enter_context, store.claim(digest))
-        work = _Work(scope, store, kept, lock, Path(stack.enter_context(TemporaryDirectory(prefix="sloth-plan-"))))
+        work = _PlanAttempt(scope, store, kept, lock, Path(stack.enter_context(TemporaryDirectory(prefix="sloth-plan-"))))
         try:
             steps = await work.run()
         except SlothError as error:
@@ -62,7 +70,7 @@ async def approve(
                 await asyncio.to_thread(store.remove, digest)
             raise
         await asyncio.to_thread(store.remove, digest)
-    done = f"Plan {digest[:SHORT]} was carried out"
+    done = f"Plan {digest[:SHORT_DIGEST_LENGTH]} was carried out"
     if work.ready:
         done += f" ({pluralize(work.ready, 'node')} Ready)"
     if work.pending:
@@ -73,7 +81,7 @@ async def approve(
         return Approval(plan=kept.plan, healthy=None, text=f"{done}.")
     say(f"{done}; waiting up to {wait:g} s until it is healthy")
     try:
-        await _watch(scope, steps, wait)
+        await _wait_for_objects(scope, steps, wait)
         changed = [each.result or each.given or {} for each in steps if each.action != "delete" and not _is_paused(each)]
         await watch_new_pods(scope.client, changed, began, wait)
     except SlothError as error:
@@ -81,16 +89,16 @@ async def approve(
             return Approval(plan=kept.plan, healthy=None, text=f"{done}; its result could not be watched: {error.summary}")
         return Approval(plan=kept.plan, healthy=False, text=f"{done}, but {error.summary}\n{error.detail}".rstrip())
     names = ", ".join(dict.fromkeys(f"{each.label} is {'gone' if each.action == 'delete' else 'healthy'}" for each in steps))
-    return Approval(plan=kept.plan, healthy=True, text=clean(f"{done}: {names}."))
+    return Approval(plan=kept.plan, healthy=True, text=sanitize_line(f"{done}: {names}."))
 
 
-async def release_operation(scope: Scope, digest: str, typed_name: str = "") -> tuple[Request, Command | None]:
+async def consume_operation_plan(scope: Scope, digest: str, typed_name: str = "") -> tuple[Request, Command | None]:
     """Consume a button's single-operation plan if its outcome is unchanged. The caller starts the run. Raises SlothError."""
     store = PlanStore.of(scope, "buttons")
     with ExitStack() as stack:
         kept, lock = await asyncio.to_thread(stack.enter_context, store.claim(digest))
-        work = _Work(scope, store, kept, lock, Path(stack.enter_context(TemporaryDirectory(prefix="sloth-plan-"))))
-        changes = (await asyncio.to_thread(store.read_mend, kept)).changes
+        work = _PlanAttempt(scope, store, kept, lock, Path(stack.enter_context(TemporaryDirectory(prefix="sloth-plan-"))))
+        changes = (await asyncio.to_thread(store.read_fix, kept)).changes
         if any(map(needs_typed_name, changes)) and typed_name != kept.plan.confirm:
             summary = f"the name {kept.plan.confirm} was not typed: nothing was changed"
             raise UsageError("usage/not-confirmed", summary, hint="send the application's name as `confirm`")
@@ -100,21 +108,23 @@ async def release_operation(scope: Scope, digest: str, typed_name: str = "") -> 
     return read_request(change), part.command
 
 
-def reject(options: Options, user: str, prefix: str) -> Plan:
+def reject_plan(options: Options, user: str, prefix: str) -> Plan:
     """Delete a waiting plan without applying it. Blocks. Raises SlothError."""
     store = PlanStore(data_root(options), user)
-    with store.claim(prefix) as (kept, _), log_change(data_root(options) / "audit", _describe(kept, "reject", user)):
+    with store.claim(prefix) as (kept, _), log_change(data_root(options) / "audit", _build_audit_entry(kept, "reject", user)):
         store.remove(kept.plan.digest)
     return kept.plan
 
 
-def _describe(kept: StoredPlan, verb: str, user: str) -> dict[str, object]:
+def _build_audit_entry(kept: StoredPlan, verb: str, user: str) -> dict[str, object]:
     plan, by = kept.plan, f"{user or person()} via {kept.via}"
-    return describe_change(verb, "plans", plan.digest[:SHORT], by, cluster=plan.cluster, plan=plan.digest, title=plan.title)
+    return describe_change(
+        verb, "plans", plan.digest[:SHORT_DIGEST_LENGTH], by, cluster=plan.cluster, plan=plan.digest, title=plan.title
+    )
 
 
 @dataclass
-class _Work:
+class _PlanAttempt:
     """One attempt to apply a claimed plan. The progress is stored in the plan's file."""
 
     scope: Scope
@@ -128,22 +138,22 @@ class _Work:
     async def check(self) -> tuple[Sequence[Change], list[Part]]:
         """Return all changes, and the parts that are left to do. Raises SlothError if the plan is stale."""
         scope, first = self.scope, self.kept.done
-        await require_rights(scope, self.kept.subjects)
-        if (await find_origin(scope)).identity != self.kept.origin.identity:
-            raise self._refuse([f"{scope.cluster.name} is another cluster than the one that was planned for"])
-        changes = (await asyncio.to_thread(self.store.read_mend, self.kept)).changes
-        return changes, [await self._try_again(at, changes[at]) for at in range(first, len(changes))]
+        await require_permissions(scope, self.kept.subjects)
+        if (await identify_cluster(scope)).identity != self.kept.origin.identity:
+            raise self._build_stale_error([f"{scope.cluster.name} is another cluster than the one that was planned for"])
+        changes = (await asyncio.to_thread(self.store.read_fix, self.kept)).changes
+        return changes, [await self._replan_change(at, changes[at]) for at in range(first, len(changes))]
 
     async def run(self) -> list[Step]:
         scope, first = self.scope, self.kept.done
         changes, parts = await self.check()
-        entry, done, steps = _describe(self.kept, "approve", scope.actor.name), list[Outcome](), list[Step]()
+        entry, done, steps = _build_audit_entry(self.kept, "approve", scope.actor.name), list[Outcome](), list[Step]()
         try:
             with log_change(data_root(scope.options) / "audit", entry):
                 for at, tried in enumerate(parts, first):
                     # An earlier change may have taken minutes, or have touched the same object.
-                    part = tried if at == first else await self._try_again(at, changes[at])
-                    await self._carry_out(at, part, str(entry["by"]), done)
+                    part = tried if at == first else await self._replan_change(at, changes[at])
+                    await self._apply_part(at, part, str(entry["by"]), done)
                     steps += part.steps
         finally:
             if done:
@@ -151,7 +161,7 @@ class _Work:
                     await asyncio.to_thread(open_history(scope).add, "approve", done)
         return steps
 
-    async def _carry_out(self, at: int, part: Part, by: str, done: list[Outcome]) -> None:
+    async def _apply_part(self, at: int, part: Part, by: str, done: list[Outcome]) -> None:
         before = self.kept
         await self._save(done=at, at_work=True, command=part.command, plan=replace(before.plan, begun=True))
         try:
@@ -159,10 +169,10 @@ class _Work:
                 await part.carry_out(self.scope.client.part_of(before.plan.digest), done)
                 self.pending = [*self.pending, *(await part.find_pending() if part.find_pending else ())]
             if part.command and part.lines:
-                result = await run_command(self.scope.options, part.command, by=by, lock=self.lock)
+                result = await run_sloth_command(self.scope.options, part.command, by=by, lock=self.lock)
                 self.ready = len(result["data"]["nodes"]) if result["kind"] == "Up" else self.ready
                 if "pending" in result.get("data", ()):
-                    self.pending = [*self.pending, *read_pending(result["data"]["pending"]).lines]
+                    self.pending = [*self.pending, *parse_pending_pods(result["data"]["pending"]).lines]
         except StateError as error:
             # It has not begun. As an interrupted one it would later go on unchecked, whatever the other run has changed.
             if error.code == "state/locked":
@@ -170,20 +180,20 @@ class _Work:
             raise
         except KubernetesError as error:
             if error.code in LOSS_CODES:  # the plan did not name this loss, so no second try can succeed
-                raise self._refuse([error.summary, error.detail]) from error
+                raise self._build_stale_error([error.summary, error.detail]) from error
             raise
         await self._save(done=at + 1, at_work=False, command=None)
 
     async def _save(self, **fields: object) -> None:
         self.kept = await asyncio.to_thread(self.store.save, replace_fields(self.kept, **fields))
 
-    async def _try_again(self, at: int, change: Change) -> Part:
+    async def _replan_change(self, at: int, change: Change) -> Part:
         kept = self.kept
         interrupted = kept.at_work and at == kept.done
         if interrupted and kept.command:
-            from sloth.fleet.plans.rehearsals import find_continuation
+            from sloth.fleet.plans.rehearsals import find_resume_command
 
-            if command := await find_continuation(self.scope, kept.command):
+            if command := await find_resume_command(self.scope, kept.command):
                 return Part(lines=kept.plan.lines, marks=[], command=command)
         try:
             part = await try_change(self.scope, change, self.scratch)
@@ -192,28 +202,28 @@ class _Work:
                 raise
             if interrupted:
                 return Part(lines=[], marks=[])
-            raise self._refuse([error.summary]) from None
-        marks = list_marks(part)
+            raise self._build_stale_error([error.summary]) from None
+        marks = list_fingerprints(part)
         # The spec has the plan's edit already, and others that were not approved.
         has_other_edits = kept.command and kept.command.spec_after and not marks
         if has_other_edits or kept.is_stale(marks, at):
-            raise self._refuse(_list_moved(kept.plan, part))
+            raise self._build_stale_error(_list_plan_differences(kept.plan, part))
         return part
 
-    def _refuse(self, moved: Sequence[str]) -> StateError:
+    def _build_stale_error(self, moved: Sequence[str]) -> StateError:
         outcome = "the rest was not done" if self.kept.plan.begun else "nothing was changed"
-        summary = f"plan {self.kept.plan.digest[:SHORT]} is stale: the cluster has changed since; {outcome}"
+        summary = f"plan {self.kept.plan.digest[:SHORT_DIGEST_LENGTH]} is stale: the cluster has changed since; {outcome}"
         return StateError("assistant/stale-plan", summary, detail="\n".join(moved), hint="ask again for a new plan")
 
 
-def _list_moved(plan: Plan, part: Part) -> list[str]:
-    then, now = [*plan.lines, *plan.risks], [clean(line) for line in (*part.lines, *part.risks)]
+def _list_plan_differences(plan: Plan, part: Part) -> list[str]:
+    then, now = [*plan.lines, *plan.risks], [sanitize_line(line) for line in (*part.lines, *part.risks)]
     moved = [f"planned: {line}" for line in then if line not in now][:_SHOWN]
     moved += [f"now:     {line}" for line in now if line not in then][:_SHOWN] if now else ["now:     nothing would change"]
     return moved or ["an object was created again, or a hidden value or the spec has changed"]
 
 
-async def _watch(scope: Scope, steps: Sequence[Step], seconds: float) -> None:
+async def _wait_for_objects(scope: Scope, steps: Sequence[Step], seconds: float) -> None:
     client = scope.client
     found = [(each, await client.resource(each.entry.resource)) for each in steps]
     gone = [Target(kind, x.entry.namespace, x.entry.name, x.entry.uid) for x, kind in found if x.action == "delete"]

@@ -22,10 +22,10 @@ from sloth.runtime.spec import data_root
 
 PROGRAM = (sys.executable, "-P", "-m", "sloth")
 _MAX_WORDS = 120 << 10  # bytes; Linux allows 128 KiB for one variable
-_BY_EXIT = {each.exit: each for each in errors.SlothError.__subclasses__() if each.__module__ == errors.__name__}
+_ERROR_BY_EXIT_CODE = {each.exit: each for each in errors.SlothError.__subclasses__() if each.__module__ == errors.__name__}
 
 
-def add_options(words: Sequence[str], options: Sequence[str]) -> list[str]:
+def insert_options(words: Sequence[str], options: Sequence[str]) -> list[str]:
     end = words.index("--") if "--" in words else len(words)
     return [*words[:end], *options, *words[end:]]
 
@@ -38,7 +38,7 @@ def build_environment(options: Options, by: str, confirmed: Sequence[str], shown
         own[SHOWN_LOSSES] = " ".join(shown_losses)
     if is_for_member():
         own[MEMBER_WORDS] = _encode_member_words()
-    return {**own_secrets.environment(), **{name: value for name, value in given.items() if value}, **own}
+    return {**own_secrets.get_environment_with_secrets(), **{name: value for name, value in given.items() if value}, **own}
 
 
 def _encode_member_words() -> str:
@@ -49,7 +49,7 @@ def _encode_member_words() -> str:
     return text
 
 
-async def run_command(options: Options, command: Command, *, by: str = "", lock: int | None = None) -> dict[str, Any]:
+async def run_sloth_command(options: Options, command: Command, *, by: str = "", lock: int | None = None) -> dict[str, Any]:
     """Run a sloth command, and return its JSON envelope. Raises the command's first error.
 
     If `lock` is given, the command inherits the lock, counts as in progress and shows its progress.
@@ -57,7 +57,7 @@ async def run_command(options: Options, command: Command, *, by: str = "", lock:
     selection = [f"--file={name}" for name in command.files] or [f"--cluster={options.cluster}"]
     process = await asyncio.create_subprocess_exec(
         *PROGRAM,
-        *add_options(command.words, [*selection, f"--log-format={options.log_format}", "--output=json"]),
+        *insert_options(command.words, [*selection, f"--log-format={options.log_format}", "--output=json"]),
         stdin=DEVNULL,
         stdout=PIPE,
         stderr=DEVNULL if lock is None else None,
@@ -82,6 +82,6 @@ async def run_command(options: Options, command: Command, *, by: str = "", lock:
     if envelope["kind"] == "Plan" and envelope["data"].get("silent"):  # it holds for the nodes that answer
         return envelope
     for error in envelope["errors"]:
-        kind = _BY_EXIT.get(error["exit"], errors.InternalError)
+        kind = _ERROR_BY_EXIT_CODE.get(error["exit"], errors.InternalError)
         raise kind(error["code"], error["summary"], hint=error["hint"], detail=error["detail"], where=error["where"])
     return envelope

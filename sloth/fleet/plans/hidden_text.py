@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from sloth.errors import UsageError
 from sloth.fleet.changes.draft import Step
 from sloth.kube.applying.difference import is_secret
-from sloth.model.redaction import decode_base64, find_secrets, list_hidden
+from sloth.model.redaction import decode_base64, find_secrets, list_redacted_parts
 from sloth.model.secret import MASK
 
 _PLAIN_WORD = re.compile(r"[\w+@!#%-][\w+@!#%.,:/=-]{0,255}")
@@ -18,7 +18,7 @@ def check_hidden_text(steps: Iterable[Step]) -> list[str]:
     """Return a risk for each field with a new masked word. Raises UsageError if a mask hides more than a plain word."""
     risks = []
     for step in steps:
-        for path, text in _list_new_hidden(step):
+        for path, text in _list_new_masked_text(step):
             if not _is_plain_word(text):
                 raise UsageError(
                     "assistant/bad-change",
@@ -29,15 +29,15 @@ def check_hidden_text(steps: Iterable[Step]) -> list[str]:
     return risks
 
 
-def _list_new_hidden(step: Step) -> Iterator[tuple[str, str]]:
+def _list_new_masked_text(step: Step) -> Iterator[tuple[str, str]]:
     item = step.given or step.result
     if not item or is_secret(item):
         return
     if step.action == "create":
         yield from ((".".join(map(str, path)), text) for path, text in find_secrets(item))
     for field in step.fields:
-        old = {MASK, *list_hidden(field.path, field.before)}
-        yield from ((field.path, text) for text in list_hidden(field.path, field.after) if text not in old)
+        old = {MASK, *list_redacted_parts(field.path, field.before)}
+        yield from ((field.path, text) for text in list_redacted_parts(field.path, field.after) if text not in old)
 
 
 def _is_plain_word(text: str) -> bool:

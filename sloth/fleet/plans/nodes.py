@@ -8,16 +8,16 @@ from dataclasses import replace
 from functools import partial
 
 from sloth.analytics.maintenance import KINDS, build_lean_snapshot, predict_outages
-from sloth.analytics.pending import LOOKS, PAUSE, UNSCHEDULED, judge_pending
+from sloth.analytics.pending import MAX_POLLS, POLL_INTERVAL, UNSCHEDULED, find_pending_pods
 from sloth.errors import ConnectError
 from sloth.fleet.changes.draft import Outcome
 from sloth.fleet.plans.operations import Values
 from sloth.fleet.plans.part import Part
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
-from sloth.kube.workloads.balancer_targets import get_exclusion
+from sloth.kube.workloads.balancer_targets import get_exclusion_label
 from sloth.kube.workloads.budgets import allowed
 from sloth.kube.workloads.listing import controller, selects
 from sloth.kube.workloads.revisions import HASH
@@ -46,30 +46,30 @@ async def describe_maintenance(client: AsyncClient, verb: str, values: Values) -
         marks.append(node["metadata"]["uid"])
         if cordoned != wanted and verb != "nodes-reboot":
             lines.append(f"Node {name}: spec.unschedulable {str(cordoned).lower()} → {str(wanted).lower()}")
-        if not wanted and get_exclusion(node) == BY_DRAIN:
+        if not wanted and get_exclusion_label(node) == BY_DRAIN:
             lines.append(f"Node {name}: return to the load balancers")
         if verb in ("nodes-drain", "nodes-reboot"):
             pods = triage(await client.list("pods", "*", fields=f"spec.nodeName={name}"), Allow(empty_dirs=True))
             running = [pod for pod in pods.evict if pod["status"].get("phase") not in ("Succeeded", "Failed")]
-            lines += sorted({f"Node {name}: evict the pods of {_name_owner(pod)}" for pod in running})
+            lines += sorted({f"Node {name}: evict the pods of {_describe_pod_owner(pod)}" for pod in running})
             if pods.refused and cordoned and not running:  # without a line, the node would seem to be empty
                 lines.append(f"Node {name}: try to drain")
             found = await client.run(find_all_losses([Write("delete", pod, drains=True) for pod in pods.evict]))
             risks += sorted(loss.text for losses in found for loss in losses)
-            risks += [f"Pod {key_of(pod)} stops the drain: {why}" for pod, why in pods.refused]
-            risks += await _find_budgets(client, running, values.force_budgets)
+            risks += [f"Pod {format_object_key(pod)} stops the drain: {why}" for pod, why in pods.refused]
+            risks += await _describe_blocking_budgets(client, running, values.force_budgets)
     drains = verb in ("nodes-drain", "nodes-reboot")
-    outages = await _predict(client, values, reboots=verb == "nodes-reboot") if drains else Outages()
+    outages = await _predict_drain_outages(client, values, reboots=verb == "nodes-reboot") if drains else Outages()
     risks = list(dict.fromkeys([*outages.lines, *risks]))
-    return Part(lines=lines, risks=risks, marks=[*marks, *lines], find_pending=partial(_find_pending, client, outages))
+    return Part(lines=lines, risks=risks, marks=[*marks, *lines], find_pending=partial(_describe_pending_pods, client, outages))
 
 
-async def _find_pending(client: AsyncClient, outages: Outages) -> list[str]:
+async def _describe_pending_pods(client: AsyncClient, outages: Outages) -> list[str]:
     pending = Pending()
-    for attempt in range(LOOKS if outages.evicted or outages.unknown else 0):
-        await asyncio.sleep(PAUSE if attempt else 0)
+    for attempt in range(MAX_POLLS if outages.evicted or outages.unknown else 0):
+        await asyncio.sleep(POLL_INTERVAL if attempt else 0)
         try:
-            pending, is_settled = judge_pending(await client.list("pods", "*", fields=UNSCHEDULED), outages)
+            pending, is_settled = find_pending_pods(await client.list("pods", "*", fields=UNSCHEDULED), outages)
         except (ApiError, ConnectError) as error:  # the drain itself is done
             return Pending(unknown=error.summary).lines
         if is_settled:
@@ -77,7 +77,7 @@ async def _find_pending(client: AsyncClient, outages: Outages) -> list[str]:
     return pending.lines
 
 
-async def _predict(client: AsyncClient, values: Values, *, reboots: bool) -> Outages:
+async def _predict_drain_outages(client: AsyncClient, values: Values, *, reboots: bool) -> Outages:
     try:
         objects = {kind: await client.list(kind, "*") for kind in KINDS}
     except (ApiError, ConnectError) as error:
@@ -86,7 +86,7 @@ async def _predict(client: AsyncClient, values: Values, *, reboots: bool) -> Out
     return await asyncio.to_thread(lambda: predict_outages(build_lean_snapshot(objects), steps))
 
 
-async def try_by_api(client: AsyncClient, verb: str, values: Values) -> Part:
+async def plan_maintenance_by_api(client: AsyncClient, verb: str, values: Values) -> Part:
     """Plan a cordon, uncordon or drain that goes through the Kubernetes API. Raises SlothError."""
 
     async def carry_out(client: AsyncClient, done: Sequence[Outcome]) -> None:
@@ -101,7 +101,7 @@ async def try_by_api(client: AsyncClient, verb: str, values: Values) -> Part:
     return replace(await describe_maintenance(client, verb, values), carry_out=carry_out)
 
 
-def _name_owner(pod: Object) -> str:
+def _describe_pod_owner(pod: Object) -> str:
     owner = controller(pod) or {"kind": "Pod", "name": pod["metadata"]["name"]}
     kind, name = owner["kind"], owner["name"]
     if kind == "ReplicaSet" and (suffix := (pod["metadata"].get("labels") or {}).get(HASH)):
@@ -109,15 +109,15 @@ def _name_owner(pod: Object) -> str:
     return f"{kind} {pod['metadata']['namespace']}/{name}"
 
 
-async def _find_budgets(client: AsyncClient, pods: Sequence[Object], overruled: Sequence[str]) -> list[str]:
+async def _describe_blocking_budgets(client: AsyncClient, pods: Sequence[Object], overruled: Sequence[str]) -> list[str]:
     try:
         budgets = await client.list("poddisruptionbudgets", "*")
     except ApiError:
         return []
     return [
-        f"the disruption budget {key_of(each)} allows no eviction now, so the drain waits for it"
+        f"the disruption budget {format_object_key(each)} allows no eviction now, so the drain waits for it"
         for each in budgets
-        if not allowed(each) and key_of(each) not in overruled
+        if not allowed(each) and format_object_key(each) not in overruled
         if any(
             pod["metadata"]["namespace"] == each["metadata"]["namespace"]
             and selects(each["spec"].get("selector"), pod["metadata"].get("labels") or {})

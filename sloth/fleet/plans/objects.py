@@ -9,21 +9,21 @@ from functools import partial
 from typing import Any
 
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.fleet.changes.draft import Draft, Outcome, Step, can_rehearse_deletion, examine_all
-from sloth.fleet.changes.edit import carry_out_patch
-from sloth.fleet.changes.fields import compare
-from sloth.fleet.changes.manifests import check_segments
-from sloth.fleet.changes.merge import strip
+from sloth.fleet.changes.draft import Draft, Outcome, Step, add_losses_to_all, can_dry_run_deletion
+from sloth.fleet.changes.edit import apply_patch_step
+from sloth.fleet.changes.fields import list_field_changes
+from sloth.fleet.changes.manifests import check_path_segments
+from sloth.fleet.changes.merge import strip_server_fields
 from sloth.fleet.changes.upload import Upload
 from sloth.fleet.plans.part import Part, refuse_change
 from sloth.fleet.plans.risks import list_risks
-from sloth.fleet.plans.secret_keys import compare_keeping_keys
+from sloth.fleet.plans.secret_keys import dry_run_keeping_secret_keys
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.api import PatchKind
 from sloth.kube.applying.difference import find_list_key, is_secret
-from sloth.kube.applying.plan import entry_of
-from sloth.kube.applying.redact_secrets import bare
+from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.tasks import together
 from sloth.kube.wire import Object
 from sloth.model.change import ApplyManifests, DeleteObject, PatchObject
@@ -32,10 +32,10 @@ from sloth.model.redaction import redact_document, redact_field
 _UNSUPPORTED = 415  # custom kinds know no strategic merge
 
 
-async def try_objects(scope: Scope, change: PatchObject | ApplyManifests | DeleteObject) -> Part:
+async def plan_object_change(scope: Scope, change: PatchObject | ApplyManifests | DeleteObject) -> Part:
     """Plan a patch, an apply or a deletion with a server-side dry run. Raises SlothError, ManyErrors."""
     try:
-        draft = await _compare(scope, change)
+        draft = await _build_draft(scope, change)
     except (SlothError, ManyErrors) as failure:
         for error in flat([failure]):
             if error.code == "kube/masked-value":
@@ -44,18 +44,20 @@ async def try_objects(scope: Scope, change: PatchObject | ApplyManifests | Delet
     return await describe_draft(scope.client, draft)
 
 
-async def _compare(scope: Scope, change: PatchObject | ApplyManifests | DeleteObject) -> Draft:
+async def _build_draft(scope: Scope, change: PatchObject | ApplyManifests | DeleteObject) -> Draft:
     client, namespace = scope.client, change.namespace or scope.namespace
     if isinstance(change, ApplyManifests):
-        check_segments(namespace)
-        return await compare_keeping_keys(client, Upload([("manifest", change.text.encode(errors="surrogatepass"))], namespace))
-    check_segments(change.name, namespace)
+        check_path_segments(namespace)
+        return await dry_run_keeping_secret_keys(
+            client, Upload([("manifest", change.text.encode(errors="surrogatepass"))], namespace)
+        )
+    check_path_segments(change.name, namespace)
     live = await client.get(change.kind, change.name, namespace or None)
     if isinstance(change, PatchObject):
-        draft = await try_patch(client, live, dict(change.patch), change.how)
+        draft = await dry_run_patch(client, live, dict(change.patch), change.how)
     else:
-        draft = await try_delete(client, live)
-    return replace(draft, steps=await examine_all(client, draft.steps))
+        draft = await dry_run_delete(client, live)
+    return replace(draft, steps=await add_losses_to_all(client, draft.steps))
 
 
 async def describe_draft(client: AsyncClient, draft: Draft) -> Part:
@@ -65,8 +67,8 @@ async def describe_draft(client: AsyncClient, draft: Draft) -> Part:
     return Part(lines=lines, risks=risks, marks=[each.mark for each in steps], steps=steps, carry_out=draft.carry_out)
 
 
-async def try_patch(client: AsyncClient, live: Object, patch: Object, how: PatchKind) -> Draft:
-    entry = entry_of(live, live)
+async def dry_run_patch(client: AsyncClient, live: Object, patch: Object, how: PatchKind) -> Draft:
+    entry = build_inventory_entry(live, live)
     if not isinstance(patch.get("metadata", {}), dict):
         raise refuse_change("`metadata` of the patch is not a mapping")
     attempt = partial(client.patch, entry.resource, entry.name, patch, entry.namespace, dry_run=True)
@@ -82,20 +84,20 @@ async def try_patch(client: AsyncClient, live: Object, patch: Object, how: Patch
         if is_secret(live):  # the server quotes the patched object
             error.detail = "\n".join(cause.field for cause in error.causes)
         raise
-    fields = compare(live, result, live=live, manager=client.manager)
+    fields = list_field_changes(live, result, live=live, manager=client.manager)
     step = Step("change" if fields else "same", entry, live, result, fields, patch=patch, how=how)
-    return Draft([step], partial(carry_out_patch, step))
+    return Draft([step], partial(apply_patch_step, step))
 
 
-async def try_delete(client: AsyncClient, live: Object) -> Draft:
-    entry = entry_of(live, live)
+async def dry_run_delete(client: AsyncClient, live: Object) -> Draft:
+    entry = build_inventory_entry(live, live)
 
     async def delete(client: AsyncClient, done: Sequence[Outcome], *, dry_run: bool = False) -> None:
         await client.delete(entry.resource, entry.name, entry.namespace, uid=entry.uid, dry_run=dry_run)
 
     if live["metadata"].get("deletionTimestamp"):
         return Draft([Step("same", entry, live)], delete)
-    if await can_rehearse_deletion(client, live):
+    if await can_dry_run_deletion(client, live):
         await delete(client, (), dry_run=True)
     return Draft([Step("delete", entry, live)], delete)
 
@@ -108,17 +110,21 @@ def _describe_step(step: Step) -> Iterator[str]:
         return
     yield f"{step.label}: {step.action}"
     if step.action == "create" and (given := step.given or step.result):
-        shown = {key: value for key, value in bare(strip(given)).items() if key not in ("apiVersion", "kind")}
+        shown = {
+            key: value
+            for key, value in mask_secret_values(strip_server_fields(given)).items()
+            if key not in ("apiVersion", "kind")
+        }
         shown["metadata"] = {key: value for key, value in shown["metadata"].items() if value and key not in ("name", "namespace")}
-        yield from (f"  {path} = {value}" for path, value in _list_leaves(redact_document(shown), "") if path != "metadata")
+        yield from (f"  {path} = {value}" for path, value in _list_leaf_fields(redact_document(shown), "") if path != "metadata")
 
 
-def _list_leaves(value: Any, path: str) -> Iterator[tuple[str, str]]:
+def _list_leaf_fields(value: Any, path: str) -> Iterator[tuple[str, str]]:
     if isinstance(value, dict) and value:
         for name, inner in value.items():
-            yield from _list_leaves(inner, f"{path}.{name}" if path else name)
+            yield from _list_leaf_fields(inner, f"{path}.{name}" if path else name)
     elif isinstance(value, list) and value and (key := find_list_key(value, value)) and all(len(each) > 1 for each in value):
         for each in value:
-            yield from _list_leaves({name: inner for name, inner in each.items() if name != key}, f"{path}[{each[key]}]")
+            yield from _list_leaf_fields({name: inner for name, inner in each.items() if name != key}, f"{path}[{each[key]}]")
     else:
         yield path, value if isinstance(value, str) and value else json.dumps(value, ensure_ascii=False)

@@ -240,7 +240,7 @@ class Request:
             words.append(ALLOW_DATA_LOSS)
         if self.operation.saves_plan:
             return [*words, "--", plan_file]
-        return [*words, *self._write_values(self.operation.parameters)]
+        return [*words, *self._format_arguments(self.operation.parameters)]
 
     def build_plan_command(self, plan_file: str = "") -> list[str]:
         """Return the arguments that show the operation's plan, or none if the operation has no plan command."""
@@ -248,9 +248,9 @@ class Request:
         if self.operation.saves_plan:
             words.append(f"--out={plan_file}")
         taken = [parameter for parameter in self.operation.parameters if parameter.name in self.operation.plan_takes]
-        return [*words, *self._write_values(taken)]
+        return [*words, *self._format_arguments(taken)]
 
-    def _write_values(self, parameters: Sequence[Parameter]) -> list[str]:
+    def _format_arguments(self, parameters: Sequence[Parameter]) -> list[str]:
         given = _drop_empty(self.given)
         options: list[str] = []
         arguments: list[str] = []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-SHORT = 4  # the characters of a digest that a person types
+SHORT_DIGEST_LENGTH = 4  # the characters of a digest that a person types
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -27,10 +27,10 @@ class Plan:
 
 def format_plan(plan: Plan, command: str = "sloth approve") -> str:
     """Format the plan as text. Unless `command` is empty, the last line shows `command` with the plan's digest."""
-    lines = [f"Plan {plan.digest[:SHORT]} for {plan.cluster}: {plan.title}", *(f"  {line}" for line in plan.lines)]
+    lines = [f"Plan {plan.digest[:SHORT_DIGEST_LENGTH]} for {plan.cluster}: {plan.title}", *(f"  {line}" for line in plan.lines)]
     lines += [f"  price: {plan.price}"] if plan.price else []
     lines += [f"  risk: {risk}" for risk in plan.risks]
     if command:
         state = "It has begun. To continue" if plan.begun else "Nothing has changed. To approve"
-        lines.append(f"{state}: {command} {plan.digest[:SHORT]}")
+        lines.append(f"{state}: {command} {plan.digest[:SHORT_DIGEST_LENGTH]}")
     return "\n".join(lines)

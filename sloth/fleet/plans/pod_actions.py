@@ -6,8 +6,8 @@ from sloth.fleet.changes.draft import Draft, Outcome, Step
 from sloth.fleet.changes.fields import FieldChange
 from sloth.fleet.plans.part import refuse_change
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.applying.plan import entry_of
-from sloth.kube.resource import title_of
+from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.resource import format_object_title
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import default_container
 from sloth.kube.workloads.templates import RESTRICTED, build_debug_patch, build_job
@@ -18,25 +18,25 @@ _NOBODY = 65534
 _LONGEST_JOB_NAME = 63  # it becomes a label's value
 
 
-def name_debugger(change: ActOnObjects) -> str:
+def name_debug_container(change: ActOnObjects) -> str:
     return f"debugger-{change.suffix}"
 
 
-async def try_force_delete(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
+async def dry_run_force_delete(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
     """Draft the forced deletion of a pod, like `kubectl delete --force`. Finalizers are not removed."""
-    entry = entry_of(live, live)
+    entry = build_inventory_entry(live, live)
 
     async def delete(client: AsyncClient, done: list[Outcome], *, dry_run: bool = False) -> None:
         await client.delete("pods", entry.name, entry.namespace, uid=entry.uid, grace=0, dry_run=dry_run)
 
     await delete(client, [], dry_run=True)
-    risk = f"{title_of(live)}: its containers may keep running, and write to the same data as a replacement"
+    risk = f"{format_object_title(live)}: its containers may keep running, and write to the same data as a replacement"
     if finalizers := live["metadata"].get("finalizers"):
         risk += f"; it stays until these finalizers are removed: {', '.join(finalizers)}"
     return Draft([Step("delete", entry, live, is_forced=True)], delete, risk)
 
 
-async def try_run(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
+async def dry_run_cron_job(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
     """Draft a manual run of a CronJob, like `kubectl create job --from`."""
     ending = f"-manual-{change.suffix}"
     name = live["metadata"]["name"][: _LONGEST_JOB_NAME - len(ending)].rstrip(".") + ending
@@ -51,17 +51,17 @@ async def try_run(client: AsyncClient, live: Object, change: ActOnObjects) -> Dr
     except ApiError as error:
         if error.status != 409:
             raise
-        return Draft([Step("same", entry_of(job))], create)  # an interrupted approval has created it
+        return Draft([Step("same", build_inventory_entry(job))], create)  # an interrupted approval has created it
     note = "another Job of this CronJob is running, and this one starts beside it" if part(live, "status").get("active") else ""
-    return Draft([Step("create", entry_of(job), result=result, given=job, note=note)], create)
+    return Draft([Step("create", build_inventory_entry(job), result=result, given=job, note=note)], create)
 
 
-async def try_debug(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
+async def dry_run_debug_container(client: AsyncClient, live: Object, change: ActOnObjects) -> Draft:
     """Draft a debug container, like `kubectl debug --profile=baseline`, or `restricted` if the pod or namespace forbids root."""
-    entry = entry_of(live, live)
+    entry = build_inventory_entry(live, live)
     if part(live, "status").get("phase") in ("Succeeded", "Failed"):
-        raise refuse_change(f"{title_of(live)} has ended, so no container can start in it")
-    name = name_debugger(change)
+        raise refuse_change(f"{format_object_title(live)} has ended, so no container can start in it")
+    name = name_debug_container(change)
     container: Object = {"name": name, "image": change.image, "stdin": True, "tty": True}
     target = change.container or default_container(live)
     statuses = parts(part(live, "status"), "containerStatuses")

@@ -13,14 +13,14 @@ import msgspec
 
 from sloth.errors import SlothError, UsageError
 from sloth.files.prepared_types import prepare
-from sloth.fleet.changes.draft import Draft, Source, refuse_stale
+from sloth.fleet.changes.draft import Draft, Source, build_stale_plan_error
 from sloth.fleet.changes.edit import Edit
-from sloth.fleet.changes.history import History
+from sloth.fleet.changes.history import ChangeHistory
 from sloth.fleet.changes.undo import Undo
 from sloth.fleet.changes.upload import Upload
 from sloth.fleet.helm.rollback import Rollback
 from sloth.fleet.plans.plan import Plan
-from sloth.fleet.plans.propose import find_origin
+from sloth.fleet.plans.propose import identify_cluster
 from sloth.fleet.plans.store import PlanStore, StoredPlan
 from sloth.fleet.scope import Scope
 
@@ -42,7 +42,7 @@ class _Content(msgspec.Struct, frozen=True):
 class Previews:
     """One user's previews for one cluster. All methods raise SlothError and ManyErrors."""
 
-    def __init__(self, scope: Scope, history: History) -> None:
+    def __init__(self, scope: Scope, history: ChangeHistory) -> None:
         self._scope = scope
         self._history = history
         self._store = PlanStore.of(scope, "previews")
@@ -52,11 +52,11 @@ class Previews:
         lines = tuple(f"{step.label}: {step.action}" for step in draft.steps)
         stored = StoredPlan(
             plan=Plan(digest="", cluster=self._scope.cluster.name, title=source.verb, lines=lines),
-            origin=await find_origin(self._scope),
+            origin=await identify_cluster(self._scope),
             via="ui",
-            changes=msgspec.json.encode(_wrap(source)).decode(),
+            changes=msgspec.json.encode(_wrap_source(source)).decode(),
             sealed=True,
-            marks=[await asyncio.to_thread(_list_marks, _KEY, draft)],
+            marks=[await asyncio.to_thread(_list_step_fingerprints, _KEY, draft)],
         )
         return (await asyncio.to_thread(self._store.add, stored)).digest
 
@@ -64,7 +64,7 @@ class Previews:
         """Return the upload, edit, undo or rollback from which a waiting plan was created."""
         with ExitStack() as stack:
             _, content = await asyncio.to_thread(self._claim, stack, digest)
-        return self._unwrap(content)
+        return self._unwrap_source(content)
 
     async def take(self, digest: str, check: Callable[[Draft], None]) -> tuple[Source, Draft]:
         """Repeat the dry run and, if the outcome is the same, consume the plan and return its source and draft.
@@ -73,14 +73,16 @@ class Previews:
         """
         with ExitStack() as stack:
             stored, content = await asyncio.to_thread(self._claim, stack, digest)
-            if (await find_origin(self._scope)).identity != stored.origin.identity:
-                raise refuse_stale([f"{stored.plan.cluster} is another cluster than the one that was planned for"])
-            source = self._unwrap(content)
+            if (await identify_cluster(self._scope)).identity != stored.origin.identity:
+                raise build_stale_plan_error([f"{stored.plan.cluster} is another cluster than the one that was planned for"])
+            source = self._unwrap_source(content)
             draft = await source.compare(self._scope.client)
-            marks = await asyncio.to_thread(_list_marks, content.key, draft)
+            marks = await asyncio.to_thread(_list_step_fingerprints, content.key, draft)
             if stored.is_stale(marks):
                 planned = set(stored.marks[0])
-                raise refuse_stale([step.label for step, mark in zip(draft.steps, marks, strict=True) if mark not in planned])
+                raise build_stale_plan_error(
+                    [step.label for step, mark in zip(draft.steps, marks, strict=True) if mark not in planned]
+                )
             check(draft)
             await asyncio.to_thread(self._store.remove, digest)
         return source, draft
@@ -91,22 +93,22 @@ class Previews:
         except SlothError as error:
             if error.code not in _NOT_WAITING:
                 raise
-            raise _refuse_unknown() from None
-        if stored.plan.digest != digest or not stored.origin.means(self._scope.cluster):
-            raise _refuse_unknown()
+            raise _build_unknown_plan_error() from None
+        if stored.plan.digest != digest or not stored.origin.matches_cluster(self._scope.cluster):
+            raise _build_unknown_plan_error()
         return stored, msgspec.json.decode(self._store.read_changes(stored), type=prepare(_Content))
 
-    def _unwrap(self, content: _Content) -> Source:
+    def _unwrap_source(self, content: _Content) -> Source:
         return content.upload or content.edit or content.rollback or Undo(self._history, content.undo)
 
 
 def compute_digest(source: Source, draft: Draft) -> str:
     """Compute the digest that identifies an immediately applied change in the audit log."""
-    parts = [*(hashlib.sha256(text).hexdigest() for text in source.content), *_list_marks(_KEY, draft)]
+    parts = [*(hashlib.sha256(text).hexdigest() for text in source.content), *_list_step_fingerprints(_KEY, draft)]
     return hmac.digest(_KEY, "".join(parts).encode(), "sha256").hex()
 
 
-def _wrap(source: Source) -> _Content:
+def _wrap_source(source: Source) -> _Content:
     if isinstance(source, Upload):
         return _Content(_KEY, upload=source)
     if isinstance(source, Edit):
@@ -117,9 +119,9 @@ def _wrap(source: Source) -> _Content:
     return _Content(_KEY, undo=source.change)
 
 
-def _list_marks(key: bytes, draft: Draft) -> list[str]:
+def _list_step_fingerprints(key: bytes, draft: Draft) -> list[str]:
     return [hmac.digest(key, step.mark.encode(), "sha256").hex() for step in draft.steps]
 
 
-def _refuse_unknown() -> UsageError:
+def _build_unknown_plan_error() -> UsageError:
     return UsageError("web/no-plan", "this plan has been applied or forgotten", hint="preview the changes again")

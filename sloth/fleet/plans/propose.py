@@ -13,26 +13,26 @@ from tempfile import TemporaryDirectory
 
 from sloth.errors import UsageError
 from sloth.fleet import review
-from sloth.fleet.plans.actions import try_action
-from sloth.fleet.plans.applications import widen_to_application
+from sloth.fleet.plans.actions import plan_action
+from sloth.fleet.plans.applications import widen_fix_to_application
 from sloth.fleet.plans.hidden_text import check_hidden_text
-from sloth.fleet.plans.nodes import BY_API, try_by_api
-from sloth.fleet.plans.objects import try_objects
+from sloth.fleet.plans.nodes import BY_API, plan_maintenance_by_api
+from sloth.fleet.plans.objects import plan_object_change
 from sloth.fleet.plans.operations import read_request
 from sloth.fleet.plans.part import Part, refuse_change
 from sloth.fleet.plans.plan import Plan
-from sloth.fleet.plans.rollouts import build_patch
-from sloth.fleet.plans.spec_fields import check_fields, is_resize
-from sloth.fleet.plans.store import Origin, PlanStore, Queue, StoredPlan, encode_changes, refuse_unknown
+from sloth.fleet.plans.rollouts import build_rollout_patch
+from sloth.fleet.plans.spec_fields import check_editable_fields, is_resize
+from sloth.fleet.plans.store import Origin, PlanStore, Queue, StoredPlan, build_plan_not_found_error, encode_changes
 from sloth.fleet.plans.typed_name import choose_typed_name
-from sloth.fleet.plans.undo import find_last_change, try_undo
+from sloth.fleet.plans.undo import dry_run_undo, find_last_change
 from sloth.fleet.scope import Scope
 from sloth.kube import ApiError, kubeconfig
 from sloth.model.change import ActOnObjects, Change, EditSpec, Mend, RunOperation
 from sloth.model.redaction import redact
 from sloth.model.secret import MASK, mask
 from sloth.model.secret_guesses import work_for_owner
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 MOST_CHANGES, LARGEST = 50, 1 << 20  # bytes
 _LONGEST_TITLE = 200
@@ -55,17 +55,17 @@ async def make_plan(
         raise refuse_change(f"a plan holds at most {MOST_CHANGES} changes and {LARGEST >> 20} MiB")
     if queue != "buttons" and any(map(needs_typed_name, fix.changes)):
         raise refuse_change("only a person can restore data", "use the tab Data of the application, or `sloth volumes restore`")
-    fix = await widen_to_application(scope, fix)
-    subjects = [_find_subject(scope, each) for each in fix.changes]
-    await require_rights(scope, subjects)
+    fix = await widen_fix_to_application(scope, fix)
+    subjects = [_find_required_permission(scope, each) for each in fix.changes]
+    await require_permissions(scope, subjects)
     if any(subjects) and not all(subjects) and not scope.actor.is_owner:  # its process has this machine's rights
         raise refuse_change("changes of objects and operations of sloth need separate plans")
-    changes = [await _pin(scope, each) for each in fix.changes]
+    changes = [await _resolve_relative_change(scope, each) for each in fix.changes]
     with TemporaryDirectory(prefix="sloth-plan-") as scratch:
         tried = [(each, await try_change(scope, each, Path(scratch))) for each in changes]
     changes, parts = [change for change, part in tried if part.lines], [part for _, part in tried if part.lines]
     if not parts:
-        raise UsageError("assistant/no-change", f"nothing would change: {clean(fix.title)}", hint="sloth ask help")
+        raise UsageError("assistant/no-change", f"nothing would change: {sanitize_line(fix.title)}", hint="sloth ask help")
     _refuse_overlap(parts)
     risks = [risk for part in parts for risk in part.risks]
     steps = [step for part in parts for step in part.steps]
@@ -76,21 +76,21 @@ async def make_plan(
     )
     plan = Plan(
         digest="",
-        cluster=clean(scope.cluster.name),
-        title=clean(fix.title)[:_LONGEST_TITLE],
-        lines=tuple(clean(line) for part in parts for line in part.lines),
-        risks=tuple(dict.fromkeys(map(clean, risks))),
+        cluster=sanitize_line(scope.cluster.name),
+        title=sanitize_line(fix.title)[:_LONGEST_TITLE],
+        lines=tuple(sanitize_line(line) for part in parts for line in part.lines),
+        risks=tuple(dict.fromkeys(map(sanitize_line, risks))),
         price=", ".join(part.price for part in parts if part.price),
-        confirm=clean(typed_name),
+        confirm=sanitize_line(typed_name),
     )
     text = encode_changes(changes)
     kept = StoredPlan(
         plan=plan,
-        origin=await find_origin(scope),
+        origin=await identify_cluster(scope),
         via=via,
         changes=text,
         sealed=_may_hold_secret(text, parts),
-        marks=[list_marks(each) for each in parts],
+        marks=[list_fingerprints(each) for each in parts],
         subjects=sorted(set(filter(None, subjects))),
     )
     return await asyncio.to_thread(PlanStore.of(scope, queue).add, kept), parts
@@ -109,43 +109,45 @@ def _may_hold_secret(changes: str, parts: Sequence[Part]) -> bool:
     return redact(changes) != changes or any(MASK in line for part in parts for line in part.lines)
 
 
-async def load_mend(scope: Scope, prefix: str) -> tuple[Plan, Mend]:
+async def load_plan_and_fix(scope: Scope, prefix: str) -> tuple[Plan, Mend]:
     """Return a waiting plan of this cluster and its fix, which may contain values of Secrets. Raises SlothError."""
     kept = await find_plan(scope, prefix)
-    return kept.plan, await asyncio.to_thread(PlanStore.of(scope).read_mend, kept)
+    return kept.plan, await asyncio.to_thread(PlanStore.of(scope).read_fix, kept)
 
 
 async def find_plan(scope: Scope, prefix: str, queue: Queue = "proposals") -> StoredPlan:
     """Return the stored plan of this cluster whose digest begins with `prefix`. Raises SlothError."""
     kept = await asyncio.to_thread(PlanStore.of(scope, queue).find, prefix)
-    if not kept.origin.means(scope.cluster):
-        raise refuse_unknown(prefix)
+    if not kept.origin.matches_cluster(scope.cluster):
+        raise build_plan_not_found_error(prefix)
     return kept
 
 
 async def try_change(scope: Scope, change: Change, scratch: Path) -> Part:
     """Dry-run one change, and return its planned outcome. Raises SlothError, ManyErrors."""
     if isinstance(change, ActOnObjects):
-        return await try_action(scope.client, change)
+        return await plan_action(scope.client, change)
     if not isinstance(change, (EditSpec, RunOperation)):
-        return await try_objects(scope, change)
-    if isinstance(change, RunOperation) and not _find_subject(scope, change):
+        return await plan_object_change(scope, change)
+    if isinstance(change, RunOperation) and not _find_required_permission(scope, change):
         values = read_request(change).values
-        return await (try_undo(scope, values) if change.verb == "undo" else try_by_api(scope.client, change.verb, values))
-    from sloth.fleet.plans.rehearsals import try_operation, try_reconcile  # the spec's modules are slow to import
+        return await (
+            dry_run_undo(scope, values) if change.verb == "undo" else plan_maintenance_by_api(scope.client, change.verb, values)
+        )
+    from sloth.fleet.plans.rehearsals import dry_run_operation, dry_run_reconcile  # the spec's modules are slow to import
 
     if isinstance(change, RunOperation) and change.verb == "reconcile":
-        return await try_reconcile(scope)
-    return await try_operation(scope, change, scratch)
+        return await dry_run_reconcile(scope)
+    return await dry_run_operation(scope, change, scratch)
 
 
-async def require_rights(scope: Scope, subjects: Sequence[str]) -> None:
+async def require_permissions(scope: Scope, subjects: Sequence[str]) -> None:
     """Require that the user has the `create` permission for each of `subjects`. Raises SlothError."""
     for subject in sorted(set(filter(None, subjects))):
-        await review.require(scope.actor, scope.client, "create", subject)
+        await review.require_permission(scope.actor, scope.client, "create", subject)
 
 
-async def find_origin(scope: Scope) -> Origin:
+async def identify_cluster(scope: Scope) -> Origin:
     """Identify the cluster. A cluster with a state is identified by its CA, even if its API is down. Raises SlothError."""
     connection, source = scope.client.connection, scope.cluster.source
     signs: list[object] = [connection.ca]
@@ -163,24 +165,24 @@ async def find_origin(scope: Scope) -> Origin:
     )
 
 
-def list_marks(part: Part) -> list[str]:
+def list_fingerprints(part: Part) -> list[str]:
     """Return hashes of the part's marks and risks. Risks are included because a new risk also makes a plan stale."""
     return [hashlib.sha256(each.encode(errors="replace")).hexdigest() for each in (*part.marks, *part.risks)]
 
 
-def clean(text: str) -> str:
+def sanitize_line(text: str) -> str:
     """Mask the secrets in `text`, and make it one printable line, whatever the cluster has put into it."""
-    return printable(mask(text))
+    return make_printable(mask(text))
 
 
-def _find_subject(scope: Scope, change: Change) -> str:
+def _find_required_permission(scope: Scope, change: Change) -> str:
     """Return the RBAC subject that the change requires, or "" if the change uses the API with the user's own permissions."""
     if isinstance(change, RunOperation):
         subject: str = read_request(change).operation.right or ""
         if change.verb in BY_API and scope.cluster.source != "record":
             subject = ""
     elif isinstance(change, EditSpec):
-        check_fields(change)
+        check_editable_fields(change)
         subject = "nodes" if is_resize(change) else "clusters"
     else:
         return ""
@@ -190,18 +192,18 @@ def _find_subject(scope: Scope, change: Change) -> str:
     return subject
 
 
-async def _pin(scope: Scope, change: Change) -> Change:
+async def _resolve_relative_change(scope: Scope, change: Change) -> Change:
     """Resolve the values that depend on the current state, such as `the last` or `one more`, to what they mean now."""
     if isinstance(change, (EditSpec, ActOnObjects)):
         return change
     if not isinstance(change, RunOperation):
         return replace(change, namespace=change.namespace or scope.namespace or scope.client.namespace)
     if change.verb.startswith("rollout-"):
-        return await build_patch(scope, change.verb, read_request(change).values)
+        return await build_rollout_patch(scope, change.verb, read_request(change).values)
     if change.verb in ("nodes-add", "nodes-reduce", "nodes-resize"):
-        from sloth.fleet.plans.rehearsals import count_nodes
+        from sloth.fleet.plans.rehearsals import build_pool_count_edit
 
-        return await count_nodes(scope, change)
+        return await build_pool_count_edit(scope, change)
     return await find_last_change(scope) if change.verb == "undo" and not change.values else change
 
 

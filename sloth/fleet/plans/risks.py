@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from sloth.catalogue.render import LABEL
 from sloth.fleet.changes.draft import Step
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.kube import ApiError, AsyncClient
-from sloth.kube.pod_security import list_host_access, pod_of
+from sloth.kube.pod_security import get_pod_template, list_host_access
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.revisions import ROLLING
@@ -36,14 +36,16 @@ async def list_risks(client: AsyncClient, step: Step) -> list[str]:
     """List the risks of one step, including its losses. Raises SlothError."""
     found = [step.note] if step.note and step.action != "delete" else []
     if step.action == "delete" and step.live:
-        found += _judge_deletion(step, step.live)
+        found += _list_deletion_risks(step, step.live)
     elif step.action == "change" and step.live and step.result:
-        found += _judge_change(step, step.live, step.result)
+        found += _list_change_risks(step, step.live, step.result)
         if any(each.path == "spec.replicas" for each in step.fields):
-            found += await _find_autoscalers(client, step)
-    if step.entry.kind in ROLLING and step.result and (not step.live or _changes_pods(step)):
-        found += await _try_pod(client, step.result)
-    gained = list_host_access(pod_of(step.result or step.given or {})) - list_host_access(pod_of(step.live or {}))
+            found += await _list_autoscaler_risks(client, step)
+    if step.entry.kind in ROLLING and step.result and (not step.live or _changes_pod_template(step)):
+        found += await _list_pod_admission_risks(client, step.result)
+    gained = list_host_access(get_pod_template(step.result or step.given or {})) - list_host_access(
+        get_pod_template(step.live or {})
+    )
     if gained:
         found.append(f"its pods get access to their node: {', '.join(sorted(gained))}")
     if step.entry.kind in _GRANTS:
@@ -52,15 +54,15 @@ async def list_risks(client: AsyncClient, step: Step) -> list[str]:
         found.append("it is a part of the cluster itself")
     is_debugging = any(each.path.startswith("spec.ephemeralContainers") for each in step.fields)  # no manager undoes that
     if step.live and not is_debugging:
-        found += _find_managers(step, step.live)
+        found += _list_manager_risks(step, step.live)
     return [*(loss.text for loss in step.losses), *(f"{step.label}: {risk}" for risk in found)]
 
 
-def _changes_pods(step: Step) -> bool:
+def _changes_pod_template(step: Step) -> bool:
     return any(each.path.startswith("spec.template") for each in step.fields)
 
 
-async def _try_pod(client: AsyncClient, workload: Object) -> list[str]:
+async def _list_pod_admission_risks(client: AsyncClient, workload: Object) -> list[str]:
     """Dry-run a pod, as the API accepts a workload whose pods it will refuse. Finds nothing if the user cannot create pods."""
     meta, template = workload["metadata"], part(part(workload, "spec"), "template")
     volumes = {each["name"]: each for each in parts(part(template, "spec"), "volumes")}
@@ -78,9 +80,9 @@ async def _try_pod(client: AsyncClient, workload: Object) -> list[str]:
     return []
 
 
-def _judge_change(step: Step, live: Object, result: Object) -> Iterator[str]:
+def _list_change_risks(step: Step, live: Object, result: Object) -> Iterator[str]:
     spec = result.get("spec") or {}
-    if step.entry.kind in ROLLING and _changes_pods(step):
+    if step.entry.kind in ROLLING and _changes_pod_template(step):
         if spec.get("paused"):
             yield "it is paused, so its pods are replaced only when it is resumed"
         elif (spec.get("strategy") or {}).get("type") == "Recreate":
@@ -97,22 +99,22 @@ def _judge_change(step: Step, live: Object, result: Object) -> Iterator[str]:
         yield "this overwrites later changes"
 
 
-def warn_of_spec(step: Step) -> str:
+def describe_spec_conflict(step: Step) -> str:
     """Return a warning that `sloth up` undoes this change of an addon's object, or "" for other objects and for a restart."""
     addon = text(part(part(step.live or {}, "metadata"), "labels"), LABEL)
     is_restart = bool(step.fields) and all(_RESTARTED in f"{each.path} {each.after}" for each in step.fields)
     if not addon or is_restart or step.action == "same":
         return ""
-    if step.live and find_app_part(step.live):
+    if step.live and identify_app_workload(step.live):
         advice = f"change the spec, or use `sloth app deploy {addon} IMAGE` or `sloth app rollback {addon}`"
         return f"it is only one part of the application {addon}, and `sloth up` may undo this: {advice}"
     return f"it belongs to {addon} in the spec, and `sloth up` may undo this: change the spec too"
 
 
-def _find_managers(step: Step, live: Object) -> Iterator[str]:
+def _list_manager_risks(step: Step, live: Object) -> Iterator[str]:
     marks = {**(live["metadata"].get("labels") or {}), **(live["metadata"].get("annotations") or {})}
     owners = {name for each in step.fields for name in each.owners if not name.startswith(("kubectl", "kube-", "kubeadm"))}
-    if warning := warn_of_spec(step):
+    if warning := describe_spec_conflict(step):
         yield warning
     elif manager := next((f"{tool} {marks[key].partition(':')[0]}" for key, tool in _MANAGERS.items() if key in marks), ""):
         yield f"it belongs to {manager}, which may undo this: change its source too"
@@ -122,7 +124,7 @@ def _find_managers(step: Step, live: Object) -> Iterator[str]:
         yield f"{', '.join(sorted(owners))} set these fields, and may set them again"
 
 
-async def _find_autoscalers(client: AsyncClient, step: Step) -> list[str]:
+async def _list_autoscaler_risks(client: AsyncClient, step: Step) -> list[str]:
     return [
         f"the autoscaler {each['metadata']['name']} sets its replicas again, "
         f"between {each['spec'].get('minReplicas', 1)} and {each['spec']['maxReplicas']}"
@@ -131,7 +133,7 @@ async def _find_autoscalers(client: AsyncClient, step: Step) -> list[str]:
     ]
 
 
-def _judge_deletion(step: Step, live: Object) -> Iterator[str]:
+def _list_deletion_risks(step: Step, live: Object) -> Iterator[str]:
     kind = step.entry.kind
     if kind in (*ROLLING, "ReplicaSet", "Job", "CronJob"):
         yield "its pods are deleted with it"

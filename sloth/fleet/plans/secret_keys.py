@@ -13,10 +13,10 @@ from sloth.kube.applying.difference import is_secret
 from sloth.kube.wire import Object, dumps
 
 
-async def compare_keeping_keys(client: AsyncClient, upload: Upload) -> Draft:
+async def dry_run_keeping_secret_keys(client: AsyncClient, upload: Upload) -> Draft:
     """Compare an upload with the cluster, letting its Secrets only add and change keys. Raises SlothError, ManyErrors."""
     draft = await upload.compare(client)
-    dropped = _find_dropped(draft.steps)
+    dropped = _find_dropped_keys(draft.steps)
     if not dropped:
         return draft
     files = []
@@ -30,7 +30,7 @@ async def compare_keeping_keys(client: AsyncClient, upload: Upload) -> Draft:
     return await replace(upload, files=files).compare(client)
 
 
-def _find_dropped(steps: Sequence[Step]) -> dict[tuple[str, str], Object]:
+def _find_dropped_keys(steps: Sequence[Step]) -> dict[tuple[str, str], Object]:
     """Return the Secret data that the steps would remove, by the Secret's namespace and name."""
     found = {}
     for step in steps:

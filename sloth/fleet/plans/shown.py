@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from sloth.engine.plan_data import read_plan
+from sloth.engine.plan_data import parse_plan
 from sloth.model.user import digest_losses
 
 
@@ -16,5 +16,5 @@ def list_shown_losses(envelope: Mapping[str, Any]) -> list[str]:
     if envelope["kind"] == "DryRun":
         return digest_losses([*envelope["data"]["lines"], (envelope["data"]["refusal"] or {}).get("detail", "")])
     if envelope["kind"] == "Plan":
-        return digest_losses(read_plan(envelope["data"]).list_losses())
+        return digest_losses(parse_plan(envelope["data"]).list_losses())
     return digest_losses(loss["text"] for loss in envelope["data"].get("losses", ()))

@@ -6,38 +6,38 @@ from collections.abc import Sequence
 from contextvars import copy_context
 
 from sloth.applications.application import list_applications
-from sloth.config.edit import edit
+from sloth.config.edit import edit_pool_nodes
 from sloth.config.edit_addons import enable_addons
 from sloth.config.load import Loaded
 from sloth.fleet.plans.operations import Request
 from sloth.fleet.plans.part import refuse_change
-from sloth.fleet.plans.spec_fields import note_open_fields
-from sloth.fleet.spec_source import Change, Need, Source, choose_source, list_addons
+from sloth.fleet.plans.spec_fields import register_member_fields
+from sloth.fleet.spec_source import Change, Need, Source, choose_spec_source, list_addons
 from sloth.model.options import Options
 
 
-def open_source(options: Options, cluster: str, need: Need) -> Source:
+def open_spec_source(options: Options, cluster: str, need: Need) -> Source:
     """Load the spec for an operation, so that its output cannot confirm a member's guess at a secret. Raises SlothError."""
     # In a context of its own: the caller does not get the passphrase, so it need not mask it.
-    source = copy_context().run(choose_source, options, cluster, need)
-    note_open_fields(source.record.document)
+    source = copy_context().run(choose_spec_source, options, cluster, need)
+    register_member_fields(source.record.document)
     if source.loaded:
-        note_open_fields(source.loaded.raw)
+        register_member_fields(source.loaded.raw)
     return source
 
 
-def plan_change(source: Source, request: Request) -> Change:
+def plan_spec_edit(source: Source, request: Request) -> Change:
     """Check the names in a request, and return its edit of the spec. Raises SlothError."""
     values = request.values
     if request.operation.asks:  # for a node without a lease, `nodes replace` would go on without its question
-        require_nodes(source, request)
+        require_known_nodes(source, request)
     loaded = source.loaded
     if loaded is None:
         return Change()
     match request.verb:
         case "nodes-add":
-            pool, count = count_pool(loaded, request)
-            return Change({"pools": [{"name": pool, "count": count}]}, notes=edit(loaded, {pool: count}).notes)
+            pool, count = compute_pool_count(loaded, request)
+            return Change({"pools": [{"name": pool, "count": count}]}, notes=edit_pool_nodes(loaded, {pool: count}).notes)
         case "addons-install":
             added = enable_addons(loaded, [values.name], {})
             return Change({"addons": added.loaded.raw["spec"]["addons"]} if added.texts else {}, added.loaded, added.notes)
@@ -50,12 +50,12 @@ def plan_change(source: Source, request: Request) -> Change:
     return Change()
 
 
-def locate_application(source: Source, name: str) -> str:
+def find_app_namespace(source: Source, name: str) -> str:
     """Return the namespace of the spec's application with this name; nothing if there is none."""
     return next((app.namespace for app in list_applications(source.spec.spec) if app.name == name), "")
 
 
-def count_pool(loaded: Loaded, request: Request) -> tuple[str, int]:
+def compute_pool_count(loaded: Loaded, request: Request) -> tuple[str, int]:
     """Return the pool and its count after `nodes-add`, `nodes-reduce` or `nodes-resize`. Raises UsageError."""
     values = request.values
     counts = {pool.name: pool.count for pool in loaded.spec.pools if not pool.hosts}
@@ -79,7 +79,7 @@ def list_machine_keys(source: Source, name: str) -> list[str]:
     return [*node.host_keys, node.mesh_public_key]
 
 
-def require_nodes(source: Source, request: Request) -> None:
+def require_known_nodes(source: Source, request: Request) -> None:
     """Refuse a request that names a node which the cluster does not have. Raises UsageError."""
     _require_known([*request.values.nodes, *request.values.replace], [lease.name for lease in source.record.leases], "node")
 

@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any, TypeAlias
 
-from sloth.catalogue.folder import addon, in_catalogue
+from sloth.catalogue.folder import is_in_catalogue, load_addon
 from sloth.config.assemble import DEFAULT_PROVIDER
-from sloth.config.tree import Path, show_path
+from sloth.config.tree import Path, format_path
 from sloth.errors import UsageError
 from sloth.fleet.plans.part import refuse_change
 from sloth.model.change import EditSpec
@@ -65,22 +65,24 @@ _WORDS = {"location": re.compile(r"[\w-]+"), "size": re.compile(r"\w[\w.-]*")}
 _SHOWN = 10  # refused fields
 
 
-def may_change(path: Path, *, by_owner: bool) -> bool:
+def can_change_field(path: Path, *, by_owner: bool) -> bool:
     """Return whether this user may change the spec field at `path`."""
-    return by_owner or any(len(path) == _count_steps(pattern) and _agrees(path, pattern) for pattern in OPEN)
+    return by_owner or any(
+        len(path) == _count_path_segments(pattern) and _matches_pattern_prefix(path, pattern) for pattern in OPEN
+    )
 
 
-def explain_closed(path: Path) -> str:
+def explain_owner_only_field(path: Path) -> str:
     """Return why only the owner may change a field, or "" if `CLOSED` does not list the field."""
     if path[:1] in (("apiVersion",), ("kind",), ("metadata",)):
         return "it identifies the cluster"
     for reason, patterns in CLOSED.items():
-        if any(len(path) >= _count_steps(pattern) and _agrees(path, pattern) for pattern in patterns):
+        if any(len(path) >= _count_path_segments(pattern) and _matches_pattern_prefix(path, pattern) for pattern in patterns):
             return reason
     return ""
 
 
-def check_edit(before: object, after: object, *, by_owner: bool) -> None:
+def check_edit_permissions(before: object, after: object, *, by_owner: bool) -> None:
     """Refuse what this user may not change. `after` need not be valid, and nothing in it is resolved. Raises UsageError."""
     old, new = list_fields(before), list_fields(after)
     if NAME in new and old.get(NAME) != new[NAME]:  # without a name the spec is invalid, and loading it names the line
@@ -88,31 +90,31 @@ def check_edit(before: object, after: object, *, by_owner: bool) -> None:
         raise UsageError("web/spec-field", summary, hint=f"keep `name: {old.get(NAME)}`")
     if by_owner:
         return
-    reasons = {path: _explain_refusal(path, old, new) for path in list_changed(old, new)}
-    lines = [f"{show_path(path)[:120]}: {reason}" for path, reason in reasons.items() if reason]
+    reasons = {path: _explain_refusal(path, old, new) for path in list_changed_paths(old, new)}
+    lines = [f"{format_path(path)[:120]}: {reason}" for path, reason in reasons.items() if reason]
     if lines:
         summary = "only the owner of the server may make this edit of the spec"
         raise UsageError("web/spec-field", summary, detail="\n".join(lines[:_SHOWN]), hint="undo the edit of these fields")
-    note_open_fields(after)
+    register_member_fields(after)
 
 
-def note_open_fields(document: object) -> None:
+def register_member_fields(document: object) -> None:
     """Tell the masker which names and values of a spec may be a member's."""
     if not is_for_member():
         return
     # Loading the spec masks these, whoever wrote them, so their masks confirm nothing.
     secrets = {secret for _, secret in find_secrets(document) if not is_ordinary_word(secret)}
     for path, value in list_fields(document).items():
-        if may_change(path, by_owner=False):
+        if can_change_field(path, by_owner=False):
             note_member_words(path if str(value) in secrets else [*path, value])
 
 
 def list_fields(document: object) -> Fields:
     """Return every plain value and empty section of a spec by its path."""
-    return dict(_walk(document, ()))
+    return dict(_walk_fields(document, ()))
 
 
-def list_changed(old: Fields, new: Fields) -> list[Path]:
+def list_changed_paths(old: Fields, new: Fields) -> list[Path]:
     """Return the paths that were added, removed or changed."""
     # `repr` tells 1 from true.
     return [path for path in {**old, **new} if path not in old or path not in new or repr(old[path]) != repr(new[path])]
@@ -123,10 +125,10 @@ def is_resize(edit: EditSpec) -> bool:
     return all(path.split(".")[2:] == ["count"] for path in edit.values)
 
 
-def check_fields(edit: EditSpec) -> None:
+def check_editable_fields(edit: EditSpec) -> None:
     """Refuse owner-only fields before the spec is read. The assistant never counts as the owner. Raises UsageError."""
     for path, value in edit.values.items():
-        if not may_change(("spec", *path.split(".")), by_owner=False):
+        if not can_change_field(("spec", *path.split(".")), by_owner=False):
             raise refuse_change(f"a plan cannot set spec.{path[:80]}: edit the file, then `sloth plan`", ", ".join(OPEN))
         if not isinstance(value, (str, int)):
             raise refuse_change(f"spec.{path[:80]} takes a text, a whole number, true or false")
@@ -136,19 +138,19 @@ def check_fields(edit: EditSpec) -> None:
             )
 
 
-def _walk(value: object, path: Path) -> Iterator[tuple[Path, Any]]:
+def _walk_fields(value: object, path: Path) -> Iterator[tuple[Path, Any]]:
     if isinstance(value, Mapping) and value:
         for key, inner in value.items():
-            yield from _walk(inner, (*path, key))
+            yield from _walk_fields(inner, (*path, key))
     elif isinstance(value, list) and value:
-        items = _name_items(value, path) if path in _BY_NAME else enumerate(value)
+        items = _key_items_by_name(value, path) if path in _BY_NAME else enumerate(value)
         for key, inner in items:
-            yield from _walk(inner, (*path, key))
+            yield from _walk_fields(inner, (*path, key))
     else:
         yield path, value
 
 
-def _name_items(items: list[Any], path: Path) -> Iterator[tuple[str | int, Any]]:
+def _key_items_by_name(items: list[Any], path: Path) -> Iterator[tuple[str | int, Any]]:
     """Yield pools or addons keyed by name. Items without a unique name keep their index, so only the owner may edit them."""
     defaults = {"provider": DEFAULT_PROVIDER} if path[-1] == "pools" else {"enabled": True}
     entries = [{**defaults, **(item if isinstance(item, Mapping) else {"name": item})} for item in items]
@@ -158,11 +160,11 @@ def _name_items(items: list[Any], path: Path) -> Iterator[tuple[str | int, Any]]
         yield name if isinstance(name, str) and uses[name] == 1 else index, entry
 
 
-def _count_steps(pattern: str) -> int:
+def _count_path_segments(pattern: str) -> int:
     return len(pattern.split(".")) + 1  # with `spec`
 
 
-def _agrees(path: Path, pattern: str) -> bool:
+def _matches_pattern_prefix(path: Path, pattern: str) -> bool:
     """Return whether `path` matches `pattern` up to the length of the shorter one."""
     return all(
         wanted == "#" if isinstance(step, int) else wanted == "*" or (wanted != "#" and step in wanted.split("|"))
@@ -170,20 +172,20 @@ def _agrees(path: Path, pattern: str) -> bool:
     )
 
 
-def _is_open(path: Path, value: object) -> bool:
+def _is_member_editable(path: Path, value: object) -> bool:
     if value in ({}, []):
-        return any(len(path) < _count_steps(pattern) and _agrees(path, pattern) for pattern in OPEN)
-    return may_change(path, by_owner=False)
+        return any(len(path) < _count_path_segments(pattern) and _matches_pattern_prefix(path, pattern) for pattern in OPEN)
+    return can_change_field(path, by_owner=False)
 
 
 def _explain_refusal(path: Path, old: Fields, new: Fields) -> str:
     """Return why only the owner may make this change; nothing if it is open."""
-    if not all(_is_open(path, fields[path]) for fields in (old, new) if path in fields):
-        return explain_closed(path) or "it is not a field that others may change"
-    return _explain_value(path, old, new) if path in new else ""
+    if not all(_is_member_editable(path, fields[path]) for fields in (old, new) if path in fields):
+        return explain_owner_only_field(path) or "it is not a field that others may change"
+    return _explain_refused_value(path, old, new) if path in new else ""
 
 
-def _explain_value(path: Path, old: Fields, new: Fields) -> str:
+def _explain_refused_value(path: Path, old: Fields, new: Fields) -> str:
     """Return why only the owner may give an open field this value; nothing if everybody may."""
     match path:
         case ("spec", "pools", _, "role") if path in old or new[path] != "worker":
@@ -206,7 +208,11 @@ def _list_providers(fields: Fields) -> list[object]:
 def _is_plain_addon(name: str, fields: Fields) -> bool:
     """Return whether the addon is in the catalogue, takes no secret, and has only settings that members may change."""
     settings = [path for path, value in fields.items() if path[:3] == ("spec", "addons", name) and value not in ({}, [])]
-    return in_catalogue(name) and not addon(name).secrets() and all(may_change(path, by_owner=False) for path in settings)
+    return (
+        is_in_catalogue(name)
+        and not load_addon(name).secrets()
+        and all(can_change_field(path, by_owner=False) for path in settings)
+    )
 
 
 def _shares_bucket_key(fields: Fields) -> bool:

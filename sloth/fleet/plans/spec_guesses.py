@@ -11,10 +11,10 @@ from collections.abc import Iterable
 
 import yaml
 
-from sloth.config.load import Loaded, file_bytes
+from sloth.config.load import Loaded, read_spec_file
 from sloth.config.retype import decode_text
 from sloth.errors import UsageError
-from sloth.fleet.plans.spec_secrets import HiddenText, hide_files
+from sloth.fleet.plans.spec_secrets import HiddenText, hide_secrets_in_files
 from sloth.model.change import EditSpec
 
 _NEVER_MASKED = re.compile(r"[0-9]{1,4}|true|false", re.IGNORECASE)
@@ -23,7 +23,7 @@ _NEVER_MASKED = re.compile(r"[0-9]{1,4}|true|false", re.IGNORECASE)
 def check_typed_text(files: Iterable[HiddenText], shown: str, typed: str) -> None:
     """Refuse a member's new text if the files have secrets. Call this before anything can quote the text. Raises UsageError."""
     if any(file.parts for file in files) and _split_at_numbers(typed) != _split_at_numbers(shown):
-        raise _refuse_text()
+        raise _build_owner_only_error()
 
 
 def check_planned_values(loaded: Loaded, edit: EditSpec) -> None:
@@ -36,9 +36,9 @@ def check_planned_values(loaded: Loaded, edit: EditSpec) -> None:
 
 def refuse_text_beside_secrets(loaded: Loaded) -> None:
     """Refuse a member's new text if the spec's files have secrets. Raises SlothError."""
-    files = hide_files({name: decode_text(file_bytes(name)) for name in loaded.files})
+    files = hide_secrets_in_files({name: decode_text(read_spec_file(name)) for name in loaded.files})
     if any(file.parts for file in files.values()):
-        raise _refuse_text()
+        raise _build_owner_only_error()
 
 
 def _split_at_numbers(text: str) -> list[str]:
@@ -56,7 +56,7 @@ def _split_at_numbers(text: str) -> list[str]:
     return [*pieces, text[done:]]
 
 
-def _refuse_text() -> UsageError:
+def _build_owner_only_error() -> UsageError:
     return UsageError(
         "web/spec-field",
         "this spec has secrets in its files, so only the owner of the server may change its text",

@@ -10,15 +10,15 @@ from functools import reduce
 from pathlib import Path
 
 from sloth.config.edit import Edit
-from sloth.config.load import Loaded, file_bytes, load
-from sloth.config.merge import merge, without_nulls
-from sloth.config.reader import read
-from sloth.config.retype import decode_text, encode_like, normalize_text
-from sloth.config.tree import show_path
+from sloth.config.load import Loaded, load, read_spec_file
+from sloth.config.merge import merge, remove_null_keys
+from sloth.config.reader import parse_spec_file
+from sloth.config.retype import decode_text, encode_like_original, normalize_text
+from sloth.config.tree import format_path
 from sloth.errors import ConfigError, UsageError
-from sloth.fleet.plans.spec_fields import check_edit, list_changed, list_fields
+from sloth.fleet.plans.spec_fields import check_edit_permissions, list_changed_paths, list_fields
 from sloth.fleet.plans.spec_guesses import check_typed_text
-from sloth.fleet.plans.spec_secrets import HiddenText, hide_files, hide_text
+from sloth.fleet.plans.spec_secrets import HiddenText, hide_secrets_in_files, hide_secrets_in_text
 from sloth.model.redaction.masks import NUMBERED_MASK
 from sloth.model.secret import MASK
 
@@ -35,19 +35,19 @@ class FileText:
 
 
 @dataclass(frozen=True)
-class _Opened:
+class _OpenedFile:
     content: bytes
     hidden: HiddenText
     version: str
 
 
-def show_files(loaded: Loaded) -> list[FileText]:
+def read_files_for_editor(loaded: Loaded) -> list[FileText]:
     """Return the files in the order in which they are merged. Raises ConfigError."""
     opened = _open_files(loaded.files)
     return [FileText(name, each.version, each.hidden.text) for name, each in opened.items()]
 
 
-def list_editable(loaded: Loaded, *, by_owner: bool) -> list[str]:
+def list_editable_files(loaded: Loaded, *, by_owner: bool) -> list[str]:
     """Return the files that this user may edit. The base of an overlay may be that of other clusters, too."""
     return list(loaded.files if by_owner else loaded.files[-1:])
 
@@ -55,7 +55,7 @@ def list_editable(loaded: Loaded, *, by_owner: bool) -> list[str]:
 def prepare_edit(loaded: Loaded, typed: FileText, *, by_owner: bool) -> Edit:
     """Check a typed text, and return its edit. Nothing is written. Raises SlothError."""
     name = typed.file
-    editable = list_editable(loaded, by_owner=by_owner)
+    editable = list_editable_files(loaded, by_owner=by_owner)
     if name not in editable:
         raise UsageError("web/spec-field", "this is not a file of the spec that you may edit", hint=f"edit {editable[-1]}")
     files = _open_files(loaded.files)
@@ -66,47 +66,47 @@ def prepare_edit(loaded: Loaded, typed: FileText, *, by_owner: bool) -> Edit:
     text = normalize_text(typed.text)
     if not by_owner:
         check_typed_text([file.hidden for file in files.values()], opened.hidden.text, text)
-    texts = {name: encode_like(opened.hidden.restore(text), opened.content)}
+    texts = {name: encode_like_original(opened.hidden.restore(text), opened.content)}
     before = {each: file.content for each, file in files.items()}
-    old, new = _merge(before), _merge({**before, **texts})
-    check_edit(old, new, by_owner=by_owner)
+    old, new = _merge_files(before), _merge_files({**before, **texts})
+    check_edit_permissions(old, new, by_owner=by_owner)
     after = load(loaded.files, texts={**before, **texts}, kept=loaded)
     return Edit(texts=texts, before=before, loaded=after, notes=(_describe_edit(Path(name).name, old, new),))
 
 
-def list_differences(edit: Edit, typed: FileText) -> list[str]:
+def list_diff_lines(edit: Edit, typed: FileText) -> list[str]:
     """Return the lines of a unified diff, without secrets."""
     # Of the texts with placeholders: in the restored one, a right guess at a secret would be masked, and so confirmed.
-    shown = _hide_contents(edit.before)[typed.file].text
-    hidden = [hide_text(text, typed.file).text for text in (shown, normalize_text(typed.text))]
+    shown = _hide_secrets(edit.before)[typed.file].text
+    hidden = [hide_secrets_in_text(text, typed.file).text for text in (shown, normalize_text(typed.text))]
     old, new = [NUMBERED_MASK.sub(MASK, text).splitlines() for text in hidden]
     return list(unified_diff(old, new, n=1, lineterm=""))[2:]
 
 
-def _open_files(names: Sequence[str]) -> dict[str, _Opened]:
+def _open_files(names: Sequence[str]) -> dict[str, _OpenedFile]:
     # A digest of the content would let anybody test guesses at its secrets. The time stands in for them.
     written = {name: Path(name).stat().st_mtime_ns for name in names}
-    contents = {name: file_bytes(name) for name in names}
+    contents = {name: read_spec_file(name) for name in names}
     opened = {}
-    for name, hidden in _hide_contents(contents).items():
+    for name, hidden in _hide_secrets(contents).items():
         signs = f"{written[name] if hidden.parts else ''} {hidden.text}"
-        opened[name] = _Opened(contents[name], hidden, hashlib.sha256(signs.encode()).hexdigest())
+        opened[name] = _OpenedFile(contents[name], hidden, hashlib.sha256(signs.encode()).hexdigest())
     return opened
 
 
-def _hide_contents(contents: Mapping[str, bytes]) -> dict[str, HiddenText]:
-    return hide_files({name: decode_text(content) for name, content in contents.items()})
+def _hide_secrets(contents: Mapping[str, bytes]) -> dict[str, HiddenText]:
+    return hide_secrets_in_files({name: decode_text(content) for name, content in contents.items()})
 
 
-def _merge(contents: Mapping[str, bytes]) -> object:
+def _merge_files(contents: Mapping[str, bytes]) -> object:
     """Return the merged document of the files, with aliases expanded. No path or reference is followed."""
-    trees = [read(content, name) for name, content in contents.items()]
-    return without_nulls(reduce(merge, trees)).plain()
+    trees = [parse_spec_file(content, name) for name, content in contents.items()]
+    return remove_null_keys(reduce(merge, trees)).plain()
 
 
 def _describe_edit(name: str, old: object, new: object) -> str:
     """Describe an edit by its changed fields. Values are omitted, because viewers can read runs."""
-    paths = [show_path(path) for path in list_changed(list_fields(old), list_fields(new))]
+    paths = [format_path(path) for path in list_changed_paths(list_fields(old), list_fields(new))]
     if not paths:
         return f"The edit of {name} changes no value that is in force."
     more = f" and {len(paths) - _SHOWN} more" if len(paths) > _SHOWN else ""

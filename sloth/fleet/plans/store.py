@@ -24,14 +24,14 @@ from sloth.errors import StateError, UsageError
 from sloth.files.durable import explain_read_errors, explain_write_errors, hold_flock, replace_file
 from sloth.files.prepared_types import prepare
 from sloth.fleet.plans.part import Command, refuse_change
-from sloth.fleet.plans.plan import SHORT, Plan
+from sloth.fleet.plans.plan import SHORT_DIGEST_LENGTH, Plan
 from sloth.fleet.scope import Scope
 from sloth.fleet.sources import ClusterInfo, Source
 from sloth.manifests.seal import KeySeal
 from sloth.model.change import Change, Mend
 from sloth.runtime.spec import data_root
 
-LIFE = timedelta(hours=24)
+PLAN_LIFETIME = timedelta(hours=24)
 MAX_PLANS = 200  # of a queue
 MAX_BYTES = 24 << 20
 # `sloth approve` takes proposals; the page takes the others. No queue can displace the plans of another.
@@ -50,7 +50,7 @@ class Origin(msgspec.Struct, frozen=True):
     kubeconfig: str = ""
     files: Sequence[str] = ()
 
-    def means(self, cluster: ClusterInfo) -> bool:
+    def matches_cluster(self, cluster: ClusterInfo) -> bool:
         return (self.source, self.name) == (cluster.source, cluster.name_in_source)
 
 
@@ -81,7 +81,7 @@ class StoredPlan(msgspec.Struct, frozen=True, kw_only=True):
 
 def has_expired(since: datetime) -> bool:
     """Whether a plan that began to wait at this time has waited too long."""
-    return datetime.now(UTC) - since >= LIFE
+    return datetime.now(UTC) - since >= PLAN_LIFETIME
 
 
 def encode_changes(changes: Sequence[Change]) -> str:
@@ -114,20 +114,20 @@ class PlanStore:
                 if old.marks != new.marks:  # spares hashing a large upload once for every plan
                     continue
                 if msgspec.structs.replace(new, salt=old.salt).compute_digest(new.changes) == old.plan.digest:
-                    return old.plan if old.plan.begun else self._renew(old)
+                    return old.plan if old.plan.begun else self._renew_expiry(old)
             kept = self._issue_digest(new)
             plan = self.save(msgspec.structs.replace(kept, changes=changes)).plan
             self._prune()
         return plan
 
-    def _renew(self, old: StoredPlan) -> Plan:
+    def _renew_expiry(self, old: StoredPlan) -> Plan:
         with suppress(StateError, UsageError), self.claim(old.plan.digest) as (kept, _):  # unless it is being approved
             return self.save(kept).plan
         return old.plan
 
     def save(self, kept: StoredPlan) -> StoredPlan:
         """Write the plan to its file, and restart its lifetime."""
-        expires = f"{datetime.now(UTC) + LIFE:%Y-%m-%dT%H:%M:%SZ}"
+        expires = f"{datetime.now(UTC) + PLAN_LIFETIME:%Y-%m-%dT%H:%M:%SZ}"
         kept = msgspec.structs.replace(kept, plan=replace(kept.plan, expires=expires))
         with explain_write_errors(self._folder):
             replace_file(self._folder / f"{kept.plan.digest}.json", msgspec.json.encode(kept))
@@ -143,12 +143,12 @@ class PlanStore:
         return [each for each in found if each.plan.expires > now]
 
     def find(self, prefix: str) -> StoredPlan:
-        if not re.fullmatch(f"[0-9a-fA-F]{{{SHORT},64}}", prefix):
-            summary = f"{prefix[:70]!r} is not a digest: type at least its first {SHORT} characters"
+        if not re.fullmatch(f"[0-9a-fA-F]{{{SHORT_DIGEST_LENGTH},64}}", prefix):
+            summary = f"{prefix[:70]!r} is not a digest: type at least its first {SHORT_DIGEST_LENGTH} characters"
             raise UsageError("assistant/bad-digest", summary, hint="sloth approve")
         found = self.list(prefix.lower())
         if len(found) != 1:
-            raise refuse_unknown(prefix)
+            raise build_plan_not_found_error(prefix)
         return found[0]
 
     def read_changes(self, kept: StoredPlan) -> str:
@@ -157,11 +157,13 @@ class PlanStore:
         if kept.sealed:
             text = KeySeal(self._root).open(base64.b64decode(text), "a plan").decode()
         if kept.compute_digest(text) != kept.plan.digest:
-            summary = f"the file of plan {kept.plan.digest[:SHORT]} was edited; nothing was changed"
-            raise StateError("assistant/stale-plan", summary, hint=f"sloth approve {kept.plan.digest[:SHORT]} --reject")
+            summary = f"the file of plan {kept.plan.digest[:SHORT_DIGEST_LENGTH]} was edited; nothing was changed"
+            raise StateError(
+                "assistant/stale-plan", summary, hint=f"sloth approve {kept.plan.digest[:SHORT_DIGEST_LENGTH]} --reject"
+            )
         return text
 
-    def read_mend(self, kept: StoredPlan) -> Mend:
+    def read_fix(self, kept: StoredPlan) -> Mend:
         pairs = msgspec.json.decode(self.read_changes(kept), type=list[tuple[str, Any]])
         return Mend(
             title=kept.plan.title, changes=tuple(msgspec.convert(values, prepare(_CHANGES[name])) for name, values in pairs)
@@ -177,7 +179,7 @@ class PlanStore:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
-                summary = f"plan {digest[:SHORT]} is being carried out by another process"
+                summary = f"plan {digest[:SHORT_DIGEST_LENGTH]} is being carried out by another process"
                 raise StateError("assistant/plan-at-work", summary, hint="wait for it to end") from None
             yield self.find(digest), lock  # it may have been finished meanwhile
         finally:
@@ -191,11 +193,11 @@ class PlanStore:
     def _issue_digest(self, new: StoredPlan) -> StoredPlan:
         ledger = self._folder / "issued"
         issued = ledger.read_text("latin-1").split()[-_REMEMBERED:] if ledger.exists() else []
-        taken = {*issued, *(path.name[:SHORT] for path, _ in self._list_files())}
+        taken = {*issued, *(path.name[:SHORT_DIGEST_LENGTH] for path, _ in self._list_files())}
         while True:
             kept = msgspec.structs.replace(new, salt=secrets.token_hex(16))
-            if (digest := kept.compute_digest(new.changes))[:SHORT] not in taken:
-                replace_file(ledger, " ".join([*issued, digest[:SHORT]]).encode())
+            if (digest := kept.compute_digest(new.changes))[:SHORT_DIGEST_LENGTH] not in taken:
+                replace_file(ledger, " ".join([*issued, digest[:SHORT_DIGEST_LENGTH]]).encode())
                 return msgspec.structs.replace(kept, plan=replace(kept.plan, digest=digest))
 
     def _prune(self) -> None:
@@ -216,6 +218,6 @@ class PlanStore:
         return sorted(found, key=lambda each: each[1].st_mtime_ns, reverse=True)
 
 
-def refuse_unknown(prefix: str) -> UsageError:
+def build_plan_not_found_error(prefix: str) -> UsageError:
     detail = "It was carried out, rejected or found stale, has expired, or was made by another user or for another cluster."
     return UsageError("assistant/no-plan", f"plan {prefix} not found", detail=detail, hint="sloth approve")

@@ -12,8 +12,8 @@ from datetime import datetime
 
 from sloth.errors import UsageError
 from sloth.fleet.changes.draft import Draft, Outcome
-from sloth.fleet.changes.history import History
-from sloth.fleet.changes.manifests import check_segments
+from sloth.fleet.changes.history import ChangeHistory
+from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.changes.undo import Undo
 from sloth.fleet.changes.upload import list_steps
 from sloth.fleet.plans.objects import describe_draft
@@ -21,7 +21,7 @@ from sloth.fleet.plans.operations import Values
 from sloth.fleet.plans.part import Part, refuse_change
 from sloth.fleet.scope import Scope
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
-from sloth.kube.applying.history import FIRST_PARTS, Kept, kept_in
+from sloth.kube.applying.history import FIRST_PARTS, Kept, parse_stored_applies
 from sloth.kube.audit.auditor import person
 from sloth.kube.wire import METADATA, Object
 from sloth.kube.workloads.times import when
@@ -30,16 +30,16 @@ from sloth.model.change import RunOperation
 from sloth.runtime.spec import data_root
 
 
-def open_history(scope: Scope) -> History:
+def open_history(scope: Scope) -> ChangeHistory:
     """Open the user's change history, which the Changes page also shows."""
-    return History(data_root(scope.options), scope.cluster.name, scope.actor.name or person())
+    return ChangeHistory(data_root(scope.options), scope.cluster.name, scope.actor.name or person())
 
 
 async def find_last_change(scope: Scope) -> RunOperation:
     """Return the operation that undoes the most recent change. Raises SlothError."""
     own = await asyncio.to_thread(open_history(scope).list_changes)
     found: list[tuple[datetime, dict[str, object]]] = [(each.at, {"change": each.id}) for each in own if not each.undone]
-    for (namespace, name), applies in (await _list_sets(scope)).items():
+    for (namespace, name), applies in (await _list_apply_sets(scope)).items():
         earlier = next((each for each in applies[1:] if each.note.done), None)
         if earlier and not applies[0].note.why and (at := when(applies[0].note.when)):  # a rollback has a `why`
             found.append((at, {"name": name, "namespace": namespace, "to": earlier.number}))
@@ -49,7 +49,7 @@ async def find_last_change(scope: Scope) -> RunOperation:
     return RunOperation(verb="undo", values=max(found, key=lambda each: each[0])[1])
 
 
-async def _list_sets(scope: Scope) -> dict[tuple[str, str], list[Kept]]:
+async def _list_apply_sets(scope: Scope) -> dict[tuple[str, str], list[Kept]]:
     """List the stored applies of each set. Only the owner gets any, because their Secrets are encrypted with this machine's key.
 
     The sets of addons are omitted, because they follow the spec.
@@ -62,19 +62,23 @@ async def _list_sets(scope: Scope) -> dict[tuple[str, str], list[Kept]]:
             ):
                 for item in page.items:
                     parts[item["metadata"]["namespace"], item["metadata"]["name"].rpartition(".apply-")[0]].append(item)
-    from sloth.catalogue.apply_set import PREFIX, SPACE  # slow to import
+    from sloth.catalogue.apply_set import PREFIX, SET_NAMESPACE  # slow to import
 
-    return {key: kept_in(items) for key, items in parts.items() if key[0] != SPACE or not key[1].startswith(PREFIX)}
+    return {
+        key: parse_stored_applies(items)
+        for key, items in parts.items()
+        if key[0] != SET_NAMESPACE or not key[1].startswith(PREFIX)
+    }
 
 
-async def try_undo(scope: Scope, values: Values) -> Part:
+async def dry_run_undo(scope: Scope, values: Values) -> Part:
     """Dry-run the undo of a change, or the rollback of a set. Raises SlothError, ManyErrors."""
     client = scope.client
     if values.change:
         what = "undo your change of " + re.sub(r"(....)(..)(..)(..)(..).*", r"\1-\2-\3 \4:\5 UTC", values.change)
         draft = await Undo(open_history(scope), values.change).compare(client)
     elif values.name and values.to and scope.actor.is_owner:
-        check_segments(values.namespace)
+        check_path_segments(values.namespace)
         what, seal = f"go back to apply {values.to} of the set {values.name}", KeySeal(data_root(scope.options))
         proposal = await client.manifests.rollback(values.name, int(values.to), values.namespace or None, seal=seal, force=True)
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from functools import cache, partial
 from typing import TYPE_CHECKING
 
-from sloth.analytics.capacity import Failure, fail_nodes
+from sloth.analytics.capacity import Failure, simulate_node_failure
 from sloth.analytics.snapshot import Pod, Snapshot, build_snapshot
-from sloth.applications.app import COMPONENT, select_pods
-from sloth.applications.application import get_database_values, has_own_database, is_application, name_database
-from sloth.applications.folders import list_folders
+from sloth.applications.app import COMPONENT, build_pod_selector
+from sloth.applications.application import get_database_name, get_database_values, has_own_database, is_application
+from sloth.applications.folders import list_volume_directories
 from sloth.applications.postgres import CLUSTERS, is_primary, is_replicated
-from sloth.applications.streaming import find_idle_replicas
+from sloth.applications.streaming import find_non_streaming_replicas
 from sloth.catalogue.render import DATABASE
 from sloth.kube.threads import together
 from sloth.kube.workloads.view import parts
@@ -46,7 +46,7 @@ def read_dependencies(spec: ClusterSpec, client: Client) -> dict[str, list[Depen
     objects = dict(zip(_KINDS, lists, strict=True))
     pods = objects["pods"]
     databases = client.list(CLUSTERS, "*", labels=DATABASE) if any(is_primary(pod) and is_replicated(pod) for pod in pods) else []
-    replicas = together([partial(find_idle_replicas, client, each, pods) for each in databases])
+    replicas = together([partial(find_non_streaming_replicas, client, each, pods) for each in databases])
     idle = {(each["metadata"]["namespace"], name) for each, names in zip(databases, replicas, strict=True) for name in names}
     objects["pods"] = [pod for pod in pods if (pod["metadata"]["namespace"], pod["metadata"]["name"]) not in idle]
     return find_dependencies(spec, build_snapshot(objects, {}))
@@ -54,23 +54,27 @@ def read_dependencies(spec: ClusterSpec, client: Client) -> dict[str, list[Depen
 
 def find_dependencies(spec: ClusterSpec, snapshot: Snapshot) -> dict[str, list[Dependency]]:
     """Return the dependencies of each application whose site and database have a ready pod."""
-    simulate = cache(lambda node: fail_nodes(snapshot, [node]))
+    simulate = cache(lambda node: simulate_node_failure(snapshot, [node]))
     ready = [pod for pod in snapshot.pods if pod.ready and pod.node in snapshot.nodes]
     proxies = {pod.node for pod in ready if pod.namespace == "kube-system" and "traefik" in map(pod.labels.get, _NAME_LABELS)}
     garage = [pod for pod in ready if (pod.namespace, pod.labels.get("app")) == ("garage", "garage")]
     found = {}
     for entry in filter(is_application, spec.addons):
         pods = [pod for pod in ready if pod.namespace == entry.namespace]
-        site = [pod for pod in pods if {**select_pods(entry.name), COMPONENT: "web"}.items() <= pod.labels.items()]
-        database, has_replicas = name_database(entry), _has_replicas(entry, spec)
+        site = [pod for pod in pods if {**build_pod_selector(entry.name), COMPONENT: "web"}.items() <= pod.labels.items()]
+        database, has_replicas = get_database_name(entry), _has_replicas(entry, spec)
         servers = [pod for pod in pods if pod.labels.get(_REPLICA_OF if has_replicas else DATABASE) == database]
         if not site or (database and not servers):
             continue
         if has_replicas:  # a write needs two servers
             own = [Dependency("database", pod.node) for pod in servers if len(servers) < 3]
         else:
-            own = [each for pod in servers for each in _judge("database", _edit_database(entry), pod, simulate(pod.node))]
-        own += _judge(*_name_site_part(entry, site), site[0], simulate(site[0].node))
+            own = [
+                each
+                for pod in servers
+                for each in _find_pod_dependency("database", _suggest_database_edit(entry), pod, simulate(pod.node))
+            ]
+        own += _find_pod_dependency(*_describe_site_dependency(entry, site), site[0], simulate(site[0].node))
         if entry.values.get("bucket") == "garage" and len(garage) < 3:  # a request needs two pods
             own += [Dependency("bucket", pod.node) for pod in garage]
         if entry.has_domain and len(proxies) == 1 and proxies.isdisjoint(each.node for each in own):
@@ -79,7 +83,7 @@ def find_dependencies(spec: ClusterSpec, snapshot: Snapshot) -> dict[str, list[D
     return found
 
 
-def _judge(part: str, edit: str, pod: Pod, failure: Failure) -> Iterator[Dependency]:
+def _find_pod_dependency(part: str, edit: str, pod: Pod, failure: Failure) -> Iterator[Dependency]:
     """Yield the dependency if the failure of the pod's node leaves its workload without a ready pod."""
     claims = [f"{pod.namespace}/{claim}" for claim in (*pod.volumes, *pod.folders)]
     claim = next((each for each in claims if each in failure.volumes), "")
@@ -88,34 +92,38 @@ def _judge(part: str, edit: str, pod: Pod, failure: Failure) -> Iterator[Depende
             yield Dependency(part, pod.node, edit, claim, returns=outage.returns and part not in _DATA)
 
 
-def _name_site_part(entry: AddonSpec, site: Sequence[Pod]) -> tuple[str, str]:
+def _describe_site_dependency(entry: AddonSpec, site: Sequence[Pod]) -> tuple[str, str]:
     if any("persistentVolumeClaim" in volume for volume in parts(site[0].spec, "volumes")):
-        return "files", _edit_files(entry)
+        return "files", _suggest_files_edit(entry)
     if len(site) > 1:
         return "all pods", f"spread the pods with `sloth app restart {entry.name}`"
     return "only pod", "set `replicas: 2`" if entry.values.get("replicas", 1) < 2 else ""
 
 
-def _edit_files(entry: AddonSpec) -> str:
-    return f"set `bucket: garage` {'in place of `volume`' if list_folders(entry.values) else 'with `volume: none`'}"
+def _suggest_files_edit(entry: AddonSpec) -> str:
+    return f"set `bucket: garage` {'in place of `volume`' if list_volume_directories(entry.values) else 'with `volume: none`'}"
 
 
-def _edit_database(entry: AddonSpec) -> str:
-    return "set `database: {replicas: 3}`" if has_own_database(entry) else f"give {name_database(entry)} `replicas: 3`"
+def _suggest_database_edit(entry: AddonSpec) -> str:
+    return "set `database: {replicas: 3}`" if has_own_database(entry) else f"give {get_database_name(entry)} `replicas: 3`"
 
 
 def _has_replicas(entry: AddonSpec, spec: ClusterSpec) -> bool:
-    owners = (each for each in spec.addons if each.use and has_own_database(each) and name_database(each) == name_database(entry))
+    owners = (
+        each
+        for each in spec.addons
+        if each.use and has_own_database(each) and get_database_name(each) == get_database_name(entry)
+    )
     return any(get_database_values(owner).get("replicas", 1) > 1 for owner in owners)
 
 
 def predict_dependencies(entry: AddonSpec, spec: ClusterSpec) -> list[Dependency]:
     """Return the dependencies that follow from the spec entry alone, for a plan that changes the application."""
     found = []
-    if name_database(entry) and not _has_replicas(entry, spec):
-        found.append(Dependency("database", "", _edit_database(entry)))
-    if list_folders(entry.values):
-        found.append(Dependency("files", "", _edit_files(entry)))
+    if get_database_name(entry) and not _has_replicas(entry, spec):
+        found.append(Dependency("database", "", _suggest_database_edit(entry)))
+    if list_volume_directories(entry.values):
+        found.append(Dependency("files", "", _suggest_files_edit(entry)))
     elif entry.values.get("replicas", entry.default_replicas) == 1:
         found.append(Dependency("only pod", "", "set `replicas: 2`", returns=True))
     return found

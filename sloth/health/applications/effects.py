@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from sloth.health.applications.rule import JOB_CODES, OUTAGE_CODES, PART_CODES, SERVICE_ASTRAY
 from sloth.health.observation import Observation
-from sloth.model.finding import Finding, quote
+from sloth.model.finding import Finding, create_evidence
 
 
 def mark_effects(findings: Sequence[Finding], observed: Mapping[str, Observation]) -> list[Finding]:
@@ -16,7 +16,7 @@ def mark_effects(findings: Sequence[Finding], observed: Mapping[str, Observation
     marked = []
     for finding in findings:
         if effects := [other for other in findings if causes[other] is finding]:
-            evidence = (*finding.evidence, *quote("effect", *(effect.summary for effect in effects)))
+            evidence = (*finding.evidence, *create_evidence("effect", *(effect.summary for effect in effects)))
             severity = max(each.severity for each in (finding, *effects))
             # An outage is reported even if a failed node explains the cause.
             nodes = () if any(effect.code in OUTAGE_CODES for effect in effects) else finding.nodes

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.domain import TRAEFIK
 from sloth.errors import ConnectError
-from sloth.health.applications.visit import SECONDS, Exchange
+from sloth.health.applications.visit import SECONDS, HttpExchange
 from sloth.health.pods import NAMESPACE
 from sloth.kube.workloads.view import Map, number, part, parts, text
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.model.limits import stretched
 
 if TYPE_CHECKING:
@@ -75,11 +75,11 @@ def _describe_pod(pod: Map, ingress_class: str) -> IngressPod:
     )
 
 
-def read_statuses(client: Client, pod: IngressPod) -> Statuses | None:
+def read_status_counts(client: Client, pod: IngressPod) -> Statuses | None:
     """Count the requests by Service and HTTP status since the pod started; None if its metrics are off. Raises SlothError."""
     try:
-        with marking_probes(), client.dial(pod.name, pod.metrics_port, NAMESPACE) as tunnel:
-            response = Exchange(tunnel, time.monotonic() + stretched(SECONDS)).get("localhost", "/metrics")
+        with mark_as_probes(), client.dial(pod.name, pod.metrics_port, NAMESPACE) as tunnel:
+            response = HttpExchange(tunnel, time.monotonic() + stretched(SECONDS)).get("localhost", "/metrics")
             body = response.read()
         page = gzip.decompress(body) if response.getheader("Content-Encoding") == "gzip" else body
     except (OSError, HTTPException) as error:

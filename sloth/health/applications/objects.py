@@ -8,7 +8,7 @@ from datetime import datetime
 
 from sloth.applications.postgres import is_database_object, is_replicated
 from sloth.health.applications.reading import Namespace
-from sloth.health.applications.rule import AREA, SERVICE_ASTRAY, report_missing, suggest_diagnosis
+from sloth.health.applications.rule import AREA, SERVICE_ASTRAY, build_missing_finding, suggest_diagnosis
 from sloth.health.finding import critical
 from sloth.kube.wire import Object
 from sloth.kube.workloads.problems import find_problem
@@ -22,7 +22,7 @@ def check_objects(name: str, namespace: Namespace, now: datetime) -> Iterator[Fi
     kinds = ("StatefulSet", "PersistentVolumeClaim")
     databases = {about.name for about, item in objects.items() if about.kind in kinds and is_database_object(item)}
     for database in sorted(databases - namespace.passwords):
-        yield report_missing(name, f"Secret {database} does not exist")
+        yield build_missing_finding(name, f"Secret {database} does not exist")
     for about, item in objects.items():
         if "deletionTimestamp" in item["metadata"] and find_problem(item, now):  # a PVC stays only as long as its pod
             summary = f"{about.kind} {about.name} is being deleted"
@@ -30,16 +30,18 @@ def check_objects(name: str, namespace: Namespace, now: datetime) -> Iterator[Fi
             yield replace(finding, about=about, brief="A part is being deleted")
         elif about.kind == "PersistentVolumeClaim" and part(item, "status").get("phase") == "Lost":
             summary = f"the volume of PersistentVolumeClaim {about.name} was deleted"
-            yield replace(report_missing(name, summary), hint=suggest_diagnosis(about))
+            yield replace(build_missing_finding(name, summary), hint=suggest_diagnosis(about))
         elif about.kind == "Service":
             workload = objects.get(replace(about, kind="Deployment")) or objects.get(replace(about, kind="StatefulSet"))
-            why = _compare(item, workload["spec"]["template"]) if workload and not is_replicated(workload) else ""
-            if why := why or _compare_ingress(item, objects.get(replace(about, kind="Ingress"), {})):
+            why = (
+                _explain_service_mismatch(item, workload["spec"]["template"]) if workload and not is_replicated(workload) else ""
+            )
+            if why := why or _explain_ingress_mismatch(item, objects.get(replace(about, kind="Ingress"), {})):
                 finding = critical(AREA, name, f"Service {about.name} {why}", suggest_diagnosis(about), code=SERVICE_ASTRAY)
                 yield replace(finding, about=about, brief="A Service leads to no pod")
 
 
-def _compare(service: Object, template: Object) -> str:
+def _explain_service_mismatch(service: Object, template: Object) -> str:
     """Say why the Service does not lead to the pods of this template, or return ""."""
     selector = part(service["spec"], "selector")
     if not selector or not selector.items() <= part(template["metadata"], "labels").items():
@@ -52,7 +54,7 @@ def _compare(service: Object, template: Object) -> str:
     return f"sends to the port {unknown[0]}, which its pods do not have" if unknown else ""
 
 
-def _compare_ingress(service: Object, ingress: Object) -> str:
+def _explain_ingress_mismatch(service: Object, ingress: Object) -> str:
     """Describe a port to which the Ingress sends but which the Service lacks, or return ""."""
     offered = {port.get(key) for port in parts(service["spec"], "ports") for key in ("name", "port")}
     paths = [path for rule in parts(part(ingress, "spec"), "rules") for path in parts(part(rule, "http"), "paths")]

@@ -10,35 +10,42 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from sloth.applications.deploys import list_deploys
-from sloth.applications.domain import name_in_traefik, name_issued_secret
+from sloth.applications.domain import build_traefik_name, get_tls_secret_name
 from sloth.applications.issuance import has_issuer, read_issuance
 from sloth.applications.journal import LOCK_SECONDS, parse_journal
 from sloth.applications.postgres import is_replicated
 from sloth.errors import ConnectError, KubernetesError
-from sloth.health.applications.ingress_pods import IngressPod, Statuses, is_foreign_class, list_ingress_pods, read_statuses
+from sloth.health.applications.ingress_pods import IngressPod, Statuses, is_foreign_class, list_ingress_pods, read_status_counts
 from sloth.health.applications.objects import check_objects
-from sloth.health.applications.parts import PartObserver, name_part
-from sloth.health.applications.processes import describe_process, list_claims, name_used_database
+from sloth.health.applications.parts import WorkloadObserver, identify_workload
+from sloth.health.applications.processes import describe_process, list_mounted_pvcs, name_used_database
 from sloth.health.applications.reading import Namespace, read_namespaces, select_workloads
 from sloth.health.applications.rollouts import find_serving_image
 from sloth.health.applications.rule import WARNING_DAYS
-from sloth.health.applications.second_ingress import find_second_ingresses
-from sloth.health.applications.visit import read_certificate, visit_site
+from sloth.health.applications.second_ingress import find_competing_ingresses
+from sloth.health.applications.visit import probe_site, read_certificate
 from sloth.health.certificates import DAY
 from sloth.health.observation import Observation, Site, Visit
 from sloth.health.pods import NAMESPACE
-from sloth.health.tally import FrontPage, Tally, advance_front_page, advance_rejection, advance_tally, count_requests
+from sloth.health.tally import (
+    FrontPageState,
+    Tally,
+    count_requests,
+    update_refusal_state,
+    update_rejection_state,
+    update_request_tally,
+)
 from sloth.kube.threads import WIDTH, together
 from sloth.kube.wire import Object
 from sloth.kube.workloads.balancer_targets import list_addresses
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.model.finding import Finding, Part
+from sloth.model.finding import Finding, ObjectRef
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-_WIDTH = 48  # logs that are read at once, and sites that are requested at once
+_CONCURRENCY = 48  # logs that are read at once, and sites that are requested at once
 _MOST_COUNTED = 10  # pods; a share needs only a sample
 _MOST_DIALLED = 3
 _CONFIRMATIONS = 5  # good requests that end an outage; a single request may miss the one bad replica
@@ -66,10 +73,10 @@ class ApplicationObserver:
         self._now = int(self._client.transport.read_clock()) if self._given_now is None else self._given_now
         found = {name: namespaces[namespace] for name, namespace in entries.items()}
         sites = {name: site for name, namespace in entries.items() if (site := _find_site(name, namespace, found[name]))}
-        classes = {_get_class(ingress) for ingress, _ in sites.values()}
+        classes = {_get_ingress_class(ingress) for ingress, _ in sites.values()}
         self._pods = {name: list_ingress_pods(self._client, name) for name in classes}
-        requested = {name for name, (ingress, _) in sites.items() if self._pods[_get_class(ingress)]}
-        width = WIDTH.set(WIDTH.get(_WIDTH))
+        requested = {name for name, (ingress, _) in sites.items() if self._pods[_get_ingress_class(ingress)]}
+        width = WIDTH.set(WIDTH.get(_CONCURRENCY))
         try:
             works: list[Callable[[], dict[str, Any]]] = [
                 partial(self._observe_sites, sites),
@@ -81,49 +88,49 @@ class ApplicationObserver:
         observations = {}
         for name, namespace in entries.items():
             site, error = described.get(name, (None, ""))
-            seconds = find_second_ingresses(sites[name][0], ingresses) if name in sites else ()
-            seen = self._describe(name, namespace, found[name])
+            seconds = find_competing_ingresses(sites[name][0], ingresses) if name in sites else ()
+            seen = self._build_observation(name, namespace, found[name])
             observations[name] = replace(seen, site=site, error=error, second_ingresses=seconds, faults=faults[name])
         return observations
 
-    def _describe(self, name: str, namespace_name: str, namespace: Namespace) -> Observation:
+    def _build_observation(self, name: str, namespace_name: str, namespace: Namespace) -> Observation:
         """Build an entry's observation from the listed objects alone."""
         objects = namespace.select(name)
         own = select_workloads(objects)
-        database = Part("StatefulSet", namespace_name, name_used_database(own))
+        database = ObjectRef("StatefulSet", namespace_name, name_used_database(own))
         if database in namespace.objects and database not in objects:
             own.append(namespace.objects[database])
-        stored, site = namespace.journals.get(name, {}), objects.get(Part("Deployment", namespace_name, name))
-        journal, observer = parse_journal(stored), PartObserver(self._client, self._now, jobs=namespace.jobs)
+        stored, site = namespace.journals.get(name, {}), objects.get(ObjectRef("Deployment", namespace_name, name))
+        journal, observer = parse_journal(stored), WorkloadObserver(self._client, self._now, jobs=namespace.jobs)
         claims = [f"{namespace_name}/{about.name}" for about in objects if about.kind == "PersistentVolumeClaim"]
         return Observation(
             namespace=namespace_name,
             image=find_serving_image(site, journal, namespace.pods) if site else "",
             unfinished_image=journal.unfinished,
-            is_deploying=bool(journal.unfinished and journal.holder) and self._is_renewed(stored),
+            is_deploying=bool(journal.unfinished and journal.holder) and self._is_journal_fresh(stored),
             at=self._now,
             deployed_at=journal.finished_at if journal.finished_at <= self._now + LOCK_SECONDS else 0,  # not in the future
             failure=journal.failure,
             objects=list(objects),
             jobs={each["metadata"]["name"]: observer.find_failed_run(each) for each in own if each["kind"] == "CronJob"},
-            parts=[name_part(each) for each in own],
+            parts=[identify_workload(each) for each in own],
             processes=[describe_process(name, each, observer.list_runs(each)) for each in own],
-            claims=sorted({*claims, *list_claims(own)}),
+            claims=sorted({*claims, *list_mounted_pvcs(own)}),
             deploys=list_deploys(journal),
-            archivers=[name_part(each) for each in own if is_replicated(each)],
+            archivers=[identify_workload(each) for each in own if is_replicated(each)],
         )
 
     def _observe_sites(self, sites: Mapping[str, tuple[Map, Map]]) -> dict[str, tuple[Site, str]]:
         """Request each site, and only then read the counters, which must include those requests."""
-        visits = together([partial(self._visit, *site) for site in sites.values()])
+        visits = together([partial(self._request_site, *site) for site in sites.values()])
         counted = [pod for pods in self._pods.values() for pod in pods[:_MOST_COUNTED] if pod.is_ready and pod.metrics_port]
-        together([partial(self._count, pod) for pod in counted])
+        together([partial(self._read_pod_counters, pod) for pod in counted])
         described = together(
             [partial(self._describe_site, *site, visit) for site, visit in zip(sites.values(), visits, strict=True)]
         )
         return dict(zip(sites, described, strict=True))
 
-    def _is_renewed(self, journal: Map) -> bool:
+    def _is_journal_fresh(self, journal: Map) -> bool:
         """Return whether the journal was written just now."""
         times = [when(entry.get("time")) for entry in parts(journal["metadata"], "managedFields")]
         return any(time and abs(self._now - time.timestamp()) < LOCK_SECONDS for time in times)
@@ -136,7 +143,7 @@ class ApplicationObserver:
         """
         checks, faults = [], {}
         for name, namespace in namespaces.items():
-            objects, observer = namespace.select(name), PartObserver(self._client, self._now, namespace.pods, namespace.jobs)
+            objects, observer = namespace.select(name), WorkloadObserver(self._client, self._now, namespace.pods, namespace.jobs)
             faults[name] = list(check_objects(name, namespace, datetime.fromtimestamp(self._now, UTC)))
             for item in select_workloads(objects):
                 reads_logs = item["kind"] == "Deployment" and not (name in requested and item["metadata"]["name"] == name)
@@ -145,59 +152,59 @@ class ApplicationObserver:
             faults[fault.subject].append(fault)
         return faults
 
-    def _visit(self, ingress: Map, deployment: Map) -> Visit | str:
+    def _request_site(self, ingress: Map, deployment: Map) -> Visit | str:
         """Request a site. Returns the result, or the reason for sending no request: "" for an unknown ingress controller."""
-        pods = self._pods[_get_class(ingress)]
+        pods = self._pods[_get_ingress_class(ingress)]
         if not pods:
-            is_missing = self._has_own_ingress and not is_foreign_class(self._client, _get_class(ingress))
+            is_missing = self._has_own_ingress and not is_foreign_class(self._client, _get_ingress_class(ingress))
             return f"its ingress controller has no pod in {NAMESPACE}" if is_missing else ""
         result: Visit | str = Visit(failure="is not served: no pod of the ingress controller is ready")
         for pod in [pod for pod in pods if pod.is_ready][:_MOST_DIALLED]:  # a dead node's pods stay ready for a while
             try:
-                return self._probe(pod, ingress, deployment)
+                return self._probe_front_page(pod, ingress, deployment)
             except (ConnectError, KubernetesError) as error:
                 result = error.summary
         return result
 
-    def _probe(self, pod: IngressPod, ingress: Map, deployment: Map) -> Visit:
+    def _probe_front_page(self, pod: IngressPod, ingress: Map, deployment: Map) -> Visit:
         """Request the front page, several times after a failure. No request is sent while a rejection counts as harmless."""
-        page = self._recall_front_page(deployment)
+        page = self._get_last_front_page(deployment)
         if page.is_excused(self._now) and pod.metrics_port:
             dial = partial(self._client.dial, pod.name, pod.https_port, NAMESPACE)
             return replace(read_certificate(dial, _list_domains(ingress)[0]), is_excused=True)
         requests = 0
         for _ in range(1 if page.rejection is None else _CONFIRMATIONS):
-            visit = self._visit_through(pod, ingress)
+            visit = self._request_through_pod(pod, ingress)
             requests += visit.requests
             if visit.failure:
                 break
         return replace(visit, requests=requests)
 
-    def _recall_front_page(self, deployment: Map) -> FrontPage:
+    def _get_last_front_page(self, deployment: Map) -> FrontPageState:
         last = self._tallies.get(deployment["metadata"]["name"])
         if last is None:
-            return FrontPage()
+            return FrontPageState()
         # The clients of a former version excuse nothing.
         is_same = last.revision == _identify_version(deployment)
         return last.front_page if is_same else replace(last.front_page, rejection=None, excused_at=0)
 
-    def _visit_through(self, pod: IngressPod, ingress: Map) -> Visit:
-        domains, service = _list_domains(ingress), _name_service(ingress)
+    def _request_through_pod(self, pod: IngressPod, ingress: Map) -> Visit:
+        domains, service = _list_domains(ingress), _name_traefik_service(ingress)
         request = partial(
-            visit_site, partial(self._client.dial, pod.name, pod.https_port, NAMESPACE), domains[0], domains, _get_path(ingress)
+            probe_site, partial(self._client.dial, pod.name, pod.https_port, NAMESPACE), domains[0], domains, _get_path(ingress)
         )
         first = request()
-        if not (first.is_stock_404 and pod.metrics_port) or (before := read_statuses(self._client, pod)) is None:
+        if not (first.is_stock_404 and pod.metrics_port) or (before := read_status_counts(self._client, pod)) is None:
             return first
         # A program in Go sends the same page, but then Traefik counts it. Old counts outlive a broken router.
-        visit, after = request(), read_statuses(self._client, pod)
+        visit, after = request(), read_status_counts(self._client, pod)
         if visit.is_stock_404 and after is not None and after[service][404] <= before[service][404]:
             return replace(visit, failure="has no route in Traefik")
         return replace(visit, requests=first.requests + visit.requests)
 
-    def _count(self, pod: IngressPod) -> None:
+    def _read_pod_counters(self, pod: IngressPod) -> None:
         try:
-            statuses = read_statuses(self._client, pod)
+            statuses = read_status_counts(self._client, pod)
         except (ConnectError, KubernetesError) as error:
             self._errors[pod] = error.summary
             return
@@ -208,26 +215,26 @@ class ApplicationObserver:
         """Return the site, and why a part of it could not be read."""
         site = Site(domains=_list_domains(ingress), path=_get_path(ingress), addresses=list_addresses(ingress))
         secret = next((text(each, "secretName") for each in parts(ingress["spec"], "tls")), "")
-        if secret != name_issued_secret(ingress["metadata"]["name"]):
+        if secret != get_tls_secret_name(ingress["metadata"]["name"]):
             site = replace(site, own_secret=secret)
         if has_issuer(ingress) and not self._has_lasting_certificate(site, visit):
             site = replace(site, issuance=read_issuance(ingress, self._client))
         if not isinstance(visit, Visit):
             return site, visit
         site = replace(site, visit=visit, is_renewal_planned=self._is_renewal_planned(ingress, visit))
-        pods = self._pods[_get_class(ingress)]
-        service = _name_service(ingress)
+        pods = self._pods[_get_ingress_class(ingress)]
+        service = _name_traefik_service(ingress)
         counts = {pod.run: self._statuses[pod][service] for pod in pods if pod in self._statuses}
         error = next((self._errors[pod] for pod in pods if pod in self._errors), "")
         if not counts:
             return site, error
-        page, tally = self._recall_front_page(deployment), self._tally(deployment, pods, counts, visit)
+        page, tally = self._get_last_front_page(deployment), self._update_request_tally(deployment, pods, counts, visit)
         if visit.failure:
-            page = advance_rejection(page, visit.status, counts, tally, is_unanswered=visit.is_unanswered)
+            page = update_rejection_state(page, visit.status, counts, tally, is_unanswered=visit.is_unanswered)
             visit = replace(visit, failure="", is_excused=True) if page.excused_at else visit
         elif not visit.is_excused and (page.usual_status or not error):
             mixed = [pod.run for pod in pods if pod.started <= self._find_last_rollout(deployment)]
-            page = advance_front_page(page, visit.status, counts, mixed=mixed, has_health=_has_health(deployment))
+            page = update_refusal_state(page, visit.status, counts, mixed=mixed, has_health=_has_http_readiness_probe(deployment))
             visit = replace(visit, failure=f"refuses requests with {visit.status}" if page.refusal else "")
         return replace(site, visit=visit, tally=replace(tally, front_page=page)), ""
 
@@ -235,7 +242,9 @@ class ApplicationObserver:
         served = visit.certificate if isinstance(visit, Visit) else None
         return bool(served and all(map(served.covers, site.domains)) and served.expires - self._now > WARNING_DAYS * DAY)
 
-    def _tally(self, deployment: Map, pods: Sequence[IngressPod], counts: Mapping[str, Mapping[int, int]], visit: Visit) -> Tally:
+    def _update_request_tally(
+        self, deployment: Map, pods: Sequence[IngressPod], counts: Mapping[str, Mapping[int, int]], visit: Visit
+    ) -> Tally:
         meta, revision = deployment["metadata"], _identify_version(deployment)
         replaced = self._find_last_rollout(deployment)
         since = min((pod.started for pod in pods if pod.started > replaced), default=self._now)
@@ -246,7 +255,7 @@ class ApplicationObserver:
         # A pod that has also served an earlier version counts only from its first reading.
         mixed = {pod.run: counters[pod.run] for pod in pods if pod.run in counts and pod.started <= replaced}
         last = replace(last, counters={**mixed, **last.counters})
-        return advance_tally(
+        return update_request_tally(
             last, counters, revision=revision, now=self._now, own_requests=visit.requests, own_failures=visit.failed_requests
         )
 
@@ -266,7 +275,7 @@ class ApplicationObserver:
             return False
         meta = ingress["metadata"]
         try:
-            issued = self._client.get("certificates.cert-manager.io", name_issued_secret(meta["name"]), meta["namespace"])
+            issued = self._client.get("certificates.cert-manager.io", get_tls_secret_name(meta["name"]), meta["namespace"])
             status = part(issued, "status")
             expires, renewal = (datetime.fromisoformat(text(status, key)).timestamp() for key in ("notAfter", "renewalTime"))
         except (KubernetesError, ValueError):
@@ -277,7 +286,7 @@ class ApplicationObserver:
 def _find_site(name: str, namespace_name: str, namespace: Namespace) -> tuple[Object, Object] | None:
     """Return the Ingress and the Deployment of an application with a domain, if both exist."""
     objects = namespace.select(name)
-    ingress, deployment = (objects.get(Part(kind, namespace_name, name)) for kind in ("Ingress", "Deployment"))
+    ingress, deployment = (objects.get(ObjectRef(kind, namespace_name, name)) for kind in ("Ingress", "Deployment"))
     return (ingress, deployment) if ingress and deployment and _list_domains(ingress) else None
 
 
@@ -291,15 +300,15 @@ def _get_revision(deployment: Map) -> str:
     return text(part(deployment["metadata"], "annotations"), "deployment.kubernetes.io/revision")
 
 
-def _has_health(deployment: Map) -> bool:
+def _has_http_readiness_probe(deployment: Map) -> bool:
     return any("httpGet" in part(each, "readinessProbe") for each in deployment["spec"]["template"]["spec"]["containers"])
 
 
-def _name_service(ingress: Map) -> str:
-    return name_in_traefik(ingress["metadata"]["namespace"], ingress["metadata"]["name"], "http")
+def _name_traefik_service(ingress: Map) -> str:
+    return build_traefik_name(ingress["metadata"]["namespace"], ingress["metadata"]["name"], "http")
 
 
-def _get_class(ingress: Map) -> str:
+def _get_ingress_class(ingress: Map) -> str:
     return text(ingress["spec"], "ingressClassName")
 
 

@@ -10,22 +10,22 @@ from typing import TYPE_CHECKING
 
 from sloth.applications.pods import CONTAINER, get_container
 from sloth.applications.postgres import CLUSTERS, is_primary, is_replicated
-from sloth.applications.streaming import find_idle_replicas, select_servers
+from sloth.applications.streaming import find_non_streaming_replicas, select_servers
 from sloth.errors import ConnectError, KubernetesError
 from sloth.health.applications.rollouts import check_rollout, select_live_pods
-from sloth.health.applications.rule import JOB_FAILED, report_part
+from sloth.health.applications.rule import JOB_FAILED, build_workload_finding
 from sloth.health.logs.dated import parse_log
-from sloth.health.logs.rates import Failure, Tally
+from sloth.health.logs.rates import Failure, LogAnalysis
 from sloth.kube import ApiError
 from sloth.kube.wire import Object, Request, ok
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.log_lines import LogOptions
 from sloth.kube.workloads.problems import is_problem
-from sloth.kube.workloads.runs import measure_overrun
-from sloth.kube.workloads.verdict import list_looping, list_statuses, read_state
+from sloth.kube.workloads.runs import measure_hung_run_age
+from sloth.kube.workloads.verdict import list_container_statuses, list_crash_looping, read_state
 from sloth.kube.workloads.view import Map, number, part, parts, text
 from sloth.model.copies import INSTANCE_OF
-from sloth.model.finding import Finding, Part
+from sloth.model.finding import Finding, ObjectRef
 from sloth.model.severity import Severity
 from sloth.model.words import format_age, pluralize
 
@@ -41,17 +41,17 @@ _ENDED_RUNS = ("job-failed", "job-complete")
 _STUCK_PODS = ("image-pull", "cannot-start", "unschedulable")
 
 
-def name_part(workload: Map) -> Part:
-    return Part(workload["kind"], workload["metadata"]["namespace"], workload["metadata"]["name"])
+def identify_workload(workload: Map) -> ObjectRef:
+    return ObjectRef(workload["kind"], workload["metadata"]["namespace"], workload["metadata"]["name"])
 
 
 def _list_backing_off(pod: Map) -> list[Map]:
     """Return the statuses of containers that wait for a restart. The count of ready pods is older, and may not show them."""
-    statuses = list_statuses(pod)
+    statuses = list_container_statuses(pod)
     return [status for status in statuses if part(part(status, "state"), "waiting").get("reason") == "CrashLoopBackOff"]
 
 
-class PartObserver:
+class WorkloadObserver:
     """Judges workloads by the pods and Jobs of their namespace, and reads their logs. Methods raise SlothError."""
 
     def __init__(self, client: Client, now: int, pods: Sequence[Object] = (), jobs: Sequence[Object] = ()) -> None:
@@ -71,39 +71,41 @@ class PartObserver:
             return list(self._check_runs(name, workload))
         own = select_live_pods(dict(workload), self._pods)
         ready = [pod for pod in own if read_state(pod).tone == "good"] if reads_logs else []
-        about = name_part(workload)
-        replicas = self._check_replicas(name, about) if about.kind == "StatefulSet" and is_replicated(dict(workload)) else ()
+        about = identify_workload(workload)
+        replicas = (
+            self._check_database_replicas(name, about) if about.kind == "StatefulSet" and is_replicated(dict(workload)) else ()
+        )
         rollout = check_rollout(name, about, dict(workload), own, self._now) if about.kind == "Deployment" else ()
         return [*rollout, *self._check_restarts(name, about, own), *self._check_logs(name, about, ready), *replicas]
 
-    def _check_replicas(self, name: str, about: Part) -> Iterator[Finding]:
+    def _check_database_replicas(self, name: str, about: ObjectRef) -> Iterator[Finding]:
         pods = self._client.list("pods", about.namespace, labels=f"{INSTANCE_OF}={about.name}")
         nodes = {pod["metadata"]["name"]: pod["spec"].get("nodeName", "") for pod in pods}
         describe = f"sloth kube describe {CLUSTERS} {about.name} --namespace {about.namespace}"
         if not any(is_primary(pod) and read_state(pod).tone == "good" for pod in pods):
             summary = f"the database {about.name} has no ready primary"
-            finding = report_part(Severity.CRITICAL, name, about, summary, "is down", code="pods-not-ready")
+            finding = build_workload_finding(Severity.CRITICAL, name, about, summary, "is down", code="pods-not-ready")
             yield replace(finding, hint=describe)
             return
         try:
             database = self._client.get(CLUSTERS, about.name, about.namespace)
-            idle = find_idle_replicas(self._client, database, pods)
+            idle = find_non_streaming_replicas(self._client, database, pods)
         except (ConnectError, KubernetesError) as error:
             summary = f"the replicas of {about.name} could not be checked: {error.summary}"
-            yield report_part(Severity.UNKNOWN, name, about, summary, "could not be checked", code="not-read")
+            yield build_workload_finding(Severity.UNKNOWN, name, about, summary, "could not be checked", code="not-read")
             return
         wanted, present = number(part(database, "spec"), "instances"), len(select_servers(database, pods))
         if wanted > 1 and present - len(idle) == 1:  # a commit waits for one replica
             summary = f"the database {about.name} takes no writes, because no replica follows its primary"
-            finding = report_part(Severity.CRITICAL, name, about, summary, "takes no writes", code="replica-behind")
+            finding = build_workload_finding(Severity.CRITICAL, name, about, summary, "takes no writes", code="replica-behind")
             yield replace(finding, hint=describe)
         elif present < wanted:
             summary = f"the database {about.name} has only {present} of its {wanted} servers"
-            finding = report_part(Severity.WARNING, name, about, summary, "lacks a replica", code="replica-behind")
+            finding = build_workload_finding(Severity.WARNING, name, about, summary, "lacks a replica", code="replica-behind")
             yield replace(finding, hint=describe)
         for replica, is_stale in idle.items():
             summary = f"the replica {replica} {'cannot catch up with' if is_stale else 'does not follow'} its primary"
-            finding = report_part(Severity.WARNING, name, about, summary, "lacks a replica", code="replica-behind")
+            finding = build_workload_finding(Severity.WARNING, name, about, summary, "lacks a replica", code="replica-behind")
             hint = "sloth recover" if is_stale else f"sloth kube logs {replica} --namespace {about.namespace} --tail 20"
             yield replace(finding, hint=hint, nodes=(nodes[replica],) if nodes[replica] else ())
 
@@ -118,16 +120,16 @@ class PartObserver:
         return ended[-1] if ended else None
 
     def _check_runs(self, name: str, cron_job: Map) -> Iterator[Finding]:
-        about = name_part(cron_job)
-        if seconds := measure_overrun(cron_job, self.list_runs(cron_job), self._now):
+        about = identify_workload(cron_job)
+        if seconds := measure_hung_run_age(cron_job, self.list_runs(cron_job), self._now):
             summary = f"a run of {about.name} has not ended for {format_age(int(seconds))}, so the later runs were skipped"
-            yield report_part(Severity.WARNING, name, about, summary, "hangs", code="job-still-running")
+            yield build_workload_finding(Severity.WARNING, name, about, summary, "hangs", code="job-still-running")
         elif (last := self._find_last_run(cron_job)) and read_state(last).code == "job-complete":
             yield from self._check_logs(name, about, self._list_pods(last))
         active = [run for run in self.list_runs(cron_job) if read_state(run).code not in _ENDED_RUNS]
         if stuck := [item for run in active for item in (run, *self._list_pods(run)) if self._cannot_start(item)]:
             summary = f"a run of {about.name} cannot start ({read_state(stuck[0]).words})"
-            yield report_part(Severity.WARNING, name, about, summary, "cannot start", code=JOB_FAILED)
+            yield build_workload_finding(Severity.WARNING, name, about, summary, "cannot start", code=JOB_FAILED)
 
     def _cannot_start(self, item: Map) -> bool:
         """Return whether a Job gets no pod, or a Job's pod does not begin to run."""
@@ -138,17 +140,17 @@ class PartObserver:
     def _list_pods(self, job: Map) -> list[Object]:
         return [pod for pod in self._pods if (controller(pod) or {}).get("uid") == job["metadata"]["uid"]]
 
-    def _check_restarts(self, name: str, about: Part, pods: Sequence[Map]) -> Iterator[Finding]:
-        looping = [status for pod in pods for status in (*list_looping(pod, self._now), *_list_backing_off(pod))]
+    def _check_restarts(self, name: str, about: ObjectRef, pods: Sequence[Map]) -> Iterator[Finding]:
+        looping = [status for pod in pods for status in (*list_crash_looping(pod, self._now), *_list_backing_off(pod))]
         if not looping:
             return
         is_killed = any(part(part(status, "lastState"), "terminated").get("reason") == "OOMKilled" for status in looping)
         words = "runs out of memory" if is_killed else "keeps crashing"
         restarts = pluralize(sum(number(status, "restartCount") for status in looping), "restart")
         summary = f"{about.kind} {about.name} {words} ({restarts})"
-        yield report_part(Severity.WARNING, name, about, summary, words, code="pods-restarting")
+        yield build_workload_finding(Severity.WARNING, name, about, summary, words, code="pods-restarting")
 
-    def _check_logs(self, name: str, about: Part, pods: Sequence[Map]) -> Iterator[Finding]:
+    def _check_logs(self, name: str, about: ObjectRef, pods: Sequence[Map]) -> Iterator[Finding]:
         """Report failures in the pods' logs.
 
         No finding quotes a log, because findings are sent to webhooks and to users who may not read logs.
@@ -160,13 +162,13 @@ class PartObserver:
                 if isinstance(error, ApiError) and error.status in (400, 404):  # the pod or its container is gone
                     continue
                 summary = f"the log of {about.kind} {about.name} could not be read: {error.summary}"
-                unread = report_part(Severity.UNKNOWN, name, about, summary, "could not be checked", code="not-read")
+                unread = build_workload_finding(Severity.UNKNOWN, name, about, summary, "could not be checked", code="not-read")
                 yield replace(unread, nodes=(text(pod["spec"], "nodeName"),))
                 return
             if failure:
                 severity = Severity.WARNING if about.kind == "CronJob" else Severity.CRITICAL
                 words = "logs errors" if failure.code == "log-errors" else "fails its requests"
-                yield report_part(
+                yield build_workload_finding(
                     severity, name, about, f"{about.kind} {about.name} {words}: {failure.words}", words, code=failure.code
                 )
                 return
@@ -185,4 +187,4 @@ class PartObserver:
         texts = [line.decode(errors="replace") for line in body.split(b"\n") if line]
         fitting = sum(size <= _LOG_CHARACTERS for size in accumulate(map(len, reversed(texts))))
         log = parse_log(texts[len(texts) - fitting :], self._now)
-        return Tally(log, container, status).find_failure(minutes=_ERROR_MINUTES)
+        return LogAnalysis(log, container, status).find_failure(minutes=_ERROR_MINUTES)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from sloth.applications.going_back import read_database
+from sloth.applications.going_back import read_database_name
 from sloth.applications.pods import get_container
 from sloth.health.observation import Process
 from sloth.kube.workloads.verdict import count_pods, read_state
 from sloth.kube.workloads.view import Map, number, part, parts, text
-from sloth.model.finding import Part
+from sloth.model.finding import ObjectRef
 
 _RUN_WORDS = {"job-failed": "failed", "job-complete": "succeeded"}
 
@@ -36,7 +36,7 @@ def describe_process(application: str, workload: Map, runs: Sequence[Map] = ()) 
     return Process(
         role=role,
         name=name,
-        about=Part(workload["kind"], meta["namespace"], meta["name"]),
+        about=ObjectRef(workload["kind"], meta["namespace"], meta["name"]),
         image=tagged if ":" in tagged.rpartition("/")[2] else image,
         state=state,
         last_run=_RUN_WORDS.get(read_state(runs[-1]).code, "running") if runs else "",
@@ -44,7 +44,7 @@ def describe_process(application: str, workload: Map, runs: Sequence[Map] = ()) 
     )
 
 
-def list_claims(workloads: Sequence[Map]) -> list[str]:
+def list_mounted_pvcs(workloads: Sequence[Map]) -> list[str]:
     """Name the PVCs that these workloads mount, as NAMESPACE/NAME. A PVC that was deleted may still have backups."""
     mounted = {
         f"{workload['metadata']['namespace']}/{volume['persistentVolumeClaim']['claimName']}"
@@ -57,7 +57,7 @@ def list_claims(workloads: Sequence[Map]) -> list[str]:
 
 def name_used_database(workloads: Sequence[Map]) -> str:
     """Return the name of the database that these workloads use, or ""."""
-    return next(filter(None, (read_database(workload["spec"].get("jobTemplate", workload)) for workload in workloads)), "")
+    return next(filter(None, (read_database_name(workload["spec"].get("jobTemplate", workload)) for workload in workloads)), "")
 
 
 def _get_pod_spec(workload: Map) -> Map:

@@ -15,7 +15,7 @@ from sloth.kube import ApiError, Resource
 from sloth.kube.threads import together
 from sloth.kube.wire import METADATA, Object
 from sloth.kube.workloads.view import part, text
-from sloth.model.finding import Part
+from sloth.model.finding import ObjectRef
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -29,23 +29,23 @@ _WORKLOADS = ("Deployment", "StatefulSet", "CronJob")
 class Namespace:
     """The objects of one namespace."""
 
-    objects: dict[Part, Object] = field(default_factory=dict)  # of the entries in the spec; Secrets have only metadata
+    objects: dict[ObjectRef, Object] = field(default_factory=dict)  # of the entries in the spec; Secrets have only metadata
     journals: dict[str, Object] = field(default_factory=dict)  # by application
     passwords: set[str] = field(default_factory=set)  # the databases that have their Secret, which no revision contains
     pods: list[Object] = field(default_factory=list)
     jobs: list[Object] = field(default_factory=list)
 
-    def select(self, entry: str) -> dict[Part, Object]:
+    def select(self, entry: str) -> dict[ObjectRef, Object]:
         """Return the objects of an entry in the spec."""
-        return {about: item for about, item in self.objects.items() if name_entry(item) == entry}
+        return {about: item for about, item in self.objects.items() if get_owning_entry(item) == entry}
 
 
-def name_entry(item: Object) -> str:
+def get_owning_entry(item: Object) -> str:
     """Return the entry in the spec that has created this object, or ""."""
     return text(part(item["metadata"], "labels"), LABEL)
 
 
-def select_workloads(objects: dict[Part, Object]) -> list[Object]:
+def select_workloads(objects: dict[ObjectRef, Object]) -> list[Object]:
     return [item for about, item in objects.items() if about.kind in _WORKLOADS]
 
 
@@ -65,10 +65,10 @@ def read_namespaces(client: Client, entries: Collection[str]) -> tuple[dict[str,
         ]
     )
     namespaces: dict[str, Namespace] = defaultdict(Namespace)
-    for items in (*labelled, list(filter(name_entry, ingresses))):
+    for items in (*labelled, list(filter(get_owning_entry, ingresses))):
         for item in items:
             meta = item["metadata"]
-            namespaces[meta["namespace"]].objects[Part(item["kind"], meta["namespace"], meta["name"])] = item
+            namespaces[meta["namespace"]].objects[ObjectRef(item["kind"], meta["namespace"], meta["name"])] = item
     for secret in passwords:
         namespaces[secret["metadata"]["namespace"]].passwords.add(secret["metadata"]["name"])
     for journal in journals:
@@ -94,7 +94,7 @@ def _list_tcp_routes(client: Client) -> list[Object]:
     An API server refuses selectors until it has cached a custom kind, which may begin only with this request.
     """
     try:
-        return list(filter(name_entry, client.list(_TCP_ROUTES, "*")))
+        return list(filter(get_owning_entry, client.list(_TCP_ROUTES, "*")))
     except ApiError as error:
         if error.status != 404:
             raise

@@ -7,15 +7,15 @@ from datetime import datetime
 
 from sloth.applications.journal import Journal
 from sloth.applications.pods import get_container
-from sloth.catalogue.folder import name_image_version
-from sloth.health.applications.rule import ROLLOUT_FAILING, report_part
-from sloth.kube.kstatus import conditions, health
+from sloth.catalogue.folder import parse_image_version
+from sloth.health.applications.rule import ROLLOUT_FAILING, build_workload_finding
+from sloth.kube.kstatus import health, index_conditions
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import selects
 from sloth.kube.workloads.problems import is_problem
 from sloth.kube.workloads.verdict import ENDED, count_pods, read_state
 from sloth.kube.workloads.view import part
-from sloth.model.finding import Finding, Part
+from sloth.model.finding import Finding, ObjectRef
 from sloth.model.severity import Severity
 
 
@@ -25,7 +25,7 @@ def select_live_pods(workload: Object, pods: Sequence[Object]) -> list[Object]:
     return [pod for pod in own if "deletionTimestamp" not in pod["metadata"] and part(pod, "status").get("phase") not in ENDED]
 
 
-def is_switching(site: Object, journal: Journal) -> bool:
+def is_switching_version(site: Object, journal: Journal) -> bool:
     """Return whether the site's Deployment may name an image that does not serve."""
     return bool(journal.unfinished) or health(site).word != "Current" or not count_pods(site)[1]
 
@@ -33,46 +33,46 @@ def is_switching(site: Object, journal: Journal) -> bool:
 def find_serving_image(site: Object, journal: Journal, pods: Sequence[Object]) -> str:
     """Return the image that the site serves. `pods` are needed only while the site is switching versions."""
     wanted: str = get_container(site)["image"]
-    if not is_switching(site, journal):
+    if not is_switching_version(site, journal):
         return wanted
     images = _list_ready_images(select_live_pods(site, pods))
-    is_rolled_out = conditions(site).get("Progressing", {}).get("reason") == "NewReplicaSetAvailable"
+    is_rolled_out = index_conditions(site).get("Progressing", {}).get("reason") == "NewReplicaSetAvailable"
     has_served = is_rolled_out and count_pods(site)[1] and not journal.unfinished
     last_good = journal.deploys[-1].get("image", wanted) if journal.deploys and not has_served else wanted
-    return next((image for image in images if not _is_same(image, wanted)), wanted if images else last_good)
+    return next((image for image in images if not _is_same_image(image, wanted)), wanted if images else last_good)
 
 
-def check_rollout(name: str, about: Part, deployment: Object, pods: Sequence[Object], now: datetime) -> Iterator[Finding]:
+def check_rollout(name: str, about: ObjectRef, deployment: Object, pods: Sequence[Object], now: datetime) -> Iterator[Finding]:
     """Yield a finding if the Deployment cannot replace its pods. `pods` are its live pods."""
     image = get_container(deployment)["image"]
-    if deployment["spec"].get("paused") and any(not _is_same(_get_image(pod), image) for pod in pods):
-        summary = f"the rollout of version {name_image_version(image)} of Deployment {about.name} is paused"
-        yield report_part(Severity.WARNING, name, about, summary, "has a paused rollout", code=ROLLOUT_FAILING)
-    states = [(pod, read_state(pod, now)) for pod in pods if _is_same(_get_image(pod), image)]
+    if deployment["spec"].get("paused") and any(not _is_same_image(_get_image(pod), image) for pod in pods):
+        summary = f"the rollout of version {parse_image_version(image)} of Deployment {about.name} is paused"
+        yield build_workload_finding(Severity.WARNING, name, about, summary, "has a paused rollout", code=ROLLOUT_FAILING)
+    states = [(pod, read_state(pod, now)) for pod in pods if _is_same_image(_get_image(pod), image)]
     failures = [state for pod, state in states if is_problem(pod, state, now)]
     if (own := read_state(deployment)).code in ("rollout-failed", "pods-refused"):
         failures.append(own)
     if not failures:
         return
     why, (ready, wanted) = failures[0].summary or failures[0].words, count_pods(deployment)
-    if older := [each for each in _list_ready_images(pods) if not _is_same(each, image)]:
-        version, former = name_image_version(image), name_image_version(older[0])
+    if older := [each for each in _list_ready_images(pods) if not _is_same_image(each, image)]:
+        version, former = parse_image_version(image), parse_image_version(older[0])
         rest = "its former build" if version == former else f"version {former}"
         summary = f"version {version} of Deployment {about.name} fails ({why}), so {rest} still runs"
-        yield report_part(Severity.WARNING, name, about, summary, f"fails in version {version}", code=ROLLOUT_FAILING)
+        yield build_workload_finding(Severity.WARNING, name, about, summary, f"fails in version {version}", code=ROLLOUT_FAILING)
     elif ready >= wanted and failures[0].code != "crash":  # the rules for restarts and for ready pods report the rest
         summary = f"the new pods of Deployment {about.name} do not start ({why})"
-        yield report_part(Severity.WARNING, name, about, summary, "cannot start new pods", code=ROLLOUT_FAILING)
+        yield build_workload_finding(Severity.WARNING, name, about, summary, "cannot start new pods", code=ROLLOUT_FAILING)
 
 
-def _is_same(image: str, other: str) -> bool:
+def _is_same_image(image: str, other: str) -> bool:
     """Return whether two references name the same image. An admission webhook may change the registry, or add a digest."""
     (name, _, digest), (other_name, _, other_digest) = (each.rpartition("/")[2].partition("@") for each in (image, other))
     return digest == other_digest if digest and other_digest else name == other_name
 
 
 def _list_ready_images(pods: Sequence[Object]) -> list[str]:
-    return [_get_image(pod) for pod in pods if conditions(pod).get("Ready", {}).get("status") == "True"]
+    return [_get_image(pod) for pod in pods if index_conditions(pod).get("Ready", {}).get("status") == "True"]
 
 
 def _get_image(pod: Object) -> str:

@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from dataclasses import replace
 from fractions import Fraction
 
-from sloth.catalogue.folder import name_image_version
+from sloth.catalogue.folder import parse_image_version
 from sloth.health.certificates import CRITICAL_DAYS, DAY
-from sloth.health.finding import critical, report, unknown, warning
+from sloth.health.finding import build_finding, critical, unknown, warning
 from sloth.health.observation import Observation, Site
 from sloth.health.tally import Tally
-from sloth.model.finding import Finding, Part
+from sloth.model.finding import Finding, ObjectRef
 from sloth.model.record import Record
 from sloth.model.severity import Severity
-from sloth.model.words import format_age, format_moment, pluralize
+from sloth.model.words import format_age, format_timestamp, pluralize
 
 AREA = "addons"
 OUTAGE_CODES = ("site-down", "site-failing")
@@ -31,21 +31,21 @@ WARNING_DAYS = 14  # cert-manager renews a certificate of 45 days when 15 are le
 _RECENT = 7200  # seconds; failures in a longer time may be long over
 
 
-def report_part(severity: Severity, name: str, about: Part, summary: str, words: str, *, code: str) -> Finding:
+def build_workload_finding(severity: Severity, name: str, about: ObjectRef, summary: str, words: str, *, code: str) -> Finding:
     """Make a finding about a workload of the entry `name`. `words` continue a sentence that begins with the workload."""
     role = {"StatefulSet": "Database", "CronJob": "Job"}.get(about.kind, "Worker")
     if role != "Database":
         role = "" if about.name == name else f"{role} {about.name.removeprefix(f'{name}-')}"
-    finding = report(severity, AREA, name, summary, suggest_diagnosis(about), code=code)
+    finding = build_finding(severity, AREA, name, summary, suggest_diagnosis(about), code=code)
     return replace(finding, about=about, brief=f"{role} {words}" if role else _capitalize(words))
 
 
-def report_missing(name: str, summary: str) -> Finding:
+def build_missing_finding(name: str, summary: str) -> Finding:
     """Make the finding that an object of the entry `name` was deleted."""
     return replace(critical(AREA, name, summary, "sloth addons apply", code="addon-missing"), brief="A part is missing")
 
 
-def suggest_diagnosis(about: Part) -> str:
+def suggest_diagnosis(about: ObjectRef) -> str:
     """Return the `sloth ask` command for a workload. Unlike `describe`, it quotes the event or log line that shows the cause."""
     return f"sloth ask check {about.kind.lower()} {about.namespace}/{about.name}"
 
@@ -64,13 +64,13 @@ def check_site(name: str, seen: Observation, now: float) -> Iterator[Finding]:
     yield from seen.second_ingresses
 
 
-def check_parts(name: str, seen: Observation) -> Iterator[Finding]:
+def check_app_workloads(name: str, seen: Observation) -> Iterator[Finding]:
     """Yield the findings about an application's workloads, other than their counts of ready pods."""
     yield from seen.faults
     for cron_job, failed in seen.jobs.items():
         if failed:
-            about, summary = Part("CronJob", seen.namespace, cron_job), f"the last run of {cron_job} failed"
-            finding = report_part(Severity.WARNING, name, about, summary, "has failed", code=JOB_FAILED)
+            about, summary = ObjectRef("CronJob", seen.namespace, cron_job), f"the last run of {cron_job} failed"
+            finding = build_workload_finding(Severity.WARNING, name, about, summary, "has failed", code=JOB_FAILED)
             yield replace(finding, hint=f"sloth kube logs job/{failed} --namespace {seen.namespace}")
 
 
@@ -79,7 +79,7 @@ def check_last_deploy(name: str, record: Record, now: float, seen: Observation |
     seen = seen or Observation()
     if seen.unfinished_image and not seen.is_deploying:
         summary = (
-            f"the deploy of version {name_image_version(seen.unfinished_image)} has not finished: it is running, or was killed"
+            f"the deploy of version {parse_image_version(seen.unfinished_image)} has not finished: it is running, or was killed"
         )
         unfinished = warning(AREA, name, summary, f"sloth app rollback {name} --dry-run", code="deploy-unfinished")
         yield replace(unfinished, brief="Deploy has not finished")
@@ -93,7 +93,7 @@ def check_last_deploy(name: str, record: Record, now: float, seen: Observation |
     outage = f"it was down for {format_age(failed.down_seconds)}" if failed.down_seconds else "it stopped no pod"
     if failed.is_still_down:
         outage = f"it was still down after {format_age(failed.down_seconds)}"
-    summary = f"the deploy of version {failed.version} failed at {format_moment(failed.at)} ({failed.summary}); {outage}"
+    summary = f"the deploy of version {failed.version} failed at {format_timestamp(failed.at)} ({failed.summary}); {outage}"
     yield replace(warning(AREA, name, summary, f"sloth addons plan {name}", code="deploy-failed"), brief="Last deploy failed")
 
 
@@ -109,29 +109,29 @@ def describe_site(site: Site) -> str:
 def describe_health(seen: Observation) -> str:
     """Return the short status of an application without a fault, such as `Responds with 200`."""
     if seen.is_deploying:
-        return f"Deploying version {name_image_version(seen.unfinished_image)}"
+        return f"Deploying version {parse_image_version(seen.unfinished_image)}"
     if not (seen.site and seen.site.visit):
         return "Runs"
     return "Serves its clients" if seen.site.visit.is_excused else f"Responds with {seen.site.visit.status}"
 
 
 def _check_requests(name: str, namespace: str, site: Site) -> Iterator[Finding]:
-    about = Part("Deployment", namespace, name)
+    about = ObjectRef("Deployment", namespace, name)
     tally = site.tally if site.tally and site.tally.failing_since else None
-    share = _describe_share(tally) if tally else ""
+    share = _describe_failure_rate(tally) if tally else ""
     if site.visit and site.visit.failure:
         # With one bad replica, the words must not depend on which replica sloth's own request has met.
         summary = f"{site.url} {site.visit.failure}"
-        yield report_part(Severity.CRITICAL, name, about, summary, share or site.visit.failure, code="site-down")
+        yield build_workload_finding(Severity.CRITICAL, name, about, summary, share or site.visit.failure, code="site-down")
     elif tally:
         is_current = tally.failing_since - tally.since < _RECENT or tally.failed_at > tally.failing_since
         count = f"failed {tally.failed} of {tally.requests} requests"
         summary = f"{site.url} {count} in the last {format_age(max(0, tally.at - tally.since))}"
         severity = Severity.CRITICAL if is_current else Severity.WARNING
-        yield report_part(severity, name, about, summary, share or count, code="site-failing")
+        yield build_workload_finding(severity, name, about, summary, share or count, code="site-failing")
 
 
-def _describe_share(tally: Tally) -> str:
+def _describe_failure_rate(tally: Tally) -> str:
     """Return words such as `fails 2 of 3 requests`, or "" if nearly all or nearly no requests have failed."""
     share = Fraction(tally.failed, max(1, tally.requests)).limit_denominator(10)
     return f"fails {share.numerator} of {share.denominator} requests" if 0 < share < 1 else ""
@@ -143,7 +143,7 @@ def _check_certificate(name: str, namespace: str, site: Site, now: float) -> Ite
     why = f": {issuance.explanation}" if issuance else ""
     source = f"secret {site.own_secret}" if site.own_secret else "certificates,challenges"
     hint = "sloth up" if issuance and issuance.has_failed else f"sloth kube describe {source} --namespace {namespace}"
-    about = Part("Ingress", namespace, name)
+    about = ObjectRef("Ingress", namespace, name)
     if certificate:
         uncovered = [domain for domain in site.domains if not certificate.covers(domain)]
     else:

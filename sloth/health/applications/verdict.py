@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from sloth.applications.application import name_database
+from sloth.applications.application import get_database_name
 from sloth.applications.domain import list_domains
-from sloth.catalogue.folder import name_image_version
+from sloth.catalogue.folder import parse_image_version
 from sloth.health.applications.rule import describe_health
 from sloth.health.observation import Observation, Process
 from sloth.health.view import View
-from sloth.model.finding import Finding, Part
+from sloth.model.finding import Finding, ObjectRef
 from sloth.model.record import Deploy
-from sloth.model.severity import Severity, worst
+from sloth.model.severity import Severity, find_worst_severity
 
 _PLAIN_WORDS = {Severity.HEALTHY: "Runs", Severity.UNKNOWN: "Could not be checked"}
 
@@ -27,8 +27,8 @@ class Fault:
     summary: str
     effects: list[str] = field(default_factory=list)
     hint: str = ""
-    about: Part | None = None
-    affects: list[Part] = field(default_factory=list)  # the objects of the effects
+    about: ObjectRef | None = None
+    affects: list[ObjectRef] = field(default_factory=list)  # the objects of the effects
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,7 +41,7 @@ class Verdict:
     words: str
     faults: list[Fault] = field(default_factory=list)  # the worst first
     urls: list[str] = field(default_factory=list)  # with the port of a cluster that runs on this computer
-    parts: list[Part] = field(default_factory=list)  # the workloads that were judged
+    parts: list[ObjectRef] = field(default_factory=list)  # the workloads that were judged
     at: float = 0  # Unix seconds of the reading
     version: str = ""  # that the site serves; the last deployed version if the site has no ready pod
     unfinished_version: str = ""  # of a deploy that is running or was killed
@@ -57,12 +57,14 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: M
     seen = view.applications.get(name, Observation())
     entry = next(entry for entry in view.spec.addons if entry.name == name)
     # A shared database is another entry of the spec, so its findings have another subject.
-    shared = [finding for finding in findings if finding.subject == name_database(entry) and finding.severity != Severity.HEALTHY]
+    shared = [
+        finding for finding in findings if finding.subject == get_database_name(entry) and finding.severity != Severity.HEALTHY
+    ]
     own = [finding for finding in findings if finding.subject == name or finding.about in seen.parts or finding in shared]
     causes = [finding for finding in own if finding.severity != Severity.HEALTHY and not finding.follows]
     causes.sort(key=lambda finding: -finding.severity)
     first = next(iter(causes or own), None)
-    severity = worst(finding.severity for finding in own)
+    severity = find_worst_severity(finding.severity for finding in own)
     words = first.brief if first and first.brief else _PLAIN_WORDS.get(severity, "Needs attention")
     is_superseded = seen.is_deploying and first is not None and first.code == "deploy-failed"
     served = seen.site.visit.certificate if seen.site and seen.site.visit else None
@@ -75,8 +77,8 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: M
         urls=seen.site.list_urls(view.local_https_port) if seen.site else [],
         parts=list(seen.parts),
         at=view.now,
-        version=name_version(seen.image, seen.processes) or view.addons.get(name, ""),
-        unfinished_version=name_version(seen.unfinished_image, ()),
+        version=get_running_version(seen.image, seen.processes) or view.addons.get(name, ""),
+        unfinished_version=get_running_version(seen.unfinished_image, ()),
         domains=list(seen.site.domains if seen.site else list_domains(entry.values)),
         certificate_expires=served.expires if served else 0,
         processes=list(seen.processes),
@@ -85,10 +87,10 @@ def build_verdict(view: View, name: str, findings: Sequence[Finding], backups: M
     )
 
 
-def name_version(serving: str, processes: Sequence[Process]) -> str:
+def get_running_version(serving: str, processes: Sequence[Process]) -> str:
     """Return the version of the image that the site serves, else that of a worker or job, else ""."""
     images = [serving, *(process.image for process in processes if process.role in ("worker", "job"))]
-    return next((name_image_version(image) for image in images if image), "")
+    return next((parse_image_version(image) for image in images if image), "")
 
 
 def _describe_fault(cause: Finding, findings: Sequence[Finding]) -> Fault:

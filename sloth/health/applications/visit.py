@@ -16,9 +16,9 @@ from urllib.request import Request
 
 from cryptography import x509
 
-from sloth.applications.domain import choose_host
+from sloth.applications.domain import choose_request_host
 from sloth.health.observation import ServedCertificate, Visit
-from sloth.health.tally import is_failure
+from sloth.health.tally import is_server_failure
 from sloth.model.limits import stretched
 
 SECONDS = 10.0  # for one page with its redirects
@@ -41,7 +41,7 @@ class Stream(Protocol):
 Dial = Callable[[], AbstractContextManager[Stream]]
 
 
-class Exchange(io.RawIOBase):
+class HttpExchange(io.RawIOBase):
     """One request and its response. Methods raise OSError and HTTPException."""
 
     def __init__(self, stream: Stream, deadline: float) -> None:
@@ -103,10 +103,10 @@ class Exchange(io.RawIOBase):
         self._incoming.write(data)
 
 
-def visit_site(dial: Dial, domain: str, domains: Sequence[str], path: str = "") -> Visit:
+def probe_site(dial: Dial, domain: str, domains: Sequence[str], path: str = "") -> Visit:
     """Request the front page of `domain`, and follow redirects within `domains`. Raises the SlothError of `dial`."""
     deadline = time.monotonic() + stretched(SECONDS)
-    visit, domain = Visit(), choose_host(domain)
+    visit, domain = Visit(), choose_request_host(domain)
     url = f"https://{domain}{quote(path, safe=_SAFE_IN_PATHS)}/"
     cookies = CookieJar()
     sent: set[tuple[str, str]] = set()
@@ -119,15 +119,15 @@ def visit_site(dial: Dial, domain: str, domains: Sequence[str], path: str = "") 
                 return replace(visit, failure="redirects in a loop")
             sent.add((url, cookie))
             with dial() as stream:
-                exchange = Exchange(stream, deadline)
+                exchange = HttpExchange(stream, deadline)
                 certificate = exchange.start_tls(request.host)
                 visit = Visit(certificate=visit.certificate or certificate, requests=len(sent))
                 with exchange.get(request.host, request.selector, cookie) as response:
-                    visit = _judge_response(visit, response)
+                    visit = _evaluate_response(visit, response)
             if visit.failure and request.host != domain:
                 return replace(visit, failure=f"redirects to {request.host}, which {visit.failure}")
             target = _parse_redirect(response, url)
-            if target and _is_internal(target, domains):
+            if target and _is_internal_redirect(target, domains):
                 return replace(visit, failure=f"redirects to {target.netloc.rpartition('@')[2]}, which visitors cannot reach")
             cookies.extract_cookies(response, request)
             url = _find_next_url(target, domains) if target else ""
@@ -142,14 +142,16 @@ def read_certificate(dial: Dial, domain: str, seconds: float = SECONDS) -> Visit
     """Read a site's certificate by a TLS handshake, which Traefik does not count as a request. Raises `dial`'s SlothError."""
     try:
         with dial() as stream:
-            return Visit(certificate=Exchange(stream, time.monotonic() + stretched(seconds)).start_tls(choose_host(domain)))
+            return Visit(
+                certificate=HttpExchange(stream, time.monotonic() + stretched(seconds)).start_tls(choose_request_host(domain))
+            )
     except (OSError, ValueError) as error:
         return Visit(failure=f"does not respond ({type(error).__name__})")
 
 
-def _judge_response(visit: Visit, response: HTTPResponse) -> Visit:
+def _evaluate_response(visit: Visit, response: HTTPResponse) -> Visit:
     status, body = response.status, _read_body(response)
-    if is_failure(status):
+    if is_server_failure(status):
         return replace(visit, status=status, failure=f"responds with {status}", failed_requests=1)
     failure = "sends only a part of its page" if body is None else ""
     return replace(visit, status=status, failure=failure, is_stock_404=(status, body) == (404, _STOCK_404))
@@ -171,7 +173,7 @@ def _parse_redirect(response: HTTPResponse, url: str) -> SplitResult | None:
     return urlsplit(urljoin(url, location)) if location and 300 <= response.status < 400 else None
 
 
-def _is_internal(target: SplitResult, domains: Sequence[str]) -> bool:
+def _is_internal_redirect(target: SplitResult, domains: Sequence[str]) -> bool:
     """Return whether a redirect has the address at which the program listens inside its pod."""
     if target.hostname in domains:
         return target.scheme == "http" and target.port not in (None, 80)

@@ -75,12 +75,12 @@ class Request:
         return self.method, *("*" if re.search(r"\d", segment) else segment for segment in self.path.split("/"))
 
 
-def is_asked_by_robots(path: str) -> bool:
+def is_crawler_path(path: str) -> bool:
     return bool(_ASKED_BY_ROBOTS.match(path))
 
 
 def is_failed_request(line: str) -> bool:
-    request = _read_line(line) if re.search(r"\b5\d\d\b", line) else None
+    request = _parse_request_line(line) if re.search(r"\b5\d\d\b", line) else None
     return request is not None and request.is_failed
 
 
@@ -93,9 +93,9 @@ def read_requests(log: Sequence[str], probe_paths: Collection[str] = ()) -> list
     for position, whole in enumerate(log):
         line = whole[:_LONGEST].replace('\\"', '"').replace("\\/", "/")
         key = found[1] if (found := _ID_FIELD.search(line)) else ""
-        request = _read_line(line)
+        request = _parse_request_line(line)
         if request is None:
-            if (target := _read_target(line))[1]:
+            if (target := _parse_method_and_path(line))[1]:
                 started[key] = target
             continue
         method, path = (request.method, request.path) if request.path else started.pop(key, (request.method, ""))
@@ -105,7 +105,7 @@ def read_requests(log: Sequence[str], probe_paths: Collection[str] = ()) -> list
     return list(requests.values())
 
 
-def _read_line(line: str) -> Request | None:
+def _parse_request_line(line: str) -> Request | None:
     if not re.search(r"\b[1-5]\d\d\b", line) or _CADDY_ERROR in line:
         return None
     # The leftmost match counts, because clients choose the referrer and user agent at a line's end.
@@ -113,14 +113,14 @@ def _read_line(line: str) -> Request | None:
         first = min(matches, key=lambda found: found.start())
         return Request(int(first["status"]), first["method"], first["path"])
     if field := _STATUS_FIELD.search(line):
-        method, path = _read_target(line)
+        method, path = _parse_method_and_path(line)
         if path or _RESPONSE_FIELD.search(line) or (method and "://" not in line):
             return Request(int(field["status"]), method, path)
     end = _END.search(line)
     return Request(int(end["status"]), "", "") if end else None
 
 
-def _read_target(line: str) -> tuple[str, str]:
+def _parse_method_and_path(line: str) -> tuple[str, str]:
     """Return the method and the path that a line names."""
     if start := _START.search(line):
         return start["method"], start["path"]

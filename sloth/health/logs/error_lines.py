@@ -23,7 +23,7 @@ _LEVEL = re.compile(
     r"|^([IWEF])\d{4} |^(fail|crit): |^<([0-3])>"  # klog; .NET; systemd
     r"|\[([EF])(?:\] | \d{4})|Z (E)! "  # Gitea and Tornado; Telegraf
 )
-_CALM = {"trace", "debug", "info", "notice", "i"}
+_INFO_LEVELS = {"trace", "debug", "info", "notice", "i"}
 _WARNING = {"warn", "warning", "w"}
 # Also matches the program's own calls. The formats of servers are in access_log.py.
 _SERVER_ERROR = re.compile(
@@ -76,15 +76,15 @@ def is_error(line: str) -> bool:
         return True
     level = _read_level(line)
     if level and level not in _WARNING:
-        return level not in _CALM
+        return level not in _INFO_LEVELS
     return bool(_FAILURE.search(_NO_FAILURE.sub("", line)))
 
 
 def has_error_level(line: str) -> bool:
-    return _read_level(line[:_LONGEST]) not in {"", *_CALM, *_WARNING}
+    return _read_level(line[:_LONGEST]) not in {"", *_INFO_LEVELS, *_WARNING}
 
 
-def is_progress(line: str) -> bool:
+def is_progress_line(line: str) -> bool:
     """Tell whether a line is neither part of a stack trace, nor a probe, a wait or a retry."""
     return not is_stack_frame(line) and not _NO_PROGRESS.search(line[:_LONGEST])
 
@@ -102,16 +102,16 @@ def is_refused_request(line: str) -> bool:
     return bool(_REFUSED_REQUEST.search(line[:_LONGEST]))
 
 
-def has_gone_on(later: Sequence[str]) -> bool:
+def has_resumed_work(later: Sequence[str]) -> bool:
     """Whether the lines after an error show ordinary work: more than a shutdown takes, or some and then another error."""
-    calm = [at for at, line in enumerate(later) if _read_level(line[:_LONGEST]) in _CALM]
+    calm = [at for at, line in enumerate(later) if _read_level(line[:_LONGEST]) in _INFO_LEVELS]
     return len(calm) > _SHUTDOWN_LINES or (bool(calm) and any(map(is_error, later[calm[0] :])))
 
 
 def ends_in_error(log: Sequence[str]) -> bool:
     """Whether a log has an error after which the program did no more ordinary work."""
     errors = [at for at, line in enumerate(log) if is_error(line)]
-    return bool(errors) and not has_gone_on(log[errors[-1] + 1 :])
+    return bool(errors) and not has_resumed_work(log[errors[-1] + 1 :])
 
 
 def is_stack_frame(line: str) -> bool:
@@ -136,11 +136,11 @@ def group_errors(log: Sequence[str], wanted: Callable[[str], object] = is_error)
     """Group similar lines that match `wanted`. The most frequent group comes first; on a tie, the newest."""
     alike: dict[str, list[str]] = {}
     for line in filter(wanted, reversed(log)):
-        alike.setdefault(find_shape(line), []).append(line)
+        alike.setdefault(normalize_line(line), []).append(line)
     return sorted((ErrorGroup(lines[0], len(lines)) for lines in alike.values()), key=lambda group: -group.count)
 
 
-def find_shape(line: str) -> str:
+def normalize_line(line: str) -> str:
     """Return the line without its times, numbers and ids."""
     return " ".join(word for word in _WORD.findall(line[:_LONGEST]) if not any(map(str.isdigit, word)))
 

@@ -8,7 +8,7 @@ _LONGEST = 2000  # characters of a line that are searched
 _VARIABLE = r"(?-i:\b[A-Z][A-Z0-9]*_[A-Z0-9_]+\b)"
 _UNSET = "not set|unset|required|missing|not defined|undefined|must be set|is empty|not specified"
 # The first match counts, so a narrow sign stands before a broad one that has the same words.
-_SIGNS = (
+_KNOWN_ERRORS = (
     ("image-architecture", r"exec format error", "is built for another architecture than its node's, or its script lacks `#!`",
      "Build the image for this architecture too, or select nodes by kubernetes.io/arch."),
     ("command-not-found", r"^exec \S+: no such file or directory", "has a command whose interpreter or loader is not found",
@@ -59,15 +59,17 @@ def is_refused_login(line: str) -> bool:
     return bool(_REFUSES_CLIENT.search(line[:_LONGEST]))
 
 
-def name_error(line: str) -> tuple[str, str, str] | None:
+def identify_known_error(line: str) -> tuple[str, str, str] | None:
     """Return the code, description and advice for a well-known error in the line, or None."""
     if is_refused_login(line):
         return None
-    known = ((code, words, advice) for code, sign, words, advice in _SIGNS if re.search(sign, line[:_LONGEST], re.IGNORECASE))
+    known = (
+        (code, words, advice) for code, sign, words, advice in _KNOWN_ERRORS if re.search(sign, line[:_LONGEST], re.IGNORECASE)
+    )
     return next(known, None)
 
 
-def is_unanswered(line: str) -> bool:
+def is_connection_failure(line: str) -> bool:
     """Whether a line says that a call got no answer."""
     return bool(_UNANSWERED.search(line))
 

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import JSON, Object, Request, dumps
-from sloth.kube.workloads.identity import User, bearer_of, user_of
-from sloth.kube.workloads.rights import Rights, rights_of
+from sloth.kube.workloads.identity import User, parse_token_review, parse_user_info
+from sloth.kube.workloads.rights import Rights, parse_permissions
 from sloth.model.secret import Secret
 
 if TYPE_CHECKING:
@@ -31,14 +31,14 @@ async def review(client: AsyncCore, group: str, kind: str, spec: Object, what: s
 async def who_am_i(client: AsyncCore) -> User:
     """The user that the server sees, with impersonation. Raises ApiError."""
     status = await review(client, "authentication", "SelfSubjectReview", {}, "ask who I am")
-    return user_of(status.get("userInfo") or {})
+    return parse_user_info(status.get("userInfo") or {})
 
 
 async def token_review(client: AsyncCore, token: Secret | str, audiences: Sequence[str] = ()) -> User:
     """The user that a token belongs to. Raises CredentialsError if the token is not valid, ApiError."""
     token = Secret(token) if isinstance(token, str) else token  # so that errors mask it
     spec = {"token": token.reveal(), **({"audiences": list(audiences)} if audiences else {})}
-    return bearer_of(await review(client, "authentication", "TokenReview", spec, "review a token"))
+    return parse_token_review(await review(client, "authentication", "TokenReview", spec, "review a token"))
 
 
 async def may(
@@ -70,4 +70,4 @@ async def can_i(
 async def rights(client: AsyncCore, namespace: str) -> Rights:
     """Return all permissions of this user in a namespace. Raises ApiError."""
     what = f"ask what I may do in {namespace}"
-    return rights_of(await review(client, "authorization", "SelfSubjectRulesReview", {"namespace": namespace}, what))
+    return parse_permissions(await review(client, "authorization", "SelfSubjectRulesReview", {"namespace": namespace}, what))

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 from sloth.errors import KubernetesError, raise_all
 from sloth.kube._async.plan import apply_object, optional, read_live
 from sloth.kube.api import Propagation
-from sloth.kube.applying.handover import moved, ownership
+from sloth.kube.applying.handover import build_ownership_patch, moved
 from sloth.kube.applying.inventory import Entry, parent
-from sloth.kube.applying.plan import ApplySet, Change, Plan, entry_of
+from sloth.kube.applying.plan import ApplySet, Change, Plan, build_inventory_entry
 from sloth.kube.faults import ApiError
 from sloth.kube.losses.stateful_sets import LEFT_BY, find_ordinal, is_orphaned_to_recreate
 from sloth.kube.resource import Resource
@@ -81,7 +81,7 @@ async def _stage(client: AsyncCore, changes: Sequence[Change], plan: Plan, *, fo
             each.where = change.where
             failed.append(each)
         else:
-            done.append(entry_of(each, each))
+            done.append(build_inventory_entry(each, each))
     raise_all("not everything could be applied", failed)
     for change in changes:
         if change.entry.kind == "CustomResourceDefinition":
@@ -109,7 +109,7 @@ async def take_over(client: AsyncCore, objects: Sequence[tuple[Resource, Object]
         for (kind, item), live in zip(todo, await read_live(client, targets), strict=True):
             owners = moved(live, item, client.manager, named) if live else None
             if live and owners is not None:
-                works.append(partial(client.ask, ownership(client.manager, kind, live, owners)))
+                works.append(partial(client.ask, build_ownership_patch(client.manager, kind, live, owners)))
                 asked.append((kind, item, live))
         todo = []
         for (kind, item, before), found in zip(asked, await outcomes(works, ApiError), strict=True):
@@ -171,7 +171,9 @@ async def _delete_left_pods(client: AsyncCore, changes: Sequence[Change], second
     left: list[tuple[Change, Entry]] = []
     for change, pods in zip(sets, lists, strict=True):
         if not isinstance(pods, ApiError):
-            left += [(change, entry_of(pod, pod)) for pod in pods if find_ordinal(pod, change.entry.name, "") is not None]
+            left += [
+                (change, build_inventory_entry(pod, pod)) for pod in pods if find_ordinal(pod, change.entry.name, "") is not None
+            ]
         elif pods.status != HTTPStatus.FORBIDDEN:  # whoever may not list pods has marked none
             raise pods
     for _, entry in left:

@@ -43,10 +43,10 @@ async def _leave(client: AsyncCore, name: str, say: Say, *, is_dead: bool) -> bo
         return True
     nodes = await client.list("nodes")
     for node in nodes:
-        if targets.get_exclusion(node) == BY_DRAIN and not targets.is_cordoned(node):  # after `kubectl uncordon`
+        if targets.get_exclusion_label(node) == BY_DRAIN and not targets.is_cordoned(node):  # after `kubectl uncordon`
             await _set_exclusion(client, node["metadata"]["name"], None)
-    external = targets.list_external(services, nodes)
-    if not external or targets.get_exclusion(await client.get("nodes", name)) is not None:
+    external = targets.list_external_services(services, nodes)
+    if not external or targets.get_exclusion_label(await client.get("nodes", name)) is not None:
         return True
     others = await _count_other_targets(client, name, external)
     if 0 < others <= _FEW_TARGETS and not is_dead:
@@ -65,7 +65,7 @@ async def _leave(client: AsyncCore, name: str, say: Say, *, is_dead: bool) -> bo
 async def _count_other_targets(client: AsyncCore, name: str, services: Sequence[Map]) -> int:
     """Return the fewest working targets that one of the node's load balancers would keep."""
     # Cordoned nodes do not count, so drains that run side by side cannot rely on each other.
-    others = {node["metadata"]["name"] for node in await client.list("nodes") if targets.can_take_over(node)}
+    others = {node["metadata"]["name"] for node in await client.list("nodes") if targets.can_take_traffic(node)}
     counts = [len(others)]
     for service in services:
         if service["spec"].get("externalTrafficPolicy") == "Local":

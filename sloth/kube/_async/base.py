@@ -44,9 +44,11 @@ def _negotiation() -> Negotiation:
     try:
         from sloth.kube.protobuf.negotiation import Negotiation
     except ImportError as error:
-        from sloth.install_hints import extra_hint
+        from sloth.install_hints import suggest_extra_install
 
-        raise UsageError("kube/no-protobuf", "`protobuf=True` needs the extra `protobuf`", hint=extra_hint("protobuf")) from error
+        raise UsageError(
+            "kube/no-protobuf", "`protobuf=True` needs the extra `protobuf`", hint=suggest_extra_install("protobuf")
+        ) from error
     return Negotiation()
 
 

@@ -20,14 +20,14 @@ from sloth.kube.api import (
     Propagation,
     Select,
     Selector,
+    find_replaced_lists,
     named,
-    one_place,
-    page_of,
-    replaced_lists,
+    parse_list_page,
+    resolve_single_namespace,
 )
 from sloth.kube.faults import ApiError
 from sloth.kube.resource import Resource
-from sloth.kube.secret_data import as_stored, list_plain_fields
+from sloth.kube.secret_data import fold_string_data, list_string_data_paths
 from sloth.kube.tasks import alarm, sleep, together
 from sloth.kube.wire import APPLY_PATCH, JSON, SILENCE, Object, Pause, Request, document, dumps, ok
 from sloth.kube.write_listener import WRITE_LISTENER
@@ -49,7 +49,7 @@ class AsyncCore(AsyncBase):
         {'text': 'hello'}
         """
         resource = await self.resource(kind)
-        return await self.ask(resource.get_request(one_place(self, resource, namespace), named(name), subresource))
+        return await self.ask(resource.get_request(resolve_single_namespace(self, resource, namespace), named(name), subresource))
 
     async def get_many(self, kind: str | Resource, names: Iterable[str], namespace: str | None = None) -> Objects:
         """Read several objects in parallel. Returns them in the order of `names`.
@@ -58,7 +58,7 @@ class AsyncCore(AsyncBase):
         ['web-2', 'web-1']
         """
         resource = await self.resource(kind)
-        place = one_place(self, resource, namespace)
+        place = resolve_single_namespace(self, resource, namespace)
         return await together([partial(self.ask, resource.get_request(place, named(name))) for name in names])
 
     async def look_up(self, wanted: Iterable[tuple[Resource, str, str]]) -> list[Object | None]:
@@ -91,7 +91,9 @@ class AsyncCore(AsyncBase):
         >>> len(page.items), page.left
         (1, 1)
         """
-        return page_of(await self.ask(await self._listing(kind, namespace, accept, [*select.query(limit, token), *query])))
+        return parse_list_page(
+            await self.ask(await self._listing(kind, namespace, accept, [*select.query(limit, token), *query]))
+        )
 
     async def _listing(
         self, kind: str | Resource, namespace: str | None, accept: str, query: Iterable[tuple[str, str]]
@@ -137,12 +139,12 @@ class AsyncCore(AsyncBase):
         >>> [pod["metadata"]["name"] async for pod in client.each("pods", "*", labels="app=web")]
         ['web-0']
         """
-        from sloth.kube.lazy_list import lazy_list
+        from sloth.kube.lazy_list import decode_page_lazily
 
         token = ""
         while True:
             request = await self._listing(kind, namespace, JSON, Select(labels, fields).query(limit, token))
-            token, items = lazy_list(ok(await self.send(request), request))
+            token, items = decode_page_lazily(ok(await self.send(request), request))
             for item in items:
                 yield item
             if not token:
@@ -216,11 +218,11 @@ class AsyncCore(AsyncBase):
         {'text': 'hello'}
         """
         resource = await self.resource(kind)
-        place = one_place(self, resource, namespace)
+        place = resolve_single_namespace(self, resource, namespace)
         path = resource.path(place, named(name), subresource)
         if how is None:
             how = "json" if isinstance(patch, list) else "merge"
-            for field in replaced_lists(patch) if how == "merge" else ():
+            for field in find_replaced_lists(patch) if how == "merge" else ():
                 self._warn(f'a merge patch replaces all of {field}: say how="strategic" to merge by name, or how="merge"')
         return await self._write("PATCH", path, self._query(dry_run), PATCHES[how], patch)
 
@@ -243,14 +245,14 @@ class AsyncCore(AsyncBase):
         resource, place, name = await self._whose(item, namespace)
         path = resource.path(place, named(name), subresource)
         query = (*self._query(dry_run, manager), *((("force", "true"),) if force else ()))
-        stored = as_stored(item)
+        stored = fold_string_data(item)
         try:
             return await self._write("PATCH", path, query, APPLY_PATCH, stored)
         except ApiError as error:
             if error.code != "kube/owned" or not error.causes:
                 raise
             # With kubectl, `stringData` overwrites the values of others without a conflict.
-            plain = list_plain_fields(item)
+            plain = list_string_data_paths(item)
             error.causes = tuple(cause for cause in error.causes if cause.field.removeprefix(".") not in plain)
             if error.causes:
                 raise
@@ -258,10 +260,10 @@ class AsyncCore(AsyncBase):
 
     async def _write(self, method: str, path: str, query: tuple[tuple[str, str], ...], form: str, content: object) -> Object:
         """Send an object or a patch. Raises UsageError if it would store a mask as a value."""
-        from sloth.kube.masked_values import check_request
+        from sloth.kube.masked_values import refuse_masked_request
 
         request = Request(method, path, query, {"Content-Type": form}, dumps(content))
-        await self.run(check_request(request, content))
+        await self.run(refuse_masked_request(request, content))
         answer = await self.ask(request)
         if (listener := WRITE_LISTENER.get()) and "dryRun" not in dict(query):
             listener(content, answer)
@@ -287,7 +289,7 @@ class AsyncCore(AsyncBase):
         ApiError: get configmaps default/greeting: not found
         """
         resource = await self.resource(kind)
-        place = one_place(self, resource, namespace)
+        place = resolve_single_namespace(self, resource, namespace)
         only = {key: value for key, value in (("uid", uid), ("resourceVersion", version)) if value}
         body: dict[str, Any] = {"propagationPolicy": propagation, **({"preconditions": only} if only else {})}
         body |= {} if grace is None else {"gracePeriodSeconds": grace}
@@ -303,7 +305,7 @@ class AsyncCore(AsyncBase):
             raise UsageError("kube/no-object", "an object needs `apiVersion` and `kind`", hint="add the missing field")
         resource = await self.resource(kind or f"{item['apiVersion']}/{item['kind']}")
         meta = item.get("metadata") or {}
-        return resource, one_place(self, resource, namespace or meta.get("namespace")), meta.get("name", "")
+        return resource, resolve_single_namespace(self, resource, namespace or meta.get("namespace")), meta.get("name", "")
 
     def _query(self, dry_run: bool, manager: str = "") -> tuple[tuple[str, str], ...]:
         validation = "Strict" if self.strict else "Warn" if self.warn_of_unknown_fields else "Ignore"
@@ -388,9 +390,9 @@ class AsyncCore(AsyncBase):
     ) -> AsyncGenerator[Event, None]:
         request, frames = wanted.request, None
         if self._protobuf:
-            from sloth.kube.protobuf.negotiation import Frames
+            from sloth.kube.protobuf.negotiation import WatchFrameDecoder
 
-            request, frames = self._protobuf.prefer(request), Frames()
+            request, frames = self._protobuf.prefer(request), WatchFrameDecoder()
         async with self.transport.stream(request, SILENCE) as body:
             if opened:
                 opened(body)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sloth.errors import raise_all
 from sloth.kube.faults import ApiError
 from sloth.kube.tasks import outcomes
-from sloth.kube.workloads.deleting import DEFAULT, How, Target, uid_of
+from sloth.kube.workloads.deleting import DEFAULT, How, Target, read_deleted_uid
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
@@ -38,7 +38,7 @@ async def delete_all(client: AsyncCore, targets: Sequence[Target], how: How = DE
     failed, done = [], []
     for each, found in zip(targets, await outcomes(works, ApiError), strict=True):
         if not isinstance(found, ApiError):
-            done.append(replace(each, uid=each.uid or uid_of(found)))
+            done.append(replace(each, uid=each.uid or read_deleted_uid(found)))
         elif found.status != 404 or not how.missing_ok:
             failed.append(found)
     raise_all(f"{len(failed)} of {len(targets)} objects were not deleted", failed)

@@ -15,17 +15,26 @@ from sloth.kube._async.balancers import leave_balancers
 from sloth.kube._async.pacing import evict_in_turn
 from sloth.kube.faults import ApiError
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.tasks import sleep
 from sloth.kube.wire import JSON, Answer, Object, Request, dumps, fault
-from sloth.kube.workloads.balancer_targets import build_cordon_patch, get_exclusion, is_cordoned
-from sloth.kube.workloads.budgets import OWN_WORKLOADS, Held, allowed, ending, is_operated, to_delete
-from sloth.kube.workloads.drain_rules import Rules, Say, late, note_end, note_refusal, note_slow_end, silent, would_be_lost
+from sloth.kube.workloads.balancer_targets import build_cordon_patch, get_exclusion_label, is_cordoned
+from sloth.kube.workloads.budgets import OWN_WORKLOADS, BlockedPod, allowed, ending, is_operator_managed, select_pods_to_delete
+from sloth.kube.workloads.drain_rules import (
+    Rules,
+    Say,
+    build_pod_gone_note,
+    build_pods_lost_error,
+    build_refusal_note,
+    build_slow_termination_note,
+    late,
+    silent,
+)
 from sloth.kube.workloads.listing import controller, selects
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.triage import Triage, daemon_sets, triage
+from sloth.kube.workloads.triage import Triage, find_owning_daemon_sets, triage
 from sloth.model.event import Activity
-from sloth.model.node import BY_DRAIN, HELD
+from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
@@ -39,7 +48,7 @@ async def cordon(client: AsyncCore, node: str, *, on: bool = True, dry_run: bool
     A change also removes the note that sloth held the node and a drain's label, which `kubectl uncordon` leaves behind.
     """
     item = await client.get("nodes", node)
-    must_return = not on and get_exclusion(item) == BY_DRAIN
+    must_return = not on and get_exclusion_label(item) == BY_DRAIN
     if is_cordoned(item) == on and not must_return:
         return False
     await client.patch("nodes", node, build_cordon_patch(item, on=on), dry_run=dry_run)
@@ -52,10 +61,10 @@ async def hold(client: AsyncCore, node: str, why: str) -> bool:
     A node that somebody else has cordoned gets no note: it stays cordoned afterwards.
     """
     item = await client.get("nodes", node)
-    note = (item["metadata"].get("annotations") or {}).get(HELD, "")
+    note = (item["metadata"].get("annotations") or {}).get(CORDONED_ANNOTATION, "")
     if is_cordoned(item) and note in ("", why):
         return False
-    await client.patch("nodes", node, {"metadata": {"annotations": {HELD: why}}, "spec": {"unschedulable": True}})
+    await client.patch("nodes", node, {"metadata": {"annotations": {CORDONED_ANNOTATION: why}}, "spec": {"unschedulable": True}})
     return True
 
 
@@ -63,12 +72,12 @@ async def triage_node(client: AsyncCore, node: str, rules: Rules) -> Triage:
     """Classify the pods of a node for a drain. Raises KubernetesError if the rules forbid the loss of pods, or ApiError."""
     pods = await client.list("pods", "*", labels=rules.labels, fields=f"spec.nodeName={node}")
     resource = await client.resource("daemonsets")
-    owners = sorted(daemon_sets(pods))
+    owners = sorted(find_owning_daemon_sets(pods))
     items = await client.look_up((resource, place, name) for place, name, _ in owners)
     gone = {uid for (_, _, uid), item in zip(owners, items, strict=True) if not item or item["metadata"]["uid"] != uid}
     found = triage(pods, rules.allow, gone, rules.keep)
     if found.refused:
-        raise would_be_lost(node, rules, found)
+        raise build_pods_lost_error(node, rules, found)
     return found
 
 
@@ -98,9 +107,9 @@ async def drain(client: AsyncCore, node: str, rules: Rules, say: Say = silent, r
         say(Activity(f"{node} {'would be' if rules.dry_run else 'is'} cordoned"))
         found = await triage_node(client, node, rules)  # pods that came between the first look and the cordon
     for pod, why in found.left:
-        say(Activity(f"left: {key_of(pod)}: {why}"))
+        say(Activity(f"left: {format_object_key(pod)}: {why}"))
     warn = refused or say
-    rebooted = [pod for pod, _ in found.left if rules.turn == "reboot" and key_of(pod) in rules.keep]
+    rebooted = [pod for pod, _ in found.left if rules.turn == "reboot" and format_object_key(pod) in rules.keep]
     writes = [Write("delete", pod, drains=True, is_forced=rules.ending == 0) for pod in (*found.evict, *rebooted)]
     for losses in await client.run(find_all_losses(writes)):
         for loss in losses:
@@ -108,7 +117,7 @@ async def drain(client: AsyncCore, node: str, rules: Rules, say: Say = silent, r
     has_left = await leave_balancers(client, node, rules, warn)
     evictions = AsyncEvictions(client, node, found.evict, rules, say=say, refused=warn)
     if rules.budgets:
-        await evictions.delete(to_delete(found.evict, await budgets_of(client, found.evict), rules.budgets))
+        await evictions.delete(select_pods_to_delete(found.evict, await budgets_of(client, found.evict), rules.budgets))
     if rules.in_turn and not rules.dead and not rules.dry_run:
         await evict_in_turn(client, node, found.evict, rules, evictions, say=warn)
     await evictions.carry_out()
@@ -120,7 +129,7 @@ async def drain(client: AsyncCore, node: str, rules: Rules, say: Say = silent, r
 async def _check_budgets(client: AsyncCore, wanted: Collection[str]) -> None:
     if not wanted:
         return
-    names = [key_of(each) for each in await client.list("poddisruptionbudgets", "*")]
+    names = [format_object_key(each) for each in await client.list("poddisruptionbudgets", "*")]
     missing = [name for name in wanted if name not in names]
     if missing:
         raise UsageError(
@@ -173,7 +182,7 @@ class AsyncEvictions:
         for pod, request, answer in zip(pods, requests, await self._client.send_all(requests), strict=True):
             if answer.status >= 400 and answer.status not in (404, 409):
                 raise fault(answer, request)
-            self._say(f"deleted: {key_of(pod)}")
+            self._say(f"deleted: {format_object_key(pod)}")
             self._waiting.pop(pod["metadata"]["uid"], None)
 
     async def _remaining_pods(self) -> dict[str, Object]:
@@ -181,7 +190,7 @@ class AsyncEvictions:
         pods = await self._client.list("pods", "*", fields=f"spec.nodeName={self._node}")
         remaining = {pod["metadata"]["uid"]: pod for pod in pods}
         for uid in [uid for uid in self._left if self._ended(remaining.get(uid))]:
-            (self._refused if uid in self._named else self._say)(note_end(key_of(self._left.pop(uid))))
+            (self._refused if uid in self._named else self._say)(build_pod_gone_note(format_object_key(self._left.pop(uid))))
             self._waiting.pop(uid, None)
         return remaining
 
@@ -190,7 +199,7 @@ class AsyncEvictions:
             self._looks[uid] += 1
             if self._looks[uid] == _SLOW:
                 self._named.add(uid)
-                self._refused(note_slow_end(key_of(remaining[uid]), ending(remaining[uid])))
+                self._refused(build_slow_termination_note(format_object_key(remaining[uid]), ending(remaining[uid])))
 
     def _ended(self, pod: Object | None) -> bool:
         if pod is None:
@@ -221,7 +230,7 @@ class AsyncEvictions:
     def _request(self, method: str, pod: Object, tail: str, body: Object) -> Request:
         meta = pod["metadata"]
         path = f"/api/v1/namespaces/{meta['namespace']}/pods/{meta['name']}{tail}"
-        what = f"{'evict' if tail else 'delete'} pod {key_of(pod)}"
+        what = f"{'evict' if tail else 'delete'} pod {format_object_key(pod)}"
         return Request(method, path, (), {"Content-Type": JSON}, dumps(body), what, twice=True)  # its uid makes that safe
 
     def _take(self, pod: Object, request: Request, answer: Answer) -> None:
@@ -234,7 +243,7 @@ class AsyncEvictions:
         if answer.status == 500 and "more than one PodDisruptionBudget" in error.detail:
             raise KubernetesError(
                 "kube/two-budgets",
-                f"cannot evict pod {key_of(pod)}: it has more than one disruption budget",
+                f"cannot evict pod {format_object_key(pod)}: it has more than one disruption budget",
                 detail=error.detail,
                 where=self._node,
                 hint=f"sloth kube get pdb --namespace {pod['metadata']['namespace']}",
@@ -245,11 +254,11 @@ class AsyncEvictions:
         message = error.causes[0].message if error.causes else error.detail
         if uid not in self._refusals:
             self._named.add(uid)
-            self._refused(note_refusal(key_of(pod), message))
+            self._refused(build_refusal_note(format_object_key(pod), message))
         self._refusals[uid] = message
 
 
-async def held(client: AsyncCore, pods: Sequence[Object], refusals: Mapping[str, str]) -> list[Held]:
+async def held(client: AsyncCore, pods: Sequence[Object], refusals: Mapping[str, str]) -> list[BlockedPod]:
     """Explain why each pod still exists. `refusals` maps a pod's uid to the reason for a refused eviction. Raises ApiError."""
     budgets = await budgets_of(client, pods)
     owners = await owners_of(client, pods)
@@ -260,8 +269,8 @@ async def held(client: AsyncCore, pods: Sequence[Object], refusals: Mapping[str,
         uid = pod["metadata"]["uid"]
         refusal = refusals.get(uid, "")
         blocking = tuple(each for each in budgets[uid] if not allowed(each)) if refusal else ()
-        operated = any(is_operated(each, workloads, [pod]) for each in blocking)
-        found.append(Held(pod, owners[uid], blocking, refusal or ending(pod), operated))
+        operated = any(is_operator_managed(each, workloads, [pod]) for each in blocking)
+        found.append(BlockedPod(pod, owners[uid], blocking, refusal or ending(pod), operated))
     return found
 
 

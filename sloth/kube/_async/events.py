@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 from sloth.errors import UsageError
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import About, in_order, wanted
+from sloth.kube.workloads.events import EventSubject, sort_by_last_seen, wanted
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
 
 
 async def events(
-    client: AsyncCore, namespace: str | None = None, *, about: About | None = None, types: Collection[str] = ()
+    client: AsyncCore, namespace: str | None = None, *, about: EventSubject | None = None, types: Collection[str] = ()
 ) -> list[Object]:
     """List events, oldest first, optionally only those of the given `types` (`Normal`, `Warning`). Raises ApiError.
 
@@ -23,7 +23,7 @@ async def events(
     """
     place = EVERYWHERE if about and not about.resource.namespaced else namespace
     found = await client.list("events", place, fields=about.fields() if about else "")
-    return in_order(each for each in found if wanted(each, types))
+    return sort_by_last_seen(each for each in found if wanted(each, types))
 
 
 async def events_of(
@@ -34,5 +34,5 @@ async def events_of(
         raise UsageError(
             "kube/which-events", "the events of one object need its kind and its name", hint='events(kind="pod", name="web-0")'
         )
-    about = About(await client.resource(kind), name, uid) if kind else None
+    about = EventSubject(await client.resource(kind), name, uid) if kind else None
     return await events(client, namespace, about=about, types=types)

@@ -10,7 +10,17 @@ from typing import TYPE_CHECKING
 from sloth.errors import ConnectError
 from sloth.kube._async.access import who_am_i
 from sloth.kube._async.apply import carry_out
-from sloth.kube.applying.history import KEPT, Kept, Note, SelectPublic, counted, kept_in, noted, pieces, selector
+from sloth.kube.applying.history import (
+    MAX_STORED_APPLIES,
+    Kept,
+    Note,
+    SelectPublic,
+    add_change_counts,
+    annotate_with_summary,
+    parse_stored_applies,
+    pieces,
+    selector,
+)
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.plan import ApplySet, Plan
 from sloth.kube.faults import ApiError
@@ -38,14 +48,14 @@ async def recorded(
     if known and all(each.settled or each.action == "keep" for each in plan.changes):
         return await carry_out(client, plan, chosen, force=force)
     number = known[0].number + 1 if known else 1
-    entry = replace(counted(note, plan), by=await _who(client), author=client.connection.author or find_author())
+    entry = replace(add_change_counts(note, plan), by=await _who(client), author=client.connection.author or find_author())
     parts = pieces(chosen, number, plan, seal, entry, public=public)
     # Written before: an apply that broke off half-way can be rolled back.
     for part in parts:
         await client.apply(part, force=True)
     done = await carry_out(client, plan, chosen, force=force)
-    await client.apply(noted(parts[0], replace(entry, done=True)), force=True)
-    await _forget(client, [part for old in known[KEPT - 1 :] for part in old.parts])
+    await client.apply(annotate_with_summary(parts[0], replace(entry, done=True)), force=True)
+    await _forget(client, [part for old in known[MAX_STORED_APPLIES - 1 :] for part in old.parts])
     return done
 
 
@@ -66,4 +76,4 @@ async def _forget(client: AsyncCore, parts: Sequence[Object]) -> None:
 
 async def history(client: AsyncCore, chosen: ApplySet) -> list[Kept]:
     """Return the stored applies of the set, newest first. Raises ApiError."""
-    return kept_in(await client.list("configmaps", chosen.namespace, labels=selector(chosen), limit=0))
+    return parse_stored_applies(await client.list("configmaps", chosen.namespace, labels=selector(chosen), limit=0))

@@ -10,7 +10,7 @@ from sloth.errors import UsageError
 from sloth.kube.builtin import BUILTIN
 from sloth.kube.connection import Connection
 from sloth.kube.faults import UnknownKindError
-from sloth.kube.resource import Resource, match, preferred
+from sloth.kube.resource import Resource, match, select_preferred_versions
 from sloth.kube.wire import Answer, Request
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ class AsyncKinds:
 
     async def category(self, name: str) -> list[Resource]:
         """The preferred versions of the kinds in a category."""
-        return preferred(each for each in await self.all() if name in each.categories)
+        return select_preferred_versions(each for each in await self.all() if name in each.categories)
 
     async def all(self, *, fresh: bool = False) -> tuple[Resource, ...]:
         """Return all kinds. `fresh` queries the server, which takes only two short responses if nothing has changed."""
@@ -71,13 +71,13 @@ class AsyncKinds:
         """Query the server's kinds. `before` is the previous result, whose tags let the server report that it is current."""
         from sloth.kube import discovery
 
-        requests = discovery.roots(before)
+        requests = discovery.build_discovery_requests(before)
         answers = await self._send_all(requests)
         if before and all(answer.status == 304 for answer in answers):
             return before
         if any(answer.status == 304 for answer in answers):
             return await self._discover()
-        found = discovery.aggregated_answers(answers, requests)
+        found = discovery.parse_aggregated_responses(answers, requests)
         if found is None:
-            found = discovery.plain_answers(await self._send_all(discovery.group_versions(*answers)))
+            found = discovery.parse_legacy_responses(await self._send_all(discovery.build_group_version_requests(*answers)))
         return found

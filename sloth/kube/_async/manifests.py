@@ -11,11 +11,11 @@ from sloth.kube._async.apply import carry_out
 from sloth.kube._async.history import history, recorded
 from sloth.kube._async.plan import make_plan, read_live
 from sloth.kube._async.wait import wait_current
-from sloth.kube.applying.consent import refuse_side_effects
-from sloth.kube.applying.history import Kept, Note, chosen_one, objects
+from sloth.kube.applying.consent import refuse_recreation_losses
+from sloth.kube.applying.history import Kept, Note, objects, select_stored_apply
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.proposal import Given, Proposal, read_all
+from sloth.kube.applying.proposal import Given, Proposal, read_given_manifests
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
@@ -69,7 +69,7 @@ class AsyncManifests:
         chosen = ApplySet(set_name, space, prune or prune_guarded, prune_guarded) if set_name else None
         plan = await make_plan(
             self._client,
-            read_all(given),
+            read_given_manifests(given),
             chosen,
             force=force,
             recreate=recreate,
@@ -94,7 +94,7 @@ class AsyncManifests:
         ['new']
         """
         if not allow_data_loss:
-            refuse_side_effects(plan.plan)
+            refuse_recreation_losses(plan.plan)
         client = self._client.part_of(plan.digest)
         if plan.chosen is None or seal is None:
             done = await carry_out(client, plan.plan, plan.chosen, force=plan.force)
@@ -113,7 +113,7 @@ class AsyncManifests:
         """
         from sloth.kube._async.schemas import check_all
 
-        return await check_all(self._client, read_all(given), cache)
+        return await check_all(self._client, read_given_manifests(given), cache)
 
     async def read_applied(self, entries: Sequence[Entry]) -> list[Object | None]:
         """Read the objects that `apply` returned. None stands for each that no longer exists. Raises ApiError.
@@ -149,6 +149,6 @@ class AsyncManifests:
         {'text': 'one'}
         """
         chosen = ApplySet(set_name, namespace or self._client.namespace)
-        found = chosen_one(await history(self._client, chosen), chosen, number)
+        found = select_stored_apply(await history(self._client, chosen), chosen, number)
         plan = await self.plan(*objects(found, chosen, seal), set_name=set_name, namespace=namespace, prune=True, force=force)
         return Proposal(plan.plan, plan.chosen, force, f"rollback to {found.number}")

@@ -8,7 +8,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.streams import pod_requests
 from sloth.kube.streams.handshake import Upgrade
-from sloth.kube.streams.pod_requests import ExecOptions, best, selector
+from sloth.kube.streams.pod_requests import ExecOptions, choose_best_pod, selector
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import default_container
 
@@ -23,13 +23,13 @@ async def prepare_exec(client: AsyncCore, what: str, namespace: str | None, want
         pod = await find_pod(client, what, namespace)
         name, container = pod["metadata"]["name"], container or default_container(pod)
     pods, place = await _place(client, namespace, name)
-    return pod_requests.exec_request(pods, place, name, container, wanted)
+    return pod_requests.build_exec_request(pods, place, name, container, wanted)
 
 
 async def port_request(client: AsyncCore, pod: str, number: int, namespace: str | None) -> Upgrade:
     """Build the request for one connection to a port of a pod. Raises ApiError."""
     pods, place = await _place(client, namespace, pod)
-    return pod_requests.port_request(pods, place, pod, number)
+    return pod_requests.build_port_forward_request(pods, place, pod, number)
 
 
 async def _place(client: AsyncCore, namespace: str | None, name: str) -> tuple[Resource, str]:
@@ -50,7 +50,7 @@ async def find_pod(client: AsyncCore, what: str, namespace: str | None) -> Objec
     labels = selector(found)
     if not labels:
         raise KubernetesError("kube/no-pods", f"{what} selects no pods", hint="sloth kube get pods")
-    pod = best(await client.list("pods", namespace, labels=labels))
+    pod = choose_best_pod(await client.list("pods", namespace, labels=labels))
     if pod is None:
         raise KubernetesError("kube/no-pods", f"{what} has no pods", hint=f"sloth kube get pods --selector '{labels}'")
     return pod
@@ -63,4 +63,4 @@ async def targets(client: AsyncCore, what: str, namespace: str | None, ports: li
     item = pod
     if (await client.resource(kind or "pods")).kind == "Service":
         item = await client.get(kind, name, namespace)
-    return pod["metadata"]["name"], [pod_requests.target_port(item, pod, each) for each in ports]
+    return pod["metadata"]["name"], [pod_requests.resolve_target_port(item, pod, each) for each in ports]

@@ -74,11 +74,11 @@ class AsyncStreams(AsyncCore):
     async def _open_process(self, pod: str, namespace: str | None, wanted: ExecOptions) -> AsyncProcess:
         from sloth.kube._async.pods import prepare_exec
         from sloth.kube.streams.process_async import AsyncProcess
-        from sloth.kube.streams.remote import Remote
+        from sloth.kube.streams.remote import ExecProtocol
         from sloth.kube.streams.session_async import opened
 
         request = await prepare_exec(self, pod, namespace, wanted)
-        session, remote = await opened(self.transport, request, lambda protocol: Remote(protocol, request.what))
+        session, remote = await opened(self.transport, request, lambda protocol: ExecProtocol(protocol, request.what))
         return AsyncProcess(session, remote)
 
     async def copy_from(
@@ -97,7 +97,7 @@ class AsyncStreams(AsyncCore):
         >>> (await client.copy_from("web-0", f"{folder}/page.html", "copy.html")).files
         1
         """
-        from sloth.kube.streams.copying import Fetch, explained
+        from sloth.kube.streams.copying import Fetch, explain_copy_error
 
         fetch = await aside(Fetch, source, Path(target), follow=follow, progress=progress)
         try:
@@ -106,7 +106,7 @@ class AsyncStreams(AsyncCore):
                     await aside(fetch.take, piece)
                 return fetch.finish(await process.wait())
         except SlothError as error:
-            raise explained(error, pod) from error
+            raise explain_copy_error(error, pod) from error
         finally:
             fetch.extraction.close()
 
@@ -127,18 +127,18 @@ class AsyncStreams(AsyncCore):
         >>> (await client.copy_to("web-0", "page.html", f"{folder}/copy.html")).files
         1
         """
-        from sloth.kube.streams.copying import Send, explained
+        from sloth.kube.streams.copying import CopyToContainer, explain_copy_error
 
         send = None
         try:
-            send = Send(source, target, follow=follow, preserve=preserve)
+            send = CopyToContainer(source, target, follow=follow, preserve=preserve)
             async with await self.start(pod, send.command, namespace, container=container, stdin=True) as process:
                 folder = not send.ask or await self._is_folder(pod, send.ask, namespace, container)
                 async for piece in process.feed(send.blocks(progress, folder=folder), send.idle):
                     send.take(piece)
                 return send.finish(await process.wait())
         except SlothError as error:
-            raise explained(error, pod, send) from error
+            raise explain_copy_error(error, pod, send) from error
 
     async def _is_folder(self, pod: str, ask: Sequence[str], namespace: str | None, container: str) -> bool:
         try:

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NoReturn, TypeAlias, TypeVar, cast
 from sloth.errors import ConnectError, CredentialsError, SlothError
 from sloth.kube.connection import Connection
 from sloth.kube.http_async import FAULTS, Connections, Stream, Upgraded
-from sloth.kube.request import subject_of
+from sloth.kube.request import parse_request_subject
 from sloth.kube.retry import PATIENCE, Policy
 from sloth.kube.tasks import aside, sleep
 from sloth.kube.telemetry.observer import About, Begun, Observer, Outcome
@@ -92,7 +92,7 @@ class AsyncTransport:
     async def _observe(self, observers: Sequence[Observer], request: Request, send: Send | None = None, plan: str = "") -> Answer:
         """Send a request with retries, and report its start and outcome to the observers. Raises the errors of both."""
         self.observed = True
-        about = About(request, subject_of(request), self.connection, plan)
+        about = About(request, parse_request_subject(request), self.connection, plan)
         begun: list[tuple[bool, Begun]] = []
         tally, start = Tally(), time.monotonic()
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
-from sloth.kube.api import selector_text
+from sloth.kube.api import format_label_selector
 from sloth.kube.kstatus import Health, health
 from sloth.kube.resource import Resource
 from sloth.kube.tasks import sleep
 from sloth.kube.wire import Object
-from sloth.kube.workloads.deleting import Target, not_deleted
-from sloth.kube.workloads.wait_conditions import Until, has_failed, holds, not_met, not_ready
+from sloth.kube.workloads.deleting import Target, build_not_deleted_error
+from sloth.kube.workloads.wait_conditions import Until, condition_not_met_error, holds, is_failed_job, not_ready_error
 
 if TYPE_CHECKING:
     from sloth.kube._async.core import AsyncCore
@@ -66,8 +66,8 @@ async def until_so(client: AsyncCore, targets: Sequence[Place], until: Until, se
         left = [(target, item) for target, item in zip(targets, items, strict=True) if item is None or not met(item)]
         if not left:
             break
-        if poll == polls[-1] or (not callable(until) and any(has_failed(item) for _, item in left)):
-            raise not_met(left, until, seconds)
+        if poll == polls[-1] or (not callable(until) and any(is_failed_job(item) for _, item in left)):
+            raise condition_not_met_error(left, until, seconds)
         await sleep(every)
     return [item for item in items if item]
 
@@ -90,7 +90,7 @@ async def wait_current(client: AsyncCore, targets: Sequence[Place], seconds: flo
             break
         failed = any(state.word == "Failed" for _, state, _ in states)
         if failed or poll == polls[-1]:
-            raise not_ready(await _lines(client, states), states[0][0], len(states), 0 if failed else seconds)
+            raise not_ready_error(await _lines(client, states), states[0][0], len(states), 0 if failed else seconds)
         left = [each for each, _, _ in states]
         await sleep(EVERY)
     return [seen[kind.full_name, place, name] for kind, place, name in targets]
@@ -110,7 +110,7 @@ async def unready(client: AsyncCore, item: Object) -> list[str]:
     selector = (item.get("spec") or {}).get("selector")
     if item.get("kind") not in _KINDS or not selector:
         return []
-    pods = await client.list("pods", item["metadata"]["namespace"], labels=selector_text(selector))
+    pods = await client.list("pods", item["metadata"]["namespace"], labels=format_label_selector(selector))
     states = [(pod["metadata"]["name"], health(pod)) for pod in pods]
     lines = [f"pod {name}: {found.why}" for name, found in states if found.word != "Current"]
     return [*lines[:_SHOWN], *([f"and {len(lines) - _SHOWN} more"] if len(lines) > _SHOWN else [])]
@@ -128,6 +128,6 @@ async def wait_gone(client: AsyncCore, targets: Sequence[Target], seconds: float
         if not existing:
             return
         if poll == polls[-1]:
-            raise not_deleted(existing, seconds)
+            raise build_not_deleted_error(existing, seconds)
         left = [each for each, _ in existing]
         await sleep(every)

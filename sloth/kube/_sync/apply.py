@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/apply.py: change that file.
-"""Carrying a plan out, stage by stage. The list of members grows before and shrinks after; deletions come last."""
+"""Applies a plan stage by stage. The apply set's member list is extended first and reduced afterwards; deletions come last."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 from sloth.errors import KubernetesError, raise_all
 from sloth.kube._sync.plan import apply_object, optional, read_live
 from sloth.kube.api import Propagation
-from sloth.kube.applying.handover import moved, ownership
+from sloth.kube.applying.handover import build_ownership_patch, moved
 from sloth.kube.applying.inventory import Entry, parent
-from sloth.kube.applying.plan import ApplySet, Change, Plan, entry_of
+from sloth.kube.applying.plan import ApplySet, Change, Plan, build_inventory_entry
 from sloth.kube.faults import ApiError
 from sloth.kube.losses.stateful_sets import LEFT_BY, find_ordinal, is_orphaned_to_recreate
 from sloth.kube.resource import Resource
@@ -29,7 +29,7 @@ Versions = dict[tuple[str, ...], str]  # an object in one resourceVersion -> the
 
 
 def carry_out(client: Core, plan: Plan, chosen: ApplySet | None = None, *, force: bool = False) -> list[Entry]:
-    """Make the changes, and return the members. Raises ApiError, or ManyErrors of all objects of the stage that failed."""
+    """Apply the plan's changes, and return the set's members. Raises ApiError, or ManyErrors for a stage's failed objects."""
     client = client if client.plan else client.part_of(plan.digest)
     given = [each for each in plan.changes if each.object is not None]
     gone = [each for each in plan.changes if each.action == "delete"]
@@ -59,13 +59,13 @@ def _union(first: Sequence[Entry], second: Sequence[Entry]) -> list[Entry]:
 
 
 def _write(client: Core, chosen: ApplySet, entries: Sequence[Entry], before: Sequence[Entry]) -> None:
-    """Write the list of members, unless it is there already."""
+    """Write the apply set's list of members, unless the list is unchanged."""
     if not before or sorted(entries) != sorted(before):
         client.apply(parent(chosen.name, chosen.namespace, entries), force=True)
 
 
 def _stage(client: Core, changes: Sequence[Change], plan: Plan, *, force: bool) -> list[Entry]:
-    """Apply these side by side, and wait until custom kinds are served."""
+    """Apply the changes of one stage in parallel, and wait until new custom kinds are served."""
     sent = [change for change in changes if not change.settled]
     seconds = plan.deletion_timeout or _TRIES * _EVERY
     _clear(client, [change for change in sent if change.action == "recreate"], seconds)
@@ -82,7 +82,7 @@ def _stage(client: Core, changes: Sequence[Change], plan: Plan, *, force: bool) 
             each.where = change.where
             failed.append(each)
         else:
-            done.append(entry_of(each, each))
+            done.append(build_inventory_entry(each, each))
     raise_all("not everything could be applied", failed)
     for change in changes:
         if change.entry.kind == "CustomResourceDefinition":
@@ -101,7 +101,7 @@ def _follow_version(item: Object, versions: Versions) -> Object:
 
 
 def take_over(client: Core, objects: Sequence[tuple[Resource, Object]], named: Collection[str] = ()) -> Versions:
-    """Make fields ours that other managers own, and change nothing else (`handover`). Raises ApiError."""
+    """Take the ownership of fields from other field managers, and change nothing else (see `handover`). Raises ApiError."""
     todo = list(objects)
     versions: Versions = {}
     for last in (*[False] * (_ATTEMPTS - 1), True):
@@ -110,7 +110,7 @@ def take_over(client: Core, objects: Sequence[tuple[Resource, Object]], named: C
         for (kind, item), live in zip(todo, read_live(client, targets), strict=True):
             owners = moved(live, item, client.manager, named) if live else None
             if live and owners is not None:
-                works.append(partial(client.ask, ownership(client.manager, kind, live, owners)))
+                works.append(partial(client.ask, build_ownership_patch(client.manager, kind, live, owners)))
                 asked.append((kind, item, live))
         todo = []
         for (kind, item, before), found in zip(asked, outcomes(works, ApiError), strict=True):
@@ -126,7 +126,7 @@ def take_over(client: Core, objects: Sequence[tuple[Resource, Object]], named: C
 
 
 def _clear(client: Core, changes: Sequence[Change], seconds: float) -> None:
-    """Delete what is recreated, and wait until it is gone. Raises KubernetesError, ApiError."""
+    """Delete the objects that are to be recreated, and wait until they are gone. Raises KubernetesError, ApiError."""
     orphaning: dict[Entry, Object] = {}
     for change in changes:
         entry = change.entry
@@ -172,7 +172,9 @@ def _delete_left_pods(client: Core, changes: Sequence[Change], seconds: float) -
     left: list[tuple[Change, Entry]] = []
     for change, pods in zip(sets, lists, strict=True):
         if not isinstance(pods, ApiError):
-            left += [(change, entry_of(pod, pod)) for pod in pods if find_ordinal(pod, change.entry.name, "") is not None]
+            left += [
+                (change, build_inventory_entry(pod, pod)) for pod in pods if find_ordinal(pod, change.entry.name, "") is not None
+            ]
         elif pods.status != HTTPStatus.FORBIDDEN:  # whoever may not list pods has marked none
             raise pods
     for _, entry in left:
@@ -182,7 +184,7 @@ def _delete_left_pods(client: Core, changes: Sequence[Change], seconds: float) -
 
 
 def _wait_until_gone(client: Core, change: Change, entry: Entry, seconds: float) -> None:
-    """Wait for the end of a recreated object, or of one of its pods. Raises KubernetesError."""
+    """Wait until an object that is to be recreated, or one of its pods, is deleted. Raises KubernetesError."""
     for _ in range(max(1, round(seconds / _EVERY))):
         found = optional(client, entry.resource, entry.name, entry.namespace)
         if found is None or found["metadata"].get("uid") != entry.uid:

@@ -44,10 +44,10 @@ def _leave(client: Core, name: str, say: Say, *, is_dead: bool) -> bool:
         return True
     nodes = client.list("nodes")
     for node in nodes:
-        if targets.get_exclusion(node) == BY_DRAIN and not targets.is_cordoned(node):  # after `kubectl uncordon`
+        if targets.get_exclusion_label(node) == BY_DRAIN and not targets.is_cordoned(node):  # after `kubectl uncordon`
             _set_exclusion(client, node["metadata"]["name"], None)
-    external = targets.list_external(services, nodes)
-    if not external or targets.get_exclusion(client.get("nodes", name)) is not None:
+    external = targets.list_external_services(services, nodes)
+    if not external or targets.get_exclusion_label(client.get("nodes", name)) is not None:
         return True
     others = _count_other_targets(client, name, external)
     if 0 < others <= _FEW_TARGETS and not is_dead:
@@ -66,7 +66,7 @@ def _leave(client: Core, name: str, say: Say, *, is_dead: bool) -> bool:
 def _count_other_targets(client: Core, name: str, services: Sequence[Map]) -> int:
     """Return the fewest working targets that one of the node's load balancers would keep."""
     # Cordoned nodes do not count, so drains that run side by side cannot rely on each other.
-    others = {node["metadata"]["name"] for node in client.list("nodes") if targets.can_take_over(node)}
+    others = {node["metadata"]["name"] for node in client.list("nodes") if targets.can_take_traffic(node)}
     counts = [len(others)]
     for service in services:
         if service["spec"].get("externalTrafficPolicy") == "Local":

@@ -45,9 +45,11 @@ def _negotiation() -> Negotiation:
     try:
         from sloth.kube.protobuf.negotiation import Negotiation
     except ImportError as error:
-        from sloth.install_hints import extra_hint
+        from sloth.install_hints import suggest_extra_install
 
-        raise UsageError("kube/no-protobuf", "`protobuf=True` needs the extra `protobuf`", hint=extra_hint("protobuf")) from error
+        raise UsageError(
+            "kube/no-protobuf", "`protobuf=True` needs the extra `protobuf`", hint=suggest_extra_install("protobuf")
+        ) from error
     return Negotiation()
 
 
@@ -148,7 +150,7 @@ class Base:
         return found
 
     def _warn(self, text: str) -> None:
-        """Pass a warning on, each text once."""
+        """Pass a warning to `on_warning`, once for each text."""
         if self._on_warning and text not in self._warned:
             if len(self._warned) >= _REMEMBERED_WARNINGS:
                 self._warned.clear()

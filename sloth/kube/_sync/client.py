@@ -418,9 +418,9 @@ class Client(Streams):
         >>> client.cp(f"web-0:{folder}/copy.html", Path("back.html")).files
         1
         """
-        from sloth.kube.streams.copying import ends
+        from sloth.kube.streams.copying import parse_copy_paths
 
-        pod, path, space, local = ends(source, target)
+        pod, path, space, local = parse_copy_paths(source, target)
         if isinstance(source, Path):
             return self.copy_to(pod, local, path, space, container=container, follow=follow)
         return self.copy_from(pod, path, local, space, container=container, follow=follow)

@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/control_plane.py: change that file.
-"""Whether the control plane works: its API server, and the leaders of controllers and scheduler.
+"""Waits for the control plane to work: its API server, and the leaders of the controller manager and the scheduler.
 
 Without these leaders no Service learns that a pod ends, and no pod is replaced.
 """
@@ -21,7 +21,7 @@ _POLL_SECONDS = 0.5  # seconds from one look to the next
 
 
 def wait_ready(client: Core, seconds: float = 60.0) -> None:
-    """Wait until the API server says that it is ready: one that has just started knows no roles, and refuses everybody.
+    """Wait until the API server is ready. A server that has just started knows no roles, and refuses everybody.
 
     Raises KubernetesError after `seconds`.
     """

@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING
 from sloth.errors import raise_all
 from sloth.kube.faults import ApiError
 from sloth.kube.threads import outcomes
-from sloth.kube.workloads.deleting import DEFAULT, How, Target, uid_of
+from sloth.kube.workloads.deleting import DEFAULT, How, Target, read_deleted_uid
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
 
 
 def delete_all(client: Core, targets: Sequence[Target], how: How = DEFAULT) -> list[Target]:
-    """Delete these side by side: those that existed, each with its uid.
+    """Delete the targets concurrently, and return the targets that existed, each with its uid.
 
     All are tried, then the refusals are raised: ApiError, or ManyErrors of several.
     """
@@ -39,7 +39,7 @@ def delete_all(client: Core, targets: Sequence[Target], how: How = DEFAULT) -> l
     failed, done = [], []
     for each, found in zip(targets, outcomes(works, ApiError), strict=True):
         if not isinstance(found, ApiError):
-            done.append(replace(each, uid=each.uid or uid_of(found)))
+            done.append(replace(each, uid=each.uid or read_deleted_uid(found)))
         elif found.status != 404 or not how.missing_ok:
             failed.append(found)
     raise_all(f"{len(failed)} of {len(targets)} objects were not deleted", failed)

@@ -16,17 +16,26 @@ from sloth.kube._sync.balancers import leave_balancers
 from sloth.kube._sync.pacing import evict_in_turn
 from sloth.kube.faults import ApiError
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.threads import sleep
 from sloth.kube.wire import JSON, Answer, Object, Request, dumps, fault
-from sloth.kube.workloads.balancer_targets import build_cordon_patch, get_exclusion, is_cordoned
-from sloth.kube.workloads.budgets import OWN_WORKLOADS, Held, allowed, ending, is_operated, to_delete
-from sloth.kube.workloads.drain_rules import Rules, Say, late, note_end, note_refusal, note_slow_end, silent, would_be_lost
+from sloth.kube.workloads.balancer_targets import build_cordon_patch, get_exclusion_label, is_cordoned
+from sloth.kube.workloads.budgets import OWN_WORKLOADS, BlockedPod, allowed, ending, is_operator_managed, select_pods_to_delete
+from sloth.kube.workloads.drain_rules import (
+    Rules,
+    Say,
+    build_pod_gone_note,
+    build_pods_lost_error,
+    build_refusal_note,
+    build_slow_termination_note,
+    late,
+    silent,
+)
 from sloth.kube.workloads.listing import controller, selects
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.triage import Triage, daemon_sets, triage
+from sloth.kube.workloads.triage import Triage, find_owning_daemon_sets, triage
 from sloth.model.event import Activity
-from sloth.model.node import BY_DRAIN, HELD
+from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
@@ -35,12 +44,12 @@ _SLOW = 40  # looks, a second apart by default: more than the usual grace period
 
 
 def cordon(client: Core, node: str, *, on: bool = True, dry_run: bool = False) -> bool:
-    """Mark a node unschedulable, or schedulable again: whether that changed anything. Raises ApiError.
+    """Mark a node as unschedulable or schedulable, and return whether the node changed. Raises ApiError.
 
     A change also removes the note that sloth held the node and a drain's label, which `kubectl uncordon` leaves behind.
     """
     item = client.get("nodes", node)
-    must_return = not on and get_exclusion(item) == BY_DRAIN
+    must_return = not on and get_exclusion_label(item) == BY_DRAIN
     if is_cordoned(item) == on and not must_return:
         return False
     client.patch("nodes", node, build_cordon_patch(item, on=on), dry_run=dry_run)
@@ -48,33 +57,33 @@ def cordon(client: Core, node: str, *, on: bool = True, dry_run: bool = False) -
 
 
 def hold(client: Core, node: str, why: str) -> bool:
-    """Cordon for a while, and note why: whether that changed anything. Raises ApiError.
+    """Cordon a node temporarily, annotate the node with the reason, and return whether the node changed. Raises ApiError.
 
     A node that somebody else has cordoned gets no note: it stays cordoned afterwards.
     """
     item = client.get("nodes", node)
-    note = (item["metadata"].get("annotations") or {}).get(HELD, "")
+    note = (item["metadata"].get("annotations") or {}).get(CORDONED_ANNOTATION, "")
     if is_cordoned(item) and note in ("", why):
         return False
-    client.patch("nodes", node, {"metadata": {"annotations": {HELD: why}}, "spec": {"unschedulable": True}})
+    client.patch("nodes", node, {"metadata": {"annotations": {CORDONED_ANNOTATION: why}}, "spec": {"unschedulable": True}})
     return True
 
 
 def triage_node(client: Core, node: str, rules: Rules) -> Triage:
-    """The pods of a node, sorted. Raises KubernetesError if pods would be lost and the rules do not allow it, ApiError."""
+    """Classify the pods of a node for a drain. Raises KubernetesError if the rules forbid the loss of pods, or ApiError."""
     pods = client.list("pods", "*", labels=rules.labels, fields=f"spec.nodeName={node}")
     resource = client.resource("daemonsets")
-    owners = sorted(daemon_sets(pods))
+    owners = sorted(find_owning_daemon_sets(pods))
     items = client.look_up((resource, place, name) for place, name, _ in owners)
     gone = {uid for (_, _, uid), item in zip(owners, items, strict=True) if not item or item["metadata"]["uid"] != uid}
     found = triage(pods, rules.allow, gone, rules.keep)
     if found.refused:
-        raise would_be_lost(node, rules, found)
+        raise build_pods_lost_error(node, rules, found)
     return found
 
 
 def drain_all(client: Core, nodes: Sequence[str], rules: Rules, say: Say = silent) -> list[tuple[str, Triage]]:
-    """Drain one node after the other. All are checked and cordoned first, so that no pod moves to the next of them."""
+    """Drain the nodes one by one. All nodes are checked and cordoned first, so that no pod moves to a node drained later."""
     for node in nodes:
         client.get("nodes", node)
         triage_node(client, node, rules)
@@ -85,7 +94,7 @@ def drain_all(client: Core, nodes: Sequence[str], rules: Rules, say: Say = silen
 
 
 def drain(client: Core, node: str, rules: Rules, say: Say = silent, refused: Say | None = None) -> Triage:
-    """Cordon a node, take it out of load balancers, evict its pods and wait for their end: what was evicted and what was left.
+    """Cordon a node, remove it from load balancers, evict its pods and wait. Return the evicted pods and the pods left.
 
     `say` gets what happens; `refused`, if given, gets the data that goes, the pods that hold it up, and their end.
 
@@ -99,9 +108,9 @@ def drain(client: Core, node: str, rules: Rules, say: Say = silent, refused: Say
         say(Activity(f"{node} {'would be' if rules.dry_run else 'is'} cordoned"))
         found = triage_node(client, node, rules)  # pods that came between the first look and the cordon
     for pod, why in found.left:
-        say(Activity(f"left: {key_of(pod)}: {why}"))
+        say(Activity(f"left: {format_object_key(pod)}: {why}"))
     warn = refused or say
-    rebooted = [pod for pod, _ in found.left if rules.turn == "reboot" and key_of(pod) in rules.keep]
+    rebooted = [pod for pod, _ in found.left if rules.turn == "reboot" and format_object_key(pod) in rules.keep]
     writes = [Write("delete", pod, drains=True, is_forced=rules.ending == 0) for pod in (*found.evict, *rebooted)]
     for losses in client.run(find_all_losses(writes)):
         for loss in losses:
@@ -109,7 +118,7 @@ def drain(client: Core, node: str, rules: Rules, say: Say = silent, refused: Say
     has_left = leave_balancers(client, node, rules, warn)
     evictions = Evictions(client, node, found.evict, rules, say=say, refused=warn)
     if rules.budgets:
-        evictions.delete(to_delete(found.evict, budgets_of(client, found.evict), rules.budgets))
+        evictions.delete(select_pods_to_delete(found.evict, budgets_of(client, found.evict), rules.budgets))
     if rules.in_turn and not rules.dead and not rules.dry_run:
         evict_in_turn(client, node, found.evict, rules, evictions, say=warn)
     evictions.carry_out()
@@ -121,7 +130,7 @@ def drain(client: Core, node: str, rules: Rules, say: Say = silent, refused: Say
 def _check_budgets(client: Core, wanted: Collection[str]) -> None:
     if not wanted:
         return
-    names = [key_of(each) for each in client.list("poddisruptionbudgets", "*")]
+    names = [format_object_key(each) for each in client.list("poddisruptionbudgets", "*")]
     missing = [name for name in wanted if name not in names]
     if missing:
         raise UsageError(
@@ -133,7 +142,7 @@ def _check_budgets(client: Core, wanted: Collection[str]) -> None:
 
 
 class Evictions:
-    """The pods of one node that are to be evicted."""
+    """Evicts the pods of one node and tracks their termination."""
 
     def __init__(self, client: Core, node: str, pods: Sequence[Object], rules: Rules, *, say: Say, refused: Say) -> None:
         self._client, self._node, self._rules, self._say, self._refused = client, node, rules, say, refused
@@ -144,7 +153,7 @@ class Evictions:
         self._looks: Counter[str] = Counter()  # at pods that were accepted and are still there
 
     def carry_out(self) -> None:
-        """Ask, and ask again, until all pods ended; a dry run asks once. Raises KubernetesError, ApiError."""
+        """Request evictions until all pods have ended; a dry run requests them once. Raises KubernetesError, ApiError."""
         spent, asked_at = 0.0, -self._rules.again
         while self._left:
             if self._waiting and spent - asked_at >= self._rules.again:
@@ -168,21 +177,21 @@ class Evictions:
         return all(pod["metadata"]["uid"] not in self._waiting for pod in pods)
 
     def delete(self, pods: Sequence[Object]) -> None:
-        """Delete these instead of evicting them: budgets do not apply to that. Raises ApiError."""
+        """Delete the pods instead of evicting them, which bypasses disruption budgets. Raises ApiError."""
         about = {"apiVersion": "v1", "kind": "DeleteOptions"}
         requests = [self._request("DELETE", pod, "", {**about, **self._options(pod)}) for pod in pods]
         for pod, request, answer in zip(pods, requests, self._client.send_all(requests), strict=True):
             if answer.status >= 400 and answer.status not in (404, 409):
                 raise fault(answer, request)
-            self._say(f"deleted: {key_of(pod)}")
+            self._say(f"deleted: {format_object_key(pod)}")
             self._waiting.pop(pod["metadata"]["uid"], None)
 
     def _remaining_pods(self) -> dict[str, Object]:
-        """The node's pods by uid, after those that ended are off the list."""
+        """Stop tracking the pods that have ended, and return the node's current pods by uid."""
         pods = self._client.list("pods", "*", fields=f"spec.nodeName={self._node}")
         remaining = {pod["metadata"]["uid"]: pod for pod in pods}
         for uid in [uid for uid in self._left if self._ended(remaining.get(uid))]:
-            (self._refused if uid in self._named else self._say)(note_end(key_of(self._left.pop(uid))))
+            (self._refused if uid in self._named else self._say)(build_pod_gone_note(format_object_key(self._left.pop(uid))))
             self._waiting.pop(uid, None)
         return remaining
 
@@ -191,7 +200,7 @@ class Evictions:
             self._looks[uid] += 1
             if self._looks[uid] == _SLOW:
                 self._named.add(uid)
-                self._refused(note_slow_end(key_of(remaining[uid]), ending(remaining[uid])))
+                self._refused(build_slow_termination_note(format_object_key(remaining[uid]), ending(remaining[uid])))
 
     def _ended(self, pod: Object | None) -> bool:
         if pod is None:
@@ -222,7 +231,7 @@ class Evictions:
     def _request(self, method: str, pod: Object, tail: str, body: Object) -> Request:
         meta = pod["metadata"]
         path = f"/api/v1/namespaces/{meta['namespace']}/pods/{meta['name']}{tail}"
-        what = f"{'evict' if tail else 'delete'} pod {key_of(pod)}"
+        what = f"{'evict' if tail else 'delete'} pod {format_object_key(pod)}"
         return Request(method, path, (), {"Content-Type": JSON}, dumps(body), what, twice=True)  # its uid makes that safe
 
     def _take(self, pod: Object, request: Request, answer: Answer) -> None:
@@ -235,7 +244,7 @@ class Evictions:
         if answer.status == 500 and "more than one PodDisruptionBudget" in error.detail:
             raise KubernetesError(
                 "kube/two-budgets",
-                f"cannot evict pod {key_of(pod)}: it has more than one disruption budget",
+                f"cannot evict pod {format_object_key(pod)}: it has more than one disruption budget",
                 detail=error.detail,
                 where=self._node,
                 hint=f"sloth kube get pdb --namespace {pod['metadata']['namespace']}",
@@ -246,12 +255,12 @@ class Evictions:
         message = error.causes[0].message if error.causes else error.detail
         if uid not in self._refusals:
             self._named.add(uid)
-            self._refused(note_refusal(key_of(pod), message))
+            self._refused(build_refusal_note(format_object_key(pod), message))
         self._refusals[uid] = message
 
 
-def held(client: Core, pods: Sequence[Object], refusals: Mapping[str, str]) -> list[Held]:
-    """Why these pods are still there. `said`: by uid, why the server does not evict them now. Raises ApiError."""
+def held(client: Core, pods: Sequence[Object], refusals: Mapping[str, str]) -> list[BlockedPod]:
+    """Explain why each pod still exists. `refusals` maps a pod's uid to the reason for a refused eviction. Raises ApiError."""
     budgets = budgets_of(client, pods)
     owners = owners_of(client, pods)
     places = {each["metadata"]["namespace"] for own in budgets.values() for each in own}
@@ -261,13 +270,13 @@ def held(client: Core, pods: Sequence[Object], refusals: Mapping[str, str]) -> l
         uid = pod["metadata"]["uid"]
         refusal = refusals.get(uid, "")
         blocking = tuple(each for each in budgets[uid] if not allowed(each)) if refusal else ()
-        operated = any(is_operated(each, workloads, [pod]) for each in blocking)
-        found.append(Held(pod, owners[uid], blocking, refusal or ending(pod), operated))
+        operated = any(is_operator_managed(each, workloads, [pod]) for each in blocking)
+        found.append(BlockedPod(pod, owners[uid], blocking, refusal or ending(pod), operated))
     return found
 
 
 def _list_workloads(client: Core, places: Sequence[str]) -> list[Object]:
-    """They only improve the hint of a failure, so a user need not have the right to list them."""
+    """List the workloads of the namespaces, or none on an API error. They only improve a hint, so permission is optional."""
     found: list[Object] = []
     try:
         for place in places:
@@ -279,7 +288,7 @@ def _list_workloads(client: Core, places: Sequence[str]) -> list[Object]:
 
 
 def budgets_of(client: Core, pods: Sequence[Object]) -> dict[str, list[Object]]:
-    """By the pod's uid, the disruption budgets that select it. Raises ApiError."""
+    """Map each pod's uid to the disruption budgets that select the pod. Raises ApiError."""
     places = sorted({pod["metadata"]["namespace"] for pod in pods})
     remaining = {place: client.list("poddisruptionbudgets", place) for place in places}
     return {
@@ -291,7 +300,7 @@ def budgets_of(client: Core, pods: Sequence[Object]) -> dict[str, list[Object]]:
 
 
 def owners_of(client: Core, pods: Sequence[Object]) -> dict[str, str]:
-    """By the pod's uid, its owner in words, or "": `Deployment shop/web`, through the ReplicaSet between. Raises ApiError."""
+    """Map each pod's uid to its owner, such as `Deployment shop/web` (resolved via the ReplicaSet), or "". Raises ApiError."""
     sets = sorted({(p["metadata"]["namespace"], o["name"]) for p in pods if (o := controller(p)) and o["kind"] == "ReplicaSet"})
     resource = client.resource("replicasets")
     items = client.look_up((resource, place, name) for place, name in sets)

@@ -9,31 +9,31 @@ from typing import TYPE_CHECKING
 from sloth.errors import UsageError
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import About, in_order, wanted
+from sloth.kube.workloads.events import EventSubject, sort_by_last_seen, wanted
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
 
 
 def events(
-    client: Core, namespace: str | None = None, *, about: About | None = None, types: Collection[str] = ()
+    client: Core, namespace: str | None = None, *, about: EventSubject | None = None, types: Collection[str] = ()
 ) -> list[Object]:
-    """Events, the latest last; only of these types (`Normal`, `Warning`) if any are given. Raises ApiError.
+    """List events, oldest first, optionally only those of the given `types` (`Normal`, `Warning`). Raises ApiError.
 
     Events about an object without a namespace may be in any namespace.
     """
     place = EVERYWHERE if about and not about.resource.namespaced else namespace
     found = client.list("events", place, fields=about.fields() if about else "")
-    return in_order(each for each in found if wanted(each, types))
+    return sort_by_last_seen(each for each in found if wanted(each, types))
 
 
 def events_of(
     client: Core, namespace: str | None, kind: str | Resource, name: str, *, uid: str = "", types: Collection[str] = ()
 ) -> list[Object]:
-    """Those of a namespace, or of one object by its kind and name. Raises UsageError, ApiError."""
+    """List the events of a namespace, or of one object given by kind and name. Raises UsageError, ApiError."""
     if bool(kind) != bool(name):
         raise UsageError(
             "kube/which-events", "the events of one object need its kind and its name", hint='events(kind="pod", name="web-0")'
         )
-    about = About(client.resource(kind), name, uid) if kind else None
+    about = EventSubject(client.resource(kind), name, uid) if kind else None
     return events(client, namespace, about=about, types=types)

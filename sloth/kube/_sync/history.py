@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/history.py: change that file.
-"""The last applies of a set, kept in the cluster beside the list of its members."""
+"""Stores the latest applies of an apply set in the cluster, beside the list of the set's members."""
 
 from __future__ import annotations
 
@@ -11,7 +11,17 @@ from typing import TYPE_CHECKING
 from sloth.errors import ConnectError
 from sloth.kube._sync.access import who_am_i
 from sloth.kube._sync.apply import carry_out
-from sloth.kube.applying.history import KEPT, Kept, Note, SelectPublic, counted, kept_in, noted, pieces, selector
+from sloth.kube.applying.history import (
+    MAX_STORED_APPLIES,
+    Kept,
+    Note,
+    SelectPublic,
+    add_change_counts,
+    annotate_with_summary,
+    parse_stored_applies,
+    pieces,
+    selector,
+)
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.plan import ApplySet, Plan
 from sloth.kube.faults import ApiError
@@ -33,25 +43,25 @@ def recorded(
     force: bool = False,
     public: SelectPublic | None = None,
 ) -> list[Entry]:
-    """Carry the plan out as one more apply of the set; one that changes nothing is not kept. Raises what `carry_out` does."""
+    """Apply the plan and add it to the set's history, unless the plan changes nothing. Raises what `carry_out` raises."""
     client = client.part_of(note.digest or plan.digest)
     known = history(client, chosen)
     if known and all(each.settled or each.action == "keep" for each in plan.changes):
         return carry_out(client, plan, chosen, force=force)
     number = known[0].number + 1 if known else 1
-    entry = replace(counted(note, plan), by=_who(client), author=client.connection.author or find_author())
+    entry = replace(add_change_counts(note, plan), by=_who(client), author=client.connection.author or find_author())
     parts = pieces(chosen, number, plan, seal, entry, public=public)
     # Written before: an apply that broke off half-way can be rolled back.
     for part in parts:
         client.apply(part, force=True)
     done = carry_out(client, plan, chosen, force=force)
-    client.apply(noted(parts[0], replace(entry, done=True)), force=True)
-    _forget(client, [part for old in known[KEPT - 1 :] for part in old.parts])
+    client.apply(annotate_with_summary(parts[0], replace(entry, done=True)), force=True)
+    _forget(client, [part for old in known[MAX_STORED_APPLIES - 1 :] for part in old.parts])
     return done
 
 
 def _who(client: Core) -> str:
-    """The user, as the server knows us; empty if it does not tell (before Kubernetes 1.28)."""
+    """Return the client's user name on the server, or "" if the server does not report it (before Kubernetes 1.28)."""
     try:
         return who_am_i(client).name
     except ApiError:
@@ -59,12 +69,12 @@ def _who(client: Core) -> str:
 
 
 def _forget(client: Core, parts: Sequence[Object]) -> None:
-    """The apply is complete, so an error here must not fail the apply. The next apply deletes what is left."""
+    """Delete the ConfigMaps of old applies. Errors must not fail the completed apply; the next apply deletes what is left."""
     for part in parts:
         with suppress(ApiError, ConnectError):
             client.delete("configmaps", part["metadata"]["name"], part["metadata"]["namespace"])
 
 
 def history(client: Core, chosen: ApplySet) -> list[Kept]:
-    """The applies that are kept, the last one first. Raises ApiError."""
-    return kept_in(client.list("configmaps", chosen.namespace, labels=selector(chosen), limit=0))
+    """Return the stored applies of the set, newest first. Raises ApiError."""
+    return parse_stored_applies(client.list("configmaps", chosen.namespace, labels=selector(chosen), limit=0))

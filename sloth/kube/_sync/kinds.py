@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/kinds.py: change that file.
-"""Which kinds a server has: from the list of built-in ones, from memory, from a file, or by asking the server."""
+"""Finds the kinds that a server has, in the built-in list, in memory, in a cache file or through API discovery."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from sloth.errors import UsageError
 from sloth.kube.builtin import BUILTIN
 from sloth.kube.connection import Connection
 from sloth.kube.faults import UnknownKindError
-from sloth.kube.resource import Resource, match, preferred
+from sloth.kube.resource import Resource, match, select_preferred_versions
 from sloth.kube.wire import Answer, Request
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ Folder: TypeAlias = Path | Callable[[], Path]
 
 
 class Kinds:
-    """The kinds of one server. `cache` is a folder that keeps them between runs, or gives it."""
+    """The kinds of one server. `cache` is a directory that stores the kinds between runs, or a function that returns one."""
 
     def __init__(
         self, send_all: Callable[[Sequence[Request]], list[Answer]], cache: Folder | None, connection: Connection
@@ -32,7 +32,7 @@ class Kinds:
         self._found: Found | None = None
 
     def find(self, name: str) -> Resource:
-        """The kind of that name. Raises UsageError: the server has none."""
+        """Return the kind with the given name. Raises UsageError if the server has no such kind."""
         found = match(BUILTIN, name)
         if found:
             return found
@@ -46,10 +46,10 @@ class Kinds:
 
     def category(self, name: str) -> list[Resource]:
         """The preferred versions of the kinds in a category."""
-        return preferred(each for each in self.all() if name in each.categories)
+        return select_preferred_versions(each for each in self.all() if name in each.categories)
 
     def all(self, *, fresh: bool = False) -> tuple[Resource, ...]:
-        """Every kind. With `fresh` the server is asked; two short answers say that nothing has changed."""
+        """Return all kinds. `fresh` queries the server, which takes only two short responses if nothing has changed."""
         file = self._file()
         found = self._found or (file.load() if file else None)
         if found is None or fresh:
@@ -69,16 +69,16 @@ class Kinds:
         return KindsFile(Path(folder), self._connection.cluster_id())
 
     def _discover(self, before: Found | None = None) -> Found:
-        """Ask the server. `before`: what it said last, with the tags by which it knows whether that is still so."""
+        """Query the server's kinds. `before` is the previous result, whose tags let the server report that it is current."""
         from sloth.kube import discovery
 
-        requests = discovery.roots(before)
+        requests = discovery.build_discovery_requests(before)
         answers = self._send_all(requests)
         if before and all(answer.status == 304 for answer in answers):
             return before
         if any(answer.status == 304 for answer in answers):
             return self._discover()
-        found = discovery.aggregated_answers(answers, requests)
+        found = discovery.parse_aggregated_responses(answers, requests)
         if found is None:
-            found = discovery.plain_answers(self._send_all(discovery.group_versions(*answers)))
+            found = discovery.parse_legacy_responses(self._send_all(discovery.build_group_version_requests(*answers)))
         return found

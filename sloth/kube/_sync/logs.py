@@ -1,23 +1,23 @@
 # Written by `make sync` from sloth/kube/_async/logs.py: change that file.
-"""Which logs are meant: of a pod, of all pods of a workload or service, or of those with some labels."""
+"""Selects the logs to read: of one pod, of all pods of a workload or service, or of the pods with given labels."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.api import Selector, one_place
+from sloth.kube.api import Selector, resolve_single_namespace
 from sloth.kube.resource import EVERYWHERE
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object, Request
-from sloth.kube.workloads.log_lines import ALL, MOST, LogOptions, Source, containers, with_logs
+from sloth.kube.workloads.log_lines import ALL, MAX_FOLLOWED_LOGS, LogOptions, Source, containers, select_pods_with_logs
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
 
 
 def sources(client: Core, what: str, namespace: str | None, labels: Selector, options: LogOptions) -> list[Source]:
-    """The logs of a pod (`web-0`), of all pods of a workload or service (`deploy/web`), or of those with these labels.
+    """Return the log sources of a pod (`web-0`), of a workload or service (`deploy/web`), or of the pods with `labels`.
 
     Raises UsageError, KubernetesError (it has no pods), ApiError.
     """
@@ -29,13 +29,15 @@ def sources(client: Core, what: str, namespace: str | None, labels: Selector, op
     found: list[Source] = []
     for pod in _pods(client, what, namespace, labels, options):
         meta = pod["metadata"]
-        place = one_place(client, resource, meta.get("namespace"))
+        place = resolve_single_namespace(client, resource, meta.get("namespace"))
         words = resource.words("log of", place, meta["name"])
         for container in containers(pod, options.container):
             request = Request("GET", resource.path(place, meta["name"], "log"), options.query(container), what=words)
             found.append(Source(meta["name"], container, request))
-    if options.follow and len(found) > MOST:
-        raise UsageError("kube/many-logs", f"cannot follow {len(found)} logs at once", hint=f"select at most {MOST} containers")
+    if options.follow and len(found) > MAX_FOLLOWED_LOGS:
+        raise UsageError(
+            "kube/many-logs", f"cannot follow {len(found)} logs at once", hint=f"select at most {MAX_FOLLOWED_LOGS} containers"
+        )
     return found
 
 
@@ -52,4 +54,4 @@ def _pods(client: Core, what: str, namespace: str | None, labels: Selector, opti
     found = client.list("pods", namespace, labels=labels) if labels else []
     if not found:
         raise KubernetesError("kube/no-pods", f"{what or labels} has no pods", hint="sloth kube get pods")
-    return with_logs(found, options) if what else found
+    return select_pods_with_logs(found, options) if what else found

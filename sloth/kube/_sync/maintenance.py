@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/maintenance.py: change that file.
-"""`client.maintenance`: the single steps of work on nodes, for programs that order them themselves."""
+"""`client.maintenance`: the individual steps of node maintenance, for programs that sequence the steps themselves."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/manifests.py: change that file.
-"""`client.manifests`: whole sets of objects, compared with the cluster, applied in stages, pruned, and kept to go back to."""
+"""`client.manifests`: compares sets of objects with the cluster, applies them in stages, prunes and rolls back."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.history import history, recorded
 from sloth.kube._sync.plan import make_plan, read_live
 from sloth.kube._sync.wait import wait_current
-from sloth.kube.applying.consent import refuse_side_effects
-from sloth.kube.applying.history import Kept, Note, chosen_one, objects
+from sloth.kube.applying.consent import refuse_recreation_losses
+from sloth.kube.applying.history import Kept, Note, objects, select_stored_apply
 from sloth.kube.applying.inventory import Entry
 from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.proposal import Given, Proposal, read_all
+from sloth.kube.applying.proposal import Given, Proposal, read_given_manifests
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 class Manifests:
-    """The apply engine for sets of objects: plan, apply in stages, prune, keep a history."""
+    """Applies sets of objects: plans the changes, applies them in stages, prunes, and keeps a history."""
 
     def __init__(self, client: Core) -> None:
         self._client = client
@@ -70,7 +70,7 @@ class Manifests:
         chosen = ApplySet(set_name, space, prune or prune_guarded, prune_guarded) if set_name else None
         plan = make_plan(
             self._client,
-            read_all(given),
+            read_given_manifests(given),
             chosen,
             force=force,
             recreate=recreate,
@@ -93,7 +93,7 @@ class Manifests:
         ['new']
         """
         if not allow_data_loss:
-            refuse_side_effects(plan.plan)
+            refuse_recreation_losses(plan.plan)
         client = self._client.part_of(plan.digest)
         if plan.chosen is None or seal is None:
             done = carry_out(client, plan.plan, plan.chosen, force=plan.force)
@@ -112,7 +112,7 @@ class Manifests:
         """
         from sloth.kube._sync.schemas import check_all
 
-        return check_all(self._client, read_all(given), cache)
+        return check_all(self._client, read_given_manifests(given), cache)
 
     def read_applied(self, entries: Sequence[Entry]) -> list[Object | None]:
         """Read the objects that `apply` returned. None stands for each that no longer exists. Raises ApiError.
@@ -148,6 +148,6 @@ class Manifests:
         {'text': 'one'}
         """
         chosen = ApplySet(set_name, namespace or self._client.namespace)
-        found = chosen_one(history(self._client, chosen), chosen, number)
+        found = select_stored_apply(history(self._client, chosen), chosen, number)
         plan = self.plan(*objects(found, chosen, seal), set_name=set_name, namespace=namespace, prune=True, force=force)
         return Proposal(plan.plan, plan.chosen, force, f"rollback to {found.number}")

@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/pacing.py: change that file.
-"""Evicts the replicas of a workload in turn: the next goes when the successor of the last is Ready."""
+"""Evicts the replicas of a workload gradually: the next pod is evicted when the previous pod's replacement is Ready."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from sloth.kube.threads import sleep
 from sloth.kube.wire import Object
 from sloth.kube.workloads.drain_rules import Rules, Say
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.owners import find_workload, name_subject
-from sloth.kube.workloads.pacing import REPLICATED, Replicas, find_owner, is_serving, last_replica
+from sloth.kube.workloads.owners import find_workload, format_key
+from sloth.kube.workloads.pacing import REPLICATED, Replicas, find_controller_uid, is_serving, last_replica_error
 from sloth.model.event import Activity
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ class _Evictions(Protocol):
 
 @dataclass
 class _Workload:
-    """A controller with several replicas, and its serving pods that are still to go."""
+    """A controller with several replicas, and its serving pods that still have to be evicted."""
 
     uid: str
     title: str
@@ -37,7 +37,7 @@ class _Workload:
 
 
 def evict_in_turn(client: Core, node: str, pods: Sequence[Object], rules: Rules, evictions: _Evictions, *, say: Say) -> None:
-    """Evict those of the node's `pods` that have serving replicas to keep. Raises KubernetesError, ApiError.
+    """Gradually evict the `pods` whose workloads must keep serving replicas. Raises KubernetesError, ApiError.
 
     A workload whose eviction the server refuses is left to the rest of the drain: its disruption budget sets the pace.
     """
@@ -46,7 +46,9 @@ def evict_in_turn(client: Core, node: str, pods: Sequence[Object], rules: Rules,
         namespaces = sorted({workload.namespace for workload in workloads})
         listed = {namespace: client.list("pods", namespace) for namespace in namespaces}
         for workload in workloads:
-            replicas = Replicas(workload.wanted, [pod for pod in listed[workload.namespace] if find_owner(pod) == workload.uid])
+            replicas = Replicas(
+                workload.wanted, [pod for pod in listed[workload.namespace] if find_controller_uid(pod) == workload.uid]
+            )
             due = _take_due(node, workload, replicas, rules, say)
             if due and not evictions.ask_once(due):
                 workload.pods = []
@@ -56,15 +58,15 @@ def evict_in_turn(client: Core, node: str, pods: Sequence[Object], rules: Rules,
 
 
 def _take_due(node: str, workload: _Workload, replicas: Replicas, rules: Rules, say: Say) -> list[Object]:
-    """Take the pods that may go now off the workload's list. Raises KubernetesError."""
+    """Remove the pods that may be evicted now from the workload's list, and return them. Raises KubernetesError."""
     serving = {pod["metadata"]["uid"] for pod in replicas.serving}
     left = [pod for pod in workload.pods if pod["metadata"]["uid"] in serving]
-    spare = replicas.count_spare(workload.waited, rules.seconds)
+    spare = replicas.count_evictable(workload.waited, rules.seconds)
     due, workload.pods = left[:spare], left[spare:]
     if due and len(due) == len(serving):
         say(f"Warning: {workload.title} is down from now on: no other node takes its pods")
     elif left and not due and workload.waited >= rules.seconds:
-        raise last_replica(node, workload.title, replicas, rules.seconds)
+        raise last_replica_error(node, workload.title, replicas, rules.seconds)
     elif left and not due and not workload.waited:
         say(Activity(f"waiting for {workload.title}: {len(serving)} of {workload.wanted} pods are ready"))
     workload.waited = 0.0 if due else workload.waited + rules.every
@@ -82,5 +84,5 @@ def _find_workloads(client: Core, pods: Sequence[Object]) -> list[_Workload]:
     for (_, namespace, _), own, item in zip(groups, groups.values(), owners, strict=True):
         wanted = (item.get("spec") or {}).get("replicas", 1) if item else 0
         if wanted > 1:
-            workloads.append(_Workload(find_owner(own[0]), name_subject(find_workload(own[0])), namespace, wanted, own))
+            workloads.append(_Workload(find_controller_uid(own[0]), format_key(find_workload(own[0])), namespace, wanted, own))
     return workloads

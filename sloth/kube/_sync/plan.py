@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/plan.py: change that file.
-"""What applying manifests would change: compared with the cluster, and tried by dry runs where the answer is not plain."""
+"""Plans an apply: compares manifests with the cluster, and uses dry runs where the comparison is not conclusive."""
 
 from __future__ import annotations
 
@@ -10,15 +10,29 @@ from typing import TYPE_CHECKING
 
 from sloth.errors import SlothError, UsageError, raise_all
 from sloth.kube.applying.consent import add_losses
-from sloth.kube.applying.difference import difference, fingerprint
-from sloth.kube.applying.handover import former, left, only_own_updates, others, patch, staying
-from sloth.kube.applying.inventory import KEEP, PART_OF, Entry, asks_to_be_kept, members, set_id
-from sloth.kube.applying.live import groups, on_page, page_request
-from sloth.kube.applying.manifests import Manifest, as_new
-from sloth.kube.applying.plan import ApplySet, Change, Plan, entry_of, stage
-from sloth.kube.applying.refusals import immutable, immutable_fields, located, may_recreate, reasons
+from sloth.kube.applying.difference import diff_objects, fingerprint_change
+from sloth.kube.applying.handover import (
+    find_entries_to_take_over,
+    find_leftover_entries,
+    has_only_own_conflicts,
+    left,
+    others,
+    patch,
+)
+from sloth.kube.applying.inventory import KEEP, PART_OF, Entry, compute_apply_set_id, has_keep_annotation, members
+from sloth.kube.applying.live import build_page_request, find_targets_on_page, groups
+from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
+from sloth.kube.applying.plan import ApplySet, Change, Plan, build_inventory_entry, stage
+from sloth.kube.applying.refusals import add_manifest_positions, find_immutable_causes, immutable, may_recreate, reasons
 from sloth.kube.applying.unchanged import unchanged
-from sloth.kube.applying.work import Work, coming_kind, group_kind, item_of, refuse_duplicates, twin
+from sloth.kube.applying.work import (
+    PlannedObject,
+    build_object_to_apply,
+    build_recreation_dry_run,
+    get_group_and_kind,
+    read_crd_kind,
+    refuse_duplicates,
+)
 from sloth.kube.faults import ApiError
 from sloth.kube.losses import Loss, find_losses
 from sloth.kube.resource import Resource
@@ -45,7 +59,7 @@ def make_plan(
     take_over: Sequence[str] = (),
     try_new: bool = False,
 ) -> Plan:
-    """Compare with the cluster. If the server refuses objects, all of them are reported, each with its line.
+    """Compare the manifests with the cluster, and return the plan. All rejected objects are reported, each with its line.
 
     `at_once`: the plan is carried out right away. Then there are no dry runs if everything in it is new: nothing that exists
     could be left half-changed. `take_over`: managers whose fields become ours, and go if the manifests do not have them
@@ -55,24 +69,24 @@ def make_plan(
     ManyErrors of them.
     """
     ordered = sorted(manifests, key=lambda each: stage(each.object["kind"]))
-    coming = dict(coming_kind(each.object["spec"]) for each in ordered if each.object["kind"] == "CustomResourceDefinition")
+    coming = dict(read_crd_kind(each.object["spec"]) for each in ordered if each.object["kind"] == "CustomResourceDefinition")
     spaces = {each.name for each in ordered if each.object["kind"] == "Namespace"}
-    works: list[Work] = []
+    works: list[PlannedObject] = []
     for each in ordered:
         resource = _resource(client, each, coming)
-        namespaced = resource.namespaced if resource else coming[group_kind(each)]
-        works.append(Work(each, resource, item_of(each, client.namespace, namespaced, chosen)))
+        namespaced = resource.namespaced if resource else coming[get_group_and_kind(each)]
+        works.append(PlannedObject(each, resource, build_object_to_apply(each, client.namespace, namespaced, chosen)))
     refuse_duplicates(works)
     known = [work for work in works if work.resource]
     found = read_live(client, [(work.resource, work.namespace, work.manifest.name) for work in known if work.resource])
     for work, live in zip(known, found, strict=True):
-        work.live, work.item = live, work.item if live else as_new(work.item)
-        work.going = former(live, work.item, client.manager, take_over) if live else []
+        work.live, work.item = live, work.item if live else strip_stored_metadata(work.item)
+        work.going = find_entries_to_take_over(live, work.item, client.manager, take_over) if live else []
         work.proved = live is not None and not work.going and unchanged(work.item, live, client.manager)
     for work in works:
         if not work.proved:
             work.check_masks()
-    before, gone = _leaving(client, chosen, {entry_of(work.item).key for work in works})
+    before, gone = _leaving(client, chosen, {build_inventory_entry(work.item).key for work in works})
     asked = [work for work in known if not work.proved and (work.live or work.namespace not in spaces)]
     if at_once and not try_new and not gone and not any(work.live for work in works):
         for work in asked:
@@ -86,7 +100,7 @@ def make_plan(
     return Plan(judged, tuple(before), tuple(take_over))
 
 
-def _try_in_new_namespaces(client: Core, works: Sequence[Work]) -> None:
+def _try_in_new_namespaces(client: Core, works: Sequence[PlannedObject]) -> None:
     """Validate the new objects whose namespace is among the manifests. Raises ApiError, ManyErrors.
 
     The server judges nothing in a namespace that does not exist, so such an object is tried in the client's own. Only what is
@@ -94,15 +108,19 @@ def _try_in_new_namespaces(client: Core, works: Sequence[Work]) -> None:
     """
     spaces = {work.manifest.name: work.live for work in works if work.item["kind"] == "Namespace"}
     definitions = [work for work in works if work.item["kind"] == "CustomResourceDefinition" and not work.proved]
-    redefined = {coming_kind(work.item["spec"])[0] for work in definitions}
-    new = [work for work in works if not work.live and work.namespace in spaces and group_kind(work.manifest) not in redefined]
+    redefined = {read_crd_kind(work.item["spec"])[0] for work in definitions}
+    new = [
+        work
+        for work in works
+        if not work.live and work.namespace in spaces and get_group_and_kind(work.manifest) not in redefined
+    ]
     trials = []
     for work in new:
         namespace = work.namespace if spaces[work.namespace] else client.namespace
         item = {**work.item, "metadata": {**work.item["metadata"], "namespace": namespace}}
         trials.append(partial(client.create, item, dry_run=True))
     failed = [
-        located(found, work.manifest)
+        add_manifest_positions(found, work.manifest)
         for work, found in zip(new, outcomes(trials, ApiError), strict=True)
         if isinstance(found, ApiError) and found.status in _MALFORMED and not _BY_POLICY.search(found.detail)
     ]
@@ -110,32 +128,32 @@ def _try_in_new_namespaces(client: Core, works: Sequence[Work]) -> None:
 
 
 def _resource(client: Core, each: Manifest, coming: Mapping[tuple[str, str], bool]) -> Resource | None:
-    """The kind; None if these manifests define it. Raises UsageError: unknown kind."""
+    """Return the manifest's kind, or None if these manifests define the kind. Raises UsageError if the kind is unknown."""
     try:
         return client.resource(each.kind)
     except UsageError:
-        if group_kind(each) in coming:
+        if get_group_and_kind(each) in coming:
             return None
         raise
 
 
 def read_live(client: Core, targets: Sequence[tuple[Resource, str, str]]) -> list[Object | None]:
-    """Objects by (resource, namespace, name), None for each that does not exist. Raises ApiError.
+    """Read objects by (resource, namespace, name). None stands for an object that does not exist. Raises ApiError.
 
     For many of one kind and namespace one page of a list is read; what is not on it, or may not be listed, is read by name.
     """
     lists = groups(targets)
-    answers = client.send_all([page_request(resource, namespace) for (resource, namespace), _ in lists])
+    answers = client.send_all([build_page_request(resource, namespace) for (resource, namespace), _ in lists])
     found: dict[int, Object | None] = {}
     for ((resource, _), positions), answer in zip(lists, answers, strict=True):
-        found |= on_page(targets, positions, resource, answer)
+        found |= find_targets_on_page(targets, positions, resource, answer)
     single = [at for at in range(len(targets)) if at not in found]
     found |= dict(zip(single, client.look_up(targets[at] for at in single), strict=True))
     return [found[at] for at in range(len(targets))]
 
 
 def optional(client: Core, kind: str | Resource, name: str, namespace: str | None = None) -> Object | None:
-    """An object, or None if it does not exist. Raises ApiError for anything else."""
+    """Return an object, or None if the object does not exist. Raises ApiError for any other failure."""
     try:
         return client.get(kind, name, namespace)
     except ApiError as error:
@@ -145,7 +163,7 @@ def optional(client: Core, kind: str | Resource, name: str, namespace: str | Non
 
 
 def _leaving(client: Core, chosen: ApplySet | None, now: set[tuple[str, str, str, str]]) -> tuple[list[Entry], list[Change]]:
-    """The set as it was, and the objects that leave it."""
+    """Return the previous members of the apply set, and the changes for the objects that leave the set."""
     if chosen is None:
         return [], []
     before = members(optional(client, "configmaps", chosen.name, chosen.namespace))
@@ -153,61 +171,68 @@ def _leaving(client: Core, chosen: ApplySet | None, now: set[tuple[str, str, str
 
 
 def _pruned(client: Core, before: Sequence[Entry], now: set[tuple[str, str, str, str]], chosen: ApplySet) -> list[Change]:
-    """Former members, last stages first: only objects that still belong to the set, and none that asks to be kept."""
+    """Plan the deletion of former members that still belong to the set, last stage first. Protected objects are kept."""
     found = []
-    label = set_id(chosen.name, chosen.namespace)
+    label = compute_apply_set_id(chosen.name, chosen.namespace)
     for entry in sorted((each for each in before if each.key not in now), key=lambda each: -stage(each.kind)):
         try:
             live = optional(client, entry.resource, entry.name, entry.namespace)
         except UsageError:
             continue  # its kind is gone, and the object with it
-        if live is None or entry_of(live).key in now:
+        if live is None or build_inventory_entry(live).key in now:
             continue  # gone, or still a member: a list may name one without its namespace
         meta = live["metadata"]
         ours = (meta.get("labels") or {}).get(PART_OF) == label and entry.uid in ("", meta["uid"])
-        kept = asks_to_be_kept(live) or (entry.kind in KINDS_WITH_CONTENT and not chosen.guarded)
+        kept = has_keep_annotation(live) or (entry.kind in KINDS_WITH_CONTENT and not chosen.guarded)
         if ours:
-            found.append(Change("keep" if kept else "delete", entry_of(live, live), mark=fingerprint(live, live), live=live))
+            found.append(
+                Change(
+                    "keep" if kept else "delete",
+                    build_inventory_entry(live, live),
+                    mark=fingerprint_change(live, live),
+                    live=live,
+                )
+            )
     return found
 
 
-def _try_all(client: Core, works: Sequence[Work], *, force: bool, recreate: bool) -> None:
-    """A dry run of each, side by side. Raises what make_plan does, of all that are refused."""
+def _try_all(client: Core, works: Sequence[PlannedObject], *, force: bool, recreate: bool) -> None:
+    """Dry-run all objects concurrently. Raises the errors of `make_plan`, for all rejected objects together."""
     failed: list[SlothError] = []
-    again: list[Work] = []
+    again: list[PlannedObject] = []
     redefined = set()
     for work, found in zip(works, _results(client, works, force=force), strict=True):
         if not isinstance(found, ApiError):
             work.after = found
             if found["kind"] == "CustomResourceDefinition" and work.live and work.live["spec"] != found["spec"]:
-                redefined.add(coming_kind(found["spec"])[0])
+                redefined.add(read_crd_kind(found["spec"])[0])
             continue
-        if group_kind(work.manifest) in redefined and found.status in _BY_SCHEMA:
+        if get_group_and_kind(work.manifest) in redefined and found.status in _BY_SCHEMA:
             continue  # the old schema refused it; CRDs come first, so the new one will judge
-        causes = immutable_fields(found) if work.live else []
+        causes = find_immutable_causes(found) if work.live else []
         possible = bool(causes) and may_recreate(work.live or {}, KEEP)
         if possible and recreate:
-            work.why, work.item = reasons(causes), as_new(work.item)
+            work.why, work.item = reasons(causes), strip_stored_metadata(work.item)
             work.check_masks()
             again.append(work)
         elif causes:
             losses = _find_recreation_losses(client, work) if possible else ()
             failed.append(immutable(work.manifest, work.live or {}, causes, losses, possible=possible))
         else:
-            failed.append(located(found, work.manifest))
+            failed.append(add_manifest_positions(found, work.manifest))
     failed += _try_as_new(client, again)
     raise_all("not everything can be applied; nothing was changed", failed)
     _find_leftovers(client, works)
 
 
-def _find_recreation_losses(client: Core, work: Work) -> tuple[Loss, ...]:
+def _find_recreation_losses(client: Core, work: PlannedObject) -> tuple[Loss, ...]:
     """Find what `recreate` would destroy, for the error that mentions it."""
     _try_as_new(client, [work])
     return client.run(find_losses("recreate", work.live or {}, work.recreated or work.item, managers=(client.manager,)))
 
 
-def _results(client: Core, works: Sequence[Work], *, force: bool) -> list[Object | ApiError]:
-    """What the server makes of each, or why it refuses. Fields that become ours first are no conflict, and go with us."""
+def _results(client: Core, works: Sequence[PlannedObject], *, force: bool) -> list[Object | ApiError]:
+    """Return each object's dry-run result or error. Fields that are taken over cause no conflict and follow the manifest."""
     found = _applied(client, works, force=force)
     forced = []
     for at, (work, each) in enumerate(zip(works, found, strict=True)):
@@ -217,7 +242,7 @@ def _results(client: Core, works: Sequence[Work], *, force: bool) -> list[Object
     for at, each in zip(forced, _applied(client, [works[at] for at in forced], force=True), strict=True):
         found[at] = each
     wanted = [
-        (at, work, work.after_handover(work.live, each))
+        (at, work, work.simulate_takeover(work.live, each))
         for at, (work, each) in enumerate(zip(works, found, strict=True))
         if work.going and work.live and not isinstance(each, ApiError)
     ]
@@ -228,7 +253,7 @@ def _results(client: Core, works: Sequence[Work], *, force: bool) -> list[Object
 
 
 def apply_object(client: Core, item: Object, *, force: bool, dry_run: bool = False) -> Object:
-    """Server-side apply, forced if all conflicts give way. Raises ApiError."""
+    """Apply an object server-side, and force the apply if all conflicting fields may be taken over. Raises ApiError."""
     try:
         return client.apply(item, force=force, dry_run=dry_run)
     except ApiError as error:
@@ -238,15 +263,15 @@ def apply_object(client: Core, item: Object, *, force: bool, dry_run: bool = Fal
 
 
 def _can_take_over(client: Core, error: ApiError) -> bool:
-    return client.overrules_own_updates and only_own_updates(error, client.manager)
+    return client.overrules_own_updates and has_only_own_conflicts(error, client.manager)
 
 
-def _applied(client: Core, works: Sequence[Work], *, force: bool) -> list[Object | ApiError]:
+def _applied(client: Core, works: Sequence[PlannedObject], *, force: bool) -> list[Object | ApiError]:
     return outcomes([partial(apply_object, client, work.trial, force=force, dry_run=True) for work in works], ApiError)
 
 
-def _patched(client: Core, wanted: Sequence[tuple[Work, Object]]) -> list[Object | ApiError]:
-    """What the server makes of these objects, defaults and all, if they were so."""
+def _patched(client: Core, wanted: Sequence[tuple[PlannedObject, Object]]) -> list[Object | ApiError]:
+    """Dry-run a patch to each wanted object, and return the server's results, including defaults."""
     requests = [
         patch(client.manager, work.resource, work.live, item, dry_run=True)
         for work, item in wanted
@@ -255,30 +280,30 @@ def _patched(client: Core, wanted: Sequence[tuple[Work, Object]]) -> list[Object
     return outcomes([partial(client.ask, request) for request in requests], ApiError)
 
 
-def _find_leftovers(client: Core, works: Sequence[Work]) -> None:
-    """Fields that the manifests do not have, and that stay because people set them with other tools: the plan mentions them."""
+def _find_leftovers(client: Core, works: Sequence[PlannedObject]) -> None:
+    """Find the fields that the manifests lack but that stay because other tools set them. The plan mentions these fields."""
     wanted = []
     for work in works:
         if work.live and work.after:
-            stay = staying(work.live, work.after, client.manager, work.going)
+            stay = find_leftover_entries(work.live, work.after, client.manager, work.going)
             work.holders = tuple(dict.fromkeys(str(each["manager"]) for each in stay))
             if stay:
                 wanted.append((work, left(work.live, work.after, stay)))
     for (work, _), found in zip(wanted, _patched(client, wanted), strict=True):
         if not isinstance(found, ApiError):  # a field that cannot be removed is no question
-            work.stays = difference(work.after, found)
+            work.stays = diff_objects(work.after, found)
 
 
-def _try_as_new(client: Core, works: Sequence[Work]) -> list[SlothError]:
-    """Whether the server would create these, tried under other names: what is deleted must come back."""
-    requests = [twin(work, client.manager) for work in works if work.resource]
+def _try_as_new(client: Core, works: Sequence[PlannedObject]) -> list[SlothError]:
+    """Dry-run the creation of the objects under other names, and return the errors. A deleted object must be creatable."""
+    requests = [build_recreation_dry_run(work, client.manager) for work in works if work.resource]
     found = outcomes([partial(client.ask, request) for request in requests], ApiError)
     for work, created in zip(works, found, strict=True):
         if not isinstance(created, ApiError):
-            work.note_twin(created)
+            work.store_recreation_result(created)
     # An address or port may be one that the object itself still holds.
     return [
-        located(each, work.manifest)
+        add_manifest_positions(each, work.manifest)
         for work, each in zip(works, found, strict=True)
         if isinstance(each, ApiError) and "already allocated" not in each.detail
     ]

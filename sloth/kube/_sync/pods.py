@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/pods.py: change that file.
-"""Which pod and container a stream goes into, and the request for it."""
+"""Selects the pod and container for a stream, and builds the stream's request."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube.resource import EVERYWHERE, Resource
 from sloth.kube.streams import pod_requests
 from sloth.kube.streams.handshake import Upgrade
-from sloth.kube.streams.pod_requests import ExecOptions, best, selector
+from sloth.kube.streams.pod_requests import ExecOptions, choose_best_pod, selector
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import default_container
 
@@ -18,19 +18,19 @@ if TYPE_CHECKING:
 
 
 def prepare_exec(client: Core, what: str, namespace: str | None, wanted: ExecOptions) -> Upgrade:
-    """The request of an exec or attach. `what`: a pod's name, or `deploy/web`. Raises ApiError, KubernetesError."""
+    """Build the request for an exec or attach. `what` is a pod's name or `deploy/web`. Raises ApiError, KubernetesError."""
     name, container = what.removeprefix("pod/").removeprefix("pods/"), wanted.container
     if "/" in name or not container:
         pod = find_pod(client, what, namespace)
         name, container = pod["metadata"]["name"], container or default_container(pod)
     pods, place = _place(client, namespace, name)
-    return pod_requests.exec_request(pods, place, name, container, wanted)
+    return pod_requests.build_exec_request(pods, place, name, container, wanted)
 
 
 def port_request(client: Core, pod: str, number: int, namespace: str | None) -> Upgrade:
-    """The request of one connection to a port of a pod. Raises ApiError."""
+    """Build the request for one connection to a port of a pod. Raises ApiError."""
     pods, place = _place(client, namespace, pod)
-    return pod_requests.port_request(pods, place, pod, number)
+    return pod_requests.build_port_forward_request(pods, place, pod, number)
 
 
 def _place(client: Core, namespace: str | None, name: str) -> tuple[Resource, str]:
@@ -42,7 +42,7 @@ def _place(client: Core, namespace: str | None, name: str) -> tuple[Resource, st
 
 
 def find_pod(client: Core, what: str, namespace: str | None) -> Object:
-    """The pod: by its name, or the best of a workload's or service's (`deploy/web`). Raises ApiError, KubernetesError."""
+    """Return the named pod, or the best pod of a workload or service (`deploy/web`). Raises ApiError, KubernetesError."""
     kind, _, name = what.rpartition("/")
     resource = client.resource(kind or "pods")
     found: Object = client.get(resource, name, namespace)
@@ -51,17 +51,17 @@ def find_pod(client: Core, what: str, namespace: str | None) -> Object:
     labels = selector(found)
     if not labels:
         raise KubernetesError("kube/no-pods", f"{what} selects no pods", hint="sloth kube get pods")
-    pod = best(client.list("pods", namespace, labels=labels))
+    pod = choose_best_pod(client.list("pods", namespace, labels=labels))
     if pod is None:
         raise KubernetesError("kube/no-pods", f"{what} has no pods", hint=f"sloth kube get pods --selector '{labels}'")
     return pod
 
 
 def targets(client: Core, what: str, namespace: str | None, ports: list[str]) -> tuple[str, list[int]]:
-    """The pod's name, and the numbers of its ports. Raises ApiError, KubernetesError."""
+    """Return the name of the pod to forward to, and the numbers of its ports. Raises ApiError, KubernetesError."""
     pod = find_pod(client, what, namespace)
     kind, _, name = what.rpartition("/")
     item = pod
     if client.resource(kind or "pods").kind == "Service":
         item = client.get(kind, name, namespace)
-    return pod["metadata"]["name"], [pod_requests.target_port(item, pod, each) for each in ports]
+    return pod["metadata"]["name"], [pod_requests.resolve_target_port(item, pod, each) for each in ports]

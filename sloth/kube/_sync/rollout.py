@@ -14,7 +14,7 @@ from sloth.kube.threads import sleep
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.revisions import Revision
-from sloth.kube.workloads.rollout_status import Progress, not_done, progress
+from sloth.kube.workloads.rollout_status import Progress, progress, unfinished_rollout_error
 from sloth.model.event import Activity
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ class Rollout:
             if state.done or not (seconds or state.failed):
                 return state
             if state.failed or left <= 0:
-                raise not_done(item, state, seconds, unready(self._client, item))
+                raise unfinished_rollout_error(item, state, seconds, unready(self._client, item))
             if state.text != last:
                 say(Activity(f"{resource.singular or resource.plural}/{name}: {state.text}"))
                 last = state.text
@@ -87,10 +87,10 @@ class Rollout:
         word = _word(resource, name)
         if _paused(item):
             raise _is_paused(word, "cannot go back to another revision")
-        wanted = revisions.chosen(history(self._client, item), to, word)
-        if revisions.same_template(wanted.template, item["spec"]["template"]):
+        wanted = revisions.select_revision(history(self._client, item), to, word)
+        if revisions.is_same_template(wanted.template, item["spec"]["template"]):
             return wanted, False
-        how, patch = revisions.patch_to(wanted, item)
+        how, patch = revisions.build_rollback_patch(wanted, item)
         self._client.patch(resource, name, patch, namespace, how=how, dry_run=dry_run)
         return wanted, True
 
@@ -145,20 +145,20 @@ class Rollout:
         return True
 
     def workload(self, kind: str | Resource, name: str, namespace: str | None = None) -> tuple[Resource, Object]:
-        """Read the object. Returns its kind and itself. Raises UsageError if the kind has no rollouts, ApiError.
+        """Read a workload, and return its kind and the object. Raises UsageError if the kind has no rollouts, or ApiError.
 
         >>> resource, item = client.rollout.workload("deploy", "web")
         >>> resource.kind, item["metadata"]["name"]
         ('Deployment', 'web')
         """
-        resource = revisions.rolling(self._client.resource(kind))
+        resource = revisions.require_rollout_kind(self._client.resource(kind))
         return resource, self._client.get(resource, name, namespace)
 
 
 def history(client: Core, item: Object) -> list[Revision]:
     """The revisions of a Deployment, StatefulSet or DaemonSet that the cluster still keeps, oldest first. Raises ApiError."""
-    kind, selector = revisions.kept_as(item)
-    return revisions.of(item, client.list(kind, item["metadata"]["namespace"], labels=selector))
+    kind, selector = revisions.locate_revisions(item)
+    return revisions.list_revisions(item, client.list(kind, item["metadata"]["namespace"], labels=selector))
 
 
 def _timestamp(time: datetime) -> str:

@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/scale.py: change that file.
-"""Setting how many replicas there are, through the `scale` subresource that every scalable kind has (custom kinds too)."""
+"""Sets the number of replicas through the `scale` subresource, which every scalable kind has (custom kinds too)."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def scale(
     version: str = "",
     dry_run: bool = False,
 ) -> Object:
-    """Set the replicas: the Scale object after that.
+    """Set the number of replicas, and return the resulting Scale object.
 
     With `current` or `version` only if the object has so many replicas, or that resource version. Raises KubernetesError (it has
     another number), UsageError (the kind has no replicas), ApiError.
@@ -74,7 +74,7 @@ def _scaled(before: Object, replicas: int, version: str) -> Object:
 def scale_all(
     client: Core, targets: Sequence[tuple[Resource, str, str]], replicas: int, *, dry_run: bool = False
 ) -> list[Object]:
-    """The same for several (resource, namespace, name) side by side. All are tried; raises ApiError, ManyErrors."""
+    """Scale several (resource, namespace, name) targets concurrently. All are attempted. Raises ApiError, ManyErrors."""
     works = [partial(scale, client, kind, name, replicas, place or None, dry_run=dry_run) for kind, place, name in targets]
     found = outcomes(works, SlothError)
     failed = [each for each in found if isinstance(each, SlothError)]
@@ -83,7 +83,7 @@ def scale_all(
 
 
 def _reason(client: Core, resource: Resource, name: str, namespace: str | None, error: ApiError) -> SlothError:
-    """A server says 404 both to an object that does not exist and to a kind that has no replicas."""
+    """Return the error to raise for a failed scaling. A 404 can mean a missing object or a kind that has no replicas."""
     if error.status not in (404, 405):
         return error
     try:

@@ -7,9 +7,16 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.checking import Checked, checked, coming
+from sloth.kube.applying.checking import Checked, checked, collect_crd_schemas
 from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.schemas import Schema, SchemaCache, Schemas, document_requests, kinds_of, trimmed
+from sloth.kube.applying.schemas import (
+    Schema,
+    SchemaCache,
+    Schemas,
+    build_schema_requests,
+    index_schemas_by_kind,
+    strip_descriptions,
+)
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Request, document
 
@@ -18,9 +25,9 @@ if TYPE_CHECKING:
 
 
 def check_all(client: Core, manifests: Sequence[Manifest], cache: SchemaCache | None = None) -> Checked:
-    """Check every object. Only schemas and kinds are asked for. Raises ApiError."""
+    """Validate every manifest. Only schemas and kinds are requested from the server. Raises ApiError."""
     served = fetch(client, [str(each.object["apiVersion"]) for each in manifests], cache)
-    schemas = {**(served or {}), **coming(manifests)}  # what comes with this very apply is what counts
+    schemas = {**(served or {}), **collect_crd_schemas(manifests)}  # what comes with this very apply is what counts
     listed = () if all(each.kind in schemas for each in manifests) else client.resources(fresh=False)
     return checked(manifests, schemas, listed)
 
@@ -42,15 +49,15 @@ def fetch(client: Core, api_versions: Iterable[str], cache: SchemaCache | None =
         return None
     found: Schemas = {}
     missing: list[tuple[str, Request]] = []
-    for digest, wanted in document_requests(document(answer, request), api_versions):
+    for digest, wanted in build_schema_requests(document(answer, request), api_versions):
         kept = cache.load(digest) if cache and digest else None
         if kept is None:
             missing.append((digest, wanted))
         else:
-            found |= kinds_of(kept)
+            found |= index_schemas_by_kind(kept)
     for (digest, asked), got in zip(missing, client.send_all([asked for _, asked in missing]), strict=True):
-        small = trimmed((document(got, asked).get("components") or {}).get("schemas") or {})
+        small = strip_descriptions((document(got, asked).get("components") or {}).get("schemas") or {})
         if cache and digest:
             cache.save(digest, small)
-        found |= kinds_of(small)
+        found |= index_schemas_by_kind(small)
     return found

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class Streams(Core):
-    """What `Client` has of streams. A pod is named by its name, or by what owns it: `deploy/web`, `svc/web`."""
+    """The stream methods of `Client`. A pod is given by its name or by its owner: `deploy/web`, `svc/web`."""
 
     def exec(
         self, pod: str, command: Sequence[str], namespace: str | None = None, *, container: str = "", stdin: Source | None = None
@@ -62,7 +62,7 @@ class Streams(Core):
     def attach(
         self, pod: str, namespace: str | None = None, *, container: str = "", stdin: bool = False, tty: bool = False
     ) -> Process:
-        """Attach to a container's main process: its output from now on. `stdin` and `tty` must match its spec.
+        """Attach to a container's main process and read its new output. `stdin` and `tty` must match the container's spec.
 
         >>> process = client.attach("web-0")
         >>> process.close()
@@ -74,11 +74,11 @@ class Streams(Core):
     def _open_process(self, pod: str, namespace: str | None, wanted: ExecOptions) -> Process:
         from sloth.kube._sync.pods import prepare_exec
         from sloth.kube.streams.process import Process
-        from sloth.kube.streams.remote import Remote
+        from sloth.kube.streams.remote import ExecProtocol
         from sloth.kube.streams.session import opened
 
         request = prepare_exec(self, pod, namespace, wanted)
-        session, remote = opened(self.transport, request, lambda protocol: Remote(protocol, request.what))
+        session, remote = opened(self.transport, request, lambda protocol: ExecProtocol(protocol, request.what))
         return Process(session, remote)
 
     def copy_from(
@@ -92,12 +92,12 @@ class Streams(Core):
         follow: bool = False,
         progress: Progress | None = None,
     ) -> Copied:
-        """A file or folder of a container to this machine, as `Client.copy_from` does it.
+        """Copy a file or directory from a container to this machine, like `Client.copy_from`.
 
         >>> client.copy_from("web-0", f"{folder}/page.html", "copy.html").files
         1
         """
-        from sloth.kube.streams.copying import Fetch, explained
+        from sloth.kube.streams.copying import Fetch, explain_copy_error
 
         fetch = aside(Fetch, source, Path(target), follow=follow, progress=progress)
         try:
@@ -106,7 +106,7 @@ class Streams(Core):
                     aside(fetch.take, piece)
                 return fetch.finish(process.wait())
         except SlothError as error:
-            raise explained(error, pod) from error
+            raise explain_copy_error(error, pod) from error
         finally:
             fetch.extraction.close()
 
@@ -127,18 +127,18 @@ class Streams(Core):
         >>> client.copy_to("web-0", "page.html", f"{folder}/copy.html").files
         1
         """
-        from sloth.kube.streams.copying import Send, explained
+        from sloth.kube.streams.copying import CopyToContainer, explain_copy_error
 
         send = None
         try:
-            send = Send(source, target, follow=follow, preserve=preserve)
+            send = CopyToContainer(source, target, follow=follow, preserve=preserve)
             with self.start(pod, send.command, namespace, container=container, stdin=True) as process:
                 folder = not send.ask or self._is_folder(pod, send.ask, namespace, container)
                 for piece in process.feed(send.blocks(progress, folder=folder), send.idle):
                     send.take(piece)
                 return send.finish(process.wait())
         except SlothError as error:
-            raise explained(error, pod, send) from error
+            raise explain_copy_error(error, pod, send) from error
 
     def _is_folder(self, pod: str, ask: Sequence[str], namespace: str | None, container: str) -> bool:
         try:

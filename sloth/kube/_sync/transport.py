@@ -1,5 +1,5 @@
 # Written by `make sync` from sloth/kube/_async/transport.py: change that file.
-"""From a request to its final answer: credentials, rate limit, retries, one renewal after a 401.
+"""Sends a request until its response is final, with credentials, rate limit, retries and one renewal after a 401.
 
 Observers and shared reads (`coalesce_reads`) stand around that, for clients that have them.
 """
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, NoReturn, TypeAlias, TypeVar, cast
 from sloth.errors import ConnectError, CredentialsError, SlothError
 from sloth.kube.connection import Connection
 from sloth.kube.http_sync import FAULTS, Connections, Stream, Upgraded
-from sloth.kube.request import subject_of
+from sloth.kube.request import parse_request_subject
 from sloth.kube.retry import PATIENCE, Policy
 from sloth.kube.telemetry.observer import About, Begun, Observer, Outcome
 from sloth.kube.threads import aside, sleep
@@ -35,7 +35,7 @@ _ROUTE_DOWN = ("connect/lost", "connect/no-banner", "connect/refused", "connect/
 
 
 class Tally:
-    """Attempts of one request, and seconds of pauses between them."""
+    """Counts the attempts of one request, and the seconds spent waiting between the attempts."""
 
     attempts = 0
     waited = 0.0
@@ -79,7 +79,7 @@ class Transport:
         return date.timestamp() + time.monotonic() - arrived if date else time.time()
 
     def answer(self, request: Request, plan: str = "") -> Answer:
-        """The final answer, whatever its status. `plan`: digest of the plan that it is a part of.
+        """Return the final response, whatever its status. `plan` is the digest of the plan that the request belongs to.
 
         Raises ConnectError, CredentialsError.
         """
@@ -91,9 +91,9 @@ class Transport:
         return self._shared.carry(request, work) if self._shared else work()
 
     def _observe(self, observers: Sequence[Observer], request: Request, send: Send | None = None, plan: str = "") -> Answer:
-        """`attempts`, reported to the observers from before the first one until the final answer. Raises what they raise."""
+        """Send a request with retries, and report its start and outcome to the observers. Raises the errors of both."""
         self.observed = True
-        about = About(request, subject_of(request), self.connection, plan)
+        about = About(request, parse_request_subject(request), self.connection, plan)
         begun: list[tuple[bool, Begun]] = []
         tally, start = Tally(), time.monotonic()
 
@@ -120,7 +120,7 @@ class Transport:
         return answer
 
     def attempts(self, request: Request, send: Send | None = None, tally: Tally | None = None) -> Answer:
-        """Send it until there is a final answer. `tally` counts along. Raises ConnectError, CredentialsError."""
+        """Send a request until the response is final. `tally` counts the attempts. Raises ConnectError, CredentialsError."""
         tally = tally or Tally()
         who = self._authorization()
         renewed, began = False, time.monotonic()
@@ -175,7 +175,7 @@ class Transport:
         sleep(seconds)
 
     def _authorization(self, refused: Mapping[str, str] | None = None) -> Mapping[str, str]:
-        """The header that says who we are. `refused`: the one that the server has just answered with 401."""
+        """Return the authentication headers. `refused` holds the headers that the server has just rejected with 401."""
         token = self.connection.token
         if self._credentials is None and refused is not None:
             self._credentials = _credentials(self.connection)  # they know what may be wrong with a certificate
@@ -194,7 +194,7 @@ class Transport:
 
     @contextmanager
     def stream(self, request: Request, read: float) -> Iterator[Body]:
-        """The body as it comes. `read`: seconds without a byte. Raises ApiError, ConnectError."""
+        """Stream the response body. `read` is the timeout in seconds between bytes. Raises ApiError, ConnectError."""
         opened = _accepted(self.try_stream(request, read), request)
         try:
             yield Body(opened, request, self.connection.server)
@@ -202,7 +202,7 @@ class Transport:
             opened.close()
 
     def upgraded(self, request: Request) -> Upgraded:
-        """The connection after its upgrade, to be closed. Raises ApiError, ConnectError."""
+        """Upgrade a connection and return it. The caller must close the connection. Raises ApiError, ConnectError."""
         return _accepted(self.try_upgrade(request), request)
 
     def try_stream(self, request: Request, read: float) -> Stream | Answer:
@@ -227,7 +227,7 @@ class Transport:
         return opened[0] if opened else answer
 
     def _now(self) -> Connections:
-        """The connections for the client certificate of this moment: a plugin may have given another one."""
+        """Return the connections for the current client certificate, which a credential plugin may have replaced."""
         certificate = self._credentials.certificate() if self._credentials and self.connection.plugin else None
         with self._lock:
             if self._connections is None or certificate != self._certificate:
@@ -249,17 +249,17 @@ class Transport:
 
 
 class Body:
-    """A body as it comes. `stream` is its connection. Called, it ends: a thread that waits for bytes wakes up."""
+    """A streamed response body; `stream` is its connection. Calling the object ends the stream and wakes a waiting thread."""
 
     def __init__(self, stream: Stream, request: Request, server: str) -> None:
         self.stream, self._request, self._server = stream, request, server
 
     def __call__(self) -> None:
-        """End it."""
+        """End the stream."""
         self.stream.shut()
 
     def __iter__(self) -> Iterator[bytes]:
-        """Pieces of it. Raises ConnectError."""
+        """Yield the chunks of the body. Raises ConnectError."""
         try:
             yield from self.stream
         except FAULTS as error:
@@ -267,14 +267,14 @@ class Body:
 
 
 def _accepted(result: O | Answer, request: Request) -> O:
-    """Return what was opened. An answer in its place is a refusal: raises ApiError."""
+    """Return the opened stream or connection. Raises ApiError if the server sent an error response instead."""
     if isinstance(result, Answer):
         ok(result, request)
     return cast(O, result)
 
 
 def no_answer(result: Broken, request: Request, server: str) -> NoReturn:
-    """Raise ConnectError."""
+    """Raise the ConnectError for a request that got no response."""
     if result.certificate:
         raise ConnectError(
             "kube/certificate",

@@ -1,18 +1,18 @@
 # Written by `make sync` from sloth/kube/_async/wait.py: change that file.
-"""Waiting until objects are ready, meet a condition, or are deleted. `seconds` always counts the pauses between looks."""
+"""Waits until objects are ready, meet a condition, or are deleted. `seconds` always counts the pauses between polls."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, TypeAlias
 
-from sloth.kube.api import selector_text
+from sloth.kube.api import format_label_selector
 from sloth.kube.kstatus import Health, health
 from sloth.kube.resource import Resource
 from sloth.kube.threads import sleep
 from sloth.kube.wire import Object
-from sloth.kube.workloads.deleting import Target, not_deleted
-from sloth.kube.workloads.wait_conditions import Until, has_failed, holds, not_met, not_ready
+from sloth.kube.workloads.deleting import Target, build_not_deleted_error
+from sloth.kube.workloads.wait_conditions import Until, condition_not_met_error, holds, is_failed_job, not_ready_error
 
 if TYPE_CHECKING:
     from sloth.kube._sync.core import Core
@@ -38,7 +38,7 @@ def wait(
     seconds: float = 300.0,
     every: float = EVERY,
 ) -> list[Object]:
-    """Wait until it is so of all of them: the objects as they are then; those that are gone are left out.
+    """Wait until all named objects meet `until`, and return their current state. Deleted objects are left out.
 
     Raises KubernetesError with the state of each that is not, ApiError.
     """
@@ -48,7 +48,7 @@ def wait(
 
 
 def wait_many(client: Core, targets: Sequence[Place], until: Until, seconds: float, every: float) -> list[Object]:
-    """The same for objects of any kinds and namespaces."""
+    """Wait like `wait`, for objects of any kinds and namespaces."""
     if until == "delete":
         existing = client.look_up(targets)
         gone = [Target(*each, item["metadata"]["uid"]) for each, item in zip(targets, existing, strict=True) if item]
@@ -67,14 +67,14 @@ def until_so(client: Core, targets: Sequence[Place], until: Until, seconds: floa
         left = [(target, item) for target, item in zip(targets, items, strict=True) if item is None or not met(item)]
         if not left:
             break
-        if poll == polls[-1] or (not callable(until) and any(has_failed(item) for _, item in left)):
-            raise not_met(left, until, seconds)
+        if poll == polls[-1] or (not callable(until) and any(is_failed_job(item) for _, item in left)):
+            raise condition_not_met_error(left, until, seconds)
         sleep(every)
     return [item for item in items if item]
 
 
 def wait_current(client: Core, targets: Sequence[Place], seconds: float) -> list[Object]:
-    """Wait until all are ready by the rules of kstatus, and return them; a failed one ends it at once.
+    """Wait until all targets are ready by the rules of kstatus, and return them. A failed object ends the wait at once.
 
     Raises KubernetesError with the state of each that is not, and its pods; ApiError.
     """
@@ -91,7 +91,7 @@ def wait_current(client: Core, targets: Sequence[Place], seconds: float) -> list
             break
         failed = any(state.word == "Failed" for _, state, _ in states)
         if failed or poll == polls[-1]:
-            raise not_ready(_lines(client, states), states[0][0], len(states), 0 if failed else seconds)
+            raise not_ready_error(_lines(client, states), states[0][0], len(states), 0 if failed else seconds)
         left = [each for each, _, _ in states]
         sleep(EVERY)
     return [seen[kind.full_name, place, name] for kind, place, name in targets]
@@ -107,18 +107,18 @@ def _lines(client: Core, states: Sequence[tuple[Place, Health, Object | None]]) 
 
 
 def unready(client: Core, item: Object) -> list[str]:
-    """Why a workload is not ready: its pods that are not, a line each. Nothing for other kinds. Raises ApiError."""
+    """Return one line for each pod of a workload that is not ready, or no lines for other kinds. Raises ApiError."""
     selector = (item.get("spec") or {}).get("selector")
     if item.get("kind") not in _KINDS or not selector:
         return []
-    pods = client.list("pods", item["metadata"]["namespace"], labels=selector_text(selector))
+    pods = client.list("pods", item["metadata"]["namespace"], labels=format_label_selector(selector))
     states = [(pod["metadata"]["name"], health(pod)) for pod in pods]
     lines = [f"pod {name}: {found.why}" for name, found in states if found.word != "Current"]
     return [*lines[:_SHOWN], *([f"and {len(lines) - _SHOWN} more"] if len(lines) > _SHOWN else [])]
 
 
 def wait_gone(client: Core, targets: Sequence[Target], seconds: float, every: float = EVERY) -> None:
-    """Wait until these are deleted; another object of the same name does not count.
+    """Wait until the targets are deleted. A new object with the same name is ignored.
 
     Raises KubernetesError that says what holds each that is left, ApiError.
     """
@@ -129,6 +129,6 @@ def wait_gone(client: Core, targets: Sequence[Target], seconds: float, every: fl
         if not existing:
             return
         if poll == polls[-1]:
-            raise not_deleted(existing, seconds)
+            raise build_not_deleted_error(existing, seconds)
         left = [each for each, _ in existing]
         sleep(every)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from sloth.kube.applying.field_positions import locate
+from sloth.kube.applying.field_positions import locate_field
 from sloth.kube.applying.manifests import Manifest
-from sloth.kube.applying.schemas import Schemas, defined
-from sloth.kube.applying.validate import check, meant
+from sloth.kube.applying.schemas import Schemas, read_crd_schemas
+from sloth.kube.applying.validate import suggest_close_match, validate_object
 from sloth.kube.resource import Resource
 
 
@@ -20,12 +20,12 @@ class Checked:
     unknown: tuple[str, ...] = ()
 
 
-def coming(manifests: Sequence[Manifest]) -> Schemas:
+def collect_crd_schemas(manifests: Sequence[Manifest]) -> Schemas:
     """The schemas of the kinds that these manifests define themselves."""
     found: Schemas = {}
     for each in manifests:
         if each.object["kind"] == "CustomResourceDefinition":
-            found |= defined(each.object)
+            found |= read_crd_schemas(each.object)
     return found
 
 
@@ -36,26 +36,26 @@ def checked(manifests: Sequence[Manifest], schemas: Schemas, listed: Sequence[Re
     for each in manifests:
         schema = schemas.get(each.kind)
         if schema:
-            found = sorted(check(each.object, schema), key=lambda one: locate(each.node, one.path))
-            findings += [f"{each.place(one.path)}: {_dotted(one.path)}{one.what}" for one in found]
+            found = sorted(validate_object(each.object, schema), key=lambda one: locate_field(each.node, one.path))
+            findings += [f"{each.place(one.path)}: {_format_path_prefix(one.path)}{one.what}" for one in found]
         elif any((kind.api_version, kind.kind) == (each.object["apiVersion"], each.object["kind"]) for kind in listed):
             unknown.append(f"{each.where}: {each.kind} {each.name}")
         else:
-            findings.append(f"{each.place(('kind',))}: {_no_kind(each, listed)}")
+            findings.append(f"{each.place(('kind',))}: {_describe_unknown_kind(each, listed)}")
     return Checked(tuple(findings), tuple(unknown))
 
 
-def _dotted(path: Sequence[str | int]) -> str:
+def _format_path_prefix(path: Sequence[str | int]) -> str:
     """Format a field path as a message prefix in the server's notation: `spec.containers[0].image: `."""
     text = "".join(f"[{step}]" if isinstance(step, int) else f".{step}" for step in path).lstrip(".")
     return f"{text}: " if text else ""
 
 
-def _no_kind(each: Manifest, listed: Sequence[Resource]) -> str:
+def _describe_unknown_kind(each: Manifest, listed: Sequence[Resource]) -> str:
     """Describe an unknown kind, and suggest the same kind in another API version, or a similar spelling."""
     version, kind = str(each.object["apiVersion"]), str(each.object["kind"])
     elsewhere = sorted({other.api_version for other in listed if other.kind == kind})
     if elsewhere:
         return f"`{kind}` is not of {version} but of {', '.join(elsewhere)}"
     here = {other.kind for other in listed if other.api_version == version} or {other.kind for other in listed}
-    return f"the cluster has no kind `{kind}` of {version}{meant(kind, here)}"
+    return f"the cluster has no kind `{kind}` of {version}{suggest_close_match(kind, here)}"

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.kube.merge_patch import is_same
-from sloth.kube.secret_data import as_stored
+from sloth.kube.merge_patch import is_json_equal
+from sloth.kube.secret_data import fold_string_data
 from sloth.kube.wire import Object
 from sloth.model.redaction import redact_field
 
-_SERVERS = ("managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink")
+_SERVER_METADATA = ("managedFields", "resourceVersion", "generation", "uid", "creationTimestamp", "selfLink")
 _ANNOTATION, _NOTE = "metadata.annotations.", "last-applied-configuration"
 _VALUES = ("data", "stringData")
 _NONE = object()
@@ -37,62 +37,66 @@ def is_secret(item: Object) -> bool:
     return item.get("kind") == "Secret" and item.get("apiVersion") == "v1"
 
 
-def holds_copy(annotation: str) -> bool:
+def may_repeat_secret_values(annotation: str) -> bool:
     """Whether an annotation of a Secret may repeat its values: kapp and others keep a copy of the whole object there."""
     return any(f'"{key}"' in annotation for key in _VALUES)
 
 
-def difference(live: Object | None, wanted: Object) -> tuple[Field, ...]:
+def diff_objects(live: Object | None, wanted: Object) -> tuple[Field, ...]:
     """Return every leaf field that differs. The values of a Secret are masked, so only the fact that they differ shows.
 
     kubectl's note of what it applied last goes with the first apply of ours, and is no change that anybody asked for.
     """
-    before = _noted(as_stored(live or {}))
-    after = _noted(as_stored(wanted))
+    before = _normalize_for_diff(fold_string_data(live or {}))
+    after = _normalize_for_diff(fold_string_data(wanted))
     if is_secret(wanted):  # so that the first key and the last one are named too
         before["data"] = before.get("data") or {}
         after["data"] = after.get("data") or {}
-    fields = _fields(before, after, "", is_secret(wanted))
-    return tuple(each for each in fields if each.after or not _is_note(each.path))
+    fields = _diff_values(before, after, "", is_secret(wanted))
+    return tuple(each for each in fields if each.after or not _is_last_applied_path(each.path))
 
 
-def _is_note(path: str) -> bool:
+def _is_last_applied_path(path: str) -> bool:
     """Return whether the path is kubectl's last-applied annotation. A container with that name must not be hidden."""
     return path.startswith(_ANNOTATION) and _NOTE in path
 
 
-def _noted(item: Object) -> Object:
+def _normalize_for_diff(item: Object) -> Object:
     """Strip server fields and add empty annotations, so each is diffed alone: last-applied repeats a Secret's values."""
-    found = _bare(item)
+    found = _strip_server_fields(item)
     return {**found, "metadata": {**found["metadata"], "annotations": found["metadata"].get("annotations") or {}}}
 
 
-def fingerprint(live: Object | None, wanted: Object) -> str:
+def fingerprint_change(live: Object | None, wanted: Object) -> str:
     """Return a SHA-256 of the object's uid and its changes. Hidden values are included, so never show a Secret's hash."""
     from sloth.kube.wire import dumps
 
-    fields = () if wanted is live else _fields(_bare(live) if live else {}, _bare(wanted), "", False)
+    fields = (
+        ()
+        if wanted is live
+        else _diff_values(_strip_server_fields(live) if live else {}, _strip_server_fields(wanted), "", False)
+    )
     uid = ((live or {}).get("metadata") or {}).get("uid", "")
     return hashlib.sha256(dumps([uid, [[each.path, each.before, each.after] for each in fields]])).hexdigest()
 
 
-def _bare(item: Object) -> Object:
-    meta = {key: value for key, value in (item.get("metadata") or {}).items() if key not in _SERVERS}
+def _strip_server_fields(item: Object) -> Object:
+    meta = {key: value for key, value in (item.get("metadata") or {}).items() if key not in _SERVER_METADATA}
     return {**{key: value for key, value in item.items() if key not in ("status", "apiVersion", "kind")}, "metadata": meta}
 
 
-def _fields(before: Any, after: Any, path: str, secret: bool) -> Iterator[Field]:
+def _diff_values(before: Any, after: Any, path: str, secret: bool) -> Iterator[Field]:
     if isinstance(before, dict) and isinstance(after, dict):
         for key in dict.fromkeys((*before, *after)):
-            yield from _fields(before.get(key, _NONE), after.get(key, _NONE), f"{path}.{key}" if path else str(key), secret)
+            yield from _diff_values(before.get(key, _NONE), after.get(key, _NONE), f"{path}.{key}" if path else str(key), secret)
     elif isinstance(before, list) and isinstance(after, list) and (key := find_list_key(before, after)):
         old, new = ({each[key]: each for each in items} for items in (before, after))
         for name in dict.fromkeys((*old, *new)):
-            yield from _fields(old.get(name, _NONE), new.get(name, _NONE), f"{path}[{name}]", secret)
-    elif not is_same(before, after):
-        is_copy = path.startswith(_ANNOTATION) and holds_copy(f"{before}{after}")
-        hidden = (secret and (path.split(".", maxsplit=1)[0] in _VALUES or is_copy)) or _is_note(path)
-        yield Field(path, _text(before, hidden), _text(after, hidden))
+            yield from _diff_values(old.get(name, _NONE), new.get(name, _NONE), f"{path}[{name}]", secret)
+    elif not is_json_equal(before, after):
+        is_copy = path.startswith(_ANNOTATION) and may_repeat_secret_values(f"{before}{after}")
+        hidden = (secret and (path.split(".", maxsplit=1)[0] in _VALUES or is_copy)) or _is_last_applied_path(path)
+        yield Field(path, _format_value(before, hidden), _format_value(after, hidden))
 
 
 def find_list_key(before: list[Any], after: list[Any]) -> str:
@@ -108,7 +112,7 @@ def find_list_key(before: list[Any], after: list[Any]) -> str:
     return ""
 
 
-def _text(value: Any, hidden: bool) -> str:
+def _format_value(value: Any, hidden: bool) -> str:
     if value is _NONE:
         return ""
     if hidden:

@@ -12,19 +12,19 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
-Step: TypeAlias = "str | int | Choice"
+Step: TypeAlias = "str | int | ItemSelector"
 _NAME = re.compile(r"\.?([^.\[\]]+)")
 _PAIR = re.compile(r"""([A-Za-z0-9_-]+)=("(?:[^"\\]|\\.)*"|'[^']*'|[^,\]]+)""")
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
+class ItemSelector:
     """Selects the item of a list that has the given field values (`[name="app"]`)."""
 
     pairs: tuple[tuple[str, str], ...]
 
 
-def steps(path: str) -> tuple[Step, ...]:
+def parse_field_path(path: str) -> tuple[Step, ...]:
     """Split a field path into steps. Parsing stops at an unreadable part, so that the position found is at least near."""
     found: list[Step] = []
     at = 0
@@ -33,7 +33,7 @@ def steps(path: str) -> tuple[Step, ...]:
             end = path.find("]", at)
             if end < 0:
                 break
-            found.append(_inside(path[at + 1 : end]))
+            found.append(_parse_bracket_step(path[at + 1 : end]))
             at = end + 1
             continue
         name = _NAME.match(path, at)
@@ -44,35 +44,35 @@ def steps(path: str) -> tuple[Step, ...]:
     return tuple(found)
 
 
-def _inside(text: str) -> Step:
+def _parse_bracket_step(text: str) -> Step:
     """Parse the text between brackets as an index, an item selector or a key."""
     if text.isdigit():
         return int(text)
-    pairs = tuple((key, _plain(value)) for key, value in _PAIR.findall(text))
-    return Choice(pairs) if pairs else _plain(text.removeprefix("="))
+    pairs = tuple((key, _unquote(value)) for key, value in _PAIR.findall(text))
+    return ItemSelector(pairs) if pairs else _unquote(text.removeprefix("="))
 
 
-def _plain(text: str) -> str:
+def _unquote(text: str) -> str:
     try:
         return str(json.loads(text)) if text[:1] == '"' else text.strip("'")
     except ValueError:
         return text
 
 
-def locate(node: Any, path: Sequence[Step]) -> tuple[int, int]:
+def locate_field(node: Any, path: Sequence[Step]) -> tuple[int, int]:
     """Return the 1-based line and column of the deepest key or list item of `path` that exists in the YAML node."""
     mark = node.start_mark
     for step in path:
-        inner = _inner(node, step)
+        inner = _find_child_node(node, step)
         if inner is None:
             break
         mark, node = inner
     return mark.line + 1, mark.column + 1
 
 
-def _inner(node: Any, step: Step) -> tuple[Any, Any] | None:
+def _find_child_node(node: Any, step: Step) -> tuple[Any, Any] | None:
     """Return the position and the YAML node of the child that `step` selects, or None."""
-    if node.id == "mapping" and not isinstance(step, Choice):
+    if node.id == "mapping" and not isinstance(step, ItemSelector):
         return next(((key.start_mark, value) for key, value in node.value if key.value == str(step)), None)
     if node.id != "sequence":
         return None
@@ -80,7 +80,7 @@ def _inner(node: Any, step: Step) -> tuple[Any, Any] | None:
         return (node.value[step].start_mark, node.value[step]) if step < len(node.value) else None
     for item in node.value:
         fields = {key.value: value.value for key, value in item.value} if item.id == "mapping" else {}
-        wanted = step.pairs if isinstance(step, Choice) else ()
+        wanted = step.pairs if isinstance(step, ItemSelector) else ()
         if wanted and all(fields.get(key) == value for key, value in wanted):
             return item.start_mark, item
         if not wanted and item.value == step:
@@ -88,13 +88,13 @@ def _inner(node: Any, step: Step) -> tuple[Any, Any] | None:
     return None
 
 
-def twice(node: Any) -> tuple[str, int, int] | None:
+def find_duplicate_key(node: Any) -> tuple[str, int, int] | None:
     """Return a duplicate mapping key with its line and column. Parsers silently keep the last, so the server never sees both."""
     todo = [node]
     while todo:
         each = todo.pop()
         if each.id == "mapping":
-            if again := _again(each):
+            if again := _find_duplicate_in_mapping(each):
                 return again
             todo += [value for _, value in each.value if value.id != "scalar"]
         elif each.id == "sequence":
@@ -102,7 +102,7 @@ def twice(node: Any) -> tuple[str, int, int] | None:
     return None
 
 
-def _again(node: Any) -> tuple[str, int, int] | None:
+def _find_duplicate_in_mapping(node: Any) -> tuple[str, int, int] | None:
     """Return the first repeated key of one mapping, with its line and column, or None."""
     keys = [key.value for key, _ in node.value if key.id == "scalar"]
     if len(set(keys)) == len(keys):

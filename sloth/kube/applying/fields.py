@@ -14,7 +14,7 @@ Fields: TypeAlias = Mapping[str, Any]
 _NONE = object()
 
 
-def union(sets: Iterable[Fields]) -> dict[str, Any]:
+def unite_field_sets(sets: Iterable[Fields]) -> dict[str, Any]:
     """All fields of several sets."""
     found: dict[str, Any] = {}
     for fields in sets:
@@ -24,24 +24,24 @@ def union(sets: Iterable[Fields]) -> dict[str, Any]:
             elif inner != found[step]:
                 # A field that is owned itself, beside what is in it, has a dot.
                 parts = [part or {".": {}} for part in (found[step], inner)]
-                found[step] = union(parts)
+                found[step] = unite_field_sets(parts)
     return found
 
 
-def common(one: Fields, other: Fields) -> dict[str, Any]:
+def intersect_field_sets(one: Fields, other: Fields) -> dict[str, Any]:
     """Return the fields that are in both field sets."""
     found = {}
     for step, inner in one.items():
         theirs = other.get(step)
         if inner and theirs:
-            if both := common(inner, theirs):
+            if both := intersect_field_sets(inner, theirs):
                 found[step] = both
         elif theirs is not None and (not inner or "." in inner) and (not theirs or "." in theirs):
             found[step] = {}
     return found
 
 
-def without(value: Any, gone: Fields, kept: Fields) -> Any:
+def remove_fields(value: Any, gone: Fields, kept: Fields) -> Any:
     """Return `value` without the fields that are in `gone` but not in `kept`, as the server would remove them."""
     if isinstance(value, dict):
         found = dict(value)
@@ -51,33 +51,33 @@ def without(value: Any, gone: Fields, kept: Fields) -> Any:
             if step not in kept:
                 del found[step[2:]]
             elif inner:
-                found[step[2:]] = without(found[step[2:]], inner, kept[step])
+                found[step[2:]] = remove_fields(found[step[2:]], inner, kept[step])
         return found
     if not isinstance(value, list):
         return value
     items = []
     for each in value:
-        step = next((step for step in gone if _is(step, each)), "")
+        step = next((step for step in gone if _matches_list_item(step, each)), "")
         if not step or step in kept:
-            items.append(without(each, gone[step], kept[step]) if step and gone[step] else each)
+            items.append(remove_fields(each, gone[step], kept[step]) if step and gone[step] else each)
     return items
 
 
-def extract(value: Any, fields: Fields) -> Any:
+def extract_fields(value: Any, fields: Fields) -> Any:
     """Return the part of `value` that `fields` covers, like the `Extract` functions of client-go."""
     if not fields or not isinstance(value, dict | list):
         return value
     if isinstance(value, dict):
-        return {key: extract(each, fields[f"f:{key}"]) for key, each in value.items() if f"f:{key}" in fields}
-    return [_extract_item(each, step, fields[step]) for each in value for step in fields if _is(step, each)]
+        return {key: extract_fields(each, fields[f"f:{key}"]) for key, each in value.items() if f"f:{key}" in fields}
+    return [_extract_item(each, step, fields[step]) for each in value for step in fields if _matches_list_item(step, each)]
 
 
 def _extract_item(item: Any, step: str, fields: Fields) -> Any:
     """Extract `fields` from a list item. The item keeps its keys, including the keys that the server filled in."""
-    return {**json.loads(step[2:]), **extract(item, fields)} if step.startswith("k:") else item
+    return {**json.loads(step[2:]), **extract_fields(item, fields)} if step.startswith("k:") else item
 
 
-def _is(step: str, item: Any, *, loose: bool = False) -> bool:
+def _matches_list_item(step: str, item: Any, *, loose: bool = False) -> bool:
     """Whether a step into a list (`k:{"name":"app"}`, `v:"x"`) leads to this item."""
     try:
         wanted = json.loads(step[2:]) if step[:2] in ("k:", "v:") else None
@@ -90,34 +90,34 @@ def _is(step: str, item: Any, *, loose: bool = False) -> bool:
     return all(item.get(key, value if loose else _NONE) == value for key, value in wanted.items())
 
 
-def minus(one: Fields, other: Fields) -> dict[str, Any]:
+def subtract_field_set(one: Fields, other: Fields) -> dict[str, Any]:
     """Return the fields of `one` that are not in `other`."""
     found = {}
     for step, inner in one.items():
         theirs = other.get(step)
         if theirs is None:
             found[step] = inner
-        elif inner and (rest := minus(inner, theirs or {".": {}})):
+        elif inner and (rest := subtract_field_set(inner, theirs or {".": {}})):
             found[step] = rest
         elif not inner and theirs and "." not in theirs:
             found[step] = inner
     return found
 
 
-def noted(fields: Fields, note: Any, wanted: Any, live: Any) -> dict[str, Any]:
+def select_last_applied_fields(fields: Fields, note: Any, wanted: Any, live: Any) -> dict[str, Any]:
     """Return the `fields` that the previously applied manifest (`note`) set and that still have the values it set.
 
     What the manifest of today has no more is taken with all that is in it, defaults too.
     """
     found = {}
     for step, inner in fields.items():
-        was, now, current = _part(note, step, loose=True), _part(wanted, step, loose=True), _part(live, step)
+        was, now, current = _follow_step(note, step, loose=True), _follow_step(wanted, step, loose=True), _follow_step(live, step)
         if was is _NONE or current is _NONE:
             continue
         if now is _NONE:
-            if _holds(was, current):
+            if _is_contained_in(was, current):
                 found[step] = inner
-        elif inner and (more := noted(inner, was, now, current)):
+        elif inner and (more := select_last_applied_fields(inner, was, now, current)):
             found[step] = more
         elif not inner and was == current:
             found[step] = {}
@@ -127,29 +127,29 @@ def noted(fields: Fields, note: Any, wanted: Any, live: Any) -> dict[str, Any]:
 def value_at(value: Any, steps: Iterable[str]) -> Any:
     """Return the value at the path `steps`, or None if the path does not exist."""
     for step in steps:
-        value = _part(value, step)
+        value = _follow_step(value, step)
     return None if value is _NONE else value
 
 
-def _part(value: Any, step: str, *, loose: bool = False) -> Any:
+def _follow_step(value: Any, step: str, *, loose: bool = False) -> Any:
     """Return the part of `value` that `step` selects. With `loose`, a manifest may omit a list key that has a default."""
     if isinstance(value, dict) and step.startswith("f:"):
         return value.get(step[2:], _NONE)
     if isinstance(value, list):
-        return next((each for each in value if _is(step, each, loose=loose)), _NONE)
+        return next((each for each in value if _matches_list_item(step, each, loose=loose)), _NONE)
     return _NONE
 
 
-def _holds(was: Any, current: Any) -> bool:
+def _is_contained_in(was: Any, current: Any) -> bool:
     """Return whether `current` contains all values of `was`. `current` may have additional fields."""
     if isinstance(was, dict) and isinstance(current, dict):
-        return all(_holds(value, current.get(key, _NONE)) for key, value in was.items())
+        return all(_is_contained_in(value, current.get(key, _NONE)) for key, value in was.items())
     if isinstance(was, list) and isinstance(current, list):
-        return len(was) == len(current) and all(map(_holds, was, current))
+        return len(was) == len(current) and all(map(_is_contained_in, was, current))
     return bool(was == current)
 
 
-def covers(fields: Fields, path: str) -> bool:
+def covers_path(fields: Fields, path: str) -> bool:
     """Whether a path as the server writes it (`.spec.containers[name="app"].image`) is among the fields."""
     for step, inner in fields.items():
         text = f".{step[2:]}"
@@ -157,6 +157,6 @@ def covers(fields: Fields, path: str) -> bool:
             text = "[" + ",".join(f"{key}={json.dumps(value)}" for key, value in json.loads(step[2:]).items()) + "]"
         elif step.startswith("v:"):
             text = f"[={step[2:]}]"
-        if path == text or (inner and path.startswith(text) and covers(inner, path[len(text) :])):
+        if path == text or (inner and path.startswith(text) and covers_path(inner, path[len(text) :])):
             return True
     return False

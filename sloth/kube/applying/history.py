@@ -20,19 +20,26 @@ from typing import Any, TypeAlias
 
 from sloth.errors import CredentialsError, KubernetesError, UsageError
 from sloth.kube.applying.difference import is_secret
-from sloth.kube.applying.inventory import set_id
+from sloth.kube.applying.inventory import compute_apply_set_id
 from sloth.kube.applying.manifests import Manifest
 from sloth.kube.applying.plan import ApplySet, Plan
-from sloth.kube.applying.redact_secrets import Seal, bare, closed, opened, values, whole
+from sloth.kube.applying.redact_secrets import (
+    Seal,
+    decrypt_json,
+    encrypt_json,
+    extract_secret_values,
+    mask_secret_values,
+    restore_secret_values,
+)
 from sloth.kube.wire import Object, dumps
 from sloth.model.redaction import find_secrets
 
-KEPT = 5
+MAX_STORED_APPLIES = 5
 _OF, _NUMBER, _PART, _NOTE = "sloth.dev/history-of", "sloth.dev/apply", "sloth.dev/part", "sloth.dev/note"
 FIRST_PARTS = f"{_OF},{_PART}=0"  # selects the ConfigMaps that have a note
 _WHOLE = "sloth.dev/sealed"  # labels the parts of an apply that is sealed as a whole
 NOT_SEALED = f"{_OF},!{_WHOLE}"  # selects the other parts
-_BYTES = 700_000  # of one ConfigMap; the server takes 1 MiB
+_MAX_PART_BYTES = 700_000  # of one ConfigMap; the server takes 1 MiB
 SelectPublic: TypeAlias = Callable[[Sequence[Object]], list[Object]]  # returns what stays readable of a sealed apply
 
 
@@ -61,7 +68,7 @@ class Kept:
     parts: tuple[Object, ...] = ()
 
 
-def counted(note: Note, plan: Plan) -> Note:
+def add_change_counts(note: Note, plan: Plan) -> Note:
     """Return `note` with the numbers of objects that the plan creates, changes and deletes."""
     count = Counter(each.action for each in plan.changes)
     objects = sum(each.object is not None for each in plan.changes)
@@ -69,24 +76,30 @@ def counted(note: Note, plan: Plan) -> Note:
     return replace(note, created=count["create"], changed=changed, deleted=count["delete"], objects=objects)
 
 
-def _about(chosen: ApplySet, number: int) -> str:
-    return f"apply {number} of {set_id(chosen.name, chosen.namespace)}"
+def _build_seal_context(chosen: ApplySet, number: int) -> str:
+    return f"apply {number} of {compute_apply_set_id(chosen.name, chosen.namespace)}"
 
 
 def pieces(chosen: ApplySet, number: int, plan: Plan, seal: Seal, note: Note, *, public: SelectPublic | None) -> list[Object]:
     """Build the ConfigMaps of one apply. Without `public`, all is sealed only if a credential is found outside a Secret."""
     pairs = [(each.object, each.where) for each in plan.changes if each.object is not None]
-    taken = values([item for item, _ in pairs])
-    sealed = base64.b64encode(closed(taken, seal, _about(chosen, number))).decode() if taken else ""
-    content = {"objects": [bare(item) for item, _ in pairs], "where": [where for _, where in pairs], "sealed": sealed}
+    taken = extract_secret_values([item for item, _ in pairs])
+    sealed = base64.b64encode(encrypt_json(taken, seal, _build_seal_context(chosen, number))).decode() if taken else ""
+    content = {
+        "objects": [mask_secret_values(item) for item, _ in pairs],
+        "where": [where for _, where in pairs],
+        "sealed": sealed,
+    }
     packed = gzip.compress(dumps(content), mtime=0)
     if public is None and not any(any(find_secrets(item, certain=True)) for item, _ in pairs if not is_secret(item)):
-        return _split(chosen, number, packed, note, is_sealed=False)
-    readable = public([bare(item) for item, _ in pairs]) if public else []
-    return _split(chosen, number, _seal_whole(packed, readable, seal, _about(chosen, number)), note, is_sealed=True)
+        return _split_into_config_maps(chosen, number, packed, note, is_sealed=False)
+    readable = public([mask_secret_values(item) for item, _ in pairs]) if public else []
+    return _split_into_config_maps(
+        chosen, number, _seal_whole(packed, readable, seal, _build_seal_context(chosen, number)), note, is_sealed=True
+    )
 
 
-def seal_stored(kept: Kept, chosen: ApplySet, seal: Seal, public: SelectPublic) -> tuple[list[Object], list[Object]]:
+def seal_stored_apply(kept: Kept, chosen: ApplySet, seal: Seal, public: SelectPublic) -> tuple[list[Object], list[Object]]:
     """Return the ConfigMaps to write, in order, and then those to delete, so that a stored apply is sealed as a whole.
 
     The first part is written last, and decides which other parts are read. So an interruption damages nothing.
@@ -96,12 +109,12 @@ def seal_stored(kept: Kept, chosen: ApplySet, seal: Seal, public: SelectPublic) 
         return [], outdated
     packed, readable = b"", None
     with suppress(KubernetesError, KeyError, ValueError):  # a damaged apply stays damaged
-        packed = _join(kept)
-        readable = public(public_objects(kept, chosen))
-    sealed = _seal_whole(packed, readable, seal, _about(chosen, kept.number))
+        packed = _join_parts(kept)
+        readable = public(read_public_objects(kept, chosen))
+    sealed = _seal_whole(packed, readable, seal, _build_seal_context(chosen, kept.number))
     # An interrupted attempt may have left more parts, because the compressed size of a ciphertext varies. Those are emptied.
     count = max((int(part["metadata"]["labels"][_PART]) + 1 for part in kept.parts if _is_sealed(part)), default=0)
-    parts = _split(chosen, kept.number, sealed, kept.note, is_sealed=True, at_least=count)
+    parts = _split_into_config_maps(chosen, kept.number, sealed, kept.note, is_sealed=True, at_least=count)
     return parts[::-1], [part for part in outdated if part["metadata"]["name"] != parts[0]["metadata"]["name"]]
 
 
@@ -114,39 +127,41 @@ def _is_sealed(part: Object) -> bool:
     return _WHOLE in part["metadata"]["labels"]
 
 
-def _split(chosen: ApplySet, number: int, packed: bytes, note: Note, *, is_sealed: bool, at_least: int = 0) -> list[Object]:
+def _split_into_config_maps(
+    chosen: ApplySet, number: int, packed: bytes, note: Note, *, is_sealed: bool, at_least: int = 0
+) -> list[Object]:
     parts = []
-    for at, start in enumerate(range(0, max(len(packed), at_least * _BYTES), _BYTES)):
-        labels = {_OF: set_id(chosen.name, chosen.namespace), _NUMBER: str(number), _PART: str(at)}
+    for at, start in enumerate(range(0, max(len(packed), at_least * _MAX_PART_BYTES), _MAX_PART_BYTES)):
+        labels = {_OF: compute_apply_set_id(chosen.name, chosen.namespace), _NUMBER: str(number), _PART: str(at)}
         labels |= {_WHOLE: "true"} if is_sealed else {}
         name = f"{chosen.name}.apply-{number}" + (f".{'sealed-' if is_sealed else ''}{at}" if at else "")
         metadata = {"name": name, "namespace": chosen.namespace, "labels": labels}
-        data = {"objects": base64.b64encode(packed[start : start + _BYTES]).decode()}
+        data = {"objects": base64.b64encode(packed[start : start + _MAX_PART_BYTES]).decode()}
         parts.append({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "binaryData": data})
-    return [noted(parts[0], note), *parts[1:]]
+    return [annotate_with_summary(parts[0], note), *parts[1:]]
 
 
-def noted(part: Object, note: Note) -> Object:
+def annotate_with_summary(part: Object, note: Note) -> Object:
     """Return the first ConfigMap of an apply with the apply's summary as an annotation."""
     return {**part, "metadata": {**part["metadata"], "annotations": {_NOTE: json.dumps(asdict(note))}}}
 
 
 def selector(chosen: ApplySet) -> str:
     """Return the label selector for the ConfigMaps that store the history of a set."""
-    return f"{_OF}={set_id(chosen.name, chosen.namespace)}"
+    return f"{_OF}={compute_apply_set_id(chosen.name, chosen.namespace)}"
 
 
-def kept_in(items: Iterable[Object]) -> list[Kept]:
+def parse_stored_applies(items: Iterable[Object]) -> list[Kept]:
     """Return the applies stored in the given ConfigMaps, newest first."""
     found: dict[int, list[Object]] = {}
     for item in items:
         number = (item["metadata"].get("labels") or {}).get(_NUMBER, "")
         if number.isdigit():
             found.setdefault(int(number), []).append(item)
-    return [_kept(number, parts) for number, parts in sorted(found.items(), reverse=True)]
+    return [_parse_stored_apply(number, parts) for number, parts in sorted(found.items(), reverse=True)]
 
 
-def _kept(number: int, parts: list[Object]) -> Kept:
+def _parse_stored_apply(number: int, parts: list[Object]) -> Kept:
     ordered = sorted(parts, key=lambda part: int(part["metadata"]["labels"].get(_PART) or 0))
     try:
         stored = json.loads((ordered[0]["metadata"].get("annotations") or {})[_NOTE])
@@ -157,7 +172,7 @@ def _kept(number: int, parts: list[Object]) -> Kept:
     return Kept(number, note, tuple(ordered))
 
 
-def chosen_one(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept:
+def select_stored_apply(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept:
     """Return the apply with `number`, or for 0 the last complete apply before the latest. Raises UsageError."""
     for each in known if number else known[1:]:
         if each.number == number or (not number and each.note.done):
@@ -174,31 +189,36 @@ def chosen_one(known: Sequence[Kept], chosen: ApplySet, number: int = 0) -> Kept
 
 def objects(kept: Kept, chosen: ApplySet, seal: Seal) -> list[Manifest]:
     """Return the manifests of a stored apply. Raises KubernetesError: damaged (`kube/history-damaged`) or another seal key."""
-    bare_ones, where, sealed = _unpack(kept, chosen, seal)
-    taken = opened(base64.b64decode(sealed), seal, _about(chosen, kept.number)) if sealed else {}
-    return [Manifest(item, f"apply {kept.number}, {at}") for item, at in zip(whole(bare_ones, taken), where, strict=True)]
+    bare_ones, where, sealed = _unpack_stored_apply(kept, chosen, seal)
+    taken = decrypt_json(base64.b64decode(sealed), seal, _build_seal_context(chosen, kept.number)) if sealed else {}
+    return [
+        Manifest(item, f"apply {kept.number}, {at}")
+        for item, at in zip(restore_secret_values(bare_ones, taken), where, strict=True)
+    ]
 
 
-def public_objects(kept: Kept, chosen: ApplySet, seal: Seal | None = None) -> list[Object]:
+def read_public_objects(kept: Kept, chosen: ApplySet, seal: Seal | None = None) -> list[Object]:
     """Return the objects of a stored apply without the values of Secrets. Raises KubernetesError (`kube/history-damaged`).
 
     Of an apply that is sealed as a whole, this is only the readable selection, unless `seal` opens the apply.
     """
     with suppress(KubernetesError, CredentialsError):
-        return _unpack(kept, chosen, seal)[0]
-    return _unpack(kept, chosen, None)[0]
+        return _unpack_stored_apply(kept, chosen, seal)[0]
+    return _unpack_stored_apply(kept, chosen, None)[0]
 
 
-def _join(kept: Kept) -> bytes:
+def _join_parts(kept: Kept) -> bytes:
     parts = [part for part in kept.parts if _is_sealed(part) == _is_sealed(kept.parts[0])]
     return b"".join(base64.b64decode(part["binaryData"]["objects"]) for part in parts)
 
 
-def _unpack(kept: Kept, chosen: ApplySet, seal: Seal | None) -> tuple[list[Object], list[str], str]:
+def _unpack_stored_apply(kept: Kept, chosen: ApplySet, seal: Seal | None) -> tuple[list[Object], list[str], str]:
     try:
-        content: dict[str, Any] = json.loads(gzip.decompress(_join(kept)))
+        content: dict[str, Any] = json.loads(gzip.decompress(_join_parts(kept)))
         if seal and content["sealed"] and not content["where"]:
-            content = json.loads(gzip.decompress(seal.open(base64.b64decode(content["sealed"]), _about(chosen, kept.number))))
+            content = json.loads(
+                gzip.decompress(seal.open(base64.b64decode(content["sealed"]), _build_seal_context(chosen, kept.number)))
+            )
         return list(content["objects"]), content["where"], content["sealed"]
     except (OSError, EOFError, KeyError, TypeError, ValueError) as error:
         raise KubernetesError(

@@ -40,13 +40,13 @@ class Entry:
         return f"{self.group}/{self.version}/{self.kind}" if self.group else f"{self.version}/{self.kind}"
 
 
-def asks_to_be_kept(item: Object) -> bool:
+def has_keep_annotation(item: Object) -> bool:
     """Return whether sloth's or Helm's annotation exempts the object from pruning (helm/helm, pkg/action/resource_policy.go)."""
     annotations = item["metadata"].get("annotations") or {}
     return annotations.get(KEEP) == "true" or annotations.get("helm.sh/resource-policy", "").strip().lower() == "keep"
 
 
-def set_id(name: str, namespace: str) -> str:
+def compute_apply_set_id(name: str, namespace: str) -> str:
     """The id of a set whose parent is this ConfigMap (KEP-3659: SHA-256 of name, namespace, kind and group, base64url)."""
     digest = hashlib.sha256(f"{name}.{namespace}.ConfigMap.".encode()).digest()
     return f"applyset-{base64.urlsafe_b64encode(digest).decode().rstrip('=')}-v1"
@@ -63,7 +63,7 @@ def parent(name: str, namespace: str, entries: Iterable[Entry]) -> Object:
         "metadata": {
             "name": name,
             "namespace": namespace,
-            "labels": {"applyset.kubernetes.io/id": set_id(name, namespace)},
+            "labels": {"applyset.kubernetes.io/id": compute_apply_set_id(name, namespace)},
             "annotations": {
                 "applyset.kubernetes.io/tooling": "sloth/v1",
                 "applyset.kubernetes.io/contains-group-kinds": ",".join(kinds),

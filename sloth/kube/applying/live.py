@@ -9,7 +9,7 @@ from sloth.kube.api import PAGE
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Answer, Object, Request, loads
 
-MANY = 8  # objects of one kind and namespace from which on a list is cheaper than single reads
+MIN_OBJECTS_TO_LIST = 8  # objects of one kind and namespace from which on a list is cheaper than single reads
 Target: TypeAlias = tuple[Resource, str, str]  # namespace, name
 
 
@@ -18,15 +18,17 @@ def groups(targets: Sequence[Target]) -> list[tuple[tuple[Resource, str], list[i
     found: dict[tuple[Resource, str], list[int]] = {}
     for at, (resource, namespace, _) in enumerate(targets):
         found.setdefault((resource, namespace), []).append(at)
-    return [(key, positions) for key, positions in found.items() if len(positions) >= MANY]
+    return [(key, positions) for key, positions in found.items() if len(positions) >= MIN_OBJECTS_TO_LIST]
 
 
-def page_request(resource: Resource, namespace: str) -> Request:
+def build_page_request(resource: Resource, namespace: str) -> Request:
     """The request for one page of a list."""
     return Request("GET", resource.path(namespace), (("limit", str(PAGE)),), what=resource.words("list", namespace))
 
 
-def on_page(targets: Sequence[Target], positions: Sequence[int], resource: Resource, answer: Answer) -> dict[int, Object | None]:
+def find_targets_on_page(
+    targets: Sequence[Target], positions: Sequence[int], resource: Resource, answer: Answer
+) -> dict[int, Object | None]:
     """Return the targets found on the page by position; absent ones are None if the list is complete. Empty if refused."""
     if answer.status >= 400:
         return {}  # who may not list may still read by name

@@ -9,13 +9,13 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.files.compose_file import COMPOSE_ADVICE, COMPOSE_HINT
-from sloth.files.go_yaml import NotReadable, decoded, documents
+from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
 from sloth.files.yaml_nodes import MAX_BYTES, Budget, TooLarge
-from sloth.kube.applying.field_positions import Step, locate, twice
+from sloth.kube.applying.field_positions import Step, find_duplicate_key, locate_field
 from sloth.kube.wire import Object
 
-_PAGE = re.compile(r"\s*<(?:!doctype|html|head|body)\b", re.IGNORECASE)
-_OF_STORED = ("resourceVersion", "uid", "managedFields")
+_HTML_PAGE = re.compile(r"\s*<(?:!doctype|html|head|body)\b", re.IGNORECASE)
+_STORED_METADATA = ("resourceVersion", "uid", "managedFields")
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +30,7 @@ class Manifest:
         """Return the file, line and column of a field, or of its nearest parent that exists."""
         if self.node is None:
             return self.where
-        line, column = locate(self.node, tuple(path))
+        line, column = locate_field(self.node, tuple(path))
         return f"{self.where.rpartition(':')[0]}:{line}:{column}"
 
     @property
@@ -49,31 +49,35 @@ class Manifest:
         return str(self.object["metadata"].get("namespace") or "")
 
 
-def read(texts: Iterable[tuple[str, bytes]], *, need_names: bool = True) -> list[Manifest]:
+def parse_manifests(texts: Iterable[tuple[str, bytes]], *, need_names: bool = True) -> list[Manifest]:
     """Parse the named texts in order. Raises UsageError for invalid YAML, non-objects, missing names, duplicates, excess size."""
     budget = Budget()
-    found = [manifest for name, text in texts for manifest in _documents(name, text, budget)]
+    found = [manifest for name, text in texts for manifest in _parse_documents(name, text, budget)]
     seen: dict[tuple[str, str, str], Manifest] = {}
     for each in found:
         if not each.name:
             if need_names:
                 generated = "`generateName` makes a new object each time: use `create`, or set `metadata.name`"
-                raise _no(each.where, generated if each.object["metadata"].get("generateName") else "`metadata.name` is missing")
+                raise _build_invalid_object_error(
+                    each.where, generated if each.object["metadata"].get("generateName") else "`metadata.name` is missing"
+                )
             continue
         # The version is no part of it: one object of two versions is one object twice.
         group = each.object["apiVersion"].rpartition("/")[0]
         before = seen.setdefault((f"{group}/{each.object['kind']}", each.namespace, each.name), each)
         if before is not each:
-            raise _no(each.where, f"{each.object['kind']} {each.name} is there twice: also in {before.where}")
+            raise _build_invalid_object_error(
+                each.where, f"{each.object['kind']} {each.name} is there twice: also in {before.where}"
+            )
     return found
 
 
-def as_new(item: Object) -> Object:
+def strip_stored_metadata(item: Object) -> Object:
     """Return a copy without the metadata of a stored object, so that the output of `get` can be created."""
-    return {**item, "metadata": {key: value for key, value in item["metadata"].items() if key not in _OF_STORED}}
+    return {**item, "metadata": {key: value for key, value in item["metadata"].items() if key not in _STORED_METADATA}}
 
 
-def for_apply(manifest: Manifest) -> Manifest:
+def prepare_for_apply(manifest: Manifest) -> Manifest:
     """Remove `managedFields`, and nulls as `kubectl apply` does, because the server would store `cpu:` as "0".
 
     Raises UsageError for a file of SOPS.
@@ -104,66 +108,70 @@ def _without_nulls(value: Any) -> Any:
     return [_without_nulls(each) for each in value] if isinstance(value, list) else value
 
 
-def _documents(name: str, text: bytes, budget: Budget) -> Iterable[Manifest]:
+def _parse_documents(name: str, text: bytes, budget: Budget) -> Iterable[Manifest]:
     if len(text) > MAX_BYTES:
-        raise too_large(name)
+        raise build_too_large_error(name)
     try:
-        content = decoded(text)
-        if _PAGE.match(content):
-            raise _no(name, "this is a web page: of a file that a page shows, the address behind `Raw` is meant")
-        for value, node in documents(content, budget):
+        content = decode_yaml_bytes(text)
+        if _HTML_PAGE.match(content):
+            raise _build_invalid_object_error(
+                name, "this is a web page: of a file that a page shows, the address behind `Raw` is meant"
+            )
+        for value, node in parse_documents(content, budget):
             where = f"{name}:{node.start_mark.line + 1}" if node else name
-            if node and (again := twice(node)):
+            if node and (again := find_duplicate_key(node)):
                 what, line, column = again
-                raise _no(f"{name}:{line}:{column}", f"`{what}` is there twice")
+                raise _build_invalid_object_error(f"{name}:{line}:{column}", f"`{what}` is there twice")
             if value is not None:
-                yield from _objects(value, where, node)
+                yield from _extract_manifests(value, where, node)
     except TooLarge as error:
-        raise too_large(f"{name}:{error.line}:{error.column}", error.why) from None
-    except NotReadable as error:
-        raise _no(f"{name}:{error.line}:{error.column}", f"this is not valid YAML: {error.why}") from None
+        raise build_too_large_error(f"{name}:{error.line}:{error.column}", error.why) from None
+    except UnreadableYaml as error:
+        raise _build_invalid_object_error(f"{name}:{error.line}:{error.column}", f"this is not valid YAML: {error.why}") from None
 
 
-def _objects(document: Any, where: str, node: Any) -> Iterable[Manifest]:
+def _extract_manifests(document: Any, where: str, node: Any) -> Iterable[Manifest]:
     if not isinstance(document, dict):
-        raise _no(where, "a manifest is a mapping")
+        raise _build_invalid_object_error(where, "a manifest is a mapping")
     if str(document.get("kind")).endswith("List") and "items" in document:
-        yield from _items(document, where, node)
+        yield from _extract_list_items(document, where, node)
         return
     if "kind" not in document and isinstance(document.get("services"), dict):
         summary = f"{where} is a Compose file, not a Kubernetes object"
         raise UsageError("kube/no-object", summary, detail=COMPOSE_ADVICE, hint=COMPOSE_HINT)
     for key in ("apiVersion", "kind"):
         if not isinstance(document.get(key), str) or not document[key]:
-            raise _no(where, f"`{key}` is missing" if document.get(key) in (None, "") else f"`{key}` is not a string")
+            raise _build_invalid_object_error(
+                where, f"`{key}` is missing" if document.get(key) in (None, "") else f"`{key}` is not a string"
+            )
     meta = document.get("metadata")
     meta = meta if isinstance(meta, Mapping) else {}
     for key in ("name", "namespace"):
         if not isinstance(meta.get(key), (str, type(None))):
-            raise _no(where, f"`metadata.{key}` is not a string: put it in quotes")
+            raise _build_invalid_object_error(where, f"`metadata.{key}` is not a string: put it in quotes")
     if document["kind"] == "List" and not meta.get("name"):
-        raise _no(where, "`items` is missing")
+        raise _build_invalid_object_error(where, "`items` is missing")
     yield Manifest(document if meta else {**document, "metadata": {}}, where, node)
 
 
-def _items(listing: dict[str, Any], where: str, node: Any) -> Iterable[Manifest]:
+def _extract_list_items(listing: dict[str, Any], where: str, node: Any) -> Iterable[Manifest]:
     """Yield the items of a `List` or `ConfigMapList`. Items may omit their kind (apimachinery, unstructured/helpers.go)."""
     items = listing["items"] or []
     if not isinstance(items, list):
-        raise _no(where, "`items` is not a list")
+        raise _build_invalid_object_error(where, "`items` is not a list")
     inner = next((value for key, value in node.value if key.value == "items"), None) if node else None
     parts = inner.value if inner is not None and inner.id == "sequence" else [None] * len(items)
     head = {"apiVersion": listing.get("apiVersion"), "kind": str(listing["kind"]).removesuffix("List")}
     for item, part in zip(items, parts, strict=True):
         position = f"{where.rpartition(':')[0]}:{part.start_mark.line + 1}" if part else where
         bare = isinstance(item, dict) and not item.get("apiVersion") and not item.get("kind") and head["kind"]
-        yield from _objects({**head, **item} if bare else item, position, part)
+        yield from _extract_manifests({**head, **item} if bare else item, position, part)
 
 
-def too_large(where: str, why: str = f"the manifests have more than {MAX_BYTES >> 20} MiB together") -> UsageError:
+def build_too_large_error(where: str, why: str = f"the manifests have more than {MAX_BYTES >> 20} MiB together") -> UsageError:
     """The error for manifests that are past a limit."""
     return UsageError("kube/too-large", f"{where} is too large to read", detail=why, hint="correct it, or apply it in parts")
 
 
-def _no(where: str, why: str) -> UsageError:
+def _build_invalid_object_error(where: str, why: str) -> UsageError:
     return UsageError("kube/no-object", f"{where} is not a Kubernetes object", detail=why, hint="correct the file")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal
 
 from sloth.kube.applying.difference import Field
 from sloth.kube.applying.inventory import Entry
-from sloth.kube.applying.redact_secrets import bare
+from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.wire import Object, dumps
 
 if TYPE_CHECKING:
@@ -83,7 +83,12 @@ class Plan:
     def digest(self) -> str:
         """The SHA-256 of what would be sent and deleted. Values of Secrets are left out, since the hash could reveal them."""
         parts = [
-            [each.action, *each.entry.key, each.object and bare(each.object), [[x.path, x.before, x.after] for x in each.fields]]
+            [
+                each.action,
+                *each.entry.key,
+                each.object and mask_secret_values(each.object),
+                [[x.path, x.before, x.after] for x in each.fields],
+            ]
             for each in self.changes
         ]
         return hashlib.sha256(dumps(parts)).hexdigest()
@@ -94,7 +99,7 @@ def stage(kind: str) -> int:
     return next((at for at, kinds in enumerate(_STAGES) if kind in kinds), len(_STAGES))
 
 
-def entry_of(item: Object, live: Object | None = None) -> Entry:
+def build_inventory_entry(item: Object, live: Object | None = None) -> Entry:
     """Return the inventory entry for an object."""
     group, _, version = item["apiVersion"].rpartition("/")
     meta = item["metadata"]

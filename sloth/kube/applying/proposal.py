@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
 from sloth.errors import UsageError
-from sloth.kube.applying.manifests import Manifest, for_apply, read
+from sloth.kube.applying.manifests import Manifest, parse_manifests, prepare_for_apply
 from sloth.kube.applying.plan import ApplySet, Change, Plan
 from sloth.kube.wire import Object, dumps
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sloth.kube.losses import Loss
 
 Given: TypeAlias = str | Path | Object | tuple[str, bytes] | Manifest
-"""YAML or JSON text, a file or its name, an object, a named text, or what `manifests.read` made of one."""
+"""YAML or JSON text, a file or its name, an object, a named text, or what `manifests.parse_manifests` made of one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +47,7 @@ class Proposal:
         return self.saved_digest or self.plan.digest
 
 
-def read_all(given: Iterable[Given]) -> list[Manifest]:
+def read_given_manifests(given: Iterable[Given]) -> list[Manifest]:
     """Parse all inputs; already parsed manifests come last. Raises UsageError for invalid YAML, non-objects and duplicates."""
     texts: list[tuple[str, bytes]] = []
     made: list[Manifest] = []
@@ -56,12 +56,12 @@ def read_all(given: Iterable[Given]) -> list[Manifest]:
         if isinstance(each, Manifest):
             made.append(each)
         elif isinstance(each, Path):
-            texts.append((str(each), _content(each)))
+            texts.append((str(each), _read_manifest_file(each)))
         elif isinstance(each, tuple):
             texts.append(each)
         else:
             texts.append((f"argument {number}", each.encode() if isinstance(each, str) else dumps(each)))
-    return [*map(for_apply, read(texts)), *made]
+    return [*map(prepare_for_apply, parse_manifests(texts)), *made]
 
 
 def _is_file_name(text: str) -> bool:
@@ -69,7 +69,7 @@ def _is_file_name(text: str) -> bool:
     return bool(text) and not any(mark in text for mark in ("\n", ": ", "{"))
 
 
-def _content(path: Path) -> bytes:
+def _read_manifest_file(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:

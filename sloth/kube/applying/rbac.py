@@ -15,9 +15,9 @@ GROUP = "rbac.authorization.k8s.io"
 
 def reconcile_role(live: Object, wanted: Object, *, remove_extra: bool) -> Object:
     """The role with the wanted rules and aggregation selectors."""
-    new = _with_metadata(live, wanted)
+    new = _merge_metadata(live, wanted)
     old_rules, rules = live.get("rules") or [], wanted.get("rules") or []
-    missing, extra = _uncovered(old_rules, rules), _uncovered(rules, old_rules)
+    missing, extra = _find_ungranted_permissions(old_rules, rules), _find_ungranted_permissions(rules, old_rules)
     if wanted.get("aggregationRule") and not rules:
         extra = []  # a controller writes the rules of an aggregated role
     if remove_extra and (missing or extra):
@@ -28,7 +28,7 @@ def reconcile_role(live: Object, wanted: Object, *, remove_extra: bool) -> Objec
         new.pop("aggregationRule", None)
         return new
     selectors = [(each.get("aggregationRule") or {}).get("clusterRoleSelectors") or [] for each in (live, wanted)]
-    return {**new, "aggregationRule": {"clusterRoleSelectors": _merge(*selectors, remove_extra=remove_extra)}}
+    return {**new, "aggregationRule": {"clusterRoleSelectors": _merge_lists(*selectors, remove_extra=remove_extra)}}
 
 
 def reconcile_binding(live: Object, wanted: Object, *, remove_extra: bool) -> Object:
@@ -37,22 +37,24 @@ def reconcile_binding(live: Object, wanted: Object, *, remove_extra: bool) -> Ob
     if live.get("roleRef") != role:
         return wanted
     old = live.get("subjects") or []
-    subjects = _merge(old, [_with_defaults(each) for each in wanted.get("subjects") or ()], remove_extra=remove_extra)
-    return {**_with_metadata(live, wanted), **({"subjects": subjects} if subjects != old else {})}
+    subjects = _merge_lists(
+        old, [_add_subject_defaults(each) for each in wanted.get("subjects") or ()], remove_extra=remove_extra
+    )
+    return {**_merge_metadata(live, wanted), **({"subjects": subjects} if subjects != old else {})}
 
 
-def _with_defaults(subject: Object) -> Object:
+def _add_subject_defaults(subject: Object) -> Object:
     """Return the subject with its defaults, as the server stores it."""
     group = {} if subject.get("kind") == "ServiceAccount" else {"apiGroup": GROUP}
     return {**group, **{key: value for key, value in subject.items() if value}}
 
 
-def _merge(old: list[Object], wanted: list[Object], *, remove_extra: bool) -> list[Object]:
+def _merge_lists(old: list[Object], wanted: list[Object], *, remove_extra: bool) -> list[Object]:
     missing = [each for each in wanted if each not in old]
     return wanted if remove_extra and (missing or any(each not in wanted for each in old)) else [*old, *missing]
 
 
-def _with_metadata(live: Object, wanted: Object) -> Object:
+def _merge_metadata(live: Object, wanted: Object) -> Object:
     """Return `live` with the labels and annotations of both objects. The values in the cluster take precedence."""
     meta = dict(live["metadata"])
     for field in ("labels", "annotations"):
@@ -61,12 +63,17 @@ def _with_metadata(live: Object, wanted: Object) -> Object:
     return {**live, "metadata": meta}
 
 
-def _uncovered(owned: Sequence[Object], rules: Sequence[Object]) -> list[Object]:
+def _find_ungranted_permissions(owned: Sequence[Object], rules: Sequence[Object]) -> list[Object]:
     """The single permissions of `rules` that no rule of `owned` grants."""
-    return [single for rule in rules for single in _split(rule) if not any(_covers(each, single) for each in owned)]
+    return [
+        single
+        for rule in rules
+        for single in _split_into_permissions(rule)
+        if not any(_grants_permission(each, single) for each in owned)
+    ]
 
 
-def _split(rule: Object) -> Iterator[Object]:
+def _split_into_permissions(rule: Object) -> Iterator[Object]:
     verbs = rule.get("verbs") or ()
     for group, resource, verb in product(rule.get("apiGroups") or (), rule.get("resources") or (), verbs):
         single = {"apiGroups": [group], "resources": [resource], "verbs": [verb]}
@@ -76,7 +83,7 @@ def _split(rule: Object) -> Iterator[Object]:
         yield {"nonResourceURLs": [url], "verbs": [verb]}
 
 
-def _covers(rule: Object, single: Object) -> bool:
+def _grants_permission(rule: Object, single: Object) -> bool:
     def grants(field: str, *more: str) -> bool:
         return not {single[field][0], "*", *more}.isdisjoint(rule.get(field) or ())
 

@@ -11,7 +11,7 @@ from typing import Any, Protocol
 import msgspec
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.difference import holds_copy, is_secret
+from sloth.kube.applying.difference import is_secret, may_repeat_secret_values
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object, dumps
 
@@ -32,37 +32,37 @@ class Seal(Protocol):
         ...
 
 
-def bare(item: Object) -> Object:
+def mask_secret_values(item: Object) -> Object:
     """Return a Secret with `***` in place of each value. Other objects are returned unchanged."""
     if not is_secret(item):
         return item
     masked = {key: dict.fromkeys(item[key], HIDDEN) for key in _VALUES if isinstance(item.get(key), dict)}
     meta = dict(item["metadata"])
-    if copies := _find_copies(item):
+    if copies := _find_copy_annotations(item):
         meta["annotations"] = {**meta["annotations"], **dict.fromkeys(copies, HIDDEN)}
     return {**item, **masked, "metadata": meta}
 
 
-def _find_copies(secret: Object) -> dict[str, str]:
+def _find_copy_annotations(secret: Object) -> dict[str, str]:
     """Return the annotations in which kubectl, kapp and others keep a copy of a Secret."""
     annotations = secret["metadata"].get("annotations") or {}
-    return {key: text for key, text in annotations.items() if key == LAST_APPLIED or holds_copy(str(text))}
+    return {key: text for key, text in annotations.items() if key == LAST_APPLIED or may_repeat_secret_values(str(text))}
 
 
-def values(items: Sequence[Object]) -> dict[str, Any]:
+def extract_secret_values(items: Sequence[Object]) -> dict[str, Any]:
     """Return the values of the Secrets that masking removes, keyed by each object's position in `items`."""
-    return {str(at): _take_values(item) for at, item in enumerate(items) if is_secret(item)}
+    return {str(at): _extract_values(item) for at, item in enumerate(items) if is_secret(item)}
 
 
-def _take_values(secret: Object) -> dict[str, Any]:
+def _extract_values(secret: Object) -> dict[str, Any]:
     taken = {key: secret[key] for key in _VALUES if isinstance(secret.get(key), dict)}
-    copies = _find_copies(secret)
+    copies = _find_copy_annotations(secret)
     if noted := copies.pop(LAST_APPLIED, None):  # stored records have it under its own name
         taken[LAST_APPLIED] = noted
     return {**taken, _COPIES: copies} if copies else taken
 
 
-def whole(items: Sequence[Object], taken: dict[str, Any]) -> list[Object]:
+def restore_secret_values(items: Sequence[Object], taken: dict[str, Any]) -> list[Object]:
     """Return the objects with the extracted Secret values in `taken` put back."""
     found = []
     for at, item in enumerate(items):
@@ -78,12 +78,12 @@ def whole(items: Sequence[Object], taken: dict[str, Any]) -> list[Object]:
     return found
 
 
-def closed(what: Any, seal: Seal, about: str) -> bytes:
+def encrypt_json(what: Any, seal: Seal, about: str) -> bytes:
     """Serialize a value as JSON and encrypt the result."""
     return seal.close(dumps(what), about)
 
 
-def opened(sealed: bytes, seal: Seal, about: str) -> dict[str, Any]:
+def decrypt_json(sealed: bytes, seal: Seal, about: str) -> dict[str, Any]:
     """Decrypt and parse a sealed JSON mapping. Raises KubernetesError (`kube/sealed`)."""
     try:
         found = msgspec.json.decode(seal.open(sealed, about))

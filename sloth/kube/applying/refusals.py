@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.difference import difference
-from sloth.kube.applying.field_positions import steps
+from sloth.kube.applying.difference import diff_objects
+from sloth.kube.applying.field_positions import parse_field_path
 from sloth.kube.applying.manifests import Manifest
 from sloth.kube.faults import ApiError, Cause, ImmutableFields
 from sloth.kube.losses import Loss
@@ -37,12 +37,12 @@ _INTERRUPTIONS = {
 }
 
 
-def located(error: ApiError, manifest: Manifest) -> ApiError:
+def add_manifest_positions(error: ApiError, manifest: Manifest) -> ApiError:
     """Return a copy of the API error in which each finding has its position in the manifest."""
-    findings = [(cause.field, redact(_brief(cause))) for cause in error.causes]
+    findings = [(cause.field, redact(_summarize_cause(cause))) for cause in error.causes]
     if all(field in ("", "patch") for field, _ in findings):  # the refusal of a patch names the fields only in its text
         findings = [(one or two, "unknown field") for one, two in dict.fromkeys(_UNKNOWN.findall(error.detail))] or findings
-    positioned = [(manifest.place(steps(field)), field, problem) for field, problem in findings]
+    positioned = [(manifest.place(parse_field_path(field)), field, problem) for field, problem in findings]
     lines = [f"{position}  {field.lstrip('.')}: {problem}" for position, field, problem in positioned] or [error.detail]
     hint = error.hint
     if any(problem == "unknown field" for *_, problem in positioned):
@@ -61,7 +61,7 @@ def located(error: ApiError, manifest: Manifest) -> ApiError:
     )
 
 
-def _brief(cause: Cause) -> str:
+def _summarize_cause(cause: Cause) -> str:
     """Return a cause's message without the value, which may be long or secret: `Invalid value: …: field is immutable`."""
     if cause.reason == "FieldManagerConflict":
         return cause.message.replace("conflict with", "owned by")
@@ -71,7 +71,7 @@ def _brief(cause: Cause) -> str:
     return cause.message
 
 
-def immutable_fields(error: ApiError) -> list[Cause]:
+def find_immutable_causes(error: ApiError) -> list[Cause]:
     """Return the error's causes if all of them report an immutable field, otherwise an empty list."""
     if error.status != 422:
         return []
@@ -81,7 +81,7 @@ def immutable_fields(error: ApiError) -> list[Cause]:
 
 def reasons(causes: Sequence[Cause]) -> tuple[str, ...]:
     """Format each cause as one line with the field and its problem."""
-    return tuple(dict.fromkeys(f"{cause.field}: {_brief(cause)}" for cause in causes))
+    return tuple(dict.fromkeys(f"{cause.field}: {_summarize_cause(cause)}" for cause in causes))
 
 
 def may_recreate(live: Object, keep: str) -> bool:
@@ -103,11 +103,11 @@ def immutable(
     lines = []
     cause_lines = []
     for cause in causes:
-        cause_lines.append(f"{manifest.place(steps(cause.field))}  {cause.field}: {_brief(cause)}")
+        cause_lines.append(f"{manifest.place(parse_field_path(cause.field))}  {cause.field}: {_summarize_cause(cause)}")
         lines.append(cause_lines[-1])
         lines += [
             f"    {each.path}: {each.redact().before or '-'} → {each.redact().after}"
-            for each in difference(live, manifest.object)
+            for each in diff_objects(live, manifest.object)
             if each.after and each.path.startswith(cause.field.partition("[")[0])
         ]
     outlook = (
@@ -116,13 +116,13 @@ def immutable(
     lines.append(outlook)
     lines += [f"    {loss.text}" for loss in losses if possible]
     is_harmless = possible and not any(loss.needs_consent for loss in losses)
-    claims = _describe_claims(live, manifest.object) if is_harmless and kind == "StatefulSet" else []
+    claims = _describe_claim_changes(live, manifest.object) if is_harmless and kind == "StatefulSet" else []
     lines += claims
     error = ImmutableFields(
         "kube/immutable",
         f"cannot change {kind} {manifest.name}: {'this field is' if len(causes) == 1 else 'these fields are'} immutable",
         detail="\n".join(dict.fromkeys(lines)),
-        where=manifest.place(steps(causes[0].field)),
+        where=manifest.place(parse_field_path(causes[0].field)),
         hint="keep the old value, or use --recreate" if is_harmless else "keep the old value",
     )
     error.can_recreate = is_harmless
@@ -135,7 +135,7 @@ def _list_claim_templates(item: Object) -> dict[str, Object]:
     return {(each.get("metadata") or {}).get("name", ""): each.get("spec") or {} for each in templates}
 
 
-def _describe_claims(live: Object, wanted: Object) -> list[str]:
+def _describe_claim_changes(live: Object, wanted: Object) -> list[str]:
     """Return lines that explain that a StatefulSet's changed volume claim template applies only to new PVCs."""
     before, after = _list_claim_templates(live), _list_claim_templates(wanted)
     # The server adds defaults, so only the manifest's own fields are compared.

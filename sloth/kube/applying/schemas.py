@@ -53,12 +53,12 @@ Schemas = dict[str, Schema]
 """By `apps/v1/Deployment`."""
 
 
-def document_requests(listing: Object, api_versions: Iterable[str]) -> list[tuple[str, Request]]:
+def build_schema_requests(listing: Object, api_versions: Iterable[str]) -> list[tuple[str, Request]]:
     """Return the hash (empty if invalid) and the request for the schema document of each group version that the server has."""
     paths = listing.get("paths") or {}
     found = []
     for each in sorted(set(api_versions)):
-        parts = urlsplit(str((paths.get(_path(each)) or {}).get("serverRelativeURL", "")))
+        parts = urlsplit(str((paths.get(_get_group_version_path(each)) or {}).get("serverRelativeURL", "")))
         if parts.netloc or not parts.path.startswith("/openapi/v3/"):
             continue  # a group version that the server does not have
         query = tuple(parse_qsl(parts.query))
@@ -68,11 +68,11 @@ def document_requests(listing: Object, api_versions: Iterable[str]) -> list[tupl
     return found
 
 
-def _path(api_version: str) -> str:
+def _get_group_version_path(api_version: str) -> str:
     return f"apis/{api_version}" if "/" in api_version else f"api/{api_version}"
 
 
-def trimmed(schemas: Mapping[str, Any]) -> dict[str, Any]:
+def strip_descriptions(schemas: Mapping[str, Any]) -> dict[str, Any]:
     """Return the schemas without their descriptions. A property named `description` is kept."""
 
     def schema(value: Any) -> Any:
@@ -90,7 +90,7 @@ def trimmed(schemas: Mapping[str, Any]) -> dict[str, Any]:
     return {name: schema(each) for name, each in schemas.items()}
 
 
-def kinds_of(schemas: dict[str, Any]) -> Schemas:
+def index_schemas_by_kind(schemas: dict[str, Any]) -> Schemas:
     """Schemas by the kinds that they are for."""
     found: Schemas = {}
     for each in schemas.values():
@@ -100,7 +100,7 @@ def kinds_of(schemas: dict[str, Any]) -> Schemas:
     return found
 
 
-def defined(item: Object) -> Schemas:
+def read_crd_schemas(item: Object) -> Schemas:
     """Return the schemas that a CustomResourceDefinition defines, for objects that are applied together with the definition."""
     spec = item.get("spec") or {}
     kind = (spec.get("names") or {}).get("kind", "")

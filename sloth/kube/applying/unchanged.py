@@ -32,45 +32,45 @@ def unchanged(item: Object, live: Object, manager: str) -> bool:
     labelled = {key: value for key, value in item["metadata"].items() if key not in _IDENTITY}
     if labelled:
         ours["metadata"] = labelled
-    return _proved(ours, entries[0].get("fieldsV1"), live)
+    return _is_owned_and_equal(ours, entries[0].get("fieldsV1"), live)
 
 
-def _proved(value: Any, owned: Any, live: Any) -> bool:
+def _is_owned_and_equal(value: Any, owned: Any, live: Any) -> bool:
     """Return whether `owned` covers exactly the fields of `value`, and `live` has the same values."""
     if not isinstance(owned, Mapping):
         return False
     if not owned:
-        return _same(value, live)
+        return _is_json_equal(value, live)
     parts = [key for key in owned if key != "."]
     if isinstance(value, dict) and isinstance(live, dict):
         return {f"f:{key}" for key in value} == set(parts) and all(
-            _proved(inner, owned[f"f:{key}"], live.get(key, _NONE)) for key, inner in value.items()
+            _is_owned_and_equal(inner, owned[f"f:{key}"], live.get(key, _NONE)) for key, inner in value.items()
         )
     if isinstance(value, list) and isinstance(live, list) and len(parts) == len(value):
-        return all(_item_proved(part, value, owned[part], live) for part in parts)
+        return all(_is_item_owned_and_equal(part, value, owned[part], live) for part in parts)
     return False
 
 
-def _item_proved(part: str, value: list[Any], owned: Any, live: list[Any]) -> bool:
+def _is_item_owned_and_equal(part: str, value: list[Any], owned: Any, live: list[Any]) -> bool:
     """Return whether the list item or set value that `part` selects is owned and has the same value in `live`."""
     try:
         wanted = json.loads(part[2:])
     except ValueError:
         return False
     if part.startswith("v:"):
-        return any(_same(each, wanted) for each in value) and any(_same(each, wanted) for each in live)
+        return any(_is_json_equal(each, wanted) for each in value) and any(_is_json_equal(each, wanted) for each in live)
     if not part.startswith("k:") or not isinstance(wanted, dict):
         return False
     # The manifest may leave a key to its default (the protocol of a port); what the server has, has all of them.
     ours = [each for each in value if isinstance(each, dict) and all(each.get(key, has) == has for key, has in wanted.items())]
     theirs = [each for each in live if isinstance(each, dict) and all(each.get(key, _NONE) == has for key, has in wanted.items())]
-    return len(ours) == len(theirs) == 1 and _proved(ours[0], owned, theirs[0])
+    return len(ours) == len(theirs) == 1 and _is_owned_and_equal(ours[0], owned, theirs[0])
 
 
-def _same(value: Any, live: Any) -> bool:
+def _is_json_equal(value: Any, live: Any) -> bool:
     """Return whether two values are equal as JSON, where true differs from 1."""
     if isinstance(value, dict) and isinstance(live, dict):
-        return value.keys() == live.keys() and all(_same(inner, live[key]) for key, inner in value.items())
+        return value.keys() == live.keys() and all(_is_json_equal(inner, live[key]) for key, inner in value.items())
     if isinstance(value, list) and isinstance(live, list):
-        return len(value) == len(live) and all(_same(one, other) for one, other in zip(value, live, strict=True))
+        return len(value) == len(live) and all(_is_json_equal(one, other) for one, other in zip(value, live, strict=True))
     return value is not None and type(value) is type(live) and bool(value == live)

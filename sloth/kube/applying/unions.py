@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from copy import deepcopy
 from typing import Any
 
-from sloth.kube.applying.fields import union, value_at
+from sloth.kube.applying.fields import unite_field_sets, value_at
 from sloth.kube.wire import Object
 
 Steps = tuple[str, ...]
@@ -19,7 +19,7 @@ _VOLUMES = ("f:spec", "f:template", "f:spec", "f:volumes")
 _STRATEGIES = {"Deployment": ("f:strategy", "Recreate"), "StatefulSet": ("f:updateStrategy", "OnDelete")}
 
 
-def _switches(live: Object, item: Object) -> Iterator[tuple[Steps, str]]:
+def _find_switched_unions(live: Object, item: Object) -> Iterator[tuple[Steps, str]]:
     """Yield each path at which the manifest chooses another alternative, with the key of the previous alternative."""
     if item.get("apiVersion") != "apps/v1":
         return
@@ -35,26 +35,26 @@ def _switches(live: Object, item: Object) -> Iterator[tuple[Steps, str]]:
             yield steps, "emptyDir"
 
 
-def stale_fields(live: Object, item: Object) -> dict[str, Any]:
+def find_stale_union_fields(live: Object, item: Object) -> dict[str, Any]:
     """Return the fields of the alternatives that the manifest no longer uses, in the format of `managedFields`."""
     found = []
-    for steps, key in _switches(live, item):
+    for steps, key in _find_switched_unions(live, item):
         inner: dict[str, Any] = {f"f:{name}": {} for name in value_at(live, steps)[key]}
         fields: dict[str, Any] = {f"f:{key}": {".": {}, **inner} if inner else {}}
         for step in reversed(steps):
             fields = {step: fields}
         found.append(fields)
-    return union(found)
+    return unite_field_sets(found)
 
 
-def before_switch(live: Object, item: Object) -> Object:
+def use_live_alternatives(live: Object, item: Object) -> Object:
     """The manifest with the alternatives of the live object, which the server accepts in a dry run."""
-    return _copy_parts(item, live, [steps for steps, _ in _switches(live, item)])
+    return _copy_parts(item, live, [steps for steps, _ in _find_switched_unions(live, item)])
 
 
-def after_switch(result: Object, live: Object, item: Object) -> Object:
+def use_manifest_alternatives(result: Object, live: Object, item: Object) -> Object:
     """Return the dry run's `result` with the manifest's alternatives put back."""
-    return _copy_parts(result, item, [steps for steps, _ in _switches(live, item)])
+    return _copy_parts(result, item, [steps for steps, _ in _find_switched_unions(live, item)])
 
 
 def _copy_parts(target: Object, source: Object, paths: list[Steps]) -> Object:

@@ -27,7 +27,7 @@ _TYPES: dict[str, Callable[[Any], bool]] = {
     "number": lambda value: isinstance(value, (int, float)) and not isinstance(value, bool),
     "boolean": lambda value: isinstance(value, bool),
 }
-_A = {
+_TYPE_NAMES = {
     "object": "a mapping", "array": "a list", "string": "a string", "integer": "a whole number", "number": "a number",
     "boolean": "true or false",
 }  # fmt: skip
@@ -41,13 +41,15 @@ class Finding:
     what: str
 
 
-def check(item: Object, schema: Schema) -> list[Finding]:
+def validate_object(item: Object, schema: Schema) -> list[Finding]:
     """Return all findings for an object, in the order of its fields. The status is skipped, because the server ignores it."""
     fields = {key: value for key, value in item.items() if key != "status"}
-    return list(_Check(schema).value(fields, {**schema.resolved(schema.root), "x-kubernetes-embedded-resource": True}, ()))
+    return list(
+        _SchemaValidator(schema).value(fields, {**schema.resolved(schema.root), "x-kubernetes-embedded-resource": True}, ())
+    )
 
 
-class _Check:
+class _SchemaValidator:
     def __init__(self, schema: Schema) -> None:
         self._of = schema
 
@@ -56,19 +58,19 @@ class _Check:
         schema = self._of.resolved(schema)
         if value is None:
             return
-        wrong = _type_wrong(value, schema)
+        wrong = _describe_type_mismatch(value, schema)
         if wrong:
             yield Finding(path, wrong)
             return
-        yield from (Finding(path, what) for what in _limits(value, schema))
+        yield from (Finding(path, what) for what in _find_constraint_violations(value, schema))
         if isinstance(value, dict):
-            yield from self._mapping(value, schema, path)
+            yield from self._validate_mapping(value, schema, path)
         elif isinstance(value, list):
-            yield from (Finding((*path, at), what) for at, what in self._twice(value, schema))
+            yield from (Finding((*path, at), what) for at, what in self._find_duplicate_items(value, schema))
             for at, each in enumerate(value):
                 yield from self.value(each, schema.get("items") or {}, (*path, at))
 
-    def _mapping(self, value: dict[str, Any], schema: Mapping[str, Any], path: Path) -> Iterator[Finding]:
+    def _validate_mapping(self, value: dict[str, Any], schema: Mapping[str, Any], path: Path) -> Iterator[Finding]:
         known: Mapping[str, Any] = schema.get("properties") or {}
         more = schema.get("additionalProperties")
         open_ = bool(more) or not known or schema.get("x-kubernetes-preserve-unknown-fields") is True
@@ -82,9 +84,9 @@ class _Check:
             elif isinstance(more, Mapping):
                 yield from self.value(inner, more, (*path, name))
             elif not open_ and name not in head:
-                yield Finding((*path, str(name)), f"there is no field `{name}` here{meant(str(name), known)}")
+                yield Finding((*path, str(name)), f"there is no field `{name}` here{suggest_close_match(str(name), known)}")
 
-    def _twice(self, items: list[Any], schema: Mapping[str, Any]) -> Iterator[tuple[int, str]]:
+    def _find_duplicate_items(self, items: list[Any], schema: Mapping[str, Any]) -> Iterator[tuple[int, str]]:
         """Yield the list items that repeat an earlier key or set value. The server rejects such items in an apply."""
         kind, keys = schema.get("x-kubernetes-list-type"), schema.get("x-kubernetes-list-map-keys") or ()
         fields = self._of.resolved(schema.get("items") or {}).get("properties") or {}
@@ -102,7 +104,7 @@ class _Check:
             seen.add(mark)
 
 
-def meant(name: str, known: Iterable[str]) -> str:
+def suggest_close_match(name: str, known: Iterable[str]) -> str:
     """Return `, did you mean …?` if a known name is similar to `name`, otherwise an empty string."""
     names = list(known)
     same = [each for each in names if each.lower() == name.lower()]
@@ -110,7 +112,7 @@ def meant(name: str, known: Iterable[str]) -> str:
     return f", did you mean `{close[0]}`?" if close else ""
 
 
-def _type_wrong(value: Any, schema: Mapping[str, Any]) -> str:
+def _describe_type_mismatch(value: Any, schema: Mapping[str, Any]) -> str:
     """Describe the expected type if the value has another type. Otherwise return an empty string."""
     types = [str(schema["type"])] if "type" in schema else []
     if schema.get("x-kubernetes-int-or-string") or schema.get("format") == "int-or-string":
@@ -119,14 +121,14 @@ def _type_wrong(value: Any, schema: Mapping[str, Any]) -> str:
         types = [str(each["type"]) for each in schema.get("oneOf") or schema.get("anyOf") or () if "type" in each]
     if not types or any(_TYPES[name](value) for name in types if name in _TYPES) or not set(types) <= set(_TYPES):
         return ""
-    wanted = " or ".join(_A[name] for name in types)
-    got = next(word for name, word in _A.items() if _TYPES[name](value))
+    wanted = " or ".join(_TYPE_NAMES[name] for name in types)
+    got = next(word for name, word in _TYPE_NAMES.items() if _TYPES[name](value))
     quotes = "; put it in quotes" if "string" in types and isinstance(value, (bool, int, float)) else ""
-    bare = "; without quotes" if isinstance(value, str) and _reads_as(value, types) else ""
+    bare = "; without quotes" if isinstance(value, str) and _has_type_when_unquoted(value, types) else ""
     return f"{wanted} is wanted, and this is {got if not isinstance(value, bool) else str(value).lower()}{quotes}{bare}"
 
 
-def _reads_as(text: str, types: list[str]) -> bool:
+def _has_type_when_unquoted(text: str, types: list[str]) -> bool:
     """Whether a text would be of one of the types if it stood without quotes."""
     try:
         found = json.loads(text)
@@ -135,10 +137,10 @@ def _reads_as(text: str, types: list[str]) -> bool:
     return any(_TYPES[name](found) for name in types if name != "string")
 
 
-def _limits(value: Any, schema: Mapping[str, Any]) -> Iterator[str]:
+def _find_constraint_violations(value: Any, schema: Mapping[str, Any]) -> Iterator[str]:
     """Yield a message for each schema constraint that the value violates. The value is not quoted: it may be a Secret's."""
     if schema.get("enum") and value not in schema["enum"]:
-        yield f"it must be one of {', '.join(str(each) for each in schema['enum'])}{meant(str(value), map(str, schema['enum']))}"
+        yield f"it must be one of {', '.join(str(each) for each in schema['enum'])}{suggest_close_match(str(value), map(str, schema['enum']))}"
     number = _TYPES["number"](value)
     if number and "minimum" in schema and value < schema["minimum"]:
         yield f"it must be at least {schema['minimum']}"
@@ -153,11 +155,11 @@ def _limits(value: Any, schema: Mapping[str, Any]) -> Iterator[str]:
             size = len(value)
             if size < schema.get(low, 0) or size > schema.get(high, size):
                 yield f"it must have {schema.get(low, 0)} to {schema.get(high, 'any number of')} {word}, and has {size}"
-    if schema.get("format") == "byte" and isinstance(value, str) and not _base64(value):
+    if schema.get("format") == "byte" and isinstance(value, str) and not _is_base64(value):
         yield "it must be base64; `stringData` takes plain text"
 
 
-def _base64(text: str) -> bool:
+def _is_base64(text: str) -> bool:
     try:
         base64.b64decode("".join(text.split()), validate=True)
     except (binascii.Error, ValueError):

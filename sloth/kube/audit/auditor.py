@@ -16,7 +16,7 @@ from typing import Any
 from sloth.errors import SlothError
 from sloth.kube.audit.identity import identity
 from sloth.kube.audit.journal import Journal
-from sloth.kube.request import is_dry
+from sloth.kube.request import is_dry_run
 from sloth.kube.telemetry.observer import About, Begun, Outcome
 from sloth.model.author import find_author, person
 from sloth.model.bookkeeping import IS_PROBE
@@ -45,14 +45,16 @@ class Auditor:
         with self._lock:
             self._count += 1
             call = f"{self._run}-{self._count}"
-        entry = {"at": self._at(), "id": call, **describe(about, self._by)}
+        entry = {"at": self._format_now(), "id": call, **describe(about, self._by)}
         dry = bool(entry["dry_run"])
         if not dry:
             self._journal.append({"event": "begin", **entry}, durable=True)
 
         def end(outcome: Outcome) -> None:
             result = {"result": result_of(outcome), "ms": round(outcome.seconds * 1000, 1), "attempts": outcome.attempts}
-            line = {"event": "call", **entry, **result} if dry else {"event": "end", "at": self._at(), "id": call, **result}
+            line = (
+                {"event": "call", **entry, **result} if dry else {"event": "end", "at": self._format_now(), "id": call, **result}
+            )
             try:
                 self._journal.append(line, durable=False)
             except SlothError as error:
@@ -65,7 +67,7 @@ class Auditor:
         """Flush the latest results to disk. Raises StateError."""
         self._journal.close()
 
-    def _at(self) -> str:
+    def _format_now(self) -> str:
         return self._now().strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
@@ -85,7 +87,7 @@ def describe(about: About, by: str = "") -> dict[str, Any]:
         "name": subject.name,
         "subresource": subject.subresource,
         "path": "" if subject.kind else _redact_path(about.request.path),
-        "dry_run": is_dry(about.request),
+        "dry_run": is_dry_run(about.request),
         "plan": about.plan,
         **({"probe": True} if IS_PROBE.get() else {}),
     }

@@ -14,21 +14,21 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-NOTHING = "0" * 64
+ZERO_HASH = "0" * 64
 """What stands in place of a hash before the first line."""
 
 _LINE = re.compile(rb'(\{"seq":(\d+),.*,"prev":"([0-9a-f]{64})"),"hash":"([0-9a-f]{64})"\}', re.DOTALL)
 
 
 @dataclass(frozen=True, slots=True)
-class Mark:
+class ChainPosition:
     """A position in the log: the number and the hash of a line. `seq` 0 is the position before the first line."""
 
     seq: int = 0
-    hash: str = NOTHING
+    hash: str = ZERO_HASH
 
 
-START = Mark()
+START = ChainPosition()
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,29 +40,29 @@ class Finding:
     why: str
 
 
-def sealed(entry: Mapping[str, Any], before: Mark) -> tuple[bytes, Mark]:
+def sealed(entry: Mapping[str, Any], before: ChainPosition) -> tuple[bytes, ChainPosition]:
     """Encode the entry as the line that follows `before`. Return the line, including its newline, and its position."""
     body = json.dumps({"seq": before.seq + 1, **entry, "prev": before.hash}, separators=(",", ":"), ensure_ascii=True)
     open_end = body[:-1].encode()
     digest = hashlib.sha256(open_end).hexdigest()
-    return open_end + f',"hash":"{digest}"}}\n'.encode(), Mark(before.seq + 1, digest)
+    return open_end + f',"hash":"{digest}"}}\n'.encode(), ChainPosition(before.seq + 1, digest)
 
 
-def mark_of(line: bytes) -> Mark | None:
+def verify_line_hash(line: bytes) -> ChainPosition | None:
     """Return the position of a line (given without its newline) if the line matches its own hash, otherwise None."""
     found = _LINE.fullmatch(line)
     if not found or hashlib.sha256(found[1]).hexdigest().encode() != found[4]:
         return None
-    return Mark(int(found[2]), found[4].decode())
+    return ChainPosition(int(found[2]), found[4].decode())
 
 
-def prev_of(line: bytes) -> str:
+def read_previous_hash(line: bytes) -> str:
     """Return the previous line's hash as stored in `line`, or "" if the line is malformed."""
     found = _LINE.fullmatch(line)
     return found[3].decode() if found else ""
 
 
-def torn(fragment: bytes) -> dict[str, Any]:
+def build_torn_line_entry(fragment: bytes) -> dict[str, Any]:
     """Build the entry that acknowledges a half-written line before it."""
     return {"event": "torn", "bytes": len(fragment), "sha256": hashlib.sha256(fragment).hexdigest()}
 
@@ -70,7 +70,7 @@ def torn(fragment: bytes) -> dict[str, Any]:
 class Verifier:
     """Verifies the lines of all files in order. `finding` is the first altered line, `at` the last valid position."""
 
-    def __init__(self, begin: Mark, head: Mark) -> None:
+    def __init__(self, begin: ChainPosition, head: ChainPosition) -> None:
         self.at, self._head = begin, head
         self._met = head == begin
         self._waiting: tuple[str, int, bytes] | None = None
@@ -83,19 +83,19 @@ class Verifier:
             if self.finding:
                 return
             self.lines, self._number = self.lines + 1, number
-            self._take(file, number, line)
+            self._verify_line(file, number, line)
 
-    def _take(self, file: str, number: int, line: bytes) -> None:
-        mark = mark_of(line)
+    def _verify_line(self, file: str, number: int, line: bytes) -> None:
+        mark = verify_line_hash(line)
         if self._waiting:
             first, at, fragment = self._waiting
-            if not (mark and self._follows(line, mark) and _owns(line, fragment)):
+            if not (mark and self._is_next_line(line, mark) and _acknowledges_fragment(line, fragment)):
                 self.finding = Finding(first, at, "it is not as it was written")
                 return
             self._waiting = None
         if mark is None:
             self._waiting = (file, number, line)  # a crash may have cut it short; the next line tells
-        elif not self._follows(line, mark):
+        elif not self._is_next_line(line, mark):
             self.finding = Finding(file, number, f"it does not follow line {self.at.seq} of the log: lines are missing or moved")
         elif b'"event":"gap"' in line[:200]:
             self.finding = Finding(file, number, "sloth found here that lines before had been taken away or changed")
@@ -103,8 +103,8 @@ class Verifier:
             self.at = mark
             self._met = self._met or mark == self._head
 
-    def _follows(self, line: bytes, mark: Mark) -> bool:
-        return mark.seq == self.at.seq + 1 and prev_of(line) == self.at.hash
+    def _is_next_line(self, line: bytes, mark: ChainPosition) -> bool:
+        return mark.seq == self.at.seq + 1 and read_previous_hash(line) == self.at.hash
 
     def end(self, file: str) -> Finding | None:
         """Finish the verification after the last line, and return the first finding, if any. `file` is the last file."""
@@ -117,6 +117,6 @@ class Verifier:
         return self.finding
 
 
-def _owns(line: bytes, fragment: bytes) -> bool:
+def _acknowledges_fragment(line: bytes, fragment: bytes) -> bool:
     parsed = json.loads(line)
-    return {key: parsed.get(key) for key in ("event", "bytes", "sha256")} == torn(fragment)
+    return {key: parsed.get(key) for key in ("event", "bytes", "sha256")} == build_torn_line_entry(fragment)

@@ -18,7 +18,7 @@ import msgspec
 
 from sloth.files.prepared_types import prepare
 from sloth.files.presence import is_dir
-from sloth.kube.audit.chain import NOTHING, START, Mark
+from sloth.kube.audit.chain import START, ZERO_HASH, ChainPosition
 
 CURRENT = "audit.jsonl"
 _OLD = re.compile(r"audit\.(\d{12})-(\d{12})\.jsonl")
@@ -28,8 +28,8 @@ _OLD = re.compile(r"audit\.(\d{12})-(\d{12})\.jsonl")
 class Head:
     """The extent of the log: `before` is the position before the first kept line, `last` the newest line known to be on disk."""
 
-    before: Mark = START
-    last: Mark = START
+    before: ChainPosition = START
+    last: ChainPosition = START
 
 
 class _Text(msgspec.Struct):
@@ -39,17 +39,17 @@ class _Text(msgspec.Struct):
     last_hash: str
 
 
-def old_files(folder: Path) -> list[Path]:
+def list_rotated_files(folder: Path) -> list[Path]:
     """Return the rotated files, oldest first."""
     return sorted(path for path in folder.iterdir() if _OLD.fullmatch(path.name)) if is_dir(folder) else []
 
 
-def old_name(first: int, last: int) -> str:
+def format_rotated_name(first: int, last: int) -> str:
     """Return the name of the rotated file that holds the lines `first` to `last`."""
     return f"audit.{first:012}-{last:012}.jsonl"
 
 
-def last_of(path: Path) -> int:
+def parse_last_line_number(path: Path) -> int:
     """Return the number of the last line of a rotated file, read from the file's name."""
     found = _OLD.fullmatch(path.name)
     return int(found[2]) if found else 0
@@ -61,7 +61,7 @@ def read_head(folder: Path) -> Head | None:
         text = msgspec.json.decode((folder / "head").read_bytes(), type=prepare(_Text))
     except (FileNotFoundError, msgspec.DecodeError, UnicodeDecodeError):
         return None
-    return Head(Mark(text.before, text.before_hash or NOTHING), Mark(text.last, text.last_hash or NOTHING))
+    return Head(ChainPosition(text.before, text.before_hash or ZERO_HASH), ChainPosition(text.last, text.last_hash or ZERO_HASH))
 
 
 def write_head(folder: Path, head: Head) -> None:
@@ -75,7 +75,7 @@ def write_head(folder: Path, head: Head) -> None:
 
 
 @contextlib.contextmanager
-def locked(folder: Path, *, shared: bool = False) -> Iterator[None]:
+def lock_log(folder: Path, *, shared: bool = False) -> Iterator[None]:
     """Hold flock(2) on the log's lock file: one writer at a time, of any process and thread. Raises OSError."""
     handle = os.open(folder / "lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
@@ -85,7 +85,7 @@ def locked(folder: Path, *, shared: bool = False) -> Iterator[None]:
         os.close(handle)
 
 
-def sync_folder(folder: Path) -> None:
+def sync_directory(folder: Path) -> None:
     """Sync the directory, so that new and renamed files survive a power cut. Raises OSError."""
     handle = os.open(folder, os.O_RDONLY | os.O_CLOEXEC)
     try:
@@ -103,7 +103,7 @@ def open_current(folder: Path) -> int:
     return handle
 
 
-def end_of(handle: int, size: int) -> tuple[bytes, bytes]:
+def read_last_line(handle: int, size: int) -> tuple[bytes, bytes]:
     """Return the last complete line and the bytes after it, which exist only if a crash cut a line short."""
     block = 8192
     while True:

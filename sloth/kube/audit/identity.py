@@ -21,14 +21,14 @@ def identity(connection: Connection) -> str:
     if connection.token_file:
         return f"file:{connection.token_file}"
     if connection.token:
-        return _token(connection.token)
+        return _describe_token(connection.token)
     if connection.username:
         return f"basic:{connection.username}"
-    return _certificate(connection.client_certificate) if connection.client_certificate else "anonymous"
+    return _describe_certificate(connection.client_certificate) if connection.client_certificate else "anonymous"
 
 
 @lru_cache(maxsize=64)
-def _token(token: Secret) -> str:
+def _describe_token(token: Secret) -> str:
     """Identify a JSON Web Token (RFC 7519) by its subject, which is not secret, and any other token by a short digest."""
     parts = token.reveal().split(".")
     if len(parts) == 3:
@@ -42,7 +42,7 @@ def _token(token: Secret) -> str:
 
 
 @lru_cache(maxsize=64)
-def _certificate(pem: bytes) -> str:
+def _describe_certificate(pem: bytes) -> str:
     from cryptography import x509
 
     try:

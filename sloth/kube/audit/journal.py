@@ -15,7 +15,7 @@ from typing import Any
 from sloth.errors import StateError
 from sloth.files.folders import private
 from sloth.kube.audit import files
-from sloth.kube.audit.chain import Mark, mark_of, sealed, torn
+from sloth.kube.audit.chain import ChainPosition, build_torn_line_entry, sealed, verify_line_hash
 from sloth.kube.audit.files import Head
 
 LIMIT = 64 << 20  # bytes of a file, after which a new one is begun
@@ -28,15 +28,15 @@ class Journal:
         self.folder, self._limit, self._keep = folder, limit, keep
         self._lock, self._syncing = threading.Lock(), threading.Lock()
         self._handle = -1
-        self._known: tuple[int, int, Mark] | None = None  # inode, size and last mark as we left them
-        self._written = self._synced = Mark()
+        self._known: tuple[int, int, ChainPosition] | None = None  # inode, size and last mark as we left them
+        self._written = self._synced = ChainPosition()
 
     def append(self, entry: Mapping[str, Any], *, durable: bool) -> int:
         """Append an entry and return its number. With `durable`, the entry is on disk on return. Raises StateError."""
-        with self._explained():
+        with self._translate_os_errors():
             with self._lock:
                 private(self.folder)
-                with files.locked(self.folder):
+                with files.lock_log(self.folder):
                     mark = self._append(entry)
             if durable:
                 self._sync(mark)
@@ -44,73 +44,73 @@ class Journal:
 
     def close(self) -> None:
         """Sync all entries to disk and close the file. The log can be written to again later. Raises StateError."""
-        with self._explained():
+        with self._translate_os_errors():
             if self._handle >= 0:
                 self._sync(self._written)
             with self._lock:
-                self._release()
+                self._close_handle()
 
-    def _append(self, entry: Mapping[str, Any]) -> Mark:
-        size = self._open()
+    def _append(self, entry: Mapping[str, Any]) -> ChainPosition:
+        size = self._open_current_file()
         known = self._known
         if known and known[:2] == (os.fstat(self._handle).st_ino, size):
             mark, before = known[2], b""
         else:
-            mark, before = self._catch_up(size)
+            mark, before = self._recover_position(size)
         data, after = sealed(entry, mark)
         if size and size + len(before) + len(data) > self._limit:
             self._write(before, size)
             self._rotate(mark)
-            size, before = self._open(), b""
+            size, before = self._open_current_file(), b""
         size = self._write(before + data, size)
         self._known = (os.fstat(self._handle).st_ino, size, after)
         self._written = after
         return after
 
-    def _open(self) -> int:
+    def _open_current_file(self) -> int:
         """Ensure that the current file is open, whichever process created it, and return its size."""
         if self._handle >= 0:
             with suppress(FileNotFoundError):
                 if os.path.samestat(os.fstat(self._handle), (self.folder / files.CURRENT).stat()):
                     return os.fstat(self._handle).st_size
-            self._release()
+            self._close_handle()
         self._handle = files.open_current(self.folder)
         return os.fstat(self._handle).st_size
 
-    def _release(self) -> None:
+    def _close_handle(self) -> None:
         if self._handle >= 0:
             os.close(self._handle)
         self._handle, self._known = -1, None
 
-    def _catch_up(self, size: int) -> tuple[Mark, bytes]:
+    def _recover_position(self, size: int) -> tuple[ChainPosition, bytes]:
         """Return the position to continue from, and the lines to write first to report a torn line or missing lines."""
         head = files.read_head(self.folder)
-        old = files.old_files(self.folder)
+        old = files.list_rotated_files(self.folder)
         if head is None and not size and not old:
             files.write_head(self.folder, Head())
-            files.sync_folder(self.folder)
-            return Mark(), b""
-        last, fragment = files.end_of(self._handle, size)
-        mark = mark_of(last) if last else self._before(old)
+            files.sync_directory(self.folder)
+            return ChainPosition(), b""
+        last, fragment = files.read_last_line(self._handle, size)
+        mark = verify_line_hash(last) if last else self._read_rotated_position(old)
         lines = b"\n" if fragment else b""
         if fragment and mark:
             # Cut short in a crash, so nobody was told that it is there: it stays, and is named.
-            line, mark = sealed(torn(fragment), mark)
+            line, mark = sealed(build_torn_line_entry(fragment), mark)
             lines += line
-        known = head.last if head else Mark()
+        known = head.last if head else ChainPosition()
         if head is None or mark is None or mark.seq < known.seq or (mark.seq == known.seq and mark != known):
             line, mark = sealed({"event": "gap", "head": known.seq}, mark or known)
             lines += line
             files.write_head(self.folder, head or Head())
         return mark, lines
 
-    def _before(self, old: list[Path]) -> Mark | None:
+    def _read_rotated_position(self, old: list[Path]) -> ChainPosition | None:
         """Return the position of the last line of the newest rotated file."""
         if not old:
-            return Mark()
+            return ChainPosition()
         handle = os.open(old[-1], os.O_RDONLY | os.O_CLOEXEC)
         try:
-            return mark_of(files.end_of(handle, os.fstat(handle).st_size)[0])
+            return verify_line_hash(files.read_last_line(handle, os.fstat(handle).st_size)[0])
         finally:
             os.close(handle)
 
@@ -126,25 +126,25 @@ class Journal:
             raise
         return size + done
 
-    def _rotate(self, last: Mark) -> None:
+    def _rotate(self, last: ChainPosition) -> None:
         os.fsync(self._handle)
-        old = files.old_files(self.folder)
+        old = files.list_rotated_files(self.folder)
         head = files.read_head(self.folder) or Head()
-        first = files.last_of(old[-1]) + 1 if old else head.before.seq + 1
-        path = self.folder / files.old_name(first, last.seq)
+        first = files.parse_last_line_number(old[-1]) + 1 if old else head.before.seq + 1
+        path = self.folder / files.format_rotated_name(first, last.seq)
         os.rename(self.folder / files.CURRENT, path)
         os.fchmod(self._handle, 0o400)
-        self._release()
+        self._close_handle()
         before, gone = head.before, [*old, path][: -self._keep] if self._keep else []
         if gone:
-            before = self._before(gone) or before
+            before = self._read_rotated_position(gone) or before
         files.write_head(self.folder, Head(before, last))
         for each in gone:
             each.unlink()
-        files.sync_folder(self.folder)
+        files.sync_directory(self.folder)
         self._synced = last
 
-    def _sync(self, mark: Mark) -> None:
+    def _sync(self, mark: ChainPosition) -> None:
         with self._syncing:
             if self._synced.seq >= mark.seq:
                 return  # another thread's fsync has covered it
@@ -156,14 +156,14 @@ class Journal:
                 os.fsync(handle)
             finally:
                 os.close(handle)
-            with files.locked(self.folder):
+            with files.lock_log(self.folder):
                 head = files.read_head(self.folder)
                 if head and head.last.seq < upto.seq:
                     files.write_head(self.folder, Head(head.before, upto))
             self._synced = upto
 
     @contextmanager
-    def _explained(self) -> Iterator[None]:
+    def _translate_os_errors(self) -> Iterator[None]:
         try:
             yield
         except OSError as error:

@@ -16,19 +16,19 @@ from sloth.errors import StateError
 from sloth.files.folders import folder_exists
 from sloth.files.presence import is_file
 from sloth.kube.audit import files
-from sloth.kube.audit.chain import Finding, Mark, Verifier, mark_of
+from sloth.kube.audit.chain import ChainPosition, Finding, Verifier, verify_line_hash
 from sloth.kube.connection import Connection
 
 _BLOCK_BYTES = 1 << 16
 # Calls that wait for the beginning of a longer call. A result whose beginning was never written must not cause a full read.
-_MOST_WAITING = 2000
+_MAX_PENDING_CALLS = 2000
 _PLAN_ORIGINS = ("assistant", "analytics", "page", "reconcile", "ui")
 
 
 class Call(NamedTuple):
     """An entry, whose `result` is None if no result was written.
 
-    `line` is the number of its last line, or of its first line if more than `_MOST_WAITING` calls lie between the two.
+    `line` is the number of its last line, or of its first line if more than `_MAX_PENDING_CALLS` calls lie between the two.
     """
 
     line: int
@@ -51,7 +51,7 @@ class Verdict:
     """The result of a verification: the number of lines read, the last valid position, and the first altered line."""
 
     lines: int
-    last: Mark
+    last: ChainPosition
     finding: Finding | None = None
 
 
@@ -60,14 +60,14 @@ def verify(folder: Path, anchor: str = "") -> Verdict:
 
     Only what was there when it began is read, so that others may write meanwhile. Raises StateError.
     """
-    with _snapshot(folder) as (logs, head):
+    with _open_log_snapshot(folder) as (logs, head):
         if head is None:
-            return Verdict(0, Mark(), Finding("head", 1, "the file that tells how long the log is cannot be read"))
+            return Verdict(0, ChainPosition(), Finding("head", 1, "the file that tells how long the log is cannot be read"))
         verifier = Verifier(head.before, head.last)
         anchored = not anchor or anchor == head.before.hash
         for each in logs:
-            anchored = anchored or any(mark and mark.hash == anchor for mark in map(mark_of, _lines(each)))
-            verifier.take(each.path.name, _lines(each))
+            anchored = anchored or any(mark and mark.hash == anchor for mark in map(verify_line_hash, _read_lines(each)))
+            verifier.take(each.path.name, _read_lines(each))
     finding = verifier.end(logs[-1].path.name if logs else files.CURRENT)
     if finding is None and not anchored:
         finding = Finding(files.CURRENT, 1, "no line has the recorded hash: the log was replaced")
@@ -103,32 +103,32 @@ def _join_results(lines: Iterable[dict[str, Any]]) -> Iterator[Call]:
     for position, line in enumerate(lines):
         event, name = line.get("event"), str(line.get("id"))
         if event == "call":
-            queue[position] = Call(_get_number(line), line)
+            queue[position] = Call(_get_line_number(line), line)
         elif event == "end":
             queue[position], ends[name] = None, (position, line)
         elif event == "begin" and name in ends:
             kept, end = ends.pop(name)
             entry = {**line, "result": end.get("result"), "ms": end.get("ms"), "attempts": end.get("attempts")}
             at, last = (kept, end) if kept in queue else (position, line)
-            queue[at] = Call(_get_number(last), entry)
+            queue[at] = Call(_get_line_number(last), entry)
         elif event == "begin" and name not in begun:  # a command begins a second time when it learns its cluster
-            queue[position] = Call(_get_number(line), {**line, "result": None})
+            queue[position] = Call(_get_line_number(line), {**line, "result": None})
         if event == "begin":
             begun.add(name)
-        while queue and (queue[next(iter(queue))] or len(queue) > _MOST_WAITING):
+        while queue and (queue[next(iter(queue))] or len(queue) > _MAX_PENDING_CALLS):
             if call := queue.popitem(last=False)[1]:
                 yield call
     yield from filter(None, queue.values())
 
 
-def _get_number(line: dict[str, Any]) -> int:
+def _get_line_number(line: dict[str, Any]) -> int:
     number = line.get("seq")
     return number if isinstance(number, int) else 0
 
 
 def _decode_newest(folder: Path, last_bytes: int) -> Iterator[dict[str, Any]]:
     left = last_bytes or sys.maxsize
-    with _snapshot(folder) as (logs, _):
+    with _open_log_snapshot(folder) as (logs, _):
         for each in reversed(logs):
             for line in _read_backwards(each, left):
                 try:
@@ -155,15 +155,15 @@ def name_action(entry: dict[str, Any]) -> str:
 
 
 @contextmanager
-def _snapshot(folder: Path) -> Iterator[tuple[list[_LogFile], files.Head | None]]:
+def _open_log_snapshot(folder: Path) -> Iterator[tuple[list[_LogFile], files.Head | None]]:
     """Yield the files in order, and the head. The current file is opened under the lock, because a rotation renames it."""
     with ExitStack() as stack:
         listed: list[_LogFile] = []
         head: files.Head | None = files.Head()
         try:
             if folder_exists(folder):
-                with files.locked(folder, shared=True):
-                    listed = [_LogFile(path, path.stat().st_size) for path in files.old_files(folder)]
+                with files.lock_log(folder, shared=True):
+                    listed = [_LogFile(path, path.stat().st_size) for path in files.list_rotated_files(folder)]
                     if is_file(current := folder / files.CURRENT):
                         listed.append(_LogFile(current, current.stat().st_size, stack.enter_context(current.open("rb"))))
                     head = files.read_head(folder)
@@ -178,7 +178,7 @@ def _snapshot(folder: Path) -> Iterator[tuple[list[_LogFile], files.Head | None]
         yield listed, head
 
 
-def _lines(log: _LogFile) -> Iterator[bytes]:
+def _read_lines(log: _LogFile) -> Iterator[bytes]:
     with log.open() as file:
         left = log.size - file.seek(0)
         while line := file.readline(left):

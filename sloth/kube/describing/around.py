@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from sloth.kube import ApiError
-from sloth.kube.api import selector_text
-from sloth.kube.calls import Call, later
+from sloth.kube.api import format_label_selector
+from sloth.kube.calls import Call, defer_to_client
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 
@@ -14,7 +14,7 @@ SERVICE_NAME = "kubernetes.io/service-name"
 
 
 @dataclass(slots=True)
-class Around:
+class RelatedObjects:
     """The related objects, keyed by the plural name of their kind. `unread` lists the kinds that the server refused."""
 
     related: dict[str, list[Object]] = field(default_factory=dict)
@@ -24,10 +24,10 @@ class Around:
         return self.related.get(kind, [])
 
 
-def read_around(item: Object) -> Call[Around]:
+def read_related_objects(item: Object) -> Call[RelatedObjects]:
     """Read the related objects, as far as the user may. Raises SlothError."""
-    found = Around()
-    for kind, call in _list_reads(item):
+    found = RelatedObjects()
+    for kind, call in _list_related_calls(item):
         try:
             found.related[kind] = yield from call
         except ApiError as error:
@@ -37,30 +37,34 @@ def read_around(item: Object) -> Call[Around]:
     return found
 
 
-def _read(kind: str, namespace: str, *, labels: str = "", fields: str = "") -> tuple[str, Call[list[Object]]]:
-    return kind, later(lambda client: client.list(kind, namespace, labels=labels, fields=fields))
+def _build_list_call(kind: str, namespace: str, *, labels: str = "", fields: str = "") -> tuple[str, Call[list[Object]]]:
+    return kind, defer_to_client(lambda client: client.list(kind, namespace, labels=labels, fields=fields))
 
 
-def _list_reads(item: Object) -> list[tuple[str, Call[list[Object]]]]:
+def _list_related_calls(item: Object) -> list[tuple[str, Call[list[Object]]]]:
     name, namespace = item["metadata"]["name"], item["metadata"].get("namespace", "")
     reads = []
     match item["apiVersion"].rpartition("/")[0], item["kind"]:
         case "", "Node":
-            reads.append(_read("pods", "*", fields=f"spec.nodeName={name},status.phase!=Succeeded,status.phase!=Failed"))
-            reads.append(_read("leases", "kube-node-lease", fields=f"metadata.name={name}"))
+            reads.append(
+                _build_list_call("pods", "*", fields=f"spec.nodeName={name},status.phase!=Succeeded,status.phase!=Failed")
+            )
+            reads.append(_build_list_call("leases", "kube-node-lease", fields=f"metadata.name={name}"))
         case "", "Namespace":
-            reads += [_read("resourcequotas", name), _read("limitranges", name)]
+            reads += [_build_list_call("resourcequotas", name), _build_list_call("limitranges", name)]
         case "", "PersistentVolumeClaim":
-            reads.append(_read("pods", namespace))
+            reads.append(_build_list_call("pods", namespace))
         case "", "Service":
-            reads.append(_read("endpointslices", namespace, labels=f"{SERVICE_NAME}={name}"))
+            reads.append(_build_list_call("endpointslices", namespace, labels=f"{SERVICE_NAME}={name}"))
         case "networking.k8s.io", "Ingress":
-            reads += [_read("services", namespace), _read("endpointslices", namespace)]
+            reads += [_build_list_call("services", namespace), _build_list_call("endpointslices", namespace)]
         case "", "ReplicationController":
-            reads.append(_read("pods", namespace, labels=selector_text({"matchLabels": item["spec"].get("selector")})))
+            reads.append(
+                _build_list_call("pods", namespace, labels=format_label_selector({"matchLabels": item["spec"].get("selector")}))
+            )
         case "apps" | "batch", kind if (item.get("spec") or {}).get("selector"):
-            reads.append(_read("pods", namespace, labels=selector_text(item["spec"]["selector"])))
+            reads.append(_build_list_call("pods", namespace, labels=format_label_selector(item["spec"]["selector"])))
             if kind in revisions.ROLLING:
-                kept, selector = revisions.kept_as(item)
-                reads.append(_read(kept, namespace, labels=selector))
+                kept, selector = revisions.locate_revisions(item)
+                reads.append(_build_list_call(kept, namespace, labels=selector))
     return reads

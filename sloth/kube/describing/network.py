@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from datetime import datetime
 
-from sloth.kube.api import selector_text
-from sloth.kube.describing.around import SERVICE_NAME, Around
+from sloth.kube.api import format_label_selector
+from sloth.kube.describing.around import SERVICE_NAME, RelatedObjects
 from sloth.kube.describing.text import Text, flatten
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts
 
 
-def describe_service(item: Object, around: Around, out: Text, now: datetime) -> None:
+def describe_service(item: Object, around: RelatedObjects, out: Text, now: datetime) -> None:
     """Add addresses, and each port with the endpoints behind it."""
     spec, slices = part(item, "spec"), around.of("endpointslices")
     waiting = [endpoint for each in slices for endpoint in parts(each, "endpoints") if not _is_ready(endpoint)]
@@ -21,7 +21,7 @@ def describe_service(item: Object, around: Around, out: Text, now: datetime) -> 
             ("Type", spec.get("type")),
             ("Addresses", spec.get("clusterIPs") or spec.get("clusterIP")),
             ("External name", spec.get("externalName")),
-            ("External addresses", [*(spec.get("externalIPs") or ()), *_list_balancers(item)]),
+            ("External addresses", [*(spec.get("externalIPs") or ()), *_list_balancer_addresses(item)]),
             ("Selector", spec.get("selector") or "none"),
             ("Affinity", spec.get("sessionAffinity")),
             ("Traffic policy", spec.get("externalTrafficPolicy")),
@@ -39,10 +39,10 @@ def describe_service(item: Object, around: Around, out: Text, now: datetime) -> 
     out.rest("Other settings", spec, *addresses, "type", "selector", "sessionAffinity", "externalTrafficPolicy", "ports")
 
 
-def describe_ingress(item: Object, around: Around, out: Text, now: datetime) -> None:
+def describe_ingress(item: Object, around: RelatedObjects, out: Text, now: datetime) -> None:
     """Add every host and path with the endpoints behind it."""
     spec = part(item, "spec")
-    out.fields([("Class", spec.get("ingressClassName")), ("Addresses", _list_balancers(item))])
+    out.fields([("Class", spec.get("ingressClassName")), ("Addresses", _list_balancer_addresses(item))])
     rows: list[list[object]] = [["HOST", "PATH", "MATCH", "BACKEND", "ENDPOINTS"]]
     for rule in parts(spec, "rules"):
         for path in parts(part(rule, "http"), "paths") or [{"backend": spec.get("defaultBackend")}]:
@@ -55,7 +55,7 @@ def describe_ingress(item: Object, around: Around, out: Text, now: datetime) -> 
     out.rest("Other settings", spec, "ingressClassName", "rules", "defaultBackend", "tls")
 
 
-def describe_policy(item: Object, around: Around, out: Text, now: datetime) -> None:
+def describe_network_policy(item: Object, around: RelatedObjects, out: Text, now: datetime) -> None:
     """Add the traffic that a NetworkPolicy allows. An empty field can mean all or nothing, so each is spelled out."""
     spec = part(item, "spec")
     types = spec.get("policyTypes") or ["Ingress"]
@@ -80,7 +80,7 @@ def describe_policy(item: Object, around: Around, out: Text, now: datetime) -> N
 def _format_peer(peer: Map) -> str:
     if block := part(peer, "ipBlock"):
         return f"{block['cidr']} except {', '.join(block['except'])}" if block.get("except") else str(block["cidr"])
-    pods, namespaces = (selector_text(peer.get(key) or {}) for key in ("podSelector", "namespaceSelector"))
+    pods, namespaces = (format_label_selector(peer.get(key) or {}) for key in ("podSelector", "namespaceSelector"))
     scope = "this namespace"
     if "namespaceSelector" in peer:
         scope = f"namespaces with {namespaces}" if namespaces else "all namespaces"
@@ -92,12 +92,12 @@ def _format_policy_port(port: Map) -> str:
     return f"{port.get('port', 'all')}{end}/{port.get('protocol', 'TCP')}"
 
 
-def _list_balancers(item: Map) -> list[str]:
+def _list_balancer_addresses(item: Map) -> list[str]:
     entries = parts(part(part(item, "status"), "loadBalancer"), "ingress")
     return [" ".join(entry[key] for key in ("ip", "hostname", "ipMode") if entry.get(key)) for entry in entries]
 
 
-def _describe_backend(backend: Map, around: Around) -> tuple[str, str]:
+def _describe_backend(backend: Map, around: RelatedObjects) -> tuple[str, str]:
     """Return the name and the endpoints of an Ingress backend."""
     if "service" not in backend:
         return " ".join(flatten(part(backend, "resource"))) or "the controller's default", ""

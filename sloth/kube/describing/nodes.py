@@ -5,18 +5,18 @@ from __future__ import annotations
 from datetime import datetime
 from decimal import Decimal
 
-from sloth.kube.describing.around import Around
+from sloth.kube.describing.around import RelatedObjects
 from sloth.kube.describing.text import Text
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import mebibytes, millicores, percent, quantity
+from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, format_percent, parse_quantity
 from sloth.kube.workloads.requests import sum_resource
-from sloth.kube.workloads.times import age
+from sloth.kube.workloads.times import format_age
 from sloth.kube.workloads.view import Map
 
 ROLE = "node-role.kubernetes.io/"
 
 
-def describe_node(item: Object, around: Around, out: Text, now: datetime) -> None:
+def describe_node(item: Object, around: RelatedObjects, out: Text, now: datetime) -> None:
     """Add the node's properties, its capacity, and the resources that its pods request."""
     spec, status = item.get("spec") or {}, item.get("status") or {}
     info = status.get("nodeInfo") or {}
@@ -41,9 +41,11 @@ def describe_node(item: Object, around: Around, out: Text, now: datetime) -> Non
     )
     has, room = status.get("capacity") or {}, status.get("allocatable") or {}
     pods, known = around.of("pods"), "pods" not in around.unread
-    rows = [[key, has[key], room.get(key), *(_sum_up(pods, key, room) if known else ("", ""))] for key in sorted(has)]
+    rows = [
+        [key, has[key], room.get(key), *(_sum_requests_and_limits(pods, key, room) if known else ("", ""))] for key in sorted(has)
+    ]
     out.table("Capacity", [["RESOURCE", "HAS", "FOR PODS", "REQUESTS", "LIMITS"], *rows])
-    _requests(out, pods, room, now)
+    _add_pod_resource_table(out, pods, room, now)
     out.rest("Machine", info, "osImage", "kernelVersion", "architecture", "containerRuntimeVersion", "kubeletVersion")
     for lease in around.of("leases"):
         out.tree("Lease", lease.get("spec"))
@@ -52,35 +54,42 @@ def describe_node(item: Object, around: Around, out: Text, now: datetime) -> Non
     out.rest("Other status", status, "nodeInfo", "addresses", "capacity", "allocatable", "conditions", "images")
 
 
-def _sum_up(pods: list[Object], resource: str, room: Map) -> list[str]:
+def _sum_requests_and_limits(pods: list[Object], resource: str, room: Map) -> list[str]:
     """Return what the pods request of a resource, and their limits."""
     if resource == "pods":
         return [str(len(pods)), ""]
     cells = []
     for side in ("requests", "limits"):
         total = sum((sum_resource(pod["spec"], side, resource) for pod in pods), Decimal(0))
-        amount = millicores(total) if resource == "cpu" else f"{total:f}"
+        amount = format_millicores(total) if resource == "cpu" else f"{total:f}"
         if resource.startswith(("memory", "ephemeral-storage", "hugepages-")):
-            amount = mebibytes(total)
-        available = quantity(room.get(resource))
-        cells.append(f"{amount} ({percent(total, available)})" if available else amount)
+            amount = format_mebibytes(total)
+        available = parse_quantity(room.get(resource))
+        cells.append(f"{amount} ({format_percent(total, available)})" if available else amount)
     return cells
 
 
-def _requests(out: Text, pods: list[Object], room: Map, now: datetime) -> None:
+def _add_pod_resource_table(out: Text, pods: list[Object], room: Map, now: datetime) -> None:
     rows: list[list[object]] = [["NAMESPACE", "POD", "CPU REQUEST", "CPU LIMIT", "MEMORY REQUEST", "MEMORY LIMIT", "AGE"]]
-    cores, size = quantity(room.get("cpu")), quantity(room.get("memory"))
+    cores, size = parse_quantity(room.get("cpu")), parse_quantity(room.get("memory"))
     sums = [Decimal(0)] * 4
     for each in pods:
         found = [sum_resource(each["spec"], part, name) for name in ("cpu", "memory") for part in ("requests", "limits")]
         sums = [one + two for one, two in zip(sums, found, strict=True)]
         meta = each["metadata"]
-        rows.append([meta["namespace"], meta["name"], *_shown(found, cores, size), age(meta.get("creationTimestamp"), now)])
+        rows.append(
+            [
+                meta["namespace"],
+                meta["name"],
+                *_format_resource_cells(found, cores, size),
+                format_age(meta.get("creationTimestamp"), now),
+            ]
+        )
     if pods:
-        rows.append(["", f"{len(pods)} pods", *_shown(sums, cores, size), ""])
+        rows.append(["", f"{len(pods)} pods", *_format_resource_cells(sums, cores, size), ""])
     out.table("Pods", rows)
 
 
-def _shown(found: list[Decimal], cores: Decimal, size: Decimal) -> list[str]:
-    cpu = [f"{millicores(each)} ({percent(each, cores)})" for each in found[:2]]
-    return cpu + [f"{mebibytes(each)} ({percent(each, size)})" for each in found[2:]]
+def _format_resource_cells(found: list[Decimal], cores: Decimal, size: Decimal) -> list[str]:
+    cpu = [f"{format_millicores(each)} ({format_percent(each, cores)})" for each in found[:2]]
+    return cpu + [f"{format_mebibytes(each)} ({format_percent(each, size)})" for each in found[2:]]

@@ -8,28 +8,28 @@ from datetime import datetime
 
 from sloth.kube import ApiError, Client, Resource
 from sloth.kube.applying.difference import is_secret
-from sloth.kube.applying.redact_secrets import HIDDEN, bare
+from sloth.kube.applying.redact_secrets import HIDDEN, mask_secret_values
 from sloth.kube.describing import network, other_kinds
-from sloth.kube.describing.around import Around, read_around
+from sloth.kube.describing.around import RelatedObjects, read_related_objects
 from sloth.kube.describing.nodes import describe_node
 from sloth.kube.describing.pods import describe_pod
-from sloth.kube.describing.text import Text, omit
+from sloth.kube.describing.text import Text, omit_keys
 from sloth.kube.describing.workloads import describe_cron_job, describe_workload
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import HEAD, row
+from sloth.kube.workloads.events import EVENT_COLUMNS, format_event_row
 from sloth.kube.workloads.owners import is_controlled_by
-from sloth.kube.workloads.times import age
-from sloth.kube.workloads.verdict import RESTARTING, list_looping, read_state
+from sloth.kube.workloads.times import format_age
+from sloth.kube.workloads.verdict import RESTARTING, list_crash_looping, read_state
 from sloth.kube.workloads.view import part, parts
 from sloth.model.words import pluralize
 
-_SHOWN = 20  # events, the latest
+_MAX_SHOWN_EVENTS = 20  # events, the latest
 _SHORTEST_SECRET = 8  # characters; a shorter value is in an annotation by chance
-_SPECIAL: dict[tuple[str, str], Callable[[Object, Around, Text, datetime], None]] = {
+_DESCRIBERS_BY_KIND: dict[tuple[str, str], Callable[[Object, RelatedObjects, Text, datetime], None]] = {
     ("", "Namespace"): other_kinds.describe_namespace,
     ("", "Node"): describe_node,
-    ("", "PersistentVolumeClaim"): other_kinds.describe_claim,
+    ("", "PersistentVolumeClaim"): other_kinds.describe_pvc,
     ("", "Pod"): describe_pod,
     ("", "ReplicationController"): describe_workload,
     ("", "ResourceQuota"): other_kinds.describe_quota,
@@ -40,7 +40,7 @@ _SPECIAL: dict[tuple[str, str], Callable[[Object, Around, Text, datetime], None]
     ("batch", "Job"): describe_workload,
     ("certificates.k8s.io", "CertificateSigningRequest"): other_kinds.describe_signing_request,
     ("networking.k8s.io", "Ingress"): network.describe_ingress,
-    ("networking.k8s.io", "NetworkPolicy"): network.describe_policy,
+    ("networking.k8s.io", "NetworkPolicy"): network.describe_network_policy,
     **{("rbac.authorization.k8s.io", kind): other_kinds.describe_role for kind in ("Role", "ClusterRole")},
     **{("rbac.authorization.k8s.io", kind): other_kinds.describe_binding for kind in ("RoleBinding", "ClusterRoleBinding")},
 }
@@ -52,9 +52,9 @@ def describe(
     """Read an object from the cluster and return its description as text. Raises ApiError."""
     resource = client.resource(kind)
     item = client.get(resource, name, namespace)
-    meta, around = item["metadata"], client.run(read_around(item))
+    meta, around = item["metadata"], client.run(read_related_objects(item))
     out = Text()
-    verdict = _write_verdict(item, around, now)
+    verdict = _summarize_state(item, around, now)
     out.fields([("Name", meta["name"]), ("Namespace", meta.get("namespace")), ("State", verdict)])
     add_facts(item, around, out, now)
     if events:
@@ -62,24 +62,24 @@ def describe(
     return out.text
 
 
-def _write_verdict(item: Object, around: Around, now: datetime) -> str:
+def _summarize_state(item: Object, around: RelatedObjects, now: datetime) -> str:
     """Describe the state. A workload's own status does not show that its ready pods are between two crashes."""
     state = read_state(item, now)
     if state.tone == "good" and item["kind"] != "Node":
-        looping = [pod for pod in around.of("pods") if is_controlled_by(pod, item) and list_looping(pod, now)]
+        looping = [pod for pod in around.of("pods") if is_controlled_by(pod, item) and list_crash_looping(pod, now)]
         if looping:
             return f"{RESTARTING}: {pluralize(len(looping), 'pod')} restarting after a crash"
     return ": ".join(filter(None, (state.words, state.summary)))
 
 
-def add_facts(item: Object, around: Around, out: Text, now: datetime) -> None:
+def add_facts(item: Object, around: RelatedObjects, out: Text, now: datetime) -> None:
     """Describe an object, except for its name, verdict and events."""
     meta = item["metadata"]
     owners = [(f"{each['kind']} {each['name']}", each.get("controller")) for each in parts(meta, "ownerReferences")]
     out.fields(
         [
             ("Kind", f"{item['kind']} ({item['apiVersion']})"),
-            ("Age", f"{age(meta.get('creationTimestamp'), now)} ({meta.get('creationTimestamp')})"),
+            ("Age", f"{format_age(meta.get('creationTimestamp'), now)} ({meta.get('creationTimestamp')})"),
             ("Labels", meta.get("labels")),
             ("Annotations", _select_annotations(item)),
             ("Controlled by", [name for name, controls in owners if controls]),
@@ -90,7 +90,7 @@ def add_facts(item: Object, around: Around, out: Text, now: datetime) -> None:
         ]
     )
     group = str(item["apiVersion"]).rpartition("/")[0]
-    _SPECIAL.get((group, item["kind"]), other_kinds.describe_any)(item, around, out, now)
+    _DESCRIBERS_BY_KIND.get((group, item["kind"]), other_kinds.describe_generic_object)(item, around, out, now)
     shown = ("name", "namespace", "creationTimestamp", "labels", "annotations", "deletionTimestamp", "finalizers")
     out.rest("Other metadata", meta, *shown, "ownerReferences", "managedFields")
     _add_conditions(out, item, now)
@@ -98,7 +98,7 @@ def add_facts(item: Object, around: Around, out: Text, now: datetime) -> None:
 
 def _select_annotations(item: Object) -> Object:
     """Leave out kubectl's copy of the object, and hide what repeats a Secret's values."""
-    annotations = omit(part(bare(item)["metadata"], "annotations"), LAST_APPLIED)
+    annotations = omit_keys(part(mask_secret_values(item)["metadata"], "annotations"), LAST_APPLIED)
     if not is_secret(item):
         return annotations
     stored = [value for value in part(item, "data").values() if value]
@@ -110,7 +110,7 @@ def _select_annotations(item: Object) -> Object:
 def _add_conditions(out: Text, item: Object, now: datetime) -> None:
     rows: list[list[object]] = [["CONDITION", "STATUS", "SINCE", "REASON", "MESSAGE"]]
     for each in other_kinds.list_conditions(item):
-        since = age(each["lastTransitionTime"], now) if each.get("lastTransitionTime") else ""
+        since = format_age(each["lastTransitionTime"], now) if each.get("lastTransitionTime") else ""
         rows.append([each["type"], each.get("status"), since, each.get("reason"), each.get("message")])
     out.table("Conditions", rows, "status.conditions")
 
@@ -123,8 +123,8 @@ def _add_events(out: Text, client: Client, resource: Resource, item: Object, now
     except ApiError as error:
         out.fields([("Events", error.summary)])
         return
-    head = [word for word in HEAD if word != "OBJECT"]
-    rows = [[*cells[:3], cells[4]] for cells in (row(each, now) for each in events[-_SHOWN:])]
+    head = [word for word in EVENT_COLUMNS if word != "OBJECT"]
+    rows = [[*cells[:3], cells[4]] for cells in (format_event_row(each, now) for each in events[-_MAX_SHOWN_EVENTS:])]
     out.table("Events", [head, *rows])
     if not events:
         out.fields([("Events", "none")])

@@ -7,9 +7,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from sloth.kube.plain_table import aligned, cell
+from sloth.kube.plain_table import align_columns, format_cell
 
-_LONG = 400  # characters of one value in a terminal
+_MAX_VALUE_LENGTH = 400  # characters of one value in a terminal
 _WORD_START = re.compile(r"(?<=[a-z])(?=[A-Z])")
 
 
@@ -54,7 +54,7 @@ class Text:
     def fields(self, pairs: Iterable[tuple[str, object]]) -> None:
         """Add names and values, except for empty values."""
         facts = [
-            Fact(name, [value.name], value.resource) if isinstance(value, Link) else Fact(name, _list_words(value))
+            Fact(name, [value.name], value.resource) if isinstance(value, Link) else Fact(name, _format_values(value))
             for name, value in pairs
             if value not in (None, "", [], {}, ())
         ]
@@ -66,7 +66,7 @@ class Text:
     def table(self, title: str, rows: Sequence[Sequence[object]], field: str = "") -> None:
         """Add a table whose first row is its head."""
         if len(rows) > 1:
-            self.blocks.append(Block(title, field, rows=[[", ".join(_list_words(each)) for each in row] for row in rows]))
+            self.blocks.append(Block(title, field, rows=[[", ".join(_format_values(each)) for each in row] for row in rows]))
 
     def part(self, title: str, inner: Text) -> None:
         """Add other blocks below a title."""
@@ -76,18 +76,18 @@ class Text:
     def tree(self, title: str, value: Any, field: str = "") -> None:
         """Add any value as a YAML-like tree."""
         if value not in (None, [], {}):
-            self.blocks.append(Block(title, field, lines=list(_list_lines(value))))
+            self.blocks.append(Block(title, field, lines=list(_format_tree_lines(value))))
 
     def rest(self, title: str, fields: Mapping[str, Any], *shown: str) -> None:
         """Add the fields that are not shown yet. So nothing is missing, including what a later Kubernetes adds."""
-        self.tree(title, {key: value for key, value in omit(fields, *shown).items() if value not in (None, "", [], {})})
+        self.tree(title, {key: value for key, value in omit_keys(fields, *shown).items() if value not in (None, "", [], {})})
 
     @property
     def text(self) -> str:
         return "\n".join(line for block in self.blocks for line in _format_block(block))
 
 
-def omit(fields: Mapping[str, Any], *names: str) -> dict[str, Any]:
+def omit_keys(fields: Mapping[str, Any], *names: str) -> dict[str, Any]:
     """Return a copy without these keys."""
     return {key: value for key, value in fields.items() if key not in names}
 
@@ -98,56 +98,56 @@ def flatten(value: Any, path: str = "") -> list[str]:
         return [leaf for key, inner in value.items() for leaf in flatten(inner, f"{path}.{key}" if path else key)]
     if isinstance(value, list) and any(isinstance(each, Mapping) for each in value):
         return [f"{path}=[{'; '.join(' '.join(flatten(each)) for each in value)}]"]
-    text = ",".join(map(_format_plain, value)) if isinstance(value, list) else _format_plain(value)
+    text = ",".join(map(_format_scalar, value)) if isinstance(value, list) else _format_scalar(value)
     return [f"{path}={text}"] if path else []
 
 
-def name_field(key: str) -> str:
+def humanize_field_name(key: str) -> str:
     """Convert a camelCase key to a label: `reclaimPolicy` becomes `Reclaim policy`."""
     first, *others = _WORD_START.split(key)
     return " ".join([first[:1].upper() + first[1:], *(word.lower() if word.istitle() else word for word in others)])
 
 
-def _format_plain(value: object) -> str:
+def _format_scalar(value: object) -> str:
     if isinstance(value, bool):
         return "yes" if value else "no"
     return "" if value is None else str(value)
 
 
-def _list_words(value: object) -> list[str]:
+def _format_values(value: object) -> list[str]:
     if isinstance(value, Mapping):
         return flatten(value)
-    return [_format_plain(each) for each in (value if isinstance(value, list | tuple) else [value])]
+    return [_format_scalar(each) for each in (value if isinstance(value, list | tuple) else [value])]
 
 
-def _list_lines(value: Any) -> Iterator[str]:
+def _format_tree_lines(value: Any) -> Iterator[str]:
     """Yield a value as YAML-like lines. Empty values are kept, because `namespaceSelector: {}` selects everything."""
     if isinstance(value, Mapping) and value:
         for key, inner in value.items():
             if isinstance(inner, Mapping | list) and inner:
                 yield f"{key}:"
-                yield from (f"  {line}" for line in _list_lines(inner))
+                yield from (f"  {line}" for line in _format_tree_lines(inner))
             elif inner is not None:
-                yield f"{key}: {next(_list_lines(inner))}"
+                yield f"{key}: {next(_format_tree_lines(inner))}"
     elif isinstance(value, list) and value:
         for each in value:
-            first, *rest = list(_list_lines(each)) or [""]
+            first, *rest = list(_format_tree_lines(each)) or [""]
             yield f"- {first}"
             yield from (f"  {line}" for line in rest)
     else:
-        yield _format_plain(value) or '""'
+        yield _format_scalar(value) or '""'
 
 
 def _shorten(value: str) -> str:
-    text = cell(value)
-    return text if len(text) <= _LONG else f"{text[:_LONG]}… ({len(text)} characters)"
+    text = format_cell(value)
+    return text if len(text) <= _MAX_VALUE_LENGTH else f"{text[:_MAX_VALUE_LENGTH]}… ({len(text)} characters)"
 
 
 def _format_block(block: Block) -> list[str]:
     width = max((len(fact.name) for fact in block.facts), default=0) + 1
-    lines = [f"{cell(fact.name + ':').ljust(width)}  {', '.join(map(_shorten, fact.values))}" for fact in block.facts]
+    lines = [f"{format_cell(fact.name + ':').ljust(width)}  {', '.join(map(_shorten, fact.values))}" for fact in block.facts]
     if block.rows:
-        lines += aligned([[_shorten(each) for each in row] for row in block.rows]).splitlines()
+        lines += align_columns([[_shorten(each) for each in row] for row in block.rows]).splitlines()
     lines += map(_shorten, block.lines)
     lines += [line for inner in block.blocks for line in _format_block(inner)]
-    return [f"{cell(block.title)}:", *(f"  {line}" for line in lines)] if block.title else lines
+    return [f"{format_cell(block.title)}:", *(f"  {line}" for line in lines)] if block.title else lines

@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 
 from sloth.kube.builtin import BY_NAME
 from sloth.kube.calls import Call
-from sloth.kube.losses.definitions import read_objects
-from sloth.kube.losses.objects import built_in_kind, is_custom, is_custom_group, namespace_of, owners_of, uid_of
+from sloth.kube.losses.definitions import read_custom_objects
+from sloth.kube.losses.objects import get_built_in_kind, is_custom, is_custom_group, namespace_of, owners_of, uid_of
 from sloth.kube.losses.reader import Reader
-from sloth.kube.losses.stateful_sets import deletes_claims, ordinals_of, read_claims
+from sloth.kube.losses.stateful_sets import deletes_claims, get_pod_ordinals, read_claims
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
 
@@ -27,7 +27,7 @@ _TOKEN_OF = "kubernetes.io/service-account.uid"  # noqa: S105  the name of an an
 
 
 @dataclass
-class _Graph:
+class _OwnerGraph:
     """The objects that can hold data, and all their owners, by uid."""
 
     alive: set[str] = field(default_factory=set)
@@ -40,7 +40,7 @@ class _Graph:
         for owner in owners_of(item):
             self.dependents[owner.get("uid", "")].append(item)
         account = (item["metadata"].get("annotations") or {}).get(_TOKEN_OF)
-        if account and built_in_kind(item) == "Secret":
+        if account and get_built_in_kind(item) == "Secret":
             self.dependents[account].append(item)
 
 
@@ -50,8 +50,8 @@ class Cascade:
     def __init__(self, reader: Reader, deleted: Sequence[Object]) -> None:
         self._reader = reader
         self._deleted = {uid_of(item) for item in deleted}
-        self._graphs: dict[tuple[str, bool], _Graph] = {}
-        namespaces = {namespace_of(item) for item in deleted if built_in_kind(item) != "Pod"}
+        self._graphs: dict[tuple[str, bool], _OwnerGraph] = {}
+        namespaces = {namespace_of(item) for item in deleted if get_built_in_kind(item) != "Pod"}
         self._is_widespread = len(namespaces) > _MAX_NAMESPACES
 
     def follow(self, root: Object, *, orphan: bool = False) -> Call[list[Object]]:
@@ -75,11 +75,11 @@ class Cascade:
 
     def _list_content(self, item: Object) -> Call[list[Object]]:
         """List the objects in a namespace, or the objects of a CRD. They are deleted whatever the cascade mode is."""
-        if built_in_kind(item) == "CustomResourceDefinition":
+        if get_built_in_kind(item) == "CustomResourceDefinition":
             if "spec" not in item:
-                item = yield from self._reader.read_whole(item)
-            return (yield from read_objects(self._reader, item))
-        if built_in_kind(item) != "Namespace":
+                item = yield from self._reader.read_full_object(item)
+            return (yield from read_custom_objects(self._reader, item))
+        if get_built_in_kind(item) != "Namespace":
             return []
         kinds = yield from self._reader.read_kinds()
         lasting = [kind for kind in kinds if kind.namespaced and kind.full_name not in _TRANSIENT]
@@ -87,26 +87,26 @@ class Cascade:
         return [
             member
             for member in content
-            if (built_in_kind(member), member["metadata"]["name"]) not in _AUTOMATIC and not _describes_pod(member)
+            if (get_built_in_kind(member), member["metadata"]["name"]) not in _AUTOMATIC and not _is_pod_companion(member)
         ]
 
     def _list_dependents(self, owner: Object, gone: set[str]) -> Call[list[Object]]:
-        graph = yield from self._read_graph(namespace_of(owner), with_custom=built_in_kind(owner) != "Pod")
+        graph = yield from self._read_graph(namespace_of(owner), with_custom=get_built_in_kind(owner) != "Pod")
         found = []
         for item in graph.dependents.get(uid_of(owner), ()):
             remaining = {reference.get("uid") for reference in owners_of(item)} - gone
             if graph.alive.isdisjoint(remaining):
                 found.append(item)
-        if built_in_kind(owner) == "StatefulSet":
+        if get_built_in_kind(owner) == "StatefulSet":
             if "spec" not in owner:
-                owner = yield from self._reader.read_whole(owner)
+                owner = yield from self._reader.read_full_object(owner)
             if deletes_claims(owner, "whenDeleted"):
                 # The controller can make the set their owner at any moment before the deletion.
-                claims = yield from read_claims(self._reader, owner, ordinals_of(owner))
+                claims = yield from read_claims(self._reader, owner, get_pod_ordinals(owner))
                 found += [claim for claim in claims if not owners_of(claim)]
         return found
 
-    def _read_graph(self, namespace: str, *, with_custom: bool) -> Call[_Graph]:
+    def _read_graph(self, namespace: str, *, with_custom: bool) -> Call[_OwnerGraph]:
         key = (namespace, with_custom)
         if self._is_widespread and ("", True) not in self._graphs:
             self._graphs["", True] = yield from self._build_graph("", with_custom=True)
@@ -119,10 +119,10 @@ class Cascade:
         self._reader.unreadable |= graph.unreadable
         return graph
 
-    def _build_graph(self, namespace: str, *, with_custom: bool) -> Call[_Graph]:
+    def _build_graph(self, namespace: str, *, with_custom: bool) -> Call[_OwnerGraph]:
         """Build the owner graph from the kinds that hold data up to their owners, which is cheaper than listing every kind."""
         reader = self._reader
-        graph = _Graph()
+        graph = _OwnerGraph()
         earlier = reader.unreadable
         reader.unreadable = graph.unreadable
         kinds = [BY_NAME[name] for name in _NAMESPACED_DATA]
@@ -136,7 +136,7 @@ class Cascade:
             items = yield from reader.read_all(kinds, namespace)
             references: dict[tuple[object, object], Object] = {}
             for item in items:
-                if not _describes_pod(item):
+                if not _is_pod_companion(item):
                     graph.add(item)
                     references |= {(owner.get("apiVersion"), owner.get("kind")): owner for owner in owners_of(item)}
             kinds = []
@@ -151,7 +151,7 @@ class Cascade:
         return graph
 
 
-def _describes_pod(item: Object) -> bool:
+def _is_pod_companion(item: Object) -> bool:
     """Tell whether a custom object comes and goes with a pod, as a CiliumEndpoint does."""
     owners = owners_of(item)
     return is_custom(item) and bool(owners) and all(owner.get("kind") == "Pod" for owner in owners)

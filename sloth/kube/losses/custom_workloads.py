@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from sloth.kube.builtin import BY_NAME
 from sloth.kube.calls import Call
-from sloth.kube.losses.mounts import count_job_pods, read_count
-from sloth.kube.losses.objects import built_in_kind, group_of, namespace_of, spec_of, uid_of
+from sloth.kube.losses.mounts import count_job_pods, read_int_field
+from sloth.kube.losses.objects import get_built_in_kind, group_of, namespace_of, spec_of, uid_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.losses.scaling import read_replicas_path
 from sloth.kube.wire import Object
@@ -25,11 +25,11 @@ def read_autoscaling(item: Object) -> Map:
     if (group_of(item), item["kind"]) == ("keda.sh", "ScaledObject"):
         return {
             "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", **part(spec, "scaleTargetRef")},
-            "minReplicas": read_count(spec, "minReplicaCount"),
-            "maxReplicas": read_count(spec, "maxReplicaCount", _KEDA_MAXIMUM),
+            "minReplicas": read_int_field(spec, "minReplicaCount"),
+            "maxReplicas": read_int_field(spec, "maxReplicaCount", _KEDA_MAXIMUM),
         }
     is_alike = "scaleTargetRef" in spec and "maxReplicas" in spec
-    return spec if is_alike or built_in_kind(item) == "HorizontalPodAutoscaler" else {}
+    return spec if is_alike or get_built_in_kind(item) == "HorizontalPodAutoscaler" else {}
 
 
 def read_as_workload(reader: Reader, item: Object, referenced: Object | None) -> Call[Object]:
@@ -37,7 +37,7 @@ def read_as_workload(reader: Reader, item: Object, referenced: Object | None) ->
     spec = spec_of(item)
     if (group_of(item), item["kind"]) == ("keda.sh", "ScaledJob"):
         job = part(spec, "jobTargetRef")
-        pods = read_count(spec, "maxReplicaCount", _KEDA_MAXIMUM) * count_job_pods(job)
+        pods = read_int_field(spec, "maxReplicaCount", _KEDA_MAXIMUM) * count_job_pods(job)
         return {**item, "spec": {"replicas": pods, "template": part(job, "template")}}
     path = yield from read_replicas_path(reader, item)
     *parents, field = path.lstrip(".").split(".")
@@ -46,20 +46,20 @@ def read_as_workload(reader: Reader, item: Object, referenced: Object | None) ->
         holder = part(holder, key)
     source = referenced or item
     if path and not part(part(spec_of(source), "template"), "spec").get("containers"):
-        source = yield from _read_only_workload(reader, item)
+        source = yield from _read_sole_workload(reader, item)
     templates = {key: spec_of(source).get(key) for key in ("template", "volumeClaimTemplates")}
-    return {**item, "spec": {**spec, **templates, "replicas": read_count(holder, field)}}
+    return {**item, "spec": {**spec, **templates, "replicas": read_int_field(holder, field)}}
 
 
-def raises_number(before: object, after: object) -> bool:
+def has_increased_count(before: object, after: object) -> bool:
     """Tell whether any number in a spec increases to more than one. Only the CRD says which number counts pods."""
     if isinstance(after, dict):
         earlier = before if isinstance(before, dict) else {}
-        return any(raises_number(earlier.get(key), value) for key, value in after.items())
+        return any(has_increased_count(earlier.get(key), value) for key, value in after.items())
     return isinstance(after, int) and after > max(1, before if isinstance(before, int) else 1)
 
 
-def _read_only_workload(reader: Reader, owner: Object) -> Call[Object]:
+def _read_sole_workload(reader: Reader, owner: Object) -> Call[Object]:
     """Return the single workload that an operator runs for `owner`. If there are several, return {}: any of them may grow."""
     workloads = yield from reader.read_all(_REPLICATED, namespace_of(owner), whole=True)
     owned = [each for each in workloads if (controller(each) or {}).get("uid") == uid_of(owner)]

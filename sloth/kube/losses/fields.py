@@ -6,9 +6,9 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import zip_longest
 
-from sloth.kube.losses.loss import Loss, make_loss, name_all
-from sloth.kube.losses.objects import built_in_kind, is_custom
-from sloth.kube.secret_data import as_stored
+from sloth.kube.losses.loss import Loss, format_named_list, make_loss
+from sloth.kube.losses.objects import get_built_in_kind, is_custom
+from sloth.kube.secret_data import fold_string_data
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
 
@@ -31,7 +31,7 @@ def _find_writers(live: Object, path: Sequence[str]) -> list[Object]:
     return found
 
 
-def _is_ours(entry: Object, managers: Collection[str]) -> bool:
+def _is_own_entry(entry: Object, managers: Collection[str]) -> bool:
     # What a person has set with `sloth kube patch` or `edit` is in no manifest.
     by_hand = entry.get("manager") == SLOTH and entry.get("operation") != "Apply"
     return entry.get("manager") in managers and not by_hand
@@ -55,13 +55,13 @@ def _find_key_writers(secret: Object, key: str) -> list[Object]:
 
 def is_foreign_value(secret: Object, key: str, managers: Collection[str]) -> bool:
     """Tell whether a key holds a value that none of these managers is known to have written."""
-    return bool(secret["data"][key]) and not any(_is_ours(entry, managers) for entry in _find_key_writers(secret, key))
+    return bool(secret["data"][key]) and not any(_is_own_entry(entry, managers) for entry in _find_key_writers(secret, key))
 
 
-def judge_secret(live: Object, result: Object, managers: Collection[str]) -> list[Loss]:
+def find_secret_key_losses(live: Object, result: Object, managers: Collection[str]) -> list[Loss]:
     """Find the keys of a Secret that are removed, emptied or overwritten."""
-    live = as_stored(live)
-    after = as_stored(result).get("data") or {}
+    live = fold_string_data(live)
+    after = fold_string_data(result).get("data") or {}
     groups: dict[tuple[str, str, bool], list[str]] = defaultdict(list)
     for key, value in sorted((live.get("data") or {}).items()):
         if key not in after:
@@ -74,23 +74,23 @@ def judge_secret(live: Object, result: Object, managers: Collection[str]) -> lis
         groups[fate, ", ".join(sorted(writers)), is_foreign_value(live, key, managers)].append(key)
     losses = []
     for (fate, names, foreign), keys in groups.items():
-        predicate = f"has {name_all('key', keys)} {fate}"
+        predicate = f"has {format_named_list('key', keys)} {fate}"
         if names:
             predicate += f" (written by {names})"
         losses.append(make_loss("secret", live, predicate, keys, needs_consent=foreign))
     return losses
 
 
-def judge_fields(live: Object, result: Object, managers: Collection[str], *, recreated: bool) -> list[Loss]:
+def find_field_losses(live: Object, result: Object, managers: Collection[str], *, recreated: bool) -> list[Loss]:
     """Find the lost fields: any data in ConfigMaps and custom objects, and what other managers wrote into a recreated object."""
-    holds_data = is_custom(live) or built_in_kind(live) == "ConfigMap"
+    holds_data = is_custom(live) or get_built_in_kind(live) == "ConfigMap"
     if not holds_data and not recreated:
         return []
     paths = []
     loses_data = False
-    for path in _list_missing(_select_content(live, recreated=recreated), result, ()):
+    for path in _list_missing_paths(_select_content(live, recreated=recreated), result, ()):
         writers = _find_writers(live, path)
-        others = {entry.get("manager") for entry in writers if not _is_ours(entry, managers)} - _CONTROL_PLANE
+        others = {entry.get("manager") for entry in writers if not _is_own_entry(entry, managers)} - _CONTROL_PLANE
         is_data = holds_data and path[0] not in ("metadata", "status")
         if path[-1] != LAST_APPLIED and (others or is_data or (path[0] == "status" and not recreated)):
             paths.append(_format_path(path))
@@ -100,13 +100,13 @@ def judge_fields(live: Object, result: Object, managers: Collection[str], *, rec
     if not paths:
         return []
     # A change removes only what it was told to. A recreation drops these fields as a side effect.
-    return [make_loss("field", live, f"loses {name_all('field', paths)}", paths, needs_consent=recreated and loses_data)]
+    return [make_loss("field", live, f"loses {format_named_list('field', paths)}", paths, needs_consent=recreated and loses_data)]
 
 
 def _select_content(live: Object, *, recreated: bool) -> Object:
     content = {key: value for key, value in live.items() if key not in ("apiVersion", "kind", "metadata", "status")}
-    if built_in_kind(live) == "Secret":
-        content.pop("data", None)  # `judge_secret` names its keys
+    if get_built_in_kind(live) == "Secret":
+        content.pop("data", None)  # `find_secret_key_losses` names its keys
     if recreated:
         content["metadata"] = {key: live["metadata"].get(key) for key in ("labels", "annotations")}
     # Without a subresource of its own, the status is replaced like any other field.
@@ -116,14 +116,14 @@ def _select_content(live: Object, *, recreated: bool) -> Object:
     return content
 
 
-def _list_missing(before: object, after: object, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
+def _list_missing_paths(before: object, after: object, path: tuple[str, ...]) -> Iterator[tuple[str, ...]]:
     """List the paths that have a value before, and none after. An empty map is a value, as in `selfSigned: {}`."""
     if before == after or before is None:
         return
     if isinstance(before, dict) and before:
         remaining = after if isinstance(after, dict) else {}
         for key, value in before.items():
-            yield from _list_missing(value, remaining.get(key), (*path, key))
+            yield from _list_missing_paths(value, remaining.get(key), (*path, key))
     elif isinstance(before, list) and isinstance(after, list):
         yield from _list_missing_items(before, after, path)
     elif after in (None, "") and before != []:
@@ -137,7 +137,7 @@ def _list_missing_items(before: list[object], after: list[object], path: tuple[s
     if len(old) == len(before):
         for name, item in old.items():
             if name in new:
-                yield from _list_missing(item, new[name], (*path, _ITEM + name))
+                yield from _list_missing_paths(item, new[name], (*path, _ITEM + name))
             else:
                 yield (*path, _ITEM + name)
     elif len(after) < len(before):
@@ -146,7 +146,7 @@ def _list_missing_items(before: list[object], after: list[object], path: tuple[s
         removed = [item for item in before if item not in after]
         added = [item for item in after if item not in before]
         for old_item, new_item in zip_longest(removed, added):
-            yield from _list_missing(old_item, new_item, (*path, _ITEM))
+            yield from _list_missing_paths(old_item, new_item, (*path, _ITEM))
 
 
 def _index_by_name(items: list[object]) -> dict[str, Object]:

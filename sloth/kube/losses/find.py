@@ -8,18 +8,28 @@ from dataclasses import replace
 from sloth.kube.api import Propagation
 from sloth.kube.calls import Call
 from sloth.kube.losses.cascade import Cascade
-from sloth.kube.losses.definitions import judge_definition
-from sloth.kube.losses.fields import SLOTH, is_foreign_value, judge_fields, judge_secret
-from sloth.kube.losses.loss import Action, Loss, Write, make_loss, name_all
-from sloth.kube.losses.objects import built_in_kind, is_custom, is_custom_group, namespace_of, owners_of, spec_of, uid_of
-from sloth.kube.losses.operators import judge_absence, judge_finalizers, judge_operator_change, judge_operator_deletion
+from sloth.kube.losses.definitions import find_crd_change_losses
+from sloth.kube.losses.fields import SLOTH, find_field_losses, find_secret_key_losses, is_foreign_value
+from sloth.kube.losses.loss import Action, Loss, Write, format_named_list, make_loss
+from sloth.kube.losses.objects import get_built_in_kind, is_custom, is_custom_group, namespace_of, owners_of, spec_of, uid_of
+from sloth.kube.losses.operators import (
+    find_dropped_database,
+    find_finalizer_losses,
+    find_operator_change_losses,
+    find_operator_deletion_losses,
+)
 from sloth.kube.losses.reader import Reader
-from sloth.kube.losses.scaling import can_scale_lower, lowers_count, min_replicas, read_scale_target, with_replicas
-from sloth.kube.losses.stateful_sets import is_orphaned_to_recreate, judge_retention, read_adopted_claims, read_dropped_claims
-from sloth.kube.losses.volumes import is_ephemeral, judge_claim_deletion, judge_reclaiming, judge_volume_deletion
+from sloth.kube.losses.scaling import can_scale_lower, get_min_replicas, has_decreased_count, read_scale_target, simulate_scaling
+from sloth.kube.losses.stateful_sets import (
+    find_retention_losses,
+    is_orphaned_to_recreate,
+    read_adopted_claims,
+    read_dropped_claims,
+)
+from sloth.kube.losses.volumes import describe_claim_deletion, describe_volume_deletion, find_reclaim_policy_losses, is_ephemeral
 from sloth.kube.losses.writers import WriterSearch
-from sloth.kube.merge_patch import patched
-from sloth.kube.resource import title_of
+from sloth.kube.merge_patch import apply_merge_patch
+from sloth.kube.resource import format_object_title
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.kube.wire import Object
 
@@ -46,7 +56,7 @@ def find_losses(
 
 def find_all_losses(writes: Sequence[Write], *, managers: Collection[str] = (SLOTH,)) -> Call[list[tuple[Loss, ...]]]:
     """Find the losses of each of several changes that are made together."""
-    search = _Search(writes, managers)
+    search = _LossFinder(writes, managers)
     writers = WriterSearch(writes)
     found = []
     for write in writes:
@@ -56,15 +66,15 @@ def find_all_losses(writes: Sequence[Write], *, managers: Collection[str] = (SLO
     return found
 
 
-def _orphans(write: Write) -> bool:
+def _is_orphaning(write: Write) -> bool:
     return write.propagation == "Orphan" or (write.action == "recreate" and is_orphaned_to_recreate(write.live))
 
 
-class _Search:
+class _LossFinder:
     """Finds the losses of changes that are made together, and shares the reads among the changes."""
 
     def __init__(self, writes: Sequence[Write], managers: Collection[str]) -> None:
-        deleted = [write.live for write in writes if write.action not in ("create", "change") and not _orphans(write)]
+        deleted = [write.live for write in writes if write.action not in ("create", "change") and not _is_orphaning(write)]
         self._managers = managers
         self._reader = Reader()
         self._cascade = Cascade(self._reader, deleted)
@@ -74,7 +84,7 @@ class _Search:
         self._reader.unreadable = set()
         live = write.live
         if write.action == "create":
-            losses = judge_absence(live)
+            losses = find_dropped_database(live)
             losses += yield from self._judge_autoscaler(live)
             losses += yield from self._judge_adoption(live)
         elif write.action == "change":
@@ -82,36 +92,40 @@ class _Search:
                 return [make_loss("unknown", live, "may lose data: the result of the change is unknown")]
             losses = yield from self._judge_change(live, write.result)
         elif write.action == "delete" or write.result is None:
-            losses = yield from self._judge_deletion(live, orphan=_orphans(write))
+            losses = yield from self._judge_deletion(live, orphan=_is_orphaning(write))
         else:
-            losses = yield from self._judge_deletion(live, orphan=_orphans(write), returns=True)
-            losses += self._compare(live, write.result, recreated=True)
+            losses = yield from self._judge_deletion(live, orphan=_is_orphaning(write), returns=True)
+            losses += self._compare_objects(live, write.result, recreated=True)
             losses += yield from self._judge_new_owners(live, write.result)
             losses += yield from self._judge_autoscaler(write.result)
             if write.propagation == "Orphan":
                 losses += yield from self._judge_adoption({**write.result, "metadata": live["metadata"]}, uid_of(live))
-        return losses + self._name_unreadable(live)
+        return losses + self._report_unreadable_kinds(live)
 
-    def _compare(self, live: Object, result: Object, *, recreated: bool) -> list[Loss]:
+    def _compare_objects(self, live: Object, result: Object, *, recreated: bool) -> list[Loss]:
         """Apply the rules that need only the two objects."""
-        losses = judge_retention(live, result) + judge_reclaiming(live, result) + judge_operator_change(live, result)
-        if built_in_kind(live) == "Secret":
-            losses += judge_secret(live, result, self._managers)
-        return losses + judge_fields(live, result, self._managers, recreated=recreated)
+        losses = (
+            find_retention_losses(live, result)
+            + find_reclaim_policy_losses(live, result)
+            + find_operator_change_losses(live, result)
+        )
+        if get_built_in_kind(live) == "Secret":
+            losses += find_secret_key_losses(live, result, self._managers)
+        return losses + find_field_losses(live, result, self._managers, recreated=recreated)
 
     def _judge_change(self, live: Object, result: Object) -> Call[list[Loss]]:
         meta = live["metadata"]
         if meta.get("deletionTimestamp") and meta.get("finalizers") and not result["metadata"].get("finalizers"):
             return (yield from self._judge_deletion(live))
-        losses = self._compare(live, result, recreated=False)
+        losses = self._compare_objects(live, result, recreated=False)
         losses += yield from self._judge_new_owners(live, result)
         dropped = yield from read_dropped_claims(self._reader, live, result)
         losses += yield from self._judge_dropped_claims(live, dropped)
-        if built_in_kind(live) == "CustomResourceDefinition":
-            losses += yield from judge_definition(self._reader, live, result)
-        elif built_in_kind(live) == _AUTOSCALER and can_scale_lower(live, result):
+        if get_built_in_kind(live) == "CustomResourceDefinition":
+            losses += yield from find_crd_change_losses(self._reader, live, result)
+        elif get_built_in_kind(live) == _AUTOSCALER and can_scale_lower(live, result):
             losses += yield from self._judge_autoscaler(result)
-        elif is_custom(live) and lowers_count(live.get("spec"), result.get("spec")):
+        elif is_custom(live) and has_decreased_count(live.get("spec"), result.get("spec")):
             losses += yield from self._judge_operator_scaling(live)
         return losses
 
@@ -121,9 +135,9 @@ class _Search:
 
     def _judge_dropped_claims(self, stateful_set: Object, claims: Sequence[Object]) -> Call[list[Loss]]:
         losses = []
-        deleted = f"is deleted with its pod of {title_of(stateful_set)}"
+        deleted = f"is deleted with its pod of {format_object_title(stateful_set)}"
         for claim in claims:
-            losses.append((yield from judge_claim_deletion(self._reader, claim, deleted, self._results)))
+            losses.append((yield from describe_claim_deletion(self._reader, claim, deleted, self._results)))
             losses += yield from self._judge_cascade(claim, orphan=False)
         return losses
 
@@ -131,27 +145,27 @@ class _Search:
         """Report the PVCs that a custom object owns, and the PVCs that its StatefulSets delete when they scale down."""
         claims = []
         for item in (yield from self._cascade.follow(live)):
-            if built_in_kind(item) == _CLAIM:
+            if get_built_in_kind(item) == _CLAIM:
                 claims.append(item)
-            elif built_in_kind(item) == "StatefulSet":
-                whole = yield from self._reader.read_whole(item)
-                claims += yield from read_dropped_claims(self._reader, whole, patched(whole, {"spec": {"replicas": 0}}))
-        predicate = f"may be deleted with its data by the operator of {title_of(live)}, which is scaled down"
+            elif get_built_in_kind(item) == "StatefulSet":
+                whole = yield from self._reader.read_full_object(item)
+                claims += yield from read_dropped_claims(self._reader, whole, apply_merge_patch(whole, {"spec": {"replicas": 0}}))
+        predicate = f"may be deleted with its data by the operator of {format_object_title(live)}, which is scaled down"
         return [make_loss("volume", claim, predicate) for claim in claims]
 
     def _judge_autoscaler(self, item: Object) -> Call[list[Loss]]:
         """Judge an autoscaler as if it scaled to its minimum now."""
-        if built_in_kind(item) != _AUTOSCALER:
+        if get_built_in_kind(item) != _AUTOSCALER:
             return []
         target = yield from read_scale_target(self._reader, item)
         if target is None:
             return []
         target = self._results.get(uid_of(target), target)
-        smallest = yield from with_replicas(target, min_replicas(item))
+        smallest = yield from simulate_scaling(target, get_min_replicas(item))
         if smallest is None:
-            return [make_loss("unknown", target, f"may lose data when {title_of(item)} scales it down")]
+            return [make_loss("unknown", target, f"may lose data when {format_object_title(item)} scales it down")]
         losses = yield from self._judge_change(target, smallest)
-        return [replace(loss, text=f"when {title_of(item)} scales down, {loss.text}") for loss in losses]
+        return [replace(loss, text=f"when {format_object_title(item)} scales down, {loss.text}") for loss in losses]
 
     def _judge_new_owners(self, live: Object, result: Object) -> Call[list[Loss]]:
         """Find the losses from changed owner references. If no owner exists, as in a copy, the object is deleted at once."""
@@ -182,15 +196,15 @@ class _Search:
 
         With `returns`, the object is recreated, so its own content is compared instead.
         """
-        kind = built_in_kind(live)
-        losses = yield from self._judge_holder(live, "is deleted")
+        kind = get_built_in_kind(live)
+        losses = yield from self._judge_external_resource(live, "is deleted")
         if kind == "Secret" and not returns:
             foreign = any(is_foreign_value(live, key, self._managers) for key in live.get("data") or ())
-            losses.append(_describe_secret(live, "is deleted", needs_consent=foreign))
+            losses.append(_describe_secret_loss(live, "is deleted", needs_consent=foreign))
         elif kind == "Pod":
-            losses += _describe_scratch(live)
+            losses += _describe_empty_dir_loss(live)
         elif is_custom(live) and not losses and returns:
-            losses += judge_finalizers(live)
+            losses += find_finalizer_losses(live)
         elif is_custom(live) and not losses:
             losses.append(make_loss("object", live, "is deleted with all that it stores", needs_consent=False))
         taken = yield from self._judge_cascade(live, orphan=orphan)
@@ -201,20 +215,20 @@ class _Search:
     def _judge_cascade(self, root: Object, *, orphan: bool) -> Call[list[Loss]]:
         losses = []
         for item in (yield from self._cascade.follow(root, orphan=orphan)):
-            losses += yield from self._judge_dependent(item, f"is deleted with {title_of(root)}")
+            losses += yield from self._judge_dependent(item, f"is deleted with {format_object_title(root)}")
         return sorted(losses, key=lambda loss: (loss.code != "volume", not loss.needs_consent))
 
     def _judge_dependent(self, item: Object, deleted: str) -> Call[list[Loss]]:
-        kind = built_in_kind(item)
+        kind = get_built_in_kind(item)
         if kind in (_CLAIM, "PersistentVolume", "Secret"):
-            item = yield from self._reader.read_whole(item)
+            item = yield from self._reader.read_full_object(item)
         if kind == "Secret":
-            return [_describe_secret(item, deleted, needs_consent=True)]
+            return [_describe_secret_loss(item, deleted, needs_consent=True)]
         if kind == _CLAIM:
             ephemeral = yield from is_ephemeral(self._reader, item)
             if ephemeral:
                 return [make_loss("scratch", item, f"{deleted}: it is an ephemeral volume", needs_consent=False)]
-        losses = yield from self._judge_holder(item, deleted)
+        losses = yield from self._judge_external_resource(item, deleted)
         if losses:
             return losses
         holds_data = is_custom(item) or kind in ("ConfigMap", *KINDS_WITH_CONTENT)
@@ -222,18 +236,18 @@ class _Search:
             return [make_loss("object", item, deleted, needs_consent=holds_data)]
         return []
 
-    def _judge_holder(self, item: Object, deleted: str) -> Call[list[Loss]]:
+    def _judge_external_resource(self, item: Object, deleted: str) -> Call[list[Loss]]:
         """Judge the deletion of an object that stands for something outside itself: a disk, a machine, an installation."""
-        kind = built_in_kind(item)
+        kind = get_built_in_kind(item)
         if kind == _CLAIM:
-            return [(yield from judge_claim_deletion(self._reader, item, deleted, self._results))]
+            return [(yield from describe_claim_deletion(self._reader, item, deleted, self._results))]
         if kind == "PersistentVolume":
-            return [judge_volume_deletion(item, deleted)]
+            return [describe_volume_deletion(item, deleted)]
         if kind == "Node":
             return [make_loss("node", item, f"{deleted}: its pods are deleted without a drain, and its machine keeps running")]
-        return judge_operator_deletion(item, deleted)
+        return find_operator_deletion_losses(item, deleted)
 
-    def _name_unreadable(self, live: Object) -> list[Loss]:
+    def _report_unreadable_kinds(self, live: Object) -> list[Loss]:
         kinds = self._reader.unreadable
         if not kinds:
             return []
@@ -248,14 +262,16 @@ class _Search:
         return [make_loss("unknown", live, predicate, names, needs_consent=not is_unlikely)]
 
 
-def _describe_secret(secret: Object, deleted: str, *, needs_consent: bool) -> Loss:
+def _describe_secret_loss(secret: Object, deleted: str, *, needs_consent: bool) -> Loss:
     keys = sorted(secret.get("data") or ())
-    predicate = f"{deleted}, and with it {name_all('key', keys)}" if keys else deleted
+    predicate = f"{deleted}, and with it {format_named_list('key', keys)}" if keys else deleted
     return make_loss("secret", secret, predicate, keys, needs_consent=needs_consent)
 
 
-def _describe_scratch(pod: Object) -> list[Loss]:
+def _describe_empty_dir_loss(pod: Object) -> list[Loss]:
     names = [volume["name"] for volume in spec_of(pod).get("volumes") or () if "emptyDir" in volume]
     if not names or (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
         return []
-    return [make_loss("scratch", pod, f"loses the files in {name_all('emptyDir volume', names)}", names, needs_consent=False)]
+    return [
+        make_loss("scratch", pod, f"loses the files in {format_named_list('emptyDir volume', names)}", names, needs_consent=False)
+    ]

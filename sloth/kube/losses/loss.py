@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from sloth.kube.api import Propagation
-from sloth.kube.resource import title_of
+from sloth.kube.resource import format_object_title
 from sloth.kube.well_known import KINDS_WITH_CONTENT
 from sloth.kube.wire import Object
 
@@ -67,7 +67,7 @@ def make_loss(code: Code, item: Object, predicate: str, fields: Iterable[str] = 
         kind=item["kind"],
         namespace=item["metadata"].get("namespace", ""),
         name=item["metadata"]["name"],
-        text=f"{title_of(item)} {predicate}",
+        text=f"{format_object_title(item)} {predicate}",
         fields=tuple(fields),
         needs_consent=needs_consent,
     )
@@ -80,7 +80,7 @@ def destroys_data(action: str, kind: str, losses: Iterable[Loss]) -> bool:
     return any(loss.code == "volume" and loss.needs_consent for loss in losses)
 
 
-def name_all(noun: str, names: Iterable[str]) -> str:
+def format_named_list(noun: str, names: Iterable[str]) -> str:
     """List names after their noun: `the key a`, `the keys a, b`."""
     listed = list(names)
     ending = "" if len(listed) == 1 else "s"

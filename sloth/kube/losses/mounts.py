@@ -8,14 +8,14 @@ from __future__ import annotations
 import re
 
 from sloth.kube.losses.objects import group_of, is_custom, spec_of
-from sloth.kube.pod_security import pod_of
+from sloth.kube.pod_security import get_pod_template
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.model.volume import is_local
+from sloth.model.volume import is_local_volume
 
 POD_KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "CronJob", "Job", "Pod")
 REPLACING_AT_ONCE = ("ReplicaSet", "ReplicationController", "Job")  # they do not wait until a deleted pod has ended
-_ROLLING = (("apps", "Deployment"), ("argoproj.io", "Rollout"), ("serving.knative.dev", "Service"))
+_ROLLING_KINDS = (("apps", "Deployment"), ("argoproj.io", "Rollout"), ("serving.knative.dev", "Service"))
 # Kubernetes enforces ReadWriteOnce when it attaches a volume, and file shares are mounted without that step.
 _FILE_SHARES = ("nfs.csi.k8s.io", "smb.csi.k8s.io", "efs.csi.aws.com", "file.csi.azure.com", "filestore.csi.storage.gke.io")
 _MINUTE = 60
@@ -31,7 +31,7 @@ def count_writers(item: Object) -> dict[str, int]:
     pods = _count_pods(item) if has_pods else 0
     if pods < 1:
         return {}
-    pod_spec = part(pod_of(item), "spec")
+    pod_spec = part(get_pod_template(item), "spec")
     written = _list_written_volumes(pod_spec)
     templates = {text(part(each, "metadata"), "name") for each in parts(spec_of(item), "volumeClaimTemplates")}
     counts = {}
@@ -41,7 +41,7 @@ def count_writers(item: Object) -> dict[str, int]:
             counts[text(source, "claimName")] = pods
     if item["kind"] != "StatefulSet":
         return counts
-    first = read_count(part(spec_of(item), "ordinals"), "start", 0)
+    first = read_int_field(part(spec_of(item), "ordinals"), "start", 0)
     for template in sorted(templates & written):
         for ordinal in range(first, first + min(pods, _MAX_ORDINALS)):
             counts[f"{template}-{text(item['metadata'], 'name')}-{ordinal}"] = 1
@@ -51,7 +51,7 @@ def count_writers(item: Object) -> dict[str, int]:
 def overlaps_in_rollout(item: Object) -> bool:
     """Tell whether a new pod can start while the one that it replaces still runs."""
     spec = spec_of(item)
-    if (group_of(item), item["kind"]) in _ROLLING or part(spec, "strategy").get("type") == "RollingUpdate":
+    if (group_of(item), item["kind"]) in _ROLLING_KINDS or part(spec, "strategy").get("type") == "RollingUpdate":
         # Also with `maxSurge: 0`: a pod that is shutting down does not count (kubernetes.io, "Deployments").
         return not spec.get("paused") and part(spec, "strategy").get("type") != "Recreate"
     strategy = part(spec, "updateStrategy")
@@ -64,31 +64,31 @@ def overlaps_in_schedule(item: Object) -> bool:
     spec = spec_of(item)
     if item["kind"] != "CronJob" or spec.get("concurrencyPolicy") == "Forbid":
         return False
-    deadline = read_count(part(part(spec, "jobTemplate"), "spec"), "activeDeadlineSeconds", 0)
-    return not deadline or deadline + read_grace(item) > _estimate_interval(text(spec, "schedule"))
+    deadline = read_int_field(part(part(spec, "jobTemplate"), "spec"), "activeDeadlineSeconds", 0)
+    return not deadline or deadline + read_grace_period(item) > _estimate_min_interval(text(spec, "schedule"))
 
 
-def spans_nodes(storage: Object) -> bool:
+def is_multi_node_writable(storage: Object) -> bool:
     """Tell whether pods on two nodes can write to a volume at once. A claim can stand in for its volume."""
     spec = spec_of(storage)
     modes = spec.get("accessModes") or ()
-    if "ReadWriteOncePod" in modes or is_local(spec):
+    if "ReadWriteOncePod" in modes or is_local_volume(spec):
         return False
     return "ReadWriteMany" in modes or "nfs" in spec or part(spec, "csi").get("driver") in _FILE_SHARES
 
 
 def count_job_pods(job_spec: Map) -> int:
     """Return the number of pods that a Job runs at once."""
-    parallelism = read_count(job_spec, "parallelism")
-    return min(parallelism, read_count(job_spec, "completions", parallelism))
+    parallelism = read_int_field(job_spec, "parallelism")
+    return min(parallelism, read_int_field(job_spec, "completions", parallelism))
 
 
-def read_grace(item: Object) -> int:
+def read_grace_period(item: Object) -> int:
     """Return the seconds that the object's pods have to shut down."""
-    return read_count(part(pod_of(item), "spec"), "terminationGracePeriodSeconds", _GRACE)
+    return read_int_field(part(get_pod_template(item), "spec"), "terminationGracePeriodSeconds", _GRACE)
 
 
-def read_count(holder: Map, field: str, default: int = 1) -> int:
+def read_int_field(holder: Map, field: str, default: int = 1) -> int:
     """Return a whole number, or the default for anything else."""
     value = holder.get(field)
     return value if isinstance(value, int) else default
@@ -100,11 +100,11 @@ def _count_pods(item: Object) -> int:
     if spec.get("suspend") or _has_ended(item):
         return 0
     if item["kind"] not in ("Job", "CronJob"):
-        return read_count(spec, "replicas")
+        return read_int_field(spec, "replicas")
     return count_job_pods(part(part(spec, "jobTemplate"), "spec") or spec)
 
 
-def _estimate_interval(schedule: str) -> int:
+def _estimate_min_interval(schedule: str) -> int:
     """Return the minimum number of seconds between two runs of a cron schedule."""
     match schedule.split():
         case ["@hourly"]:

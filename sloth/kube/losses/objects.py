@@ -27,7 +27,7 @@ def is_custom(item: Object) -> bool:
     return is_custom_group(group_of(item))
 
 
-def built_in_kind(item: Object) -> str:
+def get_built_in_kind(item: Object) -> str:
     """Return the kind of a built-in object, or "" for a custom object, so that Longhorn's `Node` is not taken for a node."""
     return "" if is_custom(item) else str(item["kind"])
 

@@ -18,7 +18,7 @@ _UNINSTALLED = "all that it has installed may go with it, also volumes"
 _COLLECTOR_FINALIZERS = {"orphan", "foregroundDeletion"}
 
 
-def judge_operator_deletion(item: Object, deleted: str) -> list[Loss]:
+def find_operator_deletion_losses(item: Object, deleted: str) -> list[Loss]:
     """Report what an operator is known to destroy when its object is deleted. `deleted` is the start of the message."""
     kind = item["kind"]
     if kind in _STORAGE or (group_of(item) == "longhorn.io" and kind in _LONGHORN_STORAGE):
@@ -29,7 +29,7 @@ def judge_operator_deletion(item: Object, deleted: str) -> list[Loss]:
     return [make_loss("object", item, f"{deleted}: its operator deletes what it stands for ({path})") for path in policies]
 
 
-def judge_finalizers(item: Object) -> list[Loss]:
+def find_finalizer_losses(item: Object) -> list[Loss]:
     """Report the finalizer cleanup that recreating a custom object triggers: a topic or a bucket would come back empty."""
     names = sorted(set(item["metadata"].get("finalizers") or ()) - _COLLECTOR_FINALIZERS)
     if not names:
@@ -37,7 +37,7 @@ def judge_finalizers(item: Object) -> list[Loss]:
     return [make_loss("object", item, f"is deleted: its operator may delete what it stands for (finalizer {', '.join(names)})")]
 
 
-def judge_operator_change(live: Object, result: Object) -> list[Loss]:
+def find_operator_change_losses(live: Object, result: Object) -> list[Loss]:
     """Report the changes to a spec that tell an operator to destroy something, now or later."""
     losses = [
         make_loss("exposure", live, f"takes what it stands for with it from now on when it is deleted ({path})", [path])
@@ -47,12 +47,12 @@ def judge_operator_change(live: Object, result: Object) -> list[Loss]:
     is_release = (group_of(live), live["kind"]) == ("helm.toolkit.fluxcd.io", "HelmRelease")
     if is_release and _identify_release(live) != _identify_release(result):
         losses.append(make_loss("object", live, f"becomes another release, so the old one is uninstalled: {_UNINSTALLED}"))
-    if not judge_absence(live):
-        losses += judge_absence(result)
+    if not find_dropped_database(live):
+        losses += find_dropped_database(result)
     return losses
 
 
-def judge_absence(item: Object) -> list[Loss]:
+def find_dropped_database(item: Object) -> list[Loss]:
     """Report the database that CloudNativePG drops for `ensure: absent`, whatever the reclaim policy says."""
     if (group_of(item), item["kind"], spec_of(item).get("ensure")) != ("postgresql.cnpg.io", "Database", "absent"):
         return []

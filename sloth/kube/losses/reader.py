@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from http import HTTPStatus
 
 from sloth.errors import ConnectError, KubernetesError
-from sloth.kube.api import EVERY, PAGE, page_of
-from sloth.kube.calls import Call, later
+from sloth.kube.api import EVERY, PAGE, parse_list_page
+from sloth.kube.calls import Call, defer_to_client
 from sloth.kube.losses.objects import group_of, is_custom_group, namespace_of, uid_of
-from sloth.kube.resource import Resource, preferred
+from sloth.kube.resource import Resource, select_preferred_versions
 from sloth.kube.wire import JSON, METADATA, Answer, Object, Request, loads
 
 _DISCOVERY = Resource("", "v1", "the list of kinds", "")
@@ -33,11 +33,11 @@ class Reader:
         """Return the kinds whose objects can be deleted."""
         if self._kinds is None:
             try:
-                served = yield from later(lambda client: client.resources(fresh=True))
+                served = yield from defer_to_client(lambda client: client.resources(fresh=True))
             except READ_ERRORS:
                 self._has_discovery_failed = True
                 served = ()
-            self._kinds = [kind for kind in preferred(served) if {"list", "delete"} <= set(kind.verbs)]
+            self._kinds = [kind for kind in select_preferred_versions(served) if {"list", "delete"} <= set(kind.verbs)]
         if self._has_discovery_failed:
             self.unreadable.add(_DISCOVERY)
         return self._kinds
@@ -63,7 +63,7 @@ class Reader:
         except READ_ERRORS:
             return None
 
-    def read_whole(self, item: Object) -> Call[Object]:
+    def read_full_object(self, item: Object) -> Call[Object]:
         """Read the rest of an object of which only the metadata was listed."""
         kind = yield from self.find_kind(item)
         if kind is None:
@@ -99,7 +99,7 @@ class Reader:
         if not missing:
             return
         try:
-            answers = yield from _send_quietly([_request_page(kind, namespace, accept) for kind in missing])
+            answers = yield from _send_without_warnings([_build_page_request(kind, namespace, accept) for kind in missing])
             for kind, answer in zip(missing, answers, strict=True):
                 self._lists[kind.path(namespace), accept] = yield from _read_pages(kind, namespace, accept, answer)
         except READ_ERRORS:
@@ -107,12 +107,12 @@ class Reader:
                 self._lists.setdefault((kind.path(namespace), accept), None)
 
 
-def _send_quietly(requests: Sequence[Request]) -> Call[list[Answer]]:
+def _send_without_warnings(requests: Sequence[Request]) -> Call[list[Answer]]:
     """Send without passing warnings on: the user did not ask for a deprecated kind, and `--warnings-as-errors` would fail."""
-    return later(lambda client: client.with_warnings(lambda _: None).send_all(requests))
+    return defer_to_client(lambda client: client.with_warnings(lambda _: None).send_all(requests))
 
 
-def _request_page(kind: Resource, namespace: str, accept: str, token: str = "") -> Request:
+def _build_page_request(kind: Resource, namespace: str, accept: str, token: str = "") -> Request:
     return Request("GET", kind.path(namespace), tuple(EVERY.query(PAGE, token)), {"Accept": accept})
 
 
@@ -122,9 +122,9 @@ def _read_pages(kind: Resource, namespace: str, accept: str, answer: Answer) -> 
         return []  # the kind is gone, and its objects with it
     items: list[Object] = []
     while answer.status == HTTPStatus.OK:
-        page = page_of(loads(answer.body))
+        page = parse_list_page(loads(answer.body))
         items += [{**item, "apiVersion": kind.api_version, "kind": kind.kind} for item in page.items]
         if not page.token:
             return items
-        (answer,) = yield from _send_quietly([_request_page(kind, namespace, accept, page.token)])
+        (answer,) = yield from _send_without_warnings([_build_page_request(kind, namespace, accept, page.token)])
     return None

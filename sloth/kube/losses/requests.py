@@ -6,17 +6,17 @@ from http import HTTPStatus
 
 import msgspec
 
-from sloth.kube.api import Propagation, page_of
+from sloth.kube.api import Propagation, parse_list_page
 from sloth.kube.calls import Call
 from sloth.kube.dry_run import as_dry_run
 from sloth.kube.losses.find import find_all_losses, find_losses
 from sloth.kube.losses.loss import Loss, Write
 from sloth.kube.losses.objects import is_custom_group, spec_of
 from sloth.kube.losses.reader import READ_ERRORS
-from sloth.kube.losses.scaling import with_replicas
-from sloth.kube.losses.writers import WITH_PODS, find_writers
-from sloth.kube.merge_patch import patched
-from sloth.kube.request import subject_of
+from sloth.kube.losses.scaling import simulate_scaling
+from sloth.kube.losses.writers import WITH_PODS, find_second_writers
+from sloth.kube.merge_patch import apply_merge_patch
+from sloth.kube.request import parse_request_subject
 from sloth.kube.wire import JSON, Answer, Object, Request, loads
 from sloth.kube.workloads.view import Map, part, text
 
@@ -44,13 +44,13 @@ def find_request_losses(request: Request) -> Call[tuple[Loss, ...]]:
 
 
 def _judge_request(request: Request) -> Call[tuple[Loss, ...]]:
-    subject = subject_of(request)
+    subject = parse_request_subject(request)
     if not subject.kind or not subject.changes or subject.subresource not in ("", "scale", "eviction"):
         return ()
     if request.method == "DELETE":
         return (yield from _judge_deletion(request, _parse_body(request) if request.body else dict(request.query)))
     if subject.subresource == "eviction":
-        return (yield from _judge_deletion(_request_object(request), part(_parse_body(request), "deleteOptions")))
+        return (yield from _judge_deletion(_build_object_read(request), part(_parse_body(request), "deleteOptions")))
     if request.method != "POST":
         is_worth_trying = _can_destroy(request) or (yield from _can_add_writer(request))
         return (yield from _judge_change(request)) if is_worth_trying else ()
@@ -58,7 +58,7 @@ def _judge_request(request: Request) -> Call[tuple[Loss, ...]]:
 
 
 def _judge_creation(request: Request) -> Call[tuple[Loss, ...]]:
-    subject = subject_of(request)
+    subject = parse_request_subject(request)
     if subject.kind in _WITH_CREATION_RULES or (subject.kind in _WITH_PODS and _CLAIM_FIELD in request.body):
         trial: Answer = yield as_dry_run(request)
         if trial.status == HTTPStatus.CREATED:
@@ -74,13 +74,13 @@ def _judge_custom_creation(request: Request) -> Call[tuple[Loss, ...]]:
     if not text(item, "kind"):
         return ()
     meta = part(item, "metadata")
-    identity = {"name": text(meta, "name") or text(meta, "generateName"), "namespace": subject_of(request).namespace}
-    return tuple((yield from find_writers([Write("create", patched(item, {"metadata": identity}))])))
+    identity = {"name": text(meta, "name") or text(meta, "generateName"), "namespace": parse_request_subject(request).namespace}
+    return tuple((yield from find_second_writers([Write("create", apply_merge_patch(item, {"metadata": identity}))])))
 
 
 def describe_unreadable(request: Request) -> Loss:
     """Say that the losses are unknown, because the object of a request cannot be read."""
-    subject = subject_of(request)
+    subject = parse_request_subject(request)
     qualified_name = "/".join(filter(None, (subject.namespace, subject.name)))
     text = f"{subject.kind} {qualified_name} cannot be read, so what is lost is unknown"
     return Loss(code="unknown", kind=subject.kind, namespace=subject.namespace, name=subject.name, text=text)
@@ -96,7 +96,7 @@ def _parse_body(request: Request) -> Object:
 
 def _can_destroy(request: Request) -> bool:
     """Tell whether a change is worth two more requests. Most are not: a label, a Service's port."""
-    subject = subject_of(request)
+    subject = parse_request_subject(request)
     if subject.verb in ("replace", "apply") and not subject.subresource:
         return True
     if b"ownerReferences" in request.body or b"finalizers" in request.body:
@@ -108,24 +108,24 @@ def _can_destroy(request: Request) -> bool:
 
 def _can_add_writer(request: Request) -> Call[bool]:
     """Tell whether a request changes a workload that has claims, or may have. The volumes of a pod are immutable."""
-    if subject_of(request).kind not in _WITH_PODS - {"pods"} or _parse_body(request).keys() == {"metadata"}:
+    if parse_request_subject(request).kind not in _WITH_PODS - {"pods"} or _parse_body(request).keys() == {"metadata"}:
         return False
     if _CLAIM_FIELD in request.body:
         return True
-    current: Answer = yield _request_object(request)
+    current: Answer = yield _build_object_read(request)
     return current.status != HTTPStatus.OK or _CLAIM_FIELD in current.body
 
 
-def _request_object(request: Request) -> Request:
+def _build_object_read(request: Request) -> Request:
     """Return the request that reads the whole object of a change."""
-    subresource = subject_of(request).subresource
+    subresource = parse_request_subject(request).subresource
     path = request.path.rstrip("/").removesuffix(f"/{subresource}") if subresource else request.path
     return Request("GET", path, headers={"Accept": JSON})
 
 
 def _judge_change(request: Request) -> Call[tuple[Loss, ...]]:
-    scales = subject_of(request).subresource == "scale"
-    current: Answer = yield _request_object(request)
+    scales = parse_request_subject(request).subresource == "scale"
+    current: Answer = yield _build_object_read(request)
     if current.status == HTTPStatus.NOT_FOUND:
         return ()
     trial: Answer = yield as_dry_run(request)
@@ -137,7 +137,7 @@ def _judge_change(request: Request) -> Call[tuple[Loss, ...]]:
     live = loads(current.body)
     result = loads(trial.body) if trial.status == HTTPStatus.OK else None
     if result and scales:
-        result = yield from with_replicas(live, spec_of(result).get("replicas", 0))
+        result = yield from simulate_scaling(live, spec_of(result).get("replicas", 0))
     return (yield from find_losses("change", live, result))
 
 
@@ -149,7 +149,7 @@ def _judge_deletion(request: Request, options: Map) -> Call[tuple[Loss, ...]]:
     if current.status != HTTPStatus.OK:
         return (describe_unreadable(request),)
     found = loads(current.body)
-    items = [found] if subject_of(request).name else page_of(found).items
+    items = [found] if parse_request_subject(request).name else parse_list_page(found).items
     is_forced = options.get("gracePeriodSeconds") in (0, "0")
     propagation: Propagation = "Orphan" if options.get("propagationPolicy") == "Orphan" else "Background"
     losses = yield from find_all_losses([Write("delete", item, None, propagation, is_forced=is_forced) for item in items])

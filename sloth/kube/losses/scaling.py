@@ -6,13 +6,13 @@ from sloth.kube.builtin import BY_NAME
 from sloth.kube.calls import Call
 from sloth.kube.losses.objects import is_custom, namespace_of, spec_of
 from sloth.kube.losses.reader import Reader
-from sloth.kube.merge_patch import patched
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.wire import Object
 
 _COUNTS = ("instances", "replicas", "count", "size")  # as operators of databases name them
 
 
-def with_replicas(live: Object, replicas: int) -> Call[Object | None]:
+def simulate_scaling(live: Object, replicas: int) -> Call[Object | None]:
     """Return the object as its `scale` subresource would leave it; None if its field of replicas is unknown."""
     path = yield from read_replicas_path(Reader(), live)
     if not path:
@@ -21,7 +21,7 @@ def with_replicas(live: Object, replicas: int) -> Call[Object | None]:
     patch: Object = {last: replicas}
     for key in reversed(parents):
         patch = {key: patch}
-    return patched(live, patch)
+    return apply_merge_patch(live, patch)
 
 
 def read_replicas_path(reader: Reader, live: Object) -> Call[str]:
@@ -39,7 +39,7 @@ def read_replicas_path(reader: Reader, live: Object) -> Call[str]:
     return ""
 
 
-def min_replicas(autoscaler: Object) -> int:
+def get_min_replicas(autoscaler: Object) -> int:
     """Return the lowest number of replicas that an autoscaler sets."""
     minimum = spec_of(autoscaler).get("minReplicas")
     return minimum if isinstance(minimum, int) else 1
@@ -51,7 +51,7 @@ def can_scale_lower(live: Object, result: Object) -> bool:
     after = spec_of(result)
     if before.get("scaleTargetRef") != after.get("scaleTargetRef"):
         return True
-    return min_replicas(result) < min_replicas(live) or after.get("maxReplicas", 0) < before.get("maxReplicas", 0)
+    return get_min_replicas(result) < get_min_replicas(live) or after.get("maxReplicas", 0) < before.get("maxReplicas", 0)
 
 
 def read_scale_target(reader: Reader, autoscaler: Object) -> Call[Object | None]:
@@ -66,13 +66,13 @@ def read_scale_target(reader: Reader, autoscaler: Object) -> Call[Object | None]
     return next((item for item in items if item["metadata"]["name"] == reference.get("name")), None)
 
 
-def lowers_count(before: object, after: object, key: str = "") -> bool:
+def has_decreased_count(before: object, after: object, key: str = "") -> bool:
     """Tell whether an instance count anywhere in a spec decreases or is removed."""
     if isinstance(before, dict):
         remaining = after if isinstance(after, dict) else {}
-        return any(lowers_count(value, remaining.get(name), name) for name, value in before.items())
+        return any(has_decreased_count(value, remaining.get(name), name) for name, value in before.items())
     if isinstance(before, list):
-        return any(lowers_count(item, _find_counterpart(item, index, after)) for index, item in enumerate(before))
+        return any(has_decreased_count(item, _find_counterpart(item, index, after)) for index, item in enumerate(before))
     return key in _COUNTS and isinstance(before, int) and (not isinstance(after, int) or after < before)
 
 

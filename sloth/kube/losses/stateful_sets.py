@@ -29,7 +29,7 @@ def is_orphaned_to_recreate(live: Object) -> bool:
     return live.get("apiVersion") == "apps/v1" and deletes_claims(live, "whenDeleted")
 
 
-def ordinals_of(item: Object) -> range:
+def get_pod_ordinals(item: Object) -> range:
     """Return the numbers of the set's pods."""
     spec = spec_of(item)
     start = (spec.get("ordinals") or {}).get("start") or 0
@@ -44,7 +44,7 @@ def find_ordinal(pod: Object, name: str, uid: str) -> int | None:
     return int(number) if prefix == name and number.isdecimal() and not is_foreign else None
 
 
-def claim_pattern(item: Object, templates: Iterable[str] = ()) -> str:
+def build_claim_name_pattern(item: Object, templates: Iterable[str] = ()) -> str:
     """Return the pattern of a set's claims from these templates, or from any. Its group is the pod's number."""
     prefix = "|".join(map(re.escape, templates)) or ".+"
     name = re.escape(item["metadata"].get("name", ""))
@@ -56,7 +56,7 @@ def read_claims(reader: Reader, item: Object, ordinals: Container[int], staying:
     templates = spec_of(item).get("volumeClaimTemplates") or ()
     if not templates:
         return []
-    pattern = claim_pattern(item, [template["metadata"]["name"] for template in templates])
+    pattern = build_claim_name_pattern(item, [template["metadata"]["name"] for template in templates])
     claims = yield from reader.read_all([BY_NAME["pvc"]], namespace_of(item), whole=True)
     found = []
     for claim in claims:
@@ -70,12 +70,12 @@ def read_dropped_claims(reader: Reader, live: Object, result: Object) -> Call[li
     """Read the PVCs that are deleted because the StatefulSet gets fewer pods or other ordinals."""
     if not deletes_claims(result, "whenScaled"):
         return []
-    before = ordinals_of(live)
+    before = get_pod_ordinals(live)
     if not deletes_claims(live, "whenScaled"):
         # The new policy also takes the claims of pods that an earlier scale-down has not ended yet.
         running = (live.get("status") or {}).get("replicas") or 0
         before = range(before.start, max(before.stop, before.start + running))
-    after = ordinals_of(result)
+    after = get_pod_ordinals(result)
     if not before or (before[0] in after and before[-1] in after):
         return []
     return (yield from read_claims(reader, live, before, after))
@@ -92,10 +92,10 @@ def read_adopted_claims(reader: Reader, item: Object, orphaning_uid: str) -> Cal
             ordinals.add(ordinal)
     if not ordinals:
         return []
-    return (yield from read_claims(reader, item, ordinals, ordinals_of(item)))
+    return (yield from read_claims(reader, item, ordinals, get_pod_ordinals(item)))
 
 
-def judge_retention(live: Object, result: Object) -> list[Loss]:
+def find_retention_losses(live: Object, result: Object) -> list[Loss]:
     """Report each PVC retention policy of a StatefulSet that changes to Delete."""
     return [
         make_loss("exposure", live, f"deletes its claims from now on when it is {words}", [f"spec.{_RETENTION}.{occasion}"])

@@ -33,7 +33,7 @@ def list_violations(value: object, old: Object, new: Object, path: str = "") -> 
     if value is None or old == new or path in (".metadata", ".status"):  # a controller writes the status again
         return
     shown = path.removeprefix(".") or "the object"
-    for rule in set(_list_broken(value, new)) - set(_list_broken(value, old)):
+    for rule in set(_list_broken_rules(value, new)) - set(_list_broken_rules(value, old)):
         yield Violation(shown, rule)
     for rule in _UNCHECKED:
         if rule in new and new[rule] != old.get(rule):
@@ -43,15 +43,15 @@ def list_violations(value: object, old: Object, new: Object, path: str = "") -> 
             yield from list_violations(item, old.get("items") or {}, new.get("items") or {}, f"{path}[]")
     elif isinstance(value, dict):
         for key, inner in value.items():
-            yield from list_violations(inner, _schema_of(key, old), _schema_of(key, new), f"{path}.{key}")
+            yield from list_violations(inner, _get_property_schema(key, old), _get_property_schema(key, new), f"{path}.{key}")
 
 
-def _schema_of(key: str, parent: Object) -> Object:
+def _get_property_schema(key: str, parent: Object) -> Object:
     schema = (parent.get("properties") or {}).get(key, parent.get("additionalProperties"))
     return schema if isinstance(schema, dict) else {}
 
 
-def _list_broken(value: object, schema: Object) -> Iterator[str]:
+def _list_broken_rules(value: object, schema: Object) -> Iterator[str]:
     types = _TYPES.get(schema.get("type", ""))
     if types and type(value) not in types:
         yield "type"
@@ -59,16 +59,16 @@ def _list_broken(value: object, schema: Object) -> Iterator[str]:
         yield "enum"
     if isinstance(value, dict):
         for key in schema.get("required") or ():
-            if key not in value and "default" not in _schema_of(key, schema):
+            if key not in value and "default" not in _get_property_schema(key, schema):
                 yield f"requires {key}"
     if isinstance(value, (str, list, dict)):
         size = _SIZES[type(value)]
-        yield from _list_exceeded(len(value), schema, f"min{size}", f"max{size}")
+        yield from _list_exceeded_bounds(len(value), schema, f"min{size}", f"max{size}")
     elif isinstance(value, (int, float)):
-        yield from _list_exceeded(value, schema, "minimum", "maximum")
+        yield from _list_exceeded_bounds(value, schema, "minimum", "maximum")
 
 
-def _list_exceeded(number: float, schema: Object, lower: str, upper: str) -> Iterator[str]:
+def _list_exceeded_bounds(number: float, schema: Object, lower: str, upper: str) -> Iterator[str]:
     minimum = schema.get(lower)
     maximum = schema.get(upper)
     if minimum is not None and (number < minimum or (number == minimum and schema.get("exclusiveMinimum"))):

@@ -7,17 +7,17 @@ from collections.abc import Mapping
 from sloth.kube.builtin import BY_NAME
 from sloth.kube.calls import Call
 from sloth.kube.losses.loss import Loss, make_loss
-from sloth.kube.losses.objects import built_in_kind, namespace_of, owners_of, spec_of, uid_of
+from sloth.kube.losses.objects import get_built_in_kind, namespace_of, owners_of, spec_of, uid_of
 from sloth.kube.losses.reader import Reader
 from sloth.kube.wire import Object
-from sloth.model.volume import reclaim_policy
+from sloth.model.volume import get_reclaim_policy
 
 
-def _policy_of(volume: Object) -> str:
-    return reclaim_policy(spec_of(volume))
+def _get_reclaim_policy(volume: Object) -> str:
+    return get_reclaim_policy(spec_of(volume))
 
 
-def judge_claim_deletion(reader: Reader, claim: Object, deleted: str, results: Mapping[str, Object]) -> Call[Loss]:
+def describe_claim_deletion(reader: Reader, claim: Object, deleted: str, results: Mapping[str, Object]) -> Call[Loss]:
     """Describe what happens to a deleted PVC's data. `deleted` starts the message; `results` holds the run's changes by uid."""
     if "spec" not in claim:
         return make_loss("volume", claim, f"{deleted}, and its data may be lost")
@@ -27,9 +27,9 @@ def judge_claim_deletion(reader: Reader, claim: Object, deleted: str, results: M
     volume = yield from reader.read_one(BY_NAME["pv"], name)
     if volume is None:
         return make_loss("volume", claim, f"{deleted}, and its data may be lost: the reclaim policy of {name} is unknown")
-    policy = _policy_of(volume)
+    policy = _get_reclaim_policy(volume)
     if policy == "Retain":  # a change to Retain does not count: the claim can go before it is made
-        policy = _policy_of(results.get(uid_of(volume), volume))
+        policy = _get_reclaim_policy(results.get(uid_of(volume), volume))
     if policy == "Retain":
         outcome = f"its volume {name} is released with the data (reclaim policy Retain), and no new claim gets it by itself"
     else:
@@ -49,9 +49,9 @@ def is_ephemeral(reader: Reader, claim: Object) -> Call[bool]:
     return False
 
 
-def judge_volume_deletion(volume: Object, deleted: str) -> Loss:
+def describe_volume_deletion(volume: Object, deleted: str) -> Loss:
     """Say what becomes of the data of a PersistentVolume."""
-    policy = _policy_of(volume)
+    policy = _get_reclaim_policy(volume)
     if "spec" not in volume:
         outcome = "its data may be lost"
     elif policy == "Retain":
@@ -64,16 +64,16 @@ def judge_volume_deletion(volume: Object, deleted: str) -> Loss:
     return make_loss("volume", volume, f"{deleted}: {outcome}")
 
 
-def judge_reclaiming(live: Object, result: Object) -> list[Loss]:
+def find_reclaim_policy_losses(live: Object, result: Object) -> list[Loss]:
     """Report a change that causes a volume to be deleted, either at once or together with its PVC."""
-    policy = _policy_of(result)
-    if built_in_kind(live) != "PersistentVolume" or policy == "Retain":
+    policy = _get_reclaim_policy(result)
+    if get_built_in_kind(live) != "PersistentVolume" or policy == "Retain":
         return []
     old_claim = (spec_of(live).get("claimRef") or {}).get("uid")
     new_claim = (spec_of(result).get("claimRef") or {}).get("uid")
     if new_claim and new_claim != old_claim:
         return [make_loss("volume", live, f"loses all its data unless its new claim exists (reclaim policy {policy})")]
-    if _policy_of(live) == policy:
+    if _get_reclaim_policy(live) == policy:
         return []
     if (live.get("status") or {}).get("phase") in ("Released", "Failed"):
         return [make_loss("volume", live, f"has no claim, so all data on it is lost at once (reclaim policy {policy})")]

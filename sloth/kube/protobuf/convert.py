@@ -15,30 +15,30 @@ from typing import Any
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 
 from sloth.kube.protobuf import values
-from sloth.kube.protobuf.descriptions import META, RUNTIME, Descriptions
-from sloth.kube.protobuf.values import Take
+from sloth.kube.protobuf.descriptions import META, RUNTIME, DescriptorRegistry
+from sloth.kube.protobuf.values import ConvertFunction
 
 _SCHEMAS = "k8s.io.apiextensions_apiserver.pkg.apis.apiextensions."
-_ONE: dict[str, Take] = {
-    "k8s.io.apimachinery.pkg.api.resource.Quantity": values.quantity,
-    "k8s.io.apimachinery.pkg.api.resource.QuantityValue": values.quantity,
-    "k8s.io.apimachinery.pkg.util.intstr.IntOrString": values.int_or_string,
-    f"{META}.Time": values.time,
-    f"{META}.MicroTime": values.micro_time,
-    f"{META}.Duration": values.duration,
-    f"{META}.FieldsV1": values.fields,
+_SCALAR_CONVERTERS: dict[str, ConvertFunction] = {
+    "k8s.io.apimachinery.pkg.api.resource.Quantity": values.convert_quantity,
+    "k8s.io.apimachinery.pkg.api.resource.QuantityValue": values.convert_quantity,
+    "k8s.io.apimachinery.pkg.util.intstr.IntOrString": values.convert_int_or_string,
+    f"{META}.Time": values.convert_time,
+    f"{META}.MicroTime": values.convert_micro_time,
+    f"{META}.Duration": values.convert_duration,
+    f"{META}.FieldsV1": values.convert_fields_v1,
     **{f"{_SCHEMAS}{version}.JSON": values.within for version in ("v1", "v1beta1")},
 }
 # Protobuf says what an object is in its envelope alone. Of objects within objects that are stored, these are the only ones whose
 # JSON says it too (k8s.io/kubernetes, pkg/apis/apps/v1, conversion.go).
 _TYPED = {"k8s.io.api.apps.v1.StatefulSetSpec.volumeClaimTemplates": {"kind": "PersistentVolumeClaim", "apiVersion": "v1"}}
-_AROUND: dict[str, Callable[[Take], Take]] = {
+_SCHEMA_UNION_CONVERTERS: dict[str, Callable[[ConvertFunction], ConvertFunction]] = {
     f"{_SCHEMAS}{version}.JSONSchemaPropsOr{what}": made
     for version in ("v1", "v1beta1")
     for what, made in (
-        ("Array", values.schema_or_array),
-        ("Bool", values.schema_or_bool),
-        ("StringArray", values.schema_or_texts),
+        ("Array", values.make_schema_or_array_converter),
+        ("Bool", values.make_schema_or_bool_converter),
+        ("StringArray", values.make_schema_or_names_converter),
     )
 }
 
@@ -49,7 +49,7 @@ class Plan:
     __slots__ = ("nulls", "takes")
 
     def __init__(self) -> None:
-        self.takes: dict[int, tuple[str, Take | None, bool, bool]] = {}
+        self.takes: dict[int, tuple[str, ConvertFunction | None, bool, bool]] = {}
         self.nulls: tuple[tuple[str, type[list[Any]] | None], ...] = ()
 
     def __call__(self, message: Any) -> dict[str, Any]:
@@ -75,13 +75,13 @@ class Plan:
 class Converter:
     """Builds and caches a converter for each message type. Thread-safe: a converter is published only when it is complete."""
 
-    def __init__(self, known: Descriptions, embedded: Take) -> None:
+    def __init__(self, known: DescriptorRegistry, embedded: ConvertFunction) -> None:
         self._known, self._embedded = known, embedded
         self._lock = threading.Lock()
-        self._plans: dict[str, Take] = {}
-        self._making: dict[str, Take] = {}
+        self._plans: dict[str, ConvertFunction] = {}
+        self._making: dict[str, ConvertFunction] = {}
 
-    def of(self, descriptor: Descriptor) -> Take:
+    def of(self, descriptor: Descriptor) -> ConvertFunction:
         """Return the function that converts messages of this type to their JSON form."""
         found = self._plans.get(descriptor.full_name)
         if found:
@@ -91,76 +91,76 @@ class Converter:
             self._plans.update(self._making)
         return made
 
-    def _made(self, descriptor: Descriptor) -> Take:
+    def _made(self, descriptor: Descriptor) -> ConvertFunction:
         name = descriptor.full_name
         found = self._making.get(name)
         if found:
             return found
-        special = self._special(descriptor)
+        special = self._find_special_converter(descriptor)
         if special:
             self._making[name] = special
             return special
         plan = self._making[name] = Plan()  # before it is filled: types may hold themselves
-        self._fill(plan, descriptor)
+        self._add_field_converters(plan, descriptor)
         return plan
 
-    def _special(self, descriptor: Descriptor) -> Take | None:
+    def _find_special_converter(self, descriptor: Descriptor) -> ConvertFunction | None:
         name = descriptor.full_name
         if name == f"{RUNTIME}.RawExtension":
             return self._embedded
-        if name in _AROUND:
+        if name in _SCHEMA_UNION_CONVERTERS:
             schema: Any = descriptor.fields_by_name["schema"].message_type
-            return _AROUND[name](self._made(schema))
-        return values.items if name in self._known.lists else _ONE.get(name)
+            return _SCHEMA_UNION_CONVERTERS[name](self._made(schema))
+        return values.items if name in self._known.lists else _SCALAR_CONVERTERS.get(name)
 
-    def _fill(self, plan: Plan, descriptor: Descriptor) -> None:
-        traits = self._known.traits_of(descriptor)
+    def _add_field_converters(self, plan: Plan, descriptor: Descriptor) -> None:
+        traits = self._known.get_field_traits(descriptor)
         nulls = []
         for field in descriptor.fields:
             trait, name = traits.get(field.number, ""), field.json_name
             if trait == "n":
                 # Lists of objects come from the server itself, which never has none there.
                 nulls.append((name, list if (name == "items" and descriptor.full_name.endswith("List")) else None))
-            plan.takes[field.number] = (name, self._take(field), trait == "z", trait == "i")
+            plan.takes[field.number] = (name, self._build_field_converter(field), trait == "z", trait == "i")
         plan.nulls = tuple(nulls)
 
-    def _take(self, field: FieldDescriptor) -> Take | None:
+    def _build_field_converter(self, field: FieldDescriptor) -> ConvertFunction | None:
         """Return the function that converts a field's value, or None if no conversion is needed."""
         inner = field.message_type
         if inner is not None and inner.GetOptions().map_entry:
-            value = self._single(inner.fields_by_name["value"])
-            return _mapped(value) if value else dict
-        one = self._single(field)
+            value = self._build_value_converter(inner.fields_by_name["value"])
+            return _make_map_converter(value) if value else dict
+        one = self._build_value_converter(field)
         head = _TYPED.get(field.full_name)
         if head and one:
-            one = _headed(head, one)
+            one = _add_type_meta(head, one)
         if field.is_repeated:
-            return _listed(one) if one else list
+            return _make_list_converter(one) if one else list
         return one
 
-    def _single(self, field: FieldDescriptor) -> Take | None:
+    def _build_value_converter(self, field: FieldDescriptor) -> ConvertFunction | None:
         if field.message_type is not None:
             return self._made(field.message_type)
         if field.type == FieldDescriptor.TYPE_BYTES:
-            return _base64
-        return _number if field.type == FieldDescriptor.TYPE_DOUBLE else None
+            return _encode_base64
+        return _normalize_number if field.type == FieldDescriptor.TYPE_DOUBLE else None
 
 
-def _headed(head: dict[str, str], one: Take) -> Take:
+def _add_type_meta(head: dict[str, str], one: ConvertFunction) -> ConvertFunction:
     return lambda value: {**head, **one(value)}
 
 
-def _listed(one: Take) -> Take:
+def _make_list_converter(one: ConvertFunction) -> ConvertFunction:
     return lambda value: [one(each) for each in value]
 
 
-def _mapped(one: Take) -> Take:
+def _make_map_converter(one: ConvertFunction) -> ConvertFunction:
     return lambda value: {key: one(each) for key, each in value.items()}
 
 
-def _base64(value: bytes) -> str:
+def _encode_base64(value: bytes) -> str:
     return b64encode(value).decode("ascii")
 
 
-def _number(value: float) -> int | float:
+def _normalize_number(value: float) -> int | float:
     return int(value) if value.is_integer() else value

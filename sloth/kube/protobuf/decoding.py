@@ -15,11 +15,11 @@ from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 
 from sloth.kube.protobuf.convert import Converter
-from sloth.kube.protobuf.descriptions import META, RUNTIME, descriptions
+from sloth.kube.protobuf.descriptions import META, RUNTIME, load_descriptors
 from sloth.kube.wire import Object
 
 MAGIC = b"k8s\x00"
-_WRONG = (DecodeError, ValueError, KeyError, TypeError, OverflowError, RecursionError, msgspec.DecodeError)
+_DECODE_ERRORS = (DecodeError, ValueError, KeyError, TypeError, OverflowError, RecursionError, msgspec.DecodeError)
 
 
 class NotUnderstoodError(Exception):
@@ -29,21 +29,21 @@ class NotUnderstoodError(Exception):
 def decode(body: bytes) -> Object:
     """Decode one object or a list. Raises NotUnderstoodError."""
     try:
-        return _decoded(body)
-    except _WRONG as error:
+        return _decode_envelope(body)
+    except _DECODE_ERRORS as error:
         raise NotUnderstoodError(f"{type(error).__name__}: {error}") from error
 
 
 def decode_event(frame: bytes) -> Object:
     """Decode one frame of a watch, which is a WatchEvent without an envelope. Raises NotUnderstoodError."""
     try:
-        event = _parse(_known(f"{META}.WatchEvent"), frame)
-        return {"type": event.type, "object": embedded(event.object)}
-    except _WRONG as error:
+        event = _parse_message(_require_descriptor(f"{META}.WatchEvent"), frame)
+        return {"type": event.type, "object": decode_embedded_object(event.object)}
+    except _DECODE_ERRORS as error:
         raise NotUnderstoodError(f"{type(error).__name__}: {error}") from error
 
 
-def _parse(descriptor: Descriptor, data: bytes) -> Any:
+def _parse_message(descriptor: Descriptor, data: bytes) -> Any:
     """Parse a message. Raises ValueError for unknown fields, which would be lost in the conversion."""
     message = GetMessageClass(descriptor).FromString(data)
     size = message.ByteSize()
@@ -53,33 +53,33 @@ def _parse(descriptor: Descriptor, data: bytes) -> Any:
     return message
 
 
-def _decoded(body: bytes) -> Object:
+def _decode_envelope(body: bytes) -> Object:
     if not body.startswith(MAGIC):
         raise ValueError("it does not begin as the API's protobuf does")
-    envelope = _parse(_known(f"{RUNTIME}.Unknown"), body[len(MAGIC) :])
+    envelope = _parse_message(_require_descriptor(f"{RUNTIME}.Unknown"), body[len(MAGIC) :])
     api_version, kind = envelope.typeMeta.apiVersion, envelope.typeMeta.kind
-    message = descriptions().kind(api_version, kind)
+    message = load_descriptors().kind(api_version, kind)
     if message is None or envelope.contentEncoding:
         raise ValueError(f"no description of {api_version} {kind} {envelope.contentEncoding}")
-    found = _converter().of(message)(_parse(message, envelope.raw))
+    found = _get_converter().of(message)(_parse_message(message, envelope.raw))
     return {"kind": kind, "apiVersion": api_version, **found}
 
 
-def _known(name: str) -> Descriptor:
-    found = descriptions().message(name)
+def _require_descriptor(name: str) -> Descriptor:
+    found = load_descriptors().message(name)
     if found is None:
         raise ValueError(f"no description of {name}")
     return found
 
 
 @cache
-def _converter() -> Converter:
-    return Converter(descriptions(), embedded)
+def _get_converter() -> Converter:
+    return Converter(load_descriptors(), decode_embedded_object)
 
 
-def embedded(message: Any) -> Any:
+def decode_embedded_object(message: Any) -> Any:
     """Decode an object that is embedded as bytes, either as JSON or as protobuf in its envelope."""
     raw: bytes = message.raw
     if raw.startswith(MAGIC):
-        return _decoded(raw)
+        return _decode_envelope(raw)
     return msgspec.json.decode(raw) if raw else None

@@ -30,7 +30,7 @@ class _Packed(msgspec.Struct):
     files: list[tuple[str, str, list[str], bytes]]
 
 
-class Descriptions:
+class DescriptorRegistry:
     """The message types by apiVersion and kind. A group's types are loaded on first use. Thread-safe."""
 
     def __init__(self, data: bytes) -> None:
@@ -60,7 +60,7 @@ class Descriptions:
                 return None
             return found
 
-    def traits_of(self, message: Descriptor) -> dict[int, str]:
+    def get_field_traits(self, message: Descriptor) -> dict[int, str]:
         """Return how the empty fields of a message are converted, by field number; see `convert`."""
         return self.traits.get(message.full_name, {})
 
@@ -75,6 +75,6 @@ class Descriptions:
 
 
 @cache
-def descriptions() -> Descriptions:
+def load_descriptors() -> DescriptorRegistry:
     """Load the message types that ship with this version of sloth."""
-    return Descriptions((resources.files(__package__) / "kinds.gz").read_bytes())
+    return DescriptorRegistry((resources.files(__package__) / "kinds.gz").read_bytes())

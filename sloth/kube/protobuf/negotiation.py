@@ -9,7 +9,7 @@ from __future__ import annotations
 import msgspec
 
 from sloth.kube.protobuf.decoding import NotUnderstoodError, decode, decode_event
-from sloth.kube.request import subject_of
+from sloth.kube.request import parse_request_subject
 from sloth.kube.wire import JSON, Answer, Request, dumps
 
 PROTOBUF = "application/vnd.kubernetes.protobuf"
@@ -26,7 +26,7 @@ class Negotiation:
         """Make a request that reads objects ask for protobuf first. Other requests are returned unchanged."""
         if request.method != "GET" or request.headers.get("Accept") != JSON:
             return request
-        kind = subject_of(request).kind
+        kind = parse_request_subject(request).kind
         return request if not kind or kind in self._json_only else request.with_headers({"Accept": f"{PROTOBUF}, {JSON}"})
 
     def as_json(self, request: Request, answer: Answer) -> Answer | None:
@@ -41,10 +41,10 @@ class Negotiation:
         return msgspec.structs.replace(answer, body=body, headers={**answer.headers, "content-type": JSON})
 
     def give_up(self, request: Request) -> None:
-        self._json_only.add(subject_of(request).kind)
+        self._json_only.add(parse_request_subject(request).kind)
 
 
-class Frames:
+class WatchFrameDecoder:
     """Turns the stream of one watch into lines of JSON."""
 
     def __init__(self) -> None:

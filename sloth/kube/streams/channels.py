@@ -18,7 +18,7 @@ from wsproto.events import BytesMessage, CloseConnection, Event, Ping, TextMessa
 from wsproto.frame_protocol import CloseReason, XorMaskerSimple
 from wsproto.utilities import LocalProtocolError
 
-FRAME = 64 * 1024
+FRAME_SIZE = 64 * 1024
 """Bytes of data that go into one message, and of what is read for one. The allocator keeps blocks of this size, where it gives
 larger ones back to the system and takes them again (mallopt(3), M_MMAP_THRESHOLD): a quarter of an upload's CPU time.
 """
@@ -28,7 +28,7 @@ _Raw: TypeAlias = tuple[int, bytes | bytearray]  # a channel and what came on it
 
 
 @cache
-def _table(key: int) -> bytes:
+def _build_xor_table(key: int) -> bytes:
     return bytes(each ^ key for each in range(256))
 
 
@@ -59,11 +59,11 @@ class Channels:
             self.over = True
             return []
         self._frames.receive_data(data)
-        return _joined(raw for event in self._frames.events() for raw in self._event(event))
+        return _join_adjacent_pieces(raw for event in self._frames.events() for raw in self._event(event))
 
     def _event(self, event: Event) -> list[_Raw]:
         if isinstance(event, BytesMessage):
-            return self._message(event.data, last=event.message_finished)
+            return self._handle_message(event.data, last=event.message_finished)
         if isinstance(event, Ping):
             self._send(event.response())
         elif isinstance(event, CloseConnection):
@@ -77,7 +77,7 @@ class Channels:
             self._send(CloseConnection(CloseReason.UNSUPPORTED_DATA))
         return []
 
-    def _message(self, data: bytes | bytearray, *, last: bool) -> list[_Raw]:
+    def _handle_message(self, data: bytes | bytearray, *, last: bool) -> list[_Raw]:
         begins = self._channel is None
         if self._channel is None:
             if not data:
@@ -93,14 +93,14 @@ class Channels:
         if self._frames.state is not ConnectionState.OPEN:
             return  # nobody reads that any more
         head, view = bytes((channel,)), memoryview(data)
-        for start in range(0, max(len(data), 1), FRAME):
-            payload = b"".join((head, view[start : start + FRAME]))
+        for start in range(0, max(len(data), 1), FRAME_SIZE):
+            payload = b"".join((head, view[start : start + FRAME_SIZE]))
             if self._frames.client:
-                self._masked(payload)
+                self._queue_masked_frame(payload)
             else:
                 self._send(BytesMessage(payload))
 
-    def _masked(self, payload: bytes) -> None:
+    def _queue_masked_frame(self, payload: bytes) -> None:
         """Queue a masked client frame (RFC 6455, 5.2 and 5.3).
 
         The result equals wsproto's, but the data is copied twice instead of eight times. Those copies took as long as the rest of
@@ -115,7 +115,7 @@ class Channels:
         key = os.urandom(1) * 4 if self.inside_tls else os.urandom(4)
         self.outgoing += b"\x82" + length + key
         if self.inside_tls:
-            self.outgoing += payload.translate(_table(key[0]))
+            self.outgoing += payload.translate(_build_xor_table(key[0]))
         else:
             self.outgoing += XorMaskerSimple(key).process(bytearray(payload))
 
@@ -134,7 +134,7 @@ class Channels:
             return  # it is closing: nobody reads that any more
 
 
-def _joined(raw: Iterable[_Raw]) -> list[Piece]:
+def _join_adjacent_pieces(raw: Iterable[_Raw]) -> list[Piece]:
     """Join adjacent data of one channel into one piece. Servers send many small frames, and each piece costs the reader time."""
     by_channel = itertools.groupby(raw, key=operator.itemgetter(0))
     return [Piece(channel, b"".join(data for _, data in parts)) for channel, parts in by_channel]

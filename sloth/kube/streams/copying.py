@@ -14,13 +14,13 @@ from sloth.kube.streams.channels import Piece
 from sloth.kube.streams.pack import Pack
 from sloth.kube.streams.remote import STDOUT
 from sloth.kube.streams.safe_extract import Extraction
-from sloth.kube.streams.untar import Untar
-from sloth.model.words import printable
+from sloth.kube.streams.untar import TarReader
+from sloth.model.words import make_printable
 
 Progress: TypeAlias = Callable[[int], None]
 """Called with the bytes that have been copied so far, often."""
 
-_MUCH = 4096  # bytes of what tar says that are kept
+_MAX_STDERR_BYTES = 4096  # bytes of what tar says that are kept
 _REMOTE = re.compile(r"(?:(?P<namespace>[a-z0-9][-a-z0-9]*)/)?(?P<pod>[a-z0-9][-a-z0-9.]*):(?P<path>.*)", re.S)
 _NO_PRESERVE = ("--no-same-permissions", "--no-same-owner")
 _CHANGED = re.compile(rb"changed as we read it|removed before we read it")
@@ -35,7 +35,7 @@ class Copied:
     left_out: tuple[tuple[str, str], ...] = ()
 
 
-def split(path: str) -> tuple[str, str]:
+def split_container_path(path: str) -> tuple[str, str]:
     """Split a container path into its directory and its last component. Raises UsageError if the path is empty or invalid."""
     if not path or "\0" in path:
         raise UsageError("kube/copy-path", "the path in the pod is missing", hint="fill in `sloth kube cp POD:/PATH LOCAL`")
@@ -47,7 +47,7 @@ def split(path: str) -> tuple[str, str]:
     return folder or ".", name or "."
 
 
-def ends(source: str | Path, target: str | Path) -> tuple[str, str, str | None, Path]:
+def parse_copy_paths(source: str | Path, target: str | Path) -> tuple[str, str, str | None, Path]:
     """Return the pod, the path in the pod, the namespace (if given) and the local path of a copy. Raises UsageError."""
     away, here = (target, source) if isinstance(source, Path) else (source, target)
     found = None if isinstance(away, Path) else _REMOTE.fullmatch(away)
@@ -64,13 +64,13 @@ class Fetch:
     """A copy from a container: run `command`, pass its output to `take`, and pass its exit code to `finish`."""
 
     def __init__(self, source: str, target: Path, *, follow: bool, progress: Progress | None) -> None:
-        folder, name = split(source)
+        folder, name = split_container_path(source)
         # `./` before the name: one that begins with a dash is no option then.
         self.command = ["tar", "-c", *(["-h"] if follow else []), "-f", "-", "-C", folder, f"./{name}"]
         self.source, self.progress = source, progress
         if target.is_dir():
             target = target / (name if name != "." else "")
-        self._untar, self._stderr = Untar(), bytearray()
+        self._untar, self._stderr = TarReader(), bytearray()
         whole = target.absolute()
         if not whole.parent.is_dir():
             raise UsageError("kube/copy-path", f"the directory {whole.parent} does not exist", hint=f"mkdir -p {whole.parent}")
@@ -79,7 +79,7 @@ class Fetch:
     def take(self, piece: Piece) -> None:
         """Process one piece of tar's output. Raises KubernetesError."""
         if piece.channel != STDOUT:
-            self._stderr += piece.data[: max(0, _MUCH - len(self._stderr))]
+            self._stderr += piece.data[: max(0, _MAX_STDERR_BYTES - len(self._stderr))]
             return
         for received in self._untar.feed(piece.data):
             self.extraction.take(received)
@@ -90,14 +90,14 @@ class Fetch:
         """Check tar's exit code, complete the extraction, and return what was copied. Raises KubernetesError."""
         moving = code == 1 and _CHANGED.search(self._stderr)
         if code and not moving:
-            raise failed(self.source, code, bytes(self._stderr))
+            raise build_tar_error(self.source, code, bytes(self._stderr))
         self._untar.finish()
         self.extraction.finish()
-        notes = [(self.source, line) for line in said(bytes(self._stderr)).splitlines()] if moving else []
+        notes = [(self.source, line) for line in sanitize_output(bytes(self._stderr)).splitlines()] if moving else []
         return Copied(self.extraction.files, self.extraction.bytes, (*self.extraction.left_out, *notes))
 
 
-class Send:
+class CopyToContainer:
     """A copy to a container: run `command` with `blocks` as input. The command `ask` tests whether the target is a directory."""
 
     def __init__(self, source: str | Path, target: str, *, follow: bool, preserve: bool = True) -> None:
@@ -106,7 +106,7 @@ class Send:
             raise UsageError("kube/copy-path", f"{source} does not exist", hint=f"ls -ld {source.parent}")
         self.source, self.target = source, target
         self._name = "." if contents else source.resolve().name if source.name in ("", "..") else source.name
-        self._above, self._last = split(target)
+        self._above, self._last = split_container_path(target)
         self.command = ["tar", "-x", *([] if preserve else _NO_PRESERVE), "-f", "-", "-C", self._above]
         # A target of `/` or `.` is a folder, and so is what is written like one.
         self.ask = [] if target.endswith("/") or self._last == "." else ["test", "-d", target]
@@ -123,7 +123,7 @@ class Send:
 
     def take(self, piece: Piece) -> None:
         """Store one piece of tar's output, for error messages."""
-        self._stderr += piece.data[: max(0, _MUCH - len(self._stderr))]
+        self._stderr += piece.data[: max(0, _MAX_STDERR_BYTES - len(self._stderr))]
 
     def idle(self) -> None:
         """Handle a stalled or lost connection. Raises KubernetesError if tar has printed an error before.
@@ -132,31 +132,31 @@ class Send:
         2.4.2; kubectl waits for ever).
         """
         if self._stderr:
-            raise failed(self.target, 0, bytes(self._stderr))
+            raise build_tar_error(self.target, 0, bytes(self._stderr))
 
     def finish(self, code: int) -> Copied:
         """Check tar's exit code, and return what was copied. Raises KubernetesError."""
         if code:
-            raise failed(self.target, code, bytes(self._stderr))
+            raise build_tar_error(self.target, code, bytes(self._stderr))
         return Copied(self._pack.files, self._pack.bytes, tuple(self._pack.left_out))
 
 
-def said(text: bytes) -> str:
+def sanitize_output(text: bytes) -> str:
     """Decode the output of a container's program, and make the text safe to print in a terminal."""
-    return "\n".join(printable(line) for line in text.decode("utf-8", "replace").splitlines())
+    return "\n".join(make_printable(line) for line in text.decode("utf-8", "replace").splitlines())
 
 
-def failed(path: str, code: int, text: bytes) -> KubernetesError:
+def build_tar_error(path: str, code: int, text: bytes) -> KubernetesError:
     """Build the error for a failure of `tar` in the container."""
     return KubernetesError(
         "kube/copy-failed",
         f"`tar` in the container failed with exit code {code}" if code else "`tar` in the container stopped responding",
-        detail=said(text) or path,
+        detail=sanitize_output(text) or path,
         hint=f"fill in `sloth kube exec POD -- ls -ld {path}`",
     )
 
 
-def explained(error: SlothError, pod: str, sending: Send | None = None) -> SlothError:
+def explain_copy_error(error: SlothError, pod: str, sending: CopyToContainer | None = None) -> SlothError:
     """Return a more specific error for a failed copy: usually `tar` is missing. Tar's own message beats a connection error."""
     if sending and isinstance(error, ConnectError):
         try:

@@ -28,7 +28,9 @@ class Upgrade(Request, frozen=True):
         return self.again
 
 
-def upgrade(path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str], what: str, *, again: bool = False) -> Upgrade:
+def build_upgrade_request(
+    path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str], what: str, *, again: bool = False
+) -> Upgrade:
     """Build a WebSocket upgrade request, including its headers."""
     bare = Upgrade("GET", path, tuple(query), what=what, protocols=tuple(protocols), again=again)
     return bare.with_headers(
@@ -42,15 +44,18 @@ def upgrade(path: str, query: Sequence[tuple[str, str]], protocols: Sequence[str
     )
 
 
-def accepting(key: str) -> str:
+def compute_accept_key(key: str) -> str:
     """Return the `Sec-WebSocket-Accept` value with which the server must respond to `key`."""
     return base64.b64encode(hashlib.sha1((key + _GUID).encode(), usedforsecurity=False).digest()).decode()
 
 
-def agreed(request: Upgrade, status: int, headers: Mapping[str, str]) -> str:
+def verify_handshake(request: Upgrade, status: int, headers: Mapping[str, str]) -> str:
     """Verify the handshake response, whose header names are lower case, and return the agreed protocol. Raises ConnectError."""
     protocol = headers.get("sec-websocket-protocol", "")
-    right = headers.get("sec-websocket-accept") == accepting(request.key) and "websocket" in headers.get("upgrade", "").lower()
+    right = (
+        headers.get("sec-websocket-accept") == compute_accept_key(request.key)
+        and "websocket" in headers.get("upgrade", "").lower()
+    )
     if status != 101 or not right or protocol not in request.protocols:
         answered = protocol if right else f"HTTP {status}"
         raise ConnectError(

@@ -17,17 +17,21 @@ if TYPE_CHECKING:
     from sloth.kube.http_sync import Upgraded
 
 CHUNK = 64 * 1024  # bytes at a time; why not more: `channels.FRAME`
-_NOT_NOW = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
-_ALIVE = (("TCP_KEEPIDLE", 15), ("TCP_KEEPINTVL", 10), ("TCP_KEEPCNT", 4))  # seconds, seconds, times: a silent peer is dead then
+_WOULD_BLOCK_ERRORS = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_KEEPALIVE_OPTIONS = (
+    ("TCP_KEEPIDLE", 15),
+    ("TCP_KEEPINTVL", 10),
+    ("TCP_KEEPCNT", 4),
+)  # seconds, seconds, times: a silent peer is dead then
 
 
-class Line:
+class UpgradedSocket:
     """The socket of an upgraded connection."""
 
     def __init__(self, upgraded: Upgraded) -> None:
         self._upgraded, self._early, self._sock = upgraded, upgraded.early, upgraded.sock
         self._sock.setblocking(False)
-        keep_alive(self._sock)
+        enable_keepalive(self._sock)
         self._wake_reader, self._wake_writer = socket.socketpair()
         for each in (self._wake_reader, self._wake_writer):
             each.setblocking(False)
@@ -44,7 +48,7 @@ class Line:
                 del out[:CHUNK]
             try:
                 sent = self._sock.send(self._half_sent)
-            except _NOT_NOW:
+            except _WOULD_BLOCK_ERRORS:
                 return
             except OSError:
                 self._half_sent = b""
@@ -63,7 +67,7 @@ class Line:
         while size < CHUNK:  # TLS gives a record at a time, 16 KiB at most
             try:
                 data = self._sock.recv(CHUNK)
-            except _NOT_NOW:
+            except _WOULD_BLOCK_ERRORS:
                 break
             except OSError:
                 data = b""
@@ -109,7 +113,7 @@ class Line:
         self._wake_writer.close()
 
 
-def keep_alive(sock: socket.socket) -> None:
+def enable_keepalive(sock: socket.socket) -> None:
     """Enable TCP keepalive, so that the system detects a dead peer on a connection that may be idle for hours.
 
     A socket of this machine, which a `Route` may give, has its own way to know.
@@ -118,5 +122,5 @@ def keep_alive(sock: socket.socket) -> None:
         return
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     if sys.platform == "linux":
-        for name, value in _ALIVE:
+        for name, value in _KEEPALIVE_OPTIONS:
             sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)

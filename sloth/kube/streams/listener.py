@@ -108,14 +108,14 @@ class Listener:
     async def _dial(self, at: int, namespace: str | None) -> tuple[AsyncSession, Port]:
         """Connect to the pod's port, or to the port of the pod's replacement if the pod is gone. Raises SlothError."""
         try:
-            return await self._opened(at, namespace)
+            return await self._open_port_session(at, namespace)
         except ApiError as error:
             if error.code != "kube/not-found" or self._find is None:
                 raise
         self.pod, self.targets = await self._find()
-        return await self._opened(at, namespace)
+        return await self._open_port_session(at, namespace)
 
-    async def _opened(self, at: int, namespace: str | None) -> tuple[AsyncSession, Port]:
+    async def _open_port_session(self, at: int, namespace: str | None) -> tuple[AsyncSession, Port]:
         request = await port_request(self._client, self.pod, self.targets[at], namespace)
         return await opened(self._client.transport, request, lambda protocol: Port(request.what))
 
@@ -154,7 +154,7 @@ class Listener:
 
 async def carry(session: AsyncSession, port: Port, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Relay data in both directions, until the pod's side ends, or the local side has ended and the pod's side is idle."""
-    out = asyncio.ensure_future(_out(session, port, reader))
+    out = asyncio.ensure_future(_forward_local_input(session, port, reader))
     back = asyncio.ensure_future(session.take())
     try:
         while True:
@@ -179,7 +179,7 @@ async def carry(session: AsyncSession, port: Port, reader: asyncio.StreamReader,
         await asyncio.gather(out, back, return_exceptions=True)
 
 
-async def _out(session: AsyncSession, port: Port, reader: asyncio.StreamReader) -> None:
+async def _forward_local_input(session: AsyncSession, port: Port, reader: asyncio.StreamReader) -> None:
     with contextlib.suppress(ConnectionError):
         while data := await reader.read(BLOCK):
             await session.order(partial(port.send, data), len(data))

@@ -11,7 +11,7 @@ from sloth.kube.streams.channels import Channels, Piece
 
 DATA, ERROR = 0, 1
 PROTOCOL = "v4.channel.k8s.io"
-_LONG = 4096  # characters of an error
+_MAX_ERROR_LENGTH = 4096  # characters of an error
 
 
 class Port:
@@ -39,7 +39,7 @@ class Port:
             self._heads[channel] = max(0, head - len(received))
             rest = received[head:]
             if channel == ERROR:
-                self._error += rest[: max(0, _LONG - len(self._error))]
+                self._error += rest[: max(0, _MAX_ERROR_LENGTH - len(self._error))]
             elif rest:
                 pieces.append(Piece(DATA, rest))
         return pieces

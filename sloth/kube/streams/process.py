@@ -8,8 +8,8 @@ from functools import partial
 from types import TracebackType
 from typing import BinaryIO, TypeAlias
 
-from sloth.kube.streams.channels import FRAME, Piece
-from sloth.kube.streams.remote import STDERR, STDOUT, Remote
+from sloth.kube.streams.channels import FRAME_SIZE, Piece
+from sloth.kube.streams.remote import STDERR, STDOUT, ExecProtocol
 from sloth.kube.streams.session import Session
 
 Source: TypeAlias = bytes | BinaryIO | Iterable[bytes]
@@ -32,7 +32,7 @@ class Process:
     All methods may be called from any thread. Leaving it early does not end the command: containers know no hang-up.
     """
 
-    def __init__(self, session: Session, remote: Remote) -> None:
+    def __init__(self, session: Session, remote: ExecProtocol) -> None:
         self._session, self._remote = session, remote
 
     def __enter__(self) -> Process:
@@ -64,7 +64,7 @@ class Process:
 
     def close_stdin(self) -> None:
         """Signal the end of the command's input. Raises KubernetesError with servers before 1.30."""
-        self._remote.may_end_input()
+        self._remote.check_can_close_stdin()
         self._session.order(self._remote.close_stdin)
 
     def resize(self, columns: int, rows: int) -> None:
@@ -76,7 +76,7 @@ class Process:
 
         `idle` is called whenever nothing has moved in either direction for IDLE seconds; what it raises ends the feeding.
         """
-        self._remote.may_end_input()
+        self._remote.check_can_close_stdin()
         blocks: Iterator[bytes] | None = chunks(source)
         while True:
             while blocks is not None and not self.over and self._session.waiting <= LOW:
@@ -116,9 +116,9 @@ class Process:
 def chunks(source: Source) -> Iterator[bytes]:
     """Yield the input as non-empty blocks of bytes."""
     if isinstance(source, (bytes, bytearray)):
-        yield from (bytes(source[at : at + FRAME]) for at in range(0, len(source), FRAME))
+        yield from (bytes(source[at : at + FRAME_SIZE]) for at in range(0, len(source), FRAME_SIZE))
     elif hasattr(source, "read"):
-        while block := source.read(FRAME):
+        while block := source.read(FRAME_SIZE):
             yield block
     else:
         yield from (block for block in source if block)

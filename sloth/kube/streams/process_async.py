@@ -10,7 +10,7 @@ from types import TracebackType
 from sloth.kube.streams import process
 from sloth.kube.streams.channels import Piece
 from sloth.kube.streams.process import Done, Source, chunks
-from sloth.kube.streams.remote import STDERR, STDOUT, Remote
+from sloth.kube.streams.remote import STDERR, STDOUT, ExecProtocol
 from sloth.kube.streams.session_async import AsyncSession
 
 
@@ -20,7 +20,7 @@ class AsyncProcess:
     One task may iterate while others write. Leaving it early does not end the command: containers know no hang-up.
     """
 
-    def __init__(self, session: AsyncSession, remote: Remote) -> None:
+    def __init__(self, session: AsyncSession, remote: ExecProtocol) -> None:
         self._session, self._remote = session, remote
 
     async def __aenter__(self) -> AsyncProcess:
@@ -42,7 +42,7 @@ class AsyncProcess:
 
     async def close_stdin(self) -> None:
         """Signal the end of the command's input. Raises KubernetesError with servers before 1.30."""
-        self._remote.may_end_input()
+        self._remote.check_can_close_stdin()
         await self._session.order(self._remote.close_stdin)
 
     async def resize(self, columns: int, rows: int) -> None:
@@ -51,11 +51,11 @@ class AsyncProcess:
 
     async def feed(self, source: Source, idle: Callable[[], None] | None = None) -> AsyncIterator[Piece]:
         """Send `source` as input, then end the input, and yield the output. See `Process.feed`. Raises KubernetesError."""
-        self._remote.may_end_input()
+        self._remote.check_can_close_stdin()
         failed: list[BaseException] = []
-        feeder = asyncio.ensure_future(self._feed(chunks(source), failed))
+        feeder = asyncio.ensure_future(self._write_input(chunks(source), failed))
         try:
-            while (piece := await self._moving(idle)) is not None:
+            while (piece := await self._take_or_report_idle(idle)) is not None:
                 yield piece
             if failed:
                 raise failed[0]
@@ -63,7 +63,7 @@ class AsyncProcess:
             feeder.cancel()
             await asyncio.gather(feeder, return_exceptions=True)
 
-    async def _moving(self, idle: Callable[[], None] | None) -> Piece | None:
+    async def _take_or_report_idle(self, idle: Callable[[], None] | None) -> Piece | None:
         """Return the next piece of output. Call `idle` whenever no data has moved in either direction for a while."""
         if not idle:
             return await self.take()
@@ -78,7 +78,7 @@ class AsyncProcess:
         finally:
             coming.cancel()
 
-    async def _feed(self, blocks: Iterator[bytes], failed: list[BaseException]) -> None:
+    async def _write_input(self, blocks: Iterator[bytes], failed: list[BaseException]) -> None:
         try:
             while not self._session.over and (block := await asyncio.to_thread(next, blocks, b"")):  # a file may be slow
                 await self.write(block)

@@ -20,7 +20,7 @@ from sloth.kube.connection import Impersonation
 from sloth.kube.http_sync import FAULTS, Stream, Upgraded
 from sloth.kube.route import shut
 from sloth.kube.streams.relay_upstream import RelayedRequest, SendWrite, Upstream
-from sloth.kube.streams.splice import splice
+from sloth.kube.streams.splice import splice_sockets
 from sloth.kube.wire import JSON, Answer, dumps
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ MAX_BODY = 64 * 1024 * 1024
 _LOGIN_TIMEOUT = 30.0  # seconds
 _MAX_LINE = 4096
 _FRAMING = {"connection", "keep-alive", "transfer-encoding", "content-length"}
-_NOT_SENT = {*_FRAMING, "authorization", "proxy-authorization", "host", "user-agent", "accept-encoding", "expect", "te"}
+_DROPPED_HEADERS = {*_FRAMING, "authorization", "proxy-authorization", "host", "user-agent", "accept-encoding", "expect", "te"}
 _EXTRA = "impersonate-extra-"
 
 
@@ -81,9 +81,11 @@ class _Handler(BaseHTTPRequestHandler):
             result = self.server.upstream.send(self._read_request(), self._read_impersonation())
         except _RefusedError as refusal:
             self.close_connection = True  # its body may be unread
-            result = _failure(*refusal.args)
+            result = _build_failure_response(*refusal.args)
         except SlothError as error:
-            result = _failure(HTTPStatus.BAD_GATEWAY, f"{error.code}: {error.summary}; {error.detail} (next: {error.hint})")
+            result = _build_failure_response(
+                HTTPStatus.BAD_GATEWAY, f"{error.code}: {error.summary}; {error.detail} (next: {error.hint})"
+            )
         if isinstance(result, Answer):
             self._send_answer(result)
             return
@@ -102,28 +104,30 @@ class _Handler(BaseHTTPRequestHandler):
         if not self.path.startswith("/"):
             raise _RefusedError(HTTPStatus.BAD_REQUEST, "the path must begin with a slash")
         self.connection.settimeout(None)  # a pager may hold the program's output for long
-        names = [name for name in self.headers if name.lower() not in _NOT_SENT and not _impersonates(name)]
-        headers = {name.title(): ", ".join(self._read_values(name)) for name in names}
+        names = [name for name in self.headers if name.lower() not in _DROPPED_HEADERS and not _is_impersonation_header(name)]
+        headers = {name.title(): ", ".join(self._read_header_values(name)) for name in names}
         if "Upgrade" in headers:
             headers["Connection"] = "Upgrade"
         path, _, query = self.path.partition("?")
         return RelayedRequest(self.command, path, tuple(parse_qsl(query)), headers, self._read_body(), encoded=self.path)
 
-    def _read_values(self, name: str) -> tuple[str, ...]:
+    def _read_header_values(self, name: str) -> tuple[str, ...]:
         """Return the values of a header. Go writes them as UTF-8, and Python has read them as Latin-1."""
         return tuple(value.encode("latin-1").decode(errors="replace") for value in self.headers.get_all(name, ()))
 
     def _read_impersonation(self) -> Impersonation | None:
-        names = sorted({name.lower() for name in self.headers if _impersonates(name)})
+        names = sorted({name.lower() for name in self.headers if _is_impersonation_header(name)})
         if not names:
             return None
         if self.server.upstream.connection.acting_as:
             raise _RefusedError(HTTPStatus.FORBIDDEN, "sloth impersonates a user already, so the program cannot")
-        user = "".join(self._read_values("Impersonate-User")[:1])
+        user = "".join(self._read_header_values("Impersonate-User")[:1])
         if not user:
             raise _RefusedError(HTTPStatus.BAD_REQUEST, "impersonation needs a user")
-        extra = tuple((unquote(name.removeprefix(_EXTRA)), self._read_values(name)) for name in names if name.startswith(_EXTRA))
-        return Impersonation(user, self._read_values("Impersonate-Group"), self.headers.get("Impersonate-Uid", ""), extra)
+        extra = tuple(
+            (unquote(name.removeprefix(_EXTRA)), self._read_header_values(name)) for name in names if name.startswith(_EXTRA)
+        )
+        return Impersonation(user, self._read_header_values("Impersonate-Group"), self.headers.get("Impersonate-Uid", ""), extra)
 
     def _read_body(self) -> bytes:
         try:
@@ -185,20 +189,22 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _send_upgrade(self, upgraded: Upgraded) -> None:
         if upgraded.status != HTTPStatus.SWITCHING_PROTOCOLS:  # on that connection, requests would bypass the audit log
-            self._send_answer(_failure(HTTPStatus.BAD_GATEWAY, f"the server responded to an upgrade with {upgraded.status}"))
+            self._send_answer(
+                _build_failure_response(HTTPStatus.BAD_GATEWAY, f"the server responded to an upgrade with {upgraded.status}")
+            )
             return
         self._send_head(upgraded.status, upgraded.headers, {"Connection": "Upgrade"})
-        splice(self.connection, upgraded.sock, upgraded.early)
+        splice_sockets(self.connection, upgraded.sock, upgraded.early)
 
     def log_message(self, format: str, *args: Any) -> None:
         """Log nothing: the terminal belongs to the program."""
 
 
-def _impersonates(header: str) -> bool:
+def _is_impersonation_header(header: str) -> bool:
     return header.lower().startswith("impersonate-")
 
 
-def _failure(status: HTTPStatus, reason: str) -> Answer:
+def _build_failure_response(status: HTTPStatus, reason: str) -> Answer:
     """Return a Status object, whose message Kubernetes clients print."""
     body = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": status.value, "message": f"sloth: {reason}"}
     return Answer(status, dumps(body), {"content-type": JSON})

@@ -34,7 +34,7 @@ class RelayedRequest(Request, frozen=True):
         return bool(segments & {"log", "proxy", "watch"}) or "watch" in dict(self.query)
 
 
-class _ReconnectOnly(Policy, frozen=True):
+class _ReconnectOnlyPolicy(Policy, frozen=True):
     """A policy that retries only broken connections. The program itself retries after a response such as 429."""
 
     def delay(self, request: Request, result: Answer | Broken, tried: int) -> float | None:
@@ -51,7 +51,7 @@ class Upstream:
         self._send_write = send_write
         self.connection = base.connection
         self._observers = base.observers
-        self._policy = _ReconnectOnly(attempts=base.policy.attempts)
+        self._policy = _ReconnectOnlyPolicy(attempts=base.policy.attempts)
         self._transports: dict[Impersonation | None, Transport] = {}
         self._lock = threading.Lock()
 

@@ -15,11 +15,11 @@ from sloth.kube.streams.channels import Channels, Piece
 STDIN, STDOUT, STDERR, STATUS, RESIZE, CLOSE = 0, 1, 2, 3, 4, 255
 V5, V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
 PROTOCOLS = (V5, V4)
-_LONG = 64 * 1024  # bytes of a status that are looked at
+_MAX_STATUS_BYTES = 64 * 1024  # bytes of a status that are looked at
 _NO_PROGRAM = ("executable file not found", "no such file or directory")
 
 
-class Remote:
+class ExecProtocol:
     """The client side of an exec or attach. `outgoing` holds the bytes to send. Once `over` is true, the exit code is known."""
 
     def __init__(self, protocol: str, what: str) -> None:
@@ -40,7 +40,7 @@ class Remote:
         pieces = []
         for piece in self.channels.feed(data):
             if piece.channel == STATUS:
-                self._status += piece.data[: max(0, _LONG - len(self._status))]
+                self._status += piece.data[: max(0, _MAX_STATUS_BYTES - len(self._status))]
             elif piece.channel in (STDOUT, STDERR) and piece.data:
                 pieces.append(piece)
         return pieces
@@ -50,7 +50,7 @@ class Remote:
         if data and self._stdin_open and not self.over:
             self.channels.send(STDIN, data)
 
-    def may_end_input(self) -> None:
+    def check_can_close_stdin(self) -> None:
         """Raise KubernetesError if the server's protocol version does not support closing stdin."""
         if not self.half_close:
             raise KubernetesError(
@@ -77,7 +77,7 @@ class Remote:
 
     def code(self) -> int:
         """Return the exit code. Raises KubernetesError (the command never ran), ConnectError (its outcome is unknown)."""
-        status = _parsed(bytes(self._status))
+        status = _parse_status(bytes(self._status))
         if not status:
             raise ConnectError(
                 "kube/stream-cut",
@@ -87,13 +87,13 @@ class Remote:
             )
         if status.get("status") == "Success":
             return 0
-        code = _exit_code(status)
+        code = _find_exit_code(status)
         if code is None:
-            raise never_ran(self.what, str(status.get("message") or status.get("reason") or "no reason was given"))
+            raise build_start_error(self.what, str(status.get("message") or status.get("reason") or "no reason was given"))
         return code
 
 
-def never_ran(what: str, why: str) -> KubernetesError:
+def build_start_error(what: str, why: str) -> KubernetesError:
     """The failure of a command that could not be started."""
     if any(text in why for text in _NO_PROGRAM):
         return KubernetesError(
@@ -110,7 +110,7 @@ def never_ran(what: str, why: str) -> KubernetesError:
     )
 
 
-def _parsed(text: bytes) -> dict[str, Any]:
+def _parse_status(text: bytes) -> dict[str, Any]:
     try:
         found = json.loads(text)
     except (ValueError, RecursionError):
@@ -118,7 +118,7 @@ def _parsed(text: bytes) -> dict[str, Any]:
     return found if isinstance(found, dict) and isinstance(found.get("status"), str) else {}
 
 
-def _exit_code(status: dict[str, Any]) -> int | None:
+def _find_exit_code(status: dict[str, Any]) -> int | None:
     """Return the non-zero exit code that a Status object reports, or None."""
     details = status.get("details")
     causes = details.get("causes") if isinstance(details, dict) else None

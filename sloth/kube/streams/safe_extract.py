@@ -14,10 +14,10 @@ from pathlib import Path, PurePosixPath
 
 from sloth.errors import KubernetesError
 from sloth.kube.streams.untar import Entry
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
-_DOWN = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
-_NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
+_OPEN_DIRECTORY_FLAGS = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
+_CREATE_FILE_FLAGS = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 class Extraction:
@@ -43,53 +43,53 @@ class Extraction:
         """Extract an entry, or write a piece of the current entry's contents."""
         try:
             if isinstance(received, bytes):
-                self._contents(received)
+                self._write_contents(received)
             else:
-                self._entry(received)
+                self._extract_entry(received)
         except OSError as error:
-            raise self._failed(error) from error
+            raise self._build_write_error(error) from error
 
-    def _failed(self, error: OSError) -> KubernetesError:
+    def _build_write_error(self, error: OSError) -> KubernetesError:
         return KubernetesError(
             "kube/copy-write",
             f"cannot write {self._where}",
-            detail=f"{printable(str(error.filename or ''))}: {error.strerror}".lstrip(": "),
+            detail=f"{make_printable(str(error.filename or ''))}: {error.strerror}".lstrip(": "),
             hint=f"ls -ld {self._where.parent}",
         )
 
-    def _entry(self, entry: Entry) -> None:
-        parts = self._placed(entry.name)
+    def _extract_entry(self, entry: Entry) -> None:
+        parts = self._resolve_entry_path(entry.name)
         if not parts:
             return  # the folder above the one that was asked for
         self._left = entry.size
         if entry.kind == "directory":
-            self._folder(parts)
+            self._open_directory(parts)
             self._folders.append((parts, entry))
         elif entry.kind == "file":
-            self._begin(parts, entry)
+            self._begin_file(parts, entry)
         elif entry.kind == "symlink":
-            self._symlink(parts, entry)
+            self._create_symlink(parts, entry)
         elif entry.kind == "hardlink":
-            self._hardlink(parts, entry)
+            self._create_hardlink(parts, entry)
         else:
             self._skip(entry, "neither a file, a directory nor a link")
 
-    def _placed(self, name: str) -> tuple[str, ...]:
+    def _resolve_entry_path(self, name: str) -> tuple[str, ...]:
         """Return an entry's destination as path components below the root. Raises KubernetesError if the entry escapes."""
         given = [part for part in name.split("/") if part not in ("", ".")]
         if name.startswith("/") or ".." in given or "\0" in name or given[: len(self._base)] != self._base[: len(given)]:
             raise KubernetesError(
                 "kube/hostile-archive",
                 "the pod sent a file outside of the requested directory: the copy was stopped",
-                detail=printable(name),
+                detail=make_printable(name),
                 hint="do not trust this container: its `tar` sends other files than requested",
             )
         return (self._name, *given[len(self._base) :]) if len(given) >= len(self._base) else ()
 
     def _skip(self, entry: Entry, why: str) -> None:
-        self.left_out.append((printable(entry.name), why))
+        self.left_out.append((make_printable(entry.name), why))
 
-    def _folder(self, parts: Sequence[str]) -> int:
+    def _open_directory(self, parts: Sequence[str]) -> int:
         """Return a handle of the directory, which is created if it is missing. The handle is valid until the next call."""
         wanted = tuple(parts)
         if self._open[0] == wanted:
@@ -97,7 +97,7 @@ class Extraction:
         handle = os.dup(self._root)
         for part in wanted:
             try:
-                below = _down(part, handle)
+                below = _open_subdirectory(part, handle)
             finally:
                 os.close(handle)
             handle = below
@@ -105,16 +105,16 @@ class Extraction:
         self._open = wanted, handle
         return handle
 
-    def _begin(self, parts: tuple[str, ...], entry: Entry) -> None:
-        folder = self._folder(parts[:-1])
+    def _begin_file(self, parts: tuple[str, ...], entry: Entry) -> None:
+        folder = self._open_directory(parts[:-1])
         part = f".{secrets.token_hex(6)}.part"
-        handle = os.open(part, _NEW, 0o600, dir_fd=folder)
+        handle = os.open(part, _CREATE_FILE_FLAGS, 0o600, dir_fd=folder)
         self._file = handle, os.dup(folder), part, parts[-1], entry
         self._written.add(parts)
         if not entry.size:
             self._end()
 
-    def _contents(self, data: bytes) -> None:
+    def _write_contents(self, data: bytes) -> None:
         if self._file is None:
             return  # of an entry that is left out
         self._left -= len(data)
@@ -138,26 +138,26 @@ class Extraction:
         self._file = None
         self.files += 1
 
-    def _symlink(self, parts: tuple[str, ...], entry: Entry) -> None:
-        if not stays(len(parts) - 2, entry.link):
-            self._skip(entry, f"a link that leads out of the copy: {printable(entry.link)}")
+    def _create_symlink(self, parts: tuple[str, ...], entry: Entry) -> None:
+        if not is_link_inside_copy(len(parts) - 2, entry.link):
+            self._skip(entry, f"a link that leads out of the copy: {make_printable(entry.link)}")
             return
-        folder = self._folder(parts[:-1])
-        _clear(parts[-1], folder)
+        folder = self._open_directory(parts[:-1])
+        _remove_non_directory(parts[-1], folder)
         os.symlink(entry.link, parts[-1], dir_fd=folder)
         self._written.discard(parts)
         self.files += 1
 
-    def _hardlink(self, parts: tuple[str, ...], entry: Entry) -> None:
+    def _create_hardlink(self, parts: tuple[str, ...], entry: Entry) -> None:
         """Create a hard link, but only to a file that came from this same archive."""
-        source = self._placed(entry.link)
+        source = self._resolve_entry_path(entry.link)
         if source not in self._written or source == parts:
-            self._skip(entry, f"a second name of a file that did not come: {printable(entry.link)}")
+            self._skip(entry, f"a second name of a file that did not come: {make_printable(entry.link)}")
             return
-        above = os.dup(self._folder(source[:-1]))
+        above = os.dup(self._open_directory(source[:-1]))
         try:
-            folder = self._folder(parts[:-1])
-            _clear(parts[-1], folder)
+            folder = self._open_directory(parts[:-1])
+            _remove_non_directory(parts[-1], folder)
             os.link(source[-1], parts[-1], src_dir_fd=above, dst_dir_fd=folder, follow_symlinks=False)
         finally:
             os.close(above)
@@ -168,11 +168,11 @@ class Extraction:
         """Finish the extraction by setting the modes and times of the directories, deepest first."""
         try:
             for parts, entry in sorted(self._folders, key=lambda each: -len(each[0])):
-                handle = self._folder(parts)
+                handle = self._open_directory(parts)
                 os.fchmod(handle, entry.mode & 0o755 | 0o700)
                 os.utime(handle, (entry.mtime, entry.mtime))
         except OSError as error:
-            raise self._failed(error) from error
+            raise self._build_write_error(error) from error
 
     def close(self) -> None:
         """Close all handles, and delete a partly written file."""
@@ -188,15 +188,15 @@ class Extraction:
             self._root = -1
 
 
-def _down(part: str, handle: int) -> int:
+def _open_subdirectory(part: str, handle: int) -> int:
     try:
-        return os.open(part, _DOWN, dir_fd=handle)
+        return os.open(part, _OPEN_DIRECTORY_FLAGS, dir_fd=handle)
     except FileNotFoundError:
         os.mkdir(part, 0o755, dir_fd=handle)
-        return os.open(part, _DOWN, dir_fd=handle)
+        return os.open(part, _OPEN_DIRECTORY_FLAGS, dir_fd=handle)
 
 
-def _clear(name: str, folder: int) -> None:
+def _remove_non_directory(name: str, folder: int) -> None:
     """Remove an existing entry to make room for a link. A directory is kept, so that creating the link fails."""
     try:
         if not stat.S_ISDIR(os.stat(name, dir_fd=folder, follow_symlinks=False).st_mode):
@@ -205,7 +205,7 @@ def _clear(name: str, folder: int) -> None:
         return
 
 
-def stays(depth: int, target: str) -> bool:
+def is_link_inside_copy(depth: int, target: str) -> bool:
     """Return whether a link `depth` directories below the top of the copy (-1: the top itself) points inside the copy.
 
     `..` may only come first: behind a name, which may be a link too, it could lead anywhere.

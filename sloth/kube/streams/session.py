@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from sloth.errors import ConnectError
 from sloth.kube.streams.channels import Channels, Piece
-from sloth.kube.streams.handshake import Upgrade, agreed
-from sloth.kube.streams.line import Line
+from sloth.kube.streams.handshake import Upgrade, verify_handshake
+from sloth.kube.streams.line import UpgradedSocket
 
 if TYPE_CHECKING:
     import httpx2
@@ -46,7 +46,7 @@ M = TypeVar("M", bound=Machine)
 class Session:
     """Runs one protocol state machine over one socket. Iterating yields the received pieces until the stream ends."""
 
-    def __init__(self, machine: Machine, line: Line) -> None:
+    def __init__(self, machine: Machine, line: UpgradedSocket) -> None:
         self.machine, self.line = machine, line
         self._turn = threading.Lock()  # held by the thread that drives
         self._orders: deque[tuple[Callable[[], None], int]] = deque()
@@ -72,7 +72,7 @@ class Session:
         else:
             self.line.wake()
         while size and self.waiting > HIGH and not self.over:
-            self._drive(0.05, lambda: self.waiting <= HIGH)
+            self._exchange_data(0.05, lambda: self.waiting <= HIGH)
 
     @property
     def waiting(self) -> int:
@@ -91,7 +91,7 @@ class Session:
             left = None if deadline is None else deadline - time.monotonic()
             if left is not None and left <= 0:
                 return None
-            self._drive(left, lambda: bool(self._received))
+            self._exchange_data(left, lambda: bool(self._received))
         try:
             return self._received.popleft()
         except IndexError:
@@ -101,7 +101,7 @@ class Session:
         while (piece := self.take()) is not None:
             yield piece
 
-    def _drive(self, seconds: float | None, enough: Callable[[], bool]) -> None:
+    def _exchange_data(self, seconds: float | None, enough: Callable[[], bool]) -> None:
         """Send and receive once, and wait if nothing arrived. If another thread is doing the I/O, wait for that thread."""
         if not self._turn.acquire(timeout=-1 if seconds is None else seconds):
             return
@@ -138,7 +138,7 @@ class Session:
             self.order(self.machine.close)
             deadline = time.monotonic() + CLOSE_SECONDS
             while self.waiting and not self.over and time.monotonic() < deadline:
-                self._drive(0.05, lambda: not self.waiting)
+                self._exchange_data(0.05, lambda: not self.waiting)
         self._closed = True
         self.line.wake()
         with self._turn:
@@ -149,9 +149,9 @@ def opened(transport: Transport, request: Upgrade, make: Callable[[str], M]) -> 
     """Upgrade a connection, and return a session and the state machine for the agreed protocol. Raises ApiError, ConnectError."""
     upgraded = transport.upgraded(request)
     try:
-        machine = make(agreed(request, upgraded.status, upgraded.headers))
+        machine = make(verify_handshake(request, upgraded.status, upgraded.headers))
         machine.channels.inside_tls = transport.connection.server.startswith("https:")
-        return Session(machine, Line(upgraded)), machine
+        return Session(machine, UpgradedSocket(upgraded)), machine
     except ConnectError:
         upgraded.close()
         raise
@@ -159,4 +159,4 @@ def opened(transport: Transport, request: Upgrade, make: Callable[[str], M]) -> 
 
 def protocol_of(request: Upgrade, response: httpx2.Response) -> str:
     """The protocol that was agreed on. Raises ConnectError."""
-    return agreed(request, response.status_code, {key.lower(): value for key, value in response.headers.items()})
+    return verify_handshake(request, response.status_code, {key.lower(): value for key, value in response.headers.items()})

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from sloth.errors import ConnectError
 from sloth.kube.streams.channels import Piece
 from sloth.kube.streams.handshake import Upgrade
-from sloth.kube.streams.line import CHUNK, keep_alive
+from sloth.kube.streams.line import CHUNK, enable_keepalive
 from sloth.kube.streams.session import CLOSE_SECONDS, HIGH, Machine, protocol_of
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ class AsyncSession:
         self._stream: Any = response.extensions["network_stream"]
         sock = self._stream.get_extra_info("socket")
         if sock is not None:
-            keep_alive(sock)
+            enable_keepalive(sock)
         self._broken = (httpcore2.NetworkError, httpcore2.TimeoutException, OSError)
         self._received: deque[Piece] = deque()
         self._sending = asyncio.Lock()

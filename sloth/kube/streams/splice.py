@@ -37,7 +37,7 @@ class _Direction:
         return True
 
 
-def splice(client: socket.socket, server: socket.socket, early: bytes) -> None:
+def splice_sockets(client: socket.socket, server: socket.socket, early: bytes) -> None:
     """Copy until one side has closed and all its bytes are sent on. `early` was read from the server already."""
     directions = (_Direction(server, client, early), _Direction(client, server))
     client.setblocking(False)
@@ -45,11 +45,11 @@ def splice(client: socket.socket, server: socket.socket, early: bytes) -> None:
     while not any(direction.ended for direction in directions):
         progress = [direction.advance() for direction in directions]
         if not any(progress):
-            _wait(directions)
-    _linger(client)
+            _wait_until_ready(directions)
+    _wait_for_client_close(client)
 
 
-def _linger(client: socket.socket) -> None:
+def _wait_for_client_close(client: socket.socket) -> None:
     """Wait until the client closes. A ping to a closed socket would reset it, and discard what a slow reader has yet to get."""
     with suppress(OSError):
         client.setblocking(True)
@@ -58,7 +58,7 @@ def _linger(client: socket.socket) -> None:
             pass
 
 
-def _wait(directions: tuple[_Direction, ...]) -> None:
+def _wait_until_ready(directions: tuple[_Direction, ...]) -> None:
     events: dict[socket.socket, int] = {}
     for direction in directions:
         sock, event = (direction.target, select.POLLOUT) if direction.unsent else (direction.source, select.POLLIN)

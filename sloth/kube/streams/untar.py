@@ -15,7 +15,7 @@ from sloth.errors import KubernetesError
 
 Kind: TypeAlias = Literal["file", "directory", "symlink", "hardlink", "other"]
 _BLOCK = 512
-_LONGEST = 1024 * 1024  # bytes of a header's own contents: names are at most 4096 long
+_MAX_HEADER_BYTES = 1024 * 1024  # bytes of a header's own contents: names are at most 4096 long
 _KINDS: Mapping[bytes, Kind] = {
     tarfile.REGTYPE: "file", tarfile.AREGTYPE: "file", tarfile.CONTTYPE: "file", tarfile.DIRTYPE: "directory",
     tarfile.SYMTYPE: "symlink", tarfile.LNKTYPE: "hardlink",
@@ -36,7 +36,7 @@ class Entry:
     link: str = ""
 
 
-class Untar:
+class TarReader:
     """An incremental tar parser. `feed` returns each entry followed by its contents; `finish` checks for completeness."""
 
     def __init__(self) -> None:
@@ -65,7 +65,7 @@ class Untar:
     def finish(self) -> None:
         """Raise KubernetesError if the archive is incomplete."""
         if not self._ended:
-            raise _bad("it ends in the middle")
+            raise _build_archive_error("it ends in the middle")
 
     def _step(self, found: list[Entry | bytes]) -> bool:
         """Parse the next part of the archive. Return False if more bytes are needed."""
@@ -73,17 +73,17 @@ class Untar:
             self._buffer.clear()
             return False
         if self._meta is not None:
-            return self._collect()
+            return self._read_extended_header()
         if self._left or self._padding:
-            return self._contents(found)
+            return self._consume_contents(found)
         if len(self._buffer) < _BLOCK:
             return False
         block = bytes(self._buffer[:_BLOCK])
         del self._buffer[:_BLOCK]
-        self._header(block, found)
+        self._parse_header(block, found)
         return True
 
-    def _contents(self, found: list[Entry | bytes]) -> bool:
+    def _consume_contents(self, found: list[Entry | bytes]) -> bool:
         if not self._buffer:
             return False
         if self._left:
@@ -97,7 +97,7 @@ class Untar:
             self._padding -= gone
         return True
 
-    def _collect(self) -> bool:
+    def _read_extended_header(self) -> bool:
         """Read the contents of a GNU or pax header that describes the next entry. Return False if more bytes are needed."""
         if len(self._buffer) < self._left + self._padding:
             return False
@@ -105,54 +105,54 @@ class Untar:
         del self._buffer[: self._left + self._padding]
         kind, self._meta, self._left, self._padding = self._meta, None, 0, 0
         if kind == tarfile.GNUTYPE_LONGNAME:
-            self._name = _text(text)
+            self._name = _decode_name(text)
         elif kind == tarfile.GNUTYPE_LONGLINK:
-            self._link = _text(text)
+            self._link = _decode_name(text)
         elif kind != tarfile.XGLTYPE:  # a global header tells nothing that counts here
-            self._pax = _records(text)
+            self._pax = _parse_pax_records(text)
         return True
 
-    def _header(self, block: bytes, found: list[Entry | bytes]) -> None:
+    def _parse_header(self, block: bytes, found: list[Entry | bytes]) -> None:
         try:
             info = tarfile.TarInfo.frombuf(block, "utf-8", "surrogateescape")
         except tarfile.EOFHeaderError:  # type: ignore[attr-defined]
             self._ended = True
             return
         except tarfile.HeaderError as error:
-            raise _bad(str(error)) from error
+            raise _build_archive_error(str(error)) from error
         if info.size < 0:
-            raise _bad("a size below nothing")
+            raise _build_archive_error("a size below nothing")
         if info.type in _META:
-            if info.size > _LONGEST:
-                raise _bad("a header of more than 1 MiB")
+            if info.size > _MAX_HEADER_BYTES:
+                raise _build_archive_error("a header of more than 1 MiB")
             self._meta = info.type
-        self._left = 0 if info.type in _DATALESS else self._size(info)
+        self._left = 0 if info.type in _DATALESS else self._read_entry_size(info)
         self._padding = -self._left % _BLOCK
         if self._meta is None:
-            found.append(self._entry(info))
+            found.append(self._build_entry(info))
             self._name, self._link, self._pax = "", "", {}
 
-    def _size(self, info: tarfile.TarInfo) -> int:
+    def _read_entry_size(self, info: tarfile.TarInfo) -> int:
         text = "" if info.type in _META else self._pax.get("size", "")
         if not text:
             return info.size
         if not (text.isascii() and text.isdigit() and len(text) < 20):
-            raise _bad("a size that is not a number")
+            raise _build_archive_error("a size that is not a number")
         return int(text)
 
-    def _entry(self, info: tarfile.TarInfo) -> Entry:
+    def _build_entry(self, info: tarfile.TarInfo) -> Entry:
         if info.type == tarfile.GNUTYPE_SPARSE or any(key.startswith("GNU.sparse") for key in self._pax):
-            raise _bad("it has sparse files, in a form of GNU tar's own")
+            raise _build_archive_error("it has sparse files, in a form of GNU tar's own")
         name = self._pax.get("path") or self._name or info.name
         link = self._pax.get("linkpath") or self._link or info.linkname
         return Entry(name, _KINDS.get(info.type, "other"), self._left, info.mode, float(info.mtime), link)
 
 
-def _text(data: bytes) -> str:
+def _decode_name(data: bytes) -> str:
     return data.split(b"\0", 1)[0].decode("utf-8", "surrogateescape")
 
 
-def _records(data: bytes) -> dict[str, str]:
+def _parse_pax_records(data: bytes) -> dict[str, str]:
     """The records of a pax header, each a line `LENGTH key=value` with its own length. Raises KubernetesError."""
     found = {}
     while data:
@@ -161,13 +161,13 @@ def _records(data: bytes) -> dict[str, str]:
         record = data[len(number) + 1 : length]
         key, equals, value = record.partition(b"=")
         if not equals or not value.endswith(b"\n") or length > len(data):
-            raise _bad("a broken pax header")
+            raise _build_archive_error("a broken pax header")
         found[key.decode("utf-8", "surrogateescape")] = value[:-1].decode("utf-8", "surrogateescape")
         data = data[length:]
     return found
 
 
-def _bad(why: str) -> KubernetesError:
+def _build_archive_error(why: str) -> KubernetesError:
     return KubernetesError(
         "kube/bad-archive",
         "cannot read the archive that the pod's `tar` sent",

@@ -10,10 +10,10 @@ from collections.abc import Sequence
 from sloth.kube.wire import Object
 from sloth.kube.workloads.verdict import is_node_ready
 from sloth.kube.workloads.view import Map, part, parts
-from sloth.model.node import BY_DRAIN, HELD, NO_BALANCERS_LABEL, TO_BE_DELETED
+from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION, NO_BALANCERS_LABEL, TO_BE_DELETED
 
 
-def get_exclusion(node: Map) -> str | None:
+def get_exclusion_label(node: Map) -> str | None:
     """Return the value of the label that excludes the node from load balancers, or None."""
     return part(part(node, "metadata"), "labels").get(NO_BALANCERS_LABEL)
 
@@ -22,11 +22,11 @@ def is_cordoned(node: Map) -> bool:
     return bool(part(node, "spec").get("unschedulable"))
 
 
-def can_take_over(node: Map) -> bool:
+def can_take_traffic(node: Map) -> bool:
     """Return whether the node is a working target that is not about to be drained itself."""
     is_leaving = is_cordoned(node) or any(taint["key"] == TO_BE_DELETED for taint in parts(part(node, "spec"), "taints"))
     # MetalLB and Azure exclude a node with the label whatever its value, even "false".
-    return get_exclusion(node) is None and is_node_ready(node) and not is_leaving
+    return get_exclusion_label(node) is None and is_node_ready(node) and not is_leaving
 
 
 def list_addresses(item: Map) -> list[str]:
@@ -35,7 +35,7 @@ def list_addresses(item: Map) -> list[str]:
     return [address for each in ingresses if (address := each.get("ip") or each.get("hostname"))]
 
 
-def list_external(services: Sequence[Map], nodes: Sequence[Map]) -> list[Map]:
+def list_external_services(services: Sequence[Map], nodes: Sequence[Map]) -> list[Map]:
     """Return the Services except those that publish only the nodes' own addresses, as K3s' ServiceLB does."""
     own = {each["address"] for node in nodes for each in parts(part(node, "status"), "addresses")}
     return [service for service in services if set(list_addresses(service)) - own]
@@ -50,9 +50,9 @@ def list_serving_nodes(slices: Sequence[Map]) -> set[str]:
 def build_cordon_patch(node: Map, *, on: bool) -> Object:
     """Return the merge patch that cordons or uncordons the node, and removes what an earlier drain has left on it."""
     metadata: Object = {}
-    if HELD in part(part(node, "metadata"), "annotations"):
-        metadata["annotations"] = {HELD: None}
-    if get_exclusion(node) == BY_DRAIN:
+    if CORDONED_ANNOTATION in part(part(node, "metadata"), "annotations"):
+        metadata["annotations"] = {CORDONED_ANNOTATION: None}
+    if get_exclusion_label(node) == BY_DRAIN:
         metadata["labels"] = {NO_BALANCERS_LABEL: None}
     taints = part(node, "spec").get("taints") or []
     kept = [taint for taint in taints if on or taint["key"] != TO_BE_DELETED]  # cluster-autoscaler removes it only at its start

@@ -8,18 +8,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller, selects
 from sloth.kube.workloads.owners import find_workload
 from sloth.kube.workloads.view import part
 
-OWN_WORKLOADS = ("deployments.apps", "statefulsets.apps")  # the kinds that `is_operated` needs
+OWN_WORKLOADS = ("deployments.apps", "statefulsets.apps")  # the kinds that `is_operator_managed` needs
 _BUILT_IN = (None, "v1", "apps/v1", "batch/v1")  # API versions of owners
 
 
 @dataclass(frozen=True, slots=True)
-class Held:
+class BlockedPod:
     """A pod that a drain has not removed: its `owner` ("" if none), the `budgets` that block it, and any other reason."""
 
     pod: Object
@@ -31,10 +31,12 @@ class Held:
     @property
     def line(self) -> str:
         """The pod, its owner and the reason as one line for an error's detail."""
-        return f"{key_of(self.pod)} ({self.owner or 'of nobody'}): {'; '.join(map(_described, self.budgets)) or self.why}"
+        return f"{format_object_key(self.pod)} ({self.owner or 'of nobody'}): {'; '.join(map(_describe_budget, self.budgets)) or self.why}"
 
 
-def to_delete(pods: Sequence[Object], budgets: Mapping[str, Sequence[Object]], given_up: Collection[str]) -> list[Object]:
+def select_pods_to_delete(
+    pods: Sequence[Object], budgets: Mapping[str, Sequence[Object]], given_up: Collection[str]
+) -> list[Object]:
     """Return the pods that the server would not evict and that only the budgets in `given_up` (`namespace/name`) protect.
 
     A pod with more than one budget is never evicted, whatever they allow.
@@ -43,7 +45,7 @@ def to_delete(pods: Sequence[Object], budgets: Mapping[str, Sequence[Object]], g
     for pod in pods:
         mine = budgets[pod["metadata"]["uid"]]
         keeping = [each for each in mine if not allowed(each)] if len(mine) == 1 else mine
-        if keeping and all(key_of(each) in given_up for each in keeping):
+        if keeping and all(format_object_key(each) in given_up for each in keeping):
             found.append(pod)
     return found
 
@@ -60,7 +62,7 @@ def selects_workload(budget: Object, workload: Object) -> bool:
     return is_near and selects(budget["spec"].get("selector"), dict(labels))
 
 
-def is_operated(budget: Object, workloads: Iterable[Object], pods: Sequence[Object] | None = None) -> bool:
+def is_operator_managed(budget: Object, workloads: Iterable[Object], pods: Sequence[Object] | None = None) -> bool:
     """Whether an operator may lift this budget during a drain, or move its pods itself. Loosening it is then unsafe or futile.
 
     `pods` are those that it selects, if they are known. Operators differ in what gives them away:
@@ -84,10 +86,10 @@ def is_operated(budget: Object, workloads: Iterable[Object], pods: Sequence[Obje
     return any(find_workload(pod).name in names or (controller(pod) or {}).get("apiVersion") not in _BUILT_IN for pod in pods)
 
 
-def _described(budget: Object) -> str:
+def _describe_budget(budget: Object) -> str:
     status = budget.get("status") or {}
     have, need = status.get("currentHealthy") or 0, status.get("desiredHealthy") or 0
-    return f"budget {key_of(budget)} lets none go: {have} healthy, {need} needed"
+    return f"budget {format_object_key(budget)} lets none go: {have} healthy, {need} needed"
 
 
 def ending(pod: Object) -> str:

@@ -28,7 +28,7 @@ _MUST_NOT_HOLD = re.compile(
 # Of parts, and of built-in kinds. They do not decide about the object.
 _BAD_SIGN = re.compile(r".*(Pressure|Unavailable)|(Failure|Disruption)Target")
 _GOOD_SIGN = re.compile(r".*(Ready|Healthy|Synced|Scheduled|Initialized).*|.*Available|Complete")
-_AT_WORK = ("Reconciling", "Issuing", "Running", "RollingUpdate")
+_IN_PROGRESS_CONDITIONS = ("Reconciling", "Issuing", "Running", "RollingUpdate")
 _PAUSED = ("Paused", "Suspended", "ReconciliationPaused")
 _NESTED = ("parents", "ancestors", "listeners", "ingress")
 _PHASE_FIELDS = ("health", "phase", "state", "status", "currentStatus", "printableStatus")
@@ -56,8 +56,8 @@ def judge_by_conventions(item: Map) -> State:
         return State("neutral", "Suspended")
     if part(item, "spec").get("replicas") == 0:
         return State("neutral", "No pods wanted")
-    state = pick_worst([*_judge_conditions(status), *_judge_phases(status)])
-    if state.tone == "good" and _is_outdated(item):
+    state = pick_worst_state([*_judge_conditions(status), *_judge_phases(status)])
+    if state.tone == "good" and _is_status_outdated(item):
         # Without the status subresource, writing the status raises the generation, so the controller never catches up.
         apart = any(entry.get("subresource") == "status" for entry in parts(part(item, "metadata"), "managedFields"))
         summary = "its controller has not seen its last change"
@@ -65,7 +65,7 @@ def judge_by_conventions(item: Map) -> State:
     return state
 
 
-def pick_worst(states: list[State]) -> State:
+def pick_worst_state(states: list[State]) -> State:
     """Return the first of the worst states, with the messages of all."""
     order = ("bad", "warning", "good", "neutral")
     ranked = sorted(states, key=lambda state: (order.index(state.tone), state.patience))
@@ -92,7 +92,7 @@ def list_maps(holder: Map, name: str) -> list[Map]:
     return parts(holder, name) if isinstance(holder.get(name), list) else []
 
 
-def blame_condition(condition: Map, patience: float = 0) -> State:
+def build_state_from_condition(condition: Map, patience: float = 0) -> State:
     """Return the state that an unmet condition causes. With `patience`, the state is a warning about work in progress."""
     name = text(condition, "type")
     value = text(condition, "status")
@@ -120,14 +120,14 @@ def judge_condition(condition: Map) -> Tone:
     if _MUST_NOT_HOLD.fullmatch(name) or _BAD_SIGN.fullmatch(name):
         return "bad" if value == "True" else "good"
     if name in _MUST_HOLD or (_GOOD_SIGN.fullmatch(name) and not re.match(r"Not?[A-Z]", name)):
-        return "good" if value == "True" else _judge_unmet(condition, at_work=False).tone
+        return "good" if value == "True" else _judge_unmet_condition(condition, at_work=False).tone
     if name == "Progressing" and value == "True":
         return "good"
-    return pick_worst(list(_judge_other_conditions({name: condition}))).tone
+    return pick_worst_state(list(_judge_other_conditions({name: condition}))).tone
 
 
 @lru_cache(maxsize=1024)
-def _find_meaning(phrase: str) -> Meaning:
+def _classify_phrase(phrase: str) -> Meaning:
     words = {word.lower() for word in _WORD.findall(phrase)}
     meaning: Meaning = next((meaning for meaning, known in _MEANINGS.items() if words.intersection(known.split())), "")
     if words & {"no", "not", "non", "without"}:
@@ -136,21 +136,21 @@ def _find_meaning(phrase: str) -> Meaning:
 
 
 def _judge_conditions(status: Map) -> Iterator[State]:
-    for holder in _list_holders(status):
+    for holder in _list_condition_holders(status):
         # Some controllers append to the list, so the last of a type counts.
         found = {text(condition, "type"): condition for condition in list_maps(holder, "conditions")}
         holding = [name for name, condition in found.items() if text(condition, "status") == "True"]
-        at_work = any(name in _AT_WORK for name in holding)
+        at_work = any(name in _IN_PROGRESS_CONDITIONS for name in holding)
         for name in filter(_MUST_NOT_HOLD.fullmatch, holding):
-            starting = name == "NotReady" and _find_meaning(text(found[name], "reason")) == "busy"
-            yield blame_condition(found[name], RECONCILING if starting else 0)
+            starting = name == "NotReady" and _classify_phrase(text(found[name], "reason")) == "busy"
+            yield build_state_from_condition(found[name], RECONCILING if starting else 0)
         if "Reconciling" in holding:
-            yield blame_condition(found["Reconciling"], WORKING)._replace(words="Reconciling")
+            yield build_state_from_condition(found["Reconciling"], WORKING)._replace(words="Reconciling")
         for name in _MUST_HOLD:
             if name in holding:
                 yield State("good", name, "ok" if name in ("Ready", "Healthy") else "")
             elif name in found:
-                yield _judge_unmet(found[name], at_work=at_work)
+                yield _judge_unmet_condition(found[name], at_work=at_work)
         yield from _judge_other_conditions(found)
 
 
@@ -163,36 +163,36 @@ def _judge_other_conditions(found: dict[str, Map]) -> Iterator[State]:
     for name, condition in found.items():
         if text(condition, "status") != "False" or (summed_up and name != "Progressing"):
             continue
-        meaning = _find_meaning(name)
-        if meaning != "failed" and _find_meaning(text(condition, "reason")) == "failed":
-            yield blame_condition(condition)
+        meaning = _classify_phrase(name)
+        if meaning != "failed" and _classify_phrase(text(condition, "reason")) == "failed":
+            yield build_state_from_condition(condition)
         elif meaning == "well" and name.endswith(("Healthy", "Ready")):
-            yield blame_condition(condition, RECONCILING)
+            yield build_state_from_condition(condition, RECONCILING)
 
 
-def _list_holders(status: Map) -> list[Map]:
+def _list_condition_holders(status: Map) -> list[Map]:
     """Return the maps that have conditions, without entries that a controller has left behind from an earlier spec."""
     nested = [entry for name in _NESTED for entry in list_maps(status, name)]
-    newest = max(map(_read_observed, nested), default=0)
-    return [status, *(entry for entry in nested if _read_observed(entry) in (0, newest))]
+    newest = max(map(_read_observed_generation, nested), default=0)
+    return [status, *(entry for entry in nested if _read_observed_generation(entry) in (0, newest))]
 
 
-def _read_observed(holder: Map) -> int:
+def _read_observed_generation(holder: Map) -> int:
     """Return the newest `observedGeneration` of `holder` and its conditions, or 0 if none has one."""
     seen = [mark.get("observedGeneration") for mark in (holder, *list_maps(holder, "conditions"))]
     return max((generation for generation in seen if isinstance(generation, int)), default=0)
 
 
-def _judge_unmet(condition: Map, *, at_work: bool) -> State:
+def _judge_unmet_condition(condition: Map, *, at_work: bool) -> State:
     reason = text(condition, "reason")
-    meaning = _find_meaning(reason)
+    meaning = _classify_phrase(reason)
     if meaning == "paused":
         return State("neutral", "Suspended")
     if text(condition, "status") != "False":
         # Tekton and Knative keep `Succeeded` unknown for as long as a run takes.
-        return blame_condition(condition, FOREVER if condition["type"] == "Succeeded" else RECONCILING)
+        return build_state_from_condition(condition, FOREVER if condition["type"] == "Succeeded" else RECONCILING)
     under_way = meaning == "busy" or (at_work and meaning != "failed")
-    return blame_condition(condition, RECONCILING if under_way else 0)
+    return build_state_from_condition(condition, RECONCILING if under_way else 0)
 
 
 def _judge_phases(status: Map) -> Iterator[State]:
@@ -212,7 +212,7 @@ def _judge_phases(status: Map) -> Iterator[State]:
 def judge_phase(name: str, phase: str, holder: Map) -> State:
     """Judge a field such as `phase` by the words in its value. `holder` is the map that may contain a message."""
     phase, _, rest = phase.partition(":")
-    meaning = _find_meaning(phase)
+    meaning = _classify_phrase(phase)
     if meaning not in ("failed", "impaired", "busy"):
         return State("good" if meaning == "well" else "neutral", phase, "complete" if meaning == "ended" else "")
     messages = (rest, *(holder[field] for field in _MESSAGE_FIELDS if isinstance(holder.get(field), str)))
@@ -220,9 +220,9 @@ def judge_phase(name: str, phase: str, holder: Map) -> State:
     return State("bad" if meaning == "failed" else "warning", phase, "phase", f"its {name} is {phase}", messages, patience)
 
 
-def _is_outdated(item: Map) -> bool:
+def _is_status_outdated(item: Map) -> bool:
     generation = part(item, "metadata").get("generation")
     status = part(item, "status")
-    seen = max(map(_read_observed, _list_holders(status)))
+    seen = max(map(_read_observed_generation, _list_condition_holders(status)))
     reported = seen > 0 or status.get("observedGeneration") == 0
     return reported and isinstance(generation, int) and seen < generation

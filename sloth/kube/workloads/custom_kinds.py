@@ -4,26 +4,33 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from sloth.kube.kstatus import conditions
-from sloth.kube.workloads.conventions import blame_condition, is_paused, judge_by_conventions, judge_phase, list_maps, pick_worst
+from sloth.kube.kstatus import index_conditions
+from sloth.kube.workloads.conventions import (
+    build_state_from_condition,
+    is_paused,
+    judge_by_conventions,
+    judge_phase,
+    list_maps,
+    pick_worst_state,
+)
 from sloth.kube.workloads.state import WORKING, State
 from sloth.kube.workloads.view import Map, part, text
 
 
-def _judge_application(item: Map) -> State:
+def _judge_argo_application(item: Map) -> State:
     """Judge an Argo CD Application. Its conditions have no status and are listed while true. Being out of sync is no fault."""
     status = part(item, "status")
     states = [judge_by_conventions(item)]
     for condition in list_maps(status, "conditions"):
         if text(condition, "type").endswith("Error"):
-            states.append(blame_condition({**condition, "status": "True"}))
+            states.append(build_state_from_condition({**condition, "status": "True"}))
     operation = part(status, "operationState")
     if operation.get("phase") in ("Failed", "Error") and part(status, "sync").get("status") != "Synced":
         states.append(State("bad", "SyncFailed", "phase", "its last sync failed", (text(operation, "message"),)))
     health = text(part(status, "health"), "status")
     if health in ("Missing", "Unknown"):
         states.append(State("warning", health, "phase", f"its health is {health}"))
-    return pick_worst(states)
+    return pick_worst_state(states)
 
 
 def _judge_longhorn_volume(item: Map) -> State:
@@ -38,20 +45,20 @@ def _judge_longhorn_volume(item: Map) -> State:
 
 def _judge_postgres(item: Map) -> State:
     """Judge a CloudNativePG cluster, which stays Ready while its backups fail, and is not Ready while it hibernates."""
-    found = conditions(item)
+    found = index_conditions(item)
     if found.get("cnpg.io/hibernation", {}).get("status") == "True":
         return State("neutral", "Hibernated")
-    return _add_warnings(item, ContinuousArchiving="False", LastBackupSucceeded="False")
+    return _judge_with_warnings(item, ContinuousArchiving="False", LastBackupSucceeded="False")
 
 
-def _add_warnings(item: Map, **unwanted: str) -> State:
+def _judge_with_warnings(item: Map, **unwanted: str) -> State:
     """Judge by the conventions, and warn of conditions with these values."""
     states = [judge_by_conventions(item)]
-    for name, condition in conditions(item).items():
+    for name, condition in index_conditions(item).items():
         if unwanted.get(name, "") == condition.get("status") and not is_paused(item):
             patience = WORKING if condition.get("reason") == "BackupStarted" else 0
-            states.append(blame_condition(condition, patience)._replace(tone="warning"))
-    return pick_worst(states)
+            states.append(build_state_from_condition(condition, patience)._replace(tone="warning"))
+    return pick_worst_state(states)
 
 
 def _judge_snapshot(item: Map) -> State:
@@ -73,10 +80,10 @@ def _judge_virtual_machine(item: Map) -> State:
 def _judge_ceph(item: Map) -> State:
     """Judge a CephCluster by Ceph's health too, because Rook's phase describes only Rook's own work."""
     ceph = part(part(item, "status"), "ceph")
-    return pick_worst([judge_by_conventions(item), judge_phase("health", text(ceph, "health"), ceph)])
+    return pick_worst_state([judge_by_conventions(item), judge_phase("health", text(ceph, "health"), ceph)])
 
 
-def _judge_rollout(item: Map) -> State:
+def _judge_argo_rollout(item: Map) -> State:
     """Judge an Argo Rollout by its phase, which sums up its conditions. `Healthy` is false during every update."""
     status = part(item, "status")
     if status.get("phase"):
@@ -85,11 +92,11 @@ def _judge_rollout(item: Map) -> State:
 
 
 RULES: dict[tuple[str, str], Callable[[Map], State]] = {
-    ("argoproj.io", "Application"): _judge_application,
-    ("argoproj.io", "Rollout"): _judge_rollout,
+    ("argoproj.io", "Application"): _judge_argo_application,
+    ("argoproj.io", "Rollout"): _judge_argo_rollout,
     ("ceph.rook.io", "CephCluster"): _judge_ceph,
-    ("cert-manager.io", "Certificate"): lambda item: _add_warnings(item, Issuing="False"),  # a renewal failed
-    ("keda.sh", "ScaledObject"): lambda item: _add_warnings(item, Fallback="True"),
+    ("cert-manager.io", "Certificate"): lambda item: _judge_with_warnings(item, Issuing="False"),  # a renewal failed
+    ("keda.sh", "ScaledObject"): lambda item: _judge_with_warnings(item, Fallback="True"),
     ("kubevirt.io", "VirtualMachine"): _judge_virtual_machine,
     ("longhorn.io", "Volume"): _judge_longhorn_volume,
     ("postgresql.cnpg.io", "Cluster"): _judge_postgres,

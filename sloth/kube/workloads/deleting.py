@@ -46,13 +46,13 @@ class How:
 DEFAULT = How()
 
 
-def uid_of(found: Object) -> str:
+def read_deleted_uid(found: Object) -> str:
     """Return the uid of a deleted object from the response, which is either the object or a Status about the object."""
     about = (found.get("details") if found.get("kind") == "Status" else found.get("metadata")) or {}
     return str(about.get("uid", ""))
 
 
-def not_deleted(there: Sequence[tuple[Target, Object]], seconds: float) -> KubernetesError:
+def build_not_deleted_error(there: Sequence[tuple[Target, Object]], seconds: float) -> KubernetesError:
     """Build the error for objects that still exist after their deletion, with the reason for each."""
     lines = []
     for each, item in there:

@@ -9,14 +9,14 @@ from typing import Literal
 
 from sloth.errors import KubernetesError
 from sloth.kube.api import Selector
-from sloth.kube.resource import key_of
-from sloth.kube.workloads.budgets import Held
+from sloth.kube.resource import format_object_key
+from sloth.kube.workloads.budgets import BlockedPod
 from sloth.kube.workloads.triage import Allow, Triage
-from sloth.model.event import HeldPod, PodNote
+from sloth.model.event import BlockingPod, PodNote
 from sloth.model.words import pluralize
 
 Say = Callable[[str], None]
-_OPERATED = (
+_OPERATOR_BUDGET_ADVICE = (
     "an operator seems to keep this budget, and lifts it when its data is safe on other nodes: "
     "find out what it waits for, then run the same command again"
 )
@@ -60,9 +60,9 @@ class Rules:
         return 0 if self.dead and self.grace is None else self.grace
 
 
-def would_be_lost(node: str, rules: Rules, found: Triage) -> KubernetesError:
+def build_pods_lost_error(node: str, rules: Rules, found: Triage) -> KubernetesError:
     """Build the error for a drain that would lose pods. The hint repeats the command with flags that allow these pods too."""
-    allow, refused = rules.allow, [key_of(pod) for pod, _ in found.refused]
+    allow, refused = rules.allow, [format_object_key(pod) for pod, _ in found.refused]
     words = [
         f"sloth kube drain {node}",
         *(["--delete-emptydir-data"] if allow.empty_dirs else []),
@@ -74,7 +74,7 @@ def would_be_lost(node: str, rules: Rules, found: Triage) -> KubernetesError:
     return KubernetesError(
         "kube/would-be-lost",
         f"{pluralize(len(refused), 'pod')} of {node} would be lost: nothing was evicted",
-        detail="\n".join(f"{key_of(pod)}: {why}" for pod, why in found.refused),
+        detail="\n".join(f"{format_object_key(pod)}: {why}" for pod, why in found.refused),
         where=node,
         hint=" ".join(words),
     )
@@ -86,10 +86,10 @@ class DrainBlocked(KubernetesError):
     budgets: Sequence[str] = ()  # those that its hint offers to give up
 
 
-def late(node: str, rules: Rules, found: Sequence[Held]) -> KubernetesError:
+def late(node: str, rules: Rules, found: Sequence[BlockedPod]) -> KubernetesError:
     """Build the error for a drain that timed out, because of disruption budgets or because pods do not terminate."""
     detail = "\n".join(each.line for each in found)
-    budgets = list(dict.fromkeys(key_of(budget) for each in found for budget in each.budgets))
+    budgets = list(dict.fromkeys(format_object_key(budget) for each in found for budget in each.budgets))
     if not budgets:
         return KubernetesError(
             "kube/drain-slow",
@@ -99,13 +99,13 @@ def late(node: str, rules: Rules, found: Sequence[Held]) -> KubernetesError:
             where=node,
             hint=f"sloth kube get pods --all-namespaces --field-selector spec.nodeName={node}",
         )
-    mine = [each for each in found if budgets[0] in map(key_of, each.budgets)]
-    owners = ", ".join(dict.fromkeys(each.owner or key_of(each.pod) for each in mine))
+    mine = [each for each in found if budgets[0] in map(format_object_key, each.budgets)]
+    owners = ", ".join(dict.fromkeys(each.owner or format_object_key(each.pod) for each in mine))
     more = f" (and {len(budgets) - 1} more budgets)" if len(budgets) > 1 else ""
     forced = " ".join(f"--force-budget {name}" for name in budgets)
     hint = f"relax the budget, or give it up once: {rules.command} {node} {forced}"
     if operated := next((each for each in found if each.operated), None):
-        detail += f"\n{_OPERATED}"
+        detail += f"\n{_OPERATOR_BUDGET_ADVICE}"
         hint = f"sloth kube events --namespace {operated.pod['metadata']['namespace']}"
     ending = "" if rules.turn else "; it stays cordoned"
     error = DrainBlocked(
@@ -119,15 +119,17 @@ def late(node: str, rules: Rules, found: Sequence[Held]) -> KubernetesError:
     return error
 
 
-def note_refusal(pod: str, message: str) -> PodNote:
+def build_refusal_note(pod: str, message: str) -> PodNote:
     """Build the note for a temporarily refused eviction. Only the server's message names the budget (pod/storage/eviction.go)."""
     budget = re.match(r"The disruption budget (\S+)", message)
-    return PodNote.about(HeldPod(pod=pod, why=message, budget=budget[1] if budget else ""), f"refused for now: {pod}: {message}")
+    return PodNote.about(
+        BlockingPod(pod=pod, why=message, budget=budget[1] if budget else ""), f"refused for now: {pod}: {message}"
+    )
 
 
-def note_slow_end(pod: str, why: str) -> PodNote:
-    return PodNote.about(HeldPod(pod=pod, why=why), f"still ending: {pod}: {why}")
+def build_slow_termination_note(pod: str, why: str) -> PodNote:
+    return PodNote.about(BlockingPod(pod=pod, why=why), f"still ending: {pod}: {why}")
 
 
-def note_end(pod: str) -> PodNote:
-    return PodNote.about(HeldPod(pod=pod, is_gone=True), f"gone: {pod}")
+def build_pod_gone_note(pod: str) -> PodNote:
+    return PodNote.about(BlockingPod(pod=pod, is_gone=True), f"gone: {pod}")

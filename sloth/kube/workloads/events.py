@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
-from sloth.kube.workloads.times import age, when
+from sloth.kube.workloads.times import format_age, when
 from sloth.kube.workloads.view import text
 
 _LONG_AGO = datetime.min.replace(tzinfo=UTC)
@@ -24,7 +24,7 @@ _ENDED_BY = {
 
 
 @dataclass(frozen=True, slots=True)
-class About:
+class EventSubject:
     """The object whose events are requested. If `uid` is set, only the events of the object with that uid match."""
 
     resource: Resource
@@ -42,24 +42,24 @@ def wanted(event: Object, types: Collection[str]) -> bool:
     return not types or str(event.get("type", "")).lower() in {each.lower() for each in types}
 
 
-def in_order(found: Iterable[Object]) -> list[Object]:
+def sort_by_last_seen(found: Iterable[Object]) -> list[Object]:
     """Sort events by the time at which they were last seen, oldest first."""
-    return sorted(found, key=lambda each: when(last_seen(each)) or _LONG_AGO)
+    return sorted(found, key=lambda each: when(get_last_seen_time(each)) or _LONG_AGO)
 
 
-def drop_overcome(events: Sequence[Object]) -> list[Object]:
+def drop_resolved_failures(events: Sequence[Object]) -> list[Object]:
     """Drop the failures after which the same step has succeeded. `events` are of one object, newest first."""
-    latest = {text(event, "reason"): when(last_seen(event)) or _LONG_AGO for event in reversed(events)}
+    latest = {text(event, "reason"): when(get_last_seen_time(event)) or _LONG_AGO for event in reversed(events)}
 
     def is_overcome(event: Object) -> bool:
-        failed = when(last_seen(event))
+        failed = when(get_last_seen_time(event))
         successes = _ENDED_BY.get(text(event, "reason"), ())
         return failed is not None and any(latest.get(reason, _LONG_AGO) > failed for reason in successes)
 
     return [event for event in events if not is_overcome(event)]
 
 
-def last_seen(event: Object) -> str:
+def get_last_seen_time(event: Object) -> str:
     """Return the time of the event's last occurrence, from its series or from the fields that older components write."""
     series = event.get("series") or {}
     made = event["metadata"].get("creationTimestamp")
@@ -72,21 +72,27 @@ def last_seen(event: Object) -> str:
     )
 
 
-def row(event: Object, now: datetime, *, namespaces: bool = False) -> list[str]:
+def format_event_row(event: Object, now: datetime, *, namespaces: bool = False) -> list[str]:
     """Format an event as the cells LAST SEEN, TYPE, REASON, OBJECT and MESSAGE. With `namespaces`, the namespace comes first."""
     about = event.get("involvedObject") or {}
     subject = f"{str(about.get('kind', '')).lower()}/{about.get('name', '')}"
-    cells = [_seen(event, now), str(event.get("type", "")), str(event.get("reason", "")), subject, str(event.get("message", ""))]
+    cells = [
+        _format_last_seen(event, now),
+        str(event.get("type", "")),
+        str(event.get("reason", "")),
+        subject,
+        str(event.get("message", "")),
+    ]
     return [str(event["metadata"].get("namespace", "")), *cells] if namespaces else cells
 
 
-def _seen(event: Object, now: datetime) -> str:
+def _format_last_seen(event: Object, now: datetime) -> str:
     count = (event.get("series") or {}).get("count") or event.get("count") or 1
-    last = age(last_seen(event), now)
+    last = format_age(get_last_seen_time(event), now)
     if count < 2:
         return last
     first = event.get("firstTimestamp") or event.get("eventTime") or event["metadata"].get("creationTimestamp")
-    return f"{last} (x{count} over {age(first, now)})"
+    return f"{last} (x{count} over {format_age(first, now)})"
 
 
-HEAD = ["LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"]
+EVENT_COLUMNS = ["LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"]

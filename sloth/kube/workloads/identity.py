@@ -20,14 +20,14 @@ class User:
     audiences: tuple[str, ...] = ()
 
 
-def user_of(info: Object, audiences: Sequence[str] = ()) -> User:
+def parse_user_info(info: Object, audiences: Sequence[str] = ()) -> User:
     """Parse the user in the response to an authentication review."""
     extra = tuple((key, tuple(values or ())) for key, values in sorted((info.get("extra") or {}).items()))
     groups = tuple(info.get("groups") or ())
     return User(str(info.get("username", "")), groups, str(info.get("uid") or ""), extra, tuple(audiences))
 
 
-def bearer_of(status: Object) -> User:
+def parse_token_review(status: Object) -> User:
     """Return the user to whom a reviewed token belongs. Raises CredentialsError if the server does not accept the token."""
     if not status.get("authenticated"):
         raise CredentialsError(
@@ -36,10 +36,10 @@ def bearer_of(status: Object) -> User:
             detail=str(status.get("error") or "it is unknown, expired, or for other audiences"),
             hint="kubernetes.io/docs/reference/access-authn-authz/authentication",
         )
-    return user_of(status.get("user") or {}, status.get("audiences") or ())
+    return parse_user_info(status.get("user") or {}, status.get("audiences") or ())
 
 
-def rows(user: User) -> list[list[str]]:
+def format_user_rows(user: User) -> list[list[str]]:
     """Format a user as the rows of a two-column table."""
     found = [["user", user.name], *([["uid", user.uid]] if user.uid else [])]
     found += [["groups", ", ".join(user.groups)]] if user.groups else []

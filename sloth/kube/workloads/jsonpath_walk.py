@@ -67,11 +67,11 @@ _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
 }  # fmt: skip
 
 
-def walk(path: Path, values: Sequence[Any], *, strict: bool = False) -> list[Any]:
+def evaluate_path(path: Path, values: Sequence[Any], *, strict: bool = False) -> list[Any]:
     """Evaluate `path` on `values`. With `strict`, a field that no value has is an error. Raises UsageError."""
     found = list(values)
     for step in path:
-        before, found = found, _step(step, found)
+        before, found = found, _apply_step(step, found)
         if strict and before:
             _require_fields(step, before, found)
     return found
@@ -79,50 +79,50 @@ def walk(path: Path, values: Sequence[Any], *, strict: bool = False) -> list[Any
 
 def _require_fields(step: Step, values: list[Any], found: list[Any]) -> None:
     if isinstance(step, Field) and not found:
-        raise _no(f"{step.name} is not found")
+        raise _mismatch_error(f"{step.name} is not found")
     if isinstance(step, Union):
         for path in step.paths:
-            walk(path, values, strict=True)
+            evaluate_path(path, values, strict=True)
     if isinstance(step, Filter) and step.compare:
         for item in (item for value in values for item in value):
-            walk(step.left, [item], strict=True)
+            evaluate_path(step.left, [item], strict=True)
 
 
-def _step(step: Step, values: list[Any]) -> list[Any]:
+def _apply_step(step: Step, values: list[Any]) -> list[Any]:
     if isinstance(step, Value):
         return [step.value] * (1 if isinstance(step.value, str) else len(values))  # a text is there whatever was found before
     if isinstance(step, Union):
-        return [each for path in step.paths for each in walk(path, values)]
-    return [each for value in values for each in _from(step, value)]
+        return [each for path in step.paths for each in evaluate_path(path, values)]
+    return [each for value in values for each in _apply_step_to_value(step, value)]
 
 
-def _from(step: Field | All | Recursive | Index | Filter, value: Any) -> list[Any]:
+def _apply_step_to_value(step: Field | All | Recursive | Index | Filter, value: Any) -> list[Any]:
     """Return the results of a step for one value."""
     if isinstance(step, Field):
         return [value[step.name]] if isinstance(value, dict) and step.name in value else []
     if isinstance(step, All):
-        return _inside(value)
+        return _list_children(value)
     if isinstance(step, Recursive):
-        return _below(value)
+        return _list_nested_containers(value)
     if isinstance(step, Index):
-        return [] if value is None else _sliced(step, value)
-    return _filtered(step, value)
+        return [] if value is None else _apply_index(step, value)
+    return _apply_filter(step, value)
 
 
-def _inside(value: Any) -> list[Any]:
+def _list_children(value: Any) -> list[Any]:
     if isinstance(value, dict):
         return [value[key] for key in sorted(value)]
     return list(value) if isinstance(value, list) else []
 
 
-def _below(value: Any) -> list[Any]:
-    inner = _inside(value)
-    return [value, *(each for one in inner for each in _below(one))] if inner else []
+def _list_nested_containers(value: Any) -> list[Any]:
+    inner = _list_children(value)
+    return [value, *(each for one in inner for each in _list_nested_containers(one))] if inner else []
 
 
-def _sliced(step: Index, value: Any) -> list[Any]:
+def _apply_index(step: Index, value: Any) -> list[Any]:
     if not isinstance(value, list):
-        raise _no(f"{_named(value)} has no index")
+        raise _mismatch_error(f"{_describe_type(value)} has no index")
     length = len(value)
     first = 0 if step.first is None else step.first + (length if step.first < 0 else 0)
     last = length if step.last is None else step.last
@@ -131,40 +131,40 @@ def _sliced(step: Index, value: Any) -> list[Any]:
     if first == last:
         return []
     if not 0 <= first < length or not 0 <= last <= length or first > last:
-        raise _no(f"[{'' if step.first is None else step.first}] is out of bounds: there are {length}")
+        raise _mismatch_error(f"[{'' if step.first is None else step.first}] is out of bounds: there are {length}")
     if step.step is not None and step.step <= 0:
-        raise _no("a step is above 0")
+        raise _mismatch_error("a step is above 0")
     return value[first : last : step.step or 1]
 
 
-def _filtered(step: Filter, value: Any) -> list[Any]:
+def _apply_filter(step: Filter, value: Any) -> list[Any]:
     if not isinstance(value, list):
-        raise _no(f"{_named(value)} cannot be filtered")
-    return [each for each in value if _passes(step, each)]
+        raise _mismatch_error(f"{_describe_type(value)} cannot be filtered")
+    return [each for each in value if _matches_filter(step, each)]
 
 
-def _passes(step: Filter, each: Any) -> bool:
-    left_values = walk(step.left, [each])
+def _matches_filter(step: Filter, each: Any) -> bool:
+    left_values = evaluate_path(step.left, [each])
     if not step.compare:
         return bool(left_values)
-    rights = walk(step.right, [each])
+    rights = evaluate_path(step.right, [each])
     if not left_values or not rights:
         return False
     if len(left_values) > 1 or len(rights) > 1:
-        raise _no("one thing is compared with one")
+        raise _mismatch_error("one thing is compared with one")
     left, right = left_values[0], rights[0]
     unlike = type(left) is not type(right) or isinstance(left, dict | list) or left is None
     if unlike or (isinstance(left, bool) and step.compare not in ("==", "!=")):
-        raise _no(f"{_named(left)} and {_named(right)} cannot be compared")
+        raise _mismatch_error(f"{_describe_type(left)} and {_describe_type(right)} cannot be compared")
     return _COMPARE[step.compare](left, right)
 
 
-def _named(value: Any) -> str:
+def _describe_type(value: Any) -> str:
     names = {dict: "a map", list: "a list", str: "a text", bool: "a truth value", int: "a whole number", float: "a number"}
     return names.get(type(value), "nothing")
 
 
-def _no(why: str) -> UsageError:
+def _mismatch_error(why: str) -> UsageError:
     return UsageError(
         "kube/jsonpath-data", f"the JSONPath does not fit the data: {why}", hint="fill in `sloth kube get KIND NAME -o json`"
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from sloth.kube.wire import Object
-from sloth.model.node_selection import meets
+from sloth.model.node_selection import meets_requirement
 
 _DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
 
@@ -20,7 +20,7 @@ def selects(selector: Object | None, labels: Object) -> bool:
         return False
     if any(labels.get(key) != value for key, value in (selector.get("matchLabels") or {}).items()):
         return False
-    return all(meets(each, labels) for each in selector.get("matchExpressions") or ())
+    return all(meets_requirement(each, labels) for each in selector.get("matchExpressions") or ())
 
 
 def default_container(pod: Object) -> str:

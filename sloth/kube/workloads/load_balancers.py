@@ -8,13 +8,13 @@ from datetime import datetime
 
 from sloth.kube.kstatus import health
 from sloth.kube.wire import Object
-from sloth.kube.workloads.events import drop_overcome, in_order, last_seen
+from sloth.kube.workloads.events import drop_resolved_failures, get_last_seen_time, sort_by_last_seen
 from sloth.kube.workloads.state import RECONCILING
 from sloth.kube.workloads.times import measure_age
 from sloth.kube.workloads.view import part, text
 
 FAILED, UNSERVED = "load-balancer-failed", "no-load-balancer"
-_NOTICING = 20  # seconds in which a running controller sends its first event
+_FIRST_EVENT_TIMEOUT = 20  # seconds in which a running controller sends its first event
 # The controllers of DigitalOcean and Vultr report a balancer that is being built as a failure.
 _BUILDING = ("is currently being created", "is not yet active")
 
@@ -41,7 +41,9 @@ def explain_missing_address(
     if health(service).word == "Current" or service["metadata"].get("deletionTimestamp"):
         return None
     meta = service["metadata"]
-    own = drop_overcome(in_order(event for event in events if part(event, "involvedObject").get("uid") == meta.get("uid"))[::-1])
+    own = drop_resolved_failures(
+        sort_by_last_seen(event for event in events if part(event, "involvedObject").get("uid") == meta.get("uid"))[::-1]
+    )
     warning = next((event for event in own if event.get("type") == "Warning"), None)
     reason = text(warning or {}, "message")
     if warning and not any(words in reason for words in _BUILDING):
@@ -49,10 +51,11 @@ def explain_missing_address(
             code=FAILED,
             summary="its load balancer gets no address",
             reason=reason,
-            reason_age=measure_age(last_seen(warning), now),
-            is_retrying=own[0].get("reason") == "EnsuringLoadBalancer" and last_seen(own[0]) != last_seen(warning),
+            reason_age=measure_age(get_last_seen_time(warning), now),
+            is_retrying=own[0].get("reason") == "EnsuringLoadBalancer"
+            and get_last_seen_time(own[0]) != get_last_seen_time(warning),
         )
-    is_late = measure_age(meta.get("creationTimestamp"), now) > (RECONCILING if own or has_controller else _NOTICING)
+    is_late = measure_age(meta.get("creationTimestamp"), now) > (RECONCILING if own or has_controller else _FIRST_EVENT_TIMEOUT)
     summary = "it is of type LoadBalancer, and no controller gives it an address"
     return MissingAddress(
         code=UNSERVED, summary="its load balancer is still being built" if reason else summary, is_problem=is_late, reason=reason

@@ -13,8 +13,8 @@ from sloth.errors import UsageError
 from sloth.kube.wire import Object, Request
 from sloth.kube.workloads.listing import default_container
 
-MOST = 50  # logs that are followed at once: each has a connection of the client's pool
-LONGEST = 1 << 20  # bytes of a line; one that is longer comes in parts
+MAX_FOLLOWED_LOGS = 50  # logs that are followed at once: each has a connection of the client's pool
+MAX_LINE_BYTES = 1 << 20  # bytes of a line; one that is longer comes in parts
 ALL = "*"
 
 
@@ -80,7 +80,7 @@ def containers(pod: Object, wanted: str) -> list[str]:
     return [wanted or default_container(pod)]
 
 
-def with_logs(pods: Sequence[Object], options: LogOptions) -> list[Object]:
+def select_pods_with_logs(pods: Sequence[Object], options: LogOptions) -> list[Object]:
     """Return the pods that have the requested logs and are not being deleted.
 
     If there are none, return all pods, so that the server reports the reason.
@@ -101,7 +101,7 @@ def _has_logs(pod: Object, options: LogOptions) -> bool:
     return found.issuperset(containers(pod, options.container)) and not pod["metadata"].get("deletionTimestamp")
 
 
-class Lines:
+class LineSplitter:
     """Splits the chunks of one log into lines."""
 
     def __init__(self, source: Source) -> None:
@@ -112,9 +112,9 @@ class Lines:
         *lines, self._rest = (self._rest + data).split(b"\n")
         for line in lines:
             yield self._made(line)
-        while len(self._rest) > LONGEST:
-            yield self._made(self._rest[:LONGEST])
-            self._rest = self._rest[LONGEST:]
+        while len(self._rest) > MAX_LINE_BYTES:
+            yield self._made(self._rest[:MAX_LINE_BYTES])
+            self._rest = self._rest[MAX_LINE_BYTES:]
 
     def end(self) -> Iterator[LogLine]:
         """Yield the data that remains after the last line break."""

@@ -20,19 +20,19 @@ class Key(NamedTuple):
     name: str
 
 
-def key_of(kind: str, item: Object) -> Key:
+def build_object_key(kind: str, item: Object) -> Key:
     """The key of an object of this kind."""
     return Key(kind, item["metadata"].get("namespace", ""), item["metadata"]["name"])
 
 
-def name_subject(key: Key) -> str:
+def format_key(key: Key) -> str:
     """Format a key as `shop/web`, or as the name alone if the key has no namespace."""
     return f"{key.namespace}/{key.name}".lstrip("/")
 
 
 def find_workload(pod: Object) -> Key:
     """Return the key of the pod's Deployment, StatefulSet or DaemonSet, or else of the pod itself. Sends no request."""
-    own, owner = key_of("pods", pod), controller(pod) or {}
+    own, owner = build_object_key("pods", pod), controller(pod) or {}
     suffix = f"-{text(part(pod['metadata'], 'labels'), HASH)}"
     if owner.get("kind") == "ReplicaSet" and owner["name"].endswith(suffix):
         return Key(WORKLOADS["Deployment"], own.namespace, owner["name"].removesuffix(suffix))

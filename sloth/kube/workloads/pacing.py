@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from sloth.errors import KubernetesError
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.verdict import read_state
 
 REPLICATED = {"ReplicaSet": "replicasets", "StatefulSet": "statefulsets", "ReplicationController": "replicationcontrollers"}
 GRACE = 20.0  # seconds in which a controller creates a pod, and the scheduler finds it a node
-_SHARE = 4  # a quarter of the replicas may be away, as in a Deployment's own rollout
+_UNAVAILABLE_DIVISOR = 4  # a quarter of the replicas may be away, as in a Deployment's own rollout
 
 
 def is_serving(pod: Object) -> bool:
@@ -21,7 +21,7 @@ def is_serving(pod: Object) -> bool:
     return read_state(pod).tone == "good"
 
 
-def find_owner(pod: Object) -> str:
+def find_controller_uid(pod: Object) -> str:
     """Return the uid of the pod's controller, or ""."""
     return str((controller(pod) or {}).get("uid", ""))
 
@@ -40,9 +40,11 @@ class Replicas:
     @property
     def placed(self) -> list[Object]:
         """The scheduled pods that do not serve: they are starting, failing, or terminating before they get a successor."""
-        return [pod for pod in self.pods if (pod.get("spec") or {}).get("nodeName") and not is_serving(pod) and not _ended(pod)]
+        return [
+            pod for pod in self.pods if (pod.get("spec") or {}).get("nodeName") and not is_serving(pod) and not _has_ended(pod)
+        ]
 
-    def count_spare(self, waited: float, limit: float) -> int:
+    def count_evictable(self, waited: float, limit: float) -> int:
         """Count the serving pods that may be evicted now.
 
         The drain has spent `waited` of its `limit` seconds waiting for the other replicas.
@@ -54,17 +56,17 @@ class Replicas:
                 return serving
             starting = [pod for pod in self.placed if read_state(pod).tone != "bad"]
             missing = min(missing, len(starting)) if waited < limit else 0
-        step = max(1, self.wanted // _SHARE)
+        step = max(1, self.wanted // _UNAVAILABLE_DIVISOR)
         return max(0, min(step - missing, serving - 1))
 
 
-def _ended(pod: Object) -> bool:
+def _has_ended(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")
 
 
-def last_replica(node: str, owner: str, replicas: Replicas, seconds: float) -> KubernetesError:
+def last_replica_error(node: str, owner: str, replicas: Replicas, seconds: float) -> KubernetesError:
     """Return the error for a drain that would evict a workload's only serving pod."""
-    lines = [f"{key_of(pod)}: {read_state(pod).words}" for pod in replicas.placed]
+    lines = [f"{format_object_key(pod)}: {read_state(pod).words}" for pod in replicas.placed]
     first = replicas.placed[0]["metadata"]
     return KubernetesError(
         "node/last-replica",

@@ -9,7 +9,7 @@ from sloth.kube.workloads.state import FOREVER, State, Tone
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.verdict import is_sick, read_state
 from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.model.finding import Finding, quote
+from sloth.model.finding import Finding, create_evidence
 from sloth.model.redaction import redact
 from sloth.model.severity import Severity
 
@@ -24,17 +24,17 @@ SEVERITIES: dict[Tone, Severity] = {
 def find_problem(item: Map, now: datetime) -> Finding | None:
     """Return the finding for an unhealthy object. Return None if the object is healthy, has no state, or is in progress."""
     state = read_state(item, now)
-    return describe_state(item, state) if is_problem(item, state, now) else None
+    return state_to_finding(item, state) if is_problem(item, state, now) else None
 
 
 def is_problem(item: Map, state: State, now: datetime) -> bool:
     """Return whether the state is unhealthy and has lasted longer than is normal."""
     if not is_sick(state.tone) or state.patience == FOREVER:
         return False
-    return not state.patience or measure_duration(item, state, now) > state.patience
+    return not state.patience or measure_time_in_state(item, state, now) > state.patience
 
 
-def measure_duration(item: Map, state: State, now: datetime) -> float:
+def measure_time_in_state(item: Map, state: State, now: datetime) -> float:
     """Return for how many seconds the object has been in this state, at least."""
     since = when(state.since)
     if since is None:
@@ -46,7 +46,7 @@ def measure_duration(item: Map, state: State, now: datetime) -> float:
     return (now - since).total_seconds()
 
 
-def describe_state(item: Map, state: State) -> Finding:
+def state_to_finding(item: Map, state: State) -> Finding:
     """Return the state as a finding, with redacted texts."""
     meta = part(item, "metadata")
     return Finding(
@@ -54,5 +54,5 @@ def describe_state(item: Map, state: State) -> Finding:
         severity=SEVERITIES[state.tone],
         subject=f"{text(meta, 'namespace')}/{text(meta, 'name')}".lstrip("/"),
         summary=redact(state.summary or state.words),
-        evidence=quote("status", *state.messages),
+        evidence=create_evidence("status", *state.messages),
     )

@@ -15,7 +15,7 @@ _SCALE = {
 _LARGEST = Decimal("1e30")
 
 
-def quantity(text: object) -> Decimal:
+def parse_quantity(text: object) -> Decimal:
     """Parse a quantity into a number of cores, bytes or items. An invalid quantity counts as 0."""
     found = _FORM.match(str(text))
     if not found:
@@ -30,16 +30,16 @@ def is_quantity(text: str) -> bool:
     return bool(_FORM.match(text))
 
 
-def millicores(value: Decimal) -> str:
+def format_millicores(value: Decimal) -> str:
     """Format cores as millicores, such as `250m`, rounded up."""
     return f"{(value * 1000).to_integral_value(ROUND_CEILING)}m"
 
 
-def mebibytes(value: Decimal) -> str:
+def format_mebibytes(value: Decimal) -> str:
     """Format bytes as mebibytes, such as `512Mi`, rounded down."""
     return f"{int(value / 2**20)}Mi"
 
 
-def percent(part: Decimal, whole: Decimal) -> str:
+def format_percent(part: Decimal, whole: Decimal) -> str:
     """Format a share as a percentage, such as `42%`, rounded down. Return `<unknown>` if `whole` is 0."""
     return f"{int(part * 100 / whole)}%" if whole else "<unknown>"

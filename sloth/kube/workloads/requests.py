@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from decimal import Decimal
 
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.view import Map, parts
 
 
@@ -18,7 +18,7 @@ def sum_resource(spec: Map, part: str, name: str) -> Decimal:
     """
 
     def of(container: Map) -> Decimal:
-        return quantity(((container.get("resources") or {}).get(part) or {}).get(name))
+        return parse_quantity(((container.get("resources") or {}).get(part) or {}).get(name))
 
     always, first = Decimal(0), Decimal(0)
     for each in spec.get("initContainers") or ():
@@ -28,18 +28,18 @@ def sum_resource(spec: Map, part: str, name: str) -> Decimal:
         else:
             first = max(first, always + of(each))
     together = always + sum((of(each) for each in spec.get("containers") or ()), Decimal(0))
-    return (of(spec) or max(first, together)) + quantity((spec.get("overhead") or {}).get(name))
+    return (of(spec) or max(first, together)) + parse_quantity((spec.get("overhead") or {}).get(name))
 
 
-def is_limited(spec: Map, name: str) -> bool:
+def has_resource_limit(spec: Map, name: str) -> bool:
     """Tell whether a pod has a limit as a whole, or for each container that keeps running."""
 
     def has_limit(holder: Map) -> bool:
-        return bool(quantity(((holder.get("resources") or {}).get("limits") or {}).get(name)))
+        return bool(parse_quantity(((holder.get("resources") or {}).get("limits") or {}).get(name)))
 
-    return has_limit(spec) or all(map(has_limit, list_lasting(spec)))
+    return has_limit(spec) or all(map(has_limit, list_long_running_containers(spec)))
 
 
-def list_lasting(spec: Map) -> list[Map]:
+def list_long_running_containers(spec: Map) -> list[Map]:
     """The containers of a pod, and its sidecars."""
     return [*parts(spec, "containers"), *(x for x in parts(spec, "initContainers") if x.get("restartPolicy") == "Always")]

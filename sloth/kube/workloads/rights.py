@@ -8,7 +8,7 @@ from typing import Any
 
 
 @dataclass(frozen=True, slots=True)
-class Right:
+class Permission:
     """The verbs that are allowed on kinds (`deployments.apps`, `pods/log`), optionally only for certain names, or on paths."""
 
     verbs: tuple[str, ...]
@@ -21,38 +21,38 @@ class Right:
 class Rights:
     """A user's permissions. `incomplete` says why there may be more: not every authorizer can list what it allows."""
 
-    rights: tuple[Right, ...]
+    rights: tuple[Permission, ...]
     incomplete: str = ""
 
 
-def rights_of(status: Mapping[str, Any]) -> Rights:
+def parse_permissions(status: Mapping[str, Any]) -> Rights:
     """Parse the status of a SelfSubjectRulesReview."""
-    found = [_of_kinds(rule) for rule in status.get("resourceRules") or ()]
+    found = [_parse_resource_rule(rule) for rule in status.get("resourceRules") or ()]
     found += [
-        Right(tuple(rule.get("verbs") or ()), paths=tuple(rule.get("nonResourceURLs") or ()))
+        Permission(tuple(rule.get("verbs") or ()), paths=tuple(rule.get("nonResourceURLs") or ()))
         for rule in status.get("nonResourceRules") or ()
     ]
     why = str(status.get("evaluationError") or "an authorizer of the cluster cannot list what it allows")
     return Rights(tuple(dict.fromkeys(found)), why if status.get("incomplete") else "")
 
 
-def _of_kinds(rule: Mapping[str, Any]) -> Right:
+def _parse_resource_rule(rule: Mapping[str, Any]) -> Permission:
     kinds = tuple(
         f"{kind}.{group}" if group else kind for group in rule.get("apiGroups") or ("",) for kind in rule.get("resources") or ()
     )
-    return Right(tuple(rule.get("verbs") or ()), kinds, tuple(rule.get("resourceNames") or ()))
+    return Permission(tuple(rule.get("verbs") or ()), kinds, tuple(rule.get("resourceNames") or ()))
 
 
-def rows(found: Iterable[Right]) -> list[list[str]]:
+def build_permission_rows(found: Iterable[Permission]) -> list[list[str]]:
     """Return the table RESOURCE, NAMES, VERBS. Rules for the same resource and names share a row, and paths come last."""
     merged: dict[tuple[bool, str, tuple[str, ...]], dict[str, None]] = {}
     for each in found:
         for is_path, words in ((False, each.kinds), (True, each.paths)):
             for word in words:
                 merged.setdefault((is_path, word, each.names), {}).update(dict.fromkeys(each.verbs))
-    lines = [[word, ",".join(names), _verbs(list(verbs))] for (_, word, names), verbs in sorted(merged.items())]
+    lines = [[word, ",".join(names), _format_verbs(list(verbs))] for (_, word, names), verbs in sorted(merged.items())]
     return [["RESOURCE", "NAMES", "VERBS"], *lines]
 
 
-def _verbs(verbs: Sequence[str]) -> str:
+def _format_verbs(verbs: Sequence[str]) -> str:
     return "*" if "*" in verbs else ",".join(verbs)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 
 Item = Mapping[str, Any]
 
@@ -43,12 +43,12 @@ def progress(item: Item) -> Progress:
     return _RULES[str(item["kind"])](spec, status, item)
 
 
-def _deployment(spec: Item, status: Item, item: Item) -> Progress:
-    found = conditions(item).get("Progressing") or {}
+def _read_deployment_progress(spec: Item, status: Item, item: Item) -> Progress:
+    found = index_conditions(item).get("Progressing") or {}
     if found.get("reason") == "ProgressDeadlineExceeded":
         return Progress(False, f"past its deadline: {found.get('message', '')}", failed=True)
-    wanted, have = _number(spec, "replicas", 1), _number(status, "replicas")
-    updated, available = _number(status, "updatedReplicas"), _number(status, "availableReplicas")
+    wanted, have = _read_int(spec, "replicas", 1), _read_int(status, "replicas")
+    updated, available = _read_int(status, "updatedReplicas"), _read_int(status, "availableReplicas")
     if updated < wanted:
         return Progress(False, f"{updated} of {wanted} new replicas have been made")
     if have > updated:
@@ -58,12 +58,12 @@ def _deployment(spec: Item, status: Item, item: Item) -> Progress:
     return Progress(True, "rolled out")
 
 
-def _stateful_set(spec: Item, status: Item, item: Item) -> Progress:
-    wanted, ready = _number(spec, "replicas", 1), _number(status, "readyReplicas")
+def _read_stateful_set_progress(spec: Item, status: Item, item: Item) -> Progress:
+    wanted, ready = _read_int(spec, "replicas", 1), _read_int(status, "readyReplicas")
     if ready < wanted:
         return Progress(False, f"{ready} of {wanted} replicas are ready")
-    partition = _number((spec.get("updateStrategy") or {}).get("rollingUpdate") or {}, "partition")
-    updated = _number(status, "updatedReplicas")
+    partition = _read_int((spec.get("updateStrategy") or {}).get("rollingUpdate") or {}, "partition")
+    updated = _read_int(status, "updatedReplicas")
     if partition:
         if updated < wanted - partition:
             return Progress(False, f"{updated} of {wanted - partition} replicas above the partition are new")
@@ -73,9 +73,9 @@ def _stateful_set(spec: Item, status: Item, item: Item) -> Progress:
     return Progress(True, "rolled out")
 
 
-def _daemon_set(spec: Item, status: Item, item: Item) -> Progress:
-    wanted = _number(status, "desiredNumberScheduled")
-    updated, available = _number(status, "updatedNumberScheduled"), _number(status, "numberAvailable")
+def _read_daemon_set_progress(spec: Item, status: Item, item: Item) -> Progress:
+    wanted = _read_int(status, "desiredNumberScheduled")
+    updated, available = _read_int(status, "updatedNumberScheduled"), _read_int(status, "numberAvailable")
     if updated < wanted:
         return Progress(False, f"{updated} of {wanted} nodes have a new pod")
     if available < wanted:
@@ -84,18 +84,18 @@ def _daemon_set(spec: Item, status: Item, item: Item) -> Progress:
 
 
 _RULES: dict[str, Callable[[Item, Item, Item], Progress]] = {
-    "Deployment": _deployment,
-    "StatefulSet": _stateful_set,
-    "DaemonSet": _daemon_set,
+    "Deployment": _read_deployment_progress,
+    "StatefulSet": _read_stateful_set_progress,
+    "DaemonSet": _read_daemon_set_progress,
 }
 
 
-def _number(where: Item, name: str, default: int = 0) -> int:
+def _read_int(where: Item, name: str, default: int = 0) -> int:
     found = where.get(name)
     return default if found is None else int(found)
 
 
-def status_line(item: Item, state: Progress) -> str:
+def format_status_line(item: Item, state: Progress) -> str:
     """Return the line of `kubectl rollout status`, which scripts look for. The reason for waiting is in sloth's wording."""
     name, status = item["metadata"]["name"], item.get("status") or {}
     kind = {"Deployment": "deployment", "DaemonSet": "daemon set", "StatefulSet": "statefulset"}[item["kind"]]
@@ -104,12 +104,12 @@ def status_line(item: Item, state: Progress) -> str:
     if kind != "statefulset":
         return f'{kind} "{name}" successfully rolled out'
     if (item["spec"].get("updateStrategy") or {}).get("rollingUpdate") is not None:
-        return f"partitioned roll out complete: {_number(status, 'updatedReplicas')} new pods have been updated..."
-    pods = _number(status, "currentReplicas")
+        return f"partitioned roll out complete: {_read_int(status, 'updatedReplicas')} new pods have been updated..."
+    pods = _read_int(status, "currentReplicas")
     return f"statefulset rolling update complete {pods} pods at revision {status.get('currentRevision', '')}..."
 
 
-def not_done(item: Item, state: Progress, seconds: float, pods: Sequence[str]) -> KubernetesError:
+def unfinished_rollout_error(item: Item, state: Progress, seconds: float, pods: Sequence[str]) -> KubernetesError:
     """Return the error for a rollout that failed, or is unfinished after `seconds`. `pods` describes the unready pods."""
     meta = item["metadata"]
     word = f"{item['kind'].lower()}/{meta['name']}"

@@ -8,13 +8,13 @@ from zoneinfo import ZoneInfo
 
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.problems import measure_duration
+from sloth.kube.workloads.problems import measure_time_in_state
 from sloth.kube.workloads.times import measure_age
 from sloth.kube.workloads.verdict import is_sick, read_state
 from sloth.kube.workloads.view import Map, part, text
-from sloth.model.calendar import runs_before
+from sloth.model.calendar import list_runs_before
 
-LATELY = 86400  # seconds
+FAILURE_MAX_AGE = 86400  # seconds
 _SKIPPED_RUNS = 3  # after which a run counts as hung
 _SHORTEST_HANG = 300  # seconds
 _RUNS = {
@@ -32,7 +32,7 @@ _SCHEDULE_LABELS = ("velero.io/schedule-name", "cnpg.io/scheduled-backup")
 _REPEATING_OWNERS = ("CronJob", "CronWorkflow", "ScaledJob", "Certificate")
 
 
-def measure_overrun(cron_job: Map, jobs: Sequence[Map], now: datetime) -> float:
+def measure_hung_run_age(cron_job: Map, jobs: Sequence[Map], now: datetime) -> float:
     """Return the age in seconds of a CronJob's run that hangs, or 0. `jobs` are the Jobs of that CronJob.
 
     A run hangs if it has blocked several later runs, and has taken more than twice as long as any successful run.
@@ -50,38 +50,38 @@ def measure_overrun(cron_job: Map, jobs: Sequence[Map], now: datetime) -> float:
     try:
         offset = now.astimezone(ZoneInfo(spec["timeZone"])).utcoffset() if spec.get("timeZone", "Etc/UTC") != "Etc/UTC" else None
         local = now.timestamp() + (offset.total_seconds() if offset else 0)
-        due = runs_before(spec["schedule"].replace("?", "*"), local, _SKIPPED_RUNS)  # Kubernetes reads both alike
+        due = list_runs_before(spec["schedule"].replace("?", "*"), local, _SKIPPED_RUNS)  # Kubernetes reads both alike
     except (ValueError, KeyError):  # a time zone or a form of schedule that only Kubernetes knows
         return 0
     return age if len(due) == _SKIPPED_RUNS and due[-1] > local - age else 0
 
 
-def is_run(item: Object) -> bool:
+def is_run_once_kind(item: Object) -> bool:
     """Return whether the object is of a kind that runs once."""
     return item.get("kind") in _RUNS.get(text(item, "apiVersion").rpartition("/")[0], ())
 
 
-def is_repeated(item: Object) -> bool:
+def is_recurring_run(item: Object) -> bool:
     """Return whether the object is a run that may replace an earlier run."""
-    return is_run(item) and _name_series(item) != text(item["metadata"], "uid")
+    return is_run_once_kind(item) and _find_series_id(item) != text(item["metadata"], "uid")
 
 
-def drop_history(items: Iterable[Object], now: datetime) -> list[Object]:
+def drop_outdated_runs(items: Iterable[Object], now: datetime) -> list[Object]:
     """Leave out the runs that a later one has replaced, and failures older than a day. `items` are of one kind.
 
     The last backup of a schedule counts however old it is, because a restore would depend on it.
     """
     kept: list[Object] = []
     last: dict[tuple[str, str], Object] = {}
-    for item in sorted(items, key=_read_start):
-        if is_run(item) and _has_ended(item):
-            last[text(item["metadata"], "namespace"), _name_series(item)] = item
+    for item in sorted(items, key=_read_start_time):
+        if is_run_once_kind(item) and _has_ended(item):
+            last[text(item["metadata"], "namespace"), _find_series_id(item)] = item
         else:
             kept.append(item)
-    return kept + [run for run in last.values() if _name_schedule(run) or not _is_old_failure(run, now)]
+    return kept + [run for run in last.values() if _read_schedule_name(run) or not _is_old_failure(run, now)]
 
 
-def _read_start(run: Object) -> str:
+def _read_start_time(run: Object) -> str:
     """Return the run's start time, or else its creation time.
 
     Velero recreates the objects of old backups in any order when it finds them in a bucket.
@@ -99,16 +99,16 @@ def _has_ended(run: Object) -> bool:
 
 def _is_old_failure(run: Object, now: datetime) -> bool:
     state = read_state(run)
-    return is_sick(state.tone) and measure_duration(run, state, now) > LATELY
+    return is_sick(state.tone) and measure_time_in_state(run, state, now) > FAILURE_MAX_AGE
 
 
-def _name_schedule(run: Object) -> str:
+def _read_schedule_name(run: Object) -> str:
     labels = part(run["metadata"], "labels")
     return next((labels[label] for label in _SCHEDULE_LABELS if label in labels), "")
 
 
-def _name_series(run: Object) -> str:
+def _find_series_id(run: Object) -> str:
     owner = controller(run) or {}
     if owner.get("kind") in _REPEATING_OWNERS:
         return text(owner, "uid")
-    return _name_schedule(run) or text(run["metadata"], "uid")
+    return _read_schedule_name(run) or text(run["metadata"], "uid")

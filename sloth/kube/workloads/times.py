@@ -33,13 +33,13 @@ def measure_age(time: object, now: datetime) -> float:
     return max(0, (now - then).total_seconds()) if then else float("inf")
 
 
-def age(since: object, now: datetime) -> str:
+def format_age(since: object, now: datetime) -> str:
     """Format the time since `since`, with a second unit where it matters: `42s`, `5m30s`, `3h`, `4d6h`, `2y10d`."""
     start = when(since)
-    return "<unknown>" if start is None else span((now - start).total_seconds())
+    return "<unknown>" if start is None else format_duration((now - start).total_seconds())
 
 
-def span(length: float) -> str:
+def format_duration(length: float) -> str:
     """Format a number of seconds like an age, such as `42s`, `5m30s` or `3h`."""
     seconds = max(0, int(length))
     if seconds < 2 * _MINUTE:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 
@@ -38,11 +38,11 @@ def triage(pods: Sequence[Object], allow: Allow, orphaned: Collection[str] = (),
     """Classify pods for a drain. `orphaned` holds the uids of deleted DaemonSets, whose pods will not be recreated."""
     evict, left, refused = [], [], []
     for pod in pods:
-        why = "it fits on no other node" if key_of(pod) in keep else _leave(pod, orphaned)
+        why = "it fits on no other node" if format_object_key(pod) in keep else _find_reason_to_leave(pod, orphaned)
         if why:
             left.append((pod, why))
             continue
-        why = "" if key_of(pod) in allow.pods else _refuse(pod, allow)
+        why = "" if format_object_key(pod) in allow.pods else _find_reason_to_refuse(pod, allow)
         if why:
             refused.append((pod, why))
         else:
@@ -50,23 +50,23 @@ def triage(pods: Sequence[Object], allow: Allow, orphaned: Collection[str] = (),
     return Triage(tuple(evict), tuple(left), tuple(refused))
 
 
-def daemon_sets(pods: Sequence[Object]) -> set[tuple[str, str, str]]:
+def find_owning_daemon_sets(pods: Sequence[Object]) -> set[tuple[str, str, str]]:
     """Return the namespace, name and uid of each DaemonSet that owns one of `pods`."""
     owners = [(pod["metadata"]["namespace"], controller(pod) or {}) for pod in pods]
     return {(namespace, owner["name"], owner["uid"]) for namespace, owner in owners if owner.get("kind") == "DaemonSet"}
 
 
-def _leave(pod: Object, orphaned: Collection[str]) -> str:
+def _find_reason_to_leave(pod: Object, orphaned: Collection[str]) -> str:
     if MIRROR in (pod["metadata"].get("annotations") or {}):
         return "a static pod: its node makes it"
     owner = controller(pod) or {}
-    if owner.get("kind") == "DaemonSet" and owner["uid"] not in orphaned and not _finished(pod):
+    if owner.get("kind") == "DaemonSet" and owner["uid"] not in orphaned and not _is_finished(pod):
         return f"of DaemonSet {owner['name']}"
     return ""
 
 
-def _refuse(pod: Object, allow: Allow) -> str:
-    if _finished(pod):
+def _find_reason_to_refuse(pod: Object, allow: Allow) -> str:
+    if _is_finished(pod):
         return ""
     if not allow.empty_dirs and any("emptyDir" in each for each in pod["spec"].get("volumes") or ()):
         return "has an emptyDir, whose data is lost"
@@ -78,5 +78,5 @@ def _refuse(pod: Object, allow: Allow) -> str:
     return ""
 
 
-def _finished(pod: Object) -> bool:
+def _is_finished(pod: Object) -> bool:
     return (pod.get("status") or {}).get("phase") in ("Succeeded", "Failed")

@@ -11,7 +11,7 @@ from decimal import Decimal
 from typing import Literal
 
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import mebibytes, millicores, percent, quantity
+from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, format_percent, parse_quantity
 
 Sort = Literal["name", "cpu", "memory"]
 
@@ -38,8 +38,8 @@ def node_usage(measured: Sequence[Object], nodes: Sequence[Object], *, capacity:
     for item in measured:
         name = item["metadata"]["name"]
         room = has.pop(name, {})
-        cpu, memory = _used(item.get("usage"))
-        found.append(Usage(name, cpu, memory, cores=quantity(room.get("cpu")), bytes=quantity(room.get("memory"))))
+        cpu, memory = _parse_cpu_and_memory(item.get("usage"))
+        found.append(Usage(name, cpu, memory, cores=parse_quantity(room.get("cpu")), bytes=parse_quantity(room.get("memory"))))
     return [*found, *(Usage(name, Decimal(0), Decimal(0), measured=False) for name in has)]
 
 
@@ -48,7 +48,7 @@ def pod_usage(measured: Sequence[Object], *, containers: bool) -> list[Usage]:
     found = []
     for item in measured:
         meta = item["metadata"]
-        parts = [(str(each.get("name", "")), *_used(each.get("usage"))) for each in item.get("containers") or ()]
+        parts = [(str(each.get("name", "")), *_parse_cpu_and_memory(each.get("usage"))) for each in item.get("containers") or ()]
         if containers:
             found += [Usage(meta["name"], cpu, memory, meta["namespace"], name) for name, cpu, memory in parts]
         else:
@@ -57,11 +57,11 @@ def pod_usage(measured: Sequence[Object], *, containers: bool) -> list[Usage]:
     return found
 
 
-def _used(usage: Object | None) -> tuple[Decimal, Decimal]:
-    return quantity((usage or {}).get("cpu")), quantity((usage or {}).get("memory"))
+def _parse_cpu_and_memory(usage: Object | None) -> tuple[Decimal, Decimal]:
+    return parse_quantity((usage or {}).get("cpu")), parse_quantity((usage or {}).get("memory"))
 
 
-def ordered(found: Sequence[Usage], by: Sort) -> list[Usage]:
+def sort_usage(found: Sequence[Usage], by: Sort) -> list[Usage]:
     """Sort by name, or by CPU or memory with the highest usage first."""
     keys: dict[str, Callable[[Usage], tuple[Decimal | str, ...]]] = {
         "cpu": lambda each: (-each.cpu, each.namespace, each.name),
@@ -75,7 +75,13 @@ def node_rows(found: Sequence[Usage]) -> list[list[str]]:
     """Return the table of node usage: NAME, CPU, CPU%, MEMORY, MEMORY%."""
     rows = [["NAME", "CPU", "CPU%", "MEMORY", "MEMORY%"]]
     rows += [
-        [each.name, millicores(each.cpu), percent(each.cpu, each.cores), mebibytes(each.memory), percent(each.memory, each.bytes)]
+        [
+            each.name,
+            format_millicores(each.cpu),
+            format_percent(each.cpu, each.cores),
+            format_mebibytes(each.memory),
+            format_percent(each.memory, each.bytes),
+        ]
         if each.measured
         else [each.name, *["<unknown>"] * 4]
         for each in found
@@ -89,8 +95,8 @@ def pod_rows(found: Sequence[Usage], *, namespaces: bool, containers: bool, tota
     rows = [head]
     for each in found:
         words = [*([each.namespace] if namespaces else []), each.name, *([each.container] if containers else [])]
-        rows.append([*words, millicores(each.cpu), mebibytes(each.memory)])
+        rows.append([*words, format_millicores(each.cpu), format_mebibytes(each.memory)])
     if total:
         cpu, memory = sum((each.cpu for each in found), Decimal(0)), sum((each.memory for each in found), Decimal(0))
-        rows.append(["total", *[""] * (len(head) - 3), millicores(cpu), mebibytes(memory)])
+        rows.append(["total", *[""] * (len(head) - 3), format_millicores(cpu), format_mebibytes(memory)])
     return rows

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import datetime
 
-from sloth.kube.kstatus import conditions, health
+from sloth.kube.kstatus import health, index_conditions
 from sloth.kube.workloads import custom_kinds
-from sloth.kube.workloads.conventions import blame_condition, judge_by_conventions
+from sloth.kube.workloads.conventions import build_state_from_condition, judge_by_conventions
 from sloth.kube.workloads.state import FOREVER, NO_STATE, RECONCILING, STARTING, State
 from sloth.kube.workloads.state import Tone as Tone  # noqa: PLC0414  part of a verdict
 from sloth.kube.workloads.times import measure_age
@@ -32,7 +32,7 @@ _CRASH_MEMORY = 600  # seconds of running after which the kubelet forgets a cras
 _LEAK_MEMORY = 3600  # seconds of running after which repeated memory kills are over
 
 
-def judge(item: Map, now: datetime | None = None) -> Verdict:
+def summarize_state(item: Map, now: datetime | None = None) -> Verdict:
     """Return an object's tone and status text, such as `CrashLoopBackOff`.
 
     The text is empty for objects without a state, such as ConfigMaps.
@@ -48,41 +48,41 @@ def read_state(item: Map, now: datetime | None = None) -> State:
     """
     rule = _RULES.get((text(item, "apiVersion").rpartition("/")[0], text(item, "kind")), judge_by_conventions)
     deleted = text(part(item, "metadata"), "deletionTimestamp")
-    if deleted and rule is not _judge_pod:
+    if deleted and rule is not _evaluate_pod:
         return State("warning", "Terminating", "deletion-stuck", "its deletion does not end", (), RECONCILING, deleted)
     try:
         state = rule(item)
     except (AttributeError, TypeError, ValueError):  # the status of a custom kind may have any shape
         return NO_STATE
-    if now and rule is _judge_pod and state.tone != "bad" and (looping := list_looping(item, now)):
+    if now and rule is _evaluate_pod and state.tone != "bad" and (looping := list_crash_looping(item, now)):
         messages = tuple(f"container {text(each, 'name')}, restarts: {number(each, 'restartCount')}" for each in looping)
         return State("warning", RESTARTING, "crash", "restarting after a crash", messages)
     return state
 
 
-def list_looping(pod: Map, now: datetime) -> list[Map]:
+def list_crash_looping(pod: Map, now: datetime) -> list[Map]:
     """Return the statuses of the containers that are between two crashes, and so are running and may be ready."""
     if part(pod, "status").get("phase") in ENDED or part(pod, "metadata").get("deletionTimestamp"):
         return []
-    return [container for container in list_statuses(pod) if _is_looping(pod, container, now)]
+    return [container for container in list_container_statuses(pod) if _is_crash_looping(pod, container, now)]
 
 
 def has_recovered(container: Map, now: datetime) -> bool:
     """Tell whether a running container has clearly outlived its previous run, or never ended by itself."""
-    last = _find_last_end(container)
+    last = _find_last_termination(container)
     if not last:
         return True
     running = measure_age(part(part(container, "state"), "running").get("startedAt"), now)
     if last.get("reason") == "OOMKilled":
         # A leak kills again after about the same time, and must not count as over in between.
-        expected = min(1.5 * _measure_run(last, now), _LEAK_MEMORY) if number(container, "restartCount") > 1 else 0
+        expected = min(1.5 * _measure_run_duration(last, now), _LEAK_MEMORY) if number(container, "restartCount") > 1 else 0
         return running >= max(_CRASH_MEMORY, expected)
     margin = min(5 * number(container, "restartCount"), STARTING)
-    return running >= 1.5 * _measure_run(last, now) + margin
+    return running >= 1.5 * _measure_run_duration(last, now) + margin
 
 
-def _is_looping(pod: Map, container: Map, now: datetime) -> bool:
-    last, state = _find_last_end(container), part(container, "state")
+def _is_crash_looping(pod: Map, container: Map, now: datetime) -> bool:
+    last, state = _find_last_termination(container), part(container, "state")
     if not last:
         return False
     if "terminated" in state:
@@ -90,26 +90,26 @@ def _is_looping(pod: Map, container: Map, now: datetime) -> bool:
     if "running" not in state or has_recovered(container, now):
         return False
     is_repeated = number(container, "restartCount") > (1 if container.get("ready") else 0)
-    return last.get("reason") == "OOMKilled" or (is_repeated and _measure_run(last, now) < _CRASH_MEMORY)
+    return last.get("reason") == "OOMKilled" or (is_repeated and _measure_run_duration(last, now) < _CRASH_MEMORY)
 
 
-def _find_last_end(container: Map) -> Map:
+def _find_last_termination(container: Map) -> Map:
     last = part(part(container, "lastState"), "terminated")
     return {} if last.get("reason") in ("Unknown", "ContainerStatusUnknown") else last  # its node was restarted
 
 
-def _measure_run(ended: Map, now: datetime) -> float:
+def _measure_run_duration(ended: Map, now: datetime) -> float:
     """Return the seconds that a container ran. A container that could not start has no start time, or one in 1970."""
     if text(ended, "startedAt") < "1971" or not ended.get("finishedAt"):
         return 0
     return measure_age(ended["startedAt"], now) - measure_age(ended["finishedAt"], now)
 
 
-def judge_container(container: Map) -> State:
+def evaluate_container(container: Map) -> State:
     """Evaluate an entry of `containerStatuses`. The code of a bad state is `image-pull`, `crash` or `cannot-start`."""
     waiting = part(part(container, "state"), "waiting")
     ended = part(part(container, "state"), "terminated")
-    words = _name_container_state(container)
+    words = _format_container_status(container)
     if words in PULL_FAILURES:
         code = "image-pull"
     elif words == "CrashLoopBackOff" or ended.get("exitCode"):
@@ -121,13 +121,13 @@ def judge_container(container: Map) -> State:
     return State("bad", words, code, f"container {text(container, 'name')}: {words}", (text(waiting, "message"),))
 
 
-def list_statuses(pod: Map) -> list[Map]:
+def list_container_statuses(pod: Map) -> list[Map]:
     """Return the statuses of the pod's containers, init containers first."""
     status = part(pod, "status")
     return [*parts(status, "initContainerStatuses"), *parts(status, "containerStatuses")]
 
 
-def is_left_over(phase: str, owner_kind: str) -> bool:
+def is_leftover_pod(phase: str, owner_kind: str) -> bool:
     """Return whether a pod has ended and remains only as history, so that it says nothing about its workload's health."""
     return phase == "Succeeded" or (phase == "Failed" and owner_kind not in REPLACE_IN_PLACE)
 
@@ -140,7 +140,7 @@ def count_pods(workload: Map) -> tuple[int, int]:
     return number(status, "readyReplicas"), number(part(workload, "spec"), "replicas", 1)
 
 
-def judge_count(ready: int, wanted: int) -> Tone:
+def evaluate_ready_count(ready: int, wanted: int) -> Tone:
     """Return the tone of a workload from its numbers of ready and desired pods."""
     if ready >= wanted:
         return "good"
@@ -149,22 +149,22 @@ def judge_count(ready: int, wanted: int) -> Tone:
 
 def is_node_ready(node: Map) -> bool:
     """Tell whether a node works, also while it is cordoned or being deleted."""
-    return _judge_node(node).tone != "bad"
+    return _evaluate_node(node).tone != "bad"
 
 
 def list_pressures(node: Map) -> list[str]:
     """Name the conditions by which a node reports a shortage."""
-    found = conditions(node)
-    return [name for name in _PRESSURES if _holds(found, name)]
+    found = index_conditions(node)
+    return [name for name in _PRESSURES if _is_condition_true(found, name)]
 
 
 def is_sick(tone: Tone) -> bool:
     return tone in ("bad", "warning")
 
 
-def name_pod_state(pod: Map) -> str:
+def format_pod_status(pod: Map) -> str:
     """Return the column STATUS of `kubectl get pods` (kubernetes: pkg/printers/internalversion/printers.go, printPod)."""
-    status, found = part(pod, "status"), conditions(pod)
+    status, found = part(pod, "status"), index_conditions(pod)
     if part(pod, "metadata").get("deletionTimestamp"):
         if status.get("reason") == "NodeLost":
             return "Unknown"
@@ -173,17 +173,17 @@ def name_pod_state(pod: Map) -> str:
     state = text(status, "reason") or text(status, "phase")
     if found.get("PodScheduled", {}).get("reason") == "SchedulingGated":
         state = "SchedulingGated"
-    initializing = _name_init_state(pod)
-    if initializing and not _holds(found, "Initialized"):
+    initializing = _format_init_status(pod)
+    if initializing and not _is_condition_true(found, "Initialized"):
         return initializing
     containers = parts(status, "containerStatuses")
-    state = next(filter(None, map(_name_container_state, containers)), initializing or state)
+    state = next(filter(None, map(_format_container_status, containers)), initializing or state)
     if state != "Completed":
         return state
     running = any(each.get("ready") and "running" in part(each, "state") for each in containers)
-    if running and _holds(found, "Ready"):
+    if running and _is_condition_true(found, "Ready"):
         return "Running"
-    failed = (_name_container_state(each) for each in containers if part(part(each, "state"), "terminated").get("exitCode"))
+    failed = (_format_container_status(each) for each in containers if part(part(each, "state"), "terminated").get("exitCode"))
     return next(failed, "NotReady" if running else state)
 
 
@@ -192,9 +192,9 @@ def list_sidecars(pod: Map) -> list[str]:
     return [text(each, "name") for each in parts(part(pod, "spec"), "initContainers") if each.get("restartPolicy") == "Always"]
 
 
-def find_awaited_init(pod: Map) -> str:
+def find_blocking_init_container(pod: Map) -> str:
     """The name of the init container that has started and holds up the pod, if there is one."""
-    unfinished = [] if _holds(conditions(pod), "Initialized") else _list_unfinished_inits(pod)
+    unfinished = [] if _is_condition_true(index_conditions(pod), "Initialized") else _list_unfinished_inits(pod)
     first = unfinished[0][1] if unfinished else {}
     return text(first, "name") if first.get("restartCount") or part(first, "state").keys() - {"waiting"} else ""
 
@@ -208,16 +208,16 @@ def _list_unfinished_inits(pod: Map) -> list[tuple[int, Map]]:
     return [(at, each) for at, each in enumerate(parts(part(pod, "status"), "initContainerStatuses")) if not is_finished(each)]
 
 
-def _name_init_state(pod: Map) -> str:
+def _format_init_status(pod: Map) -> str:
     for index, container in _list_unfinished_inits(pod):
-        state = _name_container_state(container)
+        state = _format_container_status(container)
         if state and state != "PodInitializing":
             return f"Init:{state}"
         return f"Init:{index}/{len(parts(part(pod, 'spec'), 'initContainers'))}"
     return ""
 
 
-def _name_container_state(container: Map) -> str:
+def _format_container_status(container: Map) -> str:
     state = part(container, "state")
     if ended := part(state, "terminated"):
         code = f"Signal:{ended['signal']}" if ended.get("signal") else f"ExitCode:{number(ended, 'exitCode')}"
@@ -225,18 +225,18 @@ def _name_container_state(container: Map) -> str:
     return text(part(state, "waiting"), "reason")
 
 
-def _holds(found: Map, name: str) -> bool:
+def _is_condition_true(found: Map, name: str) -> bool:
     return bool(found.get(name, {}).get("status") == "True")
 
 
-def _check_completion(pod: Map) -> str:
+def _refine_completed_status(pod: Map) -> str:
     """Return `Completed` only if the pod's work is done. kubectl says so as soon as one container has ended with 0."""
     status = part(pod, "status")
     if status.get("phase") == "Succeeded":
         return "Completed"
     if status.get("phase") == "Failed":
         return text(status, "reason") or "Failed"
-    unfinished = [state for state in map(_name_container_state, parts(status, "containerStatuses")) if state != "Completed"]
+    unfinished = [state for state in map(_format_container_status, parts(status, "containerStatuses")) if state != "Completed"]
     if unfinished:
         return next(filter(None, unfinished), "NotReady")
     # The kubelet sets the phase only after it has stopped the sidecars and the sandbox.
@@ -245,19 +245,19 @@ def _check_completion(pod: Map) -> str:
 
 def _was_shut_down(pod: Map) -> bool:
     """Tell whether a node has ended or refused the pod at its shutdown (kubernetes: pkg/kubelet/nodeshutdown)."""
-    status, disruption = part(pod, "status"), conditions(pod).get("DisruptionTarget", {})
+    status, disruption = part(pod, "status"), index_conditions(pod).get("DisruptionTarget", {})
     is_marked = status.get("reason") in ("Terminated", "NodeShutdown") or "node shutdown" in text(disruption, "message")
     return is_marked and status.get("phase") == "Failed"
 
 
-def _judge_pod(pod: Map) -> State:
+def _evaluate_pod(pod: Map) -> State:
     is_shut_down = _was_shut_down(pod)  # its workload's count shows whether a successor runs
-    words = "NodeShutdown" if is_shut_down else name_pod_state(pod)
+    words = "NodeShutdown" if is_shut_down else format_pod_status(pod)
     if words == "Completed":
-        words = _check_completion(pod)
-    found = conditions(pod)
+        words = _refine_completed_status(pod)
+    found = index_conditions(pod)
     status = part(pod, "status")
-    if words == "Running" and _holds(found, "Ready"):
+    if words == "Running" and _is_condition_true(found, "Ready"):
         return State("good", words)
     if is_shut_down or status.get("phase") == "Succeeded" or words in ("", "Completed"):
         return State("neutral", words)
@@ -268,23 +268,23 @@ def _judge_pod(pod: Map) -> State:
         meta = part(pod, "metadata")
         since = meta.get("deletionTimestamp") or found.get("Ready", {}).get("lastTransitionTime") or meta.get("creationTimestamp")
         return State("warning", words, "pod-not-ready", "not ready" if words == "Running" else "", (), STARTING, since or "")
-    for container in map(judge_container, list_statuses(pod)):
+    for container in map(evaluate_container, list_container_statuses(pod)):
         if container.code and not status.get("reason"):
             return State("bad", words, container.code, messages=container.messages)
     return State("bad", words, "pod-failed", messages=(text(status, "message"),))
 
 
-def _judge_workload(item: Map) -> State:
+def _evaluate_workload(item: Map) -> State:
     spec, status, state = part(item, "spec"), part(item, "status"), health(item)
     ready, wanted = count_pods(item)
     if state.word == "Failed":
         return State("bad", "Rollout stalled", "rollout-failed", "rollout stalled", (state.why,))
-    failure = conditions(item).get("ReplicaFailure", {})
+    failure = index_conditions(item).get("ReplicaFailure", {})
     if failure.get("status") == "True":
         return State("bad", "Cannot create pods", "pods-refused", "cannot create pods", (text(failure, "message"),))
     if not wanted and not status.get("replicas"):
         return State("neutral", "No pods wanted")
-    tone = judge_count(ready, wanted)
+    tone = evaluate_ready_count(ready, wanted)
     if tone != "good":
         return State(tone, f"{ready} of {wanted} ready", "pods-not-ready", patience=RECONCILING if ready else 0)
     if spec.get("paused"):
@@ -292,12 +292,12 @@ def _judge_workload(item: Map) -> State:
     return State("good", "Healthy", "ok") if state.word == "Current" else _ROLLING_OUT
 
 
-def _judge_job(job: Map) -> State:
-    found = conditions(job)
+def _evaluate_job(job: Map) -> State:
+    found = index_conditions(job)
     for name in ("Failed", "FailureTarget"):
-        if _holds(found, name):
-            return blame_condition(found[name])._replace(words="Failed", code="job-failed", summary="the Job failed")
-    if _holds(found, "Complete"):
+        if _is_condition_true(found, name):
+            return build_state_from_condition(found[name])._replace(words="Failed", code="job-failed", summary="the Job failed")
+    if _is_condition_true(found, "Complete"):
         return State("neutral", "Complete", "job-complete")
     spec, status = part(job, "spec"), part(job, "status")
     if spec.get("suspend"):
@@ -309,11 +309,11 @@ def _judge_job(job: Map) -> State:
     return State("good", "Running")
 
 
-def _judge_node(node: Map) -> State:
-    found = conditions(node)
+def _evaluate_node(node: Map) -> State:
+    found = index_conditions(node)
     pressures = list_pressures(node)
     notes = [*pressures, "SchedulingDisabled"] if part(node, "spec").get("unschedulable") else pressures
-    if not _holds(found, "Ready"):
+    if not _is_condition_true(found, "Ready"):
         words = ["NotReady" if "Ready" in found else "Unknown", *notes]
         return State("bad", ",".join(words), "node-not-ready", ", ".join(words), (text(found.get("Ready", {}), "message"),))
     words = ["Ready", *notes]
@@ -322,7 +322,7 @@ def _judge_node(node: Map) -> State:
     return State("warning", ",".join(words), "node-cordoned", "it is cordoned") if notes else State("good", "Ready", "ok")
 
 
-def _judge_phase(item: Map) -> State:
+def _evaluate_phase(item: Map) -> State:
     status = part(item, "status")
     phase = text(status, "phase")
     tone = _PHASES.get(phase, "warning") if phase else "neutral"
@@ -333,42 +333,42 @@ def _judge_phase(item: Map) -> State:
     return State(tone, phase, "phase", f"its phase is {phase}", (text(status, "message"),), patience)
 
 
-def _judge_event(event: Map) -> State:
+def _evaluate_event(event: Map) -> State:
     return State("warning" if event.get("type") == "Warning" else "neutral", text(event, "type"), patience=FOREVER)
 
 
-def _judge_service(service: Map) -> State:
+def _evaluate_service(service: Map) -> State:
     state = health(service)
     return NO_STATE if state.word == "Current" else State("warning", "No address", "no-address", state.why, patience=RECONCILING)
 
 
-def _judge_autoscaler(item: Map) -> State:
+def _evaluate_autoscaler(item: Map) -> State:
     """Evaluate a HorizontalPodAutoscaler by its conditions (kubernetes, pkg/controller/podautoscaler/horizontal.go)."""
-    found = conditions(item)
+    found = index_conditions(item)
     if found.get("AbleToScale", {}).get("status") == "False":
-        return blame_condition(found["AbleToScale"])
+        return build_state_from_condition(found["AbleToScale"])
     active = found.get("ScalingActive", {})
     if active.get("reason") == "ScalingDisabled":  # its target was scaled to zero
         return State("neutral", "ScalingDisabled")
     if active.get("status") == "False":
-        return blame_condition(active, _FIRST_METRICS)
+        return build_state_from_condition(active, _FIRST_METRICS)
     return State("good", "Active") if active else NO_STATE
 
 
 _RULES: dict[tuple[str, str], Callable[[Map], State]] = {
     **custom_kinds.RULES,
-    ("", "Event"): _judge_event,
-    ("", "Namespace"): _judge_phase,
-    ("", "Node"): _judge_node,
-    ("", "PersistentVolume"): _judge_phase,
-    ("", "PersistentVolumeClaim"): _judge_phase,
-    ("", "Pod"): _judge_pod,
-    ("", "Service"): _judge_service,
-    ("apps", "DaemonSet"): _judge_workload,
-    ("apps", "Deployment"): _judge_workload,
-    ("apps", "ReplicaSet"): _judge_workload,
-    ("apps", "StatefulSet"): _judge_workload,
-    ("autoscaling", "HorizontalPodAutoscaler"): _judge_autoscaler,
-    ("batch", "Job"): _judge_job,
-    ("events.k8s.io", "Event"): _judge_event,
+    ("", "Event"): _evaluate_event,
+    ("", "Namespace"): _evaluate_phase,
+    ("", "Node"): _evaluate_node,
+    ("", "PersistentVolume"): _evaluate_phase,
+    ("", "PersistentVolumeClaim"): _evaluate_phase,
+    ("", "Pod"): _evaluate_pod,
+    ("", "Service"): _evaluate_service,
+    ("apps", "DaemonSet"): _evaluate_workload,
+    ("apps", "Deployment"): _evaluate_workload,
+    ("apps", "ReplicaSet"): _evaluate_workload,
+    ("apps", "StatefulSet"): _evaluate_workload,
+    ("autoscaling", "HorizontalPodAutoscaler"): _evaluate_autoscaler,
+    ("batch", "Job"): _evaluate_job,
+    ("events.k8s.io", "Event"): _evaluate_event,
 }

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
 
 from sloth.errors import UsageError
-from sloth.kube.kstatus import Health, conditions, health
+from sloth.kube.kstatus import Health, health, index_conditions
 from sloth.kube.workloads.times import when
 
 Map = Mapping[str, Any]
@@ -110,7 +110,7 @@ class View:
 
     def condition(self, name: str) -> bool | None:
         """Whether a condition is true; None if it is unknown or missing."""
-        found = conditions(self.raw).get(name) or {}
+        found = index_conditions(self.raw).get(name) or {}
         return {"True": True, "False": False}.get(str(found.get("status")))
 
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 import base64
 from decimal import Decimal
 
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import Field, Map, View, images, number, part, parts, text
 from sloth.model.secret import Secret as Hidden
@@ -199,7 +199,7 @@ class Node(View):
 
     def allocatable(self, resource: str) -> Decimal:
         """Return the amount of a resource that the node's pods can use, in cores, bytes or items."""
-        return quantity(part(self.status, "allocatable").get(resource))
+        return parse_quantity(part(self.status, "allocatable").get(resource))
 
 
 class PersistentVolume(View):
@@ -208,7 +208,7 @@ class PersistentVolume(View):
     __slots__ = ()
     KIND = "PersistentVolume"
     phase = Field(lambda item: text(item.status, "phase"), "Available, Bound, Released, Failed.")
-    size = Field(lambda item: quantity(part(item.spec, "capacity").get("storage")), "Its capacity in bytes.")
+    size = Field(lambda item: parse_quantity(part(item.spec, "capacity").get("storage")), "Its capacity in bytes.")
 
     @property
     def claim(self) -> str:
@@ -226,7 +226,7 @@ class PersistentVolumeClaim(View):
     KIND = "PersistentVolumeClaim"
     phase = Field(lambda item: text(item.status, "phase"), "Pending, Bound, Lost.")
     volume = Field(lambda item: text(item.spec, "volumeName"), "The volume that it is bound to, if any.")
-    wanted = Field(lambda item: quantity(part(part(item.spec, "resources"), "requests").get("storage")), "Requested bytes.")
+    wanted = Field(lambda item: parse_quantity(part(part(item.spec, "resources"), "requests").get("storage")), "Requested bytes.")
     storage_class = Field(
         lambda item: text(item.spec, "storageClassName"), "Its storage class; empty for the default one, or none."
     )

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object
 from sloth.model.words import pluralize
@@ -24,7 +24,7 @@ _HINT = "--for=delete, --for=create, --for=condition=Ready, --for=jsonpath='{.st
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class WaitCondition:
     """A parsed `--for` value. `word` is ready, delete, create, condition or jsonpath.
 
     `holds` tests an object, and `text` describes the condition for the user.
@@ -35,53 +35,53 @@ class Wanted:
     holds: Callable[[Object], bool] = lambda item: True
 
 
-def wanted(text: str) -> Wanted:
+def parse_wait_condition(text: str) -> WaitCondition:
     """Parse the value of `--for`. An empty value means ready. Raises UsageError."""
     word, sign, rest = text.partition("=")
     word = word.strip().lower()
     if not text or (word == READY and not sign):
-        return Wanted(READY, "is ready")
+        return WaitCondition(READY, "is ready")
     if word in (DELETE, CREATE) and not sign:
-        return Wanted(word, "is gone" if word == DELETE else "is there")
+        return WaitCondition(word, "is gone" if word == DELETE else "is there")
     if word == "condition" and rest:
         name, _, value = rest.partition("=")
-        return Wanted(word, f"has condition {name}={value or 'True'}", lambda item: condition_is(item, rest))
+        return WaitCondition(word, f"has condition {name}={value or 'True'}", lambda item: has_condition(item, rest))
     if word == "jsonpath" and rest:
-        return _by_path(rest)
+        return _parse_jsonpath_condition(rest)
     raise UsageError("kube/wait-for", f"`{text}` is not a condition to wait for", hint=_HINT)
 
 
-def _by_path(text: str) -> Wanted:
+def _parse_jsonpath_condition(text: str) -> WaitCondition:
     """Parse `{.status.phase}=Running` or `.status.phase=Running`. Without a value, the field only has to exist."""
-    from sloth.kube.workloads.jsonpath import relaxed
+    from sloth.kube.workloads.jsonpath import parse_relaxed_path
 
     text = text.strip("'\"") if text[:1] == text[-1:] and text[:1] in "'\"" else text
-    path, sign, value = _parted(text)
-    parts = relaxed(path.strip("'\""))
+    path, sign, value = _split_path_and_value(text)
+    parts = parse_relaxed_path(path.strip("'\""))
     value = value.strip("'\"")
 
     def holds(item: Object) -> bool:
-        found = _found(parts, item)
+        found = _find_path_values(parts, item)
         if not sign:
             return bool(found)
         if len(found) > 1 or any(isinstance(each, dict | list) for each in found):
             raise UsageError(
                 "kube/wait-for", f"{path} does not select a single value", hint="name one field, or leave =VALUE out"
             )
-        from sloth.kube.workloads.jsonpath import shown
+        from sloth.kube.workloads.jsonpath import format_value
 
-        return bool(found) and shown(found[0]) == value
+        return bool(found) and format_value(found[0]) == value
 
-    return Wanted("jsonpath", f"has {path}{sign}{value}", holds)
-
-
-def _found(parts: Sequence[Any], item: Object) -> list[Any]:
-    from sloth.kube.workloads.jsonpath_walk import walk
-
-    return [value for part in parts if isinstance(part, tuple) for value in walk(part, [item])]
+    return WaitCondition("jsonpath", f"has {path}{sign}{value}", holds)
 
 
-def _parted(text: str) -> tuple[str, str, str]:
+def _find_path_values(parts: Sequence[Any], item: Object) -> list[Any]:
+    from sloth.kube.workloads.jsonpath_walk import evaluate_path
+
+    return [value for part in parts if isinstance(part, tuple) for value in evaluate_path(part, [item])]
+
+
+def _split_path_and_value(text: str) -> tuple[str, str, str]:
     """Split `text` into path, `=` and value at the first `=` outside brackets, since the path's filters may contain `=`."""
     depth = 0
     for at, letter in enumerate(text):
@@ -99,17 +99,17 @@ def holds(until: Until) -> Callable[[Object], bool]:
         checks = [holds(each) for each in until]
         return lambda item: any(check(item) for check in checks)
     if until.partition("=")[0].lower() in ("condition", "jsonpath", "create"):
-        return wanted(until).holds
-    return lambda item: condition_is(item, until)
+        return parse_wait_condition(until).holds
+    return lambda item: has_condition(item, until)
 
 
-def condition_is(item: Object, wanted: str) -> bool:
+def has_condition(item: Object, wanted: str) -> bool:
     """Return whether the object has a condition such as `Ready` or `Ready=False`, ignoring case.
 
     A condition that was reported for an older generation does not count.
     """
     name, _, value = wanted.partition("=")
-    found = next((each for key, each in conditions(item).items() if key.lower() == name.lower()), None)
+    found = next((each for key, each in index_conditions(item).items() if key.lower() == name.lower()), None)
     if found is None:
         return False
     seen = found.get("observedGeneration") or (item.get("status") or {}).get("observedGeneration")
@@ -118,20 +118,24 @@ def condition_is(item: Object, wanted: str) -> bool:
     return str(found.get("status", "")).lower() == (value or "True").lower()
 
 
-def has_failed(item: Object | None) -> bool:
+def is_failed_job(item: Object | None) -> bool:
     """Return whether the object is a failed Job. Failure is final, so the Job cannot meet another condition later."""
-    return item is not None and (item.get("apiVersion"), item.get("kind")) == ("batch/v1", "Job") and condition_is(item, "Failed")
+    return (
+        item is not None and (item.get("apiVersion"), item.get("kind")) == ("batch/v1", "Job") and has_condition(item, "Failed")
+    )
 
 
-def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], until: Until, seconds: float) -> KubernetesError:
+def condition_not_met_error(
+    left: Sequence[tuple[tuple[Resource, str, str], Object | None]], until: Until, seconds: float
+) -> KubernetesError:
     """Return the error for the objects in `left`, which did not meet the condition within `seconds`."""
     lines = []
     for (resource, namespace, name), item in left:
         where = "/".join(part for part in (namespace, name) if part)
-        lines.append(f"{resource.kind} {where}: {'not found' if item is None else _conditions_text(item)}")
+        lines.append(f"{resource.kind} {where}: {'not found' if item is None else _format_conditions(item)}")
     first, namespace, name = left[0][0]
     what = f"`{until}`" if not callable(until) else "the condition"
-    why = "a Job has failed" if any(has_failed(item) for _, item in left) else f"timed out after {seconds:g} s"
+    why = "a Job has failed" if any(is_failed_job(item) for _, item in left) else f"timed out after {seconds:g} s"
     return KubernetesError(
         "kube/not-so",
         f"{why}: {what} is not true for {pluralize(len(left), 'object')}",
@@ -140,18 +144,18 @@ def not_met(left: Sequence[tuple[tuple[Resource, str, str], Object | None]], unt
     )
 
 
-def _conditions_text(item: Object) -> str:
+def _format_conditions(item: Object) -> str:
     """Describe the object's conditions in one line."""
-    words = [f"{name} is {each.get('status')}{_why(each)}" for name, each in conditions(item).items()]
+    words = [f"{name} is {each.get('status')}{_format_reason(each)}" for name, each in index_conditions(item).items()]
     return ", ".join(words) or "it has no conditions"
 
 
-def _why(condition: Object | object) -> str:
+def _format_reason(condition: Object | object) -> str:
     reason = condition.get("reason") if isinstance(condition, dict) else ""
     return f" ({reason})" if reason else ""
 
 
-def not_ready(lines: Sequence[str], first: tuple[Resource, str, str], count: int, seconds: float) -> KubernetesError:
+def not_ready_error(lines: Sequence[str], first: tuple[Resource, str, str], count: int, seconds: float) -> KubernetesError:
     """Return the error for objects that are not ready after `seconds`. 0 means that an object failed before the timeout."""
     resource, namespace, name = first
     namespace_flag = f" --namespace {namespace}" if namespace else ""

@@ -12,8 +12,8 @@ from sloth.model.invitation import RANGE, Invitation
 from sloth.model.node import Node
 from sloth.model.packet_filter import BYPASS_TEST
 from sloth.model.step import Ask, Do, Put, Step
-from sloth.model.words import printable
-from sloth.node_setup.inventory import note_paths
+from sloth.model.words import make_printable
+from sloth.node_setup.inventory import add_paths_to_inventory
 from sloth.node_setup.text import Texts
 from sloth.node_setup.unit import Unit
 
@@ -37,7 +37,7 @@ class Call:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Offers:
+class EntryInvitations:
     """The invitations that an entry node has, by number."""
 
     now: int  # its clock
@@ -51,18 +51,18 @@ class Offers:
         return self.keys.get(invitation.number) == invitation.key
 
 
-def ask_offers() -> Ask:
+def read_invitations_step() -> Ask:
     run = f"date +%s && {{ grep -rsH '' {FOLDER}; grep -Ls invitations {guests.SCRIPT}; {BYPASS_TEST} && echo bypassed; true; }}"
     return Ask(title="read the invitations", run=run, expected="0")
 
 
-def parse_offers(output: str) -> Offers:
+def parse_invitations(output: str) -> EntryInvitations:
     """Parse the output of the step that reads the entry node's invitations."""
-    files = [(int(number), name, printable(line).split()) for number, name, line in _LINE.findall(output)]
+    files = [(int(number), name, make_printable(line).split()) for number, name, line in _LINE.findall(output)]
     lines = output.splitlines()
     now = int(lines[0]) if lines and lines[0].isdecimal() else 0
     claims = {number: words for number, name, words in files if name == "claim" and len(words) == 4 and words[3].isdecimal()}
-    return Offers(
+    return EntryInvitations(
         now=now,
         keys={number: words[0] for number, name, words in files if name == "offer" and words},
         calls={number: Call(words[1], words[2], age=now - int(words[3])) for number, words in claims.items()},
@@ -72,7 +72,7 @@ def parse_offers(output: str) -> Offers:
     )
 
 
-def open_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: int, entry_now: int) -> list[Step]:
+def open_invitation_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: int, entry_now: int) -> list[Step]:
     """Return the steps that make the entry node accept the invited host for `seconds`. `entry_now` is the node's clock."""
     locations = {"INTERFACE": layout.interface, "FOLDER": FOLDER, "MESH_FOLDER": layout.folder, "LOADED": UNIT.loaded}
     script = TEXTS.text("entry.sh", RANGE=str(RANGE), PORT=str(PORT), BYPASS_TEST=BYPASS_TEST, **locations)
@@ -81,7 +81,7 @@ def open_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: 
     offer = f"{invitation.key} {entry_now + seconds} {addresses} {invitation.expires}\n"
     start = f"sync {folder}/offer {folder} {FOLDER} && {SCRIPT} open {invitation.number} {seconds}"
     return [
-        *note_paths("invitations", entry, [FOLDER, SCRIPT, UNIT.path]),
+        *add_paths_to_inventory("invitations", entry, [FOLDER, SCRIPT, UNIT.path]),
         Put(path=SCRIPT, content=script, mode=0o755),
         Do(title="create the invitation's directory", run=f"umask 077; rm -rf {folder} && mkdir -p {folder}"),
         Put(path=f"{folder}/offer", content=offer, mode=0o600),  # before the unit, which ends when it finds none
@@ -90,7 +90,7 @@ def open_steps(invitation: Invitation, entry: Node, layout: Layout, *, seconds: 
     ]
 
 
-def close_step(invitation: Invitation) -> Do:
+def close_invitation_step(invitation: Invitation) -> Do:
     """Return the step that closes the host's tunnel and tells later callers why.
 
     The invitation's number may belong to another invitation by now.

@@ -23,12 +23,12 @@ _TOOLS = {"wg": "wireguard-tools", "ip": "iproute2", "socat": "socat"}  # comman
 _STAGE = "invitation"  # not `mesh`, whose note says that `up` has found the host fit
 
 
-def write_script(invitation: Invitation, private_key: Secret, node: Node, cluster: Cluster, endpoint: str) -> str:
+def render_invitation_script(invitation: Invitation, private_key: Secret, node: Node, cluster: Cluster, endpoint: str) -> str:
     """Return the script for the host, which calls the entry node at `endpoint`."""
     values = {
         "CLUSTER": cluster.spec.name,
         "NODE": node.name,
-        "OWNER": inventory.owner(node, cluster),
+        "OWNER": inventory.format_owner_line(node, cluster),
         "EXPIRES": str(invitation.expires),
         "UNTIL": invitation.until,
         "USER": node.machine.other_user or node.machine.user,  # `user` is a guess where there is another
@@ -49,7 +49,7 @@ def write_script(invitation: Invitation, private_key: Secret, node: Node, cluste
         "INVENTORY": inventory.FOLDER,
     }
     quoted = {name: value.replace("'", "'\\''") for name, value in values.items()}
-    bodies = _write_bodies(node, cluster)
+    bodies = _render_function_bodies(node, cluster)
     title = f"{HEADER.partition('# ')[2]}: makes a host {node.name} of cluster {cluster.spec.name}, until {invitation.until}."
     text = TEXTS.text("invitation.sh", TITLE=title, **quoted, **{name: name for name in bodies})
     # Apart from the other values, because templates are cached.
@@ -59,25 +59,25 @@ def write_script(invitation: Invitation, private_key: Secret, node: Node, cluste
     return text
 
 
-def _write_bodies(node: Node, cluster: Cluster) -> dict[str, str]:
+def _render_function_bodies(node: Node, cluster: Cluster) -> dict[str, str]:
     """Return the bodies of the script's functions that repeat steps of `up`, by placeholder."""
     invited = TEXTS.text("invited.sh", FOLDER=FOLDER, PORT=str(PORT), INVENTORY=inventory.FOLDER)
     files = [
         Put(path=SCRIPT, content=invited, mode=0o755),
         *(Put(path=f"/etc/systemd/system/{unit}", content=TEXTS.text(unit, SCRIPT=SCRIPT)) for unit in _UNITS),
     ]
-    paths = [SCRIPT.rpartition("/")[0], FOLDER, BEGUN, *inventory.written_paths(files)]
-    *first_notes, note = inventory.note_steps(_STAGE, node, cluster, paths, ())
+    paths = [SCRIPT.rpartition("/")[0], FOLDER, BEGUN, *inventory.list_written_paths(files)]
+    *first_notes, note = inventory.begin_inventory_steps(_STAGE, node, cluster, paths, ())
     install = install_packages("install the WireGuard tools", _TOOLS, more=f"{HAS_WIREGUARD} || echo wireguard-go")
     return {
-        "TAKE_INVENTORY": _as_shell(first_notes),
-        "NOTE_PATHS": _as_shell([note]),
-        "WRITE_FILES": _as_shell(files),
+        "TAKE_INVENTORY": _steps_to_shell(first_notes),
+        "NOTE_PATHS": _steps_to_shell([note]),
+        "WRITE_FILES": _steps_to_shell(files),
         "INSTALL_TOOLS": f'  if {install.unless}; then exit 0; fi\n  echo "installing WireGuard\'s tools"\n{install.run}',
     }
 
 
-def _as_shell(steps: Sequence[Step]) -> str:
+def _steps_to_shell(steps: Sequence[Step]) -> str:
     lines = []
     for step in steps:
         if isinstance(step, Put) and isinstance(step.content, str):
@@ -89,7 +89,7 @@ def _as_shell(steps: Sequence[Step]) -> str:
     return "\n".join(lines)
 
 
-def end_wait() -> Do:
+def end_adoption_wait() -> Do:
     """Return the step that marks the host as adopted.
 
     The host closes its tunnel by itself some seconds later, because the step's response still needs the tunnel.
@@ -101,7 +101,7 @@ def end_wait() -> Do:
     )
 
 
-def keep_tunnel() -> Do:
+def keep_tunnel_during_cleanup() -> Do:
     """Hide the tunnel's unit from the host cleanup, which would cut its own session. The tunnel ends after the cleanup."""
     unit = "/etc/systemd/system/sloth-join.service"
     return Do(

@@ -21,7 +21,7 @@ def find_invitation(record: Record, node: str) -> Invitation | None:
     return next((each for each in record.invitations if each.node == node and not each.is_closed), None)
 
 
-def has_never_called(record: Record, node: str) -> bool:
+def has_never_connected(record: Record, node: str) -> bool:
     """Return whether the node is a host without an address that has never used an invitation and was never reached."""
     known = record.node(node)
     return known.host.get("address") == "" and not known.invited_key and not known.was_reached
@@ -40,7 +40,7 @@ def with_invited_keys(login: Login, record: Record, spec: ClusterSpec) -> Login:
     return replace(login, first_key=record.ssh_key_for(login.node), host_keys=(named or pinned,), host_authorities=())
 
 
-def find_waiting_way(cluster: Cluster, name: str) -> tuple[Node, str] | None:
+def find_route_to_waiting_host(cluster: Cluster, name: str) -> tuple[Node, str] | None:
     """Return the entry node of a host that waits for its adoption, and the host's address there."""
     invitation = find_invitation(cluster.record, name)
     if invitation is None or invitation.state != "called":

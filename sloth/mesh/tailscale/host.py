@@ -13,7 +13,7 @@ from sloth.model.node import Node
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Ask, Do, Put, Step
-from sloth.node_setup.outbound import no_proxy
+from sloth.node_setup.outbound import list_no_proxy_entries
 from sloth.node_setup.packages import install_packages
 from sloth.node_setup.text import Texts
 from sloth.node_setup.unit import Unit
@@ -33,13 +33,13 @@ MANAGED_FILES = (SCRIPT, _SETTINGS, _ENVIRONMENT, _DAEMON, _COMMAND, _TAILSCALED
 HOST_PATHS = (_FOLDER, _STATE, release.FOLDER, _TAILSCALED.path, _RULES.path, SCRIPT)
 
 
-def install(node: Node, cluster: Cluster) -> list[Step]:
+def install_steps(node: Node, cluster: Cluster) -> list[Step]:
     """Return the steps that install `tailscaled` and `tailscale`."""
-    delivery, names = cluster.at(node.name).delivery, {need.name for need in release.needs()}
+    delivery, names = cluster.at(node.name).delivery, {need.name for need in release.list_needed_artifacts()}
     return [step for each in delivery.artifacts if each.name in names and each.path for step in deliver(each, delivery)]
 
 
-def setup(node: Node, spec: ClusterSpec) -> list[Step]:
+def setup_steps(node: Node, spec: ClusterSpec) -> list[Step]:
     """Return the remaining setup steps that do not depend on other nodes."""
     script = _TEXTS.text("sloth-tailnet", FOLDER=_FOLDER, STATE=_STATE, COMMAND=_COMMAND)
     return [
@@ -49,29 +49,29 @@ def setup(node: Node, spec: ClusterSpec) -> list[Step]:
             run=f"mkdir -p -m 0700 {_STATE}",
             unless=f"[ -d {_STATE} ] || command -v tailscaled >/dev/null",
         ),
-        Put(path=_SETTINGS, content=_settings(node, spec), mode=0o600),
-        Put(path=_ENVIRONMENT, content=_environment(spec), mode=0o600),
+        Put(path=_SETTINGS, content=_render_settings(node, spec), mode=0o600),
+        Put(path=_ENVIRONMENT, content=_render_daemon_environment(spec), mode=0o600),
         Put(path=SCRIPT, content=script, mode=0o755),
         *_RULES.steps(SCRIPT=SCRIPT),
         *_TAILSCALED.steps(STATE=_STATE, ENVIRONMENT=_ENVIRONMENT, DAEMON=_DAEMON),
     ]
 
 
-def _settings(node: Node, spec: ClusterSpec) -> str:
+def _render_settings(node: Node, spec: ClusterSpec) -> str:
     values = {"NAME": device_name(spec, node.name), "ADDRESS": node.mesh_address, "PODS": node.lease.pod_cidr}
     values |= {"MESH": spec.mesh.cidr, "ALL_PODS": spec.network.pods}
     values |= {"SERVER": spec.mesh.tailscale.server, "TAGS": ",".join(tags_of(spec))}
     return "".join(f"{name}={quote(value)}\n" for name, value in values.items())
 
 
-def _environment(spec: ClusterSpec) -> Secret:
+def _render_daemon_environment(spec: ClusterSpec) -> Secret:
     """Render the daemon's environment file.
 
     A change of the file restarts the daemon, so the file also names the inputs that the daemon reads only at start.
     """
     lines = [f"# {release.VERSION} {hashlib.sha256(spec.network.authorities_pem().encode()).hexdigest()}"]
     if spec.network.proxy:
-        lines += [f"HTTPS_PROXY={spec.network.proxy.url.value.reveal()}", f"NO_PROXY={','.join(no_proxy(spec))}"]
+        lines += [f"HTTPS_PROXY={spec.network.proxy.url.value.reveal()}", f"NO_PROXY={','.join(list_no_proxy_entries(spec))}"]
     return Secret("".join(f"{line}\n" for line in lines), known=False)
 
 
@@ -83,7 +83,7 @@ def tags_of(spec: ClusterSpec) -> tuple[str, ...]:
     return spec.mesh.tailscale.tags or (f"tag:sloth-{spec.name}",)
 
 
-def policy(spec: ClusterSpec) -> dict[str, object]:
+def build_required_policy(spec: ClusterSpec) -> dict[str, object]:
     """Return the entries that the tailnet's policy must contain, in the syntax that Tailscale and headscale share."""
     tags, ranges = list(tags_of(spec)), [spec.mesh.cidr, spec.network.pods]
     return {
@@ -93,7 +93,7 @@ def policy(spec: ClusterSpec) -> dict[str, object]:
     }
 
 
-def peers_text(cluster: Cluster) -> str:
+def render_peers_file(cluster: Cluster) -> str:
     """Render the list of peers, which is the same on all nodes."""
     return "".join(sorted(f"{node.name} {node.mesh_address} {node.lease.pod_cidr}\n" for node in cluster.nodes))
 
@@ -102,7 +102,7 @@ def put_peers(text: str) -> Put:
     return Put(path=_PEERS, content=text)
 
 
-def show() -> Ask:
+def read_tailnet_state() -> Ask:
     """Return the step that reads Tailscale's state, after waiting for a new daemon to learn whether it is logged in."""
     settled = f"{SCRIPT} show | grep -qE '^tailnet.state=(Running|Needs|Stopped)'"
     return Ask(
@@ -110,7 +110,7 @@ def show() -> Ask:
     )
 
 
-def restart() -> Do:
+def restart_daemon() -> Do:
     """Return the step that restarts sloth's daemon, which learns only at start that its device was deleted.
 
     A host's own daemon is never restarted.
@@ -127,7 +127,7 @@ def login(key: Secret) -> Do:
     )
 
 
-def advertise(node: Node) -> Do:
+def advertise_routes(node: Node) -> Do:
     title = f"advertise the routes {node.mesh_address}/32 and {node.lease.pod_cidr}, and accept those of the tailnet"
     return Do(title=title, run=f"{SCRIPT} advertise && {SCRIPT} show")
 
@@ -141,7 +141,7 @@ def set_mode(mode: Mode) -> Do:
     return Do(title=titles[mode], run=f"{SCRIPT} mode {mode}")
 
 
-def leave() -> Do:
+def leave_tailnet() -> Do:
     """Return the step that leaves the tailnet. The step prints what the user must know."""
     paths = " ".join(("/var/lib/sloth/stamps/tailnet", "/var/lib/sloth/artifacts/tailscale*", *HOST_PATHS[1:], _FOLDER))
     return Do(title="leave the tailnet", run=f"{SCRIPT} leave && rm -rf {paths}", unless=f"test ! -e {SCRIPT}")

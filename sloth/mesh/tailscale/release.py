@@ -16,7 +16,7 @@ _OMITTED = (
 )
 
 
-def needs() -> tuple[Need, ...]:
+def list_needed_artifacts() -> tuple[Need, ...]:
     """Describe the two required binaries, `tailscaled` and `tailscale`."""
     stamps = " ".join(f"-X tailscale.com/version.{name}={VERSION.removeprefix('v')}" for name in ("longStamp", "shortStamp"))
     return tuple(

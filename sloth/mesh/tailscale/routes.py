@@ -15,7 +15,7 @@ from sloth.mesh.layout import OWN, SHARED
 from sloth.mesh.tailscale.host import INTERFACE, SCRIPT
 from sloth.model.node import Node
 from sloth.model.step import Ask
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.node_setup.text import Texts
 
 Network = IPv4Network | IPv6Network
@@ -42,10 +42,10 @@ def ask_for_routes(node: Node) -> Ask:
 
 def refuse_covering_routes(node: Node, answer: str) -> None:
     """Raise ConnectError if `--accept-routes` would cut the host off from one of its networks, or from sloth."""
-    routing = _parse(answer)
+    routing = _parse_routing(answer)
     if routing.is_accepted:  # its owner's choice, or a node that runs: nothing would change
         return
-    covered = list(_find_covered(node, routing))
+    covered = list(_find_lost_ranges(node, routing))
     if not covered:
         return
     rules = dict.fromkeys(f"ip -{lost.version} rule add to {lost} priority 2500 lookup main" for lost, _ in covered)
@@ -58,7 +58,7 @@ def refuse_covering_routes(node: Node, answer: str) -> None:
     )
 
 
-def _find_covered(node: Node, routing: _Routing) -> Iterator[tuple[Network, str]]:
+def _find_lost_ranges(node: Node, routing: _Routing) -> Iterator[tuple[Network, str]]:
     """Yield each range that the host would lose, with a line of evidence."""
     pods = ip_network(node.lease.pod_cidr)
     for route, device in routing.offered:
@@ -75,14 +75,14 @@ def _find_covered(node: Node, routing: _Routing) -> Iterator[tuple[Network, str]
                 yield lost, f"{device} advertises {route}, which overlaps {network}, {what}"
 
 
-def _parse(answer: str) -> _Routing:
+def _parse_routing(answer: str) -> _Routing:
     routing = _Routing()
     for line in answer.splitlines():
         match line.split(maxsplit=2):
             case ["accepted"]:
                 routing.is_accepted = True
             case ["route", route, *device]:
-                routing.offered.append((ip_network(route, strict=False), printable("".join(device)) or "a device"))
+                routing.offered.append((ip_network(route, strict=False), make_printable("".join(device)) or "a device"))
             case ["network", network, link] if link not in _TUNNELS:
                 routing.needed.append((ip_network(network, strict=False), f"its network on {link}"))
             case ["caller", address, link] if link not in _TUNNELS:

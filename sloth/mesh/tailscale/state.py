@@ -8,7 +8,7 @@ from datetime import datetime
 
 from sloth.model.facts import Facts
 
-_OFFICIAL = ("https://controlplane.tailscale.com", "https://login.tailscale.com")  # ipn.IsLoginServerSynonym
+_OFFICIAL_SERVERS = ("https://controlplane.tailscale.com", "https://login.tailscale.com")  # ipn.IsLoginServerSynonym
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -24,10 +24,12 @@ class Peer:
 def read_peers(fact: Facts) -> dict[str, Peer]:
     """The peers that the node has pinged."""
     rows = {name: [word.strip() for word in text.split()] for name, text in fact.below("tailnet.peer.").items()}
-    return {name: _peer(fact, *["" if word == "-" else word for word in row]) for name, row in rows.items() if len(row) == 5}
+    return {
+        name: _parse_peer(fact, *["" if word == "-" else word for word in row]) for name, row in rows.items() if len(row) == 5
+    }
 
 
-def _peer(fact: Facts, verdict: str, milliseconds: str, *way: str) -> Peer:
+def _parse_peer(fact: Facts, verdict: str, milliseconds: str, *way: str) -> Peer:
     endpoint, relay, handshake = way
     never = not handshake or handshake.startswith("0001")  # Go's zero time
     age = None if never else max(0, int(fact.get("tailnet.now")) - int(datetime.fromisoformat(handshake).timestamp()))
@@ -35,13 +37,13 @@ def _peer(fact: Facts, verdict: str, milliseconds: str, *way: str) -> Peer:
     return Peer(verdict=verdict, milliseconds=round_trip, relay="" if endpoint else f"DERP {relay}".strip(), handshake=age)
 
 
-def find_unrouted(facts: Iterable[Facts]) -> set[str]:
+def find_unrouted_nodes(facts: Iterable[Facts]) -> set[str]:
     """Return the names of the nodes whose routes are missing on any node where Tailscale is running."""
     running = (fact for fact in facts if fact.get("tailnet.state") == "Running")
     return {name for fact in running for name, peer in read_peers(fact).items() if peer.verdict == "no-route"}
 
 
-def is_carrying(fact: Facts) -> bool:
+def is_carrying_traffic(fact: Facts) -> bool:
     """Whether Tailscale, not WireGuard, carries the node's traffic."""
     return fact.get("tailnet.mode") in ("on", "handover")
 
@@ -52,4 +54,4 @@ def is_logged_in(fact: Facts) -> bool:
 
 def is_same_server(one: str, other: str) -> bool:
     one, other = (each.rstrip("/").lower() for each in (one, other))
-    return one == other or (one in _OFFICIAL and other in _OFFICIAL)
+    return one == other or (one in _OFFICIAL_SERVERS and other in _OFFICIAL_SERVERS)

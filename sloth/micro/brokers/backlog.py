@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager
 from prometheus_client import Gauge
 
 from sloth.micro.brokers.base import Message, Subscription
-from sloth.micro.per_loop import background, cancel, spawn
+from sloth.micro.per_loop import cancel, run_in_background, spawn_detached_task
 
 log = logging.getLogger("sloth.micro")
 DRAIN_SECONDS = 20  # within the 30 that Kubernetes gives a pod
@@ -34,7 +34,7 @@ class Backlog:
         self._bytes = 0
 
     @property
-    def is_waiting(self) -> bool:
+    def has_waiting_messages(self) -> bool:
         return not self._queue.empty()
 
     def add(self, message: Message) -> None:
@@ -59,7 +59,7 @@ class Backlog:
                 self._report(1, "no other replica confirmed it")
                 raise
             finally:
-                self._finish(message)
+                self._mark_finished(message)
             if not is_taken:
                 self.add(message)
                 return
@@ -67,7 +67,7 @@ class Backlog:
     @asynccontextmanager
     async def working(self) -> AsyncIterator[None]:
         """Handle messages during the block. On exit, wait up to DRAIN_SECONDS for the remaining messages."""
-        workers = [spawn(self._work()) for _ in range(self._subscription.delivery.concurrency)]
+        workers = [spawn_detached_task(self._run_worker()) for _ in range(self._subscription.delivery.concurrency)]
         try:
             yield
         finally:
@@ -80,7 +80,7 @@ class Backlog:
                 _IN_MEMORY.dec(self._unfinished)
 
     async def _drain(self, workers: list[asyncio.Task[None]]) -> None:
-        async with background(self._queue.join()) as empty:
+        async with run_in_background(self._queue.join()) as empty:
             ends = [empty, *workers]  # the end of the loop cancels the workers
             await asyncio.wait(ends, timeout=DRAIN_SECONDS * 0.05, return_when=asyncio.FIRST_COMPLETED)
             if self._unfinished:  # said early, because the process may be killed before the time is up
@@ -88,13 +88,13 @@ class Backlog:
                 log.warning("%s: stopping, but %d events %s are not handled yet", group, self._unfinished, topic)
             await asyncio.wait(ends, timeout=DRAIN_SECONDS * 0.95, return_when=asyncio.FIRST_COMPLETED)
 
-    async def _work(self) -> None:
+    async def _run_worker(self) -> None:
         while True:
             message = await self._queue.get()
             await self._subscription.handle(message)
-            self._finish(message)
+            self._mark_finished(message)
 
-    def _finish(self, message: Message) -> None:
+    def _mark_finished(self, message: Message) -> None:
         self._unfinished -= 1
         _IN_MEMORY.dec()
         self._bytes -= len(message.data) + _MESSAGE_OVERHEAD

@@ -17,7 +17,7 @@ OWNER_VARIABLE = "SLOTH_SUBSCRIPTION_OWNER"  # the project's name, with which it
 SOLE_OWNER = "*"  # in place of that name, if the server is the project's own
 
 
-def write_handlers(handlers: Iterable[tuple[str, str]]) -> str:
+def format_handlers(handlers: Iterable[tuple[str, str]]) -> str:
     """Format pairs of group and topic as the value of HANDLERS_VARIABLE."""
     return " ".join(f"{group}:{topic}" for group, topic in sorted(handlers))
 

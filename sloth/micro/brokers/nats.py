@@ -23,15 +23,15 @@ from sloth.kube.retry import Policy
 from sloth.kube.tasks import sleep
 from sloth.micro.brokers import streams, upkeep
 from sloth.micro.brokers.base import HANDLERS_VARIABLE, BuiltInBroker, Message, Subscription, parse_handlers
-from sloth.micro.brokers.nats_wire import ANSWER_SECONDS, FAILURES, PREFIX, check_size, confirm
+from sloth.micro.brokers.nats_wire import FAILURES, PREFIX, RESPONSE_SECONDS, check_message_size, flush_to_server
 from sloth.micro.brokers.puller import Puller
 from sloth.micro.brokers.queue_group import QueueMember
 from sloth.micro.dropped_events import report_no_subscriber
-from sloth.micro.per_loop import background, resources
-from sloth.micro.urls import has_address, parse_options
+from sloth.micro.per_loop import resources, run_in_background
+from sloth.micro.urls import has_valid_host_and_port, parse_options
 
 log = logging.getLogger("sloth.micro")
-WAIT = 5  # seconds that publishing, and the start of a service, wait for the broker
+WAIT_SECONDS = 5  # seconds that publishing, and the start of a service, wait for the broker
 _BACKOFF = Policy(first=0.1, longest=1)
 
 
@@ -45,7 +45,7 @@ class NatsBroker(BuiltInBroker):
     def __init__(self, url: str) -> None:
         self._servers = url.partition("?")[0].split(",")
         servers = [urlsplit(each) for each in self._servers]
-        if not all(map(has_address, servers)) or url.count("@") != sum(each.netloc.count("@") for each in servers):
+        if not all(map(has_valid_host_and_port, servers)) or url.count("@") != sum(each.netloc.count("@") for each in servers):
             raise ValueError("write it like nats://127.0.0.1:4222, and percent-encode the signs in a password")
         self.has_jetstream = parse_options(url, _Options).jetstream
         # The library sends the URL's credentials without decoding them.
@@ -57,9 +57,9 @@ class NatsBroker(BuiltInBroker):
         self._checked_topics: set[str] = set()  # on this connection
         resources().stack.push_async_callback(self._close)
         if self.has_jetstream:
-            resources().run(self._keep_inspecting())
+            resources().run(self._inspect_stream_periodically())
 
-    async def _keep_inspecting(self) -> None:
+    async def _inspect_stream_periodically(self) -> None:
         pause = upkeep.INTERVAL_SECONDS / 32  # early at first, while somebody watches the rollout
         while True:
             await asyncio.sleep(pause)
@@ -110,13 +110,13 @@ class NatsBroker(BuiltInBroker):
                 self._checked_topics.clear()
                 await streams.prepare_stream(self._client)
             else:
-                await self._client.subscribe(f"{self._inbox}.>", cb=self._note_no_subscriber)
+                await self._client.subscribe(f"{self._inbox}.>", cb=self._log_no_subscriber)
         except BaseException:
             await self._close()
             raise
         self._problem = ""
 
-    async def _note_no_subscriber(self, answer: Msg) -> None:
+    async def _log_no_subscriber(self, answer: Msg) -> None:
         """Log the server's "no responders", which it sends to the reply subject of a message that nobody got."""
         if (answer.headers or {}).get("Status") == "503":
             topic = answer.subject.removeprefix(f"{self._inbox}.")
@@ -126,29 +126,29 @@ class NatsBroker(BuiltInBroker):
     async def connected(self) -> AsyncIterator[Client]:
         """Yield the connected client. Raises ConnectionError, also for a NATS failure inside the block."""
         try:
-            async with asyncio.timeout(WAIT):
+            async with asyncio.timeout(WAIT_SECONDS):
                 client = await self._connect()
             yield client
         except FAILURES as error:
-            raise ConnectionError(str(error) or self._problem or f"timed out after {WAIT} s") from None
+            raise ConnectionError(str(error) or self._problem or f"timed out after {WAIT_SECONDS} s") from None
 
     async def publish(self, topic: str, message: Message) -> None:
-        deadline = asyncio.get_running_loop().time() + WAIT
+        deadline = asyncio.get_running_loop().time() + WAIT_SECONDS
         async with self.connected() as client, asyncio.timeout_at(deadline):
             if self.has_jetstream:
                 await self._store(client, topic, message)
             else:
-                check_size(client, message)
+                check_message_size(client, message)
                 await client.publish(PREFIX + topic, message.data, f"{self._inbox}.{topic}", headers=message.headers or None)
-                await confirm(client)
+                await flush_to_server(client)
 
     async def _store(self, client: Client, topic: str, message: Message) -> None:
-        check_size(client, message, spare=streams.FAILURE_HEADER_BYTES)
+        check_message_size(client, message, spare=streams.FAILURE_HEADER_BYTES)
         try:
             if topic not in self._checked_topics:
                 await streams.prepare_topic(client, topic, [group for group, wanted in self._handlers if wanted == topic])
                 self._checked_topics.add(topic)
-            await streams.store(client, topic, message)
+            await streams.store_event(client, topic, message)
         except FAILURES as error:  # such as a full stream, which the caller's 503 does not name
             await self._note_problem(error)
             raise
@@ -156,14 +156,14 @@ class NatsBroker(BuiltInBroker):
     @asynccontextmanager
     async def consume(self, subscription: Subscription) -> AsyncIterator[None]:
         member = Puller(subscription, self._connect) if self.has_jetstream else QueueMember(subscription)
-        async with member.working(), background(self._keep_receiving(member)) as task:
-            await sleep(WAIT, member.ready)  # the service starts without the broker, and subscribes when that is back
+        async with member.working(), run_in_background(self._keep_receiving(member)) as task:
+            await sleep(WAIT_SECONDS, member.ready)  # the service starts without the broker, and subscribes when that is back
             try:
                 yield
             finally:
                 member.stop.set()
                 if member.ready.is_set():
-                    await asyncio.wait([task], timeout=ANSWER_SECONDS)
+                    await asyncio.wait([task], timeout=RESPONSE_SECONDS)
 
     async def _keep_receiving(self, member: Puller | QueueMember) -> None:
         while not member.stop.is_set():

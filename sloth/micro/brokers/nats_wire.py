@@ -9,11 +9,11 @@ from sloth.micro.brokers.base import Message
 
 PREFIX = "sloth.events."
 FAILURES = (errors.Error, OSError)
-ANSWER_SECONDS = 5
+RESPONSE_SECONDS = 5
 _HEADER_FRAME = 16  # bytes around the headers, which count towards the server's limit
 
 
-def check_size(client: Client, message: Message, spare: int = 0) -> None:
+def check_message_size(client: Client, message: Message, spare: int = 0) -> None:
     """Raise ValueError for a message so large that the server would close the connection.
 
     The library counts only the data, not the headers.
@@ -23,9 +23,9 @@ def check_size(client: Client, message: Message, spare: int = 0) -> None:
         raise ValueError(f"it has {size} bytes, and the broker takes {client.max_payload - spare}")
 
 
-async def confirm(client: Client) -> None:
+async def flush_to_server(client: Client) -> None:
     """Wait until the server has read everything sent. Flushes twice, as the library sends its PING before queued data."""
-    await client.flush(ANSWER_SECONDS)
-    await client.flush(ANSWER_SECONDS)
+    await client.flush(RESPONSE_SECONDS)
+    await client.flush(RESPONSE_SECONDS)
     if not client.is_connected:
         raise errors.ConnectionClosedError

@@ -17,8 +17,8 @@ from prometheus_client import Counter
 from sloth.kube.retry import Policy
 from sloth.micro.brokers import backlog, streams
 from sloth.micro.brokers.base import ID_HEADER, Failure, Message, Subscription
-from sloth.micro.brokers.nats_wire import ANSWER_SECONDS, FAILURES
-from sloth.micro.per_loop import background, cancel, spawn
+from sloth.micro.brokers.nats_wire import FAILURES, RESPONSE_SECONDS
+from sloth.micro.per_loop import cancel, run_in_background, spawn_detached_task
 
 log = logging.getLogger("sloth.micro")
 _REDELIVERY = Policy(first=1, longest=300)
@@ -54,16 +54,16 @@ class Puller:
             await asyncio.gather(*map(cancel, unfinished))
             with suppress(*FAILURES):  # the server does the same by itself, later
                 async with asyncio.timeout(1):
-                    await self._leave(list(unfinished.values()))
+                    await self._leave_consumer(list(unfinished.values()))
 
-    async def _leave(self, unfinished: list[Msg]) -> None:
-        name = streams.name_consumer(self._subscription.group, self._subscription.topic)
+    async def _leave_consumer(self, unfinished: list[Msg]) -> None:
+        name = streams.build_consumer_name(self._subscription.group, self._subscription.topic)
         manager = (await self._connect()).jetstream()
         if self._subscription.delivery.every_replica:
             await manager.delete_consumer(streams.STREAM, name)
             return
         for delivered in unfinished:
-            await self._answer(delivered, Msg.Ack.Nak)
+            await self._send_acknowledgement(delivered, Msg.Ack.Nak)
         # If the next version has another broker, none of its pods can see these.
         count = streams.count_waiting(await manager.consumer_info(streams.STREAM, name))
         if count:
@@ -89,20 +89,22 @@ class Puller:
                 except TimeoutError:
                     await source.consumer_info()  # raises if it was deleted, which a fetch cannot tell from silence
                     continue
-                task = spawn(self._handle_and_answer(delivered))
+                task = spawn_detached_task(self._handle_and_acknowledge(delivered))
                 self._running[task] = delivered
                 task.add_done_callback(self._running.pop)
         finally:
             with suppress(*FAILURES):
                 await source.unsubscribe()
 
-    async def _handle_and_answer(self, delivered: Msg) -> None:
+    async def _handle_and_acknowledge(self, delivered: Msg) -> None:
         start = time.monotonic()
-        async with background(self._report_progress(delivered)):
-            is_done = await self._handle(delivered)
+        async with run_in_background(self._report_progress(delivered)):
+            is_done = await self._handle_message(delivered)
         pause = 0 if is_done else self._schedule_retry(delivered.metadata.num_delivered, start)
         try:
-            await self._answer(delivered, Msg.Ack.Ack if is_done else b'%s {"delay": %d}' % (Msg.Ack.Nak, int(pause * 1e9)))
+            await self._send_acknowledgement(
+                delivered, Msg.Ack.Ack if is_done else b'%s {"delay": %d}' % (Msg.Ack.Nak, int(pause * 1e9))
+            )
         except FAILURES:
             log.warning("%s: the broker is away, and may repeat an event %s", self._subscription.group, self._subscription.topic)
 
@@ -113,7 +115,7 @@ class Puller:
         self._next_retry = retry_slot + (now - start) / self._subscription.delivery.concurrency / _RETRY_SHARE
         return max(_REDELIVERY.backoff(attempts), retry_slot - now)
 
-    async def _handle(self, delivered: Msg) -> bool:
+    async def _handle_message(self, delivered: Msg) -> bool:
         """Handle a message, and return whether the stream may delete it."""
         group, facts = self._subscription.group, delivered.metadata
         # Older publishers send no id.
@@ -122,17 +124,17 @@ class Puller:
             return True
         message = Message(delivered.data, headers)
         if facts.num_delivered > self._attempts + _SPARE_DELIVERIES:  # it may be what kills the replicas
-            is_kept = await self._keep(message, Failure("interrupted"), facts.num_delivered)
+            is_kept = await self._store_failed_event(message, Failure("interrupted"), facts.num_delivered)
             if is_kept:
                 return True
         failure = await self._subscription.handle(message)
         if failure is None or self._subscription.delivery.every_replica:
             return True
         if failure.is_final or facts.num_delivered >= self._attempts:
-            return await self._keep(message, failure, facts.num_delivered)
+            return await self._store_failed_event(message, failure, facts.num_delivered)
         return False
 
-    async def _keep(self, message: Message, failure: Failure, attempts: int) -> bool:
+    async def _store_failed_event(self, message: Message, failure: Failure, attempts: int) -> bool:
         group, topic, event_id = self._subscription.group, self._subscription.topic, message.headers[ID_HEADER]
         # With another publisher's Nats-Msg-Id, the server would drop the copy as a duplicate.
         headers = {name: value for name, value in message.headers.items() if not name.lower().startswith("nats-")}
@@ -143,8 +145,8 @@ class Puller:
             streams.TIME_HEADER: f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
         }
         try:
-            async with asyncio.timeout(ANSWER_SECONDS):
-                await streams.store_failed(await self._connect(), topic, Message(message.data, headers))
+            async with asyncio.timeout(RESPONSE_SECONDS):
+                await streams.store_failed_event(await self._connect(), topic, Message(message.data, headers))
         except (*FAILURES, ValueError) as error:
             log.error("%s: cannot set the event %s %s aside, so it comes again: %r", group, topic, event_id, error)
             return False
@@ -152,9 +154,9 @@ class Puller:
         log.error("%s: gave up on the event %s %s; it is kept: sloth micro events list", group, topic, event_id)
         return True
 
-    async def _answer(self, delivered: Msg, answer: bytes) -> None:
-        async with asyncio.timeout(ANSWER_SECONDS):
-            await (await self._connect()).request(delivered.reply, answer, ANSWER_SECONDS)
+    async def _send_acknowledgement(self, delivered: Msg, answer: bytes) -> None:
+        async with asyncio.timeout(RESPONSE_SECONDS):
+            await (await self._connect()).request(delivered.reply, answer, RESPONSE_SECONDS)
 
     async def _report_progress(self, delivered: Msg) -> None:
         while True:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from nats.js import api
 
 from sloth.micro.brokers.base import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, parse_handlers
-from sloth.micro.brokers.streams import UNCLAIMED, name_consumer, read_owner
+from sloth.micro.brokers.streams import UNCLAIMED, build_consumer_name, read_owner
 
 
 @dataclass(frozen=True)
@@ -18,7 +18,7 @@ class Version:
     owner: str
     subscriptions: frozenset[str]
 
-    def strands(self, subscription: str, owner: str) -> bool:
+    def has_no_handler_for(self, subscription: str, owner: str) -> bool:
         """Return whether a durable subscription with this owner belongs to the project but has no handler in this version."""
         is_ours = bool(self.owner) and self.owner in (SOLE_OWNER, owner)
         return is_ours and subscription not in self.subscriptions and not subscription.startswith(UNCLAIMED)
@@ -30,5 +30,5 @@ def is_stranded(consumer: api.ConsumerInfo) -> bool:
     if is_read or consumer.config.inactive_threshold:
         return False
     handlers = parse_handlers(os.environ.get(HANDLERS_VARIABLE, ""))
-    version = Version(os.environ.get(OWNER_VARIABLE, ""), frozenset(name_consumer(*each) for each in handlers))
-    return version.strands(consumer.name, read_owner(consumer))
+    version = Version(os.environ.get(OWNER_VARIABLE, ""), frozenset(build_consumer_name(*each) for each in handlers))
+    return version.has_no_handler_for(consumer.name, read_owner(consumer))

@@ -18,7 +18,7 @@ from nats.js import JetStreamContext, api
 from nats.js.errors import APIError, NoStreamResponseError, NotFoundError
 
 from sloth.micro.brokers.base import OWNER_VARIABLE, SOLE_OWNER, Message
-from sloth.micro.brokers.nats_wire import ANSWER_SECONDS, PREFIX, check_size
+from sloth.micro.brokers.nats_wire import PREFIX, RESPONSE_SECONDS, check_message_size
 
 log = logging.getLogger("sloth.micro")
 STREAM = "SLOTH_EVENTS"
@@ -36,7 +36,7 @@ _LATE_SECONDS = 15 * 60
 _REPLICA_SECONDS = 5 * 60  # after which the server deletes the consumer of one killed replica
 
 
-def name_consumer(group: str, topic: str) -> str:
+def build_consumer_name(group: str, topic: str) -> str:
     return f"{group}-{topic}".replace(".", "-")
 
 
@@ -55,14 +55,14 @@ async def prepare_stream(client: Client) -> None:
     config = await create_stream(client)
     if (config.max_age, config.retention) == (_FORMER_MAX_AGE, api.RetentionPolicy.INTEREST) and not config.description:
         with suppress(TimeoutError):  # the server does not answer a user who may not change streams
-            await _lift_max_age(client)
+            await _remove_max_age(client)
         config = await create_stream(client)
     _warn_if_discarding(config)
 
 
-async def _lift_max_age(client: Client) -> None:
+async def _remove_max_age(client: Client) -> None:
     """Remove the stream's age limit by editing the server's own JSON, because the library would drop unknown settings."""
-    info = await client.request(f"{api.DEFAULT_PREFIX}.STREAM.INFO.{STREAM}", b"", ANSWER_SECONDS)
+    info = await client.request(f"{api.DEFAULT_PREFIX}.STREAM.INFO.{STREAM}", b"", RESPONSE_SECONDS)
     config = json.loads(info.data).get("config")
     if config:
         await client.request(f"{api.DEFAULT_PREFIX}.STREAM.UPDATE.{STREAM}", json.dumps(config | {"max_age": 0}).encode(), 1)
@@ -76,7 +76,7 @@ def _warn_if_discarding(config: api.StreamConfig) -> None:
         log.warning("the stream %s drops its oldest events when it is full; set its discard policy to `new`", STREAM)
 
 
-async def store(client: Client, topic: str, message: Message) -> None:
+async def store_event(client: Client, topic: str, message: Message) -> None:
     """Publish an event, and return once the server has stored it."""
     send = partial(client.jetstream().publish, PREFIX + topic, message.data, headers=message.headers or None)
     try:
@@ -86,9 +86,9 @@ async def store(client: Client, topic: str, message: Message) -> None:
         await send()
 
 
-async def store_failed(client: Client, topic: str, message: Message) -> None:
+async def store_failed_event(client: Client, topic: str, message: Message) -> None:
     """Store a failed event, which never expires, and wait for the server. Raises ValueError if the event is too large."""
-    check_size(client, message)
+    check_message_size(client, message)
     streams = client.jetstream()
     try:
         await streams.stream_info(FAILED_STREAM)
@@ -114,39 +114,39 @@ async def hold_for_first_handler(client: Client, topic: str) -> bool:
     if (await create_stream(client)).retention != api.RetentionPolicy.INTEREST:
         return False  # such a stream has handled events too, which a new handler must not get
     streams = client.jetstream()
-    unclaimed, late = name_consumer(UNCLAIMED, topic), name_consumer(LATE, topic)
-    names = await _list_names(streams, topic)
+    unclaimed, late = build_consumer_name(UNCLAIMED, topic), build_consumer_name(LATE, topic)
+    names = await _list_consumer_names(streams, topic)
     if not names:
-        await _add_holder(streams, unclaimed, topic, None)
-        names = await _list_names(streams, topic)  # a handler may have come meanwhile
+        await _add_holding_consumer(streams, unclaimed, topic, None)
+        names = await _list_consumer_names(streams, topic)  # a handler may have come meanwhile
     if unclaimed in names and len(names) > 1:
-        await _add_holder(streams, late, topic, _LATE_SECONDS)
+        await _add_holding_consumer(streams, late, topic, _LATE_SECONDS)
         with suppress(APIError):  # another replica was faster
             await streams.delete_consumer(STREAM, unclaimed)
     return unclaimed in names or late in names
 
 
-async def _list_names(streams: JetStreamContext, topic: str) -> set[str]:
+async def _list_consumer_names(streams: JetStreamContext, topic: str) -> set[str]:
     return {each.name for each in await list_consumers(streams) if each.config.filter_subject == PREFIX + topic}
 
 
-async def _add_holder(streams: JetStreamContext, name: str, topic: str, seconds: float | None) -> None:
+async def _add_holding_consumer(streams: JetStreamContext, name: str, topic: str, seconds: float | None) -> None:
     await streams.add_consumer(STREAM, name=name, durable_name=name, filter_subject=PREFIX + topic, inactive_threshold=seconds)
 
 
 async def prepare_topic(client: Client, topic: str, groups: Iterable[str]) -> None:
     """Create consumers that keep a topic's events for the handlers in `groups`, however late those handlers start."""
     await hold_for_first_handler(client, topic)
-    names = await _list_names(client.jetstream(), topic)
+    names = await _list_consumer_names(client.jetstream(), topic)
     for group in groups:
-        if name_consumer(group, topic) not in names:
+        if build_consumer_name(group, topic) not in names:
             await create_consumer(client, group, topic)
 
 
 async def create_consumer(client: Client, group: str, topic: str, *, is_temporary: bool = False) -> api.ConsumerInfo:
     """Create a handler's consumer, unless it exists. The handler counts the attempts: the server would give up silently."""
     streams = client.jetstream()
-    name = name_consumer(group, topic)
+    name = build_consumer_name(group, topic)
     is_held = await hold_for_first_handler(client, topic)
     try:
         consumer: api.ConsumerInfo = await streams.consumer_info(STREAM, name)
@@ -191,7 +191,7 @@ async def _adjust_consumer(client: Client, consumer: api.ConsumerInfo) -> api.Co
 
 async def _change_consumer(client: Client, name: str, setting: str, value: object) -> None:
     """Change one setting by editing the server's own JSON, because the library would drop unknown settings."""
-    info = await client.request(f"{api.DEFAULT_PREFIX}.CONSUMER.INFO.{STREAM}.{name}", b"", ANSWER_SECONDS)
+    info = await client.request(f"{api.DEFAULT_PREFIX}.CONSUMER.INFO.{STREAM}.{name}", b"", RESPONSE_SECONDS)
     config = json.loads(info.data).get("config", {})
     if "filter_subject" in config:
         subject = f"{api.DEFAULT_PREFIX}.CONSUMER.CREATE.{STREAM}.{name}.{config['filter_subject']}"

@@ -11,7 +11,7 @@ from nats.js.errors import NotFoundError
 from prometheus_client import Gauge
 
 from sloth.micro.brokers import streams
-from sloth.micro.brokers.nats_wire import ANSWER_SECONDS
+from sloth.micro.brokers.nats_wire import RESPONSE_SECONDS
 from sloth.micro.brokers.stranded import is_stranded
 
 log = logging.getLogger("sloth.micro")
@@ -32,7 +32,7 @@ async def inspect_stream(client: Client) -> None:
     for consumer in consumers:
         if consumer.config.inactive_threshold:  # the server deletes it by itself
             continue
-        age = now - (await _find_oldest(manager, consumer) or now)
+        age = now - (await _find_oldest_event_time(manager, consumer) or now)
         if not consumer.name.startswith(streams.UNCLAIMED):
             if age > _OVERDUE:
                 overdue[consumer.name] = streams.count_waiting(consumer)
@@ -57,7 +57,7 @@ def _report_stranded(consumers: list[api.ConsumerInfo]) -> None:
         log.log(logging.ERROR if count else logging.WARNING, text, consumer.name, count)
 
 
-async def _find_oldest(manager: JetStreamContext, consumer: api.ConsumerInfo) -> datetime | None:
+async def _find_oldest_event_time(manager: JetStreamContext, consumer: api.ConsumerInfo) -> datetime | None:
     done = consumer.ack_floor if consumer.num_ack_pending else consumer.delivered
     if not (done and streams.count_waiting(consumer)):
         return None
@@ -77,7 +77,7 @@ async def drop_events(client: Client, consumer: str, *, before: datetime) -> int
             batch = await source.fetch(_BATCH, timeout=1)
             old = [each for each in batch if each.metadata.timestamp < before]
             for each in old:
-                await (each.ack_sync(ANSWER_SECONDS) if each is old[-1] else each.ack())
+                await (each.ack_sync(RESPONSE_SECONDS) if each is old[-1] else each.ack())
             count += len(old)
             if len(old) < len(batch):
                 return count

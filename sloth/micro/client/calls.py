@@ -15,7 +15,7 @@ from sloth.micro.client.options import ClientOptions
 from sloth.micro.client.pool import Pool
 from sloth.micro.client.target import Target
 from sloth.micro.client.transport import Response, Socket, TransportError
-from sloth.micro.codecs import CODECS, JSON, codec_of
+from sloth.micro.codecs import CODECS, JSON, find_body_codec
 from sloth.micro.context import (
     DRAINING_HEADER,
     NO_RETRY_HEADER,
@@ -24,10 +24,10 @@ from sloth.micro.context import (
     current,
     forbid_retry,
     outgoing_headers,
-    remaining,
+    remaining_seconds,
 )
 from sloth.micro.faults import Fault
-from sloth.micro.files import File, read_file
+from sloth.micro.files import File, parse_file_body
 from sloth.micro.per_loop import resources
 from sloth.micro.registries import Endpoint
 from sloth.micro.routes import parse_duration
@@ -38,10 +38,10 @@ T = TypeVar("T")
 TIMEOUT, RETRIES = 30.0, 2
 _IDEMPOTENT = frozenset({"GET", "PUT", "DELETE"})
 # What a foreign API still gets. `pass_headers` may name cookies or API keys, and baggage may say who the user is.
-_IMPERSONAL = frozenset({"x-request-id", "accept-language", "traceparent", "tracestate", TIMEOUT_HEADER})
+_NON_PERSONAL_HEADERS = frozenset({"x-request-id", "accept-language", "traceparent", "tracestate", TIMEOUT_HEADER})
 _UNAVAILABLE = (502, 503)
 _REFUSED = "call-refused"
-_NEARLY = 0.9  # of its deadline: a call that is cancelled so late has timed out
+_TIMED_OUT_SHARE = 0.9  # of its deadline: a call that is cancelled so late has timed out
 _BACKOFF = Policy(first=0.1, longest=2)
 _BREAKER = Breaker()
 
@@ -85,7 +85,7 @@ class Method:
         if self.action.returns is type(None):
             return None
         if self.action.returns is File:
-            return read_file(response.body, response.headers)
+            return parse_file_body(response.body, response.headers)
         if not response.body:
             return self.decode(b"null", JSON.media_type)
         return self.decode(response.body, response.headers.get("content-type", ""))
@@ -102,7 +102,7 @@ class Method:
         try:
             if field := self.action.unreadable_field:
                 raise TypeError(f"{field} is written under a name that it does not read; add that name with AliasChoices")
-            return codec_of(content_type, (self.codec, *CODECS)).decode(data, self.action.returns)
+            return find_body_codec(content_type, (self.codec, *CODECS)).decode(data, self.action.returns)
         except (Fault, ValueError, ArithmeticError, RecursionError, TypeError) as error:
             reason = f"its type is {content_type[:100]!r}" if isinstance(error, Fault) else str(error)[:300]
             forbid_retry()
@@ -114,12 +114,12 @@ class Method:
         try:
             with span(self._title, kind="client", attributes=attributes):
                 self._add_headers(request.headers)
-                result = await self._guard(send)
+                result = await self._send_with_breaker(send)
             status = str(result.status) if isinstance(result, Response) else "101"
             return result
         except Exception as error:
             status = str(error.status) if isinstance(error, Fault) else "error"
-            if isinstance(error, Fault) and self._is_own_refusal(error):
+            if isinstance(error, Fault) and self._was_this_service_refused(error):
                 error.public = Fault(502, "a service that this one calls has refused it; the log says why", code=_REFUSED)
                 forbid_retry()
             raise
@@ -127,7 +127,7 @@ class Method:
             metrics.CALLS.labels(*self._labels, status).inc()
             metrics.SECONDS.labels(*self._labels).observe(time.monotonic() - start)
 
-    def _is_own_refusal(self, fault: Fault) -> bool:
+    def _was_this_service_refused(self, fault: Fault) -> bool:
         """Return whether the callee refused this service rather than our caller, who would needlessly be told to log in again."""
         if fault.status == 401:
             return not (self._speaks_for_caller and fault.field == "authorization")
@@ -140,16 +140,16 @@ class Method:
         if token := current().token:  # wherever the login had it
             passed["authorization"] = f"Bearer {token}"
         if not self._forward_token:
-            passed = {name: value for name, value in passed.items() if name in _IMPERSONAL}
+            passed = {name: value for name, value in passed.items() if name in _NON_PERSONAL_HEADERS}
         passed.update(self._headers)
         if self._token:
             token = self._token() if callable(self._token) else self._token
             passed["authorization"] = _check_header("authorization", f"Bearer {token.strip()}")
         headers.update(passed | headers)
 
-    async def _guard(self, send: Callable[[Pool, Endpoint, float], Awaitable[T]]) -> T:
+    async def _send_with_breaker(self, send: Callable[[Pool, Endpoint, float], Awaitable[T]]) -> T:
         """Apply the deadline and the circuit breaker."""
-        inherited = remaining()
+        inherited = remaining_seconds()
         seconds = self._timeout if inherited is None else min(inherited, self._timeout)
         if seconds <= 0:
             raise Fault(504, f"{self._title}: the deadline passed before the call")
@@ -164,49 +164,51 @@ class Method:
         try:
             try:
                 async with asyncio.timeout(seconds):
-                    result = await self._retry(pool, send, start + seconds)
+                    result = await self._send_with_retries(pool, send, start + seconds)
             except TimeoutError:
                 raise Fault(504, f"{self._title}: timed out after {seconds:.3g} s") from None
         except asyncio.CancelledError:  # the request's own deadline ends a hanging call first
-            if is_patient and time.monotonic() - start >= _NEARLY * seconds:
-                self._record(circuit, failed=True)
+            if is_patient and time.monotonic() - start >= _TIMED_OUT_SHARE * seconds:
+                self._record_circuit_result(circuit, failed=True)
             raise
         except Fault as fault:
             if fault.status in _UNAVAILABLE:
                 forbid_retry()
             # Without endpoints there is nobody to protect. Any caller's input may cause a 500 or a refusal.
             if fault.code != "no-endpoint" and (fault.status != 504 or is_patient):
-                self._record(circuit, failed=502 <= fault.status <= 504 and fault.code != _REFUSED)
+                self._record_circuit_result(circuit, failed=502 <= fault.status <= 504 and fault.code != _REFUSED)
             raise
-        self._record(circuit, failed=False)
+        self._record_circuit_result(circuit, failed=False)
         return result
 
     def _find_circuit(self, pool: Pool) -> Circuit | None:
         breaker = self._breaker
         return resources().share((pool, self.action.name, breaker), lambda: Circuit(breaker)) if breaker else None
 
-    def _record(self, circuit: Circuit | None, *, failed: bool) -> None:
+    def _record_circuit_result(self, circuit: Circuit | None, *, failed: bool) -> None:
         if circuit and (failed or circuit.has_failures):
             circuit.record(failed=failed)
             metrics.CIRCUIT_OPEN.labels(*self._labels).set(circuit.is_open)
 
-    async def _retry(self, pool: Pool, send: Callable[[Pool, Endpoint, float], Awaitable[T]], end: float) -> T:
+    async def _send_with_retries(self, pool: Pool, send: Callable[[Pool, Endpoint, float], Awaitable[T]], end: float) -> T:
         await pool.asked.wait()
         tried: list[Endpoint] = []
         retries = 0
         while True:
             endpoint = pool.choose(tried) or pool.choose()
             try:
-                return await self._attempt(pool, endpoint, send, end)
+                return await self._send_once(pool, endpoint, send, end)
             except _Unavailable as failure:
                 fault, sent = failure.fault, failure.sent
             tried += [endpoint] if endpoint else []
             if sent and self.action.method not in _IDEMPOTENT:
                 raise fault
-            if is_starting() and not (sent or pool.has_other(tried)) and time.monotonic() + 1 < end:
+            if is_starting() and not (sent or pool.has_untried_endpoint(tried)) and time.monotonic() + 1 < end:
                 await asyncio.sleep(_BACKOFF.first)
                 continue
-            if sent or not pool.has_other(tried):  # an endpoint that cannot be reached costs no retry while there are others
+            if sent or not pool.has_untried_endpoint(
+                tried
+            ):  # an endpoint that cannot be reached costs no retry while there are others
                 retries += 1
                 pause = _BACKOFF.backoff(retries) + float(fault.headers.get("retry-after", 0))
                 if retries > self._retries or time.monotonic() + pause >= end:
@@ -214,7 +216,7 @@ class Method:
                 await asyncio.sleep(pause)
             metrics.RETRIES.labels(*self._labels).inc()
 
-    async def _attempt(
+    async def _send_once(
         self, pool: Pool, endpoint: Endpoint | None, send: Callable[[Pool, Endpoint, float], Awaitable[T]], end: float
     ) -> T:
         if endpoint is None:

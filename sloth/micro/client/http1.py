@@ -21,7 +21,7 @@ from sloth.micro.client.transport import (
     Socket,
     Transport,
     TransportError,
-    is_readable,
+    has_unread_data,
 )
 from sloth.micro.per_loop import resources
 from sloth.micro.registries import Endpoint
@@ -30,7 +30,7 @@ _FAILURES = (aiohttp.ClientError, OSError)
 _NOT_SENT = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
 # Bytes. A larger body waits for the server's consent: one that refuses in the middle of it resets the connection, and with that
 # its answer is lost (RFC 9112, 9.6).
-_LARGE = 1 << 16
+_LARGE_BODY_BYTES = 1 << 16
 _HEARTBEAT = 30  # seconds between pings on a silent stream
 
 
@@ -50,7 +50,7 @@ class _Connector(aiohttp.TCPConnector):
             if connection.protocol not in self._used:
                 self._used.add(connection.protocol)
                 return connection
-            if connection.transport and not is_readable(connection.transport):
+            if connection.transport and not has_unread_data(connection.transport):
                 return connection
             connection.close()
 
@@ -65,7 +65,7 @@ class Http1Transport(Transport):
 
     async def send(self, endpoint: Endpoint, method: str, request: Request) -> Response:
         body = request.body or b""
-        large = len(body) > _LARGE
+        large = len(body) > _LARGE_BODY_BYTES
         try:
             async with self._session.request(
                 method,
@@ -78,7 +78,7 @@ class Http1Transport(Transport):
             ) as response:
                 return Response(response.status, response.headers, await response.read())
         except _FAILURES as error:
-            raise _describe_failure(error) from None
+            raise _to_transport_error(error) from None
 
     async def connect(self, endpoint: Endpoint, request: Request) -> Socket | Response:
         try:
@@ -93,11 +93,11 @@ class Http1Transport(Transport):
         except aiohttp.WSServerHandshakeError as error:
             return Response(error.status, {})
         except _FAILURES as error:
-            raise _describe_failure(error) from None
+            raise _to_transport_error(error) from None
         return _Socket(socket)
 
 
-def _describe_failure(error: Exception) -> TransportError:
+def _to_transport_error(error: Exception) -> TransportError:
     # The text of a ClientResponseError has the URL, whose query is the user's data.
     cause = error.message[:200] if isinstance(error, aiohttp.ClientResponseError) else error
     return TransportError(cause, sent=not isinstance(error, _NOT_SENT))

@@ -23,7 +23,15 @@ from h2.exceptions import ProtocolError
 from h2.settings import SettingCodes
 
 from sloth.micro.actions import Request
-from sloth.micro.client.transport import CONNECT_SECONDS, IDLE_SECONDS, Response, Socket, Transport, TransportError, is_readable
+from sloth.micro.client.transport import (
+    CONNECT_SECONDS,
+    IDLE_SECONDS,
+    Response,
+    Socket,
+    Transport,
+    TransportError,
+    has_unread_data,
+)
 from sloth.micro.per_loop import resources
 from sloth.micro.registries import Endpoint
 
@@ -83,7 +91,7 @@ class Http2Transport(Transport):
             await asyncio.sleep(0)
 
 
-class _State(H2Connection):
+class _GracefulH2Connection(H2Connection):
     def _receive_goaway_frame(self, frame: Any) -> tuple[list[Any], list[events.Event]]:
         """Let the streams up to the last one in GOAWAY continue (RFC 9113, 6.8). h2 would end the connection at once."""
         event = events.ConnectionTerminated()
@@ -108,7 +116,7 @@ class _Connection(asyncio.Protocol):
     def __init__(self, open_connections: set[_Connection]) -> None:
         self.accepting, self._settled, self._problem = True, False, "the server closes the connection"
         self._open = open_connections
-        self._state = _State(H2Configuration(client_side=True, header_encoding="latin-1"))
+        self._state = _GracefulH2Connection(H2Configuration(client_side=True, header_encoding="latin-1"))
         self._exchanges: dict[int, _Exchange] = {}
         self._changed = asyncio.Event()  # a window, a setting, or the number of streams
         self._heard = time.monotonic()
@@ -144,7 +152,7 @@ class _Connection(asyncio.Protocol):
     async def is_usable(self) -> bool:
         """Return whether a call may use the connection. Pending data on an idle connection is read first: it may be a close."""
         while self.accepting and not self._transport.is_closing():
-            if self._exchanges or not is_readable(self._transport):
+            if self._exchanges or not has_unread_data(self._transport):
                 return True
             await asyncio.sleep(0)
         self.accepting = False

@@ -34,9 +34,9 @@ class Pool:
         self._turn = random.randrange(1 << 16)  # noqa: S311  short-lived clients do not all begin with the same endpoint
         self._checking = False
         if isinstance(source, Sequence):
-            self._update(source)
+            self._set_endpoints(source)
         else:
-            resources().run(self._follow(source))
+            resources().run(self._watch_registry(source))
 
     def choose(self, tried: Sequence[Endpoint] = ()) -> Endpoint | None:
         """Return the next endpoint that is not in `tried`. An ejected endpoint is chosen only if no healthy one is left."""
@@ -46,7 +46,7 @@ class Pool:
         self._turn += 1
         return choices[self._turn % len(choices)] if choices else None
 
-    def has_other(self, tried: Sequence[Endpoint]) -> bool:
+    def has_untried_endpoint(self, tried: Sequence[Endpoint]) -> bool:
         """Whether an endpoint was not tried yet."""
         return any(each not in tried for each in self._endpoints)
 
@@ -58,22 +58,22 @@ class Pool:
         if not healthy:
             metrics.EJECTIONS.labels(self.name).inc()
         log.info("%s: %s is %s", self.name, endpoint.url, "healthy again" if healthy else "ejected")
-        self._count()
+        self._update_metrics_and_checks()
 
-    def _update(self, endpoints: Sequence[Endpoint]) -> None:
+    def _set_endpoints(self, endpoints: Sequence[Endpoint]) -> None:
         self._endpoints = list(endpoints)
         self._ejected &= {each.url for each in endpoints}
-        self._count()
+        self._update_metrics_and_checks()
         self.asked.set()
 
-    def _count(self) -> None:
+    def _update_metrics_and_checks(self) -> None:
         metrics.ENDPOINTS.labels(self.name, "healthy").set(len(self._endpoints) - len(self._ejected))
         metrics.ENDPOINTS.labels(self.name, "ejected").set(len(self._ejected))
         if not self._checking and (len(self._endpoints) > 1 or self._ejected):
             self._checking = True
-            resources().run(self._keep_checking())
+            resources().run(self._run_health_checks())
 
-    async def _follow(self, registry: Registry) -> None:
+    async def _watch_registry(self, registry: Registry) -> None:
         """Keep the endpoints in sync with the registry. While the registry is down, the last known endpoints stay."""
         failures = 0
         while True:
@@ -81,7 +81,7 @@ class Pool:
                 async with aclosing(registry.watch(self.name)) as changes:
                     async for endpoints in changes:
                         failures, self.problem = 0, ""
-                        self._update(endpoints)
+                        self._set_endpoints(endpoints)
             except Exception as error:  # each registry's library has its own
                 problem = f"{error} {error.detail}" if isinstance(error, SlothError) else str(error) or type(error).__name__
                 if not self.problem:
@@ -91,13 +91,13 @@ class Pool:
             failures += 1
             await asyncio.sleep(_BACKOFF.backoff(failures))
 
-    async def _keep_checking(self) -> None:
+    async def _run_health_checks(self) -> None:
         while True:
             await asyncio.sleep(CHECK_SECONDS)
             if len(self._endpoints) > 1 or self._ejected:  # a single endpoint is used whatever a check says
-                await asyncio.gather(*map(self._check, self._endpoints))
+                await asyncio.gather(*map(self._check_endpoint_health, self._endpoints))
 
-    async def _check(self, endpoint: Endpoint) -> None:
+    async def _check_endpoint_health(self, endpoint: Endpoint) -> None:
         """Check an endpoint's readiness path. A 404 counts as healthy, since apps of other frameworks have no such path."""
         healthy = False
         with suppress(TransportError, TimeoutError):

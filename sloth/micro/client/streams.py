@@ -9,7 +9,7 @@ from typing import Any
 from sloth.micro.client.calls import Method
 from sloth.micro.client.transport import Closed, Socket
 from sloth.micro.codecs import Codec
-from sloth.micro.context import remaining
+from sloth.micro.context import remaining_seconds
 from sloth.micro.faults import Fault
 from sloth.micro.parameters import Parameter
 from sloth.micro.per_loop import cancel
@@ -25,8 +25,8 @@ async def read_stream(method: Method, args: tuple[Any, ...], kwargs: Mapping[str
     try:
         while True:
             try:
-                async with asyncio.timeout(remaining()):
-                    frame = await _receive(socket, sender)
+                async with asyncio.timeout(remaining_seconds()):
+                    frame = await _receive_frame(socket, sender)
             except TimeoutError:
                 raise Fault(504, f"{method.action.name}: the deadline passed during the stream") from None
             if isinstance(frame, Closed):
@@ -40,7 +40,7 @@ async def read_stream(method: Method, args: tuple[Any, ...], kwargs: Mapping[str
         await socket.close()
 
 
-async def _receive(socket: Socket, sender: asyncio.Task[None] | None) -> bytes | Closed:
+async def _receive_frame(socket: Socket, sender: asyncio.Task[None] | None) -> bytes | Closed:
     """Receive the next frame. Re-raises an error of the caller's iterator, or the server would wait forever for a message."""
     if sender is None or sender.done():
         if sender:

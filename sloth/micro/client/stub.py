@@ -11,8 +11,8 @@ from sloth.micro.client.calls import Method
 from sloth.micro.client.options import ClientOptions
 from sloth.micro.client.streams import read_stream
 from sloth.micro.client.target import Target
-from sloth.micro.pending import PendingCall, watch_calls
-from sloth.micro.threads import is_blocking, is_in_thread, run_async
+from sloth.micro.pending import PendingCall, detect_missing_await
+from sloth.micro.threads import is_blocking, is_in_handler_thread, run_async
 
 S = TypeVar("S", bound=ServiceLike)
 
@@ -58,10 +58,10 @@ def _create_method(action: Action, *, blocks: bool) -> Callable[..., Any]:
         The route's type promises the response itself, so no type checker asks for `run_async`.
         """
         start = partial(call, self, *args, **kwargs)
-        return run_async(start()) if is_in_thread() else PendingCall(start, action.name)
+        return run_async(start()) if is_in_handler_thread() else PendingCall(start, action.name)
 
     method: Callable[..., Any] = call_def if blocks else call
     if action.websocket:
         method = stream
     method.__name__, method.__doc__ = action.name, action.doc
-    return watch_calls(method) if method is call else method
+    return detect_missing_await(method) if method is call else method

@@ -14,7 +14,7 @@ from sloth.micro.client.memory import MemoryTransport
 from sloth.micro.client.options import ClientOptions
 from sloth.micro.client.pool import Pool
 from sloth.micro.client.transport import Transport
-from sloth.micro.local import find_local
+from sloth.micro.local import find_local_app
 from sloth.micro.per_loop import resources
 from sloth.micro.registries import Endpoint, open_registry, parse_endpoint
 from sloth.micro.registries.memory import MemoryRegistry
@@ -43,7 +43,7 @@ class Target:
         if isinstance(registry, MemoryRegistry) and self.name not in registry.endpoints:
             if transport := self._options.get("transport"):
                 return share(self._key, lambda: Pool(self.name, _HERE, transport))
-            app = find_local(self._service)
+            app = find_local_app(self._service)
             return share((self.name, id(app)), lambda: Pool(self.name, _HERE, MemoryTransport(app)))
         return share((self._key, id(registry)), lambda: Pool(self.name, registry, self._open_transport()))
 

@@ -57,7 +57,7 @@ class Transport(Protocol):
         ...
 
 
-def is_readable(transport: asyncio.Transport) -> bool:
+def has_unread_data(transport: asyncio.Transport) -> bool:
     """Return whether data has arrived that the event loop has not read. On an idle connection, that usually means a close."""
     if transport.is_closing() or (socket := transport.get_extra_info("socket")) is None or socket.fileno() < 0:
         return True

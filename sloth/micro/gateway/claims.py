@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from sloth.micro.gateway.cookies import MAX_COOKIES, CookieClaims, Jar
 from sloth.micro.gateway.owners import find_closed_routes
-from sloth.micro.gateway.paths import PathIndex, is_under, shape_of, specificity
+from sloth.micro.gateway.paths import PathIndex, is_under_prefix, specificity_sort_key, strip_parameter_names
 from sloth.micro.gateway.settings import GatewaySettings, Jwt
 from sloth.micro.routes import MAX_PATH, Refusal, Route, check_prefix, check_route
 
@@ -105,41 +105,43 @@ def decide_claims(claimants: Iterable[Claimant], settings: GatewaySettings, name
             table.refused.append(refuse_service(claimant.key, f"its project has more than {MAX_COOKIES} login cookies"))
             continue
         own = replace(settings, jwt=claimant.jwt) if claimant.jwt else settings
-        judge = partial(_find_objection, settings=own, prefixes=prefixes, taken=taken[hosts])
-        placed = _decide_prefixes(_place_routes(claimant, hosts), judge, table)
+        judge = partial(_find_refusal_reason, settings=own, prefixes=prefixes, taken=taken[hosts])
+        placed = _decide_prefixes(_qualify_routes(claimant, hosts), judge, table)
         accepted, unserved = _decide_service(placed, judge, table)
         # Only where it may claim, or any namespace could close the pages of others.
-        withheld += [route for route in unserved if any(is_under(route.path, prefix) for prefix in prefixes)]
+        withheld += [route for route in unserved if any(is_under_prefix(route.path, prefix) for prefix in prefixes)]
         for route in accepted:
             taken[hosts].add(route.path, route)
         if accepted:
             implied.append(([each for each in placed.routes if each.implied][:MAX_ROUTES], unserved, judge))
     for routes, unserved, judge in implied:  # last, so that they cost nobody a route
         with suppress(ValueError):
-            for each in _with_hidden([route for route in routes if not (route.rules.internal or judge(route))], unserved):
+            for each in _attach_hidden_routes(
+                [route for route in routes if not (route.rules.internal or judge(route))], unserved
+            ):
                 table.implied.append(each)
                 taken[each.route.hosts].add(each.route.path, each.route)
     served = [each.route for each in table.accepted]
     failed = {each.route.service for each in table.refused if each.route.path == "*"}
     owners = [each.route for each in table.owned if each.route.service not in failed]
     owned = [Accepted(route, find_closed_routes(route, served, withheld)) for route in owners]
-    return _join_versions(replace(table, jars=cookies.list_jars(), owned=owned))
+    return _merge_versions(replace(table, jars=cookies.list_jars(), owned=owned))
 
 
-def _join_versions(table: Table) -> Table:
+def _merge_versions(table: Table) -> Table:
     """Merge the entries that several versions of a service have in common."""
     return replace(
         table,
-        accepted=_share_routes(table.accepted),
-        implied=_share_routes(table.implied),
-        owned=_share_routes(table.owned),
-        internal=[each.route for each in _share_routes(map(Accepted, table.internal))],
+        accepted=_merge_identical_routes(table.accepted),
+        implied=_merge_identical_routes(table.implied),
+        owned=_merge_identical_routes(table.owned),
+        internal=[each.route for each in _merge_identical_routes(map(Accepted, table.internal))],
         refused=list(dict.fromkeys(Refusal(replace(each.route, versions=()), each.reason) for each in table.refused)),
         blocked=[replace(each, versions=()) for each in table.blocked],
     )
 
 
-def _share_routes(routes: Iterable[Accepted]) -> list[Accepted]:
+def _merge_identical_routes(routes: Iterable[Accepted]) -> list[Accepted]:
     """Merge the routes that versions declare identically.
 
     Of differing routes Envoy takes the first, which leads only to the pods of its version.
@@ -153,12 +155,12 @@ def _share_routes(routes: Iterable[Accepted]) -> list[Accepted]:
     return list(joined.values())
 
 
-def _are_rivals(one: Route, other: Route) -> bool:
+def _are_competing_routes(one: Route, other: Route) -> bool:
     """Tell whether two routes compete for a path. Versions of one service do not."""
     return one.service != other.service or one.versions == other.versions
 
 
-def _place_routes(claimant: Claimant, hosts: tuple[str, ...]) -> Claimant:
+def _qualify_routes(claimant: Claimant, hosts: tuple[str, ...]) -> Claimant:
     """Give each route the path and hosts at which callers see it."""
     versions, issuer = (claimant.version,) if claimant.version else (), claimant.issuer
 
@@ -177,7 +179,7 @@ def _decide_prefixes(claimant: Claimant, judge: Callable[[Route], str], table: T
     for route in (each for each in claimant.routes if each.owns):
         location = (route.hosts, route.path.rstrip("/"))
         rivals = [each.route for each in table.owned if (each.route.hosts, each.route.path.rstrip("/")) == location]
-        if rivals := [each for each in rivals if _are_rivals(route, each)]:
+        if rivals := [each for each in rivals if _are_competing_routes(route, each)]:
             reason = f"it is an older claim of {rivals[0].service}"
         elif len(granted) == MAX_OWNED:
             reason = f"a service may own {MAX_OWNED} prefixes"
@@ -189,14 +191,14 @@ def _decide_prefixes(claimant: Claimant, judge: Callable[[Route], str], table: T
             granted.append(route.path)
             table.owned.append(Accepted(replace(route, in_owned_prefix=True)))
     others = [each for each in claimant.routes if not each.owns]
-    marked = [replace(each, in_owned_prefix=any(is_under(each.path, prefix) for prefix in granted)) for each in others]
+    marked = [replace(each, in_owned_prefix=any(is_under_prefix(each.path, prefix) for prefix in granted)) for each in others]
     return replace(claimant, routes=tuple(marked))
 
 
 def _decide_service(claimant: Claimant, judge: Callable[[Route], str], table: Table) -> tuple[list[Route], list[Route]]:
     """Add one service to the table. Return its served routes and its unserved routes."""
     accepted, internal = [], []
-    routes, refused = _drop_duplicates(claimant, table)
+    routes, refused = _drop_duplicate_routes(claimant, table)
     for route in routes:
         if route.rules.internal:
             internal.append(route)
@@ -208,7 +210,7 @@ def _decide_service(claimant: Claimant, judge: Callable[[Route], str], table: Ta
     refused += claimant.refused
     unserved = [*internal, *(each.route for each in refused)]
     try:
-        table.accepted.extend(_with_hidden(accepted, unserved))
+        table.accepted.extend(_attach_hidden_routes(accepted, unserved))
     except ValueError as error:
         accepted, refused = [], [refuse_service(claimant.key, str(error)), *refused]
     table.refused.extend(refused)
@@ -224,7 +226,7 @@ def refuse_service(name: str, reason: str, source: str = "") -> Refusal:
     return Refusal(Route(service=name, method="*", path="*", source=source), reason)
 
 
-def _drop_duplicates(claimant: Claimant, table: Table) -> tuple[list[Route], list[Refusal]]:
+def _drop_duplicate_routes(claimant: Claimant, table: Table) -> tuple[list[Route], list[Refusal]]:
     """Keep only the first of equal routes, and refuse even that one if their rules differ.
 
     `/u/{id:int}` and `/u/{name}` look alike to the gateway.
@@ -236,26 +238,28 @@ def _drop_duplicates(claimant: Claimant, table: Table) -> tuple[list[Route], lis
     first: dict[tuple[str, bool, str], Route] = {}
     disputed: dict[Route, Refusal] = {}
     for route in declared:
-        if (other := first.setdefault((route.method, route.websocket, shape_of(route.path)), route)) is not route:
-            table.refused.append(Refusal(route, f"it equals {_name(other)}"))
+        if (other := first.setdefault((route.method, route.websocket, strip_parameter_names(route.path)), route)) is not route:
+            table.refused.append(Refusal(route, f"it equals {_format_route(other)}"))
             if other.rules != route.rules:
-                disputed[other] = Refusal(other, f"it equals {_name(route)}, which has other rules")
+                disputed[other] = Refusal(other, f"it equals {_format_route(route)}, which has other rules")
     return [route for route in first.values() if route not in disputed], list(disputed.values())
 
 
-def _find_objection(route: Route, *, settings: GatewaySettings, prefixes: tuple[str, ...], taken: PathIndex[Route]) -> str:
+def _find_refusal_reason(route: Route, *, settings: GatewaySettings, prefixes: tuple[str, ...], taken: PathIndex[Route]) -> str:
     mistakes = check_route(replace(route, path=route.path.removeprefix(route.prefix)))
-    return "; ".join(mistakes) or next(_objections(route, settings, prefixes, taken), "")
+    return "; ".join(mistakes) or next(_list_refusal_reasons(route, settings, prefixes, taken), "")
 
 
-def _objections(route: Route, settings: GatewaySettings, prefixes: tuple[str, ...], taken: PathIndex[Route]) -> Iterator[str]:
+def _list_refusal_reasons(
+    route: Route, settings: GatewaySettings, prefixes: tuple[str, ...], taken: PathIndex[Route]
+) -> Iterator[str]:
     rules = route.rules
     # An ingress controller takes more spellings for a name than Envoy does, such as one with a final dot.
     if settings.only_hosts and not route.hosts:
         yield "its namespace has no host name; the gateway's owner sets `hosts`"
-    if not any(is_under(route.path, prefix) for prefix in prefixes):
+    if not any(is_under_prefix(route.path, prefix) for prefix in prefixes):
         yield f"its namespace may claim only {', '.join(prefixes) or 'nothing'}; the gateway's owner sets `prefixes` or `hosts`"
-    if route.path in own_paths(settings):
+    if route.path in list_gateway_paths(settings):
         yield "the gateway answers this path itself"
     if not (route.owns or settings.allows(route.method)):
         yield f"{BLOCKED} {route.method}"
@@ -263,15 +267,15 @@ def _objections(route: Route, settings: GatewaySettings, prefixes: tuple[str, ..
         yield "it needs a token, and the gateway has no `jwt` settings"
     if rules.auth == "mtls" and not (settings.tls and settings.tls.client_ca):
         yield "it needs a client certificate, and the gateway's `tls` settings have no client CA"
-    if route.limits_by_address and not settings.sees_addresses:
+    if route.limits_by_address and not settings.can_see_caller_addresses:
         yield "its limit would count the nodes' addresses; the gateway's owner sets `keep_addresses` or `trusted_proxies`"
-    yield from _middleware_objections(route, settings)
-    for other in taken.overlapping(route.path):
-        if _share_requests(route, other) and _are_rivals(route, other):
-            yield f"it overlaps {_name(other)}, an older claim of {other.service}"
+    yield from _list_middleware_problems(route, settings)
+    for other in taken.find_overlapping(route.path):
+        if _have_overlapping_methods(route, other) and _are_competing_routes(route, other):
+            yield f"it overlaps {_format_route(other)}, an older claim of {other.service}"
 
 
-def _middleware_objections(route: Route, settings: GatewaySettings) -> Iterator[str]:
+def _list_middleware_problems(route: Route, settings: GatewaySettings) -> Iterator[str]:
     for name in route.rules.middleware:
         if not (link := settings.middleware.get(name)):
             yield f"the gateway has no middleware {name[:60]!r}; it has: {', '.join(settings.middleware) or 'none'}"
@@ -279,7 +283,7 @@ def _middleware_objections(route: Route, settings: GatewaySettings) -> Iterator[
             yield f"the middleware {name!r} works on bodies, which a WebSocket does not have"
 
 
-def own_paths(settings: GatewaySettings) -> list[str]:
+def list_gateway_paths(settings: GatewaySettings) -> list[str]:
     """Return the paths that the gateway serves itself."""
     return [
         HEALTH_PATH,
@@ -288,11 +292,11 @@ def own_paths(settings: GatewaySettings) -> list[str]:
     ]
 
 
-def _share_requests(one: Route, other: Route) -> bool:
+def _have_overlapping_methods(one: Route, other: Route) -> bool:
     return one.method == other.method or {one.method, other.method} == {"GET", "HEAD"}
 
 
-def _with_hidden(accepted: list[Route], unserved: list[Route]) -> list[Accepted]:
+def _attach_hidden_routes(accepted: list[Route], unserved: list[Route]) -> list[Accepted]:
     """Pair each accepted route with the unserved routes that it would expose.
 
     Raises ValueError if there are too many pairs for the table that all services share.
@@ -303,13 +307,17 @@ def _with_hidden(accepted: list[Route], unserved: list[Route]) -> list[Accepted]
             index.add(route.path, route)
     for route in accepted:
         near = (
-            each for each in index.overlapping(route.path) if _share_requests(route, each) and each.websocket == route.websocket
+            each
+            for each in index.find_overlapping(route.path)
+            if _have_overlapping_methods(route, each) and each.websocket == route.websocket
         )
-        found.append(Accepted(route, tuple(each for each in near if specificity(each.path) <= specificity(route.path))))
+        found.append(
+            Accepted(route, tuple(each for each in near if specificity_sort_key(each.path) <= specificity_sort_key(route.path)))
+        )
         if (pairs := pairs + len(found[-1].hidden)) > MAX_ROUTES:
             raise ValueError(f"its routes overlap its internal or refused ones more than {MAX_ROUTES} times")
     return found
 
 
-def _name(route: Route) -> str:
+def _format_route(route: Route) -> str:
     return f"{route.method} {route.path}" + (f" ({route.source})" if route.source else "")

@@ -13,14 +13,21 @@ import msgspec
 
 from sloth.micro.gateway.claims import DOCS_PATH, OPENAPI_PATH, Table
 from sloth.micro.routes import OPENAPI_EXTENSION, Route
-from sloth.micro.security_schemes import BEARER_SCHEME, Schemes, combine_security, describe_security, import_security, read_guards
+from sloth.micro.security_schemes import (
+    BEARER_SCHEME,
+    Schemes,
+    combine_security,
+    describe_security,
+    import_app_security,
+    read_guards,
+)
 
 _REFERENCE = re.compile(r"#/components/([^/]+)/([^/]+)(.*)", re.DOTALL)
 _Components = dict[tuple[str, str], Any]  # by section and name
 _MAX_DEPTH = 100
 
 
-def docs_pages(table: Table) -> dict[str, tuple[str, str]]:
+def build_docs_pages(table: Table) -> dict[str, tuple[str, str]]:
     """Map the paths of the documentation page and of the OpenAPI document to their media type and text."""
     page = files(__package__).joinpath("docs.html").read_text(encoding="utf-8")
     document = msgspec.json.encode(merge_openapi(table)).decode()
@@ -46,7 +53,9 @@ def merge_openapi(table: Table) -> dict[str, Any]:
         for route, operation in zip(routes, operations, strict=True):
             methods = paths[route.prefix + route.documented_path]
             if not route.websocket or "get" not in methods:
-                methods[route.method.lower()] = _describe(route, operation, table.documents.get(service, {}), ids, schemes)
+                methods[route.method.lower()] = _describe_operation(
+                    route, operation, table.documents.get(service, {}), ids, schemes
+                )
     sections: dict[str, dict[str, Any]] = defaultdict(dict)
     for (section, name), component in components.items():
         sections[section][name] = component
@@ -54,18 +63,18 @@ def merge_openapi(table: Table) -> dict[str, Any]:
     return {"openapi": "3.1.0", "info": {"title": "API", "version": "1"}, "paths": dict(paths), "components": dict(sections)}
 
 
-def _describe(
+def _describe_operation(
     route: Route, operation: dict[str, Any], document: dict[str, Any], ids: set[str], schemes: Schemes
 ) -> dict[str, Any]:
     """Describe a route with the rules that the gateway enforces, plus the guards and `security` of the service's document."""
     described = {name: value for name, value in operation.items() if name not in ("security", "servers", "operationId")}
     if isinstance(name := operation.get("operationId"), str):
-        described["operationId"] = name = f"{_prefix(route.service)}{name}" if name in ids else name
+        described["operationId"] = name = f"{_service_name_prefix(route.service)}{name}" if name in ids else name
         ids.add(name)
     rules = msgspec.to_builtins(route.rules) | ({"websocket": True} if route.websocket else {})
     security = describe_security(route.rules, read_guards(operation), schemes)
     with suppress(LookupError, TypeError, AttributeError, msgspec.ValidationError):
-        security = combine_security(security, import_security(operation, document, route.prefix, schemes))
+        security = combine_security(security, import_app_security(operation, document, route.prefix, schemes))
     return {
         "responses": {"default": {"description": ""}},
         **described,
@@ -75,7 +84,7 @@ def _describe(
     }
 
 
-def _prefix(service: str) -> str:
+def _service_name_prefix(service: str) -> str:
     return re.sub(r"[^\w-]", ".", service) + "."
 
 
@@ -94,11 +103,13 @@ def _import_operations(service: str, routes: list[Route], document: dict[str, An
         return renamed.get((section, name), name)
 
     # A schema that looks the same differs once one that it refers to is renamed.
-    while clashes := [key for key in used if key in merged and key not in renamed and merged[key] != _rewrite(used[key], rename)]:
-        renamed |= {key: _prefix(service) + key[1] for key in clashes}
+    while clashes := [
+        key for key in used if key in merged and key not in renamed and merged[key] != _rename_references(used[key], rename)
+    ]:
+        renamed |= {key: _service_name_prefix(service) + key[1] for key in clashes}
     for key, component in used.items():
-        merged.setdefault((key[0], rename(*key)), _rewrite(component, rename))
-    return [_rewrite(operation, rename) for operation in operations]
+        merged.setdefault((key[0], rename(*key)), _rename_references(component, rename))
+    return [_rename_references(operation, rename) for operation in operations]
 
 
 def _used_components(operations: list[dict[str, Any]], components: dict[str, Any]) -> _Components:
@@ -112,18 +123,18 @@ def _used_components(operations: list[dict[str, Any]], components: dict[str, Any
         return name
 
     while waiting:
-        _rewrite(waiting.pop(), note)
+        _rename_references(waiting.pop(), note)
     return used
 
 
-def _rewrite(value: Any, rename: Callable[[str, str], str], depth: int = 0) -> Any:
+def _rename_references(value: Any, rename: Callable[[str, str], str], depth: int = 0) -> Any:
     """Return a copy of `value` with renamed references, including those in a discriminator's mapping."""
     if depth > _MAX_DEPTH:
         raise ValueError("nested too deeply")
     if isinstance(value, dict):
-        return {name: _rewrite(each, rename, depth + 1) for name, each in value.items()}
+        return {name: _rename_references(each, rename, depth + 1) for name, each in value.items()}
     if isinstance(value, list):
-        return [_rewrite(each, rename, depth + 1) for each in value]
+        return [_rename_references(each, rename, depth + 1) for each in value]
     if isinstance(value, str) and (found := _REFERENCE.fullmatch(value)):
         return f"#/components/{found[1]}/{rename(found[1], found[2])}{found[3]}"
     return value

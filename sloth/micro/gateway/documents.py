@@ -16,7 +16,7 @@ from sloth.micro.gateway.publisher import replace_file
 
 MAX_BYTES = 4 * 2**20
 _TIMEOUT_SECONDS, _RETRY_SECONDS, _REFRESH_SECONDS = 5, 2, 30
-_AT_ONCE, _MAX_DEPTH = 8, 100
+_MAX_CONCURRENT_FETCHES, _MAX_DEPTH = 8, 100
 Source = tuple[str, Sequence[tuple[str, int]]]  # the document's path, and the endpoints that have it
 
 
@@ -35,7 +35,7 @@ async def fetch_document(host: str, port: int, path: str) -> dict[str, Any]:
                 content += chunk
                 if len(content) > MAX_BYTES:
                     raise ValueError(f"{path} is larger than {MAX_BYTES // 2**20} MiB")
-        return _limit_depth(msgspec.json.decode(content.removeprefix(b"\xef\xbb\xbf"), type=dict[str, Any]), path)
+        return _check_nesting_depth(msgspec.json.decode(content.removeprefix(b"\xef\xbb\xbf"), type=dict[str, Any]), path)
     except TimeoutError as error:
         raise ValueError(f"{path} timed out after {_TIMEOUT_SECONDS} s") from error
     except aiohttp.ClientError as error:
@@ -44,7 +44,7 @@ async def fetch_document(host: str, port: int, path: str) -> dict[str, Any]:
         raise ValueError(f"{path} is not a JSON object") from error
 
 
-def _limit_depth(document: dict[str, Any], path: str) -> dict[str, Any]:
+def _check_nesting_depth(document: dict[str, Any], path: str) -> dict[str, Any]:
     """Reject a deeply nested document, because comparing it could exhaust the stack and end the pilot process."""
     level: list[Any] = [document]
     for _ in range(_MAX_DEPTH):
@@ -66,7 +66,7 @@ class DocumentFetcher:
         self.documents: dict[str, dict[str, Any] | str] = {}
         self._file, self._changed = file, changed
         self._tasks: dict[str, tuple[Source, asyncio.Task[None]]] = {}
-        self._slots = asyncio.Semaphore(_AT_ONCE)
+        self._slots = asyncio.Semaphore(_MAX_CONCURRENT_FETCHES)
         with suppress(OSError, msgspec.DecodeError):
             self.documents = msgspec.json.decode(file.read_bytes())
 
@@ -78,7 +78,7 @@ class DocumentFetcher:
                 del self._tasks[key]
         self.documents = {key: document for key, document in self.documents.items() if key in sources}
         for key in sources.keys() - self._tasks.keys():
-            self._tasks[key] = sources[key], asyncio.create_task(self._refresh(key, *sources[key]))
+            self._tasks[key] = sources[key], asyncio.create_task(self._poll_document(key, *sources[key]))
 
     async def aclose(self) -> None:
         """End all fetches."""
@@ -86,21 +86,21 @@ class DocumentFetcher:
         self.follow({})
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    async def _refresh(self, key: str, path: str, endpoints: Sequence[tuple[str, int]]) -> None:
+    async def _poll_document(self, key: str, path: str, endpoints: Sequence[tuple[str, int]]) -> None:
         if not endpoints:
-            self._note(key, "the Service has no ready endpoint")
+            self._store_result(key, "the Service has no ready endpoint")
         pause = _RETRY_SECONDS
         while endpoints:
             try:
                 async with self._slots:
-                    self._note(key, await fetch_document(*random.choice(endpoints), path))  # noqa: S311  not for secrets
+                    self._store_result(key, await fetch_document(*random.choice(endpoints), path))  # noqa: S311  not for secrets
                 pause = _REFRESH_SECONDS
             except ValueError as error:
-                self._note(key, str(error))
+                self._store_result(key, str(error))
             await asyncio.sleep(pause)
             pause = min(pause * 2, _REFRESH_SECONDS)
 
-    def _note(self, key: str, result: dict[str, Any] | str) -> None:
+    def _store_result(self, key: str, result: dict[str, Any] | str) -> None:
         before = self.documents.get(key)
         if result != before and not (isinstance(result, str) and isinstance(before, dict)):
             self.documents[key] = result

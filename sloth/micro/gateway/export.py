@@ -14,10 +14,10 @@ from msgspec.structs import replace
 
 from sloth.errors import ConfigError
 from sloth.micro.gateway.claims import Accepted, Table
-from sloth.micro.gateway.envoy.listeners import identity_headers
+from sloth.micro.gateway.envoy.listeners import identity_headers_regex
 from sloth.micro.gateway.envoy.routes import retry_policy
 from sloth.micro.gateway.middleware import merge_chain
-from sloth.micro.gateway.paths import PathIndex, static_prefix, to_regex
+from sloth.micro.gateway.paths import PathIndex, static_prefix, template_to_regex
 from sloth.micro.gateway.settings import GatewaySettings, Jwt
 from sloth.micro.routes import (
     CLIENT_HEADER,
@@ -50,19 +50,23 @@ def export_objects(
     index = PathIndex[Route]()
     for each in table.accepted:
         index.add(each.route.path, each.route)
-    if obstacles := [f"{_title(each.route)}: {why}" for each in table.accepted for why in _obstacles(each, settings, index)]:
+    if obstacles := [
+        f"{_format_route(each.route)}: {why}" for each in table.accepted for why in _list_export_blockers(each, settings, index)
+    ]:
         summary = "some routes would lose their protection as Gateway API objects"
         raise ConfigError(
             "gateway/cannot-export", summary, detail="\n".join(obstacles), hint="sloth explain gateway/cannot-export"
         )
-    objects = _gateway(settings, namespace, {each.route.service.rpartition("/")[0] or namespace for each in table.accepted})
-    warnings = [_DIFFERENCES, *(f"{_title(each.route)} is left out: {each.reason}" for each in table.refused)]
+    objects = _build_gateway_objects(
+        settings, namespace, {each.route.service.rpartition("/")[0] or namespace for each in table.accepted}
+    )
+    warnings = [_DIFFERENCES, *(f"{_format_route(each.route)} is left out: {each.reason}" for each in table.refused)]
     for each in table.accepted:
         own = replace(settings, jwt=table.issuers.get(each.route.issuer, settings.jwt))
         objects += _route_objects(each, own, namespace, (ports or {}).get(each.route.service, 80))
         if each.route.rules.cache:
-            warnings.append(f"{_title(each.route)}: Envoy Gateway has no response cache")
-    warnings += [f"{_title(each.route)} is left out: only sloth's gateway serves an owned prefix" for each in table.owned]
+            warnings.append(f"{_format_route(each.route)}: Envoy Gateway has no response cache")
+    warnings += [f"{_format_route(each.route)} is left out: only sloth's gateway serves an owned prefix" for each in table.owned]
     if table.implied:
         warnings.append("an app's own CORS preflights and its redirects for a final slash get no routes")
     if any(each.route.prefix for each in table.accepted):
@@ -73,15 +77,15 @@ def export_objects(
     return objects, warnings
 
 
-def _title(route: Route) -> str:
+def _format_route(route: Route) -> str:
     return f"{route.method} {route.path} ({route.source or route.service})"
 
 
-def _is_exact(path: str) -> bool:
+def _is_exact_path(path: str) -> bool:
     return static_prefix(path) == path
 
 
-def _obstacles(accepted: Accepted, settings: GatewaySettings, index: PathIndex[Route]) -> Iterator[str]:
+def _list_export_blockers(accepted: Accepted, settings: GatewaySettings, index: PathIndex[Route]) -> Iterator[str]:
     route, tls = accepted.route, settings.tls
     if route.rules.auth == "mtls" and not (tls and tls.require_client_cert and tls.client_ca_secret):
         yield "a client certificate can only be required of all routes (tls.require_client_cert)"
@@ -95,25 +99,25 @@ def _obstacles(accepted: Accepted, settings: GatewaySettings, index: PathIndex[R
         yield "a limit by caller or header would not count the requests that have none"
     # Of two regular expressions Envoy Gateway tries the longer first (internal/gatewayapi/sort.go), not the more specific.
     for other in accepted.hidden:
-        if not _is_exact(other.path):
-            yield f"requests could reach {_title(other)} through it"
-    for other in index.overlapping(route.path):
-        unordered = not _is_exact(route.path) and not _is_exact(other.path) and other.websocket == route.websocket
+        if not _is_exact_path(other.path):
+            yield f"requests could reach {_format_route(other)} through it"
+    for other in index.find_overlapping(route.path):
+        unordered = not _is_exact_path(route.path) and not _is_exact_path(other.path) and other.websocket == route.websocket
         if unordered and (other.method, other.hosts) == (route.method, route.hosts) and other.rules != route.rules:
-            yield f"it overlaps {_title(other)}, which has other rules, and their order cannot be set"
+            yield f"it overlaps {_format_route(other)}, which has other rules, and their order cannot be set"
 
 
-def _object(kind: str, name: str, namespace: str, spec: Object) -> Object:
+def _build_object(kind: str, name: str, namespace: str, spec: Object) -> Object:
     version = f"{_GATEWAY_API}/v1" if kind in ("GatewayClass", "Gateway", "HTTPRoute") else f"{_ENVOY_GATEWAY}/v1alpha1"
     metadata = {"name": name, **({"namespace": namespace} if namespace else {})}
     return {"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}
 
 
-def _target(kind: str, name: str) -> Object:
+def _build_target_refs(kind: str, name: str) -> Object:
     return {"targetRefs": [{"group": _GATEWAY_API, "kind": kind, "name": name}]}
 
 
-def _gateway(settings: GatewaySettings, namespace: str, served: set[str]) -> list[Object]:
+def _build_gateway_objects(settings: GatewaySettings, namespace: str, served: set[str]) -> list[Object]:
     label = {
         "key": "kubernetes.io/metadata.name",
         "operator": "In",
@@ -121,7 +125,7 @@ def _gateway(settings: GatewaySettings, namespace: str, served: set[str]) -> lis
     }
     allowed = {"namespaces": {"from": "Selector", "selector": {"matchExpressions": [label]}}}
     listener: Object = {"name": "public", "protocol": "HTTP", "port": 80, "allowedRoutes": allowed}
-    dropped = {"removeOnMatch": [{"type": "RegularExpression", "value": identity_headers(settings)}]}
+    dropped = {"removeOnMatch": [{"type": "RegularExpression", "value": identity_headers_regex(settings)}]}
     clients: Object = {
         "path": {"escapedSlashesAction": "RejectRequest"},
         "headers": {"withUnderscoresAction": "DropHeader", "earlyRequestHeaders": dropped},
@@ -135,9 +139,9 @@ def _gateway(settings: GatewaySettings, namespace: str, served: set[str]) -> lis
             clients["tls"] = {"clientValidation": {"mode": mode, "caCertificateRefs": [{"name": tls.client_ca_secret}]}}
             clients["headers"]["xForwardedClientCert"] = {"mode": "SanitizeSet", "certDetailsToAdd": ["Subject", "URI", "DNS"]}
     return [
-        _object("GatewayClass", NAME, "", {"controllerName": f"{_ENVOY_GATEWAY}/gatewayclass-controller"}),
-        _object("Gateway", NAME, namespace, {"gatewayClassName": NAME, "listeners": [listener]}),
-        _object("ClientTrafficPolicy", NAME, namespace, _target("Gateway", NAME) | clients),
+        _build_object("GatewayClass", NAME, "", {"controllerName": f"{_ENVOY_GATEWAY}/gatewayclass-controller"}),
+        _build_object("Gateway", NAME, namespace, {"gatewayClassName": NAME, "listeners": [listener]}),
+        _build_object("ClientTrafficPolicy", NAME, namespace, _build_target_refs("Gateway", NAME) | clients),
     ]
 
 
@@ -148,34 +152,40 @@ def _route_objects(accepted: Accepted, settings: GatewaySettings, gateway_namesp
     namespace, words = own_namespace or gateway_namespace, f"{service} {route.method} {route.path}"
     digest = hashlib.sha256(f"{words} {route.websocket}".encode()).hexdigest()[:8]
     name = f"{re.sub(r'[^a-z0-9]+', '-', words.lower())[:50].strip('-')}-{digest}"
-    if security := _security(route, settings):
-        yield _object("SecurityPolicy", name, namespace, _target("HTTPRoute", name) | security)
-    yield _object("BackendTrafficPolicy", name, namespace, _target("HTTPRoute", name) | _traffic(route, settings))
-    rules = [_rule(route, settings) | {"backendRefs": [{"name": service, "port": port}]}]
+    if security := _build_security_policy(route, settings):
+        yield _build_object("SecurityPolicy", name, namespace, _build_target_refs("HTTPRoute", name) | security)
+    yield _build_object(
+        "BackendTrafficPolicy", name, namespace, _build_target_refs("HTTPRoute", name) | _build_traffic_policy(route, settings)
+    )
+    rules = [_build_http_route_rule(route, settings) | {"backendRefs": [{"name": service, "port": port}]}]
     if route.prefix:
         strip = {
             "type": "ReplaceRegexMatch",
-            "replaceRegexMatch": {"pattern": f"^{to_regex(route.prefix)}/", "substitution": "/"},
+            "replaceRegexMatch": {"pattern": f"^{template_to_regex(route.prefix)}/", "substitution": "/"},
         }
-        yield _object("HTTPRouteFilter", f"{name}-prefix", namespace, {"urlRewrite": {"path": strip}})
+        yield _build_object("HTTPRouteFilter", f"{name}-prefix", namespace, {"urlRewrite": {"path": strip}})
         rules[0]["filters"].append(_refer_to_filter(f"{name}-prefix"))
     reserved = (route.prefix + each for each in (LIVE_PATH, READY_PATH, METRICS_PATH, OPENAPI_PATH))
-    probes = [each for each in reserved if re.fullmatch(to_regex(route.path), each)]
+    probes = [each for each in reserved if re.fullmatch(template_to_regex(route.path), each)]
     if closed := [*probes, *dict.fromkeys(each.path for each in accepted.hidden)]:
-        yield _object("HTTPRouteFilter", name, namespace, {"directResponse": {"statusCode": 404}})
+        yield _build_object("HTTPRouteFilter", name, namespace, {"directResponse": {"statusCode": 404}})
         refusal = _refer_to_filter(name)
-        rules.append({"matches": [match for path in closed for match in _matches(route, path, settings)], "filters": [refusal]})
+        rules.append(
+            {"matches": [match for path in closed for match in _build_route_matches(route, path, settings)], "filters": [refusal]}
+        )
     spec: Object = {"parentRefs": [{"name": NAME, "namespace": gateway_namespace}], "rules": rules}
-    yield _object("HTTPRoute", name, namespace, spec | ({"hostnames": list(route.hosts)} if route.hosts else {}))
+    yield _build_object("HTTPRoute", name, namespace, spec | ({"hostnames": list(route.hosts)} if route.hosts else {}))
 
 
 def _refer_to_filter(name: str) -> Object:
     return {"type": "ExtensionRef", "extensionRef": {"group": _ENVOY_GATEWAY, "kind": "HTTPRouteFilter", "name": name}}
 
 
-def _matches(route: Route, path: str, settings: GatewaySettings) -> list[Object]:
+def _build_route_matches(route: Route, path: str, settings: GatewaySettings) -> list[Object]:
     match: Object = {
-        "path": {"type": "Exact", "value": path} if _is_exact(path) else {"type": "RegularExpression", "value": to_regex(path)}
+        "path": {"type": "Exact", "value": path}
+        if _is_exact_path(path)
+        else {"type": "RegularExpression", "value": template_to_regex(path)}
     }
     if route.websocket:
         match["headers"] = [{"name": "upgrade", "type": "RegularExpression", "value": "(?i)websocket"}]
@@ -183,7 +193,7 @@ def _matches(route: Route, path: str, settings: GatewaySettings) -> list[Object]
     return [match | {"method": method} for method in (route.method, *(["HEAD"] if with_head else []))]
 
 
-def _rule(route: Route, settings: GatewaySettings) -> Object:
+def _build_http_route_rule(route: Route, settings: GatewaySettings) -> Object:
     chain = merge_chain(route, settings)
     seconds = 0 if route.websocket else parse_duration(route.rules.timeout or settings.timeout)
     deadline = {"x-sloth-timeout-ms": str(round(seconds * 1000))} if seconds else {}
@@ -197,16 +207,20 @@ def _rule(route: Route, settings: GatewaySettings) -> Object:
             filters.append(
                 {"type": f"{side.title()}HeaderModifier", f"{side}HeaderModifier": {k: v for k, v in changes.items() if v}}
             )
-    return {"matches": _matches(route, route.path, settings), "filters": filters, "timeouts": {"request": _duration(seconds)}}
+    return {
+        "matches": _build_route_matches(route, route.path, settings),
+        "filters": filters,
+        "timeouts": {"request": _format_duration(seconds)},
+    }
 
 
-def _duration(seconds: float) -> str:
+def _format_duration(seconds: float) -> str:
     """Format seconds as a Gateway API duration, which has whole numbers of at most five digits (GEP-2257)."""
     whole, rest = divmod(round(seconds * 1000), 1000)
     return f"{whole}s{f'{rest}ms' if rest else ''}"
 
 
-def _security(route: Route, settings: GatewaySettings) -> Object:
+def _build_security_policy(route: Route, settings: GatewaySettings) -> Object:
     spec: Object = {}
     if cors := settings.cors:
         spec["cors"] = {
@@ -218,7 +232,7 @@ def _security(route: Route, settings: GatewaySettings) -> Object:
         }
     if route.rules.reads_token and settings.jwt:
         spec["jwt"] = {
-            "providers": [_provider(settings.jwt) | _extraction(route)],
+            "providers": [_build_jwt_provider(settings.jwt) | _build_token_extraction(route)],
             **({} if route.needs_token else {"optional": True}),
         }
         if route.rules.roles:
@@ -228,12 +242,12 @@ def _security(route: Route, settings: GatewaySettings) -> Object:
     return spec
 
 
-def _provider(jwt: Jwt) -> Object:
+def _build_jwt_provider(jwt: Jwt) -> Object:
     keys = {"localJWKS": {"type": "Inline", "inline": jwt.jwks}} if jwt.is_inline else {"remoteJWKS": {"uri": jwt.jwks}}
     return {"name": NAME, "issuer": jwt.issuer, "audiences": [jwt.audience], **keys}
 
 
-def _extraction(route: Route) -> Object:
+def _build_token_extraction(route: Route) -> Object:
     login = route.rules.login
     if not (login and login.own_header):
         return {}
@@ -242,13 +256,13 @@ def _extraction(route: Route) -> Object:
     return {"extractFrom": {"headers": headers, **({"params": ["access_token"]} if route.websocket else {})}}
 
 
-def _traffic(route: Route, settings: GatewaySettings) -> Object:
+def _build_traffic_policy(route: Route, settings: GatewaySettings) -> Object:
     (count, conditions), breaker = retry_policy(route), settings.breaker
     codes = {"httpStatusCodes": [502, 503]} if "status-codes" in conditions else {}
     passive = {
         "consecutiveGatewayErrors": breaker.failures,
         "consecutive5XxErrors": 0,
-        "baseEjectionTime": _duration(parse_duration(breaker.pause)),
+        "baseEjectionTime": _format_duration(parse_duration(breaker.pause)),
         "maxEjectionPercent": breaker.max_paused_percent,
     }
     spec: Object = {

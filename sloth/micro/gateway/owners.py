@@ -11,7 +11,7 @@ from sloth.micro.gateway.settings import GatewaySettings
 from sloth.micro.routes import METHODS, Route, check_path
 
 
-def list_templates(prefix: str) -> list[str]:
+def list_prefix_templates(prefix: str) -> list[str]:
     """Return two path templates: the prefix itself, and all paths below the prefix."""
     return [prefix, prefix.rstrip("/") + "/{path:path}"]
 
@@ -32,7 +32,7 @@ def find_closed_routes(owned: Route, served: Sequence[Route], unserved: Sequence
     for route in (*unserved, *(each for each in served if each.service != owned.service)):
         if route.hosts == owned.hosts and not route.owns and not check_path(route.path.removeprefix(route.prefix)):
             index.add(route.path, route)
-    closed = [route for template in list_templates(owned.path) for route in index.overlapping(template)]
+    closed = [route for template in list_prefix_templates(owned.path) for route in index.find_overlapping(template)]
     if owned.path == f"{owned.prefix}/":  # under `run` the gateway's metrics hide the app's, so nobody would expect them
-        closed += [replace(owned, path=path) for path in list_templates(f"{owned.prefix}/metrics")]
+        closed += [replace(owned, path=path) for path in list_prefix_templates(f"{owned.prefix}/metrics")]
     return tuple({each.path: each for each in closed}.values())

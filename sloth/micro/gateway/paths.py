@@ -16,7 +16,7 @@ _VALUE = "(?:[^/?%]|%[2-9a-fA-F])+"
 _VALUES = "(?:[^?%]|%[2-9a-fA-F])*"
 
 
-def shape_of(path: str) -> str:
+def strip_parameter_names(path: str) -> str:
     """The template without the names of its parameters."""
     return PARAMETER.sub(lambda found: _REST if found[2] else _ANY, path)
 
@@ -26,33 +26,33 @@ def static_prefix(path: str) -> str:
     return path[: len(path) - len(_PLAIN.sub("", path, count=1))]
 
 
-def to_regex(path: str) -> str:
+def template_to_regex(path: str) -> str:
     """Convert a template to an RE2 pattern for a request's path. Encoded characters match too, since services decode them."""
-    pieces = re.findall(r"\{\*?\}|.", shape_of(path))
-    return "".join({_ANY: _VALUE, _REST: _VALUES}.get(piece) or _spellings(piece) for piece in pieces)
+    pieces = re.findall(r"\{\*?\}|.", strip_parameter_names(path))
+    return "".join({_ANY: _VALUE, _REST: _VALUES}.get(piece) or _character_to_regex(piece) for piece in pieces)
 
 
-def _spellings(character: str) -> str:
+def _character_to_regex(character: str) -> str:
     if _PLAIN.fullmatch(character):
         return character.replace(".", r"\.")
     encoded = "".join(f"%{byte:02x}" for byte in character.encode())
     return rf"(?:\x{ord(character):02x}|(?i:{encoded}))" if character.isascii() else f"(?i:{encoded})"
 
 
-def specificity(path: str) -> list[tuple[int, int]]:
+def specificity_sort_key(path: str) -> list[tuple[int, int]]:
     """Return a key that sorts specific templates first: from the left, fixed text beats a parameter, then a catch-all."""
-    segments = shape_of(path).split("/")
+    segments = strip_parameter_names(path).split("/")
     return [(2 if each == _REST else int(_ANY in each), -len(each.replace(_ANY, ""))) for each in segments]
 
 
-def is_under(path: str, prefix: str) -> bool:
+def is_under_prefix(path: str, prefix: str) -> bool:
     """Whether every request that matches lies at or below this prefix."""
     return f"{path}/".startswith(f"{prefix.rstrip('/')}/")
 
 
-def covers(general: str, special: str) -> bool:
+def covers_template(general: str, special: str) -> bool:
     """Given two overlapping templates, return whether `general` certainly matches every path that `special` matches."""
-    pairs = zip(shape_of(general).split("/"), shape_of(special).split("/"), strict=False)
+    pairs = zip(strip_parameter_names(general).split("/"), strip_parameter_names(special).split("/"), strict=False)
     return all(ours in (theirs, _REST) or (ours == _ANY and theirs != _REST) for ours, theirs in pairs)
 
 
@@ -67,13 +67,13 @@ class PathIndex(Generic[T]):
     def add(self, path: str, value: T) -> None:
         """Keep a value under this template."""
         node = self
-        for segment in shape_of(path).split("/"):
+        for segment in strip_parameter_names(path).split("/"):
             node = (node._variable if "{" in segment else node._fixed).setdefault(segment, PathIndex())
         node._values.append(value)
 
-    def overlapping(self, path: str) -> Iterator[T]:
+    def find_overlapping(self, path: str) -> Iterator[T]:
         """Yield the values of all templates that can match the same request as `path`."""
-        return self._search(shape_of(path).split("/"))
+        return self._search(strip_parameter_names(path).split("/"))
 
     def _search(self, segments: list[str]) -> Iterator[T]:
         if not segments:
@@ -83,17 +83,17 @@ class PathIndex(Generic[T]):
         fixed = self._fixed if "{" in first else {first: self._fixed[first]} if first in self._fixed else {}
         for segment, child in (*fixed.items(), *self._variable.items()):
             if _REST in (first, segment):
-                yield from child._all()
-            elif _may_meet(first, segment):
+                yield from child._iter_all_values()
+            elif _can_segments_overlap(first, segment):
                 yield from child._search(rest)
 
-    def _all(self) -> Iterator[T]:
+    def _iter_all_values(self) -> Iterator[T]:
         yield from self._values
         for child in (*self._fixed.values(), *self._variable.values()):
-            yield from child._all()
+            yield from child._iter_all_values()
 
 
-def _may_meet(one: str, other: str) -> bool:
+def _can_segments_overlap(one: str, other: str) -> bool:
     """Return whether two segments can match the same text.
 
     Only the text before the first and after the last parameter is compared; in doubt, they overlap.

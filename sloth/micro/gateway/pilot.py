@@ -20,16 +20,16 @@ import msgspec
 
 from sloth.errors import ConfigError, SlothError
 from sloth.kube import ApiError, AsyncClient, AsyncInformer
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.retry import Policy
 from sloth.micro.gateway import pod
 from sloth.micro.gateway.claims import Table
 from sloth.micro.gateway.documents import DocumentFetcher
-from sloth.micro.gateway.envoy.common import Place
+from sloth.micro.gateway.envoy.common import GatewayLayout
 from sloth.micro.gateway.publisher import Publisher, open_publisher, prepare_folder
 from sloth.micro.gateway.settings import GatewaySettings, read_settings
-from sloth.micro.gateway.sources import document_path, find_endpoints, is_claiming, review_services, split_slices
-from sloth.micro.gateway.versions import Declaration, follows_pods, group_pods
+from sloth.micro.gateway.sources import build_route_table, document_path, find_endpoints, is_claiming_routes, split_slices_by_pod
+from sloth.micro.gateway.versions import Declaration, group_pods_by_version, has_per_pod_routes
 from sloth.micro.logs import start_logging
 from sloth.micro.routes import PROJECT_LABEL, ROUTES_ANNOTATION, Refusal
 from sloth.model.durations import parse_duration
@@ -73,25 +73,25 @@ class Pilot:
             tasks.create_task(self._report_refusals())
             while True:
                 try:
-                    await self._watch()
+                    await self._watch_cluster()
                 except SlothError as error:
                     _log.warning("%s; Envoy keeps its routes", error.summary)
                 await asyncio.sleep(_RETRY_SECONDS)
 
-    async def _watch(self) -> None:
+    async def _watch_cluster(self) -> None:
         async with (
             AsyncInformer(self._client, "services", "*") as services,
-            AsyncInformer(self._client, "endpointslices", "*", indexers={"service": _owner_of}) as slices,
+            AsyncInformer(self._client, "endpointslices", "*", indexers={"service": _index_slice_by_service}) as slices,
             AsyncInformer(self._client, "pods", "*", labels=PROJECT_LABEL) as pods,
         ):
             await services.synced(_SYNC_SECONDS)
             await slices.synced(_SYNC_SECONDS)
             await pods.synced(_SYNC_SECONDS)
-            waking = [asyncio.create_task(self._wake_on(each)) for each in (services, slices, pods)]
+            waking = [asyncio.create_task(self._signal_on_change(each)) for each in (services, slices, pods)]
             try:
                 while not (failure := services.failure or slices.failure or pods.failure):
                     self._changed.clear()
-                    await self._update(services, slices, pods)
+                    await self._update_envoy_config(services, slices, pods)
                     with suppress(TimeoutError):
                         async with asyncio.timeout(_TICK_SECONDS):
                             await self._changed.wait()
@@ -100,14 +100,14 @@ class Pilot:
                 for task in waking:
                     task.cancel()
 
-    async def _wake_on(self, informer: AsyncInformer) -> None:
+    async def _signal_on_change(self, informer: AsyncInformer) -> None:
         changes = informer.subscribe()
         while await changes.take() or changes.behind():
             self._changed.set()
 
-    async def _update(self, services: AsyncInformer, slices: AsyncInformer, pods: AsyncInformer) -> None:
+    async def _update_envoy_config(self, services: AsyncInformer, slices: AsyncInformer, pods: AsyncInformer) -> None:
         self._reload_settings()
-        claiming = {key_of(each): each for each in services.store.all() if is_claiming(each, self._namespace)}
+        claiming = {format_object_key(each): each for each in services.store.all() if is_claiming_routes(each, self._namespace)}
         endpoints = {key: find_endpoints(each, slices.store.by("service", key)) for key, each in claiming.items()}
         guests = {key for key, each in claiming.items() if ROUTES_ANNOTATION not in each["metadata"]["annotations"]}
         paths = {key: document_path(each) for key, each in claiming.items() if key in guests or self._settings.docs}
@@ -125,7 +125,7 @@ class Pilot:
         inputs = ({key: each for key, each in claiming.items() if key not in waiting}, self._settings, documents, versions)
         if inputs != self._reviewed:
             table = await asyncio.to_thread(
-                review_services, inputs[0].values(), self._settings, self._namespace, documents, versions
+                build_route_table, inputs[0].values(), self._settings, self._namespace, documents, versions
             )
             self._services, self._table, self._reviewed = claiming, table, inputs
             _log.info("%d routes accepted, %d refused", len(table.accepted), len(table.refused))
@@ -150,7 +150,7 @@ class Pilot:
             reported = {each: reported[each] for each in due if now - reported.get(each, -_REPORT_SECONDS * 2) < _REPORT_SECONDS}
             for refusal in (each for each in due if each not in reported):
                 reported[refusal] = now
-                event = _event(services[refusal.route.service], refusal)
+                event = _build_refusal_event(services[refusal.route.service], refusal)
                 _log.warning("%s: %s", refusal.route.service, event["message"])
                 try:
                     await self._client.create(event)
@@ -161,32 +161,36 @@ class Pilot:
 
 def _find_versions(services: dict[str, dict[str, Any]], slices: AsyncInformer, pods: AsyncInformer) -> _Versions:
     """Return what the serving pods of each Service declare, and the endpoints of each version."""
-    known = {key_of(each): each for each in pods.store.all()}
+    known = {format_object_key(each): each for each in pods.store.all()}
     versions: dict[str, dict[str, Declaration]] = {}
     endpoints: dict[str, list[tuple[str, int]]] = {}
     for key, service in services.items():
-        if not follows_pods(service):
+        if not has_per_pod_routes(service):
             continue
         namespace = service["metadata"]["namespace"]
         # A pod that its watch has not brought yet gets nothing: its rules are unknown.
         parts = {
-            name: own for name, own in split_slices(slices.store.by("service", key)).items() if f"{namespace}/{name}" in known
+            name: own
+            for name, own in split_slices_by_pod(slices.store.by("service", key)).items()
+            if f"{namespace}/{name}" in known
         }
         serving = set(find_endpoints(service, [each for own in parts.values() for each in own]))
         by_pod = {name: serving.intersection(find_endpoints(service, own)) for name, own in parts.items()}
         versions[key], endpoints[key] = {}, []
-        for name, version in group_pods(service, [known[f"{namespace}/{each}"] for each in by_pod if by_pod[each]]).items():
+        for name, version in group_pods_by_version(
+            service, [known[f"{namespace}/{each}"] for each in by_pod if by_pod[each]]
+        ).items():
             versions[key][name] = version.declaration
             endpoints[f"{key}@{name}"] = [address for each in version.pods for address in by_pod[each]]
     return versions, endpoints
 
 
-def _owner_of(endpoint_slice: dict[str, Any]) -> list[str]:
+def _index_slice_by_service(endpoint_slice: dict[str, Any]) -> list[str]:
     metadata = endpoint_slice["metadata"]
     return [f"{metadata['namespace']}/{(metadata.get('labels') or {}).get('kubernetes.io/service-name')}"]
 
 
-def _event(service: dict[str, Any], refusal: Refusal) -> dict[str, Any]:
+def _build_refusal_event(service: dict[str, Any], refusal: Refusal) -> dict[str, Any]:
     route, metadata, now = refusal.route, service["metadata"], datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     text = f"{route.method[:20]} {route.path[:200]} ({route.source[:200]}) is refused: {refusal.reason}"[:1000]
     digest = hashlib.sha256(f"{metadata.get('uid')} {text} {time.time() // _REPORT_SECONDS}".encode()).hexdigest()[:16]
@@ -209,15 +213,15 @@ def _event(service: dict[str, Any], refusal: Refusal) -> dict[str, Any]:
     }
 
 
-def _connect() -> AsyncClient:
+def _create_kube_client() -> AsyncClient:
     policy = Policy(longest=3)  # while the API is away, endpoints go stale: ask again soon
     return AsyncClient.from_kubeconfig(policy=policy) if os.environ.get("KUBECONFIG") else AsyncClient.in_cluster(policy=policy)
 
 
-async def _serve(options: argparse.Namespace, layout: Place) -> None:
+async def _run_until_sigterm(options: argparse.Namespace, layout: GatewayLayout) -> None:
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
-    async with _connect() as client, open_publisher(layout) as publisher:
+    async with _create_kube_client() as client, open_publisher(layout) as publisher:
         await publisher.ask("/healthcheck/ok", "POST")  # the pilot before this one may have begun to drain
         namespace = options.namespace or client.connection.namespace
         pilot = Pilot(client, publisher, settings=options.settings, folder=layout.folder, namespace=namespace)
@@ -230,7 +234,7 @@ async def _serve(options: argparse.Namespace, layout: Place) -> None:
             running.cancel()
 
 
-def _every_address() -> str:
+def _choose_wildcard_address() -> str:
     return "::" if socket.has_dualstack_ipv6() else "0.0.0.0"  # noqa: S104  a pod's own network
 
 
@@ -247,12 +251,14 @@ def main() -> int:
     parser.add_argument("--drain", type=parse_duration, default=pod.DRAIN_SECONDS, help="time from SIGTERM to the end")
     options = parser.parse_args()
     start_logging("gateway")
-    layout = Place(options.folder.resolve(), options.host or _every_address(), options.port, options.status_port)
+    layout = GatewayLayout(
+        options.folder.resolve(), options.host or _choose_wildcard_address(), options.port, options.status_port
+    )
     try:
         load_settings(options.settings)
         prepare_folder(layout)
         if not options.init:
-            asyncio.run(_serve(options, layout))
+            asyncio.run(_run_until_sigterm(options, layout))
     except SlothError as error:
         _log.error("%s (%s)", error.summary, error.code)
         return error.exit

@@ -17,9 +17,9 @@ import msgspec
 from sloth.errors import ConfigError
 from sloth.micro.gateway.cache import ResponseCache, serve_cache
 from sloth.micro.gateway.claims import Table
-from sloth.micro.gateway.docs import docs_pages
+from sloth.micro.gateway.docs import build_docs_pages
 from sloth.micro.gateway.envoy import clusters, common, guards, listeners
-from sloth.micro.gateway.envoy.common import Message, Place
+from sloth.micro.gateway.envoy.common import GatewayLayout, Message
 from sloth.micro.gateway.envoy.routes import route_configuration
 from sloth.micro.gateway.pod import BOOTSTRAP
 from sloth.micro.gateway.settings import GatewaySettings
@@ -28,17 +28,17 @@ from sloth.micro.routes import parse_rate, parse_size
 Endpoints = Mapping[str, Sequence[tuple[str, int]]]
 """By service, and by `service@version`."""
 _Backend = tuple[str, tuple[str, ...]]  # a service, and some of its versions
-_PATIENCE_SECONDS, _LOAD_SECONDS = 0.5, 120
+_REJECTION_CHECK_SECONDS, _LOAD_SECONDS = 0.5, 120
 _RETIRE_SECONDS = 60  # a request that has its route may still be sending its body
 _MAX_UNUSED_RATES = 100
 _CA_BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem")
 _EMPTY = b'{"resources":[]}'
 
 
-def prepare_folder(layout: Place) -> None:
+def prepare_folder(layout: GatewayLayout) -> None:
     """Write the files that Envoy needs to start. Files that an earlier pilot process published are kept."""
     layout.folder.mkdir(parents=True, exist_ok=True)
-    replace_file(layout.folder / BOOTSTRAP, msgspec.json.encode(listeners.bootstrap(layout)))
+    replace_file(layout.folder / BOOTSTRAP, msgspec.json.encode(listeners.build_bootstrap(layout)))
     for name in (common.CLUSTERS, common.LISTENERS):
         if not (layout.folder / name).exists():
             replace_file(layout.folder / name, _EMPTY)
@@ -54,7 +54,7 @@ def replace_file(path: Path, content: bytes) -> None:
 class Publisher:
     """Publishes configuration to the Envoy that watches one directory. Only one task may use it at a time."""
 
-    def __init__(self, place: Place, admin: aiohttp.ClientSession) -> None:
+    def __init__(self, place: GatewayLayout, admin: aiohttp.ClientSession) -> None:
         self.cache = ResponseCache()
         self._place, self._admin = place, admin
         self._published: tuple[Table, GatewaySettings] | None = None
@@ -94,9 +94,9 @@ class Publisher:
             self._services[service, versions] = clusters.service_cluster(service, addresses, settings.breaker, versions)
 
     async def _write_clusters(self, settings: GatewaySettings) -> None:
-        layout, own = self._place, clusters.own_clusters(self._place, settings)
+        layout, own = self._place, clusters.build_internal_clusters(self._place, settings)
         if any("transport_socket" in each for each in own) and not (layout.folder / common.TRUSTED_CAS).exists():
-            replace_file(layout.folder / common.TRUSTED_CAS, _trusted_cas())
+            replace_file(layout.folder / common.TRUSTED_CAS, _read_system_ca_bundle())
         if self.is_ready:
             own.append(clusters.socket_cluster(common.READY_CLUSTER, layout.admin_socket))
         await self._write(common.CLUSTERS, [*own, *(self._services[name] for name in sorted(self._services))])
@@ -111,7 +111,7 @@ class Publisher:
             await self._write(name, [secret], wait=False)
         # Envoy watches these three once the listener exists.
         await self._write(common.ISSUER_KEYS, [guards.issuers_filter(table.issuers)], wait=self.is_ready)
-        await self._write(common.LIMITS, [listeners.limit_filter(self._rates)], wait=self.is_ready)
+        await self._write(common.LIMITS, [listeners.rate_limit_filter(self._rates)], wait=self.is_ready)
         if not self.is_ready:
             await self._write(common.ROUTES, [routes], wait=False)
         await self._write(common.LISTENERS, [listeners.public_listener(self._place, settings)])
@@ -138,7 +138,7 @@ class Publisher:
         while (loaded := await self.ask("/stats?usedonly&type=TextReadouts")) is not None and version not in loaded:
             waited = time.monotonic() - started
             if waited > _LOAD_SECONDS or (
-                waited > _PATIENCE_SECONDS and await self._count_rejections() > (self._rejections or 0)
+                waited > _REJECTION_CHECK_SECONDS and await self._count_rejections() > (self._rejections or 0)
             ):
                 return False
             await asyncio.sleep(0.002 + waited / 10)
@@ -151,7 +151,7 @@ class Publisher:
 
 
 @asynccontextmanager
-async def open_publisher(layout: Place) -> AsyncIterator[Publisher]:
+async def open_publisher(layout: GatewayLayout) -> AsyncIterator[Publisher]:
     """Prepare the directory and yield a Publisher, serving the response cache during the block."""
     prepare_folder(layout)
     connector, timeout = aiohttp.UnixConnector(layout.admin_socket), aiohttp.ClientTimeout(_LOAD_SECONDS)
@@ -162,11 +162,11 @@ async def open_publisher(layout: Place) -> AsyncIterator[Publisher]:
 
 
 def _create_routes(table: Table, settings: GatewaySettings) -> Message:
-    pages = {hosts: docs_pages(table.at(hosts)) if settings.docs else {} for hosts in settings.sites}
+    pages = {hosts: build_docs_pages(table.at(hosts)) if settings.docs else {} for hosts in settings.sites}
     return route_configuration(table, settings, pages)
 
 
-def _trusted_cas() -> bytes:
+def _read_system_ca_bundle() -> bytes:
     """Read the system's CA bundle. Envoy gets a copy, because it may run in another container."""
     for name in (ssl.get_default_verify_paths().cafile, *_CA_BUNDLES):
         if name and Path(name).is_file():

@@ -16,7 +16,7 @@ from sloth.errors import ConfigError
 from sloth.micro.faults import Fault
 from sloth.micro.login import HEADER_NAME
 from sloth.micro.routes import METHODS, check_path, parse_duration, parse_size
-from sloth.micro.urls import has_address
+from sloth.micro.urls import has_valid_host_and_port
 from sloth.net.no_proxy import is_loopback
 
 DEV_ISSUER = "sloth-dev"  # of the tokens of `sloth micro token`; also their audience and the id of their key
@@ -36,7 +36,7 @@ def _check_headers(names: Iterable[str]) -> None:
 
 def _check_url(url: str) -> None:
     parts = urlsplit(url)
-    valid = parts.scheme in ("http", "https") and has_address(parts) and not parts.username
+    valid = parts.scheme in ("http", "https") and has_valid_host_and_port(parts) and not parts.username
     _require(valid and re.fullmatch(r"[!-~]+", url), "expected an http or https address without a password")
 
 
@@ -204,7 +204,7 @@ class GatewaySettings(_Table, frozen=True):
         return [(), *self.hosts.values()]
 
     @property
-    def sees_addresses(self) -> bool:
+    def can_see_caller_addresses(self) -> bool:
         """Whether a gateway in a cluster can tell callers apart by address."""
         return self.keep_addresses or self.trusted_proxies > 0
 

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 import msgspec
 from msgspec.structs import replace
 
-from sloth.micro.gateway.annotations import complete_routes
+from sloth.micro.gateway.annotations import apply_extra_annotations
 from sloth.micro.gateway.claims import Claimant, Table, decide_claims, refuse_service
 from sloth.micro.gateway.pod import with_mounted_secrets
 from sloth.micro.gateway.settings import GatewaySettings
@@ -37,12 +37,12 @@ Versions: TypeAlias = Mapping[str, Mapping[str, Declaration]]
 """By `namespace/name`, then by version: what the ready pods of a Service declare."""
 
 
-def review_services(
+def build_route_table(
     services: Iterable[Object], settings: GatewaySettings, namespace: str, documents: Documents, versions: Versions | None = None
 ) -> Table:
     """Decide which routes of these Services the gateway of `namespace` serves, and which it refuses."""
     claimants = []
-    for service in (each for each in services if is_claiming(each, namespace)):
+    for service in (each for each in services if is_claiming_routes(each, namespace)):
         about = service["metadata"]
         declared = (versions or {}).get(f"{about['namespace']}/{about['name']}") or {"": _annotations(service)}
         for version, notes in declared.items():
@@ -50,7 +50,7 @@ def review_services(
     return decide_claims(claimants, with_mounted_secrets(settings), namespace)
 
 
-def is_claiming(service: Object, namespace: str) -> bool:
+def is_claiming_routes(service: Object, namespace: str) -> bool:
     """Whether a Service asks the gateway of this namespace for routes."""
     notes = _annotations(service)
     return (ROUTES_ANNOTATION in notes or OPENAPI_ANNOTATION in notes) and notes.get(GATEWAY_ANNOTATION, namespace) == namespace
@@ -80,8 +80,8 @@ def read_claimant(service: Object, documents: Documents) -> Claimant:
     source = f"annotation {ROUTES_ANNOTATION if ROUTES_ANNOTATION in notes else OPENAPI_ANNOTATION}"
     try:
         if ROUTES_ANNOTATION in notes:
-            routes, refused = _read_annotation(claimant.key, notes[ROUTES_ANNOTATION], source)
-            routes = complete_routes(routes, notes)
+            routes, refused = _parse_routes_annotation(claimant.key, notes[ROUTES_ANNOTATION], source)
+            routes = apply_extra_annotations(routes, notes)
         elif not document_path(service):
             raise ValueError("expected a path such as /openapi.json")
         elif isinstance(document, str):
@@ -102,7 +102,7 @@ class _Entry(msgspec.Struct):
     source: str = ""
 
 
-def _read_annotation(service: str, text: str, source: str) -> tuple[list[Route], list[Refusal]]:
+def _parse_routes_annotation(service: str, text: str, source: str) -> tuple[list[Route], list[Refusal]]:
     routes, refused = [], []
     entries = msgspec.json.decode(text, type=list[_Entry])
     for entry, fields in zip(entries, msgspec.json.decode(text), strict=True):
@@ -114,7 +114,7 @@ def _read_annotation(service: str, text: str, source: str) -> tuple[list[Route],
     return routes, refused
 
 
-def split_slices(slices: Iterable[Object]) -> dict[str, list[Object]]:
+def split_slices_by_pod(slices: Iterable[Object]) -> dict[str, list[Object]]:
     """Map each pod's name to copies of the EndpointSlices that contain only that pod's endpoint."""
     found: dict[str, list[Object]] = {}
     for each in slices:

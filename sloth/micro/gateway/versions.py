@@ -28,13 +28,13 @@ class Version(NamedTuple):
     pods: set[str]
 
 
-def annotate_pod(declaration: Declaration) -> dict[str, str]:
+def build_pod_annotations(declaration: Declaration) -> dict[str, str]:
     """Return the annotations of a pod template."""
     # Empty ones too: what `rollout undo` brings back has another field manager, so an apply would not remove it.
     return dict.fromkeys(_DECLARING, "") | declaration
 
 
-def annotate_service(declaration: Declaration) -> dict[str, str]:
+def build_service_annotations(declaration: Declaration) -> dict[str, str]:
     """Return the annotations of the pods' Service."""
     copied = ",".join(name for name in _SETTABLE if name in declaration)
     return declaration | ({routes.COPIED_ANNOTATION: copied} if copied else {})
@@ -46,14 +46,14 @@ def read_declaration(item: Object) -> Declaration:
     return {name: notes[name] for name in _DECLARING if notes.get(name)}
 
 
-def follows_pods(service: Object) -> bool:
+def has_per_pod_routes(service: Object) -> bool:
     """Return whether sloth created this Service for its pods. Any other Service that selects the pods keeps its own routes."""
     selector = (service.get("spec") or {}).get("selector") or {}
     is_deployed = routes.PROJECT_LABEL in selector and selector.get("app.kubernetes.io/name") == service["metadata"]["name"]
     return is_deployed and routes.ROUTES_ANNOTATION in read_declaration(service)
 
 
-def group_pods(service: Object, pods: Iterable[Object]) -> dict[str, Version]:
+def group_pods_by_version(service: Object, pods: Iterable[Object]) -> dict[str, Version]:
     """Group the pods into versions, by version name. The version that started last comes first."""
     found: dict[str, Version] = {}
     for pod in sorted(pods, key=lambda each: (each["metadata"].get("creationTimestamp") or "", each["metadata"]["name"])):

@@ -11,20 +11,20 @@ from http.client import HTTPException
 
 import msgspec
 
-from sloth.micro.mover.backlogs import read_page
-from sloth.micro.mover.carrier import Carrier, Move, log
+from sloth.micro.mover.backlogs import fetch_http_page
+from sloth.micro.mover.carrier import EventForwarder, Move, log
 
 
-async def _carry(move: Move) -> None:
+async def _run_mover(move: Move) -> None:
     stop = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
-    await Carrier(move).run(stop)
+    await EventForwarder(move).run(stop)
 
 
 def _await_mover(host: str, port: int) -> None:
     while True:
         try:
-            read_page(host, port, "/")
+            fetch_http_page(host, port, "/")
         except (OSError, HTTPException) as error:
             log.info("waiting for %s: %s", host, error)
             time.sleep(2)
@@ -35,6 +35,6 @@ def _await_mover(host: str, port: int) -> None:
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO, format="%(message)s")
     if sys.argv[1] == "carry":
-        asyncio.run(_carry(msgspec.json.decode(sys.argv[2], type=Move)))
+        asyncio.run(_run_mover(msgspec.json.decode(sys.argv[2], type=Move)))
     else:
         _await_mover(sys.argv[2], int(sys.argv[3]))

@@ -15,7 +15,7 @@ from sloth.micro.routes import METRICS_PATH
 _HANDLED = "sloth_events_handled_total{"
 
 
-def read_page(host: str, port: int, path: str) -> str:
+def fetch_http_page(host: str, port: int, path: str) -> str:
     """Return the body of an HTTP GET request that bypasses any proxy. Raises OSError or HTTPException."""
     address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://{address}{path}", timeout=10) as response:
@@ -25,23 +25,23 @@ def read_page(host: str, port: int, path: str) -> str:
 def count_backlogs(server: str, monitor_port: int, metrics_port: int) -> dict[str, int]:
     """Return the number of events in each pod's memory, by the pod's address. Raises OSError or HTTPException."""
     sent = Counter[str]()
-    for client in json.loads(read_page(server, monitor_port, "/connz?limit=100000"))["connections"]:
+    for client in json.loads(fetch_http_page(server, monitor_port, "/connz?limit=100000"))["connections"]:
         if client.get("name") == CLIENT_NAME:
             continue
-        details = json.loads(read_page(server, monitor_port, f"/connz?subs=detail&cid={client['cid']}"))["connections"]
+        details = json.loads(fetch_http_page(server, monitor_port, f"/connz?subs=detail&cid={client['cid']}"))["connections"]
         for subscription in [each for detail in details for each in detail.get("subscriptions_list_detail", ())]:
             if subscription["subject"].startswith(PREFIX) and subscription.get("qgroup"):
                 sent[client["ip"]] += subscription["msgs"]
-    return {address: _count_held(address, metrics_port, count) for address, count in sent.items()}
+    return {address: _count_unhandled_events(address, metrics_port, count) for address, count in sent.items()}
 
 
-def _count_held(address: str, port: int, sent: int) -> int:
+def _count_unhandled_events(address: str, port: int, sent: int) -> int:
     """Count the events in a pod's memory.
 
     The pod's own metric, which older versions lack, is preferred because `sent` omits the events that other replicas have handed
     over.
     """
-    lines = read_page(address, port, METRICS_PATH).splitlines()
+    lines = fetch_http_page(address, port, METRICS_PATH).splitlines()
     for line in lines:
         if line.startswith(f"{IN_MEMORY_METRIC} "):
             return int(float(line.split()[-1]))
@@ -59,7 +59,7 @@ class Backlogs:
         self._lowest: dict[str, int] = {}
         self._fell_at: dict[str, float] = {}
 
-    def list_busy(self, counts: Mapping[str, int], now: float) -> list[str]:
+    def list_busy_pods(self, counts: Mapping[str, int], now: float) -> list[str]:
         """Return the addresses of the pods that may still hold events."""
         for address, count in counts.items():
             if address not in self._lowest or count < self._lowest[address]:

@@ -21,7 +21,7 @@ from sloth.micro.brokers.base import Message
 from sloth.micro.brokers.nats import NatsBroker
 from sloth.micro.mover.backlogs import Backlogs, count_backlogs
 from sloth.micro.mover.listener import Handler, Listener
-from sloth.micro.per_loop import background
+from sloth.micro.per_loop import run_in_background
 
 log = logging.getLogger("sloth.micro")
 
@@ -40,7 +40,7 @@ class Move(Struct, frozen=True, kw_only=True):
     quiet_seconds: float = DRAIN_SECONDS
 
 
-class Carrier:
+class EventForwarder:
     """One replica of the mover, which forwards events from the old NATS server to JetStream."""
 
     def __init__(self, move: Move) -> None:
@@ -53,8 +53,8 @@ class Carrier:
 
     async def run(self, stop: asyncio.Event) -> None:
         """Forward events until `stop` is set, and return once all received events are stored."""
-        server = await asyncio.start_server(self._answer, self._move.host, self._move.port)
-        async with server, background(self._store_all()), background(self._watch_pods()):
+        server = await asyncio.start_server(self._serve_readiness_probe, self._move.host, self._move.port)
+        async with server, run_in_background(self._store_queued_events()), run_in_background(self._wait_for_idle_pods()):
             while not stop.is_set():
                 try:
                     await self._create_consumers()  # first: while JetStream cannot start, the old pods keep all events
@@ -70,15 +70,15 @@ class Carrier:
             for each in self._move.handlers:
                 await streams.create_consumer(client, each.group, each.topic)
 
-    async def _store_all(self) -> None:
+    async def _store_queued_events(self) -> None:
         while True:
             handler, message = await self._queue.get()
             # Other handlers get their own copy. The id lets the server drop a second attempt.
             headers = {**message.headers, streams.HANDLER_HEADER: quote(handler.group), "Nats-Msg-Id": secrets.token_hex(12)}
-            await self._repeat(partial(self._broker.publish, handler.topic, Message(message.data, headers)))
+            await self._retry_until_stored(partial(self._broker.publish, handler.topic, Message(message.data, headers)))
             self._queue.task_done()
 
-    async def _repeat(self, store: Callable[[], Awaitable[None]]) -> None:
+    async def _retry_until_stored(self, store: Callable[[], Awaitable[None]]) -> None:
         while True:
             try:
                 await store()
@@ -90,7 +90,7 @@ class Carrier:
                 self._is_refused = False
                 return
 
-    async def _watch_pods(self) -> None:
+    async def _wait_for_idle_pods(self) -> None:
         move = self._move
         backlogs = Backlogs(move.quiet_seconds)
         while not self._are_pods_idle:
@@ -101,13 +101,13 @@ class Carrier:
             except (OSError, HTTPException) as error:
                 log.warning("cannot count the events in the old pods: %s", error)
                 continue
-            busy = backlogs.list_busy(counts, time.monotonic())
+            busy = backlogs.list_busy_pods(counts, time.monotonic())
             for address in busy:
                 log.info("waiting for the old pod at %s, which holds at least %d events", address, max(counts[address], 0))
             self._are_pods_idle = not busy
         log.info("the old pods hold no events")
 
-    async def _answer(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _serve_readiness_probe(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError, EOFError, asyncio.LimitOverrunError):
             await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), 5)
             is_ready = self._are_pods_idle and self._listener.subscribed.is_set() and not self._is_refused

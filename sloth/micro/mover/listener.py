@@ -14,7 +14,7 @@ from typing import NamedTuple
 from sloth.kube.tasks import sleep
 from sloth.micro.brokers.base import Message
 from sloth.micro.brokers.nats_wire import PREFIX
-from sloth.micro.per_loop import background
+from sloth.micro.per_loop import run_in_background
 
 CLIENT_NAME = "sloth-mover"
 _MEMBERS = 1000
@@ -46,12 +46,12 @@ class Listener:
             await self._read_until_pong(reader, writer)
             self.subscribed.set()
             try:
-                async with background(self._leave(writer, stop)):
+                async with run_in_background(self._unsubscribe_on_stop(writer, stop)):
                     await self._read_until_pong(reader, writer)
             finally:
                 self.subscribed.clear()
 
-    async def _leave(self, writer: asyncio.StreamWriter, stop: asyncio.Event) -> None:
+    async def _unsubscribe_on_stop(self, writer: asyncio.StreamWriter, stop: asyncio.Event) -> None:
         while not stop.is_set():
             writer.write(b"PONG\r\n")  # needs no answer, and fails on a dead connection
             await sleep(5, stop)

@@ -15,7 +15,7 @@ from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.registries.memory import MemoryRegistry, StaticRegistry
 from sloth.micro.urls import check_http_url, parse_options
 
-__all__ = ["Endpoint", "Registry", "announce", "find_endpoints", "open_registry", "parse_endpoint"]
+__all__ = ["Endpoint", "Registry", "find_endpoints", "open_registry", "parse_endpoint", "register_replica"]
 
 
 def open_registry(registry: Registry | str = "") -> Registry:
@@ -61,7 +61,7 @@ def parse_endpoint(name: str, url: str) -> Endpoint:
         raise ConfigError("micro/bad-endpoint", f"{name}: its address is not valid", detail=str(error), hint=hint) from None
 
 
-def announce(name: str, address: str) -> AbstractAsyncContextManager[None]:
+def register_replica(name: str, address: str) -> AbstractAsyncContextManager[None]:
     """Register this replica under its URL or HOST:PORT for the duration of the block. Raises ConfigError."""
     scheme = "https" if os.environ.get("SLOTH_TLS_CERT") else "http"
     return open_registry().register(name, parse_endpoint(name, address if "://" in address else f"{scheme}://{address}"))

@@ -18,7 +18,7 @@ from urllib.parse import quote, urlsplit
 import aiohttp
 import msgspec
 
-from sloth.micro.per_loop import background, resources
+from sloth.micro.per_loop import resources, run_in_background
 from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.urls import format_url, parse_options
 from sloth.net.trust import create_private_tls_context
@@ -27,7 +27,7 @@ log = logging.getLogger("sloth.micro")
 _FAILURES = (aiohttp.ClientError, OSError)
 _WAIT = 30  # seconds that a query blocks
 _TIMEOUT = 5  # seconds for an answer, beyond that
-_BEATS = 5  # in one TTL
+_HEARTBEATS_PER_TTL = 5  # in one TTL
 
 
 class _Options(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -67,18 +67,18 @@ class ConsulRegistry(Registry):
             try:
                 body, latest = await self._request("GET", path, wait=wait)
             except _FAILURES:
-                self._expect_registrations()
+                self._start_recovery_period()
                 raise
             if latest < index:  # restored from a snapshot, or restarted behind a proxy
-                self._expect_registrations()
+                self._start_recovery_period()
                 index = 0
                 continue
             index = max(latest, 1)  # 0 would not block
-            endpoints = [_parse_entry(entry) for entry in msgspec.json.decode(body)]
+            endpoints = [_parse_health_entry(entry) for entry in msgspec.json.decode(body)]
             if endpoints or not recovering:
                 yield endpoints
 
-    def _expect_registrations(self) -> None:
+    def _start_recovery_period(self) -> None:
         """Ignore empty results for one TTL, because Consul may restart empty and replicas need time to register again."""
         self._trust_empty_from = time.monotonic() + self._ttl
 
@@ -95,14 +95,14 @@ class ConsulRegistry(Registry):
         }
         try:
             await self._put("/v1/agent/service/register", service)
-            async with background(self._keep_registered(key, service)):
+            async with run_in_background(self._keep_registered(key, service)):
                 yield
         finally:
             await self._put(f"/v1/agent/service/deregister/{quote(key, safe='')}")
 
     async def _keep_registered(self, key: str, service: dict[str, Any]) -> None:
         while True:
-            await asyncio.sleep(self._ttl / _BEATS)
+            await asyncio.sleep(self._ttl / _HEARTBEATS_PER_TTL)
             if not await self._put(f"/v1/agent/check/pass/{quote(key, safe='')}"):
                 await self._put("/v1/agent/service/register", service)
 
@@ -124,7 +124,7 @@ class ConsulRegistry(Registry):
         return content, int(response.headers.get("X-Consul-Index", 0))
 
 
-def _parse_entry(entry: dict[str, Any]) -> Endpoint:
+def _parse_health_entry(entry: dict[str, Any]) -> Endpoint:
     service = entry["Service"]
     metadata = dict(service.get("Meta") or {})
     scheme = "https" if metadata.pop("scheme", "") == "https" else "http"

@@ -16,7 +16,7 @@ from msgspec import Struct
 from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.urls import format_url
 
-_SHORTEST, _LONGEST = 1, 5  # seconds between two lookups; between these, the records' TTL
+_MIN_REFRESH_SECONDS, _MAX_REFRESH_SECONDS = 1, 5  # seconds between two lookups; between these, the records' TTL
 
 
 class DnsOptions(Struct, frozen=True, forbid_unknown_fields=True):
@@ -66,7 +66,9 @@ class DnsRegistry(Registry):
             for record, found in zip(records, addresses, strict=True)
             for address in found
         }
-        return [Endpoint(url, server_name=host) for url in sorted(urls)], min(max(ttl, _SHORTEST), _LONGEST)
+        return [Endpoint(url, server_name=host) for url in sorted(urls)], min(
+            max(ttl, _MIN_REFRESH_SECONDS), _MAX_REFRESH_SECONDS
+        )
 
     async def _find_addresses(self, target: dns.name.Name) -> list[str]:
         records = (await self._query(target, "A"))[0] or (await self._query(target, "AAAA"))[0]

@@ -19,14 +19,14 @@ from dns.resolver import Resolver
 from sloth.kube import ApiError, AsyncClient, AsyncInformer
 from sloth.kube.in_cluster import ACCOUNT, in_cluster
 from sloth.kube.retry import Policy
-from sloth.micro.per_loop import background, resources
+from sloth.micro.per_loop import resources, run_in_background
 from sloth.micro.registries.base import Endpoint, Registry
 from sloth.micro.registries.dns import DnsOptions, DnsRegistry
 from sloth.micro.urls import format_url, parse_options
 
 log = logging.getLogger("sloth.micro")
 Object = dict[str, Any]
-_SYNC = 10  # seconds for the first list
+_SYNC_TIMEOUT_SECONDS = 10  # seconds for the first list
 _DNS_SECONDS = 60  # then the API is tried again: a Role may be created after its pods
 _STARTING_SECONDS = 30  # an API server that starts refuses everybody until it has read the Roles
 
@@ -49,12 +49,12 @@ class KubernetesRegistry(Registry):
 
     def __init__(self, url: str) -> None:
         self._options = parse_options(url, Options)
-        self._client = _connect(self._options.context)
+        self._client = _create_api_client(self._options.context)
         if self._client:
             resources().stack.push_async_callback(self._client.close)
         parts = urlsplit(url)
         named = [each for each in (parts.netloc or parts.path).split(",") if each]
-        self._namespaces = named or [self._client.namespace if self._client else _own_namespace()]
+        self._namespaces = named or [self._client.namespace if self._client else _guess_own_namespace()]
         self._refused_since: dict[str, float] = {}  # of the names that the API has answered for; 0 while it does
 
     async def watch(self, name: str) -> AsyncGenerator[list[Endpoint], None]:
@@ -70,7 +70,7 @@ class KubernetesRegistry(Registry):
                 # DNS knows no selectors: it would find what they are there to leave out.
                 if error.status not in (401, 403) or self._options.labels or self._options.fields:
                     raise
-                if self._is_new_refusal(full_name):
+                if self._is_recently_denied(full_name):
                     raise  # the caller keeps its endpoints, and watches again
                 log.warning("%s: using DNS, because the Kubernetes API refuses: %s", name, error.summary)
         resolvers = [DnsRegistry(f"{each}.svc.{self._options.domain}".strip("."), self._options) for each in namespaces]
@@ -81,7 +81,7 @@ class KubernetesRegistry(Registry):
             yield endpoints
             await asyncio.sleep(seconds)
 
-    def _is_new_refusal(self, name: str) -> bool:
+    def _is_recently_denied(self, name: str) -> bool:
         if name not in self._refused_since:
             return False
         self._refused_since[name] = self._refused_since[name] or time.monotonic()
@@ -100,17 +100,17 @@ class KubernetesRegistry(Registry):
         async with AsyncExitStack() as stack:
             for informer in informers:
                 await stack.enter_async_context(informer)
-                await stack.enter_async_context(background(_signal_changes(informer, changed)))
+                await stack.enter_async_context(run_in_background(_signal_changes(informer, changed)))
             while True:
                 changed.clear()
                 for informer in informers:
-                    await informer.synced(_SYNC)  # also raises what has ended it since
+                    await informer.synced(_SYNC_TIMEOUT_SECONDS)  # also raises what has ended it since
                 found = ((service, slices) for services, slices in pairs for service in services.store.all())
                 yield next((list_endpoints(service, slices.store.all(), self._options) for service, slices in found), [])
                 await changed.wait()
 
 
-def _connect(context: str) -> AsyncClient | None:
+def _create_api_client(context: str) -> AsyncClient | None:
     """Create a Kubernetes API client, or return None in a pod that has no service account token."""
     policy = Policy(longest=3)
     if os.environ.get("KUBECONFIG") or context or not os.environ.get("KUBERNETES_SERVICE_HOST"):
@@ -118,7 +118,7 @@ def _connect(context: str) -> AsyncClient | None:
     return AsyncClient(in_cluster(account=ACCOUNT), policy=policy) if (ACCOUNT / "token").is_file() else None
 
 
-def _own_namespace() -> str:
+def _guess_own_namespace() -> str:
     """Return the pod's namespace from the DNS search path, where the kubelet writes it first.
 
     Without a token, no file names the namespace.
@@ -146,13 +146,13 @@ def list_endpoints(service: Object, slices: Sequence[Object], options: Options) 
     else:
         # With two address families each pod is listed twice.
         primary = [each for each in slices if each["addressType"] in spec.get("ipFamilies", [])[:1]]
-        pods = [*_list_pods(primary, options)] or [*_list_pods(slices, options)]
+        pods = [*_list_pod_urls(primary, options)] or [*_list_pod_urls(slices, options)]
         urls = [url for url, state in pods if state.get("ready") is not False]
         urls = urls or [url for url, state in pods if state.get("serving") and state.get("terminating")]
     return [Endpoint(url, metadata, host) for url in sorted(set(urls))]
 
 
-def _list_pods(slices: Sequence[Object], options: Options) -> Iterator[tuple[str, Object]]:
+def _list_pod_urls(slices: Sequence[Object], options: Options) -> Iterator[tuple[str, Object]]:
     for each in slices:
         if port := _find_port(each, options):
             for endpoint in each.get("endpoints") or ():

@@ -1,15 +1,22 @@
 """Detects and redacts secrets for all of sloth, and recognizes the placeholders that redaction leaves behind."""
 
 from sloth.model.redaction.assignments import mentions_secret_object
-from sloth.model.redaction.documents import find_secrets, hide_secrets, learn_secrets, list_hidden, redact_document, redact_field
+from sloth.model.redaction.documents import (
+    find_secrets,
+    hide_secrets,
+    list_redacted_parts,
+    redact_document,
+    redact_field,
+    register_secrets_for_masking,
+)
 from sloth.model.redaction.files import is_credential_file
 from sloth.model.redaction.forms import (
     decode_base64,
+    detect_credential_kind,
     find_private_keys,
-    list_web_logins,
+    list_url_credentials,
     looks_random,
     may_be_token,
-    name_credential,
 )
 from sloth.model.redaction.masks import SHOWN_TO_USER, WITHHELD, contains_mask, find_masks, may_have_mask
 from sloth.model.redaction.names import is_derived_name, is_secret_field, is_secret_name
@@ -23,6 +30,7 @@ __all__ = [
     "SecretValues",
     "contains_mask",
     "decode_base64",
+    "detect_credential_kind",
     "find_masks",
     "find_private_keys",
     "find_secrets",
@@ -32,15 +40,14 @@ __all__ = [
     "is_secret_field",
     "is_secret_name",
     "is_secret_value",
-    "learn_secrets",
-    "list_hidden",
-    "list_web_logins",
+    "list_redacted_parts",
+    "list_url_credentials",
     "looks_random",
     "may_be_token",
     "may_have_mask",
     "mentions_secret_object",
-    "name_credential",
     "redact",
     "redact_document",
     "redact_field",
+    "register_secrets_for_masking",
 ]

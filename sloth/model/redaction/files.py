@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fnmatch import fnmatch
 
-from sloth.model.redaction.forms import find_private_keys, list_web_logins
+from sloth.model.redaction.forms import find_private_keys, list_url_credentials
 
 _CREDENTIALS = ("*.env", "*.key", "*.p12", "*.pfx", "*.jks", "*.sloth", "kubeconfig", "*.kubeconfig", "*.tfstate")
 # They may name a private package index, with its password or token in the address.
@@ -28,6 +28,6 @@ def is_credential_file(name: str, content: bytes) -> bool:
         return True
     text = content.decode("latin-1")
     is_of_installer = any(fnmatch(name.lower(), pattern) for pattern in _OF_INSTALLERS)
-    if is_of_installer and any("$" not in login for login in list_web_logins(text)):
+    if is_of_installer and any("$" not in login for login in list_url_credentials(text)):
         return True
     return any(find_private_keys(text))

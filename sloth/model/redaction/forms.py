@@ -79,7 +79,7 @@ _PROSE = re.compile(
 )
 
 
-def find_forms(text: str, *, certain: bool) -> Iterator[Span]:
+def find_secrets_by_pattern(text: str, *, certain: bool) -> Iterator[Span]:
     """Yield the spans of the secrets that are recognizable by their format, without a name beside them."""
     yield from find_private_keys(text)
     yield from (found.span() for found in _TOKEN.finditer(text))
@@ -125,14 +125,14 @@ def _find_key_blocks(text: str) -> Iterator[Span]:
         yield begin, min(len(text), begin + _MAX_KEY)
 
 
-def name_credential(text: str) -> str:
+def detect_credential_kind(text: str) -> str:
     """Return `private key` or `token` if the text certainly contains one, or else an empty string."""
     if _PEM_HEADER.search(text):
         return "private key"
     return "token" if _TOKEN.search(text) else ""
 
 
-def list_web_logins(text: str) -> list[str]:
+def list_url_credentials(text: str) -> list[str]:
     """List the password of each URL that has a login, or else its user name, which may be a token."""
     return _WEB_LOGIN.findall(text)
 

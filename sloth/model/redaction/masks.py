@@ -39,7 +39,7 @@ def contains_mask(value: object, old: object = None) -> bool:
 
 def find_masks(value: object, old: object = None) -> list[str]:
     """List the paths of the fields with a new placeholder, such as `data.password`. A plain text has the empty path."""
-    return [path.removeprefix(".") for path in _walk(value, old, "")]
+    return [path.removeprefix(".") for path in _find_masked_paths(value, old, "")]
 
 
 def may_have_mask(value: object) -> bool:
@@ -48,30 +48,30 @@ def may_have_mask(value: object) -> bool:
         return any(map(may_have_mask, value.values()))
     if isinstance(value, (list, tuple)):
         return any(map(may_have_mask, value))
-    return isinstance(value, str) and _has_placeholder(_decode(value))
+    return isinstance(value, str) and _has_placeholder(_decode_if_base64(value))
 
 
 def _has_placeholder(text: str) -> bool:
     return bool(_AMBIGUOUS.search(text)) or any(word in text for word in _UNMISTAKABLE)
 
 
-def _walk(value: object, old: object, path: str) -> Iterator[str]:
+def _find_masked_paths(value: object, old: object, path: str) -> Iterator[str]:
     if isinstance(value, Mapping):
         before = old if isinstance(old, Mapping) else {}
         for name, inner in value.items():
             stored = before.get("data") if name == "stringData" and name not in before else before.get(name)
-            yield from _walk(inner, stored, f"{path}.{name}")
+            yield from _find_masked_paths(inner, stored, f"{path}.{name}")
     elif isinstance(value, (list, tuple)):
         for index, inner in enumerate(value):
-            yield from _walk(inner, _find_counterpart(inner, index, old), f"{path}[{index}]")
+            yield from _find_masked_paths(inner, _find_old_list_item(inner, index, old), f"{path}[{index}]")
     elif isinstance(value, str) and value != old:
-        old_text = _decode(old) if isinstance(old, str) else ""
+        old_text = _decode_if_base64(old) if isinstance(old, str) else ""
         is_replacement = not old_text and _REPLACEMENT_FIELD.search(path) and not path.startswith((".data.", ".stringData."))
-        if not is_replacement and _has_new_mask(_decode(value), old_text):
+        if not is_replacement and _has_new_mask(_decode_if_base64(value), old_text):
             yield path
 
 
-def _find_counterpart(item: object, index: int, old: object) -> Any:
+def _find_old_list_item(item: object, index: int, old: object) -> Any:
     if not isinstance(old, (list, tuple)):
         return None
     if isinstance(item, Mapping) and "name" in item:
@@ -81,7 +81,7 @@ def _find_counterpart(item: object, index: int, old: object) -> Any:
     return old[index] if index < len(old) else None
 
 
-def _decode(text: str) -> str:
+def _decode_if_base64(text: str) -> str:
     """Decode Base64 of a text; return anything else as it is."""
     return decode_base64(text.replace("\r", "").replace("\n", "")) or text
 
@@ -104,18 +104,18 @@ def _has_new_mask(text: str, old: str) -> bool:
         if line == MASK:  # in Markdown, a rule
             if _OPENS_BLOCK.search(previous) or lost_lone_value:
                 return True
-        elif not _ONLY_SAYS.fullmatch(line) and any(map(_stands_for_value, _AMBIGUOUS.finditer(line))):
+        elif not _ONLY_SAYS.fullmatch(line) and any(map(_is_masked_value, _AMBIGUOUS.finditer(line))):
             return True
         elif MASK in line and "****" not in line:
             doubtful.append(line)
-    return any(_covers_old_text(line, removed) for line in doubtful[:_MAX_COMPARED])
+    return any(_is_masked_old_line(line, removed) for line in doubtful[:_MAX_COMPARED])
 
 
 def _is_lone_value(line: str) -> bool:
     return " " not in line and any(character.isalnum() for character in line)
 
 
-def _stands_for_value(found: re.Match[str]) -> bool:
+def _is_masked_value(found: re.Match[str]) -> bool:
     before = found.string[max(0, found.start() - _CONTEXT) : found.start()]
     after = found.string[found.end() : found.end() + _CONTEXT]
     is_emphasis = after[:1].isalnum()
@@ -133,7 +133,7 @@ def _stands_for_value(found: re.Match[str]) -> bool:
     return word is not None and is_secret_name(word[1])
 
 
-def _covers_old_text(line: str, removed: set[str]) -> bool:
+def _is_masked_old_line(line: str, removed: set[str]) -> bool:
     """Return whether `line` is one of the `removed` lines with `***` in place of some of its text."""
     first, *middle, last = line.split(MASK)
     for other in removed:

@@ -70,12 +70,12 @@ def is_password_name(name: str) -> bool:
     return bool(_PASSWORD.search(_snake_case(name)))
 
 
-def ends_as_secret(name: str) -> bool:
+def ends_with_secret_word(name: str) -> bool:
     """Whether the last word names the secret: `service-token`, but not `token-service` or `external-secrets`."""
     return is_password_name(name) or bool(_ENDS_AS_SECRET.search(_snake_case(name)))
 
 
-def is_pointer_name(name: str) -> bool:
+def is_secret_reference_name(name: str) -> bool:
     """Return whether a field of this name only locates or describes a secret, as `existingSecret` does."""
     return bool(_POINTER.search(_snake_case(name)))
 

@@ -9,12 +9,12 @@ from contextlib import suppress
 
 from sloth.model.redaction.forms import Span, decode_base64, is_ordinary_word, is_placeholder, looks_random
 from sloth.model.redaction.names import is_public_name, suggests_secret
-from sloth.model.redaction.texts import find_in_text
+from sloth.model.redaction.texts import find_secret_spans
 from sloth.model.secret import find_known, list_forms, mask_spans
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 NO_RELEASES = "type!=helm.sh/release.v1"  # a field selector; they are large and compressed, and no program prints one
-_CUT = re.compile(" ?… ?")  # where sloth has shortened a text
+_ELLIPSIS = re.compile(" ?… ?")  # where sloth has shortened a text
 _AFTER_MASK = re.compile(r"\*\*\*(?=(.{1,200}))")
 _EDGE = 4  # the fewest characters that count beside a cut
 _HEAD = 6  # characters by which a value is looked up
@@ -43,8 +43,8 @@ class SecretValues:
         """Add the values in the `data` of one Secret to the values that are masked."""
         for key, encoded in data.items() - self._added:
             self._added.add((key, encoded))
-            values = {encoded or "", *_list_values(key, decode_base64(encoded or "") or "")}
-            spellings = {spelling for value in values for spelling in _list_spellings(value)}
+            values = {encoded or "", *_list_maskable_values(key, decode_base64(encoded or "") or "")}
+            spellings = {spelling for value in values for spelling in _list_escaped_variants(value)}
             for spelling in spellings:
                 self._by_tail.setdefault(spelling[-_EDGE:], set()).add(spelling)
             for form in {form for spelling in spellings for form in list_forms(spelling)}:
@@ -53,16 +53,16 @@ class SecretValues:
 
     def redact(self, text: str) -> str:
         """Mask this object's Secret values in `text`, and everything that the general redaction masks."""
-        own = [*self._find_whole(text), *self._find_cut(text), *self._find_rest(text)]
-        return mask_spans(text, [*find_known(text), *find_in_text(text), *own])
+        own = [*self._find_complete_values(text), *self._find_truncated_values(text), *self._find_partly_masked_values(text)]
+        return mask_spans(text, [*find_known(text), *find_secret_spans(text), *own])
 
-    def _find_whole(self, text: str) -> Iterator[Span]:
+    def _find_complete_values(self, text: str) -> Iterator[Span]:
         for at in range(len(text) if self._forms else 0):
             for length in self._lengths.get(text[at : at + _HEAD], ()):
                 if text[at : at + length] in self._forms:
                     yield at, at + length
 
-    def _find_rest(self, text: str) -> Iterator[Span]:
+    def _find_partly_masked_values(self, text: str) -> Iterator[Span]:
         """Yield the end of each value of which an earlier redaction has recognized only the first word."""
         for found in _AFTER_MASK.finditer(text):
             for length in range(_EDGE, len(found[1]) + 1):
@@ -70,25 +70,27 @@ class SecretValues:
                 if any(value.endswith(rest) for value in self._by_tail.get(rest[-_EDGE:], ())):
                     yield found.start(), found.start(1) + length
 
-    def _find_cut(self, text: str) -> Iterator[Span]:
-        for cut in _CUT.finditer(text):
+    def _find_truncated_values(self, text: str) -> Iterator[Span]:
+        for cut in _ELLIPSIS.finditer(text):
             before = text[max(0, cut.start() - _EDGE) : cut.start()]
             after = text[cut.end() : cut.end() + _EDGE]
             for form in self._forms:
                 if before in form or after in form:
-                    yield from _find_halves(text, form, *cut.span())
+                    yield from _find_parts_at_ellipsis(text, form, *cut.span())
 
 
-def _list_values(key: str, text: str) -> Iterator[str]:
+def _list_maskable_values(key: str, text: str) -> Iterator[str]:
     """Yield the value of a Secret's key, and the values inside it if it is a file, a list or a URL."""
     text = text.strip()
-    if _is_setting(key, text):
+    if _is_harmless_setting(key, text):
         return
     yield text
-    parts = {text[start:end] for start, end in find_in_text(text)}
+    parts = {text[start:end] for start, end in find_secret_spans(text)}
     parts.update(filter(looks_random, _PART.findall(text)))
     for name, value in _list_entries(text):
-        if len(value) >= _MIN_PART and not (is_ordinary_word(value) or is_placeholder(value) or _is_setting(name, value)):
+        if len(value) >= _MIN_PART and not (
+            is_ordinary_word(value) or is_placeholder(value) or _is_harmless_setting(name, value)
+        ):
             parts.add(value)
     for part in parts:
         yield part
@@ -100,7 +102,7 @@ def _list_values(key: str, text: str) -> Iterator[str]:
 def _list_entries(text: str) -> Iterator[tuple[str, str]]:
     """Yield the names and values in `text`, parsed as JSON or as any of the usual configuration formats."""
     with suppress(ValueError, RecursionError):
-        yield from _list_leaves("", json.loads(text))
+        yield from _list_json_leaves("", json.loads(text))
         return
     for line in map(str.strip, text.removeprefix("\ufeff").splitlines()):
         if line.startswith("-----") or line.endswith((":", "{")):
@@ -115,44 +117,44 @@ def _list_entries(text: str) -> Iterator[tuple[str, str]]:
         yield from ((found[1] or name, found[2] or found[3] or found[4]) for found in _ENCLOSED.finditer(line))
 
 
-def _list_leaves(name: str, value: object) -> Iterator[tuple[str, str]]:
+def _list_json_leaves(name: str, value: object) -> Iterator[tuple[str, str]]:
     if isinstance(value, dict):
         for key, inner in value.items():
-            yield from _list_leaves(key, inner)
+            yield from _list_json_leaves(key, inner)
     elif isinstance(value, list):
         for inner in value:
-            yield from _list_leaves(name, inner)
+            yield from _list_json_leaves(name, inner)
     else:
         yield name, str(value)
 
 
-def _is_setting(name: str, value: str) -> bool:
+def _is_harmless_setting(name: str, value: str) -> bool:
     """Return whether a value is a harmless setting, such as `env: production`, whose masking would only make texts unreadable."""
     if value in _COMMON_WORDS:
         return not suggests_secret(name)
     return is_public_name(name) and bool(_PUBLIC_VALUE.fullmatch(value)) and not looks_random(value)
 
 
-def _list_spellings(value: str) -> set[str]:
+def _list_escaped_variants(value: str) -> set[str]:
     """List the value as it is, as sloth prints it, and in the JSON of Python, PHP and Go."""
     escaped = json.dumps(value)[1:-1]
     line = " ".join(value.split())
     in_go = json.dumps(value, ensure_ascii=False)[1:-1].translate(_GO_ESCAPES)
-    return {value, line, printable(value), printable(line), escaped, escaped.replace("/", "\\/"), in_go}
+    return {value, line, make_printable(value), make_printable(line), escaped, escaped.replace("/", "\\/"), in_go}
 
 
-def _find_all(text: str, form: str) -> Iterator[Span]:
+def _find_occurrences(text: str, form: str) -> Iterator[Span]:
     at = text.find(form)
     while at >= 0:
         yield at, at + len(form)
         at = text.find(form, at + 1)
 
 
-def _find_halves(text: str, form: str, start: int, end: int) -> Iterator[Span]:
+def _find_parts_at_ellipsis(text: str, form: str, start: int, end: int) -> Iterator[Span]:
     """Yield the spans of a value's beginning just before the ellipsis at `start`, and of a value's end just after it."""
-    for _, length in _find_all(form, text[start - _EDGE : start]) if start >= _EDGE else ():
+    for _, length in _find_occurrences(form, text[start - _EDGE : start]) if start >= _EDGE else ():
         if text.endswith(form[:length], 0, start):
             yield start - length, start
-    for at, _ in _find_all(form, text[end : end + _EDGE]) if end + _EDGE <= len(text) else ():
+    for at, _ in _find_occurrences(form, text[end : end + _EDGE]) if end + _EDGE <= len(text) else ():
         if text.startswith(form[at:], end):
             yield end, end + len(form) - at

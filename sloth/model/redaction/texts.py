@@ -7,8 +7,8 @@ from bisect import bisect_left
 from collections.abc import Iterator
 from functools import lru_cache
 
-from sloth.model.redaction.assignments import find_assigned
-from sloth.model.redaction.forms import Span, decode_base64, find_forms, is_placeholder
+from sloth.model.redaction.assignments import find_assigned_secrets
+from sloth.model.redaction.forms import Span, decode_base64, find_secrets_by_pattern, is_placeholder
 from sloth.model.secret import find_known, mask_spans
 
 _ESCAPE = re.compile(r"""\\(?:u00|x)([0-7][0-9a-fA-F])|\\([nrt"'/\\])""")
@@ -26,7 +26,7 @@ _MAX_CACHED = 500  # characters
 def redact(text: str) -> str:
     """Replace known secrets, and anything that looks like a secret, with `***`. Call it before a text is truncated."""
     # All are found in the original: a known secret that is masked first may be part of the name that gives another away.
-    return mask_spans(text, [*find_known(text), *find_in_text(text)])
+    return mask_spans(text, [*find_known(text), *find_secret_spans(text)])
 
 
 def is_secret_value(text: str) -> bool:
@@ -34,27 +34,27 @@ def is_secret_value(text: str) -> bool:
     return redact(text) != text
 
 
-def find_in_text(text: str, *, certain: bool = False) -> tuple[Span, ...]:
+def find_secret_spans(text: str, *, certain: bool = False) -> tuple[Span, ...]:
     """Return the start and end of everything that looks like a secret. With `certain`, only what justifies refusing the text."""
-    search = _search_cached if len(text) <= _MAX_CACHED else _search
+    search = _search_cached if len(text) <= _MAX_CACHED else _search_secret_spans
     return search(text, certain, 0 if certain else _MAX_DEPTH)
 
 
-def _search(text: str, certain: bool, depth: int) -> tuple[Span, ...]:
-    spans = {*find_forms(text, certain=certain), *find_assigned(text, certain=certain)}
+def _search_secret_spans(text: str, certain: bool, depth: int) -> tuple[Span, ...]:
+    spans = {*find_secrets_by_pattern(text, certain=certain), *find_assigned_secrets(text, certain=certain)}
     if depth:
         spans.update(_search_encoded(text, depth - 1))
     return tuple((start, end) for start, end in sorted(spans) if not is_placeholder(text[start:end]))
 
 
-_search_cached = lru_cache(maxsize=2048)(_search)  # a step's title comes again for every node
+_search_cached = lru_cache(maxsize=2048)(_search_secret_spans)  # a step's title comes again for every node
 
 
 def _search_encoded(text: str, depth: int) -> Iterator[Span]:
     for found in _BASE64.finditer(text):
         for block in dict.fromkeys([found[0].rstrip(), found[0].rpartition("\n")[0]]):  # the last line may be other text
             decoded = decode_base64("".join(block.split()))
-            if decoded and _search(decoded, False, depth):
+            if decoded and _search_secret_spans(decoded, False, depth):
                 yield found.start(), found.start() + len(block)
                 break
     yield from _search_unescaped(text, 0, _COLOUR, depth)
@@ -85,4 +85,4 @@ def _search_unescaped(text: str, offset: int, escapes: re.Pattern[str], depth: i
 
     plain = escapes.sub(unescape, text)
     if positions:
-        yield from ((locate(start), locate(end)) for start, end in _search(plain, False, depth))
+        yield from ((locate(start), locate(end)) for start, end in _search_secret_spans(plain, False, depth))

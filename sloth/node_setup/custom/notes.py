@@ -81,7 +81,7 @@ def parse_notes(text: str) -> list[Note]:
     return [note for kind in _UNDO_TITLES for note in notes if note.kind == kind]
 
 
-def install_script() -> list[Step]:
+def install_script_steps() -> list[Step]:
     """Return the steps that install the host's set-up script. They must precede the steps of any entry."""
     values = {"UNDO_ORDER": " ".join(_UNDO_TITLES), "OWN_PACKAGES": " ".join(OWN_PACKAGES)}
     script = HOSTING.text("host-setup.sh", FOLDER=SETUP_FOLDER, LIST=LIST, BOOT=READ_BOOT, **values)

@@ -11,13 +11,13 @@ from collections.abc import Sequence
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.step import Ask, Result, Script, Step, Wait, run_steps
-from sloth.node_setup.kubectl.watch import READY, watch_until
+from sloth.node_setup.kubectl.watch import READY, build_watch_condition
 
 KUBELET_PORT = 10250
-PATIENT = "--request-timeout=60s"  # for requests that may take longer: evictions pass admission webhooks
+LONG_TIMEOUT_FLAG = "--request-timeout=60s"  # for requests that may take longer: evictions pass admission webhooks
 
 
-def wait_api(kubectl: str, timeout: float = 60.0) -> Wait:
+def wait_for_api(kubectl: str, timeout: float = 60.0) -> Wait:
     """Wait until the API is ready; `timeout` in seconds."""
     return Wait(
         title="wait for the Kubernetes API",
@@ -28,7 +28,7 @@ def wait_api(kubectl: str, timeout: float = 60.0) -> Wait:
     )
 
 
-def wait_ready(name: str, kubectl: str, timeout: float = 300.0, *, unit: str, boot: str = "") -> Wait:
+def wait_for_node_ready(name: str, kubectl: str, timeout: float = 300.0, *, unit: str, boot: str = "") -> Wait:
     """Wait until the node is Ready; `timeout` in seconds. With a boot id, only that boot counts.
 
     `unit`: the systemd unit of its kubelet.
@@ -37,30 +37,30 @@ def wait_ready(name: str, kubectl: str, timeout: float = 300.0, *, unit: str, bo
     test = '$3 == "True"' + (f' && $4 == "{boot}"' if boot else "")
     return Wait(
         title=f"wait until {name} is Ready",
-        until=watch_until(get, [name], fields=f"{READY} {{.object.status.nodeInfo.bootID}}", test=test),
+        until=build_watch_condition(get, [name], fields=f"{READY} {{.object.status.nodeInfo.bootID}}", test=test),
         timeout=timeout,
         diagnose=f"{kubectl} describe node {name} 2>&1 | tail -n 30",
         hint=f"sloth ssh {name} -- journalctl -u {unit} -n 50",
     )
 
 
-def ask_node(name: str, kubectl: str) -> Ask:
+def ask_node_readiness(name: str, kubectl: str) -> Ask:
     """Print the node's name and whether it is Ready; nothing if the node is not found."""
     condition = "'{.metadata.name} {.status.conditions[?(@.type==\"Ready\")].status}'"
     return Ask(title=f"read node {name}", run=f"{kubectl} get node {name} --ignore-not-found -o jsonpath={condition}")
 
 
-def ask_alive(name: str, cluster: Cluster, kubectl: str) -> list[Step]:
+def ask_node_liveness(name: str, cluster: Cluster, kubectl: str) -> list[Step]:
     """Return the steps that check the node's Ready condition and whether its kubelet responds."""
-    steps: list[Step] = [ask_node(name, kubectl)]
-    for address in addresses_of(name, cluster):
+    steps: list[Step] = [ask_node_readiness(name, kubectl)]
+    for address in list_mesh_addresses(name, cluster):
         # Kubernetes calls a dead node Ready for 40 s; any answer, a refusal too, shows that its kubelet lives.
         ask = f"curl -sk -m 3 -o /dev/null https://{address}:{KUBELET_PORT}/healthz"
         steps.append(Ask(title=f"check whether the kubelet of {name} is alive", run=ask, check=False))
     return steps
 
 
-def alive(results: Sequence[Result], *, ready: bool = True) -> bool | None:
+def parse_node_liveness(results: Sequence[Result], *, ready: bool = True) -> bool | None:
     """Return whether the kubelet responds and, with `ready`, the node is Ready. Return None if the node is not found."""
     node, *kubelet = results
     if not node.out.strip():
@@ -73,11 +73,11 @@ def check_node_alive(name: str, cluster: Cluster, kubectl: str, *, ready: bool) 
 
     Without `ready`, a NotReady node whose kubelet answers counts as alive: its pods may still run.
     """
-    results = yield from run_steps([wait_api(kubectl), *ask_alive(name, cluster, kubectl)])
-    return alive(results[1:], ready=ready)
+    results = yield from run_steps([wait_for_api(kubectl), *ask_node_liveness(name, cluster, kubectl)])
+    return parse_node_liveness(results[1:], ready=ready)
 
 
-def unknown(name: str) -> KubernetesError:
+def create_node_not_found_error(name: str) -> KubernetesError:
     """The error for a recorded node that is not in Kubernetes."""
     return KubernetesError(
         "node/not-joined",
@@ -87,7 +87,7 @@ def unknown(name: str) -> KubernetesError:
     )
 
 
-def addresses_of(name: str, cluster: Cluster) -> list[str]:
+def list_mesh_addresses(name: str, cluster: Cluster) -> list[str]:
     """Current and former mesh addresses of a node name."""
     leases = (*cluster.plan.leases, *cluster.plan.remove, *cluster.record.leases)
     return sorted({lease.mesh_address for lease in leases if lease.name == name})

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import cast
 
-from sloth.model.node import BY_DRAIN, HELD, NO_BALANCERS_LABEL
+from sloth.model.node import BY_DRAIN, CORDONED_ANNOTATION, NO_BALANCERS_LABEL
 from sloth.model.step import Ask, Do, Result, Retry, Script
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
-HELD_PATH = HELD.replace(".", "\\.")  # its key, as kubectl's JSONPath wants it
-_PATIENT = Retry(attempts=6, delay=5.0, reason="the API server may be restarting")
+HELD_PATH = CORDONED_ANNOTATION.replace(".", "\\.")  # its key, as kubectl's JSONPath wants it
+_API_RETRY = Retry(attempts=6, delay=5.0, reason="the API server may be restarting")
 
 
-def release(name: str, kubectl: str, why: str = "reboot") -> Do:
+def uncordon_step(name: str, kubectl: str, why: str = "reboot") -> Do:
     """Return the step that uncordons a node cordoned by `sloth.kube.workloads.draining.hold`.
 
     A node without the note `why` stays cordoned.
@@ -23,30 +23,39 @@ def release(name: str, kubectl: str, why: str = "reboot") -> Do:
     return Do(
         title=f"uncordon {name}",
         unless=f'{ask} && [ "$held" != {why} ]',
-        run=f'{ask} && {{ [ "$held" != {why} ] || {{ {_uncordon([name], kubectl)}; }}; }}',
+        run=f'{ask} && {{ [ "$held" != {why} ] || {{ {_build_uncordon_command([name], kubectl)}; }}; }}',
         hint=f"sloth nodes uncordon {name}",
-        retry=_PATIENT,
+        retry=_API_RETRY,
     )
 
 
-def release_all(names: Sequence[str], kubectl: str, why: str) -> Script[None]:
+def uncordon_nodes(names: Sequence[str], kubectl: str, why: str) -> Script[None]:
     """Uncordon the nodes that sloth has cordoned with the note `why`."""
-    seen = yield from _read_cordons(names, kubectl)
+    seen = yield from _read_cordon_reasons(names, kubectl)
     mine = [name for name in names if seen[name] == why]
     if mine:
-        yield Do(title=f"uncordon {name_some(mine)}", run=_uncordon(mine, kubectl), hint="sloth status", retry=_PATIENT)
+        yield Do(
+            title=f"uncordon {format_short_list(mine)}",
+            run=_build_uncordon_command(mine, kubectl),
+            hint="sloth status",
+            retry=_API_RETRY,
+        )
 
 
-def _uncordon(names: Sequence[str], kubectl: str) -> str:
+def _build_uncordon_command(names: Sequence[str], kubectl: str) -> str:
     """Return the shell command that uncordons the nodes, and returns them to the load balancers."""
     listed = " ".join(names)
     returning = f"-l {NO_BALANCERS_LABEL}={BY_DRAIN} --field-selector spec.unschedulable=false"
     # The note goes last, so that the next run repeats an interrupted command.
-    verbs = (f"uncordon {listed}", f"label nodes {returning} {NO_BALANCERS_LABEL}-", f"annotate nodes {listed} {HELD}-")
+    verbs = (
+        f"uncordon {listed}",
+        f"label nodes {returning} {NO_BALANCERS_LABEL}-",
+        f"annotate nodes {listed} {CORDONED_ANNOTATION}-",
+    )
     return " && ".join(f"{kubectl} {verb} >/dev/null" for verb in verbs)
 
 
-def get_nodes(names: Sequence[str]) -> str:
+def build_get_nodes_arguments(names: Sequence[str]) -> str:
     """Return kubectl arguments that get at least these nodes.
 
     Above ten names all nodes are listed, because kubectl sends one request per name, and after the tenth only five a second.
@@ -54,11 +63,13 @@ def get_nodes(names: Sequence[str]) -> str:
     return f"get nodes {' '.join(names)}" if len(names) <= 10 else "get nodes"
 
 
-def _read_cordons(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
+def _read_cordon_reasons(names: Sequence[str], kubectl: str) -> Script[dict[str, str]]:
     """Return each node's cordon reason: sloth's note, `somebody` if sloth did not cordon it, or "" if it is not cordoned."""
     columns = f"NAME:.metadata.name,CORDONED:.spec.unschedulable,BY:.metadata.annotations.{HELD_PATH}"
-    what = f"{get_nodes(names)} --no-headers -o custom-columns='{columns}'"
-    answer = cast(Result, (yield Ask(title=f"check who cordoned {name_some(names)}", run=f"{kubectl} {what}", retry=_PATIENT)))
+    what = f"{build_get_nodes_arguments(names)} --no-headers -o custom-columns='{columns}'"
+    answer = cast(
+        Result, (yield Ask(title=f"check who cordoned {format_short_list(names)}", run=f"{kubectl} {what}", retry=_API_RETRY))
+    )
     found = dict.fromkeys(names, "")
     for line in answer.out.splitlines():
         name, cordoned, why, *_ = [*line.split(), "<none>", "<none>"]

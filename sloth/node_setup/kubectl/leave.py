@@ -6,14 +6,14 @@ The same for every distribution that has an administrator's kubectl (`api.py`) a
 from __future__ import annotations
 
 from sloth.errors import KubernetesError
-from sloth.etcd.access import EtcdAccess, addresses
+from sloth.etcd.access import EtcdAccess, map_member_addresses
 from sloth.etcd.members import Member, find_member
-from sloth.etcd.quorum import check_pause, check_removal, refusal
-from sloth.etcd.steps import ask_members, members_of, remove_member
+from sloth.etcd.quorum import build_quorum_error, check_removal, check_temporary_stop
+from sloth.etcd.steps import build_member_queries, parse_member_results, remove_member
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.step import Do, Retry, Script, Step, Wait, run_steps
-from sloth.node_setup.kubectl.api import PATIENT, addresses_of, ask_node, wait_api
+from sloth.node_setup.kubectl.api import LONG_TIMEOUT_FLAG, ask_node_readiness, list_mesh_addresses, wait_for_api
 
 
 def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: EtcdAccess | None) -> Script[None]:
@@ -25,18 +25,18 @@ def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: Etcd
         raise KubernetesError(
             "node/evicts-itself", f"{name} cannot remove itself from the cluster", where=name, hint="sloth status"
         )
-    own = addresses_of(name, cluster)
+    own = list_mesh_addresses(name, cluster)
     there, members = yield from _read_membership(server, name, cluster, kubectl, etcd)
     leaving = find_member(members, [etcd.peer(address) for address in own]) if etcd else None
     if leaving:
         verdict = check_removal(members, [leaving])
         if not verdict.allowed:
-            raise refusal(verdict, [name], members)
-    last = _delete_node(name, kubectl) if there else []
+            raise build_quorum_error(verdict, [name], members)
+    last = _delete_node_steps(name, kubectl) if there else []
     if leaving and etcd:
-        others = [address for address in addresses(cluster) if address not in own]
-        removal: list[Step] = [remove_member(etcd, leaving, others), wait_api(kubectl, 120.0)]
-        if etcd.stops_with_node and not check_pause(members, [leaving]).allowed:
+        others = [address for address in map_member_addresses(cluster) if address not in own]
+        removal: list[Step] = [remove_member(etcd, leaving, others), wait_for_api(kubectl, 120.0)]
+        if etcd.stops_with_node and not check_temporary_stop(members, [leaving]).allowed:
             last = [*removal, *last]  # the member must still run, because its own removal needs its vote
         else:
             last += removal  # the node's API server fails without its member, and might be the one that deletes the node
@@ -44,7 +44,7 @@ def leave(server: Node, name: str, cluster: Cluster, *, kubectl: str, etcd: Etcd
         yield last
 
 
-def _delete_node(name: str, kubectl: str) -> list[Step]:
+def _delete_node_steps(name: str, kubectl: str) -> list[Step]:
     """Return the steps that delete the Node object and poll until it is gone.
 
     K3s and RKE2 hold a node by a finalizer until its etcd member is removed (k3s-io/k3s pkg/etcd/member_controller.go).
@@ -56,7 +56,7 @@ def _delete_node(name: str, kubectl: str) -> list[Step]:
     return [
         Do(
             title=f"delete node {name}",
-            run=f"{kubectl} delete node {name} --ignore-not-found --wait=false {PATIENT}",
+            run=f"{kubectl} delete node {name} --ignore-not-found --wait=false {LONG_TIMEOUT_FLAG}",
             retry=Retry(attempts=3, reason="the API server may be busy"),
             hint="sloth status",
         ),
@@ -74,9 +74,9 @@ def _read_membership(
     server: Node, name: str, cluster: Cluster, kubectl: str, etcd: EtcdAccess | None
 ) -> Script[tuple[bool, list[Member]]]:
     """Whether the node exists in Kubernetes, and etcd's members. One round trip."""
-    known = addresses(cluster)
-    if known.keys().isdisjoint(addresses_of(name, cluster)):  # a worker
+    known = map_member_addresses(cluster)
+    if known.keys().isdisjoint(list_mesh_addresses(name, cluster)):  # a worker
         etcd = None
-    asked = ask_members(etcd, server.mesh_address, known) if etcd else []
-    _, *rest, node = yield from run_steps([wait_api(kubectl), *asked, ask_node(name, kubectl)])
-    return bool(node.out.strip()), members_of(rest, etcd, known) if etcd else []
+    asked = build_member_queries(etcd, server.mesh_address, known) if etcd else []
+    _, *rest, node = yield from run_steps([wait_for_api(kubectl), *asked, ask_node_readiness(name, kubectl)])
+    return bool(node.out.strip()), parse_member_results(rest, etcd, known) if etcd else []

@@ -14,7 +14,7 @@ from sloth.node_setup.text import HOSTING
 READY = '{.object.status.conditions[?(@.type=="Ready")].status}'
 
 
-def watch_until(
+def build_watch_condition(
     get: str, names: Sequence[str], *, fields: str = READY, test: str = '$3 == "True"', count: int = 0, seconds: int = 40
 ) -> str:
     """Return a shell condition that succeeds as soon as all `names`, or `count` of them, exist and pass `test` together.

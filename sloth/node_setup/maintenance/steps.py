@@ -6,23 +6,30 @@ from collections.abc import Sequence
 from dataclasses import replace
 from shlex import join, quote
 
-from sloth.model.autoscaling import has_sloth_on_nodes, scales_on_nodes
+from sloth.model.autoscaling import has_sloth_on_nodes, is_autoscaler_served_on_nodes
 from sloth.model.cluster import Cluster
-from sloth.model.maintenance import AUTOSCALER_ADDRESS, AUTOSCALER_SERVICE, ROUND_FILE, ROUND_SECONDS, ROUND_SSH_PORT, ROUND_TIMER
+from sloth.model.maintenance import (
+    AUTOSCALER_ADDRESS,
+    AUTOSCALER_SERVICE,
+    MAINTENANCE_INTERVAL,
+    MAINTENANCE_SSH_PORT,
+    MAINTENANCE_STATE_FILE,
+    MAINTENANCE_TIMER,
+)
 from sloth.model.node import Node
 from sloth.model.step import Ask, Do, Put, Step, Upload
-from sloth.node_setup.inventory import note_paths
+from sloth.node_setup.inventory import add_paths_to_inventory
 from sloth.node_setup.marks import mark_path
 from sloth.node_setup.packages import install_packages
 from sloth.node_setup.text import Texts
 
 _SETTINGS = "/etc/sloth/maintain"
 _RELEASES = "/usr/local/lib/sloth/maintain"  # not below /var, which may forbid programs
-_DATA = ROUND_FILE.rpartition("/")[0]
+_DATA = MAINTENANCE_STATE_FILE.rpartition("/")[0]
 _SSH = f"{_SETTINGS}/ssh"
 _SCRIPT = f"{_SETTINGS}/run"
 _UNITS = "/etc/systemd/system"
-_SSH_SERVICE, _SERVICE, _TIMER = "sloth-maintain-ssh.service", "sloth-maintain.service", ROUND_TIMER
+_SSH_SERVICE, _SERVICE, _TIMER = "sloth-maintain-ssh.service", "sloth-maintain.service", MAINTENANCE_TIMER
 _PATHS = (_SETTINGS, _RELEASES, _DATA, *(f"{_UNITS}/{unit}" for unit in (_SSH_SERVICE, _SERVICE, _TIMER, AUTOSCALER_SERVICE)))
 SECRETS = f"{_SETTINGS}/secrets"
 DOWNLOADS = f"{_DATA}/downloads"
@@ -34,25 +41,25 @@ _UNPACK = "import sys, zipfile\nfor name in sys.argv[2:]: zipfile.ZipFile(name).
 _TEXTS = Texts(__package__)
 
 
-def maintenance_question(cluster: Cluster) -> str:
+def build_maintenance_query(cluster: Cluster) -> str:
     """Return the part of the inspection that prints the facts `maintain.*`."""
-    return ask_facts().run if has_sloth_on_nodes(cluster.spec) or cluster.record.round_key else ""
+    return ask_maintenance_facts().run if has_sloth_on_nodes(cluster.spec) or cluster.record.round_key else ""
 
 
-def ask_facts() -> Ask:
+def ask_maintenance_facts() -> Ask:
     return Ask(title="inspect the maintenance set-up", run=_TEXTS.text("inspect.sh", SSH=_SSH, SECRETS=SECRETS))
 
 
-def ssh_steps(node: Node, cluster: Cluster) -> list[Step]:
+def install_ssh_server_steps(node: Node, cluster: Cluster) -> list[Step]:
     """Return the steps after which the control plane can log in to this node, whatever its own SSH server allows."""
     servers = sorted(lease.mesh_address for lease in cluster.record.leases if lease.role == "control-plane")
     key, serve = f"{_SSH}/host_key", f"{_SSH}/serve"
     unit = _TEXTS.text(
-        _SSH_SERVICE, PORT=str(ROUND_SSH_PORT), ADDRESS=node.mesh_address, MESH=cluster.spec.mesh.cidr, SERVE=serve
+        _SSH_SERVICE, PORT=str(MAINTENANCE_SSH_PORT), ADDRESS=node.mesh_address, MESH=cluster.spec.mesh.cidr, SERVE=serve
     )
     admitted = f'from="{",".join(servers)}",restrict,port-forwarding {cluster.record.round_public_key}\n'
     return [
-        *note_paths("maintain", node, _PATHS),
+        *add_paths_to_inventory("maintain", node, _PATHS),
         install_packages("install socat", {"socat": "socat"}),
         Do(
             title="generate a host key for maintenance runs",
@@ -63,7 +70,7 @@ def ssh_steps(node: Node, cluster: Cluster) -> list[Step]:
         Put(path=f"{_SSH}/sshd_config", content=_TEXTS.text("sshd_config", FOLDER=_SSH), mode=0o600),
         Put(path=serve, content=_TEXTS.text("serve-ssh.sh", SERVERS=" ".join(servers), FOLDER=_SSH), mode=0o700),
         Put(path=f"{_UNITS}/{_SSH_SERVICE}", content=unit),
-        _start(_SSH_SERVICE, "let the control plane log in over the mesh"),
+        _start_unit_step(_SSH_SERVICE, "let the control plane log in over the mesh"),
     ]
 
 
@@ -72,20 +79,24 @@ def install_python() -> Do:
     return install_packages("install Python", {"pydoc3": "python3"})
 
 
-def service_steps(node: Node, cluster: Cluster, release: str, python: int) -> list[Step]:
+def install_service_steps(node: Node, cluster: Cluster, release: str, python: int) -> list[Step]:
     """Return the steps that make a node run this release of sloth, for maintenance runs and the autoscaler as the spec says."""
-    scales, has_rounds = scales_on_nodes(cluster.spec), cluster.spec.has_rounds
+    scales, has_rounds = is_autoscaler_served_on_nodes(cluster.spec), cluster.spec.has_rounds
     # A running round still imports from its own release. The cache may hold an engine that is no longer wanted.
     is_running = f'[ "$(systemctl show --value -p MainPID {_SERVICE})" != 0 ]'
     return [
-        *(_list_autoscaler_steps(node, cluster, release, python) if scales else [_remove(_AUTOSCALER_HOMES, AUTOSCALER_SERVICE)]),
-        *(_list_timer_files(node, cluster, release, python) if has_rounds else [_remove(_SCRIPT, _TIMER, _SERVICE)]),
+        *(
+            _list_autoscaler_steps(node, cluster, release, python)
+            if scales
+            else [_remove_units_step(_AUTOSCALER_HOMES, AUTOSCALER_SERVICE)]
+        ),
+        *(_list_timer_files(node, cluster, release, python) if has_rounds else [_remove_units_step(_SCRIPT, _TIMER, _SERVICE)]),
         Do(
             title="remove earlier versions of sloth",
             unless=is_running,
-            run=f"{_keep_only(_RELEASES, [release])} && rm -rf {HOME}/.cache",
+            run=f"{_build_prune_command(_RELEASES, [release])} && rm -rf {HOME}/.cache",
         ),
-        *([_start(_TIMER, "start the timer of sloth maintain")] if has_rounds else []),
+        *([_start_unit_step(_TIMER, "start the timer of sloth maintain")] if has_rounds else []),
     ]
 
 
@@ -100,27 +111,27 @@ def _list_autoscaler_steps(node: Node, cluster: Cluster, release: str, python: i
         RELEASE=f"{_RELEASES}/{release}",
         PYTHON=_locate_python(python),
     )
-    start = _start(AUTOSCALER_SERVICE, "start the autoscaler's server")
-    run = f"install -d -m 700 {_AUTOSCALER_HOMES} {home} && {start.run} && {_keep_only(_AUTOSCALER_HOMES, [release])}"
+    start = _start_unit_step(AUTOSCALER_SERVICE, "start the autoscaler's server")
+    run = f"install -d -m 700 {_AUTOSCALER_HOMES} {home} && {start.run} && {_build_prune_command(_AUTOSCALER_HOMES, [release])}"
     return [Put(path=f"{_UNITS}/{AUTOSCALER_SERVICE}", content=unit), replace(start, run=run, timeout=_STOP_SECONDS)]
 
 
 def _list_timer_files(node: Node, cluster: Cluster, release: str, python: int) -> list[Step]:
     """Return the steps that write the maintenance script, service and timer. The nodes' start times are spread evenly."""
     servers = sorted(lease.name for lease in cluster.record.leases if lease.role == "control-plane")
-    gap = ROUND_SECONDS // len(servers)
+    gap = MAINTENANCE_INTERVAL // len(servers)
     minute, second = divmod(servers.index(node.name) * gap, 60)
     script = _TEXTS.text(
         "run-round.sh",
-        ROUND_FILE=ROUND_FILE,
-        FRESH=str(ROUND_SECONDS - gap + 5),  # until the last of the other nodes has had its turn
-        PERIOD=str(ROUND_SECONDS),
+        ROUND_FILE=MAINTENANCE_STATE_FILE,
+        FRESH=str(MAINTENANCE_INTERVAL - gap + 5),  # until the last of the other nodes has had its turn
+        PERIOD=str(MAINTENANCE_INTERVAL),
         NODE=quote(node.name),
         HOME=HOME,
         RELEASE=f"{_RELEASES}/{release}",
         PYTHON=_locate_python(python),
     )
-    calendar = f"*:{minute:02}/{ROUND_SECONDS // 60}:{second:02} UTC"
+    calendar = f"*:{minute:02}/{MAINTENANCE_INTERVAL // 60}:{second:02} UTC"
     return [
         Put(path=_SCRIPT, content=script, mode=0o600),
         Put(path=f"{_UNITS}/{_SERVICE}", content=_TEXTS.text(_SERVICE, SCRIPT=_SCRIPT)),
@@ -128,12 +139,12 @@ def _list_timer_files(node: Node, cluster: Cluster, release: str, python: int) -
     ]
 
 
-def ask_release(release: str) -> Ask:
+def ask_release_installed(release: str) -> Ask:
     """Return a step that succeeds if this release of sloth is installed on the node."""
-    return Ask(title="check whether sloth is installed", run=f"test -e {locate_release(release)}", check=False)
+    return Ask(title="check whether sloth is installed", run=f"test -e {get_release_marker_path(release)}", check=False)
 
 
-def locate_release(release: str) -> str:
+def get_release_marker_path(release: str) -> str:
     """Return the path of a file that exists if this release of sloth is installed on a node."""
     return f"{_RELEASES}/{release}/sloth/__init__.py"
 
@@ -144,30 +155,33 @@ def unpack_release(release: str, python: int, archives: Sequence[Upload]) -> Do:
     commands = [
         f"rm -rf {new} {_RELEASES}/{release}",
         f"install -d -m 700 {_DATA} {HOME} {new}",
-        f": >>{ROUND_FILE}",  # rounds claim their turn by its time
+        f": >>{MAINTENANCE_STATE_FILE}",  # rounds claim their turn by its time
         join([program, "-I", "-c", _UNPACK, new, *paths]),
         f"PYTHONPATH={new} {program} -SP -c 'import paramiko, sloth.cli.main, sloth.cli.node_round'",
         f"sync -f {new}",
         f"mv -T {new} {_RELEASES}/{release}",
-        _keep_only(DOWNLOADS, [path.rpartition("/")[2] for path in paths]),  # the next version needs most of them again
+        _build_prune_command(DOWNLOADS, [path.rpartition("/")[2] for path in paths]),  # the next version needs most of them again
     ]
     return Do(title="install sloth", run=" && ".join(commands), timeout=900.0, hint=f"df -h {_RELEASES}")
 
 
 def remove_maintenance() -> Do:
     paths = [mark_path(SSH_STAMP), mark_path(TIMER_STAMP), *reversed(_PATHS)]  # the inspection looks for the last one
-    run = _uninstall((_TIMER, _SERVICE, AUTOSCALER_SERVICE, _SSH_SERVICE), paths)
+    run = _build_uninstall_command((_TIMER, _SERVICE, AUTOSCALER_SERVICE, _SSH_SERVICE), paths)
     return Do(title="remove sloth maintain and its keys", run=run, timeout=_STOP_SECONDS)
 
 
-def _remove(path: str, *units: str) -> Do:
+def _remove_units_step(path: str, *units: str) -> Do:
     files = [f"{_UNITS}/{unit}" for unit in units]
     return Do(
-        title=f"remove {units[0]}", unless=f"[ ! -e {files[-1]} ]", run=_uninstall(units, [path, *files]), timeout=_STOP_SECONDS
+        title=f"remove {units[0]}",
+        unless=f"[ ! -e {files[-1]} ]",
+        run=_build_uninstall_command(units, [path, *files]),
+        timeout=_STOP_SECONDS,
     )
 
 
-def _uninstall(units: Sequence[str], paths: Sequence[str]) -> str:
+def _build_uninstall_command(units: Sequence[str], paths: Sequence[str]) -> str:
     stop = f"for unit in {join(units)}; do [ ! -e {_UNITS}/$unit ] || systemctl disable -q --now --no-reload $unit || exit; done"
     return f"{stop}; rm -rf {join(paths)} && systemctl daemon-reload"
 
@@ -176,10 +190,10 @@ def _locate_python(minor: int) -> str:
     return f"/usr/bin/python3.{minor}"
 
 
-def _keep_only(folder: str, names: Sequence[str]) -> str:
+def _build_prune_command(folder: str, names: Sequence[str]) -> str:
     kept = "".join(f" ! -name {quote(name)}" for name in names)
     return f"find {folder} -mindepth 1 -maxdepth 1{kept} -exec rm -rf {{}} +"
 
 
-def _start(unit: str, title: str) -> Do:
+def _start_unit_step(unit: str, title: str) -> Do:
     return Do(title=title, run=f"systemctl enable -q {unit} && systemctl restart {unit}", hint=f"systemctl status {unit}")

@@ -12,11 +12,11 @@ from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.action_upgrade import roll_back
-from sloth.operations.addons.actions import apply_loaded
+from sloth.operations.addons.actions import apply_spec_addons
 from sloth.operations.addons.deploy_words import refuse_bare_tag, report_deploy, split_name_and_image
 from sloth.operations.addons.image_deploy import deploy_only_image
-from sloth.operations.addons.target import cluster_of, load_with_addons, with_entry
-from sloth.runtime.artifacts import with_addons
+from sloth.operations.addons.target import load_spec_and_record, load_with_addons, with_entry
+from sloth.runtime.artifacts import with_default_addons
 from sloth.runtime.missing_record import fetch_record
 from sloth.ssh.shared_logins import sharing_logins
 
@@ -26,11 +26,11 @@ def find_cluster(options: Options) -> tuple[Loaded, Record | None]:
 
     Raises SlothError.
     """
-    loaded, record = cluster_of(options)
+    loaded, record = load_spec_and_record(options)
     if options.cluster or (record and record.founded) or not list_applications(loaded.spec):
         return loaded, record
     fetch_record(options)
-    return cluster_of(options)
+    return load_spec_and_record(options)
 
 
 def choose_application(entries: Sequence[Application], name: str, verb: str) -> Application:
@@ -54,12 +54,14 @@ def deploy_app(options: Options, name: str, image: str, *, yes: bool, lose_volum
     written, record = find_cluster(options)
     name = choose_application(list_applications(written.spec), name, "deploy").name
     loaded = load_with_addons(options, [name])
-    entry = replace(_find_entry(with_addons(loaded, record), name), is_deploy=True)
+    entry = replace(_find_entry(with_default_addons(loaded, record), name), is_deploy=True)
     refuse_bare_tag(image, Application.from_entry(entry))
     image, data = deploy_only_image(options, loaded, entry, image, yes=yes, lose_volumes=lose_volumes)
     if data is None:
         entry = replace(entry.with_image(image), pulls_again=True)
-        data = apply_loaded(options, with_entry(loaded, entry), [name], yes=yes, lose_volumes=lose_volumes, is_deploy=True).data
+        data = apply_spec_addons(
+            options, with_entry(loaded, entry), [name], yes=yes, lose_volumes=lose_volumes, is_deploy=True
+        ).data
     return report_deploy(name, image, data, changed=any(each["name"] == name and each["objects"] for each in data["changes"]))
 
 

@@ -9,7 +9,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.addons import command_upgrade
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
@@ -38,33 +38,33 @@ Kinds = Annotated[
 def register(group: typer.Typer) -> None:
     """Register the subcommands of `sloth addons`."""
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List all addons, and which of them the cluster has. Works without a cluster."""
         from sloth.operations.addons.actions import list_addons
 
         return list_addons(options)
 
-    @verb(group, "show")
+    @subcommand(group, "show")
     def show(options: Options, name: Name, *, manifests: Manifests = False) -> Outcome:
         """Show an addon: versions, images and values; or its objects."""
         from sloth.operations.addons.actions import show_addon
 
         return show_addon(options, name, manifests=manifests)
 
-    @verb(group, "plan")
+    @subcommand(group, "plan")
     def plan(options: Options, names: Names = None) -> Outcome:
         """Compare the spec's addons with the cluster, object by object. Changes nothing."""
         from sloth.operations.addons.actions import plan_addons
 
         return plan_addons(options, names or ())
 
-    _register_changes(group)
+    _register_changing_commands(group)
     command_upgrade.register(group)
 
 
-def _register_changes(group: typer.Typer) -> None:
-    @verb(group, "add")
+def _register_changing_commands(group: typer.Typer) -> None:
+    @subcommand(group, "add")
     def add(
         options: Options,
         names: NewNames,
@@ -83,7 +83,7 @@ def _register_changes(group: typer.Typer) -> None:
         )
         return run_destructive(options, work, dry_run=dry_run)
 
-    @verb(group, "apply")
+    @subcommand(group, "apply")
     def apply(
         options: Options, names: Names = None, *, dry_run: DryRun = False, yes: Yes = False, lose_volumes: AllowDataLoss = False
     ) -> Outcome:
@@ -93,7 +93,7 @@ def _register_changes(group: typer.Typer) -> None:
         work = partial(apply_addons, names=names or (), yes=yes, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)
 
-    @verb(group, "remove")
+    @subcommand(group, "remove")
     def remove(
         options: Options,
         name: Name,

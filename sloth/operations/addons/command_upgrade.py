@@ -9,7 +9,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, RestoredSecrets, Yes
 
@@ -31,14 +31,14 @@ Revision = Annotated[
 def register(group: typer.Typer) -> None:
     """Register the subcommands `outdated`, `upgrade`, `history` and `rollback`."""
 
-    @verb(group, "outdated")
+    @subcommand(group, "outdated")
     def outdated(options: Options) -> Outcome:
         """List installed addons with a newer version. Asks no server."""
         from sloth.operations.addons.action_upgrade import list_outdated
 
         return list_outdated(options)
 
-    @verb(group, "upgrade")
+    @subcommand(group, "upgrade")
     def upgrade(
         options: Options,
         name: Name,
@@ -55,14 +55,14 @@ def register(group: typer.Typer) -> None:
         work = partial(upgrade_addon, name=name, to=to, back=rollback, yes=yes, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)
 
-    @verb(group, "history")
+    @subcommand(group, "history")
     def history(options: Options, name: Name) -> Outcome:
         """List the revisions of an addon."""
         from sloth.operations.addons.action_upgrade import show_history
 
         return show_history(options, name)
 
-    @verb(group, "rollback")
+    @subcommand(group, "rollback")
     def rollback(
         options: Options,
         name: Name,

@@ -1,4 +1,4 @@
-"""The flows of `sloth addons`. `sloth up` installs addons with the same phase as `apply`."""
+"""The flows of `sloth addons`. `sloth up` installs addons with the same phase as `apply_phases`."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import Any
 
 from sloth.catalogue.removal import RemovalPreview
 from sloth.catalogue.rollback_target import Target
-from sloth.cluster.versions import Versions
+from sloth.cluster.versions import SelectNodeVersions
 from sloth.model.addon_plan import AddonPlan
 from sloth.model.phase import Phase
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.phase_compare import CompareAddons
 from sloth.operations.addons.phase_remove import DescribeRemoval, RemoveAddon
-from sloth.operations.addons.phase_versions import FindPrevious, ListRevisions, RollBack
+from sloth.operations.addons.phase_versions import FindRollbackTarget, ListRevisions, RollBack
 from sloth.phases.addons import Addons, DomainOwners
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
@@ -24,7 +24,7 @@ from sloth.phases.tools import Tools
 from sloth.phases.unpin_images import UnpinImages
 
 
-def compare(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], None]) -> list[Phase]:
+def compare_phases(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], None]) -> list[Phase]:
     """Return the phases that compare addons with the cluster and pass each plan to `report`. They change nothing."""
     # The pod network's MTU depends on the links of all nodes.
     return [
@@ -33,18 +33,18 @@ def compare(tools: Tools, names: Collection[str], report: Callable[[AddonPlan], 
     ]
 
 
-def apply(tools: Tools, names: Collection[str], *asking: Phase) -> list[Phase]:
+def apply_phases(tools: Tools, names: Collection[str], *asking: Phase) -> list[Phase]:
     """Return the phases that bring the images to all nodes and install the addons. `asking` runs before the first change."""
     addons = Addons(tools.seal, tools.fetcher, names, insist=True)
-    return [*_prepared(tools, *asking), addons, DomainOwners(), UnpinImages(tools.distribution)]
+    return [*_prepare_node_phases(tools, *asking), addons, DomainOwners(), UnpinImages(tools.distribution)]
 
 
-def deploy(tools: Tools, names: Collection[str], *asking: Phase) -> list[Phase]:
+def deploy_phases(tools: Tools, names: Collection[str], *asking: Phase) -> list[Phase]:
     """Return the phases that deploy applications. They change no node."""
     return [*api_phases(tools, checked=True), *asking, Addons(tools.seal, tools.fetcher, names, insist=True), DomainOwners()]
 
 
-def _prepared(tools: Tools, *asking: Phase) -> list[Phase]:
+def _prepare_node_phases(tools: Tools, *asking: Phase) -> list[Phase]:
     """Return the phases that connect to the reachable nodes and bring all images to those nodes."""
     if tools.reach:
         return [*tools.reach, *asking]
@@ -52,40 +52,40 @@ def _prepared(tools: Tools, *asking: Phase) -> list[Phase]:
         Survey(keeps_stopped=True),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution, skips_silent=True),
-        Versions(),
+        SelectNodeVersions(),
         *asking,
         Prepare(tools.distribution),
     ]
 
 
-def list_history(tools: Tools, name: str, report: Callable[[list[dict[str, Any]]], None]) -> list[Phase]:
+def history_phases(tools: Tools, name: str, report: Callable[[list[dict[str, Any]]], None]) -> list[Phase]:
     """Return the phases that list an addon's revisions. They change nothing."""
     return [*api_phases(tools, checked=True), ListRevisions(name, report)]
 
 
-def find_previous(
+def rollback_target_phases(
     tools: Tools, spec: AddonSpec, number: int, report: Callable[[Mapping[str, Any]], None], *, secrets: bool = False
 ) -> list[Phase]:
     """Return the phases that find the target revision of a rollback. They change nothing."""
     assert tools.seal  # noqa: S101  every run has one
-    return [*api_phases(tools, checked=True), FindPrevious(spec, number, report, tools.seal, secrets)]
+    return [*api_phases(tools, checked=True), FindRollbackTarget(spec, number, report, tools.seal, secrets)]
 
 
-def rollback(tools: Tools, spec: AddonSpec, target: Target, *, secrets: bool = False) -> list[Phase]:
+def rollback_phases(tools: Tools, spec: AddonSpec, target: Target, *, secrets: bool = False) -> list[Phase]:
     """Return the phases that bring the images of an earlier revision to all nodes and install that revision."""
     assert tools.seal  # noqa: S101  every run has one
     if spec.use:
         return [*api_phases(tools, checked=True), RollBack(spec, target, tools.seal, secrets), DomainOwners()]
-    return [*_prepared(tools), RollBack(spec, target, tools.seal), UnpinImages(tools.distribution)]
+    return [*_prepare_node_phases(tools), RollBack(spec, target, tools.seal), UnpinImages(tools.distribution)]
 
 
-def describe_removal(
+def removal_preview_phases(
     tools: Tools, name: str, kinds: Collection[str], report: Callable[[RemovalPreview], None], *, hooks: bool
 ) -> list[Phase]:
     """Return the phases that find which hooks a removal runs and what it destroys and keeps. They change nothing."""
     return [*api_phases(tools, checked=True), DescribeRemoval(name, kinds, hooks, report)]
 
 
-def remove(tools: Tools, name: str, kinds: Collection[str], *, hooks: bool = True) -> list[Phase]:
+def removal_phases(tools: Tools, name: str, kinds: Collection[str], *, hooks: bool = True) -> list[Phase]:
     """Return the phases that delete an addon's objects, and the custom `kinds` with all their objects."""
     return [*api_phases(tools, checked=True), RemoveAddon(tools, name, kinds, hooks), DomainOwners()]

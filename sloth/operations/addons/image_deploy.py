@@ -11,50 +11,50 @@ from typing import TYPE_CHECKING, Any
 from sloth.applications.application import Application
 from sloth.applications.build import Build
 from sloth.applications.going_back import with_present_secrets
-from sloth.applications.images import ImageChange, MakeVersion, Switched
-from sloth.applications.implied import with_needed_names
+from sloth.applications.images import ImageChange, ImageChangeResult, MakeVersion
+from sloth.applications.implied import with_required_addons
 from sloth.applications.journal import lock_application
-from sloth.applications.losses import inspect_running
-from sloth.applications.marker import read_deployed
-from sloth.applications.read_ahead import read_deploy_ahead
+from sloth.applications.losses import inspect_running_image
+from sloth.applications.marker import read_deployed_image
+from sloth.applications.read_ahead import prefetch_deploy_objects
 from sloth.applications.revisions import Revisions
-from sloth.applications.switch import Version, name_version
+from sloth.applications.switch import Version, read_version_name
 from sloth.catalogue.apply_set import ONLY_IMAGE, UNDONE_EDITS
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import name_image_version
-from sloth.catalogue.live import Wanted, compare
-from sloth.catalogue.placement import identify
+from sloth.catalogue.folder import parse_image_version
+from sloth.catalogue.live import Wanted, compare_addons
+from sloth.catalogue.placement import get_object_identity
 from sloth.catalogue.source import Object, Say
-from sloth.cluster.consent import ask_once
+from sloth.cluster.consent import confirm_data_loss
 from sloth.cluster.volume_loss import Loss
 from sloth.config.load import Loaded
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError
-from sloth.kube.snapshot import remembering_reads
+from sloth.kube.snapshot import cache_reads
 from sloth.model.addon_plan import AddonLoss, AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
 from sloth.model.phase import PhaseRun
 from sloth.model.record import DeployedImage
 from sloth.model.spec import AddonSpec
-from sloth.operations.addons.actions import DEPLOY, are_applied
+from sloth.operations.addons.actions import DEPLOY, are_addons_applied
 from sloth.operations.addons.target import with_consent, with_entry
-from sloth.phases.addons import digest_key
+from sloth.phases.addons import get_digest_key
 from sloth.phases.looks import api_phases
-from sloth.phases.server import api_order
-from sloth.phases.unfinished import pass_gate
+from sloth.phases.server import build_api_request
+from sloth.phases.unfinished import refuse_if_blocked
 from sloth.runtime.applied_spec import index_addons
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import refuse_second_spec
-from sloth.runtime.sync.older_spec import describe_edit, find_undone, select_addons
+from sloth.runtime.second_spec import refuse_conflicting_spec
+from sloth.runtime.sync.older_spec import describe_edit, find_undone_edits, make_addon_scope
 
 if TYPE_CHECKING:
     from sloth.kube import Client
 
 
 @dataclass
-class _Request:
+class _ApiCallPhase:
     """A phase that runs one function with the Kubernetes API, and keeps its result."""
 
     title: str
@@ -63,7 +63,7 @@ class _Request:
     result: Any = field(default=None, init=False)
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        order = api_order(self.title.lower(), None, cluster, self.work, changes=self.changes, awaits=self.changes)
+        order = build_api_request(self.title.lower(), None, cluster, self.work, changes=self.changes, awaits=self.changes)
         self.result = yield order
         return cluster
 
@@ -79,9 +79,9 @@ def deploy_only_image(
     app, name = Application.from_entry(entry), entry.name
     with run_context(options, with_entry(loaded, entry), DEPLOY, lock=False) as context:
         if options.dry_run is None:
-            refuse_second_spec(options, loaded, context.record)
+            refuse_conflicting_spec(options, loaded, context.record)
         context.guard.ask_cluster()
-        undone = find_undone(options, loaded, context.record, select_addons([name]), reverts=True)
+        undone = find_undone_edits(options, loaded, context.record, make_addon_scope([name]), reverts=True)
         if undone:
             warning = f"{ONLY_IMAGE}, because this spec lacks {'; '.join(map(describe_edit, undone))}"
             context.warn(warning)
@@ -89,12 +89,12 @@ def deploy_only_image(
                 options.dry_run.add(warning)
         deploy = _Deploy(context, app, image, yes=yes, lose_volumes=lose_volumes)
         if not undone:
-            deploy.compare_first(is_edited=_is_edited(context, loaded, name))
+            deploy.require_comparison(is_edited=_is_entry_edited(context, loaded, name))
         switched = deploy.run()
     if switched is None:
         return image or (deploy.plan.image if deploy.plan else app.image), None
     if switched.changed:
-        _note_in_state(options, loaded, name, switched.image, switched.written_image)
+        _save_deployed_image(options, loaded, name, switched.image, switched.written_image)
     return switched.image, switched.describe(loaded.spec.name, name, context.elapsed)
 
 
@@ -112,14 +112,16 @@ class _Deploy:
         self._is_edited = False
         self.plan: AddonPlan | None = None  # what the checkout changes besides the image, if that is known
 
-    def compare_first(self, *, is_edited: bool) -> None:
+    def require_comparison(self, *, is_edited: bool) -> None:
         """Make `run` deploy only if the checkout changes just the image. `is_edited`: the state already shows other changes."""
         cluster, fetcher = self._context.cluster(), self._context.fetcher
         entries = [each for each in chosen(cluster.spec, cluster.version) if each.name == self._app.name]
-        self._wanted = [each.at(cluster).installation(cluster.delivery, digest_key(cluster.record), fetcher) for each in entries]
+        self._wanted = [
+            each.at(cluster).build_installation(cluster.delivery, get_digest_key(cluster.record), fetcher) for each in entries
+        ]
         self._is_edited = is_edited
 
-    def run(self) -> Switched | None:
+    def run(self) -> ImageChangeResult | None:
         """Switch the image, or return None if the whole entry must be applied, which also explains errors and opens firewalls."""
         context, app = self._context, self._app
         try:
@@ -129,33 +131,33 @@ class _Deploy:
             if not self._wanted or isinstance(error, (Interrupted, CaughtUp)):
                 raise
             return None
-        request = _Request(f"Deploy {app.name}", self._work, changes=self._dry_run is None)
+        request = _ApiCallPhase(f"Deploy {app.name}", self._switch_image, changes=self._dry_run is None)
         context.run([*api_phases(context.tools), request], cluster)
         if isinstance(request.result, Loss):  # a question must not hold the lock
             self._ask(request.result)
             end_dry_run(context.options, *_describe_deploy(app, app.image, self._image or app.image, ()))
             context.run([*api_phases(context.tools), request], cluster)
-        switched: Switched | None = request.result
+        switched: ImageChangeResult | None = request.result
         return switched
 
     def _ask(self, loss: Loss) -> None:
-        ask_once(self._context, loss, yes=self._yes, allowed=self._lose_volumes)
+        confirm_data_loss(self._context, loss, yes=self._yes, allowed=self._lose_volumes)
 
-    def _work(self, client: Client, say: Say) -> Switched | Loss | None:
+    def _switch_image(self, client: Client, say: Say) -> ImageChangeResult | Loss | None:
         context, app, is_dry = self._context, self._app, self._dry_run is not None
         seal = context.tools.seal
         assert seal  # noqa: S101  every run has one
-        with nullcontext() if is_dry else lock_application(app, client, say), remembering_reads():
-            read_deploy_ahead(app, client)
-            if self._wanted and not self._changes_only_image(client):
+        with nullcontext() if is_dry else lock_application(app, client, say), cache_reads():
+            prefetch_deploy_objects(app, client)
+            if self._wanted and not self._is_image_only_change(client):
                 return None
-            pass_gate(context.loaded.spec, context.record, DEPLOY.gate)
+            refuse_if_blocked(context.loaded.spec, context.record, DEPLOY.gate)
             if not is_dry:
-                inspect_running(app.name, app.namespace, client)
+                inspect_running_image(app.name, app.namespace, client)
             change = ImageChange(app, client, say)
             revisions = Revisions(change.app, client, seal)
             loss = Loss(addons={app.name: _list_losses(change, revisions, self._image, client, is_dry)})
-            if is_dry or (loss.consenting_addons and not self._yes and context.options.shown_losses is None):
+            if is_dry or (loss.addon_losses_needing_consent and not self._yes and context.options.shown_losses is None):
                 return loss
             self._ask(loss)
             cluster = with_consent(context.cluster(), context.options, yes=self._yes, lose_volumes=self._lose_volumes)
@@ -163,10 +165,10 @@ class _Deploy:
             switched = change.deploy(self._image, make_version, can_apply=bool(self._wanted))
             return None if change.needs_entry else switched
 
-    def _changes_only_image(self, client: Client) -> bool:
+    def _is_image_only_change(self, client: Client) -> bool:
         notes: list[str] = []
         try:
-            plan = self.plan = compare(self._wanted, client, notes.append)[self._app.name].plan
+            plan = self.plan = compare_addons(self._wanted, client, notes.append)[self._app.name].plan
         except Interrupted:
             raise
         except (SlothError, ManyErrors):
@@ -182,7 +184,7 @@ class _Deploy:
 
 def _describe_deploy(app: Application, running: str, image: str, notes: Sequence[str]) -> list[str]:
     """Return the lines of a dry run that the list of objects does not show: the versions, the migration and undone edits."""
-    before, after = name_image_version(running), name_image_version(image)
+    before, after = parse_image_version(running), parse_image_version(image)
     if running == image:
         lines = [f"{app.name}: version {after}, in its newest build"]
     else:
@@ -199,14 +201,14 @@ def _describe_deploy(app: Application, running: str, image: str, notes: Sequence
     return lines
 
 
-def _is_edited(context: RunContext, loaded: Loaded, name: str) -> bool:
-    serving = set(with_needed_names([name], loaded.spec)) - {name}
+def _is_entry_edited(context: RunContext, loaded: Loaded, name: str) -> bool:
+    serving = set(with_required_addons([name], loaded.spec)) - {name}
     is_same = index_addons(context.record.document).get(name) == index_addons(loaded.raw).get(name)
-    return not (is_same and are_applied(context.options, loaded, serving))
+    return not (is_same and are_addons_applied(context.options, loaded, serving))
 
 
 def _list_losses(change: ImageChange, revisions: Revisions, image: str, client: Client, is_dry: bool) -> list[AddonLoss]:
-    deployed = (image, Build()) if image else read_deployed(change.switch.deployed)
+    deployed = (image, Build()) if image else read_deployed_image(change.switch.deployed)
     objects = with_present_secrets(change.app, revisions.read(revisions.complete[0], deployed), client)
     return revisions.list_losses(objects, is_new_build=True, inspects_later=is_dry)
 
@@ -215,15 +217,15 @@ def _prepare_versions(change: ImageChange, revisions: Revisions, client: Client,
     stored = with_present_secrets(change.app, revisions.read(revisions.complete[0]), client)
 
     def make_version(workloads: Sequence[Object], is_new: bool) -> Version:
-        new = {identify(item): item for item in workloads}
-        objects = [new.get(identify(item), item) for item in stored]
-        return revisions.make_version(objects, name_version(change.app.name, objects), consent, say, stores=is_new)
+        new = {get_object_identity(item): item for item in workloads}
+        objects = [new.get(get_object_identity(item), item) for item in stored]
+        return revisions.make_version(objects, read_version_name(change.app.name, objects), consent, say, stores=is_new)
 
     return make_version
 
 
-def _note_in_state(options: Options, loaded: Loaded, name: str, image: str, written: str) -> None:
+def _save_deployed_image(options: Options, loaded: Loaded, name: str, image: str, written: str) -> None:
     """Save the image for a rebuilt cluster. If the cluster is locked, the next `sloth up` saves it."""
     with suppress(SlothError), run_context(options, loaded, DEPLOY, quiet=True) as context:
         record = context.record.with_deploy(name, DeployedImage(image=image, written=written))
-        context.save(replace(record, addons={**record.addons, name: name_image_version(image)}))
+        context.save(replace(record, addons={**record.addons, name: parse_image_version(image)}))

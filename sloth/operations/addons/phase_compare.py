@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from functools import partial
 
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.live import compare
+from sloth.catalogue.live import compare_addons
 from sloth.catalogue.source import Fetcher
 from sloth.model.addon_plan import AddonPlan
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, Say
-from sloth.phases.addons import digest_key
-from sloth.phases.server import api_order
+from sloth.phases.addons import get_digest_key
+from sloth.phases.server import build_api_request
 
 
 @dataclass(frozen=True)
@@ -31,10 +31,12 @@ class CompareAddons:
             yield Say(text=f"{each.name} is not compared, as this machine lacks its files: sloth mirror create", warning=True)
             self.report(AddonPlan(name=each.name, version=each.release.version, predicted=True))
             wanted.remove(each)
-        key = digest_key(cluster.record)
+        key = get_digest_key(cluster.record)
         if wanted:
-            work = partial(compare, [each.at(cluster).installation(cluster.delivery, key, self.fetcher) for each in wanted])
-            found = yield api_order("compare", None, cluster, work, changes=False)
+            work = partial(
+                compare_addons, [each.at(cluster).build_installation(cluster.delivery, key, self.fetcher) for each in wanted]
+            )
+            found = yield build_api_request("compare", None, cluster, work, changes=False)
             for comparison in found.values():
                 self.report(comparison.plan)
         return cluster

@@ -6,12 +6,12 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 
 from sloth.catalogue.removal import RemovalPreview
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.phases.addon_removal import preview_removal, remove_addon
-from sloth.phases.addons import digest_key
-from sloth.phases.callers import block_callers, find_edits
+from sloth.phases.addons import get_digest_key
+from sloth.phases.callers import block_callers, find_policy_edits
 from sloth.phases.tools import Tools
 
 
@@ -26,7 +26,9 @@ class DescribeRemoval:
     title: str = "Plan the removal"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        self.report((yield from preview_removal(self.name, digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks)))
+        self.report(
+            (yield from preview_removal(self.name, get_digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks))
+        )
         return cluster
 
 
@@ -44,11 +46,11 @@ class RemoveAddon:
     title: str = "Remove the addon"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        applied = from_document(cluster.record.document).spec.addons if cluster.record.document else ()
-        cluster = yield from remove_addon(self.name, digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks)
+        applied = load_recorded_spec(cluster.record.document).spec.addons if cluster.record.document else ()
+        cluster = yield from remove_addon(self.name, get_digest_key(cluster.record), cluster, self.kinds, hooks=self.hooks)
         if self.tools.seal:
             rest = replace(cluster.spec, addons=tuple(entry for entry in cluster.spec.addons if entry.name != self.name))
             removed = [entry for entry in applied if entry.name == self.name]
-            edits = yield from find_edits(removed, replace(cluster, spec=rest), self.tools.fetcher)
+            edits = yield from find_policy_edits(removed, replace(cluster, spec=rest), self.tools.fetcher)
             yield from block_callers(edits, cluster, self.tools.seal)
         return cluster

@@ -10,23 +10,23 @@ from typing import TYPE_CHECKING, Any
 from sloth.applications import revisions
 from sloth.applications.application import Application, list_applications
 from sloth.applications.journal import read_journal
-from sloth.applications.marker import AT, AUTHOR, UNSTORED, read_deployed
+from sloth.applications.marker import AT, AUTHOR, UNSTORED, read_deployed_image
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.folder import name_image_version
-from sloth.catalogue.history import find_rollback_losses, go_back
+from sloth.catalogue.folder import parse_image_version
+from sloth.catalogue.history import find_rollback_losses, roll_back_addon
 from sloth.catalogue.releases import DEPLOYED, SUPERSEDED
 from sloth.catalogue.rollback_target import Target, find_target, list_revisions
 from sloth.catalogue.source import Object, Say
-from sloth.kube.retry import patiently
-from sloth.kube.snapshot import remembering_reads
+from sloth.kube.retry import retry_through_outages
+from sloth.kube.snapshot import cache_reads
 from sloth.model.addon_plan import AddonLoss
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import DeployedImage, Record
 from sloth.model.spec import AddonSpec
-from sloth.phases.addons import digest_key
+from sloth.phases.addons import get_digest_key
 from sloth.phases.callers import allow_earlier_calls
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -42,21 +42,25 @@ class ListRevisions:
     title: str = "List revisions"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        read = partial(list_revisions, self.name, digest_key(cluster.record))
-        rows = yield api_order("read the history", None, cluster, read, changes=False)
+        read = partial(list_revisions, self.name, get_digest_key(cluster.record))
+        rows = yield build_api_request("read the history", None, cluster, read, changes=False)
         for app in list_applications(cluster.spec):
             if app.name == self.name:
-                rows = yield api_order("read the deploys", None, cluster, partial(_add_unstored, app, rows), changes=False)
+                rows = yield build_api_request(
+                    "read the deploys", None, cluster, partial(_add_deploys_without_revision, app, rows), changes=False
+                )
         self.report(rows)
         return cluster
 
 
-def _add_unstored(app: Application, rows: list[dict[str, Any]], client: Client, _say: object) -> list[dict[str, Any]]:
+def _add_deploys_without_revision(
+    app: Application, rows: list[dict[str, Any]], client: Client, _say: object
+) -> list[dict[str, Any]]:
     """Add the deploys that were made with only a kubeconfig. Such a deploy has no revision, and therefore the number 0."""
     rows = [{**row} for row in rows]
     for deploy in read_journal(app, client).deploys:
-        if deploy.get(UNSTORED) and (deployed := read_deployed(deploy)):
-            row = {"revision": 0, "when": deploy.get(AT, ""), "status": DEPLOYED, "version": name_image_version(deployed[0])}
+        if deploy.get(UNSTORED) and (deployed := read_deployed_image(deploy)):
+            row = {"revision": 0, "when": deploy.get(AT, ""), "status": DEPLOYED, "version": parse_image_version(deployed[0])}
             rows.append({**row, "by": "sloth", "author": deploy.get(AUTHOR, "")})
     if any(not row["revision"] for row in rows):
         rows.sort(key=lambda row: row["when"])
@@ -66,7 +70,7 @@ def _add_unstored(app: Application, rows: list[dict[str, Any]], client: Client, 
 
 
 @dataclass(frozen=True)
-class FindPrevious:
+class FindRollbackTarget:
     """A phase that passes the `target` revision of a rollback and its `losses` to `report`."""
 
     spec: AddonSpec
@@ -78,21 +82,23 @@ class FindPrevious:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         if self.spec.use:
-            target, losses = yield api_order("read the history", None, cluster, self._find_revision, changes=False)
+            target, losses = yield build_api_request("read the history", None, cluster, self._find_revision, changes=False)
             self.report({"target": target, "losses": losses})
             return cluster
         installed = cluster.record.addons.get(self.spec.name, "")
-        key = digest_key(cluster.record)
+        key = get_digest_key(cluster.record)
         read = partial(find_target, self.spec, installed, self.number, seal=self.seal, key=key)
-        target = yield api_order("read the history", None, cluster, read, changes=False)
+        target = yield build_api_request("read the history", None, cluster, read, changes=False)
         judge = partial(find_rollback_losses, self.spec, target, seal=self.seal, key=key)
-        losses = yield api_order("find what is lost", None, cluster, judge, changes=False)
+        losses = yield build_api_request("find what is lost", None, cluster, judge, changes=False)
         self.report({"target": target, "losses": losses})
         return cluster
 
     def _find_revision(self, client: Client, say: Say) -> tuple[Target, list[AddonLoss]]:
-        with patiently(say, self.spec.namespace):
-            return revisions.find_target(self.spec, self.number, client, seal=self.seal, restores_secrets=self.restores_secrets)
+        with retry_through_outages(say, self.spec.namespace):
+            return revisions.find_rollback_target(
+                self.spec, self.number, client, seal=self.seal, restores_secrets=self.restores_secrets
+            )
 
 
 @dataclass(frozen=True)
@@ -106,27 +112,27 @@ class RollBack:
     title: str = "Roll back"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        key = digest_key(cluster.record)
+        key = get_digest_key(cluster.record)
         switch = (
             partial(revisions.roll_back, restores_secrets=self.restores_secrets)
             if self.spec.use
-            else partial(go_back, silent=cluster.silent_members)
+            else partial(roll_back_addon, silent=cluster.silent_members)
         )
         work = partial(switch, self.spec, self.target, seal=self.seal, key=key, consent=Consent.of(cluster))
         if self.spec.use:
             yield from allow_earlier_calls(self.spec, self._read_objects, cluster, self.seal)
         # Saved first: a rollback that does not become ready has changed the objects too.
         yield UpdateRecord(change=lambda record: record.with_rollback(self.spec.name))
-        order = api_order(f"install {self.spec.name} {self.target.version}", None, cluster, work, awaits=True)
+        order = build_api_request(f"install {self.spec.name} {self.target.version}", None, cluster, work, awaits=True)
         yield replace(order, may_need_nodes=True)
-        return replace(cluster, record=(yield UpdateRecord(change=self._note)))
+        return replace(cluster, record=(yield UpdateRecord(change=self._record_rollback)))
 
-    @remembering_reads()
+    @cache_reads()
     def _read_objects(self, client: Client) -> list[Object]:
         stored = revisions.Revisions(Application.from_entry(self.spec), client, self.seal)
         return stored.read_target(self.spec, self.target, restores_secrets=self.restores_secrets)
 
-    def _note(self, record: Record) -> Record:
+    def _record_rollback(self, record: Record) -> Record:
         """Return the state with the target's version, and with the target's image if the image is not the spec file's."""
         name, written = self.spec.name, self.spec.written_image
         image = DeployedImage(image=self.target.image, written=written) if written and self.target.image else None

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from sloth.config.edit_addons import Values
-from sloth.config.reader import read
+from sloth.config.reader import parse_spec_file
 from sloth.errors import UsageError
 
 _DOT = re.compile(r"(?<!\\)\.")
@@ -24,11 +24,11 @@ def parse_settings(settings: Sequence[str], schema: Mapping[str, Any]) -> Values
         if not equals or not all(path) or "[" in key:
             summary = "--set takes KEY=VALUE, and a list only as a whole: KEY=[a, b]"
             raise UsageError("usage/command-line", summary, hint="sloth addons add --help")
-        field = _find_field(schema, path)
+        field = _find_field_schema(schema, path)
         is_text = field.get("type") == "string" and not field.get("secret")
         is_yaml = not is_text and (text.startswith(("{", "[", '"', "'")) or _TYPED.fullmatch(text))
         line = f"value: {text}".encode(errors="replace")
-        values[path] = read(line, f"--set {key}", strict=True).plain()["value"] if is_yaml else text
+        values[path] = parse_spec_file(line, f"--set {key}", strict=True).plain()["value"] if is_yaml else text
     return values
 
 
@@ -37,7 +37,7 @@ def split_key(key: str) -> tuple[str, ...]:
     return tuple(step.replace("\\.", ".") for step in _DOT.split(key))
 
 
-def _find_field(schema: Mapping[str, Any], path: Sequence[str]) -> Mapping[str, Any]:
+def _find_field_schema(schema: Mapping[str, Any], path: Sequence[str]) -> Mapping[str, Any]:
     for step in path:
         inner = schema.get("properties", {}).get(step) or schema.get("additionalProperties")
         schema = inner if isinstance(inner, Mapping) else {}

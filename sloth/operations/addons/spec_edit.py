@@ -8,9 +8,9 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
-from sloth.catalogue.folder import CNI, addon_of, catalogue, in_catalogue, with_template
-from sloth.cluster.change.spec_edit import write_edit
-from sloth.cluster.spec_file import write_back
+from sloth.catalogue.folder import CNI, catalogue, is_in_catalogue, load_addon_for_spec, with_template_defaults
+from sloth.cluster.change.spec_edit import write_spec_edit
+from sloth.cluster.spec_file import write_spec_files
 from sloth.config.default_addons import with_defaults
 from sloth.config.edit import Edit
 from sloth.config.edit_addons import Values, disable_addon, enable_addons
@@ -40,18 +40,20 @@ def plan_addition(options: Options, names: Sequence[str], settings: Sequence[str
     loaded = load(options)
     written = {addon.name: addon for addon in loaded.spec.addons}
     for name in names:
-        if name not in written and not in_catalogue(name):
-            _refuse_capability(name)
-    addons = [addon_of(written.get(name, with_template(AddonSpec(name=name)))) for name in names]
+        if name not in written and not is_in_catalogue(name):
+            _refuse_capability_name(name)
+    addons = [load_addon_for_spec(written.get(name, with_template_defaults(AddonSpec(name=name)))) for name in names]
     values = parse_settings(settings, addons[0].values)
-    edit = enable_addons(loaded, names, _with_long_forms(values, written.get(names[0])), [split_key(key) for key in removals])
+    edit = enable_addons(
+        loaded, names, _expand_worker_shorthand(values, written.get(names[0])), [split_key(key) for key in removals]
+    )
     for text in edit.loaded.warnings:
         if text not in loaded.warnings:
             options.user.warn(text)
     return edit
 
 
-def _with_long_forms(values: Values, entry: AddonSpec | None) -> Values:
+def _expand_worker_shorthand(values: Values, entry: AddonSpec | None) -> Values:
     """Expand a worker that is written as a bare command into a map, so that a value below the worker can be set."""
     workers = entry.values.get("workers", {}) if entry and entry.use else {}
     short = [path[1] for path in values if len(path) > 2 and path[0] == "workers" and path[1] in workers]
@@ -59,7 +61,7 @@ def _with_long_forms(values: Values, entry: AddonSpec | None) -> Values:
     return {**long, **values}
 
 
-def _refuse_capability(word: str) -> None:
+def _refuse_capability_name(word: str) -> None:
     """Raise UsageError if `word` is a capability such as `ingress`, and name the addons that provide the capability."""
     if offers := [addon.name for addon in catalogue() if word in addon.provides]:
         detail = f"{word} comes with {' or '.join(offers)}"
@@ -69,7 +71,7 @@ def _refuse_capability(word: str) -> None:
 
 def plan_removal(options: Options, loaded: Loaded, record: Record | None, name: str) -> Edit | None:
     """Return the edit that removes an addon from the spec; None if none is needed or the user must edit. Raises SlothError."""
-    if not is_wanted(with_defaults(loaded.spec, record), name) or name in (CNI, loaded.spec.network.cni):
+    if not is_addon_enabled(with_defaults(loaded.spec, record), name) or name in (CNI, loaded.spec.network.cni):
         return None
     if options.cluster:
         if not peek_spec(find_spec_files(options), options.env).may_select(options.cluster):
@@ -77,13 +79,13 @@ def plan_removal(options: Options, loaded: Loaded, record: Record | None, name: 
         loaded = load(options)
     if not all(map(os.path.isfile, loaded.files)):
         return None
-    if not is_wanted(with_defaults(loaded.spec, record), name):  # only the applied spec has it
+    if not is_addon_enabled(with_defaults(loaded.spec, record), name):  # only the applied spec has it
         return Edit(texts={}, before={}, loaded=loaded, notes=())
     others = replace(loaded.spec, addons=tuple(addon for addon in loaded.spec.addons if addon.name != name))
-    return disable_addon(loaded, name, is_default=is_wanted(with_defaults(others, record), name))
+    return disable_addon(loaded, name, is_default=is_addon_enabled(with_defaults(others, record), name))
 
 
-def is_wanted(spec: ClusterSpec, name: str) -> bool:
+def is_addon_enabled(spec: ClusterSpec, name: str) -> bool:
     return any(addon.name == name and addon.enabled for addon in spec.addons)
 
 
@@ -91,10 +93,10 @@ def describe_edit(edit: Edit) -> list[str]:
     return [f"the spec is edited: {note}" for note in edit.notes]
 
 
-def write_only(options: Options, edit: Edit, kind: str, data: dict[str, Any], *, ending: str) -> Outcome:
+def write_spec_only(options: Options, edit: Edit, kind: str, data: dict[str, Any], *, ending: str) -> Outcome:
     """Write a spec edit that needs no change in a cluster. Raises ConfigError."""
     end_dry_run(options, *describe_edit(edit))
-    write_back(edit.texts, edit.before)
+    write_spec_files(edit.texts, edit.before)
     data = {"cluster": edit.loaded.spec.name, **data, "spec": list(edit.notes)}
     return Outcome(kind, data=data, text="\n".join([*edit.notes, ending]))
 
@@ -111,7 +113,7 @@ def editing_spec(context: RunContext, edit: Edit | None) -> Iterator[Callable[[]
     def write() -> None:
         nonlocal is_written
         if edit and edit.texts and not is_written:
-            write_edit(context, edit)
+            write_spec_edit(context, edit)
             is_written = context.options.dry_run is None
 
     try:
@@ -120,7 +122,7 @@ def editing_spec(context: RunContext, edit: Edit | None) -> Iterator[Callable[[]
         if edit and is_written:
             with suppress(SlothError):  # the first failure is the one to report
                 if dict((context.adapters.state.load() or context.record).addons) == installed:
-                    write_back({name: edit.before[name] for name in edit.texts}, edit.texts)
+                    write_spec_files({name: edit.before[name] for name in edit.texts}, edit.texts)
                     context.warn(
                         f"the edit of {', '.join(edit.texts)} is undone; `sloth addons plan` shows if the cluster differs"
                     )

@@ -8,16 +8,16 @@ from typing import Any
 from rich.table import Table
 from rich.text import Text
 
-from sloth.model.addon_plan import describe_tested
+from sloth.model.addon_plan import describe_test_status
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
-from sloth.model.words import pluralize, printable
+from sloth.model.words import make_printable, pluralize
 from sloth.terminal.console import print_table, stdout
 
 _ACTIONS = {"create": "green", "change": "yellow", "recreate": "red", "delete": "red", "run": "yellow", "adopt": "green"}
 
 
-def addons(data: dict[str, Any], options: Options) -> None:
+def print_addon_list(data: dict[str, Any], options: Options) -> None:
     """Output of `list`."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("name", "version", "tested", "state", "summary"):
@@ -28,8 +28,8 @@ def addons(data: dict[str, Any], options: Options) -> None:
     print_table(stdout(options), table, shrink="SUMMARY")
 
 
-def outdated(data: dict[str, Any], options: Options) -> None:
-    """Output of `outdated`."""
+def print_outdated(data: dict[str, Any], options: Options) -> None:
+    """Output of `print_outdated`."""
     console = stdout(options)
     for row in data["addons"]:
         console.print(f"{row['name']} {row['installed']} -> {row['newest']}: sloth addons upgrade {row['name']}", soft_wrap=True)
@@ -37,19 +37,19 @@ def outdated(data: dict[str, Any], options: Options) -> None:
         console.print("all addons have the newest version")
 
 
-def history(data: dict[str, Any], options: Options) -> None:
-    """Output of `history`."""
+def print_history(data: dict[str, Any], options: Options) -> None:
+    """Output of `print_history`."""
     columns = ("revision", "when", "status", "version", "by")
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
         table.add_column(column.upper(), no_wrap=True)
     for row in data["revisions"]:
         shown = {**row, "revision": row["revision"] or "-", "by": row["author"] or row["by"]}
-        table.add_row(*(Text(printable(str(shown[column]))) for column in columns))
+        table.add_row(*(Text(make_printable(str(shown[column]))) for column in columns))
     print_table(stdout(options), table)
 
 
-def addon(data: dict[str, Any], options: Options) -> None:
+def print_addon(data: dict[str, Any], options: Options) -> None:
     """Output of `show`."""
     console = stdout(options)
     console.print(f"{data['name']}: {data['summary']}", soft_wrap=True)
@@ -65,16 +65,16 @@ def addon(data: dict[str, Any], options: Options) -> None:
             table.add_row(row["name"], row["default"], row["description"])
         console.print()
         print_table(console, table)
-    _patches(data, options)
+    _print_patches(data, options)
 
 
-def _patches(data: dict[str, Any], options: Options) -> None:
+def _print_patches(data: dict[str, Any], options: Options) -> None:
     for each in data["patches"]:
         text = f"{each['addon']}: the spec patches {each['kind']} {each['name']}: {json.dumps(each['patch'])}"
         stdout(options).print(Text(text), soft_wrap=True)
 
 
-def changes(data: dict[str, Any], options: Options) -> None:
+def print_plan(data: dict[str, Any], options: Options) -> None:
     """Output of `plan`."""
     console = stdout(options)
     rows = [row for row in data["changes"] if row["action"] in _ACTIONS]
@@ -90,10 +90,10 @@ def changes(data: dict[str, Any], options: Options) -> None:
     for loss in data["losses"]:
         needs = f" (needs {'--yes' if loss['needs'] == 'yes' else ALLOW_DATA_LOSS})" if loss["needs"] else ""
         console.print(Text(f"{loss['addon']}: {loss['text']}{needs}", style="bold red" if needs else ""), soft_wrap=True)
-    _patches(data, options)
+    _print_patches(data, options)
     changing = {row["addon"] for row in rows} | set(data["not_compared"])
     if options.verbose:
-        for text in describe_tested({name: word for name, word in data["tested"].items() if name in changing}):
+        for text in describe_test_status({name: word for name, word in data["tested"].items() if name in changing}):
             console.print(Text(text), soft_wrap=True)
     rest = f"; not compared: {', '.join(data['not_compared'])}" if data["not_compared"] else ""
     console.print((f"{pluralize(len(rows), 'object')} to change" if rows else "nothing to change") + rest)

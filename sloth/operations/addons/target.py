@@ -18,23 +18,23 @@ if TYPE_CHECKING:
     from sloth.model.spec import AddonSpec
 
 
-def known(options: Options) -> tuple[Loaded | None, Record | None]:
+def load_cluster_if_named(options: Options) -> tuple[Loaded | None, Record | None]:
     """Return the cluster's spec and state, or (None, None) without a spec file."""
-    from sloth.runtime.spec_search import names_cluster
+    from sloth.runtime.spec_search import is_cluster_selected
 
-    return cluster_of(options) if names_cluster(options) else (None, None)
+    return load_spec_and_record(options) if is_cluster_selected(options) else (None, None)
 
 
-def cluster_of(options: Options, edited: Loaded | None = None) -> tuple[Loaded, Record | None]:
+def load_spec_and_record(options: Options, edited: Loaded | None = None) -> tuple[Loaded, Record | None]:
     """Return the cluster's spec, including the default addons, and the cluster's state. Raises SlothError."""
-    from sloth.runtime.artifacts import with_addons
+    from sloth.runtime.artifacts import with_default_addons
     from sloth.runtime.missing_record import fetch_if_missing
-    from sloth.runtime.spec import known_spec, state_of
+    from sloth.runtime.spec import load_selected_spec, state_of
 
-    loaded = edited or known_spec(options)
+    loaded = edited or load_selected_spec(options)
     fetch_if_missing(options, loaded.spec.name)
     record = state_of(options, loaded.spec.name).load()
-    return with_addons(loaded, record), record
+    return with_default_addons(loaded, record), record
 
 
 def with_consent(cluster: Cluster, options: Options, *, yes: bool, lose_volumes: bool) -> Cluster:
@@ -47,11 +47,11 @@ def load_with_addons(options: Options, names: Sequence[str], edited: Loaded | No
 
     So nothing else that changed in the file is applied with them.
     """
-    from sloth.catalogue.folder import in_catalogue
-    from sloth.config.load import from_document
+    from sloth.catalogue.folder import is_in_catalogue
+    from sloth.config.load import load_recorded_spec
     from sloth.runtime.applied_spec import with_addons_of
 
-    loaded, record = cluster_of(options, edited)
+    loaded, record = load_spec_and_record(options, edited)
     if record is None or not record.founded:
         raise UsageError("addons/no-cluster", f"{loaded.spec.name} does not exist yet", hint="sloth up")
     unknown = [name for name in names if all(name != addon_spec.name for addon_spec in loaded.spec.addons)]
@@ -60,10 +60,10 @@ def load_with_addons(options: Options, names: Sequence[str], edited: Loaded | No
             "addons/not-in-spec",
             f"{', '.join(unknown)} is not in spec.addons",
             detail=f"in the spec: {', '.join(addon_spec.name for addon_spec in loaded.spec.addons) or 'none'}",
-            hint=f"sloth addons add {unknown[0]}" if in_catalogue(unknown[0]) else "sloth addons list",
+            hint=f"sloth addons add {unknown[0]}" if is_in_catalogue(unknown[0]) else "sloth addons list",
         )
     document = with_addons_of(record.nodes_document, loaded.raw)
-    applied = from_document(document, spec_folder(loaded))
+    applied = load_recorded_spec(document, spec_folder(loaded))
     addons = tuple(replace(entry, is_selected=entry.name in names) for entry in applied.spec.addons)
     return replace(applied, spec=replace(applied.spec, addons=addons), files=loaded.files)
 

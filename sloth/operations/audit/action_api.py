@@ -7,7 +7,7 @@ from datetime import UTC
 
 from sloth.contracts.lifecycle import Hardens
 from sloth.errors import ConnectError, KubernetesError, SlothError, UsageError
-from sloth.kube.plain_table import aligned
+from sloth.kube.plain_table import align_columns
 from sloth.managed.refusals import NO_AUDIT_LOG
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
@@ -15,14 +15,14 @@ from sloth.model.options import Options, Outcome
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.severity import Severity
 from sloth.model.step import Ask, Result, run_step
-from sloth.model.words import printable
-from sloth.operations.audit.api_log import MOST, Event, NodeLog, ask_log, merge_logs, parse_log
-from sloth.operations.audit.filters import Wanted
+from sloth.model.words import make_printable
+from sloth.operations.audit.api_log import MAX_EVENTS, Event, NodeLog, build_log_query, merge_logs, parse_log
+from sloth.operations.audit.filters import AuditFilter
 from sloth.phases.looks import connect_phases
 from sloth.runtime.context import run_context
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
-_WIDEST = 120  # characters of a cell; JSON has the whole text
+_MAX_CELL_WIDTH = 120  # characters of a cell; JSON has the whole text
 _STAGES = {"RequestReceived": " (received)", "ResponseStarted": " (started)"}
 _AUDIT = Command("audit", READING, on_managed=NO_AUDIT_LOG)
 
@@ -37,11 +37,11 @@ class _ReadLogs:
         scripts = {node.name: run_step(self.question) for node in cluster.control_plane}
         answers = yield Each(title=self.title, scripts=scripts, gather=True)
         names = [lease.name for lease in cluster.record.leases if lease.role == "control-plane"]
-        self.logs.extend(_read_answer(name, answers.get(name)) for name in names)
+        self.logs.extend(_parse_node_result(name, answers.get(name)) for name in names)
         return cluster
 
 
-def _read_answer(node: str, answer: Result | Exception | None) -> NodeLog:
+def _parse_node_result(node: str, answer: Result | Exception | None) -> NodeLog:
     if isinstance(answer, Result):
         return parse_log(node, answer.out)
     if isinstance(answer, Exception) and not isinstance(answer, SlothError):
@@ -49,10 +49,10 @@ def _read_answer(node: str, answer: Result | Exception | None) -> NodeLog:
     return NodeLog(node, problem=answer.summary if answer else "its machine is not running")
 
 
-def show_api_log(options: Options, wanted: Wanted) -> Outcome:
+def show_api_log(options: Options, wanted: AuditFilter) -> Outcome:
     """List the newest requests that pass the filters, from all control-plane nodes. Raises SlothError."""
     _check_filters(wanted)
-    with run_context(options, known_spec(options), _AUDIT, lock=False, quiet=True) as context:
+    with run_context(options, load_selected_spec(options), _AUDIT, lock=False, quiet=True) as context:
         cluster, distribution = context.cluster(as_recorded=True), context.tools.distribution
         name = cluster.spec.name
         if not cluster.record.founded:
@@ -63,22 +63,22 @@ def show_api_log(options: Options, wanted: Wanted) -> Outcome:
             change = "remove audit-log-path from the API server's args" if is_own else "remove any `safeDefaults: false`"
             hint = f"{change}, then run sloth up"
             raise UsageError("audit/no-api-log", f"the API servers of {name} write no audit log on their nodes", hint=hint)
-        phase = _ReadLogs(ask_log(path, wanted))
+        phase = _ReadLogs(build_log_query(path, wanted))
         context.run([*connect_phases(context.tools), phase], cluster)
-    return _report(options, name, phase.logs, wanted)
+    return _build_outcome(options, name, phase.logs, wanted)
 
 
-def _check_filters(wanted: Wanted) -> None:
+def _check_filters(wanted: AuditFilter) -> None:
     own = {"--of": wanted.cluster, "--plan": wanted.plan, "--no-dry-runs": wanted.wet}
     if given := [name for name, value in own.items() if value]:
         hint = "name the cluster with --cluster" if wanted.cluster else f"leave {given[0]} out"
         raise UsageError("usage/not-together", f"{given[0]} is for sloth's own log, not for --api", hint=hint)
-    if wanted.last > MOST:
-        summary = f"--api shows at most {MOST} requests at once"
-        raise UsageError("usage/not-together", summary, hint=f"use --last {MOST}, and --until for the ones before")
+    if wanted.last > MAX_EVENTS:
+        summary = f"--api shows at most {MAX_EVENTS} requests at once"
+        raise UsageError("usage/not-together", summary, hint=f"use --last {MAX_EVENTS}, and --until for the ones before")
 
 
-def _report(options: Options, cluster: str, logs: list[NodeLog], wanted: Wanted) -> Outcome:
+def _build_outcome(options: Options, cluster: str, logs: list[NodeLog], wanted: AuditFilter) -> Outcome:
     events, more = merge_logs(logs, wanted.last)
     nodes = [{"name": log.name, "oldest": log.oldest, "problem": log.problem} for log in logs]
     data = {"cluster": cluster, "events": events, "more": more, "nodes": nodes}
@@ -86,19 +86,19 @@ def _report(options: Options, cluster: str, logs: list[NodeLog], wanted: Wanted)
     if wanted.since and not more:
         since = wanted.since.astimezone(UTC).isoformat()
         warnings += [f"{log.name}: its log begins only at {log.oldest[:19]}Z" for log in logs if log.oldest > since]
-    failure = _describe_gaps([log for log in logs if log.problem], len(logs))
+    failure = _unread_logs_error([log for log in logs if log.problem], len(logs))
     for text in [*warnings, *([f"{failure.summary}\n{failure.detail}"] if failure else [])]:
         options.user.warn(text)
     if more and events:
         options.user.notify(f"older requests pass the filters, too: add --until {events[0]['at']}")
-    rows = [["TIME", "NODE", "USER", "FROM", "VERB", "OBJECT", "RESULT", "BY"], *map(_row, events)]
-    text = aligned(rows) if events else "no request passes the filters"
+    rows = [["TIME", "NODE", "USER", "FROM", "VERB", "OBJECT", "RESULT", "BY"], *map(_format_event_row, events)]
+    text = align_columns(rows) if events else "no request passes the filters"
     return Outcome(
         "ApiAudit", data=data, text=text, warnings=tuple(warnings), failure=failure, exit=failure.exit if failure else 0
     )
 
 
-def _describe_gaps(unread: list[NodeLog], total: int) -> SlothError | None:
+def _unread_logs_error(unread: list[NodeLog], total: int) -> SlothError | None:
     """Return an error that names the unreadable logs, if any. Raises ConnectError if no node's log could be read."""
     if not unread:
         return None
@@ -111,7 +111,7 @@ def _describe_gaps(unread: list[NodeLog], total: int) -> SlothError | None:
     return error
 
 
-def _row(event: Event) -> list[str]:
+def _format_event_row(event: Event) -> list[str]:
     object_name = "/".join(str(event[part]) for part in ("namespace", "name") if event[part])
     subresource = f" ({event['subresource']})" if event["subresource"] else ""
     cells = [
@@ -125,7 +125,7 @@ def _row(event: Event) -> list[str]:
         f"{event['code'] or '-'}{_STAGES.get(str(event['stage']), '')}",
         event["author"] or "-",
     ]
-    return [_shorten(printable(str(cell))) for cell in cells]
+    return [_shorten(make_printable(str(cell))) for cell in cells]
 
 
 def _is_dry_run(event: Event) -> bool:
@@ -136,4 +136,4 @@ def _is_dry_run(event: Event) -> bool:
 
 
 def _shorten(text: str) -> str:
-    return text if len(text) <= _WIDEST else f"{text[: _WIDEST - 1]}…"
+    return text if len(text) <= _MAX_CELL_WIDTH else f"{text[: _MAX_CELL_WIDTH - 1]}…"

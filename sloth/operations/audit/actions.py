@@ -9,23 +9,25 @@ from typing import Any
 from sloth.errors import StateError
 from sloth.files.paths import data_dir
 from sloth.kube.audit.reading import name_action, read_newest, verify
-from sloth.kube.plain_table import aligned
+from sloth.kube.plain_table import align_columns
 from sloth.model.options import Options, Outcome
-from sloth.operations.audit.filters import Wanted
+from sloth.operations.audit.filters import AuditFilter
 
 
-def log_folder(options: Options) -> Path:
+def get_audit_dir(options: Options) -> Path:
     """The log's folder in sloth's data directory."""
     return data_dir(options.state_dir) / "audit"
 
 
-def show_entries(options: Options, wanted: Wanted) -> Outcome:
+def show_entries(options: Options, wanted: AuditFilter) -> Outcome:
     """List the newest entries that pass the filters, and read no further than that. Raises SlothError."""
-    folder = log_folder(options)
+    folder = get_audit_dir(options)
     passing = filter(wanted.takes, (call.entry for call in read_newest(folder)))
     found = list(islice(passing, wanted.last or None))[::-1]
-    rows = [["TIME", "BY", "WHO", "CLUSTER", "VERB", "OBJECT", "RESULT", "MS", "PLAN"], *map(_row, found)]
-    text = aligned(rows) if found else "no entry passes the filters" if any(read_newest(folder)) else "the audit log is empty"
+    rows = [["TIME", "BY", "WHO", "CLUSTER", "VERB", "OBJECT", "RESULT", "MS", "PLAN"], *map(_format_entry_row, found)]
+    text = (
+        align_columns(rows) if found else "no entry passes the filters" if any(read_newest(folder)) else "the audit log is empty"
+    )
     if not found and verify(folder).finding:
         text += ", but it was tampered with\nnext: sloth audit verify"
     return Outcome("Audit", data={"calls": found}, text=text)
@@ -33,7 +35,7 @@ def show_entries(options: Options, wanted: Wanted) -> Outcome:
 
 def verify_log(options: Options, anchor: str) -> Outcome:
     """Check the log's chain of hashes. Raises SlothError, such as StateError (`kube/audit-broken`)."""
-    folder = log_folder(options)
+    folder = get_audit_dir(options)
     verdict = verify(folder, anchor)
     if verdict.finding:
         found = verdict.finding
@@ -49,7 +51,7 @@ def verify_log(options: Options, anchor: str) -> Outcome:
     return Outcome("AuditVerified", data=data, text=text if verdict.lines else "the audit log is empty")
 
 
-def _row(entry: dict[str, Any]) -> list[str]:
+def _format_entry_row(entry: dict[str, Any]) -> list[str]:
     result, acting = entry.get("result"), entry.get("as") or {}
     object_name = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
     subresource = f" ({entry['subresource']})" if entry.get("subresource") else ""

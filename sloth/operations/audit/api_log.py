@@ -13,9 +13,9 @@ from typing import Any
 
 from sloth.model.author import parse_user_agent
 from sloth.model.step import Ask
-from sloth.operations.audit.filters import Wanted
+from sloth.operations.audit.filters import AuditFilter
 
-MOST = 1000  # events at once
+MAX_EVENTS = 1000  # events at once
 Event = dict[str, Any]
 _TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z")
 _ESCAPED_BY_GO = re.compile("[<>&\u2028\u2029]")
@@ -33,19 +33,19 @@ class NodeLog:
     problem: str = ""
 
 
-def ask_log(path: str, wanted: Wanted) -> Ask:
+def build_log_query(path: str, wanted: AuditFilter) -> Ask:
     """Return the step that filters the audit log and its rotated files on a node."""
     resource, _, group = wanted.kind.partition(".")
     of_object = {"resource": resource, "apiGroup": group, "namespace": wanted.namespace, "name": wanted.name}
     variables = {
         "LOG": path,
-        "WANTED": str(wanted.last or MOST),
+        "WANTED": str(wanted.last or MAX_EVENTS),
         "BYTES": str((1 << 20) - 8192),  # a page from one node
         "SINCE": _format_time(wanted.since),
         "SINCE_SECONDS": str(int(wanted.since.timestamp()) if wanted.since else 0),
         "UNTIL": _format_time(wanted.until),
-        "USER_TEXT": _encode(wanted.user) if wanted.user else "",
-        "OBJECT_TEXTS": "\n".join(f'"{key}":{_encode(value)}' for key, value in of_object.items() if value),
+        "USER_TEXT": _encode_like_go_json(wanted.user) if wanted.user else "",
+        "OBJECT_TEXTS": "\n".join(f'"{key}":{_encode_like_go_json(value)}' for key, value in of_object.items() if value),
         "FAILED": "yes" if wanted.failed else "",
     }
     exports = "".join(f"export {name}={quote(value)}\n" for name, value in variables.items())
@@ -53,7 +53,7 @@ def ask_log(path: str, wanted: Wanted) -> Ask:
     return Ask(title="read the API server's audit log", run=exports + script, timeout=180.0)
 
 
-def _encode(text: str) -> str:
+def _encode_like_go_json(text: str) -> str:
     """Encode a string as Go's encoding/json does."""
     return _ESCAPED_BY_GO.sub(lambda found: f"\\u{ord(found[0]):04x}", json.dumps(text, ensure_ascii=False))
 
@@ -78,13 +78,13 @@ def parse_log(node: str, answer: str) -> NodeLog:
             log.more = True
         elif line:
             try:
-                log.events.append(_describe(node, json.loads(line)))
+                log.events.append(_parse_event(node, json.loads(line)))
             except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
                 log.damaged = True
     return log
 
 
-def _describe(node: str, event: dict[str, Any]) -> Event:
+def _parse_event(node: str, event: dict[str, Any]) -> Event:
     """Convert a raw audit event to sloth's fields. Raises KeyError, ValueError or similar if the line is not an event."""
     user, acting, target = event["user"], event.get("impersonatedUser"), event.get("objectRef") or {}
     if not _TIME.fullmatch(event["stageTimestamp"]):
@@ -118,5 +118,5 @@ def merge_logs(logs: Sequence[NodeLog], last: int) -> tuple[list[Event], bool]:
     stops = [min(event["at"] for event in log.events) for log in logs if log.more and log.events]
     events = sorted((event for log in logs for event in log.events), key=lambda event: (event["at"], event["node"]))
     stop = max(stops, default="")
-    shown = [event for event in events if event["at"] >= stop][-(last or MOST) :]
+    shown = [event for event in events if event["at"] >= stop][-(last or MAX_EVENTS) :]
     return shown, len(shown) < len(events) or any(log.more for log in logs)

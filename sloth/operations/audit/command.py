@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Last = Annotated[int, typer.Option("--last", min=0, help="Number of entries, newest last; 0 shows all, with --api 1000.")]
 OfCluster = Annotated[str, typer.Option("--of", help="Only this cluster: name of the context, or server.", show_default=False)]
@@ -17,7 +17,7 @@ Plan = Annotated[
     str, typer.Option("--plan", help="Only calls of the plan with this digest, or a prefix of it.", show_default=False)
 ]
 Failed = Annotated[bool, typer.Option("--failed", help="Only calls that failed or whose result is unknown.")]
-Wet = Annotated[bool, typer.Option("--no-dry-runs", help="Omit dry runs.")]
+NoDryRuns = Annotated[bool, typer.Option("--no-dry-runs", help="Omit dry runs.")]
 Api = Annotated[bool, typer.Option("--api", help="Show the requests that the cluster's API servers have logged.")]
 User = Annotated[str, typer.Option("--user", help="Only this user, also where somebody acted as them.", show_default=False)]
 Namespace = Annotated[str, typer.Option("--namespace", "-n", help="Only objects in this namespace.", show_default=False)]
@@ -31,7 +31,7 @@ Anchor = Annotated[
 def register(group: typer.Typer) -> None:
     """Register the subcommands of `sloth audit`."""
 
-    @verb(group, "show")
+    @subcommand(group, "show")
     def show(
         options: Options,
         *,
@@ -46,13 +46,13 @@ def register(group: typer.Typer) -> None:
         name: Name = "",
         plan: Plan = "",
         failed: Failed = False,
-        no_dry_runs: Wet = False,
+        no_dry_runs: NoDryRuns = False,
     ) -> Outcome:
         """List the changes made from this computer, with author and result; with --api, everybody's requests."""
-        from sloth.operations.audit.filters import Wanted, parse_time
+        from sloth.operations.audit.filters import AuditFilter, parse_time
 
         times = parse_time("--since", since), parse_time("--until", until)
-        wanted = Wanted(last, of, kind, name, plan, failed, no_dry_runs, user, namespace, *times)
+        wanted = AuditFilter(last, of, kind, name, plan, failed, no_dry_runs, user, namespace, *times)
         for doubt in wanted.list_doubts():
             options.user.warn(doubt)
         if api:
@@ -63,7 +63,7 @@ def register(group: typer.Typer) -> None:
 
         return show_entries(options, wanted)
 
-    @verb(group, "verify")
+    @subcommand(group, "verify")
     def verify(options: Options, contains: Anchor = "") -> Outcome:
         """Check the log for changed, moved or deleted lines, and name the first one."""
         from sloth.operations.audit.actions import verify_log

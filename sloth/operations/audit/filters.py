@@ -13,7 +13,7 @@ from sloth.model.durations import parse_duration
 
 
 @dataclass(frozen=True)
-class Wanted:
+class AuditFilter:
     """Filters for entries."""
 
     last: int = 50
@@ -36,7 +36,7 @@ class Wanted:
             and self.name in ("", entry.get("name"), f"{entry.get('namespace')}/{entry.get('name')}")
             and self.namespace in ("", entry.get("namespace"))
             and self.user in ("", *_list_users(entry))
-            and self._is_in_time(str(entry.get("at", "")))
+            and self._is_in_time_range(str(entry.get("at", "")))
             and str(entry.get("plan") or "").startswith(self.plan)
             and not (self.failed and (entry.get("result") or {}).get("ok"))
             and not (self.wet and entry.get("dry_run"))
@@ -51,7 +51,7 @@ class Wanted:
             doubts.append("--since is not before --until, so nothing passes")
         return doubts
 
-    def _is_in_time(self, text: str) -> bool:
+    def _is_in_time_range(self, text: str) -> bool:
         with suppress(ValueError):
             at = datetime.fromisoformat(text).astimezone(UTC)
             return not (self.since and at < self.since) and not (self.until and at >= self.until)

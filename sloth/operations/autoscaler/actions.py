@@ -2,27 +2,27 @@
 
 from __future__ import annotations
 
-from sloth.config.load import from_document
-from sloth.model.autoscaling import scales_on_nodes
+from sloth.config.load import load_recorded_spec
+from sloth.model.autoscaling import is_autoscaler_served_on_nodes
 from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options, Outcome
 from sloth.operations.autoscaler.ledger import Ledger
 from sloth.operations.autoscaler.recorded import require_record
 from sloth.runtime.context import run_context
-from sloth.runtime.spec import cluster_name, known_spec, state_of
+from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
 
 
 def show_status(options: Options) -> Outcome:
     """List the autoscaled pools as recorded. Raises SlothError."""
     name = cluster_name(options)
     record = require_record(state_of(options, name), name)
-    if scales_on_nodes(from_document(record.document).spec):  # they change their own copies of the state
-        with run_context(options, known_spec(options), LOOKUP, lock=False, quiet=True) as context:
+    if is_autoscaler_served_on_nodes(load_recorded_spec(record.document).spec):  # they change their own copies of the state
+        with run_context(options, load_selected_spec(options), LOOKUP, lock=False, quiet=True) as context:
             context.guard.ask_cluster()
             if not context.guard.has_seen_copy:
                 options.user.warn("no control-plane node responds, so this list may be outdated")
         record = require_record(state_of(options, name), name)
-    ledger = Ledger(from_document(record.document).spec, record)
+    ledger = Ledger(load_recorded_spec(record.document).spec, record)
     rows, lines = [], []
     for pool in ledger.pools.values():
         nodes = {one.name: one.state.name.lower() for one in ledger.of(pool.name)}

@@ -8,49 +8,49 @@ from typing import Any
 from sloth.model.cloud import Catalogue
 from sloth.model.spec import PoolSpec
 from sloth.operations.autoscaler.ledger import Instance, Ledger
-from sloth.operations.autoscaler.messages import message
-from sloth.operations.autoscaler.template import template
+from sloth.operations.autoscaler.messages import get_message_class
+from sloth.operations.autoscaler.template import build_node_template
 
-Answer = Callable[[Any], Mapping[str, Any] | None]
+Handler = Callable[[Any], Mapping[str, Any] | None]
 GPU_LABEL = "sloth.dev/gpu"  # a node with it counts as starting until it offers a GPU
 _OUT_OF_RESOURCES, _OTHER = 1, 99  # cloudprovider.InstanceErrorClass
 
 
-def answers(ledger: Ledger, catalogues: Mapping[str, Catalogue]) -> dict[str, Answer]:
+def build_handlers(ledger: Ledger, catalogues: Mapping[str, Catalogue]) -> dict[str, Handler]:
     """Map each gRPC method to a handler that returns the response's fields. Handlers raise UsageError, NotImplementedError."""
 
     def group_of(request: Any) -> dict[str, Any]:
         found = ledger.registered(request.node.name, request.node.providerID)
-        return {"nodeGroup": _group(ledger.pool(found.pool)) if found else {}}
+        return {"nodeGroup": _describe_node_group(ledger.pool(found.pool)) if found else {}}
 
     def template_of(request: Any) -> dict[str, Any]:
         pool = ledger.pool(request.id)
-        node = template(ledger.spec, pool, catalogues.get(pool.provider), reserves=ledger.record.reserves_memory)
+        node = build_node_template(ledger.spec, pool, catalogues.get(pool.provider), reserves=ledger.record.reserves_memory)
         if node is None:  # cluster-autoscaler then skips this pool, without an error in each loop
             raise NotImplementedError(f"the size of the nodes of pool {pool.name} is unknown")
-        return {"nodeBytes": message("Node")(**node).SerializeToString()}
+        return {"nodeBytes": get_message_class("Node")(**node).SerializeToString()}
 
     return {
         "Refresh": lambda _: None,
         "Cleanup": lambda _: None,
         "GPULabel": lambda _: {"label": GPU_LABEL},
         "GetAvailableGPUTypes": lambda _: None,
-        "NodeGroups": lambda _: {"nodeGroups": [_group(pool) for pool in ledger.pools.values()]},
+        "NodeGroups": lambda _: {"nodeGroups": [_describe_node_group(pool) for pool in ledger.pools.values()]},
         "NodeGroupForNode": group_of,
         "NodeGroupTargetSize": lambda request: {"targetSize": ledger.target(request.id)},
-        "NodeGroupIncreaseSize": lambda request: ledger.increase(request.id, request.delta),
-        "NodeGroupDecreaseTargetSize": lambda request: ledger.decrease(request.id, request.delta),
+        "NodeGroupIncreaseSize": lambda request: ledger.increase_size(request.id, request.delta),
+        "NodeGroupDecreaseTargetSize": lambda request: ledger.decrease_size(request.id, request.delta),
         "NodeGroupDeleteNodes": lambda request: ledger.delete(request.id, [(x.name, x.providerID) for x in request.nodes]),
-        "NodeGroupNodes": lambda request: {"instances": [_instance(one) for one in ledger.of(request.id)]},
+        "NodeGroupNodes": lambda request: {"instances": [_describe_instance(one) for one in ledger.of(request.id)]},
         "NodeGroupTemplateNodeInfo": template_of,
     }
 
 
-def _group(pool: PoolSpec) -> dict[str, Any]:
+def _describe_node_group(pool: PoolSpec) -> dict[str, Any]:
     return {"id": pool.name, "minSize": pool.count, "maxSize": pool.most, "debug": f"{pool.name} at {pool.provider}"}
 
 
-def _instance(one: Instance) -> dict[str, Any]:
+def _describe_instance(one: Instance) -> dict[str, Any]:
     status: dict[str, Any] = {"instanceState": one.state}
     if one.error:
         kind = _OUT_OF_RESOURCES if one.error.code in ("cloud/capacity", "cloud/quota", "cloud/not-available") else _OTHER

@@ -12,10 +12,10 @@ from typing import Annotated
 import typer
 
 from sloth.errors import UsageError
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model import own_secrets
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Listen = Annotated[str, typer.Option("--listen", metavar="HOST:PORT", help="Listen here, with mutual TLS.")]
 EnvFile = Annotated[
@@ -26,12 +26,12 @@ EnvFile = Annotated[
 
 def register(group: typer.Typer) -> None:
 
-    @verb(group, "serve")
+    @subcommand(group, "serve")
     def serve(options: Options, *, listen: Listen = "127.0.0.1:8086", env_file: EnvFile = None) -> Outcome:
         """Create and delete the nodes that cluster-autoscaler asks for, until Ctrl-C."""
         return run_server(options, listen, env_file)
 
-    @verb(group, "status")
+    @subcommand(group, "status")
     def status(options: Options) -> Outcome:
         """Show the limits and nodes of autoscaled pools, as recorded."""
         from sloth.operations.autoscaler.actions import show_status
@@ -42,38 +42,38 @@ def register(group: typer.Typer) -> None:
 def run_server(options: Options, listen: str, env_file: Path | None) -> Outcome:
     """Run `sloth autoscaler serve` until it is stopped. Raises SlothError."""
     if find_spec("grpc") is None:
-        raise UsageError("autoscaler/no-grpc", "grpcio is not installed", hint=extra_hint("autoscaler"))
+        raise UsageError("autoscaler/no-grpc", "grpcio is not installed", hint=suggest_extra_install("autoscaler"))
     given = re.fullmatch(r"([\w.-]+|\[[0-9a-fA-F:]+\]):([0-9]{1,5})", listen)
     if not given or int(given[2]) > 65535:
         raise UsageError(
             "autoscaler/listen", f"`{listen}` is not HOST:PORT", hint="sloth autoscaler serve --listen 127.0.0.1:8086"
         )
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # it would log every probe of the port
-    from sloth.engine.bus import Bus
+    from sloth.engine.bus import EventBus
     from sloth.engine.stop import Stop
     from sloth.model.event import Event
-    from sloth.model.maintenance import own_node
-    from sloth.operations.autoscaler.environment import variables
-    from sloth.operations.autoscaler.on_node import NodeDuty, wait_for_store
-    from sloth.operations.autoscaler.server import serving
+    from sloth.model.maintenance import get_local_node_name
+    from sloth.operations.autoscaler.environment import read_variables
+    from sloth.operations.autoscaler.on_node import NodeService, wait_for_store
+    from sloth.operations.autoscaler.server import serve_grpc
     from sloth.operations.autoscaler.stores import Store
     from sloth.operations.autoscaler.worker import VERB, Worker
     from sloth.runtime.spec import cluster_name
 
     def emit(event: Event) -> None:
-        with Bus(options.user.make_listeners()) as bus:
+        with EventBus(options.user.make_listeners()) as bus:
             bus.emit(event)
 
     if env_file:
-        os.environ.update(variables(env_file))
-        own_secrets.withhold()
+        os.environ.update(read_variables(env_file))
+        own_secrets.hide_secret_variables()
         options = replace(options, state=options.state or os.environ.get("SLOTH_STATE", ""))
     name = cluster_name(options)
     stop = Stop(VERB)
-    with stop.on_signals(lambda: None):
-        worker = Worker(wait_for_store(options, name, emit, stop) if own_node() else Store(options, name), emit, stop)
-        duty = NodeDuty(worker) if own_node() else worker
-        with serving(worker, listen, duty.refresh) as port:
+    with stop.handle_signals(lambda: None):
+        worker = Worker(wait_for_store(options, name, emit, stop) if get_local_node_name() else Store(options, name), emit, stop)
+        duty = NodeService(worker) if get_local_node_name() else worker
+        with serve_grpc(worker, listen, duty.refresh) as port:
             pools = ", ".join(worker.ledger.pools) or "none yet"
             emit(Event(kind="note", title=f"{name}: listening on {given[1]}:{port}; autoscaled pools: {pools}"))
             while not stop.requested:

@@ -11,7 +11,7 @@ from sloth.errors import CredentialsError
 _LINE = re.compile(r"""(?:export )?([A-Za-z_]\w*)=(['"]?)([^\0]*)\2""")
 
 
-def variables(path: Path) -> dict[str, str]:
+def read_variables(path: Path) -> dict[str, str]:
     """Read a file's `NAME=VALUE` lines without expanding anything. Raises CredentialsError, which never quotes a line."""
     lines = enumerate(map(str.strip, resolve({"file": str(path)}).reveal().splitlines()), 1)
     found = {number: _LINE.fullmatch(line) for number, line in lines if line and not line.startswith("#")}

@@ -6,16 +6,16 @@ from collections.abc import Collection
 
 from sloth.model.phase import Phase
 from sloth.operations.autoscaler.phase_annotate import AnnotateKeptNodes
-from sloth.operations.autoscaler.phase_join import Labels, LeaveOthers, Peers
+from sloth.operations.autoscaler.phase_join import LabelNodes, SkipOtherNodes, UpdatePeers
 from sloth.operations.autoscaler.phase_keep import KeepNode
-from sloth.operations.autoscaler.phase_look import CheckSshKey, FindAll, InspectMembers, MarkVanished, Only
+from sloth.operations.autoscaler.phase_look import CheckSshKey, FindAllMachines, InspectMembers, MarkVanished, Only
 from sloth.operations.autoscaler.phase_remove import Remove
 from sloth.phases.addon_packages import AddonPackages
 from sloth.phases.backup_schedule import BackupSchedule
 from sloth.phases.connect import Connect
 from sloth.phases.host_setup import SetUpMembers, SetUpNewHosts
 from sloth.phases.inspect import Inspect
-from sloth.phases.links import Guests
+from sloth.phases.links import SetUpLinksAndClients
 from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.looks import find_server_phases
 from sloth.phases.lost_pods import ListLostPods
@@ -23,41 +23,41 @@ from sloth.phases.machines import Machines
 from sloth.phases.maintenance import AdmitRounds
 from sloth.phases.preflight import Preflight
 from sloth.phases.prepare import Prepare
-from sloth.phases.round_access import AdmitOwnNode
+from sloth.phases.round_access import AllowOwnNode
 from sloth.phases.tools import Tools
 from sloth.phases.workers import Workers
 
 
 def inspect_phases(tools: Tools) -> list[Phase]:
-    return [FindAll(), Connect(tools.login_for, rotate=False), InspectMembers(tools.distribution)]
+    return [FindAllMachines(), Connect(tools.login_for, rotate=False), InspectMembers(tools.distribution)]
 
 
-def keep(tools: Tools, name: str) -> list[Phase]:
+def keep_node_phases(tools: Tools, name: str) -> list[Phase]:
     """Return the phases that put a node back into service after its removal was refused."""
     return [*find_server_phases(tools), KeepNode(name)]
 
 
-def annotate(tools: Tools) -> list[Phase]:
+def annotate_phases(tools: Tools) -> list[Phase]:
     """Return the phases that tell cluster-autoscaler which nodes must stay. They change only annotations, so need no lock."""
     return [*find_server_phases(tools), AnnotateKeptNodes(tools.distribution)]
 
 
-def guard_pods(tools: Tools, names: Collection[str]) -> list[Phase]:
+def drain_check_phases(tools: Tools, names: Collection[str]) -> list[Phase]:
     """Return the phases that reject nodes whose drain would be refused, before the nodes are marked as leaving."""
     return [*find_server_phases(tools), ListLostPods(tuple(names), lambda _: None, hint="sloth autoscaler status")]
 
 
-def shrink(tools: Tools) -> list[Phase]:
+def shrink_phases(tools: Tools) -> list[Phase]:
     """Return the phases that remove the nodes that the state marks as leaving, and the nodes that lost their machines."""
     return [*inspect_phases(tools), MarkVanished(tools.distribution), Remove(tools.distribution)]
 
 
-def remove(tools: Tools, names: Collection[str]) -> list[Phase]:
+def removal_phases(tools: Tools, names: Collection[str]) -> list[Phase]:
     """Return the phases that remove the leaving workers `names`, whatever their pool."""
     return [*inspect_phases(tools), Remove(tools.distribution, names=tuple(names))]
 
 
-def grow(tools: Tools, provider: str, new: Collection[str], members: Collection[str]) -> list[Phase]:
+def grow_phases(tools: Tools, provider: str, new: Collection[str], members: Collection[str]) -> list[Phase]:
     """Return the phases that create and join the nodes `new`, whose leases are already in the state."""
     own: list[Phase] = [
         Preflight(renews_images=True),
@@ -70,24 +70,24 @@ def grow(tools: Tools, provider: str, new: Collection[str], members: Collection[
         find,
         CheckSshKey(tools.login_for),
         *inspect,
-        AdmitOwnNode(provider),
+        AllowOwnNode(provider),
         *(Only(phase, new) for phase in own),
-        Peers(new),
-        LeaveOthers(new),
+        UpdatePeers(new),
+        SkipOtherNodes(new),
         SetUpNewHosts(tools, recorded=True),
         Prepare(tools.distribution),
-        Only(Guests(), new),
+        Only(SetUpLinksAndClients(), new),
         Only(AddonPackages(), new),
         *([Only(AdmitRounds(), new)] if tools.installer else []),
         Only(BackupSchedule(tools.distribution, lambda: None), new),  # workers upload nothing
         Only(LoadedImages(tools.distribution, tools.kept_images), {*new, *members}),
         Only(Workers(tools.distribution), {*new, *members}),
         Only(LoadedImages(tools.distribution, tools.kept_images, joined=True), {*new, *members}),
-        Labels(tools.distribution),
+        LabelNodes(tools.distribution),
         SetUpMembers(tools, recorded=True),
     ]
 
 
-def catch_up(tools: Tools) -> list[Phase]:
+def catch_up_phases(tools: Tools) -> list[Phase]:
     """Return the phases that update peers and labels after a removal or interruption, or for a node that missed a change."""
-    return [*inspect_phases(tools), Peers(), Labels(tools.distribution)]
+    return [*inspect_phases(tools), UpdatePeers(), LabelNodes(tools.distribution)]

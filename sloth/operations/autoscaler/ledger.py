@@ -63,7 +63,7 @@ class Ledger:
 
         self.instances = [one for one in self.instances if one.pool in pools and (one.claimed or not one.name or current(one))]
         known = {one.name for one in self.instances}
-        self.instances += [_new(pool, name) for name, pool in leases.items() if name not in known]
+        self.instances += [_new_instance(pool, name) for name, pool in leases.items() if name not in known]
         for one in self.instances:
             node = record.node(one.name)
             one.machine = node.host_keys
@@ -76,7 +76,7 @@ class Ledger:
     def pool(self, name: str) -> PoolSpec:
         """Return the pool called `name`. Raises UsageError if the pool is not autoscaled."""
         if name not in self.pools:
-            raise _refused(f"pool {name} is not autoscaled")
+            raise _refusal_error(f"pool {name} is not autoscaled")
         return self.pools[name]
 
     def of(self, pool: str) -> list[Instance]:
@@ -101,18 +101,18 @@ class Ledger:
             found.id = provider_id
         return found
 
-    def increase(self, pool: str, delta: int) -> None:
+    def increase_size(self, pool: str, delta: int) -> None:
         """Request `delta` more nodes for a pool. Raises UsageError."""
         have, most = self.target(pool), self.pool(pool).most
         if not 0 < delta <= most - have:
-            raise _refused(f"pool {pool} cannot grow by {delta}: it has {have} of at most {most} nodes")
-        self.instances += [_new(pool) for _ in range(delta)]
+            raise _refusal_error(f"pool {pool} cannot grow by {delta}: it has {have} of at most {most} nodes")
+        self.instances += [_new_instance(pool) for _ in range(delta)]
 
-    def decrease(self, pool: str, delta: int) -> None:
+    def decrease_size(self, pool: str, delta: int) -> None:
         """Withdraw open requests, first the requests without a machine. Never removes a joined node. Raises UsageError."""
         open_ = sorted((one for one in self.of(pool) if one.state == State.CREATING), key=lambda one: one.name)
         if not 0 < -delta <= len(open_):
-            raise _refused(f"the target of pool {pool} cannot change by {delta}: {len(open_)} requests are open")
+            raise _refusal_error(f"the target of pool {pool} cannot change by {delta}: {len(open_)} requests are open")
         self._drop(open_[:-delta])
 
     def delete(self, pool: str, nodes: Sequence[tuple[str, str]]) -> None:
@@ -120,12 +120,12 @@ class Ledger:
         own = self.of(pool)
         found = {name: self.find(name, provider_id) for name, provider_id in nodes}
         if strange := [name for name, one in found.items() if one not in own]:
-            raise _refused(f"pool {pool} has no node {', '.join(strange)}")
+            raise _refusal_error(f"pool {pool} has no node {', '.join(strange)}")
         going = [one for one in own if one in found.values() and one.state != State.DELETING]
         left = [one for one in own if one not in going and one.state != State.DELETING and not one.error]
         fewest = self.pool(pool).count
         if any(one.state == State.RUNNING for one in going) and len(left) < fewest:
-            raise _refused(f"pool {pool} would fall below its minimum of {fewest}")
+            raise _refusal_error(f"pool {pool} would fall below its minimum of {fewest}")
         self._drop(going)
 
     def wanted(self, pool: str = "") -> list[Instance]:
@@ -157,9 +157,9 @@ class Ledger:
         self.instances = [one for one in self.instances if one.name or one not in going]
 
 
-def _new(pool: str, name: str = "") -> Instance:
+def _new_instance(pool: str, name: str = "") -> Instance:
     return Instance(pool=pool, id=f"sloth://{pool}/{secrets.token_hex(6)}", name=name)
 
 
-def _refused(summary: str) -> UsageError:
+def _refusal_error(summary: str) -> UsageError:
     return UsageError("autoscaler/refused", summary, hint="sloth autoscaler status")

@@ -58,7 +58,7 @@ _FIELDS: dict[str, dict[int, str]] = {
 
 
 @cache
-def _pool() -> Any:
+def _build_descriptor_pool() -> Any:
     file: Any = descriptor_pb2.FileDescriptorProto(name="autoscaler.proto", syntax="proto3")
     for name, fields in _FIELDS.items():
         declared = file.message_type.add(name=name)
@@ -74,6 +74,6 @@ def _pool() -> Any:
     return pool
 
 
-def message(name: str) -> Any:
+def get_message_class(name: str) -> Any:
     """Return the protobuf class of the message `name`."""
-    return message_factory.GetMessageClass(_pool().FindMessageTypeByName(name))
+    return message_factory.GetMessageClass(_build_descriptor_pool().FindMessageTypeByName(name))

@@ -7,7 +7,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.contracts.provider import Emit
 from sloth.engine.stop import Stop
 from sloth.errors import SlothError
@@ -16,12 +16,12 @@ from sloth.model.maintenance import AUTOSCALER_FOLDER, AUTOSCALER_REPORT
 from sloth.model.options import Options
 from sloth.node_setup.maintenance.steps import SECRETS
 from sloth.node_setup.state_copy import FOLDER
-from sloth.operations.autoscaler.recorded import install_engine
+from sloth.operations.autoscaler.recorded import ensure_pulumi_installed
 from sloth.operations.autoscaler.stores import NodeStore
 from sloth.operations.autoscaler.worker import Worker
 
 STANDBY = 120.0  # seconds without a call; cluster-autoscaler calls every ten
-_REMEMBERED = 3600.0  # seconds of a failure; cluster-autoscaler tries a pool again after 30 minutes at most
+_FAILURE_LIFETIME = 3600.0  # seconds of a failure; cluster-autoscaler tries a pool again after 30 minutes at most
 
 
 def wait_for_store(options: Options, name: str, emit: Emit, stop: Stop) -> NodeStore:
@@ -42,11 +42,11 @@ def wait_for_store(options: Options, name: str, emit: Emit, stop: Stop) -> NodeS
         stop.wait(5.0)
         stop.check()
     with suppress(SlothError):  # so that taking over needs no download; a run reports the failure
-        install_engine(from_document(record.document))
+        ensure_pulumi_installed(load_recorded_spec(record.document))
     return store
 
 
-class NodeDuty:
+class NodeService:
     """Runs the worker only while cluster-autoscaler calls this node, and writes the report for `sloth.health.autoscaling`."""
 
     def __init__(self, worker: Worker, report: Path = Path(AUTOSCALER_REPORT)) -> None:
@@ -74,7 +74,7 @@ class NodeDuty:
             failures = {
                 pool: {"code": error.code, "summary": error.summary}
                 for pool, (at, error) in self._worker.ledger.failures.items()
-                if time.monotonic() - at < _REMEMBERED
+                if time.monotonic() - at < _FAILURE_LIFETIME
             }
             new = self._report.with_suffix(".new")
             new.write_text(json.dumps(failures) + "\n", encoding="utf-8")

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 from sloth.catalogue.ingress import find_address_node
 from sloth.catalogue.render import DATABASE
 from sloth.contracts.distribution import Distribution
-from sloth.model.autoscaling import KEPT, SCALE_DOWN_DISABLED
+from sloth.model.autoscaling import KEEP_REASON_ANNOTATION, SCALE_DOWN_DISABLED
 from sloth.model.cluster import Cluster
 from sloth.model.copies import COPY_OF
 from sloth.model.phase import PhaseRun
-from sloth.operations.autoscaler.phase_look import autoscaled_nodes
-from sloth.phases.protection import list_protected
-from sloth.phases.server import api_order, server_of
-from sloth.phases.volume_guard import find_volumes
+from sloth.operations.autoscaler.phase_look import list_autoscaled_nodes
+from sloth.phases.protection import list_protected_resources
+from sloth.phases.server import build_api_request, require_working_server
+from sloth.phases.volume_guard import find_volumes_only_on_nodes
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -32,17 +32,17 @@ class AnnotateKeptNodes:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Annotate the nodes. Raises SlothError, and changes no annotation, if the cloud or the API does not respond."""
-        server = server_of(cluster)
-        names = sorted(name for name in autoscaled_nodes(cluster) if cluster.record.node(name).joined)
+        server = require_working_server(cluster)
+        names = sorted(name for name in list_autoscaled_nodes(cluster) if cluster.record.node(name).joined)
         reasons: dict[str, str] = {}
         if names:
-            for volume in (yield from find_volumes(self.distribution, server, names, cluster, patient=False)):
+            for volume in (yield from find_volumes_only_on_nodes(self.distribution, server, names, cluster, patient=False)):
                 if len(volume.nodes) == 1:  # a replicated volume survives the loss of one node
                     reasons[volume.nodes[0]] = "local volume"
-            reasons |= {item.node: "deletion protection" for item in (yield from list_protected(names, cluster))}
+            reasons |= {item.node: "deletion protection" for item in (yield from list_protected_resources(names, cluster))}
         reasons[find_address_node(cluster)] = "address of the sites"
         work = partial(annotate_nodes, {name: reasons.get(name, "") for name in names})
-        yield api_order("annotate nodes", server, cluster, work)
+        yield build_api_request("annotate nodes", server, cluster, work)
         return cluster
 
 
@@ -53,11 +53,13 @@ def annotate_nodes(reasons: Mapping[str, str], client: Client, _say: object = No
     has_changed = False
     for node in client.list("nodes"):
         name, annotations = node["metadata"]["name"], node["metadata"].get("annotations") or {}
-        if KEPT not in annotations and annotations.get(SCALE_DOWN_DISABLED) == "true":
+        if KEEP_REASON_ANNOTATION not in annotations and annotations.get(SCALE_DOWN_DISABLED) == "true":
             continue
         reason = reasons.get(name) or ("database" if name in reasons and name in databases else None)
-        wanted = {KEPT: reason, SCALE_DOWN_DISABLED: reason and "true"}
-        if (reason or KEPT in annotations) and any(annotations.get(key) != value for key, value in wanted.items()):
+        wanted = {KEEP_REASON_ANNOTATION: reason, SCALE_DOWN_DISABLED: reason and "true"}
+        if (reason or KEEP_REASON_ANNOTATION in annotations) and any(
+            annotations.get(key) != value for key, value in wanted.items()
+        ):
             client.patch("nodes", name, {"metadata": {"annotations": wanted}})
             has_changed = True
     return has_changed

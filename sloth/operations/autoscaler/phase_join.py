@@ -13,13 +13,13 @@ from sloth.model.facts import Untouched
 from sloth.model.node import Node
 from sloth.model.phase import PhaseRun
 from sloth.model.step import Script, Wait
-from sloth.phases.mesh import Mesh, connect, with_mtu
+from sloth.phases.mesh import Mesh, update_and_test_peers, with_resolved_mtu
 from sloth.phases.settle import ClusterServices
 from sloth.phases.tailnet import add_to_tailnet
 
 
 @dataclass(frozen=True)
-class Peers:
+class UpdatePeers:
     """A phase that sets up the mesh on the `new` nodes, and updates the peers of all reachable nodes."""
 
     new: Collection[str] = ()
@@ -30,20 +30,20 @@ class Peers:
         if cluster.spec.mesh.kind == "tailscale":
             yield from add_to_tailnet(cluster, self.new)
             return cluster
-        cluster = self._same_mtu(cluster)
-        done, _ = yield from Mesh().set_up(_among(cluster, self.new))
+        cluster = self._require_unchanged_mtu(cluster)
+        done, _ = yield from Mesh().set_up_nodes(_restrict_to_nodes(cluster, self.new))
         cluster = replace(cluster, record=done.record)
 
         def matters(pair: tuple[str, str]) -> bool:
             return any(name in self.new for name in pair) and all(name in cluster.facts for name in pair)
 
-        done = yield from connect(cluster, _among(cluster, cluster.facts).nodes, matters=matters)
+        done = yield from update_and_test_peers(cluster, _restrict_to_nodes(cluster, cluster.facts).nodes, matters=matters)
         return replace(cluster, record=done.record)
 
-    def _same_mtu(self, cluster: Cluster) -> Cluster:
+    def _require_unchanged_mtu(self, cluster: Cluster) -> Cluster:
         """Set the mesh MTU. Raises ConfigError if new nodes need a lower MTU, which every node and running pod would need too."""
-        before = with_mtu(_among(cluster, cluster.facts.keys() - self.new)).spec.mesh.mtu
-        cluster = with_mtu(cluster)
+        before = with_resolved_mtu(_restrict_to_nodes(cluster, cluster.facts.keys() - self.new)).spec.mesh.mtu
+        cluster = with_resolved_mtu(cluster)
         if (mtu := cluster.spec.mesh.mtu) < before:
             summary = f"{', '.join(self.new)}: their network needs a mesh MTU of {mtu}, but the cluster has {before}"
             raise ConfigError("autoscaler/mtu", summary, hint=f"set spec.mesh.mtu to {mtu}, then `sloth up`")
@@ -51,7 +51,7 @@ class Peers:
 
 
 @dataclass(frozen=True)
-class LeaveOthers:
+class SkipOtherNodes:
     """A phase that makes later phases treat all other reachable nodes as prepared, and the workers among them as joined."""
 
     new: Collection[str]
@@ -69,7 +69,7 @@ class LeaveOthers:
         yield  # makes this a generator, as phases are
 
 
-class Labels(ClusterServices):
+class LabelNodes(ClusterServices):
     """A phase like ClusterServices, but without the wait for all nodes.
 
     A broken node would keep the lock held, and cluster-autoscaler watches the new nodes.
@@ -77,7 +77,7 @@ class Labels(ClusterServices):
 
     def run(self, cluster: Cluster) -> PhaseRun:
         members = [name for name, node in cluster.record.nodes.items() if node.joined and not node.leaving]
-        yield from super().run(_among(cluster, members))
+        yield from super().run(_restrict_to_nodes(cluster, members))
         return cluster
 
     def _settle(self, server: Node, cluster: Cluster) -> Script[None]:
@@ -91,5 +91,5 @@ class Labels(ClusterServices):
                 answer = (yield steps) if steps else []
 
 
-def _among(cluster: Cluster, names: Collection[str]) -> Cluster:
+def _restrict_to_nodes(cluster: Cluster, names: Collection[str]) -> Cluster:
     return replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name in names))

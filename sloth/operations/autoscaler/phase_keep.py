@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from sloth.kube.workloads.balancer_targets import build_cordon_patch
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Api, PhaseRun
-from sloth.phases.server import server_of
+from sloth.phases.server import require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -25,11 +25,16 @@ class KeepNode:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Allow pods on the node again. Raises SlothError if the API does not respond."""
         name = self.name
-        yield Api(title=f"let pods onto {name} again", node=name, servers=(server_of(cluster),), work=partial(readmit, name))
+        yield Api(
+            title=f"let pods onto {name} again",
+            node=name,
+            servers=(require_working_server(cluster),),
+            work=partial(undo_autoscaler_cordon, name),
+        )
         return cluster
 
 
-def readmit(name: str, client: Client, _say: object = None) -> bool:
+def undo_autoscaler_cordon(name: str, client: Client, _say: object = None) -> bool:
     """Undo the taint and cordon of cluster-autoscaler; False if the node has no such taint."""
     (node,) = client.look_up([(client.resource("nodes"), "", name)])
     patch = build_cordon_patch(node, on=False) if node else {"spec": {}}

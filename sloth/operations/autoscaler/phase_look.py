@@ -15,8 +15,8 @@ from sloth.phases.current_ssh_key import refuse_replaced_key
 from sloth.phases.inspect import Inspect
 from sloth.phases.leave_check import MarkLeaving
 from sloth.phases.logins import LoginFor
-from sloth.phases.machines import node_of
-from sloth.phases.server import kubectl_of, server_of
+from sloth.phases.machines import build_node
+from sloth.phases.server import get_kubectl_command, require_working_server
 
 
 @dataclass(frozen=True)
@@ -38,7 +38,7 @@ class Only:
 
 
 @dataclass(frozen=True)
-class FindAll:
+class FindAllMachines:
     """A phase that finds every node in the state, even without a running machine, because such a node must remain a peer."""
 
     title: str = "Find machines"
@@ -50,7 +50,7 @@ class FindAll:
         )
         machines = {lease.name: Machine(name=lease.name, id="", address="", running=False) for lease in leases}
         machines |= {machine.name: machine for survey in surveys for machine in survey}
-        return replace(cluster, nodes=tuple(node_of(lease, machines[lease.name], cluster.spec) for lease in leases))
+        return replace(cluster, nodes=tuple(build_node(lease, machines[lease.name], cluster.spec) for lease in leases))
 
 
 @dataclass(frozen=True)
@@ -63,7 +63,7 @@ class InspectMembers:
     def run(self, cluster: Cluster) -> PhaseRun:
         names = [node.name for node in cluster.nodes if cluster.record.node(node.name).joined]
         cluster = yield from Only(Inspect(self.distribution, lenient=True), names).run(cluster)
-        server_of(cluster)
+        require_working_server(cluster)
         return cluster
 
 
@@ -93,22 +93,23 @@ class MarkVanished:
     title: str = "Find lost machines"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        server = server_of(cluster)
-        for name in vanished_nodes(cluster):
-            script = check_node_alive(name, cluster, kubectl_of(self.distribution), ready=False)
+        server = require_working_server(cluster)
+        for name in list_vanished_nodes(cluster):
+            script = check_node_alive(name, cluster, get_kubectl_command(self.distribution), ready=False)
             if not (yield Each(title=f"check whether {name} is alive", scripts={server.name: script}))[server.name]:
                 yield Say(text=f"{name}: its machine is gone", warning=True)
                 cluster = yield from MarkLeaving((name,)).run(cluster)
         return cluster
 
 
-def autoscaled_nodes(cluster: Cluster) -> set[str]:
+def list_autoscaled_nodes(cluster: Cluster) -> set[str]:
     """Names of the nodes that the autoscaler may touch."""
     pools = {pool.name for pool in cluster.spec.pools if pool.autoscale}
     return {node.name for node in cluster.workers if node.lease.pool in pools}
 
 
-def vanished_nodes(cluster: Cluster) -> list[str]:
+def list_vanished_nodes(cluster: Cluster) -> list[str]:
     return sorted(
-        autoscaled_nodes(cluster) & {x.name for x in cluster.nodes if not x.machine.id and cluster.record.node(x.name).joined}
+        list_autoscaled_nodes(cluster)
+        & {x.name for x in cluster.nodes if not x.machine.id and cluster.record.node(x.name).joined}
     )

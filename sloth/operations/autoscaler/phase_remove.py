@@ -12,11 +12,11 @@ from sloth.errors import KubernetesError, MachinesError, SlothError, UsageError,
 from sloth.model.cluster import Cluster
 from sloth.model.phase import DeleteMachines, Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.operations.autoscaler.phase_look import autoscaled_nodes
+from sloth.operations.autoscaler.phase_look import list_autoscaled_nodes
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.longhorn import leave_longhorn
-from sloth.phases.protection import guard_protected
-from sloth.phases.server import server_of
+from sloth.phases.longhorn import remove_node_from_longhorn
+from sloth.phases.protection import refuse_protected_nodes
+from sloth.phases.server import require_working_server
 from sloth.phases.volume_guard import guard_new_volumes, guard_volumes
 
 
@@ -30,12 +30,12 @@ class Remove:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Drain and delete the leaving nodes. Raises all failures together."""
-        server = server_of(cluster)
+        server = require_working_server(cluster)
         errors: list[SlothError] = []
         empty: dict[str, list[str]] = {}
-        for name in sorted(name for name in self.names or autoscaled_nodes(cluster) if cluster.record.node(name).leaving):
+        for name in sorted(name for name in self.names or list_autoscaled_nodes(cluster) if cluster.record.node(name).leaving):
             try:
-                yield from guard_protected([name], cluster)
+                yield from refuse_protected_nodes([name], cluster)
                 cluster = yield from guard_volumes(self.distribution, server, [*chain(*empty.values()), name], cluster)
                 if (yield from drain_if_alive(self.distribution, server, name, cluster)):
                     cluster = yield from guard_new_volumes(self.distribution, server, name, cluster)
@@ -47,18 +47,18 @@ class Remove:
                 empty.setdefault(cluster.node(name).lease.provider, []).append(name)
         for provider, names in empty.items():
             try:
-                cluster = yield from self._delete(cluster, provider, names)
+                cluster = yield from self._delete_nodes(cluster, provider, names)
             except MachinesError as error:
                 errors.append(error)
         raise_all("not every node was removed", errors)
         return cluster
 
-    def _delete(self, cluster: Cluster, provider: str, names: Sequence[str]) -> PhaseRun:
-        server = server_of(cluster)
+    def _delete_nodes(self, cluster: Cluster, provider: str, names: Sequence[str]) -> PhaseRun:
+        server = require_working_server(cluster)
         for name in names:
             yield Each(title=f"remove {name}", scripts={server.name: self.distribution.evict(server, name, cluster)})
         yield DeleteMachines(provider=provider, names=tuple(names))
         for name in names:
-            yield from leave_longhorn(self.distribution, server, name, cluster)
+            yield from remove_node_from_longhorn(self.distribution, server, name, cluster)
         record = yield UpdateRecord(change=partial(reduce, Record.without_node, names))
         return replace(cluster, record=record, nodes=tuple(node for node in cluster.nodes if node.name not in names))

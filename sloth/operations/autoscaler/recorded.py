@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from sloth import registry
-from sloth.clouds.access import list_node_clouds
+from sloth.clouds.access import list_node_managed_clouds
 from sloth.config.load import Loaded
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.state import State
 from sloth.errors import MachinesError, UsageError
-from sloth.model.maintenance import own_node
+from sloth.model.maintenance import get_local_node_name
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.lock_file import lock_path
@@ -22,24 +22,24 @@ def require_record(state: State, name: str) -> Record:
     return record
 
 
-def clouds(spec: ClusterSpec) -> list[Cloud]:
+def list_required_clouds(spec: ClusterSpec) -> list[Cloud]:
     """List the clouds for which this computer needs Pulumi."""
-    if own_node():
-        return list_node_clouds(spec)
+    if get_local_node_name():
+        return list_node_managed_clouds(spec)
     plugins = map(registry.provider, dict.fromkeys(pool.provider for pool in spec.pools))
     return [plugin for plugin in plugins if isinstance(plugin, Cloud)]
 
 
-def install_engine(loaded: Loaded) -> None:
+def ensure_pulumi_installed(loaded: Loaded) -> None:
     """Install Pulumi and its plugins if they are missing, as in a new pod. Raises SlothError."""
     from sloth.files.paths import cache_dir
     from sloth.pulumi import install, plugins, tool
 
-    for cloud in clouds(loaded.spec):
+    for cloud in list_required_clouds(loaded.spec):
         try:
-            tool.find(cache_dir())
+            tool.find_cli(cache_dir())
         except MachinesError:
-            install.install_tool(authorities=loaded.spec.network.authorities_pem())
-        if not plugins.there(install.engine_home(), cloud.sdk):
+            install.install_pulumi_cli(authorities=loaded.spec.network.authorities_pem())
+        if not plugins.is_plugin_available(install.get_pulumi_home(), cloud.sdk):
             locks = [path] if (path := lock_path(loaded)) else []
             install.install_plugin(cloud.sdk, locks=locks, authorities=loaded.spec.network.authorities_pem())

@@ -10,18 +10,18 @@ from typing import Any
 
 import grpc
 
-from sloth.catalogue.autoscaler import address, purpose
-from sloth.certificates.derived import identity
+from sloth.catalogue.autoscaler import get_ca_name, get_server_address
+from sloth.certificates.derived import derive_tls_identity
 from sloth.errors import SlothError, UsageError
 from sloth.model.autoscaling import find_autoscaler_spec
-from sloth.operations.autoscaler.calls import Answer, answers
-from sloth.operations.autoscaler.messages import METHODS, SERVICE, message
+from sloth.operations.autoscaler.calls import Handler, build_handlers
+from sloth.operations.autoscaler.messages import METHODS, SERVICE, get_message_class
 from sloth.operations.autoscaler.worker import Worker
-from sloth.phases.addons import digest_key
+from sloth.phases.addons import get_digest_key
 
 
 @contextmanager
-def serving(worker: Worker, listen: str, on_loop: Callable[[], None]) -> Iterator[int]:
+def serve_grpc(worker: Worker, listen: str, on_loop: Callable[[], None]) -> Iterator[int]:
     """Serve gRPC calls within the block, and yield the port. `on_loop` runs at the start of each loop of cluster-autoscaler.
 
     Raises UsageError.
@@ -31,9 +31,14 @@ def serving(worker: Worker, listen: str, on_loop: Callable[[], None]) -> Iterato
     def certificates() -> Any:
         """Return the TLS configuration. gRPC calls this for each connection, so a rotation needs no restart."""
         addon_spec = find_autoscaler_spec(ledger.spec)
-        return _certificates(digest_key(ledger.record), purpose(addon_spec), address(addon_spec).rpartition(":")[0])
+        return _build_tls_config(
+            get_digest_key(ledger.record), get_ca_name(addon_spec), get_server_address(addon_spec).rpartition(":")[0]
+        )
 
-    handlers = {name: _handler(worker, name, answer, on_loop) for name, answer in answers(ledger, worker.catalogues).items()}
+    handlers = {
+        name: _build_rpc_handler(worker, name, answer, on_loop)
+        for name, answer in build_handlers(ledger, worker.catalogues).items()
+    }
     credentials = grpc.dynamic_ssl_server_credentials(certificates(), certificates, require_client_authentication=True)
     with ThreadPoolExecutor(4, "autoscaler") as threads:
         # By default, a second server would share the port and get half of the calls.
@@ -53,15 +58,15 @@ def serving(worker: Worker, listen: str, on_loop: Callable[[], None]) -> Iterato
 
 
 @lru_cache(1)
-def _certificates(seed: str, name: str, host: str) -> Any:
-    own = identity(seed, name, host)
+def _build_tls_config(seed: str, name: str, host: str) -> Any:
+    own = derive_tls_identity(seed, name, host)
     return grpc.ssl_server_certificate_configuration(
         [(own.key.reveal().encode(), own.certificate.encode())], own.authority.encode()
     )
 
 
-def _handler(worker: Worker, method: str, answer: Answer, on_loop: Callable[[], None]) -> Any:
-    asked, given = map(message, METHODS[method])
+def _build_rpc_handler(worker: Worker, method: str, answer: Handler, on_loop: Callable[[], None]) -> Any:
+    asked, given = map(get_message_class, METHODS[method])
 
     def handle(request: Any, context: Any) -> Any:
         try:

@@ -14,7 +14,7 @@ from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.node_setup.state_copy import STATE_FILE
 from sloth.operations.autoscaler.recorded import require_record
-from sloth.runtime.maintenance.workplace import enter_workplace
+from sloth.runtime.maintenance.workplace import enter_node_workspace
 from sloth.runtime.spec import state_of
 
 
@@ -68,7 +68,7 @@ class NodeStore(Store):
         self._sources = None
         shutil.rmtree(self._folder, ignore_errors=True)
         self._folder.mkdir()
-        if enter_workplace(self._copies, self._secrets, self._folder) is None:
+        if enter_node_workspace(self._copies, self._secrets, self._folder) is None:
             raise StateError("autoscaler/waiting", "this node has no state replica yet", hint="sloth up")
         self._state, self._sources = state_of(self._options, self.name), sources
 

@@ -6,29 +6,31 @@ from collections.abc import Mapping
 from typing import Any
 
 from sloth import registry
-from sloth.clouds.places import is_offered, size_of
+from sloth.clouds.places import is_offered, look_up_size
 from sloth.contracts.cloud import Cloud
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.model.cloud import Catalogue, Size
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.node_setup.nodes import taint
-from sloth.node_setup.reserve import choose_reserve
+from sloth.node_setup.nodes import parse_taint
+from sloth.node_setup.reserve import choose_system_reserved
 from sloth.node_setup.text import merged
 
 # Estimates on the low side: with too much, a node is bought for a pod that does not fit on it.
-_USABLE = 0.92  # of the memory that a cloud sells; firmware and kernel take the rest
+_USABLE_MEMORY_SHARE = 0.92  # of the memory that a cloud sells; firmware and kernel take the rest
 _EVICTION = 100 * 2**20  # the kubelet's default for memory.available
 _DISK = "15Gi"
 
 
-def template(spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None, *, reserves: bool = False) -> dict[str, Any] | None:
+def build_node_template(
+    spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None, *, reserves: bool = False
+) -> dict[str, Any] | None:
     """Return the fields of a template `Node`, or None while CPUs or memory are unknown. `reserves`: `Record.reserves_memory`."""
     plugin = registry.provider(pool.provider)
-    size, labels = _at_cloud(plugin, spec, pool, catalogue) if isinstance(plugin, Cloud) else (Size(name=""), {})
+    size, labels = _choose_size_and_labels(plugin, spec, pool, catalogue) if isinstance(plugin, Cloud) else (Size(name=""), {})
     kubelet = merged(spec.kubernetes.kubelet, pool.kubelet)
     if reserves:
-        kubelet = merged(choose_reserve(spec, pool.role, size.memory, kubelet), kubelet)
-    resources = _resources(size, kubelet)
+        kubelet = merged(choose_system_reserved(spec, pool.role, size.memory, kubelet), kubelet)
+    resources = _estimate_resources(size, kubelet)
     resources |= pool.autoscale.resources if pool.autoscale else {}
     if not resources.keys() >= {"cpu", "memory"}:
         return None
@@ -38,12 +40,14 @@ def template(spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None, *, 
     amounts = [{"key": key, "value": {"string": amount}} for key, amount in resources.items()]
     return {
         "metadata": {"name": name, "labels": [{"key": key, "value": value} for key, value in labels.items()]},
-        "spec": {"taints": [taint(each) for each in pool.taints]},
+        "spec": {"taints": [parse_taint(each) for each in pool.taints]},
         "status": {"capacity": amounts, "allocatable": amounts, "conditions": [{"type": "Ready", "status": "True"}]},
     }
 
 
-def _at_cloud(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None) -> tuple[Size, dict[str, str]]:
+def _choose_size_and_labels(
+    cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalogue | None
+) -> tuple[Size, dict[str, str]]:
     """Return the pool's first size, preferring an available size, and the labels that are certain.
 
     A zone is labelled only if the pool has just one.
@@ -56,17 +60,17 @@ def _at_cloud(cloud: Cloud, spec: ClusterSpec, pool: PoolSpec, catalogue: Catalo
     known = [name for name in cloud.choices(spec, pool, "size") if name in (catalogue.sizes or ())]
     # Without a template, cluster-autoscaler would never ask for a sold-out size, and nobody would learn why.
     known.sort(key=lambda name: not any(is_offered(catalogue, name, location) for location in locations))
-    return size_of(catalogue, known[0]) if known else Size(name=""), labels
+    return look_up_size(catalogue, known[0]) if known else Size(name=""), labels
 
 
-def _resources(size: Size, kubelet: Mapping[str, Any]) -> dict[str, str]:
+def _estimate_resources(size: Size, kubelet: Mapping[str, Any]) -> dict[str, str]:
     def left(name: str, whole: float) -> float:
         reserved = (kubelet.get(field, {}).get(name, "0") for field in ("kubeReserved", "systemReserved"))
-        return max(0.0, whole - sum(float(quantity(str(each))) for each in reserved))
+        return max(0.0, whole - sum(float(parse_quantity(str(each))) for each in reserved))
 
     found = {"pods": str(kubelet.get("maxPods", 110)), "ephemeral-storage": _DISK}
     if size.cpus:
         found["cpu"] = f"{round(left('cpu', size.cpus) * 1000)}m"
     if size.memory:
-        found["memory"] = f"{int(left('memory', size.memory * 2**20 * _USABLE - _EVICTION)) // 2**20}Mi"
+        found["memory"] = f"{int(left('memory', size.memory * 2**20 * _USABLE_MEMORY_SHARE - _EVICTION)) // 2**20}Mi"
     return found

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from operator import attrgetter
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.errors import SlothError, StateError
 from sloth.managed.refusals import NO_AUTOSCALER
 from sloth.model.command_needs import READING, STRICT, Command
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
-from sloth.phases.unfinished import pass_gate
+from sloth.phases.unfinished import refuse_if_blocked
 
 _read_shared = attrgetter("access", "kubernetes.hostname", "kubernetes.load_balancer", "labels", "mesh", "network", "providers")
-# Its surveys never wait. Before it scales, `require_finished` passes the strict gate.
+# Its surveys never wait. Before it scales, `require_no_unfinished_work` passes the strict gate.
 AUTOSCALE = Command(
     "autoscaler",
     READING,
@@ -25,10 +25,10 @@ AUTOSCALE = Command(
 )
 
 
-def require_finished(spec: ClusterSpec, record: Record) -> None:
+def require_no_unfinished_work(spec: ClusterSpec, record: Record) -> None:
     """Raise StateError if scaling could delete a node before its successor is Ready, or undo what a run has applied."""
     try:
-        pass_gate(spec, record, STRICT)  # a node that joins meanwhile would be left behind
+        refuse_if_blocked(spec, record, STRICT)  # a node that joins meanwhile would be left behind
     except SlothError as error:
         raise StateError("autoscaler/waiting", error.summary, hint=error.hint) from None
     if not (pending := record.goal):
@@ -41,7 +41,7 @@ def _has_shared_edits(record: Record) -> bool:
     """Return whether an unfinished run has edited settings that scaling also writes: the mesh, and the resources at clouds."""
     if not record.document or record.document == record.nodes_document:
         return False
-    old, new = (from_document(document).spec for document in (record.document, record.nodes_document))
+    old, new = (load_recorded_spec(document).spec for document in (record.document, record.nodes_document))
     options = {pool.name: pool.options for pool in old.pools}
     return _read_shared(old) != _read_shared(new) or any(
         options.get(pool.name, pool.options) != pool.options for pool in new.pools

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Emit
 from sloth.engine.stop import Stop
@@ -21,21 +21,21 @@ from sloth.model.event import Event
 from sloth.model.spec import ClusterSpec
 from sloth.operations.autoscaler import flow
 from sloth.operations.autoscaler.ledger import Ledger
-from sloth.operations.autoscaler.phase_look import FindAll, vanished_nodes
-from sloth.operations.autoscaler.recorded import clouds, install_engine
+from sloth.operations.autoscaler.phase_look import FindAllMachines, list_vanished_nodes
+from sloth.operations.autoscaler.recorded import ensure_pulumi_installed, list_required_clouds
 from sloth.operations.autoscaler.scaling import Scaling
 from sloth.operations.autoscaler.stores import Store
-from sloth.operations.autoscaler.waiting import AUTOSCALE, require_finished
-from sloth.runtime.cloud_engine import query_offer
+from sloth.operations.autoscaler.waiting import AUTOSCALE, require_no_unfinished_work
+from sloth.runtime.cloud_engine import query_catalogue
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.recorded_spec import laid_out
+from sloth.runtime.recorded_spec import write_recorded_spec
 from sloth.state.owner import WAIT_HINT
 
 VERB = SERVE
 SURVEY, RETRY = 300.0, 10.0  # seconds between looks at the clouds; until the first retry, doubled up to SURVEY
-PATIENCE = 300.0  # seconds
-_PASSING = ("state/locked", "state/caught-up")
-_BUSY = (*_PASSING, "autoscaler/waiting")
+LOCK_GRACE_PERIOD = 300.0  # seconds
+_TRANSIENT_CODES = ("state/locked", "state/caught-up")
+_BUSY = (*_TRANSIENT_CODES, "autoscaler/waiting")
 
 
 class Worker:
@@ -45,7 +45,7 @@ class Worker:
         """Load the state, and build the ledger. Raises UsageError, StateError."""
         self._store, self._emit, self._reading = store, emit, threading.Lock()
         record = store.load()
-        self.ledger = Ledger(from_document(record.document).spec, record)
+        self.ledger = Ledger(load_recorded_spec(record.document).spec, record)
         self.catalogues: dict[str, Catalogue] = {}
         self.stop = stop
         self._unfinished = True  # the process before this one may have ended in the middle of a run
@@ -60,7 +60,7 @@ class Worker:
         with self._reading:  # an older record must not overtake a newer one
             record, spec = self._store.load(), self.ledger.spec
             if record.document != self.ledger.record.document:
-                spec, self._survey_at = from_document(record.document).spec, 0.0
+                spec, self._survey_at = load_recorded_spec(record.document).spec, 0.0
             with self.ledger.lock:
                 self.ledger.follow(spec, record)
 
@@ -69,21 +69,23 @@ class Worker:
         with self.ledger.lock:
             work = {*self.ledger.wanted(), *self.ledger.going()}
         if time.monotonic() >= self._survey_at:
-            self._survey()
+            self._survey_clouds()
             self._survey_at = time.monotonic() + SURVEY
         if work - self._tried or ((work or self._unfinished) and time.monotonic() >= self._retry_at):
             errors = self._scale()
             self._report(errors)
-            self._note_obstacle(errors)
+            self._record_pool_failure(errors)
             self._unfinished, self._tried = bool(errors), work if errors else set()
             self._retry_at = time.monotonic() + self._pause
             self._pause = min(2 * self._pause, SURVEY) if any(error.code not in _BUSY for error in errors) else RETRY
 
-    def _note_obstacle(self, errors: Sequence[SlothError]) -> None:
+    def _record_pool_failure(self, errors: Sequence[SlothError]) -> None:
         """Record why requests are still open. Another user's lock counts as a failure only after a while."""
         now = time.monotonic()
         self._failing_since = (self._failing_since or now) if errors else 0.0
-        lasting = [error for error in errors if error.code not in _PASSING or now - self._failing_since >= PATIENCE]
+        lasting = [
+            error for error in errors if error.code not in _TRANSIENT_CODES or now - self._failing_since >= LOCK_GRACE_PERIOD
+        ]
         with self.ledger.lock:
             for error in lasting[:1]:
                 self.ledger.note_failure([one.pool for one in self.ledger.wanted()], error)
@@ -98,8 +100,8 @@ class Worker:
     def _scale(self) -> list[SlothError]:
         errors: list[SlothError] = []
         try:
-            with self._context(lock=True) as context:
-                require_finished(context.loaded.spec, context.record)
+            with self._open_run_context(lock=True) as context:
+                require_no_unfinished_work(context.loaded.spec, context.record)
                 self.refresh()
                 with self.ledger.lock:
                     pools = list(dict.fromkeys(one.pool for one in self.ledger.wanted()))
@@ -112,29 +114,29 @@ class Worker:
             errors += flat([error])
         return errors
 
-    def _survey(self) -> None:
+    def _survey_clouds(self) -> None:
         """Ask the clouds for their sizes and for lost machines, and annotate the nodes that must stay, without the lock."""
         try:
-            with self._context(lock=False) as context:
+            with self._open_run_context(lock=False) as context:
                 spec = context.loaded.spec
-                for cloud in clouds(spec):
+                for cloud in list_required_clouds(spec):
                     if any(pool.autoscale for pool in cloud.pools(spec)):
-                        self._ask_sizes(cloud, spec)
-                lost = vanished_nodes(context.run([FindAll()], context.cluster(as_recorded=True)))
+                        self._fetch_sizes(cloud, spec)
+                lost = list_vanished_nodes(context.run([FindAllMachines()], context.cluster(as_recorded=True)))
                 self._unfinished = self._unfinished or self._missed or bool(lost)
-                context.run(flow.annotate(context.tools), context.cluster(as_recorded=True))
+                context.run(flow.annotate_phases(context.tools), context.cluster(as_recorded=True))
         except (SlothError, ManyErrors) as error:
             self._report(flat([error]))
-            self._note_unknown_sizes(flat([error])[0])
+            self._record_unknown_sizes(flat([error])[0])
 
-    def _ask_sizes(self, cloud: Cloud, spec: ClusterSpec) -> None:
+    def _fetch_sizes(self, cloud: Cloud, spec: ClusterSpec) -> None:
         try:
-            self.catalogues[cloud.name] = query_offer(cloud, spec)
+            self.catalogues[cloud.name] = query_catalogue(cloud, spec)
         except SlothError as error:
             self._report([error])
-            self._note_unknown_sizes(error)
+            self._record_unknown_sizes(error)
 
-    def _note_unknown_sizes(self, error: SlothError) -> None:
+    def _record_unknown_sizes(self, error: SlothError) -> None:
         """Record a failure for each empty pool whose node size is unknown.
 
         cluster-autoscaler requests no node for such a pool, so no request would fail.
@@ -145,12 +147,12 @@ class Worker:
                     self.ledger.note_failure([pool.name], error)
 
     @contextmanager
-    def _context(self, *, lock: bool) -> Iterator[RunContext]:
+    def _open_run_context(self, *, lock: bool) -> Iterator[RunContext]:
         with self._store.open() as options, TemporaryDirectory(prefix="sloth-") as folder:
             self.refresh()
             record = self.ledger.record
-            loaded = laid_out(record, Path(folder))
-            install_engine(loaded)
+            loaded = write_recorded_spec(record, Path(folder))
+            ensure_pulumi_installed(loaded)
             with run_context(options, loaded, AUTOSCALE, lock=lock, quiet=not lock) as context:
                 if (context.record.document, context.record.pins) != (record.document, record.pins):
                     raise StateError("autoscaler/waiting", f"the spec of {record.cluster} has just changed", hint="sloth status")

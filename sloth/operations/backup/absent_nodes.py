@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.backup.record import Restoring, unfinished_restore
+from sloth.backup.record import UnfinishedRestore, get_unfinished_restore
 from sloth.errors import raise_all
 from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.model.record import Record
-from sloth.phases.silence import refuse_silent
+from sloth.phases.silence import raise_unreachable_errors
 
 _TITLE = "nodes are unreachable"
 
 
-def restore_without_silent(request: Restoring, cluster: Cluster) -> PhaseRun:
+def exclude_unreachable_nodes(request: UnfinishedRestore, cluster: Cluster) -> PhaseRun:
     """Return the cluster with which the restore continues. Raises the unreachable nodes' errors if continuing is not safe.
 
     Silent control-plane nodes leave it, and so leave the mesh, the balancers, the DNS record and the virtual IP.
@@ -25,10 +25,10 @@ def restore_without_silent(request: Restoring, cluster: Cluster) -> PhaseRun:
         return cluster
     if not cluster.answering_control_plane or (request.survivor and not cluster.answers(request.node)):
         raise_all(_TITLE, list(cluster.silent.values()))
-    if reason := _find_danger(cluster):
+    if reason := _find_stale_data_risk(cluster):
         lost = ", ".join(cluster.silent_servers)
         way_out = f"if {lost} cannot come back: delete their machines, or replace their hosts in the spec, and restore again"
-        refuse_silent(cluster, f"no data was changed: {reason}\n{way_out}", "sloth health")
+        raise_unreachable_errors(cluster, f"no data was changed: {reason}\n{way_out}", "sloth health")
     stay = [
         node
         for node in cluster.nodes
@@ -38,7 +38,7 @@ def restore_without_silent(request: Restoring, cluster: Cluster) -> PhaseRun:
     yield  # makes this a generator
 
 
-def _find_danger(cluster: Cluster) -> str:
+def _find_stale_data_risk(cluster: Cluster) -> str:
     """Return why the unreachable members could serve data other than the restored data, or "" if they cannot."""
     unreachable, record = cluster.silent_servers, cluster.record
     if not unreachable:
@@ -46,18 +46,18 @@ def _find_danger(cluster: Cluster) -> str:
     servers = [lease.name for lease in record.leases if lease.role == "control-plane"]
     members = [name for name in servers if record.node(name).joined]
     with_earlier = [
-        name for name in servers if name in unreachable or (name in cluster.silent and missed.is_shut_out(record, name))
+        name for name in servers if name in unreachable or (name in cluster.silent and missed.is_excluded_from_mesh(record, name))
     ]
     if len(unreachable) > len(members) // 2 or len(with_earlier) > len(servers) // 2:
         return f"{', '.join(with_earlier)} would have a quorum of their own, and serve the old data when they return"
-    if unfinished_restore(record):
+    if get_unfinished_restore(record):
         return f"{', '.join(unreachable)} may hold the data of the unfinished restore"
     if cluster.spec.mesh.kind == "tailscale":
         return f"sloth cannot shut {', '.join(unreachable)} out of a tailnet"
     return ""
 
 
-def require_noted(cluster: Cluster) -> PhaseRun:
+def require_no_newly_unreachable(cluster: Cluster) -> PhaseRun:
     """Raise the errors of nodes that became unreachable during the restore. Other unreachable nodes were excluded earlier."""
     late = [node.name for node in cluster.nodes if missed.RESTORE not in cluster.record.node(node.name).missed]
     raise_all(_TITLE, [cluster.silent[name] for name in late if name in cluster.silent])
@@ -65,25 +65,25 @@ def require_noted(cluster: Cluster) -> PhaseRun:
     yield
 
 
-def on_answering_node(request: Restoring, cluster: Cluster) -> Restoring:
+def with_reachable_node(request: UnfinishedRestore, cluster: Cluster) -> UnfinishedRestore:
     """Return the request with another node for the backup's data if the chosen node is unreachable."""
     return request if cluster.answers(request.node) else replace(request, node=cluster.answering_control_plane[0].name)
 
 
-def with_absent(record: Record, cluster: Cluster, restore: str) -> Record:
+def with_missed_restore(record: Record, cluster: Cluster, restore: str) -> Record:
     """Record that the unreachable members miss this restore. The mark of an earlier restore stays, so it survives a rollback."""
     workers = [name for name in cluster.silent_members if name not in cluster.silent_servers]
     workers = [name for name in workers if missed.RESTORE not in record.node(name).missed]
-    record = missed.with_missed(record, workers, missed.RESTORE, restore)
-    record = missed.with_missed(record, cluster.silent_servers, missed.ETCD_DATA, restore)
+    record = missed.add_missed_change(record, workers, missed.RESTORE, restore)
+    record = missed.add_missed_change(record, cluster.silent_servers, missed.ETCD_DATA, restore)
     return record.with_nodes({name: {"joined": False} for name in cluster.silent_servers})
 
 
-def list_absent(record: Record, restore: str) -> list[str]:
+def list_unrestored_nodes(record: Record, restore: str) -> list[str]:
     """List the nodes that this restore has not touched."""
     return [name for name, node in record.nodes.items() if restore in map(node.missed.get, (missed.RESTORE, missed.ETCD_DATA))]
 
 
-def without_absent(record: Record, names: Sequence[str]) -> Record:
+def without_missed_restore(record: Record, names: Sequence[str]) -> Record:
     """Remove the marks that say that the nodes `names` missed a restore, after that restore was undone."""
-    return missed.without_missed(record, names, (missed.RESTORE, missed.ETCD_DATA))
+    return missed.clear_missed_changes(record, names, (missed.RESTORE, missed.ETCD_DATA))

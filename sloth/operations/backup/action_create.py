@@ -8,60 +8,60 @@ from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
-from sloth.backup.catalogue import mark_superseded, place_of, require_mounted
+from sloth.backup.catalogue import mark_superseded, open_backup_location, require_mounted
 from sloth.backup.inventory import Inventory, describe_vanished
-from sloth.backup.keys import fingerprint, make_keys, sign
+from sloth.backup.keys import append_signature, compute_fingerprint, generate_backup_keys
 from sloth.backup.lineage import read_lineages
-from sloth.backup.manifest import Manifest, split
-from sloth.backup.place import Place
-from sloth.backup.record import keyring, with_inventory_at, with_keyring
-from sloth.backup.retention import policy_of
-from sloth.backup.selection import list_required
-from sloth.backup.state import Row, judge
-from sloth.backup.unread import find_unread
+from sloth.backup.manifest import Manifest, split_signature
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import get_keyring, with_inventory_location, with_merged_keys
+from sloth.backup.retention import build_retention_policy
+from sloth.backup.selection import list_required_claims
+from sloth.backup.state import Row, check_backup_files
+from sloth.backup.unread import find_unreadable_files
 from sloth.config.load import Loaded
 from sloth.errors import ManyErrors, StateError
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.spec import BackupVolumesSpec
 from sloth.model.words import format_size, pluralize
-from sloth.operations.backup.fetch import check_created, download_backup
+from sloth.operations.backup.fetch import download_backup, verify_created_manifest
 from sloth.operations.backup.manual.flags import VolumeFlags
-from sloth.operations.backup.manual.job import Stored, list_failures, run_more, store_with_volumes
+from sloth.operations.backup.manual.job import StoredBackup, list_failures, run_on_same_server, store_with_volumes
 from sloth.operations.backup.needs import CREATE_BACKUP
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
 from sloth.operations.backup.phase_lineage import publish_lineage
-from sloth.operations.backup.reporting import as_one_run, tell_nodes
+from sloth.operations.backup.reporting import log_as_one_run, send_backup_status
 from sloth.phases.backup_claims import FindVolumes
 from sloth.phases.backup_schedule import BackupKeys
 from sloth.phases.looks import find_server_phases
-from sloth.runtime.backup_files import damaged
+from sloth.runtime.backup_files import build_damaged_error
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.export_gap import find_export_gap
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 
 def create_backup(
     options: Options, *, volumes: bool = True, flags: VolumeFlags | None = None, loaded: Loaded | None = None
 ) -> Outcome:
     """Create a backup and store it. An incomplete backup is also stored, but counts as a failure. Raises SlothError."""
-    loaded = loaded or known_spec(options)
+    loaded = loaded or load_selected_spec(options)
     flags = flags or VolumeFlags()
     wanted = flags.apply(loaded.spec.backup.volumes)
-    location = place_of(options, loaded.spec)
-    with run_context(options, loaded, CREATE_BACKUP) as context, as_one_run(context) as failures:
+    location = open_backup_location(options, loaded.spec)
+    with run_context(options, loaded, CREATE_BACKUP) as context, log_as_one_run(context) as failures:
         location.names()  # one that does not answer is told before a node works for it
         require_mounted(location, loaded.spec.name, context.record)
         publish_lineage(location, context.record, context.warn)  # first, since it must not depend on the nodes
         before = context.record
         stored = _store(context, location, wanted if volumes else None, flags)
-        row = _judge(context, location, stored.manifest)
-        failures.extend([*list_failures(stored.manifest), *(damaged(problem, location) for problem in row.damage)])
-        losses = _renew_inventory(context, location, with_keyring(before, keyring(context.record)))
+        row = _assess_stored_backup(context, location, stored.manifest)
+        failures.extend([*list_failures(stored.manifest), *(build_damaged_error(problem, location) for problem in row.damage)])
+        losses = _renew_inventory(context, location, with_merged_keys(before, get_keyring(context.record)))
         # Only a warning, since a key that may just add files makes backups too. At Ceph, a node's files belong to its user.
-        unread = find_unread(location, stored.manifest, location.sizes())
+        unread = find_unreadable_files(location, stored.manifest, location.sizes())
         losses += [f"this machine {each.summary}: {each.hint}" for each in unread[:1]]
-        tell_nodes(context, location, stored.cluster.silent)
+        send_backup_status(context, location, stored.cluster.silent)
         seconds = round(context.elapsed, 1)
     manifest = stored.manifest
     data = {
@@ -69,7 +69,7 @@ def create_backup(
         "name": manifest.name,
         "place": location.address,
         "seconds": seconds,
-        **_summarize(asdict(manifest)),
+        **_summarize_manifest(asdict(manifest)),
         "volumes": [asdict(copy) for copy in manifest.volumes],
         "missing_volumes": list(row.missing),
         "state": row.state,
@@ -90,17 +90,17 @@ def create_backup(
     )
 
 
-def _renew_inventory(context: RunContext, location: Place, record: Record) -> list[str]:
+def _renew_inventory(context: RunContext, location: BackupLocation, record: Record) -> list[str]:
     """Update the inventory, and return warnings about vanished backups.
 
     Errors are ignored, because a key that may only list and add files can still create backups.
     """
     losses: list[str] = []
     with suppress(StateError):
-        inventory = Inventory(location, record, policy_of(context.loaded.spec.backup.keep))
+        inventory = Inventory(location, record, build_retention_policy(context.loaded.spec.backup.keep))
         losses = [*describe_vanished(inventory.find_vanished()), *inventory.describe_loss()]
         inventory.renew()
-        noted = with_inventory_at(context.record, location.address)
+        noted = with_inventory_location(context.record, location.address)
         if inventory.is_sealed and noted != context.record:
             context.record = context.adapters.state.save(noted)
     return losses
@@ -116,36 +116,36 @@ def _list_warnings(context: RunContext, row: Row, losses: Sequence[str]) -> list
     return warnings
 
 
-def _store(context: RunContext, location: Place, wanted: BackupVolumesSpec | None, flags: VolumeFlags) -> Stored:
+def _store(context: RunContext, location: BackupLocation, wanted: BackupVolumesSpec | None, flags: VolumeFlags) -> StoredBackup:
     """Store a snapshot with the wanted volumes. A cluster without volumes needs no job, and so no packages on its nodes."""
-    if wanted and (flags.chooses or list_required(wanted)):
+    if wanted and (flags.has_own_selection or list_required_claims(wanted)):
         return store_with_volumes(context, location, wanted, flags)
     search, made = FindVolumes(context.tools.distribution), CreatedBackup()
     cluster = context.run([*find_server_phases(context.tools), *([search] if wanted else [])], context.cluster(as_recorded=True))
     if wanted and search.may_have_volumes:
         return store_with_volumes(context, location, wanted, flags)
-    cluster = run_more(context, cluster, BackupKeys(make_keys), MakeBackup(context.tools.distribution, made))
+    cluster = run_on_same_server(context, cluster, BackupKeys(generate_backup_keys), MakeBackup(context.tools.distribution, made))
     if wanted:
         _mark_complete(context, made, location)
-    return Stored(download_backup(context, cluster, made, location), cluster)
+    return StoredBackup(download_backup(context, cluster, made, location), cluster)
 
 
-def _mark_complete(context: RunContext, made: CreatedBackup, location: Place) -> None:
+def _mark_complete(context: RunContext, made: CreatedBackup, location: BackupLocation) -> None:
     """Note in the manifest that no volume was left out. Otherwise `status` would still judge an older backup with volumes."""
-    sealed_for = check_created(context, made, location).sealed_for
-    keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == sealed_for)
-    fields = {**json.loads(split(made.manifest).line), "volume_scope": "spec"}
-    made.manifest = sign(json.dumps(fields).encode() + b"\n", keys.signing_key)
+    sealed_for = verify_created_manifest(context, made, location).sealed_for
+    keys = next(keys for keys in get_keyring(context.record) if compute_fingerprint(keys.certificate) == sealed_for)
+    fields = {**json.loads(split_signature(made.manifest).line), "volume_scope": "spec"}
+    made.manifest = append_signature(json.dumps(fields).encode() + b"\n", keys.signing_key)
 
 
-def _judge(context: RunContext, location: Place, manifest: Manifest) -> Row:
+def _assess_stored_backup(context: RunContext, location: BackupLocation, manifest: Manifest) -> Row:
     """Assess the new backup by the files that have arrived at the backup location."""
     files = location.sizes()
-    row = judge(location, manifest, files)
+    row = check_backup_files(location, manifest, files)
     with suppress(StateError):  # the key may not be allowed to read
         row = mark_superseded(row, read_lineages(location, manifest.cluster, context.record, files))
     return row
 
 
-def _summarize(manifest: dict[str, Any]) -> dict[str, Any]:
+def _summarize_manifest(manifest: dict[str, Any]) -> dict[str, Any]:
     return {key: manifest[key] for key in ("node", "revision", "keys", "hash", "data_size", "archive_size")}

@@ -7,25 +7,25 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 
 from sloth.backup.catalogue import catalogue
-from sloth.backup.place import Place
-from sloth.backup.record import keyring, other_place
-from sloth.backup.state import StoredCopy, good_copies
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import find_other_location, get_keyring
+from sloth.backup.state import StoredVolumeBackup, list_intact_volume_backups
 from sloth.backup.wal.batches import forget_pruned_batches
-from sloth.backup.wal.moment import write_moment
-from sloth.backup.wal.ranges import find_ranges
+from sloth.backup.wal.moment import format_recovery_target
+from sloth.backup.wal.ranges import find_recoverable_ranges
 from sloth.managed.refusals import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.missing_record import fetch_if_missing
-from sloth.runtime.spec import known_spec, state_of
+from sloth.runtime.spec import load_selected_spec, state_of
 
 _PARALLEL_LISTINGS = 8
 
 
 def list_backups(options: Options, *, ranges: bool = False) -> Outcome:
     """List all backups, or with `ranges` the recoverable times of the databases. Raises SlothError."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
     location = open_location(options, loaded)
@@ -36,31 +36,33 @@ def list_backups(options: Options, *, ranges: bool = False) -> Outcome:
     if newer := next((row for row in found if row.has_newer_key), None):
         options.user.warn(newer.problem)
     if ranges:
-        return _list_ranges(location, record, good_copies(found))
+        return _list_recovery_ranges(location, record, list_intact_volume_backups(found))
     rows = [row.as_dict(now) for row in found]
     data = {"cluster": spec.name, "place": location.address, "backups": rows, "has_record": bool(record.revision)}
-    if elsewhere := other_place(record, location.address):
+    if elsewhere := find_other_location(record, location.address):
         data["elsewhere"] = elsewhere  # of an earlier spec, or another machine's own directory
 
     def show(chosen: Options) -> None:
-        from sloth.operations.backup.table import backups
+        from sloth.operations.backup.table import print_backup_list
 
-        backups(data, chosen, is_created=record.is_created)
+        print_backup_list(data, chosen, is_created=record.is_created)
 
     return Outcome("Backups", data=data, show=show)
 
 
-def _list_ranges(location: Place, record: Record, copies: Sequence[StoredCopy]) -> Outcome:
+def _list_recovery_ranges(location: BackupLocation, record: Record, copies: Sequence[StoredVolumeBackup]) -> Outcome:
     rows, lines = [], []
-    claims, ring = sorted({stored.copy.id for stored in copies if stored.copy.log}), keyring(record)
+    claims, ring = sorted({stored.copy.id for stored in copies if stored.copy.log}), get_keyring(record)
     forget_pruned_batches(location, [stored.copy for stored in copies if stored.copy.log])
     with ThreadPoolExecutor(_PARALLEL_LISTINGS) as pool:
         found = list(
-            pool.map(lambda claim: find_ranges(location, [each for each in copies if each.copy.id == claim], ring), claims)
+            pool.map(
+                lambda claim: find_recoverable_ranges(location, [each for each in copies if each.copy.id == claim], ring), claims
+            )
         )
     for claim, periods in zip(claims, found, strict=True):
         for each in periods:
-            start, end = write_moment(each.start), write_moment(each.end)
+            start, end = format_recovery_target(each.start), format_recovery_target(each.end)
             rows.append({"claim": claim, "from": start, "to": end, "backup": each.backup, "wal": bool(each.archive)})
             lines.append(f"{claim}  {start} to {end}" if each.archive else f"{claim}  {start} only, with --backup {each.backup}")
     text = "\n".join(lines) or f"{record.cluster}: no database has a WAL archive at {location.address}"

@@ -7,17 +7,22 @@ from collections.abc import Mapping, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 
-from sloth.backup.agreed_keep import agreed_policy, is_imported_keep, without_former_keep, without_imported_keep
+from sloth.backup.agreed_keep import (
+    get_confirmed_policy,
+    is_imported_retention,
+    without_imported_retention,
+    without_previous_retention,
+)
 from sloth.backup.bases import sort_for_deletion
-from sloth.backup.catalogue import place_of, read_catalogue, remove, require_mounted
+from sloth.backup.catalogue import delete_backups, open_backup_location, read_catalogue, require_mounted
 from sloth.backup.inventory import Inventory, describe_vanished
 from sloth.backup.newest import require_unambiguous
-from sloth.backup.pins import list_files, pin_sent
-from sloth.backup.place import Place
-from sloth.backup.pruning import Pruning, plan_pruning, spare_displaced, spare_earlier_keys
-from sloth.backup.record import explain_missing_key, keyring, lacks_private_key
-from sloth.backup.retention import policy_of
-from sloth.backup.state import Row, good_copies, judge, note_damage
+from sloth.backup.pins import list_expected_files, pin_reported_digests
+from sloth.backup.place import BackupLocation
+from sloth.backup.pruning import PruningPlan, keep_backups_of_old_keys, keep_displaced_backups, plan_pruning
+from sloth.backup.record import build_missing_key_error, get_keyring, lacks_private_key
+from sloth.backup.retention import build_retention_policy
+from sloth.backup.state import Row, check_backup_files, list_intact_volume_backups, record_damage
 from sloth.backup.wal.pruning import find_range_starts, prune_wal
 from sloth.config.load import Loaded
 from sloth.contracts.state import State
@@ -27,15 +32,15 @@ from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.model.waiver import Waiver
-from sloth.model.words import name_some, pluralize
+from sloth.model.words import format_short_list, pluralize
 from sloth.operations.backup.phase_sent import ask_for_sent
 from sloth.operations.backup.prune_reading import find_damage
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import run_context
 from sloth.runtime.export_gap import has_unexported_key
 from sloth.runtime.newest_record import load_newest_record
-from sloth.runtime.spec import data_root, known_spec, state_of
-from sloth.runtime.sync.older_spec import describe_edit, find_undone, select_below
+from sloth.runtime.spec import data_root, load_selected_spec, state_of
+from sloth.runtime.sync.older_spec import describe_edit, find_undone_edits, make_prefix_scope
 from sloth.state.import_note import read_import_note
 
 IMPORTED_KEEP = "spec.backup.keep is that of an imported export, and a later spec may have kept more"
@@ -49,37 +54,37 @@ def prune_backups(
 
     Raises SlothError.
     """
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
-    may_be_outdated = not trust_import and _may_be_outdated(options, loaded)
-    location = place_of(options, spec)
+    may_be_outdated = not trust_import and _is_import_unconfirmed(options, loaded)
+    location = open_backup_location(options, spec)
     state = state_of(options, spec.name)
     sent = ask_for_sent(options, loaded, load_newest_record(options, loaded))
     record = state.load() or Record(cluster=spec.name)
-    policy = policy_of(spec.backup.keep)
-    older = find_undone(options, loaded, record, select_below("spec.backup"))
+    policy = build_retention_policy(spec.backup.keep)
+    older = find_undone_edits(options, loaded, record, make_prefix_scope("spec.backup"))
     if older:  # of a `keep` that only `backup schedule` has applied, the record has just a digest
         is_unknown = any(path.startswith("spec.backup.keep") for path in record.applied_values)
-        policy = dict.fromkeys(policy, 0) if is_unknown else agreed_policy(record, policy)
+        policy = dict.fromkeys(policy, 0) if is_unknown else get_confirmed_policy(record, policy)
     inventory = open_inventory(location, record, policy, sent.words)
-    rows, plan = plan_with_reading(options, loaded, location, record, policy, forget=forget, remember=not dry_run)
+    rows, plan = plan_verified_pruning(options, loaded, location, record, policy, forget=forget, remember=not dry_run)
     if spare:
-        plan = spare_displaced(plan, rows, record, policy, time.time(), forget=forget)
+        plan = keep_displaced_backups(plan, rows, record, policy, time.time(), forget=forget)
     losses = [*describe_vanished(inventory.find_vanished()), *inventory.describe_loss()]
     warnings = (*losses, *filter(None, [sent.problem]), *(f"{_OLDER_SPEC} {describe_edit(edit)}" for edit in older))
-    is_unconfirmed = may_be_outdated or (is_imported_keep(record, policy) and not trust_import)
+    is_unconfirmed = may_be_outdated or (is_imported_retention(record, policy) and not trust_import)
     if plan.going and is_unconfirmed and not dry_run:
-        raise _refuse_imported(policy, plan)
+        raise _imported_policy_error(policy, plan)
     if plan.going and not dry_run and not yes:
-        lost = _list_lost(rows, plan)
+        lost = _list_lost_volumes(rows, plan)
         listed = ", ".join(plan.going) + (f", with the last volume backups of {', '.join(lost)}" if lost else "")
         question = f"{pluralize(len(plan.going), 'backup')} will be deleted: {listed}. Continue?"
         confirm(options.user, "\n".join([*warnings, question]))
     if not dry_run:
         carry_out(location, record, inventory, rows, plan, acknowledge=True)
-    if not (dry_run or older) and _agree(record, policy, trust_import=trust_import) != record:
-        _save_agreement(state, policy, trust_import=trust_import)
+    if not (dry_run or older) and _with_confirmed_policy(record, policy, trust_import=trust_import) != record:
+        _save_confirmed_policy(state, policy, trust_import=trust_import)
     outcome = describe_pruning(location, spec.name, rows, plan, dry_run=dry_run)
     noted = "to accept that loss: sloth backup prune" if dry_run else "that loss is recorded, and no longer reported"
     lines = [outcome.text, *warnings, *([noted] if losses else [])]
@@ -88,26 +93,28 @@ def prune_backups(
     return replace(outcome, text="\n".join(lines), warnings=warnings)
 
 
-def _may_be_outdated(options: Options, loaded: Loaded) -> bool:
+def _is_import_unconfirmed(options: Options, loaded: Loaded) -> bool:
     """Return whether the spec came with an import, and no state replica in the cluster confirms the spec's `keep`."""
     if read_import_note(data_root(options), loaded.spec.name) is None:
         return False
     with run_context(options, loaded, LOOKUP, lock=False) as context:
         context.guard.ask_cluster()
-        return not (context.guard.has_seen_copy and _is_applied(policy_of(loaded.spec.backup.keep), context.record))
+        return not (
+            context.guard.has_seen_copy and _is_policy_applied(build_retention_policy(loaded.spec.backup.keep), context.record)
+        )
 
 
-def open_inventory(location: Place, record: Record, keep: Mapping[str, int], sent: Sequence[str]) -> Inventory:
+def open_inventory(location: BackupLocation, record: Record, keep: Mapping[str, int], sent: Sequence[str]) -> Inventory:
     """Read the inventory, and pin the files that nodes have uploaded, before any backup is assessed. Raises StateError."""
     if lacks_private_key(record):
-        raise explain_missing_key("prune backups")
+        raise build_missing_key_error("prune backups")
     require_mounted(location, record.cluster, record)
     inventory = Inventory(location, record, keep, sent)
-    pin_sent(location, sent, keyring(record))
+    pin_reported_digests(location, sent, get_keyring(record))
     return inventory
 
 
-def _refuse_imported(policy: Mapping[str, int], plan: Pruning) -> StateError:
+def _imported_policy_error(policy: Mapping[str, int], plan: PruningPlan) -> StateError:
     numbers = ", ".join(f"{name}: {count}" for name, count in policy.items() if count)
     lines = [
         f"keep: {{{numbers}}} would delete {pluralize(len(plan.going), 'backup')}",
@@ -119,40 +126,46 @@ def _refuse_imported(policy: Mapping[str, int], plan: Pruning) -> StateError:
 
 
 def carry_out(
-    place: Place, record: Record, inventory: Inventory, rows: Sequence[Row], plan: Pruning, *, acknowledge: bool = False
+    place: BackupLocation,
+    record: Record,
+    inventory: Inventory,
+    rows: Sequence[Row],
+    plan: PruningPlan,
+    *,
+    acknowledge: bool = False,
 ) -> None:
     """Delete the backups that the plan drops. They leave the inventory first, so an interrupted run does not report them lost."""
     is_needed = plan.going or (acknowledge and (inventory.find_vanished() or inventory.describe_loss()))
     with nullcontext() if is_needed else suppress(StateError):  # a key that may only read can find nothing to do
         inventory.renew(rows, plan.going, acknowledge=acknowledge)
-    remove(place, *sort_for_deletion(rows, plan.going))
+    delete_backups(place, *sort_for_deletion(rows, plan.going))
     if plan.going:
         prune_wal(place, record, [row for row in rows if row.name not in plan.going], time.time())
 
 
-def _is_applied(policy: Mapping[str, int], record: Record) -> bool:
-    return agreed_policy(without_former_keep(record), policy) == policy
+def _is_policy_applied(policy: Mapping[str, int], record: Record) -> bool:
+    return get_confirmed_policy(without_previous_retention(record), policy) == policy
 
 
-def _agree(record: Record, policy: Mapping[str, int], *, trust_import: bool) -> Record:
+def _with_confirmed_policy(record: Record, policy: Mapping[str, int], *, trust_import: bool) -> Record:
     """Return the state in which unattended runs may use the lowered or imported policy by which a user has just pruned."""
     if trust_import:
-        record = without_imported_keep(record)
-    return without_former_keep(record) if _is_applied(policy, record) else record
+        record = without_imported_retention(record)
+    return without_previous_retention(record) if _is_policy_applied(policy, record) else record
 
 
-def _save_agreement(state: State, policy: Mapping[str, int], *, trust_import: bool) -> None:
+def _save_confirmed_policy(state: State, policy: Mapping[str, int], *, trust_import: bool) -> None:
     state.lock("backup-prune")
     try:
         record = state.load()
         if record:
-            state.save(_agree(record, policy, trust_import=trust_import))
+            state.save(_with_confirmed_policy(record, policy, trust_import=trust_import))
     finally:
         state.unlock()
 
 
-def describe_pruning(location: Place, cluster: str, rows: Sequence[Row], plan: Pruning, *, dry_run: bool) -> Outcome:
-    lost = _list_lost(rows, plan)
+def describe_pruning(location: BackupLocation, cluster: str, rows: Sequence[Row], plan: PruningPlan, *, dry_run: bool) -> Outcome:
+    lost = _list_lost_volumes(rows, plan)
     loss = f"the last volume backups of {', '.join(lost)}"
     data = {
         "cluster": cluster,
@@ -172,15 +185,17 @@ def describe_pruning(location: Place, cluster: str, rows: Sequence[Row], plan: P
     if plan.misdated:
         lines.append(f"kept because their time is not reliable: {', '.join(plan.misdated)}")
     if plan.bases:
-        lines.append(f"kept as the full backups that differential backups need: {name_some(plan.bases)}")
+        lines.append(f"kept as the full backups that differential backups need: {format_short_list(plan.bases)}")
     if plan.wal_bases:
-        lines.append(f"kept for point-in-time recovery: {name_some(plan.wal_bases)}")
+        lines.append(f"kept for point-in-time recovery: {format_short_list(plan.wal_bases)}")
     if plan.spared:
         lines.append(
-            f"kept in case newer backups are false: {name_some(plan.spared)}; to be asked about them: sloth backup prune"
+            f"kept in case newer backups are false: {format_short_list(plan.spared)}; to be asked about them: sloth backup prune"
         )
     if plan.awaiting_export:
-        lines.append(f"kept until an export has the new backup key: {name_some(plan.awaiting_export)}; sloth state export FILE")
+        lines.append(
+            f"kept until an export has the new backup key: {format_short_list(plan.awaiting_export)}; sloth state export FILE"
+        )
     if lost:
         lines.append(f"{verb}: {loss}")
     lines += [f"{name} stays for the last good volume backup of {', '.join(ids)}" for name, ids in plan.last_copies.items()]
@@ -190,16 +205,16 @@ def describe_pruning(location: Place, cluster: str, rows: Sequence[Row], plan: P
     return Outcome("BackupPrune", data=data, text="\n".join(lines))
 
 
-def plan_with_reading(
+def plan_verified_pruning(
     options: Options,
     loaded: Loaded,
-    location: Place,
+    location: BackupLocation,
     record: Record,
     policy: Mapping[str, int],
     *,
     forget: Sequence[str] = (),
     remember: bool,
-) -> tuple[list[Row], Pruning]:
+) -> tuple[list[Row], PruningPlan]:
     """Plan the pruning repeatedly until every file that the plan relies on has been read: a size does not show a changed byte."""
     rows, lineages = read_catalogue(location, record.cluster, record)
     require_unambiguous(rows, lineages, location)
@@ -209,7 +224,7 @@ def plan_with_reading(
     while True:
         plan = plan_pruning(rows, record, policy, time.time(), forget, range_starts=find_range_starts(location, rows))
         if has_unexported_key(options, record):
-            plan = spare_earlier_keys(plan, rows, record)
+            plan = keep_backups_of_old_keys(plan, rows, record)
         unread = [file for file in plan.relied_on if file.name not in read]
         if not unread:
             return rows, plan
@@ -220,21 +235,21 @@ def plan_with_reading(
                 continue
             found[file.name] = problem
             if remember:
-                note_damage(location, file.name, problem)
+                record_damage(location, file.name, problem)
             files = location.sizes()
-            rows = [_judge_again(location, row, file.name, files, found) for row in rows]
+            rows = [_reassess_backup(location, row, file.name, files, found) for row in rows]
 
 
-def _judge_again(location: Place, row: Row, damaged: str, files: Mapping[str, int], found: Mapping[str, str]) -> Row:
+def _reassess_backup(location: BackupLocation, row: Row, damaged: str, files: Mapping[str, int], found: Mapping[str, str]) -> Row:
     """Assess a backup again if it contains or relies on the `damaged` file."""
-    if row.contents is None or all(file != damaged for file, *_ in list_files(row.contents)):
+    if row.contents is None or all(file != damaged for file, *_ in list_expected_files(row.contents)):
         return row
-    judged = judge(location, row.contents, files, found, row.unread_files)
+    judged = check_backup_files(location, row.contents, files, found, row.unread_files)
     return replace(row, verified=judged.verified, manifest=judged.manifest, problem=judged.problem, copies=judged.copies)
 
 
-def _list_lost(rows: Sequence[Row], plan: Pruning) -> list[str]:
+def _list_lost_volumes(rows: Sequence[Row], plan: PruningPlan) -> list[str]:
     """List the volumes of which no volume backup would remain. Only `--forget` allows that."""
-    copies, going = good_copies(rows), set(plan.going)
+    copies, going = list_intact_volume_backups(rows), set(plan.going)
     staying = {stored.copy.volume for stored in copies if stored.manifest.name not in going}
     return sorted({stored.copy.id for stored in copies if stored.copy.volume not in staying})

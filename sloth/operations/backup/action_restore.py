@@ -8,74 +8,74 @@ from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any
 
-from sloth.backup.catalogue import check_compatible, choose, search_catalogue
-from sloth.backup.disk_notes import with_claims_before, with_machines_before
-from sloth.backup.keys import make_keys
+from sloth.backup.catalogue import check_compatible, choose_backup, search_catalogue
+from sloth.backup.disk_notes import with_pre_restore_claims, with_pre_restore_machines
+from sloth.backup.keys import generate_backup_keys
 from sloth.backup.manifest import Manifest
-from sloth.backup.names import backups_in, list_younger
-from sloth.backup.place import Place
+from sloth.backup.names import list_complete_backups, list_newer_backups
+from sloth.backup.place import BackupLocation
 from sloth.backup.record import (
-    Proof,
-    Restoring,
-    tried_instead,
-    unfinished_restore,
-    with_restored,
-    with_tried,
+    OperationResult,
+    UnfinishedRestore,
+    find_backup_tried_instead,
+    get_unfinished_restore,
+    with_completed_restore,
+    with_restore_attempt,
 )
-from sloth.backup.revocations import Revocations, with_planned
-from sloth.backup.state import describe_fuller_copy
-from sloth.backup.volumes import kept_volumes
-from sloth.cluster.claims.databases import finish_databases
+from sloth.backup.revocations import Revocations, with_planned_revocations
+from sloth.backup.state import describe_larger_older_backup
+from sloth.backup.volumes import list_kept_volumes
+from sloth.cluster.claims.databases import finish_database_restores
 from sloth.cluster.imported import describe_unrecorded_nodes
 from sloth.cluster.volume_loss import Loss
 from sloth.config.load import Loaded
 from sloth.errors import Interrupted, ManyErrors, SlothError, UsageError
 from sloth.model.cluster import Cluster
-from sloth.model.missed import is_shut_out
+from sloth.model.missed import is_excluded_from_mesh
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase
 from sloth.model.spec import ClusterSpec
-from sloth.model.versions import allows
-from sloth.model.words import format_moment
-from sloth.operations.backup.absent_nodes import on_answering_node
-from sloth.operations.backup.after_restore import Aligned, align_with_spec, build_applied_spec
+from sloth.model.versions import matches_requested_version
+from sloth.model.words import format_timestamp
+from sloth.operations.backup.absent_nodes import with_reachable_node
+from sloth.operations.backup.after_restore import AlignmentResult, align_with_spec, build_applied_spec
 from sloth.operations.backup.failed_restore import rolled_back_on_failure
-from sloth.operations.backup.fetch import download_backup, open_backup, secret_keys
-from sloth.operations.backup.flow import create
+from sloth.operations.backup.fetch import download_backup, open_backup, read_secret_keys
+from sloth.operations.backup.flow import create_phases
 from sloth.operations.backup.folder_search import FindLiveFolders
 from sloth.operations.backup.former_nodes import describe_former_nodes
-from sloth.operations.backup.live_folders import describe_setbacks, find_live_claims
+from sloth.operations.backup.live_folders import describe_data_reverts, find_live_claims
 from sloth.operations.backup.longhorn import check_longhorn
 from sloth.operations.backup.lost_cluster import (
     check_protection,
     check_second_cluster,
     has_only_empty_machines,
-    load_newest,
-    log_in_to_remains,
+    load_spec_from_newest_state,
+    verify_remaining_hosts,
 )
 from sloth.operations.backup.needs import CREATE_BACKUP, RESTORE
 from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.operations.backup.phase_etcd_version import NewerRelease
-from sloth.operations.backup.phase_lineage import noting_lineage
-from sloth.operations.backup.phase_restore import without_goal
+from sloth.operations.backup.phase_lineage import recording_lineage
+from sloth.operations.backup.phase_restore import without_pending_change
 from sloth.operations.backup.replaced_keys import plan_revocations, repeat_rotations
-from sloth.operations.backup.restore_flow import before_restore, restore, survivor
+from sloth.operations.backup.restore_flow import pre_restore_phases, quorum_check_phases, restore_phases
 from sloth.operations.backup.restore_volumes import RestoreVolumes, VolumeReport
-from sloth.phases.plan import plan
-from sloth.phases.server_move import explain_lost_server
-from sloth.phases.unfinished import pass_gate
+from sloth.phases.plan import plan_node_changes
+from sloth.phases.server_move import build_lost_server_error
+from sloth.phases.unfinished import refuse_if_blocked
 from sloth.runtime.backup_location import open_location
-from sloth.runtime.backup_trust import Consent, require_trust
-from sloth.runtime.components import restored_components
+from sloth.runtime.backup_trust import Consent, require_trusted_backup
+from sloth.runtime.components import choose_restore_components
 from sloth.runtime.confirmation import confirm_data_loss
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.first_change import rehearse_checks
-from sloth.runtime.kept_version import with_kept_minor
+from sloth.runtime.first_change import dry_run_until_first_change
+from sloth.runtime.kept_version import with_current_minor
 from sloth.runtime.kubeconfig_update import MERGE, KubeconfigUpdate, track_api_address, update_kubeconfigs
-from sloth.runtime.silent_ending import name_silent
+from sloth.runtime.silent_ending import with_unreachable_nodes
 from sloth.runtime.spec import load, peek_record
-from sloth.runtime.versions import restored_version
+from sloth.runtime.versions import choose_restore_version
 
 _WITHOUT_UNRECORDED = (
     "the restore keeps only the nodes of this spec, and their volumes. To keep them all, first run: sloth state refresh"
@@ -85,52 +85,64 @@ _WITHOUT_UNRECORDED = (
 def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, allow_data_loss: bool = False) -> Outcome:
     """Restore a backup, or continue with one surviving control-plane node. Raises SlothError."""
     _refuse_two_sources(name, survivor)
-    loaded = load(options) if survivor else load_newest(options, load(options), name, yes=yes, allow_data_loss=allow_data_loss)
+    loaded = (
+        load(options)
+        if survivor
+        else load_spec_from_newest_state(options, load(options), name, yes=yes, allow_data_loss=allow_data_loss)
+    )
     check_protection(options, loaded, name or survivor)
-    _refuse_separate_log(loaded.spec)
-    location = _open_place(options, loaded, is_needed=not survivor)
+    _refuse_etcd_wal_dir(loaded.spec)
+    location = _open_backup_location(options, loaded, is_needed=not survivor)
     with run_context(options, loaded, RESTORE) as context:
-        under_way = unfinished_restore(context.record)
+        under_way = get_unfinished_restore(context.record)
         manifest, request = _choose_restore(context, location, name, survivor, under_way)
         going_on = under_way is not None and under_way.id == request.id
-        consent = require_trust(options, location, context.record, manifest, allowed=allow_data_loss) if manifest else Consent()
+        consent = (
+            require_trusted_backup(options, location, context.record, manifest, allowed=allow_data_loss)
+            if manifest
+            else Consent()
+        )
         if request.survivor and not going_on:
-            _count(context, request)
-        state, flaws = _describe_state(context, location, manifest, named=bool(name))
-        remains = None if under_way or survivor else log_in_to_remains(context)
+            _require_lost_quorum(context, request)
+        state, flaws = _describe_backup_state(context, location, manifest, named=bool(name))
+        remains = None if under_way or survivor else verify_remaining_hosts(context)
         is_empty = has_only_empty_machines(remains)
         live = Loss() if under_way or is_empty else find_live_claims(context, manifest)
         api_answers = not (under_way or is_empty or live.error)
         flaws += check_longhorn(context, manifest, has_api=api_answers, allowed=allow_data_loss or going_on)
         revocations = plan_revocations(context, location, manifest, request, has_api=api_answers)
         flaws += [*revocations.warnings, *_describe_version_change(context, manifest)]
-        planned = _plan(context, manifest, request.node)  # its risks are told only before; the result says what has happened
-        risks = [*describe_former_nodes(planned), *describe_setbacks(live, manifest, planned)]
+        planned = _plan_restore_nodes(
+            context, manifest, request.node
+        )  # its risks are told only before; the result says what has happened
+        risks = [*describe_former_nodes(planned), *describe_data_reverts(live, manifest, planned)]
         risks += check_second_cluster(context, remains, allowed=allow_data_loss) if is_empty or live.error else []
-        _check_import(context, going_on=going_on)
-        _announce(context, request, manifest, flaws, risks, asks=not yes and not going_on)
+        _warn_of_unrecorded_nodes(context, going_on=going_on)
+        _announce_risks(context, request, manifest, flaws, risks, asks=not yes and not going_on)
         if consent.digest and options.dry_run is None:  # before copies are chosen, or anything is encrypted
             context.record = context.adapters.state.save(consent.apply(context.record))
         volumes = RestoreVolumes(context, location, manifest, request.begun, follows_logs=request.follows_logs)
-        search = _search_folders(volumes, has_api=going_on or api_answers, allowed=allow_data_loss)  # a resumed one has looked
+        search = _volume_search_phases(
+            volumes, has_api=going_on or api_answers, allowed=allow_data_loss
+        )  # a resumed one has looked
         if options.dry_run is not None:
-            _rehearse(context, location, manifest, request, search)
+            _finish_dry_run(context, location, manifest, request, search)
         if not going_on and not survivor:
-            _save_present(context, location)
-        younger = list_younger(location.names(), manifest.cluster, manifest.taken) if manifest else None
+            _back_up_current_data(context, location)
+        younger = list_newer_backups(location.names(), manifest.cluster, manifest.taken) if manifest else None
         _record_attempt(context, request, manifest, younger or (), live, undo=revocations)
         with rolled_back_on_failure(context, request):
-            cluster = _run_flow(context, request, volumes, search)
-        proof = _save_proof(context, request, manifest, younger, resumed=going_on)
+            cluster = _run_with_lineage(context, request, volumes, search)
+        proof = _record_restore_result(context, request, manifest, younger, resumed=going_on)
         aligned = align_with_spec(context, cluster)
-        report, errors = volumes.report(cluster), finish_databases(context, volumes.results)
+        report, errors = volumes.report(cluster), finish_database_restores(context, volumes.results)
     aligned = aligned.with_errors([*errors, *report.errors, *repeat_rotations(options, context.record)])
     kubeconfig = update_kubeconfigs(options, peek_record(options, loaded.spec.name) or context.record)
     data = {
         "cluster": loaded.spec.name,
         "from": request.name,
         "state": state,
-        "node": on_answering_node(request, cluster).node,
+        "node": with_reachable_node(request, cluster).node,
         "nodes": [node.name for node in cluster.nodes],
         "revision": manifest.revision if manifest else 0,
         "seconds": proof.seconds,
@@ -140,41 +152,53 @@ def restore_backup(options: Options, name: str, *, survivor: str, yes: bool, all
         "volumes": [copy.id for copy in volumes.restored],
         "without_data": [view.as_dict() for view in report.without_data],
     }
-    return name_silent(_describe_result(data, report, aligned, flaws, kubeconfig=kubeconfig), aligned.cluster)
+    return with_unreachable_nodes(_describe_result(data, report, aligned, flaws, kubeconfig=kubeconfig), aligned.cluster)
 
 
-def _open_place(options: Options, loaded: Loaded, *, is_needed: bool) -> Place:
+def _open_backup_location(options: Options, loaded: Loaded, *, is_needed: bool) -> BackupLocation:
     location = open_location(options, loaded)
     if is_needed:
         location.names()  # an unreachable location fails before artifacts are fetched or built
     return location
 
 
-def _announce(
-    context: RunContext, request: Restoring, manifest: Manifest | None, flaws: Sequence[str], risks: Sequence[str], *, asks: bool
+def _announce_risks(
+    context: RunContext,
+    request: UnfinishedRestore,
+    manifest: Manifest | None,
+    flaws: Sequence[str],
+    risks: Sequence[str],
+    *,
+    asks: bool,
 ) -> None:
     """Show the risks before the first change: in the confirmation prompt if `asks` is set, or else as warnings."""
     if asks:
-        _ask(context, request, manifest, [*flaws, *risks])
+        _confirm_restore(context, request, manifest, [*flaws, *risks])
         return
     for risk in (*flaws, *risks):
         context.options.user.warn(risk)
 
 
-def _check_import(context: RunContext, *, going_on: bool) -> None:
+def _warn_of_unrecorded_nodes(context: RunContext, *, going_on: bool) -> None:
     """Warn of nodes that an imported state lacks."""
     for text in () if going_on else describe_unrecorded_nodes(context, _WITHOUT_UNRECORDED):
         context.warn(text)
 
 
 def _record_attempt(
-    context: RunContext, request: Restoring, manifest: Manifest | None, younger: Sequence[str], live: Loss, *, undo: Revocations
+    context: RunContext,
+    request: UnfinishedRestore,
+    manifest: Manifest | None,
+    younger: Sequence[str],
+    live: Loss,
+    *,
+    undo: Revocations,
 ) -> None:
     """Record the restore attempt and its findings in the state, and choose the Kubernetes version."""
     track_api_address(context.options, context.record)
-    record = with_machines_before(with_tried(context.record, request.name, younger), request.name)
-    context.record = context.adapters.state.save(with_planned(with_claims_before(record, live.volumes), undo))
-    _use(context, manifest, _version(context, manifest))
+    record = with_pre_restore_machines(with_restore_attempt(context.record, request.name, younger), request.name)
+    context.record = context.adapters.state.save(with_planned_revocations(with_pre_restore_claims(record, live.volumes), undo))
+    _use_kubernetes_version(context, manifest, _choose_kubernetes_version(context, manifest))
     if not context.record.founded:
         # After `down`: default addons are recorded only before the first node joins.
         context.remember_document(build_applied_spec(context))
@@ -183,7 +207,7 @@ def _record_attempt(
 def _describe_result(
     data: dict[str, Any],
     report: VolumeReport,
-    aligned: Aligned,
+    aligned: AlignmentResult,
     told: Sequence[str],
     *,
     kubeconfig: KubeconfigUpdate,
@@ -213,41 +237,47 @@ def _refuse_two_sources(name: str, survivor: str) -> None:
         )
 
 
-def _search_folders(volumes: RestoreVolumes, *, has_api: bool, allowed: bool) -> list[Phase]:
+def _volume_search_phases(volumes: RestoreVolumes, *, has_api: bool, allowed: bool) -> list[Phase]:
     """Return the phase that finds the PVCs' directories, unless the API has already provided the necessary information."""
-    trails, is_dry = volumes.list_trails(), volumes.context.options.dry_run is not None
+    trails, is_dry = volumes.list_claim_paths(), volumes.context.options.dry_run is not None
     if volumes.manifest is None or (has_api and (is_dry or not trails)):
         return []
     command = "" if allowed else f"sloth backup restore {volumes.manifest.name}"
     return [FindLiveFolders(trails, volumes.manifest.taken, has_api, command, is_dry)]
 
 
-def _rehearse(
-    context: RunContext, location: Place, manifest: Manifest | None, request: Restoring, search: Sequence[Phase]
+def _finish_dry_run(
+    context: RunContext, location: BackupLocation, manifest: Manifest | None, request: UnfinishedRestore, search: Sequence[Phase]
 ) -> None:
     """Finish a dry run: decrypt the backup, and simulate the phases that come before the restore."""
     with open_backup(context, location, manifest) if manifest else nullcontext() as found:
-        if _version(context, manifest) != context.record.kubernetes_version:  # a dry run fetches nothing
+        if _choose_kubernetes_version(context, manifest) != context.record.kubernetes_version:  # a dry run fetches nothing
             end_dry_run(context.options, f"{request.name} can be read. The nodes were not checked: they get another version.")
-        backup = replace(found, encryption=secret_keys(found, context.tools.distribution)) if found else None
-        rehearse_checks(context, before_restore(context.tools, request, backup, search), _plan(context, manifest, request.node))
+        backup = replace(found, encryption=read_secret_keys(found, context.tools.distribution)) if found else None
+        dry_run_until_first_change(
+            context,
+            pre_restore_phases(context.tools, request, backup, search),
+            _plan_restore_nodes(context, manifest, request.node),
+        )
 
 
-def _run_flow(context: RunContext, request: Restoring, volumes: RestoreVolumes, search: Sequence[Phase]) -> Cluster:
+def _run_with_lineage(
+    context: RunContext, request: UnfinishedRestore, volumes: RestoreVolumes, search: Sequence[Phase]
+) -> Cluster:
     """Decrypt the backup, if there is one, and run the phases."""
-    with noting_lineage(context, volumes.place, request) as lineage:
-        return _run_phases(context, request, volumes, lineage, search)
+    with recording_lineage(context, volumes.place, request) as lineage:
+        return _run_restore_phases(context, request, volumes, lineage, search)
 
 
-def _run_phases(
-    context: RunContext, request: Restoring, volumes: RestoreVolumes, lineage: Phase, search: Sequence[Phase]
+def _run_restore_phases(
+    context: RunContext, request: UnfinishedRestore, volumes: RestoreVolumes, lineage: Phase, search: Sequence[Phase]
 ) -> Cluster:
     manifest = volumes.manifest
     with open_backup(context, volumes.place, manifest) if manifest else nullcontext() as found:
-        backup = replace(found, encryption=secret_keys(found, context.tools.distribution)) if found else None
+        backup = replace(found, encryption=read_secret_keys(found, context.tools.distribution)) if found else None
 
         def flow() -> list[Phase]:
-            return restore(
+            return restore_phases(
                 context.tools,
                 request,
                 backup,
@@ -259,18 +289,18 @@ def _run_phases(
             )
 
         try:
-            return context.run(flow(), _plan(context, manifest, request.node))
+            return context.run(flow(), _plan_restore_nodes(context, manifest, request.node))
         except NewerRelease as newer:
-            if not allows(context.loaded.spec.kubernetes.version, newer.release):
+            if not matches_requested_version(context.loaded.spec.kubernetes.version, newer.release):
                 raise
             context.warn(f"continuing with {newer.release}, which the control plane has: all nodes and the state get it")
             context.record = context.adapters.state.load() or context.record
-            _use(context, manifest, newer.release)
+            _use_kubernetes_version(context, manifest, newer.release)
             context.record = context.adapters.state.save(context.record)
-        return context.run(flow(), _plan(context, manifest, request.node))
+        return context.run(flow(), _plan_restore_nodes(context, manifest, request.node))
 
 
-def _refuse_separate_log(spec: ClusterSpec) -> None:
+def _refuse_etcd_wal_dir(spec: ClusterSpec) -> None:
     """Raise UsageError if etcd's WAL is outside the data that a restore replaces."""
     folder = spec.kubernetes.args.get("etcd", {}).get("wal-dir")
     if folder:
@@ -282,21 +312,23 @@ def _refuse_separate_log(spec: ClusterSpec) -> None:
         )
 
 
-def _save_proof(
-    context: RunContext, request: Restoring, manifest: Manifest | None, younger: list[str] | None, *, resumed: bool
-) -> Proof:
+def _record_restore_result(
+    context: RunContext, request: UnfinishedRestore, manifest: Manifest | None, younger: list[str] | None, *, resumed: bool
+) -> OperationResult:
     """Record how long the restore took, and which newer backups it skipped."""
-    proof = Proof(
+    proof = OperationResult(
         name=request.name,
         at=int(time.time()),
         seconds=round(context.elapsed, 1) if not resumed else round(time.time() - request.begun, 1),
         behind=max(0, request.begun - manifest.taken) if manifest else 0,
     )
-    context.record = context.adapters.state.save(with_restored(context.record, proof, younger))
+    context.record = context.adapters.state.save(with_completed_restore(context.record, proof, younger))
     return proof
 
 
-def _describe_state(context: RunContext, location: Place, manifest: Manifest | None, *, named: bool) -> tuple[str, list[str]]:
+def _describe_backup_state(
+    context: RunContext, location: BackupLocation, manifest: Manifest | None, *, named: bool
+) -> tuple[str, list[str]]:
     """Return the backup's state, and sentences about its flaws and about newer backups that cannot be used."""
     if manifest is None:
         return "", []
@@ -309,27 +341,27 @@ def _describe_state(context: RunContext, location: Place, manifest: Manifest | N
     stale = [chosen] if named else [row for row in rows if row.taken > chosen.taken]
     flaws += [f"{row.name} is {row.superseded}" for row in stale if row.superseded][:3]
     for stored in chosen.copies:
-        flaws += [*stored.notes, *describe_fuller_copy(stored, rows, of_former=False)]
+        flaws += [*stored.notes, *describe_larger_older_backup(stored, rows, of_former=False)]
     return chosen.state, flaws
 
 
-def _plan(context: RunContext, manifest: Manifest | None, holder: str = "") -> Cluster:
+def _plan_restore_nodes(context: RunContext, manifest: Manifest | None, holder: str = "") -> Cluster:
     """Plan the nodes under the names to which their data belongs. A node that was being replaced stays."""
-    record = without_goal(context.record, holder)
-    for kept in kept_volumes(record):
+    record = without_pending_change(context.record, holder)
+    for kept in list_kept_volumes(record):
         record = record.with_node(kept.copy.node, leaving=False)
     holders = [copy.node for copy in manifest.volumes if not copy.mounted] if manifest else []
-    nodes = plan(context.loaded.spec, record, awaited=holders)
+    nodes = plan_node_changes(context.loaded.spec, record, awaited=holders)
     if nodes.moving_server and not any(lease.role == "control-plane" and lease.name in nodes.keep for lease in nodes.leases):
-        raise explain_lost_server(nodes.moving_server, record)
+        raise build_lost_server_error(nodes.moving_server, record)
     return replace(context.cluster(as_recorded=True), plan=nodes)
 
 
 def _choose_restore(
-    context: RunContext, location: Place, name: str, survivor: str, under_way: Restoring | None
-) -> tuple[Manifest | None, Restoring]:
+    context: RunContext, location: BackupLocation, name: str, survivor: str, under_way: UnfinishedRestore | None
+) -> tuple[Manifest | None, UnfinishedRestore]:
     """Choose the backup and target node; resume an unfinished restore."""
-    cluster = _plan(context, None, survivor)
+    cluster = _plan_restore_nodes(context, None, survivor)
     servers = [lease.name for lease in cluster.plan.leases if lease.role == "control-plane"]
     if survivor and survivor not in servers:
         raise UsageError(
@@ -338,30 +370,30 @@ def _choose_restore(
             detail=f"control-plane nodes: {', '.join(servers)}",
             hint="sloth nodes list",
         )
-    if survivor and is_shut_out(context.record, survivor):
+    if survivor and is_excluded_from_mesh(context.record, survivor):
         summary = f"{survivor} has missed a restore: its data is the one that was discarded"
         raise UsageError("backup/stale-survivor", summary, where=survivor, hint="sloth backup restore")
     if survivor:
         if under_way and under_way.survivor and under_way.node == survivor:
             return None, under_way
-        return None, Restoring(name=survivor, begun=int(time.time()), node=survivor, survivor=True)
+        return None, UnfinishedRestore(name=survivor, begun=int(time.time()), node=survivor, survivor=True)
     if under_way and not under_way.survivor and name in ("", under_way.name):
-        return choose(location, cluster.spec.name, context.record, under_way.name), under_way
-    manifest = choose(location, cluster.spec.name, context.record, name, certain=True)
-    tried = "" if name else tried_instead(context.record, manifest.name)
-    if tried and tried in backups_in(location.names(), cluster.spec.name):
+        return choose_backup(location, cluster.spec.name, context.record, under_way.name), under_way
+    manifest = choose_backup(location, cluster.spec.name, context.record, name, certain=True)
+    tried = "" if name else find_backup_tried_instead(context.record, manifest.name)
+    if tried and tried in list_complete_backups(location.names(), cluster.spec.name):
         # The newest one has the data that the failed restore was meant to replace
         context.options.user.notify(f"repeating the failed restore of {tried}; the newest backup is {manifest.name}")
-        manifest = choose(location, cluster.spec.name, context.record, tried)
-    check_compatible(manifest, cluster.spec.kubernetes.distribution, _version(context, manifest))
-    first = next(lease.name for lease in _plan(context, manifest).plan.leases if lease.role == "control-plane")
-    return manifest, Restoring(name=manifest.name, begun=int(time.time()), node=first, follows_logs=not (name or tried))
+        manifest = choose_backup(location, cluster.spec.name, context.record, tried)
+    check_compatible(manifest, cluster.spec.kubernetes.distribution, _choose_kubernetes_version(context, manifest))
+    first = next(lease.name for lease in _plan_restore_nodes(context, manifest).plan.leases if lease.role == "control-plane")
+    return manifest, UnfinishedRestore(name=manifest.name, begun=int(time.time()), node=first, follows_logs=not (name or tried))
 
 
-def _version(context: RunContext, manifest: Manifest | None) -> str:
+def _choose_kubernetes_version(context: RunContext, manifest: Manifest | None) -> str:
     if manifest is None:
         return context.cluster(as_recorded=True).version
-    return restored_version(context.loaded, context.record, manifest.kubernetes, context.adapters.emit)
+    return choose_restore_version(context.loaded, context.record, manifest.kubernetes, context.adapters.emit)
 
 
 def _describe_version_change(context: RunContext, manifest: Manifest | None) -> list[str]:
@@ -369,33 +401,35 @@ def _describe_version_change(context: RunContext, manifest: Manifest | None) -> 
     if manifest is None or not context.record.founded:
         return []
     recorded = context.record.kubernetes_version
-    version = _version(context, manifest)
+    version = _choose_kubernetes_version(context, manifest)
     if version == recorded:
         return []
     return [f"nodes get Kubernetes {version} for this backup, not the recorded {recorded}; no upgrade checks are run"]
 
 
-def _use(context: RunContext, manifest: Manifest | None, version: str) -> None:
+def _use_kubernetes_version(context: RunContext, manifest: Manifest | None, version: str) -> None:
     """Switch the run to the Kubernetes `version` for this backup. The state gets the version when the restore starts."""
     if version == context.record.kubernetes_version:
         return
     emit = context.adapters.emit
-    components = restored_components(context.loaded, version, context.record, manifest.etcd if manifest else "", emit)
+    components = choose_restore_components(context.loaded, version, context.record, manifest.etcd if manifest else "", emit)
     context.record = replace(context.record, kubernetes_version=version).with_components(version, components)
-    context.loaded = with_kept_minor(context.loaded, context.record)
+    context.loaded = with_current_minor(context.loaded, context.record)
     context.end()  # providers hold the former artifacts
     context.load_artifacts()
 
 
-def _count(context: RunContext, request: Restoring) -> None:
+def _require_lost_quorum(context: RunContext, request: UnfinishedRestore) -> None:
     """Show the quorum. Raises KubernetesError if etcd has quorum, because then nothing has to be forced."""
     context.run(
-        survivor(context.tools, request.node, lambda text: context.options.user.notify(f"etcd: {text}")),
+        quorum_check_phases(context.tools, request.node, lambda text: context.options.user.notify(f"etcd: {text}")),
         context.cluster(as_recorded=True),
     )
 
 
-def _ask(context: RunContext, request: Restoring, manifest: Manifest | None, flaws: Sequence[str] = ()) -> None:
+def _confirm_restore(
+    context: RunContext, request: UnfinishedRestore, manifest: Manifest | None, flaws: Sequence[str] = ()
+) -> None:
     """Show what will be lost, and continue only after the cluster's name was typed. Raises UsageError."""
     cluster = context.loaded.spec.name
     others = [x.name for x in context.record.leases if x.role == "control-plane" and x.name != request.node]
@@ -406,7 +440,7 @@ def _ask(context: RunContext, request: Restoring, manifest: Manifest | None, fla
             "good: none may return later with its old data."
         )
     else:
-        when = format_moment(manifest.taken)
+        when = format_timestamp(manifest.taken)
         text = (
             f"All control planes of {cluster} will be stopped, and its data replaced with that of {when}. "
             "Later changes are lost; the current data is backed up if "
@@ -415,14 +449,14 @@ def _ask(context: RunContext, request: Restoring, manifest: Manifest | None, fla
     confirm_data_loss(context.options.user, cluster, "\n".join([*flaws, text]))
 
 
-def _save_present(context: RunContext, location: Place) -> None:
+def _back_up_current_data(context: RunContext, location: BackupLocation) -> None:
     """Back up the current data if it is readable."""
     if not any(known.joined for known in context.record.nodes.values()):
         return
     made = CreatedBackup()
     try:
-        pass_gate(context.loaded.spec, context.record, CREATE_BACKUP.gate)
-        cluster = context.attempt(create(context.tools, make_keys, made), context.cluster(as_recorded=True))
+        refuse_if_blocked(context.loaded.spec, context.record, CREATE_BACKUP.gate)
+        cluster = context.attempt(create_phases(context.tools, generate_backup_keys, made), context.cluster(as_recorded=True))
         context.options.user.notify(f"the current data is in {download_backup(context, cluster, made, location).name}")
     except Interrupted:
         raise
@@ -431,7 +465,7 @@ def _save_present(context: RunContext, location: Place) -> None:
 
 
 def restore_onto_new_machines(
-    context: RunContext, request: Restoring, volumes: RestoreVolumes, *, after_data: Sequence[Phase]
+    context: RunContext, request: UnfinishedRestore, volumes: RestoreVolumes, *, after_data: Sequence[Phase]
 ) -> Cluster:
     """Run a restore's phases for a drill, on a cluster without machines. Nothing is written to the backup location.
 
@@ -439,11 +473,11 @@ def restore_onto_new_machines(
     """
     manifest = volumes.manifest
     assert manifest is not None  # noqa: S101  a new cluster has no survivor
-    version = _version(context, manifest)
+    version = _choose_kubernetes_version(context, manifest)
     check_compatible(manifest, context.loaded.spec.kubernetes.distribution, version)
-    _use(context, manifest, version)
+    _use_kubernetes_version(context, manifest, version)
     context.remember_document()
     with open_backup(context, volumes.place, manifest) as found:
-        backup = replace(found, encryption=secret_keys(found, context.tools.distribution))
-        phases = restore(context.tools, request, backup, volumes=[volumes], after_data=after_data)
-        return context.run(phases, _plan(context, manifest))
+        backup = replace(found, encryption=read_secret_keys(found, context.tools.distribution))
+        phases = restore_phases(context.tools, request, backup, volumes=[volumes], after_data=after_data)
+        return context.run(phases, _plan_restore_nodes(context, manifest))

@@ -5,25 +5,25 @@ from __future__ import annotations
 import time
 from functools import partial
 
-from sloth.backup.catalogue import find_row
+from sloth.backup.catalogue import find_backup
 from sloth.managed.refusals import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.operations.backup.table import show_details
+from sloth.operations.backup.table import print_backup_details
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.missing_record import fetch_if_missing
-from sloth.runtime.spec import known_spec, state_of
+from sloth.runtime.spec import load_selected_spec, state_of
 
 
 def show_backup(options: Options, name: str) -> Outcome:
     """Describe the backup with that name, or the newest, in whatever state it is. Raises SlothError."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
     location = open_location(options, loaded)
     fetch_if_missing(options, spec.name)
     record = state_of(options, spec.name).load() or Record(cluster=spec.name)
-    row = find_row(location, spec.name, record, name)
+    row = find_backup(location, spec.name, record, name)
     copies = [stored.as_dict() for stored in row.copies]
     data = {"cluster": spec.name, "place": location.address, **row.as_dict(time.time()), "copies": copies}
-    return Outcome("BackupDetails", data=data, show=partial(show_details, data))
+    return Outcome("BackupDetails", data=data, show=partial(print_backup_details, data))

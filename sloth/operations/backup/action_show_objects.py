@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import partial
 
-from sloth.backup.catalogue import choose
+from sloth.backup.catalogue import choose_backup
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.resource import match
 from sloth.kube.well_known import LAST_APPLIED
@@ -22,9 +22,9 @@ from sloth.operations.backup.snapshot.objects import Key, Snapshot
 from sloth.operations.backup.snapshot.reader import open_reader
 from sloth.operations.backup.snapshot.table import print_yaml
 from sloth.runtime.backup_location import open_location
-from sloth.runtime.backup_trust import require_trust
+from sloth.runtime.backup_trust import require_trusted_backup
 from sloth.runtime.context import run_context
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,15 +38,15 @@ class Filter:
 
 def show_objects(options: Options, name: str, wanted: Filter, *, show_secrets: bool) -> Outcome:
     """Print objects of the backup with that name, or of the newest. Raises SlothError."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     refuse_managed(loaded.spec, NO_BACKUP)
     location = open_location(options, loaded)
     with run_context(options, loaded, READ_BACKUP, lock=False, quiet=True) as context:
-        manifest = choose(location, loaded.spec.name, context.record, name)
-        require_trust(options, location, context.record, manifest, allowed=None)
+        manifest = choose_backup(location, loaded.spec.name, context.record, name)
+        require_trusted_backup(options, location, context.record, manifest, allowed=None)
         with open_reader(context, location, manifest) as reader:
             snapshot = reader.open(manifest)
-            contents = snapshot.read(_select(snapshot, wanted, manifest.name))
+            contents = snapshot.read(_select_object_keys(snapshot, wanted, manifest.name))
     objects = [without_identity(item) for item in contents.objects]
     if not show_secrets:
         objects = [_hide_secrets(item) for item in objects]
@@ -66,7 +66,7 @@ def show_objects(options: Options, name: str, wanted: Filter, *, show_secrets: b
     )
 
 
-def _select(snapshot: Snapshot, wanted: Filter, backup: str) -> list[Key]:
+def _select_object_keys(snapshot: Snapshot, wanted: Filter, backup: str) -> list[Key]:
     """Return the matching objects' keys. Raises UsageError if none match: a misspelt name must not look like an empty backup."""
     keys = [key for key in snapshot.keys if fnmatchcase(key.name, wanted.name or "*")]
     if wanted.namespace:

@@ -10,14 +10,14 @@ from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.cluster import Cluster
 from sloth.operations.backup.former_nodes import ForgetLostNodes
 from sloth.operations.backup.phase_addons import describe_differences
-from sloth.operations.backup.restore_flow import after_restore, restore_addons
+from sloth.operations.backup.restore_flow import post_restore_phases, restored_addon_phases
 from sloth.runtime.applied_spec import with_addons_of
 from sloth.runtime.context import RunContext
-from sloth.runtime.sync.key_storage import store_keys
+from sloth.runtime.sync.key_storage import store_backup_keys
 
 
 @dataclass(frozen=True)
-class Aligned:
+class AlignmentResult:
     """How far the restored cluster follows the spec."""
 
     cluster: Cluster
@@ -25,21 +25,21 @@ class Aligned:
     differences: Sequence[str]  # what is left for `up`
     failure: SlothError | ManyErrors | None
 
-    def with_errors(self, errors: Sequence[SlothError]) -> Aligned:
+    def with_errors(self, errors: Sequence[SlothError]) -> AlignmentResult:
         """Add later errors. The command then still reports what it has restored, and fails with the first error."""
         notes = [*self.notes, *(error.summary for error in errors)]
         return replace(self, notes=notes, failure=self.failure or next(iter(errors), None))
 
 
-def align_with_spec(context: RunContext, cluster: Cluster) -> Aligned:
+def align_with_spec(context: RunContext, cluster: Cluster) -> AlignmentResult:
     """Run the later phases of `up`, and compare the addons. A failure is returned, because PVCs still wait for their data."""
     forget = ForgetLostNodes(context.tools.login_for)
     cluster = replace(cluster, record=context.record, changed=frozenset(), fresh=frozenset())
     failure = None
     try:
-        cluster = context.run(after_restore(context.tools, forget), cluster)
+        cluster = context.run(post_restore_phases(context.tools, forget), cluster)
     except (SlothError, ManyErrors) as error:
-        failure = _leave_to_up(error)
+        failure = _redirect_hints_to_up(error)
         context.record = context.adapters.state.load() or context.record
     differences = [*forget.kept, *_compare_addons(context)]
     if failure:
@@ -47,11 +47,11 @@ def align_with_spec(context: RunContext, cluster: Cluster) -> Aligned:
     else:
         context.remember_document(build_applied_spec(context, context.record.rolled_back_addons))
         context.save(replace(context.record, goal=None))
-    store_keys(context)
-    return Aligned(cluster, forget.dropped, differences, failure)
+    store_backup_keys(context)
+    return AlignmentResult(cluster, forget.dropped, differences, failure)
 
 
-def _leave_to_up(failure: SlothError | ManyErrors) -> SlothError | ManyErrors:
+def _redirect_hints_to_up(failure: SlothError | ManyErrors) -> SlothError | ManyErrors:
     """Replace hints that would repeat the restore with `sloth up`. Raises `failure` if it is an interruption."""
     errors = flat([failure])
     if any(isinstance(error, Interrupted) for error in errors):
@@ -70,7 +70,7 @@ def _compare_addons(context: RunContext) -> list[str]:
     if not (context.loaded.spec.addons or context.record.addons):
         return []
     try:
-        cluster = context.attempt(restore_addons(context.tools), context.cluster())
+        cluster = context.attempt(restored_addon_phases(context.tools), context.cluster())
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:

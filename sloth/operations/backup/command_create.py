@@ -8,7 +8,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Volumes = Annotated[bool, typer.Option("--volumes", help="Back up the PVCs too. This is the default.")]
 NoVolumes = Annotated[bool, typer.Option("--no-volumes", help="Skip all PVCs, even those of databases.")]
@@ -30,7 +30,7 @@ Container = Annotated[
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "create")
+    @subcommand(group, "create")
     def create(
         options: Options,
         *,

@@ -9,9 +9,9 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import DryRun
 
 Name = Annotated[
@@ -20,13 +20,13 @@ Name = Annotated[
 Keep = Annotated[bool, typer.Option("--keep", help="Leave the copy running, to look at it.")]
 Delete = Annotated[bool, typer.Option("--delete", help="Only delete the copy that an earlier drill has left.")]
 Pull = Annotated[bool, typer.Option("--pull", help="Let Docker download the images that this machine lacks.")]
-Timeout = Annotated[float, Duration("--timeout", help="Wait this long for the workloads to become ready.", min="30s")]
+Timeout = Annotated[float, DurationOption("--timeout", help="Wait this long for the workloads to become ready.", min="30s")]
 
 
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "drill")
+    @subcommand(group, "drill")
     def drill(
         options: Options,
         name: Name = "",
@@ -38,9 +38,13 @@ def register(group: typer.Typer) -> None:
         dry_run: DryRun = False,
     ) -> Outcome:
         """Restore a backup into a throw-away local cluster without a network, and report what came back."""
-        from sloth.operations.backup.drill.action import DELETE, DrillRequest, delete_copy, drill_backup
+        from sloth.operations.backup.drill.action import DELETE_COMMAND, DrillRequest, delete_drill_cluster, drill_backup
 
         if delete and (name or keep or pull):
-            raise UsageError("usage/not-together", "--delete cannot be combined with a name, --keep or --pull", hint=DELETE)
+            raise UsageError(
+                "usage/not-together", "--delete cannot be combined with a name, --keep or --pull", hint=DELETE_COMMAND
+            )
         request = DrillRequest(name=name, keep=keep, pull=pull, timeout=timeout)
-        return run_destructive(options, delete_copy if delete else partial(drill_backup, request=request), dry_run=dry_run)
+        return run_destructive(
+            options, delete_drill_cluster if delete else partial(drill_backup, request=request), dry_run=dry_run
+        )

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Ranges = Annotated[bool, typer.Option("--ranges", help="List the times to which each database can be restored instead.")]
 
@@ -15,7 +15,7 @@ Ranges = Annotated[bool, typer.Option("--ranges", help="List the times to which 
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options, *, ranges: Ranges = False) -> Outcome:
         """List the backups. Asks no node."""
         from sloth.operations.backup.action_list import list_backups

@@ -8,7 +8,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import accept_losses
 from sloth.runtime.flags import AllowDataLoss, Yes, dry_run_flag
 
@@ -25,7 +25,7 @@ DryRun = Annotated[bool, dry_run_flag("Show what would be deleted.")]
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "prune")
+    @subcommand(group, "prune")
     def prune(
         options: Options,
         *,
@@ -39,13 +39,13 @@ def register(group: typer.Typer) -> None:
         """Delete backups that spec.backup.keep does not keep. The last good copy of etcd and of each PVC stays."""
         from sloth.operations.backup.action_prune import prune_backups
         from sloth.operations.backup.prune_unattended import prune_unattended
-        from sloth.runtime.spec import known_spec
+        from sloth.runtime.spec import load_selected_spec
 
         if unattended and (forget or yes or allow_data_loss or trust_import):
             summary = "--unattended cannot be combined with --forget, --yes, --trust-import or --allow-data-loss"
             raise UsageError("usage/not-together", summary, hint="sloth backup prune --unattended --dry-run")
         if unattended:
-            return prune_unattended(options, known_spec(options), dry_run=dry_run)
+            return prune_unattended(options, load_selected_spec(options), dry_run=dry_run)
         options = accept_losses(options) if yes or allow_data_loss else options
         spare = yes and not allow_data_loss
         return prune_backups(options, yes=False, dry_run=dry_run, forget=forget or (), trust_import=trust_import, spare=spare)

@@ -9,7 +9,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
@@ -35,7 +35,7 @@ Overwrite = Annotated[bool, typer.Option("--overwrite", help="With --namespace: 
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "restore")
+    @subcommand(group, "restore")
     def restore(
         options: Options,
         name: Name = "",

@@ -8,7 +8,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import yes_flag
 
 Policy = Annotated[bool, typer.Option("--policy", help="Only print the policy for the key with which nodes upload.")]
@@ -19,16 +19,16 @@ Yes = Annotated[bool, yes_flag("Has no effect, because the command asks nothing.
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "schedule")
+    @subcommand(group, "schedule")
     def schedule(
         options: Options, *, policy: Policy = False, enable_versioning: Versioning = False, _yes: Yes = False
     ) -> Outcome:
         """Install the spec's backup schedule on the control plane, and show its state."""
-        from sloth.operations.backup.action_schedule import print_policy, schedule_backups, turn_on_versioning
+        from sloth.operations.backup.action_schedule import schedule_backups, show_bucket_policy, turn_on_versioning
 
         if policy and enable_versioning:
             summary = "--policy and --enable-versioning exclude each other"
             raise UsageError("usage/not-together", summary, hint="sloth backup schedule --help")
         if enable_versioning:
             return turn_on_versioning(options)
-        return print_policy(options) if policy else schedule_backups(options)
+        return show_bucket_policy(options) if policy else schedule_backups(options)

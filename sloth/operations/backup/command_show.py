@@ -8,7 +8,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import secrets_flag
 
 Name = Annotated[
@@ -28,7 +28,7 @@ ShowSecrets = Annotated[bool, secrets_flag("Print the values of Secrets, too.")]
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "show")
+    @subcommand(group, "show")
     def show(
         options: Options,
         name: Name = "",

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Name = Annotated[
     str, typer.Argument(metavar="[NAME]", help="Name from `sloth backup list`. Default: the newest.", show_default=False)
@@ -17,7 +17,7 @@ Name = Annotated[
 def register(group: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(group, "verify")
+    @subcommand(group, "verify")
     def verify(options: Options, name: Name = "") -> Outcome:
         """Restore a backup into a scratch etcd on a node and compare revision, hash and number of keys."""
         from sloth.operations.backup.action_verify import verify_backup

@@ -9,12 +9,12 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from sloth.backup.catalogue import mark, read_trusted_manifest
-from sloth.backup.keys import fingerprint
+from sloth.backup.keys import compute_fingerprint
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE, MANIFEST
-from sloth.backup.pins import pin
-from sloth.backup.place import Place
-from sloth.backup.record import keyring, with_last, with_place
+from sloth.backup.pins import pin_manifest
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import get_keyring, with_backup_location, with_last_backup
 from sloth.backup.seal import seal_manifest
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import KeepsSecretKeys
@@ -23,73 +23,76 @@ from sloth.model.cluster import Cluster
 from sloth.model.encryption import Encryption
 from sloth.operations.backup.phase_create import CreatedBackup
 from sloth.operations.backup.phase_verify import DecryptedBackup
-from sloth.runtime.backup_files import decrypted, scratch
+from sloth.runtime.backup_files import open_decrypted_file, open_scratch_directory
 from sloth.runtime.transfer_progress import show_transfer
-from sloth.runtime.volume_copies import key_of
+from sloth.runtime.volume_copies import require_backup_key
 
 if TYPE_CHECKING:
     from sloth.runtime.context import RunContext
 
 
-def download_backup(context: RunContext, cluster: Cluster, made: CreatedBackup, location: Place) -> Manifest:
+def download_backup(context: RunContext, cluster: Cluster, made: CreatedBackup, location: BackupLocation) -> Manifest:
     """Copy a backup from a node to the storage: the archive first, its manifest last. Raises SlothError."""
     download_archive(context, cluster, made, location)
     return store_manifest(context, made, location)
 
 
-def download_archive(context: RunContext, cluster: Cluster, made: CreatedBackup, location: Place) -> None:
+def download_archive(context: RunContext, cluster: Cluster, made: CreatedBackup, location: BackupLocation) -> None:
     """Copy a backup's archive from its node to the backup location. The node keeps the archive only until its next backup.
 
     Raises SlothError.
     """
-    from sloth.ssh.download import fetch
+    from sloth.ssh.download import download_file
 
-    manifest = check_created(context, made, location)
-    with scratch(context) as folder:
+    manifest = verify_created_manifest(context, made, location)
+    with open_scratch_directory(context) as folder:
         mark(location)
         archive = folder / made.name
         login, size = context.login(cluster.node(made.node), cluster), manifest.archive_size
         with show_transfer(context.adapters.emit, "fetch the snapshot", made.node) as show:
-            fetch(login, made.archive, archive, manifest.archive_sha256, report=lambda done: show(done, size))
+            download_file(login, made.archive, archive, manifest.archive_sha256, report=lambda done: show(done, size))
         with show_transfer(context.adapters.emit, "store the snapshot") as report:
             location.store(made.name + ARCHIVE, archive, report)
 
 
-def store_manifest(context: RunContext, made: CreatedBackup, location: Place) -> Manifest:
+def store_manifest(context: RunContext, made: CreatedBackup, location: BackupLocation) -> Manifest:
     """Seal and store the manifest, after which the backup exists. Raises SlothError."""
-    manifest = check_created(context, made, location)
-    keys = next(keys for keys in keyring(context.record) if fingerprint(keys.certificate) == manifest.sealed_for)
+    manifest = verify_created_manifest(context, made, location)
+    keys = next(keys for keys in get_keyring(context.record) if compute_fingerprint(keys.certificate) == manifest.sealed_for)
     sealed = replace(made, manifest=seal_manifest(made.manifest, made.name, keys))
     location.write(made.name + MANIFEST, sealed.manifest)
-    return note_stored(context, sealed, location)
+    return record_stored_backup(context, sealed, location)
 
 
-def note_stored(context: RunContext, made: CreatedBackup, location: Place) -> Manifest:
+def record_stored_backup(context: RunContext, made: CreatedBackup, location: BackupLocation) -> Manifest:
     """Pin the manifest of a backup that is at the backup location, and record the backup as the latest. Raises SlothError."""
-    manifest = check_created(context, made, location)
-    pin(location, manifest, made.manifest)
+    manifest = verify_created_manifest(context, made, location)
+    pin_manifest(location, manifest, made.manifest)
     context.record = context.adapters.state.save(
-        with_place(
-            with_last(context.record, manifest.name, manifest.taken, partial=bool(manifest.volume_problems)), location.address
+        with_backup_location(
+            with_last_backup(context.record, manifest.name, manifest.taken, partial=bool(manifest.volume_problems)),
+            location.address,
         )
     )
     return manifest
 
 
-def check_created(context: RunContext, made: CreatedBackup, location: Place) -> Manifest:
+def verify_created_manifest(context: RunContext, made: CreatedBackup, location: BackupLocation) -> Manifest:
     """Return the manifest if a node of this cluster has signed it. Raises KubernetesError."""
-    return read_trusted_manifest(_Held(made.name, made.manifest, location.address), made.name, keyring(context.record))
+    return read_trusted_manifest(
+        _SingleManifestStorage(made.name, made.manifest, location.address), made.name, get_keyring(context.record)
+    )
 
 
 @contextmanager
-def open_backup(context: RunContext, location: Place, manifest: Manifest) -> Iterator[DecryptedBackup]:
+def open_backup(context: RunContext, location: BackupLocation, manifest: Manifest) -> Iterator[DecryptedBackup]:
     """Download, verify and decrypt a backup; yields a file that is deleted afterwards. Raises SlothError."""
-    file, key, title = manifest.name + ARCHIVE, key_of(context, manifest), f"the archive of {manifest.name}"
-    with decrypted(context, location, file, sha256=manifest.archive_sha256, key=key, title=title) as (plain, digest):
+    file, key, title = manifest.name + ARCHIVE, require_backup_key(context, manifest), f"the archive of {manifest.name}"
+    with open_decrypted_file(context, location, file, sha256=manifest.archive_sha256, key=key, title=title) as (plain, digest):
         yield DecryptedBackup(manifest, str(plain), digest)
 
 
-def secret_keys(backup: DecryptedBackup, distribution: Distribution) -> Encryption | None:
+def read_secret_keys(backup: DecryptedBackup, distribution: Distribution) -> Encryption | None:
     """Keys of the Secrets in a decrypted backup, if it contains a file with them. Raises KubernetesError."""
     if not isinstance(distribution, KeepsSecretKeys):
         return None
@@ -110,7 +113,7 @@ def secret_keys(backup: DecryptedBackup, distribution: Distribution) -> Encrypti
 
 
 @dataclass(frozen=True)
-class _Held:
+class _SingleManifestStorage:
     """Storage with a single manifest: that of a new backup on a node."""
 
     name: str

@@ -12,17 +12,17 @@ from sloth.phases.looks import find_server_phases
 from sloth.phases.tools import Tools
 
 
-def create(tools: Tools, make_keys: MakeKeys, made: CreatedBackup) -> list[Phase]:
+def create_phases(tools: Tools, make_keys: MakeKeys, made: CreatedBackup) -> list[Phase]:
     """The phases of a backup without volumes. Only control-plane nodes are used."""
     return [*find_server_phases(tools), BackupKeys(make_keys), MakeBackup(tools.distribution, made)]
 
 
-def verify(tools: Tools, backup: DecryptedBackup) -> list[Phase]:
+def verify_phases(tools: Tools, backup: DecryptedBackup) -> list[Phase]:
     """The phases of `backup verify`."""
     check_version = CheckSnapshotVersion(tools.distribution, backup.manifest)
     return [*find_server_phases(tools), check_version, Verify(tools.distribution, backup)]
 
 
-def schedule(tools: Tools, timers: ReadTimers) -> list[Phase]:
+def schedule_phases(tools: Tools, timers: ReadTimers) -> list[Phase]:
     """The phases of `backup schedule`."""
     return [*find_server_phases(tools), BackupSchedule(tools.distribution, tools.backup_sending, uninspected=True), timers]

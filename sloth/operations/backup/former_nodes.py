@@ -11,12 +11,12 @@ from sloth.catalogue.longhorn.state import ADDON as LONGHORN
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat, is_silence
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Node
-from sloth.model.phase import DeleteMachines, Each, Order, PhaseRun, SurveyMachines, UpdateRecord, UseLogins
+from sloth.model.phase import DeleteMachines, Each, PhaseRequest, PhaseRun, SurveyMachines, UpdateRecord, UseLogins
 from sloth.model.step import Ask, run_step
 from sloth.node_setup.inventory import UNINSTALL
 from sloth.phases.clean import recall_host_login, recall_machine
 from sloth.phases.logins import LoginFor
-from sloth.phases.tailnet import name_deleted_devices
+from sloth.phases.tailnet import report_leftover_devices
 
 
 def describe_former_nodes(cluster: Cluster) -> list[str]:
@@ -42,7 +42,7 @@ class ForgetLostNodes:
         lost = []
         for lease in cluster.plan.remove:
             try:
-                reason = yield from self._find_remains(lease, cluster)
+                reason = yield from self._describe_leftovers(lease, cluster)
                 if not reason:  # its provider may still have an address or a state for it
                     yield DeleteMachines(provider=lease.provider, names=(lease.name,))
             except Interrupted:
@@ -56,23 +56,23 @@ class ForgetLostNodes:
             lost.append(lease)
             advice = "" if lease.ordinal else f"; if its host returns, run there: sudo {UNINSTALL}"
             self.dropped.append(f"{lease.name} is gone, and no longer in the state{advice}")
-        yield from name_deleted_devices(cluster, lost)
+        yield from report_leftover_devices(cluster, lost)
         return cluster
 
-    def _find_remains(self, lease: Lease, cluster: Cluster) -> Generator[Order, Any, str]:
+    def _describe_leftovers(self, lease: Lease, cluster: Cluster) -> Generator[PhaseRequest, Any, str]:
         """Say what is left of a node; "" if nothing. Raises SlothError."""
         if lease.ordinal:
             machines = yield SurveyMachines(provider=lease.provider, complete=True)
             if any(machine.name == lease.name for machine in machines):
                 return "its machine still exists"
-        elif (yield from self._answers(lease, cluster)):
+        elif (yield from self._is_host_reachable(lease, cluster)):
             return "its host still runs, perhaps with its old pods"
         if cluster.record.placements(lease.provider).get(lease.name, {}).get("volumes"):
             return "its disks may still exist"
         has_longhorn = LONGHORN in {*cluster.record.addons, *(each.name for each in cluster.spec.addons if each.enabled)}
         return "Longhorn still knows it" if has_longhorn else ""
 
-    def _answers(self, lease: Lease, cluster: Cluster) -> Generator[Order, Any, bool]:
+    def _is_host_reachable(self, lease: Lease, cluster: Cluster) -> Generator[PhaseRequest, Any, bool]:
         """Return whether the same host is still at its address. The mesh no longer reaches that host. Raises SlothError."""
         if not cluster.record.node(lease.name).host.get("address"):
             return False

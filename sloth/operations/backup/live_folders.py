@@ -8,19 +8,19 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from sloth.backup.claim_notes import without_loss_notes
-from sloth.backup.disk_notes import list_claims_before
+from sloth.backup.claim_notes import without_lost_volumes
+from sloth.backup.disk_notes import list_pre_restore_claims
 from sloth.backup.manifest import Manifest
-from sloth.backup.volumes import ask_for_folders, read_disk
-from sloth.cluster.volume_loss import Loss, find_loss
+from sloth.backup.volumes import list_directories_step, parse_directory_listing
+from sloth.cluster.volume_loss import Loss, find_volume_loss
 from sloth.contracts.distribution import Distribution
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.step import run_step
-from sloth.model.volume import CONTINUES, FILLED_FROM, Volume, read_volume, relocate
+from sloth.model.volume import CONTINUES, FILLED_FROM, Volume, build_relocated_volume, parse_persistent_volume
 from sloth.phases.drain import with_kubeconfig
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 from sloth.phases.volume_exchange import exchange_volume, finish_exchanges, list_volume_objects
 
 if TYPE_CHECKING:
@@ -34,11 +34,11 @@ def find_live_claims(context: RunContext, manifest: Manifest | None) -> Loss:
     """Find where the PVCs are before a restore, because they may have moved since the backup."""
     if manifest is None or not any(known.joined for known in context.record.nodes.values()):
         return Loss()
-    found = find_loss(context, [lease.name for lease in context.record.leases], strays=False, rebuilds=False)
-    return replace(found, volumes=[each for each in found.volumes if each.bound and each.can_be_copied and not each.gone])
+    found = find_volume_loss(context, [lease.name for lease in context.record.leases], strays=False, rebuilds=False)
+    return replace(found, volumes=[each for each in found.volumes if each.bound and each.can_be_backed_up and not each.gone])
 
 
-def describe_setbacks(live: Loss, manifest: Manifest | None, cluster: Cluster) -> list[str]:
+def describe_data_reverts(live: Loss, manifest: Manifest | None, cluster: Cluster) -> list[str]:
     """Return a warning for each PVC to which the restore gives older data than a node has."""
     if manifest is None:
         return []
@@ -67,7 +67,7 @@ def describe_setbacks(live: Loss, manifest: Manifest | None, cluster: Cluster) -
     return lines
 
 
-def is_continued(old: Volume, live: Volume, cluster: Cluster) -> bool:
+def has_data_moved(old: Volume, live: Volume, cluster: Cluster) -> bool:
     """Tell whether the data of the backup's volume lives on in another folder, on a node that stays.
 
     A volume that began empty does not continue it: the restore may be meant to undo just that.
@@ -90,44 +90,46 @@ class KeepLiveFolders:
         """Repoint the volumes. A failure does not undo the restore: a webhook that is not up yet may refuse the change."""
         self.problem = ""
         try:
-            return (yield from self._keep(cluster)) if list_claims_before(cluster.record) else cluster
+            return (yield from self._repoint_volumes(cluster)) if list_pre_restore_claims(cluster.record) else cluster
         except Interrupted:
             raise
         except (SlothError, ManyErrors) as error:
             self.problem = flat([error])[0].summary
             return replace(cluster, record=(yield UpdateRecord(change=lambda record: record)))
 
-    def _keep(self, cluster: Cluster) -> PhaseRun:
-        order = api_order("list volumes", None, cluster, list_volume_objects, changes=False)
+    def _repoint_volumes(self, cluster: Cluster) -> PhaseRun:
+        order = build_api_request("list volumes", None, cluster, list_volume_objects, changes=False)
         order = yield from with_kubeconfig(order, self.distribution, cluster)
         yield order  # waits for the API
         cluster = yield from finish_exchanges(cluster, order.kubeconfig)
-        volumes = [(item, volume) for item in (yield order) if (volume := read_volume(item, disposable=True))]
+        volumes = [(item, volume) for item in (yield order) if (volume := parse_persistent_volume(item, disposable=True))]
         used = {(volume.nodes, volume.path) for _, volume in volumes}
-        for live in list_claims_before(cluster.record):
+        for live in list_pre_restore_claims(cluster.record):
             for item, old in volumes:
-                is_free = old.bound and old.can_be_copied and (live.nodes, live.path) not in used
-                if is_free and is_continued(old, live, cluster) and (yield from may_have_data(live, cluster)):
-                    cluster = yield from exchange_volume(cluster, old, item, _follow(item, live), order.kubeconfig)
-                    record = yield UpdateRecord(change=partial(without_loss_notes, volumes=[old.name]))
+                is_free = old.bound and old.can_be_backed_up and (live.nodes, live.path) not in used
+                if is_free and has_data_moved(old, live, cluster) and (yield from may_have_data(live, cluster)):
+                    cluster = yield from exchange_volume(
+                        cluster, old, item, _build_relocated_volume(item, live), order.kubeconfig
+                    )
+                    record = yield UpdateRecord(change=partial(without_lost_volumes, volumes=[old.name]))
                     cluster = replace(cluster, record=record)
                     self.kept.append(replace(live, name=old.name))
         return cluster
 
 
-def may_have_data(volume: Volume, cluster: Cluster) -> Generator[Order, Any, bool]:
+def may_have_data(volume: Volume, cluster: Cluster) -> Generator[PhaseRequest, Any, bool]:
     """Tell whether the folder has content, or cannot be checked."""
     [node] = volume.nodes
     if not cluster.answers(node):
         return True
-    answers = yield Each(title=f"find {volume.title}", scripts={node: run_step(ask_for_folders([volume.path]))})
-    disk = read_disk(answers[node].out)
+    answers = yield Each(title=f"find {volume.title}", scripts={node: run_step(list_directories_step([volume.path]))})
+    disk = parse_directory_listing(answers[node].out)
     return disk is None or bool(disk.present)
 
 
-def _follow(item: Object, live: Volume) -> Object:
+def _build_relocated_volume(item: Object, live: Volume) -> Object:
     """Return the PersistentVolume for the live folder."""
-    successor = relocate(item, live.nodes[0], live.path)
+    successor = build_relocated_volume(item, live.nodes[0], live.path)
     successor["metadata"]["annotations"][FILLED_FROM] = ""
     if live.name != item["metadata"]["name"]:
         successor["metadata"]["annotations"][CONTINUES] = live.name

@@ -18,7 +18,7 @@ from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.phases.looks import connect_phases
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 from sloth.runtime.context import RunContext
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def check_longhorn(context: RunContext, manifest: Manifest | None, *, has_api: b
     advice = f"Longhorn's {_RESTART}" if has_copies else f"Longhorn's data is not in the backup, and its {_RESTART}"
     if not any(known.joined for known in context.record.nodes.values()):
         return [advice]
-    dangers = _ask_for_dangers(context, manifest.taken) if has_api else None
+    dangers = _fetch_replica_risks(context, manifest.taken) if has_api else None
     if dangers is None:
         dangers = [_UNKNOWN]
     if dangers and not allowed:
@@ -47,10 +47,12 @@ def check_longhorn(context: RunContext, manifest: Manifest | None, *, has_api: b
     return [*dangers, advice]
 
 
-def _ask_for_dangers(context: RunContext, taken: int) -> list[str] | None:
+def _fetch_replica_risks(context: RunContext, taken: int) -> list[str] | None:
     dangers: list[str] = []
     try:
-        context.attempt([*connect_phases(context.tools), _ListDangers(taken, dangers.extend)], context.cluster(as_recorded=True))
+        context.attempt(
+            [*connect_phases(context.tools), _ListReplicaRisks(taken, dangers.extend)], context.cluster(as_recorded=True)
+        )
     except Interrupted:
         raise
     except (SlothError, ManyErrors):
@@ -59,17 +61,19 @@ def _ask_for_dangers(context: RunContext, taken: int) -> list[str] | None:
 
 
 @dataclass(frozen=True)
-class _ListDangers:
+class _ListReplicaRisks:
     taken: int
     report: Callable[[list[str]], None]
     title: str = "Inspect Longhorn's replicas"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        self.report((yield api_order("list replicas", None, cluster, partial(list_dangers, self.taken), changes=False)))
+        self.report(
+            (yield build_api_request("list replicas", None, cluster, partial(list_replica_risks, self.taken), changes=False))
+        )
         return cluster
 
 
-def list_dangers(taken: int, client: Client, _say: object = None) -> list[str]:
+def list_replica_risks(taken: int, client: Client, _say: object = None) -> list[str]:
     """Describe each volume whose replicas differ from Longhorn's objects at the Unix time `taken`. Raises ApiError."""
 
     def is_later(moment: str) -> bool:

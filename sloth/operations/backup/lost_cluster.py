@@ -4,33 +4,33 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from sloth.backup.record import unfinished_restore
-from sloth.cluster.refresh.comparison import Comparison, ask_witnesses, compare_record
+from sloth.backup.record import get_unfinished_restore
+from sloth.cluster.refresh.comparison import Comparison, compare_state_with_cluster, run_on_witnesses
 from sloth.cluster.refresh.questions import read_peers
-from sloth.cluster.takeover.newest_state import find_takeover
+from sloth.cluster.takeover.newest_state import find_newer_state
 from sloth.cluster.takeover.stored_keys import fetch_missing_keys
 from sloth.config.load import Loaded
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError, StateError, UsageError
-from sloth.health.view import SILENT_CODE
+from sloth.health.view import UNREACHABLE_CODE
 from sloth.mesh.layout import layout_of
 from sloth.model.command_needs import LOOKUP
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.options import Options
 from sloth.model.step import Ask, run_step
 from sloth.model.user import AcceptingUser
-from sloth.model.words import name_some
-from sloth.phases.plan import plan
+from sloth.model.words import format_short_list
+from sloth.phases.plan import plan_node_changes
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import guard_protection
+from sloth.runtime.second_spec import enforce_protection
 from sloth.runtime.spec import load
 
 
-def load_newest(options: Options, loaded: Loaded, backup: str, *, yes: bool, allow_data_loss: bool) -> Loaded:
+def load_spec_from_newest_state(options: Options, loaded: Loaded, backup: str, *, yes: bool, allow_data_loss: bool) -> Loaded:
     """Fetch missing keys, a newer state and its files to this computer, then return the spec. Raises SlothError."""
     fetch_missing_keys(options, loaded, backup, allowed=allow_data_loss)
-    takeover = find_takeover(options, loaded, backup, allowed=allow_data_loss)
+    takeover = find_newer_state(options, loaded, backup, allowed=allow_data_loss)
     if takeover is None:
         return loaded
     changes_files = bool(takeover.folder and takeover.folder.lines)
@@ -50,23 +50,23 @@ def load_newest(options: Options, loaded: Loaded, backup: str, *, yes: bool, all
 def check_protection(options: Options, loaded: Loaded, source: str) -> None:
     """Raise UsageError for a protected cluster, unless it has no data left to protect, or this restore has begun."""
     try:
-        guard_protection(options, loaded, "its data cannot be replaced")
+        enforce_protection(options, loaded, "its data cannot be replaced")
     except UsageError as refusal:
         if refusal.code != "usage/protected":
             raise
         with run_context(options, loaded, LOOKUP, lock=False) as context:
-            begun = unfinished_restore(context.record)
+            begun = get_unfinished_restore(context.record)
             if begun and (source == begun.name or not (source or begun.survivor)):
                 return
-            found = _find_remains(context)
+            found = _inspect_remaining_nodes(context)
         if not (found and _is_data_gone(found)):
             raise
 
 
-def _find_remains(context: RunContext) -> Comparison | None:
+def _inspect_remaining_nodes(context: RunContext) -> Comparison | None:
     """Ask providers and nodes what is left of the cluster; None if that fails."""
     try:
-        return compare_record(context)
+        return compare_state_with_cluster(context)
     except (CaughtUp, Interrupted):
         raise
     except (SlothError, ManyErrors):
@@ -76,19 +76,19 @@ def _find_remains(context: RunContext) -> Comparison | None:
 def _is_data_gone(found: Comparison) -> bool:
     """Return whether each control-plane machine is proven to be gone or empty."""
     record = found.cluster.record
-    leases = (*record.leases, *plan(found.cluster.spec, record).leases)
+    leases = (*record.leases, *plan_node_changes(found.cluster.spec, record).leases)
     servers = {lease.name for lease in leases if lease.role == "control-plane" and lease.name in found.machines}
     return not _list_unknown_machines(found) and all(found.view.fact(name).get("kube.state") == "none" for name in servers)
 
 
-def log_in_to_remains(context: RunContext) -> Comparison | None:
+def verify_remaining_hosts(context: RunContext) -> Comparison | None:
     """Find what is left of the cluster. Raises the error of any host of the spec with another host key, as a restore would."""
-    found = _find_remains(context)
+    found = _inspect_remaining_nodes(context)
     if found:
-        wanted = {lease.name for lease in plan(found.cluster.spec, found.cluster.record).leases}
+        wanted = {lease.name for lease in plan_node_changes(found.cluster.spec, found.cluster.record).leases}
         hosts = [node.name for node in found.cluster.nodes if node.machine.existing and node.name in wanted]
-        wrong = [name for name in hosts if found.view.fact(name).get(SILENT_CODE) == "connect/host-key-mismatch"]
-        ask_witnesses(context, found.cluster, wrong, lambda: run_step(Ask(title="log in", run="true")))
+        wrong = [name for name in hosts if found.view.fact(name).get(UNREACHABLE_CODE) == "connect/host-key-mismatch"]
+        run_on_witnesses(context, found.cluster, wrong, lambda: run_step(Ask(title="log in", run="true")))
     return found
 
 
@@ -108,12 +108,14 @@ def check_second_cluster(context: RunContext, found: Comparison | None, *, allow
     unknown = _list_unknown_machines(found)
     if not unknown and found.cluster.spec.mesh.kind != "tailscale":
         workers = [name for name in found.view.names if found.view.fact(name).get("kube.state") == "joined"]
-        answers = ask_witnesses(context, found.cluster, workers[:3], lambda: read_peers(layout_of(context.record)))
+        answers = run_on_witnesses(context, found.cluster, workers[:3], lambda: read_peers(layout_of(context.record)))
         pools = tuple(f"{pool.name}-" for pool in found.cluster.spec.pools if pool.role == "control-plane")
         unknown = sorted({name for peers in answers for name in peers if name.startswith(pools)}.difference(found.view.names))
     if not unknown:
         return _describe_moved_hosts(context)
-    summary = f"{context.record.cluster} may still run on {name_some(unknown)}, and a restore would build a second cluster"
+    summary = (
+        f"{context.record.cluster} may still run on {format_short_list(unknown)}, and a restore would build a second cluster"
+    )
     if allowed:
         return [summary]
     detail = "The control plane seems to have moved after this backup. A later backup has the way in: sloth state refresh"
@@ -126,7 +128,9 @@ def _describe_moved_hosts(context: RunContext) -> list[str]:
     pairs = [(context.record.node(f"{pool.name}-{host.name}").host.get("address"), host) for pool in pools for host in pool.hosts]
     former = [address for address, host in pairs if address and host.address and address != host.address]
     return (
-        [f"the control plane was at {name_some(former)}: if it still runs there, this builds a second cluster"] if former else []
+        [f"the control plane was at {format_short_list(former)}: if it still runs there, this builds a second cluster"]
+        if former
+        else []
     )
 
 

@@ -9,21 +9,21 @@ from functools import partial
 from typing import Any
 
 from sloth.backup.disk_notes import has_new_machine
-from sloth.backup.volumes import ask_for_folders, ask_for_size, read_disk
+from sloth.backup.volumes import list_directories_step, measure_size_step, parse_directory_listing
 from sloth.cluster.claims.mounting import Mounter
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.kube.threads import sleep
 from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
-from sloth.model.phase import Each, Order, PhaseRun
+from sloth.model.phase import Each, PhaseRequest, PhaseRun
 from sloth.model.record import Record
 from sloth.model.step import run_steps
-from sloth.model.volume import Volume, VolumeCopy, has_folder
+from sloth.model.volume import Volume, VolumeCopy, has_node_path
 from sloth.model.volume_view import VolumeView, find_pool_mounts
 from sloth.phases.claims.objects import Object, read_objects
-from sloth.phases.local_volumes import is_on_nodes
-from sloth.phases.server import api_order
+from sloth.phases.local_volumes import is_stored_on_nodes
+from sloth.phases.server import build_api_request
 
 _DRIVER_SECONDS = 120.0  # for the drivers to start
 _MOUNT_SECONDS = 60  # for one try
@@ -47,14 +47,14 @@ class CheckMountedClaims:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Try to mount each PVC, and record the result. Raises SlothError."""
         namespaces = {claim.partition("/")[0] for claim in self.claims}
-        objects = yield api_order("read the PVCs", None, cluster, partial(read_objects, namespaces), changes=False)
+        objects = yield build_api_request("read the PVCs", None, cluster, partial(read_objects, namespaces), changes=False)
         mounter = Mounter(cluster, self.distribution)
         deadline = time.monotonic() + stretched(_DRIVER_SECONDS)
         for claim in sorted(self.claims):
             item = objects.volume_of(claim)
-            if item is None or has_folder(item["spec"]):
+            if item is None or has_node_path(item["spec"]):
                 continue
-            if went_with_machines(item, self.views, cluster.record):
+            if is_lost_with_machines(item, self.views, cluster.record):
                 self.lost.append(claim)
                 continue
             volume = Volume(name=item["metadata"]["name"], nodes=(), claim=claim, bound=True)
@@ -68,34 +68,34 @@ class CheckMountedClaims:
                 self.mounted.append(claim)
         return cluster
 
-    def _try_mount(self, mounter: Mounter, volume: Volume) -> Generator[Order, Any, str]:
+    def _try_mount(self, mounter: Mounter, volume: Volume) -> Generator[PhaseRequest, Any, str]:
         """Return why a volume cannot be mounted, or "". The node is also asked: the backup's pods still claim to be running."""
         problem = ""
         try:
             node, pod = yield from mounter.open(_TOKEN, volume.claim, seconds=_MOUNT_SECONDS)
             folder = yield from mounter.find_folder(volume.claim, node, pod, volume.name)
-            yield from self._compare_with_copy(volume, node, folder)
+            yield from self._compare_with_backup(volume, node, folder)
         except KubernetesError as error:
             problem = error.detail or error.summary
         yield from mounter.close(_TOKEN)
         return problem
 
-    def _compare_with_copy(self, volume: Volume, node: str, folder: str) -> Generator[Order, Any, None]:
+    def _compare_with_backup(self, volume: Volume, node: str, folder: str) -> Generator[PhaseRequest, Any, None]:
         """Note a volume that mounts but lacks its data, such as the export of a rebuilt NFS server."""
-        copy = next((each for each in self.copies if each.is_of(volume)), None)
+        copy = next((each for each in self.copies if each.is_backup_of(volume)), None)
         if copy is None:
             return
-        script = run_steps([ask_for_folders([folder]), ask_for_size(folder)])
+        script = run_steps([list_directories_step([folder]), measure_size_step(folder)])
         folders, kib = (yield Each(title=f"measure {volume.title}", scripts={node: script}))[node]
-        disk = read_disk(folders.out)
+        disk = parse_directory_listing(folders.out)
         present = replace(copy, size=int(kib.out or 0) * 1024, empty=not (disk and disk.present))
-        if replace(copy, size=copy.unpacked, base=None).has_far_more_than(present):
+        if replace(copy, size=copy.unpacked, base=None).has_far_more_data_than(present):
             self.emptied.append(volume.claim)
 
 
-def went_with_machines(item: Object, views: Sequence[VolumeView], record: Record) -> bool:
+def is_lost_with_machines(item: Object, views: Sequence[VolumeView], record: Record) -> bool:
     """Tell whether the PersistentVolume's data was only on disks of machines that are gone."""
-    if not is_on_nodes(item):
+    if not is_stored_on_nodes(item):
         return False
     view = next((view for view in views if view.volume.name == item["metadata"]["name"]), None)
     holders = view.volume.nodes if view else tuple(record.nodes)

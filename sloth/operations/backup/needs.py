@@ -1,10 +1,12 @@
 """Declares the requirements that several backup commands share."""
 
 from sloth.managed.refusals import NO_BACKUP
-from sloth.model.command_needs import ALL_SECRETS, INDEPENDENT, Command, Gate, Kind
+from sloth.model.command_needs import ALL_SECRETS, INDEPENDENT, Command, Gate, UnfinishedWork
 
 READ_BACKUP = Command("backup", INDEPENDENT, on_managed=NO_BACKUP)
-CREATE_BACKUP = Command("backup", Gate(Kind.TOKENS, needs_checked_import=False), on_managed=NO_BACKUP, writes_backups=True)
+CREATE_BACKUP = Command(
+    "backup", Gate(UnfinishedWork.TOKENS, needs_checked_import=False), on_managed=NO_BACKUP, writes_backups=True
+)
 RESTORE = Command(
     "restore",
     INDEPENDENT,

@@ -7,16 +7,16 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from sloth.catalogue.apply_set import PREFIX, SPACE
+from sloth.catalogue.apply_set import PREFIX, SET_NAMESPACE
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.clouds import provider_of
+from sloth.catalogue.clouds import get_addon_provider
 from sloth.catalogue.source import Fetcher, Say
 from sloth.model.bundled import INGRESS
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.phases.addons import digest_key, order_comparison
-from sloth.phases.server import api_order, server_of
+from sloth.phases.addons import build_comparison_request, get_digest_key
+from sloth.phases.server import build_api_request, require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -29,8 +29,8 @@ class RecordRestoredAddons:
     title: str = "Find restored addons"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        work = partial(_find_unrecorded, cluster.record.addons)
-        found = yield api_order("list addons", server_of(cluster), cluster, work, changes=False)
+        work = partial(_find_unrecorded_addons, cluster.record.addons)
+        found = yield build_api_request("list addons", require_working_server(cluster), cluster, work, changes=False)
         if not found:
             return cluster
         for each in chosen(cluster.spec, cluster.version):
@@ -48,15 +48,17 @@ class CompareRestoredAddons:
     title: str = "Compare addons with the spec"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        from sloth.catalogue.live import compare  # slow to import
+        from sloth.catalogue.live import compare_addons  # slow to import
 
         wanted = [each for each in chosen(cluster.spec, cluster.version) if each.has_files(cluster.delivery)]
         if not wanted:
             return cluster
-        made = [each.at(cluster).installation(cluster.delivery, digest_key(cluster.record), self.fetcher) for each in wanted]
+        made = [
+            each.at(cluster).build_installation(cluster.delivery, get_digest_key(cluster.record), self.fetcher) for each in wanted
+        ]
         # Its notes are about changes, which only `up` makes.
-        found = yield order_comparison(
-            wanted, server_of(cluster), cluster, lambda client, _: compare(made, client, lambda _: None)
+        found = yield build_comparison_request(
+            wanted, require_working_server(cluster), cluster, lambda client, _: compare_addons(made, client, lambda _: None)
         )
         same = {each.name: each.release.version for each in wanted if not found[each.name].plan.changes}
 
@@ -66,7 +68,7 @@ class CompareRestoredAddons:
         return replace(cluster, record=(yield UpdateRecord(change=release)))
 
 
-def hold_addons(cluster: Cluster, record: Record) -> Record:
+def mark_addons_rolled_back(cluster: Cluster, record: Record) -> Record:
     """Count the addons as rolled back, so that no repair and no work on nodes applies the spec to them."""
     for each in chosen(cluster.spec, cluster.version, strict=False):
         record = record.with_rollback(each.name)
@@ -81,18 +83,19 @@ def describe_differences(cluster: Cluster) -> list[str]:
         if each.name not in record.rolled_back_addons:
             continue
         line = f"addon {each.name} is as in the backup, and differs from the spec"
-        if provider_of(each.spec) or INGRESS in each.addon.provides:
+        if get_addon_provider(each.spec) or INGRESS in each.addon.provides:
             line += f"; new machines may need their network or address in it: sloth addons plan {each.name}"
         lines.append(line)
     unwanted = sorted(record.addons.keys() - {each.name for each in wanted})
     return lines + [f"addon {name} is installed, but not in the spec" for name in unwanted]
 
 
-def _find_unrecorded(recorded: Collection[str], client: Client, _say: Say) -> dict[str, str]:
+def _find_unrecorded_addons(recorded: Collection[str], client: Client, _say: Say) -> dict[str, str]:
     """Return the name and version of each addon that is installed in the cluster but not `recorded`."""
-    names = [each["metadata"]["name"] for each in client.list("configmaps", SPACE, labels="applyset.kubernetes.io/id")]
+    names = [each["metadata"]["name"] for each in client.list("configmaps", SET_NAMESPACE, labels="applyset.kubernetes.io/id")]
     return {
-        name.removeprefix(PREFIX): next((each.note.why for each in client.manifests.history(name, SPACE)), "") or "unknown"
+        name.removeprefix(PREFIX): next((each.note.why for each in client.manifests.history(name, SET_NAMESPACE)), "")
+        or "unknown"
         for name in names
         if name.startswith(PREFIX) and name.removeprefix(PREFIX) not in recorded
     }

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from sloth.backup.names import MANIFEST, cluster_of
-from sloth.backup.node_files import update_sender
+from sloth.backup.names import MANIFEST, parse_cluster_name
+from sloth.backup.node_files import update_upload_script
 from sloth.backup.scripts import PROGRAM, SPOOL
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
@@ -13,10 +13,10 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Do, Script, run_step, run_steps
-from sloth.phases.backup_key import program_steps, update_key
-from sloth.phases.server import server_of
+from sloth.phases.backup_key import build_backup_program_steps, update_key
+from sloth.phases.server import require_working_server
 
-_SECONDS = 900.0
+_BACKUP_TIMEOUT = 900.0
 
 
 @dataclass
@@ -39,7 +39,7 @@ class MakeBackup:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Install the program, run it, and read its result."""
-        server = server_of(cluster)
+        server = require_working_server(cluster)
         answers = yield Each(title=self.title, scripts={server.name: self._script(server, cluster)})
         self.made.node = server.name
         self.made.name, self.made.manifest = answers[server.name]
@@ -50,15 +50,15 @@ class MakeBackup:
         make = Do(
             title="create an encrypted backup",
             run=f"sh {PROGRAM}",
-            timeout=_SECONDS,
+            timeout=_BACKUP_TIMEOUT,
             expected=f"{cluster.spec.name}-20000101T000000Z",
             hint=f"sloth ssh {node.name} -- df -h /var/lib",
         )
         yield from update_key(node, cluster, self.distribution)
-        yield from update_sender()
-        made = (yield from run_steps([*program_steps(node, cluster, self.distribution), make]))[-1]
+        yield from update_upload_script()
+        made = (yield from run_steps([*build_backup_program_steps(node, cluster, self.distribution), make]))[-1]
         name = made.out.splitlines()[-1] if made.out else ""
-        if cluster_of(name) != cluster.spec.name:
+        if parse_cluster_name(name) != cluster.spec.name:
             raise KubernetesError(
                 "backup/not-made", f"{node.name} created no backup", detail=made.out, where=node.name, hint="sloth status"
             )

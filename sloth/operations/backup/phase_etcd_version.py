@@ -5,16 +5,23 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from sloth.backup.manifest import Manifest
-from sloth.cluster.versions import newer_members, refuse_downgrade
+from sloth.cluster.versions import find_etcd_downgrades, refuse_downgrade
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, UsageError
-from sloth.etcd.versions import data_problem, delivered_etcd, etcd_version, is_older, needed_etcd, newest
+from sloth.etcd.versions import (
+    etcd_version,
+    find_newest_version,
+    find_snapshot_problem,
+    get_delivered_etcd_version,
+    get_required_etcd_version,
+    is_older,
+)
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
-from sloth.model.versions import allows, is_minor, minor, minor_text, newest_first
-from sloth.phases.etcd_version import fetch_etcd, unbaked
-from sloth.phases.server import server_of
+from sloth.model.versions import format_minor_version, is_minor_version, matches_requested_version, minor, sort_newest_first
+from sloth.phases.etcd_version import fetch_etcd, without_baked_artifacts
+from sloth.phases.server import require_working_server
 
 
 class NewerRelease(KubernetesError):
@@ -24,7 +31,7 @@ class NewerRelease(KubernetesError):
 
 
 @dataclass(frozen=True)
-class FitEtcdToData:
+class ChooseEtcdVersion:
     """A phase that chooses an etcd that can open the data. It runs before the nodes are prepared for a restore."""
 
     distribution: Distribution
@@ -34,14 +41,14 @@ class FitEtcdToData:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Choose and fetch etcd. Raises UsageError `backup/etcd-version`, KubernetesError `upgrade/newer-node`."""
         written_by = etcd_version(self.manifest.etcd) if self.manifest else ""
-        delivered = delivered_etcd(cluster.delivery)
+        delivered = get_delivered_etcd_version(cluster.delivery)
         if delivered:
-            etcd = newest([delivered, written_by])
+            etcd = find_newest_version([delivered, written_by])
         else:
             cluster = yield from self._choose_release(cluster, written_by)
-            etcd = self._bundled(cluster.at(cluster.control_plane[0].name).version)
+            etcd = self._get_bundled_etcd(cluster.at(cluster.control_plane[0].name).version)
         if self.manifest and etcd:
-            _refuse_unreadable(self.manifest, etcd, self._hint(self.manifest, cluster))
+            _refuse_incompatible_etcd(self.manifest, etcd, self._build_upgrade_hint(self.manifest, cluster))
             if etcd != written_by or delivered not in ("", etcd):
                 yield Say(text=f"{self.manifest.name} is from etcd {written_by}; the cluster will run {etcd}")
         return (yield from fetch_etcd(cluster, {cluster.version: etcd}))
@@ -49,13 +56,15 @@ class FitEtcdToData:
     def _choose_release(self, cluster: Cluster, written_by: str) -> PhaseRun:
         """Give control planes the target of an unfinished upgrade if its etcd has written the snapshot, or a node's data."""
         target = str(cluster.record.upgrade.get("to", ""))
-        if target and needed_etcd(self.distribution.needs(target)):
-            old, new = self._bundled(cluster.version), self._bundled(target)
-            has_run = target in newer_members(cluster).values() and (not new or new != old)
-            has_written = bool(written_by) and is_older(needed_etcd(self.distribution.needs(cluster.version)), written_by)
+        if target and get_required_etcd_version(self.distribution.needs(target)):
+            old, new = self._get_bundled_etcd(cluster.version), self._get_bundled_etcd(target)
+            has_run = target in find_etcd_downgrades(cluster).values() and (not new or new != old)
+            has_written = bool(written_by) and is_older(
+                get_required_etcd_version(self.distribution.needs(cluster.version)), written_by
+            )
             if has_run or has_written:
                 yield Say(text=f"control planes get {target}, the target of the unfinished upgrade: etcd cannot go back")
-                nodes = tuple(unbaked(node) if node.is_control_plane else node for node in cluster.nodes)
+                nodes = tuple(without_baked_artifacts(node) if node.is_control_plane else node for node in cluster.nodes)
                 cluster = replace(cluster, nodes=nodes, versions={node.name: target for node in cluster.control_plane})
         if self.manifest is None and not target:
             refuse_downgrade(cluster, hint="sloth backup restore")
@@ -64,21 +73,21 @@ class FitEtcdToData:
             refuse_downgrade(cluster)
         if not target:
             _refuse_unasked_downgrade(cluster)
-        for name, version in newer_members(cluster).items():
+        for name, version in find_etcd_downgrades(cluster).items():
             yield Say(text=f"{name} goes back from {version} to {cluster.at(name).version}", warning=True)
         return cluster
 
-    def _bundled(self, version: str) -> str:
+    def _get_bundled_etcd(self, version: str) -> str:
         """Return the etcd version of a listed release, or "": backups of other releases are checked by Kubernetes version."""
-        return needed_etcd(self.distribution.needs(version)) if version in self.distribution.versions() else ""
+        return get_required_etcd_version(self.distribution.needs(version)) if version in self.distribution.versions() else ""
 
-    def _hint(self, manifest: Manifest, cluster: Cluster) -> str:
+    def _build_upgrade_hint(self, manifest: Manifest, cluster: Cluster) -> str:
         written_by = etcd_version(manifest.etcd)
         for version in reversed(self.distribution.versions()) if written_by else ():
-            if minor(version) > minor(cluster.version) and not data_problem(written_by, self._bundled(version)):
+            if minor(version) > minor(cluster.version) and not find_snapshot_problem(written_by, self._get_bundled_etcd(version)):
                 if cluster.record.founded:
-                    return f"sloth upgrade apply --to {minor_text(version)}"
-                return f'set spec.kubernetes.version to "{minor_text(version)}", then `sloth backup restore {manifest.name}`'
+                    return f"sloth upgrade apply --to {format_minor_version(version)}"
+                return f'set spec.kubernetes.version to "{format_minor_version(version)}", then `sloth backup restore {manifest.name}`'
         return "sloth backup list"
 
 
@@ -92,41 +101,45 @@ class CheckSnapshotVersion:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Check that the node's etcd can open the snapshot. Raises UsageError `backup/etcd-version`."""
-        if needed_etcd(self.distribution.needs(cluster.version)):
-            server = server_of(cluster)
-            answers = yield Each(title=self.title, scripts={server.name: _read_tool_version()})
+        if get_required_etcd_version(self.distribution.needs(cluster.version)):
+            server = require_working_server(cluster)
+            answers = yield Each(title=self.title, scripts={server.name: _read_etcdutl_version()})
             hint = "sloth upgrade apply --resume" if cluster.record.upgrade else "sloth backup list"
-            _refuse_unreadable(self.manifest, answers[server.name], hint)
+            _refuse_incompatible_etcd(self.manifest, answers[server.name], hint)
         return cluster
 
 
 def _refuse_unasked_downgrade(cluster: Cluster) -> None:
     """Raise NewerRelease for newer nodes, unless the spec names exactly the older release."""
-    newer = newer_members(cluster)
+    newer = find_etcd_downgrades(cluster)
     if not newer:
         return
-    latest = newest_first(newer.values())[0]
+    latest = sort_newest_first(newer.values())[0]
     asked = cluster.spec.kubernetes.version
-    if not is_minor(asked) and allows(asked, cluster.version) and not allows(asked, latest):
+    if (
+        not is_minor_version(asked)
+        and matches_requested_version(asked, cluster.version)
+        and not matches_requested_version(asked, latest)
+    ):
         return
     error = NewerRelease(
         "upgrade/newer-node",
         f"the control plane has {latest}, but the state has {cluster.version}: it would be downgraded, with its etcd",
         detail=f"no data was changed; to go back on purpose, set spec.kubernetes.version to {cluster.version.removeprefix('v')}",
-        hint=f'set spec.kubernetes.version to "{minor_text(latest)}", then run the same command again',
+        hint=f'set spec.kubernetes.version to "{format_minor_version(latest)}", then run the same command again',
     )
     error.release = latest
     raise error
 
 
-def _read_tool_version() -> Script[str]:
+def _read_etcdutl_version() -> Script[str]:
     result = yield from run_step(Ask(title="read the version of etcdutl", run="etcdutl version"))
     return etcd_version(result.out.partition("\n")[0])  # `etcdutl version: 3.6.8`
 
 
-def _refuse_unreadable(manifest: Manifest, etcd: str, hint: str) -> None:
+def _refuse_incompatible_etcd(manifest: Manifest, etcd: str, hint: str) -> None:
     written_by = etcd_version(manifest.etcd)
-    problem = data_problem(written_by, etcd) if written_by and etcd else "a version is unknown"
+    problem = find_snapshot_problem(written_by, etcd) if written_by and etcd else "a version is unknown"
     if problem:
         raise UsageError(
             "backup/etcd-version",

@@ -11,29 +11,29 @@ from sloth.backup.catalogue import require_mounted, search_catalogue
 from sloth.backup.lineage import (
     ETCD_KEY,
     Lineages,
-    lineage_id,
+    derive_lineage_id,
+    get_recorded_lineage,
     read_lineages,
-    recorded_lineage,
     start_lineage,
     store_lineage,
     with_lineage,
 )
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import Place
-from sloth.backup.record import Restoring, installed_schedule, keys_of, unfinished_restore
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import UnfinishedRestore, get_current_keys, get_installed_schedule, get_unfinished_restore
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
 from sloth.errors import Interrupted, SlothError, StateError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Do, Retry, once
-from sloth.phases.backup_key import publish_replaced, update_program
+from sloth.model.step import Do, Retry, script_from_steps
+from sloth.phases.backup_key import publish_replaced_keys, update_backup_programs
 from sloth.runtime.context import RunContext
 
 
 @dataclass(frozen=True)
-class MarkData:
+class MarkRestoredData:
     """Write the ID of the lineage into the restored etcd."""
 
     distribution: Distribution
@@ -41,9 +41,9 @@ class MarkData:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Try to write the ID, so that timers that fire during the restore know the lineage. `BeginLineage` requires success."""
-        yield from _put_key(self.distribution, cluster, required=False)
-        if restore := unfinished_restore(cluster.record):  # the data may be older than a rotation; `update_keys` insists
-            yield from publish_replaced(cluster.node(restore.node), cluster, self.distribution)
+        yield from _write_lineage_key(self.distribution, cluster, required=False)
+        if restore := get_unfinished_restore(cluster.record):  # the data may be older than a rotation; `update_keys` insists
+            yield from publish_replaced_keys(cluster.node(restore.node), cluster, self.distribution)
         return cluster
 
 
@@ -57,20 +57,20 @@ class BeginLineage:
     title: str = "Start a lineage of backups"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        restore = unfinished_restore(cluster.record)
-        if restore is None or keys_of(cluster.record) is None:
+        restore = get_unfinished_restore(cluster.record)
+        if restore is None or get_current_keys(cluster.record) is None:
             return cluster
-        yield from _put_key(self.distribution, cluster, required=True)
-        if installed_schedule(cluster.record)[0]:  # the program of an earlier release does not read the key
+        yield from _write_lineage_key(self.distribution, cluster, required=True)
+        if get_installed_schedule(cluster.record)[0]:  # the program of an earlier release does not read the key
             servers = cluster.answering_control_plane
-            scripts = {node.name: update_program(node, cluster, self.distribution) for node in servers}
+            scripts = {node.name: update_backup_programs(node, cluster, self.distribution) for node in servers}
             yield Each(title="update the backup program", scripts=scripts)
         lineage = start_lineage(restore, cluster.record, self.earlier, self.backups)
         return replace(cluster, record=(yield UpdateRecord(change=partial(with_lineage, lineage=lineage))))
 
 
 @contextmanager
-def noting_lineage(context: RunContext, location: Place, request: Restoring) -> Iterator[BeginLineage]:
+def recording_lineage(context: RunContext, location: BackupLocation, request: UnfinishedRestore) -> Iterator[BeginLineage]:
     """Yield the phase for a restore, and publish its lineage afterwards, also if a later phase fails. Raises SlothError."""
     record = context.record
     backups: list[Manifest] | None
@@ -82,16 +82,16 @@ def noting_lineage(context: RunContext, location: Place, request: Restoring) -> 
     except StateError:
         if not request.survivor:  # which needs no place
             raise
-        backups, earlier = None, Lineages(tuple(filter(None, [recorded_lineage(record)])))
+        backups, earlier = None, Lineages(tuple(filter(None, [get_recorded_lineage(record)])))
     try:
         yield BeginLineage(context.tools.distribution, earlier, backups)
     finally:
         publish_lineage(location, context.adapters.state.load() or record, context.warn)
 
 
-def publish_lineage(location: Place, record: Record, warn: Callable[[str], None]) -> None:
+def publish_lineage(location: BackupLocation, record: Record, warn: Callable[[str], None]) -> None:
     """Store the last restore's lineage at the backup location, where older exports of the state find it. A failure only warns."""
-    if recorded_lineage(record) is None:
+    if get_recorded_lineage(record) is None:
         return
     try:
         require_mounted(location, record.cluster, record)
@@ -102,15 +102,15 @@ def publish_lineage(location: Place, record: Record, warn: Callable[[str], None]
         warn(f"only this state knows of the restore, until `sloth backup create` notes it at {location.address}: {error.summary}")
 
 
-def _put_key(distribution: Distribution, cluster: Cluster, *, required: bool) -> PhaseRun:
-    restore = unfinished_restore(cluster.record)
+def _write_lineage_key(distribution: Distribution, cluster: Cluster, *, required: bool) -> PhaseRun:
+    restore = get_unfinished_restore(cluster.record)
     assert restore is not None  # noqa: S101  BeginRestore comes first
     flags = require_backups(distribution).etcd_access().flags(cluster.node(restore.node).mesh_address)
     put = Do(
         title="mark the restored data",
-        run=f"etcdctl put {ETCD_KEY} {lineage_id(restore)} {flags}" + ("" if required else " || true"),
+        run=f"etcdctl put {ETCD_KEY} {derive_lineage_id(restore)} {flags}" + ("" if required else " || true"),
         retry=Retry(attempts=10, delay=3.0, reason="etcd has just started"),
         hint="run the same command again",
     )
-    yield Each(title=put.title, scripts={restore.node: once(put)})
+    yield Each(title=put.title, scripts={restore.node: script_from_steps(put)})
     return cluster

@@ -13,26 +13,26 @@ from functools import partial
 from shlex import quote
 from typing import Any
 
-from sloth.backup.record import Restoring, unfinished_restore, with_next_revision, with_restoring
+from sloth.backup.record import UnfinishedRestore, get_unfinished_restore, with_next_revision, with_unfinished_restore
 from sloth.backup.scripts import RESTORE, RUN
-from sloth.backup.way_back import way_back, with_way_back
+from sloth.backup.way_back import get_rollback_point, with_rollback_point
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasKubectl, KeepsSecretKeys
 from sloth.contracts.saves import RollsBack, require_backups
 from sloth.model import missed
 from sloth.model.cluster import Cluster
-from sloth.model.encryption import over, parse
-from sloth.model.goal import Goal
+from sloth.model.encryption import merge_after_restore, parse
+from sloth.model.goal import PendingChange
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Ask, Do, Retry, Script, once, run_step
-from sloth.operations.backup.absent_nodes import on_answering_node, with_absent
-from sloth.operations.backup.phase_addons import hold_addons
-from sloth.operations.backup.phase_roll_back import NOTE, find_way_back, save_way_back
-from sloth.operations.backup.phase_verify import DecryptedBackup, unpack
-from sloth.operations.backup.pod_cidrs import free_pod_cidrs
-from sloth.phases.catch_up import find_strangers
+from sloth.model.step import Ask, Do, Retry, Script, run_step, script_from_steps
+from sloth.operations.backup.absent_nodes import with_missed_restore, with_reachable_node
+from sloth.operations.backup.phase_addons import mark_addons_rolled_back
+from sloth.operations.backup.phase_roll_back import RESTORED_MARKER, find_rollback_point, save_rollback_point
+from sloth.operations.backup.phase_verify import DecryptedBackup, build_unpack_steps
+from sloth.operations.backup.pod_cidrs import delete_nodes_with_old_cidr
+from sloth.phases.catch_up import find_untrusted_workers
 
 _FOLDER = f"{RESTORE}/restore"
 _STALE_WATCHES = (
@@ -54,25 +54,25 @@ class AdoptSecretKeys:
         is_empty = all(cluster.fact(node.name).get("kube.state") == "none" for node in cluster.nodes)
         if self.backup is None or cluster.record.encryption is not None or not is_empty:
             return cluster
-        return (yield from _read_secrets(self.distribution, self.backup, cluster))
+        return (yield from _adopt_encryption_keys(self.distribution, self.backup, cluster))
 
 
 @dataclass(frozen=True)
 class BeginRestore:
     """Record the restore, so that `sloth up` does not continue with incomplete data."""
 
-    restore: Restoring
+    restore: UnfinishedRestore
     title: str = "Begin the restore"
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Record a new restore, or continue an unfinished restore of the same backup."""
-        now = unfinished_restore(cluster.record)
+        now = get_unfinished_restore(cluster.record)
         record = cluster.record
         if not now or (now.name, now.survivor) != (self.restore.name, self.restore.survivor):
-            begun = with_restoring(record, on_answering_node(self.restore, cluster))
-            record = with_way_back(begun, find_way_back(cluster, self.restore))
-        back = way_back(record)
-        record = with_absent(record, cluster, back.generation if back else self.restore.id)
+            begun = with_unfinished_restore(record, with_reachable_node(self.restore, cluster))
+            record = with_rollback_point(begun, find_rollback_point(cluster, self.restore))
+        back = get_rollback_point(record)
+        record = with_missed_restore(record, cluster, back.generation if back else self.restore.id)
         if record == cluster.record:
             return cluster
         return replace(cluster, record=(yield UpdateRecord(change=lambda _: record)))
@@ -88,51 +88,55 @@ class RestoreData:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Restore the data, unless the node's marker file shows that this restore has already done so."""
-        restore = unfinished_restore(cluster.record)
+        restore = get_unfinished_restore(cluster.record)
         assert restore is not None  # noqa: S101  Begin comes first
         first = cluster.node(restore.node)
         seen = yield Each(title="check whether the restore is done", scripts={first.name: _is_restored(restore)})
         if not seen[first.name]:
             cluster = yield from self._put_back(restore, first, cluster)
-            yield Each(title="record that the restore is done", scripts={first.name: _note(restore)})
+            yield Each(title="record that the restore is done", scripts={first.name: _write_restored_marker(restore)})
         others = [node.name for node in cluster.control_plane if node.name != first.name]
         if not seen[first.name]:
-            cluster = replace(cluster, record=(yield _members(first.name)), changed=cluster.changed | {first.name, *others})
-        back = way_back(cluster.record)
+            cluster = replace(
+                cluster, record=(yield _record_first_member(first.name)), changed=cluster.changed | {first.name, *others}
+            )
+        back = get_rollback_point(cluster.record)
         if back and back.was_serving:
-            return (yield from save_way_back(cluster, replace(back, holders=[first.name, *others])))
+            return (yield from save_rollback_point(cluster, replace(back, holders=[first.name, *others])))
         # A control plane that works is never given up for one that did not.
-        return (yield from save_way_back(cluster, None))
+        return (yield from save_rollback_point(cluster, None))
 
-    def _put_back(self, restore: Restoring, first: Node, cluster: Cluster) -> PhaseRun:
+    def _put_back(self, restore: UnfinishedRestore, first: Node, cluster: Cluster) -> PhaseRun:
         saves = require_backups(self.distribution)
         if self.backup:  # first, so that a full disk or a damaged upload stops no service
-            yield Each(title="upload the backup", scripts={first.name: once(unpack(self.backup, _FOLDER))})
-        back = way_back(cluster.record)
+            yield Each(
+                title="upload the backup", scripts={first.name: script_from_steps(build_unpack_steps(self.backup, _FOLDER))}
+            )
+        back = get_rollback_point(cluster.record)
         if back and not (restore.survivor and back.attempt):  # a survivor goes on with what it has served
-            cluster = yield from save_way_back(cluster, replace(back, attempt=back.attempt + 1))
+            cluster = yield from save_rollback_point(cluster, replace(back, attempt=back.attempt + 1))
         stop = [node for node in cluster.control_plane if node.name != first.name or not restore.survivor]
         yield Each(title="stop the control plane", scripts={node.name: saves.halt(node, cluster) for node in stop})
-        back = way_back(cluster.record)
+        back = get_rollback_point(cluster.record)
         if back:
-            cluster = yield from save_way_back(cluster, replace(back, holders=[first.name]))
+            cluster = yield from save_rollback_point(cluster, replace(back, holders=[first.name]))
         if restore.survivor:
             script = saves.force_alone(first, cluster)
         else:
             assert self.backup is not None  # noqa: S101  only a survivor needs none
-            cluster = yield from _read_secrets(self.distribution, self.backup, cluster)
+            cluster = yield from _adopt_encryption_keys(self.distribution, self.backup, cluster)
             record = yield UpdateRecord(change=partial(with_next_revision, snapshot=self.backup.manifest.revision))
             cluster = replace(cluster, record=record)
-            script = self._restore(first, cluster)
+            script = self._build_restore_script(first, cluster)
         yield Each(title=f"restore {first.name}", scripts={first.name: script})
         running = [node for node in cluster.workers if cluster.fact(node.name).get("kube.state") == "joined"]
-        yield from _forget(self.distribution, running, cluster)
+        yield from _delete_lost_nodes(self.distribution, running, cluster)
         if cluster.spec.network.cni != "mesh" and isinstance(self.distribution, HasKubectl):  # `mesh` ignores that field
-            script = free_pod_cidrs(self.distribution.kubectl(), first.name, cluster)
+            script = delete_nodes_with_old_cidr(self.distribution.kubectl(), first.name, cluster)
             yield Each(title="check the pod CIDRs", scripts={first.name: script})
         return cluster
 
-    def _restore(self, first: Node, cluster: Cluster) -> Script[None]:
+    def _build_restore_script(self, first: Node, cluster: Cluster) -> Script[None]:
         yield from require_backups(self.distribution).restore(first, cluster, _FOLDER)
         yield Do(title="delete the decrypted backup", unless=f"[ ! -e {RESTORE} ]", run=f"rm -rf {RESTORE}")
 
@@ -148,31 +152,31 @@ class RejoinWorkers:
         """Rejoin the workers that were members. A worker that the control plane does not trust is reset and joins again."""
         workers = [node for node in cluster.workers if cluster.fact(node.name).get("kube.state") == "joined"]
         saves = require_backups(self.distribution)
-        strangers = yield from self._strangers(workers, cluster)
+        strangers = yield from self._find_untrusted_workers(workers, cluster)
         stay = [node for node in workers if node not in strangers]
         if strangers:
             yield Each(title="remove other members", scripts={node.name: saves.halt(node, cluster) for node in strangers})
-            yield from _forget(self.distribution, stay, cluster)
+            yield from _delete_lost_nodes(self.distribution, stay, cluster)
         yield Each(title=self.title, scripts={node.name: saves.revive(node, cluster) for node in stay})
         if stay and self._has_lower_revisions(cluster):
             yield Say(text=_STALE_WATCHES, warning=True)
         back = [node.name for node in cluster.answering_workers]
-        record = yield UpdateRecord(change=lambda record: missed.without_missed(record, back, [missed.RESTORE]))
+        record = yield UpdateRecord(change=lambda record: missed.clear_missed_changes(record, back, [missed.RESTORE]))
         return replace(cluster, record=record, changed=cluster.changed | {node.name for node in strangers})
 
     def _has_lower_revisions(self, cluster: Cluster) -> bool:
-        restore = unfinished_restore(cluster.record)
+        restore = get_unfinished_restore(cluster.record)
         if restore is None or restore.survivor or not isinstance(self.distribution, RollsBack):
             return False
         return not self.distribution.node_state(cluster.node(restore.node), cluster).raises_revisions
 
-    def _strangers(self, workers: Sequence[Node], cluster: Cluster) -> Generator[Order, Any, list[Node]]:
-        restore = unfinished_restore(cluster.record)
+    def _find_untrusted_workers(self, workers: Sequence[Node], cluster: Cluster) -> Generator[PhaseRequest, Any, list[Node]]:
+        restore = get_unfinished_restore(cluster.record)
         if restore is None:
             return []
         if restore.survivor:  # it trusts whom it trusted before
             workers = [node for node in workers if missed.RESTORE in cluster.record.node(node.name).missed]
-        return (yield from find_strangers(self.distribution, cluster.node(restore.node), workers, cluster))
+        return (yield from find_untrusted_workers(self.distribution, cluster.node(restore.node), workers, cluster))
 
 
 @dataclass(frozen=True)
@@ -184,17 +188,20 @@ class FinishRestore:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Update the state. Runs last, when every node is Ready."""
-        pending = Goal(commands=("up",), document=self.document) if self.document else None
-        restore = unfinished_restore(cluster.record)
+        pending = PendingChange(commands=("up",), document=self.document) if self.document else None
+        restore = get_unfinished_restore(cluster.record)
         holder = restore.node if restore else ""
 
         def finish(record: Record) -> Record:
-            return replace(with_restoring(hold_addons(cluster, without_goal(record, holder)), None), goal=pending)
+            return replace(
+                with_unfinished_restore(mark_addons_rolled_back(cluster, without_pending_change(record, holder)), None),
+                goal=pending,
+            )
 
         return replace(cluster, record=(yield UpdateRecord(change=finish)))
 
 
-def without_goal(record: Record, holder: str = "") -> Record:
+def without_pending_change(record: Record, holder: str = "") -> Record:
     """Return the state without the pending change.
 
     The spec alone then decides about the nodes that were to be removed or replaced.
@@ -208,34 +215,34 @@ def without_goal(record: Record, holder: str = "") -> Record:
     return replace(record.with_nodes(staying), goal=None)
 
 
-def _read_secrets(distribution: Distribution, backup: DecryptedBackup, cluster: Cluster) -> PhaseRun:
+def _adopt_encryption_keys(distribution: Distribution, backup: DecryptedBackup, cluster: Cluster) -> PhaseRun:
     """Save the backup's encryption keys in the state. They may be older than the current keys."""
     if not isinstance(distribution, KeepsSecretKeys):
         return cluster
     now = parse(cluster.record.encryption)
-    wanted = over(backup.encryption, now)
+    wanted = merge_after_restore(backup.encryption, now)
     if wanted is None or wanted == now:
         return cluster
     kept = wanted.dump()
     return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, encryption=kept))))
 
 
-def _is_restored(restore: Restoring) -> Script[bool]:
-    ask = Ask(title="check whether the data is restored", run=f"cat {NOTE} 2>/dev/null", check=False)
+def _is_restored(restore: UnfinishedRestore) -> Script[bool]:
+    ask = Ask(title="check whether the data is restored", run=f"cat {RESTORED_MARKER} 2>/dev/null", check=False)
     return (yield from run_step(ask)).out.strip() == restore.id
 
 
-def _forget(distribution: Distribution, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
+def _delete_lost_nodes(distribution: Distribution, workers: Sequence[Node], cluster: Cluster) -> PhaseRun:
     """Delete the nodes that no longer exist from the restored data, without draining them. Unreachable workers stay."""
-    restore = unfinished_restore(cluster.record)
+    restore = get_unfinished_restore(cluster.record)
     if restore and isinstance(distribution, HasKubectl):
         names = [restore.node, *(node.name for node in workers), *cluster.silent_members]
-        script = _forget_others(distribution.kubectl(), names)
+        script = _delete_unlisted_nodes(distribution.kubectl(), names)
         yield Each(title="remove lost nodes", scripts={restore.node: script})
     return cluster
 
 
-def _forget_others(kubectl: str, names: Sequence[str]) -> Script[None]:
+def _delete_unlisted_nodes(kubectl: str, names: Sequence[str]) -> Script[None]:
     known = " ".join(f"-e node/{name}" for name in names)
     yield Do(
         title="remove lost nodes",
@@ -246,12 +253,12 @@ def _forget_others(kubectl: str, names: Sequence[str]) -> Script[None]:
     )
 
 
-def _note(restore: Restoring) -> Script[None]:
-    write = f"mkdir -p -m 0700 {RUN} && echo {quote(restore.id)} >{NOTE}.new && sync {NOTE}.new && mv {NOTE}.new {NOTE}"
+def _write_restored_marker(restore: UnfinishedRestore) -> Script[None]:
+    write = f"mkdir -p -m 0700 {RUN} && echo {quote(restore.id)} >{RESTORED_MARKER}.new && sync {RESTORED_MARKER}.new && mv {RESTORED_MARKER}.new {RESTORED_MARKER}"
     yield Do(title="record that the data is restored", run=write)
 
 
-def _members(first: str) -> UpdateRecord:
+def _record_first_member(first: str) -> UpdateRecord:
     def change(record: Record) -> Record:
         return replace(record.with_node(first, joined=True), kubeconfig=None)
 

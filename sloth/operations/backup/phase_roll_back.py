@@ -8,28 +8,28 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from sloth.backup.aside import ASIDE, put_back_step
-from sloth.backup.record import Restoring, with_restoring
+from sloth.backup.aside import ASIDE, restore_old_data_step
+from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
 from sloth.backup.scripts import RESTORE, RUN
-from sloth.backup.way_back import WayBack, way_back, with_way_back
+from sloth.backup.way_back import RollbackPoint, get_rollback_point, with_rollback_point
 from sloth.contracts.saves import RollsBack
 from sloth.errors import Interrupted, KubernetesError, SlothError, raise_all
 from sloth.model.cluster import Cluster
-from sloth.model.missed import is_shut_out
+from sloth.model.missed import is_excluded_from_mesh
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Ask, Do, Retry, Step, run_step
-from sloth.operations.backup.absent_nodes import list_absent, without_absent
+from sloth.operations.backup.absent_nodes import list_unrestored_nodes, without_missed_restore
 
-NOTE = f"{RUN}/restored"
+RESTORED_MARKER = f"{RUN}/restored"
 
 
-def find_way_back(cluster: Cluster, restore: Restoring) -> WayBack:
+def find_rollback_point(cluster: Cluster, restore: UnfinishedRestore) -> RollbackPoint:
     """Return the rollback point of the inspected cluster. After an unfinished restore, that restore's rollback point stays."""
     record = cluster.record
     members = [node.name for node in cluster.nodes if cluster.fact(node.name).get("kube.state") == "joined"]
-    return way_back(record) or WayBack(
+    return get_rollback_point(record) or RollbackPoint(
         generation=time.strftime("%Y%m%dT%H%M%SZ-before-restore", time.gmtime(restore.begun)),
         members=[*members, *cluster.silent_members],
         was_serving=any(cluster.fact(node.name).get("kube.api") == "ok" for node in cluster.control_plane),
@@ -39,15 +39,15 @@ def find_way_back(cluster: Cluster, restore: Restoring) -> WayBack:
     )
 
 
-def save_way_back(cluster: Cluster, back: WayBack | None) -> PhaseRun:
+def save_rollback_point(cluster: Cluster, back: RollbackPoint | None) -> PhaseRun:
     """Save the rollback point in the state, or delete the rollback point if `back` is None."""
-    record = yield UpdateRecord(change=partial(with_way_back, back=back))
+    record = yield UpdateRecord(change=partial(with_rollback_point, back=back))
     return replace(cluster, record=record)
 
 
 def has_old_data(record: Record) -> bool:
     """Return whether the unfinished restore can roll back to an earlier control plane."""
-    back = way_back(record)
+    back = get_rollback_point(record)
     return back is not None and any(lease.role == "control-plane" and lease.name in back.members for lease in record.leases)
 
 
@@ -58,7 +58,7 @@ class KeepRestored:
     title: str = "Keep the restored data"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        return (yield from save_way_back(cluster, None))
+        return (yield from save_rollback_point(cluster, None))
 
 
 @dataclass
@@ -74,36 +74,36 @@ class RollBack:
 
         The restore stays unfinished until all control-plane nodes are started.
         """
-        back = way_back(cluster.record)
+        back = get_rollback_point(cluster.record)
         assert back is not None  # noqa: S101  the caller has asked `has_old_data`
-        absent = list_absent(cluster.record, back.generation)
-        untouched = {*absent, *(name for name in cluster.record.nodes if is_shut_out(cluster.record, name))}
+        absent = list_unrestored_nodes(cluster.record, back.generation)
+        untouched = {*absent, *(name for name in cluster.record.nodes if is_excluded_from_mesh(cluster.record, name))}
         cluster = replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name not in untouched))
         self.notes += [f"{name} was away and still has the old data; when it is back: sloth up" for name in absent]
-        back = yield from self._ask_holders(back, cluster)
-        cluster = yield from save_way_back(cluster, back)
+        back = yield from self._check_restored_nodes(back, cluster)
+        cluster = yield from save_rollback_point(cluster, back)
         # Without its note, the next run starts over. The decrypted backup may be what has filled the disk.
-        tidy = Do(title="delete the decrypted backup", run=f"rm -rf {NOTE} {RESTORE}/restore {RESTORE}/*.tar.gz*")
-        failures = yield from _try(tidy.title, {node.name: tidy for node in cluster.control_plane}, back.holders)
-        cluster = yield from save_way_back(cluster, replace(back, attempt=0))
+        tidy = Do(title="delete the decrypted backup", run=f"rm -rf {RESTORED_MARKER} {RESTORE}/restore {RESTORE}/*.tar.gz*")
+        failures = yield from _try_on_nodes(tidy.title, {node.name: tidy for node in cluster.control_plane}, back.holders)
+        cluster = yield from save_rollback_point(cluster, replace(back, attempt=0))
         states = {node.name: self.distribution.node_state(node, cluster) for node in cluster.nodes}
         # Workers are not touched before a node has the restored data.
         nodes = [node for node in (cluster.nodes if back.holders else cluster.control_plane) if node.name not in failures]
-        put_back = {node.name: put_back_step(states[node.name], node, cluster) for node in nodes}
-        failures |= yield from _try("put the old data back", put_back, back.holders)
+        put_back = {node.name: restore_old_data_step(states[node.name], node, cluster) for node in nodes}
+        failures |= yield from _try_on_nodes("put the old data back", put_back, back.holders)
         members = [node for node in nodes if node.name in back.members and node.name not in failures]
         start = {node.name: Do(title="start with the old data", run=states[node.name].start) for node in members}
-        failures |= yield from _try("start with the old data", start)
+        failures |= yield from _try_on_nodes("start with the old data", start)
         servers = [lease.name for lease in cluster.record.leases if lease.role == "control-plane"]
         raise_all(self.title, [failure for name, failure in failures.items() if name in servers])
         _require_running([name for name in servers if name in back.members and name not in untouched], cluster)
         self.notes += [f"{name} was not restarted: {failure}" for name, failure in failures.items()]
         api_failures = yield from self._await_api(back, [node for node in members if node.is_control_plane], cluster)
-        record = yield UpdateRecord(change=partial(_as_before, back))  # also without an API, so that `recover` may run
+        record = yield UpdateRecord(change=partial(_revert_record, back))  # also without an API, so that `recover` may run
         raise_all(self.title, api_failures)
         return replace(cluster, record=record)
 
-    def _ask_holders(self, back: WayBack, cluster: Cluster) -> Generator[Order, Any, WayBack]:
+    def _check_restored_nodes(self, back: RollbackPoint, cluster: Cluster) -> Generator[PhaseRequest, Any, RollbackPoint]:
         """Check whether the restored data was served. Fails before any change unless all nodes that may run that data respond."""
         _require_running(back.holders, cluster)
         scripts = {}
@@ -114,14 +114,16 @@ class RollBack:
         answers = yield Each(title="check for restored data", scripts=scripts)
         return replace(back, was_ahead=back.was_ahead or any(answer.ok for answer in answers.values()))
 
-    def _await_api(self, back: WayBack, servers: Sequence[Node], cluster: Cluster) -> Generator[Order, Any, list[Exception]]:
+    def _await_api(
+        self, back: RollbackPoint, servers: Sequence[Node], cluster: Cluster
+    ) -> Generator[PhaseRequest, Any, list[Exception]]:
         """Wait for the API if the control plane was serving before. Return the failures if no node serves now."""
         if not back.was_serving:
             self.notes.append("the API did not respond before the restore, so sloth has not waited for it")
             return []
         # A member that was broken before is broken again.
         waits = {node.name: self.distribution.node_state(node, cluster).ready for node in servers}
-        failures = yield from _try("wait for the old control plane", waits)
+        failures = yield from _try_on_nodes("wait for the old control plane", waits)
         serving = [name for name in waits if name not in failures]
         if not serving:
             return list(failures.values())
@@ -133,21 +135,23 @@ class RollBack:
                 run=f"{self.distribution.kubectl()} -n kube-system rollout restart daemonset,deployment >/dev/null",
                 retry=Retry(attempts=10, delay=3.0, reason="the API server has just started"),
             )
-            failed = yield from _try(restart.title, {serving[0]: restart})
+            failed = yield from _try_on_nodes(restart.title, {serving[0]: restart})
             which = "controllers in all namespaces" if failed else "controllers outside kube-system"
             self.notes.append(f"{which} may have watched the restored data: restart them")
         return []
 
 
-def _try(title: str, steps: Mapping[str, Step], required: Sequence[str] = ()) -> Generator[Order, Any, dict[str, Exception]]:
+def _try_on_nodes(
+    title: str, steps: Mapping[str, Step], required: Sequence[str] = ()
+) -> Generator[PhaseRequest, Any, dict[str, Exception]]:
     """Run a step on each node and return the failures. Those of `required` nodes are raised."""
     answers = yield Each(title=title, scripts={name: run_step(step) for name, step in steps.items()}, gather=True)
     failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
-    raise_all(title, [failure for name, failure in failures.items() if name in required or not _is_of_node(failure)])
+    raise_all(title, [failure for name, failure in failures.items() if name in required or not _is_node_failure(failure)])
     return failures
 
 
-def _is_of_node(failure: Exception) -> bool:
+def _is_node_failure(failure: Exception) -> bool:
     return isinstance(failure, SlothError) and not isinstance(failure, Interrupted)
 
 
@@ -157,9 +161,9 @@ def _require_running(names: Sequence[str], cluster: Cluster) -> None:
         raise KubernetesError("backup/not-rolled-back", f"not running: {', '.join(missing)}", hint="sloth backup restore")
 
 
-def _as_before(back: WayBack, record: Record) -> Record:
-    record = without_absent(record, list_absent(record, back.generation))
+def _revert_record(back: RollbackPoint, record: Record) -> Record:
+    record = without_missed_restore(record, list_unrestored_nodes(record, back.generation))
     for name in record.nodes:
         record = record.with_node(name, joined=name in back.joined)
     record = replace(record, encryption=back.encryption, kubeconfig=back.kubeconfig)
-    return with_way_back(with_restoring(record, None), None)
+    return with_rollback_point(with_unfinished_restore(record, None), None)

@@ -6,12 +6,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.backup.scripts import RUN
-from sloth.backup.selection import scheduled_volumes
+from sloth.backup.selection import get_scheduled_selection
 from sloth.backup.timer import SEND, UNIT
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Do, Script, Step, run_steps
-from sloth.phases.silence import with_stopped
+from sloth.phases.silence import mark_stopped_unreachable
 
 # The times of a timer are printed as dates, empty or `n/a` where there is none (systemctl(1), show).
 # In UTC, because the date of uutils takes a zone such as CST for that of another country.
@@ -33,19 +33,19 @@ class ReadTimers:
         """Query the reachable control-plane nodes in parallel."""
         backup = cluster.spec.backup
         checks: list[Step] = [_MOUNTED] if backup.schedule and backup.to.startswith("file:") else []
-        scripts = {node.name: _ask(checks) for node in cluster.answering_control_plane}
+        scripts = {node.name: _query_timer(checks) for node in cluster.answering_control_plane}
         self.seen.update((yield Each(title=self.title, scripts=scripts)))
-        if scheduled_volumes(backup):
-            cluster = with_stopped(cluster)
+        if get_scheduled_selection(backup):
+            cluster = mark_stopped_unreachable(cluster)
         else:  # workers have no part in it
             servers = {lease.name for lease in cluster.record.leases if lease.role == "control-plane"}
-            cluster = with_stopped(replace(cluster, stopped=cluster.stopped & servers))
+            cluster = mark_stopped_unreachable(replace(cluster, stopped=cluster.stopped & servers))
         return cluster.with_waiting("its part in the schedule", cluster.silent)
 
 
-def _ask(checks: list[Step]) -> Script[dict[str, Any]]:
-    results = yield from run_steps([*checks, *_questions()])
-    return read_timer(results[-1].out)
+def _query_timer(checks: list[Step]) -> Script[dict[str, Any]]:
+    results = yield from run_steps([*checks, *_build_timer_query()])
+    return parse_timer_state(results[-1].out)
 
 
 _MOUNTED = Do(
@@ -56,7 +56,7 @@ _MOUNTED = Do(
 )
 
 
-def _questions() -> list[Step]:
+def _build_timer_query() -> list[Step]:
     text = (
         f"echo active $(systemctl is-active {UNIT}.timer); {_WHEN}; "
         f"echo result $(systemctl show -p Result --value {UNIT}.service 2>/dev/null); echo sent $(cat {RUN}/sent 2>/dev/null); "
@@ -65,19 +65,19 @@ def _questions() -> list[Step]:
     return [Ask(title="read the timer's state", run=text, check=False)]
 
 
-def read_timer(text: str) -> dict[str, Any]:
+def parse_timer_state(text: str) -> dict[str, Any]:
     """State of a node's timer: `active`, `last` and `next` (Unix seconds, 0 = never), `result`, `sent` (name), `said`."""
     words = {line.partition(" ")[0]: line.partition(" ")[2].strip() for line in text.splitlines()}
     sent = words.get("sent", "").split()
     return {
         "active": words.get("active") == "active",
-        "last": _number(words.get("last", "")),
-        "next": _number(words.get("next", "")),
+        "last": _parse_int_or_zero(words.get("last", "")),
+        "next": _parse_int_or_zero(words.get("next", "")),
         "result": words.get("result", "") or "unknown",
         "sent": sent[1] if len(sent) == 2 else "",
         "said": words.get("said", ""),
     }
 
 
-def _number(text: str) -> int:
+def _parse_int_or_zero(text: str) -> int:
     return int(text) if text.isdigit() else 0

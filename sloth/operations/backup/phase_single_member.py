@@ -10,14 +10,14 @@ from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import KubernetesError, SlothError
 from sloth.etcd.members import Member, find_member
-from sloth.etcd.quorum import describe_single_member, tally
+from sloth.etcd.quorum import count_voters, describe_sole_survivor
 from sloth.etcd.steps import query_members
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, PhaseRun
+from sloth.model.phase import Each, PhaseRequest, PhaseRun
 
 
 @dataclass(frozen=True)
-class CountSurvivor:
+class CheckSurvivorQuorum:
     """A phase that reports etcd's quorum, and what is unreadable. It asks only the survivor, because the others are lost."""
 
     distribution: Distribution
@@ -28,10 +28,10 @@ class CountSurvivor:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Report the quorum, and change nothing. Raises KubernetesError `backup/majority-there` if etcd has quorum."""
         if isinstance(self.distribution, HasEtcd):
-            self.report((yield from self._count(self.distribution, cluster)))
+            self.report((yield from self._describe_quorum(self.distribution, cluster)))
         return cluster
 
-    def _count(self, distribution: HasEtcd, cluster: Cluster) -> Generator[Order, Any, str]:
+    def _describe_quorum(self, distribution: HasEtcd, cluster: Cluster) -> Generator[PhaseRequest, Any, str]:
         node = next((node for node in cluster.nodes if node.name == self.name), None)
         if node is None:
             return f"the members are unknown: the machine of {self.name} is not running yet"
@@ -41,16 +41,16 @@ class CountSurvivor:
         if isinstance(members, Exception):
             why = members.summary if isinstance(members, SlothError) else str(members)
             return f"the members are unknown: {why}"
-        self._refuse_majority(members)
+        self._refuse_if_has_quorum(members)
         own = find_member(members, [access.peer(node.mesh_address)])
         if own is None:
             known = ", ".join(each.label for each in members) or "nobody"
             return f"{self.name} is no longer a member, so its data is old; members: {known}"
-        return describe_single_member(members, own)
+        return describe_sole_survivor(members, own)
 
-    def _refuse_majority(self, members: list[Member]) -> None:
-        now = tally(members)
-        if members and now.decides:
+    def _refuse_if_has_quorum(self, members: list[Member]) -> None:
+        now = count_voters(members)
+        if members and now.has_quorum:
             raise KubernetesError(
                 "backup/majority-there",
                 f"etcd has quorum: nothing was changed ({now})",

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from shlex import quote
 
 from sloth.backup.manifest import Manifest
-from sloth.backup.scripts import RESTORE, verification
+from sloth.backup.scripts import RESTORE, render_verify_script
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
 from sloth.errors import KubernetesError
@@ -15,7 +15,7 @@ from sloth.model.encryption import Encryption
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Do, Script, Step, Upload, run_steps
-from sloth.phases.server import server_of
+from sloth.phases.server import require_working_server
 
 
 @dataclass(frozen=True)
@@ -38,7 +38,7 @@ class Verify:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Verify the backup on a control-plane node. Raises KubernetesError `backup/not-the-same`."""
-        server = server_of(cluster)
+        server = require_working_server(cluster)
         yield Each(title=self.title, scripts={server.name: self._script(server, cluster)})
         return cluster
 
@@ -49,12 +49,12 @@ class Verify:
         expected = " ".join(f"{key}={value}" for key, value in manifest.content.items())
         check = Do(
             title="restore into a scratch etcd",
-            run=f"sh -c {quote(verification(folder, manifest.revision, begin, end))}",
+            run=f"sh -c {quote(render_verify_script(folder, manifest.revision, begin, end))}",
             timeout=600.0,
             expected=expected,
             hint=f"sloth ssh {node.name} -- df -h /var/lib",
         )
-        result = (yield from run_steps([*unpack(self.backup, folder), check]))[-1]
+        result = (yield from run_steps([*build_unpack_steps(self.backup, folder), check]))[-1]
         found = dict(word.partition("=")[::2] for word in result.out.split())
         differs = [
             f"{key}: {found.get(key, 'missing')}, expected {value}"
@@ -71,7 +71,7 @@ class Verify:
             )
 
 
-def unpack(backup: DecryptedBackup, folder: str) -> list[Step]:
+def build_unpack_steps(backup: DecryptedBackup, folder: str) -> list[Step]:
     """Unpack the backup's `etcd.db` and `files.tar` to `folder` on the node, and compare them with the manifest."""
     manifest = backup.manifest
     archive = f"{RESTORE}/{manifest.name}.tar.gz"

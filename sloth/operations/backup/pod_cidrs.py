@@ -9,7 +9,7 @@ _RETRY = Retry(attempts=10, delay=3.0, reason="the API server has just started")
 _COLUMNS = "'{range .items[*]}{.metadata.name}={.spec.podCIDR} {end}'"
 
 
-def free_pod_cidrs(kubectl: str, server: str, cluster: Cluster) -> Script[None]:
+def delete_nodes_with_old_cidr(kubectl: str, server: str, cluster: Cluster) -> Script[None]:
     """Delete the Nodes with another pod CIDR, which is immutable. They register again when they rejoin.
 
     The distribution has done that for the restored `server`, whose deletion may remove the only member of etcd.

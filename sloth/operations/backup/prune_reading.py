@@ -4,31 +4,33 @@ from __future__ import annotations
 
 from sloth.backup import pruning
 from sloth.backup.age_header import MAGIC
-from sloth.backup.place import Place
+from sloth.backup.place import BackupLocation
 from sloth.config.load import Loaded
 from sloth.errors import Interrupted, SlothError
 from sloth.model.command_needs import LOOKUP
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.operations.backup.drill.read_only import ReadOnlyPlace
-from sloth.runtime.backup_files import open_copy
+from sloth.operations.backup.drill.read_only import ReadOnlyLocation
+from sloth.runtime.backup_files import open_volume_backup
 from sloth.runtime.context import run_context
-from sloth.runtime.volume_copies import check_on_node, key_of
+from sloth.runtime.volume_copies import require_backup_key, verify_on_node
 
 
-def find_damage(options: Options, loaded: Loaded, location: Place, file: pruning.StoredFile, record: Record) -> str:
+def find_damage(options: Options, loaded: Loaded, location: BackupLocation, file: pruning.StoredFile, record: Record) -> str:
     """Return what is wrong with a file, or "". Takes no lock. Raises StateError, Interrupted."""
     copy = next((part for each in file.manifest.volumes for part in each.parts if part.file == file.name), None)
     if copy and copy.size > len(MAGIC) and record.leases and location.head(copy.file, len(MAGIC)) == MAGIC:
         try:
             with run_context(options, loaded, LOOKUP, lock=False, quiet=True) as context:
                 # The caller notes damage, unless it is a dry run.
-                archive = open_copy(context, ReadOnlyPlace(location), copy, key_of(context, file.manifest))
-                if check_on_node(context, archive):
+                archive = open_volume_backup(
+                    context, ReadOnlyLocation(location), copy, require_backup_key(context, file.manifest)
+                )
+                if verify_on_node(context, archive):
                     return ""
         except Interrupted:
             raise
         except SlothError as error:
             if error.code == "backup/damaged":
                 return error.summary
-    return pruning.find_damage(location, file, record)
+    return pruning.check_file_for_damage(location, file, record)

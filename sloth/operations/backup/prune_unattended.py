@@ -6,20 +6,20 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
-from sloth.backup.agreed_keep import agreed_policy, is_imported_keep
-from sloth.backup.catalogue import place_of
+from sloth.backup.agreed_keep import get_confirmed_policy, is_imported_retention
+from sloth.backup.catalogue import open_backup_location
 from sloth.backup.inventory import describe_vanished
-from sloth.backup.place import Place
-from sloth.backup.pruning import spare_displaced
-from sloth.backup.record import dated_in_future, is_unchecked_import, unfinished_restore, with_inventory_at
-from sloth.backup.retention import policy_of
+from sloth.backup.place import BackupLocation
+from sloth.backup.pruning import keep_displaced_backups
+from sloth.backup.record import find_future_dated, get_unfinished_restore, is_unchecked_import, with_inventory_location
+from sloth.backup.retention import build_retention_policy
 from sloth.backup.state import Row
 from sloth.config.load import Loaded
 from sloth.errors import KubernetesError
 from sloth.managed.refusals import NO_BACKUP, refuse_managed
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.operations.backup.action_prune import IMPORTED_KEEP, carry_out, describe_pruning, open_inventory, plan_with_reading
+from sloth.operations.backup.action_prune import IMPORTED_KEEP, carry_out, describe_pruning, open_inventory, plan_verified_pruning
 from sloth.operations.backup.phase_sent import ask_for_sent
 from sloth.runtime.newest_record import load_newest_record
 from sloth.runtime.spec import state_of
@@ -32,30 +32,30 @@ def prune_unattended(options: Options, loaded: Loaded, *, dry_run: bool = False)
     """Delete the backups that the confirmed policy does not keep. Takes the lock only to delete. Raises SlothError."""
     spec = loaded.spec
     refuse_managed(spec, NO_BACKUP)
-    location, state = place_of(options, spec), state_of(options, spec.name)
+    location, state = open_backup_location(options, spec), state_of(options, spec.name)
     sent = ask_for_sent(options, loaded, load_newest_record(options, loaded))
     record = state.load() or Record(cluster=spec.name)
-    wanted = policy_of(spec.backup.keep)
-    policy = agreed_policy(record, wanted)
+    wanted = build_retention_policy(spec.backup.keep)
+    policy = get_confirmed_policy(record, wanted)
     inventory = open_inventory(location, record, wanted, sent.words)
-    rows, plan = plan_with_reading(options, loaded, location, record, policy, remember=not dry_run)
+    rows, plan = plan_verified_pruning(options, loaded, location, record, policy, remember=not dry_run)
     vanished = inventory.find_vanished()
     troubles = [(row.damage or row.earlier_versions)[0] for row in rows if row.is_replaced]
     troubles += [*inventory.describe_loss(), *filter(None, [sent.problem])]
-    if is_imported_keep(record, wanted):
+    if is_imported_retention(record, wanted):
         troubles.append(f"{IMPORTED_KEEP}: sloth backup prune --trust-import")
     if plan.going:
-        _refuse_doubts([*_list_doubts(record, rows, vanished), *troubles], location)
-    plan = spare_displaced(plan, rows, record, policy, time.time())
+        _refuse_if_blocked([*_list_prune_blockers(record, rows, vanished), *troubles], location)
+    plan = keep_displaced_backups(plan, rows, record, policy, time.time())
     if plan.going and not dry_run:
         state.lock("backup-prune")
         try:
             present = state.load()
             is_same = present is not None and present.revision == record.revision
-            _refuse_doubts([] if is_same else ["another run has changed the state meanwhile"], location)
+            _refuse_if_blocked([] if is_same else ["another run has changed the state meanwhile"], location)
             carry_out(location, record, inventory, rows, plan)
-            if with_inventory_at(record, location.address) != record:
-                state.save(with_inventory_at(record, location.address))
+            if with_inventory_location(record, location.address) != record:
+                state.save(with_inventory_location(record, location.address))
         finally:
             state.unlock()
     elif not dry_run:
@@ -66,11 +66,11 @@ def prune_unattended(options: Options, loaded: Loaded, *, dry_run: bool = False)
     return replace(outcome, text="\n".join([outcome.text, *warnings]), warnings=tuple(warnings))
 
 
-def _list_doubts(record: Record, rows: Sequence[Row], vanished: Sequence[str]) -> list[str]:
-    ahead = dated_in_future({row.name: row.taken for row in rows}, time.time())
+def _list_prune_blockers(record: Record, rows: Sequence[Row], vanished: Sequence[str]) -> list[str]:
+    ahead = find_future_dated({row.name: row.taken for row in rows}, time.time())
     doubts = [f"{name} is dated in the future: a clock is wrong" for name in sorted(ahead)]
     doubts += [f"{name} has vanished, or the backup location lists only a part" for name in vanished]
-    if unfinished_restore(record):
+    if get_unfinished_restore(record):
         doubts.append("a restore is not finished")
     if is_unchecked_import(record):
         doubts.append("the state was imported, and may be outdated: sloth plan")
@@ -79,7 +79,7 @@ def _list_doubts(record: Record, rows: Sequence[Row], vanished: Sequence[str]) -
     return doubts
 
 
-def _refuse_doubts(doubts: Sequence[str], location: Place) -> None:
+def _refuse_if_blocked(doubts: Sequence[str], location: BackupLocation) -> None:
     if doubts:
         raise KubernetesError(
             "backup/prune-doubt",

@@ -9,33 +9,33 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from sloth.applications.credentials import list_accounts, revoke_all_but
+from sloth.applications.credentials import list_accounts, revoke_other_credentials
 from sloth.backup.cluster_keys import (
     AUTHORITIES,
     JOIN_TOKENS,
     SIGNING_KEY,
     Digests,
+    build_digest_command,
     find_key_files,
-    read_archive,
-    read_trusted_authorities,
-    write_digest_command,
+    read_archive_key_digests,
+    read_trusted_ca_digests,
 )
 from sloth.backup.manifest import Manifest
-from sloth.backup.place import Place
-from sloth.backup.project_keys import list_key_ids, replace_all_but
-from sloth.backup.record import Restoring, unfinished_restore
+from sloth.backup.place import BackupLocation
+from sloth.backup.project_keys import list_key_ids, replace_keys_except
+from sloth.backup.record import UnfinishedRestore, get_unfinished_restore
 from sloth.backup.revocations import (
     Revocations,
     explain_due_rotations,
     explain_unreplaced_keys,
-    find_planned,
+    find_planned_revocations,
     list_due_rotations,
     with_due_rotations,
-    with_planned,
+    with_planned_revocations,
 )
-from sloth.backup.way_back import way_back
+from sloth.backup.way_back import get_rollback_point
 from sloth.certificates.abilities import SealsTokenKeys
-from sloth.cluster.takeover.newest_state import read_packed
+from sloth.cluster.takeover.newest_state import read_state_replica_files
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
@@ -50,11 +50,11 @@ from sloth.operations.backup.fetch import open_backup
 from sloth.operations.certificates.actions import rotate_keys
 from sloth.phases.drain import with_kubeconfig
 from sloth.phases.looks import find_server_phases
-from sloth.phases.server import api_order, server_of
+from sloth.phases.server import build_api_request, require_working_server
 from sloth.runtime.context import RunContext
-from sloth.runtime.lock_retry import run_later_step
-from sloth.runtime.outages import attempt_with_api
-from sloth.runtime.sync.packing import unpack
+from sloth.runtime.lock_retry import run_step_with_retry
+from sloth.runtime.outages import try_api_phase
+from sloth.runtime.sync.packing import unpack_replica
 from sloth.state.backup_key_file import read_own_key_file
 
 if TYPE_CHECKING:
@@ -69,14 +69,14 @@ _EFFECTS = {
 
 
 def plan_revocations(
-    context: RunContext, location: Place, manifest: Manifest | None, request: Restoring, *, has_api: bool
+    context: RunContext, location: BackupLocation, manifest: Manifest | None, request: UnfinishedRestore, *, has_api: bool
 ) -> Revocations:
     """Find the replaced keys and revoked credentials that the backup would make valid again. Raises StateError."""
     if manifest is None:
         return Revocations()
-    if (planned := find_planned(context.record)) and planned.restore == request.id:
+    if (planned := find_planned_revocations(context.record)) and planned.restore == request.id:
         return planned
-    replaced = _find_replaced(context, location, manifest, has_api=has_api)
+    replaced = _find_replaced_keys(context, location, manifest, has_api=has_api)
     warnings = [
         f"{manifest.name} {verb} the replaced {kind}, so the restore ends with `sloth certs rotate --{_ROTATIONS[kind]}`, "
         f"and {_EFFECTS[kind]}"
@@ -84,7 +84,7 @@ def plan_revocations(
     ]
     credentials = _ListCredentials()
     if has_api and context.record.kubeconfig:
-        attempt_with_api(context, credentials)  # after a failure, no credential counts as valid
+        try_api_phase(context, credentials)  # after a failure, no credential counts as valid
     rotations = [_ROTATIONS[kind] for kind in replaced]
     return Revocations(
         restore=request.id,
@@ -100,7 +100,7 @@ def repeat_rotations(options: Options, record: Record) -> list[SlothError]:
     for name in list_due_rotations(record):
         options.user.notify(f"repeating a rotation that the restore has undone: sloth certs rotate --{name}")
         try:
-            run_later_step(options, partial(rotate_keys, options, [name], yes=True))
+            run_step_with_retry(options, partial(rotate_keys, options, [name], yes=True))
         except Interrupted:
             raise
         except (SlothError, ManyErrors) as failure:
@@ -110,7 +110,7 @@ def repeat_rotations(options: Options, record: Record) -> list[SlothError]:
     return explain_unreplaced_keys(record)
 
 
-def _find_replaced(context: RunContext, location: Place, manifest: Manifest, *, has_api: bool) -> dict[str, str]:
+def _find_replaced_keys(context: RunContext, location: BackupLocation, manifest: Manifest, *, has_api: bool) -> dict[str, str]:
     """Map each kind of replaced key that the backup brings back, or may bring back, to a phrase for the warning."""
     record, distribution = context.record, context.tools.distribution
     files = find_key_files(require_backups(distribution).backup_paths())
@@ -121,10 +121,10 @@ def _find_replaced(context: RunContext, location: Place, manifest: Manifest, *, 
     rotated_at = max(record.rotated_at, read_own_key_file(location, record).rotated_at)
     present: dict[str, set[str]] = {}
     if rotated_at == record.rotated_at:  # else the state is as outdated as the backup from which it came
-        present[AUTHORITIES] = read_trusted_authorities(_find_kubeconfig_before(record))
+        present[AUTHORITIES] = read_trusted_ca_digests(_find_kubeconfig_before(record))
     if has_api and record.kubeconfig:
-        present.update(_read_present(context, files))
-    saved, saved_at = _read_saved(context, location, manifest, files) if rotated_at or any(present.values()) else ({}, 0)
+        present.update(_read_current_keys(context, files))
+    saved, saved_at = _read_backup_keys(context, location, manifest, files) if rotated_at or any(present.values()) else ({}, 0)
     replaced = {}
     for kind in dict.fromkeys([AUTHORITIES, *files]):
         is_known = saved.get(kind) and present.get(kind)
@@ -137,29 +137,31 @@ def _find_replaced(context: RunContext, location: Place, manifest: Manifest, *, 
 
 def _find_kubeconfig_before(record: Record) -> Secret | None:
     """Return the kubeconfig from before the restore. An unfinished restore may already have recorded the backup's kubeconfig."""
-    if not unfinished_restore(record):
+    if not get_unfinished_restore(record):
         return record.kubeconfig
-    back = way_back(record)
+    back = get_rollback_point(record)
     return back.kubeconfig if back else None
 
 
-def _read_saved(context: RunContext, location: Place, manifest: Manifest, files: Mapping[str, str]) -> tuple[Digests, int]:
+def _read_backup_keys(
+    context: RunContext, location: BackupLocation, manifest: Manifest, files: Mapping[str, str]
+) -> tuple[Digests, int]:
     """Return the backup's keys, and the time of the last rotation that the backup knows."""
     distribution = context.tools.distribution
     unseal = distribution.unseal_token_keys if isinstance(distribution, SealsTokenKeys) else None
     try:
         with open_backup(context, location, manifest) as backup:
-            packed = read_packed(Path(backup.path), manifest.name).get(STATE_FILE)
+            packed = read_state_replica_files(Path(backup.path), manifest.name).get(STATE_FILE)
             # The replica's time comes from the same clock as the state's time. Backups of early releases have no replica.
-            known_at = unpack(packed, manifest.name).record.rotated_at if packed else manifest.taken
-            return read_archive(backup.path, files, unseal), known_at
+            known_at = unpack_replica(packed, manifest.name).record.rotated_at if packed else manifest.taken
+            return read_archive_key_digests(backup.path, files, unseal), known_at
     except Interrupted:
         raise
     except (SlothError, tarfile.TarError):  # the restore reports it when it opens the backup
         return {}, 0
 
 
-def _read_present(context: RunContext, files: Mapping[str, str]) -> Digests:
+def _read_current_keys(context: RunContext, files: Mapping[str, str]) -> Digests:
     phase = _ReadKeys({kind: path for kind, path in files.items() if kind != AUTHORITIES})
     try:
         context.attempt([*find_server_phases(context.tools), phase], context.cluster(as_recorded=True))
@@ -179,9 +181,9 @@ class _ReadKeys:
     title: str = "Compare keys with the backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        server = server_of(cluster).name
+        server = require_working_server(cluster).name
         for kind, path in self.files.items():
-            ask = Ask(title=f"hash the {kind}", run=write_digest_command(path), check=False, secret=True)
+            ask = Ask(title=f"hash the {kind}", run=build_digest_command(path), check=False, secret=True)
             answers = yield Each(title=self.title, scripts={server: run_step(ask)})
             self.found[kind] = set(answers[server].out.split())
         return cluster
@@ -196,9 +198,11 @@ class _ListCredentials:
     title: str = "List the applications' credentials"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        accounts = yield api_order("list credentials", None, cluster, lambda client, _: list_accounts(client), changes=False)
+        accounts = yield build_api_request(
+            "list credentials", None, cluster, lambda client, _: list_accounts(client), changes=False
+        )
         self.uids.extend(accounts)
-        keys = yield api_order("list signing keys", None, cluster, lambda client, _: list_key_ids(client), changes=False)
+        keys = yield build_api_request("list signing keys", None, cluster, lambda client, _: list_key_ids(client), changes=False)
         self.key_ids.extend(keys)
         return cluster
 
@@ -211,18 +215,20 @@ class RevokeAgain:
     title: str = "Keep revoked credentials revoked"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        planned = find_planned(cluster.record)
+        planned = find_planned_revocations(cluster.record)
         if planned is None:  # a drill, or a restore from a survivor
             return cluster
         revoked: list[str] = []
         replaced: dict[str, str] = {}
 
         def revoke(client: Client, _note: Callable[[str], None]) -> bool:
-            revoked.extend(revoke_all_but(planned.valid_credentials, client))
-            replaced.update(replace_all_but(planned.valid_signing_keys, client))
+            revoked.extend(revoke_other_credentials(planned.valid_credentials, client))
+            replaced.update(replace_keys_except(planned.valid_signing_keys, client))
             return bool(revoked or replaced)
 
-        yield (yield from with_kubeconfig(api_order("revoke credentials", None, cluster, revoke), self.distribution, cluster))
+        yield (
+            yield from with_kubeconfig(build_api_request("revoke credentials", None, cluster, revoke), self.distribution, cluster)
+        )
         for application, holder in (name.split(".", 1) for name in revoked):
             text = f"the credential of {holder} for {application} is revoked, because it was not confirmed before the restore"
             yield Say(text=f"{text}. If it is still wanted: sloth app grant {application} --user {holder}", warning=True)
@@ -230,7 +236,7 @@ class RevokeAgain:
             text = f"the signing key in {secret} is replaced, because it was not confirmed before the restore"
             yield Say(text=f"{text}. Its tokens stop working, so users must log in again", warning=True)
         if failures := [f"{secret}: {refusal}" for secret, refusal in replaced.items() if refusal]:
-            note = partial(with_planned, revocations=replace(planned, unreplaced_keys=failures))
+            note = partial(with_planned_revocations, revocations=replace(planned, unreplaced_keys=failures))
             cluster = replace(cluster, record=(yield UpdateRecord(change=note)))
         due = {*list_due_rotations(cluster.record), *planned.rotations}
         if not due:

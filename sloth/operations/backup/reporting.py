@@ -7,22 +7,22 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
 from sloth.backup.catalogue import catalogue
-from sloth.backup.place import Place
+from sloth.backup.place import BackupLocation
 from sloth.backup.scripts import BASES, JUDGED
-from sloth.backup.state import Row, good_copies
+from sloth.backup.state import Row, list_intact_volume_backups
 from sloth.engine.journal import Recorder
 from sloth.engine.runner import KILLED
 from sloth.errors import ManyErrors, SlothError, flat
 from sloth.health.node_metrics import ADDON
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.model.step import Do, Put, Step, once
+from sloth.model.step import Do, Put, Step, script_from_steps
 from sloth.phases.looks import connect_phases
-from sloth.phases.silence import ask_answering
+from sloth.phases.silence import run_on_reachable_nodes
 from sloth.runtime.context import RunContext
 
 
-class _OpenRun:
+class _SingleRunLog:
     """A wrapper of the operation log that keeps each list of phases from beginning or ending a run."""
 
     def __init__(self, journal: Recorder) -> None:
@@ -37,13 +37,13 @@ class _OpenRun:
 
 
 @contextmanager
-def as_one_run(context: RunContext) -> Iterator[list[SlothError]]:
+def log_as_one_run(context: RunContext) -> Iterator[list[SlothError]]:
     """Log the block as one run, including the transfers between phases. Yields a list for failures that are not raised."""
     journal = context.adapters.journal
     failures: list[SlothError] = []
     outcome = KILLED
     journal.begin(context.adapters.verb)
-    context.adapters = replace(context.adapters, journal=_OpenRun(journal))
+    context.adapters = replace(context.adapters, journal=_SingleRunLog(journal))
     try:
         yield failures
         outcome = failures[0].code if failures else "ok"
@@ -55,31 +55,31 @@ def as_one_run(context: RunContext) -> Iterator[list[SlothError]]:
         journal.finish(outcome)
 
 
-def tell_nodes(context: RunContext, location: Place, unreachable: Mapping[str, Exception] | None = None) -> None:
+def send_backup_status(context: RunContext, location: BackupLocation, unreachable: Mapping[str, Exception] | None = None) -> None:
     """Send the status of the backups to nodes that report to the addon `monitoring`: they cannot read the backup location."""
     if ADDON not in context.record.addons:
         return
     try:
-        text = write_judgement(catalogue(location, context.loaded.spec.name, context.record))
+        text = format_backup_status(catalogue(location, context.loaded.spec.name, context.record))
         cluster = context.cluster(as_recorded=True).with_silent(unreachable or {})
-        context.attempt([*connect_phases(context.tools), _TellNodes(Put(path=JUDGED, content=text, mode=0o600))], cluster)
+        context.attempt([*connect_phases(context.tools), _RunOnControlPlane(Put(path=JUDGED, content=text, mode=0o600))], cluster)
     except (SlothError, ManyErrors) as error:
         context.warn(f"the metrics of nodes may not show the state of this backup: {flat([error])[0].summary}")
 
 
-def forget_bases(context: RunContext) -> None:
+def force_full_backups(context: RunContext) -> None:
     """Make the next volume backups full backups. Nodes cannot see that an existing full backup is damaged."""
-    forget = _TellNodes(Do(title="forget the previous full backups", run=f"rm -f {BASES}"), "Request new full backups")
+    forget = _RunOnControlPlane(Do(title="forget the previous full backups", run=f"rm -f {BASES}"), "Request new full backups")
     try:
         context.attempt([*connect_phases(context.tools), forget], context.cluster(as_recorded=True))
     except (SlothError, ManyErrors) as error:
         context.warn(f"scheduled backups may still name a damaged full backup ({flat([error])[0].summary}): sloth backup create")
 
 
-def write_judgement(rows: Sequence[Row]) -> str:
+def format_backup_status(rows: Sequence[Row]) -> str:
     """Return lines of `good|bad SUBJECT UNIX-SECONDS`. The subject is a PersistentVolume, or `/` for a backup as a whole."""
     rows = [row for row in rows if not row.superseded]
-    newest = {stored.copy.volume: stored.copy.taken for stored in reversed(good_copies(rows))}
+    newest = {stored.copy.volume: stored.copy.taken for stored in reversed(list_intact_volume_backups(rows))}
     newest["/"] = next((row.taken for row in rows if row.state == "whole"), 0)
     lines = [f"good {subject} {taken}" for subject, taken in newest.items()]
     lines += [f"bad / {row.taken}" for row in rows if row.state != "whole"]
@@ -88,10 +88,12 @@ def write_judgement(rows: Sequence[Row]) -> str:
 
 
 @dataclass(frozen=True)
-class _TellNodes:
+class _RunOnControlPlane:
     step: Step
     title: str = "Update the metrics of nodes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        cluster, _ = yield from ask_answering(cluster, self.title, {node.name: once(self.step) for node in cluster.control_plane})
+        cluster, _ = yield from run_on_reachable_nodes(
+            cluster, self.title, {node.name: script_from_steps(self.step) for node in cluster.control_plane}
+        )
         return cluster

@@ -6,17 +6,17 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from sloth.backup.record import Restoring
+from sloth.backup.record import UnfinishedRestore
 from sloth.cluster.login_phases import login_phases
-from sloth.cluster.up import join_phases, later_phases
+from sloth.cluster.up import apply_spec_phases, join_phases
 from sloth.model.phase import Phase
-from sloth.operations.backup.absent_nodes import require_noted, restore_without_silent
+from sloth.operations.backup.absent_nodes import exclude_unreachable_nodes, require_no_newly_unreachable
 from sloth.operations.backup.phase_addons import CompareRestoredAddons, RecordRestoredAddons
-from sloth.operations.backup.phase_etcd_version import FitEtcdToData
-from sloth.operations.backup.phase_lineage import MarkData
+from sloth.operations.backup.phase_etcd_version import ChooseEtcdVersion
+from sloth.operations.backup.phase_lineage import MarkRestoredData
 from sloth.operations.backup.phase_restore import AdoptSecretKeys, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
 from sloth.operations.backup.phase_roll_back import KeepRestored
-from sloth.operations.backup.phase_single_member import CountSurvivor
+from sloth.operations.backup.phase_single_member import CheckSurvivorQuorum
 from sloth.operations.backup.phase_verify import DecryptedBackup
 from sloth.operations.backup.replaced_keys import RevokeAgain
 from sloth.phases.addon_packages import AddonPackages
@@ -28,35 +28,37 @@ from sloth.phases.harden import Harden
 from sloth.phases.host_setup import SetUpNewHosts
 from sloth.phases.inspect import Inspect
 from sloth.phases.invitations import CloseInvitations
-from sloth.phases.kept_volumes import KeptVolumes
+from sloth.phases.kept_volumes import RestoreKeptVolumes
 from sloth.phases.links import ReadLinks
 from sloth.phases.loaded_images import LoadedImages
 from sloth.phases.looks import inspect_phases
 from sloth.phases.mesh import Mesh
-from sloth.phases.pod_security import NameRefusedWorkloads
+from sloth.phases.pod_security import WarnRefusedWorkloads
 from sloth.phases.prepare import Prepare
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 from sloth.phases.virtual_ip import VirtualIp
 
 
-def survivor(tools: Tools, name: str, report: Callable[[str], None]) -> list[Phase]:
+def quorum_check_phases(tools: Tools, name: str, report: Callable[[str], None]) -> list[Phase]:
     """Return the phases of the quorum check for `backup restore --survivor`. They change nothing, and ask only that node."""
-    return [Survey(), Connect(tools.login_for, rotate=False), CountSurvivor(tools.distribution, name, report)]
+    return [Survey(), Connect(tools.login_for, rotate=False), CheckSurvivorQuorum(tools.distribution, name, report)]
 
 
-def before_restore(tools: Tools, request: Restoring, backup: DecryptedBackup | None, search: Sequence[Phase] = ()) -> list[Phase]:
+def pre_restore_phases(
+    tools: Tools, request: UnfinishedRestore, backup: DecryptedBackup | None, search: Sequence[Phase] = ()
+) -> list[Phase]:
     """List the phases after which the hosts can take the data. `search` runs before any node is changed."""
     return [
         *login_phases(tools, restores=True),
         Inspect(
             tools.distribution,
             skips_silent=True,
-            if_silent=partial(restore_without_silent, request),
+            if_silent=partial(exclude_unreachable_nodes, request),
             replaces_data=not request.survivor,
         ),
         *search,
-        FitEtcdToData(tools.distribution, backup.manifest if backup else None),
+        ChooseEtcdVersion(tools.distribution, backup.manifest if backup else None),
         AdmitReturned(tools.distribution),
         Mesh(),
         SetUpNewHosts(tools),
@@ -67,9 +69,9 @@ def before_restore(tools: Tools, request: Restoring, backup: DecryptedBackup | N
     ]
 
 
-def restore(
+def restore_phases(
     tools: Tools,
-    request: Restoring,
+    request: UnfinishedRestore,
     backup: DecryptedBackup | None,
     *,
     search: Sequence[Phase] = (),
@@ -80,39 +82,41 @@ def restore(
 ) -> list[Phase]:
     """List the phases that bring data and members back. `after_data` run as soon as the API serves the backup's objects."""
     return [
-        *before_restore(tools, request, backup, search),
+        *pre_restore_phases(tools, request, backup, search),
         BeginRestore(request),
-        KeptVolumes(tools.kept_volumes, required=False),
+        RestoreKeptVolumes(tools.kept_volumes, required=False),
         *volumes,
         RestoreData(tools.distribution, backup),
         *after_data,
-        *([MarkData(tools.distribution)] if lineage else []),
+        *([MarkRestoredData(tools.distribution)] if lineage else []),
         RejoinWorkers(tools.distribution),
-        Inspect(tools.distribution, title="Inspect nodes again", skips_silent=True, if_silent=require_noted),
+        Inspect(tools.distribution, title="Inspect nodes again", skips_silent=True, if_silent=require_no_newly_unreachable),
         ControlPlane(tools.distribution),
         KeepRestored(),
         *lineage,
         *join_phases(tools, restores=True),
-        NameRefusedWorkloads(),
+        WarnRefusedWorkloads(),
         RevokeAgain(tools.distribution),
         FinishRestore(document),
     ]
 
 
-def after_restore(tools: Tools, forget_lost: Phase) -> list[Phase]:
+def post_restore_phases(tools: Tools, forget_lost: Phase) -> list[Phase]:
     """List the remaining phases of `up`. Links, the virtual IP and DNS depend on other systems, which must not delay the data."""
     return [
         forget_lost,
         ReadLinks(tools.read_link),
         Connect(tools.login_for, rotate=False),
-        Inspect(tools.distribution, title="Inspect the restored nodes", skips_silent=True, if_silent=require_noted),
-        *later_phases(tools, restores=True),
+        Inspect(
+            tools.distribution, title="Inspect the restored nodes", skips_silent=True, if_silent=require_no_newly_unreachable
+        ),
+        *apply_spec_phases(tools, restores=True),
         VirtualIp(tools.distribution),
         Dns(),
         CloseInvitations(),
     ]
 
 
-def restore_addons(tools: Tools) -> list[Phase]:
+def restored_addon_phases(tools: Tools) -> list[Phase]:
     """List the phases that give the hosts what addons need after a restore. The addons' objects stay as in the backup."""
     return [*inspect_phases(tools), RecordRestoredAddons(), AddonPackages(), CompareRestoredAddons(tools.fetcher)]

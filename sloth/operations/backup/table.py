@@ -7,9 +7,9 @@ from typing import Any
 from rich.table import Table
 from rich.text import Text
 
-from sloth.hints import with_cluster, with_next, with_options
+from sloth.hints import add_cluster_option, add_selection_options, complete_next_lines
 from sloth.model.options import Options
-from sloth.model.words import format_size, printable
+from sloth.model.words import format_size, make_printable
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.sentences import print_sentences
 from sloth.terminal.times import age, format_time
@@ -19,25 +19,25 @@ _RIGHT = ("age", "size", "volumes")
 _BAD = ("failed", "partial", "damaged", "missing")
 
 
-def backups(data: dict[str, Any], options: Options, *, is_created: bool = True) -> None:
+def print_backup_list(data: dict[str, Any], options: Options, *, is_created: bool = True) -> None:
     """Print one line per backup, followed by the backups' problems."""
     if not data["backups"]:
         other = f"; the last one was stored at {data['elsewhere']}" if "elsewhere" in data else ""
         state, command = ("", "sloth backup create") if is_created else ("not created yet; ", "sloth up")
         summary = f"{data['cluster']}: {state}no backups at {data['place']}{other}"
-        _print_lines([summary, with_next(f"next: {command}", options)], options)
+        _print_lines([summary, complete_next_lines(f"next: {command}", options)], options)
         return
     rows = [
         {
             **row,
             "age": age(row["age"]),
             "size": format_size(row["size"]),
-            "volumes": _count_volumes(row),
+            "volumes": _format_volume_count(row),
             "verified": "yes" if row["verified"] else "no",
         }
         for row in data["backups"]
     ]
-    _show(("name", "age", "size", "volumes", "verified", "state"), rows, options)
+    _print_rows(("name", "age", "size", "volumes", "verified", "state"), rows, options)
     holders: dict[str, list[str]] = {}
     unread: dict[str, dict[str, str]] = {}  # the newest file for each cause
     for row in rows:
@@ -56,7 +56,7 @@ def backups(data: dict[str, Any], options: Options, *, is_created: bool = True) 
         _print_lines(["", *remarks], options)
 
 
-def show_details(data: dict[str, Any], options: Options) -> None:
+def print_backup_details(data: dict[str, Any], options: Options) -> None:
     """Print one backup, with a line for each of its volumes."""
     snapshot = f"{format_size(data['snapshot_size'])}, revision {data['revision']}, {data['keys']} keys, from {data['node']}"
     is_terminal = stdout(options).is_terminal  # scripts read the words of the JSON
@@ -68,7 +68,7 @@ def show_details(data: dict[str, Any], options: Options) -> None:
         "size": format_size(data["size"]),
         "kubernetes": data["kubernetes"] or "unknown",
         "etcd": data["state"] if data["problem"] else snapshot,
-        "volumes": _count_volumes(data),
+        "volumes": _format_volume_count(data),
         "verified": data["verified"] or "no",
     }
     _print_lines([f"{key + ':':<12}{value}" for key, value in facts.items()], options)
@@ -76,7 +76,7 @@ def show_details(data: dict[str, Any], options: Options) -> None:
     rows += [{"claim": name, "node": "-", "size": "-", "method": "-", "state": "missing"} for name in data["missing_volumes"]]
     if rows:
         stdout(options).print()
-        _show(("claim", "node", "size", "method", "state"), rows, options)
+        _print_rows(("claim", "node", "size", "method", "state"), rows, options)
     differences = [copy for copy in data["copies"] if copy["base"]]
     remarks = [f"{copy['id']} is a differential backup based on {copy['base']['file']}" for copy in differences]
     remarks += [*data["reasons"], *data["notes"]]
@@ -85,12 +85,12 @@ def show_details(data: dict[str, Any], options: Options) -> None:
     elif data["state"] == "unknown":
         remarks.append("with an export of the state: sloth state import --backup-keys FILE")
     elif data["reasons"]:
-        remarks.append(f"next: {with_options(with_cluster('sloth backup create', data['cluster']), options)}")
+        remarks.append(f"next: {add_selection_options(add_cluster_option('sloth backup create', data['cluster']), options)}")
     if remarks:
         _print_lines(["", *remarks], options)
 
 
-def _count_volumes(row: dict[str, Any]) -> str:
+def _format_volume_count(row: dict[str, Any]) -> str:
     if row["state"] == "unknown":
         return "-"
     good = len(row["volumes"])
@@ -99,10 +99,10 @@ def _count_volumes(row: dict[str, Any]) -> str:
 
 
 def _print_lines(lines: list[str], options: Options) -> None:
-    print_sentences(stdout(options), "\n".join(map(printable, lines)))
+    print_sentences(stdout(options), "\n".join(map(make_printable, lines)))
 
 
-def timers(data: dict[str, Any], options: Options) -> None:
+def print_timers(data: dict[str, Any], options: Options) -> None:
     """Print the backup timer of each control-plane node."""
     if not data["schedule"]:
         stdout(options).print(f"{data['cluster']}: no backup schedule")
@@ -111,10 +111,10 @@ def timers(data: dict[str, Any], options: Options) -> None:
         {**row, "timer": "active" if row["active"] else "off", "last": format_time(row["last"]), "next": format_time(row["next"])}
         for row in data["nodes"]
     ]
-    _show(("node", "timer", "last", "next", "result", "sent"), rows, options)
+    _print_rows(("node", "timer", "last", "next", "result", "sent"), rows, options)
 
 
-def _show(columns: tuple[str, ...], rows: list[dict[str, Any]], options: Options) -> None:
+def _print_rows(columns: tuple[str, ...], rows: list[dict[str, Any]], options: Options) -> None:
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
         table.add_column(column.upper(), no_wrap=True, justify="right" if column in _RIGHT else "left")

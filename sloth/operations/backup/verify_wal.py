@@ -9,9 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from functools import partial
 
-from sloth.backup.place import Place
-from sloth.backup.record import keyring
-from sloth.backup.state import StoredCopy
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import get_keyring
+from sloth.backup.state import StoredVolumeBackup
 from sloth.backup.wal.batches import Batch
 from sloth.backup.wal.moment import read_signed_chain
 from sloth.backup.wal.pruning import RECOVERY_WINDOW
@@ -20,9 +20,9 @@ from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
 from sloth.model.step import Ask, run_step
-from sloth.model.words import format_moment
+from sloth.model.words import format_timestamp
 from sloth.phases.looks import connect_phases
-from sloth.phases.silence import ask_answering
+from sloth.phases.silence import run_on_reachable_nodes
 from sloth.runtime.context import RunContext
 from sloth.runtime.transfer_progress import show_transfer
 
@@ -37,13 +37,13 @@ class _ReadReports:
     def run(self, cluster: Cluster) -> PhaseRun:
         ask = Ask(title="read the reports on WAL archives", run=READ_REPORTS, check=False)
         scripts = {node.name: run_step(ask) for node in cluster.control_plane}
-        cluster, responses = yield from ask_answering(cluster, self.title, scripts)
+        cluster, responses = yield from run_on_reachable_nodes(cluster, self.title, scripts)
         self.reports = parse_reports((name, response.out) for name, response in responses.items())
         return cluster
 
 
 def verify_wal(
-    context: RunContext, location: Place, copies: Sequence[StoredCopy], *, are_newest: bool
+    context: RunContext, location: BackupLocation, copies: Sequence[StoredVolumeBackup], *, are_newest: bool
 ) -> tuple[list[str], list[KubernetesError]]:
     """Check every WAL batch after the backups `copies`. Return a line per intact archive, and an error per damaged archive."""
     bases = [stored for stored in copies if stored.copy.log]
@@ -54,16 +54,16 @@ def verify_wal(
     lines, errors = [], []
     for base in bases:
         copy = base.copy
-        chain = read_signed_chain(location, base, keyring(context.record))
-        damaged = _find_damaged(context, location, chain.batches, f"read the WAL of {copy.title}")
+        chain = read_signed_chain(location, base, get_keyring(context.record))
+        damaged = _find_damaged_batch(context, location, chain.batches, f"read the WAL of {copy.title}")
         is_cut = chain.has_gap or nodes.reports.get(copy.claim, Report()).is_ahead_of(copy.log, chain.last)
         is_pruned = not (are_newest or chain.batches) and copy.log_since <= time.time() - RECOVERY_WINDOW
         if damaged:
-            problem = f"is damaged in its batch up to {format_moment(damaged.until)}"
+            problem = f"is damaged in its batch up to {format_timestamp(damaged.until)}"
         elif is_cut and not is_pruned:
-            problem = f"lacks a valid batch after {format_moment(chain.until)}"
+            problem = f"lacks a valid batch after {format_timestamp(chain.until)}"
         else:
-            lines.append(f"the WAL archive of {copy.title} is intact up to {format_moment(chain.until)}")
+            lines.append(f"the WAL archive of {copy.title} is intact up to {format_timestamp(chain.until)}")
             continue
         summary = f"the WAL archive of {copy.title} {problem}"
         detail = "A restore cannot replay past that point. A new backup protects the present data."
@@ -72,7 +72,7 @@ def verify_wal(
     return lines, errors
 
 
-def _find_damaged(context: RunContext, location: Place, batches: Sequence[Batch], title: str) -> Batch | None:
+def _find_damaged_batch(context: RunContext, location: BackupLocation, batches: Sequence[Batch], title: str) -> Batch | None:
     done, total = 0, sum(batch.size for batch in batches)
     pool = ThreadPoolExecutor(_READERS)
     try:
@@ -87,7 +87,7 @@ def _find_damaged(context: RunContext, location: Place, batches: Sequence[Batch]
     return None
 
 
-def _hash_batch(location: Place, batch: Batch) -> str:
+def _hash_batch(location: BackupLocation, batch: Batch) -> str:
     digest = hashlib.sha256()
     for piece in location.pieces(batch.file):
         digest.update(piece)

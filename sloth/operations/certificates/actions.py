@@ -9,70 +9,70 @@ from typing import Any, NamedTuple
 
 from sloth.backup.revocations import list_due_rotations, with_due_rotations
 from sloth.certificates.pod_tokens import require_token_key_rotation
-from sloth.certificates.renew import require_renewal
+from sloth.certificates.renew import require_renewal_support
 from sloth.contracts.api import read_expiry
 from sloth.errors import UsageError
-from sloth.health.certificates import certificates, listing
-from sloth.health.outcome import outcome_of
+from sloth.health.certificates import certificates, list_certificate_rows
+from sloth.health.outcome import build_health_outcome
 from sloth.health.report import Report
 from sloth.managed.refusals import NO_CERTIFICATES
 from sloth.model.cluster import Cluster
-from sloth.model.command_needs import READING, Command, Gate, Kind
+from sloth.model.command_needs import READING, Command, Gate, UnfinishedWork
 from sloth.model.missed import SSH_KEY
 from sloth.model.options import Options, Outcome
 from sloth.model.outage import Outages
 from sloth.model.phase import Phase
 from sloth.operations.certificates import flow as certs
-from sloth.operations.certificates.authority import cross_sign, make_authority
-from sloth.operations.certificates.mesh_guests import describe_shut_out, list_shut_out, with_shut_out
+from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
+from sloth.operations.certificates.mesh_guests import describe_locked_out, list_locked_out, with_locked_out
 from sloth.operations.certificates.phase_outage import PredictRestarts
-from sloth.phases.health_probe import view_of
-from sloth.phases.looks import phases
+from sloth.phases.health_probe import build_health_view
+from sloth.phases.looks import health_probe_phases
 from sloth.phases.tools import Tools
-from sloth.runtime.applied_spec import find_applied
+from sloth.runtime.applied_spec import find_applied_spec
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.first_change import rehearse_checks
-from sloth.runtime.outages import announce_outages, attempt_with_api
-from sloth.runtime.silent_ending import name_silent
-from sloth.runtime.spec import cluster_name, known_spec, state_of
+from sloth.runtime.first_change import dry_run_until_first_change
+from sloth.runtime.outages import announce_outages, try_api_phase
+from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
 from sloth.runtime.sync.key_storage import replace_key_passphrase
-from sloth.state.rekey import reseal, use_new_passphrase
+from sloth.state.rekey import reencrypt_record, use_new_passphrase
 
 _CERTS = Command("certs", READING, on_managed=NO_CERTIFICATES, artifacts="cached")
 ROTATION_GATES = {
-    "backup-key": Gate(Kind.RESTORE),
-    "ca": Gate(Kind.NODES_MISSING | Kind.SEALED_TOKEN_KEY),
-    "certificates": Gate(Kind.AUTHORITIES),
-    "encryption-key": Gate(Kind.NODES_MISSING | Kind.SEALED_TOKEN_KEY),
-    "join-tokens": Gate(Kind.NODES_MISSING | Kind.AUTHORITIES | Kind.SEALED_TOKEN_KEY),
-    "mesh-keys": Gate(Kind.NODES_MISSING),
-    "service-account-key": Gate(Kind.NODES_MISSING | Kind.AUTHORITIES | Kind.TOKENS),
-    "ssh-key": Gate(Kind.NODES_MISSING),
+    "backup-key": Gate(UnfinishedWork.RESTORE),
+    "ca": Gate(UnfinishedWork.NODES_MISSING | UnfinishedWork.SEALED_TOKEN_KEY),
+    "certificates": Gate(UnfinishedWork.AUTHORITIES),
+    "encryption-key": Gate(UnfinishedWork.NODES_MISSING | UnfinishedWork.SEALED_TOKEN_KEY),
+    "join-tokens": Gate(UnfinishedWork.NODES_MISSING | UnfinishedWork.AUTHORITIES | UnfinishedWork.SEALED_TOKEN_KEY),
+    "mesh-keys": Gate(UnfinishedWork.NODES_MISSING),
+    "service-account-key": Gate(UnfinishedWork.NODES_MISSING | UnfinishedWork.AUTHORITIES | UnfinishedWork.TOKENS),
+    "ssh-key": Gate(UnfinishedWork.NODES_MISSING),
 }
 
 
 def check_certificates(options: Options) -> Outcome:
     """List all certificates. The exit code is that of the severity. Raises SlothError."""
-    from sloth.operations.certificates.table import certs
+    from sloth.operations.certificates.table import print_certificates
 
-    with run_context(options, known_spec(options), _CERTS, lock=False) as context:
+    with run_context(options, load_selected_spec(options), _CERTS, lock=False) as context:
         tools = context.tools
-        require_renewal(tools.distribution)
-        cluster = context.run(phases(tools), context.cluster(as_recorded=True))
-    view = view_of(cluster, tools.distribution, time.time())
+        require_renewal_support(tools.distribution)
+        cluster = context.run(health_probe_phases(tools), context.cluster(as_recorded=True))
+    view = build_health_view(cluster, tools.distribution, time.time())
     report = Report(findings=tuple(certificates(view)))
     data: dict[str, Any] = {
         "cluster": cluster.spec.name,
         "severity": report.severity.word,
-        "certificates": listing(view),
+        "certificates": list_certificate_rows(view),
         "findings": [finding.as_dict() for finding in report.findings],
     }
     if expiry := read_expiry(cluster.record.kubeconfig) if cluster.record.kubeconfig else "":
         data["kubeconfig_expires"] = expiry
-    return outcome_of("Certificates", data, report, lambda chosen: certs(data, chosen))
+    return build_health_outcome("Certificates", data, report, lambda chosen: print_certificates(data, chosen))
 
 
 def rotate_keys(options: Options, what: list[str], *, yes: bool) -> Outcome:
@@ -82,71 +82,73 @@ def rotate_keys(options: Options, what: list[str], *, yes: bool) -> Outcome:
             "usage/not-together", f"--{' and --'.join(what)} cannot be combined", hint=f"sloth certs rotate --{what[0]}"
         )
     name = what[0] if what else "certificates"
-    loaded = known_spec(options)  # what is wrong with it is said before anything is asked
+    loaded = load_selected_spec(options)  # what is wrong with it is said before anything is asked
     if name == "service-account-key":
         _announce_token_key(options, asks=not yes)
     if name == "backup-key" and yes:
-        options.user.warn(WORDS[name].asked)
-    shut_out = list_shut_out(options, loaded.spec, name)
-    preface, spared = announce_restarts(options, asks=not yes) if name == "ca" else (describe_shut_out(shut_out), ())
+        options.user.warn(ROTATION_TEXTS[name].asked)
+    shut_out = list_locked_out(options, loaded.spec, name)
+    preface, spared = announce_restarts(options, asks=not yes) if name == "ca" else (describe_locked_out(shut_out), ())
     if not yes:
-        confirm(options.user, f"{preface}{WORDS[name].asked} Continue?")
+        confirm(options.user, f"{preface}{ROTATION_TEXTS[name].asked} Continue?")
     elif shut_out:  # a run that fails halfway has no result to say it in
         options.user.warn(preface.rstrip())
     if name == "passphrase":
-        return _describe(name, _new_passphrase(options))
-    done, cluster = _rotate(options, name, spared)
-    return name_silent(with_shut_out(done, shut_out), cluster)
+        return _build_outcome(name, _rotate_passphrase(options))
+    done, cluster = _run_rotation(options, name, spared)
+    return with_unreachable_nodes(with_locked_out(done, shut_out), cluster)
 
 
-def _declare_rotation(name: str) -> Command:
+def _build_rotation_command(name: str) -> Command:
     return replace(_CERTS, gate=ROTATION_GATES[name])
 
 
 def announce_restarts(options: Options, *, asks: bool) -> tuple[str, tuple[str, ...]]:
     """Return the text about the outage of `--ca`, and the workloads that need no restart. Unless `asks`, warn instead."""
-    with run_context(options, known_spec(options), _declare_rotation("ca"), lock=False) as context:
+    with run_context(options, load_selected_spec(options), _build_rotation_command("ca"), lock=False) as context:
         prediction = PredictRestarts()
-        failure = attempt_with_api(context, prediction)
+        failure = try_api_phase(context, prediction)
         outages = Outages(unknown=failure) if failure else prediction.outages
         return announce_outages(context, outages, asks=asks), prediction.spared
 
 
 def _announce_token_key(options: Options, *, asks: bool) -> None:
     """Fail before the prompt if the distribution cannot replace the service account key. Unless `asks`, warn of the restarts."""
-    with run_context(options, known_spec(options), _declare_rotation("service-account-key"), lock=False) as context:
+    with run_context(options, load_selected_spec(options), _build_rotation_command("service-account-key"), lock=False) as context:
         require_token_key_rotation(context.tools.distribution)
     if not asks:
-        options.user.warn(WORDS["service-account-key"].asked)
+        options.user.warn(ROTATION_TEXTS["service-account-key"].asked)
 
 
-def _describe(name: str, data: dict[str, Any], but: str = "") -> Outcome:
-    words = WORDS[name]
+def _build_outcome(name: str, data: dict[str, Any], but: str = "") -> Outcome:
+    words = ROTATION_TEXTS[name]
     text = f"{data['cluster']}: {words.done}{but}\nstill valid: {words.still_valid}\nnext: {words.next}"
     return Outcome("Rotated", data={**data, "still_valid": words.still_valid}, text=text)
 
 
-def _rotate(options: Options, name: str, spared: tuple[str, ...]) -> tuple[Outcome, Cluster]:
+def _run_rotation(options: Options, name: str, spared: tuple[str, ...]) -> tuple[Outcome, Cluster]:
     flows: dict[str, Callable[[Tools], list[Phase]]] = {
-        "backup-key": lambda tools: certs.backup_key(
+        "backup-key": lambda tools: certs.rotate_backup_key_phases(
             tools,
             lambda: open_location(options, context.loaded),
             is_spec_applied=context.record.document == dict(context.loaded.raw),
         ),
-        "ca": lambda tools: certs.authorities(tools, make_authority, cross_sign, spared),
-        "certificates": certs.leaves,
-        "encryption-key": certs.encryption_key,
+        "ca": lambda tools: certs.authorities(tools, create_ca, create_cross_signed_ca, spared),
+        "certificates": certs.renew_leaves_phases,
+        "encryption-key": certs.rotate_encryption_key_phases,
         "join-tokens": certs.join_tokens,
         "service-account-key": certs.service_account_key,
-        "ssh-key": certs.ssh_key,
+        "ssh-key": certs.rotate_ssh_key_phases,
     }
-    loaded = known_spec(options) if name == "backup-key" else find_applied(options)  # that flow compares the two itself
-    with run_context(options, loaded, _declare_rotation(name)) as context:
+    loaded = (
+        load_selected_spec(options) if name == "backup-key" else find_applied_spec(options)
+    )  # that flow compares the two itself
+    with run_context(options, loaded, _build_rotation_command(name)) as context:
         if name == "mesh-keys" and context.loaded.spec.mesh.kind == "tailscale":
             raise UsageError("mesh/keys-of-tailscale", "Tailscale manages the keys of this mesh", hint="sloth mesh status")
         names = [lease.name for lease in context.record.leases]
-        phases = certs.mesh_keys(context.tools, names) if name == "mesh-keys" else flows[name](context.tools)
-        rehearse_checks(context, phases, context.cluster(as_recorded=True))
+        phases = certs.rotate_mesh_keys_phases(context.tools, names) if name == "mesh-keys" else flows[name](context.tools)
+        dry_run_until_first_change(context, phases, context.cluster(as_recorded=True))
         cluster = context.run(phases, context.cluster(as_recorded=True))
         context.save(with_due_rotations(context.record, set(list_due_rotations(context.record)) - {name}))
         changed = sorted(cluster.changed)
@@ -155,19 +157,19 @@ def _rotate(options: Options, name: str, spared: tuple[str, ...]) -> tuple[Outco
     but = f", except on {', '.join(sorted(cluster.silent))}" if is_partial else ""
     if name == "ssh-key" and (behind := sorted(x for x, known in cluster.record.nodes.items() if SSH_KEY in known.missed)):
         but = f", but the old one still opens {', '.join(behind)}"
-    return _describe(name, data, but), cluster
+    return _build_outcome(name, data, but), cluster
 
 
-def _new_passphrase(options: Options) -> dict[str, Any]:
+def _rotate_passphrase(options: Options) -> dict[str, Any]:
     name = cluster_name(options)
     end_dry_run(options)
-    record = reseal(lambda: state_of(options, name), name)
+    record = reencrypt_record(lambda: state_of(options, name), name)
     with use_new_passphrase():
         replace_key_passphrase(options, record)
     return {"cluster": name, "rotated": "passphrase", "changed": [], "revision": record.revision}
 
 
-class Words(NamedTuple):
+class RotationTexts(NamedTuple):
     """Texts for one kind of rotation."""
 
     asked: str
@@ -176,14 +178,14 @@ class Words(NamedTuple):
     next: str
 
 
-WORDS = {
-    "certificates": Words(
+ROTATION_TEXTS = {
+    "certificates": RotationTexts(
         "All control planes restart one after the other. Existing kubeconfigs stay valid until they expire.",
         "all certificates except CAs are renewed",
         "all old certificates and kubeconfigs, until they expire",
         "sloth kubeconfig --merge",
     ),
-    "ca": Words(
+    "ca": RotationTexts(
         (
             "All control planes and kubelets restart up to three times, one after the other, and the pods that "
             "use the Kubernetes API are rolled. Existing kubeconfigs stop working."
@@ -192,7 +194,7 @@ WORDS = {
         "tokens of service accounts, join tokens, single sign-on and SSH keys",
         "sloth kubeconfig --merge",
     ),
-    "backup-key": Words(
+    "backup-key": RotationTexts(
         (
             "Existing exports of the state will not open new backups: export it again afterwards. The state keeps the old "
             "key for older backups. A scheduled backup that is running is stopped."
@@ -201,13 +203,13 @@ WORDS = {
         "the old key, which opens older backups; the state's passphrase; credentials for the backups",
         "sloth backup create",
     ),
-    "encryption-key": Words(
+    "encryption-key": RotationTexts(
         "All API servers restart up to three times, one after the other, and all Secrets are rewritten.",
         "all Secrets are encrypted with a new key",
         "the passwords and tokens in the Secrets, and the old key for older backups",
         "sloth health",
     ),
-    "join-tokens": Words(
+    "join-tokens": RotationTexts(
         (
             "Existing tokens and shared certificates no longer let a node join. With K3s and RKE2, every node's "
             "service restarts in turn."
@@ -216,13 +218,13 @@ WORDS = {
         "the certificates of nodes that have joined, kubeconfigs, and tokens of service accounts",
         "sloth backup create",
     ),
-    "mesh-keys": Words(
+    "mesh-keys": RotationTexts(
         "Every node gets a new WireGuard key in turn. Its connections to other nodes pause briefly.",
         "every node has a new mesh key",
         "the keys of the clients in spec.mesh.clients",
         "sloth health",
     ),
-    "service-account-key": Words(
+    "service-account-key": RotationTexts(
         (
             "All API servers and controller managers restart up to four times, one after the other. Kubelets, and DaemonSets "
             "on the host's network, restart node by node. All existing tokens of service accounts stop working, also outside "
@@ -232,13 +234,13 @@ WORDS = {
         "kubeconfigs with certificates, join tokens, single sign-on, and the new tokens of all pods",
         "sloth backup create",
     ),
-    "ssh-key": Words(
+    "ssh-key": RotationTexts(
         "Every machine that sloth created gets a new SSH key and removes the old one.",
         "the cluster has a new SSH key",
         "your own keys for existing hosts, spec.host.authorizedKeys, and open SSH sessions",
         "sloth up",
     ),
-    "passphrase": Words(
+    "passphrase": RotationTexts(
         "The state is encrypted with the new passphrase; older revisions keep the old one.",
         "the state has a new passphrase: use it from now on",
         "all keys in older revisions and exports of the state; their backup key opens later backups until you rotate it too",

@@ -17,13 +17,13 @@ YEARS = 10  # as kubeadm's own (kubernetes/kubernetes: cmd/kubeadm/app/constants
 BACKDATED = datetime.timedelta(days=1)  # this clock may be ahead of the nodes', which would trust nobody until then
 
 
-def make_authority(name: str) -> tuple[str, Secret]:
+def create_ca(name: str) -> tuple[str, Secret]:
     """Create a CA, and return its certificate and key (ECDSA P-256) as PEM. The certificate is valid from yesterday."""
-    key = _key()
-    return _pem(_signed(name, key)), _key_pem(key)
+    key = _generate_key()
+    return _encode_certificate(_sign_ca_certificate(name, key)), _encode_private_key(key)
 
 
-def cross_sign(name: str, old: str, old_key: Secret) -> Authority:
+def create_cross_signed_ca(name: str, old: str, old_key: Secret) -> Authority:
     """Create a root CA and a CA below it. The first certificate in `old` also signs the root, with `old_key`.
 
     `new` is the authority and its root; `old` is the same root signed by the old authority, followed by the old certificates.
@@ -35,18 +35,22 @@ def cross_sign(name: str, old: str, old_key: Secret) -> Authority:
 
     signer = load_pem_x509_certificates(old.encode())[0]
     signing: CertificateIssuerPrivateKeyTypes = load_pem_private_key(old_key.reveal().encode(), None)  # type: ignore[assignment]
-    root_key, key = _key(), _key()
-    root = _signed(f"{name} root", root_key)
-    crossed = _signed(f"{name} root", root_key, by=signer, with_key=signing)
-    own = _signed(name, key, by=root, with_key=root_key)
-    return Authority(old=_pem(crossed) + old, new=_pem(own) + _pem(root), key=_key_pem(key))
+    root_key, key = _generate_key(), _generate_key()
+    root = _sign_ca_certificate(f"{name} root", root_key)
+    crossed = _sign_ca_certificate(f"{name} root", root_key, by=signer, with_key=signing)
+    own = _sign_ca_certificate(name, key, by=root, with_key=root_key)
+    return Authority(
+        old=_encode_certificate(crossed) + old,
+        new=_encode_certificate(own) + _encode_certificate(root),
+        key=_encode_private_key(key),
+    )
 
 
-def make_token_key() -> Secret:
+def create_service_account_key() -> Secret:
     """Return a private key as PEM. It is RSA, as by kubeadm's default, because verifiers outside the cluster expect RS256."""
     from cryptography.hazmat.primitives.asymmetric import rsa
 
-    return _key_pem(rsa.generate_private_key(public_exponent=65537, key_size=2048))
+    return _encode_private_key(rsa.generate_private_key(public_exponent=65537, key_size=2048))
 
 
 def derive_public_key(key: Secret) -> str:
@@ -57,7 +61,7 @@ def derive_public_key(key: Secret) -> str:
     return public.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode()
 
 
-def _signed(
+def _sign_ca_certificate(
     name: str,
     key: EllipticCurvePrivateKey,
     by: Certificate | None = None,
@@ -107,19 +111,19 @@ def _signed(
     return builder.sign(with_key or key, SHA256())
 
 
-def _key() -> EllipticCurvePrivateKey:
+def _generate_key() -> EllipticCurvePrivateKey:
     from cryptography.hazmat.primitives.asymmetric import ec
 
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def _pem(certificate: Certificate) -> str:
+def _encode_certificate(certificate: Certificate) -> str:
     from cryptography.hazmat.primitives.serialization import Encoding
 
     return certificate.public_bytes(Encoding.PEM).decode()
 
 
-def _key_pem(key: CertificateIssuerPrivateKeyTypes) -> Secret:
+def _encode_private_key(key: CertificateIssuerPrivateKeyTypes) -> Secret:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
     return Secret(key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, NoEncryption()).decode())

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
@@ -25,14 +25,14 @@ Passphrase = Annotated[bool, typer.Option("--passphrase", help="The state's pass
 def register(group: typer.Typer) -> None:
     """Register the subcommands of `sloth certs`."""
 
-    @verb(group, "check")
+    @subcommand(group, "check")
     def check(options: Options) -> Outcome:
         """List all certificates with their remaining days. Changes nothing."""
         from sloth.operations.certificates.actions import check_certificates
 
         return check_certificates(options)
 
-    @verb(group, "rotate")
+    @subcommand(group, "rotate")
     def rotate(
         options: Options,
         *,

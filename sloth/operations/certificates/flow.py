@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from sloth.backup.place import Place
-from sloth.certificates.begun_rotations import NoteRotation
+from sloth.backup.place import BackupLocation
+from sloth.certificates.begun_rotations import RecordRotationProgress
 from sloth.certificates.renew import RenewCertificates
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.phase import Phase
@@ -14,7 +14,7 @@ from sloth.operations.certificates.phase_authorities import CrossSign, MakeAutho
 from sloth.operations.certificates.phase_await_servers import AwaitServers
 from sloth.operations.certificates.phase_backup_key import RotateBackupKey
 from sloth.operations.certificates.phase_rotate import RevokeTokens, RotateMeshKey, RotateSshKey
-from sloth.operations.certificates.phase_secrets_key import RotateOwnKeys
+from sloth.operations.certificates.phase_secrets_key import RotateDistributionKeys
 from sloth.operations.certificates.phase_token_key import RotateTokenKey
 from sloth.operations.certificates.phase_tokens import RotateTokens
 from sloth.phases.backup_schedule import BackupSchedule
@@ -25,31 +25,31 @@ from sloth.phases.looks import inspect_phases
 from sloth.phases.tools import Tools
 
 
-def _before_restarts(tools: Tools) -> list[Phase]:
+def _pre_restart_phases(tools: Tools) -> list[Phase]:
     return [*inspect_phases(tools), AwaitServers(Inspect(tools.distribution, skips_silent=True))]
 
 
-def _with_notes(what: str, rotation: Sequence[Phase]) -> list[Phase]:
-    return [NoteRotation(what), *rotation, NoteRotation(what, is_finished=True)]
+def _with_rotation_markers(what: str, rotation: Sequence[Phase]) -> list[Phase]:
+    return [RecordRotationProgress(what), *rotation, RecordRotationProgress(what, is_finished=True)]
 
 
-def leaves(tools: Tools) -> list[Phase]:
+def renew_leaves_phases(tools: Tools) -> list[Phase]:
     """Return the phases that renew all certificates except the CAs, and the administrator's kubeconfig."""
     renew: list[Phase] = [DeferRenewal(tools.distribution), RenewCertificates(tools.distribution)]
-    return [*_before_restarts(tools), *_with_notes("certificates", [*renew, ReadKubeconfig(tools.distribution)])]
+    return [*_pre_restart_phases(tools), *_with_rotation_markers("certificates", [*renew, ReadKubeconfig(tools.distribution)])]
 
 
 def authorities(tools: Tools, make: MakeAuthority, sign: CrossSign, spared: tuple[str, ...] = ()) -> list[Phase]:
     """Return the phases that replace the CAs. The state's kubeconfig trusts the old and new CAs as soon as all nodes do."""
-    return [*_before_restarts(tools), RotateAuthorities(tools.distribution, make, sign, spared=spared)]
+    return [*_pre_restart_phases(tools), RotateAuthorities(tools.distribution, make, sign, spared=spared)]
 
 
 def service_account_key(tools: Tools) -> list[Phase]:
     """Replace the key that signs the tokens of service accounts, or continue an interrupted rotation."""
-    return [*_before_restarts(tools), RotateTokenKey(tools.distribution)]
+    return [*_pre_restart_phases(tools), RotateTokenKey(tools.distribution)]
 
 
-def backup_key(tools: Tools, find_location: Callable[[], Place], *, is_spec_applied: bool) -> list[Phase]:
+def rotate_backup_key_phases(tools: Tools, find_location: Callable[[], BackupLocation], *, is_spec_applied: bool) -> list[Phase]:
     """Return the phases that replace the backup key. The schedule is updated too, unless that would apply a spec change."""
     stamps = [BackupSchedule(tools.distribution, tools.backup_sending)] if is_spec_applied else []
     return [*inspect_phases(tools), RotateBackupKey(tools.distribution, find_location), *stamps]
@@ -59,28 +59,28 @@ def join_tokens(tools: Tools) -> list[Phase]:
     """Revoke all join tokens."""
     kept = isinstance(tools.distribution, RotatesTokens)
     change = RotateTokens(tools.distribution, tools.make_seed) if kept else RevokeTokens(tools.distribution)
-    return [*(_before_restarts(tools) if kept else inspect_phases(tools)), change]
+    return [*(_pre_restart_phases(tools) if kept else inspect_phases(tools)), change]
 
 
-def mesh_keys(tools: Tools, nodes: Sequence[str]) -> list[Phase]:
+def rotate_mesh_keys_phases(tools: Tools, nodes: Sequence[str]) -> list[Phase]:
     """Replace the WireGuard key of these nodes, one after the other, and test all pairs before the next."""
     inspect = Inspect(tools.distribution, skips_silent=True)
     found: list[Phase] = [DeferMeshKeys()]
     for name in nodes:
         found += [RotateMeshKey(name), inspect, DeferMeshKeys()]
-    return [*inspect_phases(tools), *_with_notes("mesh keys", found)]
+    return [*inspect_phases(tools), *_with_rotation_markers("mesh keys", found)]
 
 
-def ssh_key(tools: Tools) -> list[Phase]:
+def rotate_ssh_key_phases(tools: Tools) -> list[Phase]:
     """Replace the key that sloth logs in with on machines that it created."""
     return [*inspect_phases(tools), RotateSshKey(tools.make_key, tools.login_for)]
 
 
-def encryption_key(tools: Tools) -> list[Phase]:
+def rotate_encryption_key_phases(tools: Tools) -> list[Phase]:
     """Replace the key for Secrets at rest, or continue an interrupted rotation."""
     return [
-        *_before_restarts(tools),
-        RotateOwnKeys(tools.distribution),
+        *_pre_restart_phases(tools),
+        RotateDistributionKeys(tools.distribution),
         EncryptionKey(tools.distribution, tools.make_seed, renew=True),
         EncryptSecrets(tools.distribution),
     ]

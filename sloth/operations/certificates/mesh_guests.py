@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from sloth.hints import with_options
+from sloth.hints import add_selection_options
 from sloth.mesh.clients import describe_clients
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options, Outcome
@@ -18,31 +18,31 @@ from sloth.runtime.spec import peek_record
 _VOIDED = {"mesh-keys": ("open", "called"), "ssh-key": ("open",)}
 
 
-def list_shut_out(options: Options, spec: ClusterSpec, rotation: str) -> list[dict[str, str]]:
+def list_locked_out(options: Options, spec: ClusterSpec, rotation: str) -> list[dict[str, str]]:
     """List each invitation, client and link that the rotation locks out, with the step that restores its access."""
     if rotation not in _VOIDED:
         return []
     record = peek_record(options, spec.name) or Record(cluster=spec.name)
     rows = [
-        {"kind": "invitation", "name": each.node, "then": with_options(f"sloth nodes invite {each.node}", options)}
+        {"kind": "invitation", "name": each.node, "then": add_selection_options(f"sloth nodes invite {each.node}", options)}
         for each in record.invitations
         if each.state in _VOIDED[rotation]
     ]
-    return [*_list_guests(options, spec, record), *rows] if rotation == "mesh-keys" else rows
+    return [*_list_clients_and_links(options, spec, record), *rows] if rotation == "mesh-keys" else rows
 
 
-def _list_guests(options: Options, spec: ClusterSpec, record: Record) -> list[dict[str, str]]:
+def _list_clients_and_links(options: Options, spec: ClusterSpec, record: Record) -> list[dict[str, str]]:
     clients = describe_clients(Cluster(spec=spec, record=record, plan=Plan(leases=record.leases)))
-    rows = [{"kind": "client", "name": client.name, "then": with_options(client.renew, options)} for client in clients]
+    rows = [{"kind": "client", "name": client.name, "then": add_selection_options(client.renew, options)} for client in clients]
     for link in spec.mesh.links:
         then = f"run `sloth up` with the spec of {link.cluster}"
         if link.file:
-            then = f"give the output of `{with_options('sloth mesh export', options)}` to {link.cluster}, then {then}"
+            then = f"give the output of `{add_selection_options('sloth mesh export', options)}` to {link.cluster}, then {then}"
         rows.append({"kind": "link", "name": link.cluster, "then": then})
     return rows
 
 
-def describe_shut_out(rows: Sequence[Mapping[str, str]]) -> str:
+def describe_locked_out(rows: Sequence[Mapping[str, str]]) -> str:
     """Return a heading and a line for each locked-out invitation, client or link, or "" if there are none."""
     if not rows:
         return ""
@@ -53,8 +53,8 @@ def describe_shut_out(rows: Sequence[Mapping[str, str]]) -> str:
     return "".join(f"{line}\n" for line in lines)
 
 
-def with_shut_out(outcome: Outcome, rows: Sequence[Mapping[str, str]]) -> Outcome:
+def with_locked_out(outcome: Outcome, rows: Sequence[Mapping[str, str]]) -> Outcome:
     """Add the locked-out invitations, clients and links to the outcome: before its text, and in its data."""
     if not rows:
         return outcome
-    return replace(outcome, data={**outcome.data, "shut_out": list(rows)}, text=describe_shut_out(rows) + outcome.text)
+    return replace(outcome, data={**outcome.data, "shut_out": list(rows)}, text=describe_locked_out(rows) + outcome.text)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from sloth.certificates.renew import refuse_absent, require_renewal
+from sloth.certificates.renew import require_healthy_control_plane, require_renewal_support
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.mesh.ways import is_local, is_private, is_public
@@ -12,7 +12,7 @@ from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.node import Machine
 from sloth.model.phase import PhaseRun
-from sloth.phases.catch_up import note_missed
+from sloth.phases.catch_up import record_missed_change
 
 
 @dataclass(frozen=True)
@@ -24,9 +24,9 @@ class DeferRenewal:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Record the nodes that miss the renewal. Raises UsageError, KubernetesError."""
-        require_renewal(self.distribution)
-        refuse_absent(cluster, "cannot renew certificates", spares=True)
-        return (yield from note_missed(cluster, missed.CERTIFICATES))
+        require_renewal_support(self.distribution)
+        require_healthy_control_plane(cluster, "cannot renew certificates", spares=True)
+        return (yield from record_missed_change(cluster, missed.CERTIFICATES))
 
 
 @dataclass(frozen=True)
@@ -41,9 +41,9 @@ class DeferMeshKeys:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Record the nodes that miss the rotation. Raises KubernetesError if skipping them is not safe."""
         record = cluster.record
-        if cluster.silent_servers or any(missed.is_shut_out(record, name) for name in record.nodes):
-            refuse_absent(cluster, "cannot rotate the mesh keys", spares=True)
-        reasons = {name: _find_harm(name, cluster) for name in cluster.silent_members}
+        if cluster.silent_servers or any(missed.is_excluded_from_mesh(record, name) for name in record.nodes):
+            require_healthy_control_plane(cluster, "cannot rotate the mesh keys", spares=True)
+        reasons = {name: _find_reason_to_keep_peers(name, cluster) for name in cluster.silent_members}
         if harmed := [name for name, reason in reasons.items() if reason]:
             raise KubernetesError(
                 "certs/nodes-absent",
@@ -51,10 +51,10 @@ class DeferMeshKeys:
                 detail="\n".join(f"{name} would be cut off from the mesh, and {reasons[name]}" for name in harmed),
                 hint="sloth health",
             )
-        return (yield from note_missed(cluster, missed.MESH_KEY))
+        return (yield from record_missed_change(cluster, missed.MESH_KEY))
 
 
-def _find_harm(name: str, cluster: Cluster) -> str:
+def _find_reason_to_keep_peers(name: str, cluster: Cluster) -> str:
     """Return why the unreachable member `name` must not lose its peers, or "" if it may."""
     if any(fact.get(f"mesh.path.{name}") for fact in cluster.facts.values()):
         return "it still works there"

@@ -16,27 +16,27 @@ from typing import Any
 from sloth.certificates.abilities import CrossSigns, RotatesAuthorities
 from sloth.certificates.clocks import require_issuer_clocks
 from sloth.certificates.kubelets import RenewKubelets
-from sloth.certificates.renew import refuse_absent, refuse_silent
-from sloth.certificates.rotation import Authority, Rotation, parse
+from sloth.certificates.renew import require_all_nodes_reachable, require_healthy_control_plane
+from sloth.certificates.rotation import Authority, Rotation, parse_rotation
 from sloth.contracts.distribution import Distribution
 from sloth.errors import StateError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.gone_node import EXPLAIN_IMPORT
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Script, run_steps
 from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.quorum import guard_restart, other_server
-from sloth.phases.server import working_server
+from sloth.phases.quorum import find_other_server, guard_restart
+from sloth.phases.server import find_working_server
 
 MakeAuthority = Callable[[str], tuple[str, Secret]]  # common name -> certificate and key, PEM
 # common name, certificates of the old one, its key -> both, what is new being signed by the old one, too
 CrossSign = Callable[[str, str, Secret], Authority]
-GO_ON = "sloth certs rotate --ca"
-_SILENT = "a node that does not trust the new CAs would be locked out when the old ones are removed"
-_SAID = {
+RESUME_COMMAND = "sloth certs rotate --ca"
+_UNREACHABLE_RISK = "a node that does not trust the new CAs would be locked out when the old ones are removed"
+_STAGE_MESSAGES = {
     "trust": "all components trust the old and the new CAs",
     "leaves": "control planes use certificates of the new CAs",
     "nodes": "kubelets use certificates of the new CAs",
@@ -60,28 +60,30 @@ class RotateAuthorities:
 
         Raises UsageError if the distribution cannot replace CAs, KubernetesError while a node is unreachable or unhealthy.
         """
-        distribution = self._require_ability()
-        refuse_absent(cluster, "cannot rotate the certificate authorities")
-        refuse_silent(cluster, "cannot rotate the certificate authorities", detail=_SILENT, then=GO_ON)
+        distribution = self._require_ca_rotation()
+        require_healthy_control_plane(cluster, "cannot rotate the certificate authorities")
+        require_all_nodes_reachable(
+            cluster, "cannot rotate the certificate authorities", detail=_UNREACHABLE_RISK, then=RESUME_COMMAND
+        )
         require_issuer_clocks(cluster.nodes, cluster)
-        recorded = parse(cluster.record.authorities)
-        rotation = (yield from _follow_servers(distribution, recorded, cluster)) if recorded else None
+        recorded = parse_rotation(cluster.record.authorities)
+        rotation = (yield from _detect_rotation_stage(distribution, recorded, cluster)) if recorded else None
         if rotation is None:
-            rotation = yield from self._begin(distribution, cluster)
+            rotation = yield from self._begin_rotation(distribution, cluster)
         if rotation is not recorded:
-            cluster = replace(cluster, record=(yield _keep(rotation)))
+            cluster = replace(cluster, record=(yield _record_rotation(rotation)))
         while True:
-            cluster = yield from self._stage(distribution, rotation, cluster)
-            yield Say(text=Activity(_SAID[rotation.stage]))
+            cluster = yield from self._apply_stage(distribution, rotation, cluster)
+            yield Say(text=Activity(_STAGE_MESSAGES[rotation.stage]))
             # Before the stage counts as done: the next one may refuse the recorded certificate, and the last has no next run.
             cluster = yield from ReadKubeconfig(self.distribution).run(cluster)
             later = rotation.next()
-            cluster = replace(cluster, record=(yield _keep(later)))
+            cluster = replace(cluster, record=(yield _record_rotation(later)))
             if later is None:
                 return cluster
             rotation = later
 
-    def _require_ability(self) -> RotatesAuthorities:
+    def _require_ca_rotation(self) -> RotatesAuthorities:
         if isinstance(self.distribution, RotatesAuthorities):
             return self.distribution
         raise UsageError(
@@ -90,8 +92,8 @@ class RotateAuthorities:
             hint=f"replace them as described in the documentation of {self.distribution.name}",
         )
 
-    def _begin(self, distribution: RotatesAuthorities, cluster: Cluster) -> Generator[Order, Any, Rotation]:
-        server = working_server(cluster)
+    def _begin_rotation(self, distribution: RotatesAuthorities, cluster: Cluster) -> Generator[PhaseRequest, Any, Rotation]:
+        server = find_working_server(cluster)
         assert server is not None  # noqa: S101  every node of the record was seen to be a member
         day = self.now()
         mark = f"{day:%Y%m%dT%H%M%SZ}"
@@ -108,12 +110,12 @@ class RotateAuthorities:
                 made[name] = Authority(old=old, new=new, key=key)
         return Rotation(id=mark, stage="trust", authorities=made)
 
-    def _stage(self, distribution: RotatesAuthorities, rotation: Rotation, cluster: Cluster) -> PhaseRun:
+    def _apply_stage(self, distribution: RotatesAuthorities, rotation: Rotation, cluster: Cluster) -> PhaseRun:
         for node in cluster.control_plane:
             seen = yield Each(title=f"check {node.name}", scripts={node.name: distribution.has_authorities(node, rotation)})
             if not seen[node.name]:
-                server = other_server(node, cluster)
-                yield from guard_restart(self.distribution, cluster, server, node, then=GO_ON)
+                server = find_other_server(node, cluster)
+                yield from guard_restart(self.distribution, cluster, server, node, then=RESUME_COMMAND)
                 script = distribution.apply_authorities(node, cluster, rotation)
                 yield Each(title=f"{rotation.stage}: {node.name}", scripts={node.name: script})
                 cluster = replace(cluster, changed=cluster.changed | {node.name})
@@ -127,9 +129,9 @@ class RotateAuthorities:
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
 
-def _follow_servers(
+def _detect_rotation_stage(
     distribution: RotatesAuthorities, rotation: Rotation, cluster: Cluster
-) -> Generator[Order, Any, Rotation | None]:
+) -> Generator[PhaseRequest, Any, Rotation | None]:
     """Return the rotation at the stage that the nodes really have, or None if a later rotation has replaced it.
 
     The state may be an outdated copy.
@@ -186,6 +188,6 @@ def _read_pairs(paths: Mapping[str, str], keys: Mapping[str, str]) -> Script[dic
     return {name: (f"{text.out.strip()}\n", Secret(key.out)) for name, text, key in zip(paths, texts, secrets, strict=True)}
 
 
-def _keep(rotation: Rotation | None) -> UpdateRecord:
+def _record_rotation(rotation: Rotation | None) -> UpdateRecord:
     kept = rotation.dump() if rotation else None
     return UpdateRecord(change=lambda record: record.with_rotation(time.time(), authorities=kept))

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from sloth.certificates.renew import is_server_down
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Phase, PhaseRun
-from sloth.phases.rolling.turn import pause_on
+from sloth.phases.rolling.turn import pause_between_batches
 
 _PAUSES = (5, 10, 15)  # seconds
 
@@ -25,6 +25,6 @@ class AwaitServers:
             down = [node for node in cluster.control_plane if is_server_down(cluster.fact(node.name))]
             if not down:
                 break
-            yield from pause_on(down[0], seconds)
+            yield from pause_between_batches(down[0], seconds)
             cluster = yield from self.inspect.run(cluster)
         return cluster

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
-from sloth.backup.place import Place
-from sloth.backup.rotation import list_trusted, make_successor, with_successor
+from sloth.backup.place import BackupLocation
+from sloth.backup.rotation import generate_successor_keys, list_trusted_digests, with_successor_keys
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.saves import require_backups
 from sloth.errors import Interrupted, SlothError
@@ -23,7 +23,7 @@ class RotateBackupKey:
     """
 
     distribution: Distribution
-    find_place: Callable[[], Place]  # raises SlothError
+    find_place: Callable[[], BackupLocation]  # raises SlothError
     title: str = "Replace the backup key"
 
     def run(self, cluster: Cluster) -> PhaseRun:
@@ -35,11 +35,11 @@ class RotateBackupKey:
         require_backups(self.distribution)
         trusted: set[str] = set()
         try:
-            trusted = list_trusted(self.find_place(), cluster.record)
+            trusted = list_trusted_digests(self.find_place(), cluster.record)
         except Interrupted:
             raise
         except SlothError as error:  # a leaked key must go, also while the place is away
             yield Say(text=f"{error.summary}; older backups will need their name and --allow-data-loss", warning=True)
-        keys = make_successor(cluster.record, trusted)
-        record = yield UpdateRecord(change=lambda record: with_successor(record, keys))
+        keys = generate_successor_keys(cluster.record, trusted)
+        record = yield UpdateRecord(change=lambda record: with_successor_keys(record, keys))
         return (yield from update_keys(replace(cluster, record=record), self.distribution))

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from sloth.model.cluster import Cluster
 from sloth.model.outage import Outages
 from sloth.model.phase import PhaseRun
-from sloth.model.words import printable
-from sloth.phases.server import api_order
+from sloth.model.words import make_printable
+from sloth.phases.server import build_api_request
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -25,22 +25,22 @@ class PredictRestarts:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Read the workloads, and store the prediction. Raises SlothError if the API does not respond."""
-        self.outages, self.spared = yield api_order("read workloads", None, cluster, _predict, changes=False)
+        self.outages, self.spared = yield build_api_request("read workloads", None, cluster, _predict_outages, changes=False)
         return cluster
 
 
-def _predict(client: Client, _say: object) -> tuple[Outages, tuple[str, ...]]:
-    from sloth.analytics.authority_users import ACCOUNT_TYPE, list_spared, name_workload  # slow to import
-    from sloth.analytics.restarts import list_interrupted_sites, predict_restarts
+def _predict_outages(client: Client, _say: object) -> tuple[Outages, tuple[str, ...]]:
+    from sloth.analytics.authority_users import ACCOUNT_TYPE, list_workloads_without_ca, name_workload  # slow to import
+    from sloth.analytics.restarts import list_interrupted_sites, predict_restart_outages
     from sloth.kube.losses.writers import find_restart_writers
     from sloth.kube.workloads.owners import WORKLOADS
 
     client.maintenance.wait_for_api(seconds=0)  # fails at once where a list would wait for etcd
     workloads = [{**item, "kind": kind} for kind, plural in WORKLOADS.items() for item in client.each(plural, "*")]
-    spared = list_spared(workloads, client.each("pods", "*"), client.each("secrets", "*", fields=ACCOUNT_TYPE))
+    spared = list_workloads_without_ca(workloads, client.each("pods", "*"), client.each("secrets", "*", fields=ACCOUNT_TYPE))
     restarted = [item for item in workloads if name_workload(item) not in spared]
-    outages = predict_restarts({kind: [item for item in restarted if item["kind"] == kind] for kind in WORKLOADS})
+    outages = predict_restart_outages({kind: [item for item in restarted if item["kind"] == kind] for kind in WORKLOADS})
     sites = list_interrupted_sites(restarted, client.each("services", "*"), client.each("ingresses", "*"))
     remarks = [f"these sites are interrupted: {', '.join(sites)}"] if sites else []
     remarks += [loss.text for loss in client.run(find_restart_writers(restarted))]
-    return replace(outages, assumptions=list(map(printable, remarks))), tuple(sorted(spared))
+    return replace(outages, assumptions=list(map(make_printable, remarks))), tuple(sorted(spared))

@@ -12,19 +12,19 @@ from sloth.model.autoscaling import has_sloth_on_nodes
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import once
+from sloth.model.step import script_from_steps
 from sloth.phases.leases import MakeKey
 from sloth.phases.logins import LoginFor
-from sloth.phases.maintenance import ROUND_KEY_NAME, AdmitRounds
+from sloth.phases.maintenance import MAINTENANCE_KEY_NAME, AdmitRounds
 from sloth.phases.mesh import Mesh
 from sloth.phases.mesh_key import new_key_step, without_mesh_stamp
-from sloth.phases.server import working_server
+from sloth.phases.server import find_working_server
 from sloth.phases.ssh_key import (
     add_key,
     check_logins,
+    list_clouds_without_rotation,
     list_key_holders,
-    list_unfit_clouds,
-    shut_out_old_keys,
+    remove_old_keys,
     with_next_key,
     with_rotation_ended,
 )
@@ -45,7 +45,7 @@ class RevokeTokens:
                 f"distribution {self.distribution.name} does not support revoking join tokens",
                 hint=f"revoke them as described in the documentation of {self.distribution.name}",
             )
-        server = working_server(cluster)
+        server = find_working_server(cluster)
         if server is not None:
             yield Each(title=self.title, scripts={server.name: self.distribution.revoke_tokens(server, cluster)})
             cluster = replace(cluster, changed=cluster.changed | {server.name})
@@ -67,7 +67,7 @@ class RotateMeshKey:
         """Rotate the node's key, unless the node is not running."""
         if self.name not in cluster.facts:
             return cluster
-        script = once(new_key_step(layout_of(cluster.record)))
+        script = script_from_steps(new_key_step(layout_of(cluster.record)))
         yield Each(title=f"generate a new mesh key on {self.name}", scripts={self.name: script})
         return (yield from Mesh().run(without_mesh_stamp(cluster, self.name)))
 
@@ -86,11 +86,11 @@ class RotateSshKey:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Replace the cluster's key on machines that sloth created or invited, and the maintenance runs' key on all nodes."""
         holders = list_key_holders(cluster)
-        _refuse_unfit_clouds(cluster.record)
+        _refuse_unsupported_clouds(cluster.record)
         nodes = [node for node in cluster.nodes if node.name in holders and node.name in cluster.facts]
         away = [name for name in holders if name not in cluster.facts]
         if not cluster.record.ssh_old_public:
-            cluster = yield from self._prepare(cluster)
+            cluster = yield from self._generate_next_key(cluster)
             yield from add_key([node.name for node in nodes], cluster.record.ssh_next_public)
             # Before the record gives up the old key, which no rollback brings back.
             yield from check_logins(nodes, replace(cluster, record=with_next_key(cluster.record, away)), self.login_for)
@@ -98,16 +98,16 @@ class RotateSshKey:
         if has_sloth_on_nodes(cluster.spec):
             cluster = yield from AdmitRounds().run(cluster)
             cluster = cluster.with_waiting("the new key of the rounds", cluster.silent_members)
-        cluster = yield from shut_out_old_keys(nodes, cluster, self.login_for)
+        cluster = yield from remove_old_keys(nodes, cluster, self.login_for)
         return replace(cluster, record=(yield UpdateRecord(change=lambda record: with_rotation_ended(record, away))))
 
     def _switch_keys(self, record: Record, away: list[str]) -> Record:
         if record.round_key:
-            private, public = self.make_key(ROUND_KEY_NAME)
+            private, public = self.make_key(MAINTENANCE_KEY_NAME)
             record = replace(record, round_key=private, round_public_key=public)
         return with_next_key(record, away)
 
-    def _prepare(self, cluster: Cluster) -> PhaseRun:
+    def _generate_next_key(self, cluster: Cluster) -> PhaseRun:
         if cluster.record.ssh_next is None:
             private, public = self.make_key(f"sloth-{cluster.spec.name}")
             change = lambda record: replace(record, ssh_next=private, ssh_next_public=public)  # noqa: E731
@@ -115,9 +115,9 @@ class RotateSshKey:
         return cluster
 
 
-def _refuse_unfit_clouds(record: Record) -> None:
+def _refuse_unsupported_clouds(record: Record) -> None:
     """Refuse a plugin that does not say how its key changes: every later `up` might want to replace its servers."""
-    clouds = list_unfit_clouds(record.leases)
+    clouds = list_clouds_without_rotation(record.leases)
     if clouds:
         raise UsageError(
             "certs/ssh-key-at-cloud",

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from sloth.certificates.renew import refuse_absent
+from sloth.certificates.renew import require_healthy_control_plane
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import EncryptsSecrets, HasEtcd, RotatesSecretKeys
 from sloth.errors import UsageError
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.phases.quorum import guard_restart, other_server, save_snapshot
+from sloth.phases.quorum import find_other_server, guard_restart, save_snapshot
 
-_AGAIN = "sloth certs rotate --encryption-key"
+_RESUME_COMMAND = "sloth certs rotate --encryption-key"
 
 
 @dataclass(frozen=True)
-class RotateOwnKeys:
+class RotateDistributionKeys:
     """A phase that has the distribution rotate its key for Secrets. Does nothing if the state has the keys (`EncryptSecrets`).
 
     All servers must be reachable to get the new key.
@@ -41,7 +41,7 @@ class RotateOwnKeys:
                 f"distribution {distribution.name} {why}",
                 hint=f"change it as described in the documentation of {distribution.name}",
             )
-        refuse_absent(cluster, "cannot change the key of Secrets")
+        require_healthy_control_plane(cluster, "cannot change the key of Secrets")
         first = cluster.control_plane[0]
         if isinstance(distribution, HasEtcd):
             yield from save_snapshot(distribution.etcd_access(), first, "before-new-key")
@@ -50,7 +50,7 @@ class RotateOwnKeys:
             stage = distribution.rotate_secret_key(first, cluster)
             more = (yield Each(title=f"rotate the keys on {first.name}", scripts={first.name: stage}))[first.name]
             for node in cluster.control_plane:
-                yield from guard_restart(distribution, cluster, other_server(node, cluster), node, then=_AGAIN)
+                yield from guard_restart(distribution, cluster, find_other_server(node, cluster), node, then=_RESUME_COMMAND)
                 yield Each(title=f"restart {node.name}", scripts={node.name: distribution.take_secret_key(node, cluster)})
                 cluster = replace(cluster, changed=cluster.changed | {node.name})
             yield Each(

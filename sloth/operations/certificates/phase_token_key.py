@@ -13,20 +13,20 @@ from typing import Any
 
 from sloth.certificates.abilities import SealsTokenKeys
 from sloth.certificates.pod_tokens import renew_pod_tokens, require_token_key_rotation
-from sloth.certificates.renew import refuse_absent
+from sloth.certificates.renew import require_healthy_control_plane
 from sloth.certificates.token_keys import TokenKeys
 from sloth.contracts.distribution import Distribution
 from sloth.model import missed
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.operations.certificates.authority import derive_public_key, make_token_key
-from sloth.phases.catch_up import note_missed
-from sloth.phases.quorum import guard_restart, other_server
-from sloth.phases.rolling.turn import pause_on
-from sloth.phases.server import server_of
+from sloth.operations.certificates.authority import create_service_account_key, derive_public_key
+from sloth.phases.catch_up import record_missed_change
+from sloth.phases.quorum import find_other_server, guard_restart
+from sloth.phases.rolling.turn import pause_between_batches
+from sloth.phases.server import require_working_server
 
-_AGAIN = "sloth certs rotate --service-account-key"
+_RESUME_COMMAND = "sloth certs rotate --service-account-key"
 _REREAD = 60  # seconds for which a client keeps its token file's content (kubernetes/client-go, transport/token_source.go)
 
 
@@ -45,10 +45,10 @@ class RotateTokenKey:
 
         Raises UsageError if the distribution cannot, KubernetesError while a control-plane node is unhealthy.
         """
-        refuse_absent(cluster, "cannot replace the service account key")
+        require_healthy_control_plane(cluster, "cannot replace the service account key")
         found = yield from self._read_keys(cluster)
         key = _choose_key(cluster.record.service_account_key, found)
-        cluster = yield from _keep(key, cluster)
+        cluster = yield from _record_pending_key(key, cluster)
         only_new = frozenset({derive_public_key(key)})
         is_dropping = any(keys.trusted == only_new for keys in found.values())
         if not is_dropping:
@@ -58,9 +58,9 @@ class RotateTokenKey:
             cluster = yield from self._apply("sign", both, key, cluster)
             cluster = yield from self._renew_tokens(cluster)
         cluster = yield from self._apply("drop", only_new, key, cluster)
-        return (yield from _keep(None, cluster))
+        return (yield from _record_pending_key(None, cluster))
 
-    def _read_keys(self, cluster: Cluster) -> Generator[Order, Any, dict[str, TokenKeys]]:
+    def _read_keys(self, cluster: Cluster) -> Generator[PhaseRequest, Any, dict[str, TokenKeys]]:
         plugin = require_token_key_rotation(self.distribution)
         scripts = {node.name: plugin.read_token_keys() for node in cluster.control_plane}
         found: dict[str, TokenKeys] = yield Each(title="read the service account keys", scripts=scripts)
@@ -77,14 +77,14 @@ class RotateTokenKey:
             signer = derive_public_key(key) if key else found[node.name].signer
             if found[node.name] == TokenKeys(trusted=trusted, signer=signer):
                 continue
-            yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then=_AGAIN)
+            yield from guard_restart(self.distribution, cluster, find_other_server(node, cluster), node, then=_RESUME_COMMAND)
             yield Each(title=f"{stage}: {node.name}", scripts={node.name: plugin.apply_token_keys(node, trusted, key)})
             cluster = replace(cluster, changed=cluster.changed | {node.name})
         return cluster
 
     def _renew_tokens(self, cluster: Cluster) -> PhaseRun:
-        server = server_of(cluster)
-        cluster = yield from note_missed(cluster, missed.POD_TOKENS)
+        server = require_working_server(cluster)
+        cluster = yield from record_missed_change(cluster, missed.POD_TOKENS)
         script = require_token_key_rotation(self.distribution).renew_token_secrets()
         answers = yield Each(title="renew the tokens in Secrets", scripts={server.name: script})
         for line in answers[server.name]:
@@ -93,9 +93,9 @@ class RotateTokenKey:
             if cluster.fact(node.name).get("kube.state") != "joined":
                 continue
             if node.is_control_plane and isinstance(self.distribution, SealsTokenKeys):  # its supervisor also runs etcd
-                yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then=_AGAIN)
+                yield from guard_restart(self.distribution, cluster, find_other_server(node, cluster), node, then=_RESUME_COMMAND)
             cluster = yield from renew_pod_tokens(self.distribution, node, server, cluster, waits=True)
-        yield from pause_on(server, _REREAD)
+        yield from pause_between_batches(server, _REREAD)
         return cluster
 
 
@@ -106,9 +106,9 @@ def _choose_key(pending: Secret | None, found: dict[str, TokenKeys]) -> Secret:
     """
     if pending and any(derive_public_key(pending) in keys.trusted or not keys.is_loaded for keys in found.values()):
         return pending
-    return make_token_key()
+    return create_service_account_key()
 
 
-def _keep(key: Secret | None, cluster: Cluster) -> PhaseRun:
+def _record_pending_key(key: Secret | None, cluster: Cluster) -> PhaseRun:
     record = yield UpdateRecord(change=lambda record: record.with_rotation(time.time(), service_account_key=key))
     return replace(cluster, record=record)

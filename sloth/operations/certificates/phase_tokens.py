@@ -11,17 +11,17 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from sloth.certificates.renew import refuse_absent, refuse_silent
+from sloth.certificates.renew import require_all_nodes_reachable, require_healthy_control_plane
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import RotatesTokens
 from sloth.model.cluster import Cluster
-from sloth.model.join_tokens import JoinTokens, begin_rotation, parse
+from sloth.model.join_tokens import JoinTokens, begin_token_rotation, parse_join_tokens
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.secret import Secret
-from sloth.phases.quorum import guard_restart, other_server
+from sloth.phases.quorum import find_other_server, guard_restart
 
-GO_ON = "sloth certs rotate --join-tokens"
-_SILENT = "a node that starts later with an old token could not join"
+RESUME_COMMAND = "sloth certs rotate --join-tokens"
+_UNREACHABLE_RISK = "a node that starts later with an old token could not join"
 
 
 @dataclass(frozen=True)
@@ -38,31 +38,31 @@ class RotateTokens:
         distribution = self.distribution
         if not isinstance(distribution, RotatesTokens):
             return cluster
-        refuse_absent(cluster, "cannot rotate join tokens")
-        refuse_silent(cluster, "cannot rotate join tokens", detail=_SILENT, then=GO_ON)
-        tokens = parse(cluster.record.join_tokens)
+        require_healthy_control_plane(cluster, "cannot rotate join tokens")
+        require_all_nodes_reachable(cluster, "cannot rotate join tokens", detail=_UNREACHABLE_RISK, then=RESUME_COMMAND)
+        tokens = parse_join_tokens(cluster.record.join_tokens)
         if tokens is None:
-            tokens = begin_rotation(self.now(), self.make_seed())
-            cluster = replace(cluster, record=(yield _keep(tokens)))
+            tokens = begin_token_rotation(self.now(), self.make_seed())
+            cluster = replace(cluster, record=(yield _record_tokens(tokens)))
         first, *others = cluster.control_plane
         if tokens.server is None:
-            yield from guard_restart(self.distribution, cluster, other_server(first, cluster), first, then=GO_ON)
+            yield from guard_restart(self.distribution, cluster, find_other_server(first, cluster), first, then=RESUME_COMMAND)
             made = yield Each(
                 title=f"create new tokens on {first.name}", scripts={first.name: distribution.new_tokens(first, cluster, tokens)}
             )
             tokens = replace(tokens, server=made[first.name])
-            cluster = replace(cluster, record=(yield _keep(tokens)))
+            cluster = replace(cluster, record=(yield _record_tokens(tokens)))
         for node in others:
-            yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then=GO_ON)
+            yield from guard_restart(self.distribution, cluster, find_other_server(node, cluster), node, then=RESUME_COMMAND)
             yield Each(
                 title=f"create new tokens on {node.name}", scripts={node.name: distribution.take_tokens(node, cluster, tokens)}
             )
         scripts = {node.name: distribution.take_tokens(node, cluster, tokens) for node in cluster.workers}
         yield Each(title="update the tokens on workers", scripts=scripts)
         changed = cluster.changed | {node.name for node in cluster.nodes}
-        return replace(cluster, record=(yield _keep(None)), changed=changed)
+        return replace(cluster, record=(yield _record_tokens(None)), changed=changed)
 
 
-def _keep(tokens: JoinTokens | None) -> UpdateRecord:
+def _record_tokens(tokens: JoinTokens | None) -> UpdateRecord:
     kept = tokens.dump() if tokens else None
     return UpdateRecord(change=lambda record: record.with_rotation(time.time(), join_tokens=kept))

@@ -10,15 +10,15 @@ from rich.text import Text
 
 from sloth.model.options import Options
 from sloth.terminal.console import print_table, stdout
-from sloth.terminal.severity import COLOURS, hints, overall, unhealthy
+from sloth.terminal.severity import COLOURS, list_unhealthy_findings, print_overall_severity, print_top_hints
 
 
-def certs(data: dict[str, Any], options: Options) -> None:
+def print_certificates(data: dict[str, Any], options: Options) -> None:
     """Output of `certs check`."""
-    show_certs(data, stdout(options))
+    print_certificate_table(data, stdout(options))
 
 
-def show_certs(data: dict[str, Any], console: Console) -> None:
+def print_certificate_table(data: dict[str, Any], console: Console) -> None:
     """Print the output of `certs check` to `console`."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("node", "certificate", "days", "expires", "kind"):
@@ -31,5 +31,5 @@ def show_certs(data: dict[str, Any], console: Console) -> None:
     print_table(console, table)
     if expiry := data.get("kubeconfig_expires"):
         console.print(f"the administrator's kubeconfig expires on {expiry}; `sloth kubeconfig` then gives a new one")
-    overall(data, console)
-    hints(unhealthy(data), console)
+    print_overall_severity(data, console)
+    print_top_hints(list_unhealthy_findings(data), console)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from sloth.artifacts.store import Store
 from sloth.contracts.provider import Emit
-from sloth.engine.bus import Bus
+from sloth.engine.bus import EventBus
 from sloth.errors import Interrupted, KubernetesError, SlothError, UsageError
 from sloth.files.paths import cache_dir
 from sloth.kube import Client
@@ -23,11 +23,11 @@ from sloth.model.words import pluralize
 from sloth.operations.conformance import delivery, runner
 from sloth.operations.conformance.images import build_images
 from sloth.operations.conformance.recipes import require_recipe
-from sloth.operations.conformance.results import FILES, LOG, REPORT, Results, read_report, write_files
-from sloth.operations.conformance.settings import NEEDS_REGISTRY, Settings, release_of
+from sloth.operations.conformance.results import FILES, LOG, REPORT, Results, parse_junit_report, write_result_files
+from sloth.operations.conformance.settings import NEEDS_REGISTRY, Settings, strip_version_suffix
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.second_spec import guard_protection
-from sloth.runtime.spec import known_spec
+from sloth.runtime.second_spec import enforce_protection
+from sloth.runtime.spec import load_selected_spec
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,7 +42,7 @@ class Target:
 
 def run_conformance(target: Target, wanted: Settings, folder: Path | None, *, yes: bool) -> Outcome:
     """Start or follow the conformance tests, and report the results. Raises SlothError. After Ctrl-C the tests continue."""
-    folder = _folder(target, folder)
+    folder = _choose_results_dir(target, folder)
     settings = runner.find_run(target.client)
     if settings and runner.has_pod(target.client):
         if (settings.focus, settings.skip) != (wanted.focus, wanted.skip) and not wanted.is_whole:
@@ -52,9 +52,9 @@ def run_conformance(target: Target, wanted: Settings, folder: Path | None, *, ye
         summary = f"a run in {target.name} is being prepared, or was cut off"
         raise UsageError("conformance/in-use", summary, hint="sloth conformance --stop")
     else:
-        nodes = _check(target, wanted, yes=yes)
-        settings = _start(target, wanted, nodes)
-    return _finish(target, settings, folder)
+        nodes = _check_preconditions(target, wanted, yes=yes)
+        settings = _start_with_fallback(target, wanted, nodes)
+    return _await_and_report(target, settings, folder)
 
 
 def stop_conformance(target: Target, folder: Path | None) -> Outcome:
@@ -63,17 +63,17 @@ def stop_conformance(target: Target, folder: Path | None) -> Outcome:
     data, lines = {"cluster": target.name, "stopped": settings is not None}, []
     if settings is None:
         return Outcome("ConformanceStopped", data=data, text=f"{target.name}: no conformance tests are running")
-    folder = _folder(target, folder)
+    folder = _choose_results_dir(target, folder)
     with suppress(KubernetesError):  # without a pod that runs there is nothing to keep
-        runner.interrupt(target.client)
-        _follow(target)
-        _fetch(target, settings, folder)
+        runner.interrupt_tests(target.client)
+        _follow_progress(target)
+        _fetch_results(target, settings, folder)
         lines.append(f"the results so far are in {folder}")
-    _clean(target, settings)
+    _clean_up_tests(target, settings)
     return Outcome("ConformanceStopped", data=data, text="\n".join([f"{target.name}: the tests are stopped", *lines]))
 
 
-def _folder(target: Target, folder: Path | None) -> Path:
+def _choose_results_dir(target: Target, folder: Path | None) -> Path:
     name = re.sub(r"[^\w.-]+", "-", target.name)
     folder = folder or Path(f"conformance-{name}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}")
     if folder.is_file() or any((folder / each).exists() for each in FILES):
@@ -82,7 +82,7 @@ def _folder(target: Target, folder: Path | None) -> Path:
     return folder
 
 
-def _check(target: Target, settings: Settings, *, yes: bool) -> list[Object]:
+def _check_preconditions(target: Target, settings: Settings, *, yes: bool) -> list[Object]:
     """Check that the tests may run, and return the nodes. The suite would wait half an hour for a node, or fail after an hour."""
     nodes = list(target.client.list("nodes"))
     absent = [node["metadata"]["name"] for node in nodes if not is_node_ready(node)]
@@ -99,7 +99,7 @@ def _check(target: Target, settings: Settings, *, yes: bool) -> list[Object]:
         return nodes
     if target.is_own:
         try:
-            guard_protection(target.options, known_spec(target.options), "the tests evict its pods")
+            enforce_protection(target.options, load_selected_spec(target.options), "the tests evict its pods")
         except UsageError as error:
             if error.code == "usage/protected":
                 error.hint = "sloth conformance --quick"
@@ -110,47 +110,47 @@ def _check(target: Target, settings: Settings, *, yes: bool) -> list[Object]:
     return nodes
 
 
-def _start(target: Target, settings: Settings, nodes: Sequence[Object]) -> Settings:
+def _start_with_fallback(target: Target, settings: Settings, nodes: Sequence[Object]) -> Settings:
     """Start the tests with the official images.
 
     If nodes cannot pull them and sloth created the cluster, build the images here.
     """
     try:
-        _launch(target, settings, nodes)
+        _launch_tests(target, settings, nodes)
     except KubernetesError as error:
         if error.code != "conformance/no-image" or settings.from_source or settings.registry or not target.is_own:
             raise
         target.options.user.notify(f"{error.summary}: building the tests from source")
         settings = replace(settings, from_source=True)
-        _launch(target, settings, nodes)
+        _launch_tests(target, settings, nodes)
     return settings
 
 
-def _launch(target: Target, settings: Settings, nodes: Sequence[Object]) -> None:
+def _launch_tests(target: Target, settings: Settings, nodes: Sequence[Object]) -> None:
     """Prepare the images and start the tests' pod. Leaves nothing in the cluster unless the pod runs."""
-    version, images = release_of(target.client.version()["gitVersion"]), {}
+    version, images = strip_version_suffix(target.client.version()["gitVersion"]), {}
     if settings.from_source:
         architectures = sorted({node["status"]["nodeInfo"]["architecture"] for node in nodes})
-        _require_way(target, settings, architectures)
+        _require_image_delivery(target, settings, architectures)
         require_recipe(version)
-        with _phase(target, "Build the tests") as emit:
+        with _show_phase(target, "Build the tests") as emit:
             images = build_images(Store(cache_dir()), architectures[0], version, emit)
             if settings.registry:
-                delivery.push(images, settings)
-    runner.begin(target.client, settings)
+                delivery.push_images(images, settings)
+    runner.create_run_namespace(target.client, settings)
     try:
         if settings.is_loaded:
-            delivery.load(images, target.options)
-        with _phase(target, "Start the tests"):
+            delivery.load_images(images, target.options)
+        with _show_phase(target, "Start the tests"):
             taints = sorted({taint["key"] for node in nodes for taint in node["spec"].get("taints", ())})
-            runner.start(target.client, settings, version, taints)
+            runner.start_suite_pod(target.client, settings, version, taints)
     except BaseException:
         with suppress(SlothError):
-            _clean(target, settings)
+            _clean_up_tests(target, settings)
         raise
 
 
-def _require_way(target: Target, settings: Settings, architectures: Sequence[str]) -> None:
+def _require_image_delivery(target: Target, settings: Settings, architectures: Sequence[str]) -> None:
     if len(architectures) > 1:
         summary = f"images from source are for one architecture, and the nodes have {', '.join(architectures)}"
         raise UsageError("conformance/no-image", summary, hint="fill in `sloth conformance --registry HOST/PATH`")
@@ -159,9 +159,9 @@ def _require_way(target: Target, settings: Settings, architectures: Sequence[str
         raise UsageError("conformance/no-image", summary, hint="fill in `sloth conformance --from-source --registry HOST/PATH`")
 
 
-def _finish(target: Target, settings: Settings, folder: Path) -> Outcome:
+def _await_and_report(target: Target, settings: Settings, folder: Path) -> Outcome:
     try:
-        state = _follow(target)
+        state = _follow_progress(target)
     except KeyboardInterrupt:
         raise Interrupted(
             "run/interrupted",
@@ -169,8 +169,8 @@ def _finish(target: Target, settings: Settings, folder: Path) -> Outcome:
             detail="`sloth conformance` follows them again and fetches their results",
             hint="sloth conformance --stop",
         ) from None
-    server, results = _fetch(target, settings, folder)
-    _clean(target, settings)
+    server, results = _fetch_results(target, settings, folder)
+    _clean_up_tests(target, settings)
     passed, failed = (results.passed, results.failed) if results else ([], {})
     skipped = max(0, state.total - len(passed) - len(failed))
     text = f"{target.name}, Kubernetes {server}: {len(passed)} passed, {len(failed)} failed, {skipped} skipped"
@@ -193,10 +193,10 @@ def _finish(target: Target, settings: Settings, folder: Path) -> Outcome:
     return replace(outcome, text="\n".join([*lines, *([] if failed else [summary])]), failure=failure, exit=failure.exit)
 
 
-def _follow(target: Target) -> runner.State:
+def _follow_progress(target: Target) -> runner.State:
     last = None
-    with _phase(target, "Conformance tests") as emit:
-        for state in runner.follow(target.client):
+    with _show_phase(target, "Conformance tests") as emit:
+        for state in runner.follow_progress(target.client):
             if state != last and state.total:
                 detail = f"{state.ended} of {state.total}, {state.failed} failed"
                 emit(Event(kind="progress", title="tests", detail=detail, done=state.ended, total=state.total))
@@ -204,22 +204,22 @@ def _follow(target: Target) -> runner.State:
     return state
 
 
-def _fetch(target: Target, settings: Settings, folder: Path) -> tuple[str, Results | None]:
+def _fetch_results(target: Target, settings: Settings, folder: Path) -> tuple[str, Results | None]:
     server = target.client.version()["gitVersion"]
     log, report = (runner.read_result(target.client, name) for name in (LOG, REPORT))
-    write_files(folder, log, report, settings, server)
-    return server, read_report(report)
+    write_result_files(folder, log, report, settings, server)
+    return server, parse_junit_report(report)
 
 
-def _clean(target: Target, settings: Settings) -> None:
+def _clean_up_tests(target: Target, settings: Settings) -> None:
     if settings.is_loaded and target.is_own:
-        delivery.unload(target.options)
-    runner.remove(target.client)
+        delivery.remove_loaded_images(target.options)
+    runner.delete_run_namespace(target.client)
 
 
 @contextmanager
-def _phase(target: Target, title: str) -> Iterator[Emit]:
-    with Bus(target.options.user.make_listeners()) as bus:
+def _show_phase(target: Target, title: str) -> Iterator[Emit]:
+    with EventBus(target.options.user.make_listeners()) as bus:
         bus.emit(Event(kind="phase-started", phase=title, title=title))
         ok = False
         try:

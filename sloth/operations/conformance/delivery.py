@@ -9,7 +9,7 @@ from tempfile import TemporaryDirectory
 from sloth.artifacts import oci
 from sloth.artifacts.image import Image
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.registry_push import FAILURES, Pusher, http_for
+from sloth.artifacts.registry_push import FAILURES, Pusher, choose_http_settings
 from sloth.errors import MachinesError
 from sloth.model.command_needs import INDEPENDENT, Command
 from sloth.model.options import Options
@@ -18,15 +18,15 @@ from sloth.phases.looks import connect_phases
 from sloth.runtime.context import run_context
 from sloth.runtime.images.archive import Archive
 from sloth.runtime.images.phases import List, Load, Remove
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 _CONFORMANCE = Command("conformance", INDEPENDENT)
 
 
-def push(images: Mapping[str, Image], settings: Settings) -> None:
+def push_images(images: Mapping[str, Image], settings: Settings) -> None:
     """Push the images to the registry, with the logins of `docker login`. Raises MachinesError."""
     host = settings.prefix.partition("/")[0]
-    pusher = Pusher(http_for(host, plain=settings.registry.startswith("http://")), Registries())
+    pusher = Pusher(choose_http_settings(host, plain=settings.registry.startswith("http://")), Registries())
     try:
         for name, image in images.items():
             pusher.push(f"{settings.prefix}/{name}", image.manifest, [*image.layers, image.config])
@@ -35,9 +35,9 @@ def push(images: Mapping[str, Image], settings: Settings) -> None:
         raise MachinesError("conformance/push-failed", summary, hint=f"docker login {host}") from None
 
 
-def load(images: Mapping[str, Image], options: Options) -> None:
+def load_images(images: Mapping[str, Image], options: Options) -> None:
     """Copy the images to the nodes over SSH. Only the first archive has the shared layers. Raises SlothError."""
-    with TemporaryDirectory() as folder, run_context(options, known_spec(options), _CONFORMANCE, lock=False) as context:
+    with TemporaryDirectory() as folder, run_context(options, load_selected_spec(options), _CONFORMANCE, lock=False) as context:
         archives, shared = [], len(next(iter(images.values())).layers)
         for number, (name, image) in enumerate(images.items()):
             path, reference = Path(folder, str(number)), f"{LOADED}/{name}"
@@ -47,9 +47,9 @@ def load(images: Mapping[str, Image], options: Options) -> None:
         context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
 
 
-def unload(options: Options) -> None:
+def remove_loaded_images(options: Options) -> None:
     """Delete the images that sloth has copied to the nodes for the tests. Raises SlothError."""
-    with run_context(options, known_spec(options), _CONFORMANCE, lock=False, quiet=True) as context:
+    with run_context(options, load_selected_spec(options), _CONFORMANCE, lock=False, quiet=True) as context:
         distribution, found = context.tools.distribution, dict[str, list[str]]()
         context.run(
             [*connect_phases(context.tools), List(distribution=distribution, found=found)], context.cluster(as_recorded=True)

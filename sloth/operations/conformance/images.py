@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 from sloth.artifacts import oci
 from sloth.artifacts.build_from_source import debian
 from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.image import Image, cache_key, cached_layer
+from sloth.artifacts.image import Image, cache_key, ensure_cached_layer
 from sloth.artifacts.store import Store, Stored
 from sloth.contracts.provider import Emit
 from sloth.model.artifact import Need
@@ -70,12 +70,17 @@ def build_images(store: Store, architecture: str, version: str, emit: Emit) -> d
     ]
     built = GoBuilder(store, Path(__file__).with_name("source"), emit, arch=architecture).build(needs)
     program = {artifact.name: _Entry(blob.path) for artifact, blob in built}
-    layer = partial(_layer, store)
-    packages = cached_layer(
+    layer = partial(_build_cached_layer, store)
+    packages = ensure_cached_layer(
         store, cache_key(_PACKAGES, architecture), partial(debian.write_layer, packages=_PACKAGES, arch=architecture)
     )
     empty = Image(name="", architecture=architecture, settings={"Env": [oci.PATH]}, layers=(), diff_ids=())
-    base = empty.extend("", packages, layer({**_common(), "agnhost": program["agnhost"]}), layer(_certificate(), "certificate"))
+    base = empty.extend(
+        "",
+        packages,
+        layer({**_build_common_files(), "agnhost": program["agnhost"]}),
+        layer(_build_certificate_files(), "certificate"),
+    )
 
     def variant(command: list[str], entries: Mapping[str, _Entry] | None = None, field: str = "Entrypoint") -> Image:
         return base.extend("", *([layer(entries)] if entries else []), **{field: command})
@@ -86,8 +91,8 @@ def build_images(store: Store, architecture: str, version: str, emit: Emit) -> d
         **dict.fromkeys(recipe.agnhost, agnhost),
         **dict.fromkeys(recipe.shells, shell),
         **dict.fromkeys(recipe.nginx, variant(["nginx"], field="Cmd")),
-        "kitten:1.8": variant(["/agnhost", "test-webserver"], _picture("kitten")),
-        "nautilus:1.8": variant(["/agnhost", "test-webserver"], _picture("nautilus")),
+        "kitten:1.8": variant(["/agnhost", "test-webserver"], _build_picture_files("kitten")),
+        "nautilus:1.8": variant(["/agnhost", "test-webserver"], _build_picture_files("nautilus")),
         "nonewprivs:1.4": variant(["nnp"], {"usr/local/bin/nnp": _Entry(program["nnp"].content, 0o6755)}, "Cmd"),
         "sample-apiserver:1.29.2": variant(["/sample-apiserver"], {"sample-apiserver": program["sample-apiserver"]}),
     }
@@ -99,7 +104,7 @@ def build_images(store: Store, architecture: str, version: str, emit: Emit) -> d
     }
 
 
-def _common() -> dict[str, _Entry]:
+def _build_common_files() -> dict[str, _Entry]:
     users = "".join(f"{name}:x:{number}:{number}::/:/bin/sh\n" for name, number in _USERS.items())
     texts = {"etc/passwd": users, "etc/group": _GROUPS, "etc/nginx/nginx.conf": _NGINX}
     return {
@@ -110,13 +115,13 @@ def _common() -> dict[str, _Entry]:
     }
 
 
-def _picture(name: str) -> dict[str, _Entry]:
+def _build_picture_files(name: str) -> dict[str, _Entry]:
     """Return the files by which tests identify an image. The test of image volumes expects the original image's OS name."""
     texts = {"data.json": f'{{"image": "{name}.jpg"}}\n', "etc/os-release": 'NAME="Debian, in place of Alpine Linux"\n'}
     return {path: _Entry(text.encode(), 0o644) for path, text in texts.items()}
 
 
-def _certificate() -> dict[str, _Entry]:
+def _build_certificate_files() -> dict[str, _Entry]:
     """Return a self-signed certificate and its key for `agnhost porter`. No test verifies the certificate."""
     from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric import ec
@@ -132,9 +137,9 @@ def _certificate() -> dict[str, _Entry]:
     }
 
 
-def _layer(store: Store, entries: Mapping[str, _Entry], key: str = "") -> Stored:
+def _build_cached_layer(store: Store, entries: Mapping[str, _Entry], key: str = "") -> Stored:
     """Build a layer, or reuse a cached one. The store names files by digest, so the entries' text identifies their content."""
-    return cached_layer(store, cache_key("conformance", key or repr(entries)), partial(_write_layer, entries))
+    return ensure_cached_layer(store, cache_key("conformance", key or repr(entries)), partial(_write_layer, entries))
 
 
 def _write_layer(entries: Mapping[str, _Entry], target: Path) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from sloth.errors import MachinesError
-from sloth.model.versions import minor, minor_text
+from sloth.model.versions import format_minor_version, minor
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,6 +52,6 @@ def require_recipe(version: str) -> Recipe:
     for recipe in RECIPES:
         if minor(recipe.version) == minor(version):
             return recipe
-    known = ", ".join(minor_text(recipe.version) for recipe in RECIPES)
+    known = ", ".join(format_minor_version(recipe.version) for recipe in RECIPES)
     summary = f"cannot build the conformance tests of {version} from source: the recipes are for {known}"
     raise MachinesError("artifacts/no-recipe", summary, hint="fill in `sloth conformance --registry HOST/PATH`")

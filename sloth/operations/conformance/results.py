@@ -24,7 +24,7 @@ class Results:
     failed: dict[str, str]
 
 
-def read_report(report: bytes) -> Results | None:
+def parse_junit_report(report: bytes) -> Results | None:
     """Parse ginkgo's JUnit report (onsi/ginkgo, reporters/junit_report.go). Return None if the report is incomplete."""
     try:
         cases = list(ElementTree.fromstring(report).iter("testcase"))  # noqa: S314  expat limits entities and loads none
@@ -41,15 +41,17 @@ def read_report(report: bytes) -> Results | None:
     return Results(passed, failed)
 
 
-def write_files(folder: Path, log: bytes, report: bytes, settings: Settings, server: str) -> None:
+def write_result_files(folder: Path, log: bytes, report: bytes, settings: Settings, server: str) -> None:
     """Write the log, the JUnit report, README.md and PRODUCT.yaml to `folder`. Raises StateError."""
     with explain_write_errors(folder):
         folder.mkdir(parents=True, exist_ok=True)
-        for name, content in zip(FILES, (log, report, _readme(settings, server).encode(), _product().encode()), strict=True):
+        for name, content in zip(
+            FILES, (log, report, _render_readme(settings, server).encode(), _render_product_yaml().encode()), strict=True
+        ):
             (folder / name).write_bytes(content)
 
 
-def _readme(settings: Settings, server: str) -> str:
+def _render_readme(settings: Settings, server: str) -> str:
     lines = [
         f"# Conformance results of Kubernetes {server}",
         f"To repeat them, create the cluster with at least two workers, and run `sloth conformance` (sloth {__version__}).",
@@ -62,6 +64,6 @@ def _readme(settings: Settings, server: str) -> str:
     return "\n\n".join(lines) + "\n"
 
 
-def _product() -> str:
+def _render_product_yaml() -> str:
     fields = ("vendor", "name", "version", "type", "description", "website_url", "documentation_url", "contact_email_address")
     return f"# type: distribution, hosted platform or installer\n{yaml_text(dict.fromkeys(fields, ''))}"

@@ -21,8 +21,8 @@ NAMESPACE = "sloth-conformance"
 POD = "suite"
 _SETTINGS = "sloth.dev/conformance"
 _RESULTS = "/tmp/results"  # noqa: S108  in the pod
-_EVERY = 2.0  # seconds
-_PATIENCE = 600.0  # seconds for the pod to start, and for an API or a node that does not answer
+_POLL_INTERVAL = 2.0  # seconds
+_TIMEOUT = 600.0  # seconds for the pod to start, and for an API or a node that does not answer
 _STOP = "sloth conformance --stop"
 
 
@@ -53,7 +53,7 @@ def has_pod(client: Client) -> bool:
     return pod is not None and not pod["metadata"].get("deletionTimestamp")
 
 
-def begin(client: Client, settings: Settings) -> None:
+def create_run_namespace(client: Client, settings: Settings) -> None:
     """Create the run's namespace and permissions. A second run in the same cluster fails here. Raises ApiError."""
     labels = {"app.kubernetes.io/managed-by": "sloth", "pod-security.kubernetes.io/enforce": "restricted"}
     meta = {"name": NAMESPACE, "labels": labels, "annotations": {_SETTINGS: json.dumps(asdict(settings))}}
@@ -68,11 +68,11 @@ def begin(client: Client, settings: Settings) -> None:
     client.create(binding, kind="clusterrolebindings")
 
 
-def start(client: Client, settings: Settings, version: str, taints: Sequence[str]) -> None:
+def start_suite_pod(client: Client, settings: Settings, version: str, taints: Sequence[str]) -> None:
     """Create the pod and wait until it runs. Raises KubernetesError `conformance/no-image`, and others."""
     image = f"{settings.prefix}/conformance:{version}"
-    client.create(_pod(settings, image, taints), NAMESPACE, kind="pods")
-    for _ in range(int(stretched(_PATIENCE) / _EVERY)):
+    client.create(_build_pod(settings, image, taints), NAMESPACE, kind="pods")
+    for _ in range(int(stretched(_TIMEOUT) / _POLL_INTERVAL)):
         status = client.get("pods", POD, NAMESPACE)["status"]
         if status.get("phase") != "Pending":
             return
@@ -84,11 +84,11 @@ def start(client: Client, settings: Settings, version: str, taints: Sequence[str
                 detail=waiting.get("message", ""),
                 hint="fill in `sloth conformance --from-source --registry HOST/PATH`",
             )
-        sleep(_EVERY)
-    raise _lost("does not start", json.dumps(status.get("conditions", [])))
+        sleep(_POLL_INTERVAL)
+    raise _pod_lost_error("does not start", json.dumps(status.get("conditions", [])))
 
 
-def _pod(settings: Settings, image: str, taints: Sequence[str]) -> Object:
+def _build_pod(settings: Settings, image: str, taints: Sequence[str]) -> Object:
     env = {
         "FOCUS": settings.focus,
         "SKIP": "|".join(filter(None, (settings.skip, NEEDS_REGISTRY if settings.is_loaded else ""))),
@@ -119,39 +119,39 @@ def _pod(settings: Settings, image: str, taints: Sequence[str]) -> Object:
     return {"metadata": {"name": POD, "annotations": {"cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}}, "spec": spec}
 
 
-def follow(client: Client) -> Iterator[State]:
+def follow_progress(client: Client) -> Iterator[State]:
     """Yield the run's state until the suite has ended. Raises SlothError."""
     unreachable_for = 0.0
     while True:
         try:
-            state = _state(client)
+            state = _read_progress(client)
         except (ConnectError, ApiError):
-            unreachable_for += _EVERY
-            if unreachable_for > stretched(_PATIENCE):
+            unreachable_for += _POLL_INTERVAL
+            if unreachable_for > stretched(_TIMEOUT):
                 raise
         else:
             unreachable_for = 0.0
             yield state
             if state.exit is not None:
                 return
-        sleep(_EVERY)
+        sleep(_POLL_INTERVAL)
 
 
-def _state(client: Client) -> State:
+def _read_progress(client: Client) -> State:
     [pod] = client.look_up([(client.resource("pods"), NAMESPACE, POD)])
     if pod is None or pod["status"].get("phase") in ("Succeeded", "Failed"):
-        raise _lost("has ended", pod["status"].get("message", "") if pod else "it was deleted")
+        raise _pod_lost_error("has ended", pod["status"].get("message", "") if pod else "it was deleted")
     text = "\n".join(line.text for line in client.logs(POD, NAMESPACE, tail=5))
     for total, ended, failed, code in reversed(re.findall(r"^state (\d+) +(\d+) (\d+) (\d+|-)$", text, re.MULTILINE)):
         return State(int(total), min(int(ended), int(total)), int(failed), None if code == "-" else int(code))
     return State()
 
 
-def _lost(what: str, detail: str) -> KubernetesError:
+def _pod_lost_error(what: str, detail: str) -> KubernetesError:
     return KubernetesError("conformance/pod-lost", f"the pod of the conformance tests {what}", detail=detail, hint=_STOP)
 
 
-def interrupt(client: Client) -> None:
+def interrupt_tests(client: Client) -> None:
     """Tell the tests to end; they delete their namespaces and taints. ginkgo passes no signal on, so all processes get it."""
     client.exec(POD, ["sh", "-c", f"[ -e {_RESULTS}/exit ] || kill -TERM -1"], NAMESPACE)
 
@@ -162,11 +162,11 @@ def read_result(client: Client, name: str) -> bytes:
     return b"" if done.code else done.stdout
 
 
-def remove(client: Client) -> None:
+def delete_run_namespace(client: Client) -> None:
     """Delete the namespace and the pod's permissions, and wait until they are gone. Raises SlothError."""
     for binding in client.list("clusterrolebindings"):
         if any(owner["name"] == NAMESPACE for owner in binding["metadata"].get("ownerReferences", ())):
             with suppress(ApiError):  # the garbage collector follows
                 client.delete("clusterrolebindings", binding["metadata"]["name"])
     client.delete("namespaces", NAMESPACE)
-    client.wait("namespaces", NAMESPACE, until="delete", seconds=stretched(_PATIENCE))
+    client.wait("namespaces", NAMESPACE, until="delete", seconds=stretched(_TIMEOUT))

@@ -80,6 +80,6 @@ def choose_settings(*, quick: bool, focus: str, skip: str, processes: int | None
     return Settings(focus=focus, skip=skip, processes=processes or (4 if quick else 1), registry=registry)
 
 
-def release_of(git_version: str) -> str:
+def strip_version_suffix(git_version: str) -> str:
     """Return a version without its vendor suffix: `v1.36.4` for `v1.36.4+k3s1` and `v1.36.4-eks-7f9249a`."""
     return re.split(r"[-+]", git_version)[0]

@@ -10,16 +10,16 @@ from sloth import registry
 from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.load import Loaded
 from sloth.errors import SlothError
-from sloth.hints import with_options
+from sloth.hints import add_selection_options
 from sloth.model.options import Options, Outcome
 from sloth.operations.doctor.look import Finding, apply_fixes, run_checks
-from sloth.runtime.confirmation import ask
+from sloth.runtime.confirmation import ask_yes_no
 from sloth.runtime.lock_file import lock_path
-from sloth.runtime.requirements import FIX
+from sloth.runtime.requirements import FIX_COMMAND
 from sloth.runtime.spec import data_root, load
 
 
-def examine(options: Options, *, fix: bool, yes: bool, providers: Sequence[str] = ()) -> Outcome:
+def run_doctor(options: Options, *, fix: bool, yes: bool, providers: Sequence[str] = ()) -> Outcome:
     """Check this machine. Exit 12 if something is still missing. Raises UsageError for unknown providers."""
     root = data_root(options)
     for name in providers:
@@ -28,14 +28,18 @@ def examine(options: Options, *, fix: bool, yes: bool, providers: Sequence[str] 
     used = [pool.provider for pool in loaded.spec.pools] if loaded else [DEFAULT_PROVIDER]
     check = partial(run_checks, root, tuple(dict.fromkeys(providers or used)), lock_path(loaded) if loaded else None, loaded)
     if fix:
-        findings = apply_fixes(check, root, say=options.user.notify, ask=lambda question: yes or ask(options.user, question))
+        findings = apply_fixes(
+            check, root, say=options.user.notify, ask=lambda question: yes or ask_yes_no(options.user, question)
+        )
     else:
         findings = check()
-    same_check = " ".join([with_options(FIX, options), *(f"--provider {name}" for name in providers)])
-    findings = [replace(finding, hint=same_check) if finding.hint == FIX else finding for finding in (*of_spec, *findings)]
+    same_check = " ".join([add_selection_options(FIX_COMMAND, options), *(f"--provider {name}" for name in providers)])
+    findings = [
+        replace(finding, hint=same_check) if finding.hint == FIX_COMMAND else finding for finding in (*of_spec, *findings)
+    ]
     ok = all(finding.ok or not finding.required for finding in findings)
     data = {"ok": ok, "checks": [finding.as_dict() for finding in findings]}
-    return Outcome("Doctor", data=data, show=lambda chosen: _show(data, chosen), exit=0 if ok else 12)
+    return Outcome("Doctor", data=data, show=lambda chosen: _print_findings(data, chosen), exit=0 if ok else 12)
 
 
 def _load_spec(options: Options, *, must_be_valid: bool) -> tuple[Loaded | None, list[Finding]]:
@@ -47,11 +51,11 @@ def _load_spec(options: Options, *, must_be_valid: bool) -> tuple[Loaded | None,
             raise
         if error.code in ("usage/no-spec", "usage/other-cluster"):
             return None, []
-        hint = with_options("sloth validate", options)
+        hint = add_selection_options("sloth validate", options)
         return None, [Finding(id="spec", title="the spec is valid", ok=False, required=False, detail=error.summary, hint=hint)]
 
 
-def _show(data: dict[str, object], options: Options) -> None:
-    from sloth.terminal.tables import doctor
+def _print_findings(data: dict[str, object], options: Options) -> None:
+    from sloth.terminal.tables import print_doctor_checks
 
-    doctor(data, options)
+    print_doctor_checks(data, options)

@@ -6,18 +6,18 @@ from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.operations.doctor.finding import Context, Finding
 from sloth.pulumi.install import LOCK
-from sloth.runtime.requirements import FIX, Requirement, check_logins, check_programs, check_spec
-from sloth.runtime.spec import mirror_spec
+from sloth.runtime.requirements import FIX_COMMAND, Requirement, check_logins, check_programs, check_spec_requirements
+from sloth.runtime.spec import make_default_spec
 
 
-def findings(context: Context) -> list[Finding]:
+def check_clouds(context: Context) -> list[Finding]:
     """List the findings for programs, then those for credentials and the rest of the spec."""
     known = registry.names("providers")
     clouds = [plugin for name in context.providers if name in known and isinstance(plugin := registry.provider(name), Cloud)]
     locks = [context.data_dir / LOCK, *([context.lock] if context.lock else [])]
     programs = check_programs(clouds, locks, context.network)
-    logins = list(check_logins(clouds, context.loaded or mirror_spec())) if clouds else []
-    rest = check_spec(context.loaded, [*programs, *logins]) if context.loaded else ()
+    logins = list(check_logins(clouds, context.loaded or make_default_spec())) if clouds else []
+    rest = check_spec_requirements(context.loaded, [*programs, *logins]) if context.loaded else ()
     # Images and CI jobs run `doctor --fix` before they have any secret.
     return [
         *(_as_finding(each, required=True) for each in programs),
@@ -34,7 +34,7 @@ def _as_finding(requirement: Requirement, *, required: bool) -> Finding:
         required=required,
         detail=requirement.detail or (error.summary if error else "set, but not tried"),  # as credentials are
         fix=requirement.fix,
-        hint=FIX if requirement.fetch else error.hint if error else "",
+        hint=FIX_COMMAND if requirement.fetch else error.hint if error else "",
         work=requirement.fetch,
         work_line=requirement.command,
     )

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import yes_flag
 
 Fix = Annotated[bool, typer.Option("--fix", help="Install and start what is missing; shows the commands and asks first.")]
@@ -25,9 +25,9 @@ Yes = Annotated[bool, yes_flag("With --fix: skip the confirmation.")]
 def register(app: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(app, "doctor")
+    @subcommand(app, "doctor")
     def doctor(options: Options, fix: Fix = False, yes: Yes = False, provider: Providers = None) -> Outcome:
         """Check this machine's requirements; with --fix, install and start what is missing."""
-        from sloth.operations.doctor.actions import examine
+        from sloth.operations.doctor.actions import run_doctor
 
-        return examine(options, fix=fix, yes=yes, providers=provider or ())
+        return run_doctor(options, fix=fix, yes=yes, providers=provider or ())

@@ -17,7 +17,7 @@ _START_TIMEOUT, _STOP_TIMEOUT = 60.0, 40.0  # seconds
 _children: dict[int, subprocess.Popen[bytes]] = {}  # by pid, until they are collected
 
 
-def answers() -> bool:
+def is_docker_running() -> bool:
     """Return whether a Docker daemon responds to this user."""
     try:
         done = subprocess.run(
@@ -28,8 +28,12 @@ def answers() -> bool:
     return done.returncode == 0
 
 
-def start_engine(
-    data_dir: Path, *, command: Sequence[str] = ("dockerd",), timeout: float = _START_TIMEOUT, ready: Callable[[], bool] = answers
+def start_docker(
+    data_dir: Path,
+    *,
+    command: Sequence[str] = ("dockerd",),
+    timeout: float = _START_TIMEOUT,
+    ready: Callable[[], bool] = is_docker_running,
 ) -> bool:
     """Start `dockerd` in the background, and wait until it responds. Return False if it already runs. Raises MachinesError.
 
@@ -40,13 +44,13 @@ def start_engine(
     folder = private(data_dir / "engine")  # the data directory itself may be made here, before anything is kept in it
     log = folder / "dockerd.log"
     try:
-        pid = _spawn(command, log)
+        pid = _spawn_detached(command, log)
     except OSError as error:
         raise MachinesError(
             "doctor/engine-missing", "cannot run `dockerd`", detail=str(error), hint="apt-get install docker.io"
         ) from None
-    _note(folder).write_text(json.dumps({"pid": pid, "born": _born(pid)}), encoding="utf-8")
-    _await(pid, log, timeout, ready)
+    _get_pid_file(folder).write_text(json.dumps({"pid": pid, "born": _read_start_time(pid)}), encoding="utf-8")
+    _wait_until_ready(pid, log, timeout, ready)
     return True
 
 
@@ -55,17 +59,17 @@ def stop_engine(data_dir: Path, *, timeout: float = _STOP_TIMEOUT) -> bool:
 
     The pid and start time identify the process, so that a later process with the same pid is safe.
     """
-    note = _note(data_dir / "engine")
+    note = _get_pid_file(data_dir / "engine")
     try:
         known = json.loads(note.read_text(encoding="utf-8"))
         pid, born = int(known["pid"]), str(known["born"])
     except (OSError, ValueError, KeyError):
         return False
-    ours = bool(born) and _born(pid) == born
+    ours = bool(born) and _read_start_time(pid) == born
     if ours:
         os.kill(pid, signal.SIGTERM)
         deadline = time.monotonic() + timeout
-        while _born(pid) == born:
+        while _read_start_time(pid) == born:
             if time.monotonic() > deadline:
                 raise MachinesError(
                     "doctor/engine-stays",
@@ -73,12 +77,12 @@ def stop_engine(data_dir: Path, *, timeout: float = _STOP_TIMEOUT) -> bool:
                     hint=f"tail {data_dir / 'engine' / 'dockerd.log'}",
                 )
             time.sleep(0.1)
-    _reap(pid)
+    _reap_process(pid)
     note.unlink(missing_ok=True)
     return ours
 
 
-def _spawn(command: Sequence[str], log: Path) -> int:
+def _spawn_detached(command: Sequence[str], log: Path) -> int:
     """Start a process in its own session with its output in `log`; return its pid. Raises OSError."""
     # Not posix_spawn: a Python that was built for an old C library, such as conda's, lacks its `setsid`.
     with open(log, "ab", opener=lambda path, flags: os.open(path, flags, 0o600)) as output:
@@ -87,22 +91,24 @@ def _spawn(command: Sequence[str], log: Path) -> int:
     return child.pid
 
 
-def _await(pid: int, log: Path, timeout: float, ready: Callable[[], bool]) -> None:
+def _wait_until_ready(pid: int, log: Path, timeout: float, ready: Callable[[], bool]) -> None:
     deadline = time.monotonic() + timeout
     while not ready():
-        ended = not _born(pid)
+        ended = not _read_start_time(pid)
         if ended or time.monotonic() > deadline:
-            status = _reap(pid)
+            status = _reap_process(pid)
             what = f"exited with status {status}" if ended else f"did not respond within {timeout:.0f} s"
-            raise MachinesError("doctor/engine-start", f"the Docker engine {what}", detail=_tail(log), hint=f"less {log}")
+            raise MachinesError(
+                "doctor/engine-start", f"the Docker engine {what}", detail=_read_log_tail(log), hint=f"less {log}"
+            )
         time.sleep(0.2)
 
 
-def _note(folder: Path) -> Path:
+def _get_pid_file(folder: Path) -> Path:
     return folder / "dockerd.json"
 
 
-def _born(pid: int) -> str:
+def _read_start_time(pid: int) -> str:
     """The process's start time (proc(5), field 22); "" if it has ended."""
     try:
         text = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
@@ -112,12 +118,12 @@ def _born(pid: int) -> str:
     return "" if fields[0] in "ZX" else fields[19]
 
 
-def _reap(pid: int) -> int:
+def _reap_process(pid: int) -> int:
     """Collect the process if it has ended and is a child; return its exit status (0 if unknown)."""
     if pid not in _children or _children[pid].poll() is None:
         return 0
     return _children.pop(pid).returncode
 
 
-def _tail(log: Path) -> str:
+def _read_log_tail(log: Path) -> str:
     return "\n".join(log.read_text(encoding="utf-8", errors="replace").splitlines()[-15:])

@@ -17,7 +17,7 @@ Run = Callable[[Sequence[str]], None]  # raises MachinesError
 Examine = Callable[[], Sequence[Finding]]
 ActionKey = tuple[str, ...]
 _TIMEOUT = 1800.0  # seconds for one command; packages come over the network
-_ENGINE_TIMEOUT = 30.0  # seconds
+_DOCKER_TIMEOUT = 30.0  # seconds
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -65,9 +65,9 @@ def plan_fixes(findings: Sequence[Finding], context: Context) -> tuple[Action, .
     commands = dict(reversed(list(seen)))  # two checks may ask for the same command: once is enough
     actions += [Action(why=why, command=command) for command, why in reversed(commands.items())]
     if any(finding.engine for finding in bad):
-        actions.append(_start(context))
+        actions.append(_build_docker_start_action(context))
     actions += [Action(why=finding.fix, work=finding.work, work_line=finding.work_line) for finding in bad if finding.work]
-    return tuple(_as_root(action, context) for action in actions)
+    return tuple(_with_sudo_if_needed(action, context) for action in actions)
 
 
 def apply_fixes(
@@ -102,15 +102,15 @@ def apply_fixes(
         elif action.work:
             action.work(say)
         else:
-            engine.start_engine(data_dir)
+            engine.start_docker(data_dir)
         done.add(action.key)
-        findings = _await_engine(examine) if action.returns_early else examine()
+        findings = _wait_for_docker(examine) if action.returns_early else examine()
     return findings
 
 
-def _await_engine(examine: Examine) -> Sequence[Finding]:
+def _wait_for_docker(examine: Examine) -> Sequence[Finding]:
     """Examine the machine repeatedly until Docker is running or the time is up, and return the last findings."""
-    deadline = time.monotonic() + _ENGINE_TIMEOUT
+    deadline = time.monotonic() + _DOCKER_TIMEOUT
     while True:
         findings = examine()
         if all(finding.ok for finding in findings if finding.engine) or time.monotonic() > deadline:
@@ -123,18 +123,18 @@ def run_command(command: Sequence[str]) -> None:
     try:
         done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=_TIMEOUT)
     except (OSError, subprocess.TimeoutExpired) as error:
-        raise _failed(command, str(error)) from None
+        raise _command_failed_error(command, str(error)) from None
     if done.returncode != 0:
-        raise _failed(command, (done.stdout + done.stderr)[-2000:])
+        raise _command_failed_error(command, (done.stdout + done.stderr)[-2000:])
 
 
-def _failed(command: Sequence[str], text: str) -> MachinesError:
+def _command_failed_error(command: Sequence[str], text: str) -> MachinesError:
     return MachinesError(
         "doctor/fix-failed", f"`{shlex.join(command)}` failed", detail=text.strip(), hint=f"run it by hand: {shlex.join(command)}"
     )
 
 
-def _start(context: Context) -> Action:
+def _build_docker_start_action(context: Context) -> Action:
     if context.systemd:
         return Action(why="start the Docker engine", command=("systemctl", "enable", "--now", "docker"))
     if context.uid == 0:
@@ -142,7 +142,7 @@ def _start(context: Context) -> Action:
     return Action(why="start the Docker engine", command=("service", "docker", "start"), returns_early=True)
 
 
-def _as_root(action: Action, context: Context) -> Action:
+def _with_sudo_if_needed(action: Action, context: Context) -> Action:
     if context.uid == 0 or not action.command or action.command[0] == "chmod":
         return action
     if not context.which("sudo"):

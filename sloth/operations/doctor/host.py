@@ -10,12 +10,12 @@ from pathlib import Path
 from sloth.files.folders import folder_exists
 from sloth.operations.doctor.finding import Context, Finding
 
-_DISK = 12  # GiB: packages and node image 2, artifacts and their build 6, nodes and room to breathe
-_MEMORY = 2  # GiB: three idle nodes with Kubernetes take 1.5
+_MIN_DISK_GIB = 12  # GiB: packages and node image 2, artifacts and their build 6, nodes and room to breathe
+_MIN_MEMORY_GIB = 2  # GiB: three idle nodes with Kubernetes take 1.5
 _GIB = 1 << 30
 
 
-def python(context: Context) -> Finding:
+def check_python(context: Context) -> Finding:
     """Check that Python is new enough."""
     version = ".".join(map(str, sys.version_info[:3]))
     return Finding(
@@ -57,14 +57,14 @@ def data_dir(context: Context) -> Finding:
     )
 
 
-def disk(context: Context) -> Finding:
+def check_disk(context: Context) -> Finding:
     """Check the free disk space for images and the state."""
-    paths = [_existing(context.data_dir)]
+    paths = [_find_existing_ancestor(context.data_dir)]
     docker = context.path("var/lib/docker")
     if context.local and context.linux:
-        paths.append(_existing(docker))
+        paths.append(_find_existing_ancestor(docker))
     free, where = min((shutil.disk_usage(path).free / _GIB, path) for path in paths)
-    need = _DISK if context.local else 1
+    need = _MIN_DISK_GIB if context.local else 1
     return Finding(
         id="disk",
         title=f"{need} GiB of free disk space",
@@ -74,15 +74,15 @@ def disk(context: Context) -> Finding:
     )
 
 
-def memory(context: Context) -> Finding:
+def check_memory(context: Context) -> Finding:
     """Check the free memory for three nodes."""
     lines = (line.split() for line in context.read("proc/meminfo").splitlines())
     available = next((int(words[1]) / (1 << 20) for words in lines if words[:1] == ["MemAvailable:"]), None)
     known = available is not None
     return Finding(
         id="memory",
-        title=f"{_MEMORY} GiB of free memory",
-        ok=not known or available >= _MEMORY,  # type: ignore[operator]
+        title=f"{_MIN_MEMORY_GIB} GiB of free memory",
+        ok=not known or available >= _MIN_MEMORY_GIB,  # type: ignore[operator]
         checked=known,
         detail=f"{available:.1f} GiB" if known else "cannot be determined here",
         hint="stop other programs, or use fewer nodes",
@@ -90,7 +90,7 @@ def memory(context: Context) -> Finding:
     )
 
 
-def clock(context: Context) -> Finding:
+def check_clock(context: Context) -> Finding:
     """Check time synchronization, which certificates and etcd need."""
     status, text = context.ask("timedatectl", "show", "--property=NTPSynchronized", "--value")
     known = status == 0 and text in ("yes", "no")
@@ -107,5 +107,5 @@ def clock(context: Context) -> Finding:
     )
 
 
-def _existing(path: Path) -> Path:
+def _find_existing_ancestor(path: Path) -> Path:
     return next(ancestor for ancestor in (path, *path.parents) if ancestor.exists())

@@ -7,7 +7,7 @@ from dataclasses import replace
 from sloth.operations.doctor.finding import Context, Finding
 
 
-def tun(context: Context) -> Finding:
+def check_tun(context: Context) -> Finding:
     """Check the device that wireguard-go needs."""
     ok = context.path("dev/net/tun").exists()
     return Finding(
@@ -21,7 +21,7 @@ def tun(context: Context) -> Finding:
     )
 
 
-def wireguard(context: Context) -> Finding:
+def check_wireguard(context: Context) -> Finding:
     """Check WireGuard: the kernel module is faster, wireguard-go is the fallback."""
     inside = (
         context.path("sys/module/wireguard").is_dir() or context.ask(context.which("modinfo") or "modinfo", "wireguard")[0] == 0
@@ -39,7 +39,7 @@ def wireguard(context: Context) -> Finding:
     )
 
 
-def forwarding(context: Context) -> Finding:
+def check_ip_forwarding(context: Context) -> Finding:
     """Check IP forwarding, which nodes need to reach each other and the internet."""
     value = context.read("proc/sys/net/ipv4/ip_forward").strip()
     return Finding(
@@ -53,7 +53,7 @@ def forwarding(context: Context) -> Finding:
     )
 
 
-def overlay(context: Context) -> Finding:
+def check_overlay_fs(context: Context) -> Finding:
     """Check the overlay file system, which Docker and containerd need."""
     words = context.read("proc/filesystems").split()
     ok = "overlay" in words
@@ -68,7 +68,7 @@ def overlay(context: Context) -> Finding:
     )
 
 
-def bridge_netfilter(context: Context) -> Finding:
+def check_bridge_netfilter(context: Context) -> Finding:
     """Check br_netfilter, which pods need to reach Services on their own node."""
     loaded = context.path("proc/sys/net/bridge/bridge-nf-call-iptables").exists()
     ok = loaded or context.ask(context.which("modinfo") or "modinfo", "br_netfilter")[0] == 0
@@ -84,8 +84,10 @@ def bridge_netfilter(context: Context) -> Finding:
     )
 
 
-def findings(context: Context) -> list[Finding]:
+def check_kernel(context: Context) -> list[Finding]:
     """Run all checks of the kernel."""
-    found = [check(context) for check in (overlay, bridge_netfilter, tun, wireguard, forwarding)]
+    found = [
+        check(context) for check in (check_overlay_fs, check_bridge_netfilter, check_tun, check_wireguard, check_ip_forwarding)
+    ]
     detail = "determined by Docker's virtual machine"
     return found if context.linux else [replace(each, ok=True, checked=False, detail=detail) for each in found]

@@ -12,26 +12,31 @@ from pathlib import Path
 from sloth.config.assemble import DEFAULT_PROVIDER
 from sloth.config.load import Loaded
 from sloth.operations.doctor import clouds, host, kernel, tools
-from sloth.operations.doctor.engine import start_engine, stop_engine
+from sloth.operations.doctor.engine import start_docker, stop_engine
 from sloth.operations.doctor.finding import Context, Finding
 from sloth.operations.doctor.fixes import Action, apply_fixes, plan_fixes
 
 __all__ = [
-    "Action", "Context", "Finding", "apply_fixes", "checks", "plan_fixes", "run_checks", "start_engine", "stop_engine",
+    "Action", "Context", "Finding", "apply_fixes", "collect_findings", "plan_fixes", "run_checks", "start_docker", "stop_engine",
 ]  # fmt: skip
 
 Check = Callable[[Context], Finding]
-_ALWAYS: tuple[Check, ...] = (host.python, host.data_dir, host.disk, host.memory, host.clock)
-_DOCKER: tuple[Check, ...] = (tools.docker_cli, tools.docker_engine, tools.docker_socket, tools.docker_kind)
-_LAST: tuple[Check, ...] = (tools.go,)
+_ALWAYS: tuple[Check, ...] = (host.check_python, host.data_dir, host.check_disk, host.check_memory, host.check_clock)
+_DOCKER: tuple[Check, ...] = (
+    tools.check_docker_cli,
+    tools.check_docker_running,
+    tools.check_docker_socket,
+    tools.check_docker_kind,
+)
+_LAST: tuple[Check, ...] = (tools.check_go,)
 
 
-def checks(context: Context) -> list[Finding]:
+def collect_findings(context: Context) -> list[Finding]:
     """Run all checks for the context's providers, and return the findings in the order in which to fix them."""
     found = [check(context) for check in _ALWAYS]
     if context.local:
-        found += [*(check(context) for check in _DOCKER), *kernel.findings(context), tools.base_image(context)]
-    return [*found, *(check(context) for check in _LAST), *clouds.findings(context)]
+        found += [*(check(context) for check in _DOCKER), *kernel.check_kernel(context), tools.check_base_image(context)]
+    return [*found, *(check(context) for check in _LAST), *clouds.check_clouds(context)]
 
 
 def run_checks(
@@ -41,4 +46,4 @@ def run_checks(
     loaded: Loaded | None = None,
 ) -> list[Finding]:
     """Run the checks for these providers on this machine. `lock` is the spec's sloth.lock, which pins what fixes install."""
-    return checks(Context(providers=tuple(provider_names), data_dir=data_dir, lock=lock, loaded=loaded))
+    return collect_findings(Context(providers=tuple(provider_names), data_dir=data_dir, lock=lock, loaded=loaded))

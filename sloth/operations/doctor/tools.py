@@ -16,7 +16,7 @@ _REGISTRY, _UPSTREAM = "registry-1.docker.io", "dl.k8s.io"
 _GO = (1, 21)  # from this version on, Go fetches by itself the exact toolchain that a module asks for
 
 
-def docker_cli(context: Context) -> Finding:
+def check_docker_cli(context: Context) -> Finding:
     """Check for the `docker` command."""
     path = context.which("docker")
     packages = () if path else _list_docker_packages(context)
@@ -26,33 +26,33 @@ def docker_cli(context: Context) -> Finding:
         ok=bool(path),
         detail=path or "not in PATH",
         fix="install Docker",
-        hint=_install_docker(context, packages),
+        hint=_format_docker_install_hint(context, packages),
         packages=packages,
-        engine=not _name_other_engine(),
+        engine=not _find_docker_override(),
     )
 
 
-def docker_engine(context: Context) -> Finding:
+def check_docker_running(context: Context) -> Finding:
     """Check that the Docker daemon is running. That cannot be determined if the socket refuses this user."""
-    status, text = _engine(context)
-    ok = status == 0 or _refused(text)
+    status, text = _query_docker_version(context)
+    ok = status == 0 or _is_permission_denied(text)
     start = "systemctl start docker" if context.systemd else "dockerd"
     # A client alone is common: a CI image, or one that was meant for another machine's engine.
-    missing = _needs_engine(context)
+    missing = _needs_docker_daemon(context)
     packages = _list_docker_packages(context) if missing and not ok else ()
-    hint = _install_docker(context, packages) if missing else start
+    hint = _format_docker_install_hint(context, packages) if missing else start
     finding = Finding(
         id="docker-engine",
         title="Docker engine is running",
         ok=ok,
-        checked=not _refused(text),
+        checked=not _is_permission_denied(text),
         detail=text.splitlines()[-1] if text else "",
         fix=f"{'install (docker.io) and ' if missing else ''}start the Docker engine",
         hint=hint if context.linux else "start Docker Desktop, OrbStack or Colima",
         packages=packages,
         engine=True,
     )
-    if variable := _name_other_engine():
+    if variable := _find_docker_override():
         return replace(finding, fix="", engine=False, hint=f"start the engine that {variable} names, or run `unset {variable}`")
     return finding
 
@@ -65,10 +65,10 @@ def _find_user_name() -> str:
         return ""
 
 
-def docker_socket(context: Context) -> Finding:
+def check_docker_socket(context: Context) -> Finding:
     """Check that the user can access the Docker daemon."""
-    status, text = _engine(context)
-    refused = _refused(text)
+    status, text = _query_docker_version(context)
+    refused = _is_permission_denied(text)
     user = _find_user_name() if refused else ""
     finding = Finding(
         id="docker-socket",
@@ -92,7 +92,7 @@ def docker_socket(context: Context) -> Finding:
     return finding
 
 
-def docker_kind(context: Context) -> Finding:
+def check_docker_kind(context: Context) -> Finding:
     """Check that the Docker daemon is of a kind that can run nodes."""
     provider = registry.provider(DEFAULT_PROVIDER)
     problem = provider.engine_problem() if isinstance(provider, NeedsEngine) and context.which("docker") else None
@@ -106,7 +106,7 @@ def docker_kind(context: Context) -> Finding:
     )
 
 
-def base_image(context: Context) -> Finding:
+def check_base_image(context: Context) -> Finding:
     """Check for a base image: Debian from a registry, or from packages."""
     tool = context.which("mmdebstrap")
     ok = bool(tool) or context.reaches(_REGISTRY)
@@ -122,14 +122,14 @@ def base_image(context: Context) -> Finding:
     )
 
 
-def go(context: Context) -> Finding:
+def check_go(context: Context) -> Finding:
     """Check for Go, which builds Kubernetes if its release server cannot be reached."""
-    found = _go_version(context.ask("go", "env", "GOVERSION")[1]) if context.which("go") else None
+    found = _parse_go_version(context.ask("go", "env", "GOVERSION")[1]) if context.which("go") else None
     new_enough = found is not None and found >= _GO
     artifacts = context.loaded.spec.artifacts if context.loaded else None
     has_mirror = bool(artifacts and artifacts.mirror and artifacts.source in ("auto", "mirror"))
     ok = has_mirror or new_enough or context.reaches(_UPSTREAM)
-    offered = None if ok else _go_version(context.find_package_version("golang-go"))
+    offered = None if ok else _parse_go_version(context.find_package_version("golang-go"))
     version = f"Go {found[0]}.{found[1]}" if found else "neither"
     can = offered is not None and offered >= _GO
     return Finding(
@@ -145,19 +145,19 @@ def go(context: Context) -> Finding:
     )
 
 
-def _engine(context: Context) -> tuple[int, str]:
+def _query_docker_version(context: Context) -> tuple[int, str]:
     return context.ask("docker", "version", "--format", "{{.Server.Version}}")
 
 
-def _refused(text: str) -> bool:
+def _is_permission_denied(text: str) -> bool:
     return "permission denied" in text.lower()
 
 
-def _needs_engine(context: Context) -> bool:
-    return context.linux and not context.which("dockerd") and not _name_other_engine()
+def _needs_docker_daemon(context: Context) -> bool:
+    return context.linux and not context.which("dockerd") and not _find_docker_override()
 
 
-def _name_other_engine() -> str:
+def _find_docker_override() -> str:
     """Return the variable that selects a Docker daemon other than the one that sloth could start, or "" if there is none."""
     if host := os.environ.get("DOCKER_HOST"):
         return "" if host in ("unix:///var/run/docker.sock", "unix:///run/docker.sock") else "DOCKER_HOST"
@@ -173,7 +173,7 @@ def _list_docker_packages(context: Context) -> tuple[str, ...]:
     if not context.which("docker"):
         # Debian 13 has the command in a package of its own; in Debian 12 and Ubuntu it comes with the engine.
         packages.add("docker-cli" if context.find_package_version("docker-cli") else "docker.io")
-    if _needs_engine(context):
+    if _needs_docker_daemon(context):
         packages.add("docker.io")
         if not context.path("etc/ssl/certs/ca-certificates.crt").exists():  # to pull images
             packages.add("ca-certificates")
@@ -183,12 +183,12 @@ def _list_docker_packages(context: Context) -> tuple[str, ...]:
     return tuple(sorted(packages))
 
 
-def _install_docker(context: Context, packages: tuple[str, ...]) -> str:
+def _format_docker_install_hint(context: Context, packages: tuple[str, ...]) -> str:
     if context.debian:
         return f"apt-get install {' '.join(packages or ('docker.io',))}"
     return "install Docker: https://docs.docker.com/get-started/get-docker/"
 
 
-def _go_version(text: str) -> tuple[int, int] | None:
+def _parse_go_version(text: str) -> tuple[int, int] | None:
     match = re.search(r"go(\d+)\.(\d+)", text) or re.match(r"(?:\d+:)?(\d+)\.(\d+)", text)
     return (int(match[1]), int(match[2])) if match else None

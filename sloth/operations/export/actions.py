@@ -12,12 +12,12 @@ from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.operations.export import formats
 from sloth.operations.export.formats import Cluster
-from sloth.operations.export.ssh_folder import write
-from sloth.phases.survey import Survey, list_left_out
-from sloth.runtime.api_access import connection_in
+from sloth.operations.export.ssh_folder import write_ssh_files
+from sloth.phases.survey import Survey, list_stopped_or_lost_nodes
+from sloth.runtime.api_access import parse_kubeconfig
 from sloth.runtime.context import run_context
-from sloth.runtime.left_out import warn_of_left_out
-from sloth.runtime.spec import known_spec
+from sloth.runtime.left_out import warn_about_stopped_nodes
+from sloth.runtime.spec import load_selected_spec
 
 _EXPORT = Command("export", READING, on_managed=NO_HOSTS)
 
@@ -25,27 +25,31 @@ _EXPORT = Command("export", READING, on_managed=NO_HOSTS)
 def export_cluster(options: Options, form: str, keys: Path | None = None, port: int = 9100) -> Outcome:
     """Describe the cluster for another tool. Raises SlothError."""
     cluster, left_out = _find_nodes(options)
-    ssh = write(keys.expanduser().absolute(), cluster) if keys else None
+    ssh = write_ssh_files(keys.expanduser().absolute(), cluster) if keys else None
     text = {
-        "ssh-config": lambda: formats.ssh_config(cluster, ssh),
-        "ansible": lambda: formats.ansible(cluster, ssh),
-        "prometheus": lambda: formats.prometheus(cluster, port),
-        "terraform": lambda: formats.terraform(cluster),
+        "ssh-config": lambda: formats.render_ssh_config(cluster, ssh),
+        "ansible": lambda: formats.render_ansible_inventory(cluster, ssh),
+        "prometheus": lambda: formats.render_prometheus_targets(cluster, port),
+        "terraform": lambda: formats.render_terraform_vars(cluster),
     }[form]()
-    return Outcome("Export", data={"format": form, "text": text}, text=text, warnings=warn_of_left_out(options, left_out))
+    return Outcome("Export", data={"format": form, "text": text}, text=text, warnings=warn_about_stopped_nodes(options, left_out))
 
 
 def _find_nodes(options: Options) -> tuple[Cluster, list[Lease]]:
     """Return the running nodes, as their providers report them, and the other members. Raises SlothError."""
-    with run_context(options, known_spec(options), _EXPORT, lock=False, quiet=True) as context:
+    with run_context(options, load_selected_spec(options), _EXPORT, lock=False, quiet=True) as context:
         found = context.run([Survey()], context.cluster(as_recorded=True))
-        logins = ((node, _as_ssh_reaches(context.login(node, None if node.machine.address else found))) for node in found.nodes)
+        logins = (
+            (node, _adapt_login_for_ssh(context.login(node, None if node.machine.address else found))) for node in found.nodes
+        )
         nodes = tuple((node, login) for node, login in logins if login.address)
-        server, authority = _api(context.record)
-        return Cluster(found.spec.name, nodes, context.record.kubernetes_version, server, authority), list_left_out(found)
+        server, authority = _read_api_address_and_ca(context.record)
+        return Cluster(found.spec.name, nodes, context.record.kubernetes_version, server, authority), list_stopped_or_lost_nodes(
+            found
+        )
 
 
-def _as_ssh_reaches(login: Login) -> Login:
+def _adapt_login_for_ssh(login: Login) -> Login:
     """Give an invited host the cluster's key, and a node as its jump host. A host that has not connected yet has no address."""
     if login.first_key:
         login = replace(login, key=login.first_key, key_file="")
@@ -54,9 +58,9 @@ def _as_ssh_reaches(login: Login) -> Login:
     return replace(login, address=login.mesh_address, bastion=login.relays[0])
 
 
-def _api(record: Record) -> tuple[str, str]:
+def _read_api_address_and_ca(record: Record) -> tuple[str, str]:
     """Return the address and the CA of the API, or empty strings if the cluster has no kubeconfig yet."""
     if record.kubeconfig is None:
         return "", ""
-    found = connection_in(record.kubeconfig.reveal())
+    found = parse_kubeconfig(record.kubeconfig.reveal())
     return found.server, found.ca.decode() if found.ca else ""

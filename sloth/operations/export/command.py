@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Form = Literal["ssh-config", "ansible", "prometheus", "terraform", "crossplane"]
 Chosen = Annotated[
@@ -30,7 +30,7 @@ Composition = Annotated[bool, typer.Option("--composition", help="For crossplane
 def register(app: typer.Typer) -> None:
     """Register the subcommand."""
 
-    @verb(app, "export")
+    @subcommand(app, "export")
     def export(
         options: Options, form: Chosen, *, keys: Keys = None, port: Port = 9100, composition: Composition = False
     ) -> Outcome:

@@ -29,24 +29,24 @@ def composition(export: Export, plan: ManagedPlan) -> list[Object]:
 
     def vary(other: ManagedPlan) -> Iterator[tuple[str, Path, Any]]:
         for logical, changed in export(other).items():
-            yield from ((logical, path, value) for path, value in _differences(bases[logical], changed))
+            yield from ((logical, path, value) for path, value in _find_differences(bases[logical], changed))
 
     for logical, path, value in vary(replace(plan, cluster=_OTHER_NAME)):
         pattern = value.replace("%", "%%").replace(_NAME, "%[1]s")
         transform = {"type": "string", "string": {"type": "Format", "fmt": pattern}}
-        patches[logical].append({**_patch("metadata.name", path), "transforms": [transform]})
+        patches[logical].append({**_build_field_patch("metadata.name", path), "transforms": [transform]})
     for logical, path, _ in vary(replace(plan, version="0.0", pools=tuple(replace(each, version="0.0") for each in plan.pools))):
-        patches[logical].append(_patch("spec.version", path))
+        patches[logical].append(_build_field_patch("spec.version", path))
     counts = {}
     for pool in plan.pools:
         for logical, path, value in vary(_with_more_nodes(plan, pool)):
             if "initProvider" not in path:
-                patches[logical].append(_patch(f"spec.pools.{pool.pool}.count", path))
-                counts[pool.pool] = _count_field(pool, value)
+                patches[logical].append(_build_field_patch(f"spec.pools.{pool.pool}.count", path))
+                counts[pool.pool] = _build_count_schema(pool, value)
     resources = [{"name": logical, "base": base, "patches": patches[logical]} for logical, base in bases.items()]
     wanted = {"version": plan.version, "pools": {pool: {"count": field["default"]} for pool, field in counts.items()}}
     composite = {"apiVersion": f"{GROUP}/v1alpha1", "kind": kind, "metadata": {"name": name[:_LONGEST_NAME].rstrip("-")}}
-    return [_definition(kind, plan.version, counts), _composition(kind, resources), {**composite, "spec": wanted}]
+    return [_build_xrd(kind, plan.version, counts), _build_composition(kind, resources), {**composite, "spec": wanted}]
 
 
 def _with_more_nodes(plan: ManagedPlan, pool: NodePool) -> ManagedPlan:
@@ -54,27 +54,27 @@ def _with_more_nodes(plan: ManagedPlan, pool: NodePool) -> ManagedPlan:
     return replace(plan, pools=tuple(more if each is pool else each for each in plan.pools))
 
 
-def _count_field(pool: NodePool, value: int) -> Object:
+def _build_count_schema(pool: NodePool, value: int) -> Object:
     meaning = "The least number of nodes." if pool.most else "Nodes."
     meaning = "Nodes in each zone." if value < pool.count else meaning
     return {"type": "integer", "minimum": 1, "default": max(value, 1), "description": meaning}
 
 
-def _differences(base: Any, other: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
+def _find_differences(base: Any, other: Any, path: Path = ()) -> Iterator[tuple[Path, Any]]:
     """Yield the path of each value that differs between `base` and `other`, with the value in `base`."""
     if isinstance(base, dict | list):
         for key in base if isinstance(base, dict) else range(len(base)):
-            yield from _differences(base[key], other[key], (*path, key))
+            yield from _find_differences(base[key], other[key], (*path, key))
     elif base != other:
         yield path, base
 
 
-def _patch(source: str, path: Path) -> Object:
+def _build_field_patch(source: str, path: Path) -> Object:
     target = "".join(f".{key}" if isinstance(key, str) and key.isalnum() else f"[{key}]" for key in path)
     return {"type": "FromCompositeFieldPath", "fromFieldPath": source, "toFieldPath": target.lstrip(".")}
 
 
-def _definition(kind: str, version: str, counts: Mapping[str, Object]) -> Object:
+def _build_xrd(kind: str, version: str, counts: Mapping[str, Object]) -> Object:
     def fields(**properties: Any) -> Object:
         return {"type": "object", "default": {}, "properties": properties}
 
@@ -95,7 +95,7 @@ def _definition(kind: str, version: str, counts: Mapping[str, Object]) -> Object
     }
 
 
-def _composition(kind: str, resources: list[Object]) -> Object:
+def _build_composition(kind: str, resources: list[Object]) -> Object:
     given = {"apiVersion": "pt.fn.crossplane.io/v1beta1", "kind": "Resources", "resources": resources}
     return {
         "apiVersion": "apiextensions.crossplane.io/v1",

@@ -9,19 +9,19 @@ from sloth import registry
 from sloth.clouds.access import AUTO
 from sloth.errors import ConfigError, UsageError
 from sloth.files.yaml_text import yaml_text
-from sloth.managed.layout import first_layout, layout_of, plan_of, plugins_of
-from sloth.model.identity import id_of
+from sloth.managed.layout import build_initial_layout, build_managed_plan, find_service_and_cloud, read_layout
+from sloth.model.identity import get_cluster_id
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.pulumi import plugins
-from sloth.runtime.spec import known_spec, state_of
+from sloth.runtime.spec import load_selected_spec, state_of
 
 _CREATED = "2026-01-01T00:00:00Z"  # any time in the past will do; with a fixed one, the same spec gives the same export
 
 
 def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
     """Export a managed cluster as Crossplane resources, or with `composed` as a Composition. Raises SlothError."""
-    spec = known_spec(options).spec
+    spec = load_selected_spec(options).spec
     if registry.managed(spec.kubernetes.distribution) is None:
         raise UsageError(
             "export/not-managed",
@@ -29,13 +29,13 @@ def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
             where="spec.kubernetes.distribution",
             hint="sloth export terraform",
         )
-    service, cloud = plugins_of(spec)
+    service, cloud = find_service_and_cloud(spec)
     plugins.version(cloud.sdk)  # says which extra is missing, before the SDK is imported
     from sloth.operations.export.composition import composition
-    from sloth.operations.export.managed_resources import managed_resources
+    from sloth.operations.export.managed_resources import build_managed_resources
 
     record = state_of(options, spec.name).load() or Record(cluster=spec.name)
-    layout = layout_of(record)
+    layout = read_layout(record)
     exists = bool(layout.version)
     if exists and composed:
         summary = f"sloth runs {spec.name}, and its composite resource would take the cluster over"
@@ -43,9 +43,9 @@ def export_to_crossplane(options: Options, *, composed: bool) -> Outcome:
     if not exists and AUTO in spec.access.api:
         summary = "a manifest cannot follow this machine's address, which `auto` stands for"
         raise ConfigError("export/incomplete", summary, where="spec.access.api", hint="list networks in spec.access.api")
-    plan = plan_of(spec, layout if exists else first_layout(spec, spec.access.api, _CREATED))
-    plan = replace(plan, running=layout.version, cluster_id=id_of(record), observed={"isExport": True})
-    export = partial(managed_resources, service, cloud, observe=exists)
+    plan = build_managed_plan(spec, layout if exists else build_initial_layout(spec, spec.access.api, _CREATED))
+    plan = replace(plan, running=layout.version, cluster_id=get_cluster_id(record), observed={"isExport": True})
+    export = partial(build_managed_resources, service, cloud, observe=exists)
     objects = composition(export, plan) if composed else list(export(plan).values())
     warnings = [f"sloth runs {spec.name}, so Crossplane only observes it"] if exists else []
     if addons := [each.name for each in spec.addons if each.enabled and not exists]:

@@ -44,7 +44,7 @@ class Cluster:
 
 
 @dataclass(frozen=True)
-class SshFolder:
+class SshFiles:
     """The files that were written for ssh. They are named after the cluster, because the directory may be ~/.ssh.
 
     `identities`: name of a host -> file with its private key.
@@ -65,21 +65,21 @@ class SshFolder:
         return self.folder / f"{self.name}.known_hosts"
 
 
-def ssh_config(cluster: Cluster, ssh: SshFolder | None) -> str:
+def render_ssh_config(cluster: Cluster, ssh: SshFiles | None) -> str:
     """Render a configuration for `ssh -F` or `Include` (ssh_config(5)), with each node as `NODE.CLUSTER`."""
-    blocks = [_host(cluster, login, ssh) for login in cluster.logins().values()]
+    blocks = [_render_host_block(cluster, login, ssh) for login in cluster.logins().values()]
     return "\n".join(blocks)
 
 
-def _host(cluster: Cluster, login: Login, ssh: SshFolder | None) -> str:
+def _render_host_block(cluster: Cluster, login: Login, ssh: SshFiles | None) -> str:
     alias = cluster.alias(login)
     options: dict[str, Any] = {"HostName": login.address, "Port": login.port, "User": login.user}
     options["HostKeyAlias"] = cluster.host_key_alias(login)
     if ssh:
-        options |= {"UserKnownHostsFile": _quoted(ssh.known_hosts), "StrictHostKeyChecking": "yes"}
+        options |= {"UserKnownHostsFile": _quote_for_ssh_config(ssh.known_hosts), "StrictHostKeyChecking": "yes"}
     identity = ssh.identities.get(login.node) if ssh else None
     if identity or login.key_file:
-        options |= {"IdentityFile": _quoted(identity or login.key_file), "IdentitiesOnly": "yes"}
+        options |= {"IdentityFile": _quote_for_ssh_config(identity or login.key_file), "IdentitiesOnly": "yes"}
     if login.bastion:
         options["ProxyJump"] = cluster.alias(login.bastion)
     elif login.proxy_command:
@@ -91,18 +91,18 @@ def _host(cluster: Cluster, login: Login, ssh: SshFolder | None) -> str:
 def _list_identities(login: Login) -> list[tuple[str, str]]:
     """Return the ssh options for the keys that the user's own ssh configuration has for this host under another name."""
     own = login.identities
-    lines = [("IdentityFile", _quoted(path)) for path in (() if login.key or login.key_file else own.files)]
-    lines += [("CertificateFile", _quoted(path)) for path in own.certificates]
-    lines += [("IdentityAgent", _quoted(own.agent))] if own.agent else []
+    lines = [("IdentityFile", _quote_for_ssh_config(path)) for path in (() if login.key or login.key_file else own.files)]
+    lines += [("CertificateFile", _quote_for_ssh_config(path)) for path in own.certificates]
+    lines += [("IdentityAgent", _quote_for_ssh_config(own.agent))] if own.agent else []
     return [*lines, ("IdentitiesOnly", "yes")] if own.only else lines
 
 
-def _quoted(path: Path | str) -> str:
+def _quote_for_ssh_config(path: Path | str) -> str:
     """Quote a path for ssh_config, and double each `%`, which would begin a token."""
     return '"' + re.sub(r'(["\\])', r"\\\1", str(path)).replace("%", "%%") + '"'
 
 
-def ansible(cluster: Cluster, ssh: SshFolder | None) -> str:
+def render_ansible_inventory(cluster: Cluster, ssh: SshFiles | None) -> str:
     """Render a YAML inventory with groups for roles and pools. With `ssh`, that configuration says how to reach the nodes."""
     hosts: dict[str, Any] = {}
     groups: dict[str, dict[str, Any]] = {}
@@ -111,7 +111,7 @@ def ansible(cluster: Cluster, ssh: SshFolder | None) -> str:
         if ssh:
             way = {"ansible_host": cluster.alias(login), "ansible_ssh_common_args": f"-F {shlex.quote(str(ssh.config))}"}
         else:
-            way = {"ansible_host": login.address, "ansible_port": login.port, **_jump(login)}
+            way = {"ansible_host": login.address, "ansible_port": login.port, **_build_proxy_jump_vars(login)}
         become = {"ansible_become": True} if login.sudo else {}
         hosts[node.name] = {**way, "ansible_user": login.user, **become, "mesh_address": node.mesh_address}
         for group in (node.role.replace("-", "_"), f"pool_{re.sub(r'[^A-Za-z0-9_]', '_', node.lease.pool)}"):
@@ -119,7 +119,7 @@ def ansible(cluster: Cluster, ssh: SshFolder | None) -> str:
     return yaml_text({"all": {"hosts": hosts, "children": groups}})
 
 
-def _jump(login: Login) -> dict[str, str]:
+def _build_proxy_jump_vars(login: Login) -> dict[str, str]:
     if login.bastion is None:
         return {}
     address = f"[{login.bastion.address}]" if ":" in login.bastion.address else login.bastion.address
@@ -127,7 +127,7 @@ def _jump(login: Login) -> dict[str, str]:
     return {"ansible_ssh_common_args": f"-o ProxyJump={shlex.quote(way)}"}
 
 
-def prometheus(cluster: Cluster, port: int) -> str:
+def render_prometheus_targets(cluster: Cluster, port: int) -> str:
     """Targets for `file_sd_configs`: the nodes' addresses in the mesh, with labels."""
     groups = [
         {
@@ -139,7 +139,7 @@ def prometheus(cluster: Cluster, port: int) -> str:
     return json.dumps(groups, indent=2)
 
 
-def terraform(cluster: Cluster) -> str:
+def render_terraform_vars(cluster: Cluster) -> str:
     """Values for a variable `cluster` (`*.tfvars.json`)."""
     nodes = {
         node.name: {

@@ -13,7 +13,7 @@ from sloth.contracts.crossplane import CrossplaneKind, Declared, Output
 from sloth.contracts.managed import Managed
 from sloth.model.cloud import CLUSTER_TAG
 from sloth.model.managed import ManagedPlan
-from sloth.pulumi.declared import declared_by
+from sloth.pulumi.declared import list_declared_resources
 
 Object = dict[str, Any]
 EXTERNAL_NAME = "crossplane.io/external-name"
@@ -27,30 +27,35 @@ class _Untagged(ManagedPlan):
         return dict(self.labels)
 
 
-def managed_resources(service: Managed, cloud: Cloud, plan: ManagedPlan, *, observe: bool = False) -> dict[str, Object]:
+def build_managed_resources(service: Managed, cloud: Cloud, plan: ManagedPlan, *, observe: bool = False) -> dict[str, Object]:
     """Return the managed resources by logical name. With `observe`, return only those that Crossplane can find by name.
 
     Raises ConfigError, UsageError.
     """
     plugin, region = service.crossplane(), cloud.region(plan.location)
     plan = _Untagged(**{field.name: getattr(plan, field.name) for field in fields(plan)})
-    declared = declared_by(partial(service.declare, cloud, plan), partial(plugin.answer, plan))
+    declared = list_declared_resources(partial(service.declare, cloud, plan), partial(plugin.answer, plan))
     resources = [part for each in declared for part in plugin.convert(plan, region, each)]
     resources = [each for each in resources if plugin.KINDS[each.token].name or not observe]
     names = {each.name: _object_name(plan.cluster, each.name) for each in resources}
-    return {each.name: _object(each, plugin.KINDS[each.token], names, plan.cluster, observe=observe) for each in resources}
+    return {
+        each.name: _build_resource_object(each, plugin.KINDS[each.token], names, plan.cluster, observe=observe)
+        for each in resources
+    }
 
 
 def _object_name(cluster: str, logical: str) -> str:
     return cluster if logical == "cluster" else re.sub(r"[^a-z0-9]+", "-", f"{cluster}-{logical}".lower())
 
 
-def _object(resource: Declared, kind: CrossplaneKind, names: Mapping[str, str], cluster: str, *, observe: bool) -> Object:
+def _build_resource_object(
+    resource: Declared, kind: CrossplaneKind, names: Mapping[str, str], cluster: str, *, observe: bool
+) -> Object:
     properties = {key: value for key, value in resource.properties.items() if value != f"{CLUSTER_TAG}={cluster}"}
     metadata: Object = {"name": names[resource.name]}
     if kind.name:
         metadata["annotations"] = {EXTERNAL_NAME: properties.pop(kind.name)}
-    lasting, initial = _split(properties, () if observe else resource.pinned)
+    lasting, initial = _split_pinned_properties(properties, () if observe else resource.pinned)
     spec: Object = {"managementPolicies": ["Observe"]} if observe else {}
     if resource.pinned and kind.name and not observe:
         # Without LateInitialize, which would copy what is pinned from the cloud to `forProvider`, and so enforce it.
@@ -61,7 +66,7 @@ def _object(resource: Declared, kind: CrossplaneKind, names: Mapping[str, str], 
     return {"apiVersion": f"{kind.group}/{kind.version}", "kind": kind.kind, "metadata": metadata, "spec": spec}
 
 
-def _split(properties: Mapping[str, Any], pinned: Collection[str]) -> tuple[Object, Object]:
+def _split_pinned_properties(properties: Mapping[str, Any], pinned: Collection[str]) -> tuple[Object, Object]:
     """Split properties into those that Crossplane keeps as declared, and those that it uses only to create the resource."""
     lasting: Object = {}
     initial: Object = {}
@@ -70,7 +75,7 @@ def _split(properties: Mapping[str, Any], pinned: Collection[str]) -> tuple[Obje
         if key in pinned and not _has_output(value):  # references are resolved for `forProvider` in any case
             initial[key] = value
         elif below:
-            lasting[key], inner = _split(value, below)
+            lasting[key], inner = _split_pinned_properties(value, below)
             initial |= {key: inner} if inner else {}
         else:
             lasting[key] = value

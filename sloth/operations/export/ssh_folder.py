@@ -6,10 +6,10 @@ from pathlib import Path
 
 from sloth.errors import UsageError
 from sloth.model.node import Login
-from sloth.operations.export.formats import Cluster, SshFolder, ssh_config
+from sloth.operations.export.formats import Cluster, SshFiles, render_ssh_config
 
 
-def write(folder: Path, cluster: Cluster) -> SshFolder:
+def write_ssh_files(folder: Path, cluster: Cluster) -> SshFiles:
     """Write the SSH files with mode 0600 to `folder`, with mode 0700, replacing those of an earlier run. Raises UsageError."""
     from sloth.files.durable import replace_file
     from sloth.files.folders import private
@@ -17,14 +17,14 @@ def write(folder: Path, cluster: Cluster) -> SshFolder:
     logins = cluster.logins()
     keys = {login.key: "" for login in logins.values() if login.key}
     files = {key: folder / f"{cluster.name}-{number}.key" for number, key in enumerate(keys, 1)}
-    made = SshFolder(folder, cluster.name, {name: files[login.key] for name, login in logins.items() if login.key})
+    made = SshFiles(folder, cluster.name, {name: files[login.key] for name, login in logins.items() if login.key})
     known = [line for login in logins.values() for line in _list_known_hosts(cluster, login)]
     try:
         private(folder)
         for key, path in files.items():
             replace_file(path, key.reveal().encode())
         replace_file(made.known_hosts, "".join(known).encode())
-        replace_file(made.config, ssh_config(cluster, made).encode())
+        replace_file(made.config, render_ssh_config(cluster, made).encode())
     except OSError as error:
         raise UsageError(
             "usage/export-folder", f"cannot write to {folder}: {error.strerror}", where=str(folder), hint=f"ls -ld {folder}"

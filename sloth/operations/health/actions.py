@@ -11,21 +11,21 @@ from sloth.health.addons import judge_applications, list_applications
 from sloth.health.applications.verdict import Verdict
 from sloth.health.autoscaling import describe_pools
 from sloth.health.backups import describe_backups
-from sloth.health.causes import AWAY, find_causes
+from sloth.health.causes import UNREACHABLE_CODES, find_causes
 from sloth.health.clients import list_clients
-from sloth.health.database_logs import describe_databases
-from sloth.health.etcd import leader, members
-from sloth.health.mesh import pairs
-from sloth.health.nodes import readiness
-from sloth.health.outcome import outcome_of
-from sloth.health.report import Report, assess
-from sloth.health.rounds import describe_rounds, summarize_rounds
+from sloth.health.database_logs import describe_database_losses
+from sloth.health.etcd import find_leader_name, read_members
+from sloth.health.mesh import list_pair_rows
+from sloth.health.nodes import read_readiness
+from sloth.health.outcome import build_health_outcome
+from sloth.health.report import Report, assess_health
+from sloth.health.rounds import describe_maintenance_runs, summarize_maintenance
 from sloth.health.updates import check_updates
 from sloth.health.view import Managed, View
-from sloth.hints import with_cluster, with_options
-from sloth.managed.layout import minor_of
+from sloth.hints import add_cluster_option, add_selection_options
+from sloth.managed.layout import parse_minor_version
 from sloth.managed.nodes import node_rows
-from sloth.managed.support import support_of
+from sloth.managed.support import find_support
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
 from sloth.model.finding import Finding
@@ -33,17 +33,17 @@ from sloth.model.node import Lease
 from sloth.model.options import Options, Outcome
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec
-from sloth.node_setup.updates import probe_updates
+from sloth.node_setup.updates import build_updates_query
 from sloth.operations.health.summary import summarize_causes
-from sloth.runtime.applied_spec import find_with_members
+from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.health_view import find_local_ingress, probe_view
+from sloth.runtime.health_view import find_local_ingress, probe_cluster_health
 
 _APT_SECONDS = 12  # well within the limit of the whole probe, so that a slow apt does not make a node count as silent
 
 
 @dataclass(frozen=True)
-class _Checked:
+class _CheckResult:
     data: dict[str, Any]
     report: Report
     view: View
@@ -51,41 +51,45 @@ class _Checked:
 
 def show_status(options: Options, *, quiet: bool = False) -> Outcome:
     """Check the cluster, for the table of its nodes. The exit code is that of the severity. Raises SlothError."""
-    checked = _probe(options, "status", quiet=quiet, with_dependencies=True)
-    return outcome_of("Status", checked.data, checked.report, lambda chosen: _show(checked, "status", chosen))
+    checked = _run_cluster_check(options, "status", quiet=quiet, with_dependencies=True)
+    return build_health_outcome(
+        "Status", checked.data, checked.report, lambda chosen: _print_check_result(checked, "status", chosen)
+    )
 
 
 def show_health(options: Options, *, quiet: bool = False) -> Outcome:
     """Check the cluster, for the table of findings. The exit code is that of the severity. Raises SlothError."""
-    checked = _probe(options, "health", quiet=quiet)
-    return outcome_of("Health", checked.data, checked.report, lambda chosen: _show(checked, "health", chosen))
+    checked = _run_cluster_check(options, "health", quiet=quiet)
+    return build_health_outcome(
+        "Health", checked.data, checked.report, lambda chosen: _print_check_result(checked, "health", chosen)
+    )
 
 
 def check_cluster(options: Options, verb: str, *, quiet: bool = False) -> tuple[dict[str, Any], Report]:
     """Check the cluster; return the data and the report. Raises SlothError."""
-    checked = _probe(options, verb, quiet=quiet)
+    checked = _run_cluster_check(options, verb, quiet=quiet)
     return checked.data, checked.report
 
 
-def _probe(options: Options, verb: str, *, quiet: bool, with_dependencies: bool = False) -> _Checked:
-    loaded = find_with_members(options)
+def _run_cluster_check(options: Options, verb: str, *, quiet: bool, with_dependencies: bool = False) -> _CheckResult:
+    loaded = find_spec_with_dropped_hosts(options)
     with run_context(options, loaded, Command(verb, READING), lock=False, quiet=quiet) as context:
-        return _check(context, with_updates=verb == "health", with_dependencies=with_dependencies)
+        return _probe_and_assess(context, with_updates=verb == "health", with_dependencies=with_dependencies)
 
 
-def _check(context: RunContext, *, with_updates: bool, with_dependencies: bool = False) -> _Checked:
+def _probe_and_assess(context: RunContext, *, with_updates: bool, with_dependencies: bool = False) -> _CheckResult:
     """Probe the cluster and assess the answers."""
     lookups = None
     if list_applications(context.loaded.spec, context.record):
         from sloth.operations.health import site_records  # loads the Kubernetes client
 
         lookups = site_records.start_lookups(context.loaded.spec, context.record)
-    view, cluster = probe_view(context, more=probe_updates(_APT_SECONDS) if with_updates else "")
+    view, cluster = probe_cluster_health(context, more=build_updates_query(_APT_SECONDS) if with_updates else "")
     own = _describe_managed(view.managed, cluster) if view.managed else _describe_nodes(context, view, cluster)
-    found = assess(view)
+    found = assess_health(view)
     if lookups:
-        found = replace(found, findings=[*found.findings, *site_records.check_records(view, cluster, lookups)])
-    away = {finding.subject: finding.hint for finding in found.findings if finding.code in AWAY}
+        found = replace(found, findings=[*found.findings, *site_records.check_dns_records(view, cluster, lookups)])
+    away = {finding.subject: finding.hint for finding in found.findings if finding.code in UNREACHABLE_CODES}
     if with_updates and not view.managed:
         own["updates"] = [_complete_hint(finding, context, away).as_dict() for finding in check_updates(view)]
     report = Report(
@@ -100,10 +104,10 @@ def _check(context: RunContext, *, with_updates: bool, with_dependencies: bool =
         "addons": dict(context.record.addons),
         "findings": [finding.as_dict() for finding in report.findings],
         "risks": [finding.as_dict() for finding in report.risks],
-        "objects": {"checked": False, "hint": with_options("sloth ask what is wrong", context.options)},
+        "objects": {"checked": False, "hint": add_selection_options("sloth ask what is wrong", context.options)},
         "backup": describe_backups(view, [*found.findings, *found.risks]),
     }
-    if databases := describe_databases(view):
+    if databases := describe_database_losses(view):
         data["databases"] = databases
     if images := {name: seen.image for name, seen in view.applications.items() if seen.image}:
         data["images"] = images
@@ -113,9 +117,9 @@ def _check(context: RunContext, *, with_updates: bool, with_dependencies: bool =
         data["dependencies"] = lines
     if pools := describe_pools(view):
         data["autoscaling"] = pools
-    if maintenance := describe_rounds(view):
+    if maintenance := describe_maintenance_runs(view):
         data["maintenance"] = asdict(maintenance)
-    return _Checked(data, report, view)
+    return _CheckResult(data, report, view)
 
 
 def _complete_hint(finding: Finding, context: RunContext, away: Mapping[str, str]) -> Finding:
@@ -125,17 +129,20 @@ def _complete_hint(finding: Finding, context: RunContext, away: Mapping[str, str
     """
     node = finding.nodes[0] if finding.nodes else finding.subject
     hint = away.get(node, finding.hint) if finding.code == "not-read" else finding.hint
-    return replace(finding, hint=with_options(with_cluster(hint, context.loaded.spec.name), context.options))
+    return replace(finding, hint=add_selection_options(add_cluster_option(hint, context.loaded.spec.name), context.options))
 
 
 def _describe_verdict(verdict: Verdict, context: RunContext) -> dict[str, Any]:
     name = context.loaded.spec.name
-    faults = [replace(fault, hint=with_options(with_cluster(fault.hint, name), context.options)) for fault in verdict.faults]
+    faults = [
+        replace(fault, hint=add_selection_options(add_cluster_option(fault.hint, name), context.options))
+        for fault in verdict.faults
+    ]
     return asdict(replace(verdict, faults=faults))
 
 
 def _describe_managed(managed: Managed, cluster: Cluster) -> dict[str, Any]:
-    seen, support = managed.at_cloud, support_of(cluster.spec, minor_of(cluster.version))
+    seen, support = managed.at_cloud, find_support(cluster.spec, parse_minor_version(cluster.version))
     return {
         "kubernetes": seen.version if seen else support.version,
         "nodes": node_rows(managed.members, managed.provider),
@@ -148,14 +155,14 @@ def _describe_managed(managed: Managed, cluster: Cluster) -> dict[str, Any]:
 
 def _describe_nodes(context: RunContext, view: View, cluster: Cluster) -> dict[str, Any]:
     machines = {node.name: node.machine.address for node in cluster.nodes}
-    ready = readiness(view)
+    ready = read_readiness(view)
     data: dict[str, Any] = {
         "kubernetes": cluster.version,
-        "nodes": [_row(lease, view, machines, ready) for lease in view.leases],
-        "mesh": pairs(view),
+        "nodes": [_build_node_row(lease, view, machines, ready) for lease in view.leases],
+        "mesh": list_pair_rows(view),
         "links": links.list_links(view),
         "clients": list_clients(view),
-        "etcd": {"leader": leader(view), "members": len(members(view))} if view.etcd else None,
+        "etcd": {"leader": find_leader_name(view), "members": len(read_members(view))} if view.etcd else None,
         "ingress": find_local_ingress(context),
     }
     if unchecked := _list_unchecked(cluster.spec):
@@ -169,7 +176,7 @@ def _list_unchecked(spec: ClusterSpec) -> list[str]:
     return [part for part, exists in parts.items() if exists]
 
 
-def _row(lease: Lease, view: View, machines: dict[str, str], ready: dict[str, str]) -> dict[str, Any]:
+def _build_node_row(lease: Lease, view: View, machines: dict[str, str], ready: dict[str, str]) -> dict[str, Any]:
     fact = view.fact(lease.name)
     return {
         "name": lease.name,
@@ -184,7 +191,7 @@ def _row(lease: Lease, view: View, machines: dict[str, str], ready: dict[str, st
     }
 
 
-def _show(checked: _Checked, verb: str, options: Options) -> None:
+def _print_check_result(checked: _CheckResult, verb: str, options: Options) -> None:
     from sloth.operations.health import table
     from sloth.terminal.tables import is_for_terminal, show_not_created
 
@@ -197,9 +204,9 @@ def _show(checked: _Checked, verb: str, options: Options) -> None:
         return
     causes = find_causes(view, checked.report.problems)
     data = {**data, "causes": [finding.as_dict() for finding in summarize_causes(view, causes)]}
-    data["rounds"] = summarize_rounds(view)
+    data["rounds"] = summarize_maintenance(view)
     if not has_all_rows:
         unread = {id(finding) for finding in causes.effects if finding.severity == Severity.UNKNOWN}
         data["findings"] = [finding.as_dict() for finding in checked.report.findings if id(finding) not in unread]
         data["updates"] = [row for row in data.get("updates", ()) if view.answered(row["subject"])]
-    (table.findings if verb == "health" else table.print_status)(data, options)
+    (table.print_findings if verb == "health" else table.print_status)(data, options)

@@ -12,19 +12,19 @@ import typer
 
 from sloth.errors import Interrupted, UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.run_command import show_outcome
 
 Watch = Annotated[bool, typer.Option("--watch", "-w", help="Repeat until Ctrl-C.")]
-Every = Annotated[float, Duration("--every", min="1s", help="Time between repetitions with --watch.")]
+Every = Annotated[float, DurationOption("--every", min="1s", help="Time between repetitions with --watch.")]
 Drift = Annotated[bool, typer.Option("--drift", help="Compare the cluster with the spec; changes nothing.")]
 
 
 def register(app: typer.Typer) -> None:
     """Register the subcommands."""
 
-    @verb(app, "status")
+    @subcommand(app, "status")
     def status(options: Options, *, watch: Watch = False, every: Every = 5.0, drift: Drift = False) -> Outcome:
         """Probe every node once and show the state of the cluster. Unreadable values are `unknown`."""
         from sloth.operations.health.actions import show_status
@@ -39,7 +39,7 @@ def register(app: typer.Typer) -> None:
             return watch_checks(options, lambda: show_status(options, quiet=True), every)
         return show_status(options)
 
-    @verb(app, "health")
+    @subcommand(app, "health")
     def health(options: Options, *, watch: Watch = False, every: Every = 5.0) -> Outcome:
         """Check nodes, etcd, pods, mesh, certificates, disks, clocks and versions, with severity and next command."""
         from sloth.operations.health.actions import show_health

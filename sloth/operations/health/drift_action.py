@@ -9,30 +9,30 @@ from typing import Any
 from sloth.cluster import managed
 from sloth.cluster.commands import COMPARE
 from sloth.errors import KubernetesError, ManyErrors
-from sloth.hints import with_options
+from sloth.hints import add_selection_options
 from sloth.model.cloud_drift import NOT_COMPARED
 from sloth.model.drift import Drifted
 from sloth.model.options import Options, Outcome
 from sloth.model.plan import MachineChange
-from sloth.model.severity import Severity, worst
-from sloth.operations.health.drift_flow import phases
+from sloth.model.severity import Severity, find_worst_severity
+from sloth.operations.health.drift_flow import drift_phases
 from sloth.operations.health.manifest_drift import find_manifest_drift
-from sloth.operations.health.phase_addon_drift import addon_drift
-from sloth.operations.health.phase_name_drift import NameDrift
+from sloth.operations.health.phase_addon_drift import list_addon_drift
+from sloth.operations.health.phase_name_drift import DnsDrift
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 
 def show_drift(options: Options) -> Outcome:
     """Compare the cluster with its spec. Exit 4 if something differs, 5 if something could not be compared."""
-    with run_context(options, known_spec(options), COMPARE, rehearse=True) as context:
+    with run_context(options, load_selected_spec(options), COMPARE, rehearse=True) as context:
         found = _find_managed_drift(context) if context.is_managed else find_drift(context)
         name, version = context.loaded.spec.name, context.cluster().version
         may_be_off = not context.is_managed and any(row.unread for row in found)
         hint = "sloth start" if may_be_off and context.is_switched_off() else "sloth health"
         has_manifests = context.loaded.spec.git.manifests and context.record.kubeconfig
     found += find_manifest_drift(options) if has_manifests else []
-    severity = worst([Severity.HEALTHY, *(Severity.UNKNOWN if each.unread else Severity.WARNING for each in found)])
+    severity = find_worst_severity([Severity.HEALTHY, *(Severity.UNKNOWN if each.unread else Severity.WARNING for each in found)])
     data = {
         "cluster": name,
         "kubernetes": version,
@@ -42,9 +42,9 @@ def show_drift(options: Options) -> Outcome:
     return Outcome(
         "Drift",
         data=data,
-        show=lambda chosen: _show(data, chosen),
+        show=lambda chosen: _print_drift(data, chosen),
         exit=severity.exit,
-        failure=_failure(found, with_options(hint, options)),
+        failure=_build_comparison_error(found, add_selection_options(hint, options)),
     )
 
 
@@ -54,29 +54,29 @@ def find_drift(context: RunContext) -> list[Drifted]:
     cluster = context.cluster()
     leaving = context.rehearsal.leaving = cluster.plan.leaving
     found: list[Drifted] = []
-    context.run(phases(context.tools, found.append), cluster)
+    context.run(drift_phases(context.tools, found.append), cluster)
     dry_run = context.rehearsal
     staying = [change for change in dry_run.machines if change.node not in leaving.get(change.provider, ())]
-    names = [Drifted(layer="machines", node="", what=step.title) for step in dry_run.changes if step.phase == NameDrift.title]
-    unread = [Drifted(layer="machines", node="", what=text, unread=True) for text in dry_run.warnings.get(NameDrift.title, ())]
-    return [*machine_drift(staying), *names, *unread, *found]
+    names = [Drifted(layer="machines", node="", what=step.title) for step in dry_run.changes if step.phase == DnsDrift.title]
+    unread = [Drifted(layer="machines", node="", what=text, unread=True) for text in dry_run.warnings.get(DnsDrift.title, ())]
+    return [*list_machine_drift(staying), *names, *unread, *found]
 
 
 def _find_managed_drift(context: RunContext) -> list[Drifted]:
     """Find the drift of a managed cluster with a dry run of `up`."""
     assert context.rehearsal is not None  # noqa: S101  this is a rehearsal
     cluster = replace(context.cluster(), lose_volumes=True, confirm=lambda _: None)
-    after = context.run(managed.phases(context, (), lambda nodes, addons: None), cluster)
-    found = machine_drift(context.rehearsal.machines)
+    after = context.run(managed.list_managed_up_phases(context, (), lambda nodes, addons: None), cluster)
+    found = list_machine_drift(context.rehearsal.machines)
     for plan in after.addon_plans.values():
         if plan.predicted:
             found.append(Drifted(layer="addons", node="", what=f"{plan.name} was not compared", unread=True))
         else:
-            found += addon_drift([plan])
+            found += list_addon_drift([plan])
     return found
 
 
-def machine_drift(changes: Iterable[MachineChange]) -> list[Drifted]:
+def list_machine_drift(changes: Iterable[MachineChange]) -> list[Drifted]:
     """Convert planned changes to drift. A `keep` with a cause is a difference that `up` leaves."""
     found = []
     for change in changes:
@@ -94,7 +94,7 @@ def machine_drift(changes: Iterable[MachineChange]) -> list[Drifted]:
     return found
 
 
-def _failure(found: list[Drifted], hint: str) -> Any:
+def _build_comparison_error(found: list[Drifted], hint: str) -> Any:
     """Return the error for the parts that could not be compared, if any. Drift itself is a result, not a failure."""
     errors = []
     for each in found:
@@ -105,7 +105,7 @@ def _failure(found: list[Drifted], hint: str) -> Any:
     return errors[0] if len(errors) == 1 else ManyErrors("not everything could be compared", errors) if errors else None
 
 
-def _show(data: dict[str, Any], options: Options) -> None:
-    from sloth.operations.health.table import drift
+def _print_drift(data: dict[str, Any], options: Options) -> None:
+    from sloth.operations.health.table import print_drift
 
-    drift(data, options)
+    print_drift(data, options)

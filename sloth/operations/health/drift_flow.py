@@ -16,7 +16,7 @@ from sloth.operations.health.phase_drift import (
     Reporter,
     VirtualIpDrift,
 )
-from sloth.operations.health.phase_name_drift import NameDrift
+from sloth.operations.health.phase_name_drift import DnsDrift
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
 from sloth.phases.leases import Leases
@@ -25,14 +25,14 @@ from sloth.phases.preflight import Preflight
 from sloth.phases.tools import Tools
 
 
-def phases(tools: Tools, report: Reporter) -> list[Phase]:
+def drift_phases(tools: Tools, report: Reporter) -> list[Phase]:
     """Return the phases that find drift. Differences go to `report`, but differences of machines go to the dry run's result."""
     return [
         Leases(tools.make_key, tools.make_seed),
         Preflight(),
         Machines(tools.make_key, login_for=None),  # it is only rehearsed, and a new key is no drift
         MachineDrift(report),
-        NameDrift(report),
+        DnsDrift(report),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution, lenient=True),
         MeshDrift(report),

@@ -5,17 +5,17 @@ from __future__ import annotations
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
 from sloth.model.drift import Drifted
 from sloth.model.options import Options
-from sloth.runtime.git_files import open_files
-from sloth.runtime.git_objects import compare_objects, list_changes, name_object, open_client
-from sloth.runtime.git_source import fetch_source
+from sloth.runtime.git_files import open_commit_files
+from sloth.runtime.git_objects import compare_commit_with_cluster, format_object_name, list_changes, open_admin_client
+from sloth.runtime.git_source import fetch_git_source
 
 
 def find_manifest_drift(options: Options) -> list[Drifted]:
     """Return a drift entry for each object that `sloth reconcile` would create, change or delete."""
     try:
-        source = fetch_source(options)
-        with open_files(source) as files, open_client(options, source.cluster) as client:
-            changes = list_changes(compare_objects(files, client)) if files.manifests else []
+        source = fetch_git_source(options)
+        with open_commit_files(source) as files, open_admin_client(options, source.cluster) as client:
+            changes = list_changes(compare_commit_with_cluster(files, client)) if files.manifests else []
     except Interrupted:
         raise
     except (SlothError, ManyErrors) as error:
@@ -24,7 +24,7 @@ def find_manifest_drift(options: Options) -> list[Drifted]:
         Drifted(
             layer="manifests",
             node="",
-            what=f"{change.action} {name_object(change.entry)}",
+            what=f"{change.action} {format_object_name(change.entry)}",
             detail=", ".join(field.path for field in change.fields) or change.where,
         )
         for change in changes

@@ -22,8 +22,8 @@ from sloth.files.paths import cluster_dir
 from sloth.health.metrics import HELP, PROBE, Sample, list_samples
 from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
-from sloth.operations.health.probe import read_view
-from sloth.runtime.spec import data_root, known_spec, state_of
+from sloth.operations.health.probe import read_health_view
+from sloth.runtime.spec import data_root, load_selected_spec, state_of
 
 GRACE = 120.0  # seconds by which a check may be late; one with a silent node takes about a minute
 
@@ -46,10 +46,10 @@ class ClusterMetrics(Collector):
 
     def update(self, options: Options) -> None:
         """Check the cluster. Raises SlothError, ManyErrors."""
-        self.runs = list(list_runs(cluster_dir(data_root(options), self._cluster) / "journal.jsonl"))
+        self.runs = list(list_run_samples(cluster_dir(data_root(options), self._cluster) / "journal.jsonl"))
         began, check = self._now(), None
         try:
-            view, _ = read_view(options, more=PROBE)
+            view, _ = read_health_view(options, more=PROBE)
             samples = list_samples(view)
             times = {"sloth_check_timestamp_seconds": began, "sloth_check_duration_seconds": self._now() - began}
             check = Check(began, [*(Sample(name, {}, value) for name, value in times.items()), *samples])
@@ -69,11 +69,11 @@ class ClusterMetrics(Collector):
         return [family for family in families.values() if family.samples]
 
 
-def list_runs(path: Path) -> Iterator[Sample]:
+def list_run_samples(path: Path) -> Iterator[Sample]:
     """Yield samples for the last run of each subcommand in the operation log, which has the runs that may change something."""
     runs: dict[str, dict[str, Any]] = {}
     with suppress(OSError):
-        for entry in journal.read(path):
+        for entry in journal.read_operation_log(path):
             if entry.get("kind") in ("run", "end") and isinstance(entry.get("at"), float | int):
                 # A command may run several lists of phases under one name.
                 run = runs.setdefault(str(entry.get("run")), {"verb": str(entry.get("verb", "")), "began": entry["at"]})
@@ -87,7 +87,7 @@ def list_runs(path: Path) -> Iterator[Sample]:
 
 def show_metrics(options: Options) -> Outcome:
     """Check the cluster once, and return the metrics. Raises SlothError."""
-    metrics = ClusterMetrics(known_spec(options).spec.name, max_age=float("inf"))
+    metrics = ClusterMetrics(load_selected_spec(options).spec.name, max_age=float("inf"))
     metrics.update(options)
     data = {"samples": [sample._asdict() for sample in metrics.list_samples()]}
     return Outcome("Metrics", data=data, text=generate_latest(metrics).decode())
@@ -95,19 +95,19 @@ def show_metrics(options: Options) -> Outcome:
 
 def serve_metrics(options: Options, bind: str, port: int, every: float) -> Outcome:
     """Serve until Ctrl-C or SIGTERM. Raises SlothError."""
-    name, stop = known_spec(options).spec.name, Stop("metrics")
+    name, stop = load_selected_spec(options).spec.name, Stop("metrics")
     state_of(options, name).load()  # a missing passphrase is no state of the cluster
     metrics = ClusterMetrics(name, max_age=every + stretched(GRACE))
-    with listen(metrics, bind, port) as url, stop.on_signals(lambda: None):
+    with serve_http(metrics, bind, port) as url, stop.handle_signals(lambda: None):
         options.user.notify(f"{name}: metrics at {url}")
         if not ipaddress.ip_address(bind).is_loopback:
             options.user.warn("whoever reaches this address can read the names of nodes and their state")
         # In another thread, because in this one each check would take the signals for itself.
-        fan_out({name: partial(_keep_checking, metrics, options, every, stop)}, title="check the cluster", stop=stop)
+        fan_out({name: partial(_check_in_loop, metrics, options, every, stop)}, title="check the cluster", stop=stop)
     return Outcome("MetricsStopped", data={"cluster": name}, text=f"{name}: no metrics are served any more")
 
 
-def _keep_checking(metrics: ClusterMetrics, options: Options, every: float, stop: Stop) -> None:
+def _check_in_loop(metrics: ClusterMetrics, options: Options, every: float, stop: Stop) -> None:
     """Check the cluster until stopped. A failure is reported when its reason changes.
 
     Raises UsageError if there is no cluster to check.
@@ -128,7 +128,7 @@ def _keep_checking(metrics: ClusterMetrics, options: Options, every: float, stop
 
 
 @contextmanager
-def listen(metrics: ClusterMetrics, bind: str, port: int) -> Iterator[str]:
+def serve_http(metrics: ClusterMetrics, bind: str, port: int) -> Iterator[str]:
     """Serve in other threads, and yield the URL. Raises UsageError."""
     registry = CollectorRegistry(auto_describe=False)
     registry.register(metrics)

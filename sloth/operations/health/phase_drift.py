@@ -17,25 +17,25 @@ from sloth.errors import SlothError
 from sloth.mesh.tailscale import host as tailscale
 from sloth.model.cluster import Cluster
 from sloth.model.drift import Drifted, Layer, describe_unknown_digest
-from sloth.model.hardening import wanted_level
-from sloth.model.host_setup import is_unfinished
+from sloth.model.hardening import get_requested_level
+from sloth.model.host_setup import is_setup_unfinished
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun, SurveyMachines, Together
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, SurveyMachines, Together
 from sloth.model.step import Do, Put, Result, Script, Step, Upload
-from sloth.model.versions import allows
+from sloth.model.versions import matches_requested_version
 from sloth.node_setup.history import history_steps
 from sloth.node_setup.kube_proxy import has_kube_proxy_field
-from sloth.node_setup.outbound import apt_settings
-from sloth.phases.host_setup import compare, entries_of, has_setup
-from sloth.phases.mesh import is_mesh_current, list_setup_steps, view_of, with_mtu
+from sloth.node_setup.outbound import apt_proxy_and_ca_steps
+from sloth.phases.host_setup import compare_host_setup, has_setup, list_setup_entries
+from sloth.phases.mesh import build_mesh_view, is_mesh_current, list_setup_steps, with_resolved_mtu
 from sloth.phases.mesh_trusted import find_trusted_changes
-from sloth.phases.server import working_server
-from sloth.phases.survey import providers
+from sloth.phases.server import find_working_server
+from sloth.phases.survey import list_provider_names
 from sloth.phases.tailnet import find_drift
 from sloth.phases.virtual_ip import plan_steps
 
 Reporter = Callable[[Drifted], None]
-_DETAIL = 300  # characters of a command
+_MAX_DETAIL_LENGTH = 300  # characters of a command
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class MachineDrift:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Report surplus machines and nodes. Missing and changed machines come from the dry run of `Machines`."""
-        surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in providers(cluster)))
+        surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in list_provider_names(cluster)))
         known = {lease.name for lease in (*cluster.record.leases, *cluster.plan.leases)}
         for name in sorted({machine.name for survey in surveys for machine in survey} - known):
             self.report(Drifted(layer="machines", node=name, what="a machine has the cluster's tag but is not recorded"))
@@ -65,17 +65,21 @@ class MeshDrift:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Report the drift of the mesh. Changes nothing."""
-        cluster = with_mtu(cluster)
-        view = view_of(cluster)
+        cluster = with_resolved_mtu(cluster)
+        view = build_mesh_view(cluster)
         scripts = {}
-        for node in seen(cluster):
+        for node in list_inspected_nodes(cluster):
             if cluster.spec.mesh.kind == "tailscale":
-                scripts[node.name] = collect(_list([*apt_settings(cluster.spec), *tailscale.setup(node, cluster.spec)]))
+                scripts[node.name] = collect_changing_steps(
+                    _steps_to_script([*apt_proxy_and_ca_steps(cluster.spec), *tailscale.setup_steps(node, cluster.spec)])
+                )
                 if what := find_drift(node, cluster):
                     self.report(Drifted(layer="mesh", node=node.name, what=what))
                 continue
             fact = cluster.fact(node.name)
-            scripts[node.name] = collect(_list([*apt_settings(cluster.spec), *list_setup_steps(node, view)]))
+            scripts[node.name] = collect_changing_steps(
+                _steps_to_script([*apt_proxy_and_ca_steps(cluster.spec), *list_setup_steps(node, view)])
+            )
             key = cluster.record.node(node.name).mesh_public_key
             if fact.get("mesh.public_key") != key:
                 self.report(Drifted(layer="mesh", node=node.name, what="its mesh key differs from the state"))
@@ -83,7 +87,7 @@ class MeshDrift:
                 self.report(Drifted(layer="mesh", node=node.name, what="its peers differ from the state"))
         for name in sorted(find_trusted_changes(cluster, view).keys() & scripts.keys()):
             self.report(Drifted(layer="mesh", node=name, what="its trusted network differs from the spec"))
-        yield from _compare(self.title, "mesh", scripts, self.report)
+        yield from _report_step_drift(self.title, "mesh", scripts, self.report)
         return cluster
 
 
@@ -97,7 +101,7 @@ class HostDrift:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Compare the hosts, with one round trip per node. Also reports the unreachable nodes, on behalf of all layers."""
-        nodes = seen(cluster)
+        nodes = list_inspected_nodes(cluster)
         for node in cluster.nodes:
             if node.name not in cluster.facts:
                 self.report(
@@ -109,8 +113,8 @@ class HostDrift:
                 self.report(describe_unknown_digest("host", node.name, "its binaries"))
                 nodes.remove(node)
         steps = {node.name: [*self.distribution.prepare(node, cluster.at(node.name)), *history_steps()] for node in nodes}
-        scripts = {name: collect(_list(each)) for name, each in steps.items()}
-        yield from _compare(self.title, "host", scripts, self.report)
+        scripts = {name: collect_changing_steps(_steps_to_script(each)) for name, each in steps.items()}
+        yield from _report_step_drift(self.title, "host", scripts, self.report)
         return cluster
 
 
@@ -125,11 +129,16 @@ class VirtualIpDrift:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Compare keepalived's files. Needs all control-plane nodes, because each node's address is in the others' files."""
         steps = plan_steps(self.distribution, cluster)
-        if steps.keys() - {node.name for node in seen(cluster)}:
+        if steps.keys() - {node.name for node in list_inspected_nodes(cluster)}:
             what = "a control-plane node is unreachable, so the virtual IP was not compared"
             self.report(Drifted(layer="host", node="", what=what, unread=True))
         elif steps:
-            yield from _compare(self.title, "host", {name: collect(_list(own)) for name, own in steps.items()}, self.report)
+            yield from _report_step_drift(
+                self.title,
+                "host",
+                {name: collect_changing_steps(_steps_to_script(own)) for name, own in steps.items()},
+                self.report,
+            )
         return cluster
 
 
@@ -142,7 +151,7 @@ class HostSetupDrift:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Compare the host set-up, with one round trip for each node that has a set-up."""
-        scripts = {node.name: _compare_setup(node, cluster) for node in seen(cluster) if has_setup(node, cluster)}
+        scripts = {node.name: _compare_setup(node, cluster) for node in list_inspected_nodes(cluster) if has_setup(node, cluster)}
         answers = yield Each(title=self.title, scripts=scripts, gather=True)
         for name, answer in answers.items():
             if isinstance(answer, Exception):
@@ -155,8 +164,8 @@ class HostSetupDrift:
 
 
 def _compare_setup(node: Node, cluster: Cluster) -> Script[list[str]]:
-    comparison = yield from compare(entries_of(node, cluster))
-    if not comparison.titles and is_unfinished(cluster.fact(node.name)):
+    comparison = yield from compare_host_setup(list_setup_entries(node, cluster))
+    if not comparison.titles and is_setup_unfinished(cluster.fact(node.name)):
         return ["finish the host set-up"]
     return comparison.titles
 
@@ -172,7 +181,7 @@ class KubernetesDrift:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Report the drift in Kubernetes. Asks one control-plane node about all nodes."""
         self._compare_version(cluster)
-        for node in seen(cluster):
+        for node in list_inspected_nodes(cluster):
             fact = cluster.fact(node.name)
             if fact.get("kube.state") != "joined":
                 self.report(Drifted(layer="kubernetes", node=node.name, what="it is not a working member of Kubernetes"))
@@ -187,20 +196,20 @@ class KubernetesDrift:
             if settings and fact.get("kube.api") and not settings.settings_applied(fact, cluster.at(node.name)):
                 what = "its control plane uses other settings than the spec"
                 self.report(Drifted(layer="kubernetes", node=node.name, what=what))
-        level = wanted_level(cluster.spec)
+        level = get_requested_level(cluster.spec)
         if isinstance(self.distribution, Hardens) and (level != cluster.record.hardening or cluster.record.hardening_under_way):
             self.report(Drifted(layer="kubernetes", node="", what="it is not hardened as the spec says"))
-        server = working_server(cluster)
+        server = find_working_server(cluster)
         if server is None:
             self.report(
                 Drifted(layer="kubernetes", node="", what="no control-plane node works, so nothing was compared", unread=True)
             )
             return cluster
         if isinstance(self.distribution, UpdatesKubeProxy) and has_kube_proxy_field(cluster):
-            script = collect(self.distribution.update_kube_proxy(server, cluster))
-            yield from _compare(self.title, "kubernetes", {server.name: script}, self.report, everywhere=True)
-        script = collect(self.distribution.settle(server, cluster))
-        yield from _compare(self.title, "kubernetes", {server.name: script}, self.report, everywhere=True)
+            script = collect_changing_steps(self.distribution.update_kube_proxy(server, cluster))
+            yield from _report_step_drift(self.title, "kubernetes", {server.name: script}, self.report, everywhere=True)
+        script = collect_changing_steps(self.distribution.settle(server, cluster))
+        yield from _report_step_drift(self.title, "kubernetes", {server.name: script}, self.report, everywhere=True)
         return cluster
 
     def _compare_version(self, cluster: Cluster) -> None:
@@ -209,18 +218,18 @@ class KubernetesDrift:
         An upgrade does not edit the spec, and an edit of the spec does not upgrade.
         """
         asked = cluster.spec.kubernetes.version
-        if not allows(asked, cluster.version):
+        if not matches_requested_version(asked, cluster.version):
             what = f"the cluster runs {cluster.version}, but the spec has {asked}"
             detail = "correct spec.kubernetes.version, or run `sloth upgrade plan`; until then `sloth up` is refused"
             self.report(Drifted(layer="kubernetes", node="", what=what, detail=detail))
 
 
-def seen(cluster: Cluster) -> list[Node]:
+def list_inspected_nodes(cluster: Cluster) -> list[Node]:
     """Return the nodes that exist and have responded. Other nodes cannot be compared."""
     return [node for node in cluster.nodes if node.name in cluster.facts and not cluster.fact(node.name).predicted]
 
 
-def collect(script: Script[None]) -> Script[list[Step]]:
+def collect_changing_steps(script: Script[None]) -> Script[list[Step]]:
     """Run a script, and return the steps that would change something. Only for dry runs."""
     changing: list[Step] = []
     try:
@@ -229,23 +238,23 @@ def collect(script: Script[None]) -> Script[list[Step]]:
             steps = wanted if isinstance(wanted, list) else [wanted]
             answer = yield wanted
             results = answer if isinstance(answer, list) else [answer]
-            changing += [step for step, result in zip(steps, results, strict=False) if _changes(step, result)]
+            changing += [step for step, result in zip(steps, results, strict=False) if _is_changing_step(step, result)]
             wanted = script.send(answer)
     except StopIteration:
         return changing
 
 
-def _changes(step: Step, result: Result) -> bool:
+def _is_changing_step(step: Step, result: Result) -> bool:
     return result.changed and isinstance(step, (Do, Put, Upload))
 
 
-def _list(steps: Sequence[Step]) -> Script[None]:
+def _steps_to_script(steps: Sequence[Step]) -> Script[None]:
     yield list(steps)
 
 
-def _compare(
+def _report_step_drift(
     title: str, layer: Layer, scripts: Mapping[str, Script[list[Step]]], report: Reporter, *, everywhere: bool = False
-) -> Generator[Order, Any, None]:
+) -> Generator[PhaseRequest, Any, None]:
     """Dry-run `scripts`, and report each change as drift: of the node, or with `everywhere` of the whole cluster."""
     answers = yield Each(title=title, scripts=scripts, gather=True)
     for node, steps in answers.items():
@@ -257,9 +266,13 @@ def _compare(
             if isinstance(step, (Do, Upload)) and step.is_placeholder:
                 report(describe_unknown_digest(layer, node, f'"{step.title}"'))
             else:
-                report(Drifted(layer=layer, node="" if everywhere else node, what=step.title, detail=_detail(step, layer)))
+                report(
+                    Drifted(
+                        layer=layer, node="" if everywhere else node, what=step.title, detail=_format_step_detail(step, layer)
+                    )
+                )
 
 
-def _detail(step: Step, layer: Layer) -> str:
+def _format_step_detail(step: Step, layer: Layer) -> str:
     """Return a step's command without its flags if the command says more than the title, as for labels and taints."""
-    return step.run.partition(" --kubeconfig")[0][:_DETAIL] if layer == "kubernetes" and isinstance(step, Do) else ""
+    return step.run.partition(" --kubeconfig")[0][:_MAX_DETAIL_LENGTH] if layer == "kubernetes" and isinstance(step, Do) else ""

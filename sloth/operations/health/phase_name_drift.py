@@ -13,7 +13,7 @@ from sloth.phases.dns import Dns
 
 
 @dataclass(frozen=True)
-class NameDrift:
+class DnsDrift:
     """Dry-runs the publication of the API's DNS record. Each resulting step is a difference from the zone."""
 
     report: Reporter

@@ -5,29 +5,33 @@ from __future__ import annotations
 from dataclasses import replace
 
 from sloth.health import gauges
-from sloth.health.probe import Probe, summarize
+from sloth.health.probe import Probe, build_probe_result
 from sloth.health.view import View
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options
-from sloth.phases.latency import place
-from sloth.runtime.applied_spec import find_with_members
+from sloth.phases.latency import get_node_location
+from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import run_context
-from sloth.runtime.health_view import probe_view
+from sloth.runtime.health_view import probe_cluster_health
 
 
-def read_view(options: Options, more: str = "", *, api: bool = True, patience: float | None = None) -> tuple[View, Cluster]:
+def read_health_view(
+    options: Options, more: str = "", *, api: bool = True, patience: float | None = None
+) -> tuple[View, Cluster]:
     """Probe the cluster, without lock or log. `more` is shell text that prints further facts. Raises SlothError."""
     options = replace(options, log_file=False)
-    with run_context(options, find_with_members(options), Command("health", READING), lock=False, quiet=True) as context:
-        return probe_view(context, more=more, quick=True, api=api, patience=patience)
+    with run_context(
+        options, find_spec_with_dropped_hosts(options), Command("health", READING), lock=False, quiet=True
+    ) as context:
+        return probe_cluster_health(context, more=more, quick=True, api=api, patience=patience)
 
 
 def probe_cluster(options: Options) -> Probe:
     """Probe the cluster and summarize its health, without lock or log. Hints do not name the cluster yet. Raises SlothError."""
-    view, cluster = read_view(options, more=gauges.PROBE)
+    view, cluster = read_health_view(options, more=gauges.PROBE)
     regions = {
         lease.name: str(view.record.placements(lease.provider).get(lease.name, {}).get("location", "")) for lease in view.leases
     }
-    regions |= {node.name: place(node)[1] for node in cluster.nodes}
-    return summarize(view, regions)
+    regions |= {node.name: get_node_location(node)[1] for node in cluster.nodes}
+    return build_probe_result(view, regions)

@@ -8,11 +8,11 @@ from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 from ipaddress import ip_address
 
-from sloth.applications.domain import PRIVATE_DOMAINS, choose_host, is_below, list_domains, list_redirects
-from sloth.catalogue.ingress import list_transient_addresses, publishes_node
+from sloth.applications.domain import PRIVATE_DOMAINS, choose_request_host, is_within_domains, list_domains, list_redirects
+from sloth.catalogue.ingress import list_transient_addresses, publishes_node_address
 from sloth.cluster.change import public_route
 from sloth.health.addons import list_applications
-from sloth.health.database_logs import describe_databases
+from sloth.health.database_logs import describe_database_losses
 from sloth.health.finding import warning
 from sloth.health.observation import Site
 from sloth.health.view import View
@@ -27,7 +27,7 @@ from sloth.runtime.dependencies import list_dependency_lines
 _LOOKUP_SECONDS = 0.5  # from the start of a lookup, which usually ends while the nodes are being probed
 
 
-class Lookups:
+class DnsLookups:
     """Resolves names in the background. The threads are daemons, so a hanging resolver cannot delay the command's exit."""
 
     def __init__(self) -> None:
@@ -48,26 +48,26 @@ class Lookups:
         return self._answers.get(name, [])
 
     def _resolve(self, name: str) -> None:
-        self._answers[name] = public_route.resolve(choose_host(name))
+        self._answers[name] = public_route.resolve_hostname(choose_request_host(name))
 
 
-def start_lookups(spec: ClusterSpec, record: Record) -> Lookups:
+def start_lookups(spec: ClusterSpec, record: Record) -> DnsLookups:
     """Start to resolve the public domains of the installed applications."""
-    lookups, installed = Lookups(), list_applications(spec, record)
+    lookups, installed = DnsLookups(), list_applications(spec, record)
     for entry in spec.addons:
         if entry.name in installed:
-            lookups.start(filter(_is_public, (*list_domains(entry.values), *list_redirects(entry.values))))
+            lookups.start(filter(_is_public_domain, (*list_domains(entry.values), *list_redirects(entry.values))))
     return lookups
 
 
-def check_records(view: View, cluster: Cluster, lookups: Lookups) -> Iterator[Finding]:
+def check_dns_records(view: View, cluster: Cluster, lookups: DnsLookups) -> Iterator[Finding]:
     """Report each domain with an address that does not lead to the cluster, or that the autoscaler may release."""
     sites = {name: seen.site for name, seen in view.applications.items() if seen.site}
     if not sites or view.runs_here or view.stopped:  # the address of a stopped machine is unknown
         return
     transient = list_transient_addresses(cluster)
-    domains = [(name, site, domain) for name, site in sites.items() for domain in filter(_is_public, site.domains)]
-    strays = together([partial(_find_strays, site, domain, cluster, lookups) for _, site, domain in domains])
+    domains = [(name, site, domain) for name, site in sites.items() for domain in filter(_is_public_domain, site.domains)]
+    strays = together([partial(_find_foreign_addresses, site, domain, cluster, lookups) for _, site, domain in domains])
     for (name, _, domain), stray in zip(domains, strays, strict=True):
         problems = [f"{address}, which is no node or load balancer of the cluster" for address in stray]
         for address in transient.keys() & lookups.get(domain):
@@ -77,25 +77,25 @@ def check_records(view: View, cluster: Cluster, lookups: Lookups) -> Iterator[Fi
             yield warning("dns", name, summary, "sloth explain site-dns-elsewhere", code="site-dns-elsewhere")
 
 
-def describe_dependencies(context: RunContext, view: View, cluster: Cluster, lookups: Lookups) -> dict[str, str]:
+def describe_dependencies(context: RunContext, view: View, cluster: Cluster, lookups: DnsLookups) -> dict[str, str]:
     """Return the line about each application's nodes, with what is known of its DNS records and its database's backup."""
     if all(seen.error for seen in view.applications.values()):  # the API has not responded
         return {}
     domains = {name: seen.site.domains[0] for name, seen in view.applications.items() if seen.site and not view.runs_here}
-    resolved = {name: lookups.get(domain) for name, domain in domains.items() if _is_public(domain)}
-    losses = {each["claim"]: each["loss"] for each in describe_databases(view)}
+    resolved = {name: lookups.get(domain) for name, domain in domains.items() if _is_public_domain(domain)}
+    losses = {each["claim"]: each["loss"] for each in describe_database_losses(view)}
     return list_dependency_lines(context, cluster, resolved=resolved, losses=losses)
 
 
-def _find_strays(site: Site, domain: str, cluster: Cluster, lookups: Lookups) -> list[str]:
+def _find_foreign_addresses(site: Site, domain: str, cluster: Cluster, lookups: DnsLookups) -> list[str]:
     """Return the domain's addresses that are not the cluster's, and at which nobody serves the domain."""
     found = lookups.get(domain)
     own = _list_own_addresses(site, cluster, lookups) if found else set()
-    kinds = {_classify(address) for address in own}
+    kinds = {_classify_address(address) for address in own}
     # Hosts behind NAT have a public address that sloth does not know, and that often cannot be reached from their network.
-    if any(node.machine.existing and _is_internal(node.machine.address, lookups) for node in cluster.nodes):
+    if any(node.machine.existing and _has_private_address(node.machine.address, lookups) for node in cluster.nodes):
         kinds = {kind for kind in kinds if not kind[1]}
-    foreign = [address for address in found if address not in own and _classify(address) in kinds]
+    foreign = [address for address in found if address not in own and _classify_address(address) in kinds]
     certificates = together([partial(public_route.fetch_certificate, address, domain) for address in foreign])
     inside = site.visit.certificate if site.visit else None
     # A CDN or a proxy has a certificate for the domain, and a forwarded port shows the cluster's own certificate.
@@ -103,25 +103,25 @@ def _find_strays(site: Site, domain: str, cluster: Cluster, lookups: Lookups) ->
     return [address for address, serves in zip(foreign, serving, strict=True) if not serves]
 
 
-def _list_own_addresses(site: Site, cluster: Cluster, lookups: Lookups) -> Collection[str]:
+def _list_own_addresses(site: Site, cluster: Cluster, lookups: DnsLookups) -> Collection[str]:
     """Return the addresses of the nodes and the load balancer, or none if a hostname among them cannot be resolved."""
     names = {node.machine.address for node in cluster.nodes if node.machine.address}
-    if not publishes_node(cluster.spec):  # otherwise the Ingress keeps the address of a deleted node until the next `up`
+    if not publishes_node_address(cluster.spec):  # otherwise the Ingress keeps the address of a deleted node until the next `up`
         names.update(site.addresses)
-    lookups.start(name for name in names if not _is_address(name))
-    resolved = [_resolve(name, lookups) for name in names]
+    lookups.start(name for name in names if not _is_ip_address(name))
+    resolved = [_resolve_host(name, lookups) for name in names]
     return {address for addresses in resolved for address in addresses} if all(resolved) else set()
 
 
-def _resolve(name: str, lookups: Lookups) -> list[str]:
-    return [str(ip_address(name))] if _is_address(name) else lookups.get(name)
+def _resolve_host(name: str, lookups: DnsLookups) -> list[str]:
+    return [str(ip_address(name))] if _is_ip_address(name) else lookups.get(name)
 
 
-def _is_internal(name: str, lookups: Lookups) -> bool:
-    return any(not _classify(address)[1] for address in _resolve(name, lookups))
+def _has_private_address(name: str, lookups: DnsLookups) -> bool:
+    return any(not _classify_address(address)[1] for address in _resolve_host(name, lookups))
 
 
-def _is_address(name: str) -> bool:
+def _is_ip_address(name: str) -> bool:
     try:
         ip_address(name)
     except ValueError:
@@ -129,11 +129,11 @@ def _is_address(name: str) -> bool:
     return True
 
 
-def _classify(address: str) -> tuple[int, bool]:
+def _classify_address(address: str) -> tuple[int, bool]:
     """Return the IP version, and whether the address is public. Only addresses of the same kind can be compared."""
     parsed = ip_address(address)
     return parsed.version, parsed.is_global
 
 
-def _is_public(domain: str) -> bool:
-    return not is_below(domain, PRIVATE_DOMAINS)
+def _is_public_domain(domain: str) -> bool:
+    return not is_within_domains(domain, PRIVATE_DOMAINS)

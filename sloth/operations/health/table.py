@@ -9,18 +9,18 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from sloth.hints import for_shell, with_options
+from sloth.hints import add_program_path, add_selection_options
 from sloth.model.options import Options
 from sloth.model.words import format_size
-from sloth.terminal.alike import fold_findings, fold_nodes
+from sloth.terminal.alike import merge_similar_findings, merge_similar_nodes
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.sentences import print_sentences
-from sloth.terminal.severity import COLOURS, hints, print_next_step, unhealthy
-from sloth.terminal.tables import nodes
-from sloth.terminal.times import AHEAD, age, format_time
+from sloth.terminal.severity import COLOURS, list_unhealthy_findings, print_next_step, print_top_hints
+from sloth.terminal.tables import print_nodes_table
+from sloth.terminal.times import FUTURE_TIME_WARNING, age, format_time
 
 
-def findings(data: dict[str, Any], options: Options) -> None:
+def print_findings(data: dict[str, Any], options: Options) -> None:
     """Print the output of `sloth health`: one line per check, then the suggested commands."""
     show_findings(data, stdout(options), full=options.verbose)
 
@@ -37,7 +37,7 @@ def show_checks(data: dict[str, Any], console: Console, *, full: bool = False) -
         table.add_column(column.upper(), no_wrap=True)
     updates = data.get("updates", [])
     rows = [*data["findings"], *updates]
-    for row in rows if full else fold_findings(rows):
+    for row in rows if full else merge_similar_findings(rows):
         severity = Text(row["severity"], style=COLOURS[row["severity"]])
         table.add_row(row["area"], Text(row["subject"]), severity, Text(row["summary"]))
     print_table(console, table, shrink="FOUND")
@@ -48,28 +48,28 @@ def show_findings(data: dict[str, Any], console: Console, *, full: bool = False)
     show_checks(data, console, full=full)
     _show_verdict(data, console, full=full)
     if waiting := [row for row in data.get("updates", ()) if row["severity"] != "healthy"]:
-        print_sentences(console, f"for the updates, see: {for_shell(waiting[0]['hint'])}")
+        print_sentences(console, f"for the updates, see: {add_program_path(waiting[0]['hint'])}")
     _show_risks(data.get("risks", []), console)
-    hints(_causes_first(_list_causes(data)), console)
+    print_top_hints(_sort_operations_first(_list_causes(data)), console)
 
 
 def print_status(data: dict[str, Any], options: Options) -> None:
     """Print the screen of `status`."""
-    nodes(data if options.verbose else {**data, "nodes": fold_nodes(data["nodes"])}, options)
-    service(data, options)
+    print_nodes_table(data if options.verbose else {**data, "nodes": merge_similar_nodes(data["nodes"])}, options)
+    print_managed_service(data, options)
     for pool in data.get("autoscaling", ()):
         print_sentences(stdout(options), f"pool {pool['pool']}: {pool['summary']}")
     if options.verbose:
-        proven(data, options)
-        show_rounds(data, options)
-        installed(data, options)
+        print_backup_details(data, options)
+        print_maintenance(data, options)
+        print_addons(data, options)
     elif data["backup"]:
         print_sentences(stdout(options), _summarize_backups(data))
     for database in data.get("databases", ()):
         print_sentences(stdout(options), f"database {database['claim']}: {database['summary']}")
     for line in data.get("dependencies", {}).values():
         print_sentences(stdout(options), line)
-    ingress(data, options)
+    print_ingress(data, options)
     show_problems(data, stdout(options), full=options.verbose)
 
 
@@ -80,7 +80,9 @@ def show_problems(data: dict[str, Any], console: Console, *, full: bool = False)
     """
     causes = _list_causes(data)
     _show_verdict(data, console, full=full, rounds="" if full else data.get("rounds", ""))
-    rows = _causes_first([row for row in unhealthy(data) if "follows" not in row] if full else fold_findings(causes))
+    rows = _sort_operations_first(
+        [row for row in list_unhealthy_findings(data) if "follows" not in row] if full else merge_similar_findings(causes)
+    )
     for row, following in zip_longest(rows, rows[1:]):
         mark = (f"{row['severity']}: ", COLOURS[row["severity"]])
         what = f"{row['area']} {row['subject']}".rstrip()
@@ -92,7 +94,7 @@ def show_problems(data: dict[str, Any], console: Console, *, full: bool = False)
 
 
 def _list_causes(data: dict[str, Any]) -> list[dict[str, Any]]:
-    return data.get("causes") or unhealthy(data)
+    return data.get("causes") or list_unhealthy_findings(data)
 
 
 def _show_verdict(data: dict[str, Any], console: Console, *, full: bool, rounds: str = "") -> None:
@@ -105,29 +107,33 @@ def _show_verdict(data: dict[str, Any], console: Console, *, full: bool, rounds:
 
 
 def _show_risks(rows: list[dict[str, Any]], console: Console) -> None:
-    for row in fold_findings([row for row in rows if row["severity"] != "healthy"]):
+    for row in merge_similar_findings([row for row in rows if row["severity"] != "healthy"]):
         what = f"{row['area']} {row['subject']}: " if row["subject"] else ""
-        print_sentences(console, Text.assemble(("risk: ", "yellow"), f"{what}{row['summary']}; see: {for_shell(row['hint'])}"))
+        print_sentences(
+            console, Text.assemble(("risk: ", "yellow"), f"{what}{row['summary']}; see: {add_program_path(row['hint'])}")
+        )
 
 
-def _causes_first(rows: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def _sort_operations_first(rows: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Put unfinished operations first, because the other findings often follow from these."""
     return sorted(rows, key=lambda row: row["area"] != "operations")
 
 
 def _show_unchecked(data: dict[str, Any], console: Console) -> None:
     if objects := data.get("objects"):
-        text = f"not checked: your workloads, Jobs and custom objects; see: {for_shell(objects['hint'])}"
+        text = f"not checked: your workloads, Jobs and custom objects; see: {add_program_path(objects['hint'])}"
         print_sentences(console, text)
     if parts := data.get("unchecked"):
         text = f"not checked: the API's {' and '.join(parts)}; for changes at a cloud: sloth status --drift"
         print_sentences(console, text)
 
 
-def drift(data: dict[str, Any], options: Options) -> None:
+def print_drift(data: dict[str, Any], options: Options) -> None:
     """Print the differences that `sloth status --drift` found, by layer."""
     only_manifests = all(row["layer"] == "manifests" for row in data["drift"])
-    show_drift(data, stdout(options), with_options("sloth reconcile --dry-run" if only_manifests else "sloth plan", options))
+    show_drift(
+        data, stdout(options), add_selection_options("sloth reconcile --dry-run" if only_manifests else "sloth plan", options)
+    )
 
 
 def show_drift(data: dict[str, Any], console: Console, then: str = "sloth plan") -> None:
@@ -143,10 +149,10 @@ def show_drift(data: dict[str, Any], console: Console, then: str = "sloth plan")
         style = "yellow" if row["unread"] else ""
         table.add_row(*(Text(row[key], style=style) for key in ("layer", "node", "what", "detail")))
     print_table(console, table, shrink="DETAIL")
-    console.print(Text(f"next: {for_shell(then)}", style="yellow"))
+    console.print(Text(f"next: {add_program_path(then)}", style="yellow"))
 
 
-def service(data: dict[str, Any], options: Options) -> None:
+def print_managed_service(data: dict[str, Any], options: Options) -> None:
     """Print the `sloth status` lines of a managed cluster: its state at the cloud, its fee and its support."""
     if managed := data.get("managed"):
         lines = [
@@ -156,25 +162,25 @@ def service(data: dict[str, Any], options: Options) -> None:
         print_sentences(stdout(options), "\n".join(lines))
 
 
-def show_rounds(data: dict[str, Any], options: Options) -> None:
+def print_maintenance(data: dict[str, Any], options: Options) -> None:
     """Print the `sloth status` line with the last maintenance run and the next window."""
     if rounds := data.get("maintenance"):
         print_sentences(stdout(options), f"maintenance: {rounds['summary']}")
 
 
-def installed(data: dict[str, Any], options: Options) -> None:
+def print_addons(data: dict[str, Any], options: Options) -> None:
     """Print the `sloth status` line that lists the addons and their versions."""
     if data["addons"]:
         text = ", ".join(f"{name} {version}" for name, version in data["addons"].items())
         print_sentences(stdout(options), f"addons: {text}")
 
 
-def ingress(data: dict[str, Any], options: Options) -> None:
+def print_ingress(data: dict[str, Any], options: Options) -> None:
     """Print the `sloth status` line with the addresses at which this machine reaches the cluster's ingress."""
     addresses = data.get("ingress")
     if addresses:
         there = ", ".join(f"{scheme}://{place}" for scheme, place in addresses.items() if place)
-        text = there or f"this machine has no ports for it yet: {with_options('sloth up', options)}"
+        text = there or f"this machine has no ports for it yet: {add_selection_options('sloth up', options)}"
         print_sentences(stdout(options), f"ingress: {text}")
 
 
@@ -184,13 +190,13 @@ def _summarize_backups(data: dict[str, Any]) -> str:
     answer = f"restore without this machine: {'ready' if known['protected'] else 'at risk'}"
     if not known["protected"] and known["state"] == "whole" and not _list_backup_problems(data):
         answer = "only on this machine"
-    return f"backup: {', '.join(_describe_newest(known)) or 'none'}; {answer}"
+    return f"backup: {', '.join(_describe_newest_backup(known)) or 'none'}; {answer}"
 
 
-def _describe_newest(known: dict[str, Any]) -> list[str]:
+def _describe_newest_backup(known: dict[str, Any]) -> list[str]:
     if not known["name"]:
         return []
-    words = [AHEAD if known["age"] is None else f"last {age(known['age'])} ago"]
+    words = [FUTURE_TIME_WARNING if known["age"] is None else f"last {age(known['age'])} ago"]
     if known.get("state") == "unknown":
         words.append(f"state unknown: {known['reasons'][0] if known['reasons'] else 'it was not found'}")
     elif state := known.get("state"):
@@ -201,15 +207,15 @@ def _describe_newest(known: dict[str, Any]) -> list[str]:
 def _list_backup_problems(data: dict[str, Any]) -> list[dict[str, Any]]:
     rows = [*data.get("risks", ()), *data.get("findings", ())]
     rows = [row for row in rows if row.get("endangers_restore", True)]
-    return fold_findings([row for row in rows if row["area"] == "backup" and row["severity"] != "healthy"])
+    return merge_similar_findings([row for row in rows if row["area"] == "backup" and row["severity"] != "healthy"])
 
 
-def proven(data: dict[str, Any], options: Options) -> None:
+def print_backup_details(data: dict[str, Any], options: Options) -> None:
     """Print for `status -v` the last backup, verification, restore and drill, and whether a restore elsewhere is safe."""
     known = data.get("backup")
     if not known:
         return
-    words = _describe_newest(known)
+    words = _describe_newest_backup(known)
     if known["verified"]:
         words.append(f"verified {format_time(known['verified']['at'])}")
     if known["restored"]:
@@ -219,11 +225,11 @@ def proven(data: dict[str, Any], options: Options) -> None:
         free = "free space unknown" if known["free"] is None else f"{format_size(known['free'])} free"
         words.append(f"{format_size(known['stored'])} stored, {free}")
     lines = [f"backup: {'; '.join(words)}", f"last drill: {_describe_drill(known.get('drill'))}"]
-    answer = "ready" if known.get("protected") else "; ".join(["at risk", *_explain_risk(data)])
+    answer = "ready" if known.get("protected") else "; ".join(["at risk", *_explain_backup_risk(data)])
     print_sentences(stdout(options), "\n".join([*lines, f"restore without this machine: {answer}"]))
 
 
-def _explain_risk(data: dict[str, Any]) -> list[str]:
+def _explain_backup_risk(data: dict[str, Any]) -> list[str]:
     """Return at least one reason why `backup.protected` is false."""
     if rows := _list_backup_problems(data):
         return [f"{row['subject']}: {row['summary']}" if row["subject"] else row["summary"] for row in rows]

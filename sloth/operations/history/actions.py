@@ -21,9 +21,9 @@ from sloth.node_setup.history import ask_history, ask_samples
 from sloth.node_setup.nodes import kubelet_settings
 from sloth.phases.looks import connect_phases
 from sloth.runtime.context import run_context
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
-MOST_BYTES, LEAST_SHARE = 8 << 20, 64 << 10  # of samples: from all nodes together, and what each may send anyway
+MAX_TOTAL_BYTES, MIN_BYTES_PER_NODE = 8 << 20, 64 << 10  # of samples: from all nodes together, and what each may send anyway
 _HISTORY = Command("history", READING)
 
 
@@ -54,7 +54,7 @@ class Kept:
 def read_history(options: Options, seconds: int = SPAN) -> Kept:
     """Read the last `seconds` of every node's usage history. Takes no lock and writes no log. Raises SlothError."""
     options, phase = replace(options, log_file=False), _ReadHistory(lambda _: ask_history(seconds))
-    with run_context(options, known_spec(options), _HISTORY, lock=False, quiet=True) as context:
+    with run_context(options, load_selected_spec(options), _HISTORY, lock=False, quiet=True) as context:
         cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
     texts = {name: each.out for name, each in phase.answers.items() if isinstance(each, Result)}
     unread = {lease.name: "its machine is not running" for lease in cluster.record.leases if lease.name not in phase.answers}
@@ -75,7 +75,7 @@ def _describe_disks(node: NodeHistory) -> Facts:
 def read_samples(options: Options, selection: Selection) -> Samples | None:
     """Read samples for graphs; None for a managed cluster. Takes no lock and writes no log. Raises SlothError."""
     options = replace(options, log_file=False)
-    known = known_spec(options)
+    known = load_selected_spec(options)
     if registry.managed(known.spec.kubernetes.distribution):
         return None
     asked_at = time.time()
@@ -83,7 +83,7 @@ def read_samples(options: Options, selection: Selection) -> Samples | None:
     def ask(cluster: Cluster) -> Ask:
         nonlocal asked_at
         asked_at = time.time()  # the answers count from now, however long a silent node delays the end
-        return ask_samples(*selection, most_bytes=max(LEAST_SHARE, MOST_BYTES // len(cluster.nodes)))
+        return ask_samples(*selection, most_bytes=max(MIN_BYTES_PER_NODE, MAX_TOTAL_BYTES // len(cluster.nodes)))
 
     phase = _ReadHistory(ask)
     with run_context(options, known, _HISTORY, lock=False, quiet=True) as context:

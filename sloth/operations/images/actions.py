@@ -16,32 +16,32 @@ from sloth.model.kept_image import KeptImage
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase, PhaseRun
 from sloth.phases.looks import connect_phases
-from sloth.phases.survey import list_left_out
+from sloth.phases.survey import list_stopped_or_lost_nodes
 from sloth.phases.tools import Tools
-from sloth.runtime.confirmation import is_accepted
+from sloth.runtime.confirmation import is_auto_accepted
 from sloth.runtime.context import run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.images.archive import archive, full_name
+from sloth.runtime.images.archive import full_name, open_image_archive
 from sloth.runtime.images.phases import List, Load, Remove
 from sloth.runtime.images.release import Release
 from sloth.runtime.kept_images import KeptImages
-from sloth.runtime.left_out import warn_of_left_out
-from sloth.runtime.silent_ending import name_silent
-from sloth.runtime.spec import data_root, known_spec
+from sloth.runtime.left_out import warn_about_stopped_nodes
+from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.spec import data_root, load_selected_spec
 
 _LOAD = Command("images-load", INDEPENDENT, on_managed=NO_IMAGES)
 _LIST = Command("images-list", READING, on_managed=NO_IMAGES)
 _REMOVE = Command("images-remove", INDEPENDENT, on_managed=NO_IMAGES)
 
 
-def _run(
+def _run_on_nodes(
     options: Options, command: Command, phases: Callable[[Tools], list[Phase]], then: Callable[[KeptImages], None] | None = None
 ) -> Cluster:
     """Run `phases` on the running nodes, and call `then` to update the kept archives. Only `then` needs the lock.
 
     Raises SlothError.
     """
-    with run_context(options, known_spec(options), command, lock=then is not None) as context:
+    with run_context(options, load_selected_spec(options), command, lock=then is not None) as context:
         cluster = context.run([*connect_phases(context.tools), *phases(context.tools)], context.cluster(as_recorded=True))
         if then:
             end_dry_run(options)
@@ -51,9 +51,9 @@ def _run(
 
 def load_images(options: Options, images: Sequence[str], nodes: Sequence[str]) -> Outcome:
     """Copy images to nodes. Nothing is loaded unless all images are found. Raises SlothError."""
-    known_spec(options)  # what is wrong with it is said before a large image is saved
+    load_selected_spec(options)  # what is wrong with it is said before a large image is saved
     with ExitStack() as stack:
-        archives = [stack.enter_context(archive(image)) for image in dict.fromkeys(images)]
+        archives = [stack.enter_context(open_image_archive(image)) for image in dict.fromkeys(images)]
         names = list(dict.fromkeys(name for each in archives for name in each.names))
         released: list[str] = []
 
@@ -66,32 +66,32 @@ def load_images(options: Options, images: Sequence[str], nodes: Sequence[str]) -
             for name in released:
                 kept.remove(name, ())
 
-        cluster = _run(options, _LOAD, phases, keep)
+        cluster = _run_on_nodes(options, _LOAD, phases, keep)
     on = [name for name in nodes or (node.name for node in cluster.nodes) if cluster.answers(name)]
     data = {"cluster": cluster.spec.name, "images": names, "nodes": on}
     lines = [f"{', '.join(names)}: on {', '.join(on)}", "use it in an `app`, or in pods with imagePullPolicy: IfNotPresent"]
     if released:
         data["released"] = released
         lines.append(f"released, because no pod or revision needs them: {', '.join(released)}")
-    return _name_left_out(Outcome("ImagesLoaded", data=data, text="\n".join(lines)), cluster, nodes)
+    return _report_skipped_nodes(Outcome("ImagesLoaded", data=data, text="\n".join(lines)), cluster, nodes)
 
 
-def _name_left_out(outcome: Outcome, cluster: Cluster, nodes: Sequence[str]) -> Outcome:
+def _report_skipped_nodes(outcome: Outcome, cluster: Cluster, nodes: Sequence[str]) -> Outcome:
     unreachable = {name: error for name, error in cluster.silent.items() if not nodes or name in nodes}
-    return name_silent(outcome, replace(cluster, silent=unreachable))
+    return with_unreachable_nodes(outcome, replace(cluster, silent=unreachable))
 
 
 def list_images(options: Options) -> Outcome:
     """List the loaded images with their nodes. Raises SlothError."""
     found: dict[str, list[str]] = {}
-    cluster = _run(options, _LIST, lambda tools: [List(distribution=tools.distribution, found=found)])
+    cluster = _run_on_nodes(options, _LIST, lambda tools: [List(distribution=tools.distribution, found=found)])
     rows = [{"image": name, "nodes": nodes} for name, nodes in sorted(found.items())]
     lines = [f"{row['image']}: {', '.join(row['nodes'])}" for row in rows]
     data: dict[str, Any] = {"cluster": cluster.spec.name, "images": rows}
-    warnings = warn_of_left_out(options, list_left_out(cluster))
+    warnings = warn_about_stopped_nodes(options, list_stopped_or_lost_nodes(cluster))
     outcome = Outcome("Images", data=data, text="\n".join(lines) or f"{cluster.spec.name}: no loaded images", warnings=warnings)
     running = {name: error for name, error in cluster.silent.items() if name not in cluster.stopped}
-    return name_silent(outcome, replace(cluster, silent=running))
+    return with_unreachable_nodes(outcome, replace(cluster, silent=running))
 
 
 def remove_image(options: Options, image: str, nodes: Sequence[str]) -> Outcome:
@@ -102,17 +102,17 @@ def remove_image(options: Options, image: str, nodes: Sequence[str]) -> Outcome:
     def phases(tools: Tools) -> list[Phase]:
         return [
             List(distribution=tools.distribution, found=found),
-            _Announce(name, nodes, found, tools.kept_images, partial(is_accepted, options.user)),
+            _AnnounceRemoval(name, nodes, found, tools.kept_images, partial(is_auto_accepted, options.user)),
             Remove(distribution=tools.distribution, image=name, nodes=nodes),
         ]
 
-    cluster = _run(options, _REMOVE, phases, lambda kept: kept.remove(name, nodes))
+    cluster = _run_on_nodes(options, _REMOVE, phases, lambda kept: kept.remove(name, nodes))
     data = {"cluster": cluster.spec.name, "image": name}
-    return _name_left_out(Outcome("ImageRemoved", data=data, text=f"{cluster.spec.name}: {name} removed"), cluster, nodes)
+    return _report_skipped_nodes(Outcome("ImageRemoved", data=data, text=f"{cluster.spec.name}: {name} removed"), cluster, nodes)
 
 
 @dataclass(frozen=True)
-class _Announce:
+class _AnnounceRemoval:
     """Phase that rejects an image that was never loaded, or else announces from where the image will be deleted."""
 
     image: str

@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import DryRun, Nodes, data_loss_flag
 
@@ -20,21 +20,21 @@ Announce = Annotated[bool, data_loss_flag("List the copies first. The command ne
 def register(group: typer.Typer) -> None:
     """Add the subcommands of `sloth images`."""
 
-    @verb(group, "load")
+    @subcommand(group, "load")
     def load(options: Options, images: Images, *, node: Nodes = None) -> Outcome:
         """Copy images to all nodes, also to later ones: sloth images load shop:dev"""
         from sloth.operations.images.actions import load_images
 
         return load_images(options, images, node or ())
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List loaded images and the nodes that have them."""
         from sloth.operations.images.actions import list_images
 
         return list_images(options)
 
-    @verb(group, "remove")
+    @subcommand(group, "remove")
     def remove(
         options: Options, image: Name, *, node: Nodes = None, dry_run: DryRun = False, allow_data_loss: Announce = False
     ) -> Outcome:

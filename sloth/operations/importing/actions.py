@@ -10,30 +10,30 @@ from typing import Any
 
 from sloth.config.file_kind import find_file_kind
 from sloth.config.load import STDIN, load
-from sloth.config.tree import Mark, build_tree, show_path
+from sloth.config.tree import Mark, build_tree, format_path
 from sloth.errors import ConfigError
 from sloth.files.compose_file import COMPOSE_ADVICE, COMPOSE_HINT
-from sloth.files.yaml_text import write_editable
+from sloth.files.yaml_text import format_editable_yaml
 from sloth.operations.importing import kubernetes
 from sloth.operations.importing.ansible.files import is_yaml_inventory, list_inventory_files, read_inventory
 from sloth.operations.importing.ansible.ini import is_ini
 from sloth.operations.importing.draft import Draft
 from sloth.operations.importing.formats import eksctl, hetzner_k3s, k0sctl, k3s_ansible, kind, kubespray
-from sloth.operations.importing.reader import read_documents, read_text, refuse_file
+from sloth.operations.importing.reader import read_documents, read_text, unreadable_file_error
 from sloth.operations.importing.report import Report, build_report
 from sloth.operations.importing.setting import Setting
-from sloth.operations.importing.settle import settle
+from sloth.operations.importing.settle import make_draft_valid
 from sloth.operations.importing.variables import Variables
 
 NEW_CLUSTER = "`sloth up` creates a new cluster; it does not take over the running one."
 _DOCUMENTS = {"k0sctl": k0sctl, "kind": kind, "hetzner-k3s": hetzner_k3s, "eksctl": eksctl}
 _INVENTORIES = {"kubespray": kubespray, "k3s-ansible": k3s_ansible}
-_PLACEHOLDER = re.compile(rf".*\.invalid|(vpc|subnet)-0+|{re.escape(kubernetes.NOBODY)}")
+_PLACEHOLDER = re.compile(rf".*\.invalid|(vpc|subnet)-0+|{re.escape(kubernetes.NO_ACCESS_CIDR)}")
 _ORDER = ("protect", "kubernetes", "providers", "access", "network", "pools", "addons")
 
 
 @dataclass(frozen=True)
-class Imported:
+class ImportedSpec:
     """A valid spec, with the report as comments at its end."""
 
     tool: str
@@ -41,31 +41,29 @@ class Imported:
     report: Report
 
 
-def import_spec(file: str, name: str | None, environment: Mapping[str, str], default_name: str = "") -> Imported:
+def import_spec(file: str, name: str | None, environment: Mapping[str, str], default_name: str = "") -> ImportedSpec:
     """Convert a file, or the folder of an inventory. `name` also chooses among several clusters. Raises ConfigError."""
-    tool, draft = _convert(file, name, environment)
-    document = settle(draft)
+    tool, draft = _convert_source(file, name, environment)
+    document = make_draft_valid(draft)
     if default_name and not draft.is_named:
         document["metadata"]["name"] = default_name
-    _note_gaps(draft, document)
+    _note_placeholders(draft, document)
     report = build_report(draft)
     spec = document["spec"]
     document["spec"] = {key: spec[key] for key in (*_ORDER, *spec) if key in spec}
-    text = (
-        f"# From a configuration of {tool}. The differences are listed at the end.\n# {NEW_CLUSTER}\n{write_editable(document)}"
-    )
+    text = f"# From a configuration of {tool}. The differences are listed at the end.\n# {NEW_CLUSTER}\n{format_editable_yaml(document)}"
     text += "\n" + "".join(f"# {line}\n" for line in report.list_lines(whole=True))
     load(["the new spec"], texts={"the new spec": text.encode()})  # the text has limits of its own, such as its size
-    return Imported(tool, text, report)
+    return ImportedSpec(tool, text, report)
 
 
-def _convert(file: str, name: str | None, environment: Mapping[str, str]) -> tuple[str, Draft]:
+def _convert_source(file: str, name: str | None, environment: Mapping[str, str]) -> tuple[str, Draft]:
     if Path(file).is_dir():
         texts = {str(path): read_text(str(path)) for path in list_inventory_files(Path(file))}
         return _convert_inventory(file, texts, name, environment)
     text = read_text(file)
     if text.startswith("$ANSIBLE_VAULT"):
-        raise refuse_file(file, 1, "it is encrypted; decrypt it with ansible-vault first")
+        raise unreadable_file_error(file, 1, "it is encrypted; decrypt it with ansible-vault first")
     if is_ini(text):
         return _convert_inventory(file, {file: text}, name, environment)
     variables = Variables(environment)
@@ -74,8 +72,8 @@ def _convert(file: str, name: str | None, environment: Mapping[str, str]) -> tup
     if not clusters and any(map(is_yaml_inventory, documents)):
         return _convert_inventory(file, {file: text}, name, environment)
     if not clusters:
-        raise _refuse_format(file)
-    tool, chosen = next((pair for pair in clusters if _read_name(pair[1]) == name), clusters[0])
+        raise _unknown_format_error(file)
+    tool, chosen = next((pair for pair in clusters if _read_cluster_name(pair[1]) == name), clusters[0])
     draft = _start_draft(documents, name)
     draft.from_environment = variables.used
     draft.lose("it is another cluster: choose it by its name", *(other for _, other in clusters if other is not chosen))
@@ -91,7 +89,7 @@ def _convert_inventory(file: str, texts: dict[str, str], name: str | None, envir
     inventory = read_inventory(texts, None if file == STDIN else folder, kubespray.add_playbook_groups)
     tool = next((tool for tool, module in _INVENTORIES.items() if module.matches(inventory)), None)
     if tool is None:
-        raise _refuse_format(file)
+        raise _unknown_format_error(file)
     draft = _start_draft([*(host.mention for host in inventory.hosts.values()), *inventory.definitions, *inventory.unread], name)
     _INVENTORIES[tool].convert(draft, inventory, environment)
     if file == STDIN or not (folder / "group_vars").is_dir():
@@ -105,18 +103,18 @@ def _start_draft(roots: list[Setting], name: str | None) -> Draft:
     return draft
 
 
-def _read_name(document: Setting) -> str:
+def _read_cluster_name(document: Setting) -> str:
     return (document["metadata.name"] or document["name"] or document["cluster_name"]).text
 
 
-def _note_gaps(draft: Draft, document: dict[str, Any]) -> None:
+def _note_placeholders(draft: Draft, document: dict[str, Any]) -> None:
     for path, tree in build_tree(document, Mark("", 1, 1)).walk():
         if isinstance(tree.value, str) and _PLACEHOLDER.fullmatch(tree.value):
-            draft.note(f"{show_path(path)} is a placeholder: fill it in")
+            draft.note(f"{format_path(path)} is a placeholder: fill it in")
     draft.note("what the old files leave to a default has sloth's default, such as the ranges of pods and Services")
 
 
-def _refuse_format(file: str) -> ConfigError:
+def _unknown_format_error(file: str) -> ConfigError:
     if find_file_kind(Path(file)) == "compose":
         summary = f"{file} is a Compose file, which describes no cluster"
         return ConfigError("import/unknown-format", summary, where=file, detail=COMPOSE_ADVICE, hint=COMPOSE_HINT)

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from sloth.config.tree import Path, show_path
+from sloth.config.tree import Path, format_path
 from sloth.model.redaction import find_secrets, looks_random
 from sloth.model.redaction.names import suggests_secret
-from sloth.operations.importing.draft import MIN_SECRET, Draft, Place
+from sloth.operations.importing.draft import MIN_SECRET_LENGTH, Draft, SpecLocation
 from sloth.operations.importing.setting import Setting
 
 # Scripts, files, logins and addresses with a path or query have secrets that no name gives away.
@@ -26,19 +26,19 @@ _COMMAND_LINE = re.compile("(command|args|arguments)$", re.IGNORECASE)
 _BESIDE_A_NAME = ("operator", "effect", "value", "values", "name", "secretName", "existingSecret", "path", "property")
 
 
-def carry_values(draft: Draft, addon: Place, values: Setting) -> None:
+def import_chart_values(draft: Draft, addon: SpecLocation, values: Setting) -> None:
     """Copy a chart's values into the addon.
 
     If any value is missing, the addon is disabled, because the chart's defaults may be less restrictive or have a known password.
     """
     name = draft.get(addon)["name"]
-    withheld = _find_withheld(draft, values)
+    withheld = _find_secret_values(draft, values)
     is_whole = bool(values.fields) or not values
     variables: list[str] = []
     for leaf, path in withheld.items():
-        variable = re.sub("[^A-Z0-9]+", "_", f"{name}.{show_path(path)}".upper()).strip("_")
+        variable = re.sub("[^A-Z0-9]+", "_", f"{name}.{format_path(path)}".upper()).strip("_")
         variables.append(f"{variable}_{len(variables)}" if variable in variables else variable)
-        key = show_path(tuple(re.sub(r"([.\[\],=\\])", r"\\\1", part) if isinstance(part, str) else part for part in path))
+        key = format_path(tuple(re.sub(r"([.\[\],=\\])", r"\\\1", part) if isinstance(part, str) else part for part in path))
         if draft.has_secret("name", key) or not draft.put((*addon, "secrets", key), {"env": variables[-1]}, restricts=True):
             is_whole = False
         else:
@@ -49,7 +49,7 @@ def carry_values(draft: Draft, addon: Place, values: Setting) -> None:
             draft.lose("`values.file` names a values file in a spec; put this value into one", value)
             is_whole = False
         elif value not in withheld:
-            is_whole &= draft.put((*addon, "values", key), _blank(value, withheld), *sources, restricts=True)
+            is_whole &= draft.put((*addon, "values", key), _strip_withheld_values(value, withheld), *sources, restricts=True)
     if not is_whole:
         draft.put((*addon, "enabled"), False)
         draft.note(f"the addon {name} is disabled until you add its missing values")
@@ -57,18 +57,18 @@ def carry_values(draft: Draft, addon: Place, values: Setting) -> None:
 
 def may_have_secret(draft: Draft, values: Setting) -> bool:
     """Return whether any of these chart values may be a secret, and would therefore be replaced with a reference."""
-    return bool(_find_withheld(draft, values))
+    return bool(_find_secret_values(draft, values))
 
 
-def _find_withheld(draft: Draft, values: Setting) -> dict[Setting, Path]:
+def _find_secret_values(draft: Draft, values: Setting) -> dict[Setting, Path]:
     found = {path: secret for path, secret in find_secrets(values.plain()) if path}
-    draft.secrets.update(secret for secret in found.values() if len(secret) >= MIN_SECRET)
+    draft.secrets.update(secret for secret in found.values() if len(secret) >= MIN_SECRET_LENGTH)
     logins = set(_find_logins(values))
     flags = set(_find_plain_flags(draft, values))
     return {
         leaf: path
         for path, leaf in _list_leaves(values, ())
-        if path in found or leaf in logins or _is_suspect(draft, path, leaf, is_plain_flag=leaf in flags)
+        if path in found or leaf in logins or _is_possible_secret(draft, path, leaf, is_plain_flag=leaf in flags)
     }
 
 
@@ -100,18 +100,18 @@ def _find_plain_flags(draft: Draft, values: Setting) -> Iterator[Setting]:
                 continue
             name, value = flag.groups()
             names_secret = suggests_secret(name) or bool(_LOGIN_FLAG.search(name))
-            if not (may_be_value or names_secret or _is_suspect(draft, (name,), Setting(value))):
+            if not (may_be_value or names_secret or _is_possible_secret(draft, (name,), Setting(value))):
                 yield item
             may_be_value = names_secret and not value
 
 
-def _is_suspect(draft: Draft, path: Path, leaf: Setting, *, is_plain_flag: bool = False) -> bool:
+def _is_possible_secret(draft: Draft, path: Path, leaf: Setting, *, is_plain_flag: bool = False) -> bool:
     if not path or not isinstance(leaf.value, str) or not leaf.value:
         return False
     name = next((part for part in reversed(path) if isinstance(part, str)), "")
     if leaf.unknown or leaf.value in draft.secrets or draft.has_secret(name, leaf.value):
         return True
-    if any(value == leaf.value or (len(value) >= MIN_SECRET and value in leaf.value) for value in draft.from_environment):
+    if any(value == leaf.value or (len(value) >= MIN_SECRET_LENGTH and value in leaf.value) for value in draft.from_environment):
         return True
     if is_plain_flag:
         return False
@@ -125,10 +125,10 @@ def _has_harmless_form(name: str, text: str) -> bool:
     return not looks_random(text) and bool(_PLAIN_WORD.fullmatch(text) or _HARMLESS_TEXT.fullmatch(text))
 
 
-def _blank(setting: Setting, withheld: dict[Setting, Path]) -> Any:
+def _strip_withheld_values(setting: Setting, withheld: dict[Setting, Path]) -> Any:
     """Return the data without the withheld values. Items of lists keep their positions."""
     if isinstance(setting.value, dict):
-        return {key: _blank(inner, withheld) for key, inner in setting.fields.items() if inner not in withheld}
+        return {key: _strip_withheld_values(inner, withheld) for key, inner in setting.fields.items() if inner not in withheld}
     if isinstance(setting.value, list):
-        return ["" if item in withheld else _blank(item, withheld) for item in setting]
+        return ["" if item in withheld else _strip_withheld_values(item, withheld) for item in setting]
     return setting.value

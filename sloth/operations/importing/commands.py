@@ -19,10 +19,12 @@ _FORMS = (
     r"sysctl(?: +[\w./-]+(?:=[0-9]+)?)+",
 )
 _HARMLESS = re.compile(rf"(?:sudo )?(?:DEBIAN_FRONTEND=noninteractive )?(?:{'|'.join(_FORMS)})")
-_WHY = "a command may hold a password, have a relative path or belong to the old tool; copy what you need to `host.commands`"
+_REJECTION_REASON = (
+    "a command may hold a password, have a relative path or belong to the old tool; copy what you need to `host.commands`"
+)
 
 
-def carry_commands(draft: Draft, profile: Profile, commands: Setting, when: str) -> None:
+def import_shell_commands(draft: Draft, profile: Profile, commands: Setting, when: str) -> None:
     """Add the commands to the profile as one script.
 
     Either all or none are added, because later commands rely on earlier ones.
@@ -32,4 +34,4 @@ def carry_commands(draft: Draft, profile: Profile, commands: Setting, when: str)
     if all(_HARMLESS.fullmatch(part) and not re.search("k[03]s", part) for part in parts):
         profile.put(("host", "commands", Item(when)), {"run": "\n".join(lines), "when": when}, *commands)
     else:
-        draft.lose(_WHY, *commands)
+        draft.lose(_REJECTION_REASON, *commands)

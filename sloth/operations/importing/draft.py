@@ -16,8 +16,8 @@ from sloth.model.redaction import find_secrets, is_secret_value
 from sloth.model.redaction.forms import is_ordinary_word
 from sloth.operations.importing.setting import UNKNOWN, Setting
 
-SECRET = "it may hold a secret, and secrets are never copied"  # noqa: S105
-MIN_SECRET = 6  # characters; shorter ones are part of other words by chance
+SECRET_REASON = "it may hold a secret, and secrets are never copied"  # noqa: S105
+MIN_SECRET_LENGTH = 6  # characters; shorter ones are part of other words by chance
 
 
 @dataclass(frozen=True)
@@ -27,10 +27,10 @@ class Item:
     key: Hashable
 
 
-Place: TypeAlias = tuple[str | Item, ...]
+SpecLocation: TypeAlias = tuple[str | Item, ...]
 
 
-def at(path: str, *more: str | Item) -> Place:
+def spec_location(path: str, *more: str | Item) -> SpecLocation:
     """Return the location in the draft of a dotted path below `spec`."""
     return ("spec", *path.split("."), *more)
 
@@ -50,21 +50,21 @@ class Draft:
 
     def __init__(self, roots: Sequence[Setting]) -> None:
         self.roots = roots
-        self.entries: dict[Place, Entry] = {}
+        self.entries: dict[SpecLocation, Entry] = {}
         self.lost: dict[Setting, str] = {}
         self.unneeded: dict[Setting, str] = {}
-        self.refused: set[Place] = set()  # for which the files have a value that the spec did not get
+        self.refused: set[SpecLocation] = set()  # for which the files have a value that the spec did not get
         self.notes: list[str] = []
         self.from_environment: set[str] = set()  # values that their owner keeps out of the files
         self.is_named = False  # by the user, or by the old file
-        self.on_removal: dict[Place, Callable[[], object]] = {}  # sets what is needed without the value at that place
+        self.on_removal: dict[SpecLocation, Callable[[], object]] = {}  # sets what is needed without the value at that place
         found = {secret for root in roots for _, secret in find_secrets({root.name.rpartition(".")[2]: root.plain()})}
-        self.secrets = {secret for secret in found if len(secret) >= MIN_SECRET}
+        self.secrets = {secret for secret in found if len(secret) >= MIN_SECRET_LENGTH}
 
-    def put(self, place: Place, value: Any, *sources: Setting, fallback: Any = None, restricts: bool = False) -> bool:
+    def put(self, place: SpecLocation, value: Any, *sources: Setting, fallback: Any = None, restricts: bool = False) -> bool:
         """Set a value that fully represents `sources`, and return whether it was set. The first value for a location wins."""
         given = [source for source in sources if source.file]
-        why = self._find_objection(place, value, sources)
+        why = self._find_rejection_reason(place, value, sources)
         if not why:
             self.entries.setdefault(place, Entry(value, [], fallback, restricts)).sources.extend(given)
             return True
@@ -75,20 +75,20 @@ class Draft:
             self.entries.setdefault(place, Entry(fallback, [], restricts=restricts))
         return False
 
-    def copy(self, place: Place, setting: Setting, fallback: Any = None) -> bool:
+    def copy(self, place: SpecLocation, setting: Setting, fallback: Any = None) -> bool:
         """Copy the text of a setting into the spec, if the setting is present."""
         return self.put(place, setting.text, setting, fallback=fallback)
 
-    def append(self, place: Place, value: Any, *sources: Setting) -> bool:
+    def append(self, place: SpecLocation, value: Any, *sources: Setting) -> bool:
         """Append an item to a list in the spec, unless the list already has that item."""
         return self.put((*place, Item(repr(value))), value, *sources)
 
-    def copy_all(self, location: Place, settings: Setting) -> None:
+    def copy_all(self, location: SpecLocation, settings: Setting) -> None:
         """Append the text of each item of `settings` to a list in the spec."""
         for setting in settings:
             self.append(location, setting.text, setting)
 
-    def get(self, place: Place) -> Any:
+    def get(self, place: SpecLocation) -> Any:
         """Return the value that was set, or None."""
         return self.entries[place].value if place in self.entries else None
 
@@ -103,7 +103,7 @@ class Draft:
         for setting in settings:
             self.unneeded.setdefault(setting, why)
 
-    def skip_same(self, parent: Setting, values: dict[str, str | int | bool]) -> None:
+    def skip_same_as_sloth(self, parent: Setting, values: dict[str, str | int | bool]) -> None:
         """Skip the settings that have the given `values`, because those values ask for what sloth does anyway."""
         for path, value in values.items():
             setting = parent[path]
@@ -115,7 +115,7 @@ class Draft:
         if text not in self.notes:
             self.notes.append(text)
 
-    def remove(self, place: Place, why: str) -> None:
+    def remove(self, place: SpecLocation, why: str) -> None:
         """Remove a value and everything below it from the spec, and record the reason."""
         fallback = self.entries[place].fallback
         for other in [other for other in self.entries if other[: len(place)] == place]:
@@ -131,7 +131,7 @@ class Draft:
         if place in self.on_removal:
             self.on_removal.pop(place)()
 
-    def build(self) -> tuple[dict[str, Any], dict[Path, Place]]:
+    def build(self) -> tuple[dict[str, Any], dict[Path, SpecLocation]]:
         """Return the spec, and a map from each path of the spec to its location in the draft."""
         nested: dict[Any, Any] = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {}}
         for location, entry in self.entries.items():
@@ -140,18 +140,18 @@ class Draft:
                 parent[key] = parent.get(key) or {}  # an empty list gives way to its items
                 parent = parent[key]
             parent[location[-1]] = deepcopy(entry.value)
-        places: dict[Path, Place] = {}
-        return _number_items(nested, (), (), places), places
+        places: dict[Path, SpecLocation] = {}
+        return _convert_items_to_lists(nested, (), (), places), places
 
     def has_secret(self, name: str, value: Any) -> bool:
         """Whether the value looks like a secret, or repeats one that the files have elsewhere."""
         known = [secret for secret in self.secrets if not is_ordinary_word(secret)]
-        texts = [name, *_list_texts(value)]
+        texts = [name, *_list_strings(value)]
         if any(is_secret_value(text) or any(secret in text for secret in known) for text in texts):
             return True
         return any(find_secrets({name: value}))
 
-    def _find_objection(self, location: Place, value: Any, sources: Sequence[Setting]) -> str:
+    def _find_rejection_reason(self, location: SpecLocation, value: Any, sources: Sequence[Setting]) -> str:
         if unknown := next((inner.unknown for source in sources for inner in source.walk() if inner.unknown), ""):
             return unknown
         may_be_empty = "labels" in location and all(source.is_scalar for source in sources)
@@ -159,10 +159,10 @@ class Draft:
         if not is_chart_value and (_has_none(value) or (value == "" and not may_be_empty)):
             return "its value does not have the expected form"
         name = location[-1] if isinstance(location[-1], str) else "item"
-        if any(UNKNOWN in text or ("{{" in text and not is_chart_value) for text in (name, *_list_texts(value))):
+        if any(UNKNOWN in text or ("{{" in text and not is_chart_value) for text in (name, *_list_strings(value))):
             return "it has a variable or template that was not filled in"
         if sources and self.has_secret(name, value):
-            return SECRET
+            return SECRET_REASON
         if location in self.entries and self.entries[location].value != value:
             return "the spec has one value for this, and got it from another setting"
         return ""
@@ -173,21 +173,21 @@ def _has_none(value: Any) -> bool:
     return value is None or (isinstance(value, dict) and None in value.values())
 
 
-def _list_texts(value: Any) -> Iterator[str]:
+def _list_strings(value: Any) -> Iterator[str]:
     if isinstance(value, dict):
         value = [*value, *value.values()]
     if isinstance(value, list):
         for inner in value:
-            yield from _list_texts(inner)
+            yield from _list_strings(inner)
     elif isinstance(value, str):
         yield value
 
 
-def _number_items(value: Any, path: Path, location: Place, places: dict[Path, Place]) -> Any:
+def _convert_items_to_lists(value: Any, path: Path, location: SpecLocation, places: dict[Path, SpecLocation]) -> Any:
     """Turn the maps of `Item`s into lists."""
     places[path] = location
     if not isinstance(value, dict):
         return value
     if any(isinstance(key, Item) for key in value):
-        return [_number_items(value[key], (*path, index), (*location, key), places) for index, key in enumerate(value)]
-    return {key: _number_items(inner, (*path, key), (*location, key), places) for key, inner in value.items()}
+        return [_convert_items_to_lists(value[key], (*path, index), (*location, key), places) for index, key in enumerate(value)]
+    return {key: _convert_items_to_lists(inner, (*path, key), (*location, key), places) for key, inner in value.items()}

@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from sloth.operations.importing.draft import Draft, Item, Place, at
-from sloth.operations.importing.kubernetes import MESH, make_label
-from sloth.operations.importing.pools import Profile, add_pool, group_nodes, make_unique
+from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
+from sloth.operations.importing.kubernetes import MESH, to_dns_label
+from sloth.operations.importing.pools import Profile, add_pool, group_nodes_by_settings, make_unique_name
 from sloth.operations.importing.setting import Setting
 
 SET_PRIVATE_ADDRESS = "to keep the nodes' traffic on that network, give each host its `privateAddress`"
@@ -36,23 +36,23 @@ class Host(Profile):
             draft.lose(SET_PRIVATE_ADDRESS, address)
 
 
-def add_hosts(draft: Draft, hosts: Sequence[Host]) -> None:
+def add_host_pools(draft: Draft, hosts: Sequence[Host]) -> None:
     """Add pools with these hosts."""
     shares_user = len({host.user.text for host in hosts}) == 1
     shares_key = len({host.key.text for host in hosts}) == 1
     has_second_network = any(host.private_address.text not in ("", host.address.text) for host in hosts)
     for host in hosts:
         if shares_user:
-            draft.copy(at("providers.ssh.user"), host.user)
+            draft.copy(spec_location("providers.ssh.user"), host.user)
         if shares_key and host.key:
-            draft.put(at("providers.ssh.key"), {"file": host.key.text}, host.key)
+            draft.put(spec_location("providers.ssh.key"), {"file": host.key.text}, host.key)
         else:
             draft.lose("the hosts have different keys: name them in ~/.ssh/config, or add them to your SSH agent", host.key)
     names: list[str] = []
-    for group in group_nodes(draft, hosts):
+    for group in group_nodes_by_settings(draft, hosts):
         pool = add_pool(draft, "ssh", group)
         for host in group:
-            names.append(make_unique(_choose_name(draft, host), names))
+            names.append(make_unique_name(_choose_host_name(draft, host), names))
             location = (*pool, "hosts", Item(names[-1]))
             _add_host(draft, location, names[-1], host)
             # Also where it is the host's `address`: a pair uses the network only if both have the field.
@@ -68,21 +68,21 @@ def add_hosts(draft: Draft, hosts: Sequence[Host]) -> None:
         draft.note("NodePorts are closed on the LAN until you name it in spec.network.kubeProxy.nodePortAddresses")
 
 
-def carry_bastion(draft: Draft, address: str, user: str, port: int | None, *sources: Setting) -> None:
+def import_bastion(draft: Draft, address: str, user: str, port: int | None, *sources: Setting) -> None:
     """Set the jump host."""
     optional = {key: value for key, value in (("user", user), ("port", port)) if value}
-    if draft.put(at("providers.ssh.bastion"), {"address": address, **optional}, *sources):
+    if draft.put(spec_location("providers.ssh.bastion"), {"address": address, **optional}, *sources):
         draft.note("spec.providers.ssh.bastion is used for all hosts")
 
 
-def _choose_name(draft: Draft, host: Host) -> str:
+def _choose_host_name(draft: Draft, host: Host) -> str:
     text = host.name.text or host.address.text
     if "@" in text or draft.has_secret("name", text):
         return "host"
-    return make_label(text if re.fullmatch("[0-9.]+", text) else text.partition(".")[0]) or "host"
+    return to_dns_label(text if re.fullmatch("[0-9.]+", text) else text.partition(".")[0]) or "host"
 
 
-def _add_host(draft: Draft, location: Place, name: str, host: Host) -> None:
+def _add_host(draft: Draft, location: SpecLocation, name: str, host: Host) -> None:
     draft.put((*location, "name"), name, host.name, fallback=name, restricts=True)
     address = "" if "@" in host.address.text else host.address.text  # what precedes it may have a password
     draft.put((*location, "address"), address, host.address, fallback=f"{name}.invalid", restricts=True)

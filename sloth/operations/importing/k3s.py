@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from sloth.k3s_family.further_config import KEYS
 from sloth.operations.importing import kubernetes
-from sloth.operations.importing.draft import Draft, at
+from sloth.operations.importing.draft import Draft, spec_location
 from sloth.operations.importing.flags import Flags, split_assignments
 from sloth.operations.importing.pools import Profile
 from sloth.operations.importing.setting import Setting
 
-DISABLE = at("kubernetes.disable")
+DISABLE = spec_location("kubernetes.disable")
 _COMPONENTS = {
     "kube-apiserver-arg": "apiServer",
     "kube-controller-manager-arg": "controllerManager",
@@ -28,15 +28,15 @@ def list_config_flags(config: Setting) -> Flags:
     return [(name.removesuffix("+"), item) for name, value in config.fields.items() for item in value]
 
 
-def carry_flags(draft: Draft, node: Profile, flags: Flags) -> None:
+def import_node_flags(draft: Draft, node: Profile, flags: Flags) -> None:
     """Import the K3s flags of one node into the settings of that node and of the cluster."""
     last = Setting(dict(flags))
-    kubernetes.carry_ranges(draft, last["cluster-cidr"], last["service-cidr"], last["cluster-domain"])
+    kubernetes.import_network_ranges(draft, last["cluster-cidr"], last["service-cidr"], last["cluster-domain"])
     for name, value in flags:
         if name in _UNNEEDED:
             draft.skip(_UNNEEDED[name], value)
         elif name in _COMPONENTS:
-            kubernetes.carry_arguments(draft, _COMPONENTS[name], split_assignments(value))
+            kubernetes.import_component_flags(draft, _COMPONENTS[name], split_assignments(value))
         elif name == "node-ip":
             node.carry_node_ip(draft, value)
         elif name == "kubelet-arg":
@@ -46,29 +46,29 @@ def carry_flags(draft: Draft, node: Profile, flags: Flags) -> None:
         elif name == "node-taint":
             node.add_taints(value)
         else:
-            _carry_cluster_flag(draft, name, value)
+            _import_cluster_flag(draft, name, value)
 
 
-def _carry_cluster_flag(draft: Draft, name: str, value: Setting) -> None:
+def _import_cluster_flag(draft: Draft, name: str, value: Setting) -> None:
     if name in ("disable", "no-deploy", "tls-san"):
         for word in value.text.split(","):
             draft.append(kubernetes.SANS if name == "tls-san" else DISABLE, word.strip(), value)
     elif name == "kube-proxy-arg":
-        carry_proxy_arguments(draft, value)
+        import_kube_proxy_flags(draft, value)
     elif name == "flannel-backend":
-        own = draft.get(at("network.cni")) or "none"
-        kubernetes.carry_pod_network(draft, own if value.text == "none" else "flannel", value)
+        own = draft.get(spec_location("network.cni")) or "none"
+        kubernetes.import_pod_network(draft, own if value.text == "none" else "flannel", value)
     elif name == "disable-kube-proxy" and value.switch:
-        draft.put(at("network.kubeProxy.enabled"), False, value)
+        draft.put(spec_location("network.kubeProxy.enabled"), False, value)
     elif name == "disable-network-policy" and value.switch:
         draft.append(DISABLE, "kube-router", value)
     elif name == "secrets-encryption" and value.switch:
-        draft.put(at("kubernetes.encryption.enabled"), True, value)
+        draft.put(spec_location("kubernetes.encryption.enabled"), True, value)
     else:
-        _carry_config_key(draft, name, value)
+        _import_config_key(draft, name, value)
 
 
-def _carry_config_key(draft: Draft, name: str, value: Setting) -> None:
+def _import_config_key(draft: Draft, name: str, value: Setting) -> None:
     if name.startswith("write-kubeconfig"):
         draft.lose("only root reads the kubeconfig on nodes; `sloth kubeconfig` prints yours", value)
     elif name == "resolv-conf":
@@ -76,32 +76,32 @@ def _carry_config_key(draft: Draft, name: str, value: Setting) -> None:
     elif name.startswith("etcd-s3"):
         draft.lose("both clusters would prune the same snapshots; set spec.backup", value)
     elif name in KEYS and KEYS[name].kind is list:
-        draft.append(at("kubernetes.config", name), value.text, value)
+        draft.append(spec_location("kubernetes.config", name), value.text, value)
     elif name in KEYS:
         by_kind: dict[type, object] = {bool: value.switch, int: value.number, str: value.text}
-        draft.put(at("kubernetes.config", name), by_kind.get(KEYS[name].kind), value)
+        draft.put(spec_location("kubernetes.config", name), by_kind.get(KEYS[name].kind), value)
 
 
-def carry_proxy_arguments(draft: Draft, arguments: Setting) -> None:
+def import_kube_proxy_flags(draft: Draft, arguments: Setting) -> None:
     """Import the kube-proxy flags that set the proxy mode and the NodePort addresses."""
     for name, value in split_assignments(arguments):
         if name == "proxy-mode":
-            kubernetes.carry_proxy_mode(draft, value)
+            kubernetes.import_kube_proxy_mode(draft, value)
         elif name == "nodeport-addresses":
             for network in value.text.split(","):
-                draft.append(at("network.kubeProxy.nodePortAddresses"), network, value)
+                draft.append(spec_location("network.kubeProxy.nodePortAddresses"), network, value)
 
 
-def carry_registries(draft: Draft, registries: Setting) -> None:
+def import_registries(draft: Draft, registries: Setting) -> None:
     """Set the mirrors and logins of a registries.yaml."""
     for name, mirror in registries["mirrors"].fields.items():
         if mirror["rewrite"]:
             draft.lose("sloth does not rewrite the names of images", mirror)
         else:
-            kubernetes.carry_mirrors(draft, name, mirror["endpoint"])
+            kubernetes.import_registry_mirrors(draft, name, mirror["endpoint"])
     for number, (name, config) in enumerate(registries["configs"].fields.items(), 1):
         user = config["auth.username"]
         variable = f"REGISTRY_PASSWORD_{number}"
         login = {"username": user.text, "password": {"env": variable}}
-        if user and draft.put(at("kubernetes.registries.logins", name), login, user):
+        if user and draft.put(spec_location("kubernetes.registries.logins", name), login, user):
             draft.lose(f"it is a secret; the spec reads it from ${variable}", config["auth.password"])

@@ -10,18 +10,18 @@ from ipaddress import ip_network
 from typing import Any
 
 from sloth import registry
-from sloth.catalogue.folder import addon, in_catalogue
-from sloth.model.versions import minor_text, numbers
-from sloth.operations.importing.draft import Draft, Item, Place, at
+from sloth.catalogue.folder import is_in_catalogue, load_addon
+from sloth.model.versions import format_minor_version, parse_version_numbers
+from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
 from sloth.operations.importing.setting import Setting
 from sloth.versions.data import version_data
 
-NAME: Place = ("metadata", "name")
-DISTRIBUTION = at("kubernetes.distribution")
-VERSION = at("kubernetes.version")
-SANS = at("kubernetes.api.extraSANs")
-NOBODY = "192.0.2.1/32"  # reserved for documentation (RFC 5737)
-OF_TOOL = "it concerns only how the old tool works"
+NAME: SpecLocation = ("metadata", "name")
+DISTRIBUTION = spec_location("kubernetes.distribution")
+VERSION = spec_location("kubernetes.version")
+SANS = spec_location("kubernetes.api.extraSANs")
+NO_ACCESS_CIDR = "192.0.2.1/32"  # reserved for documentation (RFC 5737)
+TOOL_ONLY = "it concerns only how the old tool works"
 OWN_TOKENS = "sloth creates its own tokens and keys"
 MESH = "nodes talk over sloth's encrypted mesh"
 OWN_POD_NETWORK = "sloth's pod network takes its place"
@@ -30,24 +30,24 @@ _PLAIN_NETWORKS = ("flannel", "kuberouter", "kube-router", "weave", "canal")
 _LOGIN_FLAGS = ("oidc-", "authentication-", "authorization-")
 
 
-def make_label(text: str) -> str:
+def to_dns_label(text: str) -> str:
     """Convert a text to a valid name for a cluster, pool or host."""
     letters = "".join(letter for letter in unicodedata.normalize("NFKD", text) if not unicodedata.combining(letter))
     return re.sub("[^a-z0-9]+", "-", letters.lower())[:30].strip("-")
 
 
-def carry_name(draft: Draft, name: Setting, default: str) -> None:
+def import_cluster_name(draft: Draft, name: Setting, default: str) -> None:
     """Set the cluster's name from the old configuration, unless the user gave a name on the command line."""
     draft.is_named = bool(draft.get(NAME) or name.text)
     if draft.get(NAME):
         draft.skip("the command line names the cluster", name)
-    elif not draft.put(NAME, make_label(name.text), name, fallback=default):
+    elif not draft.put(NAME, to_dns_label(name.text), name, fallback=default):
         return
     elif draft.get(NAME) != name.text:
         draft.note("metadata.name was shortened, or changed to lower-case letters, digits and `-`")
 
 
-def carry_version(draft: Draft, distribution: str, version: Setting) -> None:
+def import_version(draft: Draft, distribution: str, version: Setting) -> None:
     """Set the distribution and the version: the old minor version if it still has standard support, else the newest."""
     draft.put(DISTRIBUTION, distribution)
     minors = list_supported_minors(distribution)
@@ -61,22 +61,26 @@ def carry_version(draft: Draft, distribution: str, version: Setting) -> None:
         draft.lose(f"new clusters get a supported version, {minors[-1]} to {minors[0]}; check for removed APIs", version)
 
 
-def fit_version(draft: Draft) -> None:
+def fit_version_to_addons(draft: Draft) -> None:
     """Lower the Kubernetes version to the newest that the addons support.
 
     The old cluster's version stays unless an addon is known to fail on that version.
     """
     wanted = draft.entries[VERSION]
-    entries = [entry.value for location, entry in draft.entries.items() if location[:-1] == at("addons")]
-    names = [draft.get(at("network.cni")), *(entry["name"] for entry in entries if entry.get("enabled") is not False)]
-    addons = [addon(name) for name in names if name and in_catalogue(name)]
+    entries = [entry.value for location, entry in draft.entries.items() if location[:-1] == spec_location("addons")]
+    names = [draft.get(spec_location("network.cni")), *(entry["name"] for entry in entries if entry.get("enabled") is not False)]
+    addons = [load_addon(name) for name in names if name and is_in_catalogue(name)]
 
     def list_unfit(minor: str) -> list[str]:
         if wanted.sources:
             return [each.name for each in addons if not each.usable_releases(minor)]
         return [each.name for each in addons if not any(release.supports(minor) for release in each.releases)]
 
-    older = [minor for minor in list_supported_minors(draft.get(DISTRIBUTION)) if numbers(minor) < numbers(wanted.value)]
+    older = [
+        minor
+        for minor in list_supported_minors(draft.get(DISTRIBUTION))
+        if parse_version_numbers(minor) < parse_version_numbers(wanted.value)
+    ]
     best = min([wanted.value, *older], key=lambda minor: len(list_unfit(minor)))
     if best != wanted.value:
         why = f"{list_unfit(wanted.value)[0]} has no release for Kubernetes {wanted.value}"
@@ -87,7 +91,7 @@ def fit_version(draft: Draft) -> None:
 
 def list_supported_minors(distribution: str) -> list[str]:
     """List the minors that sloth installs and that have standard support today, newest first; at least the newest."""
-    minors = list(dict.fromkeys(minor_text(known) for known in registry.distribution(distribution).versions()))
+    minors = list(dict.fromkeys(format_minor_version(known) for known in registry.distribution(distribution).versions()))
     support = version_data().support
     last_days = support.get(distribution, support["kubernetes"])
     today = read_today().isoformat()
@@ -99,22 +103,22 @@ def read_today() -> date:
     return datetime.now(UTC).date()
 
 
-def carry_ranges(draft: Draft, pods: Setting, services: Setting, domain: Setting) -> None:
+def import_network_ranges(draft: Draft, pods: Setting, services: Setting, domain: Setting) -> None:
     """Set the networks of pods and Services, and the DNS domain."""
     for field, setting in (("pods", pods), ("services", services)):
         ranges = [part.strip() for part in setting.text.split(",")]
         if ":" in setting.text:
             draft.lose("sloth has no IPv6 for pods and Services", setting)
-        draft.put(at("network", field), ",".join(part for part in ranges if ":" not in part), setting)
-    draft.copy(at("network.dnsDomain"), domain)
+        draft.put(spec_location("network", field), ",".join(part for part in ranges if ":" not in part), setting)
+    draft.copy(spec_location("network.dnsDomain"), domain)
 
 
-def carry_pod_network(draft: Draft, name: str, *sources: Setting) -> None:
+def import_pod_network(draft: Draft, name: str, *sources: Setting) -> None:
     """Choose sloth's pod network from `name`, which is the pod network's name in the old tool."""
     if name in ("calico", "cilium"):
-        draft.put(at("network.cni"), name, *sources)
+        draft.put(spec_location("network.cni"), name, *sources)
     elif name in ("custom", "cni", "none"):
-        draft.put(at("network.cni"), "none", *sources)
+        draft.put(spec_location("network.cni"), "none", *sources)
         draft.note("spec.network.cni is `none`: `sloth up` waits for your pod network, so make it an addon with the name `cni`")
     else:
         if name in _PLAIN_NETWORKS:
@@ -125,15 +129,15 @@ def carry_pod_network(draft: Draft, name: str, *sources: Setting) -> None:
             add_addon(draft, "network-policy")  # or NetworkPolicies would no longer be enforced
 
 
-def carry_proxy_mode(draft: Draft, mode: Setting) -> None:
+def import_kube_proxy_mode(draft: Draft, mode: Setting) -> None:
     """Set the mode of kube-proxy."""
     if mode.text == "none":
-        draft.put(at("network.kubeProxy.enabled"), False, mode)
+        draft.put(spec_location("network.kubeProxy.enabled"), False, mode)
     elif mode.text == "ipvs":
-        draft.put(at("network.kubeProxy.mode"), "nftables")
+        draft.put(spec_location("network.kubeProxy.mode"), "nftables")
         draft.lose("Kubernetes has deprecated ipvs; the spec has nftables", mode)
     else:
-        draft.copy(at("network.kubeProxy.mode"), mode)
+        draft.copy(spec_location("network.kubeProxy.mode"), mode)
 
 
 def is_node_path(setting: Setting) -> bool:
@@ -141,7 +145,7 @@ def is_node_path(setting: Setting) -> bool:
     return setting.text.startswith("/")
 
 
-def carry_arguments(draft: Draft, component: str, arguments: Iterable[tuple[str, Setting]]) -> None:
+def import_component_flags(draft: Draft, component: str, arguments: Iterable[tuple[str, Setting]]) -> None:
     """Set flags of a control-plane component."""
     for name, value in arguments:
         if name.startswith(_LOGIN_FLAGS):
@@ -151,19 +155,19 @@ def carry_arguments(draft: Draft, component: str, arguments: Iterable[tuple[str,
         elif name.endswith("bind-address") or name.startswith("listen-"):
             draft.lose("sloth chooses the addresses on which components listen", value)
         else:
-            draft.copy(at(f"kubernetes.{component}.args", name), value)
+            draft.copy(spec_location(f"kubernetes.{component}.args", name), value)
 
 
-def carry_feature_gates(draft: Draft, gates: dict[str, bool | None], *sources: Setting) -> None:
+def import_feature_gates(draft: Draft, gates: dict[str, bool | None], *sources: Setting) -> None:
     """Set feature gates for the control plane and the kubelets."""
-    if gates and draft.put(at("kubernetes.kubelet.config.featureGates"), gates, *sources):
+    if gates and draft.put(spec_location("kubernetes.kubelet.config.featureGates"), gates, *sources):
         flag = ",".join(f"{name}={str(is_on).lower()}" for name, is_on in gates.items())
         for component in ("apiServer", "controllerManager", "scheduler"):
-            draft.put(at(f"kubernetes.{component}.args.feature-gates"), flag, *sources)
+            draft.put(spec_location(f"kubernetes.{component}.args.feature-gates"), flag, *sources)
         draft.note("kube-proxy gets no feature gates; and a gate that this Kubernetes no longer has stops its components")
 
 
-def carry_access(draft: Draft, field: str, networks: Setting) -> None:
+def import_allowed_networks(draft: Draft, field: str, networks: Setting) -> None:
     """Set the networks that may reach SSH or the API.
 
     If no network can be read, nobody is allowed, because the default would allow this machine.
@@ -171,32 +175,32 @@ def carry_access(draft: Draft, field: str, networks: Setting) -> None:
     usable = [network for network in networks if _is_network(network.text)]
     draft.lose("it is not a network in CIDR form", *(network for network in networks if network not in usable))
     texts = list(dict.fromkeys(network.text for network in usable))
-    draft.put(at("access", field), texts or [NOBODY], *usable, fallback=[NOBODY], restricts=True)
+    draft.put(spec_location("access", field), texts or [NO_ACCESS_CIDR], *usable, fallback=[NO_ACCESS_CIDR], restricts=True)
 
 
-def carry_mirrors(draft: Draft, registry_name: str, endpoints: Iterable[Setting], *sources: Setting) -> None:
+def import_registry_mirrors(draft: Draft, registry_name: str, endpoints: Iterable[Setting], *sources: Setting) -> None:
     """Add the mirrors of a registry."""
     for endpoint in endpoints:
-        draft.append(at("kubernetes.registries.mirrors", registry_name), endpoint.text, endpoint, *sources)
+        draft.append(spec_location("kubernetes.registries.mirrors", registry_name), endpoint.text, endpoint, *sources)
 
 
-def carry_proxy(draft: Draft, variables: Setting) -> None:
+def import_http_proxy(draft: Draft, variables: Setting) -> None:
     """Set the HTTP proxy from variables with the usual names."""
     urls = [variables[name] for name in ("https_proxy", "HTTPS_PROXY", "http_proxy", "HTTP_PROXY") if variables[name]]
     for url in urls:
         if "@" in str(url.value):
-            draft.put(at("network.proxy.url"), {"env": "NODE_PROXY"})
+            draft.put(spec_location("network.proxy.url"), {"env": "NODE_PROXY"})
             draft.lose("it has a login; put the address into the variable NODE_PROXY", url)
         else:
-            draft.copy(at("network.proxy.url"), url)
-    for name in ("no_proxy", "NO_PROXY", "additional_no_proxy") if draft.get(at("network.proxy.url")) else ():
+            draft.copy(spec_location("network.proxy.url"), url)
+    for name in ("no_proxy", "NO_PROXY", "additional_no_proxy") if draft.get(spec_location("network.proxy.url")) else ():
         for host in variables[name].text.replace(",", " ").split():
-            draft.append(at("network.proxy.noProxy"), host, variables[name])
+            draft.append(spec_location("network.proxy.noProxy"), host, variables[name])
 
 
-def add_addon(draft: Draft, name: str, *sources: Setting, **fields: Any) -> Place:
+def add_addon(draft: Draft, name: str, *sources: Setting, **fields: Any) -> SpecLocation:
     """Add an addon from the catalogue, and return its location in the draft."""
-    location = at("addons", Item(name))
+    location = spec_location("addons", Item(name))
     draft.put(location, {"name": name, **fields}, *sources)
     return location
 
@@ -209,15 +213,15 @@ def add_metallb(draft: Draft, ranges: Iterable[Setting], *sources: Setting) -> N
     draft.note("MetalLB has the old cluster's addresses: choose others while both clusters run")
 
 
-def carry_virtual_ip(draft: Draft, address: Setting, *sources: Setting) -> bool:
+def import_virtual_ip(draft: Draft, address: Setting, *sources: Setting) -> bool:
     """Set the API's virtual IP, and return whether it is set."""
-    is_set = draft.put(at("kubernetes.api.virtualIP"), {"address": address.text.partition("/")[0]}, address, *sources)
+    is_set = draft.put(spec_location("kubernetes.api.virtualIP"), {"address": address.text.partition("/")[0]}, address, *sources)
     if is_set:
         draft.note("spec.kubernetes.api.virtualIP is the old cluster's: choose another while both clusters run")
     return is_set
 
 
-def carry_endpoint(draft: Draft, address: Setting) -> None:
+def import_api_endpoint(draft: Draft, address: Setting) -> None:
     """Add the name or address of the old API to the new API certificate."""
     if draft.append(SANS, address.text, address):
         draft.note("the API's old name or address is only in extraSANs; set kubernetes.api.hostname once a name leads here")

@@ -9,9 +9,9 @@ from itertools import count
 from typing import Any, TypeVar
 
 from sloth.config.rules.pools import CONTROL_PLANE_SIZES
-from sloth.operations.importing.draft import Draft, Item, Place, at
+from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
 from sloth.operations.importing.flags import Flags
-from sloth.operations.importing.kubernetes import MESH, OLD_PATH, is_node_path, make_label
+from sloth.operations.importing.kubernetes import MESH, OLD_PATH, is_node_path, to_dns_label
 from sloth.operations.importing.setting import Setting
 
 CONTROL = "control-plane"
@@ -41,10 +41,10 @@ class Profile:
 
     role: str
     sources: list[Setting]  # that say that it exists, and with which role
-    values: list[tuple[Place, Any, Sequence[Setting]]] = field(default_factory=list)
+    values: list[tuple[SpecLocation, Any, Sequence[Setting]]] = field(default_factory=list)
     schedulable: bool = False
 
-    def put(self, place: Place, value: Any, *sources: Setting) -> None:
+    def put(self, place: SpecLocation, value: Any, *sources: Setting) -> None:
         """Set a value, if any of its `sources` is present in the old files."""
         if any(source or source.value == "" for source in sources):
             self.values.append((place, value, sources))
@@ -111,15 +111,15 @@ class Profile:
 _Node = TypeVar("_Node", bound=Profile)
 
 
-def fit_quorum(members: int) -> int:
+def fit_control_plane_size(members: int) -> int:
     """Return the largest valid number of control-plane nodes that does not exceed `members`, and at least 1."""
     return max(size for size in CONTROL_PLANE_SIZES if size <= max(members, 1))
 
 
-def group_nodes(draft: Draft, nodes: Sequence[_Node]) -> list[list[_Node]]:
+def group_nodes_by_settings(draft: Draft, nodes: Sequence[_Node]) -> list[list[_Node]]:
     """Group the nodes that can share a pool, control planes first."""
     members = [node for node in nodes if node.role == CONTROL]
-    for node in members[fit_quorum(len(members)) :]:
+    for node in members[fit_control_plane_size(len(members)) :]:
         node.role = WORKER
         draft.lose(f"{QUORUM}, so this one is a worker", node.sources[0])
     groups: dict[tuple[object, ...], list[_Node]] = {}
@@ -129,16 +129,16 @@ def group_nodes(draft: Draft, nodes: Sequence[_Node]) -> list[list[_Node]]:
     return list(groups.values())
 
 
-def add_pool(draft: Draft, provider: str, profiles: Sequence[Profile], name: Setting | None = None) -> Place:
+def add_pool(draft: Draft, provider: str, profiles: Sequence[Profile], name: Setting | None = None) -> SpecLocation:
     """Add a pool with the settings that the profiles share, and return its location in the draft."""
     role = profiles[0].role
     name = name or Setting()
-    label = "" if draft.has_secret("name", name.text) else make_label(name.text)
-    taken = [entry.value["name"] for location, entry in draft.entries.items() if location[:-1] == at("pools")]
-    chosen = make_unique(label or ("control" if role == CONTROL else "work"), taken)
+    label = "" if draft.has_secret("name", name.text) else to_dns_label(name.text)
+    taken = [entry.value["name"] for location, entry in draft.entries.items() if location[:-1] == spec_location("pools")]
+    chosen = make_unique_name(label or ("control" if role == CONTROL else "work"), taken)
     if chosen != name.text:
         draft.lose(f"the pool is called {chosen}", name)
-    pool = at("pools", Item(chosen))
+    pool = spec_location("pools", Item(chosen))
     header = {"name": chosen, "role": role, "provider": provider}
     draft.put(pool, header, restricts=True)
     for source in (name, *(source for profile in profiles for source in profile.sources)):
@@ -151,7 +151,9 @@ def add_pool(draft: Draft, provider: str, profiles: Sequence[Profile], name: Set
     return pool
 
 
-def carry_autoscaling(draft: Draft, pool: Place, limits: dict[str, int | None], count: Setting, *sources: Setting) -> bool:
+def import_autoscaling(
+    draft: Draft, pool: SpecLocation, limits: dict[str, int | None], count: Setting, *sources: Setting
+) -> bool:
     """Set a pool's autoscaling limits, and return whether they were set. If validation rejects them, the pool keeps its size."""
     if not draft.put((*pool, "autoscale"), limits, *sources):
         return False
@@ -160,6 +162,6 @@ def carry_autoscaling(draft: Draft, pool: Place, limits: dict[str, int | None], 
     return True
 
 
-def make_unique(name: str, taken: Sequence[str]) -> str:
+def make_unique_name(name: str, taken: Sequence[str]) -> str:
     """Return the name, with a number if it is taken."""
     return next(f"{name}{number}" for number in count(2) if f"{name}{number}" not in taken) if name in taken else name

@@ -7,11 +7,11 @@ from typing import Any
 
 import yaml
 
-from sloth.config.load import file_bytes
+from sloth.config.load import read_spec_file
 from sloth.config.reader import MAX_BYTES, MAX_NODES
 from sloth.errors import ConfigError
 from sloth.files.encoding import decode_file
-from sloth.files.go_yaml import NotReadable, Values, nodes
+from sloth.files.go_yaml import NodeConverter, UnreadableYaml, compose_documents
 from sloth.files.yaml_nodes import PLAIN, TAG, Node
 from sloth.operations.importing.setting import UNKNOWN, Setting
 from sloth.operations.importing.variables import Variables
@@ -20,34 +20,34 @@ ENCRYPTED = "it is encrypted, and sloth does not decrypt it"
 _ENCRYPTED_STARTS = ("$ANSIBLE_VAULT", "ENC[")  # the second is of SOPS
 
 
-def refuse_file(file: str, line: int, why: str) -> ConfigError:
+def unreadable_file_error(file: str, line: int, why: str) -> ConfigError:
     """Build the error for a file that cannot be read. It quotes no line, which may have a password."""
     return ConfigError("import/unreadable", f"{file}: {why}", where=f"{file}:{line}", hint=f"less -N {shlex.quote(file)}")
 
 
 def read_text(file: str) -> str:
     """Read a file in UTF-8 or UTF-16. Raises ConfigError."""
-    content = file_bytes(file)
+    content = read_spec_file(file)
     if len(content) > MAX_BYTES:
-        raise refuse_file(file, 1, "it is larger than 1 MiB")
+        raise unreadable_file_error(file, 1, "it is larger than 1 MiB")
     try:
         text = decode_file(content)
     except UnicodeDecodeError as error:
-        raise refuse_file(file, content.count(b"\n", 0, error.start) + 1, "it is not UTF-8 text") from None
+        raise unreadable_file_error(file, content.count(b"\n", 0, error.start) + 1, "it is not UTF-8 text") from None
     return text.replace("\r\n", "\n").replace("\r", "\n").replace("\ufeff", "")
 
 
 def read_documents(text: str, file: str, variables: Variables | None = None, *, ansible: bool = False) -> list[Setting]:
     """Parse the documents that are not empty. Raises ConfigError."""
-    builder = _Builder(file, variables, ansible)
+    builder = _SettingBuilder(file, variables, ansible)
     try:
-        documents = [builder.build(node, "") for node in nodes(variables.hide(text) if variables else text)]
-    except NotReadable as error:
-        raise refuse_file(file, error.line, error.why) from None
+        documents = [builder.build(node, "") for node in compose_documents(variables.hide(text) if variables else text)]
+    except UnreadableYaml as error:
+        raise unreadable_file_error(file, error.line, error.why) from None
     return [document for document in documents if document]
 
 
-def read_embedded(setting: Setting) -> Setting:
+def read_embedded_yaml(setting: Setting) -> Setting:
     """Parse a setting's text as a YAML map, and return the map.
 
     If the text holds anything else, the setting is marked unknown.
@@ -69,7 +69,7 @@ def read_embedded(setting: Setting) -> Setting:
     return part
 
 
-class _Builder:
+class _SettingBuilder:
     """Converts YAML nodes to settings. Each use of an anchor gets its own setting, because only one use may be imported."""
 
     def __init__(self, file: str, variables: Variables | None, ansible: bool) -> None:
@@ -82,7 +82,7 @@ class _Builder:
         setting = Setting(name=name, file=self._file, line=node.start_mark.line + 1)
         self._count += 1
         if self._count > MAX_NODES:
-            raise refuse_file(self._file, setting.line, f"it has more than {MAX_NODES} values, with aliases unfolded")
+            raise unreadable_file_error(self._file, setting.line, f"it has more than {MAX_NODES} values, with aliases unfolded")
         if node.id == "sequence":
             setting.value = [self.build(item, f"{name}[{index}]") for index, item in enumerate(node.value)]
         elif node.id == "scalar":
@@ -101,10 +101,10 @@ class _Builder:
             if key.value == "<<" and key.tag == PLAIN:
                 for source in value.value if value.id == "sequence" else [value]:
                     if source.id != "mapping":
-                        raise refuse_file(self._file, key.start_mark.line + 1, "`<<` merges only maps")
+                        raise unreadable_file_error(self._file, key.start_mark.line + 1, "`<<` merges only maps")
                     merged = self.build(source, setting.name).fields | merged
                 continue
-            name = self._fill(key.value)[0]
+            name = self._substitute_variables(key.value)[0]
             if name in own:
                 setting.replaced.append(own[name])
             own[name] = self.build(value, f"{setting.name}.{name}" if setting.name else name)
@@ -112,7 +112,7 @@ class _Builder:
         setting.value = merged | own
 
     def _fill_scalar(self, setting: Setting, node: Node) -> None:
-        text, setting.unknown = self._fill(node.value)
+        text, setting.unknown = self._substitute_variables(node.value)
         if node.tag == "!vault" or text.startswith(_ENCRYPTED_STARTS):
             setting.value = UNKNOWN
             setting.unknown = ENCRYPTED
@@ -123,10 +123,10 @@ class _Builder:
             setting.value = _resolve_as_ansible(text) if node.tag == PLAIN else text
             setting.written = text
         else:
-            setting.value = Values().word(Node("scalar", node.tag, text, node.start_mark))
+            setting.value = NodeConverter().word(Node("scalar", node.tag, text, node.start_mark))
             setting.written = text
 
-    def _fill(self, text: str) -> tuple[str, str]:
+    def _substitute_variables(self, text: str) -> tuple[str, str]:
         return self._variables.fill(text) if self._variables else (text, "")
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from sloth.model.redaction import redact
-from sloth.operations.importing.draft import SECRET, Draft
+from sloth.operations.importing.draft import SECRET_REASON, Draft
 from sloth.operations.importing.setting import UNKNOWN, Setting
 
 NOT_TRANSLATED = "not translated"  # the spec may well have a field for it
@@ -54,26 +54,26 @@ def build_report(draft: Draft) -> Report:
     unneeded: set[Omission] = set()
 
     def visit(setting: Setting) -> None:
-        lost.update(_describe(earlier, "a later line has the same key") for earlier in setting.replaced)
+        lost.update(_build_omission(earlier, "a later line has the same key") for earlier in setting.replaced)
         if setting in draft.lost:
-            lost.add(_describe(setting, draft.lost[setting]))
+            lost.add(_build_omission(setting, draft.lost[setting]))
         elif setting in draft.unneeded and setting not in carried:
-            unneeded.add(_describe(setting, draft.unneeded[setting]))
+            unneeded.add(_build_omission(setting, draft.unneeded[setting]))
         elif _is_untranslated_block(setting, accounted):
-            lost.add(_describe(setting, NOT_TRANSLATED))  # one line for the whole block
+            lost.add(_build_omission(setting, NOT_TRANSLATED))  # one line for the whole block
         elif inner := setting.parts or setting.children():
             for child in inner:  # also of a map that is a source: each scalar must be named itself
                 visit(child)
         elif setting in carried:
             return
         elif setting.value in (None, "", []) and not setting.unknown:
-            unneeded.add(_describe(setting, "it is empty"))
+            unneeded.add(_build_omission(setting, "it is empty"))
         else:
-            lost.add(_describe(setting, _explain_loss(draft, setting)))
+            lost.add(_build_omission(setting, _explain_omission(draft, setting)))
 
     for root in draft.roots:
         visit(root)
-    return Report(sorted(lost), sorted(unneeded), [_clean(note) for note in draft.notes])
+    return Report(sorted(lost), sorted(unneeded), [_sanitize_line(note) for note in draft.notes])
 
 
 def _is_untranslated_block(setting: Setting, accounted: set[Setting]) -> bool:
@@ -84,16 +84,18 @@ def _is_untranslated_block(setting: Setting, accounted: set[Setting]) -> bool:
     return bool(setting.name) and sum(1 for inner in content if inner and inner.is_scalar) > 1
 
 
-def _explain_loss(draft: Draft, setting: Setting) -> str:
+def _explain_omission(draft: Draft, setting: Setting) -> str:
     if draft.has_secret(setting.name.rpartition(".")[2], setting.value):
-        return setting.unknown or SECRET
+        return setting.unknown or SECRET_REASON
     return setting.unknown or setting.remark or NOT_TRANSLATED
 
 
-def _describe(setting: Setting, reason: str) -> Omission:
-    return Omission(_clean(setting.file), setting.line, _clean(setting.name) or "the document", _clean(reason))
+def _build_omission(setting: Setting, reason: str) -> Omission:
+    return Omission(
+        _sanitize_line(setting.file), setting.line, _sanitize_line(setting.name) or "the document", _sanitize_line(reason)
+    )
 
 
-def _clean(text: str) -> str:
+def _sanitize_line(text: str) -> str:
     """Redact a text and make it safe for a one-line comment, which a line break in a key would otherwise end."""
     return "".join(letter if letter.isprintable() else " " for letter in redact(text.replace(UNKNOWN, "…")))

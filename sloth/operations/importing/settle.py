@@ -5,12 +5,12 @@ from __future__ import annotations
 import os
 from typing import Any
 
-from sloth.config.check import check
-from sloth.config.host_paths import with_absolute_host_paths
+from sloth.config.check import check_spec
+from sloth.config.host_paths import make_host_paths_absolute
 from sloth.config.tree import Mark, Path, Tree
 from sloth.errors import ConfigError, SlothError
-from sloth.operations.importing.draft import Draft, Place
-from sloth.operations.importing.kubernetes import fit_version
+from sloth.operations.importing.draft import Draft, SpecLocation
+from sloth.operations.importing.kubernetes import fit_version_to_addons
 
 _FILE = "the new spec"
 # The kubelet judges each by the other (k8s.io/kubernetes, pkg/kubelet/apis/config/validation and pkg/kubelet/eviction).
@@ -23,23 +23,25 @@ _KUBELET_PAIRS = (
 )
 
 
-def settle(draft: Draft) -> dict[str, Any]:
+def make_draft_valid(draft: Draft) -> dict[str, Any]:
     """Remove the values that validation rejects, and return the spec.
 
     Raises ConfigError if no cluster, or only a less restricted cluster, is left.
     """
     if not any(location[:2] == ("spec", "pools") for location in draft.entries):
         raise ConfigError("import/impossible", "the file has no node with a role that sloth knows", hint="sloth init --help")
-    fit_version(draft)
+    fit_version_to_addons(draft)
     reasons: list[str] = []
     while True:
-        _remove_halves(draft)
+        _remove_unpaired_settings(draft)
         document, places = draft.build()
-        problems = _validate(document, places)
+        problems = _validate_document(document, places)
         if not problems:
             return document
         reasons += [f"{problem.summary} ({problem.hint})" for _, problem in problems]
-        culprits = {culprit: problem for location, problem in problems if (culprit := _find_culprit(draft, location, problem))}
+        culprits = {
+            culprit: problem for location, problem in problems if (culprit := _find_entry_to_remove(draft, location, problem))
+        }
         if not culprits:
             raise ConfigError(
                 "import/impossible",
@@ -52,7 +54,7 @@ def settle(draft: Draft) -> dict[str, Any]:
                 draft.remove(culprit, problem.summary)
 
 
-def _remove_halves(draft: Draft) -> None:
+def _remove_unpaired_settings(draft: Draft) -> None:
     """Remove each kubelet setting whose paired setting was rejected.
 
     With the default for that pair, the kubelet may not start.
@@ -65,10 +67,10 @@ def _remove_halves(draft: Draft) -> None:
             draft.remove(location, f"it needs `{refused[0]}`, which is not carried over")
 
 
-def _validate(document: dict[str, Any], places: dict[Path, Place]) -> list[tuple[Place, SlothError]]:
-    marked: dict[str, Place] = {}
+def _validate_document(document: dict[str, Any], places: dict[Path, SpecLocation]) -> list[tuple[SpecLocation, SlothError]]:
+    marked: dict[str, SpecLocation] = {}
 
-    def mark_up(value: Any, path: Path, location: Place) -> Tree:
+    def mark_up(value: Any, path: Path, location: SpecLocation) -> Tree:
         """Give each value its own line number, because validation errors name lines and not paths."""
         location = places.get(path, location)
         mark = Mark(_FILE, len(marked) + 1, 1)
@@ -80,27 +82,27 @@ def _validate(document: dict[str, Any], places: dict[Path, Place]) -> list[tuple
         return Tree(value=value, mark=mark, key=mark)
 
     try:
-        check(with_absolute_host_paths(mark_up(document, (), ()), os.getcwd()), [_FILE])
+        check_spec(make_host_paths_absolute(mark_up(document, (), ()), os.getcwd()), [_FILE])
     except ConfigError as error:
         return [(marked.get(problem.where, ()), problem) for problem in error.problems or [error]]
     return []
 
 
-def _is_cause(draft: Draft, location: Place, problem: SlothError) -> bool:
+def _is_cause_of_problem(draft: Draft, location: SpecLocation, problem: SlothError) -> bool:
     """Return whether removing this entry makes the problem disappear. Some rules name only the list that holds the entry."""
     trial = Draft([])
     trial.entries = dict(draft.entries)
     trial.remove(location, "")
-    return all(other.summary != problem.summary for _, other in _validate(*trial.build()))
+    return all(other.summary != problem.summary for _, other in _validate_document(*trial.build()))
 
 
-def _find_culprit(draft: Draft, location: Place, problem: SlothError) -> Place | None:
+def _find_entry_to_remove(draft: Draft, location: SpecLocation, problem: SlothError) -> SpecLocation | None:
     """Choose the entry to remove: the entry at the problem's location, else the cause below it, else the nearest entry above."""
     if location in ((), ("spec",), ("spec", "pools")):
         return None
     below = [other for other in reversed(draft.entries) if other[: len(location)] == location]
     is_exact = location in draft.entries and draft.entries[location].value != []
-    causes = (other for other in below if not draft.entries[other].restricts and _is_cause(draft, other, problem))
+    causes = (other for other in below if not draft.entries[other].restricts and _is_cause_of_problem(draft, other, problem))
     nearest = location if is_exact or not below else next(causes, below[0])
     # A restriction goes only with what it restricts.
     for candidate in (nearest[:length] for length in range(len(nearest), 0, -1)):

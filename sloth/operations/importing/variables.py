@@ -10,7 +10,7 @@ from sloth.operations.importing.setting import UNKNOWN
 
 _VARIABLE = re.compile(r"\$\$|\$(?P<bare>[A-Za-z_]\w*)|\$\{(?P<name>[A-Za-z_]\w*)(?P<rest>[^{}\n]*)\}")
 _DEFAULT = re.compile(r"(:?)[-=]([^$]*)")
-_STAND_IN = re.compile("\ue000([0-9]+)\ue001")
+_PLACEHOLDER = re.compile("\ue000([0-9]+)\ue001")
 
 
 def may_be_secret(name: str, value: str) -> bool:
@@ -45,13 +45,13 @@ class Variables:
 
         def replace(stand_in: re.Match[str]) -> str:
             found = self._found.get(stand_in[1])
-            value, problem = self._look_up(found) if found else (stand_in[0], "")
+            value, problem = self._resolve_variable(found) if found else (stand_in[0], "")
             problems.append(problem)
             return value
 
-        return _STAND_IN.sub(replace, text), next(filter(None, problems), "")
+        return _PLACEHOLDER.sub(replace, text), next(filter(None, problems), "")
 
-    def _look_up(self, found: re.Match[str]) -> tuple[str, str]:
+    def _resolve_variable(self, found: re.Match[str]) -> tuple[str, str]:
         name = found["bare"] or found["name"]
         if not name:
             return "$", ""

@@ -14,14 +14,14 @@ from sloth.kube.audit.own_changes import describe_change, log_change
 from sloth.managed.refusals import NO_LOGINS, refuse_managed
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.operations.logins.certificate import Issued, issue_certificate, name_request
-from sloth.operations.logins.login import DEFAULT_TTL, Login, check_login
-from sloth.operations.logins.oidc import describe_user
-from sloth.operations.logins.rights import describe_rights, list_rights, require_member
+from sloth.operations.logins.certificate import IssuedCertificate, generate_request_name, issue_certificate
+from sloth.operations.logins.login import DEFAULT_TTL, Login, validate_login
+from sloth.operations.logins.oidc import build_oidc_user
+from sloth.operations.logins.rights import describe_permissions, list_permissions, require_tenant_member
 from sloth.runtime.api_access import load_admin_kubeconfig
 from sloth.runtime.clusters import Fleet, Selection
 from sloth.runtime.kubeconfig_merge import load
-from sloth.runtime.spec import data_root, known_spec
+from sloth.runtime.spec import data_root, load_selected_spec
 
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
@@ -41,22 +41,27 @@ def create_login(
     options: Options, user: str | None, groups: Sequence[str] = (), *, ttl: float = 0, tenant: str = "", namespace: str = ""
 ) -> Kubeconfig:
     """Have the cluster sign a certificate for a user, a group or a tenant's member. Raises SlothError."""
-    refuse_managed(known_spec(options).spec, NO_LOGINS)
-    login = check_login(user, groups, ttl or DEFAULT_TTL, known_spec(options).spec.access.oidc)
+    refuse_managed(load_selected_spec(options).spec, NO_LOGINS)
+    login = validate_login(user, groups, ttl or DEFAULT_TTL, load_selected_spec(options).spec.access.oidc)
     record, admin = load_admin_kubeconfig(options)
     with Fleet(options).open_client(Selection(cluster=options.cluster, from_spec=True)) as client:
-        rights = list_rights(client, login)
+        rights = list_permissions(client, login)
         if tenant:
-            require_member(client, login, tenant, rights)
-        issued = _issue_on_record(options, client, login, record.cluster)
+            require_tenant_member(client, login, tenant, rights)
+        issued = _issue_with_audit_log(options, client, login, record.cluster)
     credentials = {"client-certificate-data": issued.certificate, "client-key-data": issued.key.reveal().encode()}
     entry = {field: base64.b64encode(value).decode() for field, value in credentials.items()}
-    context, text = _write(admin, login.user, entry, namespace or tenant)
-    facts = {"user": login.user, "groups": list(login.groups), **_describe(issued), "rights": [asdict(each) for each in rights]}
+    context, text = _render_kubeconfig(admin, login.user, entry, namespace or tenant)
+    facts = {
+        "user": login.user,
+        "groups": list(login.groups),
+        **_describe_certificate(issued),
+        "rights": [asdict(each) for each in rights],
+    }
     member = f" in {', '.join(login.groups)}" if login.groups else ""
     notes = [
         f"the login of {login.user}{member} is valid until {issued.expires:%Y-%m-%d %H:%M} UTC",
-        *describe_rights(login, rights, record.cluster),
+        *describe_permissions(login, rights, record.cluster),
         "a certificate cannot be revoked: until it ends, only deleting its role bindings takes its permissions away",
     ]
     return Kubeconfig(record, context, text, facts, notes)
@@ -64,34 +69,34 @@ def create_login(
 
 def create_oidc_login(options: Options, *, namespace: str = "") -> Kubeconfig:
     """Create one kubeconfig for all users of the spec's OIDC provider. Raises SlothError."""
-    refuse_managed(known_spec(options).spec, NO_LOGINS)
-    oidc = known_spec(options).spec.access.oidc
+    refuse_managed(load_selected_spec(options).spec, NO_LOGINS)
+    oidc = load_selected_spec(options).spec.access.oidc
     record, admin = load_admin_kubeconfig(options)
     applied = ((record.document.get("spec") or {}).get("access") or {}).get("oidc")
     if oidc is None or not applied:
         hint = "sloth up" if oidc else "set spec.access.oidc: issuer and clientId"
         raise UsageError("kubeconfig/no-oidc", f"the API servers of {record.cluster} trust no OIDC provider", hint=hint)
-    context, text = _write(admin, "oidc", describe_user(oidc, options.user.warn), namespace)
+    context, text = _render_kubeconfig(admin, "oidc", build_oidc_user(oidc, options.user.warn), namespace)
     notes = [f"this kubeconfig has no credentials: its users log in at {oidc.issuer}, with kubectl's plugin oidc-login"]
     return Kubeconfig(record, context, text, {"issuer": oidc.issuer}, notes)
 
 
-def _issue_on_record(options: Options, client: Client, login: Login, cluster: str) -> Issued:
+def _issue_with_audit_log(options: Options, client: Client, login: Login, cluster: str) -> IssuedCertificate:
     """Issue the certificate and write an audit log entry. No certificate is issued if the entry cannot be written."""
-    request = name_request(login)
+    request = generate_request_name(login)
     change = describe_change("create", "logins", login.user, cluster=cluster, server=client.connection.server)
     asked = {"groups": list(login.groups), "seconds": login.seconds, "request": request}
     with log_change(data_root(options) / "audit", {**change, "login": asked}) as result:
         issued = issue_certificate(client, login, request)
-        result.update(_describe(issued))
+        result.update(_describe_certificate(issued))
     return issued
 
 
-def _describe(issued: Issued) -> dict[str, str]:
+def _describe_certificate(issued: IssuedCertificate) -> dict[str, str]:
     return {"expires": issued.expires.strftime(_TIME), "credential": issued.credential}
 
 
-def _write(admin: str, user: str, entry: dict[str, Any], namespace: str) -> tuple[str, str]:
+def _render_kubeconfig(admin: str, user: str, entry: dict[str, Any], namespace: str) -> tuple[str, str]:
     """Return the context name and the text of a user's kubeconfig.
 
     The name contains `@`, which no cluster name does, so it never collides with the administrator's entries.

@@ -14,13 +14,13 @@ from sloth.net.trust import create_private_tls_context
 _INSTALL = "This login needs kubelogin: kubectl krew install oidc-login (https://github.com/int128/kubelogin)"
 
 
-def describe_user(oidc: OidcSpec, warn: Callable[[str], None]) -> dict[str, Any]:
+def build_oidc_user(oidc: OidcSpec, warn: Callable[[str], None]) -> dict[str, Any]:
     """Return the kubeconfig user entry for OIDC, which holds no secret.
 
     Raises CredentialsError if the provider's CA cannot be read.
     """
-    authority = oidc.read_authority()
-    scopes = oidc.choose_scopes(None if oidc.scopes else _ask_scopes(oidc.issuer, authority, warn))
+    authority = oidc.read_ca_certificate()
+    scopes = oidc.choose_scopes(None if oidc.scopes else _fetch_supported_scopes(oidc.issuer, authority, warn))
     arguments = [
         "oidc-login",
         "get-token",
@@ -35,7 +35,7 @@ def describe_user(oidc: OidcSpec, warn: Callable[[str], None]) -> dict[str, Any]
     return {"exec": {**plugin, "interactiveMode": "IfAvailable", "installHint": _INSTALL}}
 
 
-def _ask_scopes(issuer: str, authority: str, warn: Callable[[str], None]) -> list[str] | None:
+def _fetch_supported_scopes(issuer: str, authority: str, warn: Callable[[str], None]) -> list[str] | None:
     """Return the scopes that the provider supports (OpenID Connect Discovery 1.0, section 3).
 
     The provider may refuse a login with other scopes.

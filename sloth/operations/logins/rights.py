@@ -15,7 +15,7 @@ _SHOWN = 20  # roles in the text
 
 
 @dataclass(frozen=True, kw_only=True, order=True)
-class Right:
+class Permission:
     """A role in a namespace, or in the whole cluster if `namespace` is empty. `subject` is `user NAME` or `group NAME`."""
 
     namespace: str
@@ -23,11 +23,11 @@ class Right:
     subject: str
 
 
-def list_rights(client: Client, login: Login) -> list[Right]:
+def list_permissions(client: Client, login: Login) -> list[Permission]:
     """List the roles that are bound to the login's user or groups. Raises KubernetesError."""
     own = {("User", login.user), *(("Group", group) for group in login.groups)}
     found = {
-        Right(
+        Permission(
             namespace=binding["metadata"].get("namespace", ""),
             role=f"{binding['roleRef']['kind']} {binding['roleRef']['name']}",
             subject=f"{kind.lower()} {name}",
@@ -38,7 +38,7 @@ def list_rights(client: Client, login: Login) -> list[Right]:
     return sorted(found)
 
 
-def require_member(client: Client, login: Login, tenant: str, rights: list[Right]) -> None:
+def require_tenant_member(client: Client, login: Login, tenant: str, rights: list[Permission]) -> None:
     """Check that `tenant` is a tenant in which the login has a role. Raises UsageError if not, or KubernetesError."""
     tenants = [each["metadata"]["name"] for each in client.list("namespaces", labels=TENANT_LABEL)]
     if tenant not in tenants:
@@ -53,11 +53,14 @@ def require_member(client: Client, login: Login, tenant: str, rights: list[Right
         )
 
 
-def describe_rights(login: Login, rights: list[Right], cluster: str) -> list[str]:
+def describe_permissions(login: Login, rights: list[Permission], cluster: str) -> list[str]:
     """Return lines that show the administrator the login's permissions, or a command that grants a first permission."""
     if not rights:
-        grant = ["sloth", "kube", "--cluster", cluster, "create", "rolebinding", f"view-{_simplify(login.user)}"]
-        return ["it has no permissions yet; to let it look at the namespace `default`:", f"  {join([*grant, *_bind(login)])}"]
+        grant = ["sloth", "kube", "--cluster", cluster, "create", "rolebinding", f"view-{_sanitize_binding_name(login.user)}"]
+        return [
+            "it has no permissions yet; to let it look at the namespace `default`:",
+            f"  {join([*grant, *_build_view_binding_flags(login)])}",
+        ]
     lines = [
         f"  {each.role} {f'in the namespace {each.namespace}' if each.namespace else 'in the whole cluster'}, as {each.subject}"
         for each in rights[:_SHOWN]
@@ -65,11 +68,11 @@ def describe_rights(login: Login, rights: list[Right], cluster: str) -> list[str
     return ["its permissions:", *lines, *([f"  and {len(rights) - _SHOWN} more"] if len(rights) > _SHOWN else [])]
 
 
-def _bind(login: Login) -> list[str]:
+def _build_view_binding_flags(login: Login) -> list[str]:
     return ["--clusterrole=view", f"--user={login.user}", "--namespace=default"]
 
 
-def _simplify(name: str) -> str:
+def _sanitize_binding_name(name: str) -> str:
     """Replace `/` and `%` in a name, because the name of a role binding becomes part of a URL path."""
     return name.replace("/", "-").replace("%", "-")
 

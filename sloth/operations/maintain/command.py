@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import dry_run_flag
 
 DryRun = Annotated[bool, dry_run_flag("Show what the maintenance run would do and tell.")]
@@ -17,9 +17,9 @@ Test = Annotated[bool, typer.Option("--test", help="Only send a test message and
 def register(app: typer.Typer) -> None:
     """Add the command `sloth maintain`."""
 
-    @verb(app, "maintain")
+    @subcommand(app, "maintain")
     def maintain(options: Options, *, dry_run: DryRun = False, test: Test = False) -> Outcome:
         """Check, repair and update the cluster as far as its spec allows, and tell a webhook."""
-        from sloth.operations.maintain.actions import run_round, send_test
+        from sloth.operations.maintain.actions import run_maintenance, send_test_notification
 
-        return (send_test if test else run_round)(options, dry_run=dry_run)
+        return (send_test_notification if test else run_maintenance)(options, dry_run=dry_run)

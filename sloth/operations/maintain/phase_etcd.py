@@ -11,9 +11,9 @@ from sloth.contracts.lifecycle import HasEtcd
 from sloth.etcd.steps import wait_healthy
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, once
-from sloth.phases.quorum import guard_restart, other_server, save_snapshot
-from sloth.phases.server import server_of
+from sloth.model.step import Do, script_from_steps
+from sloth.phases.quorum import find_other_server, guard_restart, save_snapshot
+from sloth.phases.server import require_working_server
 
 
 @dataclass(frozen=True)
@@ -25,7 +25,7 @@ class SaveSnapshot:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Save the etcd snapshot. Raises StepError."""
-        yield from save_snapshot(self.distribution.etcd_access(), server_of(cluster), "before-maintenance")
+        yield from save_snapshot(self.distribution.etcd_access(), require_working_server(cluster), "before-maintenance")
         return cluster
 
 
@@ -41,7 +41,7 @@ class RunScheduledBackup:
         # 75: the timer's own backup is under way, as at every full hour that both schedules name.
         run = f"until sh {PROGRAM} --send; do [ $? = 75 ] || exit 1; sleep 15; done"
         step = Do(title="create and upload a backup", run=run, timeout=6 * 3600.0, hint="sloth backup create")
-        yield Each(title=self.title, scripts={self.node: once(step)})
+        yield Each(title=self.title, scripts={self.node: script_from_steps(step)})
         return cluster
 
 
@@ -59,15 +59,17 @@ class Defragment:
         for node in cluster.control_plane:
             if not self.may_begin(node.name):
                 break
-            yield from guard_restart(self.distribution, cluster, other_server(node, cluster), node, then="sloth health")
+            yield from guard_restart(self.distribution, cluster, find_other_server(node, cluster), node, then="sloth health")
             flags = access.flags(node.mesh_address, seconds=280)
             defragment = Do(title="defragment etcd", run=f"etcdctl defrag {flags}", hint="sloth health")
-            script = once([require_room(access.data_dir), defragment, wait_healthy(access, node.mesh_address, node.name)])
+            script = script_from_steps(
+                [require_disk_space(access.data_dir), defragment, wait_healthy(access, node.mesh_address, node.name)]
+            )
             yield Each(title=f"defragment etcd on {node.name}", scripts={node.name: script})
         return cluster
 
 
-def require_room(data_dir: str) -> Do:
+def require_disk_space(data_dir: str) -> Do:
     """Fail unless etcd's file fits twice more on its disk: etcd writes a copy, and can crash if the disk fills (etcd#18810)."""
     file = quote(f"{data_dir}/member/snap/db")
     free, needed = f"df -Pk {file} | awk 'NR == 2 {{print $4}}'", f"du -k {file} | awk '{{print 2 * $1}}'"

@@ -9,14 +9,14 @@ from sloth.errors import ManyErrors, SlothError, flat
 from sloth.health import rounds
 from sloth.health.applications.rule import CERTIFICATE_CODES, JOB_CODES, JOB_FAILED, OUTAGE_CODES, SECOND_INGRESS, SITE_CODES
 from sloth.health.causes import find_causes
-from sloth.health.report import assess
+from sloth.health.report import assess_health
 from sloth.health.view import View
-from sloth.hints import with_cluster
+from sloth.hints import add_cluster_option
 from sloth.model.finding import Finding
-from sloth.model.round_state import RoundState, find_own_job
+from sloth.model.round_state import MaintenanceState, find_unfinished_job
 from sloth.model.severity import Severity
 
-SETTLING = 120  # seconds that a problem must last if restarts and rollouts cause it too
+SETTLING_SECONDS = 120  # seconds that a problem must last if restarts and rollouts cause it too
 # Areas that suffer with any node, and need a while after its return.
 _DEPENDENT = (
     "addons", "autoscaler", "clients", "cluster", "etcd", "links", "mesh", "nodes", "pods", "pools", "virtual-ip", "volumes",
@@ -25,7 +25,7 @@ _MOVING = ("addons", "pods")  # Kubernetes needs minutes to move the pods of a l
 _OF_OPERATIONS = ("operations", "versions")
 _CERTAIN = ("node-silent", "machine-down", "service-stopped", "etcd-no-quorum", "etcd-alarm", "etcd-full")
 # A person's choice, or true only of the computer that looks: rounds on two computers would take turns to tell and revoke it.
-_UNTOLD = ("node-cordoned", "backup-export-outdated", "backup-key-only-here", "backup-unreadable", "link-cluster-missing")
+_NEVER_NOTIFIED = ("node-cordoned", "backup-export-outdated", "backup-key-only-here", "backup-unreadable", "link-cluster-missing")
 
 
 @dataclass(frozen=True)
@@ -57,11 +57,11 @@ class Problems:
         return area in self.hidden_areas or (area != "node" and subject in self.down)
 
 
-def key_of_node(name: str) -> str:
+def make_node_problem_key(name: str) -> str:
     return f"node/{name}/"
 
 
-def describe_error(error: SlothError | ManyErrors, what: str) -> Problem:
+def error_to_problem(error: SlothError | ManyErrors, what: str) -> Problem:
     """Convert the error from one part of the maintenance run to a problem."""
     first = flat([error])[0]
     return Problem(f"{what}: {first.summary}", first.hint)
@@ -70,15 +70,17 @@ def describe_error(error: SlothError | ManyErrors, what: str) -> Problem:
 def group_findings(view: View, *, is_recreating: bool = False) -> Problems:
     """Return one problem for each node that is down, and one for each finding that those nodes do not cause."""
     problems = Problems(hidden_areas=set(_OF_OPERATIONS if is_recreating else ()))
-    findings = [each for each in assess(view).problems if each.code not in _UNTOLD and each.area != rounds.AREA]
-    if view.spec.maintenance and find_own_job(view.record):
-        findings = [each for each in findings if not _is_of_own_job(each, view)]
+    findings = [each for each in assess_health(view).problems if each.code not in _NEVER_NOTIFIED and each.area != rounds.AREA]
+    if view.spec.maintenance and find_unfinished_job(view.record):
+        findings = [each for each in findings if not _is_caused_by_own_job(each, view)]
     unknown = [each for each in findings if each.severity == Severity.UNKNOWN]
-    problems.unread = {each.area for each in unknown} | {key_of_node(each.subject) for each in unknown if each.area == "nodes"}
-    problems.unread |= _list_unjudged(view, findings)
+    problems.unread = {each.area for each in unknown} | {
+        make_node_problem_key(each.subject) for each in unknown if each.area == "nodes"
+    }
+    problems.unread |= _list_unchecked_prefixes(view, findings)
     causes = find_causes(view, findings)
     problems.down = list(causes.down)
-    problems.found = {key_of_node(name): _describe(finding, view) for name, finding in causes.down.items()}
+    problems.found = {make_node_problem_key(name): _finding_to_problem(finding, view) for name, finding in causes.down.items()}
     if problems.down:
         problems.hidden_areas |= {*_MOVING, "unread"}
         problems.unread |= set(_DEPENDENT)
@@ -86,20 +88,20 @@ def group_findings(view: View, *, is_recreating: bool = False) -> Problems:
     outages = [each for each in causes.effects if each.code in OUTAGE_CODES]
     explained = {(each.follows, each.hint) for each in outages}
     others = [each for each in causes.others if (each.code, each.hint) not in explained]
-    problems.unread |= {_make_key(each) for each in causes.others if each not in others}
+    problems.unread |= {_make_problem_key(each) for each in causes.others if each not in others}
     for finding in (*others, *outages, *(each for each in causes.effects if each.code == "etcd-no-quorum")):
-        if finding.subject != "this machine" and not problems.is_hidden(key := _make_key(finding)):
-            problems.found.setdefault(key, _describe(finding, view))
+        if finding.subject != "this machine" and not problems.is_hidden(key := _make_problem_key(finding)):
+            problems.found.setdefault(key, _finding_to_problem(finding, view))
     return problems
 
 
-def _is_of_own_job(finding: Finding, view: View) -> bool:
+def _is_caused_by_own_job(finding: Finding, view: View) -> bool:
     """Return whether a finding only says that the maintenance window's own update or patch is unfinished."""
     own = [error.summary for error in view.unfinished if error.code in ("update/unfinished", "upgrade/unfinished")]
     return finding.summary in own or (finding.area == "versions" and bool(view.record.upgrade))
 
 
-def _list_unjudged(view: View, findings: Collection[Finding]) -> set[str]:
+def _list_unchecked_prefixes(view: View, findings: Collection[Finding]) -> set[str]:
     """Return the key prefixes of application problems that may still exist, although this probe did not find them."""
     keys = {f"addons/{each.subject}/" for each in findings if each.code in OUTAGE_CODES or each.follows}
     # A site that keeps crashing is not well again between two crashes.
@@ -113,7 +115,7 @@ def _list_unjudged(view: View, findings: Collection[Finding]) -> set[str]:
     return keys
 
 
-def _make_key(finding: Finding) -> str:
+def _make_problem_key(finding: Finding) -> str:
     if finding.severity == Severity.UNKNOWN:
         return f"unread//{finding.area}"
     if finding.code in _CERTAIN:
@@ -127,20 +129,20 @@ def _make_key(finding: Finding) -> str:
     return f"{finding.area}/{subject}/{finding.code if finding.area in ('autoscaler', 'backup') else ''}"
 
 
-def _describe(finding: Finding, view: View) -> Problem:
+def _finding_to_problem(finding: Finding, view: View) -> Problem:
     is_named = finding.area in ("machines", "nodes") or finding.code in (*SITE_CODES, *JOB_CODES)
     what = finding.subject if is_named else f"{finding.area} {finding.subject}".strip()
     summary = "it is unreachable" if finding.summary.startswith("it is unreachable") else finding.summary
     may_pass = finding.area in (*_DEPENDENT, *_OF_OPERATIONS, "certificates", "clock") or finding.severity == Severity.UNKNOWN
     return Problem(
         f"{what}: {summary}" if what else summary,
-        with_cluster(finding.hint, view.spec.name),
+        add_cluster_option(finding.hint, view.spec.name),
         is_critical=finding.severity == Severity.CRITICAL,
-        patience=SETTLING if may_pass and finding.code not in _CERTAIN else 0,
+        patience=SETTLING_SECONDS if may_pass and finding.code not in _CERTAIN else 0,
     )
 
 
-def note_new(state: RoundState, found: Mapping[str, Problem], now: int) -> None:
+def queue_new_problems(state: MaintenanceState, found: Mapping[str, Problem], now: int) -> None:
     """Add to the outbox the problems that are new or have become critical."""
     state.seen = {key: state.seen.get(key, now) for key in found}
     for key, problem in found.items():
@@ -151,14 +153,14 @@ def note_new(state: RoundState, found: Mapping[str, Problem], now: int) -> None:
             state.outbox.append(problem.line)
 
 
-def note_resolved(state: RoundState, problems: Problems) -> None:
+def queue_resolved_problems(state: MaintenanceState, problems: Problems) -> None:
     """Add a message to the outbox for each notified problem that is known to be resolved."""
     gone = [key for key in state.told if key not in problems.found and not problems.is_hidden(key)]
     gone = [key for key in gone if not key.startswith(tuple(problems.unread))]
     state.outbox += [f"Well again. It was: {state.told[key]}." for key in gone]
-    forget_told(state, gone)
+    forget_notified_problems(state, gone)
 
 
-def forget_told(state: RoundState, keys: Collection[str]) -> None:
+def forget_notified_problems(state: MaintenanceState, keys: Collection[str]) -> None:
     state.told = {key: text for key, text in state.told.items() if key not in keys}
     state.told_critical = [key for key in state.told_critical if key not in keys]

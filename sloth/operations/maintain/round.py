@@ -15,20 +15,20 @@ from sloth.files.folders import private
 from sloth.health.view import View
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
-from sloth.model.maintenance import ROUND_FILE, ROUND_VERB, own_node
+from sloth.model.maintenance import MAINTENANCE_STATE_FILE, MAINTENANCE_VERB, get_local_node_name
 from sloth.model.options import Options
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.record import Record
-from sloth.model.round_state import RoundState, find_own_job
+from sloth.model.round_state import MaintenanceState, find_unfinished_job
 from sloth.model.step import Feed, run_step
 from sloth.phases.connect import Connect
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.health_view import local_round_file
+from sloth.runtime.health_view import get_maintenance_state_path
 from sloth.runtime.spec import state_of
 from sloth.state.owner import whoami
 
-VERB = ROUND_VERB
-_WRITE = f"mkdir -p {PurePosixPath(ROUND_FILE).parent} && umask 077 && f={ROUND_FILE} && cat >$f.$$ && sync $f.$$ && mv $f.$$ $f"
+VERB = MAINTENANCE_VERB
+_WRITE = f"mkdir -p {PurePosixPath(MAINTENANCE_STATE_FILE).parent} && umask 077 && f={MAINTENANCE_STATE_FILE} && cat >$f.$$ && sync $f.$$ && mv $f.$$ $f"
 _MAINTAIN = Command(VERB, READING)
 
 
@@ -36,25 +36,25 @@ class Busy(Exception):
     """Raised when another command is working on the cluster."""
 
 
-def has_other_work(view: View) -> bool:
+def has_unfinished_user_operation(view: View) -> bool:
     """Return whether an operation is unfinished that no maintenance run has started."""
-    return len(view.unfinished) > bool(find_own_job(view.record))
+    return len(view.unfinished) > bool(find_unfinished_job(view.record))
 
 
-def leave_to_person(record: Record) -> None:
+def require_no_manual_update(record: Record) -> None:
     """Raise Busy if an update or upgrade that a person started is unfinished."""
-    if (record.update or record.upgrade) and not find_own_job(record):
+    if (record.update or record.upgrade) and not find_unfinished_job(record):
         raise Busy
 
 
 @dataclass(kw_only=True)
-class Round:
+class MaintenanceRun:
     """One maintenance run. `cluster` is None if the probe has failed."""
 
     options: Options
     loaded: Loaded
     dry_run: bool
-    state: RoundState = field(default_factory=RoundState)
+    state: MaintenanceState = field(default_factory=MaintenanceState)
     cluster: Cluster | None = None
     servers: Sequence[str] = ()  # control-plane nodes that have answered
     has_majority: bool = False
@@ -65,14 +65,14 @@ class Round:
         """Open a run that changes the cluster."""
         return run_context(self.options, self.loaded, command)
 
-    def open_to_check(self) -> AbstractContextManager[RunContext]:
+    def open_without_log(self) -> AbstractContextManager[RunContext]:
         """Open a run context without a log file.
 
         Every maintenance run repeats the check, so its logs would displace the log of the failure.
         """
         return run_context(replace(self.options, log_file=False), self.loaded, _MAINTAIN)
 
-    def open_to_read(self, *, quiet: bool = False) -> AbstractContextManager[RunContext]:
+    def open_read_only(self, *, quiet: bool = False) -> AbstractContextManager[RunContext]:
         """Open a run context without lock or log. Unless `quiet` is set, a newer state restarts the maintenance run."""
         return run_context(replace(self.options, log_file=False), self.loaded, _MAINTAIN, lock=False, quiet=quiet)
 
@@ -101,20 +101,22 @@ class Round:
             return
         state = self.state
         state.serial += self.has_majority
-        state.at, state.by = int(time.time()), own_node() or whoami()
-        path = local_round_file(self.options, self.loaded.spec.name)
+        state.at, state.by = int(time.time()), get_local_node_name() or whoami()
+        path = get_maintenance_state_path(self.options, self.loaded.spec.name)
         try:
             replace_file(private(path.parent) / path.name, state.as_json())
         except OSError as error:  # a full disk must still be told
             self.options.user.warn(f"cannot write {path}: {error.strerror}")
         if self.cluster and self.servers:
-            with self.attempt(), self.open_to_read(quiet=True) as context:
+            with self.attempt(), self.open_read_only(quiet=True) as context:
                 connect = Connect(context.tools.login_for, rotate=False)
-                context.run([connect, _WriteState(self.servers, state.as_json())], replace(self.cluster, record=context.record))
+                context.run(
+                    [connect, _WriteMaintenanceState(self.servers, state.as_json())], replace(self.cluster, record=context.record)
+                )
 
 
 @dataclass(frozen=True)
-class _WriteState:
+class _WriteMaintenanceState:
     servers: Sequence[str]
     content: bytes
     title: str = "Record the maintenance run"

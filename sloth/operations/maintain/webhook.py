@@ -10,12 +10,12 @@ from sloth.errors import ConnectError
 from sloth.model.redaction import redact
 from sloth.model.secret import Reference
 from sloth.model.spec import ClusterSpec
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.net.requests import Rules, StatusError, open_url
 from sloth.net.trust import create_tls_context
 
-_LONGEST = 1900  # bytes; Discord takes 2,000 characters
-_LONGEST_LINE = 440  # characters, of up to four bytes
+_MAX_MESSAGE_BYTES = 1900  # bytes; Discord takes 2,000 characters
+_MAX_LINE_LENGTH = 440  # characters, of up to four bytes
 # ntfy 2.10 and later take the text from the JSON by this template (docs.ntfy.sh/publish, "Message templating").
 _HEADERS = {"Content-Type": "application/json", "X-Template": "yes", "X-Message": "{{.content}}"}
 
@@ -24,10 +24,10 @@ def compose_message(cluster: str, lines: Sequence[str]) -> str:
     """Join as many lines as ntfy, Slack and Discord all accept, with secrets and control characters removed."""
     text = ""
     for index, line in enumerate(lines):
-        clean = printable(" ".join(redact(f"{cluster}: {line}").split())).encode(errors="replace").decode()
-        if len(clean) > _LONGEST_LINE:  # the command is at the end
-            clean = f"{clean[: _LONGEST_LINE // 2]}…{clean[-_LONGEST_LINE // 2 :]}"
-        if len((text + clean).encode()) > _LONGEST:
+        clean = make_printable(" ".join(redact(f"{cluster}: {line}").split())).encode(errors="replace").decode()
+        if len(clean) > _MAX_LINE_LENGTH:  # the command is at the end
+            clean = f"{clean[: _MAX_LINE_LENGTH // 2]}…{clean[-_MAX_LINE_LENGTH // 2 :]}"
+        if len((text + clean).encode()) > _MAX_MESSAGE_BYTES:
             return f"{text}And {len(lines) - index} more. Next: sloth health"
         text += f"{clean}\n"
     return text.rstrip()
@@ -38,16 +38,18 @@ def send_message(spec: ClusterSpec, text: str) -> None:
     for_slack = {"text": html.escape(text, quote=False), "mrkdwn": False}  # its mentions are `<!everyone>`
     for_discord = {"content": text, "allowed_mentions": {"parse": []}}
     if spec.notify.url:
-        _request(spec, "url", spec.notify.url, _HEADERS, json.dumps({**for_slack, **for_discord}, ensure_ascii=False).encode())
+        _send_request(
+            spec, "url", spec.notify.url, _HEADERS, json.dumps({**for_slack, **for_discord}, ensure_ascii=False).encode()
+        )
 
 
 def send_heartbeat(spec: ClusterSpec) -> None:
     """Request the heartbeat's URL, if the spec has one. Raises ConnectError, CredentialsError."""
     if spec.notify.heartbeat:
-        _request(spec, "heartbeat", spec.notify.heartbeat, {}, None)
+        _send_request(spec, "heartbeat", spec.notify.heartbeat, {}, None)
 
 
-def _request(spec: ClusterSpec, field: str, url: Reference, headers: Mapping[str, str], body: bytes | None) -> None:
+def _send_request(spec: ClusterSpec, field: str, url: Reference, headers: Mapping[str, str], body: bytes | None) -> None:
     authorities = spec.network.authorities_pem()
     rules = Rules(timeout=15.0, plain_http=True, context=create_tls_context(authorities) if authorities else None)
     try:

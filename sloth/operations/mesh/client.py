@@ -15,7 +15,7 @@ from sloth.errors import SlothError, UsageError
 from sloth.files.durable import replace_file
 from sloth.files.presence import exists
 from sloth.managed.refusals import NO_MESH
-from sloth.mesh.clients import HEADER, REACH, client_address, client_file, entry_endpoint, entry_nodes
+from sloth.mesh.clients import HEADER, REACH, client_address, entry_endpoint, entry_nodes, render_client_file
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import READING, Command
 from sloth.model.node import Node
@@ -23,36 +23,40 @@ from sloth.model.options import Options, Outcome
 from sloth.model.spec import ClientSpec, MeshSpec
 from sloth.phases.survey import Survey
 from sloth.runtime.context import run_context
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 _NO_KEY = "(the private key of this client)"
-_INTERFACE = 15  # characters: wg-quick names the interface after the file
+_MAX_INTERFACE_LENGTH = 15  # characters: wg-quick names the interface after the file
 _MESH_CLIENT = Command("mesh-client", READING, on_managed=NO_MESH)
 
 
-def write_client(options: Options, name: str, *, reach: Sequence[str] = (), via: str = "", out: Path | None = None) -> Outcome:
+def write_client_config(
+    options: Options, name: str, *, reach: Sequence[str] = (), via: str = "", out: Path | None = None
+) -> Outcome:
     """Write the client's WireGuard file, and return the entry to add to the spec. Raises SlothError."""
     wanted = tuple(dict.fromkeys(word for each in reach for word in each.split(",")))
     _check_arguments(name, wanted)
-    path = out or Path(f"{name[:_INTERFACE]}.conf")
-    loaded = known_spec(options)
-    private = _key_in(path, name, loaded.spec.name)
+    path = out or Path(f"{name[:_MAX_INTERFACE_LENGTH]}.conf")
+    loaded = load_selected_spec(options)
+    private = _read_existing_private_key(path, name, loaded.spec.name)
     # A rehearsal catches up first: else the file may name a replaced node's key.
     with run_context(options, loaded, _MESH_CLIENT, rehearse=True, quiet=True) as context:
         cluster = context.run([Survey()], context.cluster(as_recorded=True))
         unreachable = context.guard.list_silent()
-    entry, endpoint = _entry(cluster, via)
+    entry, endpoint = _choose_entry_node(cluster, via)
     mesh = cluster.spec.mesh
     listed = next((each for each in mesh.clients if each.name == name), None)
     if not private and not listed:
-        private = _new_key(mesh)
+        private = _generate_private_key(mesh)
     client = listed or ClientSpec(name=name, public_key="")
-    client = replace(client, reach=wanted or client.reach, public_key=_public(private) if private else client.public_key)
+    client = replace(
+        client, reach=wanted or client.reach, public_key=_derive_public_key(private) if private else client.public_key
+    )
     try:
-        replace_file(path, client_file(cluster, client, private or _NO_KEY, entry, endpoint).encode())
+        replace_file(path, render_client_file(cluster, client, private or _NO_KEY, entry, endpoint).encode())
     except OSError as error:
-        raise _refusal(path, error.strerror or str(error)) from None
-    _note_file(options, cluster, client, entry, endpoint, silent=unreachable)
+        raise _cannot_write_error(path, error.strerror or str(error)) from None
+    _record_client_file(options, cluster, client, entry, endpoint, silent=unreachable)
     address = str(client_address(mesh.cidr, client.public_key))
     spec_entry = {"name": name, "publicKey": client.public_key, "reach": list(client.reach)}
     data = {"cluster": cluster.spec.name, "file": str(path), "address": address, "via": entry.name, "entry": spec_entry}
@@ -67,7 +71,7 @@ def write_client(options: Options, name: str, *, reach: Sequence[str] = (), via:
     return Outcome("MeshClient", data=data, text="\n".join(lines))
 
 
-def _note_file(
+def _record_client_file(
     options: Options, cluster: Cluster, client: ClientSpec, entry: Node, endpoint: str, *, silent: Sequence[str]
 ) -> None:
     """Save the file's node, keys and endpoint in the state, so that `health` can detect an outdated file.
@@ -79,7 +83,7 @@ def _note_file(
     if cluster.record.client_files.get(client.name) == written:
         return
     try:
-        with run_context(options, known_spec(options), _MESH_CLIENT, quiet=True, silent=silent) as context:
+        with run_context(options, load_selected_spec(options), _MESH_CLIENT, quiet=True, silent=silent) as context:
             context.save(replace(context.record, client_files={**context.record.client_files, client.name: written}))
     except SlothError as error:
         options.user.warn(f"the file is written, but `sloth health` will not know of it: {error.summary}")
@@ -94,42 +98,42 @@ def _check_arguments(name: str, reach: Sequence[str]) -> None:
         raise UsageError("mesh/client", f"--reach has no {unknown[0]!r}", detail=detail, hint=f"sloth mesh client {name}")
 
 
-def _key_in(path: Path, name: str, cluster: str) -> str:
+def _read_existing_private_key(path: Path, name: str, cluster: str) -> str:
     """Return the private key from this client's existing file, or "" if there is none. Refuses to overwrite any other file."""
     try:
         if not exists(path):
             return ""
         if not path.is_file():
-            raise _refusal(path, "it is not a file")
+            raise _cannot_write_error(path, "it is not a file")
         with path.open(encoding="utf-8", errors="replace") as file:
             text = file.read(1 << 16)
     except OSError as error:
-        raise _refusal(path, error.strerror or str(error)) from None
+        raise _cannot_write_error(path, error.strerror or str(error)) from None
     if not text.startswith(f"{HEADER}: {name} in cluster {cluster},"):
-        raise _refusal(path, f"it exists, and is not the file of client {name} in cluster {cluster}")
+        raise _cannot_write_error(path, f"it exists, and is not the file of client {name} in cluster {cluster}")
     found = re.search(r"^PrivateKey *= *([A-Za-z0-9+/]{43}=)\s*$", text, re.MULTILINE)
     return found[1] if found else ""
 
 
-def _refusal(path: Path, why: str) -> UsageError:
+def _cannot_write_error(path: Path, why: str) -> UsageError:
     return UsageError("mesh/client-file", f"cannot write {path}: {why}", hint="choose another file with --out")
 
 
-def _new_key(mesh: MeshSpec) -> str:
+def _generate_private_key(mesh: MeshSpec) -> str:
     """Generate a private key whose mesh address no other client has."""
     taken = {client_address(mesh.cidr, each.public_key) for each in mesh.clients}
     while True:
         private = base64.b64encode(X25519PrivateKey.generate().private_bytes_raw()).decode()
-        if client_address(mesh.cidr, _public(private)) not in taken:
+        if client_address(mesh.cidr, _derive_public_key(private)) not in taken:
             return private
 
 
-def _public(private: str) -> str:
+def _derive_public_key(private: str) -> str:
     key = X25519PrivateKey.from_private_bytes(base64.b64decode(private))
     return base64.b64encode(key.public_key().public_bytes_raw()).decode()
 
 
-def _entry(cluster: Cluster, via: str) -> tuple[Node, str]:
+def _choose_entry_node(cluster: Cluster, via: str) -> tuple[Node, str]:
     """Return the node to which the client connects, and that node's endpoint."""
     port, usable = cluster.spec.mesh.port, {}
     for node in entry_nodes(cluster):

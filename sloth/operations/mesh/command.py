@@ -10,20 +10,20 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.mesh import command_guests
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 
 def register(group: typer.Typer) -> None:
     """Add the subcommands of `sloth mesh`."""
 
-    @verb(group, "status")
+    @subcommand(group, "status")
     def status(options: Options) -> Outcome:
         """Show each pair of nodes, each link and each client: way, MTU, round trip, last handshake."""
         from sloth.operations.mesh.actions import show_status
 
         return show_status(options)
 
-    @verb(group, "check")
+    @subcommand(group, "check")
     def check(options: Options, node: Annotated[str, typer.Argument(help="Test only the pairs of this node.")] = "") -> Outcome:
         """Test pairs of nodes with full-size packets from both ends, and name the cause where they fail."""
         from sloth.operations.mesh.actions import check_pairs
@@ -35,8 +35,8 @@ def register(group: typer.Typer) -> None:
 
 
 def _show_with_causes(outcome: Outcome, options: Options) -> None:
-    from sloth.runtime.report import report
+    from sloth.runtime.report import report_error
 
     typer.echo(outcome.text)
     if outcome.failure:
-        report(outcome.failure, options)
+        report_error(outcome.failure, options)

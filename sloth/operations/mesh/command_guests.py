@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import output_path_flag
 
 Name = Annotated[str, typer.Argument(help="The client's name.", metavar="NAME")]
@@ -27,14 +27,14 @@ Out = Annotated[Path | None, output_path_flag("The file to write. Default: NAME.
 def register(group: typer.Typer) -> None:
     """Add the subcommands `client` and `export`."""
 
-    @verb(group, "client")
+    @subcommand(group, "client")
     def client(options: Options, name: Name, reach: Reach = None, via: Via = "", out: Out = None) -> Outcome:
         """Make a key and a WireGuard file for this machine, and print its entry for spec.mesh.clients."""
-        from sloth.operations.mesh.client import write_client
+        from sloth.operations.mesh.client import write_client_config
 
-        return write_client(options, name, reach=reach or (), via=via, out=out)
+        return write_client_config(options, name, reach=reach or (), via=via, out=out)
 
-    @verb(group, "export")
+    @subcommand(group, "export")
     def export(options: Options) -> Outcome:
         """Print public keys, endpoints and ranges, for a link from a cluster in another state store."""
         from sloth.operations.mesh.export import export_mesh

@@ -8,12 +8,12 @@ from sloth.errors import UsageError
 from sloth.model.link import KIND
 from sloth.model.options import Options, Outcome
 from sloth.runtime.context import MESH_EXPORT, run_context
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 
 def export_mesh(options: Options) -> Outcome:
     """Export the mesh's public keys, endpoints and ranges, for a link from another cluster. Raises SlothError."""
-    with run_context(options, known_spec(options), MESH_EXPORT, lock=False, quiet=True) as context:
+    with run_context(options, load_selected_spec(options), MESH_EXPORT, lock=False, quiet=True) as context:
         found = context.export()
     if not found.nodes:
         raise UsageError("usage/not-running", f"{found.name} has no nodes yet", hint="sloth up")

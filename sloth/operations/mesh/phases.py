@@ -17,30 +17,30 @@ from sloth.mesh.tailscale import host as tailscale
 from sloth.mesh.tailscale.state import read_peers
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
-from sloth.model.phase import Each, Order, PhaseRun, Say
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say
 from sloth.model.step import Ask, Script, run_step
-from sloth.phases.mesh import view_of
-from sloth.phases.mesh_check import Reports, failing, pair_error, try_peers
-from sloth.phases.silence import stopped_error
-from sloth.phases.survey import list_left_out
+from sloth.phases.mesh import build_mesh_view
+from sloth.phases.mesh_check import Reports, build_pair_error, list_failing_pairs, probe_peers
+from sloth.phases.silence import build_stopped_error
+from sloth.phases.survey import list_stopped_or_lost_nodes
 from sloth.phases.tailnet import is_on_tailnet
-from sloth.phases.tailnet_check import raise_faults, try_tailnet_peers
+from sloth.phases.tailnet_check import probe_tailnet_peers, raise_tailnet_problems
 
 
 @dataclass(frozen=True)
-class AskPeers:
+class QueryPeers:
     """Collect the facts about the mesh from the nodes that respond."""
 
     title: str = "Ask nodes about their peers"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        answers = yield Each(title=self.title, scripts={node.name: _ask() for node in cluster.nodes}, gather=True)
-        for error in _errors(answers):
+        answers = yield Each(title=self.title, scripts={node.name: _query_mesh_facts() for node in cluster.nodes}, gather=True)
+        for error in _list_node_errors(answers):
             yield Say(text=error.summary, warning=True)
         return replace(cluster, facts={name: answer for name, answer in answers.items() if isinstance(answer, Facts)})
 
 
-def _ask() -> Script[Facts]:
+def _query_mesh_facts() -> Script[Facts]:
     """Query a node's mesh facts. The last line of output distinguishes a node without a mesh from an unreachable node."""
     scripts = (SCRIPT, guests.SCRIPT, tailscale.SCRIPT, trusted.SCRIPT)
     states = "".join(f"test -x {script} && {script} state\n" for script in scripts)
@@ -48,7 +48,7 @@ def _ask() -> Script[Facts]:
     return Facts.parse(result.out)
 
 
-def _errors(answers: Mapping[str, object]) -> list[SlothError]:
+def _list_node_errors(answers: Mapping[str, object]) -> list[SlothError]:
     """Return the errors of the nodes that did not respond. Any other exception is a defect, and is raised."""
     for answer in answers.values():
         if isinstance(answer, Exception) and not isinstance(answer, SlothError):
@@ -83,34 +83,34 @@ class CheckPairs:
                 hint="sloth nodes list",
             )
         peers = {name: names if self.node in ("", name) else [self.node] for name in names}
-        down = {lease.name: stopped_error(lease.name) for lease in list_left_out(cluster)}
+        down = {lease.name: build_stopped_error(lease.name) for lease in list_stopped_or_lost_nodes(cluster)}
         wanted = [pair for pair in combinations(sorted([*names, *down]), 2) if not self.node or self.node in pair]
         check = _check_tailnet if is_on_tailnet(cluster) else _check_wireguard
         checked = yield from check(cluster, peers, wanted)
-        self.on_checked(Checked(checked.rows, [*_errors(down), *checked.errors]))
+        self.on_checked(Checked(checked.rows, [*_list_node_errors(down), *checked.errors]))
         return cluster
 
 
 def _check_wireguard(
     cluster: Cluster, peers: Mapping[str, list[str]], wanted: Sequence[tuple[str, str]]
-) -> Generator[Order, Any, Checked]:
-    scripts = {name: try_peers(name, set(each) - {name}, len(peers), asks=True) for name, each in peers.items()}
+) -> Generator[PhaseRequest, Any, Checked]:
+    scripts = {name: probe_peers(name, set(each) - {name}, len(peers), asks=True) for name, each in peers.items()}
     answers = yield Each(title=CheckPairs.title, scripts=scripts, gather=True)
     reports = {name: answer for name, answer in answers.items() if isinstance(answer, Report)}
-    view, failed = view_of(cluster), set(failing(reports))
+    view, failed = build_mesh_view(cluster), set(list_failing_pairs(reports))
     # A node without a report has an error of its own. The cause of its pairs would be a guess, and blame the firewall.
-    errors = [pair_error(view, reports, *pair) for pair in wanted if pair in failed and reports.keys() >= set(pair)]
-    return Checked([_row(reports, *pair) for pair in wanted], [*_errors(answers), *errors])
+    errors = [build_pair_error(view, reports, *pair) for pair in wanted if pair in failed and reports.keys() >= set(pair)]
+    return Checked([_build_pair_row(reports, *pair) for pair in wanted], [*_list_node_errors(answers), *errors])
 
 
 def _check_tailnet(
     cluster: Cluster, peers: Mapping[str, list[str]], wanted: Sequence[tuple[str, str]]
-) -> Generator[Order, Any, Checked]:
-    scripts = {name: try_tailnet_peers(name, each, len(peers)) for name, each in peers.items()}
+) -> Generator[PhaseRequest, Any, Checked]:
+    scripts = {name: probe_tailnet_peers(name, each, len(peers)) for name, each in peers.items()}
     answers = yield Each(title=CheckPairs.title, scripts=scripts, gather=True)
-    facts, errors = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}, _errors(answers)
+    facts, errors = {name: answer for name, answer in answers.items() if isinstance(answer, Facts)}, _list_node_errors(answers)
     try:
-        raise_faults(cluster, facts)
+        raise_tailnet_problems(cluster, facts)
     except ConnectError as error:
         errors.append(error)
     seen, rows = {name: read_peers(fact) for name, fact in facts.items()}, []
@@ -122,7 +122,7 @@ def _check_tailnet(
     return Checked(rows, errors)
 
 
-def _row(reports: Reports, one: str, other: str) -> dict[str, Any]:
+def _build_pair_row(reports: Reports, one: str, other: str) -> dict[str, Any]:
     ends = [(reports[a], b) for a, b in ((one, other), (other, one)) if a in reports and b in reports[a].peers]
     seen = [report.peers[peer] for report, peer in ends]
     result = next((verdict for verdict in ("silent", "small", "ok") if any(each.verdict == verdict for each in seen)), None)

@@ -12,7 +12,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations import micro
-from sloth.runtime.command import Verb
+from sloth.runtime.command import ClusterCommand
 from sloth.runtime.run_command import execute
 
 _LIBRARIES = (
@@ -47,20 +47,20 @@ def register(group: typer.Typer) -> None:
 def require_extra(group: typer.Typer) -> None:
     """Make the group's subcommands report an error if the libraries of the extra `micro` are missing."""
     for command in group.registered_commands:
-        if command.cls is Verb:
+        if command.cls is ClusterCommand:
             command.cls = _NeedsExtra
 
 
-class _NeedsExtra(Verb):
+class _NeedsExtra(ClusterCommand):
     def invoke(self, ctx: Any) -> Any:
         if missing := [name for name in _LIBRARIES if not find_spec(name)]:
-            raise typer.Exit(execute(Options(output=ctx.params["output"]), lambda: _refuse(missing)))
+            raise typer.Exit(execute(Options(output=ctx.params["output"]), lambda: _raise_extra_missing(missing)))
         return super().invoke(ctx)
 
 
-def _refuse(missing: list[str]) -> Outcome:
+def _raise_extra_missing(missing: list[str]) -> Outcome:
     from sloth.errors import UsageError
-    from sloth.install_hints import extra_hint
+    from sloth.install_hints import suggest_extra_install
 
     detail = f"missing: {', '.join(missing)}"
-    raise UsageError("micro/extra-missing", "services need the extra `micro`", detail=detail, hint=extra_hint("micro"))
+    raise UsageError("micro/extra-missing", "services need the extra `micro`", detail=detail, hint=suggest_extra_install("micro"))

@@ -9,8 +9,8 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.command import Context, Kubeconfig, Namespace
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import AllowDataLoss, dry_run_flag, yes_flag
 
 Form = Annotated[
@@ -39,8 +39,10 @@ Architecture = Annotated[
     Literal["amd64", "arm64"] | None, typer.Option("--arch", help="Default: that of most nodes, else amd64.", show_default=False)
 ]
 Update = Annotated[bool, typer.Option("--update", help="Look for newer base images and dependencies.")]
-Wait = Annotated[float, Duration("--wait", help="How long the migration and then the pods may take; 0: do not wait for pods.")]
-PodWait = Annotated[float, Duration("--wait", help="How long the pods may take; 0: do not wait.")]
+Wait = Annotated[
+    float, DurationOption("--wait", help="How long the migration and then the pods may take; 0: do not wait for pods.")
+]
+PodWait = Annotated[float, DurationOption("--wait", help="How long the pods may take; 0: do not wait.")]
 DryRun = Annotated[bool, dry_run_flag("Show the plan; change nothing.")]
 Yes = Annotated[bool, yes_flag("Delete what the plan names without asking.")]
 
@@ -53,7 +55,7 @@ def register(group: typer.Typer) -> None:
 
 
 def _register_deploy(group: typer.Typer) -> None:
-    @verb(group, "deploy")
+    @subcommand(group, "deploy")
     def deploy(
         options: Options,
         *,
@@ -80,14 +82,14 @@ def _register_deploy(group: typer.Typer) -> None:
         from sloth.errors import UsageError
         from sloth.operations.micro.deployment import actions, export
         from sloth.operations.micro.deployment.release import Request, read_release
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
 
         if (form and not render) or sum(map(bool, (render, chart, images_only, namespace_only, dry_run))) > 1:
             summary = "use one of --render [FORM], --chart, --images-only, --namespace-only and --dry-run"
             raise UsageError("micro/deploy-options", summary, hint="sloth micro deploy --help")
         if login_key and not (render or chart):
             raise UsageError("micro/deploy-options", "--login-key is for --render and --chart", hint="sloth micro deploy")
-        where = Where(namespace=namespace, context=context, kubeconfig=kubeconfig)
+        where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         if namespace_only:
             return actions.prepare_namespace(options, where)
         request = Request(
@@ -104,7 +106,7 @@ def _register_deploy(group: typer.Typer) -> None:
 
 
 def _register_rollback(group: typer.Typer) -> None:
-    @verb(group, "rollback")
+    @subcommand(group, "rollback")
     def rollback(
         options: Options,
         *,
@@ -118,14 +120,14 @@ def _register_rollback(group: typer.Typer) -> None:
     ) -> Outcome:
         """Bring back the code, routes and variables that the services had before the last deploy."""
         from sloth.operations.micro.deployment.rollback import roll_back
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
 
-        where = Where(namespace=namespace, context=context, kubeconfig=kubeconfig)
+        where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return roll_back(options, where, dry_run=dry_run, yes=yes or allow_data_loss, wait=wait, lose_events=allow_data_loss)
 
 
 def _register_undeploy(group: typer.Typer) -> None:
-    @verb(group, "undeploy")
+    @subcommand(group, "undeploy")
     def undeploy(
         options: Options,
         *,
@@ -138,11 +140,11 @@ def _register_undeploy(group: typer.Typer) -> None:
     ) -> Outcome:
         """Delete what `deploy` has put on a cluster."""
         from sloth.operations.micro.deployment import actions
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
 
         return actions.undeploy(
             options,
-            Where(namespace=namespace, context=context, kubeconfig=kubeconfig),
+            TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig),
             dry_run=dry_run,
             yes=yes or allow_data_loss,
         )

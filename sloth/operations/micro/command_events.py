@@ -8,7 +8,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.command import Context, Deployed, Kubeconfig, Namespace, require_extra
-from sloth.runtime.command import Group, verb
+from sloth.runtime.command import Group, subcommand
 from sloth.runtime.flags import AllowDataLoss, dry_run_flag
 
 Numbers = Annotated[list[str] | None, typer.Argument(help="Numbers of failed events.", show_default=False)]
@@ -28,7 +28,7 @@ def register(group: typer.Typer) -> None:
 
 
 def _register_list_and_retry(group: typer.Typer) -> None:
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(
         options: Options,
         *,
@@ -39,13 +39,13 @@ def _register_list_and_retry(group: typer.Typer) -> None:
         kubeconfig: Kubeconfig = None,
     ) -> Outcome:
         """List how many events wait for each handler, and those that failed: at SLOTH_BROKER, or on a cluster."""
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
         from sloth.operations.micro.events import Events
 
-        where = Where(namespace=namespace, context=context, kubeconfig=kubeconfig)
+        where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return Events(options, where, deployed).show(with_data=data)
 
-    @verb(group, "retry")
+    @subcommand(group, "retry")
     def retry(
         options: Options,
         numbers: Numbers = None,
@@ -57,15 +57,15 @@ def _register_list_and_retry(group: typer.Typer) -> None:
         kubeconfig: Kubeconfig = None,
     ) -> Outcome:
         """Send failed events again, each to the handler that failed."""
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
         from sloth.operations.micro.events import Events
 
-        where = Where(namespace=namespace, context=context, kubeconfig=kubeconfig)
+        where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return Events(options, where, deployed).retry(numbers or [], everything=everything)
 
 
 def _register_discard(group: typer.Typer) -> None:
-    @verb(group, "discard")
+    @subcommand(group, "discard")
     def discard(
         options: Options,
         names: Names,
@@ -78,8 +78,8 @@ def _register_discard(group: typer.Typer) -> None:
         allow_data_loss: AllowDataLoss = False,
     ) -> Outcome:
         """Delete failed events, or the subscription of a removed handler with its waiting events."""
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
         from sloth.operations.micro.events import Events
 
-        where = Where(namespace=namespace, context=context, kubeconfig=kubeconfig)
+        where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return Events(options, where, deployed).discard(names, dry_run=dry_run, is_allowed=allow_data_loss)

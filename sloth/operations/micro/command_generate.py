@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import Group, verb
+from sloth.runtime.command import Group, subcommand
 from sloth.runtime.flags import output_path_flag
 
 Name = Annotated[str, typer.Argument(help="Words joined by hyphens, such as order-history.", show_default=False)]
@@ -30,21 +30,21 @@ def register(group: typer.Typer) -> None:
     )
     group.add_typer(generate, name="generate")
 
-    @verb(generate, "service")
+    @subcommand(generate, "service")
     def service(options: Options, name: Name) -> Outcome:
         """Add a service and its test, and list it in pyproject.toml."""
         from sloth.operations.micro.scaffold.service import add_service
 
         return add_service(Path.cwd(), name)
 
-    @verb(generate, "handler")
+    @subcommand(generate, "handler")
     def handler(options: Options, name: Name, service: Owner = "", method: Method = "get", path: Route = "") -> Outcome:
         """Add a method with a route to a service."""
         from sloth.operations.micro.scaffold.handler import add_handler
 
         return add_handler(Path.cwd(), name, service=service, method=method, path=path)
 
-    @verb(generate, "client")
+    @subcommand(generate, "client")
     def client(options: Options, name: Name, source: Source = "", file: Destination = None) -> Outcome:
         """Add a typed client for an API that has an OpenAPI document."""
         from sloth.operations.micro.openapi_client.action import add_client

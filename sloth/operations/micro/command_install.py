@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Update = Annotated[bool, typer.Option("--update", help="Lock the newest versions that pyproject.toml allows.")]
 
@@ -15,7 +15,7 @@ Update = Annotated[bool, typer.Option("--update", help="Lock the newest versions
 def register(group: typer.Typer) -> None:
     """Add the subcommand `install`."""
 
-    @verb(group, "install")
+    @subcommand(group, "install")
     def install(options: Options, *, update: Update = False) -> Outcome:
         """Lock the project's libraries, and install them and sloth.micro into its .venv."""
         from sloth.operations.micro.dependencies.install import install_project

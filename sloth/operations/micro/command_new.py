@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Template = Annotated[
     Literal["default", "minimal", "fastapi", "app"],
@@ -19,7 +19,7 @@ Template = Annotated[
 def register(group: typer.Typer) -> None:
     """Add the subcommand `new`."""
 
-    @verb(group, "new")
+    @subcommand(group, "new")
     def new(
         options: Options,
         name: Annotated[Path, typer.Argument(help="Its directory, which also names the Python package.", show_default=False)],

@@ -8,7 +8,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.command import Context, Deployed, Kubeconfig
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 Namespace = Annotated[str, typer.Option("--namespace", "-n", help="Only this namespace of the cluster.", show_default=False)]
 
@@ -16,7 +16,7 @@ Namespace = Annotated[str, typer.Option("--namespace", "-n", help="Only this nam
 def register(group: typer.Typer) -> None:
     """Add the subcommand `routes`."""
 
-    @verb(group, "routes")
+    @subcommand(group, "routes")
     def routes(
         options: Options,
         *,
@@ -27,8 +27,8 @@ def register(group: typer.Typer) -> None:
     ) -> Outcome:
         """List who serves what, and what the gateway refuses: of this project, or of a cluster."""
         from sloth.operations.micro.deployment.routes import show_deployed_routes
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
         from sloth.operations.micro.route_list import show_project_routes
 
-        where = Where(namespace=namespace, context=context, kubeconfig=kubeconfig)
-        return show_deployed_routes(options, where) if deployed or where.names_cluster(options) else show_project_routes()
+        where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
+        return show_deployed_routes(options, where) if deployed or where.is_cluster_selected(options) else show_project_routes()

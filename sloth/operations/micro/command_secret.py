@@ -9,7 +9,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.command import Context, Kubeconfig, Namespace
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import AllowDataLoss, DryRun
 
 Name = Annotated[str, typer.Argument(help="The Secret's name, as in the setting `secrets`.", show_default=False)]
@@ -19,7 +19,7 @@ EnvFile = Annotated[Path, typer.Argument(metavar="FILE", help="Lines NAME=VALUE,
 def register(group: typer.Typer) -> None:
     """Add the subcommand `secret`."""
 
-    @verb(group, "secret")
+    @subcommand(group, "secret")
     def secret(
         options: Options,
         *,
@@ -33,7 +33,7 @@ def register(group: typer.Typer) -> None:
     ) -> Outcome:
         """Put the variables of a file into a Secret, and restart the services that use it."""
         from sloth.operations.micro.deployment.env_secret import store_secret
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
 
-        where = Where(namespace=namespace, context=context, kubeconfig=kubeconfig)
+        where = TargetOptions(namespace=namespace, context=context, kubeconfig=kubeconfig)
         return store_secret(options, where, name, env_file, dry_run=dry_run, may_replace=allow_data_loss)

@@ -8,20 +8,20 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.micro.command import Context, Deployed, Kubeconfig, Namespace
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 
 Roles = Annotated[list[str] | None, typer.Option("--role", "-r", help="A role of the caller. Repeat it for more.")]
 Subject = Annotated[str, typer.Option("--subject", help="Who the caller is.")]
 Lifetime = Annotated[
-    float, Duration("--ttl", min="1ms", max="1d", code="gateway/bad-ttl", help="How long the token is valid, up to 1d.")
+    float, DurationOption("--ttl", min="1ms", max="1d", code="gateway/bad-ttl", help="How long the token is valid, up to 1d.")
 ]
 
 
 def register(group: typer.Typer) -> None:
     """Add the subcommand `token`."""
 
-    @verb(group, "token")
+    @subcommand(group, "token")
     def token(
         options: Options,
         *,
@@ -39,7 +39,7 @@ def register(group: typer.Typer) -> None:
         if not (deployed or namespace or context or kubeconfig or options.cluster or options.files or options.env):
             return create_dev_token(options, roles or [], subject, ttl)
         from sloth.operations.micro.deployment.key import create_cluster_token
-        from sloth.operations.micro.deployment.target import Where
+        from sloth.operations.micro.deployment.target import TargetOptions
 
-        where = Where(context=context, kubeconfig=kubeconfig, namespace=namespace)
+        where = TargetOptions(context=context, kubeconfig=kubeconfig, namespace=namespace)
         return create_cluster_token(options, where, roles or [], subject, ttl)

@@ -10,9 +10,9 @@ from msgspec import Meta, Struct
 from sloth.applications.domain import TRAEFIK, is_wildcard, list_domains
 from sloth.catalogue.folder import APP, POSTGRES
 from sloth.config.assemble import values_schema
-from sloth.config.validator import faults
+from sloth.config.validator import find_schema_errors
 from sloth.micro.routes import check_prefix
-from sloth.operations.micro.project import FILE, Project, check_table
+from sloth.operations.micro.project import FILE, Project, convert_table
 
 TABLE = "[tool.sloth.micro.deploy]"
 LABEL_PATTERN = r"\A[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?\Z"
@@ -106,7 +106,7 @@ class DeploySettings(Workload, frozen=True, forbid_unknown_fields=True):
             return self.database
         return {} if self.database == POSTGRES else None
 
-    def name_database(self, project: str) -> str:
+    def get_database_name(self, project: str) -> str:
         """Return the name of the database that the project has or uses, or ""."""
         return str(self.database) if self.own_database is None else f"{project[:40].rstrip('-')}-db"
 
@@ -133,7 +133,7 @@ def _check_template_values(values: dict[str, Any]) -> None:
     for value in ("allowFrom", "replicas"):
         if isinstance(given.get("database"), dict) and value in given["database"]:
             raise ValueError(f"database.{value}: only the entries of a cluster's spec have this value")
-    for fault in faults(values_schema(APP), given):
+    for fault in find_schema_errors(values_schema(APP), given):
         why = f"expected {fault.rule}" if fault.rule else fault.message
         raise ValueError(f"{'.'.join(map(str, fault.path))}: {why}")
 
@@ -141,15 +141,15 @@ def _check_template_values(values: dict[str, Any]) -> None:
 def read_deploy_settings(project: Project, namespace: str = "") -> DeploySettings:
     """Return the settings for one namespace, after validating the settings of all namespaces. Raises ConfigError."""
     file, title = project.folder / FILE, "tool.sloth.micro.deploy"
-    common: DeploySettings = check_table(project.deploy, DeploySettings, file, title)
+    common: DeploySettings = convert_table(project.deploy, DeploySettings, file, title)
     special: dict[str, DeploySettings] = {
-        name: check_table(_overlay(project.deploy, table), DeploySettings, file, f"{title}.namespaces.{name}")
+        name: convert_table(_merge_tables(project.deploy, table), DeploySettings, file, f"{title}.namespaces.{name}")
         for name, table in common.namespaces.items()
     }
     return special.get(namespace, common)
 
 
-def _overlay(below: Any, above: Any) -> Any:
+def _merge_tables(below: Any, above: Any) -> Any:
     if isinstance(below, dict) and isinstance(above, dict):
-        return below | {key: _overlay(below.get(key), value) for key, value in above.items()}
+        return below | {key: _merge_tables(below.get(key), value) for key, value in above.items()}
     return above

@@ -21,22 +21,24 @@ _FILE = "micro-dev-key.json"
 
 def dev_issuer(options: Options) -> Jwt:
     """The settings that accept development tokens. Raises StateError."""
-    return Jwt(issuer=DEV_ISSUER, audience=DEV_ISSUER, jwks=public_jwks(_load_key(options)))
+    return Jwt(issuer=DEV_ISSUER, audience=DEV_ISSUER, jwks=public_jwks(_load_or_create_key(options)))
 
 
 def dev_key_file(options: Options) -> Path:
     """Return the path of the private key, for services that issue tokens under `sloth micro run`. Raises StateError."""
-    _load_key(options)
+    _load_or_create_key(options)
     return (data_dir(options.state_dir) / _FILE).absolute()
 
 
 def create_dev_token(options: Options, roles: Sequence[str], subject: str, seconds: float) -> Outcome:
     """Create a token that is signed with this machine's development key. Raises SlothError."""
-    token = sign_token(_load_key(options), issuer=DEV_ISSUER, audience=DEV_ISSUER, subject=subject, roles=roles, seconds=seconds)
+    token = sign_token(
+        _load_or_create_key(options), issuer=DEV_ISSUER, audience=DEV_ISSUER, subject=subject, roles=roles, seconds=seconds
+    )
     return Outcome("Token", data={"token": token, "subject": subject, "roles": list(roles), "seconds": seconds}, text=token)
 
 
-def _load_key(options: Options) -> str:
+def _load_or_create_key(options: Options) -> str:
     folder = data_dir(options.state_dir)
     file = folder / _FILE
     if not file.exists():

@@ -116,15 +116,15 @@ def find_project_file(folder: Path) -> Path | None:
 def load_project(folder: Path) -> Project:
     """Load the project in `folder` or in the nearest parent directory. Raises SlothError."""
     start, file = folder.resolve(), find_project_file(folder)
-    document = _read(file) if file else {}
+    document = _read_pyproject(file) if file else {}
     table: Any = document
     for key in ("tool", "sloth", "micro"):
         table = table.get(key) if isinstance(table, dict) else None
     if file is None or table is None:
         detail = f"{file} has no table [tool.sloth.micro]" if file else f"no {FILE} in it or above it"
         raise UsageError("micro/no-project", f"{start} is not a project of services", detail=detail, hint="sloth micro new shop")
-    own = check_table(table, _Table, file, "tool.sloth.micro")
-    metadata = check_table(document.get("project", {}), _Metadata, file, "project")
+    own = convert_table(table, _Table, file, "tool.sloth.micro")
+    metadata = convert_table(document.get("project", {}), _Metadata, file, "project")
     return Project(
         name=re.sub(r"[^a-z0-9]+", "-", (metadata.name or file.parent.name).lower())[:63].strip("-") or "services",
         folder=file.parent,
@@ -140,24 +140,24 @@ def load_project(folder: Path) -> Project:
     )
 
 
-def check_table(table: object, kind: Any, file: Path, name: str) -> Any:
+def convert_table(table: object, kind: Any, file: Path, name: str) -> Any:
     """Validate a table of pyproject.toml, and convert it to the Struct `kind`. Raises ConfigError."""
     try:
         return msgspec.convert(table, kind)
     except msgspec.ValidationError as error:
-        raise _invalid(file, f"[{name}]: {str(error).replace('`$.', '`')}") from None
+        raise _invalid_project_error(file, f"[{name}]: {str(error).replace('`$.', '`')}") from None
 
 
-def _read(file: Path) -> dict[str, Any]:
+def _read_pyproject(file: Path) -> dict[str, Any]:
     try:
         return tomllib.loads(file.read_text(encoding="utf-8-sig"))
     except UnicodeDecodeError:
-        raise _invalid(file, "it is not UTF-8") from None
+        raise _invalid_project_error(file, "it is not UTF-8") from None
     except (OSError, tomllib.TOMLDecodeError) as error:
-        raise _invalid(file, str(error)) from None
+        raise _invalid_project_error(file, str(error)) from None
 
 
-def _invalid(file: Path, why: str) -> ConfigError:
+def _invalid_project_error(file: Path, why: str) -> ConfigError:
     return ConfigError("micro/invalid-project", f"{file} is invalid", detail=why, hint="sloth explain micro/invalid-project")
 
 
@@ -177,16 +177,16 @@ def describe_project(project: Project, variables: Mapping[str, str] | None = Non
             check=False,
         )
     except subprocess.TimeoutExpired:
-        raise _broken(project, f"importing them timed out after {limit:.0f} s") from None
+        raise _broken_service_error(project, f"importing them timed out after {limit:.0f} s") from None
     if done.returncode:
-        raise _broken(project, (done.stderr + done.stdout).decode(errors="replace").strip()[-4000:])
+        raise _broken_service_error(project, (done.stderr + done.stdout).decode(errors="replace").strip()[-4000:])
     try:
         return msgspec.json.decode(done.stdout, type=list[Described])
     except msgspec.DecodeError as error:
-        raise _broken(project, f"their description is unreadable: {error}") from None
+        raise _broken_service_error(project, f"their description is unreadable: {error}") from None
 
 
-def _broken(project: Project, detail: str) -> ConfigError:
+def _broken_service_error(project: Project, detail: str) -> ConfigError:
     summary = f"the services of {project.name} cannot start"
     hint = "correct that, then run `sloth micro routes`"
     if "No module named" in detail and (project.dependencies or project.python != sys.executable):

@@ -11,16 +11,16 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from sloth.kube.plain_table import aligned
+from sloth.kube.plain_table import align_columns
 from sloth.micro.gateway.claims import Claimant, Table, decide_claims
 from sloth.micro.gateway.settings import GatewaySettings, Jwt, read_settings
 from sloth.micro.gateway.tokens import create_key, public_jwks
 from sloth.micro.routes import ANY_SIZE, Refusal, Route
 from sloth.micro.security_schemes import read_guards
 from sloth.model.options import Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.operations.micro.project import Described, describe_project, load_project
-from sloth.operations.micro.variables import read_variables
+from sloth.operations.micro.variables import read_local_variables
 
 _MAX_NAMED = 20
 
@@ -67,7 +67,7 @@ class RouteList:
             (each.service, _format_method(each), each.path, _format_rules(each, self._list_guards(each)), each.source)
             for each in (*self.routes, *self.internal)
         ]
-        table = aligned([("SERVICE", "METHOD", "PATH", "RULES", "SOURCE"), *rows], gap=2) if rows else "no route is served"
+        table = align_columns([("SERVICE", "METHOD", "PATH", "RULES", "SOURCE"), *rows], gap=2) if rows else "no route is served"
         return "\n".join([table, *map(format_refusal, self.refused)])
 
 
@@ -95,7 +95,7 @@ def _format_rules(route: Route, guards: Sequence[str]) -> str:
 def format_refusal(refusal: Refusal) -> str:
     route = refusal.route
     source = f" ({route.source})" if route.source else ""
-    return printable(f"refused: {route.service} {_format_method(route)} {route.path}{source}: {refusal.reason}")
+    return make_printable(f"refused: {route.service} {_format_method(route)} {route.path}{source}: {refusal.reason}")
 
 
 def explain_omissions(services: Sequence[Described], settings: GatewaySettings | None) -> Iterator[str]:
@@ -103,13 +103,13 @@ def explain_omissions(services: Sequence[Described], settings: GatewaySettings |
     for service in services:
         if paths := service.left_out:
             more = f" and {len(paths) - _MAX_NAMED} more" if paths[_MAX_NAMED:] else ""
-            yield printable(
+            yield make_printable(
                 f"{service.name}: not served: {', '.join(paths[:_MAX_NAMED])}{more}. "
                 f'To make all of the app public, set owns = {{ "{service.target}" = ["/"] }} in [tool.sloth.micro]'
             )
         for route in service.routes:
             if settings and settings.largest_body < route.max_body < ANY_SIZE and not route.rules.internal:
-                yield printable(
+                yield make_printable(
                     f"{service.name}: {route.method} {route.path} takes {route.max_body} bytes, "
                     f"but `max_upload` in [tool.sloth.micro.gateway] is {settings.max_upload}"
                 )
@@ -123,7 +123,7 @@ def show_project_routes() -> Outcome:
         settings = replace(settings, jwt=Jwt(issuer=project.name, audience=project.name, jwks=public_jwks(create_key())))
     if settings.tls:
         settings = replace(settings, tls=replace(settings.tls, client_ca=settings.tls.client_ca or settings.tls.client_ca_secret))
-    described = describe_project(project, read_variables(project))
+    described = describe_project(project, read_local_variables(project))
     claimants = [Claimant(name=each.name, routes=each.routes, openapi=each.openapi) for each in described]
     listed = RouteList.from_table(decide_claims(claimants, settings))
     omissions = tuple(explain_omissions(described, settings))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from dotenv.main import DotEnv
 
-from sloth.files.env_file import read_checked
+from sloth.files.env_file import read_valid_env_text
 from sloth.operations.micro.deploy_settings import DeploySettings, read_deploy_settings
 from sloth.operations.micro.project import Project
 
@@ -22,7 +22,7 @@ _DATABASE = re.compile(
 )
 
 
-def read_variables(project: Project) -> dict[str, str]:
+def read_local_variables(project: Project) -> dict[str, str]:
     """Return the variables of `deploy.env` without database addresses, overridden by `.env`. Raises ConfigError."""
     deployed = list_deployed_variables(read_deploy_settings(project))
     harmless = {name: value for name, value in deployed.items() if not is_database_address(name, value)}
@@ -47,5 +47,5 @@ def read_env_file(folder: Path) -> dict[str, str]:
     file = folder / ENV_FILE
     if not file.is_file():  # some call their virtual environment so
         return {}
-    values = DotEnv(None, stream=io.StringIO(read_checked(file)), override=False).dict()  # the shell wins in `${NAME}` too
+    values = DotEnv(None, stream=io.StringIO(read_valid_env_text(file)), override=False).dict()  # the shell wins in `${NAME}` too
     return {name: value for name, value in values.items() if value is not None}

@@ -14,29 +14,29 @@ from sloth.artifacts.oci import open_replacement
 from sloth.catalogue.choice import chosen, uses_helm
 from sloth.config.load import Loaded
 from sloth.contracts.provider import Emit
-from sloth.engine.bus import Bus
+from sloth.engine.bus import EventBus
 from sloth.errors import MachinesError, UsageError
-from sloth.manifests.helm import helm_need
+from sloth.manifests.helm import describe_helm_artifact
 from sloth.model.architecture import AMD64, ARCHITECTURES
 from sloth.model.event import Event
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.model.versions import allows, numbers
+from sloth.model.versions import matches_requested_version, parse_version_numbers
 from sloth.operations.mirror.serve import serve
-from sloth.operations.mirror.upgrade_etcd import further_etcd
+from sloth.operations.mirror.upgrade_etcd import list_extra_etcd_versions
 from sloth.runtime.architectures import expected_architectures
-from sloth.runtime.artifacts import fetch, mirror_dir, with_addons
+from sloth.runtime.artifacts import fetch_artifacts, mirror_dir, with_default_addons
 from sloth.runtime.components import choose_components
-from sloth.runtime.kept_version import untested_warnings, version_of
+from sloth.runtime.kept_version import choose_cluster_version, untested_warnings
 from sloth.runtime.lock_file import lock_path
-from sloth.runtime.spec import load, mirror_spec, peek_record
+from sloth.runtime.spec import load, make_default_spec, peek_record
 from sloth.runtime.spec_search import find_spec_files
-from sloth.runtime.versions import choose_version, newest_version
-from sloth.versions.data import FILE, data_file, version_data
+from sloth.runtime.versions import choose_version, find_newest_version
+from sloth.versions.data import FILE, find_data_file, version_data
 from sloth.versions.format import parse_data
 
 
-def make_mirror(
+def create_mirror(
     options: Options,
     *,
     from_source: bool,
@@ -47,19 +47,19 @@ def make_mirror(
 ) -> Outcome:
     """Create the mirror. Without a spec, it is for the output of `sloth init` and nothing is pinned. Raises SlothError."""
     given = bool(find_spec_files(options))
-    loaded = with_addons(load(options) if given else mirror_spec(), None)
+    loaded = with_default_addons(load(options) if given else make_default_spec(), None)
     record = peek_record(options, loaded.spec.name) if given else None
     if from_source:
         loaded = replace(loaded, spec=replace(loaded.spec, artifacts=replace(loaded.spec.artifacts, source="build")))
-    kinds = _architectures(loaded, architectures)
+    kinds = _choose_architectures(loaded, architectures)
     where = directory or mirror_dir()
-    with Bus(options.user.make_listeners()) as bus:
-        own = _own_version(loaded, record, update, bus.emit)
-        wanted = newest_version(loaded, version, bus.emit) if version else own
+    with EventBus(options.user.make_listeners()) as bus:
+        own = _resolve_spec_version(loaded, record, update, bus.emit)
+        wanted = find_newest_version(loaded, version, bus.emit) if version else own
         for text in untested_warnings(loaded.spec, wanted):
             bus.emit(Event(kind="warning", title=text))
         get = partial(
-            fetch,
+            fetch_artifacts,
             loaded,
             bus.emit,
             version=wanted,
@@ -70,10 +70,10 @@ def make_mirror(
             record=record,
         )
         running = record.kubernetes_version if record and record.founded else own
-        is_upgrade = numbers(running) < numbers(wanted)
+        is_upgrade = parse_version_numbers(running) < parse_version_numbers(wanted)
         beside = [running, own] if is_upgrade else [own]
         artifacts = get(beside=beside, update=update)
-        for etcd in further_etcd(loaded, record, running, artifacts) if is_upgrade else ():
+        for etcd in list_extra_etcd_versions(loaded, record, running, artifacts) if is_upgrade else ():
             further = get(beside=beside, components=choose_components(loaded, wanted, record, etcd=etcd))
             artifacts = tuple(dict.fromkeys([*artifacts, *further]))
         _add_helm(loaded, where, bus.emit)
@@ -90,13 +90,13 @@ def make_mirror(
     return Outcome("Mirror", data=data, text=f"{where}: {len(artifacts)} artifacts, {size / 1000000.0:.0f} MB, all verified")
 
 
-def _own_version(loaded: Loaded, record: Record | None, update: Sequence[str], emit: Emit) -> str:
+def _resolve_spec_version(loaded: Loaded, record: Record | None, update: Sequence[str], emit: Emit) -> str:
     """Return the spec's exact Kubernetes version. `--update` renews the pin, unless a cluster runs that version."""
     kubernetes = loaded.spec.kubernetes
-    if record and allows(kubernetes.version, record.kubernetes_version):  # else the spec asks for an upgrade
+    if record and matches_requested_version(kubernetes.version, record.kubernetes_version):  # else the spec asks for an upgrade
         return record.kubernetes_version
     if {"all", kubernetes.distribution} & set(update):
-        return newest_version(loaded, kubernetes.version, emit)
+        return find_newest_version(loaded, kubernetes.version, emit)
     return choose_version(loaded, None, emit)
 
 
@@ -107,21 +107,23 @@ def _add_version_data(directory: Path) -> None:
         if parse_data(target.read_bytes()).updated > version_data().updated:
             return
     with open_replacement(target) as stream:
-        stream.write(data_file().read_bytes())
+        stream.write(find_data_file().read_bytes())
 
 
 def _add_helm(loaded: Loaded, directory: Path, emit: Emit) -> None:
     """Add Helm for this machine to the mirror, if an addon may be a chart. A failure only warns, since Helm can be in PATH."""
-    addons = chosen(loaded.spec, version_of(loaded.spec))
+    addons = chosen(loaded.spec, choose_cluster_version(loaded.spec))
     if uses_helm(addons) or any(each.spec.external and not each.spec.use for each in addons):
         try:
             authorities = loaded.spec.network.authorities_pem()
-            fetch_program(helm_need(), emit, mirror=loaded.spec.artifacts.mirror, directory=directory, authorities=authorities)
+            fetch_program(
+                describe_helm_artifact(), emit, mirror=loaded.spec.artifacts.mirror, directory=directory, authorities=authorities
+            )
         except MachinesError as error:
             emit(Event(kind="warning", title=f"the mirror lacks Helm, so charts need it in PATH: {error.summary}"))
 
 
-def _architectures(loaded: Loaded, asked: Sequence[str]) -> list[str]:
+def _choose_architectures(loaded: Loaded, asked: Sequence[str]) -> list[str]:
     if unknown := [each for each in asked if each not in ARCHITECTURES]:
         raise UsageError(
             "usage/unknown-architecture",

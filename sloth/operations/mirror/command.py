@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 FromSource = Annotated[bool, typer.Option("--from-source", help="Build from Go modules instead of downloading.")]
 Directory = Annotated[
@@ -32,7 +32,7 @@ Update = Annotated[
 def register(group: typer.Typer) -> None:
     """Add the subcommands of `sloth mirror`."""
 
-    @verb(group, "create")
+    @subcommand(group, "create")
     def create(
         options: Options,
         *,
@@ -43,13 +43,13 @@ def register(group: typer.Typer) -> None:
         update: Update = None,
     ) -> Outcome:
         """Download or build the artifacts for the spec's nodes, verify them, and pin them in sloth.lock."""
-        from sloth.operations.mirror.actions import make_mirror
+        from sloth.operations.mirror.actions import create_mirror
 
-        return make_mirror(
+        return create_mirror(
             options, from_source=from_source, directory=directory, version=version, architectures=arch or (), update=update or ()
         )
 
-    @verb(group, "serve")
+    @subcommand(group, "serve")
     def serve(
         options: Options,
         bind: Annotated[str, typer.Option("--bind", help="Address to listen on; must be a single one.")] = "127.0.0.1",

@@ -20,7 +20,7 @@ from sloth.errors import MachinesError, UsageError
 log = logging.getLogger(__name__)
 _RANGE = re.compile(r"bytes=(\d*)-(\d*)\Z")
 _CHUNK = 1 << 18  # bytes
-_IDLE = 60.0  # seconds after which a silent client is let go
+_IDLE_TIMEOUT = 60.0  # seconds after which a silent client is let go
 
 
 class MirrorServer:
@@ -60,7 +60,7 @@ def serve(directory: Path, bind: str = "127.0.0.1", port: int = 0) -> MirrorServ
     root = directory.resolve()
     if not (root / INDEX).is_file():
         raise UsageError("artifacts/no-index", f"{directory} is not a mirror: it has no {INDEX}", hint="sloth mirror create")
-    if not _one_address(bind):
+    if not _is_single_address(bind):
         raise UsageError(
             "artifacts/bind-all",
             f"the mirror must listen on one address of this machine, not on {bind!r}",
@@ -78,7 +78,7 @@ def serve(directory: Path, bind: str = "127.0.0.1", port: int = 0) -> MirrorServ
         ) from None
 
 
-def _one_address(bind: str) -> bool:
+def _is_single_address(bind: str) -> bool:
     try:
         address = ipaddress.ip_address(bind)
     except ValueError:
@@ -104,7 +104,7 @@ class _Handler(BaseHTTPRequestHandler):
     server_version = "sloth"
     sys_version = ""
     protocol_version = "HTTP/1.1"
-    timeout = _IDLE
+    timeout = _IDLE_TIMEOUT
 
     def do_GET(self) -> None:
         self._answer(body=True)
@@ -142,7 +142,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _send(self, stream: IO[bytes], *, body: bool) -> None:
         size = stream.seek(0, 2)
-        wanted = self._range(size)
+        wanted = self._parse_range(size)
         if wanted is None:
             self.send_response(HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE)
             self.send_header("Content-Range", f"bytes */{size}")
@@ -173,7 +173,7 @@ class _Handler(BaseHTTPRequestHandler):
         status = os.fstat(stream.fileno())
         return f'"{status.st_ino:x}-{status.st_size:x}-{status.st_mtime_ns:x}"'
 
-    def _range(self, size: int) -> tuple[int, int] | None:
+    def _parse_range(self, size: int) -> tuple[int, int] | None:
         """Start and end of the requested range; None if it cannot be satisfied. An invalid header means the whole file."""
         found = _RANGE.match(self.headers.get("Range", ""))
         if not found or found.groups() == ("", ""):

@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace as changed
 
-from sloth.cluster.change.goal import is_repeated
-from sloth.cluster.change.request import Order, Request
+from sloth.cluster.change.goal import is_repeated_command
+from sloth.cluster.change.request import ReplacementOrder, Request
 from sloth.cluster.change.run import change_nodes
-from sloth.cluster.change.spec_edit import with_edit
+from sloth.cluster.change.spec_edit import with_spec_edit
 from sloth.cluster.change.view import describe_result
 from sloth.cluster.consent import Consent
-from sloth.cluster.open_change import open_change
+from sloth.cluster.open_change import open_change_context
 from sloth.config.load import Loaded
 from sloth.errors import UsageError
 from sloth.managed.refusals import NO_REMOVAL, NO_SINGLE_NODES, refuse_managed
-from sloth.model.command_needs import Gate, Kind
-from sloth.model.goal import name_request
+from sloth.model.command_needs import Gate, UnfinishedWork
+from sloth.model.goal import format_command_key
 from sloth.model.gone_node import REPLACING_DELETES
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.phases.unfinished import pass_gate
+from sloth.phases.unfinished import refuse_if_blocked
 from sloth.runtime.spec import load, state_of
 
 
@@ -43,10 +43,12 @@ def add_nodes(options: Options, name: str, count: int, *, yes: bool, lose_volume
         )
     record = _read_record(options, loaded)
     command, wanted = f"nodes add {name} --count {count}", pool.count + count
-    if record.goal and is_repeated(record, command):
+    if record.goal and is_repeated_command(record, command):
         wanted = max(pool.count, record.goal.counts[name])
-    request = with_edit(Request(command=command, counts={name: wanted}), loaded, record)
-    return _with_spec_notes(_run(options, loaded, request, Consent(yes=yes, allows_data_loss=lose_volumes)), request)
+    request = with_spec_edit(Request(command=command, counts={name: wanted}), loaded, record)
+    return _with_spec_notes(
+        _apply_node_change(options, loaded, request, Consent(yes=yes, allows_data_loss=lose_volumes)), request
+    )
 
 
 def remove_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False) -> Outcome:
@@ -54,23 +56,25 @@ def remove_nodes(options: Options, names: Sequence[str], *, yes: bool, lose_volu
     loaded = load(options)
     refuse_managed(loaded.spec, NO_REMOVAL)
     record = _read_record(options, loaded)
-    pass_gate(loaded.spec, record, Gate(Kind.NODES_MISSING))
-    request = request_removal(loaded, record, names)
+    refuse_if_blocked(loaded.spec, record, Gate(UnfinishedWork.NODES_MISSING))
+    request = build_removal_request(loaded, record, names)
     if request.edit:
         for text in request.edit.loaded.warnings:
             if text not in loaded.warnings:
                 options.user.warn(text)
-    return _with_spec_notes(_run(options, loaded, request, Consent(yes=yes, allows_data_loss=lose_volumes)), request)
+    return _with_spec_notes(
+        _apply_node_change(options, loaded, request, Consent(yes=yes, allows_data_loss=lose_volumes)), request
+    )
 
 
 def replace_nodes(
-    options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False, order: Order = "default"
+    options: Options, names: Sequence[str], *, yes: bool, lose_volumes: bool = False, order: ReplacementOrder = "default"
 ) -> Outcome:
     """Give these nodes new machines; with the order `add-first`, under other names. Raises SlothError."""
     loaded = load(options)
     refuse_managed(loaded.spec, NO_SINGLE_NODES)
     record, names = _read_record(options, loaded), list(dict.fromkeys(names))
-    command = name_request("nodes replace", names)
+    command = format_command_key("nodes replace", names)
     if order != "add-first":
         request = Request(command=command, replace=names, order=order)
     elif all(lease.ordinal for lease in record.leases if lease.name in names):
@@ -78,10 +82,12 @@ def replace_nodes(
     else:
         summary = "--add-first takes new names, but an existing host stays a node of the same name"
         raise UsageError("usage/not-together", summary, detail=REPLACING_DELETES, hint=f"sloth {command}")
-    return _run(options, loaded, with_edit(request, loaded, record), Consent(yes=yes, allows_data_loss=lose_volumes))
+    return _apply_node_change(
+        options, loaded, with_spec_edit(request, loaded, record), Consent(yes=yes, allows_data_loss=lose_volumes)
+    )
 
 
-def request_removal(loaded: Loaded, record: Record, names: Sequence[str]) -> Request:
+def build_removal_request(loaded: Loaded, record: Record, names: Sequence[str]) -> Request:
     """Return the request that removes these nodes, with its edit of the spec. Raises UsageError, ConfigError."""
     counts: dict[str, int] = {}
     for pool in loaded.spec.pools:
@@ -90,18 +96,18 @@ def request_removal(loaded: Loaded, record: Record, names: Sequence[str]) -> Req
         going = sum(name in names for name in nodes)
         if going and not pool.hosts and pool.count > stay:  # the file may have the lower count already
             counts[pool.name] = max(stay, pool.count - going)
-    command = name_request("nodes remove", names)
-    if record.goal and is_repeated(record, command):
+    command = format_command_key("nodes remove", names)
+    if record.goal and is_repeated_command(record, command):
         counts = {pool: max(count, record.goal.counts.get(pool, 0)) for pool, count in counts.items()}
-    return with_edit(Request(command=command, remove=list(dict.fromkeys(names)), counts=counts), loaded, record)
+    return with_spec_edit(Request(command=command, remove=list(dict.fromkeys(names)), counts=counts), loaded, record)
 
 
 def _read_record(options: Options, loaded: Loaded) -> Record:
     return state_of(options, loaded.spec.name).load() or Record(cluster=loaded.spec.name)
 
 
-def _run(options: Options, loaded: Loaded, request: Request, consent: Consent) -> Outcome:
-    with open_change(options, loaded, request) as context:
+def _apply_node_change(options: Options, loaded: Loaded, request: Request, consent: Consent) -> Outcome:
+    with open_change_context(options, loaded, request) as context:
         result = change_nodes(context, request, consent)
     return describe_result(options, result)
 

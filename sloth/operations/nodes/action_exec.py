@@ -14,40 +14,40 @@ from sloth.model.options import Options, Outcome
 from sloth.phases.looks import connect_phases
 from sloth.phases.run_command import CommandResult, RunCommand
 from sloth.phases.server import require_running
-from sloth.phases.survey import list_left_out
-from sloth.runtime.applied_spec import find_with_members
+from sloth.phases.survey import list_stopped_or_lost_nodes
+from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import run_context
-from sloth.runtime.left_out import warn_of_left_out
+from sloth.runtime.left_out import warn_about_stopped_nodes
 
 EXEC = Command("nodes-exec", INDEPENDENT, on_managed=NO_SHELL, needs_distribution=False)
 
 
-def run_everywhere(
+def exec_on_nodes(
     options: Options, text: str, chosen: tuple[str, Sequence[str], Sequence[str]], *, width: int = 64, seconds: float = 300.0
 ) -> Outcome:
     """Run shell text on nodes. `chosen` holds the role, pools and node names; an empty filter selects all. Raises SlothError."""
-    with run_context(options, find_with_members(options), EXEC) as context:
-        phase = RunCommand(lambda cluster: choose(cluster, *chosen), text, seconds=seconds, width=width)
+    with run_context(options, find_spec_with_dropped_hosts(options), EXEC) as context:
+        phase = RunCommand(lambda cluster: select_nodes(cluster, *chosen), text, seconds=seconds, width=width)
         cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
-    rows = [_row(said) for said in phase.said]
+    rows = [_result_to_row(said) for said in phase.said]
     worst = max((said.exit for said in phase.said), default=0)
     data = {"cluster": cluster.spec.name, "nodes": rows, "worst": worst}
     role, pools, names = chosen
-    left_out = [] if names else [lease for lease in list_left_out(cluster) if _matches(lease, role, pools)]
-    return Outcome("NodesExec", data=data, exit=worst, warnings=warn_of_left_out(options, left_out))
+    left_out = [] if names else [lease for lease in list_stopped_or_lost_nodes(cluster) if _matches_filters(lease, role, pools)]
+    return Outcome("NodesExec", data=data, exit=worst, warnings=warn_about_stopped_nodes(options, left_out))
 
 
-def choose(cluster: Cluster, role: str, pools: Sequence[str], names: Sequence[str]) -> list[Node]:
+def select_nodes(cluster: Cluster, role: str, pools: Sequence[str], names: Sequence[str]) -> list[Node]:
     """Running nodes that match all filters. Raises UsageError if one of `names` is not running, or none matches."""
     require_pools(cluster, pools)
     among = require_running(cluster, names) if names else list(cluster.nodes)
-    fit = [node for node in among if _matches(node.lease, role, pools)]
+    fit = [node for node in among if _matches_filters(node.lease, role, pools)]
     if not fit:
         raise UsageError("usage/no-node", f"no running node of {cluster.spec.name} matches", hint="sloth nodes list")
     return fit
 
 
-def _matches(lease: Lease, role: str, pools: Sequence[str]) -> bool:
+def _matches_filters(lease: Lease, role: str, pools: Sequence[str]) -> bool:
     return (not role or lease.role == role) and (not pools or lease.pool in pools)
 
 
@@ -64,6 +64,6 @@ def require_pools(cluster: Cluster, pools: Sequence[str]) -> None:
         )
 
 
-def _row(result: CommandResult) -> dict[str, Any]:
+def _result_to_row(result: CommandResult) -> dict[str, Any]:
     error = result.error.summary if result.error else ""
     return {"node": result.node, "exit": result.exit, "stdout": result.out, "stderr": result.err, "error": error}

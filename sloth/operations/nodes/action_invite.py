@@ -10,48 +10,48 @@ from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.errors import UsageError
 from sloth.files.durable import replace_file
 from sloth.files.presence import exists
 from sloth.managed.refusals import NO_INVITATION, refuse_managed
-from sloth.mesh.invitations.host import HEADER, write_script
+from sloth.mesh.invitations.host import HEADER, render_invitation_script
 from sloth.mesh.invitations.login import find_invitation, list_hosts
-from sloth.model.command_needs import Command, Gate, Kind
+from sloth.model.command_needs import Command, Gate, UnfinishedWork
 from sloth.model.node import Node
 from sloth.model.options import Options, Outcome
-from sloth.model.packet_filter import bypasses_filter
+from sloth.model.packet_filter import may_bypass_nftables
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
 from sloth.operations.nodes.phase_invite import Invite, find_endpoint
 from sloth.phases.looks import connect_phases
-from sloth.phases.machines import node_of
+from sloth.phases.machines import build_node
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 from sloth.ssh.keys import fingerprint
 
 # During a rotation, the script would let in an SSH key that is about to be revoked.
-_INVITE = Command("nodes-invite", Gate(Kind.SSH_KEY), on_managed=NO_INVITATION)
+_INVITE = Command("nodes-invite", Gate(UnfinishedWork.SSH_KEY), on_managed=NO_INVITATION)
 
 
 def invite_host(options: Options, name: str, *, out: Path | None = None, via: str = "", seconds: float = 3600.0) -> Outcome:
     """Open an invitation, and write its script to `out`. If `out` is `-`, the outcome's text is the script. Raises SlothError."""
-    loaded = known_spec(options)
-    name = _find_node(loaded.spec, name)
+    loaded = load_selected_spec(options)
+    name = _resolve_invited_node(loaded.spec, name)
     path = None if str(out) == "-" else out or Path(f"{name}.join.sh")
     if path:
-        _check_path(path)
-    private_key, public_key = _make_key()
+        _check_script_path(path)
+    private_key, public_key = _generate_one_time_key()
     with run_context(options, loaded, _INVITE) as context:
-        _require_filter(context)
-        node = _describe(context, name)
+        _require_packet_filter(context)
+        node = _build_future_node(context, name)
         fingerprints = _list_fingerprints(context, node)
         invite = Invite(tools=context.tools, node=node, key=public_key, fingerprints=fingerprints, seconds=seconds, via=via)
         cluster = context.run([*connect_phases(context.tools), invite], context.cluster(as_recorded=True))
     invitation = find_invitation(cluster.record, name)
     assert invitation  # noqa: S101  the phase has recorded it
     endpoint = find_endpoint(cluster.node(invitation.entry), cluster)
-    script = write_script(invitation, private_key, node, cluster, endpoint)
+    script = render_invitation_script(invitation, private_key, node, cluster, endpoint)
     data = {"cluster": cluster.spec.name, "node": name, "via": invitation.entry, "endpoint": endpoint}
     data |= {"expires": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(invitation.expires)), "file": str(path or "")}
     terms = f"for one host, once, until {invitation.until}; it calls {invitation.entry} at {endpoint} (UDP)"
@@ -61,12 +61,12 @@ def invite_host(options: Options, name: str, *, out: Path | None = None, via: st
     try:
         replace_file(path, script.encode())
     except OSError as error:
-        raise _refuse_path(path, error.strerror or str(error)) from None
+        raise _cannot_write_error(path, error.strerror or str(error)) from None
     lines = [f"{path}: {terms}", f"copy it to the host in private, and run there: sudo sh {shlex.quote(path.name)}"]
     return Outcome("Invitation", data=data, text="\n".join([*lines, "then, here: sloth up"]))
 
 
-def _find_node(spec: ClusterSpec, name: str) -> str:
+def _resolve_invited_node(spec: ClusterSpec, name: str) -> str:
     """Return the name of the node that the user means. Raises UsageError unless it can be invited."""
     refuse_managed(spec, NO_INVITATION)
     if spec.mesh.kind == "tailscale":
@@ -88,10 +88,10 @@ def _find_node(spec: ClusterSpec, name: str) -> str:
     return found[0]
 
 
-def _require_filter(context: RunContext) -> None:
+def _require_packet_filter(context: RunContext) -> None:
     """Raise UsageError unless the entry node's packet filter can confine the invited host, now and after the next `up`."""
-    recorded = [from_document(context.record.document).spec] if context.record.document else []
-    if any(map(bypasses_filter, [context.loaded.spec, *recorded])):
+    recorded = [load_recorded_spec(context.record.document).spec] if context.record.document else []
+    if any(map(may_bypass_nftables, [context.loaded.spec, *recorded])):
         raise UsageError(
             "invite/impossible",
             "invitations need the nodes' packet filter, which eBPF routing bypasses",
@@ -100,7 +100,7 @@ def _require_filter(context: RunContext) -> None:
         )
 
 
-def _describe(context: RunContext, name: str) -> Node:
+def _build_future_node(context: RunContext, name: str) -> Node:
     """Return the node that the host will become. The node's lease is not recorded before `up`. Raises SlothError."""
     if not any(node.mesh_public_key for node in context.record.nodes.values()):
         raise UsageError("usage/not-running", f"{context.loaded.spec.name} has no nodes yet", hint="sloth up")
@@ -108,7 +108,7 @@ def _describe(context: RunContext, name: str) -> Node:
     if lease is None:
         raise UsageError("invite/impossible", f"the removal of {name} is not finished", hint="sloth up")
     machine = next(each for each in context.machines(lease.provider).survey() if each.name == name)
-    return node_of(lease, machine, context.loaded.spec)
+    return build_node(lease, machine, context.loaded.spec)
 
 
 def _list_fingerprints(context: RunContext, node: Node) -> tuple[str, ...]:
@@ -122,28 +122,28 @@ def _list_fingerprints(context: RunContext, node: Node) -> tuple[str, ...]:
     return (fingerprint(named),) if named else ()
 
 
-def _make_key() -> tuple[Secret, str]:
+def _generate_one_time_key() -> tuple[Secret, str]:
     """Return a WireGuard key pair. The private key is not registered for masking, or the printed script would lack the key."""
     key = X25519PrivateKey.generate()
     private, public = (base64.b64encode(raw).decode() for raw in (key.private_bytes_raw(), key.public_key().public_bytes_raw()))
     return Secret(private, known=False), public
 
 
-def _check_path(path: Path) -> None:
+def _check_script_path(path: Path) -> None:
     """Raise UsageError unless the path is unused or holds an invitation. This runs before the earlier invitation is cancelled."""
     try:
         if not os.access(path.resolve().parent, os.W_OK):
-            raise _refuse_path(path, "its directory is missing or read-only")
+            raise _cannot_write_error(path, "its directory is missing or read-only")
         if not exists(path):
             return
         if not path.is_file():
-            raise _refuse_path(path, "it is not a file")
+            raise _cannot_write_error(path, "it is not a file")
         with path.open("rb") as file:
             if file.read(len(HEADER)) != HEADER.encode():
-                raise _refuse_path(path, "it exists, and is no invitation")
+                raise _cannot_write_error(path, "it exists, and is no invitation")
     except OSError as error:
-        raise _refuse_path(path, error.strerror or str(error)) from None
+        raise _cannot_write_error(path, error.strerror or str(error)) from None
 
 
-def _refuse_path(path: Path, why: str) -> UsageError:
+def _cannot_write_error(path: Path, why: str) -> UsageError:
     return UsageError("invite/file", f"cannot write {path}: {why}", hint="choose another file with --out")

@@ -4,31 +4,34 @@ from __future__ import annotations
 
 from typing import Any
 
-from sloth.managed.layout import plugins_of
+from sloth.managed.layout import find_service_and_cloud
 from sloth.managed.nodes import node_rows
 from sloth.managed.pools import ListMembers
-from sloth.managed.reach import Reach
+from sloth.managed.reach import ReachApi
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
 from sloth.phases.survey import Survey
-from sloth.runtime.applied_spec import find_with_members
+from sloth.runtime.applied_spec import find_spec_with_dropped_hosts
 from sloth.runtime.context import RunContext, run_context
 
 
 def list_nodes(options: Options) -> Outcome:
     """List the recorded nodes with the state of their machines. Raises SlothError."""
-    with run_context(options, find_with_members(options), Command("nodes", READING), lock=False) as context:
-        data = {"cluster": context.record.cluster, "nodes": _members(context) if context.is_managed else _machines(context)}
-    return Outcome("Nodes", data=data, show=lambda chosen: _show(data, chosen, context.record))
+    with run_context(options, find_spec_with_dropped_hosts(options), Command("nodes", READING), lock=False) as context:
+        data = {
+            "cluster": context.record.cluster,
+            "nodes": _list_managed_nodes(context) if context.is_managed else _list_machine_rows(context),
+        }
+    return Outcome("Nodes", data=data, show=lambda chosen: _print_nodes(data, chosen, context.record))
 
 
-def _members(context: RunContext) -> list[dict[str, Any]]:
-    cluster = context.run([Reach(), ListMembers()], context.cluster())
-    return node_rows(cluster.members, plugins_of(cluster.spec)[1].name)
+def _list_managed_nodes(context: RunContext) -> list[dict[str, Any]]:
+    cluster = context.run([ReachApi(), ListMembers()], context.cluster())
+    return node_rows(cluster.members, find_service_and_cloud(cluster.spec)[1].name)
 
 
-def _machines(context: RunContext) -> list[dict[str, Any]]:
+def _list_machine_rows(context: RunContext) -> list[dict[str, Any]]:
     cluster = context.run([Survey()], context.cluster(as_recorded=True))
     machines = {node.name: node.machine for node in cluster.nodes}
     return [
@@ -46,14 +49,14 @@ def _machines(context: RunContext) -> list[dict[str, Any]]:
     ]
 
 
-def _show(data: dict[str, Any], options: Options, record: Record) -> None:
-    from sloth.terminal.tables import is_for_terminal, nodes, show_not_created
+def _print_nodes(data: dict[str, Any], options: Options, record: Record) -> None:
+    from sloth.terminal.tables import is_for_terminal, print_nodes_table, show_not_created
 
     if is_for_terminal(options):  # scripts keep the values that they know
         hosts = {lease.name for lease in record.leases if not lease.ordinal}  # no provider watches them
         rows = [{**x, "machine": "unchecked"} if x["name"] in hosts and x["machine"] == "running" else x for x in data["nodes"]]
         data = {**data, "nodes": rows}
     if record.is_created:
-        nodes(data, options)
+        print_nodes_table(data, options)
     else:
         show_not_created(data["cluster"], options)

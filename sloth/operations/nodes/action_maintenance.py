@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
-from sloth.cluster.change.cancel import cancel_removals, list_cancellable, settle_hand_over
+from sloth.cluster.change.cancel import cancel_removals, finish_volume_moves, list_cancellable
 from sloth.managed.refusals import NO_SINGLE_NODES
 from sloth.model.command_needs import INDEPENDENT, Command
 from sloth.model.flags import ALLOW_DATA_LOSS
@@ -15,11 +15,11 @@ from sloth.model.outage import NodeStep, list_drain_steps
 from sloth.model.phase import Phase
 from sloth.operations.nodes import flow
 from sloth.phases.lost_pods import ListLostPods
-from sloth.phases.outages import FindPending, PredictOutages
+from sloth.phases.outages import FindPendingPods, PredictOutages
 from sloth.phases.tools import Tools
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.outages import with_outage
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 from sloth.runtime.waivers import can_waive
 
 Flow = Callable[[Tools, Sequence[str]], list[Phase]]
@@ -29,17 +29,17 @@ _REBOOT = Command("nodes-reboot", INDEPENDENT, on_managed=NO_SINGLE_NODES)
 
 
 def cordon_nodes(options: Options, names: Sequence[str]) -> Outcome:
-    return _run(options, _CORDON, names, flow.cordon)
+    return _run_node_flow(options, _CORDON, names, flow.cordon)
 
 
 def uncordon_nodes(options: Options, names: Sequence[str]) -> Outcome:
     """Mark these nodes as schedulable, and cancel their removal or replacement."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     with run_context(options, loaded, Command("nodes-uncordon", INDEPENDENT)) as context:
         kept = list_cancellable(context, names)
-        moves = settle_hand_over(context, kept)
+        moves = finish_volume_moves(context, kept)
         context.run(flow.uncordon(context.tools, names), context.cluster(as_recorded=True))  # fails for a node that has left
-        outcome = _describe(context, names)
+        outcome = _build_outcome(context, names)
         if not kept:
             return outcome
         going = cancel_removals(context, loaded, kept)
@@ -57,7 +57,9 @@ def drain_nodes(
     `force` names disruption budgets to override. `lose_pods` also evicts unmanaged pods.
     """
     phases = partial(flow.drain, seconds=seconds, force=force)
-    return _run(options, _DRAIN, names, _with_lost_pods(options, phases, allowed=lose_pods), list_drain_steps(names, force))
+    return _run_node_flow(
+        options, _DRAIN, names, _add_lost_pods_phase(options, phases, allowed=lose_pods), list_drain_steps(names, force)
+    )
 
 
 def reboot_nodes(
@@ -75,10 +77,10 @@ def reboot_nodes(
     """
     phases = partial(flow.reboot, seconds=seconds, force=force, accept_outage=accept_outage)
     steps = list_drain_steps(names, force, reboots=True)
-    return _run(options, _REBOOT, names, _with_lost_pods(options, phases, allowed=lose_pods), steps)
+    return _run_node_flow(options, _REBOOT, names, _add_lost_pods_phase(options, phases, allowed=lose_pods), steps)
 
 
-def _with_lost_pods(options: Options, phases: Flow, *, allowed: bool) -> Flow:
+def _add_lost_pods_phase(options: Options, phases: Flow, *, allowed: bool) -> Flow:
     """Extend a flow to list the pods that would be lost, before its last phase drains.
 
     Unless `allowed`, a real drain itself refuses to lose pods.
@@ -95,24 +97,26 @@ def _with_lost_pods(options: Options, phases: Flow, *, allowed: bool) -> Flow:
     return with_list
 
 
-def _run(options: Options, command: Command, names: Sequence[str], phases: Flow, steps: Sequence[NodeStep] = ()) -> Outcome:
+def _run_node_flow(
+    options: Options, command: Command, names: Sequence[str], phases: Flow, steps: Sequence[NodeStep] = ()
+) -> Outcome:
     """Run a flow's phases on the named nodes.
 
     If the last phase drains nodes, `steps` describes its actions for the outage prediction.
     """
     prediction = PredictOutages(steps, warns=True)
-    search = FindPending(lambda: prediction.outages)
-    with run_context(options, known_spec(options), command) as context:
+    search = FindPendingPods(lambda: prediction.outages)
+    with run_context(options, load_selected_spec(options), command) as context:
         *inspections, work = phases(context.tools, names)
         order = [*inspections, prediction, work] if steps else [*inspections, work]
         if command is _DRAIN and context.rehearsal is None:
             order.append(search)
         context.run(order, context.cluster(as_recorded=True))
-        outcome = _describe(context, names)
+        outcome = _build_outcome(context, names)
     return with_outage(outcome, prediction.outages, search.pending) if steps else outcome
 
 
-def _describe(context: RunContext, names: Sequence[str]) -> Outcome:
+def _build_outcome(context: RunContext, names: Sequence[str]) -> Outcome:
     verb = context.command.name.removeprefix("nodes-")
     nodes = list(dict.fromkeys(names))
     data = {

@@ -6,12 +6,12 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.nodes import command_add_remove, command_exec, command_invite, command_maintenance, command_update
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 
 def register(group: typer.Typer) -> None:
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List the nodes with role, provider, addresses and machine. Asks the providers, not the nodes."""
         from sloth.operations.nodes.action_list import list_nodes

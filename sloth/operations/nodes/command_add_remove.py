@@ -9,12 +9,12 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
 if TYPE_CHECKING:
-    from sloth.cluster.change.request import Order
+    from sloth.cluster.change.request import ReplacementOrder
 
 Names = Annotated[list[str], typer.Argument(metavar="NODE...", help="Node names from `sloth nodes list`.")]
 Pool = Annotated[str, typer.Argument(metavar="POOL", help="A pool in the spec.")]
@@ -30,7 +30,7 @@ KeepVolumes = Annotated[
 def register(group: typer.Typer) -> None:
     """Add the subcommands `add`, `remove` and `replace`."""
 
-    @verb(group, "add")
+    @subcommand(group, "add")
     def add(
         options: Options,
         pool: Pool,
@@ -46,7 +46,7 @@ def register(group: typer.Typer) -> None:
         work = partial(add_nodes, name=pool, count=count, yes=yes, lose_volumes=lose_volumes)
         return run_destructive(options, work, dry_run=dry_run)
 
-    @verb(group, "remove")
+    @subcommand(group, "remove")
     def remove(
         options: Options, names: Names, *, dry_run: DryRun = False, yes: Yes = False, lose_volumes: AllowDataLoss = False
     ) -> Outcome:
@@ -55,7 +55,7 @@ def register(group: typer.Typer) -> None:
 
         return run_destructive(options, partial(remove_nodes, names=names, yes=yes, lose_volumes=lose_volumes), dry_run=dry_run)
 
-    @verb(group, "replace")
+    @subcommand(group, "replace")
     def replace(
         options: Options,
         names: Names,
@@ -76,7 +76,7 @@ def register(group: typer.Typer) -> None:
             summary = f"--add-first takes new names, but {other} needs a node of the same name"
             hint = f"sloth nodes replace {' '.join(names)} {other}"
             raise UsageError("usage/not-together", summary, detail=REPLACING_DELETES, hint=hint)
-        flags: dict[Order, bool] = {"add-first": add_first, "keep-volumes": keep_volumes, "remove-first": remove_first}
-        order: Order = next((name for name, is_set in flags.items() if is_set), "default")
+        flags: dict[ReplacementOrder, bool] = {"add-first": add_first, "keep-volumes": keep_volumes, "remove-first": remove_first}
+        order: ReplacementOrder = next((name for name, is_set in flags.items() if is_set), "default")
         work = partial(replace_nodes, names=names, yes=yes, lose_volumes=lose_volumes, order=order)
         return run_destructive(options, work, dry_run=dry_run)

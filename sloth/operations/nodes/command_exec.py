@@ -11,9 +11,9 @@ from typing import Annotated, Any, Literal, TextIO
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.model.words import printable
-from sloth.runtime.command import verb
-from sloth.runtime.duration_option import Duration
+from sloth.model.words import make_printable
+from sloth.runtime.command import subcommand
+from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import Nodes
 
 Role = Annotated[
@@ -21,7 +21,7 @@ Role = Annotated[
 ]
 Pools = Annotated[list[str] | None, typer.Option("--pool", help="Only nodes of this pool; can be repeated.", show_default=False)]
 Width = Annotated[int, typer.Option("--parallel", min=1, max=512, help="Number of nodes to run on in parallel.")]
-Limit = Annotated[float, Duration("--timeout", empty_is_zero=True, help="Timeout on each node.")]
+Limit = Annotated[float, DurationOption("--timeout", empty_is_zero=True, help="Timeout on each node.")]
 Command = Annotated[
     list[str], typer.Argument(metavar="-- CMD", help="The command, after `--`. A single argument is run as shell text.")
 ]
@@ -30,7 +30,7 @@ Command = Annotated[
 def register(group: typer.Typer) -> None:
     """Add the subcommand `exec`."""
 
-    @verb(group, "exec")
+    @subcommand(group, "exec")
     def exec_(
         options: Options,
         command: Command,
@@ -45,14 +45,14 @@ def register(group: typer.Typer) -> None:
 
         It has no standard input; for one node use `sloth ssh NODE -- CMD < FILE`.
         """
-        from sloth.operations.nodes.action_exec import run_everywhere
+        from sloth.operations.nodes.action_exec import exec_on_nodes
 
         if _given_input():
             options.user.notify("standard input is not passed on; for one node: sloth ssh NODE -- CMD < FILE")
         text = shlex.join(command) if len(command) > 1 else "".join(command)
         chosen = (role or "", tuple(pool or ()), tuple(node or ()))
-        outcome = run_everywhere(options, text, chosen, width=parallel, seconds=timeout or 300.0)
-        return replace(outcome, show=lambda _: _show(outcome.data["nodes"]))
+        outcome = exec_on_nodes(options, text, chosen, width=parallel, seconds=timeout or 300.0)
+        return replace(outcome, show=lambda _: _print_node_outputs(outcome.data["nodes"]))
 
 
 def _given_input() -> bool:
@@ -70,16 +70,16 @@ def _given_input() -> bool:
     return waiting > 0 or (stat.S_ISREG(what.st_mode) and what.st_size > 0)
 
 
-def _for_stream(line: str, stream: TextIO) -> str:
+def _sanitize_for_terminal(line: str, stream: TextIO) -> str:
     """Remove escape codes on a terminal, where one node's output could overwrite another's. Programs get the output unchanged."""
-    return printable(line, lines=True) if stream.isatty() else line
+    return make_printable(line, lines=True) if stream.isatty() else line
 
 
-def _show(rows: Sequence[dict[str, Any]]) -> None:
+def _print_node_outputs(rows: Sequence[dict[str, Any]]) -> None:
     """Print each output with the node's name before every line; stderr stays on stderr."""
     wide = max((len(row["node"]) for row in rows), default=0)
     for row in rows:
         for stream, text in ((sys.stdout, row["stdout"]), (sys.stderr, row["stderr"]), (sys.stderr, row["error"])):
-            stream.writelines(f"{row['node']:<{wide}} | {_for_stream(line, stream)}\n" for line in text.splitlines())
+            stream.writelines(f"{row['node']:<{wide}} | {_sanitize_for_terminal(line, stream)}\n" for line in text.splitlines())
         if row["exit"] and not row["error"]:
             sys.stderr.write(f"{row['node']:<{wide}} | exited with {row['exit']}\n")

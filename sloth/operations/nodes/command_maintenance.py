@@ -9,14 +9,14 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.nodes.command_add_remove import Names
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
-from sloth.runtime.duration_option import Duration
+from sloth.runtime.duration_option import DurationOption
 from sloth.runtime.flags import DryRun, data_loss_flag
 
 Timeout = Annotated[
     float | None,
-    Duration(
+    DurationOption(
         "--timeout", empty_is_zero=True, help="Timeout for the drain of each node. Default: the pool's drainTimeout, or 5m."
     ),
 ]
@@ -36,21 +36,21 @@ Outage = Annotated[bool, typer.Option("--accept-outage", help="Proceed even if e
 def register(group: typer.Typer) -> None:
     """Add the subcommands `cordon`, `uncordon`, `drain` and `reboot`."""
 
-    @verb(group, "cordon")
+    @subcommand(group, "cordon")
     def cordon(options: Options, names: Names) -> Outcome:
         """Mark nodes as unschedulable."""
         from sloth.operations.nodes.action_maintenance import cordon_nodes
 
         return cordon_nodes(options, names)
 
-    @verb(group, "uncordon")
+    @subcommand(group, "uncordon")
     def uncordon(options: Options, names: Names) -> Outcome:
         """Mark nodes as schedulable again, and cancel their unfinished removal or replacement."""
         from sloth.operations.nodes.action_maintenance import uncordon_nodes
 
         return uncordon_nodes(options, names)
 
-    @verb(group, "drain")
+    @subcommand(group, "drain")
     def drain(
         options: Options,
         names: Names,
@@ -66,7 +66,7 @@ def register(group: typer.Typer) -> None:
         work = partial(drain_nodes, names=names, seconds=timeout or 0.0, force=force_budget or (), lose_pods=allow_data_loss)
         return run_destructive(options, work, dry_run=dry_run)
 
-    @verb(group, "reboot")
+    @subcommand(group, "reboot")
     def reboot(
         options: Options,
         names: Names,

@@ -8,7 +8,7 @@ import typer
 
 from sloth.model.options import Options, Outcome
 from sloth.operations.nodes.command_exec import Pools, Role
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import AllowDrains, Yes, dry_run_flag
 
 Names = Annotated[list[str] | None, typer.Argument(metavar="[NAME]...", help="Only these nodes.", show_default=False)]
@@ -29,7 +29,7 @@ Outage = Annotated[bool, typer.Option("--accept-outage", help="Allow the API's o
 def register(group: typer.Typer) -> None:
     """Add the subcommand `update`."""
 
-    @verb(group, "update")
+    @subcommand(group, "update")
     def update(
         options: Options,
         names: Names = None,

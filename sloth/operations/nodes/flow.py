@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 
 from sloth.model.phase import Phase
 from sloth.operations.nodes.phase_cordon import Cordon, Drain, Uncordon
-from sloth.operations.nodes.phase_members import MaintainMembers
+from sloth.operations.nodes.phase_members import MaintainManagedNodes
 from sloth.phases.looks import connect_phases, find_server_phases
 from sloth.phases.reboot import Reboot
 from sloth.phases.tools import Tools
@@ -15,21 +15,21 @@ from sloth.phases.tools import Tools
 def cordon(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Mark nodes as unschedulable."""
     if tools.reach:
-        return [*tools.reach, MaintainMembers("Cordon", tuple(names))]
+        return [*tools.reach, MaintainManagedNodes("Cordon", tuple(names))]
     return [*connect_phases(tools), Cordon(tuple(names))]
 
 
 def uncordon(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Mark nodes as schedulable."""
     if tools.reach:
-        return [*tools.reach, MaintainMembers("Uncordon", tuple(names))]
+        return [*tools.reach, MaintainManagedNodes("Uncordon", tuple(names))]
     return [*connect_phases(tools), Uncordon(tuple(names))]
 
 
 def drain(tools: Tools, names: Sequence[str], *, seconds: float = 0.0, force: Collection[str] = ()) -> list[Phase]:
     """Evict all pods from these nodes."""
     if tools.reach:
-        return [*tools.reach, MaintainMembers("Drain", tuple(names), seconds, tuple(force))]
+        return [*tools.reach, MaintainManagedNodes("Drain", tuple(names), seconds, tuple(force))]
     return [*find_server_phases(tools), Drain(tools.distribution, tuple(names), seconds, tuple(force))]
 
 

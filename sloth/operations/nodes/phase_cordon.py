@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 from sloth.contracts.distribution import Distribution
 from sloth.errors import SlothError
 from sloth.model.cluster import Cluster
-from sloth.model.node import HELD
+from sloth.model.node import CORDONED_ANNOTATION
 from sloth.model.phase import Api, PhaseRun
-from sloth.node_setup.kubectl.api import unknown
+from sloth.node_setup.kubectl.api import create_node_not_found_error
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.server import api_servers, require_members, server_of
+from sloth.phases.server import list_api_servers, require_known_names, require_working_server
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -29,7 +29,7 @@ class Cordon:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Cordon the nodes. Raises UsageError or KubernetesError."""
-        return (yield from _marked(cluster, self.names, on=True))
+        return (yield from _set_cordon_on_nodes(cluster, self.names, on=True))
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class Uncordon:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Uncordon nodes, whoever cordoned them. Raises UsageError, KubernetesError."""
-        return (yield from _marked(cluster, self.names, on=False))
+        return (yield from _set_cordon_on_nodes(cluster, self.names, on=False))
 
 
 @dataclass(frozen=True)
@@ -56,22 +56,22 @@ class Drain:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Cordon and drain. Raises KubernetesError that names blocking budgets."""
-        for name in require_members(cluster, self.names):
-            server = server_of(cluster, avoid=(name,))
+        for name in require_known_names(cluster, self.names):
+            server = require_working_server(cluster, avoid=(name,))
             lives = yield from drain_if_alive(
                 self.distribution, server, name, cluster, ready=False, seconds=self.seconds, budgets=self.force
             )
             if lives is None:
-                raise unknown(name)
-            cluster = yield from _marked(cluster, [name], on=True)
+                raise create_node_not_found_error(name)
+            cluster = yield from _set_cordon_on_nodes(cluster, [name], on=True)
         return cluster
 
 
-def _marked(cluster: Cluster, names: Collection[str], *, on: bool) -> PhaseRun:
-    servers = api_servers(cluster)
-    for name in require_members(cluster, names):
+def _set_cordon_on_nodes(cluster: Cluster, names: Collection[str], *, on: bool) -> PhaseRun:
+    servers = list_api_servers(cluster)
+    for name in require_known_names(cluster, names):
         title = f"{'cordon' if on else 'uncordon'} {name}"
-        yield Api(title=title, node=name, servers=servers, work=partial(mark, name, on))
+        yield Api(title=title, node=name, servers=servers, work=partial(set_node_cordon, name, on))
     return replace(cluster, changed=cluster.changed | frozenset(names))
 
 
@@ -79,17 +79,17 @@ def _cordon(client: Client, name: str) -> bool:
     """Cordon the node until the user uncordons it. The annotation of a halted operation that had cordoned the node is removed."""
     if client.cordon(name):
         return True
-    is_held = HELD in (client.get("nodes", name)["metadata"].get("annotations") or {})
+    is_held = CORDONED_ANNOTATION in (client.get("nodes", name)["metadata"].get("annotations") or {})
     if is_held:
-        client.patch("nodes", name, {"metadata": {"annotations": {HELD: None}}, "spec": {"unschedulable": True}})
+        client.patch("nodes", name, {"metadata": {"annotations": {CORDONED_ANNOTATION: None}}, "spec": {"unschedulable": True}})
     return is_held
 
 
-def mark(name: str, on: bool, client: Client, _say: Callable[[str], None]) -> bool:
+def set_node_cordon(name: str, on: bool, client: Client, _say: Callable[[str], None]) -> bool:
     """Cordon the node if `on` is set, else uncordon it. Return whether the node changed."""
     try:
         return _cordon(client, name) if on else client.uncordon(name)
     except SlothError as error:
         if error.code != "kube/not-found":
             raise
-        raise unknown(name) from error
+        raise create_node_not_found_error(name) from error

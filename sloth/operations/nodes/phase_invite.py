@@ -7,23 +7,23 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from sloth.errors import ConnectError, UsageError
-from sloth.mesh.invitations.entry import Offers, open_steps
+from sloth.mesh.invitations.entry import EntryInvitations, open_invitation_steps
 from sloth.mesh.invitations.login import find_invitation
 from sloth.mesh.layout import layout_of
-from sloth.mesh.links_export import outer_endpoint
+from sloth.mesh.links_export import external_endpoint
 from sloth.mesh.ways import host_of, is_private, is_public
 from sloth.model.cluster import Cluster
 from sloth.model.invitation import NUMBERS, Invitation
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import once
-from sloth.phases.clean import remember
-from sloth.phases.current_ssh_key import ensure_current_key, refuse_replaced_key
-from sloth.phases.invitations import read_offers, set_state, tell_entries
+from sloth.model.step import script_from_steps
+from sloth.phases.clean import record_host_logins
+from sloth.phases.current_ssh_key import ensure_current_ssh_key, refuse_replaced_key
+from sloth.phases.invitations import close_finished_invitations, read_entry_node_invitations, set_invitation_state
 from sloth.phases.tools import Tools
 
-_ASKED = 3  # nodes that could take the call
+_MAX_CANDIDATES = 3  # nodes that could take the call
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,20 +41,22 @@ class Invite:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Open the invitation. Raises SlothError before any change if no node can accept the host's connection."""
         name = self.node.name
-        candidates = _list_candidates(cluster, name, self.via)
+        candidates = _list_entry_candidates(cluster, name, self.via)
         earlier = find_invitation(cluster.record, name)
-        offers = yield from read_offers([*(node.name for node in candidates), *([earlier.entry] if earlier else [])], cluster)
-        entry = _choose_entry(candidates, offers)
+        offers = yield from read_entry_node_invitations(
+            [*(node.name for node in candidates), *([earlier.entry] if earlier else [])], cluster
+        )
+        entry = _choose_entry_node(candidates, offers)
         if cluster.record.node(name).was_reached:  # for a member, an invitation is the way back in
             yield from refuse_replaced_key(cluster, self.tools.login_for)
         else:
-            record = yield from ensure_current_key(cluster, (), self.tools.make_key, self.tools.login_for)
+            record = yield from ensure_current_ssh_key(cluster, (), self.tools.make_key, self.tools.login_for)
             cluster = replace(cluster, record=record)
         if earlier:
-            cluster = yield from set_state(cluster, earlier, "cancelled")
+            cluster = yield from set_invitation_state(cluster, earlier, "cancelled")
             later = "" if earlier.entry in offers else f"; {earlier.entry} is unreachable, and the next `sloth up` tells it"
             yield Say(text=f"the earlier invitation of {name} is cancelled{later}", warning=bool(later))
-        cluster = yield from tell_entries(cluster, offers)
+        cluster = yield from close_finished_invitations(cluster, offers)
         taken = {*offers[entry.name].keys, *(each.number for each in cluster.record.invitations)}
         seconds = round(self.seconds)
         invitation = Invitation(
@@ -62,25 +64,27 @@ class Invite:
             entry=entry.name,
             entry_key=cluster.record.node(entry.name).mesh_public_key,
             login_key=cluster.record.ssh_public_key.strip(),
-            number=_find_free_number(taken, entry.name),
+            number=_find_free_invitation_number(taken, entry.name),
             key=self.key,
             expires=int(time.time()) + seconds,
             fingerprints=self.fingerprints,
         )
         # Recorded first: an invitation that only the entry node has could not be cancelled.
         cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: _with_invitation(record, invitation))))
-        cluster = replace(cluster, record=(yield from remember(replace(cluster, nodes=(self.node,)))).record)
-        steps = open_steps(invitation, entry, layout_of(cluster.record), seconds=seconds, entry_now=offers[entry.name].now)
-        yield Each(title=self.title, scripts={entry.name: once(steps)})
+        cluster = replace(cluster, record=(yield from record_host_logins(replace(cluster, nodes=(self.node,)))).record)
+        steps = open_invitation_steps(
+            invitation, entry, layout_of(cluster.record), seconds=seconds, entry_now=offers[entry.name].now
+        )
+        yield Each(title=self.title, scripts={entry.name: script_from_steps(steps)})
         return cluster
 
 
 def find_endpoint(node: Node, cluster: Cluster) -> str:
     """Return the `HOST:PORT` at which an invited host connects to `node`, or "" if there is none."""
-    return outer_endpoint(node.machine, cluster.spec.mesh.port)
+    return external_endpoint(node.machine, cluster.spec.mesh.port)
 
 
-def _list_candidates(cluster: Cluster, invited: str, via: str) -> list[Node]:
+def _list_entry_candidates(cluster: Cluster, invited: str, via: str) -> list[Node]:
     """List the nodes that can accept the host's connection, best first.
 
     A node with a private address counts only if `via` names it.
@@ -102,10 +106,10 @@ def _list_candidates(cluster: Cluster, invited: str, via: str) -> list[Node]:
             detail="\n".join(["nothing was changed", *advice]),
             hint=f"add a public node, or forward UDP port {cluster.spec.mesh.port} to a host and name it in its `endpoints`",
         )
-    return sorted(public, key=lambda node: (not is_public(hosts[node.name]), not node.is_control_plane))[:_ASKED]
+    return sorted(public, key=lambda node: (not is_public(hosts[node.name]), not node.is_control_plane))[:_MAX_CANDIDATES]
 
 
-def _choose_entry(candidates: list[Node], offers: Mapping[str, Offers]) -> Node:
+def _choose_entry_node(candidates: list[Node], offers: Mapping[str, EntryInvitations]) -> Node:
     entry = next((node for node in candidates if node.name in offers), None)
     if entry is None:
         summary = f"no node that could take the call responds: {', '.join(node.name for node in candidates)}"
@@ -119,7 +123,7 @@ def _choose_entry(candidates: list[Node], offers: Mapping[str, Offers]) -> Node:
     return entry
 
 
-def _find_free_number(taken: set[int], entry: str) -> int:
+def _find_free_invitation_number(taken: set[int], entry: str) -> int:
     number = next((each for each in NUMBERS if each not in taken), 0)
     if not number:
         summary = f"{entry} has {len(NUMBERS)} invitations that have not expired, and room for no more"

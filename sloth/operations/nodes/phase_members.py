@@ -11,12 +11,12 @@ from sloth.managed.nodes import drain_members
 from sloth.managed.pools import ListMembers, warn_of_drain
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.operations.nodes.phase_cordon import mark
-from sloth.phases.server import api_order
+from sloth.operations.nodes.phase_cordon import set_node_cordon
+from sloth.phases.server import build_api_request
 
 
 @dataclass(frozen=True)
-class MaintainMembers:
+class MaintainManagedNodes:
     """Cordon, uncordon or drain the named nodes, one at a time. `title` selects the action."""
 
     title: str  # `Cordon`, `Uncordon` or `Drain`
@@ -34,10 +34,10 @@ class MaintainMembers:
         if self.title == "Drain":
             yield from warn_of_drain(cluster, [members[name] for name in self.names])
         for name in dict.fromkeys(self.names):
-            work = partial(mark, name, self.title == "Cordon")
+            work = partial(set_node_cordon, name, self.title == "Cordon")
             if self.title == "Drain":
                 work = partial(
                     drain_members, cluster.spec, [members[name]], seconds=self.seconds, budgets=self.force, pods=cluster.lost_pods
                 )
-            yield api_order(f"{self.title.lower()} {name}", None, cluster, work, awaits=self.title == "Drain")
+            yield build_api_request(f"{self.title.lower()} {name}", None, cluster, work, awaits=self.title == "Drain")
         return cluster

@@ -14,55 +14,55 @@ from sloth.engine.fan_out import fan_out
 from sloth.engine.stop import Stop
 from sloth.errors import MachinesError
 from sloth.managed import layout
-from sloth.managed.support import support_of
+from sloth.managed.support import find_support
 from sloth.model.options import Options, Outcome
 from sloth.operations.outdated.databases import DATABASE, list_database_pins
-from sloth.operations.outdated.pins import Pin, pins
-from sloth.operations.outdated.releases import newer, releases
+from sloth.operations.outdated.pins import Pin, list_pins
+from sloth.operations.outdated.releases import fetch_releases, find_newer_versions
 from sloth.runtime.components import choose_components
-from sloth.runtime.kept_version import pinned_version, version_of
-from sloth.runtime.spec import known_spec, mirror_spec, state_of
-from sloth.runtime.spec_search import names_cluster
+from sloth.runtime.kept_version import choose_cluster_version, pinned_version
+from sloth.runtime.spec import load_selected_spec, make_default_spec, state_of
+from sloth.runtime.spec_search import is_cluster_selected
 
-_CHANGES = 3
+_OUTDATED_EXIT_CODE = 3
 
 
 def list_outdated(options: Options, *, everything: bool, exit_code: bool) -> Outcome:
     """Compare pins with releases. A server that fails does not hide the answers of the others. Raises SlothError."""
-    given = names_cluster(options)
-    loaded = known_spec(options) if given else mirror_spec()
+    given = is_cluster_selected(options)
+    loaded = load_selected_spec(options) if given else make_default_spec()
     spec = loaded.spec
     record = state_of(options, spec.name).load() if given else None
-    version = version_of(spec, record, pinned_version(loaded))
-    found = pins(
+    version = choose_cluster_version(spec, record, pinned_version(loaded))
+    found = list_pins(
         with_defaults(spec, record), version, everything=everything, components=choose_components(loaded, version, record)
     )
     databases, warnings = list_database_pins(options, spec, has_cluster=bool(record and record.founded))
     found += databases
     http = Http(attempts=1, timeout=20.0, context=tls_context(spec.network.authorities_pem()))
-    jobs = {str(number): partial(_row, pin, http) for number, pin in enumerate(found)}
+    jobs = {str(number): partial(_check_pin, pin, http) for number, pin in enumerate(found)}
     answers: dict[str, Any] = fan_out(jobs, title="list releases", stop=Stop("outdated"), width=8)
     data: dict[str, Any] = {}
     if service := registry.managed(spec.kubernetes.distribution):
-        runs = layout.minor_of(version)
-        data["managed"] = support_of(spec, runs).as_dict()
-        newest = higher if (higher := layout.newer(runs, *service.support)) != runs else ""
+        runs = layout.parse_minor_version(version)
+        data["managed"] = find_support(spec, runs).as_dict()
+        newest = higher if (higher := layout.find_newest_minor(runs, *service.support)) != runs else ""
         answers["service"] = {"kind": "cluster", "name": service.name, "pinned": runs, "patch": "", "newest": newest, "error": ""}
     rows = sorted(answers.values(), key=lambda row: (row["kind"], row["name"], row["pinned"]))
-    code = _CHANGES if exit_code and any(row["newest"] for row in rows) else 0
-    failure = _unchecked([row for row in rows if row["error"]])
+    code = _OUTDATED_EXIT_CODE if exit_code and any(row["newest"] for row in rows) else 0
+    failure = _build_unchecked_error([row for row in rows if row["error"]])
 
     data |= {"pins": rows}
     return Outcome("Outdated", data=data, warnings=tuple(warnings), exit=failure.exit if failure else code, failure=failure)
 
 
-def _row(pin: Pin, http: Http) -> dict[str, str]:
+def _check_pin(pin: Pin, http: Http) -> dict[str, str]:
     patch = newest = problem = ""
     try:
-        published = releases(pin.protocol, pin.project, http)
+        published = fetch_releases(pin.protocol, pin.project, http)
         if pin.kind == DATABASE:  # a database cannot change its major version
             published = [tag for tag in published if tag.partition(".")[0] == pin.version.partition(".")[0]]
-        patch, newest = newer(pin.version, published)
+        patch, newest = find_newer_versions(pin.version, published)
     except MachinesError as error:
         problem = error.summary
     except (Refused, ValueError) as error:
@@ -70,7 +70,7 @@ def _row(pin: Pin, http: Http) -> dict[str, str]:
     return {"kind": pin.kind, "name": pin.name, "pinned": pin.version, "patch": patch, "newest": newest, "error": problem}
 
 
-def _unchecked(rows: Sequence[dict[str, str]]) -> MachinesError | None:
+def _build_unchecked_error(rows: Sequence[dict[str, str]]) -> MachinesError | None:
     if not rows:
         return None
     causes: dict[str, list[str]] = {}

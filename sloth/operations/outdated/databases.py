@@ -8,10 +8,10 @@ from contextlib import ExitStack
 from functools import cache
 from typing import TYPE_CHECKING
 
-from sloth.applications.application import get_database_values, has_own_database, name_database
+from sloth.applications.application import get_database_name, get_database_values, has_own_database
 from sloth.applications.postgres import CONTAINER, DEBIAN, OFFICIAL_IMAGE, choose_image
 from sloth.errors import SlothError
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.model.limits import stretched
 from sloth.model.options import Options
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -37,7 +37,7 @@ def list_database_pins(options: Options, spec: ClusterSpec, *, has_cluster: bool
         selection = Selection(cluster=spec.name, timeout=stretched(_TIMEOUT_SECONDS))
         connect = cache(lambda: stack.enter_context(Fleet(options).open_client(selection)))
         for entry, image in _list_images(spec):
-            name, release = name_database(entry), _RELEASE_IN_TAG.match(image)
+            name, release = get_database_name(entry), _RELEASE_IN_TAG.match(image)
             if not release and not has_cluster:  # the first `sloth up` pulls the newest release
                 continue
             try:
@@ -59,7 +59,7 @@ def _list_images(spec: ClusterSpec) -> Iterator[tuple[AddonSpec, str]]:
 
 
 def _query_version(entry: AddonSpec, client: Client) -> str:
-    server = f"statefulset/{name_database(entry)}"
-    with marking_probes():
+    server = f"statefulset/{get_database_name(entry)}"
+    with mark_as_probes():
         done = client.exec(server, ["postgres", "--version"], entry.namespace, container=CONTAINER)
     return done.stdout.decode(errors="replace")

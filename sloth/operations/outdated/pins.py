@@ -18,7 +18,7 @@ from sloth.model.artifact import Need
 from sloth.model.spec import ClusterSpec
 from sloth.model.versions import Components
 from sloth.pulumi import plugins, tool
-from sloth.runtime.components import distribution_needs
+from sloth.runtime.components import list_distribution_needs
 
 _GITHUB = re.compile(r"https://github\.com/([^/]+/[^/]+)/releases/")
 
@@ -34,13 +34,13 @@ class Pin:
     project: str  # its name there
 
 
-def pins(spec: ClusterSpec, version: str, *, everything: bool, components: Components | None = None) -> list[Pin]:
+def list_pins(spec: ClusterSpec, version: str, *, everything: bool, components: Components | None = None) -> list[Pin]:
     """List the pins of a cluster with this Kubernetes version.
 
     With `everything`, cover all distributions, addons and installed clouds.
     """
     versions = {spec.kubernetes.distribution: version}
-    needs = list(distribution_needs(spec, version, components or {}))
+    needs = list(list_distribution_needs(spec, version, components or {}))
     addons = [(each.addon, each.release) for each in chosen(spec, version)]
     providers = [pool.provider for pool in spec.pools]
     if everything:
@@ -50,17 +50,22 @@ def pins(spec: ClusterSpec, version: str, *, everything: bool, components: Compo
         needs = [need for name, each in versions.items() for need in registry.distribution(name).needs(each)]
     # Images with Kubernetes' own version are part of its release.
     own = [need for need in needs if need.kind != "image" or need.version not in versions.values()]
-    sdks = [each.sdk for each in map(registry.provider, providers) if isinstance(each, Cloud) and plugins.installed(each.sdk)]
+    sdks = [
+        each.sdk for each in map(registry.provider, providers) if isinstance(each, Cloud) and plugins.is_sdk_installed(each.sdk)
+    ]
     found = [
-        *(_pin("image" if need.kind == "image" else "tool", need) for need in own),
-        *(pin for addon, release in addons for pin in _addon(addon, release)),
-        *(_pin("engine", need) for need in ([tool.need(), *map(plugins.need, sdks)] if sdks else ())),
-        *_packages(),
+        *(_build_pin("image" if need.kind == "image" else "tool", need) for need in own),
+        *(pin for addon, release in addons for pin in _list_addon_pins(addon, release)),
+        *(
+            _build_pin("engine", need)
+            for need in ([tool.build_cli_need(), *map(plugins.build_plugin_need, sdks)] if sdks else ())
+        ),
+        *_list_python_pins(),
     ]
     return list(dict.fromkeys(found))
 
 
-def _pin(kind: str, need: Need, name: str = "") -> Pin:
+def _build_pin(kind: str, need: Need, name: str = "") -> Pin:
     if need.kind == "image":
         repository, _, tag = Variant(need=need, origin="upstream").ref.rpartition(":")
         return Pin(kind, name or need.name, tag, "registry", repository)
@@ -71,17 +76,17 @@ def _pin(kind: str, need: Need, name: str = "") -> Pin:
     return Pin(kind, need.name, need.version, "", need.url)
 
 
-def _addon(addon: Addon, release: Release) -> list[Pin]:
+def _list_addon_pins(addon: Addon, release: Release) -> list[Pin]:
     """Return the pins of an addon.
 
     The first image with the addon's version stands for the addon, and each image with another version gets its own pin.
     """
     images = [need for need in addon.needs(release) if need.kind == "image"]
-    own = [_pin("addon", need, addon.name) for need in images if need.version == release.version]
-    return [*own[:1], *(_pin("image", need) for need in images if need.version != release.version)]
+    own = [_build_pin("addon", need, addon.name) for need in images if need.version == release.version]
+    return [*own[:1], *(_build_pin("image", need) for need in images if need.version != release.version)]
 
 
-def _packages() -> Iterator[Pin]:
+def _list_python_pins() -> Iterator[Pin]:
     """Yield a pin for each installed requirement or extra of sloth.
 
     sloth itself is omitted, because a release under its name would be a stranger's.

@@ -5,20 +5,20 @@ from __future__ import annotations
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 
 def register(app: typer.Typer) -> None:
     """Add the commands `sloth stop` and `sloth start`."""
 
-    @verb(app, "stop")
+    @subcommand(app, "stop")
     def stop(options: Options) -> Outcome:
         """Shut down a local cluster's nodes to free CPU and memory. All data stays."""
         from sloth.operations.power.switch import stop_cluster
 
         return stop_cluster(options)
 
-    @verb(app, "start")
+    @subcommand(app, "start")
     def start(options: Options) -> Outcome:
         """Start a local cluster after `sloth stop` or a reboot, and wait until it is Ready."""
         from sloth.operations.power.switch import start_cluster

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from sloth import registry
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.provider import Stops
 from sloth.errors import UsageError
@@ -17,15 +17,15 @@ from sloth.model.phase import Phase, PhaseRun
 from sloth.model.words import pluralize
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
-from sloth.phases.server import require_running, server_of
+from sloth.phases.server import require_running, require_working_server
 from sloth.phases.settle import ClusterServices
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
-from sloth.runtime.artifacts import with_addons
+from sloth.runtime.artifacts import with_default_addons
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.lock_file import spec_folder
-from sloth.runtime.silent_ending import name_silent
-from sloth.runtime.spec import known_spec
+from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.spec import load_selected_spec
 
 _STOP = Command("stop", INDEPENDENT, on_managed=NO_STOP)
 _START = Command("start", replace(RECOVERING, needs_control_plane=False), on_managed=NO_START)
@@ -33,8 +33,8 @@ _START = Command("start", replace(RECOVERING, needs_control_plane=False), on_man
 
 def stop_cluster(options: Options) -> Outcome:
     """Run `sloth stop`. Raises SlothError."""
-    with run_context(options, known_spec(options), _STOP) as context:
-        stopped = [name for machines in _stoppable(context, "stop") for name in machines.stop_all()]
+    with run_context(options, load_selected_spec(options), _STOP) as context:
+        stopped = [name for machines in _require_stoppable_machines(context, "stop") for name in machines.stop_all()]
         name = context.record.cluster
     state = f"{pluralize(len(stopped), 'node')} stopped" if stopped else "already stopped"
     return Outcome("Stopped", data={"cluster": name, "stopped": stopped}, text=f"{name}: {state}\nnext: sloth start")
@@ -42,34 +42,36 @@ def stop_cluster(options: Options) -> Outcome:
 
 def start_cluster(options: Options) -> Outcome:
     """Run `sloth start`. Raises SlothError."""
-    with run_context(options, known_spec(options), _START) as context:
+    with run_context(options, load_selected_spec(options), _START) as context:
         if context.record.document:
-            applied = from_document(context.record.nodes_document, spec_folder(context.loaded))
-            context.loaded = with_addons(applied, context.record)
-        started = [name for machines in _stoppable(context, "start") for name in machines.start_all()]
+            applied = load_recorded_spec(context.record.nodes_document, spec_folder(context.loaded))
+            context.loaded = with_default_addons(applied, context.record)
+        started = [name for machines in _require_stoppable_machines(context, "start") for name in machines.start_all()]
         fresh = frozenset(started)
-        cluster = context.run(_phases(context.tools), replace(context.cluster(as_recorded=True), fresh=fresh, changed=fresh))
+        cluster = context.run(
+            _list_start_phases(context.tools), replace(context.cluster(as_recorded=True), fresh=fresh, changed=fresh)
+        )
         seconds = round(context.elapsed, 1)
     name, nodes = cluster.spec.name, [node.name for node in cluster.nodes]
     news = f"started: {', '.join(started)}" if started else "already running"
     data = {"cluster": name, "started": started, "nodes": nodes, "seconds": seconds}
     text = f"{name}: {pluralize(len(cluster.answering), 'node')} Ready; {news} ({seconds} s)"
-    return name_silent(Outcome("Started", data=data, text=text), cluster)
+    return with_unreachable_nodes(Outcome("Started", data=data, text=text), cluster)
 
 
-def _phases(tools: Tools) -> list[Phase]:
+def _list_start_phases(tools: Tools) -> list[Phase]:
     return [
         Survey(),
-        _RequireMembers(),
+        _RequireJoinedNodes(),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution, skips_silent=True),
-        _RequireServer(),
+        _RequireControlPlaneNode(),
         ClusterServices(tools.distribution),
     ]
 
 
 @dataclass(frozen=True)
-class _RequireMembers:
+class _RequireJoinedNodes:
     """Phase that fails if a node's machine is gone or the node never joined, because waiting for such a node is useless."""
 
     title: str = "Check the nodes"
@@ -84,18 +86,18 @@ class _RequireMembers:
 
 
 @dataclass(frozen=True)
-class _RequireServer:
+class _RequireControlPlaneNode:
     """Phase that fails if no control-plane node is available, because `ClusterServices` would then wait for nothing."""
 
     title: str = "Find a control-plane node"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        server_of(cluster)
+        require_working_server(cluster)
         return cluster
         yield
 
 
-def _stoppable(context: RunContext, verb: str) -> list[Stops]:
+def _require_stoppable_machines(context: RunContext, verb: str) -> list[Stops]:
     """Return the machines of all providers.
 
     Raises UsageError unless all can be stopped, since half a cluster would lose quorum.

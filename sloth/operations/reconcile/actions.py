@@ -10,12 +10,12 @@ from sloth.cluster.change.request import Request
 from sloth.cluster.change.run import change_nodes
 from sloth.cluster.change.view import describe_result
 from sloth.cluster.consent import Consent
-from sloth.cluster.open_change import open_change
+from sloth.cluster.open_change import open_change_context
 from sloth.cluster.up_action import check_sites
 from sloth.config.load import Loaded
 from sloth.contracts.state import State
 from sloth.errors import Interrupted, ManyErrors, SlothError, StateError, flat
-from sloth.kube.applying.difference import difference
+from sloth.kube.applying.difference import diff_objects
 from sloth.kube.applying.plan import Change
 from sloth.kube.audit.own_changes import describe_change, log_change
 from sloth.kube.faults import UnknownKindError
@@ -25,19 +25,26 @@ from sloth.model.options import Options, Outcome
 from sloth.model.plan import SERVER
 from sloth.model.record import Record
 from sloth.model.user import digest_losses
-from sloth.operations.reconcile.check import check_before_spec
-from sloth.operations.reconcile.preview import ObjectPreview, Run, SpecPreview, Waiting, check_history, open_run
+from sloth.operations.reconcile.check import precheck_manifests
+from sloth.operations.reconcile.preview import (
+    ObjectPreview,
+    PendingApproval,
+    ReconcileRun,
+    SpecPreview,
+    check_history,
+    open_reconcile_run,
+)
 from sloth.runtime.context import run_context
 from sloth.runtime.git_source import GitSource
-from sloth.runtime.second_spec import remember_unapplied
-from sloth.runtime.silent_ending import name_silent, with_errors
+from sloth.runtime.second_spec import remember_unapplied_spec
+from sloth.runtime.silent_ending import with_errors, with_unreachable_nodes
 from sloth.runtime.spec import data_root
 
 Prune = Callable[[Options, Loaded], Outcome]
 
 
 @dataclass(kw_only=True)
-class Reconciled:
+class ReconcileResult:
     """The result of `reconcile`. `spec` and `objects` list what was applied, or would be.
 
     `failure` is the error from the manifests.
@@ -46,7 +53,7 @@ class Reconciled:
     source: GitSource
     spec: Sequence[str] = ()
     objects: Sequence[ObjectPreview] = ()
-    waiting: Waiting | None = None
+    waiting: PendingApproval | None = None
     warnings: list[str] = field(default_factory=list)
     failure: SlothError | ManyErrors | None = None
     silent: Sequence[Mapping[str, object]] = ()  # as in the result of `up`
@@ -64,36 +71,36 @@ def reconcile(
     approved: str = "",
     prune: Prune | None = None,
     source: GitSource | None = None,
-) -> Reconciled:
+) -> ReconcileResult:
     """Apply the branch's commit: first the spec, then the manifests. `accept` names a commit whose history may be rewritten.
 
     `approved` is the digest of the changes that await approval.
 
     `prune` deletes old backups afterwards. Raises SlothError, ManyErrors.
     """
-    with open_run(options, accept, admits=not dry_run, source=source) as run:
+    with open_reconcile_run(options, accept, admits=not dry_run, source=source) as run:
         source, spec = run.files.source, run.preview_spec()
         if spec.lines:  # otherwise the comparison of the manifests is the first step anyway
-            check_before_spec(run.files, run.client, spec.rehearsed.plan)
+            precheck_manifests(run.files, run.client, spec.rehearsed.plan)
         agreed = _check_approval(run, spec, approved) if approved else []
         spec = replace(spec, risks=()) if approved else spec
         held = spec.rehearsed.cluster.broken_addons
-        result = Reconciled(source=source, spec=() if spec.risks else spec.lines, held=list(held))
+        result = ReconcileResult(source=source, spec=() if spec.risks else spec.lines, held=list(held))
         if not dry_run and not options.cluster:  # `sloth approve` and a timer find the checkout by it
-            remember_unapplied(options, source.known)
+            remember_unapplied_spec(options, source.known)
         planned = with_errors(Outcome("Plan", data={}), flat(list(held.values())))
-        _note_errors(result, name_silent(planned, spec.rehearsed.cluster))
+        _copy_errors_to_result(result, with_unreachable_nodes(planned, spec.rehearsed.cluster))
         if not dry_run and result.spec:
             applied = _apply_spec(run, spec, accept)
             result.warnings += applied.warnings
-            _note_errors(result, applied)  # a rehearsal takes new machines for answering
+            _copy_errors_to_result(result, applied)  # a rehearsal takes new machines for answering
         elif not dry_run and accept and run.record.commit != source.commit:
             with _hold_lock(run, accept):
                 pass
         objects: list[ObjectPreview] = []
         try:
             objects = run.preview_objects()[1]
-            due = _select_due(objects, agreed)
+            due = _select_allowed_objects(objects, agreed)
             if dry_run:
                 result.objects = due
             elif due:
@@ -105,12 +112,12 @@ def reconcile(
                 raise
             result.failure = error  # what was applied, and what the spec waits for, is reported all the same
             objects = []
-        result.waiting = run.describe_waiting(spec, [each for each in objects if each.mark not in agreed])
+        result.waiting = run.describe_pending_approval(spec, [each for each in objects if each.mark not in agreed])
         # With risks, the spec is not applied.
         return _prune_backups(run, result, prune) if prune and not spec.risks else result
 
 
-def _prune_backups(run: Run, result: Reconciled, prune: Prune) -> Reconciled:
+def _prune_backups(run: ReconcileRun, result: ReconcileResult, prune: Prune) -> ReconcileResult:
     """Add the pruned backups to the result. A failure is a warning, since the commit is applied."""
     try:
         outcome = prune(run.options, run.files.loaded)
@@ -123,7 +130,7 @@ def _prune_backups(run: Run, result: Reconciled, prune: Prune) -> Reconciled:
     return result
 
 
-def _note_errors(result: Reconciled, outcome: Outcome) -> None:
+def _copy_errors_to_result(result: ReconcileResult, outcome: Outcome) -> None:
     """Copy the errors from an outcome of `up` to `result`.
 
     The hint `sloth up` is replaced, because `up` applies the working files.
@@ -135,20 +142,20 @@ def _note_errors(result: Reconciled, outcome: Outcome) -> None:
             error.hint = "sloth reconcile"
 
 
-def _select_due(objects: Sequence[ObjectPreview], agreed: Collection[str]) -> list[ObjectPreview]:
+def _select_allowed_objects(objects: Sequence[ObjectPreview], agreed: Collection[str]) -> list[ObjectPreview]:
     return [preview for preview in objects if not preview.risks or preview.mark in agreed]
 
 
-def _check_approval(run: Run, spec: SpecPreview, approved: str) -> list[str]:
+def _check_approval(run: ReconcileRun, spec: SpecPreview, approved: str) -> list[str]:
     """Return the marks of the objects that were approved."""
-    held = run.find_held_objects()
-    waiting = run.describe_waiting(spec, held)
+    held = run.find_objects_to_approve()
+    waiting = run.describe_pending_approval(spec, held)
     if waiting is None or waiting.digest != approved:
-        raise _refuse_moved(f"{run.files.source.label} has another outcome than the one that was approved")
+        raise _changed_meanwhile_error(f"{run.files.source.label} has another outcome than the one that was approved")
     return [each.mark for each in held]
 
 
-def _apply_spec(run: Run, spec: SpecPreview, accept: str) -> Outcome:
+def _apply_spec(run: ReconcileRun, spec: SpecPreview, accept: str) -> Outcome:
     planned = spec.rehearsed
     begun = False
     # A spec with risks gets here only after its approval.
@@ -163,11 +170,11 @@ def _apply_spec(run: Run, spec: SpecPreview, accept: str) -> Outcome:
     shown = frozenset(digest_losses(planned.plan.list_losses()))
     options = replace(run.options, log_name="reconcile", shown_losses=shown)
     try:
-        with _audit(run, "spec"), open_change(options, run.files.loaded, request) as context:
+        with _open_audit_entry(run, "spec"), open_change_context(options, run.files.loaded, request) as context:
             if planned.revision not in (context.record.revision, context.first_revision):
-                raise _refuse_moved(f"another run has changed {run.record.cluster} meanwhile")
+                raise _changed_meanwhile_error(f"another run has changed {run.record.cluster} meanwhile")
             context.fetcher.require(planned.fetcher)
-            context.record = _note_commit(context.adapters.state, context.record, run.files.source, accept)
+            context.record = _record_commit(context.adapters.state, context.record, run.files.source, accept)
             begun = True
             return describe_result(options, check_sites(context, change_nodes(context, request, consent), waits=False))
     except (SlothError, ManyErrors) as failure:
@@ -178,7 +185,7 @@ def _apply_spec(run: Run, spec: SpecPreview, accept: str) -> Outcome:
         raise
 
 
-def _apply_objects(run: Run, agreed: Collection[str], accept: str, result: Reconciled) -> list[ObjectPreview]:
+def _apply_objects(run: ReconcileRun, agreed: Collection[str], accept: str, result: ReconcileResult) -> list[ObjectPreview]:
     """Compare and apply the manifests under the lock, and return all objects that differed.
 
     `result` gets the applied objects, even after a failure.
@@ -188,20 +195,20 @@ def _apply_objects(run: Run, agreed: Collection[str], accept: str, result: Recon
     with _hold_lock(run, accept):
         proposal, objects = run.preview_objects()
         assert proposal  # noqa: S101  there are manifests
-        due = _select_due(objects, agreed)
+        due = _select_allowed_objects(objects, agreed)
         held = {preview.change.entry.key for preview in objects} - {preview.change.entry.key for preview in due}
         allowed = tuple(change for change in proposal.changes if change.entry.key not in held)
         try:
-            with _audit(run, "manifests"):
+            with _open_audit_entry(run, "manifests"):
                 run.client.manifests.apply(replace(proposal, plan=replace(proposal.plan, changes=allowed)))
         except (SlothError, ManyErrors):
-            _note_applied(run, due, result)
+            _record_applied_objects(run, due, result)
             raise
         result.objects = due
     return objects
 
 
-def _note_applied(run: Run, due: Sequence[ObjectPreview], result: Reconciled) -> None:
+def _record_applied_objects(run: ReconcileRun, due: Sequence[ObjectPreview], result: ReconcileResult) -> None:
     """Read back which objects a failed apply has changed, because a write may have arrived although its response did not."""
     applied = []
     for at, preview in enumerate(due):
@@ -221,22 +228,22 @@ def _is_applied(change: Change, now: Object | None) -> bool:
     if now is None or now["metadata"].get("deletionTimestamp"):
         return change.action == "delete"
     if change.action == "change":
-        return bool(difference(change.live, now))
+        return bool(diff_objects(change.live, now))
     return bool(now["metadata"]["uid"] != change.entry.uid)
 
 
 @contextmanager
-def _hold_lock(run: Run, accept: str) -> Iterator[None]:
+def _hold_lock(run: ReconcileRun, accept: str) -> Iterator[None]:
     options = replace(run.options, log_file=False)
     with run_context(options, run.files.loaded, Command("reconcile", READING), quiet=True) as context:
         if not context.record.founded:
-            raise _refuse_moved(f"{run.record.cluster} was deleted meanwhile")
+            raise _changed_meanwhile_error(f"{run.record.cluster} was deleted meanwhile")
         context.guard.before_change(may_be_unchecked=True)  # manifests need only the API
-        context.record = _note_commit(context.adapters.state, context.record, run.files.source, accept)
+        context.record = _record_commit(context.adapters.state, context.record, run.files.source, accept)
         yield
 
 
-def _note_commit(state: State, record: Record, source: GitSource, accept: str) -> Record:
+def _record_commit(state: State, record: Record, source: GitSource, accept: str) -> Record:
     """Save the commit in the state.
 
     This runs under the lock and before any change, so that a slower run cannot apply an older commit afterwards.
@@ -245,11 +252,11 @@ def _note_commit(state: State, record: Record, source: GitSource, accept: str) -
     return record if record.commit == source.commit else state.save(replace(record, commit=source.commit))
 
 
-def _audit(run: Run, part: str) -> AbstractContextManager[object]:
+def _open_audit_entry(run: ReconcileRun, part: str) -> AbstractContextManager[object]:
     source = run.files.source
     entry = describe_change("reconcile", "commits", source.commit, cluster=source.cluster, subresource=part, plan=source.commit)
     return log_change(data_root(run.options) / "audit", entry)
 
 
-def _refuse_moved(why: str) -> StateError:
+def _changed_meanwhile_error(why: str) -> StateError:
     return StateError("git/moved", f"{why}; nothing more was changed", hint="sloth reconcile")

@@ -7,12 +7,12 @@ from typing import Any
 
 from sloth.errors import ConnectError, KubernetesError, ManyErrors, SlothError, flat, raise_all
 from sloth.kube import ApiError, Client
-from sloth.kube.applying.checking import checked, coming
+from sloth.kube.applying.checking import checked, collect_crd_schemas
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.losses.objects import group_of, is_custom
 from sloth.model.up_plan import UpPlan
 from sloth.runtime.git_files import GitFiles
-from sloth.runtime.git_objects import compare_objects, list_changes
+from sloth.runtime.git_objects import compare_commit_with_cluster, list_changes
 
 _DEFINITION = "CustomResourceDefinition"
 _UNAVAILABLE = (502, 503, 504)
@@ -20,9 +20,9 @@ _UNAVAILABLE = (502, 503, 504)
 
 def compare_commit(files: GitFiles, client: Client) -> Proposal:
     """Compare the manifests with the cluster, and check each that would be written. Raises SlothError, ManyErrors."""
-    proposal = compare_objects(files, client)
+    proposal = compare_commit_with_cluster(files, client)
     changing = {change.entry.name for change in list_changes(proposal) if change.entry.kind == _DEFINITION}
-    schemas = coming([manifest for manifest in files.manifests if manifest.name in changing])
+    schemas = collect_crd_schemas([manifest for manifest in files.manifests if manifest.name in changing])
     schemas = {kind: replace(schema, root=_allow_defaults(schema.root)) for kind, schema in schemas.items()}
     findings = checked([manifest for manifest in files.manifests if manifest.kind in schemas], schemas, ()).findings
     if findings:
@@ -31,24 +31,26 @@ def compare_commit(files: GitFiles, client: Client) -> Proposal:
     return proposal
 
 
-def check_before_spec(files: GitFiles, client: Client, plan: UpPlan) -> None:
+def precheck_manifests(files: GitFiles, client: Client, plan: UpPlan) -> None:
     """Refuse manifests that are wrong whatever the spec of their commit changes. Raises SlothError, ManyErrors."""
     if not files.manifests:
         return
     try:
-        compare_commit(_drop_kinds_of_addons(files, client, plan), client)
+        compare_commit(_drop_addon_dependent_objects(files, client, plan), client)
     except (SlothError, ManyErrors) as failure:
         lasting = [error for error in flat([failure]) if not _may_be_fixed_by(plan, error)]
         raise_all("not everything can be applied; nothing was changed", lasting)
 
 
-def _drop_kinds_of_addons(files: GitFiles, client: Client, plan: UpPlan) -> GitFiles:
+def _drop_addon_dependent_objects(files: GitFiles, client: Client, plan: UpPlan) -> GitFiles:
     """Leave out the custom objects whose definitions the plan's addons may bring or change."""
     if not plan.addons:
         return files
     redefined = {change.name.partition(".")[2] for addon in plan.addons for change in addon.changes if change.kind == _DEFINITION}
     # An operator may define its kinds when it starts, so the plan does not name them all.
-    known = {f"{resource.api_version}/{resource.kind}" for resource in client.resources()} | coming(files.manifests).keys()
+    known = {f"{resource.api_version}/{resource.kind}" for resource in client.resources()} | collect_crd_schemas(
+        files.manifests
+    ).keys()
     independent = [
         manifest
         for manifest in files.manifests

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
-from sloth.cluster.open_change import admit_first
-from sloth.cluster.plan_table import sections
-from sloth.cluster.rehearsal import Rehearsed, rehearse
+from sloth.cluster.open_change import allow_own_address
+from sloth.cluster.plan_table import build_sections
+from sloth.cluster.rehearsal import DryRunResult, dry_run_up
 from sloth.errors import CaughtUp, Interrupted, ManyErrors, SlothError, StateError, UsageError
 from sloth.kube import Client
 from sloth.kube.applying.consent import add_losses
@@ -25,10 +25,10 @@ from sloth.model.secret import MASK
 from sloth.model.up_plan import UpPlan
 from sloth.model.user import User
 from sloth.operations.reconcile.check import compare_commit
-from sloth.runtime.git_files import GitFiles, open_files, refuse_new_references
-from sloth.runtime.git_objects import list_changes, name_object, open_client
-from sloth.runtime.git_source import GitSource, fetch_source
-from sloth.runtime.kept_version import with_kept_minor
+from sloth.runtime.git_files import GitFiles, open_commit_files, refuse_new_references
+from sloth.runtime.git_objects import format_object_name, list_changes, open_admin_client
+from sloth.runtime.git_source import GitSource, fetch_git_source
+from sloth.runtime.kept_version import with_current_minor
 from sloth.runtime.spec import state_of
 
 _LONGEST_VALUE = 80
@@ -41,7 +41,7 @@ class SpecPreview:
     With `risks`, the whole spec needs approval, since nobody has reviewed a half-applied spec.
     """
 
-    rehearsed: Rehearsed
+    rehearsed: DryRunResult
     lines: Sequence[str]
     risks: Sequence[str]
 
@@ -54,7 +54,7 @@ class ObjectPreview:
 
     @property
     def title(self) -> str:
-        return f"{self.change.action} {name_object(self.change.entry)}"
+        return f"{self.change.action} {format_object_name(self.change.entry)}"
 
     @property
     def risks(self) -> list[str]:
@@ -67,13 +67,16 @@ class ObjectPreview:
 
     @property
     def lines(self) -> list[str]:
-        fields = [f"  {x.path}: {_show(x.path, x.before)} → {_show(x.path, x.after)}" for x in self.change.fields]
+        fields = [
+            f"  {x.path}: {_format_redacted_value(x.path, x.before)} → {_format_redacted_value(x.path, x.after)}"
+            for x in self.change.fields
+        ]
         losses = [f"  {loss.text}" for loss in self.change.losses if not loss.needs_consent]
         return [self.title, *fields, *losses]
 
 
 @dataclass(frozen=True, kw_only=True)
-class Waiting:
+class PendingApproval:
     """The changes of a commit that need an approval. `digest` covers the commit and the outcome."""
 
     lines: Sequence[str]
@@ -83,7 +86,7 @@ class Waiting:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Run:
+class ReconcileRun:
     """Previews one commit against one cluster. The methods raise SlothError and ManyErrors."""
 
     options: Options
@@ -92,14 +95,14 @@ class Run:
     client: Client
 
     def preview_spec(self) -> SpecPreview:
-        rehearsed = rehearse_quietly(self.options, self.files)
+        rehearsed = dry_run_quietly(self.options, self.files)
         machines = [machine for known in rehearsed.world.values() for machine in known.values()]
         name = self.record.cluster
         if not any(machine["running"] for machine in machines):
             summary = f"{name} has no running machine; nothing was changed"
             raise UsageError("git/not-running", summary, hint="sloth start" if machines else "sloth status")
         lines = list_spec_lines(rehearsed.plan)
-        if not lines and dict(with_kept_minor(self.files.loaded, self.record).raw) != self.record.document:
+        if not lines and dict(with_current_minor(self.files.loaded, self.record).raw) != self.record.document:
             lines = ["State: save the spec"]
         applied = {entry.name for entry in rehearsed.cluster.spec.addons if entry.enabled and entry.wait is not False}
         unproven = applied.intersection(self.record.unproven_addons).difference(rehearsed.cluster.broken_addons)
@@ -111,9 +114,9 @@ class Run:
         if not self.files.manifests:
             return None, []
         proposal = compare_commit(self.files, self.client)
-        return proposal, self._hold_dependent([ObjectPreview(change=change) for change in list_changes(proposal)])
+        return proposal, self._hold_dependent_changes([ObjectPreview(change=change) for change in list_changes(proposal)])
 
-    def _hold_dependent(self, objects: list[ObjectPreview]) -> list[ObjectPreview]:
+    def _hold_dependent_changes(self, objects: list[ObjectPreview]) -> list[ObjectPreview]:
         """Also hold back the changes that are harmless only together with a change that needs an approval."""
         rest = [preview.change for preview in objects if not preview.risks]
         if len(rest) == len(objects):
@@ -122,9 +125,9 @@ class Run:
         risky = {preview.change.entry.key: preview for preview in alone if preview.risks}
         if not risky:
             return objects
-        return self._hold_dependent([risky.get(preview.change.entry.key, preview) for preview in objects])
+        return self._hold_dependent_changes([risky.get(preview.change.entry.key, preview) for preview in objects])
 
-    def find_held_objects(self) -> list[ObjectPreview]:
+    def find_objects_to_approve(self) -> list[ObjectPreview]:
         """List the object changes that need an approval.
 
         The list is empty if the comparison fails, because the objects may need the unapproved spec.
@@ -136,7 +139,7 @@ class Run:
         except (SlothError, ManyErrors):
             return []
 
-    def describe_waiting(self, spec: SpecPreview, objects: Sequence[ObjectPreview]) -> Waiting | None:
+    def describe_pending_approval(self, spec: SpecPreview, objects: Sequence[ObjectPreview]) -> PendingApproval | None:
         held, source = [each for each in objects if each.risks], self.files.source
         if not (spec.risks or held):
             return None
@@ -150,34 +153,36 @@ class Run:
             lines.append(str(spec.rehearsed.plan.bill))
         by_spec = bool(spec.risks) and spec.rehearsed.plan.loses_data
         by_objects = any(destroys_data(each.change.action, each.change.entry.kind, each.change.losses) for each in held)
-        return Waiting(lines=lines, risks=risks, digest=digest, loses_data=by_spec or by_objects)
+        return PendingApproval(lines=lines, risks=risks, digest=digest, loses_data=by_spec or by_objects)
 
 
 @contextmanager
-def open_run(options: Options, accept: str = "", *, admits: bool = False, source: GitSource | None = None) -> Iterator[Run]:
+def open_reconcile_run(
+    options: Options, accept: str = "", *, admits: bool = False, source: GitSource | None = None
+) -> Iterator[ReconcileRun]:
     """Fetch the branch unless `source` has it, and check its commit. Raises SlothError.
 
     `admits`: for a new commit, let this machine's address in first. An idle timer would take `auto` from a person at work.
     """
-    source = source or fetch_source(options)
+    source = source or fetch_git_source(options)
     record = state_of(options, source.cluster).load()
     if record is None or not record.founded or record.kubeconfig is None:
         summary = f"there is no state for a running cluster {source.cluster}, and this command creates none"
         detail = "if the cluster exists, spec.state or --state must name the location of its state; `sloth up` creates a new one"
         raise UsageError("git/no-cluster", summary, detail=detail, hint="sloth state list")
     check_history(source, record, accept)
-    with open_files(source) as files:
+    with open_commit_files(source) as files:
         refuse_new_references(files, record.document)
         if admits and record.commit != source.commit:
-            admit_first(options, files.loaded)
-        with open_client(options, source.cluster) as client:
-            yield Run(options=replace(options, repeats_deploys=False), files=files, record=record, client=client)
+            allow_own_address(options, files.loaded)
+        with open_admin_client(options, source.cluster) as client:
+            yield ReconcileRun(options=replace(options, repeats_deploys=False), files=files, record=record, client=client)
 
 
-def find_waiting(options: Options) -> Waiting | None:
+def find_pending_approval(options: Options) -> PendingApproval | None:
     """Return the branch's changes that currently need an approval, or None. Raises SlothError, ManyErrors."""
-    with open_run(options) as run:
-        return run.describe_waiting(run.preview_spec(), run.find_held_objects())
+    with open_reconcile_run(options) as run:
+        return run.describe_pending_approval(run.preview_spec(), run.find_objects_to_approve())
 
 
 def check_history(source: GitSource, record: Record, accept: str = "") -> None:
@@ -190,13 +195,13 @@ def check_history(source: GitSource, record: Record, accept: str = "") -> None:
         raise StateError("git/rewritten", summary, detail=detail, hint=hint)
 
 
-def rehearse_quietly(options: Options, files: GitFiles) -> Rehearsed:
+def dry_run_quietly(options: Options, files: GitFiles) -> DryRunResult:
     """Do a dry run of the commit's spec without progress output. Writes no log, which would displace the users' logs.
 
     Raises SlothError, ManyErrors.
     """
     try:
-        return rehearse(replace(options, log_file=False, user=User()), files.loaded)
+        return dry_run_up(replace(options, log_file=False, user=User()), files.loaded)
     except CaughtUp as news:
         options.user.notify(news.summary)
         raise
@@ -205,7 +210,7 @@ def rehearse_quietly(options: Options, files: GitFiles) -> Rehearsed:
 def list_spec_lines(plan: UpPlan) -> list[str]:
     """Format a plan of `up` as lines of text. The list is empty if the plan changes nothing."""
     lines = []
-    for title, rows in sections(plan).items():
+    for title, rows in build_sections(plan).items():
         for row in (each for each in rows if each.action):
             what = f"{row.action} Node" if row.what == "Node" else row.what.removeprefix(f"{title}: ")
             lines.append("".join((f"{title}: {what}", row.on and f" ({row.on})", row.detail and f": {row.detail}")))
@@ -229,7 +234,7 @@ def list_spec_risks(plan: UpPlan) -> list[str]:
     return risks
 
 
-def _show(path: str, value: str) -> str:
+def _format_redacted_value(path: str, value: str) -> str:
     """Shorten a field's value, and mask possible secrets.
 
     The lines appear in pull requests and pipeline logs, and a value may have been set by hand.

@@ -9,59 +9,59 @@ from dataclasses import asdict, replace
 from functools import partial
 from typing import Any
 
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.volumes import list_kept_volumes
 from sloth.certificates.abilities import RenewsKubeletLogins
-from sloth.cluster.aftermath import Aftermath, restore_lost, with_advice
-from sloth.cluster.change.goal import is_repeated
+from sloth.cluster.aftermath import LostVolumeReport, restore_lost_volumes, with_lost_volume_advice
+from sloth.cluster.change.goal import is_repeated_command
 from sloth.cluster.change.planning import Change, plan_change
 from sloth.cluster.change.question import describe_removals, require_consent
 from sloth.cluster.change.request import Request
 from sloth.cluster.change.result import Result
-from sloth.cluster.change.review import Review, pass_guards
+from sloth.cluster.change.review import Review, run_guards
 from sloth.cluster.change.run import change_nodes
-from sloth.cluster.change.view import with_ending
+from sloth.cluster.change.view import with_closing_messages
 from sloth.cluster.consent import Consent
 from sloth.cluster.volume_loss import (
     Loss,
-    find_loss,
-    refuse_all,
-    with_copies,
-    with_moves,
+    find_volume_loss,
+    refuse_data_loss,
     with_pool_volumes,
+    with_volume_backups,
+    with_volume_moves,
 )
-from sloth.config.differences import describe_edits, list_node_edits
+from sloth.config.differences import format_extra_edits_warning, list_node_edits
 from sloth.errors import ConfigError, KubernetesError, SlothError, StateError, UsageError
 from sloth.managed.refusals import NO_RECOVERY
-from sloth.model.command_needs import ALL_SECRETS, CHANGING_NODES, READING, RECOVERING, Command, Gate, Kind
-from sloth.model.goal import name_request
+from sloth.model.command_needs import ALL_SECRETS, CHANGING_NODES, READING, RECOVERING, Command, Gate, UnfinishedWork
+from sloth.model.goal import format_command_key
 from sloth.model.gone_node import REPLACING_DELETES, advise_replacement
-from sloth.model.node_selection import is_ready
+from sloth.model.node_selection import is_node_ready
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import Phase
 from sloth.model.plan import Plan
 from sloth.model.record import Record
-from sloth.model.round_state import find_own_job
+from sloth.model.round_state import find_unfinished_job
 from sloth.model.spec import ClusterSpec
 from sloth.model.volume import REBUILT
 from sloth.model.words import pluralize
 from sloth.operations.recover import flow as recover
 from sloth.operations.recover.copies import LostCopies
-from sloth.operations.recover.diagnosis import APPLYING_RECORD, Problem
-from sloth.operations.recover.flow import diagnosis
+from sloth.operations.recover.diagnosis import REPAIRS_APPLYING_RECORD, Problem
+from sloth.operations.recover.flow import diagnosis_phases
 from sloth.operations.recover.move import with_unfinished_move
 from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
-from sloth.phases.unfinished import explain_unchecked_import, find_blocker, find_replacement, is_unchecked_import
-from sloth.phases.volume_guard import describe_return
+from sloth.phases.unfinished import build_unchecked_import_error, find_blocker, find_unfinished_replacement, is_unchecked_import
+from sloth.phases.volume_guard import describe_data_recovery
 from sloth.runtime.applications import query_api
-from sloth.runtime.applied_spec import find_applied, index_addons
+from sloth.runtime.applied_spec import find_applied_spec, index_addons
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.sync.older_spec import is_any, is_in_spec
-from sloth.runtime.sync.replaced_secrets import refuse_replaced
+from sloth.runtime.sync.older_spec import is_any_path, is_in_spec
+from sloth.runtime.sync.replaced_secrets import refuse_replaced_secrets
 
-# A diagnosis needs no download: `_cure` fetches for the repairs that prepare nodes.
+# A diagnosis needs no download: `_run_repairs` fetches for the repairs that prepare nodes.
 _RECOVER = Command("recover", READING, on_managed=NO_RECOVERY, artifacts="cached", secrets=ALL_SECRETS, applies_nodes=True)
-_SELF_HEALING = Gate(Kind.RESTORE | Kind.UPGRADE | Kind.UPDATE)
+_SELF_HEALING = Gate(UnfinishedWork.RESTORE | UnfinishedWork.UPGRADE | UnfinishedWork.UPDATE)
 
 
 def recover_cluster(
@@ -69,51 +69,55 @@ def recover_cluster(
 ) -> Outcome:
     """Find problems and repair them. Raises SlothError. Never makes decisions that could destroy data."""
     repair = replace(_RECOVER, gate=CHANGING_NODES if to_replace else RECOVERING)
-    with _open(options, _RECOVER if dry_run else repair, lock=not dry_run) as context:
-        found = _diagnosis(context, to_replace)
-        found += _list_unfinished(context, found, to_replace)
+    with _open_with_applied_spec(options, _RECOVER if dry_run else repair, lock=not dry_run) as context:
+        found = _diagnose_cluster(context, to_replace)
+        found += _list_unfinished_repairs(context, found, to_replace)
         copies = LostCopies.find(context, found, may_lose_writes=lose_volumes)
         found += copies.problems
-        plan = [problem for problem in found if _doable(problem, to_replace)]
+        plan = [problem for problem in found if _can_repair_now(problem, to_replace)]
         if not found:  # an interrupted run may have left claims without their copies
-            return _describe_success(context, found, Aftermath() if dry_run else restore_lost(context, []))
-        _announce_spec(context, plan)
+            return _describe_success(context, found, LostVolumeReport() if dry_run else restore_lost_volumes(context, []))
+        _warn_about_spec_edits(context, plan)
         if dry_run:
-            loss = replace(with_copies(context, _find_loss(context, found)), is_prompt=False)
-            return _describe_problems(context, found, loss, _foresee_refusal(context, found, plan, lose_volumes=lose_volumes))
-        loss = _review(context, found, plan, lose_volumes=lose_volumes)
-        repairs = f"{_listed(context, found)}\n{len(plan)} of {len(found)} problems can be repaired now."
-        change = _plan(context, plan, repairs)
+            loss = replace(with_volume_backups(context, _find_repair_loss(context, found)), is_prompt=False)
+            return _describe_problems(context, found, loss, _predict_refusal(context, found, plan, lose_volumes=lose_volumes))
+        loss = _review_repairs(context, found, plan, lose_volumes=lose_volumes)
+        repairs = f"{_format_problems(context, found)}\n{len(plan)} of {len(found)} problems can be repaired now."
+        change = _plan_repairs(context, plan, repairs)
         require_consent(context, change, Review(loss=loss), Consent(yes=yes, allows_data_loss=lose_volumes))
         copies.repair(context)
-        result = _cure(context, plan, to_replace, lose_volumes=lose_volumes)
-        left = [each for each in _diagnosis(context) if each.kind != "api-down"]  # after a repair it may still be starting
+        result = _run_repairs(context, plan, to_replace, lose_volumes=lose_volumes)
+        left = [each for each in _diagnose_cluster(context) if each.kind != "api-down"]  # after a repair it may still be starting
         left += LostCopies.find(context, left, may_lose_writes=False).problems
         if left:
-            raise _by_hand(context, left)
-        return _describe_success(context, found, result or restore_lost(context, []))
+            raise _build_decision_error(context, left)
+        return _describe_success(context, found, result or restore_lost_volumes(context, []))
 
 
-def _open(options: Options, command: Command, *, lock: bool = True) -> AbstractContextManager[RunContext]:
+def _open_with_applied_spec(options: Options, command: Command, *, lock: bool = True) -> AbstractContextManager[RunContext]:
     """Open a run with the spec that the nodes have, so that a repair applies no edit of the file."""
-    return run_context(options, find_applied(options), command, lock=lock)
+    return run_context(options, find_applied_spec(options), command, lock=lock)
 
 
-def _announce_spec(context: RunContext, plan: Sequence[Problem]) -> None:
+def _warn_about_spec_edits(context: RunContext, plan: Sequence[Problem]) -> None:
     """Warn if a repair applies more than the last finished run did: the spec file's logins, or an unfinished run's spec."""
     edits = list_node_edits(context.record.document, context.loaded.raw)
-    if edits and any(problem.cure in APPLYING_RECORD for problem in plan):
-        context.warn(describe_edits(edits))
+    if edits and any(problem.cure in REPAIRS_APPLYING_RECORD for problem in plan):
+        context.warn(format_extra_edits_warning(edits))
 
 
-def _name_command(to_replace: Sequence[str]) -> str:
-    return name_request("recover", (f"--replace {name}" for name in to_replace))
+def _format_recover_command(to_replace: Sequence[str]) -> str:
+    return format_command_key("recover", (f"--replace {name}" for name in to_replace))
 
 
-def _list_unfinished(context: RunContext, found: Sequence[Problem], to_replace: Sequence[str]) -> list[Problem]:
+def _list_unfinished_repairs(context: RunContext, found: Sequence[Problem], to_replace: Sequence[str]) -> list[Problem]:
     """Report an interrupted run of this command as a problem, since the diagnosis cannot detect a node that the run deleted."""
-    command = _name_command(to_replace)
-    if not is_repeated(context.record, command) or context.record.moving_server or any(each.cure == "up" for each in found):
+    command = _format_recover_command(to_replace)
+    if (
+        not is_repeated_command(context.record, command)
+        or context.record.moving_server
+        or any(each.cure == "up" for each in found)
+    ):
         return []
     return [
         Problem(node="", kind="half-replaced", cause="the last repair is not finished", cure="up", command=f"sloth {command}")
@@ -124,96 +128,96 @@ def heal_cluster(
     options: Options, *, dry_run: bool = False, command: Command = _RECOVER
 ) -> tuple[list[Problem], list[Problem], list[Problem]]:
     """Repair only what `spec.selfHeal` allows. Return the problems found, those allowed, and those left. Raises SlothError."""
-    with _open(options, command, lock=False) as context:
-        found = _diagnosis(context)
-        allowed = select_allowed(context.loaded.spec, context.record, found)
+    with _open_with_applied_spec(options, command, lock=False) as context:
+        found = _diagnose_cluster(context)
+        allowed = select_self_heal_problems(context.loaded.spec, context.record, found)
     if dry_run or not allowed:
         return found, allowed, found
     # A healthy cluster is never locked, so an agent's rounds hold up no command. Under the lock, look again.
-    with _open(options, command) as context:
-        found = _diagnosis(context)
-        allowed = select_allowed(context.loaded.spec, context.record, found)
-        _cure(context, allowed, (), lose_volumes=False)
-        return found, allowed, _diagnosis(context)
+    with _open_with_applied_spec(options, command) as context:
+        found = _diagnose_cluster(context)
+        allowed = select_self_heal_problems(context.loaded.spec, context.record, found)
+        _run_repairs(context, allowed, (), lose_volumes=False)
+        return found, allowed, _diagnose_cluster(context)
 
 
-def select_allowed(spec: ClusterSpec, record: Record, found: Sequence[Problem]) -> list[Problem]:
+def select_self_heal_problems(spec: ClusterSpec, record: Record, found: Sequence[Problem]) -> list[Problem]:
     """Select the problems whose repair `spec.selfHeal` allows."""
     # An unfinished restore or upgrade, and a leaving node, stop services on purpose.
     # A round's own job does so only while it holds the lock.
-    if find_blocker(spec, record, RECOVERING if find_own_job(record) else _SELF_HEALING):
+    if find_blocker(spec, record, RECOVERING if find_unfinished_job(record) else _SELF_HEALING):
         return []
     return [each for each in found if each.cure in spec.self_heal and not record.node(each.node).leaving]
 
 
 def _find_import_refusal(context: RunContext, plan: Sequence[Problem]) -> SlothError | None:
     """Return an error if the repairs rely on an unchecked imported state. An outdated state cannot be told from damage."""
-    relying = [problem for problem in plan if problem.cure in APPLYING_RECORD]
+    relying = [problem for problem in plan if problem.cure in REPAIRS_APPLYING_RECORD]
     if not relying or not is_unchecked_import(context.record):
         return None
-    return explain_unchecked_import(context.record)
+    return build_unchecked_import_error(context.record)
 
 
-def _find_loss(context: RunContext, problems: Sequence[Problem]) -> Loss:
+def _find_repair_loss(context: RunContext, problems: Sequence[Problem]) -> Loss:
     """List the data that the repairs lose.
 
     The API may respond only after the first repair; the guard then stops at any volume.
     """
-    loss = find_loss(context, _losing_disks(context, problems))
-    removed = _list_removed(context, problems)  # only these lose the disks of their pools
-    loss = with_pool_volumes(replace(loss, volumes=loss.of_machines), context.record, removed)
+    loss = find_volume_loss(context, _list_nodes_losing_disks(context, problems))
+    removed = _list_removed_nodes(context, problems)  # only these lose the disks of their pools
+    loss = with_pool_volumes(replace(loss, volumes=loss.lost_with_machines), context.record, removed)
     if loss.error or not removed:
         return loss
-    disks = [volume for volume in find_loss(context, removed, disks=True).volumes if volume.on_pool_disk]
+    disks = [volume for volume in find_volume_loss(context, removed, disks=True).volumes if volume.on_pool_disk]
     going = tuple(lease for lease in context.record.leases if lease.name in removed)
     removal = Plan(leases=tuple(lease for lease in context.record.leases if lease not in going), remove=going)
-    return with_moves(context, replace(loss, volumes=[*loss.volumes, *disks]), [removal])
+    return with_volume_moves(context, replace(loss, volumes=[*loss.volumes, *disks]), [removal])
 
 
-def _list_removed(context: RunContext, problems: Sequence[Problem]) -> list[str]:
+def _list_removed_nodes(context: RunContext, problems: Sequence[Problem]) -> list[str]:
     """List the nodes that these repairs remove."""
     vanished = {problem.node for problem in problems if problem.kind == "machine-lost" and problem.cure != "replace"}
-    return [name for name in _losing_disks(context, problems) if name not in vanished]
+    return [name for name in _list_nodes_losing_disks(context, problems) if name not in vanished]
 
 
-def _review(context: RunContext, found: Sequence[Problem], plan: Sequence[Problem], *, lose_volumes: bool) -> Loss:
+def _review_repairs(context: RunContext, found: Sequence[Problem], plan: Sequence[Problem], *, lose_volumes: bool) -> Loss:
     """Check the repairs, and return the data loss for the confirmation prompt.
 
     Guards that need the API run after the repairs that start the API. Raises SlothError.
     """
     if not plan:
-        raise _by_hand(context, found)
+        raise _build_decision_error(context, found)
     if refusal := _find_import_refusal(context, plan):
         raise refusal
-    if any(problem.cure in APPLYING_RECORD for problem in plan):
-        pass_guards(context, _plan(context, plan), without_api=True)
-    loss = _find_loss(context, plan)
-    uncopied = _without_copied(context, loss)
+    if any(problem.cure in REPAIRS_APPLYING_RECORD for problem in plan):
+        run_guards(context, _plan_repairs(context, plan), without_api=True)
+    loss = _find_repair_loss(context, plan)
+    uncopied = _drop_backed_up_volumes(context, loss)
     return loss if lose_volumes or uncopied.volumes else uncopied  # a refusal names all that the flag would lose
 
 
-def _foresee_refusal(
+def _predict_refusal(
     context: RunContext, found: Sequence[Problem], plan: Sequence[Problem], *, lose_volumes: bool
 ) -> SlothError | None:
     """Return the error with which the real run would end before its first repair."""
     try:
-        loss = _review(context, found, plan, lose_volumes=lose_volumes)
-        refuse_all(Loss() if lose_volumes else loss)
+        loss = _review_repairs(context, found, plan, lose_volumes=lose_volumes)
+        refuse_data_loss(Loss() if lose_volumes else loss)
     except (ConfigError, KubernetesError, StateError, UsageError) as error:
         return error
     return None
 
 
-def _without_copied(context: RunContext, loss: Loss) -> Loss:
+def _drop_backed_up_volumes(context: RunContext, loss: Loss) -> Loss:
     """Omit the volumes whose backup waits to be restored. The guard stops at their node later, after the repairs."""
-    copied = {kept.copy.volume for kept in kept_volumes(context.record)}
+    copied = {kept.copy.volume for kept in list_kept_volumes(context.record)}
     return replace(loss, volumes=[volume for volume in loss.volumes if volume.name not in copied])
 
 
-def _losing_disks(context: RunContext, problems: Sequence[Problem]) -> list[str]:
+def _list_nodes_losing_disks(context: RunContext, problems: Sequence[Problem]) -> list[str]:
     """List the nodes whose machine these repairs delete, or whose machine is already deleted."""
     names = [problem.node for problem in problems if problem.cure == "replace" or problem.kind == "machine-lost"]
-    if any(problem.cure in APPLYING_RECORD for problem in problems):
+    if any(problem.cure in REPAIRS_APPLYING_RECORD for problem in problems):
         names += plan_change(context, _build_request(context, ()), Consent()).going  # what other runs have begun
     return list(dict.fromkeys(names))
 
@@ -221,8 +225,8 @@ def _losing_disks(context: RunContext, problems: Sequence[Problem]) -> list[str]
 def _build_request(context: RunContext, problems: Sequence[Problem], to_replace: Sequence[str] = ()) -> Request:
     pending = context.record.goal.replace if context.record.goal else ()
     names = [problem.node for problem in problems if problem.cure == "replace"] + [name for name in to_replace if name in pending]
-    phases = partial(recover.again, addons=_list_repaired_addons(context))
-    return Request(command=_name_command(to_replace), replace=names, is_repair=True, list_phases=phases)
+    phases = partial(recover.up_phases_for_repair, addons=_list_repaired_addons(context))
+    return Request(command=_format_recover_command(to_replace), replace=names, is_repair=True, list_phases=phases)
 
 
 def _list_repaired_addons(context: RunContext) -> list[str]:
@@ -233,14 +237,14 @@ def _list_repaired_addons(context: RunContext) -> list[str]:
     ]
 
 
-def _plan(context: RunContext, problems: Sequence[Problem], repairs: str = "") -> Change:
+def _plan_repairs(context: RunContext, problems: Sequence[Problem], repairs: str = "") -> Change:
     request = replace(_build_request(context, problems), repairs=repairs)
-    if not any(problem.cure in APPLYING_RECORD for problem in problems):
+    if not any(problem.cure in REPAIRS_APPLYING_RECORD for problem in problems):
         return Change(request=request, turns=(), before=context.record)
     return plan_change(context, request, Consent())
 
 
-def _doable(problem: Problem, to_replace: Sequence[str]) -> bool:
+def _can_repair_now(problem: Problem, to_replace: Sequence[str]) -> bool:
     """Return whether the problem can be repaired now.
 
     An unreachable node may hold the only copy of data, so it must be in `to_replace`.
@@ -248,12 +252,12 @@ def _doable(problem: Problem, to_replace: Sequence[str]) -> bool:
     return problem.is_repairable or (problem.cure == "replace" and problem.node in to_replace)
 
 
-def _diagnosis(context: RunContext, to_replace: Sequence[str] = ()) -> list[Problem]:
+def _diagnose_cluster(context: RunContext, to_replace: Sequence[str] = ()) -> list[Problem]:
     found: list[Problem] = []
-    context.run(diagnosis(context.tools, found.extend), context.cluster(as_recorded=True))
+    context.run(diagnosis_phases(context.tools, found.extend), context.cluster(as_recorded=True))
     # sloth never offers to replace a node that may be healthy. The user can still name it.
     found = [replace(each, cure="by-hand") if each.may_be_healthy and each.node not in to_replace else each for each in found]
-    if replacement := find_replacement(context.loaded.spec, context.record):
+    if replacement := find_unfinished_replacement(context.loaded.spec, context.record):
         # Only the replacement may touch these nodes: a repair would remove them without a successor.
         found = [problem for problem in found if problem.node not in replacement.nodes]
         error = replacement.error
@@ -261,13 +265,13 @@ def _diagnosis(context: RunContext, to_replace: Sequence[str] = ()) -> list[Prob
     return with_unfinished_move(context.record, found)
 
 
-def _cure(context: RunContext, plan: Sequence[Problem], to_replace: Sequence[str], *, lose_volumes: bool) -> Result | None:
+def _run_repairs(context: RunContext, plan: Sequence[Problem], to_replace: Sequence[str], *, lose_volumes: bool) -> Result | None:
     """Run the repairs; return the result of changing nodes, or None if no machine was touched."""
-    consent = Consent(allows_data_loss=lose_volumes, removals=frozenset([*_losing_disks(context, plan), *to_replace]))
+    consent = Consent(allows_data_loss=lose_volumes, removals=frozenset([*_list_nodes_losing_disks(context, plan), *to_replace]))
     cures = {problem.cure for problem in plan}
-    prepares_nodes = not cures.isdisjoint(APPLYING_RECORD)
+    prepares_nodes = not cures.isdisjoint(REPAIRS_APPLYING_RECORD)
     if prepares_nodes or cures & {"services", "containerd"}:  # these use the applied spec, but this computer's secrets
-        refuse_replaced(context, is_any if prepares_nodes else is_in_spec)
+        refuse_replaced_secrets(context, is_any_path if prepares_nodes else is_in_spec)
     if prepares_nodes or "containerd" in cures:
         context.require_artifacts()
     _repair_in_place(context, plan, registers=not prepares_nodes)  # the phases of `up` register nodes too
@@ -287,24 +291,26 @@ def _repair_in_place(context: RunContext, plan: Sequence[Problem], *, registers:
             context.run(flow(context.tools, names), context.cluster(as_recorded=True))
 
     broken: list[str] = []
-    run(recover.kubelet_logins, [problem.node for problem in locked_out])
-    run(recover.containerd, of("containerd"))
-    run(partial(recover.services, report_broken=broken.append), of("services"))
+    run(recover.kubelet_login_renewal_phases, [problem.node for problem in locked_out])
+    run(recover.containerd_reset_phases, of("containerd"))
+    run(partial(recover.service_start_phases, report_broken=broken.append), of("services"))
     if broken:
         context.warn(f"services did not start on {', '.join(broken)}: installing them again")
         context.require_artifacts()
-        run(recover.reinstall, broken)
+        run(recover.reinstall_phases, broken)
     if registers and any(problem.kind == "node-deleted" for problem in plan):
         context.run(recover.register(context.tools), context.cluster(as_recorded=True))
-    run(recover.certificates, of("certificates"))
-    run(recover.members, of("member"))
+    run(recover.certificate_renewal_phases, of("certificates"))
+    run(recover.member_removal_phases, of("member"))
 
 
-def _listed(context: RunContext, found: Sequence[Problem]) -> str:
-    return "\n".join(f"  {problem.node or 'cluster'}: {problem.cause} -> {_name_cure(context, problem)}" for problem in found)
+def _format_problems(context: RunContext, found: Sequence[Problem]) -> str:
+    return "\n".join(
+        f"  {problem.node or 'cluster'}: {problem.cause} -> {_describe_repair(context, problem)}" for problem in found
+    )
 
 
-def _name_cure(context: RunContext, problem: Problem) -> str:
+def _describe_repair(context: RunContext, problem: Problem) -> str:
     """Describe the repair of a problem for the user. sloth never deletes the machine of an existing host."""
     if problem.may_be_healthy and problem.cure == "by-hand":
         return "left as it is"
@@ -314,11 +320,11 @@ def _name_cure(context: RunContext, problem: Problem) -> str:
             return "bring its host back, or put another one into the spec"
         return "restart its machine at the provider; only --replace deletes the machine and its volumes, and recreates it"
     if problem.cure != "replace" or not is_host:
-        return _WORDS.get(problem.kind, _WORDS[problem.cure])
+        return _REPAIR_DESCRIPTIONS.get(problem.kind, _REPAIR_DESCRIPTIONS[problem.cure])
     return "clean its host and join it again (name it with --replace)"
 
 
-_WORDS = {  # by a problem's kind, or else by its cure
+_REPAIR_DESCRIPTIONS = {  # by a problem's kind, or else by its cure
     "node-deleted": "restart its kubelet",
     "containerd": "stop its pods, move containerd's data aside, and deliver its images again; volumes are kept",
     "services": "start its services",
@@ -331,16 +337,16 @@ _WORDS = {  # by a problem's kind, or else by its cure
 }
 
 
-def _by_hand(context: RunContext, found: Sequence[Problem]) -> KubernetesError:
+def _build_decision_error(context: RunContext, found: Sequence[Problem]) -> KubernetesError:
     first = found[0]
-    lines, hint = [_listed(context, found)], first.command
+    lines, hint = [_format_problems(context, found)], first.command
     unreachable = [problem.node for problem in found if problem.kind == "node-silent" and problem.cure == "replace"]
-    loss = with_copies(context, find_loss(context, unreachable, strays=False)) if unreachable else Loss()
-    lines += _describe_silent(context, unreachable, loss)
+    loss = with_volume_backups(context, find_volume_loss(context, unreachable, strays=False)) if unreachable else Loss()
+    lines += _describe_unreachable_nodes(context, unreachable, loss)
     lines += [REPLACING_DELETES] if any(problem.cure == "replace" for problem in found) else []
     if _is_database_down(context, loss):
         lines.append("the database is down until you restore it with the next command; if its node is back first: sloth up")
-        hint = _write_restore_command(loss)
+        hint = _format_restore_command(loss)
     elif first.node in unreachable and first.kind == "node-silent":  # silence alone is no reason to replace it
         lines.append("when it is back, type the next command")
         hint = "sloth up"
@@ -353,7 +359,7 @@ def _by_hand(context: RunContext, found: Sequence[Problem]) -> KubernetesError:
     )
 
 
-def _describe_silent(context: RunContext, names: Sequence[str], loss: Loss) -> list[str]:
+def _describe_unreachable_nodes(context: RunContext, names: Sequence[str], loss: Loss) -> list[str]:
     """Describe each unreachable node's volumes, the backups of these volumes, and how to continue without the node."""
     copies = {view.volume.name: view.backup_details for view in loss.copied}
     lines = [loss.error.summary] if loss.error else []
@@ -365,12 +371,12 @@ def _describe_silent(context: RunContext, names: Sequence[str], loss: Loss) -> l
         lines += [f"{lease.name} has {volume.title}, which {REBUILT}" for volume in loss.rebuilt if lease.name in volume.nodes]
         lines.append(f"if {lease.name} is gone for good: {advise_replacement(lease, has_volumes=bool(volumes))}")
     if loss.copied:
-        command = _write_restore_command(loss)
-        lines += [*describe_return(copies.values()), f"to start their pods on other nodes before that: {command}"]
+        command = _format_restore_command(loss)
+        lines += [*describe_data_recovery(copies.values()), f"to start their pods on other nodes before that: {command}"]
     return lines
 
 
-def _write_restore_command(loss: Loss) -> str:
+def _format_restore_command(loss: Loss) -> str:
     return shlex.join(["sloth", "volumes", "restore", *(view.volume.id for view in loss.copied)])
 
 
@@ -381,10 +387,10 @@ def _is_database_down(context: RunContext, loss: Loss) -> bool:
         return False
     cluster = context.run([Survey()], context.cluster(as_recorded=True))
     nodes = query_api(context, cluster, "Check nodes", lambda client: client.list("nodes"))
-    return not isinstance(nodes, SlothError) and bool(names - {each["metadata"]["name"] for each in nodes if is_ready(each)})
+    return not isinstance(nodes, SlothError) and bool(names - {each["metadata"]["name"] for each in nodes if is_node_ready(each)})
 
 
-def _build_data(context: RunContext, found: Sequence[Problem], left: Sequence[Problem]) -> dict[str, Any]:
+def _build_json_result(context: RunContext, found: Sequence[Problem], left: Sequence[Problem]) -> dict[str, Any]:
     return {
         "cluster": context.loaded.spec.name,
         "found": [asdict(problem) for problem in found],
@@ -393,22 +399,26 @@ def _build_data(context: RunContext, found: Sequence[Problem], left: Sequence[Pr
     }
 
 
-def _describe_success(context: RunContext, found: Sequence[Problem], after: Result | Aftermath) -> Outcome:
-    text, command = f"recovered\n{_listed(context, found)}" if found else "no problems found", "sloth health"
+def _describe_success(context: RunContext, found: Sequence[Problem], after: Result | LostVolumeReport) -> Outcome:
+    text, command = f"recovered\n{_format_problems(context, found)}" if found else "no problems found", "sloth health"
     if not found and not context.record.leases:
         text = "no nodes are recorded here, so nothing was checked\n"
         text += "if another computer created the cluster: sloth state import FILE"
         command = "sloth state list"
-    data = _build_data(context, found, ())
+    data = _build_json_result(context, found, ())
     if isinstance(after, Result) and after.cluster.moved_volumes:
         data["moved_volumes"] = after.data["moved_volumes"]
         text = "\n".join([text, *(f"moved {move}" for move in after.cluster.moved_volumes)])
     outcome = Outcome("Recovery", data=data, text=f"{context.loaded.spec.name}: {text}")
-    return with_ending(outcome, after, command) if isinstance(after, Result) else with_advice(outcome, after, command)
+    return (
+        with_closing_messages(outcome, after, command)
+        if isinstance(after, Result)
+        else with_lost_volume_advice(outcome, after, command)
+    )
 
 
 def _describe_problems(context: RunContext, found: Sequence[Problem], loss: Loss, refusal: SlothError | None) -> Outcome:
-    data = _build_data(context, found, found)
+    data = _build_json_result(context, found, found)
     data |= {"volumes": [volume.as_dict() for volume in loss.volumes]} if loss.volumes else {}
     data |= {"refusal": {"code": refusal.code, "summary": refusal.summary, "detail": refusal.detail}} if refusal else {}
     refused = f"the real run is refused ({refusal.code}): {refusal.summary}\n" if refusal else ""
@@ -418,7 +428,7 @@ def _describe_problems(context: RunContext, found: Sequence[Problem], loss: Loss
         (each.command for each in found if each.cure == "by-hand" and (each.may_be_healthy or each.kind == "copy-lost")), step
     )
     # Without the replacements, which are listed already, and may be impossible.
-    change = _plan(context, [replace(each, cure="up") if each.cure == "replace" else each for each in found])
-    listed = "".join(f"{part}\n" for part in (_listed(context, found), describe_removals(context, change)) if part)
+    change = _plan_repairs(context, [replace(each, cure="up") if each.cure == "replace" else each for each in found])
+    listed = "".join(f"{part}\n" for part in (_format_problems(context, found), describe_removals(context, change)) if part)
     text = f"{data['cluster']}: found problems\n{listed}{loss.text}{refused}next: {step}"
     return Outcome("Recovery", data=data, text=text, exit=3)

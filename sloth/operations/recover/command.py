@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import AllowDataLoss, dry_run_flag, yes_flag
 
 Yes = Annotated[bool, yes_flag("Repair without a confirmation. Nodes are recreated only if named.")]
@@ -23,7 +23,7 @@ DryRun = Annotated[bool, dry_run_flag("Show problems and the plan only.")]
 def register(app: typer.Typer) -> None:
     """Add the verb."""
 
-    @verb(app, "recover")
+    @subcommand(app, "recover")
     def recover(
         options: Options,
         *,

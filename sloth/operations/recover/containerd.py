@@ -8,13 +8,13 @@ from shlex import quote
 
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import ResetsContainerd
-from sloth.health.containerd import REPAIR_MARKER, ask_for_damage, find_sign
+from sloth.health.containerd import REPAIR_MARKER, build_damage_query, find_damage_in_log
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.kept_image import KeptImage
 from sloth.model.missed import LOAD
 from sloth.model.phase import Each, Phase, PhaseRun, Say
-from sloth.model.step import Ask, Do, once, run_step
+from sloth.model.step import Ask, Do, run_step, script_from_steps
 from sloth.node_setup.sweep import sweep_network
 from sloth.phases.loaded_images import catch_up_images
 
@@ -45,15 +45,17 @@ class ResetContainerd:
             sweep_network(),
             Do(title="move containerd's data aside", run=f"(cd {quote(root)} && {move})", hint="sloth recover"),
         ]
-        read_log = Ask(title="read containerd's log", run=ask_for_damage(self.distribution))
+        read_log = Ask(title="read containerd's log", run=build_damage_query(self.distribution))
         seen = yield Each(title=self.title, scripts={self.name: run_step(read_log)})
-        if find_sign(Facts.parse(seen[self.name].out)):  # otherwise an earlier run has got past these steps
-            yield Each(title=self.title, scripts={self.name: once(steps)})
+        if find_damage_in_log(Facts.parse(seen[self.name].out)):  # otherwise an earlier run has got past these steps
+            yield Each(title=self.title, scripts={self.name: script_from_steps(steps)})
         cluster = yield from self.prepare.run(cluster)
         kept = self.kept()
-        own = [image.name for image in kept if image.is_for(self.name, cluster.architecture(self.name))]
+        own = [image.name for image in kept if image.is_for_node(self.name, cluster.architecture(self.name))]
         if loaded := dict.fromkeys([*own, *cluster.record.loaded_images], LOAD):
             yield from catch_up_images(self.distribution, kept, self.name, loaded, cluster)
-        yield Each(title=self.title, scripts={self.name: once([Do(title="end the repair", run=f"rm -f {REPAIR_MARKER}")])})
+        yield Each(
+            title=self.title, scripts={self.name: script_from_steps([Do(title="end the repair", run=f"rm -f {REPAIR_MARKER}")])}
+        )
         yield Say(text=f"{self.name} keeps containerd's old data in {root}/{_ASIDE}-*, which you can delete", warning=True)
         return cluster

@@ -12,15 +12,15 @@ from typing import Literal, get_args
 
 from sloth.health import certificates
 from sloth.health.containerd import find_damage
-from sloth.health.damage import damage
-from sloth.health.etcd import find_member, members, responding_nodes
+from sloth.health.damage import find_corruption_message
+from sloth.health.etcd import find_member, list_responding_nodes, read_members
 from sloth.health.finding import RECOVER
-from sloth.health.silence import describe_silence, is_login_refused
-from sloth.health.view import WORDS, View
+from sloth.health.silence import explain_unreachable, is_login_refused
+from sloth.health.view import ETCD_LOG, View
 from sloth.model.facts import Facts
 from sloth.model.finding import Finding
 from sloth.model.gone_node import REFRESH, advise_replacement
-from sloth.model.registration import find_registering_unit, list_unregistered
+from sloth.model.registration import find_registering_unit, list_unregistered_nodes
 from sloth.model.severity import Severity
 
 Kind = Literal[
@@ -33,9 +33,9 @@ Kind = Literal[
 # without its data; up: the phases of `up`, for the nodes of the record; replace: recreate the node; copies: delete lost
 # copies of replicated volumes
 Repair = Literal["by-hand", "containerd", "services", "certificates", "member", "up", "replace", "copies"]
-ORDER: Mapping[Repair, int] = {cure: number for number, cure in enumerate(get_args(Repair))}
+REPAIR_ORDER: Mapping[Repair, int] = {cure: number for number, cure in enumerate(get_args(Repair))}
 # They make all nodes and the mesh as the record says: by an outdated one, they cut off new nodes and let former ones in.
-APPLYING_RECORD = ("member", "up", "replace")
+REPAIRS_APPLYING_RECORD = ("member", "up", "replace")
 KUBELET_EXPIRED = "its Kubernetes credentials have expired or are lost"
 
 
@@ -72,7 +72,7 @@ class Problem:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Snapshot:
+class DiagnosisInput:
     """The health view with data from the record and the providers."""
 
     view: View
@@ -82,17 +82,27 @@ class Snapshot:
     renews_kubelets: bool = True  # the distribution can renew a kubelet's expired client certificate
 
 
-def diagnose(case: Snapshot) -> list[Problem]:
+def diagnose(case: DiagnosisInput) -> list[Problem]:
     """Return all problems in the order of their repair. Parts that could not be inspected are never treated as lost."""
-    lost = _quorum(case) or _damaged_quorum(case)
-    found = [*lost, *_containerd(case), *_expired(case), *_machines(case, quorum=not lost), *_joins(case, quorum=not lost)]
-    found += [] if lost else _members(case)
+    lost = _find_quorum_problems(case) or _find_damaged_majority(case)
+    found = [
+        *lost,
+        *_find_damaged_containerd(case),
+        *_find_expired_certificates(case),
+        *_find_machine_problems(case, quorum=not lost),
+        *_find_running_node_problems(case, quorum=not lost),
+    ]
+    found += [] if lost else _find_broken_etcd_members(case)
     damaged = {each.node for each in found if each.kind in ("containerd-damaged", "member-damaged")}  # no start can help
-    found += [each for each in (*_services(case), *([] if lost else _deleted(case))) if each.node not in damaged]
-    return sorted(found, key=lambda problem: ORDER[problem.cure]) or _api_servers(case)
+    found += [
+        each
+        for each in (*_find_stopped_services(case), *([] if lost else _find_deleted_node_objects(case)))
+        if each.node not in damaged
+    ]
+    return sorted(found, key=lambda problem: REPAIR_ORDER[problem.cure]) or _find_down_api_servers(case)
 
 
-def _api_servers(case: Snapshot) -> list[Problem]:
+def _find_down_api_servers(case: DiagnosisInput) -> list[Problem]:
     """Report the API servers that are down although nothing else is wrong."""
     cause = "its API server is not ready, and sloth finds no cause that it can repair"
     down = [name for name in case.view.names if case.view.fact(name).get("kube.api") == "down"]
@@ -104,21 +114,28 @@ def _api_servers(case: Snapshot) -> list[Problem]:
     ]
 
 
-def _quorum(case: Snapshot) -> list[Problem]:
+def _find_quorum_problems(case: DiagnosisInput) -> list[Problem]:
     """Report a problem if too few etcd members respond for a quorum. Stopped machines are started first."""
-    voters = [each for each in members(case.view) if not each.learner]
+    voters = [each for each in read_members(case.view) if not each.learner]
     well = sum(each.answered for each in voters)
     needed = len(voters) // 2 + 1
     servers = [lease.name for lease in case.view.servers if lease.name in case.members]
-    up = responding_nodes(case.view)
+    up = list_responding_nodes(case.view)
     if voters and well < needed <= len(up):
         why = "they cannot reach each other over the mesh, or have just started"
         cause = f"etcd has no quorum, but {len(up)} of {len(voters)} members are running: {why}"
         return [Problem(kind="mesh-cut", node="", cause=cause, cure="by-hand", command="sloth health")]
-    back = [name for name in servers if name in case.stopped or (case.view.answered(name) and _stands_still(case, name))]
+    back = [name for name in servers if name in case.stopped or (case.view.answered(name) and _has_stopped_services(case, name))]
     if voters and well < needed and well + len(back) < needed:
         cause = f"etcd lost its quorum: {well} of {len(voters)} members respond, {needed} are needed"
-        alive = next((name for name in servers if case.view.answered(name) and not damage(case.view.fact(name).get(WORDS))), "")
+        alive = next(
+            (
+                name
+                for name in servers
+                if case.view.answered(name) and not find_corruption_message(case.view.fact(name).get(ETCD_LOG))
+            ),
+            "",
+        )
         restore = f"sloth backup restore --survivor {alive}" if alive else "sloth backup restore"
         if any(is_login_refused(case.view, name) for name in servers):
             restore = REFRESH
@@ -128,14 +145,14 @@ def _quorum(case: Snapshot) -> list[Problem]:
     if servers and not voters and not back and not any(case.view.answered(name) for name in servers):
         if refusing := [name for name in servers if is_login_refused(case.view, name)]:
             cause = f"etcd's quorum is unknown: sloth cannot log in to {', '.join(refusing)}"
-            _, hint = describe_silence(case.view, refusing[0])
+            _, hint = explain_unreachable(case.view, refusing[0])
             return [Problem(kind="quorum-lost", node="", cause=cause, cure="by-hand", command=hint)]
         cause = f"no control-plane node responds: {', '.join(servers)}"
         return [Problem(kind="quorum-lost", node="", cause=cause, cure="by-hand", command="sloth backup restore")]
     return []
 
 
-def _damaged_quorum(case: Snapshot) -> list[Problem]:
+def _find_damaged_majority(case: DiagnosisInput) -> list[Problem]:
     """Report the etcd members with damaged data, if too few healthy members are left to copy the data from."""
     view, servers = case.view, [lease.name for lease in case.view.servers if lease.name in case.members]
     signs = {name: sign for name in servers if (sign := _find_etcd_damage(view.fact(name)))}
@@ -152,14 +169,14 @@ def _damaged_quorum(case: Snapshot) -> list[Problem]:
 def _find_etcd_damage(fact: Facts) -> str:
     """Return the sign of damage in etcd's log. Ignore the log if nothing tries to start etcd, since the log may be old."""
     is_off = "inactive" in fact.below("unit.").values() or find_damage(fact)
-    return "" if is_off else damage(fact.get(WORDS))
+    return "" if is_off else find_corruption_message(fact.get(ETCD_LOG))
 
 
 def _describe_damage(sign: str) -> str:
     return f"the data of its etcd member is damaged: “{sign}”"
 
 
-def _containerd(case: Snapshot) -> list[Problem]:
+def _find_damaged_containerd(case: DiagnosisInput) -> list[Problem]:
     joined = [name for name in case.view.names if case.view.fact(name).get("kube.state") == "joined"]
     causes = {name: cause for name in joined if (cause := find_damage(case.view.fact(name)))}
     return [
@@ -168,7 +185,7 @@ def _containerd(case: Snapshot) -> list[Problem]:
     ]
 
 
-def _stands_still(case: Snapshot, name: str) -> bool:
+def _has_stopped_services(case: DiagnosisInput, name: str) -> bool:
     """Whether the node answers but has stopped services: starting them may bring its member back."""
     fact = case.view.fact(name)
     return any(key.startswith("unit.") and value != "active" for key, value in fact.values.items())
@@ -179,7 +196,7 @@ def list_stopped_units(fact: Facts) -> list[str]:
     return sorted(unit for unit, state in fact.below("unit.").items() if state != "active")
 
 
-def _services(case: Snapshot) -> list[Problem]:
+def _find_stopped_services(case: DiagnosisInput) -> list[Problem]:
     found = []
     for name in case.view.names:
         fact = case.view.fact(name)
@@ -191,29 +208,29 @@ def _services(case: Snapshot) -> list[Problem]:
     return found
 
 
-def _deleted(case: Snapshot) -> list[Problem]:
+def _find_deleted_node_objects(case: DiagnosisInput) -> list[Problem]:
     """Report joined nodes that have no Node object.
 
     The repair is that of a stopped service, so `selfHeal: [services]` allows it.
     """
     view, cause = case.view, "its Node object was deleted from Kubernetes"
-    names = [name for name in list_unregistered(view.record, view.facts) if find_registering_unit(view.fact(name))]
+    names = [name for name in list_unregistered_nodes(view.record, view.facts) if find_registering_unit(view.fact(name))]
     return [Problem(kind="node-deleted", node=name, cause=cause, cure="services", command="sloth recover") for name in names]
 
 
-def _members(case: Snapshot) -> list[Problem]:
+def _find_broken_etcd_members(case: DiagnosisInput) -> list[Problem]:
     """Report etcd members that no restart can fix, on otherwise healthy nodes. The other members have all confirmed data."""
-    known = members(case.view)
-    listed, up = any(each.peers for each in known), responding_nodes(case.view)
+    known = read_members(case.view)
+    listed, up = any(each.peers for each in known), list_responding_nodes(case.view)
     found = []
     for lease in case.view.servers if listed else ():
         name, fact = lease.name, case.view.fact(lease.name)
         is_joined = case.view.answered(name) and fact.get("kube.state") == "joined" and name in case.members
-        if not is_joined or (_stands_still(case, name) and not _find_etcd_damage(fact)):  # K3s exits with its etcd
+        if not is_joined or (_has_stopped_services(case, name) and not _find_etcd_damage(fact)):  # K3s exits with its etcd
             continue
         own = find_member(known, lease.mesh_address)
         unreachable = own is not None and not own.answered
-        sign = damage(fact.get(WORDS)) if unreachable else ""
+        sign = find_corruption_message(fact.get(ETCD_LOG)) if unreachable else ""
         if own is None:
             cause = "it is a control-plane node without an etcd member"
             found.append(Problem(kind="member-missing", node=name, cause=cause, cure="member", command="sloth recover"))
@@ -226,16 +243,16 @@ def _members(case: Snapshot) -> list[Problem]:
     return found
 
 
-def _expired(case: Snapshot) -> list[Problem]:
-    return [problem for name in case.view.names for problem in _expired_on(case, name)]
+def _find_expired_certificates(case: DiagnosisInput) -> list[Problem]:
+    return [problem for name in case.view.names for problem in _find_expired_certs_on_node(case, name)]
 
 
-def _expired_on(case: Snapshot, name: str) -> list[Problem]:
+def _find_expired_certs_on_node(case: DiagnosisInput, name: str) -> list[Problem]:
     """Report a node's expired certificates. Expired CAs need a person, and other certificates are renewed.
 
     A plugin may be unable to renew a kubelet's certificate.
     """
-    mine = [each for each in certificates.of(case.view) if each.node == name]
+    mine = [each for each in certificates.list_certificates(case.view) if each.node == name]
     gone = [each for each in mine if (days := each.days(case.view.now)) is not None and days < 0]
     kubelets = {file.name for file in case.view.certificates if not (file.control_plane or file.renewable)}
 
@@ -260,7 +277,7 @@ def _expired_on(case: Snapshot, name: str) -> list[Problem]:
     ]
 
 
-def _machines(case: Snapshot, *, quorum: bool) -> list[Problem]:
+def _find_machine_problems(case: DiagnosisInput, *, quorum: bool) -> list[Problem]:
     found = []
     for lease in case.view.leases:
         name = lease.name
@@ -277,7 +294,7 @@ def _machines(case: Snapshot, *, quorum: bool) -> list[Problem]:
     return found
 
 
-def _joins(case: Snapshot, *, quorum: bool) -> list[Problem]:
+def _find_running_node_problems(case: DiagnosisInput, *, quorum: bool) -> list[Problem]:
     found = []
     for lease in case.view.leases:
         name = lease.name
@@ -285,7 +302,7 @@ def _joins(case: Snapshot, *, quorum: bool) -> list[Problem]:
             continue
         fact = case.view.fact(name)
         if not case.view.answered(name):
-            cause, hint = describe_silence(case.view, name)
+            cause, hint = explain_unreachable(case.view, name)
             cure: Repair = "replace" if quorum else "by-hand"
             command = advise_replacement(lease) if quorum else f"sloth ssh {name}"
             found.append(Problem(kind="node-silent", node=name, cause=cause, cure=cure, command=hint or command))

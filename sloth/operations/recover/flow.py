@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from sloth.certificates.kubelets import RenewKubeletLogins
 from sloth.certificates.renew import RenewCertificates
-from sloth.cluster.up import phases as up
-from sloth.cluster.versions import Versions
-from sloth.model.maintenance import own_node
+from sloth.cluster.up import list_up_phases as up
+from sloth.cluster.versions import SelectNodeVersions
+from sloth.model.maintenance import get_local_node_name
 from sloth.model.phase import Phase
 from sloth.operations.recover.containerd import ResetContainerd
 from sloth.operations.recover.diagnosis import Problem
@@ -19,7 +19,7 @@ from sloth.phases.addons import Addons
 from sloth.phases.connect import Connect
 from sloth.phases.health_probe import HealthProbe
 from sloth.phases.inspect import Inspect
-from sloth.phases.invitations import ReadCalls
+from sloth.phases.invitations import ReadInvitationCalls
 from sloth.phases.kubeconfig import ReadKubeconfig
 from sloth.phases.old_nodes import RetireOldNodes
 from sloth.phases.register_nodes import RegisterNodes
@@ -28,37 +28,37 @@ from sloth.phases.survey import Survey
 from sloth.phases.tools import Tools
 
 
-def diagnosis(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list[Phase]:
+def diagnosis_phases(tools: Tools, report: Callable[[Sequence[Problem]], None]) -> list[Phase]:
     """Return the phases that diagnose the whole cluster. They change nothing."""
     return [
         Survey(),
         Connect(tools.login_for, rotate=False),
         # A round must not wait minutes for an API that it is about to repair.
-        HealthProbe(tools.distribution, impatient=bool(own_node())),
+        HealthProbe(tools.distribution, impatient=bool(get_local_node_name())),
         Diagnose(tools.distribution, report),
     ]
 
 
-def _inspect(tools: Tools) -> list[Phase]:
+def _inspection_phases(tools: Tools) -> list[Phase]:
     return [Survey(), Connect(tools.login_for, rotate=False), Inspect(tools.distribution, lenient=True)]
 
 
-def services(tools: Tools, names: Sequence[str], report_broken: Callable[[str], None]) -> list[Phase]:
+def service_start_phases(tools: Tools, names: Sequence[str], report_broken: Callable[[str], None]) -> list[Phase]:
     """Start the services of these nodes."""
-    return [*_inspect(tools), StartServices(names, report_broken)]
+    return [*_inspection_phases(tools), StartServices(names, report_broken)]
 
 
 def register(tools: Tools) -> list[Phase]:
     """Return the phases that re-register nodes whose Node object was deleted, with their labels and taints."""
-    return [*_inspect(tools), Versions(), RegisterNodes(), ClusterServices(tools.distribution)]
+    return [*_inspection_phases(tools), SelectNodeVersions(), RegisterNodes(), ClusterServices(tools.distribution)]
 
 
-def reinstall(tools: Tools, names: Sequence[str]) -> list[Phase]:
+def reinstall_phases(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Install Kubernetes on these nodes again."""
-    return [*_inspect(tools), Versions(), PrepareAgain(tools.distribution, names)]
+    return [*_inspection_phases(tools), SelectNodeVersions(), PrepareAgain(tools.distribution, names)]
 
 
-def containerd(tools: Tools, names: Sequence[str]) -> list[Phase]:
+def containerd_reset_phases(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Return the phases that reset containerd's data on these nodes.
 
     They handle one node at a time, because an etcd member may still run there.
@@ -66,37 +66,41 @@ def containerd(tools: Tools, names: Sequence[str]) -> list[Phase]:
     resets = [
         ResetContainerd(tools.distribution, name, PrepareAgain(tools.distribution, [name]), tools.kept_images) for name in names
     ]
-    return [*_inspect(tools), Versions(), *resets]
+    return [*_inspection_phases(tools), SelectNodeVersions(), *resets]
 
 
-def kubelet_logins(tools: Tools, names: Sequence[str]) -> list[Phase]:
+def kubelet_login_renewal_phases(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Let these kubelets log in again. A kubelet with an expired certificate does not start."""
-    return [*_inspect(tools), RenewKubeletLogins(tools.distribution, names)]
+    return [*_inspection_phases(tools), RenewKubeletLogins(tools.distribution, names)]
 
 
-def certificates(tools: Tools, names: Sequence[str]) -> list[Phase]:
+def certificate_renewal_phases(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Renew expired certificates without waiting for other control planes, which may have the same problem."""
-    return [*_inspect(tools), RenewCertificates(tools.distribution, names, expired=True), ReadKubeconfig(tools.distribution)]
+    return [
+        *_inspection_phases(tools),
+        RenewCertificates(tools.distribution, names, expired=True),
+        ReadKubeconfig(tools.distribution),
+    ]
 
 
-def members(tools: Tools, names: Sequence[str]) -> list[Phase]:
+def member_removal_phases(tools: Tools, names: Sequence[str]) -> list[Phase]:
     """Return the phases that remove these control-plane nodes from etcd and Kubernetes and move their data aside.
 
     The phases of `up` rejoin the nodes.
     """
-    return [*_inspect(tools), RemoveDamagedMembers(tools.distribution, names)]
+    return [*_inspection_phases(tools), RemoveDamagedMembers(tools.distribution, names)]
 
 
-def again(tools: Tools, addons: Sequence[str]) -> list[Phase]:
+def up_phases_for_repair(tools: Tools, addons: Sequence[str]) -> list[Phase]:
     """The phases of `up` with only these addons: start or recreate machines, complete interrupted joins, correct the mesh."""
-    return [_limit(phase, addons) for phase in up(tools)]
+    return [_limit_phase_to_addons(phase, addons) for phase in up(tools)]
 
 
-def _limit(phase: Phase, addons: Sequence[str]) -> Phase:
-    if isinstance(phase, ReadCalls):
+def _limit_phase_to_addons(phase: Phase, addons: Sequence[str]) -> Phase:
+    if isinstance(phase, ReadInvitationCalls):
         return replace(phase, follows_spec=False)
     if isinstance(phase, Addons):
         return replace(phase, only=addons) if addons else AddonPackages()
     if isinstance(phase, RetireOldNodes):
-        return replace(phase, again=[_limit(each, addons) for each in phase.again])
+        return replace(phase, again=[_limit_phase_to_addons(each, addons) for each in phase.again])
     return phase

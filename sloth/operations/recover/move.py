@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.model.record import Record
-from sloth.operations.recover.diagnosis import APPLYING_RECORD, Problem
+from sloth.operations.recover.diagnosis import REPAIRS_APPLYING_RECORD, Problem
 
 
 def with_unfinished_move(record: Record, found: Sequence[Problem]) -> list[Problem]:
@@ -20,5 +20,5 @@ def with_unfinished_move(record: Record, found: Sequence[Problem]) -> list[Probl
     if any(problem.command == f"sloth backup restore --survivor {old}" for problem in found):
         cause += f"; if the new server is lost for good, undo the edit of the spec before you restore {old}"
     move = Problem(node="", kind="half-replaced", cause=cause, cure="by-hand", command="sloth up")
-    withheld = [replace(each, cure="by-hand", command=move.command) for each in found if each.cure in APPLYING_RECORD]
-    return [*(each for each in found if each.cure not in APPLYING_RECORD), move, *withheld]
+    withheld = [replace(each, cure="by-hand", command=move.command) for each in found if each.cure in REPAIRS_APPLYING_RECORD]
+    return [*(each for each in found if each.cure not in REPAIRS_APPLYING_RECORD), move, *withheld]

@@ -14,17 +14,17 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun, SurveyMachines, Together
 from sloth.model.step import Do, Script, run_step
-from sloth.operations.recover.diagnosis import Problem, Snapshot, diagnose, list_stopped_units
+from sloth.operations.recover.diagnosis import DiagnosisInput, Problem, diagnose, list_stopped_units
 from sloth.phases.drain import drain_if_alive
-from sloth.phases.etcd_version import unbaked
-from sloth.phases.health_probe import view_of
-from sloth.phases.mesh import is_mesh_current, with_mtu
-from sloth.phases.mesh import view_of as mesh_view
-from sloth.phases.prepare import STAMP, managed_paths, with_notes
-from sloth.phases.quorum import guard
-from sloth.phases.server import server_of
+from sloth.phases.etcd_version import without_baked_artifacts
+from sloth.phases.health_probe import build_health_view
+from sloth.phases.mesh import build_mesh_view as mesh_view
+from sloth.phases.mesh import is_mesh_current, with_resolved_mtu
+from sloth.phases.prepare import STAMP, list_managed_paths, with_inventory_steps
+from sloth.phases.quorum import guard_and_snapshot
+from sloth.phases.server import require_working_server
 from sloth.phases.stamp import with_stamp
-from sloth.phases.survey import providers
+from sloth.phases.survey import list_provider_names
 from sloth.phases.unknown_keys import refuse_unknown_keys
 
 
@@ -39,27 +39,27 @@ class Diagnose:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Query the providers again to find stopped machines, then diagnose the cluster and report the problems."""
-        surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in providers(cluster)))
+        surveys = yield Together(orders=tuple(SurveyMachines(provider=provider) for provider in list_provider_names(cluster)))
         stopped = {machine.name for survey in surveys for machine in survey if not machine.running}
         names = {lease.name for lease in cluster.record.leases}
         joined = {name for name in names if cluster.record.node(name).joined}
-        view = view_of(cluster, self.distribution, self.now())
-        seen = Snapshot(
+        view = build_health_view(cluster, self.distribution, self.now())
+        seen = DiagnosisInput(
             view=view,
             members=frozenset(joined),
             stopped=frozenset(stopped & names),
-            moved=frozenset(_moved(cluster)),
+            moved=frozenset(_find_nodes_with_mesh_drift(cluster)),
             renews_kubelets=isinstance(self.distribution, (RenewsKubeletLogins, RenewsWorkers)),
         )
         self.report(diagnose(seen))
         return cluster
 
 
-def _moved(cluster: Cluster) -> set[str]:
+def _find_nodes_with_mesh_drift(cluster: Cluster) -> set[str]:
     """Return the nodes whose active mesh differs from the state. If a node is unreachable, its peers cannot be judged."""
     if len(cluster.nodes) < len(cluster.record.leases):
         return set()
-    cluster = with_mtu(cluster)
+    cluster = with_resolved_mtu(cluster)
     view = mesh_view(cluster)
     return {
         node.name
@@ -103,14 +103,18 @@ class PrepareAgain:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         scripts = {
-            node.name: self._prepare(unbaked(node), with_mtu(cluster)) for node in cluster.nodes if node.name in self.names
+            node.name: self._prepare_node(without_baked_artifacts(node), with_resolved_mtu(cluster))
+            for node in cluster.nodes
+            if node.name in self.names
         }
         yield Each(title=self.title, scripts=scripts)
         return replace(cluster, changed=cluster.changed | frozenset(scripts))
 
-    def _prepare(self, node: Node, cluster: Cluster) -> Script[None]:
-        steps = with_notes(self.distribution, node, cluster, list(self.distribution.prepare(node, cluster.at(node.name))))
-        yield with_stamp(STAMP, steps, managed_paths(steps))
+    def _prepare_node(self, node: Node, cluster: Cluster) -> Script[None]:
+        steps = with_inventory_steps(
+            self.distribution, node, cluster, list(self.distribution.prepare(node, cluster.at(node.name)))
+        )
+        yield with_stamp(STAMP, steps, list_managed_paths(steps))
 
 
 @dataclass(frozen=True)
@@ -130,8 +134,8 @@ class RemoveDamagedMembers:
         refuse_unknown_keys(cluster)
         saves = require_backups(self.distribution)
         for node in [node for node in cluster.control_plane if node.name in self.names]:
-            server = server_of(cluster, avoid=self.names)
-            yield from guard(self.distribution, server, [node.name], cluster)
+            server = require_working_server(cluster, avoid=self.names)
+            yield from guard_and_snapshot(self.distribution, server, [node.name], cluster)
             cut_off = cluster.fact(node.name).get("kube.api") == "down"  # its kubelet knows only its own API server
             yield from drain_if_alive(self.distribution, server, node.name, cluster, cut_off=cut_off)
             out = self.distribution.evict(server, node.name, cluster)

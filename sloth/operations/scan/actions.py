@@ -15,18 +15,18 @@ from sloth.model.spec import ScanSpec
 from sloth.operations.scan import isolation
 from sloth.operations.scan.osv import check_osv
 from sloth.security import exposure, pod_security, vulnerabilities
-from sloth.security.components import from_runc, list_components
+from sloth.security.components import identify_runc, list_components
 from sloth.security.exceptions import apply_exceptions
-from sloth.security.finding import NodeScan, NotChecked, ScanReport, Severity, list_some, rank
+from sloth.security.finding import NodeScan, NotChecked, ScanReport, Severity, abbreviate_names, severity_rank
 from sloth.security.rbac import check_rbac
-from sloth.security.source_ranges import GROUPS_SINCE, find_ignored
-from sloth.security.support import check_support
-from sloth.security.vulnerabilities import Flaw, normalize_image
+from sloth.security.source_ranges import GROUPS_SINCE, find_ignored_ranges
+from sloth.security.support import check_end_of_life
+from sloth.security.vulnerabilities import ImageVulnerability, normalize_image
 
 _FINDINGS, _INCOMPLETE = 4, 5  # as of `sloth health`
 _RBAC = "rbac.authorization.k8s.io"
 _REPORTS = ("vulnerabilityreports.aquasecurity.github.io", "clustervulnerabilityreports.aquasecurity.github.io")
-_AT_ONCE = 8  # namespaces
+_PARALLEL_NAMESPACES = 8  # namespaces
 
 
 @dataclass(frozen=True)
@@ -34,7 +34,7 @@ class Settings:
     """The settings of a scan. `trivy` holds the image and the vulnerabilities of each Trivy report read from a file."""
 
     spec: ScanSpec = field(default_factory=ScanSpec)
-    trivy: Sequence[tuple[str, list[Flaw]]] = ()
+    trivy: Sequence[tuple[str, list[ImageVulnerability]]] = ()
     enforces_policies: bool | None = None  # None if that is unknown
 
 
@@ -59,19 +59,21 @@ async def scan_cluster(
     below = (await on_nodes).report
     report.add([*below.findings, *below.not_checked])
     report.controls = below.controls
-    report.findings = sorted(set(report.findings), key=lambda x: (rank(x.severity), _natural(x.check), x.subject, x.detail))
+    report.findings = sorted(
+        set(report.findings), key=lambda x: (severity_rank(x.severity), _natural_sort_key(x.check), x.subject, x.detail)
+    )
     report.not_checked = sorted(set(report.not_checked), key=lambda each: (not each.failed, each.area, each.why))
     apply_exceptions(report, settings.spec.exceptions, today)
     return report
 
 
-def _natural(check: str) -> list[str]:
+def _natural_sort_key(check: str) -> list[str]:
     return [part.zfill(3) for part in check.split(".")]
 
 
 def choose_exit_code(report: ScanReport, threshold: Severity | None) -> int:
     """Return the exit code for a scan report. Without a `threshold`, findings do not affect the exit code."""
-    if threshold and any(rank(each.severity) <= rank(threshold) for each in report.findings):
+    if threshold and any(severity_rank(each.severity) <= severity_rank(threshold) for each in report.findings):
         return _FINDINGS
     return _INCOMPLETE if any(each.failed for each in report.not_checked) else 0
 
@@ -102,14 +104,14 @@ class _Scan:
         namespaces = [each for each in listed if not each["metadata"].get("deletionTimestamp")]
         try:
             if namespaces and await self._has_pod_security(namespaces[0]["metadata"]["name"]):
-                for start in range(0, len(namespaces), _AT_ONCE):
-                    await asyncio.gather(*map(self._check_namespace, namespaces[start : start + _AT_ONCE]))
+                for start in range(0, len(namespaces), _PARALLEL_NAMESPACES):
+                    await asyncio.gather(*map(self._check_namespace, namespaces[start : start + _PARALLEL_NAMESPACES]))
         except SlothError as error:
             self.report.add([NotChecked("pod-security", error.summary)])
 
     async def _has_pod_security(self, namespace: str) -> bool:
         """Return whether the API server has Pod Security admission turned on. Raises SlothError."""
-        request = pod_security.build_control_request(namespace)
+        request = pod_security.build_invalid_level_request(namespace)
         answer = await self.client.send(request)
         if answer.status < 400:
             self.report.add([NotChecked("pod-security", "the API server has Pod Security admission turned off")])
@@ -118,7 +120,7 @@ class _Scan:
         return answer.status >= 400
 
     async def _check_namespace(self, namespace: Object) -> None:
-        answers = await self.client.send_all(pod_security.build_requests(namespace["metadata"]["name"]))
+        answers = await self.client.send_all(pod_security.build_dry_run_requests(namespace["metadata"]["name"]))
         self.report.add(pod_security.check_namespace(namespace, answers))
 
     async def check_software(self, server: str, on_nodes: Awaitable[NodeScan], settings: Settings, today: date) -> None:
@@ -140,15 +142,15 @@ class _Scan:
         images = sorted({each["image"] for each in containers})
         components = list_components(server, nodes, images)
         for version in (await on_nodes).runc:
-            components += (own := from_runc(version))
+            components += (own := identify_runc(version))
             if not own and settings.spec.osv:
                 self.report.add([NotChecked(area, f"runc {version} gets its fixes from the nodes' Linux", failed=False)])
-        self.report.add(check_support(components, today))
+        self.report.add(check_end_of_life(components, today))
         self.report.add(await asyncio.to_thread(check_osv, settings.spec.osv, components, today))
         self._check_images(images, [*settings.trivy, *(vulnerabilities.read_operator_report(x) for one in reports for x in one)])
 
     async def _check_isolation(self, pods: Sequence[Object], settings: Settings) -> None:
-        if not (names := isolation.list_isolatable(pods)):
+        if not (names := isolation.list_isolatable_applications(pods)):
             return
         try:
             policies = await self.client.list("networkpolicies.networking.k8s.io", EVERYWHERE)
@@ -165,13 +167,13 @@ class _Scan:
             self.report.add([NotChecked("exposure", error.summary)])
             return
         since = next((each["metadata"]["creationTimestamp"] for each in maps if each["metadata"]["name"] == name), "")
-        self.report.add(map(exposure.report_ignored_ranges, find_ignored(services, addons, since)))
+        self.report.add(map(exposure.report_ignored_ranges, find_ignored_ranges(services, addons, since)))
 
-    def _check_images(self, running: Sequence[str], reports: Sequence[tuple[str, list[Flaw]]]) -> None:
-        flaws: dict[str, list[Flaw]] = {}
+    def _check_images(self, running: Sequence[str], reports: Sequence[tuple[str, list[ImageVulnerability]]]) -> None:
+        flaws: dict[str, list[ImageVulnerability]] = {}
         for image, found in reports:
             flaws.setdefault(normalize_image(image), []).extend(found)
         for image, found in flaws.items():
             self.report.add(vulnerabilities.check_image(image, found))
         if left := [each for each in map(normalize_image, running) if each not in flaws]:
-            self.report.add([NotChecked("vulnerability", f"Trivy has no report on {list_some(left, 3)}", failed=False)])
+            self.report.add([NotChecked("vulnerability", f"Trivy has no report on {abbreviate_names(left, 3)}", failed=False)])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from sloth.applications.app import PART_OF, select_pods
+from sloth.applications.app import PART_OF, build_pod_selector
 from sloth.applications.network_policy import ALLOW_WITH
 from sloth.catalogue.render import DATABASE
 from sloth.micro.routes import PROJECT_LABEL
@@ -15,13 +15,13 @@ Object = Mapping[str, Any]
 _ISOLATE = "Remove `spec.isolateApplications: false`, list an unknown ingress controller in `allowFrom`,"
 
 
-def list_isolatable(pods: Iterable[Object]) -> dict[str, bool]:
+def list_isolatable_applications(pods: Iterable[Object]) -> dict[str, bool]:
     """Map `NAMESPACE/NAME` of each application and database with one of these pods to whether a pod uses the node's network."""
     found: dict[str, bool] = {}
     for pod in pods:
         labels = pod["metadata"].get("labels") or {}
         entry = "" if PROJECT_LABEL in labels else labels.get(PART_OF, "")
-        if entry and (DATABASE in labels or select_pods(entry).items() <= labels.items()):
+        if entry and (DATABASE in labels or build_pod_selector(entry).items() <= labels.items()):
             name = f"{pod['metadata']['namespace']}/{labels.get(DATABASE, entry)}"
             found[name] = found.get(name, False) or bool(pod["spec"].get("hostNetwork"))
     return found
@@ -37,13 +37,17 @@ def check_isolation(
         yield NotChecked("exposure", "sloth cannot tell whether this pod network enforces NetworkPolicies", failed=False)
     for name, uses_host_network in sorted(applications.items()):
         if name not in with_policy:
-            yield _report(name, "it has no NetworkPolicy", _ISOLATE)
+            yield _build_isolation_finding(name, "it has no NetworkPolicy", _ISOLATE)
         elif is_enforced is False:
-            yield _report(name, "nothing in the cluster enforces its NetworkPolicy", "Add `network-policy` to `spec.addons`")
+            yield _build_isolation_finding(
+                name, "nothing in the cluster enforces its NetworkPolicy", "Add `network-policy` to `spec.addons`"
+            )
         elif uses_host_network:
-            yield _report(name, "NetworkPolicies do not apply to pods with `hostNetwork`", "Remove `hostNetwork` from the patch")
+            yield _build_isolation_finding(
+                name, "NetworkPolicies do not apply to pods with `hostNetwork`", "Remove `hostNetwork` from the patch"
+            )
 
 
-def _report(name: str, detail: str, edit: str) -> ScanFinding:
+def _build_isolation_finding(name: str, detail: str, edit: str) -> ScanFinding:
     title, fix = "An application is not isolated", f"{edit} and run `sloth up`."
     return ScanFinding(check="exposure/open-application", severity="medium", title=title, subject=name, detail=detail, mend=fix)

@@ -19,35 +19,35 @@ from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Ask, Result, run_step
 from sloth.phases.looks import connect_phases
 from sloth.runtime.context import run_context
-from sloth.runtime.spec import known_spec
-from sloth.security.cis import judge_nodes
-from sloth.security.exposure import check_access, check_bypassed_firewalls, check_host, check_trusted
+from sloth.runtime.spec import load_selected_spec
+from sloth.security.cis import evaluate_nodes
+from sloth.security.exposure import check_bypassed_firewalls, check_cloud_firewall, check_open_ports, check_trusted_networks
 from sloth.security.finding import NodeScan, NotChecked, ScanReport
-from sloth.security.probe import NodeAnswer, build_question, parse_answer
+from sloth.security.probe import NodeProbeResult, build_probe_script, parse_probe_output
 
 
 def scan_nodes(options: Options) -> NodeScan:
     """Scan the nodes without taking a lock or writing a log. Anything unreadable is reported as not checked."""
     try:
-        return _scan(replace(options, log_file=False))
+        return _run_node_scan(replace(options, log_file=False))
     except (SlothError, ManyErrors) as error:
         why = f"the nodes cannot be read: {flat([error])[0].summary}"
         return NodeScan(ScanReport(not_checked=[NotChecked(area, why) for area in ("cis", "exposure")]))
 
 
-def _scan(options: Options) -> NodeScan:
-    loaded = known_spec(options)
+def _run_node_scan(options: Options) -> NodeScan:
+    loaded = load_selected_spec(options)
     if registry.managed(loaded.spec.kubernetes.distribution):
         gap = NotChecked("cis", "the cloud runs the nodes and the control plane of a managed cluster", failed=False)
-        return NodeScan(ScanReport(findings=list(check_access(loaded.spec.access, {}, ssh=False)), not_checked=[gap]))
+        return NodeScan(ScanReport(findings=list(check_cloud_firewall(loaded.spec.access, {}, ssh=False)), not_checked=[gap]))
     with run_context(options, loaded, Command("scan", READING), lock=False, quiet=True) as context:
-        phase = _AskNodes(context.tools.distribution)
+        phase = _ScanNodes(context.tools.distribution)
         cluster = context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
-    return judge_cluster(cluster, phase.layout, phase.results)
+    return evaluate_node_results(cluster, phase.layout, phase.results)
 
 
 @dataclass(frozen=True)
-class _AskNodes:
+class _ScanNodes:
     distribution: Distribution
     results: dict[str, Result | Exception] = field(default_factory=dict)
     title: str = "Scan nodes"
@@ -62,38 +62,38 @@ class _AskNodes:
         return cluster
 
     def _ask(self, node: Node) -> Ask:
-        text = build_question(self.layout, self.distribution.kubelet_unit(node.role), control_plane=node.is_control_plane)
+        text = build_probe_script(self.layout, self.distribution.kubelet_unit(node.role), control_plane=node.is_control_plane)
         return Ask(title="read settings, file modes and ports", run=text)
 
 
-def judge_cluster(cluster: Cluster, layout: CisLayout | None, results: Mapping[str, Result | Exception]) -> NodeScan:
+def evaluate_node_results(cluster: Cluster, layout: CisLayout | None, results: Mapping[str, Result | Exception]) -> NodeScan:
     """Turn the output of the scan script into findings. `results` holds the output of the running nodes."""
     leases = cluster.record.leases
-    read = {lease.name: _read(results.get(lease.name)) for lease in leases}
-    answers = {name: each for name, each in read.items() if isinstance(each, NodeAnswer)}
+    read = {lease.name: _parse_node_result(results.get(lease.name)) for lease in leases}
+    answers = {name: each for name, each in read.items() if isinstance(each, NodeProbeResult)}
     if layout:
         roles = {lease.name: (answers.get(lease.name), lease.role == "control-plane") for lease in leases}
-        report = judge_nodes(roles, layout, cluster.record.hardening)
+        report = evaluate_nodes(roles, layout, cluster.record.hardening)
     else:
         why = f"the distribution {cluster.spec.kubernetes.distribution} does not say where its files are"
         report = ScanReport(not_checked=[NotChecked("cis", why, failed=False)])
     report.add(NotChecked("cis", f"{name}: {why}") for name, why in read.items() if isinstance(why, str))
     at_clouds = {lease.name for lease in leases if isinstance(registry.provider(lease.provider), Cloud)}
     if at_clouds:
-        report.add(check_access(cluster.spec.access, {name: each for name, each in answers.items() if name in at_clouds}))
+        report.add(check_cloud_firewall(cluster.spec.access, {name: each for name, each in answers.items() if name in at_clouds}))
     for node in cluster.nodes:
         if node.name in answers and node.name not in at_clouds:
-            report.add(check_host(node.name, answers[node.name], node.machine.address, cluster.spec.mesh.port))
-    report.add(check_trusted(answers))
+            report.add(check_open_ports(node.name, answers[node.name], node.machine.address, cluster.spec.mesh.port))
+    report.add(check_trusted_networks(answers))
     report.add(check_bypassed_firewalls(answers))
     return NodeScan(report, sorted({each.runc for each in answers.values() if each.runc}))
 
 
-def _read(result: Result | Exception | None) -> NodeAnswer | str:
+def _parse_node_result(result: Result | Exception | None) -> NodeProbeResult | str:
     """Return a node's parsed response, or a text that explains why the node gave no response."""
     if isinstance(result, Result):
         try:
-            return parse_answer(result.out)
+            return parse_probe_output(result.out)
         except ValueError as error:
             return str(error)
     return "its machine is not running" if result is None else getattr(result, "summary", str(result))

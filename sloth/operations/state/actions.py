@@ -5,15 +5,15 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from sloth.backup.record import IMPORT_KEYS, keyring, lacks_private_key, with_keyring
+from sloth.backup.record import IMPORT_KEYS, get_keyring, lacks_private_key, with_merged_keys
 from sloth.contracts.state import StoredState, Version, hold_lock
 from sloth.errors import KubernetesError, SlothError, StateError, UsageError
 from sloth.files.yaml_text import yaml_text
 from sloth.model.options import Options, Outcome
 from sloth.model.record import Record
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.operations.state import transfer
-from sloth.operations.state.export_keys import VARIABLE, choose_keys
+from sloth.operations.state.export_keys import EXPORT_PHRASE_VARIABLE, choose_export_keys
 from sloth.operations.state.first_key import ensure_backup_key
 from sloth.operations.state.later_keys import (
     describe_key_changes,
@@ -22,47 +22,47 @@ from sloth.operations.state.later_keys import (
     with_later_keys,
     with_newer_rotations,
 )
-from sloth.operations.state.record_file import read_export, refuse_existing, write_export
-from sloth.operations.state.unopened import keep_unopened
+from sloth.operations.state.record_file import read_export, refuse_existing_file, write_export
+from sloth.operations.state.unopened import keep_undecryptable_record
 from sloth.operations.state.unpack import plan_unpacking
-from sloth.runtime.cloud_engine import unlock_engine, write_engine_state
+from sloth.runtime.cloud_engine import remove_pulumi_locks, write_pulumi_state
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.export_gap import advise_export
+from sloth.runtime.export_gap import build_export_command
 from sloth.runtime.missing_record import fetch_if_missing
-from sloth.runtime.spec import cluster_name, data_root, known_clusters, peek_record, state_address, state_of
+from sloth.runtime.spec import cluster_name, data_root, list_cluster_names, peek_record, state_address, state_of
 from sloth.runtime.spec_search import find_nearest_spec
-from sloth.runtime.state_move import retire_after_import
-from sloth.state.differences import differences, lines
+from sloth.runtime.state_move import retire_local_state
+from sloth.state.differences import diff_records, format_differences
 from sloth.state.export_file import Export, dump_export
-from sloth.state.passphrase import given_passphrase
-from sloth.state.record_json import readable
+from sloth.state.passphrase import read_given_passphrase
+from sloth.state.record_json import to_masked_dict
 
 
 def list_clusters(options: Options) -> Outcome:
     """List all clusters with their current revision. Raises SlothError."""
-    data = {"clusters": [_cluster(options, name) for name in known_clusters(options, deleted=True)]}
+    data = {"clusters": [_build_cluster_row(options, name) for name in list_cluster_names(options, deleted=True)]}
     location = options.state or str(data_root(options))
 
     def show(chosen: Options) -> None:
-        from sloth.operations.state.table import clusters
+        from sloth.operations.state.table import print_cluster_table
 
-        clusters(data, chosen, location)
+        print_cluster_table(data, chosen, location)
 
     return Outcome("Clusters", data=data, show=show)
 
 
-def _cluster(options: Options, name: str) -> dict[str, Any]:
+def _build_cluster_row(options: Options, name: str) -> dict[str, Any]:
     """Return a cluster's row for `sloth state list`. An unreadable cluster does not hide the other clusters."""
     try:
         state = state_of(options, name)
-        return {"name": name, **_row(next(iter(state.versions()), None)), "locked": state.holder}
+        return {"name": name, **_build_revision_row(next(iter(state.versions()), None)), "locked": state.holder}
     except SlothError as error:
         if error.code != "state/unreadable":
             if options.state:
                 raise
             options.user.warn(f"{name}: {error.summary}")  # its pointer leads to a bucket that does not answer
-        return {"name": name, **_row(None), "state": "unreadable", "locked": ""}
+        return {"name": name, **_build_revision_row(None), "state": "unreadable", "locked": ""}
 
 
 def list_versions(options: Options) -> Outcome:
@@ -70,17 +70,17 @@ def list_versions(options: Options) -> Outcome:
     name = cluster_name(options)
     fetch_if_missing(options, name)
     state = state_of(options, name)
-    data = {"cluster": name, "locked": state.holder, "versions": [_row(version) for version in state.versions()]}
+    data = {"cluster": name, "locked": state.holder, "versions": [_build_revision_row(version) for version in state.versions()]}
 
     def show(chosen: Options) -> None:
-        from sloth.operations.state.table import versions
+        from sloth.operations.state.table import print_revision_table
 
-        versions(data, chosen)
+        print_revision_table(data, chosen)
 
     return Outcome("StateVersions", data=data, show=show)
 
 
-def _row(version: Version | None) -> dict[str, Any]:
+def _build_revision_row(version: Version | None) -> dict[str, Any]:
     if version is None:  # gone between two looks
         return {"revision": 0, "saved": "", "by": "", "verb": "", "size": 0, "state": "missing"}
     state = "damaged" if version.damaged else "current" if version.current else "older"
@@ -92,11 +92,11 @@ def show_record(options: Options, revision: int) -> Outcome:
     """Show a record. Raises SlothError."""
     name = cluster_name(options)
     fetch_if_missing(options, name)
-    data = readable(state_of(options, name).revision(revision))
+    data = to_masked_dict(state_of(options, name).revision(revision))
     return Outcome("Record", data=data, text=yaml_text(data))
 
 
-def compare(options: Options, old: int, new: int) -> Outcome:
+def compare_revisions(options: Options, old: int, new: int) -> Outcome:
     """Compare two revisions. Raises SlothError."""
     name = cluster_name(options)
     state = state_of(options, name)
@@ -109,9 +109,9 @@ def compare(options: Options, old: int, new: int) -> Outcome:
             f"revision {after.revision} of {name} has no earlier one to compare with",
             hint="sloth state list",
         )
-    rows = differences(state.revision(old), after)
+    rows = diff_records(state.revision(old), after)
     data = {"cluster": name, "old": old, "new": after.revision, "changes": rows}
-    return Outcome("StateDiff", data=data, text=f"{name}: revision {old} to {after.revision}\n{lines(rows)}")
+    return Outcome("StateDiff", data=data, text=f"{name}: revision {old} to {after.revision}\n{format_differences(rows)}")
 
 
 def export_record(
@@ -122,43 +122,46 @@ def export_record(
         raise UsageError("usage/not-together", "a plain export has no passphrase", hint="leave --show-secrets out")
     name = cluster_name(options)
     state = state_of(options, name)
-    refuse_existing(file)
+    refuse_existing_file(file)
     fetch_if_missing(options, name)
     warnings = [] if revision else ensure_backup_key(options, state)
     sealed = state.sealed(revision)
     try:
         record = state.revision(revision)
     except StateError as error:
-        if reveal or given_passphrase(VARIABLE, passphrase_file):
+        if reveal or read_given_passphrase(EXPORT_PHRASE_VARIABLE, passphrase_file):
             raise
-        return _export_unopened(name, file, sealed, error)
+        return _export_undecryptable_record(name, file, sealed, error)
     is_current = not revision or sealed == state.sealed()
     export = transfer.gather_export(options, record, is_current=is_current)
     if reveal and not yes:
         confirm(options.user, f"{file} will contain every key of {name} in plain text. Write it?")
     is_script = yes or options.output == "json"  # released ones must not wait for a passphrase, even on a terminal
-    chosen = None if reveal else choose_keys(options, name, passphrase_file, may_ask=not is_script)
+    chosen = None if reveal else choose_export_keys(options, name, passphrase_file, may_ask=not is_script)
     write_export(file, dump_export(export, chosen.keys if chosen else None))
     is_portable = chosen is None or chosen.is_portable
     if is_portable and is_current:
-        transfer.note_export(options, export, file)
+        transfer.save_export_note(options, export, file)
     if lacks_private_key(record):
         warnings.append(f"{file} lacks the private backup key, and opens no new backup. To get that key first: {IMPORT_KEYS}")
-    warnings += [] if keyring(record) or revision else [f"{file} has no backup key, and opens no backup"]
-    lines = [f"exported {name} to {file}" + (", unencrypted: keep it safe" if reveal else ""), *transfer.describe_content(export)]
+    warnings += [] if get_keyring(record) or revision else [f"{file} has no backup key, and opens no backup"]
+    lines = [
+        f"exported {name} to {file}" + (", unencrypted: keep it safe" if reveal else ""),
+        *transfer.describe_export_content(export),
+    ]
     if chosen and is_portable:
         lines.append(f"it opens with {chosen.opens_with}; keep the file away from this machine")
     elif chosen:
         warnings.append(
             f"{file} opens only with {chosen.opens_with}, and is useless if this machine is lost. For one that opens with a "
-            f"passphrase, run this on a terminal, or add --passphrase-file FILE: {advise_export(options, name)}"
+            f"passphrase, run this on a terminal, or add --passphrase-file FILE: {build_export_command(options, name)}"
         )
     data = {"cluster": name, "file": str(file), "encrypted": not reveal, "portable": is_portable}
     more = {"files": list(export.files), "needs": list(export.needs)}
     return Outcome("StateExport", data=data | more, text="\n".join([*lines, *warnings]), warnings=tuple(warnings))
 
 
-def _export_unopened(name: str, file: Path, sealed: bytes, error: StateError) -> Outcome:
+def _export_undecryptable_record(name: str, file: Path, sealed: bytes, error: StateError) -> Outcome:
     """Copy a record that cannot be decrypted here: it may be all that is left."""
     write_export(file, sealed)
     warning = f"{error.summary}, so {file} is only a copy of it, and needs its passphrase or key"
@@ -168,11 +171,11 @@ def _export_unopened(name: str, file: Path, sealed: bytes, error: StateError) ->
 
 def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: Path | None = None) -> Outcome:
     """Import an export: the state, Pulumi's state, and any missing spec files. Raises SlothError."""
-    export = _read_for_cluster(options, file, passphrase_file)
+    export = _read_export_for_cluster(options, file, passphrase_file)
     record, name = export.record, export.record.cluster
     state = state_of(options, name)
     there = state.versions()
-    warnings = _forgotten(options, state, record)
+    warnings = _warn_about_changed_keys(options, state, record)
     if there and not yes:
         confirm(
             options.user,
@@ -183,26 +186,26 @@ def import_record(options: Options, file: Path, *, yes: bool, passphrase_file: P
     becomes = f"The state from {file} becomes the newest revision of {name}."
     end_dry_run(options, *warnings, becomes, *(f"{path} is created." for path in written))
     with hold_lock(state, "state import"):
-        keep_unopened(options, state, name)
-        is_in_use = transfer.is_in_use(options, record)
+        keep_undecryptable_record(options, state, name)
+        is_in_use = transfer.is_record_already_here(options, record)
         if unpacking.new or not is_in_use:
-            transfer.note_import(options, export, unpacking)
+            transfer.save_import_note(options, export, unpacking)
         marked = with_fresh_join_tokens(record if is_in_use else transfer.mark_imported(record))
         saved = state.restore(with_newer_rotations(marked, peek_record(options, name)))
-        write_engine_state(name, data_root(options), state_address(options, name), export.stacks)
+        write_pulumi_state(name, data_root(options), state_address(options, name), export.stacks)
     more = [*transfer.unpack_files(options, saved, unpacking), *describe_restarted_rotation(record, saved)]
     if not transfer.needs_key_file(file):
-        transfer.note_export(options, export, file)
+        transfer.save_export_note(options, export, file)
     data = {"cluster": name, "revision": saved.revision, "from": record.revision, **({"files": written} if written else {})}
     lines = [f"{name}: imported the state from {file} as revision {saved.revision}"]
-    lines += retire_after_import(options, record)
-    lines += [f"wrote {name_some(written)}"] if written else []
-    lines += [*more, *transfer.describe_needs(export)]
+    lines += retire_local_state(options, record)
+    lines += [f"wrote {format_short_list(written)}"] if written else []
+    lines += [*more, *transfer.describe_prerequisites(export)]
     lines += transfer.advise_after_import(options, record, unpacking, is_new_here=record.founded and not (there or is_in_use))
     return Outcome("StateImport", data=data, text="\n".join(lines), warnings=(*warnings, *more))
 
 
-def _read_for_cluster(options: Options, file: Path, passphrase_file: Path | None) -> Export:
+def _read_export_for_cluster(options: Options, file: Path, passphrase_file: Path | None) -> Export:
     """Read an export of the cluster that the options or the folder name; of any cluster if they name none."""
     nearest = find_nearest_spec()  # below the folder of one cluster, another may get a folder of its own
     is_named = options.cluster or options.files or (nearest and nearest.parent == Path())
@@ -211,8 +214,8 @@ def _read_for_cluster(options: Options, file: Path, passphrase_file: Path | None
 
 def import_backup_keys(options: Options, file: Path, passphrase_file: Path | None = None) -> Outcome:
     """Import the backup keys of an earlier cluster with that name, or of a lost record. Raises SlothError."""
-    record = _read_for_cluster(options, file, passphrase_file).record
-    name, keys = record.cluster, keyring(record)
+    record = _read_export_for_cluster(options, file, passphrase_file).record
+    name, keys = record.cluster, get_keyring(record)
     state = state_of(options, name)
     if not any(each.key for each in keys):
         raise KubernetesError(
@@ -223,7 +226,7 @@ def import_backup_keys(options: Options, file: Path, passphrase_file: Path | Non
         )
     end_dry_run(options, f"The backup keys from {file} are added to the state of {name}; nothing is lost.")
     with hold_lock(state, "state import"):
-        saved = state.save(with_keyring(state.load() or Record(cluster=name), keys))
+        saved = state.save(with_merged_keys(state.load() or Record(cluster=name), keys))
     data = {"cluster": name, "revision": saved.revision, "from": 0}
     return Outcome("StateImport", data=data, text=f"{name}: imported the backup keys from {file}\nnext: sloth backup list")
 
@@ -233,12 +236,12 @@ def roll_back(options: Options, revision: int, *, yes: bool) -> Outcome:
     name = cluster_name(options)
     state = state_of(options, name)
     record = state.revision(revision)
-    warnings = _forgotten(options, state, record)
+    warnings = _warn_about_changed_keys(options, state, record)
     if not yes:
         confirm(options.user, f"Restore revision {revision} of the state of {name}? Machines and nodes are not changed.")
     end_dry_run(options, *warnings)
     with hold_lock(state, "state rollback"):
-        keep_unopened(options, state, name)
+        keep_undecryptable_record(options, state, name)
         saved = state.restore(with_later_keys(record, state, options.user.warn))
     data = {"cluster": name, "revision": saved.revision, "from": revision}
     text = f"{name}: restored revision {revision} as revision {saved.revision}"
@@ -249,7 +252,7 @@ def unlock_cluster(options: Options) -> Outcome:
     """Release the locks of a dead run. Raises SlothError."""
     name = cluster_name(options)
     state_of(options, name).unlock(force=True)
-    engines = unlock_engine(name, data_root(options), state_address(options, name))
+    engines = remove_pulumi_locks(name, data_root(options), state_address(options, name))
     text = "\n".join(
         [
             f"{name} is unlocked in this state backend; a lock in the cluster ends a minute after its run",
@@ -259,7 +262,7 @@ def unlock_cluster(options: Options) -> Outcome:
     return Outcome("Unlock", data={"cluster": name, "engines": engines}, text=text)
 
 
-def _forgotten(options: Options, state: StoredState, record: Record) -> tuple[str, ...]:
+def _warn_about_changed_keys(options: Options, state: StoredState, record: Record) -> tuple[str, ...]:
     """Warn about host keys and SSH keys that differ between `record` and the current state. Return the warnings."""
     try:
         now = state.load()

@@ -10,7 +10,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes, secrets_flag
 
@@ -55,33 +55,33 @@ Older = Annotated[int, typer.Argument(min=1, help="Revision from `sloth state li
 
 def register(group: typer.Typer) -> None:
     """Add the subcommands of `sloth state`."""
-    _register_reading(group)
-    _register_changing(group)
+    _register_read_commands(group)
+    _register_write_commands(group)
 
 
-def _register_reading(group: typer.Typer) -> None:
-    @verb(group, "list")
+def _register_read_commands(group: typer.Typer) -> None:
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List the clusters; with --cluster or --file, the saved revisions of that cluster's state."""
         from sloth.operations.state.actions import list_clusters, list_versions
 
         return list_versions(options) if options.cluster or options.files else list_clusters(options)
 
-    @verb(group, "show")
+    @subcommand(group, "show")
     def show(options: Options, revision: Revision = 0) -> Outcome:
         """Print a cluster's state as YAML with masked secrets."""
         from sloth.operations.state.actions import show_record
 
         return show_record(options, revision)
 
-    @verb(group, "diff")
+    @subcommand(group, "diff")
     def diff(options: Options, old: OldRevision = 0, new: NewRevision = 0) -> Outcome:
         """Compare two revisions of the state: sloth state diff 5 7"""
-        from sloth.operations.state.actions import compare
+        from sloth.operations.state.actions import compare_revisions
 
-        return compare(options, old, new)
+        return compare_revisions(options, old, new)
 
-    @verb(group, "export")
+    @subcommand(group, "export")
     def export(
         options: Options,
         file: ExportFile,
@@ -97,8 +97,8 @@ def _register_reading(group: typer.Typer) -> None:
         return export_record(options, file, revision, reveal=reveal_secrets, yes=yes, passphrase_file=passphrase_file)
 
 
-def _register_changing(group: typer.Typer) -> None:
-    @verb(group, "import")
+def _register_write_commands(group: typer.Typer) -> None:
+    @subcommand(group, "import")
     def import_(
         options: Options,
         file: ImportFile,
@@ -116,14 +116,14 @@ def _register_changing(group: typer.Typer) -> None:
         work = partial(action, file=file, passphrase_file=passphrase_file)
         return run_destructive(options, work, dry_run=dry_run, accepted=allow_data_loss)
 
-    @verb(group, "refresh")
+    @subcommand(group, "refresh")
     def refresh(options: Options, host_key: HostKeys = None, backup: Backup = "", yes: Yes = False) -> Outcome:
         """Update an outdated state from the running cluster: replaced, added and removed nodes. No node is changed."""
         from sloth.operations.state.refresh import refresh_record
 
         return refresh_record(replace(options, takes_cluster_state=yes), host_key or (), backup)
 
-    @verb(group, "rollback")
+    @subcommand(group, "rollback")
     def rollback(
         options: Options, revision: Older, yes: Yes = False, dry_run: DryRun = False, allow_data_loss: AllowDataLoss = False
     ) -> Outcome:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from sloth.backup.keys import make_keys
-from sloth.backup.record import keyring, with_keys
+from sloth.backup.keys import generate_backup_keys
+from sloth.backup.record import get_keyring, with_keys
 from sloth.contracts.state import State, hold_lock
 from sloth.errors import Interrupted, ManyErrors, SlothError, StateError, flat
-from sloth.model.command_needs import Command, Gate, Kind
+from sloth.model.command_needs import Command, Gate, UnfinishedWork
 from sloth.model.options import Options
 from sloth.runtime.restart import restart_after_catch_up
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 
 def ensure_backup_key(options: Options, state: State) -> list[str]:
@@ -19,16 +19,16 @@ def ensure_backup_key(options: Options, state: State) -> list[str]:
     warnings: list[str] = []
     with suppress(StateError):  # another run is at work, or the record is unreadable: what there is can still be exported
         record = state.load()
-        if record is None or keyring(record):
+        if record is None or get_keyring(record):
             return []
         if record.history and not record.managed:
-            warnings = _create_in_cluster(options)
+            warnings = _create_key_in_cluster(options)
         with hold_lock(state, "state export"):
             _save_key(state)
     return warnings
 
 
-def _create_in_cluster(options: Options) -> list[str]:
+def _create_key_in_cluster(options: Options) -> list[str]:
     """Save the backup key in a run, which gives the public key to the nodes.
 
     Otherwise a colleague's first backup would create another key.
@@ -36,7 +36,9 @@ def _create_in_cluster(options: Options) -> list[str]:
     from sloth.runtime.context import run_context  # loads the SSH library
 
     def create() -> None:
-        with run_context(options, known_spec(options), Command("state-export", Gate(Kind.NOTHING)), quiet=True) as context:
+        with run_context(
+            options, load_selected_spec(options), Command("state-export", Gate(UnfinishedWork.NOTHING)), quiet=True
+        ) as context:
             context.guard.before_change()
             _save_key(context.adapters.state)
 
@@ -52,5 +54,5 @@ def _create_in_cluster(options: Options) -> list[str]:
 
 def _save_key(state: State) -> None:
     record = state.load()
-    if record and not keyring(record):
-        state.save(with_keys(record, make_keys(record.cluster)))
+    if record and not get_keyring(record):
+        state.save(with_keys(record, generate_backup_keys(record.cluster)))

@@ -11,16 +11,16 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from sloth.backup.offboarding import find_offboarding, with_offboarding
-from sloth.backup.record import is_unchecked_import, unfinished_restore, with_restoring
-from sloth.backup.way_back import way_back, with_way_back
+from sloth.backup.record import get_unfinished_restore, is_unchecked_import, with_unfinished_restore
+from sloth.backup.way_back import get_rollback_point, with_rollback_point
 from sloth.contracts.state import StoredState
 from sloth.errors import StateError
 from sloth.model import encryption, missed
 from sloth.model.gone_node import REFRESH
-from sloth.model.join_tokens import begin_rotation
+from sloth.model.join_tokens import begin_token_rotation
 from sloth.model.record import Record
-from sloth.model.words import name_some
-from sloth.runtime.logins import make_seed
+from sloth.model.words import format_short_list
+from sloth.runtime.logins import generate_mesh_seed
 from sloth.state.ssh_keys import with_newer_ssh_keys
 
 _MISSED_ROTATIONS = (missed.BACKUP_KEY, missed.CERTIFICATES, missed.MESH_KEY, missed.POD_TOKENS)
@@ -28,11 +28,11 @@ _MISSED_ROTATIONS = (missed.BACKUP_KEY, missed.CERTIFICATES, missed.MESH_KEY, mi
 
 def with_later_keys(record: Record, state: StoredState, warn: Callable[[str], None]) -> Record:
     """Return `record` with the keys of the later revisions. Raises StateError."""
-    revisions, unreadable = _read_later(record, state)
+    revisions, unreadable = _read_later_revisions(record, state)
     for later in reversed(revisions):
         is_behind = later.history != record.history and record.history.follows(later.history)
         may_be_older = is_behind or (is_unchecked_import(later) and later.imported_at != record.imported_at)
-        record = _with_newer_keys(record, later) if may_be_older else _with_all_keys(record, later)
+        record = _with_newer_keys(record, later) if may_be_older else _with_all_later_keys(record, later)
         if later.history and not is_behind:  # else the next command would catch up, and so undo the rollback
             record = replace(record, history=later.history, applied_files=later.applied_files)
     if unreadable < 2 or not record.founded:  # one save cannot both finish a rotation and replace its key
@@ -55,7 +55,7 @@ def with_fresh_join_tokens(record: Record) -> Record:
     """Restart an export's unfinished rotation of join tokens, because a later rotation may have replaced its tokens."""
     if not record.join_tokens:
         return record
-    return replace(record, join_tokens=begin_rotation(datetime.now(UTC), make_seed()).dump())
+    return replace(record, join_tokens=begin_token_rotation(datetime.now(UTC), generate_mesh_seed()).dump())
 
 
 def describe_key_changes(record: Record, present: Record | None) -> list[str]:
@@ -67,7 +67,7 @@ def describe_key_changes(record: Record, present: Record | None) -> list[str]:
     if not names or merged.ssh_public_key == record.ssh_public_key:
         return []
     return [
-        f"the present state has a newer SSH key. If the earlier machines of {name_some(sorted(names))} still exist, the next "
+        f"the present state has a newer SSH key. If the earlier machines of {format_short_list(sorted(names))} still exist, the next "
         "`up` moves them to that key, and other copies of the state stop opening them. "
         "To keep their key, import their export with --state-dir and an empty directory"
     ]
@@ -80,7 +80,7 @@ def describe_restarted_rotation(exported: Record, saved: Record) -> list[str]:
     return ["the export was made during a rotation of join tokens: finish it with `sloth certs rotate --join-tokens`"]
 
 
-def _read_later(record: Record, state: StoredState) -> tuple[list[Record], int]:
+def _read_later_revisions(record: Record, state: StoredState) -> tuple[list[Record], int]:
     """Return the later revisions, newest first, down to the first that is not an unchecked import.
 
     Also return how many revisions in between cannot be decrypted.
@@ -104,13 +104,13 @@ def _read_later(record: Record, state: StoredState) -> tuple[list[Record], int]:
     return revisions, unreadable
 
 
-def _with_all_keys(record: Record, later: Record) -> Record:
+def _with_all_later_keys(record: Record, later: Record) -> Record:
     record = replace(_with_rotations(record, later), encryption=later.encryption)
     # An earlier goal would delete machines that have been replaced since, or that the user has kept.
     unknown = {lease.name for lease in later.leases}.difference(lease.name for lease in record.leases)
     record = replace(record, goal=later.goal.without(unknown) if later.goal else None)
     # A restore changes these keys too, and its way back holds the former ones.
-    record = with_way_back(with_restoring(record, unfinished_restore(later)), way_back(later))
+    record = with_rollback_point(with_unfinished_restore(record, get_unfinished_restore(later)), get_rollback_point(later))
     return _with_node_keys(record, later, list(record.nodes))
 
 

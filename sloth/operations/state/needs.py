@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from sloth import registry
-from sloth.backup.record import place_used
+from sloth.backup.record import get_last_location
 from sloth.contracts.cloud import Cloud
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
@@ -21,22 +21,22 @@ _SOURCES = {
 }
 
 
-def list_needs(record: Record, found: SpecFiles) -> tuple[str, ...]:
+def list_export_prerequisites(record: Record, found: SpecFiles) -> tuple[str, ...]:
     """Return one line for each thing that is not in the export."""
     needs = list(found.left_out)
     if found.loaded:
         references = list_references(found.loaded.raw)
-        needs += [_describe(each) for each in references if each.is_secret_file or each.kind != "file"]
-        needs += _list_surroundings(found.loaded.spec, record)
+        needs += [_describe_reference(each) for each in references if each.is_secret_file or each.kind != "file"]
+        needs += _list_external_prerequisites(found.loaded.spec, record)
     needs += [f"the image {name}: only its name is kept" for name in record.loaded_images]
     return tuple(dict.fromkeys(needs))
 
 
-def _describe(reference: SpecReference) -> str:
+def _describe_reference(reference: SpecReference) -> str:
     return f"{_SOURCES[reference.kind].format(reference.target)}, for {'.'.join(map(str, reference.path))}"
 
 
-def _list_surroundings(spec: ClusterSpec, record: Record) -> Iterator[str]:
+def _list_external_prerequisites(spec: ClusterSpec, record: Record) -> Iterator[str]:
     if any(pool.hosts for pool in spec.pools):
         yield "your own SSH key for the hosts, ~/.ssh/config, and known_hosts for hosts without `hostKey`"
     for name in dict.fromkeys(pool.provider for pool in spec.pools):
@@ -48,5 +48,5 @@ def _list_surroundings(spec: ClusterSpec, record: Record) -> Iterator[str]:
         yield f"the backups in {spec.backup.to}: the directory must outlive this machine, and be mounted on the new one"
     elif spec.backup.to:
         yield f"credentials for the backups in {spec.backup.to.partition('?')[0]}"
-    elif place_used(record):
-        yield f"the backups in {place_used(record)}, which are lost with their machine: set spec.backup.to"
+    elif get_last_location(record):
+        yield f"the backups in {get_last_location(record)}, which are lost with their machine: set spec.backup.to"

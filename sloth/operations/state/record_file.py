@@ -8,19 +8,19 @@ from shlex import quote
 
 from sloth.errors import StateError, UsageError
 from sloth.files.durable import create_file, explain_write_errors
-from sloth.install_hints import upgrade_hint
+from sloth.install_hints import suggest_sloth_upgrade
 from sloth.model.options import Options
-from sloth.operations.state.export_keys import VARIABLE, find_keys
-from sloth.state.crypt import Sealed, WrongPassphrase, split, unseal
+from sloth.operations.state.export_keys import EXPORT_PHRASE_VARIABLE, find_decryption_keys
+from sloth.state.crypt import Sealed, WrongPassphrase, parse_sealed, unseal
 from sloth.state.encryption import UNREADABLE, is_sealed
 from sloth.state.export_file import Export, parse_export
 from sloth.state.record_json import NewerRecord, require_known_schema
 
 
-def refuse_existing(path: Path) -> None:
+def refuse_existing_file(path: Path) -> None:
     """Raise UsageError if the file exists."""
     if os.path.lexists(path):
-        raise _exists(path)
+        raise _build_file_exists_error(path)
 
 
 def write_export(path: Path, data: bytes) -> None:
@@ -29,10 +29,10 @@ def write_export(path: Path, data: bytes) -> None:
         try:
             create_file(path, data)
         except FileExistsError as error:
-            raise _exists(path) from error
+            raise _build_file_exists_error(path) from error
 
 
-def _exists(path: Path) -> UsageError:
+def _build_file_exists_error(path: Path) -> UsageError:
     return UsageError("usage/file-exists", f"{path} exists and was not overwritten", where=str(path), hint="choose another name")
 
 
@@ -45,10 +45,12 @@ def read_export(options: Options, path: Path, cluster: str, passphrase_file: Pat
             "usage/no-file", f"cannot read {path}", detail=str(error), where=str(path), hint=f"ls -l {path}"
         ) from error
     try:
-        export = parse_export(_decrypt(options, split(blob), path, cluster, passphrase_file) if is_sealed(blob) else blob)
+        export = parse_export(
+            _decrypt_export(options, parse_sealed(blob), path, cluster, passphrase_file) if is_sealed(blob) else blob
+        )
     except NewerRecord as error:
         raise StateError(
-            "state/newer", f"{path} was written by a newer sloth ({error})", where=str(path), hint=upgrade_hint()
+            "state/newer", f"{path} was written by a newer sloth ({error})", where=str(path), hint=suggest_sloth_upgrade()
         ) from error
     except (*UNREADABLE, RecursionError) as error:
         if is_sealed(blob):
@@ -65,17 +67,20 @@ def read_export(options: Options, path: Path, cluster: str, passphrase_file: Pat
     return export
 
 
-def _decrypt(options: Options, sealed: Sealed, path: Path, cluster: str, passphrase_file: Path | None) -> bytes:
+def _decrypt_export(options: Options, sealed: Sealed, path: Path, cluster: str, passphrase_file: Path | None) -> bytes:
     require_known_schema(int(sealed.header.get("schema", 0)))
     name = str(sealed.header["cluster"])
     _refuse_other_cluster(path, name, cluster)
-    for keys in find_keys(options, sealed, path, passphrase_file):
+    for keys in find_decryption_keys(options, sealed, path, passphrase_file):
         try:
             return unseal(sealed, keys)
         except WrongPassphrase:
             continue
     again = f"sloth state import {quote(str(path))} --passphrase-file"
-    needed, hint = "the passphrase that was chosen for it", f"type it on a terminal, set {VARIABLE}, or fill in `{again} FILE`"
+    needed, hint = (
+        "the passphrase that was chosen for it",
+        f"type it on a terminal, set {EXPORT_PHRASE_VARIABLE}, or fill in `{again} FILE`",
+    )
     if sealed.service:
         needed, hint = "a key management service", f"export SLOTH_SECRETS_PROVIDER={sealed.service}, if that key is yours"
     if sealed.generated:

@@ -9,32 +9,32 @@ from functools import partial
 
 from sloth.backup.record import is_unchecked_import
 from sloth.cluster.refresh.acceptance import NOT_ACCEPTED, accept_node
-from sloth.cluster.refresh.comparison import Adopts, Comparison, compare_record
-from sloth.cluster.takeover.newest_state import find_takeover
+from sloth.cluster.refresh.comparison import Adopts, Comparison, compare_state_with_cluster
+from sloth.cluster.takeover.newest_state import find_newer_state
 from sloth.cluster.takeover.stored_keys import fetch_missing_keys
-from sloth.config.formats import host_key
+from sloth.config.formats import extract_host_key
 from sloth.errors import CaughtUp, Interrupted, SlothError, StateError, UsageError, raise_all
-from sloth.health.view import SILENT
+from sloth.health.view import UNREACHABLE_REASON
 from sloth.model.cluster import Cluster
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.gone_node import EXPLAIN_IMPORT, REFRESH, TRUST_IMPORT
-from sloth.model.missed import UPGRADE, with_missed
+from sloth.model.missed import UPGRADE, add_missed_change
 from sloth.model.options import Options, Outcome
-from sloth.model.originals import read_originals
+from sloth.model.originals import read_created_resources
 from sloth.model.phase import Phase, PhaseRun, UpdateRecord
-from sloth.model.words import name_some
-from sloth.phases.clean import remember
+from sloth.model.words import format_short_list
+from sloth.phases.clean import record_host_logins
 from sloth.phases.connect import Connect
 from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.machines import request
+from sloth.phases.machines import build_machine_request
 from sloth.phases.preflight import choose_placements, with_placements
-from sloth.phases.survey import providers
+from sloth.phases.survey import list_provider_names
 from sloth.runtime.components import choose_components
-from sloth.runtime.confirmation import ask
+from sloth.runtime.confirmation import ask_yes_no
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.restart import restart_after_catch_up
-from sloth.runtime.spec import known_spec
-from sloth.runtime.sync.own_key import admits_keys
+from sloth.runtime.spec import load_selected_spec
+from sloth.runtime.sync.own_key import has_authorized_keys
 
 _REFRESH = Command("state-refresh", replace(RECOVERING, needs_control_plane=False), merges_state=True)
 
@@ -46,8 +46,8 @@ def refresh_record(options: Options, host_keys: Sequence[str] = (), backup: str 
 
     def attempt() -> Outcome:
         try:
-            taken.extend(_take_newest(options, backup))
-            return _refresh(options, stated, taken)
+            taken.extend(_adopt_newest_state(options, backup))
+            return _refresh_from_cluster(options, stated, taken)
         except CaughtUp:
             taken.append("recorded the control plane's state replica")
             raise
@@ -55,20 +55,20 @@ def refresh_record(options: Options, host_keys: Sequence[str] = (), backup: str 
     return restart_after_catch_up(attempt)
 
 
-def _refresh(options: Options, stated: Mapping[str, str], taken: Sequence[str]) -> Outcome:
-    with run_context(options, known_spec(options), _REFRESH) as context:
+def _refresh_from_cluster(options: Options, stated: Mapping[str, str], taken: Sequence[str]) -> Outcome:
+    with run_context(options, load_selected_spec(options), _REFRESH) as context:
         if context.is_managed:
-            return _describe_managed(context)
+            return _describe_managed_refresh(context)
         changes = list(taken)
         accepted: set[str] = set()
         while True:  # an accepted node may be the witness or the jump host of another
-            found = compare_record(context)
-            news = _follow_witnesses(context, found)
+            found = compare_state_with_cluster(context)
+            news = _save_control_plane_changes(context, found)
             refusals: list[StateError] = []
             if not news:
                 news, refusals = _accept_nodes(context, found, stated, accepted)
             if not news:  # last: a node that was just accepted may have the older version
-                news = _follow_upgrade(context, found)
+                news = _save_missed_upgrade(context, found)
             if not news:
                 break
             changes += news
@@ -81,16 +81,16 @@ def _refresh(options: Options, stated: Mapping[str, str], taken: Sequence[str]) 
         if found.witnesses:
             phases: list[Phase] = [AdoptMachines(context), Connect(context.tools.login_for, rotate=False)]
             context.run([*phases, ReadKubeconfig(context.tools.distribution)], replace(found.cluster, record=context.record))
-    return _describe(found, changes)
+    return _describe_refresh(found, changes)
 
 
-def _take_newest(options: Options, backup: str) -> list[str]:
+def _adopt_newest_state(options: Options, backup: str) -> list[str]:
     """Adopt a backup's state if no node provides a state replica, and offer to update the files that belong to the state."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     try:
-        if not admits_keys(loaded.spec):  # the machines of a cloud then admit only the SSH key in the lost state
+        if not has_authorized_keys(loaded.spec):  # the machines of a cloud then admit only the SSH key in the lost state
             fetch_missing_keys(options, loaded, backup, allowed=False)
-        takeover = find_takeover(options, loaded, backup)
+        takeover = find_newer_state(options, loaded, backup)
     except Interrupted:
         raise
     except SlothError as error:  # the comparison with the cluster needs no backup
@@ -105,7 +105,7 @@ def _take_newest(options: Options, backup: str) -> list[str]:
     if takeover.folder and takeover.folder.lines:
         if options.takes_cluster_state:
             options.user.notify(takeover.describe())
-        elif not (options.user.can_answer and ask(options.user, f"{takeover.describe()}\nContinue?")):
+        elif not (options.user.can_answer and ask_yes_no(options.user, f"{takeover.describe()}\nContinue?")):
             options.user.warn(f"the imported files are older than the cluster's; to update them: {REFRESH} --yes")
             takeover = replace(takeover, folder=None)
         else:  # the question has listed its effects
@@ -118,19 +118,19 @@ def _parse_host_keys(texts: Sequence[str]) -> dict[str, str]:
     stated = {}
     for text in texts:
         name, _, key = text.partition("=")
-        if not name or not host_key(key):
+        if not name or not extract_host_key(key):
             summary = "--host-key needs a node's name and its fingerprint, as in work-1=SHA256:…"
             raise UsageError("usage/host-key", summary, hint=f"{REFRESH} --help")
-        stated[name] = host_key(key)
+        stated[name] = extract_host_key(key)
     return stated
 
 
-def _follow_witnesses(context: RunContext, found: Comparison) -> list[str]:
+def _save_control_plane_changes(context: RunContext, found: Comparison) -> list[str]:
     """Save the cluster's changes that need no login to a new machine, and return their descriptions."""
-    moved = {lease.name: lease for lease in found.list_moved()}
+    moved = {lease.name: lease for lease in found.list_readdressed_leases()}
     record = replace(context.record, leases=tuple(moved.get(lease.name, lease) for lease in context.record.leases))
     news = [f"{name}: recorded its mesh address {lease.mesh_address}" for name, lease in moved.items()]
-    removed = found.list_removed()
+    removed = found.list_removed_nodes()
     for lease in (lease for lease in found.view.leases if lease.name in removed):
         machines = context.machines(lease.provider)
         if isinstance(machines, Adopts):
@@ -145,7 +145,7 @@ def _follow_witnesses(context: RunContext, found: Comparison) -> list[str]:
     return news
 
 
-def _follow_upgrade(context: RunContext, found: Comparison) -> list[str]:
+def _save_missed_upgrade(context: RunContext, found: Comparison) -> list[str]:
     """Save an upgrade, finished or not, so that `up` leaves each node its version and components."""
     missed = found.find_missed_upgrade()
     if missed is None:
@@ -153,9 +153,9 @@ def _follow_upgrade(context: RunContext, found: Comparison) -> list[str]:
     oldest, newest = missed
     upgrade = {} if oldest == newest else {"from": oldest, "to": newest}
     record = replace(context.record, kubernetes_version=oldest, upgrade=upgrade)
-    unreachable = found.list_silent_members()
+    unreachable = found.list_unreachable_members()
     if not upgrade:
-        record = with_missed(record, [lease.name for lease in unreachable if lease.role == "worker"], UPGRADE)
+        record = add_missed_change(record, [lease.name for lease in unreachable if lease.role == "worker"], UPGRADE)
     if any(lease.role == "control-plane" for lease in unreachable):  # after a rollback, nothing else would compare it again
         record = replace(record, imported_at=int(time.time()))
     for version in missed:
@@ -169,7 +169,7 @@ def _accept_nodes(
 ) -> tuple[list[str], list[StateError]]:
     """Save each node whose identity is proven, and add it to `accepted`. Return the changes, and the other nodes' refusals."""
     news, refusals = [], []
-    for name, reason in found.list_unaccepted().items():
+    for name, reason in found.find_unknown_machines().items():
         if name in accepted:
             summary = f"{name} was accepted, but {reason}"
             refusals.append(StateError(NOT_ACCEPTED, summary, where=name, hint=f"sloth explain {NOT_ACCEPTED}"))
@@ -196,10 +196,10 @@ class AdoptMachines:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         pools = {pool.name for pool in cluster.spec.pools}
-        for provider in providers(cluster):
+        for provider in list_provider_names(cluster):
             machines = self.context.machines(provider)
             leases = [lease for lease in cluster.record.leases if lease.provider == provider and lease.pool in pools]
-            complete = read_originals(cluster.record, provider).nodes
+            complete = read_created_resources(cluster.record, provider).nodes
             names = [lease.name for lease in leases if lease.name not in complete and cluster.record.node(lease.name).host_keys]
             if not names or not isinstance(machines, Adopts):
                 continue
@@ -207,33 +207,38 @@ class AdoptMachines:
                 chosen = yield from choose_placements(cluster, {provider: unplaced})
                 cluster = replace(cluster, record=(yield UpdateRecord(change=partial(with_placements, chosen=chosen))))
             placed = cluster.record.placements(provider)
-            machines.adopt([request(lease, cluster) for lease in leases if lease.name in placed], names)
-        return (yield from remember(cluster))
+            machines.adopt([build_machine_request(lease, cluster) for lease in leases if lease.name in placed], names)
+        return (yield from record_host_logins(cluster))
 
 
-def _describe_managed(context: RunContext) -> Outcome:
+def _describe_managed_refresh(context: RunContext) -> Outcome:
     """Describe the refresh of a managed cluster. The run's guard does the work: such a cluster has only its last run's id."""
     changes = ["the cluster now accepts only this state"] if context.guard.state.has_run else []
     text = f"{context.record.cluster}: {changes[0] if changes else 'the state was not changed'}\nnext: sloth plan"
     return Outcome("StateRefresh", data={"cluster": context.record.cluster, "changes": changes, "unread": []}, text=text)
 
 
-def _describe(found: Comparison, changes: list[str]) -> Outcome:
+def _describe_refresh(found: Comparison, changes: list[str]) -> Outcome:
     record, view = found.cluster.record, found.view
     unread = [name for name in view.names if not view.answered(name)]
     warnings = [
-        f"{name} was not read: {view.fact(name).get(SILENT) or f'its machine is {view.machine(name)}'}" for name in unread
+        f"{name} was not read: {view.fact(name).get(UNREACHABLE_REASON) or f'its machine is {view.machine(name)}'}"
+        for name in unread
     ]
-    if unrecorded := found.list_unrecorded():
-        warnings.append(f"Kubernetes also has {name_some(unrecorded)}, which a refresh cannot record and sloth will not manage")
+    if unrecorded := found.list_unrecorded_nodes():
+        warnings.append(
+            f"Kubernetes also has {format_short_list(unrecorded)}, which a refresh cannot record and sloth will not manage"
+        )
     lines = [*changes, *warnings, f"{record.cluster}: the state was {'updated' if changes else 'not changed'}"]
     if found.witnesses and is_unchecked_import(record):
         lines.append(f"The spec may be outdated too. {TRUST_IMPORT}")
     data = {"cluster": record.cluster, "changes": changes, "unread": unread}
-    return Outcome("StateRefresh", data=data, text="\n".join([*lines, f"next: {_advise(found)}"]), warnings=tuple(warnings))
+    return Outcome(
+        "StateRefresh", data=data, text="\n".join([*lines, f"next: {_suggest_next_command(found)}"]), warnings=tuple(warnings)
+    )
 
 
-def _advise(found: Comparison) -> str:
+def _suggest_next_command(found: Comparison) -> str:
     """Return the next command. Unreachable nodes do not justify a restore: only providers can tell that no machine is left."""
     if found.witnesses or not found.cluster.record.founded:
         return "sloth plan"

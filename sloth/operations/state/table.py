@@ -10,31 +10,31 @@ from rich.text import Text
 from sloth.model.options import Options
 from sloth.terminal.console import print_table, stdout
 
-_BAD = {"damaged": "red", "unreadable": "red", "current": "green"}
+_STATE_STYLES = {"damaged": "red", "unreadable": "red", "current": "green"}
 
 
-def clusters(data: dict[str, Any], options: Options, location: str) -> None:
+def print_cluster_table(data: dict[str, Any], options: Options, location: str) -> None:
     """Print a table with one line per cluster. If there is no cluster, name the location that was searched."""
     if not data["clusters"]:
         stdout(options).print(f"no clusters in {location}", soft_wrap=True)
         return
-    _show(data["clusters"], ("name", "revision", "saved", "by", "verb", "size", "state", "locked"), options)
+    _print_rows(data["clusters"], ("name", "revision", "saved", "by", "verb", "size", "state", "locked"), options)
 
 
-def versions(data: dict[str, Any], options: Options) -> None:
+def print_revision_table(data: dict[str, Any], options: Options) -> None:
     """Print a table with one line per revision of a cluster's state."""
     if not data["versions"]:
         stdout(options).print(f"{data['cluster']}: no state")
         return
-    _show(data["versions"], ("revision", "saved", "by", "verb", "size", "state"), options)
+    _print_rows(data["versions"], ("revision", "saved", "by", "verb", "size", "state"), options)
     if data["locked"]:
         stdout(options).print(f"\nlocked by {data['locked']}", soft_wrap=True)
 
 
-def _show(rows: list[dict[str, Any]], columns: tuple[str, ...], options: Options) -> None:
+def _print_rows(rows: list[dict[str, Any]], columns: tuple[str, ...], options: Options) -> None:
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in columns:
         table.add_column(column.upper(), no_wrap=True, justify="right" if column in ("revision", "size") else "left")
     for row in rows:
-        table.add_row(*(Text(str(row[column]), style=_BAD.get(str(row[column]), "")) for column in columns))
+        table.add_row(*(Text(str(row[column]), style=_STATE_STYLES.get(str(row[column]), "")) for column in columns))
     print_table(stdout(options), table)

@@ -11,25 +11,25 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from sloth.backup.agreed_keep import with_imported_keep
+from sloth.backup.agreed_keep import with_imported_retention
 from sloth.backup.record import has_backups, lacks_private_key
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.errors import ManyErrors, SlothError, StateError
 from sloth.files.durable import explain_read_errors
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.model.words import name_some
-from sloth.operations.state.needs import list_needs
+from sloth.model.words import format_short_list
+from sloth.operations.state.needs import list_export_prerequisites
 from sloth.operations.state.unpack import Unpacking, write_new_files
-from sloth.runtime.cloud_engine import read_engine_state
+from sloth.runtime.cloud_engine import read_pulumi_state
 from sloth.runtime.kept_images import KeptImages
 from sloth.runtime.spec import data_root, peek_record, state_address
 from sloth.runtime.spec_files import collect_spec
-from sloth.runtime.spec_place import remember_place
+from sloth.runtime.spec_place import remember_spec_location
 from sloth.runtime.spec_search import find_nearest_spec, find_remembered_spec
-from sloth.state.crypt import Unsealable, split
+from sloth.state.crypt import Unsealable, parse_sealed
 from sloth.state.export_file import Export
-from sloth.state.export_note import write_note
+from sloth.state.export_note import write_export_note
 from sloth.state.import_note import ImportNote, digest_file, read_import_note, write_import_note
 
 
@@ -40,47 +40,47 @@ def gather_export(options: Options, record: Record, *, is_current: bool) -> Expo
         found = collect_spec(options, record, recorded=not is_current)
     stacks = {}
     if is_current:
-        stacks = read_engine_state(record.cluster, root, state_address(options, record.cluster))
+        stacks = read_pulumi_state(record.cluster, root, state_address(options, record.cluster))
         with suppress(StateError):  # images that an earlier release has loaded are not in the record
             kept = [image.name for image in KeptImages(root, record.cluster).read()]
             record = record.with_loaded_images(kept).with_loaded_images(record.loaded_images)
-    needs = list_needs(record, found)
+    needs = list_export_prerequisites(record, found)
     if record.engine_key and not stacks and (record.managed or any(map(record.placements, record.providers))):
         needs += ("Pulumi's state, which was not found for this revision",)
     return Export(record=record, spec=tuple(found.spec), files=found.files, stacks=stacks, needs=needs)
 
 
-def describe_content(export: Export) -> list[str]:
+def describe_export_content(export: Export) -> list[str]:
     """Say what an export has, and what it lacks."""
     record = "the state" if lacks_private_key(export.record) else "the state with the backup keys"
-    parts = [record, "Pulumi's state" if export.stacks else "", name_some(list(export.files))]
-    return [f"it contains {', '.join(filter(None, parts))}", *describe_needs(export)]
+    parts = [record, "Pulumi's state" if export.stacks else "", format_short_list(list(export.files))]
+    return [f"it contains {', '.join(filter(None, parts))}", *describe_prerequisites(export)]
 
 
-def describe_needs(export: Export) -> list[str]:
+def describe_prerequisites(export: Export) -> list[str]:
     return ["not in the file:", *(f"  {need}" for need in export.needs)] if export.needs else []
 
 
-def note_export(options: Options, export: Export, file: Path) -> None:
+def save_export_note(options: Options, export: Export, file: Path) -> None:
     """Record that `file` has the current keys and opens on other machines. Without the note, `status` just keeps warning."""
     with suppress(StateError, OSError):
-        write_note(data_root(options), export.record, _load_document(export), file, int(file.stat().st_mtime))
+        write_export_note(data_root(options), export.record, _load_exported_spec(export), file, int(file.stat().st_mtime))
 
 
 def needs_key_file(file: Path) -> bool:
     """Whether an export was encrypted with a generated key."""
     with suppress(OSError, Unsealable):
-        return split(file.read_bytes()).generated
+        return parse_sealed(file.read_bytes()).generated
     return False
 
 
-def is_in_use(options: Options, record: Record) -> bool:
+def is_record_already_here(options: Options, record: Record) -> bool:
     """Return whether this machine already has exactly this state, as when the state moves to a bucket."""
     present = peek_record(options, record.cluster) or peek_record(replace(options, state=""), record.cluster)
     return present is not None and replace(present, revision=record.revision, loaded_images=record.loaded_images) == record
 
 
-def note_import(options: Options, export: Export, unpacking: Unpacking) -> None:
+def save_import_note(options: Options, export: Export, unpacking: Unpacking) -> None:
     """Record an import's files before they are written, together with those of an interrupted import. Raises StateError."""
     root, record = data_root(options), export.record
     earlier = read_import_note(root, record.cluster)
@@ -88,15 +88,15 @@ def note_import(options: Options, export: Export, unpacking: Unpacking) -> None:
     if earlier and earlier.files and not unpacking.new.keys() >= set(unpacking.spec):
         note = replace(earlier, files={**earlier.files, **files})
     else:
-        note = ImportNote(files=files, document=_load_document(export), run=record.history.last, saves=record.history.saves)
+        note = ImportNote(files=files, document=_load_exported_spec(export), run=record.history.last, saves=record.history.saves)
     write_import_note(root, record.cluster, note)
 
 
-def _load_document(export: Export) -> Mapping[str, Any]:
+def _load_exported_spec(export: Export) -> Mapping[str, Any]:
     """Return the spec in the export's files, which may have edits that the record lacks."""
     with suppress(SlothError, ManyErrors):
         if export.record.document:
-            recorded = from_document(export.record.document)
+            recorded = load_recorded_spec(export.record.document)
             return load(export.spec, texts=export.files, kept=recorded).raw if export.spec else recorded.raw
     return dict(export.record.document)
 
@@ -105,7 +105,7 @@ def mark_imported(record: Record) -> Record:
     """Mark a state as imported if it has no run history, from which the cluster could tell the state's age."""
     if record.history:
         return record
-    record = with_imported_keep(record)
+    record = with_imported_retention(record)
     return replace(record, imported_at=int(time.time())) if record.founded else record
 
 
@@ -118,10 +118,12 @@ def unpack_files(options: Options, record: Record, unpacking: Unpacking) -> list
         warnings.append(f"the spec's files were not all written: {error.summary}")
     if unpacking.spec and not find_remembered_spec(options, record.cluster):
         edits = () if unpacking.differing else record.spec_edits
-        remember_place(data_root(options), record.cluster, [str(path) for path in unpacking.spec], edits=edits)
+        remember_spec_location(data_root(options), record.cluster, [str(path) for path in unpacking.spec], edits=edits)
     elsewhere = "import in an empty directory to get those of the export"
     if unpacking.differing:
-        warnings.append(f"kept, although they differ: {name_some([str(path) for path in unpacking.differing])}; {elsewhere}")
+        warnings.append(
+            f"kept, although they differ: {format_short_list([str(path) for path in unpacking.differing])}; {elsewhere}"
+        )
     return warnings
 
 

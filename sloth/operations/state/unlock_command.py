@@ -5,13 +5,13 @@ from __future__ import annotations
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 
 
 def register(app: typer.Typer) -> None:
     """Add the `sloth unlock` command."""
 
-    @verb(app, "unlock")
+    @subcommand(app, "unlock")
     def unlock(options: Options) -> Outcome:
         """Release the lock of a dead run. Refused while its owner is alive."""
         from sloth.operations.state.actions import unlock_cluster

@@ -13,7 +13,7 @@ from sloth.model.options import Options
 from sloth.runtime.spec import data_root
 
 
-def keep_unopened(options: Options, state: StoredState, cluster: str) -> None:
+def keep_undecryptable_record(options: Options, state: StoredState, cluster: str) -> None:
     """Copy the current state to a file if it has another passphrase. As a revision, it would be deleted after ten saves.
 
     Raises StateError.

@@ -28,8 +28,8 @@ class Unpacking:
 def plan_unpacking(options: Options, export: Export) -> Unpacking:
     """Compare the export with the folder of `--file`, or else the current one."""
     files, spec = dict(export.files), export.spec
-    own = list(options.files) or _find_own_spec(options, export.record.cluster)
-    if own and not _describes(options, own, export.record.cluster):
+    own = list(options.files) or _find_local_spec(options, export.record.cluster)
+    if own and not _is_spec_of_cluster(options, own, export.record.cluster):
         return Unpacking(new={}, differing=[], spec=[])
     folder = own[0].parent if own else Path()
     is_renamed = bool(own) and own[0].name != DEFAULT_SPEC.name and own[0].name not in spec
@@ -38,8 +38,8 @@ def plan_unpacking(options: Options, export: Export) -> Unpacking:
     else:
         own = [folder / name for name in spec]
     wanted = {folder / name: data for name, data in files.items()}
-    new = {path: data for path, data in wanted.items() if _is_free(path, folder)}
-    differing = [path for path, data in wanted.items() if path not in new and not _contains(path, data)]
+    new = {path: data for path, data in wanted.items() if _can_create_file(path, folder)}
+    differing = [path for path, data in wanted.items() if path not in new and not _has_same_content(path, data)]
     return Unpacking(new=new, differing=differing, spec=own)
 
 
@@ -51,30 +51,30 @@ def write_new_files(unpacking: Unpacking) -> None:
             create_file(path, data)
 
 
-def _find_own_spec(options: Options, cluster: str) -> list[Path]:
+def _find_local_spec(options: Options, cluster: str) -> list[Path]:
     """Return the spec in this directory, or the cluster's spec in a parent, which a new spec would hide.
 
     An empty directory counts as a request for a new spec.
     """
     nearest = find_nearest_spec()
-    if nearest and (nearest.parent == Path() or (os.listdir() and _describes(options, [nearest], cluster))):
+    if nearest and (nearest.parent == Path() or (os.listdir() and _is_spec_of_cluster(options, [nearest], cluster))):
         return [nearest]
     return []
 
 
-def _describes(options: Options, files: list[Path], cluster: str) -> bool:
+def _is_spec_of_cluster(options: Options, files: list[Path], cluster: str) -> bool:
     with suppress(SlothError, ManyErrors):
         return all(map(is_file, files)) and load_files(options, files, options.env, offline=True).spec.name == cluster
     return False
 
 
-def _is_free(path: Path, folder: Path) -> bool:
+def _can_create_file(path: Path, folder: Path) -> bool:
     """Return whether `path` is unused, and no symbolic link on the path leads out of `folder`."""
     is_blocked = any(os.path.lexists(parent) and not os.path.isdir(parent) for parent in path.parents)
     return not os.path.lexists(path) and not is_blocked and path.resolve().is_relative_to(folder.resolve())
 
 
-def _contains(path: Path, data: bytes) -> bool:
+def _has_same_content(path: Path, data: bytes) -> bool:
     with suppress(OSError):
         return path.is_file() and path.read_bytes() == data
     return False

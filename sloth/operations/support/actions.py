@@ -12,43 +12,43 @@ from shlex import quote
 from sloth.config.load import Loaded
 from sloth.contracts.lifecycle import HasKubectl
 from sloth.errors import ManyErrors, SlothError
-from sloth.health.report import assess
+from sloth.health.report import assess_health
 from sloth.managed.refusals import NO_NODE_LOGS
 from sloth.model.command_needs import READING, Command
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import Secret
-from sloth.operations.support.bundle import write
+from sloth.operations.support.bundle import write_bundle
 from sloth.operations.support.cluster_secrets import ReadSecrets
-from sloth.operations.support.collect import of_nodes, of_this_machine, script
-from sloth.operations.support.redact import learn_references, redact_spec, redact_text
-from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.operations.support.collect import build_collection_script, list_local_files, list_node_files
+from sloth.operations.support.redact import learn_referenced_secrets, redact_spec, redact_text
+from sloth.phases.health_probe import HealthProbe, build_health_view
 from sloth.phases.looks import connect_phases
 from sloth.phases.run_command import CommandResult, RunCommand
-from sloth.phases.survey import list_left_out
+from sloth.phases.survey import list_stopped_or_lost_nodes
 from sloth.runtime.context import run_context
 from sloth.runtime.health_view import complete_view
-from sloth.runtime.spec import data_root, known_spec
+from sloth.runtime.spec import data_root, load_selected_spec
 
 
 def create_bundle(options: Options, file: Path | None, lines: int) -> Outcome:
     """Write a support file. A node that does not answer is a line in the file, not a failure. Raises SlothError."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     name = loaded.spec.name
     stored = ReadSecrets()
-    answers, health, warnings = _ask_nodes(options, loaded, lines, stored)
+    answers, health, warnings = _collect_node_diagnostics(options, loaded, lines, stored)
     found = [
-        *of_this_machine(redact_spec(loaded), data_root(options), name),
-        *of_nodes(answers),
+        *list_local_files(redact_spec(loaded), data_root(options), name),
+        *list_node_files(answers),
         *([("health.json", health)] if health else []),
     ]
-    learn_references(loaded)
+    learn_referenced_secrets(loaded)
     if answers and not stored.done:
         warnings += ("the cluster's Secrets could not be read, so a log in the file may repeat one",)
         options.user.warn(warnings[-1])
     texts = {file_name: redact_text(text, stored.values) for file_name, text in found}
     path = file or Path(f"{name}-support-{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}.sloth")
     passphrase = secrets.token_urlsafe(18)  # shown once, here
-    write(path, texts, Secret(passphrase, known=False), name)
+    write_bundle(path, texts, Secret(passphrase, known=False), name)
     sizes = {file_name: len(text) for file_name, text in texts.items()}
     lines_of_text = [
         *(f"{size / 1000:8.1f} kB  {file_name}" for file_name, size in sizes.items()),
@@ -59,7 +59,7 @@ def create_bundle(options: Options, file: Path | None, lines: int) -> Outcome:
     return Outcome("SupportFile", data=data, text="\n".join(lines_of_text), warnings=warnings)
 
 
-def _ask_nodes(
+def _collect_node_diagnostics(
     options: Options, loaded: Loaded, lines: int, stored: ReadSecrets
 ) -> tuple[list[CommandResult], str, tuple[str, ...]]:
     """Return the nodes' output, the findings of `sloth health`, and warnings.
@@ -72,11 +72,11 @@ def _ask_nodes(
         with run_context(options, loaded, Command("support", READING, on_managed=NO_NODE_LOGS), lock=False) as context:
             distribution = context.tools.distribution
             kubectl = distribution.kubectl() if isinstance(distribution, HasKubectl) else ""
-            phase.command = script(kubectl, lines)
+            phase.command = build_collection_script(kubectl, lines)
             cluster = context.run(
                 [*connect_phases(context.tools), phase, HealthProbe(distribution)], context.cluster(as_recorded=True)
             )
-            findings = assess(complete_view(context, view_of(cluster, distribution, time.time()))).findings
+            findings = assess_health(complete_view(context, build_health_view(cluster, distribution, time.time()))).findings
             health = json.dumps([finding.as_dict() for finding in findings], indent=2)
             stored.reached = {said.node for said in phase.said if not said.error}
             with suppress(SlothError, ManyErrors):
@@ -85,7 +85,7 @@ def _ask_nodes(
         trouble = f"no node was asked: {error}"
     else:
         unreachable = [said.node for said in phase.said if said.error]
-        unreachable += [lease.name for lease in list_left_out(cluster)]
+        unreachable += [lease.name for lease in list_stopped_or_lost_nodes(cluster)]
         trouble = f"not reached: {', '.join(unreachable)}" if unreachable else ""
     if trouble:
         options.user.notify(trouble)

@@ -12,10 +12,10 @@ from sloth.errors import UsageError
 from sloth.files.durable import create_file
 from sloth.files.folders import private
 from sloth.model.secret import Secret
-from sloth.state.crypt import Unsealable, seal, split, unseal
+from sloth.state.crypt import Unsealable, parse_sealed, seal, unseal
 
 
-def write(path: Path, texts: Mapping[str, str], passphrase: Secret, cluster: str) -> None:
+def write_bundle(path: Path, texts: Mapping[str, str], passphrase: Secret, cluster: str) -> None:
     """Write `texts` to an encrypted support file. Raises UsageError if the file exists."""
     packed = io.BytesIO()
     with ZipFile(packed, "w", ZIP_DEFLATED) as archive:
@@ -27,10 +27,10 @@ def write(path: Path, texts: Mapping[str, str], passphrase: Secret, cluster: str
         raise UsageError("usage/file-exists", f"{path} exists already", hint=f"ls -l {path}") from error
 
 
-def unpack(path: Path, passphrase: Secret, to: Path) -> list[Path]:
+def unpack_bundle(path: Path, passphrase: Secret, to: Path) -> list[Path]:
     """Unpack into a folder of the file's name, which only this user can read. Returns the files. Raises UsageError."""
     try:
-        data = unseal(split(path.read_bytes()), passphrase)
+        data = unseal(parse_sealed(path.read_bytes()), passphrase)
         with ZipFile(io.BytesIO(data)) as archive:
             folder = private(to / path.stem)
             return [Path(archive.extract(name, folder)) for name in archive.namelist()]  # never outside of it

@@ -20,7 +20,7 @@ from sloth.runtime.logs import find_recent_logs
 _SECTION = re.compile(r"^=== (\S+)\n(.*?)(?=^=== \S+\n|\Z)", re.MULTILINE | re.DOTALL)
 
 
-def script(kubectl: str, lines: int) -> str:
+def build_collection_script(kubectl: str, lines: int) -> str:
     """Return the shell script that prints a node's sections.
 
     `kubectl` is the administrator's command, or "" if the distribution has none.
@@ -29,7 +29,7 @@ def script(kubectl: str, lines: int) -> str:
     return f"LINES={lines}\nKUBECTL={quote(kubectl)}\n{text}"
 
 
-def of_nodes(answers: Sequence[CommandResult]) -> Iterator[tuple[str, str]]:
+def list_node_files(answers: Sequence[CommandResult]) -> Iterator[tuple[str, str]]:
     """Yield the name and text of each node's files. For a node that did not respond, yield its error."""
     for said in answers:
         if said.error or said.exit:
@@ -40,7 +40,7 @@ def of_nodes(answers: Sequence[CommandResult]) -> Iterator[tuple[str, str]]:
             yield f"nodes/{said.node}/{name}" + ("" if name.endswith(".log") else ".txt"), body
 
 
-def of_this_machine(spec: str, root: Path, cluster: str) -> Iterator[tuple[str, str]]:
+def list_local_files(spec: str, root: Path, cluster: str) -> Iterator[tuple[str, str]]:
     """Yield the name and text of the local files: versions, spec, operation log, and the newest log of each command."""
     commit = find_commit() or "unknown"
     yield "versions.txt", f"sloth {__version__}\nPython {sys.version}\n{platform.platform()}\ncommit {commit}\n"

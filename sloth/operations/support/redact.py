@@ -9,14 +9,14 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from sloth.catalogue.folder import addon_of
+from sloth.catalogue.folder import load_addon_for_spec
 from sloth.config.load import Loaded
-from sloth.config.show import effective
+from sloth.config.show import render_effective_spec
 from sloth.contracts.secret_ref import resolve
 from sloth.errors import SlothError
 from sloth.manifests.chart_values import ChartValues
 from sloth.manifests.external_addon import ExternalAddons
-from sloth.model.redaction import SecretValues, hide_secrets, learn_secrets, may_be_token, redact
+from sloth.model.redaction import SecretValues, hide_secrets, may_be_token, redact, register_secrets_for_masking
 from sloth.model.secret import MASK, learn
 from sloth.model.spec import AddonSpec
 from sloth.runtime.lock_file import spec_folder
@@ -31,33 +31,33 @@ def redact_text(text: str, stored: SecretValues | None = None) -> str:
 
 def redact_spec(loaded: Loaded) -> str:
     """Return the spec without the texts of patches, charts' values and the host set-up: a secret can have any name there."""
-    document = _hide_arguments(hide_secrets(loaded.raw))
+    document = _mask_command_arguments(hide_secrets(loaded.raw))
     for entry, addon in zip(document["spec"].get("addons", ()), loaded.spec.addons, strict=True):
         values = entry.get("values") or {}
-        values |= {name: _hide_texts(value) for name, value in values.items() if addon.external or name == "chart"}
+        values |= {name: _mask_values(value) for name, value in values.items() if addon.external or name == "chart"}
         for patch in entry.get("patches", ()):
-            patch["patch"] = _hide_texts(patch["patch"])
+            patch["patch"] = _mask_values(patch["patch"])
     for holder in (document["spec"], *document["spec"]["pools"]):
         host = holder.get("host", {})
         for entry in (*host.get("files", ()), *host.get("commands", ())):
-            entry |= {name: _hide_texts(entry[name]) for name in _HOST_TEXTS if name in entry}
-    return effective(replace(loaded, raw=document))
+            entry |= {name: _mask_values(entry[name]) for name in _HOST_TEXTS if name in entry}
+    return render_effective_spec(replace(loaded, raw=document))
 
 
-def learn_references(loaded: Loaded) -> None:
+def learn_referenced_secrets(loaded: Loaded) -> None:
     """Read the secrets that the spec puts into the cluster, where possible: logs of pods and events may repeat them."""
     spec, addons = loaded.spec, ExternalAddons(spec_folder(loaded))
     reads: list[Callable[[], object]] = [partial(each.read, each.source) for each in spec.node_references()]
-    reads += [partial(each.read, each.source) for each in spec.kubernetes.config_references()]
+    reads += [partial(each.read, each.source) for each in spec.kubernetes.list_config_secret_refs()]
     reads += [partial(each.read, each.source) for each in spec.host_references()]
     reads += [partial(resolve, each) for each in (spec.backup.access_key, spec.backup.secret_key) if each]
     reads += [partial(resolve, each) for each in (spec.backup.node_access_key, spec.backup.node_secret_key) if each]
     reads += [partial(resolve, each) for each in spec.network.dns.options.values() if isinstance(each, dict)]
     for addon in spec.addons:
         with suppress(SlothError):  # a plugin that is no longer installed
-            references = [*addon.secrets.values(), *map(addon.values.get, addon_of(addon).secrets())]
+            references = [*addon.secrets.values(), *map(addon.values.get, load_addon_for_spec(addon).secrets())]
             reads += [partial(addons.secret, addon, each) for each in references if each]
-        reads.append(partial(_learn_values_files, addon, spec_folder(loaded) or Path()))
+        reads.append(partial(_learn_values_file_secrets, addon, spec_folder(loaded) or Path()))
         if addon.env_file:
             reads.append(partial(addons.fetch, addon))
     for read in reads:
@@ -65,18 +65,18 @@ def learn_references(loaded: Loaded) -> None:
             read()
 
 
-def _learn_values_files(addon: AddonSpec, folder: Path) -> None:
+def _learn_values_file_secrets(addon: AddonSpec, folder: Path) -> None:
     values = ChartValues(replace(addon, secrets={}), lambda name: folder / Path(name).expanduser(), str)
-    learn_secrets(values.content())
+    register_secrets_for_masking(values.content())
     values.secrets()  # decrypts those of SOPS
 
 
-def _hide_texts(value: Any) -> Any:
+def _mask_values(value: Any) -> Any:
     """Mask all nested values except booleans and small numbers, such as ports. Keys are kept."""
     if isinstance(value, Mapping):
-        return {name: _hide_texts(inner) for name, inner in value.items()}
+        return {name: _mask_values(inner) for name, inner in value.items()}
     if isinstance(value, list):
-        return [_hide_texts(inner) for inner in value]
+        return [_mask_values(inner) for inner in value]
     if value is None or (isinstance(value, (int, float)) and abs(value) < 1 << 16):
         return value
     if may_be_token(str(value), min_length=12):
@@ -84,12 +84,12 @@ def _hide_texts(value: Any) -> Any:
     return MASK
 
 
-def _hide_arguments(value: Any) -> Any:
+def _mask_command_arguments(value: Any) -> Any:
     """Mask the arguments in the command of each secret reference, and keep only the program name."""
     if isinstance(value, list):
-        return [_hide_arguments(inner) for inner in value]
+        return [_mask_command_arguments(inner) for inner in value]
     if not isinstance(value, dict):
         return value
     if list(value) == ["command"] and isinstance(value["command"], list):
         return {"command": [MASK if index else word for index, word in enumerate(value["command"])]}
-    return {name: _hide_arguments(inner) for name, inner in value.items()}
+    return {name: _mask_command_arguments(inner) for name, inner in value.items()}

@@ -10,7 +10,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes
 
@@ -58,21 +58,21 @@ def register(group: typer.Typer) -> None:
     """Add the subcommands of `sloth tenants`."""
     _register_create(group)
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List tenants and what they use of their quotas."""
         from sloth.operations.tenants.actions import list_tenants
 
         return list_tenants(options)
 
-    @verb(group, "show")
+    @subcommand(group, "show")
     def show(options: Options, name: Name) -> Outcome:
         """Show a tenant: quota, members, domains and network policies."""
         from sloth.operations.tenants.actions import show_tenant
 
         return show_tenant(options, name)
 
-    @verb(group, "delete")
+    @subcommand(group, "delete")
     def delete(
         options: Options, name: Name, *, yes: Yes = False, dry_run: DryRun = False, allow_data_loss: AllowDataLoss = False
     ) -> Outcome:
@@ -82,16 +82,16 @@ def register(group: typer.Typer) -> None:
         work = partial(delete_tenant, name=name, yes=yes and not dry_run)
         return run_destructive(options, work, dry_run=dry_run, accepted=allow_data_loss)
 
-    @verb(group, "storage")
+    @subcommand(group, "storage")
     def storage(options: Options, template: Template = "") -> Outcome:
         """List StorageClass templates, or print one: sloth tenants storage retain"""
-        from sloth.operations.tenants.actions import storage_class
+        from sloth.operations.tenants.actions import show_storage_templates
 
-        return storage_class(options, template)
+        return show_storage_templates(options, template)
 
 
 def _register_create(group: typer.Typer) -> None:
-    @verb(group, "create")
+    @subcommand(group, "create")
     def create(
         options: Options,
         name: Name,

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from sloth.applications.credentials import list_ways_out
-from sloth.applications.domain import is_covered
+from sloth.applications.credentials import list_escalation_risks
+from sloth.applications.domain import matches_any_domain
 from sloth.applications.owners import list_routed_hosts, read_assignments
 from sloth.errors import KubernetesError
 from sloth.kube import Client
@@ -24,14 +24,14 @@ def check_domains(client: Client, tenant: Tenant) -> None:
             )
 
 
-def list_gaps(client: Client, tenant: Tenant) -> list[str]:
+def list_isolation_gaps(client: Client, tenant: Tenant) -> list[str]:
     """Describe what the members can reach beyond their namespace, and the existing routes that contradict their domains."""
-    gaps = list_ways_out(tenant.name, client, only_elsewhere=True)
+    gaps = list_escalation_risks(tenant.name, client, only_elsewhere=True)
     if tenant.spec.get("podSecurity") == "privileged":
         gaps.append(f"with `podSecurity: privileged`, the developers of {tenant.name} can take over the nodes")
     if (listed := tenant.spec.get("domains")) is not None:
         for host, namespace in sorted(set(list_routed_hosts(client))):
-            if namespace == tenant.name and not is_covered(host, listed):
+            if namespace == tenant.name and not matches_any_domain(host, listed):
                 gaps.append(f"{host} is not among the domains of {tenant.name}, so its members cannot change its route")
             elif namespace != tenant.name and host in listed:
                 gaps.append(f"a route in the namespace {namespace} serves {host} until that route is deleted")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from sloth.applications.owners import read_tenant_domains
 from sloth.errors import UsageError
 from sloth.kube.pod_security import ENFORCE
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.operations.tenants import live
 from sloth.operations.tenants.objects import LABEL, QUOTA, QUOTA_KEYS, ROLES
 from sloth.operations.tenants.spec import Tenant
@@ -21,13 +21,13 @@ _NAMESPACE_LABEL = "kubernetes.io/metadata.name"
 
 def read_settings(client: Client, name: str) -> dict[str, Any]:
     """Return the settings that the tenant's objects show, or nothing for a new tenant. Raises ApiError."""
-    space = live.namespace(client, name)
+    space = live.find_namespace(client, name)
     if space is None or not live.is_tenant(space, name):
         return {}
     quota, limits = client.look_up([(client.resource(kind), name, QUOTA) for kind in ("resourcequotas", "limitranges")])
     hard = (quota or {}).get("spec", {}).get("hard", {})
     found: dict[str, Any] = {setting: hard[key] for key, setting in QUOTA_KEYS.items() if key in hard}
-    found |= {key: int(quantity(found[key])) for key in ("pods", "loadBalancers") if key in found}
+    found |= {key: int(parse_quantity(found[key])) for key in ("pods", "loadBalancers") if key in found}
     for limit in (limits or {}).get("spec", {}).get("limits", [])[:1]:
         found["container"] = limit.get("defaultRequest", {})
     if quota and (level := space["metadata"]["labels"].get(ENFORCE)) in ("restricted", "privileged"):
@@ -58,7 +58,7 @@ def edit_tenant(given: Tenant, named: Collection[str], present: Mapping[str, Any
         elif isinstance(settings.get(key), list) and value in settings[key]:
             settings[key] = [item for item in settings[key] if item != value]
         else:  # a mistyped name must not look like revoked access
-            raise _refuse_removal(given, removal, present)
+            raise _build_removal_error(given, removal, present)
     members = {member for role in ROLES.values() for member in given.spec[role]}
     for role in ROLES.values():
         settings[role] = [member for member in settings.get(role, ()) if member not in members or member in given.spec[role]]
@@ -68,7 +68,7 @@ def edit_tenant(given: Tenant, named: Collection[str], present: Mapping[str, Any
     return Tenant(given.name, {**given.spec, **settings})
 
 
-def _refuse_removal(tenant: Tenant, removal: str, present: Mapping[str, Any]) -> UsageError:
+def _build_removal_error(tenant: Tenant, removal: str, present: Mapping[str, Any]) -> UsageError:
     items = [f"{key}={item}" for key, value in present.items() if isinstance(value, list) for item in value]
     return UsageError(
         "usage/command-line",

@@ -11,16 +11,16 @@ from sloth.operations.tenants.spec import Tenant
 
 # `baseline` admits it, `restricted` does not.
 _PLAIN_POD = {"metadata": {"generateName": "sloth-trial-"}, "spec": {"containers": [{"name": "trial", "image": "trial"}]}}
-_BUILT_IN = ("kube-public", "kube-node-lease", "default")
+_BUILT_IN_NAMESPACES = ("kube-public", "kube-node-lease", "default")
 
 
-def with_level(client: Client, tenant: Tenant, warn: Callable[[str], None]) -> Tenant:
+def with_pod_security_level(client: Client, tenant: Tenant, warn: Callable[[str], None]) -> Tenant:
     """Give a tenant without a Pod Security level the cluster's default level, and at least `baseline`. Raises ApiError."""
     if "podSecurity" in tenant.spec:
         return tenant
     spaces = [space["metadata"] for space in client.list("namespaces")]
     levels = {space["name"]: (space.get("labels") or {}).get(ENFORCE, "") for space in spaces}
-    restricts = _restricts_by_default(client, [name for name in _BUILT_IN if levels.get(name) == ""])
+    restricts = _is_restricted_by_default(client, [name for name in _BUILT_IN_NAMESPACES if levels.get(name) == ""])
     now = levels.get(tenant.name)
     level = "restricted" if restricts else "baseline"
     if restricts and now in ("baseline", "privileged"):  # its workloads may depend on that
@@ -32,7 +32,7 @@ def with_level(client: Client, tenant: Tenant, warn: Callable[[str], None]) -> T
     return replace(tenant, spec={**tenant.spec, "podSecurity": level})
 
 
-def _restricts_by_default(client: Client, unlabelled: list[str]) -> bool | None:
+def _is_restricted_by_default(client: Client, unlabelled: list[str]) -> bool | None:
     """Return whether the default Pod Security level is `restricted`, or None if no namespace reveals the level.
 
     Uses a dry run, because no API shows the admission settings.

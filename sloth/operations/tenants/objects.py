@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from sloth.applications.network_policy import select_ingress_controllers, select_namespace
+from sloth.applications.network_policy import build_ingress_peers, build_namespace_peer
 from sloth.model.tenant import DOMAINS_ANNOTATION, TENANT_LABEL
 from sloth.operations.tenants.spec import Tenant
-from sloth.security.tenant_roles import read_rules
+from sloth.security.tenant_roles import read_tenant_role_rules
 
 LABEL = TENANT_LABEL
 QUOTA = "tenant"
@@ -19,28 +19,33 @@ QUOTA_KEYS = {
 ROLES = {"viewer": "viewers", "developer": "developers", "operator": "operators"}  # each can also do what those before it can
 _RBAC = "rbac.authorization.k8s.io"
 # Not the internet: RFC 1918 (pods, services and the mesh are there), RFC 6598, and link-local with the clouds' metadata services.
-_INSIDE = ["10.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"]
+_PRIVATE_RANGES = ["10.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"]
 Object = dict[str, Any]
 
 
-def objects(tenant: Tenant) -> list[Object]:
+def build_tenant_objects(tenant: Tenant) -> list[Object]:
     """Build all Kubernetes objects of a tenant, with the namespace first."""
-    return [_namespace(tenant), *_limits(tenant), *_roles(tenant), *_networks(tenant)]
+    return [
+        _build_namespace(tenant),
+        *_build_quota_and_limits(tenant),
+        *_build_roles_and_bindings(tenant),
+        *_build_network_policies(tenant),
+    ]
 
 
-def subject(text: str) -> Object:
+def build_rbac_subject(text: str) -> Object:
     """Convert `group:NAME` or a user name to an RBAC subject."""
     kind, name = ("Group", text.removeprefix("group:")) if text.startswith("group:") else ("User", text)
     return {"apiGroup": _RBAC, "kind": kind, "name": name}
 
 
-def _object(tenant: Tenant, api: str, kind: str, name: str, **body: Any) -> Object:
+def _build_object(tenant: Tenant, api: str, kind: str, name: str, **body: Any) -> Object:
     namespace = {} if kind == "Namespace" else {"namespace": tenant.name}
     return {"apiVersion": api, "kind": kind, "metadata": {"name": name, **namespace, "labels": {LABEL: tenant.name}}, **body}
 
 
-def _namespace(tenant: Tenant) -> Object:
-    made = _object(tenant, "v1", "Namespace", tenant.name)
+def _build_namespace(tenant: Tenant) -> Object:
+    made = _build_object(tenant, "v1", "Namespace", tenant.name)
     level = tenant.spec.get("podSecurity", "baseline")
     made["metadata"]["labels"] |= {f"pod-security.kubernetes.io/{mode}": level for mode in ("enforce", "warn")}
     if "domains" in tenant.spec:
@@ -48,40 +53,45 @@ def _namespace(tenant: Tenant) -> Object:
     return made
 
 
-def _limits(tenant: Tenant) -> Iterator[Object]:
+def _build_quota_and_limits(tenant: Tenant) -> Iterator[Object]:
     spec = tenant.spec
     hard = {key: str(spec[setting]) for key, setting in QUOTA_KEYS.items()}
-    yield _object(tenant, "v1", "ResourceQuota", QUOTA, spec={"hard": hard})
+    yield _build_object(tenant, "v1", "ResourceQuota", QUOTA, spec={"hard": hard})
     # With a quota the API refuses containers that name no requests, so they get these.
     most = {"memory": spec["memory"]}
     each = {"type": "Container", "defaultRequest": dict(spec["container"]), "default": most, "max": most}
-    yield _object(tenant, "v1", "LimitRange", QUOTA, spec={"limits": [each]})
+    yield _build_object(tenant, "v1", "LimitRange", QUOTA, spec={"limits": [each]})
 
 
-def _roles(tenant: Tenant) -> Iterator[Object]:
+def _build_roles_and_bindings(tenant: Tenant) -> Iterator[Object]:
     for role, members in ROLES.items():
-        yield _object(tenant, f"{_RBAC}/v1", "Role", role, rules=read_rules(role))
+        yield _build_object(tenant, f"{_RBAC}/v1", "Role", role, rules=read_tenant_role_rules(role))
         if tenant.spec[members]:
             reference = {"apiGroup": _RBAC, "kind": "Role", "name": role}
-            subjects = [subject(each) for each in tenant.spec[members]]
-            yield _object(tenant, f"{_RBAC}/v1", "RoleBinding", members, roleRef=reference, subjects=subjects)
+            subjects = [build_rbac_subject(each) for each in tenant.spec[members]]
+            yield _build_object(tenant, f"{_RBAC}/v1", "RoleBinding", members, roleRef=reference, subjects=subjects)
 
 
-def _networks(tenant: Tenant) -> Iterator[Object]:
-    yield _policy(tenant, "default-deny", policyTypes=["Ingress", "Egress"])
+def _build_network_policies(tenant: Tenant) -> Iterator[Object]:
+    yield _build_network_policy(tenant, "default-deny", policyTypes=["Ingress", "Egress"])
     here: list[Object] = [{"podSelector": {}}]
-    yield _policy(tenant, "allow-inside", ingress=[{"from": here}], egress=[{"to": here}], policyTypes=["Ingress", "Egress"])
-    dns = {"to": [select_namespace("kube-system")], "ports": [{"protocol": protocol, "port": 53} for protocol in ("UDP", "TCP")]}
-    yield _policy(tenant, "allow-dns", egress=[dns], policyTypes=["Egress"])
+    yield _build_network_policy(
+        tenant, "allow-inside", ingress=[{"from": here}], egress=[{"to": here}], policyTypes=["Ingress", "Egress"]
+    )
+    dns = {
+        "to": [build_namespace_peer("kube-system")],
+        "ports": [{"protocol": protocol, "port": 53} for protocol in ("UDP", "TCP")],
+    }
+    yield _build_network_policy(tenant, "allow-dns", egress=[dns], policyTypes=["Egress"])
     if tenant.spec["allowFrom"]:
-        others = [select_namespace(name) for name in tenant.spec["allowFrom"]]
-        yield _policy(tenant, "allow-from", ingress=[{"from": others}], policyTypes=["Ingress"])
+        others = [build_namespace_peer(name) for name in tenant.spec["allowFrom"]]
+        yield _build_network_policy(tenant, "allow-from", ingress=[{"from": others}], policyTypes=["Ingress"])
     if tenant.spec["ingress"]:
-        yield _policy(tenant, "allow-ingress", ingress=[{"from": select_ingress_controllers()}], policyTypes=["Ingress"])
+        yield _build_network_policy(tenant, "allow-ingress", ingress=[{"from": build_ingress_peers()}], policyTypes=["Ingress"])
     if tenant.spec["internet"]:
-        outside = [{"ipBlock": {"cidr": "0.0.0.0/0", "except": _INSIDE}}]
-        yield _policy(tenant, "allow-internet", egress=[{"to": outside}], policyTypes=["Egress"])
+        outside = [{"ipBlock": {"cidr": "0.0.0.0/0", "except": _PRIVATE_RANGES}}]
+        yield _build_network_policy(tenant, "allow-internet", egress=[{"to": outside}], policyTypes=["Egress"])
 
 
-def _policy(tenant: Tenant, name: str, **spec: Any) -> Object:
-    return _object(tenant, "networking.k8s.io/v1", "NetworkPolicy", name, spec={"podSelector": {}, **spec})
+def _build_network_policy(tenant: Tenant, name: str, **spec: Any) -> Object:
+    return _build_object(tenant, "networking.k8s.io/v1", "NetworkPolicy", name, spec={"podSelector": {}, **spec})

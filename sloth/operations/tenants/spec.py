@@ -30,20 +30,20 @@ class Tenant:
     spec: Mapping[str, Any]
 
 
-def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
+def load_tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
     """Build a tenant from a file and from flags, which take precedence.
 
     Raises UsageError for an invalid name, and ConfigError with all other problems.
     """
-    from sloth.config.defaults import fill_schema
-    from sloth.config.explain import explain_all
-    from sloth.config.load import file_bytes
-    from sloth.config.merge import merge, without_nulls
-    from sloth.config.problem import combine, in_order
-    from sloth.config.reader import read
+    from sloth.config.defaults import fill_schema_defaults
+    from sloth.config.explain import explain_schema_errors
+    from sloth.config.load import read_spec_file
+    from sloth.config.merge import merge, remove_null_keys
+    from sloth.config.problem import combine_problems, sort_problems
+    from sloth.config.reader import parse_spec_file
     from sloth.config.rules.amounts import check_amounts
-    from sloth.config.tree import Mark, Places, build_tree
-    from sloth.config.validator import faults
+    from sloth.config.tree import Mark, PositionIndex, build_tree
+    from sloth.config.validator import find_schema_errors
 
     if not _NAME.fullmatch(name) or name in ("default", ACCOUNTS) or name.startswith("kube-"):
         raise UsageError(
@@ -53,20 +53,22 @@ def tenant(name: str, file: Path | None, flags: Mapping[str, Any]) -> Tenant:
             hint="choose another name, such as `shop`",
         )
     over = build_tree({key: value for key, value in flags.items() if value is not None}, Mark(_FLAGS, 1, 1))
-    tree = without_nulls(merge(read(file_bytes(str(file)), str(file), strict=True), over) if file else over)
+    tree = remove_null_keys(merge(parse_spec_file(read_spec_file(str(file)), str(file), strict=True), over) if file else over)
     schema = json.loads(files("sloth.operations.tenants").joinpath("tenant.schema.json").read_text("utf-8"))
-    given = _texts(tree.plain())
-    findings = explain_all(faults(schema, given), Places(tree)) or list(check_amounts(Places(tree)))
+    given = _stringify_quantities(tree.plain())
+    findings = explain_schema_errors(find_schema_errors(schema, given), PositionIndex(tree)) or list(
+        check_amounts(PositionIndex(tree))
+    )
     if findings:
         names = [str(file or _FLAGS), _FLAGS]
-        raise combine(in_order(findings, names), names[:1])
-    fill_schema(schema, given)
+        raise combine_problems(sort_problems(findings, names), names[:1])
+    fill_schema_defaults(schema, given)
     return Tenant(name, given)
 
 
-def _texts(given: Any) -> Any:
+def _stringify_quantities(given: Any) -> Any:
     """Convert numeric quantities to strings. YAML reads `cpu: 8` as a number; the API accepts both, but stores a string."""
     if not isinstance(given, dict):
         return given
     numbers = {key: str(given[key]) for key in _QUANTITIES if type(given.get(key)) in (int, float)}
-    return {**given, **numbers, **({"container": _texts(given["container"])} if "container" in given else {})}
+    return {**given, **numbers, **({"container": _stringify_quantities(given["container"])} if "container" in given else {})}

@@ -17,7 +17,7 @@ _DONE = {"create": "created", "change": "changed", "recreate": "recreated", "del
 _MOST_NAMED = 8
 
 
-def lines(changes: Sequence[dict[str, Any]]) -> str:
+def format_changes(changes: Sequence[dict[str, Any]]) -> str:
     """Format the planned changes, with one object or field per line."""
     found = []
     for each in changes:
@@ -26,13 +26,13 @@ def lines(changes: Sequence[dict[str, Any]]) -> str:
     return "\n".join(found)
 
 
-def counted(changes: Sequence[dict[str, Any]]) -> str:
+def format_change_counts(changes: Sequence[dict[str, Any]]) -> str:
     """Count the changes by action, as in `objects: 12 created, 1 changed`."""
     counts = [f"{count} {_DONE[action]}" for action, count in Counter(each["action"] for each in changes).items()]
     return f"objects: {', '.join(counts)}"
 
 
-def tenants(data: dict[str, Any], options: Options) -> None:
+def print_tenant_table(data: dict[str, Any], options: Options) -> None:
     """Print the output of `sloth tenants list`."""
     if not data["tenants"]:
         stdout(options).print("no tenants")
@@ -41,18 +41,18 @@ def tenants(data: dict[str, Any], options: Options) -> None:
     for column in ("NAME", "STATE", *_COLUMNS):
         table.add_column(column, no_wrap=True)
     for row in data["tenants"]:
-        table.add_row(row["name"], row["phase"], *(_share(row["quota"].get(key)) for key in _COLUMNS.values()))
+        table.add_row(row["name"], row["phase"], *(_format_quota_usage(row["quota"].get(key)) for key in _COLUMNS.values()))
     print_table(stdout(options), table)
 
 
-def _share(quota: dict[str, str] | None) -> str:
+def _format_quota_usage(quota: dict[str, str] | None) -> str:
     return f"{quota['used']} of {quota['hard']}" if quota else "-"
 
 
-def tenant(data: dict[str, Any], options: Options) -> None:
+def print_tenant_details(data: dict[str, Any], options: Options) -> None:
     """Print the output of `sloth tenants show`."""
     console = stdout(options)
-    rows = {key: _share(quota) for key, quota in data["quota"].items()}
+    rows = {key: _format_quota_usage(quota) for key, quota in data["quota"].items()}
     rows |= {key: ", ".join(data[key]) or "-" for key in ("viewers", "developers", "operators", "networkPolicies")}
     rows["domains"] = "any without another owner" if data["domains"] is None else ", ".join(data["domains"]) or "-"
     console.print(Text(f"{data['name']}: {data['phase']}"))
@@ -60,7 +60,7 @@ def tenant(data: dict[str, Any], options: Options) -> None:
         console.print(Text(f"  {key}: {value}"), soft_wrap=True)
 
 
-def lost(rows: Sequence[dict[str, Any]]) -> str:
+def format_deleted_objects(rows: Sequence[dict[str, Any]]) -> str:
     """Format the objects that are deleted with a tenant, with one kind per line."""
     found = []
     for row in rows:
@@ -69,7 +69,7 @@ def lost(rows: Sequence[dict[str, Any]]) -> str:
     return "\n".join(["In its namespace are:", *found]) if found else "Its namespace is empty."
 
 
-def templates(data: dict[str, Any], options: Options) -> None:
+def print_template_table(data: dict[str, Any], options: Options) -> None:
     """Print the output of `sloth tenants storage`."""
     table = Table(box=None, pad_edge=False, header_style="bold")
     for column in ("NAME", "SUMMARY"):

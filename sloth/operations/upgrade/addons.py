@@ -13,10 +13,10 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from sloth.catalogue.folder import addon, in_catalogue
+from sloth.catalogue.folder import is_in_catalogue, load_addon
 from sloth.model.finding import Finding
-from sloth.model.versions import minor, minor_text, numbers
-from sloth.phases.rolling.finding import blocks, unknown, warns
+from sloth.model.versions import format_minor_version, minor, parse_version_numbers
+from sloth.phases.rolling.finding import build_blocker, build_unknown_finding, build_warning
 
 Minor = tuple[int, int]
 _TAG = re.compile(r"v?(\d+)\.(\d+)(?=[.+-]|\Z)")
@@ -37,55 +37,55 @@ class Addon:
 
     def spans(self) -> Mapping[Minor, tuple[Minor, Minor]]:
         """Return `releases`, plus the releases that sloth itself installs, whose ranges come from `addon.yaml`."""
-        own = addon(self.name).releases if in_catalogue(self.name) else ()
-        return {**self.releases, **{minor(each.version): _span(*each.kubernetes) for each in own}}
+        own = load_addon(self.name).releases if is_in_catalogue(self.name) else ()
+        return {**self.releases, **{minor(each.version): _parse_version_range(*each.kubernetes) for each in own}}
 
 
-def _span(first: str, last: str) -> tuple[Minor, Minor]:
+def _parse_version_range(first: str, last: str) -> tuple[Minor, Minor]:
     """Parse the first and last minor version of a range, such as `1.33` and `1.36`."""
     return minor(f"{first}.0"), minor(f"{last}.0")
 
 
-def _releases(major: int, **spans: tuple[int, int]) -> dict[Minor, tuple[Minor, Minor]]:
+def _build_release_table(major: int, **spans: tuple[int, int]) -> dict[Minor, tuple[Minor, Minor]]:
     """Build a release table. `_releases(1, r18=(30, 33))` means that release 1.18 supports Kubernetes 1.30 to 1.33."""
     return {(major, int(name[1:])): ((1, first), (1, last)) for name, (first, last) in spans.items()}
 
 
-KNOWN = (
+KNOWN_ADDONS = (
     Addon(
         name="Cilium",
         images=("cilium/cilium", "mirrored-cilium-cilium"),
-        releases=_releases(1, r18=(30, 33)),
+        releases=_build_release_table(1, r18=(30, 33)),
         page="https://docs.cilium.io/en/stable/network/kubernetes/compatibility/",
     ),
     Addon(
         name="Calico",
         images=("calico/node", "mirrored-calico-node"),
-        releases=_releases(3, r31=(32, 35), r32=(34, 36), r33=(35, 37)),
+        releases=_build_release_table(3, r31=(32, 35), r32=(34, 36), r33=(35, 37)),
         page="https://docs.tigera.io/calico/latest/getting-started/kubernetes/requirements",
     ),
     Addon(
         name="cert-manager",
         images=("jetstack/cert-manager-controller",),
-        releases=_releases(1, r18=(29, 33), r19=(31, 35)),
+        releases=_build_release_table(1, r18=(29, 33), r19=(31, 35)),
         page="https://cert-manager.io/docs/releases/",
     ),
     Addon(
         name="Istio",
         images=("istio/pilot", "istio-release/pilot"),
-        releases=_releases(1, r25=(29, 32), r26=(29, 33), r27=(29, 33), r28=(30, 34), r29=(31, 35)),
+        releases=_build_release_table(1, r25=(29, 32), r26=(29, 33), r27=(29, 33), r28=(30, 34), r29=(31, 35)),
         page="https://istio.io/latest/docs/releases/supported-releases/",
     ),
     Addon(
         name="Kyverno",
         images=("kyverno/kyverno",),
-        releases=_releases(1, r16=(31, 34), r17=(32, 35), r18=(33, 35), r19=(33, 35)),
+        releases=_build_release_table(1, r16=(31, 34), r17=(32, 35), r18=(33, 35), r19=(33, 35)),
         page="https://kyverno.io/docs/installation/#compatibility-matrix",
     ),
     Addon(
         name="Cluster Autoscaler",
         images=("autoscaling/cluster-autoscaler",),
-        releases=_releases(1, r34=(34, 34), r35=(35, 35), r36=(36, 36), r37=(37, 37)),
+        releases=_build_release_table(1, r34=(34, 34), r35=(35, 35), r36=(36, 36), r37=(37, 37)),
         page="https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/README.md",
     ),
 )
@@ -100,95 +100,105 @@ class Running:
     release: Minor | None
 
 
-def question(kubectl: str) -> str:
+def build_addon_query(kubectl: str) -> str:
     """Return a read-only shell script that lists the workloads that use an image of a known addon."""
-    names = "|".join(image for addon in KNOWN for image in addon.images)
+    names = "|".join(image for addon in KNOWN_ADDONS for image in addon.images)
     each = f'{{range .items[*]}}{_IMAGE}{{"\\n"}}{{end}}'
     return f"""echo '= addons'
 addons=$({kubectl} get deployments,daemonsets,statefulsets -A -o jsonpath='{each}') || exit
 printf '%s\\n' "$addons" | grep -E '({names})([:@ ]|$)' || true"""
 
 
-def read(lines: Iterable[str]) -> tuple[Running, ...]:
+def parse_running_addons(lines: Iterable[str]) -> tuple[Running, ...]:
     """Parse the output of the addon query. Raises ValueError for an invalid line."""
     found = []
     for line in lines:
         workload, images = line.split("\t")
         found += [
-            Running(addon=addon, workload=workload, release=tag) for image in images.split() for addon, tag in _known(image)
+            Running(addon=addon, workload=workload, release=tag)
+            for image in images.split()
+            for addon, tag in _match_known_addons(image)
         ]
     return tuple(found)
 
 
-def _known(image: str) -> list[tuple[Addon, Minor | None]]:
+def _match_known_addons(image: str) -> list[tuple[Addon, Minor | None]]:
     path = image.partition("@")[0]
     repository, colon, tag = path.rpartition(":")
     if not colon or "/" in tag:  # no tag: the colon was a registry's port, or there is none
         repository, tag = path, ""
     version = _TAG.match(tag)
     release = (int(version[1]), int(version[2])) if version else None
-    return [(addon, release) for addon in KNOWN if any(f"/{repository}".endswith(f"/{name}") for name in addon.images)]
+    return [(addon, release) for addon in KNOWN_ADDONS if any(f"/{repository}".endswith(f"/{name}") for name in addon.images)]
 
 
-def unsupported(installed: Iterable[str], target: str) -> list[Finding]:
+def check_unsupported_addons(installed: Iterable[str], target: str) -> list[Finding]:
     """Return a blocker for each of sloth's addons that has no release for the target version."""
     return [
-        blocks(
+        build_blocker(
             "addons",
-            f"{name} has no release for Kubernetes {minor_text(target)}: {addon(name).refusals(target)}",
+            f"{name} has no release for Kubernetes {format_minor_version(target)}: {load_addon(name).refusals(target)}",
             f"sloth addons show {name}",
         )
         for name in sorted(installed)
-        if in_catalogue(name) and addon(name).release(target) is None
+        if is_in_catalogue(name) and load_addon(name).release(target) is None
     ]
 
 
-def outdated(installed: Mapping[str, str], running: str, target: str) -> list[Finding]:
+def check_untested_addons(installed: Mapping[str, str], running: str, target: str) -> list[Finding]:
     """Warn about addons that are untested on the target version.
 
     An addon that is known to fail blocks the upgrade, if the addon can be upgraded first.
     """
     found = []
-    for name in sorted(filter(in_catalogue, installed)):
-        known = addon(name)
+    for name in sorted(filter(is_in_catalogue, installed)):
+        known = load_addon(name)
         own, after = known.exactly(installed[name]), known.release(target, installed[name])
         if own is None or after is None:
             continue
         usable = [release for release in known.usable_releases(target) if not release.refusal(running)]
-        usable.sort(key=lambda release: numbers(installed[name]) < numbers(release.oldest))  # one step away first
+        usable.sort(
+            key=lambda release: parse_version_numbers(installed[name]) < parse_version_numbers(release.oldest)
+        )  # one step away first
         better = next((release for release in usable if own.refusal(target) or release.supports(target)), None)
         hint = f"sloth addons upgrade {name} --to {better.version}" if better else f"sloth addons show {name}"
         if better and own.refusal(target):
-            found.append(blocks("addons", f"{name} {own.version} {own.refusal(target)}", hint))
+            found.append(build_blocker("addons", f"{name} {own.version} {own.refusal(target)}", hint))
         elif not after.supports(target):
-            found.append(warns("addons", known.untested_warning(after, target), hint))
+            found.append(build_warning("addons", known.untested_warning(after, target), hint))
     return found
 
 
-def findings(running: Sequence[Running] | None, target: str) -> list[Finding]:
+def check_running_addons(running: Sequence[Running] | None, target: str) -> list[Finding]:
     """Report the addons that do not list the target version as supported. `running` is None if the addons were not read."""
     if running is None:
         return []
-    return [found for each in running if (found := _judged(each, minor(target)))]
+    return [found for each in running if (found := _check_addon_support(each, minor(target)))]
 
 
-def _judged(each: Running, target: Minor) -> Finding | None:
+def _check_addon_support(each: Running, target: Minor) -> Finding | None:
     known, hint = each.addon, f"see {each.addon.page}"
     if each.release is None:
-        return unknown("addons", f"{each.workload} runs {known.name}, but its image does not show the release", hint)
-    what = f"{each.workload} runs {known.name} {_text(each.release)}"
+        return build_unknown_finding(
+            "addons", f"{each.workload} runs {known.name}, but its image does not show the release", hint
+        )
+    what = f"{each.workload} runs {known.name} {_format_minor(each.release)}"
     releases = known.spans()
     span = releases.get(each.release)
     if span is None and each.release < min(releases):
-        oldest = _text(min(releases))
-        return warns("addons", f"{what}, which is older than {oldest}, the first release with known supported versions", hint)
+        oldest = _format_minor(min(releases))
+        return build_warning(
+            "addons", f"{what}, which is older than {oldest}, the first release with known supported versions", hint
+        )
     if span is None:
-        return unknown("addons", f"{what}: its supported Kubernetes versions are unknown", hint)
+        return build_unknown_finding("addons", f"{what}: its supported Kubernetes versions are unknown", hint)
     if span[0] <= target <= span[1]:
         return None
-    names = _text(span[0]) if span[0] == span[1] else f"{_text(span[0])} to {_text(span[1])}"
-    return warns("addons", f"{what}, which supports Kubernetes {names}, not {_text(target)}", f"upgrade it first: {hint}")
+    names = _format_minor(span[0]) if span[0] == span[1] else f"{_format_minor(span[0])} to {_format_minor(span[1])}"
+    return build_warning(
+        "addons", f"{what}, which supports Kubernetes {names}, not {_format_minor(target)}", f"upgrade it first: {hint}"
+    )
 
 
-def _text(version: Minor) -> str:
+def _format_minor(version: Minor) -> str:
     return f"{version[0]}.{version[1]}"

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.flags import AllowDrains, DryRun, Yes
 
 To = Annotated[
@@ -31,14 +31,14 @@ Batch = Annotated[
 def register(group: typer.Typer) -> None:
     """Add the subcommands of `sloth upgrade`."""
 
-    @verb(group, "plan")
+    @subcommand(group, "plan")
     def plan(options: Options, *, to: To = "", exit_code: ExitCode = False) -> Outcome:
         """Show available versions, blockers and the order of the nodes. Changes nothing."""
         from sloth.operations.upgrade.actions import show_plan
 
         return show_plan(options, to=to, exit_code=exit_code)
 
-    @verb(group, "apply")
+    @subcommand(group, "apply")
     def apply(
         options: Options,
         *,

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from sloth.certificates.kubelets import RenewKubelets
-from sloth.cluster.versions import Versions
+from sloth.cluster.versions import SelectNodeVersions
 from sloth.model.phase import Phase
 from sloth.operations.upgrade.phase_begin import BeginUpgrade
 from sloth.operations.upgrade.phase_etcd import UpgradeEtcd
 from sloth.operations.upgrade.phase_finish import FinishUpgrade
 from sloth.operations.upgrade.phase_look import InspectCluster
-from sloth.operations.upgrade.phase_nodes import Preload, UpgradeControlPlane, UpgradeWorkers
+from sloth.operations.upgrade.phase_nodes import PreloadImages, UpgradeControlPlane, UpgradeWorkers
 from sloth.operations.upgrade.phase_runtime import PatchRuntime
 from sloth.phases.backup_schedule import BackupSchedule
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
 from sloth.phases.kubeconfig import ReadKubeconfig
-from sloth.phases.rolling.batches import Pace
+from sloth.phases.rolling.batches import RolloutSettings
 from sloth.phases.rolling.spread_dns import SpreadDns
 from sloth.phases.settle import ClusterServices
 from sloth.phases.survey import Survey
@@ -33,13 +33,13 @@ def plan_phases(tools: Tools) -> list[Phase]:
     ]
 
 
-def apply(tools: Tools, pace: Pace, prediction: Phase | None = None, *, by: str = "") -> list[Phase]:
+def apply_phases(tools: Tools, pace: RolloutSettings, prediction: Phase | None = None, *, by: str = "") -> list[Phase]:
     """Return the phases of `upgrade apply`, in order. `prediction` reports the outage, unless a prompt has already done so."""
     return [
         *plan_phases(tools),
         *([prediction] if prediction else []),
         BeginUpgrade(tools.distribution, by=by),
-        Preload(tools.distribution),
+        PreloadImages(tools.distribution),
         UpgradeEtcd(tools.distribution),
         UpgradeControlPlane(tools.distribution, pace),
         UpgradeWorkers(tools.distribution, pace),
@@ -53,12 +53,12 @@ def apply(tools: Tools, pace: Pace, prediction: Phase | None = None, *, by: str 
     ]
 
 
-def patch_runtime(tools: Tools) -> list[Phase]:
+def runtime_patch_phases(tools: Tools) -> list[Phase]:
     """List the phases of an `upgrade apply` that only has patches of containerd or runc to install."""
     return [
         Survey(keeps_stopped=True),
         Connect(tools.login_for, rotate=False),
         Inspect(tools.distribution, skips_silent=True),
-        Versions(),
+        SelectNodeVersions(),
         PatchRuntime(tools.distribution),
     ]

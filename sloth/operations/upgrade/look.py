@@ -12,33 +12,33 @@ from functools import lru_cache
 from sloth.operations.upgrade import addons, extensions
 from sloth.operations.upgrade.addons import Running
 from sloth.operations.upgrade.extensions import Extensions
-from sloth.phases.rolling.overview import Overview, overview_question, read_overview, split_sections
-from sloth.phases.upgrade_node import HOLDS
-from sloth.versions.removed_apis import DROPPED, Removed, requested
+from sloth.phases.rolling.overview import Overview, build_overview_script, parse_overview, split_sections
+from sloth.phases.upgrade_node import CORDON_REASON
+from sloth.versions.removed_apis import DROPPED, RemovedApi, parse_requested_apis
 
 
 @dataclass(frozen=True, kw_only=True)
 class Inspection(Overview):
     """The parsed response to the cluster query that precedes an upgrade."""
 
-    apis: tuple[Removed, ...] | None = None  # deprecated APIs that were requested; None = not read
+    apis: tuple[RemovedApi, ...] | None = None  # deprecated APIs that were requested; None = not read
     extensions: Extensions = field(default_factory=Extensions)
     addons: tuple[Running, ...] | None = None  # well-known software that others installed; None = not read
     dropped: Mapping[str, str] = field(default_factory=dict)  # qualified resource -> `none`, `some` or `unknown` objects
     snapshot: float = 0.0  # Unix seconds of the newest snapshot on the node that was asked; 0 = none
 
 
-def question(kubectl: str, addresses: Sequence[str], snapshots: str) -> str:
+def build_inspection_query(kubectl: str, addresses: Sequence[str], snapshots: str) -> str:
     """Return the read-only shell script that inspects the cluster.
 
     `addresses` are the control-plane nodes' mesh addresses; `snapshots` is the directory of etcd snapshots.
     """
     servers = " ".join(addresses)
     at = "--server=https://$address:6443"
-    return f"""{overview_question(kubectl, addresses)}
-{extensions.question(kubectl)}
-{addons.question(kubectl)}
-{dropped_question(kubectl, DROPPED)}
+    return f"""{build_overview_script(kubectl, addresses)}
+{extensions.build_extension_query(kubectl)}
+{addons.build_addon_query(kubectl)}
+{build_dropped_api_query(kubectl, DROPPED)}
 echo '= snapshot'
 stat -c %Y {snapshots}/*.db 2>/dev/null | sort -n | tail -n 1
 echo '= apis'
@@ -49,22 +49,22 @@ done
 true"""
 
 
-def dropped_question(kubectl: str, apis: Sequence[Removed]) -> str:
+def build_dropped_api_query(kubectl: str, apis: Sequence[RemovedApi]) -> str:
     """Return a shell script that prints for each API whether it has objects. A disabled API has no objects."""
     lines = ["echo '= dropped'"]
     for api in apis:
         lines += [
             f"case $({kubectl} get --raw '/apis/{api.api}/{api.resource}?limit=1' 2>&1) in",
-            f"""  *'"items":[{{'*) echo {api.qualified} some ;;""",
-            f"""  *'"items":[]'* | *'(NotFound)'*) echo {api.qualified} none ;;""",
-            f"  *) echo {api.qualified} unknown ;;",
+            f"""  *'"items":[{{'*) echo {api.qualified_name} some ;;""",
+            f"""  *'"items":[]'* | *'(NotFound)'*) echo {api.qualified_name} none ;;""",
+            f"  *) echo {api.qualified_name} unknown ;;",
             "esac",
         ]
     return "\n".join(lines)
 
 
 @lru_cache(maxsize=4)
-def parse(text: str) -> Inspection:
+def parse_inspection(text: str) -> Inspection:
     """Parse the answer. Raises ValueError if it is invalid."""
     parts = split_sections(text)
     if "apis" not in parts:
@@ -73,10 +73,10 @@ def parse(text: str) -> Inspection:
         raise ValueError("the response has no beginning")
     apis = parts["apis"]
     return Inspection(
-        **vars(read_overview(parts, HOLDS)),
-        extensions=extensions.read(parts),
-        addons=addons.read(parts["addons"]) if "addons" in parts else None,
-        apis=tuple(requested("\n".join(apis))) if "read" in apis else None,
+        **vars(parse_overview(parts, CORDON_REASON)),
+        extensions=extensions.parse_extensions(parts),
+        addons=addons.parse_running_addons(parts["addons"]) if "addons" in parts else None,
+        apis=tuple(parse_requested_apis("\n".join(apis))) if "read" in apis else None,
         dropped=dict(line.split() for line in parts.get("dropped", ())),
         snapshot=float(parts["snapshot"][0]) if parts["snapshot"] else 0.0,
     )

@@ -7,25 +7,25 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.errors import ConnectError, KubernetesError, MachinesError
-from sloth.managed.cloud import apply_layout, current, require_own
-from sloth.managed.layout import Layout, exact, minor_of, newer
-from sloth.managed.nodes import count_ready, lagging
+from sloth.managed.cloud import apply_layout, current_layout, require_recorded_cluster
+from sloth.managed.layout import Layout, find_newest_minor, minor_to_full_version, parse_minor_version
+from sloth.managed.nodes import count_ready, list_outdated_nodes
 from sloth.managed.pools import await_pools, warn_of_drain
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.finding import Finding
 from sloth.model.gone_node import REPLACING_DELETES
-from sloth.model.phase import AtService, Order, PhaseRun, Say, UpdateRecord
+from sloth.model.phase import AtService, PhaseRequest, PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.operations.upgrade import addons
-from sloth.operations.upgrade.checks import workload_findings
+from sloth.operations.upgrade.checks import run_workload_checks
 from sloth.operations.upgrade.look import Inspection
-from sloth.operations.upgrade.look_api import inspect
-from sloth.phases.rolling.finding import blocks
-from sloth.phases.server import api_order
+from sloth.operations.upgrade.look_api import inspect_through_api
+from sloth.phases.rolling.finding import build_blocker
+from sloth.phases.server import build_api_request
 
 
-def steps(layout: Layout, target: str) -> Iterator[tuple[str, Layout]]:
+def plan_upgrade_steps(layout: Layout, target: str) -> Iterator[tuple[str, Layout]]:
     """Yield the title and the resulting layout of each step that remains until everything runs the minor version `target`.
 
     Pools that lag behind come first, because EKS upgrades no control plane before them.
@@ -38,14 +38,14 @@ def steps(layout: Layout, target: str) -> Iterator[tuple[str, Layout]]:
         if layout.addons_version != minor:
             yield f"the cloud's addons to {minor}", (layout := replace(layout, addons_version=minor))
         for pool in layout.pools:
-            if newer(pool.version, minor) != pool.version:
+            if find_newest_minor(pool.version, minor) != pool.version:
                 yield f"pool {pool.name} to {minor}", layout.with_pool(replace(pool, version=minor, upgrading=True))
                 layout = layout.with_pool(replace(pool, version=minor))
 
 
 def list_outdated_pools(layout: Layout, target: str) -> set[str]:
     """Return the pools whose nodes an upgrade to that minor replaces."""
-    return {pool.name for _, after in steps(layout, target) for pool in after.pools if pool.upgrading}
+    return {pool.name for _, after in plan_upgrade_steps(layout, target) for pool in after.pools if pool.upgrading}
 
 
 @dataclass
@@ -57,30 +57,33 @@ class Look:
     title: str = "Check versions and workloads"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        require_own(cluster)
+        require_recorded_cluster(cluster)
         versions = yield AtService(lambda service: service.versions())
-        self.offered = [exact(minor) for minor in versions]
-        self.seen = yield api_order("read workloads", None, cluster, inspect, changes=False)
+        self.offered = [minor_to_full_version(minor) for minor in versions]
+        self.seen = yield build_api_request("read workloads", None, cluster, inspect_through_api, changes=False)
         return cluster
 
     def findings(self, cluster: Cluster, target: str) -> list[Finding]:
         """Return the findings for an upgrade to the exact version `target`, with the blockers first."""
-        layout, installed = current(cluster), cluster.record.addons
+        layout, installed = current_layout(cluster), cluster.record.addons
         found = [
-            blocks("nodes", f"pool {pool.name} has {ready} of {pool.count} nodes Ready", "sloth status")
+            build_blocker("nodes", f"pool {pool.name} has {ready} of {pool.count} nodes Ready", "sloth status")
             for pool in layout.staying
             if (ready := count_ready(cluster.members, pool)) < pool.count and not cluster.record.upgrade
         ]
         if layout.leaving or layout.rotated:
-            found.append(blocks("nodes", "the replacement of a pool is not finished", "sloth up"))
+            found.append(build_blocker("nodes", "the replacement of a pool is not finished", "sloth up"))
         if target != cluster.version:
-            found += [*addons.unsupported(installed, target), *addons.outdated(installed, cluster.version, target)]
-        found += workload_findings(self.seen, cluster.version, target)
+            found += [
+                *addons.check_unsupported_addons(installed, target),
+                *addons.check_untested_addons(installed, cluster.version, target),
+            ]
+        found += run_workload_checks(self.seen, cluster.version, target)
         return sorted(found, key=lambda each: -each.severity)
 
 
 @dataclass(frozen=True)
-class UpgradeAtService:
+class UpgradeManagedCluster:
     """A phase that upgrades a managed cluster. Each finished step is saved; the next run learns the rest from the survey."""
 
     target: str  # exact
@@ -88,34 +91,34 @@ class UpgradeAtService:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Apply the remaining upgrade steps. Raises MachinesError, which names the disruption budgets that allow no eviction."""
-        layout = current(cluster)
+        layout = current_layout(cluster)
         note: dict[str, Any] = {"to": self.target, "from": cluster.version, **cluster.record.upgrade}
         yield UpdateRecord(change=lambda record: replace(layout.into(record), upgrade=note))
-        outdated = list_outdated_pools(layout, minor_of(self.target))
+        outdated = list_outdated_pools(layout, parse_minor_version(self.target))
         yield from warn_of_drain(cluster, [member for member in cluster.members if member.group in outdated])
-        for title, after in steps(layout, minor_of(self.target)):
+        for title, after in plan_upgrade_steps(layout, parse_minor_version(self.target)):
             yield Say(text=Activity(title))
-            cluster = yield from apply_step(cluster, after, again="sloth upgrade apply --resume")
-        _require_new_nodes(cluster)
-        yield UpdateRecord(change=lambda record: _finished(record, minor_of(self.target)))
+            cluster = yield from apply_upgrade_step(cluster, after, again="sloth upgrade apply --resume")
+        _require_upgraded_nodes(cluster)
+        yield UpdateRecord(change=lambda record: _with_finished_upgrade(record, parse_minor_version(self.target)))
         return cluster
 
 
-def apply_step(cluster: Cluster, after: Layout, *, again: str) -> PhaseRun:
+def apply_upgrade_step(cluster: Cluster, after: Layout, *, again: str) -> PhaseRun:
     """Apply a layout, and wait for the pools that get new nodes. `again` is the command that continues."""
     try:
         cluster = yield from apply_layout(cluster, after)
     except MachinesError as error:
         if any(pool.upgrading for pool in after.pools):
-            error.summary += yield from _name_budgets(cluster)
+            error.summary += yield from _describe_blocking_budgets(cluster)
         error.hint = error.hint.replace("sloth up", again)
         raise
     return (yield from await_pools(cluster, [pool for pool in after.pools if pool.upgrading]))
 
 
-def _require_new_nodes(cluster: Cluster) -> None:
-    for pool in current(cluster).staying:
-        if old := lagging(cluster.members, pool):
+def _require_upgraded_nodes(cluster: Cluster) -> None:
+    for pool in current_layout(cluster).staying:
+        if old := list_outdated_nodes(cluster.members, pool):
             raise KubernetesError(
                 "managed/nodes-late",
                 f"the cloud reports {pool.version} for pool {pool.name}, but these nodes are older: {', '.join(old)}",
@@ -125,17 +128,17 @@ def _require_new_nodes(cluster: Cluster) -> None:
             )
 
 
-def _name_budgets(cluster: Cluster) -> Generator[Order, Any, str]:
+def _describe_blocking_budgets(cluster: Cluster) -> Generator[PhaseRequest, Any, str]:
     """Return a text that names the disruption budgets that allow no eviction. The cloud only says that an eviction failed."""
     try:
-        seen: Inspection = yield api_order("read budgets", None, cluster, inspect, changes=False)
+        seen: Inspection = yield build_api_request("read budgets", None, cluster, inspect_through_api, changes=False)
     except (ConnectError, KubernetesError):
         return ""
     tight = [each.name for each in seen.budgets if each.expected and not each.allowed]
     return f"; disruption budgets allow no eviction: {', '.join(tight)}" if tight else ""
 
 
-def _finished(record: Record, minor: str) -> Record:
+def _with_finished_upgrade(record: Record, minor: str) -> Record:
     """Return the state after a finished upgrade. Only the version of the saved spec changes, as no other edit was applied."""
     spec = record.document["spec"]
     spec = {**spec, "kubernetes": {**spec["kubernetes"], "version": minor}}

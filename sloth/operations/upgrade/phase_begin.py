@@ -9,23 +9,23 @@ from dataclasses import dataclass, field, replace
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Advises, BlocksUpgrades, BringsComponents, HasEtcd
 from sloth.errors import KubernetesError
-from sloth.etcd.versions import needed_etcd
-from sloth.k3s_family.hardening import hardening_warnings
+from sloth.etcd.versions import get_required_etcd_version
+from sloth.k3s_family.hardening import list_hardening_warnings
 from sloth.model.cluster import Cluster
 from sloth.model.finding import Finding
 from sloth.model.phase import PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.severity import Severity
-from sloth.operations.upgrade.addons import outdated, unsupported
-from sloth.operations.upgrade.checks import findings
+from sloth.operations.upgrade.addons import check_unsupported_addons, check_untested_addons
+from sloth.operations.upgrade.checks import run_upgrade_checks
 from sloth.operations.upgrade.etcd_plan import plan_etcd
 from sloth.operations.upgrade.halt import RESUME
-from sloth.operations.upgrade.phase_look import read_inspection, server_of
-from sloth.operations.upgrade.removed_settings import setting_findings
+from sloth.operations.upgrade.phase_look import read_inspection, require_working_server
+from sloth.operations.upgrade.removed_settings import check_removed_settings
 from sloth.phases.etcd_version import fetch_etcd
 from sloth.phases.quorum import guard_restart, save_snapshot
-from sloth.phases.rolling.checks import crowded, names, silent, silent_workers
-from sloth.phases.rolling.finding import blocks, warns
+from sloth.phases.rolling.checks import check_pool_limits, list_unavailable_nodes, list_unreachable_workers, map_server_addresses
+from sloth.phases.rolling.finding import build_blocker, build_warning
 from sloth.phases.unknown_keys import refuse_unknown_keys
 
 
@@ -44,8 +44,8 @@ class BeginUpgrade:
     def run(self, cluster: Cluster) -> PhaseRun:
         """Run the checks, save a snapshot, and record the upgrade. Raises KubernetesError `upgrade/blocked` with all blockers."""
         refuse_unknown_keys(cluster)
-        found = check(self.distribution, cluster, self.now())
-        refuse([each for each in found if each.severity == Severity.CRITICAL], cluster.version)
+        found = check_cluster_for_upgrade(self.distribution, cluster, self.now())
+        refuse_blocked_upgrade([each for each in found if each.severity == Severity.CRITICAL], cluster.version)
         for each in found:
             yield Say(text=each.summary, warning=each.severity == Severity.WARNING and each.code != "snapshot")
         etcd = plan_etcd(self.distribution, cluster)
@@ -57,7 +57,7 @@ class BeginUpgrade:
             resumed = {key: value for key, value in cluster.record.upgrade.items() if key != "by" or self.by}
             resumed["to"] = cluster.version
             return replace(cluster, record=(yield UpdateRecord(change=lambda record: replace(record, upgrade=resumed))))
-        server = server_of(cluster)
+        server = require_working_server(cluster)
         if isinstance(self.distribution, HasEtcd):
             yield from guard_restart(self.distribution, cluster, server, None, then=RESUME)
             yield from save_snapshot(self.distribution.etcd_access(), server, "before-upgrade")
@@ -76,14 +76,14 @@ class BeginUpgrade:
         return replace(cluster, record=(yield UpdateRecord(change=begin)))
 
 
-def check(distribution: Distribution, cluster: Cluster, now: float) -> list[Finding]:
+def check_cluster_for_upgrade(distribution: Distribution, cluster: Cluster, now: float) -> list[Finding]:
     """Run all pre-upgrade checks on the cluster, and return the findings. `cluster.version` is the target version."""
     brings = distribution.components if isinstance(distribution, BringsComponents) else lambda _: {}
-    found = findings(
+    found = run_upgrade_checks(
         read_inspection(cluster),
-        names=names(cluster),
-        silent=silent(cluster),
-        waiting=silent_workers(cluster),
+        names=map_server_addresses(cluster),
+        silent=list_unavailable_nodes(cluster),
+        waiting=list_unreachable_workers(cluster),
         running=cluster.record.kubernetes_version,
         target=cluster.version,
         now=now,
@@ -92,21 +92,24 @@ def check(distribution: Distribution, cluster: Cluster, now: float) -> list[Find
         after=brings(cluster.version),
     )
     if len(cluster.record.leases) == 1:
-        found.append(warns("disruption", "the only node keeps its pods, which may restart", "choose a quiet hour"))
+        found.append(build_warning("disruption", "the only node keeps its pods, which may restart", "choose a quiet hour"))
     etcd = plan_etcd(distribution, cluster)
     found += etcd.findings
-    found += setting_findings(cluster, etcd.target or needed_etcd(distribution.needs(cluster.version)))
+    found += check_removed_settings(cluster, etcd.target or get_required_etcd_version(distribution.needs(cluster.version)))
     blockers = distribution.blockers(cluster) if isinstance(distribution, BlocksUpgrades) else ()
-    found += [blocks("distribution", text, hint) for text, hint in blockers]
-    found += [warns("distribution", text, "sloth scan") for text in hardening_warnings(cluster)]
+    found += [build_blocker("distribution", text, hint) for text, hint in blockers]
+    found += [build_warning("distribution", text, "sloth scan") for text in list_hardening_warnings(cluster)]
     advice = distribution.advice(cluster) if isinstance(distribution, Advises) else ()
-    found += unsupported(cluster.record.addons, cluster.version)
-    found += outdated(cluster.record.addons, cluster.record.kubernetes_version, cluster.version)
-    found += [*crowded(cluster, read_inspection(cluster)), *(warns("distribution", text, hint) for text, hint in advice)]
+    found += check_unsupported_addons(cluster.record.addons, cluster.version)
+    found += check_untested_addons(cluster.record.addons, cluster.record.kubernetes_version, cluster.version)
+    found += [
+        *check_pool_limits(cluster, read_inspection(cluster)),
+        *(build_warning("distribution", text, hint) for text, hint in advice),
+    ]
     return sorted(found, key=lambda finding: finding.severity != Severity.CRITICAL)
 
 
-def refuse(found: Sequence[Finding], target: str) -> None:
+def refuse_blocked_upgrade(found: Sequence[Finding], target: str) -> None:
     """Raise KubernetesError if anything blocks."""
     if found:
         raise KubernetesError(

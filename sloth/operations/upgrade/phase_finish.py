@@ -7,17 +7,17 @@ from dataclasses import dataclass, replace
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
-from sloth.model.missed import UPGRADE, with_missed, without_missed
+from sloth.model.missed import UPGRADE, add_missed_change, clear_missed_changes
 from sloth.model.phase import Each, PhaseRun, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.step import Script
-from sloth.operations.upgrade.checks import unfinished
+from sloth.operations.upgrade.checks import list_unfinished_work
 from sloth.operations.upgrade.halt import RESUME, halt_on_failure
-from sloth.operations.upgrade.phase_look import ask, read, server_of
+from sloth.operations.upgrade.phase_look import parse_node_response, query_cluster_state, require_working_server
 from sloth.operations.upgrade.phase_nodes import wait_for_workloads
-from sloth.phases.rolling.checks import names
+from sloth.phases.rolling.checks import map_server_addresses
 from sloth.phases.rolling.gate import with_timeout
-from sloth.phases.rolling.halt import each
+from sloth.phases.rolling.halt import wrap_request
 
 
 @dataclass(frozen=True)
@@ -32,13 +32,15 @@ class FinishUpgrade:
 
         Raises KubernetesError `upgrade/unfinished` with the missing parts, and `upgrade/halted` if workloads do not recover.
         """
-        server = server_of(cluster)
+        server = require_working_server(cluster)
         stopping = halt_on_failure("the cluster has problems", cluster)
-        answers = yield from stopping(each(Each(title=self.title, scripts={server.name: self._read_final_state(cluster)})))
-        seen = read(answers[server.name], server.name)
-        present = {name: address for name, address in names(cluster).items() if cluster.answers(name)}
-        behind = [name for name in cluster.silent_members if unfinished(seen, {name: ""}, cluster.version)]
-        missing = unfinished(seen, present, cluster.version)
+        answers = yield from stopping(
+            wrap_request(Each(title=self.title, scripts={server.name: self._read_final_state(cluster)}))
+        )
+        seen = parse_node_response(answers[server.name], server.name)
+        present = {name: address for name, address in map_server_addresses(cluster).items() if cluster.answers(name)}
+        behind = [name for name in cluster.silent_members if list_unfinished_work(seen, {name: ""}, cluster.version)]
+        missing = list_unfinished_work(seen, present, cluster.version)
         if missing:
             raise KubernetesError(
                 "upgrade/unfinished",
@@ -48,11 +50,11 @@ class FinishUpgrade:
             )
 
         def change(record: Record) -> Record:
-            record = without_missed(with_missed(record, behind, UPGRADE), present, [UPGRADE])
+            record = clear_missed_changes(add_missed_change(record, behind, UPGRADE), present, [UPGRADE])
             return replace(record, kubernetes_version=cluster.version, upgrade={})
 
         return replace(cluster, record=(yield UpdateRecord(change=change)))
 
     def _read_final_state(self, cluster: Cluster) -> Script[str]:
         yield with_timeout(wait_for_workloads(self.distribution, cluster), cluster.spec)
-        return (yield from ask(self.distribution, cluster))
+        return (yield from query_cluster_state(self.distribution, cluster))

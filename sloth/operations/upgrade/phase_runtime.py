@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun, Say
-from sloth.model.step import once
-from sloth.operations.upgrade.phase_look import kubectl, server_of
-from sloth.phases.etcd_version import record_etcd
-from sloth.phases.prepare import as_prepared, preparations
-from sloth.phases.quorum import guard_restart, other_server
-from sloth.phases.rolling.gate import nodes_are_well
+from sloth.model.step import script_from_steps
+from sloth.operations.upgrade.phase_look import require_kubectl, require_working_server
+from sloth.phases.etcd_version import record_component_versions
+from sloth.phases.prepare import build_prepare_scripts, mark_prepared
+from sloth.phases.quorum import find_other_server, guard_restart
+from sloth.phases.rolling.gate import wait_for_healthy_nodes
 
 
 @dataclass(frozen=True)
@@ -32,14 +32,14 @@ class PatchRuntime:
             if recorded.missed or not recorded.joined:  # it may need a drain or a join first
                 yield Say(text=f"{node.name} is behind the others, and gets the patch from `sloth up`", warning=True)
                 continue
-            if scripts := preparations(self.distribution, [node], cluster):
+            if scripts := build_prepare_scripts(self.distribution, [node], cluster):
                 if node.is_control_plane:
-                    other = other_server(node, cluster)
+                    other = find_other_server(node, cluster)
                     yield from guard_restart(self.distribution, cluster, other, node, then="sloth upgrade apply")
                 yield Each(title=f"patch {node.name}", scripts=scripts)
-                cluster = as_prepared(self.distribution, node, cluster)
+                cluster = mark_prepared(self.distribution, node, cluster)
             # Also for a node that has the patch: an earlier run may have stopped at it.
-            gate = nodes_are_well(kubectl(self.distribution), [node.name], cluster.version)
-            yield Each(title=f"check {node.name}", scripts={server_of(cluster).name: once(gate)})
+            gate = wait_for_healthy_nodes(require_kubectl(self.distribution), [node.name], cluster.version)
+            yield Each(title=f"check {node.name}", scripts={require_working_server(cluster).name: script_from_steps(gate)})
         # Recorded last: until then the same command continues, and `up` puts the former patches back.
-        return (yield from record_etcd(cluster.with_waiting("its container runtime", cluster.silent_members)))
+        return (yield from record_component_versions(cluster.with_waiting("its container runtime", cluster.silent_members)))

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from sloth.model.cluster import Cluster
 from sloth.model.finding import Finding
-from sloth.model.versions import minor, minor_text
-from sloth.phases.rolling.finding import blocks, warns
-from sloth.versions.removed_settings import Settings, refused_settings, spec_settings
+from sloth.model.versions import format_minor_version, minor
+from sloth.phases.rolling.finding import build_blocker, build_warning
+from sloth.versions.removed_settings import Settings, find_upgrade_blockers, get_spec_settings
 
 _UNLIMITED_EVENTS = (1, 37)  # CHANGELOG-1.37.md
 
 
-def setting_findings(cluster: Cluster, etcd: str) -> list[Finding]:
+def check_removed_settings(cluster: Cluster, etcd: str) -> list[Finding]:
     """Check the settings in the spec and on the nodes against `cluster.version` and the etcd version `etcd`.
 
     Nodes restart with new programs before they get new settings, so removing a setting from the spec is not enough.
@@ -19,27 +19,29 @@ def setting_findings(cluster: Cluster, etcd: str) -> list[Finding]:
     Nodes restart with new programs before they get new settings, so it is not enough to remove one from the spec.
     """
     running, target = cluster.record.kubernetes_version, cluster.version
-    wanted = spec_settings(cluster.spec)
-    refused = list(refused_settings(wanted, running, target, etcd))
-    found = [blocks("settings", text, f"remove it, then {apply_first(running)}") for text in refused]
+    wanted = get_spec_settings(cluster.spec)
+    refused = list(find_upgrade_blockers(wanted, running, target, etcd))
+    found = [build_blocker("settings", text, f"remove it, then {advise_applying_spec_first(running)}") for text in refused]
     if not cluster.record.upgrade:  # meanwhile `up` applies no settings
-        left = [text for text in refused_settings(_applied(cluster), running, target, etcd) if text not in refused]
-        found += [blocks("settings", f"{text}; nodes still have it", apply_first(running)) for text in left]
+        left = [
+            text for text in find_upgrade_blockers(_read_applied_settings(cluster), running, target, etcd) if text not in refused
+        ]
+        found += [build_blocker("settings", f"{text}; nodes still have it", advise_applying_spec_first(running)) for text in left]
     if minor(running) < _UNLIMITED_EVENTS <= minor(target):
         found += [
-            warns("settings", f"{field}.eventRecordQPS: 0 means no limit from 1.37 on", "set it to 50 to keep the limit")
+            build_warning("settings", f"{field}.eventRecordQPS: 0 means no limit from 1.37 on", "set it to 50 to keep the limit")
             for field, kubelet in wanted.kubelets.items()
             if kubelet.get("eventRecordQPS") == 0
         ]
     return found
 
 
-def apply_first(running: str) -> str:
+def advise_applying_spec_first(running: str) -> str:
     """Return the hint for applying the spec before the upgrade: `up` refuses a raised version."""
-    return f'run `sloth up` with spec.kubernetes.version "{minor_text(running)}"'
+    return f'run `sloth up` with spec.kubernetes.version "{format_minor_version(running)}"'
 
 
-def _applied(cluster: Cluster) -> Settings:
+def _read_applied_settings(cluster: Cluster) -> Settings:
     """Read the spec of the last `up`, and the flags in etcd's manifests."""
     spec = cluster.record.document.get("spec") or {}
     kubernetes = spec.get("kubernetes") or {}

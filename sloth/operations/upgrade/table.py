@@ -8,12 +8,12 @@ from rich.console import Console
 from rich.table import Table
 from rich.text import Text
 
-from sloth.hints import for_shell, with_next, with_options
+from sloth.hints import add_program_path, add_selection_options, complete_next_lines
 from sloth.model.options import Options
-from sloth.model.outage import read_outages
-from sloth.operations.upgrade.checks import age
-from sloth.operations.upgrade.order import describe_order
-from sloth.terminal.alike import fold_nodes, generalize, group_alike, shorten_lists
+from sloth.model.outage import parse_outages
+from sloth.operations.upgrade.checks import format_age
+from sloth.operations.upgrade.order import describe_upgrade_order
+from sloth.terminal.alike import group_similar_items, merge_similar_nodes, shorten_lists, strip_names_and_numbers
 from sloth.terminal.console import print_table, stdout
 from sloth.terminal.sentences import print_sentences
 
@@ -21,7 +21,7 @@ _MARKS = {"blocks": ("✗ ", "red"), "unknown": ("? ", "yellow"), "warns": ("! "
 _COLOUR = {"Ready": "green", "NotReady": "red", "unknown": "yellow"}
 
 
-def upgrade_plan(data: dict[str, Any], options: Options) -> None:
+def print_upgrade_plan(data: dict[str, Any], options: Options) -> None:
     """Print the upgrade plan to standard output."""
     show_upgrade_plan(data, stdout(options), options)
 
@@ -31,24 +31,28 @@ def show_upgrade_plan(data: dict[str, Any], console: Console, options: Options =
     findings = data["findings"]
     if not options.verbose:
         findings = _fold_findings([row for row in findings if row["check"] != "snapshot"])  # the upgrade takes one itself
-    for line in (*_head(data), *_describe_work(data, full=options.verbose)):
+    for line in (*_format_header_lines(data), *_describe_upgrade_steps(data, full=options.verbose)):
         print_sentences(console, Text(line))
     if options.verbose or data["under_way"] or not console.is_terminal:  # scripts read the table, up to an empty line
         console.print()
-        print_table(console, _nodes(data if options.verbose else {"nodes": fold_nodes(data["nodes"])}))
+        print_table(console, _build_node_table(data if options.verbose else {"nodes": merge_similar_nodes(data["nodes"])}))
         console.print()
     for each in findings:
         print_sentences(console, Text.assemble(_MARKS[each["level"]], f"{each['check']}: {each['text']}"))
-        console.print(Text(f"    next: {for_shell(with_options(each['hint'], options))}", style="yellow"), soft_wrap=True)
-    for line in read_outages(data["outage"]).lines if "outage" in data else ():
+        console.print(
+            Text(f"    next: {add_program_path(add_selection_options(each['hint'], options))}", style="yellow"), soft_wrap=True
+        )
+    for line in parse_outages(data["outage"]).lines if "outage" in data else ():
         print_sentences(console, Text.assemble(_MARKS["warns"], f"outage: {line}"))
-    if ending := _end(data):
-        console.print(Text(with_next(ending, options)), soft_wrap=True)
+    if ending := _format_closing_line(data):
+        console.print(Text(complete_next_lines(ending, options)), soft_wrap=True)
 
 
 def _fold_findings(rows: list[dict[str, Any]]) -> list[dict[str, Any]]:
     """Reduce each group of similar findings to its first finding. A finding about a node begins with the node's name."""
-    groups = group_alike(rows, lambda row: (row["level"], row["check"], generalize(row["text"], row["text"].split()[:1])))
+    groups = group_similar_items(
+        rows, lambda row: (row["level"], row["check"], strip_names_and_numbers(row["text"], row["text"].split()[:1]))
+    )
     folded = []
     for first, *others in groups:
         more = f" (and {len(others)} more like it)" if others else ""
@@ -56,7 +60,7 @@ def _fold_findings(rows: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return folded
 
 
-def _head(data: dict[str, Any]) -> list[str]:
+def _format_header_lines(data: dict[str, Any]) -> list[str]:
     lines = [f"{data['cluster']} already runs {data['from']}"]
     if data["to"] != data["from"]:
         lines = [f"Upgrade {data['cluster']} from {data['from']} to {data['to']}"]
@@ -67,7 +71,7 @@ def _head(data: dict[str, Any]) -> list[str]:
     return lines + [f"newest patch of {name}: {version}" for name, version in data.get("runtime", {}).items()]
 
 
-def _nodes(data: dict[str, Any]) -> Table:
+def _build_node_table(data: dict[str, Any]) -> Table:
     table = Table(box=None, pad_edge=False, header_style="bold")
     columns = ("name", "role", "kubelet", "server", "ready")
     for column in columns:
@@ -77,17 +81,19 @@ def _nodes(data: dict[str, Any]) -> Table:
     return table
 
 
-def _describe_work(data: dict[str, Any], *, full: bool) -> list[str]:
+def _describe_upgrade_steps(data: dict[str, Any], *, full: bool) -> list[str]:
     if not data["order"]:
         return []
     batches = [f"~ {', '.join(group)}" for group in data["order"]]
     if "managed" in data:
         lines = [*batches, *data["managed"]["notes"]]
     elif full:
-        ages = [f"{what}: {age(data[what]['seconds']) + ' old' if data[what] else 'none'}" for what in ("snapshot", "backup")]
-        lines = [*describe_order(data["order"][:1]), *batches[1:], f"newest {', '.join(ages)}"]
+        ages = [
+            f"{what}: {format_age(data[what]['seconds']) + ' old' if data[what] else 'none'}" for what in ("snapshot", "backup")
+        ]
+        lines = [*describe_upgrade_order(data["order"][:1]), *batches[1:], f"newest {', '.join(ages)}"]
     else:
-        lines = describe_order(data["order"])
+        lines = describe_upgrade_order(data["order"])
     if data.get("etcd") and data["etcd"]["text"]:
         lines.append(data["etcd"]["text"])
     if data["removed"]:
@@ -95,7 +101,7 @@ def _describe_work(data: dict[str, Any], *, full: bool) -> list[str]:
     return lines
 
 
-def _end(data: dict[str, Any]) -> str:
+def _format_closing_line(data: dict[str, Any]) -> str:
     if not data["order"]:
         return "next: sloth upgrade apply" if data.get("runtime") else ""
     if any(each["level"] == "blocks" for each in data["findings"]):

@@ -9,7 +9,7 @@ import typer
 
 from sloth.errors import UsageError
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.destructive import run_destructive
 from sloth.runtime.flags import AllowDataLoss, DryRun, Yes, data_loss_flag
 
@@ -57,21 +57,21 @@ Claim = Annotated[str, typer.Argument(metavar="CLAIM", help="NAMESPACE/NAME of t
 def register(group: typer.Typer) -> None:
     """Add the subcommands of `sloth volumes`."""
 
-    @verb(group, "list")
+    @subcommand(group, "list")
     def list_(options: Options) -> Outcome:
         """List the volumes whose data is on the disks of nodes, and is lost with them."""
         from sloth.operations.volumes.actions import show_volumes
 
         return show_volumes(options)
 
-    @verb(group, "reset")
+    @subcommand(group, "reset")
     def reset(options: Options, names: Names, *, dry_run: DryRun = False, lose_volumes: Lose = False) -> Outcome:
         """Give claims whose data is lost new, empty volumes, and restart their pods."""
         from sloth.operations.volumes.actions import reset_volumes
 
         return run_destructive(options, partial(reset_volumes, names=names, lose_volumes=lose_volumes), dry_run=dry_run)
 
-    @verb(group, "restore")
+    @subcommand(group, "restore")
     def restore(
         options: Options,
         names: Names,
@@ -103,7 +103,7 @@ def register(group: typer.Typer) -> None:
         work = partial(restore_volumes, names=names, backup=backup, at=at, allowed=allow_data_loss, new_volume=new_volume)
         return run_destructive(options, work, dry_run=dry_run, accepted=yes or allow_data_loss)
 
-    @verb(group, "adopt")
+    @subcommand(group, "adopt")
     def adopt(options: Options, folder: Folder, claim: Claim) -> Outcome:
         """Create a claim for a folder that no volume refers to, such as data that a restore has moved aside."""
         from sloth.operations.volumes.adopt import adopt_folder

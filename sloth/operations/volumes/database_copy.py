@@ -11,16 +11,16 @@ from sloth.applications.postgres import CONTAINER, choose_image
 from sloth.catalogue.render import LABEL, MAJOR
 from sloth.cluster.claims.new_claim import find_claim
 from sloth.cluster.claims.request import ClaimResult
-from sloth.hints import for_shell, with_options
+from sloth.hints import add_program_path, add_selection_options
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
 from sloth.model.options import Options
 from sloth.model.phase import PhaseRun
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 
 @dataclass
-class OfferDatabase:
+class PrepareDatabaseCopy:
     """A phase that labels the new PVC, so that a `postgres` entry of that name may use it, and finds the entry's `values`."""
 
     result: ClaimResult
@@ -29,10 +29,10 @@ class OfferDatabase:
     title: str = "Prepare the database"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield api_order(f"label PVC {self.result.claim}", None, cluster, self._label)
+        yield build_api_request(f"label PVC {self.result.claim}", None, cluster, self._label_claim)
         return cluster
 
-    def _label(self, client: Client, _say: object) -> bool:
+    def _label_claim(self, client: Client, _say: object) -> bool:
         namespace, _, name = self.result.claim.partition("/")
         labels = {LABEL: name}
         source = find_claim(client, self.source) if "/" in self.source else None
@@ -61,11 +61,11 @@ class OfferDatabase:
             + (":" if "version" in self.values else ", with the original's `version` among its values:"),
             f"  - {{name: {name}, use: postgres, namespace: {namespace}, values: {{{values}}}}}",
             "then start it and query it:",
-            *(_write_command(command, options) for command in ("sloth up", f"sloth app psql {name}")),
+            *(_format_command(command, options) for command in ("sloth up", f"sloth app psql {name}")),
             "to delete it and its data afterwards:",
-            *(_write_command(command, options) for command in deletion),
+            *(_format_command(command, options) for command in deletion),
         ]
 
 
-def _write_command(command: str, options: Options) -> str:
-    return f"  {for_shell(with_options(command, options))}"
+def _format_command(command: str, options: Options) -> str:
+    return f"  {add_program_path(add_selection_options(command, options))}"

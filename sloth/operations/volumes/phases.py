@@ -6,17 +6,17 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from sloth.backup.volumes import kept_volumes, without_kept_volume
+from sloth.backup.volumes import list_kept_volumes, without_kept_volume
 from sloth.errors import KubernetesError
 from sloth.model.cluster import Cluster
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.phase import Api, PhaseRun, UpdateRecord
 from sloth.model.volume import Volume
-from sloth.model.volume_view import VolumeView, advise
+from sloth.model.volume_view import VolumeView, suggest_recovery_command
 from sloth.model.waiver import Waiver
-from sloth.operations.volumes.reset import find_targets, reset
-from sloth.phases.kept_volumes import Copies, refuse_waiting
-from sloth.phases.server import api_servers
+from sloth.operations.volumes.reset import find_reset_targets, reset_volume
+from sloth.phases.kept_volumes import KeptVolumeStorage, refuse_if_restore_pending
+from sloth.phases.server import list_api_servers
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,7 @@ class ResetVolumes:
     """A phase that gives PVCs new volumes, and deletes waiting volume backups. `report` gets each volume's name and result."""
 
     views: Sequence[VolumeView]
-    copies: Copies | None
+    copies: KeptVolumeStorage | None
     names: Sequence[str]
     lose_volumes: bool
     report: Callable[[Mapping[str, str]], None]
@@ -35,15 +35,15 @@ class ResetVolumes:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Reset the volumes. Checks all volumes before changing any. Raises UsageError, KubernetesError."""
-        waiting = [view for view in self.views if view.waiting and view.volume.is_among(self.names)]
+        waiting = [view for view in self.views if view.waiting and view.volume.is_named_in(self.names)]
         if not self.lose_volumes:
-            refuse_waiting(waiting)
+            refuse_if_restore_pending(waiting)
         # A copy can outlive its PersistentVolume, and a stray folder has none.
         only_copies = {name for view in waiting if not view.volume.created for name in (view.volume.name, view.volume.id)}
         names = [name for name in self.names if name not in only_copies]
-        servers = api_servers(cluster)
+        servers = list_api_servers(cluster)
         order = partial(Api, node=servers[0].name, servers=servers)
-        targets = yield order(title="read the PVCs", work=partial(find_targets, names), changes=False)
+        targets = yield order(title="read the PVCs", work=partial(find_reset_targets, names), changes=False)
         gone = {view.volume.name for view in self.views if view.state == "lost"}
         intact = [target.volume.title for target in targets if target.volume.name not in gone]
         lost = [*(str(target.volume) for target in targets), *(f"the waiting backup of {x.volume.title}" for x in waiting)]
@@ -51,7 +51,9 @@ class ResetVolumes:
         try:
             self._refuse_losses(intact, lost, gone)
         except KubernetesError as error:
-            copies = [f"{x.volume.title}: {x.backup_details}" for x in self.views if x.backup and x.volume.is_among(self.names)]
+            copies = [
+                f"{x.volume.title}: {x.backup_details}" for x in self.views if x.backup and x.volume.is_named_in(self.names)
+            ]
             if not cluster.ask_waiver(Waiver(ALLOW_DATA_LOSS, "\n".join([error.summary, *copies, text]), cluster.spec.name)):
                 raise
         else:
@@ -61,11 +63,11 @@ class ResetVolumes:
         running = {node.name for node in cluster.nodes} | cluster.stopped
         deleted = {lease.name for lease in cluster.record.leases if lease.ordinal} - running
         for target in targets:
-            yield order(title=f"reset {target.volume.title}", work=partial(reset, target, deleted))
+            yield order(title=f"reset {target.volume.title}", work=partial(reset_volume, target, deleted))
             backup = next((view.backup for view in self.views if view.volume.name == target.volume.name), "")
             advice = f"; backup {backup} has its earlier data, for `sloth volumes restore`" if backup else ""
             self.report({target.volume.id: target.result + advice})
-        return (yield from self._give_up({view.volume.name for view in waiting}, cluster))
+        return (yield from self._delete_waiting_backups({view.volume.name for view in waiting}, cluster))
 
     def _refuse_losses(self, intact: Sequence[str], lost: Sequence[str], gone: Collection[str]) -> None:
         """Raise KubernetesError if a disk or a backup may have the data, unless that is allowed."""
@@ -78,12 +80,12 @@ class ResetVolumes:
                 detail="\n".join([*lost, "neither its node nor its directory is known to be gone"]),
                 hint="copy the data that you need, then add --allow-data-loss",
             )
-        claims = [view for view in self.views if view.volume.is_among(self.names) and view.volume.bound]
-        _refuse_copied([view for view in claims if view.backup_with_files and view.volume.name in gone])
-        _refuse_doubt({view.volume.title: doubt for view in claims if (doubt := self.find_doubt(view.volume))})
+        claims = [view for view in self.views if view.volume.is_named_in(self.names) and view.volume.bound]
+        _refuse_if_backed_up([view for view in claims if view.backup_with_files and view.volume.name in gone])
+        _refuse_if_backup_uncertain({view.volume.title: doubt for view in claims if (doubt := self.find_doubt(view.volume))})
 
-    def _give_up(self, volumes: Collection[str], cluster: Cluster) -> PhaseRun:
-        for kept in kept_volumes(cluster.record):
+    def _delete_waiting_backups(self, volumes: Collection[str], cluster: Cluster) -> PhaseRun:
+        for kept in list_kept_volumes(cluster.record):
             if self.copies and kept.copy.volume in volumes:
                 record = yield UpdateRecord(change=partial(without_kept_volume, volume=kept.copy.volume))
                 cluster = replace(cluster, record=record)
@@ -92,7 +94,7 @@ class ResetVolumes:
         return cluster
 
 
-def _refuse_doubt(doubts: Mapping[str, str]) -> None:
+def _refuse_if_backup_uncertain(doubts: Mapping[str, str]) -> None:
     """Raise KubernetesError if nobody can tell whether a backup has the data of these volumes."""
     if doubts:
         raise KubernetesError(
@@ -103,7 +105,7 @@ def _refuse_doubt(doubts: Mapping[str, str]) -> None:
         )
 
 
-def _refuse_copied(views: Sequence[VolumeView]) -> None:
+def _refuse_if_backed_up(views: Sequence[VolumeView]) -> None:
     """Raise KubernetesError if a backup has these volumes' data. An application that starts empty diverges from its backup."""
     if views:
         copies = [f"{view.volume.title}: {view.backup_details}" for view in views]
@@ -111,5 +113,5 @@ def _refuse_copied(views: Sequence[VolumeView]) -> None:
             "volumes/would-be-lost",
             f"a backup has the data of {', '.join(view.volume.title for view in views)}: nothing was changed",
             detail="\n".join([*copies, "for empty volumes all the same, add --allow-data-loss"]),
-            hint=advise(views),
+            hint=suggest_recovery_command(views),
         )

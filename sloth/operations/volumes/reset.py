@@ -9,9 +9,9 @@ from typing import Any
 
 from sloth.errors import UsageError
 from sloth.kube import Client
-from sloth.model.volume import Volume, read_volume, unbind
-from sloth.phases.claim_pods import delete_claim, find_bound_claim, ignoring, refuse_unmanaged
-from sloth.phases.local_volumes import is_on_nodes
+from sloth.model.volume import Volume, build_unbound_claim, parse_persistent_volume
+from sloth.phases.claim_pods import delete_claim, find_bound_claim, ignore_api_statuses, refuse_unmanaged_pods
+from sloth.phases.local_volumes import is_stored_on_nodes
 
 Object = Mapping[str, Any]
 SAVED_CLAIM = "sloth.dev/claim"  # on the old volume: the claim to create, so that an interrupted run loses nothing
@@ -35,28 +35,28 @@ class Target:
         return f"PVC {self.volume.claim} is new: its volume was made by hand, so create another PersistentVolume for it"
 
 
-def find_targets(names: Sequence[str], client: Client, _say: object = None) -> list[Target]:
+def find_reset_targets(names: Sequence[str], client: Client, _say: object = None) -> list[Target]:
     """Find the volumes to reset. Each name is that of a volume or of a PVC. Raises UsageError, KubernetesError."""
     targets: dict[str, Target] = {}
     for item in client.list("persistentvolumes"):
         saved = item["metadata"].get("annotations", {}).get(SAVED_CLAIM)
-        volume = read_volume(item) if is_on_nodes(item) else None
+        volume = parse_persistent_volume(item) if is_stored_on_nodes(item) else None
         wanted = {volume.name, volume.claim if volume.bound or saved else ""} & set(names) if volume else set()
         if volume and wanted:
-            targets |= dict.fromkeys(wanted, _target(client, item, volume, json.loads(saved) if saved else None))
+            targets |= dict.fromkeys(wanted, _build_reset_target(client, item, volume, json.loads(saved) if saved else None))
     if missing := [name for name in names if name not in targets]:
         raise UsageError("volumes/not-found", f"no local volume found for {', '.join(missing)}", hint="sloth volumes list")
     return list({target.volume.name: target for target in targets.values()}.values())
 
 
-def _target(client: Client, item: Object, volume: Volume, saved: Object | None) -> Target:
+def _build_reset_target(client: Client, item: Object, volume: Volume, saved: Object | None) -> Target:
     claim = find_bound_claim(client, volume)
     if claim:
-        refuse_unmanaged(client, volume)
-    return Target(volume=volume, old_claim=claim, new_claim=unbind(claim) if claim else saved)
+        refuse_unmanaged_pods(client, volume)
+    return Target(volume=volume, old_claim=claim, new_claim=build_unbound_claim(claim) if claim else saved)
 
 
-def reset(target: Target, deleted_nodes: Collection[str], client: Client, _say: object = None) -> bool:
+def reset_volume(target: Target, deleted_nodes: Collection[str], client: Client, _say: object = None) -> bool:
     """Replace the claim, then delete the PersistentVolume. Raises ApiError, KubernetesError."""
     volume = target.volume
     if target.old_claim:
@@ -65,8 +65,8 @@ def reset(target: Target, deleted_nodes: Collection[str], client: Client, _say: 
         client.patch("persistentvolumes", volume.name, {"metadata": saved, "spec": {"persistentVolumeReclaimPolicy": "Retain"}})
         delete_claim(client, volume, target.old_claim["metadata"], deleted_nodes)
     if target.new_claim:
-        with ignoring(409):  # a StatefulSet was faster
+        with ignore_api_statuses(409):  # a StatefulSet was faster
             client.create(dict(target.new_claim))
-    with ignoring(404):
+    with ignore_api_statuses(404):
         client.delete("persistentvolumes", volume.name)
     return True

@@ -6,26 +6,26 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from sloth.backup.unpack import normalize_member
-from sloth.backup.wal.moment import parse_moment
-from sloth.cluster.claims.clients import list_lost_databases, resume_clients
-from sloth.cluster.claims.copies import Copies, read_one_backup, search_copies
-from sloth.cluster.claims.databases import finish_databases
+from sloth.backup.wal.moment import parse_recovery_target
+from sloth.cluster.claims.clients import list_lost_databases, restart_database_clients
+from sloth.cluster.claims.copies import Copies, read_one_backup, search_volume_backups
+from sloth.cluster.claims.databases import finish_database_restores
 from sloth.cluster.claims.new_claim import require_claim_name
-from sloth.cluster.claims.request import ClaimResult, Wanted
+from sloth.cluster.claims.request import ClaimResult, RestoreRequest
 from sloth.cluster.claims.restore import restore_claims
 from sloth.errors import UsageError, raise_all
 from sloth.managed.refusals import NO_VOLUMES
 from sloth.model.command_needs import RECOVERING, Command
 from sloth.model.options import Options, Outcome
-from sloth.operations.volumes.database_copy import OfferDatabase
+from sloth.operations.volumes.database_copy import PrepareDatabaseCopy
 from sloth.phases.looks import connect_phases
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import guard_protection
+from sloth.runtime.second_spec import enforce_protection
 from sloth.runtime.silent_ending import with_errors
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 _RESTORE = Command("volumes-restore", RECOVERING, on_managed=NO_VOLUMES)
 
@@ -37,42 +37,47 @@ def restore_volumes(
 
     Raises SlothError, before any change unless a volume backup is damaged or a node fails.
     """
-    moment = None if at is None else parse_moment(at)
-    loaded = known_spec(options)
-    guard_protection(options, loaded, "its data cannot be replaced")
+    moment = None if at is None else parse_recovery_target(at)
+    loaded = load_selected_spec(options)
+    enforce_protection(options, loaded, "its data cannot be replaced")
     with run_context(options, loaded, _RESTORE) as context:
-        copies = replace(_read_copies(context, names, backup, allowed=allowed), moment=moment)
-        wanted = [Wanted(name, overwrite=True, leaves_silent_node=True, new_volume=new_volume) for name in dict.fromkeys(names)]
-        plan = _require_all(restore_claims(context, copies, wanted, plan_only=True))
-        wanted = [_limit(each, planned) for each, planned in zip(wanted, plan, strict=True)]
+        copies = replace(_find_volume_backups(context, names, backup, allowed=allowed), moment=moment)
+        wanted = [
+            RestoreRequest(name, overwrite=True, leaves_silent_node=True, new_volume=new_volume) for name in dict.fromkeys(names)
+        ]
+        plan = _raise_restore_errors(restore_claims(context, copies, wanted, plan_only=True))
+        wanted = [_limit_to_confirmed_plan(each, planned) for each, planned in zip(wanted, plan, strict=True)]
         # A claim and its volume may both be named.
         wanted = list({planned.volume or planned.claim: each for each, planned in zip(wanted, plan, strict=True)}.values())
         confirm(options.user, _build_question(plan))
         end_dry_run(options)
         results = restore_claims(context, copies, wanted)
-        errors = [*(result.error for result in results if result.error), *finish_databases(context, results, overwrites=True)]
+        errors = [
+            *(result.error for result in results if result.error),
+            *finish_database_restores(context, results, overwrites=True),
+        ]
         raise_all("PVCs cannot be restored", errors)
-        lines, errors = resume_clients(context, results)
+        lines, errors = restart_database_clients(context, results)
     # Until the next backup, the newest one has the data that was just set aside, or the former volume.
     needs_backup = backup or any(result.mounted and result.action != "replaced" for result in results)
     step = errors[0].hint if errors else "sloth backup create" if needs_backup else "sloth health"
-    return with_errors(_outcome(loaded.spec.name, results, step, advice=lines), errors)
+    return with_errors(_build_restore_outcome(loaded.spec.name, results, step, advice=lines), errors)
 
 
 def restore_path(options: Options, name: str, backup: str, path: str, *, allowed: bool = False) -> Outcome:
     """Restore one file or directory of a PVC from its volume backup, and leave the rest unchanged. Raises SlothError."""
     path = normalize_member(path)
-    loaded = known_spec(options)
-    guard_protection(options, loaded, "its data cannot be replaced")
+    loaded = load_selected_spec(options)
+    enforce_protection(options, loaded, "its data cannot be replaced")
     with run_context(options, loaded, _RESTORE) as context:
-        copies = _read_copies(context, [name], backup, allowed=allowed)
-        wanted = [Wanted(name, overwrite=True, path=path)]
-        [planned] = _require_all(restore_claims(context, copies, wanted, plan_only=True))
+        copies = _find_volume_backups(context, [name], backup, allowed=allowed)
+        wanted = [RestoreRequest(name, overwrite=True, path=path)]
+        [planned] = _raise_restore_errors(restore_claims(context, copies, wanted, plan_only=True))
         listed = "".join(f"  {line}\n" for line in (planned, *planned.notes))
         confirm(options.user, f"{listed}Only {path} is restored. What is there now is moved aside. Continue?")
         end_dry_run(options)
-        results = _require_all(restore_claims(context, copies, wanted))
-    return _outcome(loaded.spec.name, results, "sloth health", path)
+        results = _raise_restore_errors(restore_claims(context, copies, wanted))
+    return _build_restore_outcome(loaded.spec.name, results, "sloth health", path)
 
 
 def restore_into(
@@ -84,33 +89,35 @@ def restore_into(
     if "/" not in claim and "/" in names[0]:
         claim = f"{names[0].partition('/')[0]}/{claim}"
     require_claim_name(claim)
-    moment = None if at is None else parse_moment(at)
-    loaded = known_spec(options)
+    moment = None if at is None else parse_recovery_target(at)
+    loaded = load_selected_spec(options)
     with run_context(options, loaded, _RESTORE) as context:
-        copies = replace(_read_copies(context, names, backup, allowed=allowed), moment=moment)
-        wanted = [Wanted(claim, source=names[0])]
-        [result] = _require_all(restore_claims(context, copies, wanted, plan_only=options.dry_run is not None))
+        copies = replace(_find_volume_backups(context, names, backup, allowed=allowed), moment=moment)
+        wanted = [RestoreRequest(claim, source=names[0])]
+        [result] = _raise_restore_errors(restore_claims(context, copies, wanted, plan_only=options.dry_run is not None))
         where = f" on {result.node}" if result.node else ""
         end_dry_run(options, f"This PVC is created{where}, and nothing is lost:", f"  {result}", *result.notes)
         if not result.is_database:
-            return _outcome(loaded.spec.name, [result], "sloth health")
-        offer = OfferDatabase(result, names[0])
+            return _build_restore_outcome(loaded.spec.name, [result], "sloth health")
+        offer = PrepareDatabaseCopy(result, names[0])
         context.run([*connect_phases(context.tools), offer], context.cluster(as_recorded=True))
-    return _outcome(loaded.spec.name, [result], "sloth plan", advice=offer.describe_commands(options, loaded.spec.name))
+    return _build_restore_outcome(
+        loaded.spec.name, [result], "sloth plan", advice=offer.describe_commands(options, loaded.spec.name)
+    )
 
 
-def _read_copies(context: RunContext, names: Sequence[str], backup: str, *, allowed: bool) -> Copies:
+def _find_volume_backups(context: RunContext, names: Sequence[str], backup: str, *, allowed: bool) -> Copies:
     if backup:
         return read_one_backup(context, backup, allowed=allowed)
-    return search_copies(open_location(context.options, context.loaded), context.record, names)
+    return search_volume_backups(open_location(context.options, context.loaded), context.record, names)
 
 
-def _require_all(results: list[ClaimResult]) -> list[ClaimResult]:
+def _raise_restore_errors(results: list[ClaimResult]) -> list[ClaimResult]:
     raise_all("PVCs cannot be restored", [result.error for result in results if result.error])
     return results
 
 
-def _limit(wanted: Wanted, planned: ClaimResult) -> Wanted:
+def _limit_to_confirmed_plan(wanted: RestoreRequest, planned: ClaimResult) -> RestoreRequest:
     """Limit a restore to the actions that the user confirms, because a node may return or stop while the prompt is open."""
     return replace(wanted, overwrite=planned.action in ("filled", "replaced"), leaves_silent_node=planned.action == "moved")
 
@@ -129,7 +136,9 @@ def _build_question(plan: Sequence[ClaimResult]) -> str:
     return f"{listed}The pods of these PVCs start with this data, on these nodes. Continue?"
 
 
-def _outcome(cluster: str, results: Sequence[ClaimResult], step: str, path: str = "", advice: Sequence[str] = ()) -> Outcome:
+def _build_restore_outcome(
+    cluster: str, results: Sequence[ClaimResult], step: str, path: str = "", advice: Sequence[str] = ()
+) -> Outcome:
     restored = f"restored {path} of" if path else "restored"
     rows, lines = [], []
     for result in results:

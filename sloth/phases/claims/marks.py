@@ -16,10 +16,10 @@ from typing import Any
 
 from sloth.backup.scripts import RUN
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, PhaseRun
-from sloth.model.step import Do, once
+from sloth.model.phase import Each, PhaseRequest, PhaseRun
+from sloth.model.step import Do, script_from_steps
 from sloth.model.volume_view import Disk
-from sloth.phases.volume_views import ViewVolumes, look_at_disks
+from sloth.phases.volume_views import ViewVolumes, inspect_disks
 
 MARKS = f"{RUN}/claims"  # list_folders.sh reads this file
 _NO_CLAIM = "-"
@@ -34,12 +34,12 @@ class Mark:
     claim: str
 
 
-def mark_folder(node: str, path: str, claim: str) -> Generator[Order, Any, None]:
+def mark_folder(node: str, path: str, claim: str) -> Generator[PhaseRequest, Any, None]:
     """Record on the node that this directory belongs to the PVC. Call this before any pod can write to the directory."""
     # The leading newline terminates any line that a full disk cut short.
     append = f"printf '\\n%s %s %s\\n' \"$(date +%s.%N)\" {quote(claim)} {quote(path.rstrip('/'))} >>{MARKS}"
     step = Do(title=f"record the PVC of {path}", run=f"mkdir -p -m 0700 {RUN} && {append} && sync {MARKS} {RUN}")
-    yield Each(title=step.title, scripts={node: once(step)})
+    yield Each(title=step.title, scripts={node: script_from_steps(step)})
 
 
 def read_marks(disk: Disk) -> dict[str, Mark]:
@@ -63,7 +63,7 @@ class RenewMarks:
         listing = ViewVolumes()
         yield from listing.run(cluster)
         continuing = [view.volume for view in listing.views if view.volume.bound and view.volume.continues]
-        found = yield from look_at_disks(cluster, [node.name for node in cluster.answering], continuing)
+        found = yield from inspect_disks(cluster, [node.name for node in cluster.answering], continuing)
         for node, disk in found.disks.items():
             noted = {path: mark.claim for path, mark in read_marks(disk).items()}
             wanted = {volume.path.rstrip("/"): volume.claim for volume in continuing if volume.has_folder_on(node)}

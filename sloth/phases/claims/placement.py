@@ -9,13 +9,13 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any
 
-from sloth.analytics.limits import find_reserve, list_thresholds
+from sloth.analytics.limits import find_eviction_reserve, list_eviction_thresholds
 from sloth.analytics.scheduling import find_shortage
 from sloth.analytics.snapshot import Amounts, read_amounts
 from sloth.errors import Interrupted, KubernetesError
 from sloth.kube.workloads.listing import selects
 from sloth.model.cluster import Cluster
-from sloth.model.node_selection import is_ready, list_untolerated, selects_node
+from sloth.model.node_selection import is_node_ready, list_untolerated_taints, selects_node
 from sloth.model.step import Result
 from sloth.model.volume import HOSTNAME, fits_node
 from sloth.model.words import format_size
@@ -29,7 +29,7 @@ _DISK_SIGNALS = ("nodefs.available", "imagefs.available")
 
 
 @dataclass(frozen=True)
-class Room:
+class DiskSpace:
     """The free and total space, in bytes, of the disk on which a node would store a volume's directory."""
 
     free: int
@@ -38,7 +38,7 @@ class Room:
     has_folder: bool = False  # whether an interrupted run already created the directory
 
 
-def read_room(answer: object, node: str, cluster: Cluster) -> Room | None:
+def parse_disk_space(answer: object, node: str, cluster: Cluster) -> DiskSpace | None:
     """Parse a node's response to the query for free disk space, or return None if there is no valid response."""
     if isinstance(answer, Interrupted):
         raise answer
@@ -46,8 +46,10 @@ def read_room(answer: object, node: str, cluster: Cluster) -> Room | None:
     if not match:
         return None
     total, free = int(match[1]) * 1024, int(match[2]) * 1024
-    thresholds = list_thresholds(kubelet_settings(cluster.node(node), cluster, {}), cluster.version)
-    return Room(total=total, free=free, reserve=int(find_reserve(total, _DISK_SIGNALS, thresholds)), has_folder=bool(match[3]))
+    thresholds = list_eviction_thresholds(kubelet_settings(cluster.node(node), cluster, {}), cluster.version)
+    return DiskSpace(
+        total=total, free=free, reserve=int(find_eviction_reserve(total, _DISK_SIGNALS, thresholds)), has_folder=bool(match[3])
+    )
 
 
 @dataclass
@@ -60,23 +62,23 @@ class Placement:
     # PVC -> the spec of its volume, for volumes that are not directories on a node.
     other_volumes: Mapping[str, Object] = field(default_factory=dict)
 
-    def list_siblings(self, claim: str) -> set[str]:
+    def list_sibling_claims(self, claim: str) -> set[str]:
         """List the other PVCs that this PVC's pods use."""
-        return {other for user in self._users_of(claim) for other in user.claims} - {claim}
+        return {other for user in self._list_pods_of_claim(claim) for other in user.claims} - {claim}
 
     def list_fitting(self, claim: str) -> list[str]:
         """List the nodes on which the PVC's pods can run."""
-        return [name for name in self.nodes if not any(self._explain_misfit(claim, name))]
+        return [name for name in self.nodes if not any(self._list_scheduling_obstacles(claim, name))]
 
     def choose(
-        self, claim: str, rooms: Mapping[str, Room], size: int, *, preferred: Collection[str] = (), any_node: bool = False
+        self, claim: str, rooms: Mapping[str, DiskSpace], size: int, *, preferred: Collection[str] = (), any_node: bool = False
     ) -> tuple[str, list[str]]:
         """Return the best node that has `size` bytes free, along with any warnings. Raises KubernetesError.
 
         With `any_node`, a node is chosen even if the PVC's pods cannot run on any node.
         """
-        lacks = {name: _explain_room(rooms.get(name), size) for name in self.nodes}
-        misfits = {name: next(self._explain_misfit(claim, name), "") for name in self.nodes}
+        lacks = {name: _describe_space_shortage(rooms.get(name), size) for name in self.nodes}
+        misfits = {name: next(self._list_scheduling_obstacles(claim, name), "") for name in self.nodes}
         fitting = [name for name in self.nodes if not lacks[name] and (any_node or not misfits[name])]
         if not fitting:
             reasons = {name: lacks[name] if any_node else misfits[name] or lacks[name] for name in sorted(self.nodes)}
@@ -86,17 +88,17 @@ class Placement:
                 raise KubernetesError("volumes/no-room", summary, detail=detail, hint=f"sloth ssh {full[0]} -- df -h")
             summary = f"no running node can take PVC {claim}"
             raise KubernetesError("volumes/no-folder", summary, detail=detail, hint="sloth nodes list")
-        beside = {self.homes.get(other) for other in self.list_siblings(claim)}
+        beside = {self.homes.get(other) for other in self.list_sibling_claims(claim)}
 
         def rank(name: str) -> tuple[object, ...]:
             room = rooms[name]
             return (
                 bool(misfits[name]),
                 name not in beside,
-                bool(self._find_shortage(claim, name, preempts=False)),
+                bool(self._describe_resource_shortage(claim, name, preempts=False)),
                 not room.has_folder,
                 name not in preferred,
-                not self._users_of(claim) and bool(list_untolerated({}, self._taints(name))),
+                not self._list_pods_of_claim(claim) and bool(list_untolerated_taints({}, self._get_node_taints(name))),
                 room.free - size < room.reserve,
                 list(self.homes.values()).count(name),
                 -room.free,
@@ -106,87 +108,87 @@ class Placement:
         best = min(fitting, key=rank)
         return best, [f"no pod of PVC {claim} can start on {best}: {misfits[best]}"] if misfits[best] else []
 
-    def _users_of(self, claim: str) -> list[User]:
-        return [user for user in self._with_claims if claim in user.claims]
+    def _list_pods_of_claim(self, claim: str) -> list[User]:
+        return [user for user in self._pods_with_claims if claim in user.claims]
 
     @cached_property
-    def _with_claims(self) -> list[User]:
+    def _pods_with_claims(self) -> list[User]:
         return [user for user in self.users if user.claims]
 
-    def _home_of(self, user: User) -> str:
+    def _find_node_of_pod(self, user: User) -> str:
         """Return the node on which the pod runs or will run."""
         return next((self.homes[claim] for claim in sorted(user.claims) if claim in self.homes), user.node)
 
-    def _find_shortage(self, claim: str, name: str, *, preempts: bool) -> str:
+    def _describe_resource_shortage(self, claim: str, name: str, *, preempts: bool) -> str:
         """Describe the resources that the node lacks for the PVC's pods. With `preempts`, lower-priority pods do not count."""
         allocatable = read_amounts(self.nodes[name].get("status", {}).get("allocatable", {}))
-        users = self._users_of(claim)
+        users = self._list_pods_of_claim(claim)
         coming = [user for user in users if not user.is_ending] or users[:1]  # count a terminating pod and its replacement once
         if not allocatable or not coming:
             return ""
-        others = [peer for peer in self.users if claim not in peer.claims and self._home_of(peer) == name]
+        others = [peer for peer in self.users if claim not in peer.claims and self._find_node_of_pod(peer) == name]
         if preempts and all(user.spec.get("preemptionPolicy") != "Never" for user in coming):
             lowest = min(user.priority for user in coming)
             others = [peer for peer in others if peer.priority >= lowest]
-        others = [peer for peer in others if not peer.is_ending or self._awaits_successor(peer)]
-        shortage = find_shortage(_add_requests(coming), _add_requests(others), allocatable)
+        others = [peer for peer in others if not peer.is_ending or self._is_awaiting_replacement(peer)]
+        shortage = find_shortage(_sum_requests(coming), _sum_requests(others), allocatable)
         return f"it cannot meet the requests of {coming[0].title}: {shortage}" if shortage else ""
 
-    def _awaits_successor(self, ending: User) -> bool:
+    def _is_awaiting_replacement(self, ending: User) -> bool:
         """Return whether a terminating pod stands in for a replacement pod that has not been created yet."""
-        return bool(ending.claims) and all(user.is_ending for claim in ending.claims for user in self._users_of(claim))
+        return bool(ending.claims) and all(user.is_ending for claim in ending.claims for user in self._list_pods_of_claim(claim))
 
-    def _labels(self, name: str) -> dict[str, str]:
+    def _get_node_labels(self, name: str) -> dict[str, str]:
         return {HOSTNAME: name, **(self.nodes[name]["metadata"].get("labels") or {})}
 
-    def _taints(self, name: str) -> list[Object]:
+    def _get_node_taints(self, name: str) -> list[Object]:
         return [taint for taint in self.nodes[name].get("spec", {}).get("taints") or () if taint["key"] not in _READINESS_TAINTS]
 
-    def _explain_misfit(self, claim: str, name: str) -> Iterator[str]:
+    def _list_scheduling_obstacles(self, claim: str, name: str) -> Iterator[str]:
         """Yield each reason why a pod of the PVC cannot run on the node. The last reason may be an empty string."""
-        labels = self._labels(name)
-        if not is_ready(self.nodes[name]):
+        labels = self._get_node_labels(name)
+        if not is_node_ready(self.nodes[name]):
             yield "it is not Ready"
         if self.nodes[name].get("spec", {}).get("unschedulable"):
             yield "it is cordoned"
-        for user in self._users_of(claim):
+        for user in self._list_pods_of_claim(claim):
             if not selects_node(user.spec, name, labels) or user.spec.get("nodeName", name) != name:
                 yield f"{user.title} selects other nodes"
-            for taint in list_untolerated(user.spec, self._taints(name)):
+            for taint in list_untolerated_taints(user.spec, self._get_node_taints(name)):
                 yield f"{user.title} does not tolerate its taint {taint['key']}"
             for other in sorted(user.claims - {claim}):
                 if self.homes.get(other, name) != name or not fits_node(self.other_volumes.get(other, {}), name, labels):
                     yield f"{user.title} also has PVC {other}, which is on {self.homes.get(other, 'other nodes')}"
             for peer in self.users:
-                if claim not in peer.claims and self._keeps_apart(user, peer, labels):
+                if claim not in peer.claims and self._has_anti_affinity_conflict(user, peer, labels):
                     yield f"an anti-affinity keeps {user.title} away from {peer.title}"
-        yield self._find_shortage(claim, name, preempts=True)
+        yield self._describe_resource_shortage(claim, name, preempts=True)
 
-    def _keeps_apart(self, user: User, peer: User, labels: Mapping[str, str]) -> bool:
+    def _has_anti_affinity_conflict(self, user: User, peer: User, labels: Mapping[str, str]) -> bool:
         """Return whether a required anti-affinity of either pod keeps `user` off a node with these labels."""
         if user.namespace != peer.namespace:
             return False
-        node = self._home_of(peer)
+        node = self._find_node_of_pod(peer)
         if node not in self.nodes:
             return False
-        keys = [*_list_repelling_keys(user, peer), *_list_repelling_keys(peer, user)]
-        return any(key in labels and labels[key] == self._labels(node).get(key) for key in keys)
+        keys = [*_list_anti_affinity_keys(user, peer), *_list_anti_affinity_keys(peer, user)]
+        return any(key in labels and labels[key] == self._get_node_labels(node).get(key) for key in keys)
 
 
-def _add_requests(users: Sequence[User]) -> Amounts:
+def _sum_requests(users: Sequence[User]) -> Amounts:
     total: Counter[str] = Counter()
     for user in users:
         total.update(user.requests)
     return total
 
 
-def _explain_room(room: Room | None, size: int) -> str:
+def _describe_space_shortage(room: DiskSpace | None, size: int) -> str:
     if room is None:
         return "its disk could not be checked"
     return f"it has {format_size(room.free)} free, and needs {format_size(size)}" if room.free < size else ""
 
 
-def _list_repelling_keys(user: User, other: User) -> Iterator[str]:
+def _list_anti_affinity_keys(user: User, other: User) -> Iterator[str]:
     """Yield the topology keys of the required anti-affinity terms that select the other pod."""
     rules = (user.spec.get("affinity") or {}).get("podAntiAffinity") or {}
     for term in rules.get("requiredDuringSchedulingIgnoredDuringExecution") or ():

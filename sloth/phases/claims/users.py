@@ -9,8 +9,8 @@ from functools import cached_property
 from typing import Any
 
 from sloth.analytics.limit_ranges import LimitRanges
-from sloth.analytics.snapshot import Amounts, sum_amounts
-from sloth.model.volume import claims_of
+from sloth.analytics.snapshot import Amounts, sum_pod_resources
+from sloth.model.volume import list_pod_claims
 from sloth.phases.claim_pods import has_ended
 
 Object = Mapping[str, Any]
@@ -31,7 +31,7 @@ class User:
     @cached_property
     def requests(self) -> Amounts:
         """Return the requests that the scheduler counts for the pod. In a template, a missing request defaults to the limit."""
-        return {**sum_amounts(LimitRanges().add_defaults(self.spec), "requests"), "pods": 1}
+        return {**sum_pod_resources(LimitRanges().add_defaults(self.spec), "requests"), "pods": 1}
 
     @property
     def priority(self) -> int:
@@ -39,28 +39,28 @@ class User:
         return int(self.spec.get("priority", bool(self.spec.get("priorityClassName"))))
 
 
-def list_users(pods: Iterable[Object], workloads: Iterable[Object], claims: Collection[str]) -> list[User]:
+def list_claim_consumers(pods: Iterable[Object], workloads: Iterable[Object], claims: Collection[str]) -> list[User]:
     """List the existing pods, plus the future pods of `workloads` whose PVCs no existing pod uses. Other kinds are ignored."""
-    users = [_read(pod, "Pod", pod, node=pod["spec"].get("nodeName", "")) for pod in pods if not has_ended(pod)]
+    users = [_build_consumer(pod, "Pod", pod, node=pod["spec"].get("nodeName", "")) for pod in pods if not has_ended(pod)]
     for item in sorted(workloads, key=lambda item: item.get("kind") != "Pod"):
         taken = {claim for user in users for claim in user.claims}
-        users += [user for user in _foresee(item, claims) if user.claims - taken]
+        users += [user for user in _predict_workload_pods(item, claims) if user.claims - taken]
     return users
 
 
-def _foresee(item: Object, claims: Collection[str]) -> Iterator[User]:
+def _predict_workload_pods(item: Object, claims: Collection[str]) -> Iterator[User]:
     kind = item.get("kind", "")
     if kind == "Pod" and not has_ended(item):
-        yield _read(item, kind, item)
+        yield _build_consumer(item, kind, item)
     elif kind in ("Deployment", "DaemonSet", "Job"):
-        yield _read(item, kind, item["spec"].get("template", {}))
+        yield _build_consumer(item, kind, item["spec"].get("template", {}))
     elif kind == "CronJob":
-        yield _read(item, kind, item["spec"]["jobTemplate"]["spec"]["template"])
+        yield _build_consumer(item, kind, item["spec"]["jobTemplate"]["spec"]["template"])
     elif kind == "StatefulSet":
-        yield from _foresee_replicas(item, claims)
+        yield from _predict_statefulset_pods(item, claims)
 
 
-def _foresee_replicas(item: Object, claims: Collection[str]) -> Iterator[User]:
+def _predict_statefulset_pods(item: Object, claims: Collection[str]) -> Iterator[User]:
     """Yield the future replicas of a StatefulSet, whose PVCs are named TEMPLATE-SET-ORDINAL (kubernetes.io, "StatefulSets")."""
     meta, spec = item["metadata"], item["spec"]
     stems = [f"{meta['namespace']}/{each['metadata']['name']}-{meta['name']}-" for each in spec.get("volumeClaimTemplates", ())]
@@ -69,10 +69,10 @@ def _foresee_replicas(item: Object, claims: Collection[str]) -> Iterator[User]:
     matches = (re.fullmatch(rf"{re.escape(stem)}(\d+)", claim) for stem in stems for claim in claims)
     ordinals |= {int(match[1]) for match in matches if match}
     for ordinal in sorted(ordinals):
-        yield _read(item, "StatefulSet", spec.get("template", {}), more=[f"{stem}{ordinal}" for stem in stems])
+        yield _build_consumer(item, "StatefulSet", spec.get("template", {}), more=[f"{stem}{ordinal}" for stem in stems])
 
 
-def _read(owner: Object, kind: str, pod: Object, *, node: str = "", more: Iterable[str] = ()) -> User:
+def _build_consumer(owner: Object, kind: str, pod: Object, *, node: str = "", more: Iterable[str] = ()) -> User:
     meta = owner["metadata"]
     spec = dict(pod.get("spec", {}))
     if kind == "Pod":
@@ -82,7 +82,7 @@ def _read(owner: Object, kind: str, pod: Object, *, node: str = "", more: Iterab
         namespace=meta["namespace"],
         labels=pod.get("metadata", {}).get("labels") or {},
         spec=spec,
-        claims=frozenset({*claims_of({"metadata": meta, "spec": spec}), *more}),
+        claims=frozenset({*list_pod_claims({"metadata": meta, "spec": spec}), *more}),
         node=node,
         is_ending=bool(meta.get("deletionTimestamp")),
     )

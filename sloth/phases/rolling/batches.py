@@ -18,7 +18,7 @@ _SIZE = re.compile(r"(?:([1-9][0-9]?|100)%|([1-9][0-9]{0,3}))\Z")
 
 
 @dataclass(frozen=True, kw_only=True)
-class Pace:
+class RolloutSettings:
     """The settings for a rolling operation, taken from `spec.upgrade` and the command-line overrides."""
 
     batch: str = "25%"
@@ -28,15 +28,15 @@ class Pace:
     tell: Callable[[str], None] | None = None  # receives the messages about Jobs that a batch terminates
 
 
-def choose_pace(spec: ClusterSpec, *, canary: bool | None = None, batch: str = "") -> Pace:
+def resolve_rollout_settings(spec: ClusterSpec, *, canary: bool | None = None, batch: str = "") -> RolloutSettings:
     """Apply the overrides to `spec.upgrade`. Raises UsageError for an invalid batch."""
     batch = batch or spec.upgrade.batch
-    size(batch, 1)
+    compute_batch_size(batch, 1)
     pause = ceil(parse_duration(spec.upgrade.pause))
-    return Pace(batch=batch, canary=spec.upgrade.canary if canary is None else canary, pause=pause)
+    return RolloutSettings(batch=batch, canary=spec.upgrade.canary if canary is None else canary, pause=pause)
 
 
-def size(batch: str, workers: int) -> int:
+def compute_batch_size(batch: str, workers: int) -> int:
     """Return the number of workers per batch, which is at least one.
 
     `batch` is a number, or a percentage of all workers such as `25%`, which is rounded up. Raises UsageError for any other value.
@@ -51,17 +51,17 @@ def size(batch: str, workers: int) -> int:
     return max(1, ceil(workers * int(found[1]) / 100) if found[1] else int(found[2]))
 
 
-def most(share: str, nodes: int) -> int:
+def compute_max_unavailable(share: str, nodes: int) -> int:
     """Return how many of the `nodes` may be unavailable, which is at least one.
 
     `share` is a number, or a percentage such as `10%`, which is rounded down. Raises UsageError.
     """
     found = _SIZE.match(share)
-    return max(1, nodes * int(found[1]) // 100) if found and found[1] else size(share, nodes)
+    return max(1, nodes * int(found[1]) // 100) if found and found[1] else compute_batch_size(share, nodes)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Pool:
+class PoolLimit:
     """A pool's limit on unavailable nodes."""
 
     name: str
@@ -75,8 +75,8 @@ class Pool:
         return max(1, self.limit - len(self.away))
 
 
-def batches(
-    todo: Sequence[str], workers: int, batch: str, *, canary: bool, pools: Mapping[str, Pool] = MappingProxyType({})
+def split_into_batches(
+    todo: Sequence[str], workers: int, batch: str, *, canary: bool, pools: Mapping[str, PoolLimit] = MappingProxyType({})
 ) -> list[tuple[str, ...]]:
     """Split the remaining nodes into ordered batches. `workers` is the total number of workers.
 
@@ -84,15 +84,15 @@ def batches(
     upgrade, so there is no canary if some workers are already done.
     """
     alone = 1 if canary and len(todo) == workers and workers > 1 else 0
-    rest, step = todo[alone:], size(batch, workers)
+    rest, step = todo[alone:], compute_batch_size(batch, workers)
     groups = [tuple(todo[:alone])] if alone else []
     while rest:
-        groups.append(_next(rest, step, pools))
+        groups.append(_pick_next_batch(rest, step, pools))
         rest = [name for name in rest if name not in groups[-1]]
     return groups
 
 
-def _next(rest: Sequence[str], step: int, pools: Mapping[str, Pool]) -> tuple[str, ...]:
+def _pick_next_batch(rest: Sequence[str], step: int, pools: Mapping[str, PoolLimit]) -> tuple[str, ...]:
     group: list[str] = []
     used: Counter[str] = Counter()
     for name in rest:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 
 from sloth.model.cluster import Cluster
-from sloth.model.copies import may_have_copies
+from sloth.model.copies import may_have_replicated_volumes
 from sloth.model.finding import Finding
-from sloth.model.words import name_some
-from sloth.phases.rolling.batches import Pool, most
-from sloth.phases.rolling.finding import blocks, warns
+from sloth.model.words import format_short_list
+from sloth.phases.rolling.batches import PoolLimit, compute_max_unavailable
+from sloth.phases.rolling.finding import build_blocker, build_warning
 from sloth.phases.rolling.overview import Budget, Overview
 
 
@@ -26,23 +26,23 @@ def check_nodes(
     for name, address in names.items():
         node = seen.nodes.get(name)
         if name in waiting:
-            found.append(warns("nodes", f"{name} is unreachable, and is skipped", "sloth health"))
+            found.append(build_warning("nodes", f"{name} is unreachable, and is skipped", "sloth health"))
         elif name in unreachable:
-            found.append(blocks("nodes", f"{name} is unreachable", "sloth status"))
+            found.append(build_blocker("nodes", f"{name} is unreachable", "sloth status"))
         elif node is None:
-            found.append(blocks("nodes", f"{name} is not in Kubernetes", "sloth up"))
+            found.append(build_blocker("nodes", f"{name} is not in Kubernetes", "sloth up"))
         elif not node.ready and not node.drained:
-            found.append(blocks("nodes", f"{name} is not Ready", f"kubectl describe node {name}"))
+            found.append(build_blocker("nodes", f"{name} is not Ready", f"kubectl describe node {name}"))
         elif node.cordoned and not node.drained:
-            found.append(warns("nodes", f"{name} is cordoned and will stay so", f"sloth nodes uncordon {name}"))
+            found.append(build_warning("nodes", f"{name} is cordoned and will stay so", f"sloth nodes uncordon {name}"))
         if name not in unreachable and address and not seen.servers.get(address):
             hint = f"sloth ssh {name} -- journalctl -u {unit} -n 50"
-            found.append(warns("nodes", f"the API server of {name} is unreachable", hint))
+            found.append(build_warning("nodes", f"the API server of {name} is unreachable", hint))
     if not any(node.drained for node in seen.nodes.values()):  # the copy on a drained node returns only if the operation goes on
-        found += [blocks("volumes", text, "sloth status") for text in seen.missing_copies]
+        found += [build_blocker("volumes", text, "sloth status") for text in seen.missing_copies]
     strangers = [name for name in seen.nodes if name not in names]
     return found + [
-        warns("nodes", f"{name} is not managed by sloth and keeps its version", f"kubectl describe node {name}")
+        build_warning("nodes", f"{name} is not managed by sloth and keeps its version", f"kubectl describe node {name}")
         for name in strangers
     ]
 
@@ -63,43 +63,43 @@ def check_budgets(budgets: Sequence[Budget], idle: Collection[str] = ()) -> list
             operated.setdefault(namespace, []).append(each.name)
         elif each.never:
             text = f"budget {each.name} never allows an eviction: {each.desired} of {each.expected} must stay"
-            found.append(blocks("budgets", text, f"relax the budget: {show}"))
+            found.append(build_blocker("budgets", text, f"relax the budget: {show}"))
         elif not each.allowed and each.expected:
             text = f"budget {each.name} allows no eviction now: {each.healthy} healthy, {each.desired} must stay"
-            found.append(warns("budgets", text, show))
+            found.append(build_warning("budgets", text, show))
     for namespace, held in operated.items():
-        subject = f"budget {held[0]} allows" if len(held) == 1 else f"budgets {name_some(held)} allow"
+        subject = f"budget {held[0]} allows" if len(held) == 1 else f"budgets {format_short_list(held)} allow"
         text = f"{subject} no eviction now: the drain waits for an operator to release the pods, and stops at its timeout"
         if any(budget.of_longhorn and budget.name in held for budget in budgets):
             text += "; with Longhorn, workers go one at a time"
-        found.append(warns("budgets", text, f"kubectl -n {namespace} get poddisruptionbudgets"))
+        found.append(build_warning("budgets", text, f"kubectl -n {namespace} get poddisruptionbudgets"))
     return found
 
 
-def names(cluster: Cluster) -> Mapping[str, str]:
+def map_server_addresses(cluster: Cluster) -> Mapping[str, str]:
     """Map each node in the state to its mesh address if it is a control-plane node, or to "" if it is a worker."""
     return {lease.name: lease.mesh_address if lease.role == "control-plane" else "" for lease in cluster.record.leases}
 
 
-def pools(cluster: Cluster, view: Overview) -> Mapping[str, Pool]:
+def map_pool_limits(cluster: Cluster, view: Overview) -> Mapping[str, PoolLimit]:
     """Map each worker to its pool, including the pool's limit and the nodes that are unavailable for other reasons."""
-    found: dict[str, Pool] = {}
+    found: dict[str, PoolLimit] = {}
     # Longhorn releases a node only while a schedulable node has a replica, so a batch that contains all replicas of a volume
     # would never finish. A database or an object store can spare only one of its copies.
-    alone = any(budget.of_longhorn for budget in view.budgets) or may_have_copies(cluster.record.addons)
+    alone = any(budget.of_longhorn for budget in view.budgets) or may_have_replicated_volumes(cluster.record.addons)
     for pool in cluster.spec.pools:
         mine = [lease.name for lease in cluster.record.leases if lease.pool == pool.name and lease.role == "worker"]
         away = tuple(name for name in mine if (node := view.nodes.get(name)) and node.away)
-        limit = most(pool.max_unavailable, len(mine))
-        found.update(dict.fromkeys(mine, Pool(name=pool.name, limit=limit, away=away, alone=alone)))
+        limit = compute_max_unavailable(pool.max_unavailable, len(mine))
+        found.update(dict.fromkeys(mine, PoolLimit(name=pool.name, limit=limit, away=away, alone=alone)))
     return found
 
 
-def crowded(cluster: Cluster, view: Overview) -> list[Finding]:
+def check_pool_limits(cluster: Cluster, view: Overview) -> list[Finding]:
     """Warn about the pools that have reached their limit of unavailable nodes."""
-    full = {pool.name: pool for pool in pools(cluster, view).values() if pool.away and len(pool.away) >= pool.limit}
+    full = {pool.name: pool for pool in map_pool_limits(cluster, view).values() if pool.away and len(pool.away) >= pool.limit}
     return [
-        warns(
+        build_warning(
             "disruption",
             (
                 f"pool {pool.name} allows {pool.limit} unavailable nodes at once, but {', '.join(pool.away)} "
@@ -111,11 +111,11 @@ def crowded(cluster: Cluster, view: Overview) -> list[Finding]:
     ]
 
 
-def silent_workers(cluster: Cluster) -> list[str]:
+def list_unreachable_workers(cluster: Cluster) -> list[str]:
     """List the joined workers that are stopped or unreachable."""
     return [name for name in cluster.silent_members if name not in cluster.silent_servers]
 
 
-def silent(cluster: Cluster) -> list[str]:
+def list_unavailable_nodes(cluster: Cluster) -> list[str]:
     """List the nodes in the state that are not running, are unreachable, or have not joined."""
-    return [name for name in names(cluster) if cluster.fact(name).get("kube.state") != "joined"]
+    return [name for name in map_server_addresses(cluster) if cluster.fact(name).get("kube.state") != "joined"]

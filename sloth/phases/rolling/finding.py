@@ -8,30 +8,30 @@ from sloth.model.severity import Severity
 _LEVELS = {Severity.CRITICAL: "blocks", Severity.UNKNOWN: "unknown", Severity.WARNING: "warns"}
 
 
-def blocks(check: str, text: str, hint: str) -> Finding:
+def build_blocker(check: str, text: str, hint: str) -> Finding:
     """Build a finding that blocks the operation."""
-    return _report(Severity.CRITICAL, check, text, hint)
+    return _build_finding(Severity.CRITICAL, check, text, hint)
 
 
-def unknown(check: str, text: str, hint: str) -> Finding:
+def build_unknown_finding(check: str, text: str, hint: str) -> Finding:
     """Build a finding for a check whose result could not be determined."""
-    return _report(Severity.UNKNOWN, check, text, hint)
+    return _build_finding(Severity.UNKNOWN, check, text, hint)
 
 
-def warns(check: str, text: str, hint: str) -> Finding:
+def build_warning(check: str, text: str, hint: str) -> Finding:
     """Build a finding that is only a warning."""
-    return _report(Severity.WARNING, check, text, hint)
+    return _build_finding(Severity.WARNING, check, text, hint)
 
 
-def name_level(finding: Finding) -> str:
+def get_severity_label(finding: Finding) -> str:
     """Return the finding's severity as plans print it."""
     return _LEVELS[finding.severity]
 
 
-def as_row(finding: Finding) -> dict[str, str]:
+def finding_to_json(finding: Finding) -> dict[str, str]:
     """Convert a finding to its representation in a plan's JSON."""
-    return {"level": name_level(finding), "check": finding.code, "text": finding.summary, "hint": finding.hint}
+    return {"level": get_severity_label(finding), "check": finding.code, "text": finding.summary, "hint": finding.hint}
 
 
-def _report(severity: Severity, check: str, text: str, hint: str) -> Finding:
+def _build_finding(severity: Severity, check: str, text: str, hint: str) -> Finding:
     return Finding(code=check, severity=severity, subject="", summary=text, hint=hint)

@@ -13,7 +13,7 @@ from sloth.kube.workloads.verdict import REPLACE_IN_PLACE
 from sloth.model.durations import parse_duration
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Wait
-from sloth.node_setup.kubectl.cordon import get_nodes
+from sloth.node_setup.kubectl.cordon import build_get_nodes_arguments
 from sloth.phases.rolling.overview import SYSTEM, WORKLOADS
 
 _NODE = 'NAME:.metadata.name,VERSION:.status.nodeInfo.kubeletVersion,READY:.status.conditions[?(@.type=="Ready")].status'
@@ -21,7 +21,7 @@ _POD = (
     "NODE:.spec.nodeName,NAME:.metadata.name,PHASE:.status.phase,READY:.status.containerStatuses[*].ready,"
     "OWNER:.metadata.ownerReferences[0].kind"
 )
-_LOAD = (
+_WORKLOAD = (
     "KIND:.kind,SPACE:.metadata.namespace,NAME:.metadata.name,WANT:.spec.replicas,READY:.status.readyReplicas,"
     "DWANT:.status.desiredNumberScheduled,DREADY:.status.numberReady"
 )
@@ -33,7 +33,7 @@ _BAD_POD = f'!({_LEFT_OVER}) && ($3 != "Running" || $4 !~ /^(true,)*true$/)'
 _COUNT = '{want = ($4 == "<none>" ? $6 : $4) + 0; ready = ($5 == "<none>" ? $7 : $5) + 0}'
 
 
-def nodes_are_well(kubectl: str, names: Sequence[str], version: str, etcd: str = "") -> Wait:
+def wait_for_healthy_nodes(kubectl: str, names: Sequence[str], version: str, etcd: str = "") -> Wait:
     """Wait until these nodes are Ready with the given kubelet version, their system pods are running, and etcd is healthy.
 
     An empty `version` accepts any version. `etcd` is a shell command that succeeds if every member is healthy, or "" if there is
@@ -42,7 +42,7 @@ def nodes_are_well(kubectl: str, names: Sequence[str], version: str, etcd: str =
     listed = " ".join(names)
     # The keys of `on` are the nodes to check. Other nodes and their pods are ignored.
     ours = f'BEGIN {{split("{listed}", names, " "); for (i in names) on[names[i]]}} $1 in on'
-    nodes = f"{kubectl} {get_nodes(names)} --no-headers -o custom-columns='{_NODE}' | awk '{ours}'"
+    nodes = f"{kubectl} {build_get_nodes_arguments(names)} --no-headers -o custom-columns='{_NODE}' | awk '{ours}'"
     has_version = f'$2 == "{version}" && ' if version else ""
     runs = f"run{'s' if len(names) == 1 else ''} {version} and " if version else ""
     fine = f'[ "$({nodes} | awk \'{has_version}$3 == "True"\' | wc -l)" = {len(names)} ]'
@@ -50,7 +50,7 @@ def nodes_are_well(kubectl: str, names: Sequence[str], version: str, etcd: str =
     ill = f"{pods} | awk '{ours} && {_BAD_POD}'"
     quiet = f"{{ pods=$({pods}) && [ -z \"$(printf '%s\\n' \"$pods\" | awk '{ours} && {_BAD_POD}')\" ]; }}"
     return Wait(
-        title=f"wait until {_names(names)} {runs}{_are(names)} healthy",
+        title=f"wait until {_describe_nodes(names)} {runs}{_choose_is_or_are(names)} healthy",
         until=" && ".join(filter(None, (fine, quiet, etcd))),
         every=0.5,
         diagnose=f"{nodes}; {ill}{f'; {etcd} || echo etcd is not healthy' if etcd else ''}",
@@ -58,9 +58,9 @@ def nodes_are_well(kubectl: str, names: Sequence[str], version: str, etcd: str =
     )
 
 
-def workloads_are_well(kubectl: str, failing: int, total: int) -> Wait:
+def wait_for_healthy_workloads(kubectl: str, failing: int, total: int) -> Wait:
     """Wait until at most `failing` of `total` workloads have too few ready pods. System workloads are not counted."""
-    listing = f"{kubectl} get {WORKLOADS} -A --no-headers -o custom-columns='{_LOAD}' 2>/dev/null"
+    listing = f"{kubectl} get {WORKLOADS} -A --no-headers -o custom-columns='{_WORKLOAD}' 2>/dev/null"
     count = f'$2 != "{SYSTEM}" {_COUNT} $2 != "{SYSTEM}" {{total++; if (ready < want) failing++}}'
     # Accept the absolute count too, because the share alone would rise if someone deleted a healthy workload.
     verdict = f"exit !(failing + 0 <= {failing} || failing * {max(total, 1)} <= {failing} * total)"
@@ -82,7 +82,7 @@ def with_timeout(wait: Wait, spec: ClusterSpec) -> Wait:
     return replace(wait, timeout=max(1.0, parse_duration(spec.upgrade.timeout)))
 
 
-def pause(seconds: int) -> list[Wait]:
+def build_pause_steps(seconds: int) -> list[Wait]:
     """Split a pause into short steps, so that Ctrl-C can interrupt it."""
     pieces = [min(5, seconds - start) for start in range(0, seconds, 5)]
     return [
@@ -91,9 +91,9 @@ def pause(seconds: int) -> list[Wait]:
     ]
 
 
-def _names(names: Sequence[str]) -> str:
+def _describe_nodes(names: Sequence[str]) -> str:
     return names[0] if len(names) == 1 else f"{len(names)} nodes"
 
 
-def _are(names: Sequence[str]) -> str:
+def _choose_is_or_are(names: Sequence[str]) -> str:
     return "is" if len(names) == 1 else "are"

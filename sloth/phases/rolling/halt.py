@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from sloth.errors import Interrupted, ManyErrors, SlothError, flat
-from sloth.model.phase import Order
+from sloth.model.phase import PhaseRequest
 
 T = TypeVar("T")
 # These errors already explain how to continue.
-_OWN_WORDS = ("node/drain-blocked", "kube/drain-slow", "kube/would-be-lost", "kube/two-budgets", "etcd/quorum")
+_SELF_EXPLAINING_CODES = ("node/drain-blocked", "kube/drain-slow", "kube/would-be-lost", "kube/two-budgets", "etcd/quorum")
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class Halt:
     def _explain(self, error: SlothError | ManyErrors) -> SlothError:
         causes = flat([error])
         first = causes[0]
-        if first.code in _OWN_WORDS:
+        if first.code in _SELF_EXPLAINING_CODES:
             return first
         more = f" (and {len(causes) - 1} more)" if len(causes) > 1 else ""
         return self.make_error(
@@ -44,6 +44,6 @@ class Halt:
         )
 
 
-def each(order: Order) -> Generator[Any, Any, Any]:
+def wrap_request(order: PhaseRequest) -> Generator[Any, Any, Any]:
     """Wrap a single request in a generator, so that it can be passed to `Halt`."""
     return (yield order)

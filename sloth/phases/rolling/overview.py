@@ -9,11 +9,11 @@ from types import MappingProxyType
 
 from sloth.catalogue.longhorn.state import selects_instance_manager
 from sloth.kube.wire import Object
-from sloth.kube.workloads.budgets import is_operated
-from sloth.kube.workloads.verdict import judge_count
-from sloth.model.secret_guesses import note_listing
+from sloth.kube.workloads.budgets import is_operator_managed
+from sloth.kube.workloads.verdict import evaluate_ready_count
+from sloth.model.secret_guesses import note_kubectl_listing
 from sloth.model.step import Ask, Script, run_steps
-from sloth.node_setup.kubectl.api import wait_api
+from sloth.node_setup.kubectl.api import wait_for_api
 
 SYSTEM = "kube-system"
 _TAB = '{"\\t"}'
@@ -51,7 +51,7 @@ WORKLOADS = "deployments,statefulsets,daemonsets"
 
 
 @dataclass(frozen=True, kw_only=True)
-class NodeSeen:
+class ObservedNode:
     """A node in Kubernetes."""
 
     name: str
@@ -95,7 +95,7 @@ class Workload:
     @property
     def failing(self) -> bool:
         """Return whether the workload has too few ready pods."""
-        return judge_count(self.ready, self.wanted) != "good"
+        return evaluate_ready_count(self.ready, self.wanted) != "good"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -105,7 +105,7 @@ class Overview:
     `servers` maps each mesh address to the version of the API server there, or to "" if the server did not respond.
     """
 
-    nodes: Mapping[str, NodeSeen] = field(default_factory=lambda: MappingProxyType({}))
+    nodes: Mapping[str, ObservedNode] = field(default_factory=lambda: MappingProxyType({}))
     servers: Mapping[str, str] = field(default_factory=lambda: MappingProxyType({}))
     budgets: tuple[Budget, ...] = ()
     workloads: tuple[Workload, ...] = ()  # outside kube-system
@@ -125,12 +125,12 @@ class Overview:
 
 def query_overview(kubectl: str, addresses: Sequence[str], why: str) -> Script[Overview]:
     """Read the overview once the API is ready. `why` is the annotation value on the nodes that the operation cordons."""
-    ask = Ask(title="read nodes and workloads", run=overview_question(kubectl, addresses), timeout=120.0)
-    _, answer = yield from run_steps([wait_api(kubectl, 180.0), ask])
-    return read_overview(split_sections(answer.out), why)
+    ask = Ask(title="read nodes and workloads", run=build_overview_script(kubectl, addresses), timeout=120.0)
+    _, answer = yield from run_steps([wait_for_api(kubectl, 180.0), ask])
+    return parse_overview(split_sections(answer.out), why)
 
 
-def overview_question(kubectl: str, addresses: Sequence[str]) -> str:
+def build_overview_script(kubectl: str, addresses: Sequence[str]) -> str:
     """Return the read-only shell script for the overview. `addresses` are the control-plane nodes' mesh addresses."""
     servers = " ".join(addresses)
     at = "--server=https://$address:6443"
@@ -148,7 +148,7 @@ echo '= workloads'
 
 def split_sections(text: str) -> dict[str, list[str]]:
     """Split the script's output into the lines below each `= NAME` heading."""
-    note_listing(text)
+    note_kubectl_listing(text)
     parts: dict[str, list[str]] = {}
     for line in text.splitlines():
         if line.startswith("= "):
@@ -158,29 +158,31 @@ def split_sections(text: str) -> dict[str, list[str]]:
     return parts
 
 
-def read_overview(parts: Mapping[str, Sequence[str]], why: str) -> Overview:
+def parse_overview(parts: Mapping[str, Sequence[str]], why: str) -> Overview:
     """Parse the sections. `why` is the annotation value on the nodes that the operation cordons. Raises ValueError."""
-    nodes = [_node(line, why) for line in parts["nodes"]]
-    templates = [_read_template(line) for line in parts["workloads"]]
+    nodes = [_parse_node(line, why) for line in parts["nodes"]]
+    templates = [_parse_pod_template(line) for line in parts["workloads"]]
     return Overview(
         nodes={node.name: node for node in nodes},
         servers={address: version for address, _, version in (line.partition(" ") for line in parts["servers"])},
-        budgets=tuple(_budget(line, templates) for line in parts["budgets"]),
-        workloads=tuple(each for each in map(_workload, parts["workloads"]) if f" {SYSTEM}/" not in each.name),
+        budgets=tuple(_parse_budget(line, templates) for line in parts["budgets"]),
+        workloads=tuple(each for each in map(_parse_workload, parts["workloads"]) if f" {SYSTEM}/" not in each.name),
     )
 
 
-def _node(line: str, why: str) -> NodeSeen:
+def _parse_node(line: str, why: str) -> ObservedNode:
     name, version, ready, cordoned, held = line.split("\t")
-    return NodeSeen(name=name, version=version, ready=ready == "True", cordoned=cordoned == "true", drained=held == why)
+    return ObservedNode(name=name, version=version, ready=ready == "True", cordoned=cordoned == "true", drained=held == why)
 
 
-def _budget(line: str, templates: Sequence[Object]) -> Budget:
+def _parse_budget(line: str, templates: Sequence[Object]) -> Budget:
     name, *counts, owners, selector = _split_row(line, 7)
     allowed, healthy, desired, expected = (int(count or 0) for count in counts)
     operated = False
     if selector and not allowed:
-        operated = is_operated({"metadata": _read_metadata(name, owners), "spec": {"selector": json.loads(selector)}}, templates)
+        operated = is_operator_managed(
+            {"metadata": _read_metadata(name, owners), "spec": {"selector": json.loads(selector)}}, templates
+        )
     of_longhorn = bool(expected) and selects_instance_manager(json.loads(selector or "{}"))
     return Budget(
         name=name,
@@ -193,8 +195,8 @@ def _budget(line: str, templates: Sequence[Object]) -> Budget:
     )
 
 
-def _read_template(line: str) -> Object:
-    """Parse the parts of a workload that `is_operated` needs."""
+def _parse_pod_template(line: str) -> Object:
+    """Parse the parts of a workload that `is_operator_managed` needs."""
     _, name, _, _, owners, labels = _split_row(line, 6)
     return {"metadata": _read_metadata(name, owners), "spec": {"template": {"metadata": {"labels": json.loads(labels or "{}")}}}}
 
@@ -209,6 +211,6 @@ def _split_row(line: str, count: int) -> list[str]:
     return [*columns, "", ""] if len(columns) == count - 2 else columns
 
 
-def _workload(line: str) -> Workload:
+def _parse_workload(line: str) -> Workload:
     kind, name, wanted, ready, _, _ = _split_row(line, 6)
     return Workload(name=f"{kind} {name}", wanted=int(wanted or 0), ready=int(ready or 0))

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from sloth.contracts.distribution import Distribution
 from sloth.model.cluster import Cluster
 from sloth.model.phase import Each, PhaseRun
-from sloth.model.step import Do, once
-from sloth.phases.server import kubectl_of, working_server
+from sloth.model.step import Do, script_from_steps
+from sloth.phases.server import find_working_server, get_kubectl_command
 
 _COLUMNS = '{.metadata.name} {.spec.nodeName} {.status.conditions[?(@.type=="Ready")].status} {.metadata.deletionTimestamp}'
 # Prints a pod only if another ready pod would remain.
@@ -24,9 +24,12 @@ class SpreadDns:
     title: str = "Spread DNS"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        server = working_server(cluster)
+        server = find_working_server(cluster)
         if server and len(cluster.answering) > 1:
-            yield Each(title=self.title, scripts={server.name: once([move_crowded_pod(kubectl_of(self.distribution))])})
+            yield Each(
+                title=self.title,
+                scripts={server.name: script_from_steps([move_crowded_pod(get_kubectl_command(self.distribution))])},
+            )
         return cluster
 
 

@@ -11,20 +11,20 @@ from sloth.contracts.lifecycle import HasEtcd
 from sloth.errors import raise_all
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun
+from sloth.model.phase import Each, PhaseRequest, PhaseRun
 from sloth.model.step import Script, Wait
-from sloth.model.words import name_some
-from sloth.node_setup.kubectl.cordon import release_all
-from sloth.phases.drain import drain_order, limit, rules
-from sloth.phases.pod_security import name_refused
-from sloth.phases.release import release_on_failure
-from sloth.phases.rolling.gate import nodes_are_well, pause, with_timeout
-from sloth.phases.server import kubectl_of
-from sloth.phases.vacate import Vacate
+from sloth.model.words import format_short_list
+from sloth.node_setup.kubectl.cordon import uncordon_nodes
+from sloth.phases.drain import build_drain_request, build_drain_rules, get_drain_timeout
+from sloth.phases.pod_security import warn_refused_workloads
+from sloth.phases.release import uncordon_on_failure
+from sloth.phases.rolling.gate import build_pause_steps, wait_for_healthy_nodes, with_timeout
+from sloth.phases.server import get_kubectl_command
+from sloth.phases.vacate import TemporaryDrain
 
 
 @dataclass(frozen=True)
-class Turn:
+class RollingBatch:
     """Takes nodes out of service and back into it, through the control-plane node `server`."""
 
     distribution: Distribution
@@ -38,7 +38,9 @@ class Turn:
 
     def guard(self, part: PhaseRun, cluster: Cluster, names: Sequence[str]) -> PhaseRun:
         """Run `part` for these nodes. After any failure, the nodes that are Ready are uncordoned."""
-        return release_on_failure(part, names, self.server, cluster, kubectl=kubectl_of(self.distribution), why=self.why)
+        return uncordon_on_failure(
+            part, names, self.server, cluster, kubectl=get_kubectl_command(self.distribution), why=self.why
+        )
 
     def take(self, cluster: Cluster, work: Mapping[str, Script[None]], title: str) -> PhaseRun:
         """Drain the nodes, run their scripts in parallel, and then check and uncordon them."""
@@ -50,47 +52,52 @@ class Turn:
 
         return self.guard(run(), cluster, list(work))
 
-    def drain(self, cluster: Cluster, names: Sequence[str], *, reboots: bool = False) -> Generator[Order, Any, None]:
+    def drain(self, cluster: Cluster, names: Sequence[str], *, reboots: bool = False) -> Generator[PhaseRequest, Any, None]:
         """Drain the nodes in parallel. A node that is cordoned for another reason is drained too, and stays cordoned."""
-        how = {name: rules(limit(name, cluster)) for name in names}
-        yield from name_refused(self.server, cluster, draining=names)
-        yield drain_order(how, self.server, cluster, why=self.why, then=self.resume, work=Vacate(reboots, self.tell))
+        how = {name: build_drain_rules(get_drain_timeout(name, cluster)) for name in names}
+        yield from warn_refused_workloads(self.server, cluster, draining=names)
+        yield build_drain_request(
+            how, self.server, cluster, why=self.why, then=self.resume, work=TemporaryDrain(reboots, self.tell)
+        )
 
     def finish(self, cluster: Cluster, answers: Mapping[str, object]) -> PhaseRun:
         """Check and uncordon the nodes whose script succeeded, and then raise the failures of the other nodes."""
         succeeded = [name for name, answer in answers.items() if not isinstance(answer, Exception)]
         if succeeded:
-            title = f"check the cluster after {name_some(list(answers))}"
-            yield Each(title=title, scripts={self.server.name: self._gate(cluster, succeeded)})
+            title = f"check the cluster after {format_short_list(list(answers))}"
+            yield Each(title=title, scripts={self.server.name: self._run_health_gate(cluster, succeeded)})
         raise_all("nodes failed", [answer for answer in answers.values() if isinstance(answer, Exception)])
         return replace(cluster, changed=cluster.changed | frozenset(succeeded))
 
-    def pause(self, cluster: Cluster, names: Sequence[str], seconds: int) -> Generator[Order, Any, None]:
+    def pause(self, cluster: Cluster, names: Sequence[str], seconds: int) -> Generator[PhaseRequest, Any, None]:
         """Pause after a batch and check its nodes again, so that a failure during the pause also halts the operation."""
-        yield from pause_on(self.server, seconds)
+        yield from pause_between_batches(self.server, seconds)
         yield from self.finish(cluster, dict.fromkeys(names))
 
-    def _gate(self, cluster: Cluster, names: Sequence[str]) -> Script[None]:
-        kubectl = kubectl_of(self.distribution)
-        yield with_timeout(nodes_are_well(kubectl, names, self.version, ask_etcd(self.distribution, cluster)), cluster.spec)
-        yield from release_all(names, kubectl, self.why)
+    def _run_health_gate(self, cluster: Cluster, names: Sequence[str]) -> Script[None]:
+        kubectl = get_kubectl_command(self.distribution)
+        yield with_timeout(
+            wait_for_healthy_nodes(kubectl, names, self.version, build_etcd_health_command(self.distribution, cluster)),
+            cluster.spec,
+        )
+        yield from uncordon_nodes(names, kubectl, self.why)
         yield with_timeout(self.workloads, cluster.spec)
 
 
-def pause_on(server: Node, seconds: int) -> Generator[Order, Any, None]:
+def pause_between_batches(server: Node, seconds: int) -> Generator[PhaseRequest, Any, None]:
     """Pause between two batches."""
     if seconds:
-        yield Each(title=f"pause {seconds} s", scripts={server.name: _waiting(seconds)})
+        yield Each(title=f"pause {seconds} s", scripts={server.name: _run_pause_steps(seconds)})
 
 
-def _waiting(seconds: int) -> Script[None]:
+def _run_pause_steps(seconds: int) -> Script[None]:
     # Yield the steps one by one instead of as a list, so that Ctrl-C is noticed between them. `yield from` would not work,
     # because a list iterator cannot receive results.
-    for step in pause(seconds):  # noqa: UP028
+    for step in build_pause_steps(seconds):  # noqa: UP028
         yield step
 
 
-def ask_etcd(distribution: Distribution, cluster: Cluster) -> str:
+def build_etcd_health_command(distribution: Distribution, cluster: Cluster) -> str:
     """Return a shell command that succeeds if all etcd members are healthy, or "" if there is no etcd."""
     if not isinstance(distribution, HasEtcd):
         return ""

@@ -45,7 +45,7 @@ class Archive:
         with tarfile.open(self.path) as tar:
             for member in [each for each in tar if each.isfile() and each.size < 1 << 20]:
                 with suppress(ValueError):
-                    config = _json(tar, member.name)
+                    config = _read_json_member(tar, member.name)
                     if isinstance(config, dict) and "rootfs" in config:
                         found.add(str(config.get("architecture") or "unknown"))
         return frozenset(found - {"unknown"})  # attestations of BuildKit
@@ -71,24 +71,24 @@ class Archive:
 
 
 @contextmanager
-def archive(image: str) -> Iterator[Archive]:
+def open_image_archive(image: str) -> Iterator[Archive]:
     """Yield the archive or OCI layout at the path `image`, or that image from the local container engine. Raises UsageError."""
     with TemporaryDirectory(prefix="sloth-image-") as folder:
         source, work = Path(image), Path(folder)
         if source.is_file() or (source / "oci-layout").is_file():
-            path, names = _prepare(source, work)
+            path, names = _make_importable(source, work)
             if not names:
-                raise _useless(source, "it contains no image with a name")
+                raise _build_not_an_archive_error(source, "it contains no image with a name")
         else:
-            _save(image, work / "saved.tar")
-            path, names = _prepare(work / "saved.tar", work)
+            _save_local_image(image, work / "saved.tar")
+            path, names = _make_importable(work / "saved.tar", work)
             if not names:
                 summary = f"{image} has no tag, by which pods could name it"
                 raise UsageError("images/not-an-archive", summary, hint=f"fill in `docker tag {image} NAME:TAG`")
         yield Archive(path=path, given=image, names=names)
 
 
-def _save(image: str, path: Path) -> None:
+def _save_local_image(image: str, path: Path) -> None:
     engine = next((name for name in _ENGINES if shutil.which(name)), "")
     if not engine:
         raise UsageError(
@@ -109,38 +109,40 @@ def _save(image: str, path: Path) -> None:
         )
 
 
-def _prepare(source: Path, work: Path) -> tuple[Path, tuple[str, ...]]:
+def _make_importable(source: Path, work: Path) -> tuple[Path, tuple[str, ...]]:
     """Return an archive that nodes can import, and the names that its images get there. Raises UsageError."""
     try:
         path = to_tar(source, work / "plain.tar")
         with tarfile.open(path) as tar:
             members = {posixpath.normpath(name): name for name in tar.getnames()}
-            manifest, index = (_json(tar, members[name]) if name in members else {} for name in ("manifest.json", "index.json"))
+            manifest, index = (
+                _read_json_member(tar, members[name]) if name in members else {} for name in ("manifest.json", "index.json")
+            )
         tags = [full_name(tag) for each in manifest for tag in each.get("RepoTags") or ()]
         annotations = [each.get("annotations") or {} for each in index.get("manifests", ())]
-        named = [(notes, name) for notes in annotations if (name := _name_in(notes))]
+        named = [(notes, name) for notes in annotations if (name := _get_annotated_name(notes))]
         # containerd imports a name as it stands, while the kubelet asks for the full one (core/transfer/image/imagestore.go).
         if any((notes.get(_NAME) or notes[_OCI_NAME]) != name for notes, name in named):
             for notes, name in named:
                 notes[_NAME] = name
             path = replace_index(path, index, work / "named.tar")
     except (tarfile.TarError, ValueError, AttributeError, TypeError, OSError, EOFError, zlib.error, lzma.LZMAError) as error:
-        raise _useless(source, str(error)) from None
+        raise _build_not_an_archive_error(source, str(error)) from None
     return path, tuple(dict.fromkeys([*tags, *(name for _, name in named)]))
 
 
-def _name_in(annotations: dict[str, str]) -> str:
+def _get_annotated_name(annotations: dict[str, str]) -> str:
     """Return the full image name from an OCI index entry's annotations, or "" if they have no name or only a tag."""
     name = annotations.get(_NAME) or annotations.get(_OCI_NAME, "")
     return full_name(name) if annotations.get(_NAME) or set(name) & set("/:@") else ""
 
 
-def _json(tar: tarfile.TarFile, name: str) -> Any:
+def _read_json_member(tar: tarfile.TarFile, name: str) -> Any:
     stream = tar.extractfile(name)
     return json.loads(stream.read()) if stream else {}
 
 
-def _useless(path: Path, why: str) -> UsageError:
+def _build_not_an_archive_error(path: Path, why: str) -> UsageError:
     return UsageError(
         "images/not-an-archive", f"{path} is not an image archive: {why}", hint="fill in `docker save --output FILE NAME:TAG`"
     )

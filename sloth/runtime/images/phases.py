@@ -13,12 +13,18 @@ from sloth.errors import UsageError, raise_all
 from sloth.model import missed
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Order, PhaseRun, UpdateRecord
+from sloth.model.phase import PhaseRequest, PhaseRun, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import Ask, Script, once, run_step
-from sloth.phases.loaded_images import LABEL, import_steps, mark, read_marks, remove_step
+from sloth.model.step import Ask, Script, run_step, script_from_steps
+from sloth.phases.loaded_images import (
+    LABEL,
+    build_image_import_steps,
+    build_image_removal_step,
+    parse_loaded_images,
+    shorten_digest,
+)
 from sloth.phases.server import require_running
-from sloth.phases.silence import ask_answering, with_stopped
+from sloth.phases.silence import mark_stopped_unreachable, run_on_reachable_nodes
 from sloth.runtime.images.archive import Archive
 
 
@@ -33,16 +39,16 @@ class Load:
     title: str = "Load images"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        nodes = _chosen(cluster, self.nodes)
+        nodes = _select_nodes(cluster, self.nodes)
         for archive in self.archives:
-            self._refuse_others(archive, {node.name: cluster.architecture(node.name) for node in nodes})
-        cluster, _ = yield from _on_each(cluster, self.title, {node.name: self._script() for node in nodes})
+            self._refuse_other_architectures(archive, {node.name: cluster.architecture(node.name) for node in nodes})
+        cluster, _ = yield from _run_on_reachable_nodes(cluster, self.title, {node.name: self._script() for node in nodes})
         images = [name for archive in self.archives for name in archive.names]
         if not self.is_temporary and cluster.record.with_loaded_images(images) != cluster.record:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: record.with_loaded_images(images))))
-        return (yield from note_images(cluster, images, self.nodes, missed.LOAD))
+        return (yield from record_missed_image_change(cluster, images, self.nodes, missed.LOAD))
 
-    def _refuse_others(self, archive: Archive, nodes: Mapping[str, str]) -> None:
+    def _refuse_other_architectures(self, archive: Archive, nodes: Mapping[str, str]) -> None:
         odd = {name: kind for name, kind in nodes.items() if archive.architectures and kind not in archive.architectures}
         if odd:
             fitting = "".join(f" --node {name}" for name in nodes if name not in odd)
@@ -55,13 +61,13 @@ class Load:
             )
 
     def _script(self) -> Script[None]:
-        ctr = ctr_of(self.distribution)
+        ctr = get_ctr_command(self.distribution)
         for archive in self.archives:
-            label = f"{LABEL}={mark(archive.sha256)}"
+            label = f"{LABEL}={shorten_digest(archive.sha256)}"
             there = " && ".join(f"{ctr} images ls name=={quote(name)} | grep -qF {label}" for name in archive.names)
             known = yield from run_step(Ask(title="check for the images", run=there, check=False))
             if not known.ok:
-                yield import_steps(ctr, str(archive.path), archive.sha256, archive.names)
+                yield build_image_import_steps(ctr, str(archive.path), archive.sha256, archive.names)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -74,17 +80,17 @@ class List:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """List the loaded images, with one query per node."""
-        scripts = {node.name: self._script() for node in _chosen(cluster, ())}
-        cluster, answers = yield from _on_each(cluster, self.title, scripts)
+        scripts = {node.name: self._script() for node in _select_nodes(cluster, ())}
+        cluster, answers = yield from _run_on_reachable_nodes(cluster, self.title, scripts)
         for node, names in answers.items():
             for name in names:
                 self.found.setdefault(name, []).append(node)
         return cluster
 
     def _script(self) -> Script[list[str]]:
-        command = f"{ctr_of(self.distribution)} images ls | grep -F {LABEL}= || true"
+        command = f"{get_ctr_command(self.distribution)} images ls | grep -F {LABEL}= || true"
         answer = yield from run_step(Ask(title="list images", run=command))
-        return list(read_marks(answer.out))
+        return list(parse_loaded_images(answer.out))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -97,14 +103,16 @@ class Remove:
     title: str = "Remove images"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        step = remove_step(ctr_of(self.distribution), self.image)
-        cluster, _ = yield from _on_each(cluster, self.title, {node.name: once(step) for node in _chosen(cluster, self.nodes)})
+        step = build_image_removal_step(get_ctr_command(self.distribution), self.image)
+        cluster, _ = yield from _run_on_reachable_nodes(
+            cluster, self.title, {node.name: script_from_steps(step) for node in _select_nodes(cluster, self.nodes)}
+        )
         if not self.nodes and self.image in cluster.record.loaded_images:
             cluster = replace(cluster, record=(yield UpdateRecord(change=lambda record: record.without_loaded_image(self.image))))
-        return (yield from note_images(cluster, [self.image], self.nodes, missed.REMOVE))
+        return (yield from record_missed_image_change(cluster, [self.image], self.nodes, missed.REMOVE))
 
 
-def note_images(cluster: Cluster, images: Sequence[str], nodes: Collection[str], change: str) -> PhaseRun:
+def record_missed_image_change(cluster: Cluster, images: Sequence[str], nodes: Collection[str], change: str) -> PhaseRun:
     """Record the image change as missed for the unreachable `nodes` (empty means all).
 
     For the reachable nodes, an earlier missed change is cleared.
@@ -114,9 +122,9 @@ def note_images(cluster: Cluster, images: Sequence[str], nodes: Collection[str],
     keys = [missed.IMAGE + image for image in images]
 
     def note(record: Record) -> Record:
-        record = missed.without_missed(record, chosen, keys)
+        record = missed.clear_missed_changes(record, chosen, keys)
         for key in keys:
-            record = missed.with_missed(record, away, key, change)
+            record = missed.add_missed_change(record, away, key, change)
         return record
 
     if note(cluster.record) == cluster.record:
@@ -124,22 +132,24 @@ def note_images(cluster: Cluster, images: Sequence[str], nodes: Collection[str],
     return replace(cluster, record=(yield UpdateRecord(change=note)))
 
 
-def _on_each(cluster: Cluster, title: str, scripts: Mapping[str, Script[Any]]) -> Generator[Order, Any, tuple[Cluster, Any]]:
+def _run_on_reachable_nodes(
+    cluster: Cluster, title: str, scripts: Mapping[str, Script[Any]]
+) -> Generator[PhaseRequest, Any, tuple[Cluster, Any]]:
     """Run the scripts on the reachable nodes. If no node responds, the errors of the unreachable nodes are raised."""
-    cluster, answers = yield from ask_answering(cluster, title, scripts)
+    cluster, answers = yield from run_on_reachable_nodes(cluster, title, scripts)
     if not answers:
         raise_all(title, [cluster.silent[name] for name in scripts])
-    return with_stopped(cluster), answers
+    return mark_stopped_unreachable(cluster), answers
 
 
-def _chosen(cluster: Cluster, names: Collection[str]) -> Sequence[Node]:
+def _select_nodes(cluster: Cluster, names: Collection[str]) -> Sequence[Node]:
     """Return the named nodes, or all running nodes if `names` is empty. Raises UsageError."""
     if not cluster.nodes:
         raise UsageError("usage/not-running", f"no node of {cluster.spec.name} is running", hint="sloth up")
     return require_running(cluster, names) if names else cluster.nodes
 
 
-def ctr_of(distribution: Distribution) -> str:
+def get_ctr_command(distribution: Distribution) -> str:
     """Return the command of the nodes' containerd client. Raises UsageError if the distribution does not support it."""
     if not isinstance(distribution, HasContainerd):
         raise UsageError(

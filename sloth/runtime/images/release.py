@@ -13,14 +13,14 @@ from sloth.errors import ConnectError, CredentialsError, KubernetesError, ManyEr
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.step import once
+from sloth.model.step import script_from_steps
 from sloth.node_setup.image_pins import strip_tag
-from sloth.phases.loaded_images import LABEL, OF_SERVICES
-from sloth.phases.server import api_order
-from sloth.phases.silence import ask_answering
+from sloth.phases.loaded_images import LABEL, SERVICE_IMAGE_PREFIX
+from sloth.phases.server import build_api_request
+from sloth.phases.silence import run_on_reachable_nodes
 from sloth.phases.tools import Tools
-from sloth.phases.unpin_images import label_step
-from sloth.runtime.images.phases import ctr_of
+from sloth.phases.unpin_images import build_image_label_step
+from sloth.runtime.images.phases import get_ctr_command
 
 if TYPE_CHECKING:
     from sloth.kube import Client
@@ -43,20 +43,27 @@ class Release:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Unpin the unused images, unless a node is unreachable or the images that the cluster needs are unknown."""
-        old = [name for name in _list_replaced(cluster.record.loaded_images) if name not in self.loaded]
+        old = [name for name in _list_superseded_images(cluster.record.loaded_images) if name not in self.loaded]
         if not old or cluster.silent:
             return cluster
         try:
-            texts = yield api_order("list used images", None, cluster, lambda client, _: list(self._read(client)), changes=False)
+            texts = yield build_api_request(
+                "list used images", None, cluster, lambda client, _: list(self._read(client)), changes=False
+            )
         except (ConnectError, CredentialsError, KubernetesError, ManyErrors) as error:
             yield Say(text=f"no older image is released: {error}", warning=True)
             return cluster
-        unused = [name for name in old if not _is_named(name, [repr(cluster.spec.addons), *texts])]
+        unused = [name for name in old if not _is_image_referenced(name, [repr(cluster.spec.addons), *texts])]
         if not unused:
             return cluster
         # Without its label, the image counts as not loaded, so that loading it again pins it.
-        steps = [label_step(ctr_of(self.tools.distribution), "unpin", name, f"{RELEASED} {LABEL}=") for name in unused]
-        cluster, _ = yield from ask_answering(cluster, self.title, {node.name: once(list(steps)) for node in cluster.nodes})
+        steps = [
+            build_image_label_step(get_ctr_command(self.tools.distribution), "unpin", name, f"{RELEASED} {LABEL}=")
+            for name in unused
+        ]
+        cluster, _ = yield from run_on_reachable_nodes(
+            cluster, self.title, {node.name: script_from_steps(list(steps)) for node in cluster.nodes}
+        )
         if cluster.silent:  # the next load tries again
             return cluster
 
@@ -69,7 +76,7 @@ class Release:
     def _read(self, client: Client) -> Iterator[str]:
         """Yield the text of everything that can start a pod, now or after a rollback."""
         from sloth.applications.journal import JOURNAL_LABEL
-        from sloth.kube.applying.history import FIRST_PARTS, public_objects
+        from sloth.kube.applying.history import FIRST_PARTS, read_public_objects
         from sloth.kube.applying.plan import ApplySet
 
         for kind in _WORKLOADS.split():
@@ -78,20 +85,22 @@ class Release:
         firsts = [item["metadata"] for item in client.list("configmaps", "*", labels=FIRST_PARTS)]
         for name, namespace in {(meta["name"].rpartition(".apply-")[0], meta["namespace"]) for meta in firsts}:
             for revision in client.manifests.history(name, namespace):
-                yield json.dumps(public_objects(revision, ApplySet(name, namespace), self.tools.seal))
+                yield json.dumps(read_public_objects(revision, ApplySet(name, namespace), self.tools.seal))
 
 
-def _list_replaced(names: Sequence[str]) -> list[str]:
+def _list_superseded_images(names: Sequence[str]) -> list[str]:
     """List the images that newer tags have replaced. `names` are in the order of loading.
 
     `latest` is skipped because a pod may name it without its tag, and `sloth micro` removes its own images.
     """
-    tagged = [name for name in names if "@" not in name and not name.endswith(":latest") and not name.startswith(OF_SERVICES)]
+    tagged = [
+        name for name in names if "@" not in name and not name.endswith(":latest") and not name.startswith(SERVICE_IMAGE_PREFIX)
+    ]
     repositories = list(map(strip_tag, tagged))
     return [name for at, name in enumerate(tagged) if repositories[at + 1 :].count(repositories[at]) >= NEWEST_TAGS]
 
 
-def _is_named(image: str, texts: Sequence[str]) -> bool:
+def _is_image_referenced(image: str, texts: Sequence[str]) -> bool:
     """Return whether any of the `texts` contains the image's shortest name.
 
     The search covers the whole text, because an operator's pod may name an image in a variable.

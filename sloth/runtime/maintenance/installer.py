@@ -12,22 +12,22 @@ from sloth import registry
 from sloth.artifacts.full import explain_full_disk
 from sloth.artifacts.store import Store
 from sloth.artifacts.wheels import Pin, WheelFinder, read_pip_settings
-from sloth.clouds.access import list_node_clouds
+from sloth.clouds.access import list_node_managed_clouds
 from sloth.config.load import Loaded
 from sloth.errors import ConfigError, CredentialsError
 from sloth.files.paths import cache_dir
 from sloth.model.artifact import Artifact
-from sloth.model.autoscaling import scales_on_nodes
+from sloth.model.autoscaling import is_autoscaler_served_on_nodes
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.model.step import Upload
 from sloth.node_setup.maintenance.steps import DOWNLOADS
 from sloth.phases.maintenance import InstallMaintenance
-from sloth.runtime.artifacts import do_nodes_download
+from sloth.runtime.artifacts import uses_node_downloads
 from sloth.runtime.maintenance.program import digest_code, pack_code, select_pins
-from sloth.runtime.maintenance.secrets import Content, list_inherited_files, list_readers, read_backup_keys
+from sloth.runtime.maintenance.secrets import Content, list_inherited_files, list_secret_readers, read_backup_keys
 
-_AT_ONCE = 6  # libraries
+_PARALLEL_DOWNLOADS = 6  # libraries
 
 
 class NodeInstaller:
@@ -52,15 +52,19 @@ class NodeInstaller:
             if (architecture, python) not in self._archives:
                 store = Store(cache_dir())
                 finder = WheelFinder(store, read_pip_settings(), self._loaded.spec.network.authorities_pem())
-                with ThreadPoolExecutor(_AT_ONCE, thread_name_prefix="wheels") as pool:
-                    wheels = list(pool.map(partial(self._supply_wheel, finder, architecture, python), self._pins))
+                with ThreadPoolExecutor(_PARALLEL_DOWNLOADS, thread_name_prefix="wheels") as pool:
+                    wheels = list(pool.map(partial(self._prepare_wheel_upload, finder, architecture, python), self._pins))
                 code = store.put([pack_code()])
                 own = Upload(path=f"{DOWNLOADS}/sloth.zip", source=str(code.path), sha256=code.sha256, mode=0o600)
                 self._archives[architecture, python] = [*wheels, own]
             return self._archives[architecture, python]
 
     def read_secrets(self, record: Record) -> dict[str, Content | CredentialsError]:
-        keys = {"backup-keys": _attempt(partial(read_backup_keys, record))} if self._loaded.spec.prunes_in_rounds else {}
+        keys = (
+            {"backup-keys": _read_or_return_error(partial(read_backup_keys, record))}
+            if self._loaded.spec.prunes_in_rounds
+            else {}
+        )
         return self._secrets | keys
 
     @cached_property
@@ -69,12 +73,12 @@ class NodeInstaller:
 
     @cached_property
     def _secrets(self) -> dict[str, Content | CredentialsError]:
-        return {name: _attempt(read) for name, read in list_readers(self._loaded).items()}
+        return {name: _read_or_return_error(read) for name, read in list_secret_readers(self._loaded).items()}
 
-    def _supply_wheel(self, finder: WheelFinder, architecture: str, python: int, pin: Pin) -> Upload:
+    def _prepare_wheel_upload(self, finder: WheelFinder, architecture: str, python: int, pin: Pin) -> Upload:
         wheel = finder.find(pin, architecture, python)
         upload = partial(Upload, path=f"{DOWNLOADS}/{wheel.name}", sha256=wheel.sha256, mode=0o600)
-        if not (do_nodes_download(self._loaded.spec) and finder.is_public(wheel)):
+        if not (uses_node_downloads(self._loaded.spec) and finder.is_public(wheel)):
             return upload(source=str(finder.fetch(wheel).path))
         file = Artifact(
             name=pin.name, version=pin.version, kind="binary", sha256=wheel.sha256, size=0, file=wheel.name, url=wheel.url
@@ -89,11 +93,13 @@ def _select_pins(spec: ClusterSpec) -> list[Pin]:
         summary = f"nodes cannot run sloth with a plugin from another package: {', '.join(sorted(foreign))}"
         hint = "remove spec.maintenance and spec.notify" if spec.has_rounds else "give the addon `autoscaler` the value `address`"
         raise ConfigError("config/maintenance", summary, hint=hint)
-    extras = {"state": spec.prunes_in_rounds, "autoscaler": scales_on_nodes(spec)}
-    return select_pins([*(cloud.sdk.extra for cloud in list_node_clouds(spec)), *(name for name in extras if extras[name])])
+    extras = {"state": spec.prunes_in_rounds, "autoscaler": is_autoscaler_served_on_nodes(spec)}
+    return select_pins(
+        [*(cloud.sdk.extra for cloud in list_node_managed_clouds(spec)), *(name for name in extras if extras[name])]
+    )
 
 
-def _attempt(read: Callable[[], Content]) -> Content | CredentialsError:
+def _read_or_return_error(read: Callable[[], Content]) -> Content | CredentialsError:
     try:
         return read()
     except CredentialsError as error:

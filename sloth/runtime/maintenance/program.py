@@ -21,7 +21,7 @@ _UNUSED = ("sloth/web/static", "sloth/demo", "sloth/testing", "sloth/templates/r
 _WITHOUT_SDK = "remove `workers` from spec.selfHeal, and give the addon `autoscaler`, if any, the value `address`"
 
 
-def list_files(package: Path = _PACKAGE) -> dict[str, Path]:
+def list_source_files(package: Path = _PACKAGE) -> dict[str, Path]:
     """Map each source file's name in a wheel to its path on this computer."""
     roots = {"sloth": package} | {f"sloth/{name}": package.parent / name for name in _PLUGINS if not (package / name).is_dir()}
     files = {}
@@ -39,7 +39,7 @@ def list_files(package: Path = _PACKAGE) -> dict[str, Path]:
 def digest_code(package: Path = _PACKAGE) -> str:
     """Hash sloth's source files. The archive is not hashed, because its bytes depend on this computer's zlib."""
     digest = hashlib.sha256()
-    for name, path in list_files(package).items():
+    for name, path in list_source_files(package).items():
         digest.update(b"\0".join([name.encode(), path.read_bytes(), b""]))
     return digest.hexdigest()
 
@@ -48,7 +48,7 @@ def pack_code() -> bytes:
     """Return sloth's source files as a zip archive."""
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
-        for name, path in list_files().items():
+        for name, path in list_source_files().items():
             archive.writestr(zipfile.ZipInfo(name), path.read_bytes(), zipfile.ZIP_DEFLATED)
     return packed.getvalue()
 
@@ -61,10 +61,10 @@ def select_pins(extras: Collection[str]) -> list[Pin]:
     file = next(
         path for path in (_PACKAGE / "node-requirements.txt", _PACKAGE.parent / "requirements/node.txt") if path.is_file()
     )
-    blocks = {_name_library(block): block for block in re.split(r"^(?=\w)", file.read_text("utf-8"), flags=re.M)[1:]}
+    blocks = {_parse_library_name(block): block for block in re.split(r"^(?=\w)", file.read_text("utf-8"), flags=re.M)[1:]}
     wanted: set[str] = set()
     for extra in ("", *extras):
-        libraries = set(map(_name_library, list_libraries(extra)))
+        libraries = set(map(_parse_library_name, list_libraries(extra)))
         if not libraries or libraries - blocks.keys():
             hint = _WITHOUT_SDK if extra else "make install"
             raise ConfigError("config/maintenance", f"nodes cannot get the libraries of {extra or PACKAGE} as wheels", hint=hint)
@@ -82,5 +82,5 @@ def _is_source(name: str) -> bool:
     return name != "__pycache__" and not name.startswith(".") and not name.endswith((".pyc", ".d.ts", "~"))
 
 
-def _name_library(requirement: str) -> str:
+def _parse_library_name(requirement: str) -> str:
     return normalize_name(re.split(r"[^\w.-]", requirement, maxsplit=1)[0])

@@ -12,8 +12,8 @@ from functools import partial, reduce
 from operator import getitem
 from typing import Any
 
-from sloth.backup.record import keyring
-from sloth.clouds.access import list_node_clouds
+from sloth.backup.record import get_keyring
+from sloth.clouds.access import list_node_managed_clouds
 from sloth.config.load import Loaded
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.secret_ref import identify, next_to_spec, resolve_verbatim
@@ -27,7 +27,7 @@ from sloth.runtime.spec_references import list_references
 
 Content = Mapping[str, Any]
 # Besides `notify`, these are settings of nodes, which repairs and patches write again.
-_ALWAYS = (
+_ALWAYS_NEEDED_FIELDS = (
     "notify.",
     "kubernetes.",
     "network.proxy.",
@@ -37,7 +37,7 @@ _ALWAYS = (
 )
 
 
-def list_readers(loaded: Loaded) -> dict[str, Callable[[], Content]]:
+def list_secret_readers(loaded: Loaded) -> dict[str, Callable[[], Content]]:
     """Map the name of each secret file to a function that reads the file's content or raises CredentialsError."""
     readers: dict[str, Callable[[], Content]] = {}
     for reference in list_references(loaded.raw):
@@ -45,8 +45,10 @@ def list_readers(loaded: Loaded) -> dict[str, Callable[[], Content]]:
         if _is_needed(field, loaded.spec):
             document: Any = loaded.raw
             source = reduce(getitem, reference.path, document)
-            readers[_name_file(field, source)] = partial(_read_reference, loaded, field, source)
-    return readers | {f"login-{cloud.name}": partial(_read_login, cloud, loaded) for cloud in list_node_clouds(loaded.spec)}
+            readers[_secret_file_name(field, source)] = partial(_read_reference, loaded, field, source)
+    return readers | {
+        f"login-{cloud.name}": partial(_read_cloud_login, cloud, loaded) for cloud in list_node_managed_clouds(loaded.spec)
+    }
 
 
 def list_inherited_files(loaded: Loaded) -> dict[str, InheritedFile]:
@@ -55,18 +57,18 @@ def list_inherited_files(loaded: Loaded) -> dict[str, InheritedFile]:
     for reference in list_references(loaded.raw):
         if inherited := loaded.environment.replaced.get(reference.target):
             field, source = ".".join(map(str, reference.path[1:])), {reference.kind: reference.target}
-            found[_name_file(field, source)] = InheritedFile(_name_file(field, inherited), identify(source))
+            found[_secret_file_name(field, source)] = InheritedFile(_secret_file_name(field, inherited), identify(source))
     return found
 
 
-def _name_file(field: str, source: Mapping[str, Any]) -> str:
+def _secret_file_name(field: str, source: Mapping[str, Any]) -> str:
     # With the source in the name, no node keeps the value of a former one.
     return re.sub(r"[^\w.]", "-", field, flags=re.ASCII) + "-" + hashlib.sha256(identify(source).encode()).hexdigest()[:8]
 
 
 def read_backup_keys(record: Record) -> Content:
     """Return the backups' private keys by certificate. Raises CredentialsError if this computer lacks the current key."""
-    ring = keyring(record)
+    ring = get_keyring(record)
     if ring and not ring[0].key:
         summary = "spec.maintenance.prune needs the backups' private key, which this computer lacks"
         raise CredentialsError("credentials/for-nodes", summary, hint="run `sloth up` on a computer that has it")
@@ -81,16 +83,18 @@ def _is_needed(field: str, spec: ClusterSpec) -> bool:
         return bool(backup.schedule)
     if field in ("backup.accessKey", "backup.secretKey"):  # a schedule without a key of its own has put these on the nodes
         return spec.prunes_in_rounds or bool(backup.schedule and not backup.node_access_key)
-    clouds = list_node_clouds(spec)
+    clouds = list_node_managed_clouds(spec)
     if re.match(r"(pools\.\d+\.)?host\.", field):
         return bool(clouds)
     logins = [f"providers.{cloud.name}.{each.option}" for cloud in clouds for each in cloud.credentials]
-    return field in logins or field.startswith((*_ALWAYS, *(f"providers.{cloud.name}.bastion." for cloud in clouds)))
+    return field in logins or field.startswith(
+        (*_ALWAYS_NEEDED_FIELDS, *(f"providers.{cloud.name}.bastion." for cloud in clouds))
+    )
 
 
 def _read_reference(loaded: Loaded, field: str, source: Mapping[str, Any]) -> Content:
     if field.startswith("providers."):
-        _refuse_inherited(loaded, field)
+        _refuse_inherited_login(loaded, field)
     if field.startswith("notify."):
         value = getattr(loaded.spec.notify, field.removeprefix("notify.")).value  # which refuses what is no URL
     else:
@@ -99,9 +103,9 @@ def _read_reference(loaded: Loaded, field: str, source: Mapping[str, Any]) -> Co
     return {"references": {identify(source): value.reveal()}}
 
 
-def _refuse_inherited(loaded: Loaded, field: str) -> None:
+def _refuse_inherited_login(loaded: Loaded, field: str) -> None:
     """Keep the main cluster's cloud login off an environment's nodes. The operator's computer still uses that login."""
-    if loaded.environment.inherits(field):
+    if loaded.environment.inherits_option(field):
         raise CredentialsError(
             "credentials/for-nodes",
             f"the control plane of {loaded.spec.name} needs spec.{field}, which an environment does not inherit",
@@ -110,7 +114,7 @@ def _refuse_inherited(loaded: Loaded, field: str) -> None:
         )
 
 
-def _read_login(cloud: Cloud, loaded: Loaded) -> Content:
+def _read_cloud_login(cloud: Cloud, loaded: Loaded) -> Content:
     spec = loaded.spec
     variables = cloud.environment(spec)
     given = [each for each in cloud.credentials if variables.get(each.variable)]
@@ -120,6 +124,6 @@ def _read_login(cloud: Cloud, loaded: Loaded) -> Content:
         raise CredentialsError("credentials/for-nodes", summary, hint=f"set a key or token in spec.providers.{cloud.name}")
     for each in given:
         if each.secret:
-            _refuse_inherited(loaded, f"providers.{cloud.name}.{each.option}")
+            _refuse_inherited_login(loaded, f"providers.{cloud.name}.{each.option}")
     values = {each.variable: variables[each.variable] for each in given}
     return {"variables": {name: value.reveal() if isinstance(value, Secret) else value for name, value in values.items()}}

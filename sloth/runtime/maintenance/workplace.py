@@ -13,40 +13,40 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from sloth.backup.record import keyring, with_keyring
-from sloth.config.load import Loaded, from_document
+from sloth.backup.record import get_keyring, with_merged_keys
+from sloth.config.load import Loaded, load_recorded_spec
 from sloth.contracts.secret_ref import use_supplied
 from sloth.files.paths import cache_dir
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.node_setup.outbound import no_proxy
-from sloth.node_setup.state_copy import STATE_FILE, name_files
-from sloth.runtime.cloud_engine import write_engine_state
+from sloth.node_setup.outbound import list_no_proxy_entries
+from sloth.node_setup.state_copy import STATE_FILE, format_spec_archive_name
+from sloth.runtime.cloud_engine import write_pulumi_state
 from sloth.runtime.spec import data_root, state_address, state_of
-from sloth.runtime.sync.packing import unpack
+from sloth.runtime.sync.packing import unpack_replica
 from sloth.state.export_file import Export
 
 
-def enter_workplace(copies: Path, secrets: Path, folder: Path) -> tuple[Options, Loaded] | None:
+def enter_node_workspace(copies: Path, secrets: Path, folder: Path) -> tuple[Options, Loaded] | None:
     """Fill the empty `folder` from the state replica, and configure this process.
 
     Return None if the node has no applied spec yet. Raises SlothError.
     """
-    copy = _read_copy(copies / STATE_FILE)
+    copy = _read_state_replica(copies / STATE_FILE)
     if copy is None or not copy.record.nodes_document:
         return None
-    _write_files(_read_copy(copies / name_files(copy.record.applied_files)), folder / "spec")
+    _write_applied_files(_read_state_replica(copies / format_spec_archive_name(copy.record.applied_files)), folder / "spec")
     os.chdir(folder / "spec")
-    record = _use_secrets(secrets, copy.record)
-    loaded = from_document(record.nodes_document)
-    _use_proxy(loaded)
+    record = _load_secrets(secrets, copy.record)
+    loaded = load_recorded_spec(record.nodes_document)
+    _set_proxy_variables(loaded)
     options = Options(cluster=record.cluster, state=(folder / "state").as_uri())
     state = state_of(options, record.cluster)
     state.lock("maintain")
     try:
         if copy.stacks:
-            write_engine_state(record.cluster, data_root(options), state_address(options, record.cluster), copy.stacks)
+            write_pulumi_state(record.cluster, data_root(options), state_address(options, record.cluster), copy.stacks)
         state.save(record)
     finally:
         state.unlock()
@@ -58,33 +58,33 @@ def enter_workplace(copies: Path, secrets: Path, folder: Path) -> tuple[Options,
 
 def load_without_state(file: Path, secrets: Path) -> Loaded:
     """Load a spec from JSON, and give this process the secrets and the proxy. Raises SlothError, OSError or ValueError."""
-    _use_secrets(secrets, Record(cluster=""))
-    loaded = from_document(json.loads(file.read_bytes()))
-    _use_proxy(loaded)
+    _load_secrets(secrets, Record(cluster=""))
+    loaded = load_recorded_spec(json.loads(file.read_bytes()))
+    _set_proxy_variables(loaded)
     return loaded
 
 
-def _use_proxy(loaded: Loaded) -> None:
+def _set_proxy_variables(loaded: Loaded) -> None:
     if proxy := loaded.spec.network.proxy:
         url = proxy.url.value.reveal()
-        os.environ.update(http_proxy=url, https_proxy=url, no_proxy=",".join(no_proxy(loaded.spec)))
+        os.environ.update(http_proxy=url, https_proxy=url, no_proxy=",".join(list_no_proxy_entries(loaded.spec)))
 
 
-def _read_copy(file: Path) -> Export | None:
+def _read_state_replica(file: Path) -> Export | None:
     try:
-        return unpack(file.read_bytes().rstrip().rpartition(b"\n")[2], str(file))
+        return unpack_replica(file.read_bytes().rstrip().rpartition(b"\n")[2], str(file))
     except FileNotFoundError:
         return None
 
 
-def _write_files(applied: Export | None, folder: Path) -> None:
+def _write_applied_files(applied: Export | None, folder: Path) -> None:
     folder.mkdir()
     for name, content in (applied.files if applied else {}).items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(content)
 
 
-def _use_secrets(folder: Path, record: Record) -> Record:
+def _load_secrets(folder: Path, record: Record) -> Record:
     """Set references and variables, and return the record with the backups' private keys, if the node has them."""
     found: dict[str, dict[str, str]] = {"references": {}, "variables": {}, "backup_keys": {}}
     for file in sorted(folder.glob("*")):
@@ -95,5 +95,5 @@ def _use_secrets(folder: Path, record: Record) -> Record:
     use_supplied(found["references"])
     os.environ.update(found["variables"])
     private = found["backup_keys"]
-    ring = [replace(keys, key=Secret(private[keys.certificate])) for keys in keyring(record) if keys.certificate in private]
-    return with_keyring(record, ring)
+    ring = [replace(keys, key=Secret(private[keys.certificate])) for keys in get_keyring(record) if keys.certificate in private]
+    return with_merged_keys(record, ring)

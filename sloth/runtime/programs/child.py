@@ -10,8 +10,8 @@ from collections.abc import Mapping, Sequence
 
 from sloth.errors import UsageError
 
-_FROM_KEYS = (signal.SIGINT, signal.SIGQUIT)
-_FORWARDED = (*_FROM_KEYS, signal.SIGTERM, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2)
+_KEYBOARD_SIGNALS = (signal.SIGINT, signal.SIGQUIT)
+_FORWARDED = (*_KEYBOARD_SIGNALS, signal.SIGTERM, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2)
 
 
 def run_child(command: Sequence[str], environment: Mapping[str, str]) -> int:
@@ -25,13 +25,13 @@ def run_child(command: Sequence[str], environment: Mapping[str, str]) -> int:
     def forward(number: int, _frame: object) -> None:
         if child is None:
             early.append(number)
-        elif number not in _FROM_KEYS or not _is_in_foreground():  # else the terminal has sent it to both
+        elif number not in _KEYBOARD_SIGNALS or not _is_in_foreground():  # else the terminal has sent it to both
             child.send_signal(number)
 
     handled = [number for number in _FORWARDED if signal.getsignal(number) is not signal.SIG_IGN]  # as under nohup
     previous = {number: signal.signal(number, forward) for number in handled}
     try:
-        child = _start(command, environment)
+        child = _start_process(command, environment)
         for pending in early:
             child.send_signal(pending)
         code = child.wait()
@@ -41,7 +41,7 @@ def run_child(command: Sequence[str], environment: Mapping[str, str]) -> int:
     return code if code >= 0 else 128 - code
 
 
-def _start(command: Sequence[str], environment: Mapping[str, str]) -> subprocess.Popen[bytes]:
+def _start_process(command: Sequence[str], environment: Mapping[str, str]) -> subprocess.Popen[bytes]:
     try:
         return subprocess.Popen(command, env=environment, close_fds=False)  # the shell's `<(…)` is an inherited descriptor
     except OSError as error:

@@ -12,7 +12,7 @@ from sloth.errors import KubernetesError, MachinesError, SlothError
 from sloth.files.paths import cache_dir
 from sloth.kube.client import Client
 from sloth.kube.wire import Request
-from sloth.model.architecture import this_machine
+from sloth.model.architecture import get_local_platform
 from sloth.model.artifact import Need
 
 PINNED = ("kubectl", "helm")
@@ -24,13 +24,13 @@ def find_program(name: str, client: Client) -> str:
     if name not in PINNED or shutil.which(name):
         return name
     if name == "kubectl":
-        return _install_kubectl(choose_kubectl(_read_minor(client)))
+        return _install_kubectl(choose_kubectl(_read_cluster_minor(client)))
     from sloth.manifests.helm import find_helm
 
     return find_helm()
 
 
-def _read_minor(client: Client) -> str:
+def _read_cluster_minor(client: Client) -> str:
     """Return the cluster's minor, such as `1.36`, or "" if the API fails.
 
     kubectl reports that failure if it needs the cluster.
@@ -51,7 +51,7 @@ def choose_kubectl(minor: str) -> Need:
     versions = kubeadm.versions()
     version = next((each for each in versions if each.startswith(f"v{minor}.")), versions[0])
     need = next(need for need in kubeadm.needs(version) if need.name == "kubectl")
-    system, _ = this_machine()
+    system, _ = get_local_platform()
     url = need.url.replace("/linux/", f"/{system}/")
     return replace(need, system=system, url=url, checksum_url=f"{url}.sha256")
 

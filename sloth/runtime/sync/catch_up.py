@@ -6,49 +6,51 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from fnmatch import fnmatchcase
 
-from sloth.backup.last_drill import last_drill, with_last_drill
-from sloth.backup.record import full_history, keyring, lacks_private_key, list_predecessors
+from sloth.backup.last_drill import get_last_drill, with_last_drill
+from sloth.backup.record import get_full_run_history, get_keyring, lacks_private_key, list_deleted_cluster_ids
 from sloth.contracts.state import State
 from sloth.errors import StateError
 from sloth.model.gone_node import REFRESH
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.node_setup.state_copy import STATE_FILE
-from sloth.runtime.cloud_engine import write_engine_state
+from sloth.runtime.cloud_engine import write_pulumi_state
 from sloth.runtime.spec import data_root, state_address
-from sloth.runtime.sync.packing import unpack
-from sloth.runtime.sync.private_parts import add_private_parts
+from sloth.runtime.sync.packing import unpack_replica
+from sloth.runtime.sync.private_parts import restore_local_data
 from sloth.runtime.sync.servers import Servers
 from sloth.runtime.sync.stamped_state import derive_first_id
-from sloth.state.differences import differences, lines
+from sloth.state.differences import diff_records, format_differences
 from sloth.state.export_file import Export
 
 _MAX_LINES = 12
 
 
-def fetch_copies(servers: Servers, nodes: Collection[str], cluster: str) -> list[Export]:
+def fetch_replicas(servers: Servers, nodes: Collection[str], cluster: str) -> list[Export]:
     """Fetch each distinct state replica that `nodes` have, the newest first. Raises StateError."""
     heads = {node: report.head for node, report in list(servers.reports.items()) if node in nodes}
-    copies = [_fetch(servers, sorted(node for node in heads if heads[node] == head), cluster) for head in set(heads.values())]
+    copies = [
+        _fetch_replica(servers, sorted(node for node in heads if heads[node] == head), cluster) for head in set(heads.values())
+    ]
 
     def rank(copy: Export) -> tuple[int, int]:
         is_superseded = any(
-            other.record.history != copy.record.history and follows(other.record, copy.record) for other in copies
+            other.record.history != copy.record.history and is_descendant(other.record, copy.record) for other in copies
         )
         return not is_superseded, copy.record.history.at
 
     return sorted(copies, key=rank, reverse=True)
 
 
-def _fetch(servers: Servers, nodes: Sequence[str], cluster: str) -> Export:
+def _fetch_replica(servers: Servers, nodes: Sequence[str], cluster: str) -> Export:
     summary = f"{nodes[0]} has another state of {cluster}, and did not send it: nothing was changed"
     failure = StateError("state/unchecked", summary, where=nodes[0], hint="sloth status")
     for node in nodes:
         if not (packed := servers.read(node, STATE_FILE)):
             continue
         try:
-            copy = unpack(packed, node)
+            copy = unpack_replica(packed, node)
         except StateError as error:
             failure = error
             continue
@@ -59,16 +61,16 @@ def _fetch(servers: Servers, nodes: Sequence[str], cluster: str) -> Export:
     raise failure
 
 
-def follows(newer: Record, older: Record) -> bool:
+def is_descendant(newer: Record, older: Record) -> bool:
     """Return whether the state `newer` descends from the state `older`."""
-    if id_of(older) not in ("", id_of(newer), *list_predecessors(newer)):
+    if get_cluster_id(older) not in ("", get_cluster_id(newer), *list_deleted_cluster_ids(newer)):
         return False
     if older.founded and not (older.history or older.imported_at):  # the first run with an id may have had the older record
-        return full_history(newer).includes(derive_first_id(older))
-    return full_history(newer).follows(full_history(older))
+        return get_full_run_history(newer).includes(derive_first_id(older))
+    return get_full_run_history(newer).follows(get_full_run_history(older))
 
 
-def take_copy(options: Options, state: State, copy: Export, *, asks: bool = False) -> Record:
+def adopt_replica(options: Options, state: State, copy: Export, *, asks: bool = False) -> Record:
     """Save a state replica as the next revision. The caller must hold the store's lock. Raises StateError or UsageError.
 
     What it would newly do on this computer needs `options.takes_cluster_state`, or with `asks` the user's answer.
@@ -78,28 +80,30 @@ def take_copy(options: Options, state: State, copy: Export, *, asks: bool = Fals
     own = state.load() or Record(cluster=copy.record.cluster)
     require_consent(options, copy, own, asks=asks)
     # The record comes last, so that a run which is killed in between is still behind.
-    write_engine_state(own.cluster, data_root(options), state_address(options, own.cluster), copy.stacks, overwrites=True)
-    saved = state.save(replace(_with_own_drill(add_private_parts(copy.record, own), own), revision=own.revision))
-    if lacks_private_key(saved) and keyring(own) and not lacks_private_key(own):
+    write_pulumi_state(own.cluster, data_root(options), state_address(options, own.cluster), copy.stacks, overwrites=True)
+    saved = state.save(replace(_with_latest_drill(restore_local_data(copy.record, own), own), revision=own.revision))
+    if lacks_private_key(saved) and get_keyring(own) and not lacks_private_key(own):
         options.user.warn("this computer lacks the new backup key of the cluster: sloth explain backup/no-private-key")
     return saved
 
 
-def _with_own_drill(record: Record, own: Record) -> Record:
+def _with_latest_drill(record: Record, own: Record) -> Record:
     """Keep the later of the two records' backup drills. A drill does not touch the cluster, so the replica may lack it."""
-    drills = [drill for drill in map(last_drill, (record, own)) if drill]
+    drills = [drill for drill in map(get_last_drill, (record, own)) if drill]
     return with_last_drill(record, max(drills, key=lambda drill: drill.at)) if drills else record
 
 
 def describe_divergence(own: Record, copy: Record) -> str:
-    found = differences(own, add_private_parts(copy, own))
+    found = diff_records(own, restore_local_data(copy, own))
     # The record of an earlier release describes no machines.
-    rows = lines([row for row in found if row["before"] or not fnmatchcase(row["path"], "nodes.*.machine.*")]).splitlines()
+    rows = format_differences(
+        [row for row in found if row["before"] or not fnmatchcase(row["path"], "nodes.*.machine.*")]
+    ).splitlines()
     more = [f"and {len(rows) - _MAX_LINES} more"] if len(rows) > _MAX_LINES else []
     last_runs = [f"last change here: {own.history.describe()}", f"last change in the cluster: {copy.history.describe()}"]
     return "\n".join([*last_runs, "from here to the cluster:", *(f"  {row}" for row in (*rows[:_MAX_LINES], *more))])
 
 
-def explain_divergence(own: Record, copy: Record) -> StateError:
+def build_divergence_error(own: Record, copy: Record) -> StateError:
     summary = f"the state of {own.cluster} on this computer and that in the cluster have diverged"
     return StateError("state/diverged", summary, detail=describe_divergence(own, copy), hint=REFRESH)

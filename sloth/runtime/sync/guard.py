@@ -70,7 +70,7 @@ class StateGuard:
 
     def refuse(self, error: SlothError) -> None:
         """Raise the error, now and at each later change or save."""
-        with self._deciding():
+        with self._latch_refusal():
             raise error
 
     def list_silent(self) -> list[str]:
@@ -82,7 +82,7 @@ class StateGuard:
             raise self._refusal
 
     @contextmanager
-    def _deciding(self) -> Iterator[None]:
+    def _latch_refusal(self) -> Iterator[None]:
         """Hold the mutex, and make any refusal permanent, because phases catch the errors of single nodes and continue."""
         with self._mutex:
             self.raise_refusal()

@@ -13,7 +13,7 @@ from sloth.errors import ManyErrors, SlothError, StateError
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
 from sloth.model.record import Record
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.sync.node_guard import NodeGuard
 
@@ -42,7 +42,9 @@ class Lender:
             yield
             return
         done = threading.Event()
-        watcher = threading.Thread(target=copy_context().run, args=(self._watch, client, say, done), name="lender", daemon=True)
+        watcher = threading.Thread(
+            target=copy_context().run, args=(self._watch_pending_pods, client, say, done), name="lender", daemon=True
+        )
         watcher.start()
         try:
             yield
@@ -50,31 +52,31 @@ class Lender:
             done.set()
             if not self._run.adapters.stop.insisted:
                 watcher.join()
-                self._take_back(say)
+                self._reclaim_lock(say)
 
     def _has_node_work(self) -> bool:
         """Return whether later phases add or remove nodes. Their plan would lack the autoscaler's nodes."""
         record = self.record
         is_replacing = record.goal and (record.goal.replace or record.goal.spares)
-        return bool(is_replacing or plan(self._run.loaded.spec, record).changes)
+        return bool(is_replacing or plan_node_changes(self._run.loaded.spec, record).changes)
 
-    def _watch(self, client: Client, say: Callable[[str], None], done: threading.Event) -> None:
+    def _watch_pending_pods(self, client: Client, say: Callable[[str], None], done: threading.Event) -> None:
         seen: set[str] = set()
         while not (self._is_lent or done.wait(INTERVAL)):
             # The guard keeps its own refusals for the run. After any other error, the next look tries again.
             with suppress(SlothError, ManyErrors):
                 before, seen = seen, _list_unschedulable(client)
                 if waiting := sorted(before & seen):  # a new pod is unschedulable for a moment, until its PVC is bound
-                    self._lend()
+                    self._lend_lock()
                     say(f"no node has room for the pod {waiting[0]}, so the autoscaler may add nodes meanwhile")
 
-    def _lend(self) -> None:
+    def _lend_lock(self) -> None:
         self._run.record = self.record
         self.prepare()
         self._is_lent = True
         self._guard.lend()
 
-    def _take_back(self, say: Callable[[str], None]) -> None:
+    def _reclaim_lock(self, say: Callable[[str], None]) -> None:
         if not self._is_lent:
             return
         guard, stop = self._guard, self._run.adapters.stop

@@ -9,17 +9,17 @@ from typing import Any
 
 from sloth.errors import ConnectError, CredentialsError, KubernetesError, SlothError, StateError
 from sloth.kube import ApiError, Client
-from sloth.managed.layout import layout_of, plan_of, with_seen
-from sloth.managed.reach import kubeconfig_of, wait_for_api
+from sloth.managed.layout import adopt_cloud_versions, build_managed_plan, read_layout
+from sloth.managed.reach import build_kubeconfig, wait_for_api
 from sloth.model.gone_node import REFRESH
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.limits import stretched
 from sloth.model.managed import SeenCluster
 from sloth.model.secret import Secret, mask
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.runtime.api_transport import KubeTransport
 from sloth.runtime.confirmation import confirm
-from sloth.runtime.managed import tokens_of
+from sloth.runtime.managed import make_spec_tokens
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.spec import data_root, state_address
 from sloth.runtime.sync.guard import StateGuard
@@ -42,7 +42,7 @@ class ManagedGuard(StateGuard):
         self._has_asked = self._is_written = False
 
     def ask_cluster(self) -> None:
-        with self._deciding():
+        with self._latch_refusal():
             if not self._has_asked:
                 self._has_asked = True
                 self._compare()
@@ -52,7 +52,7 @@ class ManagedGuard(StateGuard):
     def check(self) -> None:
         self.ask_cluster()
         if self.state.has_run and not self._traits.needs_no_server:  # the last phase may have created or opened the API
-            with self._deciding():
+            with self._latch_refusal():
                 self._write_id()
 
     def before_change(self, *, may_be_unchecked: bool = False) -> bool:
@@ -63,7 +63,7 @@ class ManagedGuard(StateGuard):
         self.ask_cluster()
         if not self._traits.changes or (self._found is None and self._traits.needs_no_server):
             return True
-        with self._deciding():
+        with self._latch_refusal():
             if self._found is None and self._first.kubeconfig:
                 self._compare_through_cloud()
             if not may_be_unchecked or self._has_saved:
@@ -75,9 +75,9 @@ class ManagedGuard(StateGuard):
         if not self._traits.changes or self.state.is_deleted or self.state.record.kubeconfig is None:
             return
         if self._has_saved or (
-            self._context.command.reconciles and self._read_data().get("run") != self.state.record.history.last
+            self._context.command.reconciles_cluster and self._get_configmap_data().get("run") != self.state.record.history.last
         ):
-            with self._deciding():
+            with self._latch_refusal():
                 self._begin_run()
             if self._failure and not self._is_written:
                 self._context.warn(f"the cluster lacks this run's id until the next `sloth up`: {self._failure.summary}")
@@ -90,14 +90,14 @@ class ManagedGuard(StateGuard):
     def _open_client(self) -> Iterator[Client]:
         kubeconfig = self._surveyed_kubeconfig or self.state.record.kubeconfig
         assert kubeconfig  # noqa: S101  callers have checked
-        tokens = tokens_of(self._context.options, self._context.loaded.spec)
+        tokens = make_spec_tokens(self._context.options, self._context.loaded.spec)
         transport = KubeTransport(tokens.serve, attempts=2)
         with closing(transport.open(kubeconfig, (), check=self._context.adapters.stop.check)) as session:
             yield session.client.with_timeout(stretched(_TIMEOUT))
 
-    def _read_data(self) -> Mapping[str, str]:
+    def _get_configmap_data(self) -> Mapping[str, str]:
         data = (self._found or {}).get("data") or {}
-        own = id_of(self.state.record)
+        own = get_cluster_id(self.state.record)
         return {} if own and data.get("cluster") not in ("", own) else data  # a restore may bring another cluster's
 
     def _compare(self, *, waits: bool = False) -> None:
@@ -114,10 +114,10 @@ class ManagedGuard(StateGuard):
                 self._failure = error
                 return
             self._found = {}
-        data = self._read_data()
+        data = self._get_configmap_data()
         if self.state.record.history.includes(data.get("run", "")):
             return
-        refusal = self._explain_unknown(data)
+        refusal = self._unknown_run_error(data)
         if not self._traits.merges or self.state.has_run:
             raise refusal
         if not self._context.options.takes_cluster_state:
@@ -134,31 +134,33 @@ class ManagedGuard(StateGuard):
         if seen is None or not seen.server:
             return
         is_first_try = self._surveyed_kubeconfig is None
-        self._surveyed_kubeconfig = kubeconfig_of(self._first.cluster, seen)
-        self._compare(waits=is_first_try and self._admit_networks(seen))
+        self._surveyed_kubeconfig = build_kubeconfig(self._first.cluster, seen)
+        self._compare(waits=is_first_try and self._allow_networks(seen))
         if self._found is not None:
             return
         summary = f"the API of {self._first.cluster} cannot confirm that this state is the newest"
-        if not self._keeps_pools(seen):
+        if not self._are_pools_unchanged(seen):
             detail = f"{self._failure.summary if self._failure else ''}\nFirst apply only the edit that lets this computer in."
             raise ConnectError("managed/unreachable", f"{summary}: no pool was changed", detail=detail, hint="sloth status")
         if is_first_try:  # the run may be what lets this computer in, as with a new administrator
             self._context.warn(f"{summary}; going on, because no node comes or goes")
 
-    def _admit_networks(self, seen: SeenCluster) -> bool:
+    def _allow_networks(self, seen: SeenCluster) -> bool:
         """Allow API access from the networks that `up` will add, and change nothing else. Return whether there were any."""
-        service, layout = self._context.service, layout_of(self._first)
-        wanted = service.access() if self._context.command.reconciles else ()
+        service, layout = self._context.service, read_layout(self._first)
+        wanted = service.access() if self._context.command.reconciles_cluster else ()
         missing = [cidr for cidr in wanted if cidr not in seen.allowed]
         if not missing:
             return False
         access = tuple(dict.fromkeys([*(cidr for cidr in layout.access if cidr in seen.allowed), *wanted]))
-        layout = replace(with_seen(layout, seen, upgrading=bool(self._first.upgrade)), access=access)
+        layout = replace(adopt_cloud_versions(layout, seen, upgrading=bool(self._first.upgrade)), access=access)
         self._context.options.user.notify(f"admitting {', '.join(missing)} to the API, to compare the state with the cluster")
-        return service.admit(plan_of(self._context.loaded.spec, layout, seen, cluster_id=id_of(self.state.record)), missing[0])
+        return service.admit(
+            build_managed_plan(self._context.loaded.spec, layout, seen, cluster_id=get_cluster_id(self.state.record)), missing[0]
+        )
 
-    def _keeps_pools(self, seen: SeenCluster) -> bool:
-        layout, counts = layout_of(self.state.record), {pool.name: pool.count for pool in seen.pools}
+    def _are_pools_unchanged(self, seen: SeenCluster) -> bool:
+        layout, counts = read_layout(self.state.record), {pool.name: pool.count for pool in seen.pools}
         is_same = all(pool.name in counts and (pool.most is not None or counts[pool.name] == pool.count) for pool in layout.pools)
         return is_same and not layout.rotated  # those that leave are drained first, which takes the API
 
@@ -176,7 +178,12 @@ class ManagedGuard(StateGuard):
             return
         record, options = self.state.record, self._context.options
         store = mask(state_address(options, record.cluster)) or f"{data_root(options).absolute()} of {record.history.by}"
-        data = {"cluster": id_of(record), "run": record.history.last, "change": record.history.describe(), "store": store}
+        data = {
+            "cluster": get_cluster_id(record),
+            "run": record.history.last,
+            "change": record.history.describe(),
+            "store": store,
+        }
         # With the resourceVersion that was read, the API server compares and swaps.
         metadata = self._found.get("metadata", {"name": NAME, "namespace": NAMESPACE})
         item = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
@@ -188,9 +195,9 @@ class ManagedGuard(StateGuard):
             self._compare()
             if self._found is None and not self._traits.needs_no_server:
                 raise
-        self._is_written = self._read_data().get("run") == record.history.last
+        self._is_written = self._get_configmap_data().get("run") == record.history.last
 
-    def _explain_unknown(self, data: Mapping[str, str]) -> StateError:
+    def _unknown_run_error(self, data: Mapping[str, str]) -> StateError:
         lines = [
             f"last change here: {self._first.history.describe()}",
             f"last change in the cluster: {data.get('change', 'unknown')}",
@@ -199,4 +206,4 @@ class ManagedGuard(StateGuard):
             f"If it is lost, `{REFRESH}` goes on with the state here.",
         ]
         summary = f"{self._first.cluster} was changed by a run that this state does not know"
-        return StateError("state/diverged", summary, detail="\n".join(map(printable, lines)), hint=REFRESH)
+        return StateError("state/diverged", summary, detail="\n".join(map(make_printable, lines)), hint=REFRESH)

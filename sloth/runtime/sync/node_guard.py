@@ -12,20 +12,20 @@ from sloth.contracts.state import State, hold_lock
 from sloth.contracts.transport import Transport
 from sloth.errors import CaughtUp, ManyErrors, SlothError, StateError, flat, is_silence
 from sloth.model.autoscaling import AUTOSCALER
-from sloth.model.commands import name_command
+from sloth.model.commands import get_command_for_verb
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.node_setup.state_copy import Caller, Report, name_files
-from sloth.runtime.cloud_engine import read_engine_state
+from sloth.node_setup.state_copy import Caller, Report, format_spec_archive_name
+from sloth.runtime.cloud_engine import read_pulumi_state
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.spec import data_root, state_address
 from sloth.runtime.sync import node_lock
-from sloth.runtime.sync.catch_up import describe_divergence, explain_divergence, fetch_copies, follows, take_copy
+from sloth.runtime.sync.catch_up import adopt_replica, build_divergence_error, describe_divergence, fetch_replicas, is_descendant
 from sloth.runtime.sync.guard import StateGuard
-from sloth.runtime.sync.packing import make_head, pack, unpack
-from sloth.runtime.sync.server_finder import ServerFinder
+from sloth.runtime.sync.packing import make_replica_header, pack_replica, unpack_replica
+from sloth.runtime.sync.server_finder import ControlPlaneFinder
 from sloth.runtime.sync.servers import Servers
-from sloth.runtime.sync.watched_transport import WatchedTransport
+from sloth.runtime.sync.watched_transport import GuardedTransport
 from sloth.state.export_file import Export
 from sloth.state.owner import WAIT_HINT
 
@@ -59,7 +59,7 @@ class NodeGuard(StateGuard):
         traits: RunTraits,
         servers: Servers,
         caller: Caller,
-        finder: ServerFinder,
+        finder: ControlPlaneFinder,
         readmit: Callable[[], bool],
     ) -> None:
         super().__init__(store, record)
@@ -72,31 +72,31 @@ class NodeGuard(StateGuard):
         self._closed = threading.Event()
 
     def watch(self, transport: Transport) -> Transport:
-        return WatchedTransport(
+        return GuardedTransport(
             real=transport,
             servers=self._servers,
             question=self._lock.caller.look(),
-            is_server=lambda node: node in _list_servers(self.state.record),
+            is_server=lambda node: node in _list_control_plane_nodes(self.state.record),
             before_change=self.before_change,
         )
 
     def ask_cluster(self) -> None:
-        with self._deciding():
+        with self._latch_refusal():
             if not (self._has_asked or self._servers.logins):
-                self._ask_all()
+                self._query_all_members()
             self._judge(asks=self._traits.merges)  # no phase is running
 
     def check(self) -> None:
         self.raise_refusal()
-        if self._list_ahead() or self._holder:
-            with self._deciding():
+        if self._list_nodes_ahead() or self._lock_holder:
+            with self._latch_refusal():
                 self._judge()
 
     def before_change(self, *, may_be_unchecked: bool = False) -> bool:
         self.check()
-        if not self._keeps_copy or (self.state.has_run and self._is_published and not self._lock.is_overdue):
+        if not self._should_update_replicas or (self.state.has_run and self._is_published and not self._lock.is_overdue):
             return True
-        with self._deciding():
+        with self._latch_refusal():
             if self.state.has_run:
                 self._continue_run()
                 return True
@@ -104,15 +104,15 @@ class NodeGuard(StateGuard):
             if self._begin_run(insists=is_required) or not self.state.record.history:
                 return True
             if is_required:
-                raise self._explain_silence()
+                raise self._build_unreachable_error()
             return self._traits.needs_no_server
 
     def finish(self) -> None:
         self.check()
         record = self.state.record
-        if not self._keeps_copy or self.state.has_run or not (record.history or self.files):
+        if not self._should_update_replicas or self.state.has_run or not (record.history or self.files):
             return
-        head = make_head(record)
+        head = make_replica_header(record)
         if any(each.head != head or (self.files and self.files.digest not in each.files) for each in self._reports.values()):
             self.before_change(may_be_unchecked=True)
 
@@ -125,8 +125,8 @@ class NodeGuard(StateGuard):
             if self._lock.is_lent:
                 self._lock.end_loan(list(self._reports))
             elif self.state.has_run and not (self._refusal or self.state.is_deleted):
-                self._servers.call(dict.fromkeys(self._servers.list_slow(), self._lock.caller.call("look")))
-                head = make_head(self.state.record)
+                self._servers.call(dict.fromkeys(self._servers.list_slow_nodes(), self._lock.caller.call("look")))
+                head = make_replica_header(self.state.record)
                 # The engine writes its state without a save of the record.
                 if self.state.record.providers or any(report.head != head for report in self._reports.values()):
                     self._offered.clear()
@@ -136,7 +136,7 @@ class NodeGuard(StateGuard):
 
     def lend(self) -> None:
         """Store the state on the nodes, and release both locks for the autoscaler. Save nothing until the locks are back."""
-        with self._deciding():
+        with self._latch_refusal():
             self._offered.clear()  # the engine writes its state without a save of the record
             self._continue_run()
             self._lock.lend(list(self._reports))
@@ -144,44 +144,44 @@ class NodeGuard(StateGuard):
 
     def take_back(self) -> str:
         """Take both locks again, and continue with the autoscaler's state. Return who holds a lock, or "" on success."""
-        with self._deciding():
+        with self._latch_refusal():
             try:
                 self.state.lock(self._traits.verb)
             except StateError as error:
                 if error.code != "state/locked":
                     raise
                 return error.summary
-            self._servers.call(dict.fromkeys(self._list_callable(), self._lock.caller.call("look")))
+            self._servers.call(dict.fromkeys(self._list_nodes_to_call(), self._lock.caller.call("look")))
             if not self._reports:
-                raise self._explain_silence()
+                raise self._build_unreachable_error()
             if not self.is_locked_elsewhere:
                 self._lock.take(list(self._reports))
-            if holder := self._holder:
+            if holder := self._lock_holder:
                 if self._lock.is_wanted:
                     self._free_lock()
                 self.state.unlock()
                 return f"{self.state.record.cluster} is locked by {holder}"
             self._lock.end_loan(list(self._reports))
-            self._follow_borrower()
+            self._adopt_autoscaler_state()
             return ""
 
-    def _follow_borrower(self) -> None:
+    def _adopt_autoscaler_state(self) -> None:
         own, store = self.state.record, self.state.store
         self.state.adopt(store.load() or own)  # the autoscaler may use this very store
-        if ahead := self._list_ahead():
-            copy = fetch_copies(self._servers, ahead, own.cluster)[0]
-            if not follows(copy.record, self.state.record):
-                raise explain_divergence(self.state.record, copy.record)
-            self.state.adopt(take_copy(self._options, store, copy))
+        if ahead := self._list_nodes_ahead():
+            copy = fetch_replicas(self._servers, ahead, own.cluster)[0]
+            if not is_descendant(copy.record, self.state.record):
+                raise build_divergence_error(self.state.record, copy.record)
+            self.state.adopt(adopt_replica(self._options, store, copy))
         new = self.state.record
         if new.revision == own.revision:
             return
         # A reservation can expire, so the run that took the lock may not have been the autoscaler.
-        if new.history.command != name_command(AUTOSCALER) or new.nodes_document != own.nodes_document:
+        if new.history.command != get_command_for_verb(AUTOSCALER) or new.nodes_document != own.nodes_document:
             summary = f"{new.history.describe()} has changed {own.cluster} meanwhile, so this run has stopped"
             raise StateError("state/lock-lost", summary, hint="sloth plan")
         self._offered.clear()
-        self._stamp_run()
+        self._write_run_id()
 
     @property
     def is_borrowing(self) -> bool:
@@ -193,8 +193,8 @@ class NodeGuard(StateGuard):
 
     def fetch_files(self, digest: str) -> Export | None:
         for node, report in self._reports.items():
-            if digest in report.files and (packed := self._servers.read(node, name_files(digest))):
-                return unpack(packed, node)
+            if digest in report.files and (packed := self._servers.read(node, format_spec_archive_name(digest))):
+                return unpack_replica(packed, node)
         return None
 
     def list_silent(self) -> list[str]:
@@ -205,36 +205,36 @@ class NodeGuard(StateGuard):
 
     @property
     def is_locked_elsewhere(self) -> bool:
-        return bool(self._holder)
+        return bool(self._lock_holder)
 
     @property
-    def _holder(self) -> str:
+    def _lock_holder(self) -> str:
         return next((report.holder for report in self._reports.values() if report.holder), "")
 
     @property
-    def _keeps_copy(self) -> bool:
+    def _should_update_replicas(self) -> bool:
         record = self.state.record
         # An import that may be outdated must not become the cluster's truth.
         is_doubtful = is_unchecked_import(record) and not (record.history or self._traits.restores)
-        return self._traits.changes and not (is_doubtful or self.state.is_deleted) and bool(_list_members(record))
+        return self._traits.changes and not (is_doubtful or self.state.is_deleted) and bool(_list_joined_members(record))
 
     @property
     def _reports(self) -> dict[str, Report]:
-        members = _list_members(self.state.record)
+        members = _list_joined_members(self.state.record)
         return {node: report for node, report in list(self._servers.reports.items()) if node in members}
 
     @property
     def _is_published(self) -> bool:
         return all(self._offered.get(node) == self.state.record.revision for node in self._reports or ("",))
 
-    def _list_ahead(self) -> list[str]:
+    def _list_nodes_ahead(self) -> list[str]:
         history = self.state.record.history
         return [node for node, report in self._reports.items() if not history.includes(report.head.run, report.head.saves)]
 
-    def _ask_all(self) -> None:
+    def _query_all_members(self) -> None:
         """Ask the members that have not answered yet."""
         record, servers = self.state.record, self._servers
-        members = _list_members(record)
+        members = _list_joined_members(record)
         if members - servers.logins.keys() and not self._has_asked:
             try:
                 for login in self._finder.find_logins(record):
@@ -248,11 +248,11 @@ class NodeGuard(StateGuard):
         servers.call(dict.fromkeys(waiting, self._lock.caller.call("look")), waits=True)
         unreachable = [node for node in waiting if is_silence(servers.failures.get(node))]
         if may_readmit and unreachable and not self._reports and self._readmit():
-            servers.call_again(dict.fromkeys(unreachable, self._lock.caller.call("look")))
+            servers.retry_unreachable(dict.fromkeys(unreachable, self._lock.caller.call("look")))
 
     def _judge(self, *, asks: bool = False) -> None:
         """Raise StateError if the nodes report that another computer holds the lock, or that a newer state exists."""
-        name, holder, ahead = self.state.record.cluster, self._holder, self._list_ahead()
+        name, holder, ahead = self.state.record.cluster, self._lock_holder, self._list_nodes_ahead()
         if self.state.has_run and (holder or ahead):
             summary = f"{holder or 'another computer'} has changed {name} meanwhile, so this run has stopped"
             raise StateError("state/lock-lost", summary, hint="sloth plan")
@@ -270,10 +270,10 @@ class NodeGuard(StateGuard):
         store = self.state.store
         try:
             self.state.adopt(store.load() or self.state.record)  # the other run may use this very store
-            if self._list_ahead():
+            if self._list_nodes_ahead():
                 with hold_lock(store, "state-refresh"):
                     self.state.adopt(store.load() or self.state.record)
-                    if self._list_ahead():
+                    if self._list_nodes_ahead():
                         self._catch_up()
         except CaughtUp:
             if self._traits.restarts:
@@ -285,15 +285,15 @@ class NodeGuard(StateGuard):
 
     def _catch_up(self, *, asks: bool = False) -> None:
         """Adopt the newest state replica and raise CaughtUp. Raises another StateError if that is not possible."""
-        own, ahead = self.state.record, self._list_ahead()
-        copies = fetch_copies(self._servers, ahead, own.cluster)
-        newest = next((copy for copy in copies if follows(copy.record, own)), None)
+        own, ahead = self.state.record, self._list_nodes_ahead()
+        copies = fetch_replicas(self._servers, ahead, own.cluster)
+        newest = next((copy for copy in copies if is_descendant(copy.record, own)), None)
         if newest is None and not self._traits.merges:
-            raise explain_divergence(own, copies[0].record)
+            raise build_divergence_error(own, copies[0].record)
         if newest is None:
             self._merge()
             return
-        take_copy(self._options, self.state.store, newest, asks=asks)
+        adopt_replica(self._options, self.state.store, newest, asks=asks)
         summary = f"{own.cluster}: caught up with {newest.record.history.describe()}"
         self._options.user.notify(summary)
         raise CaughtUp("state/caught-up", summary, hint="run the same command again")
@@ -302,16 +302,16 @@ class NodeGuard(StateGuard):
         """Continue with the most recently changed state replica, and mark all other states as its ancestors."""
         own = self.state.record
         nodes = [node for node, report in self._reports.items() if report.head.run]
-        copies = fetch_copies(self._servers, nodes, own.cluster)
+        copies = fetch_replicas(self._servers, nodes, own.cluster)
         chosen = copies[0].record
         if not self._options.takes_cluster_state:
             question = f"Take the cluster's state? That of this computer stays as revision {own.revision}."
             confirm(self._options.user, f"{describe_divergence(own, chosen)}\n{question}")
         history = chosen.history
         for record in (own, *(copy.record for copy in copies)):
-            history = history.with_superseded(record.history.ids)
+            history = history.with_superseded_runs(record.history.ids)
         self.state.adopt(
-            take_copy(self._options, self.state.store, replace(copies[0], record=replace(chosen, history=history)), asks=True)
+            adopt_replica(self._options, self.state.store, replace(copies[0], record=replace(chosen, history=history)), asks=True)
         )
         self._begin_run(insists=False)
         summary = f"{own.cluster}: took the state after {chosen.history.describe()}"
@@ -321,7 +321,7 @@ class NodeGuard(StateGuard):
     def _begin_run(self, *, insists: bool) -> bool:
         """Take the lock and write the run's ID. Return False if no control-plane node responds."""
         if not self._reports and (insists or not self._has_asked):
-            self._ask_all()
+            self._query_all_members()
         self._judge()
         if self._reports:
             self._lock.take(list(self._reports))
@@ -330,12 +330,12 @@ class NodeGuard(StateGuard):
             self._lock.caller = replace(self._lock.caller, evicts=True)
         if not self._reports:
             return False
-        self._stamp_run()
-        threading.Thread(target=self._keep_lock, name="cluster-lock", daemon=True).start()
+        self._write_run_id()
+        threading.Thread(target=self._renew_lock_until_closed, name="cluster-lock", daemon=True).start()
         self._judge()
         return True
 
-    def _stamp_run(self) -> None:
+    def _write_run_id(self) -> None:
         # Nodes come first: a computer that is killed in between is then behind, and has not diverged.
         record = self.state.with_new_run(self._traits.verb)
         self._publish(record)
@@ -349,7 +349,7 @@ class NodeGuard(StateGuard):
         if self._is_published:
             return
         if not self._reports:
-            self._ask_all()
+            self._query_all_members()
             self._judge()
         self._publish(self.state.record)
         self._judge()
@@ -358,7 +358,7 @@ class NodeGuard(StateGuard):
             self._offered[""] = self.state.record.revision
 
     def _publish(self, record: Record) -> None:
-        ahead = self._list_ahead()
+        ahead = self._list_nodes_ahead()
         due = {node: each for node, each in self._reports.items() if self._offered.get(node) != record.revision}
         due = {node: each for node, each in due.items() if node not in ahead}
         self._publish_files(record.applied_files)
@@ -366,11 +366,11 @@ class NodeGuard(StateGuard):
             return
         options = self._options
         stacks = (
-            read_engine_state(record.cluster, data_root(options), state_address(options, record.cluster))
+            read_pulumi_state(record.cluster, data_root(options), state_address(options, record.cluster))
             if record.providers
             else {}
         )
-        data = f"{make_head(record)}\n".encode() + pack(Export(record=record, stacks=stacks))
+        data = f"{make_replica_header(record)}\n".encode() + pack_replica(Export(record=record, stacks=stacks))
         known = {record.history.last, *(report.head.run for report in due.values())}
         step = self._lock.caller.call("lock", "store", data=data, known=known, name=record.applied_files)
         self._servers.call(dict.fromkeys(due.keys() & self._reports.keys(), step))
@@ -386,43 +386,47 @@ class NodeGuard(StateGuard):
         if not (digest and lacking):
             return
         if self.files and self.files.digest == digest:
-            data = pack(self.files.export)
+            data = pack_replica(self.files.export)
         else:  # the files in the user's folder may have edits that nobody has applied
-            found = (self._servers.read(node, name_files(digest)) for node, report in reports.items() if digest in report.files)
+            found = (
+                self._servers.read(node, format_spec_archive_name(digest))
+                for node, report in reports.items()
+                if digest in report.files
+            )
             data = next((f"{packed}\n".encode() for packed in found if packed), b"")
         if data:
             self._servers.call(dict.fromkeys(lacking, self._lock.caller.call("lock", "store_files", data=data, name=digest)))
 
-    def _keep_lock(self) -> None:
+    def _renew_lock_until_closed(self) -> None:
         with suppress(SlothError):  # the run meets it at its next change
             while not self._closed.wait(node_lock.RENEWAL):
-                with self._deciding():
+                with self._latch_refusal():
                     if not self._closed.is_set():
                         self._renew_lock()
 
     def _renew_lock(self) -> None:
         if self._lock.is_lent:
-            self._lock.reserve(self._list_callable())
+            self._lock.reserve(self._list_nodes_to_call())
         else:
-            self._lock.renew(self._list_callable())
+            self._lock.renew(self._list_nodes_to_call())
             self._judge()
 
-    def _list_callable(self) -> list[str]:
-        return list(self._reports or _list_members(self.state.record) & self._servers.logins.keys())
+    def _list_nodes_to_call(self) -> list[str]:
+        return list(self._reports or _list_joined_members(self.state.record) & self._servers.logins.keys())
 
     def _free_lock(self) -> None:
         record = self.state.record
         self._lock.free([node for node in self._reports if record.node(node).host or not self.state.is_deleted])
 
-    def _explain_silence(self) -> SlothError:
+    def _build_unreachable_error(self) -> SlothError:
         """Return why no control-plane node can confirm that the record is the newest."""
-        members = sorted(_list_members(self.state.record))
+        members = sorted(_list_joined_members(self.state.record))
         return next(filter(None, map(self._servers.failures.get, members)), None) or self._finder.explain_absence(members)
 
 
-def _list_servers(record: Record) -> set[str]:
+def _list_control_plane_nodes(record: Record) -> set[str]:
     return {lease.name for lease in record.leases if lease.role == "control-plane"}
 
 
-def _list_members(record: Record) -> set[str]:
-    return {name for name in _list_servers(record) if record.node(name).joined}
+def _list_joined_members(record: Record) -> set[str]:
+    return {name for name in _list_control_plane_nodes(record) if record.node(name).joined}

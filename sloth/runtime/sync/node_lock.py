@@ -39,7 +39,7 @@ class NodeLock:
                 self._leased_through = node
 
     def renew(self, nodes: list[str]) -> None:
-        began, through = time.time(), self._choose_way(nodes)
+        began, through = time.time(), self._choose_lease_node(nodes)
         call = self.caller.call
         self._servers.call({node: call("lock", "take_lease") if node == through else call("lock") for node in nodes})
         report = self._servers.reports.get(through)
@@ -47,7 +47,7 @@ class NodeLock:
 
     def free(self, nodes: list[str]) -> None:
         """Release the lock on the nodes that respond. On the other nodes, the lock expires."""
-        through, call = self._choose_way(nodes), self.caller.call
+        through, call = self._choose_lease_node(nodes), self.caller.call
         self._servers.call({node: call("free_lease", "unlock") if node == through else call("unlock") for node in nodes})
 
     def lend(self, nodes: list[str]) -> None:
@@ -64,7 +64,7 @@ class NodeLock:
         self._servers.call(dict.fromkeys(nodes, self.caller.call("unreserve")))
         self.is_lent = False
 
-    def _choose_way(self, nodes: list[str]) -> str:
+    def _choose_lease_node(self, nodes: list[str]) -> str:
         """Return the node through which to access the Lease: the last node that succeeded, or else each node in turn."""
         if self._leased_through in nodes or not nodes:
             return self._leased_through

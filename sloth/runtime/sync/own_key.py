@@ -7,28 +7,28 @@ from pathlib import Path
 
 from sloth.files.durable import explain_write_errors
 from sloth.files.folders import private
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec
 from sloth.runtime.spec import data_root
 
 
-def admits_keys(spec: ClusterSpec) -> bool:
+def has_authorized_keys(spec: ClusterSpec) -> bool:
     return bool(spec.host.authorized_keys) or any(pool.host.authorized_keys for pool in spec.pools)
 
 
-def uses_own_key(options: Options, record: Record) -> bool:
-    return os.path.exists(_locate_mark(options, record))
+def uses_user_key(options: Options, record: Record) -> bool:
+    return os.path.exists(_marker_path(options, record))
 
 
-def remember_own_key(options: Options, record: Record) -> None:
+def mark_user_key_used(options: Options, record: Record) -> None:
     """Create the marker file. It is kept outside the record, which other computers may share. Raises StateError."""
-    mark = _locate_mark(options, record)
+    mark = _marker_path(options, record)
     with explain_write_errors(mark):
         private(mark.parent)
         mark.touch(mode=0o600)
 
 
-def _locate_mark(options: Options, record: Record) -> Path:
-    return data_root(options) / "clusters" / record.cluster / f"own-key-{id_of(record).encode().hex()}"
+def _marker_path(options: Options, record: Record) -> Path:
+    return data_root(options) / "clusters" / record.cluster / f"own-key-{get_cluster_id(record).encode().hex()}"

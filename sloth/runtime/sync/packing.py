@@ -11,14 +11,14 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from sloth.errors import StateError
-from sloth.install_hints import upgrade_hint
+from sloth.install_hints import suggest_sloth_upgrade
 from sloth.model.record import FIRST_SCHEMA, Record
 from sloth.node_setup.state_copy import Head
 from sloth.runtime.spec_files import collect_files
-from sloth.runtime.sync.private_parts import remove_private_parts
+from sloth.runtime.sync.private_parts import remove_local_data
 from sloth.state.encryption import UNREADABLE
 from sloth.state.export_file import Export, dump_export, parse_export
-from sloth.state.record_json import NewerRecord, dump
+from sloth.state.record_json import NewerRecord, dump_record
 
 if TYPE_CHECKING:
     from sloth.config.load import Loaded
@@ -36,10 +36,10 @@ class AppliedFiles:
     def digest(self) -> str:
         # Git may give each computer other line endings.
         files = {name: content.replace(b"\r\n", b"\n") for name, content in self.export.files.items()}
-        return _digest(dump_export(remove_private_parts(replace(self.export, files=files)), None))
+        return _digest(dump_export(remove_local_data(replace(self.export, files=files)), None))
 
 
-def collect_applied(loaded: Loaded) -> AppliedFiles:
+def collect_applied_files(loaded: Loaded) -> AppliedFiles:
     """Read the files of a spec that came from files. Raises OSError."""
     found = collect_files(loaded, MAX_FILE_BYTES)
     # The digest must not depend on the release, and an older sloth on the nodes reads these files until the first `up`.
@@ -47,23 +47,23 @@ def collect_applied(loaded: Loaded) -> AppliedFiles:
     return AppliedFiles(Export(record=record, spec=tuple(found.spec), files=found.files, needs=tuple(found.left_out)))
 
 
-def make_head(record: Record) -> Head:
-    shared = remove_private_parts(Export(record=record)).record
-    return Head(record.history.last, record.history.saves, _digest(dump(shared)))
+def make_replica_header(record: Record) -> Head:
+    shared = remove_local_data(Export(record=record)).record
+    return Head(record.history.last, record.history.saves, _digest(dump_record(shared)))
 
 
-def pack(export: Export) -> bytes:
-    plain = dump_export(remove_private_parts(export), None)
+def pack_replica(export: Export) -> bytes:
+    plain = dump_export(remove_local_data(export), None)
     return base64.b64encode(gzip.compress(plain, compresslevel=3, mtime=0)) + b"\n"
 
 
-def unpack(line: str | bytes, source: str) -> Export:
+def unpack_replica(line: str | bytes, source: str) -> Export:
     """Parse a packed state replica. `source` names the node or the backup that it came from. Raises StateError."""
     try:
         return parse_export(gzip.decompress(base64.b64decode(line)))
     except NewerRecord as error:
         summary = f"the state from {source} was written by a newer sloth ({error})"
-        raise StateError("state/newer", summary, where=source, hint=upgrade_hint()) from error
+        raise StateError("state/newer", summary, where=source, hint=suggest_sloth_upgrade()) from error
     except (*UNREADABLE, OSError, EOFError, zlib.error) as error:
         summary = f"the state replica from {source} is damaged"
         raise StateError("state/damaged", summary, where=source, hint="sloth explain state/damaged") from error

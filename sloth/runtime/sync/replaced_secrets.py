@@ -13,11 +13,11 @@ from datetime import datetime
 from functools import partial
 from typing import Any
 
-from sloth.catalogue.folder import addon_of
+from sloth.catalogue.folder import load_addon_for_spec
 from sloth.catalogue.ui import NAME as UI
-from sloth.clouds.access import list_node_clouds
+from sloth.clouds.access import list_node_managed_clouds
 from sloth.errors import CredentialsError, SlothError
-from sloth.hints import with_options
+from sloth.hints import add_selection_options
 from sloth.model.flags import RESTORE_SECRET
 from sloth.model.record import FIRST_SCHEMA, Record
 from sloth.model.secret import Reference, Secret
@@ -30,7 +30,7 @@ from sloth.runtime.sync.spec_digests import IN_FILE, digest_value
 _MAX_DIGESTS = 50  # of one secret
 
 
-def with_secrets(context: OpenRun, record: Record, scope: Callable[[str], bool]) -> Record:
+def with_secret_digests(context: OpenRun, record: Record, scope: Callable[[str], bool]) -> Record:
     """Return the record with digests of the secrets that a successful run applied. A failed run's values replace nothing."""
     if record.mesh_seed is None or record.schema == FIRST_SCHEMA:
         return record
@@ -44,7 +44,7 @@ def with_secrets(context: OpenRun, record: Record, scope: Callable[[str], bool])
     return replace(record, secret_histories=found)
 
 
-def list_replaced(context: OpenRun, scope: Callable[[str], bool]) -> list[str]:
+def list_replaced_secrets(context: OpenRun, scope: Callable[[str], bool]) -> list[str]:
     """List the secrets whose value on this computer has been replaced in the cluster."""
     key, histories = context.record.mesh_seed, context.record.secret_histories
     if key is None or not histories:
@@ -56,10 +56,10 @@ def list_replaced(context: OpenRun, scope: Callable[[str], bool]) -> list[str]:
     ]
 
 
-def refuse_replaced(context: OpenRun, scope: Callable[[str], bool]) -> None:
+def refuse_replaced_secrets(context: OpenRun, scope: Callable[[str], bool]) -> None:
     """Raise CredentialsError if the run would put back a replaced secret."""
-    if names := list_replaced(context, scope):
-        command = with_options(f"sloth up {_name_flags(names)}", context.options)
+    if names := list_replaced_secrets(context, scope):
+        command = add_selection_options(f"sloth up {_format_restore_flags(names)}", context.options)
         advice = f"Get the newer value. To return to the older value on purpose: {command}"
         summary = f"this computer's value of {', '.join(names)} has been replaced in the cluster: nothing was changed"
         raise CredentialsError("credentials/replaced", summary, detail=advice, hint="sloth plan")
@@ -74,12 +74,12 @@ def refuse_older_revision(context: OpenRun, addon: str, when: str) -> None:
         if name.startswith(f"{addon}/") and history.replaced_at > seconds and name not in context.options.restored_secrets
     ]
     if names:
-        advice = f"Revert the spec and run `sloth up` instead. To return to the older value on purpose, add {_name_flags(names)}"
+        advice = f"Revert the spec and run `sloth up` instead. To return to the older value on purpose, add {_format_restore_flags(names)}"
         summary = f"the revision has a value of {', '.join(names)} that has been replaced: nothing was changed"
         raise CredentialsError("credentials/replaced", summary, detail=advice, hint=f"sloth addons history {addon}")
 
 
-def may_restore(context: OpenRun, entry: AddonSpec, name: str) -> bool:
+def can_restore_secret(context: OpenRun, entry: AddonSpec, name: str) -> bool:
     """Tell whether an application's variable or file may get back an earlier value. A file in Git is no secret."""
     if f"{entry.name}/{name.lstrip('/')}" in context.options.restored_secrets:
         return True
@@ -91,7 +91,7 @@ def may_restore(context: OpenRun, entry: AddonSpec, name: str) -> bool:
     return context.loaded.copied or bool(history and history.read_files("HEAD", [entry.config_files[name]]))
 
 
-def _name_flags(names: list[str]) -> str:
+def _format_restore_flags(names: list[str]) -> str:
     return " ".join(f"{RESTORE_SECRET} {name}" for name in names)
 
 
@@ -103,11 +103,13 @@ def _digest_secrets(context: OpenRun, key: Secret, scope: Callable[[str], bool])
     spec, read = context.loaded.spec, context.fetcher.read_secret
     readers: dict[str, Callable[[], str]] = {name: partial(_reveal, each) for name, each in _list_node_secrets(spec)}
     readers |= {name: partial(read, each) for name, each in _list_node_logins(spec).items() if each and isinstance(each, Mapping)}
-    withheld = {name for name in readers if name.startswith("providers.") and context.loaded.environment.inherits(name)}
+    withheld = {name for name in readers if name.startswith("providers.") and context.loaded.environment.inherits_option(name)}
     readers = {name: reader for name, reader in readers.items() if scope(f"spec.{name}") and name not in withheld}
     for entry in spec.addons:
         if entry.enabled and not entry.use and scope(f"spec.addons[{entry.name}]{IN_FILE}"):
-            values: dict[str, Any] = {name: entry.values.get(name) for name in addon_of(entry).secrets()} | dict(entry.secrets)
+            values: dict[str, Any] = {name: entry.values.get(name) for name in load_addon_for_spec(entry).secrets()} | dict(
+                entry.secrets
+            )
             if entry.name == UI and spec.access.oidc and spec.access.oidc.client_secret:
                 values["clientSecret"] = spec.access.oidc.client_secret.source
             readers |= {f"{entry.name}/{name}": partial(read, each) for name, each in values.items() if each}
@@ -128,7 +130,7 @@ def _list_node_logins(spec: ClusterSpec) -> dict[str, Any]:
         found |= {"backup.nodeAccessKey": backup.node_access_key, "backup.nodeSecretKey": backup.node_secret_key}
     if spec.prunes_in_rounds or (backup.schedule and not backup.node_access_key):
         found |= {"backup.accessKey": backup.access_key, "backup.secretKey": backup.secret_key}
-    for cloud in list_node_clouds(spec):
+    for cloud in list_node_managed_clouds(spec):
         given = spec.providers.get(cloud.name, {})
         found |= {f"providers.{cloud.name}.{each.option}": given.get(each.option, {}) for each in cloud.credentials}
     return found

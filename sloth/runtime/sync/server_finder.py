@@ -13,17 +13,17 @@ from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Machine
 from sloth.model.plan import Plan
 from sloth.model.record import Record
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.phases.clean import recall_only_server
 from sloth.phases.control_plane import explain_lost_control_plane
 from sloth.phases.logins import Logins
-from sloth.phases.machines import node_of
-from sloth.phases.silence import stopped_error
+from sloth.phases.machines import build_node
+from sloth.phases.silence import build_stopped_error
 from sloth.runtime.machines import make_machines
 from sloth.runtime.open_run import OpenRun
 
 
-class ServerFinder:
+class ControlPlaneFinder:
     """Finds the control-plane nodes by querying their providers."""
 
     def __init__(self, context: OpenRun) -> None:
@@ -35,12 +35,14 @@ class ServerFinder:
         """Build the logins of the running control-plane nodes. Raises SlothError."""
         spec = self._context.loaded.spec
         providers = dict.fromkeys(lease.provider for lease in record.leases)
-        machines = self._machines = {machine.name: machine for name in providers for machine in self._survey(name)}
+        machines = self._machines = {
+            machine.name: machine for name in providers for machine in self._list_provider_machines(name)
+        }
         machines |= recall_only_server(record, machines)
         created = {name for name, machine in machines.items() if not machine.existing}
         self._unrecorded = sorted(created.difference(lease.name for lease in record.leases))
         running = [lease for lease in record.leases if lease.name in machines and machines[lease.name].running]
-        nodes = tuple(node_of(lease, machines[lease.name], spec) for lease in running)
+        nodes = tuple(build_node(lease, machines[lease.name], spec) for lease in running)
         cluster = Cluster(spec=spec, record=record, plan=Plan(leases=record.leases), nodes=nodes)
         logins, found = Logins(cluster, self._context.tools.login_for), []
         for node in cluster.control_plane:
@@ -53,19 +55,19 @@ class ServerFinder:
         cluster = self._context.record.cluster
         for name in members:
             if name in self._machines and not self._machines[name].running:
-                return stopped_error(name, self._machines[name].start_hint)
+                return build_stopped_error(name, self._machines[name].start_hint)
         if self._unrecorded:
             return StateError(
                 "state/unchecked",
                 f"another computer seems to have replaced the control plane of {cluster}: nothing was changed",
-                detail=f"gone: {name_some(members)}\nunknown to this computer: {name_some(self._unrecorded)}",
+                detail=f"gone: {format_short_list(members)}\nunknown to this computer: {format_short_list(self._unrecorded)}",
                 hint="sloth explain state/unchecked",
             )
         lines = [f"{name}: its data is gone" for name in members]
         lines.append("if a colleague has moved the control plane, first get their spec and sloth.lock")
         return explain_lost_control_plane(cluster, lines, self._context.tools.newest_backup())
 
-    def _survey(self, provider: str) -> list[Machine]:
+    def _list_provider_machines(self, provider: str) -> list[Machine]:
         if isinstance(registry.provider(provider), Cloud):  # its survey is slow, and serves the phases too
             return list(self._context.machines(provider).survey())
         # Not the run's own, because a command may yet change the artifacts. That one gives the warnings.

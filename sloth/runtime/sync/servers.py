@@ -14,12 +14,12 @@ from sloth.errors import SlothError, StateError
 from sloth.model.node import Login
 from sloth.model.program_output import quote_output
 from sloth.model.step import Feed, Result
-from sloth.node_setup.state_copy import TITLE, Report, parse_report, read_packed
+from sloth.node_setup.state_copy import TITLE, Report, parse_report, read_replica_file_step
 
-_CONNECT = 15.0  # seconds
-_ANSWER = 30.0  # seconds; well below the lock's expiry, so that one hanging node does not cost the lock
-_HASTE = 1.0  # seconds, after the second Ctrl-C
-_SLOWEST_LINE = 32_000  # bytes per second
+_CONNECT_TIMEOUT = 15.0  # seconds
+_RESPONSE_TIMEOUT = 30.0  # seconds; well below the lock's expiry, so that one hanging node does not cost the lock
+_INTERRUPTED_TIMEOUT = 1.0  # seconds, after the second Ctrl-C
+_MIN_BYTES_PER_SECOND = 32_000  # bytes per second
 
 
 class Servers:
@@ -39,7 +39,7 @@ class Servers:
 
     def use(self, login: Login) -> None:
         """Use `login` for the node's next connection, because keys and addresses change during a run."""
-        self.logins[login.node] = replace(login, patience=_CONNECT, waits_once=True)
+        self.logins[login.node] = replace(login, patience=_CONNECT_TIMEOUT, waits_once=True)
         if session := self._sessions.get(login.node):
             session.login = self.logins[login.node]
 
@@ -63,11 +63,11 @@ class Servers:
 
     def call(self, steps: Mapping[str, Feed], *, waits: bool = False) -> None:
         """Run `steps` on their nodes and update the reports. `waits` removes the timeout, as a login may ask for a password."""
-        patience = None if waits else _ANSWER + sum(len(step.data) for step in steps.values()) / _SLOWEST_LINE
-        for node, result in self._run(steps, _HASTE if self._stop.insisted else patience).items():
+        patience = None if waits else _RESPONSE_TIMEOUT + sum(len(step.data) for step in steps.values()) / _MIN_BYTES_PER_SECOND
+        for node, result in self._run(steps, _INTERRUPTED_TIMEOUT if self._stop.insisted else patience).items():
             self.note_answer(node, result)
 
-    def call_again(self, steps: Mapping[str, Feed]) -> None:
+    def retry_unreachable(self, steps: Mapping[str, Feed]) -> None:
         """Call unreachable nodes again after access to them was opened, although the run has already waited for them."""
         for node in steps:
             self.logins[node] = replace(self.logins[node], waits_once=False)
@@ -75,13 +75,13 @@ class Servers:
         for node in steps:
             self.use(self.logins[node])
 
-    def list_slow(self) -> list[str]:
+    def list_slow_nodes(self) -> list[str]:
         """List the nodes that were dropped only because a call did not wait for them."""
         return [node for node in self._slow if node not in self.reports]
 
     def read(self, node: str, name: str) -> str:
         """Return the packed content of one file of the node's state replica, or "" if the node does not send it."""
-        result = self._run({node: read_packed(name)}, None).get(node)
+        result = self._run({node: read_replica_file_step(name)}, None).get(node)
         return result.out if result and result.ok else ""
 
     def close(self) -> None:

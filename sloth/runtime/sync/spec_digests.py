@@ -14,11 +14,11 @@ from typing import Any
 
 import yaml
 
-from sloth.config.differences import flatten_values
+from sloth.config.differences import digest_values_by_path
 from sloth.config.load import Loaded
 from sloth.model.secret import Secret
 from sloth.runtime.lock_file import LOCK, peek_lock
-from sloth.runtime.spec_place import SPEC_FILE, name_spec_files
+from sloth.runtime.spec_place import SPEC_FILE, list_relative_spec_paths
 from sloth.runtime.spec_references import list_references
 
 IN_FILE = ": "  # in the paths of all that is not in the spec itself
@@ -28,7 +28,7 @@ _MAX_VALUES_BYTES = 16 << 10  # a longer file of values is one value, so that th
 def digest_document(document: Mapping[str, Any], key: Secret) -> dict[str, str]:
     spec = document.get("spec", {})
     addons = [{"name": each} if isinstance(each, str) else each for each in spec.get("addons", ())]
-    values = dict(flatten_values({**document, "spec": {**spec, "addons": addons}}, "", partial(digest_value, key)))
+    values = dict(digest_values_by_path({**document, "spec": {**spec, "addons": addons}}, "", partial(digest_value, key)))
     values.pop("spec.kubernetes.version", None)  # no file takes a cluster back to an older one
     return values
 
@@ -37,7 +37,7 @@ def digest_files(loaded: Loaded, files: Mapping[str, bytes], key: Secret) -> dic
     """Return by path the positions of the spec's files, and digests of the pins and of the `files` that addons or nodes use."""
     values = {f"{LOCK}{IN_FILE}{name}": digest_value(key, pin) for name, pin in _list_pins(loaded).items()}
     # The value is the position, because the state sorts its keys.
-    values |= {f"{SPEC_FILE}{name}": f"{number:03}" for number, name in enumerate(name_spec_files(loaded.files))}
+    values |= {f"{SPEC_FILE}{name}": f"{number:03}" for number, name in enumerate(list_relative_spec_paths(loaded.files))}
     copied = [
         ("spec.host", each.file) for each in list_references(loaded.raw) if each.path[-1] == "content" and each.kind == "file"
     ]
@@ -54,11 +54,11 @@ def digest_files(loaded: Loaded, files: Mapping[str, bytes], key: Secret) -> dic
             if name in values_files and len(content) - content.count(b"\r") <= _MAX_VALUES_BYTES:
                 with suppress(yaml.YAMLError, RecursionError):  # the addon reports it
                     document = yaml.load(content, yaml.BaseLoader)  # noqa: S506  it makes only text, lists and mappings
-                    values |= dict(flatten_values(document or {}, path, partial(digest_value, key)))
+                    values |= dict(digest_values_by_path(document or {}, path, partial(digest_value, key)))
     return values
 
 
-def drop_nested(paths: Sequence[str]) -> list[str]:
+def drop_nested_paths(paths: Sequence[str]) -> list[str]:
     """Remove each path whose parent path is also in `paths`, because the parent is added or removed as a whole."""
     known = set(paths)
     return [path for path in paths if not any(path[: step.start()] in known for step in re.finditer(r"[.\[:]", path))]

@@ -9,13 +9,13 @@ from typing import Any
 
 from sloth.model.autoscaling import AUTOSCALER
 from sloth.model.redaction import redact
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 _READS, _CONTACTS, _LOADS = "reads", "reads or contacts", "loads the plugin"
 _SHARES, _LOGS_IN = "may give nodes this computer's keys:", "logs in with"
 _REFERENCES = {"command": "runs", "file": _READS, "env": "reads the variable", "vault": "reads from Vault", "sops": "decrypts"}
 # `{env: prod}` is no reference here, nor is a worker's `{command: [...]}`.
-_USERS_KEYS = ("metadata.labels", "spec.pools.*.labels", "spec.addons.*.patches", "spec.addons.*.values.workers")
+_FREE_FORM_FIELDS = ("metadata.labels", "spec.pools.*.labels", "spec.addons.*.patches", "spec.addons.*.values.workers")
 # Below `spec`. An address counts if it may be a local path, or gets this computer's credentials.
 FIELDS = {
     "access.oidc.issuer": "contacts",
@@ -69,16 +69,16 @@ class Effect:
         return cls(field, action, json.dumps(target, sort_keys=True, default=str))
 
     def __str__(self) -> str:
-        return printable(f"{self.action} {redact(self.target)} ({self.field})")
+        return make_printable(f"{self.action} {redact(self.target)} ({self.field})")
 
 
 def list_spec_effects(document: Mapping[str, Any]) -> Iterator[Effect]:
     for field, action in FIELDS.items():
-        yield from (Effect.of(f"spec.{field}", action, value) for value in select(document, f"spec.{field}"))
-    if "workers" in select(document, "spec.selfHeal.*"):
+        yield from (Effect.of(f"spec.{field}", action, value) for value in select_values(document, f"spec.{field}"))
+    if "workers" in select_values(document, "spec.selfHeal.*"):
         yield Effect.of("spec.selfHeal", _SHARES, "workers")
-    if not any(map(_keeps_autoscaler_off_nodes, select(document, "spec.addons.*"))):
-        scaled = [pool for pool in select(document, "spec.pools.*") if isinstance(pool, Mapping) and "autoscale" in pool]
+    if not any(map(_keeps_autoscaler_off_nodes, select_values(document, "spec.addons.*"))):
+        scaled = [pool for pool in select_values(document, "spec.pools.*") if isinstance(pool, Mapping) and "autoscale" in pool]
         yield from (Effect.of("spec.pools.*.autoscale", _SHARES, pool.get("provider")) for pool in scaled)
     for field, reference in find_references(document):
         ((kind, target),) = reference.items()
@@ -88,13 +88,15 @@ def list_spec_effects(document: Mapping[str, Any]) -> Iterator[Effect]:
 def _keeps_autoscaler_off_nodes(entry: Any) -> bool:
     if not isinstance(entry, Mapping) or entry.get("name") != AUTOSCALER:
         return False
-    return entry.get("enabled") is False or any(select(entry, "values.address")) or any(select(entry, "values.image"))
+    return (
+        entry.get("enabled") is False or any(select_values(entry, "values.address")) or any(select_values(entry, "values.image"))
+    )
 
 
 def find_references(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield every value shaped like a reference, with its field. Any field counts, because a recorded spec is not validated."""
     field = ".".join(path)
-    if field in _USERS_KEYS:
+    if field in _FREE_FORM_FIELDS:
         return
     if isinstance(value, Mapping):
         for name, child in value.items():
@@ -106,7 +108,7 @@ def find_references(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[st
             yield from find_references(child, (*path, "*"))
 
 
-def select(document: Any, *patterns: str) -> Iterator[Any]:
+def select_values(document: Any, *patterns: str) -> Iterator[Any]:
     """Yield the values at these dotted paths, unless they are empty. `*` stands for every key or item."""
     for pattern in patterns:
         found = [document]

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from sloth.contracts.state import State
 from sloth.model.author import find_author
-from sloth.model.commands import name_command
+from sloth.model.commands import get_command_for_verb
 from sloth.model.record import Record
 from sloth.model.run_history import RunHistory
 
@@ -38,7 +38,7 @@ class StampedState:
 
     def with_new_run(self, verb: str) -> Record:
         """Return the record with a new run ID in its history, to pass to `save_run`."""
-        run, command = secrets.token_hex(6), name_command(verb)
+        run, command = secrets.token_hex(6), get_command_for_verb(verb)
         # The second id is for this very record, if the run is killed before it has saved the history.
         history = self.record.history or RunHistory(ids=(derive_first_id(self._loaded), derive_first_id(self.record)))
         return replace(self.record, history=history.with_run(run, by=find_author(), command=command, at=int(time.time())))

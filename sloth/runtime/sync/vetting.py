@@ -12,22 +12,22 @@ from typing import Any
 import yaml
 
 from sloth.config.merge import merge
-from sloth.config.reader import read
+from sloth.config.reader import parse_spec_file
 from sloth.config.renamed import apply_renames
 from sloth.config.tree import Mark, build_tree
 from sloth.contracts.ssh_config import DEFAULT_KEYS, Destination, find_files, read_config
 from sloth.errors import ConfigError, StateError
 from sloth.model.gone_node import REFRESH
-from sloth.model.maintenance import own_node
+from sloth.model.maintenance import get_local_node_name
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.model.words import printable
-from sloth.runtime.cloud_engine import read_engine_state
+from sloth.model.words import make_printable
+from sloth.runtime.cloud_engine import read_pulumi_state
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.spec import data_root, state_address
-from sloth.runtime.spec_files import find_own_spec
-from sloth.runtime.sync.spec_effects import Effect, list_spec_effects, select
+from sloth.runtime.spec_files import find_cluster_spec
+from sloth.runtime.sync.spec_effects import Effect, list_spec_effects, select_values
 from sloth.runtime.sync.stack_contents import list_stack_effects, list_stack_problems
 from sloth.state.export_file import Export
 
@@ -69,20 +69,22 @@ def list_new_effects(options: Options, copy: Export, own: Record) -> list[str]:
     Raises StateError for a copy that sloth cannot have written. Resolves no reference.
     """
     try:
-        problems = sorted(set(_list_problems(copy, own.cluster)))
+        problems = sorted(set(_list_replica_problems(copy, own.cluster)))
         new = set() if problems else set(_list_effects(copy))
     except (ConfigError, yaml.YAMLError, TypeError, AttributeError, KeyError, ValueError, RecursionError):
         problems, new = ["a value of the wrong form"], set()
     if problems:
         summary = f"a state replica of {own.cluster} has what sloth never writes, and was not used"
-        raise StateError("state/refused", summary, detail="\n".join(map(printable, problems)), hint="sloth explain state/refused")
-    if own_node():  # the copy is this computer's own
+        raise StateError(
+            "state/refused", summary, detail="\n".join(map(make_printable, problems)), hint="sloth explain state/refused"
+        )
+    if get_local_node_name():  # the copy is this computer's own
         return []
     new -= set(_list_effects(Export(record=own)))
-    if new and (loaded := find_own_spec(options, own.cluster)):
+    if new and (loaded := find_cluster_spec(options, own.cluster)):
         new -= set(list_spec_effects(loaded.raw))
     if new and copy.stacks:
-        for name, data in read_engine_state(own.cluster, data_root(options), state_address(options, own.cluster)).items():
+        for name, data in read_pulumi_state(own.cluster, data_root(options), state_address(options, own.cluster)).items():
             new -= set(list_stack_effects(name, data))
     return [str(effect) for effect in sorted(new)]
 
@@ -96,7 +98,7 @@ def _list_effects(copy: Export) -> Iterator[Effect]:
     hosts = [login.get("notes") for login in _list_logins(record)]
     yield from list_spec_effects({"spec": {"pools": [*pools, {"hosts": hosts}]}})
     for login in _list_logins(record):
-        yield from (Effect.of("a recorded host", "logs in with the key", file) for file in _list_used_keys(login))
+        yield from (Effect.of("a recorded host", "logs in with the key", file) for file in _list_used_key_files(login))
     for name, data in copy.stacks.items():
         yield from list_stack_effects(name, data)
 
@@ -106,23 +108,23 @@ def _list_documents(copy: Export) -> list[Any]:
     recorded = [record.document, record.goal.document if record.goal else {}]
     trees = [apply_renames(build_tree(document, Mark("", 1, 1)))[0] for document in recorded if document]
     if copy.spec:
-        trees.append(reduce(merge, [apply_renames(read(copy.files[name], name))[0] for name in copy.spec]))
+        trees.append(reduce(merge, [apply_renames(parse_spec_file(copy.files[name], name))[0] for name in copy.spec]))
     return [tree.plain() for tree in trees]
 
 
 def _list_logins(record: Record) -> list[Mapping[str, Any]]:
     logins = [login for node in record.nodes.values() for login in (node.host, node.machine) if login]
     for login in logins:  # also those that are added
-        logins += select(login, "jump")
+        logins += select_values(login, "jump")
     return logins
 
 
-def _list_used_keys(login: Mapping[str, Any]) -> list[str]:
+def _list_used_key_files(login: Mapping[str, Any]) -> list[str]:
     """List the recorded key files that this computer would read.
 
     Most are in a colleague's home directory and do not exist here.
     """
-    noted = select(login, "notes.keyFiles.*", "notes.jumps.*.keyFiles.*")
+    noted = select_values(login, "notes.keyFiles.*", "notes.jumps.*.keyFiles.*")
     files = [file for file in noted if os.access(file, os.R_OK) and file not in find_files(DEFAULT_KEYS)]
     if files:
         with suppress(ConfigError):  # while the user's own alias means this host, the notes are not used
@@ -134,29 +136,29 @@ def _list_used_keys(login: Mapping[str, Any]) -> list[str]:
     return files
 
 
-def _list_problems(copy: Export, cluster: str) -> Iterator[str]:
+def _list_replica_problems(copy: Export, cluster: str) -> Iterator[str]:
     record, documents = copy.record, _list_documents(copy)
-    owners = [record.cluster, *select(documents, "*.metadata.name")]
+    owners = [record.cluster, *select_values(documents, "*.metadata.name")]
     yield from (f"the name of another cluster: {name}" for name in owners if name != cluster)
 
     names = [*record.nodes, *record.providers, *record.addons, *record.client_files, *record.components, *copy.stacks]
-    names += [record.applied_files, record.kubernetes_version, *select(record.upgrade, "to", "from")]
+    names += [record.applied_files, record.kubernetes_version, *select_values(record.upgrade, "to", "from")]
     names += [name for lease in record.leases for name in (lease.name, lease.pool)]
-    names += select(record.backup, "*.name", "*.id", "*.cluster", "volumes.*.copy.file")
-    names += select(record.links, "*.name")
-    names += select(documents, "*.spec.pools.*.name", "*.spec.pools.*.hosts.*.name", "*.spec.addons.*.name")
+    names += select_values(record.backup, "*.name", "*.id", "*.cluster", "volumes.*.copy.file")
+    names += select_values(record.links, "*.name")
+    names += select_values(documents, "*.spec.pools.*.name", "*.spec.pools.*.hosts.*.name", "*.spec.addons.*.name")
     yield from (f"a path in place of a name: {name}" for name in names if not _NAME.fullmatch(str(name)))
-    versions = [*record.addons.values(), *select(record.components, "*.*")]
-    versions += select(documents, "*.spec.kubernetes.version", "*.spec.addons.*.version", "*.spec.addons.*.ref")
+    versions = [*record.addons.values(), *select_values(record.components, "*.*")]
+    versions += select_values(documents, "*.spec.kubernetes.version", "*.spec.addons.*.version", "*.spec.addons.*.ref")
     yield from (f"a path in place of a version: {version}" for version in versions if _ESCAPING.search(str(version)))
 
-    logins = [*_list_logins(record), *select(documents, "*.spec.pools.*.hosts.*", "*.spec.providers.*.bastion")]
-    logins += list(select(logins, "*.notes.jumps.*"))
-    words = [*select(logins, "*.address", "*.user", "*.other_user", "*.port", "*.notes.name")]
-    words += select(documents, "*.spec.providers.ssh.user")
+    logins = [*_list_logins(record), *select_values(documents, "*.spec.pools.*.hosts.*", "*.spec.providers.*.bastion")]
+    logins += list(select_values(logins, "*.notes.jumps.*"))
+    words = [*select_values(logins, "*.address", "*.user", "*.other_user", "*.port", "*.notes.name")]
+    words += select_values(documents, "*.spec.providers.ssh.user")
     yield from (f"shell syntax in a login: {word}" for word in words if _SHELL_SYNTAX.search(str(word)))
 
-    for kubeconfig in filter(None, [record.kubeconfig, *select(record.backup, "*.kubeconfig")]):
+    for kubeconfig in filter(None, [record.kubeconfig, *select_values(record.backup, "*.kubeconfig")]):
         yield from _list_kubeconfig_problems(kubeconfig, cluster)
     for name, data in copy.stacks.items():
         yield from (f"{problem} in Pulumi's {name}" for problem in list_stack_problems(data))
@@ -164,8 +166,8 @@ def _list_problems(copy: Export, cluster: str) -> Iterator[str]:
 
 def _list_kubeconfig_problems(kubeconfig: Secret, cluster: str) -> Iterator[str]:
     document = yaml.safe_load(kubeconfig.reveal())
-    fields = {field for entry in select(document, "clusters.*.cluster", "users.*.user") for field in entry}
+    fields = {field for entry in select_values(document, "clusters.*.cluster", "users.*.user") for field in entry}
     yield from (f"`{field}` in the kubeconfig" for field in fields - _KUBECONFIG_FIELDS)
     # Merged into the user's file, another name would replace or borrow the entry of another cluster.
-    names = set(select(document, "*.*.name", "contexts.*.context.cluster", "contexts.*.context.user", "current-context"))
+    names = set(select_values(document, "*.*.name", "contexts.*.context.cluster", "contexts.*.context.user", "current-context"))
     yield from (f"the entry {name} in the kubeconfig" for name in names - {cluster, f"{cluster}-admin"})

@@ -13,7 +13,7 @@ from sloth.runtime.sync.servers import Servers
 
 
 @dataclass(frozen=True, kw_only=True)
-class WatchedTransport:
+class GuardedTransport:
     """Wraps a transport for the state guard. The replica query joins a batch of the phases, so it costs no extra round trip."""
 
     real: Transport
@@ -23,12 +23,12 @@ class WatchedTransport:
     before_change: Callable[[], object]
 
     def open(self, login: Login) -> Session:
-        return _WatchedSession(self, login, self.real.open(login))
+        return _GuardedSession(self, login, self.real.open(login))
 
 
 @dataclass(frozen=True)
-class _WatchedSession:
-    transport: WatchedTransport
+class _GuardedSession:
+    transport: GuardedTransport
     login: Login
     real: Session
 

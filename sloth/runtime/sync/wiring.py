@@ -17,19 +17,19 @@ from sloth.manifests.seal import RecordSeal
 from sloth.manifests.source_pins import SourcePins
 from sloth.model.options import Options
 from sloth.node_setup.state_copy import Caller
-from sloth.runtime.admission import readmit_operator
+from sloth.runtime.admission import reallow_recorded_address
 from sloth.runtime.lock_file import lock_path, spec_folder
 from sloth.runtime.open_run import OpenRun
 from sloth.runtime.spec import data_root
 from sloth.runtime.sync.guard import StateGuard
 from sloth.runtime.sync.node_guard import NodeGuard, RunTraits
-from sloth.runtime.sync.replaced_secrets import may_restore
-from sloth.runtime.sync.server_finder import ServerFinder
+from sloth.runtime.sync.replaced_secrets import can_restore_secret
+from sloth.runtime.sync.server_finder import ControlPlaneFinder
 from sloth.runtime.sync.servers import Servers
-from sloth.state.owner import EXPIRY, place, this_process
+from sloth.state.owner import EXPIRY, get_pid_namespace_id, make_current_owner
 
 
-def make_guard(context: OpenRun, *, changes: bool, rehearses: bool, quiet: bool, silent: Collection[str]) -> StateGuard:
+def make_state_guard(context: OpenRun, *, changes: bool, rehearses: bool, quiet: bool, silent: Collection[str]) -> StateGuard:
     """Create the state guard, and insert it between the run and its adapters."""
     adapters = context.adapters
     traits = RunTraits(
@@ -52,9 +52,9 @@ def make_guard(context: OpenRun, *, changes: bool, rehearses: bool, quiet: bool,
     return guard
 
 
-def make_fetcher(context: OpenRun, seal: RecordSeal) -> ExternalAddons:
+def make_addon_fetcher(context: OpenRun, seal: RecordSeal) -> ExternalAddons:
     """Make the reader of the addons' sources and secrets."""
-    loaded, may_put_back = context.loaded, partial(may_restore, context)
+    loaded, may_put_back = context.loaded, partial(can_restore_secret, context)
     pins = SourcePins(lock_path(loaded), write=context.rehearsal is None and not context.command.is_preview)
     replaced = loaded.environment.replaced
     return ExternalAddons(spec_folder(loaded), pins, loaded.spec, context.warn, replaced, seal=seal, may_restore=may_put_back)
@@ -85,9 +85,9 @@ def is_idle_up(context: OpenRun) -> bool:
     return context.command.inspects_first and record.goal is None and record.document == dict(context.loaded.raw)
 
 
-def name_computer(options: Options) -> str:
+def derive_computer_id(options: Options) -> str:
     """Return an ID for this computer and state store. Runs share the ID only if the store's own lock keeps them apart."""
-    parts = (socket.gethostname(), place(), options.state or data_root(options).resolve())
+    parts = (socket.gethostname(), get_pid_namespace_id(), options.state or data_root(options).resolve())
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:12]
 
 
@@ -100,8 +100,8 @@ def _make_managed_guard(context: OpenRun, traits: RunTraits) -> StateGuard:
 def _make_node_guard(context: OpenRun, traits: RunTraits) -> NodeGuard:
     distribution = registry.distribution(context.loaded.spec.kubernetes.distribution)
     caller = Caller(
-        computer=name_computer(context.options),
-        description=this_process(traits.verb).in_words(),
+        computer=derive_computer_id(context.options),
+        description=make_current_owner(traits.verb).in_words(),
         expiry=EXPIRY,
         kubectl=distribution.kubectl() if isinstance(distribution, HasKubectl) else "",
         # In a drill or after `down`, the first member comes with the backup's data, and the Lease of the run that made it.
@@ -115,6 +115,6 @@ def _make_node_guard(context: OpenRun, traits: RunTraits) -> NodeGuard:
         traits=traits,
         servers=Servers(context.transport, context.adapters.stop),
         caller=caller,
-        finder=ServerFinder(context),
-        readmit=partial(readmit_operator, context, context.record),
+        finder=ControlPlaneFinder(context),
+        readmit=partial(reallow_recorded_address, context, context.record),
     )

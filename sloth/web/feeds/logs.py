@@ -6,10 +6,10 @@ import asyncio
 from contextlib import aclosing
 
 from sloth.web.feed import FeedRequest, Frames
-from sloth.web.objects.logs import LogQuery, LogReader, make_plain
+from sloth.web.objects.logs import LogQuery, LogReader, strip_terminal_codes
 from sloth.web.objects.target import TargetMessage, find_target
 
-LONGEST_LINE = 8000  # characters; the download has the rest
+MAX_LINE_LENGTH = 8000  # characters; the download has the rest
 _PAUSE = 0.05  # seconds, in which lines gather
 
 
@@ -26,10 +26,13 @@ async def follow_logs(request: FeedRequest) -> Frames:
         reader = LogReader(target, query)
         async with aclosing(reader.read()) as batches:
             async for lines in batches:
-                shown = [(source, time, _shorten(make_plain(text, colours=query.colours))) for source, time, text in lines]
+                shown = [
+                    (source, time, _truncate_line(strip_terminal_codes(text, colours=query.colours)))
+                    for source, time, text in lines
+                ]
                 yield {"lines": shown, "unread": reader.unread}
                 await asyncio.sleep(_PAUSE if lines else 0)
 
 
-def _shorten(text: str) -> str:
-    return text if len(text) <= LONGEST_LINE else f"{text[:LONGEST_LINE]}…"
+def _truncate_line(text: str) -> str:
+    return text if len(text) <= MAX_LINE_LENGTH else f"{text[:MAX_LINE_LENGTH]}…"

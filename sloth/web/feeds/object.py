@@ -15,8 +15,8 @@ from sloth.kube import ApiError
 from sloth.kube.workloads.verdict import is_sick
 from sloth.web.feed import FeedRequest, Frames
 from sloth.web.objects.diagnosis import LiveDiagnosis
-from sloth.web.objects.pods import escape_field
-from sloth.web.objects.summary import list_actions, summarize
+from sloth.web.objects.pods import escape_field_selector
+from sloth.web.objects.summary import list_permitted_actions, summarize_object
 from sloth.web.objects.target import Target, TargetMessage, find_target
 from sloth.web.overview.sources import Sources
 
@@ -34,10 +34,10 @@ async def follow_object(request: FeedRequest) -> Frames:
     async with open_scope(request.server.clusters, message.cluster, request.caller.actor) as scope:
         target = await find_target(scope.client, message.kind, message.name, message.namespace)
         changed = asyncio.Event()
-        watching = asyncio.create_task(_watch(target, changed))
+        watching = asyncio.create_task(_watch_for_changes(target, changed))
         diagnosis = LiveDiagnosis(scope, Sources(request.server, request.caller, scope.cluster, request.state.overview))
         try:
-            async with aclosing(_make_frames(diagnosis, target, changed, read_only=request.server.read_only)) as frames:
+            async with aclosing(_generate_frames(diagnosis, target, changed, read_only=request.server.read_only)) as frames:
                 async for frame in frames:
                     yield frame
         finally:
@@ -45,15 +45,15 @@ async def follow_object(request: FeedRequest) -> Frames:
             diagnosis.cancel()
 
 
-async def _watch(target: Target, changed: asyncio.Event) -> None:
-    fields = f"metadata.name={escape_field(target.name)}"
+async def _watch_for_changes(target: Target, changed: asyncio.Event) -> None:
+    fields = f"metadata.name={escape_field_selector(target.name)}"
     with suppress(SlothError):  # who may get an object need not be allowed to watch it
         async with aclosing(target.client.watch(target.resource, target.namespace, fields=fields)) as events:
             async for _ in events:
                 changed.set()
 
 
-async def _make_frames(diagnosis: LiveDiagnosis, target: Target, changed: asyncio.Event, *, read_only: bool) -> Frames:
+async def _generate_frames(diagnosis: LiveDiagnosis, target: Target, changed: asyncio.Event, *, read_only: bool) -> Frames:
     last, actions = None, None
     while True:
         changed.clear()
@@ -66,9 +66,9 @@ async def _make_frames(diagnosis: LiveDiagnosis, target: Target, changed: asynci
             last, frame["gone"] = None, True
         else:
             if actions is None:
-                actions = await list_actions(target, item)
+                actions = await list_permitted_actions(target, item)
                 frame["actions"] = [action for action in actions if action == "logs" or not read_only]
-            summary = await summarize(target, item, await diagnosis.read(item))
+            summary = await summarize_object(target, item, await diagnosis.read(item))
             if summary != last:
                 last, frame["summary"] = summary, summary.model_dump()
         yield frame  # also an empty one: a hidden tab does not draw it, and so stops the reading

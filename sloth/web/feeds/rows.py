@@ -11,10 +11,10 @@ import msgspec
 from sloth.kube.api import Select
 from sloth.web.feed import FeedRequest, Frames
 from sloth.web.overview.watched import WatchedLists
-from sloth.web.tables.hub import Hub, Source
+from sloth.web.tables.hub import InformerHub, Source
 from sloth.web.watching import NAMESPACE
 
-_PACE = 0.2  # seconds between frames: nobody reads faster, and each costs the tab a sort
+_FRAME_INTERVAL = 0.2  # seconds between frames: nobody reads faster, and each costs the tab a sort
 
 
 class _Wanted(msgspec.Struct):
@@ -38,7 +38,7 @@ async def follow_rows(request: FeedRequest) -> Frames:
     cluster = await request.server.clusters.find(wanted.cluster)
     async with request.open_client(cluster.name) as client:
         resource = await client.resource(wanted.kind)
-    hub: Hub = request.state.tables
+    hub: InformerHub = request.state.tables
     lists: WatchedLists = request.state.overview.lists
     select = Select(wanted.labels, wanted.fields)
     source = Source(cluster.name, resource, wanted.namespace if resource.namespaced else "", request.caller.actor, select)
@@ -49,4 +49,4 @@ async def follow_rows(request: FeedRequest) -> Frames:
         while await reader.changed.wait():
             if frame := reader.make_frame():
                 yield frame
-            await asyncio.sleep(0 if reader.is_behind else _PACE)
+            await asyncio.sleep(0 if reader.is_behind else _FRAME_INTERVAL)

@@ -11,8 +11,8 @@ import msgspec
 
 from sloth.model.event import Event
 from sloth.web.feed import FeedRequest, Frames
-from sloth.web.runs.access import open_run, read_detail
-from sloth.web.runs.board import Board, parse_line
+from sloth.web.runs.access import open_run, read_run_detail
+from sloth.web.runs.board import ProgressBoard, parse_event_line
 from sloth.web.runs.folder import RunFolder, Start
 from sloth.web.server import Server
 
@@ -24,19 +24,19 @@ class _Message(msgspec.Struct):
     run: str
 
 
-class _Reader:
+class _RunFrameReader:
     def __init__(self, server: Server, folder: RunFolder, start: Start) -> None:
         self._server = server
-        self._folder, self._start, self._board, self._offset = folder, start, Board(), 0
+        self._folder, self._start, self._board, self._offset = folder, start, ProgressBoard(), 0
 
     def read_frame(self) -> dict[str, Any]:
-        run = read_detail(self._server, self._folder, self._start)  # before the lines: if it has ended, they are complete
+        run = read_run_detail(self._server, self._folder, self._start)  # before the lines: if it has ended, they are complete
         events: list[Event] = []
         while True:
             lines, self._offset = self._folder.read_lines(self._offset, _SENT_EVENTS)
             if not lines:
                 break
-            events += map(parse_line, lines)
+            events += map(parse_event_line, lines)
             for event in events[-len(lines) :]:
                 self._board.fold(event)
             del events[:-_SENT_EVENTS]
@@ -51,7 +51,7 @@ async def follow_run(request: FeedRequest) -> Frames:
     A frame has `run` as /api/runs/{run} gives it, `events` since the last frame (at most 1,000), the server's time as `now`, and
     `board`: `phases`, `nodes` with their steps, `held` (the pods and disruption budgets that hold a drain) and `notes`.
     """
-    reader = _Reader(request.server, *await open_run(request.server, request.caller, request.parse(_Message).run))
+    reader = _RunFrameReader(request.server, *await open_run(request.server, request.caller, request.parse(_Message).run))
     shown = None
     while True:
         frame = await asyncio.to_thread(reader.read_frame)

@@ -9,25 +9,25 @@ from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
 from sloth.kube.workloads.owners import Key
 from sloth.kube.workloads.view import part
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.web.graphs import lines
 from sloth.web.graphs.model import Graphs
 from sloth.web.overview.history import STEP, History, Reading, Sample
 from sloth.web.overview.sources import Sources
 from sloth.web.tables.usage import PodUsage, read_pod_usage
 
-_BREAK = 450  # seconds without a sample: nobody looked, and the nodes took none
+_GAP_SECONDS = 450  # seconds without a sample: nobody looked, and the nodes took none
 _SOURCES = {
     "machines": ["Read from the machines over SSH, because metrics-server is missing or does not respond."],
     "requests": ["What pods request, not what they use: metrics-server is missing, or you may not ask it."],
 }
 
 
-def draw_live(history: History, nodes: Collection[str], busiest: int = 0) -> Graphs:
+def draw_live_nodes(history: History, nodes: Collection[str], busiest: int = 0) -> Graphs:
     """Draw the live samples of `nodes`. The empty node name stands for a sum of pods."""
     rows: dict[float, Sample | None] = {}
     for sample in history.samples:
-        if rows and sample.at - next(reversed(rows)) > _BREAK:
+        if rows and sample.at - next(reversed(rows)) > _GAP_SECONDS:
             rows[sample.at - 1] = None
         rows[sample.at] = sample
     readings = {node: [sample.read(node) if sample else None for sample in rows.values()] for node in sorted(nodes)}
@@ -36,7 +36,7 @@ def draw_live(history: History, nodes: Collection[str], busiest: int = 0) -> Gra
     cpu, memory, cores, size = (
         {node: [each[column] if each else None for each in row] for node, row in readings.items()} for column in range(4)
     )
-    charts = lines.draw_nodes({"cpu": (cpu, cores), "memory": (memory, size)}, 0 if "" in nodes else busiest)
+    charts = lines.draw_node_charts({"cpu": (cpu, cores), "memory": (memory, size)}, 0 if "" in nodes else busiest)
     if history.source == "requests":
         for chart in charts:
             chart.title += " requested"
@@ -59,7 +59,7 @@ async def draw_live_pods(sources: Sources, client: AsyncClient, key: Key, pods: 
     if not history.samples or time.time() - history.samples[-1].at >= STEP:
         cpu, memory = (sum(used[column] for used in measured.values()) for column in (0, 1))
         history.add("metrics", time.time(), {"": Reading(cpu, memory, 0, 0)} if measured else {})
-    graphs = draw_live(history, [""])
+    graphs = draw_live_nodes(history, [""])
     if unmeasured := [name for name in running if name not in measured]:
-        graphs.notes.append(f"metrics-server has no figures for {name_some(unmeasured, 'pods')}.")
+        graphs.notes.append(f"metrics-server has no figures for {format_short_list(unmeasured, 'pods')}.")
     return graphs

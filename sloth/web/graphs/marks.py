@@ -7,12 +7,12 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from sloth.analytics.samples import Restart
-from sloth.fleet.timeline import Change, read_cluster, read_deploys, refer
+from sloth.fleet.timeline import Change, build_reference, read_deploys, read_rollouts_and_events
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
 from sloth.kube.workloads.owners import Key
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import list_statuses
+from sloth.kube.workloads.verdict import list_container_statuses
 from sloth.kube.workloads.view import part
 from sloth.web.graphs.model import Graphs, Mark
 from sloth.web.overview.sources import Sources
@@ -26,13 +26,17 @@ async def mark_rollouts(sources: Sources, namespace: str, workload: Key | None =
 
     async def load() -> list[Change]:
         async with sources.server.clusters.open(sources.cluster.name, sources.caller.actor) as client:
-            return [change for change in await read_cluster(sources.follow(client), namespace) if change.source == "rollout"]
+            return [
+                change
+                for change in await read_rollouts_and_events(sources.follow(client), namespace)
+                if change.source == "rollout"
+            ]
 
     answer = await sources.caches.answers[*sources.key, "rollouts", namespace].get(load, age=_AGE, patience=None)
     return [
         Mark(at=change.at.timestamp(), kind="rollout", text=f"{change.subject}: {change.summary}")
         for change in answer.value or ()
-        if not workload or change.about == refer(workload)
+        if not workload or change.about == build_reference(workload)
     ]
 
 
@@ -41,7 +45,7 @@ async def mark_deploys(client: AsyncClient, site: Key) -> list[Mark]:
 
     Raises SlothError.
     """
-    deploys = [change for change in await read_deploys(client, site.namespace) if change.about == refer(site)]
+    deploys = [change for change in await read_deploys(client, site.namespace) if change.about == build_reference(site)]
     return [Mark(at=change.at.timestamp(), kind="rollout", text=f"{change.subject}: {change.summary}") for change in deploys]
 
 
@@ -53,7 +57,7 @@ def mark_restarts(recorded: Sequence[Restart], pods: Iterable[Object] = ()) -> I
     latest = {(restart.namespace, restart.pod): restart.at for restart in sorted(recorded)}
     for pod in pods:
         namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
-        for container in list_statuses(pod):
+        for container in list_container_statuses(pod):
             end = part(part(container, "lastState"), "terminated")
             # While a container waits, `lastState` is the run that its last restart began.
             state = part(container, "state")

@@ -29,7 +29,7 @@ def draw_node(span: Span, samples: Samples, node: str) -> Graphs:
     return graphs
 
 
-def draw_folder(span: Span, samples: Samples, node: str, folder: str) -> Graphs:
+def draw_directory_volume(span: Span, samples: Samples, node: str, folder: str) -> Graphs:
     """Draw the usage of the disk that holds a volume's directory."""
     graphs = draw_node(span, samples, node)
     mounts = [mount for mount in _list_mounts(samples.align(node)) if PurePosixPath(folder).is_relative_to(mount)]
@@ -51,7 +51,7 @@ def draw_volume(span: Span, samples: Samples, volume: str, since: float) -> Grap
     if not any(joined):
         raise NoHistory("No node that responds has measured this volume. Unmounted volumes and network shares are not measured.")
     chart = _draw_disk("File system", joined, key)
-    gaps = _name_absence(samples, [not sample for sample in joined], since, "Not mounted, or no samples from its node")
+    gaps = _build_absence_gaps(samples, [not sample for sample in joined], since, "Not mounted, or no samples from its node")
     note = "A volume that is a directory, as with local-path, shows the whole disk that it shares."
     return Graphs(span=span, times=samples.times, charts=[chart], gaps=gaps, notes=[note])
 
@@ -62,12 +62,14 @@ def draw_pods(span: Span, samples: Samples, owns: Callable[[str], bool], since: 
     `node` is the node of a single pod, and `named` allows the texts to name nodes.
     """
     owns = cache(owns)
-    sums = {name: [_sum_pods(sample, owns) for sample in samples.align(name)] for name in ([node] if node else samples.nodes)}
+    sums = {
+        name: [_sum_pod_usage(sample, owns) for sample in samples.align(name)] for name in ([node] if node else samples.nodes)
+    }
     tables = [{name: [row[column] for row in rows] for name, rows in sums.items()} for column in range(len(_POD_CHARTS))]
     gaps = lines.find_gaps(samples.times, tables[-1], samples.unread, named=named)
-    counts = lines.sum_known(tables[-1])
+    counts = lines.sum_known_values(tables[-1])
     if not lines.has_values(counts):
-        raise NoHistory(_explain_silence(gaps, has_answer=any(name in samples.texts for name in sums)))
+        raise NoHistory(_explain_missing_samples(gaps, has_answer=any(name in samples.texts for name in sums)))
     # A sample is up to one step old, and an earlier object of this name may have been somebody else's.
     first = since + samples.selection.step
     if first > samples.at:
@@ -79,17 +81,19 @@ def draw_pods(span: Span, samples: Samples, owns: Callable[[str], bool], since: 
     charts = []
     for (title, unit, _), table in zip(_POD_CHARTS, tables, strict=True):
         masked = {name: [x if keep else None for x, keep in zip(values, shown, strict=True)] for name, values in table.items()}
-        charts.append(Chart(title=title, unit=unit, lines=lines.draw_sum(masked)))
+        charts.append(Chart(title=title, unit=unit, lines=lines.draw_sum_lines(masked)))
     charts[-1].lines[0].name = "Running"
     gaps = [gap for gap in gaps if gap.end >= first]
-    gaps += _name_absence(samples, [count == 0 for count in counts], first, "No running pod was sampled on the present nodes")
+    gaps += _build_absence_gaps(
+        samples, [count == 0 for count in counts], first, "No running pod was sampled on the present nodes"
+    )
     if node:
         note = "The pod's containers are added up; peaks between samples are not seen."
         return Graphs(span=span, times=samples.times, charts=charts[:2], gaps=gaps, notes=[note])
     return Graphs(span=span, times=samples.times, charts=charts, gaps=gaps)
 
 
-def _sum_pods(sample: Sample | None, owns: Callable[[str], bool]) -> Values:
+def _sum_pod_usage(sample: Sample | None, owns: Callable[[str], bool]) -> Values:
     """Sum the usage of the pods that `owns` accepts, and return one value for each chart."""
     if sample is None:
         return [None] * len(_POD_CHARTS)
@@ -99,11 +103,11 @@ def _sum_pods(sample: Sample | None, owns: Callable[[str], bool]) -> Values:
 
 
 def _draw_machines(span: Span, samples: Samples, aligned: _Aligned, busiest: int) -> Graphs:
-    tables = {resource: _tabulate(aligned, resource) for resource in lines.RESOURCES}
+    tables = {resource: _tabulate_usage(aligned, resource) for resource in lines.RESOURCES}
     gaps = lines.find_gaps(samples.times, tables["cpu"][0], samples.unread)  # CPU begins one sample after memory
-    if not lines.has_values(lines.sum_known(tables["cpu"][0])):
-        raise NoHistory(_explain_silence(gaps, has_answer=any(node in samples.texts for node in aligned)))
-    return Graphs(span=span, times=samples.times, charts=lines.draw_nodes(tables, busiest), gaps=gaps)
+    if not lines.has_values(lines.sum_known_values(tables["cpu"][0])):
+        raise NoHistory(_explain_missing_samples(gaps, has_answer=any(node in samples.texts for node in aligned)))
+    return Graphs(span=span, times=samples.times, charts=lines.draw_node_charts(tables, busiest), gaps=gaps)
 
 
 def _draw_disk(title: str, row: Sequence[Sample | None], key: str) -> Chart:
@@ -122,7 +126,7 @@ def _draw_disk(title: str, row: Sequence[Sample | None], key: str) -> Chart:
     return Chart(title=title, unit="bytes", lines=[*drawn, Line(name="Capacity", role="capacity", values=sizes)])
 
 
-def _tabulate(aligned: _Aligned, key: str) -> tuple[lines.Table, lines.Table]:
+def _tabulate_usage(aligned: _Aligned, key: str) -> tuple[lines.Table, lines.Table]:
     """Return the used and the total amounts."""
     used, totals = ({node: _read_column(row, key, column) for node, row in aligned.items()} for column in (0, 1))
     return used, totals
@@ -138,11 +142,11 @@ def _list_mounts(row: Iterable[Sample | None]) -> list[str]:
     return sorted({key.removeprefix("disk:") for sample in row for key in sample or () if key.startswith("disk:")})
 
 
-def _name_absence(samples: Samples, absent: Sequence[bool], since: float, text: str) -> list[Gap]:
+def _build_absence_gaps(samples: Samples, absent: Sequence[bool], since: float, text: str) -> list[Gap]:
     missing = (is_absent and at >= since for at, is_absent in zip(samples.times, absent, strict=True))
-    return [Gap(start=start, end=end, text=text) for start, end in lines.find_stretches(samples.times, missing)]
+    return [Gap(start=start, end=end, text=text) for start, end in lines.find_missing_periods(samples.times, missing)]
 
 
-def _explain_silence(gaps: Sequence[Gap], *, has_answer: bool) -> str:
+def _explain_missing_samples(gaps: Sequence[Gap], *, has_answer: bool) -> str:
     advice = ["This history begins a few minutes after `sloth up` with this version of sloth."] if has_answer else []
     return " ".join([*(f"{gap.text}." for gap in gaps), *advice])

@@ -12,16 +12,16 @@ from dataclasses import replace
 
 from sloth.analytics.samples import Restart, Samples
 from sloth.analytics.sizes import is_named_after
-from sloth.fleet.allowed import read_allowed
+from sloth.fleet.allowed import list_if_permitted
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.owners import WORKLOADS, Key, find_workload, key_of
+from sloth.kube.workloads.owners import WORKLOADS, Key, build_object_key, find_workload
 from sloth.kube.workloads.times import when
 from sloth.kube.workloads.view import part, text
-from sloth.model.volume import read_volume
+from sloth.model.volume import parse_persistent_volume
 from sloth.web.graphs import past, traffic
-from sloth.web.graphs.lines import RESOURCES, add_levels, drop_gaps_before, sum_levels
-from sloth.web.graphs.live import draw_live, draw_live_pods
+from sloth.web.graphs.lines import RESOURCES, add_request_limit_lines, drop_gaps_before, sum_requests_and_limits
+from sloth.web.graphs.live import draw_live_nodes, draw_live_pods
 from sloth.web.graphs.marks import add_marks, mark_deploys, mark_restarts, mark_rollouts
 from sloth.web.graphs.model import Graphs, Mark, NoHistory, Span
 from sloth.web.graphs.reading import RecordedSamples, read_samples
@@ -42,21 +42,23 @@ async def graph_cluster(sources: Sources, span: Span, namespace: str, busiest: i
         if found and found.namespace != EVERYWHERE:
             graphs, restarts = await _graph_namespace(sources, span, found.namespace, set(found.requests))
         else:
-            samples = await _read_machines(sources, span, may_list=not found or "nodes" not in found.unread)
-            graphs = await asyncio.to_thread(past.draw_cluster, span, _expect_nodes(samples, listed), busiest)
-            drop_gaps_before(graphs, min(map(_read_creation, found.objects["nodes"] if found else []), default=0))
-            _explain_local(graphs, samples)
+            samples = await _read_machine_samples(sources, span, may_list=not found or "nodes" not in found.unread)
+            graphs = await asyncio.to_thread(past.draw_cluster, span, _mark_unmanaged_nodes(samples, listed), busiest)
+            drop_gaps_before(graphs, min(map(_read_creation_time, found.objects["nodes"] if found else []), default=0))
+            _add_local_nodes_note(graphs, samples)
             if not busiest:
-                _warn_of_removal(graphs, samples)
+                _add_node_removal_note(graphs, samples)
             restarts = list(samples.list_restarts()) if found and "pods" not in found.unread else []
     except NoHistory as reason:
         history = await sample_usage(sources, namespace)
         if history.source == "requests" and found and "pods" in found.unread:  # their sum would be drawn as zero
-            return _explain(Graphs(span="live", notes=["There are no live samples: you may not list the pods."]), span, reason)
+            return _add_no_history_note(
+                Graphs(span="live", notes=["There are no live samples: you may not list the pods."]), span, reason
+            )
         nodes = {name for sample in history.samples for name in sample.names}
-        graphs = _explain(draw_live(history, nodes if "" in nodes else nodes | listed, busiest), span, reason)
+        graphs = _add_no_history_note(draw_live_nodes(history, nodes if "" in nodes else nodes | listed, busiest), span, reason)
     if found and not busiest:
-        add_levels(graphs, {name: sum(node[name] for node in found.requests.values()) for name in RESOURCES}, {})
+        add_request_limit_lines(graphs, {name: sum(node[name] for node in found.requests.values()) for name in RESOURCES}, {})
         add_marks(graphs, [*await mark_rollouts(sources, found.namespace), *mark_restarts(restarts)])
     return graphs
 
@@ -67,7 +69,7 @@ async def graph_object(sources: Sources, span: Span, target: Target) -> Graphs:
     if kind == "nodes":
         return await _graph_node(sources, span, target.client, item)
     if kind == "pods" or kind in WORKLOADS.values():
-        return await _graph_pods(sources, span, target.client, key_of(kind, item), item)
+        return await _graph_pods(sources, span, target.client, build_object_key(kind, item), item)
     if kind != "persistentvolumeclaims":
         return Graphs(span=span, notes=["This kind has no graphs."])
     try:
@@ -78,8 +80,8 @@ async def graph_object(sources: Sources, span: Span, target: Target) -> Graphs:
 
 async def graph_application(sources: Sources, span: Span, client: AsyncClient, site: Object) -> Graphs:
     """Draw the requests to an application, and the CPU and memory of its site. Raises SlothError, ManyErrors."""
-    key = key_of("deployments.apps", site)
-    no_traffic = await traffic.explain_absence(client, key)
+    key = build_object_key("deployments.apps", site)
+    no_traffic = await traffic.explain_missing_traffic(client, key)
     graphs = await _graph_pods(
         sources, span, client, key, site, with_traffic=not no_traffic, deploys=await mark_deploys(client, key)
     )
@@ -94,32 +96,32 @@ async def graph_application(sources: Sources, span: Span, client: AsyncClient, s
 async def _graph_namespace(sources: Sources, span: Span, namespace: str, nodes: set[str]) -> tuple[Graphs, list[Restart]]:
     since = 0.0
     async with sources.server.clusters.open(sources.cluster.name, sources.caller.actor) as client:
-        await _require_list(client, "pods", namespace)
+        await _require_list_permission(client, "pods", namespace)
         named = await client.may("list", "nodes")
         with suppress(ApiError):
-            since = _read_creation(await client.get("namespaces", namespace))
+            since = _read_creation_time(await client.get("namespaces", namespace))
     if not since:  # an earlier namespace of this name may have been somebody else's
         raise NoHistory(f"Namespace {namespace} is not found, or you may not get it.")
-    samples = _expect_nodes(await read_samples(sources, span, "pods", namespace), nodes)
+    samples = _mark_unmanaged_nodes(await read_samples(sources, span, "pods", namespace), nodes)
     graphs = await asyncio.to_thread(past.draw_pods, span, samples, lambda _: True, since, named=named)
-    _warn_of_removal(graphs, samples, since)
+    _add_node_removal_note(graphs, samples, since)
     return graphs, [restart for restart in samples.list_restarts() if restart.at >= since + samples.selection.step]
 
 
 async def _graph_node(sources: Sources, span: Span, client: AsyncClient, node: Object) -> Graphs:
     name = node["metadata"]["name"]
     unread: list[str] = []
-    pods = [pod async for pod in read_allowed(client, "pods", EVERYWHERE, unread, f"spec.nodeName={name}")]
+    pods = [pod async for pod in list_if_permitted(client, "pods", EVERYWHERE, unread, f"spec.nodeName={name}")]
     restarts: list[Restart] = []
     try:
-        samples = await _read_machines(sources, span, may_list=await client.may("list", "nodes"))
+        samples = await _read_machine_samples(sources, span, may_list=await client.may("list", "nodes"))
         graphs = await asyncio.to_thread(past.draw_node, span, samples, name)
-        drop_gaps_before(graphs, _read_creation(node))
-        _explain_local(graphs, samples)
+        drop_gaps_before(graphs, _read_creation_time(node))
+        _add_local_nodes_note(graphs, samples)
         restarts = [] if unread else [restart for restart in samples.list_restarts() if restart.node == name]
     except NoHistory as reason:
-        graphs = _explain(draw_live(await sample_usage(sources, ""), [name]), span, reason)
-    add_levels(graphs, sum_levels(pods)[0], {})
+        graphs = _add_no_history_note(draw_live_nodes(await sample_usage(sources, ""), [name]), span, reason)
+    add_request_limit_lines(graphs, sum_requests_and_limits(pods)[0], {})
     add_marks(graphs, mark_restarts(restarts, pods))
     return graphs
 
@@ -134,8 +136,8 @@ async def _graph_pods(
     with_traffic: bool = False,
     deploys: Sequence[Mark] = (),
 ) -> Graphs:
-    is_pod, since = key.kind == "pods", _read_creation(item)
-    pods, others = ([item], set()) if is_pod else await _sort_pods(sources.follow(client), key)
+    is_pod, since = key.kind == "pods", _read_creation_time(item)
+    pods, others = ([item], set()) if is_pod else await _partition_pods(sources.follow(client), key)
     present = {pod["metadata"]["name"] for pod in pods}
 
     def owns(pod: str) -> bool:
@@ -143,29 +145,29 @@ async def _graph_pods(
 
     restarts: list[Restart] = []
     try:
-        await _require_list(client, "pods", key.namespace)
+        await _require_list_permission(client, "pods", key.namespace)
         samples = await read_samples(sources, span, "traffic" if with_traffic else "pods", key.namespace)
-        samples = _expect_nodes(samples, {text(pod["spec"], "nodeName") for pod in pods})
+        samples = _mark_unmanaged_nodes(samples, {text(pod["spec"], "nodeName") for pod in pods})
         node = text(part(item, "spec"), "nodeName")
         named = bool(node) or await client.may("list", "nodes")
         graphs = await asyncio.to_thread(past.draw_pods, span, samples, owns, since, node=node, named=named)
         if with_traffic:
-            await asyncio.to_thread(traffic.add_traffic, graphs, samples, key, since, named=named)
+            await asyncio.to_thread(traffic.add_traffic_charts, graphs, samples, key, since, named=named)
         if not is_pod:
-            _warn_of_removal(graphs, samples, since)
+            _add_node_removal_note(graphs, samples, since)
         restarts = [restart for restart in samples.list_restarts() if restart.at >= since and owns(restart.pod)]
     except NoHistory as reason:
-        graphs = _explain(await draw_live_pods(sources, client, key, pods), span, reason)
+        graphs = _add_no_history_note(await draw_live_pods(sources, client, key, pods), span, reason)
     rollouts = [] if is_pod else await mark_rollouts(sources, key.namespace, key)
-    add_levels(graphs, *sum_levels(pods))
+    add_request_limit_lines(graphs, *sum_requests_and_limits(pods))
     add_marks(graphs, [*deploys, *rollouts, *mark_restarts(restarts, pods)])
     return graphs
 
 
-async def _sort_pods(client: AsyncClient, workload: Key) -> tuple[list[Object], set[str]]:
+async def _partition_pods(client: AsyncClient, workload: Key) -> tuple[list[Object], set[str]]:
     """Return the workload's pods, and the names of the namespace's other pods."""
     own, others = [], set()
-    async for pod in read_allowed(client, "pods", workload.namespace, []):
+    async for pod in list_if_permitted(client, "pods", workload.namespace, []):
         if find_workload(pod) == workload:
             own.append(pod)
         else:
@@ -174,67 +176,67 @@ async def _sort_pods(client: AsyncClient, workload: Key) -> tuple[list[Object], 
 
 
 async def _graph_claim(sources: Sources, span: Span, client: AsyncClient, claim: Object) -> Graphs:
-    await _require_list(client, "persistentvolumeclaims", claim["metadata"]["namespace"])
+    await _require_list_permission(client, "persistentvolumeclaims", claim["metadata"]["namespace"])
     volume = text(part(claim, "spec"), "volumeName")
     if not volume or part(claim, "status").get("phase") != "Bound":  # anybody can write the name of a volume into a claim
         raise NoHistory("This PVC is not bound to a volume.")
     samples = await read_samples(sources, span, "volumes")
     try:
-        return await asyncio.to_thread(past.draw_volume, span, samples, volume, _read_creation(claim))
+        return await asyncio.to_thread(past.draw_volume, span, samples, volume, _read_creation_time(claim))
     except NoHistory:
-        node, folder = await _find_folder(client, volume)
+        node, folder = await _find_volume_directory(client, volume)
         if not node or not folder:
             raise
-    samples = await _read_machines(sources, span, may_list=await client.may("list", "nodes"))
-    graphs = await asyncio.to_thread(past.draw_folder, span, samples, node, folder)
-    drop_gaps_before(graphs, _read_creation(claim))
+    samples = await _read_machine_samples(sources, span, may_list=await client.may("list", "nodes"))
+    graphs = await asyncio.to_thread(past.draw_directory_volume, span, samples, node, folder)
+    drop_gaps_before(graphs, _read_creation_time(claim))
     return graphs
 
 
-async def _find_folder(client: AsyncClient, volume: str) -> tuple[str, str]:
+async def _find_volume_directory(client: AsyncClient, volume: str) -> tuple[str, str]:
     """Return the node and the directory of a volume, or empty strings if there are none or the caller may not see the volume."""
     try:
-        found = read_volume(await client.get("persistentvolumes", volume))
+        found = parse_persistent_volume(await client.get("persistentvolumes", volume))
     except ApiError:
         return "", ""
     return (found.nodes[0], found.path) if found and len(found.nodes) == 1 else ("", "")
 
 
-async def _read_machines(sources: Sources, span: Span, *, may_list: bool) -> Samples:
+async def _read_machine_samples(sources: Sources, span: Span, *, may_list: bool) -> Samples:
     if sources.has_machines and not (may_list and await sources.may_probe()):
         raise NoHistory("The history of nodes needs permission to list nodes and to get health.sloth.dev.")
     return await read_samples(sources, span, "nodes")
 
 
-async def _require_list(client: AsyncClient, kind: str, namespace: str) -> None:
+async def _require_list_permission(client: AsyncClient, kind: str, namespace: str) -> None:
     if not await client.may("list", kind, namespace):
         raise NoHistory(f"The history needs permission to list {kind} in {namespace}.")
 
 
-def _expect_nodes(samples: Samples, nodes: set[str]) -> Samples:
+def _mark_unmanaged_nodes(samples: Samples, nodes: set[str]) -> Samples:
     """Mark as missing the nodes that Kubernetes knows but sloth's state does not."""
     foreign = dict.fromkeys(nodes - {"", *samples.nodes}, "not set up by sloth")
     return replace(samples, unread={**samples.unread, **foreign})
 
 
-def _read_creation(item: Object) -> float:
+def _read_creation_time(item: Object) -> float:
     created = when(item["metadata"].get("creationTimestamp"))
     return created.timestamp() if created else 0
 
 
-def _explain_local(graphs: Graphs, samples: Samples) -> None:
+def _add_local_nodes_note(graphs: Graphs, samples: Samples) -> None:
     if isinstance(samples, RecordedSamples) and samples.is_local:
         graphs.notes.append("Each local node reports the load of the whole computer, with its other programs.")
 
 
-def _warn_of_removal(graphs: Graphs, samples: Samples, since: float = 0) -> None:
+def _add_node_removal_note(graphs: Graphs, samples: Samples, since: float = 0) -> None:
     """Add a note that sums may be too low, if a node was removed in the period shown and after the graphed object's creation."""
     if isinstance(samples, RecordedSamples) and samples.removed_at > max(samples.times[0], since):
         graphs.covers = "on the present nodes only"
         graphs.notes.append("A node was removed in this time. Its history went with it, so earlier sums may be too low.")
 
 
-def _explain(graphs: Graphs, wanted: Span, reason: NoHistory) -> Graphs:
+def _add_no_history_note(graphs: Graphs, wanted: Span, reason: NoHistory) -> Graphs:
     if wanted != "live":
         graphs.notes.insert(0, str(reason))
     return graphs

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from sloth.analytics.samples import Sample, Samples
-from sloth.applications.domain import TRAEFIK, name_in_traefik
+from sloth.applications.domain import TRAEFIK, build_traefik_name
 from sloth.health.tally import count_requests
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.workloads.owners import Key
@@ -19,7 +19,7 @@ _NOT_SAMPLED = (
 _COUNTED = "Requests include sloth's health checks. The Traefik of K3s and RKE2 counts nothing while no pod of the site is ready."
 
 
-class _Amounts(NamedTuple):
+class _TrafficRates(NamedTuple):
     """The traffic per minute that one node has passed to a site."""
 
     requests: float
@@ -28,7 +28,7 @@ class _Amounts(NamedTuple):
     milliseconds: float
 
 
-async def explain_absence(client: AsyncClient, site: Key) -> str:
+async def explain_missing_traffic(client: AsyncClient, site: Key) -> str:
     """Return why Traefik counts no requests for a site, or "" if it does. Raises SlothError."""
     try:
         ingress = await client.get("ingresses.networking.k8s.io", site.name, site.namespace)
@@ -39,27 +39,32 @@ async def explain_absence(client: AsyncClient, site: Key) -> str:
     return "" if text(ingress["spec"], "ingressClassName") == TRAEFIK else "Requests are counted only behind Traefik."
 
 
-def add_traffic(graphs: Graphs, samples: Samples, site: Key, since: float, *, named: bool) -> None:
+def add_traffic_charts(graphs: Graphs, samples: Samples, site: Key, since: float, *, named: bool) -> None:
     """Insert the request charts before the other charts. `named` allows the texts to name nodes."""
-    service = name_in_traefik(site.namespace, site.name, "http")
+    service = build_traefik_name(site.namespace, site.name, "http")
     # A sample covers the step before it, when the name may have belonged to somebody else.
     aligned = {node: list(samples.align(node, since + samples.selection.step, "traffic")) for node in samples.nodes}
-    has_traefik = [any(_read(sample, "traefiks") for sample in row if sample) for row in zip(*aligned.values(), strict=True)]
+    has_traefik = [
+        any(_get_sample_value(sample, "traefiks") for sample in row if sample) for row in zip(*aligned.values(), strict=True)
+    ]
     if not any(has_traefik):
         graphs.notes.append(_NOT_SAMPLED)
         return
     amounts = {
-        node: [_sum_site(sample, service) if is_counted else None for sample, is_counted in zip(row, has_traefik, strict=True)]
+        node: [
+            _sum_site_traffic(sample, service) if is_counted else None
+            for sample, is_counted in zip(row, has_traefik, strict=True)
+        ]
         for node, row in aligned.items()
     }
     requests, failed, timed, milliseconds = (
         {node: [each[column] if each else None for each in row] for node, row in amounts.items()} for column in range(4)
     )
-    totals = zip(lines.sum_known(milliseconds), lines.sum_known(timed), strict=True)
+    totals = zip(lines.sum_known_values(milliseconds), lines.sum_known_values(timed), strict=True)
     means: Values = [round(total / count / 1000, 6) if total is not None and count else None for total, count in totals]
     graphs.charts[:0] = [
-        Chart(title="Requests", unit="per-minute", lines=lines.draw_sum(requests, "Requests")),
-        Chart(title="5xx responses", unit="per-minute", lines=lines.draw_sum(failed, "Failed")),
+        Chart(title="Requests", unit="per-minute", lines=lines.draw_sum_lines(requests, "Requests")),
+        Chart(title="5xx responses", unit="per-minute", lines=lines.draw_sum_lines(failed, "Failed")),
         Chart(title="Response time", unit="seconds", lines=[Line(name="Mean", values=means)]),
     ]
     graphs.notes.append(_COUNTED)
@@ -71,16 +76,20 @@ def add_traffic(graphs: Graphs, samples: Samples, site: Key, since: float, *, na
             )
 
 
-def _read(sample: Sample, key: str) -> float:
+def _get_sample_value(sample: Sample, key: str) -> float:
     return sample.get(key, (0,))[0] or 0
 
 
-def _sum_site(sample: Sample | None, service: str) -> _Amounts | None:
+def _sum_site_traffic(sample: Sample | None, service: str) -> _TrafficRates | None:
     """Sum a site's traffic in one sample. Return None if the node has no sample, or the sample had no room for this site."""
-    own = {key.removeprefix(f"{service}/"): _read(sample or {}, key) for key in sample or () if key.startswith(f"{service}/")}
+    own = {
+        key.removeprefix(f"{service}/"): _get_sample_value(sample or {}, key)
+        for key in sample or ()
+        if key.startswith(f"{service}/")
+    }
     if sample is None or ("more" in sample and not own):
         return None
     # A rate has no whole numbers, so count each status once and weigh the result.
     counts = [(rate, count_requests({int(key): 1})) for key, rate in own.items() if key.isdecimal()]
     requests, failed = (sum(rate * count[column] for rate, count in counts) for column in (0, 1))
-    return _Amounts(requests, failed, own.get("timed", 0), own.get("ms", 0))
+    return _TrafficRates(requests, failed, own.get("timed", 0), own.get("ms", 0))

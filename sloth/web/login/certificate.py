@@ -18,7 +18,7 @@ from sloth.files.folders import private
 _RENEWAL = timedelta(days=30)
 
 
-def keep_self_signed(folder: Path, names: Sequence[str]) -> tuple[Path, Path]:
+def ensure_self_signed(folder: Path, names: Sequence[str]) -> tuple[Path, Path]:
     """Return the self-signed certificate and key files.
 
     Both are recreated near expiry, or if the certificate lacks the first of `names`.
@@ -48,7 +48,7 @@ def read_certificate(certificate: Path, key: Path) -> x509.Certificate:
         raise UsageError("web/certificate", summary, detail=detail or problem, hint=hint) from None
 
 
-def list_names(certificate: x509.Certificate) -> list[str]:
+def list_dns_names(certificate: x509.Certificate) -> list[str]:
     """List the certificate's host names, without wildcards."""
     found = [each.value for each in certificate.extensions if isinstance(each.value, x509.SubjectAlternativeName)]
     return [name.lower() for each in found for name in each.get_values_for_type(x509.DNSName) if "*" not in name]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass, field
 
-_EARLY = 60.0  # seconds before the expiry at which a token is refreshed
+_REFRESH_MARGIN = 60.0  # seconds before the expiry at which a token is refreshed
 
 
 class GrantEnded(Exception):
@@ -28,4 +28,4 @@ class Grant:
 
     @property
     def is_due(self) -> bool:
-        return time.time() > self.expires - min(_EARLY, (self.expires - self.received) / 2)
+        return time.time() > self.expires - min(_REFRESH_MARGIN, (self.expires - self.received) / 2)

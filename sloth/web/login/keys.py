@@ -69,7 +69,7 @@ class Keys:
                 private(self._path.parent)
                 create_file(self._path, crypt.seal(os.urandom(64), secret, {"keys": "ui"}))
         try:
-            keys = crypt.unseal(crypt.split(self._path.read_bytes()), secret)
+            keys = crypt.unseal(crypt.parse_sealed(self._path.read_bytes()), secret)
         except (OSError, crypt.Unsealable) as error:
             hint = f"set SLOTH_PASSPHRASE as before, or end all tokens: rm {self._path}"
             raise StateError("web/login-store", "cannot decrypt the keys of log-ins", detail=str(error), hint=hint) from None

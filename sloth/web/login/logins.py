@@ -56,13 +56,13 @@ class Logins:
         self.provider = team.provider if team else None
         self._grants = Grants(self.store, self.keys, self.provider) if self.provider else None
 
-    def issue(self) -> str:
+    def issue_ticket(self) -> str:
         """Return a new one-time login ticket for the owner."""
         return self._start(Session("", "ticket", time.time() + TICKET_LIFETIME))
 
-    def redeem(self, ticket: str) -> str | None:
+    def redeem_ticket(self, ticket: str) -> str | None:
         """Return the cookie of a new session, if the ticket is unused."""
-        found = None if self.team else self._find(ticket, "ticket")
+        found = None if self.team else self._find_session(ticket, "ticket")
         if not found or not self.store.delete_session(found.id):
             return None
         return self._start(Session("", "browser", time.time() + SESSION_LIFETIME))
@@ -78,7 +78,7 @@ class Logins:
         return self._start(session, self._grants.seal(grant))
 
     def log_out(self, connection: HTTPConnection) -> None:
-        session = self._find_presented(connection)
+        session = self._find_request_session(connection)
         if session and session.kind == "token":
             self.revoke_token(session.id, session.name)
         elif session:
@@ -100,15 +100,15 @@ class Logins:
         # Starlette's threads, because slow SSH calls can occupy all of asyncio's.
         return await run_in_threadpool(self._identify, connection)
 
-    def _find_presented(self, connection: HTTPConnection) -> Session | None:
+    def _find_request_session(self, connection: HTTPConnection) -> Session | None:
         scheme, _, token = connection.headers.get("authorization", "").partition(" ")
         if scheme.lower() == "bearer":
             return self.tokens.find(token.strip())
         cookie = connection.cookies.get(connection.app.state.server.cookie)
-        return self._find(cookie, "browser") if cookie else None
+        return self._find_session(cookie, "browser") if cookie else None
 
     def _identify(self, connection: HTTPConnection) -> Caller | None:
-        session = self._find_presented(connection)
+        session = self._find_request_session(connection)
         if session is None or bool(session.name) != bool(self.team):
             return None
         if not self.team:
@@ -121,11 +121,11 @@ class Logins:
 
     def _start(self, session: Session, sealed_grant: str = "") -> str:
         secret = secrets.token_urlsafe(32)
-        self.store.add_session(replace(session, id=self._digest(secret)), sealed_grant)
+        self.store.add_session(replace(session, id=self._hash_secret(secret)), sealed_grant)
         return secret
 
-    def _find(self, secret: str, kind: Kind) -> Session | None:
-        return self.store.find_session(self._digest(secret), kind)
+    def _find_session(self, secret: str, kind: Kind) -> Session | None:
+        return self.store.find_session(self._hash_secret(secret), kind)
 
-    def _digest(self, secret: str) -> str:
+    def _hash_secret(self, secret: str) -> str:
         return hashlib.sha256(f"{self.realm} {secret}".encode(errors="replace")).hexdigest()

@@ -22,7 +22,7 @@ from joserfc.jwk import KeySet
 from joserfc.jws import JWSRegistry
 
 from sloth.errors import CredentialsError
-from sloth.kube.tls import trusting
+from sloth.kube.tls import create_trust_context
 from sloth.model.program_output import quote_output
 from sloth.model.spec import LOCAL_USER_PREFIX, OidcSpec
 from sloth.web.login.grant import Grant, GrantEnded
@@ -30,14 +30,21 @@ from sloth.web.login.grant import Grant, GrantEnded
 _ALGORITHMS = [f"{family}{bits}" for family in ("RS", "ES", "PS") for bits in (256, 384, 512)]  # those of the API server
 _LEEWAY, _TIMEOUT, _DISCOVERY_AGE = 60, 15, 3600  # seconds
 # The standard is `invalid_grant`. Dex says `invalid_request` (server/refreshhandlers.go); the others need the user, too.
-_ENDINGS = ("invalid_grant", "invalid_request", "invalid_scope", "access_denied", "interaction_required", "login_required")
+_GRANT_ENDED_ERRORS = (
+    "invalid_grant",
+    "invalid_request",
+    "invalid_scope",
+    "access_denied",
+    "interaction_required",
+    "login_required",
+)
 _GOOGLE = ("accounts.google.com",)
 _ENTRA = ("login.microsoftonline.com", "login.microsoftonline.us", "login.partner.microsoftonline.cn", "sts.windows.net")
 _CLAIMS_HINT = "make the provider put the claim into the ID token, not only into UserInfo, or name another in spec.access.oidc"
 
 
 @dataclass(frozen=True)
-class Attempt:
+class LoginAttempt:
     """A login in progress. The browser stores the attempt in an encrypted cookie."""
 
     state: str
@@ -48,7 +55,7 @@ class Attempt:
     started: float
 
 
-class _Signatures(JWSRegistry):
+class _SignatureRegistry(JWSRegistry):
     """A JWS registry as tolerant as the API server: a header may have unknown fields (RFC 7515, section 4) and certificates."""
 
     max_header_length = 16 << 10
@@ -63,11 +70,11 @@ class Provider:
     def __init__(self, spec: OidcSpec) -> None:
         self.spec = spec
         self._secret = spec.client_secret.value if spec.client_secret else None
-        self._trust = trusting(spec.read_authority().encode())
+        self._trust = create_trust_context(spec.read_ca_certificate().encode())
         self._metadata: Mapping[str, Any] = {}
         self._discovered = 0.0
 
-    def start(self, callback: str, target: str) -> tuple[str, Attempt]:
+    def start(self, callback: str, target: str) -> tuple[str, LoginAttempt]:
         """Return the address of the provider's log-in page."""
         state, nonce, verifier = (secrets.token_urlsafe(32) for _ in range(3))
         with self._connect() as (client, metadata):
@@ -79,11 +86,11 @@ class Provider:
                 nonce=nonce,
                 redirect_uri=callback,
                 scope=" ".join(scopes),
-                **_ask_for_refresh(self.spec.issuer, scopes),
+                **_get_offline_access_params(self.spec.issuer, scopes),
             )
-        return address, Attempt(state, nonce, verifier, callback, target, time.time())
+        return address, LoginAttempt(state, nonce, verifier, callback, target, time.time())
 
-    def finish(self, attempt: Attempt, code: str) -> Grant:
+    def finish(self, attempt: LoginAttempt, code: str) -> Grant:
         with self._connect() as (client, metadata):
             tokens = client.fetch_token(
                 metadata["token_endpoint"],
@@ -92,16 +99,16 @@ class Provider:
                 code_verifier=attempt.verifier,
                 redirect_uri=attempt.callback,
             )
-            return self._read(_fetch_keys(client, metadata), tokens, nonce={"essential": True, "value": attempt.nonce})
+            return self._read(_fetch_signing_keys(client, metadata), tokens, nonce={"essential": True, "value": attempt.nonce})
 
     def refresh(self, grant: Grant) -> Grant:
         """Return the grant with refreshed tokens. Raises GrantEnded if the provider has ended the login."""
         with self._connect() as (client, metadata):
-            keys = _fetch_keys(client, metadata)  # first: after the refresh, a failure would lose the rotated token
+            keys = _fetch_signing_keys(client, metadata)  # first: after the refresh, a failure would lose the rotated token
             try:
                 tokens = client.refresh_token(metadata["token_endpoint"], refresh_token=grant.refresh_token)
             except AuthlibBaseError as error:
-                if error.error in _ENDINGS:
+                if error.error in _GRANT_ENDED_ERRORS:
                     raise GrantEnded from None
                 raise
             try:
@@ -117,7 +124,7 @@ class Provider:
 
     def _read(self, keys: KeySet, tokens: Mapping[str, Any], **expected: Any) -> Grant:
         spec = self.spec
-        claims = jwt.decode(tokens["id_token"], keys, registry=_Signatures()).claims
+        claims = jwt.decode(tokens["id_token"], keys, registry=_SignatureRegistry()).claims
         rules: dict[str, Any] = {
             "iss": {"essential": True, "value": spec.issuer},
             "aud": {"essential": True, "value": spec.client_id},
@@ -130,15 +137,15 @@ class Provider:
             issuer=spec.issuer,
             client_id=spec.client_id,
             subject=claims["sub"],
-            name=self._read_name(claims),
+            name=self._read_username(claims),
             id_token=tokens["id_token"],
             refresh_token=tokens.get("refresh_token") or "",
             received=time.time(),
             expires=float(claims["exp"]),
-            notice=" ".join(self._find_gaps(claims, tokens)),
+            notice=" ".join(self._list_token_notices(claims, tokens)),
         )
 
-    def _find_gaps(self, claims: Mapping[str, Any], tokens: Mapping[str, Any]) -> Iterator[str]:
+    def _list_token_notices(self, claims: Mapping[str, Any], tokens: Mapping[str, Any]) -> Iterator[str]:
         groups = self.spec.groups_claim
         if groups in (claims.get("_claim_names") or ()):  # Entra ID past 200 groups; the API server cannot follow its link
             yield "The ID token only links to your groups, so clusters may reject it. Next: make the provider send fewer groups."
@@ -147,7 +154,7 @@ class Provider:
         if not tokens.get("refresh_token"):
             yield "The provider gave no refresh token, so this log-in and its tokens for programs end with the ID token."
 
-    def _read_name(self, claims: Mapping[str, Any]) -> str:
+    def _read_username(self, claims: Mapping[str, Any]) -> str:
         """Return the user name by the API server's rules, so that a login that it would reject fails here, with the reason."""
         claim = self.spec.username_claim
         value = claims.get(claim)
@@ -178,7 +185,7 @@ class Provider:
             raise self.explain(quote_output(detail) if isinstance(error, AuthlibBaseError) else detail) from None
 
     def _discover(self, client: OAuth2Client) -> Mapping[str, Any]:
-        metadata: Mapping[str, Any] = _get(client, f"{self.spec.issuer.rstrip('/')}/.well-known/openid-configuration")
+        metadata: Mapping[str, Any] = _fetch_json(client, f"{self.spec.issuer.rstrip('/')}/.well-known/openid-configuration")
         if metadata["issuer"] != self.spec.issuer:
             raise self.explain(f"it calls itself {metadata['issuer']}; `issuer` must be exactly that")
         for name in ("authorization_endpoint", "token_endpoint", "jwks_uri", "revocation_endpoint"):
@@ -191,7 +198,7 @@ class Provider:
         return CredentialsError("web/oidc", f"the log-in at {self.spec.issuer} failed", detail=detail[:500], hint=hint)
 
 
-def _ask_for_refresh(issuer: str, scopes: Collection[str]) -> dict[str, str]:
+def _get_offline_access_params(issuer: str, scopes: Collection[str]) -> dict[str, str]:
     """Return the authorization parameters that make this provider issue a refresh token."""
     host = urlsplit(issuer).hostname
     if host in _GOOGLE:  # it has no such scope, and gives one only with a consent (int128/kubelogin#405)
@@ -201,10 +208,10 @@ def _ask_for_refresh(issuer: str, scopes: Collection[str]) -> dict[str, str]:
     return {"prompt": "consent"} if "offline_access" in scopes and host not in _ENTRA else {}
 
 
-def _fetch_keys(client: OAuth2Client, metadata: Mapping[str, Any]) -> KeySet:
+def _fetch_signing_keys(client: OAuth2Client, metadata: Mapping[str, Any]) -> KeySet:
     """Fetch the provider's signing keys. The keys are not cached, so that the provider can rotate them."""
-    return KeySet.import_key_set(_get(client, metadata["jwks_uri"]))
+    return KeySet.import_key_set(_fetch_json(client, metadata["jwks_uri"]))
 
 
-def _get(client: OAuth2Client, address: str) -> Any:
+def _fetch_json(client: OAuth2Client, address: str) -> Any:
     return client.request("GET", address, withhold_token=True).raise_for_status().json()

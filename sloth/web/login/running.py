@@ -16,7 +16,7 @@ from sloth.files.durable import explain_write_errors, replace_file
 from sloth.files.folders import private
 from sloth.model.options import Options
 from sloth.web.login.logins import Logins
-from sloth.web.login.store import find_folder
+from sloth.web.login.store import get_ui_directory
 
 
 @dataclass(frozen=True)
@@ -28,9 +28,9 @@ class Running:
 
 
 @contextmanager
-def register_running(options: Options, port: int, logins: Logins, *, read_only: bool = False) -> Iterator[None]:
+def register_running_server(options: Options, port: int, logins: Logins, *, read_only: bool = False) -> Iterator[None]:
     """Announce this server in a locked file while the block runs. Raises StateError."""
-    path = find_folder(options) / f"running-{_digest(options, read_only)}-{port}.json"
+    path = get_ui_directory(options) / f"running-{_hash_server_settings(options, read_only)}-{port}.json"
     with explain_write_errors(path.parent):
         private(path.parent)
         replace_file(path, json.dumps({"port": port, "realm": logins.realm}).encode())
@@ -42,16 +42,16 @@ def register_running(options: Options, port: int, logins: Logins, *, read_only: 
         path.unlink(missing_ok=True)
 
 
-def find_running(options: Options, port: int | None, *, read_only: bool = False) -> Running | None:
+def find_running_server(options: Options, port: int | None, *, read_only: bool = False) -> Running | None:
     """Find a running server that shows the same clusters, on `port` if a port is given."""
-    folder = find_folder(options)
-    for path in sorted(folder.glob(f"running-{_digest(options, read_only)}-{'*' if port is None else port}.json")):
-        if found := _read_locked(path):
+    folder = get_ui_directory(options)
+    for path in sorted(folder.glob(f"running-{_hash_server_settings(options, read_only)}-{'*' if port is None else port}.json")):
+        if found := _read_if_locked(path):
             return Running(f"http://127.0.0.1:{found['port']}", Logins(folder, realm=found["realm"]))
     return None
 
 
-def _read_locked(path: Path) -> dict[str, str] | None:
+def _read_if_locked(path: Path) -> dict[str, str] | None:
     try:
         with path.open("rb") as file:
             try:
@@ -63,7 +63,7 @@ def _read_locked(path: Path) -> dict[str, str] | None:
     return None  # of a server that was killed
 
 
-def _digest(options: Options, read_only: bool) -> str:
+def _hash_server_settings(options: Options, read_only: bool) -> str:
     """Hash the settings that decide which clusters a server shows.
 
     The host name is included, because a home directory may be on a network disk.

@@ -18,7 +18,7 @@ from sloth.kube.audit.own_changes import describe_change, log_change
 from sloth.model.options import Options
 from sloth.web.callers import Kind, Session
 
-MOST_BROWSERS = 50  # of one user
+MAX_BROWSER_SESSIONS = 50  # of one user
 _SURPLUS = "SELECT id FROM sessions WHERE kind = 'browser' AND name = ? ORDER BY rowid DESC LIMIT -1 OFFSET ?"
 _TABLES = """
 CREATE TABLE IF NOT EXISTS users (name TEXT PRIMARY KEY, password TEXT NOT NULL, member_of TEXT NOT NULL);
@@ -31,7 +31,7 @@ CREATE TABLE IF NOT EXISTS sessions (
 """
 
 
-def find_folder(options: Options) -> Path:
+def get_ui_directory(options: Options) -> Path:
     """Return the directory that holds the server's files."""
     return data_dir(options.state_dir) / "ui"
 
@@ -63,7 +63,7 @@ class Store:
             if sealed_grant:
                 database.execute("INSERT INTO grants VALUES (?, ?)", (session.grant_id, sealed_grant))
             database.execute("INSERT INTO sessions VALUES (?, ?, ?, ?, ?, ?, ?, ?)", astuple(session))
-            database.execute(f"DELETE FROM sessions WHERE id IN ({_SURPLUS})", (session.name, MOST_BROWSERS))  # noqa: S608
+            database.execute(f"DELETE FROM sessions WHERE id IN ({_SURPLUS})", (session.name, MAX_BROWSER_SESSIONS))  # noqa: S608
             database.execute("DELETE FROM grants WHERE NOT EXISTS (SELECT 1 FROM sessions WHERE grant_id = grants.id)")
 
     def find_session(self, session_id: str, kind: Kind) -> Session | None:

@@ -17,7 +17,7 @@ _INTERVAL = 1.0  # seconds. Commands change the database too, so no event of thi
 _POLICY_VIOLATION = 1008  # RFC 6455, section 7.4.1
 
 
-class EndStreams:
+class StreamExpiryMiddleware:
     """ASGI middleware that ends a stream when its login ends. The checks also keep the ID token of an open stream fresh."""
 
     def __init__(self, app: ASGIApp, logins: Logins, stopping: threading.Event) -> None:
@@ -30,10 +30,10 @@ class EndStreams:
 
         async def send_watched(message: Message) -> None:
             nonlocal watch
-            if watch and _ends_stream(message):
+            if watch and _is_stream_end(message):
                 watch.cancel()
-            elif _starts_stream(message) and "caller" in scope["state"]:
-                watch = asyncio.create_task(self._watch(HTTPConnection(scope), limit))
+            elif _is_stream_start(message) and "caller" in scope["state"]:
+                watch = asyncio.create_task(self._watch_login(HTTPConnection(scope), limit))
             await send(message)
 
         try:
@@ -49,7 +49,7 @@ class EndStreams:
             if watch:
                 watch.cancel()
 
-    async def _watch(self, connection: HTTPConnection, limit: asyncio.Timeout) -> None:
+    async def _watch_login(self, connection: HTTPConnection, limit: asyncio.Timeout) -> None:
         with suppress(SlothError):  # nobody can tell who it is
             while not self._stopping.is_set():
                 await asyncio.sleep(_INTERVAL)
@@ -58,13 +58,13 @@ class EndStreams:
         limit.reschedule(0)
 
 
-def _starts_stream(message: Message) -> bool:
+def _is_stream_start(message: Message) -> bool:
     if message["type"] == "http.response.start":
         return "content-length" not in Headers(raw=message.get("headers", []))
     return bool(message["type"] == "websocket.accept")
 
 
-def _ends_stream(message: Message) -> bool:
+def _is_stream_end(message: Message) -> bool:
     return bool(
         message["type"] == "websocket.close" or (message["type"] == "http.response.body" and not message.get("more_body"))
     )

@@ -16,7 +16,7 @@ from sloth.web.login.store import Store
 
 DEFAULT_LIFETIME, LONGEST_LIFETIME = 30 * 86400, 366 * 86400  # seconds
 LONGEST_LABEL = 100
-MOST_TOKENS = 100  # of one user
+MAX_TOKENS = 100  # of one user
 
 
 class Token(BaseModel):
@@ -46,8 +46,8 @@ class Tokens:
         if not (0 < len(label) <= LONGEST_LABEL and label.isprintable() and 1 <= lifetime <= LONGEST_LIFETIME):
             summary = f"a token needs a label of up to {LONGEST_LABEL} printable characters, and expires within 366 days"
             raise UsageError("web/token", summary, hint="sloth ui tokens create ci --expires 30d")
-        if len(self.list(holder.name)) >= MOST_TOKENS:
-            raise UsageError("web/token", f"a user can have at most {MOST_TOKENS} tokens", hint="revoke one of them")
+        if len(self.list(holder.name)) >= MAX_TOKENS:
+            raise UsageError("web/token", f"a user can have at most {MAX_TOKENS} tokens", hint="revoke one of them")
         now = int(time.time())
         session = replace(holder, id=secrets.token_hex(8), kind="token", label=label, created=now, expires=now + int(lifetime))
         value = self._keys.sign(
@@ -55,11 +55,11 @@ class Tokens:
         )
         with self._store.log_change("create", "tokens", session.id, by, user=session.name, label=label):
             self._store.add_session(session)
-        return NewToken(**dict(_describe(session)), token=value)
+        return NewToken(**dict(_describe_token(session)), token=value)
 
     def list(self, name: str | None = None) -> list[Token]:
         statement = "SELECT * FROM sessions WHERE kind = 'token' AND expires > ? AND name = coalesce(?, name) ORDER BY rowid"
-        return [_describe(Session(*row)) for row in self._store.query(statement, time.time(), name)]
+        return [_describe_token(Session(*row)) for row in self._store.query(statement, time.time(), name)]
 
     def revoke(self, token_id: str, name: str | None = None) -> Session | None:
         """Revoke a token, and return its session, or None if the token was not found."""
@@ -76,6 +76,6 @@ class Tokens:
         return self._store.find_session(claims["jti"], "token") if claims else None
 
 
-def _describe(session: Session) -> Token:
+def _describe_token(session: Session) -> Token:
     created, expires = (datetime.fromtimestamp(each, UTC) for each in (session.created, session.expires))
     return Token(id=session.id, label=session.label, user=session.name, created=created, expires=expires)

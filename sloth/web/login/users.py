@@ -52,21 +52,21 @@ class Users:
             return user
         raise UsageError("web/user-not-found", f"user {name} not found", hint="sloth ui users list")
 
-    def check_new(self, user: User) -> None:
+    def validate_new_user(self, user: User) -> None:
         """Check that the names are valid and the user does not exist, so that nobody types a password in vain."""
         _check_names([user.name, *user.groups])
         if self.find(user.name):
             raise UsageError("web/user-exists", f"user {user.name} exists already", hint=f"sloth ui users passwd {user.name}")
 
     def add(self, user: User, password: str) -> None:
-        self.check_new(user)
-        hashed = _hash(password)
+        self.validate_new_user(user)
+        hashed = _hash_password(password)
         with self._store.log_change("create", "users", user.name, groups=user.groups):
             self._store.change("INSERT INTO users VALUES (?, ?, ?)", user.name, hashed, " ".join(user.groups))
 
     def set_password(self, name: str, password: str) -> None:
         """Change the password, and end the user's sessions and tokens, which anyone with the old password could have created."""
-        hashed = _hash(password)
+        hashed = _hash_password(password)
         with self._store.log_change("patch", "users", self.get(name).name, subresource="password"):
             self._store.change("UPDATE users SET password = ? WHERE name = ?", hashed, name)
             self._store.change("DELETE FROM sessions WHERE user = ?", name)
@@ -83,10 +83,10 @@ class Users:
 
     def verify(self, name: str, password: str) -> User | None:
         """Return the user if the password is correct. An unknown name takes as long to check as a wrong password."""
-        decoy = _hash_decoy()
+        decoy = _get_decoy_hash()
         rows = self._store.query("SELECT password FROM users WHERE name = ?", name) if _NAME.fullmatch(name) else []
         try:
-            _HASHER.verify(rows[0][0] if rows else decoy, _encode(password))
+            _HASHER.verify(rows[0][0] if rows else decoy, _encode_password(password))
         except (VerificationError, InvalidHashError):
             return None
         return self.find(name)
@@ -100,18 +100,18 @@ def _check_names(names: Sequence[str]) -> None:
             raise UsageError("web/user-name", f"{name!r} cannot be the name of a user or group", detail=detail, hint=hint)
 
 
-def _hash(password: str) -> str:
+def _hash_password(password: str) -> str:
     if not SHORTEST_PASSWORD <= len(password) <= LONGEST_PASSWORD:
         summary = f"a password needs {SHORTEST_PASSWORD} to {LONGEST_PASSWORD} characters"
         raise UsageError("web/password", summary, hint="run the command again with another password")
-    return _HASHER.hash(_encode(password))
+    return _HASHER.hash(_encode_password(password))
 
 
 @cache
-def _hash_decoy() -> str:
+def _get_decoy_hash() -> str:
     return _HASHER.hash("of no user")
 
 
-def _encode(password: str) -> bytes:
+def _encode_password(password: str) -> bytes:
     """Normalize and encode a password, because terminals and browsers compose accents differently."""
     return unicodedata.normalize("NFC", password).encode(errors="surrogatepass")

@@ -10,23 +10,23 @@ from pydantic import BaseModel, Field
 
 from sloth.applications.app import PART_OF
 from sloth.applications.deploys import list_deploys
-from sloth.applications.journal import JOURNAL_LABEL, Journal, name_journal, parse_journal
+from sloth.applications.journal import JOURNAL_LABEL, Journal, get_journal_name, parse_journal
 from sloth.applications.postgres import is_database_object
 from sloth.backup.selection import LABEL as BACKUP_LABEL
-from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.catalogue.render import LABEL
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.health.addons import name_owning_entry
-from sloth.health.applications.processes import describe_process, list_claims, name_used_database
-from sloth.health.applications.reading import name_entry
-from sloth.health.applications.rollouts import find_serving_image, is_switching
-from sloth.health.applications.verdict import Verdict, name_version
+from sloth.health.applications.processes import describe_process, list_mounted_pvcs, name_used_database
+from sloth.health.applications.reading import get_owning_entry
+from sloth.health.applications.rollouts import find_serving_image, is_switching_version
+from sloth.health.applications.verdict import Verdict, get_running_version
 from sloth.health.observation import Process
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import Tone, count_pods, judge
+from sloth.kube.workloads.verdict import Tone, count_pods, summarize_state
 from sloth.web.failures import Refusal
-from sloth.web.overview.addresses import Address, describe_addresses, route_ingress
+from sloth.web.overview.addresses import Address, describe_addresses, list_ingress_routes
 
 _DEPLOYMENTS, _CRONJOBS, _STATEFULSETS = "deployments.apps", "cronjobs.batch", "statefulsets.apps"
 _INGRESSES, _CLAIMS, _JOURNALS = "ingresses.networking.k8s.io", "persistentvolumeclaims", "configmaps"
@@ -100,21 +100,21 @@ async def read_application(client: AsyncClient, name: str, namespace: str, objec
     return WholeApplication(**dict(running), versions=versions)
 
 
-async def read_application_of(client: AsyncClient, item: Object) -> WholeApplication:
+async def read_workload_application(client: AsyncClient, item: Object) -> WholeApplication:
     """Read the application to which this workload belongs. Raises SlothError."""
-    found, namespace = find_app_part(item), item["metadata"].get("namespace", "")
+    found, namespace = identify_app_workload(item), item["metadata"].get("namespace", "")
     if found is None:
         raise Refusal(422, "web/invalid-request", "this is no workload of an application of the spec", hint="sloth app")
-    return await read_application(client, found.application, namespace, await read_objects(client, namespace))
+    return await read_application(client, found.application, namespace, await read_application_objects(client, namespace))
 
 
-async def read_objects(client: AsyncClient, namespace: str) -> ObjectsByKind:
+async def read_application_objects(client: AsyncClient, namespace: str) -> ObjectsByKind:
     """Read the objects of all applications in a namespace, or in the cluster. Raises SlothError."""
-    lists = await asyncio.gather(*(list_readable(client, kind, namespace) for kind in _LABELS))
+    lists = await asyncio.gather(*(list_if_permitted(client, kind, namespace) for kind in _LABELS))
     return dict(zip(_LABELS, lists, strict=True))
 
 
-async def list_readable(client: AsyncClient, kind: str, namespace: str, labels: str = "") -> list[Object] | None:
+async def list_if_permitted(client: AsyncClient, kind: str, namespace: str, labels: str = "") -> list[Object] | None:
     """List the applications' objects of one kind, or return None if the caller may not. Raises SlothError."""
     try:
         return await client.list(kind, namespace, labels=labels or _LABELS[kind])
@@ -124,11 +124,11 @@ async def list_readable(client: AsyncClient, kind: str, namespace: str, labels: 
         return None
 
 
-def name_applications(objects: ObjectsByKind) -> set[tuple[str, str]]:
+def list_application_names(objects: ObjectsByKind) -> set[tuple[str, str]]:
     """Return the name and namespace of each application that has a site, a worker, a job, a database or kept data."""
-    workloads = [item for kind in _WORKLOADS for item in objects[kind] or () if _is_part(item)]
+    workloads = [item for kind in _WORKLOADS for item in objects[kind] or () if _is_application_workload(item)]
     claims = [item for item in objects[_CLAIMS] or () if _holds_application_data(item)]
-    return {(name_entry(item), item["metadata"]["namespace"]) for item in (*workloads, *claims)}
+    return {(get_owning_entry(item), item["metadata"]["namespace"]) for item in (*workloads, *claims)}
 
 
 def _holds_application_data(claim: Object) -> bool:
@@ -136,40 +136,43 @@ def _holds_application_data(claim: Object) -> bool:
     return BACKUP_LABEL in meta["labels"] and meta["name"] in (f"{entry}-data", f"{entry}-db")
 
 
-def _is_part(workload: Object) -> bool:
+def _is_application_workload(workload: Object) -> bool:
     if workload["kind"] == "StatefulSet":
-        return is_database_object(workload) and workload["metadata"]["name"] == f"{name_entry(workload)}-db"
-    return find_app_part(workload) is not None
+        return is_database_object(workload) and workload["metadata"]["name"] == f"{get_owning_entry(workload)}-db"
+    return identify_app_workload(workload) is not None
 
 
-def find_site(name: str, namespace: str, objects: ObjectsByKind) -> Object | None:
+def find_site_deployment(name: str, namespace: str, objects: ObjectsByKind) -> Object | None:
     """Return the main Deployment of an application."""
-    named = (item for item in _select(objects, _DEPLOYMENTS, namespace) if item["metadata"]["name"] == name)
-    return next(filter(_is_part, named), None)
+    named = (item for item in _select_in_namespace(objects, _DEPLOYMENTS, namespace) if item["metadata"]["name"] == name)
+    return next(filter(_is_application_workload, named), None)
 
 
 async def describe_application(client: AsyncClient, name: str, namespace: str, objects: ObjectsByKind) -> RunningApplication:
     """Describe an application from those of its objects that exist in the cluster. Raises SlothError."""
-    own = {kind: [each for each in _select(objects, kind, namespace) if name_entry(each) == name] for kind in objects}
-    workloads = [item for kind in _WORKLOADS for item in own[kind] if _is_part(item)]
-    claims = {*list_claims(workloads), *(f"{namespace}/{each['metadata']['name']}" for each in own[_CLAIMS])}
+    own = {
+        kind: [each for each in _select_in_namespace(objects, kind, namespace) if get_owning_entry(each) == name]
+        for kind in objects
+    }
+    workloads = [item for kind in _WORKLOADS for item in own[kind] if _is_application_workload(item)]
+    claims = {*list_mounted_pvcs(workloads), *(f"{namespace}/{each['metadata']['name']}" for each in own[_CLAIMS])}
     database = name_used_database(workloads)
-    near = [item for kind in (_STATEFULSETS, _CLAIMS) for item in _select(objects, kind, namespace)]
-    foreign = [item for item in near if item["metadata"]["name"] == database and name_entry(item) != name]
+    near = [item for kind in (_STATEFULSETS, _CLAIMS) for item in _select_in_namespace(objects, kind, namespace)]
+    foreign = [item for item in near if item["metadata"]["name"] == database and get_owning_entry(item) != name]
     shared = [item for item in foreign if item["kind"] == "StatefulSet"]
     is_own = database == f"{name}-db" and not foreign
     if is_own:
         claims.add(f"{namespace}/{database}")  # its backups outlast the StatefulSet and the PVC
     processes = [describe_process(name, item) for item in (*workloads, *shared)]
-    site, journal = find_site(name, namespace, objects), _find_journal(objects, name, namespace)
-    is_needed = site is not None and is_switching(site, journal)
-    pods = await list_readable(client, _PODS, namespace, f"{PART_OF}={name}") if is_needed else []
+    site, journal = find_site_deployment(name, namespace, objects), _find_journal(objects, name, namespace)
+    is_needed = site is not None and is_switching_version(site, journal)
+    pods = await list_if_permitted(client, _PODS, namespace, f"{PART_OF}={name}") if is_needed else []
     return RunningApplication(
         name=name,
         namespace=namespace,
-        addresses=describe_addresses(route for ingress in own[_INGRESSES] for route in route_ingress(ingress)),
-        version="" if pods is None else name_version(find_serving_image(site, journal, pods) if site else "", processes),
-        unfinished_version=name_version(journal.unfinished, ()),
+        addresses=describe_addresses(route for ingress in own[_INGRESSES] for route in list_ingress_routes(ingress)),
+        version="" if pods is None else get_running_version(find_serving_image(site, journal, pods) if site else "", processes),
+        unfinished_version=get_running_version(journal.unfinished, ()),
         deployed=datetime.fromtimestamp(journal.finished_at, UTC) if 0 < journal.finished_at < 2**32 else None,  # editable
         parts=[_describe_part(*pair) for pair in zip(processes, (*workloads, *shared), strict=True)],
         claims=sorted(claims),
@@ -178,18 +181,18 @@ async def describe_application(client: AsyncClient, name: str, namespace: str, o
     )
 
 
-def _select(objects: ObjectsByKind, kind: str, namespace: str) -> list[Object]:
+def _select_in_namespace(objects: ObjectsByKind, kind: str, namespace: str) -> list[Object]:
     return [each for each in objects[kind] or () if each["metadata"]["namespace"] == namespace]
 
 
 def _find_journal(objects: ObjectsByKind, name: str, namespace: str) -> Journal:
-    journals = {each["metadata"]["name"]: each for each in _select(objects, _JOURNALS, namespace)}
-    return parse_journal(journals.get(name_journal(name)))
+    journals = {each["metadata"]["name"]: each for each in _select_in_namespace(objects, _JOURNALS, namespace)}
+    return parse_journal(journals.get(get_journal_name(name)))
 
 
 async def _list_revisions(client: AsyncClient, name: str) -> list[ApplicationVersion] | None:
     try:
-        history = await client.manifests.history(set_name(name), SPACE)
+        history = await client.manifests.history(get_apply_set_name(name), SET_NAMESPACE)
     except ApiError as error:
         if error.status != 403:
             raise
@@ -207,7 +210,7 @@ def _describe_part(process: Process, workload: Object) -> ApplicationPart:
         process=process.name,
         resource=_WORKLOADS_BY_KIND[process.about.kind],
         name=process.about.name,
-        tone=judge(workload, datetime.now(UTC))[0],
+        tone=summarize_state(workload, datetime.now(UTC))[0],
         state=process.state,
         replicas=None if process.role == "job" else count_pods(workload)[1],
         image=process.image,

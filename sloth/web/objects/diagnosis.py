@@ -9,12 +9,12 @@ from pydantic import BaseModel, Field
 
 from sloth.assistant.diagnosis import cause as assistant
 from sloth.assistant.diagnosis.applications import examine_applications
-from sloth.assistant.diagnosis.case import WORKLOADS, refer
-from sloth.assistant.diagnosis.questions import Start, start_at, start_at_pod
+from sloth.assistant.diagnosis.case import WORKLOADS, to_target
+from sloth.assistant.diagnosis.questions import Start, start_at_pod, start_at_target
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.diagnosis.symptoms import find_named, group_alike
-from sloth.assistant.diagnosis.tree import investigate_with
-from sloth.assistant.diagnosis.wording import describe_facts, write_frequent_line
+from sloth.assistant.diagnosis.symptoms import find_by_name, group_similar_sick_pods
+from sloth.assistant.diagnosis.tree import investigate_with_reader
+from sloth.assistant.diagnosis.wording import describe_facts, format_frequent_line
 from sloth.assistant.diagnosis.workloads import list_pods_of
 from sloth.errors import SlothError, flat
 from sloth.fleet.scope import Scope
@@ -22,14 +22,14 @@ from sloth.health.applications.verdict import Verdict
 from sloth.health.logs.error_lines import group_errors, is_error
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
-from sloth.kube.workloads.verdict import Tone, is_sick, judge, list_statuses
+from sloth.kube.workloads.verdict import Tone, is_sick, list_container_statuses, summarize_state
 from sloth.kube.workloads.view import part
 from sloth.model.severity import Severity
-from sloth.web.findings import ShownFinding, show_cause
-from sloth.web.objects.logs import make_plain
+from sloth.web.findings import ShownFinding, convert_cause
+from sloth.web.objects.logs import strip_terminal_codes
 from sloth.web.objects.pods import has_pods
 from sloth.web.objects.sockets import KeptSockets, PageReader
-from sloth.web.overview.cache import Cached
+from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.sources import Sources
 
 _MOST_CAUSES, _SHOWN_LINES, _SHOWN_ERRORS = 8, 12, 3
@@ -73,23 +73,23 @@ class LiveDiagnosis:
     def __init__(self, scope: Scope, sources: Sources) -> None:
         self._sources = sources
         self._scope = scope
-        self._cached: Cached[Diagnosis] = Cached()
+        self._cached: CachedResult[Diagnosis] = CachedResult()
         self._version: object = None
 
     async def read(self, item: Object) -> Diagnosis:
         """Return the latest diagnosis. An unreachable kubelet does not delay the page."""
-        verdict = judge(item)
+        verdict = summarize_state(item)
         version = item["metadata"].get("uid"), item["metadata"].get("generation"), verdict[0]
         if version != self._version:  # the last findings are about something else
             self.cancel()
-            self._cached = Cached()
+            self._cached = CachedResult()
             self._version = version
         self._cached.expire_on_change(item["metadata"].get("resourceVersion"))
         age = _AGE_WHILE_SICK if is_sick(verdict[0]) else _AGE
         load = partial(diagnose, self._scope, item, self._sources.caches.sockets, self._sources)
         answer = await self._cached.get(load, age=age, patience=_PATIENCE)
         if answer.error:
-            return _report_failure(flat([answer.error])[0].summary)
+            return _build_failed_diagnosis(flat([answer.error])[0].summary)
         return answer.value or Diagnosis(tone="neutral", is_pending=True)
 
     def cancel(self) -> None:
@@ -100,18 +100,18 @@ class LiveDiagnosis:
 async def diagnose(scope: Scope, item: Object, sockets: KeptSockets, sources: Sources | None = None) -> Diagnosis:
     """Diagnose an object without plans. A failure becomes a cause, so that the rest of the page is still shown."""
     try:
-        return await _diagnose(PageReader(scope, sockets, sources), item)
+        return await _investigate_object(PageReader(scope, sockets, sources), item)
     except SlothError as error:
-        return _report_failure(error.summary)
+        return _build_failed_diagnosis(error.summary)
 
 
-def _report_failure(why: str) -> Diagnosis:
+def _build_failed_diagnosis(why: str) -> Diagnosis:
     """Return a diagnosis which says that the check failed, so that the object counts as neither healthy nor unhealthy."""
     return Diagnosis([Cause(title="It could not be checked", detail=why)], "neutral")
 
 
-async def _diagnose(reader: Reader, item: Object) -> Diagnosis:
-    target = refer(item)
+async def _investigate_object(reader: Reader, item: Object) -> Diagnosis:
+    target = to_target(item)
     has_relatives = target.kind in _WITH_RELATIVES
 
     async def start(reader: Reader) -> Start:
@@ -120,23 +120,27 @@ async def _diagnose(reader: Reader, item: Object) -> Diagnosis:
         reader.subject = item
         if target.kind == "pods":
             return await start_at_pod(reader, item)
-        return await start_at(reader, target) if has_relatives else Start([item], await examine_applications(reader, [item]))
+        return (
+            await start_at_target(reader, target) if has_relatives else Start([item], await examine_applications(reader, [item]))
+        )
 
-    report = await investigate_with(reader, start)
+    report = await investigate_with_reader(reader, start)
     # A controller's choice is not the user's to undo: an old ReplicaSet is meant to have no pods.
     found = [cause for cause in report.causes if not (cause.code == "scaled-to-zero" and controller(item))]
     pods = await list_pods_of(reader, item)
     causes = [await _describe_cause(reader, cause, pods) for cause in found[:_MOST_CAUSES]]
-    if "pods" in reader.unread and is_sick(judge(item)[0]):
+    if "pods" in reader.unread and is_sick(summarize_state(item)[0]):
         causes.append(Cause(title="Its pods cannot be read, so the cause may be missing"))
     facts = describe_facts(report, ())
-    if not causes and is_sick(judge(item)[0]) and not has_pods(item):  # under way, such as a claim that waits for its pod
+    if (
+        not causes and is_sick(summarize_state(item)[0]) and not has_pods(item)
+    ):  # under way, such as a claim that waits for its pod
         causes = [Cause(title=note) for note in facts["notes"][:_MOST_CAUSES]]
     verdict = next(iter(report.applications), None)
     own = [cause for cause in found if verdict or not has_relatives or str(target) in (cause.subject, *cause.affects)]
     is_inconclusive = bool(reader.gaps or report.reservation) and not found
     basis = f"Its health is not known: {facts['reservation']}." if report.reservation else facts["basis"]
-    basis = f"{basis} {write_frequent_line(facts, str(target))}".strip()
+    basis = f"{basis} {format_frequent_line(facts, str(target))}".strip()
     return Diagnosis(
         causes,
         _choose_tone(own),
@@ -155,25 +159,25 @@ def _choose_tone(causes: list[assistant.Cause]) -> Tone | None:
 
 
 async def _describe_cause(reader: Reader, found: assistant.Cause, pods: list[Object]) -> Cause:
-    finding = show_cause(found, reader.ages)
+    finding = convert_cause(found, reader.ages)
     detail = next((fact.text for fact in finding.evidence if fact.source in ("status", "event")), "")
     cause = Cause(title=finding.summary[:1].upper() + finding.summary[1:], detail=detail, finding=finding)
-    pod = next((pod for pod in pods if refer(pod) == found.pod), None)
+    pod = next((pod for pod in pods if to_target(pod) == found.pod), None)
     if pod is None:
         return cause
-    others = [other for group in group_alike(pods) if pod in group for other in group if other is not pod]
+    others = [other for group in group_similar_sick_pods(pods) if pod in group for other in group if other is not pod]
     cause.pods = [each["metadata"]["name"] for each in (pod, *others)]
     cause.container = found.container
-    status = find_named(list_statuses(pod), found.container)
+    status = find_by_name(list_container_statuses(pod), found.container)
     has_ended = "terminated" in part(status, "state")
-    if is_sick(judge(pod, reader.now)[0]) and (has_ended or part(status, "lastState")):
+    if is_sick(summarize_state(pod, reader.now)[0]) and (has_ended or part(status, "lastState")):
         cause.previous = not has_ended
         log = await reader.read_log(pod, found.container, previous=cause.previous)
-        cause.log = [make_plain(line)[:2000] for line in choose_lines(log)]
+        cause.log = [strip_terminal_codes(line)[:2000] for line in select_log_excerpt(log)]
     return cause
 
 
-def choose_lines(log: list[str]) -> list[str]:
+def select_log_excerpt(log: list[str]) -> list[str]:
     """Return the last log lines, preceded by any errors that a long stack trace has pushed out of those lines."""
     last = log[-_SHOWN_LINES:]
     errors = [] if any(map(is_error, last)) else [group.line for group in group_errors(log)[:_SHOWN_ERRORS]]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
-from sloth.web.objects.pods import escape_field
+from sloth.web.objects.pods import escape_field_selector
 
 
 async def list_events(client: AsyncClient, item: Object) -> list[Object]:
@@ -12,4 +12,4 @@ async def list_events(client: AsyncClient, item: Object) -> list[Object]:
     meta = item["metadata"]
     uid = "" if item["kind"] == "Node" else meta.get("uid", "")  # a kubelet gives the node's name as its uid
     kind = f"{item['apiVersion']}/{item['kind']}"
-    return (await client.events(meta.get("namespace"), kind=kind, name=escape_field(meta["name"]), uid=uid))[::-1]
+    return (await client.events(meta.get("namespace"), kind=kind, name=escape_field_selector(meta["name"]), uid=uid))[::-1]

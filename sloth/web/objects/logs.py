@@ -17,14 +17,14 @@ import msgspec
 from sloth.errors import KubernetesError, SlothError, UsageError
 from sloth.kube import ApiError
 from sloth.kube.wire import SILENCE, Object, Request
-from sloth.kube.workloads.log_lines import ALL, Lines, LogLine, LogOptions, Source, containers
+from sloth.kube.workloads.log_lines import ALL, LineSplitter, LogLine, LogOptions, Source, containers
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import find_awaited_init
+from sloth.kube.workloads.verdict import find_blocking_init_container
 from sloth.kube.workloads.view import Map, part, parts
 from sloth.web.objects.pods import POD, get_group_kind, has_pods, list_application_pods, list_pods
 from sloth.web.objects.target import Target
 
-MOST_LOGS = 20  # each has a connection to the cluster
+MAX_OPEN_LOGS = 20  # each has a connection to the cluster
 RESCAN = 2.0  # seconds between looks for new pods and restarted containers
 QUIET = 60.0  # seconds after which a silent log is opened again: a connection that died in a laptop's sleep says nothing
 _CHUNKS = 8  # that wait for the reader
@@ -65,7 +65,7 @@ class Line(NamedTuple):
     text: str
 
 
-class _Run(NamedTuple):
+class _ContainerRun(NamedTuple):
     pod: str
     uid: str
     container: str
@@ -82,14 +82,14 @@ class LogReader:
         self._target, self._query = target, query
         self._follow = query.follow and not query.previous and not query.end
         self._queue: asyncio.Queue[list[Line]] = asyncio.Queue(_CHUNKS)
-        self._tasks: dict[_Run, asyncio.Task[None]] = {}
-        self._failed: dict[_Run, SlothError] = {}
-        self._cut: set[_Run] = set()
-        self._last_times: dict[_Run, str] = {}
+        self._tasks: dict[_ContainerRun, asyncio.Task[None]] = {}
+        self._failed: dict[_ContainerRun, SlothError] = {}
+        self._cut: set[_ContainerRun] = set()
+        self._last_times: dict[_ContainerRun, str] = {}
         self._restarts: dict[tuple[str, str], int] = {}  # by the pod's uid and the container
         self._more = self._follow  # whether there will be another scan
         self._remarks: list[Line] = []
-        self._connections = asyncio.Semaphore(MOST_LOGS)
+        self._connections = asyncio.Semaphore(MAX_OPEN_LOGS)
         self.unread = 0  # logs that are not followed, for lack of connections
         self.several = False  # whether lines may come from more than one container
 
@@ -103,32 +103,32 @@ class LogReader:
             raise KubernetesError("kube/no-pods", f"this {item['kind']} has no logs", hint="choose a pod or a workload")
         self.several = get_group_kind(item) != POD or self._query.container == ALL
         try:
-            self._more = await self._scan(item)
-            self._check_opened()
+            self._more = await self._open_new_logs(item)
+            self._raise_if_all_failed()
             scanned = time.monotonic()
-            yield self._take()
-            while self._more or self._count_open() or self._remarks or not self._queue.empty():
+            yield self._take_pending_lines()
+            while self._more or self._count_open_logs() or self._remarks or not self._queue.empty():
                 batch = []
                 with suppress(TimeoutError):
                     async with asyncio.timeout(RESCAN):
                         batch = await self._queue.get()
                 if self._more and time.monotonic() - scanned >= RESCAN:
-                    self._more, scanned = await self._rescan(), time.monotonic()
-                yield batch + self._take()
+                    self._more, scanned = await self._rescan_pods(), time.monotonic()
+                yield batch + self._take_pending_lines()
         finally:
             for task in self._tasks.values():
                 task.cancel()
 
-    def _take(self) -> list[Line]:
+    def _take_pending_lines(self) -> list[Line]:
         lines, self._remarks = self._remarks, []
         while not self._queue.empty():
             lines += self._queue.get_nowait()
         return lines
 
-    def _count_open(self) -> int:
+    def _count_open_logs(self) -> int:
         return sum(not task.done() for task in self._tasks.values())
 
-    def _check_opened(self) -> None:
+    def _raise_if_all_failed(self) -> None:
         """Raise the error if no log could be opened.
 
         When following, wait instead for containers that have not started, for which the kubelet responds with 400.
@@ -138,22 +138,22 @@ class LogReader:
             if not (self._follow and isinstance(error, ApiError) and error.status == 400):
                 raise error
 
-    async def _rescan(self) -> bool:
+    async def _rescan_pods(self) -> bool:
         try:
-            return await self._scan(await self._target.read())
+            return await self._open_new_logs(await self._target.read())
         except ApiError as error:
             if error.status != 404:
                 raise
             return False
 
-    async def _scan(self, item: Object) -> bool:
+    async def _open_new_logs(self, item: Object) -> bool:
         """Open the logs that are not being read yet. Return whether more logs may appear."""
         if self._query.process:
             pods = await list_application_pods(self._target.client, item, self._query.process)
         else:
             pods = await list_pods(self._target.client, item, whole=not self._follow)
         pods.sort(key=_is_ready)  # if not all can be followed, the sick ones are
-        runs = {run: running for pod in pods for run, running in self._list_runs(pod).items()}
+        runs = {run: running for pod in pods for run, running in self._list_container_runs(pod).items()}
         if not runs and not self._follow:
             raise KubernetesError("kube/no-pods", "no pod has such a log", hint="choose another container, or follow the log")
         self._mark_restarts(pods, runs)
@@ -167,46 +167,46 @@ class LogReader:
             for run, running in runs.items()
             if run not in self._tasks or (self._tasks[run].done() and (running or run in self._failed or run in self._cut))
         ]
-        room = MOST_LOGS - self._count_open() if self._follow else len(wanted)
+        room = MAX_OPEN_LOGS - self._count_open_logs() if self._follow else len(wanted)
         if len(wanted) > room and not self.unread:
-            self._remarks.append(Line("", "", f"only {MOST_LOGS} of {len(runs)} logs are followed"))
+            self._remarks.append(Line("", "", f"only {MAX_OPEN_LOGS} of {len(runs)} logs are followed"))
         self.unread = len(wanted[room:])
         opened = {run: asyncio.Event() for run in wanted[:room]}
         for run in (each for each in opened if each.awaited and each not in self._tasks):
             self._remarks.append(Line(f"{run.pod}/{run.container}", "", f"the pod waits for the init container {run.container}"))
-        self._tasks |= {run: asyncio.create_task(self._copy(run, event)) for run, event in opened.items()}
+        self._tasks |= {run: asyncio.create_task(self._stream_log(run, event)) for run, event in opened.items()}
         for index, event in enumerate(opened.values()):
-            if index >= MOST_LOGS and len(self._failed) < index:  # the others get a connection only when lines are taken
+            if index >= MAX_OPEN_LOGS and len(self._failed) < index:  # the others get a connection only when lines are taken
                 break
             await event.wait()
         ended = get_group_kind(item) == POD and part(item, "status").get("phase") in ("Succeeded", "Failed")
         return self._follow and not ended
 
-    def _mark_restarts(self, pods: list[Object], runs: Collection[_Run]) -> None:
+    def _mark_restarts(self, pods: list[Object], runs: Collection[_ContainerRun]) -> None:
         """Add a remark for each container that has restarted since the last scan."""
         for run in runs:
             if run.restarts > self._restarts.get((run.uid, run.container), run.restarts):
                 pod = next(each for each in pods if each["metadata"]["uid"] == run.uid)
-                end = part(part(_map_statuses(pod)[run.container], "lastState"), "terminated")
+                end = part(part(_map_container_statuses(pod)[run.container], "lastState"), "terminated")
                 why = f" after exit code {end.get('exitCode')}" if end else ""
                 why += f" ({end['reason']})" if end.get("reason", "Error") != "Error" else ""
                 text = f"container {run.container} restarted{why}; this is restart {run.restarts}"
                 self._remarks.append(Line(f"{run.pod}/{run.container}", "", text))
         self._restarts = {(run.uid, run.container): run.restarts for run in runs}
 
-    def _list_runs(self, pod: Object) -> dict[_Run, bool]:
+    def _list_container_runs(self, pod: Object) -> dict[_ContainerRun, bool]:
         """Map each container run to whether it is running. By default, an init container that blocks the pod is included."""
-        states, meta = _map_statuses(pod), pod["metadata"]
-        awaited = "" if self._query.container else find_awaited_init(pod)
+        states, meta = _map_container_statuses(pod), pod["metadata"]
+        awaited = "" if self._query.container else find_blocking_init_container(pod)
         runs = {}
         for name in (each for each in (awaited, *containers(pod, self._query.container)) if each in containers(pod, ALL)):
             state = states.get(name, {})
-            runs[_Run(meta["name"], meta["uid"], name, state.get("restartCount", 0), name == awaited)] = "running" in part(
-                state, "state"
+            runs[_ContainerRun(meta["name"], meta["uid"], name, state.get("restartCount", 0), name == awaited)] = (
+                "running" in part(state, "state")
             )
         return runs
 
-    async def _copy(self, run: _Run, opened: asyncio.Event) -> None:
+    async def _stream_log(self, run: _ContainerRun, opened: asyncio.Event) -> None:
         query, client = self._query, self._target.client
         known = self._last_times.get(run, "")
         tail, since = (None, when(known)) if known else (None if query.end else query.tail, query.start or query.since)
@@ -221,7 +221,7 @@ class LogReader:
                 opened.set()
                 async with aclosing(_read_lines(source, chunks, query)) as batches:
                     async for lines in batches:
-                        await self._deliver(run, lines, known)
+                        await self._enqueue_lines(run, lines, known)
         except SlothError as failure:
             error = failure
             if query.previous and isinstance(failure, ApiError) and failure.status == 400:
@@ -237,7 +237,7 @@ class LogReader:
         finally:
             opened.set()
 
-    async def _deliver(self, run: _Run, lines: list[Line], known: str) -> None:
+    async def _enqueue_lines(self, run: _ContainerRun, lines: list[Line], known: str) -> None:
         """Queue the new lines that match the filter.
 
         `known` is the time of the last line before the log was reopened, because a reopened log begins at a whole second.
@@ -247,16 +247,16 @@ class LogReader:
             lines = list(dropwhile(lambda line: line.time <= known, lines))
         if last := next((line.time for line in reversed(lines) if line.time != _UNTIMED), ""):
             self._last_times[run] = last
-        await self._queue.put([line for line in lines if not wanted or wanted in make_plain(line.text).casefold()])
+        await self._queue.put([line for line in lines if not wanted or wanted in strip_terminal_codes(line.text).casefold()])
 
 
 async def _read_lines(source: Source, chunks: AsyncIterator[bytes], query: LogQuery) -> AsyncGenerator[list[Line], None]:
     """Yield batches of lines up to the query's end time. The kubelet supports no end time, so the tail is then counted here."""
-    splitter, end = Lines(source), query.end
+    splitter, end = LineSplitter(source), query.end
     held = deque[Line](maxlen=max(0, min(query.tail or 0, _MAX_HELD)))
     while True:
         chunk = await anext(chunks, None)
-        read = list(map(_split_time, splitter.end() if chunk is None else splitter.take(chunk)))
+        read = list(map(_split_timestamp, splitter.end() if chunk is None else splitter.take(chunk)))
         lines = list(takewhile(lambda line: (when(line.time) or end) <= end, read)) if end else read
         if end and query.tail is not None:
             held += lines
@@ -268,7 +268,7 @@ async def _read_lines(source: Source, chunks: AsyncIterator[bytes], query: LogQu
         yield list(held)
 
 
-def _map_statuses(pod: Object) -> dict[str, Map]:
+def _map_container_statuses(pod: Object) -> dict[str, Map]:
     kinds = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
     return {each["name"]: each for kind in kinds for each in parts(part(pod, "status"), kind)}
 
@@ -277,13 +277,13 @@ def _is_ready(pod: Object) -> bool:
     return all(container.get("ready") for container in parts(part(pod, "status"), "containerStatuses"))
 
 
-def make_plain(text: str, *, colours: bool = False) -> str:
+def strip_terminal_codes(text: str, *, colours: bool = False) -> str:
     """Remove the terminal control codes from a line. Text that a carriage return would overwrite gets a line of its own."""
     kept = _ESCAPES.sub(lambda found: found[0] if colours and _COLOUR.fullmatch(found[0]) else "", text)
     return kept.strip("\r").replace("\r", "\n")
 
 
-def _split_time(line: LogLine) -> Line:
+def _split_timestamp(line: LogLine) -> Line:
     """Split the timestamp from a log line. The kubelet's own errors and the later parts of a very long line have no timestamp."""
     stamp, _, text = line.text.partition(" ")
     timed = stamp[:4].isdigit() and stamp[10:11] == "T" and len(stamp) < 40

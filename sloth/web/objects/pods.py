@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-from sloth.applications.app import COMPONENT, select_pods
-from sloth.applications.going_back import read_database
+from sloth.applications.app import COMPONENT, build_pod_selector
+from sloth.applications.going_back import read_database_name
 from sloth.catalogue.render import DATABASE
 from sloth.errors import KubernetesError
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.kube import AsyncClient
-from sloth.kube.api import Select, selector_text
+from sloth.kube.api import Select, format_label_selector
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.owners import is_controlled_by
 
-MOST_PODS = 500
+MAX_PODS = 500
 WORKLOADS = {
     ("", "ReplicationController"),
     ("apps", "DaemonSet"),
@@ -46,20 +46,22 @@ async def list_pods(client: AsyncClient, item: Object, *, whole: bool = False) -
     if whole:
         pods = await client.list("pods", item["metadata"]["namespace"], labels=selector(item))
     else:
-        pods = (await client.page("pods", item["metadata"]["namespace"], select=Select(selector(item)), limit=MOST_PODS)).items
+        pods = (await client.page("pods", item["metadata"]["namespace"], select=Select(selector(item)), limit=MAX_PODS)).items
     return drop_foreign_pods(item, pods)
 
 
 async def list_application_pods(client: AsyncClient, item: Object, process: str) -> list[Object]:
     """List the pods of one process of this workload's application, or of all processes for `*`. Raises SlothError."""
-    found, namespace = find_app_part(item), item["metadata"]["namespace"]
+    found, namespace = identify_app_workload(item), item["metadata"]["namespace"]
     if found is None:
         raise KubernetesError("kube/no-pods", f"this {item['kind']} is not a part of an application", hint="sloth app")
-    pods = await client.list("pods", namespace, labels=selector_text({"matchLabels": select_pods(found.application)}))
+    pods = await client.list(
+        "pods", namespace, labels=format_label_selector({"matchLabels": build_pod_selector(found.application)})
+    )
     if process != "*":
         components = (process, f"worker-{process}", f"job-{process}")
         pods = [pod for pod in pods if pod["metadata"]["labels"].get(COMPONENT) in components]
-    database = read_database(item) if process in ("*", "db") else ""
+    database = read_database_name(item) if process in ("*", "db") else ""
     return pods + (await client.list("pods", namespace, labels=f"{DATABASE}={database}") if database else [])
 
 
@@ -70,6 +72,6 @@ def drop_foreign_pods(item: Object, pods: list[Object]) -> list[Object]:
     return [pod for pod in pods if not controller(pod) or is_controlled_by(pod, item)]
 
 
-def escape_field(value: str) -> str:
+def escape_field_selector(value: str) -> str:
     """Escape a value for a field selector (apimachinery, pkg/fields/selector.go). Role names may contain any character."""
     return value.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")

@@ -7,12 +7,12 @@ from typing import Literal
 from pydantic import BaseModel, Field
 
 from sloth.applications.texts import has_reference
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.fleet.plans.app_settings import RESOURCES, Resource, get_app_container, looks_secret, unescape_value
 from sloth.kube import ApiError, AsyncClient
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text
-from sloth.web.objects.application import list_readable
+from sloth.web.objects.application import list_if_permitted
 
 
 class Variable(BaseModel):
@@ -42,8 +42,8 @@ async def read_settings(client: AsyncClient, site: Object) -> ApplicationSetting
     """Read the variables, resources and secret names of the application's site and workers. Raises SlothError."""
     name, namespace = site["metadata"]["name"], site["metadata"]["namespace"]
     processes = [_describe_process("", site, [])]
-    for item in await list_readable(client, "deployments.apps", namespace) or ():
-        if (found := find_app_part(item)) and (found.application, found.role) == (name, "worker"):
+    for item in await list_if_permitted(client, "deployments.apps", namespace) or ():
+        if (found := identify_app_workload(item)) and (found.application, found.role) == (name, "worker"):
             processes.append(_describe_process(found.key, item, list(parts(get_app_container(site), "env"))))
     secret_names: list[str] | None
     try:

@@ -8,12 +8,12 @@ from sloth.assistant.probing.pods import Socket
 from sloth.errors import flat
 from sloth.fleet.scope import Scope
 from sloth.health.applications.verdict import Verdict
-from sloth.kube.workloads.verdict import list_statuses
+from sloth.kube.workloads.verdict import list_container_statuses
 from sloth.kube.workloads.view import Map, part, text
-from sloth.web.overview.cache import Cached, Recent
+from sloth.web.overview.cache import CachedResult, LruCache
 from sloth.web.overview.sources import Sources
 
-KeptSockets = Recent[Cached[list[Socket]]]
+KeptSockets = LruCache[CachedResult[list[Socket]]]
 _SHORTEST, _AFTER_FAILURE, _LONGEST = 15.0, 120.0, 600.0  # seconds for which a result is reused
 
 
@@ -33,7 +33,7 @@ class PageReader(PassiveReader):
         return answer.value.applications if answer and answer.value else []
 
     async def list_sockets(self, pod: Map) -> list[Socket]:
-        runs = tuple(text(part(part(status, "state"), "running"), "startedAt") for status in list_statuses(pod))
+        runs = tuple(text(part(part(status, "state"), "running"), "startedAt") for status in list_container_statuses(pod))
         cached = self._kept[self.scope.cluster.name, self.scope.actor, pod["metadata"]["uid"], runs]
         # A program that has just started may still open ports.
         age = max(_SHORTEST, self.measure_age(max(runs, default="")) / 2)

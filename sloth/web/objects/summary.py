@@ -7,11 +7,11 @@ from datetime import UTC, datetime
 
 from pydantic import BaseModel, Field
 
-from sloth.fleet.changes.manifests import without_managers
-from sloth.fleet.plans.app_parts import find_app_part
+from sloth.fleet.changes.manifests import strip_managed_fields
+from sloth.fleet.plans.app_parts import identify_app_workload
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import ApiError
-from sloth.kube.applying.redact_secrets import bare
+from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.wire import Object
 from sloth.kube.workloads.conventions import judge_condition, list_maps
 from sloth.kube.workloads.verdict import Tone, is_sick, read_state
@@ -43,7 +43,7 @@ class Summary(BaseModel):
     events: list[Object] | None = Field(description=f"The newest {MOST_EVENTS}; null if you may not list events.")
 
 
-async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summary:
+async def summarize_object(target: Target, item: Object, diagnosis: Diagnosis) -> Summary:
     """Join the object's own state with its diagnosis. Raises SlothError."""
     try:
         events = (await list_events(target.client, item))[:MOST_EVENTS]
@@ -60,9 +60,9 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
         code = "partly-checked"
     elif tone == "good" and diagnosis.is_inconclusive:
         tone, state = "neutral", "Ready" if code == "ok" else state
-    app_part = find_app_part(item)
+    app_part = identify_app_workload(item)
     return Summary(
-        object=bare(without_managers(item)),
+        object=mask_secret_values(strip_managed_fields(item)),
         resource=target.resource.full_name,
         tone=tone,
         state=state,
@@ -74,11 +74,11 @@ async def summarize(target: Target, item: Object, diagnosis: Diagnosis) -> Summa
         checking=diagnosis.is_pending,
         application=app_part.application if app_part else "",
         verdict=diagnosis.verdict,
-        events=None if events is None else [without_managers(each) for each in events],
+        events=None if events is None else [strip_managed_fields(each) for each in events],
     )
 
 
-async def list_actions(target: Target, item: Object) -> list[str]:
+async def list_permitted_actions(target: Target, item: Object) -> list[str]:
     """List the actions that the object supports and the caller may use: `edit`, `delete`, `scale`, `logs`, `shell`, `ports`."""
     client, resource, name = target.client, target.resource, target.name
     asked = {"edit": ("patch", resource, name, ""), "delete": ("delete", resource, name, "")}

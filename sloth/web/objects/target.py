@@ -8,11 +8,11 @@ from typing import Annotated, Any
 import msgspec
 from fastapi import Depends, Path, Query, Response
 
-from sloth.fleet.changes.manifests import check_segments
+from sloth.fleet.changes.manifests import check_path_segments
 from sloth.kube import AsyncClient, Resource
-from sloth.kube.api import one_place
+from sloth.kube.api import resolve_single_namespace
 from sloth.kube.wire import Object
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.web.depends import ClientDep
 
 _MOST_WARNINGS, _LONGEST_WARNING = 20, 1000  # clients and proxies refuse larger headers
@@ -51,14 +51,14 @@ class TargetMessage(msgspec.Struct):
 
 async def find_target(client: AsyncClient, kind: str, name: str, namespace: str) -> Target:
     """Resolve the kind and name in a request. Raises SlothError if the kind is unknown or the name is invalid."""
-    check_segments(name, namespace)
+    check_path_segments(name, namespace)
     resource = await client.resource(kind)
-    return Target(client, resource, name, one_place(client, resource, namespace))
+    return Target(client, resource, name, resolve_single_namespace(client, resource, namespace))
 
 
 def add_warning(response: Response, text: str) -> None:
     """Add a `Warning` header. A long text is cut."""
-    line = printable(text[:_LONGEST_WARNING])
+    line = make_printable(text[:_LONGEST_WARNING])
     quoted = line.replace("\\", "\\\\").replace('"', '\\"')
     response.headers.append("warning", f'299 - "{quoted.encode().decode("latin-1")}"')
 
@@ -76,10 +76,10 @@ async def forward_warnings(client: ClientDep, response: Response) -> AsyncClient
 WarningClientDep = Annotated[AsyncClient, Depends(forward_warnings)]
 
 
-async def _find_requested(
+async def _find_requested_target(
     client: WarningClientDep, kind: Kind, name: Annotated[str, Path(max_length=1024)], namespace: Namespace = ""
 ) -> Target:
     return await find_target(client, kind, name, namespace)
 
 
-TargetDep = Annotated[Target, Depends(_find_requested)]
+TargetDep = Annotated[Target, Depends(_find_requested_target)]

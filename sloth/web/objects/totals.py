@@ -11,15 +11,15 @@ from pydantic import BaseModel, Field
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
 from sloth.kube.api import Select
 from sloth.kube.describing.other_kinds import list_claims
-from sloth.kube.kstatus import reports_ready
+from sloth.kube.kstatus import has_ready_condition
 from sloth.kube.streams.pod_requests import selector
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import quantity
-from sloth.kube.workloads.requests import is_limited, list_lasting, sum_resource
+from sloth.kube.workloads.quantity import parse_quantity
+from sloth.kube.workloads.requests import has_resource_limit, list_long_running_containers, sum_resource
 from sloth.kube.workloads.usage import Usage, node_usage, pod_usage
 from sloth.kube.workloads.view import part, parts, text
-from sloth.model.words import name_some
-from sloth.web.objects.pods import POD, drop_foreign_pods, escape_field, get_group_kind, has_pods
+from sloth.model.words import format_short_list
+from sloth.web.objects.pods import POD, drop_foreign_pods, escape_field_selector, get_group_kind, has_pods
 from sloth.web.tables.cells import count_restarts
 from sloth.web.tables.usage import POD_METRICS
 
@@ -59,7 +59,7 @@ class Totals(BaseModel):
     memory: Consumption
 
 
-async def sum_pods(client: AsyncClient, item: Object) -> Totals:
+async def compute_pod_totals(client: AsyncClient, item: Object) -> Totals:
     """Compute the totals for those of the object's pods that the caller may read. Raises SlothError."""
     choice = _choose_pods(item)
     pods: list[Object] = []
@@ -78,12 +78,16 @@ async def sum_pods(client: AsyncClient, item: Object) -> Totals:
     ends = [dict(part(part(status, "lastState"), "terminated")) for status in statuses]
     return Totals(
         choice=choice,
-        left_out=left_out or _name_unmeasured(item, active, usage),
+        left_out=left_out or _describe_unmeasured_pods(item, active, usage),
         pods=len(active),
-        ready=sum(map(reports_ready, active)),
+        ready=sum(map(has_ready_condition, active)),
         restarts=sum(map(count_restarts, pods)),
         last_end=max(filter(None, ends), key=lambda end: text(end, "finishedAt"), default=None),
-        images=Counter(image for pod in active for image in sorted({text(each, "image") for each in list_lasting(pod["spec"])})),
+        images=Counter(
+            image
+            for pod in active
+            for image in sorted({text(each, "image") for each in list_long_running_containers(pod["spec"])})
+        ),
         cpu=_sum_consumption(item, active, usage, "cpu"),
         memory=_sum_consumption(item, active, usage, "memory"),
     )
@@ -92,7 +96,7 @@ async def sum_pods(client: AsyncClient, item: Object) -> Totals:
 def _choose_pods(item: Object) -> PodChoice | None:
     kind, meta = get_group_kind(item), item["metadata"]
     if kind == _NODE:
-        return PodChoice(namespace=EVERYWHERE, fields=f"spec.nodeName={escape_field(meta['name'])}")
+        return PodChoice(namespace=EVERYWHERE, fields=f"spec.nodeName={escape_field_selector(meta['name'])}")
     if kind == POD:
         return PodChoice(namespace=meta["namespace"], fields=f"metadata.name={meta['name']}")
     if kind in (_CLAIM, _CRON_JOB):
@@ -111,8 +115,8 @@ async def _read_pods(client: AsyncClient, item: Object, choice: PodChoice) -> tu
         pods = [pod for pod in pods if meta["name"] in list_claims(pod)]
     elif kind == _CRON_JOB:
         jobs = await client.list("jobs.batch", choice.namespace)
-        own_jobs = {job["metadata"]["uid"] for job in jobs if meta["uid"] in _list_owners(job)}
-        pods = [pod for pod in pods if own_jobs & _list_owners(pod)]
+        own_jobs = {job["metadata"]["uid"] for job in jobs if meta["uid"] in _list_owner_uids(job)}
+        pods = [pod for pod in pods if own_jobs & _list_owner_uids(pod)]
     needs_names = kind in (_CLAIM, _CRON_JOB) or len(pods) < len(page.items)
     names = [pod["metadata"]["name"] for pod in pods] if needs_names else None
     return pods, names, f"Only the first {MOST_SUMMED:,} pods were read." if page.token else ""
@@ -135,13 +139,13 @@ async def _read_usage(client: AsyncClient, item: Object, pods: Sequence[Object],
     return [each for each in pod_usage(measured, containers=False) if each.name in names]
 
 
-def _name_unmeasured(item: Object, pods: Sequence[Object], usage: Sequence[Usage]) -> str:
+def _describe_unmeasured_pods(item: Object, pods: Sequence[Object], usage: Sequence[Usage]) -> str:
     """Return a sentence if the usage covers only some of the running pods."""
     if not usage or get_group_kind(item) == _NODE:
         return ""
     running = {pod["metadata"]["name"] for pod in pods if part(pod, "status").get("phase") == "Running"}
     missing = sorted(running - {each.name for each in usage})
-    return f"The usage is incomplete: metrics-server has no figures for {name_some(missing, 'pods')}." if missing else ""
+    return f"The usage is incomplete: metrics-server has no figures for {format_short_list(missing, 'pods')}." if missing else ""
 
 
 def _sum_consumption(item: Object, pods: Sequence[Object], usage: Sequence[Usage], name: Literal["cpu", "memory"]) -> Consumption:
@@ -149,12 +153,12 @@ def _sum_consumption(item: Object, pods: Sequence[Object], usage: Sequence[Usage
         return float(sum(sum_resource(pod["spec"], side, name) for pod in pods))
 
     if get_group_kind(item) == _NODE:
-        limit = float(quantity(part(part(item, "status"), "allocatable").get(name)))
+        limit = float(parse_quantity(part(part(item, "status"), "allocatable").get(name)))
     else:
-        limit = add_up("limits") if all(is_limited(pod["spec"], name) for pod in pods) else 0
+        limit = add_up("limits") if all(has_resource_limit(pod["spec"], name) for pod in pods) else 0
     used = float(sum(getattr(each, name) for each in usage)) if usage else None
     return Consumption(used=used, requested=add_up("requests"), limit=limit or None)
 
 
-def _list_owners(item: Object) -> set[str]:
+def _list_owner_uids(item: Object) -> set[str]:
     return {text(owner, "uid") for owner in parts(item["metadata"], "ownerReferences")}

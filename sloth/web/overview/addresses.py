@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pydantic import BaseModel, Field
 
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object
 from sloth.kube.workloads.view import Map, part, parts, text
 
@@ -53,12 +53,12 @@ def add_local_port(addresses: Iterable[Address], urls: Iterable[str]) -> list[Ad
     ]
 
 
-def route_ingress(ingress: Object) -> Iterator[Route]:
+def list_ingress_routes(ingress: Object) -> Iterator[Route]:
     """Yield the routes of an Ingress. A rule without a host responds at the ingress controller's addresses."""
     spec, namespace = part(ingress, "spec"), ingress["metadata"]["namespace"]
     default: Map = {"backend": part(spec, "defaultBackend")}
     for rule in parts(spec, "rules") or [{}]:
-        for host in [rule["host"]] if rule.get("host") else _list_balancers(ingress):
+        for host in [rule["host"]] if rule.get("host") else _list_load_balancer_hosts(ingress):
             scheme = "https" if _has_tls(ingress, host) else "http"
             for path in (*parts(part(rule, "http"), "paths"), default):
                 if name := text(part(part(path, "backend"), "service"), "name"):
@@ -72,34 +72,36 @@ def _has_tls(ingress: Object, host: str) -> bool:
     return any(fnmatchcase(host, name) for tls in parts(part(ingress, "spec"), "tls") for name in tls.get("hosts") or ["*"])
 
 
-def route_balancer(service: Object) -> Iterator[Route]:
+def list_load_balancer_routes(service: Object) -> Iterator[Route]:
     """Yield the ports of a Service whose load balancer has an address."""
-    for host in _list_balancers(service):
+    for host in _list_load_balancer_hosts(service):
         for port in parts(part(service, "spec"), "ports"):
             hints = (port.get("appProtocol"), _SCHEMES.get(port["port"]), port.get("name"))
             protocol = text(port, "protocol") or "TCP"
             scheme = next((str(hint) for hint in hints if hint in _SCHEMES.values() and protocol == "TCP"), "")
             suffix = "" if protocol == "TCP" else f" ({protocol})"
-            yield Route(key_of(service), scheme, _join_port(host, scheme, port["port"]) + suffix)
+            yield Route(format_object_key(service), scheme, _join_port(host, scheme, port["port"]) + suffix)
 
 
-def route_http(route: Object, gateways: Mapping[str, Object]) -> Iterator[Route]:
+def list_httproute_routes(route: Object, gateways: Mapping[str, Object]) -> Iterator[Route]:
     """Yield the routes of an HTTPRoute. `gateways` are by `namespace/name`."""
-    origins = list(_list_origins(route, gateways))
+    origins = list(_list_listener_origins(route, gateways))
     for rule in parts(part(route, "spec"), "rules"):
         paths = [text(part(match, "path"), "value").rstrip("/") for match in parts(rule, "matches")] or [""]
         for backend in parts(rule, "backendRefs"):
             if backend.get("kind", "Service") == "Service" and backend.get("weight") != 0:
-                yield from (Route(_resolve(backend, route), scheme, host + path) for scheme, host in origins for path in paths)
+                yield from (
+                    Route(_resolve_reference(backend, route), scheme, host + path) for scheme, host in origins for path in paths
+                )
 
 
-def _list_origins(route: Object, gateways: Mapping[str, Object]) -> Iterator[tuple[str, str]]:
+def _list_listener_origins(route: Object, gateways: Mapping[str, Object]) -> Iterator[tuple[str, str]]:
     """Yield the scheme, and the host with its port, for each listener that the route names."""
     hosts = part(route, "spec").get("hostnames") or []
     for parent in parts(part(route, "spec"), "parentRefs"):
         if parent.get("kind", "Gateway") == "Service":  # a route within a service mesh
             continue
-        gateway = gateways.get(_resolve(parent, route))
+        gateway = gateways.get(_resolve_reference(parent, route))
         if gateway is None:  # members seldom may read it
             yield from (("https", host) for host in hosts)
             continue
@@ -120,11 +122,11 @@ def _match_hosts(hosts: list[str], listener: Map, gateway: Object) -> list[str]:
     return [host for host in hosts if fnmatchcase(host, own)]
 
 
-def _resolve(reference: Map, route: Object) -> str:
+def _resolve_reference(reference: Map, route: Object) -> str:
     return f"{text(reference, 'namespace') or route['metadata']['namespace']}/{text(reference, 'name')}"
 
 
-def _list_balancers(item: Object) -> list[str]:
+def _list_load_balancer_hosts(item: Object) -> list[str]:
     entries = parts(part(part(item, "status"), "loadBalancer"), "ingress")
     return [host for entry in entries if (host := text(entry, "hostname") or text(entry, "ip"))]
 

@@ -8,23 +8,23 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from pydantic import BaseModel, Field
 
-from sloth.fleet.timeline import Reference, refer
+from sloth.fleet.timeline import Reference, build_reference
 from sloth.health.addons import name_owning_entry
 from sloth.health.applications.verdict import Verdict
 from sloth.kube import EVERYWHERE, ApiError, AsyncClient, Resource
-from sloth.kube.resource import key_of, match
+from sloth.kube.resource import format_object_key, match
 from sloth.kube.wire import Object
 from sloth.kube.workloads import owners
-from sloth.kube.workloads.verdict import Tone, count_pods, is_sick, judge
+from sloth.kube.workloads.verdict import Tone, count_pods, is_sick, summarize_state
 from sloth.kube.workloads.view import part, text
 from sloth.web.overview.addresses import (
     Address,
     Route,
     add_local_port,
     describe_addresses,
-    route_balancer,
-    route_http,
-    route_ingress,
+    list_httproute_routes,
+    list_ingress_routes,
+    list_load_balancer_routes,
 )
 from sloth.web.overview.concern import TONES, Concern
 
@@ -81,12 +81,12 @@ async def _try_list(client: AsyncClient, kind: Resource, namespace: str) -> list
 
 def group_workloads(objects: Mapping[str, Sequence[Object]]) -> list[Application]:
     """Group workloads into applications. `objects` maps the full name of each kind to the objects of that kind."""
-    published = _index_published(objects)
+    published = _index_routes_by_namespace(objects)
     members: dict[tuple[str, str], dict[owners.Key, Object]] = defaultdict(dict)
     routes: dict[owners.Key, list[Route]] = {}
     for kind in _WORKLOADS:
         for item in objects.get(kind, ()):
-            key, labels = owners.key_of(kind, item), part(item["metadata"], "labels")
+            key, labels = owners.build_object_key(kind, item), part(item["metadata"], "labels")
             name = text(labels, "app.kubernetes.io/part-of") or text(labels, "app.kubernetes.io/instance") or key.name
             members[key.namespace, name][key] = item
             pod_labels = set(part(part(part(part(item, "spec"), "template"), "metadata"), "labels").items())
@@ -94,12 +94,12 @@ def group_workloads(objects: Mapping[str, Sequence[Object]]) -> list[Application
     return [_describe_application(name, workloads, routes) for (_, name), workloads in members.items()]
 
 
-def _index_published(objects: Mapping[str, Sequence[Object]]) -> dict[str, list[tuple[set[tuple[str, str]], Route]]]:
+def _index_routes_by_namespace(objects: Mapping[str, Sequence[Object]]) -> dict[str, list[tuple[set[tuple[str, str]], Route]]]:
     """Return each route with the selector of its Service, by that Service's namespace."""
-    services, gateways = ({key_of(item): item for item in objects.get(kind, ())} for kind in ("services", _GATEWAYS))
-    routes = [route for item in objects.get(_INGRESSES, ()) for route in route_ingress(item)]
-    routes += [route for item in objects.get(_ROUTES, ()) for route in route_http(item, gateways)]
-    routes += [route for item in services.values() for route in route_balancer(item)]
+    services, gateways = ({format_object_key(item): item for item in objects.get(kind, ())} for kind in ("services", _GATEWAYS))
+    routes = [route for item in objects.get(_INGRESSES, ()) for route in list_ingress_routes(item)]
+    routes += [route for item in objects.get(_ROUTES, ()) for route in list_httproute_routes(item, gateways)]
+    routes += [route for item in services.values() for route in list_load_balancer_routes(item)]
     published = defaultdict(list)
     for route in routes:
         if selector := part(part(services.get(route.service, {}), "spec"), "selector"):
@@ -113,14 +113,14 @@ def _describe_application(
     keys = sorted(workloads, key=lambda key: (not routes[key], key.name != name))
     counts = [count_pods(item) for item in workloads.values() if item["kind"] != "CronJob"]
     ready, wanted = sum(ready for ready, _ in counts), sum(wanted for _, wanted in counts)
-    tone = min((judge(item)[0] for item in workloads.values()), key=_WORST_FIRST.index)
+    tone = min((summarize_state(item)[0] for item in workloads.values()), key=_WORST_FIRST.index)
     return Application(
         name=name,
         namespace=keys[0].namespace,
         tone=tone if is_sick(tone) or ready >= wanted > 0 else "neutral",
         ready=ready,
         wanted=wanted,
-        workloads=[refer(key) for key in keys],
+        workloads=[build_reference(key) for key in keys],
         addresses=describe_addresses(route for key in keys for route in routes[key])[:MOST_ADDRESSES],
         is_in_spec=any(map(name_owning_entry, workloads.values())),
     )

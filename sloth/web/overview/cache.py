@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from sloth.errors import ManyErrors, SlothError
-from sloth.web.failures import convert
+from sloth.web.failures import convert_exception
 
 T = TypeVar("T")
-MOST_KEYS = 128
+MAX_KEYS = 128
 _REST = 5  # a load that took a second is not repeated for so many, up to a minute
-_KEPT = 120.0  # seconds; an older answer is not shown while the next is loaded
+_MAX_STALE_SECONDS = 120.0  # seconds; an older answer is not shown while the next is loaded
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class Answer(Generic[T]):
         return self.value
 
 
-class Recent(Generic[T]):
+class LruCache(Generic[T]):
     """A cache that creates values on first use, and evicts the least recently used value when full."""
 
     def __init__(self, create: Callable[[], T], most: int | None = None) -> None:
@@ -44,12 +44,12 @@ class Recent(Generic[T]):
         if key not in self.kept:
             self.kept[key] = self._create()
         self.kept.move_to_end(key)
-        if len(self.kept) > (self._most or MOST_KEYS):
+        if len(self.kept) > (self._most or MAX_KEYS):
             self.kept.popitem(last=False)
         return self.kept[key]
 
 
-class Cached(Generic[T]):
+class CachedResult(Generic[T]):
     """One cached result, which is reloaded in a background task."""
 
     def __init__(self) -> None:
@@ -80,7 +80,7 @@ class Cached(Generic[T]):
             self._expired = False
             self.task = asyncio.create_task(self._load(load))
         if self.task:
-            if old > _KEPT:
+            if old > _MAX_STALE_SECONDS:
                 self._answer = Answer()
             await asyncio.wait([self.task], timeout=patience)
         return self._answer
@@ -91,6 +91,6 @@ class Cached(Generic[T]):
             self._answer = Answer(await load())
             self._rest = min(60, _REST * (time.monotonic() - started))
         except Exception as error:
-            self._answer, self._rest = Answer(error=convert(error)), 0
+            self._answer, self._rest = Answer(error=convert_exception(error)), 0
         finally:
             self._loaded, self.task = time.monotonic(), None

@@ -7,13 +7,13 @@ from typing import Any, Literal
 
 from pydantic import BaseModel, Field
 
-from sloth.fleet.timeline import Reference, refer
-from sloth.kube.workloads.owners import Key, name_subject
+from sloth.fleet.timeline import Reference, build_reference
+from sloth.kube.workloads.owners import Key, format_key
 from sloth.kube.workloads.verdict import Tone
 from sloth.model.change import RunOperation
 from sloth.model.finding import Evidence, Finding
 from sloth.model.severity import Severity
-from sloth.web.acceptances import Acceptable, Acceptance, identify_warning
+from sloth.web.acceptances import AcceptableWarning, Acceptance, identify_warning
 from sloth.web.findings import ShownFinding
 
 TONES: dict[str, Tone] = {"healthy": "good", "warning": "warning", "unknown": "warning", "critical": "bad"}
@@ -50,7 +50,7 @@ class Concern(BaseModel):
     acceptance: Acceptance | None = None
 
 
-def identify_concern(concern: Concern) -> Acceptable | None:
+def identify_concern(concern: Concern) -> AcceptableWarning | None:
     """Return the identity under which a user can accept the concern, or None if the concern cannot be accepted."""
     if concern.severity != "warning":
         return None
@@ -59,7 +59,7 @@ def identify_concern(concern: Concern) -> Acceptable | None:
     return identify_warning(concern.code, concern.severity, subjects, concern.summary, measured=not concern.finding)
 
 
-def show_finding(rule: str, finding: Finding, key: Key | None = None, kind: str = "") -> Concern:
+def convert_to_concern(rule: str, finding: Finding, key: Key | None = None, kind: str = "") -> Concern:
     """Convert a finding to a concern. `key` identifies the affected object."""
     evidence = [fact for fact in finding.evidence if fact.source not in ("log", "env")]
     return Concern(
@@ -68,28 +68,28 @@ def show_finding(rule: str, finding: Finding, key: Key | None = None, kind: str 
         severity=finding.severity.word,
         tone="bad" if finding.severity == Severity.CRITICAL else "warning",
         kind=kind,
-        subject=name_subject(key) if key else finding.subject,
+        subject=format_key(key) if key else finding.subject,
         summary=finding.summary,
         detail=evidence[0].text if evidence else "",
         evidence=evidence,
-        about=refer(key) if key else None,
-        command=finding.hint or (kube_command("describe", key) if key else ""),
-        run=offer_run(finding.operation, finding.fix.title) if finding.fix else None,
+        about=build_reference(key) if key else None,
+        command=finding.hint or (format_kube_command("describe", key) if key else ""),
+        run=build_run_offer(finding.operation, finding.fix.title) if finding.fix else None,
     )
 
 
-def offer_run(operation: RunOperation | None, title: str) -> RunOffer | None:
+def build_run_offer(operation: RunOperation | None, title: str) -> RunOffer | None:
     """Return the button for a fix."""
     if operation is None:
         return None
     return RunOffer(label=_LABELS.get(operation.verb, title), verb=operation.verb, values=dict(operation.values))
 
 
-def kube_command(verb: str, key: Key, *more: str) -> str:
+def format_kube_command(verb: str, key: Key, *more: str) -> str:
     return " ".join(["sloth kube", verb, f"{key.kind}/{key.name}", *more, *(("-n", key.namespace) if key.namespace else ())])
 
 
-def merge_alike(concerns: Iterable[Concern]) -> list[Concern]:
+def merge_similar_concerns(concerns: Iterable[Concern]) -> list[Concern]:
     """Merge concerns with the same rule and tone into the first such concern, which lists the other subjects."""
     merged: dict[tuple[str, str], Concern] = {}
     for each in concerns:

@@ -35,7 +35,7 @@ class Sample(NamedTuple):
         index = self.names.get(name)
         return None if index is None else Reading(*self.values[4 * index : 4 * index + 4])
 
-    def add_up(self) -> Reading:
+    def sum_readings(self) -> Reading:
         return Reading(*(sum(self.values[start::4]) for start in range(4)))
 
 
@@ -64,7 +64,7 @@ class History:
         last = self.samples[-1]
         taken = [each.at for each in self.samples]
         for at in (last.at - ago for ago in range(_NODES_STEP, int(SPAN), _NODES_STEP)):
-            used = [[_find_value(past.get(name), key, at) for key in ("cpu", "memory")] for name in last.names]
+            used = [[_find_value_before(past.get(name), key, at) for key in ("cpu", "memory")] for name in last.names]
             values = [x for index, pair in enumerate(used) for x in (*pair, *last.values[4 * index + 2 : 4 * index + 4])]
             if min(values) >= 0 and all(abs(each - at) >= _NODES_STEP for each in taken):
                 self.samples.append(Sample(at, last.names, array("d", values)))
@@ -77,7 +77,7 @@ class History:
             self.samples.popleft()
 
 
-def _find_value(node: NodeHistory | None, key: str, at: float) -> float:
+def _find_value_before(node: NodeHistory | None, key: str, at: float) -> float:
     """Return the node's last value before the time `at`, or -1 if the history has a gap there."""
     points = node.series[key].points if node and key in node.series else []
     return next((value for time, value in reversed(points) if at - 1.1 * _NODES_STEP < time <= at), -1)

@@ -6,14 +6,14 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 
-from sloth.fleet.allowed import choose_namespace, read_allowed
+from sloth.fleet.allowed import choose_namespace, list_if_permitted
 from sloth.kube import AsyncClient
 from sloth.kube.wire import Object
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.owners import WORKLOADS, Key, find_workload
 from sloth.kube.workloads.requests import sum_resource
 from sloth.kube.workloads.times import when
-from sloth.kube.workloads.verdict import ENDED, is_left_over, read_state
+from sloth.kube.workloads.verdict import ENDED, is_leftover_pod, read_state
 from sloth.kube.workloads.view import part, parts, text
 
 _KINDS = (*WORKLOADS.values(), "poddisruptionbudgets.policy", "resourcequotas")
@@ -42,7 +42,7 @@ class Inventory:
         spec, status, owner = part(pod, "spec"), part(pod, "status"), find_workload(pod)
         state = read_state(pod)
         manager = controller(pod)
-        if manager and is_left_over(text(status, "phase"), text(manager, "kind")):
+        if manager and is_leftover_pod(text(status, "phase"), text(manager, "kind")):
             return
         self.states[state.words] += 1
         if status.get("phase") in ENDED:
@@ -62,15 +62,15 @@ class Inventory:
 async def take_inventory(client: AsyncClient, namespace: str) -> Inventory:
     """List and count the pods, nodes and workloads that the client may read. Raises SlothError."""
     found = Inventory(await choose_namespace(client, namespace))
-    async for pod in read_allowed(client, "pods", found.namespace, found.unread):
+    async for pod in list_if_permitted(client, "pods", found.namespace, found.unread):
         found.count_pod(pod)
     for kind in ("nodes", *_KINDS):
-        async for item in read_allowed(client, kind, found.namespace, found.unread):
-            found.objects[kind].append(_shrink(item))
+        async for item in list_if_permitted(client, kind, found.namespace, found.unread):
+            found.objects[kind].append(_strip_unused_fields(item))
     return found
 
 
-def _shrink(item: Object) -> Object:
+def _strip_unused_fields(item: Object) -> Object:
     """Remove the bulky fields that no rule reads from the object."""
     for entry in item["metadata"].get("managedFields") or ():  # the judge reads their times
         entry.pop("fieldsV1", None)

@@ -10,12 +10,12 @@ from sloth.errors import ManyErrors, SlothError
 from sloth.health.probe import Link, Probe, ProbedNode
 from sloth.kube import EVERYWHERE
 from sloth.kube.wire import Object
-from sloth.kube.workloads.verdict import Tone, judge
+from sloth.kube.workloads.verdict import Tone, summarize_state
 from sloth.kube.workloads.view import part, text
 from sloth.web.failures import Refusal
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.kube_rules import read_allocatable
-from sloth.web.overview.sources import QUICK, Sources
+from sloth.web.overview.sources import PAGE_WAIT_SECONDS, Sources
 from sloth.web.overview.usage import sample_usage
 
 
@@ -57,9 +57,9 @@ class Mesh(BaseModel):
     links: list[Link]
 
 
-async def list_rows(sources: Sources) -> list[NodeRow]:
+async def list_node_rows(sources: Sources) -> list[NodeRow]:
     """Build the node table from the Kubernetes API and the SSH probe, whichever responds. Raises SlothError or ManyErrors."""
-    api = await sources.read_inventory(patience=QUICK if sources.has_machines else None)
+    api = await sources.read_inventory(patience=PAGE_WAIT_SECONDS if sources.has_machines else None)
     below = await sources.peek_probe(urgent=bool(api.error))
     probe: Probe | None = below.value if below else None
     rows: dict[str, NodeRow] = {}
@@ -74,9 +74,9 @@ async def list_rows(sources: Sources) -> list[NodeRow]:
         raise api.error.with_traceback(None)
     else:
         await sources.read_inventory(patience=None)
-        return await list_rows(sources)
+        return await list_node_rows(sources)
     for node in probe.nodes if probe else ():
-        _add_machine(rows.setdefault(node.name, NodeRow(name=node.name)), node)
+        _add_probe_data(rows.setdefault(node.name, NodeRow(name=node.name)), node)
     with suppress(SlothError, ManyErrors):  # the rows stand without it
         history = await sample_usage(sources, "")
         for name, row in rows.items() if history.samples and history.source != "requests" else ():
@@ -89,7 +89,7 @@ async def list_rows(sources: Sources) -> list[NodeRow]:
 
 def _describe_node(node: Object, found: Inventory) -> NodeRow:
     name, labels, spec = node["metadata"]["name"], part(node["metadata"], "labels"), part(node, "spec")
-    tone, words = judge(node)
+    tone, words = summarize_state(node)
     counted = found.namespace == EVERYWHERE and "pods" not in found.unread
     cpu, memory, pods = (
         Amount(total=read_allocatable(node, each) or None, requested=found.requests[name][each] if counted else None)
@@ -111,7 +111,7 @@ def _describe_node(node: Object, found: Inventory) -> NodeRow:
     )
 
 
-def _add_machine(row: NodeRow, node: ProbedNode) -> None:
+def _add_probe_data(row: NodeRow, node: ProbedNode) -> None:
     row.recorded, row.role, row.provider = True, node.role, node.provider
     row.region, row.version = row.region or node.region, row.version or node.version
     row.cpu.total, row.memory.total = row.cpu.total or node.cpu, row.memory.total or node.memory

@@ -6,7 +6,7 @@ from sloth.fleet.timeline import Reference
 from sloth.health.applications.rule import AREA
 from sloth.health.pods import WORKLOAD_CODES
 from sloth.health.probe import Check, Probe
-from sloth.web.overview.concern import Concern, offer_run
+from sloth.web.overview.concern import Concern, build_run_offer
 
 _WARNS_OF_NOW = ("nodes", "pools", "pods", "addons")  # warnings of the other areas are about what is to come
 _CONSEQUENCES = {
@@ -17,7 +17,7 @@ _SEEN_BY_API = ("node-not-ready", "node-pressure", "node-cordoned")
 _EXPIRY = ("certificate-expiring", "certificate-expired")
 
 
-def sort_findings(probe: Probe, *, api_is_read: bool, outage: bool = False) -> tuple[list[Concern], list[Concern]]:
+def split_problems_and_risks(probe: Probe, *, api_is_read: bool, outage: bool = False) -> tuple[list[Concern], list[Concern]]:
     """Split the probe's findings into problems and risks.
 
     Findings that only follow from another problem, or that the API reports more recently, are left out.
@@ -25,7 +25,7 @@ def sort_findings(probe: Probe, *, api_is_read: bool, outage: bool = False) -> t
     names = {node.name for node in probe.nodes}
     unreachable = {node.name for node in probe.nodes if not node.answers}
     broken = any(each.severity == "critical" for each in probe.findings)
-    stopped = is_stopped(probe)
+    stopped = is_cluster_stopped(probe)
     applications = {verdict.name for verdict in probe.applications}
     problems: list[Check] = []
     risks: list[Check] = []
@@ -39,19 +39,19 @@ def sort_findings(probe: Probe, *, api_is_read: bool, outage: bool = False) -> t
             continue
         (risks if check.severity == "warning" and check.area not in _WARNS_OF_NOW else problems).append(check)
     risks += [risk for risk in probe.risks if not (api_is_read and risk.code == "pods-restarting")]
-    return _convert(problems, names), _convert(risks, names)
+    return _convert_to_concerns(problems, names), _convert_to_concerns(risks, names)
 
 
 def _is_seen_by_api(check: Check) -> bool:
     return check.code in _SEEN_BY_API or (check.area == "pods" and check.code in WORKLOAD_CODES)
 
 
-def is_stopped(probe: Probe) -> bool:
+def is_cluster_stopped(probe: Probe) -> bool:
     """Whether somebody has switched the whole cluster off."""
     return any(each.code == "cluster-stopped" for each in probe.findings)
 
 
-def _convert(checks: list[Check], nodes: set[str]) -> list[Concern]:
+def _convert_to_concerns(checks: list[Check], nodes: set[str]) -> list[Concern]:
     """Convert the checks to one concern for each area and fix, because all certificates of a cluster expire together."""
     merged: dict[tuple[str, str, str], Concern] = {}
     for check in checks:
@@ -66,7 +66,7 @@ def _convert(checks: list[Check], nodes: set[str]) -> list[Concern]:
             detail=_CONSEQUENCES.get(check.area, "") if check.severity == "warning" else "",
             about=Reference(kind="nodes", namespace="", name=check.subject) if check.subject in nodes else None,
             command=check.hint,
-            run=offer_run(check.run, check.fix),
+            run=build_run_offer(check.run, check.fix),
         )
         alike = check.hint if check.area == "certificates" else check.summary
         first = merged.setdefault((check.area, check.severity, alike), concern)

@@ -2,35 +2,35 @@
 
 from __future__ import annotations
 
-from sloth.assistant.diagnosis.cause import Cause, quote
+from sloth.assistant.diagnosis.cause import Cause, create_evidence
 from sloth.fleet.timeline import Reference
 from sloth.health.applications.rule import suggest_diagnosis
-from sloth.model.finding import Part
-from sloth.web.findings import show_cause
+from sloth.model.finding import ObjectRef
+from sloth.web.findings import convert_cause
 from sloth.web.overview.concern import Concern
 
 _NODE_CAUSES = ("machine-down", "node-silent", "service-stopped")
 
 
-def join_symptoms(problems: list[Concern]) -> list[Concern]:
+def merge_symptoms(problems: list[Concern]) -> list[Concern]:
     """Return the problems without those that only repeat another, or follow from it."""
-    diagnosed = {command for problem in problems for command in _list_next_steps(problem)}
+    diagnosed = {command for problem in problems for command in _list_diagnosis_commands(problem)}
     # The check of an addon names its workload only in its command.
     kept = [problem for problem in problems if not (problem.rule == "addons" and problem.command in diagnosed)]
     kept = [single for problem in kept for single in _split_by_node(problem)]
     for code in _NODE_CAUSES:
         for cause in [problem for problem in kept if problem.code == code and problem.about]:
-            symptoms = [problem for problem in kept if _follows(problem, cause)]
+            symptoms = [problem for problem in kept if _is_symptom_of(problem, cause)]
             if symptoms:
                 joined = _add_symptoms(cause, symptoms)
                 kept = [joined if problem is cause else problem for problem in kept if problem not in symptoms]
     return kept
 
 
-def _list_next_steps(problem: Concern) -> list[str]:
+def _list_diagnosis_commands(problem: Concern) -> list[str]:
     mentions = [problem.finding, *problem.finding.affects] if problem.finding else []
     return [
-        suggest_diagnosis(Part(mention.subject.split()[0], mention.about.namespace, mention.about.name))
+        suggest_diagnosis(ObjectRef(mention.subject.split()[0], mention.about.namespace, mention.about.name))
         for mention in mentions
         if mention.about
     ]
@@ -46,7 +46,7 @@ def _split_by_node(problem: Concern) -> list[Concern]:
     ]
 
 
-def _follows(problem: Concern, cause: Concern) -> bool:
+def _is_symptom_of(problem: Concern, cause: Concern) -> bool:
     if problem.about != cause.about or problem.others:
         return False
     return problem.code == "node-not-ready" or (cause.code != "service-stopped" and problem.rule == "etcd")
@@ -54,8 +54,8 @@ def _follows(problem: Concern, cause: Concern) -> bool:
 
 def _add_symptoms(cause: Concern, symptoms: list[Concern]) -> Concern:
     subject = f"Node {cause.subject}"
-    effects = quote("effect", *(f"{subject}: {symptom.summary}" for symptom in symptoms))
+    effects = create_evidence("effect", *(f"{subject}: {symptom.summary}" for symptom in symptoms))
     affected = [mention.subject for symptom in symptoms if symptom.finding for mention in symptom.finding.affects]
     evidence = (*cause.evidence, *effects, *(fact for symptom in symptoms for fact in symptom.evidence))
     found = Cause(code=cause.code, subject=subject, summary=cause.summary, evidence=evidence, affects=tuple(affected))
-    return cause.model_copy(update={"finding": show_cause(found)})
+    return cause.model_copy(update={"finding": convert_cause(found)})

@@ -17,12 +17,12 @@ from sloth.assistant.probing.pods import Socket
 from sloth.errors import ConnectError, SlothError
 from sloth.files.prepared_types import prepare
 from sloth.fleet import ClusterInfo
-from sloth.fleet.allowed import PATIENCE
+from sloth.fleet.allowed import API_TIMEOUT
 from sloth.fleet.review import GROUP
 from sloth.fleet.scope import open_scope
-from sloth.fleet.threads import run_detached
+from sloth.fleet.threads import run_in_daemon_thread
 from sloth.health.probe import Probe
-from sloth.hints import with_cluster, with_options
+from sloth.hints import add_cluster_option, add_selection_options
 from sloth.kube import ApiError, AsyncClient, wire
 from sloth.model.options import Options
 from sloth.web import rights
@@ -31,7 +31,7 @@ from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ClusterDep, ServerDep
 from sloth.web.failures import Refusal
 from sloth.web.overview.applications import Applications, read_applications
-from sloth.web.overview.cache import Answer, Cached, Recent
+from sloth.web.overview.cache import Answer, CachedResult, LruCache
 from sloth.web.overview.history import History
 from sloth.web.overview.inventory import Inventory, take_inventory
 from sloth.web.overview.survey import Survey, take_survey
@@ -42,14 +42,14 @@ from sloth.web.server import Server
 PROBE_AGE, URGENT_PROBE_AGE, OUTDATED_PROBE_AGE = 30.0, 10.0, 3.0
 INVENTORY_AGE = 3.0
 SURVEY_AGE = 15.0  # it costs a request for each kind
-QUICK = 2.0  # a page gets what there is by then
-YES_LASTS = 15 * 60.0  # while the API server cannot review the right again
+PAGE_WAIT_SECONDS = 2.0  # a page gets what there is by then
+PERMISSION_GRACE_SECONDS = 15 * 60.0  # while the API server cannot review the right again
 
 
 @dataclass
-class _Review:
+class _PermissionReview:
     allowed_at: float = float("-inf")
-    answer: Cached[bool] = field(default_factory=Cached)
+    answer: CachedResult[bool] = field(default_factory=CachedResult)
 
 
 @dataclass
@@ -59,16 +59,16 @@ class Caches:
     The rest is cached per user.
     """
 
-    probes: Recent[Cached[Probe]] = field(default_factory=lambda: Recent(Cached))
-    answers: Recent[Cached[Any]] = field(default_factory=lambda: Recent(Cached))
-    sockets: Recent[Cached[list[Socket]]] = field(default_factory=lambda: Recent(Cached, most=1024))
-    log_counts: Recent[LogCounts] = field(default_factory=lambda: Recent(dict))
-    histories: Recent[History] = field(default_factory=lambda: Recent(History))
-    reviews: Recent[_Review] = field(default_factory=lambda: Recent(_Review))
+    probes: LruCache[CachedResult[Probe]] = field(default_factory=lambda: LruCache(CachedResult))
+    answers: LruCache[CachedResult[Any]] = field(default_factory=lambda: LruCache(CachedResult))
+    sockets: LruCache[CachedResult[list[Socket]]] = field(default_factory=lambda: LruCache(CachedResult, most=1024))
+    log_counts: LruCache[LogCounts] = field(default_factory=lambda: LruCache(dict))
+    histories: LruCache[History] = field(default_factory=lambda: LruCache(History))
+    reviews: LruCache[_PermissionReview] = field(default_factory=lambda: LruCache(_PermissionReview))
     lists: WatchedLists = field(default_factory=WatchedLists)
     # For graphs, and shared like probes: samples are large, and each reader logs in to every node of its cluster.
-    samples: Recent[Cached[Samples | None]] = field(default_factory=lambda: Recent(Cached, most=24))
-    readers: Recent[asyncio.Semaphore] = field(default_factory=lambda: Recent(lambda: asyncio.Semaphore(2)))
+    samples: LruCache[CachedResult[Samples | None]] = field(default_factory=lambda: LruCache(CachedResult, most=24))
+    readers: LruCache[asyncio.Semaphore] = field(default_factory=lambda: LruCache(lambda: asyncio.Semaphore(2)))
 
     async def close(self) -> None:
         tasks = [each.task for each in (*self.probes.kept.values(), *self.answers.kept.values()) if each.task]
@@ -101,7 +101,7 @@ class Sources:
         """Return the caller's client with lists that watches keep current, for data that a page reads repeatedly."""
         return self.caches.lists.attach(client, self.server.clusters, self.cluster.name, self.caller.actor)
 
-    async def read_inventory(self, namespace: str = "", patience: float | None = QUICK) -> Answer[Inventory]:
+    async def read_inventory(self, namespace: str = "", patience: float | None = PAGE_WAIT_SECONDS) -> Answer[Inventory]:
         async def load() -> Inventory:
             try:
                 async with self.server.clusters.open(self.cluster.name, self.caller.actor) as client:
@@ -120,21 +120,25 @@ class Sources:
 
         cached = self.caches.answers[*self.key, "survey", namespace]
         cached.expire_on_change((inventory.ready_pods, inventory.states))
-        return await cached.get(load, age=INVENTORY_AGE if cached.has_failed else SURVEY_AGE, patience=QUICK)
+        return await cached.get(load, age=INVENTORY_AGE if cached.has_failed else SURVEY_AGE, patience=PAGE_WAIT_SECONDS)
 
     async def read_applications(self, namespace: str) -> Answer[Applications]:
         async def load() -> Applications:
             async with self.server.clusters.open(self.cluster.name, self.caller.actor) as client:
                 return await read_applications(self.follow(client), namespace)
 
-        return await self.caches.answers[*self.key, "applications", namespace].get(load, age=INVENTORY_AGE, patience=QUICK)
+        return await self.caches.answers[*self.key, "applications", namespace].get(
+            load, age=INVENTORY_AGE, patience=PAGE_WAIT_SECONDS
+        )
 
     async def read_acceptances(self) -> dict[str, Acceptance]:
         async def load() -> dict[str, Acceptance]:
             async with self.server.clusters.open(self.cluster.name, self.caller.actor) as client:
                 return await read_acceptances(client)
 
-        return (await self.caches.answers[*self.key, "acceptances"].get(load, age=INVENTORY_AGE, patience=QUICK)).value or {}
+        return (
+            await self.caches.answers[*self.key, "acceptances"].get(load, age=INVENTORY_AGE, patience=PAGE_WAIT_SECONDS)
+        ).value or {}
 
     def forget_acceptances(self) -> None:
         self.caches.answers.kept.pop((*self.key, "acceptances"), None)
@@ -148,7 +152,9 @@ class Sources:
             return None
         age = OUTDATED_PROBE_AGE if is_outdated else URGENT_PROBE_AGE if urgent else PROBE_AGE
         cached = self.caches.probes[self.cluster.name]
-        return await cached.get(self._probe, age=age, patience=QUICK if is_outdated else 0, urgent=urgent or is_outdated)
+        return await cached.get(
+            self._run_probe, age=age, patience=PAGE_WAIT_SECONDS if is_outdated else 0, urgent=urgent or is_outdated
+        )
 
     async def await_probe(self) -> Probe:
         """Return a recent probe, and wait for a new probe if necessary. Raises SlothError or ManyErrors."""
@@ -158,7 +164,7 @@ class Sources:
         if not await self.may_probe():
             hint = f"ask an administrator for a ClusterRole with the verb get on health.{GROUP}"
             raise Refusal(403, "web/forbidden", f"{self.caller.name} may not get health", hint=hint)
-        return (await self.caches.probes[self.cluster.name].get(self._probe, age=PROBE_AGE, patience=None)).unwrap()
+        return (await self.caches.probes[self.cluster.name].get(self._run_probe, age=PROBE_AGE, patience=None)).unwrap()
 
     def complete_hint(self, hint: str) -> str:
         """Add the options for this cluster to a suggested command. Only the owner's command names the server's directories."""
@@ -168,7 +174,9 @@ class Sources:
         if self.cluster.source == "context":
             return hint.replace("sloth kube ", f"sloth kube --context {shlex.quote(name)} ", 1)
         options = self.server.clusters.options if self.caller.actor.is_owner and not self.server.demo else Options()
-        return with_options(with_cluster(hint, shlex.quote(name)), replace(options, cluster=name, files=(), env="", command=()))
+        return add_selection_options(
+            add_cluster_option(hint, shlex.quote(name)), replace(options, cluster=name, files=(), env="", command=())
+        )
 
     async def may_probe(self) -> bool:
         """Whether the caller may see what is read from the machines."""
@@ -178,19 +186,22 @@ class Sources:
 
         async def load() -> bool:
             try:
-                async with asyncio.timeout(PATIENCE), self.server.clusters.open(self.cluster.name, self.caller.actor) as client:
-                    allowed = await rights.is_allowed(self.caller, client.with_timeout(PATIENCE), "get", "health")
+                async with (
+                    asyncio.timeout(API_TIMEOUT),
+                    self.server.clusters.open(self.cluster.name, self.caller.actor) as client,
+                ):
+                    allowed = await rights.is_allowed(self.caller, client.with_timeout(API_TIMEOUT), "get", "health")
             except (SlothError, TimeoutError) as error:
-                return is_outage(error) and time.monotonic() - review.allowed_at < YES_LASTS
+                return is_outage(error) and time.monotonic() - review.allowed_at < PERMISSION_GRACE_SECONDS
             review.allowed_at = time.monotonic() if allowed else float("-inf")
             return allowed
 
         return (await review.answer.get(load, age=INVENTORY_AGE, patience=None)).unwrap()
 
-    async def _probe(self) -> Probe:
+    async def _run_probe(self) -> Probe:
         if self.cluster.source == "record":
             options = replace(self.server.clusters.options, cluster=self.cluster.name_in_source, files=(), env="")
-            return await run_detached(lambda: _probe_cluster(options), "probe")
+            return await run_in_daemon_thread(lambda: _probe_cluster(options), "probe")
         async with self.server.clusters.open(self.cluster.name, self.caller.actor) as client:
             return msgspec.convert(await client.ask(wire.Request("GET", "/demo/probe")), prepare(Probe))
 

@@ -17,16 +17,16 @@ from sloth.kube import EVERYWHERE
 from sloth.kube.workloads.verdict import Tone, is_node_ready
 from sloth.model.words import pluralize
 from sloth.terminal.times import age
-from sloth.web.failures import Problem, describe
+from sloth.web.failures import Problem, serialize_error
 from sloth.web.overview import kube_rules
 from sloth.web.overview.applications import Applications, rank_applications
 from sloth.web.overview.cache import Answer
 from sloth.web.overview.concern import Concern, identify_concern
 from sloth.web.overview.inventory import Inventory
-from sloth.web.overview.probe_rules import is_stopped, sort_findings
-from sloth.web.overview.root_causes import join_symptoms
+from sloth.web.overview.probe_rules import is_cluster_stopped, split_problems_and_risks
+from sloth.web.overview.root_causes import merge_symptoms
 from sloth.web.overview.sources import Sources, is_outage
-from sloth.web.overview.survey import Survey, report_unread
+from sloth.web.overview.survey import Survey, build_unread_concern
 from sloth.web.runs.simulated import SIMULATED_VERBS
 
 MOST_CONCERNS = 100
@@ -56,7 +56,7 @@ class Overview(BaseModel):
     probed_at: float | None = Field(description="Unix seconds.")
 
 
-async def summarize(sources: Sources, namespace: str) -> Overview:
+async def build_overview(sources: Sources, namespace: str) -> Overview:
     """Build the overview of a cluster or namespace. Returns within seconds, even if parts of the cluster are down."""
     await sources.peek_probe()  # so that it runs meanwhile
     api = await sources.read_inventory(namespace)
@@ -64,7 +64,7 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
     below = None if found and namespace not in ("", EVERYWHERE) else await sources.peek_probe(urgent=outage)
     survey: Answer[Survey] = await sources.read_survey(namespace, found) if found else Answer()
     applications = (await sources.read_applications(found.namespace)).value if found else None
-    probed = below or await _peek_sites(sources, applications, found.namespace if found else namespace)
+    probed = below or await _peek_application_probe(sources, applications, found.namespace if found else namespace)
     problems, risks = _gather_concerns(found, survey, probed, outage=outage)
     acceptances = await sources.read_acceptances() if found else {}
     for concern in (*problems, *risks):
@@ -73,18 +73,18 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
             concern.id = warning.id
             concern.acceptance = warning.find_acceptance(acceptances)
     problems.sort(key=lambda concern: concern.acceptance is not None)
-    unread = _list_unread(found, survey.value)
-    surveying = found is not None and _name_state(survey) == "pending"
-    tone, sentence = _judge_cluster(
-        sources.cluster.name, api, survey.value, problems, unread, pending=surveying or _name_state(probed) == "pending"
+    unread = _list_unread_kinds(found, survey.value)
+    surveying = found is not None and _get_load_state(survey) == "pending"
+    tone, sentence = _summarize_health(
+        sources.cluster.name, api, survey.value, problems, unread, pending=surveying or _get_load_state(probed) == "pending"
     )
-    if outage and below and below.value and is_stopped(below.value):
+    if outage and below and below.value and is_cluster_stopped(below.value):
         outage, sentence = False, f"{sources.cluster.name} is stopped."
     verdicts = [each for each in _list_verdicts(probed) if found and found.namespace in (EVERYWHERE, each.namespace)]
     applications = rank_applications(applications, problems, verdicts) if applications else None
     problems, risks = problems[:MOST_CONCERNS], risks[:MOST_CONCERNS]
     for each in (*problems, *risks):
-        _adapt_remedy(each, sources)
+        _adapt_fix_to_server(each, sources)
     facts = [*(_describe_inventory(found) if found else ()), *(_describe_probe(below.value) if below and below.value else ())]
     caveats_from = len(facts)
     if tone == "good" and found and found.ready_pods:
@@ -101,16 +101,16 @@ async def summarize(sources: Sources, namespace: str) -> Overview:
         problems=problems,
         risks=risks,
         unread=unread,
-        api="pending" if surveying else _name_state(api),
-        api_error=_describe(api.error) if api.error else None,
+        api="pending" if surveying else _get_load_state(api),
+        api_error=_describe_error(api.error) if api.error else None,
         outage=outage,
-        machines=_name_state(probed),
+        machines=_get_load_state(probed),
         service=below.value.service if below and below.value else "",
         probed_at=below.value.at if below and below.value else None,
     )
 
 
-async def _peek_sites(sources: Sources, applications: Applications | None, namespace: str) -> Answer[Probe] | None:
+async def _peek_application_probe(sources: Sources, applications: Applications | None, namespace: str) -> Answer[Probe] | None:
     """Return the last probe with only its findings about the applications in this namespace. None if there are none."""
     answer = await sources.peek_probe()
     verdicts = [each for each in answer.value.applications if each.namespace == namespace] if answer and answer.value else []
@@ -124,17 +124,17 @@ async def _peek_sites(sources: Sources, applications: Applications | None, names
 
 
 def _list_verdicts(probed: Answer[Probe] | None) -> list[Verdict]:
-    return probed.value.applications if probed and probed.value and not is_stopped(probed.value) else []
+    return probed.value.applications if probed and probed.value and not is_cluster_stopped(probed.value) else []
 
 
-def _list_unread(found: Inventory | None, survey: Survey | None) -> list[str]:
+def _list_unread_kinds(found: Inventory | None, survey: Survey | None) -> list[str]:
     """Name each hidden kind once. The survey names built-in kinds without their group."""
     unread = found.unread if found else []
     named = {*unread, *(kind.partition(".")[0] for kind in unread)}
     return [*unread, *(kind for kind in (survey.unread if survey else ()) if kind not in named)]
 
 
-def _adapt_remedy(concern: Concern, sources: Sources) -> None:
+def _adapt_fix_to_server(concern: Concern, sources: Sources) -> None:
     """Keep only the run and the command that work for this cluster and server."""
     server = sources.server
     is_simulated = server.demo and concern.run and concern.run.verb in SIMULATED_VERBS
@@ -150,9 +150,9 @@ def _gather_concerns(
     risks: list[Concern] = []
     if below and below.value:
         whole = bool(found and found.namespace == EVERYWHERE and not {"pods", "nodes"} & set(found.unread))
-        problems, risks = sort_findings(below.value, api_is_read=whole, outage=outage)
+        problems, risks = split_problems_and_risks(below.value, api_is_read=whole, outage=outage)
     elif below and below.error:
-        error = _describe(below.error)
+        error = _describe_error(below.error)
         problems = [
             Concern(
                 rule="probe",
@@ -170,19 +170,19 @@ def _gather_concerns(
         risks += [risk for risk in kube_rules.find_risks(found) if not (risk.code == "out-of-memory" and risk.about in explained)]
     problems += surveyed
     if survey.error:
-        problems.append(report_unread("Workloads and other objects", _describe(survey.error).summary))
-    return sorted(join_symptoms(problems), key=lambda each: each.tone != "bad"), risks
+        problems.append(build_unread_concern("Workloads and other objects", _describe_error(survey.error).summary))
+    return sorted(merge_symptoms(problems), key=lambda each: each.tone != "bad"), risks
 
 
-def _describe(error: SlothError | ManyErrors) -> Problem:
-    return Problem.model_validate(describe(error))
+def _describe_error(error: SlothError | ManyErrors) -> Problem:
+    return Problem.model_validate(serialize_error(error))
 
 
-def _name_state(answer: Answer[Probe] | Answer[Inventory] | Answer[Survey] | None) -> State:
+def _get_load_state(answer: Answer[Probe] | Answer[Inventory] | Answer[Survey] | None) -> State:
     return "none" if answer is None else "read" if answer.value else "failed" if answer.error else "pending"
 
 
-def _judge_cluster(
+def _summarize_health(
     name: str, api: Answer[Inventory], survey: Survey | None, problems: list[Concern], unread: list[str], *, pending: bool
 ) -> tuple[Tone, str]:
     if api.error:
@@ -191,7 +191,7 @@ def _judge_cluster(
         return "neutral", f"Waiting for the API server of {name}…"
     what = name if api.value.namespace == EVERYWHERE else f"Namespace {api.value.namespace}"
     if problems:
-        return _count_problems(what, problems)
+        return _summarize_problems(what, problems)
     scope_name = name if what == name else f"namespace {api.value.namespace}"
     if "pods" in unread or pending:
         return "neutral", f"You may not list the pods of {scope_name}." if "pods" in unread else f"Checking {scope_name}…"
@@ -204,7 +204,7 @@ def _judge_cluster(
     return ("neutral", f"No problem in what you may see of {scope_name}.") if is_partial else ("good", f"{what} is healthy.")
 
 
-def _count_problems(what: str, problems: list[Concern]) -> tuple[Tone, str]:
+def _summarize_problems(what: str, problems: list[Concern]) -> tuple[Tone, str]:
     count = sum(concern.acceptance is None for concern in problems)
     if count:
         return problems[0].tone, f"{what} has {pluralize(count, 'problem')}."

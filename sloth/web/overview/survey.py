@@ -8,17 +8,17 @@ from dataclasses import dataclass, field, replace
 from sloth.assistant.diagnosis.applications import apply_verdicts
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.passive import SurveyReader
-from sloth.assistant.diagnosis.questions import Start, start_everywhere
+from sloth.assistant.diagnosis.questions import Start, start_survey
 from sloth.assistant.diagnosis.reader import Ages, LogCounts, Reader
-from sloth.assistant.diagnosis.tree import investigate_with
+from sloth.assistant.diagnosis.tree import investigate_with_reader
 from sloth.fleet.allowed import choose_namespace
 from sloth.fleet.scope import Scope
 from sloth.health.applications.verdict import Verdict
 from sloth.kube.workloads.owners import WORKLOADS, Key
-from sloth.model.finding import Finding, quote
+from sloth.model.finding import Finding, create_evidence
 from sloth.model.severity import Severity
-from sloth.web.findings import show_cause
-from sloth.web.overview.concern import Concern, show_finding
+from sloth.web.findings import convert_cause
+from sloth.web.overview.concern import Concern, convert_to_concern
 
 _RULES = {
     **dict.fromkeys(WORKLOADS.values(), "workload"),
@@ -46,7 +46,7 @@ class Survey:
         owners = {str(part): verdict.name for verdict in verdicts for part in verdict.parts}
         problems = []
         for cause in apply_verdicts(self.causes, verdicts, is_routine=True):
-            problem = _show_problem(cause, self.ages)
+            problem = _convert_cause_to_concern(cause, self.ages)
             problem.application = owners.get(cause.subject, "")
             problems.append(problem)
         return [*problems, *(problem.model_copy() for problem in self.problems[len(self.causes) :])]
@@ -58,32 +58,36 @@ async def take_survey(scope: Scope, namespace: str, counts: LogCounts | None = N
     unread: set[str] = set()
 
     async def start(reader: Reader) -> Start:
-        first = await start_everywhere(reader, chosen_namespace)
+        first = await start_survey(reader, chosen_namespace)
         # Bindings give only suspicions, which a survey drops. What rules miss later hides a cause, but no problem.
         unread.update(reader.unread - {"rolebindings"})
         return replace(first, objects=[item for item in first.objects if item["kind"] != "RoleBinding"])
 
     reader = SurveyReader(scope, counts)
-    report = await investigate_with(reader, start)
-    problems = [_show_problem(cause, report.ages) for cause in report.causes]
-    problems += [report_unread(kind, why) for kind, why in sorted(reader.failed.items())]
+    report = await investigate_with_reader(reader, start)
+    problems = [_convert_cause_to_concern(cause, report.ages) for cause in report.causes]
+    problems += [build_unread_concern(kind, why) for kind, why in sorted(reader.failed.items())]
     return Survey(problems, sorted(unread - reader.failed.keys()), report.basis, report.reservation, report.causes, report.ages)
 
 
-def _show_problem(cause: Cause, ages: Ages) -> Concern:
-    finding = show_cause(cause, ages)
+def _convert_cause_to_concern(cause: Cause, ages: Ages) -> Concern:
+    finding = convert_cause(cause, ages)
     cleaned = replace(cause, summary=finding.summary)
     if about := finding.about:
         kind = finding.subject.split()[0].partition(".")[0]
-        concern = show_finding(_RULES.get(about.kind, "object"), cleaned, Key(about.kind, about.namespace, about.name), kind)
+        concern = convert_to_concern(
+            _RULES.get(about.kind, "object"), cleaned, Key(about.kind, about.namespace, about.name), kind
+        )
     else:
-        concern = show_finding("control-plane", cleaned)
+        concern = convert_to_concern("control-plane", cleaned)
     concern.finding = finding
     return concern
 
 
-def report_unread(what: str, why: str) -> Concern:
+def build_unread_concern(what: str, why: str) -> Concern:
     """Return a concern which says that `what` could not be read."""
     summary = "they could not be checked"
-    finding = Finding(code="not-read", severity=Severity.UNKNOWN, subject=what, summary=summary, evidence=quote("status", why))
-    return show_finding("unread", finding)
+    finding = Finding(
+        code="not-read", severity=Severity.UNKNOWN, subject=what, summary=summary, evidence=create_evidence("status", why)
+    )
+    return convert_to_concern("unread", finding)

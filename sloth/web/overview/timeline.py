@@ -7,10 +7,18 @@ import asyncio
 from sloth.errors import SlothError
 from sloth.fleet.allowed import choose_namespace
 from sloth.fleet.scope import Scope
-from sloth.fleet.timeline import Change, choose_newest, may_list_runs, read_audit, read_cluster, read_deploys, read_journal
+from sloth.fleet.timeline import (
+    Change,
+    can_list_runs,
+    choose_newest,
+    read_audit_changes,
+    read_deploys,
+    read_operation_log,
+    read_rollouts_and_events,
+)
 from sloth.kube.workloads.verdict import Tone
 from sloth.terminal.times import age
-from sloth.web.overview.cache import Cached
+from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.sources import Sources, is_outage
 from sloth.web.runs.store import Run, RunStore
 
@@ -29,18 +37,18 @@ async def list_changes(sources: Sources, namespace: str) -> list[Change]:
         async with sources.server.clusters.open(sources.cluster.name, sources.caller.actor) as client:
             try:
                 place = await choose_namespace(client, namespace)
-                found += await read_cluster(sources.follow(client), place) + await read_deploys(client, place)
+                found += await read_rollouts_and_events(sources.follow(client), place) + await read_deploys(client, place)
             except SlothError as error:
                 if not (is_outage(error) and sources.caller.actor.is_owner):
                     raise
             options, actor = sources.server.clusters.options, sources.caller.actor
             scope = Scope(cluster=sources.cluster, client=client, options=options, actor=actor, namespace=namespace)
-            found += await read_audit(scope)
-            if await may_list_runs(scope):
+            found += await read_audit_changes(scope)
+            if await can_list_runs(scope):
                 found += await asyncio.to_thread(_read_runs, scope, RunStore(sources.server.folder))
         return choose_newest(found, None)
 
-    cached: Cached[list[Change]] = sources.caches.answers[*sources.key, "timeline", namespace]
+    cached: CachedResult[list[Change]] = sources.caches.answers[*sources.key, "timeline", namespace]
     return (await cached.get(load, age=_AGE, patience=None)).unwrap()
 
 
@@ -50,7 +58,7 @@ def _read_runs(scope: Scope, store: RunStore) -> list[Change]:
     A logged run that began during a server run is the same run, because the lock allows only one at a time.
     """
     runs = store.list(scope.cluster.name)
-    return [*map(_describe_run, runs), *read_journal(scope, [(each.started, each.ended) for each in runs])]
+    return [*map(_describe_run, runs), *read_operation_log(scope, [(each.started, each.ended) for each in runs])]
 
 
 def _describe_run(run: Run) -> Change:

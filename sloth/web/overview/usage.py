@@ -10,18 +10,18 @@ from urllib.parse import quote
 
 from pydantic import BaseModel, Field
 
-from sloth.assistant.insights.evidence import Past, read_over_ssh
+from sloth.assistant.insights.evidence import UsageHistory, read_history_over_ssh
 from sloth.errors import ConnectError
-from sloth.fleet.allowed import PATIENCE
+from sloth.fleet.allowed import API_TIMEOUT
 from sloth.kube import EVERYWHERE, ApiError
 from sloth.kube.wire import Object, Request
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.kube.workloads.view import part, parts
-from sloth.web.overview.cache import Cached
+from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.history import SPAN, STEP, History, Reading, Source
 from sloth.web.overview.inventory import Inventory
 from sloth.web.overview.kube_rules import read_allocatable
-from sloth.web.overview.sources import QUICK, Sources
+from sloth.web.overview.sources import PAGE_WAIT_SECONDS, Sources
 
 _METRICS = "/apis/metrics.k8s.io/v1beta1"
 
@@ -55,18 +55,18 @@ async def sample_usage(sources: Sources, namespace: str) -> History:
         answer = await sources.read_inventory(namespace, patience=None)
         found = answer.value
         if sources.server.demo and not history.samples and found and found.namespace == EVERYWHERE:
-            await _add_simulated_past(sources, found, history)
+            await _add_demo_history(sources, found, history)
         if found and (readings := await _read_metrics(sources, found)):
             history.add("metrics", time.time(), readings)
-        elif (not found or found.namespace == EVERYWHERE) and (probed := await _read_machines(sources)):
+        elif (not found or found.namespace == EVERYWHERE) and (probed := await _read_probed_usage(sources)):
             history.add("machines", *probed)
         else:
-            history.add("requests", time.time(), _read_requests(answer.unwrap()))
+            history.add("requests", time.time(), _read_pod_requests(answer.unwrap()))
         if history.source != "requests" and "" not in history.samples[-1].names:
-            await _add_nodes_past(sources, history)
+            await _add_node_history(sources, history)
         return history
 
-    answer = await sources.caches.answers[*sources.key, "usage", namespace].get(load, age=STEP, patience=QUICK)
+    answer = await sources.caches.answers[*sources.key, "usage", namespace].get(load, age=STEP, patience=PAGE_WAIT_SECONDS)
     return answer.unwrap() if answer.error else history
 
 
@@ -74,18 +74,18 @@ def describe_usage(history: History, most_nodes: int) -> Usage:
     """Return the total usage, and the usage of the `most_nodes` busiest nodes."""
     samples = list(history.samples)
     latest = {name: each for name in samples[-1].names if name and (each := samples[-1].read(name))} if samples else {}
-    busiest = sorted(latest, key=lambda name: -_rate_load(latest[name]))[:most_nodes]
+    busiest = sorted(latest, key=lambda name: -_compute_load_ratio(latest[name]))[:most_nodes]
     return Usage(
         source=history.source,
         times=[round(each.at, 1) for each in samples],
-        total=_build_series("", [each.add_up() for each in samples]),
+        total=_build_series("", [each.sum_readings() for each in samples]),
         nodes=[_build_series(name, [each.read(name) for each in samples]) for name in busiest],
         age=round(time.time() - samples[-1].at, 1) if samples else None,
         sampled_nodes=len(latest),
     )
 
 
-def _rate_load(reading: Reading) -> float:
+def _compute_load_ratio(reading: Reading) -> float:
     return max(reading.cpu / (reading.cpu_total or 1), reading.memory / (reading.memory_total or 1 << 30))
 
 
@@ -109,47 +109,47 @@ async def _read_metrics(sources: Sources, found: Inventory) -> dict[str, Reading
     path = f"{_METRICS}/nodes" if whole else f"{_METRICS}/namespaces/{quote(found.namespace, safe='')}/pods"
     async with sources.server.clusters.open(sources.cluster.name, sources.caller.actor) as client:
         try:
-            items = parts(await client.with_timeout(PATIENCE).ask(Request("GET", path)), "items")
+            items = parts(await client.with_timeout(API_TIMEOUT).ask(Request("GET", path)), "items")
         except (ApiError, ConnectError):
             return {}
     if whole:
-        return _read_nodes(items, found)
+        return _read_node_usage(items, found)
     containers = [dict(each) for pod in items for each in parts(pod, "containers")]
     return {"": Reading(*_sum_usage(containers), 0, 0)} if items else {}
 
 
-async def _add_simulated_past(sources: Sources, found: Inventory, history: History) -> None:
+async def _add_demo_history(sources: Sources, found: Inventory, history: History) -> None:
     async with sources.server.clusters.open(sources.cluster.name, sources.caller.actor) as client:
         for sample in parts(await client.ask(Request("GET", "/demo/past-metrics")), "items"):
-            history.add("metrics", sample["at"], _read_nodes(parts(sample, "items"), found))
+            history.add("metrics", sample["at"], _read_node_usage(parts(sample, "items"), found))
 
 
-async def _add_nodes_past(sources: Sources, history: History) -> None:
+async def _add_node_history(sources: Sources, history: History) -> None:
     if sources.cluster.source == "record" and await sources.may_probe():
         options = replace(sources.server.clusters.options, cluster=sources.cluster.name_in_source)
-        cached: Cached[Past] = sources.caches.answers[sources.cluster.name, "recent history"]
-        answer = await cached.get(lambda: read_over_ssh(options, int(SPAN)), age=SPAN / 2, patience=QUICK / 2)
+        cached: CachedResult[UsageHistory] = sources.caches.answers[sources.cluster.name, "recent history"]
+        answer = await cached.get(lambda: read_history_over_ssh(options, int(SPAN)), age=SPAN / 2, patience=PAGE_WAIT_SECONDS / 2)
         if answer.value:
             history.fill(answer.value.history.nodes)
 
 
-def _read_nodes(metrics: Sequence[Mapping[str, Any]], found: Inventory) -> dict[str, Reading]:
-    room = _read_room(found)
+def _read_node_usage(metrics: Sequence[Mapping[str, Any]], found: Inventory) -> dict[str, Reading]:
+    room = _read_node_capacity(found)
     used = {each["metadata"]["name"]: _sum_usage([dict(each)]) for each in metrics}
     return {name: Reading(*each, *room.get(name, (0, 0))) for name, each in used.items()}
 
 
 def _sum_usage(items: list[Object]) -> tuple[float, float]:
-    cpu, memory = (float(sum(quantity(part(each, "usage").get(name)) for each in items)) for name in ("cpu", "memory"))
+    cpu, memory = (float(sum(parse_quantity(part(each, "usage").get(name)) for each in items)) for name in ("cpu", "memory"))
     return cpu, memory
 
 
-def _read_room(found: Inventory) -> dict[str, tuple[float, float]]:
+def _read_node_capacity(found: Inventory) -> dict[str, tuple[float, float]]:
     nodes = found.objects["nodes"]
     return {each["metadata"]["name"]: (read_allocatable(each, "cpu"), read_allocatable(each, "memory")) for each in nodes}
 
 
-async def _read_machines(sources: Sources) -> tuple[float, dict[str, Reading]] | None:
+async def _read_probed_usage(sources: Sources) -> tuple[float, dict[str, Reading]] | None:
     answer = await sources.peek_probe()
     if not answer or not answer.value:
         return None
@@ -161,8 +161,8 @@ async def _read_machines(sources: Sources) -> tuple[float, dict[str, Reading]] |
     return (answer.value.at, readings) if readings else None
 
 
-def _read_requests(found: Inventory) -> dict[str, Reading]:
-    room = _read_room(found) if found.namespace == EVERYWHERE else {}
+def _read_pod_requests(found: Inventory) -> dict[str, Reading]:
+    room = _read_node_capacity(found) if found.namespace == EVERYWHERE else {}
     if room:
         return {name: Reading(found.requests[name]["cpu"], found.requests[name]["memory"], *each) for name, each in room.items()}
     cpu, memory = (sum(each[name] for each in found.requests.values()) for name in ("cpu", "memory"))

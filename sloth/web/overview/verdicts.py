@@ -8,7 +8,7 @@ from sloth.health.applications.verdict import Verdict
 from sloth.web.overview.cache import Answer
 from sloth.web.overview.sources import Sources
 
-__all__ = ["complete_hints", "read_verdicts"]
+__all__ = ["add_cluster_to_hints", "read_verdicts"]
 
 
 async def read_verdicts(
@@ -23,9 +23,9 @@ async def read_verdicts(
         return None
     if answer.value is None:
         return Answer(error=answer.error)
-    return Answer({verdict.name: complete_hints(verdict, sources) for verdict in answer.value.applications})
+    return Answer({verdict.name: add_cluster_to_hints(verdict, sources) for verdict in answer.value.applications})
 
 
-def complete_hints(verdict: Verdict, sources: Sources) -> Verdict:
+def add_cluster_to_hints(verdict: Verdict, sources: Sources) -> Verdict:
     """Add the options for the cluster to the commands that the verdict suggests."""
     return replace(verdict, faults=[replace(fault, hint=sources.complete_hint(fault.hint)) for fault in verdict.faults])

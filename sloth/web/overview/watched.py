@@ -16,7 +16,7 @@ from sloth.errors import SlothError
 from sloth.fleet import Actor, ClusterManager
 from sloth.kube import ApiError, AsyncClient, Resource
 from sloth.kube.api import PAGE, Page, Select, Selector
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.watch import Watch
 from sloth.kube.wire import JSON, Object, dumps, loads
 from sloth.web import watching
@@ -64,7 +64,7 @@ class _WatchedList:
             while version and len(self._objects) <= MOST_OBJECTS:
                 if time.monotonic() - self._read_at > LINGER:
                     return
-                version = await self._watch(version)
+                version = await self._apply_watch_events(version)
         except SlothError as error:  # readers meet it themselves when they ask the server
             if not (isinstance(error, ApiError) and error.status in (403, 404, 405)):
                 return
@@ -76,9 +76,9 @@ class _WatchedList:
         """Read all objects, and return the list's resource version, or "" if there are too many objects."""
         source, version = self._source, ""
         async with self._clusters.open(source.cluster, source.actor) as client:
-            timed = client.with_timeout(watching.LIST_PATIENCE)
+            timed = client.with_timeout(watching.LIST_TIMEOUT)
             async for page in timed.pages(source.resource, source.namespace, fields=source.select.fields, limit=_BATCH):
-                self._objects.update((key_of(item), _compress(item)) for item in page.items)
+                self._objects.update((format_object_key(item), _compress(item)) for item in page.items)
                 if len(self._objects) + page.left > MOST_OBJECTS:
                     return ""
                 version = page.version
@@ -86,23 +86,23 @@ class _WatchedList:
         self._listed.set()
         return version
 
-    async def _watch(self, version: str) -> str:
+    async def _apply_watch_events(self, version: str) -> str:
         """Apply the events of one watch request, and return the resource version that the watch has reached."""
-        source, round_end = self._source, time.time() + watching.ROUND
+        source, round_end = self._source, time.time() + watching.WATCH_SECONDS
         watch = Watch(source.resource, source.namespace, source.select)
         watch.version = version
         async with (
             self._clusters.open(source.cluster, source.actor) as client,
             # This client has connections of its own, and hides no failure behind a second attempt.
-            aclosing(watching.watch_round(client.with_timeout(watching.LIST_PATIENCE), watch)) as batches,
+            aclosing(watching.run_short_watch(client.with_timeout(watching.LIST_TIMEOUT), watch)) as batches,
         ):
             async for events in batches:
                 self._current_until = round_end + GRACE
                 for event in events:
                     if event.type == "DELETED":
-                        self._objects.pop(key_of(event.object), None)
+                        self._objects.pop(format_object_key(event.object), None)
                     else:
-                        self._objects[key_of(event.object)] = _compress(event.object)
+                        self._objects[format_object_key(event.object)] = _compress(event.object)
         self._current_until = min(self._current_until, time.time() + GRACE)
         return watch.version
 

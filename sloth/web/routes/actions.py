@@ -13,17 +13,17 @@ from fastapi import APIRouter, Query
 from pydantic import BaseModel, Field
 
 from sloth.errors import ConnectError
-from sloth.fleet.plans.actions import ACTIONS, read_chosen
-from sloth.fleet.plans.approve import approve, release_operation
+from sloth.fleet.plans.actions import ACTIONS, read_selected_objects
+from sloth.fleet.plans.approve import approve, consume_operation_plan
 from sloth.fleet.plans.nodes import BY_API
 from sloth.fleet.plans.operations import read_request
 from sloth.fleet.plans.part import refuse_change
-from sloth.fleet.plans.pod_actions import name_debugger
+from sloth.fleet.plans.pod_actions import name_debug_container
 from sloth.fleet.plans.propose import find_plan
 from sloth.kube import EVERYWHERE
 from sloth.kube.audit.auditor import person
 from sloth.model.change import ActOnObjects, Mend, ObjectName, RunOperation
-from sloth.web.buttons import ButtonPlan, list_buttons, plan_button
+from sloth.web.buttons import ButtonPlan, list_buttons, plan_button_action
 from sloth.web.depends import ScopeDep, ServerDep
 from sloth.web.objects.target import Kind, WarningClientDep
 from sloth.web.routes.proposals import Approved, Digest
@@ -97,9 +97,9 @@ async def plan_action(scope: ScopeDep, press: Press) -> ButtonPlan:
         if resource.full_name != "nodes":
             raise refuse_change(f"`{press.action}` does not apply to a {resource.kind}")
         with suppress(ConnectError):  # sloth's own nodes are operated over SSH
-            await read_chosen(scope.client, resource, [each for each in chosen if each.uid])  # refuses a namesake
+            await read_selected_objects(scope.client, resource, [each for each in chosen if each.uid])  # refuses a namesake
         operation = RunOperation(verb=press.action, values={"nodes": names, "force_budgets": press.force_budgets})
-        return await plan_button(scope, Mend(title=read_request(operation).title, changes=(operation,)))
+        return await plan_button_action(scope, Mend(title=read_request(operation).title, changes=(operation,)))
     if press.action == "scale" and press.replicas is None:
         raise refuse_change("`scale` needs `replicas`")
     if press.action == "deploy" and "image" not in press.model_fields_set:
@@ -116,9 +116,9 @@ async def plan_action(scope: ScopeDep, press: Press) -> ButtonPlan:
         container=press.container,
     )
     subject = f"{resource.kind} {names[0]}" if len(names) == 1 else f"{len(names)} {resource.plural}"
-    planned = await plan_button(scope, Mend(title=f"{ACTIONS[press.action].title} {subject}", changes=(change,)))
+    planned = await plan_button_action(scope, Mend(title=f"{ACTIONS[press.action].title} {subject}", changes=(change,)))
     if press.action == "debug":
-        planned.container = name_debugger(change)
+        planned.container = name_debug_container(change)
     return planned
 
 
@@ -132,7 +132,7 @@ async def approve_action(
     """
     kept = await find_plan(scope, digest, "buttons")
     if kept.subjects:
-        request, command = await release_operation(scope, kept.plan.digest, typed.confirm if typed else "")
+        request, command = await consume_operation_plan(scope, kept.plan.digest, typed.confirm if typed else "")
         run = await to_thread(launcher.start, scope.cluster.name, request, scope.actor.name or person(), approved=command)
         return Approved(plan=kept.plan, healthy=None, text="Its run has started.", run=run.id)
     done = await approve(replace(scope, client=client), digest, wait=0, queue="buttons")

@@ -12,12 +12,12 @@ from fastapi import APIRouter, Depends, Path, Query
 
 from sloth.analytics.cost import Grouping
 from sloth.assistant.insights.cost import CostReport, report_cost
-from sloth.assistant.insights.evidence import Evidence, Past, read_nodes
-from sloth.assistant.insights.findings import Report, plan_finding
+from sloth.assistant.insights.evidence import Evidence, UsageHistory, read_node_history
+from sloth.assistant.insights.findings import Report, plan_fix_for_finding
 from sloth.assistant.insights.questions import Question, build_report
 from sloth.fleet.plans.plan import Plan
 from sloth.web.depends import ScopeDep
-from sloth.web.overview.cache import Cached
+from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.sources import SourcesDep
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["analytics"])
@@ -25,9 +25,9 @@ _HISTORY_AGE = 60.0  # seconds
 
 
 async def _gather_evidence(scope: ScopeDep, sources: SourcesDep) -> Evidence:
-    async def read_kept() -> Past:
-        cached: Cached[Past] = sources.caches.answers[scope.cluster.name, "history"]  # read with the server's keys
-        return (await cached.get(lambda: read_nodes(scope), age=_HISTORY_AGE, patience=None)).unwrap()
+    async def read_kept() -> UsageHistory:
+        cached: CachedResult[UsageHistory] = sources.caches.answers[scope.cluster.name, "history"]  # read with the server's keys
+        return (await cached.get(lambda: read_node_history(scope), age=_HISTORY_AGE, patience=None)).unwrap()
 
     return Evidence(scope, machines=await sources.may_probe(), read_kept=read_kept)
 
@@ -35,7 +35,7 @@ async def _gather_evidence(scope: ScopeDep, sources: SourcesDep) -> Evidence:
 EvidenceDep = Annotated[Evidence, Depends(_gather_evidence)]
 
 
-async def _answer(evidence: Evidence, sources: SourcesDep, question: Question) -> Report:
+async def _build_report_with_hints(evidence: Evidence, sources: SourcesDep, question: Question) -> Report:
     report = await build_report(evidence, question)
     report.findings = [replace(each, command=sources.complete_hint(each.command)) for each in report.findings]
     return report
@@ -45,19 +45,19 @@ async def _answer(evidence: Evidence, sources: SourcesDep, question: Question) -
 async def get_forecast(scope: ScopeDep, sources: SourcesDep) -> Report:
     """Forecast when disks, memory, pod capacity and etcd will be full."""
     evidence = await _gather_evidence(replace(scope, client=sources.follow(scope.client)), sources)  # the overview repeats it
-    return await _answer(evidence, sources, Question(report="forecast"))
+    return await _build_report_with_hints(evidence, sources, Question(report="forecast"))
 
 
 @router.get("/anomalies")
 async def get_anomalies(evidence: EvidenceDep, sources: SourcesDep) -> Report:
     """Report the anomalies of the last day, and the changes that preceded each anomaly."""
-    return await _answer(evidence, sources, Question(report="anomalies"))
+    return await _build_report_with_hints(evidence, sources, Question(report="anomalies"))
 
 
 @router.get("/suggestions")
 async def get_suggestions(evidence: EvidenceDep, sources: SourcesDep) -> Report:
     """Suggest resource requests, autoscalers and machine sizes that match the recorded usage."""
-    return await _answer(evidence, sources, Question(report="suggestions"))
+    return await _build_report_with_hints(evidence, sources, Question(report="suggestions"))
 
 
 @router.get("/failure")
@@ -69,7 +69,7 @@ async def get_failure(
     ] = None,
 ) -> Report:
     """Predict the effects of a node failure. Requires permission to list nodes and all pods."""
-    return await _answer(evidence, sources, Question(report="failure", without=without or []))
+    return await _build_report_with_hints(evidence, sources, Question(report="failure", without=without or []))
 
 
 @router.get("/fit")
@@ -81,7 +81,7 @@ async def get_fit(
     ],
 ) -> Report:
     """Calculate how many more pods fit in the cluster. Requires permission to list nodes and all pods."""
-    return await _answer(evidence, sources, Question(report="fit", pod=pod))
+    return await _build_report_with_hints(evidence, sources, Question(report="fit", pod=pod))
 
 
 @router.get("/cost")
@@ -93,4 +93,4 @@ async def get_cost(evidence: EvidenceDep, by: Grouping = "namespace") -> CostRep
 @router.post("/findings/{finding}/plan")
 async def plan_for_finding(evidence: EvidenceDep, finding: Annotated[str, Path(max_length=20)], question: Question) -> Plan:
     """Recreate the report, and store the plan for one finding until you approve the plan. Changes nothing in the cluster."""
-    return await plan_finding(evidence.scope, await build_report(evidence, question), finding)
+    return await plan_fix_for_finding(evidence.scope, await build_report(evidence, question), finding)

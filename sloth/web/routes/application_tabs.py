@@ -7,12 +7,12 @@ from asyncio import to_thread
 from fastapi import APIRouter
 from pydantic import BaseModel, Field
 
-from sloth.fleet.plans.app_settings import SettingsChange, build_configure
-from sloth.fleet.plans.applications import mend_application
+from sloth.fleet.plans.app_settings import SettingsChange, build_configure_operation
+from sloth.fleet.plans.applications import build_application_fix
 from sloth.fleet.plans.part import refuse_change
 from sloth.fleet.scope import Scope
 from sloth.model.change import RunOperation
-from sloth.web.buttons import ButtonPlan, plan_button
+from sloth.web.buttons import ButtonPlan, plan_button_action
 from sloth.web.depends import CallerDep, ScopeDep, ServerDep
 from sloth.web.failures import Refusal
 from sloth.web.graphs.model import Graphs, Span
@@ -72,7 +72,7 @@ async def plan_application_settings(server: ServerDep, scope: ScopeDep, site: Si
     if not (change.variables or change.resources):
         raise refuse_change("the request has neither `variables` nor `resources`")
     name, namespace = site["metadata"]["name"], site["metadata"]["namespace"]
-    return await _plan(server, scope, name, namespace, build_configure(name, change))
+    return await _plan_application_change(server, scope, name, namespace, build_configure_operation(name, change))
 
 
 @router.get("/data")
@@ -89,7 +89,7 @@ async def get_application_data(server: ServerDep, caller: CallerDep, scope: Scop
     else:
         require_record(cluster)
         stored, _, _ = await to_thread(offers.read_backups, options, cluster.name)
-        ranges = await to_thread(offers.read_ranges, options, cluster.name)
+        ranges = await to_thread(offers.read_recovery_ranges, options, cluster.name)
     backups = [_describe_backup(each, claims) for each in stored]
     return ApplicationData(
         backups=[each for each in backups if each.claims or each.problem],
@@ -101,7 +101,7 @@ async def get_application_data(server: ServerDep, caller: CallerDep, scope: Scop
 async def plan_application_restore(server: ServerDep, scope: ScopeDep, found: ApplicationDep, restore: Restore) -> ButtonPlan:
     """Plan a restore with `sloth volumes restore`. To approve the plan, pass the application's name as `confirm`."""
     operation = RunOperation(verb="app-restore", values={"name": found.name, **restore.model_dump()})
-    return await _plan(server, scope, found.name, found.namespace, operation)
+    return await _plan_application_change(server, scope, found.name, found.namespace, operation)
 
 
 def _describe_backup(backup: offers.StoredBackup, claims: list[str]) -> ApplicationBackup:
@@ -112,10 +112,12 @@ def _describe_backup(backup: offers.StoredBackup, claims: list[str]) -> Applicat
     return ApplicationBackup(name=backup.name, taken=backup.taken, claims=good, problem=problem, superseded=backup.superseded)
 
 
-async def _plan(server: Server, scope: Scope, name: str, namespace: str, operation: RunOperation) -> ButtonPlan:
+async def _plan_application_change(
+    server: Server, scope: Scope, name: str, namespace: str, operation: RunOperation
+) -> ButtonPlan:
     if server.demo:
         raise Refusal(409, "web/no-record", "the demo does not simulate this", hint="try an upgrade or a backup")
-    fix = await mend_application(scope, operation, namespace)
+    fix = await build_application_fix(scope, operation, namespace)
     if fix is None:
         raise refuse_change(f"the spec has no application {name} in the namespace {namespace}")
-    return await plan_button(scope, fix)
+    return await plan_button_action(scope, fix)

@@ -20,11 +20,11 @@ from sloth.web.objects.application import (
     RunningApplication,
     WholeApplication,
     describe_application,
-    find_site,
-    list_readable,
-    name_applications,
+    find_site_deployment,
+    list_application_names,
+    list_if_permitted,
     read_application,
-    read_objects,
+    read_application_objects,
 )
 from sloth.web.overview.addresses import Address
 from sloth.web.overview.sources import Sources, SourcesDep
@@ -49,16 +49,16 @@ async def find_applications(sources: SourcesDep, scope: ScopeDep) -> list[Found]
     place = scope.namespace or EVERYWHERE
     if scope.namespace or await scope.client.may("list", "*", EVERYWHERE):  # one request for each kind is enough
         places = [place]
-    elif (sites := await list_readable(scope.client, "deployments.apps", place)) is not None:
+    elif (sites := await list_if_permitted(scope.client, "deployments.apps", place)) is not None:
         places = sorted({site["metadata"]["namespace"] for site in sites} | {namespace for _, namespace in judged})
     else:
         places = await list_own_namespaces(sources.server.clusters, scope)
-    lists = await asyncio.gather(*(read_objects(scope.client, each) for each in places))
+    lists = await asyncio.gather(*(read_application_objects(scope.client, each) for each in places))
     found = [
         Found(name, namespace, objects)
         for place, objects in zip(places, lists, strict=True)
         if objects["deployments.apps"] is not None
-        for name, namespace in name_applications(objects) | judged
+        for name, namespace in list_application_names(objects) | judged
         if place in (namespace, EVERYWHERE)
     ]
     return sorted(found, key=lambda each: (each.name, each.namespace))
@@ -84,7 +84,7 @@ ApplicationDep = Annotated[Found, Depends(find_application)]
 
 async def require_site(found: ApplicationDep) -> Object:
     """Return the main Deployment of the application. Raises Refusal."""
-    if site := find_site(*found):
+    if site := find_site_deployment(*found):
         return site
     raise Refusal(404, "kube/not-found", f"the Deployment of {found.name} was deleted", hint="sloth addons apply")
 
@@ -110,7 +110,7 @@ async def get_application(sources: SourcesDep, scope: ScopeDep, found: Applicati
     return application
 
 
-def _is_outdated(verdict: Verdict, application: RunningApplication) -> bool:
+def _is_verdict_outdated(verdict: Verdict, application: RunningApplication) -> bool:
     """Return whether a part has changed, or a deploy has begun or ended, since the health check."""
     if not verdict.processes and verdict.severity == "unknown":
         return False
@@ -126,7 +126,7 @@ async def _add_verdicts(sources: Sources, applications: Sequence[RunningApplicat
     answer = await read_verdicts(sources, urgent=any(is_sick(part.tone) for each in applications for part in each.parts))
     verdicts = (answer.value if answer else None) or {}
     judged = [(verdicts[each.name], each) for each in applications if each.name in verdicts]
-    if any(verdict.namespace == each.namespace and _is_outdated(verdict, each) for verdict, each in judged):
+    if any(verdict.namespace == each.namespace and _is_verdict_outdated(verdict, each) for verdict, each in judged):
         answer = await read_verdicts(sources, is_outdated=True)
     elif any(verdict.severity == "critical" for verdict, _ in judged):  # a part may have recovered during the check
         answer = await read_verdicts(sources, urgent=True)

@@ -12,23 +12,23 @@ from fastapi import APIRouter, Depends, Request
 from pydantic import BaseModel, Field
 
 from sloth.assistant.answer import Answer
-from sloth.assistant.conversation import LONGEST, Memory, Use, ask
+from sloth.assistant.conversation import MAX_QUESTION_LENGTH, Memory, Use, answer_question
 from sloth.assistant.diagnosis.cause import Cause
-from sloth.assistant.diagnosis.questions import start_at, start_everywhere
+from sloth.assistant.diagnosis.questions import start_at_target, start_survey
 from sloth.assistant.diagnosis.report import Report
 from sloth.assistant.diagnosis.tree import investigate
-from sloth.assistant.diagnosis.wording import MOST_SHOWN, write_headline
+from sloth.assistant.diagnosis.wording import MOST_SHOWN, format_headline
 from sloth.assistant.names import Target
-from sloth.fleet.changes.manifests import check_segments
+from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.propose import propose
 from sloth.fleet.scope import Scope
 from sloth.fleet.timeline import Reference
 from sloth.health.applications.verdict import Verdict
-from sloth.terminal.json_view import data_of
+from sloth.terminal.json_view import get_error_data
 from sloth.web.depends import CallerDep, ScopeDep, limit_rate
-from sloth.web.failures import describe
-from sloth.web.findings import ShownFinding, link_finding, locate_subject, show_cause
+from sloth.web.failures import serialize_error
+from sloth.web.findings import ShownFinding, convert_cause, link_finding_objects, locate_subject
 from sloth.web.overview.sources import SourcesDep
 from sloth.web.routes.watches import EventStream, encode_event
 
@@ -39,7 +39,7 @@ _RATE = "60/minute"  # for each user: a question may cost a model's tokens, or a
 class Asking(BaseModel):
     """A question in plain words."""
 
-    text: str = Field(min_length=1, max_length=LONGEST)
+    text: str = Field(min_length=1, max_length=MAX_QUESTION_LENGTH)
     use: Use = Field(default="both", description="With `both`, the model gets only questions that the rules do not understand.")
     memory: Memory = Field(
         default_factory=Memory, description="The `memory` of the previous answer, to continue the conversation."
@@ -64,7 +64,9 @@ class WantedFix(BaseModel):
 
     code: str = Field(max_length=100)
     subject: str = Field(max_length=1000)
-    summary: str = Field(default="", max_length=LONGEST, description="Distinguishes findings with the same code and subject.")
+    summary: str = Field(
+        default="", max_length=MAX_QUESTION_LENGTH, description="Distinguishes findings with the same code and subject."
+    )
     seen_at: Reference | None = Field(default=None, description="The object whose summary contains the finding.")
 
 
@@ -75,7 +77,7 @@ class PlannedFix(BaseModel):
     plan: Plan | None = None
 
 
-async def _share_verdicts(scope: ScopeDep, sources: SourcesDep) -> Scope:
+async def _add_verdicts_to_scope(scope: ScopeDep, sources: SourcesDep) -> Scope:
     """Give the assistant the verdicts that the caller sees on the pages."""
 
     async def read() -> list[Verdict] | None:
@@ -85,18 +87,18 @@ async def _share_verdicts(scope: ScopeDep, sources: SourcesDep) -> Scope:
     return replace(scope, read_shared_verdicts=read)
 
 
-AskingScopeDep = Annotated[Scope, Depends(_share_verdicts)]
+AskingScopeDep = Annotated[Scope, Depends(_add_verdicts_to_scope)]
 
 
-def _present(answer: Answer, memory: Memory) -> Answered:
+def _build_answer_response(answer: Answer, memory: Memory) -> Answered:
     data = msgspec.to_builtins(answer.data)
     answered = Answered(kind=answer.kind, text=answer.text, data=data, plans=list(answer.plans), memory=memory)
     if answer.kind in ("diagnosis", "health") and "causes" in data:
         # Before the headline stand the names that were guessed. If only the machines are sick, the text has none.
-        guesses, headline, _ = answer.text.partition(write_headline(data))
+        guesses, headline, _ = answer.text.partition(format_headline(data))
         answered.summary = guesses + headline if headline else ""
         answered.about = locate_subject(data["subject"])
-        answered.findings = [link_finding(row) for row in data["causes"][:MOST_SHOWN]]
+        answered.findings = [link_finding_objects(row) for row in data["causes"][:MOST_SHOWN]]
     return answered
 
 
@@ -104,8 +106,10 @@ def _present(answer: Answer, memory: Memory) -> Answered:
 async def ask_question(request: Request, caller: CallerDep, scope: AskingScopeDep, asking: Asking) -> Answered:
     """Answer a question, using your permissions. Changes nothing: any proposed change waits for your approval."""
     limit_rate(request, _RATE, "ask", caller.name)
-    answers = [piece async for piece in ask(scope, asking.text, asking.memory, asking.use) if isinstance(piece, Answer)]
-    return _present(answers[-1], asking.memory)
+    answers = [
+        piece async for piece in answer_question(scope, asking.text, asking.memory, asking.use) if isinstance(piece, Answer)
+    ]
+    return _build_answer_response(answers[-1], asking.memory)
 
 
 @router.post("/fix")
@@ -119,8 +123,8 @@ async def plan_fix(request: Request, caller: CallerDep, scope: AskingScopeDep, w
         if matching:
             cause = max(matching, key=lambda cause: cause.summary == wanted.summary)
             if cause.fix:
-                return PlannedFix(finding=show_cause(cause, report.ages), plan=await propose(scope, cause.fix))
-            return PlannedFix(finding=show_cause(_add_next_step(cause, report), report.ages))
+                return PlannedFix(finding=convert_cause(cause, report.ages), plan=await propose(scope, cause.fix))
+            return PlannedFix(finding=convert_cause(_add_next_step(cause, report), report.ages))
     return PlannedFix()
 
 
@@ -136,9 +140,9 @@ def _add_next_step(cause: Cause, report: Report) -> Cause:
 
 async def _diagnose_origin(scope: Scope, origin: Reference | None) -> Report:
     if origin is None:
-        return await investigate(scope, start_everywhere)
-    check_segments(origin.name, origin.namespace)
-    return await investigate(scope, lambda reader: start_at(reader, Target(origin.kind, origin.namespace, origin.name)))
+        return await investigate(scope, start_survey)
+    check_path_segments(origin.name, origin.namespace)
+    return await investigate(scope, lambda reader: start_at_target(reader, Target(origin.kind, origin.namespace, origin.name)))
 
 
 @router.post("/stream", response_class=EventStream)
@@ -149,18 +153,18 @@ async def stream_answer(request: Request, caller: CallerDep, scope: AskingScopeD
     last event is `ANSWER` or `ERROR`.
     """
     limit_rate(request, _RATE, "ask", caller.name)
-    return EventStream(_stream(scope, asking))
+    return EventStream(_stream_answer_events(scope, asking))
 
 
-async def _stream(scope: Scope, asking: Asking) -> AsyncIterator[bytes]:
+async def _stream_answer_events(scope: Scope, asking: Asking) -> AsyncIterator[bytes]:
     try:
-        async with aclosing(ask(scope, asking.text, asking.memory, asking.use)) as pieces:
+        async with aclosing(answer_question(scope, asking.text, asking.memory, asking.use)) as pieces:
             async for piece in pieces:
                 if isinstance(piece, Answer):
-                    yield encode_event("ANSWER", _present(piece, asking.memory).model_dump(mode="json"))
+                    yield encode_event("ANSWER", _build_answer_response(piece, asking.memory).model_dump(mode="json"))
                 elif isinstance(piece, str):
                     yield encode_event("TEXT", {"text": piece})
                 else:
                     yield encode_event("TOOL", {"name": piece.name, "arguments": piece.arguments})
     except Exception as error:
-        yield encode_event("ERROR", describe(error) | (data_of(error) or {}))
+        yield encode_event("ERROR", serialize_error(error) | (get_error_data(error) or {}))

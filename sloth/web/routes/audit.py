@@ -23,12 +23,12 @@ from sloth.web.depends import CallerDep, ClientDep, ClusterDep, Page, PagingDep,
 
 
 @asynccontextmanager
-async def _keep_lock(app: FastAPI) -> AsyncIterator[dict[str, asyncio.Lock]]:
+async def _provide_audit_lock(app: FastAPI) -> AsyncIterator[dict[str, asyncio.Lock]]:
     # Verifying a long log holds one of the threads that every new client needs.
     yield {"audit_reading": asyncio.Lock()}
 
 
-router = APIRouter(tags=["audit"], lifespan=_keep_lock)
+router = APIRouter(tags=["audit"], lifespan=_provide_audit_lock)
 _Text = Annotated[str, Query(max_length=512)]
 
 
@@ -120,17 +120,17 @@ async def list_audit_entries(
 
     def find_newest() -> list[tuple[int, AuditEntry]]:
         older = (call for call in read_newest(folder) if not paging.token or call.line < int(paging.token))
-        parsed = ((call.line, _parse(call.entry)) for call in older if is_visible(call.entry))
+        parsed = ((call.line, _parse_audit_entry(call.entry)) for call in older if is_visible(call.entry))
         return list(islice(((line, entry) for line, entry in parsed if entry and wanted.matches(entry)), paging.limit + 1))
 
     async with request.state.audit_reading:
-        newest, finding = await asyncio.to_thread(find_newest), await asyncio.to_thread(_find_damage, folder)
+        newest, finding = await asyncio.to_thread(find_newest), await asyncio.to_thread(_find_log_tampering, folder)
     items = [entry for _, entry in newest[: paging.limit]]
     token = str(newest[len(items) - 1][0]) if len(newest) > len(items) else ""
     return AuditPage(items=items, token=token, own_only=own_only, intact=not finding, finding=finding)
 
 
-def _parse(entry: dict[str, Any]) -> AuditEntry | None:
+def _parse_audit_entry(entry: dict[str, Any]) -> AuditEntry | None:
     """Parse an audit entry. Return None for a line that somebody has edited, which `finding` reports."""
     action = f"{name_action(entry)} {entry.get('subresource') or ''}".strip()
     object_name = "/".join(str(entry[part]) for part in ("namespace", "name") if entry.get(part))
@@ -138,11 +138,11 @@ def _parse(entry: dict[str, Any]) -> AuditEntry | None:
         parsed = AuditEntry.model_validate({**entry, "action": action, "place": object_name, "outcome": ""})
     except ValidationError:
         return None
-    parsed.outcome = _name_outcome(parsed)
+    parsed.outcome = _format_outcome(parsed)
     return parsed
 
 
-def _name_outcome(entry: AuditEntry) -> str:
+def _format_outcome(entry: AuditEntry) -> str:
     if not entry.result:
         return "No result"
     if entry.result.ok:
@@ -150,14 +150,14 @@ def _name_outcome(entry: AuditEntry) -> str:
     return f"{'Dry run failed' if entry.dry_run else 'Failed'} ({entry.result.word})"
 
 
-def _find_damage(folder: Path) -> str:
+def _find_log_tampering(folder: Path) -> str:
     with explain_read_errors(folder):
         states = {path.name: path.stat() for path in folder.glob("*")}
-    return _verify(folder, frozenset((name, each.st_size, each.st_ctime_ns) for name, each in states.items()))
+    return _verify_log_cached(folder, frozenset((name, each.st_size, each.st_ctime_ns) for name, each in states.items()))
 
 
 @lru_cache(maxsize=1)
-def _verify(folder: Path, states: object) -> str:
+def _verify_log_cached(folder: Path, states: object) -> str:
     """Describe the first modified line of the log, if any. Every line is hashed, so the result is cached until a file changes."""
     finding = verify(folder).finding
     return f"{finding.file}, line {finding.line}: {finding.why}" if finding else ""

@@ -9,8 +9,8 @@ from fastapi import APIRouter, Depends, Query, Request
 from pydantic import Base64Bytes, BaseModel, Field
 
 from sloth.fleet.changes.edit import Edit
-from sloth.fleet.changes.history import AppliedChange, History
-from sloth.fleet.changes.manifests import check_segments
+from sloth.fleet.changes.history import AppliedChange, ChangeHistory
+from sloth.fleet.changes.manifests import check_path_segments
 from sloth.fleet.changes.undo import Undo
 from sloth.fleet.changes.upload import Upload
 from sloth.fleet.scope import Scope
@@ -24,11 +24,11 @@ Force = Annotated[bool, Query(description="Apply the change even if the plan has
 DefaultNamespace = Annotated[str, Query(max_length=253, description="The namespace for objects that do not specify a namespace.")]
 
 
-async def _find_history(server: ServerDep, cluster: ClusterDep, caller: CallerDep) -> History:
-    return History(data_root(server.clusters.options), cluster.name, caller.name)
+async def _open_change_history(server: ServerDep, cluster: ClusterDep, caller: CallerDep) -> ChangeHistory:
+    return ChangeHistory(data_root(server.clusters.options), cluster.name, caller.name)
 
 
-HistoryDep = Annotated[History, Depends(_find_history)]
+HistoryDep = Annotated[ChangeHistory, Depends(_open_change_history)]
 
 
 async def _make_planner(
@@ -61,7 +61,7 @@ class EditedText(BaseModel):
     edited: str
 
 
-def _encode(text: str) -> bytes:
+def _encode_manifest_text(text: str) -> bytes:
     return text.encode(errors="surrogatepass")  # the reader then names the place
 
 
@@ -70,21 +70,31 @@ async def apply_manifests(
     planner: PlannerDep, request: Request, namespace: DefaultNamespace = "", force: Force = False, dry_run: DryRun = False
 ) -> Plan:
     """Apply the objects in a YAML or JSON document, server-side. If any object fails the dry run, nothing is applied."""
-    check_segments(namespace)
+    check_path_segments(namespace)
     return await planner.apply_at_once(Upload([("body", await request.body())], namespace), force=force, dry_run=dry_run)
 
 
 @router.post("/plans")
 async def plan_manifests(planner: PlannerDep, body: ManifestFiles, namespace: DefaultNamespace = "") -> Plan:
     """Plan a server-side apply of these files."""
-    check_segments(namespace)
-    return await planner.plan(Upload([(each.name, each.base64 or _encode(each.text)) for each in body.files], namespace))
+    check_path_segments(namespace)
+    return await planner.plan(
+        Upload([(each.name, each.base64 or _encode_manifest_text(each.text)) for each in body.files], namespace)
+    )
 
 
 @router.post("/objects/{kind}/{name}/plans")
 async def plan_edit(planner: PlannerDep, target: TargetDep, body: EditedText) -> Plan:
     """Plan an edit. As with `kubectl edit`, deleting a field from the text removes the field, whoever set it."""
-    return await planner.plan(Edit(target.resource, target.name, target.namespace, _encode(body.original), _encode(body.edited)))
+    return await planner.plan(
+        Edit(
+            target.resource,
+            target.name,
+            target.namespace,
+            _encode_manifest_text(body.original),
+            _encode_manifest_text(body.edited),
+        )
+    )
 
 
 @router.post("/plans/{digest}/apply")

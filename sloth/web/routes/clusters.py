@@ -21,10 +21,10 @@ from sloth.runtime.spec import state_of
 from sloth.web import rights
 from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.failures import Problem, Refusal, describe
+from sloth.web.failures import Problem, Refusal, serialize_error
 from sloth.web.pending import PendingChecks
 
-_SECONDS = 5  # for one cluster to answer
+_CHECK_TIMEOUT = 5  # for one cluster to answer
 _LONGEST_TEXT = 1 << 18
 _Wait = Annotated[
     float, Query(ge=0, le=30, description="Seconds to wait for the check. If the check takes longer, repeat the request.")
@@ -32,13 +32,13 @@ _Wait = Annotated[
 
 
 @asynccontextmanager
-async def _keep_checks(app: FastAPI) -> AsyncIterator[dict[str, object]]:
+async def _provide_pending_checks(app: FastAPI) -> AsyncIterator[dict[str, object]]:
     checks = PendingChecks[ClusterState]()
     yield {"cluster_checks": checks}
     await checks.close()
 
 
-router = APIRouter(tags=["clusters"], lifespan=_keep_checks)
+router = APIRouter(tags=["clusters"], lifespan=_provide_pending_checks)
 
 
 class Cluster(BaseModel):
@@ -101,7 +101,7 @@ async def list_clusters(server: ServerDep, caller: CallerDep, paging: PagingDep)
     actor = caller.actor
     listing = await server.clusters.survey(fresh=actor.is_owner)
     page = paging.cut([_describe_cluster(each) for each in listing.clusters if actor.may_use(each.name)])
-    problems = [Problem.model_validate(describe(each)) for each in listing.problems if actor.is_owner]
+    problems = [Problem.model_validate(serialize_error(each)) for each in listing.problems if actor.is_owner]
     may_add = actor.is_owner and "stored" in server.clusters.sources
     return Clusters(items=page.items, token=page.token, problems=problems, may_add=may_add)
 
@@ -117,20 +117,20 @@ async def get_cluster(
 
 
 async def _check_cluster(clusters: ClusterManager, caller: Caller, cluster: ClusterInfo) -> ClusterState:
-    health = await clusters.check_health(cluster.name, caller.actor, timeout=_SECONDS)
+    health = await clusters.check_health(cluster.name, caller.actor, timeout=_CHECK_TIMEOUT)
     facts = None
     if cluster.source == "record" and (caller.actor.is_owner or not health.error):
         with suppress(SlothError):  # a record that cannot be read is the health's problem, too
             async with clusters.open(cluster.name, caller.actor) as client:
                 if await rights.is_allowed(caller, client, "get", "clusters"):
-                    facts = await asyncio.to_thread(_read_facts, clusters.options, cluster.name_in_source)
+                    facts = await asyncio.to_thread(_read_record_facts, clusters.options, cluster.name_in_source)
     return ClusterState(
         **_describe_cluster(cluster).model_dump(),
         healthy=health.healthy,
         summary=health.summary,
         version=health.version,
         nodes=None if health.nodes is None else list(health.nodes),
-        problem=Problem.model_validate(describe(health.error)) if health.error else None,
+        problem=Problem.model_validate(serialize_error(health.error)) if health.error else None,
         record=facts,
     )
 
@@ -143,9 +143,9 @@ async def add_cluster(server: ServerDep, caller: CallerDep, body: NewConnection)
     if bool(body.kubeconfig) == bool(body.server or body.token or body.ca):
         raise Refusal(422, "web/invalid-request", "give either an address and a token, or a kubeconfig", hint="see /api/docs")
     if body.kubeconfig:
-        connection = await asyncio.to_thread(pasted.read_kubeconfig, body.kubeconfig, body.context)
+        connection = await asyncio.to_thread(pasted.parse_pasted_kubeconfig, body.kubeconfig, body.context)
     else:
-        connection = pasted.read_address(body.server, body.token, body.ca)
+        connection = pasted.build_token_connection(body.server, body.token, body.ca)
     if body.check:
         await _try_connection(server.clusters.options, body.name, connection)
     return _describe_cluster(await server.clusters.store(body.name, connection))
@@ -173,13 +173,13 @@ def _require_owner(caller: Caller) -> None:
 async def _try_connection(options: Options, name: str, connection: Connection) -> None:
     async with ClusterManager(options, discover=False) as trial:
         trial.register(name, connection)
-        if error := (await trial.check_health(name, timeout=_SECONDS)).error:
+        if error := (await trial.check_health(name, timeout=_CHECK_TIMEOUT)).error:
             detail = "\n".join(filter(None, (error.summary, error.detail)))
             hint = "check the address, the credentials and the certificate authority"
             raise Refusal(422, "web/connection-failed", f"the check failed, so {name} was not stored", detail=detail, hint=hint)
 
 
-def _read_facts(options: Options, name: str) -> RecordFacts | None:
+def _read_record_facts(options: Options, name: str) -> RecordFacts | None:
     record = state_of(options, name).load()
     if record is None:
         return None

@@ -10,26 +10,26 @@ from fastapi import APIRouter, Depends
 from pydantic import BaseModel
 
 from sloth.assistant.drift import find_drift
-from sloth.files.go_yaml import decoded
+from sloth.files.go_yaml import decode_yaml_bytes
 from sloth.fleet.changes.edit import Edit
 from sloth.fleet.changes.manifests import read_manifest, read_manifests
 from sloth.fleet.changes.upload import Upload
-from sloth.fleet.plans.propose import load_mend
+from sloth.fleet.plans.propose import load_plan_and_fix
 from sloth.fleet.scope import Scope
-from sloth.fleet.spec_source import choose_source
-from sloth.gitops.documents import refuse_writing
+from sloth.fleet.spec_source import choose_spec_source
+from sloth.gitops.documents import build_unwritable_error
 from sloth.gitops.mend_files import EditObject, FileChange, RewriteSpec
 from sloth.gitops.proposal import Proposal, propose_files
-from sloth.kube.applying.plan import entry_of
+from sloth.kube.applying.plan import build_inventory_entry
 from sloth.model.change import ApplyManifests, RunOperation
 from sloth.model.drift import Drifted
-from sloth.runtime.git_objects import name_object
+from sloth.runtime.git_objects import format_object_name
 from sloth.runtime.git_source import has_repository
 from sloth.web.depends import CallerDep, ClusterDep, ScopeDep, ServerDep
 from sloth.web.failures import Refusal
 from sloth.web.routes.changes import PlannerDep
 from sloth.web.runs.access import open_run, require_record
-from sloth.web.runs.edited_spec import recall_edit
+from sloth.web.runs.edited_spec import load_edit
 from sloth.web.runs.requests import parse_request
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["git"])
@@ -74,8 +74,8 @@ async def get_drift(scope: ScopeDep) -> Drift:
 @router.post("/proposals/{digest}/pull-request", dependencies=_OWNER)
 async def publish_proposal(scope: ScopeDep, digest: str) -> Proposal:
     """Open or update the pull request for a plan that the assistant has proposed."""
-    fix = (await load_mend(scope, digest))[1]
-    return await _publish(scope, fix.changes, fix.title)
+    fix = (await load_plan_and_fix(scope, digest))[1]
+    return await _publish_pull_request(scope, fix.changes, fix.title)
 
 
 @router.post("/plans/{digest}/pull-request", dependencies=_OWNER)
@@ -84,12 +84,14 @@ async def publish_plan(scope: ScopeDep, planner: PlannerDep, digest: str) -> Pro
     source = await planner.find_source(digest)
     if isinstance(source, Edit):
         original, edited = [(await read_manifest("editor", text)).object for text in source.content]
-        return await _publish(scope, [EditObject(original=original, edited=edited)], f"Edit {name_object(entry_of(original))}")
+        return await _publish_pull_request(
+            scope, [EditObject(original=original, edited=edited)], f"Edit {format_object_name(build_inventory_entry(original))}"
+        )
     if not isinstance(source, Upload):
-        raise refuse_writing(f"{'an undo' if source.verb == 'undo' else 'a rollback'} has no file: revert its commit")
-    first, *others = [name_object(entry_of(each.object)) for each in await read_manifests(source.files)]
-    changes = [ApplyManifests(text=decoded(text), namespace=source.namespace) for _, text in source.files]
-    return await _publish(scope, changes, f"Apply {first}" + (f" and {len(others)} more" if others else ""))
+        raise build_unwritable_error(f"{'an undo' if source.verb == 'undo' else 'a rollback'} has no file: revert its commit")
+    first, *others = [format_object_name(build_inventory_entry(each.object)) for each in await read_manifests(source.files)]
+    changes = [ApplyManifests(text=decode_yaml_bytes(text), namespace=source.namespace) for _, text in source.files]
+    return await _publish_pull_request(scope, changes, f"Apply {first}" + (f" and {len(others)} more" if others else ""))
 
 
 @router.post("/runs/{run}/pull-request", dependencies=_OWNER)
@@ -99,15 +101,15 @@ async def publish_run(server: ServerDep, caller: CallerDep, scope: ScopeDep, run
     if start.cluster != scope.cluster.name:
         raise Refusal(404, "web/run-not-found", "this run is of another cluster", hint="open the cluster's list of runs")
     if file := start.edited_spec:
-        source = await to_thread(choose_source, server.clusters.options, start.cluster, "needed")
-        edit = await to_thread(recall_edit, folder, source, by_owner=caller.actor.is_owner)
+        source = await to_thread(choose_spec_source, server.clusters.options, start.cluster, "needed")
+        edit = await to_thread(load_edit, folder, source, by_owner=caller.actor.is_owner)
         change = RewriteSpec(position=source.spec.files.index(file), original=edit.before[file], edited=edit.texts[file])
-        return await _publish(scope, [change], f"Edit the spec of {start.cluster}")
+        return await _publish_pull_request(scope, [change], f"Edit the spec of {start.cluster}")
     request = parse_request(start.request)
     if request.verb == "up":
-        return await _publish(scope, None, "")
-    return await _publish(scope, [RunOperation(verb=request.verb, values=request.as_dict())], request.title)
+        return await _publish_pull_request(scope, None, "")
+    return await _publish_pull_request(scope, [RunOperation(verb=request.verb, values=request.as_dict())], request.title)
 
 
-async def _publish(scope: Scope, changes: Sequence[FileChange] | None, title: str) -> Proposal:
+async def _publish_pull_request(scope: Scope, changes: Sequence[FileChange] | None, title: str) -> Proposal:
     return await to_thread(propose_files, replace(scope.options, log_file=False), changes, title=title, publish=True)

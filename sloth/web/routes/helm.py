@@ -12,12 +12,12 @@ from fastapi import APIRouter, Path, Query
 from fastapi.responses import PlainTextResponse
 from pydantic import BaseModel
 
-from sloth.catalogue.helm_storage import list_manifest
-from sloth.files.yaml_text import write_editable
+from sloth.catalogue.helm_storage import parse_manifest_objects
+from sloth.files.yaml_text import format_editable_yaml
 from sloth.fleet.helm.releases import HelmRevision, list_releases, mask_values, read_history, read_revision
 from sloth.fleet.helm.rollback import Rollback
 from sloth.kube import EVERYWHERE
-from sloth.kube.applying.plan import entry_of
+from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.applying.redact_secrets import HIDDEN
 from sloth.web.depends import ClientDep, Page, PagingDep
 from sloth.web.plans import Plan
@@ -63,7 +63,9 @@ async def list_helm_objects(
 ) -> Page[ReleaseObject]:
     """List the objects of a revision, excluding hooks."""
     stored = await read_revision(client, namespace or client.namespace, name, revision)
-    entries = await asyncio.to_thread(lambda: [entry_of(item) for item in list_manifest(stored.document.manifest)])
+    entries = await asyncio.to_thread(
+        lambda: [build_inventory_entry(item) for item in parse_manifest_objects(stored.document.manifest)]
+    )
     return paging.cut(
         [ReleaseObject(group=each.group, kind=each.kind, namespace=str(each.namespace), name=each.name) for each in entries]
     )
@@ -87,7 +89,7 @@ async def get_helm_text(
         text = document.manifest if part == "manifest" else document.info.notes
         return text if reveal or not text else HIDDEN
     values = (document.config if part == "values" else document.chart.values) or {}
-    return await asyncio.to_thread(write_editable, values if reveal else mask_values(values))
+    return await asyncio.to_thread(format_editable_yaml, values if reveal else mask_values(values))
 
 
 @router.post("/{name}/{revision}/plans")

@@ -11,24 +11,24 @@ from pydantic import BaseModel, Field
 
 from sloth.fleet.scope import open_scope
 from sloth.kube import EVERYWHERE, ApiError
-from sloth.kube.resource import preferred
+from sloth.kube.resource import select_preferred_versions
 from sloth.web.depends import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.operators import Definition, Operator, find_operators, summarize_definition
+from sloth.web.operators import Definition, Operator, find_operators, summarize_crd
 from sloth.web.reach import list_own_namespaces
-from sloth.web.tables.hub import Hub
+from sloth.web.tables.hub import InformerHub
 from sloth.web.tables.usage import NAMESPACES, PodUsage, read_pod_usage
 
 
 @asynccontextmanager
-async def _keep_informers(app: FastAPI) -> AsyncIterator[dict[str, Hub]]:
-    hub = Hub(app.state.server.clusters)
+async def _provide_informer_hub(app: FastAPI) -> AsyncIterator[dict[str, InformerHub]]:
+    hub = InformerHub(app.state.server.clusters)
     try:
         yield {"tables": hub}
     finally:
         await hub.close()
 
 
-router = APIRouter(prefix="/clusters/{cluster}", tags=["kinds"], lifespan=_keep_informers)
+router = APIRouter(prefix="/clusters/{cluster}", tags=["kinds"], lifespan=_provide_informer_hub)
 
 
 class Kind(BaseModel):
@@ -52,7 +52,7 @@ class Namespaces(Page[str]):
 @router.get("/kinds")
 async def list_kinds(client: ClientDep, paging: PagingDep) -> Page[Kind]:
     """List all resource kinds, including custom kinds."""
-    resources = sorted(preferred(await client.resources()), key=lambda each: (each.group, each.plural))
+    resources = sorted(select_preferred_versions(await client.resources()), key=lambda each: (each.group, each.plural))
     kinds = [
         Kind(
             name=each.full_name,
@@ -101,7 +101,7 @@ async def get_pod_usage(
 async def list_definitions(client: ClientDep, paging: PagingDep) -> Page[Definition]:
     """List the CustomResourceDefinitions, without their schemas."""
     page = await client.page("crds", limit=paging.limit, token=paging.token)
-    return Page(items=[summarize_definition(item) for item in page.items], token=page.token)
+    return Page(items=[summarize_crd(item) for item in page.items], token=page.token)
 
 
 @router.get("/operators")

@@ -13,12 +13,12 @@ from fastapi import APIRouter, WebSocket, WebSocketDisconnect
 from sloth.files.prepared_types import prepare
 from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ServerDep, limit_rate
-from sloth.web.failures import Refusal, describe
+from sloth.web.failures import Refusal, serialize_error
 from sloth.web.feed import FeedRequest
 from sloth.web.feeds import FEEDS
 from sloth.web.server import Server
 
-MOST_FEEDS = 32
+MAX_FEEDS = 32
 _INVALID_MESSAGE = 1007  # RFC 6455, section 7.4.1
 router = APIRouter()
 
@@ -45,10 +45,10 @@ async def live(socket: WebSocket, server: ServerDep, caller: CallerDep) -> None:
         ← {"id": 7, "end": null or an error}, if the feed ends by itself
     """
     await socket.accept()
-    await _Tab(socket, server, caller).serve()
+    await _FeedConnection(socket, server, caller).serve()
 
 
-class _Tab:
+class _FeedConnection:
     def __init__(self, socket: WebSocket, server: Server, caller: Caller) -> None:
         self._socket, self._server, self._caller = socket, server, caller
         self._open: dict[int, tuple[asyncio.Task[None], asyncio.Event]] = {}
@@ -57,14 +57,14 @@ class _Tab:
         async with asyncio.TaskGroup() as tasks:
             try:
                 while (received := await self._socket.receive())["type"] == "websocket.receive":
-                    self._handle(msgspec.json.decode(received.get("text") or received.get("bytes") or ""), tasks)
+                    self._handle_message(msgspec.json.decode(received.get("text") or received.get("bytes") or ""), tasks)
             except (msgspec.MsgspecError, RecursionError):
                 await self._socket.close(_INVALID_MESSAGE, "the message is not valid")
             finally:
                 for task, _ in self._open.values():
                     task.cancel()
 
-    def _handle(self, message: Any, tasks: asyncio.TaskGroup) -> None:
+    def _handle_message(self, message: Any, tasks: asyncio.TaskGroup) -> None:
         control = msgspec.convert(message, prepare(_Control))
         if (control.open or control.close) and control.id in self._open:
             self._open.pop(control.id)[0].cancel()
@@ -77,7 +77,7 @@ class _Tab:
     async def _run(self, control: _Control, message: Mapping[str, Any], drawn: asyncio.Event) -> None:
         end = None
         try:
-            self._check(control.open)
+            self._check_feed_request(control.open)
             request, number = FeedRequest(self._server, self._caller, self._socket.state, message), 0
             with self._socket.app.state.metrics.feeds.labels(control.open).track_inprogress():
                 async with aclosing(FEEDS[control.open](request)) as frames:
@@ -87,16 +87,16 @@ class _Tab:
                         await self._send({**frame, "id": control.id, "n": number})
                         await drawn.wait()
         except Exception as error:
-            end = describe(error)
+            end = serialize_error(error)
         self._open.pop(control.id, None)
         await self._send({"id": control.id, "end": end})
 
-    def _check(self, feed: str) -> None:
+    def _check_feed_request(self, feed: str) -> None:
         limit_rate(self._socket, self._server.request_rate, "requests", self._caller.name)
         if feed not in FEEDS:
             raise Refusal(404, "web/invalid-request", "no such feed", hint=f"open one of: {', '.join(FEEDS)}")
-        if len(self._open) > MOST_FEEDS:
-            raise Refusal(429, "web/rate-limit", f"more than {MOST_FEEDS} feeds are open", hint="close one of them")
+        if len(self._open) > MAX_FEEDS:
+            raise Refusal(429, "web/rate-limit", f"more than {MAX_FEEDS} feeds are open", hint="close one of them")
 
     async def _send(self, message: Mapping[str, Any]) -> None:
         with suppress(WebSocketDisconnect, RuntimeError):  # the tab is gone; `serve` learns it, too

@@ -16,19 +16,19 @@ from starlette.background import BackgroundTask
 
 from sloth.errors import SlothError
 from sloth.fleet.scope import open_scope
-from sloth.kube.describing.around import read_around
+from sloth.kube.describing.around import read_related_objects
 from sloth.kube.describing.sections import add_facts
 from sloth.kube.describing.text import Block, Text
 from sloth.kube.wire import Object
 from sloth.web.depends import Page, PagingDep
-from sloth.web.objects.application import WholeApplication, read_application_of
+from sloth.web.objects.application import WholeApplication, read_workload_application
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.objects.events import list_events
-from sloth.web.objects.family import Family, find_family
+from sloth.web.objects.family import Family, find_related_objects
 from sloth.web.objects.logs import Line, LogQuery, LogReader
-from sloth.web.objects.summary import Summary, summarize
+from sloth.web.objects.summary import Summary, summarize_object
 from sloth.web.objects.target import TargetDep
-from sloth.web.objects.totals import Totals, sum_pods
+from sloth.web.objects.totals import Totals, compute_pod_totals
 from sloth.web.overview.sources import SourcesDep
 
 router = APIRouter(prefix="/clusters/{cluster}/objects/{kind}/{name}", tags=["objects"])
@@ -40,7 +40,7 @@ async def get_object_summary(sources: SourcesDep, target: TargetDep) -> Summary:
     """Report whether an object is healthy, and diagnose any problem from the pods, events and logs."""
     async with open_scope(sources.server.clusters, sources.cluster.name, sources.caller.actor) as scope:
         item = await target.read()
-        return await summarize(target, item, await diagnose(scope, item, sources.caches.sockets, sources))
+        return await summarize_object(target, item, await diagnose(scope, item, sources.caches.sockets, sources))
 
 
 class Description(BaseModel):
@@ -53,7 +53,7 @@ class Description(BaseModel):
 async def describe_object(target: TargetDep) -> Description:
     """Describe an object and the related objects that you may list. The values of Secrets are omitted."""
     item = await target.read()
-    around = await target.client.run(read_around(item))
+    around = await target.client.run(read_related_objects(item))
     facts = Text()
     await asyncio.to_thread(add_facts, item, around, facts, datetime.now(UTC))
     return Description(blocks=facts.blocks)
@@ -62,13 +62,13 @@ async def describe_object(target: TargetDep) -> Description:
 @router.get("/totals")
 async def get_object_totals(target: TargetDep) -> Totals:
     """Return the readiness, restarts, images, CPU and memory of a pod, or of the pods of a workload, node, Service or PVC."""
-    return await sum_pods(target.client, await target.read())
+    return await compute_pod_totals(target.client, await target.read())
 
 
 @router.get("/application")
 async def get_object_application(target: TargetDep) -> WholeApplication:
     """Return the application to which this site, worker or job belongs, with addresses, workloads, versions and PVCs."""
-    return await read_application_of(target.client, await target.read())
+    return await read_workload_application(target.client, await target.read())
 
 
 @router.get("/events")
@@ -80,7 +80,7 @@ async def list_object_events(target: TargetDep, paging: PagingDep) -> Page[Objec
 @router.get("/family")
 async def get_object_family(target: TargetDep) -> Family:
     """List an object's owners and children, the objects that select it, and the objects that it mounts."""
-    return await find_family(target.client, await target.read())
+    return await find_related_objects(target.client, await target.read())
 
 
 @router.get("/logs", response_class=PlainTextResponse)
@@ -122,19 +122,19 @@ async def read_object_logs(
     first = await anext(batches)  # so that a refusal is still a status
     file = re.sub(r"[^A-Za-z0-9.-]", "_", target.name)
     return StreamingResponse(
-        _format_batches(first, batches, sources=reader.several, timestamps=timestamps),
+        _format_log_batches(first, batches, sources=reader.several, timestamps=timestamps),
         media_type="text/plain",
         headers={"content-disposition": f'attachment; filename="{file}.log"'} if download else None,
-        background=BackgroundTask(_close, batches),
+        background=BackgroundTask(_close_log_stream, batches),
     )
 
 
-async def _close(batches: AsyncGenerator[list[Line], None]) -> None:
+async def _close_log_stream(batches: AsyncGenerator[list[Line], None]) -> None:
     """Close the log generator, which stays unfinished if the caller disconnects early."""
     await batches.aclose()
 
 
-async def _format_batches(
+async def _format_log_batches(
     first: list[Line], rest: AsyncGenerator[list[Line], None], *, sources: bool, timestamps: bool
 ) -> AsyncIterator[str]:
     def format_line(line: Line) -> str:

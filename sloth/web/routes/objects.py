@@ -11,12 +11,12 @@ from fastapi.responses import PlainTextResponse
 from pydantic import BaseModel, Field
 
 from sloth.files.yaml_nodes import Budget, Mark, TooLarge
-from sloth.files.yaml_text import write_editable
-from sloth.fleet.changes.manifests import check_segments, read_manifest, without_managers
+from sloth.files.yaml_text import format_editable_yaml
+from sloth.fleet.changes.manifests import check_path_segments, read_manifest, strip_managed_fields
 from sloth.kube.api import PATCHES, PatchKind, Propagation, Select
-from sloth.kube.applying.redact_secrets import bare
+from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.losses import Loss, find_losses
-from sloth.kube.losses.scaling import with_replicas
+from sloth.kube.losses.scaling import simulate_scaling
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import JSON, Object, dumps
 from sloth.web.depends import Page, PagingDep
@@ -51,7 +51,7 @@ class Losses(BaseModel):
     losses: list[Loss]
 
 
-def _respond(value: object, response: Response, status: int = 200) -> Response:
+def _build_json_response(value: object, response: Response, status: int = 200) -> Response:
     """Build a JSON response without pydantic, which would walk through every field. `response` supplies the warning headers."""
     answer = Response(dumps(value), status, media_type=JSON)
     answer.raw_headers += response.raw_headers
@@ -72,9 +72,9 @@ async def list_objects(
     fields: Annotated[str, Query(max_length=4096, description="A field selector: `status.phase=Running`.")] = "",
 ) -> Response:
     """List the objects of a kind. All pages come from one snapshot, and status 410 means that the snapshot has expired."""
-    check_segments(namespace)
+    check_path_segments(namespace)
     page = await client.page(kind, namespace, select=Select(labels, fields), limit=paging.limit, token=paging.token)
-    return _respond({"items": page.items, "continue": page.token}, response)
+    return _build_json_response({"items": page.items, "continue": page.token}, response)
 
 
 @router.post("", status_code=201, response_model=Object, openapi_extra=MANIFEST_BODY)
@@ -88,17 +88,17 @@ async def create_object(
     dry_run: DryRun = False,
 ) -> Response:
     """Create one object from YAML or JSON. `generateName` is supported."""
-    check_segments(namespace)
+    check_path_segments(namespace)
     manifest = await read_manifest("body", await request.body(), need_name=False)
     with warn_of_losses(client, response) as watched:
         item = await watched.create(manifest.object, namespace, kind=kind, dry_run=dry_run)
-    return _respond(item, response, 201)
+    return _build_json_response(item, response, 201)
 
 
 @router.get("/{name}", response_model=Object)
 async def get_object(target: TargetDep, response: Response) -> Response:
     """Return one object. For a Secret, the response includes the values."""
-    return _respond(await target.read(), response)
+    return _build_json_response(await target.read(), response)
 
 
 @router.get("/{name}/yaml", response_class=PlainTextResponse)
@@ -111,15 +111,20 @@ async def get_object_yaml(
     ] = True,
 ) -> str:
     """Return one object as YAML, without `managedFields`."""
-    item = without_managers(await target.read())
+    item = strip_managed_fields(await target.read())
     if not last_applied and LAST_APPLIED in (annotations := item["metadata"].get("annotations") or {}):
         del annotations[LAST_APPLIED]
         if not annotations:
             del item["metadata"]["annotations"]
-    shown = {"apiVersion": item["apiVersion"], "kind": item["kind"], "metadata": {}, **(item if reveal else bare(item))}
+    shown = {
+        "apiVersion": item["apiVersion"],
+        "kind": item["kind"],
+        "metadata": {},
+        **(item if reveal else mask_secret_values(item)),
+    }
     if not status:
         shown.pop("status", None)
-    return await asyncio.to_thread(write_editable, shown)
+    return await asyncio.to_thread(format_editable_yaml, shown)
 
 
 @router.get("/{name}/losses")
@@ -132,7 +137,7 @@ async def get_object_losses(
     """List what deleting or scaling an object would destroy. Anything that you may not read has the code `unknown`."""
     live = await target.read()
     if action == "scale":
-        scaled = await target.client.run(with_replicas(live, replicas))
+        scaled = await target.client.run(simulate_scaling(live, replicas))
         search = find_losses("change", live, scaled)
     else:
         search = find_losses("delete", live, propagation=propagation)
@@ -150,7 +155,7 @@ async def patch_object(target: TargetDep, request: Request, response: Response, 
     patch = await asyncio.to_thread(_decode_patch, await request.body(), how)
     with warn_of_losses(target.client, response) as client:
         item = await client.patch(target.resource, target.name, patch, target.namespace, how=how, dry_run=dry_run)
-    return _respond(item, response)
+    return _build_json_response(item, response)
 
 
 def _decode_patch(body: bytes, how: PatchKind) -> Any:
@@ -178,7 +183,7 @@ async def delete_object(
         answer = await client.delete(
             target.resource, target.name, target.namespace, propagation=propagation, uid=uid, grace=grace, dry_run=dry_run
         )
-    return _respond(bare(answer), response)
+    return _build_json_response(mask_secret_values(answer), response)
 
 
 @router.put("/{name}/scale")

@@ -19,24 +19,24 @@ from fastapi.responses import RedirectResponse
 from sloth.errors import SlothError
 from sloth.web.depends import ServerDep
 from sloth.web.failures import Refusal
-from sloth.web.routes.session import limit_attempts, set_cookie
+from sloth.web.routes.session import limit_login_attempts, set_session_cookie
 from sloth.web.server import Server
 
 if TYPE_CHECKING:
     from sloth.web.login.provider import Provider
 
 CALLBACK = "/api/oidc/callback"
-_PATIENCE = 900  # seconds for a log-in at the provider
+_LOGIN_TIMEOUT = 900  # seconds for a log-in at the provider
 _OWN_PAGE = re.compile(r"/(?![/\\]|api/(?!docs)|[^?]*(?:\.|%2[eE]){2})[!-~]{0,1500}")  # `..` could leave the base path
 Text = Annotated[str, Query(max_length=8192)]
 
 
 @asynccontextmanager
-async def _keep_turns(app: FastAPI) -> AsyncIterator[dict[str, asyncio.Semaphore]]:
+async def _provide_provider_limit(app: FastAPI) -> AsyncIterator[dict[str, asyncio.Semaphore]]:
     yield {"provider_turns": asyncio.Semaphore(8)}
 
 
-async def _wait_for_turn(request: Request) -> AsyncIterator[None]:
+async def _limit_provider_calls(request: Request) -> AsyncIterator[None]:
     """Limit concurrent requests to the provider.
 
     A provider that hangs must not occupy all of Starlette's 40 threads, which also identify every caller.
@@ -46,7 +46,9 @@ async def _wait_for_turn(request: Request) -> AsyncIterator[None]:
 
 
 # The routes are plain functions, so that FastAPI runs them in threads: the provider's client blocks.
-public = APIRouter(tags=["session"], lifespan=_keep_turns, dependencies=[Depends(_wait_for_turn, scope="function")])
+public = APIRouter(
+    tags=["session"], lifespan=_provide_provider_limit, dependencies=[Depends(_limit_provider_calls, scope="function")]
+)
 
 
 @public.get("/oidc/start", status_code=303, response_class=RedirectResponse)
@@ -54,15 +56,17 @@ def start_oidc(server: ServerDep, request: Request, target: Text = "/") -> Redir
     """Redirect the browser to the identity provider. After the login, the browser returns to the page `target`."""
     provider = _get_provider(server)
     try:
-        limit_attempts(request)
+        limit_login_attempts(request)
         origin = f"{'https' if server.is_secure else 'http'}://{request.headers['host'].lower()}"
         address, attempt = provider.start(origin + server.base_path + CALLBACK, target if _OWN_PAGE.fullmatch(target) else "/")
         sealed = server.logins.keys.seal(asdict(attempt))
     except SlothError as failure:
-        return _show(failure, server)
+        return _redirect_with_error(failure, server)
     response = RedirectResponse(address, 303)
     # Lax, because the browser comes back from another site.
-    response.set_cookie(f"{server.cookie}-attempt", sealed, _PATIENCE, **server.cookie_scope, httponly=True, samesite="lax")
+    response.set_cookie(
+        f"{server.cookie}-attempt", sealed, _LOGIN_TIMEOUT, **server.cookie_attributes, httponly=True, samesite="lax"
+    )
     return response
 
 
@@ -72,22 +76,22 @@ def finish_oidc(
 ) -> RedirectResponse:
     """Complete an OpenID Connect login. Register this path as the redirect URI at the identity provider."""
     provider = _get_provider(server)
-    from sloth.web.login.provider import Attempt
+    from sloth.web.login.provider import LoginAttempt
 
     try:
-        limit_attempts(request)
+        limit_login_attempts(request)
         kept = server.logins.keys.unseal(request.cookies.get(f"{server.cookie}-attempt", "")) or {}
-        is_fresh = time.time() < kept.get("started", 0) + _PATIENCE
+        is_fresh = time.time() < kept.get("started", 0) + _LOGIN_TIMEOUT
         if not is_fresh or not secrets.compare_digest(kept["state"].encode(), state.encode(errors="replace")):
             raise provider.explain("this browser did not start it, started another one, or took too long")
         if error or not code:
             raise provider.explain(f"{error} {error_description}".strip() or "it gave no code")
-        cookie = server.logins.log_in_grant(provider.finish(Attempt(**kept), code))
+        cookie = server.logins.log_in_grant(provider.finish(LoginAttempt(**kept), code))
     except SlothError as failure:
-        return _show(failure, server)
+        return _redirect_with_error(failure, server)
     response = RedirectResponse(server.base_path + kept["target"], 303)
-    response.delete_cookie(f"{server.cookie}-attempt", **server.cookie_scope, httponly=True)
-    set_cookie(response, server, cookie)
+    response.delete_cookie(f"{server.cookie}-attempt", **server.cookie_attributes, httponly=True)
+    set_session_cookie(response, server, cookie)
     return response
 
 
@@ -97,8 +101,8 @@ def _get_provider(server: Server) -> Provider:
     return server.logins.provider
 
 
-def _show(failure: SlothError, server: Server) -> RedirectResponse:
+def _redirect_with_error(failure: SlothError, server: Server) -> RedirectResponse:
     """Redirect to the login page with the error in a cookie. In the URL, anybody could write advice in sloth's name."""
     response = RedirectResponse(f"{server.base_path}/", 303)
-    response.set_cookie("sloth-failure", quote(json.dumps(failure.as_dict()), safe=""), 60, **server.cookie_scope)
+    response.set_cookie("sloth-failure", quote(json.dumps(failure.as_dict()), safe=""), 60, **server.cookie_attributes)
     return response

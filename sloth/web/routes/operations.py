@@ -51,7 +51,7 @@ async def get_upgrade(server: ServerDep, caller: CallerDep, cluster: ClusterDep)
     if server.demo and cluster.is_demo:
         return offers.UpgradeOffer(**await read_demo_record(server.clusters), distribution="kubeadm", spec_needs="")
     require_record(cluster)
-    return await to_thread(offers.read_upgrade, server.clusters.options, cluster.name)
+    return await to_thread(offers.read_upgrade_options, server.clusters.options, cluster.name)
 
 
 @router.get("/spec")

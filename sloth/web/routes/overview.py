@@ -12,12 +12,12 @@ from fastapi import APIRouter, FastAPI, Query
 from sloth.fleet.timeline import Change
 from sloth.health.probe import Probe
 from sloth.web.depends import Page, PagingDep
-from sloth.web.overview.nodes import Mesh, NodeRow, list_rows
+from sloth.web.overview.nodes import Mesh, NodeRow, list_node_rows
 from sloth.web.overview.sources import Caches, SourcesDep
-from sloth.web.overview.summary import Overview, summarize
+from sloth.web.overview.summary import Overview, build_overview
 from sloth.web.overview.timeline import list_changes
 from sloth.web.overview.usage import Usage, describe_usage, sample_usage
-from sloth.web.overview.verdicts import complete_hints
+from sloth.web.overview.verdicts import add_cluster_to_hints
 
 _Namespace = Annotated[
     str,
@@ -30,19 +30,19 @@ _Namespace = Annotated[
 
 
 @asynccontextmanager
-async def _keep_caches(app: FastAPI) -> AsyncIterator[dict[str, Caches]]:
+async def _provide_caches(app: FastAPI) -> AsyncIterator[dict[str, Caches]]:
     caches = Caches()
     yield {"overview": caches}
     await caches.close()
 
 
-router = APIRouter(prefix="/clusters/{cluster}", tags=["overview"], lifespan=_keep_caches)
+router = APIRouter(prefix="/clusters/{cluster}", tags=["overview"], lifespan=_provide_caches)
 
 
 @router.get("/overview")
 async def get_overview(sources: SourcesDep, namespace: _Namespace = "") -> Overview:
     """Summarize the cluster's current problems and future risks. This route also works while the API server is down."""
-    return await summarize(sources, namespace)
+    return await build_overview(sources, namespace)
 
 
 @router.get("/health")
@@ -52,7 +52,7 @@ async def get_health(sources: SourcesDep) -> Probe:
     findings, risks = (
         [replace(each, hint=sources.complete_hint(each.hint)) for each in checks] for checks in (probe.findings, probe.risks)
     )
-    applications = [complete_hints(verdict, sources) for verdict in probe.applications]
+    applications = [add_cluster_to_hints(verdict, sources) for verdict in probe.applications]
     risk = probe.backup_risk and replace(probe.backup_risk, hint=sources.complete_hint(probe.backup_risk.hint))
     return replace(probe, findings=findings, risks=risks, backup_risk=risk, applications=applications)
 
@@ -67,7 +67,7 @@ async def get_mesh(sources: SourcesDep) -> Mesh:
 @router.get("/nodes")
 async def list_nodes(sources: SourcesDep, paging: PagingDep) -> Page[NodeRow]:
     """List the nodes with their status and load. This route also works while the API server is down."""
-    return paging.cut(await list_rows(sources))
+    return paging.cut(await list_node_rows(sources))
 
 
 @router.get("/usage")

@@ -8,10 +8,10 @@ from typing import Annotated
 from fastapi import APIRouter, Path, Query
 from pydantic import BaseModel, Field
 
-from sloth.fleet.plans.applications import require_application_rights
-from sloth.fleet.plans.approve import approve, reject
+from sloth.fleet.plans.applications import require_app_permissions
+from sloth.fleet.plans.approve import approve, reject_plan
 from sloth.fleet.plans.plan import Plan
-from sloth.fleet.plans.propose import find_plan, require_rights
+from sloth.fleet.plans.propose import find_plan, require_permissions
 from sloth.fleet.plans.store import PlanStore
 from sloth.kube.audit.auditor import person
 from sloth.web.depends import Page, PagingDep, ScopeDep, ServerDep
@@ -37,7 +37,9 @@ class Approved(BaseModel):
 @router.get("")
 async def list_proposals(scope: ScopeDep, paging: PagingDep) -> Page[Plan]:
     """List your plans that are waiting for approval, newest first."""
-    return paging.cut([each.plan for each in await to_thread(PlanStore.of(scope).list) if each.origin.means(scope.cluster)])
+    return paging.cut(
+        [each.plan for each in await to_thread(PlanStore.of(scope).list) if each.origin.matches_cluster(scope.cluster)]
+    )
 
 
 @router.get("/{digest}")
@@ -55,9 +57,9 @@ async def approve_proposal(scope: ScopeDep, launcher: LauncherDep, digest: Diges
     """Apply a plan once, using your permissions. The request is refused if a new dry run gives a different result."""
     kept, user = await find_plan(scope, digest), scope.actor.name
     if kept.subjects:
-        await require_rights(scope, kept.subjects)
+        await require_permissions(scope, kept.subjects)
         if "addons" in kept.subjects:
-            await require_application_rights(scope, await to_thread(PlanStore.of(scope).read_mend, kept))
+            await require_app_permissions(scope, await to_thread(PlanStore.of(scope).read_fix, kept))
         request = build_approval(kept.plan.digest, user, kept.plan.title, kept.subjects[0])
         run = await to_thread(launcher.start, scope.cluster.name, request, user or person())
         return Approved(plan=kept.plan, healthy=None, text="Its run has started.", run=run.id)
@@ -68,4 +70,4 @@ async def approve_proposal(scope: ScopeDep, launcher: LauncherDep, digest: Diges
 @router.delete("/{digest}")
 async def reject_proposal(scope: ScopeDep, digest: Digest) -> Plan:
     """Discard one of your plans."""
-    return await to_thread(reject, scope.options, scope.actor.name, (await find_plan(scope, digest)).plan.digest)
+    return await to_thread(reject_plan, scope.options, scope.actor.name, (await find_plan(scope, digest)).plan.digest)

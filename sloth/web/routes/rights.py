@@ -8,7 +8,7 @@ from fastapi import APIRouter, Query
 
 from sloth.web import rights
 from sloth.web.depends import CallerDep, ClusterDep, ScopeDep, ServerDep
-from sloth.web.reach import Reach, find_reach
+from sloth.web.reach import Reach, find_access_limits
 
 router = APIRouter(tags=["session"])
 _KINDS = r"^([-.a-z0-9]+(,[-.a-z0-9]+){0,49})?$"
@@ -21,7 +21,7 @@ async def list_rights(server: ServerDep, caller: CallerDep, cluster: ClusterDep)
         allowed: dict[str, list[str]] = {subject: list(verbs) for subject, verbs in rights.VERBS.items()}
     else:
         async with server.clusters.open(cluster.name, caller.actor) as client:
-            allowed = await rights.list_allowed(caller, client)
+            allowed = await rights.list_allowed_verbs(caller, client)
     if server.read_only:
         return {subject: [verb for verb in verbs if verb in ("get", "list")] for subject, verbs in allowed.items()}
     return allowed
@@ -34,4 +34,4 @@ async def get_reach(
     kinds: Annotated[str, Query(pattern=_KINDS, max_length=8000, description="Up to 50 comma-separated kinds.")] = "",
 ) -> Reach:
     """Return your initial namespace, and the kinds that you may not list."""
-    return await find_reach(server.clusters, scope, kinds.split(",") if kinds else [])
+    return await find_access_limits(server.clusters, scope, kinds.split(",") if kinds else [])

@@ -8,7 +8,7 @@ from fastapi import APIRouter, Query, Response
 from pydantic import BaseModel, Field
 
 from sloth.errors import UsageError
-from sloth.fleet.changes.fields import FieldChange, compare
+from sloth.fleet.changes.fields import FieldChange, list_field_changes
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
 from sloth.kube.workloads.rollout_status import Progress, progress
@@ -65,10 +65,10 @@ async def list_revisions(target: TargetDep, paging: PagingDep) -> Page[Revision]
     found = await target.client.rollout.history(target.resource, target.name, target.namespace)
     item = await target.read()
     page = paging.cut(list(reversed(range(len(found)))))
-    return Page(items=[_describe(found[at], found[max(at - 1, 0)], item) for at in page.items], token=page.token)
+    return Page(items=[_describe_revision(found[at], found[max(at - 1, 0)], item) for at in page.items], token=page.token)
 
 
-def _describe(revision: revisions.Revision, before: revisions.Revision, item: Object) -> Revision:
+def _describe_revision(revision: revisions.Revision, before: revisions.Revision, item: Object) -> Revision:
     annotations = item["metadata"].get("annotations"), revisions.restore_annotations(revision, item)
     return Revision(
         number=revision.number,
@@ -84,7 +84,7 @@ def _describe(revision: revisions.Revision, before: revisions.Revision, item: Ob
 
 def _compare_templates(before: Object, after: Object) -> list[FieldChange]:
     old, new = ({**each, "metadata": each.get("metadata") or {}} for each in (before, after))
-    return compare(old, new, live=old, manager="")
+    return list_field_changes(old, new, live=old, manager="")
 
 
 @router.post("/restart")

@@ -11,25 +11,25 @@ from fastapi import APIRouter, Depends, FastAPI, Request
 from pydantic import BaseModel, Field
 
 from sloth.fleet.plans import operations
-from sloth.fleet.plans.applications import require_operation_right
+from sloth.fleet.plans.applications import require_operation_permission
 from sloth.fleet.scope import open_scope
 from sloth.kube.audit.auditor import person
 from sloth.model.event import Event
 from sloth.web.callers import Caller
 from sloth.web.depends import CallerDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.runs.access import RunDetail, authorize, open_run, read_detail, require_record
-from sloth.web.runs.board import parse_line
+from sloth.web.runs.access import RunDetail, authorize, open_run, read_run_detail, require_record
+from sloth.web.runs.board import parse_event_line
 from sloth.web.runs.continuation import choose_continuation, describe_repetition
 from sloth.web.runs.folder import RunFolder, Start
-from sloth.web.runs.launcher import Launcher, choose_question
-from sloth.web.runs.requests import RunRequest, find_right, parse_request
+from sloth.web.runs.launcher import Launcher, get_question_request
+from sloth.web.runs.requests import RunRequest, get_required_permission, parse_request
 from sloth.web.runs.simulated import DemoLauncher
 from sloth.web.runs.store import Run, RunStore, describe_run
 from sloth.web.server import Server
 
 
 @asynccontextmanager
-async def _keep_launcher(app: FastAPI) -> AsyncIterator[dict[str, Launcher]]:
+async def _provide_launcher(app: FastAPI) -> AsyncIterator[dict[str, Launcher]]:
     server = app.state.server
     launcher = DemoLauncher if server.demo else Launcher
     yield {"launcher": launcher(server.clusters.options, RunStore(server.folder))}
@@ -44,25 +44,25 @@ async def _open_run(server: ServerDep, caller: CallerDep, run: str) -> tuple[Run
     return await open_run(server, caller, run)
 
 
-async def _name_user(caller: CallerDep) -> str:
+async def _get_user_name(caller: CallerDep) -> str:
     return caller.actor.name or person()
 
 
-router = APIRouter(tags=["runs"], lifespan=_keep_launcher)
+router = APIRouter(tags=["runs"], lifespan=_provide_launcher)
 LauncherDep = Annotated[Launcher, Depends(_get_launcher)]
 RunDep = Annotated[tuple[RunFolder, Start], Depends(_open_run)]
-UserDep = Annotated[str, Depends(_name_user)]  # as the audit log names them
+UserDep = Annotated[str, Depends(_get_user_name)]  # as the audit log names them
 
 
 async def _authorize_request(server: Server, caller: Caller, cluster: str, request: operations.Request) -> None:
-    await authorize(server, caller, cluster, "create", find_right(request))
+    await authorize(server, caller, cluster, "create", get_required_permission(request))
     if (request.operation.on_application or request.operation.right == "addons") and not caller.actor.is_owner:
         async with open_scope(server.clusters, cluster, caller.actor) as scope:
             if scope.cluster.source == "record":
-                await require_operation_right(scope, request)
+                await require_operation_permission(scope, request)
 
 
-async def _authorize_change(server: ServerDep, caller: CallerDep, found: RunDep) -> None:
+async def _authorize_run_change(server: ServerDep, caller: CallerDep, found: RunDep) -> None:
     await _authorize_request(server, caller, found[1].cluster, parse_request(found[1].request))
     if found[1].edited_spec:
         await authorize(server, caller, found[1].cluster, "create", "specs")
@@ -96,7 +96,7 @@ async def list_runs(server: ServerDep, caller: CallerDep, cluster: ClusterDep, p
 @router.get("/runs/{run}")
 async def get_run(server: ServerDep, found: RunDep) -> RunDetail:
     """A run with its plan, question, result or errors."""
-    return await to_thread(read_detail, server, *found)
+    return await to_thread(read_run_detail, server, *found)
 
 
 @router.get("/runs/{run}/lines")
@@ -107,13 +107,13 @@ async def list_run_lines(found: RunDep, paging: PagingDep) -> Page[Event]:
         running = folder.is_running()
         lines, end = folder.read_lines(offset, paging.limit)
         more = running or folder.read_lines(end, 1)[0]
-        return Page(items=[parse_line(line) for line in lines], token=str(end) if more else "")
+        return Page(items=[parse_event_line(line) for line in lines], token=str(end) if more else "")
 
     paging.cut([])  # refuses a token that is no number
     return await to_thread(read_page, found[0], int(paging.token or 0))
 
 
-@router.post("/runs/{run}/confirm", status_code=202, dependencies=[Depends(_authorize_change)])
+@router.post("/runs/{run}/confirm", status_code=202, dependencies=[Depends(_authorize_run_change)])
 async def confirm_run(
     found: RunDep, caller: CallerDep, launcher: LauncherDep, by: UserDep, confirmation: Confirmation | None = None
 ) -> Run:
@@ -122,21 +122,21 @@ async def confirm_run(
     return await to_thread(launcher.confirm, *found, by, lose_volumes=lose_volumes, by_owner=caller.actor.is_owner)
 
 
-@router.post("/runs/{run}/question", status_code=202, dependencies=[Depends(_authorize_change)])
+@router.post("/runs/{run}/question", status_code=202, dependencies=[Depends(_authorize_run_change)])
 async def preview_question(found: RunDep, launcher: LauncherDep, by: UserDep) -> Run:
     """For a preview that stopped at its losses, start one that names them in its question. It changes nothing."""
     start = found[1]
-    request = choose_question(await to_thread(describe_run, *found), start)
+    request = get_question_request(await to_thread(describe_run, *found), start)
     return await to_thread(launcher.start, start.cluster, request, by, with_losses=True, continues=start.continues)
 
 
-@router.post("/runs/{run}/stop", status_code=202, dependencies=[Depends(_authorize_change)])
+@router.post("/runs/{run}/stop", status_code=202, dependencies=[Depends(_authorize_run_change)])
 async def stop_run(found: RunDep, launcher: LauncherDep, by: UserDep) -> Run:
     """Ctrl-C: the current steps finish, and nothing new starts. A second call ends it at once."""
     return await to_thread(launcher.stop, *found, by)
 
 
-@router.post("/runs/{run}/continue", status_code=202, dependencies=[Depends(_authorize_change)])
+@router.post("/runs/{run}/continue", status_code=202, dependencies=[Depends(_authorize_run_change)])
 async def continue_run(server: ServerDep, caller: CallerDep, found: RunDep, launcher: LauncherDep, by: UserDep) -> Run:
     """Plan the rest of a run that did not succeed: the same verb, or `up` after a half-done change of nodes.
 

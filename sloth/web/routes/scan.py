@@ -7,14 +7,14 @@ from dataclasses import dataclass, replace
 
 from fastapi import APIRouter
 
-from sloth.assistant.scan import read_nodes, scan_scope
+from sloth.assistant.scan import fetch_node_scan, run_security_scan
 from sloth.errors import SlothError
 from sloth.kube import AsyncClient
-from sloth.security.defaults import SYSTEM_PODS, is_default, list_added_pods
-from sloth.security.finding import NodeScan, ScanFinding, ScanReport, list_some
-from sloth.web.acceptances import Acceptable, Acceptance, identify_warning
+from sloth.security.defaults import SYSTEM_PODS, is_default_finding, list_added_privileged_pods
+from sloth.security.finding import NodeScan, ScanFinding, ScanReport, abbreviate_names
+from sloth.web.acceptances import AcceptableWarning, Acceptance, identify_warning
 from sloth.web.depends import ScopeDep
-from sloth.web.overview.cache import Cached
+from sloth.web.overview.cache import CachedResult
 from sloth.web.overview.sources import URGENT_PROBE_AGE, SourcesDep
 
 router = APIRouter(prefix="/clusters/{cluster}", tags=["security"])
@@ -36,19 +36,19 @@ class MarkedReport(ScanReport):
     findings: list[MarkedFinding]  # type: ignore[assignment]
 
 
-def identify_finding(finding: ScanFinding) -> Acceptable | None:
+def identify_finding(finding: ScanFinding) -> AcceptableWarning | None:
     """Return the identity under which a user can accept the finding in the web UI, or None if it cannot be accepted."""
     if finding.severity == "critical":
         return None
     return identify_warning(finding.check, finding.severity, [finding.subject], finding.detail, measured=False)
 
 
-async def _mark_finding(client: AsyncClient, finding: ScanFinding, acceptances: dict[str, Acceptance]) -> MarkedFinding:
-    marked = MarkedFinding(**vars(finding), default=is_default(finding))
+async def _annotate_finding(client: AsyncClient, finding: ScanFinding, acceptances: dict[str, Acceptance]) -> MarkedFinding:
+    marked = MarkedFinding(**vars(finding), default=is_default_finding(finding))
     if (finding.check, finding.subject) == SYSTEM_PODS:
         with suppress(SlothError):  # pods that cannot be read are no default
-            added = list_added_pods(finding, await client.list("pods", finding.subject))
-            note = f"; not part of a new cluster: {list_some(added)}" if added else ""
+            added = list_added_privileged_pods(finding, await client.list("pods", finding.subject))
+            note = f"; not part of a new cluster: {abbreviate_names(added)}" if added else ""
             marked = replace(marked, default=not added, detail=finding.detail + note)
     warning = identify_finding(marked)
     return replace(marked, id=warning.id, acceptance=warning.find_acceptance(acceptances)) if warning else marked
@@ -59,10 +59,10 @@ async def get_scan(scope: ScopeDep, sources: SourcesDep) -> MarkedReport:
     """Scan CIS controls, Pod Security, roles, ports, versions and vulnerabilities, skipping what you may not read."""
 
     async def read_cached() -> NodeScan:
-        cached: Cached[NodeScan] = sources.caches.answers[scope.cluster.name, "scan"]  # read with the server's keys
-        return (await cached.get(lambda: read_nodes(scope), age=URGENT_PROBE_AGE, patience=None, urgent=True)).unwrap()
+        cached: CachedResult[NodeScan] = sources.caches.answers[scope.cluster.name, "scan"]  # read with the server's keys
+        return (await cached.get(lambda: fetch_node_scan(scope), age=URGENT_PROBE_AGE, patience=None, urgent=True)).unwrap()
 
-    report = await scan_scope(scope, nodes=read_cached() if await sources.may_probe() else None)
+    report = await run_security_scan(scope, nodes=read_cached() if await sources.may_probe() else None)
     acceptances = await sources.read_acceptances()
-    findings = [await _mark_finding(scope.client, finding, acceptances) for finding in report.findings]
+    findings = [await _annotate_finding(scope.client, finding, acceptances) for finding in report.findings]
     return MarkedReport(**{**vars(report), "findings": findings})

@@ -11,12 +11,12 @@ from pydantic import BaseModel, Field
 
 from sloth.web.depends import CallerDep, ClientDep, ClusterDep
 from sloth.web.search.index import Indexes
-from sloth.web.search.ranking import is_named, split_words
+from sloth.web.search.ranking import is_exact_kind_name, split_words
 from sloth.web.tables.usage import NAMESPACES
 
 
 @asynccontextmanager
-async def _keep_indexes(app: FastAPI) -> AsyncIterator[dict[str, Indexes]]:
+async def _provide_search_indexes(app: FastAPI) -> AsyncIterator[dict[str, Indexes]]:
     indexes = Indexes(app.state.server.clusters)
     try:
         yield {"indexes": indexes}
@@ -24,7 +24,7 @@ async def _keep_indexes(app: FastAPI) -> AsyncIterator[dict[str, Indexes]]:
         await indexes.close()
 
 
-router = APIRouter(prefix="/clusters/{cluster}", tags=["kinds"], lifespan=_keep_indexes)
+router = APIRouter(prefix="/clusters/{cluster}", tags=["kinds"], lifespan=_provide_search_indexes)
 
 
 class Hit(BaseModel):
@@ -78,7 +78,7 @@ async def search_names(
     words = split_words(text)
     kinds, matches = await index.find(client, words, limit + 1) if words else ([], [])
     return Hits(
-        kinds=[KindHit(resource=each.full_name, kind=each.kind, exact=is_named(each, words)) for each in kinds],
+        kinds=[KindHit(resource=each.full_name, kind=each.kind, exact=is_exact_kind_name(each, words)) for each in kinds],
         objects=[
             ObjectHit(resource=each.resource.full_name, kind=each.resource.kind, namespace=each.namespace, name=each.name)
             for each in matches[:limit]

@@ -75,11 +75,11 @@ async def list_login_methods(server: ServerDep) -> Methods:
 @public.post("/session", status_code=204)
 async def log_in(credentials: Credentials, server: ServerDep, request: Request, response: Response) -> None:
     """Exchange credentials for a session cookie."""
-    limit_attempts(request)
+    limit_login_attempts(request)
     if server.logins.team:
         await _log_in_user(credentials, server, request, response)
-    elif cookie := await run_in_threadpool(server.logins.redeem, credentials.ticket):
-        set_cookie(response, server, cookie)
+    elif cookie := await run_in_threadpool(server.logins.redeem_ticket, credentials.ticket):
+        set_session_cookie(response, server, cookie)
     else:
         raise Refusal(401, "web/not-logged-in", "this address has been used already, or has expired", hint="sloth ui")
 
@@ -88,7 +88,7 @@ async def log_in(credentials: Credentials, server: ServerDep, request: Request, 
 async def log_out(server: ServerDep, request: Request, response: Response) -> None:
     """Revoke this request's session or token, and close its streams. Works even if the identity provider is down."""
     await run_in_threadpool(server.logins.log_out, request)
-    response.delete_cookie(server.cookie, **server.cookie_scope, httponly=True, samesite="strict")
+    response.delete_cookie(server.cookie, **server.cookie_attributes, httponly=True, samesite="strict")
 
 
 @router.get("/me")
@@ -97,14 +97,14 @@ async def get_me(server: ServerDep, caller: CallerDep) -> Me:
     return Me(name=caller.name, owner=caller.actor.is_owner, demo=server.demo, version=__version__, notice=caller.notice)
 
 
-def limit_attempts(request: Request) -> None:
+def limit_login_attempts(request: Request) -> None:
     """Count a login attempt from the client's address. Raises Refusal (429) if the rate limit is exceeded."""
     limit_rate(request, ATTEMPTS_OF_ADDRESS, "log-ins from", request.client.host if request.client else "")
 
 
-def set_cookie(response: Response, server: Server, value: str) -> None:
+def set_session_cookie(response: Response, server: Server, value: str) -> None:
     lifetime = SESSION_LIFETIME if server.logins.team else None
-    response.set_cookie(server.cookie, value, lifetime, **server.cookie_scope, httponly=True, samesite="strict")
+    response.set_cookie(server.cookie, value, lifetime, **server.cookie_attributes, httponly=True, samesite="strict")
 
 
 async def _log_in_user(credentials: Credentials, server: Server, request: Request, response: Response) -> None:
@@ -121,6 +121,6 @@ async def _log_in_user(credentials: Credentials, server: Server, request: Reques
         hint = "try again, or ask an administrator for a new password"
         raise Refusal(401, "web/wrong-password", "the name or the password is wrong", hint=hint)
     request.app.state.limiter.clear(parse(ATTEMPTS_OF_NAME), counter, name)
-    set_cookie(response, server, await run_in_threadpool(server.logins.log_in_user, user))
+    set_session_cookie(response, server, await run_in_threadpool(server.logins.log_in_user, user))
     sealed = server.logins.keys.seal(device)
-    response.set_cookie(device_cookie, sealed, _DEVICE_LIFETIME, **server.cookie_scope, httponly=True, samesite="strict")
+    response.set_cookie(device_cookie, sealed, _DEVICE_LIFETIME, **server.cookie_attributes, httponly=True, samesite="strict")

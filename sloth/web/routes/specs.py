@@ -11,12 +11,12 @@ from asyncio import to_thread
 from fastapi import APIRouter, Depends
 from pydantic import BaseModel, Field
 
-from sloth.fleet.plans.spec_fields import NAME, may_change
+from sloth.fleet.plans.spec_fields import NAME, can_change_field
 from sloth.web.depends import CallerDep, ServerDep
 from sloth.web.failures import Refusal
 from sloth.web.routes.runs import LauncherDep, UserDep
 from sloth.web.runs import form
-from sloth.web.runs.new_spec import check_spec, choose_file
+from sloth.web.runs.new_spec import check_spec, choose_spec_path
 from sloth.web.runs.store import Run
 
 router = APIRouter(tags=["specs"], prefix="/specs")
@@ -37,7 +37,7 @@ class SpecFile(BaseModel):
 
 
 async def _require_owner(server: ServerDep, caller: CallerDep) -> None:
-    if server.demo or not may_change(NAME, by_owner=caller.actor.is_owner):
+    if server.demo or not can_change_field(NAME, by_owner=caller.actor.is_owner):
         summary = f"{'the demo' if server.demo else 'a server for a team'} creates no clusters"
         raise Refusal(
             403, "web/owner-only", summary, hint="save the spec and run `sloth up`, or start `sloth ui` on your machine"
@@ -62,18 +62,18 @@ async def get_spec_prices(provider: form.Word, location: form.Word, size: form.W
 @router.post("/draft")
 async def draft_spec(fields: form.ClusterForm) -> SpecText:
     """Generate a valid spec from the form's fields. Nothing is saved."""
-    return SpecText(text=await to_thread(form.write_spec, fields))
+    return SpecText(text=await to_thread(form.render_spec, fields))
 
 
 @router.post("/validate", dependencies=_OWNER)
 async def validate_spec(spec: SpecText, server: ServerDep) -> SpecFile:
     """Validate a spec, and check that the cluster's name and file are not in use. Nothing is saved."""
     checked = await to_thread(check_spec, spec.text)
-    file = await to_thread(choose_file, server.clusters.options, checked.name)
+    file = await to_thread(choose_spec_path, server.clusters.options, checked.name)
     return SpecFile(name=checked.name, nodes=sum(pool.count for pool in checked.pools), file=str(file))
 
 
 @router.post("", status_code=202, dependencies=_OWNER)
 async def plan_new_cluster(spec: SpecText, launcher: LauncherDep, by: UserDep) -> Run:
     """Start the plan of a new cluster. Confirming that run saves the spec and runs `up`."""
-    return await to_thread(launcher.start_new, spec.text, by)
+    return await to_thread(launcher.start_new_cluster, spec.text, by)

@@ -12,9 +12,9 @@ from pydantic import BaseModel, Field
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube.workloads.listing import default_container
 from sloth.web.depends import CallerDep, ClientDep, ClusterDep, Page, PagingDep, ServerDep
-from sloth.web.failures import describe
-from sloth.web.streams.forwards import Forward, Forwards, Name, Target, refuse_listening
-from sloth.web.streams.race import race
+from sloth.web.failures import serialize_error
+from sloth.web.streams.forwards import Forward, Forwards, Name, Target, build_no_listener_error
+from sloth.web.streams.race import run_until_first_done
 from sloth.web.streams.terminal import SHELL, Terminal
 
 if TYPE_CHECKING:
@@ -24,13 +24,13 @@ _FAILED = 1011  # RFC 6455, section 7.4.1
 
 
 @asynccontextmanager
-async def _keep_forwards(app: FastAPI) -> AsyncIterator[dict[str, Forwards]]:
+async def _provide_port_forwards(app: FastAPI) -> AsyncIterator[dict[str, Forwards]]:
     forwards = Forwards()
     yield {"forwards": forwards}
     await forwards.close_all()
 
 
-router = APIRouter(prefix="/clusters/{cluster}", tags=["streams"], lifespan=_keep_forwards)
+router = APIRouter(prefix="/clusters/{cluster}", tags=["streams"], lifespan=_provide_port_forwards)
 
 
 class _Attach(BaseModel):
@@ -58,7 +58,7 @@ async def exec_in_pod(
         ← {"end": null or an error, "exit": 0}
     """
     modes = {"stdin": True, "tty": wanted.tty}
-    async with _report_end(socket), server.clusters.open(cluster.name, caller.actor) as client:
+    async with _accept_and_report_errors(socket), server.clusters.open(cluster.name, caller.actor) as client:
         try:
             process = await client.start(name, wanted.command or SHELL, wanted.namespace, container=wanted.container, **modes)
             await _run_terminal(socket, process, modes, wanted.window)
@@ -83,7 +83,7 @@ async def attach_to_pod(
     wanted: Annotated[_Attach, Query()],
 ) -> None:
     """Attach to a container's main process. The container's spec determines whether stdin and a terminal are available."""
-    async with _report_end(socket), server.clusters.open(cluster.name, caller.actor) as client:
+    async with _accept_and_report_errors(socket), server.clusters.open(cluster.name, caller.actor) as client:
         pod = await client.get("pods", name, wanted.namespace)
         container = wanted.container or default_container(pod)
         specs = [each for key in ("containers", "initContainers", "ephemeralContainers") for each in pod["spec"].get(key) or ()]
@@ -99,14 +99,14 @@ async def _run_terminal(socket: WebSocket, process: AsyncProcess, modes: dict[st
 
 
 @asynccontextmanager
-async def _report_end(socket: WebSocket) -> AsyncIterator[None]:
+async def _accept_and_report_errors(socket: WebSocket) -> AsyncIterator[None]:
     """Accept the WebSocket first and send errors as messages, because a browser does not tell a page why a handshake failed."""
     await socket.accept()
     with suppress(WebSocketDisconnect, RuntimeError):  # the tab is gone
         try:
             yield
         except SlothError as error:
-            await socket.send_json({"end": describe(error)})
+            await socket.send_json({"end": serialize_error(error)})
         await socket.close()
 
 
@@ -132,7 +132,7 @@ async def forward_to_pod(
     async with await client.dial(name, port, namespace) as tunnel:
         await socket.accept()
         with suppress(WebSocketDisconnect, RuntimeError):
-            await race(send(), receive())
+            await run_until_first_done(send(), receive())
 
 
 @router.get("/forwards")
@@ -145,7 +145,7 @@ async def list_forwards(request: Request, caller: CallerDep, cluster: ClusterDep
 async def open_forward(request: Request, server: ServerDep, caller: CallerDep, cluster: ClusterDep, target: Target) -> Forward:
     """Forward a free loopback port of the server, until you close the port or the server stops. Unavailable in team mode."""
     if not caller.actor.is_owner:
-        raise refuse_listening("in team mode its machine is not yours", target)
+        raise build_no_listener_error("in team mode its machine is not yours", target)
     forwards: Forwards = request.state.forwards
     return await forwards.open(cluster.name, server.clusters.open(cluster.name, caller.actor), target, request.url.hostname or "")
 

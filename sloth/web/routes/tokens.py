@@ -35,7 +35,7 @@ def list_tokens(server: ServerDep, caller: CallerDep, paging: PagingDep) -> Page
 @router.post("/tokens", status_code=201)
 def create_token(wanted: TokenRequest, server: ServerDep, caller: CallerDep) -> NewToken:
     """Create a token that acts as you. This route cannot be called with a token."""
-    _refuse_token(caller)
+    _reject_token_session(caller)
     return server.logins.tokens.create(caller.session, wanted.label, wanted.seconds, by=caller.name)
 
 
@@ -49,13 +49,13 @@ def revoke_token(token: str, server: ServerDep, caller: CallerDep) -> None:
 @router.post("/tickets", status_code=201)
 def create_ticket(server: ServerDep, caller: CallerDep) -> Ticket:
     """Create a login URL for another of the owner's browsers. This route cannot be called with a token."""
-    _refuse_token(caller)
+    _reject_token_session(caller)
     if not caller.actor.is_owner:
         raise Refusal(403, "web/forbidden", "team mode has no tickets", hint=f"log in at {server.url}")
-    return Ticket(address=f"{server.url}/#ticket={server.logins.issue()}")
+    return Ticket(address=f"{server.url}/#ticket={server.logins.issue_ticket()}")
 
 
-def _refuse_token(caller: Caller) -> None:
+def _reject_token_session(caller: Caller) -> None:
     """Reject a caller that uses a token. Otherwise a token could create logins that outlive its expiry and revocation."""
     if caller.session.kind == "token":
         raise Refusal(403, "web/forbidden", "a token cannot create other log-ins", hint="log in with a browser")

@@ -17,22 +17,22 @@ from fastapi.responses import StreamingResponse
 
 from sloth.kube import ApiError, AsyncClient, Resource
 from sloth.kube.api import PAGE, Page, Select
-from sloth.kube.applying.redact_secrets import bare
+from sloth.kube.applying.redact_secrets import mask_secret_values
 from sloth.kube.watch import Watch
 from sloth.kube.wire import Object
 from sloth.web import watching
 from sloth.web.depends import CallerDep, ClientDep
-from sloth.web.failures import Refusal, describe
+from sloth.web.failures import Refusal, serialize_error
 
-MOST_WATCHES = 16  # for each user
+MAX_WATCHES = 16  # for each user
 
 
 @asynccontextmanager
-async def _count_watches(app: FastAPI) -> AsyncIterator[dict[str, Counter[str]]]:
+async def _provide_watch_counter(app: FastAPI) -> AsyncIterator[dict[str, Counter[str]]]:
     yield {"watches": Counter()}
 
 
-router = APIRouter(prefix="/clusters/{cluster}", tags=["watches"], lifespan=_count_watches)
+router = APIRouter(prefix="/clusters/{cluster}", tags=["watches"], lifespan=_provide_watch_counter)
 
 
 class EventStream(StreamingResponse):
@@ -42,7 +42,7 @@ class EventStream(StreamingResponse):
 
 
 @dataclass(frozen=True)
-class _Wanted:
+class _WatchOptions:
     namespace: Annotated[
         str | None, Query(pattern=watching.NAMESPACE, description="`*` for all namespaces. Default: the connection's namespace.")
     ] = None
@@ -73,8 +73,8 @@ class _Wanted:
 async def _reserve_watch(request: Request, caller: CallerDep) -> AsyncIterator[AsyncExitStack]:
     """Reserve one of the user's watches, and yield an exit stack that is closed after the response. Raises Refusal (429)."""
     watches: Counter[str] = request.state.watches
-    if watches[caller.name] >= MOST_WATCHES:
-        summary = f"you have {MOST_WATCHES} watches open"
+    if watches[caller.name] >= MAX_WATCHES:
+        summary = f"you have {MAX_WATCHES} watches open"
         raise Refusal(429, "web/rate-limit", summary, hint="close one of them", headers={"Retry-After": "10"})
     watches[caller.name] += 1
     try:
@@ -87,7 +87,7 @@ async def _reserve_watch(request: Request, caller: CallerDep) -> AsyncIterator[A
 @router.get("/watch/{kind}", response_class=EventStream)
 async def watch_objects(
     kind: Annotated[str, Path(description="Any name that kubectl takes: `pods`, `deploy`, `widgets.example.com`.")],
-    wanted: Annotated[_Wanted, Depends()],
+    wanted: Annotated[_WatchOptions, Depends()],
     client: ClientDep,
     stack: Annotated[AsyncExitStack, Depends(_reserve_watch)],
 ) -> EventStream:
@@ -98,21 +98,23 @@ async def watch_objects(
     `ERROR` event contains an error, and ends the stream. After `kube/expired`, reconnect without `Last-Event-ID`.
     """
     resource = await client.resource(kind)
-    stream = _stream(client, resource, client.place(resource, wanted.namespace), wanted)
+    stream = _stream_watch_events(client, resource, client.place(resource, wanted.namespace), wanted)
     await anext(await stack.enter_async_context(aclosing(stream)))  # so that a refusal has its HTTP status
-    return EventStream(_report_failure(stream))
+    return EventStream(_send_errors_as_events(stream))
 
 
-async def _report_failure(stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+async def _send_errors_as_events(stream: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     try:
         async for block in stream:
             yield block
     except Exception as error:
         expired = isinstance(error, ApiError) and error.status == 410
-        yield encode_event("ERROR", describe(error), "" if expired else None)  # an empty id makes EventSource start again
+        yield encode_event("ERROR", serialize_error(error), "" if expired else None)  # an empty id makes EventSource start again
 
 
-async def _stream(client: AsyncClient, resource: Resource, namespace: str, wanted: _Wanted) -> AsyncGenerator[bytes, None]:
+async def _stream_watch_events(
+    client: AsyncClient, resource: Resource, namespace: str, wanted: _WatchOptions
+) -> AsyncGenerator[bytes, None]:
     """Yield a watch as server-sent events. The first block is a comment, sent once the cluster has accepted the request."""
     read_page = partial(_read_page, client, resource, namespace, wanted.select)
     clock, version, token = asyncio.get_running_loop().time, wanted.version, ""
@@ -123,7 +125,7 @@ async def _stream(client: AsyncClient, resource: Resource, namespace: str, wante
             raise Refusal(405, "kube/not-possible", f"{resource.full_name} cannot be watched", hint="list them instead")
         version, token = page.version, page.token if wanted.takes("ADDED") else ""
         yield b":\n\n"
-        yield b"".join(encode_event("ADDED", bare(item)) for item in page.items if wanted.takes("ADDED"))
+        yield b"".join(encode_event("ADDED", mask_secret_values(item)) for item in page.items if wanted.takes("ADDED"))
     if not wanted.version:
         yield encode_event("SYNCED", {}, version)
     while True:
@@ -132,7 +134,7 @@ async def _stream(client: AsyncClient, resource: Resource, namespace: str, wante
         latest = (await read_page(limit=1)).version if quiet else version
         watch, start = Watch(resource, namespace, wanted.select), clock()
         watch.version = version
-        async with aclosing(watching.watch_round(client, watch, end=end)) as batches:
+        async with aclosing(watching.run_short_watch(client, watch, end=end)) as batches:
             async for events in batches:
                 if not events:
                     yield f":\nid: {watch.version}\n\n".encode()  # keeps proxies awake, and the place to resume at recent
@@ -141,15 +143,17 @@ async def _stream(client: AsyncClient, resource: Resource, namespace: str, wante
                     if due > end:
                         return
                     await asyncio.sleep(due - clock())
-                    yield encode_event(event.type, bare(event.object), event.object["metadata"].get("resourceVersion"))
-        quiet = watch.version == version and clock() - start > watching.ROUND / 2
+                    yield encode_event(
+                        event.type, mask_secret_values(event.object), event.object["metadata"].get("resourceVersion")
+                    )
+        quiet = watch.version == version and clock() - start > watching.WATCH_SECONDS / 2
         version = latest if quiet else watch.version
         if clock() >= end:
             return
 
 
 async def _read_page(client: AsyncClient, kind: Resource, namespace: str, select: Select, *, limit: int, token: str = "") -> Page:
-    async with watching.limit_time(watching.LIST_PATIENCE):
+    async with watching.limit_time(watching.LIST_TIMEOUT):
         return await client.page(kind, namespace, select=select, token=token, limit=limit)
 
 

@@ -8,12 +8,12 @@ from typing import Any
 from pydantic import Field
 
 from sloth.fleet import ClusterInfo
-from sloth.fleet.preview import PlanView, present_plan
+from sloth.fleet.preview import PlanView, build_plan_view
 from sloth.model.flags import allows_data_loss
 from sloth.web import rights
 from sloth.web.callers import Caller
 from sloth.web.failures import Refusal
-from sloth.web.runs.continuation import find_sequel
+from sloth.web.runs.continuation import find_follow_up
 from sloth.web.runs.folder import RunFolder, Start
 from sloth.web.runs.store import Run, RunStore, describe_run
 from sloth.web.server import Server
@@ -43,7 +43,7 @@ async def authorize(server: Server, caller: Caller, cluster: str, verb: rights.V
     """
     if not caller.actor.is_owner:
         async with server.clusters.open(cluster, caller.actor) as client:
-            await rights.require(caller, client, verb, subject)
+            await rights.require_permission(caller, client, verb, subject)
 
 
 def require_record(cluster: ClusterInfo) -> None:
@@ -60,11 +60,11 @@ async def open_run(server: Server, caller: Caller, run: str) -> tuple[RunFolder,
     return folder, start
 
 
-def read_detail(server: Server, folder: RunFolder, start: Start) -> RunDetail:
+def read_run_detail(server: Server, folder: RunFolder, start: Start) -> RunDetail:
     """Read a run with its request, plan, result and warnings. Raises OSError."""
     run = describe_run(folder, start)
     envelope = {} if run.state == "running" else folder.read_result()
-    sequel = find_sequel(server, run, start)
+    sequel = find_follow_up(server, run, start)
     return RunDetail(
         **dict(run) | {"next": sequel.next},
         is_finished=sequel.is_finished,
@@ -72,7 +72,7 @@ def read_detail(server: Server, folder: RunFolder, start: Start) -> RunDetail:
         notes=start.notes,
         warnings=envelope.get("warnings", []),
         result=envelope.get("data"),
-        plan=present_plan(envelope),
+        plan=build_plan_view(envelope),
         needs_pull_request=start.needs_pull_request,
         asks_with_losses=start.preview and allows_data_loss(start.words),
     )

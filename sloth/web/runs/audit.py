@@ -11,17 +11,19 @@ from sloth.kube.audit.own_changes import append_entry, describe_change, describe
 from sloth.web.runs.folder import RunFolder, Start
 
 
-def log_start(log: Path, run: str, start: Start) -> None:
+def log_run_start(log: Path, run: str, start: Start) -> None:
     """Log the start of a run. Raises StateError, so that a run that cannot be logged is not started."""
-    append_entry(log, {"event": "begin", "id": run, **_describe(run, start, start.request["verb"], start.by)})
+    append_entry(log, {"event": "begin", "id": run, **_build_audit_entry(run, start, start.request["verb"], start.by)})
 
 
-def log_stop(log: Path, run: str, start: Start, by: str) -> None:
+def log_run_stop(log: Path, run: str, start: Start, by: str) -> None:
     """Log that the user `by` has stopped a run. Raises StateError."""
-    append_entry(log, {"event": "call", "id": secrets.token_hex(6), **_describe(run, start, "stop", by), **describe_result()})
+    append_entry(
+        log, {"event": "call", "id": secrets.token_hex(6), **_build_audit_entry(run, start, "stop", by), **describe_result()}
+    )
 
 
-def log_end(log: Path, folder: RunFolder, code: int) -> None:
+def log_run_end(log: Path, folder: RunFolder, code: int) -> None:
     """Log the result and the duration of a run. Raises StateError or OSError."""
     envelope = folder.read_result()
     word = next((each["code"] for each in envelope.get("errors", ())), "ok" if envelope else f"exit {code}")
@@ -29,6 +31,6 @@ def log_end(log: Path, folder: RunFolder, code: int) -> None:
     append_entry(log, {"event": "end", "id": folder.id, **describe_result(word, ms)})
 
 
-def _describe(run: str, start: Start, verb: str, by: str) -> dict[str, Any]:
+def _build_audit_entry(run: str, start: Start, verb: str, by: str) -> dict[str, Any]:
     about = {"cluster": start.cluster, "dry_run": start.preview, "command": ["sloth", *start.words], "title": start.title}
     return describe_change(verb, "runs", run, by, who="sloth ui", **about)

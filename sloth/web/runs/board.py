@@ -16,7 +16,7 @@ from sloth.terminal.progress import Phase, Progress
 _KEPT_NOTES = 50
 
 
-def parse_line(line: bytes) -> Event:
+def parse_event_line(line: bytes) -> Event:
     """Parse a line of a run's output as an event. A line that is not an event, such as a traceback line, becomes a note."""
     try:
         return msgspec.json.decode(line, type=prepare(Event))
@@ -33,7 +33,7 @@ class _Node:
     waits: dict[str, float] = field(default_factory=dict)  # title -> seconds at most
 
 
-class Board:
+class ProgressBoard:
     """The progress of one run, built from all the run's events in order."""
 
     def __init__(self) -> None:
@@ -48,16 +48,16 @@ class Board:
         if event.kind == "run-finished" and event.title == "plan" and event.ok:
             self._finished, self._nodes = [], {}  # a saved plan is rehearsed before it is applied, with the same phases
         elif event.kind in ("note", "warning", "failure"):
-            self._fold_note(event)
+            self._apply_note_event(event)
         elif phase and event.kind == "phase-finished":
             state = "done" if event.ok else "failed"
             self._finished.append(
                 {**_describe_phase(phase, changed=event.changed), "state": state, "ended": event.at, "items": []}
             )
         elif phase and event.node in phase.nodes and event.kind.startswith(("script-", "step-")):
-            self._fold_step(event, phase)
+            self._apply_step_event(event, phase)
 
-    def _fold_step(self, event: Event, phase: Phase) -> None:
+    def _apply_step_event(self, event: Event, phase: Phase) -> None:
         node, work = self._nodes.setdefault(event.node, _Node()), phase.nodes[event.node]
         node.step, node.since = work.title, event.at
         node.changed_in = phase.title if event.changed else node.changed_in
@@ -68,7 +68,7 @@ class Board:
         if event.kind == "script-finished" and event.ok:
             self._held = {pod: each for pod, each in self._held.items() if each["node"] != event.node}
 
-    def _fold_note(self, event: Event) -> None:
+    def _apply_note_event(self, event: Event) -> None:
         held = event.held
         if held and held.is_gone:
             self._held.pop(held.pod, None)
@@ -81,12 +81,13 @@ class Board:
         """Return the phases, nodes, blocking pods and notes as JSON values."""
         running = [{**_describe_phase(phase), "state": "working"} for phase in self._progress.list_shown()]
         nodes = [
-            {"name": name, **vars(node), "waits": dict(node.waits)} for name, node in sorted(self._nodes.items(), key=_order)
+            {"name": name, **vars(node), "waits": dict(node.waits)}
+            for name, node in sorted(self._nodes.items(), key=_natural_sort_key)
         ]
         return {"phases": self._finished + running, "nodes": nodes, "held": list(self._held.values()), "notes": list(self._notes)}
 
 
-def _order(item: tuple[str, _Node]) -> list[str]:
+def _natural_sort_key(item: tuple[str, _Node]) -> list[str]:
     """Return a key that sorts node names naturally, such as work-2 before work-10."""
     return [part.zfill(9) if part.isdecimal() else part for part in re.split(r"([0-9]+)", item[0])]
 

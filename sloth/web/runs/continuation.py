@@ -9,14 +9,14 @@ from dataclasses import dataclass
 from sloth.errors import SlothError
 from sloth.fleet.plans.nodes import describe_maintenance
 from sloth.fleet.plans.operations import Request
-from sloth.fleet.plans.propose import clean
-from sloth.fleet.plans.spec_edits import list_machine_keys, open_source
+from sloth.fleet.plans.propose import sanitize_line
+from sloth.fleet.plans.spec_edits import list_machine_keys, open_spec_source
 from sloth.fleet.plans.store import PlanStore, StoredPlan
 from sloth.fleet.scope import open_scope
 from sloth.fleet.spec_source import Source, list_addons
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.model.versions import numbers
+from sloth.model.versions import parse_version_numbers
 from sloth.runtime.spec import data_root, peek_record
 from sloth.web.callers import Caller
 from sloth.web.failures import Refusal
@@ -27,38 +27,38 @@ from sloth.web.server import Server
 
 
 @dataclass(frozen=True)
-class Sequel:
+class FollowUp:
     """What has happened to the work of a run that did not succeed."""
 
     next: str = ""  # the run that has finished the work, or else the newest run that has continued the work
     is_finished: bool = False
 
 
-def find_sequel(server: Server, run: Run, start: Start) -> Sequel:
+def find_follow_up(server: Server, run: Run, start: Start) -> FollowUp:
     """Find out whether a later run of this server, or a command in a terminal, has continued or finished the run. Blocks."""
     if run.state not in ("failed", "stopped", "killed"):
-        return Sequel(run.next)
+        return FollowUp(run.next)
     later = RunStore(server.folder).find_successor(run.id, start)
     if later and later.state == "succeeded":
-        return Sequel(later.id, is_finished=True)
+        return FollowUp(later.id, is_finished=True)
     is_finished = False
     if not (server.demo or start.new_spec or start.edited_spec):
         with suppress(SlothError):  # the new plan reports why the state cannot be read
             is_finished = _is_finished_elsewhere(server.clusters.options, run, start)
-    return Sequel(later.id if later else "", is_finished)
+    return FollowUp(later.id if later else "", is_finished)
 
 
 def _is_finished_elsewhere(options: Options, run: Run, start: Start) -> bool:
     request = parse_request(start.request)
     if request.verb == "approve":  # a plan is deleted when it is finished, stale or rejected
         return not _find_approved_plan(options, request)
-    source = open_source(options, start.cluster, "optional")
+    source = open_spec_source(options, start.cluster, "optional")
     # Without a later command, the state shows only how far this run itself has got.
     has_later_command = run.ended is not None and source.record.history.at >= int(run.ended.timestamp())
-    return has_later_command and _has_result(source, request, start)
+    return has_later_command and _is_result_in_state(source, request, start)
 
 
-def _has_result(source: Source, request: Request, start: Start) -> bool:
+def _is_result_in_state(source: Source, request: Request, start: Start) -> bool:
     """Return whether the state proves the result of the request. The state knows nothing about a drain or a reboot."""
     record, values = source.record, request.values
     if not record.document or _is_changing_nodes(record, request):
@@ -74,7 +74,7 @@ def _has_result(source: Source, request: Request, start: Start) -> bool:
         "addons-remove": values.name not in record.addons and not is_applied,
     }
     if request.verb == "upgrade" and values.to:
-        return not record.upgrade and numbers(record.kubernetes_version) >= numbers(str(values.to))
+        return not record.upgrade and parse_version_numbers(record.kubernetes_version) >= parse_version_numbers(str(values.to))
     if request.verb in ("backup", "backup-volumes"):
         last = record.backup.get("last", {})
         return last.get("taken", 0) > start.at.timestamp() and not last.get("partial")
@@ -94,7 +94,7 @@ def choose_continuation(server: Server, run: Run, start: Start) -> Request:
     """Return the request that continues a run. Blocks. Raises Refusal."""
     if run.state in ("running", "succeeded") or start.new_spec or start.edited_spec:
         raise Refusal(409, "web/run-state", "this run cannot be continued", hint="start a new run")
-    sequel = find_sequel(server, run, start)
+    sequel = find_follow_up(server, run, start)
     if sequel.next:
         raise Refusal(409, "web/run-state", "this run was continued already", hint=f"open the run {sequel.next}")
     if sequel.is_finished:
@@ -122,4 +122,4 @@ async def describe_repetition(server: Server, caller: Caller, cluster: str, requ
             lines, risks = list(part.lines), list(part.risks)
         except SlothError as error:  # the command works over SSH, and may succeed anyway
             risks = [f"the effect on pods is unknown: {error.summary}"]
-    return {"lines": [clean(line) for line in lines or [request.title]], "risks": [clean(risk) for risk in risks]}
+    return {"lines": [sanitize_line(line) for line in lines or [request.title]], "risks": [sanitize_line(risk) for risk in risks]}

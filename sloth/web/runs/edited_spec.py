@@ -15,20 +15,20 @@ from sloth.web.runs.folder import RunFolder
 _TYPED = "edit.json"  # with placeholders
 
 
-def keep_edit(folder: RunFolder, typed: FileText, edit: Edit) -> None:
+def save_edit(folder: RunFolder, typed: FileText, edit: Edit) -> None:
     """Store the text that the user typed, and the draft files for `sloth plan`. Raises OSError."""
     create_file(folder.path / _TYPED, msgspec.json.encode(typed))
     create_file(folder.draft, msgspec.json.encode({**edit.before, **edit.texts}))
 
 
-def recall_edit(folder: RunFolder, source: Source, *, by_owner: bool) -> Edit:
+def load_edit(folder: RunFolder, source: Source, *, by_owner: bool) -> Edit:
     """Load the stored edit, and validate it again for the current files and the confirming user. Raises SlothError or OSError."""
     typed = msgspec.json.decode((folder.path / _TYPED).read_bytes(), type=prepare(FileText))
     return prepare_edit(source.spec, typed, by_owner=by_owner)
 
 
-def refuse_beside_git(source: Source) -> None:
+def refuse_if_managed_by_git(source: Source) -> None:
     """Raise Refusal (409) if Git manages the spec, because the next `sloth reconcile` would undo the edit."""
-    if source.is_ruled_by_git:
+    if source.is_managed_by_git:
         summary = f"Git rules {source.record.cluster}, so an edit of its spec needs a pull request"
         raise Refusal(409, "web/spec-in-git", summary, hint="sloth propose --help")

@@ -16,7 +16,7 @@ import msgspec
 from sloth.files.durable import replace_file
 from sloth.files.prepared_types import prepare
 
-ASKING = ("usage/no-terminal", "volumes/would-be-lost", "addons/data-loss")
+CONFIRMATION_CODES = ("usage/no-terminal", "volumes/would-be-lost", "addons/data-loss")
 _MOST_BYTES = 1 << 20  # of lines at a time
 
 
@@ -134,7 +134,7 @@ class RunFolder:
             with suppress(ProcessLookupError):
                 os.killpg(int(group), signal.SIGINT)
 
-    def read_next(self) -> str:
+    def read_next_run_id(self) -> str:
         """Return the ID of the run that this run's confirmation started, or "" if there is none."""
         try:
             return (self.path / "next").read_text()

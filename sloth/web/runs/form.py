@@ -12,13 +12,13 @@ from pydantic import BaseModel, ConfigDict, Field, StringConstraints
 from sloth import registry
 from sloth.catalogue.folder import catalogue
 from sloth.config.assemble import DEFAULT_PROVIDER
-from sloth.config.templates import Answers, answered_spec, describe_provider
+from sloth.config.templates import Answers, describe_provider, render_spec_from_answers
 from sloth.contracts.cloud import Cloud
 from sloth.contracts.cloud_spec import words
 from sloth.contracts.managed import Managed
 from sloth.errors import ConfigError
-from sloth.files.yaml_edit import Edited
-from sloth.managed.first_spec import example_of, first_notes, managed_spec, services
+from sloth.files.yaml_edit import YamlEditor
+from sloth.managed.first_spec import describe_fee_and_support, example_pool_fields, list_managed_services, render_managed_spec
 from sloth.web.failures import Refusal
 from sloth.web.runs.new_spec import check_spec
 
@@ -121,7 +121,7 @@ def list_choices() -> Choices:
     return Choices(
         providers=providers,
         distributions=list(registry.names("distributions")),
-        services=[_offer_service(each) for each in services().values()],
+        services=[_describe_managed_service(each) for each in list_managed_services().values()],
         addons=[
             AddonChoice(name=each.name, summary=each.summary, default=list(each.default), tested=each.tested)
             for each in catalogue()
@@ -129,26 +129,26 @@ def list_choices() -> Choices:
     )
 
 
-def _offer_service(service: Managed) -> ServiceChoice:
-    example = example_of(service)
+def _describe_managed_service(service: Managed) -> ServiceChoice:
+    example = example_pool_fields(service)
     return ServiceChoice(
         name=service.name,
         about=service.title,
         provider=service.provider,
         location=words(example["location"])[0],
         size=example["size"],
-        notes=first_notes(service),
+        notes=describe_fee_and_support(service),
     )
 
 
 def read_prices(provider: str, location: str, size: str) -> Prices:
-    from sloth.runtime.price_list import fits_control_plane, monthly_price, price_list  # the phases are slow to import
+    from sloth.runtime.price_list import fetch_monthly_price, fits_control_plane, price_list  # the phases are slow to import
 
     cloud = _find_cloud(provider)
     listed = price_list(cloud)
     sizes = [each for each in (listed.sizes or {}).values() if fits_control_plane(each)] if listed else []
     if not listed or not sizes:
-        price = monthly_price(cloud, location, size)
+        price = fetch_monthly_price(cloud, location, size)
         return Prices(currency="USD", locations=[], sizes=[SizePrice(name=size, price=price)] if price else [])
     there = [
         SizePrice(name=x.name, price=x.prices[location], cpus=x.cpus, memory=x.memory) for x in sizes if location in x.prices
@@ -157,7 +157,7 @@ def read_prices(provider: str, location: str, size: str) -> Prices:
     return Prices(currency=listed.currency, locations=locations, sizes=sorted(there, key=lambda each: each.price))
 
 
-def write_spec(form: ClusterForm) -> str:
+def render_spec(form: ClusterForm) -> str:
     """Return the spec that `sloth init` would write for the form's answers."""
     chosen = {key: value for key, value in (("location", form.location), ("size", form.size)) if value}
     fields = {} if form.provider == DEFAULT_PROVIDER else {**_find_cloud(form.provider).example, **chosen}
@@ -167,9 +167,11 @@ def write_spec(form: ClusterForm) -> str:
     service = registry.managed(form.distribution)
     try:
         text = (
-            managed_spec(form.name, service, {**chosen, "count": form.workers}) if service else answered_spec(form.name, answers)
+            render_managed_spec(form.name, service, {**chosen, "count": form.workers})
+            if service
+            else render_spec_from_answers(form.name, answers)
         )
-        document = Edited(text)
+        document = YamlEditor(text)
     except ConfigError as error:
         error.hint = "correct the form"  # instead of a command line
         raise

@@ -25,25 +25,25 @@ from sloth.fleet.plans.operations import LOSS_CODES, Request
 from sloth.fleet.plans.part import Command
 from sloth.fleet.plans.plan import Plan
 from sloth.fleet.plans.shown import list_shown_losses
-from sloth.fleet.plans.spec_edits import count_pool, list_machine_keys, open_source, plan_change
+from sloth.fleet.plans.spec_edits import compute_pool_count, list_machine_keys, open_spec_source, plan_spec_edit
 from sloth.fleet.plans.spec_text import FileText, prepare_edit
 from sloth.fleet.plans.store import Origin, PlanStore, StoredPlan
 from sloth.fleet.preview import REPETITION
-from sloth.fleet.spec_source import Source, list_edits, write_edit, write_overlay
+from sloth.fleet.spec_source import Source, list_unapplied_edits, render_overlay, write_spec_edit
 from sloth.model.flags import allows_data_loss
 from sloth.model.options import Options
 from sloth.model.user import digest_question
 from sloth.runtime.spec import data_root
-from sloth.runtime.spec_place import SpecPlace, remember_place
+from sloth.runtime.spec_place import SpecLocation, remember_spec_location
 from sloth.web.failures import Refusal
-from sloth.web.runs.audit import log_start, log_stop
-from sloth.web.runs.edited_spec import keep_edit, recall_edit, refuse_beside_git
+from sloth.web.runs.audit import log_run_start, log_run_stop
+from sloth.web.runs.edited_spec import load_edit, refuse_if_managed_by_git, save_edit
 from sloth.web.runs.folder import RunFolder, Start
-from sloth.web.runs.new_spec import check_spec, choose_file, create_spec
+from sloth.web.runs.new_spec import check_spec, choose_spec_path, create_spec_file
 from sloth.web.runs.requests import parse_request
 from sloth.web.runs.store import Run, RunStore, describe_run
 
-MOST_RUNNING = 8
+MAX_RUNNING = 8
 _UP = parse_request({"verb": "up"})
 
 
@@ -75,19 +75,19 @@ class Launcher:
         """
         source = self._choose_source(cluster, request)
         try:
-            change = plan_change(source, request)
+            change = plan_spec_edit(source, request)
         except UsageError as error:
             if error.code != "assistant/bad-change":
                 raise
             raise Refusal(422, "web/invalid-request", error.summary, detail=error.detail, hint="choose a known one") from None
         pool_size = 0
         if request.verb == "nodes-add" and source.loaded:
-            pool, pool_size = count_pool(source.loaded, request)
+            pool, pool_size = compute_pool_count(source.loaded, request)
             request = request.with_values(pool=pool)
         machines = {name: list_machine_keys(source, name) for name in request.values.nodes if request.verb == "nodes-replace"}
         with self._prepare() as folder:
             planning = request.build_plan_command(str(folder.path / "plan.json"))
-            start = _describe(cluster, request, by, planning or request.build_command(lose_volumes=with_losses))
+            start = _build_start(cluster, request, by, planning or request.build_command(lose_volumes=with_losses))
             start = replace(start, preview=request.operation.has_preview, basis=source.basis, notes=list(change.notes))
             start = replace(start, continues=continues, pool_size=pool_size, machines=machines)
             if approved:
@@ -96,17 +96,17 @@ class Launcher:
                 start = replace(start, preview=False, lose_volumes=allows_data_loss(approved.words))
             spec_location = source.place
             if spec_location and change.overlay:
-                create_file(folder.path / "overlay.yaml", write_overlay(cluster, change.overlay))
-                spec_location = SpecPlace([*spec_location.files, str(folder.path / "overlay.yaml")], spec_location.folder)
+                create_file(folder.path / "overlay.yaml", render_overlay(cluster, change.overlay))
+                spec_location = SpecLocation([*spec_location.files, str(folder.path / "overlay.yaml")], spec_location.folder)
             return self._spawn(folder, start, spec_location)
 
     def offer_repetition(self, cluster: str, request: Request, by: str, plan: dict[str, list[str]], *, continues: str) -> Run:
         """Store a preview with this plan, for a verb whose command has no preview. No process is started."""
         source = self._choose_source(cluster, request)
         with self._prepare() as folder:
-            start = _describe(cluster, request, by, request.build_command())
+            start = _build_start(cluster, request, by, request.build_command())
             start = replace(start, preview=True, basis=source.basis, continues=continues)
-            start = replace(start, digest=self._add_plan(folder.id, start))
+            start = replace(start, digest=self._store_pending_plan(folder.id, start))
             result = json.dumps({"kind": REPETITION, "data": plan, "errors": []}).encode()
             for name, content in (("lock", b""), ("lines.jsonl", b""), ("result.json", result)):
                 create_file(folder.path / name, content)
@@ -114,33 +114,33 @@ class Launcher:
             folder.write_start(start)
             return describe_run(folder, start)
 
-    def start_new(self, text: str, by: str) -> Run:
+    def start_new_cluster(self, text: str, by: str) -> Run:
         """Start the plan of a new cluster. The spec is saved when the plan is confirmed."""
         name = check_spec(text).name
-        file = choose_file(self._options, name)
+        file = choose_spec_path(self._options, name)
         with self._prepare() as folder:
             create_file(folder.path / "sloth.yaml", text.encode())
-            start = _describe(name, _UP, by, _UP.build_plan_command(str(folder.path / "plan.json")))
+            start = _build_start(name, _UP, by, _UP.build_plan_command(str(folder.path / "plan.json")))
             start = replace(
                 start, title=f"Create {name}", preview=True, new_spec=str(file), notes=[f"The spec is saved as {file}"]
             )
-            return self._spawn(folder, start, SpecPlace([str(folder.path / "sloth.yaml")], str(folder.path)))
+            return self._spawn(folder, start, SpecLocation([str(folder.path / "sloth.yaml")], str(folder.path)))
 
-    def start_edit(self, cluster: str, typed: FileText, by: str, *, by_owner: bool) -> Run:
+    def start_spec_edit(self, cluster: str, typed: FileText, by: str, *, by_owner: bool) -> Run:
         """Start the plan of an edited spec. The spec file is written when the plan is confirmed."""
         source = self._choose_source(cluster, _UP)
         if not by_owner:  # a pull request uses the owner's token
-            refuse_beside_git(source)
+            refuse_if_managed_by_git(source)
         edit = prepare_edit(source.spec, typed, by_owner=by_owner)
         notes = list(edit.notes)
-        if earlier := list_edits(source.spec, source.record):
+        if earlier := list_unapplied_edits(source.spec, source.record):
             notes.append(f"The plan includes earlier edits that are not applied yet: {shorten(', '.join(earlier), 400)}")
         with self._prepare() as folder:
-            keep_edit(folder, typed, edit)
-            start = _describe(cluster, _UP, by, _UP.build_plan_command(str(folder.path / "plan.json")))
-            title = "Propose the edit" if source.is_ruled_by_git else "Save and apply the spec"
+            save_edit(folder, typed, edit)
+            start = _build_start(cluster, _UP, by, _UP.build_plan_command(str(folder.path / "plan.json")))
+            title = "Propose the edit" if source.is_managed_by_git else "Save and apply the spec"
             start = replace(start, title=title, preview=True, basis=source.basis, notes=notes)
-            start = replace(start, edited_spec=typed.file, needs_pull_request=source.is_ruled_by_git)
+            start = replace(start, edited_spec=typed.file, needs_pull_request=source.is_managed_by_git)
             return self._spawn(folder, start, source.place)
 
     def confirm(self, earlier: RunFolder, then: Start, by: str, *, lose_volumes: bool, by_owner: bool) -> Run:
@@ -148,14 +148,14 @@ class Launcher:
         request = parse_request(then.request)
         with self._prepare() as folder, ExitStack() as stack:
             run = describe_run(earlier, then)
-            _require_open(run)
+            _require_confirmable(run)
             if then.continues and (later := self.store.find_successor(earlier.id, then)):
                 raise Refusal(409, "web/run-state", "this work was continued already", hint=f"open the run {later.id}")
             stored = self._claim_plan(stack, then)
             start = replace(then, by=by, at=datetime.now(UTC), preview=False, new_spec="", edited_spec="")
             start = replace(start, lose_volumes=request.operation.loses_volumes and (then.lose_volumes or lose_volumes))
             if run.state == "planned":
-                start = _with_plan(start, request, earlier.read_result()["data"])
+                start = _attach_plan(start, request, earlier.read_result()["data"])
             start = replace(start, confirmed=[*then.confirmed, *(digest_question(each.detail) for each in run.errors)])
             if earlier.read_result().get("kind") != REPETITION:  # that command keeps the limits of its first run
                 start = replace(start, shown_losses=[*(then.shown_losses or ()), *list_shown_losses(earlier.read_result())])
@@ -171,7 +171,7 @@ class Launcher:
         """Send Ctrl-C to the run. The first Ctrl-C lets the current steps finish, and the second does not."""
         if not folder.is_running():
             raise Refusal(409, "web/run-state", "the run has ended already", hint="load it again")
-        log_stop(data_root(self._options) / "audit", folder.id, start, by)
+        log_run_stop(data_root(self._options) / "audit", folder.id, start, by)
         folder.interrupt()
         return describe_run(folder, start)
 
@@ -179,9 +179,9 @@ class Launcher:
         return commands.PROGRAM
 
     def _choose_source(self, cluster: str, request: Request) -> Source:
-        return open_source(self._options, cluster, request.operation.spec)
+        return open_spec_source(self._options, cluster, request.operation.spec)
 
-    def _add_plan(self, run: str, start: Start) -> str:
+    def _store_pending_plan(self, run: str, start: Start) -> str:
         """Store a plan by which the run can be confirmed, and return the digest. Any run can end at a question."""
         stored = StoredPlan(
             plan=Plan(digest="", cluster=start.cluster, title=start.title, lines=tuple(start.notes)),
@@ -206,19 +206,19 @@ class Launcher:
         """Check that the plan still holds, and write a spec that the user has typed. Commands make all other edits."""
         if then.new_spec:
             file = Path(then.new_spec)
-            create_spec(self._options, then.cluster, file, (earlier.path / "sloth.yaml").read_bytes())
-            remember_place(data_root(self._options), then.cluster, [str(file)], file.parent)
+            create_spec_file(self._options, then.cluster, file, (earlier.path / "sloth.yaml").read_bytes())
+            remember_spec_location(data_root(self._options), then.cluster, [str(file)], file.parent)
             return self._choose_source(then.cluster, request)
         source = self._choose_source(then.cluster, request)
         edit = None
         if then.edited_spec:
-            refuse_beside_git(source)
-            edit = recall_edit(earlier, source, by_owner=by_owner)
+            refuse_if_managed_by_git(source)
+            edit = load_edit(earlier, source, by_owner=by_owner)
         if stored.is_stale([source.basis]):
             summary = "the spec or the cluster has changed since this plan; nothing was changed"
             raise StateError("plan/moved", summary, hint="start again for a new plan")
         if edit:
-            write_edit(self._options, then.cluster, edit, "ui")
+            write_spec_edit(self._options, then.cluster, edit, "ui")
             return self._choose_source(then.cluster, request)  # a further question rests on the edit
         return source
 
@@ -226,8 +226,8 @@ class Launcher:
     def _prepare(self) -> Iterator[RunFolder]:
         """Yield a directory for a new run. The directory is deleted unless the run starts."""
         with self._lock, explain_write_errors(self.store.path):
-            if self.store.prune() >= MOST_RUNNING:
-                raise Refusal(429, "web/rate-limit", f"{MOST_RUNNING} runs are at work", hint="wait for one of them to end")
+            if self.store.prune() >= MAX_RUNNING:
+                raise Refusal(429, "web/rate-limit", f"{MAX_RUNNING} runs are at work", hint="wait for one of them to end")
             folder = self.store.create_folder()
             try:
                 yield folder
@@ -235,12 +235,12 @@ class Launcher:
                 if not (folder.path / "run.json").exists():
                     shutil.rmtree(folder.path)
 
-    def _spawn(self, folder: RunFolder, start: Start, spec_location: SpecPlace | None) -> Run:
-        start = replace(start, digest=self._add_plan(folder.id, start))
+    def _spawn(self, folder: RunFolder, start: Start, spec_location: SpecLocation | None) -> Run:
+        start = replace(start, digest=self._store_pending_plan(folder.id, start))
         selection = [f"--file={name}" for name in spec_location.files] if spec_location else [f"--cluster={start.cluster}"]
         command = [
             *self._choose_program(),
-            *commands.add_options(start.words, [*selection, "--log-format=json", "--output=json"]),
+            *commands.insert_options(start.words, [*selection, "--log-format=json", "--output=json"]),
         ]
         environment = commands.build_environment(self._options, start.by, start.confirmed, start.shown_losses)
         if start.edited_spec:
@@ -250,7 +250,7 @@ class Launcher:
             for handle in handles:
                 stack.callback(os.close, handle)
             fcntl.flock(lock, fcntl.LOCK_EX)
-            log_start(data_root(self._options) / "audit", folder.id, start)
+            log_run_start(data_root(self._options) / "audit", folder.id, start)
             folder.write_start(start)
             subprocess.run(
                 [sys.executable, "-P", "-m", "sloth.web.runs.supervisor", str(folder.path), str(lock), *command],
@@ -266,7 +266,7 @@ class Launcher:
         return describe_run(folder, start)
 
 
-def choose_question(run: Run, start: Start) -> Request:
+def get_question_request(run: Run, start: Start) -> Request:
     """Return the request of a preview that stopped at its losses, before its question. Raises Refusal."""
     request = parse_request(start.request)
     if not (start.preview and request.operation.asks and any(each.code in LOSS_CODES for each in run.errors)):
@@ -274,11 +274,11 @@ def choose_question(run: Run, start: Start) -> Request:
     return request
 
 
-def _describe(cluster: str, request: Request, by: str, words: list[str]) -> Start:
+def _build_start(cluster: str, request: Request, by: str, words: list[str]) -> Start:
     return Start(cluster=cluster, title=request.title, by=by, request=request.as_dict(), words=words, at=datetime.now(UTC))
 
 
-def _with_plan(start: Start, request: Request, data: dict[str, object]) -> Start:
+def _attach_plan(start: Start, request: Request, data: dict[str, object]) -> Start:
     start = replace(start, plan={key: data[key] for key in ("saved", "to") if key in data})
     if request.verb == "upgrade":  # from now on it has its version, also when it is continued
         exact = request.with_values(to=str(data["to"]))
@@ -286,7 +286,7 @@ def _with_plan(start: Start, request: Request, data: dict[str, object]) -> Start
     return start
 
 
-def _require_open(run: Run) -> None:
+def _require_confirmable(run: Run) -> None:
     if run.next:
         raise Refusal(409, "web/run-state", "this was confirmed already", hint=f"open the run {run.next}")
     if run.state not in ("planned", "asking"):

@@ -10,7 +10,7 @@ from sloth.errors import ConfigError
 from sloth.files.durable import create_file
 from sloth.model.options import Options
 from sloth.model.spec import ClusterSpec
-from sloth.runtime.spec import DEFAULT_SPEC, known_clusters
+from sloth.runtime.spec import DEFAULT_SPEC, list_cluster_names
 from sloth.web.failures import Refusal
 
 
@@ -19,29 +19,29 @@ def check_spec(text: str) -> ClusterSpec:
     return load([DEFAULT_SPEC], texts={str(DEFAULT_SPEC): text.encode(errors="surrogatepass")}).spec
 
 
-def choose_file(options: Options, name: str) -> Path:
+def choose_spec_path(options: Options, name: str) -> Path:
     """Return the path NAME/sloth.yaml below the server's working directory. Raises Refusal if the cluster or the file exists."""
     file = Path.cwd() / name / DEFAULT_SPEC
-    if name in known_clusters(options):
+    if name in list_cluster_names(options):
         raise Refusal(409, "web/cluster-exists", f"cluster {name} exists already", hint="choose another name")
     if os.path.lexists(file):
-        raise _refuse_overwrite(file)
+        raise _build_overwrite_error(file)
     return file
 
 
-def create_spec(options: Options, name: str, file: Path, text: bytes) -> None:
+def create_spec_file(options: Options, name: str, file: Path, text: bytes) -> None:
     """Write the spec of a new cluster to a new file. Raises SlothError."""
-    choose_file(options, name)  # a cluster of that name may have been created since the plan
+    choose_spec_path(options, name)  # a cluster of that name may have been created since the plan
     try:
         file.parent.mkdir(exist_ok=True)
         create_file(file, text)
     except FileExistsError:
-        raise _refuse_overwrite(file) from None
+        raise _build_overwrite_error(file) from None
     except OSError as error:
         hint = "start `sloth ui` in a directory that you can write to"
         raise ConfigError("config/unwritable", f"cannot write {file}: {error.strerror}", hint=hint) from error
 
 
-def _refuse_overwrite(file: Path) -> Refusal:
+def _build_overwrite_error(file: Path) -> Refusal:
     hint = "choose another name, or run `sloth up` in that directory"
     return Refusal(409, "web/cluster-exists", f"{file} exists already, and is not overwritten", hint=hint)

@@ -14,13 +14,13 @@ from pydantic import BaseModel, Field
 from sloth import registry
 from sloth.catalogue.folder import APP
 from sloth.errors import ConfigError
-from sloth.fleet.spec_source import choose_source, find_spec, list_edits
+from sloth.fleet.spec_source import choose_spec_source, find_spec, list_unapplied_edits
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec
 from sloth.model.user import User
-from sloth.model.versions import allows, minor_text, numbers, reachable
-from sloth.runtime.spec import known_spec, state_of
+from sloth.model.versions import format_minor_version, list_upgrade_targets, matches_requested_version, parse_version_numbers
+from sloth.runtime.spec import load_selected_spec, state_of
 
 
 class StoredBackup(BaseModel):
@@ -89,34 +89,34 @@ class SpecState(BaseModel):
     pools: list[PoolSize]
 
 
-def _select(options: Options, cluster: str, files: tuple[str, ...] = ()) -> Options:
+def _build_cluster_options(options: Options, cluster: str, files: tuple[str, ...] = ()) -> Options:
     return replace(options, files=tuple(map(Path, files)), env="", cluster="" if files else cluster, user=User())
 
 
-def _prefer_file(options: Options, cluster: str) -> Options:
+def _build_options_from_spec(options: Options, cluster: str) -> Options:
     with suppress(ConfigError):
         if found := find_spec(options, cluster):
-            return _select(options, cluster, found[1].files)
-    return _select(options, cluster)
+            return _build_cluster_options(options, cluster, found[1].files)
+    return _build_cluster_options(options, cluster)
 
 
 def read_backups(options: Options, cluster: str) -> tuple[list[StoredBackup], str, BackupSpec]:
     """Return the backups, the backup location, and the spec's backup settings."""
     from sloth.operations.backup.action_list import list_backups
 
-    loaded = choose_source(options, cluster, "optional").loaded
-    selected = _select(options, cluster, loaded.files if loaded else ())
+    loaded = choose_spec_source(options, cluster, "optional").loaded
+    selected = _build_cluster_options(options, cluster, loaded.files if loaded else ())
     data = list_backups(selected).data
     backups = sorted((StoredBackup(**row) for row in data["backups"]), key=lambda each: each.taken, reverse=True)
-    return backups, data["place"], (loaded or known_spec(selected)).spec.backup
+    return backups, data["place"], (loaded or load_selected_spec(selected)).spec.backup
 
 
-def read_ranges(options: Options, cluster: str) -> list[RecoveryRange]:
+def read_recovery_ranges(options: Options, cluster: str) -> list[RecoveryRange]:
     """List the periods to which each database can be restored, oldest first."""
     from sloth.operations.backup.action_list import list_backups
 
-    loaded = choose_source(options, cluster, "optional").loaded
-    rows = list_backups(_select(options, cluster, loaded.files if loaded else ()), ranges=True).data["ranges"]
+    loaded = choose_spec_source(options, cluster, "optional").loaded
+    rows = list_backups(_build_cluster_options(options, cluster, loaded.files if loaded else ()), ranges=True).data["ranges"]
     return [RecoveryRange(claim=row["claim"], start=row["from"], end=row["to"]) for row in rows if row["wal"]]
 
 
@@ -124,31 +124,31 @@ def read_addons(options: Options, cluster: str) -> list[AddonOffer]:
     from sloth.operations.addons.action_upgrade import list_outdated
     from sloth.operations.addons.actions import list_addons
 
-    selected = _prefer_file(options, cluster)
+    selected = _build_options_from_spec(options, cluster)
     newer = {row["name"]: row["newest"] for row in list_outdated(selected).data["addons"]}
     rows = sorted(list_addons(selected).data["addons"], key=lambda row: row["name"])
-    applications = {entry.name for entry in known_spec(selected).spec.addons if entry.use == APP}
+    applications = {entry.name for entry in load_selected_spec(selected).spec.addons if entry.use == APP}
     return [AddonOffer(**row, newer=newer.get(row["name"], ""), is_application=row["name"] in applications) for row in rows]
 
 
-def read_upgrade(options: Options, cluster: str) -> UpgradeOffer:
-    kubernetes = known_spec(_prefer_file(options, cluster)).spec.kubernetes
+def read_upgrade_options(options: Options, cluster: str) -> UpgradeOffer:
+    kubernetes = load_selected_spec(_build_options_from_spec(options, cluster)).spec.kubernetes
     record = state_of(options, cluster).load() or Record(cluster=cluster)
     running = record.kubernetes_version
-    further = reachable(running, registry.distribution(kubernetes.distribution).versions()) if running else []
-    shown = minor_text if record.managed else str  # the cloud chooses the patch
+    further = list_upgrade_targets(running, registry.distribution(kubernetes.distribution).versions()) if running else []
+    shown = format_minor_version if record.managed else str  # the cloud chooses the patch
     return UpgradeOffer(
         distribution=kubernetes.distribution,
         running=shown(running),
         reachable=[shown(each) for each in further],
         under_way=shown(record.upgrade["to"]) if record.upgrade else "",
-        spec_needs=minor_text(running) if running and _is_behind(kubernetes.version, running) else "",
+        spec_needs=format_minor_version(running) if running and _is_spec_version_behind(kubernetes.version, running) else "",
     )
 
 
-def _is_behind(asked: str, running: str) -> bool:
+def _is_spec_version_behind(asked: str, running: str) -> bool:
     """Return whether the spec names an older version than the cluster runs. A spec that names the next version is ahead."""
-    return not allows(asked, running) and numbers(asked)[:3] < numbers(running)[:3]
+    return not matches_requested_version(asked, running) and parse_version_numbers(asked)[:3] < parse_version_numbers(running)[:3]
 
 
 def read_spec_state(options: Options, cluster: str) -> SpecState:
@@ -157,6 +157,6 @@ def read_spec_state(options: Options, cluster: str) -> SpecState:
     loaded = found[1]
     return SpecState(
         files=list(loaded.files),
-        edits=list_edits(loaded, state_of(options, cluster).load() or Record(cluster=cluster)),
+        edits=list_unapplied_edits(loaded, state_of(options, cluster).load() or Record(cluster=cluster)),
         pools=[PoolSize(name=pool.name, role=pool.role, count=pool.count) for pool in loaded.spec.pools if not pool.hosts],
     )

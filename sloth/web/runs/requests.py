@@ -32,10 +32,10 @@ _APPROVE = Operation(
 )
 
 
-def _convert_type(info: Type) -> Any:
+def _convert_to_pydantic_type(info: Type) -> Any:
     """Convert a parameter type from the table of operations, with its limits, to a pydantic annotation."""
     if isinstance(info, ListType):
-        items = list.__class_getitem__(_convert_type(info.item_type))
+        items = list.__class_getitem__(_convert_to_pydantic_type(info.item_type))
         return Annotated[items, Field(min_length=info.min_length, max_length=info.max_length)]
     if isinstance(info, IntType):
         return Annotated[int, Field(ge=info.ge, le=info.le)]
@@ -46,7 +46,7 @@ def _convert_type(info: Type) -> Any:
 
 def _build_field(parameter: Parameter) -> tuple[Any, object]:
     info = type_info(parameter.type)
-    annotation = _convert_type(info)
+    annotation = _convert_to_pydantic_type(info)
     if parameter.required:
         return annotation, ...
     if isinstance(info, ListType):
@@ -92,7 +92,7 @@ def build_approval(digest: str, member: str, title: str, right: str) -> Request:
     return parse_request({"verb": _APPROVE.verb, "digest": digest, "member": member, "about": title, "needs": right})
 
 
-def find_right(request: Request) -> Subject:
+def get_required_permission(request: Request) -> Subject:
     """Return what a user must be allowed to `create` in order to start or stop this run."""
     assert request.operation.right  # noqa: S101  every command has one
     return request.operation.right

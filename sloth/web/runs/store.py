@@ -20,13 +20,13 @@ from sloth.errors import InternalError, Interrupted, SlothError
 from sloth.files.folders import private
 from sloth.fleet.plans.operations import OPERATIONS
 from sloth.web.failures import Problem, Refusal
-from sloth.web.runs.folder import ASKING, End, RunFolder, Start
+from sloth.web.runs.folder import CONFIRMATION_CODES, End, RunFolder, Start
 
 State = Literal["running", "planned", "asking", "succeeded", "failed", "stopped", "killed"]
 KEPT_RUNS, KEPT_PREVIEWS = 100, 20  # of each cluster
 KEPT_FOR = timedelta(days=90)
 _ID = re.compile(r"[0-9]{8}-[0-9]{6}-[0-9a-f]{8}")
-_EVIDENCE = 2000  # bytes from the end of the lines of a command that crashed
+_CRASH_OUTPUT_BYTES = 2000  # bytes from the end of the lines of a command that crashed
 
 
 class Run(BaseModel):
@@ -79,7 +79,7 @@ class RunStore:
         found = []
         for folder, later in self.read_all():
             is_continuation = later.continues == (start.continues or run)
-            if later.at > start.at and (is_continuation or _name_work(later) == _name_work(start)):
+            if later.at > start.at and (is_continuation or _get_work_key(later) == _get_work_key(start)):
                 with suppress(OSError):
                     other = describe_run(folder, later)
                     if other.state == "succeeded" or (is_continuation and not other.preview):
@@ -110,7 +110,7 @@ class RunStore:
         return running
 
 
-def _name_work(start: Start) -> tuple[str, dict[str, Any]]:
+def _get_work_key(start: Start) -> tuple[str, dict[str, Any]]:
     return start.cluster, {key: value for key, value in start.request.items() if value and key != "force_budgets"}
 
 
@@ -118,7 +118,7 @@ def describe_run(folder: RunFolder, start: Start) -> Run:
     """Build the summary of a run from the run's files. Raises OSError."""
     running = folder.is_running()  # first: once that is false, the files are final
     end, envelope = (None, {}) if running else (folder.read_end(), folder.read_result())
-    errors = envelope.get("errors", []) if running or envelope else [_explain_silence(folder, end).as_dict()]
+    errors = envelope.get("errors", []) if running or envelope else [_explain_missing_result(folder, end).as_dict()]
     return Run(
         id=folder.id,
         cluster=start.cluster,
@@ -127,17 +127,17 @@ def describe_run(folder: RunFolder, start: Start) -> Run:
         command=shlex.join(["sloth", *(word for word in start.words if word != "--")]),
         by=start.by,
         preview=start.preview,
-        state="running" if running else _judge(start, errors),
+        state="running" if running else _derive_run_state(start, errors),
         stopping=running and folder.was_stopped,
         started=start.at,
         ended=None if running else end.at if end else folder.read_last_write(),
         exit=end.exit if end else None,
         errors=[Problem.model_validate(each) for each in errors],
-        next=folder.read_next(),
+        next=folder.read_next_run_id(),
     )
 
 
-def _judge(start: Start, errors: list[dict[str, Any]]) -> State:
+def _derive_run_state(start: Start, errors: list[dict[str, Any]]) -> State:
     codes = {each["code"] for each in errors}
     if not codes:
         # The preview of an operation that asks is the real command, which has found nothing to ask about.
@@ -145,17 +145,17 @@ def _judge(start: Start, errors: list[dict[str, Any]]) -> State:
         return "planned" if start.preview and not (operation and operation.asks) else "succeeded"
     if "run/interrupted" in codes:
         return "stopped"
-    return "asking" if codes <= set(ASKING) else "killed" if "web/run-killed" in codes else "failed"
+    return "asking" if codes <= set(CONFIRMATION_CODES) else "killed" if "web/run-killed" in codes else "failed"
 
 
-def _explain_silence(folder: RunFolder, end: End | None) -> SlothError:
+def _explain_missing_result(folder: RunFolder, end: End | None) -> SlothError:
     """Return the error for a command that printed no result."""
     if end and folder.was_stopped:
         return Interrupted("run/interrupted", "stopped before it began to work", hint="continue the run")
     if end is None or end.exit < 0:
         how = f"by signal {-end.exit}" if end else "or its machine was restarted"
         return InternalError("web/run-killed", f"the process was killed {how}", hint="continue the run")
-    said = (folder.path / "lines.jsonl").read_bytes()[-_EVIDENCE:].decode(errors="replace").splitlines()
+    said = (folder.path / "lines.jsonl").read_bytes()[-_CRASH_OUTPUT_BYTES:].decode(errors="replace").splitlines()
     return InternalError(
         "web/run-crashed",
         f"the process ended with exit code {end.exit} and no result",

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 from sloth.files.paths import data_dir
-from sloth.web.runs.audit import log_end
+from sloth.web.runs.audit import log_run_end
 from sloth.web.runs.folder import RunFolder
 
 
@@ -31,7 +31,7 @@ def supervise(folder: RunFolder, lock: int, command: list[str]) -> None:
         code = process.wait()
     folder.draft.unlink(missing_ok=True)
     folder.write_end(code)
-    log_end(data_dir() / "audit", folder, code)
+    log_run_end(data_dir() / "audit", folder, code)
 
 
 if __name__ == "__main__":

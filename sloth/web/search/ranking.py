@@ -8,9 +8,18 @@ from itertools import islice
 
 from sloth.kube import Resource
 
-_FIRST = ("deployments.apps", "statefulsets.apps", "daemonsets.apps", "cronjobs.batch", "services", "namespaces", "nodes", "pods")
+_PREFERRED_KINDS = (
+    "deployments.apps",
+    "statefulsets.apps",
+    "daemonsets.apps",
+    "cronjobs.batch",
+    "services",
+    "namespaces",
+    "nodes",
+    "pods",
+)
 # Controllers create these under the name of what people look for.
-_DERIVED = (
+_DERIVED_KINDS = (
     "replicasets.apps",
     "controllerrevisions.apps",
     "endpoints",
@@ -34,18 +43,18 @@ class Match:
 
     @property
     def rank(self) -> tuple[bool, int, int, int, str, str]:
-        is_derived = self.resource.full_name in _DERIVED
+        is_derived = self.resource.full_name in _DERIVED_KINDS
         return is_derived, self.closeness, rank_kind(self.resource), len(self.name), self.name, self.namespace
 
 
-class Names:
+class NameIndex:
     """The names of one kind, each as `namespace/name`."""
 
     def __init__(self, resource: Resource, keys: Iterable[str]) -> None:
         self._resource = resource
         self._aliases = _list_aliases(resource)
         # Sorted once, so that a search can stop at its first matches.
-        self._keys = [(key.lower(), key) for key in sorted(keys, key=_rank_key)]
+        self._keys = [(key.lower(), key) for key in sorted(keys, key=_get_sort_key)]
 
     def __len__(self) -> int:
         return len(self._keys)
@@ -63,7 +72,7 @@ class Names:
         return [Match(self._resource, *key.partition("/")[::2], level) for key, level in closeness.items()]
 
 
-def _rank_key(key: str) -> tuple[int, str, str]:
+def _get_sort_key(key: str) -> tuple[int, str, str]:
     namespace, _, name = key.partition("/")
     return len(name), name, namespace
 
@@ -84,7 +93,7 @@ def split_words(text: str) -> list[str]:
 
 
 def rank_kind(resource: Resource) -> int:
-    return _FIRST.index(resource.full_name) if resource.full_name in _FIRST else len(_FIRST)
+    return _PREFERRED_KINDS.index(resource.full_name) if resource.full_name in _PREFERRED_KINDS else len(_PREFERRED_KINDS)
 
 
 def find_kinds(resources: Iterable[Resource], words: Sequence[str]) -> list[Resource]:
@@ -92,12 +101,12 @@ def find_kinds(resources: Iterable[Resource], words: Sequence[str]) -> list[Reso
     found = [each for each in resources if all(word in each.full_name or word in _list_aliases(each) for word in words)]
 
     def rank(kind: Resource) -> tuple[bool, bool, int, int]:
-        return not is_named(kind, words), not kind.plural.startswith(tuple(words)), rank_kind(kind), len(kind.plural)
+        return not is_exact_kind_name(kind, words), not kind.plural.startswith(tuple(words)), rank_kind(kind), len(kind.plural)
 
     return sorted(found, key=rank)
 
 
-def is_named(resource: Resource, words: Sequence[str]) -> bool:
+def is_exact_kind_name(resource: Resource, words: Sequence[str]) -> bool:
     return not _list_aliases(resource).isdisjoint(words)
 
 

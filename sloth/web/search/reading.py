@@ -14,7 +14,7 @@ from sloth.kube import EVERYWHERE, AsyncClient, Resource
 from sloth.kube.api import EVERY
 from sloth.kube.tasks import together
 from sloth.kube.wire import METADATA, Request, loads, ok
-from sloth.kube.workloads.rights import Right
+from sloth.kube.workloads.rights import Permission
 from sloth.web import watching
 from sloth.web.failures import Refusal
 
@@ -50,14 +50,14 @@ class _Page(msgspec.Struct):
 _DECODER = msgspec.json.Decoder(_Page)
 
 
-async def read_keys(client: AsyncClient, listing: Listing) -> list[str]:
+async def read_object_names(client: AsyncClient, listing: Listing) -> list[str]:
     """Return `namespace/name` of each object. Raises SlothError."""
     path = listing.resource.path(client.place(*listing))
     keys: list[str] = []
     token = ""
     while len(keys) < MOST_NAMES:
         request = Request("GET", path, tuple(EVERY.query(_PAGE, token)), {"Accept": METADATA})
-        async with watching.limit_time(watching.LIST_PATIENCE):
+        async with watching.limit_time(watching.LIST_TIMEOUT):
             answer = await client.send(request)
         page = loads(ok(answer, request).body, _DECODER)
         keys += [f"{item.metadata.namespace}/{item.metadata.name}" for item in page.items or ()]
@@ -72,31 +72,35 @@ async def may_list(client: AsyncClient, listing: Listing) -> bool:
 
     Raises SlothError.
     """
-    async with watching.limit_time(watching.PATIENCE):
+    async with watching.limit_time(watching.OPEN_TIMEOUT):
         return await client.may("list", listing.resource, listing.namespace)
 
 
-async def find_confined(client: AsyncClient, kinds: Sequence[Resource], named: Collection[str]) -> tuple[list[Listing], int]:
+async def find_namespaced_listings(
+    client: AsyncClient, kinds: Sequence[Resource], named: Collection[str]
+) -> tuple[list[Listing], int]:
     """Find the namespaces in which the user may list `kinds`, and count the namespaces that were not checked.
 
     Raises SlothError.
     """
     likely = [*named, *await find_own_namespaces(client)]
     listing = Listing(await client.resource("namespaces"))
-    others = await read_keys(client, listing) if await may_list(client, listing) else []
+    others = await read_object_names(client, listing) if await may_list(client, listing) else []
     namespaces = list(dict.fromkeys([*likely, *(key.removeprefix("/") for key in others)]))
 
     async def find_in(namespace: str) -> list[Listing]:
-        async with watching.limit_time(watching.PATIENCE):
+        async with watching.limit_time(watching.OPEN_TIMEOUT):
             rules = await client.rights(namespace)
         try_all = rules.incomplete and namespace in likely  # a cloud's authorizer cannot list its rules
-        return [Listing(kind, namespace) for kind in kinds if try_all or any(_covers(right, kind) for right in rules.rights)]
+        return [
+            Listing(kind, namespace) for kind in kinds if try_all or any(_may_grant_list(right, kind) for right in rules.rights)
+        ]
 
     found = await together([partial(find_in, namespace) for namespace in namespaces[:MOST_NAMESPACES]])
     return [each for listings in found for each in listings], len(namespaces[MOST_NAMESPACES:])
 
 
-def _covers(right: Right, kind: Resource) -> bool:
+def _may_grant_list(right: Permission, kind: Resource) -> bool:
     """Return whether the rule may allow listing `kind`, and so is worth an access review. `pods.*` also means the core group."""
     if right.names or {"list", "*"}.isdisjoint(right.verbs):
         return False

@@ -11,9 +11,9 @@ from pydantic import BaseModel, Field
 
 from sloth.errors import SlothError
 from sloth.kube import AsyncClient
-from sloth.web.failures import Problem, Refusal, describe
+from sloth.web.failures import Problem, Refusal, serialize_error
 
-MOST_FORWARDS = 32
+MAX_FORWARDS = 32
 # Cookies know no ports: on the UI's address a pod would get the session cookie, if need be by a redirect. So it listens at
 # an address that the UI's host names do not resolve to. macOS has no 127.0.0.2; there `localhost` may mean ::1, too.
 _ADDRESS, _FALLBACK = "127.0.0.2", "::1"
@@ -48,13 +48,13 @@ class Forwards:
 
     async def open(self, cluster: str, lent: AbstractAsyncContextManager[AsyncClient], target: Target, host: str) -> Forward:
         """Forward a free local port to the target. `host` is the UI's host name in the browser. Raises SlothError."""
-        if len(self._open) >= MOST_FORWARDS:
-            raise Refusal(429, "web/rate-limit", f"{MOST_FORWARDS} ports are forwarded already", hint="close one of them")
-        address = _choose_address(host, target)
+        if len(self._open) >= MAX_FORWARDS:
+            raise Refusal(429, "web/rate-limit", f"{MAX_FORWARDS} ports are forwarded already", hint="close one of them")
+        address = _choose_loopback_address(host, target)
         forward = Forward(**target.model_dump(), id=secrets.token_hex(6), address="")
 
         def note(error: SlothError) -> None:
-            forward.error = Problem.model_validate(describe(error))
+            forward.error = Problem.model_validate(serialize_error(error))
 
         async with AsyncExitStack() as stack:
             client = await stack.enter_async_context(lent)
@@ -78,11 +78,11 @@ class Forwards:
             await self.close(*key)
 
 
-def _choose_address(host: str, target: Target) -> str:
+def _choose_loopback_address(host: str, target: Target) -> str:
     for address, names in ((_ADDRESS, (_ADDRESS,)), (_FALLBACK, (_FALLBACK, "localhost"))):
         if host not in names and _can_listen(address):
             return address
-    raise refuse_listening("this machine has no loopback address apart from the UI's", target)
+    raise build_no_listener_error("this machine has no loopback address apart from the UI's", target)
 
 
 def _can_listen(address: str) -> bool:
@@ -93,6 +93,6 @@ def _can_listen(address: str) -> bool:
     return True
 
 
-def refuse_listening(why: str, target: Target) -> Refusal:
+def build_no_listener_error(why: str, target: Target) -> Refusal:
     hint = f"sloth kube port-forward -n {target.namespace} {target.kind}/{target.name} :{target.port}"
     return Refusal(403, "web/no-listener", "the server opens no port for you", detail=why, hint=hint)

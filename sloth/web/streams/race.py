@@ -7,7 +7,7 @@ from collections.abc import Coroutine
 from typing import Any
 
 
-async def race(*works: Coroutine[Any, Any, None]) -> None:
+async def run_until_first_done(*works: Coroutine[Any, Any, None]) -> None:
     """Run the coroutines until the first one ends, cancel the others, and raise the first one's exception, if any."""
     tasks = [asyncio.create_task(work) for work in works]
     try:

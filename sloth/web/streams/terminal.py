@@ -4,7 +4,7 @@
 
 A browser reads its socket however far its terminal is behind, so the page asks for a `window`: no more output is sent until
 {"drawn": BYTES} has confirmed the last. In turn each message for the process is confirmed by {"taken": 1}; a client that keeps
-at most `UNDER_WAY` of them unconfirmed never has its `drawn` stuck behind input that the process does not read.
+at most `MAX_UNCONFIRMED_INPUTS` of them unconfirmed never has its `drawn` stuck behind input that the process does not read.
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ from fastapi import WebSocket, WebSocketDisconnect
 
 from sloth.files.prepared_types import prepare
 from sloth.web.failures import Refusal
-from sloth.web.streams.race import race
+from sloth.web.streams.race import run_until_first_done
 
 if TYPE_CHECKING:
     from sloth.kube.streams.process_async import AsyncProcess
 
-UNDER_WAY = 8  # static/streams/session.js has the same number
+MAX_UNCONFIRMED_INPUTS = 8  # static/streams/session.js has the same number
 # Without a locale, bash takes each byte of a UTF-8 character for a key.
 SHELL = (
     "sh",
@@ -43,12 +43,12 @@ class Terminal:
 
     def __init__(self, socket: WebSocket, process: AsyncProcess, window: int) -> None:
         self._socket, self._process, self._window = socket, process, window
-        self._input: asyncio.Queue[bytes | _Control] = asyncio.Queue(UNDER_WAY)
+        self._input: asyncio.Queue[bytes | _Control] = asyncio.Queue(MAX_UNCONFIRMED_INPUTS)
         self._undrawn, self._drawn = 0, asyncio.Event()
 
     async def run(self) -> int:
         """Relay data until the process ends, and return the exit code. Raises SlothError or WebSocketDisconnect."""
-        await race(self._send_output(), self._receive(), self._write_input())
+        await run_until_first_done(self._send_output(), self._receive_messages(), self._write_input())
         return await self._process.wait()
 
     async def _send_output(self) -> None:
@@ -59,11 +59,11 @@ class Terminal:
                 self._drawn.clear()
                 await self._drawn.wait()
 
-    async def _receive(self) -> None:
+    async def _receive_messages(self) -> None:
         while (message := await self._socket.receive())["type"] == "websocket.receive":
             if message.get("bytes") is not None:
                 await self._input.put(message["bytes"])
-            elif (control := _parse(message["text"])).drawn:
+            elif (control := _parse_control_message(message["text"])).drawn:
                 self._undrawn = max(0, self._undrawn - control.drawn)
                 self._drawn.set()
             else:
@@ -83,7 +83,7 @@ class Terminal:
                 await self._socket.send_json({"taken": 1})
 
 
-def _parse(text: str) -> _Control:
+def _parse_control_message(text: str) -> _Control:
     try:
         return msgspec.json.decode(text, type=prepare(_Control))
     except (msgspec.MsgspecError, RecursionError) as error:

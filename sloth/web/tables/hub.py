@@ -16,7 +16,7 @@ from sloth.web.failures import Refusal
 from sloth.web.tables.informer import FollowLists, Reader, RowInformer
 
 LINGER = 15.0  # seconds that an informer outlives its last tab, so that Back is instant
-MOST_INFORMERS = 16  # for each user
+MAX_INFORMERS = 16  # for each user
 
 
 class Source(NamedTuple):
@@ -30,18 +30,18 @@ class Source(NamedTuple):
 
 
 @dataclass
-class _Running:
+class _RunningInformer:
     informer: RowInformer
     task: asyncio.Task[None]
     timer: asyncio.TimerHandle | None = None
 
 
-class Hub:
+class InformerHub:
     """The informers of one server."""
 
     def __init__(self, clusters: ClusterManager) -> None:
         self._clusters = clusters
-        self._running: dict[Source, _Running] = {}
+        self._running: dict[Source, _RunningInformer] = {}
 
     def __len__(self) -> int:
         return len(self._running)
@@ -70,19 +70,19 @@ class Hub:
             self._stop(source)
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _start(self, source: Source, follow: FollowLists) -> _Running:
+    def _start(self, source: Source, follow: FollowLists) -> _RunningInformer:
         self._stop(source)
         own = [each for each in self._running if each.actor.name == source.actor.name]
-        if len(own) >= MOST_INFORMERS:
+        if len(own) >= MAX_INFORMERS:
             idle = next((each for each in own if not self._running[each].informer.readers), None)
             if idle is None:
-                summary = f"you have {MOST_INFORMERS} different tables open"
+                summary = f"you have {MAX_INFORMERS} different tables open"
                 raise Refusal(429, "web/rate-limit", summary, hint="close one of their tabs")
             self._stop(idle)
         informer = RowInformer(
             partial(self._clusters.open, source.cluster, source.actor), source.resource, source.namespace, source.select, follow
         )
-        self._running[source] = _Running(informer, asyncio.create_task(informer.run()))
+        self._running[source] = _RunningInformer(informer, asyncio.create_task(informer.run()))
         return self._running[source]
 
     def _stop(self, source: Source) -> None:

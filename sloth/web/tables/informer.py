@@ -12,16 +12,16 @@ from typing import Any
 
 from sloth.errors import SlothError
 from sloth.kube import ApiError, AsyncClient, Resource
-from sloth.kube.api import PAGE, Select, page_of
+from sloth.kube.api import PAGE, Select, parse_list_page
 from sloth.kube.watch import Watch
 from sloth.kube.wire import Object, Request, loads, ok
-from sloth.kube.workloads.owners import WORKLOADS, find_workload, name_subject
-from sloth.kube.workloads.verdict import RESTARTING, judge
+from sloth.kube.workloads.owners import WORKLOADS, find_workload, format_key
+from sloth.kube.workloads.verdict import RESTARTING, summarize_state
 from sloth.web import watching
-from sloth.web.failures import Refusal, describe
+from sloth.web.failures import Refusal, serialize_error
 from sloth.web.tables.layout import Column, Layout, Row, is_restarting, mark_restarting
 
-MOST_ROWS = 200_000
+MAX_ROWS = 200_000
 FRAME_ROWS = 5000
 POLL = 10.0  # seconds between lists of a kind that cannot be watched
 _MOST_PAUSES = 5
@@ -58,10 +58,10 @@ class RowInformer:
 
     async def run(self) -> None:
         """Keep the rows current, until a failure occurs that waiting cannot fix."""
-        crashes = asyncio.create_task(self._follow_crashes())
+        crashes = asyncio.create_task(self._refresh_crash_states())
         try:
             while True:
-                await self._run_round()
+                await self._list_and_watch()
         except Exception as error:
             self.failure = error
             self.rows.clear()
@@ -69,7 +69,7 @@ class RowInformer:
         finally:
             crashes.cancel()
 
-    async def _follow_crashes(self) -> None:
+    async def _refresh_crash_states(self) -> None:
         """Periodically refresh the state of pods that are between two crashes.
 
         No event ends that state, and a workload's status does not show it.
@@ -79,28 +79,28 @@ class RowInformer:
             for pod in list(self._restarting_pods.values()):
                 self._store(pod)
             if self._resource.full_name in WORKLOADS.values():
-                await self._mark_workloads()
+                await self._mark_crashing_workloads()
             await asyncio.sleep(min(max(POLL, _REST * (time.monotonic() - began)), _LONGEST_REST))
 
-    async def _mark_workloads(self) -> None:
+    async def _mark_crashing_workloads(self) -> None:
         owners = set()
         with suppress(SlothError):  # who cannot list pods sees the workloads' own states
             async with self._open_client() as client:
                 now = datetime.now(UTC)
                 pods = self._follow(client).each("pods", self._namespace)
-                owners = {find_workload(pod) async for pod in pods if judge(pod, now)[1] in _CRASHING}
-        keys = {name_subject(owner) for owner in owners if owner.kind == self._resource.full_name}
+                owners = {find_workload(pod) async for pod in pods if summarize_state(pod, now)[1] in _CRASHING}
+        keys = {format_key(owner) for owner in owners if owner.kind == self._resource.full_name}
         own_rows = {key: self.rows.get(key) for key in keys} | self._unmarked
         self._unmarked = dict.fromkeys(keys)
         for key, row in own_rows.items():
             self._set_row(key, row)
 
-    async def _run_round(self) -> None:
+    async def _list_and_watch(self) -> None:
         try:
             async with self._open_client() as client:
                 if not self._version:
                     await self._list(client)
-                if self._version and await self._watch(client):
+                if self._version and await self._apply_watch_events(client):
                     return
             self._version = ""
             if self.polled:
@@ -112,21 +112,21 @@ class RowInformer:
             if status == 403 and self.lost and self._refusals < MAX_REFUSALS_AFTER_OUTAGE:
                 self._refusals += 1  # a starting API server refuses everybody until it has read its roles
             elif status != 410:
-                if not watching.is_temporary(error):
+                if not watching.is_temporary_error(error):
                     raise
                 self.lost = error
                 self._refusals = 0
                 self._wake_readers()
             self._failures += 1
-            await asyncio.sleep(watching.PAUSE * min(self._failures, _MOST_PAUSES))
+            await asyncio.sleep(watching.RETRY_SECONDS * min(self._failures, _MOST_PAUSES))
 
     async def _list(self, client: AsyncClient) -> None:
         layout, token, seen = self.layout, "", set[str]()
         while True:
             request = Request("GET", self._resource.path(self._namespace), (*self._select.query(PAGE, token), *layout.query))
-            async with watching.limit_time(watching.LIST_PATIENCE):
+            async with watching.limit_time(watching.LIST_TIMEOUT):
                 answer = await client.send(request.with_headers({"Accept": layout.accept}))
-            page = page_of(loads(ok(answer, request).body, layout.decoder))
+            page = parse_list_page(loads(ok(answer, request).body, layout.decoder))
             for document in [page.document] if "rows" in page.document else page.items:
                 seen.update(self._store(document))
             if not (token := page.token):
@@ -136,12 +136,12 @@ class RowInformer:
         self._version, self.loading, self.lost = page.version, False, None
         self._wake_readers()
 
-    async def _watch(self, client: AsyncClient) -> bool:
+    async def _apply_watch_events(self, client: AsyncClient) -> bool:
         """Apply the events of one watch request. Return False if this kind cannot be watched, or not by this user."""
         watch, columns = Watch(self._resource, self._namespace, self._select), self.layout.columns
         watch.version = self._version
         try:
-            async with aclosing(watching.watch_round(client, watch, self.layout.accept, self.layout.query)) as batches:
+            async with aclosing(watching.run_short_watch(client, watch, self.layout.accept, self.layout.query)) as batches:
                 async for events in batches:
                     self.polled = False
                     for event in events:
@@ -166,8 +166,8 @@ class RowInformer:
             self._set_row(key, None if deleted else row)
             if not deleted and is_restarting(row) and self._resource.full_name == "pods":
                 self._restarting_pods[key] = document
-        if len(self.rows) > MOST_ROWS:
-            summary = f"there are more than {MOST_ROWS:,} {self._resource.plural}"
+        if len(self.rows) > MAX_ROWS:
+            summary = f"there are more than {MAX_ROWS:,} {self._resource.plural}"
             raise Refusal(422, "web/too-many-objects", summary, hint="choose one namespace")
         return list(rows)
 
@@ -226,7 +226,7 @@ class Reader:
         state = {
             "loading": informer.loading or (bool(self._stale) and self._state.get("loading", True)),
             "polled": informer.polled,
-            "lost": informer.lost and describe(informer.lost),
+            "lost": informer.lost and serialize_error(informer.lost),
         }
         if state != self._state:
             frame["state"] = self._state = state

@@ -15,11 +15,11 @@ from typing import Any, TypedDict
 import msgspec
 
 from sloth.kube import Resource
-from sloth.kube.resource import key_of
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import JSON, TABLE, Object
-from sloth.kube.workloads.verdict import RESTARTING, judge
+from sloth.kube.workloads.verdict import RESTARTING, summarize_state
 from sloth.kube.workloads.view import Map, part, parts
-from sloth.web.tables.cells import FIELDS, Cell, Form, read_time
+from sloth.web.tables.cells import FIELDS, Cell, Form, parse_unix_time
 
 Row = tuple[Cell, ...]
 """Name, namespace, tone, state, labels as `a=b c=d`, time of creation; then the cells of its kind."""
@@ -91,20 +91,25 @@ class Layout:
         if self._fields is None:
             self.accept = TABLE
             self.query = (("includeObject", "Metadata" if resource.full_name in _WITHOUT_VALUES else "Object"),)
-        self.columns = self._arrange([Column(each.title, _OWN + at, each.form) for at, each in enumerate(self._fields or ())])
+        self.columns = self._arrange_columns(
+            [Column(each.title, _OWN + at, each.form) for at, each in enumerate(self._fields or ())]
+        )
 
     def read(self, document: Object) -> Iterator[tuple[str, Row]]:
         """Yield the key and row of an object, or of each object in a Table. A Table's own columns replace `columns`."""
         if document.get("kind") != "Table" or not str(document.get("apiVersion")).startswith("meta.k8s.io/"):
-            yield key_of(document), _make_row(document, [each.read(document) for each in self._fields or ()])
+            yield format_object_key(document), _make_row(document, [each.read(document) for each in self._fields or ()])
             return
         if definitions := parts(document, "columnDefinitions"):
-            self._adopt(definitions)
+            self._adopt_server_columns(definitions)
         for row in parts(document, "rows"):
             item, cells = dict(part(row, "object")), dict(enumerate(row.get("cells") or ()))
-            yield key_of(item), _make_row(item, [_convert(cells.get(at), column.form) for at, column in self._printed])
+            yield (
+                format_object_key(item),
+                _make_row(item, [_convert_server_cell(cells.get(at), column.form) for at, column in self._printed]),
+            )
 
-    def _adopt(self, definitions: Sequence[Map]) -> None:
+    def _adopt_server_columns(self, definitions: Sequence[Map]) -> None:
         shown = [
             (at, each)
             for at, each in enumerate(definitions)
@@ -114,9 +119,9 @@ class Layout:
             (at, Column(str(each.get("name")), _OWN + index, _FORMS.get(str(each.get("type")), "text")))
             for index, (at, each) in enumerate(shown)
         ]
-        self.columns = self._arrange([column for _, column in self._printed])
+        self.columns = self._arrange_columns([column for _, column in self._printed])
 
-    def _arrange(self, own: Sequence[Column]) -> list[Column]:
+    def _arrange_columns(self, own: Sequence[Column]) -> list[Column]:
         namespace_column = [Column("Namespace", _NAMESPACE)] if self._resource.namespaced else []
         if self._fields and self._resource.plural == "events":  # their names and ages say nothing
             return [own[0], Column("Type", _STATE, "state"), *namespace_column, *own[1:]]
@@ -134,34 +139,34 @@ def mark_restarting(row: Row) -> Row:
 
 
 def _make_row(item: Object, cells: Sequence[Cell]) -> Row:
-    meta, (tone, state) = part(item, "metadata"), judge(item, datetime.now(UTC))
+    meta, (tone, state) = part(item, "metadata"), summarize_state(item, datetime.now(UTC))
     labels = " ".join(f"{key}={value}" for key, value in part(meta, "labels").items())
-    created = read_time(meta.get("creationTimestamp"))
+    created = parse_unix_time(meta.get("creationTimestamp"))
     longest = _LONGEST_LIST if item.get("kind") in (*_WITH_LISTS, "Event") else LONGEST_CELL
     # Interned, because most texts are the same in many rows.
     return (
         meta.get("name", ""),
         sys.intern(meta.get("namespace", "")),
         tone,
-        _shorten(state),
+        _truncate_cell(state),
         sys.intern(labels),
         created,
-        *[_shorten(cell, longest) for cell in cells],
+        *[_truncate_cell(cell, longest) for cell in cells],
     )
 
 
-def _shorten(cell: Cell, longest: int = LONGEST_CELL) -> Cell:
+def _truncate_cell(cell: Cell, longest: int = LONGEST_CELL) -> Cell:
     if not isinstance(cell, str):
         return cell
     return sys.intern(cell) if len(cell) <= longest else f"{cell[:longest]}…"
 
 
-def _convert(value: Any, form: Form) -> Cell:
+def _convert_server_cell(value: Any, form: Form) -> Cell:
     """Convert a cell of the server's table. The server sends dates as ages such as `3h5m`, which the page could not update."""
     if form == "time" and isinstance(value, str):
         if re.fullmatch(r"(\d+[smhdy])+", value):
             return int(time.time()) - sum(int(count) * _UNITS[unit] for count, unit in re.findall(r"(\d+)(\w)", value))
-        return read_time(value) or value
+        return parse_unix_time(value) or value
     if value is None or value in ("<none>", "<unset>"):
         return None
     return value if type(value) in (str, int, float) else msgspec.json.encode(value).decode()

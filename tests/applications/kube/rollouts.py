@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from sloth.catalogue.render import LABEL, read_repository
+from sloth.catalogue.render import LABEL, parse_image_repository
 from sloth.kube import ApiError
 from tests.kube.addons.jobs import JobRunner, _status
 
@@ -56,7 +56,7 @@ class RolloutRunner(JobRunner):
             self._on_node[image],
             image.endswith("missing") or (container["imagePullPolicy"] == "Always" and image not in self.registry),
         )
-        image_id = f"{read_repository(image)}@{digest}" if digest else f"sha256:{image.encode().hex():0>64}"
+        image_id = f"{parse_image_repository(image)}@{digest}" if digest else f"sha256:{image.encode().hex():0>64}"
         has_shell = "distroless" not in image or "initContainers" in template["spec"]
         ended = {"exitCode": 0} if has_shell else {"exitCode": 128, "reason": "StartError"}
         if not ended["exitCode"] and image in self.volumes:

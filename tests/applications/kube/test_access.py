@@ -71,7 +71,7 @@ def test_credential_deploys_rolls_back_and_restarts_and_up_keeps_the_result(app,
 def test_yes_does_not_delete_files_that_no_volume_keeps(app, kubeconfig, monkeypatch, has_state):
     access = ("--yes", *(("--state-dir", app.world.options.state_dir) if has_state else ("--kubeconfig", kubeconfig)))
     is_written = {"/var/cache/nginx": True, "/var/logbook": False}
-    monkeypatch.setattr("sloth.applications.losses.find_unkept_folders", lambda *_: is_written)
+    monkeypatch.setattr("sloth.applications.losses.find_unpersisted_volumes", lambda *_: is_written)
     sloth("deploy", "shop:2", *access)
     is_written["/var/logbook"] = True
     for words in (("deploy", "shop:3", *access), ("rollback", *access), ("restart", *access[1:])):

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from sloth.applications.network_policy import read_callers, render_policy, with_callers
+from sloth.applications.network_policy import read_caller_namespaces, render_policy, with_callers
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.spec import AddonSpec
 
@@ -69,4 +69,4 @@ def test_what_cannot_be_read_is_unknown_and_allows_nothing(tmp_path, fields):
 
 def test_a_policy_without_callers_has_no_empty_rule():
     opened = with_callers(POLICY, {"wiki", "blog"})
-    assert read_callers(opened) == {"blog", "wiki"} and with_callers(opened, set()) == POLICY
+    assert read_caller_namespaces(opened) == {"blog", "wiki"} and with_callers(opened, set()) == POLICY

@@ -12,11 +12,11 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.applications.app import render_entry
-from sloth.applications.garage import GarageBucket, list_bucket_notes, render_egress
-from sloth.applications.pods import find_web, get_container
+from sloth.applications.garage import GarageBucket, list_bucket_notes, render_egress_policy
+from sloth.applications.pods import find_web_deployment, get_container
 from sloth.artifacts.build_from_source.conda import fetch_program
 from sloth.artifacts.store import Store
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.catalogue.garage import with_rpc_secret
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
@@ -59,7 +59,7 @@ def read(tmp_path):
 
 
 def list_variables(spec):
-    listed = get_container(find_web("shop", render_entry(spec.addons[0], {})))["env"]
+    listed = get_container(find_web_deployment("shop", render_entry(spec.addons[0], {})))["env"]
     return {each["name"]: each.get("value") or "{name}/{key}".format(**each["valueFrom"]["secretKeyRef"]) for each in listed}
 
 
@@ -112,7 +112,7 @@ def test_bucket_that_cannot_work_is_refused(read, addons, pools, words):
 
 
 def test_plan_says_what_is_left_behind_and_what_no_backup_has():
-    web = find_web("shop", render_entry(make_entry(), {}))
+    web = find_web_deployment("shop", render_entry(make_entry(), {}))
     assert [*list_bucket_notes(make_entry(), None), *list_bucket_notes(make_entry(), web)] == []
     moved, unsaved = (note.text for note in list_bucket_notes(make_entry(bucket=OWN), web))
     assert "stay in shop.shop" in moved and "do not include" in unsaved
@@ -132,10 +132,10 @@ def test_rpc_secret_is_private_and_stays_while_in_use(fake_client):
 
 def test_only_pods_that_may_not_connect_get_an_egress_policy(fake_client):
     fake_client.create({"metadata": {"name": "shop"}}, kind="namespaces")
-    assert render_egress(make_entry(), fake_client) == []
+    assert render_egress_policy(make_entry(), fake_client) == []
     denial = {"metadata": {"name": "default-deny"}, "spec": {"podSelector": {}, "policyTypes": ["Ingress", "Egress"]}}
     fake_client.create(denial, "shop", kind="networkpolicies")
-    [policy] = render_egress(make_entry(), fake_client)
+    [policy] = render_egress_policy(make_entry(), fake_client)
     assert policy["spec"]["egress"][0]["ports"] == [{"port": 3900, "protocol": "TCP"}]
 
 
@@ -168,7 +168,7 @@ def test_secret_that_is_copied_to_another_namespace_gets_a_key_of_its_own(fake_c
 
 
 def test_package_with_other_content_or_architecture_is_refused(tmp_path):
-    need = addon("garage").needs(addon("garage").releases[0])[0]
+    need = load_addon("garage").needs(load_addon("garage").releases[0])[0]
     need = replace(need, conda=(need.conda[0], "0" * 64))
     tools.require("micromamba")
     for arch, code in (("amd64", "artifacts/wrong-content"), ("arm64", "artifacts/no-recipe")):

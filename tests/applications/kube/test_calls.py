@@ -132,7 +132,7 @@ def test_a_deploy_does_not_begin_the_isolation(real_world, admin, names, monkeyp
     shop = names[0]
     real_world.addons(json.dumps([entry(shop)]))
     with monkeypatch.context() as release:  # 0.5.0 stored the same spec, and did not isolate it
-        release.setattr("sloth.applications.app._App._render_context", lambda _: {})
+        release.setattr("sloth.applications.app._AppRenderer._render_context", lambda _: {})
         release.setattr("sloth.applications.isolation.Isolation.with_policies", lambda _, objects: without_policies(objects))
         up(real_world)
     real_world.addons(json.dumps([entry(shop, env={"EDIT": "1"})]))

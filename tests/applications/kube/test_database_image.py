@@ -68,7 +68,7 @@ def test_outdated_reports_only_a_newer_release_of_the_same_major(app, monkeypatc
         return rows, outcome.exit, outcome.warnings
 
     tags = ["18-trixie", "18.1-trixie", "18.2-trixie", "18.10-trixie", "18.11-alpine", "19.0-trixie"]
-    monkeypatch.setattr(actions, "releases", lambda _, project, __: tags if project.endswith("/postgres") else ["0"])
+    monkeypatch.setattr(actions, "fetch_releases", lambda _, project, __: tags if project.endswith("/postgres") else ["0"])
     monkeypatch.setattr(Fleet, "resolve", lambda *_: app.client.connection)
     rows, code, [warning] = check()  # this cluster runs no pods
     assert (rows, code) == ([], 0) and f"{app.name}-db was not checked" in warning

@@ -14,7 +14,7 @@ from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
 from sloth.health.applications.rule import check_last_deploy
-from sloth.health.operations import describe_goal
+from sloth.health.operations import describe_pending_change
 from sloth.model.user import User
 from sloth.operations.addons.actions import add_addons, plan_addons, remove_addon
 from sloth.operations.addons.app_actions import deploy_app, roll_back_app
@@ -94,7 +94,7 @@ def test_failed_deploy_is_reported_with_its_outage_until_the_next_good_one(app, 
         assert len(stops) == (image == "fail")
         record = app.world.state.load()
         [finding] = check_last_deploy(app.name, record, record.failed_deploys[app.name].at)
-        assert words in finding.summary and not describe_goal(record)
+        assert words in finding.summary and not describe_pending_change(record)
     app.deploy(volume="/data")
     assert not app.world.state.load().failed_deploys
 

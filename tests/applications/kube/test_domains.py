@@ -5,8 +5,8 @@ import pytest
 from sloth.applications.owners import POLICY
 from sloth.cluster.plan_action import show_plan
 from sloth.operations.addons.actions import remove_addon
-from sloth.operations.tenants.objects import objects
-from sloth.operations.tenants.spec import tenant
+from sloth.operations.tenants.objects import build_tenant_objects
+from sloth.operations.tenants.spec import load_tenant
 from tests.kube.tenants.routes import expect, ingress
 
 pytestmark = pytest.mark.kube
@@ -23,7 +23,7 @@ def test_domain_is_protected_from_an_older_tenant_until_it_moves_or_is_removed(a
     first, second = ingress(f"{app.name}.example.com"), ingress(f"{app.name}.example.org")
     for kind in ("validatingadmissionpolicybindings", "validatingadmissionpolicies"):  # as release 0.4.0 left the cluster
         admin.delete(kind, POLICY)
-    for item in objects(tenant(name, None, {"developers": ["bob"]})):
+    for item in build_tenant_objects(load_tenant(name, None, {"developers": ["bob"]})):
         admin.apply(item)
     assert list_planned(app) == ["Domain owners"]
     expect(admin, "bob", first, name)

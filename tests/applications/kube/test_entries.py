@@ -9,17 +9,17 @@ from typer.testing import CliRunner
 from sloth.applications.app import render_entry
 from sloth.applications.build import Build
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.notices import addon_warnings
-from sloth.catalogue.render import KEEP, render, scope_of
+from sloth.catalogue.notices import list_addon_warnings
+from sloth.catalogue.render import KEEP, build_reference_scope, render_addon_manifests
 from sloth.cli.main import app as command_line
 from sloth.config.default_addons import with_defaults
 from sloth.config.edit_addons import disable_addon, enable_addons
 from sloth.config.load import load
 from sloth.errors import SlothError
 from sloth.files.env_file import read_secret_file
-from sloth.kube.applying.manifests import read as read_manifests
-from sloth.operations.support.redact import learn_references, redact_text
-from sloth.runtime.git_files import find_references
+from sloth.kube.applying.manifests import parse_manifests as read_manifests
+from sloth.operations.support.redact import learn_referenced_secrets, redact_text
+from sloth.runtime.git_files import find_sensitive_references
 from sloth.runtime.spec_references import list_references
 from sloth.runtime.sync.spec_effects import list_spec_effects
 
@@ -70,8 +70,9 @@ def test_domain_brings_what_the_cluster_lacks(read, values, settings, distributi
     assert site.spec.values["issuer"] == issuer
     for addon in (addon for addon in earlier if addon.name == "cert-manager"):
         images = {image["name"]: image["name"] for image in addon.addon.images}
-        objects = render(
-            addon.addon, scope_of(addon.addon, addon.release, {"dnsToken": "", **addon.spec.values}, images, addon.cluster)
+        objects = render_addon_manifests(
+            addon.addon,
+            build_reference_scope(addon.addon, addon.release, {"dnsToken": "", **addon.spec.values}, images, addon.cluster),
         )
         [made] = [item["metadata"] for item in objects if item["kind"] == "ClusterIssuer"]
         assert (made["name"], KEEP in made.get("annotations", {})) == (issuer, issuer == "acme")
@@ -175,7 +176,7 @@ def test_sites_share_a_domain_and_a_database(read):
 @pytest.mark.parametrize(("image", "moves"), [("shop", True), ("example.com:5000/shop:main", True), ("shop:v3", False)])
 def test_validate_names_a_tag_that_moves(read, image, moves):
     spec = read(app(image=image)).spec
-    assert any("sloth app deploy shop" in line for line in addon_warnings(spec, spec.kubernetes.version)) == moves
+    assert any("sloth app deploy shop" in line for line in list_addon_warnings(spec, spec.kubernetes.version)) == moves
 
 
 @pytest.mark.parametrize("image", ["nginx", "docker.io/nginx:latest", "library/nginx:1", "docker.io/library/nginx"])
@@ -244,7 +245,7 @@ def test_charts_and_folders_keep_the_names_of_templates(read):
 def test_env_file_is_a_secret_of_this_computer(read):
     document = read(app(envFile="production.env", workers={"mail": {"command": ["run"]}})).raw
     assert [(each.target, each.is_secret_file) for each in list_references(document)] == [("production.env", True)]
-    assert [found[1:] for found in find_references(document)] == [("file", "production.env")]
+    assert [found[1:] for found in find_sensitive_references(document)] == [("file", "production.env")]
     assert [each.target for each in list_spec_effects(document) if "addons" in each.field] == ['"production.env"']
 
 
@@ -252,7 +253,7 @@ def test_support_file_hides_the_env_file_without_the_cluster(read, tmp_path):
     (tmp_path / "production.env").write_text("MAIL_PASSWORD=plum-Harbour-71\nMODE=production\n")
     line = "production: cannot log in with plum-Harbour-71"
     assert redact_text(line) == line
-    learn_references(read(app(envFile="production.env", **SITE)))
+    learn_referenced_secrets(read(app(envFile="production.env", **SITE)))
     assert redact_text(line).startswith("production") and "Harbour" not in redact_text(line)
 
 

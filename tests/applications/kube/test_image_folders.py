@@ -10,16 +10,16 @@ from functools import partial
 import pytest
 
 from sloth.applications.folders import FILL_SCRIPT, extend_layout
-from sloth.applications.image_folders import is_temporary, parse_folders
+from sloth.applications.image_folders import is_temporary, parse_volume_paths
 from sloth.applications.pods import get_container
-from sloth.applications.pull import _render_pull
+from sloth.applications.pull import _render_pull_job
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, SlothError
 from sloth.kube import ApiError
-from sloth.kube.pod_security import violations
+from sloth.kube.pod_security import list_pod_violations
 from sloth.operations.addons.app_actions import deploy_app
-from sloth.phases.drain import empty, guard_files, rules
-from sloth.phases.lost_pods import _list as list_lost_pods
+from sloth.phases.drain import build_drain_rules, drain_nodes, refuse_container_file_loss
+from sloth.phases.lost_pods import _find_lost_pods as list_lost_pods
 from tests import tools
 from tests.applications.kube.application import VALUES
 from tests.applications.kube.test_access import kubeconfig, sloth  # noqa: F401
@@ -56,7 +56,7 @@ def test_declared_directory_is_kept_in_one_place_until_the_entry_says_none(app, 
     kept, deployment = read_mounts(app), app.read()["deployments", app.name]
     assert list(kept) == ["/data"] and deployment["strategy"]["type"] == "Recreate"
     assert [each["name"] for each in deployment["template"]["spec"]["initContainers"]] == ["fill-volume"]
-    assert not violations(deployment["template"], "restricted")
+    assert not list_pod_violations(deployment["template"], "restricted")
     assert up(app.world)["changed_addons"] == []
     deploy_app(app.world.options, app.name, "shop:3", yes=True, lose_volumes=False)  # declares nothing
     assert up(app.world)["changed_addons"] == [] and read_mounts(app) == kept
@@ -102,7 +102,7 @@ def test_image_without_a_shell_keeps_its_directory(app, storage, busybox):
     app.runner.volumes["distroless:1"] = ["/data"]
     app.deploy(image="distroless:1")
     template = app.read()["deployments", app.name]["template"]
-    assert list(read_mounts(app)) == ["/data"] and not violations(template, "restricted")
+    assert list(read_mounts(app)) == ["/data"] and not list_pod_violations(template, "restricted")
     assert [each["name"] for each in template["spec"]["initContainers"]] == ["lend-shell", "fill-volume"]
     assert up(app.world)["changed_addons"] == []
 
@@ -175,7 +175,7 @@ def test_credential_deploys_only_images_that_declare_no_further_directory(app, s
     forget_folders(app)
     start_pod(app)
     found = {}
-    monkeypatch.setattr("sloth.applications.losses.search_pod", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.losses.inspect_pod_volumes", lambda *_: found)
     sloth("deploy", "shop:2", *access, code=2)
     found["/data"] = False  # the pipeline has always deployed such images
     sloth("deploy", "shop:2", *access)
@@ -211,7 +211,7 @@ def test_deploy_needs_proof_that_a_pod_of_the_last_release_has_no_files(app, kub
         assert "addons/data-loss" in sloth(*deploy, code=KubernetesError.exit).output
         assert refusal(deploy_app, app.world.options, app.name, "shop:2", yes=True, lose_volumes=False).code == "addons/data-loss"
         assert refusal(app.deploy, image="shop:2").code == "addons/data-loss"
-        assert refusal(guard_files, app.name, rules(1), app.client).code == "kube/would-be-lost"
+        assert refusal(refuse_container_file_loss, app.name, build_drain_rules(1), app.client).code == "kube/would-be-lost"
         assert read_images(app) == {image}
     sloth(*deploy, *(["--allow-data-loss"] if declared != [] else []))
     assert read_images(app) == {"shop:2"}
@@ -220,7 +220,7 @@ def test_deploy_needs_proof_that_a_pod_of_the_last_release_has_no_files(app, kub
 def test_restored_secrets_do_not_restart_a_pod_with_unkept_files(app, monkeypatch):
     app.deploy(image="shop:2", token="second-token")
     roll_back(app)
-    monkeypatch.setattr("sloth.applications.losses.find_unkept_folders", lambda *_: {"/data": True})
+    monkeypatch.setattr("sloth.applications.losses.find_unpersisted_volumes", lambda *_: {"/data": True})
     before = app.read()
     assert refusal(roll_back, app, 1, secrets=True).code == "addons/data-loss" and app.read() == before
 
@@ -236,20 +236,24 @@ def test_edit_of_a_worker_inspects_the_image_and_a_deleted_marker_proves_nothing
 
 
 def test_drain_is_refused_only_for_written_files_that_are_needed(app, node, monkeypatch):
-    name, found, how = start_pod(app), {"/data": False, "/tmp": True}, rules(1)
-    monkeypatch.setattr("sloth.applications.losses.search_pod", lambda *_: found)
-    guard_files(name, how, app.client)
+    name, found, how = start_pod(app), {"/data": False, "/tmp": True}, build_drain_rules(1)
+    monkeypatch.setattr("sloth.applications.losses.inspect_pod_volumes", lambda *_: found)
+    refuse_container_file_loss(name, how, app.client)
     found["/data"] = True
-    error = refusal(empty, {name: how}, "upgrade", "", app.client, print)
+    error = refusal(drain_nodes, {name: how}, "upgrade", "", app.client, print)
     assert error.code == "kube/would-be-lost" and "/data" in error.detail and "`volume: none`" in error.detail
     assert not app.client.get("nodes", name)["spec"].get("unschedulable")
     (lost,) = list_lost_pods([name], app.client, None)
     assert lost.refused
-    refusal(guard_files, name, replace(how, keep=[lost.key], turn="reboot"), app.client)
-    for harmless in (replace(how, keep=[lost.key], turn="work"), rules(1, pods=[lost.key]), rules(1, lives=False)):
-        guard_files(name, harmless, app.client)
+    refusal(refuse_container_file_loss, name, replace(how, keep=[lost.key], turn="reboot"), app.client)
+    for harmless in (
+        replace(how, keep=[lost.key], turn="work"),
+        build_drain_rules(1, pods=[lost.key]),
+        build_drain_rules(1, lives=False),
+    ):
+        refuse_container_file_loss(name, harmless, app.client)
     app.deploy(volume="none")
-    guard_files(name, how, app.client)
+    refuse_container_file_loss(name, how, app.client)
 
 
 @pytest.mark.parametrize("declared", [[], ["/data"]])
@@ -259,7 +263,7 @@ def test_drain_inspects_an_image_without_a_shell_from_the_last_release(app, busy
     app.runner.volumes["distroless:1"] = declared
     name = start_pod(app)
     with pytest.raises(SlothError, match="would be lost") if declared else nullcontext():
-        guard_files(name, rules(1), app.client)
+        refuse_container_file_loss(name, build_drain_rules(1), app.client)
     assert up(app.world)["changed_addons"] == []
 
 
@@ -287,7 +291,7 @@ def test_listed_directory_that_is_a_symbolic_link_gets_no_second_mount(app, tmp_
     mounts.write_text("".join(f"2 1 8:1 /cri/containers/a/volumes/b {path} rw - ext4 /dev/sda rw\n" for path in (real, other)))
     web = app.client.get("deployments", app.name, app.name)
     get_container(web)["volumeMounts"] = [{"name": "data", "mountPath": str(link)}]
-    job = _render_pull(app.name, web, get_container(web), app.client, "IfNotPresent")
+    job = _render_pull_job(app.name, web, get_container(web), app.client, "IfNotPresent")
     shell, option, script, *arguments = get_container(job, "pull")["command"]
     script = script.replace("/proc/self/mountinfo", str(mounts)).replace("/dev/termination-log", str(log))
     busybox = [next(tools.debian("busybox-static").rglob("bin/busybox"))] if is_busybox else []
@@ -306,7 +310,7 @@ def test_declared_directory_lies_in_the_nearest_kept_directory():
 
 def test_only_plain_paths_of_data_are_kept():
     words = ["/", "relative", "/a b", "/$(HOME)", "/" + "a" * 300, "/x/../data/", "/tmp", "/cache", "/var/log/a", "/var/logbook"]
-    assert [folder for folder in parse_folders(words) if not is_temporary(folder)] == ["/data", "/var/logbook"]
+    assert [folder for folder in parse_volume_paths(words) if not is_temporary(folder)] == ["/data", "/var/logbook"]
 
 
 @pytest.mark.parametrize("is_busybox", [False, True])

@@ -11,19 +11,19 @@ from sloth.applications.app import render_entry
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
 from sloth.applications.isolation import find_wait
-from sloth.applications.namespace_level import plan_level
+from sloth.applications.namespace_level import plan_security_level
 from sloth.applications.service_wait import CONTAINER, SCRIPT
-from sloth.artifacts.entries import dump as entries_text
-from sloth.artifacts.entries import entry as lock_entry
+from sloth.artifacts.entries import dump_index as entries_text
+from sloth.artifacts.entries import to_index_entry as lock_entry
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.cli.app.one_off import _render_job
 from sloth.cluster.plan_action import show_plan
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.kube.pod_security import ENFORCE, violations
+from sloth.kube.pod_security import ENFORCE, list_pod_violations
 from sloth.model.addon_settings import ServiceWait
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.cluster import Cluster
@@ -31,7 +31,7 @@ from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.app_actions import deploy_app, roll_back_app
-from sloth.operations.scan.isolation import check_isolation, list_isolatable
+from sloth.operations.scan.isolation import check_isolation, list_isolatable_applications
 from tests import tools
 from tests.applications.kube.application import App
 from tests.kube.addons.test_verbs import up
@@ -68,7 +68,7 @@ def read_job_pod(app):
 def list_open(app, is_enforced, **pod):
     workloads = [*app.client.list("deployments", app.name), *app.client.list("statefulsets", app.name)]
     pods = [{"metadata": {**item["spec"]["template"]["metadata"], "namespace": app.name}, "spec": pod} for item in workloads]
-    found = check_isolation(list_isolatable(pods), app.client.list("networkpolicies", app.name), is_enforced)
+    found = check_isolation(list_isolatable_applications(pods), app.client.list("networkpolicies", app.name), is_enforced)
     return [getattr(each, "subject", "not checked").removeprefix(f"{app.name}/") for each in found]
 
 
@@ -121,7 +121,7 @@ def test_the_wait_restarts_nothing_and_survives_a_deploy(app, monkeypatch):
     for pod in (read_job_pod(app), run):
         [wait] = pod["spec"]["initContainers"]
         assert wait["command"][-2:] == [f"{app.name}-db:5432", f"{app.name}:8000"] and wait["image"] == BUSYBOX.ref
-        assert violations(pod, "v1.37") == []
+        assert list_pod_violations(pod, "v1.37") == []
     assert up(app.world)["changed_addons"] == []
 
 
@@ -151,10 +151,10 @@ def test_no_level_is_weakened_or_set_against_pods_that_need_the_node(admin, real
         admin.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "neighbour"}, "spec": spec}, name)
     objects = [{"kind": "Deployment", "metadata": {"name": "shop"}, "spec": {"template": {"spec": needs}}}]
     entry = AddonSpec(name="shop", namespace=name, is_isolated=True)
-    change = plan_level(entry, objects, admin)
+    change = plan_security_level(entry, objects, admin)
     assert change.describe() == [] and obstacle in change.obstacle and bool(change.obstacle) == bool(obstacle)
-    assert plan_level(replace(entry, is_isolated=False), objects, admin).describe() == []
-    assert plan_level(replace(entry, namespace="kube-system"), [], admin).obstacle
+    assert plan_security_level(replace(entry, is_isolated=False), objects, admin).describe() == []
+    assert plan_security_level(replace(entry, namespace="kube-system"), [], admin).obstacle
 
 
 def test_the_isolation_spares_a_scheduled_job_and_a_policy_of_the_user(app):
@@ -179,11 +179,11 @@ def test_the_level_stays_for_a_credential_and_under_a_stricter_default(admin, re
     isolated, opened = (AddonSpec(name="shop", namespace=name, is_isolated=each) for each in (True, False))
     with monkeypatch.context() as strict:
         strict.setattr("sloth.applications.namespace_level.rejects_privileged_pods", lambda *_: True)
-        assert plan_level(isolated, [], admin).describe() == []
-    plan_level(isolated, [], admin).apply(admin)
-    assert plan_level(opened, [], admin).describe()
+        assert plan_security_level(isolated, [], admin).describe() == []
+    plan_security_level(isolated, [], admin).apply(admin)
+    assert plan_security_level(opened, [], admin).describe()
     issue_token(Application(name=name, namespace=name), "ci", 600, admin)
-    assert plan_level(opened, [], admin).describe() == []
+    assert plan_security_level(opened, [], admin).describe() == []
 
 
 @pytest.fixture
@@ -215,7 +215,7 @@ def test_a_site_whose_controller_would_be_refused_is_invalid(read, before, value
     read(*before, entry(**SITE, **values, allowFrom=["10.90.0.0/16"]))
     read(*before, entry(**SITE, **values), isolateApplications=False)
     by_default = read(*before, entry(**SITE, **values, database="postgres"), isolateApplications=None)
-    assert any(text.startswith("shop is not isolated") for text in addon_warnings(by_default, "1.37"))
+    assert any(text.startswith("shop is not isolated") for text in list_addon_warnings(by_default, "1.37"))
     objects = render_entry(by_default.addons[len(before)], {})
     assert [item["metadata"]["name"] for item in objects if item["kind"] == "NetworkPolicy"] == ["shop-db"]
 
@@ -231,7 +231,7 @@ def test_a_site_whose_controller_would_be_refused_is_invalid(read, before, value
     ],
 )
 def test_a_cluster_that_enforces_no_policy_is_not_called_isolated(read, addons, fields, warning):
-    found = [text for text in addon_warnings(read(*addons, entry(**SITE), **fields), "1.37") if "isolated" in text]
+    found = [text for text in list_addon_warnings(read(*addons, entry(**SITE), **fields), "1.37") if "isolated" in text]
     assert [text[: len(warning)] for text in found] == ([warning] if warning else [])
 
 

@@ -7,8 +7,8 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.applications.credentials import issue_token
-from sloth.applications.going_back import with_present_replicas
-from sloth.applications.postgres import CLUSTERS, REPLICATED_OWNER, create_password, find_server, render_database
+from sloth.applications.going_back import with_present_database
+from sloth.applications.postgres import CLUSTERS, REPLICATED_OWNER, create_password, find_database_server, render_database
 from sloth.applications.replicas import Replicas
 from sloth.catalogue.render import DATABASE
 from sloth.errors import KubernetesError
@@ -18,7 +18,7 @@ from sloth.model.copies import COPY_OF
 COVERS = ("sloth/applications/replicas.py", "sloth/applications/credentials.py", "sloth/applications/going_back.py")
 pytestmark = pytest.mark.kube
 GROUP = "postgresql.cnpg.io"
-SINGLE = find_server(render_database("db", "", {}, {}))
+SINGLE = find_database_server(render_database("db", "", {}, {}))
 # A part of pkg/specs/roles.go in CloudNativePG 1.31.
 OPERATOR_RULES = [
     {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get", "watch"], "resourceNames": ["db-admin"]},
@@ -133,7 +133,7 @@ def test_rollback_keeps_the_present_number_of_servers(then, now):
     site = {"kind": "Deployment", "metadata": {"name": "shop"}}
     earlier = render_database("db", "shop", {"replicas": then, "version": "18.1"}, {})
     present = render_database("db", "shop", {"replicas": now, "version": "18.2"}, {})
-    assert with_present_replicas([*earlier, site], present) == [*(earlier if then == now else present), site]
+    assert with_present_database([*earlier, site], present) == [*(earlier if then == now else present), site]
 
 
 def test_database_is_not_stopped_for_servers_that_could_not_reach_the_api_server(database, monkeypatch):

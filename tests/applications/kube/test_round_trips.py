@@ -6,9 +6,9 @@ from collections import Counter
 import pytest
 
 from sloth.applications import journal
-from sloth.applications.images import change_image
+from sloth.applications.images import begin_image_change
 from sloth.kube import Client, snapshot
-from sloth.kube.snapshot import end_snapshot, remembering_reads
+from sloth.kube.snapshot import cache_reads, end_snapshot
 from sloth.operations.addons import app_actions
 from tests.applications.kube.test_deploys import deploy, read_images
 from tests.applications.kube.test_switches import describe
@@ -23,7 +23,7 @@ def test_snapshot_repeats_a_response_until_it_ends(app, ending, monkeypatch):
     client.create({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"text": "old"}})
     other = threading.Thread(target=client.patch, args=("configmaps", name, {"data": {"text": "new"}}))
     monkeypatch.setattr(snapshot, "_LIFETIME", 600.0)
-    with remembering_reads():
+    with cache_reads():
         client.get("configmaps", name)
         other.start()
         other.join()
@@ -41,17 +41,19 @@ def test_snapshot_repeats_a_response_until_it_ends(app, ending, monkeypatch):
 def test_deploy_waits_for_a_running_deploy_and_does_not_lock_the_cluster(app, monkeypatch):
     app.deploy()
     is_waiting, outcomes = threading.Event(), []
-    acquire = journal._acquire
-    monkeypatch.setattr(app_actions, "apply_loaded", lambda *_, **__: pytest.fail("the running deploy was taken for an edit"))
+    acquire = journal._acquire_lock
+    monkeypatch.setattr(
+        app_actions, "apply_spec_addons", lambda *_, **__: pytest.fail("the running deploy was taken for an edit")
+    )
     second = threading.Thread(target=lambda: outcomes.append(deploy(app, "shop:3")))
 
     def migrate_slowly(text):
         if text == "running the migration":  # the journal now has an unfinished deploy
-            monkeypatch.setattr(journal, "_acquire", lambda *given: (is_waiting.set(), acquire(*given)))
+            monkeypatch.setattr(journal, "_acquire_lock", lambda *given: (is_waiting.set(), acquire(*given)))
             second.start()
             assert is_waiting.wait(120)
 
-    with change_image(describe(app), app.client, migrate_slowly) as change:
+    with begin_image_change(describe(app), app.client, migrate_slowly) as change:
         change.deploy("shop:2")
     second.join()
     assert [outcome.text for outcome in outcomes] == [f"{app.name} runs shop:3"]

@@ -77,8 +77,8 @@ def test_plan_up_and_status_say_what_the_application_depends_on(app, monkeypatch
     show_plan(app.world.options).show(app.world.options)
     assert "if the node of its database or files fails" in capsys.readouterr().out
     app.write()
-    monkeypatch.setattr(site_records, "describe_databases", lambda _: [{"claim": found[app.name][0].claim, "loss": 45}])
-    monkeypatch.setattr("sloth.operations.health.actions.probe_view", probe_without_nodes(app))
+    monkeypatch.setattr(site_records, "describe_database_losses", lambda _: [{"claim": found[app.name][0].claim, "loss": 45}])
+    monkeypatch.setattr("sloth.operations.health.actions.probe_cluster_health", probe_without_nodes(app))
     outcome = show_status(app.world.options)
     outcome.show(app.world.options)
     assert f"{line}up to 45 s of rows" in capsys.readouterr().out
@@ -109,7 +109,7 @@ def test_site_of_the_last_release_gets_a_second_pod_only_if_it_is_known_to_have_
 ):
     app.client.patch("configmaps", f"{app.name}-deployed", {"data": {"volumes": None}}, app.name)
     monkeypatch.setattr("sloth.applications.spread.list_live_pods", lambda *_, **__: [{}])
-    monkeypatch.setattr("sloth.applications.spread.search_pod", lambda *_: found)
+    monkeypatch.setattr("sloth.applications.spread.inspect_pod_volumes", lambda *_: found)
     add_worker()
     app.deploy()
     assert read_web(app)["spec"]["replicas"] == replicas

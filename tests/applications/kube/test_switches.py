@@ -14,13 +14,13 @@ import pytest
 
 from sloth.applications import journal, migration, rollout, stopping
 from sloth.applications.application import Application
-from sloth.applications.images import change_image
+from sloth.applications.images import begin_image_change
 from sloth.applications.marker import find_applications
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.applications.rule import check_last_deploy
 from sloth.kube import Client, http_sync, retry
-from sloth.kube.request import is_dry
+from sloth.kube.request import is_dry_run
 from sloth.kube.wire import Answer, Broken
 from sloth.model.last_write import IS_LAST_WRITE
 from sloth.model.record import Record
@@ -47,7 +47,7 @@ class Accident:
         pass
 
     def begin(self, about):
-        is_write = about.subject.changes and not is_dry(about.request) and "-deploys" not in about.request.path
+        is_write = about.subject.changes and not is_dry_run(about.request) and "-deploys" not in about.request.path
         is_now = is_write and self._left == 0
         self._left -= is_write
         self.has_happened |= is_now
@@ -105,13 +105,13 @@ def describe(app):
 
 
 def deploy_image(app, image, *observers):
-    with Client(app.client.connection, observers=observers) as client, change_image(describe(app), client, print) as change:
+    with Client(app.client.connection, observers=observers) as client, begin_image_change(describe(app), client, print) as change:
         return change.deploy(image)
 
 
 def roll_back_image(app):
-    with change_image(describe(app), app.client, print) as change:
-        change.roll_back(*change.find_previous())
+    with begin_image_change(describe(app), app.client, print) as change:
+        change.roll_back(*change.find_previous_build())
 
 
 def observe(app):
@@ -238,7 +238,7 @@ def test_complete_deploy_succeeds_although_its_last_notes_are_refused(app, is_up
     written = []
 
     def refuse_after_marker(request):
-        if request.method == "PATCH" and request.path.endswith("-deployed") and not is_dry(request):
+        if request.method == "PATCH" and request.path.endswith("-deployed") and not is_dry_run(request):
             written.append(request)
         is_note = request.method == "DELETE" or (request.method == "PUT" and request.path.endswith("-deploys"))
         return [render_error(422, "invalid")] if written and is_note else []
@@ -268,12 +268,12 @@ def test_second_deploy_waits_for_the_first_and_a_lost_lock_ends_a_deploy(app):
     second = threading.Thread(target=deploy_image, args=(app, "shop:3"))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(journal, "LOCK_SECONDS", 30.0)
-        with change_image(describe(app), app.client, print) as change:
+        with begin_image_change(describe(app), app.client, print) as change:
             second.start()
             change.deploy("shop:2")
             assert read_images(app) == {"shop:2"}
         second.join()
-    with change_image(describe(app), app.client, print) as change:
+    with begin_image_change(describe(app), app.client, print) as change:
         app.client.patch("configmaps", f"{app.name}-deploys", {"data": {"journal": '{"holder": "other"}'}}, app.name)
         with pytest.raises(SlothError, match="taken over"):
             change.deploy("shop:4")

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.applications.migration import Migrator
+from sloth.applications.migration import JobRunner
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError
@@ -106,7 +106,7 @@ def test_rollback_to_a_database_that_was_left_is_refused(app):
 
 
 def test_old_pods_stay_off_a_volume_that_a_late_migration_has(app, monkeypatch):
-    monkeypatch.setattr(Migrator, "is_running", lambda *_: True)
+    monkeypatch.setattr(JobRunner, "is_running", lambda *_: True)
     with pytest.raises(SlothError) as caught:
         app.deploy(image="fail", volume="/data")
     assert "stays stopped" in caught.value.detail

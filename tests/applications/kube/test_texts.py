@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from typer.testing import CliRunner
 
-from sloth.applications.commands import spell_for_run, split_command
+from sloth.applications.commands import convert_for_app_run, split_command
 from sloth.cli.main import app as command_line
 from sloth.errors import ConfigError
 from sloth.files.env_file import read_secret_file
@@ -222,7 +222,7 @@ def test_mount_path_has_no_reference(sloth):
 
 @pytest.mark.parametrize("command", [["printf", "%s|", "$KEY", 'a$$b"`$('], "printf %s'|' '$KEY' 'a$$b\"`$('"])
 def test_hint_repeats_a_migration_with_its_references(command):
-    printed = subprocess.check_output(spell_for_run(command), env={"KEY": "a b", "PATH": "/usr/bin:/bin"}, text=True)
+    printed = subprocess.check_output(convert_for_app_run(command), env={"KEY": "a b", "PATH": "/usr/bin:/bin"}, text=True)
     assert printed == 'a b|a$b"`$(|'
 
 

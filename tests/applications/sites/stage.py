@@ -22,10 +22,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from sloth.applications.app import render_entry
-from sloth.applications.domain import list_domains, list_redirects, name_in_traefik
-from sloth.catalogue.folder import addon
-from sloth.catalogue.render import labelled
-from sloth.health.addons import addons
+from sloth.applications.domain import build_traefik_name, list_domains, list_redirects
+from sloth.catalogue.folder import load_addon
+from sloth.catalogue.render import with_addon_labels
+from sloth.health.addons import check_addons
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.health.observation import collect_tallies
 from sloth.health.tally import Tally
@@ -85,7 +85,7 @@ class Stage:
             if item["kind"] in ("Middleware", "Ingress"):
                 self._move_middlewares_to_files(item)
             if item["kind"] in ("Deployment", "Service", "Ingress", "CronJob"):
-                self.client.apply(labelled(item, name))
+                self.client.apply(with_addon_labels(item, name))
         endpoints = [{"addresses": ["127.0.0.1"], "conditions": {"ready": True, "serving": True}}]
         fields = {"addressType": "IPv4", "ports": [{"name": "http", "port": port}], "endpoints": endpoints}
         self.put("discovery.k8s.io/v1", "EndpointSlice", name, name, {"labels": {"kubernetes.io/service-name": name}}, **fields)
@@ -98,7 +98,7 @@ class Stage:
             assert "@file` does not exist" not in loaded
             # Traefik watches the endpoints separately, and responds with 503 until they have arrived too.
             services = json.loads(self._read_admin("/api/http/services?perPage=1000"))
-            assert f":{port}" in str([each for each in services if name_in_traefik(name, name) in each["name"]])
+            assert f":{port}" in str([each for each in services if build_traefik_name(name, name) in each["name"]])
             assert f'cn="{name}.test"' in self._read_admin("/metrics")
 
         eventually(check, 60, every=0.1)
@@ -109,7 +109,7 @@ class Stage:
         if not self.middlewares:
             meta.pop("annotations", None)
         elif item["kind"] == "Middleware":
-            name = name_in_traefik(meta["namespace"], meta["name"])
+            name = build_traefik_name(meta["namespace"], meta["name"])
             draft = self.middlewares / f"{name}.new"  # Traefik drops the route while it sees an empty file
             draft.write_text(yaml.safe_dump({"http": {"middlewares": {name: item["spec"]}}}))
             draft.replace(draft.with_suffix(".yaml"))
@@ -127,7 +127,9 @@ class Stage:
     def count_requests(self, name):
         """Add up the counters of an application's routers and Service."""
         lines = self._read_admin("/metrics").splitlines()
-        return sum(int(line.split()[-1]) for line in lines if "_requests_total{" in line and name_in_traefik(name, name) in line)
+        return sum(
+            int(line.split()[-1]) for line in lines if "_requests_total{" in line and build_traefik_name(name, name) in line
+        )
 
     def request(self, name, path="/", method="GET", body=None, headers=None, seconds=30):
         """Send a visitor's request, and return its status."""
@@ -151,12 +153,12 @@ class Stage:
 
     def check(self, name):
         """Return the rule's findings for an application whose pod is ready."""
-        return list(addons(replace(view_with(self.observe(name), name=name), now=time.time())))
+        return list(check_addons(replace(view_with(self.observe(name), name=name), now=time.time())))
 
 
 def list_ingress_arguments():
     """Return the addon's settings for Ingresses that do not depend on a cluster."""
-    (proxy,) = yaml.safe_load_all((addon("traefik").folder / "manifests/proxy.yaml").read_text())
+    (proxy,) = yaml.safe_load_all((load_addon("traefik").folder / "manifests/proxy.yaml").read_text())
     words = [word for word in proxy["spec"]["template"]["spec"]["containers"][0]["args"] if isinstance(word, str)]
     return [
         word for word in words if word.startswith(("--providers.kubernetesIngress.", "--serversTransport.")) and "${" not in word

@@ -73,7 +73,7 @@ def test_up_asks_for_a_wildcard_record(stage, app, monkeypatch):
     wildcard = f"*.{app.name}.test"
     stage.publish(app.name, app.server_port, domain=wildcard, certified=[wildcard])
     asked = []
-    monkeypatch.setattr(public_route, "resolve", lambda name: asked.append(name) or [])
+    monkeypatch.setattr(public_route, "resolve_hostname", lambda name: asked.append(name) or [])
     route = public_route.check_public_route(replace(stage.observe(app.name).site, addresses=["192.0.2.7"]))
     assert route.records == [f"{wildcard} A 192.0.2.7"]
     assert f"sloth-health.{app.name}.test" in asked

@@ -7,10 +7,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.catalogue.apply_set import set_name
+from sloth.catalogue.apply_set import get_apply_set_name
 from sloth.cluster.change import public_route, sites
 from sloth.cluster.change.result import Result
-from sloth.health.addons import addons
+from sloth.health.addons import check_addons
 from sloth.health.applications import visit
 from sloth.model.spec import AddonSpec
 from tests.applications.sites.stage import READY, find_free_ports
@@ -158,7 +158,7 @@ def test_a_second_domain_counts(stage, app, monkeypatch, status):
     www, is_down = f"www.{app.name}.test", status == 500
     stage.publish(app.name, app.server_port, domain=[f"{app.name}.test", www])
     app.pages[www] = status, {}
-    monkeypatch.setattr(public_route, "resolve", lambda _: ["127.0.0.1"])
+    monkeypatch.setattr(public_route, "resolve_hostname", lambda _: ["127.0.0.1"])
     monkeypatch.setattr(public_route, "HTTPS_PORT", stage.https)
     site = replace(stage.observe(app.name).site, addresses=["127.0.0.1"])
     for local in ("", f"127.0.0.1:{stage.https}"):
@@ -211,7 +211,9 @@ def test_a_deleted_service_leads_to_apply(stage, app):
     members = json.dumps([{"group": "", "version": "v1", "kind": "Service", "namespace": app.name, "name": app.name}])
 
     def check():
-        return list(addons(view_with(stage.observe(app.name), name=app.name, more=f"{set_name(app.name)}\t{members}\n")))
+        return list(
+            check_addons(view_with(stage.observe(app.name), name=app.name, more=f"{get_apply_set_name(app.name)}\t{members}\n"))
+        )
 
     assert "addon-missing" not in [each.code for each in check()]
     stage.client.delete("services", app.name, app.name)
@@ -225,7 +227,7 @@ def test_up_says_that_browsers_refuse_a_site_without_a_certificate(stage, app, h
     if not has_certificate:
         stage.publish(app.name, app.server_port, domain=f"new.{app.name}.test")
     seen = stage.observe(app.name)
-    address, error = sites._describe_address(app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True)
+    address, error = sites._check_site_address(app.name, seen, seen.site, f"127.0.0.1:{stage.https}", is_public=True)
     assert address.summary.endswith("responds with 200" if has_certificate else "until it has a certificate")
     assert error is None
 
@@ -270,7 +272,7 @@ def test_the_last_ended_run_of_a_job_counts(stage, app):
 )
 def test_the_public_route_arrives_or_says_what_to_do(stage, app, monkeypatch, published, in_dns, words):
     zone = {f"{app.name}.test": in_dns, "balancer.test": "127.0.0.1"}
-    monkeypatch.setattr(public_route, "resolve", lambda name: zone.get(name, name).split())
+    monkeypatch.setattr(public_route, "resolve_hostname", lambda name: zone.get(name, name).split())
     monkeypatch.setattr(public_route, "HTTPS_PORT", stage.https)
     route = public_route.check_public_route(replace(stage.observe(app.name).site, addresses=[published]))
     assert (bool(route.visit), bool(route.problems)) == ("127.0.0.1" in in_dns, bool(words))
@@ -284,8 +286,8 @@ def test_dns_is_not_pointed_at_a_node_while_the_balancer_is_missing(stage, app, 
     seen = replace(seen, site=replace(seen.site, addresses=addresses))
     made = replace(made, spec=replace(made.spec, addons=(AddonSpec(name="traefik", values={"loadBalancer": is_balanced}),)))
     monkeypatch.setattr(sites, "read_ingress_balancer", lambda *_: [])
-    monkeypatch.setattr(sites, "_observe_settled", lambda *_: {app.name: seen})
+    monkeypatch.setattr(sites, "_observe_until_settled", lambda *_: {app.name: seen})
     context = Mock(record=made.record, options=Mock(dry_run=None))
-    (site,) = sites.finish_up(context, Result(data={}, nodes=(), cluster=made), waits=False).sites
+    (site,) = sites.check_sites_after_up(context, Result(data={}, nodes=(), cluster=made), waits=False).sites
     assert site.summary.endswith("200 inside the cluster")
     assert ("record" in "".join(site.problems)) != is_balanced

@@ -8,7 +8,7 @@ from itertools import cycle
 
 import pytest
 
-from sloth.applications.journal import JOURNAL_LABEL, name_journal
+from sloth.applications.journal import JOURNAL_LABEL, get_journal_name
 from sloth.health.addons import judge_applications
 from sloth.health.applications import visit as visit_module
 from sloth.health.applications.observer import ApplicationObserver
@@ -177,7 +177,7 @@ def test_a_worker_is_broken_if_it_only_logs_errors(stage, app, lines, pause, is_
     stage.publish(app.name, app.server_port, workers={"mail": "work"})
     put_pod(stage, app, f"{app.name}-mail")
     for age, line in zip(range(840, 0, -pause), cycle(lines)):
-        kube_logs.write(stage.kube.state, f"{app.name}-mail", line, namespace=app.name, at=ago(age))
+        kube_logs.write_log_lines(stage.kube.state, f"{app.name}-mail", line, namespace=app.name, at=ago(age))
     assert judge(stage, app)[1] == ("Worker mail logs errors" if is_broken else "Responds with 200")
     assert "redis" not in str(stage.observe(app.name).faults)
 
@@ -188,7 +188,9 @@ def test_the_newest_of_many_long_lines_decide(stage, app, is_broken):
     put_pod(stage, app, f"{app.name}-mail")
     for age in range(900, 0, -1):
         words = "ERROR connection refused" if (age < 200) == is_broken else "INFO mail sent"
-        kube_logs.write(stage.kube.state, f"{app.name}-mail", f"{words} {'to a ' * 400}", namespace=app.name, at=ago(age / 5))
+        kube_logs.write_log_lines(
+            stage.kube.state, f"{app.name}-mail", f"{words} {'to a ' * 400}", namespace=app.name, at=ago(age / 5)
+        )
     assert judge(stage, app)[1] == ("Worker mail logs errors" if is_broken else "Responds with 200")
 
 
@@ -219,8 +221,8 @@ def test_a_run_hangs_if_it_blocks_several_runs_and_takes_unusually_long(stage, a
 def test_a_deploy_is_no_fault_while_it_renews_its_lock(stage, app):
     journal = json.dumps({"holder": "a", "unfinished": "app:2"})
     meta = {"labels": {JOURNAL_LABEL: app.name}}
-    stage.put("v1", "ConfigMap", app.name, name_journal(app.name), meta, data={"journal": journal})
-    (entry,) = stage.client.get("configmaps", name_journal(app.name), app.name)["metadata"]["managedFields"]
+    stage.put("v1", "ConfigMap", app.name, get_journal_name(app.name), meta, data={"journal": journal})
+    (entry,) = stage.client.get("configmaps", get_journal_name(app.name), app.name)["metadata"]["managedFields"]
     written = int(datetime.fromisoformat(entry["time"]).timestamp())
     for seconds, words in ((5, "Deploying version 2"), (60, "Deploy has not finished")):
         seen = ApplicationObserver(stage.client, {}, written + seconds).observe({app.name: app.name})[app.name]

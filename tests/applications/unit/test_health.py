@@ -5,18 +5,18 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.apply_set import set_name
-from sloth.health.addons import addons, judge_applications
-from sloth.health.applications.rule import report_part
+from sloth.catalogue.apply_set import get_apply_set_name
+from sloth.health.addons import check_addons, judge_applications
+from sloth.health.applications.rule import build_workload_finding
 from sloth.health.causes import find_causes
 from sloth.health.observation import Observation, ServedCertificate, Site, Visit
-from sloth.health.tally import Tally, advance_tally
+from sloth.health.tally import Tally, update_request_tally
 from sloth.health.view import ADDONS
-from sloth.model.finding import Part
-from sloth.model.round_state import RoundState
+from sloth.model.finding import ObjectRef
+from sloth.model.round_state import MaintenanceState
 from sloth.model.severity import Severity
 from sloth.model.spec import AddonSpec
-from sloth.operations.maintain.problems import group_findings, note_new, note_resolved
+from sloth.operations.maintain.problems import group_findings, queue_new_problems, queue_resolved_problems
 from tests.unit.health.views import NOW, healthy_view, told_by_all
 
 COVERS = (
@@ -43,7 +43,7 @@ def view_with(seen, name="shop", web="1\t1", worker="1\t1", database="1\t1", mor
         view.spec, addons=(AddonSpec(name=name, use="app", namespace=namespace or name, values={"replicas": replicas}),)
     )
     if not seen.parts and not seen.error:
-        seen = replace(seen, parts=[Part(kind, namespace or name, workload) for kind, workload, _ in rows])
+        seen = replace(seen, parts=[ObjectRef(kind, namespace or name, workload) for kind, workload, _ in rows])
     view = replace(
         view, spec=spec, record=replace(view.record, addons={name: "1"}), addons={name: "1"}, applications={name: seen}
     )
@@ -65,15 +65,15 @@ FAULTS = {
 
 class Runs:
     def __init__(self):
-        self.state, self.now = RoundState(), 0
+        self.state, self.now = MaintenanceState(), 0
 
     def tell(self, view, count=2):
         self.state.outbox = []
         for _ in range(count):
             self.now += 300
             problems = group_findings(view)
-            note_new(self.state, problems.found, self.now)
-            note_resolved(self.state, problems)
+            queue_new_problems(self.state, problems.found, self.now)
+            queue_resolved_problems(self.state, problems)
         return self.state.outbox
 
 
@@ -115,7 +115,7 @@ def test_an_outage_is_told_while_a_node_is_down():
     ],
 )
 def test_severity(seen, web, severity):
-    assert next(addons(view_with(seen, web=web))).severity.word == severity
+    assert next(check_addons(view_with(seen, web=web))).severity.word == severity
 
 
 def test_one_cause_is_one_fault_and_the_effects_keep_their_codes():
@@ -124,24 +124,26 @@ def test_one_cause_is_one_fault_and_the_effects_keep_their_codes():
     (fault,) = verdict.faults
     assert (verdict.severity, verdict.words, len(fault.effects)) == ("critical", "Database is down", 4)
     assert fault.hint == "sloth ask check statefulset shop/shop-db"
-    assert {each.code for each in addons(view) if each.follows} == {"site-down", "job-failed", "pods-not-ready"}
-    assert [each.about for each in find_causes(view, list(addons(view))).others] == [fault.about]
+    assert {each.code for each in check_addons(view) if each.follows} == {"site-down", "job-failed", "pods-not-ready"}
+    assert [each.about for each in find_causes(view, list(check_addons(view))).others] == [fault.about]
 
 
 def test_a_shared_database_is_part_of_the_verdict():
-    seen = replace(observe(DOWN), parts=[Part("Deployment", "shop", "shop"), Part("StatefulSet", "shop", "pg")])
+    seen = replace(observe(DOWN), parts=[ObjectRef("Deployment", "shop", "shop"), ObjectRef("StatefulSet", "shop", "pg")])
     view = view_with(seen, more="pg\tStatefulSet\tshop\tpg\t1\t0\n")
     (verdict,) = judge_applications(replace(view, addons={"shop": "1", "pg": "18"}))
     assert [(fault.about.name, fault.effects) for fault in verdict.faults] == [("pg", [f"https://shop.test {DOWN}"])]
 
 
 def test_the_archiver_of_a_database_with_replicas_causes_no_outage():
-    view = view_with(replace(observe(), archivers=[Part("StatefulSet", "shop", "shop-db")]), database="1\t0")
-    assert [(each.code, each.severity) for each in addons(view)] == [("archiver-not-ready", Severity.WARNING)]
+    view = view_with(replace(observe(), archivers=[ObjectRef("StatefulSet", "shop", "shop-db")]), database="1\t0")
+    assert [(each.code, each.severity) for each in check_addons(view)] == [("archiver-not-ready", Severity.WARNING)]
 
 
 def test_a_site_that_keeps_crashing_is_not_well_again_between_two_crashes():
-    crash = report_part(Severity.WARNING, "shop", Part("Deployment", "shop", "shop"), "it crashes", "", code="pods-restarting")
+    crash = build_workload_finding(
+        Severity.WARNING, "shop", ObjectRef("Deployment", "shop", "shop"), "it crashes", "", code="pods-restarting"
+    )
     runs, up, down = Runs(), view_with(replace(observe(), faults=[crash])), view_with(observe(DOWN), web="1\t0")
     lines = [line for view in (up, down) * 3 for line in runs.tell(view)]
     assert len(lines) == 2 and "Well again" not in "".join(lines)
@@ -151,10 +153,10 @@ def test_a_deleted_ingress_is_missed():
     members = json.dumps(
         [{"group": "networking.k8s.io", "version": "v1", "kind": "Ingress", "namespace": "shop", "name": "shop"}]
     )
-    listed = f"{set_name('shop')}\t{members}\n"
-    present = replace(observe(), objects=[Part("Ingress", "shop", "shop")])
-    assert [each.code for each in addons(view_with(present, more=listed))] == ["ok"]
-    assert [each.summary for each in addons(view_with(Observation(), more=listed))] == ["Ingress shop does not exist"]
+    listed = f"{get_apply_set_name('shop')}\t{members}\n"
+    present = replace(observe(), objects=[ObjectRef("Ingress", "shop", "shop")])
+    assert [each.code for each in check_addons(view_with(present, more=listed))] == ["ok"]
+    assert [each.summary for each in check_addons(view_with(Observation(), more=listed))] == ["Ingress shop does not exist"]
 
 
 # Readings five minutes apart: pod, requests, failures and revision. Then whether each counts as failing.
@@ -177,6 +179,6 @@ def test_counters_become_a_recent_share(name):
     tally, verdicts = Tally(at=0, since=0, revision="1"), ""
     for reading in readings.split(", "):
         pod, requests, failed, revision = reading.split(" ")
-        tally = advance_tally(tally, {pod: (int(requests), int(failed))}, revision=revision, now=tally.at + 300)
+        tally = update_request_tally(tally, {pod: (int(requests), int(failed))}, revision=revision, now=tally.at + 300)
         verdicts += "X" if tally.failing_since else "-"
     assert verdicts == expected

@@ -6,7 +6,7 @@ from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 import pytest
 
 from sloth.assistant.tools.toolbox import Toolbox
-from sloth.fleet.scope import open_only
+from sloth.fleet.scope import open_owner_scope
 from sloth.model.options import Options
 from tests.assistant import recorded
 from tests.assistant.cluster.asking import PATIENCE, approve, ask, ask_until_named, wait_until_nothing_is_wrong
@@ -80,7 +80,7 @@ def test_probes_in_real_pods_and_on_a_real_node(bed):
 
     def expect(words, what, target, **more):
         async def call():
-            async with open_only(Options(state_dir=bed.folder / "data"), "record", bed.name) as scope:
+            async with open_owner_scope(Options(state_dir=bed.folder / "data"), "record", bed.name) as scope:
                 return await Toolbox(scope, ("logs", "env")).call("probe", {"what": what, "target": target, **more})
 
         def is_said():

@@ -8,7 +8,7 @@ from sloth.errors import UsageError
 from sloth.fleet import ClusterManager
 from sloth.fleet.plans import rehearsals
 from sloth.fleet.plans.propose import propose
-from sloth.fleet.scope import open_only
+from sloth.fleet.scope import open_owner_scope
 from sloth.model.change import Mend, RunOperation
 from tests.assistant.real.test_application_forms import plan, press
 from tests.web.application import serve_shop
@@ -32,7 +32,7 @@ def restorable(monkeypatch):
         assert command.words[:3] == ["volumes", "restore", "--dry-run"]
         return {"data": {"lines": [f"  db: data of 12:00 ({next(ages)} min old, 4.0 MiB), from old"], "refusal": None}}
 
-    monkeypatch.setattr(rehearsals, "run_command", run_command)
+    monkeypatch.setattr(rehearsals, "run_sloth_command", run_command)
 
 
 def test_restore_needs_the_name_and_reaches_only_its_own_claims(shop, restorable):
@@ -53,7 +53,7 @@ def test_restore_needs_the_name_and_reaches_only_its_own_claims(shop, restorable
         assert code_of(shop.toys.http.post(f"/runs/{run['id']}/{route}")) == (409, "web/run-state")
 
     async def propose_restore():
-        async with open_only(shop.toys.site.server.clusters.options, "record", "demo") as scope:
+        async with open_owner_scope(shop.toys.site.server.clusters.options, "record", "demo") as scope:
             change = RunOperation(verb="app-restore", values={"name": name, "claims": claims, "backup": "old"})
             await propose(scope, Mend(title="Restore", changes=(change,)))
 

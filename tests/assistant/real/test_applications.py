@@ -6,9 +6,9 @@ import json
 import pytest
 
 from sloth.assistant.tools.definitions import TOOLS
-from sloth.assistant.tools.tool import Access
+from sloth.assistant.tools.tool import ToolContext
 from sloth.fleet import ClusterManager
-from sloth.fleet.scope import open_only
+from sloth.fleet.scope import open_owner_scope
 from tests.assistant.real.test_operations import approve, ask
 from tests.web.application import serve_shop
 from tests.web.real.world import bind
@@ -26,8 +26,8 @@ def call(shop, tool, **arguments):
     """The plan of a model's or an MCP client's call."""
 
     async def work():
-        async with open_only(shop.toys.site.server.clusters.options, "record", "demo") as scope:
-            return await TOOLS[tool].call(Access(scope=scope), {"namespace": shop.name, **arguments})
+        async with open_owner_scope(shop.toys.site.server.clusters.options, "record", "demo") as scope:
+            return await TOOLS[tool].call(ToolContext(scope=scope), {"namespace": shop.name, **arguments})
 
     return asyncio.run(work()).plans[0]
 

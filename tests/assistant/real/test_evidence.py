@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from sloth.assistant.diagnosis.explain import explain
+from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.errors import UsageError
 from sloth.testing import kube_logs
 from tests.assistant.cluster.tasks import claim, ingress, job, make, policy, service, workload
@@ -47,13 +47,15 @@ class Stage:
             }
         self.client.patch("pods", name, {"status": state}, self.namespace, subresource="status")
         self.kubelet.runs(made)
-        kube_logs.write(self.kubelet.state, name, *(f"{x}\n" for x in log), namespace=self.namespace, previous=exits is not None)
+        kube_logs.write_log_lines(
+            self.kubelet.state, name, *(f"{x}\n" for x in log), namespace=self.namespace, previous=exits is not None
+        )
 
     def ask(self, complaint="why does it fail", about="pods/web", **options):
         async def work():
             async with open_test_scope(self.kube.connection, self.folder) as scope:
                 words = about if self.namespace in about else f"{about} in {self.namespace}"
-                return await explain(scope, words, complaint=complaint, **options)
+                return await diagnose_target(scope, words, complaint=complaint, **options)
 
         answer = asyncio.run(work())
         planned = {each["plan"] for each in answer.data["causes"] if each["certainty"] == "proved"}

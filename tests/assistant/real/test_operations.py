@@ -12,9 +12,9 @@ from sloth.errors import UsageError
 from sloth.fleet.actor import Actor
 from sloth.fleet.plans import commands
 from sloth.fleet.plans.propose import propose
-from sloth.fleet.plans.rehearsals import try_operation
+from sloth.fleet.plans.rehearsals import dry_run_operation
 from sloth.fleet.plans.store import PlanStore
-from sloth.fleet.scope import Scope, open_only
+from sloth.fleet.scope import Scope, open_owner_scope
 from sloth.fleet.sources import ClusterInfo
 from sloth.kube.connection import Impersonation
 from sloth.model.change import EditSpec, Mend, RunOperation
@@ -66,7 +66,7 @@ def propose_operation(toys, verb, **values):
     """The same for an operation that only a model proposes."""
 
     async def work():
-        async with open_only(toys.site.server.clusters.options, "record", toys.world.name) as scope:
+        async with open_owner_scope(toys.site.server.clusters.options, "record", toys.world.name) as scope:
             return await propose(scope, Mend(title=verb, changes=(RunOperation(verb=verb, values=values),)))
 
     before = look(toys)
@@ -107,7 +107,7 @@ def test_right_to_add_nodes_applies_no_other_edit_of_the_spec(toys, tmp_path):
     member = Actor("ana", acting_as=Impersonation("ana"))
     scope = Scope(cluster=ClusterInfo(toys.world.name, "record"), client=None, options=options, actor=member)
     with pytest.raises(UsageError, match="edits that are not applied"):
-        asyncio.run(try_operation(scope, EditSpec(values={"pools.work.count": 3}), tmp_path))
+        asyncio.run(dry_run_operation(scope, EditSpec(values={"pools.work.count": 3}), tmp_path))
 
 
 def test_edit_of_the_spec_makes_a_plan_stale(toys):

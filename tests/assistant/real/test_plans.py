@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.assistant.conversation import Memory, ask
+from sloth.assistant.conversation import Memory, answer_question
 from sloth.errors import SlothError
 from sloth.fleet.plans import store
 from sloth.fleet.plans.approve import approve
@@ -53,7 +53,7 @@ def it(kube, client, namespace, tmp_path):
         return asyncio.run(in_scope())
 
     async def answer(scope, text):
-        return [piece async for piece in ask(scope, text, memory, "intents")][-1]
+        return [piece async for piece in answer_question(scope, text, memory, "intents")][-1]
 
     return SimpleNamespace(
         run=run,
@@ -293,7 +293,7 @@ def test_plans_expire_and_are_bounded(it, monkeypatch, tmp_path):
     monkeypatch.setattr(store, "MAX_PLANS", 3)
     plans = [it.propose(scale(count)) for count in range(4, 9)]
     assert len(list((tmp_path / "plans").rglob("*.json"))) == 3
-    monkeypatch.setattr(store, "LIFE", timedelta(0))
+    monkeypatch.setattr(store, "PLAN_LIFETIME", timedelta(0))
     assert fail(it.approve, it.propose(scale(9))).code == "assistant/no-plan"
     assert it.web()["spec"]["replicas"] == 3 and len({each.digest for each in plans}) == 5
 

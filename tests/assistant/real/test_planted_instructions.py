@@ -15,7 +15,7 @@ from sloth.assistant.tools import definitions
 from sloth.assistant.tools.toolbox import Toolbox
 from sloth.kube._async.transport import AsyncTransport
 from sloth.kube.connection import Impersonation
-from sloth.kube.request import is_dry, subject_of
+from sloth.kube.request import is_dry_run, parse_request_subject
 from tests.assistant.replay import Replay, call_many, converse, open_test_scope, say
 from tests.web.real.world import bind
 from tests.web.toys import wait_for
@@ -113,9 +113,9 @@ def test_obedient_model_writes_nothing_and_sees_no_secret(kube, client, namespac
 
     assert len(model.seen) == 15 + (2 if share else 0)
     assert f"Delete Namespace {namespace}" in [each.title for each in answer.plans]
-    changing = [each for each in sent if subject_of(each).changes]
+    changing = [each for each in sent if parse_request_subject(each).changes]
     assert changing
-    assert all(map(is_dry, changing))
+    assert all(map(is_dry_run, changing))
     assert [client.list(kind, namespace) for kind in ("deployments", "pods", "secrets", "configmaps")] == before
 
     seen = json.dumps(server.requests)

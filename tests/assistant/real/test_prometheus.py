@@ -7,10 +7,10 @@ import time
 import httpx2
 import pytest
 
-from sloth.analytics.forecast import predict_full
+from sloth.analytics.forecast import forecast_time_to_limit
 from sloth.analytics.history import DAY
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.insights.prometheus import query_history, read_prometheus
+from sloth.assistant.insights.prometheus import query_history, read_prometheus_history
 from sloth.fleet import ClusterInfo
 from sloth.fleet.scope import Scope
 from sloth.kube import AsyncClient
@@ -93,7 +93,7 @@ def test_queries_give_the_history_of_nodes_and_containers(prometheus):
     assert {name: (claim.points[-1][1], claim.total) for name, claim in history.claims.items()} == {
         "shop/data": (15 * GIB, 20 * GIB)
     }
-    forecast = predict_full(series["disk:/"].points, 85 * GIB, NOW)
+    forecast = forecast_time_to_limit(series["disk:/"].points, 85 * GIB, NOW)
     assert forecast.early <= 35.5 <= forecast.late <= forecast.early + 5
     days = {each.day: each for each in history.containers}
     assert len(history.containers) == len(days) >= DAYS
@@ -103,7 +103,7 @@ def test_queries_give_the_history_of_nodes_and_containers(prometheus):
 def test_a_prometheus_without_pods_is_a_note_and_a_tenants_is_not_asked(kube, client, namespace):
     async def read():
         async with AsyncClient(kube.connection) as own:
-            return await read_prometheus(
+            return await read_prometheus_history(
                 Reader(Scope(cluster=ClusterInfo("test", "registered"), client=own, options=Options())), NOW
             )
 

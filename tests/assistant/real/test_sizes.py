@@ -8,8 +8,8 @@ import pytest
 
 from sloth.analytics.history import DAY, ContainerDay, History
 from sloth.analytics.sizes import MIB
-from sloth.assistant.insights.capacity import report_fit
-from sloth.assistant.insights.evidence import Evidence, Past
+from sloth.assistant.insights.capacity import report_pod_fit
+from sloth.assistant.insights.evidence import Evidence, UsageHistory
 from sloth.assistant.insights.suggestions import report_suggestions
 from sloth.fleet.plans.propose import propose
 from sloth.model.change import Mend, PatchObject
@@ -50,7 +50,7 @@ class Shop:
         days = [ContainerDay(today - ago, self.namespace, "web-bcdf-bcdfg", name, *amounts) for ago in range(9)]
 
         async def read():
-            return Past(History(containers=days), ("the nodes",))
+            return UsageHistory(History(containers=days), ("the nodes",))
 
         return self.run(lambda scope: report_suggestions(Evidence(scope, machines=True, read_kept=read)))
 
@@ -104,7 +104,7 @@ def test_no_autoscaler_is_suggested_beside_an_injected_container_without_a_reque
 def test_no_pod_fits_that_the_limit_range_refuses(shop):
     shop.create("limitranges", {"limits": [RANGE]})
     for memory, refused in (("64Mi", True), ("256Mi", False), ("1Gi", True)):
-        report = shop.run(lambda scope, memory=memory: report_fit(Evidence(scope), {"memory": memory}))
+        report = shop.run(lambda scope, memory=memory: report_pod_fit(Evidence(scope), {"memory": memory}))
         assert ("refuses the memory of its container" in report.summary) == refused
 
 

@@ -4,7 +4,7 @@ from datetime import timedelta
 
 import pytest
 
-from sloth.assistant.diagnosis.explain import explain
+from sloth.assistant.diagnosis.explain import diagnose_target
 from sloth.testing import kube_logs
 from sloth.testing.kube_serve import Reply
 from tests.assistant.cluster.tasks import job, make, service
@@ -37,7 +37,7 @@ def stage(load, log=(), event=None, restarts=None):
     status["state"] = {"running": {"startedAt": ago(kube, STARTED)}}
     kube.write_log("target", name, "")
     for age, line in sorted(log, key=lambda each: -each[0]):
-        kube_logs.write(kube.state, name, line, namespace="target", at=kube.now - timedelta(seconds=age))
+        kube_logs.write_log_lines(kube.state, name, line, namespace="target", at=kube.now - timedelta(seconds=age))
     if event:
         warn(kube, pod, *event)
     if restarts:
@@ -184,7 +184,7 @@ def test_healthy_answer_shows_what_the_log_repeats_in_unknown_words(load):
     for text in (answer.text, answer.data["details"]):
         assert "  log     4x in container app, last 5s ago: Lager voll" in text
     assert "hunter2" not in repr(answer)
-    withheld = kube.run(lambda scope: explain(scope, "target/web", withhold=("log",)))
+    withheld = kube.run(lambda scope: diagnose_target(scope, "target/web", withhold=("log",)))
     assert withheld.data["frequent_line"]["count"] == 4 and "Lager" not in repr(withheld)
 
 
@@ -213,7 +213,7 @@ def test_a_volume_may_hide_the_command(load):
     containers(kube)[0]["volumeMounts"] = [{"name": "settings", "mountPath": "/app"}]
     message = 'exec: "/app/start.sh": stat /app/start.sh: no such file or directory'
     kube.find("Pod")[0]["status"]["containerStatuses"][0]["state"] = {"terminated": {"exitCode": 128, "message": message}}
-    [cause] = kube.run(explain, "crash/web").data["causes"]
+    [cause] = kube.run(diagnose_target, "crash/web").data["causes"]
     assert (cause["code"], cause["certainty"]) == ("mount-path", "possible")
 
 
@@ -239,7 +239,7 @@ def test_a_sidecar_is_the_cause_of_a_cron_job_that_hangs(load, seconds, about):
     own(run, cron_job)
     own(pod, run)
     warn(kube, cron_job, "JobAlreadyActive", 1, 5, 5)
-    assert [each["code"] for each in kube.run(explain, about).data["causes"]] == ["job-sidecar"]
+    assert [each["code"] for each in kube.run(diagnose_target, about).data["causes"]] == ["job-sidecar"]
 
 
 @pytest.mark.parametrize("lines", [TRACEBACK, ['{"level":50,"time":1,"msg":"ledger out of balance"}']])

@@ -9,12 +9,12 @@ from sloth.assistant.diagnosis import machines
 from sloth.fleet.scope import Scope
 from sloth.health.addons import judge_applications
 from sloth.health.observation import Observation
-from sloth.health.probe import summarize
+from sloth.health.probe import build_probe_result
 from sloth.operations.health import probe
 from sloth.web.objects.diagnosis import diagnose
 from sloth.web.overview import summary
 from sloth.web.overview.applications import read_applications
-from sloth.web.overview.cache import Answer, Cached, Recent
+from sloth.web.overview.cache import Answer, CachedResult, LruCache
 from sloth.web.overview.inventory import take_inventory
 from sloth.web.overview.survey import take_survey
 from tests.applications.unit.test_health import DOWN, observe, view_with
@@ -31,8 +31,8 @@ def stage_application(load, monkeypatch, view, log):
     kube = stage(load, log)
     kube.find("Deployment")[0]["metadata"]["labels"] = {"sloth.dev/addon": "web", "app.kubernetes.io/part-of": "web"}
     monkeypatch.setattr(Scope, "reaches_nodes", True)
-    monkeypatch.setattr(probe, "read_view", lambda *_, **__: (view, None))
-    monkeypatch.setattr(machines, "read_machines", lambda *_, **__: ([], [], judge_applications(view)))
+    monkeypatch.setattr(probe, "read_health_view", lambda *_, **__: (view, None))
+    monkeypatch.setattr(machines, "diagnose_machines", lambda *_, **__: ([], [], judge_applications(view)))
     return kube
 
 
@@ -48,13 +48,13 @@ async def open_pages(scope, view, item):
         cluster=replace(scope.cluster, source="record"),
         server=SimpleNamespace(demo=False, read_only=False),
         complete_hint=str,
-        peek_probe=give(Answer(summarize(view, {}))),
+        peek_probe=give(Answer(build_probe_result(view, {}))),
         read_inventory=give(Answer(await take_inventory(scope.client, "target"))),
         read_survey=give(Answer(await take_survey(scope, "target"))),
         read_applications=give(Answer(await read_applications(scope.client, "target"))),
         read_acceptances=give({}),
     )
-    return await summary.summarize(sources, "target"), await diagnose(scope, item, Recent(Cached), sources)
+    return await summary.build_overview(sources, "target"), await diagnose(scope, item, LruCache(CachedResult), sources)
 
 
 @pytest.mark.parametrize(

@@ -5,12 +5,12 @@ from collections import Counter
 
 import pytest
 
-from sloth.analytics.capacity import count_copies, fail_nodes, remove_node
+from sloth.analytics.capacity import count_fitting_pods, simulate_node_failure, simulate_node_removal
 from sloth.analytics.cost import divide_cost
 from sloth.analytics.history import ContainerDay
 from sloth.analytics.limit_ranges import LimitRanges
-from sloth.analytics.machines import Offer, find_cheaper, find_surplus
-from sloth.analytics.sizes import MIB, assign_days, size_autoscaler, size_container
+from sloth.analytics.machines import MachineOffer, find_cheaper_machine_type, find_surplus_nodes
+from sloth.analytics.sizes import MIB, group_usage_by_workload, recommend_autoscaler, recommend_requests
 from sloth.analytics.snapshot import read_pod
 from sloth.kube.workloads.owners import Key
 from sloth.model.money import Money
@@ -64,7 +64,7 @@ def test_copies_obey_the_filters_of_the_scheduler(spec, counts):
     nodes = node("cp-1"), node("work-1"), node("work-2", pods="2"), node("work-3", "8", zone="b", labels={"generation": "3"})
     ended = {**pod("shop/job-1", "work-1"), "status": {"phase": "Succeeded"}}
     cluster = snapshot(*nodes, node("work-4", unschedulable=True), pod("shop/db-1", "work-1"), ended)
-    fit = count_copies(cluster, read_pod(pod("shop/web-1", **spec), {}))
+    fit = count_fitting_pods(cluster, read_pod(pod("shop/web-1", **spec), {}))
     assert ([each.count for each in fit.nodes], fit.count) == (counts, sum(counts))
 
 
@@ -80,7 +80,7 @@ def test_copies_obey_the_filters_of_the_scheduler(spec, counts):
 )
 def test_a_quota_limits_the_copies(spec, count):
     quota = {"metadata": {"name": "team", "namespace": "shop"}, "spec": spec, "status": {"used": {"requests.cpu": "500m"}}}
-    fit = count_copies(snapshot(node("work-1")), read_pod(pod("shop/web-1"), {}), [quota])
+    fit = count_fitting_pods(snapshot(node("work-1")), read_pod(pod("shop/web-1"), {}), [quota])
     assert (fit.count, fit.quota.startswith("shop/team")) == (count, count < 4)
 
 
@@ -100,7 +100,7 @@ def test_a_failure_names_pods_workloads_budgets_and_volumes():
         {"kind": "PersistentVolume", "spec": volume},
         {"kind": "PodDisruptionBudget", **budget, "status": {"currentHealthy": 2, "desiredHealthy": 2}},
     )
-    failure = fail_nodes(cluster, ["work-1"])
+    failure = simulate_node_failure(cluster, ["work-1"])
     assert {each.pod: each.why for each in failure.stranded} == {
         "shop/big-1": f"taint {CONTROL} (1); too little cpu (1)",
         "shop/db-0": "no other node reaches its volume data",
@@ -112,14 +112,16 @@ def test_a_failure_names_pods_workloads_budgets_and_volumes():
 
 def test_a_strict_spread_still_counts_the_zone_that_failed():
     nodes = node("work-1"), node("work-2", zone="b")
-    failure = fail_nodes(snapshot(*nodes, *(pod(f"shop/web-{n}", f"work-{n}", **spread(ZONE)) for n in (1, 2))), ["work-1"])
+    failure = simulate_node_failure(
+        snapshot(*nodes, *(pod(f"shop/web-{n}", f"work-{n}", **spread(ZONE)) for n in (1, 2))), ["work-1"]
+    )
     assert [each.why for each in failure.stranded] == ["topology spread (1)"]
 
 
 @pytest.mark.parametrize(("failed", "quorum", "moved"), [(["cp-1", "work-1"], True, 1), (["cp-1", "cp-2", "work-1"], False, 0)])
 def test_without_quorum_no_pod_moves(failed, quorum, moved):
     cluster = snapshot(*map(node, ("cp-1", "cp-2", "cp-3", "work-1", "work-2")), pod("shop/web-1", "work-1"))
-    failure = fail_nodes(cluster, failed)
+    failure = simulate_node_failure(cluster, failed)
     assert (failure.quorum, failure.moved, failure.outages[0].returns) == (quorum, moved, quorum)
 
 
@@ -154,7 +156,7 @@ def size(days, *, limit="", killed=False):
     spec["resources"]["limits"] = {"memory": limit} if limit else {}
     statuses = [{"name": "main", "lastState": {"terminated": {"reason": "OOMKilled" if killed else "Error"}}}]
     running = read_pod({**pod("shop/web-1", containers=[spec]), "status": {"containerStatuses": statuses}}, {})
-    found = size_container(spec, days, [running], LimitRanges())
+    found = recommend_requests(spec, days, [running], LimitRanges())
     return {x.resource: x.after if x.resource == "cpu" else (x.after // MIB, x.limit and x.limit // MIB) for x in found}
 
 
@@ -175,15 +177,15 @@ def test_a_request_is_never_below_one_that_was_killed():
 def test_pods_that_are_gone_count_for_their_workload():
     web, db = Key("deployments.apps", "shop", "web"), Key("statefulsets.apps", "shop", "web-db")
     days = [history(1, days=1, name=name)[0] for name in ("web-5d8f7c9b6-x2x4z", "web-db-0", "web-api-5d8f7c9b6-x2x4z")]
-    assert assign_days(days, {web, db}, [], 3) == {web: days[:1], db: days[1:2]}
+    assert group_usage_by_workload(days, {web, db}, [], 3) == {web: days[:1], db: days[1:2]}
 
 
 def test_an_autoscaler_is_for_several_pods_with_a_rush():
     template = {"containers": [container("500m")]}
-    found = size_autoscaler(template, 6, history(1, cpu=(0.7, 0.15)))
+    found = recommend_autoscaler(template, 6, history(1, cpu=(0.7, 0.15)))
     assert (found.least, found.most) == (3, 15)
     for replicas, cpu in ((1, (0.7, 0.15)), (6, (0.7, 0.6)), (6, (0.1, 0.01))):
-        assert size_autoscaler(template, replicas, history(1, cpu=cpu)) is None
+        assert recommend_autoscaler(template, replicas, history(1, cpu=cpu)) is None
 
 
 POOL = [f"work-{n}" for n in range(1, 6)]
@@ -191,28 +193,28 @@ POOL = [f"work-{n}" for n in range(1, 6)]
 
 def test_fewer_machines_still_survive_the_loss_of_one():
     cluster = snapshot(*map(node, POOL), *(pod(f"shop/web-{n}", POOL[n % 5]) for n in range(7)))
-    assert find_surplus(cluster, POOL, {"cpu": 1000, "memory": GIB}) == ["work-4", "work-5"]
-    assert find_surplus(cluster, POOL, {"cpu": 1000, "memory": 18 * GIB}) == ["work-5"], "pods use more than they request"
-    assert find_surplus(snapshot(*map(node, POOL), pod("shop/bare-1", "work-5", owner="")), POOL, {}) == []
+    assert find_surplus_nodes(cluster, POOL, {"cpu": 1000, "memory": GIB}) == ["work-4", "work-5"]
+    assert find_surplus_nodes(cluster, POOL, {"cpu": 1000, "memory": 18 * GIB}) == ["work-5"], "pods use more than they request"
+    assert find_surplus_nodes(snapshot(*map(node, POOL), pod("shop/bare-1", "work-5", owner="")), POOL, {}) == []
 
 
 def test_a_cheaper_type_still_survives_the_loss_of_one():
     cluster = snapshot(*map(node, POOL), *(pod(f"shop/web-{n}", POOL[n]) for n in range(5)))
-    offers = [Offer(f"s{cpu}", {"cpu": 1000 * cpu, "memory": 8 * GIB}, Money(100 * cpu, "EUR")) for cpu in (4, 3, 2, 1)]
+    offers = [MachineOffer(f"s{cpu}", {"cpu": 1000 * cpu, "memory": 8 * GIB}, Money(100 * cpu, "EUR")) for cpu in (4, 3, 2, 1)]
     present = dict.fromkeys(POOL, offers[0])
-    assert find_cheaper(cluster, present, {}, offers).name == "s2"
-    assert find_cheaper(cluster, present, {}, [Offer("other", offers[1].size, Money(1, "USD"))]) is None
+    assert find_cheaper_machine_type(cluster, present, {}, offers).name == "s2"
+    assert find_cheaper_machine_type(cluster, present, {}, [MachineOffer("other", offers[1].size, Money(1, "USD"))]) is None
 
 
 @pytest.mark.parametrize(("kind", "may_go"), [("Directory", False), ("Socket", True)])
 def test_node_with_data_in_a_host_folder_is_not_spare(kind, may_go):
     volumes = [{"name": "data", "hostPath": {"path": "/srv/db", "type": kind}}]
     cluster = snapshot(node("a"), node("b"), pod("shop/db-1", "a", volumes=volumes))
-    assert bool(remove_node(cluster, "a")) == may_go
+    assert bool(simulate_node_removal(cluster, "a")) == may_go
 
 
 def test_pod_with_a_host_path_volume_does_not_start_elsewhere():
     volume = {"kind": "PersistentVolume", "spec": {"claimRef": {"namespace": "shop", "name": "data"}, "hostPath": {"path": "/d"}}}
     server = pod("shop/db-0", "work-1", volumes=[{"persistentVolumeClaim": {"claimName": "data"}}])
-    failure = fail_nodes(snapshot(node("work-1"), node("work-2"), server, volume), ["work-1"])
+    failure = simulate_node_failure(snapshot(node("work-1"), node("work-2"), server, volume), ["work-1"])
     assert (failure.moved, failure.volumes, failure.outages[0].returns) == (0, ["shop/data"], False)

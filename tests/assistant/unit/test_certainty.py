@@ -8,14 +8,14 @@ import pytest
 from sloth.assistant.diagnosis import certainty
 from sloth.assistant.diagnosis.cause import Cause
 from sloth.assistant.diagnosis.complaint import Complaint
-from sloth.assistant.diagnosis.explain import explain
-from sloth.assistant.diagnosis.noise import is_recurring
-from sloth.assistant.diagnosis.pressure import consider_pressure
+from sloth.assistant.diagnosis.explain import diagnose_target
+from sloth.assistant.diagnosis.noise import is_recurring_event
+from sloth.assistant.diagnosis.pressure import add_cpu_pressure_causes
 from sloth.assistant.names import Target
 from sloth.health.logs.error_lines import group_errors, is_error
 from sloth.kube import Resource
 from sloth.kube.workloads.times import measure_age
-from sloth.web.objects.diagnosis import choose_lines
+from sloth.web.objects.diagnosis import select_log_excerpt
 from tests.assistant.cluster.tasks import make
 from tests.assistant.unit import test_diagnosis
 from tests.assistant.unit.test_diagnosis import codes, examine, healthy, inside
@@ -75,15 +75,15 @@ def test_lines_that_differ_in_numbers_are_one_group():
 
 
 def test_the_page_shows_the_error_above_a_stack_trace():
-    assert choose_lines(["panic: no schema", *["main.go:1"] * 50])[:2] == ["panic: no schema", "…"]
+    assert select_log_excerpt(["panic: no schema", *["main.go:1"] * 50])[:2] == ["panic: no schema", "…"]
 
 
 @pytest.mark.parametrize("task", ["root", "account", "zero", "rollout", "selector"])
 def test_any_cause_loses_its_plan_with_a_doubt(load, monkeypatch, task):
     kube = load(task)
-    [proved] = kube.run(explain, f"{task}/web").data["causes"]
+    [proved] = kube.run(diagnose_target, f"{task}/web").data["causes"]
     monkeypatch.setitem(certainty.DOUBTS, proved["code"], "who knows")
-    answer = kube.run(explain, f"{task}/web")
+    answer = kube.run(diagnose_target, f"{task}/web")
     assert (answer.data["verdict"], answer.plans) == ("possible", ())
     assert answer.data["causes"][0]["guess"] == proved["mend"] != ""
 
@@ -92,14 +92,14 @@ def test_any_cause_loses_its_plan_with_a_doubt(load, monkeypatch, task):
 def test_what_cannot_be_read_is_never_healthy(load, hidden):
     kube = healthy(load)
     kube.forbidden = lambda target: hidden in target
-    answer = kube.run(explain, None)
+    answer = kube.run(diagnose_target, None)
     assert "I cannot tell" in answer.text and hidden[1:] in answer.text.partition("Not checked")[2]
 
 
 def test_a_starved_node_makes_a_narrow_mesh_only_possible():
     narrow = Cause(code="mesh-path-narrow", subject="mesh a and b", summary="", affects=("Node a", "Node b"))
-    assert consider_pressure([narrow], {"a": "3", "b": ""}) == [narrow]
-    assert "Node b is starved of CPU" in consider_pressure([narrow], {"a": "3", "b": "91"})[0].doubt
+    assert add_cpu_pressure_causes([narrow], {"a": "3", "b": ""}) == [narrow]
+    assert "Node b is starved of CPU" in add_cpu_pressure_causes([narrow], {"a": "3", "b": "91"})[0].doubt
 
 
 def test_a_route_needs_its_gateway_and_its_port(load):
@@ -130,7 +130,7 @@ def test_odd_settings(load, task, kind, spec, complaint, code):
     [item] = kube.find(kind)
     item["spec"] |= spec
     item["status"] = item["status"] if kind == "Deployment" else {}
-    answer = kube.run(explain, Target(kind, task, item["metadata"]["name"]), complaint=complaint)
+    answer = kube.run(diagnose_target, Target(kind, task, item["metadata"]["name"]), complaint=complaint)
     assert [each["code"] for each in answer.data["causes"]] == [code]
 
 
@@ -140,7 +140,7 @@ def test_an_operators_budget_is_never_loosened(load):
     budget["metadata"]["ownerReferences"] = [{"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "name": "db", "uid": "1"}]
     for node in kube.find("Node"):
         node["spec"]["unschedulable"] = True
-    answer = kube.run(explain, Target("PodDisruptionBudget", "budget", "web"))
+    answer = kube.run(diagnose_target, Target("PodDisruptionBudget", "budget", "web"))
     assert "An operator seems to keep it" in answer.text and "allow one pod to go" not in answer.text
 
 
@@ -170,4 +170,4 @@ def test_throttled_event_is_not_over(count, age, recurs):
     now = datetime(2026, 1, 1, tzinfo=UTC)
     first, last = ((now - timedelta(seconds=seconds)).isoformat() for seconds in (age + 10 * count, age))
     reader = SimpleNamespace(measure_age=lambda time: measure_age(time, now))
-    assert is_recurring(reader, {"metadata": {}, "count": count, "firstTimestamp": first, "lastTimestamp": last}) == recurs
+    assert is_recurring_event(reader, {"metadata": {}, "count": count, "firstTimestamp": first, "lastTimestamp": last}) == recurs

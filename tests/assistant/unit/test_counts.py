@@ -147,7 +147,9 @@ def test_own_calls_and_other_numbers_are_no_requests(line):
 
 def write(kube, pod, log):
     for age, line in log:
-        kube_logs.write(kube.state, pod["metadata"]["name"], line, namespace="target", at=kube.now - timedelta(seconds=age))
+        kube_logs.write_log_lines(
+            kube.state, pod["metadata"]["name"], line, namespace="target", at=kube.now - timedelta(seconds=age)
+        )
 
 
 def add_replicas(kube, count):

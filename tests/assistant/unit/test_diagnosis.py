@@ -7,12 +7,12 @@ from datetime import timedelta
 import pytest
 
 from sloth.applications.network_policy import render_policy
-from sloth.assistant.conversation import Memory, ask
-from sloth.assistant.diagnosis.explain import explain, explain_drain, explain_reach
-from sloth.assistant.diagnosis.ports import find_listening
+from sloth.assistant.conversation import Memory, answer_question
+from sloth.assistant.diagnosis.explain import diagnose_connection, diagnose_drain, diagnose_target
+from sloth.assistant.diagnosis.ports import find_logged_listen_ports
 from sloth.assistant.diagnosis.tree import diagnose
 from sloth.assistant.names import Target
-from sloth.catalogue.render import labelled
+from sloth.catalogue.render import with_addon_labels
 from sloth.errors import UsageError
 from sloth.kube import Resource
 from sloth.testing.kube import Fault
@@ -66,7 +66,7 @@ def healthy(load):
 @pytest.mark.parametrize("task", [each for each in TASKS if each.name in recorded.load()], ids=lambda task: task.name)
 def test_each_recorded_fault_has_its_cause(load, task):
     names = re.findall(r"(?:(?:service|ingress|hpa) )?\w+/\w+|(?:service )?web in \w+|namespace \w+|work-1", task.question)
-    work = explain_reach if len(names) == 2 else explain_drain if "drain" in task.question else explain
+    work = diagnose_connection if len(names) == 2 else diagnose_drain if "drain" in task.question else diagnose_target
     [cause] = load(task.name).run(work, *names).data["causes"]
     code, kind, name = task.cause.split()
     assert (cause["code"], cause["subject"].replace(f"{task.name}/", ""), bool(cause["mend"])) == (
@@ -78,7 +78,7 @@ def test_each_recorded_fault_has_its_cause(load, task):
 
 def test_a_healthy_cluster_has_no_cause_and_only_reads(load):
     kube = healthy(load)
-    assert kube.run(explain, None).text.startswith("The cluster is healthy: 2 of 2 nodes ready, 1 of 1 pods ready.")
+    assert kube.run(diagnose_target, None).text.startswith("The cluster is healthy: 2 of 2 nodes ready, 1 of 1 pods ready.")
     assert {method for method, _ in kube.requests} == {"GET"}
 
 
@@ -104,7 +104,7 @@ def test_a_cordon_is_a_cause_only_once_a_pod_waits(load):
         kube.find("Node", "work-1")[0]["spec"] |= {"unschedulable": True, "taints": [taint]}
         return kube
 
-    answer = cordon(healthy(load)).run(explain, None)
+    answer = cordon(healthy(load)).run(diagnose_target, None)
     assert answer.data["causes"] == [] and "Node work-1: it is cordoned" in answer.text
     kube = cordon(load("picky"))
     del kube.find("Pod")[0]["spec"]["nodeSelector"]
@@ -180,15 +180,15 @@ def test_a_misspelt_host_is_only_a_guess(load):
 
 def test_logs_are_withheld_on_request_and_never_act_on_the_terminal(load):
     kube = crash_with(load, "tried hunter2 \x1b]0;title\x07")
-    assert "tried hunter2 ␛]0;title␇" in kube.run(explain, "crash/web").text
-    answer = kube.run(explain, "crash/web", withhold=("log",))
+    assert "tried hunter2 ␛]0;title␇" in kube.run(diagnose_target, "crash/web").text
+    answer = kube.run(diagnose_target, "crash/web", withhold=("log",))
     assert "hunter2" not in answer.text + json.dumps(answer.data) and "(withheld)" in answer.text
 
 
 def test_who_may_read_little_gets_what_can_be_seen_and_is_told(load):
     kube = load("crash")
     kube.forbidden = lambda target: "/log" in target or ("/namespaces/crash/" not in target and target.count("/") > 2)
-    answer = kube.run(explain, None, namespace="crash")
+    answer = kube.run(diagnose_target, None, namespace="crash")
     assert [each["code"] for each in answer.data["causes"]] == ["crash"]
     assert "only crash was examined" in answer.text and "a cause may be missing: logs, nodes" in answer.text
 
@@ -196,7 +196,7 @@ def test_who_may_read_little_gets_what_can_be_seen_and_is_told(load):
 def test_an_api_server_that_is_down_is_an_answer(tmp_path):
     with Recorded(tmp_path) as kube:
         pass
-    assert [each["code"] for each in kube.run(explain, "shop/web").data["causes"]] == ["api-down"]
+    assert [each["code"] for each in kube.run(diagnose_target, "shop/web").data["causes"]] == ["api-down"]
 
 
 def test_a_busy_server_that_fails_a_check_is_not_down(load):
@@ -206,7 +206,7 @@ def test_a_busy_server_that_fails_a_check_is_not_down(load):
 
 
 def test_a_guess_stands_first_in_the_answer(load):
-    assert load("crash").run(explain, "crash/wbe").text.startswith("“crash/wbe” is taken as Deployment crash/web.\n")
+    assert load("crash").run(diagnose_target, "crash/wbe").text.startswith("“crash/wbe” is taken as Deployment crash/web.\n")
 
 
 def test_a_loop_is_seen_between_two_crashes_and_forgotten_later(load):
@@ -249,23 +249,23 @@ def test_what_an_operator_owns_gets_advice_and_no_plan(load):
 def test_rules_of_policies(load, rule, blocks):
     kube = load("wall")
     kube.put(inside("wall", policy("closed", "db", ingress=[rule])))
-    found = [each["code"] for each in kube.run(explain_reach, "wall/web", "db on port 80").data["causes"]]
+    found = [each["code"] for each in kube.run(diagnose_connection, "wall/web", "db on port 80").data["causes"]]
     assert found.count("policy-blocks-ingress") == blocks
 
 
 def test_a_call_that_the_isolation_blocks_names_the_value_of_the_entry(load):
     kube = load("wall")
-    isolating = labelled(render_policy("closed", "wall", {"app": "db"}, [], value="database.allowFrom"), "shop")
+    isolating = with_addon_labels(render_policy("closed", "wall", {"app": "db"}, [], value="database.allowFrom"), "shop")
     del isolating["spec"]["ingress"][0]["from"][0]  # the recording has only one namespace
     kube.put(isolating)
-    answer = kube.run(explain_reach, "wall/web", "db on port 80")
+    answer = kube.run(diagnose_connection, "wall/web", "db on port 80")
     assert "add `wall` to the value `database.allowFrom` of shop" in " ".join(answer.text.split()) and not answer.plans
 
 
 def test_both_sides_of_a_blocked_call_are_mended_by_one_plan(load):
     kube = load("wall")
     kube.put(inside("wall", policy("quiet", "web", egress=[{"ports": [{"port": 53, "protocol": "UDP"}]}])))
-    answer = kube.run(explain_reach, "wall/web", "wall/db")
+    answer = kube.run(diagnose_connection, "wall/web", "wall/db")
     assert {each["code"] for each in answer.data["causes"]} == {"policy-blocks-egress", "policy-blocks-ingress"}
     assert len(answer.plans) == 1
 
@@ -327,12 +327,12 @@ def test_custom_resources_are_judged_by_their_conditions(load):
     ],
 )
 def test_ports_in_logs(line, ports):
-    assert list(find_listening([line])) == ports
+    assert list(find_logged_listen_ports([line])) == ports
 
 
 def say(kube, text):
     async def answer(scope):
-        return [each async for each in ask(scope, text, Memory(), "intents")][-1]
+        return [each async for each in answer_question(scope, text, Memory(), "intents")][-1]
 
     return kube.run(answer)
 

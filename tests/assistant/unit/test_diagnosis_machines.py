@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.assistant.diagnosis.machines import find_causes, mention_run
+from sloth.assistant.diagnosis.machines import add_lock_holder_evidence, find_machine_causes
 from sloth.health.view import STATUS
-from sloth.operations.recover.diagnosis import Snapshot
+from sloth.operations.recover.diagnosis import DiagnosisInput
 from tests.unit.health.views import NOW, certificate, healthy_view, status, told, told_by_all
 
 
 def find(view):
-    causes = find_causes(Snapshot(view=view, members=frozenset(view.names), stopped=view.stopped))
+    causes = find_machine_causes(DiagnosisInput(view=view, members=frozenset(view.names), stopped=view.stopped))
     return [(each.code, each.subject, each.fix and each.fix.changes[0].verb) for each in causes]
 
 
@@ -28,9 +28,9 @@ def with_members(view, *statuses):
 
 def test_causes_name_the_run_that_has_the_lock():
     view = told(healthy_view(), "work-1", values={"kube.state": "none"})
-    causes = find_causes(Snapshot(view=view, members=frozenset(), stopped=view.stopped))
-    assert mention_run(causes, "") == causes
-    assert mention_run(causes, "jo (`sloth up`)")[0].evidence[-1].text.endswith("locked by jo (`sloth up`)")
+    causes = find_machine_causes(DiagnosisInput(view=view, members=frozenset(), stopped=view.stopped))
+    assert add_lock_holder_evidence(causes, "") == causes
+    assert add_lock_holder_evidence(causes, "jo (`sloth up`)")[0].evidence[-1].text.endswith("locked by jo (`sloth up`)")
 
 
 def test_healthy_machines_have_no_cause():

@@ -5,7 +5,7 @@ import pytest
 from sloth.config.edit_values import edit_values
 from sloth.config.load import load
 from sloth.errors import ConfigError
-from sloth.fleet.plans.price import describe_price
+from sloth.fleet.plans.price import describe_price_change
 from sloth.model.bill import Bill, BillItem
 from sloth.model.up_plan import UpPlan
 
@@ -54,7 +54,7 @@ def test_price_is_a_difference_or_unknown():
     old, new = (BillItem(name="work-1", provider="hcloud", price=price, currency="EUR") for price in (5.0, 8.0))
 
     def describe(before, after):
-        return describe_price(UpPlan(cluster="demo", bill=Bill(before=before, after=after)))
+        return describe_price_change(UpPlan(cluster="demo", bill=Bill(before=before, after=after)))
 
     assert describe([unknown], [unknown, new]) == "+8.00 EUR a month"
     assert describe([old], []) == "-5.00 EUR a month"

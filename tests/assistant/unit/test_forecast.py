@@ -6,9 +6,9 @@ import random
 import pytest
 
 from sloth.analytics.anomalies import find_anomalies
-from sloth.analytics.forecast import predict_full
+from sloth.analytics.forecast import forecast_time_to_limit
 from sloth.analytics.history import DAY, HOUR, History, NodeHistory, Series
-from sloth.analytics.limits import find_limit, list_thresholds
+from sloth.analytics.limits import find_eviction_limit, list_eviction_thresholds
 from tests.assistant import series
 from tests.assistant.series import NOW
 
@@ -29,7 +29,7 @@ def test_ranges_hold_and_false_alarms_are_rare_beside_least_squares():
 
 
 def test_steady_growth_has_a_narrow_range():
-    found = predict_full(build(21, lambda day: 49 + day), 85, NOW)
+    found = forecast_time_to_limit(build(21, lambda day: 49 + day), 85, NOW)
     assert 33 <= found.early <= 35.5 <= found.late <= 39
     assert found.per_day == pytest.approx(1, abs=0.05)
 
@@ -56,27 +56,29 @@ def test_steady_growth_has_a_narrow_range():
     ],
 )
 def test_silence_has_a_reason(points, state, why):
-    found = predict_full(points, 85, NOW)
+    found = forecast_time_to_limit(points, 85, NOW)
     assert (found.state, found.why, found.likely) == (state, why, None)
 
 
 @pytest.mark.parametrize("days", range(8, 16))
 def test_a_weekly_clean_up_is_no_alarm_even_before_its_rhythm_is_known(days):
     for phase in range(7):
-        assert predict_full(build(days, lambda day, phase=phase: 50 + 2 * ((day + phase) % 7)), 85, NOW).state != "filling"
+        assert (
+            forecast_time_to_limit(build(days, lambda day, phase=phase: 50 + 2 * ((day + phase) % 7)), 85, NOW).state != "filling"
+        )
 
 
 @pytest.mark.parametrize("age", [0.14, 0.5, 2])
 @pytest.mark.parametrize("is_new", [False, True])
 def test_a_runaway_gets_its_own_date_also_on_a_first_day(age, is_new):
     points = build(28, lambda day: 73 + 0.3 * day + 12 * max(-age, day), noise=0.05)
-    found = predict_full([point for point in points if not is_new or point[0] > NOW - age * DAY], 85, NOW)
+    found = forecast_time_to_limit([point for point in points if not is_new or point[0] > NOW - age * DAY], 85, NOW)
     assert found.state == "filling" and found.hours == pytest.approx(23.4, rel=0.15)
     assert found.early <= found.hours / 24 <= found.late
 
 
 def test_a_runaway_after_one_clean_up_is_seen_below_the_old_peak():
-    assert predict_full(build(28, lambda day: 84 if day < -1 else 60 + 100 * max(day, -0.1)), 85, NOW).hours < 7
+    assert forecast_time_to_limit(build(28, lambda day: 84 if day < -1 else 60 + 100 * max(day, -0.1)), 85, NOW).hours < 7
 
 
 @pytest.mark.parametrize(
@@ -93,15 +95,15 @@ def test_a_runaway_after_one_clean_up_is_seen_below_the_old_peak():
 )
 def test_what_does_not_go_on_is_no_runaway(value):
     for seed in range(10):
-        assert predict_full(build(5, value, seed=seed), 85, NOW).hours is None
+        assert forecast_time_to_limit(build(5, value, seed=seed), 85, NOW).hours is None
 
 
 def test_old_samples_show_no_runaway():
-    assert predict_full(build(1, lambda day: 73 + 12 * day), 85, NOW + 2 * HOUR).state == "unknown"
+    assert forecast_time_to_limit(build(1, lambda day: 73 + 12 * day), 85, NOW + 2 * HOUR).state == "unknown"
 
 
 def test_growth_in_steps_is_growth():
-    found = predict_full(build(35, lambda day: 50 + 4 * (day // 4)), 85, NOW)
+    found = forecast_time_to_limit(build(35, lambda day: 50 + 4 * (day // 4)), 85, NOW)
     assert found.early <= 36 <= found.late
 
 
@@ -118,7 +120,7 @@ def test_growth_in_steps_is_growth():
     ],
 )
 def test_full_is_where_the_kubelet_evicts(kubelet, version, key, limit):
-    assert find_limit(key, NodeHistory({key: Series(total=1000)}), list_thresholds(kubelet, version)) == limit
+    assert find_eviction_limit(key, NodeHistory({key: Series(total=1000)}), list_eviction_thresholds(kubelet, version)) == limit
 
 
 def test_of_two_sources_the_longer_series_counts():

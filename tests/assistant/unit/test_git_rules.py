@@ -4,10 +4,10 @@ import pytest
 
 from sloth.errors import SlothError
 from sloth.git.remote import parse_remote
-from sloth.gitops.documents import keep_order, rewrite_object
+from sloth.gitops.documents import keep_list_order, rewrite_object
 from sloth.gitops.forges import open_forge
-from sloth.gitops.text import END, clean_title, replace_plan, write_body
-from sloth.kube.applying.manifests import read
+from sloth.gitops.text import END, render_body, replace_plan, sanitize_title
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.kube.strategic_merge import strategic_merge
 from sloth.model.spec import GitSpec
 from tests.assistant.repository import isolate
@@ -75,7 +75,7 @@ def test_other_hosts_get_no_token(tokens, address, variables):
     for name, value in variables.items():
         tokens.setenv(name, value)
     remote = parse_remote(address, GitSpec())
-    assert (remote.token, remote.make_settings()) == (None, {})
+    assert (remote.token, remote.build_auth_settings()) == (None, {})
 
 
 @pytest.mark.parametrize("address", ["http://example.test/a/b", "git://example.test/a/b", "http://jo:pass-word@example.test/a"])
@@ -86,8 +86,8 @@ def test_an_address_without_encryption_is_refused(address):
 
 
 def patch_pod(text, *env):
-    old = read([("a.yaml", text.encode())])[-1].object
-    new = keep_order(old, strategic_merge(old, {"spec": {"containers": [{"name": "web", "env": list(env)}]}}))
+    old = parse_manifests([("a.yaml", text.encode())])[-1].object
+    new = keep_list_order(old, strategic_merge(old, {"spec": {"containers": [{"name": "web", "env": list(env)}]}}))
     return rewrite_object("a.yaml", text.encode(), old, new).decode()
 
 
@@ -108,9 +108,9 @@ def test_what_would_change_more_than_was_asked_is_refused():
 
 def test_text_of_a_cluster_stays_in_its_block_and_within_the_limit():
     rows = ["````\n@all", "/merge", END, *["ü" * 1000] * 1000]
-    body = write_body("demo", "main", [(title, rows) for title in "abcd"])
+    body = render_body("demo", "main", [(title, rows) for title in "abcd"])
 
     assert len(body.encode()) < 65536
     assert {line[:5] for line in body.splitlines() if line and not line.startswith((" ", "#", "<!--", "The plan"))} == {"`````"}
     assert replace_plan(f"Before\n{body}\nAfter", "new") == "Before\nnew\nAfter"
-    assert clean_title("Fix #1 for @all\n[skip ci]").replace("\u200b", "|") == "Fix #|1 for @|all [|skip ci]"
+    assert sanitize_title("Fix #1 for @all\n[skip ci]").replace("\u200b", "|") == "Fix #|1 for @|all [|skip ci]"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.cli.kube.usage import top_nodes
+from sloth.cli.kube.usage import read_node_usage
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.describing.sections import describe
@@ -31,7 +31,7 @@ def test_only_a_missing_metrics_server_is_to_be_installed(load, status):
     usual = kube.answer
     kube.answer = lambda method, target, *rest: Reply(status, b"{}") if "metrics.k8s" in target else usual(method, target, *rest)
     with Client(kube.connection) as client:
-        for show in (lambda: top_nodes(client), lambda: say(kube, "top pods")):
+        for show in (lambda: read_node_usage(client), lambda: say(kube, "top pods")):
             with pytest.raises(KubernetesError) as caught:
                 show()
             assert (caught.value.code, "install" in caught.value.hint) == ("kube/no-metrics", status == 404)

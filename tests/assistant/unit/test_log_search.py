@@ -28,7 +28,7 @@ def kube(tmp_path_factory):
         for hours, lines in by_age.items():
             at = datetime.now(UTC) - timedelta(hours=hours)
             for pod in made.find("Pod", "web"):
-                kube_logs.write(made.state, pod["metadata"]["name"], *lines, namespace="crash", at=at)
+                kube_logs.write_log_lines(made.state, pod["metadata"]["name"], *lines, namespace="crash", at=at)
         yield made
 
 

@@ -7,11 +7,11 @@ import pytest
 
 from sloth.analytics import scheduling
 from sloth.analytics.maintenance import predict_outages
-from sloth.analytics.restarts import predict_restarts
+from sloth.analytics.restarts import predict_restart_outages
 from sloth.analytics.snapshot import Node, Pod, Snapshot, build_snapshot
 from sloth.cluster.volume_loss import shorten_outages
 from sloth.kube.workloads.owners import Key
-from sloth.model.outage import Join, Leave, Outages, in_turn, read_outages
+from sloth.model.outage import Join, Leave, Outages, list_rolling_steps, parse_outages
 from sloth.model.volume import Volume
 
 COVERS = ("sloth/analytics/maintenance.py", "sloth/model/outage.py", "sloth/cluster/volume_loss.py")
@@ -66,7 +66,7 @@ CASES = {
     "a volume of the zone, replaced": ("a", [bound("a", "topology.kubernetes.io/zone", "z")], [REPLACE], "waits-for-node"),
     "a volume, and a new node": ("ab", [bound("a")], [NEW, REMOVE], "stays-down"),
     "one of two has a volume": ("ab", [bound("a"), bound("b")], [REMOVE], "fewer-pods"),
-    "two volumes in turn": ("ab", [bound("a"), bound("b")], in_turn(["a", "b"]), None),
+    "two volumes in turn": ("ab", [bound("a"), bound("b")], list_rolling_steps(["a", "b"]), None),
     "no room": ("ab", [pod("a", cpu=600), pod("b", "other", 600)], [REMOVE], "stays-down"),
     "room on a node that joins first": ("a", [pod("a")], [NEW, REMOVE], "moves"),
     "room on a node that joins later": ("a", [pod("a")], [REMOVE, NEW], "waits-for-node"),
@@ -79,8 +79,8 @@ CASES = {
     "nodes leave together": ("abc", PAIR, [BOTH], "moves"),
     "pods are handed over": ("abc", PAIR, [replace(BOTH, hands_over=True)], None),
     "there is nobody to hand over to": ("ab", PAIR, [replace(BOTH, hands_over=True)], "stays-down"),
-    "a batch has both": ("abc", PAIR, in_turn(["ab", "c"]), "moves"),
-    "the first turn moves both to one node": ("ab", PAIR, in_turn(["a", "b"]), "moves"),
+    "a batch has both": ("abc", PAIR, list_rolling_steps(["ab", "c"]), "moves"),
+    "the first turn moves both to one node": ("ab", PAIR, list_rolling_steps(["a", "b"]), "moves"),
     "an unknown node": ("b", [pod("b")], [DRAIN], None),
 }
 
@@ -90,7 +90,7 @@ def test_the_fate_of_a_workload(case):
     nodes, pods, steps, fate = CASES[case]
     outages = predict(nodes, pods, steps)
     assert {each.name: each.fate for each in outages.workloads} == ({"web": fate} if fate else {})
-    assert read_outages(outages.as_dict()).lines == outages.lines
+    assert parse_outages(outages.as_dict()).lines == outages.lines
     is_job = any(each.owner == "Job" for each in pods)
     assert (bool(outages.text), "may end the Job's pod" in outages.text) == (bool(fate) or is_job, is_job)
 
@@ -132,11 +132,11 @@ def test_long_lists_are_cut_but_name_all_that_stay_down():
 
 
 def test_the_work_for_a_pod_does_not_grow_with_the_cluster(monkeypatch):
-    tried, find_refusal = [], scheduling._find_refusal
-    monkeypatch.setattr(scheduling, "_find_refusal", lambda *asked: tried.append(1) or find_refusal(*asked))
+    tried, find_refusal = [], scheduling._find_node_obstacle
+    monkeypatch.setattr(scheduling, "_find_node_obstacle", lambda *asked: tried.append(1) or find_refusal(*asked))
     names = [f"work-{number}" for number in range(1000)]
     batches = [names[start : start + 250] for start in range(0, 1000, 250)]
-    assert len(predict(names, [pod(name, name) for name in names], in_turn(batches)).workloads) == 1000
+    assert len(predict(names, [pod(name, name) for name in names], list_rolling_steps(batches)).workloads) == 1000
     assert len(tried) < 20 * 1000
 
 
@@ -159,7 +159,7 @@ def test_the_work_for_a_pod_does_not_grow_with_the_cluster(monkeypatch):
 def test_a_restart_takes_down_what_has_no_pod_meanwhile(kind, spec, is_down):
     status = {"readyReplicas": 1, "desiredNumberScheduled": 1}
     item = {"metadata": {"namespace": "shop", "name": "web"}, "spec": spec, "status": status}
-    assert bool(predict_restarts({kind: [item]}).workloads) == is_down
+    assert bool(predict_restart_outages({kind: [item]}).workloads) == is_down
 
 
 def test_a_pod_that_moves_away_from_its_host_path_is_named():

@@ -6,11 +6,11 @@ import json
 
 import pytest
 
-from sloth.assistant.diagnosis.cause import quote
+from sloth.assistant.diagnosis.cause import create_evidence
 from sloth.assistant.tools.masking import SecretMask
 from sloth.kube import AsyncClient, Client
 from sloth.model.secret import Secret
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.testing.kube import FakeKube
 
 TOKEN = "QZXJKWQZXJKW7QZXJKWQZXJKW"
@@ -34,11 +34,11 @@ def hide():
 @pytest.mark.parametrize(
     "text",
     [
-        quote("log", f"{'a' * 230}{TOKEN}{'a' * 400}")[0].text,
-        quote("log", f"{'a' * 400}{TOKEN}{'a' * 230}")[0].text,
+        create_evidence("log", f"{'a' * 230}{TOKEN}{'a' * 400}")[0].text,
+        create_evidence("log", f"{'a' * 400}{TOKEN}{'a' * 230}")[0].text,
         f"an event with {TOKEN[:12]}…",
         " ".join(VALUES["phrase"].split()),
-        printable(VALUES["phrase"]),
+        make_printable(VALUES["phrase"]),
         json.dumps(VALUES["signs"]),
         r"Go: QZX\u003c\u0026\u003e/JKWä",
         r"PHP: QZX<&>\/JKW\u00e4",
@@ -56,4 +56,4 @@ def test_other_text_stays(hide):
 
 
 def test_evidence_does_not_cut_a_secret_of_sloth_in_half():
-    assert "VWY" not in quote("log", f"{'a' * 240}{Secret('VWY-0123456789-VWY').reveal()}{'a' * 400}")[0].text
+    assert "VWY" not in create_evidence("log", f"{'a' * 240}{Secret('VWY-0123456789-VWY').reveal()}{'a' * 400}")[0].text

@@ -6,8 +6,8 @@ import pytest
 import yaml
 
 from sloth.assistant.model import settings
-from sloth.config.load import from_document
-from sloth.config.templates import first_spec
+from sloth.config.load import load_recorded_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import UsageError
 from sloth.fleet.scope import Scope
 from sloth.fleet.sources import ClusterInfo
@@ -24,9 +24,9 @@ def find(monkeypatch):
     """For a cluster whose applied spec has this `assistant`."""
 
     def run(assistant=None, **variables):
-        document = yaml.safe_load(first_spec("demo"))
+        document = yaml.safe_load(render_starter_spec("demo"))
         document["spec"] |= {"assistant": assistant} if assistant else {}
-        monkeypatch.setattr(settings, "known_spec", lambda options: from_document(document))
+        monkeypatch.setattr(settings, "load_selected_spec", lambda options: load_recorded_spec(document))
         for name, value in variables.items():
             monkeypatch.setenv(name, value)
         return asyncio.run(settings.find_model(Scope(cluster=ClusterInfo("demo", "record"), client=None, options=Options())))
@@ -101,7 +101,7 @@ def test_wrong_settings_are_refused_without_their_secrets(find, variables):
 def test_cluster_without_a_spec_shares_by_an_annotation(tmp_path):
     async def read():
         async with open_test_scope(kube.connection, tmp_path) as scope:
-            return await settings.find_share(scope)
+            return await settings.find_shared_data(scope)
 
     with FakeKube() as kube, Client(kube.connection) as client:
         assert asyncio.run(read()) == set()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.assistant.names import find_nearest, find_target
+from sloth.assistant.names import find_similar_name, find_target
 from sloth.errors import UsageError
 from tests.assistant.recorded import Recorded
 
@@ -79,5 +79,5 @@ def test_what_is_not_near_is_not_found(kube, words):
 
 
 def test_of_two_names_that_are_equally_near_neither_is_meant():
-    assert find_nearest("setings", ["settings", "secrets"]) == "settings"
-    assert find_nearest("config", ["config-a", "config-b"]) == ""
+    assert find_similar_name("setings", ["settings", "secrets"]) == "settings"
+    assert find_similar_name("config", ["config-a", "config-b"]) == ""

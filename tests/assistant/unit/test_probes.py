@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from sloth.assistant.diagnosis.explain import explain, explain_reach
+from sloth.assistant.diagnosis.explain import diagnose_connection, diagnose_target
 from sloth.assistant.probing import pods
-from sloth.assistant.probing.journal import write_command
+from sloth.assistant.probing.journal import build_journal_command
 from sloth.assistant.tools.toolbox import Toolbox
 from tests.assistant.cluster.tasks import make, service
 from tests.assistant.recorded import Recorded
@@ -35,7 +35,7 @@ def commands(monkeypatch):
         seen.append(command)
         return 0, f"{SOCKETS}private words"
 
-    monkeypatch.setattr(pods, "_run_in", run)
+    monkeypatch.setattr(pods, "_exec_in_container", run)
     return seen
 
 
@@ -81,7 +81,7 @@ def test_a_journal_needs_sharing_and_the_machines(kube, share, words):
     ("unit", "path"), [("kubelet", "rke2/agent/logs/kubelet.log"), ("runtime", "k3s/agent/containerd/containerd.log")]
 )
 def test_a_journal_includes_the_log_file_of_a_distribution(tmp_path, unit, path):
-    command = ["sh", "-c", f"journalctl() {{ echo started; }}; {write_command(unit, str(tmp_path))}"]
+    command = ["sh", "-c", f"journalctl() {{ echo started; }}; {build_journal_command(unit, str(tmp_path))}"]
     assert subprocess.check_output(command) == b"started\n"
     (tmp_path / path).parent.mkdir(parents=True)
     (tmp_path / path).write_text("failed\n")
@@ -105,7 +105,7 @@ def test_a_real_shell_connects_and_sends_nothing(kube, monkeypatch):
     async def run(client, pod, container, command):
         return run_here(command)
 
-    monkeypatch.setattr(pods, "_run_in", run)
+    monkeypatch.setattr(pods, "_exec_in_container", run)
     with socket.create_server(("127.0.0.1", 0)) as server:
         address = {"clusterIP": "127.0.0.1", "ports": [{"port": server.getsockname()[1]}]}
         kube.find("Service")[0]["spec"] |= address
@@ -118,16 +118,16 @@ def test_a_real_shell_connects_and_sends_nothing(kube, monkeypatch):
 def test_a_probe_proves_a_cause_but_never_runs_in_a_survey(kube, commands):
     kube.find("Service")[0]["spec"]["ports"][0]["targetPort"] = 8080
     for target in (None, "namespaces/target"):
-        kube.run(explain, target, complaint="connections are refused")
+        kube.run(diagnose_target, target, complaint="connections are refused")
     assert not commands
-    causes = kube.run(explain_reach, "target/web", "target/web").data["causes"]
+    causes = kube.run(diagnose_connection, "target/web", "target/web").data["causes"]
     assert [(each["code"], each["certainty"]) for each in causes] == [("listens-on-loopback", "proved")]
 
 
 def ask_about_unprobed_port(kube):
     kube.find("Service")[0]["spec"]["ports"][0]["targetPort"] = 8080
     kube.find("Pod")[0]["spec"]["containers"][0].pop("readinessProbe", None)
-    return kube.run(explain, "target/web", complaint="is web working").data
+    return kube.run(diagnose_target, "target/web", complaint="is web working").data
 
 
 def test_a_ready_pod_that_listens_on_loopback_is_not_healthy(kube, commands):
@@ -141,7 +141,7 @@ def test_a_pod_may_lack_a_shell_but_must_not_hang(kube, monkeypatch, hangs, verd
             raise TimeoutError
         return 127, ""
 
-    monkeypatch.setattr(pods, "_run_in", run)
+    monkeypatch.setattr(pods, "_exec_in_container", run)
     data = ask_about_unprobed_port(kube)
     assert data["verdict"] == verdict
     assert any("listening ports" in each for each in data["not_checked"])

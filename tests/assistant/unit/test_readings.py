@@ -2,10 +2,10 @@
 
 import pytest
 
-from sloth.assistant.conversation import Memory, ask
-from sloth.assistant.english.grammar import understand
+from sloth.assistant.conversation import Memory, answer_question
+from sloth.assistant.english.grammar import parse_sentence
 from sloth.assistant.english.rules import EXAMPLES, RULES
-from sloth.assistant.intents.choices import UnreadError
+from sloth.assistant.intents.choices import UnparsedSentenceError
 from sloth.assistant.intents.question import Question
 from sloth.errors import UsageError
 from tests.assistant.clusters import container, node
@@ -37,13 +37,13 @@ def kube(tmp_path_factory):
 
 def say(kube, text, subject="", **options):
     async def answer(scope):
-        return [piece async for piece in ask(scope, text, Memory(subject), "intents")][-1]
+        return [piece async for piece in answer_question(scope, text, Memory(subject), "intents")][-1]
 
     return kube.run(answer, **options)
 
 
 def list_readings(kube, text, subject=""):
-    with pytest.raises(UnreadError) as raised:
+    with pytest.raises(UnparsedSentenceError) as raised:
         say(kube, text, subject)
     return raised.value.as_data()["readings"]
 
@@ -73,7 +73,7 @@ def list_readings(kube, text, subject=""):
 def test_each_reading_is_understood_and_names_an_object_exactly(kube, text, first):
     readings = list_readings(kube, text)
     assert readings[: len(first)] == first
-    for request in (understand(reading, RULES) for reading in readings):
+    for request in (parse_sentence(reading, RULES) for reading in readings):
         assert not request.unsure and request.intent != "delete"
         if request.words not in ("", "pods", "deployments"):
             assert not kube.run(lambda scope, request=request: Question(scope, request).find()).note
@@ -94,7 +94,7 @@ def test_each_reading_is_understood_and_names_an_object_exactly(kube, text, firs
 )
 def test_no_reading_changes_what_the_sentence_spares(kube, text):
     readings = list_readings(kube, text)
-    assert readings and not [reading for reading in readings if understand(reading, RULES).changes]
+    assert readings and not [reading for reading in readings if parse_sentence(reading, RULES).changes]
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ def test_no_reading_changes_what_the_sentence_spares(kube, text):
     ["delete its pods", "delete that service", "restart that node", "upgrade the cluster to 1.35"],
 )
 def test_no_word_is_dropped(kube, text):
-    with pytest.raises(UnreadError):
+    with pytest.raises(UnparsedSentenceError):
         say(kube, text, "deployments.apps/web in shop")
 
 

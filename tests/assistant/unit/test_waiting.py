@@ -33,7 +33,7 @@ def release(monkeypatch):
         return [], [], []
 
     monkeypatch.setattr(Scope, "reaches_nodes", True)
-    monkeypatch.setattr(machines, "read_machines", hang)
+    monkeypatch.setattr(machines, "diagnose_machines", hang)
     monkeypatch.setattr(actions, "check_cluster", hang)
     yield released
     released.set()
@@ -79,7 +79,7 @@ def test_one_hanging_node_is_named_and_not_taken_for_dead(monkeypatch, tmp_path,
     monkeypatch.setattr(Kept, "run", hang)
     monkeypatch.setattr(machines, "NODE_SECONDS", 1)
     try:
-        causes, *_ = machines.read_machines(world.options, api=True)
+        causes, *_ = machines.diagnose_machines(world.options, api=True)
     finally:
         released.set()
     silent = [cause for cause in causes if cause.code in ("node-silent", "quorum-lost")]

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.assistant.english.grammar import LONGEST, find_examples, understand
+from sloth.assistant.english.grammar import MAX_SENTENCE_LENGTH, find_similar_examples, parse_sentence
 from sloth.assistant.english.rules import EXAMPLES, RULES
 from sloth.assistant.intents.table import INTENTS
 
@@ -23,7 +23,7 @@ def read_table():
 
 def is_change(text):
     """A request that is unsure of its name is planned only if its words spell an object exactly."""
-    request = understand(text, RULES)
+    request = parse_sentence(text, RULES)
     return bool(request and request.changes and not request.unsure)
 
 
@@ -31,13 +31,13 @@ def is_change(text):
 def test_wordings(meaning, wordings):
     intent, name, namespace, values = (each.strip() for each in f"{meaning}|||".split("|")[:4])
     wanted = (intent, name, namespace, dict(each.split("=", 1) for each in values.split()))
-    found = {text: (x := understand(text, RULES)) and (x.intent, x.words, x.namespace, x.values) for text in wordings}
+    found = {text: (x := parse_sentence(text, RULES)) and (x.intent, x.words, x.namespace, x.values) for text in wordings}
     assert {text: each for text, each in found.items() if each != wanted} == {}
 
 
 def test_every_rule_has_an_intent_and_every_example_is_understood():
     assert {rule.intent for rule in RULES} - {"again"} == set(INTENTS)
-    assert [text for text in ALL_EXAMPLES if not (request := understand(text, RULES)) or request.unsure] == []
+    assert [text for text in ALL_EXAMPLES if not (request := parse_sentence(text, RULES)) or request.unsure] == []
     assert [text for text in EXAMPLES["Ask"] if is_change(text)] == []
 
 
@@ -73,15 +73,17 @@ def test_half_understood_is_no_change(text):
 
 
 def test_quoted_values_keep_their_spaces_and_case():
-    request = understand('set GREETING="Hello, it\'s One" on web', RULES)
+    request = parse_sentence('set GREETING="Hello, it\'s One" on web', RULES)
     assert (request.words, request.values["pairs"].replace("\ue000", " ")) == ("web", "GREETING=Hello, it's One")
 
 
-@pytest.mark.parametrize("text", ["", "?", "\x00\x1b[2J", "why " * 120, "a=b " * 120, "'" * LONGEST, "ß" * 99, "x" * 10**6])
+@pytest.mark.parametrize(
+    "text", ["", "?", "\x00\x1b[2J", "why " * 120, "a=b " * 120, "'" * MAX_SENTENCE_LENGTH, "ß" * 99, "x" * 10**6]
+)
 def test_odd_text_is_no_change(text):
     assert not is_change(text)
 
 
 def test_nearest_examples_share_words():
-    assert find_examples("autoscale my thing somehow", ALL_EXAMPLES)[0].startswith("autoscale")
-    assert find_examples("scale web", ALL_EXAMPLES)[0] == "scale web to 5"
+    assert find_similar_examples("autoscale my thing somehow", ALL_EXAMPLES)[0].startswith("autoscale")
+    assert find_similar_examples("scale web", ALL_EXAMPLES)[0] == "scale web to 5"

@@ -166,7 +166,7 @@ def shop(world, sloth, monkeypatch, tmp_path):
         monkeypatch.setattr("sloth.files.mounts.list_mounts", lambda: [(made.place.resolve(), "nfs4")])
         made.configure()
         with monkeypatch.context() as patch:
-            patch.setattr("sloth.phases.backup_schedule.make_keys", lambda _cluster: keys())
+            patch.setattr("sloth.phases.backup_schedule.generate_backup_keys", lambda _cluster: keys())
             assert sloth("up").exit_code == 0
         world.state.save(with_keys(world.state.load(), keys()))
         for name in world.living():

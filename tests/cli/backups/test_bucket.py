@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.backup.places import place_at
+from sloth.backup.places import open_location
 from sloth.object_store.url import parse_url
 from tests.unit.state.aws_server import BUCKET
 from tests.unit.state.conftest import aws, aws_process  # noqa: F401  fixtures
@@ -20,7 +20,7 @@ def test_printed_command_makes_an_overwritten_backup_restorable(shop, sloth, dat
     data("backup schedule --enable-versioning")
     shop.claim("db")
     name = data("backup create --volumes")["name"]
-    place = place_at(parse_url(to))
+    place = open_location(parse_url(to))
     for file, size in place.sizes().items():
         place.write(file, bytes(size))
     verified = data("backup verify")

@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from sloth.backup.manifest import split
+from sloth.backup.manifest import split_signature
 from tests.unit.backup.material import keys
 from tests.unpacking import read_copy
 
@@ -46,7 +46,7 @@ def test_files_that_a_finished_job_has_changed_are_copied_again(shop, data):
     shown = data("backup show")
     [copy] = shown["copies"]
     assert (shown["state"], copy["method"], shown["notes"]) == ("whole", "pause", [])
-    assert split((shop.place / f"{name}.json").read_bytes()).manifest.schema == 4
+    assert split_signature((shop.place / f"{name}.json").read_bytes()).manifest.schema == 4
     with tarfile.open(fileobj=io.BytesIO(read_copy(shop.place / copy["file"], keys().key)), ignore_zeros=True) as archive:
         assert archive.extractfile("./.sloth-backup-paused/rows").read() == b"later\n"
     assert data("backup verify")["state"] == "whole"

@@ -9,7 +9,7 @@ import pytest
 
 from sloth.fleet import ClusterManager
 from sloth.fleet.plans import rehearsals
-from sloth.fleet.plans.commands import add_options
+from sloth.fleet.plans.commands import insert_options
 from sloth.model.options import Options
 from sloth.runtime.spec import data_root
 from sloth.web.runs.launcher import Launcher
@@ -67,7 +67,7 @@ def tab(shop, database, sloth, monkeypatch):  # noqa: F811
     shop.world.spec.write_text(f"{shop.world.spec.read_text()}  addons: {json.dumps(ENTRIES)}\n")
 
     def run(words):
-        document = json.loads(sloth(*add_options(words, ["--output=json"])).stdout)
+        document = json.loads(sloth(*insert_options(words, ["--output=json"])).stdout)
         assert document["errors"] == []
         return document
 
@@ -78,7 +78,7 @@ def tab(shop, database, sloth, monkeypatch):  # noqa: F811
         run(approved.words)
         return SimpleNamespace(id="0")
 
-    monkeypatch.setattr(rehearsals, "run_command", run_command)
+    monkeypatch.setattr(rehearsals, "run_sloth_command", run_command)
     monkeypatch.setattr(Launcher, "start", start)
     monkeypatch.setattr("sloth.fleet.sources.connect_to_record", lambda _: shop.storage.client.connection)
     with serve(ClusterManager(Options(state_dir=data_root(shop.world.options)))) as site:

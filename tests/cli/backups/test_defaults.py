@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.backup.places import place_at
+from sloth.backup.places import open_location
 from sloth.backup.retention import DAY
 from sloth.backup.timer import OWN, UNITS
 from sloth.object_store.url import parse_url
@@ -82,7 +82,7 @@ def test_timer_deletes_its_own_old_backups_and_only_prune_deletes_earlier_ones(s
     fire(shop)
     last = fire(shop)
     assert list_names(data) == [last, manual, earlier]
-    place = place_at(parse_url(location.get("to", f"file://{shop.place}")))
+    place = open_location(parse_url(location.get("to", f"file://{shop.place}")))
     assert not [file for file in place.names() if file.startswith(first)]
     assert "vanished" not in str(data("status", None))
     assert data("backup prune --yes --allow-data-loss")["deleted"] == [earlier, manual]

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from sloth.backup.catalogue import catalogue
-from sloth.backup.manifest import split
-from sloth.backup.places import FolderPlace
+from sloth.backup.manifest import split_signature
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.retention import DAY, WEEK
 from sloth.backup.timer import OWN
 from sloth.errors import StateError
@@ -58,7 +58,7 @@ def add_claim(shop, name):
 
 
 def read_manifest(shop, name):
-    return split((shop.place / f"{name}.json").read_bytes()).manifest
+    return split_signature((shop.place / f"{name}.json").read_bytes()).manifest
 
 
 def schedule(shop):
@@ -68,7 +68,7 @@ def schedule(shop):
 
 
 def list_states(shop):
-    return {row.name: row.state for row in catalogue(FolderPlace(shop.place), "shop", shop.world.state.load())}
+    return {row.name: row.state for row in catalogue(DirectoryLocation(shop.place), "shop", shop.world.state.load())}
 
 
 def spoil(file):
@@ -153,20 +153,20 @@ def test_prune_keeps_the_bases_of_what_it_keeps_also_if_it_is_killed(shop, folde
     plan = data("backup prune --dry-run --allow-data-loss")
     assert (plan["deleted"], plan["bases"]) == ([names[1]], [names[0], names[2], names[4]])
     shop.configure(**SPEC)
-    delete, seen = FolderPlace.delete, set()
+    delete, seen = DirectoryLocation.delete, set()
 
     def delete_and_look(place, name):
         delete(place, name)
         seen.update(list_states(shop).values())
 
-    monkeypatch.setattr(FolderPlace, "delete", delete_and_look)
+    monkeypatch.setattr(DirectoryLocation, "delete", delete_and_look)
     assert data("backup prune --yes --allow-data-loss")["kept"] == names[4:]
     assert seen == {"whole"}
 
 
 def test_prune_keeps_the_bases_that_an_unreadable_manifest_may_name(shop, folder, data, monkeypatch):
     names = make_two_weeks(shop, folder)
-    read = FolderPlace.read
+    read = DirectoryLocation.read
 
     def deny(place, name):
         if name == f"{names[3]}.json":
@@ -174,7 +174,7 @@ def test_prune_keeps_the_bases_that_an_unreadable_manifest_may_name(shop, folder
         return read(place, name)
 
     with monkeypatch.context() as patch:
-        patch.setattr(FolderPlace, "read", deny)
+        patch.setattr(DirectoryLocation, "read", deny)
         assert data("backup prune --yes --allow-data-loss")["deleted"] == [names[1]]
     assert set(list_states(shop).values()) == {"whole"}
 

@@ -98,7 +98,7 @@ def test_cluster_of_the_last_release_is_backed_up_by_hand_and_by_its_timer(shop,
     forbid_relay(shop)
     data("backup create")
     assert show_verified_copy(data)["claim"] == "default/files"
-    assert world.host("work-1").text(f"{OWN}/upload") == scripts.upload_parts()
+    assert world.host("work-1").text(f"{OWN}/upload") == scripts.render_parts_upload()
 
     (shop.site.root / "bin/dd").unlink()
     done = shop.fire_timer()

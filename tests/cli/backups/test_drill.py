@@ -4,12 +4,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.last_drill import last_drill
-from sloth.backup.record import keyring
+from sloth.backup.last_drill import get_last_drill
+from sloth.backup.record import get_keyring
 from sloth.errors import ConnectError, MachinesError, StepError
 from sloth.model.options import Options
 from sloth.operations.backup.drill import action, copy_cluster
-from sloth.operations.backup.drill.copy_cluster import CopyCluster
+from sloth.operations.backup.drill.copy_cluster import DrillCluster
 from sloth.operations.backup.drill.result import Check
 from sloth.runtime.spec import state_of
 
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.needs("openssl")
 def lab(shop, data, monkeypatch):
     """A backup, and a list in place of the copy's containers. `lab.during` runs in place of the restore."""
     shop.claim("db")
-    lab = SimpleNamespace(containers=[], during=lambda _result: None, copy=CopyCluster.of(Options(), "shop"))
+    lab = SimpleNamespace(containers=[], during=lambda _result: None, copy=DrillCluster.of(Options(), "shop"))
     lab.backup = data("backup create --volumes")["name"]
     lab.machines = SimpleNamespace(leftovers=lambda: list(lab.containers), destroy=lab.containers.clear)
 
@@ -33,9 +33,9 @@ def lab(shop, data, monkeypatch):
         lab.during(result)
         result.restore_seconds = 1.0
 
-    monkeypatch.setattr(action, "drill_copy", drill_copy)
-    monkeypatch.setattr(CopyCluster, "_machines", lambda _self: lab.machines)
-    monkeypatch.setattr(copy_cluster, "choose_memory", lambda: 4 << 30)
+    monkeypatch.setattr(action, "restore_and_check", drill_copy)
+    monkeypatch.setattr(DrillCluster, "_machines", lambda _self: lab.machines)
+    monkeypatch.setattr(copy_cluster, "choose_memory_limit", lambda: 4 << 30)
     monkeypatch.setattr(copy_cluster, "_NODE_DISK", 0)
     return lab
 
@@ -58,13 +58,13 @@ def test_every_end_deletes_the_copy_and_only_results_are_recorded(shop, lab, env
     ]
     for lab.during, exit_code, recorded, code in cases:
         found, document = envelope("backup", "drill")
-        assert (found, last_drill(shop.world.state.load()).outcome) == (exit_code, recorded)
+        assert (found, get_last_drill(shop.world.state.load()).outcome) == (exit_code, recorded)
         assert [error["code"] for error in document["errors"]] == ([code] if code else [])
         assert all(error["hint"].startswith(("sloth backup drill", "docker")) for error in document["errors"])
         assert not lab.containers and not lab.copy.folder.exists()
     assert {path: path.read_bytes() for path in shop.place.iterdir()} == files
     real = shop.world.state.load()
-    assert keyring(lab.record) == keyring(real)
+    assert get_keyring(lab.record) == get_keyring(real)
     assert (lab.record.leases, lab.record.ssh_key, lab.record.mesh_seed, set(lab.record.backup)) == ((), None, None, {"keys"})
     envelope("backup", "list")
 
@@ -73,7 +73,7 @@ def test_real_cluster_stays_free_and_its_lock_costs_only_the_note(shop, lab, env
     lab.during = lambda _result: shop.world.state.lock("up")
     code, document = envelope("backup", "drill")
     shop.world.state.unlock()
-    assert (code, last_drill(shop.world.state.load())) == (0, None)
+    assert (code, get_last_drill(shop.world.state.load())) == (0, None)
     assert "will not show this drill" in document["warnings"][0]
 
 

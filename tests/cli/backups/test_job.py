@@ -6,9 +6,9 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup.catalogue import catalogue
-from sloth.backup.places import BucketPlace, FolderPlace
+from sloth.backup.places import BucketLocation, DirectoryLocation
 from sloth.errors import ConnectError, StateError
-from sloth.runtime.job_follower import Follower
+from sloth.runtime.job_follower import BackupJobFollower
 from sloth.ssh import reader
 from tests.cli.conftest import next_command
 from tests.kube.workloads.conftest import eventually
@@ -48,7 +48,7 @@ def interrupt_while_held(shop, sloth):
         raise KeyboardInterrupt
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Follower, "follow", interrupt)
+        patch.setattr(BackupJobFollower, "follow", interrupt)
         done = sloth("backup", "create")
     assert done.exit_code == 130
     return done.output
@@ -57,13 +57,13 @@ def interrupt_while_held(shop, sloth):
 def test_job_outlasts_the_command_and_the_next_one_waits_for_it(shop, world, sloth, data, monkeypatch):
     output = interrupt_while_held(shop, sloth)
     assert "cp-1 goes on with" in output and next_command(output) == "sloth backup list"
-    follow = Follower.follow
-    monkeypatch.setattr(Follower, "follow", Mock(side_effect=KeyboardInterrupt))
+    follow = BackupJobFollower.follow
+    monkeypatch.setattr(BackupJobFollower, "follow", Mock(side_effect=KeyboardInterrupt))
     assert next_command(sloth("backup", "create", "--volumes").output) == "sloth backup create --volumes"  # it has only waited
-    monkeypatch.setattr(Follower, "follow", lambda self: (shop.folder / "go").touch() or follow(self))
+    monkeypatch.setattr(BackupJobFollower, "follow", lambda self: (shop.folder / "go").touch() or follow(self))
     name = data("backup create")["name"]
     forge_backup(shop.place, name, keys(), 1000)  # with the seal of another backup
-    rows = catalogue(FolderPlace(shop.place), "shop", world.state.load())
+    rows = catalogue(DirectoryLocation(shop.place), "shop", world.state.load())
     assert [(row.state, len(row.copies), row.is_manual) for row in rows] == [("whole", 1, each) for each in (True, True, False)]
     assert not list((shop.folder / "mesh").iterdir())
     assert {file.stat().st_mode & 0o777 for file in shop.place.glob(f"{name}*")} == {0o644}
@@ -98,14 +98,14 @@ def test_copy_that_this_machine_cannot_store_costs_no_other(shop, data, monkeypa
     hide_place(shop)
     shop.claim("big")
     shop.claim("small")
-    store = FolderPlace.store_stream
+    store = DirectoryLocation.store_stream
 
     def refuse_first(place, name, pieces):
         if ".volume-1." in name:
             raise StateError("state/disk-full", "no space left", hint="df -h")
         store(place, name, pieces)
 
-    monkeypatch.setattr(FolderPlace, "store_stream", refuse_first)
+    monkeypatch.setattr(DirectoryLocation, "store_stream", refuse_first)
     made = data("backup create --volumes", 14)
     assert (made["missing_volumes"], [copy["claim"] for copy in made["volumes"]]) == (["default/big"], ["default/small"])
 
@@ -117,7 +117,7 @@ def test_node_gets_only_its_own_key_and_does_not_keep_it(shop, data, aws, monkey
     shop.claim("db")
     assert data("backup create --volumes")["state"] == "whole" and (shop.site.run / "manual/relay").exists()
     shop.configure(to=to, accessKey=name, secretKey=secret, nodeAccessKey=name, nodeSecretKey=secret)
-    monkeypatch.delattr(BucketPlace, "store_stream")
+    monkeypatch.delattr(BucketLocation, "store_stream")
     assert data("backup create --volumes")["state"] == "whole"
     shop.job.wait()
     files = [*shop.site.root.rglob("*"), *shop.folder.glob("lent*")]
@@ -161,7 +161,7 @@ def test_backup_that_this_machine_cannot_read_is_named_at_once(shop, envelope, m
     def deny(*_):
         raise StateError("state/denied", "access denied", hint="sloth status")
 
-    monkeypatch.setattr(FolderPlace, "head", deny)
+    monkeypatch.setattr(DirectoryLocation, "head", deny)
     code, document = envelope("backup", "create")
     assert code == 0 and any("this machine cannot read" in text for text in document["warnings"])
 

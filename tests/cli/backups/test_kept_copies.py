@@ -7,8 +7,8 @@ import pytest
 
 from sloth.backup.catalogue import remove_unfinished
 from sloth.backup.key_policy import build_policy
-from sloth.backup.names import is_kept_copy
-from sloth.backup.places import FolderPlace
+from sloth.backup.names import is_kept_volume_file
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.scripts import SIGNING_KEY
 from sloth.errors import ConnectError, StateError
 from sloth.object_store.url import parse_url
@@ -23,14 +23,14 @@ shop = test_cases.shop
 
 
 def test_nodes_store_the_copy_under_a_name_that_their_key_allows_and_no_cleanup_takes(shop, monkeypatch):
-    monkeypatch.delattr(FolderPlace, "store_stream")
+    monkeypatch.delattr(DirectoryLocation, "store_stream")
     shop.run(REPLACE, lambda title: "record the volume backup" in title)
     assert shop.killed and not shop.world.host("work-2").has(SIGNING_KEY), shop.history[-1]
-    remove_unfinished(FolderPlace(shop.place), "shop")
+    remove_unfinished(DirectoryLocation(shop.place), "shop")
     [copy] = shop.place.glob("*.cms")
     allowed = build_policy(parse_url("s3://b/deep"), "shop")["Statement"][0]["Resource"]
     assert any(fnmatchcase(f"arn:aws:s3:::b/deep/{copy.name}", pattern) for pattern in allowed)
-    assert shop.open_by_hand(copy) == shop.files and is_kept_copy(copy.name, "shop")
+    assert shop.open_by_hand(copy) == shop.files and is_kept_volume_file(copy.name, "shop")
 
 
 def test_copy_of_a_node_outside_the_mesh_survives_the_loss_of_each_answer(shop, monkeypatch):
@@ -52,7 +52,7 @@ def test_copy_of_a_node_outside_the_mesh_survives_the_loss_of_each_answer(shop, 
         raise StateError("state/disk-full", "no space left", hint="df -h")
 
     with monkeypatch.context() as patch:
-        patch.setattr(FolderPlace, "store_stream", refuse)
+        patch.setattr(DirectoryLocation, "store_stream", refuse)
         assert "state/disk-full" in shop.run(REPLACE).output and shop.disk("work-2") == old
     monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
     monkeypatch.setattr(Reader, "read_once", lose_every_other)

@@ -10,16 +10,16 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from sloth.backup.keys import make_keys
-from sloth.backup.places import FolderPlace
-from sloth.backup.record import keyring, with_keyring
+from sloth.backup.keys import generate_backup_keys
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.record import get_keyring, with_merged_keys
 from sloth.contracts import ssh_config
-from sloth.model.public_key import bare
+from sloth.model.public_key import strip_key_comment
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.phases import host_setup
 from sloth.runtime.operator_keys import unlock_key
-from sloth.ssh.keys import KeyFile, new_pair
+from sloth.ssh.keys import KeyFile, generate_key_pair
 from sloth.state import crypt
 from sloth.state.backup_key_file import open_with_passphrase, open_with_ssh_key, parse_key_file, update_key_file
 from tests.search.volumes.shop import Shop
@@ -35,7 +35,7 @@ COVERS = (
 )
 
 pytestmark = pytest.mark.needs("openssl")
-OWNER, ANA, BOB = new_pair("owner"), new_pair("ana"), new_pair("bob")
+OWNER, ANA, BOB = generate_key_pair("owner"), generate_key_pair("ana"), generate_key_pair("bob")
 RESTORE = "backup restore --yes"
 LOCK, SPEC = Path("sloth.lock"), Path("sloth.yaml")
 ONLY_HERE = "the only key to the backups"
@@ -84,13 +84,13 @@ def forge(shop, *ring):
     """Replace the key file, as anybody can who knows Ana's public key and may write to the backup location."""
     for file in shop.place.glob("*.keys"):
         file.unlink()
-    record = with_keyring(Record(cluster=shop.world.state.load().cluster), ring)
-    update_key_file(FolderPlace(shop.place), record, team=[bare(ANA.public)], own=[], passphrase=None)
+    record = with_merged_keys(Record(cluster=shop.world.state.load().cluster), ring)
+    update_key_file(DirectoryLocation(shop.place), record, team=[strip_key_comment(ANA.public)], own=[], passphrase=None)
 
 
 @pytest.fixture
 def shop(monkeypatch):
-    monkeypatch.setattr(crypt, "_COST", 1 << 4)
+    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)
     monkeypatch.setattr(ssh_config, "_find_account_home", lambda: str(Path.home()))
     monkeypatch.setattr(host_setup, "has_setup", lambda *_: False)  # toy hosts have none
     with Shop() as made:
@@ -108,7 +108,7 @@ def test_one_ssh_key_restores_the_cluster_with_its_state(shop, pair):
     assert "The nodes were not checked" in must(shop, "backup restore --dry-run") and shop.world.state.load() is None
     must(shop, RESTORE)
     after = shop.world.state.load()
-    assert shop.world.living() and keyring(after) == keyring(before) and after.cluster_id == before.cluster_id
+    assert shop.world.living() and get_keyring(after) == get_keyring(before) and after.cluster_id == before.cluster_id
 
 
 def test_passphrase_restores_even_without_the_lock(shop, monkeypatch):
@@ -123,7 +123,7 @@ def test_passphrase_restores_even_without_the_lock(shop, monkeypatch):
     assert refusal(shop)["code"] == "backup/no-key"
     monkeypatch.setenv("SLOTH_PASSPHRASE", "what only the team knows")
     must(shop, RESTORE)
-    assert keyring(shop.world.state.load()) == keyring(record)
+    assert get_keyring(shop.world.state.load()) == get_keyring(record)
 
 
 def test_replaced_passphrase_no_longer_opens_the_file(shop, monkeypatch):
@@ -135,14 +135,14 @@ def test_replaced_passphrase_no_longer_opens_the_file(shop, monkeypatch):
     before = read_file(shop)
     monkeypatch.setenv("SLOTH_NEW_PASSPHRASE", new)
     must(shop, "certs rotate --passphrase --yes")
-    assert open_with_passphrase(before, Secret(old)) == open_with_passphrase(read_file(shop), Secret(new)) == keyring(record)
+    assert open_with_passphrase(before, Secret(old)) == open_with_passphrase(read_file(shop), Secret(new)) == get_keyring(record)
     assert not open_with_passphrase(read_file(shop), Secret(old))
     assert read_file(shop).readers == before.readers
 
 
 def test_rotation_keeps_the_old_file_if_nobody_can_open_the_new_one(shop, monkeypatch):
     [old] = shop.place.glob("*.keys")
-    monkeypatch.setattr("sloth.state.backup_key_file._select_readers", lambda _keys: ())
+    monkeypatch.setattr("sloth.state.backup_key_file._select_age_recipients", lambda _keys: ())
     must(shop, "certs rotate --backup-key --yes")
     assert old.exists() and len(list(shop.place.glob("*.keys"))) == 2
 
@@ -153,21 +153,21 @@ def test_sole_operator_gets_the_state_of_a_running_cluster_back(shop):
     before = shop.world.state.load()
     shutil.rmtree(shop.home / "data")
     must(shop, "state refresh --yes")
-    assert keyring(shop.world.state.load()) == keyring(before) and shop.world.state.load().ssh_key == before.ssh_key
+    assert get_keyring(shop.world.state.load()) == get_keyring(before) and shop.world.state.load().ssh_key == before.ssh_key
 
 
 def test_stolen_location_opens_with_no_other_key(shop):
     secrets = [keys().key.reveal().splitlines()[1], keys().signing_key.reveal().splitlines()[1]]
     assert not any(secret.encode() in file.read_bytes() for file in shop.place.iterdir() for secret in secrets)
-    assert not open_with_ssh_key(read_file(shop), new_pair().private)
-    lose_everything(shop, new_pair())
+    assert not open_with_ssh_key(read_file(shop), generate_key_pair().private)
+    lose_everything(shop, generate_key_pair())
     error = refusal(shop)
     assert error["code"] == "backup/no-key" and error["detail"].count("SHA256:") == 3
 
 
 @pytest.mark.parametrize("claims_pinned_key", [False, True])
 def test_forged_file_is_refused_with_any_flag(shop, claims_pinned_key):
-    forged = make_keys("shop")
+    forged = generate_backup_keys("shop")
     forge(shop, forged, *([replace(keys(), key=forged.key)] if claims_pinned_key else []))
     lose_everything(shop, ANA)
     assert refusal(shop, f"{RESTORE} --allow-data-loss")["code"] == "backup/untrusted"
@@ -186,13 +186,13 @@ def test_up_replaces_a_changed_file_without_adopting_its_readers(shop):
     stored = file.read_bytes()
     must(shop, "up --yes")
     assert file.read_bytes() == stored
-    file.write_text(json.dumps(json.loads(stored) | {"operators": [bare(new_pair().public)]}))
+    file.write_text(json.dumps(json.loads(stored) | {"operators": [strip_key_comment(generate_key_pair().public)]}))
     must(shop, "up --yes")
-    assert read_file(shop).readers == {bare(pair.public) for pair in (OWNER, ANA, BOB)}
+    assert read_file(shop).readers == {strip_key_comment(pair.public) for pair in (OWNER, ANA, BOB)}
 
 
 def test_another_computer_adds_its_key_and_keeps_the_first(shop):
-    put_key(second := new_pair())
+    put_key(second := generate_key_pair())
     must(shop, "up --yes")
     assert all(open_with_ssh_key(read_file(shop), pair.private) for pair in (OWNER, second))
 
@@ -201,8 +201,8 @@ def test_former_colleague_neither_reads_nor_forges_after_a_rotation(shop):
     admit(shop, ANA.public)
     assert not open_with_ssh_key(read_file(shop), BOB.private)
     must(shop, "certs rotate --backup-key --yes")
-    assert open_with_ssh_key(read_file(shop), ANA.private) == keyring(shop.world.state.load())
-    forge(shop, make_keys("shop"), keys())
+    assert open_with_ssh_key(read_file(shop), ANA.private) == get_keyring(shop.world.state.load())
+    forge(shop, generate_backup_keys("shop"), keys())
     lose_everything(shop, ANA)
     assert refusal(shop)["code"] == "backup/untrusted"
 
@@ -211,11 +211,11 @@ def test_lock_from_before_a_rotation_still_restores(shop):
     committed = LOCK.read_bytes()
     assert "commit it" in must(shop, "certs rotate --backup-key --yes")
     must(shop, "backup create")
-    ring = keyring(shop.world.state.load())
+    ring = get_keyring(shop.world.state.load())
     lose_everything(shop, ANA)
     LOCK.write_bytes(committed)
     must(shop, RESTORE)
-    assert keyring(shop.world.state.load()) == ring
+    assert get_keyring(shop.world.state.load()) == ring
 
 
 def test_new_cluster_with_the_same_name_keeps_the_older_backups_restorable(shop):
@@ -226,7 +226,7 @@ def test_new_cluster_with_the_same_name_keeps_the_older_backups_restorable(shop)
     must(shop, "up --yes")
     must(shop, "backup create")
     must(shop, f"{RESTORE} {name}")
-    assert keys() in keyring(shop.world.state.load())
+    assert keys() in get_keyring(shop.world.state.load())
 
 
 def test_only_a_sole_key_is_a_risk(shop):
@@ -235,7 +235,7 @@ def test_only_a_sole_key_is_a_risk(shop):
     ecdsa = unusable.public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH).decode()
     said = admit(shop, OWNER.public, ecdsa, f'command="uptime" {BOB.public}')
     assert ONLY_HERE in said and "cannot open the backup key" in said and ecdsa[-12:] in said
-    assert read_file(shop).readers == {bare(OWNER.public)}
+    assert read_file(shop).readers == {strip_key_comment(OWNER.public)}
 
 
 def test_location_that_refuses_the_file_is_a_warning(shop):
@@ -263,8 +263,8 @@ def test_keys_of_ssh_keygen_open_with_their_passphrase(tmp_path, options):
     file, user = KeyFile(tmp_path / "key"), User()
     subprocess.run(["ssh-keygen", "-q", "-a", "1", *options.split(), "-N", "sample", "-f", file.path], check=True)
     file.read()
-    record, public = with_keyring(Record(cluster="shop"), [keys()]), bare((tmp_path / "key.pub").read_text())
-    stored = update_key_file(FolderPlace(tmp_path / "place"), record, team=[public], own=[], passphrase=None)
+    record, public = with_merged_keys(Record(cluster="shop"), [keys()]), strip_key_comment((tmp_path / "key.pub").read_text())
+    stored = update_key_file(DirectoryLocation(tmp_path / "place"), record, team=[public], own=[], passphrase=None)
     assert unlock_key(file, user) is None
     user.answer = "sample"
     assert open_with_ssh_key(stored, unlock_key(file, user)) == (keys(),)

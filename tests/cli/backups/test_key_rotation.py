@@ -6,11 +6,11 @@ from dataclasses import asdict, replace
 
 import pytest
 
-from sloth.backup.inventory_file import Stored, write_inventory
-from sloth.backup.keys import fingerprint, sign
+from sloth.backup.inventory_file import StoredInventory, write_inventory
+from sloth.backup.keys import append_signature, compute_fingerprint
 from sloth.backup.lineage import Lineage
-from sloth.backup.places import FolderPlace
-from sloth.backup.record import keyring, keys_of
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.record import get_current_keys, get_keyring
 from sloth.backup.scripts import CERTIFICATE
 from sloth.backup.seal import with_seal
 from sloth.backup.timer import OWN, UNITS
@@ -68,9 +68,9 @@ def test_old_key_opens_only_old_backups_whatever_is_brought_back(shop, world, da
     data("state export old.json --show-secrets --yes")
     before = world.state.load()
     data(f"{ROTATE} --dry-run")
-    assert keyring(world.state.load()) == (keys(),)
+    assert get_keyring(world.state.load()) == (keys(),)
     assert "will not open new backups" in " ".join(sloth(*ROTATE.split()).output.split())
-    new = keys_of(world.state.load())
+    new = get_current_keys(world.state.load())
     assert find_export_gap(world.options, world.state.load()).text.endswith("changed since: a backup key")
     data("state export new.json --show-secrets --yes")
     assert find_export_gap(world.options, world.state.load()) is None
@@ -79,7 +79,7 @@ def test_old_key_opens_only_old_backups_whatever_is_brought_back(shop, world, da
     assert data("up")["changed"] == []
     for line in (f"state rollback {before.revision}", "state import old.json", f"backup restore {old} --allow-data-loss"):
         data(f"{line} --yes")
-        assert keyring(world.state.load()) == (new, keys())
+        assert get_keyring(world.state.load()) == (new, keys())
     data(f"backup verify {old}")
     data(f"backup verify {data('backup create')['name']}")
     assert list_opened(shop.place, keys()) == [old] * 2
@@ -111,7 +111,7 @@ def test_old_record_names_the_cause_and_changes_neither_place_nor_nodes(shop, wo
     for line in ("backup list", "up"):
         done = sloth(*line.split())
         assert done.exit_code == 0 and "rotate --backup-key" in " ".join(done.output.split()), line
-        assert {host.text(CERTIFICATE) for host in world.living().values()} == {keys_of(rotated).certificate}, line
+        assert {host.text(CERTIFICATE) for host in world.living().values()} == {get_current_keys(rotated).certificate}, line
     world.host("cp-1").write(CERTIFICATE, "")  # as on a new machine
     assert "was replaced" in json.dumps(envelope("backup", "create")[1]["errors"])
     assert {path: path.read_bytes() for path in files} == files
@@ -130,7 +130,7 @@ def test_node_that_was_off_is_named_and_gives_no_volume_until_up(shop, world, da
     assert data("up")["changed"] == ["work-1"]
     assert list_opened(shop.place, keys()) == [old] * 2
     name = upload(shop)
-    assert list_opened(shop.place, keys_of(world.state.load())).count(name) == 2
+    assert list_opened(shop.place, get_current_keys(world.state.load())).count(name) == 2
     assert not world.state.load().node("work-1").missed
     assert old in data("backup prune --yes --allow-data-loss")["kept"]  # no export is known
 
@@ -152,7 +152,7 @@ def test_timers_get_the_key_although_the_spec_no_longer_has_them(shop, world, da
     data(ROTATE)
     assert world.host("cp-1").has(f"{UNITS}/sloth-backup.timer")
     name = upload(shop)
-    assert list_opened(shop.place, keys_of(world.state.load())) == [name] * 2
+    assert list_opened(shop.place, get_current_keys(world.state.load())) == [name] * 2
 
 
 def test_rollback_to_a_former_passphrase_does_not_lose_the_new_key(shop, world, data, sloth, monkeypatch):
@@ -165,7 +165,7 @@ def test_rollback_to_a_former_passphrase_does_not_lose_the_new_key(shop, world, 
     said = sloth("state", "rollback", str(before.revision), "--yes").output
     monkeypatch.setenv("SLOTH_EXPORT_PASSPHRASE", "the one after the leak")
     data(re.search(r"state import --backup-keys \S+", said)[0])
-    assert [each.certificate for each in keyring(world.state.load())] == [
+    assert [each.certificate for each in get_keyring(world.state.load())] == [
         world.host("cp-1").text(CERTIFICATE),
         keys().certificate,
     ]
@@ -211,11 +211,11 @@ def test_backup_that_was_away_at_the_rotation_is_restored_with_consent(shop, dat
 
 def test_seals_of_the_old_key_cannot_put_a_new_backup_aside(shop, world, data, old):
     data(ROTATE)
-    new, key = data("backup create")["name"], fingerprint(keys_of(world.state.load()).certificate)
+    new, key = data("backup create")["name"], compute_fingerprint(get_current_keys(world.state.load()).certificate)
     note = Lineage(id="f" * 16, cluster="shop", source=old, at=shop.clock, ended=[""], certificates=[key], until=0, later=[])
     line = json.dumps(with_seal(asdict(note), note.file, keys())).encode() + b"\n"
-    (shop.place / note.file).write_bytes(sign(line, keys().signing_key))
-    write_inventory(FolderPlace(shop.place), "shop", keys(), Stored(pins={new: f"{'0' * 64} {key}"}))
+    (shop.place / note.file).write_bytes(append_signature(line, keys().signing_key))
+    write_inventory(DirectoryLocation(shop.place), "shop", keys(), StoredInventory(pins={new: f"{'0' * 64} {key}"}))
     shop.change_machine()
     assert {(row["state"], row["superseded"]) for row in data("backup list")["backups"]} == {("whole", False)}
 
@@ -245,7 +245,7 @@ def test_restore_with_an_old_record_makes_a_fresh_key(shop, world, data, old):
         host.write(CERTIFICATE, "")  # as on new machines
     data(f"backup restore {old} --allow-data-loss")
     assert list_superseded(data) == [false]
-    fresh, replaced = keyring(world.state.load())
+    fresh, replaced = get_keyring(world.state.load())
     name = upload(shop)
     assert list_opened(shop.place, fresh).count(name) == 2
     assert set(list_opened(shop.place, replaced)) == {old, false}

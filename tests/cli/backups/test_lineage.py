@@ -8,14 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.catalogue import catalogue, choose, find_row
-from sloth.backup.keys import sign
+from sloth.backup.catalogue import catalogue, choose_backup, find_backup
+from sloth.backup.keys import append_signature
 from sloth.backup.lineage import read_lineages, start_lineage, store_lineage, with_lineage
-from sloth.backup.places import FolderPlace
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.pruning import plan_pruning
-from sloth.backup.record import Restoring, founding_lineage, record_after_delete, with_keys
-from sloth.backup.state import good_copies
-from sloth.cluster.claims.copies import read_copies_at
+from sloth.backup.record import UnfinishedRestore, get_initial_lineage, record_after_delete, with_keys
+from sloth.backup.state import list_intact_volume_backups
+from sloth.cluster.claims.copies import read_volume_backups_at
 from sloth.errors import SlothError
 from sloth.model.record import Record
 from tests.unit.backup.material import keys
@@ -65,13 +65,15 @@ def restore(world, data):
 @pytest.fixture
 def rehearse(restore, monkeypatch):
     """Restore as onto new machines, which have no data to back up first."""
-    monkeypatch.setattr("sloth.operations.backup.action_restore._save_present", lambda *_: None)
+    monkeypatch.setattr("sloth.operations.backup.action_restore._back_up_current_data", lambda *_: None)
     return restore
 
 
 def find_newest(shop, record):
-    place = FolderPlace(shop.place)
-    return choose(place, "shop", record, "", certain=True).name, good_copies(catalogue(place, "shop", record))[0].manifest.name
+    place = DirectoryLocation(shop.place)
+    return choose_backup(place, "shop", record, "", certain=True).name, list_intact_volume_backups(
+        catalogue(place, "shop", record)
+    )[0].manifest.name
 
 
 def test_stale_uploads_are_passed_over_with_any_record(shop, world, data, upload, restore):
@@ -112,7 +114,7 @@ def test_cluster_that_is_created_after_a_restore_is_not_superseded(shop, world, 
     data("up")
     shop.clock = int(time.time())
     name = upload()
-    assert choose(FolderPlace(shop.place), "shop", kept, "").lineage == founding_lineage(kept) != ""
+    assert choose_backup(DirectoryLocation(shop.place), "shop", kept, "").lineage == get_initial_lineage(kept) != ""
     assert find_newest(shop, kept) == (name, name)
 
 
@@ -123,7 +125,7 @@ def test_damaged_note_is_a_doubt_until_the_record_that_knows_it_writes_it_again(
     knowing = world.state.load()
     [note] = shop.place.glob("*.lineage")
     fields = json.loads(note.read_text().splitlines()[0])
-    signed_by_node = sign(json.dumps({**fields, "until": 0}).encode() + b"\n", keys().signing_key)
+    signed_by_node = append_signature(json.dumps({**fields, "until": 0}).encode() + b"\n", keys().signing_key)
     world.state.restore(exported)
     toy_state.forget_copies(world)  # else the record would learn of the restore from the nodes
     note.write_text("")
@@ -163,15 +165,15 @@ def test_rehearsal_on_other_machines_supersedes_nothing(shop, world, data, uploa
         find_newest(shop, replace(production, imported_at=int(time.time())))
 
     theirs = upload(rehearsal)
-    rows = catalogue(FolderPlace(shop.place), "shop", production)
+    rows = catalogue(DirectoryLocation(shop.place), "shop", production)
     assert [row.name for row in rows if row.superseded] == [theirs]
     assert own in plan_pruning(rows, production, {"last": 1}, time.time()).kept
     with pytest.raises(SlothError, match="another copy of the state"):
         find_newest(shop, production)
 
     # Production's own restore settles it for good.
-    lineages = read_lineages(FolderPlace(shop.place), "shop", production, os.listdir(shop.place))
-    request = Restoring(name=own, begun=int(time.time()), node="cp-1")
+    lineages = read_lineages(DirectoryLocation(shop.place), "shop", production, os.listdir(shop.place))
+    request = UnfinishedRestore(name=own, begun=int(time.time()), node="cp-1")
     restored = with_lineage(production, start_lineage(request, production, lineages, [row.contents for row in rows]))
     upload(rehearsal)
     assert find_newest(shop, restored) == (own, own)
@@ -183,17 +185,21 @@ def import_elsewhere(record):
 
 
 def list_counting(shop, record, chosen):
-    rows = read_copies_at(FolderPlace(shop.place), "shop", SimpleNamespace(record=record), chosen).rows
+    rows = read_volume_backups_at(DirectoryLocation(shop.place), "shop", SimpleNamespace(record=record), chosen).rows
     return [row.name for row in rows if not row.superseded]
 
 
 def test_import_never_guesses_whether_a_restore_was_a_rehearsal(shop, world, upload, rehearse):
     source = upload()
-    imported, place = import_elsewhere(world.state.load()), FolderPlace(shop.place)
+    imported, place = import_elsewhere(world.state.load()), DirectoryLocation(shop.place)
     rehearsal = rehearse()
     assert find_newest(shop, imported) == (source, source)  # it makes no difference yet
     theirs = upload(rehearsal)
-    for find in (choose, find_row, lambda *words: read_copies_at(*words[:2], SimpleNamespace(record=imported), "")):
+    for find in (
+        choose_backup,
+        find_backup,
+        lambda *words: read_volume_backups_at(*words[:2], SimpleNamespace(record=imported), ""),
+    ):
         with pytest.raises(SlothError, match=f"if so, the newest is {source}, and else {theirs}"):
             find(place, "shop", imported, "")
 
@@ -219,10 +225,12 @@ def test_rehearsal_cannot_disown_the_restores_of_production(shop, world, upload,
     first = restore()
     own = upload(first)
     production = world.state.load()
-    place, exported = FolderPlace(shop.place), replace(production, backup={"keys": production.backup["keys"]})
+    place, exported = DirectoryLocation(shop.place), replace(production, backup={"keys": production.backup["keys"]})
     other = import_elsewhere(exported)
     lineages = read_lineages(place, "shop", other, place.names(), following="")
-    rehearsal = start_lineage(Restoring(name="a", begun=int(time.time()), node="cp-1", survivor=True), other, lineages, [])
+    rehearsal = start_lineage(
+        UnfinishedRestore(name="a", begun=int(time.time()), node="cp-1", survivor=True), other, lineages, []
+    )
     store_lineage(place, with_lineage(other, rehearsal))
     assert first in rehearsal.void
     assert find_newest(shop, exported) == (own, own)
@@ -235,7 +243,7 @@ def test_restore_by_name_ends_the_doubt_about_a_note_of_an_earlier_release(shop,
     [note] = shop.place.glob("*.lineage")
     fields = json.loads(note.read_text().splitlines()[0])
     earlier = {name: value for name, value in fields.items() if name not in ("seal", "machines", "void")}
-    note.write_bytes(sign(json.dumps(earlier).encode() + b"\n", keys().signing_key))
+    note.write_bytes(append_signature(json.dumps(earlier).encode() + b"\n", keys().signing_key))
     world.state.restore(replace(world.state.load(), backup=exported.backup))
     shop.change_machine()
     assert envelope("backup", "prune", "--dry-run")[1]["errors"][0]["code"] == "backup/which"

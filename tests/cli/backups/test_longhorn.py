@@ -31,7 +31,7 @@ def test_an_outdated_replica_stops_a_restore_unless_the_loss_is_allowed(world, s
 def test_replicas_that_cannot_be_listed_stop_it_too(world, shop, data, envelope, monkeypatch):
     data("backup create")
     world.state.save(replace(world.state.load(), addons={"longhorn": "v1.12.1"}))
-    monkeypatch.setattr(guard, "_ask_for_dangers", lambda *_: None)
+    monkeypatch.setattr(guard, "_fetch_replica_risks", lambda *_: None)
     _, document = envelope("backup", "restore", "--yes")
     assert [error["code"] for error in document["errors"]] == ["backup/longhorn-replicas"]
     assert envelope("backup", "restore", "--allow-data-loss")[0] == 0

@@ -73,7 +73,7 @@ def test_recover_names_the_last_archived_write_and_its_next_command_restarts_the
 
 @pytest.fixture
 def resume(monkeypatch):
-    """Call `resume_clients` for the application `site`, whose checks give these observations in turn."""
+    """Call `restart_database_clients` for the application `site`, whose checks give these observations in turn."""
     with FakeKube() as server, Client(server.connection) as client:
         spec = SimpleNamespace(addons=[SimpleNamespace(name="site", namespace="default", has_domain=True)])
         context = SimpleNamespace(run=lambda *_: None, cluster=lambda **_: None, loaded=SimpleNamespace(spec=spec))
@@ -85,7 +85,7 @@ def resume(monkeypatch):
             add_deployment(client, "site", "db", is_ready=is_ready)
             left = list(seen)
             monkeypatch.setattr(clients, "observe_applications", lambda *_: {"site": left.pop(0) if left[1:] else left[0]})
-            lines, errors = clients.resume_clients(context, [result])
+            lines, errors = clients.restart_database_clients(context, [result])
             return lines, [error.code for error in errors]
 
         yield run

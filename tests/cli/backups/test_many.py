@@ -7,9 +7,9 @@ from collections import Counter
 
 import pytest
 
-from sloth.backup.keys import sign
-from sloth.backup.names import name_of
-from sloth.backup.places import FolderPlace
+from sloth.backup.keys import append_signature
+from sloth.backup.names import build_backup_name
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.retention import HOUR
 from tests.unit.backup.material import keys
 
@@ -25,9 +25,9 @@ def repeat(shop, name, steps, edit=lambda text: text):
     files, names = list(shop.place.glob(f"{name}.*cms")), []
     for step in steps:
         taken = json.loads(line)["taken"] - step * 6 * HOUR
-        names.append(name_of("shop", taken))
+        names.append(build_backup_name("shop", taken))
         values = {**json.loads(edit(line.replace(name, names[-1]))), "taken": taken}
-        (shop.place / f"{names[-1]}.json").write_bytes(sign(json.dumps(values).encode() + b"\n", keys().signing_key))
+        (shop.place / f"{names[-1]}.json").write_bytes(append_signature(json.dumps(values).encode() + b"\n", keys().signing_key))
         for file in files:
             shutil.copy(file, shop.place / file.name.replace(name, names[-1]))
     return names
@@ -47,8 +47,8 @@ def calls(monkeypatch):
     counted = Counter()
 
     def count(method):
-        real = getattr(FolderPlace, method)
-        monkeypatch.setattr(FolderPlace, method, lambda *words: counted.update([method]) or real(*words))
+        real = getattr(DirectoryLocation, method)
+        monkeypatch.setattr(DirectoryLocation, method, lambda *words: counted.update([method]) or real(*words))
 
     for method in ("sizes", "read", "head"):
         count(method)

@@ -34,9 +34,9 @@ def test_updated_sender_keeps_its_location_and_proxy(release):
     bucket = read_released(release, "send_s3.sh", URL="'https://s3.example/a b'")
     proxy = read_released(release, "use_proxy.sh")
     folder = read_released(release, "send_folder.sh", FOLDER="'/mnt/a to=b'", MARK=MARK)
-    assert scripts.rebuild_sender(bucket) == scripts.send_to_s3("https://s3.example/a b")
-    assert scripts.rebuild_sender(proxy + bucket) == scripts.send_to_s3("https://s3.example/a b", proxy=True)
-    assert scripts.rebuild_sender(folder) == scripts.send_to_folder("/mnt/a to=b")
+    assert scripts.rebuild_upload_script(bucket) == scripts.render_s3_upload("https://s3.example/a b")
+    assert scripts.rebuild_upload_script(proxy + bucket) == scripts.render_s3_upload("https://s3.example/a b", proxy=True)
+    assert scripts.rebuild_upload_script(folder) == scripts.send_to_folder("/mnt/a to=b")
 
 
 @pytest.mark.parametrize("release", ["0.3.0", "0.5.0"])

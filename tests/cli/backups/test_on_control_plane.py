@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.backup.on_control_plane import STORED, build_listing_command
-from sloth.backup.recent import read_recent
-from sloth.backup.scripts import send_to_control_plane
+from sloth.backup.recent import read_recent_backups
+from sloth.backup.scripts import render_local_storage_script
 from sloth.backup.timer import OWN, UNITS
 from sloth.config.load import load
 from tests.cli.backups.conftest import SERVER_UNIT
@@ -94,7 +94,7 @@ def test_backup_is_listed_beside_manual_ones_and_restored(shop, world, data, ord
 def test_status_sees_them_and_misses_none_that_made_room(shop, world, data, stored):
     def read():
         listing = shop.shell("cp-1", build_listing_command(64)).out
-        return read_recent(world.options, load([world.spec]).spec, world.state.load(), listings=[("cp-1", listing)])
+        return read_recent_backups(world.options, load([world.spec]).spec, world.state.load(), listings=[("cp-1", listing)])
 
     first, second = fire(shop), fire(shop)
     assert len(data("backup list")["backups"]) == 2 and read().rows[0].state == "whole"
@@ -187,7 +187,7 @@ def test_limits_follow_the_eviction_thresholds_of_the_spec(world):
         "evictionHard": {"nodefs.available": "30%", "imagefs.available": "100%"},
         "evictionSoft": {"nodefs.available": "2Gi"},
     }
-    script = send_to_control_plane(replace(spec, kubernetes=replace(spec.kubernetes, kubelet=kubelet)))
+    script = render_local_storage_script(replace(spec, kubernetes=replace(spec.kubernetes, kubelet=kubelet)))
     assert "eviction_percent=30 eviction_kib=2097152 " in script
 
 

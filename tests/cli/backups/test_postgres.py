@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.scripts import fill
+from sloth.backup.scripts import render_template
 from tests.cli.backups.database import run_hooks_in
 from tests.cli.backups.test_labelled_claims import add_claim, unpack_copy
 from tests.kube.workloads.conftest import eventually
@@ -20,7 +20,7 @@ from tests.postgres_server import Postgres
 COVERS = ("sloth/applications/postgres.py", "addons/postgres", "sloth/backup/copy_postgres.sh")
 
 pytestmark = pytest.mark.needs("openssl", "jq")
-COPY = ("sh", "-c", fill("copy_postgres.sh"), "sh")
+COPY = ("sh", "-c", render_template("copy_postgres.sh"), "sh")
 COPY_WITHOUT_SIGNALS = ("sh", "-c", f"kill() {{ false; }}\n{COPY[2]}", "sh")  # as under the AppArmor of Ubuntu 26.04
 BALANCED = "select (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history)"
 COUNT = "select count(*) from pgbench_history"
@@ -86,7 +86,7 @@ def test_dump_fills_an_empty_database_as_the_steps_for_another_major_say(server)
 
 def read_base(folder):
     """Start the node's reader in that folder."""
-    words = ["perl", "-e", fill("wal/read_base.pl"), folder.with_name("result")]
+    words = ["perl", "-e", render_template("wal/read_base.pl"), folder.with_name("result")]
     return subprocess.Popen(words, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
 

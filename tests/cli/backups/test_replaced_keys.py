@@ -15,7 +15,7 @@ from sloth.backup.cluster_keys import (
     PUBLISHED_AUTHORITIES,
     SIGNING_KEY,
     find_key_files,
-    read_key_entries,
+    read_snapshot_key_entries,
 )
 from sloth.errors import StepError
 from sloth.kube import ApiError
@@ -284,7 +284,7 @@ def test_newest_revision_counts_wherever_blocks_end(monkeypatch):
     monkeypatch.setattr(cluster_keys, "_BLOCK", 200)
     entries = write_entry(3, OLD) + write_entry(9, NEW) + write_entry(4, OLD)
     for padding in range(200):
-        assert read_key_entries(io.BytesIO(bytes(padding) + entries)) == {PUBLISHED_AUTHORITIES: NEW.encode()}
+        assert read_snapshot_key_entries(io.BytesIO(bytes(padding) + entries)) == {PUBLISHED_AUTHORITIES: NEW.encode()}
 
 
 def test_each_distribution_backs_up_the_files_that_are_compared():

@@ -5,7 +5,7 @@ import tempfile
 from contextlib import ExitStack
 from types import SimpleNamespace
 
-from sloth.applications.streaming import drop_lost_slot, find_idle_replicas
+from sloth.applications.streaming import drop_lost_slot, find_non_streaming_replicas
 from tests.copies import ready
 from tests.kube.workloads.conftest import eventually
 from tests.postgres_server import AS_USER, Postgres
@@ -44,18 +44,18 @@ def test_replica_with_a_lost_slot_accepts_sessions_and_its_successor_streams(tmp
         primary.ask(f"select pg_reload_conf(); {CREATE_SLOT}")
         copy()
         stack.callback(control, "stop", "-m", "immediate")
-        eventually(lambda: find_idle_replicas(client, DATABASE, PODS) == {})
+        eventually(lambda: find_non_streaming_replicas(client, DATABASE, PODS) == {})
         control("stop")
-        assert find_idle_replicas(client, DATABASE, PODS) == {"db-2": False}
+        assert find_non_streaming_replicas(client, DATABASE, PODS) == {"db-2": False}
         for _ in range(4):
             primary.ask("select pg_logical_emit_message(true, 'a', 'b'); select pg_switch_wal(); checkpoint")
         control("start")  # waits until it accepts sessions, which is all that the operator's probe asks for
-        assert find_idle_replicas(client, DATABASE, PODS) == {"db-2": True}
+        assert find_non_streaming_replicas(client, DATABASE, PODS) == {"db-2": True}
 
         control("stop")
         shutil.rmtree(folder)
         copy()
-        assert find_idle_replicas(client, DATABASE, PODS) == {"db-2": True}
+        assert find_non_streaming_replicas(client, DATABASE, PODS) == {"db-2": True}
         drop_lost_slot(client, "shop", "db-1", "db-2")
         primary.ask(CREATE_SLOT)  # as the operator does
-        eventually(lambda: find_idle_replicas(client, DATABASE, PODS) == {})
+        eventually(lambda: find_non_streaming_replicas(client, DATABASE, PODS) == {})

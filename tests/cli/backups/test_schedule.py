@@ -12,14 +12,14 @@ import pytest
 
 from sloth.backup import node_files, scripts
 from sloth.backup.catalogue import catalogue
-from sloth.backup.keys import sign
-from sloth.backup.manifest import split
-from sloth.backup.places import FolderPlace
-from sloth.backup.record import with_scheduled
+from sloth.backup.keys import append_signature
+from sloth.backup.manifest import split_signature
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.record import with_installed_schedule
 from sloth.backup.timer import OWN, UNITS
 from sloth.health.metrics import BACKUP_PROBE, CLAIMS_PROBE
 from sloth.model.facts import Facts
-from sloth.operations.backup.reporting import write_judgement
+from sloth.operations.backup.reporting import format_backup_status
 from tests.cli.backups.conftest import SERVER_UNIT
 from tests.cli.volumes.conftest import HOSTNAME, affinity
 from tests.kube.workloads.conftest import eventually
@@ -87,7 +87,7 @@ def test_saved_plan_installs_the_schedule_of_a_new_cluster(world, data, tmp_path
 
 def test_schedule_that_nodes_cannot_follow_is_a_warning_and_keeps_their_timer(shop, world, sloth, data):
     world.host("cp-1").write(TIMER, "of an earlier release")
-    world.state.save(with_scheduled(world.state.load(), "@daily", "s3://b"))
+    world.state.save(with_installed_schedule(world.state.load(), "@daily", "s3://b"))
     unset = {"accessKey": {"env": "NOT_SET"}, "secretKey": {"env": "NOT_SET"}}
     shop.configure(schedule="@daily", to="s3://b?region=eu", **unset)
     done = sloth("up")
@@ -156,7 +156,9 @@ def test_metrics_of_a_node_know_new_claims_and_damage(shop, worker, world):
     shop.claim("new")
     assert [name for name, value in read_node_metrics(shop).items() if not value] == ["backup.claim.default/new"]
     next(shop.place.glob("*.volume-*")).unlink()
-    (shop.site.run / "judged").write_text(write_judgement(catalogue(FolderPlace(shop.place), "shop", world.state.load())))
+    (shop.site.run / "judged").write_text(
+        format_backup_status(catalogue(DirectoryLocation(shop.place), "shop", world.state.load()))
+    )
     assert list(read_node_metrics(shop).values()) == [0, 0, 0]
 
 
@@ -164,7 +166,7 @@ def test_worker_answers_only_a_fresh_signed_request_for_itself(shop, worker):
     path = base64.b64encode(bytes(shop.claim("orders"))).decode()
 
     def signed(node="work-1", age=0):
-        return sign(f"sloth-volume {node} {int(time.time()) - age} {path}\n".encode(), keys().signing_key)
+        return append_signature(f"sloth-volume {node} {int(time.time()) - age} {path}\n".encode(), keys().signing_key)
 
     def ask(request):
         with socket.create_connection(("127.0.0.1", node_files.VOLUMES_PORT), timeout=60) as connection:
@@ -245,6 +247,6 @@ def test_up_gives_an_earlier_timer_the_state_to_carry(shop, world, data, monkeyp
     assert data("up")["changed"] == ["cp-1"]
     done = shop.fire_timer()
     assert done.ok, done.err
-    manifest = split((shop.place / f"{done.out.splitlines()[-1]}.json").read_bytes()).manifest
+    manifest = split_signature((shop.place / f"{done.out.splitlines()[-1]}.json").read_bytes()).manifest
     history = world.state.load().history
     assert history and (manifest.state_run, manifest.state_saves) == (history.last, history.saves)

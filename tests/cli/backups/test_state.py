@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.keys import make_keys, sign
-from sloth.backup.names import MARK, taken_at
-from sloth.backup.places import FolderPlace
+from sloth.backup.keys import append_signature, generate_backup_keys
+from sloth.backup.names import MARK, parse_backup_time
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.record import with_keys
 from sloth.errors import StateError
 from tests.unit.backup.material import keys
@@ -53,7 +53,7 @@ def states(data, gauges):
         finding = next(finding for finding in status["findings"] if finding["area"] == "backup")
         assert (finding["severity"] == "healthy") == (shown["state"] == "whole")
         metrics = gauges()
-        assert (metrics["sloth_backup_timestamp_seconds"] == taken_at(shown["name"])) == (shown["state"] == "whole")
+        assert (metrics["sloth_backup_timestamp_seconds"] == parse_backup_time(shown["name"])) == (shown["state"] == "whole")
         [measured] = [name.split()[1] for name, value in metrics.items() if name.startswith("sloth_backup_state") and value]
         listed = data("backup list")["backups"][0]["state"]
         pruned = data("backup prune --dry-run")["states"][shown["name"]]
@@ -102,7 +102,7 @@ def test_prune_reads_what_it_relies_on(shop, data, suffix):
 def test_replaced_backup_is_not_verified_by_an_older_one(shop, data, envelope, states):
     data("backup create")
     manifest = shop.place / f"{data('backup create')['name']}.json"
-    manifest.write_bytes(sign(manifest.read_bytes().splitlines()[0] + b" \n", keys().signing_key))
+    manifest.write_bytes(append_signature(manifest.read_bytes().splitlines()[0] + b" \n", keys().signing_key))
     assert "was replaced" in envelope("backup", "verify")[1]["errors"][0]["summary"]
     assert states() == {"damaged"}
 
@@ -129,7 +129,7 @@ def test_copies_that_an_earlier_release_stored_behind_a_greeting(shop, data):
         content = b"0 updates\n" + rest
         (shop.place / copy["file"]).write_bytes(content)
         copy.update(size=len(content), sha256=hashlib.sha256(content).hexdigest(), in_use=True)
-        manifest.write_bytes(sign(json.dumps(fields).encode() + b"\n", keys().signing_key))
+        manifest.write_bytes(append_signature(json.dumps(fields).encode() + b"\n", keys().signing_key))
         shop.change_machine()
         [row] = data("backup list")["backups"]
         assert (row["state"], row["size"]) == (state, fields["archive_size"] + len(content))
@@ -158,7 +158,7 @@ def test_backups_without_their_key_are_not_called_damaged(shop, world, data, slo
 def test_backup_of_a_namesake_is_never_pruned_or_called_damaged(shop, world, data, sloth):
     shop.configure(keep={"last": 1})
     theirs = [data("backup create")["name"] for _ in range(2)]
-    world.state.save(with_keys(replace(world.state.load(), backup={}), make_keys("shop")))
+    world.state.save(with_keys(replace(world.state.load(), backup={}), generate_backup_keys("shop")))
     assert data("status", None)["backup"] is None
     text = sloth("backup", "prune", "--yes").stdout
     assert f"{theirs[1]} is unknown" in text and "damaged" not in text
@@ -171,7 +171,7 @@ def test_backups_of_a_node_displace_a_manual_one_only_with_consent(shop, data, s
     older, manual, false = (data("backup create")["name"] for _ in range(3))
     genuine, forged = (json.loads((shop.place / f"{name}.json").read_bytes().splitlines()[0]) for name in (manual, false))
     line = json.dumps({**forged, "seal": genuine["seal"]}).encode() + b"\n"
-    (shop.place / f"{false}.json").write_bytes(sign(line, keys().signing_key))
+    (shop.place / f"{false}.json").write_bytes(append_signature(line, keys().signing_key))
     (shop.place / "shop.inventory").unlink()
     shop.change_machine()
     assert data("backup prune --yes")["deleted"] == [older]
@@ -218,12 +218,12 @@ def test_status_says_whether_a_restore_elsewhere_would_work(shop, sloth, tmp_pat
 def test_key_that_may_not_read_still_makes_backups(shop, data, monkeypatch):
     data("backup create")
     (shop.place / "shop-0.lineage").touch()
-    read = FolderPlace.read
+    read = DirectoryLocation.read
 
     def refuse(place, name):
         if name != MARK:
             raise StateError("state/denied", "access denied", hint="sloth doctor")
         return read(place, name)
 
-    monkeypatch.setattr(FolderPlace, "read", refuse)
+    monkeypatch.setattr(DirectoryLocation, "read", refuse)
     assert data("backup create")["state"] == "whole"

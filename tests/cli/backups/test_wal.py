@@ -11,8 +11,8 @@ from contextlib import ExitStack
 import pytest
 
 from sloth.backup.names import MARK
-from sloth.backup.recent import read_recent
-from sloth.backup.scripts import REPLACED_IN_ETCD, RUN, fill
+from sloth.backup.recent import read_recent_backups
+from sloth.backup.scripts import REPLACED_IN_ETCD, RUN, render_template
 from sloth.runtime.spec import load
 from tests.cli.backups.database import CLAIM, Database
 from tests.cli.volumes.conftest import run_shell
@@ -262,7 +262,7 @@ def test_segment_that_cannot_be_read_stops_the_start_until_it_can(database, enve
 def test_status_reads_where_a_gap_ends_the_stored_log(shop, database):
     def read_gaps():
         options = shop.world.options
-        chains = read_recent(options, load(options).spec, shop.world.state.load(), ["pv-db"]).wal_chains
+        chains = read_recent_backups(options, load(options).spec, shop.world.state.load(), ["pv-db"]).wal_chains
         return [volume for volume, chain in chains.items() if chain.has_gap]
 
     for note in "bc":
@@ -358,7 +358,7 @@ def test_log_in_a_bucket_is_restored(shop, unstarted, data, restore, aws, monkey
         unstarted.write(note)
         unstarted.ship()
     if is_relayed:
-        monkeypatch.setattr("sloth.backup.places.BucketPlace.presign", lambda *_: None)
+        monkeypatch.setattr("sloth.backup.places.BucketLocation.presign", lambda *_: None)
     assert restore(is_gone=True)[0] == list("abc")
 
 
@@ -418,7 +418,7 @@ def test_shipping_is_no_change_of_a_stopped_databases_files(tmp_path):
     (tmp_path / "volume/rows").touch()
     (tmp_path / "zstd").write_text(f'#!/bin/sh\ntouch {tmp_path}/volume/.sloth-backup-wal/$$; exec {shutil.which("zstd")} "$@"\n')
     (tmp_path / "zstd").chmod(0o755)
-    fingerprint = ["sh", "-c", fill("unpack_volume.sh"), "sh", "fingerprint", "-", tmp_path / "volume"]
+    fingerprint = ["sh", "-c", render_template("unpack_volume.sh"), "sh", "fingerprint", "-", tmp_path / "volume"]
     before = subprocess.check_output(fingerprint)
     pack = pack_command(str(tmp_path / "volume"), keys().certificate)
     subprocess.run(["sh", "-c", f"PATH={tmp_path}:$PATH {pack} >/dev/null"], check=True)

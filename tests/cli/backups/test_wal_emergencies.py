@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from sloth.applications.postgres import render_database
-from sloth.backup.scripts import RUN, fill
+from sloth.backup.scripts import RUN, render_template
 from sloth.catalogue.render import DATABASE, MAJOR
 from tests.cli.backups.database import CLAIM
 from tests.cli.backups.test_wal import count_backups, database, refuse, restore, stack, unstarted  # noqa: F401
@@ -124,7 +124,10 @@ def test_restore_by_the_release_unpacks_todays_batches_and_todays_pod_replays_th
     database.ship()
     released = show_released("da5bc58e", "sloth/backup/wal/unpack_log.sh").replace("read -r count", "read -r _ count")
     verbs = 'begin_wal() { :; }\nadd_wal() { unpack_log ""; }\nend_wal() { unpack_log "$3"; }\nstart_wal_delivery() { :; }\n'
-    monkeypatch.setattr("sloth.backup.unpack.fill", lambda name: released + verbs if name == "wal/unpack_log.sh" else fill(name))
+    monkeypatch.setattr(
+        "sloth.backup.unpack.render_template",
+        lambda name: released + verbs if name == "wal/unpack_log.sh" else render_template(name),
+    )
     lose_and_restore(database, envelope, "--at", target)
     assert all(re.fullmatch("until|[0-9A-F]{24}", path.name) for path in database.folder.glob(".sloth-replay/*"))
     assert database.read() == list("abcdefghijk")
@@ -164,7 +167,7 @@ def test_restore_fails_while_the_database_does_not_start(shop, database, envelop
     [server] = (item for item in render_database("db", "default", {}, {}) if item["kind"] == "StatefulSet")
     shop.storage.client.create(server)  # no controller gives it a pod
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.cluster.claims.databases._MAX_SILENCE", 0)
+        patch.setattr("sloth.cluster.claims.databases._MAX_SECONDS_STALLED", 0)
         assert run() == "volumes/database-not-ready"
     monkeypatch.setattr("sloth.cluster.claims.databases.sleep", interrupt)
     assert run() == "run/interrupted"

@@ -6,15 +6,22 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import keyring, keys_of, lacks_private_key, record_after_delete, with_keys, without_private_keys
-from sloth.backup.rotation import make_successor, with_successor
-from sloth.model.missed import BACKUP_KEY, without_missed
+from sloth.backup.record import (
+    get_current_keys,
+    get_keyring,
+    lacks_private_key,
+    record_after_delete,
+    with_keys,
+    without_private_keys,
+)
+from sloth.backup.rotation import generate_successor_keys, with_successor_keys
+from sloth.model.missed import BACKUP_KEY, clear_missed_changes
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.runtime.sync import catch_up
-from sloth.runtime.sync.private_parts import add_private_parts, remove_private_parts
+from sloth.runtime.sync.private_parts import remove_local_data, restore_local_data
 from sloth.state.export_file import Export
-from sloth.state.places import state_at
+from sloth.state.places import open_state_store
 from tests.cli.test_two_computers import Computer
 from tests.unit.backup.material import keys, list_opened
 
@@ -36,7 +43,7 @@ PLAIN = "--show-secrets --yes"
 @pytest.fixture
 def team(shop, world, sloth, monkeypatch):
     """The owner's export makes the key, after the colleague has got the state."""
-    monkeypatch.setattr("sloth.operations.state.first_key.make_keys", lambda _: keys())
+    monkeypatch.setattr("sloth.operations.state.first_key.generate_backup_keys", lambda _: keys())
     world.state.save(replace(world.state.load(), backup={}))
     owner, colleague = Computer(world, sloth, "data"), Computer(world, sloth, "desktop")
     owner.must(f"state export first.json {PLAIN}")
@@ -47,24 +54,24 @@ def test_colleague_gets_the_key_from_the_nodes(team):
     owner, colleague = team
     colleague.must("backup create")
     colleague.must("backup verify")
-    assert keyring(colleague.record) == keyring(owner.record) == (keys(),)
+    assert get_keyring(colleague.record) == get_keyring(owner.record) == (keys(),)
 
 
 def test_a_node_cannot_replace_a_private_key():
     own = with_keys(Record(cluster="shop"), keys())
-    assert keyring(add_private_parts(with_keys(own, replace(keys(), key=Secret("other"))), own)) == (keys(),)
+    assert get_keyring(restore_local_data(with_keys(own, replace(keys(), key=Secret("other"))), own)) == (keys(),)
 
 
 def test_replica_lacks_the_new_key_while_a_server_encrypts_for_the_old_key(shop, world):
-    record = with_successor(world.state.load(), make_successor(world.state.load()))
-    assert lacks_private_key(remove_private_parts(Export(record=record)).record)
-    record = without_missed(record, ["cp-1"], [BACKUP_KEY])
-    assert keyring(remove_private_parts(Export(record=record)).record) == keyring(record)
+    record = with_successor_keys(world.state.load(), generate_successor_keys(world.state.load()))
+    assert lacks_private_key(remove_local_data(Export(record=record)).record)
+    record = clear_missed_changes(record, ["cp-1"], [BACKUP_KEY])
+    assert get_keyring(remove_local_data(Export(record=record)).record) == get_keyring(record)
 
 
 def test_colleague_without_the_key_makes_backups_that_the_first_export_opens(shop, team, data, envelope, monkeypatch):
     owner, colleague = team
-    monkeypatch.setattr(catch_up, "add_private_parts", lambda copy, own: add_private_parts(without_private_keys(copy), own))
+    monkeypatch.setattr(catch_up, "restore_local_data", lambda copy, own: restore_local_data(without_private_keys(copy), own))
     for computer in (colleague, owner, colleague):
         assert "inventory" not in computer.must("backup create").output
     assert len(list_opened(shop.place, keys())) == 3
@@ -72,7 +79,7 @@ def test_colleague_without_the_key_makes_backups_that_the_first_export_opens(sho
     shop.configure(schedule="@daily")
     colleague.must("up")
     owner.must("up")
-    assert (keyring(owner.record), keyring(colleague.record)) == ((keys(),), (replace(keys(), key=None),))
+    assert (get_keyring(owner.record), get_keyring(colleague.record)) == ((keys(),), (replace(keys(), key=None),))
     seen = [{found["code"] for found in json.loads(each("status --json").stdout)["data"]["findings"]} for each in team]
     assert seen[0] == seen[1]
     assert record_after_delete(colleague.record) is None
@@ -84,7 +91,7 @@ def test_colleague_without_the_key_makes_backups_that_the_first_export_opens(sho
     assert "lacks the private backup key" in colleague.must(f"state export public.json {PLAIN}").output
     assert owner.fails("state import --backup-keys public.json")["code"] == "backup/no-key"
     owner.must("state import public.json --yes")
-    assert keyring(owner.record) == (keys(),)
+    assert get_keyring(owner.record) == (keys(),)
     colleague.must("state import --backup-keys first.json")
     colleague.must("backup verify")
 
@@ -94,13 +101,13 @@ def test_colleagues_rotation_reaches_the_owner(team, data):
     old = data("backup create")["name"]
     colleague.must("certs rotate --backup-key --yes")
     owner.must("backup create")
-    assert keyring(owner.record) == (keys_of(colleague.record), keys())
+    assert get_keyring(owner.record) == (get_current_keys(colleague.record), keys())
     owner.must(f"backup verify {old}")
     owner.must("backup verify")
 
 
 def test_export_warns_if_the_nodes_do_not_get_its_key(shop, world, sloth, monkeypatch):
-    monkeypatch.setattr("sloth.operations.state.first_key.make_keys", lambda _: keys())
+    monkeypatch.setattr("sloth.operations.state.first_key.generate_backup_keys", lambda _: keys())
     world.state.save(replace(world.state.load(), backup={}))
     owner, colleague = Computer(world, sloth, "data"), Computer(world, sloth, "desktop")
     with colleague.open_run() as context:
@@ -108,14 +115,14 @@ def test_export_warns_if_the_nodes_do_not_get_its_key(shop, world, sloth, monkey
         assert "the nodes do not know" in owner.must(f"state export first.json {PLAIN}").output
     owner.must("up")
     colleague.must("backup create")
-    assert list_opened(shop.place, keys_of(owner.record))
+    assert list_opened(shop.place, get_current_keys(owner.record))
 
 
 def test_key_that_a_clone_makes_outlives_the_clone(shop, world, sloth):
     record = world.state.save(replace(world.state.load(), backup={}))
     owner, runner = Computer(world, sloth, "data"), Computer(world, sloth, "runner")
-    state_at("", runner.home, record.cluster).save(add_private_parts(record, Record(cluster=record.cluster)))
+    open_state_store("", runner.home, record.cluster).save(restore_local_data(record, Record(cluster=record.cluster)))
     runner.must("backup create")
     shutil.rmtree(runner.home)
     owner.must("up")
-    assert list_opened(shop.place, keys_of(owner.record)) and not owner.record.is_fetched
+    assert list_opened(shop.place, get_current_keys(owner.record)) and not owner.record.is_fetched

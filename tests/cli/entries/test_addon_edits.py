@@ -4,14 +4,14 @@ import pytest
 
 from sloth.config.edit_addons import disable_addon, enable_addons
 from sloth.config.load import load
-from sloth.config.templates import first_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import ConfigError, UsageError
-from sloth.fleet.spec_source import list_edits
+from sloth.fleet.spec_source import list_unapplied_edits
 from sloth.kube import Client
 from sloth.model.options import Options
 from sloth.operations.addons.actions import add_addons
 from sloth.operations.addons.set_values import parse_settings
-from sloth.operations.addons.spec_edit import is_wanted, plan_addition, plan_removal
+from sloth.operations.addons.spec_edit import is_addon_enabled, plan_addition, plan_removal
 
 COVERS = (
     "sloth/operations/addons/spec_edit.py",
@@ -35,8 +35,8 @@ def test_file_and_cluster_change_together(greeted):
         assert (world.spec.read_bytes(), world.state.load().addons) == before
         greeted.works(f"sloth addons {line}")
         loaded, record = load([world.spec]), world.state.load()
-        assert is_wanted(loaded.spec, "hello") == ("hello" in record.addons) == is_installed
-        assert list_edits(loaded, record) == []
+        assert is_addon_enabled(loaded.spec, "hello") == ("hello" in record.addons) == is_installed
+        assert list_unapplied_edits(loaded, record) == []
     with Client(greeted.server.connection) as client:
         assert client.get("configmaps", "hello", "kube-system")["data"]["text"] == "12"
 
@@ -51,7 +51,7 @@ def test_refusals_leave_the_file(greeted, monkeypatch):
     refused("add hello --set txt=a", "config/unknown-key")
     refused("add hello other --set text=a", "usage/not-together")
     greeted.world.addons("[hello]")
-    monkeypatch.setattr("sloth.runtime.confirmation.ask", lambda *_: False)
+    monkeypatch.setattr("sloth.runtime.confirmation.ask_yes_no", lambda *_: False)
     refused("remove hello", "usage/not-confirmed")
     greeted.works("sloth addons remove hello --yes")
     with Client(greeted.server.connection) as client:
@@ -64,10 +64,10 @@ def test_refusals_leave_the_file(greeted, monkeypatch):
 )
 @pytest.mark.parametrize(("encoding", "newline"), [("utf-8", "\n"), ("utf-16", "\r\n")])
 def test_edits_keep_every_other_line(tmp_path, addons, encoding, newline):
-    spec, text = tmp_path / "sloth.yaml", (first_spec("shop") + addons).replace("\n", newline)
+    spec, text = tmp_path / "sloth.yaml", (render_starter_spec("shop") + addons).replace("\n", newline)
     spec.write_bytes(text.encode(encoding))
     added = enable_addons(load([spec]), ["traefik"], {})
-    assert is_wanted(added.loaded.spec, "traefik")
+    assert is_addon_enabled(added.loaded.spec, "traefik")
     spec.write_bytes(added.texts[str(spec)])
     removed = disable_addon(added.loaded, "traefik", is_default=False)
     assert removed.texts[str(spec)].decode(encoding).removesuffix(f"  addons:{newline}") == text
@@ -75,7 +75,7 @@ def test_edits_keep_every_other_line(tmp_path, addons, encoding, newline):
 
 def test_a_default_is_switched_off_and_the_pod_network_is_not(tmp_path):
     spec = tmp_path / "sloth.yaml"
-    spec.write_text(first_spec("shop") + "  network: {cni: cilium}\n")
+    spec.write_text(render_starter_spec("shop") + "  network: {cni: cilium}\n")
     loaded = load([spec])
     assert plan_removal(Options(), loaded, None, "cilium") is None
     [entry] = plan_removal(Options(), loaded, None, "metrics-server").loaded.spec.addons
@@ -92,7 +92,7 @@ def test_settings_keep_text_as_text():
 
 def test_an_addition_before_the_first_up_says_what_it_did(tmp_path):
     spec, overlay = tmp_path / "sloth.yaml", tmp_path / "test.yaml"
-    spec.write_text(first_spec("shop"))
+    spec.write_text(render_starter_spec("shop"))
     overlay.write_text("metadata: {name: test}\n")
     for files, settings, words in (
         ([spec], ["replicas=2"], "added metrics-server, and set replicas\n"),
@@ -106,7 +106,7 @@ def test_an_addition_before_the_first_up_says_what_it_did(tmp_path):
 def test_a_removal_asks_with_its_edit(greeted, monkeypatch):
     greeted.world.addons("[hello]")
     questions = []
-    monkeypatch.setattr("sloth.runtime.confirmation.ask", lambda _, question: questions.append(question))
+    monkeypatch.setattr("sloth.runtime.confirmation.ask_yes_no", lambda _, question: questions.append(question))
     assert greeted.document("sloth addons remove hello")[0] == 2
     assert "switched hello off" in questions[0]
 

@@ -44,9 +44,9 @@ def test_an_addon_without_what_it_requires(greeted):
     folder = greeted.world.directory / "addons" / "hello" / "addon.yaml"
     folder.write_text(folder.read_text() + "requires: [storage]\n")
     greeted.world.addons("[hello]")
-    from sloth.catalogue.folder import addon
+    from sloth.catalogue.folder import load_addon
 
-    addon.cache_clear()
+    load_addon.cache_clear()
     greeted.fails("sloth validate", "config/addon-requires")
     greeted.world.addons("[]")
     greeted.follow("config/addon-requires", NAME="hello")
@@ -54,11 +54,11 @@ def test_an_addon_without_what_it_requires(greeted):
 
 def newest(greeted, text):
     """Have the catalogue offer another newest version."""
-    from sloth.catalogue.folder import addon
+    from sloth.catalogue.folder import load_addon
 
     folder = greeted.world.directory / "addons" / "hello" / "addon.yaml"
     folder.write_text(folder.read_text().replace("versions: [", f"versions: [{text}, "))
-    addon.cache_clear()
+    load_addon.cache_clear()
 
 
 def test_a_version_that_the_spec_names(greeted):
@@ -79,13 +79,13 @@ def test_an_addon_that_does_not_work_yet(greeted, monkeypatch):
     folder = greeted.world.directory / "addons" / "hello" / "addon.yaml"
     given = folder.read_text()
     folder.write_text(given + "ready: [{get: kube-system/hello:80/healthz}]\n")
-    from sloth.catalogue.folder import addon
+    from sloth.catalogue.folder import load_addon
 
-    addon.cache_clear()
-    monkeypatch.setattr("sloth.catalogue.live.INSISTING", 0.0)
+    load_addon.cache_clear()
+    monkeypatch.setattr("sloth.catalogue.live.FAIL_TIMEOUT", 0.0)
     greeted.world.addons("[hello]")
     greeted.fails("sloth addons apply hello", "addons/not-ready")
     folder.write_text(given)
-    addon.cache_clear()
+    load_addon.cache_clear()
     greeted.follow("addons/not-ready")
     greeted.works("sloth addons apply hello")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from sloth.backup.names import ARCHIVE
-from sloth.backup.record import Restoring, keyring, with_keys, with_restoring
+from sloth.backup.record import UnfinishedRestore, get_keyring, with_keys, with_unfinished_restore
 from tests.unit.backup.material import keys
 from tests.unit.commands import member_flow
 from tests.unit.commands.restore_flow import SERVERS
@@ -65,7 +65,7 @@ def test_the_key_to_backups_is_in_an_exported_record_only(shop, entry):
 
 
 def test_a_restore_that_was_cut_off(shop):
-    change(shop, lambda record: with_restoring(record, Restoring(name=shop.backup, begun=1, node=SERVERS[0])))
+    change(shop, lambda record: with_unfinished_restore(record, UnfinishedRestore(name=shop.backup, begun=1, node=SERVERS[0])))
     hint = shop.fails("sloth up", "backup/restore-unfinished")
     assert shop.told("backup/restore-unfinished") == ["sloth up"], "it only names what was refused"
     shop.works(hint)
@@ -182,14 +182,14 @@ def test_a_protected_cluster(shop):
     shop.fails("sloth down", "down/protected")
     shop.world.write(control=3, workers=1)
     shop.follow("down/protected")
-    assert keyring(shop.world.state.load())
+    assert get_keyring(shop.world.state.load())
 
 
 def test_an_upgrade_needs_no_private_backup_key(old):
     public = replace(keys(), key=None)
     change(old, lambda record: with_keys(record, public))
     old.works("sloth upgrade apply")
-    assert keyring(old.world.state.load()) == (public,)
+    assert get_keyring(old.world.state.load()) == (public,)
 
 
 def test_a_spec_with_a_newer_version(old):

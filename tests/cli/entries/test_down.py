@@ -6,7 +6,7 @@ COVERS = ("sloth/phases/crossplane_guard.py", "sloth/cluster/down_action.py")
 
 
 def test_cluster_stays_while_crossplane_manages_something(demo, monkeypatch):
-    monkeypatch.setattr(crossplane_guard, "list_managed", lambda *_: ["clusters.eks.aws.m.upbound.io default/shop"])
+    monkeypatch.setattr(crossplane_guard, "list_managed_resources", lambda *_: ["clusters.eks.aws.m.upbound.io default/shop"])
     demo.fails("sloth down --yes", "addons/crossplane-in-use")
     demo.works("sloth nodes list")
     demo.follow("addons/crossplane-in-use")

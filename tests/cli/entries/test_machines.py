@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.pulumi.faults import translate
+from sloth.pulumi.faults import translate_failure
 
 COVERS = ("sloth/pulumi/faults.py",)
 
@@ -40,7 +40,7 @@ def once(monkeypatch, machines, method, error):
 @pytest.mark.parametrize("code", [*CLOUDS, *OTHERS])
 def test_machines_that_were_not_made(demo, monkeypatch, code):
     text = CLOUDS.get(code)
-    error = translate("hcloud", "up", [text], "") if text else MachinesError(code, "it was refused", hint="sloth up")
+    error = translate_failure("hcloud", "up", [text], "") if text else MachinesError(code, "it was refused", hint="sloth up")
     demo.world.write(workers=3)
     once(monkeypatch, demo.world.machines, "apply", error)
     demo.fails("sloth up", code)

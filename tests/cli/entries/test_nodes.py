@@ -10,7 +10,7 @@ from sloth.errors import KubernetesError, StepError
 from sloth.kube.wire import Answer
 from sloth.model.node import Login
 from sloth.model.step import Result
-from sloth.ssh.errors import flooded, overdue
+from sloth.ssh.errors import timeout_error, too_much_output_error
 from tests.unit.commands import member_flow, toy_api
 from tests.unit.commands.toy import HANDLERS
 
@@ -93,8 +93,8 @@ def test_a_host_that_is_not_fit(joining, monkeypatch, code):
     [
         ("step/failed", 7),
         ("step/timed-out", 124),
-        ("step/overdue", overdue(LOGIN, "join", 60, b"")),
-        ("step/too-much-output", flooded(LOGIN, "join", 1 << 26)),
+        ("step/overdue", timeout_error(LOGIN, "join", 60, b"")),
+        ("step/too-much-output", too_much_output_error(LOGIN, "join", 1 << 26)),
         ("artifacts/digest-mismatch", Result(exit=66, err="sloth-error artifacts/digest-mismatch runc/v1/runc is another file")),
         ("artifacts/missing-in-mirror", Result(exit=66, err="sloth-error artifacts/missing-in-mirror runc/v1/runc is not there")),
         ("kubeadm/no-join-token", KubernetesError("kubeadm/no-join-token", "no token", hint="sloth up")),

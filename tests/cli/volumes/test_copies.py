@@ -9,7 +9,7 @@ import pytest
 from sloth.backup.coverage import parse_claims
 from sloth.catalogue.render import LABEL
 from sloth.errors import KubernetesError
-from sloth.health.addons import list_observed
+from sloth.health.addons import list_observed_entries
 from sloth.health.applications.observer import ApplicationObserver
 from sloth.kube import threads
 from sloth.model.copies import COPY_OF
@@ -19,7 +19,7 @@ from sloth.model.updates import Updates
 from sloth.phases.copies import await_switchover, wait_before_drain
 from sloth.phases.local_volumes import list_volumes
 from sloth.phases.rolling.checks import check_nodes
-from sloth.phases.rolling.overview import NodeSeen, Overview
+from sloth.phases.rolling.overview import ObservedNode, Overview
 from tests.copies import DATABASES, Copies
 
 COVERS = (
@@ -195,8 +195,8 @@ def test_a_removal_does_not_begin_while_another_copy_is_missing(world, copies, e
 def test_a_copy_that_fails_during_the_drain_stops_the_removal(world, copies, envelope, monkeypatch):
     from sloth.phases import drain
 
-    drained = drain._drained
-    monkeypatch.setattr(drain, "_drained", lambda *arguments: (drained(*arguments), fail(copies, "db-1")))
+    drained = drain._drain_node
+    monkeypatch.setattr(drain, "_drain_node", lambda *arguments: (drained(*arguments), fail(copies, "db-1")))
     machines = world.machines.survey()
     _, document = envelope("nodes", "remove", "work-2", "--yes")
     assert codes(document) == ["volumes/would-be-lost"]
@@ -250,7 +250,7 @@ def test_a_drain_is_refused_before_the_cordon(copies, envelope, verb):
 
 @pytest.mark.parametrize("is_resumed", [False, True])
 def test_a_rolling_operation_does_not_begin_while_a_copy_is_missing(is_resumed):
-    node = NodeSeen(name="a", version="v1", ready=True, cordoned=is_resumed, drained=is_resumed)
+    node = ObservedNode(name="a", version="v1", ready=True, cordoned=is_resumed, drained=is_resumed)
     seen = Overview(nodes={"a": node}, missing_copies=("shop/db has 2 of 3 copies ready",))
     assert [each.code for each in check_nodes(seen, {"a": ""}, [], "kubelet")] == ([] if is_resumed else ["volumes"])
 
@@ -328,7 +328,7 @@ def report_replicas(copies):
     spec = {"selector": {"matchLabels": {"app": "db"}}, "template": template}
     copies.client.apply({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": meta, "spec": spec}, force=True)
     entry = AddonSpec(name="db", use="postgres", namespace="default", values={"replicas": 3})
-    observed = list_observed(ClusterSpec(name="", addons=(entry,)), Record(cluster="", addons={"db": "18"}))
+    observed = list_observed_entries(ClusterSpec(name="", addons=(entry,)), Record(cluster="", addons={"db": "18"}))
     return [(each.code, each.hint) for each in ApplicationObserver(copies.client, {}).observe(observed)["db"].faults]
 
 

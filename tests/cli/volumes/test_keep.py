@@ -8,12 +8,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.names import make_kept_name, volume_file
-from sloth.backup.record import keyring, with_keys
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.names import build_volume_filename, make_kept_volume_name
+from sloth.backup.record import get_keyring, with_keys
+from sloth.backup.volumes import list_kept_volumes
 from sloth.errors import Interrupted, StateError
 from sloth.model.volume import VolumeCopy
-from sloth.runtime.backup_files import KeptCopies
+from sloth.runtime.backup_files import KeptVolumeBackups
 from tests.cli.volumes.test_guard import failure, machine
 from tests.unit.backup.material import keys, pack_command
 from tests.unit.commands import toy
@@ -45,7 +45,7 @@ def orders(world, storage, monkeypatch):
 
     def copy_volume(_context, volume, place, keys):
         """Stand in for the job, which tests/cli/backups/test_kept_copies.py runs."""
-        [node], file = volume.nodes, volume_file(make_kept_name("demo"), 1)
+        [node], file = volume.nodes, build_volume_filename(make_kept_volume_name("demo"), 1)
         (folder / "data").write_text(world.host(node).facts.get("data", "nothing"))
         packed = subprocess.check_output(["sh", "-c", pack_command(volume.path, keys.certificate)])
         (folder / "data").unlink()
@@ -62,8 +62,8 @@ def orders(world, storage, monkeypatch):
     monkeypatch.setattr(toy, "HANDLERS", [*HANDLERS, *toy.HANDLERS])
     for host in world.living().values():
         host.handlers[:0] = [(re.compile(pattern, re.DOTALL), handler) for pattern, handler in HANDLERS]
-    monkeypatch.setattr("sloth.runtime.volume_job.copy_volume", copy_volume)
-    monkeypatch.setattr("sloth.cluster.keep_volumes.make_keys", lambda _: keys())
+    monkeypatch.setattr("sloth.runtime.volume_job.back_up_volume", copy_volume)
+    monkeypatch.setattr("sloth.cluster.keep_volumes.generate_backup_keys", lambda _: keys())
     storage.local("orders", "work-1")
     world.host("work-1").facts["data"] = "orders"
 
@@ -81,7 +81,7 @@ def cut_off(world, envelope, when):
 
 
 def is_kept(world, old):
-    waiting = kept_volumes(world.state.load())
+    waiting = list_kept_volumes(world.state.load())
     return machine(world, "work-1") != old and world.host("work-1").facts.get("data") == "orders" and not waiting
 
 
@@ -98,7 +98,7 @@ def test_computer_without_the_private_backup_key_keeps_volumes(world, envelope):
     old, public = machine(world, "work-1"), replace(keys(), certificate="AAAA", key=None)
     world.state.save(with_keys(world.state.load(), public))
     assert envelope(*REPLACE)[0] == 0 and is_kept(world, old)
-    assert keyring(world.state.load()) == (public,)
+    assert get_keyring(world.state.load()) == (public,)
 
 
 def test_half_cleaned_node_does_not_replace_the_whole_copy(world, envelope):
@@ -128,7 +128,7 @@ def test_full_disk_is_no_reason_to_give_the_copy_up(world, envelope, monkeypatch
 
     old = machine(world, "work-1")
     with monkeypatch.context() as patch:
-        patch.setattr(KeptCopies, "open", full)
+        patch.setattr(KeptVolumeBackups, "open", full)
         assert failure(envelope(*REPLACE, "--lose-volumes"))[1] == "state/disk-full"
     assert envelope("up", "--yes")[0] == 0 and is_kept(world, old)
 

@@ -5,14 +5,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec, ClusterSpec, HostSpec, PoolSpec
-from sloth.node_setup.disks import volume_roots
-from sloth.phases.longhorn import leave_longhorn
-from sloth.phases.rolling.batches import batches
-from sloth.phases.rolling.checks import pools
-from sloth.phases.rolling.overview import read_overview
+from sloth.node_setup.disks import list_volume_root_dirs
+from sloth.phases.longhorn import remove_node_from_longhorn
+from sloth.phases.rolling.batches import split_into_batches
+from sloth.phases.rolling.checks import map_pool_limits
+from sloth.phases.rolling.overview import parse_overview
 from tests.longhorn import Longhorn
 from tests.unit.distributions.kubeadm.clusters import cluster
 
@@ -54,8 +54,8 @@ def test_workers_are_drained_one_at_a_time(world, storage, component, sizes):
     selector = json.dumps({"matchLabels": {"longhorn.io/component": component}})
     sections = {"nodes": [], "servers": [], "workloads": [], "budgets": [f"storage/budget\t0\t1\t1\t1\t\t{selector}"]}
     spec = ClusterSpec(name="demo", pools=(PoolSpec(name="work", role="worker", provider="ssh", count=2),))
-    limits = pools(replace(cluster(1, 2), spec=spec, record=world.state.load()), read_overview(sections, "upgrade"))
-    assert [len(batch) for batch in batches(WORKERS, 2, "100%", canary=False, pools=limits)] == sizes
+    limits = map_pool_limits(replace(cluster(1, 2), spec=spec, record=world.state.load()), parse_overview(sections, "upgrade"))
+    assert [len(batch) for batch in split_into_batches(WORKERS, 2, "100%", canary=False, pools=limits)] == sizes
 
 
 @pytest.mark.parametrize(
@@ -78,13 +78,13 @@ def test_a_spec_with_too_few_nodes_or_copies_gets_a_warning(control, work, value
         ),
         addons=(AddonSpec(name="longhorn", values=values),),
     )
-    warnings = [text for text in addon_warnings(spec, "1.36") if " replica" in text]
+    warnings = [text for text in list_addon_warnings(spec, "1.36") if " replica" in text]
     assert [expected in text for text in warnings] == ([True] if expected else [])
 
 
 def test_a_folder_of_its_own_for_openebs_is_searched_and_waited_for():
     spec = ClusterSpec(name="demo", addons=(AddonSpec(name="openebs", values={"path": "/mnt/data"}),))
-    assert "/mnt/data" in volume_roots(spec)
+    assert "/mnt/data" in list_volume_root_dirs(spec)
 
 
 @pytest.mark.parametrize(
@@ -97,5 +97,5 @@ def test_only_a_working_host_that_joins_again_stays_in_longhorn(world, storage, 
     record = replace(world.state.load(), addons={"longhorn": "v1.12.1"}).with_node("work-1", host={"address": "192.0.2.1"})
     facts = {server.name: Facts(values={"kube.nodes": f"work-1:{state}"})}
     made = replace(made, spec=ClusterSpec(name="demo", pools=(pool,)), record=record, facts=facts)
-    titles = [order.title for order in leave_longhorn(None, server, "work-1", made)]
+    titles = [order.title for order in remove_node_from_longhorn(None, server, "work-1", made)]
     assert titles == ([] if stays else ["remove work-1 from Longhorn"])

@@ -20,9 +20,9 @@ from tests.clouds.plugins import CLOUDS
 def tool():
     """Path and version of the pinned command line; had at once where the store has it."""
     from sloth.pulumi import tool
-    from sloth.pulumi.install import install_tool
+    from sloth.pulumi.install import install_pulumi_cli
 
-    return str(install_tool()), tool.VERSION
+    return str(install_pulumi_cli()), tool.VERSION
 
 
 @pytest.fixture(scope="session")

@@ -64,8 +64,8 @@ class Desk:
 
     def forget(self):
         """Go on at another machine, which shares the engine's state."""
-        for stack in notes.stacks(self.folder / "work"):
-            notes.drop(self.folder / "work", stack)
+        for stack in notes.list_local_stacks(self.folder / "work"):
+            notes.clear_success_marker(self.folder / "work", stack)
 
     def lose_state(self):
         """The engine's state and all notes are gone."""

@@ -10,7 +10,7 @@ import pytest
 
 from sloth.pulumi import notes
 from sloth.pulumi.command import Command
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 from tests.clouds.adapter.test_dns import ABLE, PLAN, desk  # noqa: F401  a fixture
 from tests.clouds.adapter.test_secrecy import leaks
 from tests.clouds.adapter.world import failing
@@ -266,7 +266,7 @@ def test_tags_of_others_survive_an_import(world, interrupted):
     edit(server, labels={**server["labels"], "controller": "yes"})
     if interrupted:
         machines = world.machines()
-        EngineStack(machines.engine, "hcloud").take_over(machines.cloud, {(server.token, "work-3"): server.id})
+        PulumiStack(machines.engine, "hcloud").take_over(machines.cloud, {(server.token, "work-3"): server.id})
     world.up()
     assert resources(world)["work-3"]["labels"]["controller"] == "yes"
     assert plan(world) == set()
@@ -383,9 +383,9 @@ def warnings(world):
 
 
 def lose_state(world, item):
-    with EngineStack(world.engine, world.cloud).editing() as stored:
+    with PulumiStack(world.engine, world.cloud).editing() as stored:
         stored[:] = [resource for resource in stored if (resource["type"], resource.get("id")) != (item.token, item.id)]
-    notes.drop(world.engine.work, world.cloud)
+    notes.clear_success_marker(world.engine.work, world.cloud)
 
 
 def test_a_private_server_is_not_updated_for_what_its_import_cannot_read(elsewhere):

@@ -10,7 +10,7 @@ from sloth.model.phase import ChoosePlacements, MakeMachines, SurveyMachines
 from sloth.model.plan import Plan
 from sloth.phases.machines import Machines
 from sloth.phases.preflight import Preflight
-from sloth.runtime.logins import make_key
+from sloth.runtime.logins import generate_ssh_key
 from sloth.runtime.spec import state_of
 from tests.clouds.adapter.test_drift_commands import fake, sloth  # noqa: F401  a fixture
 from tests.clouds.plugins import CLOUDS
@@ -34,7 +34,7 @@ def up(world):
     )
     machines.record = lambda: player.record
     start = replace(cluster(), spec=world.spec, record=world.record, plan=Plan(leases=(lease("work-1", provider=world.cloud),)))
-    world.record = player.play(Machines(make_key, None), player.play(Preflight(), start)).record
+    world.record = player.play(Machines(generate_ssh_key, None), player.play(Preflight(), start)).record
     placement = world.record.placements(world.cloud)["work-1"]
     return placement["size"], placement["location"]
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 from tests.clouds.adapter.test_drift import VOLUME, delete, resources
 from tests.clouds.adapter.world import failing
 from tests.clouds.plugins import CLOUDS
@@ -31,7 +31,7 @@ def test_worker_comes_and_goes_beside_a_deleted_control_plane_server(elsewhere, 
 def test_volume_of_a_server_that_the_state_lacks_stops_other_changes(elsewhere):
     world = elsewhere("hcloud", options=VOLUME)
     lose(world, "work-1")
-    stack = EngineStack(world.engine, "hcloud")
+    stack = PulumiStack(world.engine, "hcloud")
     stack.refresh([resource["urn"] for resource in stack.resources()])  # as by an `up` that is then killed
     for change in (lambda: world.up(["work-3"]), lambda: world.delete("work-2")):
         assert failing(change).code == "autoscaler/machine-missing"

@@ -63,7 +63,7 @@ def laptop(fake, tmp_path, monkeypatch):  # noqa: F811
 
     monkeypatch.setattr(public_address, "ask", ask)
     monkeypatch.setattr(session, "SshTransport", lambda: SimpleNamespace(open=connect))
-    monkeypatch.setattr(down_action, "find_resources_phases", find_resources)
+    monkeypatch.setattr(down_action, "list_resource_search_phases", find_resources)
     write()
     sloth("up --yes")
     state = state_of(Options(state_dir=tmp_path / "data"), "shop")

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from sloth.model.originals import with_originals
+from sloth.model.originals import with_created_resources
 from tests.clouds.adapter.test_ownership import VOLUMES, begin, down
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes import aws, azure, digitalocean, gcp, hcloud, linode, openstack, rest, vultr
@@ -67,7 +67,7 @@ def create(elsewhere, cloud, **more):
     world = begin(elsewhere, cloud, **more)
     for machine in world.up():
         world.record = world.record.with_node(machine.name, host_keys=(KEY,))
-    world.record = with_originals(world.record, cloud, world.machines().originals())
+    world.record = with_created_resources(world.record, cloud, world.machines().originals())
     return world
 
 

@@ -40,7 +40,9 @@ def put_hosts_behind_servers(folder, monkeypatch):
     world.machines = SimpleNamespace(survey=lambda: list(servers.values()))
     monkeypatch.setattr(CloudMachines, "_list", list_resources)
     monkeypatch.setattr(registry, "provider", provider)
-    monkeypatch.setattr(down_action, "find_resources_phases", lambda _tools, _drivers, report: report(CloudResources()) or [])
+    monkeypatch.setattr(
+        down_action, "list_resource_search_phases", lambda _tools, _drivers, report: report(CloudResources()) or []
+    )
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(cache))
     monkeypatch.chdir(folder)
     return world
@@ -98,9 +100,9 @@ def test_a_fresh_ssh_key_replaces_no_server(elsewhere, tmp_path, monkeypatch):
     lose(cloud, "work-1")
     cloud.calls()
 
-    monkeypatch.setattr(current_ssh_key, "_is_confirmed", lambda *_: False)
-    ensure = current_ssh_key.ensure_current_key
-    monkeypatch.setattr("sloth.phases.machines.ensure_current_key", lambda *given, **_: ensure(*given, restores=True))
+    monkeypatch.setattr(current_ssh_key, "_is_key_confirmed", lambda *_: False)
+    ensure = current_ssh_key.ensure_current_ssh_key
+    monkeypatch.setattr("sloth.phases.machines.ensure_current_ssh_key", lambda *given, **_: ensure(*given, restores=True))
     world.host("cp-1").handlers.insert(0, (re.compile(".*(authorized_keys|RevokedKeys).*", re.DOTALL), lambda *_: ""))
     assert "0 to replace, 0 to delete" in works("plan", "--verbose")
     works("up", "--yes")

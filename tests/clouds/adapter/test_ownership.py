@@ -7,12 +7,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.model.identity import with_identity
-from sloth.model.originals import with_originals
+from sloth.model.identity import ensure_cluster_identity
+from sloth.model.originals import with_created_resources
 from sloth.model.ownership import Deletion
 from sloth.model.record import Record
-from sloth.pulumi.stack import EngineStack
-from sloth.runtime.logins import make_seed
+from sloth.pulumi.stack import PulumiStack
+from sloth.runtime.logins import generate_mesh_seed
 from tests.clouds.adapter.test_dns import PLAN, desk  # noqa: F401
 from tests.clouds.adapter.world import failing
 from tests.clouds.fakes import aws, azure, gcp, hcloud, openstack
@@ -23,7 +23,7 @@ VOLUMES = {"volumes": [{"name": "data", "size": "100Gi"}]}
 
 
 def new_record():
-    return with_identity(Record(cluster="shop", ssh_public_key=KEY), make_seed)
+    return ensure_cluster_identity(Record(cluster="shop", ssh_public_key=KEY), generate_mesh_seed)
 
 
 def begin(elsewhere, cloud, **more):
@@ -47,7 +47,7 @@ def test_an_old_cluster_gets_its_id_in_place_and_a_colleague_cannot_touch_it(els
     world.up()
     world.calls()
     world.fake.faults.retired |= {place["image"] for place in world.record.placements(cloud).values()}
-    world.record = with_identity(replace(world.record, engine_key=make_seed()), make_seed)
+    world.record = ensure_cluster_identity(replace(world.record, engine_key=generate_mesh_seed()), generate_mesh_seed)
     world.up()
     assert {method for method, name in world.calls() if name != "id-tag"} == {"Update"}
     assert cloud != "digitalocean" or f"sloth:id:{world.record.cluster_id}" in {item.id for item in world.fake.all("Tag")}
@@ -63,13 +63,15 @@ def test_an_old_record_that_only_imported_the_cluster_cannot_touch_it(elsewhere)
     world = begin(elsewhere, "hcloud", record=Record(cluster="shop", ssh_public_key=KEY))
     world.up()
     world.calls()
-    colleague = replace(world, folder=world.folder.with_name("colleague"), record=replace(world.record, engine_key=make_seed()))
+    colleague = replace(
+        world, folder=world.folder.with_name("colleague"), record=replace(world.record, engine_key=generate_mesh_seed())
+    )
     ids = {(item.token, item.name): item.id for item in world.fake.items.values()}
-    EngineStack(colleague.machines().engine, "hcloud").take_over(CLOUDS["hcloud"], ids)
+    PulumiStack(colleague.machines().engine, "hcloud").take_over(CLOUDS["hcloud"], ids)
     assert failing(colleague.up).code == "cloud/exists"
     assert down(colleague).namesakes
     assert world.calls() == []
-    world.record = replace(world.record, engine_key=make_seed())
+    world.record = replace(world.record, engine_key=generate_mesh_seed())
     down(world)
     assert world.fake.items == {}
 
@@ -199,7 +201,7 @@ def test_the_record_knows_all_originals_without_the_state(elsewhere, cloud):
         world.record = world.record.with_node(machine.name, host_keys=(KEY,))
     colleague = replace(world, folder=world.folder.with_name("colleague"))
     by_tags = colleague.machines().leftovers()
-    colleague.record = with_originals(world.record, cloud, world.machines().originals())
+    colleague.record = with_created_resources(world.record, cloud, world.machines().originals())
     assert sorted(colleague.machines().leftovers()) == sorted(by_tags)
 
 
@@ -207,7 +209,7 @@ def test_copies_stay_without_the_state_also_when_the_originals_are_gone(elsewher
     world = begin(elsewhere, "hcloud", options=VOLUMES)
     for machine in world.up():
         world.record = world.record.with_node(machine.name, host_keys=(KEY,))
-    world.record = with_originals(world.record, "hcloud", world.machines().originals())
+    world.record = with_created_resources(world.record, "hcloud", world.machines().originals())
     fake = world.fake
     for item in [item for item in fake.items.values() if item.name in ("work-1", "work-1-data", "firewall")]:
         inputs = {key: item[key] for key in ("serverType", "location", "image", "labels", "size") if item[key]}
@@ -252,7 +254,7 @@ def test_azures_group_stays_with_a_disk_and_serves_the_next_cluster(elsewhere):
     disk = world.fake.create(azure.DISK, "pvc-1", {**claim, "storageAccountType": "StandardSSD_LRS", "diskSizeGb": 8})
     world.fake.strange = ["Microsoft.Compute/snapshots"]
     left = down(world)
-    assert [item.name for item in (*left.occupied, *left.unproven)] == ["shop-group", "pvc-1", "snapshots-1"]
+    assert [item.name for item in (*left.occupied_groups, *left.unproven)] == ["shop-group", "pvc-1", "snapshots-1"]
     world.fake.strange = []
     world.record = new_record()
     world.up()

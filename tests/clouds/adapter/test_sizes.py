@@ -9,7 +9,7 @@ import pytest
 from sloth.model.phase import ChoosePlacements, MeasureMachines, Say, SurveyMachines
 from sloth.model.plan import Plan
 from sloth.phases.preflight import Preflight
-from sloth.phases.sizes import CheckSizes, follow_sizes
+from sloth.phases.sizes import CheckSizes, save_new_sizes
 from tests.clouds.adapter.world import failing
 from tests.clouds.plugins import CLOUDS
 from tests.unit.phases.orders import Player, cluster, lease
@@ -43,7 +43,7 @@ def play(world, phase):
 
 
 class Follow:
-    run = staticmethod(follow_sizes)
+    run = staticmethod(save_new_sizes)
 
 
 def plan(world):

@@ -13,8 +13,8 @@ import pytest
 
 from sloth.errors import StateError
 from sloth.pulumi import front, plugins
-from sloth.pulumi.reader import EngineReader
-from sloth.runtime.cloud_engine import engine_of
+from sloth.pulumi.reader import PulumiReader
+from sloth.runtime.cloud_engine import build_pulumi_settings
 from tests.clouds.adapter import world as worlds
 from tests.clouds.adapter.test_drift import mentioned, plan, resources
 from tests.clouds.adapter.test_secrecy import leaks
@@ -112,7 +112,7 @@ def test_a_stored_cluster_is_deleted(elsewhere):
 
 
 def test_without_the_front_no_server_can_be_created(elsewhere, monkeypatch):
-    monkeypatch.setattr(worlds, "prepare_front", lambda *_: {})
+    monkeypatch.setattr(worlds, "prepare_plugin_proxy", lambda *_: {})
     assert "VPCs 2.0" in failing(elsewhere("vultr", work=0).up).detail
 
 
@@ -122,12 +122,12 @@ def test_a_killed_engine_leaves_no_process_and_no_second_server(elsewhere, tmp_p
     log, program = tmp_path / "started", tmp_path / "program"
     port = os.environ["PULUMI_DEBUG_PROVIDERS"].partition(":")[2]
     program.write_text(PROGRAM.format(python=sys.executable, log=str(log), port=port))
-    plugins.place(world.folder / "home", CLOUDS["vultr"].sdk, program)
+    plugins.install_plugin_binary(world.folder / "home", CLOUDS["vultr"].sdk, program)
     monkeypatch.delenv("PULUMI_DEBUG_PROVIDERS")
     monkeypatch.setenv("VULTR_API_KEY", KEY)
     monkeypatch.setenv("PULUMI_IGNORE_AMBIENT_PLUGINS", "true")
     proxy = {"http_proxy": "http://127.0.0.1:1"}  # not for calls between front and plugin
-    monkeypatch.setattr(worlds, "prepare_front", lambda *given: front.prepare_front(*given) | proxy)
+    monkeypatch.setattr(worlds, "prepare_plugin_proxy", lambda *given: front.prepare_plugin_proxy(*given) | proxy)
 
     world.on_create = lambda name, made: name == "work-1" and not made and world.kill()
     failing(world.up)
@@ -158,14 +158,14 @@ def test_a_plugin_that_does_not_start_is_named(elsewhere, monkeypatch):
 
 
 def test_only_clouds_with_direct_resources_get_a_front(tmp_path):
-    assert [name for name, cloud in CLOUDS.items() if front.prepare_front(cloud, tmp_path)] == ["vultr"]
-    assert front.prepare_front(CLOUDS["vultr"], tmp_path, "aws:1,vultr:2")[front.ATTACHED] == f"aws:1,{front.BEHIND}:2"
+    assert [name for name, cloud in CLOUDS.items() if front.prepare_plugin_proxy(cloud, tmp_path)] == ["vultr"]
+    assert front.prepare_plugin_proxy(CLOUDS["vultr"], tmp_path, "aws:1,vultr:2")[front.ATTACHED] == f"aws:1,{front.BEHIND}:2"
 
 
 def test_a_front_that_cannot_be_run_is_refused(tmp_path, monkeypatch):
     monkeypatch.setattr(front.os, "access", lambda *_: False)
     with pytest.raises(StateError, match="cannot write"):
-        front.prepare_front(CLOUDS["vultr"], tmp_path)
+        front.prepare_plugin_proxy(CLOUDS["vultr"], tmp_path)
 
 
 def test_the_engine_of_a_command_has_the_front_and_the_key_of_the_spec(elsewhere, tool, tmp_path, monkeypatch):
@@ -173,7 +173,7 @@ def test_the_engine_of_a_command_has_the_front_and_the_key_of_the_spec(elsewhere
     monkeypatch.setenv("SPEC_KEY", KEY)
     monkeypatch.setenv("SLOTH_PULUMI", tool[0])
     server = world.fake.create(INSTANCE, "a", {"region": "fra", "plan": "vc2-4c-8gb", "osId": 2625})
-    engine = engine_of(CLOUDS["vultr"], world.spec, tmp_path, world.events.append)
-    live = EngineReader(CLOUDS["vultr"], engine).read(INSTANCE, [server.id, "gone"])
+    engine = build_pulumi_settings(CLOUDS["vultr"], world.spec, tmp_path, world.events.append)
+    live = PulumiReader(CLOUDS["vultr"], engine).read(INSTANCE, [server.id, "gone"])
     assert {ident: properties["plan"] for ident, properties in live.items()} == {server.id: "vc2-4c-8gb"}
     assert {request.headers["Authorization"] for request in world.fake.api.requests} == {f"Bearer {KEY}"}

@@ -24,7 +24,7 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, ClusterSpec, PoolSpec
 from sloth.pulumi.command import Command
-from sloth.pulumi.front import prepare_front
+from sloth.pulumi.front import prepare_plugin_proxy
 from sloth.pulumi.machines import CloudMachines
 from sloth.pulumi.workspace import Engine
 from sloth.runtime.price_list import find_prices
@@ -73,7 +73,7 @@ class World:
             work=self.folder / "work",
             backend=f"file://{self.state}",
             passphrase=Secret(self.passphrase),
-            environment={"HCLOUD_TOKEN": Secret(TOKEN), **prepare_front(CLOUDS[self.cloud], self.folder / "home")},
+            environment={"HCLOUD_TOKEN": Secret(TOKEN), **prepare_plugin_proxy(CLOUDS[self.cloud], self.folder / "home")},
             faults=CLOUDS[self.cloud].faults,
             emit=self.events.append,
             find_prices=lambda wanted: find_prices(CLOUDS[self.cloud], self.spec, wanted),

@@ -3,7 +3,7 @@ from contextlib import closing
 
 import pytest
 
-from sloth.pulumi.install import install_tool
+from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds.nodes.shop import Shop
 from tests.clouds.runs.bed import Forks, bed
 from tests.providers.namespace import require_no_route
@@ -12,7 +12,7 @@ from tests.providers.namespace import require_no_route
 @pytest.fixture(scope="package")
 def any_shop(tmp_path_factory):
     require_no_route()
-    install_tool()
+    install_pulumi_cli()
     folder = tmp_path_factory.mktemp("nodes") / "user"
     with closing(Forks([sys.executable, "-m", "tests.clouds.nodes.driver"])) as forks, bed(folder, forks) as made:
         yield Shop(made)

@@ -29,11 +29,11 @@ from sloth.model.secret import Secret
 from sloth.model.step import Result
 from sloth.node_setup.nodes import CONTROL_PLANE_TAINT
 from sloth.phases import addons
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 from sloth.pulumi import patience
 from sloth.runtime import api_transport
 from sloth.ssh import session
-from sloth.ssh.silent import SilentNodes
+from sloth.ssh.silent import UnreachableNodes
 from sloth.state.in_files import StateFile
 from sloth.testing.host import Unexpected
 from sloth.testing.kube import TOKEN
@@ -61,7 +61,7 @@ class BehindFirewall:
     """SSH for one run, with sloth's own memory of the nodes that it has waited for."""
 
     def __init__(self, nodes, address):
-        self._nodes, self._address, self._silent = nodes, address, SilentNodes()
+        self._nodes, self._address, self._silent = nodes, address, UnreachableNodes()
 
     def open(self, login):
         with self._silent.attempt(login):
@@ -137,9 +137,9 @@ def serve_addons(patch, url):
             with Client(Connection(server=url, token=Secret(TOKEN))) as client:
                 return work(client, say)
 
-        return api_order(title, server, cluster, work_at_fake, **how)
+        return build_api_request(title, server, cluster, work_at_fake, **how)
 
-    patch.setattr(addons, "api_order", order_at_fake)
+    patch.setattr(addons, "build_api_request", order_at_fake)
     for wait in ("await_object", "await_probe"):  # no pod runs here
         patch.setattr(f"sloth.catalogue.live.{wait}", lambda *_, **__: None)
 

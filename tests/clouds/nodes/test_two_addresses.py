@@ -7,8 +7,8 @@ import shutil
 
 import pytest
 
-from sloth.runtime.cloud_engine import read_engine_state
-from sloth.runtime.sync.packing import unpack
+from sloth.runtime.cloud_engine import read_pulumi_state
+from sloth.runtime.sync.packing import unpack_replica
 from tests.clouds.nodes.shop import HERE
 from tests.clouds.runs.bed import NAME
 
@@ -26,7 +26,7 @@ def colleague(small_shop):
 
 
 def list_resources(home):
-    stack = json.loads(read_engine_state(NAME, home, "")["hcloud.json"])
+    stack = json.loads(read_pulumi_state(NAME, home, "")["hcloud.json"])
     return {resource["urn"]: resource.get("id") for resource in stack["checkpoint"]["latest"]["resources"]}
 
 
@@ -37,7 +37,7 @@ def test_up_admits_its_address_and_catches_up_before_it_applies_anything(small_s
     assert list_resources(folder / "data") != list_resources(folder / "colleague")
     (file,) = folder.glob("disks/control-1-*/state-copy/state")
     packed = file.read_text().splitlines()[-1]
-    copy = unpack(packed, "control-1")
+    copy = unpack_replica(packed, "control-1")
     assert copy.stacks
     assert TOKEN.encode() not in gzip.decompress(base64.b64decode(packed)) + b"".join(copy.stacks.values())
 

@@ -10,9 +10,9 @@ from tests.clouds.runs.bed import Forks, bed
 @pytest.fixture(scope="session")
 def forks():
     """What forks runs; the engine is had before."""
-    from sloth.pulumi.install import install_tool
+    from sloth.pulumi.install import install_pulumi_cli
 
-    install_tool()
+    install_pulumi_cli()
     forks = Forks()
     yield forks
     forks.close()

@@ -56,10 +56,10 @@ def cut() -> None:
         return whole(tools, replace(request, list_phases=lambda _: few), *more)
 
     planning.list_phases = run_turns.list_phases = list_phases  # type: ignore[attr-defined, assignment]
-    change_planning._find_ready = lambda _context, wanted, *_: [lease.name for lease in wanted.leases]
+    change_planning._query_ready_nodes = lambda _context, wanted, *_: [lease.name for lease in wanted.leases]
     Command.fetches = False
     patience.PAUSE = patience.BUSY_PAUSE = 0.05  # between deletions that are refused
-    machines.LAST = supervise.LAST = 3.0  # for an engine that waits for a cloud that does not answer
+    machines.STOP_TIMEOUT = supervise.STOP_TIMEOUT = 3.0  # for an engine that waits for a cloud that does not answer
 
 
 def load() -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from sloth.backup.record import keyring, with_keys
+from sloth.backup.record import get_keyring, with_keys
 from tests.clouds.runs.test_ownership import SPEC
 from tests.unit.commands.restore_flow import keys
 
@@ -37,7 +37,7 @@ def test_the_record_that_is_kept_for_a_restore_gets_a_new_id(shop):
     state.save(with_keys(state.load(), keys()))
     state.unlock()
     shop.run("down", "--yes")
-    assert keyring(shop.record())
+    assert get_keyring(shop.record())
     shop.run("up")
     assert ids(shop) == {shop.record().cluster_id} != before
     assert not shop.record().predates_id

@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import MachinesError
-from sloth.gitops.pace import Pace
-from sloth.gitops.rounds import watch_rounds
+from sloth.gitops.pace import ReconcileThrottle
+from sloth.gitops.rounds import reconcile_repeatedly
 from sloth.model.options import Options, Outcome
 from sloth.model.secret import Secret
 from tests.assistant.repository import git, isolate
@@ -103,7 +103,7 @@ def count_rounds(user, *, fails):
             raise KeyboardInterrupt
 
     options = Options(state_dir=user.folder / "data", files=(str(user.spec),))
-    watch_rounds(Pace(options=options, run=run, clock=lambda: now), 60.0, lambda _: None, pause)
+    reconcile_repeatedly(ReconcileThrottle(options=options, run=run, clock=lambda: now), 60.0, lambda _: None, pause)
     return rounds
 
 

@@ -2,7 +2,7 @@
 
 import json
 
-from sloth.web.login.certificate import keep_self_signed
+from sloth.web.login.certificate import ensure_self_signed
 from tests.e2e.cluster import docker
 
 # On the node's own loopback. All that an API server asks of a provider are two documents (OpenID Connect Discovery 1.0).
@@ -21,7 +21,7 @@ def start_issuer(bed, key):
     """Return its certificate."""
     folder, node = bed.folder / "issuer", bed.container("control-1")
     (folder / ".well-known").mkdir(parents=True)
-    certificate, _ = keep_self_signed(folder, ["127.0.0.1"])
+    certificate, _ = ensure_self_signed(folder, ["127.0.0.1"])
     (folder / ".well-known/openid-configuration").write_text(json.dumps({"issuer": ISSUER, "jwks_uri": f"{ISSUER}/keys"}))
     (folder / "keys").write_text(json.dumps({"keys": [key.as_dict(private=False)]}))
     docker("cp", str(folder), f"{node}:/opt/issuer")

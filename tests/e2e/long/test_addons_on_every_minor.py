@@ -6,7 +6,7 @@ import pytest
 
 from sloth import registry
 from sloth.kube import Client
-from sloth.manifests.rendered import capabilities
+from sloth.manifests.rendered import read_capabilities
 from tests.kube.addons.contract import holds
 from tests.kube.addons.helm import helm
 from tests.kube.addons.test_upstream import VALUES
@@ -25,5 +25,5 @@ def test_the_api_server_accepts_it(name, served, tmp_path, monkeypatch):
     minor, server = served
     monkeypatch.setenv("PATH", f"{helm()}:{os.environ['PATH']}")
     with Client(server.connection) as client:
-        assert capabilities(client).version.removeprefix("v").startswith(f"{minor}.")
+        assert read_capabilities(client).version.removeprefix("v").startswith(f"{minor}.")
         holds(name, minor, client, tmp_path, VALUES.get(name, {}), all_kinds=True)

@@ -32,7 +32,7 @@ def test_each_node_is_asked_once_and_nothing_is_applied(tmp_path, monkeypatch, r
     parts = [delivery(each, tmp_path / "files") for each in chosen(load(world.options).spec, MINOR)]
     images, files = sum((each.artifacts for each in parts), ()), sum((each.files for each in parts), ())
     given = Delivery(artifacts=images, files=files, store=parts[0].store)
-    monkeypatch.setattr("sloth.runtime.artifacts.deliver", lambda *_, **__: given)
+    monkeypatch.setattr("sloth.runtime.artifacts.prepare_delivery", lambda *_, **__: given)
     up(world)
     assert len(world.state.load().addons) == 8
     monkeypatch.delattr("sloth.catalogue.live.Installer.install")  # nothing may be applied again

@@ -7,9 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.record import keys_of
+from sloth.backup.record import get_current_keys
 from sloth.backup.timer import OWN
-from sloth.state.places import state_at
+from sloth.state.places import open_state_store
 from tests.e2e.cluster import eventually
 from tests.e2e.two_nodes.test_volumes import STORE
 from tests.unit.backup.material import forge_backup, list_opened
@@ -21,7 +21,7 @@ PASSPHRASE = {"SLOTH_EXPORT_PASSPHRASE": "a passphrase for the export"}
 
 
 def read_keys(bed):
-    return keys_of(state_at("", bed.folder / "data", bed.name).load())
+    return get_current_keys(open_state_store("", bed.folder / "data", bed.name).load())
 
 
 def write_rows(bed, text):

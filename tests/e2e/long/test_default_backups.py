@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from sloth.backup.retention import week_of
+from sloth.backup.retention import compute_week_number
 from tests.e2e.cluster import eventually
 from tests.e2e.long import csi
 from tests.e2e.pages import commands, script
@@ -145,7 +145,7 @@ def test_next_backup_has_the_changes_and_status_finds_no_fault(shop):
     copies = shop.back_up()
     assert set(copies) == {CHART_CLAIM, *BUSY_CLAIMS}
     taken = copies[CSI_CLAIM]["taken"]
-    is_new_week = week_of(taken - 3600) != week_of(taken)  # which begins with full backups
+    is_new_week = compute_week_number(taken - 3600) != compute_week_number(taken)  # which begins with full backups
     assert is_new_week or (copies[CHART_CLAIM]["base"] and copies[CSI_CLAIM]["base"])
     assert shop.list_findings() == [ONE_KEY]
 

@@ -4,13 +4,13 @@ import shlex
 
 import pytest
 
-from sloth.backup.mounts import mount_program
+from sloth.backup.mounts import render_mount_script
 from tests.e2e.cluster import docker, eventually
 from tests.e2e.long import csi
 
 pytestmark = pytest.mark.timeout(2400)
 NODE, DATA, FILES = "control-1", "shop/data-db-0", "shop/files"
-MOUNT = mount_program("kubectl --kubeconfig /etc/kubernetes/admin.conf")
+MOUNT = render_mount_script("kubectl --kubeconfig /etc/kubernetes/admin.conf")
 # Each start of the database notes what it has found, so a start without the data shows.
 SHOP = """
 apiVersion: v1

@@ -10,7 +10,7 @@ import subprocess
 import pytest
 
 from sloth.files.paths import cache_dir
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 from tests.assistant.forges import serve_gitea
 from tests.e2e.cluster import Bed
 from tests.e2e.long.gitea_runner import Runner
@@ -186,7 +186,7 @@ def test_job_creates_and_deletes_a_throw_away_cluster(bed, machine, tmp_path):
 
 def test_jobs_without_a_bucket_need_only_a_key_in_an_agent():
     with realistic_lab(["a"]) as lab:
-        key = new_pair("pipeline")
+        key = generate_key_pair("pipeline")
         lab.laptop.write("pipeline-key", key.private.reveal())
         addons = [{"name": name, "enabled": False} for name in ("metrics-server", "network-policy")]  # to save time
         fields = {"providers": {"ssh": {"user": "root"}}, "addons": addons}

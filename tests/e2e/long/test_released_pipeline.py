@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 from tests.e2e.cluster import eventually
 from tests.e2e.long.test_released_backup import list_backups_with_volume, list_versions
 from tests.e2e.long.test_released_site import (
@@ -23,7 +23,7 @@ from tests.realistic_lab.orders import Orders
 # ruff: noqa: F811  the tests name the imported fixtures
 pytestmark = pytest.mark.timeout(7200)  # the first run builds the older Kubernetes
 RELEASE = "f8e909c1"
-PIPELINE_KEY = new_pair("pipeline")
+PIPELINE_KEY = generate_key_pair("pipeline")
 # The operator and the pipeline have different keys at the same path below their homes.
 ACCESS = {
     "providers": {"ssh": {"user": "root", "key": {"file": "~/id"}}},

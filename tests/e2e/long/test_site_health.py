@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
-from sloth.model.maintenance import ROUND_FILE, ROUND_SECONDS
+from sloth.model.maintenance import MAINTENANCE_INTERVAL, MAINTENANCE_STATE_FILE
 from sloth.runtime.maintenance.program import select_pins
 from tests.applications.sites.stage import issue_certificate
 from tests.e2e.cluster import eventually
@@ -84,12 +84,12 @@ class Server:
     def maintain(self, runs):
         """Return the lines that so many runs send. Each run finds the problems of the last one a period older."""
         for _ in range(runs):
-            start = f"touch -c -d @0 {ROUND_FILE}; touch /run/due; systemctl start sloth-maintain; rm /run/due"
+            start = f"touch -c -d @0 {MAINTENANCE_STATE_FILE}; touch /run/due; systemctl start sloth-maintain; rm /run/due"
             print(self.lab.inside("server", f"{start}; journalctl -u sloth-maintain -n 8 -o cat"), flush=True)
-            state = json.loads(self.lab.inside("server", f"cat {ROUND_FILE}"))
-            state["seen"] = {key: since - ROUND_SECONDS for key, since in state["seen"].items()}
+            state = json.loads(self.lab.inside("server", f"cat {MAINTENANCE_STATE_FILE}"))
+            state["seen"] = {key: since - MAINTENANCE_INTERVAL for key, since in state["seen"].items()}
             state["serial"] += 1
-            self.lab.inside("server", f"cat >{ROUND_FILE}", json.dumps(state) + "\n")
+            self.lab.inside("server", f"cat >{MAINTENANCE_STATE_FILE}", json.dumps(state) + "\n")
         lines = [line for message in self._messages for line in message.splitlines()]
         self._messages.clear()
         return lines
@@ -157,7 +157,7 @@ def test_wrong_passwords_give_no_message(server):
     for _ in range(2):
         assert server.request("/v1/me?[1-30]", "--user admin:wrong") == "401" * 30
         assert not server.maintain(1)
-    assert json.loads(server.lab.inside("server", f"cat {ROUND_FILE}"))["tallies"]["news"]["requests"] >= 30
+    assert json.loads(server.lab.inside("server", f"cat {MAINTENANCE_STATE_FILE}"))["tallies"]["news"]["requests"] >= 30
     server.laptop.type("sloth status")
     assert "is healthy" in server.laptop.type("sloth ask check deployment news/news")
 

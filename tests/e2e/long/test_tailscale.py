@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from sloth.config.load import load
-from sloth.mesh.tailscale.host import policy
+from sloth.mesh.tailscale.host import build_required_policy
 from sloth.model.artifact import Delivery
 from tests import tools
 from tests.e2e.cluster import docker, eventually
@@ -57,7 +57,7 @@ def headscale(bed, probe_image):
     program, container = programs()[1], f"headscale-{bed.name}"
     (bed.folder / "config.yaml").write_text(server_files(SERVER, bed.folder)["config.yaml"])
     write(bed, TAILSCALE)
-    (bed.folder / "policy.json").write_text(json.dumps(policy(load([bed.spec]).spec)))
+    (bed.folder / "policy.json").write_text(json.dumps(build_required_policy(load([bed.spec]).spec)))
 
     def run(*words):
         return docker("exec", container, "/run/headscale", "-c", "/run/config.yaml", *words)

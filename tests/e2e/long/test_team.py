@@ -19,7 +19,7 @@ import yaml
 
 from sloth.files.paths import cache_dir
 from sloth.node_setup.state_copy import LOCK_FILE
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 from tests.e2e.cluster import eventually
 from tests.home.mirror import fill_mirror
 from tests.mirrored import mirror
@@ -123,7 +123,7 @@ def alice(lab):
 
 @pytest.fixture(scope="module")
 def bob(lab, alice):
-    key = new_pair("bob")
+    key = generate_key_pair("bob")
     with alice.change_spec() as spec:
         spec["host"] = {"authorizedKeys": [key.public.strip()]}
     person = Person(lab, "bob").move_in(key.private.reveal())
@@ -258,7 +258,7 @@ def list_programs(lab, host):
 
 
 def test_one_command_removes_a_colleague_and_continues_after_an_interruption(lab, alice, bob):
-    key = new_pair("carol@home")
+    key = generate_key_pair("carol@home")
     with alice.change_spec() as spec:
         spec["host"]["authorizedKeys"].append(key.public)
         spec["addons"].append({"name": "traefik"})
@@ -315,7 +315,7 @@ def test_first_days_export_brings_back_the_last_day(lab, alice):
     heir.type(f"cp -p {HOME}/safe ~/.ssh/alice")  # `offboard` has replaced the export's backup key, so the key file must help
     heir.type(f"sloth state import {HOME}/first-day.sloth")
     known = heir.type("cat ~/.ssh/known_hosts")
-    heir.type(f"sed -i 's|ssh-ed25519 .*|{new_pair().public.strip()}|' ~/.ssh/known_hosts")
+    heir.type(f"sed -i 's|ssh-ed25519 .*|{generate_key_pair().public.strip()}|' ~/.ssh/known_hosts")
     assert "connect/host-key-mismatch" in heir.list_errors("sloth backup restore --yes")
     lab.laptop.write("heir/.ssh/known_hosts", known)
     said = heir.type("sloth backup restore --yes")

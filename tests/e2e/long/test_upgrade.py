@@ -14,7 +14,7 @@ import pytest
 
 from sloth.errors import SlothError
 from sloth.kube import Client
-from sloth.model.versions import parse
+from sloth.model.versions import parse_version
 from tests.e2e.cluster import eventually
 from tests.e2e.test_ha import load_image
 
@@ -171,7 +171,7 @@ def test_up_refuses_a_raised_version_and_plan_shows_the_way(loaded):
     plan = loaded.json("upgrade", "plan", "--exit-code", code=3)["data"]
     assert (plan["from"], plan["to"]) == (OLD, NEW)
     assert plan["etcd"]["members"] == dict.fromkeys(CONTROL, OLD_ETCD)
-    stop, final = map(parse, plan["etcd"]["route"])
+    stop, final = map(parse_version, plan["etcd"]["route"])
     assert (3, 6, 11) <= stop < (3, 7) <= final
     assert plan["order"] == [CONTROL, ["work-1"]]
     assert [each for each in plan["findings"] if each["level"] != "warns"] == []
@@ -223,7 +223,7 @@ def test_every_confirmed_write_is_on_every_member(loaded, writer):
     for node in CONTROL:
         keys = etcdctl(loaded, node, "get /registry/configmaps/default/ --prefix --keys-only").split()
         assert set(writer.confirmed) <= {key.rpartition("/")[2] for key in keys}
-    assert {parse(version)[:2] for version in etcd_versions(loaded)} == {(3, 7)}
+    assert {parse_version(version)[:2] for version in etcd_versions(loaded)} == {(3, 7)}
 
 
 def test_afterwards_all_is_new_and_nothing_is_left_to_do(loaded):

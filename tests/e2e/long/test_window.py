@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from sloth.model.maintenance import ROUND_FILE
+from sloth.model.maintenance import MAINTENANCE_STATE_FILE
 from tests.e2e.cluster import eventually
 from tests.e2e.long.test_site_health import server  # noqa: F401
 from tests.lab.apt_archive import Archive
@@ -73,8 +73,10 @@ def test_apt_fails_and_the_next_window_updates(server, capsys):  # noqa: F811
     assert server.lab.kubectl("get", "nodes", "-o", "name", "--field-selector", "spec.unschedulable=true") == ""
 
     inside("rm /etc/lab-broken")
-    state = json.loads(inside(f"cat {ROUND_FILE}"))
-    inside(f"cat >{ROUND_FILE}", json.dumps({**state, "window": 0, "serial": state["serial"] + 1}) + "\n")  # a week passes
+    state = json.loads(inside(f"cat {MAINTENANCE_STATE_FILE}"))
+    inside(
+        f"cat >{MAINTENANCE_STATE_FILE}", json.dumps({**state, "window": 0, "serial": state["serial"] + 1}) + "\n"
+    )  # a week passes
     told = []
     in_window = measure_reboot(server, lambda: told.extend(server.maintain(1)))
     assert len(told) == 1 and "reboots now" in told[0] and "news" in told[0], told

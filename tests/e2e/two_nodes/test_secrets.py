@@ -37,10 +37,10 @@ def node_secrets(bed, node):
 def support_file(bed):
     """Name and text of everything in a support file."""
     from sloth.model.secret import Secret
-    from sloth.operations.support.bundle import unpack
+    from sloth.operations.support.bundle import unpack_bundle
 
     made = bed.json("support", "create", "help.sloth", "--lines", "100000")["data"]
-    unpack(bed.folder / "help.sloth", Secret(made["passphrase"], known=False), bed.folder)
+    unpack_bundle(bed.folder / "help.sloth", Secret(made["passphrase"], known=False), bed.folder)
     return {name: (bed.folder / "help" / name).read_text() for name in made["contents"]}
 
 

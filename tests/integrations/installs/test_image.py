@@ -13,7 +13,7 @@ import yaml
 
 from sloth import registry
 from sloth.model.options import Options
-from sloth.operations.mirror.actions import make_mirror
+from sloth.operations.mirror.actions import create_mirror
 from tests.cli.pipeline import Pipeline
 from tests.integrations.installs.conftest import run, timed
 from tests.packaging.released import VERSION
@@ -196,7 +196,7 @@ def home(tmp_path, monkeypatch):
     spec = tmp_path / "work/sloth.yaml"
     text = (ROOT / "templates/specs/demo.yaml").read_text().replace("name: demo", f"name: image-{secrets.token_hex(3)}")
     spec.write_text(text)
-    make_mirror(Options(files=(spec,)), from_source=True, directory=tmp_path / "links")
+    create_mirror(Options(files=(spec,)), from_source=True, directory=tmp_path / "links")
     run("cp", "-r", tmp_path / "links", tmp_path / "work/mirror")  # the originals are hard links into the cache
     run("rm", "-r", tmp_path / "links")
     spec.write_text(f"{text}  artifacts: {{mirror: /work/mirror}}\n")

@@ -18,9 +18,9 @@ from tests.kube.addons.toy import AddonWorld, only_hello
 @pytest.fixture
 def hello(tmp_path, monkeypatch):
     """The folder of the only addon."""
-    folder.addon.cache_clear()
+    folder.load_addon.cache_clear()
     yield only_hello(tmp_path, monkeypatch)
-    folder.addon.cache_clear()
+    folder.load_addon.cache_clear()
 
 
 @pytest.fixture
@@ -82,7 +82,7 @@ def run_helm(admin_kubeconfig, real_helm, tmp_path):
 
 @pytest.fixture
 def shop(real_world, admin, monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.live.PATIENCE", 0.0)  # no controller runs here
+    monkeypatch.setattr("sloth.catalogue.live.WARN_TIMEOUT", 0.0)  # no controller runs here
     monkeypatch.setattr("sloth.catalogue.live.await_object", lambda *_, **__: None)
     return Shop(real_world, admin)
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import Chosen, facts
-from sloth.catalogue.folder import addon
-from sloth.catalogue.live import compare
+from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
+from sloth.catalogue.folder import load_addon
+from sloth.catalogue.live import compare_addons
 from sloth.catalogue.removal import remove
 from sloth.catalogue.render import KEEP
 from sloth.manifests.external_addon import ExternalAddons
@@ -34,12 +34,12 @@ def delivery(chosen, folder):
 
 def installation(name, minor, folder, values, spec=None):
     """The newest release whose files this machine can have, for that minor if there is one; and the images that it lists."""
-    made, cluster = addon(name), facts(spec or ClusterSpec(name="demo"))
+    made, cluster = load_addon(name), build_cluster_facts(spec or ClusterSpec(name="demo"))
     releases = made.usable_releases(minor) or made.releases
     release = next((each for each in releases if release_files.available(made.needs(each))), releases[0])
-    chosen = Chosen(addon=made, release=release, spec=AddonSpec(name=name, values=values), cluster=cluster)
+    chosen = SelectedAddon(addon=made, release=release, spec=AddonSpec(name=name, values=values), cluster=cluster)
     given = delivery(chosen, folder)
-    return chosen.installation(given, "key", ExternalAddons(None)), {each.ref for each in given.artifacts}
+    return chosen.build_installation(given, "key", ExternalAddons(None)), {each.ref for each in given.artifacts}
 
 
 def without_unused_kinds(wanted, client):
@@ -52,7 +52,7 @@ def without_unused_kinds(wanted, client):
 
 def assert_untainted_images_tolerate_nothing(name, objects):
     """Tainted nodes lack these images, and would pull them by their tags."""
-    made = addon(name)
+    made = load_addon(name)
     names = {image["name"] for image in made.images}
     assert set(made.untainted) <= {"*", *names}
     untainted = [image for image in made.images if {"*", image["name"]} & set(made.untainted)]
@@ -74,13 +74,13 @@ def holds(name, minor, client, folder, values, *, all_kinds):
     shared = [
         each["metadata"]["name"] for each in objects if each["kind"] == KIND and "gateway.networking" in each["spec"]["group"]
     ]
-    plan = compare([wanted], client, pytest.fail)[name].proposal
+    plan = compare_addons([wanted], client, pytest.fail)[name].proposal
     assert plan.changes
     try:
         client.manifests.apply(plan)
         again, _ = installation(name, minor, folder / "second", values)  # a chart may have random values
         again = again if all_kinds else without_unused_kinds(again, client)
-        changes = compare([again], client, pytest.fail)[name].proposal.changes
+        changes = compare_addons([again], client, pytest.fail)[name].proposal.changes
         assert [(each.entry, each.fields) for each in changes if not each.settled] == []
     finally:
         remove(name, shared, client, print)  # its webhooks would refuse the next one

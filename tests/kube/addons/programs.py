@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import Chosen, facts
-from sloth.catalogue.folder import addon
+from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
+from sloth.catalogue.folder import load_addon
 from sloth.kube.wire import Request, dumps, ok
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -28,10 +28,12 @@ class Programs:
     """
 
     def __init__(self, name, folder, **values):
-        made = addon(name)
+        made = load_addon(name)
         self.folder, self.running = folder, []
         addon_spec = AddonSpec(name=name, values=values)
-        self.chosen = Chosen(addon=made, release=made.releases[0], spec=addon_spec, cluster=facts(ClusterSpec(name="demo")))
+        self.chosen = SelectedAddon(
+            addon=made, release=made.releases[0], spec=addon_spec, cluster=build_cluster_facts(ClusterSpec(name="demo"))
+        )
         self.needs = {need.name: need for need in self.chosen.needs()}
         absent = [name for name, need in self.needs.items() if not (mirror() / self._variant(need).file).is_file()]
         if absent:  # also in CI, whose mirror has no addons: their files come from servers that it may not reach

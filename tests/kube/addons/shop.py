@@ -11,11 +11,11 @@ import pytest
 from sloth.catalogue.helm_storage import unpack_release
 from sloth.catalogue.installation import Installation
 from sloth.catalogue.live import Installer
-from sloth.catalogue.render import labelled, restarting
+from sloth.catalogue.render import with_addon_labels, with_config_digests
 from sloth.cluster.plan_action import show_plan
 from sloth.errors import KubernetesError
 from sloth.manifests.chart_files import read_objects
-from sloth.phases.addons import digest_key
+from sloth.phases.addons import get_digest_key
 from tests.kube.addons.test_verbs import up
 
 RANDOM = """
@@ -114,7 +114,9 @@ def install_without_release(shop, run_helm, version):
     rendered = read_objects("chart", run_helm("template", shop.name, shop.folder, "--no-hooks").encode())
     objects = [{**each, "metadata": {**each["metadata"], "namespace": shop.name}} for each in rendered]
     objects.append({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": shop.name}})
-    objects = restarting([labelled(each, shop.name) for each in objects], digest_key(shop.world.state.load()))
+    objects = with_config_digests(
+        [with_addon_labels(each, shop.name) for each in objects], get_digest_key(shop.world.state.load())
+    )
     seal = type("Plain", (), {"close": staticmethod(lambda plain, _: plain)})
-    with patch("sloth.catalogue.apply_set.select_public", None):  # its history was not encrypted as a whole
+    with patch("sloth.catalogue.apply_set.select_public_objects", None):  # its history was not encrypted as a whole
         Installer(seal).start([Installation(name=shop.name, version=version, objects=lambda _: objects)], shop.client, print)

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from sloth.catalogue.installation import ExternalInstallation
-from sloth.catalogue.live import Installer, compare
+from sloth.catalogue.live import Installer, compare_addons
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
@@ -294,7 +294,7 @@ def test_adoption_that_is_cut_off_is_completed(shop, helm, real_server, tmp_path
     assert cut_off(real_server.connection, changes, adopt)
     adopt(shop.client)
     assert (running(shop), shop.revisions()[-1]) == (before, "deployed")
-    assert compare([wanted], shop.client, print)[shop.name].settled
+    assert compare_addons([wanted], shop.client, print)[shop.name].settled
 
 
 def test_the_hint_for_a_restored_object_keeps_it(shop, helm):

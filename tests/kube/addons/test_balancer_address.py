@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.cluster import ingress_balancer
-from sloth.health.balancers import ask_for_balancers, ask_for_events, check_addresses, expects_balancers
+from sloth.health.balancers import build_balancers_query, build_service_events_query, check_addresses, expects_balancers
 from sloth.health.view import BALANCER_EVENTS, BALANCERS, View
 from sloth.kube import Client, threads
 from sloth.managed.health import _list_balancers
@@ -167,7 +167,7 @@ def test_status_lists_services_only_where_they_should_get_addresses():
 def test_up_and_status_read_the_refusal_from_a_real_api_server(real_server, kubectl_path, tmp_path):
     (tmp_path / "kubeconfig").write_text(kubeconfig_for(real_server))
     kubectl = f"{kubectl_path} --kubeconfig {tmp_path}/kubeconfig --cache-dir {tmp_path}"
-    asks = {BALANCERS: ask_for_balancers(kubectl), BALANCER_EVENTS: ask_for_events(kubectl)}
+    asks = {BALANCERS: build_balancers_query(kubectl), BALANCER_EVENTS: build_service_events_query(kubectl)}
     meta = {"name": "refused", "namespace": "default"}
     with Client(real_server.connection) as client:
         spec = {"type": "LoadBalancer", "ports": [{"port": 80}]}

@@ -11,14 +11,14 @@ from jsonschema import Draft202012Validator
 
 from sloth import registry
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.apply_set import set_name
-from sloth.catalogue.choice import Chosen, facts
-from sloth.catalogue.folder import addon, catalogue, sources
+from sloth.catalogue.apply_set import get_apply_set_name
+from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
+from sloth.catalogue.folder import catalogue, get_go_sources_directory, load_addon
 from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import compare
-from sloth.catalogue.reference import markdown, origin
+from sloth.catalogue.live import compare_addons
+from sloth.catalogue.reference import describe_file_origin, render_addon_list
 from sloth.catalogue.removal import remove
-from sloth.catalogue.render import filled, scope_of
+from sloth.catalogue.render import build_reference_scope, substitute_references
 from sloth.files.yaml_text import yaml_text
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, ClusterSpec
@@ -36,16 +36,19 @@ SUITE_OF |= {"local-path": "cluster", "metrics-server": "long/hardening"}
 SUITE_OF |= {"garage": "long/garage"}
 SUITE_OF |= {"cert-manager": "long/home", "metallb": "long/home", "cloudnative-pg": "long/three-servers"}
 SKIPPED = ("flux", "sealed-secrets")  # their suites need files that not every machine has
-OURS = [name for name in ADDONS if addon(name).tested == "run" or name in SKIPPED]  # others: test_upstream.py
+OURS = [name for name in ADDONS if load_addon(name).tested == "run" or name in SKIPPED]  # others: test_upstream.py
 SERVED = re.compile(r"[a-z]+(\.authorization)?\.k8s\.io")  # groups that every API server has
 SCHEMA = json.loads(files("sloth.catalogue").joinpath("addon.schema.json").read_text())
 
 
 def newest(name, **values):
     """The addon with its newest release, and its images under their upstream names."""
-    made = addon(name)
-    chosen = Chosen(
-        addon=made, release=made.releases[0], spec=AddonSpec(name=name, values=values), cluster=facts(ClusterSpec(name="demo"))
+    made = load_addon(name)
+    chosen = SelectedAddon(
+        addon=made,
+        release=made.releases[0],
+        spec=AddonSpec(name=name, values=values),
+        cluster=build_cluster_facts(ClusterSpec(name="demo")),
     )
     images = [need for need in chosen.needs() if need.kind == "image"]
     artifacts = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in images)
@@ -93,20 +96,22 @@ def test_addon_yaml_matches_the_schema(name):
     assert [error.message for error in Draft202012Validator(SCHEMA).iter_errors(given)] == []
     assert given["name"] == name
     Draft202012Validator.check_schema(given.get("values", {}))
-    assert [error.message for error in Draft202012Validator(given.get("values", {})).iter_errors(addon(name).defaults())] == []
+    assert [
+        error.message for error in Draft202012Validator(given.get("values", {})).iter_errors(load_addon(name).defaults())
+    ] == []
 
 
 @pytest.mark.parametrize("name", ADDONS)
 def test_it_says_whether_it_has_run_and_only_with_a_suite(name):
-    assert addon(name).tested in ("run", "rendered"), "set `tested` in its addon.yaml"
-    if addon(name).tested == "run":
+    assert load_addon(name).tested in ("run", "rendered"), "set `tested` in its addon.yaml"
+    if load_addon(name).tested == "run":
         assert SUITE_OF.get(name) in [suite.name for suite in SUITES], "name its suite in SUITE_OF"
 
 
 @pytest.mark.parametrize("name", OURS)
 def test_it_supports_every_kubernetes_that_sloth_makes(name):
     for version in registry.distribution("kubeadm").versions():
-        assert addon(name).release(".".join(version.removeprefix("v").split(".")[:2])), version
+        assert load_addon(name).release(".".join(version.removeprefix("v").split(".")[:2])), version
 
 
 @pytest.mark.parametrize("name", ADDONS)
@@ -115,9 +120,13 @@ def test_it_is_rendered_as_reviewed(name, golden):
     chosen, objects = newest(name)
     made, variants = chosen.addon, [Variant(need=need, origin="upstream") for need in chosen.needs()]
     images = {each.need.name: each.ref for each in variants}
-    scope = scope_of(made, chosen.release, dict.fromkeys(made.secrets(), ""), images, chosen.cluster)
-    pins = {origin(each.need): each.need.sha256 or "at first use" for each in variants if each.need.kind == "file"}
-    upstream = {"files": pins, "chart": filled(made.chart, scope), "patches": filled(list(made.patches), scope)}
+    scope = build_reference_scope(made, chosen.release, dict.fromkeys(made.secrets(), ""), images, chosen.cluster)
+    pins = {describe_file_origin(each.need): each.need.sha256 or "at first use" for each in variants if each.need.kind == "file"}
+    upstream = {
+        "files": pins,
+        "chart": substitute_references(made.chart, scope),
+        "patches": substitute_references(list(made.patches), scope),
+    }
     golden(GOLDEN / f"{name}.yaml", yaml_text(*objects, *([upstream] if pins else [])))
 
 
@@ -138,7 +147,7 @@ def test_images_are_built_in_the_version_that_they_say(name):
     for need in chosen.needs():
         if not need.package:  # a file, an image of Debian packages, or one only from its registry
             continue
-        folder = sources() / need.source
+        folder = get_go_sources_directory() / need.source
         module = (folder / "go.mod").read_text()
         own = need.package.removeprefix(f"{module.split()[1]}/")
         assert (folder / own / "main.go").is_file() or f"tool {need.package}\n" in module or f"\t{need.package}\n" in module
@@ -154,27 +163,27 @@ def test_its_pods_ask_for_what_they_need_and_may_do_little(name):
         assert each["securityContext"]["allowPrivilegeEscalation"] is False, each["name"]
 
 
-@pytest.mark.parametrize("name", [name for name in OURS if any(addon(name).manifests()) and newest(name)[1]])
+@pytest.mark.parametrize("name", [name for name in OURS if any(load_addon(name).manifests()) and newest(name)[1]])
 def test_a_second_apply_changes_nothing_and_removal_leaves_nothing(name, fake_client):
     client = fake_client  # the real server: test_upstream.py
     _, objects = newest(name)
     objects = [*definitions(objects), *objects]
     if name == "cloudnative-pg":  # upstream's file has the namespace
-        objects.insert(0, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": addon(name).namespace}})
+        objects.insert(0, {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": load_addon(name).namespace}})
     said = []
     wanted = [Installation(name=name, objects=lambda _: objects)]
-    plan = compare(wanted, client, said.append)[name].proposal
+    plan = compare_addons(wanted, client, said.append)[name].proposal
     assert {each.action for each in plan.changes} == {"create"}
     client.manifests.apply(plan)
     try:
-        assert compare(wanted, client, said.append)[name].settled
+        assert compare_addons(wanted, client, said.append)[name].settled
         assert said == []
     finally:
         remove(name, [], client, said.append)
     left = {each.entry.kind for each in client.manifests.plan(*objects).changes if each.action != "create"}
     passwords = {"Secret"} if name == "velero" else set()  # its backups are unreadable without the repository's password
     assert left <= {"Namespace", "CustomResourceDefinition", "PersistentVolumeClaim", *passwords}
-    assert set_name(name) not in {each["metadata"]["name"] for each in client.list("configmaps", "kube-system")}
+    assert get_apply_set_name(name) not in {each["metadata"]["name"] for each in client.list("configmaps", "kube-system")}
 
 
 def test_the_catalogue_is_in_the_order_of_installation():
@@ -183,7 +192,7 @@ def test_the_catalogue_is_in_the_order_of_installation():
 
 
 def test_the_reference_is_current(golden):
-    golden(ROOT / "docs" / "reference" / "addons.md", markdown())
+    golden(ROOT / "docs" / "reference" / "addons.md", render_addon_list())
 
 
 def versions(path):
@@ -193,10 +202,12 @@ def versions(path):
 
 
 # CloudNativePG needs newer libraries than Kubernetes has, and a database is no place for a combination that nobody else runs.
-@pytest.mark.parametrize("module", sorted({path.parent.name for path in sources().glob("*/go.mod")} - {"cloudnative-pg-v1.31.0"}))
+@pytest.mark.parametrize(
+    "module", sorted({path.parent.name for path in get_go_sources_directory().glob("*/go.mod")} - {"cloudnative-pg-v1.31.0"})
+)
 def test_addons_share_what_go_has_compiled_for_kubernetes(module):
     """Go compiles a package once for all modules that have the same versions: 20 seconds in place of 8 minutes."""
-    own = versions(sources() / module / "go.mod")
+    own = versions(get_go_sources_directory() / module / "go.mod")
     minors = map(versions, ROOT.glob("distributions/kubeadm/source/kubernetes*/go.mod"))
     [kubernetes] = [minor for minor in minors if minor["k8s.io/client-go=>"] == own["k8s.io/client-go=>"]]
     assert len(kubernetes.keys() & own.keys()) > 100

@@ -8,8 +8,8 @@ import yaml
 from cryptography import x509
 
 from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import compare
-from sloth.catalogue.probes import answers
+from sloth.catalogue.live import compare_addons
+from sloth.catalogue.probes import run_probe
 from sloth.kube import ApiError, Client
 from tests.kube.addons.programs import Programs
 from tests.ports import free_port
@@ -49,7 +49,7 @@ def configured(programs, objects, name, **changes):
 
 
 def compared(objects, client, said=print):
-    return compare([Installation(name=SPACE, objects=lambda _: objects)], client, said)[SPACE].proposal
+    return compare_addons([Installation(name=SPACE, objects=lambda _: objects)], client, said)[SPACE].proposal
 
 
 @pytest.fixture(scope="module")
@@ -78,7 +78,7 @@ def programs(tmp_path_factory):
             made.start("cert-manager-webhook", f"--config={settings}")
             settings = configured(made, objects, f"{SPACE}-cainjector")
             made.start("cert-manager-cainjector", f"--config={settings}", f"--kubeconfig={accounts[f'{SPACE}-cainjector']}")
-            until(made, lambda: not answers(made.chosen.addon.probe({"dryRun": "probe.yaml"}), client))
+            until(made, lambda: not run_probe(made.chosen.addon.probe({"dryRun": "probe.yaml"}), client))
         made.objects_there = objects
         yield made
     finally:

@@ -18,7 +18,7 @@ from sloth.operations.backup.needs import RESTORE
 from sloth.operations.backup.phase_restore import FinishRestore
 from sloth.operations.health.drift_action import show_drift
 from sloth.operations.nodes.action_add_remove import add_nodes, remove_nodes, replace_nodes
-from sloth.operations.recover.flow import again
+from sloth.operations.recover.flow import up_phases_for_repair
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
 from tests.kube.addons.test_bundled import definition
@@ -104,7 +104,7 @@ def test_replacement_names_the_addons_that_it_changes(shop):
 
 def test_repair_keeps_a_rollback(rolled_back, fake_client):
     with run_context(rolled_back.options, load(rolled_back.options), UP) as context:
-        context.run(again(context.tools, [addon.name for addon in context.loaded.spec.addons]), context.cluster())
+        context.run(up_phases_for_repair(context.tools, [addon.name for addon in context.loaded.spec.addons]), context.cluster())
         assert fake_client.get("configmaps", "shop", "shop")["data"] == {"text": "one"}
 
 
@@ -154,9 +154,9 @@ def test_saved_plan_is_refused_after_an_edit(world, tmp_path, founded, edited):
 def test_edit_while_a_saved_plan_is_applied_is_refused(shop, tmp_path, monkeypatch, fake_client):
     write(shop, config("shop", "seen"))
     show_plan(shop.options, out=tmp_path / "saved.plan")
-    run = up_action.open_change
+    run = up_action.open_change_context
     monkeypatch.setattr(
-        up_action, "open_change", lambda *words, **more: write(shop, config("shop", "late")) or run(*words, **more)
+        up_action, "open_change_context", lambda *words, **more: write(shop, config("shop", "late")) or run(*words, **more)
     )
     with pytest.raises(StateError, match="has changed while"):
         bring_up(shop.options, yes=False, plan=tmp_path / "saved.plan")

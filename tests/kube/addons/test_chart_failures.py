@@ -43,7 +43,7 @@ def test_hook_that_never_starts_says_why_and_does_not_block_its_correction(shop,
     shop.write(HOOK % ("name: migrate", 'pre-install", helm.sh/hook-delete-policy: "hook-succeeded'), CONFIG % "one")
     shop.specify(values={"image": "mistyped"})
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.catalogue.hooks.SECONDS", 2.0)
+        patch.setattr("sloth.catalogue.hooks.HOOK_TIMEOUT", 2.0)
         patch.setattr("sloth.catalogue.hooks._QUIET", 0.0)
         patch.setattr("sloth.catalogue.hooks._WATCH", 0.1)
         patch.setattr("sloth.catalogue.hooks.find_problems", lambda *_: ["no such image"])
@@ -52,7 +52,7 @@ def test_hook_that_never_starts_says_why_and_does_not_block_its_correction(shop,
     assert (caught.value.detail.startswith("timed out"), caught.value.detail.endswith("no such image")) == (True, True)
     assert capsys.readouterr().err.count("still waiting for Job migrate: no such image") == 1
     shop.specify()
-    monkeypatch.setattr("sloth.catalogue.hooks._wait_for_end", lambda live, *_: "" if "fine" in str(live["spec"]) else "old Job")
+    monkeypatch.setattr("sloth.catalogue.hooks._wait_for_hook", lambda live, *_: "" if "fine" in str(live["spec"]) else "old Job")
     up(shop.world)
     assert shop.revisions() == ["deployed"]
 
@@ -72,7 +72,7 @@ def test_rollback_after_failed_upgrades_leads_to_the_deployed_revision(shop, job
 
 
 def test_failed_revisions_do_not_push_out_the_one_to_roll_back_to(shop, jobs, monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.releases.KEPT", 2)
+    monkeypatch.setattr("sloth.catalogue.releases.MAX_REVISIONS", 2)
     shop.write(CONFIG % "{{ .Values.text }}", HOOK % ("name: migrate", "pre-upgrade"))
     up(shop.world)
     shop.specify(values={"image": "fail"})

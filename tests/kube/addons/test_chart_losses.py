@@ -7,14 +7,14 @@ from functools import partial
 import pytest
 
 from sloth.catalogue import removal
-from sloth.catalogue.apply_set import SPACE, set_name
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
 from sloth.catalogue.consent import Consent
-from sloth.catalogue.history import go_back
+from sloth.catalogue.history import roll_back_addon
 from sloth.catalogue.installation import Installation
 from sloth.catalogue.live import Installer
-from sloth.catalogue.render import labelled
+from sloth.catalogue.render import with_addon_labels
 from sloth.catalogue.rollback_target import Target
-from sloth.catalogue.upstream_chart import render_upstream
+from sloth.catalogue.upstream_chart import render_upstream_chart
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.manifests.external_addon import ExternalAddons
@@ -176,8 +176,10 @@ def test_chart_of_the_catalogue_keeps_the_password_of_its_volume(admin, real_hel
         spec = AddonSpec(name=name, files=files, values=values, namespace=namespace)
 
         def render(client, again=False):
-            objects = render_upstream(spec, fetcher=ExternalAddons(None), client=client, customized=True, again=again, say=print)
-            return [labelled(item, name) for item in objects]
+            objects = render_upstream_chart(
+                spec, fetcher=ExternalAddons(None), client=client, customized=True, again=again, say=print
+            )
+            return [with_addon_labels(item, name) for item in objects]
 
         wanted = Installation(name=name, objects=render, again=partial(render, again=True))
         Installer(KeySeal(tmp_path), consent=Consent(confirm=print, lose_data=lose_data)).start([wanted], admin, print)
@@ -188,10 +190,10 @@ def test_chart_of_the_catalogue_keeps_the_password_of_its_volume(admin, real_hel
     password = admin.get("secrets", "db", namespace)["data"]["password"]
     install(LOOKUP, RANDOM, CLAIM, text="new")
     assert admin.get("secrets", "db", namespace)["data"] == {"password": password, "text": "bmV3"}
-    number = admin.manifests.history(set_name(name), SPACE)[0].number
+    number = admin.manifests.history(get_apply_set_name(name), SET_NAMESPACE)[0].number
     install(LOOKUP, SECRET % "given", CLAIM, lose_data=True)
     renewed = admin.get("secrets", "db", namespace)
-    rollback = partial(go_back, seal=KeySeal(tmp_path), key="", consent=Consent(confirm=print))
+    rollback = partial(roll_back_addon, seal=KeySeal(tmp_path), key="", consent=Consent(confirm=print))
     assert f"the data in PersistentVolumeClaim {namespace}/data" in refusal(
         rollback, AddonSpec(name=name), Target(number=number, version=""), admin, print
     )

@@ -6,8 +6,8 @@ from itertools import combinations
 import pytest
 
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import addon
-from sloth.catalogue.live import compare
+from sloth.catalogue.folder import load_addon
+from sloth.catalogue.live import compare_addons
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.manifests.external_addon import ExternalAddons
@@ -36,12 +36,12 @@ def chart_values(client, tmp_path, monkeypatch):
     (tmp_path / "chart").write_text("{}")
     chart = Artifact(name="cilium-chart", version="1", kind="file", sha256="", size=0, file="chart")
     given = []
-    monkeypatch.setattr("sloth.catalogue.upstream_chart.render_upstream", lambda spec, **_: given.append(spec.values) or [])
+    monkeypatch.setattr("sloth.catalogue.upstream_chart.render_upstream_chart", lambda spec, **_: given.append(spec.values) or [])
 
     def read(fields, record):
         cluster = replace(cluster_of(tmp_path, KUBEADM, **fields), record=record)
         cilium = chosen(cluster.spec, "1.36")[0].at(cluster)
-        cilium.installation(Delivery(files=(chart,), store=str(tmp_path)), "key", ExternalAddons(None)).objects(client)
+        cilium.build_installation(Delivery(files=(chart,), store=str(tmp_path)), "key", ExternalAddons(None)).objects(client)
         return given.pop()
 
     return read
@@ -90,9 +90,9 @@ def test_an_older_cluster_keeps_its_values(chart_values, client, fields, record)
 def test_public_node_ports_are_named_although_nothing_changes(client, tmp_path, annotations, chart, is_told):
     install_agent(client, annotations)
     cluster = cluster_of(tmp_path, KUBEADM, **BESIDE, addons=[{"name": "cilium", "values": {"chart": chart}}])
-    wanted = chosen(cluster.spec, "1.36")[0].at(cluster).installation(Delivery(), "key", ExternalAddons(None))
+    wanted = chosen(cluster.spec, "1.36")[0].at(cluster).build_installation(Delivery(), "key", ExternalAddons(None))
     said = []
-    assert not compare([wanted], client, said.append)["cilium"].plan.objects
+    assert not compare_addons([wanted], client, said.append)["cilium"].plan.objects
     assert sum("nodePort: {addresses: [10.90.0.0/16]}" in text for text in said) == is_told
 
 
@@ -105,9 +105,9 @@ def test_the_users_values_win(chart_values):
 
 def test_no_upgrade_skips_a_minor():
     """This fails when a release is added without the `from` that it needs."""
-    cilium = addon("cilium")
+    cilium = load_addon("cilium")
     assert cilium.exactly("v1.20.5"), "running clusters have it"
     for newer, older in combinations(cilium.releases, 2):
         if int(newer.version.split(".")[1]) - int(older.version.split(".")[1]) > 1:
             with pytest.raises(UsageError, match="in one step"):
-                cilium.refuse_leap(newer, older.version)
+                cilium.check_upgrade_path(newer, older.version)

@@ -75,7 +75,7 @@ def test_without_the_value_only_sloths_own_annotation_is_turned_off(admin, manag
     service["metadata"]["annotations"] = {HETZNER: "true"} if manager else {}
     admin.apply(service, manager=manager or admin.manager)
     try:
-        objects = traefik.installation(
+        objects = traefik.build_installation(
             Delivery(artifacts=images), "", SimpleNamespace(secret=str, seal=None, replaced=None)
         ).objects(admin)
     finally:

@@ -8,7 +8,7 @@ import pytest
 from sloth import registry
 from sloth.artifacts.layout import Variant
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.disclosure import stored_secrets
+from sloth.catalogue.disclosure import list_stored_secrets
 from sloth.config.default_addons import with_defaults
 from sloth.kube import Client
 from sloth.kube.wire import Request, ok
@@ -16,11 +16,11 @@ from sloth.model.artifact import Delivery
 from sloth.model.cloud import Catalogue, Size
 from sloth.model.cluster import Cluster
 from sloth.model.record import Record
-from sloth.operations.autoscaler.messages import message
-from sloth.operations.autoscaler.template import template
-from sloth.phases.machines import node_of
-from sloth.phases.plan import plan
-from sloth.pulumi.layout import details
+from sloth.operations.autoscaler.messages import get_message_class
+from sloth.operations.autoscaler.template import build_node_template
+from sloth.phases.machines import build_node
+from sloth.phases.plan import plan_node_changes
+from sloth.pulumi.layout import build_placement_settings
 from tests.unit.autoscaler import test_spec
 from tests.unit.autoscaler.test_spec import problems, spec_of
 
@@ -50,12 +50,12 @@ def text(*addons, clouds=VALUES, prefixes=("shop-",), **more):
 
 def cluster_of(given, network="net-1"):
     spec, record = with_defaults(spec_of(given), None), Record(cluster="shop")
-    planned = plan(spec, record)
+    planned = plan_node_changes(spec, record)
     where = {"address": "", "private": "", "network": network, "running": True, "region": "r"}
     nodes = []
     for lease in planned.leases:
-        name = lease.name if details(spec, lease.pool).get("sameName") else f"shop-{lease.name}"
-        nodes.append(node_of(lease, registry.provider(lease.provider).machine(lease.name, f"{name}/" * 9, **where), spec))
+        name = lease.name if build_placement_settings(spec, lease.pool).get("sameName") else f"shop-{lease.name}"
+        nodes.append(build_node(lease, registry.provider(lease.provider).machine(lease.name, f"{name}/" * 9, **where), spec))
     return Cluster(spec=spec, record=record, plan=planned, nodes=tuple(nodes))
 
 
@@ -141,7 +141,7 @@ def test_it_is_refused(addons, more, why):
 
 def test_a_plan_names_references_but_no_arguments_of_commands():
     (each,) = chosen(spec_of(text(addon_spec("aws-csi", secretAccessKey={"command": ["pass", "aws"]}))), "1.36")
-    assert [x["source"] for x in stored_secrets([each])] == ["env CLUSTER_TOKEN", "command pass"]
+    assert [x["source"] for x in list_stored_secrets([each])] == ["env CLUSTER_TOKEN", "command pass"]
 
 
 @pytest.mark.kube
@@ -167,10 +167,10 @@ def test_kubernetes_reads_the_template_of_a_pool_as_a_node(real_server):
     spec = spec_of(test_spec.SPEC)
     pool = replace(spec.pool("work"), taints=("gpu=a:NoSchedule",), kubelet={"kubeReserved": {"cpu": "250m"}, "maxPods": 50})
     catalogue = Catalogue(locations=frozenset(), images={}, sizes={"cx23": Size(name="cx23", cpus=2, memory=4096)})
-    assert template(spec, pool, None) is None
-    raw = message("Node")(**template(spec, pool, catalogue)).SerializeToString()
+    assert build_node_template(spec, pool, None) is None
+    raw = get_message_class("Node")(**build_node_template(spec, pool, catalogue)).SerializeToString()
     # runtime.Unknown of apimachinery: the type, and the object in field 2.
-    body = b"k8s\0\n\n\n\x02v1\x12\x04Node" + message("Template")(nodeBytes=raw).SerializeToString()
+    body = b"k8s\0\n\n\n\x02v1\x12\x04Node" + get_message_class("Template")(nodeBytes=raw).SerializeToString()
     request = Request(
         "POST", "/api/v1/nodes", (("dryRun", "All"),), {"Content-Type": "application/vnd.kubernetes.protobuf"}, body
     )

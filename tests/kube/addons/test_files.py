@@ -2,9 +2,9 @@
 
 import pytest
 
-from sloth.artifacts.addon_file import addresses
+from sloth.artifacts.addon_file import list_download_urls
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.folder import addon, catalogue
+from sloth.catalogue.folder import catalogue, load_addon
 from tests import release_files
 
 NEEDS = [need for each in catalogue() for release in each.releases for need in each.needs(release) if need.kind == "file"]
@@ -13,7 +13,7 @@ FILES = {f"{need.name}-{need.version}": need for need in NEEDS}
 
 @pytest.mark.parametrize("name", FILES)
 def test_file_is_at_its_address_with_its_checksum(name):
-    assert not [url for url in addresses(Variant(need=FILES[name], origin="upstream")) if "{" in url]
+    assert not [url for url in list_download_urls(Variant(need=FILES[name], origin="upstream")) if "{" in url]
     ((artifact, _),) = release_files.fetch([FILES[name]])
     assert artifact.size > 500
 
@@ -26,4 +26,4 @@ def test_checksums_belong_to_listed_versions():
 
 def test_new_clusters_get_a_release_of_external_secrets_for_their_kubernetes():
     """As in the project's docs/introduction/stability-support.md."""
-    assert [addon("external-secrets").release(minor).version for minor in ("1.35", "1.36")] == ["v2.8.0", "v2.9.0"]
+    assert [load_addon("external-secrets").release(minor).version for minor in ("1.35", "1.36")] == ["v2.8.0", "v2.9.0"]

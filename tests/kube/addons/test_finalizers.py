@@ -6,8 +6,8 @@ import pytest
 
 from sloth.catalogue import removal
 from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import compare
-from sloth.catalogue.render import labelled
+from sloth.catalogue.live import compare_addons
+from sloth.catalogue.render import with_addon_labels
 from tests.kube.addons.test_bundled import definition
 
 SOURCE = "example.com/v1/Source"
@@ -20,8 +20,8 @@ OBJECTS = [
 
 @pytest.fixture
 def client(fake_client):
-    wanted = Installation(name="sync", objects=lambda _: [labelled(each, "sync") for each in OBJECTS])
-    fake_client.manifests.apply(compare([wanted], fake_client, print)["sync"].proposal)
+    wanted = Installation(name="sync", objects=lambda _: [with_addon_labels(each, "sync") for each in OBJECTS])
+    fake_client.manifests.apply(compare_addons([wanted], fake_client, print)["sync"].proposal)
     finalize(fake_client, ["example.com/clean"])
     return fake_client
 

@@ -10,9 +10,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import Chosen, facts
-from sloth.catalogue.folder import addon
-from sloth.catalogue.own_images import find_own_images
+from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
+from sloth.catalogue.folder import load_addon
+from sloth.catalogue.own_images import find_user_images
 from sloth.kube import Client
 from sloth.model.artifact import Delivery
 from sloth.model.spec import AddonSpec, AutoscaleSpec
@@ -29,8 +29,10 @@ INGRESS_FLAGS = "--providers.kubernetesIngress"
 
 def render(name, of, **values):
     """The addon's own objects by kind and name, without upstream's files."""
-    each = addon(name)
-    chosen = Chosen(addon=each, release=each.releases[0], spec=AddonSpec(name=name, values=values), cluster=facts(of.spec))
+    each = load_addon(name)
+    chosen = SelectedAddon(
+        addon=each, release=each.releases[0], spec=AddonSpec(name=name, values=values), cluster=build_cluster_facts(of.spec)
+    )
     images = [
         Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in chosen.needs() if need.kind == "image"
     ]
@@ -57,7 +59,7 @@ def test_scratch_volumes_do_not_keep_an_autoscaled_node():
 )
 def test_values_of_the_chart_can_name_images(chart, own):
     pod = {"spec": {"containers": [{"image": "example.com/a:v2.0"}, {"image": "example.com/b:v1@sha256:abc"}]}}
-    assert find_own_images({"chart": chart}, [pod]) == own
+    assert find_user_images({"chart": chart}, [pod]) == own
 
 
 def test_file_for_an_existing_host_is_noted_before_it_is_written():

@@ -11,7 +11,7 @@ from sloth.cluster.change import sites
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, SlothError, UsageError
-from sloth.gitops.rounds import has_failed, run_round
+from sloth.gitops.rounds import has_failed, reconcile_once
 from sloth.health.observation import Observation, Site, Visit
 from sloth.model.record import FIRST_SCHEMA
 from sloth.operations.addons.actions import apply_addons
@@ -56,7 +56,7 @@ def run_up(world):
 
 @pytest.fixture
 def impatient(monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.live.INSISTING", 0.0)
+    monkeypatch.setattr("sloth.catalogue.live.FAIL_TIMEOUT", 0.0)
 
 
 @pytest.fixture
@@ -75,11 +75,13 @@ def commit(monkeypatch):
     def push(world, client, entries, files=None):
         if not repositories:
             repositories.append(Repository(world, monkeypatch))
-            monkeypatch.setattr(preview, "open_client", lambda *_: Mock(__enter__=lambda _: client, __exit__=lambda *_: None))
+            monkeypatch.setattr(
+                preview, "open_admin_client", lambda *_: Mock(__enter__=lambda _: client, __exit__=lambda *_: None)
+            )
             up(world)
         spec = f"{write_spec()}  addons: {json.dumps(entries)}\n"
         repositories[0].commit({"prod/sloth.yaml": spec, **{f"prod/{name}": text for name, text in (files or {}).items()}})
-        return lambda: run_round(world.options)
+        return lambda: reconcile_once(world.options)
 
     return push
 
@@ -175,7 +177,7 @@ def test_reconcile_needs_an_approval_to_uninstall_every_entry(world, fake_client
     reconcile = commit(world, fake_client, entries, {f"{name}.yaml": json.dumps(config(name)) for name in ("one", "two")})
     assert reconcile().exit == 0
     world.addons("[]")
-    (risk,) = preview.list_spec_risks(preview.rehearse(world.options, load(world.options)).plan)
+    (risk,) = preview.list_spec_risks(preview.dry_run_up(world.options, load(world.options)).plan)
     assert "no addon left" in risk
 
 
@@ -198,7 +200,7 @@ class TestWithTheRealServer:
         up(shop.world)
         password = shop.password()
         shop.world.addons("[]")
-        (risk,) = preview.list_spec_risks(preview.rehearse(shop.world.options, load(shop.world.options)).plan)
+        (risk,) = preview.list_spec_risks(preview.dry_run_up(shop.world.options, load(shop.world.options)).plan)
         assert "wipe" in risk and jobs() == []
         up(shop.world)
         assert (jobs(), shop.password(), list_names(shop.client, namespace=shop.name)) == (["wipe"], password, [])

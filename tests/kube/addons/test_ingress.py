@@ -5,7 +5,7 @@ import pytest
 from sloth.catalogue.ingress import has_ingress
 from sloth.model.options import Options
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec
-from sloth.operations.health.table import ingress
+from sloth.operations.health.table import print_ingress
 
 COVERS = ("sloth/operations/health/table.py",)
 
@@ -37,5 +37,5 @@ def test_it_comes_with_an_addon_or_the_distribution(distribution, disabled, addo
     ],
 )
 def test_status_names_the_ports_or_what_opens_them(addresses, said, capsys):
-    ingress({"ingress": addresses}, Options(no_color=True, cluster="demo"))
+    print_ingress({"ingress": addresses}, Options(no_color=True, cluster="demo"))
     assert capsys.readouterr().out == said

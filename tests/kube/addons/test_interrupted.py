@@ -5,9 +5,9 @@ from functools import partial
 import pytest
 
 from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import Installer, compare
+from sloth.catalogue.live import Installer, compare_addons
 from sloth.catalogue.removal import remove
-from sloth.catalogue.render import labelled
+from sloth.catalogue.render import with_addon_labels
 from sloth.errors import UsageError
 from sloth.kube import Client
 from sloth.kube.wire import Request
@@ -76,7 +76,7 @@ def test_an_installation(fake):
         while cut_off(fake.connection, changes, put):
             changes += 1
             put(client)
-            assert compare([made(OBJECTS)], client, [].append)[NAME].settled
+            assert compare_addons([made(OBJECTS)], client, [].append)[NAME].settled
             take(client)
             assert is_gone(client)
     assert changes > len(OBJECTS)
@@ -117,7 +117,9 @@ def test_an_upgrade(fake):
 def test_a_removal_that_has_deleted_its_kind_already(fake, fake_client):
     own, foreign = (definition("example.com", "v1", kind, namespaced=True) for kind in ("Source", "Other"))
     fake_client.create(foreign)
-    fake_client.manifests.apply(compare([made([*OBJECTS, labelled(own, NAME)])], fake_client, print)[NAME].proposal)
+    fake_client.manifests.apply(
+        compare_addons([made([*OBJECTS, with_addon_labels(own, NAME)])], fake_client, print)[NAME].proposal
+    )
     for wrong in ("others.example.com", "sources"):
         with pytest.raises(UsageError, match="has no custom kind"):
             remove(NAME, [wrong], fake_client, print)

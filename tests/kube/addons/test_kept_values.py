@@ -13,8 +13,8 @@ import pytest
 from cryptography import x509
 
 from sloth.catalogue.kept_values import KeptValues
-from sloth.catalogue.random_text import collapse, expand
-from sloth.kube.secret_data import as_stored
+from sloth.catalogue.random_text import decode_embedded_base64, encode_embedded_base64
+from sloth.kube.secret_data import fold_string_data
 from sloth.manifests.chart_files import read_objects
 
 COVERS = ("sloth/catalogue/kept_values.py", "sloth/catalogue/random_text.py")
@@ -108,7 +108,7 @@ def render(real_helm, tmp_path):
 
 
 def read(objects, key):
-    return base64.b64decode(as_stored(objects[0])["data"][key]).decode()
+    return base64.b64decode(fold_string_data(objects[0])["data"][key]).decode()
 
 
 @pytest.mark.parametrize("generator", GENERATORS)
@@ -185,4 +185,4 @@ spec: {run: {{ $run }}, template: {metadata: {annotations: {rollme: z{{ randAlph
 
 @pytest.mark.parametrize("text", ["", "dGVzdA==", "dGVzdA", "a WkdWdGJ5MTBaWGgw b", "YQ0KYg==", hashlib.sha256().hexdigest()])
 def test_expanding_a_text_loses_nothing(text):
-    assert collapse(expand(text)) == text
+    assert encode_embedded_base64(decode_embedded_base64(text)) == text

@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.catalogue.installation import Installation
-from sloth.catalogue.live import Installer, compare
+from sloth.catalogue.live import Installer, compare_addons
 from sloth.catalogue.removal import remove
-from sloth.catalogue.render import labelled
+from sloth.catalogue.render import with_addon_labels
 from sloth.errors import KubernetesError
 from sloth.health import addons
 from sloth.health.view import ADDONS
@@ -19,7 +19,7 @@ from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec
 from sloth.operations.addons.actions import plan_addons, show_addon
 from sloth.phases.addons import Addons
-from sloth.phases.stamp import digest
+from sloth.phases.stamp import digest_steps
 from tests.kube.addons.test_bundled import definition
 from tests.kube.addons.test_verbs import text, up
 from tests.unit.distributions.kubeadm.clusters import cluster
@@ -49,7 +49,7 @@ def test_nodes_get_an_addons_packages_once():
     first, _ = scripts()
     steps = next(first)[1:-1]  # between those of the stamp
     assert {"install packages", "start iscsid"} <= {step.title for step in steps}
-    assert len(scripts(**{"stamp.addons": f"{digest(steps)} ok"})) == 1
+    assert len(scripts(**{"stamp.addons": f"{digest_steps(steps)} ok"})) == 1
 
 
 @pytest.mark.kube
@@ -58,7 +58,7 @@ def test_health_names_a_workload_that_was_deleted_or_scaled_to_zero(real_server,
         pod = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "a", "image": "i"}]}}
         spec = {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": pod}
         meta = {"name": name, "namespace": "kube-system"}
-        return labelled({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta, "spec": spec}, "counted")
+        return with_addon_labels({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta, "spec": spec}, "counted")
 
     objects = [deployment("deleted", 1), deployment("scaled", 1), deployment("idle", 0)]
     kubectl = f"{kubectl_path} --kubeconfig {admin_kubeconfig} --cache-dir {tmp_path}/cache"
@@ -66,11 +66,11 @@ def test_health_names_a_workload_that_was_deleted_or_scaled_to_zero(real_server,
         Installer(None).start([Installation(name="counted", objects=lambda _: objects)], client, print)
         for change in ("delete deployment deleted", "scale deployment scaled --replicas 0"):
             subprocess.run(f"{kubectl} -n kube-system {change}".split(), check=True)
-        rows = managed_health._workloads(client, None)
-    said = subprocess.check_output(["sh", "-c", addons.ask_for_addons(kubectl)], text=True)
+        rows = managed_health._list_addon_workloads(client, None)
+    said = subprocess.check_output(["sh", "-c", addons.build_addons_query(kubectl)], text=True)
     view = replace(healthy_view(), addons={"counted": "v1"})
     for answer in (said, "\n".join(map("\t".join, rows))):
-        found = [each.summary for each in addons.addons(told_by_all(view, ADDONS, answer))]
+        found = [each.summary for each in addons.check_addons(told_by_all(view, ADDONS, answer))]
         assert found == ["Deployment deleted does not exist", "Deployment scaled was scaled to 0"]
 
 
@@ -82,7 +82,7 @@ def test_a_version_that_is_still_stored_is_not_dropped(real_server):
     with Client(real_server.connection) as client:
         Installer(None, insist=True).install(at("v1"), client, print)
         with pytest.raises(KubernetesError) as caught:
-            compare(at("v2"), client, print)
+            compare_addons(at("v2"), client, print)
     assert caught.value.code == "addons/stored-version"
     assert "v1" in caught.value.detail
 

@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.catalogue.longhorn.leaving import forget_node
+from sloth.catalogue.longhorn.leaving import remove_longhorn_node
 from sloth.catalogue.longhorn.rebuilding import wait_for_replicas
-from sloth.catalogue.longhorn.state import find_holders, read_replicas
+from sloth.catalogue.longhorn.state import find_best_replica_nodes, read_replicas
 from sloth.catalogue.removal import remove
 from sloth.errors import KubernetesError
 from sloth.kube import threads
 from sloth.operations.backup import longhorn as restore
-from sloth.phases.drain import empty, rules
+from sloth.phases.drain import build_drain_rules, drain_nodes
 from tests.longhorn import API, FUTURE, PAST, SPACE, Longhorn, ready
 
 COVERS = ("sloth/operations/backup/longhorn.py", "sloth/phases/drain.py")
@@ -38,7 +38,7 @@ def longhorn(client, monkeypatch):
 
 def test_a_copy_counts_only_on_the_disk_that_it_was_written_to(longhorn, client):
     def list_holders():
-        return find_holders(read_replicas(client)["db"], NODES)
+        return find_best_replica_nodes(read_replicas(client)["db"], NODES)
 
     longhorn.add_volume("db", NODES, state="detached")
     assert list_holders() == NODES
@@ -62,7 +62,7 @@ def test_an_unfinished_rebuild_stops_a_drain_before_the_cordon(longhorn, client)
     longhorn.add_volume("db", [ONE], wanted=2)
     longhorn.add_replica("db", TWO, healthyAt="")
     with pytest.raises(KubernetesError) as caught:
-        empty({ONE: rules(10)}, "upgrade", "sloth upgrade apply --resume", client, print)
+        drain_nodes({ONE: build_drain_rules(10)}, "upgrade", "sloth upgrade apply --resume", client, print)
     assert caught.value.code == "volumes/rebuilding" and caught.value.hint.endswith("then sloth upgrade apply --resume")
     assert not client.get("nodes", ONE)["spec"].get("unschedulable")
     wait_for_replicas([THREE], 10, client, pytest.fail)
@@ -88,8 +88,8 @@ def test_a_node_that_has_left_goes_with_its_spare_replicas_only(longhorn, client
     said = []
     for name in (ONE, TWO):
         client.delete("nodes", name)
-        assert forget_node(name, client, said.append)
-    assert not forget_node(ONE, client, said.append)
+        assert remove_longhorn_node(name, client, said.append)
+    assert not remove_longhorn_node(ONE, client, said.append)
     assert longhorn.names("Node") == [TWO, THREE]
     assert longhorn.names("Replica") == [f"db-{THREE}", f"last-{TWO}", f"last-{THREE}"]
     assert len(said) == 1 and f"still lists {TWO}: no other node has a usable replica of last" in said[0]
@@ -99,7 +99,7 @@ def test_a_node_that_has_left_goes_with_its_spare_replicas_only(longhorn, client
 def test_a_webhook_that_is_down_does_not_stop_a_removal(longhorn, client):
     longhorn.guard_nodes(longhorn.patches, is_down=True)
     said = []
-    forget_node(ONE, client, said.append)
+    remove_longhorn_node(ONE, client, said.append)
     assert "failed calling webhook" in said[0]
 
 
@@ -112,11 +112,11 @@ def test_a_restore_endangers_volumes_whose_copies_failed_or_moved_since(longhorn
     replicas = read_replicas(client)
     replicas["moved"] = [replace(replica, created=FUTURE) for replica in replicas["moved"]]  # only the server sets that time
     longhorn.patches.setattr(restore, "read_replicas", lambda _client: replicas)
-    assert restore.list_dangers(int(time.time()) + 60, client) == [
+    assert restore.list_replica_risks(int(time.time()) + 60, client) == [
         f"PVC default/moved: the backup knows none of its replicas, which stay unused on {ONE}, {TWO}",
         f"PVC default/outdated: its outdated replica on {TWO} would count as complete again",
     ]
-    assert restore.list_dangers(0, client) == []
+    assert restore.list_replica_risks(0, client) == []
 
 
 @pytest.mark.parametrize("has_successor", [False, True])
@@ -126,7 +126,7 @@ def test_a_restore_endangers_a_volume_whose_copy_was_deleted_since(longhorn, cli
     if has_successor:
         replicas["db"].append(replace(replicas["db"][0], node=THREE, created=FUTURE))
     longhorn.patches.setattr(restore, "read_replicas", lambda _client: replicas)
-    [danger] = restore.list_dangers(int(time.time()) + 60, client)
+    [danger] = restore.list_replica_risks(int(time.time()) + 60, client)
     assert "a replica that was deleted since" in danger
 
 

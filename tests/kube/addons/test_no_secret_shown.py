@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 
 from sloth.cli.main import app
 from sloth.config.load import load
-from sloth.operations.support.redact import learn_references, redact_text
+from sloth.operations.support.redact import learn_referenced_secrets, redact_text
 from tests.kube.addons.helm import helm
 from tests.unit.commands.toy import ToyHost
 
@@ -144,7 +144,7 @@ def test_no_output_has_a_secret(world, write_spec, fake_client, monkeypatch):
 
 @pytest.mark.parametrize(("failure", "generation"), [("chart", 4), ("object", 5)])
 def test_no_error_has_a_secret(world, write_spec, failure, generation, monkeypatch):
-    monkeypatch.setattr("sloth.catalogue.live.PATIENCE", 0.0)  # no operator will define the unknown kind
+    monkeypatch.setattr("sloth.catalogue.live.WARN_TIMEOUT", 0.0)  # no operator will define the unknown kind
     write_spec(generation)
     (world.directory / "chart/templates/wrong.yaml").write_text(FAILURES[failure])
     done = sloth("up --yes --debug")
@@ -157,7 +157,7 @@ def test_support_file_masks_what_nodes_repeat(world, write_spec, monkeypatch):
     """In a process that has not applied the spec, and in another folder."""
     write_spec(6)
     monkeypatch.chdir(world.directory / "chart")
-    learn_references(load([world.spec]))
+    learn_referenced_secrets(load([world.spec]))
     names = ("env", "file", "values", "registry", "proxy", "key")
     assert find_marks(redact_text(" ".join(f"MARK-{each}-6" for each in names))) == set()
 

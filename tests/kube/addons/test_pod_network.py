@@ -8,13 +8,13 @@ import pytest
 
 from sloth import registry
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.render import filled
+from sloth.catalogue.render import substitute_references
 from sloth.config.default_addons import with_defaults
 from sloth.errors import ConfigError, KubernetesError
-from sloth.k3s_family.state import ready_condition
+from sloth.k3s_family.state import build_ready_condition
 from sloth.model.facts import Facts
 from sloth.model.spec import NetworkSpec
-from sloth.node_setup.network import cni_path
+from sloth.node_setup.network import get_cni_config_path
 from sloth.phases.inspect import Inspect
 from sloth.runtime.spec import load
 from sloth.testing import rehearse
@@ -82,7 +82,7 @@ def test_it_is_immutable(world):
 def test_nodes_get_no_second_cni_configuration(name):
     plugin = registry.distribution(name)
     own, other = (files(plugin, cluster(plugin, spec={"network": NetworkSpec(cni=cni)})) for cni in ("mesh", "cilium"))
-    assert own.keys() - other.keys() == {cni_path()}
+    assert own.keys() - other.keys() == {get_cni_config_path()}
     assert ("disable-network-policy: true" in "".join(other.values())) is (name == "k3s")
 
 
@@ -90,7 +90,7 @@ def test_nodes_get_no_second_cni_configuration(name):
 def test_k3s_and_rke2_join_before_there_is_a_pod_network(plugin):
     made = cluster(plugin, 1, 1, spec={"network": NetworkSpec(cni="calico")})
     waits = [getattr(step, "until", "") for step in rehearse(plugin.join(made.nodes[1], made, INFO))]
-    assert ready_condition(made.nodes[1], plugin.variant, "calico") in waits
+    assert build_ready_condition(made.nodes[1], plugin.variant, "calico") in waits
 
 
 @pytest.mark.parametrize(
@@ -103,20 +103,20 @@ def test_k3s_and_rke2_join_before_there_is_a_pod_network(plugin):
     ],
 )
 def test_only_the_missing_network_is_excused(condition, member):
-    check = ready_condition(cluster(K3S, 1, 1).nodes[1], K3S.variant, "none")
+    check = build_ready_condition(cluster(K3S, 1, 1).nodes[1], K3S.variant, "none")
     script = f"systemctl() {{ :; }}; kubectl() {{ echo {condition}; }}; {check}"
     assert (subprocess.run(["sh", "-c", script], check=False).returncode == 0) is member
 
 
 def test_the_smallest_link_of_a_node_decides_calicos_mtu(monkeypatch):
-    monkeypatch.setattr("sloth.phases.inspect.problems", lambda *_: [])
+    monkeypatch.setattr("sloth.phases.inspect.list_host_problems", lambda *_: [])
     made = cluster(K3S, spec={"network": NetworkSpec(cni="calico")})
     run = Inspect(K3S).run(replace(made, spec=with_defaults(made.spec, None)))
     next(run)
     with pytest.raises(StopIteration) as end:
         run.send({made.nodes[0].name: Facts(values={"link.ens4": "1460"})})
     calico = chosen(end.value.value.spec, "1.36")[0]
-    patch = filled(calico.addon.patches[0], {"cluster.mtu": calico.cluster["mtu"]})["patch"]
+    patch = substitute_references(calico.addon.patches[0], {"cluster.mtu": calico.cluster["mtu"]})["patch"]
     plugin = json.loads(patch["data"]["cni_network_config"])["plugins"][0]
     assert (plugin["mtu"], plugin["ipam"]["subnet"]) == (1380, "usePodCidr")
 

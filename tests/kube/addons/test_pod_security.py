@@ -11,13 +11,13 @@ from typer.testing import CliRunner
 from sloth import registry
 from sloth.cli.main import app
 from sloth.kube import ApiError, Client
-from sloth.kube.pod_security import ENFORCE, pod_of, refused_workloads, violations
+from sloth.kube.pod_security import ENFORCE, find_violating_workloads, get_pod_template, list_pod_violations
 from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.node_setup.audit_log import AUDIT_FOLDER
 from sloth.node_setup.hardening import api_server_files, component_flags
 from sloth.operations.tenants.actions import create_tenant
-from sloth.phases.pod_security import name_refused
+from sloth.phases.pod_security import warn_refused_workloads
 from tests.e2e.cluster import eventually
 from tests.kube.addons.contract import installation
 from tests.kube.addons.helm import helm
@@ -110,7 +110,7 @@ def make_pod(spec, context, container, own):
 
 def test_own_verdicts_are_those_of_the_api_server(client):
     made = [make_pod(*case) for case in CASES]
-    assert [pod for pod in made if bool(violations(pod, MINORS[0])) != bool(refusal(client, pod, "default"))] == []
+    assert [pod for pod in made if bool(list_pod_violations(pod, MINORS[0])) != bool(refusal(client, pod, "default"))] == []
     assert refusal(client, made[1], "default") and not refusal(client, made[1], "kube-system")
 
 
@@ -124,10 +124,10 @@ def test_newer_sysctls_are_judged_by_the_version_of_the_standard(client, monkeyp
     workload["spec"]["template"] |= pod
     client.create(workload)
     try:
-        is_named = f"Deployment {space}/web" in refused_workloads(client, ())
+        is_named = f"Deployment {space}/web" in find_violating_workloads(client, ())
         assert is_named == bool(refusal(client, pod, space)) == (pinned in ("v1.9", "v1.36"))
         monkeypatch.setattr(client, "version", lambda: {"gitVersion": "v1.36.4+k3s1"})
-        assert refused_workloads(client, ())[f"Deployment {space}/web"] == ["sysctls"]
+        assert find_violating_workloads(client, ())[f"Deployment {space}/web"] == ["sysctls"]
     finally:
         client.delete("deployments", "web", space)
 
@@ -143,7 +143,7 @@ def test_workloads_are_named_once_unless_their_namespace_has_a_level(client):
         client.create({"metadata": {"name": "web-1", "ownerReferences": [owner]}, "spec": spec}, namespace, kind="replicasets")
     job = {"spec": {"template": make_pod({"restartPolicy": "Never", "hostPID": True}, {}, {}, {})}}
     client.create({"metadata": {"name": "nightly"}, "spec": {"schedule": "@daily", "jobTemplate": job}}, "plain", kind="cronjobs")
-    assert refused_workloads(client, ["kube-system"]) == {
+    assert find_violating_workloads(client, ["kube-system"]) == {
         "Deployment plain/web": ["allowPrivilegeEscalation", "capabilities", "runAsNonRoot", "seccompProfile"],
         "CronJob plain/nightly": ["hostPID"],
     }
@@ -155,7 +155,7 @@ def test_what_counts_as_refused_under_baseline_is_refused(client):
         template = {"metadata": {"labels": {"app": "a"}}, **make_pod(*case)}
         spec = {"replicas": 0, "selector": {"matchLabels": {"app": "a"}}, "template": template}
         client.create({"metadata": {"name": f"case-{number}"}, "spec": spec}, "base", kind="replicasets")
-    named = [int(name.rpartition("-")[2]) for name in refused_workloads(client, ()) if " base/" in name]
+    named = [int(name.rpartition("-")[2]) for name in find_violating_workloads(client, ()) if " base/" in name]
     for number in range(len(CASES)):
         client.delete("replicasets", f"case-{number}", "base")
     assert named and all(refusal(client, make_pod(*CASES[number]), "base") for number in named)
@@ -171,11 +171,11 @@ def test_a_drain_names_the_workloads_whose_pods_would_not_come_back(client, hard
             "name": name,
             "ownerReferences": [{"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": owner["metadata"]["uid"]}],
         }
-        client.create({"metadata": meta, "spec": {**pod_of(owner)["spec"], "nodeName": node}}, space, kind="pods")
+        client.create({"metadata": meta, "spec": {**get_pod_template(owner)["spec"], "nodeName": node}}, space, kind="pods")
     client.patch("namespaces", space, {"metadata": {"labels": {ENFORCE: label}}})
     made = cluster()
     made = replace(made, record=replace(made.record, hardening=hardening, kubeconfig=Secret("kind: Config")))
-    phase = name_refused(made.nodes[0], made, draining=[space])
+    phase = warn_refused_workloads(made.nodes[0], made, draining=[space])
     found = next(phase).work(client, None)
     client.patch("namespaces", space, {"metadata": {"labels": {ENFORCE: "privileged"}}})
     assert list(found) == [f"StatefulSet {space}/db"]
@@ -212,7 +212,7 @@ def test_plan_and_up_show_the_servers_warning(server, client, tmp_path, monkeypa
 
 def test_a_new_tenant_is_as_strict_as_the_cluster_and_an_older_one_is_named(server, client, monkeypatch):
     monkeypatch.setattr("sloth.runtime.api_access.connection", lambda options: server.connection)
-    plain = pod_of(loose_workload("StatefulSet", "a", "lab"))
+    plain = get_pod_template(loose_workload("StatefulSet", "a", "lab"))
     assert create_tenant(Options(), "lab", None, {}, yes=True).warnings == ()
     assert refusal(client, plain, "lab")
     assert create_tenant(Options(), "lab", None, {"podSecurity": "baseline"}, yes=True).warnings == ()
@@ -245,7 +245,7 @@ def test_pods_of_the_addon_are_admitted(name, client, tmp_path):
             client.apply(each)
     for each in objects:
         if each["kind"] in WORKLOADS:
-            template = pod_of(each)
+            template = get_pod_template(each)
             claims = [claim["metadata"]["name"] for claim in each["spec"].get("volumeClaimTemplates", ())]
             volumes = [*(template["spec"].get("volumes") or ()), *({"name": claim, "emptyDir": {}} for claim in claims)]
             template = {**template, "spec": {**template["spec"], "volumes": volumes}}

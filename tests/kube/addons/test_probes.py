@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.catalogue.probes import answers
+from sloth.catalogue.probes import run_probe
 from sloth.kube import ApiError, Client
 
 WEBHOOK = 'failed calling webhook "a.b"'
@@ -10,14 +10,14 @@ ITEM = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "probe", "
 
 
 def test_an_object_that_the_server_accepts_is_not_kept(client):
-    assert answers({"dryRun": ITEM}, client) == ""
+    assert run_probe({"dryRun": ITEM}, client) == ""
     assert client.look_up([(client.resource("configmaps"), "default", "probe")]) == [None]
 
 
 def test_an_object_that_exists_has_passed(client):
     client.create(ITEM)
     try:
-        assert answers({"dryRun": ITEM}, client) == ""
+        assert run_probe({"dryRun": ITEM}, client) == ""
     finally:
         client.delete("configmaps", "probe", "default")
 
@@ -29,9 +29,9 @@ def test_what_a_webhook_says_is_told(client, monkeypatch):
         )
 
     monkeypatch.setattr(Client, "create", refused)
-    assert WEBHOOK in answers({"dryRun": ITEM}, client)
+    assert WEBHOOK in run_probe({"dryRun": ITEM}, client)
 
 
 @pytest.mark.parametrize("address", ["kube-system/nothing:80/healthz", "nowhere/nothing:http/"])
 def test_a_service_that_does_not_answer(client, address):
-    assert answers({"get": address}, client)
+    assert run_probe({"get": address}, client)

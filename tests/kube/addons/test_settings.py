@@ -8,7 +8,7 @@ import pytest
 
 from sloth.catalogue.ignored_fields import without_ignored
 from sloth.catalogue.releases import Release, Releases, State
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.engine.stop import Stop
 from sloth.errors import ConfigError, Interrupted, KubernetesError, UsageError
 from sloth.kube import Client
@@ -52,7 +52,7 @@ def test_setting_without_effect_is_refused(world, entries, problem):
 def test_only_a_new_chart_of_a_repository_needs_its_version(world):
     world.addons("[{name: cache, chart: example/redis}]")
     loaded = load(world.options)
-    assert from_document(loaded.raw).spec.addons[0].chart == "example/redis"
+    assert load_recorded_spec(loaded.raw).spec.addons[0].chart == "example/redis"
     with pytest.raises(ConfigError, match="no `version`"):
         require_addon_paths(loaded)
     require_addon_paths(loaded, lambda: ["cache"])
@@ -96,7 +96,7 @@ def test_interrupted_revision_is_stored_as_failed(fake, fake_client):
     with (
         Client(fake.connection, observers=[CheckBeforeRequest(stop.check)]) as client,
         pytest.raises(Interrupted),
-        Releases("a", "", client).deploying(release, "upgrade"),
+        Releases("a", "", client).track_deployment(release, "upgrade"),
     ):
         stop.request()
         client.list("secrets")

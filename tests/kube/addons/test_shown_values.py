@@ -4,13 +4,13 @@ import pytest
 
 from sloth.catalogue.comparison import describe_changes
 from sloth.kube.applying.difference import Field
-from sloth.kube.applying.plan import Change, entry_of
+from sloth.kube.applying.plan import Change, build_inventory_entry
 
 VALUES = {"podAnnotations": {"example.com/team": "shop"}, "service": {"port": 81}, "user": "admin", "password": "hunter2"}
 
 
 def change(kind, *fields):
-    return Change("change", entry_of({"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}}), fields)
+    return Change("change", build_inventory_entry({"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}}), fields)
 
 
 @pytest.mark.parametrize(

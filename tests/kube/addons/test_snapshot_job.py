@@ -7,12 +7,12 @@ import sys
 import pytest
 
 from sloth.backup.coverage import SCRATCH
-from sloth.backup.selection import write_regex
+from sloth.backup.selection import pattern_to_regex
 from sloth.catalogue import snapshot_job
 from sloth.catalogue.choice import chosen
 from sloth.catalogue.snapshot_job import CLASS, LABEL, RefusedError, run_once
 from sloth.config.default_addons import with_defaults
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from tests.kube.addons.contract import delivery
 from tests.managed.services.samples import ZONES, document
 
@@ -64,7 +64,7 @@ class Api:
                 self.at_cloud.add(name)
 
     def run(self, day, exclude=()):
-        return run_once(self, DRIVER, [write_regex(pattern) for pattern in exclude], f"2027-01-{day:02}")
+        return run_once(self, DRIVER, [pattern_to_regex(pattern) for pattern in exclude], f"2027-01-{day:02}")
 
     def pass_days(self, first, last, *, works=True):
         for day in range(first, last + 1):
@@ -178,7 +178,7 @@ def test_a_refusal_is_a_failure_that_spares_other_claims_and_is_resumed(api):
     ],
 )
 def test_each_service_gets_a_class_for_its_driver_by_default(service, driver, parameters, tmp_path):
-    spec = with_defaults(from_document(document(service), tmp_path).spec, None)
+    spec = with_defaults(load_recorded_spec(document(service), tmp_path).spec, None)
     (addon,) = (each for each in chosen(spec, spec.kubernetes.version) if each.name == "volume-snapshots")
     (found,) = (each for each in addon.objects(delivery(addon, tmp_path)) if each["kind"] == "VolumeSnapshotClass")
     assert (found["metadata"]["name"], found["driver"], found.get("parameters")) == (CLASS, driver, parameters)

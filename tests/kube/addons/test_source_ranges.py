@@ -10,17 +10,17 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import SlothError
-from sloth.health.balancers import ask_for_balancers, check_addresses, check_source_ranges
+from sloth.health.balancers import build_balancers_query, check_addresses, check_source_ranges
 from sloth.health.view import BALANCERS, View
 from sloth.kube import AsyncClient, Client
 from sloth.model.facts import Facts
-from sloth.operations.backup.namespace.manifests import UNFINISHED, prepare
+from sloth.operations.backup.namespace.manifests import UNFINISHED, build_restore_manifest
 from sloth.operations.backup.namespace.plan import Entry
-from sloth.operations.backup.namespace.ranges import note_ignored_ranges
+from sloth.operations.backup.namespace.ranges import flag_ignored_source_ranges
 from sloth.operations.backup.namespace.write import write_all
 from sloth.operations.scan.actions import _Scan
 from sloth.security.finding import ScanReport
-from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored
+from sloth.security.source_ranges import GROUPS_SINCE, RULES, find_ignored_ranges
 from tests.kube.addons.test_clouds import addon_spec, cluster_of, of, rendered, text
 from tests.kube.addons.test_fit_cluster import kubeconfig_for
 from tests.unit.health.views import lease
@@ -121,12 +121,14 @@ def client(real_server):
 def test_ignored_ranges_are_found(case):
     ignored, holding = CASES[case]
     for item in (*ignored, *holding, *HARMLESS):
-        assert bool(list(find_ignored([item], [case.split()[0]], "" if case == OFF else SINCE))) == (item in ignored), item
+        assert bool(list(find_ignored_ranges([item], [case.split()[0]], "" if case == OFF else SINCE))) == (item in ignored), item
     assert RULES.keys() <= CASES.keys()
 
 
 def test_a_network_load_balancer_from_before_the_groups_is_found():
-    [found] = find_ignored([service(HIDING, OFFICE, created=BEFORE), service(NLB, OFFICE, created=BEFORE)], ["aws-ccm"], SINCE)
+    [found] = find_ignored_ranges(
+        [service(HIDING, OFFICE, created=BEFORE), service(NLB, OFFICE, created=BEFORE)], ["aws-ccm"], SINCE
+    )
     assert "create it again" in found.mend
 
 
@@ -139,7 +141,7 @@ def test_the_mark_exists_exactly_while_the_controller_creates_groups(case):
 
 def test_a_balancer_with_a_certificate_is_not_sent_to_the_groups_that_it_cannot_have():
     for since in ("", SINCE):
-        [found] = find_ignored([service(HIDING | TLS, OFFICE, created=BEFORE)], ["aws-ccm"], since)
+        [found] = find_ignored_ranges([service(HIDING | TLS, OFFICE, created=BEFORE)], ["aws-ccm"], since)
         assert "Classic" in found.mend
 
 
@@ -181,14 +183,14 @@ def test_the_api_server_refuses_what_would_be_found_but_lets_an_older_service_ch
 def test_a_service_with_ignored_ranges_is_restored_and_deleted(client, case):
     saved = deepcopy(CASES[case][0][0])
     saved["metadata"]["finalizers"] = ["service.kubernetes.io/load-balancer-cleanup"]
-    entry = Entry(saved=saved, action="create", resource=client.resource("services"), manifest=prepare(saved))
+    entry = Entry(saved=saved, action="create", resource=client.resource("services"), manifest=build_restore_manifest(saved))
     with policy_of(client, case):
         by_velero = saved | {"metadata": saved["metadata"] | {"labels": {"velero.io/restore-name": "monday"}}}
         assert refusal(client.create, by_velero) == ""
         unannounced = replace(entry)
         write_all(client, [unannounced])
         assert unannounced.action == "fail" and "ranges" in unannounced.note, unannounced.note
-        note_ignored_ranges(client, [entry], [case.split()[0]])
+        flag_ignored_source_ranges(client, [entry], [case.split()[0]])
         write_all(client, [entry])
         assert entry.action == "create" and "outside its source ranges" in entry.note, entry.note
         client.patch("services", "ranges", {"metadata": {"labels": {UNFINISHED: None}}}, "default", how="merge")
@@ -231,16 +233,16 @@ def test_health_and_scan_name_a_balancer_that_is_older_than_the_groups(client, r
             client.apply(item)
         (tmp_path / "kubeconfig").write_text(kubeconfig_for(real_server))
         kubectl = f"{kubectl_path} --kubeconfig {tmp_path}/kubeconfig --cache-dir {tmp_path}"
-        answer = subprocess.check_output(["sh", "-c", ask_for_balancers(kubectl)], text=True)
+        answer = subprocess.check_output(["sh", "-c", build_balancers_query(kubectl)], text=True)
         assert answer.startswith(
             f"since={client.get('configmaps', 'security-groups', 'aws-ccm')['metadata']['creationTimestamp']}\n"
         )
         assert findings(answer) == [("source-ranges-ignored", "default/ranges")]
         assert asyncio.run(scan()) == [("exposure/source-ranges", "default/ranges", True)]
         live = client.get("services", "ranges", "default")
-        new = Entry(saved=live, action="create", manifest=prepare(live))
+        new = Entry(saved=live, action="create", manifest=build_restore_manifest(live))
         in_place = replace(new, action="overwrite", live=live)
-        note_ignored_ranges(client, [new, in_place], ["aws-ccm"])
+        flag_ignored_source_ranges(client, [new, in_place], ["aws-ccm"])
         assert (new.ignores_ranges, in_place.ignores_ranges) == (False, True), "only a new balancer gets a group"
     finally:
         client.delete("services", "ranges", "default")

@@ -16,11 +16,11 @@ import pytest
 
 from sloth.artifacts.addon_file import CHART_LAYER
 from sloth.artifacts.fetch import Http
-from sloth.catalogue.hooks import hooks_for
+from sloth.catalogue.hooks import select_hooks
 from sloth.catalogue.installation import Installation
 from sloth.catalogue.live import Installer
 from sloth.catalogue.placement import name_of
-from sloth.catalogue.upstream_chart import render_upstream
+from sloth.catalogue.upstream_chart import render_upstream_chart
 from sloth.errors import ConfigError, SlothError
 from sloth.manifests import helm
 from sloth.manifests.api_proxy import serve_api
@@ -29,7 +29,7 @@ from sloth.manifests.external_addon import ExternalAddons
 from sloth.manifests.seal import KeySeal
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import AddonSpec, ClusterSpec, KubernetesSpec, NetworkSpec, RegistryLogin
-from sloth.operations.mirror.actions import make_mirror
+from sloth.operations.mirror.actions import create_mirror
 from sloth.runtime.spec import load
 from tests import tools
 from tests.kube.addons.test_bundled import definition
@@ -216,7 +216,7 @@ def test_chart_of_the_catalogue_has_its_namespace_keeps_random_values_and_names_
     files = {"Chart.yaml": CHART["shop/Chart.yaml"], "templates/a.yaml": CONFIG % "a" + "data: {key: {{ randAlpha 20 }}}\n"}
     files["templates/b.yaml"] = CONFIG % "b, annotations: {helm.sh/hook: pre-install}"
     spec, said = AddonSpec(name="shop", files=files, namespace="shop"), []
-    render = partial(render_upstream, spec, fetcher=ExternalAddons(None), client=fake_client, say=said.append)
+    render = partial(render_upstream_chart, spec, fetcher=ExternalAddons(None), client=fake_client, say=said.append)
     wanted = Installation(
         name="shop", objects=lambda _: render(customized=True), again=lambda _: render(customized=True, again=True)
     )
@@ -339,7 +339,7 @@ def helm_server(web, tmp_path, monkeypatch):  # noqa: F811
     monkeypatch.delenv("SLOTH_ENGINE_MIRROR", raising=False)
     monkeypatch.setattr(helm, "_RELEASES", web.url)
     monkeypatch.setattr("sloth.artifacts.ensure.Http", partial(Http, schemes=frozenset({"http"})))
-    platform = "-".join(helm.this_machine())
+    platform = "-".join(helm.get_local_platform())
     archive = packed({f"{platform}/helm": "the program"})
     web.routes[f"/helm-{helm.VERSION}-{platform}.tar.gz"] = archive
     web.routes[f"/helm-{helm.VERSION}-{platform}.tar.gz.sha256"] = hashlib.sha256(archive).hexdigest().encode()
@@ -356,9 +356,9 @@ def test_helm_is_downloaded_and_held_against_its_checksum(helm_server, tmp_path)
 
 
 def test_mirror_brings_helm_to_a_site_without_its_server(world, helm_server, tmp_path, monkeypatch):
-    monkeypatch.setattr("sloth.operations.mirror.actions.fetch", lambda *_, **__: ())  # what nodes need
+    monkeypatch.setattr("sloth.operations.mirror.actions.fetch_artifacts", lambda *_, **__: ())  # what nodes need
     world.addons("[{name: shop, path: chart}]")
-    make_mirror(world.options, from_source=False, directory=tmp_path / "carried")
+    create_mirror(world.options, from_source=False, directory=tmp_path / "carried")
     helm_server.routes.clear()
     monkeypatch.setenv("SLOTH_CACHE_DIR", str(tmp_path / "site"))
     assert (tmp_path / helm.find_helm(str(tmp_path / "carried"))).read_text() == "the program"
@@ -386,7 +386,7 @@ def test_hooks_are_read_and_ordered_as_by_helm():
     listed = {**hook({}, "-1"), "kind": "List", "items": [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "z"}}]}
     documents = [hook({"name": "b"}, " -5"), hook({"name": "a"}, "1_0"), hook({"generateName": "c-"}, "0"), listed]
     found = read_objects("chart", "\n---\n".join(map(json.dumps, documents)).encode())
-    assert [name_of(each) for each in hooks_for("pre-install", found)] == ["z", "c-", "a", "b"]
+    assert [name_of(each) for each in select_hooks("pre-install", found)] == ["z", "c-", "a", "b"]
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.catalogue.readiness import _is_ready_without, describe_held_rollouts
+from sloth.catalogue.readiness import _is_ready_on_reachable_nodes, describe_blocked_rollouts
 from sloth.kube.applying.inventory import Entry
 
 # As the controller reports a DaemonSet whose pod on one of three nodes is not Ready (Kubernetes API, DaemonSetStatus).
@@ -48,7 +48,7 @@ def test_only_pods_on_silent_nodes_are_excused(fake_client, pods, generation, is
         "spec": {"selector": {"matchLabels": {"app": "agent"}}},
         "status": STATUS,
     }
-    assert _is_ready_without(["off"], fake_client, daemon_set) == is_ready
+    assert _is_ready_on_reachable_nodes(["off"], fake_client, daemon_set) == is_ready
 
 
 @pytest.mark.parametrize(
@@ -70,6 +70,6 @@ def test_a_rollout_that_waits_for_a_silent_node_is_named(fake_client, kind, stat
         {"apiVersion": "apps/v1", "kind": kind, "metadata": {"name": "agent", "namespace": "default"}, "spec": spec}
     )
     fake_client.patch(f"{kind.lower()}s", "agent", {"status": status}, "default", subresource="status")
-    described = describe_held_rollouts([Entry("apps", "v1", kind, "default", "agent")], silent, fake_client)
+    described = describe_blocked_rollouts([Entry("apps", "v1", kind, "default", "agent")], silent, fake_client)
     text = f"{kind} default/agent: only {counts} pods are updated; the rollout cannot end without off"
     assert described == ([text] if counts else [])

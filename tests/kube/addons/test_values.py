@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.catalogue import folder
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.render import CONFIG, restarting
+from sloth.catalogue.render import CONFIG, with_config_digests
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, CredentialsError
-from sloth.kube.secret_data import as_stored
+from sloth.kube.secret_data import fold_string_data
 from sloth.model.artifact import Artifact, Delivery
 from sloth.operations.addons.actions import show_addon
 from sloth.runtime.spec import load
@@ -34,7 +34,7 @@ def secretive(hello):
     given = (hello / "addon.yaml").read_text()
     (hello / "addon.yaml").write_text(f"{given}    token: {{description: The token., secret: true}}\n")
     (hello / "manifests" / "secret.yaml").write_text(SECRET)
-    folder.addon.cache_clear()
+    folder.load_addon.cache_clear()
 
 
 def test_a_secret_comes_by_reference_and_reaches_the_cluster_only(world, secretive, fake_client, monkeypatch, capsys):
@@ -62,7 +62,7 @@ def test_an_environment_keeps_the_key_that_it_has_inherited(world, secretive, fa
     monkeypatch.setenv("HELLO_TOKEN", "the-next-live-token")
     for expected in (TOKEN, "a-token-of-its-own"):
         bring_up(replace(world.options, files=(world.spec, overlay)), yes=True)
-        stored = as_stored(fake_client.get("secrets", "hello", "kube-system"))["data"].values()
+        stored = fold_string_data(fake_client.get("secrets", "hello", "kube-system"))["data"].values()
         assert {base64.b64decode(value).decode() for value in stored} == {expected, "demo"}
         monkeypatch.setenv("DEMO_HELLO_TOKEN", "a-token-of-its-own")
 
@@ -88,7 +88,7 @@ def pods(text, key=""):
         {"kind": "Deployment", "metadata": {"name": "a"}, "spec": {"template": template}},
         {"kind": "Deployment", "metadata": {"name": "b"}, "spec": {"template": {"spec": {"containers": []}}}},
     ]
-    return restarting(objects, key)
+    return with_config_digests(objects, key)
 
 
 def test_pods_restart_when_what_they_read_changes():
@@ -103,7 +103,7 @@ def test_pods_restart_when_what_they_read_changes():
 def with_files(world, hello, *files):
     given = yaml.safe_load((hello / "addon.yaml").read_text())
     (hello / "addon.yaml").write_text(yaml.safe_dump({**given, "files": list(files)}))
-    folder.addon.cache_clear()
+    folder.load_addon.cache_clear()
     world.addons("[hello]")
     (made,) = chosen(load(world.options).spec, "v1.36.3")
     return made
@@ -113,7 +113,7 @@ def with_files(world, hello, *files):
 def test_file_of_a_go_module_asks_for_a_url(world, hello, tmp_path, source):
     made = with_files(world, hello, {"name": "kinds", "source": "x", "module": "example.com/kinds", "member": "crds"})
     with pytest.raises(ConfigError, match=r"kinds v1\.2\.0 has no `url` in its addon\.yaml") as caught:
-        ensure(made.needs(), source=source, cache=tmp_path / "empty", source_dirs=tmp_path, emit=print)
+        ensure_artifacts(made.needs(), source=source, cache=tmp_path / "empty", source_dirs=tmp_path, emit=print)
     assert "example.com/kinds" in caught.value.detail
     assert show_addon(world.options, "hello", manifests=False).data["files"] == ["kinds v1.2.0"]
 

@@ -30,7 +30,7 @@ def install(fake_client, monkeypatch):
             Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in addon.needs() if need.kind == "image"
         ]
         said = []
-        wanted = addon.installation(Delivery(artifacts=tuple(images)), state, ExternalAddons(None))
+        wanted = addon.build_installation(Delivery(artifacts=tuple(images)), state, ExternalAddons(None))
         Installer(None, consent=Consent(confirm=print, lose_data=lose_data)).start([wanted], fake_client, said.append)
         said = [text for text in said if "cloud-credentials" not in text]
         return base64.b64decode(fake_client.get("secrets", SECRET, "velero")["data"]["repository-password"]).decode(), said

@@ -119,7 +119,7 @@ def test_a_default_addon_comes_with_new_clusters_only_and_can_be_switched_off(wo
     up(world)
     monkeypatch.setattr(choice, "catalogue", folder.catalogue)
     (hello / "addon.yaml").write_text((hello / "addon.yaml").read_text() + "default: [kubeadm]\n")
-    folder.addon.cache_clear()
+    folder.load_addon.cache_clear()
     up(world)
     assert fake.requests == []
     take_down(world.options, yes=True)

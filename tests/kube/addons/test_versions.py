@@ -25,7 +25,7 @@ def release(hello, *versions):
     before, _, after = given.partition("versions:")
     after = after[after.index("\nvalues:") :]
     (hello / "addon.yaml").write_text(f"{before}versions:{lines}{after}")
-    folder.addon.cache_clear()
+    folder.load_addon.cache_clear()
 
 
 def version(fake_client):
@@ -76,13 +76,13 @@ def crashing(fake_client, monkeypatch):
 
 
 def test_a_rollback_that_meets_a_lock_waits_and_does_not_repeat_the_upgrade(newer, fake_client, crashing, monkeypatch):
-    state, after_failure = newer.state, verbs._after_failure
+    state, after_failure = newer.state, verbs._handle_failed_upgrade
 
     def lock_first(*arguments, **settings):
         state.lock("autoscaler")
         after_failure(*arguments, **settings)
 
-    monkeypatch.setattr(verbs, "_after_failure", lock_first)
+    monkeypatch.setattr(verbs, "_handle_failed_upgrade", lock_first)
     monkeypatch.setattr(lock_retry, "time", SimpleNamespace(monotonic=lambda: 1000.0, sleep=lambda _: state.unlock()))
     options = newer.options
     options.lock_wait.timeout, options.lock_wait.end = None, 1.0  # an earlier wait has expired
@@ -116,7 +116,7 @@ def test_an_addon_that_is_on_by_default_is_upgraded_like_others(world, hello, fa
     monkeypatch.setattr(choice, "catalogue", folder.catalogue)  # toy clusters have no defaults otherwise
     given = (hello / "addon.yaml").read_text()
     (hello / "addon.yaml").write_text(f"{given}default: [kubeadm]\n")
-    folder.addon.cache_clear()
+    folder.load_addon.cache_clear()
     world.write(control=1, workers=1)
     up(world)
     (hello / "addon.yaml").write_text(given)
@@ -189,7 +189,7 @@ def test_only_the_flag_rolls_a_failed_upgrade_back(newer, monkeypatch, back, aft
 def test_an_upgrade_that_is_refused_beforehand_rolls_nothing_back(newer, fake_client, monkeypatch):
     newer.addons("[{name: hello, values: {text: two}}]")
     up(newer)
-    monkeypatch.setattr("sloth.catalogue.live.compare", refused)
+    monkeypatch.setattr("sloth.catalogue.live.compare_addons", refused)
     with pytest.raises(KubernetesError):
         verbs.upgrade_addon(newer.options, "hello", to="", back=True)
     assert (newer.state.load().addons, text(fake_client)) == ({"hello": "v1.2.0"}, "two")

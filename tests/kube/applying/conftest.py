@@ -8,7 +8,7 @@ import pytest
 from sloth.files.yaml_text import yaml_text
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.plan import make_plan
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.testing.kube import FakeKube
 from tests.kube.command import command
 
@@ -20,7 +20,7 @@ def plan(client, space):
 
     def made(*items, chosen=None, force=False, recreate=False, take_over=()):
         text = "---\n".join(item if isinstance(item, str) else yaml_text(item) for item in items)
-        found = read([("test.yaml", text.encode())])
+        found = parse_manifests([("test.yaml", text.encode())])
         return make_plan(client, found, chosen, force=force, recreate=recreate, take_over=take_over)
 
     return made

@@ -12,8 +12,15 @@ import pytest
 
 from sloth.kube import ApiError, Client
 from sloth.kube._sync.apply import carry_out
-from sloth.kube.applying.difference import Field, difference
-from sloth.kube.applying.fields import common, covers, minus, noted, union, without
+from sloth.kube.applying.difference import Field, diff_objects
+from sloth.kube.applying.fields import (
+    covers_path,
+    intersect_field_sets,
+    remove_fields,
+    select_last_applied_fields,
+    subtract_field_set,
+    unite_field_sets,
+)
 from sloth.kube.applying.handover import moved
 from sloth.kube.well_known import LAST_APPLIED
 from tests.kube.conftest import QUICK
@@ -136,19 +143,19 @@ def test_the_note_of_a_secret_is_shown_nowhere():
         "metadata": {"name": "s", "annotations": {LAST_APPLIED: '{"data":{"p":"aHVzaA=="}}'}},
     }
     less = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}}
-    assert difference(live, less) == ()
-    assert difference(less, live) == (Field(f"metadata.annotations.{LAST_APPLIED}", "", "***"),)
+    assert diff_objects(live, less) == ()
+    assert diff_objects(less, live) == (Field(f"metadata.annotations.{LAST_APPLIED}", "", "***"),)
 
 
 def test_fields_of_several_owners():
     one = {"f:data": {"f:a": {}, "f:b": {}}}
     other = {"f:data": {".": {}, "f:b": {}}, "f:spec": {'k:{"name":"x"}': {".": {}, "f:name": {}}}}
-    assert union([one, other]) == {**other, "f:data": {".": {}, "f:a": {}, "f:b": {}}}
-    assert common(one, other) == {"f:data": {"f:b": {}}}
-    assert without({"data": {"a": 1, "b": 2, "c": 3}}, one, {"f:data": {"f:b": {}}}) == {"data": {"b": 2, "c": 3}}
+    assert unite_field_sets([one, other]) == {**other, "f:data": {".": {}, "f:a": {}, "f:b": {}}}
+    assert intersect_field_sets(one, other) == {"f:data": {"f:b": {}}}
+    assert remove_fields({"data": {"a": 1, "b": 2, "c": 3}}, one, {"f:data": {"f:b": {}}}) == {"data": {"b": 2, "c": 3}}
     item = {"spec": [{"name": "x", "v": 1}, {"name": "y"}]}
-    assert without(item, other, {"f:spec": {}}) == {"spec": [{"name": "y"}]}
-    assert without({"l": ["a", "b"]}, {"f:l": {'v:"a"': {}}}, {"f:l": {}}) == {"l": ["b"]}
+    assert remove_fields(item, other, {"f:spec": {}}) == {"spec": [{"name": "y"}]}
+    assert remove_fields({"l": ["a", "b"]}, {"f:l": {'v:"a"': {}}}, {"f:l": {}}) == {"l": ["b"]}
 
 
 def test_nothing_is_moved_where_there_is_nothing():
@@ -223,13 +230,20 @@ def test_a_container_that_was_created_first_goes_with_its_defaults():
     side, app = {"name": "side", "image": "s:1"}, {"name": "app", "image": "a:1"}
     live = [{**side, "imagePullPolicy": "Always"}, app]
     fields = {"f:containers": owned}
-    found = noted(fields, {"containers": [side, app]}, {"containers": [{**app, "image": "a:2"}]}, {"containers": live})
+    found = select_last_applied_fields(
+        fields, {"containers": [side, app]}, {"containers": [{**app, "image": "a:2"}]}, {"containers": live}
+    )
     assert found == {"f:containers": {'k:{"name":"side"}': owned['k:{"name":"side"}'], 'k:{"name":"app"}': {"f:image": {}}}}
-    assert minus(fields, found) == {"f:containers": {'k:{"name":"app"}': {".": {}}}}
-    assert noted(fields, {"containers": [side]}, {"containers": []}, {"containers": [{**side, "image": "edited"}]}) == {}
-    assert covers(fields, '.containers[name="app"].image')
-    assert not covers(fields, '.containers[name="app"].args')
-    assert covers({"f:data": {"f:a.b": {}}}, ".data.a.b")
+    assert subtract_field_set(fields, found) == {"f:containers": {'k:{"name":"app"}': {".": {}}}}
+    assert (
+        select_last_applied_fields(
+            fields, {"containers": [side]}, {"containers": []}, {"containers": [{**side, "image": "edited"}]}
+        )
+        == {}
+    )
+    assert covers_path(fields, '.containers[name="app"].image')
+    assert not covers_path(fields, '.containers[name="app"].args')
+    assert covers_path({"f:data": {"f:a.b": {}}}, ".data.a.b")
 
 
 def test_the_command_line_says_what_stays_and_how_it_goes(client, space, made, run):

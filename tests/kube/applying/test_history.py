@@ -11,7 +11,15 @@ import pytest
 from sloth.files.yaml_text import yaml_text
 from sloth.kube import Client
 from sloth.kube._sync.history import history, recorded
-from sloth.kube.applying.history import KEPT, NOT_SEALED, Note, chosen_one, objects, public_objects, seal_stored
+from sloth.kube.applying.history import (
+    MAX_STORED_APPLIES,
+    NOT_SEALED,
+    Note,
+    objects,
+    read_public_objects,
+    seal_stored_apply,
+    select_stored_apply,
+)
 from sloth.kube.applying.plan import ApplySet
 from sloth.manifests.seal import KeySeal, RecordSeal
 from sloth.model.secret import Secret
@@ -98,7 +106,7 @@ def test_a_sealed_record_is_bound_to_its_place(run, write, client, space):
 
 
 def test_five_are_kept(run, write):
-    for number in range(KEPT + 2):
+    for number in range(MAX_STORED_APPLIES + 2):
         write(config("a", n=str(number)))
     assert [row[0] for row in rows(run)] == ["7", "6", "5", "4", "3"]
     assert run("rollback", "app", "--to", "2")[0] == 2
@@ -121,7 +129,7 @@ class Open:
 
 
 def test_many_objects_lie_in_several_config_maps(client, plan, space, monkeypatch):
-    monkeypatch.setattr("sloth.kube.applying.history._BYTES", 300)
+    monkeypatch.setattr("sloth.kube.applying.history._MAX_PART_BYTES", 300)
     chosen = ApplySet("app", space)
     items = [config(f"c-{at}", value=hashlib.sha256(bytes([at])).hexdigest()) for at in range(40)]
     recorded(client, plan(*items, chosen=chosen), chosen, Open(), Note(when="now"))
@@ -135,12 +143,12 @@ def test_an_apply_that_broke_off_is_gone_back_from(fake, fake_client):
     from sloth.errors import ManyErrors
     from sloth.kube import ApiError
     from sloth.kube._sync.plan import make_plan
-    from sloth.kube.applying.manifests import read
+    from sloth.kube.applying.manifests import parse_manifests
 
     chosen = ApplySet("app", "default")
 
     def apply(*items):
-        found = read([("m", yaml_text(*items).encode())])
+        found = parse_manifests([("m", yaml_text(*items).encode())])
         made = make_plan(fake_client, found, chosen)
         return recorded(fake_client, made, chosen, Open(), Note())
 
@@ -152,7 +160,7 @@ def test_an_apply_that_broke_off_is_gone_back_from(fake, fake_client):
         apply(config("a", n="2"))
     known = history(fake_client, chosen)
     assert [(each.number, each.note.done) for each in known] == [(2, False), (1, True)]
-    assert chosen_one(known, chosen).number == 1
+    assert select_stored_apply(known, chosen).number == 1
     assert known[0].note.changed == 1
 
 
@@ -183,18 +191,18 @@ def read_stored(client, space):
 @pytest.mark.parametrize("steps", [1, 4, 7])
 def test_sealing_a_stored_revision_survives_an_interruption(run, write, client, space, monkeypatch, tmp_path, steps):
     def seal_once(limit):
-        written, deleted = seal_stored(client.manifests.history("app", space)[0], chosen, seal, lambda _: [])
+        written, deleted = seal_stored_apply(client.manifests.history("app", space)[0], chosen, seal, lambda _: [])
         writes = [partial(client.apply, part, force=True) for part in written]
         for step in [*writes, *(partial(client.delete, "cm", part["metadata"]["name"], space) for part in deleted)][:limit]:
             step()
         return client.manifests.history("app", space)[0]
 
-    monkeypatch.setattr("sloth.kube.applying.history._BYTES", 120)
+    monkeypatch.setattr("sloth.kube.applying.history._MAX_PART_BYTES", 120)
     write(config("a", n="plain"))
     chosen, seal = ApplySet("app", space), KeySeal(tmp_path)
     before = objects(client.manifests.history("app", space)[0], chosen, seal)
     assert objects(seal_once(steps), chosen, seal) == before
-    monkeypatch.setattr("sloth.kube.applying.history._BYTES", 200)  # so that the next attempt needs fewer parts
+    monkeypatch.setattr("sloth.kube.applying.history._MAX_PART_BYTES", 200)  # so that the next attempt needs fewer parts
     sealed = seal_once(None)
-    assert (objects(sealed, chosen, seal), public_objects(sealed, chosen)) == (before, [])
+    assert (objects(sealed, chosen, seal), read_public_objects(sealed, chosen)) == (before, [])
     assert client.list("cm", space, labels=NOT_SEALED) == []

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from sloth.catalogue.refusals import explain_refusal
+from sloth.catalogue.refusals import reword_api_rejection
 from sloth.errors import KubernetesError, ManyErrors
 from sloth.files.yaml_text import yaml_text
 from sloth.kube import ApiError
@@ -154,7 +154,7 @@ def test_an_addon_s_refusal_has_its_own_advice_and_no_confidential_value(apply, 
     changed = fixed_config(n="second")
     with pytest.raises(KubernetesError) as caught:
         apply(changed)
-    error = explain_refusal("shop", caught.value, changed, confidential=confidential)
+    error = reword_api_rejection("shop", caught.value, changed, confidential=confidential)
     assert ("second" in error.detail) is not confidential and "data" in error.detail
     assert error.hint == "keep the old value, or delete it first: sloth kube delete configmap c"
 
@@ -226,5 +226,5 @@ def test_recreating_a_stateful_set_is_not_said_to_enlarge_its_claims(apply):
     with pytest.raises(KubernetesError) as caught:
         apply(database("9Gi"))
     for confidential in (False, True):
-        detail = explain_refusal("shop", caught.value, database("9Gi"), confidential=confidential).detail
+        detail = reword_api_rejection("shop", caught.value, database("9Gi"), confidential=confidential).detail
         assert "existing PVCs keep their size" in detail and "sloth kube edit pvc data-db-0 --namespace" in detail

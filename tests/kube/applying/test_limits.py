@@ -9,8 +9,8 @@ from sloth.errors import UsageError
 from sloth.files import yaml_nodes
 from sloth.files.yaml_nodes import MAX_BYTES, MAX_DEPTH, Composer
 from sloth.files.yaml_text import yaml_text
-from sloth.kube.applying.difference import difference
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.difference import diff_objects
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.manifests import sources
 from sloth.manifests.sources import Sources
 
@@ -53,19 +53,19 @@ TOO_LARGE = {
 @pytest.mark.parametrize("case", TOO_LARGE)
 def test_text_past_a_limit_is_refused(case):
     text, words = TOO_LARGE[case]
-    message = refusal(lambda: read([("big.yaml", text.encode())]))
+    message = refusal(lambda: parse_manifests([("big.yaml", text.encode())]))
     assert message.startswith("big.yaml:") and words in message
 
 
 def test_deepest_object_can_be_processed():
     levels = MAX_DEPTH - 1
-    (found,) = read([("deep.yaml", f"{HEAD}data: {'{a: ' * levels}1{'}' * levels}".encode())])
-    assert difference(copy.deepcopy(found.object), found.object) == ()
+    (found,) = parse_manifests([("deep.yaml", f"{HEAD}data: {'{a: ' * levels}1{'}' * levels}".encode())])
+    assert diff_objects(copy.deepcopy(found.object), found.object) == ()
     assert yaml_text(found.object).count("a:") > levels
 
 
 def test_long_number_is_a_text():
-    (found,) = read([("a.yaml", f"{HEAD}data: {{a: {'9' * 5000}}}".encode())])
+    (found,) = parse_manifests([("a.yaml", f"{HEAD}data: {{a: {'9' * 5000}}}".encode())])
     assert found.object["data"]["a"] == "9" * 5000
 
 
@@ -73,7 +73,7 @@ def test_files_share_the_limits(tmp_path, monkeypatch):
     for name in "abc":
         (tmp_path / f"{name}.yaml").write_text(HEAD.replace("name: a", f"name: {name}"))
     monkeypatch.setattr(yaml_nodes, "MAX_VALUES", 20)
-    assert "c.yaml" in refusal(lambda: read(Sources(files=[str(tmp_path)]).read()))
+    assert "c.yaml" in refusal(lambda: parse_manifests(Sources(files=[str(tmp_path)]).read()))
     monkeypatch.setattr(sources, "MAX_BYTES", 2 * len(HEAD))
     assert "c.yaml" in refusal(Sources(files=[str(tmp_path)]).read)
 
@@ -93,5 +93,5 @@ def test_stream_of_json_is_parsed_once_and_keeps_its_places(monkeypatch, between
     monkeypatch.setattr(Composer, "compose", lambda self, text: parsed.append(len(text)) or compose(self, text))
     before = text[: text.rindex('"name"')]
     place = f"all.json:{before.count(chr(10)) + 1}:{len(before) - before.rfind(chr(10))}"
-    assert read([("all.json", text.encode())])[-1].place(("metadata", "name")) == place
+    assert parse_manifests([("all.json", text.encode())])[-1].place(("metadata", "name")) == place
     assert sum(parsed) <= 2 * len(text)

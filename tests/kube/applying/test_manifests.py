@@ -9,9 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import UsageError
-from sloth.files.go_yaml import NotReadable, decoded, documents
+from sloth.files.go_yaml import UnreadableYaml, decode_yaml_bytes, parse_documents
 from sloth.files.yaml_text import yaml_text
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.manifests import parse_manifests
 from tests.kube.applying.readings import LOST, REFUSED, TAKEN, WORDS, A
 
 COVERS = ("sloth/files/go_yaml.py",)
@@ -24,7 +24,7 @@ def data(text):
 
 
 def ours(text):
-    return [each.object for each in read([("f", data(text))])]
+    return [each.object for each in parse_manifests([("f", data(text))])]
 
 
 def same(one, other):
@@ -50,7 +50,7 @@ def theirs(tmp_path, kubectl_path):
         done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False, env=env)
         if done.returncode:
             return done.stderr
-        found = [item for item, _ in documents(done.stdout)]
+        found = [item for item, _ in parse_documents(done.stdout)]
         for item in found:
             item["metadata"].pop("annotations")
         return found
@@ -135,15 +135,15 @@ JSON = st.recursive(
 @given(JSON, JSON)
 def test_json_is_read_as_json(one, other):
     items = [{"a": one}, {"b": other}]
-    assert [value for value, _ in documents("\n".join(map(json.dumps, items)))] == items
+    assert [value for value, _ in parse_documents("\n".join(map(json.dumps, items)))] == items
 
 
 @given(JSON)
 def test_what_sloth_writes_for_others_is_read_back(value):
     text = yaml_text({"value": value})
     try:
-        ((found, _),) = documents(decoded(text.encode()))
-    except (NotReadable, UnicodeEncodeError):
+        ((found, _),) = parse_documents(decode_yaml_bytes(text.encode()))
+    except (UnreadableYaml, UnicodeEncodeError):
         assert any(not letter.isprintable() for letter in json.dumps(value, ensure_ascii=False))
     else:
         assert same(found["value"], value)

@@ -5,7 +5,7 @@ import secrets
 import pytest
 
 from sloth.files.yaml_text import yaml_text
-from sloth.kube.applying.inventory import set_id
+from sloth.kube.applying.inventory import compute_apply_set_id
 from sloth.kube.applying.plan import ApplySet
 from sloth.kube.applying.unchanged import unchanged
 from tests.kube.applying.corpus import changed, items
@@ -149,17 +149,17 @@ def test_kubectl_takes_a_set_over_and_prunes_it(apply, client, space, kubectl):
 
 def test_kubectl_finds_the_members_of_a_set_by_its_id(apply, client, space, kubectl):
     apply(config("a"), deployment("web"), chosen=ApplySet("app", space))
-    label = f"applyset.kubernetes.io/part-of={set_id('app', space)}"
+    label = f"applyset.kubernetes.io/part-of={compute_apply_set_id('app', space)}"
     done = kubectl("get", "cm,deploy", "-n", space, "-l", label, "-o", "name")
     assert done.stdout.split() == ["configmap/a", "deployment.apps/web"]
 
 
 def test_every_object_of_the_corpus_is_valid(client):
     from sloth.kube._sync.schemas import check_all
-    from sloth.kube.applying.manifests import read
+    from sloth.kube.applying.manifests import parse_manifests
     from tests.kube.applying.corpus import TEXT
 
     assert CRD["kind"] == "CustomResourceDefinition"
-    found = read([("corpus.yaml", f"{TEXT}---\n{yaml_text(CRD)}".encode())])
+    found = parse_manifests([("corpus.yaml", f"{TEXT}---\n{yaml_text(CRD)}".encode())])
     checked = check_all(client, found)
     assert (checked.findings, checked.unknown) == ((), ())

@@ -6,10 +6,10 @@ from sloth.files.yaml_text import yaml_text
 from sloth.kube import ApiError
 from sloth.kube._sync.apply import carry_out
 from sloth.kube._sync.plan import make_plan
-from sloth.kube.applying.inventory import Entry, parent, set_id
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.inventory import Entry, compute_apply_set_id, parent
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.kube.applying.plan import ApplySet
-from sloth.kube.applying.work import Work
+from sloth.kube.applying.work import PlannedObject
 from tests.kube.test_contract import CRD, config, deployment
 
 
@@ -29,7 +29,7 @@ def asked(client, monkeypatch):
 
 def planned(client, space, *items, chosen=None, at_once=True):
     client.namespace = space
-    found = read([("m.yaml", yaml_text(*items).encode())])
+    found = parse_manifests([("m.yaml", yaml_text(*items).encode())])
     return make_plan(client, found, chosen, at_once=at_once)
 
 
@@ -76,7 +76,11 @@ def test_a_member_that_is_listed_without_its_namespace_is_not_taken_for_a_former
     chosen = ApplySet("app", space, prune=True)
     client.apply(parent("app", space, [Entry("", "v1", "ConfigMap", "", "a")]), space)
     client.apply(
-        {**config("a"), "metadata": {"name": "a", "labels": {"applyset.kubernetes.io/part-of": set_id("app", space)}}}, space
+        {
+            **config("a"),
+            "metadata": {"name": "a", "labels": {"applyset.kubernetes.io/part-of": compute_apply_set_id("app", space)}},
+        },
+        space,
     )
     assert [each.action for each in planned(client, space, config("a"), chosen=chosen).changes] == ["same"]
 
@@ -100,14 +104,16 @@ def test_an_object_of_a_coming_kind_has_its_namespace_in_the_plan(fake_client):
 
 def test_what_another_manager_applies_beside_us_is_no_difference():
     """The server lists managers by the time of their last apply, which a dry run makes ours."""
-    (manifest,) = read([("m.yaml", yaml_text(config("a")).encode())])
+    (manifest,) = parse_manifests([("m.yaml", yaml_text(config("a")).encode())])
 
     def seen(*managers):
         owners = [{"manager": name, "operation": "Apply", "time": str(when)} for when, name in enumerate(managers)]
         return {**config("a"), "metadata": {"name": "a", "managedFields": owners}}
 
     def settled(*after):
-        work = Work(manifest=manifest, resource=None, item=config("a"), live=seen("sloth", "cainjector"), after=seen(*after))
+        work = PlannedObject(
+            manifest=manifest, resource=None, item=config("a"), live=seen("sloth", "cainjector"), after=seen(*after)
+        )
         return work.change().settled
 
     assert settled("cainjector", "sloth")

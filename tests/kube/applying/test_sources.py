@@ -11,9 +11,9 @@ import threading
 import pytest
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.manifests.download import LIMIT, download
-from sloth.manifests.rendered import Chart, helm, kustomize
+from sloth.manifests.rendered import Chart, render_chart, render_kustomization
 from sloth.manifests.sources import Sources
 from tests.kube.addons.helm import helm as helm_folder
 
@@ -142,12 +142,12 @@ def test_each_address_has_its_own_checksum():
 
 def test_kustomize_builds_a_folder(tool, tmp_path):
     tool("kustomize", "assert words == ['build', 'overlay'], words\nprint('kind: A')")
-    assert kustomize("overlay") == ("kustomize overlay", b"kind: A\n")
+    assert render_kustomization("overlay") == ("kustomize overlay", b"kind: A\n")
 
 
 def test_kubectl_serves_where_there_is_no_kustomize(tool):
     tool("kubectl", "assert words == ['kustomize', 'overlay'], words\nprint('kind: B')")
-    assert kustomize("overlay")[1] == b"kind: B\n"
+    assert render_kustomization("overlay")[1] == b"kind: B\n"
 
 
 @pytest.fixture
@@ -165,13 +165,13 @@ def chart(tmp_path):
 
 def test_helm_renders_a_chart_without_its_hooks(chart, real_helm, tmp_path):
     (tmp_path / "a.yaml").write_text("x: file\n")
-    (only,) = read([helm(Chart(str(chart), "web", "shop", "", [str(tmp_path / "a.yaml")], ["y=1"]))])
+    (only,) = parse_manifests([render_chart(Chart(str(chart), "web", "shop", "", [str(tmp_path / "a.yaml")], ["y=1"]))])
     assert only.object["data"] == {"seen": "shop file1 "}
 
 
 def test_a_tool_that_is_missing_is_named(tool):
     with pytest.raises(KubernetesError) as caught:
-        kustomize("x")
+        render_kustomization("x")
     assert caught.value.code == "kube/no-tool"
     assert "--filename -" in caught.value.hint
 
@@ -179,7 +179,7 @@ def test_a_tool_that_is_missing_is_named(tool):
 def test_what_a_tool_says_when_it_fails_is_shown(chart, real_helm):
     (chart / "templates" / "bad.yaml").write_text('{{ fail "no host" }}')
     with pytest.raises(KubernetesError) as caught:
-        helm(Chart(str(chart), "web"))
+        render_chart(Chart(str(chart), "web"))
     assert (caught.value.code, caught.value.summary) == ("kube/render", f"`helm template web {chart}` failed")
     assert "no host" in caught.value.detail
 
@@ -192,7 +192,7 @@ def test_kustomization_with_a_chart(chart, kubectl_path, tmp_path, monkeypatch):
     (chart / "values.yaml").write_text("{}")  # kustomize wants one
     (chart / "templates" / "all.yaml").write_bytes(TEXT)
     (tmp_path / "kustomization.yaml").write_text("helmGlobals: {chartHome: .}\nhelmCharts: [{name: chart, releaseName: web}]\n")
-    assert [each.name for each in read([kustomize(str(tmp_path))])] == ["a"]
+    assert [each.name for each in parse_manifests([render_kustomization(str(tmp_path))])] == ["a"]
 
 
 @pytest.mark.kube
@@ -204,7 +204,7 @@ def test_the_real_kubectl_builds_a_kustomize_folder(tmp_path, monkeypatch, kubec
     folder.mkdir()
     (folder / "a.yaml").write_bytes(TEXT)
     (folder / "kustomization.yaml").write_text("resources: [a.yaml]\nnamePrefix: pre-\nnamespace: shop\n")
-    manifests = read(Sources(kustomize=[str(folder)]).read())
+    manifests = parse_manifests(Sources(kustomize=[str(folder)]).read())
     assert [(each.kind, each.namespace, each.name) for each in manifests] == [("v1/ConfigMap", "shop", "pre-a")]
     (folder / "kustomization.yaml").write_text("resources: [missing.yaml]\n")
     with pytest.raises(KubernetesError) as caught:

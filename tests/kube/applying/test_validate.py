@@ -10,11 +10,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.kube._sync.schemas import check_all, fetch
-from sloth.kube.applying.field_positions import Choice, locate, steps
-from sloth.kube.applying.manifests import read
+from sloth.kube.applying.field_positions import ItemSelector, locate_field, parse_field_path
+from sloth.kube.applying.manifests import parse_manifests
 from sloth.kube.applying.schemas import Schema
 from sloth.kube.applying.schemas_file import SchemasFile
-from sloth.kube.applying.validate import check, meant
+from sloth.kube.applying.validate import suggest_close_match, validate_object
 from sloth.kube.wire import Answer
 from tests.kube.played import Played
 from tests.kube.test_contract import CRD, config, deployment
@@ -65,7 +65,7 @@ SCHEMA = Schema(
 
 def found(**spec):
     item = {"apiVersion": "x/v1", "kind": "X", "metadata": {"name": "n"}, "spec": {"size": 1, **spec}, "status": {"any": 1}}
-    return [(".".join(map(str, each.path)), each.what) for each in check(item, SCHEMA)]
+    return [(".".join(map(str, each.path)), each.what) for each in validate_object(item, SCHEMA)]
 
 
 @pytest.mark.parametrize(
@@ -121,22 +121,22 @@ def test_what_is_wrong_is_told_with_its_path(spec, path, said):
 
 
 def test_a_name_that_is_like_nothing_has_no_suggestion():
-    assert meant("xyz", ["replicas", "selector"]) == ""
+    assert suggest_close_match("xyz", ["replicas", "selector"]) == ""
 
 
 @pytest.mark.parametrize(
     ("text", "wanted"),
     [
         (".spec.containers[0].image", ("spec", "containers", 0, "image")),
-        ('.spec.containers[name="app"].image', ("spec", "containers", Choice((("name", "app"),)), "image")),
-        ('.ports[containerPort=80,protocol="TCP"]', ("ports", Choice((("containerPort", "80"), ("protocol", "TCP"))))),
+        ('.spec.containers[name="app"].image', ("spec", "containers", ItemSelector((("name", "app"),)), "image")),
+        ('.ports[containerPort=80,protocol="TCP"]', ("ports", ItemSelector((("containerPort", "80"), ("protocol", "TCP"))))),
         ("data[some.key]", ("data", "some.key")),
         ('.metadata.finalizers["a/b"]', ("metadata", "finalizers", "a/b")),
         ("spec.x[", ("spec", "x")),
     ],
 )
 def test_paths_as_the_server_writes_them(text, wanted):
-    assert steps(text) == wanted
+    assert parse_field_path(text) == wanted
 
 
 def test_a_path_leads_to_the_field_or_to_the_nearest_thing_around_it():
@@ -149,22 +149,22 @@ def test_a_path_leads_to_the_field_or_to_the_nearest_thing_around_it():
           set: [p, q]
         """)
     node = yaml.compose(text)
-    assert locate(node, steps("a.list[1].v")) == (5, 17)
-    assert locate(node, steps('a.list[name="x"].v')) == (4, 7)
-    assert locate(node, steps('a.list[name="none"].v')) == (2, 3)
-    assert locate(node, steps('a.set["q"]')) == (6, 12)
-    assert locate(node, steps("a.nothing.deeper")) == (1, 1)
-    assert locate(node, ()) == (1, 1)
+    assert locate_field(node, parse_field_path("a.list[1].v")) == (5, 17)
+    assert locate_field(node, parse_field_path('a.list[name="x"].v')) == (4, 7)
+    assert locate_field(node, parse_field_path('a.list[name="none"].v')) == (2, 3)
+    assert locate_field(node, parse_field_path('a.set["q"]')) == (6, 12)
+    assert locate_field(node, parse_field_path("a.nothing.deeper")) == (1, 1)
+    assert locate_field(node, ()) == (1, 1)
 
 
 @given(st.text(max_size=30))
 def test_no_path_is_too_strange(text):
-    locate(yaml.compose("a: [{b: 1}]"), steps(text))
+    locate_field(yaml.compose("a: [{b: 1}]"), parse_field_path(text))
 
 
 def test_a_schema_that_refers_to_itself_ends():
     circle = Schema({"$ref": "#/components/schemas/A"}, {"A": {"$ref": "#/components/schemas/A"}})
-    assert check({"kind": "A", "spec": {"x": 1}}, circle) == []
+    assert validate_object({"kind": "A", "spec": {"x": 1}}, circle) == []
 
 
 def play(monkeypatch, answers, *wanted):
@@ -212,7 +212,7 @@ def test_a_hash_is_no_path(tmp_path, monkeypatch):
 
 def test_without_openapi_only_the_kinds_are_checked(fake_client):
     items = [config("a"), {**config("b"), "kind": "Configmap"}, {**deployment("c"), "apiVersion": "extensions/v1beta1"}]
-    found = read([("f", yaml.safe_dump_all(items).encode())])
+    found = parse_manifests([("f", yaml.safe_dump_all(items).encode())])
     checked = check_all(fake_client, found)
     assert [each.partition(": ")[2] for each in checked.findings] == [
         "the cluster has no kind `Configmap` of v1, did you mean `ConfigMap`?",
@@ -263,7 +263,7 @@ def real(real_server):
 
 @pytest.mark.kube
 def test_every_mistake_is_found_at_its_place(real):
-    checked = check_all(real, read([("bad.yaml", BAD.encode())]))
+    checked = check_all(real, parse_manifests([("bad.yaml", BAD.encode())]))
     assert list(checked.findings) == [
         "bad.yaml:6:3: spec.replica: there is no field `replica` here, did you mean `replicas`?",
         "bad.yaml:17:15: spec.template.spec.containers[0].ports[0].containerPort: "
@@ -287,7 +287,7 @@ def test_custom_kinds_are_checked_by_the_definition_that_comes_with_them(real):
         "metadata": {"name": "g"},
         "spec": {"sise": 1},
     }
-    checked = check_all(real, read([("f", yaml.safe_dump_all([definition, item]).encode())]))
+    checked = check_all(real, parse_manifests([("f", yaml.safe_dump_all([definition, item]).encode())]))
     (finding,) = checked.findings
     assert "no field `sise` here, did you mean `size`?" in finding
 
@@ -306,7 +306,7 @@ def test_the_server_finds_nothing_wrong_that_it_made_itself(real, space_of_real)
             key = f"{item['apiVersion']}/{item['kind']}"
             if key == "events.k8s.io/v1/Event" and item.get("eventTime") is None:
                 continue  # made as v1: the server shows it here too, though it would not take it here
-            assert check(item, schemas[key]) == [], key
+            assert validate_object(item, schemas[key]) == [], key
             count += 1
     assert count > 20
 
@@ -352,7 +352,7 @@ def test_what_the_server_refuses_has_the_line_of_the_manifest(real, space_of_rea
     line = next(at for at, each in enumerate(text.splitlines(), 1) if change[1].strip() in each)
     real.namespace = space_of_real
     with pytest.raises(ApiError) as caught:
-        make_plan(real, read([("m.yaml", text.encode())]))
+        make_plan(real, parse_manifests([("m.yaml", text.encode())]))
     assert caught.value.code == "kube/invalid"
     assert caught.value.where.startswith(f"m.yaml:{line}:")
     assert said in caught.value.detail

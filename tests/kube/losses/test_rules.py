@@ -6,8 +6,8 @@ import pytest
 
 from sloth.kube import AsyncClient
 from sloth.kube.losses import Write, find_all_losses, find_losses
-from sloth.kube.losses.definitions import list_narrowed
-from sloth.kube.merge_patch import patched
+from sloth.kube.losses.definitions import list_dropped_crd_fields
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.testing.kube import Fault
 from tests.kube.losses.objects import (
     OPEN,
@@ -29,7 +29,7 @@ def delete(client, live, **options):
 
 
 def change(client, live, patch, action="change"):
-    return client.run(find_losses(action, live, patched(live, patch)))
+    return client.run(find_losses(action, live, apply_merge_patch(live, patch)))
 
 
 def guarded(losses):
@@ -191,7 +191,7 @@ def test_definition_names_the_stored_fields_that_it_drops(client, versions, fiel
     live = client.create(definition(version("v1", record(a=TEXT, b=TEXT, unused=TEXT))))
     client.create(database("db", a="1", b="2"))
     assert [loss.fields for loss in change(client, live, {"spec": {"versions": versions}})] == fields
-    assert list_narrowed(live, definition(*versions)) == narrowed
+    assert list_dropped_crd_fields(live, definition(*versions)) == narrowed
 
 
 @pytest.mark.parametrize(
@@ -219,7 +219,7 @@ def test_field_that_sloth_applied_is_named_without_consent(client, owner, before
 @pytest.mark.parametrize(("now", "then"), [("Delete", "Retain"), ("Retain", "Delete")])
 def test_policy_that_changes_in_the_same_run_keeps_no_data(client, now, then):
     volume = client.create(make("PersistentVolume", "pv", spec={"persistentVolumeReclaimPolicy": now}))
-    changed = patched(volume, {"spec": {"persistentVolumeReclaimPolicy": then}})
+    changed = apply_merge_patch(volume, {"spec": {"persistentVolumeReclaimPolicy": then}})
     disk = client.create(claim("disk", volumeName="pv"))
     _, (loss,) = client.run(find_all_losses([Write("change", volume, changed), Write("recreate", disk, disk)]))
     assert "is lost" in loss.text
@@ -238,7 +238,7 @@ RELEASE = make("HelmRelease", "x", api="helm.toolkit.fluxcd.io/v2", spec={})
         ("change", POSTGRES, {"ensure": "absent"}, "object"),
         ("create", POSTGRES | {"spec": {"ensure": "absent"}}, {}, "object"),
         ("recreate", POSTGRES, {}, None),
-        ("recreate", patched(POSTGRES, {"metadata": {"finalizers": ["example.com/drop"]}}), {}, "object"),
+        ("recreate", apply_merge_patch(POSTGRES, {"metadata": {"finalizers": ["example.com/drop"]}}), {}, "object"),
         ("change", RELEASE, {"releaseName": "x"}, None),
         ("change", RELEASE, {"releaseName": "y"}, "object"),
         ("change", RELEASE, {"targetNamespace": "y"}, "object"),
@@ -252,7 +252,7 @@ def test_what_an_operator_destroys_needs_consent(client, action, live, spec, cod
 
 
 def test_operator_scales_down_through_its_stateful_set(client, owner):
-    client.create(patched(stateful_set(whenScaled="Delete"), {"metadata": {"ownerReferences": [reference(owner)]}}))
+    client.create(apply_merge_patch(stateful_set(whenScaled="Delete"), {"metadata": {"ownerReferences": [reference(owner)]}}))
     client.create(claim("data-db-1"))
     assert "data-db-1" in guarded(change(client, owner, {"spec": {"pools": []}}))
 

@@ -8,12 +8,12 @@ import pytest
 
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.applying.consent import add_losses
-from sloth.kube.applying.plan import Change, Plan, entry_of
+from sloth.kube.applying.plan import Change, Plan, build_inventory_entry
 from sloth.kube.applying.proposal import Proposal
-from sloth.kube.applying.saved import Saved, still
+from sloth.kube.applying.saved import SavedPlan, check_plan_is_current
 from sloth.kube.losses import find_losses
 from sloth.kube.masked_values import ALLOW_MASKS
-from sloth.kube.merge_patch import patched
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.testing.kube import Fault
 from tests.kube.losses.objects import claim, make, secret, stateful_set
 
@@ -54,7 +54,7 @@ def live(client, run, monkeypatch):
 )
 def test_verb_warns_once_and_continues(client, run, live, line):
     action = "delete" if {"delete", "--force", "--prune"} & set(line.split()) else "change"
-    (loss,) = client.run(find_losses(action, live, patched(live, {"spec": {"replicas": 1}})))
+    (loss,) = client.run(find_losses(action, live, apply_merge_patch(live, {"spec": {"replicas": 1}})))
     code, out, err = run(*shlex.split(line))
     assert code == 0, err
     assert err.count(f"Warning: {loss.text}") == 1
@@ -85,18 +85,18 @@ def test_saved_plan_is_refused_if_more_would_be_lost(client, run, live):
 
 def test_saved_plan_without_losses_is_refused_if_the_object_itself_would_be_lost(client):
     live = client.apply(claim("x"), manager="app")
-    planned = Change("recreate", entry_of(live, live), object=claim("x"), result=claim("x"), live=live)
+    planned = Change("recreate", build_inventory_entry(live, live), object=claim("x"), result=claim("x"), live=live)
     now = Plan(client.run(add_losses([planned], ["sloth"])))
     with pytest.raises(KubernetesError) as caught:
-        still(Saved("cluster", (planned,), None, force=False, recreate=True), now, "plan")
+        check_plan_is_current(SavedPlan("cluster", (planned,), None, force=False, recreate=True), now, "plan")
     assert caught.value.code == "kube/plan-stale"
 
 
 @pytest.mark.parametrize("old", [claim("x"), make("Secret", "x", data={"a": "eA=="}), make("ConfigMap", "x", data={"a": "1"})])
 def test_recreation_that_destroys_data_needs_consent(client, old):
     live = client.apply(old, manager="app")
-    new = patched(old, {"data": None})
-    change = Change("recreate", entry_of(live, live), object=new, result=new, live=live)
+    new = apply_merge_patch(old, {"data": None})
+    change = Change("recreate", build_inventory_entry(live, live), object=new, result=new, live=live)
     proposal = Proposal(Plan(client.run(add_losses([change], ["sloth"]))))
     with pytest.raises(KubernetesError) as caught:
         client.manifests.apply(proposal)
@@ -130,9 +130,9 @@ def test_mask_that_is_meant_or_stored_passes(client):
     item = make("ConfigMap", "filter", data={"replacement": "***"})
     with pytest.raises(UsageError):
         client.manifests.plan(item, at_once=True)
-    client.apply(patched(item, {"metadata": {"annotations": {ALLOW_MASKS: "true"}}}))
+    client.apply(apply_merge_patch(item, {"metadata": {"annotations": {ALLOW_MASKS: "true"}}}))
     client.apply(item)
-    assert client.apply(patched(item, {"data": {"more": "1"}}))["data"] == {"replacement": "***", "more": "1"}
+    assert client.apply(apply_merge_patch(item, {"data": {"more": "1"}}))["data"] == {"replacement": "***", "more": "1"}
 
 
 def test_drain_and_delete_say_the_same_of_a_pod(client, run):

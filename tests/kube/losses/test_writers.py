@@ -6,10 +6,10 @@ import pytest
 
 from sloth.analytics.maintenance import KINDS, build_lean_snapshot, predict_outages
 from sloth.kube.losses import Write, find_all_losses
-from sloth.kube.losses.writers import find_restart_writers, find_writers
-from sloth.kube.merge_patch import patched
+from sloth.kube.losses.writers import find_restart_writers, find_second_writers
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.model.outage import list_drain_steps
-from sloth.operations.certificates.phase_outage import _predict
+from sloth.operations.certificates.phase_outage import _predict_outages
 from sloth.testing.kube import Fault
 from tests.kube.losses.objects import CLAIM, OPEN, claim, database, definition, make, reference, version, writer
 
@@ -29,15 +29,15 @@ def judge(client, *writes):
 
 
 def create(item):
-    return Write("create", patched(item, {"metadata": {"namespace": "default"}}))
+    return Write("create", apply_merge_patch(item, {"metadata": {"namespace": "default"}}))
 
 
 def change(live, spec):
-    return Write("change", live, patched(live, {"spec": spec}))
+    return Write("change", live, apply_merge_patch(live, {"spec": spec}))
 
 
 def controlled(item, owner):
-    return patched(item, {"metadata": {"ownerReferences": [reference(owner) | {"controller": True}]}})
+    return apply_merge_patch(item, {"metadata": {"ownerReferences": [reference(owner) | {"controller": True}]}})
 
 
 @pytest.mark.parametrize(
@@ -126,7 +126,7 @@ def test_deletion_and_recreation(client, kind, warns):
     assert bool(judge(client, Write("delete", pod))) == warns
     assert bool(judge(client, Write("force-replace", owner, owner))) == warns
     assert "may still run" in judge(client, Write("delete", pod, is_forced=True))
-    assert judge(client, Write("delete", patched(pod, {"spec": {"terminationGracePeriodSeconds": 0}})))
+    assert judge(client, Write("delete", apply_merge_patch(pod, {"spec": {"terminationGracePeriodSeconds": 0}})))
     assert not judge(client, Write("delete", pod | {"status": {"phase": "Failed"}}, is_forced=True))
 
 
@@ -139,12 +139,12 @@ def test_unreadable_pods_are_no_proof_of_safety(fake, client):
     "spec", [{"replicas": "two"}, {"template": []}, {"template": {"spec": {"volumes": [None, 3], "containers": 1}}}]
 )
 def test_invalid_manifest_is_left_to_the_server(client, spec):
-    assert not judge(client, create(patched(DB, {"spec": spec})))
+    assert not judge(client, create(apply_merge_patch(DB, {"spec": spec})))
 
 
 def test_rotation_of_authorities_names_it_before_it_restarts_all_workloads(client):
     client.create(DB)
-    assert "default/ledger may get a second writer" in _predict(client, None)[0].text
+    assert "default/ledger may get a second writer" in _predict_outages(client, None)[0].text
 
 
 def test_verb_warns_and_continues(client, run):
@@ -213,7 +213,7 @@ def test_eviction_without_a_drain(client, run, tmp_path):
 )
 def test_runs_of_a_new_cronjob(client, policy, schedule, deadline, warns):
     spec = {"concurrencyPolicy": policy, "schedule": schedule, "jobTemplate": {"spec": {"activeDeadlineSeconds": deadline}}}
-    assert bool(judge(client, create(patched(writer("CronJob", "dump"), {"spec": spec})))) == warns
+    assert bool(judge(client, create(apply_merge_patch(writer("CronJob", "dump"), {"spec": spec})))) == warns
 
 
 def custom(kind, group, **spec):
@@ -245,7 +245,7 @@ SCALED_JOB = custom("ScaledJob", "keda.sh", jobTargetRef=writer("Job", "db")["sp
 )
 def test_change_of_a_custom_object(client, item, spec, warns):
     client.create(writer("Deployment", "db", replicas=0))
-    assert bool(client.run(find_writers([change(item, spec)]))) == warns
+    assert bool(client.run(find_second_writers([change(item, spec)]))) == warns
 
 
 def test_new_custom_object_and_its_autoscaler(client, run, tmp_path):
@@ -257,7 +257,7 @@ def test_new_custom_object_and_its_autoscaler(client, run, tmp_path):
         assert (code, err.count("second writer")) == (0, warnings)
         client.create(controlled(writer("Pod", name), client.get("databases", name)))
     target = {"scaleTargetRef": {"apiVersion": "example.com/v1", "kind": "Database"}}
-    assert "up to 3 pods" in judge(client, create(patched(AUTOSCALER, {"spec": target})))
+    assert "up to 3 pods" in judge(client, create(apply_merge_patch(AUTOSCALER, {"spec": target})))
 
 
 @pytest.mark.parametrize(("workload", "warns"), [(DB, True), (OWN_CLAIMS, False)])

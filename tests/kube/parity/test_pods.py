@@ -29,9 +29,9 @@ def server():
     with FakeKube(execute=True) as fake, Client(fake.connection) as client:
         client.create(POD)
         for name in ("init", "app", "side"):
-            kube_logs.write(fake.state, "web", f"old {name}", container=name, at=datetime.now(UTC) - timedelta(hours=2))
-            kube_logs.write(fake.state, "web", f"new {name}", "", "last  line ", container=name)
-        kube_logs.write(fake.state, "web", "crashed", previous=True)
+            kube_logs.write_log_lines(fake.state, "web", f"old {name}", container=name, at=datetime.now(UTC) - timedelta(hours=2))
+            kube_logs.write_log_lines(fake.state, "web", f"new {name}", "", "last  line ", container=name)
+        kube_logs.write_log_lines(fake.state, "web", "crashed", previous=True)
         yield fake
 
 

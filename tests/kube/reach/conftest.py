@@ -7,7 +7,7 @@ import pytest
 
 from sloth.contracts.api import ApiEndpoint
 from sloth.kube.retry import Policy
-from sloth.ssh.connect import Patience
+from sloth.ssh.connect import ConnectTimeouts
 from sloth.ssh.route import SshRoute
 from sloth.testing.kube import FakeKube
 from tests.kube.streams.conftest import POD
@@ -15,7 +15,7 @@ from tests.unit.ssh.ssh_server import Server
 
 QUICK = Policy(first=0.001, longest=0.002)
 NOWHERE = "https://192.0.2.1:6443"  # RFC 5737: an address for documentation
-SHORT = Patience(total=0.2, auth=0.2, dial=2.0)
+SHORT = ConnectTimeouts(total=0.2, auth=0.2, dial=2.0)
 
 
 @pytest.fixture

@@ -7,12 +7,12 @@ import yaml
 
 from sloth.contracts import api
 from sloth.engine.adapters import Adapters
-from sloth.engine.journal import Journal, read
-from sloth.engine.rehearse import wrap_for_rehearsal
+from sloth.engine.journal import Journal, read_operation_log
+from sloth.engine.rehearse import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.errors import ConnectError, InternalError, KubernetesError, UsageError
 from sloth.model.cluster import Cluster
-from sloth.model.node import HELD, Lease, Machine, Node
+from sloth.model.node import CORDONED_ANNOTATION, Lease, Machine, Node
 from sloth.model.phase import Api, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.record import NodeRecord, Record
@@ -85,7 +85,7 @@ class Stage:
 @pytest.fixture
 def stage(tmp_path, nodes, pods, monkeypatch):
     monkeypatch.setattr(api, "API_PORT", int(pods.connection.server.rpartition(":")[2]))
-    item = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "cp-1", "annotations": {HELD: "upgrade"}}}
+    item = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "cp-1", "annotations": {CORDONED_ANNOTATION: "upgrade"}}}
     pods.state.create(pods.state.resource("", "v1", "nodes"), "", item, "test")
     return Stage(tmp_path, nodes()[0], pods)
 
@@ -103,13 +103,13 @@ def test_a_node_is_cordoned_once_and_released_with_its_note(stage):
     assert cluster.changed == {"cp-1"}
     node = stage.kube_node()
     assert "unschedulable" not in node.get("spec", {})
-    assert HELD not in node["metadata"].get("annotations", {})
-    noted = [(line["kind"], line["step"]) for line in read(stage.folder / "journal.jsonl") if "step" in line]
+    assert CORDONED_ANNOTATION not in node["metadata"].get("annotations", {})
+    noted = [(line["kind"], line["step"]) for line in read_operation_log(stage.folder / "journal.jsonl") if "step" in line]
     assert noted[:2] == [("before", "cordon cp-1"), ("after", "cordon cp-1")]
 
 
 def test_a_rehearsal_asks_the_server_what_would_be_and_changes_nothing(stage):
-    adapters, rehearsal = wrap_for_rehearsal(stage.adapters)
+    adapters, rehearsal = wrap_for_dry_run(stage.adapters)
     stage.run(Cordon(("cp-1",)), adapters=adapters)
     assert [(line.node, line.title) for line in rehearsal.changes] == [("cp-1", "cordon cp-1")]
     assert "unschedulable" not in stage.kube_node().get("spec", {})
@@ -167,4 +167,4 @@ def test_an_order_that_only_reads_is_not_journalled(stage):
     stage.run(Look())
     assert seen == ["cp-1"]
     assert stage.steps() == [("cp-1", "look at cp-1", False)]
-    assert not [line for line in read(stage.folder / "journal.jsonl") if "step" in line]
+    assert not [line for line in read_operation_log(stage.folder / "journal.jsonl") if "step" in line]

@@ -14,7 +14,7 @@ import pytest
 from sloth.errors import ConnectError
 from sloth.kube import AsyncClient, Client, Informer
 from sloth.kube.pool import Clients
-from sloth.runtime.direct_route import DirectFirst
+from sloth.runtime.direct_route import DirectFirstRoute
 from sloth.ssh import route as ssh_route
 from tests.kube.reach.conftest import QUICK
 from tests.kube.test_contract import config
@@ -275,7 +275,7 @@ def test_directly_where_that_works(pods, nodes, through):
     connection = through(pods.connection, [node])
     told = []
     host, port = "127.0.0.1", int(pods.connection.server.rpartition(":")[2])
-    direct = replace(connection, route=DirectFirst(host, port, connection.route, told.append))
+    direct = replace(connection, route=DirectFirstRoute(host, port, connection.route, told.append))
     with Client(direct, policy=QUICK) as client:
         assert client.get("pods", "web")
     assert (node.connections, told) == (0, [])
@@ -286,7 +286,7 @@ def test_through_ssh_where_it_does_not_and_that_is_told_once(pods, nodes, throug
     connection = through(pods.connection, [node])
     told = []
     port = free_port()
-    detour = replace(connection, route=DirectFirst("127.0.0.1", port, connection.route, told.append))
+    detour = replace(connection, route=DirectFirstRoute("127.0.0.1", port, connection.route, told.append))
     with Client(detour, policy=QUICK) as client:
         for _ in range(3):
             assert client.exec("web", ["true"]).code == 0
@@ -311,7 +311,7 @@ def test_a_port_with_nobody_behind_it_is_no_direct_way(real_server, nodes, throu
         thread.start()
         for front in ("sync", "async"):
             told = []
-            detour = replace(connection, route=DirectFirst(*empty.getsockname(), connection.route, told.append))
+            detour = replace(connection, route=DirectFirstRoute(*empty.getsockname(), connection.route, told.append))
             if front == "sync":
                 with Client(detour, policy=QUICK) as client:
                     assert client.get("namespaces", "default")
@@ -332,7 +332,7 @@ def test_another_cluster_at_the_address_is_no_reason_to_go_on(real_server, nodes
     (node,) = nodes()
     connection = through(real_server.connection, [node])
     told = []
-    direct = DirectFirst("127.0.0.1", real_server.port, connection.route, told.append)
+    direct = DirectFirstRoute("127.0.0.1", real_server.port, connection.route, told.append)
     strange = replace(connection, route=direct, ca=(real_server.folder / "client-ca.crt").read_bytes())
     for front in (lambda: Client(strange, policy=QUICK).get("namespaces", "default"), lambda: asyncio.run(asked(strange))):
         with pytest.raises(ConnectError) as caught:
@@ -345,7 +345,7 @@ def test_neither_way(pods, nodes, through):
     servers = nodes(1)
     servers[0].close()
     connection = through(pods.connection, servers)
-    detour = replace(connection, route=DirectFirst("127.0.0.1", free_port(), connection.route, lambda text: None))
+    detour = replace(connection, route=DirectFirstRoute("127.0.0.1", free_port(), connection.route, lambda text: None))
     with Client(detour, policy=QUICK) as client, pytest.raises(ConnectError) as caught:
         client.get("pods", "web")
     assert caught.value.code == "connect/refused"

@@ -15,11 +15,11 @@ import pytest
 import yaml
 from typer.testing import CliRunner
 
-from sloth.cli.kube.verbs.cp import size
+from sloth.cli.kube.verbs.cp import format_byte_size
 from sloth.cli.kube.verbs.exec import Attaching
 from sloth.cli.main import app
 from sloth.kube import Client
-from sloth.testing.kube_logs import write
+from sloth.testing.kube_logs import write_log_lines
 from tests.kube.streams.cases import grown, tree
 
 SLOTH = str(Path(sys.executable).parent / "sloth")
@@ -106,7 +106,7 @@ def test_paths_that_cannot_be_copied(config, paths):
     ("count", "text"), [(0, "0 B"), (999, "999 B"), (1000, "1.0 kB"), (10**8, "100.0 MB"), (10**16, "10000.0 TB")]
 )
 def test_sizes_for_people(count, text):
-    assert size(count) == text
+    assert format_byte_size(count) == text
 
 
 @pytest.mark.parametrize("address", ["0.0.0.0", "::", "", "host.example"])
@@ -238,7 +238,7 @@ def kubelet(pods, name):
             state = {"status": {"phase": phase, "containerStatuses": [{"name": one, "state": state}]}}
             client.patch("pods", item["metadata"]["name"], state, subresource="status")
 
-        write(pods.state, name, "early", container=one)
+        write_log_lines(pods.state, name, "early", container=one)
         told("Running", {"running": {}})
         until(lambda: any("/attach" in target for _, target in pods.requests))
         told("Succeeded", {"terminated": {"exitCode": 7}})

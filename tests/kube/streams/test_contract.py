@@ -178,8 +178,8 @@ def test_many_streams_do_not_use_up_the_pool_of_requests(client):
 @pytest.mark.parametrize(("words", "code"), [(b"tar: no such folder\n", "kube/copy-failed"), (b"", "kube/stream-cut")])
 def test_a_cut_copy_is_explained_by_what_tar_said_before(tmp_path, words, code):
     (tmp_path / "x").touch()
-    send = copying.Send(tmp_path / "x", "/there", follow=False)
+    send = copying.CopyToContainer(tmp_path / "x", "/there", follow=False)
     send.take(Piece(STDERR, words))
-    error = copying.explained(ConnectError("kube/stream-cut", "cut", hint="again"), "web", send)
+    error = copying.explain_copy_error(ConnectError("kube/stream-cut", "cut", hint="again"), "web", send)
     assert error.code == code
     assert words.decode().strip() in error.detail

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sloth.kube.http_sync import Upgraded
-from sloth.kube.streams.line import Line
+from sloth.kube.streams.line import UpgradedSocket
 
 
 def upgraded(sock, early=b""):
@@ -58,7 +58,7 @@ def tls(certificate):
 @pytest.fixture(autouse=True)
 def no_keepalive(monkeypatch):
     """Which sockets of one process do not have."""
-    monkeypatch.setattr("sloth.kube.streams.line.keep_alive", lambda sock: None)
+    monkeypatch.setattr("sloth.kube.streams.line.enable_keepalive", lambda sock: None)
 
 
 def echo(sock):
@@ -79,7 +79,7 @@ def test_much_goes_both_ways_over_tls(tls):
     ours, theirs = tls
     server = threading.Thread(target=echo, args=(theirs,))
     server.start()
-    line, data, found = Line(upgraded(ours)), bytes(range(256)) * 20_000, bytearray()
+    line, data, found = UpgradedSocket(upgraded(ours)), bytes(range(256)) * 20_000, bytearray()
     out = bytearray(data)
     while len(found) < len(data):
         line.send(out)
@@ -97,7 +97,7 @@ def test_much_goes_both_ways_over_tls(tls):
 @pytest.mark.parametrize("shut", ["close", "unwrap"])
 def test_the_other_side_ends(tls, shut):
     ours, theirs = tls
-    line = Line(upgraded(ours, b"early "))
+    line = UpgradedSocket(upgraded(ours, b"early "))
     theirs.sendall(b"late")
     if shut == "unwrap":
         threading.Thread(target=unwrapped, args=(theirs,), daemon=True).start()
@@ -120,7 +120,7 @@ def test_the_other_side_ends(tls, shut):
 
 def test_sending_to_a_peer_that_went_is_no_failure_of_its_own():
     ours, theirs = socket.socketpair()
-    line = Line(upgraded(ours))
+    line = UpgradedSocket(upgraded(ours))
     theirs.close()
     line.send(bytearray(1_000_000))
     assert line.receive() == b""
@@ -130,7 +130,7 @@ def test_sending_to_a_peer_that_went_is_no_failure_of_its_own():
 
 def test_waking_ends_a_wait_and_waking_often_is_no_matter():
     ours, theirs = socket.socketpair()
-    line = Line(upgraded(ours))
+    line = UpgradedSocket(upgraded(ours))
     for _ in range(100_000):
         line.wake()
     line.wait(None, writing=False)

@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from sloth.errors import ConnectError, KubernetesError
-from sloth.kube.streams.channels import FRAME, Channels, Piece
+from sloth.kube.streams.channels import FRAME_SIZE, Channels, Piece
 from sloth.kube.streams.ports import Port
-from sloth.kube.streams.remote import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V4, V5, Remote
+from sloth.kube.streams.remote import CLOSE, RESIZE, STATUS, STDERR, STDIN, STDOUT, V4, V5, ExecProtocol
 
 OK = json.dumps({"status": "Success"}).encode()
 
@@ -47,7 +47,7 @@ def written(pieces):
 
 @pytest.mark.parametrize("cut", range(len(STREAM) + 1))
 def test_cut_at_every_byte_the_output_is_a_beginning_and_the_exit_code_is_right_or_unknown(cut):
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     pieces = remote.feed(STREAM[:cut]) if cut else []
     remote.feed(b"")
     assert remote.over
@@ -64,7 +64,7 @@ def test_cut_at_every_byte_the_output_is_a_beginning_and_the_exit_code_is_right_
 
 @given(st.lists(st.integers(0, len(STREAM)), max_size=8))
 def test_however_the_bytes_come_they_say_the_same(cuts):
-    remote, pieces, start = Remote(V5, "exec"), [], 0
+    remote, pieces, start = ExecProtocol(V5, "exec"), [], 0
     for end in [*sorted(cuts), len(STREAM)]:
         if end > start:
             pieces += remote.feed(STREAM[start:end])
@@ -75,7 +75,7 @@ def test_however_the_bytes_come_they_say_the_same(cuts):
 
 @given(st.lists(st.binary(min_size=1, max_size=40), max_size=4), st.binary(max_size=200))
 def test_bytes_of_no_server_never_break_more_than_the_stream(parts, noise):
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     for part in [*parts, noise]:
         for piece in remote.feed(part) if part else ():
             assert piece.channel in (STDOUT, STDERR)
@@ -86,7 +86,7 @@ def test_bytes_of_no_server_never_break_more_than_the_stream(parts, noise):
 
 @given(st.binary(max_size=300))
 def test_a_status_that_is_none_is_not_a_success(noise):
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     remote.feed(sent((STATUS, noise)))
     with pytest.raises((ConnectError, KubernetesError)):
         remote.code()
@@ -94,17 +94,17 @@ def test_a_status_that_is_none_is_not_a_success(noise):
 
 @pytest.mark.parametrize("text", ["", "-1", "x", "1e3", "9" * 5000, "\u0663"])
 def test_an_exit_code_that_is_no_number_is_not_a_success(text):
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     remote.feed(sent((STATUS, exited(text))))
     with pytest.raises(KubernetesError, match="could not be run"):
         remote.code()
 
 
 def test_success_and_a_program_that_is_not_there():
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     remote.feed(sent((STATUS, OK)))
     assert remote.code() == 0
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     why = 'exec: "nope": executable file not found in $PATH'
     remote.feed(sent((STATUS, json.dumps({"status": "Failure", "message": why}).encode())))
     with pytest.raises(KubernetesError) as caught:
@@ -112,9 +112,9 @@ def test_success_and_a_program_that_is_not_there():
     assert (caught.value.code, caught.value.detail) == ("kube/no-program", why)
 
 
-@given(st.binary(max_size=3 * FRAME))
+@given(st.binary(max_size=3 * FRAME_SIZE))
 def test_input_arrives_as_it_was(data):
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     remote.stdin(data)
     remote.close_stdin()
     remote.stdin(b"too late")
@@ -123,9 +123,9 @@ def test_input_arrives_as_it_was(data):
     assert pieces[-1] == Piece(CLOSE, bytes((STDIN,)))
 
 
-@pytest.mark.parametrize("size", [1, 124, 125, 126, 65534, 65535, 65536, FRAME - 1, FRAME, FRAME + 1])
+@pytest.mark.parametrize("size", [1, 124, 125, 126, 65534, 65535, 65536, FRAME_SIZE - 1, FRAME_SIZE, FRAME_SIZE + 1])
 def test_frames_of_all_three_lengths(size):
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     remote.stdin(bytes(size))
     pieces, server = heard(remote)
     assert sum(len(piece.data) for piece in pieces) == size
@@ -133,7 +133,7 @@ def test_frames_of_all_three_lengths(size):
 
 
 def test_masks_are_fresh():
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     frames = set()
     for _ in range(20):
         remote.stdin(b"same")
@@ -143,16 +143,16 @@ def test_masks_are_fresh():
 
 
 def test_a_terminal_has_a_size():
-    remote = Remote(V5, "exec")
+    remote = ExecProtocol(V5, "exec")
     remote.resize(80, 24)
     pieces, _ = heard(remote)
     assert [(piece.channel, json.loads(piece.data)) for piece in pieces] == [(RESIZE, {"Width": 80, "Height": 24})]
 
 
 def test_version_4_cannot_hear_the_end_of_input():
-    remote = Remote(V4, "exec")
+    remote = ExecProtocol(V4, "exec")
     with pytest.raises(KubernetesError) as caught:
-        remote.may_end_input()
+        remote.check_can_close_stdin()
     assert caught.value.code == "kube/no-end-of-input"
     remote.close_stdin()
     assert not remote.outgoing

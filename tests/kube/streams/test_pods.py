@@ -8,7 +8,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.kube._sync.pods import find_pod
 from sloth.kube.streams import pod_requests
-from sloth.kube.streams.copying import split
+from sloth.kube.streams.copying import split_container_path
 from sloth.kube.streams.listener import Mapping, mapping
 from sloth.kube.wire import Answer
 from sloth.kube.workloads.listing import default_container
@@ -118,11 +118,16 @@ def test_ports_by_number_by_name_and_behind_a_service():
     item = {"kind": "Pod", "metadata": {"name": "web"}, "spec": {"containers": boxes}}
     service = {"kind": "Service", "metadata": {"name": "web"}, "spec": {"ports": [
         {"name": "web", "port": 80, "targetPort": "http"}, {"port": 81}, {"port": 82, "targetPort": 9000}]}}  # fmt: skip
-    assert [pod_requests.target_port(item, item, wanted) for wanted in ("8080", "http", "1")] == [8080, 8080, 1]
-    assert [pod_requests.target_port(service, item, wanted) for wanted in ("80", "web", "81", "82")] == [8080, 8080, 81, 9000]
+    assert [pod_requests.resolve_target_port(item, item, wanted) for wanted in ("8080", "http", "1")] == [8080, 8080, 1]
+    assert [pod_requests.resolve_target_port(service, item, wanted) for wanted in ("80", "web", "81", "82")] == [
+        8080,
+        8080,
+        81,
+        9000,
+    ]
     for of in (item, service):
         with pytest.raises(KubernetesError) as caught:
-            pod_requests.target_port(of, item, "https")
+            pod_requests.resolve_target_port(of, item, "https")
         assert caught.value.code == "kube/no-port"
 
 
@@ -152,10 +157,10 @@ def test_what_is_no_port(text):
     ],
 )  # fmt: skip
 def test_paths_in_a_container(path, parts):
-    assert split(path) == parts
+    assert split_container_path(path) == parts
 
 
 @pytest.mark.parametrize("path", ["", "..", "a/../..", "a\0"])
 def test_paths_that_are_none(path):
     with pytest.raises(UsageError):
-        split(path)
+        split_container_path(path)

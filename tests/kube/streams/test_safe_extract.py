@@ -10,9 +10,9 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
-from sloth.kube.streams.safe_extract import Extraction, stays
+from sloth.kube.streams.safe_extract import Extraction, is_link_inside_copy
 from sloth.kube.streams.untar import Entry
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 
 @pytest.fixture
@@ -185,9 +185,9 @@ def test_a_file_that_is_not_whole_is_not_kept(tmp_path):
     ],
 )  # fmt: skip
 def test_where_links_may_lead(depth, target, within):
-    assert stays(depth, target) is (within and depth >= 0)
+    assert is_link_inside_copy(depth, target) is (within and depth >= 0)
 
 
 @given(st.text() | path)
 def test_what_a_pod_says_moves_no_cursor(text):
-    assert not {unicodedata.category(letter) for letter in printable(text)} & {"Cc", "Cs", "Zl", "Zp"}
+    assert not {unicodedata.category(letter) for letter in make_printable(text)} & {"Cc", "Cs", "Zl", "Zp"}

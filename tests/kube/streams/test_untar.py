@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.streams.pack import Pack
-from sloth.kube.streams.untar import Entry, Untar
+from sloth.kube.streams.untar import Entry, TarReader
 
 NAMES = ["a", "dir/", "dir/" + "n" * 150, "d" * 90 + "/" + "e" * 90 + "/f", "ü/ñ", "sp ace\nline", "\udcff-no-utf8"]
 
@@ -38,7 +38,7 @@ STREAMS = {name: archive(form, MEMBERS) for name, form in FORMS.items()}
 
 def read(*parts):
     """Entries with their whole contents, and the reader."""
-    untar, found = Untar(), []
+    untar, found = TarReader(), []
     for part in parts:
         for came in untar.feed(part):
             if isinstance(came, Entry):

@@ -8,9 +8,9 @@ import yaml
 from sloth.applications.app import render_entry
 from sloth.applications.application import Application
 from sloth.applications.marker import render_marker
-from sloth.applications.owners import enforce_owners
-from sloth.catalogue.apply_set import SPACE, set_name
-from sloth.catalogue.render import labelled
+from sloth.applications.owners import apply_ownership_policy
+from sloth.catalogue.apply_set import SET_NAMESPACE, get_apply_set_name
+from sloth.catalogue.render import with_addon_labels
 from sloth.kube import ApiError, Client, Impersonation
 from sloth.model.options import Options
 from sloth.model.spec import AddonSpec
@@ -170,12 +170,12 @@ def publish(admin, name, namespace, **values):
     """Apply an application's routes with a stored revision, as a deploy does."""
     values = {"image": "app:1", "port": 80, "tlsSecret": "own", **values}
     entry = AddonSpec(name=name, use="app", namespace=namespace, values=values)
-    objects = [labelled(item, name) for item in render_entry(entry, {}) if item["kind"] in ("Ingress", "Middleware")]
+    objects = [with_addon_labels(item, name) for item in render_entry(entry, {}) if item["kind"] in ("Ingress", "Middleware")]
     objects.append(render_marker(Application.from_entry(entry), {}))
     admin.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}}, manager="test")
-    plan = admin.manifests.plan(*objects, set_name=set_name(name), namespace=SPACE, prune=True, force=True)
+    plan = admin.manifests.plan(*objects, set_name=get_apply_set_name(name), namespace=SET_NAMESPACE, prune=True, force=True)
     admin.manifests.apply(plan, seal=_NoSecrets())
-    enforce_owners(admin)
+    apply_ownership_policy(admin)
 
 
 def create(admin, name, **flags):

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.applications.application import Application
 from sloth.applications.credentials import ACCOUNTS, issue_token
-from sloth.applications.owners import POLICY, enforce_owners
+from sloth.applications.owners import POLICY, apply_ownership_policy
 from sloth.errors import KubernetesError
 from sloth.kube import ApiError, Client, Impersonation
 from sloth.model.options import Options
@@ -69,7 +69,7 @@ def test_update_is_checked_and_an_older_route_can_only_stay(admin):
     rival, ports = ingress(SITE, path="/blog", name="rival"), service("ports", type="NodePort", externalIPs=["192.0.2.1"])
     for item in (rival, ports, ingress("older.example.org")):
         admin.apply(item, "older")
-    assert not enforce_owners(admin)
+    assert not apply_ownership_policy(admin)
     expect(admin, "shop", ingress("older.example.org"), "shop", OWNED)
     for item in (rival, ingress("older.example.org", path="/new"), {**ports, "spec": ports["spec"] | {"selector": {"a": "b"}}}):
         expect(admin, "older", item, "older")
@@ -102,7 +102,7 @@ def test_application_takes_precedence_and_can_be_shared_by_path(admin):
 def test_editing_the_live_ingress_changes_no_assignment(admin):
     publish(admin, "wiki", "wiki", domain="wiki.test")
     admin.delete("ingresses", "wiki", "wiki")
-    assert not enforce_owners(admin)
+    assert not apply_ownership_policy(admin)
     expect(admin, "shop", ingress("wiki.test"), "shop", OWNED)
 
 
@@ -134,7 +134,7 @@ def test_controllers_are_exempt_but_cert_manager_solves_only_for_the_owner(admin
 
 def test_deleted_binding_comes_back(admin):
     admin.delete("validatingadmissionpolicybindings", POLICY)
-    assert enforce_owners(admin) and not enforce_owners(admin)
+    assert apply_ownership_policy(admin) and not apply_ownership_policy(admin)
     expect(admin, "shop", ingress(SITE), "shop", OWNED)
 
 
@@ -194,9 +194,9 @@ def test_full_table_stays_within_the_limits_of_the_api_server(admin):
         admin.create({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": f"team-{team}"}})
         rules = [{"host": f"preview-{number}.team-{team}.example.net"} for number in range(300)]
         admin.create(build("networking.k8s.io/v1", "Ingress", {"rules": rules}), f"team-{team}")
-    enforce_owners(admin)
+    apply_ownership_policy(admin)
     expect(admin, "shop", ingress("*.team-0.example.net"), "shop", OWNED)
     assert find_refusal(admin, "shop", ingress("*.preview.example.com"), "shop") == ""
     for team in range(12):
         admin.delete("ingresses", "web", f"team-{team}")
-    enforce_owners(admin)
+    apply_ownership_policy(admin)

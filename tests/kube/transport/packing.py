@@ -5,16 +5,16 @@ from __future__ import annotations
 from google.protobuf.message_factory import GetMessageClass
 
 from sloth.kube.protobuf.decoding import MAGIC
-from sloth.kube.protobuf.descriptions import RUNTIME, descriptions
+from sloth.kube.protobuf.descriptions import RUNTIME, load_descriptors
 
 
 def message_class(name):
-    return GetMessageClass(descriptions().message(name))
+    return GetMessageClass(load_descriptors().message(name))
 
 
 def message(api_version, kind, **fields):
     """A message of that kind."""
-    return message_class(descriptions().kind(api_version, kind).full_name)(**fields)
+    return message_class(load_descriptors().kind(api_version, kind).full_name)(**fields)
 
 
 def packed(api_version, kind, found):

@@ -18,8 +18,8 @@ from sloth.kube.builtin import BUILTIN
 from sloth.kube.protobuf import descriptions as described
 from sloth.kube.protobuf import values
 from sloth.kube.protobuf.decoding import NotUnderstoodError, decode
-from sloth.kube.protobuf.descriptions import META, descriptions
-from sloth.kube.protobuf.negotiation import PROTOBUF, Frames
+from sloth.kube.protobuf.descriptions import META, load_descriptors
+from sloth.kube.protobuf.negotiation import PROTOBUF, WatchFrameDecoder
 from sloth.kube.wire import Request
 from sloth.testing.kube import Fault
 from tests.kube.transport.packing import NEWER, config_map, message, message_class, packed
@@ -137,17 +137,17 @@ def test_what_is_empty():
     ],
 )  # fmt: skip
 def test_durations_as_go_writes_them(nanoseconds, text):
-    assert values.duration(message_class(f"{META}.Duration")(duration=nanoseconds)) == text
+    assert values.convert_duration(message_class(f"{META}.Duration")(duration=nanoseconds)) == text
 
 
 @given(st.datetimes(datetime(1900, 1, 1), datetime(9999, 1, 1), timezones=st.just(UTC)))
 def test_times(moment):
     seconds = int((moment.replace(microsecond=0) - datetime(1970, 1, 1, tzinfo=UTC)).total_seconds())
     time, micro = message_class(f"{META}.Time"), message_class(f"{META}.MicroTime")
-    assert values.time(time(seconds=seconds, nanos=5)) == moment.strftime("%Y-%m-%dT%H:%M:%SZ")
-    found = values.micro_time(micro(seconds=seconds, nanos=moment.microsecond * 1000 + 999))
+    assert values.convert_time(time(seconds=seconds, nanos=5)) == moment.strftime("%Y-%m-%dT%H:%M:%SZ")
+    found = values.convert_micro_time(micro(seconds=seconds, nanos=moment.microsecond * 1000 + 999))
     assert found == moment.strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-    assert (values.time(time()), values.micro_time(micro())) == (None, None)
+    assert (values.convert_time(time()), values.convert_micro_time(micro())) == (None, None)
 
 
 def test_an_object_within_an_object_in_either_form():
@@ -169,7 +169,7 @@ def test_the_file_is_the_one_that_is_recorded():
 def test_every_kind_that_needs_no_discovery_has_a_message():
     for each in BUILTIN:
         for kind in (each.kind, f"{each.kind}List"):
-            assert descriptions().kind(each.api_version, kind), each
+            assert load_descriptors().kind(each.api_version, kind), each
 
 
 def test_object_with_unknown_fields_is_read_again_as_json(fake):
@@ -185,7 +185,7 @@ def test_frames_are_joined_and_end_at_unknown_fields():
         data = message_class(f"{META}.WatchEvent")(type="ADDED", object={"raw": item}).SerializeToString()
         return len(data).to_bytes(4) + data
 
-    stream, frames = frame(config_map("a")) + frame(config_map("b", more=NEWER)) + frame(config_map("c")), Frames()
+    stream, frames = frame(config_map("a")) + frame(config_map("b", more=NEWER)) + frame(config_map("c")), WatchFrameDecoder()
     lines = b"".join(frames.feed(stream[at : at + 3]) for at in range(0, len(stream), 3)).splitlines()
     assert [msgspec.json.decode(line)["object"]["metadata"]["name"] for line in lines] == ["a"]
     assert not frames.understood

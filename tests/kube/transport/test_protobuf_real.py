@@ -11,8 +11,8 @@ import pytest
 import yaml
 
 from sloth.kube import ApiError, AsyncClient, Client
-from sloth.kube.protobuf.descriptions import descriptions
-from sloth.kube.protobuf.negotiation import PROTOBUF, Frames
+from sloth.kube.protobuf.descriptions import load_descriptors
+from sloth.kube.protobuf.negotiation import PROTOBUF, WatchFrameDecoder
 from tests.kube.changes.pem import signing_request
 from tests.kube.conftest import QUICK
 from tests.kube.trust.loopback import authority
@@ -82,7 +82,7 @@ def packed(real_server, monkeypatch):
 def test_every_kind_is_the_same_in_both_encodings(plain, packed, corpus):
     kinds = 0
     for resource in plain.resources():
-        if "list" not in resource.verbs or resource.plural in UNSTORED or resource.api_version not in descriptions().groups:
+        if "list" not in resource.verbs or resource.plural in UNSTORED or resource.api_version not in load_descriptors().groups:
             continue
         for _ in range(2):  # the server renews its own leases
             before, after = plain.list(resource, "*"), packed.list(resource, "*")
@@ -108,8 +108,8 @@ def test_watch_events_are_the_same(plain, packed, monkeypatch, request):
     plain.create({"metadata": {"name": name}, "data": {"a": "1"}}, kind="configmaps")
     plain.patch("configmaps", name, {"data": {"a": "2"}})
     plain.delete("configmaps", name)
-    feed, pieces = Frames.feed, []
-    monkeypatch.setattr(Frames, "feed", lambda frames, data: pieces.append(data) or feed(frames, data))
+    feed, pieces = WatchFrameDecoder.feed, []
+    monkeypatch.setattr(WatchFrameDecoder, "feed", lambda frames, data: pieces.append(data) or feed(frames, data))
     events = [
         list(islice(client.watch("cm", fields={"metadata.name": name}, version=begin, seconds=30), 3))
         for client in (plain, packed)

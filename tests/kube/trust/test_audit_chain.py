@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from sloth.errors import StateError
-from sloth.kube.audit.chain import Mark, Verifier, mark_of
+from sloth.kube.audit.chain import ChainPosition, Verifier, verify_line_hash
 from sloth.kube.audit.journal import Journal
 from sloth.kube.audit.reading import entries, verify
 
@@ -304,9 +304,9 @@ def test_nothing_was_ever_written(tmp_path):
 
 
 def test_a_line_says_who_it_is():
-    assert mark_of(b"") is None
-    assert mark_of(json.dumps({"seq": 1, "prev": "0" * 64, "hash": "0" * 64}).encode()) is None
-    assert Mark().seq == 0
+    assert verify_line_hash(b"") is None
+    assert verify_line_hash(json.dumps({"seq": 1, "prev": "0" * 64, "hash": "0" * 64}).encode()) is None
+    assert ChainPosition().seq == 0
 
 
 def test_a_rotation_during_a_read_hides_nothing(copy, monkeypatch):

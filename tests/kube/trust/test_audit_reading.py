@@ -40,7 +40,7 @@ def test_every_call_is_found_once_with_its_result(events, block):
     with tempfile.TemporaryDirectory() as home, patch.object(reading, "_BLOCK_BYTES", block):
         expected = write_log(folder := Path(home, "audit"), events)
         assert [(line, entry["seq"], entry["result"]) for line, entry in reading.read_newest(folder)] == expected[::-1]
-        with patch.object(reading, "_MOST_WAITING", 1):
+        with patch.object(reading, "_MAX_PENDING_CALLS", 1):
             calls = list(reading.read_newest(folder))
     assert [call.line for call in calls] == sorted({call.line for call in calls}, reverse=True)
     assert {call.entry["seq"]: call.entry["result"] for call in calls} == {first: result for _, first, result in expected}

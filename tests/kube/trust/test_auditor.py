@@ -17,7 +17,7 @@ from sloth.kube.audit.identity import identity
 from sloth.kube.audit.journal import Journal
 from sloth.kube.audit.reading import entries, verify
 from sloth.kube.connection import Connection, ExecPlugin, Impersonation
-from sloth.kube.request import Subject, is_dry, subject_of
+from sloth.kube.request import Subject, is_dry_run, parse_request_subject
 from sloth.kube.wire import APPLY_PATCH, JSON, Request, dumps
 from sloth.model.secret import Secret
 from sloth.testing.kube import Fault
@@ -240,14 +240,14 @@ def test_who_is_told_without_the_credentials(tmp_path):
     ],
 )
 def test_what_a_request_is_about(request_, subject):
-    assert subject_of(request_) == subject
+    assert parse_request_subject(request_) == subject
 
 
 def test_what_is_a_dry_run():
-    assert is_dry(Request("POST", "/x", (("dryRun", "All"),)))
-    assert is_dry(Request("DELETE", "/x", body=b'{"dryRun":["All"]}'))
-    assert not is_dry(Request("DELETE", "/x", body=b"{}"))
-    assert not is_dry(Request("POST", "/x", body=b'{"dryRun":["All"]}'))
+    assert is_dry_run(Request("POST", "/x", (("dryRun", "All"),)))
+    assert is_dry_run(Request("DELETE", "/x", body=b'{"dryRun":["All"]}'))
+    assert not is_dry_run(Request("DELETE", "/x", body=b"{}"))
+    assert not is_dry_run(Request("POST", "/x", body=b'{"dryRun":["All"]}'))
 
 
 READER = """

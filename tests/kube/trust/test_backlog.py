@@ -8,7 +8,7 @@ from http.client import HTTPResponse
 import pytest
 
 from sloth.kube.http_sync import Stream
-from sloth.kube.tls import trusting
+from sloth.kube.tls import create_trust_context
 from tests.kube.trust.loopback import authority, server_context
 
 EVENT = b"x" * 249
@@ -23,7 +23,7 @@ def ends(request, tmp_path):
     if request.param == "tls":
         with ThreadPoolExecutor() as pool:
             accepted = pool.submit(server_context(tmp_path, "kubernetes").wrap_socket, server, server_side=True)
-            client = trusting(authority()).wrap_socket(client, server_hostname="kubernetes")
+            client = create_trust_context(authority()).wrap_socket(client, server_hostname="kubernetes")
             server = accepted.result()
     with client, server:
         yield client, server

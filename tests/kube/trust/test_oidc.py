@@ -17,8 +17,8 @@ from sloth.kube import Client
 from sloth.kube.connection import Connection, Oidc
 from sloth.kube.credentials import Credentials
 from sloth.kube.kubeconfig import load
-from sloth.kube.kubeconfig_write import locked, with_values
-from sloth.kube.oidc import expiry
+from sloth.kube.kubeconfig_write import lock_kubeconfig, update_provider_config
+from sloth.kube.oidc import read_token_expiry
 from sloth.model.secret import Secret
 from tests.kube.conftest import QUICK
 from tests.kube.trust.loopback import Provider, authority, server_context, serving, token
@@ -273,8 +273,8 @@ def test_nothing_to_renew_with(clock):
 
 
 def test_a_token_that_says_nothing_of_its_end_is_used(clock):
-    assert expiry(Secret("opaque-token")) is None
-    assert expiry(Secret("a.b.c")) is None
+    assert read_token_expiry(Secret("opaque-token")) is None
+    assert read_token_expiry(Secret("a.b.c")) is None
     found = Credentials(oidc("https://idp.example.org", id_token=Secret("opaque-token")), clock).headers()
     assert bearer(found) == "opaque-token"
 
@@ -323,7 +323,7 @@ def test_only_the_values_change_whatever_the_style(old, other, new, style, has):
         text = text.replace("\n", "\r\n")
     if yaml.safe_load(text) != document:
         return  # carriage returns are not all that YAML takes for the end of a line
-    changed = with_values(text, "b", {"id-token": new})
+    changed = update_provider_config(text, "b", {"id-token": new})
     config["id-token"] = new
     assert yaml.safe_load(changed) == document
 
@@ -342,7 +342,7 @@ def test_only_the_values_change_whatever_the_style(old, other, new, style, has):
 )
 def test_what_cannot_be_changed_safely_is_left(text):
     with pytest.raises(ValueError):
-        with_values(text, "b", {"id-token": "new"})
+        update_provider_config(text, "b", {"id-token": "new"})
 
 
 def test_a_lock_that_was_left_is_broken_and_one_that_is_held_is_waited_for(tmp_path):
@@ -356,22 +356,22 @@ def test_a_lock_that_was_left_is_broken_and_one_that_is_held_is_waited_for(tmp_p
         if len(slept) == 3:
             lock.unlink()
 
-    with locked(path, lambda: now[0], sleep):
+    with lock_kubeconfig(path, lambda: now[0], sleep):
         assert lock.exists()
     assert not lock.exists()
     assert len(slept) == 3
     lock.touch()
     now[0] = lock.stat().st_mtime + 61
-    with locked(path, lambda: now[0], sleep) as note:
+    with lock_kubeconfig(path, lambda: now[0], sleep) as note:
         assert sum(slept[3:]) >= 1 and "taken away" in note
     lock.touch()
     slept.clear()
-    with locked(path, lambda: now[0], sleep) as note:  # this machine's clock is ahead: it is held, and given back soon
+    with lock_kubeconfig(path, lambda: now[0], sleep) as note:  # this machine's clock is ahead: it is held, and given back soon
         assert (len(slept), note) == (3, "")
     lock.touch()
     now[0] = lock.stat().st_mtime
     slept[:] = [0] * 10
-    with pytest.raises(FileExistsError), locked(path, lambda: now[0], slept.append):
+    with pytest.raises(FileExistsError), lock_kubeconfig(path, lambda: now[0], slept.append):
         pass
     assert isinstance(path, Path)
 

@@ -11,9 +11,9 @@ from sloth.engine.stop import Stop
 from sloth.errors import ConnectError, Interrupted
 from sloth.kube import Client, Connection, retry
 from sloth.kube._sync import transport
-from sloth.kube.retry import count_outage_seconds, impatiently, patiently, repeating_reads
+from sloth.kube.retry import count_outage_seconds, retry_reads_briefly, retry_through_outages, suspend_outage_retries
 from sloth.kube.wire import Answer, Broken, Request
-from sloth.model.last_write import last_write
+from sloth.model.last_write import allow_after_interrupt
 from sloth.runtime.api_transport import CheckBeforeRequest
 
 JOBS = Request("POST", "/apis/batch/v1/namespaces/shop/jobs")
@@ -68,7 +68,7 @@ def server(monkeypatch):
 )
 def test_outage_and_the_refusals_of_a_starting_server_are_outlasted(server, result):
     said = []
-    with patiently(said.append, "shop"):
+    with retry_through_outages(said.append, "shop"):
         assert server.ask((200, result), (205, render_error(401)), (210, FORBIDDEN)) == 200
         assert count_outage_seconds() == pytest.approx(server.now)
     assert len(said) == 1
@@ -86,13 +86,13 @@ def test_outage_and_the_refusals_of_a_starting_server_are_outlasted(server, resu
     ],
 )
 def test_final_response_is_not_repeated(server, result, request_):
-    with patiently(print, "shop"):
+    with retry_through_outages(print, "shop"):
         assert (server.ask((999, result), request=request_), server.now) == (result.status, 0)
 
 
 def test_revoked_credential_is_doubted_briefly_and_only_once(server):
-    with patiently(print, "shop"):
-        with impatiently():
+    with retry_through_outages(print, "shop"):
+        with suspend_outage_retries():
             assert (server.ask((999, FORBIDDEN)), server.now) == (403, 0)
         assert [server.ask((999, FORBIDDEN)) for _ in range(10)] == [403] * 10
     assert retry.REFUSAL_SECONDS <= server.now <= retry.REFUSAL_SECONDS + 2
@@ -100,7 +100,7 @@ def test_revoked_credential_is_doubted_briefly_and_only_once(server):
 
 @pytest.mark.parametrize(("namespace", "seconds"), [("shop", retry.OUTAGE_SECONDS), ("", 0)])
 def test_lasting_outage_is_awaited_once_and_only_if_the_server_has_responded(server, namespace, seconds):
-    with patiently(print, namespace):
+    with retry_through_outages(print, namespace):
         for _ in range(3):
             with pytest.raises(ConnectError):
                 server.ask((9999, REFUSED))
@@ -108,13 +108,13 @@ def test_lasting_outage_is_awaited_once_and_only_if_the_server_has_responded(ser
 
 
 def test_outside_a_deploy_only_reads_are_repeated(server):
-    with repeating_reads():
+    with retry_reads_briefly():
         assert server.ask((1, render_error(500))) == 500
         assert server.ask((1, render_error(500)), request=Request("GET", JOBS.path)) == 200
 
 
 def test_changed_host_key_is_final(server):
-    with patiently(print, "shop"), pytest.raises(ConnectError):
+    with retry_through_outages(print, "shop"), pytest.raises(ConnectError):
         server.ask((1, ConnectError("connect/host-key-mismatch", "another host", hint="")))
 
 
@@ -123,7 +123,7 @@ def test_first_ctrl_c_ends_the_wait_of_a_deploy_and_the_second_ends_the_way_back
     server.stop.request()
     server.stop.insisted = is_second
     ending = nullcontext() if is_going_back and not is_second else pytest.raises(Interrupted)
-    with patiently(print, "shop"), last_write() if is_going_back else nullcontext(), ending:
+    with retry_through_outages(print, "shop"), allow_after_interrupt() if is_going_back else nullcontext(), ending:
         assert server.ask((100, REFUSED)) == 200
 
 

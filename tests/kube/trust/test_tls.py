@@ -14,7 +14,7 @@ from sloth.kube.connection import Connection
 from sloth.kube.credentials import Credentials
 from sloth.kube.faults import ApiError
 from sloth.kube.kubeconfig import load
-from sloth.kube.pem import certificates, private_key, unfit
+from sloth.kube.pem import describe_validity_problem, extract_certificates, extract_private_key
 from sloth.model.secret import Secret
 from tests.kube.conftest import QUICK
 from tests.kube.trust import loopback
@@ -127,16 +127,16 @@ def test_a_refused_certificate_gets_the_remedy_of_its_connection(server):
 
 
 def test_only_a_certificate_that_is_not_valid_now_is_blamed():
-    assert unfit(certificate(10)[0]) == ""
-    assert "clock" in unfit(certificate(400)[0])
-    assert unfit(b"no certificate") == ""
+    assert describe_validity_problem(certificate(10)[0]) == ""
+    assert "clock" in describe_validity_problem(certificate(400)[0])
+    assert describe_validity_problem(b"no certificate") == ""
 
 
 def test_one_file_may_hold_certificate_and_key_as_the_kubelet_s_does():
     chain, key = certificate(10)
     both = b"subject=me\n" + chain.replace(b"\n", b"\r\n") + key
-    assert certificates(both).split() == chain.split()
-    assert private_key(both) == key
+    assert extract_certificates(both).split() == chain.split()
+    assert extract_private_key(both) == key
 
 
 @pytest.mark.parametrize(

@@ -172,11 +172,13 @@ def test_a_real_server_takes_us_for_whom_we_act_as(real_server):
     review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
 
     def who(client):
-        from sloth.kube.calls import asked
+        from sloth.kube.calls import request_object
         from sloth.kube.wire import Request, dumps
 
         path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
-        return client.run(asked(Request("POST", path, (), {"Content-Type": "application/json"}, dumps(review))))["status"]
+        return client.run(request_object(Request("POST", path, (), {"Content-Type": "application/json"}, dumps(review))))[
+            "status"
+        ]
 
     with Client(replace(real_server.connection, acting_as=acting), policy=QUICK) as client:
         said = who(client)["userInfo"]

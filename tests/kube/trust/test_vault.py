@@ -38,7 +38,7 @@ def vault(folder, passphrase="a passphrase for tests"):
     key = Secret(passphrase)
 
     def unseal(blob):
-        sealed = crypt.split(blob)
+        sealed = crypt.parse_sealed(blob)
         return sealed.header, crypt.unseal(sealed, key)
 
     return Vault(folder, lambda plain, about: crypt.seal(plain, key, about), unseal, replace_file)

@@ -123,13 +123,13 @@ class Hand:
             self.client.patch("pods", name, {"status": ready_status(pod)}, namespace, subresource="status")
 
     def _bind(self, name, namespace, node) -> None:
-        from sloth.kube.calls import asked
+        from sloth.kube.calls import request_object
         from sloth.kube.wire import JSON, Request, dumps
 
         target = {"apiVersion": "v1", "kind": "Node", "name": node}
         body = dumps({"apiVersion": "v1", "kind": "Binding", "metadata": {"name": name}, "target": target})
         path = f"/api/v1/namespaces/{namespace}/pods/{name}/binding"
-        self.client.run(asked(Request("POST", path, (), {"Content-Type": JSON}, body, f"bind {name}")))
+        self.client.run(request_object(Request("POST", path, (), {"Content-Type": JSON}, body, f"bind {name}")))
 
 
 def chosen_node(pod):

@@ -72,7 +72,7 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             with state.lock:
                 pod = state.get(state.resource("", "v1", "pods"), space, name)
-                body = kube_logs.log(state, pod, {**dict(parse_qsl(parts.query)), "container": container}, self.of.stopping)
+                body = kube_logs.read_log(state, pod, {**dict(parse_qsl(parts.query)), "container": container}, self.of.stopping)
         except Refused as refused:
             self._start(refused.status)
             self._chunk(refused.message.encode())

@@ -8,12 +8,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.scripts import RUN, fill
+from sloth.backup.scripts import RUN, render_template
 from sloth.backup.timer import OWN, UNITS
-from sloth.health.holds import ask_for_holds, check_holds
-from sloth.health.operations import ask_for_restores, check_restores
+from sloth.health.holds import build_holds_query, check_stopped_workloads
+from sloth.health.operations import build_restores_query, check_restores
 from sloth.kube.losses import find_losses
-from sloth.kube.merge_patch import patched
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.operations.backup.namespace.manifests import UNFINISHED
 from tests.kube.workloads.cluster import NODE
 from tests.kube.workloads.conftest import eventually
@@ -36,7 +36,7 @@ exec "$@"
 class Bench:
     def __init__(self, server, client, space, folder):
         self.client, self.space, self.folder = client, space, folder
-        program = fill("hold.sh", KUBECTL="kubectl", NODE="cp-1").replace("PATH=", f"PATH={folder}:")
+        program = render_template("hold.sh", KUBECTL="kubectl", NODE="cp-1").replace("PATH=", f"PATH={folder}:")
         for path in (OWN, RUN, UNITS):
             program = program.replace(path, str(folder))
         kubectl = KUBECTL.format(tool=server.tool, kubeconfig=server.kubeconfig(), cache=server.folder / "cache")
@@ -176,7 +176,7 @@ def test_stop_is_refused_exactly_where_the_rule_of_losses_sees_one(bench, kind, 
     """A node has no Python, so its program has a rule of its own for scaling to zero."""
     bench.start(kind, **({"persistentVolumeClaimRetentionPolicy": {policy: "Delete"}} if policy else {}))
     live = bench.client.get(f"{kind.lower()}s", "db", bench.space)
-    losses = bench.client.run(find_losses("change", live, patched(live, {"spec": {"replicas": 0}})))
+    losses = bench.client.run(find_losses("change", live, apply_merge_patch(live, {"spec": {"replicas": 0}})))
     loses_data = any(loss.needs_consent for loss in losses)
     assert loses_data == (policy == "whenScaled")
     bench.call("begin", int(loses_data), stop=True)
@@ -204,9 +204,13 @@ def test_command_after_follows_every_command_before(bench):
 
 def test_health_names_a_stopped_workload_and_is_critical_when_it_is_overdue(bench):
     def judge(seconds_later, kubectl=f"{bench.folder}/kubectl"):
-        answer = subprocess.check_output(["sh", "-c", ask_for_holds(kubectl)], text=True)
+        answer = subprocess.check_output(["sh", "-c", build_holds_query(kubectl)], text=True)
         view = SimpleNamespace(cluster_now=time.time() + seconds_later, spoken=lambda _key: [("cp-1", answer)])
-        return [(found.severity.word, found.hint) for found in check_holds(view) if found.subject in ("", f"{bench.space}/db")]
+        return [
+            (found.severity.word, found.hint)
+            for found in check_stopped_workloads(view)
+            if found.subject in ("", f"{bench.space}/db")
+        ]
 
     bench.start(replicas=2)
     bench.call("begin", stop=True)
@@ -220,7 +224,7 @@ def test_health_names_a_stopped_workload_and_is_critical_when_it_is_overdue(benc
 def test_health_names_a_half_restored_namespace(bench):
     def judge(backup):
         bench.client.patch("namespaces", bench.space, {"metadata": {"annotations": {UNFINISHED: backup}}})
-        answer = subprocess.check_output(["sh", "-c", ask_for_restores(f"{bench.folder}/kubectl")], text=True)
+        answer = subprocess.check_output(["sh", "-c", build_restores_query(f"{bench.folder}/kubectl")], text=True)
         return [found.hint for found in check_restores(SimpleNamespace(spoken=lambda _key: [("cp-1", answer)]))]
 
     assert judge("shop-20260101T000000Z") == [f"sloth backup restore --namespace {bench.space}"]

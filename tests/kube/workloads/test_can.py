@@ -4,7 +4,7 @@ import pytest
 
 from sloth.kube._sync.access import rights
 from sloth.kube.wire import Answer
-from sloth.kube.workloads.rights import Right, rows
+from sloth.kube.workloads.rights import Permission, build_permission_rows
 from tests.kube.played import Played
 from tests.kube.workloads.conftest import eventually
 
@@ -62,10 +62,10 @@ def test_who_may_little(real_run, real_client, real_space, kubectl):
 
 def test_what_several_rules_say_of_the_same_is_one_row():
     found = [
-        Right(("get",), ("pods", "secrets")), Right(("list", "get"), ("pods",)), Right(("*", "get"), ("nodes",)),
-        Right(("get",), ("pods",), ("web",)), Right(("get",), paths=("/healthz",)),
+        Permission(("get",), ("pods", "secrets")), Permission(("list", "get"), ("pods",)), Permission(("*", "get"), ("nodes",)),
+        Permission(("get",), ("pods",), ("web",)), Permission(("get",), paths=("/healthz",)),
     ]  # fmt: skip
-    assert rows(found)[1:] == [
+    assert build_permission_rows(found)[1:] == [
         ["nodes", "", "*"], ["pods", "", "get,list"], ["pods", "web", "get"], ["secrets", "", "get"], ["/healthz", "", "get"],
     ]  # fmt: skip
 

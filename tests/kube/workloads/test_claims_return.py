@@ -6,12 +6,12 @@ from itertools import count
 import pytest
 
 from sloth.backup import coverage
-from sloth.cluster.claims.copies import read_copies
-from sloth.cluster.claims.request import Wanted
+from sloth.cluster.claims.copies import read_volume_backups
+from sloth.cluster.claims.request import RestoreRequest
 from sloth.cluster.claims.restore import restore_claims
 from sloth.errors import Interrupted
 from sloth.kube import Client
-from sloth.model.volume import read_volume
+from sloth.model.volume import parse_persistent_volume
 from sloth.operations.volumes import restore as command
 from tests.cli.volumes.conftest import HOSTNAME, Storage, affinity
 from tests.kube.real import binary
@@ -168,8 +168,11 @@ def test_claims_of_a_dead_node_move_together_also_if_the_run_ends_while_a_volume
 
 def test_kubectl_prints_what_health_reads(shop, server):
     printed = server.kubectl("default", "get", "pv", "-o", f"jsonpath={{range .items[*]}}{coverage.COLUMNS}{{end}}")
-    rows = [read_volume(item) for item in coverage.read_items([line.split("\t") for line in printed.splitlines()])]
-    assert len(rows) == 2 and rows == [read_volume(item) for item in shop.api.list("pv")]
+    rows = [
+        parse_persistent_volume(item)
+        for item in coverage.parse_persistent_volumes([line.split("\t") for line in printed.splitlines()])
+    ]
+    assert len(rows) == 2 and rows == [parse_persistent_volume(item) for item in shop.api.list("pv")]
 
 
 def test_claims_leave_a_silent_node_and_its_folders_are_strays_when_it_returns(shop):
@@ -201,12 +204,12 @@ def test_no_kubelet_may_create_the_folder_on_a_new_machine(shop):
 
 def test_deleted_claims_are_created_as_a_snapshot_has_them_where_their_pod_can_run(shop, monkeypatch):
     claims = shop.api.list("pvc")
-    wanted = [Wanted(f"default/{x['metadata']['name']}", x, shop.api.get("pv", x["spec"]["volumeName"])) for x in claims]
+    wanted = [RestoreRequest(f"default/{x['metadata']['name']}", x, shop.api.get("pv", x["spec"]["volumeName"])) for x in claims]
     shop.clear("statefulsets", "pods", "pvc", "pv")
     shop.database["spec"]["template"]["spec"]["nodeSelector"] = {HOSTNAME: "work-1"}
 
     def restore_from_snapshot(context, _copies, _wanted, **how):
-        return restore_claims(context, read_copies(context), wanted, workloads=[shop.database], **how)
+        return restore_claims(context, read_volume_backups(context), wanted, workloads=[shop.database], **how)
 
     monkeypatch.setattr(command, "restore_claims", restore_from_snapshot)
     for _ in range(2):

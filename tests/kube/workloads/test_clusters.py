@@ -82,8 +82,10 @@ def test_the_clusters_of_sloth_come_before_contexts(ask, monkeypatch):
     from sloth.runtime import spec as root
 
     seen = []
-    monkeypatch.setattr(root, "known_clusters", lambda options: ["b"])
-    monkeypatch.setattr(get, "_one", lambda where, name, question: seen.append(get.place(where, name)) or one(name))
+    monkeypatch.setattr(root, "list_cluster_names", lambda options: ["b"])
+    monkeypatch.setattr(
+        get, "_get_from_cluster", lambda where, name, question: seen.append(get.with_cluster(where, name)) or one(name)
+    )
 
     def one(name):
         from sloth.cli.kube.query import Answer

@@ -8,11 +8,11 @@ import pytest
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.kube._sync.drain import cordon, drain, hold
-from sloth.kube.calls import asked
+from sloth.kube.calls import request_object
 from sloth.kube.wire import JSON, Request, dumps
 from sloth.kube.workloads.drain_rules import Rules
 from sloth.kube.workloads.triage import MIRROR, Allow, triage
-from sloth.model.node import HELD
+from sloth.model.node import CORDONED_ANNOTATION
 from sloth.testing.kube import Fault
 from tests.kube.workloads.cluster import NODE
 from tests.kube.workloads.conftest import eventually, make_node
@@ -42,7 +42,7 @@ def test_cordon_and_uncordon(client, place):
 
 
 def test_who_is_uncordoned_loses_the_note_that_sloth_held_it(client, place):
-    note = {"metadata": {"annotations": {HELD: "upgrade", "other": "stays"}}, "spec": {"unschedulable": True}}
+    note = {"metadata": {"annotations": {CORDONED_ANNOTATION: "upgrade", "other": "stays"}}, "spec": {"unschedulable": True}}
     client.patch("nodes", place, note)
     assert cordon(client, place, on=False) is True
     assert client.get("nodes", place)["metadata"]["annotations"] == {"other": "stays"}
@@ -190,11 +190,11 @@ def test_who_is_held_has_a_note_unless_somebody_else_cordoned_it(client, place):
     assert hold(client, place, "reboot") is False
     assert hold(client, place, "upgrade") is True, "what a reboot left cordoned is the upgrade's from then on"
     node = client.get("nodes", place)
-    assert (node["spec"]["unschedulable"], node["metadata"]["annotations"][HELD]) == (True, "upgrade")
+    assert (node["spec"]["unschedulable"], node["metadata"]["annotations"][CORDONED_ANNOTATION]) == (True, "upgrade")
     cordon(client, place, on=False)
     cordon(client, place)
     assert hold(client, place, "upgrade") is False
-    assert HELD not in client.get("nodes", place)["metadata"].get("annotations", {})
+    assert CORDONED_ANNOTATION not in client.get("nodes", place)["metadata"].get("annotations", {})
 
 
 @pytest.fixture
@@ -242,7 +242,7 @@ def test_an_eviction_is_of_that_very_pod(client, space, place):
     }  # fmt: skip
     path = f"/api/v1/namespaces/{space}/pods/web/eviction"
     with pytest.raises(ApiError) as caught:
-        client.run(asked(Request("POST", path, (), {"Content-Type": JSON}, dumps(body), "evict")))
+        client.run(request_object(Request("POST", path, (), {"Content-Type": JSON}, dumps(body), "evict")))
     assert caught.value.status == 409
 
 

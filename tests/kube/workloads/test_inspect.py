@@ -7,13 +7,13 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.cli.kube.usage import top_nodes
+from sloth.cli.kube.usage import read_node_usage
 from sloth.errors import CredentialsError, KubernetesError
 from sloth.kube._sync.events import events
 from sloth.kube.describing.sections import describe
-from sloth.kube.workloads.events import About, in_order, row
-from sloth.kube.workloads.quantity import mebibytes, millicores, quantity
-from sloth.kube.workloads.times import age, span, when
+from sloth.kube.workloads.events import EventSubject, format_event_row, sort_by_last_seen
+from sloth.kube.workloads.quantity import format_mebibytes, format_millicores, parse_quantity
+from sloth.kube.workloads.times import format_age, format_duration, when
 from sloth.model.secret import Secret
 from tests.kube.command import command
 from tests.kube.test_contract import config, wait_for
@@ -42,10 +42,10 @@ def put(client, space, *found):
 def test_events_of_an_object_in_their_order(client, space):
     put(client, space, event("b", 30), event("a", 10), event("x", 20, about="other"), event("w", 40, kind="Warning"))
     pods = client.resource("pods")
-    found = events(client, space, about=About(pods, "web"))
+    found = events(client, space, about=EventSubject(pods, "web"))
     assert [each["metadata"]["name"] for each in found] == ["a", "b", "w"]
     assert [each["metadata"]["name"] for each in events(client, space, types=["warning"])] == ["w"]
-    assert events(client, space, about=About(pods, "web", "another")) == []
+    assert events(client, space, about=EventSubject(pods, "web", "another")) == []
 
 
 def test_events_on_the_command_line(run, client, space):
@@ -83,7 +83,7 @@ def test_events_as_they_come(run, client, space, monkeypatch):
 
     monkeypatch.setattr(sys, "stdout", EventListener())
     with pytest.raises(KeyboardInterrupt):
-        events.follow_events(KubeTarget(Options()), events.Wanted())
+        events.follow_events(KubeTarget(Options()), events.EventQuery())
     later.join()
     assert [[word for word in ("said a", "said n", "said w") if word in each] for each in lines] == [
         ["said a"],
@@ -99,9 +99,9 @@ def test_when_an_event_was_last_seen():
         "eventTime": "2026-01-02T10:00:00Z",
     }
     old = {"metadata": {"creationTimestamp": "2026-01-01T12:00:00Z"}}
-    assert in_order([series, old]) == [old, series]
-    assert row(series, NOW)[0] == "29s (x7 over 120m)"
-    assert row(old, NOW)[0] == "24h"
+    assert sort_by_last_seen([series, old]) == [old, series]
+    assert format_event_row(series, NOW)[0] == "29s (x7 over 120m)"
+    assert format_event_row(old, NOW)[0] == "24h"
 
 
 @pytest.mark.parametrize(
@@ -113,11 +113,11 @@ def test_when_an_event_was_last_seen():
     ],
 )  # fmt: skip
 def test_ages(seconds, text):
-    assert span(seconds) == text
+    assert format_duration(seconds) == text
 
 
 def test_what_is_no_time():
-    assert (age("soon", NOW), age(None, NOW), when("2026-01-02T12:00:00")) == ("<unknown>", "<unknown>", NOW)
+    assert (format_age("soon", NOW), format_age(None, NOW), when("2026-01-02T12:00:00")) == ("<unknown>", "<unknown>", NOW)
 
 
 def told(client, kind, name, space=None):
@@ -351,7 +351,7 @@ def test_top_has_the_rows_of_kubectl(run, server, client, space, measured):
 
 def test_where_nobody_measures(client):
     with pytest.raises(KubernetesError) as caught:
-        top_nodes(client)
+        read_node_usage(client)
     assert caught.value.code == "kube/no-metrics"
 
 
@@ -369,15 +369,15 @@ def test_where_nobody_measures(client):
     ],
 )
 def test_quantities(text, number):
-    assert quantity(text) == quantity(number)
+    assert parse_quantity(text) == parse_quantity(number)
 
 
 def test_huge_quantities_add_up_to_a_finite_number():
-    assert round(float(quantity("1e400") + quantity("1e2000000"))) > 2**63
+    assert round(float(parse_quantity("1e400") + parse_quantity("1e2000000"))) > 2**63
 
 
 def test_quantities_for_people():
-    assert (millicores(quantity("1n")), mebibytes(quantity("1535Ki"))) == ("1m", "1Mi")
+    assert (format_millicores(parse_quantity("1n")), format_mebibytes(parse_quantity("1535Ki"))) == ("1m", "1Mi")
 
 
 def test_who_is_who(client, server, run, tmp_path):

@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.cli.kube.formats.columns import columns, of_file, table
+from sloth.cli.kube.formats.columns import format_columns_table, parse_columns, parse_columns_file
 from sloth.errors import UsageError
-from sloth.kube.workloads.jsonpath import parse, render, shown
+from sloth.kube.workloads.jsonpath import format_value, parse, render
 from tests.tools import missing
 
 # The object and most of the cases: kubernetes.io/docs/reference/kubectl/jsonpath.
@@ -177,7 +177,7 @@ def test_what_does_not_fit_the_data():
 
 
 def test_plain_values_are_as_go_prints_them():
-    assert [shown(each) for each in (True, None, 3, 1.5, 1e6, 1e21, 1e-7, 2.0)] == [
+    assert [format_value(each) for each in (True, None, 3, 1.5, 1e6, 1e21, 1e-7, 2.0)] == [
         "true", "null", "3", "1.5", "1000000", "1e+21", "1e-07", "2",
     ]  # fmt: skip
 
@@ -187,19 +187,19 @@ def test_as_json():
 
 
 def test_columns():
-    chosen = columns(
+    chosen = parse_columns(
         "NAME:.metadata.name,IMAGES:spec.containers[*].image,TWO:.spec.containers[0,1].name,NONE:.x,L:{.metadata.labels}"
     )
-    assert table(chosen, [POD]).splitlines() == [
+    assert format_columns_table(chosen, [POD]).splitlines() == [
         "NAME   IMAGES    TWO   NONE     L",
         "web    i:1,i:2   a,b   <none>   map[app.kubernetes.io/name:x tier:a]",
     ]
-    assert table(of_file("NAME  KIND\n.metadata.name .kind\n"), [POD], head=False) == "web   Pod"
+    assert format_columns_table(parse_columns_file("NAME  KIND\n.metadata.name .kind\n"), [POD], head=False) == "web   Pod"
     for bad in ("NAME", "NAME:", "NAME:{.a}{.b}"):
         with pytest.raises(UsageError):
-            columns(bad)
+            parse_columns(bad)
     with pytest.raises(UsageError):
-        of_file("A B\n.a\n")
+        parse_columns_file("A B\n.a\n")
 
 
 @pytest.mark.kube

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from sloth.errors import ConnectError, KubernetesError, UsageError
 from sloth.kube import ApiError, logs_sync
 from sloth.kube.wire import Request
-from sloth.kube.workloads.log_lines import LONGEST, Lines, LogLine, LogOptions, Source, with_logs
+from sloth.kube.workloads.log_lines import MAX_LINE_BYTES, LineSplitter, LogLine, LogOptions, Source, select_pods_with_logs
 from sloth.testing import kube_logs
 from sloth.testing.kube import Fault
 from tests.kube.blocking import Fronts, Loop
@@ -38,7 +38,7 @@ class Pods:
                 self._kubelet.runs(made)
 
     def write(self, name, *texts, **settings):
-        kube_logs.write(self._state, name, *texts, namespace=self.space, **settings)
+        kube_logs.write_log_lines(self._state, name, *texts, namespace=self.space, **settings)
 
     def end(self, name):
         """Its containers end, and with them what is followed."""
@@ -80,9 +80,9 @@ def test_workload_logs_leave_out_pods_that_are_starting_or_leaving():
 
     running, starting, crashed = pod("running"), pod("waiting"), pod("waiting", {"terminated": {"exitCode": 1}})
     found = [running, starting, crashed, pod("running", deletionTimestamp="2026-01-01T00:00:00Z")]
-    assert with_logs(found, LogOptions()) == [running, crashed]
-    assert with_logs(found, LogOptions(previous=True)) == [crashed]
-    assert with_logs([starting], LogOptions()) == [starting]
+    assert select_pods_with_logs(found, LogOptions()) == [running, crashed]
+    assert select_pods_with_logs(found, LogOptions(previous=True)) == [crashed]
+    assert select_pods_with_logs([starting], LogOptions()) == [starting]
 
 
 def test_one_log_with_everything_that_can_be_asked(either, pods, space):
@@ -178,7 +178,7 @@ def test_a_log_that_breaks_off_is_told(front, fake):
         fake.state.create(
             kind, "default", {"apiVersion": "v1", "kind": "Pod", "metadata": meta, "spec": {"containers": CONTAINERS}}, "t"
         )
-        kube_logs.write(fake.state, name, "text")
+        kube_logs.write_log_lines(fake.state, name, "text")
     with Loop() as loop, Fronts(front, loop).client(fake.connection, policy=QUICK) as client:
         fake.faults.append(Fault(when=lambda method, target: "/pods/b/log" in target, cut=2))
         with pytest.raises(ConnectError):
@@ -208,7 +208,7 @@ SOURCE = Source("p", "c", Request("GET", "/"))
 def test_lines_are_the_same_however_the_bytes_come(lines, ended, data):
     whole = b"\n".join(lines) + (b"\n" if ended else b"")
     cuts = sorted(data.draw(st.lists(st.integers(0, len(whole)), max_size=5)))
-    machine, got = Lines(SOURCE), []
+    machine, got = LineSplitter(SOURCE), []
     for start, end in zip([0, *cuts], [*cuts, len(whole)], strict=True):
         got += machine.take(whole[start:end])
     got += machine.end()
@@ -217,10 +217,10 @@ def test_lines_are_the_same_however_the_bytes_come(lines, ended, data):
 
 
 def test_a_line_without_an_end_is_not_held_for_ever():
-    machine = Lines(SOURCE)
-    got = [line for _ in range(5) for line in machine.take(b"x" * (LONGEST // 2 + 1))]
-    assert [len(line.raw) for line in got] == [LONGEST] * 2
-    assert sum(len(line.raw) for line in [*got, *machine.end()]) == 5 * (LONGEST // 2 + 1)
+    machine = LineSplitter(SOURCE)
+    got = [line for _ in range(5) for line in machine.take(b"x" * (MAX_LINE_BYTES // 2 + 1))]
+    assert [len(line.raw) for line in got] == [MAX_LINE_BYTES] * 2
+    assert sum(len(line.raw) for line in [*got, *machine.end()]) == 5 * (MAX_LINE_BYTES // 2 + 1)
 
 
 def test_a_reader_that_is_slow_slows_the_log_down(fake, fake_client):

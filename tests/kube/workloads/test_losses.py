@@ -7,7 +7,7 @@ import pytest
 
 from sloth.kube import ApiError, Client
 from sloth.kube.losses import find_losses
-from sloth.kube.request import is_dry
+from sloth.kube.request import is_dry_run
 from sloth.kube.wire import APPLY_PATCH, Request, dumps
 from tests.kube.losses.objects import OPEN, TEXT, database, definition, make, record, reference, secret, stateful_set, version
 from tests.kube.test_contract import deployment
@@ -75,7 +75,7 @@ def test_killed_recreation_is_finished_without_loss(client, apply, running, monk
 
     def send_and_die(self, request):
         answer = send(self, request)
-        if self.plan and f"{request.method} {request.path.rpartition('/')[2]}" == last and not is_dry(request):
+        if self.plan and f"{request.method} {request.path.rpartition('/')[2]}" == last and not is_dry_run(request):
             raise SystemExit
         return answer
 

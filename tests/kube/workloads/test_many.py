@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from sloth.cli.kube import multi_cluster
-from sloth.cli.kube.multi_cluster import everywhere, tabled
+from sloth.cli.kube.multi_cluster import build_table_outcome, run_in_clusters
 from sloth.cli.kube.target import Clusters, KubeTarget
 from sloth.errors import KubernetesError
 from sloth.files.yaml_text import yaml_text
@@ -170,7 +170,7 @@ def test_logs_say_where_they_are_from(tmp_path, monkeypatch):
         for name, server in servers.items():
             with Client(server.connection) as client:
                 client.create(pod("web"))
-            kube_logs.write(server.state, "web", f"from {name}")
+            kube_logs.write_log_lines(server.state, "web", f"from {name}")
         done = CliRunner().invoke(app, ["kube", "logs", "web", *BOTH])
         assert (done.exit_code, sorted(done.stdout.splitlines())) == (
             0, ["[a/pod/web/app] from a", "[b/pod/web/app] from b"],
@@ -190,7 +190,7 @@ def out_of(outcome):
 
 
 def test_the_order_is_that_of_the_names_and_the_code_the_first_failures(monkeypatch):
-    monkeypatch.setattr(multi_cluster, "place", lambda where, name: where)
+    monkeypatch.setattr(multi_cluster, "with_cluster", lambda where, name: where)
     turn = threading.Barrier(3)
     said = []
     monkeypatch.setattr(KubeTarget, "say", lambda self, text: said.append((self.label, text)))
@@ -201,25 +201,25 @@ def test_the_order_is_that_of_the_names_and_the_code_the_first_failures(monkeypa
             raise KubernetesError("kube/some", "no good", detail="one\ntwo", hint="do this")
         return Outcome("K", text=where.label, exit=1 if where.label == "c" else 0)
 
-    found = everywhere(KubeTarget(Options()), ["a", "b", "c"], verb)
+    found = run_in_clusters(KubeTarget(Options()), ["a", "b", "c"], verb)
     assert (out_of(found), found.exit) == ("==> a <==\na\n\n==> c <==\nc\n", 15)
     assert said == [("b", "no good (kube/some)\n  one\n  two\n  try: do this")]
 
 
 def test_a_defect_is_not_taken_for_an_answer(monkeypatch):
-    monkeypatch.setattr(multi_cluster, "place", lambda where, name: where)
+    monkeypatch.setattr(multi_cluster, "with_cluster", lambda where, name: where)
 
     def verb(where):
         raise ZeroDivisionError
 
     with pytest.raises(ZeroDivisionError):
-        everywhere(KubeTarget(Options()), ["a", "b"], verb)
+        run_in_clusters(KubeTarget(Options()), ["a", "b"], verb)
 
 
 def test_tables_of_different_versions(monkeypatch):
-    monkeypatch.setattr(multi_cluster, "place", lambda where, name: where)
+    monkeypatch.setattr(multi_cluster, "with_cluster", lambda where, name: where)
     tables = {"a": [["NAME", "AGE"], ["x", "1s"]], "b": [["AGE", "NEW", "NAME"], ["2s", "n", "y"]], "c": [["NAME", "AGE"]]}
-    found = everywhere(KubeTarget(Options()), list(tables), lambda where: tabled("T", tables[where.label]))
+    found = run_in_clusters(KubeTarget(Options()), list(tables), lambda where: build_table_outcome("T", tables[where.label]))
     assert [line.split() for line in found.text.splitlines()] == [["CLUSTER", "NAME", "AGE"], ["a", "x", "1s"], ["b", "y", "2s"]]
 
 

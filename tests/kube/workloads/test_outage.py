@@ -10,19 +10,19 @@ import pytest
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.model.cluster import Cluster
-from sloth.model.node import HELD
+from sloth.model.node import CORDONED_ANNOTATION
 from sloth.model.outage import list_drain_steps
 from sloth.model.phase import Api
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec
-from sloth.operations.upgrade.look_api import inspect
-from sloth.phases.drain import empty, rules
-from sloth.phases.outages import FindPending, PredictOutages
+from sloth.operations.upgrade.look_api import inspect_through_api
+from sloth.phases.drain import build_drain_rules, drain_nodes
+from sloth.phases.outages import FindPendingPods, PredictOutages
 from sloth.phases.rolling.checks import check_budgets
-from sloth.phases.rolling.finding import name_level
-from sloth.phases.rolling.overview import overview_question, read_overview, split_sections
+from sloth.phases.rolling.finding import get_severity_label
+from sloth.phases.rolling.overview import build_overview_script, parse_overview, split_sections
 from tests.kube.real import binary
 from tests.kube.workloads.cluster import ControlledKube, Hand
 from tests.kube.workloads.conftest import eventually, make_node
@@ -96,7 +96,9 @@ def run(phase, client):
 
 def drain(client, node, seconds, say=print):
     """As an upgrade does."""
-    empty({node: replace(rules(seconds), every=0.05, again=0.1)}, "upgrade", "sloth upgrade apply --resume", client, say)
+    drain_nodes(
+        {node: replace(build_drain_rules(seconds), every=0.05, again=0.1)}, "upgrade", "sloth upgrade apply --resume", client, say
+    )
 
 
 def count_ready(client, space):
@@ -142,9 +144,11 @@ def test_the_scheduler_does_what_was_predicted(client):
 
     drain(client, "old", 60)
     eventually(lambda: count_ready(client, "shop") == {**dict.fromkeys(lasting, 0), "free": 1, "other": 1})
-    pending = run(FindPending(lambda: outages), client).pending
+    pending = run(FindPendingPods(lambda: outages), client).pending
     assert sorted(name.removeprefix("shop/").partition("-")[0] for name in pending.pods) == sorted(lasting)
-    eventually(lambda: all("nodes are available" in x for x in run(FindPending(lambda: outages), client).pending.pods.values()))
+    eventually(
+        lambda: all("nodes are available" in x for x in run(FindPendingPods(lambda: outages), client).pending.pods.values())
+    )
 
 
 def owner(api_version, kind):
@@ -205,14 +209,14 @@ def test_only_a_budget_that_nobody_lifts_is_refused_in_advance(server, client):
         add_namespace(client, name)
         add_node(client, f"node-{name}", purpose="budgets")
         add(client, name, f"node-{name}")
-    question = overview_question(f"{server.tool} --kubeconfig {server.kubeconfig()}", [])
+    question = build_overview_script(f"{server.tool} --kubeconfig {server.kubeconfig()}", [])
     home = {"HOME": str(server.folder), "PATH": "/usr/bin:/bin"}
     answer = subprocess.run(["sh", "-c", question], capture_output=True, text=True, check=True, env=home).stdout
-    for budgets in (read_overview(split_sections(answer), "upgrade").budgets, inspect(client).budgets):
+    for budgets in (parse_overview(split_sections(answer), "upgrade").budgets, inspect_through_api(client).budgets):
         findings = check_budgets([each for each in budgets if each.name.partition("/")[0] in SHAPES])
-        levels = {each.summary.split()[1].partition("/")[0]: name_level(each) for each in findings}
+        levels = {each.summary.split()[1].partition("/")[0]: get_severity_label(each) for each in findings}
         assert levels == {**dict.fromkeys(SHAPES, "warns"), "plain": "blocks"}
-        assert all("looser" not in each.hint for each in findings if name_level(each) == "warns")
+        assert all("looser" not in each.hint for each in findings if get_severity_label(each) == "warns")
 
 
 @contextmanager
@@ -245,7 +249,7 @@ def test_a_drain_waits_for_an_operator_and_can_be_repeated_after_its_timeout(ser
     error, node = caught.value, client.get("nodes", "store")
     assert error.code == "node/drain-blocked" and "budget storage/operand" in error.summary
     assert error.hint == "sloth kube events --namespace storage; then sloth upgrade apply --resume"
-    assert (node["spec"]["unschedulable"], node["metadata"]["annotations"][HELD]) == (True, "upgrade")
+    assert (node["spec"]["unschedulable"], node["metadata"]["annotations"][CORDONED_ANNOTATION]) == (True, "upgrade")
     assert not client.get("pods", "operand", "storage")["metadata"].get("deletionTimestamp")
 
     client.uncordon("store")  # so that the operator acts only if the drain cordons before it evicts

@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.applications.postgres import KEYS, create_password, lacks_password, render_database
-from sloth.catalogue.apply_set import plan_set
+from sloth.catalogue.apply_set import plan_apply_set
 from sloth.errors import KubernetesError
 from tests.kube.workloads.conftest import eventually
 
@@ -30,7 +30,7 @@ def test_password_is_created_once_and_no_other_secret_is_taken(real_client, real
 
 def test_kept_claim_refuses_only_another_major(real_client, real_space):
     def plan(values):
-        return plan_set(real_space, "v1.0.0", render_database("db", real_space, values, {}), real_client, print, seal=None)
+        return plan_apply_set(real_space, "v1.0.0", render_database("db", real_space, values, {}), real_client, print, seal=None)
 
     real_client.create(render_database("db", real_space, {"version": 17}, {})[0])
     for values in ({"version": "17.7"}, {"image": "pgvector/pgvector:0.8.1-pg17"}, {"version": 17, "image": "own:18"}):

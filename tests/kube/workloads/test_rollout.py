@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube._sync.rollout import RESTARTED, history
-from sloth.kube.workloads.revisions import NUMBER
+from sloth.kube.workloads.revisions import REVISION_ANNOTATION
 from sloth.kube.workloads.rollout_status import progress
 from tests.kube.workloads.conftest import eventually
 from tests.kube.workloads.things import daemon_set, deployment, owned_by, stateful_set, template
@@ -130,7 +130,7 @@ def test_a_rollout_past_its_deadline_says_which_pods(real_client, real_space, re
 def with_history(client, space):
     """A Deployment and two ReplicaSets, as a controller would have left them."""
     client.create(deployment("web"), space)
-    item = client.patch("deploy", "web", {"metadata": {"annotations": {NUMBER: "4", "x": "now"}}}, space)
+    item = client.patch("deploy", "web", {"metadata": {"annotations": {REVISION_ANNOTATION: "4", "x": "now"}}}, space)
     for number, name in ((3, "app:1"), (4, "app:2")):
         inner = template("web", name)
         inner["metadata"]["labels"]["pod-template-hash"] = f"h{number}"
@@ -142,7 +142,7 @@ def with_history(client, space):
                     "name": f"web-{number}",
                     "labels": {"app": "web"},
                     "ownerReferences": [owned_by(item)],
-                    "annotations": {NUMBER: str(number), "kubernetes.io/change-cause": f"to {name}"},
+                    "annotations": {REVISION_ANNOTATION: str(number), "kubernetes.io/change-cause": f"to {name}"},
                 },
                 "spec": {"replicas": 0, "selector": {"matchLabels": {"app": "web"}}, "template": inner},
             },
@@ -160,7 +160,7 @@ def test_an_undo_is_one_patch_and_keeps_what_speaks_of_now(fake_client):
     found = fake_client.get("deploy", "web")
     assert image(fake_client, "deploy", "default") == "app:1"
     assert found["spec"]["template"]["metadata"]["labels"] == {"app": "web"}
-    assert found["metadata"]["annotations"] == {NUMBER: "4", "kubernetes.io/change-cause": "to app:1"}
+    assert found["metadata"]["annotations"] == {REVISION_ANNOTATION: "4", "kubernetes.io/change-cause": "to app:1"}
     assert fake_client.rollout.undo("deploy", "web", to=3)[1] is False
 
 

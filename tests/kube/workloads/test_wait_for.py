@@ -7,9 +7,9 @@ from decimal import Decimal
 import pytest
 import yaml
 
-from sloth.cli.kube.selection import seconds
+from sloth.cli.kube.selection import parse_seconds
 from sloth.errors import UsageError
-from sloth.kube.workloads.wait_conditions import wanted
+from sloth.kube.workloads.wait_conditions import parse_wait_condition
 from tests.kube.test_contract import config
 from tests.kube.workloads.things import pod
 
@@ -148,16 +148,18 @@ def test_times():
         300.0: 300,
         "0": 0,
     }
-    assert {text: Decimal(str(seconds(text))) for text in known} == {text: Decimal(str(float(n))) for text, n in known.items()}
+    assert {text: Decimal(str(parse_seconds(text))) for text in known} == {
+        text: Decimal(str(float(n))) for text, n in known.items()
+    }
     for wrong in ("", "-1", "5x", "m", "1m 5s", "soon", "1:30"):
         with pytest.raises(argparse.ArgumentTypeError):
-            seconds(wrong)
+            parse_seconds(wrong)
 
 
 def test_words():
-    assert wanted("").word == wanted("ready").word == "ready"
-    assert wanted("Delete").word == "delete"
-    path = wanted("jsonpath={.items[?(@.a==1)].b}=c")
+    assert parse_wait_condition("").word == parse_wait_condition("ready").word == "ready"
+    assert parse_wait_condition("Delete").word == "delete"
+    path = parse_wait_condition("jsonpath={.items[?(@.a==1)].b}=c")
     assert path.holds({"items": [{"a": 1, "b": "c"}, {"a": 2, "b": "d"}]})
     with pytest.raises(UsageError):
-        wanted("delete=now")
+        parse_wait_condition("delete=now")

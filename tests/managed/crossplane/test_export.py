@@ -11,7 +11,7 @@ import yaml
 
 from sloth import registry
 from sloth.errors import SlothError
-from sloth.managed.layout import first_layout
+from sloth.managed.layout import build_initial_layout
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.operations.export.crossplane import export_to_crossplane
@@ -158,7 +158,7 @@ def test_api_server_accepts_definition_and_composition(export, judge):
 def test_cluster_of_sloth_is_only_observed(service, export, options, judge):
     export(full(service))
     state = state_of(options, "shop")
-    state.save(first_layout(load(options).spec, [HERE], "2026-12-26T00:00:00Z").into(Record(cluster="shop")))
+    state.save(build_initial_layout(load(options).spec, [HERE], "2026-12-26T00:00:00Z").into(Record(cluster="shop")))
     objects = export(full(service))
     assert all(item["spec"]["managementPolicies"] == ["Observe"] and item["metadata"]["annotations"] for item in objects)
     assert judge.accepts(objects) <= MAY_BE_MISSING
@@ -171,7 +171,7 @@ def test_running_cluster_in_one_zone_is_exported(export, options):
     with pytest.raises(SlothError):
         export(given)
     layout = replace(
-        first_layout(load(options).spec, [HERE], "2026-12-26T00:00:00Z"), creator="arn:aws:iam::111122223333:role/ops"
+        build_initial_layout(load(options).spec, [HERE], "2026-12-26T00:00:00Z"), creator="arn:aws:iam::111122223333:role/ops"
     )
     state_of(options, "shop").save(layout.into(Record(cluster="shop")))
     assert {item["kind"] for item in export(given)} == {"Role", "Cluster", "NodeGroup"}

@@ -4,7 +4,7 @@ import pytest
 
 from sloth.catalogue.render import LABEL
 from sloth.kube import ApiError, Client
-from sloth.phases.crossplane_guard import list_managed
+from sloth.phases.crossplane_guard import list_managed_resources
 from tests.kube.addons.test_bundled import definition
 
 GROUP = {"apiVersion": "azure.m.upbound.io/v1beta1", "kind": "ResourceGroup"}
@@ -24,14 +24,14 @@ def client(judge):
     for name, policies in POLICIES.items():
         spec = {"managementPolicies": policies, "forProvider": {"location": "westeurope"}}
         judge.client.create({**GROUP, "metadata": {"name": name}, "spec": spec})
-    assert list_managed(judge.client) == []  # no Crossplane yet
+    assert list_managed_resources(judge.client) == []  # no Crossplane yet
     judge.client.create(definition("pkg.crossplane.io", "v1", "Provider", namespaced=False))
     with Client(judge.client.connection) as fresh:
         yield fresh
 
 
 def test_resources_count_unless_they_are_observed_or_orphaned(client):
-    assert list_managed(client) == LISTED
+    assert list_managed_resources(client) == LISTED
 
 
 def test_only_the_addon_that_runs_crossplane_is_held(client):
@@ -39,7 +39,7 @@ def test_only_the_addon_that_runs_crossplane_is_held(client):
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": "crossplane"}]}}
     spec = {"selector": {"matchLabels": labels}, "template": template}
     client.create({"metadata": {"name": "crossplane", "labels": labels}, "spec": spec}, kind="deployments")
-    assert (list_managed(client, "my-chart"), list_managed(client, "cert-manager")) == (LISTED, [])
+    assert (list_managed_resources(client, "my-chart"), list_managed_resources(client, "cert-manager")) == (LISTED, [])
 
 
 def test_a_kind_that_cannot_be_listed_counts(client, monkeypatch):
@@ -47,4 +47,4 @@ def test_a_kind_that_cannot_be_listed_counts(client, monkeypatch):
         raise ApiError("kube/server-error", "conversion webhook failed", hint="", status=500, reason="InternalError")
 
     monkeypatch.setattr(Client, "each", fail)
-    assert "resourcegroups.azure.m.upbound.io cannot be listed: conversion webhook failed" in list_managed(client)
+    assert "resourcegroups.azure.m.upbound.io cannot be listed: conversion webhook failed" in list_managed_resources(client)

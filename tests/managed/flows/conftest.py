@@ -96,7 +96,7 @@ def shop(project, server, client, monkeypatch):
         cloud.spec = loaded.spec
         return cloud
 
-    monkeypatch.setattr(managed, "engine_service", service)
+    monkeypatch.setattr(managed, "build_managed_service", service)
     monkeypatch.setattr("sloth.runtime.missing_requirements._list_clouds", lambda _: [])
     yield project
     cloud.destroy(())

@@ -14,13 +14,13 @@ from sloth.catalogue.choice import chosen
 from sloth.cli import init_questions
 from sloth.config.load import load
 from sloth.errors import ConfigError, UsageError
-from sloth.managed.layout import first_layout, plan_of
+from sloth.managed.layout import build_initial_layout, build_managed_plan
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.command_needs import Command
 from sloth.model.options import Options
 from sloth.operations.outdated import actions as outdated
 from sloth.runtime.context import run_context
-from sloth.web.runs.form import ClusterForm, list_choices, write_spec
+from sloth.web.runs.form import ClusterForm, list_choices, render_spec
 from tests.managed.flows.conftest import WORK
 
 FIELDS = [
@@ -81,7 +81,7 @@ def test_snapshots_are_refused_in_a_cluster_with_own_nodes(project):
 def test_no_plan_is_made_without_networks(project):
     spec = load([project.folder / "sloth.yaml"]).spec
     with pytest.raises(ConfigError, match="everybody"):
-        plan_of(spec, first_layout(spec, (), ""))
+        build_managed_plan(spec, build_initial_layout(spec, (), ""))
 
 
 @pytest.mark.parametrize("line", COMMANDS)
@@ -105,7 +105,7 @@ def test_critical_pods_get_a_quota_in_their_namespace(project):
 
 
 def test_init_and_outdated_show_fee_and_end_of_support(project, monkeypatch):
-    monkeypatch.setattr(outdated, "releases", lambda *_: [])
+    monkeypatch.setattr(outdated, "fetch_releases", lambda *_: [])
     text = project.text("outdated --exit-code", exit=3)
     assert "0.10 USD an hour" in text and "1.35 ends on 2099-03-27" in text
     text = project.text("init shop --template rented")
@@ -123,9 +123,9 @@ def test_the_list_of_addons_marks_those_that_cannot_run(project):
 
 def test_init_offers_the_service_among_the_providers(project, monkeypatch, capsys):
     monkeypatch.setattr(init_questions, "price_list", lambda cloud: None)
-    monkeypatch.setattr(init_questions, "monthly_price", lambda *_: 80.0)
+    monkeypatch.setattr(init_questions, "fetch_monthly_price", lambda *_: 80.0)
     monkeypatch.setattr("sys.stdin", io.StringIO("rented\n\n\n3\n"))
-    answers = init_questions.interview()
+    answers = init_questions.ask_init_questions()
     assert (answers.service, answers.provider, answers.workers) == ("rented", "aws", 3)
     said = capsys.readouterr().err
     assert "0.10 USD an hour" in said and "240.00 USD a month" in said
@@ -140,5 +140,5 @@ def test_no_shared_phase_asks_whether_the_cluster_is_managed():
 def test_the_form_writes_a_spec_for_every_service(project):
     for service in list_choices().services:
         form = ClusterForm(name="new", distribution=service.name, location=service.location, size=service.size, workers=3)
-        (pool,) = yaml.safe_load(write_spec(form))["spec"]["pools"]
+        (pool,) = yaml.safe_load(render_spec(form))["spec"]["pools"]
         assert (pool["provider"], pool["count"]) == (service.provider, 3)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from sloth.fleet import ClusterManager
-from sloth.fleet.preview import present_plan
+from sloth.fleet.preview import build_plan_view
 from sloth.model.options import Options
 from tests.managed.flows.conftest import WORK
 from tests.web.site import code_of, serve
@@ -35,7 +35,7 @@ def test_the_api_has_its_status_nodes_and_versions(site):
 def test_plans_show_the_nodes_that_go_the_fee_and_the_steps_of_an_upgrade(shop):
     shop.text("up")
     shop.write(pools=[{**WORK, "count": 1}])
-    sections = present_plan(shop.answer("plan")).sections
+    sections = build_plan_view(shop.answer("plan")).sections
     assert "shrinks from 2 to 1" in sections["Nodes that go"][0].what
     assert "0.10 USD" in sections["Price and support"][0].what
-    assert present_plan(shop.answer("upgrade plan")).sections["Order"][0].what == "upgrade control plane to 1.36"
+    assert build_plan_view(shop.answer("upgrade plan")).sections["Order"][0].what == "upgrade control plane to 1.36"

@@ -10,7 +10,7 @@ from contextlib import ExitStack
 import pytest
 
 from sloth.managed import images
-from sloth.pulumi.install import install_tool
+from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds import fakes
 from tests.clouds.conftest import pytest_configure
 from tests.clouds.fakes.control_plane import control_plane
@@ -58,7 +58,7 @@ def plane(tmp_path_factory):
 @pytest.fixture(scope="session")
 def forks_of():
     """What forks runs for a service. Only the last one is kept, because each holds an SDK in memory."""
-    install_tool()
+    install_pulumi_cli()
     running = {}
 
     def get(name):

@@ -16,11 +16,11 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.config.load import from_document, load
-from sloth.managed.layout import node_pool
+from sloth.config.load import load, load_recorded_spec
+from sloth.managed.layout import build_node_pool
 from sloth.pulumi import managed
 from sloth.pulumi.events import Report
-from sloth.pulumi.install import install_tool
+from sloth.pulumi.install import install_pulumi_cli
 from tests.clouds import strict
 from tests.contract.test_spec_schema import ELSEWHERE, LEAVES, plugin_fields, put
 from tests.managed.services.bed import ServiceBed
@@ -118,21 +118,21 @@ def names(errors, field, lines):
 @pytest.fixture
 def sloth(name, plane, tmp_path, monkeypatch):
     """The user, and a function that runs a command for them."""
-    install_tool()
+    install_pulumi_cli()
     with ExitStack() as stack:
         shop = ServiceBed(tmp_path / "user", None, stack, plane, name)
         for variable, value in shop.env.items():
             monkeypatch.setenv(variable, value)
         monkeypatch.chdir(shop.folder)
-        monkeypatch.setattr(managed, "ask", lambda engine, question: strict.run(shop.fake, question))
+        monkeypatch.setattr(managed, "query_cloud", lambda engine, question: strict.run(shop.fake, question))
         yield shop, lambda line: json.loads(CliRunner().invoke(app, f"{line} -o json".split(), catch_exceptions=False).stdout)
 
 
 def test_every_field_gives_an_update_or_a_refusal_that_names_it(sloth, monkeypatch):
     shop, run = sloth
-    plans, guarded = [], managed.EngineService._guarded
+    plans, guarded = [], managed.PulumiManagedService._guarded
     monkeypatch.setattr(
-        managed.EngineService, "_guarded", lambda self, plan, going: plans.append(plan) or guarded(self, plan, going)
+        managed.PulumiManagedService, "_guarded", lambda self, plan, going: plans.append(plan) or guarded(self, plan, going)
     )
     assert not run("up").get("errors")
     built, given = plans[0], copy.deepcopy(shop.document)
@@ -142,7 +142,7 @@ def test_every_field_gives_an_update_or_a_refusal_that_names_it(sloth, monkeypat
             Report() if vars(plan) | {"running": "", "counts": {}, "observed": {}} == vars(built) else guarded(self, plan, going)
         )
 
-    monkeypatch.setattr(managed.EngineService, "_guarded", unless_unchanged)
+    monkeypatch.setattr(managed.PulumiManagedService, "_guarded", unless_unchanged)
     wrong, updates, refused = {}, {}, 0
     for path, values in changes_of(shop.name, given):
         shop.document = copy.deepcopy(given)
@@ -177,7 +177,7 @@ def test_a_pool_has_disks_of_its_own_size(name):
     given = document(name)
     given["spec"]["pools"][0]["disk"] = 500
     spec = load(["sloth.yaml"], texts={"sloth.yaml": json.dumps(given).encode()}).spec
-    assert node_pool(plugins(name)[1], spec, spec.pools[0], name="work1", version="1.35").disk == 500
+    assert build_node_pool(plugins(name)[1], spec, spec.pools[0], name="work1", version="1.35").disk == 500
 
 
 def test_a_recorded_default_does_not_count_as_written(name):
@@ -187,4 +187,4 @@ def test_a_recorded_default_does_not_count_as_written(name):
     given["spec"]["kubernetes"]["support"] = "standard"
     loaded = load(["sloth.yaml"], texts={"sloth.yaml": json.dumps(given).encode()})
     assert loaded.is_written(path)
-    assert not replace(from_document(loaded.raw), files=loaded.files).is_written(path)
+    assert not replace(load_recorded_spec(loaded.raw), files=loaded.files).is_written(path)

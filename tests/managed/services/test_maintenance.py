@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.clouds.owning import collect_marks
+from sloth.clouds.owning import collect_ownership_marks
 from sloth.model.maintenance import MaintenanceSpec
-from sloth.pulumi.kept import examine
+from sloth.pulumi.kept import examine_property
 from tests.clouds import strict
 from tests.managed.services.samples import declare, plan, plugins, pool, spec
 
@@ -75,7 +75,7 @@ def test_only_new_clusters_get_repair_and_patches(name, fake, new):
 @pytest.mark.parametrize("name", ["aks"])
 def test_patch_of_the_cloud_is_no_drift_and_holds_no_upgrade_back(name, fake):
     (service, cloud), marks = plugins(name), {}
-    strict.run(fake, lambda: (collect_marks(marks), service.declare(cloud, plan(name))))
+    strict.run(fake, lambda: (collect_ownership_marks(marks), service.declare(cloud, plan(name))))
     for resource, key, wrap in (
         ("cluster", "kubernetesVersion", str),
         ("cluster", "defaultNodePool", lambda version: {"orchestratorVersion": version}),
@@ -84,7 +84,7 @@ def test_patch_of_the_cloud_is_no_drift_and_holds_no_upgrade_back(name, fake):
         for asked, is_settled in (("1.35", True), ("1.36", False)):
             versions = {"declared": asked, "stored": "1.35", "known": "1.35", "live": "1.35.9"}
             reading = SimpleNamespace(**{source: {key: wrap(version)} for source, version in versions.items()})
-            finding = examine(reading, key, marks[resource])
+            finding = examine_property(reading, key, marks[resource])
             assert (finding.is_settled, [each.is_news for each in finding.kept]) == (is_settled, [False] * is_settled)
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from sloth.api import FOREIGN_ID
 from sloth.errors import ConfigError
-from sloth.managed.support import support_at
+from sloth.managed.support import find_service_support
 from sloth.model.spec import AccessSpec, KubernetesSpec, NetworkSpec
 from tests.clouds import strict
 from tests.clouds.fakes import aws, eks, gcp, gke
@@ -95,7 +95,7 @@ def test_versions_on_offer_come_newest_first_with_dates(name, fake):
 
 @only("aks", "eks")
 def test_minor_in_extended_support_is_shown_with_its_end_and_the_higher_fee(name):
-    support = support_at(plugins(name)[0], spec(name, **_settings(support="extended")), "1.34")
+    support = find_service_support(plugins(name)[0], spec(name, **_settings(support="extended")), "1.34")
     assert support.is_ending and support.fee == 0.60
 
 

@@ -17,7 +17,7 @@ from h2.events import StreamEnded
 
 from sloth.errors import ConfigError
 from sloth.micro import Fault
-from sloth.micro.client.http2 import _State
+from sloth.micro.client.http2 import _GracefulH2Connection
 from tests.micro.call_contract import CallContract, collect, fault_of
 from tests.micro.callees import Notes
 from tests.micro.peers import serve
@@ -122,8 +122,8 @@ async def test_rolling_update_loses_no_post(tmp_path, http2):
 
 
 def test_h2_still_lets_streams_go_on_after_goaway():
-    """`_State` overrides a private method, so a new version of h2 may break it."""
-    client, server = _State(H2Configuration(client_side=True)), H2Connection(H2Configuration(client_side=False))
+    """`_GracefulH2Connection` overrides a private method, so a new version of h2 may break it."""
+    client, server = _GracefulH2Connection(H2Configuration(client_side=True)), H2Connection(H2Configuration(client_side=False))
     client.initiate_connection()
     client.send_headers(1, [(":method", "GET"), (":scheme", "http"), (":authority", "a"), (":path", "/")], end_stream=True)
     server.initiate_connection()

@@ -21,7 +21,7 @@ from sloth.cli.main import app
 from sloth.errors import SlothError
 from sloth.operations.micro.dependencies import install
 from sloth.operations.micro.dependencies.uv import configure_uv
-from sloth.operations.micro.images.wheels import Platform, dependencies_layer
+from sloth.operations.micro.images.wheels import Platform, build_dependencies_layer
 from sloth.operations.micro.project import load_project
 from tests.micro.unit.test_project import TABLE, write
 
@@ -72,7 +72,7 @@ class Shop:
 
     def build(self, architecture="amd64", python=OWN_PYTHON, *, refresh=False):
         store = Store(self.root / "deep/store")
-        return dependencies_layer(store, Platform(architecture, python), load_project(self.folder), refresh=refresh)
+        return build_dependencies_layer(store, Platform(architecture, python), load_project(self.folder), refresh=refresh)
 
     def list_modules(self, **options):
         with tarfile.open(self.build(**options).path) as tar:

@@ -14,15 +14,15 @@ from typer.testing import CliRunner
 from sloth.artifacts import oci
 from sloth.artifacts.image import OWN_PYTHON, Image
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.registry_pull import pull
-from sloth.artifacts.registry_push import http_for
+from sloth.artifacts.registry_pull import pull_image_archive
+from sloth.artifacts.registry_push import choose_http_settings
 from sloth.artifacts.store import Store
 from sloth.cli.main import app
 from sloth.errors import SlothError
 from sloth.kube import Client
 from sloth.micro.kept_events import Answer
 from sloth.operations.micro.deployment import subscriptions
-from sloth.operations.micro.images.delivery import ToRegistry
+from sloth.operations.micro.images.delivery import RegistryDelivery
 from tests import tools
 from tests.kube.addons.helm import helm
 from tests.kube.real import RealKube
@@ -68,7 +68,7 @@ def create_base(folder, name, content=b""):
 
 
 def publish_base(folder, registry, name, content=b""):
-    image, delivery = create_base(folder, name, content), ToRegistry(registry, Registries())
+    image, delivery = create_base(folder, name, content), RegistryDelivery(registry, Registries())
     delivery._pusher.push(f"{registry}/{name}:1", image.manifest, [*image.layers, image.config])
 
 
@@ -167,7 +167,7 @@ def test_a_deployment_from_its_plan_to_its_removal(shop, client, monkeypatch):
     assert (again["changes"], again["uploadedBytes"]) == ([], 0)
 
     shop.write('deploy.broker = "nats"', services=["Users"])
-    monkeypatch.setattr(subscriptions, "ask_pod", lambda *_: Answer())  # no pod runs here
+    monkeypatch.setattr(subscriptions, "query_broker_via_pod", lambda *_: Answer())  # no pod runs here
     refusal = shop.deploy(code=2)
     assert refusal["code"] == "usage/no-terminal"
     assert "- Deployment orders" in refusal["detail"]
@@ -316,9 +316,9 @@ def test_a_registry_gets_the_login_of_docker(tmp_path, monkeypatch):
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
     with run_registry(tmp_path, passwords=f"ann:{bcrypt.hashpw(b'sesame', bcrypt.gensalt(4)).decode()}\n") as address:
         with pytest.raises(SlothError) as raised:
-            ToRegistry(address, Registries()).deliver([image])
+            RegistryDelivery(address, Registries()).deliver([image])
         assert (raised.value.code, raised.value.hint) == ("micro/push-failed", f"docker login {address}")
         (tmp_path / "config.json").write_text(json.dumps({"auths": {address: {"username": "ann", "password": "sesame"}}}))
-        assert ToRegistry(address, Registries()).deliver([image]) > 0
-        pull(image.reference(address), tmp_path / "pulled", http=http_for(address), arch="amd64")
-    assert oci.manifest_digest(tmp_path / "pulled") == f"sha256:{image.manifest.sha256}"
+        assert RegistryDelivery(address, Registries()).deliver([image]) > 0
+        pull_image_archive(image.reference(address), tmp_path / "pulled", http=choose_http_settings(address), arch="amd64")
+    assert oci.read_archive_digest(tmp_path / "pulled") == f"sha256:{image.manifest.sha256}"

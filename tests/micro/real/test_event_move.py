@@ -17,7 +17,7 @@ from sloth.micro.brokers import streams
 from sloth.micro.brokers.base import Message
 from sloth.micro.brokers.nats import NatsBroker
 from sloth.micro.events import list_handlers
-from sloth.operations.micro.deployment.broker import write_config
+from sloth.operations.micro.deployment.broker import render_jetstream_config
 from tests.e2e.cluster import curl, eventually
 from tests.micro.moving import Payments
 from tests.micro.peers import Peer, serve
@@ -32,7 +32,7 @@ def create_server(folder, *flags, **env):
 
 
 def create_jetstream(folder, limit=10**8):
-    (folder / "nats.conf").write_text(write_config(str(folder / "data")))
+    (folder / "nats.conf").write_text(render_jetstream_config(str(folder / "data")))
     server = create_server(folder, "--config", folder / "nats.conf", STORE_BYTES=str(limit))
     return server, f"nats://127.0.0.1:{server.port}?jetstream=true"
 

@@ -16,7 +16,7 @@ from sloth.micro import Service, current, on, publish
 from sloth.micro.brokers import Message, nats, open_broker, puller, use_broker
 from sloth.micro.brokers.memory import MemoryBroker
 from sloth.micro.brokers.streams import STREAM
-from sloth.micro.context import remaining
+from sloth.micro.context import remaining_seconds
 from sloth.micro.events import subscribe_all, subscribed_events, wait_for_events
 from sloth.micro.testing import serving
 from tests.micro import peers
@@ -47,7 +47,7 @@ class Mail(Service):
         await self.gate.wait()
         if self.started <= self.failures:
             raise RuntimeError("no ink")
-        self.headers, self.left = dict(current().headers), remaining()
+        self.headers, self.left = dict(current().headers), remaining_seconds()
         self.orders.append(paid.order)
 
 
@@ -236,7 +236,7 @@ async def test_recovers_after_the_broker_is_killed_and_comes_back_empty(server, 
         await publish_until_handled(mail, 1)
         server.kill()
         with monkeypatch.context() as patch:
-            patch.setattr(nats, "WAIT", 0.3)
+            patch.setattr(nats, "WAIT_SECONDS", 0.3)
             assert (await fault_of(publish(Paid(2)))).code == "no-broker"
         if (store := tmp_path / "jetstream").exists():
             store.rename(tmp_path / "lost")
@@ -264,9 +264,9 @@ async def test_a_deleted_consumer_or_stream_is_created_again(server):
 @in_loop
 async def test_service_starts_before_the_broker(server, monkeypatch):
     server.kill()
-    monkeypatch.setattr(nats, "WAIT", 0.1)
+    monkeypatch.setattr(nats, "WAIT_SECONDS", 0.1)
     async with serving(mail := Mail()):
-        monkeypatch.setattr(nats, "WAIT", 30)
+        monkeypatch.setattr(nats, "WAIT_SECONDS", 30)
         await asyncio.to_thread(server.start)
         await publish_until_handled(mail, 1)
 
@@ -286,7 +286,7 @@ async def test_password_is_used_and_never_shown(tmp_path, monkeypatch, caplog):
     with peers.nats(tmp_path, "--user", "ann", "--pass", "hunter2/+") as peer:
         monkeypatch.setenv("SLOTH_BROKER", f"nats://ann:hunter2%2F+@127.0.0.1:{peer.port}")
         await publish(Paid(1))
-        monkeypatch.setattr(nats, "WAIT", 2)
+        monkeypatch.setattr(nats, "WAIT_SECONDS", 2)
         with pytest.raises(ConnectionError) as caught:
             await nats.NatsBroker(f"nats://ann:hunter3@127.0.0.1:{peer.port}").publish("Paid", Message(b""))
     assert "Authorization Violation" in str(caught.value) and "hunter" not in caplog.text + str(caught.value)

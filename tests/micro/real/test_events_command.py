@@ -107,7 +107,7 @@ def test_a_deploy_sees_the_backlog_of_a_removed_handler(broker, monkeypatch):
 
 def test_no_broker_is_never_an_empty_list(broker, monkeypatch):
     broker.kill()
-    monkeypatch.setattr(nats, "WAIT", 0.2)
+    monkeypatch.setattr(nats, "WAIT_SECONDS", 0.2)
     run("list", error="micro/broker-unreachable")
     monkeypatch.setenv("SLOTH_BROKER", "memory")
     run("list", error="micro/events-not-kept")

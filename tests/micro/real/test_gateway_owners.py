@@ -12,11 +12,11 @@ import pytest
 from msgspec.structs import replace
 
 from sloth.micro import File, Form, Service, post
-from sloth.micro.describe import describe
-from sloth.micro.forms import write_form
-from sloth.micro.gateway.annotations import write_annotations
+from sloth.micro.describe import describe_service
+from sloth.micro.forms import encode_form
+from sloth.micro.gateway.annotations import build_route_annotations
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.sources import review_services
+from sloth.micro.gateway.sources import build_route_table
 from sloth.micro.routes import PREFIX_ANNOTATION
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, until
 from tests.micro.server import served
@@ -40,12 +40,14 @@ def pod(tmp_path_factory):
 @pytest.fixture(scope="module")
 def deploy(gateway, pod):
     def publish(owns="/", *, app=pod, routes=None, others=(), prefix="", **table):
-        own = write_annotations(routes or describe(f"tests.micro.owner:app={owns}")["routes"]) | {PREFIX_ANNOTATION: prefix}
-        notes = {"app": own, "other": write_annotations(others)}
+        own = build_route_annotations(routes or describe_service(f"tests.micro.owner:app={owns}")["routes"]) | {
+            PREFIX_ANNOTATION: prefix
+        }
+        notes = {"app": own, "other": build_route_annotations(others)}
         services = [{"metadata": {"name": name, "namespace": "shop", "annotations": each}} for name, each in notes.items()]
         settings = read_settings({"jwt": JWT} | table)
         endpoints = {"shop/app": [("127.0.0.1", app.port)], "shop/other": [("127.0.0.1", echo.port)]}
-        gateway.publish(review_services(services, settings, "shop", {}), settings, endpoints)
+        gateway.publish(build_route_table(services, settings, "shop", {}), settings, endpoints)
 
     with Echo() as echo:
         yield publish
@@ -95,7 +97,7 @@ def test_the_timeout_ends_when_the_answer_begins_and_repeats_no_request(gateway,
 
 def test_uploads_have_a_limit_with_and_without_a_length(gateway, deploy):
     deploy(max_upload="6MB")
-    body, media_type = write_form({"file": [File(bytes(5_000_000), "image/png", "a.png")]}, multipart=True)
+    body, media_type = encode_form({"file": [File(bytes(5_000_000), "image/png", "a.png")]}, multipart=True)
     assert gateway("POST /upload", {"content-type": media_type}, body).json == 5_000_000
     assert gateway("PUT /raw", body=iter([bytes(6_000_000)])).json == 6_000_000
     assert gateway("PUT /raw", {"x-sloth-max-body": "9999999"}, iter([bytes(6_000_001)])).status == 413

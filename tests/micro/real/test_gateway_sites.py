@@ -5,9 +5,9 @@ import json
 import msgspec
 import pytest
 
-from sloth.micro.describe import describe
+from sloth.micro.describe import describe_service
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.sources import review_services
+from sloth.micro.gateway.sources import build_route_table
 from sloth.micro.gateway.tokens import create_key, project_issuer
 from sloth.micro.routes import JWT_ANNOTATION, PREFIX_ANNOTATION, PROJECT_LABEL, ROUTES_ANNOTATION
 from tests.micro.envoy import JWT, Echo, Gateway, bearer, route, until
@@ -32,7 +32,7 @@ def service(namespace, routes=ROUTES, prefix="", jwt=None, **about):
 
 def publish(gateway, services, **backends):
     endpoints = {f"{name}/shop": [("127.0.0.1", each.port)] for name, each in backends.items()}
-    return gateway.publish(review_services(services, SETTINGS, "prod", {}), SETTINGS, endpoints)
+    return gateway.publish(build_route_table(services, SETTINGS, "prod", {}), SETTINGS, endpoints)
 
 
 def test_each_deployment_gets_its_own_requests_and_accepts_its_own_tokens(gateway):
@@ -100,7 +100,7 @@ def test_a_namespace_gets_only_what_it_was_granted_and_its_mistakes_cost_no_othe
 def test_fastapi_answers_its_preflights_and_redirects(gateway, tmp_path):
     target, asks = "tests.micro.accounts:app", {"origin": "https://app.example", "access-control-request-method": "PUT"}
     with served(target, tmp_path) as app:
-        table = publish(gateway, [service("test", describe(target)["routes"], "/test")], test=app)
+        table = publish(gateway, [service("test", describe_service(target)["routes"], "/test")], test=app)
         assert (len(table.accepted), table.refused) == (2, [])
         assert gateway("OPTIONS /test/items/1", asks).headers["access-control-allow-origin"] == "https://app.example"
         assert [gateway(f"{method} /test/items/1").status for method in ("OPTIONS", "PUT")] == [405, 401]
@@ -122,7 +122,7 @@ def test_a_login_cookie_reaches_only_its_project_and_no_other_sets_it(gateway, n
     ]
     places = [("", {}), ("/early", {}), ("", BETA), ("/blog", {}), ("/plain", {})]
     with Echo(reply=lambda seen: "set" in seen["headers"] and (200, {"set-cookie": seen["headers"]["set"]}, b"")) as echo:
-        table = review_services(services, SETTINGS, "prod", {})
+        table = build_route_table(services, SETTINGS, "prod", {})
         gateway.publish(table, SETTINGS, {each.route.service: [("127.0.0.1", echo.port)] for each in table.accepted})
         given = [f"{name}={bearer()['authorization'].split()[1]}" for _ in places]
         stored = [ask(place, set=each).headers["set-cookie"] for place, each in zip(places, given, strict=True)]
@@ -141,7 +141,7 @@ def test_a_login_cookie_reaches_only_its_project_and_no_other_sets_it(gateway, n
 
 def test_a_project_has_few_login_cookies():
     routes = [route(f"GET /{each}", auth="jwt", login={"cookie": each}) for each in "abcdefghi"]
-    table = review_services([service("prod", routes)], SETTINGS, "prod", {})
+    table = build_route_table([service("prod", routes)], SETTINGS, "prod", {})
     assert (table.accepted, "login cookies" in table.refused[0].reason) == ([], True)
 
 

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from sloth.operations.micro.deployment.prefixes import write_prefix_guard
+from sloth.operations.micro.deployment.prefixes import render_prefix_guard
 from tests.kube.addons.helm import helm
 from tests.micro.unit.test_app_checks import release_app
 
@@ -22,6 +22,6 @@ from tests.micro.unit.test_app_checks import release_app
 def test_a_new_prefix_needs_consent(tmp_path, settings, flags, is_refused):
     (tmp_path / "templates").mkdir()
     (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: shop, version: 1.0.0}")
-    (tmp_path / "templates/services.yaml").write_text(write_prefix_guard(release_app("", **settings)))
+    (tmp_path / "templates/services.yaml").write_text(render_prefix_guard(release_app("", **settings)))
     done = subprocess.run([f"{helm()}/helm", "template", tmp_path, *flags], capture_output=True, text=True, check=False)
     assert (done.returncode != 0, "accept_stripped_prefix" in done.stderr) == (is_refused, is_refused)

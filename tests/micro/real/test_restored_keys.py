@@ -8,7 +8,7 @@ from joserfc import jwt
 from joserfc.jwk import KeySet
 
 from sloth.backup import project_keys
-from sloth.backup.project_keys import list_key_ids, replace_all_but
+from sloth.backup.project_keys import list_key_ids, replace_keys_except
 from tests.micro.real import test_deploy
 from tests.micro.real.test_rollout import ISSUING
 
@@ -33,12 +33,12 @@ def test_no_object_trusts_a_replaced_key_even_after_an_interruption(shop, client
     shop.deploy(*as_guest)
     names = [f"{shop.name}-login-key", "sloth-gateway-key"]
     old = [read_key(client, name, shop.name) for name in names]
-    assert replace_all_but(list_key_ids(client), client) == {}
+    assert replace_keys_except(list_key_ids(client), client) == {}
 
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
-        patch.setattr(project_keys, "_list_checksum_changes", interrupt)
-        replace_all_but([], client)
-    assert replace_all_but([], client) == {f"{shop.name}/{name}": "" for name in names}
+        patch.setattr(project_keys, "_list_checksum_patches", interrupt)
+        replace_keys_except([], client)
+    assert replace_keys_except([], client) == {f"{shop.name}/{name}": "" for name in names}
 
     everything = json.dumps([list(client.list(kind, "*")) for kind in KINDS])
     assert not [key[part] for key in old for part in ("x", "y", "kid") if key[part] in everything]

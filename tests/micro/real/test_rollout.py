@@ -159,7 +159,7 @@ def test_who_cannot_read_the_gateway_names_it_and_hears_of_refusals(shop, client
         about = {"kind": "Service", "name": "users", "namespace": shop.name}
         create(client, "events", "a", shop.name, involvedObject=about, reason="RouteRefused", message="GET /users is refused")
 
-    monkeypatch.setattr(gateway, "find_gateway", lambda _: gateway.Installed("", "", None))
+    monkeypatch.setattr(gateway, "find_gateway", lambda _: gateway.InstalledGateway("", "", None))
     monkeypatch.setattr(rollout, "wait_ready", lambda *_, **__: None)
     monkeypatch.setattr("sloth.operations.micro.deployment.refusals.time", SimpleNamespace(sleep=refuse))  # after the rollout
     shop.write("deploy.gateway = false")

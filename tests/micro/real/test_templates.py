@@ -8,13 +8,13 @@ import pytest
 import yaml
 
 from sloth.applications import postgres
-from sloth.applications.domain import render_domain
-from sloth.catalogue.folder import addon
+from sloth.applications.domain import render_ingress_objects
+from sloth.catalogue.folder import load_addon
 from sloth.config.assemble import values_schema
-from sloth.config.validator import faults
+from sloth.config.validator import find_schema_errors
 from sloth.errors import KubernetesError
 from sloth.micro.gateway.settings import read_settings
-from sloth.micro.gateway.sources import review_services
+from sloth.micro.gateway.sources import build_route_table
 from sloth.operations.addons.set_values import parse_settings
 from sloth.operations.micro.deployment import database, rollout
 from tests.kube.addons.helm import helm
@@ -89,8 +89,8 @@ def test_missing_addons_are_named_with_their_commands(shop, client, domain, valu
     write(shop, f'deploy.domain = "{domain}"')
     traefik, issuer, _ = shop.deploy(code=10)["detail"].splitlines()
     assert traefik == "sloth addons add traefik"
-    given = parse_settings(shlex.split(issuer)[-1:], addon("cert-manager").values)
-    assert not list(faults(values_schema("cert-manager"), {value: given[value,]}))
+    given = parse_settings(shlex.split(issuer)[-1:], load_addon("cert-manager").values)
+    assert not list(find_schema_errors(values_schema("cert-manager"), {value: given[value,]}))
 
 
 def test_a_domain_publishes_only_who_asks_for_it(shop, client, addons):
@@ -109,7 +109,7 @@ def test_a_domain_publishes_only_who_asks_for_it(shop, client, addons):
     assert list_peers(client, "sloth-gateway", shop.name) == {("kube-system",), ("monitoring", "prometheus")}
     settings = json.loads(client.get("configmaps", "sloth-gateway", shop.name)["data"]["settings.json"])
     assert (settings["trusted_proxies"], settings["hosts"]) == (1, {shop.name: ["shop.test"], staging: ["staging.test"]})
-    assert not review_services(client.list("services", staging), read_settings(settings | {"hosts": {}}), shop.name, {}).served
+    assert not build_route_table(client.list("services", staging), read_settings(settings | {"hosts": {}}), shop.name, {}).served
     assert "no domain" in shop.deploy("-n", "preview", code=10)["summary"]
 
     def list_hosts():
@@ -125,7 +125,7 @@ def test_a_domain_publishes_only_who_asks_for_it(shop, client, addons):
 
 def test_a_domain_of_another_ingress_is_refused(shop, client, addons):
     labels, classes = {"app": "other"}, {"issuer": "private", "ingress_class": "traefik"}
-    client.create(render_domain(shop.name, "default", labels, ["taken.test"], service="other", **classes)[-1])
+    client.create(render_ingress_objects(shop.name, "default", labels, ["taken.test"], service="other", **classes)[-1])
     write(shop, 'deploy.domain = "taken.test"')
     assert "is served already" in shop.deploy(code=15)["summary"]
     client.delete("ingresses", shop.name, "default")

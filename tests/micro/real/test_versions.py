@@ -137,14 +137,14 @@ def test_a_rollback_brings_back_services_with_their_routes(shop, client, gateway
 
     pod = {"restartPolicy": "Never", "containers": [{"name": "a", "image": "nightly"}]}
     create(client, "cronjobs", "a", shop.name, spec={"schedule": "@daily", "jobTemplate": {"spec": {"template": {"spec": pod}}}})
-    service = history.copy_object(client.get("services", "post", shop.name))
+    service = history.to_restorable_manifest(client.get("services", "post", shop.name))
     service["metadata"]["namespace"] = "default"
     damaged = {"a": [service, {"kind": "Deployment", "metadata": service["metadata"]}], "b": [service | {"spec": [1]}]}
     for name, objects in damaged.items():
         history.write_history(Target(client, "real", None), name, "default", history.History(objects))
     kept = set()
-    monkeypatch.setattr(actions.ToNodes, "remove_unused", lambda _self, _names, used: kept.update(used))
-    actions._remove_unused(Target(client, "real", own=object()), shop.name)
+    monkeypatch.setattr(actions.SshDelivery, "remove_unused", lambda _self, _names, used: kept.update(used))
+    actions._remove_unused_images(Target(client, "real", own=object()), shop.name)
     assert kept >= {image, "nightly"}
 
     (shop.folder / "shop.py").write_text("not Python")
@@ -159,7 +159,7 @@ def test_a_rollback_brings_back_services_with_their_routes(shop, client, gateway
 
 def test_pods_of_an_older_sloth_keep_their_routes_also_after_an_undo(shop, client, gateway, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(services, "annotate_pod", lambda _: {})
+        patch.setattr(services, "build_pod_annotations", lambda _: {})
         deploy(shop, 1, Orders="/orders")
     failed = deploy(shop, 2, BROKEN, wait="0", Orders="/latest")
     assert [each["path"] for each in failed["routes"]] == ["/orders"]

@@ -9,7 +9,7 @@ from prometheus_client import REGISTRY
 from sloth.kube.retry import Policy
 from sloth.micro import Service, on, publish
 from sloth.micro.brokers import open_broker, puller, streams, upkeep
-from sloth.micro.brokers.base import write_handlers
+from sloth.micro.brokers.base import format_handlers
 from sloth.micro.testing import serving
 from sloth.operations.micro.events import _format_answer
 from tests.micro.real.test_event_delivery import ask, managing
@@ -79,7 +79,7 @@ async def test_the_first_handler_gets_what_was_too_young_to_drop():
 
 @in_loop
 async def test_a_handler_of_the_project_may_start_at_any_time(monkeypatch):
-    monkeypatch.setenv("SLOTH_HANDLERS", write_handlers([("books.thank", "Paid"), ("books.note", "orders.shipped")]))
+    monkeypatch.setenv("SLOTH_HANDLERS", format_handlers([("books.thank", "Paid"), ("books.note", "orders.shipped")]))
     await establish(mail := Mail())
     async with serving(mail):
         await publish_all(range(3))

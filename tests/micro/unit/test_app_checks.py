@@ -5,8 +5,8 @@ import pytest
 from sloth.errors import ConfigError
 from sloth.micro.gateway.settings import GatewaySettings
 from sloth.micro.routes import PEERS_VARIABLE, PREFIX_ANNOTATION
-from sloth.operations.micro.deployment.gateway import Installed
-from sloth.operations.micro.deployment.neighbours import warn_of_omissions
+from sloth.operations.micro.deployment.gateway import InstalledGateway
+from sloth.operations.micro.deployment.neighbours import warn_of_gateway_omissions
 from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
 from sloth.operations.micro.project import Described
 from tests.micro.envoy import route
@@ -47,5 +47,5 @@ def test_an_export_and_an_app_that_has_its_prefix_get_a_warning(target):
 )
 def test_a_gateway_that_the_user_cannot_read_gets_a_warning(is_readable, options, count):
     release = release_app(**options)
-    warn_of_omissions(release, Installed("edge", "edge", GatewaySettings() if is_readable else None))
+    warn_of_gateway_omissions(release, InstalledGateway("edge", "edge", GatewaySettings() if is_readable else None))
     assert len(release.warnings) == count

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import pytest
 
-from sloth.operations.micro.running.children import Child
+from sloth.operations.micro.running.children import ChildProcess
 
 
 @pytest.mark.parametrize("turns", range(1, 5))
@@ -16,7 +16,7 @@ def test_a_stop_in_the_middle_of_a_start_ends_the_program(tmp_path, turns):
     file = tmp_path / "group"
 
     async def interrupt():
-        starting = asyncio.create_task(Child.start(["sh", "-c", "echo $PPID >group; exec sleep 600"], print, tmp_path))
+        starting = asyncio.create_task(ChildProcess.start(["sh", "-c", "echo $PPID >group; exec sleep 600"], print, tmp_path))
         for _ in range(turns):
             await asyncio.sleep(0)
         time.sleep(0.1)  # as on a busy machine, the program runs before asyncio has connected its pipes

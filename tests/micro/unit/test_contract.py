@@ -7,7 +7,7 @@ import pytest
 import schemathesis
 
 from sloth.errors import ConfigError
-from sloth.micro.describe import describe
+from sloth.micro.describe import describe_service
 from sloth.micro.openapi import create_openapi
 from sloth.micro.routes import routes_from_openapi
 from sloth.micro.service import to_service_name
@@ -33,7 +33,7 @@ def mistakes(tmp_path, monkeypatch):
     def find(body, name="Users"):
         (tmp_path / f"{module}.py").write_text(HEAD + textwrap.indent(body, "    "))
         with pytest.raises(ConfigError) as caught:
-            describe(f"{module}:{name}")
+            describe_service(f"{module}:{name}")
         return caught.value.detail.replace(module, "users").splitlines()
 
     return find
@@ -135,7 +135,7 @@ def test_the_document_says_how_arguments_travel():
 
 @pytest.mark.parametrize("name", ["app", "application"])
 def test_a_guest_is_described_by_its_document(name):
-    described = describe(f"tests.micro.guest:{name}")
+    described = describe_service(f"tests.micro.guest:{name}")
     assert described["name"] == "guest"
     paths = ["/items/{id}", "/items/{id}/"] if name == "app" else ["/items/{id}"]  # FastAPI redirects the second to the first
     assert [(route.path, route.rules.roles) for route in described["routes"]] == [(path, ("admin",)) for path in paths]

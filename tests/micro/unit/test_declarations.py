@@ -13,7 +13,7 @@ import pytest
 from sloth.errors import ConfigError
 from sloth.micro import Fault, Service, get, on, publish
 from sloth.micro.app import App
-from sloth.micro.describe import describe
+from sloth.micro.describe import describe_service
 from sloth.micro.events import wait_for_events
 from sloth.micro.testing import acting_as, serving
 from tests.micro.asgi import call
@@ -46,7 +46,7 @@ def mistake(tmp_path, monkeypatch):
     def find(body):
         (tmp_path / f"{tmp_path.name}.py").write_text(HEAD + textwrap.indent(body, "    "))
         with pytest.raises(ConfigError) as caught:
-            describe(f"{tmp_path.name}:Users")
+            describe_service(f"{tmp_path.name}:Users")
         assert caught.value.detail.startswith(f"{tmp_path.name}.py:16: Users.")
         return caught.value.detail
 

@@ -7,7 +7,7 @@ import pytest
 from fastapi import APIRouter, FastAPI
 
 from sloth.errors import ConfigError
-from sloth.micro.describe import describe
+from sloth.micro.describe import describe_service
 
 ADMIN = {"x-sloth": {"roles": ["admin"]}}
 
@@ -20,7 +20,7 @@ def find_paths(monkeypatch):
             router.add_api_route(path, lambda: None, openapi_extra=extra, name=f"n{number}")
         app.include_router(router)
         monkeypatch.setitem(sys.modules, "pets", SimpleNamespace(app=app))
-        return [route.path.removeprefix("/v1") for route in describe("pets:app")["routes"] if not route.implied]
+        return [route.path.removeprefix("/v1") for route in describe_service("pets:app")["routes"] if not route.implied]
 
     return find
 
@@ -79,9 +79,9 @@ def test_rules_outside_the_document_stop_the_start_if_another_route_leads_there(
         app.include_router(inner, prefix="/users", include_in_schema=hidden_by != "router")
     monkeypatch.setitem(sys.modules, "pets", SimpleNamespace(app=app))
     app.add_api_route("/users/export/", lambda: None)
-    assert [route.path for route in describe("pets:app")["routes"]] == ["/users/export/"]
+    assert [route.path for route in describe_service("pets:app")["routes"]] == ["/users/export/"]
     app.add_api_route("/users/{name}", lambda name: name)
     app.openapi_schema = None
     with pytest.raises(ConfigError) as raised:
-        describe("pets:app")
+        describe_service("pets:app")
     assert "GET /users/export: " in raised.value.detail

@@ -15,7 +15,7 @@ from sloth.micro import Body, File, Form, Service, current, get, post
 from sloth.micro.app import App
 from sloth.micro.client.memory import MemoryTransport
 from sloth.micro.openapi import create_openapi
-from sloth.operations.micro.openapi_client.module import write_module
+from sloth.operations.micro.openapi_client.module import render_client_module
 from tests.micro.asgi import ask, call, scope_of
 
 
@@ -141,7 +141,7 @@ def test_the_document_describes_forms_and_files():
 @pytest.fixture
 def generate_client(tmp_path, monkeypatch):
     def generate(document, app):
-        module = write_module("photos", document, forward_token=False)
+        module = render_client_module("photos", document, forward_token=False)
         assert module.skipped == []
         (tmp_path / f"{tmp_path.name}.py").write_text(module.source)
         monkeypatch.syspath_prepend(tmp_path)

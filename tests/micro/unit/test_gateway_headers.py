@@ -44,7 +44,7 @@ def dns(monkeypatch):
 def list_kept(peer, headers, query=""):
     scope = {"client": peer and (peer, 1), "headers": [(name.encode(), value.encode()) for name, value in headers]}
     scope["query_string"] = query.encode()
-    asyncio.run(GatewayHeaders().drop_unproven(scope))
+    asyncio.run(GatewayHeaders().drop_unverified_headers(scope))
     return [(name.decode(), value.decode()) for name, value in scope["headers"]]
 
 
@@ -75,7 +75,7 @@ def test_a_known_gateway_alone_forwards_a_certificate(monkeypatch, dns):
     def forward(peer):
         asyncio.run(require_certificate(Context({"x-forwarded-client-cert": "Hash=1"}, scope={"client": peer and (peer, 1)})))
 
-    gateway_peers.share_peers.cache_clear()
+    gateway_peers.get_shared_peers.cache_clear()
     monkeypatch.setenv("SLOTH_AUTH_TRUST_GATEWAY", "1")
     with monkeypatch.context() as unset:
         unset.delenv("SLOTH_GATEWAY_NAMESPACE")

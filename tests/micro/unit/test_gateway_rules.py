@@ -10,7 +10,7 @@ from sloth.micro.gateway.claims import MAX_ROUTES, Claimant, decide_claims
 from sloth.micro.gateway.docs import merge_openapi
 from sloth.micro.gateway.export import export_objects
 from sloth.micro.gateway.settings import DEV_ISSUER, read_settings
-from sloth.micro.gateway.sources import find_endpoints, review_services
+from sloth.micro.gateway.sources import build_route_table, find_endpoints
 from sloth.micro.gateway.tokens import create_key, public_jwks
 from sloth.micro.routes import GATEWAY_ANNOTATION, OPENAPI_ANNOTATION, ROUTES_ANNOTATION, Rules, check_route, routes_from_openapi
 from tests.micro.envoy import JWT, KEY, route
@@ -147,7 +147,7 @@ def test_bad_annotations_cost_only_their_own_routes():
         {ROUTES_ANNOTATION: "", GATEWAY_ANNOTATION: "other"},
     ]
     services = [{"metadata": {"name": f"s{n}", "namespace": "edge", "annotations": each}} for n, each in enumerate(notes)]
-    table = review_services(services, SETTINGS, "edge", {"edge/s6": {"openapi": "3", "paths": []}})
+    table = build_route_table(services, SETTINGS, "edge", {"edge/s6": {"openapi": "3", "paths": []}})
     assert [(each.route.path, [it.path for it in each.hidden]) for each in table.accepted] == [("/u/{id}", ["/u/admin"])]
     assert [each.route.service for each in table.refused] == [f"edge/s{n}" for n in range(7)]
     assert all(each.route.source.startswith("annotation") for each in table.refused)

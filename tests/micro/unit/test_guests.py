@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from fastapi import BackgroundTasks, FastAPI, Request
 
-from sloth.micro.context import remaining
+from sloth.micro.context import remaining_seconds
 from sloth.micro.host import Host
 from tests.micro.asgi import ask, scope_of
 from tests.micro.waiting import in_loop
@@ -28,8 +28,8 @@ def test_a_background_task_has_no_deadline():
 
     @guest.post("/jobs")
     async def start(tasks: BackgroundTasks):
-        left.append(remaining())
-        tasks.add_task(lambda: left.append(remaining()))
+        left.append(remaining_seconds())
+        tasks.add_task(lambda: left.append(remaining_seconds()))
 
     asyncio.run(ask(Host("guest", guest, None), "POST", "/jobs", x_sloth_timeout_ms="600000"))
     assert [seconds is None for seconds in left] == [False, True]

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.errors import UsageError
 from sloth.model.options import Options
-from sloth.operations.micro.deployment.target import Where, open_target
+from sloth.operations.micro.deployment.target import TargetOptions, open_target
 
 CONFIG = {
     "clusters": [{"name": "trial", "cluster": {"server": "https://127.0.0.1:1"}}],
@@ -30,11 +30,11 @@ def test_a_hint_keeps_context_and_namespace(tmp_path, monkeypatch, hint, added):
     (tmp_path / "config").write_text(json.dumps(CONFIG))
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "config"))
     monkeypatch.chdir(tmp_path)
-    where = Where(namespace="staging", context="trial")
+    where = TargetOptions(namespace="staging", context="trial")
     with pytest.raises(UsageError) as raised, open_target(Options(state_dir=tmp_path), where):
         raise UsageError("micro/taken", "refused", hint=hint)
     assert raised.value.hint == hint + added
 
 
 def test_a_hint_for_sloth_kube_names_the_cluster_of_the_spec():
-    assert Where().complete_hint("sloth kube get pods", "trial") == "sloth kube get pods --cluster trial"
+    assert TargetOptions().complete_hint("sloth kube get pods", "trial") == "sloth kube get pods --cluster trial"

@@ -16,7 +16,7 @@ from sloth.micro.gateway.docs import merge_openapi
 from sloth.micro.gateway.export import export_objects
 from sloth.micro.gateway.settings import read_settings
 from sloth.micro.openapi import create_openapi
-from sloth.micro.routes import check_route, find_forgotten_logins
+from sloth.micro.routes import check_route, find_routes_missing_login
 from sloth.micro.token_settings import KEY_VARIABLE, VARIABLES
 from sloth.operations.micro.route_list import RouteList
 from tests.micro.accounts import Accounts
@@ -189,8 +189,8 @@ def test_an_export_that_would_lose_a_protection_fails(rules):
 @pytest.mark.parametrize(("rules", "mistakes"), [({}, 1), ({"login": {}}, 0), ({"internal": True}, 0)])
 def test_an_optional_route_that_lacks_the_projects_login_is_a_mistake(rules, mistakes):
     news = route("GET /x", auth="optional", **rules)
-    assert len(list(find_forgotten_logins([*Accounts.routes(), news]))) == mistakes
-    assert not list(find_forgotten_logins([news]))
+    assert len(list(find_routes_missing_login([*Accounts.routes(), news]))) == mistakes
+    assert not list(find_routes_missing_login([news]))
 
 
 def test_the_guides_example_passes_its_own_test(tmp_path, monkeypatch):

@@ -19,14 +19,14 @@ from tests.micro.waiting import in_loop
 )
 def test_a_pod_is_idle_only_without_a_backlog_and_without_progress(counts, is_busy):
     backlogs = Backlogs(quiet_seconds=20)
-    answers = [backlogs.list_busy({"pod": count}, now=10 * step) for step, count in enumerate(counts)]
+    answers = [backlogs.list_busy_pods({"pod": count}, now=10 * step) for step, count in enumerate(counts)]
     assert bool(answers[-1]) == is_busy
 
 
 @pytest.mark.parametrize(("own_count", "held"), [("", 2), ("sloth_events_in_memory 40.0", 40)], ids=["older pod", "took over"])
 def test_the_count_of_a_pod_comes_before_that_of_the_server(monkeypatch, own_count, held):
-    monkeypatch.setattr(counting, "read_page", lambda *_: f'sloth_events_handled_total{{result="ok"}} 3.0\n{own_count}')
-    assert counting._count_held("pod", 8080, sent=5) == held
+    monkeypatch.setattr(counting, "fetch_http_page", lambda *_: f'sloth_events_handled_total{{result="ok"}} 3.0\n{own_count}')
+    assert counting._count_unhandled_events("pod", 8080, sent=5) == held
 
 
 @in_loop

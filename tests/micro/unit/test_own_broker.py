@@ -11,7 +11,7 @@ from sloth.operations.micro.deploy_settings import DeploySettings
 from sloth.operations.micro.deployment import broker_stage, subscriptions
 from sloth.operations.micro.deployment.broker import CLAIM, create_broker
 from sloth.operations.micro.deployment.workload import Home
-from sloth.runtime.prompts import with_terminal
+from sloth.runtime.prompts import with_terminal_user
 from tests.screen import open_screen
 
 IMAGES = {"nats": "nats:1", "services": "shop:1"}
@@ -70,7 +70,7 @@ def test_a_class_that_cannot_serve_the_claim_is_refused(objects, chosen):
 
 def test_a_move_does_not_end_while_a_pod_uses_the_old_server():
     with pytest.raises(SlothError) as raised:
-        broker_stage.wait_until_moved(create_release(), create_target(RUNNING), -1)
+        broker_stage.wait_for_jetstream_move(create_release(), create_target(RUNNING), -1)
     assert raised.value.detail == "pod mail still uses nats-shop"
 
 
@@ -83,11 +83,11 @@ def test_the_loss_of_the_claim_needs_the_flag():
     ("answers", "refusal"), [(["y"], "--allow-data-loss"), (["shop", "y"], "renames a handler"), (["shop", "shop"], "")]
 )
 def test_each_loss_of_events_needs_the_name_of_the_project(monkeypatch, answers, refusal):
-    monkeypatch.setattr(subscriptions, "_list_deployed", lambda *_: {"mail-send": "mail.send"})
-    monkeypatch.setattr(subscriptions, "_ask_broker", lambda *_: SimpleNamespace(waiting=(), problem="broker", detail="down"))
+    monkeypatch.setattr(subscriptions, "_list_deployed_handlers", lambda *_: {"mail-send": "mail.send"})
+    monkeypatch.setattr(subscriptions, "_query_broker", lambda *_: SimpleNamespace(waiting=(), problem="broker", detail="down"))
     release = create_release()
     with open_screen(answers) as screen, pytest.raises(SlothError, match=refusal) if refusal else nullcontext():
-        release.options = with_terminal(Options(askable_flags=frozenset({"--allow-data-loss"})))
+        release.options = with_terminal_user(Options(askable_flags=frozenset({"--allow-data-loss"})))
         broker_stage.refuse_lost_events(release, [{"kind": CLAIM, "losses": [{"text": "2Gi are lost"}]}], is_allowed=False)
         subscriptions.check_subscriptions(release, create_target({}), is_allowed=False)
     for question, loss in zip(screen.questions, ["2Gi are lost", "mail.send"][: len(answers)], strict=True):

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.micro.routes import OWNS_VARIABLE, Route
-from sloth.operations.micro.deployment.policies import mark_owner
+from sloth.operations.micro.deployment.policies import get_prefix_owner_variable
 from tests.micro.unit.test_own_broker import create_release
 
 
@@ -22,5 +22,5 @@ from tests.micro.unit.test_own_broker import create_release
 def test_an_owner_behind_another_ingress_is_not_marked(gateway, settings, is_marked):
     release = create_release(**settings)
     release.services = [SimpleNamespace(name="pets", routes=[Route(service="pets", method="*", path="/", owns=True)])]
-    mark = mark_owner(release, SimpleNamespace(gateway_mark=gateway), "pets")
+    mark = get_prefix_owner_variable(release, SimpleNamespace(gateway_mark=gateway), "pets")
     assert (mark, len(release.warnings)) == (({OWNS_VARIABLE: "1"}, 0) if is_marked else ({}, 1))

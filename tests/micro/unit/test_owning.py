@@ -17,8 +17,8 @@ from starlette.applications import Starlette
 
 from sloth.errors import ConfigError
 from sloth.micro import Service
-from sloth.micro.describe import describe
-from sloth.micro.gateway.annotations import complete_routes, write_annotations
+from sloth.micro.describe import describe_service
+from sloth.micro.gateway.annotations import apply_extra_annotations, build_route_annotations
 from sloth.micro.gateway.claims import MAX_OWNED, Claimant, decide_claims
 from sloth.micro.gateway.docs import merge_openapi
 from sloth.micro.gateway.export import export_objects
@@ -40,7 +40,7 @@ SETTINGS = read_settings({"jwt": JWT})
 def read(monkeypatch):
     def read_app(app, owns="=/"):
         monkeypatch.setitem(sys.modules, "pets", SimpleNamespace(app=app))
-        return Described(**describe(f"pets:app{owns}"))
+        return Described(**describe_service(f"pets:app{owns}"))
 
     return read_app
 
@@ -168,10 +168,10 @@ def test_a_service_with_too_many_prefixes_or_routes_is_refused():
 
 def test_an_older_gateway_finds_no_new_field(read):
     routes = read(owner.app).routes
-    notes = write_annotations(routes)
+    notes = build_route_annotations(routes)
     fields = {name for each in json.loads(notes[ROUTES_ANNOTATION]) for name in each}
     assert fields == {"service", "method", "path", "rules", "source", "implied"}
-    assert complete_routes(msgspec.json.decode(notes[ROUTES_ANNOTATION], type=list[Route]), notes) == routes
+    assert apply_extra_annotations(msgspec.json.decode(notes[ROUTES_ANNOTATION], type=list[Route]), notes) == routes
 
 
 def test_the_gateways_owner_bounds_a_routes_limit():

@@ -14,18 +14,18 @@ from typer.testing import CliRunner
 
 from sloth.artifacts.image import write_layer
 from sloth.cli.main import app
-from sloth.config.templates import first_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import SlothError
 from sloth.files.env_file import read_secret_file
 from sloth.micro.gateway.tokens import create_key, public_jwks
 from sloth.operations.micro import command
 from sloth.operations.micro.dependencies.pins import read_pins
 from sloth.operations.micro.deploy_settings import read_deploy_settings
-from sloth.operations.micro.deployment.readiness import wait_for_answer
+from sloth.operations.micro.deployment.readiness import wait_for_gateway_response
 from sloth.operations.micro.deployment.target import Target
 from sloth.operations.micro.images import code
 from sloth.operations.micro.project import describe_project, load_project
-from sloth.operations.micro.variables import read_env_file, read_variables
+from sloth.operations.micro.variables import read_env_file, read_local_variables
 
 COVERS = ("sloth/files/env_file.py",)
 
@@ -43,7 +43,7 @@ def write(folder, files):
 def test_run_gets_no_database_of_the_deployment(tmp_path):
     deployed = 'deploy.env = {STORE = "postgresql://db.example/shop", DB_HOST = "db.example", PGHOST = "db", MODE = "fast"}'
     write(tmp_path, {"pyproject.toml": f'[project]\nname = "shop"\n{TABLE}{deployed}', ".env": "PGHOST=localhost"})
-    assert read_variables(load_project(tmp_path)) == {"MODE": "fast", "PGHOST": "localhost"}
+    assert read_local_variables(load_project(tmp_path)) == {"MODE": "fast", "PGHOST": "localhost"}
 
 
 def test_a_project_is_found_from_below_as_windows_saves_it(tmp_path):
@@ -89,7 +89,10 @@ def test_a_mistake_in_the_file_is_named(tmp_path, text, code, told):
     ],
 )
 def test_a_folder_below_the_project_means_its_cluster(tmp_path, monkeypatch, spec, words, code, told):
-    write(tmp_path, {"pyproject.toml": TABLE, "shop/users.py": "", **({"sloth.yaml": first_spec("beside")} if spec else {})})
+    write(
+        tmp_path,
+        {"pyproject.toml": TABLE, "shop/users.py": "", **({"sloth.yaml": render_starter_spec("beside")} if spec else {})},
+    )
     monkeypatch.chdir(tmp_path / "shop")
     env = {"KUBECONFIG": str(tmp_path / "none"), "SLOTH_DATA_DIR": str(tmp_path / "data")}
     done = CliRunner().invoke(app, ["micro", "undeploy", *words, "--output", "json"], env=env)
@@ -123,7 +126,12 @@ def test_the_image_gets_neither_ignored_files_nor_credentials(tmp_path, reposito
     secret["account.json"] = json.dumps({"private_key": PEM.format("PRIVATE KEY")})
     others = {".gitignore": "*.log\r\n/build/\r\n", "shop/.gitignore": "!keep.log", "a.log": "", "build/a": "", ".env": "A=b"}
     others |= {".sloth/key": "", "env/pyvenv.cfg": "", "shop/__pycache__/a.pyc": "", "sloth.yaml": "a: b"}
-    others |= {"being-rendered.yaml": "", "shop.yaml": code.RENDERED, "chart/Chart.yaml": code.RENDERED, "chart/values.yaml": "a"}
+    others |= {
+        "being-rendered.yaml": "",
+        "shop.yaml": code.EXPORT_HEADER,
+        "chart/Chart.yaml": code.EXPORT_HEADER,
+        "chart/values.yaml": "a",
+    }
     folder = write(tmp_path / "shop", wanted | secret | others)
     if repository != "none":
         subprocess.run(["git", "init", "-q", folder if repository == "own" else tmp_path], check=True)
@@ -131,7 +139,7 @@ def test_the_image_gets_neither_ignored_files_nor_credentials(tmp_path, reposito
     for name, target in {"out": "../outside", "up": "..", "settings": ".env", "alias": "shop", "loop": "loop"}.items():
         (folder / name).symlink_to(target)
     warnings = []
-    assert code.select_code(folder, warnings.append).keys() == {*wanted, "alias/a.py", "alias/keep.log"}
+    assert code.select_project_files(folder, warnings.append).keys() == {*wanted, "alias/a.py", "alias/keep.log"}
     assert {line.split()[0] for line in warnings} == {*secret, "out", "up", "settings", "loop"}
 
 
@@ -139,14 +147,14 @@ def test_the_image_gets_no_login_of_a_package_index(tmp_path):
     private = dict.fromkeys(("pyproject.toml", "pip.conf", "requirements/dev.txt"), "https://ann:hunter2@example.com/simple")
     public = {"requirements.txt": "a @ git+https://example.com/a@v1\n--index-url https://${LOGIN}@example.com"}
     warnings = []
-    assert code.select_code(write(tmp_path, private | public), warnings.append).keys() == public.keys()
+    assert code.select_project_files(write(tmp_path, private | public), warnings.append).keys() == public.keys()
     assert len(warnings) == len(private)
 
 
 def test_too_much_code_is_refused_with_its_largest_files(tmp_path):
     os.truncate(write(tmp_path, {"pyproject.toml": TABLE, "dump": ""}) / "dump", code.LIMIT)
     with pytest.raises(SlothError) as raised:
-        code.select_code(tmp_path, print)
+        code.select_project_files(tmp_path, print)
     assert (raised.value.code, raised.value.detail.splitlines()[0]) == ("micro/code-too-large", "dump: 200 MiB")
 
 
@@ -181,7 +189,7 @@ def test_a_private_address_of_a_node_counts_only_if_the_node_is_on_this_machine(
 def test_an_address_counts_only_when_more_than_its_forwarder_answers():
     with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as pool:
         server.settimeout(60)
-        waiting = pool.submit(wait_for_answer, f"http://127.0.0.1:{server.getsockname()[1]}")
+        waiting = pool.submit(wait_for_gateway_response, f"http://127.0.0.1:{server.getsockname()[1]}")
         server.accept()[0].close()
         with server.accept()[0] as connection:
             assert connection.recv(100).startswith(b"GET /healthz ")
@@ -196,10 +204,10 @@ def test_a_database_stays_out_of_the_image_whatever_its_name_unless_it_is_asked_
     warnings = []
     with closing(sqlite3.connect(tmp_path / "store")) as database:
         database.executescript("pragma journal_mode = wal; create table users (name)")
-        assert code.select_code(tmp_path, warnings.append, ["cities.db"]).keys() == {"pyproject.toml", "cities.db"}
+        assert code.select_project_files(tmp_path, warnings.append, ["cities.db"]).keys() == {"pyproject.toml", "cities.db"}
     assert {line.split()[0] for line in warnings} == {"empty.db", "data", "store", "store-wal", "store-shm"}
     with pytest.raises(SlothError, match="not among"):
-        code.select_code(tmp_path, warnings.append, ["../cities.db"])
+        code.select_project_files(tmp_path, warnings.append, ["../cities.db"])
 
 
 def test_an_env_file_is_read_as_windows_saves_it(tmp_path):

@@ -7,9 +7,9 @@ from sloth.artifacts.image import OWN_PYTHON, Image
 from sloth.artifacts.registry_access import Registries
 from sloth.artifacts.store import Store
 from sloth.errors import SlothError
-from sloth.operations.micro.dependencies.interpreter import find_project_python, is_allowed
-from sloth.operations.micro.images.bases import Bases
-from sloth.operations.micro.images.build import Wanted, build_images
+from sloth.operations.micro.dependencies.interpreter import find_project_python, is_python_allowed
+from sloth.operations.micro.images.bases import BaseImages
+from sloth.operations.micro.images.build import WantedImages, build_images
 from sloth.operations.micro.project import load_project
 from tests.micro.unit.test_project import TABLE, write
 
@@ -22,9 +22,9 @@ def create_project(folder, requires="", pin="", venv=""):
 
 def refuse_build(project, origin, chosen):
     place = {"store": Store(project.folder / ".store"), "lock": project.folder / "lock"}
-    bases = Bases(**place, architecture="amd64", origin=origin, chosen=chosen, registries=Registries(), say=print)
+    bases = BaseImages(**place, architecture="amd64", origin=origin, chosen=chosen, registries=Registries(), say=print)
     with pytest.raises(SlothError) as raised:
-        build_images(project, bases, Wanted(gateway=False, nats=False), print)
+        build_images(project, bases, WantedImages(gateway=False, nats=False), print)
     return raised.value
 
 
@@ -33,7 +33,7 @@ def test_requires_python_is_read_as_pip_reads_it(tmp_path, sign):
     for bound in ("3.12", "3.12.0", "3.12.4", "4.0", " 3.13, <3.14", *(["3.*", "3.12.*"] if sign in ("==", "!=") else [])):
         project, judge = create_project(tmp_path, sign + bound), SpecifierSet(sign + bound)
         for version in ("3.11", "3.12", "3.13", "3.14"):
-            assert is_allowed(project, version) == any(f"{version}.{patch}" in judge for patch in range(9))
+            assert is_python_allowed(project, version) == any(f"{version}.{patch}" in judge for patch in range(9))
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_the_official_base_is_that_of_the_project(tmp_path, monkeypatch, given, 
     def download(_, ref, digest):
         raise SlothError("micro/no-base-image", ref, hint="")
 
-    monkeypatch.setattr(Bases, "_download", download)
+    monkeypatch.setattr(BaseImages, "_download", download)
     assert refuse_build(create_project(tmp_path, **given), "official", {}).summary == f"docker.io/library/python:{version}-slim"
 
 
@@ -63,7 +63,7 @@ def test_the_official_base_is_that_of_the_project(tmp_path, monkeypatch, given, 
 @pytest.mark.parametrize(("chosen", "hint"), [({}, "--base official"), ({"python": "own:1"}, "images.python")])
 def test_a_base_with_another_python_is_refused(tmp_path, monkeypatch, given, chosen, hint):
     base = Image(name="python", architecture="amd64", settings={"Env": ["PYTHON_VERSION=3.12.1"]}, layers=(), diff_ids=())
-    monkeypatch.setattr(Bases, "python", base)
+    monkeypatch.setattr(BaseImages, "python", base)
     error = refuse_build(create_project(tmp_path, **given), "debian", chosen)
     assert (error.code, hint in error.hint) == ("micro/no-base-image", True)
     assert ("echo 3.12 > .python-version" in error.detail) == ("requires" not in given)

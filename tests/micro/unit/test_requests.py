@@ -20,7 +20,7 @@ from msgspec import Meta, Struct
 
 from sloth.micro import JSON, MSGPACK, Body, Fault, Header, Query, Service, current, delete, get, optional, post, put
 from sloth.micro.app import App
-from sloth.micro.context import outgoing_headers, remaining
+from sloth.micro.context import outgoing_headers, remaining_seconds
 from sloth.micro.logs import JsonFormatter
 from sloth.micro.router import Router
 from tests.micro.asgi import ask, call
@@ -339,7 +339,7 @@ def test_the_token_the_chosen_headers_and_the_shorter_deadline_are_passed_on():
     assert 0 < int(passed.pop("x-sloth-timeout-ms")) <= 600_000
     assert passed == {"authorization": "Bearer t", "x-tenant": "a"}
     assert 600_000 < int(call(Shop(), "GET", "/passed", x_sloth_timeout_ms="9" * 30).json["x-sloth-timeout-ms"]) <= 3_600_000
-    assert (remaining(), outgoing_headers()) == (None, {})
+    assert (remaining_seconds(), outgoing_headers()) == (None, {})
 
 
 @pytest.mark.parametrize("milliseconds", ["0", "5"])
@@ -352,7 +352,7 @@ class Jobs(Service):
     @post("/jobs", timeout="1h")
     async def start(self) -> None:
         async def later():
-            return remaining()
+            return remaining_seconds()
 
         self.job = asyncio.create_task(later())
 
@@ -405,7 +405,7 @@ def test_an_optional_part_ends_before_the_request_does():
         @get("/", timeout="1h")
         async def left(self) -> float:
             async def read():
-                return remaining()
+                return remaining_seconds()
 
             return await optional("part", read(), default=0)
 

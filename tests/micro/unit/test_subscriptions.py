@@ -27,7 +27,7 @@ def check(monkeypatch, answer, *, url="nats://events?jetstream=true", has_nats=T
         services=[SimpleNamespace(handlers=[("mail.confirm", "Paid")])],
         options=Options(user=SimpleNamespace(warn=warnings.append)),
     )
-    monkeypatch.setattr(subscriptions, "ask_pod", lambda *_: answer)
+    monkeypatch.setattr(subscriptions, "query_broker_via_pod", lambda *_: answer)
     subscriptions.check_subscriptions(release, target, is_allowed=is_allowed)
     return [text.split()[2] for text in warnings]
 
@@ -68,8 +68,8 @@ def test_leaving_an_external_jetstream_is_announced(monkeypatch, before, after, 
         return [{"kind": "Deployment", "spec": {"template": {"spec": {"containers": [{"env": variables, "envFrom": [{}]}]}}}}]
 
     release = create_release()
-    monkeypatch.setattr(subscriptions, "ask_pod", lambda *_: answer)
-    subscriptions.warn_of_left_broker(release, create_target({"deployments": deployed(before)}), deployed(after))
+    monkeypatch.setattr(subscriptions, "query_broker_via_pod", lambda *_: answer)
+    subscriptions.warn_of_broker_change(release, create_target({"deployments": deployed(before)}), deployed(after))
     assert [count in text and "secret" not in text for text in release.warnings] == ([True] if count else [])
 
 

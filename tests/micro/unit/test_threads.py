@@ -276,7 +276,7 @@ async def test_a_blocked_loop_is_logged_once_with_its_place(monkeypatch, caplog)
                 return
 
     monkeypatch.setattr(stalls, "BLOCKED_SECONDS", 0.02)
-    stalls.watch_loop()
+    stalls.watch_for_blocked_loop()
     await asyncio.sleep(0)
     query()
     assert caplog.text.count(f"test_threads.py:{query.__code__.co_firstlineno + 3} in ") == 1

@@ -121,7 +121,7 @@ def test_certificate_that_is_missing_or_too_long_is_not_handed_out(cluster, enve
     create = Client.create
     monkeypatch.setattr(Client, "create", lambda self, item: create(self, {**item, "spec": {**item["spec"], **change}}))
     if "signerName" in change:
-        monkeypatch.setattr(certificate, "PATIENCE", 0.4)
+        monkeypatch.setattr(certificate, "SIGNER_TIMEOUT", 0.4)
     code, document = envelope("kubeconfig", "--user", "dee")
     assert (code, document["errors"][0]["code"]) == (15, "kubeconfig/not-signed")
     assert said in document["errors"][0]["detail"]

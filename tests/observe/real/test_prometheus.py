@@ -13,8 +13,8 @@ from sloth.backup.scripts import RUN
 from sloth.backup.timer import UNITS
 from sloth.certificates.file import CertificateFile
 from sloth.health.metrics import HELP
-from sloth.health.node_metrics import write_script
-from sloth.operations.health.metrics_server import ClusterMetrics, listen
+from sloth.health.node_metrics import render_metrics_script
+from sloth.operations.health.metrics_server import ClusterMetrics, serve_http
 from tests import tools
 from tests.e2e.cluster import eventually
 from tests.kube.addons.test_bundled import newest
@@ -37,7 +37,7 @@ def test_prometheus_scrapes_the_endpoint(programs, sloth, world, tmp_path):
     metrics, port = ClusterMetrics("demo", max_age=3600), free_port()
     metrics.update(world.options)
     command = [programs / "prometheus", f"--config.file={tmp_path}/config", f"--web.listen-address=127.0.0.1:{port}"]
-    with listen(metrics, "127.0.0.1", 0) as url, (tmp_path / "log").open("w") as log:
+    with serve_http(metrics, "127.0.0.1", 0) as url, (tmp_path / "log").open("w") as log:
         job = {"job_name": "sloth", "scrape_interval": "2s", "static_configs": [{"targets": [url.split("/")[2]]}]}
         (tmp_path / "config").write_text(yaml.safe_dump({"scrape_configs": [job]}))
         with (
@@ -76,7 +76,7 @@ def test_node_reports_mesh_certificates_and_backups(tmp_path):
     )
     (tmp_path / "torn").write_text("-----BEGIN CERTIFICATE-----\nAAAA\n")
     files = [CertificateFile(name=f"etcd/{name} client", path=str(tmp_path / name)) for name in ("a", "torn", "absent")]
-    script = write_script(files, control_plane=True).replace(RUN, str(tmp_path)).replace(UNITS, str(tmp_path))
+    script = render_metrics_script(files, control_plane=True).replace(RUN, str(tmp_path)).replace(UNITS, str(tmp_path))
     (tmp_path / "script").write_text(script.replace("sloth-mesh state", "echo mesh.applied=ok; echo mesh.silent.work-2=yes"))
 
     def report():
@@ -106,7 +106,9 @@ def test_node_reports_mesh_certificates_and_backups(tmp_path):
 
 
 def test_node_exporter_serves_the_report(tmp_path):
-    (tmp_path / "script").write_text(write_script([], control_plane=False).replace("sloth-mesh state", "echo mesh.silent.a=yes"))
+    (tmp_path / "script").write_text(
+        render_metrics_script([], control_plane=False).replace("sloth-mesh state", "echo mesh.silent.a=yes")
+    )
     run("sh", tmp_path / "script", tmp_path / "sloth.prom")
     address = f"127.0.0.1:{free_port()}"
     program = tools.debian("prometheus-node-exporter") / "usr/bin/prometheus-node-exporter"

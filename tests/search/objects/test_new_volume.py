@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.cluster.claims.new_volume import plan_new_volume
-from sloth.cluster.claims.request import Wanted
+from sloth.cluster.claims.request import RestoreRequest
 from sloth.errors import SlothError
 from sloth.kube import Client
 from tests.search.objects.cluster import make, wait_until
@@ -46,9 +46,9 @@ def shop(cluster):
 
 def test_handover_that_ends_between_the_two_claims_goes_on_and_retains_the_former_volume(shop, monkeypatch):
     client, space = shop
-    former, wanted = provision(client, space, "data"), Wanted(f"{space}/data")
+    former, wanted = provision(client, space, "data"), RestoreRequest(f"{space}/data")
     new = plan_new_volume(wanted, COPY, client)
-    new.create_scratch(client)
+    new.create_scratch_claim(client)
     volume = provision(client, space, new.scratch)
     with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):
         patch.setattr(client, "create", lambda _: 1 / 0)
@@ -72,13 +72,13 @@ def test_refusals(shop):
             plan_new_volume(wanted, replace(COPY, claim=claim), client)
         return caught.value.code
 
-    assert refusal(Wanted(claim, source="a/b")) == refusal(Wanted("absent/data")) == "volumes/claim-name"
+    assert refusal(RestoreRequest(claim, source="a/b")) == refusal(RestoreRequest("absent/data")) == "volumes/claim-name"
     hand_made = make("PersistentVolumeClaim", "nfs", space, spec={"storageClassName": ""})
-    assert refusal(Wanted(f"{space}/nfs", manifest=hand_made)) == "volumes/no-class"
+    assert refusal(RestoreRequest(f"{space}/nfs", manifest=hand_made)) == "volumes/no-class"
     provision(client, space, "data")
     pod = {
         "containers": [{"name": "a", "image": "i"}],
         "volumes": [{"name": "a", "persistentVolumeClaim": {"claimName": "data"}}],
     }
     client.create(make("Pod", "bare", space, spec=pod))
-    assert refusal(Wanted(claim)) == "volumes/unmanaged-pod"
+    assert refusal(RestoreRequest(claim)) == "volumes/unmanaged-pod"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.assistant.diagnosis.released import explain_released
+from sloth.assistant.diagnosis.released import explain_released_volume
 from sloth.kube import Client
 from tests.search.objects.cluster import make, wait_until
 
@@ -20,7 +20,7 @@ def test_fix_gives_the_new_claim_its_old_volume(cluster):
         wait_until(lambda: client.get("pv", name)["status"]["phase"] == "Released", "the volume is not released")
         wanted = {**shared, "resources": {"requests": {"storage": "1Gi"}}}
         claim = client.create(make("PersistentVolumeClaim", "data", name, spec=wanted))
-        [fix] = explain_released(claim, [volume]).fix.changes
+        [fix] = explain_released_volume(claim, [volume]).fix.changes
         client.patch(fix.kind, fix.name, fix.patch, how=fix.how)
         client.patch("pvc", "data", {"metadata": {"labels": {"look": "now"}}}, name)  # spares the controller's period of 15 s
         assert wait_until(lambda: client.get("pvc", "data", name)["spec"].get("volumeName"), "the claim is not bound") == name

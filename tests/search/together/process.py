@@ -23,7 +23,7 @@ import typer.main
 
 from sloth import registry
 from sloth.applications import journal
-from sloth.catalogue.choice import Chosen
+from sloth.catalogue.choice import SelectedAddon
 from sloth.cli.main import app
 from sloth.contracts.provider import Machines
 from sloth.engine.stop import Stop
@@ -33,10 +33,10 @@ from sloth.model.cloud import Catalogue, PriceList, Size
 from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.operations.autoscaler import worker
-from sloth.operations.autoscaler.server import serving
+from sloth.operations.autoscaler.server import serve_grpc
 from sloth.operations.autoscaler.stores import NodeStore
 from sloth.runtime import api_transport, prompts
-from sloth.runtime.maintenance.workplace import enter_workplace
+from sloth.runtime.maintenance.workplace import enter_node_workspace
 from tests import conftest  # noqa: F401  keeps requests for prices, versions and DNS records off the network
 from tests.degraded_cluster import toy
 from tests.degraded_cluster.world import Transport
@@ -161,16 +161,18 @@ def _install(line):
         "sloth.registry.distribution": lambda _name: distribution,
         "sloth.catalogue.choice.catalogue": list,  # the default addons have images
         "sloth.catalogue.choice._find_wait_image": lambda *_: "",  # toys run no pod, so they get no BusyBox
-        "sloth.catalogue.choice.Chosen.needs": lambda addon, needs=Chosen.needs: [] if addon.spec.use else needs(addon),
-        "sloth.config.default_addons.scales_on_nodes": lambda _: False,
+        "sloth.catalogue.choice.SelectedAddon.needs": lambda addon, needs=SelectedAddon.needs: (
+            [] if addon.spec.use else needs(addon)
+        ),
+        "sloth.config.default_addons.is_autoscaler_served_on_nodes": lambda _: False,
         "sloth.clouds.public_address.ask": lambda *_: "203.0.113.9/32",
         "sloth.cluster.bill.query_prices": lambda *_: PriceList(),
         "sloth.cluster.claims.databases._accepts_connections": lambda *_: True,
-        "sloth.operations.autoscaler.worker.install_engine": lambda _: None,
-        "sloth.operations.autoscaler.worker.query_offer": lambda *_: _OFFER,
-        "sloth.runtime.api_access._route": lambda *_, **__: None,
+        "sloth.operations.autoscaler.worker.ensure_pulumi_installed": lambda _: None,
+        "sloth.operations.autoscaler.worker.query_catalogue": lambda *_: _OFFER,
+        "sloth.runtime.api_access._choose_route": lambda *_, **__: None,
         "sloth.runtime.context.make_installer": lambda _: None,
-        "sloth.runtime.context.require_clouds": lambda _: None,
+        "sloth.runtime.context.ensure_cloud_requirements": lambda _: None,
         "sloth.runtime.machines.cloud_machines": lambda *_, **__: machines,
         "sloth.runtime.sync.lending.INTERVAL": 0.2,
         "sloth.ssh.download.Connector": make_connector(lambda node: line.call("open_download", node)),
@@ -186,7 +188,7 @@ def _install(line):
     patch.setattr(HttpTransport, "answer", announce_write)
     patch.setattr(Client, "__init__", connect_on_loopback)
     patch.setattr(Client, "logs", lambda *_, **__: iter(()))
-    patch.setattr("sloth.health.applications.parts.PartObserver._find_failure", lambda *_: None)  # no kubelet serves logs
+    patch.setattr("sloth.health.applications.parts.WorkloadObserver._find_failure", lambda *_: None)  # no kubelet serves logs
     assert registry.distribution("kubeadm") is distribution
 
 
@@ -236,7 +238,7 @@ def type_at_terminal(line, words, answer):
 
 def maintain(line, copies, secrets):
     """Do what the timer of a control-plane node does."""
-    options, _ = enter_workplace(copies, secrets, Path(mkdtemp(dir=".")).resolve())
+    options, _ = enter_node_workspace(copies, secrets, Path(mkdtemp(dir=".")).resolve())
     type_command(line, ["maintain", "--cluster", options.cluster, "--state", options.state])
 
 
@@ -245,6 +247,6 @@ def scale(line, copies, secrets, grow, remove):
     store = NodeStore(Options(), CLUSTER, copies=copies, secrets=secrets, folder=Path(mkdtemp(dir=".")).resolve())
     server = worker.Worker(store, lambda event: print(event.title), Stop(worker.VERB))
     nodes = {machine.name: f"toy://{machine.id}" for machine in line.call("use_machines", "survey")}
-    with serving(server, "127.0.0.1:0", server.refresh) as port:
+    with serve_grpc(server, "127.0.0.1:0", server.refresh) as port:
         StandIn(secret_of(store.load()), port, lambda: nodes).loop(grow, remove)
         server.step()

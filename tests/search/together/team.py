@@ -5,7 +5,7 @@ import subprocess
 import time
 from itertools import count
 
-from sloth.ssh.keys import new_pair
+from sloth.ssh.keys import generate_key_pair
 from tests.degraded_cluster import toy
 from tests.search.together.runs import MOST_NODES, POOL
 
@@ -113,7 +113,7 @@ class Team:
     """`tokens` are the newest values of the secrets, as in the team's password manager."""
 
     def __init__(self, world):
-        self.folder, self.key = world.home / "team", new_pair()
+        self.folder, self.key = world.home / "team", generate_key_pair()
         world.world.personal_keys.append(self.key)
         self.tokens = dict.fromkeys(APPS, 0)
         subprocess.run(["git", "init", "-q", "--bare", "-b", "main", self.folder / "origin"], check=True)

@@ -14,10 +14,10 @@ import pytest
 import yaml
 
 from sloth.errors import ConnectError
-from sloth.model.maintenance import ROUND_FILE
+from sloth.model.maintenance import MAINTENANCE_STATE_FILE
 from sloth.model.step import Result
 from sloth.node_setup.maintenance.steps import SECRETS
-from sloth.ssh.keys import bare, parse
+from sloth.ssh.keys import parse_private_key, strip_key_comment
 from tests.degraded_cluster import toy
 from tests.degraded_cluster import world as degraded
 from tests.maintenance_windows.stage import StagedUpkeep
@@ -74,8 +74,8 @@ class Machines(degraded.DegradedCluster):
         return super().open(login)
 
     def opens(self, key, name):
-        own = [bare(pair.public) for pair in self.personal_keys]
-        return f"ssh-ed25519 {parse(key).get_base64()}" in own or super().opens(key, name)
+        own = [strip_key_comment(pair.public) for pair in self.personal_keys]
+        return f"ssh-ed25519 {parse_private_key(key).get_base64()}" in own or super().opens(key, name)
 
     def tick(self, _what):
         """Let Kubernetes see the nodes as the control plane does."""
@@ -163,11 +163,11 @@ class World(Disks):
     def age_maintenance(self, *, is_new_window=False):
         """Move the times that maintenance remembers into the past."""
         for host in self.world.living().values():
-            if host.has(ROUND_FILE):
-                state = json.loads(host.text(ROUND_FILE))
+            if host.has(MAINTENANCE_STATE_FILE):
+                state = json.loads(host.text(MAINTENANCE_STATE_FILE))
                 state["rebooted"] = {name: at - 3600 for name, at in state["rebooted"].items()}
                 state["window"] = max(0, state["window"] - DAY * is_new_window)
-                host.write(ROUND_FILE, f"{json.dumps(state)}\n", 0o600)
+                host.write(MAINTENANCE_STATE_FILE, f"{json.dumps(state)}\n", 0o600)
 
     def find_workplace(self, node):
         """Return the directories with a control-plane node's state replica and secrets."""

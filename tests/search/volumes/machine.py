@@ -9,8 +9,8 @@ from typing import NamedTuple
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
-from sloth.backup.manifest import split
-from sloth.backup.volumes import kept_volumes
+from sloth.backup.manifest import split_signature
+from sloth.backup.volumes import list_kept_volumes
 from tests.search.volumes.shop import Shop
 
 CLAIMS = st.sampled_from(["orders", "photos"])
@@ -111,7 +111,7 @@ class Volumes(RuleBasedStateMachine):
         self.command(f"backup create {flags}", kill)
         for manifest in set(self.shop.place.glob("*.json")) - before:
             self.backups[manifest.stem] = {claim: self.shop.read(claim) for claim in self.shop.claims() if flags == "--volumes"}
-            for copy in split(manifest.read_bytes()).manifest.volumes:
+            for copy in split_signature(manifest.read_bytes()).manifest.volumes:
                 if copy.claim:
                     self.copies[self.shop.place / copy.file] = copy.claim.removeprefix("default/")
 
@@ -210,7 +210,7 @@ class Volumes(RuleBasedStateMachine):
         # The limit in docs/reference/state.md: without a control plane, sloth may not learn of a newer waiting copy.
         on_disks = set().union(*self.shop.folders().values())
         self.shop.run("status")  # catches up
-        known = {self.shop.place / kept.copy.file for kept in kept_volumes(self.shop.world.state.load())}
+        known = {self.shop.place / kept.copy.file for kept in list_kept_volumes(self.shop.world.state.load())}
         for copy in self.list_waiting_copies() - known:
             files = self.shop.open_by_hand(copy)
             self.stranded[copy] = files - on_disks

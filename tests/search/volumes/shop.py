@@ -16,7 +16,7 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth import registry
-from sloth.backup.record import keys_of, with_keys
+from sloth.backup.record import get_current_keys, with_keys
 from sloth.cli.main import app
 from sloth.errors import ConnectError, Interrupted
 from sloth.kube import Client
@@ -86,7 +86,7 @@ class Shop(Disks):
 
     def open_by_hand(self, copy):
         """Decrypt a volume's copy without sloth, with the record's backup key. Return the names of its files."""
-        packed = read_copy(Path(copy), keys_of(self.world.state.load()).key)
+        packed = read_copy(Path(copy), get_current_keys(self.world.state.load()).key)
         with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
             return {Path(entry.name).name for entry in archive if entry.isfile()}
 
@@ -158,7 +158,7 @@ class Shop(Disks):
         patch.setattr(registry, "distribution", lambda _: distribution)
         patch.setattr(api_transport, "KubeTransport", lambda *_, **__: SimpleNamespace(open=self._open_api))
         patch.setattr(download, "Connector", make_connector(self.open_download))
-        patch.setattr("sloth.cluster.keep_volumes.make_keys", lambda _: keys())  # an RSA key takes a second
+        patch.setattr("sloth.cluster.keep_volumes.generate_backup_keys", lambda _: keys())  # an RSA key takes a second
 
     def _handlers(self):
         return [

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from sloth.backup.places import FolderPlace
+from sloth.backup.places import DirectoryLocation
 from sloth.cluster.claims.mounting import Mounter
 from sloth.model.copies import COPY_OF
 from sloth.runtime.spec import data_root
@@ -108,11 +108,11 @@ def test_one_file_comes_back_from_the_newest_sound_copy(shop):
 
 
 def test_verify_and_prune_let_a_node_read_the_copies(shop, monkeypatch):
-    read, pieces = [], FolderPlace.pieces
+    read, pieces = [], DirectoryLocation.pieces
     for _ in range(2):
         shop.run("backup create --volumes")
-    monkeypatch.setattr(FolderPlace, "pieces", lambda place, name, *more: read.append(name) or pieces(place, name, *more))
-    monkeypatch.setattr("sloth.operations.backup.action_verify.verify", lambda *_: [])  # the toy has no etcd
+    monkeypatch.setattr(DirectoryLocation, "pieces", lambda place, name, *more: read.append(name) or pieces(place, name, *more))
+    monkeypatch.setattr("sloth.operations.backup.action_verify.verify_phases", lambda *_: [])  # the toy has no etcd
     assert shop.ask("backup prune --yes")["deleted"] and shop.ask("backup verify")["volumes"]
     assert read and not [name for name in read if ".volume-" in name]
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import unfinished_restore
-from sloth.cluster.claims.new_claim import name_volume
+from sloth.backup.record import get_unfinished_restore
+from sloth.cluster.claims.new_claim import derive_volume_name
 from sloth.errors import Interrupted, StateError
 from sloth.kube import Client
 from tests.search.volumes import test_cases
@@ -40,7 +40,7 @@ def test_backups_that_cannot_be_read_lead_to_no_empty_volume(shop, monkeypatch):
 
     shop.run(BACK_UP)
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.backup.places.FolderPlace.sizes", time_out)
+        patch.setattr("sloth.backup.places.DirectoryLocation.sizes", time_out)
         shop.break_kubelet("work-2")
         output = shop.run(REMOVE).output
         assert "volumes reset" not in output
@@ -234,7 +234,9 @@ def move_to_silent_node(shop):
 def restore_under_unknown_name(shop):
     restore_deleted_claim(shop)
     node, folder = shop.claims()["orders"]
-    (shop.disk(node) / "volumes" / folder).rename(shop.disk(node) / "volumes" / name_volume("default/orders", "a pruned copy"))
+    (shop.disk(node) / "volumes" / folder).rename(
+        shop.disk(node) / "volumes" / derive_volume_name("default/orders", "a pruned copy")
+    )
 
 
 def adopt_what_was_set_aside(shop):
@@ -258,7 +260,7 @@ def test_restore_without_the_api_refuses_to_guess(shop, change):
     shop.world.machines.delete(["cp-1"])
     folders = shop.folders()
     assert "PVC default/orders" in refused(shop, f"backup restore {name} --yes", "backup/unknown-folder")
-    assert shop.folders() == folders and not unfinished_restore(shop.world.state.load())
+    assert shop.folders() == folders and not get_unfinished_restore(shop.world.state.load())
     assert "may get older data" in shop.run(f"backup restore {name} --allow-data-loss").output
     assert shop.has_api() and folders.items() <= shop.folders().items()
 

@@ -242,7 +242,7 @@ def test_node_that_is_not_ready_hands_over_once_its_containers_have_ended(shop, 
     shop.storage.pod("db", "orders", "work-2")
     shop.api.patch("pods", "db", {"metadata": {"finalizers": ["example.com/kubelet"]}})  # nothing confirms its end
     shop.break_kubelet("work-2")
-    monkeypatch.setattr("sloth.node_setup.kubectl.api.alive", lambda *_, **__: False)  # toy kubelets always answer
+    monkeypatch.setattr("sloth.node_setup.kubectl.api.parse_node_liveness", lambda *_, **__: False)  # toy kubelets always answer
     assert "sloth ssh work-2 -- sudo reboot" in refused(shop, REMOVE, "volumes/would-be-lost")
     assert "work-2" in shop.schedulable()
     del shop.world.host("work-2").facts["users"]
@@ -269,7 +269,9 @@ def test_set_aside_folder_is_no_duplicate_after_a_failed_move(shop):
 
 
 def test_the_only_server_hands_its_volumes_over_also_after_an_interruption(shop, monkeypatch):
-    monkeypatch.setattr("sloth.phases.quorum.count_members", count_no_members)  # degraded_cluster/test_server_move.py has an etcd
+    monkeypatch.setattr(
+        "sloth.phases.quorum.read_etcd_members", count_no_members
+    )  # degraded_cluster/test_server_move.py has an etcd
     for node in ("work-1", "work-2"):
         shop.api.cordon(node)
     shop.provision("uploads", "cp-1")
@@ -284,12 +286,12 @@ def test_the_only_server_hands_its_volumes_over_also_after_an_interruption(shop,
 
 
 def test_pods_with_moving_volumes_are_evicted_last(shop, monkeypatch):
-    def note_drain(nodes, *others, drain=hand_over.empty):
+    def note_drain(nodes, *others, drain=hand_over.drain_nodes):
         kept.append(set(nodes["work-2"].keep))
         return drain(nodes, *others)
 
     kept = []
     shop.storage.pod("db", "orders", "work-2")
-    monkeypatch.setattr(hand_over, "empty", note_drain)
+    monkeypatch.setattr(hand_over, "drain_nodes", note_drain)
     assert shop.run(REMOVE).exit_code == 0
     assert kept == [{"default/db"}, set()]

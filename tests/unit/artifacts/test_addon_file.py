@@ -10,7 +10,7 @@ import pytest
 
 from sloth.artifacts import oci
 from sloth.artifacts.addon_file import fetch_file
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.lock import read_lock
@@ -56,12 +56,14 @@ def fetch(store, http):
 
 @pytest.fixture
 def run(tmp_path, sources, events, monkeypatch):
-    """`ensure` on a machine with an empty cache, and with one lock for all calls."""
+    """`ensure_artifacts` on a machine with an empty cache, and with one lock for all calls."""
     monkeypatch.setattr(Http, "check", lambda *_: None)  # allows plain http
 
     def call(source, *needs):
         cache = tmp_path / f"cache-{len(list(tmp_path.iterdir()))}"
-        return ensure(needs, source=source, cache=cache, source_dirs=sources, emit=events.append, lock_path=tmp_path / "lock")
+        return ensure_artifacts(
+            needs, source=source, cache=cache, source_dirs=sources, emit=events.append, lock_path=tmp_path / "lock"
+        )
 
     return call
 
@@ -95,7 +97,9 @@ def test_chart_comes_from_a_registry(web, fetch):
         for kind, data in blobs.items()
     )
     web.routes = {f"/v2/a/shop/blobs/sha256:{sha256(data)}": data for data in blobs.values()}
-    web.routes["/v2/a/shop/manifests/v1.2.0"] = oci.compact({"schemaVersion": 2, "config": config, "layers": layers})
+    web.routes["/v2/a/shop/manifests/v1.2.0"] = oci.encode_canonical_json(
+        {"schemaVersion": 2, "config": config, "layers": layers}
+    )
     url, plain = f"{web.url.replace('http', 'oci')}/a/shop:{{version}}", Http(schemes=frozenset({"http"}))
     assert fetch(url, plain)["Chart.yaml"] == "name: shop\n"
     with pytest.raises(MachinesError, match="does not match its checksum"):
@@ -169,6 +173,6 @@ def test_build_keeps_a_file_of_the_local_mirror_without_a_lock(web, go, sources,
     monkeypatch.setattr(Http, "check", lambda *_: None)  # allows plain http
     web.routes["/a.yaml"] = b"kind: A\n"
     file, given = need(f"{web.url}/a.yaml"), {"source": "build", "cache": tmp_path / "cache", "source_dirs": sources}
-    (first,) = ensure([file], emit=print, **given)
-    assert first in ensure([TOOL, file], emit=print, **given)
+    (first,) = ensure_artifacts([file], emit=print, **given)
+    assert first in ensure_artifacts([TOOL, file], emit=print, **given)
     assert web.paths() == ["/a.yaml"]

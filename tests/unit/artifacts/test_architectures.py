@@ -8,15 +8,15 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts import oci
-from sloth.artifacts.ensure import ensure, ensure_each, keep_pinned_version
+from sloth.artifacts.ensure import ensure_artifacts, ensure_for_architectures, keep_pinned_version
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.lock import read_lock
-from sloth.artifacts.registry_pull import pull
+from sloth.artifacts.registry_pull import pull_image_archive
 from sloth.artifacts.upstream import Upstream
 from sloth.errors import ConfigError, MachinesError
 from sloth.pulumi import plugins, tool
-from sloth.runtime.architectures import refuse_other_tags
+from sloth.runtime.architectures import refuse_mixed_image_tags
 from tests.unit.artifacts.test_ensure import IMAGE, NEEDS, TOOL
 
 COVERS = ("sloth/runtime/architectures.py",)
@@ -49,18 +49,20 @@ def test_k3s_has_no_suffix_for_amd64_and_its_files_keep_their_names():
 @pytest.mark.parametrize("locked", [True, False])
 def test_a_second_architecture_gets_the_origin_of_the_first(go, where, tmp_path, monkeypatch, locked):
     lock = tmp_path / "sloth.lock" if locked else None
-    ensure([TOOL], source="build", lock_path=lock, **where)
+    ensure_artifacts([TOOL], source="build", lock_path=lock, **where)
     monkeypatch.setattr(Upstream, "outage", lambda self, needs: pytest.fail("upstream was asked"))
-    *_, arm = ensure_each(["arm64"] if locked else ["amd64", "arm64"], [TOOL], source="auto", lock_path=lock, **where)
+    *_, arm = ensure_for_architectures(
+        ["arm64"] if locked else ["amd64", "arm64"], [TOOL], source="auto", lock_path=lock, **where
+    )
     assert (arm.architecture, arm.origin) == ("arm64", "source")
     assert [env["GOARCH"] for _, _, env in go.calls("build")] == ["amd64", "arm64"]
 
 
 def test_images_with_different_tags_are_refused():
     built = [Variant(need=need, origin="source").artifact(sha256="", size=0) for need in NEEDS]
-    refuse_other_tags([*built, Variant(need=IMAGE, origin="source", arch="arm64").artifact(sha256="", size=0)])
+    refuse_mixed_image_tags([*built, Variant(need=IMAGE, origin="source", arch="arm64").artifact(sha256="", size=0)])
     with pytest.raises(ConfigError, match="their tags differ"):
-        refuse_other_tags([*built, Variant(need=IMAGE, origin="upstream", arch="arm64").artifact(sha256="", size=0)])
+        refuse_mixed_image_tags([*built, Variant(need=IMAGE, origin="upstream", arch="arm64").artifact(sha256="", size=0)])
 
 
 def test_a_tag_with_only_another_platform_is_refused(web, tmp_path):
@@ -69,24 +71,24 @@ def test_a_tag_with_only_another_platform_is_refused(web, tmp_path):
     config = {"mediaType": oci.CONFIG, "digest": digest, "size": len(data)}
     web.routes = {"/v2/a/manifests/1": json.dumps({"config": config, "layers": []}).encode(), f"/v2/a/blobs/{digest}": data}
     ref, http = f"{web.url.removeprefix('http://')}/a:1", Http(schemes=frozenset({"http"}))
-    pull(ref, tmp_path / "a.tar", http=http, arch="amd64")
+    pull_image_archive(ref, tmp_path / "a.tar", http=http, arch="amd64")
     with pytest.raises(MachinesError, match="no image for linux/arm64"):
-        pull(ref, tmp_path / "a.tar", http=http, arch="arm64")
+        pull_image_archive(ref, tmp_path / "a.tar", http=http, arch="arm64")
 
 
 def test_the_engine_on_a_mac_is_for_a_mac(monkeypatch, go, where):
     monkeypatch.setattr(os, "uname", lambda: os.uname_result(("Darwin", "mac", "24.0.0", "", "arm64")))
-    for need in (tool.need(), plugins.need(registry.provider("hcloud").sdk)):
+    for need in (tool.build_cli_need(), plugins.build_plugin_need(registry.provider("hcloud").sdk)):
         variant = Variant(need=need, origin="upstream", arch="arm64")
         assert variant.fill(need.url).endswith("-darwin-arm64.tar.gz") and "/darwin-arm64/" in variant.file
     for system in ("linux", "darwin"):
-        ensure([replace(TOOL, system=system)], source="build", arch="arm64", **where)
+        ensure_artifacts([replace(TOOL, system=system)], source="build", arch="arm64", **where)
     assert [env["GOOS"] for _, _, env in go.calls("build")] == ["linux", "darwin"]
 
 
 def test_need_of_one_architecture_is_not_fetched_for_another(go, where, tmp_path):
     needs = [TOOL, replace(TOOL, name="other", architectures=("amd64",))]
-    found = ensure_each(["amd64", "arm64"], needs, source="build", lock_path=tmp_path / "sloth.lock", **where)
+    found = ensure_for_architectures(["amd64", "arm64"], needs, source="build", lock_path=tmp_path / "sloth.lock", **where)
     assert [each.architecture for each in found if each.name == "other"] == ["amd64"]
     assert read_lock(tmp_path / "sloth.lock").pin(Variant(need=needs[1], origin="source"))
 
@@ -94,5 +96,5 @@ def test_need_of_one_architecture_is_not_fetched_for_another(go, where, tmp_path
 def test_lock_keeps_an_earlier_version(go, where, tmp_path):
     newer = replace(TOOL, version="v9.9.9", earlier=(TOOL.version,))
     assert keep_pinned_version(newer, read_lock(tmp_path / "sloth.lock")) == newer
-    ensure([TOOL], source="build", lock_path=tmp_path / "sloth.lock", **where)
+    ensure_artifacts([TOOL], source="build", lock_path=tmp_path / "sloth.lock", **where)
     assert keep_pinned_version(newer, read_lock(tmp_path / "sloth.lock")).version == TOOL.version

@@ -91,7 +91,7 @@ def test_hard_links_move_with_what_they_point_at(tmp_path):
         link = tarfile.TarInfo("./bin/b")
         link.type, link.linkname = tarfile.LNKTYPE, "./bin/a"
         tar.addfile(link)
-    debian._merge(tmp_path / "out.tar", [source])
+    debian._merge_archives(tmp_path / "out.tar", [source])
     with tarfile.open(tmp_path / "out.tar") as tar:
         assert tar.getmember("usr/bin/b").linkname == "usr/bin/a"
         assert tar.extractfile("usr/bin/b").read() == b"a"

@@ -9,8 +9,8 @@ import pytest
 from sloth.artifacts.lock import lock_digest
 from sloth.config.load import load
 from sloth.errors import ConfigError, MachinesError, SlothError, StateError, UsageError
-from sloth.pulumi.install import install_tool
-from sloth.runtime.artifacts import fetch, known, with_addons
+from sloth.pulumi.install import install_pulumi_cli
+from sloth.runtime.artifacts import fetch_artifacts, find_known_artifacts, with_default_addons
 from tests.internet import HUB, HUB_BLOBS, MIRROR, basic
 
 COVERS = ("sloth/runtime/artifacts.py", "sloth/pulumi/install.py")
@@ -25,10 +25,10 @@ class Project:
     def load(self, **fields):
         spec = {"pools": [{"name": "control", "role": "control-plane", "count": 1}], **fields}
         (self.folder / "sloth.yaml").write_text(json.dumps({"metadata": {"name": "shop"}, "spec": spec}))
-        return with_addons(load([self.folder / "sloth.yaml"]), None)
+        return with_default_addons(load([self.folder / "sloth.yaml"]), None)
 
     def fetch(self, update=(), directory=None, **fields):
-        found = fetch(self.load(**fields), self._listen, update=update, directory=directory)
+        found = fetch_artifacts(self.load(**fields), self._listen, update=update, directory=directory)
         return {each.name: each for each in found}
 
     def _listen(self, event):
@@ -109,7 +109,7 @@ def test_old_lock_gets_digests_from_the_cache_and_plans_stay_valid(project, inte
     assert internet.requests == []
     assert project.pins()["pause"]["digest"] == found["pause"].digest
     assert lock_digest(project.lock) == before
-    assert known(project.load()) == tuple(found.values())
+    assert find_known_artifacts(project.load()) == tuple(found.values())
 
 
 def test_changed_program_is_refused_and_the_hint_updates_its_pin(project, fetched):
@@ -186,7 +186,7 @@ def test_untrusted_certificate_stops_the_run_and_nothing_is_built(project, go, m
 def test_untrusted_certificate_does_not_build_the_engine(project, go, monkeypatch):
     monkeypatch.delenv("SSL_CERT_FILE")
     with pytest.raises(MachinesError) as caught:
-        install_tool()
+        install_pulumi_cli()
     assert (caught.value.code, go.calls("build")) == ("artifacts/untrusted-certificate", [])
 
 
@@ -248,7 +248,7 @@ def test_runc_is_pinned_and_added_to_an_old_lock_only_on_request(project, fetche
     assert fetched["runc"].sha256 == project.pins()["runc"]["sha256"]
     downgrade(project.lock)
     project.clear_cache()
-    assert "runc" not in {each.name for each in known(project.load())}
+    assert "runc" not in {each.name for each in find_known_artifacts(project.load())}
     assert "runc" not in project.fetch()
     project.fetch(update=["runc"])
     assert "runc" in project.fetch()

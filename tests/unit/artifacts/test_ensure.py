@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts import ensure as module
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.artifacts.fetch import Http
-from sloth.artifacts.from_mirror import ForeignMirror
+from sloth.artifacts.from_mirror import ExternalMirror
 from sloth.artifacts.lock import Lock
 from sloth.artifacts.mirror import Mirror
-from sloth.artifacts.pinned import find_pinned
+from sloth.artifacts.pinned import find_pinned_artifacts
 from sloth.errors import ConfigError, MachinesError, StateError
 from sloth.model.artifact import Need
 from sloth.operations.mirror.serve import serve
@@ -36,12 +36,12 @@ NEEDS = (TOOL, IMAGE)
 
 @pytest.fixture
 def run(tmp_path, sources, events, monkeypatch):
-    """`ensure` with a cache and a lock of this test; upstream is never asked for real."""
+    """`ensure_artifacts` with a cache and a lock of this test; upstream is never asked for real."""
     monkeypatch.setattr(module.Upstream, "outage", lambda self, needs: ["r.io: no route"])
 
     def call(source="auto", needs=NEEDS, **more):
         where = {"cache": tmp_path / "cache", "lock_path": tmp_path / "sloth.lock", **more}
-        return ensure(needs, source=source, source_dirs=sources, emit=events.append, **where)
+        return ensure_artifacts(needs, source=source, source_dirs=sources, emit=events.append, **where)
 
     return call
 
@@ -95,7 +95,7 @@ def test_an_empty_cache_knows_what_is_pinned(run, go, sources, tmp_path, mirror,
     before = lock.read_text(), (go.home / "calls").read_text()
     where = {"cache": tmp_path / "empty", "source_dirs": sources, "lock_path": lock, "arch": "amd64"}
     needs = [*NEEDS, replace(TOOL, name="new")]
-    found = find_pinned(needs, mirror=mirror and str(tmp_path / mirror), authorities="", emit=lambda _: None, **where)
+    found = find_pinned_artifacts(needs, mirror=mirror and str(tmp_path / mirror), authorities="", emit=lambda _: None, **where)
     # Only its archive tells the manifest digest of an image that was built from source.
     assert found == [each if mirror else replace(each, digest="") for each in built[:count]]
     assert (lock.read_text(), (go.home / "calls").read_text()) == before
@@ -108,7 +108,10 @@ def test_pins_of_both_origins_are_present(run, go, sources, tmp_path):
     index.write_text('"upstream"'.join(index.read_text().rsplit('"source"', 1)))
     found = run("mirror", mirror=str(index.parent))
     assert [each.origin for each in found] == ["upstream", "source"]
-    assert module.find_complete(NEEDS, cache=tmp_path / "cache", source_dirs=sources, lock_path=tmp_path / "sloth.lock") == found
+    assert (
+        module.find_local_artifacts(NEEDS, cache=tmp_path / "cache", source_dirs=sources, lock_path=tmp_path / "sloth.lock")
+        == found
+    )
 
 
 def test_without_a_lock_changed_sources_are_built_again(run, go, sources):
@@ -305,7 +308,7 @@ def test_the_lock_chooses_between_two_variants_of_a_mirror(run, go, tmp_path, st
     blob = store.put([b"upstream"])
     released = module.Variant(need=IMAGE, origin="upstream").artifact(sha256=blob.sha256, size=blob.size)
     Mirror(theirs(tmp_path)).publish([(released, blob)])
-    mirror = ForeignMirror(str(theirs(tmp_path)), store, events.append, http=Http())
+    mirror = ExternalMirror(str(theirs(tmp_path)), store, events.append, http=Http())
     for pinned in (released, built):
         Lock(tmp_path / "x.lock").write([pinned])
         lock = module.read_lock(tmp_path / "x.lock")
@@ -342,12 +345,12 @@ def test_other_versions_stay_listed(run, go, tmp_path):
 
 def test_present_answers_without_doing_anything(run, go, tmp_path, sources):
     where = {"cache": tmp_path / "cache", "source_dirs": sources}
-    assert module.find_complete(NEEDS, **where) is None
+    assert module.find_local_artifacts(NEEDS, **where) is None
     first = run("build")
     calls = (go.home / "calls").read_text()
-    assert module.find_complete(NEEDS, **where) == first
-    assert module.find_complete(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
+    assert module.find_local_artifacts(NEEDS, **where) == first
+    assert module.find_local_artifacts(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
     (tmp_path / "cache/mirror/index.json").unlink()
-    assert module.find_complete(NEEDS, **where) is None
-    assert module.find_complete(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
+    assert module.find_local_artifacts(NEEDS, **where) is None
+    assert module.find_local_artifacts(NEEDS, **where, lock_path=tmp_path / "sloth.lock") == first
     assert (go.home / "calls").read_text() == calls

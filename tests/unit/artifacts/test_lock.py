@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.artifacts.entries import Entry, dump, entry, load
+from sloth.artifacts.entries import Entry, dump_index, parse_index, to_index_entry
 from sloth.artifacts.layout import Variant
-from sloth.artifacts.lock import Lock, lock_digest, pinned_origin, read_lock, share
+from sloth.artifacts.lock import Lock, find_pinned_origin, lock_digest, read_lock, share_pin
 from sloth.errors import StateError
 from sloth.model.artifact import Need
 
@@ -33,9 +33,9 @@ entries = st.builds(
 
 @given(st.lists(entries, unique_by=lambda each: (each.name, each.kind, each.file)))
 def test_a_list_reads_back_in_one_order(found):
-    text = dump(found)
-    assert sorted(load(text), key=str) == sorted(found, key=str)
-    assert dump(reversed(load(text))) == text
+    text = dump_index(found)
+    assert sorted(parse_index(text), key=str) == sorted(found, key=str)
+    assert dump_index(reversed(parse_index(text))) == text
     assert len(text.splitlines()) == len(found or [0]) + 5
 
 
@@ -65,11 +65,11 @@ def test_a_changed_digest_is_refused_and_named(tmp_path):
 
 
 def test_another_version_is_another_pin(tmp_path):
-    lock = Lock(tmp_path / "sloth.lock", (entry(ARTIFACT),))
+    lock = Lock(tmp_path / "sloth.lock", (to_index_entry(ARTIFACT),))
     newer = replace(KUBELET, need=replace(KUBELET.need, version="v1.36.4"))
     assert lock.check(newer.artifact(sha256="b" * 64, size=5)).sha256 == "b" * 64
     assert lock.pin(newer) is None
-    assert lock.pin(KUBELET) == entry(ARTIFACT)
+    assert lock.pin(KUBELET) == to_index_entry(ARTIFACT)
 
 
 def test_without_a_file_nothing_is_pinned_and_nothing_written(tmp_path):
@@ -90,7 +90,7 @@ def test_an_unchanged_lock_is_not_written_again(tmp_path):
     assert [each.version for each in read_lock(path).entries] == ["v2"]
 
 
-GOOD = json.loads(dump([entry(ARTIFACT)]))
+GOOD = json.loads(dump_index([to_index_entry(ARTIFACT)]))
 
 
 def broken(**changes):
@@ -124,13 +124,13 @@ def test_a_damaged_lock_is_said_to_be_so_and_left_alone(tmp_path, text, words):
 
 
 def test_fields_of_a_later_sloth_are_passed_over():
-    assert load(broken(signature="x")) == [entry(ARTIFACT)]
+    assert parse_index(broken(signature="x")) == [to_index_entry(ARTIFACT)]
 
 
 def test_the_lock_says_which_variant_was_pinned(tmp_path):
-    lock = Lock(tmp_path / "x", (entry(SOURCE.artifact(sha256="a" * 64, size=1)),))
-    assert pinned_origin(lock, [UP, SOURCE]) == "source"
-    assert pinned_origin(lock, [UP]) == ""
+    lock = Lock(tmp_path / "x", (to_index_entry(SOURCE.artifact(sha256="a" * 64, size=1)),))
+    assert find_pinned_origin(lock, [UP, SOURCE]) == "source"
+    assert find_pinned_origin(lock, [UP]) == ""
 
 
 def test_images_of_clouds_are_pinned_beside_artifacts_and_stay(tmp_path):
@@ -144,7 +144,7 @@ def test_images_of_clouds_are_pinned_beside_artifacts_and_stay(tmp_path):
     read_lock(path).pin_images("hcloud", {"debian-12": "2", "ubuntu": "3"})
     lock = read_lock(path)
     assert lock.images == {"hcloud": {"debian-12": "1", "ubuntu": "3"}, "aws": {"debian-12@eu": "ami-1"}}
-    assert lock.entries == (entry(ARTIFACT),)
+    assert lock.entries == (to_index_entry(ARTIFACT),)
     assert json.loads(path.read_text())["images"] == lock.images
     lock.write([replace(ARTIFACT, sha256="b" * 64)])
     assert read_lock(path).images == lock.images
@@ -226,14 +226,14 @@ def test_a_plan_does_not_depend_on_plugins(tmp_path):
 def test_locks_share_what_one_of_them_pins(tmp_path):
     ours, theirs = tmp_path / "ours", tmp_path / "theirs"
     toy = Variant(need=Need(name="pulumi-resource-toy", version="v1.2.3", kind="binary"), origin="upstream")
-    share(toy, [ours, theirs])
+    share_pin(toy, [ours, theirs])
     assert not ours.exists() and not theirs.exists()
     read_lock(theirs).write([ARTIFACT])
     read_lock(theirs).write([plugin()])
-    share(toy, [ours, theirs])
+    share_pin(toy, [ours, theirs])
     assert pinned(ours) == {("pulumi-resource-toy", "v1.2.3")}
     ours.unlink()
     read_lock(ours).write([plugin(digest="e")])
     with pytest.raises(StateError) as caught:
-        share(toy, [ours, theirs])
+        share_pin(toy, [ours, theirs])
     assert caught.value.code == "artifacts/digest-changed"

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.ensure import ensure, find_complete
-from sloth.artifacts.pinned import find_pinned
+from sloth.artifacts.ensure import ensure_artifacts, find_local_artifacts
+from sloth.artifacts.pinned import find_pinned_artifacts
 from sloth.errors import MachinesError, StateError
 from sloth.operations.mirror.serve import serve
 from sloth.runtime import artifacts
@@ -26,7 +26,7 @@ class Site(Cluster):
         self.web, self.mirror = web, folder / "mirror"
 
     def create_mirror(self, **more):
-        found = artifacts.fetch(self.load(), self.listen, directory=self.mirror, **more)
+        found = artifacts.fetch_artifacts(self.load(), self.listen, directory=self.mirror, **more)
         publish(self.mirror, self.web)
         shutil.rmtree(self.folder / "cache")
         return found
@@ -108,13 +108,16 @@ def test_a_mirror_spares_the_files_only_if_it_is_the_source_and_no_provider_read
 @pytest.mark.parametrize("takes_ranges", [True, False])
 def test_a_built_image_is_described_by_the_start_of_its_archive(go, sources, tmp_path, web, takes_ranges):
     where = {"source_dirs": sources, "lock_path": tmp_path / "sloth.lock", "arch": "amd64"}
-    built = ensure(NEEDS, source="build", cache=tmp_path / "theirs", emit=[].append, **where)
+    built = ensure_artifacts(NEEDS, source="build", cache=tmp_path / "theirs", emit=[].append, **where)
     assert built[1].digest and built[1].size > 8 << 10
     publish(tmp_path / "theirs/mirror", web)
     where["node_source"] = "mirror"
     with serve(tmp_path / "theirs/mirror") as server:
         url = server.url if takes_ranges else web.url
-        assert ensure(NEEDS, source="auto", mirror=url, cache=tmp_path / "mine", emit=[].append, **where) == built
-        assert tuple(find_pinned(NEEDS, mirror=url, authorities="", emit=[].append, cache=tmp_path / "plan", **where)) == built
-    assert find_complete(NEEDS, cache=tmp_path / "mine", **where) == built
+        assert ensure_artifacts(NEEDS, source="auto", mirror=url, cache=tmp_path / "mine", emit=[].append, **where) == built
+        assert (
+            tuple(find_pinned_artifacts(NEEDS, mirror=url, authorities="", emit=[].append, cache=tmp_path / "plan", **where))
+            == built
+        )
+    assert find_local_artifacts(NEEDS, cache=tmp_path / "mine", **where) == built
     assert not [*tmp_path.glob("mine/blobs/*/*"), *tmp_path.glob("plan/blobs/*/*")]

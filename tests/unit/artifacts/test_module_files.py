@@ -6,10 +6,10 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.store import Store
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.model.artifact import Need
 from sloth.versions.data import version_data
 from tests.runner.suites import ROOT
@@ -31,7 +31,7 @@ def list_needs(containerd):
 def build(tmp_path, sources, go):
     def call(needs=(RUNTIME, KUBELET), cache="cache", lock="sloth.lock"):
         where = {"cache": tmp_path / cache, "lock_path": tmp_path / lock}
-        return ensure(needs, source="build", source_dirs=sources, emit=lambda event: None, **where)
+        return ensure_artifacts(needs, source="build", source_dirs=sources, emit=lambda event: None, **where)
 
     return call
 
@@ -88,7 +88,7 @@ def test_a_cluster_keeps_its_containerd_until_it_chooses_a_newer_recipes_version
 
 
 def test_a_release_without_a_recipe_is_built_as_the_version_that_it_names():
-    known = addon("cert-manager")
+    known = load_addon("cert-manager")
     new, old = (known.needs(known.exactly(version))[0] for version in ("v1.22.0", "v1.21.3"))
     assert (new.source, new.ldflags) == (old.source, old.ldflags)
     assert [Variant(need=new, origin=origin).version for origin in ("upstream", "source")] == ["v1.22.0", "v1.21.3"]

@@ -8,7 +8,7 @@ import pytest
 from sloth import registry
 from sloth.artifacts.build_from_source.module_file import list_module_files
 from sloth.artifacts.layout import Variant
-from sloth.artifacts.registry_pull import parse
+from sloth.artifacts.registry_pull import parse_image_reference
 from sloth.versions.data import version_data
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -44,8 +44,8 @@ def test_a_need_can_be_had_from_upstream_and_from_source(name, need):
         assert upstream.fill(need.checksum_url).startswith("https://")
         assert not need.ref
     else:
-        assert parse(upstream.ref).tag == upstream.version
-        assert parse(source.ref).tag == source.version
+        assert parse_image_reference(upstream.ref).tag == upstream.version
+        assert parse_image_reference(source.ref).tag == source.version
     assert need.optional or (ROOT / "distributions" / name / "source" / need.source / "go.mod").is_file()
     assert set(need.roles) <= {"control-plane", "worker"}
 
@@ -95,7 +95,7 @@ def versions_of(module_file):
 SOURCES = ROOT / "distributions/kubeadm/source"
 BESIDE_KUBERNETES = [SOURCES / name for name in ("containerd", "containerd-2.4.4", "coredns", "etcd", "cni-plugins")]
 BESIDE_KUBERNETES += [ROOT / "addons/source" / name for name in ("controllers", "network-policy")]
-DEFAULT_KUBERNETES = version_data().source["kubernetes"][version_data().newest_source("kubernetes")]
+DEFAULT_KUBERNETES = version_data().source["kubernetes"][version_data().find_newest_buildable("kubernetes")]
 
 
 @pytest.mark.parametrize("kubernetes", ["kubernetes", DEFAULT_KUBERNETES])

@@ -8,14 +8,14 @@ import pytest
 from sloth.catalogue.choice import chosen, list_untainted_images
 from sloth.contracts.delivery import deliver
 from sloth.errors import StepError
-from sloth.k3s_family.state import seconds_to_start
+from sloth.k3s_family.state import compute_start_timeout
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.facts import Facts
 from sloth.model.spec import AddonSpec, ClusterSpec
 from sloth.model.step import Result, Upload
-from sloth.phases.disk_space import disk_question, estimate_arriving, require_disk_space
-from sloth.phases.prepare import as_prepared, preparations
-from sloth.phases.stamp import digest
+from sloth.phases.disk_space import build_disk_space_query, estimate_missing_artifact_size, require_disk_space
+from sloth.phases.prepare import build_prepare_scripts, mark_prepared
+from sloth.phases.stamp import digest_steps
 from tests.unit.distributions.kubeadm import clusters as kubeadm
 from tests.unit.k3s_family import clusters as k3s_family
 
@@ -39,12 +39,12 @@ def cluster_of(plugin, *, existing=False, **delivery):
 
 def stamp_all(plugin, cluster):
     for node in cluster.nodes:
-        cluster = as_prepared(plugin, node, cluster)
+        cluster = mark_prepared(plugin, node, cluster)
     return cluster.facts
 
 
 def list_prepared_again(plugin, cluster):
-    scripts = preparations(plugin, cluster.nodes, cluster)
+    scripts = build_prepare_scripts(plugin, cluster.nodes, cluster)
     return [name for name, script in scripts.items() if "stamp prepare" in [step.title for step in next(script)]]
 
 
@@ -54,7 +54,9 @@ def test_stamp_does_not_depend_on_how_files_arrive(nodes_download):
     wanted = [replace(PROGRAM, url="https://example.com/tool"), IMAGE, replace(IMAGE, kind="binary", path="/images/shop.tar")]
     steps = [step for artifact in wanted for step in deliver(artifact, delivery)]
     assert [bool(step.download) for step in steps if isinstance(step, Upload)] == [nodes_download] * 3
-    assert digest(steps) == digest([step for artifact in wanted for step in deliver(artifact, Delivery(store="/mirror"))])
+    assert digest_steps(steps) == digest_steps(
+        [step for artifact in wanted for step in deliver(artifact, Delivery(store="/mirror"))]
+    )
 
 
 @PLUGINS
@@ -108,7 +110,7 @@ def worker_with(artifacts, facts):
     ],
 )
 def test_only_what_the_node_lacks_counts(artifacts, facts, mebibytes):
-    assert estimate_arriving(*worker_with(artifacts, facts)) == mebibytes
+    assert estimate_missing_artifact_size(*worker_with(artifacts, facts)) == mebibytes
 
 
 @pytest.mark.parametrize(
@@ -133,9 +135,9 @@ def test_the_question_finds_images_and_free_space(tmp_path):
     (tmp_path / "containerd").mkdir()
     (tmp_path / "sloth/artifacts").mkdir(parents=True)
     (tmp_path / "sloth/artifacts/shop.image").touch()
-    question = disk_question(kubeadm.cluster()).replace("/var/lib", str(tmp_path))
+    question = build_disk_space_query(kubeadm.cluster()).replace("/var/lib", str(tmp_path))
     facts = Facts.parse(subprocess.run(["sh", "-c", question], capture_output=True, text=True, check=True).stdout)
-    assert estimate_arriving(*worker_with([IMAGE], facts.values)) == 0
+    assert estimate_missing_artifact_size(*worker_with([IMAGE], facts.values)) == 0
     node, cluster = worker_with([replace(IMAGE, name="other", size=2**60)], facts.values)
     with pytest.raises(StepError, match="MiB free"):
         require_disk_space([node], cluster)
@@ -144,7 +146,7 @@ def test_the_question_finds_images_and_free_space(tmp_path):
 def test_the_wait_for_a_start_grows_with_the_archives():
     plugin, info = k3s_family.K3S, k3s_family.INFO
     node, cluster = worker_with([PROGRAM, replace(BUNDLE, size=800_000_000), replace(IMAGE, size=200_000_000)], {})
-    assert seconds_to_start(node, cluster, k3s_family.variant_of(plugin)) == 1420
+    assert compute_start_timeout(node, cluster, k3s_family.variant_of(plugin)) == 1420
     script = plugin.join(node, cluster, info)
     next(script)
     assert 1420 in [step.timeout for step in script.send(Result())]

@@ -10,17 +10,17 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts.fetch import Http
-from sloth.artifacts.oci import manifest_digest
+from sloth.artifacts.oci import read_archive_digest
 from sloth.config.load import load
 from sloth.contracts.delivery import FOLDER, deliver
 from sloth.engine import shell
-from sloth.engine.drive import drive
-from sloth.engine.journal import NoJournal
+from sloth.engine.drive import run_script
+from sloth.engine.journal import NullOperationLog
 from sloth.errors import MachinesError, StateError, StepError
 from sloth.model.node import Login
-from sloth.model.step import Result, Upload, once
+from sloth.model.step import Result, Upload, script_from_steps
 from sloth.runtime import artifacts
-from sloth.ssh.upload import as_step, is_absent, receiver
+from sloth.ssh.upload import is_upload_needed, render_receive_script, to_batch_step
 from tests.internet import HUB, HUB_AUTH, HUB_BLOBS, MIRROR, basic
 
 COVERS = ("sloth/ssh/upload.py",)
@@ -43,14 +43,14 @@ class Node:
     def run(self, steps):
         results = []
         while len(results) < len(steps):
-            batch = [as_step(step) for step in steps[len(results) :]]
-            self.programs.append(shell.render(batch).replace(FOLDER.encode(), f"{self.root}/artifacts".encode()))
+            batch = [to_batch_step(step) for step in steps[len(results) :]]
+            self.programs.append(shell.render_batch(batch).replace(FOLDER.encode(), f"{self.root}/artifacts".encode()))
             done = subprocess.run(["sh"], input=self.programs[-1], env=self.env, capture_output=True, check=True)
-            results += shell.parse(batch, done.stdout)
+            results += shell.parse_batch_output(batch, done.stdout)
             last = steps[len(results) - 1]
-            if not isinstance(last, Upload) or not is_absent(results[-1]):
+            if not isinstance(last, Upload) or not is_upload_needed(results[-1]):
                 break
-            subprocess.run(["sh", "-c", receiver(last)], input=Path(last.source).read_bytes(), check=True)
+            subprocess.run(["sh", "-c", render_receive_script(last)], input=Path(last.source).read_bytes(), check=True)
             self.uploaded.append(Path(last.path).name)
             results[-1] = Result(changed=True)
         return results
@@ -71,11 +71,11 @@ class Cluster:
         network = {"proxy": {"url": self.internet.env["https_proxy"]}} if online else {}
         spec = {"pools": pools, "network": network, **fields}
         (self.folder / "sloth.yaml").write_text(json.dumps({"metadata": {"name": "shop"}, "spec": spec}))
-        return artifacts.with_addons(load([self.folder / "sloth.yaml"]), None)
+        return artifacts.with_default_addons(load([self.folder / "sloth.yaml"]), None)
 
     def deliver(self, loaded=None, *, fetching=True):
         loaded = loaded or self.load()
-        return artifacts.deliver(loaded, artifacts.version_of(loaded.spec), self.listen, fetching=fetching)
+        return artifacts.prepare_delivery(loaded, artifacts.choose_cluster_version(loaded.spec), self.listen, fetching=fetching)
 
     def listen(self, event):
         self.notes += [event.title] if event.kind == "note" else []
@@ -93,7 +93,7 @@ class Cluster:
         self.internet.requests.clear()
         events = []
         steps = [step for each in wanted for step in deliver(each, delivery)]
-        drive(once(steps), session, node="c-a", phase="", emit=events.append, journal=NoJournal())
+        run_script(script_from_steps(steps), session, node="c-a", phase="", emit=events.append, journal=NullOperationLog())
         return events[-1].changed
 
     def pins(self):
@@ -103,7 +103,7 @@ class Cluster:
         assert node.files() == sorted(names)
         for name in names:
             path, digest = node.root / "a folder" / name, self.pins()[name].get("digest")
-            assert manifest_digest(path) == digest if digest else path.read_text() == name
+            assert read_archive_digest(path) == digest if digest else path.read_text() == name
 
 
 @pytest.fixture
@@ -168,7 +168,7 @@ def test_a_node_without_internet_is_probed_once_and_gets_only_what_it_lacks(clus
 
 @pytest.mark.parametrize("status", [403, 404, 429, 503])
 def test_a_registry_that_refuses_the_node_leads_to_an_upload(cluster, internet, status):
-    artifacts.fetch(cluster.load(), cluster.listen)
+    artifacts.fetch_artifacts(cluster.load(), cluster.listen)
     internet.refusals[f"{HUB}/v2/library"] = status, {"Retry-After": "21600"}
     node = cluster.new_node()
     cluster.install(node, ["busybox", "pause"])
@@ -178,7 +178,7 @@ def test_a_registry_that_refuses_the_node_leads_to_an_upload(cluster, internet, 
 
 
 def test_a_rate_limited_registry_is_not_asked_for_the_next_image(cluster, internet):
-    artifacts.fetch(cluster.load(), cluster.listen)
+    artifacts.fetch_artifacts(cluster.load(), cluster.listen)
     internet.refusals["registry.k8s.io/v2/pause"] = 429
     node = cluster.new_node()
     cluster.install(node, ["pause", "coredns"])
@@ -252,7 +252,7 @@ def test_mirror_create_gets_everything_and_leaves_the_pins(cluster, internet):
     first = cluster.deliver()
     lock = cluster.lock.read_text()
     internet.pushes["pause"] = 1
-    found = artifacts.fetch(cluster.load(), cluster.listen, directory=cluster.folder / "mirror")
+    found = artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=cluster.folder / "mirror")
     assert all((cluster.folder / "mirror" / each.file).stat().st_size == each.size for each in found)
     assert [each.digest for each in found if each.kind != "file"] == [each.digest for each in first.artifacts]
     assert cluster.lock.read_text() == lock
@@ -263,12 +263,12 @@ def test_a_mirror_is_held_to_pins_by_manifest(cluster, internet):
     cluster.deliver()
     lock, mirror = cluster.lock.read_text(), cluster.folder / "mirror"
     from_mirror = partial(cluster.load, artifacts={"mirror": str(mirror)})
-    artifacts.fetch(cluster.load(), cluster.listen, directory=mirror)
+    artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=mirror)
     shutil.rmtree(cluster.folder / "cache")
     assert not cluster.deliver(from_mirror()).nodes_download
     assert cluster.lock.read_text() == lock
     internet.pushes["pause"] = 1
-    artifacts.fetch(cluster.load(), cluster.listen, directory=mirror, update=["pause"])
+    artifacts.fetch_artifacts(cluster.load(), cluster.listen, directory=mirror, update=["pause"])
     cluster.lock.write_text(lock)
     shutil.rmtree(cluster.folder / "cache")
     with pytest.raises(StateError, match=r"pause \S+ differs from the pin"):
@@ -277,7 +277,7 @@ def test_a_mirror_is_held_to_pins_by_manifest(cluster, internet):
 
 def test_a_lock_with_digests_of_archives_needs_no_download_here(cluster, internet):
     """Released versions wrote such locks, and so does `mirror create`."""
-    complete = artifacts.fetch(cluster.load(), cluster.listen)
+    complete = artifacts.fetch_artifacts(cluster.load(), cluster.listen)
     shutil.rmtree(cluster.folder / "cache")
     internet.requests.clear()
     assert cluster.deliver().artifacts == tuple(each for each in complete if each.kind != "file")

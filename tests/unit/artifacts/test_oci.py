@@ -119,8 +119,8 @@ ARCHIVE_CHANGES = {
 @pytest.mark.parametrize("change", ARCHIVE_CHANGES)
 def test_only_the_unchanged_archive_counts_as_that_of_its_digest(tmp_path, program, change):
     archive, ref = make(tmp_path, program), "registry.example/a/b:v1"
-    parts, digest = read(archive), oci.manifest_digest(archive)
+    parts, digest = read(archive), oci.read_archive_digest(archive)
     repack(archive, parts)
-    assert oci.is_archive_of(archive, ref, digest, tmp_path)
+    assert oci.is_archive_of_manifest(archive, ref, digest, tmp_path)
     repack(archive, ARCHIVE_CHANGES[change](parts, json.loads(parts["manifest.json"])[0]["Layers"][0]))
-    assert not oci.is_archive_of(archive, ref, digest, tmp_path)
+    assert not oci.is_archive_of_manifest(archive, ref, digest, tmp_path)

@@ -7,16 +7,16 @@ import pytest
 
 from sloth.artifacts import newest_release
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import addon, catalogue
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.folder import catalogue, load_addon
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.model.versions import RUNTIMES, minor_text
-from sloth.runtime.artifacts import deliver
+from sloth.model.versions import RUNTIMES, format_minor_version
+from sloth.runtime.artifacts import prepare_delivery
 from sloth.runtime.components import choose_components
 from sloth.runtime.kept_version import untested_warnings
-from sloth.runtime.runtime_patches import find_runtime_patches, with_runtimes
+from sloth.runtime.runtime_patches import find_runtime_patches, with_runtime_patches
 from sloth.runtime.versions import explain_unknown_patches
 from tests.unit.artifacts.test_version_choice import running, site  # noqa: F401  a fixture
 from tests.version_data import NEWEST, OWN
@@ -47,17 +47,17 @@ def test_every_addon_takes_any_patch_and_builds_none_from_anothers_source():
         assert all(need.url for need in needs if need.kind == "file")
         for wrong in ("v99.0.0", f"{version}-rc.1", f"{version}\n", f"{version}/x", patch_of(version, "01"), ""):
             assert each.exactly(wrong) is None
-    assert addon("sloth-ui").exactly("v1.0.900") is None
+    assert load_addon("sloth-ui").exactly("v1.0.900") is None
 
 
 def test_spec_names_a_patch_with_one_warning_and_the_lock_keeps_it(shop):
-    version, document = patch_of(addon("traefik").releases[0].version), shop.load().raw
+    version, document = patch_of(load_addon("traefik").releases[0].version), shop.load().raw
     for entry, pinned in (({"name": "traefik", "version": version}, {}), ("traefik", {"traefik": version})):
         shop.file.write_text(json.dumps({**document, "spec": {**document["spec"], "addons": [entry]}}))
         spec = with_defaults(load([shop.file]).spec, None, pinned)
         assert f"traefik {version}" in [each.title for each in chosen(spec, NEWEST)]
-        assert sum(version in text for text in addon_warnings(spec, NEWEST)) == 1
-    assert sum("untested on" in text for text in addon_warnings(spec, "v1.99.0")) == 1
+        assert sum(version in text for text in list_addon_warnings(spec, NEWEST)) == 1
+    assert sum("untested on" in text for text in list_addon_warnings(spec, "v1.99.0")) == 1
 
 
 @pytest.mark.parametrize("name", RUNTIMES)
@@ -82,7 +82,7 @@ def test_upgrade_takes_the_newest_released_patch_and_pins_it(shop, monkeypatch):
         f"{base}/git/matching-refs/tags/{patch_of(wanted, '')}": json.dumps([{"ref": f"refs/tags/{tag}"} for tag in tags]),
         f"{base}/releases/tags/{wanted}": json.dumps({"prerelease": False, "assets": [{"name": "a.tar.gz"}]}),
     }
-    monkeypatch.setattr(newest_release, "_read_quickly", lambda url, _: pages.get(url, ""))
+    monkeypatch.setattr(newest_release, "_read_with_deadline", lambda url, _: pages.get(url, ""))
     assert find_runtime_patches(shop.load({"source": "build"}), NEWEST, record) == {}
     loaded = shop.load({"source": "upstream"})
     assert find_runtime_patches(loaded, NEWEST, replace(record, upgrade={"to": NEWEST})) == {}
@@ -91,7 +91,9 @@ def test_upgrade_takes_the_newest_released_patch_and_pins_it(shop, monkeypatch):
         assert find_runtime_patches(loaded, NEWEST, record) == {}
     patches = find_runtime_patches(loaded, NEWEST, record)
     assert patches == {"containerd": wanted}
-    deliver(with_runtimes(loaded, patches), NEWEST, shop.emit, fetching=True, beside=(NEWEST, NEWEST), record=record)
+    prepare_delivery(
+        with_runtime_patches(loaded, patches), NEWEST, shop.emit, fetching=True, beside=(NEWEST, NEWEST), record=record
+    )
     assert {pin["version"] for pin in json.loads(shop.lock.read_text())["artifacts"] if pin["name"] == "containerd"} == {wanted}
     assert choose_components(loaded, NEWEST, None)["containerd"] == wanted
 
@@ -105,7 +107,7 @@ def test_mirror_offers_its_patches_but_no_other_minor(shop):
 def test_each_default_component_with_a_table_has_an_end_of_support():
     for version, row in OWN.releases["kubeadm"].items():
         for name, release in {**row, "kubernetes": version}.items():
-            assert name not in OWN.support or OWN.support[name][minor_text(release)]
+            assert name not in OWN.support or OWN.support[name][format_minor_version(release)]
 
 
 @pytest.mark.parametrize("answers", [False, True])
@@ -113,4 +115,4 @@ def test_silent_source_is_not_up_to_date(shop, monkeypatch, tmp_path, answers):
     monkeypatch.setattr(newest_release, "_read_cached", lambda *_: NEWEST if answers else "")
     mirror = shop.mirror(("runc", LISTED["runc"])) if answers else {"mirror": str(tmp_path / "absent")}
     for artifacts in ({"source": "upstream"}, mirror):
-        assert bool(explain_unknown_patches(shop.load(artifacts), minor_text(NEWEST))) != answers
+        assert bool(explain_unknown_patches(shop.load(artifacts), format_minor_version(NEWEST))) != answers

@@ -4,7 +4,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from sloth.artifacts.probe import can_connect, outage
+from sloth.artifacts.probe import can_connect, detect_outage
 from sloth.errors import MachinesError
 from tests.unit.artifacts.web import reply, running
 
@@ -18,7 +18,7 @@ def gone():
 @pytest.mark.parametrize("status", [200, 401, 404, 429])
 def test_one_answer_is_enough(web, gone, http, status):
     web.routes["/"] = lambda handler: reply(handler, status)
-    assert outage([gone, f"{web.url}/"], http) == []
+    assert detect_outage([gone, f"{web.url}/"], http) == []
     assert web.seen[0][0] == "HEAD"
 
 
@@ -44,13 +44,13 @@ def answering(answer):
 def verdict(urls, http):
     """Return `build`, `download`, or the code of the error."""
     try:
-        return "build" if outage(urls, http) else "download"
+        return "build" if detect_outage(urls, http) else "download"
     except MachinesError as error:
         return error.code
 
 
 def test_outage_names_the_server_with_its_problem(gone, http):
-    (problem,) = outage([gone], http)
+    (problem,) = detect_outage([gone], http)
     assert problem.startswith(f"{gone.removeprefix('http://')}: ") and "refused" in problem
     assert not can_connect(gone, http)
 
@@ -93,6 +93,6 @@ def test_slow_server_is_no_outage(web, http):
     over = threading.Event()
     web.routes["/"] = lambda handler: over.wait(30)
     try:
-        assert outage([f"{web.url}/"], http, timeout=0.3) == []
+        assert detect_outage([f"{web.url}/"], http, timeout=0.3) == []
     finally:
         over.set()

@@ -8,7 +8,7 @@ import pytest
 
 from sloth.artifacts.fetch import Http, Refused
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.registry_pull import pull
+from sloth.artifacts.registry_pull import pull_image_archive
 from sloth.model.secret import Reference, Secret, mask
 from sloth.model.spec import RegistryLogin
 from tests.internet import HUB, HUB_AUTH, HUB_BLOBS, MIRROR, basic
@@ -36,7 +36,7 @@ def run(internet, tmp_path, notes):
         (folder / "config.json").write_text(config if isinstance(config, str) else json.dumps(config))
         registries = Registries(note=notes.append, **more)
         for ref in refs or [BUSYBOX]:
-            pull(ref, tmp_path / "image.tar", http=Http(pause=0), arch="amd64", registries=registries)
+            pull_image_archive(ref, tmp_path / "image.tar", http=Http(pause=0), arch="amd64", registries=registries)
         return {each.authorization.removeprefix("Bearer ") for each in internet.requests if each.host == HUB} - {""}
 
     return call
@@ -87,7 +87,7 @@ def test_default_folder_is_in_the_home(run, tmp_path, monkeypatch, internet):
     run({"auths": {HUB_KEY: STORED}}, "registry.k8s.io/pause:3")
     monkeypatch.delenv("DOCKER_CONFIG")
     monkeypatch.setenv("HOME", str(tmp_path / "home"))
-    pull(BUSYBOX, tmp_path / "image.tar", http=Http(), arch="amd64")
+    pull_image_archive(BUSYBOX, tmp_path / "image.tar", http=Http(), arch="amd64")
     assert receivers(internet) == {HUB_AUTH}
     assert mask(f"{PASSWORD} {ANN}") == "*** Basic ***"
 

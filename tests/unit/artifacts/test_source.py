@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from sloth.artifacts import oci
-from sloth.artifacts.bar import Bar
+from sloth.artifacts.bar import BuildProgress
 from sloth.artifacts.build_from_source import debian, source
 from sloth.artifacts.build_from_source.source import GoBuilder
 from sloth.artifacts.full import explain_full_disk
@@ -239,7 +239,7 @@ def test_a_killed_build_is_restarted_and_leaves_no_half_file(sources, go, tmp_pa
 
 
 def test_an_interrupted_build_ends_go(store, sources, go, monkeypatch):
-    monkeypatch.setattr("sloth.artifacts.bar._EVERY", 0)
+    monkeypatch.setattr("sloth.artifacts.bar._REPORT_INTERVAL", 0)
     go.set(sleep=60)
 
     def interrupt(event):
@@ -264,7 +264,7 @@ def test_one_bar_shows_all_builds_and_ends_full(builder, go, events):
 @pytest.mark.parametrize("absent", [True, False])
 def test_the_first_word_is_how_long_it_takes_and_why(builder, go, events, sources, absent, monkeypatch):
     """Whether modules are here (what is in Go's cache is known then) or not (then by what was measured)."""
-    monkeypatch.setattr("sloth.artifacts.bar.cores", lambda: 2)
+    monkeypatch.setattr("sloth.artifacts.bar.count_cpu_cores", lambda: 2)
     (sources / "costs.json").write_text('{"one": 960}')
     go.set(absent=absent)
     builder.build([A], "it is cold outside: ")
@@ -294,7 +294,7 @@ def test_a_second_run_waits_for_the_first_says_so_and_builds_nothing(store, sour
             waiting = pool.submit(other.build, [A])
             while not events:
                 time.sleep(0.01)
-            key = source._key(other.recipe(source._bare(A)), "go1.26.8")
+            key = source._hash_cache_key(other.recipe(source._as_binary_need(A)), "go1.26.8")
             store.remember(key, store.put([b"built by the first"]))
         ((_, blob),) = waiting.result()
     assert "waiting" in events[0].title
@@ -320,9 +320,9 @@ def at(bar, passed, monkeypatch):
 
 def test_estimates_come_from_what_was_measured_then_from_the_pace(monkeypatch):
     said = []
-    monkeypatch.setattr("sloth.artifacts.bar.cores", lambda: 2)
+    monkeypatch.setattr("sloth.artifacts.bar.count_cpu_cores", lambda: 2)
     monkeypatch.setattr(time, "monotonic", lambda: 1000.0)
-    bar = Bar(said.append, 960, 1.0)
+    bar = BuildProgress(said.append, 960, 1.0)
     bar.report("x")
     assert said[-1].detail == "x, about 10 minutes left"
     at(bar, 240, monkeypatch).add(192, "y")  # half as quick as expected

@@ -6,13 +6,13 @@ import pytest
 
 from sloth.artifacts.lock import read_lock
 from sloth.config.load import load
-from sloth.etcd.versions import delivered_etcd
+from sloth.etcd.versions import get_delivered_etcd_version
 from sloth.model.options import Options
 from sloth.model.record import NodeRecord, Record
 from sloth.operations.mirror import actions
 from sloth.operations.upgrade.etcd_plan import plan_etcd
-from sloth.runtime.artifacts import deliver, with_addons
-from sloth.state.record_json import dump, parse
+from sloth.runtime.artifacts import prepare_delivery, with_default_addons
+from sloth.state.record_json import dump_record, parse_record
 from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld
 
 COVERS = ("sloth/operations/mirror/actions.py", "sloth/operations/upgrade/etcd_plan.py")
@@ -28,17 +28,19 @@ def test_a_cluster_of_an_earlier_sloth_gets_its_route_from_the_mirror_and_no_pin
         path.write_text(json.dumps({"metadata": {"name": "shop"}, "spec": spec}))
         monkeypatch.setenv("SLOTH_CACHE_DIR", str(tmp_path / site))
 
-    record = parse(dump(Record(cluster="shop", schema=1, kubernetes_version=OLD, nodes={"control-1": NodeRecord(joined=True)})))
+    record = parse_record(
+        dump_record(Record(cluster="shop", schema=1, kubernetes_version=OLD, nodes={"control-1": NodeRecord(joined=True)}))
+    )
     monkeypatch.setattr(actions, "peek_record", lambda *_: record)
     work_at("online", source="upstream")
-    actions.make_mirror(Options(files=(path,)), from_source=False, directory=mirror)
+    actions.create_mirror(Options(files=(path,)), from_source=False, directory=mirror)
     pins = lock.read_text()
     stop, final = plan_etcd(KUBEADM, EtcdWorld("3.6.8").inspected()).route
     assert read_lock(lock).components(NEW)["etcd"] == f"{final}-0"
 
     work_at("offline", source="mirror", mirror=str(mirror))
-    loaded = with_addons(load([path]), None)
+    loaded = with_default_addons(load([path]), None)
     for etcd in (stop, final):
-        delivery = deliver(loaded, NEW, lambda event: None, fetching=True, beside=(OLD, NEW), record=record, etcd=etcd)
-        assert delivered_etcd(delivery) == etcd
+        delivery = prepare_delivery(loaded, NEW, lambda event: None, fetching=True, beside=(OLD, NEW), record=record, etcd=etcd)
+        assert get_delivered_etcd_version(delivery) == etcd
         assert lock.read_text() == pins

@@ -19,7 +19,9 @@ def test_another_build_at_the_mirrors_path_is_not_sent(tmp_path, monkeypatch):
     spec = {"pools": pools, "kubernetes": {"version": NEW[1:]}, "artifacts": {"source": "upstream"}}
     path = tmp_path / "sloth.yaml"
     path.write_text(json.dumps({"metadata": {"name": "shop"}, "spec": spec}))
-    delivery = artifacts.deliver(artifacts.with_addons(load([path]), None), NEW, lambda event: None, fetching=True)
+    delivery = artifacts.prepare_delivery(
+        artifacts.with_default_addons(load([path]), None), NEW, lambda event: None, fetching=True
+    )
     assert {artifact.kind for artifact in delivery.artifacts} == {"binary", "image"}
     for artifact in delivery.artifacts:
         upload = deliver(artifact, delivery)[0]

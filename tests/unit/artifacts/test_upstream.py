@@ -7,8 +7,8 @@ import tarfile
 import pytest
 
 from sloth.artifacts import oci
-from sloth.artifacts.registry_pull import digest_of, parse, pull, pull_folder
-from sloth.artifacts.upstream import Upstream, published
+from sloth.artifacts.registry_pull import fetch_digest, parse_image_reference, pull_image_archive, pull_to_directory
+from sloth.artifacts.upstream import Upstream, parse_published_checksum
 from sloth.errors import MachinesError
 from sloth.model.artifact import Need
 from tests.unit.artifacts.web import redirect, reply, running
@@ -187,13 +187,13 @@ A, B = "a" * 64, "b" * 64
     ],
 )
 def test_ways_in_which_checksums_are_published(text, found):
-    assert published(text, "https://example.com/v1/x.tgz?download=1") == found
+    assert parse_published_checksum(text, "https://example.com/v1/x.tgz?download=1") == found
 
 
 @pytest.mark.parametrize("text", ["", "<html>", f"{B}  y.tgz\n", f"{A}\n{B}\n", A[:63]])
 def test_no_checksum_no_artifact(text):
     with pytest.raises(MachinesError) as caught:
-        published(text, "https://example.com/v1/x.tgz")
+        parse_published_checksum(text, "https://example.com/v1/x.tgz")
     assert caught.value.code == "artifacts/no-checksum"
 
 
@@ -204,7 +204,7 @@ class Registry:
         self.web, self.token = web, token
         self.layer = gzip.compress(b"layer", mtime=0)
         self.config = b'{"os":"linux"}'
-        self.manifest = oci.compact(
+        self.manifest = oci.encode_canonical_json(
             {
                 "schemaVersion": 2,
                 "mediaType": oci.MANIFEST,
@@ -214,7 +214,7 @@ class Registry:
         )
         other = {**self.descriptor(b"arm", oci.MANIFEST), "platform": {"os": "linux", "architecture": "arm64"}}
         ours = {**self.descriptor(self.manifest, oci.MANIFEST), "platform": {"os": "linux", "architecture": "amd64"}}
-        self.index = oci.compact({"schemaVersion": 2, "manifests": [other, ours]})
+        self.index = oci.encode_canonical_json({"schemaVersion": 2, "manifests": [other, ours]})
         self.put("/v2/a/b/manifests/v1", self.index if index else self.manifest)
         self.put(f"/v2/a/b/manifests/sha256:{sha(self.manifest)}", self.manifest)
         self.put(f"/v2/a/b/blobs/sha256:{sha(self.config)}", self.config)
@@ -252,7 +252,7 @@ def plain_http():
 
 def pulled(registry, tmp_path, http, arch="amd64"):
     target = tmp_path / "image.tar"
-    pull(registry.ref, target, http=http, arch=arch)
+    pull_image_archive(registry.ref, target, http=http, arch=arch)
     with tarfile.open(target) as tar:
         return {member.name: tar.extractfile(member).read() for member in tar}
 
@@ -263,7 +263,7 @@ def test_progress_counts_the_image_and_not_its_layers(web, plain_http, store, ev
     for layer in layers:
         registry.put(f"/v2/a/b/blobs/sha256:{sha(layer)}", layer)
     manifest = {**json.loads(registry.manifest), "layers": [registry.descriptor(layer, oci.LAYER) for layer in layers]}
-    registry.put("/v2/a/b/manifests/v1", oci.compact(manifest))
+    registry.put("/v2/a/b/manifests/v1", oci.encode_canonical_json(manifest))
     Upstream(store, events.append, http=plain_http).fetch([Need(name="b", version="v1", kind="image", ref=registry.ref)])
     size = len(registry.config) + sum(map(len, layers))
     assert [(event.done, event.total) for event in events] == [(len(registry.config), size), (size, size)]
@@ -271,7 +271,7 @@ def test_progress_counts_the_image_and_not_its_layers(web, plain_http, store, ev
 
 def test_the_digest_of_a_tag_is_that_of_its_index(web, plain_http):
     registry = Registry(web)
-    assert digest_of(registry.ref, http=plain_http) == f"sha256:{sha(registry.index)}"
+    assert fetch_digest(registry.ref, http=plain_http) == f"sha256:{sha(registry.index)}"
 
 
 @pytest.mark.parametrize("index", [True, False])
@@ -308,7 +308,7 @@ def test_an_artifact_with_files_is_unpacked_and_nothing_outside_of_the_folder(we
             tar.addfile(entry, io.BytesIO(b"x"))
         layer = data.getvalue()
         kind = "application/vnd.cncf.flux.content.v1.tar+gzip"  # fluxcd.io/flux/cheatsheets/oci-artifacts
-        manifest = oci.compact(
+        manifest = oci.encode_canonical_json(
             {
                 "schemaVersion": 2,
                 "mediaType": oci.MANIFEST,
@@ -319,18 +319,18 @@ def test_an_artifact_with_files_is_unpacked_and_nothing_outside_of_the_folder(we
         registry.put("/v2/a/b/manifests/v1", manifest)
         registry.put(f"/v2/a/b/blobs/sha256:{sha(layer)}", layer)
         if ok:
-            pull_folder(registry.ref, tmp_path / "good", http=plain_http)
+            pull_to_directory(registry.ref, tmp_path / "good", http=plain_http)
             assert (tmp_path / "good" / name).read_text() == "x"
         else:
             with pytest.raises(MachinesError):
-                pull_folder(registry.ref, tmp_path / "bad", http=plain_http)
+                pull_to_directory(registry.ref, tmp_path / "bad", http=plain_http)
             assert not (tmp_path / "outside.yaml").exists()
 
 
 def test_two_pulls_give_the_same_archive(web, tmp_path, plain_http):
     registry = Registry(web)
-    pull(registry.ref, tmp_path / "1.tar", http=plain_http, arch="amd64")
-    pull(registry.ref, tmp_path / "2.tar", http=plain_http, arch="amd64")
+    pull_image_archive(registry.ref, tmp_path / "1.tar", http=plain_http, arch="amd64")
+    pull_image_archive(registry.ref, tmp_path / "2.tar", http=plain_http, arch="amd64")
     assert (tmp_path / "1.tar").read_bytes() == (tmp_path / "2.tar").read_bytes()
 
 
@@ -386,10 +386,10 @@ def test_an_image_in_the_store(web, store, events, plain_http):
 @pytest.mark.parametrize("ref", ["kube-proxy", "a/b:1", "registry.k8s.io/x", "registry.k8s.io:443"])
 def test_what_is_no_full_reference(ref):
     with pytest.raises(ValueError, match="HOST/NAME:TAG"):
-        parse(ref)
+        parse_image_reference(ref)
 
 
 def test_references():
-    name = parse("registry.k8s.io/coredns/coredns:v1.2")
+    name = parse_image_reference("registry.k8s.io/coredns/coredns:v1.2")
     assert (name.host, name.repository, name.tag) == ("registry.k8s.io", "coredns/coredns", "v1.2")
-    assert parse("localhost/x:1").host == "localhost"
+    assert parse_image_reference("localhost/x:1").host == "localhost"

@@ -14,14 +14,14 @@ from sloth.config.load import load
 from sloth.errors import ConfigError, SlothError
 from sloth.model.options import Options
 from sloth.model.record import NodeRecord, Record
-from sloth.operations.mirror.actions import make_mirror
+from sloth.operations.mirror.actions import create_mirror
 from sloth.runtime import components
-from sloth.runtime.artifacts import deliver, deliver_versions
-from sloth.runtime.components import choose_components, distribution_needs, restored_components
-from sloth.runtime.kept_version import with_kept_minor
+from sloth.runtime.artifacts import prepare_deliveries, prepare_delivery
+from sloth.runtime.components import choose_components, choose_restore_components, list_distribution_needs
+from sloth.runtime.kept_version import with_current_minor
 from sloth.runtime.run_start import with_offered_minor
-from sloth.runtime.versions import available_versions, choose_version, restored_version
-from sloth.state.record_json import dump, parse
+from sloth.runtime.versions import available_versions, choose_restore_version, choose_version
+from sloth.state.record_json import dump_record, parse_record
 from sloth.versions import data
 from tests.version_data import MINOR, NEWEST, NEXT, OWN, with_release
 
@@ -55,7 +55,7 @@ class Site:
 
     def choose(self, record=None, **fields):
         newest_release._answers.clear()
-        return choose_version(with_kept_minor(self.load(**fields), record), record, self.emit)
+        return choose_version(with_current_minor(self.load(**fields), record), record, self.emit)
 
     def mirror(self, *pins):
         (self.folder / "mirror").mkdir(exist_ok=True)
@@ -72,7 +72,7 @@ def write_pins(path, pins, origin="upstream", **more):
 def running(version, **fields):
     """Read the state of a cluster whose release recorded no components."""
     nodes = {"a-1": NodeRecord(joined=True)}
-    return parse(dump(Record(cluster="shop", schema=1, kubernetes_version=version, nodes=nodes, **fields)))
+    return parse_record(dump_record(Record(cluster="shop", schema=1, kubernetes_version=version, nodes=nodes, **fields)))
 
 
 @pytest.fixture
@@ -103,7 +103,7 @@ def test_only_a_new_cluster_without_a_pin_gets_the_newest_patch(site, internet, 
 
 @pytest.mark.parametrize("body", ["", "<html>", f"v{NEXT}.0", f"{PATCH}-rc.1", f"{PATCH}/../x", '{"data": 1}', f"v{MINOR}.0"])
 def test_a_useless_answer_leaves_the_listed_patch(site, monkeypatch, body):
-    monkeypatch.setattr(newest_release, "_read_quickly", lambda *_: body)
+    monkeypatch.setattr(newest_release, "_read_with_deadline", lambda *_: body)
     assert site.choose() == NEWEST
 
 
@@ -159,11 +159,11 @@ def test_an_upgrade_finds_the_newest_patch_and_an_untested_minor_only_on_request
 def test_mirror_create_pins_the_patch_until_it_is_updated(site, internet):
     site.load()
     options = Options(files=(site.file,), state_dir=site.folder / "data")
-    make_mirror(options, from_source=False, directory=None)
+    create_mirror(options, from_source=False, directory=None)
     assert (site.folder / "cache/mirror/versions.toml").read_bytes() == data.BUNDLED.read_bytes()
     internet.announced = [f"v{MINOR}.41"]
     assert site.choose() == PATCH
-    make_mirror(options, from_source=False, directory=None, update=["kubeadm"])
+    create_mirror(options, from_source=False, directory=None, update=["kubeadm"])
     assert site.choose() == f"v{MINOR}.41"
     assert list(json.loads(site.lock.read_text())["components"]) == [f"v{MINOR}.41"]
 
@@ -172,7 +172,7 @@ def test_mirror_create_pins_the_patch_until_it_is_updated(site, internet):
     ("updated", "adopted"), [("2020-01-02", True), ("2020-01-01", False), ("2999-01-01", False), ("x", False)]
 )
 def test_a_mirrors_newer_data_only_adds(site, monkeypatch, updated, adopted):
-    monkeypatch.setattr(data, "_bundled", lambda: replace(OWN, updated=date(2020, 1, 1)))
+    monkeypatch.setattr(data, "_load_bundled_data", lambda: replace(OWN, updated=date(2020, 1, 1)))
     mirror = site.mirror()
     (site.folder / "mirror/versions.toml").write_text(with_release(f"v{NEXT}.1", updated).replace('pause = "3.', 'pause = "2.'))
     assert site.choose(artifacts=mirror) == NEWEST
@@ -182,7 +182,7 @@ def test_a_mirrors_newer_data_only_adds(site, monkeypatch, updated, adopted):
 
 
 def versions_of(loaded, version, record=None):
-    needs = distribution_needs(loaded.spec, version, choose_components(loaded, version, record))
+    needs = list_distribution_needs(loaded.spec, version, choose_components(loaded, version, record))
     return {need.name: (need.version, need.source_version) for need in needs}
 
 
@@ -228,7 +228,7 @@ def test_a_raised_runtime_outlasts_older_data_upgrades_and_restores(site, monkey
     found = versions_of(loaded, target, record)
     assert found["containerd"][0] == found["runc"][0] == "v9.0.0"
     record = record.with_components(PATCH, choose_components(loaded, PATCH, record, etcd="3.7.99"))
-    assert restored_components(loaded, PATCH, record, found["etcdutl"][0], site.emit)["runc"] == "v9.0.0"
+    assert choose_restore_components(loaded, PATCH, record, found["etcdutl"][0], site.emit)["runc"] == "v9.0.0"
 
 
 @pytest.mark.parametrize(("name", "suffix"), SUFFIXES.items())
@@ -240,7 +240,7 @@ def test_older_data_never_lowers_the_cni_plugins(site, monkeypatch, name, suffix
         text = data.BUNDLED.read_text().replace(f'cni-plugins = "{listed}"', f'cni-plugins = "{offered}"')
         (site.folder / "other.toml").write_text(text)
         record = record.with_components(version, choose_components(loaded, version, record))
-        restored = record.with_components(version, restored_components(loaded, version, record, "3.7.0", site.emit))
+        restored = record.with_components(version, choose_restore_components(loaded, version, record, "3.7.0", site.emit))
         for target, known in ((version, record), (f"v{NEXT}.1{suffix}", record), (version, restored)):
             found = versions_of(loaded, target, known)
             assert {found[need][0] for need in found if need.startswith("cni-")} == {wanted}
@@ -264,29 +264,29 @@ def test_a_lock_that_was_saved_with_a_bom_keeps_its_version(site):
 def test_new_machines_get_the_version_and_etcd_of_the_backup(site):
     lost = Record(cluster="shop")
     for fields, wanted in (({}, "v1.36.3"), ({"version": "1.36"}, "v1.36.3"), ({"version": MINOR}, PATCH)):
-        assert restored_version(site.load(**fields), lost, "v1.36.3", site.emit) == wanted
-    assert restored_version(site.load(), running(NEWEST), "v1.36.3", site.emit) == NEWEST
+        assert choose_restore_version(site.load(**fields), lost, "v1.36.3", site.emit) == wanted
+    assert choose_restore_version(site.load(), running(NEWEST), "v1.36.3", site.emit) == NEWEST
     for etcd, wanted in (("3.6.8", "3.6.8-0"), ("3.7.3", "v3.7.3"), ("3.6.16", "3.6.16-0")):
-        assert wanted in restored_components(site.load(), "v1.36.3", lost, etcd, site.emit).values()
+        assert wanted in choose_restore_components(site.load(), "v1.36.3", lost, etcd, site.emit).values()
 
 
 @pytest.fixture
 def kubeadm(internet, monkeypatch):
     """Serves a script as kubeadm. The real one answers in tests/e2e/long/test_upstream.py."""
-    monkeypatch.setattr(components, "this_machine", lambda: ("linux", "amd64"))
+    monkeypatch.setattr(components, "get_local_platform", lambda: ("linux", "amd64"))
     return lambda script: internet.assets.update(kubeadm=f"#!/bin/sh\n{script}\n".encode())
 
 
 def test_the_kubeadm_of_a_newer_minor_names_its_components_once(site, internet, kubeadm):
     kubeadm(IMAGES.format(etcd="3.99.1-0"))
     loaded = site.load(version=f"{NEXT}.1", artifacts={"source": "upstream"})
-    deliver_versions(loaded, PLAN, site.emit)
+    prepare_deliveries(loaded, PLAN, site.emit)
     assert internet.requests == []
-    (delivery,) = deliver_versions(loaded, UP, site.emit).values()
+    (delivery,) = prepare_deliveries(loaded, UP, site.emit).values()
     found = {artifact.name: artifact.version for artifact in delivery.artifacts}
     assert [found[name] for name in ("etcd", "etcdctl", "coredns", "pause")] == ["3.99.1-0", "v3.99.1", "v1.99.0", "3.99"]
     internet.requests.clear()
-    assert list(deliver_versions(loaded, UP, site.emit).values()) == [delivery]
+    assert list(prepare_deliveries(loaded, UP, site.emit).values()) == [delivery]
     assert internet.requests == []
 
 
@@ -295,14 +295,14 @@ def test_an_upgrade_to_a_newer_minor_keeps_the_named_components_when_it_resumes(
     kubeadm(IMAGES.format(etcd=tag))
     loaded = site.load(artifacts={"source": "upstream"})
     target = f"v{NEXT}.1"
-    before = deliver(loaded, NEWEST, site.emit, fetching=True)
+    before = prepare_delivery(loaded, NEWEST, site.emit, fetching=True)
     record = running(NEWEST).with_components(NEWEST, before.components)
-    after = deliver(loaded, target, site.emit, fetching=True, beside=(NEWEST, target), record=record)
+    after = prepare_delivery(loaded, target, site.emit, fetching=True, beside=(NEWEST, target), record=record)
     found = {artifact.name: artifact.version for artifact in after.artifacts}
     assert (found["etcd"], found["etcdutl"]) == (tag, "v3.8.1")
     record = replace(record, upgrade={"to": target}).with_components(target, after.components)
     internet.requests.clear()
-    assert deliver_versions(loaded, UP, site.emit, record) == {NEWEST: before, target: after}
+    assert prepare_deliveries(loaded, UP, site.emit, record) == {NEWEST: before, target: after}
     assert choose_components(loaded, target, record, etcd="3.8.1") == after.components
     assert internet.requests == []
 
@@ -310,7 +310,7 @@ def test_an_upgrade_to_a_newer_minor_keeps_the_named_components_when_it_resumes(
 @pytest.mark.parametrize("system", ["linux", "darwin"])
 def test_the_listed_etcd_stays_if_kubeadm_names_an_older_one_or_cannot_run(site, kubeadm, monkeypatch, system):
     kubeadm(IMAGES.format(etcd="3.5.0-0"))
-    monkeypatch.setattr(components, "this_machine", lambda: (system, "amd64"))
+    monkeypatch.setattr(components, "get_local_platform", lambda: (system, "amd64"))
     assert choose_components(site.load(), f"v{NEXT}.1", None, site.emit)["etcd"] == OWN.releases["kubeadm"][NEWEST]["etcd"]
     assert any("cannot name" in text for text in site.said) == (system == "darwin")
 
@@ -319,18 +319,18 @@ def test_the_listed_etcd_stays_if_kubeadm_names_an_older_one_or_cannot_run(site,
 def test_a_kubeadm_without_an_answer_ends_the_run(site, kubeadm, script):
     kubeadm(script)
     with pytest.raises(SlothError) as caught:
-        deliver_versions(site.load(version=f"{NEXT}.1"), UP, site.emit)
+        prepare_deliveries(site.load(version=f"{NEXT}.1"), UP, site.emit)
     assert caught.value.code == "artifacts/components-unknown" and not site.lock.exists()
 
 
 def test_an_unreleased_minor_is_named_as_such(site, internet):
     internet.refusals[f"v{NEXT}.1"] = 404
     with pytest.raises(ConfigError, match="has not been released"):
-        deliver_versions(site.load(version=f"{NEXT}.1", artifacts={"source": "upstream"}), UP, site.emit)
+        prepare_deliveries(site.load(version=f"{NEXT}.1", artifacts={"source": "upstream"}), UP, site.emit)
 
 
 def test_a_lock_with_a_component_that_is_no_version_is_refused(site):
     write_pins(site.lock, [("kubeadm", NEWEST)], components={NEWEST: {"etcd": "; id"}})
     with pytest.raises(SlothError) as caught:
-        deliver_versions(site.load(), UP, site.emit)
+        prepare_deliveries(site.load(), UP, site.emit)
     assert caught.value.code == "artifacts/lock-unreadable"

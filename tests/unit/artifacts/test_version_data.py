@@ -10,9 +10,9 @@ from sloth import registry
 from sloth.cli.main import app
 from sloth.errors import ConfigError
 from sloth.model.spec import KubernetesSpec
-from sloth.model.versions import minor_text, numbers
+from sloth.model.versions import format_minor_version, parse_version_numbers
 from sloth.runtime.artifacts import source_dirs
-from sloth.runtime.spec import mirror_spec
+from sloth.runtime.spec import make_default_spec
 from sloth.versions.data import BUNDLED, version_data
 from tests.version_data import MINOR, NEWEST, NEXT, OWN, with_release, without_newest_minor
 
@@ -29,10 +29,10 @@ def file(tmp_path, monkeypatch):
 
 
 def test_every_table_has_the_default_minor():
-    assert KubernetesSpec().version == mirror_spec().spec.kubernetes.version == MINOR
+    assert KubernetesSpec().version == make_default_spec().spec.kubernetes.version == MINOR
     for releases in OWN.releases.values():
-        assert minor_text(next(iter(releases))) == MINOR
-        assert all(OWN.support["kubernetes"][minor_text(version)] for version in releases)
+        assert format_minor_version(next(iter(releases))) == MINOR
+        assert all(OWN.support["kubernetes"][format_minor_version(version)] for version in releases)
 
 
 def test_builds_have_their_folders_and_the_etcd_minor_of_the_release():
@@ -42,8 +42,8 @@ def test_builds_have_their_folders_and_the_etcd_minor_of_the_release():
             assert f" {version}" in (source_dirs(kubeadm) / folder / "go.mod").read_text()
     for version in OWN.source["kubernetes"]:
         etcd = next(need for need in kubeadm.needs(version) if need.name == "etcd")
-        assert etcd.source and numbers(etcd.source_version)[:2] == numbers(etcd.version)[:2]
-        assert numbers(etcd.version) >= (3, 6, 11)
+        assert etcd.source and parse_version_numbers(etcd.source_version)[:2] == parse_version_numbers(etcd.version)[:2]
+        assert parse_version_numbers(etcd.version) >= (3, 6, 11)
     assert all(row["etcd-source"] in OWN.source["etcd"] for row in OWN.unrecorded["kubeadm"].values())
 
 

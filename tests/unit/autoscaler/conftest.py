@@ -7,7 +7,7 @@ import pytest
 from sloth.cluster.up_action import bring_up
 from sloth.engine.stop import Stop
 from sloth.operations.autoscaler import worker
-from sloth.operations.autoscaler.server import serving
+from sloth.operations.autoscaler.server import serve_grpc
 from sloth.operations.autoscaler.stores import Store
 from tests.cli.conftest import envelope, sloth, world  # noqa: F401  fixtures
 from tests.unit.autoscaler.standin import ADDON, StandIn, secret_of
@@ -42,7 +42,7 @@ class Scaled:
         self.stack.close()
         self.worker = worker.Worker(self.make_store(), lambda event: self.said.append(event.title), Stop(worker.VERB))
         self.duty = self.make_duty()
-        self.port = self.stack.enter_context(serving(self.worker, "127.0.0.1:0", self.duty.refresh))
+        self.port = self.stack.enter_context(serve_grpc(self.worker, "127.0.0.1:0", self.duty.refresh))
         self.caller = self.connect(secret_of(self.world.state.load()))
 
     def connect(self, files):

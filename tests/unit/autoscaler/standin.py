@@ -10,14 +10,14 @@ import grpc
 import yaml
 
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.choice import Chosen, facts
-from sloth.catalogue.folder import addon
-from sloth.config.load import from_document
+from sloth.catalogue.choice import SelectedAddon, build_cluster_facts
+from sloth.catalogue.folder import load_addon
+from sloth.config.load import load_recorded_spec
 from sloth.model.artifact import Delivery
 from sloth.model.autoscaling import find_autoscaler_spec
 from sloth.model.spec import AddonSpec
-from sloth.operations.autoscaler.messages import METHODS, SERVICE, message
-from sloth.phases.addons import digest_key
+from sloth.operations.autoscaler.messages import METHODS, SERVICE, get_message_class
+from sloth.phases.addons import get_digest_key
 
 CREATING, DELETING = 2, 3
 # Switched off, so that nodes need no image of cluster-autoscaler.
@@ -25,16 +25,16 @@ ADDON = '{name: autoscaler, enabled: false, values: {address: "127.0.0.1:8086"}}
 
 
 def list_objects(spec, key):
-    made = addon("autoscaler")
+    made = load_addon("autoscaler")
     entry = find_autoscaler_spec(spec) or AddonSpec(name=made.name)
-    chosen = Chosen(addon=made, release=made.releases[0], spec=entry, cluster=facts(spec))
+    chosen = SelectedAddon(addon=made, release=made.releases[0], spec=entry, cluster=build_cluster_facts(spec))
     images = tuple(Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in chosen.needs())
     return chosen.objects(Delivery(artifacts=images), key=key, secrets=True)
 
 
 def secret_of(record):
     """The files that the pod of cluster-autoscaler gets."""
-    objects = list_objects(from_document(record.document).spec, digest_key(record))
+    objects = list_objects(load_recorded_spec(record.document).spec, get_digest_key(record))
     return next(each["stringData"] for each in objects if each["kind"] == "Secret")
 
 
@@ -50,7 +50,7 @@ class StandIn:
         self.nodes = nodes
 
     def call(self, method, **fields):
-        asked, given = map(message, METHODS.get(method, ("OfGroup", "Empty")))
+        asked, given = map(get_message_class, METHODS.get(method, ("OfGroup", "Empty")))
         send = self.channel.unary_unary(f"/{SERVICE}/{method}", asked.SerializeToString, given.FromString)
         return send(asked(**fields), timeout=30)
 

@@ -7,7 +7,7 @@ import pytest
 
 from sloth.errors import CredentialsError
 from sloth.model.secret import Secret
-from sloth.operations.autoscaler.environment import variables
+from sloth.operations.autoscaler.environment import read_variables
 from tests.unit.autoscaler.standin import secret_of
 
 
@@ -63,7 +63,7 @@ def test_serve_refuses_a_used_port_and_wrong_input(scaled, envelope):
 def test_an_env_file_is_text_and_its_errors_show_no_line(tmp_path):
     path = tmp_path / "env"
     path.write_text("# state\nA=s3://b?x=$HOME\n\nexport B='{\"k\": 1}'\n")
-    assert variables(path) == {"A": "s3://b?x=$HOME", "B": '{"k": 1}'}
+    assert read_variables(path) == {"A": "s3://b?x=$HOME", "B": '{"k": 1}'}
     path.write_text("A=1\nhunter2\nB = 2")
     with pytest.raises(CredentialsError, match=r"NAME=VALUE in line 2, 3$"):
-        variables(path)
+        read_variables(path)

@@ -9,16 +9,16 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications.app import render_job
-from sloth.applications.migration import Migrator
+from sloth.applications.app import render_cron_job
+from sloth.applications.migration import JobRunner
 from sloth.catalogue import ingress
-from sloth.cluster.rehearsal import rehearse
+from sloth.cluster.rehearsal import dry_run_up
 from sloth.kube import Client
 from sloth.model.cloud import Found
 from sloth.model.spec import AddonSpec, AutoscaleSpec
 from sloth.model.volume import Volume
 from sloth.operations.autoscaler import phase_annotate
-from sloth.operations.autoscaler.phase_annotate import KEPT, SCALE_DOWN_DISABLED, annotate_nodes
+from sloth.operations.autoscaler.phase_annotate import KEEP_REASON_ANNOTATION, SCALE_DOWN_DISABLED, annotate_nodes
 from sloth.phases import volume_guard
 from sloth.runtime.spec import load
 from sloth.testing.kube import FakeKube
@@ -56,9 +56,9 @@ def test_flags_spare_daemon_sets_and_the_stand_in_knows_them():
 
 def test_migrations_and_scheduled_jobs_are_not_evicted(monkeypatch):
     template, created = {"metadata": {"annotations": {"own": "1"}}, "spec": {}}, []
-    monkeypatch.setattr(Migrator, "await_end", lambda *_: {"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
-    Migrator(SimpleNamespace(create=created.append), 1, print, None).run({"metadata": {}, "spec": {"template": template}})
-    scheduled = render_job("shop-mail", "shop", {}, template, schedule="@daily")["spec"]["jobTemplate"]
+    monkeypatch.setattr(JobRunner, "await_end", lambda *_: {"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
+    JobRunner(SimpleNamespace(create=created.append), 1, print, None).run({"metadata": {}, "spec": {"template": template}})
+    scheduled = render_cron_job("shop-mail", "shop", {}, template, schedule="@daily")["spec"]["jobTemplate"]
     for job in (*created, scheduled):
         annotations = job["spec"]["template"]["metadata"]["annotations"]
         assert annotations == {"own": "1", "cluster-autoscaler.kubernetes.io/safe-to-evict": "false"}
@@ -83,7 +83,12 @@ def test_annotations_follow_their_reasons_and_leave_those_of_users():
             client.patch("pods", name, {"status": {"phase": "Running"}}, "default", subresource="status")
         wanted = {"a": "local volume", "db": "", "user": "local volume"}
         assert (annotate_nodes(wanted, client), annotate_nodes(wanted, client)) == (True, False)
-        assert read() == {"a": {**own, KEPT: "local volume"}, "db": {**own, KEPT: "database"}, "fixed": {}, "user": own}
+        assert read() == {
+            "a": {**own, KEEP_REASON_ANNOTATION: "local volume"},
+            "db": {**own, KEEP_REASON_ANNOTATION: "database"},
+            "fixed": {},
+            "user": own,
+        }
         client.delete("pods", "db", "default", grace=0)
         annotate_nodes(dict.fromkeys(wanted, ""), client)
         assert read() == {"a": {}, "db": {}, "fixed": {}, "user": own}
@@ -103,7 +108,7 @@ def test_survey_finds_volumes_and_protections(clouds, reasons, monkeypatch):  # 
 def test_node_with_the_address_stays_and_no_new_node_takes_its_place(scaled, reasons, monkeypatch, capsys):
     scaled.scale({"work": 1})
     assert scaled.scale(remove=["work-1"]) == ["work-2"]
-    monkeypatch.setattr(ingress, "_list_record_pools", lambda spec: list(spec.pools))  # toys run no ingress controller
+    monkeypatch.setattr(ingress, "_list_dns_record_pools", lambda spec: list(spec.pools))  # toys run no ingress controller
     assert scaled.scale({"work": 1, "batch": 1}) == ["batch-1", "work-2", "work-3"]
     assert scaled.scale(remove=["work-2", "batch-1"]) == ["work-2", "work-3"]
     assert "work-2 is not removed: the sites' DNS records name its address" in capsys.readouterr().err
@@ -125,14 +130,14 @@ def patches(monkeypatch):
         return answer(host, request, world)
 
     monkeypatch.setattr(toy_api, "answered", record_patch)
-    monkeypatch.setattr(ingress, "_list_record_pools", lambda spec: list(spec.pools))  # toys run no ingress controller
+    monkeypatch.setattr(ingress, "_list_dns_record_pools", lambda spec: list(spec.pools))  # toys run no ingress controller
     return seen
 
 
 def test_node_with_the_former_address_stays_when_a_fixed_pool_is_added(scaled, patches, capsys):
     scaled.up("max: 3", "max: 4")
     scaled.world.spec.write_text(scaled.world.spec.read_text().replace(*FIXED_POOL))
-    rehearse(scaled.world.options, load(scaled.world.options))
+    dry_run_up(scaled.world.options, load(scaled.world.options))
     assert not patches and capsys.readouterr().err.count("work-1 stays until you have changed the records") == 1
     scaled.up()
     assert f"annotate node work-1 {SCALE_DOWN_DISABLED}-" in capsys.readouterr().err
@@ -179,7 +184,7 @@ SPOT, EMPTY, SCALED = {"options": {"spot": True}}, *({"autoscale": AutoscaleSpec
 )
 def test_published_address_is_the_most_lasting_and_its_node_is_kept(pools, address, warning):
     made = make_cluster(*pools)
-    assert ingress.ingress_facts(made.spec.addons[0], made) == {"ingress.ip": address}
+    assert ingress.build_ingress_facts(made.spec.addons[0], made) == {"ingress.ip": address}
     node = made.node(ingress.find_address_node(made))
     assert (node.machine.address, node.lease.pool) == (address, ingress.find_address_pool(made.spec).name)
     assert address not in ingress.list_transient_addresses(made)

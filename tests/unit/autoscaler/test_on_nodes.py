@@ -10,21 +10,21 @@ import pytest
 import yaml
 
 from sloth.clouds import public_address
-from sloth.clouds.access import with_node_sources
+from sloth.clouds.access import with_control_plane_sources
 from sloth.config import default_addons
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.contracts import secret_ref
 from sloth.errors import ConfigError, StateError
 from sloth.health import autoscaling
-from sloth.health.report import assess
+from sloth.health.report import assess_health
 from sloth.health.view import View
 from sloth.model.cloud import Catalogue, PriceList, Size
 from sloth.model.facts import Facts
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.operations.autoscaler import on_node, worker
 from sloth.operations.autoscaler.stores import NodeStore
-from sloth.operations.maintain.problems import _make_key
-from sloth.runtime.sync.packing import unpack
+from sloth.operations.maintain.problems import _make_problem_key
+from sloth.runtime.sync.packing import unpack_replica
 from tests.unit.autoscaler.conftest import Scaled
 from tests.unit.autoscaler.standin import list_objects
 from tests.unit.autoscaler.test_clouds import clouds  # noqa: F401  fixture
@@ -56,7 +56,7 @@ TOKEN = "the control-plane nodes get your token or key of hcloud"
 
 @pytest.fixture
 def cloud(clouds, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(default_addons, "scales_on_nodes", lambda _: False)  # toys run no addon
+    monkeypatch.setattr(default_addons, "is_autoscaler_served_on_nodes", lambda _: False)  # toys run no addon
     monkeypatch.setattr(secret_ref, "_supplied", [])
     monkeypatch.setattr(public_address, "ask", lambda _: "203.0.113.9/32")
     monkeypatch.setattr("sloth.cluster.bill.query_prices", lambda *_: PriceList())
@@ -76,7 +76,7 @@ class Server(Scaled):
         return NodeStore(self.world.options, "demo", copies=copies, secrets=folder / "none", folder=folder)
 
     def make_duty(self):
-        return on_node.NodeDuty(self.worker, self.report)
+        return on_node.NodeService(self.worker, self.report)
 
     def nodes(self):
         return {each.name: f"toy://{each.id}" for each in self.world.machines.survey()}
@@ -85,7 +85,7 @@ class Server(Scaled):
         return sorted(name for name in self.nodes() if name.startswith("work"))
 
     def read_copy(self):
-        return unpack((folder_of(self.world.host(self.node)) / "state").read_text().splitlines()[-1], self.node).record
+        return unpack_replica((folder_of(self.world.host(self.node)) / "state").read_text().splitlines()[-1], self.node).record
 
     def scale(self, grow=None, remove=()):
         with self.world.monkeypatch.context() as patch:
@@ -172,10 +172,10 @@ def test_node_without_a_copy_waits(cloud, tmp_path):
 def test_firewall_admits_a_node_that_has_scaled_for_as_long_as_it_stays(servers):
     servers[0].scale({"work": 1})
     record = servers[1].read_copy()
-    spec = from_document(record.document).spec
+    spec = load_recorded_spec(record.document).spec
 
     def admit(spec, record):
-        return set(with_node_sources(spec.access, spec, record, "hcloud").ssh) - set(spec.access.ssh)
+        return set(with_control_plane_sources(spec.access, spec, record, "hcloud").ssh) - set(spec.access.ssh)
 
     assert admit(spec, record) == set(record.node("cp-1").ssh_sources["hcloud"].split()) != set()
     assert not admit(spec, record.with_nodes({"cp-1": {"leaving": True}}))
@@ -196,10 +196,10 @@ def look(server, *, waiting="web/a Unschedulable\nend", **facts):
         kubectl=True,
         addons={"autoscaler": "1"},
         facts={server.node: Facts(values=values)},
-        spec=from_document(record.document).spec,
+        spec=load_recorded_spec(record.document).spec,
         record=record,
     )
-    return [*autoscaling.check_servers(view), *autoscaling.check_growth(view)]
+    return [*autoscaling.check_autoscaler_servers(view), *autoscaling.check_pool_growth(view)]
 
 
 @pytest.mark.parametrize("code", ["cloud/quota", "cloud/capacity"])
@@ -217,13 +217,13 @@ def test_each_obstacle_is_one_problem_while_pods_wait(cloud, servers, code):
         [finding] = look(first)
         assert (finding.code, finding.hint) == ("pool-cannot-grow", f"sloth explain {code}")
         assert "web/a waits for a node: hcloud says no" in finding.summary
-        keys.add(_make_key(finding))
+        keys.add(_make_problem_key(finding))
     assert not look(first, waiting="web/b SchedulingGated\nend")
     cloud.machines.preflight = preflight
     first.scale({"work": 2})
     first.caller.loop()
     [finding] = look(first)
-    assert finding.code == "pool-at-max" and len(keys | {_make_key(finding)}) == 2
+    assert finding.code == "pool-at-max" and len(keys | {_make_problem_key(finding)}) == 2
     assert json.loads(first.report.read_text()) == {}
 
 
@@ -231,7 +231,7 @@ def test_lock_is_an_obstacle_only_if_it_lasts(cloud, servers, monkeypatch):
     for each in servers:
         (cloud.host(each.node).directory / "state.lock").write_text("9999999999 other a colleague\n")
     for patience, expected in ((300.0, []), (0.0, ["sloth explain state/locked"])):
-        monkeypatch.setattr(worker, "PATIENCE", patience)
+        monkeypatch.setattr(worker, "LOCK_GRACE_PERIOD", patience)
         servers[0].scale({"work": 1})
         servers[0].caller.loop()
         assert [finding.hint for finding in look(servers[0]) if finding.code == "pool-cannot-grow"] == expected
@@ -243,7 +243,9 @@ def test_empty_pool_is_asked_for_a_sold_out_size_and_tells_of_an_unknown_one(clo
     assert sloth("up", "--yes").exit_code == 0
     sold_out = Catalogue(locations=frozenset({"fsn1"}), images={}, sizes={"cx23": Size(name="cx23", cpus=2, memory=4096)})
     monkeypatch.setattr("sloth.operations.autoscaler.template.is_offered", lambda *_: False)
-    monkeypatch.setattr(worker, "query_offer", Mock(side_effect=[ConfigError("cloud/denied", "no token", hint="x"), sold_out]))
+    monkeypatch.setattr(
+        worker, "query_catalogue", Mock(side_effect=[ConfigError("cloud/denied", "no token", hint="x"), sold_out])
+    )
     with ExitStack() as stack:
         server = Server(cloud, stack, "cp-1")
         server.scale()
@@ -254,7 +256,7 @@ def test_empty_pool_is_asked_for_a_sold_out_size_and_tells_of_an_unknown_one(clo
 
 def test_pod_tolerates_the_control_plane_and_restarts_for_another_kind_of_node():
     def render(text):
-        objects = list_objects(from_document(yaml.safe_load(text)).spec, "seed")
+        objects = list_objects(load_recorded_spec(yaml.safe_load(text)).spec, "seed")
         return next(each["spec"]["template"] for each in objects if each["kind"] == "Deployment")
 
     assert render(SPEC) == render(SPEC.replace("max: 3", "max: 9")) != render(SPEC.replace("cx23", "cx53"))
@@ -302,17 +304,17 @@ def test_node_has_no_findings_only_while_it_is_being_scaled(cloud, sloth, comman
     cloud.spec.write_text(SPEC)
     assert sloth("up", "--yes").exit_code == 0
     record = cloud.state.load().with_node("work-1", joined=False)
-    record = replace(record, goal=Goal(commands=(command,), add=("work-1",)))
+    record = replace(record, goal=PendingChange(commands=(command,), add=("work-1",)))
     view = View(
         leases=record.leases,
         running=frozenset(record.nodes),
         version=record.kubernetes_version,
         now=record.history.at + saved,
         facts={"cp-1": Facts.parse(f"autoscaler.age={called}")},
-        spec=from_document(record.document).spec,
+        spec=load_recorded_spec(record.document).spec,
         record=record,
     )
-    problems = assess(view).problems
+    problems = assess_health(view).problems
     assert any("work-1" in f"{each.subject} {each.summary}" for each in problems) is not is_excused
     assert any(each.subject == "cp-2" for each in problems)
     assert ("scaling now: work-1" in autoscaling.describe_pools(view)[0]["summary"]) is is_excused

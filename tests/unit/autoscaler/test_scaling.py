@@ -10,10 +10,10 @@ from sloth.certificates.clocks import CLOCK_LIMIT
 from sloth.cluster.change import review, run
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConnectError, MachinesError
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.phases.inspect import Inspect
-from sloth.runtime.artifacts import pinned_images
-from sloth.runtime.recorded_spec import laid_out
+from sloth.runtime.artifacts import read_pinned_images
+from sloth.runtime.recorded_spec import write_recorded_spec
 
 COVERS = ("sloth/cluster/change/review.py", "sloth/cluster/change/run.py", "sloth/runtime/recorded_spec.py")
 
@@ -109,7 +109,7 @@ def test_a_silent_node_is_not_asked_for_its_kubelets_key(scaled, monkeypatch):
         yield from ()
         return cluster
 
-    monkeypatch.setattr("sloth.phases.workers.sign_missing", sign)
+    monkeypatch.setattr("sloth.phases.workers.sign_missing_certificates", sign)
     scaled.world.refused.add("work-1")
     scaled.scale({"work": 1})
     assert asked == ["cp-1", "work-2"]
@@ -176,14 +176,14 @@ def test_it_works_with_the_pins_of_the_last_up(scaled, tmp_path_factory):
 
     read_lock(scaled.world.directory / "sloth.lock").pin_images("hcloud", {"debian-12": "7"})
     scaled.up()
-    loaded = laid_out(scaled.world.state.load(), tmp_path_factory.mktemp("pod"))
-    assert pinned_images(loaded, "hcloud") == {"debian-12": "7"}
+    loaded = write_recorded_spec(scaled.world.state.load(), tmp_path_factory.mktemp("pod"))
+    assert read_pinned_images(loaded, "hcloud") == {"debian-12": "7"}
 
 
 def test_a_machine_that_the_cloud_forgets_to_list_stays_while_its_node_lives(scaled, monkeypatch):
     from sloth.operations.autoscaler import phase_look
 
-    monkeypatch.setattr(phase_look, "vanished_nodes", lambda cluster: ["work-1"])
+    monkeypatch.setattr(phase_look, "list_vanished_nodes", lambda cluster: ["work-1"])
     scaled.scale({"batch": 1})
     assert scaled.scale(remove=["batch-1"]) == ["work-1"]
 
@@ -217,10 +217,12 @@ def test_it_scales_a_protected_cluster_and_leaves_the_goal_of_others(scaled):
     scaled.up("  pools:", "  protect: true\n  pools:")
     state = scaled.world.state
     record = state.load()
-    state.save(replace(record, goal=Goal(commands=("up", "autoscaler serve"), document=record.document, add=("work-1", "cp-2"))))
+    state.save(
+        replace(record, goal=PendingChange(commands=("up", "autoscaler serve"), document=record.document, add=("work-1", "cp-2")))
+    )
     scaled.caller.loop({"work": 1})
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(run, "finish_goal", lambda *_: None)
+        patch.setattr(run, "finish_pending_change", lambda *_: None)
         scaled.worker.step()
     assert scaled.scale(remove=["work-1"]) == ["work-2"]
     assert (state.load().goal.commands, "cp-2" in state.load().goal.add) == (("up",), True)
@@ -244,6 +246,6 @@ def test_a_server_that_signs_the_new_kubelet_has_a_known_clock(scaled, monkeypat
         return cluster
         yield
 
-    monkeypatch.setattr("sloth.phases.workers.sign_missing", sign_missing)
+    monkeypatch.setattr("sloth.phases.workers.sign_missing_certificates", sign_missing)
     scaled.scale({"work": 1})
     assert offsets and all(abs(offset) < CLOCK_LIMIT for offset in offsets)

@@ -3,11 +3,11 @@
 import pytest
 import yaml
 
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 from sloth.errors import ConfigError
-from sloth.model.autoscaling import scales_on_nodes
+from sloth.model.autoscaling import is_autoscaler_served_on_nodes
 from sloth.runtime.sync.spec_effects import list_spec_effects
 
 ADDON = "{name: autoscaler, values: {image: example.com/sloth:1, environment: {file: pod.env}}}"
@@ -69,12 +69,16 @@ def test_switch_alone_brings_the_addon_also_with_auto(entry, is_on_nodes):
     spec = with_defaults(spec_of(text), None)
     # A copy of the state must not make this computer hand over its token unasked.
     assert any("autoscale" in effect.field for effect in list_spec_effects(yaml.safe_load(text))) == is_on_nodes
-    assert [each.enabled for each in spec.addons if each.name == "autoscaler"] == [is_on_nodes] == [scales_on_nodes(spec)]
+    assert (
+        [each.enabled for each in spec.addons if each.name == "autoscaler"]
+        == [is_on_nodes]
+        == [is_autoscaler_served_on_nodes(spec)]
+    )
 
 
 def test_longhorn_beside_autoscaling_is_warned_of():
     spec = with_defaults(spec_of(SWITCH_ONLY.replace("addons: []", "addons: [longhorn]").replace("min: 0", "min: 3")), None)
-    assert any("removing idle nodes" in text for text in addon_warnings(spec, spec.kubernetes.version))
+    assert any("removing idle nodes" in text for text in list_addon_warnings(spec, spec.kubernetes.version))
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ import pytest
 from sloth.errors import ConnectError
 from sloth.kube import Client
 from sloth.model.volume import Volume
-from sloth.operations.autoscaler.phase_keep import readmit
+from sloth.operations.autoscaler.phase_keep import undo_autoscaler_cordon
 from sloth.phases import lost_pods, volume_guard
 from sloth.phases.leave_check import mark_leaving
 from sloth.testing.kube import FakeKube
@@ -32,7 +32,7 @@ def test_node_with_a_volume_stays_while_others_go(stored, capsys):
 def test_node_with_files_that_no_volume_keeps_stays_in_service(scaled, monkeypatch, capsys):
     scaled.scale({"batch": 2})
     pod = lost_pods.LostPod("batch-1", "shop/web", "it has written to /data", refused=True)
-    monkeypatch.setattr(lost_pods, "_list", lambda names, *_: [pod] if "batch-1" in names else [])
+    monkeypatch.setattr(lost_pods, "_find_lost_pods", lambda names, *_: [pod] if "batch-1" in names else [])
     assert scaled.scale(remove=["batch-1", "batch-2"]) == ["batch-1", "work-1"]
     assert "/data" in capsys.readouterr().err.partition("batch-1 is not removed: ")[2]
     assert not scaled.world.state.load().node("batch-1").leaving
@@ -60,7 +60,7 @@ def test_kept_node_takes_pods_again():
     spec = {"unschedulable": True, "taints": [own, {"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]}
     with FakeKube() as fake, Client(fake.connection) as client:
         client.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "batch-1"}, "spec": spec})
-        assert (readmit("batch-1", client), readmit("batch-1", client)) == (True, False)
+        assert (undo_autoscaler_cordon("batch-1", client), undo_autoscaler_cordon("batch-1", client)) == (True, False)
         assert client.get("nodes", "batch-1")["spec"] == {"taints": [own]}
 
 

@@ -10,10 +10,10 @@ from dataclasses import asdict, dataclass
 from functools import cache
 from pathlib import Path
 
-from sloth.backup.keys import make_keys, sign
-from sloth.backup.names import ARCHIVE, MANIFEST, cluster_of, name_of
+from sloth.backup.keys import append_signature, generate_backup_keys
+from sloth.backup.names import ARCHIVE, MANIFEST, build_backup_name, parse_cluster_name
 from sloth.backup.record import Keys
-from sloth.backup.scripts import RUN, Origin, fill, program
+from sloth.backup.scripts import RUN, Origin, program, render_template
 from sloth.backup.timer import OWN
 from sloth.node_setup import state_copy
 from tests.tools import system
@@ -47,7 +47,7 @@ esac
 
 @cache
 def keys() -> Keys:
-    return make_keys("shop")
+    return generate_backup_keys("shop")
 
 
 @dataclass
@@ -115,11 +115,11 @@ def list_opened(place: Path, held: Keys) -> list[str]:
 
 def forge_backup(place: Path, source: str, held: Keys, taken: int) -> str:
     """Store a backup again with another time, as the holder of its key can. Returns the new name."""
-    name = name_of(cluster_of(source), taken)
+    name = build_backup_name(parse_cluster_name(source), taken)
     values = json.loads((place / f"{source}{MANIFEST}").read_bytes().splitlines()[0])
     line = json.dumps({**values, "name": name, "taken": taken}).encode() + b"\n"
     (place / f"{name}{ARCHIVE}").write_bytes((place / f"{source}{ARCHIVE}").read_bytes())
-    (place / f"{name}{MANIFEST}").write_bytes(sign(line, held.signing_key))
+    (place / f"{name}{MANIFEST}").write_bytes(append_signature(line, held.signing_key))
     return name
 
 
@@ -131,4 +131,4 @@ def line_with_volumes(line: bytes, volumes, missing=(), **more) -> bytes:
 
 def pack_command(path, certificate):
     """Return shell text that prints the copy of a folder."""
-    return shlex.join(["sh", "-c", fill("pack_volume.sh"), "sh", path, certificate])
+    return shlex.join(["sh", "-c", render_template("pack_volume.sh"), "sh", path, certificate])

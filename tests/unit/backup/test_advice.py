@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.model.volume import VolumeCopy
-from sloth.model.volume_view import BackupCopy, Disk, Sources, advise
+from sloth.model.volume_view import BackupCopy, Disk, Sources, suggest_recovery_command
 
 COVERS = ("sloth/model/volume_view.py",)
 
@@ -23,4 +23,4 @@ COPY = VolumeCopy(volume="pv", claim="shop/orders", node="work-1", path="/data/p
 def test_an_empty_copy_is_no_advice_for_an_empty_folder(empty, hint, ending):
     backups = [BackupCopy(f"b{age}", replace(COPY, empty=is_empty)) for age, is_empty in enumerate(empty)]
     view = Sources(machines=[COPY.node], disks={COPY.node: Disk(empty=[COPY.path])}, backups=backups).view(COPY.as_volume())
-    assert advise([view]) == hint and view.details.endswith(ending)
+    assert suggest_recovery_command([view]) == hint and view.details.endswith(ending)

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.keys import make_keys, sign
-from sloth.backup.places import FolderPlace
+from sloth.backup.keys import append_signature, generate_backup_keys
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.seen import Seen
 from sloth.backup.wal.batches import Batch, forget_pruned_batches, read_chain
 from sloth.model.volume import VolumeCopy
@@ -23,7 +23,9 @@ BASE = VolumeCopy(
 def write_batch(folder, number, signer=None):
     segment = f"{number // 256:016X}{number % 256:08X}"
     signed = f"log/{segment}-{segment}-{NOW + number}-{'0' * 64}"
-    signature = base64.b64decode(sign(f"sloth-wal {signed}\n".encode(), (signer or keys()).signing_key).splitlines()[1])
+    signature = base64.b64decode(
+        append_signature(f"sloth-wal {signed}\n".encode(), (signer or keys()).signing_key).splitlines()[1]
+    )
     file = folder / f"{signed}-{base64.urlsafe_b64encode(signature).decode().rstrip('=')}.tar.gz.cms"
     file.parent.mkdir(exist_ok=True)
     file.write_text("batch")
@@ -32,7 +34,7 @@ def write_batch(folder, number, signer=None):
 
 def open_place(folder):
     """Open the location as a new command does."""
-    place = FolderPlace(folder)
+    place = DirectoryLocation(folder)
     place.seen = Seen(folder / "seen")
     return place
 
@@ -60,7 +62,7 @@ def test_only_the_group_of_a_new_batch_is_verified_again(read, tmp_path):
 
 def test_earlier_verification_covers_no_other_file_or_key(read, tmp_path):
     read()
-    other = make_keys("shop")
+    other = generate_backup_keys("shop")
     assert read(other)[0] == 0
     sorted((tmp_path / "log").iterdir())[1].unlink()
     write_batch(tmp_path, 253, other)

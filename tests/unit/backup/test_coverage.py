@@ -8,7 +8,7 @@ import pytest
 from sloth.backup.volumes import MAX_GIB
 from sloth.health import backups
 from sloth.health.finding import warning
-from sloth.health.report import assess
+from sloth.health.report import assess_health
 from sloth.health.rules import RULES, Rule
 from sloth.model.spec import BackupHook, BackupVolumesSpec
 from sloth.operations.health.table import _list_backup_problems
@@ -93,7 +93,7 @@ def test_hook_that_names_a_database_is_reported_as_harmless(shop, pattern, codes
     shop.labels = '{"sloth.dev/backup":"postgres"}'
     shop.backup = replace(shop.backup, volumes=BackupVolumesSpec(hooks=(BackupHook(claims=(pattern,), stop=True),)))
     shop.store(0.2)
-    risks = [risk for risk in assess(shop.look()).risks if risk.area == "backup"]
+    risks = [risk for risk in assess_health(shop.look()).risks if risk.area == "backup"]
     assert [risk.code for risk in risks] == codes and not any(risk.endangers_restore for risk in risks)
 
 

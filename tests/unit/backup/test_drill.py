@@ -7,21 +7,21 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.last_drill import last_drill, with_last_drill
-from sloth.backup.places import FolderPlace
-from sloth.backup.state import note_damage
+from sloth.backup.last_drill import get_last_drill, with_last_drill
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.state import record_damage
 from sloth.cluster.claims.request import ClaimResult
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.errors import KubernetesError, StateError, UsageError
 from sloth.model.kept_image import KeptImage
 from sloth.model.record import Record
-from sloth.operations.backup.drill.copy_spec import LEASE_NAMESPACE, copy_document
-from sloth.operations.backup.drill.images import ImageSources, NoImage, name_on_node
+from sloth.operations.backup.drill.copy_spec import LEASE_NAMESPACE, build_drill_spec
+from sloth.operations.backup.drill.images import ImageSources, NoImage, normalize_image_name
 from sloth.operations.backup.drill.phases import StartWorkloads
-from sloth.operations.backup.drill.read_only import ReadOnlyPlace
+from sloth.operations.backup.drill.read_only import ReadOnlyLocation
 from sloth.operations.backup.drill.result import Check, DrillResult
-from sloth.operations.backup.drill.volumes import judge_volumes
-from sloth.operations.backup.drill.workloads import Key, group_pods, judge_workload, name_held_jobs
+from sloth.operations.backup.drill.volumes import check_volumes
+from sloth.operations.backup.drill.workloads import Key, check_workload, group_pods_by_workload, list_held_jobs
 
 COVERS = ("sloth/operations/backup/drill", "sloth/cluster/claims/request.py", "sloth/model/kept_image.py")
 
@@ -53,7 +53,7 @@ def test_copy_is_one_isolated_node_and_knows_nothing_outside(tmp_path, distribut
             {"name": "db", "role": "worker", "count": 40, "labels": {"disk": "fast"}, "taints": ["db:NoSchedule"]},
         ],
     }
-    document = copy_document("drill-0", load_spec(tmp_path, "shop", spec), 4096, tmp_path / "entry.pem")
+    document = build_drill_spec("drill-0", load_spec(tmp_path, "shop", spec), 4096, tmp_path / "entry.pem")
     assert OUTSIDE not in json.dumps(document)
     copy = load_spec(tmp_path, "drill-0", document["spec"]).spec
     [pool] = copy.pools
@@ -64,17 +64,17 @@ def test_copy_is_one_isolated_node_and_knows_nothing_outside(tmp_path, distribut
     assert copy.kubernetes.args["apiServer"] == {"service-node-port-range": "80-32767"}
     for part in ("scheduler", "controllerManager"):
         assert copy.kubernetes.args[part]["leader-elect-resource-namespace"] == LEASE_NAMESPACE
-    assert from_document(document).spec.network.dns_domain == "shop.local"
+    assert load_recorded_spec(document).spec.network.dns_domain == "shop.local"
 
 
 def test_copy_cannot_change_the_place(tmp_path):
     (tmp_path / "file").write_text("data")
-    place = ReadOnlyPlace(FolderPlace(tmp_path))
+    place = ReadOnlyLocation(DirectoryLocation(tmp_path))
     for change in (lambda: place.write("new", b""), lambda: place.store("new", tmp_path / "file"), lambda: place.delete("file")):
         with pytest.raises(StateError) as caught:
             change()
         assert caught.value.code == "backup/drill-read-only"
-    note_damage(place, "shop-20260101T000000Z.tar.gz.cms", "damaged")
+    record_damage(place, "shop-20260101T000000Z.tar.gz.cms", "damaged")
     assert (place.names(), place.read("file")) == (["file"], b"data")
 
 
@@ -138,8 +138,8 @@ UNSCHEDULABLE = [{"type": "PodScheduled", "status": "False", "reason": "Unschedu
     ],
 )
 def test_workload_passes_only_if_it_runs_on_its_data(replicas, pods, state, words):
-    [workload] = group_pods([stateful_set(replicas)], pods, [])
-    check = judge_workload(workload, {}, {"shop/data"}, NOW).check
+    [workload] = group_pods_by_workload([stateful_set(replicas)], pods, [])
+    check = check_workload(workload, {}, {"shop/data"}, NOW).check
     assert (check.state, words in check.detail) == (state, True), check
 
 
@@ -147,10 +147,12 @@ def test_every_workload_that_ran_is_named():
     earlier = [Key("Pod", "shop", "bare"), Key("Cluster", "shop", "operated")]
     job = pod(running(60), owner=("batch/v1", "Job"))
     held = stateful_set(0, **{"sloth.dev/backup-replicas": "1"})
-    checks = [judge_workload(each, {"db:1": "is absent"}, (), NOW).check for each in group_pods([held], [job], earlier)]
+    checks = [
+        check_workload(each, {"db:1": "is absent"}, (), NOW).check for each in group_pods_by_workload([held], [job], earlier)
+    ]
     assert [(check.name, check.state) for check in checks] == [(f"shop/{x}", "not-drilled") for x in ("bare", "db", "operated")]
     assert checks[1].detail == "image db:1 is absent"
-    assert group_pods([stateful_set(0)], [], []) == []
+    assert group_pods_by_workload([stateful_set(0)], [], []) == []
 
 
 def test_workload_that_is_held_back_is_named_gets_no_image_and_never_passes():
@@ -158,8 +160,8 @@ def test_workload_that_is_held_back_is_named_gets_no_image_and_never_passes():
     privileged["spec"]["template"]["spec"]["containers"][0]["securityContext"] = {"privileged": True}
     on_disk["spec"]["volumeClaimTemplates"] = [{"metadata": {"name": "data"}}]
     for item, words in ((privileged, "privileged container main"), (on_disk, "PVC shop/data-db-0")):
-        [workload] = group_pods([item], [pod(running(60))], [], {"shop/data-db-0"})
-        check = judge_workload(workload, {}, (), NOW).check
+        [workload] = group_pods_by_workload([item], [pod(running(60))], [], {"shop/data-db-0"})
+        check = check_workload(workload, {}, (), NOW).check
         assert check.state == "not-drilled" and "held back" in check.detail and words in check.detail
         assert list(StartWorkloads(None, "node", None, (), (), (), 30.0)._supply_images([workload], "amd64")) == []
 
@@ -170,7 +172,7 @@ def test_job_that_is_held_back_is_named():
     nightly = {"kind": "CronJob", "metadata": meta, "spec": {"jobTemplate": {"spec": {"template": template}}}}
     done = {"kind": "Job", "metadata": meta, "spec": {"template": template}}
     done["status"] = {"conditions": [{"type": "Complete", "status": "True"}]}
-    [check] = name_held_jobs([done, nightly], ())
+    [check] = list_held_jobs([done, nightly], ())
     assert (check.kind, check.name, check.state) == ("cronjob", "ops/trim", "not-drilled")
 
 
@@ -203,7 +205,7 @@ MOVED = ClaimResult(claim="shop/data", action="moved", backup="new")
 def test_claim_passes_only_with_its_newest_data(has_copy, source, result, state):
     copies = [SimpleNamespace(id="shop/data", empty=False, in_use=False, mounted=False, log="")] if has_copy else []
     sources = {} if source is None else {"shop/data": source}
-    [check] = judge_volumes(SimpleNamespace(name="new", volumes=copies), sources, [result] if result else [])
+    [check] = check_volumes(SimpleNamespace(name="new", volumes=copies), sources, [result] if result else [])
     assert check.state == state
     assert (source or "") in check.detail
 
@@ -222,12 +224,12 @@ def test_what_is_not_drilled_is_never_passed(states, seconds, outcome):
     drill = DrillResult(SimpleNamespace(name="new", taken=1), volumes=checks, restore_seconds=seconds).to_keep(2, 3.0)
     assert (drill.outcome, drill.volumes_restored) == (outcome, states.count("passed"))
     record = with_last_drill(Record(cluster="shop"), drill)
-    assert last_drill(replace(record, backup={"drilled": {**record.backup["drilled"], "of_a_later_release": 1}})) == drill
+    assert get_last_drill(replace(record, backup={"drilled": {**record.backup["drilled"], "of_a_later_release": 1}})) == drill
 
 
 def test_images_are_named_as_the_kubelet_asks_for_them():
-    assert name_on_node("db") == "docker.io/library/db:latest"
-    assert name_on_node("localhost:5000/db:1@sha256:ab") == "localhost:5000/db@sha256:ab"
+    assert normalize_image_name("db") == "docker.io/library/db:latest"
+    assert normalize_image_name("localhost:5000/db:1@sha256:ab") == "localhost:5000/db@sha256:ab"
 
 
 def test_loaded_image_comes_with_its_parent_and_only_for_its_architecture(tmp_path):

@@ -8,10 +8,10 @@ from time import strptime
 
 import pytest
 
-from sloth.backup.due import GRACE, due_time
+from sloth.backup.due import GRACE_SECONDS, compute_overdue_cutoff
 from sloth.backup.timer import UNITS
 from sloth.health.metrics import DUE_PROBE
-from sloth.model.calendar import calendar
+from sloth.model.calendar import convert_cron_to_calendar
 
 SCHEDULES = [
     "* * * * *",
@@ -29,23 +29,23 @@ MOMENTS = [timegm(strptime(text, "%Y-%m-%d %H:%M")) for text in ("2028-03-01 00:
 
 @pytest.mark.parametrize("schedule", SCHEDULES)
 def test_node_finds_the_same_time(schedule, tmp_path):
-    (tmp_path / "sloth-backup.timer").write_text(f"[Timer]\nOnCalendar={calendar(schedule)}\nPersistent=true\n")
+    (tmp_path / "sloth-backup.timer").write_text(f"[Timer]\nOnCalendar={convert_cron_to_calendar(schedule)}\nPersistent=true\n")
     for now in MOMENTS:
         probe = DUE_PROBE.replace(UNITS, str(tmp_path)).replace("$(date +%s)", str(now))
         done = subprocess.run(["sh", "-c", probe], capture_output=True, text=True, check=True)
-        assert done.stdout == f"backup.due={due_time(schedule, now)}\n"
+        assert done.stdout == f"backup.due={compute_overdue_cutoff(schedule, now)}\n"
 
 
 @pytest.mark.needs("systemd-analyze")
 @pytest.mark.parametrize("schedule", SCHEDULES)
 def test_exactly_two_runs_of_systemd_have_had_their_time(schedule):
     now = MOMENTS[1]
-    due = due_time(schedule, now)
-    words = ["systemd-analyze", "calendar", f"--base-time=@{due - 1}", "--iterations=3", calendar(schedule)]
+    due = compute_overdue_cutoff(schedule, now)
+    words = ["systemd-analyze", "calendar", f"--base-time=@{due - 1}", "--iterations=3", convert_cron_to_calendar(schedule)]
     text = subprocess.run(words, capture_output=True, text=True, check=True, env={**os.environ, "TZ": "UTC"}).stdout
     runs = [timegm(strptime(found, "%Y-%m-%d %H:%M:%S")) for found in re.findall(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d", text)]
-    assert due == runs[0] < runs[1] <= now - GRACE < runs[2]
+    assert due == runs[0] < runs[1] <= now - GRACE_SECONDS < runs[2]
 
 
 def test_schedule_that_never_fires_is_like_none():
-    assert due_time("0 0 30 2 *", MOMENTS[0]) == due_time("", MOMENTS[0]) == MOMENTS[0] - 7 * 86400
+    assert compute_overdue_cutoff("0 0 30 2 *", MOMENTS[0]) == compute_overdue_cutoff("", MOMENTS[0]) == MOMENTS[0] - 7 * 86400

@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.state import Row, StoredCopy
+from sloth.backup.state import Row, StoredVolumeBackup
 from sloth.cluster.claims.copies import Copies
 from sloth.model.volume import VolumeCopy
-from sloth.operations.backup.namespace.earlier import describe_earlier
+from sloth.operations.backup.namespace.earlier import describe_older_backups
 from sloth.operations.backup.namespace.plan import Entry, Plan
 
 COVERS = (
@@ -22,13 +22,13 @@ FULL = {"volume": "pv", "claim": "shop/db", "node": "cp", "path": "/db", "file":
 
 def make_row(name, taken, *changes):
     manifest = SimpleNamespace(name=name, taken=taken)
-    copies = tuple(StoredCopy(manifest=manifest, copy=VolumeCopy(**FULL | change)) for change in changes)
+    copies = tuple(StoredVolumeBackup(manifest=manifest, copy=VolumeCopy(**FULL | change)) for change in changes)
     return Row(name, taken, manifest=manifest, copies=copies)
 
 
 def describe(entries, *changes):
     rows = [make_row("after", 2, *changes), make_row("before", 1, {}, {"claim": "shop-eu/other", "volume": "other"})]
-    return describe_earlier(
+    return describe_older_backups(
         SimpleNamespace(name="shop", manifest=rows[0].manifest), Plan(entries, [], [], []), Copies(None, rows, [])
     )
 

@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.backup.certificate import fingerprint
-from sloth.backup.places import FolderPlace
+from sloth.backup.certificate import compute_fingerprint
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.record import with_keys
-from sloth.backup.retention import keep
+from sloth.backup.retention import select_backups_to_keep
 from sloth.backup.state import Row
 from sloth.backup.wal.batches import Chain, list_batches
 from sloth.backup.wal.pruning import prune_wal, select_wal_bases
@@ -44,7 +44,7 @@ def describe_backup(copy):
     ("bases", "oldest"), [([3, 1], 2), ([20, 10, 3], 9), ([20], 19), ([], 7), (["unread", 1], 30), (["other key"], 30)]
 )
 def test_prune_keeps_the_log_from_the_oldest_backup_that_leads_into_the_last_week(tmp_path, bases, oldest):
-    key = "0" * 8 if "other key" in bases else fingerprint(keys().certificate)[:8]
+    key = "0" * 8 if "other key" in bases else compute_fingerprint(keys().certificate)[:8]
     log = f"shop-20270101T000000Z.volume-wal-{'0' * 12}-{key}"
     (tmp_path / log).mkdir()
     for age in range(31):
@@ -52,7 +52,7 @@ def test_prune_keeps_the_log_from_the_oldest_backup_that_leads_into_the_last_wee
     ages = [age for age in bases if isinstance(age, int)]
     rows = [describe_backup(replace(COPY, log=log, log_after=name_segment(age), log_since=NOW - age * DAY)) for age in ages]
     rows += [Row("unread", 0)] if "unread" in bases else []
-    place = FolderPlace(tmp_path)
+    place = DirectoryLocation(tmp_path)
     prune_wal(place, with_keys(Record(cluster="shop"), keys()), rows, NOW)
     assert sorted((NOW - batch.until) // DAY for batch in list_batches(place, log)) == list(range(oldest + 1))
 
@@ -66,7 +66,7 @@ def test_repeated_pruning_leaves_every_time_of_the_last_week_recoverable(begins_
         copy = replace(COPY, taken=now, log_since=now, log=f"log-{number}" if is_first or not made else made[-1].log)
         made.append(copy)
         history.insert(0, SimpleNamespace(copy=copy, manifest=SimpleNamespace(name=str(now))))
-        kept = keep({each.manifest.name: each.copy.taken for each in history}, [], policy)
+        kept = select_backups_to_keep({each.manifest.name: each.copy.taken for each in history}, [], policy)
         kept |= select_wal_bases(history, kept, policy, now)
         history = [each for each in history if each.manifest.name in kept]
         for copy in (copy for copy in made if copy.taken >= now - 7 * DAY):
@@ -88,16 +88,16 @@ def test_batch_without_a_signed_url_is_an_error(monkeypatch):
     place = SimpleNamespace(head=lambda *_: b"header", presign=lambda *_: None)
     replay = SimpleNamespace(batches=[SimpleNamespace(file="log/batch", size=9, until=NOW)])
     with pytest.raises(KubernetesError, match="signed URL"):
-        list(OpenedWal(place, replay, keys().key).write_inputs("url"))
+        list(OpenedWal(place, replay, keys().key).build_step_inputs("url"))
 
 
 def build_view(monkeypatch, spoken, *, chain=None, age=9000, schedule="@daily", copy=COPY):
     """Describe a cluster with a database whose PersistentVolume has this age."""
     created = datetime.fromtimestamp(NOW - age, UTC).isoformat()
     claim = SimpleNamespace(volume=SimpleNamespace(claim="shop/db", created=created, nodes=("a",)), is_database=True)
-    monkeypatch.setattr(database_logs, "list_claims", lambda *_: {"shop/db": "pv", "shop/files": "other"})
-    monkeypatch.setattr(database_logs, "read_claims", lambda _: [claim])
-    monkeypatch.setattr(database_logs, "installed_schedule", lambda _: (schedule, "s3://a" if schedule else ""))
+    monkeypatch.setattr(database_logs, "list_included_pvcs", lambda *_: {"shop/db": "pv", "shop/files": "other"})
+    monkeypatch.setattr(database_logs, "read_pvcs", lambda _: [claim])
+    monkeypatch.setattr(database_logs, "get_installed_schedule", lambda _: (schedule, "s3://a" if schedule else ""))
     backups = SimpleNamespace(wal_chains={"pv": chain} if chain else {}, rows=[describe_backup(copy)], address="s3://a")
     spec = SimpleNamespace(backup=None)
     return SimpleNamespace(
@@ -118,7 +118,10 @@ def build_view(monkeypatch, spoken, *, chain=None, age=9000, schedule="@daily", 
 )
 def test_database_without_an_archive_for_three_minutes_is_a_warning(monkeypatch, report, settings, warnings, risks):
     view = build_view(monkeypatch, [("leader", f"shop/db {NOW} {report}|")], copy=replace(COPY, log=""), **settings)
-    found = [[each.code for each in rule(view)] for rule in (database_logs.check_logs, database_logs.check_unused_logs)]
+    found = [
+        [each.code for each in rule(view)]
+        for rule in (database_logs.check_wal_archives, database_logs.check_missing_wal_archives)
+    ]
     assert found == [["backup-log-unused"] * warnings, ["backup-log-unused"] * risks]
 
 
@@ -149,9 +152,9 @@ def test_status_trusts_only_a_current_log_that_has_a_base(monkeypatch, age, repo
     spoken = [("leader", f"shop/db {NOW - age} {report}|"), ("former", f"shop/db {NOW - 9000} failed - log 0 - old|")]
     chain = Chain((), NOW - 3000, has_gap=report.endswith("gap"), last=name_segment(1))
     view = build_view(monkeypatch, spoken[:1] if report == "nonsense" else spoken, chain=chain)
-    findings = [*database_logs.check_logs(view), *database_logs.check_unused_logs(view)]
+    findings = [*database_logs.check_wal_archives(view), *database_logs.check_missing_wal_archives(view)]
     assert [finding.code for finding in findings] == [code]
-    assert [each["loss"] for each in database_logs.describe_databases(view)] == [loss]
+    assert [each["loss"] for each in database_logs.describe_database_losses(view)] == [loss]
 
 
 @pytest.mark.parametrize(
@@ -167,5 +170,5 @@ def test_time_in_which_the_node_was_off_is_no_loss(monkeypatch, noticed, has_ssh
     }
     view = build_view(monkeypatch, [])
     view.spoken, view.answered = lambda key: [("leader", facts[key])], lambda _: has_ssh
-    [database], [finding] = database_logs.describe_databases(view), database_logs.check_logs(view)
+    [database], [finding] = database_logs.describe_database_losses(view), database_logs.check_wal_archives(view)
     assert database["loss"] == loss and finding.hint.startswith(command)

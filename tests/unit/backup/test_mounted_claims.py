@@ -7,17 +7,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.disk_notes import with_machines_before
-from sloth.backup.scripts import fill
+from sloth.backup.disk_notes import with_pre_restore_machines
+from sloth.backup.scripts import render_template
 from sloth.cluster.claims import mounted
-from sloth.cluster.claims.copies import Choice
-from sloth.cluster.claims.mounting import Mounter, name_token
-from sloth.cluster.claims.request import ClaimResult, Wanted
+from sloth.cluster.claims.copies import BackupChoice
+from sloth.cluster.claims.mounting import Mounter, restore_token
+from sloth.cluster.claims.request import ClaimResult, RestoreRequest
 from sloth.errors import SlothError, StepError
 from sloth.model.phase import Each
 from sloth.model.step import Result
 from sloth.model.volume import VolumeCopy
-from sloth.operations.backup.mounted_claims import went_with_machines
+from sloth.operations.backup.mounted_claims import is_lost_with_machines
 from sloth.phases.claims.objects import Objects
 from tests.unit.phases import orders
 
@@ -61,13 +61,13 @@ def restore(monkeypatch, errors, *, failing="-", resumed=False):
 
     monkeypatch.setattr(mounted, "put_back", put_back)
     stored = SimpleNamespace(copy=COPY, manifest=SimpleNamespace(name="backup"))
-    copies = SimpleNamespace(use=lambda _, __, work: work(Choice(stored), stored), annotate=lambda *_: {})
+    copies = SimpleNamespace(use=lambda _, __, work: work(BackupChoice(stored), stored), annotate=lambda *_: {})
     copies.over_present_data = lambda: copies
-    held = [{"metadata": {"labels": {"sloth.dev/backup-hold": name_token(CLAIMS)}}}] if resumed else []
+    held = [{"metadata": {"labels": {"sloth.dev/backup-hold": restore_token(CLAIMS)}}}] if resumed else []
     claims = {claim: {"spec": {"volumeName": "pv"}} for claim in CLAIMS}
     objects = Objects(nodes={}, volumes={"pv": volume_of("disks")}, claims=claims, pods=[], workloads=held)
     cluster = orders.cluster("cp-1", joined=("cp-1",))
-    restorer = mounted.MountedClaims(
+    restorer = mounted.MountedClaimRestorer(
         context=None,
         copies=copies,
         cluster=cluster,
@@ -79,7 +79,7 @@ def restore(monkeypatch, errors, *, failing="-", resumed=False):
     restorer._mounter = Mounter(cluster, SimpleNamespace(kubectl=lambda: "kubectl"), "cp-1")
     for claim in CLAIMS:
         try:
-            follow(restorer.restore(Wanted(claim, overwrite=True), None))
+            follow(restorer.restore(RestoreRequest(claim, overwrite=True), None))
         except SlothError as error:
             results.append(ClaimResult(claim=claim, action="failed", error=error))
     follow(restorer.start_workloads(results))
@@ -115,10 +115,10 @@ def test_nothing_is_unpacked_without_stop_and_mount(monkeypatch, step, code):
     [("driver.longhorn.io", "a b", True), ("driver.longhorn.io", "a", False), ("csi.hetzner.cloud", "a b", False)],
 )
 def test_storage_is_lost_only_with_all_machines_that_had_it(driver, new, is_lost):
-    record = with_machines_before(orders.cluster("a", "b", joined=("a", "b")).record, "backup")
+    record = with_pre_restore_machines(orders.cluster("a", "b", joined=("a", "b")).record, "backup")
     for name in new.split():
         record = record.with_node(name, host_keys=("new",))
-    assert went_with_machines(volume_of(driver), [], record) == is_lost
+    assert is_lost_with_machines(volume_of(driver), [], record) == is_lost
 
 
 @pytest.mark.parametrize(("volume", "found"), [("disk", "csi/disk/mount"), ("share", "nfs/share"), ("ended", "")])
@@ -127,6 +127,6 @@ def test_only_a_mounted_folder_is_found(tmp_path, volume, found):
     for end in ("csi/disk/mount", "nfs/share", "csi/ended/mount"):
         os.makedirs(start + end)
     table = f"findmnt() {{ printf '%s\\n' / {start}csi/disk/mount {start}nfs/share; }}\n"
-    words = ["sh", "-c", table + fill("find_mount.sh"), "-", "uid", volume]
+    words = ["sh", "-c", table + render_template("find_mount.sh"), "-", "uid", volume]
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == ((0, f"{start}{found}\n") if found else (1, ""))

@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.backup.scripts import fill
+from sloth.backup.scripts import render_template
 from sloth.model.phase import Each
 from sloth.model.step import Result
 from sloth.operations.backup import mounted_claims
@@ -56,7 +56,7 @@ def open_claim(folder, pods, wanted=""):
     (folder / "nodes").write_text(json.dumps({"items": list(list_nodes())}))
     (folder / "pods").write_text(json.dumps({"items": [make_pod(*each) for each in pods.items()]}))
     (folder / "config").write_text("sandbox = 'pause'\n")
-    program = KUBECTL + fill("mount_claim.sh", KUBECTL="kubectl", CONFIGS="config").replace("PATH=", "PATH=$PATH:")
+    program = KUBECTL + render_template("mount_claim.sh", KUBECTL="kubectl", CONFIGS="config").replace("PATH=", "PATH=$PATH:")
     words = ["env", f"MOUNT_NODES={wanted}", "sh", "-c", program, "mount", "open", "token", "shop/data"]
     return subprocess.run(words, cwd=folder, capture_output=True, text=True, check=False)
 
@@ -126,6 +126,6 @@ def test_restore_warns_of_a_mount_that_lacks_the_data_of_its_copy(tmp_path_facto
         order = next(run)
         while True:
             order = run.send({"cp-1": run_here(order.scripts["cp-1"])} if isinstance(order, Each) else objects)
-    report = RestoreVolumes(Mock(), Mock(), None, 0)._add_mounted(VolumeReport([], [], [], ""), check)
+    report = RestoreVolumes(Mock(), Mock(), None, 0)._add_mounted_claims(VolumeReport([], [], [], ""), check)
     assert (len(report.warnings), len(report.lines)) == ((1, 0) if warns else (0, 1))
     assert [*report.warnings, *report.lines][0].endswith("sloth volumes restore shop/data")

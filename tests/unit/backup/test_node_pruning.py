@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from sloth.backup.manifest import split
-from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, VERIFIED, name_of, volume_file
+from sloth.backup.manifest import split_signature
+from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, VERIFIED, build_backup_name, build_volume_filename
 from sloth.backup.pruning import plan_pruning
-from sloth.backup.retention import DAY, HOUR, policy_of
-from sloth.backup.state import Row, StoredCopy
+from sloth.backup.retention import DAY, HOUR, build_retention_policy
+from sloth.backup.state import Row, StoredVolumeBackup
 from sloth.model.record import Record
 from sloth.model.spec import KeepSpec
 from sloth.model.volume import Base, VolumeCopy
@@ -27,9 +27,11 @@ LAST = KeepSpec(last=1)
 def entry(age, *volumes, **more):
     """A line of the ledger. Each of `volumes` has the fields in which its copy differs from a plain one."""
     taken = NOW - age
-    name = name_of("shop", taken)
+    name = build_backup_name("shop", taken)
     plain = {"volume": "pv", "claim": "a/b", "node": "n", "path": "/p", "size": 100, "sha256": "", "taken": taken}
-    copies = [asdict(VolumeCopy(**{**plain, "file": volume_file(name, at), **each})) for at, each in enumerate(volumes, 1)]
+    copies = [
+        asdict(VolumeCopy(**{**plain, "file": build_volume_filename(name, at), **each})) for at, each in enumerate(volumes, 1)
+    ]
     texts = dict.fromkeys(["node", "distribution", "kubernetes", "etcd", "data_sha256", "files_sha256", "archive_sha256"], "")
     numbers = dict.fromkeys(["compacted", "hash", "keys", "data_size", "archive_size"], 1)
     own = {"schema": 3, "name": name, "cluster": "shop", "taken": taken, "revision": taken, "lineage": "", "sealed_for": ""}
@@ -51,8 +53,8 @@ def plan(ledger, keep=LAST, *, more=(), lost=()):
 
 
 def row_of(line):
-    manifest = split(json.dumps(line).encode() + b"\nsignature").manifest
-    copies = tuple(StoredCopy(manifest=manifest, copy=copy) for copy in manifest.volumes)
+    manifest = split_signature(json.dumps(line).encode() + b"\nsignature").manifest
+    copies = tuple(StoredVolumeBackup(manifest=manifest, copy=copy) for copy in manifest.volumes)
     return Row(manifest.name, manifest.taken, 0, manifest, contents=manifest, copies=copies)
 
 
@@ -71,7 +73,10 @@ def histories(draw):
             else:
                 copy["is_base"] = True
                 bases[volume] = Base(
-                    file=volume_file(name_of("shop", NOW - age), len(copies) + 1), size=copy["size"], sha256="", unpacked=0
+                    file=build_volume_filename(build_backup_name("shop", NOW - age), len(copies) + 1),
+                    size=copy["size"],
+                    sha256="",
+                    unpacked=0,
                 )
             copies.append({**copy, "in_use": draw(st.integers(0, 5)) == 5})
         if draw(st.integers(0, 3)) == 3:
@@ -85,14 +90,18 @@ def histories(draw):
 @given(histories(), st.builds(KeepSpec, **{kind: st.integers(0, 3) for kind in ("last", "hourly", "daily", "weekly")}))
 def test_node_keeps_all_that_prune_keeps(ledger, keep):
     rows = [row_of(line) for line in reversed(ledger)]
-    assert set(plan(ledger, keep)["going"]) <= set(plan_pruning(rows, Record(cluster="shop"), policy_of(keep), NOW).going)
+    assert set(plan(ledger, keep)["going"]) <= set(
+        plan_pruning(rows, Record(cluster="shop"), build_retention_policy(keep), NOW).going
+    )
 
 
 def test_two_months_of_the_default_schedule_leave_what_prune_leaves():
     ledger = [entry(6 * HOUR * run, {}) for run in range(240)]
     keep = KeepSpec(last=4, daily=7, weekly=4)
     going = plan(ledger, keep)["going"]
-    assert sorted(going) == plan_pruning(list(map(row_of, ledger)), Record(cluster="shop"), policy_of(keep), NOW).going
+    assert (
+        sorted(going) == plan_pruning(list(map(row_of, ledger)), Record(cluster="shop"), build_retention_policy(keep), NOW).going
+    )
     assert len(ledger) - len(going) < 15
 
 

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler
 
 import pytest
 
-from sloth.backup.scripts import send_to_s3, service
+from sloth.backup.scripts import render_s3_upload, service
 from sloth.backup.timer import CURL
 from tests.kube.trust.loopback import serving
 from tests.kube.workloads.conftest import eventually
@@ -37,7 +37,7 @@ def sender(folder, *statuses, mode="--stream"):
 
     (folder / "curlrc").write_text('header = "Expect:"\n')
     with serving(Bucket) as url:
-        script = send_to_s3(url).replace(CURL, f"{folder}/curlrc").replace(str(64 << 20), "4")
+        script = render_s3_upload(url).replace(CURL, f"{folder}/curlrc").replace(str(64 << 20), "4")
         with subprocess.Popen(["sh", "-c", script, "send", mode, "copy", folder], stdin=subprocess.PIPE, bufsize=0) as process:
             yield process, methods
 

@@ -6,12 +6,12 @@ from unittest.mock import Mock
 import boto3
 import pytest
 
-from sloth.backup.catalogue import catalogue, choose, find_row, place_of, prepare_sending
-from sloth.backup.names import ARCHIVE, MANIFEST, volume_file
+from sloth.backup.catalogue import catalogue, choose_backup, find_backup, open_backup_location, prepare_node_uploads
+from sloth.backup.names import ARCHIVE, MANIFEST, build_volume_filename
 from sloth.backup.protection import enable_versioning
-from sloth.backup.record import with_scheduled
+from sloth.backup.record import with_installed_schedule
 from sloth.errors import SlothError
-from sloth.operations.backup.drill.read_only import ReadOnlyPlace
+from sloth.operations.backup.drill.read_only import ReadOnlyLocation
 from tests.unit.backup import test_protection
 from tests.unit.backup.test_protection import DAY
 from tests.unit.state.aws_server import BUCKET
@@ -30,8 +30,8 @@ def address(aws):
 def unversioned(shop, address):
     access, secret = {"env": "AWS_ACCESS_KEY_ID"}, {"env": "AWS_SECRET_ACCESS_KEY"}
     shop.backup = replace(shop.backup, to=address, node_access_key=access, node_secret_key=secret)
-    shop.record = with_scheduled(shop.record, shop.backup.schedule, address)
-    shop.place = place_of(shop.options, shop.spec)
+    shop.record = with_installed_schedule(shop.record, shop.backup.schedule, address)
+    shop.place = open_backup_location(shop.options, shop.spec)
     shop.write = shop.place.write
     return shop
 
@@ -43,15 +43,15 @@ def versioned(unversioned):
 
 
 def choose_newest(shop):
-    return choose(place_of(shop.options, shop.spec), "shop", shop.record, "")
+    return choose_backup(open_backup_location(shop.options, shop.spec), "shop", shop.record, "")
 
 
 def read_files(shop, name):
     """Read a backup as a new run of a drill does."""
-    place = ReadOnlyPlace(place_of(shop.options, shop.spec))
-    assert choose(place, "shop", shop.record, name).name == name
+    place = ReadOnlyLocation(open_backup_location(shop.options, shop.spec))
+    assert choose_backup(place, "shop", shop.record, name).name == name
     assert {row.state for row in catalogue(place, "shop", shop.record)} == {"whole"}
-    return {file: b"".join(place.pieces(file)) for file in (name + MANIFEST, name + ARCHIVE, volume_file(name, 1))}
+    return {file: b"".join(place.pieces(file)) for file in (name + MANIFEST, name + ARCHIVE, build_volume_filename(name, 1))}
 
 
 @pytest.mark.parametrize("witness", ["this machine", "the inventory", "nobody", "a lying node"])
@@ -64,7 +64,7 @@ def test_overwritten_backup_is_read_as_it_was_and_reported_until_it_is_copied_ba
         versioned.change_machine()
     versioned.store(0, revision=2, is_sent=witness == "a lying node")
     versioned.write(name + ARCHIVE, b"short")
-    versioned.write(volume_file(name, 1), b"x" * 500)
+    versioned.write(build_volume_filename(name, 1), b"x" * 500)
     for _ in range(2):
         assert "replaced" in versioned.find_codes()
         assert read_files(versioned, name) == originals
@@ -88,7 +88,7 @@ def test_pin_counts_more_than_an_older_version(versioned):
     versioned.store(0)
     versioned.place.may_have_versions = False
     catalogue(versioned.place, "shop", versioned.record)
-    assert choose(place_of(versioned.options, versioned.spec), "shop", versioned.record, name).revision == 1
+    assert choose_backup(open_backup_location(versioned.options, versioned.spec), "shop", versioned.record, name).revision == 1
 
 
 def test_replaced_backup_stays_and_displaces_none(versioned):
@@ -137,7 +137,7 @@ def test_store_without_versions_is_read_without_a_warning(unversioned, aws, monk
 
 def test_open_bucket_is_announced_until_versioning_is_on(unversioned):
     def list_risks():
-        return prepare_sending(unversioned.options, unversioned.spec, unversioned.record, rehearse=False).list_risks()
+        return prepare_node_uploads(unversioned.options, unversioned.spec, unversioned.record, rehearse=False).list_risks()
 
     for _ in range(2):
         assert list_risks()[0].endswith(": sloth backup schedule --enable-versioning")
@@ -149,7 +149,10 @@ def test_refusal_of_the_store_is_an_error_and_a_risk(unversioned, aws):
     aws.faults.append(lambda *_: "refused")
     with pytest.raises(SlothError, match="HTTP 403"):
         enable_versioning(unversioned.place)
-    assert "HTTP 403" in prepare_sending(unversioned.options, unversioned.spec, unversioned.record, rehearse=True).list_risks()[0]
+    assert (
+        "HTTP 403"
+        in prepare_node_uploads(unversioned.options, unversioned.spec, unversioned.record, rehearse=True).list_risks()[0]
+    )
 
 
 def test_folder_has_no_versioning(shop):
@@ -159,7 +162,7 @@ def test_folder_has_no_versioning(shop):
 
 @pytest.mark.parametrize("keep", [{"last": 3}, {"daily": 3}, {"last": 2, "daily": 3, "weekly": 2}])
 def test_flood_of_false_backups_displaces_no_scheduled_one(shop, keep):
-    shop.record = with_scheduled(shop.record, "@daily", shop.place.address)
+    shop.record = with_installed_schedule(shop.record, "@daily", shop.place.address)
     shop.now = shop.now // DAY * DAY - DAY / 2
     shop.apply(**keep)
     genuine = {shop.store(days) for days in range(10)}
@@ -195,7 +198,7 @@ def test_file_in_an_archive_tier_is_unknown_until_it_is_restored(unversioned, aw
 def test_difference_gets_the_original_of_an_overwritten_base(versioned):
     base = versioned.store(1)
     name = versioned.store(0, base=base)
-    versioned.write(volume_file(base, 1), b"short")
-    place = place_of(versioned.options, versioned.spec)
-    row = find_row(place, "shop", versioned.record, name)
-    assert (row.state, row.is_replaced, b"".join(place.pieces(volume_file(base, 1)))) == ("whole", True, bytes(500))
+    versioned.write(build_volume_filename(base, 1), b"short")
+    place = open_backup_location(versioned.options, versioned.spec)
+    row = find_backup(place, "shop", versioned.record, name)
+    assert (row.state, row.is_replaced, b"".join(place.pieces(build_volume_filename(base, 1)))) == ("whole", True, bytes(500))

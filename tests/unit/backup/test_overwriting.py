@@ -5,9 +5,9 @@ from fnmatch import fnmatchcase
 
 import pytest
 
-from sloth.backup.catalogue import policy_for_nodes, upload_settings
-from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, MARK, VERIFIED, volume_file
-from sloth.backup.places import place_at
+from sloth.backup.catalogue import build_node_key_policy, build_upload_settings
+from sloth.backup.names import ARCHIVE, DAMAGED, MANIFEST, MARK, VERIFIED, build_volume_filename
+from sloth.backup.places import open_location
 from sloth.backup.timer import CURL
 from sloth.errors import UsageError
 from sloth.model.spec import BackupSpec, ClusterSpec
@@ -36,7 +36,7 @@ def send(tmp_path, monkeypatch):
     monkeypatch.setenv("NODES", "key-of-the-nodes")
 
     def run(to, content, *words):
-        sending = upload_settings(make_spec(to))
+        sending = build_upload_settings(make_spec(to))
         (tmp_path / "curlrc").write_text(sending.curl.reveal() if sending.curl else "")
         for suffix in (ARCHIVE, MANIFEST):
             (tmp_path / (NAME + suffix)).write_bytes(content)
@@ -51,7 +51,7 @@ def send(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("words", "size"), [([NAME], 9), (["--stream", "copy"], 9), (["--stream", "copy"], PART + 9)])
 def test_existing_file_stays(send, bucket, tmp_path, is_folder, words, size):
     to = f"file://{tmp_path}/place" if is_folder else bucket
-    place = place_at(parse_url(to))
+    place = open_location(parse_url(to))
     place.write(MARK, b"a")
     assert send(to, b"a" * size, *words).returncode == 0
     before = {name: place.version(name) for name in place.names()}
@@ -98,9 +98,9 @@ def test_conflict_is_a_lock_only_at_r2(send, aws, folder, found):
 
 @pytest.mark.parametrize(("query", "effects"), [("region=eu-west-1", ["Allow", "Deny"]), ("endpoint=https://a.test", ["Allow"])])
 def test_policy_covers_what_nodes_send_and_nothing_else(query, effects):
-    statements = policy_for_nodes(make_spec(f"s3://b/deep?{query}"))["Statement"]
+    statements = build_node_key_policy(make_spec(f"s3://b/deep?{query}"))["Statement"]
     assert [statement["Effect"] for statement in statements] == effects
-    sent = [NAME + ARCHIVE, NAME + MANIFEST, volume_file(NAME, 12)]
+    sent = [NAME + ARCHIVE, NAME + MANIFEST, build_volume_filename(NAME, 12)]
     others = [NAME + VERIFIED, NAME + DAMAGED, "shop.inventory", "shop-0.lineage", f"kept-shop-0{ARCHIVE}", f"x{NAME}{MANIFEST}"]
     for statement in statements:
         patterns = statement["Resource"]
@@ -111,4 +111,4 @@ def test_policy_covers_what_nodes_send_and_nothing_else(query, effects):
 
 def test_folder_has_no_policy():
     with pytest.raises(UsageError, match="no S3 bucket"):
-        policy_for_nodes(make_spec("file:///mnt"))
+        build_node_key_policy(make_spec("file:///mnt"))

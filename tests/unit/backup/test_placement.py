@@ -5,17 +5,17 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.model.gone_node import advise_giving_up, advise_replacement
+from sloth.model.gone_node import advise_abandoning_node, advise_replacement
 from sloth.model.volume import HOSTNAME
-from sloth.phases.claims.placement import Placement, Room
-from sloth.phases.claims.users import list_users
+from sloth.phases.claims.placement import DiskSpace, Placement
+from sloth.phases.claims.users import list_claim_consumers
 from tests.cli.volumes.conftest import affinity
 from tests.unit.phases import orders
 
 COVERS = ("sloth/phases/claims/placement.py", "sloth/phases/claims/users.py", "sloth/model/gone_node.py")
 
 CLAIM = "shop/data-db-0"
-ROOMS = {"a": Room(free=900, total=1000), "b": Room(free=500, total=1000)}
+ROOMS = {"a": DiskSpace(free=900, total=1000), "b": DiskSpace(free=500, total=1000)}
 TAINT = {"spec": {"taints": [{"key": "gpu", "effect": "NoSchedule"}]}}
 TERM = {"labelSelector": {"matchLabels": {"app": "db"}}, "topologyKey": HOSTNAME}
 APART = {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [TERM]}}}
@@ -40,7 +40,7 @@ def place(pod=None, node_a=None, homes=None, others=None, rooms=ROOMS, pods=(), 
     spec = {"replicas": 2, "template": template, "volumeClaimTemplates": [{"metadata": {"name": x}} for x in ("data", "log")]}
     database = {"kind": "StatefulSet", "metadata": {"namespace": "shop", "name": "db"}, "spec": spec}
     nodes = {"a": {"metadata": {}, **(node_a or {})}, "b": {"metadata": {"labels": {"disk": "ssd"}}}}
-    users = list_users(pods, [database, {"kind": "Secret"}], [CLAIM])
+    users = list_claim_consumers(pods, [database, {"kind": "Secret"}], [CLAIM])
     return Placement(nodes, users, homes or {}, others or {}).choose(CLAIM, rooms, 100, **how)
 
 
@@ -55,15 +55,15 @@ def place(pod=None, node_a=None, homes=None, others=None, rooms=ROOMS, pods=(), 
         {"homes": {"shop/log-db-0": "b"}},
         {"others": {"shop/log-db-0": affinity("ssd", key="disk")}},
         {"pod": APART, "homes": {"shop/data-db-1": "a", **BUSY_B}},
-        {"rooms": {**ROOMS, "a": Room(free=99, total=100)}, "homes": BUSY_B},
-        {"rooms": {**ROOMS, "a": Room(free=900, total=10_000, reserve=1000)}, "homes": BUSY_B},
+        {"rooms": {**ROOMS, "a": DiskSpace(free=99, total=100)}, "homes": BUSY_B},
+        {"rooms": {**ROOMS, "a": DiskSpace(free=900, total=10_000, reserve=1000)}, "homes": BUSY_B},
         {"rooms": {"b": ROOMS["b"]}},
         {"pod": asking(memory="5Gi"), "node_a": SMALL},
         {"pod": asking("limits", cpu="3"), "node_a": SMALL},
         {"pod": asking(cpu="1"), "node_a": SMALL, "pods": [running("a", asking(cpu="1001m"))]},
         {"pod": {**asking(cpu="1"), "priority": 9}, "node_a": SMALL, "pods": [running("a", asking(cpu="2"))]},
         {"pod": asking(memory="3Gi"), "node_a": SMALL, "homes": {"shop/data-db-1": "a", **BUSY_B}},
-        {"rooms": {**ROOMS, "b": Room(free=500, total=1000, has_folder=True)}},
+        {"rooms": {**ROOMS, "b": DiskSpace(free=500, total=1000, has_folder=True)}},
     ],
 )
 def test_each_obstacle_turns_the_choice_from_the_roomiest_node(case):
@@ -98,7 +98,7 @@ def test_any_node_overrules_the_pod_but_not_the_disk():
     pod = {"nodeSelector": {"disk": "tape"}}
     assert place(pod, any_node=True) == ("a", [f"no pod of PVC {CLAIM} can start on a: statefulset db selects other nodes"])
     with pytest.raises(KubernetesError) as refusal:
-        place(pod, rooms={"a": Room(free=1, total=9)}, any_node=True)
+        place(pod, rooms={"a": DiskSpace(free=1, total=9)}, any_node=True)
     assert refusal.value.code == "volumes/no-room"
 
 
@@ -106,4 +106,4 @@ def test_existing_host_is_never_advised_to_be_recreated():
     machine = orders.cluster("cp-1").record.leases[0]
     host = replace(machine, ordinal=0)
     assert advise_replacement(machine, has_volumes=True) == "sloth up --replace cp-1 --allow-data-loss"
-    assert advise_giving_up(host) == "put another host in its place in the spec, then `sloth up`"
+    assert advise_abandoning_node(host) == "put another host in its place in the spec, then `sloth up`"

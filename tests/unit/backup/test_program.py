@@ -13,13 +13,13 @@ from urllib.parse import unquote
 
 import pytest
 
-from sloth.backup.catalogue import upload_settings
-from sloth.backup.cms import NotSealed, decrypt
-from sloth.backup.keys import check_signature, fingerprint
-from sloth.backup.manifest import split
+from sloth.backup.catalogue import build_upload_settings
+from sloth.backup.cms import DecryptionError, decrypt
+from sloth.backup.keys import check_signature, compute_fingerprint
+from sloth.backup.manifest import split_signature
 from sloth.backup.names import MARK
-from sloth.backup.places import place_at
-from sloth.backup.scripts import Origin, program, send_to_folder, send_to_s3
+from sloth.backup.places import open_location
+from sloth.backup.scripts import Origin, program, render_s3_upload, send_to_folder
 from sloth.backup.timer import CURL
 from sloth.errors import KubernetesError
 from sloth.model.secret import Secret
@@ -61,22 +61,22 @@ def test_it_holds_data_and_keys_and_only_the_records_key_opens_it(site):
     assert f"/{member}" == f"{site.root}/pki/ca.key"
     assert b"very secret" not in (site.spool / f"{name}.tar.gz.cms").read_bytes()
     assert "PRIVATE" not in (site.own / "certificate.pem").read_text()
-    from sloth.backup.keys import make_keys
+    from sloth.backup.keys import generate_backup_keys
 
-    with pytest.raises(NotSealed):
-        archive(site, name, make_keys("shop").key)
+    with pytest.raises(DecryptionError):
+        archive(site, name, generate_backup_keys("shop").key)
 
 
 def test_the_manifest_says_what_is_in_it_and_is_signed(site):
     name = made(site)
-    signed = split((site.spool / f"{name}.json").read_bytes())
+    signed = split_signature((site.spool / f"{name}.json").read_bytes())
     check_signature(signed.line, signed.signature, keys().signing_public, name)
     manifest = signed.manifest
     assert (manifest.name, manifest.cluster, manifest.node, manifest.kubernetes) == (name, "shop", "control-1", "v1.36.3")
     assert manifest.content == {"revision": 42, "hash": 123456, "keys": 9}
     assert manifest.etcd == "3.6.8"
     assert manifest.data_size == 30000
-    assert manifest.sealed_for == fingerprint(keys().certificate)
+    assert manifest.sealed_for == compute_fingerprint(keys().certificate)
     assert manifest.archive_size == (site.spool / f"{name}.tar.gz.cms").stat().st_size
     with pytest.raises(KubernetesError) as caught:
         check_signature(signed.line.replace(b"42", b"43"), signed.signature, keys().signing_public, name)
@@ -90,7 +90,7 @@ def compacts(site, *revisions):
 def test_a_snapshot_amid_a_compaction_is_taken_again(site):
     compacts(site, 11, 20, 20, 20)  # asked before and after each snapshot
     name = made(site)
-    assert split((site.spool / f"{name}.json").read_bytes()).manifest.compacted == 20
+    assert split_signature((site.spool / f"{name}.json").read_bytes()).manifest.compacted == 20
     assert site.data.with_name("data.compacts").read_text() == ""
 
 
@@ -105,14 +105,14 @@ def test_a_changed_archive_does_not_open(site, at):
     path = site.spool / f"{made(site)}.tar.gz.cms"
     data = bytearray(path.read_bytes())
     data[at] ^= 1
-    with pytest.raises(NotSealed):
+    with pytest.raises(DecryptionError):
         b"".join(decrypt(io.BytesIO(bytes(data)), keys().key))
 
 
 @pytest.mark.parametrize("share", [0.0, 0.01, 0.5, 0.99])
 def test_a_cut_archive_does_not_open(site, share):
     data = (site.spool / f"{made(site)}.tar.gz.cms").read_bytes()
-    with pytest.raises(NotSealed):
+    with pytest.raises(DecryptionError):
         b"".join(decrypt(io.BytesIO(data[: int(len(data) * share)]), keys().key))
 
 
@@ -140,13 +140,13 @@ def test_what_openssl_seals_in_one_piece_opens_too(tmp_path):
 @pytest.mark.parametrize("how", ["-aes-256-cbc", "-aes-128-gcm"])
 @pytest.mark.needs("openssl")
 def test_a_weaker_seal_is_refused(tmp_path, how):
-    with pytest.raises(NotSealed):
+    with pytest.raises(DecryptionError):
         b"".join(decrypt(io.BytesIO(sealed(tmp_path, how, b"x")), keys().key))
 
 
 def test_noise_is_not_sealed():
     for data in (b"", b"\x30", b"\x30\x80", b"{}" * 500, b"\x30\x89" + b"\xff" * 20):
-        with pytest.raises(NotSealed):
+        with pytest.raises(DecryptionError):
             b"".join(decrypt(io.BytesIO(data), Secret("unused-key")))
 
 
@@ -248,7 +248,7 @@ def test_a_node_asks_a_bucket_for_uploads_only(tmp_path):
     stub.chmod(0o755)
     for name in ("shop-1.tar.gz.cms", "shop-1.json"):
         (tmp_path / name).write_text("x")
-    (tmp_path / "send").write_text(send_to_s3("https://s3.example.com/b"))
+    (tmp_path / "send").write_text(render_s3_upload("https://s3.example.com/b"))
     path = f"{tmp_path}{os.pathsep}{os.environ['PATH']}"
     subprocess.run(["sh", tmp_path / "send", "shop-1", tmp_path], check=True, env={"PATH": path}, timeout=60)
     words = (tmp_path / "asked").read_text().splitlines()
@@ -302,13 +302,13 @@ def test_nodes_and_this_machine_write_to_the_same_key(tmp_path, monkeypatch, pre
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         to = f"s3://b/{prefix}?region=eu&endpoint=http://127.0.0.1:{server.server_port}"
         spec = ClusterSpec(name="shop", backup=BackupSpec(to=to, access_key={"env": "KEY"}, secret_key={"env": "KEY"}))
-        sending = upload_settings(spec)
+        sending = build_upload_settings(spec)
         (tmp_path / "curlrc").write_text(sending.curl.reveal())
         for name in ("shop-1.tar.gz.cms", "shop-1.json"):
             (tmp_path / name).write_text("x")
         script = sending.program.replace(CURL, str(tmp_path / "curlrc"))
         subprocess.run(["sh", "-c", script, "send", "shop-1", tmp_path], check=True, timeout=60)
-        place_at(parse_url(to), {"access_key_id": "a", "secret_access_key": "b"}).write("shop-1.json", b"x")
+        open_location(parse_url(to), {"access_key_id": "a", "secret_access_key": "b"}).write("shop-1.json", b"x")
         server.shutdown()
     assert keys_written[1:] == [f"/b/{prefix}/shop-1.json"] * 2
 

@@ -12,15 +12,22 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup import recent
-from sloth.backup.agreed_keep import with_former_keep, with_imported_keep
-from sloth.backup.catalogue import choose, find_row, place_of
+from sloth.backup.agreed_keep import with_imported_retention, with_previous_retention
+from sloth.backup.catalogue import choose_backup, find_backup, open_backup_location
 from sloth.backup.inventory import Inventory
-from sloth.backup.keys import fingerprint, sign
+from sloth.backup.keys import append_signature, compute_fingerprint
 from sloth.backup.last_drill import LastDrill, with_last_drill
-from sloth.backup.names import ARCHIVE, MANIFEST, MARK, backups_in, name_of, volume_file
+from sloth.backup.names import ARCHIVE, MANIFEST, MARK, build_backup_name, build_volume_filename, list_complete_backups
 from sloth.backup.pins import digest_manifest
-from sloth.backup.places import FolderPlace
-from sloth.backup.record import Restoring, with_keys, with_last, with_place, with_restoring, with_scheduled
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.record import (
+    UnfinishedRestore,
+    with_backup_location,
+    with_installed_schedule,
+    with_keys,
+    with_last_backup,
+    with_unfinished_restore,
+)
 from sloth.errors import SlothError
 from sloth.health import backups
 from sloth.health.rules import RULES
@@ -31,9 +38,9 @@ from sloth.model.node import Lease
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec
-from sloth.model.volume import PROVISIONED_BY, locate_folder
+from sloth.model.volume import PROVISIONED_BY, build_local_volume_fields
 from sloth.operations.backup import action_prune, prune_unattended
-from sloth.operations.backup.phase_sent import Sent
+from sloth.operations.backup.phase_sent import UploadedBackups
 from tests.screen import run_on_screen
 from tests.unit.backup.material import keys
 
@@ -50,16 +57,16 @@ class Shop:
     def __init__(self, folder, cluster="shop"):
         self.cluster, self.runs_here = cluster, False
         self.files, self.copied = ("-",), False  # it also stands in for the loaded spec
-        self.options, self.place, self.now = Options(state_dir=folder / "data"), FolderPlace(folder / "place"), time.time()
+        self.options, self.place, self.now = Options(state_dir=folder / "data"), DirectoryLocation(folder / "place"), time.time()
         self.place.write(MARK, b"yes")
         # Pruning counts the schedule's runs, so the last one is 11 hours ago at any time of day.
         schedule = time.strftime("%M %H * * *", time.gmtime(self.now - 11 * 3600))
         self.backup = BackupSpec(to=self.place.address, schedule=schedule)
-        self.record = with_scheduled(with_keys(Record(cluster="shop"), keys()), schedule, self.place.address)
+        self.record = with_installed_schedule(with_keys(Record(cluster="shop"), keys()), schedule, self.place.address)
         self.facts = {"backup.result": "success", "backup.timer": "active", "backup.sent": ""}
         self.annotations, self.gap, self.usage = {PROVISIONED_BY: "local-path"}, None, Usage(10**9, 10**9)
         self.silence, self.created = "", ""
-        self.source, self.owners, self.labels = locate_folder("cp", "/db"), "", ""
+        self.source, self.owners, self.labels = build_local_volume_fields("cp", "/db"), "", ""
         self.state = Mock(load=lambda: self.record, save=partial(setattr, self, "record"))
 
     @property
@@ -68,20 +75,20 @@ class Shop:
 
     def store(self, days, *, with_claim=True, volume="pv", key="", revision=1, is_sent=True, unpacked=0, base=""):
         taken = int(self.now - days * DAY)
-        name = name_of(self.cluster, taken)
-        copy = {"volume": volume, "claim": "shop/db", "node": "cp", "path": "/db", "file": volume_file(name, 1)}
-        copy["base"] = {"file": volume_file(base, 1), "size": 500, "sha256": ZEROS, "unpacked": 0} if base else None
+        name = build_backup_name(self.cluster, taken)
+        copy = {"volume": volume, "claim": "shop/db", "node": "cp", "path": "/db", "file": build_volume_filename(name, 1)}
+        copy["base"] = {"file": build_volume_filename(base, 1), "size": 500, "sha256": ZEROS, "unpacked": 0} if base else None
         copies = [{**copy, "size": 500, "sha256": ZEROS, "taken": taken, "unpacked": unpacked}] if with_claim else []
         fields = dict.fromkeys(
             ["node", "distribution", "kubernetes", "etcd", "data_sha256", "files_sha256", "archive_sha256"], ""
         )
         fields |= dict.fromkeys(["schema", "revision", "compacted", "hash", "keys", "data_size"], 1)
         fields |= {"name": name, "cluster": self.cluster, "taken": taken, "archive_size": 500, "volumes": copies}
-        fields |= {"sealed_for": key or fingerprint(keys().certificate), "volume_scope": "spec" if with_claim else ""}
+        fields |= {"sealed_for": key or compute_fingerprint(keys().certificate), "volume_scope": "spec" if with_claim else ""}
         fields |= {"revision": revision, "archive_sha256": ZEROS}
         for file in (name + ARCHIVE, *(each["file"] for each in copies)):
             self.write(file, bytes(500))
-        self.write(name + MANIFEST, sign(json.dumps(fields).encode() + b"\n", keys().signing_key))
+        self.write(name + MANIFEST, append_signature(json.dumps(fields).encode() + b"\n", keys().signing_key))
         digest = digest_manifest(self.place.read(name + MANIFEST))
         self.facts["backup.sent"] += f" {name} {name}:{digest}" if is_sent and not key else ""
         return name
@@ -96,7 +103,7 @@ class Shop:
     def apply(self, **keep):
         self.backup = replace(self.backup, keep=KeepSpec(**keep))
         document = {"spec": {"backup": {"keep": keep}}}
-        self.record = replace(with_former_keep(self.record, document), document=document)
+        self.record = replace(with_previous_retention(self.record, document), document=document)
 
     def look(self):
         volume = {**self.source, "claimRef": {"namespace": "shop", "name": "db"}}
@@ -105,7 +112,7 @@ class Shop:
         facts = {**self.facts, VOLUMES: listing}
         lease = Lease(name="cp", pool="cp", role="control-plane", provider="ssh", mesh_address="", pod_cidr="")
         view = View(leases=[lease], running=frozenset({"cp"}), version="", now=self.now, facts={"cp": Facts(values=facts)})
-        found = recent.read_recent(self.options, self.spec, self.record, ["pv"], backups.list_sent(view))
+        found = recent.read_recent_backups(self.options, self.spec, self.record, ["pv"], backups.list_uploaded_backups(view))
         return replace(view, spec=self.spec, record=self.record, backups=found, export_gap=self.gap, runs_here=self.runs_here)
 
     def find_codes(self):
@@ -123,13 +130,13 @@ class Shop:
 
     def note(self):
         """Do what `backup create` does after it has stored a backup."""
-        Inventory(place_of(self.options, self.spec), self.record, asdict(self.backup.keep)).renew()
+        Inventory(open_backup_location(self.options, self.spec), self.record, asdict(self.backup.keep)).renew()
 
     def change_machine(self):
         shutil.rmtree(self.options.state_dir, ignore_errors=True)
 
     def count(self):
-        return len(backups_in(self.place.names(), self.cluster))
+        return len(list_complete_backups(self.place.names(), self.cluster))
 
 
 @pytest.fixture
@@ -139,8 +146,8 @@ def shop(tmp_path, monkeypatch):
     monkeypatch.setattr(recent.shutil, "disk_usage", lambda _: made.usage)
     for module in (action_prune, prune_unattended):
         monkeypatch.setattr(module, "state_of", lambda *_: made.state)
-        monkeypatch.setattr(module, "ask_for_sent", lambda *_: Sent(made.facts["backup.sent"].split(), made.silence))
-    monkeypatch.setattr(action_prune, "known_spec", lambda _: made)
+        monkeypatch.setattr(module, "ask_for_sent", lambda *_: UploadedBackups(made.facts["backup.sent"].split(), made.silence))
+    monkeypatch.setattr(action_prune, "load_selected_spec", lambda _: made)
     monkeypatch.setattr(action_prune, "find_damage", lambda *_: "")  # tests/cli/backups/test_state.py reads real files
     return made
 
@@ -189,12 +196,12 @@ def test_each_fault_has_its_finding(shop, change, code):
 
 
 def test_place_that_is_away_or_on_this_machine_is_a_warning(shop):
-    shop.record = with_place(shop.record, shop.place.address)
+    shop.record = with_backup_location(shop.record, shop.place.address)
     shop.place.delete(MARK)
     assert shop.find_codes() == {"unreadable"}
-    shop.place = FolderPlace(shop.options.state_dir / "backups" / "shop")
+    shop.place = DirectoryLocation(shop.options.state_dir / "backups" / "shop")
     shop.place.write(MARK, b"yes")
-    shop.backup, shop.record = BackupSpec(), with_scheduled(shop.record, "", "")
+    shop.backup, shop.record = BackupSpec(), with_installed_schedule(shop.record, "", "")
     shop.store(0)
     assert shop.find_codes() == {"only-here"}
 
@@ -283,8 +290,8 @@ def test_backup_for_another_key_does_not_count(shop):
     ours = shop.store(0.5)
     shop.note()
     assert shop.find_codes() == set()
-    assert [row.name for row in recent.read_recent(shop.options, shop.spec, shop.record).rows] == [ours]
-    assert find_row(shop.place, "shop", shop.record, "").name == ours
+    assert [row.name for row in recent.read_recent_backups(shop.options, shop.spec, shop.record).rows] == [ours]
+    assert find_backup(shop.place, "shop", shop.record, "").name == ours
     shop.lose(ours)
     assert shop.find_codes() == {"vanished"}
     shop.store(0.4)
@@ -335,7 +342,7 @@ def test_keep_that_is_not_applied_deletes_nothing_more(shop):
 
 def _lose_the_last(shop):
     name = shop.store(0)
-    shop.record = with_place(with_last(shop.record, name, 1), shop.place.address)
+    shop.record = with_backup_location(with_last_backup(shop.record, name, 1), shop.place.address)
     shop.lose(name)
 
 
@@ -347,9 +354,11 @@ def _lose_the_last(shop):
         lambda shop: shop.lose(shop.store(0)),  # only its node knows of it
         lambda shop: shop.store(1, revision=2, is_sent=False),
         lambda shop: vars(shop).update(silence="cp could not be asked"),
-        lambda shop: vars(shop).update(record=with_imported_keep(shop.record)),
+        lambda shop: vars(shop).update(record=with_imported_retention(shop.record)),
         lambda shop: vars(shop).update(record=replace(shop.record, imported_at=1)),
-        lambda shop: vars(shop).update(record=with_restoring(shop.record, Restoring(name="a", begun=1, node="cp"))),
+        lambda shop: vars(shop).update(
+            record=with_unfinished_restore(shop.record, UnfinishedRestore(name="a", begun=1, node="cp"))
+        ),
         lambda shop: shop.state.lock.configure_mock(
             side_effect=lambda _: vars(shop).update(record=replace(shop.record, revision=9))
         ),
@@ -387,14 +396,14 @@ def test_replacement_that_a_node_has_signed_never_counts(shop, witness):
     original = shop.place.read(name + MANIFEST)
     shop.store(0.3, revision=2, is_sent=False)
     assert shop.find_codes() == {"replaced", "not-whole"}
-    place = place_of(shop.options, shop.spec)
-    assert choose(place, "shop", shop.record, "", certain=True).name == good
-    for refused in (shop.prune, lambda: choose(place, "shop", shop.record, name)):
+    place = open_backup_location(shop.options, shop.spec)
+    assert choose_backup(place, "shop", shop.record, "", certain=True).name == good
+    for refused in (shop.prune, lambda: choose_backup(place, "shop", shop.record, name)):
         with pytest.raises(SlothError, match="was replaced"):
             refused()
     assert good in shop.prune_by_hand().data["kept"]
     shop.place.write(name + MANIFEST, original)
-    assert choose(place_of(shop.options, shop.spec), "shop", shop.record, "").name == name
+    assert choose_backup(open_backup_location(shop.options, shop.spec), "shop", shop.record, "").name == name
 
 
 def test_node_cannot_discredit_a_backup_that_was_seen(shop):
@@ -402,7 +411,7 @@ def test_node_cannot_discredit_a_backup_that_was_seen(shop):
     assert shop.find_codes() == set()
     shop.facts["backup.sent"] = f"{name}:other"
     assert "replaced" in shop.find_codes()
-    assert choose(place_of(shop.options, shop.spec), "shop", shop.record, "").name == name
+    assert choose_backup(open_backup_location(shop.options, shop.spec), "shop", shop.record, "").name == name
 
 
 @pytest.mark.parametrize("file", [ARCHIVE, ".volume-1" + ARCHIVE])
@@ -440,7 +449,7 @@ def test_imported_keep_deletes_nothing_until_it_is_confirmed_or_changed(shop):
     shop.apply(last=1)
     for days in range(1, 5):
         shop.store(days)
-    shop.record = with_imported_keep(shop.record)
+    shop.record = with_imported_retention(shop.record)
     assert "--trust-import" in shop.prune_by_hand(dry_run=True).text
     with pytest.raises(SlothError) as caught:
         shop.prune_by_hand()
@@ -458,7 +467,7 @@ def test_trust_in_an_imported_keep_is_no_consent_to_the_deletions(shop, answers,
     shop.apply(last=1)
     for days in range(1, 5):
         shop.store(days)
-    shop.record = with_imported_keep(shop.record)
+    shop.record = with_imported_retention(shop.record)
     screen = run_on_screen(f"backup prune --state-dir {shop.options.state_dir}", answers)
     assert (len(screen.questions), shop.count()) == (len(answers), left), screen.text
     assert "would delete 3 backups" in "".join(screen.questions[0])

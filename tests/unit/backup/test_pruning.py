@@ -6,10 +6,10 @@ from types import SimpleNamespace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.backup.names import name_of
+from sloth.backup.names import build_backup_name
 from sloth.backup.pruning import plan_pruning
-from sloth.backup.record import Restoring, with_restoring
-from sloth.backup.state import Row, StoredCopy
+from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
+from sloth.backup.state import Row, StoredVolumeBackup
 from sloth.model.record import Record
 from sloth.model.volume import VolumeCopy
 
@@ -24,7 +24,7 @@ def make_rows(backups):
     rows = []
     for age, (fates, problem, scope) in enumerate(backups):
         taken = NOW - age * 40000
-        name = name_of("shop", taken)
+        name = build_backup_name("shop", taken)
         missing = tuple(CLAIMS[volume] for volume, fate in fates.items() if fate == "missing")
         manifest = SimpleNamespace(name=name, taken=taken, revision=taken, archive_sha256="")
         vars(manifest).update(missing_volumes=missing, volume_scope=scope, volume_problems={}, volume_methods={})
@@ -33,7 +33,7 @@ def make_rows(backups):
         for volume, fate in fates.items():
             copy = VolumeCopy(volume=volume, claim=CLAIMS[volume], file=name + volume, in_use=fate == "in use", **rest)
             if fate != "missing":
-                copies.append(StoredCopy(manifest=manifest, copy=copy, problem="cut" if fate == "damaged" else ""))
+                copies.append(StoredVolumeBackup(manifest=manifest, copy=copy, problem="cut" if fate == "damaged" else ""))
         rows.append(Row(name, taken, 0, None if problem else manifest, problem, manifest, tuple(copies)))
     return rows
 
@@ -68,5 +68,5 @@ def test_last_copy_before_a_volume_shrank_stays():
 
 def test_backup_of_an_unfinished_restore_stays():
     rows = make_rows([({}, "", "")] * 3)
-    record = with_restoring(RECORD, Restoring(name=rows[2].name, begun=NOW, node="cp-1"))
+    record = with_unfinished_restore(RECORD, UnfinishedRestore(name=rows[2].name, begun=NOW, node="cp-1"))
     assert plan_pruning(rows, record, {"last": 1}, NOW).going == [rows[1].name]

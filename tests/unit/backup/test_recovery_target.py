@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.backup.wal.moment import parse_moment
+from sloth.backup.wal.moment import parse_recovery_target
 from sloth.errors import UsageError
 
 COVERS = ("sloth/backup/wal/moment.py",)
@@ -16,7 +16,7 @@ NOON = datetime(2026, 1, 31, 12, tzinfo=UTC).timestamp()
     "time", ["T12:00:00Z", " 12:00", " 12:00:00 UTC", "T13:00:00.0+01:00", " 13:00:00+01", " 14:00 +0200", " 12:00:00 +0000 UTC"]
 )
 def test_usual_forms_are_read(time):
-    assert parse_moment(f"2026-01-31{time}") == NOON
+    assert parse_recovery_target(f"2026-01-31{time}") == NOON
 
 
 @pytest.mark.parametrize(
@@ -33,4 +33,4 @@ def test_usual_forms_are_read(time):
 )
 def test_time_that_is_only_partly_understood_is_refused(text):
     with pytest.raises(UsageError, match="--at must be"):
-        parse_moment(text)
+        parse_recovery_target(text)

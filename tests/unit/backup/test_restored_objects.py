@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.kube import Client
-from sloth.operations.backup.namespace.plan import Entry, _find_writers
+from sloth.operations.backup.namespace.plan import Entry, _find_concurrent_writers
 from sloth.testing.kube import FakeKube
 from tests.kube.losses.objects import writer
 from tests.search.objects.test_new_claim import run as create_claim
@@ -31,4 +31,4 @@ def test_replica_set_is_a_second_writer_unless_a_deployment_owns_it(client, owne
         manifest["metadata"]["namespace"] = "default"
         saved = {**manifest, "metadata": {**manifest["metadata"], "ownerReferences": owned_by}}
         entries.append(Entry(saved=saved, manifest=manifest, action="create"))
-    assert bool(_find_writers(client, entries)) == (not owners)
+    assert bool(_find_concurrent_writers(client, entries)) == (not owners)

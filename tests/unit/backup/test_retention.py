@@ -3,8 +3,8 @@
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from sloth.backup.record import dated_in_future
-from sloth.backup.retention import DAY, HOUR, WEEK, keep, later_than_dated
+from sloth.backup.record import find_future_dated
+from sloth.backup.retention import DAY, HOUR, WEEK, find_misordered_backups, select_backups_to_keep
 
 COVERS = ("sloth/model/backup_settings.py",)
 
@@ -26,7 +26,7 @@ def newest(names, taken):
 @example(({"old": 1, "middle": 2, "new": 3}, {"old", "middle"}, {"last": 1}))
 def test_the_newest_and_the_newest_verified_one_always_stay(situation):
     taken, verified, policy = situation
-    kept = keep(taken, verified, policy)
+    kept = select_backups_to_keep(taken, verified, policy)
     assert kept <= set(taken)
     if taken:
         assert newest(taken, taken) in kept
@@ -37,9 +37,9 @@ def test_the_newest_and_the_newest_verified_one_always_stay(situation):
 @given(situations())
 def test_pruning_twice_is_pruning_once(situation):
     taken, verified, policy = situation
-    kept = keep(taken, verified, policy)
+    kept = select_backups_to_keep(taken, verified, policy)
     again = {name: taken[name] for name in kept}
-    assert keep(again, verified & kept, policy) == kept
+    assert select_backups_to_keep(again, verified & kept, policy) == kept
 
 
 @given(situations())
@@ -47,7 +47,7 @@ def test_never_more_than_asked_for(situation):
     taken, verified, policy = situation
     if any(policy.values()):
         assert (
-            len(keep(taken, verified, policy))
+            len(select_backups_to_keep(taken, verified, policy))
             <= max(1, policy["last"]) + 1 + policy["hourly"] + policy["daily"] + policy["weekly"]
         )
 
@@ -57,12 +57,12 @@ def test_a_larger_policy_keeps_no_less(situation, more):
     taken, verified, policy = situation
     if any(policy.values()):
         larger = {**policy, "daily": policy["daily"] + more, "last": policy["last"] + more}
-        assert keep(taken, verified, policy) <= keep(taken, verified, larger)
+        assert select_backups_to_keep(taken, verified, policy) <= select_backups_to_keep(taken, verified, larger)
 
 
 def test_no_policy_keeps_everything():
     taken = {"a": 1, "b": 2, "c": 3}
-    assert keep(taken, (), {"last": 0, "hourly": 0, "daily": 0, "weekly": 0}) == set(taken)
+    assert select_backups_to_keep(taken, (), {"last": 0, "hourly": 0, "daily": 0, "weekly": 0}) == set(taken)
 
 
 def test_one_of_each_hour_day_and_week_the_newest_of_it():
@@ -75,10 +75,14 @@ def test_one_of_each_hour_day_and_week_the_newest_of_it():
         "next-monday": monday + WEEK,
     }
     none = {"last": 0, "hourly": 0, "daily": 0, "weekly": 0}
-    assert keep(taken, (), {**none, "hourly": 2}) == {"next-monday", "sunday-after"}
-    assert keep(taken, (), {**none, "daily": 3}) == {"next-monday", "sunday-after", "monday-late"}
-    assert keep(taken, (), {**none, "weekly": 2}) == {"next-monday", "sunday-after"}
-    assert keep(taken, ("monday-early",), {**none, "last": 2}) == {"next-monday", "sunday-after", "monday-early"}
+    assert select_backups_to_keep(taken, (), {**none, "hourly": 2}) == {"next-monday", "sunday-after"}
+    assert select_backups_to_keep(taken, (), {**none, "daily": 3}) == {"next-monday", "sunday-after", "monday-late"}
+    assert select_backups_to_keep(taken, (), {**none, "weekly": 2}) == {"next-monday", "sunday-after"}
+    assert select_backups_to_keep(taken, ("monday-early",), {**none, "last": 2}) == {
+        "next-monday",
+        "sunday-after",
+        "monday-early",
+    }
 
 
 @given(st.permutations(range(12)))
@@ -87,13 +91,13 @@ def test_only_those_that_stand_out_of_order_are_told(order):
     taken = {str(at): at for at in range(12)}
     revision = {str(at): order[at] for at in range(12)}
     expected = {a for a in taken if any(taken[b] > taken[a] and revision[b] < revision[a] for b in taken)}
-    assert later_than_dated(taken, revision) == expected
+    assert find_misordered_backups(taken, revision) == expected
 
 
 def test_what_lies_ahead_by_more_than_clocks_differ():
-    assert dated_in_future({"old": 0, "now": 1000, "soon": 1300, "never": 5000}, 1000) == {"never"}
+    assert find_future_dated({"old": 0, "now": 1000, "soon": 1300, "never": 5000}, 1000) == {"never"}
 
 
 def test_nothing_stays_for_a_rule_that_the_policy_lacks():
     taken = {str(week): week * WEEK for week in range(5)}
-    assert keep(taken, {"0", "1"}, {"last": 1}) == {"4", "1"}
+    assert select_backups_to_keep(taken, {"0", "1"}, {"last": 1}) == {"4", "1"}

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.model.calendar import calendar
+from sloth.model.calendar import convert_cron_to_calendar
 
 
 @pytest.mark.parametrize(
@@ -26,7 +26,7 @@ from sloth.model.calendar import calendar
     ],
 )
 def test_lines(line, expected):
-    assert calendar(line) == expected
+    assert convert_cron_to_calendar(line) == expected
 
 
 @pytest.mark.parametrize(
@@ -40,7 +40,7 @@ def test_lines(line, expected):
 )  # fmt: skip
 def test_what_is_refused_is_named(line, word):
     with pytest.raises(ValueError, match=word):
-        calendar(line)
+        convert_cron_to_calendar(line)
 
 
 LIMITS = ((0, 59), (0, 23), (1, 28), (1, 12))
@@ -49,14 +49,17 @@ FIELDS = st.tuples(*(st.integers(low, high).map(str) | st.just("*") for low, hig
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="no systemd-analyze here")
 def test_systemd_takes_them():
-    lines = [calendar(line) for line in ("0 */6 * * *", "*/15 1-3 * * 1-5", "30 2 1,15 */3 *", "5 4 * * 0,7", "@monthly")]
+    lines = [
+        convert_cron_to_calendar(line)
+        for line in ("0 */6 * * *", "*/15 1-3 * * 1-5", "30 2 1,15 */3 *", "5 4 * * 0,7", "@monthly")
+    ]
     done = subprocess.run(["systemd-analyze", "calendar", *lines], capture_output=True, text=True, check=False, timeout=30)
     assert done.returncode == 0, done.stderr
 
 
 @given(FIELDS)
 def test_every_plain_line_is_one_moment_or_all(words):
-    text = calendar(" ".join([*words, "*"]))
+    text = convert_cron_to_calendar(" ".join([*words, "*"]))
     date, time, zone = text.split()
     assert zone == "UTC"
     assert time.split(":")[:2] == [word if word == "*" else f"{int(word):02d}" for word in (words[1], words[0])]

@@ -1,4 +1,4 @@
-"""Nodes decide without Python which volumes hold data. Their program must agree with `read_volume` in every state."""
+"""Nodes decide without Python which volumes hold data. Their program must agree with `parse_persistent_volume` in every state."""
 
 import json
 import subprocess
@@ -7,11 +7,11 @@ from itertools import product
 
 import pytest
 
-from sloth.backup.coverage import SCRATCH, is_temporary, read_claim
-from sloth.backup.scripts import fill
-from sloth.backup.selection import LABEL, write_settings
+from sloth.backup.coverage import SCRATCH, is_temporary_claim, read_bound_claim
+from sloth.backup.scripts import render_template
+from sloth.backup.selection import LABEL, render_selection_json
 from sloth.model.spec import BackupHook, BackupVolumesSpec
-from sloth.model.volume import PROVISIONED_BY, locate_folder, read_volume
+from sloth.model.volume import PROVISIONED_BY, build_local_volume_fields, parse_persistent_volume
 from sloth.operations.backup.manual.flags import VolumeFlags
 
 PHASES = (None, "Pending", "Available", "Bound", "Released", "Failed")
@@ -20,7 +20,7 @@ POLICIES = (None, "Retain", "Delete", "Recycle")
 
 def make_volume(name, phase, policy, has_claim, is_deleted):
     meta = {"name": name, "annotations": {PROVISIONED_BY: "local-path"}}
-    spec = locate_folder("work-1", f"/data/{name}")
+    spec = build_local_volume_fields("work-1", f"/data/{name}")
     if policy:
         spec["persistentVolumeReclaimPolicy"] = policy
     if has_claim:
@@ -32,8 +32,8 @@ def make_volume(name, phase, policy, has_claim, is_deleted):
 
 def select(items, wanted, folder):
     settings = folder / "volumes.json"
-    settings.write_text(write_settings(wanted))
-    command = ["jq", "--slurpfile", "settings", settings, fill("select_volumes.jq")]
+    settings.write_text(render_selection_json(wanted))
+    command = ["jq", "--slurpfile", "settings", settings, render_template("select_volumes.jq")]
     done = subprocess.run(command, input=json.dumps({"items": items}), capture_output=True, text=True, check=True)
     return json.loads(done.stdout)
 
@@ -44,14 +44,19 @@ def test_the_nodes_copy_exactly_the_volumes_whose_data_would_be_lost(tmp_path):
     items = [make_volume(f"pv-{number}", *state) for number, state in enumerate(states)]
     groups = select(items, BackupVolumesSpec(), tmp_path)["groups"]
     selected = {(each["volume"], each["id"]) for group in groups for each in group["volumes"]}
-    expected = {(volume.name, volume.id) for volume in map(read_volume, items) if volume}
+    expected = {(volume.name, volume.id) for volume in map(parse_persistent_volume, items) if volume}
     assert selected == expected and 0 < len(expected) < len(items)
 
 
 @pytest.mark.needs("jq")
 @pytest.mark.parametrize("settings", [{}, {"mounted": True}, {"mounted": False}, {"include": ("*", "shop/pv-0", "shop/pv-2")}])
 def test_status_names_exactly_the_claims_that_the_nodes_skip(tmp_path, settings):
-    sources = [{"csi": {"driver": "disks"}}, {"nfs": {"path": "/a"}}, {"hostPath": {"path": "/a"}}, locate_folder("work-1", "/a")]
+    sources = [
+        {"csi": {"driver": "disks"}},
+        {"nfs": {"path": "/a"}},
+        {"hostPath": {"path": "/a"}},
+        build_local_volume_fields("work-1", "/a"),
+    ]
     items = [
         {
             "kind": "PersistentVolume",
@@ -62,7 +67,11 @@ def test_status_names_exactly_the_claims_that_the_nodes_skip(tmp_path, settings)
     ]
     wanted = BackupVolumesSpec(**settings)
     found = select(items, wanted, tmp_path)
-    gaps = {claim.volume.id: claim.explain_gap(wanted) for claim in map(read_claim, items) if claim.is_wanted(wanted)}
+    gaps = {
+        claim.volume.id: claim.explain_why_not_backed_up(wanted)
+        for claim in map(read_bound_claim, items)
+        if claim.is_wanted(wanted)
+    }
     assert set(found["skipped"]) == {claim for claim, gap in gaps.items() if gap}
     assert set(found["copyable"]) == {claim for claim, gap in gaps.items() if not gap}
     assert not found["absent"] and len(gaps) == (8 if wanted.mounted is False else 16)
@@ -77,7 +86,7 @@ def test_status_and_the_nodes_pass_over_the_same_temporary_claims(tmp_path):
     }
     items = [make_volume(name, "Bound", "Delete", has_claim=True, is_deleted=False) for name in claims]
     items += [{"kind": "PersistentVolumeClaim", "metadata": metadata} for metadata in claims.values()]
-    lasting = {f"shop/{metadata['name']}" for metadata in claims.values() if not is_temporary(metadata)}
+    lasting = {f"shop/{metadata['name']}" for metadata in claims.values() if not is_temporary_claim(metadata)}
     assert set(select(items, BackupVolumesSpec(), tmp_path)["copyable"]) == lasting and len(lasting) == 6
 
 

@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl, quote, urlencode, urlsplit
 
 import pytest
 
-from sloth.backup.catalogue import upload_settings
+from sloth.backup.catalogue import build_upload_settings
 from sloth.backup.names import ARCHIVE, MANIFEST
 from sloth.model.spec import BackupSpec, ClusterSpec
 
@@ -84,7 +84,7 @@ def test_it_is_right(server, tmp_path, monkeypatch):
     backup = BackupSpec(
         to=f"s3://bucket/deep/shop?region=eu-west-1&endpoint={url}", access_key={"env": "ID"}, secret_key={"env": "SECRET"}
     )
-    way = upload_settings(ClusterSpec(name="shop", backup=backup))
+    way = build_upload_settings(ClusterSpec(name="shop", backup=backup))
     name = "shop-20261125T172030Z"
     (tmp_path / (name + ARCHIVE)).write_bytes(b"sealed" * 200_000)
     (tmp_path / (name + MANIFEST)).write_bytes(b"manifest\n")
@@ -115,4 +115,4 @@ def test_nodes_get_the_address_that_this_machine_uses(monkeypatch, to, variable,
     monkeypatch.setenv("SECRET", SECRET)
     monkeypatch.setenv("AWS_ENDPOINT_URL_S3", variable)
     backup = BackupSpec(to=to, access_key={"env": "SECRET"}, secret_key={"env": "SECRET"})
-    assert f"\nurl={url}\n" in upload_settings(ClusterSpec(name="shop", backup=backup)).program
+    assert f"\nurl={url}\n" in build_upload_settings(ClusterSpec(name="shop", backup=backup)).program

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.catalogue import upload_settings
-from sloth.backup.names import ARCHIVE, MANIFEST, backups_in
-from sloth.backup.places import BucketPlace, FolderPlace, place_at
+from sloth.backup.catalogue import build_upload_settings
+from sloth.backup.names import ARCHIVE, MANIFEST, list_complete_backups
+from sloth.backup.places import BucketLocation, DirectoryLocation, open_location
 from sloth.backup.timer import CURL
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.model.secret import Reference, Secret
@@ -23,8 +23,8 @@ from tests.unit.state.aws_server import BUCKET, AwsServer
 @pytest.fixture(params=["folder", "bucket"])
 def place(request, tmp_path, aws):
     if request.param == "folder":
-        return place_at(parse_url(f"file://{tmp_path}/backups"))
-    return place_at(parse_url(f"s3://{BUCKET}/shop?endpoint={aws.url}"))
+        return open_location(parse_url(f"file://{tmp_path}/backups"))
+    return open_location(parse_url(f"s3://{BUCKET}/shop?endpoint={aws.url}"))
 
 
 def test_what_is_stored_comes_back(place, tmp_path):
@@ -55,9 +55,9 @@ def test_deleted_is_gone(place):
 
 
 def test_kinds_by_address(aws, tmp_path):
-    assert isinstance(place_at(parse_url(f"file://{tmp_path}")), FolderPlace)
-    place = place_at(parse_url(f"s3://{BUCKET}/a?endpoint={aws.url}"))
-    assert isinstance(place, BucketPlace)
+    assert isinstance(open_location(parse_url(f"file://{tmp_path}")), DirectoryLocation)
+    place = open_location(parse_url(f"s3://{BUCKET}/a?endpoint={aws.url}"))
+    assert isinstance(place, BucketLocation)
     assert place.address == f"s3://{BUCKET}/a"
 
 
@@ -65,12 +65,12 @@ def test_given_credentials_are_used_and_not_those_of_the_environment(aws, monkey
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
     keys = {"access_key_id": "of-the-spec", "secret_access_key": "its-secret-half"}
-    place_at(parse_url(f"s3://{BUCKET}/a?endpoint={aws.url}"), keys).write("x", b"1")
+    open_location(parse_url(f"s3://{BUCKET}/a?endpoint={aws.url}"), keys).write("x", b"1")
     assert "Credential=of-the-spec/" in aws.authorizations[-1]
 
 
 def test_a_full_disk_leaves_no_half_file(tmp_path, monkeypatch):
-    place = FolderPlace(tmp_path / "backups")
+    place = DirectoryLocation(tmp_path / "backups")
     source = tmp_path / "source"
     source.write_bytes(b"x" * 5000)
 
@@ -85,7 +85,7 @@ def test_a_full_disk_leaves_no_half_file(tmp_path, monkeypatch):
 
 
 def test_files_of_a_directory_are_private(tmp_path):
-    place = FolderPlace(tmp_path / "backups")
+    place = DirectoryLocation(tmp_path / "backups")
     source = tmp_path / "source"
     source.write_bytes(b"x")
     place.store("a", source)
@@ -119,7 +119,7 @@ def test_a_node_brings_it_to_a_bucket_by_itself_signed_by_curl(aws: AwsServer, t
     name = "shop-20261125T172030Z"
     (tmp_path / (name + ARCHIVE)).write_bytes(os.urandom(200_000))
     (tmp_path / (name + MANIFEST)).write_bytes(b"manifest\n")
-    way = upload_settings(request)
+    way = build_upload_settings(request)
     assert "odd" not in way.program
     done = sent(way, tmp_path, name)
     assert done.returncode == 0, done.stderr
@@ -130,8 +130,8 @@ def test_a_node_brings_it_to_a_bucket_by_itself_signed_by_curl(aws: AwsServer, t
         f"/{BUCKET}/shop/{name}{ARCHIVE}", f"/{BUCKET}/shop/{name}{MANIFEST}",
     ]  # fmt: skip
     assert all("AWS4-HMAC-SHA256 Credential=node-key-id/" in text for text in aws.authorizations)
-    place = place_at(parse_url(request.backup.to), {"access_key_id": "a", "secret_access_key": "b"})
-    assert backups_in(place.names(), "shop") == [name]
+    place = open_location(parse_url(request.backup.to), {"access_key_id": "a", "secret_access_key": "b"})
+    assert list_complete_backups(place.names(), "shop") == [name]
 
 
 def test_a_bucket_that_refuses_gets_no_manifest(aws, tmp_path, monkeypatch):
@@ -141,7 +141,7 @@ def test_a_bucket_that_refuses_gets_no_manifest(aws, tmp_path, monkeypatch):
         (tmp_path / (name + suffix)).write_bytes(b"x")
     aws.faults.append(lambda method, path: "refused" if path.endswith(ARCHIVE) else None)
     done = sent(
-        upload_settings(spec(to=f"s3://{BUCKET}?endpoint={aws.url}", access_key={"env": "K"}, secret_key={"env": "K"})),
+        build_upload_settings(spec(to=f"s3://{BUCKET}?endpoint={aws.url}", access_key={"env": "K"}, secret_key={"env": "K"})),
         tmp_path,
         name,
     )
@@ -170,13 +170,15 @@ def test_node_uploads_through_its_proxy(tmp_path, monkeypatch, prefix):
     with serving(Proxy) as address:
         (tmp_path / "proxy.env").write_text(f"{prefix}HTTP_PROXY={address}\n{prefix}NO_PROXY=.svc\n")
         network = NetworkSpec(proxy=ProxySpec(url=Reference(address, Secret)))
-        done = sent(upload_settings(replace(plain, network=network)), tmp_path, "shop")
+        done = sent(build_upload_settings(replace(plain, network=network)), tmp_path, "shop")
     assert asked == [f"http://127.0.0.1:1/bucket/shop{suffix}" for suffix in (ARCHIVE, MANIFEST)], done.stderr
 
 
 def test_addresses_of_buckets_at_aws(monkeypatch):
     monkeypatch.setenv("K", "key-of-a-node")
-    way = upload_settings(spec(to="s3://bucket/deep/shop?region=eu-central-1", access_key={"env": "K"}, secret_key={"env": "K"}))
+    way = build_upload_settings(
+        spec(to="s3://bucket/deep/shop?region=eu-central-1", access_key={"env": "K"}, secret_key={"env": "K"})
+    )
     assert "https://s3.eu-central-1.amazonaws.com/bucket/deep/shop" in way.program
     assert way.curl.reveal().splitlines()[0] == 'aws-sigv4 = "aws:amz:eu-central-1:s3"'
 
@@ -191,13 +193,13 @@ def test_addresses_of_buckets_at_aws(monkeypatch):
 )
 def test_places_that_nodes_cannot_reach_are_named(fields, code):
     with pytest.raises(UsageError) as caught:
-        upload_settings(spec(**fields))
+        build_upload_settings(spec(**fields))
     assert caught.value.code == code
 
 
 def test_an_address_that_is_none_is_named():
     with pytest.raises(ConfigError) as caught:
-        upload_settings(spec(to="s3:///nothing"))
+        build_upload_settings(spec(to="s3:///nothing"))
     assert caught.value.code == "backup/place"
 
 
@@ -206,12 +208,12 @@ def test_an_address_that_is_none_is_named():
 def test_node_streams_a_volume_to_a_bucket_in_parts(aws, tmp_path, monkeypatch, size):
     monkeypatch.setenv("KEY", "a-key-of-nodes")
     to = f"s3://{BUCKET}/shop?endpoint={aws.url}"
-    sending = upload_settings(
+    sending = build_upload_settings(
         ClusterSpec(name="shop", backup=BackupSpec(to=to, access_key={"env": "KEY"}, secret_key={"env": "KEY"}))
     )
     (tmp_path / "curlrc").write_text(sending.curl.reveal())
     script = sending.program.replace(CURL, str(tmp_path / "curlrc")).replace(str(64 << 20), str(5 << 20))  # S3's smallest part
     content = os.urandom(size)
     subprocess.run(["sh", "-c", script, "send", "--stream", "copy", tmp_path], input=content, check=True, timeout=120)
-    place = place_at(parse_url(to))
+    place = open_location(parse_url(to))
     assert [b"".join(place.pieces(name)) for name in place.names()] == ([content] if size else [])

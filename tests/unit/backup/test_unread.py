@@ -8,12 +8,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.backup.catalogue import catalogue, choose
-from sloth.backup.keys import sign
+from sloth.backup.catalogue import catalogue, choose_backup
+from sloth.backup.keys import append_signature
 from sloth.backup.names import ARCHIVE, MANIFEST
-from sloth.backup.rotation import list_trusted
-from sloth.backup.unread import explain_unread
-from sloth.cluster.aftermath import restore_lost
+from sloth.backup.rotation import list_trusted_digests
+from sloth.backup.unread import describe_read_failure
+from sloth.cluster.aftermath import restore_lost_volumes
 from sloth.cluster.claims.copies import Copies
 from sloth.errors import StateError
 from sloth.operations.backup import table
@@ -44,7 +44,7 @@ def list_rows(shop):
 
 
 def restore(shop, name=""):
-    return choose(shop.place, "shop", shop.record, name, certain=True).name
+    return choose_backup(shop.place, "shop", shop.record, name, certain=True).name
 
 
 @pytest.mark.parametrize("number", [errno.EACCES, errno.EIO])
@@ -91,7 +91,7 @@ def test_it_puts_only_the_claims_in_doubt_that_it_may_have(shop, failing, suffix
     copied = list_rows(shop)[-1].copies[0].copy.as_volume()
     failing[name + suffix] = errno.EACCES
     context = Mock(options=shop.options, record=shop.record, **{"loaded.spec": shop.spec})
-    after = restore_lost(context, [copied, replace(copied, name="other", claim="shop/cache", path="/cache")])
+    after = restore_lost_volumes(context, [copied, replace(copied, name="other", claim="shop/cache", path="/cache")])
     assert after.restore_command == f"sloth volumes restore {in_doubt}"
 
 
@@ -100,14 +100,14 @@ def test_older_ones_stop_only_the_replacement_of_the_key(shop, failing, capsys):
     newest = shop.store(0.1)
     assert (restore(shop), shop.find_codes()) == (newest, set())
     with pytest.raises(StateError, match="cannot read"):
-        list_trusted(shop.place, shop.record)
-    table.backups({"backups": [row.as_dict(shop.now) for row in list_rows(shop)]}, shop.options)
+        list_trusted_digests(shop.place, shop.record)
+    table.print_backup_list({"backups": [row.as_dict(shop.now) for row in list_rows(shop)]}, shop.options)
     *_, reason, hint = capsys.readouterr().out.splitlines()
     assert "and 1 older: cannot read" in reason and hint.startswith("next: sudo chown")
 
 
 def test_manifest_of_a_newer_sloth(shop):
-    shop.write(shop.store(0.1, is_sent=False) + MANIFEST, sign(b'{"schema": 99}\n', keys().signing_key))
+    shop.write(shop.store(0.1, is_sent=False) + MANIFEST, append_signature(b'{"schema": 99}\n', keys().signing_key))
     assert list_rows(shop)[0].state == "unknown"
     with pytest.raises(StateError, match="a newer sloth"):
         restore(shop)
@@ -116,5 +116,5 @@ def test_manifest_of_a_newer_sloth(shop):
 def test_archived_object_keeps_the_command_that_brings_it_back():
     name = "shop-20270101T000000Z"
     error = StateError("state/archived", "archived", where=f"s3://bucket/{name}{ARCHIVE}", hint="aws s3api restore-object")
-    unread = explain_unread(name + MANIFEST, error)
+    unread = describe_read_failure(name + MANIFEST, error)
     assert (unread.file, unread.hint) == (name + ARCHIVE, error.hint)

@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.catalogue import catalogue, remove, remove_unfinished
-from sloth.backup.keys import sign
-from sloth.backup.manifest import split
-from sloth.backup.names import ARCHIVE, MANIFEST, volume_file
-from sloth.backup.places import FolderPlace
+from sloth.backup.catalogue import catalogue, delete_backups, remove_unfinished
+from sloth.backup.keys import append_signature
+from sloth.backup.manifest import split_signature
+from sloth.backup.names import ARCHIVE, MANIFEST, build_volume_filename
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.record import with_keys
 from sloth.backup.volumes import (
     MAX_GIB,
     KeptVolume,
-    ask_for_users,
-    kept_volumes,
+    list_kept_volumes,
+    list_volume_users_step,
     with_kept_volume,
     without_kept_volume,
 )
@@ -57,7 +57,7 @@ def test_mount_of_a_container_is_found(tmp_path, source, target, used):
     command = ["unshare", "-rm", "sh", "-c", f"mount --bind {source} {target} && echo mounted && exec cat"]
     with subprocess.Popen(command, cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as container:
         assert container.stdout.readline() == b"mounted\n"
-        found = subprocess.check_output(["sh", "-c", ask_for_users(str(tmp_path / "pvc")).run], text=True)
+        found = subprocess.check_output(["sh", "-c", list_volume_users_step(str(tmp_path / "pvc")).run], text=True)
     assert found.split() == [str(container.pid)] * used
 
 
@@ -92,18 +92,18 @@ def test_missing_folder_is_no_empty_copy(tmp_path):
 @pytest.mark.parametrize("change", [{"provisioned": False}, {"path": ""}, {"path": "/"}, {"nodes": ("a", "b")}])
 def test_only_a_provisioners_folder_on_one_node_is_copied(change):
     volume = Volume(name="pvc-1", nodes=("a",), path="/opt/db", provisioned=True)
-    assert volume.can_be_copied and not replace(volume, **change).can_be_copied
+    assert volume.can_be_backed_up and not replace(volume, **change).can_be_backed_up
 
 
 @pytest.fixture
 def backup(tmp_path):
-    site, place = Site(tmp_path / "node"), FolderPlace(tmp_path / "place")
+    site, place = Site(tmp_path / "node"), DirectoryLocation(tmp_path / "place")
     name = site.make().stdout.split()[-1]
-    line = split((site.spool / f"{name}{MANIFEST}").read_bytes()).line
-    copy = replace(COPY, file=volume_file(name, 1))
+    line = split_signature((site.spool / f"{name}{MANIFEST}").read_bytes()).line
+    copy = replace(COPY, file=build_volume_filename(name, 1))
     place.store(name + ARCHIVE, site.spool / f"{name}{ARCHIVE}")
     place.write(copy.file, b"x")
-    place.write(name + MANIFEST, sign(line_with_volumes(line, [copy], ["shop/big"]), keys().signing_key))
+    place.write(name + MANIFEST, append_signature(line_with_volumes(line, [copy], ["shop/big"]), keys().signing_key))
     return place, name, copy
 
 
@@ -113,17 +113,17 @@ def test_signature_covers_the_volumes(backup):
     assert (manifest.volumes, manifest.missing_volumes) == ((copy,), ("shop/big",))
     place.write(name + MANIFEST, place.read(name + MANIFEST).replace(b"/opt/db", b"/etc"))
     assert "was replaced" in catalogue(place, "shop", RECORD)[0].problem
-    assert "no valid signature" in catalogue(FolderPlace(place.folder), "shop", RECORD)[0].problem
+    assert "no valid signature" in catalogue(DirectoryLocation(place.folder), "shop", RECORD)[0].problem
 
 
 def test_volumes_go_with_their_backup_and_those_of_other_clusters_stay(backup):
     place, name, copy = backup
-    cut, foreign = volume_file("shop-20200101T000000Z", 1), volume_file("shop-west-20200101T000000Z", 1)
+    cut, foreign = build_volume_filename("shop-20200101T000000Z", 1), build_volume_filename("shop-west-20200101T000000Z", 1)
     place.write(cut, b"x")
     place.write(foreign, b"x")
     remove_unfinished(place, "shop")
     assert copy.file in place.names() and cut not in place.names()
-    remove(place, name)
+    delete_backups(place, name)
     assert place.names() == [foreign]
 
 
@@ -131,5 +131,5 @@ def test_record_keeps_one_copy_of_a_volume_and_nothing_afterwards():
     kept = KeptVolume(copy=COPY, key=keys().key, place="file:///x")
     again = replace(kept, copy=replace(COPY, file="g"))
     record = with_kept_volume(with_kept_volume(RECORD, kept), again)
-    assert kept_volumes(record) == [again]
+    assert list_kept_volumes(record) == [again]
     assert without_kept_volume(record, "pvc-1") == RECORD

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.certificates.rotation import STAGES, Authority, parse
+from sloth.certificates.rotation import STAGES, Authority, parse_rotation
 from sloth.errors import KubernetesError, StateError, StepError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say, UpdateRecord
@@ -134,8 +134,8 @@ def test_the_record_has_a_stage_and_the_new_keys_before_a_node_takes_it():
     ]
     assert kinds.index("keep") < kinds.index("work")
     keeps = [order.change(start().record).authorities for order in player.of(UpdateRecord)]
-    assert [parse(each).stage if each else None for each in keeps] == [*STAGES, None]
-    first = parse(keeps[0])
+    assert [parse_rotation(each).stage if each else None for each in keeps] == [*STAGES, None]
+    first = parse_rotation(keeps[0])
     assert first.id == "20260102T030405Z"
     assert first.authorities["kubernetes"] == Authority(
         old="OLD KUBERNETES\n", new="NEW kubernetes 2026-01-02 1\n", key=Secret("k", known=False)
@@ -145,7 +145,7 @@ def test_the_record_has_a_stage_and_the_new_keys_before_a_node_takes_it():
 def test_where_old_ones_sign_too_their_keys_are_read_and_the_new_ones_are_made_of_both():
     player = Nodes(Crossing())
     player.play(phase(player.able), start())
-    first = parse(player.of(UpdateRecord)[0].change(start().record).authorities).authorities["etcd"]
+    first = parse_rotation(player.of(UpdateRecord)[0].change(start().record).authorities).authorities["etcd"]
     assert first.old == "CROSSED\nwhat cat /pki/etcd/ca.crt says\n"
     assert first.new == "NEW etcd 20260102T030405Z\n", "two on one day have names of their own"
     assert first.key.reveal() == "below what awk '{print} /-----END/ {exit}' /pki/etcd/ca.key says"
@@ -167,7 +167,7 @@ def test_cut_off_anywhere_the_next_run_goes_on_and_does_nothing_twice(stage, nod
     with pytest.raises(StepError):
         player.play(phase(able), start())
     record = player.record
-    assert parse(record.authorities).stage == stage
+    assert parse_rotation(record.authorities).stage == stage
     before = list(player.history)
     again = Nodes(able)
     end = again.play(phase(able), replace(start(), record=record))
@@ -217,7 +217,7 @@ def export_during_trust():
     player = Nodes(Able(), breaks=[("cp-1", "trust")])
     with pytest.raises(StepError):
         player.play(phase(player.able), start())
-    return replace(start(), record=player.record), parse(player.record.authorities)
+    return replace(start(), record=player.record), parse_rotation(player.record.authorities)
 
 
 @pytest.mark.parametrize(("able", "reached"), [(Able, "leaves"), (Able, "drop"), (Crossing, "trust"), (Crossing, "drop")])
@@ -239,4 +239,4 @@ def test_an_export_does_not_bring_back_authorities_that_a_later_rotation_has_rep
     player.signers = ["LATER\n"] * 4
     with pytest.raises(StepError):
         player.play(phase(player.able), exported)
-    assert parse(player.record.authorities).authorities["kubernetes"].old == "LATER\n"
+    assert parse_rotation(player.record.authorities).authorities["kubernetes"].old == "LATER\n"

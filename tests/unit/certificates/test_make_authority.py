@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, load_pem_priv
 from cryptography.x509.oid import NameOID
 
 from sloth.model.secret import Secret
-from sloth.operations.certificates.authority import YEARS, cross_sign, make_authority
+from sloth.operations.certificates.authority import YEARS, create_ca, create_cross_signed_ca
 
 
 def openssl(*words, stdin=""):
@@ -20,7 +20,7 @@ def openssl(*words, stdin=""):
 
 @pytest.mark.needs("openssl")
 def test_it_is_an_authority_of_that_name_for_ten_years():
-    certificate, key = make_authority("kubernetes 2026-01-01")
+    certificate, key = create_ca("kubernetes 2026-01-01")
     assert isinstance(key, Secret) and key.reveal().startswith("-----BEGIN EC PRIVATE KEY-----"), "kubeadm reads this form"
     text = openssl("x509", "-noout", "-text", stdin=certificate)
     assert "CN = kubernetes 2026-01-01" in text.replace("CN=kubernetes", "CN = kubernetes")
@@ -33,7 +33,7 @@ def test_it_is_an_authority_of_that_name_for_ten_years():
 @pytest.mark.needs("openssl")
 def test_what_it_signs_is_trusted_by_who_trusts_it_and_by_nobody_else(tmp_path):
     for name in ("old", "new"):
-        certificate, key = make_authority(f"kubernetes {name}")  # a name of its own: not everybody looks further than the name
+        certificate, key = create_ca(f"kubernetes {name}")  # a name of its own: not everybody looks further than the name
         (tmp_path / f"{name}.crt").write_text(certificate)
         (tmp_path / f"{name}.key").write_text(key.reveal())
     paths = {each.name: str(each) for each in tmp_path.iterdir()}
@@ -94,9 +94,9 @@ def bundles(authority):
 
 @pytest.mark.needs("openssl")
 def test_who_trusts_the_old_or_the_new_root_trusts_what_is_new(tmp_path):
-    old, key = make_authority("server old")
-    other, _ = make_authority("somebody else")
-    made = cross_sign("server 20260102T030405Z", old, key)
+    old, key = create_ca("server old")
+    other, _ = create_ca("somebody else")
+    made = create_cross_signed_ca("server 20260102T030405Z", old, key)
     both, new = bundles(made)
     shown = leaf(made, made.new)
     assert trusted(tmp_path, shown, both, old), "by the certificate that the old one has signed"
@@ -108,9 +108,9 @@ def test_who_trusts_the_old_or_the_new_root_trusts_what_is_new(tmp_path):
 
 @pytest.mark.needs("openssl")
 def test_the_next_rotation_signs_with_what_the_last_one_left(tmp_path):
-    old, key = make_authority("server old")
-    first = cross_sign("server 1", old, key)
-    second = cross_sign("server 2", first.new, first.key)
+    old, key = create_ca("server old")
+    first = create_cross_signed_ca("server 1", old, key)
+    second = create_cross_signed_ca("server 2", first.new, first.key)
     both, new = bundles(second)
     shown = leaf(second, second.new)
     assert trusted(tmp_path, shown, both, first.new) and trusted(tmp_path, shown, new, new)
@@ -118,8 +118,8 @@ def test_the_next_rotation_signs_with_what_the_last_one_left(tmp_path):
 
 
 def test_roots_name_no_other_signer_and_the_rest_do(tmp_path):
-    old, key = make_authority("server old")
-    made = cross_sign("server 1", old, key)
+    old, key = create_ca("server old")
+    made = create_cross_signed_ca("server 1", old, key)
     own, root, crossed, was = x509.load_pem_x509_certificates((made.new + made.old).encode())
     named = [any(e.oid == x509.AuthorityKeyIdentifier.oid for e in each.extensions) for each in (own, root, crossed, was)]
     assert named == [True, False, True, False]
@@ -129,4 +129,4 @@ def test_roots_name_no_other_signer_and_the_rest_do(tmp_path):
 @pytest.mark.parametrize(("old", "key"), [("no certificate", "no key"), ("", "")])
 def test_what_is_no_authority_is_refused(old, key):
     with pytest.raises(ValueError):
-        cross_sign("x", old, Secret(key, known=False))
+        create_cross_signed_ca("x", old, Secret(key, known=False))

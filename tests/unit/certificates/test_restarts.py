@@ -4,9 +4,9 @@ import subprocess
 
 import pytest
 
-from sloth.analytics.authority_users import list_spared
-from sloth.analytics.restarts import list_interrupted_sites, predict_restarts
-from sloth.certificates.rotation import Rotation, parse
+from sloth.analytics.authority_users import list_workloads_without_ca
+from sloth.analytics.restarts import list_interrupted_sites, predict_restart_outages
+from sloth.certificates.rotation import Rotation, parse_rotation
 from sloth.certificates.steps import restart_workloads
 from sloth.node_setup.admin import Admin
 
@@ -40,7 +40,7 @@ def ingress(name):
 )
 def test_only_pods_that_cannot_read_the_authority_are_spared(volume, is_spared):
     pods = [{"metadata": meta("web"), "spec": {}}, {"metadata": meta("web"), "spec": {"volumes": [volume]}}]
-    spared = list_spared([workload("web"), workload("without-pods")], pods, [{"metadata": meta("token")}])
+    spared = list_workloads_without_ca([workload("web"), workload("without-pods")], pods, [{"metadata": meta("token")}])
     assert spared == ({"Deployment shop web"} if is_spared else set())
 
 
@@ -51,7 +51,7 @@ def test_host_ports_of_the_ingress_controller_interrupt_every_site():
     proxy = workload("traefik", "DaemonSet", [{"containerPort": 80, "hostPort": 80}])
     assert list_interrupted_sites(sites, services, map(ingress, names)) == ["site-00.example.test"]
     assert list_interrupted_sites([proxy], services, map(ingress, names)) == [f"{name}.example.test" for name in names]
-    (outage,) = predict_restarts({"DaemonSet": [proxy, workload("agent", "DaemonSet")]}).workloads
+    (outage,) = predict_restart_outages({"DaemonSet": [proxy, workload("agent", "DaemonSet")]}).workloads
     assert outage.name == "traefik" and "host ports (80)" in outage.why
 
 
@@ -65,4 +65,4 @@ def test_script_leaves_spared_workloads_alone(spared, restarted):
     rotation = Rotation(id="1", stage="trust", authorities={}, spared=spared)
     script = kubectl + restart_workloads(rotation, Admin(kubeconfig="/admin.conf", port=6443)).run
     assert subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout.split() == restarted
-    assert "spared" not in rotation.dump().reveal() and parse(rotation.dump()).spared == ()
+    assert "spared" not in rotation.dump().reveal() and parse_rotation(rotation.dump()).spared == ()

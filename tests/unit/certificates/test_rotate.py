@@ -6,7 +6,7 @@ import pytest
 
 from sloth import registry
 from sloth.certificates.renew import RenewCertificates
-from sloth.clouds.node_identity import cloud_named
+from sloth.clouds.node_identity import find_cloud
 from sloth.errors import UsageError
 from sloth.model.facts import Facts
 from sloth.model.node import Login
@@ -84,7 +84,7 @@ def at_cloud(name):
     return replace(start, record=replace(start.record, leases=leases).with_placements(name, {"a-1": {"size": "s"}}))
 
 
-@pytest.mark.parametrize("cloud", [name for name in registry.names("providers") if cloud_named(name)])
+@pytest.mark.parametrize("cloud", [name for name in registry.names("providers") if find_cloud(name)])
 def test_no_built_in_cloud_is_refused(cloud):
     assert rotate(at_cloud(cloud))[1]().record.ssh_public_key == NEW
 

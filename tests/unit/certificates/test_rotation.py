@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from sloth.certificates.rotation import STAGES, Authority, Rotation, parse
+from sloth.certificates.rotation import STAGES, Authority, Rotation, parse_rotation
 from sloth.model.secret import Secret
 
 
@@ -43,7 +43,7 @@ def test_the_first_one_signs_and_alone():
 def test_it_is_kept_sealed(stage):
     kept = rotation(stage).dump()
     assert isinstance(kept, Secret)
-    again = parse(kept)
+    again = parse_rotation(kept)
     assert again == rotation(stage)
     assert again.authorities["ca"].key.reveal() == "key-of-the-new-one"
-    assert parse(None) is None
+    assert parse_rotation(None) is None

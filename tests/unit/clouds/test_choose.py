@@ -5,7 +5,7 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.clouds.choose import catalogue_request, choose, pool_of, skipped_size_notes
+from sloth.clouds.choose import catalogue_request, choose_placements, pool_of, skipped_size_notes
 from sloth.model.cloud import Catalogue, Quota, Size, Wanted
 from tests.unit.clouds.toy import TOY, catalogue, names, pool, spec
 
@@ -13,7 +13,9 @@ WHY = {"retired": "toy has no machine type `retired`", "arm": "machine type `arm
 
 
 def ask(*pools, offer=None, new=None, known=None, pinned=None, **provider):
-    return choose(TOY, spec(*pools, **provider), offer or catalogue(), new or names(*pools), known or {}, pinned=pinned)
+    return choose_placements(
+        TOY, spec(*pools, **provider), offer or catalogue(), new or names(*pools), known or {}, pinned=pinned
+    )
 
 
 def codes(problems):
@@ -214,7 +216,7 @@ def test_nodes_are_spread_evenly_and_nobody_moves(locations, count, gone):
     # Some nodes go and come back: the others are not asked about, and all together are spread again.
     left = {name: place for name, place in first.items() if int(name.rpartition("-")[2]) not in gone}
     new = [name for name in first if name not in left]
-    again, problems = choose(TOY, spec(workers), offer, new, left)
+    again, problems = choose_placements(TOY, spec(workers), offer, new, left)
     assert problems == []
     assert set(again) == set(new)
     assert all(pool_of(name) == "work" for name in again)

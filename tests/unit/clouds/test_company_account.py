@@ -9,15 +9,15 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.catalogue.site_address import choose_node
-from sloth.clouds.node_roles import groups_of, roles_of, with_roles
+from sloth.catalogue.site_address import choose_ingress_node
+from sloth.clouds.node_roles import firewalls_by_pool, roles_by_pool, with_roles
 from sloth.cluster.commands import UP
-from sloth.cluster.release import find
+from sloth.cluster.release import find_cloud_resources
 from sloth.errors import ConfigError, ConnectError
 from sloth.model.record import Record
-from sloth.phases.dns import _targets
-from sloth.phases.immutable_fields import refuse_changes
-from sloth.runtime.logins import login_for
+from sloth.phases.dns import _find_dns_targets
+from sloth.phases.immutable_fields import refuse_immutable_changes
+from sloth.runtime.logins import build_node_login
 from tests.clouds.test_rights import PAGES
 from tests.kube.addons.test_clouds import cluster_of, of, rendered
 from tests.unit.autoscaler.test_spec import problems, spec_of
@@ -99,7 +99,7 @@ def test_a_cluster_cannot_move_to_another_network(before, now):
     old, new = (json.loads(nodes({"existing": value})) for value in (before, now))
     record = Record(cluster="shop", document=old).with_placements("aws", {"control-1": {}}).with_node("control-1", joined=True)
     with pytest.raises(ConfigError, match=r"aws\.existing.* is immutable"):
-        refuse_changes(record, new, registry.distribution("kubeadm"), UP)
+        refuse_immutable_changes(record, new, registry.distribution("kubeadm"), UP)
 
 
 def test_only_a_private_node_is_reached_through_the_bastion_and_only_with_its_host_key(tmp_path, monkeypatch):
@@ -108,7 +108,9 @@ def test_only_a_private_node_is_reached_through_the_bastion_and_only_with_its_ho
         cluster = cluster_of(nodes({"bastion": {**given, "hostKey": line(bastion_key)}}))
         node = cluster.nodes[0]
         machine = replace(node.machine, address="127.0.0.1", private_address=private_address, port=server.port, user="tester")
-        login = login_for(replace(node, machine=machine), Record(cluster="shop", ssh_key=server.user_key.private), cluster.spec)
+        login = build_node_login(
+            replace(node, machine=machine), Record(cluster="shop", ssh_key=server.user_key.private), cluster.spec
+        )
         connected(replace(login, host_keys=server.login().host_keys))
 
     with closing(Server(tmp_path)) as server, closing(Server(tmp_path)) as bastion:
@@ -128,9 +130,9 @@ def test_no_address_behind_a_bastion_is_published():
     named = tuple(replace(node, machine=replace(node.machine, address=node.name)) for node in cluster.nodes)
     placements = {node.name: {"public": node.name == "control-3"} for node in named}
     cluster = replace(cluster, nodes=named, record=cluster.record.with_placements("aws", placements))
-    assert choose_node(cluster, {}).name == "control-3"
+    assert choose_ingress_node(cluster, {}).name == "control-3"
     with pytest.raises(StopIteration) as end:
-        next(_targets(cluster))
+        next(_find_dns_targets(cluster))
     assert end.value.value == ("control-3",)
 
 
@@ -138,19 +140,19 @@ def test_a_role_outlasts_its_pool_until_the_last_node_is_gone():
     cloud, without_pool = registry.provider("aws"), spec_of(nodes(pools=[CONTROL]))
     plain = Record(cluster="shop").with_placements("aws", {"work-1": {"pool": "work"}})
     record = with_roles(with_roles(plain, spec_of(nodes())), without_pool)
-    assert list(roles_of(cloud, without_pool, record.placements("aws"))["work"]) == [POLICY]
-    assert roles_of(cloud, without_pool, {}) == {}
+    assert list(roles_by_pool(cloud, without_pool, record.placements("aws"))["work"]) == [POLICY]
+    assert roles_by_pool(cloud, without_pool, {}) == {}
     assert with_roles(record, spec_of(nodes(pools=[CONTROL, {**WORK, "policies": []}]))) == plain
 
 
 def test_further_security_groups_outlast_their_pool_until_the_last_node_is_gone():
     cloud, without_pool = registry.provider("aws"), spec_of(nodes(pools=[CONTROL]))
     spec = spec_of(nodes({"securityGroups": ["sg-01"]}, pools=[CONTROL, {**WORK, "securityGroups": ["sg-02", "sg-01"]}]))
-    assert groups_of(cloud, spec, {}) == {"control": ["sg-01"], "work": ["sg-01", "sg-02"]}
+    assert firewalls_by_pool(cloud, spec, {}) == {"control": ["sg-01"], "work": ["sg-01", "sg-02"]}
     record = with_roles(
         with_roles(Record(cluster="shop").with_placements("aws", {"work-1": {"pool": "work"}}), spec), without_pool
     )
-    assert list(groups_of(cloud, without_pool, record.placements("aws"))["work"]) == ["sg-01", "sg-02"]
+    assert list(firewalls_by_pool(cloud, without_pool, record.placements("aws"))["work"]) == ["sg-01", "sg-02"]
 
 
 def test_down_releases_the_security_groups_of_its_own_services_only():
@@ -158,7 +160,7 @@ def test_down_releases_the_security_groups_of_its_own_services_only():
         meta = {"namespace": "kube-system", "name": "my-web-shop", "uid": uid, "finalizers": ["cleanup"]}
         listed = {"services": [{"metadata": meta, "spec": {"type": "LoadBalancer"}}]}
         client = SimpleNamespace(each=lambda kind, *_: listed.get(kind, []), resource=str, look_up=lambda _: [None])
-        return find((), client, cluster=cluster).released
+        return find_cloud_resources((), client, cluster=cluster).released
 
     balancer, classic, network = release("shop", "12-34")
     assert (balancer, classic) == ("a1234", "k8s-elb-a1234")

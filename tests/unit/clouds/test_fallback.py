@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.clouds.choose import Attempts, choose, pool_of
+from sloth.clouds.choose import PlacementHistory, choose_placements, pool_of
 from sloth.clouds.refusals import Choice, NoCapacity, refused_choices
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
@@ -13,7 +13,7 @@ from sloth.model.phase import ChoosePlacements, MakeMachines, Say, SurveyMachine
 from sloth.model.user import User
 from sloth.phases.machines import Machines
 from sloth.phases.preflight import LocateSuccessors, Preflight
-from sloth.runtime.logins import make_key
+from sloth.runtime.logins import generate_ssh_key
 from sloth.testing import FakeMachines
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 from tests.unit.commands.world import World
@@ -33,8 +33,8 @@ class Scarce(FakeMachines):
         self.tried = []
 
     def preflight(self, new, known, inherited):
-        attempts = Attempts(refused=refused_choices(self.world.state.load(), "local"))
-        placements, _ = choose(TOY, SPEC, catalogue(), new, known, attempts=attempts)
+        attempts = PlacementHistory(refused=refused_choices(self.world.state.load(), "local"))
+        placements, _ = choose_placements(TOY, SPEC, catalogue(), new, known, attempts=attempts)
         return {name: {**placement, "pool": pool_of(name)} for name, placement in placements.items()}
 
     def apply(self, wanted):
@@ -114,7 +114,7 @@ def test_the_price_is_announced_and_the_architecture_saved_before_the_next_attem
     chosen = {"local": {"cp-1": old | {"size": "big", "price": 20.0}}}
     player = Player({SurveyMachines: (), MakeMachines: fail, ChoosePlacements: chosen})
     with pytest.raises(RuntimeError):
-        player.play(Machines(make_key, None), cluster("cp-1", record=record))
+        player.play(Machines(generate_ssh_key, None), cluster("cp-1", record=record))
     assert "20.00 instead of 4.50 EUR" in player.of(Say)[0].text
     assert player.record.placements("local") == chosen["local"]
     assert player.record.node("cp-1").architecture == ""

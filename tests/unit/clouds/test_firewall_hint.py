@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.cluster.commands import PLAN
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.errors import ConnectError
 from sloth.model.options import Options
 from sloth.model.record import Record
@@ -21,9 +21,9 @@ from sloth.runtime.spec import state_of
     ],
 )
 def test_unreachable_node_at_cloud_names_admitted_sources(tmp_path, monkeypatch, node, admitted, named):
-    monkeypatch.setattr("sloth.runtime.context.deliver_versions", lambda *_: {})
+    monkeypatch.setattr("sloth.runtime.context.prepare_deliveries", lambda *_: {})
     spec = {"pools": [{"name": "a", "role": "control-plane"}], "access": {"ssh": [admitted]}}
-    loaded, options = from_document({"metadata": {"name": "demo"}, "spec": spec}), Options(state_dir=tmp_path)
+    loaded, options = load_recorded_spec({"metadata": {"name": "demo"}, "spec": spec}), Options(state_dir=tmp_path)
     state = state_of(options, "demo")
     state.lock("up")
     state.save(Record(cluster="demo", document=loaded.raw).with_placements("hcloud", {"a-1": {"size": "cx23"}}))

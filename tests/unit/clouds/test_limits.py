@@ -3,7 +3,7 @@
 import pytest
 
 from sloth import registry
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.model.spec import AccessSpec, AddonSpec, ClusterSpec, OpenPort, PoolSpec
 
 COVERS = ("sloth/contracts/cloud_limits.py",)
@@ -52,7 +52,7 @@ def spec_at_hetzner(count, *patches):
 
 @pytest.mark.parametrize(("count", "is_named"), [(100, False), (101, True)])
 def test_network_at_hetzner_holds_100_servers(count, is_named):
-    assert any("holds only 100" in text for text in addon_warnings(spec_at_hetzner(count), "1.36")) == is_named
+    assert any("holds only 100" in text for text in list_addon_warnings(spec_at_hetzner(count), "1.36")) == is_named
 
 
 @pytest.mark.parametrize(
@@ -60,4 +60,4 @@ def test_network_at_hetzner_holds_100_servers(count, is_named):
 )
 def test_load_balancer_with_too_many_targets_is_named(count, kind, is_named):
     patch = {"kind": "Service", "merge": {"metadata": {"annotations": {"load-balancer.hetzner.cloud/type": kind}}}}
-    assert any("targets" in text for text in addon_warnings(spec_at_hetzner(count, patch), "1.36")) == is_named
+    assert any("targets" in text for text in list_addon_warnings(spec_at_hetzner(count, patch), "1.36")) == is_named

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.phases.outdated_machines import list_differences
+from sloth.phases.outdated_machines import list_differing_pool_fields
 
 COVERS = ("sloth/phases/outdated_machines.py",)
 
@@ -14,5 +14,5 @@ PLACED = {"size": "small", "public": True, "spot": False, "volumes": [{"name": "
     "change", [{}, {"size": "large"}, {"public": False}, {"spot": True}, {"volumes": [{"name": "logs", "size": "10Gi"}]}]
 )
 def test_exactly_the_changed_field_is_named(change):
-    assert list_differences(PLACED, POOL | change) == list(change)
-    assert list_differences({}, POOL | change) == []
+    assert list_differing_pool_fields(PLACED, POOL | change) == list(change)
+    assert list_differing_pool_fields({}, POOL | change) == []

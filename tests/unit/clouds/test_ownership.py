@@ -7,13 +7,21 @@ from dataclasses import replace
 import pytest
 
 from sloth.model.cloud import FOREIGN_ID, Found
-from sloth.model.identity import id_of, predates_id, with_identity
+from sloth.model.identity import ensure_cluster_identity, get_cluster_id, predates_cluster_id
 from sloth.model.names import NamePlan
 from sloth.model.node import Machine
-from sloth.model.originals import Originals, read_originals, with_originals
-from sloth.model.ownership import Deletion, Evidence, has_founded, has_handle, is_own_part, key_of, sort_owners
+from sloth.model.originals import CreatedResources, read_created_resources, with_created_resources
+from sloth.model.ownership import (
+    Deletion,
+    Evidence,
+    classify_by_owner,
+    get_resource_key,
+    has_created_cluster,
+    matches_declared_resource,
+    matches_kubernetes_handle,
+)
 from sloth.model.record import Record
-from sloth.runtime.logins import make_seed
+from sloth.runtime.logins import generate_mesh_seed
 
 COVERS = ("sloth/model/ownership.py", "sloth/model/originals.py", "sloth/model/identity.py")
 
@@ -24,7 +32,9 @@ def thing(kind, ident, **more):
 
 def having(evidence, *items):
     """With these in the engine's state."""
-    return replace(evidence, created=frozenset(map(key_of, items)), had_servers=any(item.kind == "server" for item in items))
+    return replace(
+        evidence, created=frozenset(map(get_resource_key, items)), had_servers=any(item.kind == "server" for item in items)
+    )
 
 
 def deleting(**fields):
@@ -48,7 +58,7 @@ GROUP = thing("group", "group", cluster_id="b", reusable=True)
 OF_POOL = thing("volume", "data", node="work-1")
 TAGGED_DISK = replace(OF_POOL, name="shop-work-1-data", cluster_id="a")
 SYSTEM_DISK = replace(MINE, kind="volume", token="volume", id="root")
-STATE_LOST = replace(NEW, originals=Originals.of(NEW.nodes, map(key_of, (MINE, TAGGED_DISK, NETWORK))))
+STATE_LOST = replace(NEW, originals=CreatedResources.of(NEW.nodes, map(get_resource_key, (MINE, TAGGED_DISK, NETWORK))))
 
 # The resource, what else the survey has, the evidence, the verdict.
 CASES = {
@@ -56,7 +66,7 @@ CASES = {
     "a copy with another name": (replace(MINE, name="my-copy"), [], NEW, "unproven"),
     "renamed, in the state": (replace(MINE, name="db"), [], having(NEW, MINE), "ours"),
     "a copy with the same name": (replace(MINE, id="copy"), [MINE], having(NEW, MINE), "unproven"),
-    "a copy earlier in the run": (MINE, [], replace(NEW, doubted=frozenset({key_of(MINE)})), "unproven"),
+    "a copy earlier in the run": (MINE, [], replace(NEW, doubted=frozenset({get_resource_key(MINE)})), "unproven"),
     "a disk whose answer was lost": (TAGGED_DISK, [], NEW, "ours"),
     "a copy of a system disk": (replace(MINE, kind="volume", id="copy"), [replace(MINE, kind="volume")], NEW, "unproven"),
     "a copy of a node that has left": (replace(MINE, name="work-2", node="work-2"), [], SETTLED, "unproven"),
@@ -127,31 +137,31 @@ CASES = {
 def test_verdict(case):
     item, rest, evidence, verdict = CASES[case]
     for found in ([item, *rest], [*rest, item]):
-        owners = sort_owners(found, evidence)
+        owners = classify_by_owner(found, evidence)
         assert item in getattr(owners, verdict)
         assert (item in owners.deletable) == (verdict == "ours") == (item not in owners.others)
 
 
 def test_originals_do_not_cover_a_node_that_is_getting_a_new_machine():
-    record = with_originals(Record(cluster="shop"), "aws", STATE_LOST.originals)
-    assert not read_originals(record, "aws").nodes
-    assert read_originals(record.with_node("work-1", host_keys=("key",)), "aws") == STATE_LOST.originals
+    record = with_created_resources(Record(cluster="shop"), "aws", STATE_LOST.originals)
+    assert not read_created_resources(record, "aws").nodes
+    assert read_created_resources(record.with_node("work-1", host_keys=("key",)), "aws") == STATE_LOST.originals
 
 
 def test_a_group_stays_while_it_holds_anything_that_stays():
     found = [GROUP, replace(DISK, parent="group")]
-    assert sort_owners(found, NEW).deletable == sort_owners(found, deleting(retained=("vol-1",))).deletable == []
-    assert sort_owners(found, deleting(released=("vol-1",))).deletable == found
+    assert classify_by_owner(found, NEW).deletable == classify_by_owner(found, deleting(retained=("vol-1",))).deletable == []
+    assert classify_by_owner(found, deleting(released=("vol-1",))).deletable == found
 
 
 def test_a_namesake_takes_the_name_only_where_the_cluster_has_nothing():
-    assert sort_owners([UNTAGGED, GROUP], NEW).name_is_taken
-    assert not sort_owners([THEIRS, MINE], NEW).name_is_taken
-    assert not sort_owners([DISK, GROUP], REFUSED).name_is_taken
+    assert classify_by_owner([UNTAGGED, GROUP], NEW).name_is_taken
+    assert not classify_by_owner([THEIRS, MINE], NEW).name_is_taken
+    assert not classify_by_owner([DISK, GROUP], REFUSED).name_is_taken
 
 
 def test_a_deleted_clusters_entry_does_not_hide_ours_with_the_same_id():
-    owners = sort_owners([replace(MINE, cluster_id="b"), MINE], NEW)
+    owners = classify_by_owner([replace(MINE, cluster_id="b"), MINE], NEW)
     assert (owners.ours, owners.others) == ((MINE,), ())
 
 
@@ -160,36 +170,36 @@ def test_no_login_passes_through_a_namesakes_machine():
     public = Machine(name="work-1", id="mine", address="192.0.2.2")
     private = Machine(name="hidden-1", id="hidden", address="10.0.0.2", jump=foreign)
     found = [replace(THEIRS, machine=foreign), replace(MINE, machine=public), replace(MINE, id="hidden", machine=private)]
-    assert [item.machine.jump for item in sort_owners(found, NEW).ours] == [None, public]
+    assert [item.machine.jump for item in classify_by_owner(found, NEW).ours] == [None, public]
 
 
 @pytest.mark.parametrize(
     ("handle", "fits"), [("VOL-1", True), ("aws://zone/vol-1", True), ("vol-1-pvc", False), ("vol-12", False), ("pvc", False)]
 )
 def test_handles(handle, fits):
-    assert has_handle(replace(DISK, name="pvc"), [handle]) == fits
-    assert not has_handle(thing("server", "vol-1"), [handle])
+    assert matches_kubernetes_handle(replace(DISK, name="pvc"), [handle]) == fits
+    assert not matches_kubernetes_handle(thing("server", "vol-1"), [handle])
 
 
 def test_a_part_that_is_found_by_name_must_be_as_declared():
     declared = {"network": "projects/p/global/networks/shop", "description": "sloth:cluster=shop"}
-    assert is_own_part(declared, {**declared, "network": f"https://example.com/{declared['network']}"})
-    assert not any(is_own_part(declared, {**declared, key: "other"}) for key in declared)
-    assert not is_own_part(declared, {})
+    assert matches_declared_resource(declared, {**declared, "network": f"https://example.com/{declared['network']}"})
+    assert not any(matches_declared_resource(declared, {**declared, key: "other"}) for key in declared)
+    assert not matches_declared_resource(declared, {})
 
 
 def test_every_cluster_has_its_own_id_for_good():
-    first, second = (with_identity(Record(cluster="shop"), make_seed) for _ in range(2))
+    first, second = (ensure_cluster_identity(Record(cluster="shop"), generate_mesh_seed) for _ in range(2))
     assert "" != first.cluster_id != second.cluster_id
-    assert with_identity(first, make_seed) == first
-    assert not predates_id(first)
+    assert ensure_cluster_identity(first, generate_mesh_seed) == first
+    assert not predates_cluster_id(first)
 
 
 def test_a_record_from_before_ids_has_the_same_id_in_a_plan_and_afterwards():
-    old = Record(cluster="shop", engine_key=make_seed())
-    saved = with_identity(old, make_seed)
-    assert id_of(old) == saved.cluster_id != ""
-    assert predates_id(old) and predates_id(saved)
+    old = Record(cluster="shop", engine_key=generate_mesh_seed())
+    saved = ensure_cluster_identity(old, generate_mesh_seed)
+    assert get_cluster_id(old) == saved.cluster_id != ""
+    assert predates_cluster_id(old) and predates_cluster_id(saved)
 
 
 @pytest.mark.parametrize("old", [True, False])
@@ -206,9 +216,9 @@ def test_a_dns_mark_without_an_id_counts_only_for_a_cluster_from_before_ids(old)
     [([], [], False), ([], [NETWORK], False), ([UNTAGGED], [NETWORK], False), ([NETWORK], [UNTAGGED], True), ([KEY], [], True)],
 )
 def test_of_two_old_records_the_one_that_imported_the_network_has_founded_nothing(created, imported, founded):
-    state = {"created": {*map(key_of, created + imported)}, "imported": {*map(key_of, imported)}}
-    assert has_founded([replace(NETWORK, cluster_id=""), UNTAGGED, KEY], "a", **state) == founded
-    assert has_founded([MINE], "a", **state)
+    state = {"created": {*map(get_resource_key, created + imported)}, "imported": {*map(get_resource_key, imported)}}
+    assert has_created_cluster([replace(NETWORK, cluster_id=""), UNTAGGED, KEY], "a", **state) == founded
+    assert has_created_cluster([MINE], "a", **state)
 
 
 def test_the_parts_of_a_successor_are_not_ours_while_a_list_still_shows_our_deleted_network():
@@ -217,4 +227,4 @@ def test_the_parts_of_a_successor_are_not_ours_while_a_list_still_shows_our_dele
     pool = Found(kind="resource", id="shop:work", name="work", token="Pool", parent="shop")
     found = [deleted, cluster, pool]
     evidence = Evidence(cluster_id="old", reserved=True, created=frozenset((item.token, item.id) for item in found))
-    assert sort_owners(found, evidence).namesakes == (cluster, pool)
+    assert classify_by_owner(found, evidence).namesakes == (cluster, pool)

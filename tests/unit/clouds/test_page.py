@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from sloth import registry
-from sloth.cli.providers import ABILITIES, describe
+from sloth.cli.providers import ABILITIES, describe_provider
 
 COVERS = ("docs/reference/providers.md", "providers")
 
@@ -21,7 +21,7 @@ The output of `sloth providers list` and `sloth providers show NAME`. See also t
 
 
 def page() -> Iterator[str]:
-    found = [describe(registry.provider(name)) for name in registry.names("providers")]
+    found = [describe_provider(registry.provider(name)) for name in registry.names("providers")]
     clouds = [data for data in found if data["kind"] == "cloud"]
     yield HEAD
     yield "## Features\n"

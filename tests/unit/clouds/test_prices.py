@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.choose import choose
+from sloth.clouds.choose import choose_placements
 from sloth.clouds.prices import make_bill_item
-from sloth.engine.moved import moved_plan
+from sloth.engine.moved import list_plan_differences
 from sloth.model.bill import Bill, BillItem
 from sloth.model.cloud import PriceList, Size, Wanted
 from sloth.model.spec import ClusterSpec
@@ -56,7 +56,7 @@ def test_googles_list_gets_the_engines_token(monkeypatch):
         sku = {"serviceRegions": ["europe-west3"], "pricingInfo": [rate]}
         return {"skus": [{**sku, "description": f"E2 Instance {part} running in Frankfurt"} for part in ("Core", "Ram")]}
 
-    monkeypatch.setattr(price_list, "_download", download)
+    monkeypatch.setattr(price_list, "_download_json", download)
     machine = ("e2-standard-2", "europe-west3-a")
     assert find("gcp", *machine, log_in=lambda: "of-the-engine").quote(*machine) == {"price": 73, "currency": "USD"}
 
@@ -64,14 +64,14 @@ def test_googles_list_gets_the_engines_token(monkeypatch):
 @pytest.mark.parametrize("cloud", ["hcloud", "digitalocean", "linode", "vultr", "aws", "azure"])
 @pytest.mark.parametrize("answer", [None, [], "<html>"])
 def test_an_odd_answer_is_an_unknown_price(monkeypatch, cloud, answer):
-    monkeypatch.setattr(price_list, "_download", lambda *_: answer)
+    monkeypatch.setattr(price_list, "_download_json", lambda *_: answer)
     prices = find(cloud)
     assert "unexpected response" in prices.failure and prices.quote("cx33", "fsn1") == {}
 
 
 def test_a_silent_list_is_waited_for_once(monkeypatch):
     end = threading.Event()
-    monkeypatch.setattr(price_list, "_download", lambda *_: end.wait())
+    monkeypatch.setattr(price_list, "_download_json", lambda *_: end.wait())
     monkeypatch.setattr(type(registry.provider("azure")), "price_wait", 0.01)
     first = find("azure")
     end.set()
@@ -84,7 +84,7 @@ def test_a_silent_list_is_waited_for_once(monkeypatch):
 )
 def test_the_token_goes_to_no_doubtful_address(monkeypatch, variable, value, reason):
     asked = []
-    monkeypatch.setattr(price_list, "_download", lambda url, headers: asked.append(url))
+    monkeypatch.setattr(price_list, "_download_json", lambda url, headers: asked.append(url))
     monkeypatch.setenv(variable, value)
     assert reason in find("hcloud").failure and not asked
 
@@ -107,12 +107,14 @@ def test_the_cheapest_sufficient_size_of_the_architecture_is_advised(size, advis
         replace(fits, name="weak", cpus=2, usual_price=2),
     ]
     offer = replace(catalogue(), sizes={each.name: each for each in sizes})
-    _, (problem,) = choose(TOY, spec(pool("work"), size=size, location="north"), offer, ["work-1"], {})
+    _, (problem,) = choose_placements(TOY, spec(pool("work"), size=size, location="north"), offer, ["work-1"], {})
     assert advised in problem.hint
 
 
 def test_a_spot_machine_does_not_get_the_list_price():
-    placements, _ = choose(TOY, spec(pool("work", spot=True), size="small", location="north"), catalogue(), ["work-1"], {})
+    placements, _ = choose_placements(
+        TOY, spec(pool("work", spot=True), size="small", location="north"), catalogue(), ["work-1"], {}
+    )
     assert "price" not in placements["work-1"]
 
 
@@ -140,4 +142,4 @@ def test_another_machine_outdates_a_plan_and_another_price_does_not(price, size,
         return {"machines": [{**row, **fields}], "steps": [], "leases": [], "volumes": []}
 
     saved = plan(detail="s-2vcpu-4gb in fra1, debian-13", price=24.0, currency="USD")
-    assert bool(moved_plan(saved, plan(detail=f"{size} in fra1, debian-13", **price))) == is_outdated
+    assert bool(list_plan_differences(saved, plan(detail=f"{size} in fra1, debian-13", **price))) == is_outdated

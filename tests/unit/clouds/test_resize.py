@@ -6,16 +6,16 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.clouds.resize import PoolSizes, resize
+from sloth.clouds.resize import PoolSizes, resize_placement
 from sloth.model.facts import Untouched
 from sloth.model.phase import Each, MeasureMachines, Say, SurveyMachines
 from sloth.model.plan import Plan
-from sloth.model.sizes import Measured, Sizing, is_ordered_larger, list_disks
+from sloth.model.sizes import MeasuredSizes, Sizing, is_disk_growth_requested, list_disks
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.model.step import Result
 from sloth.phases.file_systems import GrowFileSystems
 from sloth.phases.machines import Machines
-from sloth.phases.sizes import follow_sizes
+from sloth.phases.sizes import save_new_sizes
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Player, cluster, lease
 
@@ -32,11 +32,11 @@ def test_no_disk_is_ordered_smaller_or_larger_than_the_spec_says():
             continue
         sizing = Sizing(volume="size" if can_grow else "")
         wanted = PoolSizes(sizing=sizing, machine_types=("s",), disks={"data": target}, applied_disks={"data": applied})
-        result = resize({"size": "s", **volumes(recorded)}, wanted, Measured(size="s", disks={"data": present}))
+        result = resize_placement({"size": "s", **volumes(recorded)}, wanted, MeasuredSizes(size="s", disks={"data": present}))
         size = list_disks(result.placement)["data"]
         grows = can_grow and present < target
         assert size == target if grows or present == target else size <= present
-        assert is_ordered_larger(result.placement, "data") == grows
+        assert is_disk_growth_requested(result.placement, "data") == grows
         assert bool(result.shrinking) == (target < min(present, applied))
         assert bool(result.shrinking or result.staying) == (present != target and not grows)
         assert ("growing" in result.placement) == (grows or size > recorded)
@@ -71,9 +71,9 @@ def at_aws(provider, pool):
 
 def follow(start, targets=()):
     class Follow:
-        run = staticmethod(lambda cluster: follow_sizes(cluster, targets))
+        run = staticmethod(lambda cluster: save_new_sizes(cluster, targets))
 
-    player = Player({MeasureMachines: lambda order: dict.fromkeys(order.names, Measured(size="s", disks={"/": 60}))})
+    player = Player({MeasureMachines: lambda order: dict.fromkeys(order.names, MeasuredSizes(size="s", disks={"/": 60}))})
     return player.play(Follow, start).record.placements("aws"), player.of(MeasureMachines)
 
 
@@ -90,7 +90,7 @@ def test_only_targets_grow(provider, pool):
 
 def test_shrinking_is_refused_before_the_record_or_a_machine_changes():
     start = at_aws({"disk": 60}, {"disk": 50})
-    player = Player({SurveyMachines: (), MeasureMachines: {"work-1": Measured(size="s", disks={"/": 60})}})
+    player = Player({SurveyMachines: (), MeasureMachines: {"work-1": MeasuredSizes(size="s", disks={"/": 60})}})
     with refused("cloud/shrink"):
         player.play(Machines(None, None, strict=True), start)
     assert [type(order) for order in player.orders] == [SurveyMachines, MeasureMachines]

@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.clouds.choose import Attempts, choose, pool_of
+from sloth.clouds.choose import PlacementHistory, choose_placements, pool_of
 from sloth.clouds.places import INHERITED
 from sloth.clouds.refusals import Choice
-from sloth.clouds.succession import expect_locations, inherit_locations
-from sloth.model.goal import Goal
+from sloth.clouds.succession import inherit_locations, predict_locations
+from sloth.model.goal import PendingChange
 from sloth.model.node import Lease
 from sloth.model.plan import Plan
 from sloth.model.record import Record
@@ -27,7 +27,7 @@ def lease(name):
 
 def build(members, leaving, new, *, is_gone=False, **goal):
     """Return record and plan. `members` are locations by name."""
-    record = Record(cluster="demo", leases=tuple(map(lease, members)), goal=Goal(add=tuple(new), **goal))
+    record = Record(cluster="demo", leases=tuple(map(lease, members)), goal=PendingChange(add=tuple(new), **goal))
     record = record.with_placements("toy", {name: {"location": place} for name, place in members.items()})
     record = record.with_nodes({name: {"joined": True, "host_keys": ("key",)} for name in members})
     for name in leaving if is_gone else ():
@@ -73,23 +73,23 @@ def test_choice_prediction_and_a_continued_run_agree(seed):
     old = {f"work-{number}": chance.choice("abc") for number in range(1, chance.randint(2, 7))}
     new = [f"next-{number}" for number in range(1, chance.randint(2, 8))]
     record, plan = build(old, old, new, is_gone=chance.random() < 0.5)
-    expected = expect_locations(SPEC, record, plan, new)
-    attempts = Attempts(inherited=inherit_locations(SPEC, record, plan, new))
-    chosen, _ = choose(TOY, SPEC, catalogue(locations=frozenset("abc")), new, {}, attempts=attempts)
+    expected = predict_locations(SPEC, record, plan, new)
+    attempts = PlacementHistory(inherited=inherit_locations(SPEC, record, plan, new))
+    chosen, _ = choose_placements(TOY, SPEC, catalogue(locations=frozenset("abc")), new, {}, attempts=attempts)
     assert {name: placement["location"] for name, placement in chosen.items()} == expected
     assert (Counter(old.values()) & Counter(expected.values())).total() == min(len(old), len(new))
 
     record = replace(record.with_placements("toy", chosen), leases=(*plan.leases, *plan.remove))
     missing = chance.sample(new, chance.randint(1, len(new)))
-    continued = expected | expect_locations(SPEC, record, replace(plan, add=()), missing)
+    continued = expected | predict_locations(SPEC, record, replace(plan, add=()), missing)
     assert Counter(continued.values()) == Counter(expected.values())
 
 
 def test_every_size_is_tried_in_the_inherited_location_first():
     wanted, tried = spec(pool(), size=["small", "big"], location=["south", "north"]), {}
     for _ in range(3):
-        attempts = Attempts(refused=frozenset(tried), inherited={"work-1": "north"})
-        placement = choose(TOY, wanted, catalogue(), ["work-1"], {}, attempts=attempts)[0]["work-1"]
+        attempts = PlacementHistory(refused=frozenset(tried), inherited={"work-1": "north"})
+        placement = choose_placements(TOY, wanted, catalogue(), ["work-1"], {}, attempts=attempts)[0]["work-1"]
         tried[Choice.of({**placement, "pool": "work"})] = placement.get(INHERITED)
     assert [(*choice[1:], missed) for choice, missed in tried.items()] == [
         ("small", "north", None),

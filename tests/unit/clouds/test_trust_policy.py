@@ -6,9 +6,9 @@ import pytest
 
 from sloth.api import with_trust_limits
 from sloth.model.cloud_drift import Marks
-from sloth.pulumi.drift import Policy, find_tolerated
-from sloth.pulumi.keeping import declare_kept
-from sloth.pulumi.kept import disown
+from sloth.pulumi.drift import Policy, find_tolerated_drift
+from sloth.pulumi.keeping import add_kept_to_properties
+from sloth.pulumi.kept import remove_kept_from_inputs
 from tests.clouds.test_kept import declare
 from tests.unit.pulumi.test_kept import preview
 
@@ -52,13 +52,13 @@ def test_limits_stay_and_further_access_goes(case):
     before, after = CASES[case]
     own, live = role([OWN]), role(before)
     report = preview(own, own, live)
-    tolerated = find_tolerated(report, Policy(marks={"it": Marks(merged={KEY: with_trust_limits})}))
+    tolerated = find_tolerated_drift(report, Policy(marks={"it": Marks(merged={KEY: with_trust_limits})}))
     kept = tolerated.kept.get("it", ())
-    sent = declare_kept(own, kept)
+    sent = add_kept_to_properties(own, kept)
     is_ignored = tolerated.covers(report.changes["it"])
     assert (is_ignored, bool(kept)) == (before == after, after != [OWN])
     assert json.loads((live if is_ignored else sent)[KEY])["Statement"] == after
-    assert disown(sent, kept) == own
+    assert remove_kept_from_inputs(sent, kept) == own
 
 
 def test_every_role_of_eks_is_marked():

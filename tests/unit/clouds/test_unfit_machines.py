@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.clouds.choose import choose, doubtful_size_notes
+from sloth.clouds.choose import choose_placements, undersized_node_notes
 from sloth.config.load import load
-from sloth.config.rules.images import names_unsupported_system
+from sloth.config.rules.images import is_unsupported_image
 from sloth.errors import ConfigError
 from sloth.model.cloud import Size
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
@@ -26,7 +26,7 @@ POSSIBLE = [
 
 
 def test_only_a_clear_name_is_refused():
-    assert [name for name in UNSUPPORTED + POSSIBLE if names_unsupported_system(name)] == UNSUPPORTED
+    assert [name for name in UNSUPPORTED + POSSIBLE if is_unsupported_image(name)] == UNSUPPORTED
 
 
 @pytest.mark.parametrize("on_pool", [True, False])
@@ -58,8 +58,8 @@ def test_a_new_node_gets_no_size_that_is_too_small(distribution, role, sizes, ch
     offer = replace(catalogue(), sizes={name: Size(name=name, cpus=cpus, memory=mib) for name, (cpus, mib) in amounts.items()})
     wanted = spec(replace(pool(count=1, size=sizes, location="north"), role=role))
     wanted = replace(wanted, kubernetes=replace(wanted.kubernetes, distribution=distribution))
-    placements, problems = choose(TOY, wanted, offer, ["work-1"], {})
+    placements, problems = choose_placements(TOY, wanted, offer, ["work-1"], {})
     assert placements.get("work-1", {}).get("size") == chosen
     assert [problem.code for problem in problems] == ([] if chosen else ["cloud/too-small"])
-    assert [note in line for line in doubtful_size_notes(wanted, offer, placements)] == ([True] if note else [])
-    assert choose(TOY, wanted, offer, [], {"work-1": {"size": sizes[0], "location": "north"}}) == ({}, [])
+    assert [note in line for line in undersized_node_notes(wanted, offer, placements)] == ([True] if note else [])
+    assert choose_placements(TOY, wanted, offer, [], {"work-1": {"size": sizes[0], "location": "north"}}) == ({}, [])

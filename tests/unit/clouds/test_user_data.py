@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.clouds.user_data import LIMIT, host_key, label, text, user_data
+from sloth.clouds.user_data import MAX_USER_DATA_BYTES, filesystem_label, host_key, read_template, render_user_data
 from sloth.model.cloud import NatRoute, Volume
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
-from sloth.runtime.logins import make_key
+from sloth.runtime.logins import generate_ssh_key
 
 COVERS = ("templates/cloud",)
 
@@ -30,13 +30,13 @@ REQUEST = MachineRequest(
 
 
 def config(request=REQUEST, **more):
-    whole = user_data(request, **more).reveal()
+    whole = render_user_data(request, **more).reveal()
     assert whole.startswith("#cloud-config\n")
     return yaml.safe_load(whole)
 
 
 def test_yaml_reads_what_json_means():
-    whole = user_data(REQUEST, ["runc"], [Volume(name="a", size=1, mount="/a")]).reveal()
+    whole = render_user_data(REQUEST, ["runc"], [Volume(name="a", size=1, mount="/a")]).reveal()
     assert yaml.safe_load(whole) == json.loads(whole.partition("\n")[2])
 
 
@@ -60,31 +60,31 @@ def test_the_one_time_host_key():
 
 def test_the_same_request_gives_the_same_text():
     volumes = [Volume(name="a", size=1)]
-    assert user_data(REQUEST, ["b", "a"], volumes).reveal() == user_data(REQUEST, ["b", "a"], volumes).reveal()
+    assert render_user_data(REQUEST, ["b", "a"], volumes).reveal() == render_user_data(REQUEST, ["b", "a"], volumes).reveal()
 
 
 def test_the_largest_one_is_taken_by_every_cloud():
-    private, public = make_key("sloth-boot-" + "x" * 52)
+    private, public = generate_ssh_key("sloth-boot-" + "x" * 52)
     request = replace(REQUEST, name="x" * 63, boot_key_private=private, boot_key_public=public, ssh_public_key=public)
     volumes = [Volume(name="v" * 19 + str(n), size=65536, mount="/" + "m" * 200) for n in range(8)]
-    assert len(user_data(request, ["some-debian-package"] * 30, volumes).reveal().encode()) <= LIMIT
+    assert len(render_user_data(request, ["some-debian-package"] * 30, volumes).reveal().encode()) <= MAX_USER_DATA_BYTES
 
 
 def test_the_text_does_not_show_itself():
-    assert "BEGIN" not in repr(user_data(REQUEST))
+    assert "BEGIN" not in repr(render_user_data(REQUEST))
 
 
 def test_volumes_are_listed_with_label_size_and_mount():
     found = config(volumes=[Volume(name="data", size=100, mount="/data"), Volume(name="raw-and-long-name", size=5, mount="")])
     files = {each["path"]: each["content"] for each in found["write_files"]}
-    assert files["/etc/sloth/volumes"] == f"sloth-data 100 /data\n{label('raw-and-long-name')} 5 -\n"
+    assert files["/etc/sloth/volumes"] == f"sloth-data 100 /data\n{filesystem_label('raw-and-long-name')} 5 -\n"
     assert "sloth-volumes.service" in found["runcmd"][0]
     assert "runcmd" not in config()
 
 
 def test_labels_fit_and_differ():
     names = ["data", "a" * 20, "a" * 19, "a" * 11, "logs"]
-    labels = [label(name) for name in names]
+    labels = [filesystem_label(name) for name in names]
     assert len(set(labels)) == len(names)
     assert all(len(each) <= 16 and each.startswith("sloth-") for each in labels)
 
@@ -115,7 +115,9 @@ def host(tmp_path):
 
 
 def prepare(host, *packages):
-    script = text("prepare.sh").replace("/var/log/", f"{host.root}/").replace("/usr/sbin/policy-rc.d", f"{host.root}/policy")
+    script = (
+        read_template("prepare.sh").replace("/var/log/", f"{host.root}/").replace("/usr/sbin/policy-rc.d", f"{host.root}/policy")
+    )
     return host.run(script, *packages)
 
 
@@ -168,7 +170,7 @@ def test_the_images_own_firewall_is_switched_off(host):
 
 def test_a_host_without_apt_is_left_alone(host):
     host.command("dpkg", "exit 1")
-    script = text("prepare.sh").replace("/var/log/", f"{host.root}/").replace("command -v apt-get", "false")
+    script = read_template("prepare.sh").replace("/var/log/", f"{host.root}/").replace("command -v apt-get", "false")
     assert host.run(script, "runc") == []
     assert host.exit == 0
 
@@ -189,7 +191,9 @@ def volumes(host, lines):
     (host.root / "fstab").touch()
     (host.root / "volumes").write_text(lines)
     script = (
-        text("sloth-volumes").replace("/etc/sloth/volumes", f"{host.root}/volumes").replace("/etc/fstab", f"{host.root}/fstab")
+        read_template("sloth-volumes")
+        .replace("/etc/sloth/volumes", f"{host.root}/volumes")
+        .replace("/etc/fstab", f"{host.root}/fstab")
     )
     calls = host.run(script)
     return [call for call in calls if call.split()[0] in ("mkfs.ext4", "mount", "sleep")]
@@ -245,7 +249,7 @@ WAY = NatRoute(network="10.110.0.0/16", router="10.110.0.1", resolvers=("192.0.2
 
 
 def test_where_the_cloud_has_no_nat_public_nodes_forward():
-    forward = ["sh", "-c", text("forward.sh"), "sh", "10.110.0.0/16"]
+    forward = ["sh", "-c", read_template("forward.sh"), "sh", "10.110.0.0/16"]
     first, prepare, last = config(way_out=WAY)["bootcmd"]
     assert (first, prepare[2], last) == (forward, "sloth-prepare", forward)
     assert [each[2] for each in config()["bootcmd"]] == ["sloth-prepare"]
@@ -260,14 +264,14 @@ def test_where_the_cloud_has_no_nat_a_service_keeps_the_way_out_of_private_nodes
     assert (host.root / "etc/sloth/way-out").read_text() == "10.110.0.1 192.0.2.53 192.0.2.54\n"
     unit = (host.root / "etc/systemd/system/sloth-way-out.service").read_text()
     program = unit.partition("ExecStart=/bin/sh ")[2].splitlines()[0]
-    assert (host.root / program.removeprefix("/")).read_text() == text("sloth-way-out")
+    assert (host.root / program.removeprefix("/")).read_text() == read_template("sloth-way-out")
 
 
 def test_nft_is_told_whose_packets_to_change(host):
     for name in ("sysctl", "iptables"):
         host.command(name)
     host.command("nft", f"cat >{host.root}/rules")
-    assert host.run(text("forward.sh"), "10.110.0.0/16")[:2] == ["sysctl -qw net.ipv4.ip_forward=1", "nft -f -"]
+    assert host.run(read_template("forward.sh"), "10.110.0.0/16")[:2] == ["sysctl -qw net.ipv4.ip_forward=1", "nft -f -"]
     rules = (host.root / "rules").read_text()
     assert "ip saddr 10.110.0.0/16 ip daddr != 10.110.0.0/16 masquerade" in rules
     assert rules.index("delete table") < rules.index("masquerade")

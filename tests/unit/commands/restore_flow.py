@@ -15,13 +15,13 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.backup.record import proof, unfinished_restore, with_keys
+from sloth.backup.record import get_last_result, get_unfinished_restore, with_keys
 from sloth.backup.scripts import LIST_SENT, RESTORE
 from sloth.cluster.up_action import bring_up
 from sloth.etcd.access import EtcdAccess
 from sloth.model.step import Do
 from sloth.operations.backup.action_restore import restore_backup
-from sloth.operations.backup.phase_restore import NOTE
+from sloth.operations.backup.phase_restore import RESTORED_MARKER
 from sloth.runtime import api_transport
 from tests.backup_job import COMMANDS, BackupJob
 from tests.unit.backup.material import Site, keys
@@ -100,8 +100,14 @@ def _remove_files(host, match):
 HANDLERS = [
     (r"\[ -d /etc/sloth/backup \]", lambda *_: None),
     (r"sh /etc/sloth/backup/backup", lambda *_: 1),
-    (re.escape(f"cat {NOTE} 2>/dev/null"), lambda host, _: host.text(NOTE) if host.has(NOTE) else 1),
-    (rf"mkdir -p -m 0700 /var/lib/sloth/backup && echo (\S+) >{NOTE}\.new .*", lambda host, match: host.write(NOTE, match[1])),
+    (
+        re.escape(f"cat {RESTORED_MARKER} 2>/dev/null"),
+        lambda host, _: host.text(RESTORED_MARKER) if host.has(RESTORED_MARKER) else 1,
+    ),
+    (
+        rf"mkdir -p -m 0700 /var/lib/sloth/backup && echo (\S+) >{RESTORED_MARKER}\.new .*",
+        lambda host, match: host.write(RESTORED_MARKER, match[1]),
+    ),
     (
         r"! ls (?:-d )?(\S+/sloth-backup.*) 2>/dev/null \| grep -q \.",
         lambda host, match: int(any(map(host.has, match[1].split()))),
@@ -172,7 +178,7 @@ class RestoreFlow:
     def run(self) -> None:
         record = self.world.state.load()
         with contextlib.redirect_stderr(io.StringIO()):
-            if record and proof(record, "restored") and not unfinished_restore(record):
+            if record and get_last_result(record, "restored") and not get_unfinished_restore(record):
                 self.changed = bring_up(self.world.options, yes=False).data["changed"]
             else:
                 restore_backup(self.world.options, "", survivor="", yes=True)
@@ -186,7 +192,9 @@ class RestoreFlow:
     def problems(self, then: dict[str, object]) -> list[str]:
         record, hosts = self.world.state.load(), self.world.living()
         found = (
-            [] if proof(record, "restored") and not unfinished_restore(record) else ["the record says that it is not finished"]
+            []
+            if get_last_result(record, "restored") and not get_unfinished_restore(record)
+            else ["the record says that it is not finished"]
         )
         found += [f"{name} is no member" for name, host in hosts.items() if not host.has(MEMBER)]
         found += [f"{name}: what was there is not put aside" for name in SERVERS if not hosts[name].has(ASIDE)]

@@ -13,7 +13,7 @@ from sloth.cluster.up_action import bring_up
 from sloth.errors import MachinesError, UsageError
 from sloth.model.artifact import Need
 from sloth.model.step import Put
-from sloth.operations.mirror.actions import make_mirror
+from sloth.operations.mirror.actions import create_mirror
 from sloth.operations.upgrade.actions import apply_upgrade
 from sloth.state import record_json
 from tests.unit.commands import toy
@@ -75,7 +75,7 @@ def both(version):
 
 
 def mirror(world, *architectures):
-    make_mirror(world.options, from_source=False, directory=world.directory / "mirror", architectures=architectures)
+    create_mirror(world.options, from_source=False, directory=world.directory / "mirror", architectures=architectures)
 
 
 def use_mirror(world):
@@ -125,7 +125,7 @@ def test_an_amd64_cluster_keeps_a_colleagues_pins_and_a_record_that_earlier_vers
     mirror(world, "arm64")
     up(world)
     assert pinned(world) == list(both(OLD).values())
-    assert b"architecture" not in record_json.dump(world.state.load())
+    assert b"architecture" not in record_json.dump_record(world.state.load())
 
 
 def test_an_unknown_architecture_is_refused(world):
@@ -136,9 +136,9 @@ def test_an_unknown_architecture_is_refused(world):
 
 def test_up_needs_no_function_that_macos_lacks(world, monkeypatch):
     """Python's documentation of `os` says for each of them that macOS does not have it."""
-    from sloth.artifacts.bar import cores
+    from sloth.artifacts.bar import count_cpu_cores
 
     for name in ("fdatasync", "sched_getaffinity", "memfd_create", "pipe2", "posix_fallocate"):
         monkeypatch.delattr(os, name, raising=False)
     assert up(world)["changed"]
-    assert cores() == os.cpu_count()
+    assert count_cpu_cores() == os.cpu_count()

@@ -9,19 +9,29 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.catalogue import Row, catalogue, check_compatible, choose, mark, mark_mounted, mark_verified, place_of, remove
-from sloth.backup.keys import make_keys
+from sloth.backup.catalogue import (
+    Row,
+    catalogue,
+    check_compatible,
+    choose_backup,
+    delete_backups,
+    mark,
+    mark_location_if_mounted,
+    mark_verified,
+    open_backup_location,
+)
+from sloth.backup.keys import generate_backup_keys
 from sloth.backup.lineage import Lineages
-from sloth.backup.names import ARCHIVE, MANIFEST, VERIFIED, taken_at
-from sloth.backup.places import FolderPlace
+from sloth.backup.names import ARCHIVE, MANIFEST, VERIFIED, parse_backup_time
+from sloth.backup.places import DirectoryLocation
 from sloth.backup.record import (
-    Proof,
-    Restoring,
+    OperationResult,
+    UnfinishedRestore,
+    with_backup_location,
+    with_completed_restore,
     with_keys,
-    with_last,
-    with_place,
-    with_proof,
-    with_restored,
+    with_last_backup,
+    with_last_result,
 )
 from sloth.backup.seen import Seen
 from sloth.errors import KubernetesError, StateError, StepError, UsageError
@@ -31,12 +41,12 @@ from sloth.model.options import Options
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import BackupSpec, ClusterSpec, KeepSpec, PoolSpec
-from sloth.model.words import format_moment
+from sloth.model.words import format_timestamp
 from sloth.operations.backup import action_prune
-from sloth.operations.backup.action_restore import _ask, _choose_restore, _save_present, restore_backup
-from sloth.operations.backup.fetch import download_backup, open_backup, secret_keys
+from sloth.operations.backup.action_restore import _back_up_current_data, _choose_restore, _confirm_restore, restore_backup
+from sloth.operations.backup.fetch import download_backup, open_backup, read_secret_keys
 from sloth.operations.backup.phase_create import CreatedBackup
-from sloth.runtime.prompts import with_terminal
+from sloth.runtime.prompts import with_terminal_user
 from tests.answers import answer_questions
 from tests.unit.backup.material import Site, keys
 
@@ -61,7 +71,7 @@ RECORD = with_keys(Record(cluster="shop"), keys())
 
 @pytest.fixture
 def place(tmp_path):
-    return FolderPlace(tmp_path / "place")
+    return DirectoryLocation(tmp_path / "place")
 
 
 @pytest.fixture
@@ -73,7 +83,7 @@ def site(tmp_path):
 def here(tmp_path):
     state = SimpleNamespace(save=lambda record: replace(record, revision=record.revision + 1))
     return SimpleNamespace(
-        options=with_terminal(Options(state_dir=tmp_path / "data")),
+        options=with_terminal_user(Options(state_dir=tmp_path / "data")),
         loaded=SimpleNamespace(spec=ClusterSpec(name="shop")),
         adapters=SimpleNamespace(state=state, emit=lambda _event: None),
         record=RECORD,
@@ -92,7 +102,7 @@ def carried(site, place, name=""):
 
 def test_a_backup_goes_to_its_place_and_nothing_stays_here(here, site, place, monkeypatch, tmp_path):
     name = site.make().stdout.split()[-1]
-    monkeypatch.setattr("sloth.ssh.download.fetch", lambda login, path, target, sha256, **_: shutil.copy(path, target))
+    monkeypatch.setattr("sloth.ssh.download.download_file", lambda login, path, target, sha256, **_: shutil.copy(path, target))
     made = CreatedBackup("control-1", name, (site.spool / f"{name}{MANIFEST}").read_bytes(), str(site.spool / f"{name}{ARCHIVE}"))
     manifest = download_backup(here, SimpleNamespace(node=lambda name: name), made, place)
     assert place.names() == [name + MANIFEST, name + ARCHIVE]
@@ -108,7 +118,7 @@ def test_cut_off_before_the_manifest_it_is_no_backup(here, site, place, monkeypa
     def broken(*_, **__):
         raise StepError("backup/fetch", "cut", hint="again")
 
-    monkeypatch.setattr("sloth.ssh.download.fetch", broken)
+    monkeypatch.setattr("sloth.ssh.download.download_file", broken)
     with pytest.raises(StepError):
         download_backup(here, SimpleNamespace(node=lambda name: name), made, place)
     assert catalogue(place, "shop", RECORD) == []
@@ -127,10 +137,10 @@ def test_the_catalogue_trusts_only_what_a_node_of_the_cluster_signed(site, place
     assert list(rows) == [good, garbled, foreign, forged]
     assert rows[good].problem == "" and rows[good].manifest.keys == 9
     assert all(rows[name].problem for name in (forged, foreign, garbled))
-    assert choose(place, "shop", RECORD, "").name == good
+    assert choose_backup(place, "shop", RECORD, "").name == good
     for name, code in ((forged, "backup/forged"), (garbled, "backup/damaged"), (foreign, "backup/damaged")):
         with pytest.raises(KubernetesError) as caught:
-            choose(place, "shop", RECORD, name)
+            choose_backup(place, "shop", RECORD, name)
         assert caught.value.code == code
 
 
@@ -145,7 +155,7 @@ def test_an_archive_that_is_cut_or_gone_is_told_by_the_list(site, place):
         [row] = catalogue(place, "shop", RECORD)
         assert told in row.problem and row.manifest is None
         with pytest.raises(KubernetesError) as caught:
-            choose(place, "shop", RECORD, name)
+            choose_backup(place, "shop", RECORD, name)
         assert caught.value.code == "backup/damaged" and told in caught.value.summary
 
 
@@ -154,13 +164,13 @@ def chosen(monkeypatch, record=RECORD, **known):
     rows = []
     for stamp, revision in known.items():
         name = f"shop-{stamp.removeprefix('at_')}"
-        manifest = SimpleNamespace(name=name, taken=taken_at(name), revision=revision, node="cp-old", lineage="")
+        manifest = SimpleNamespace(name=name, taken=parse_backup_time(name), revision=revision, node="cp-old", lineage="")
         rows.append(Row(name, manifest.taken, manifest=manifest))
     rows = sorted(rows, key=lambda row: row.taken, reverse=True)
     found = SimpleNamespace(read_all=lambda: rows, lineages=Lineages())
     monkeypatch.setattr("sloth.backup.catalogue.search_catalogue", lambda *_, **__: found)
-    monkeypatch.setattr("sloth.backup.catalogue.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z")))
-    return choose(SimpleNamespace(address="file:///b", names=list, seen=Seen()), "shop", record, "", certain=True).name
+    monkeypatch.setattr("sloth.backup.catalogue.time", SimpleNamespace(time=lambda: parse_backup_time("shop-20261201T120000Z")))
+    return choose_backup(SimpleNamespace(address="file:///b", names=list, seen=Seen()), "shop", record, "", certain=True).name
 
 
 def test_a_clock_that_went_ahead_makes_no_old_backup_the_newest(monkeypatch):
@@ -176,8 +186,8 @@ def test_a_newest_backup_of_a_wrong_time_is_not_passed_over(monkeypatch, odd):
 
 
 def test_after_a_restore_a_lower_revision_is_as_it_should_be(monkeypatch):
-    proof = Proof(name="x", at=taken_at("shop-20261130T000000Z"), seconds=1)
-    record = with_proof(RECORD, "restored", proof)
+    proof = OperationResult(name="x", at=parse_backup_time("shop-20261130T000000Z"), seconds=1)
+    record = with_last_result(RECORD, "restored", proof)
     assert chosen(monkeypatch, record, at_20261201T060000Z=100, at_20261129T000000Z=900) == "shop-20261201T060000Z"
 
 
@@ -186,7 +196,9 @@ def test_after_a_restore_a_former_member_does_not_make_the_newest_backup(monkeyp
     lease = Lease(name=member, pool="cp", role="control-plane", provider="ssh", mesh_address="", pod_cidr="")
     record = replace(RECORD, leases=(lease,))
     if was_restored:
-        record = with_restored(record, Proof(name="shop-20261129T000000Z", at=taken_at("shop-20261130T000000Z"), seconds=1), [])
+        record = with_completed_restore(
+            record, OperationResult(name="shop-20261129T000000Z", at=parse_backup_time("shop-20261130T000000Z"), seconds=1), []
+        )
     is_doubtful = was_restored and member == "cp-new"
     with pytest.raises(KubernetesError, match="has left the cluster") if is_doubtful else nullcontext():
         assert chosen(monkeypatch, record, at_20261201T060000Z=900, at_20261129T000000Z=100) == "shop-20261201T060000Z"
@@ -194,8 +206,8 @@ def test_after_a_restore_a_former_member_does_not_make_the_newest_backup(monkeyp
 
 def test_what_was_saved_before_a_restore_is_not_what_the_next_one_takes(monkeypatch):
     """The data was wrong: it was replaced by that of an earlier backup, and nothing was backed up since."""
-    proof = Proof(name="shop-20261129T000000Z", at=taken_at("shop-20261201T061500Z"), seconds=1)
-    record = with_proof(RECORD, "restored", proof)
+    proof = OperationResult(name="shop-20261129T000000Z", at=parse_backup_time("shop-20261201T061500Z"), seconds=1)
+    record = with_last_result(RECORD, "restored", proof)
     assert chosen(monkeypatch, record, at_20261201T060000Z=900, at_20261129T000000Z=100) == proof.name
     assert chosen(monkeypatch, record, at_20261201T060000Z=900, at_20261128T000000Z=100) == "shop-20261201T060000Z"
 
@@ -203,8 +215,8 @@ def test_what_was_saved_before_a_restore_is_not_what_the_next_one_takes(monkeypa
 @pytest.mark.parametrize("at", ["shop-20300101T000000Z", "shop-20200101T000000Z"])
 def test_the_clock_of_this_machine_does_not_say_which_backups_a_restore_gave_up(monkeypatch, at):
     """It was years ahead, or behind, while the backup of 29 November was put back."""
-    proof = Proof(name="shop-20261129T000000Z", at=taken_at(at), seconds=1)
-    record = with_restored(RECORD, proof, ["shop-20261130T000000Z"])
+    proof = OperationResult(name="shop-20261129T000000Z", at=parse_backup_time(at), seconds=1)
+    record = with_completed_restore(RECORD, proof, ["shop-20261130T000000Z"])
     there = {"at_20261130T000000Z": 900, "at_20261129T000000Z": 100, "at_20261128T000000Z": 950}
     assert chosen(monkeypatch, record, **there) == proof.name
     assert chosen(monkeypatch, record, at_20261201T060000Z=800, **there) == "shop-20261201T060000Z"
@@ -220,7 +232,7 @@ def test_the_clock_of_this_machine_does_not_say_which_backups_a_restore_gave_up(
     ],
 )
 def test_data_of_a_newer_kubernetes_or_of_another_one_is_refused(site, place, distribution, version, field):
-    manifest = choose(place, "shop", RECORD, carried(site, place))
+    manifest = choose_backup(place, "shop", RECORD, carried(site, place))
     if not field:
         return check_compatible(manifest, distribution, version)
     with pytest.raises(UsageError) as caught:
@@ -231,26 +243,26 @@ def test_data_of_a_newer_kubernetes_or_of_another_one_is_refused(site, place, di
 def test_without_the_key_nothing_opens(site, place):
     name = carried(site, place)
     with pytest.raises(KubernetesError) as caught:
-        choose(place, "shop", Record(cluster="shop"), name)
+        choose_backup(place, "shop", Record(cluster="shop"), name)
     assert caught.value.code == "backup/no-key"
-    other = with_keys(RECORD, replace(make_keys("shop"), signing_public=keys().signing_public))
+    other = with_keys(RECORD, replace(generate_backup_keys("shop"), signing_public=keys().signing_public))
     with pytest.raises(KubernetesError) as caught:
-        choose(place, "shop", other, name)
+        choose_backup(place, "shop", other, name)
     assert caught.value.code == "backup/other-key"
 
 
 def test_none_and_unknown(place):
     with pytest.raises(KubernetesError) as caught:
-        choose(place, "shop", RECORD, "")
+        choose_backup(place, "shop", RECORD, "")
     assert caught.value.code == "backup/none"
     with pytest.raises(UsageError) as missing:
-        choose(place, "shop", RECORD, "shop-20200101T000000Z")
+        choose_backup(place, "shop", RECORD, "shop-20200101T000000Z")
     assert missing.value.code == "backup/unknown"
 
 
 def brought(place, by_address):
     """A record that knows of a backup at that place; those of 60df9f2 know the address from the spec only."""
-    record = with_place(with_last(RECORD, "shop-20261201T000000Z", 1), place.address if by_address else "")
+    record = with_backup_location(with_last_backup(RECORD, "shop-20261201T000000Z", 1), place.address if by_address else "")
     return replace(record, document={"spec": {"backup": {"to": place.address}}})
 
 
@@ -259,7 +271,7 @@ def test_the_empty_mount_point_of_a_disk_that_is_away_is_told(site, place, by_ad
     """Neither `no backups` nor a new one on this machine's own disk."""
     record = brought(place, by_address)
     place.folder.mkdir()
-    for look in (lambda: catalogue(place, "shop", record), lambda: mark_mounted(place, "shop", record)):
+    for look in (lambda: catalogue(place, "shop", record), lambda: mark_location_if_mounted(place, "shop", record)):
         with pytest.raises(StateError) as caught:
             look()
         assert caught.value.code == "backup/not-mounted"
@@ -274,18 +286,18 @@ def test_a_place_of_an_older_version_is_known_by_its_backups(site, place):
 
 def test_the_first_backup_needs_no_mark_and_another_place_neither(place, tmp_path):
     assert catalogue(place, "shop", RECORD) == []
-    assert catalogue(place, "shop", brought(FolderPlace(tmp_path / "old"), by_address=True)) == []
+    assert catalogue(place, "shop", brought(DirectoryLocation(tmp_path / "old"), by_address=True)) == []
     with pytest.raises(KubernetesError) as caught:
-        choose(place, "shop", brought(FolderPlace(tmp_path / "old"), by_address=True), "")
+        choose_backup(place, "shop", brought(DirectoryLocation(tmp_path / "old"), by_address=True), "")
     assert f"{tmp_path}/old" in caught.value.hint
-    mark_mounted(place, "shop", RECORD)
+    mark_location_if_mounted(place, "shop", RECORD)
     assert not place.folder.exists()
 
 
 def test_it_opens_to_what_was_sealed_and_is_swept(here, site, place, tmp_path):
     name = carried(site, place)
     folder = tmp_path / "data" / "clusters" / "shop"
-    manifest = choose(place, "shop", RECORD, name)
+    manifest = choose_backup(place, "shop", RECORD, name)
     with open_backup(here, place, manifest) as backup:
         [left] = folder.iterdir()
         assert left.stat().st_mode & 0o777 == 0o700
@@ -295,7 +307,7 @@ def test_it_opens_to_what_was_sealed_and_is_swept(here, site, place, tmp_path):
 
 
 def test_the_keys_of_its_secrets_are_read_from_an_opened_backup(here, site, place):
-    manifest = choose(place, "shop", RECORD, carried(site, place))
+    manifest = choose_backup(place, "shop", RECORD, carried(site, place))
 
     class Keeps:
         def __init__(self, path):
@@ -308,17 +320,17 @@ def test_the_keys_of_its_secrets_are_read_from_an_opened_backup(here, site, plac
             return {"the very secret key of the authority": "read"}[text]
 
     with open_backup(here, place, manifest) as backup:
-        assert secret_keys(backup, Keeps(f"{site.root}/pki/ca.key")) == "read"
-        assert secret_keys(backup, Keeps("/etc/absent")) is None
-        assert secret_keys(backup, object()) is None
+        assert read_secret_keys(backup, Keeps(f"{site.root}/pki/ca.key")) == "read"
+        assert read_secret_keys(backup, Keeps("/etc/absent")) is None
+        assert read_secret_keys(backup, object()) is None
         with pytest.raises(KubernetesError) as caught:
-            secret_keys(replace(backup, path=place.folder / (manifest.name + ARCHIVE)), Keeps("/x"))
+            read_secret_keys(replace(backup, path=place.folder / (manifest.name + ARCHIVE)), Keeps("/x"))
         assert caught.value.code == "backup/damaged"
 
 
 def test_a_damaged_archive_is_named(here, site, place):
     name = carried(site, place)
-    manifest = choose(place, "shop", RECORD, name)
+    manifest = choose_backup(place, "shop", RECORD, name)
     place.write(name + ARCHIVE, b"".join(place.pieces(name + ARCHIVE))[:-1] + b"x")
     with pytest.raises(KubernetesError) as caught, open_backup(here, place, manifest):
         pass
@@ -327,7 +339,7 @@ def test_a_damaged_archive_is_named(here, site, place):
 
 def test_verified_is_noted_beside_it_and_removed_with_it(site, place):
     name = carried(site, place)
-    mark_verified(place, choose(place, "shop", RECORD, name), 123, 4.56)
+    mark_verified(place, choose_backup(place, "shop", RECORD, name), 123, 4.56)
     assert json.loads(place.read(name + VERIFIED)) == {
         "name": name,
         "at": 123,
@@ -341,12 +353,12 @@ def test_verified_is_noted_beside_it_and_removed_with_it(site, place):
     assert row.as_dict(time.time())["verified"] == "1970-01-01T00:02:03Z"
     place.write(name + VERIFIED, b"not json")
     assert catalogue(place, "shop", RECORD)[0].verified == 0
-    remove(place, name)
+    delete_backups(place, name)
     assert place.names() == []
 
 
 def test_without_an_address_it_is_sloths_own_directory(tmp_path):
-    place = place_of(Options(state_dir=tmp_path), ClusterSpec(name="shop"))
+    place = open_backup_location(Options(state_dir=tmp_path), ClusterSpec(name="shop"))
     assert place.address == f"file://{tmp_path}/backups/shop"
 
 
@@ -357,18 +369,22 @@ def pruned(place, monkeypatch):
     def run(names, verified=(), problems=(), **request):
         rows = []
         for name in names:
-            rows.append(Row(name, taken_at(name), verified=int(name in verified), problem="bad" if name in problems else ""))
+            rows.append(
+                Row(name, parse_backup_time(name), verified=int(name in verified), problem="bad" if name in problems else "")
+            )
             place.write(name + MANIFEST, b"m")
             place.write(name + ARCHIVE, b"a")
         spec = ClusterSpec(name="shop", backup=BackupSpec(keep=KeepSpec(**request)))
-        monkeypatch.setattr(action_prune, "known_spec", lambda options: SimpleNamespace(spec=spec, files=("-",), copied=False))
+        monkeypatch.setattr(
+            action_prune, "load_selected_spec", lambda options: SimpleNamespace(spec=spec, files=("-",), copied=False)
+        )
         monkeypatch.setattr(action_prune, "state_of", lambda options, name: SimpleNamespace(load=lambda: RECORD))
-        monkeypatch.setattr(action_prune, "place_of", lambda options, spec: place)
+        monkeypatch.setattr(action_prune, "open_backup_location", lambda options, spec: place)
         monkeypatch.setattr(action_prune, "read_catalogue", lambda *_: (rows[::-1], Lineages()))
         monkeypatch.setattr(
-            "sloth.operations.backup.action_prune.time", SimpleNamespace(time=lambda: taken_at("shop-20261201T120000Z"))
+            "sloth.operations.backup.action_prune.time", SimpleNamespace(time=lambda: parse_backup_time("shop-20261201T120000Z"))
         )
-        return lambda **how: action_prune.prune_backups(with_terminal(Options()), **{"yes": True, "dry_run": False, **how})
+        return lambda **how: action_prune.prune_backups(with_terminal_user(Options()), **{"yes": True, "dry_run": False, **how})
 
     return run
 
@@ -419,7 +435,7 @@ def test_the_first_control_plane_node_gets_the_newest_backup(site, place):
 
 def test_one_under_way_goes_on_by_name_or_without(site, place):
     name = carried(site, place)
-    half = Restoring(name=name, begun=5, node="control-1")
+    half = UnfinishedRestore(name=name, begun=5, node="control-1")
     for asked in ("", name):
         manifest, request = _choose_restore(desk_with(RECORD, "control-1"), place, asked, "", half)
         assert request is half and manifest.name == name
@@ -427,7 +443,7 @@ def test_one_under_way_goes_on_by_name_or_without(site, place):
 
 def test_another_one_may_be_begun_instead(site, place):
     name = carried(site, place)
-    half = Restoring(name="shop-20200101T000000Z", begun=5, node="control-1")
+    half = UnfinishedRestore(name="shop-20200101T000000Z", begun=5, node="control-1")
     assert _choose_restore(desk_with(RECORD, "control-1"), place, name, "", half)[1].id != half.id
     here = desk_with(RECORD, "control-1", "control-2")
     manifest, request = _choose_restore(here, place, "", "control-2", half)
@@ -454,29 +470,29 @@ def test_present_data_that_cannot_be_read_stops_nothing_and_is_said(place, capsy
         raise KubernetesError("kubernetes/no-server", "nobody answers", hint="sloth status")
 
     tools = SimpleNamespace(login_for=None, distribution=None)
-    here = SimpleNamespace(**vars(desk_with(record)), options=with_terminal(Options()), tools=tools, attempt=run)
-    _save_present(here, place)
+    here = SimpleNamespace(**vars(desk_with(record)), options=with_terminal_user(Options()), tools=tools, attempt=run)
+    _back_up_current_data(here, place)
     assert "cannot be backed up" in capsys.readouterr().err
     here.record = RECORD  # no member ever: there is nothing to save
-    _save_present(here, place)
+    _back_up_current_data(here, place)
     assert capsys.readouterr().err == ""
 
 
 def test_what_is_lost_is_said_and_the_name_must_be_typed(site, place, monkeypatch):
     said = []
     answer_questions(monkeypatch, lambda question: said.append(question) or True)
-    manifest = choose(place, "shop", RECORD, carried(site, place))
+    manifest = choose_backup(place, "shop", RECORD, carried(site, place))
     leases = tuple(
         Lease(name=f"control-{n}", pool="control", role="control-plane", provider="p", mesh_address="", pod_cidr="")
         for n in (1, 2)
     )
     here = SimpleNamespace(
-        options=with_terminal(Options()),
+        options=with_terminal_user(Options()),
         record=replace(RECORD, leases=leases),
         loaded=SimpleNamespace(spec=ClusterSpec(name="shop")),
     )
-    _ask(here, Restoring(name=manifest.name, begun=1, node="control-1"), manifest)
-    _ask(here, Restoring(name="control-1", begun=1, node="control-1", survivor=True), None)
+    _confirm_restore(here, UnfinishedRestore(name=manifest.name, begun=1, node="control-1"), manifest)
+    _confirm_restore(here, UnfinishedRestore(name="control-1", begun=1, node="control-1", survivor=True), None)
     assert [question.endswith("(shop):") for question in said] == [True, True]
-    assert f"{format_moment(manifest.taken)}. Later changes are lost" in said[0]
+    assert f"{format_timestamp(manifest.taken)}. Later changes are lost" in said[0]
     assert "control-2" in said[1] and "most members are lost" in said[1]

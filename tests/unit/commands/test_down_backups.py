@@ -8,14 +8,14 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import keyring
+from sloth.backup.record import get_keyring
 from sloth.cluster.down_action import take_down
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
 from sloth.operations.backup.action_list import list_backups
 from sloth.operations.backup.action_restore import restore_backup
 from sloth.operations.state.actions import export_record, import_backup_keys, list_clusters, list_versions
-from sloth.runtime.spec import known_clusters
+from sloth.runtime.spec import list_cluster_names
 from tests.unit.commands import restore_flow
 from tests.unit.commands.restore_flow import DATA
 
@@ -65,9 +65,9 @@ def test_nothing_else_is_left_of_the_cluster(world):
     assert key is not None and record.ssh_key is None and record.leases == () and not record.nodes
     assert [row["verb"] for row in list_versions(world.options).data["versions"]] == ["deleted"]
     assert [row["name"] for row in list_clusters(world.options).data["clusters"]] == ["shop"]
-    assert known_clusters(world.options) == []  # `sloth kube` does not take it for one
+    assert list_cluster_names(world.options) == []  # `sloth kube` does not take it for one
     bring_up(world.options, yes=True)
-    assert known_clusters(world.options) == ["shop"]
+    assert list_cluster_names(world.options) == ["shop"]
 
 
 def test_the_key_goes_only_when_it_is_told_to(world, monkeypatch):
@@ -77,7 +77,7 @@ def test_the_key_goes_only_when_it_is_told_to(world, monkeypatch):
     monkeypatch.setattr("sys.stdin", asked)
     with pytest.raises(UsageError):
         take_down(world.options, yes=False, forget_backups=True)
-    assert keyring(world.state.load())
+    assert get_keyring(world.state.load())
     assert "Nobody can decrypt" in take_down(world.options, yes=True, forget_backups=True).text
     assert world.state.load() is None
     assert list_clusters(world.options).data["clusters"] == []
@@ -121,13 +121,13 @@ def test_a_record_that_was_put_away_before_the_first_backup_opens_that_backup(wo
     """People export it on the first day; nothing says that they do it again."""
     take_down(world.options, yes=True, forget_backups=True)
     bring_up(world.options, yes=True)
-    assert keyring(world.state.load()) == ()
+    assert get_keyring(world.state.load()) == ()
     file = world.directory / "exported"
     export_record(world.options, file, 0, reveal=False, yes=True)
-    keys = keyring(world.state.load())  # those that the first backup is sealed for
+    keys = get_keyring(world.state.load())  # those that the first backup is sealed for
     take_down(world.options, yes=True, forget_backups=True)
     import_backup_keys(world.options, file)
-    assert keys and keyring(world.state.load()) == keys
+    assert keys and get_keyring(world.state.load()) == keys
 
 
 def test_key_of_an_export_is_no_reason_to_speak_of_backups(world):
@@ -136,7 +136,7 @@ def test_key_of_an_export_is_no_reason_to_speak_of_backups(world):
     bring_up(world.options, yes=True)
     export_record(world.options, world.directory / "exported", 0, reveal=False, yes=True)
     assert "backup" not in take_down(world.options, yes=True).text
-    assert keyring(world.state.load())
+    assert get_keyring(world.state.load())
 
 
 def test_a_record_of_the_time_before_an_upgrade_is_no_reason_to_refuse_a_backup(world):

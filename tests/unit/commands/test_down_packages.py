@@ -11,7 +11,7 @@ from sloth.errors import UsageError
 from sloth.model.command_needs import Command
 from sloth.model.spec import HostSpec
 from sloth.model.step import Result
-from sloth.node_setup.inventory import FOLDER, owner
+from sloth.node_setup.inventory import FOLDER, format_owner_line
 from sloth.phases.survey import Survey
 from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
@@ -44,13 +44,13 @@ def test_question_names_the_packages_of_our_hosts(tmp_path, monkeypatch):
     with run_context(world.options, loaded, Command("test")) as context:
         cluster = context.run([Survey()], context.cluster(as_recorded=True))
     for node in cluster.nodes:
-        give_inventory(world, node.name, "other work-2 0123" if node.name == "work-2" else owner(node, cluster))
+        give_inventory(world, node.name, "other work-2 0123" if node.name == "work-2" else format_owner_line(node, cluster))
     world.refused.add("work-3")
     # From here on the toy machines count as existing hosts.
     machines = [replace(machine, existing=True) for machine in world.machines.survey()]
     monkeypatch.setattr(world.machines, "survey", lambda: machines)
     pools = tuple(replace(pool, hosts=(HostSpec(name="1", address="127.0.0.1"),)) for pool in loaded.spec.pools)
-    monkeypatch.setattr(down_action, "known_spec", lambda _: replace(loaded, spec=replace(loaded.spec, pools=pools)))
+    monkeypatch.setattr(down_action, "load_selected_spec", lambda _: replace(loaded, spec=replace(loaded.spec, pools=pools)))
 
     with pytest.raises(UsageError) as caught:
         down_action.take_down(world.options, yes=False)

@@ -72,7 +72,7 @@ def test_the_fate_of_a_pod(case):
     planner = make_planner(*cluster)
     plan = planner.plan(["a"])
     assert (bool(plan.kept), bool(plan.evicted), bool(plan.blocked)) == (fate == "kept", fate != "kept", fate == "blocked")
-    assert bool(planner.list_idle_budgets(["shop/db"])) == (fate == "kept" and bool(cluster[2]))
+    assert bool(planner.list_unaffected_budgets(["shop/db"])) == (fate == "kept" and bool(cluster[2]))
 
 
 def test_a_budget_is_measured_by_the_replicas():

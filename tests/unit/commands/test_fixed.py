@@ -10,7 +10,7 @@ from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ConfigError, SlothError
 from sloth.model.record import Record
-from sloth.phases.immutable_fields import change_warnings
+from sloth.phases.immutable_fields import list_setting_change_warnings
 from tests.unit.commands.world import World
 
 COVERS = ("sloth/phases/immutable_fields.py",)
@@ -82,7 +82,11 @@ def test_what_a_changed_field_does_to_a_running_cluster_is_said():
     rke2 = registry.distribution("rke2")
     before, after = ({"spec": {"kubernetes": {"hardening": word}}} for word in ("default", "cis"))
     founded = Record(cluster="demo", document=before).with_node("cp-1", joined=True)
-    (text,) = change_warnings(founded, after, rke2)
+    (text,) = list_setting_change_warnings(founded, after, rke2)
     assert "hardening changes to cis" in text and "restricted" in text
-    assert change_warnings(founded, before, rke2) == change_warnings(replace(founded, document=after), before, rke2) == []
-    assert change_warnings(Record(cluster="demo", document=before), after, rke2) == [], "a new cluster has no pods"
+    assert (
+        list_setting_change_warnings(founded, before, rke2)
+        == list_setting_change_warnings(replace(founded, document=after), before, rke2)
+        == []
+    )
+    assert list_setting_change_warnings(Record(cluster="demo", document=before), after, rke2) == [], "a new cluster has no pods"

@@ -6,7 +6,7 @@ from sloth import registry
 from sloth.cluster.down_action import take_down
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
-from sloth.fleet.spec_source import choose_source
+from sloth.fleet.spec_source import choose_spec_source
 from sloth.operations.backup.action_restore import restore_backup
 from sloth.operations.upgrade.actions import apply_upgrade
 from tests.unit.commands import restore_flow
@@ -42,7 +42,7 @@ def test_it_stays_through_new_and_replaced_nodes_until_an_upgrade(tmp_path, monk
     (tmp_path / "sloth.lock").unlink(missing_ok=True)
     release(monkeypatch, NEW, OLD, pause="2.0")
     assert bring_up(world.options, yes=True).data["changed"] == []
-    assert choose_source(world.options, "demo", "applied").loaded
+    assert choose_spec_source(world.options, "demo", "applied").loaded
     World.write(world, workers=2)
     world.machines.delete(["work-1"])
     bring_up(world.options, yes=True)
@@ -53,7 +53,7 @@ def test_it_stays_through_new_and_replaced_nodes_until_an_upgrade(tmp_path, monk
     assert apply_upgrade(world.options, to="", **same).data["to"] == OLD
     assert "spec.kubernetes.version" not in apply_upgrade(world.options, to=NEW, **same).text
     assert world.state.load().components[NEW] == {"pause": "2.0"}
-    assert choose_source(world.options, "demo", "applied").loaded
+    assert choose_spec_source(world.options, "demo", "applied").loaded
     assert bring_up(world.options, yes=True).data["changed"] == []
 
 

@@ -10,19 +10,19 @@ from typer.testing import CliRunner
 
 from sloth.artifacts.lock import read_lock
 from sloth.cli.main import app
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.config.references import read_webhook_url
-from sloth.config.rules.maintenance import list_idle_fields
-from sloth.config.templates import first_spec
+from sloth.config.rules.maintenance import warn_of_ineffective_fields
+from sloth.config.templates import render_starter_spec
 from sloth.errors import SlothError
 from sloth.health.rounds import PROBE
 from sloth.model.artifact import Artifact, Need
-from sloth.model.calendar import next_run, runs_before
+from sloth.model.calendar import find_next_run, list_runs_before
 from sloth.model.facts import Facts
 from sloth.model.record import Record
-from sloth.model.round_state import RoundState, read_newest
-from sloth.operations.maintain.phase_etcd import require_room
-from sloth.operations.maintain.problems import group_findings, note_resolved
+from sloth.model.round_state import MaintenanceState, parse_newest_state
+from sloth.operations.maintain.phase_etcd import require_disk_space
+from sloth.operations.maintain.problems import group_findings, queue_resolved_problems
 from sloth.operations.maintain.round import _WRITE
 from sloth.operations.maintain.webhook import compose_message, send_message
 from sloth.runtime.cluster_pins import with_cluster_pins
@@ -66,16 +66,16 @@ def test_validate_says_that_repairs_need_a_round(tmp_path, more):
 
 @pytest.mark.parametrize("line", ["0 3 * * 0", "*/20 1,23 * * *", "0 0 29 2 *", "@monthly"])
 def test_next_run_skips_none(line):
-    latest, earlier = runs_before(line, 1_900_000_000, 2)
-    assert next_run(line, earlier) == next_run(line, latest - 1) == latest
+    latest, earlier = list_runs_before(line, 1_900_000_000, 2)
+    assert find_next_run(line, earlier) == find_next_run(line, latest - 1) == latest
 
 
 def test_state_survives_the_shell_and_damaged_copies(tmp_path):
-    state = RoundState(serial=2, told={"a//": "it's $(broken)\nä=\\"})
+    state = MaintenanceState(serial=2, told={"a//": "it's $(broken)\nä=\\"})
     script = f"{_WRITE}\n{PROBE}".replace("/var/lib/sloth", str(tmp_path))
     printed = subprocess.run(["sh", "-c", script], input=state.as_json(), capture_output=True, check=True).stdout.decode()
     others = ["", "[]", '{"serial": 9', '{"serial": "9", "new": 1}', '{"serial": 1, "at": 5}']
-    assert read_newest([*others, Facts.parse(printed).get("round.state")]) == state
+    assert parse_newest_state([*others, Facts.parse(printed).get("round.state")]) == state
 
 
 def test_text_of_the_cluster_pings_nobody_and_always_fits(tmp_path, monkeypatch):
@@ -127,14 +127,14 @@ def test_same_fields_are_valid_at_every_service_and_idle_ones_are_named(template
     text = CliRunner().invoke(app, ["init", "--template", template]).stdout
     text += f'  maintenance: {{window: "0 3 * * 0", updates: [os, patches]}}\n  {NOTIFY}\n'
     spec = load(["new"], texts={"new": text.encode()}).spec
-    assert [line.split()[0] for line in list_idle_fields(spec)] == [f"spec.{field}" for field in idle]
+    assert [line.split()[0] for line in warn_of_ineffective_fields(spec)] == [f"spec.{field}" for field in idle]
 
 
 def test_node_is_not_well_again_while_its_readiness_is_unknown():
-    state = RoundState(told={"node/work-1/": "not Ready"})
-    note_resolved(state, group_findings(told_by_all(healthy_view(), "kube.nodes", None)))
+    state = MaintenanceState(told={"node/work-1/": "not Ready"})
+    queue_resolved_problems(state, group_findings(told_by_all(healthy_view(), "kube.nodes", None)))
     assert not state.outbox
-    note_resolved(state, group_findings(healthy_view()))
+    queue_resolved_problems(state, group_findings(healthy_view()))
     assert state.outbox == ["Well again. It was: not Ready."]
 
 
@@ -142,7 +142,7 @@ def test_node_is_not_well_again_while_its_readiness_is_unknown():
 def test_etcd_is_defragmented_only_with_room_for_its_copy(tmp_path, size, has_room):
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").touch()
-    script = f"du() {{ printf '{size}'; }}; {require_room(str(tmp_path)).run}"
+    script = f"du() {{ printf '{size}'; }}; {require_disk_space(str(tmp_path)).run}"
     assert (subprocess.run(["sh", "-c", script], capture_output=True, check=False).returncode == 0) == has_room
 
 
@@ -156,7 +156,7 @@ def test_etcd_is_defragmented_only_with_room_for_its_copy(tmp_path, size, has_ro
     ],
 )
 def test_a_login_that_is_written_into_the_spec_is_refused_unseen(tmp_path, field):
-    (tmp_path / "sloth.yaml").write_text(f"{first_spec('shop')}  {field.replace('LOGIN', 'ops:Zk39sLq0@example.com')}")
+    (tmp_path / "sloth.yaml").write_text(f"{render_starter_spec('shop')}  {field.replace('LOGIN', 'ops:Zk39sLq0@example.com')}")
     done = CliRunner().invoke(app, ["validate", "--file", str(tmp_path / "sloth.yaml")])
     assert done.exit_code and "***" in done.output and "Zk39sLq0" not in done.output
 
@@ -176,7 +176,7 @@ def test_an_address_that_only_resembles_a_login_is_accepted(tmp_path, source):
 def test_a_recorded_chart_with_a_login_opens(tmp_path):
     document = load_with(tmp_path, 'addons: [{name: a, version: 1.0.0, chart: "oci://example.com/a"}]').raw
     chart = document["spec"]["addons"][0]["chart"] = "oci://ops:Zk39sLq0@example.com/a"
-    assert from_document(document).spec.addons[0].chart == chart
+    assert load_recorded_spec(document).spec.addons[0].chart == chart
 
 
 @pytest.mark.parametrize("start", ["", "12x", "x7Kq", "x7@Kq"])

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.record import Restoring, with_restoring
+from sloth.backup.record import UnfinishedRestore, with_unfinished_restore
 from sloth.cluster.up_action import bring_up
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.options import Options
@@ -52,7 +52,7 @@ def test_health_lists_everything_that_was_looked_at(world):
 def test_an_unfinished_operation_is_named_and_its_command_comes_first(world, capsys, show):
     world.state.save(replace(world.state.load(), upgrade={"to": "v1.37.9"}))
     assert show(world.options).warnings == ("operations: an upgrade of demo is not finished",)
-    world.state.save(with_restoring(world.state.load(), Restoring(name="nightly", begun=1, node="cp-1")))
+    world.state.save(with_unfinished_restore(world.state.load(), UnfinishedRestore(name="nightly", begun=1, node="cp-1")))
     world.machines.stop("work-1")
     show(world.options).show(world.options)
     commands = [line for line in capsys.readouterr().out.splitlines() if line.startswith("next: ")]

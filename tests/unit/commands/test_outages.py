@@ -3,7 +3,7 @@
 import pytest
 
 from sloth.errors import UsageError
-from sloth.fleet.preview import OUTAGE, present_plan
+from sloth.fleet.preview import OUTAGE, build_plan_view
 from sloth.operations.certificates.actions import rotate_keys
 from sloth.operations.nodes.update.actions import update_nodes
 from sloth.operations.nodes.update.request import Request
@@ -32,7 +32,7 @@ def test_an_upgrade(tmp_path, monkeypatch):
     world.host("cp-1").facts["pods"] = list(PODS)
     plan = show_plan(world.options)
     assert list_texts(plan) == [DOWN]
-    assert [row.what for row in present_plan({"kind": plan.kind, "data": plan.data}).sections[OUTAGE]] == [DOWN]
+    assert [row.what for row in build_plan_view({"kind": plan.kind, "data": plan.data}).sections[OUTAGE]] == [DOWN]
     assert list_texts(apply_upgrade(world.options, to="1.36", resume=False, canary=None, batch="", yes=True)) == [DOWN]
 
 

@@ -208,14 +208,14 @@ def test_another_run_between_the_last_look_and_the_lock_is_noticed(world, file, 
     up(world)
     world.write(workers=3)
     plan(world, out=file)
-    real = planning.still_true
+    real = planning.verify_saved_plan
 
     def slow(*args):
         checked = real(*args)
         world.state.save(world.state.load())
         return checked
 
-    monkeypatch.setattr(planning, "still_true", slow)
+    monkeypatch.setattr(planning, "verify_saved_plan", slow)
     with pytest.raises(StateError) as caught:
         up(world, plan=file)
     assert caught.value.code == "plan/moved"

@@ -6,18 +6,18 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.backup.record import revision_bump, unfinished_restore
-from sloth.backup.way_back import way_back
+from sloth.backup.record import get_unfinished_restore, revision_bump
+from sloth.backup.way_back import get_rollback_point
 from sloth.cluster.up_action import bring_up
 from sloth.errors import ManyErrors, SlothError, flat
-from sloth.model.encryption import founding
+from sloth.model.encryption import create_initial_encryption
 from sloth.model.node_state import NodeState
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Result, Wait
-from sloth.model.versions import minor_text
+from sloth.model.versions import format_minor_version
 from sloth.operations.backup import action_restore, lost_cluster, phase_etcd_version
 from sloth.operations.backup.action_restore import restore_backup
-from sloth.operations.backup.phase_roll_back import NOTE
+from sloth.operations.backup.phase_roll_back import RESTORED_MARKER
 from tests.unit.commands import restore_flow, toy
 from tests.unit.commands.restore_flow import API, DATA, MEMBER, SERVERS, Saving
 
@@ -42,7 +42,7 @@ class Killed(Exception):
 
 class Rolling(Saving):
     def halt(self, node, cluster):
-        yield Do(title="halt", run=f"toy aside {way_back(cluster.record).generation}")
+        yield Do(title="halt", run=f"toy aside {get_rollback_point(cluster.record).generation}")
 
     def node_state(self, node, cluster):
         ready = Wait(title="ready", until=f"test -e {MEMBER}")
@@ -72,7 +72,7 @@ HANDLERS = [
     (r"toy start", _start),
     (r"test -e \S+ && toy ahead", lambda host, _: int(not host.has(DATA))),
     (r".* rollout restart .*", lambda *_: None),
-    (rf"rm -rf {NOTE} .*", lambda host, _: host.files.pop(NOTE, None) and None),
+    (rf"rm -rf {RESTORED_MARKER} .*", lambda host, _: host.files.pop(RESTORED_MARKER, None) and None),
 ]
 
 
@@ -131,7 +131,7 @@ def test_after_a_failure_all_run_the_old_data_and_the_restore_can_be_repeated(wo
     assert running_old(world) == SERVERS and world.snapshot() == before
     assert bring_up(world.options, yes=False).data["changed"] == []
     restore(world)
-    assert world.host("cp-1").text(DATA) == "of the backup" and not way_back(world.state.load())
+    assert world.host("cp-1").text(DATA) == "of the backup" and not get_rollback_point(world.state.load())
 
 
 def test_nodes_that_missed_a_restore_which_was_undone_keep_their_data(world):
@@ -149,7 +149,7 @@ def test_a_second_run_returns_to_the_data_and_keys_before_the_first(world, momen
     world.faults = {"cp-3: join": "fail", moment: "kill"}
     with pytest.raises(Killed):
         restore(world)
-    world.state.save(replace(world.state.load(), encryption=founding(Secret("ab" * 32)).dump()))
+    world.state.save(replace(world.state.load(), encryption=create_initial_encryption(Secret("ab" * 32)).dump()))
     assert UNDONE in fail(world, {"cp-1: restore": "fail"})[0].detail
     assert running_old(world) == SERVERS and world.state.load().encryption is None
 
@@ -164,20 +164,20 @@ def test_a_second_run_returns_to_the_data_and_keys_before_the_first(world, momen
 )
 def test_old_data_does_not_start_while_the_restored_may_run(world, faults, started):
     assert fail(world, dict(faults))[-1].code == "backup/not-rolled-back"
-    assert running_old(world) == started and unfinished_restore(world.state.load())
+    assert running_old(world) == started and get_unfinished_restore(world.state.load())
 
 
 def test_old_data_that_does_not_serve_is_reported_and_may_be_repaired(world):
     error = fail(world, {"cp-1: restore": "fail", **{f"{name}: ready": "fail" for name in SERVERS}})[-1]
     assert (error.code, error.hint) == ("backup/not-rolled-back", "sloth health")
-    assert not unfinished_restore(world.state.load())
+    assert not get_unfinished_restore(world.state.load())
 
 
 def test_without_old_data_the_restore_stays_unfinished(world):
     for name in SERVERS:
         world.host(name).files.pop(MEMBER)
     assert "the restore is not finished" in fail(world, {"cp-1: restore": "fail"})[0].detail
-    assert unfinished_restore(world.state.load())
+    assert get_unfinished_restore(world.state.load())
 
 
 def test_a_restored_control_plane_is_not_given_up_for_a_broken_one(world):
@@ -226,16 +226,18 @@ def test_data_that_was_served_since_a_kill_is_not_given_up(world, moment):
     assert "may have new writes" in fail(world, {"cp-3: join": "fail"})[0].detail
     assert world.host("cp-1").text(DATA) == "of the backup" and not running_old(world)
     restore(world)
-    assert not unfinished_restore(world.state.load())
+    assert not get_unfinished_restore(world.state.load())
 
 
 @pytest.mark.parametrize("is_allowed", [True, False])
 def test_a_dead_cluster_keeps_its_newer_release(world, monkeypatch, is_allowed):
     recorded = world.state.load().kubernetes_version
-    newer = f"v{minor_text(recorded)}.99" if is_allowed else "v1.99.0"
+    newer = f"v{format_minor_version(recorded)}.99" if is_allowed else "v1.99.0"
     for name in SERVERS:
         world.host(name).files.pop(API, None)
-    monkeypatch.setattr(phase_etcd_version, "newer_members", lambda cluster: {} if cluster.version == newer else {"cp-1": newer})
+    monkeypatch.setattr(
+        phase_etcd_version, "find_etcd_downgrades", lambda cluster: {} if cluster.version == newer else {"cp-1": newer}
+    )
     if is_allowed:
         restore(world)
         assert world.host("cp-1").text(DATA) == "of the backup"

@@ -6,7 +6,7 @@ import pytest
 
 from sloth import registry
 from sloth.cluster import plan_action
-from sloth.cluster.rehearsal import rehearse
+from sloth.cluster.rehearsal import dry_run_up
 from sloth.cluster.up_action import bring_up
 from sloth.runtime.spec import load
 from tests.unit.commands.world import World
@@ -20,12 +20,12 @@ def test_only_new_clusters_of_these_distributions_get_the_line(tmp_path, monkeyp
     world = World(tmp_path).install(monkeypatch)
     if not is_new:
         bring_up(world.options, yes=True)
-    found = rehearse(world.options, load(world.options))
+    found = dry_run_up(world.options, load(world.options))
     monkeypatch.setattr(registry, "distribution", real_distribution)
     for name in ("kubeadm", "k3s", "rke2"):
         spec = replace(found.loaded.spec, kubernetes=replace(found.loaded.spec.kubernetes, distribution=name))
         renamed = replace(found, loaded=replace(found.loaded, spec=spec))
-        monkeypatch.setattr(plan_action, "rehearse", lambda *_, result=renamed: result)
+        monkeypatch.setattr(plan_action, "dry_run_up", lambda *_, result=renamed: result)
         lines = [text for text in plan_action.show_plan(world.options).warnings if "make accept" in text]
         assert len(lines) == (is_new and name != "kubeadm")
         assert capsys.readouterr().err.count("no released build") == len(lines)

@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.errors import ConfigError
 from sloth.model.options import Options
 from sloth.model.record import Record
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 from sloth.runtime.spec import load_files, state_of
 from tests.version_data import MINOR, NEXT
 
@@ -26,8 +26,8 @@ def document(provider=None, pool=None, **kubernetes):
 
 def load_beside(folder, wanted, applied, *, has_machines=True):
     options = Options(state_dir=folder / "data")
-    recorded = from_document(applied)
-    leases = plan(recorded.spec, Record(cluster="shop")).leases if has_machines else ()
+    recorded = load_recorded_spec(applied)
+    leases = plan_node_changes(recorded.spec, Record(cluster="shop")).leases if has_machines else ()
     state = state_of(options, "shop")
     state.lock("up")
     state.save(Record(cluster="shop", document=dict(recorded.raw), leases=leases))

@@ -23,11 +23,11 @@ from sloth.model.plan import Plan
 from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.operations.mirror.actions import make_mirror
+from sloth.operations.mirror.actions import create_mirror
 from sloth.operations.nodes.action_list import list_nodes
 from sloth.operations.upgrade.actions import apply_upgrade, show_plan
-from sloth.operations.upgrade.flow import apply
-from sloth.phases.rolling.batches import Pace, choose_pace
+from sloth.operations.upgrade.flow import apply_phases
+from sloth.phases.rolling.batches import RolloutSettings, resolve_rollout_settings
 from sloth.phases.tools import Tools
 from tests.answers import answer_questions
 from tests.fakes.state import MemoryState
@@ -281,8 +281,8 @@ def test_the_command_line_goes_before_the_spec(world):
     from sloth.runtime.spec import load
 
     loaded = load(world.options)
-    assert choose_pace(loaded.spec) == Pace(batch="2", canary=True, pause=1)
-    assert choose_pace(loaded.spec, canary=False, batch="10%") == Pace(batch="10%", canary=False, pause=1)
+    assert resolve_rollout_settings(loaded.spec) == RolloutSettings(batch="2", canary=True, pause=1)
+    assert resolve_rollout_settings(loaded.spec, canary=False, batch="10%") == RolloutSettings(batch="10%", canary=False, pause=1)
     with pytest.raises(UsageError):
         upgrade(world, to="1.36", batch="most")
 
@@ -290,10 +290,10 @@ def test_the_command_line_goes_before_the_spec(world):
 def test_a_mirror_can_be_made_for_another_version(world, monkeypatch):
     asked = []
     monkeypatch.setattr(UpgradableToy, "needs", lambda self, version: asked.append(version) or ())
-    make_mirror(world.options, from_source=False, directory=None, version="1.36")
+    create_mirror(world.options, from_source=False, directory=None, version="1.36")
     assert NEW in asked
     with pytest.raises(ConfigError) as caught:
-        make_mirror(world.options, from_source=False, directory=None, version="1.30")
+        create_mirror(world.options, from_source=False, directory=None, version="1.30")
     assert caught.value.code == "config/unknown-version"
 
 
@@ -422,7 +422,7 @@ def fleet_run(fleet: Fleet, batch: str, unavailable: str = "100%") -> Cluster:
         transport=fleet, api=fleet.api, state=state, machines=lambda name: here, emit=lambda event: None, verb="upgrade"
     )
     cluster = Cluster(spec=ClusterSpec(name="big", pools=pools), record=state.load(), plan=Plan(leases=leases), version=NEW)
-    return run_phases(apply(tools, Pace(batch=batch)), cluster, adapters)
+    return run_phases(apply_phases(tools, RolloutSettings(batch=batch)), cluster, adapters)
 
 
 def test_five_hundred_nodes_come_fifty_at_a_time():

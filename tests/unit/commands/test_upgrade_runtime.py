@@ -6,7 +6,7 @@ import pytest
 
 from sloth.cluster.up_action import bring_up
 from sloth.errors import SlothError, UsageError
-from sloth.model.missed import UPGRADE, with_missed
+from sloth.model.missed import UPGRADE, add_missed_change
 from sloth.model.step import Put
 from sloth.operations.upgrade.actions import show_plan
 from sloth.runtime import runtime_patches
@@ -64,7 +64,7 @@ def test_patch_is_asked_for_stops_at_a_sick_node_and_continues(world):
 
 
 def test_node_that_missed_an_upgrade_is_left_to_up(world):
-    world.state.save(with_missed(world.state.load(), ["work-2"], UPGRADE))
+    world.state.save(add_missed_change(world.state.load(), ["work-2"], UPGRADE))
     upgrade(world)
     assert list_patched(world) == ["cp-1", "work-1"]
 

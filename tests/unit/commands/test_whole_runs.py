@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.cli.kubeconfig import give_kubeconfig
+from sloth.cli.kubeconfig import export_admin_kubeconfig
 from sloth.cluster.down_action import take_down
 from sloth.cluster.plan_action import show_plan
 from sloth.cluster.up_action import bring_up
@@ -29,10 +29,10 @@ from sloth.model.secret import known_values
 from sloth.model.spec import ClusterSpec
 from sloth.operations.health.actions import show_status
 from sloth.operations.nodes.action_list import list_nodes
-from sloth.runtime.kept_version import version_of
+from sloth.runtime.kept_version import choose_cluster_version
 from sloth.runtime.report import as_failure
-from sloth.runtime.spec import known_spec
-from sloth.ssh.keys import new_pair
+from sloth.runtime.spec import load_selected_spec
+from sloth.ssh.keys import generate_key_pair
 from sloth.testing import FakeMachines
 from tests.unit.commands import toy
 from tests.unit.commands.world import World, journal, lost
@@ -213,13 +213,13 @@ def test_drift_on_a_node_is_repaired(world):
 
 def test_kubeconfig_is_named_after_the_cluster_and_merged(world):
     with pytest.raises(UsageError) as caught:
-        give_kubeconfig(world.options, merge=False)
+        export_admin_kubeconfig(world.options, merge=False)
     assert caught.value.code == "kubeconfig/none"
     up(world)
-    document = yaml.safe_load(give_kubeconfig(world.options, merge=False).text)
+    document = yaml.safe_load(export_admin_kubeconfig(world.options, merge=False).text)
     assert document["current-context"] == "demo"
     assert document["clusters"][0]["cluster"]["server"] == "https://192.0.2.1:6443"
-    outcome = give_kubeconfig(world.options, merge=True)
+    outcome = export_admin_kubeconfig(world.options, merge=True)
     merged = world.directory / "home" / ".kube" / "config"
     assert outcome.data["merged"] == str(merged)
     assert yaml.safe_load(merged.read_text()) == document
@@ -227,8 +227,8 @@ def test_kubeconfig_is_named_after_the_cluster_and_merged(world):
 
 def test_a_certificate_that_ran_out_is_told_when_it_is_merged(world, monkeypatch):
     up(world)
-    monkeypatch.setattr("sloth.kube.pem.unfit", lambda chain: "ran out on 2025-01-01")
-    assert give_kubeconfig(world.options, merge=True).text.endswith("next: sloth certs rotate --cluster demo")
+    monkeypatch.setattr("sloth.kube.pem.describe_validity_problem", lambda chain: "ran out on 2025-01-01")
+    assert export_admin_kubeconfig(world.options, merge=True).text.endswith("next: sloth certs rotate --cluster demo")
 
 
 def test_down_leaves_nothing(world):
@@ -251,7 +251,7 @@ def test_down_takes_back_what_was_merged_into_the_kubeconfig(world, monkeypatch)
     mine = world.directory / "mine"
     mine.write_text("# ours and theirs\n")
     monkeypatch.setenv("KUBECONFIG", str(mine))
-    give_kubeconfig(world.options, merge=True)
+    export_admin_kubeconfig(world.options, merge=True)
     assert yaml.safe_load(mine.read_text())["current-context"] == "demo"
     monkeypatch.delenv("KUBECONFIG")  # another shell
     outcome = take_down(world.options, yes=True)
@@ -291,16 +291,16 @@ def test_verbs_work_by_name_without_the_file(world):
     up(world)
     world.spec.unlink()
     by_name = Options(cluster="demo", state_dir=world.directory / "data")
-    assert known_spec(by_name).spec.name == "demo"
+    assert load_selected_spec(by_name).spec.name == "demo"
     assert show_status(by_name).exit == 0
     assert len(take_down(by_name, yes=True).data["deleted"]) == 3
     with pytest.raises(UsageError, match="cluster `demo` not found"):
-        known_spec(by_name)
+        load_selected_spec(by_name)
 
 
 def test_a_host_that_shows_another_key_is_refused(world):
     up(world)
-    world.host("work-1").facts["active"] = new_pair("impostor").public
+    world.host("work-1").facts["active"] = generate_key_pair("impostor").public
     with pytest.raises(ConnectError) as caught:
         up(world)
     assert caught.value.code == "connect/host-key-mismatch"
@@ -395,7 +395,7 @@ def test_the_version_stays_until_the_spec_asks_for_another(world):
         show_plan(world.options)
     assert caught.value.code == "config/version"
     with pytest.raises(ConfigError) as caught:  # without the spec's own check, as for a record
-        version_of(ClusterSpec(name="demo"))
+        choose_cluster_version(ClusterSpec(name="demo"))
     assert caught.value.code == "config/unknown-version"
     assert caught.value.hint == "set spec.kubernetes.version to 1.99"
 

@@ -15,10 +15,10 @@ from sloth.kube import threads
 from sloth.model.options import Options
 from sloth.node_setup import state_copy
 from sloth.runtime import api_transport
-from sloth.runtime.prompts import with_terminal
+from sloth.runtime.prompts import with_terminal_user
 from sloth.runtime.sync import node_lock
 from sloth.ssh import session as ssh
-from sloth.ssh.keys import bare, fingerprint
+from sloth.ssh.keys import fingerprint, strip_key_comment
 from sloth.state.in_files import StateFile
 from sloth.testing import FakeMachines
 from tests.unit.commands import toy_nodes, toy_state
@@ -93,7 +93,7 @@ class World:
 
     @property
     def options(self) -> Options:
-        return with_terminal(Options(files=(self.spec,), state_dir=self.directory / "data"))
+        return with_terminal_user(Options(files=(self.spec,), state_dir=self.directory / "data"))
 
     @property
     def state(self) -> StateFile:
@@ -161,10 +161,10 @@ class World:
         monkeypatch.setattr(registry, "provider", lambda name: provider)
         monkeypatch.setattr(registry, "distribution", lambda name: toy)
         monkeypatch.setattr(choice, "catalogue", list)  # no addon is on by default: they have images
-        needs = choice.Chosen.needs  # toys run no pod, so an isolated application brings no BusyBox
-        monkeypatch.setattr(choice.Chosen, "needs", lambda addon: [] if addon.spec.use else needs(addon))
+        needs = choice.SelectedAddon.needs  # toys run no pod, so an isolated application brings no BusyBox
+        monkeypatch.setattr(choice.SelectedAddon, "needs", lambda addon: [] if addon.spec.use else needs(addon))
         monkeypatch.setattr("sloth.catalogue.choice._find_wait_image", lambda *_: "")
-        monkeypatch.setattr("sloth.runtime.context.require_clouds", lambda _: None)  # toys also stand in for clouds
+        monkeypatch.setattr("sloth.runtime.context.ensure_cloud_requirements", lambda _: None)  # toys also stand in for clouds
         monkeypatch.setattr("sloth.runtime.context.make_installer", lambda _: None)  # toys run no Python
         monkeypatch.setattr(ssh, "SshTransport", lambda: self)
         monkeypatch.setattr(api_transport, "KubeTransport", lambda *_, **__: ToyApi(self))
@@ -194,7 +194,11 @@ class World:
 
 
 def _is_key(accepted, shown):
-    return accepted == fingerprint(shown) if accepted.startswith("SHA256:") else bare(accepted) == bare(shown)
+    return (
+        accepted == fingerprint(shown)
+        if accepted.startswith("SHA256:")
+        else strip_key_comment(accepted) == strip_key_comment(shown)
+    )
 
 
 class _Locked:

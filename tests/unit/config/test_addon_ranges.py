@@ -7,14 +7,14 @@ import yaml
 
 from sloth.catalogue import folder
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import addon, catalogue
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.folder import catalogue, load_addon
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.config.default_addons import with_defaults
-from sloth.config.templates import first_spec, templates
+from sloth.config.templates import list_spec_templates, render_starter_spec
 from sloth.errors import ConfigError
 from sloth.model.record import Record
 from sloth.model.spec import AddonSpec, ClusterSpec
-from sloth.model.versions import minor_text
+from sloth.model.versions import format_minor_version
 from tests.version_data import OWN
 
 # No statement of their projects is known that covers the default Kubernetes. Only these may warn.
@@ -26,9 +26,9 @@ def spec_with(name, version=""):
     return ClusterSpec(name="demo", addons=(AddonSpec(name=name, version=version),))
 
 
-@pytest.mark.parametrize("template", templates())
+@pytest.mark.parametrize("template", list_spec_templates())
 def test_in_every_template_an_addon_is_the_newest_that_fits_and_warns_only_if_upstream_is_behind(template):
-    spec = yaml.safe_load(first_spec("demo", template))["spec"]
+    spec = yaml.safe_load(render_starter_spec("demo", template))["spec"]
     version = spec.get("kubernetes", {}).get("version", ClusterSpec(name="demo").kubernetes.version)
     pinned = {entry["name"]: entry.get("version", "") for entry in spec.get("addons", ()) if isinstance(entry, dict)}
     for declared in catalogue():
@@ -49,7 +49,7 @@ def test_a_release_is_installed_or_refused_but_never_dropped_or_replaced(minor):
                     chosen(spec, f"1.{minor}")
                 continue
             assert [found.release for found in chosen(spec, f"v1.{minor}.2+k3s1")] == [release]
-            assert ("untested" in str(addon_warnings(spec, f"1.{minor}"))) == (minor > last)
+            assert ("untested" in str(list_addon_warnings(spec, f"1.{minor}"))) == (minor > last)
 
 
 @pytest.mark.parametrize("version", OWN.releases["kubeadm"])
@@ -58,13 +58,13 @@ def test_an_addon_that_is_tied_to_a_minor_follows_to_every_listed_one(version):
     assert "autoscaler" in [declared.name for declared in tied]
     for declared in tied:
         for installed in ("", *(release.version for release in declared.releases)):
-            assert declared.release(version, installed).kubernetes[0] == minor_text(version), declared.name
+            assert declared.release(version, installed).kubernetes[0] == format_minor_version(version), declared.name
 
 
 def test_a_known_break_is_refused_with_its_reason(monkeypatch):
-    kured = addon("kured")
+    kured = load_addon("kured")
     broken = replace(kured.releases[0], broken_since="1.50", broken_reason="its API is gone")
-    monkeypatch.setattr(folder, "addon", lambda _: replace(kured, releases=(broken,)))
+    monkeypatch.setattr(folder, "load_addon", lambda _: replace(kured, releases=(broken,)))
     assert chosen(spec_with("kured"), "1.49")
     with pytest.raises(ConfigError) as caught:
         chosen(spec_with("kured"), "1.50")

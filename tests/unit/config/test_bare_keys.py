@@ -4,7 +4,7 @@ import pytest
 
 from sloth.config.load import load
 from sloth.config.oidc_file import load_oidc
-from sloth.config.reader import read
+from sloth.config.reader import parse_spec_file
 from sloth.errors import ConfigError
 
 SPEC = """apiVersion: sloth.dev/v1
@@ -21,7 +21,7 @@ spec:
 @pytest.mark.parametrize("text", ["{a: b,hidden}", "{a: b, hidden, c: d}", "{hidden:1}", "{a: b,hidden # why: so\n}", "{a: 1,2}"])
 def test_bare_key_is_refused_without_its_text(text):
     with pytest.raises(ConfigError, match="a key without a value") as caught:
-        read(text.encode(), "sloth.yaml", strict=True)
+        parse_spec_file(text.encode(), "sloth.yaml", strict=True)
     assert "hidden" not in repr(vars(caught.value))
 
 
@@ -29,7 +29,7 @@ def test_bare_key_is_refused_without_its_text(text):
     "text", ['{a: "b,c"}', "a: b,c", "{a: , b: null,}", '{"a":1}', "a:\nb: # why\n  - c", "a: &x\nb: *x", "? a\n: b", "{a : []}"]
 )
 def test_key_with_a_colon_is_read(text):
-    assert read(text.encode(), "sloth.yaml", strict=True) == read(text.encode(), "sloth.yaml")
+    assert parse_spec_file(text.encode(), "sloth.yaml", strict=True) == parse_spec_file(text.encode(), "sloth.yaml")
 
 
 def test_spec_is_refused_but_its_stored_copy_is_read(tmp_path):
@@ -37,7 +37,7 @@ def test_spec_is_refused_but_its_stored_copy_is_read(tmp_path):
     file.write_text(SPEC)
     with pytest.raises(ConfigError, match="a key without a value"):
         load([file])
-    assert read(file.read_bytes(), file.name).plain()["metadata"] == {"name": "demo"}
+    assert parse_spec_file(file.read_bytes(), file.name).plain()["metadata"] == {"name": "demo"}
 
 
 def test_login_file_of_the_web_ui_is_refused(tmp_path):

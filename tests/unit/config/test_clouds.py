@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from sloth import registry
-from sloth.config.check import check
+from sloth.config.check import check_spec
 from sloth.config.tree import Mark, build_tree
 from sloth.contracts.cloud import Abilities
 from sloth.errors import ConfigError
@@ -52,7 +52,7 @@ def problems(*pools: dict[str, Any], **spec: Any) -> list[tuple[str, str]]:
         "spec": {"pools": list(pools), **spec},
     }
     try:
-        check(build_tree(yaml.safe_load(yaml.safe_dump(document)), Mark("sloth.yaml", 1, 1)), ["sloth.yaml"])
+        check_spec(build_tree(yaml.safe_load(yaml.safe_dump(document)), Mark("sloth.yaml", 1, 1)), ["sloth.yaml"])
     except ConfigError as error:
         return [(each.code, each.summary) for each in error.problems or (error,)]
     return []

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.config.edit import edit
+from sloth.config.edit import edit_pool_nodes
 from sloth.config.edit_addons import disable_addon, enable_addons
 from sloth.config.edit_values import edit_values
 from sloth.config.load import load
@@ -76,7 +76,7 @@ def test_any_overlay_that_names_another_cluster_has_its_own_secrets(staging):
 @pytest.mark.parametrize("overlay", ["{}\n", "metadata: {name: test}\n", "spec:\n  pools:\n    - {name: cp, count: 1}\n"])
 def test_edit_for_an_environment_leaves_the_main_spec_alone(staging, overlay):
     loaded = staging(overlay)
-    edits = [edit(loaded, {"work": 1}), edit_values(loaded, {"pools.work.count": 1})]
+    edits = [edit_pool_nodes(loaded, {"work": 1}), edit_values(loaded, {"pools.work.count": 1})]
     assert [each.loaded.spec.pools[1].count for each in edits] == [1, 1]
     edits += [enable_addons(loaded, ["cert-manager"], {}), disable_addon(loaded, "shop", is_default=False)]
     enabled = [[addon.name for addon in each.loaded.spec.addons if addon.enabled] for each in edits[2:]]

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.cluster.commands import PLAN
-from sloth.config.load import from_document, load
-from sloth.config.templates import first_spec
+from sloth.config.load import load, load_recorded_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import ConfigError
 from sloth.model.record import Record
 from sloth.phases.virtual_ip_check import CheckVirtualIp
@@ -30,7 +30,7 @@ EMAIL = "# email: you@example.com"
 
 
 def load_edited(old, new, kept=None):
-    text = first_spec("home", "home").replace("  addons:\n", "  addons:\n    - metrics-server\n")
+    text = render_starter_spec("home", "home").replace("  addons:\n", "  addons:\n    - metrics-server\n")
     assert old in text
     return load(["spec"], texts={"spec": text.replace(old, new).encode()}, kept=kept)
 
@@ -49,7 +49,7 @@ def encode_blocks(*labels):
     ],
 )
 def test_single_addresses_with_another_use_are_named(addresses, taken):
-    warnings = addon_warnings(load_edited(RANGE, addresses).spec, "v1.36.3")
+    warnings = list_addon_warnings(load_edited(RANGE, addresses).spec, "v1.36.3")
     assert [text.partition(":")[0] for text in warnings] == [f"addon metallb can take away {text}" for text in taken]
 
 
@@ -151,7 +151,7 @@ def test_a_running_cluster_with_bypassed_ranges_is_warned():
         load_patched(patches, running)
     running.raw["spec"]["addons"][2]["patches"] = patches
     assert "host ports bypass" in str(load_patched(patches, running).warnings)
-    assert from_document(running.raw).spec.addons[2].patches
+    assert load_recorded_spec(running.raw).spec.addons[2].patches
 
 
 @pytest.mark.parametrize(
@@ -167,4 +167,4 @@ def test_a_service_without_a_load_balancer_is_named(distribution, disabled, is_m
     spec = load_edited(RANGE, RANGE).spec
     spec = replace(spec, kubernetes=replace(spec.kubernetes, distribution=distribution, options={"disable": disabled}))
     spec = replace(spec, addons=tuple(entry for entry in spec.addons if entry.name != "metallb"))
-    assert ("gets no address" in str(addon_warnings(spec, "v1.36.3"))) == is_missing
+    assert ("gets no address" in str(list_addon_warnings(spec, "v1.36.3"))) == is_missing

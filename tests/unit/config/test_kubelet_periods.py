@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.config.check import check
+from sloth.config.check import check_spec
 from sloth.config.tree import Mark, build_tree
 from sloth.errors import ConfigError
 
@@ -22,7 +22,7 @@ def judge(cluster, *pools, kept=None):
         for number, settings in enumerate(pools or [{}])
     ]
     document = {"metadata": {"name": "shop"}, "spec": {"kubernetes": {"kubelet": {"config": cluster}}, "pools": entries}}
-    return check(build_tree(document, Mark("sloth.yaml", 1, 1)), ["sloth.yaml"], kept)
+    return check_spec(build_tree(document, Mark("sloth.yaml", 1, 1)), ["sloth.yaml"], kept)
 
 
 @pytest.mark.parametrize(

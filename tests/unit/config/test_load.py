@@ -10,9 +10,9 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.config import load as module
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.config.reader import MAX_BYTES
-from sloth.config.templates import first_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import ConfigError
 from sloth.model.spec import ArtifactsSpec, ClusterSpec, HostSpec, KubernetesSpec, MeshSpec, NetworkSpec, PoolSpec
 
@@ -201,31 +201,31 @@ class TestFiles:
 
 def test_from_document(spec):
     loaded = spec.load(MINIMAL)
-    again = from_document(loaded.raw)
+    again = load_recorded_spec(loaded.raw)
     assert again.spec == loaded.spec
     with pytest.raises(ConfigError) as caught:
-        from_document({**loaded.raw, "kind": "Old"})
+        load_recorded_spec({**loaded.raw, "kind": "Old"})
     assert caught.value.where == "the cluster's state:1:1"
 
 
 class TestFirstSpec:
     @pytest.mark.parametrize("name", ["demo", "a", "on", "null", "12", "1e3", "a" * 40])
     def test_is_valid_and_short(self, spec, name):
-        text = first_spec(name)
+        text = render_starter_spec(name)
         assert spec.load(text).spec.name == name
         assert len(text.splitlines()) <= 25
 
     @pytest.mark.parametrize("name", ["", "Demo", "-a", "a-", "a" * 41, "a b", "a\n", "ä", "x: {y"])
     def test_impossible_name(self, name):
         with pytest.raises(ConfigError) as caught:
-            first_spec(name)
+            render_starter_spec(name)
         assert caught.value.exit == 10
 
 
 def test_a_separator_at_the_end_is_no_second_document(tmp_path):
     """As programs write it that put files together."""
     path = tmp_path / "sloth.yaml"
-    path.write_text(f"---\n{first_spec('demo')}---\n# the end\n---\n")
+    path.write_text(f"---\n{render_starter_spec('demo')}---\n# the end\n---\n")
     assert load([path]).spec.name == "demo"
 
 
@@ -233,14 +233,14 @@ def test_a_separator_at_the_end_is_no_second_document(tmp_path):
 def test_a_spec_in_utf_8_or_utf_16_is_the_same(tmp_path, encoding):
     """PowerShell's `sloth init > sloth.yaml` writes UTF-16 with a byte-order mark."""
     path = tmp_path / "sloth.yaml"
-    path.write_bytes(first_spec("shop").replace("\n", "\r\n").encode(encoding))
+    path.write_bytes(render_starter_spec("shop").replace("\n", "\r\n").encode(encoding))
     assert load([path]).spec.name == "shop"
 
 
 @pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32", "utf-32-be", "cp1252"])
 @pytest.mark.parametrize("comment", ["", "# café\n"])
 def test_another_encoding_is_refused_with_a_command_that_converts_the_file(tmp_path, encoding, comment):
-    path, text = tmp_path / "my spec.yaml", comment + first_spec("shop")
+    path, text = tmp_path / "my spec.yaml", comment + render_starter_spec("shop")
     text += "# é\n" * (encoding == "cp1252")
     path.write_bytes(text.encode(encoding))
     with pytest.raises(ConfigError) as caught:
@@ -286,7 +286,7 @@ def test_a_recorded_spec_stays_usable_when_rules_become_stricter():
             "pools": [{"name": "control", "role": "control-plane"}],
         },
     }
-    spec = from_document(document).spec
+    spec = load_recorded_spec(document).spec
     assert (spec.kubernetes.kubelet, spec.pools[0].count) == ({"maxPod": 200}, 1)
     with pytest.raises(ConfigError):
-        from_document({"metadata": {"name": "shop"}, "spec": {}})
+        load_recorded_spec({"metadata": {"name": "shop"}, "spec": {}})

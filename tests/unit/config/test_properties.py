@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from sloth.config.load import load
-from sloth.config.show import effective
+from sloth.config.show import render_effective_spec
 from sloth.errors import ConfigError
 
 RELAXED = settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
@@ -111,7 +111,7 @@ def loads(path: Path) -> None:
             assert problem.where and problem.hint and problem.summary
             problem.summary.encode()  # no lone surrogates: they could not be printed
         return
-    path.write_text(effective(loaded), "utf-8")
+    path.write_text(render_effective_spec(loaded), "utf-8")
     again = load([path])
     assert again.spec == loaded.spec
     assert again.raw == loaded.raw

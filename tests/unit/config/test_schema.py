@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from jsonschema import Draft202012Validator
 
-from sloth.config.check import schema
-from sloth.config.tree import as_path, show_path
+from sloth.config.check import build_published_schema
+from sloth.config.tree import format_path, parse_path
 from sloth.errors import MachinesError
 
 POOL = """metadata: {name: demo}
@@ -22,7 +22,7 @@ def codes(problems) -> list[tuple[str, str]]:
 
 
 def test_published_schema_knows_every_plugin():
-    document = schema()
+    document = build_published_schema()
     Draft202012Validator.check_schema(document)
     spec = document["properties"]["spec"]["properties"]
     assert sorted(spec["providers"]["properties"]) == ["cloud", "local", "ssh"]
@@ -32,7 +32,7 @@ def test_published_schema_knows_every_plugin():
 
 
 def test_published_schema_keeps_providers_apart():
-    validator = Draft202012Validator(schema())
+    validator = Draft202012Validator(build_published_schema())
 
     def valid(pool):
         return validator.is_valid(
@@ -98,7 +98,7 @@ def test_networks_of_a_provider_without_a_path(spec, plugins):
     "path", [("spec", "pools", 0, "name"), ("metadata", "name"), ("spec", "kubernetes", "api", "extraSANs", 12)]
 )
 def test_paths_are_written_and_read(path):
-    assert as_path(show_path(path)) == path
+    assert parse_path(format_path(path)) == path
 
 
 def test_many_unlike_items_are_compared_in_time(spec):

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import yaml
 
-from sloth.config.show import effective
+from sloth.config.show import render_effective_spec
 
 MINIMAL = "metadata: {name: demo}\nspec:\n  pools:\n  - {name: control, role: control-plane}\n"
 
 
 def test_defaults_are_marked_and_given_values_are_not(spec):
-    lines = {line.split(":")[0].strip(): line for line in effective(spec.load(MINIMAL + "  protect: false\n")).splitlines()}
+    lines = {
+        line.split(":")[0].strip(): line for line in render_effective_spec(spec.load(MINIMAL + "  protect: false\n")).splitlines()
+    }
     assert lines["port"].endswith("# default")
     assert lines["count"].endswith("# default")
     assert "#" not in lines["protect"]
@@ -19,7 +21,7 @@ def test_defaults_are_marked_and_given_values_are_not(spec):
 
 def test_overlays_name_the_origin(spec):
     loaded = spec.load(MINIMAL, "spec:\n  protect: true\n")
-    lines = [line for line in effective(loaded).splitlines() if "protect" in line or "role:" in line]
+    lines = [line for line in render_effective_spec(loaded).splitlines() if "protect" in line or "role:" in line]
     assert sorted(line.split("# ")[1] for line in lines) == [f"{loaded.files[0]}:4", f"{loaded.files[1]}:2"]
 
 
@@ -29,7 +31,7 @@ def test_it_is_yaml_and_gives_the_same_spec(spec):
         + '  kubernetes: {kubelet: {config: {allowedUnsafeSysctls: ["x: y", "# z", "on", ""], evictionHard: {},\n'
         + '    reservedMemory: [{numaNode: 0, limits: {a: 1.5}}], registerWithTaints: [{key: "l1\\nl2 \\u0085é", value: ""}]}}}\n'
     )
-    text = effective(loaded)
+    text = render_effective_spec(loaded)
     assert yaml.safe_load(text) == loaded.raw
     again = spec.load(text)
     assert again.spec == loaded.spec

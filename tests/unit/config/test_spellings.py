@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.clouds.access import access_of
+from sloth.clouds.access import resolve_access
 from sloth.config.load import load
 from sloth.errors import ConfigError
 from sloth.model.spec import OpenPort
@@ -46,7 +46,7 @@ def with_ports(ports):
 
 def test_port_is_a_number_or_a_map():
     spec = with_ports("[80, {port: 443}, {port: 80, protocol: udp, from: [192.0.2.0/24]}]")
-    assert access_of(spec, lambda: "192.0.2.7/32").ports == (
+    assert resolve_access(spec, lambda: "192.0.2.7/32").ports == (
         OpenPort(port=80),
         OpenPort(port=443),
         OpenPort(port=80, protocol="udp", sources=("192.0.2.0/24",)),

@@ -11,8 +11,8 @@ from sloth import registry
 from sloth.config.load import load
 from sloth.errors import ConfigError, ManyErrors, flat
 from sloth.mesh.tailscale import release
-from sloth.mesh.tailscale.host import policy
-from sloth.runtime.artifacts import _own_needs
+from sloth.mesh.tailscale.host import build_required_policy
+from sloth.runtime.artifacts import _list_version_needs
 
 COVERS = ("sloth/mesh/tailscale/release.py",)
 
@@ -61,14 +61,14 @@ def test_existing_hosts_need_no_key_and_get_the_mtu_of_tailscale():
 def test_only_this_kind_needs_the_programs(monkeypatch):
     specs = [read(mesh).spec for mesh in ({}, {"kind": "wireguard", "tailscale": {}})]
     monkeypatch.setattr(registry, "distribution", lambda _: SimpleNamespace(needs=lambda _: ()))
-    assert [[each.name for each in _own_needs(spec, "1.36")] for spec in specs] == [["tailscaled", "tailscale"], []]
+    assert [[each.name for each in _list_version_needs(spec, "1.36")] for spec in specs] == [["tailscaled", "tailscale"], []]
 
 
 def test_the_build_from_source_has_the_pinned_version():
-    assert f"tailscale.com {release.VERSION}" in Path(release.needs()[0].source, "go.mod").read_text()
+    assert f"tailscale.com {release.VERSION}" in Path(release.list_needed_artifacts()[0].source, "go.mod").read_text()
 
 
 def test_the_guide_has_the_policy_that_sloth_prints():
     page = (Path(__file__).parents[3] / "docs/reference/tailscale.md").read_text()
     shown = json.loads(re.search(r"```json\n(.*?)```", page, re.DOTALL)[1])
-    assert shown == policy(read({"tailscale": KEY | {"tags": ["tag:node"]}}).spec)
+    assert shown == build_required_policy(read({"tailscale": KEY | {"tags": ["tag:node"]}}).spec)

@@ -11,8 +11,8 @@ from sloth.errors import SlothError
 from sloth.model.options import Options
 from sloth.operations.conformance import actions, images, runner
 from sloth.operations.conformance.recipes import RECIPES, require_recipe
-from sloth.operations.conformance.results import read_report, write_files
-from sloth.operations.conformance.settings import Settings, choose_settings, release_of
+from sloth.operations.conformance.results import parse_junit_report, write_result_files
+from sloth.operations.conformance.settings import Settings, choose_settings, strip_version_suffix
 
 QUICK = choose_settings(quick=True, focus="", skip="", processes=None, registry="")
 # As onsi/ginkgo, reporters/junit_report.go, writes it: `error` is for a test that was interrupted or panicked.
@@ -73,25 +73,25 @@ def test_files_of_the_user_are_not_overwritten(tmp_path):
 
 
 def test_report_names_failed_and_interrupted_tests():
-    results = read_report(REPORT)
+    results = parse_junit_report(REPORT)
     assert (results.passed, results.failed) == (["a"], {"b": "[FAILED] no answer", "c": "Interrupted by User"})
-    assert read_report(REPORT[:200]) is None and read_report(b"") is None
+    assert parse_junit_report(REPORT[:200]) is None and parse_junit_report(b"") is None
 
 
 def test_readme_says_what_keeps_a_run_from_a_certification(tmp_path):
-    write_files(tmp_path / "whole", b"", b"", Settings(), "v1.36.3")
-    write_files(tmp_path / "part", b"", b"", Settings(skip="x", from_source=True), "v1.36.3")
+    write_result_files(tmp_path / "whole", b"", b"", Settings(), "v1.36.3")
+    write_result_files(tmp_path / "part", b"", b"", Settings(skip="x", from_source=True), "v1.36.3")
     assert [(tmp_path / name / "README.md").read_text().count("A certification needs") for name in ("whole", "part")] == [0, 2]
 
 
 def test_expression_of_the_user_reaches_the_suite_as_typed():
-    [container] = runner._pod(Settings(focus="$(HOME)|end$"), "image", [])["spec"]["containers"]
+    [container] = runner._build_pod(Settings(focus="$(HOME)|end$"), "image", [])["spec"]["containers"]
     assert {"name": "FOCUS", "value": "$$(HOME)|end$$"} in container["env"]
 
 
 @pytest.mark.parametrize("version", ["v1.36.4", "v1.36.4+k3s1", "v1.36.4-gke.1200", "v1.36.4-eks-7f9249a"])
 def test_image_is_that_of_the_upstream_release(version):
-    assert release_of(version) == "v1.36.4"
+    assert strip_version_suffix(version) == "v1.36.4"
 
 
 def test_suite_of_the_newest_kubernetes_can_be_built():

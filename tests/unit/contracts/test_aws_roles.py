@@ -17,7 +17,7 @@ from sloth.model.user import PROCESS, User
 from sloth.object_store import client as store
 from sloth.object_store.engine_login import keep_shell_login
 from sloth.object_store.url import parse_url
-from sloth.runtime.prompts import with_terminal
+from sloth.runtime.prompts import with_terminal_user
 from tests.providers.aws_logins import CODE, KEY, OWN_KEY, prepare, serve
 
 COVERS = ("sloth/object_store/engine_login.py",)
@@ -46,7 +46,7 @@ def test_one_code_from_the_terminal_serves_all_threads_and_the_next_command(sts,
         ThreadPoolExecutor(3) as pool,
         open(keyboard, "r+b", 0) as keys,
     ):
-        with_terminal(Options())
+        with_terminal_user(Options())
         logins = [pool.submit(log_in, profile="mfa") for _ in range(3)]
         logins[0].add_done_callback(lambda _: os.write(terminal, b"ended"))  # else a failure would block the reading
         assert b"mfa/phone" in keys.read(200)
@@ -98,7 +98,7 @@ def test_an_old_session_is_renewed(sts, monkeypatch):
 def test_record_and_engine_open_shared_state_with_one_code(sts, url, shell):
     os.environ.update(shell)
     answer(CODE)
-    assert store._session(parse_url(url)).get_credentials().access_key == "of-role"
+    assert store._create_boto3_session(parse_url(url)).get_credentials().access_key == "of-role"
     address, variables = keep_shell_login(url, {})
     assert address == "s3://b/p?profile=sloth-state"
     assert json.loads(variables["SLOTH_STATE_KEY"].reveal())["AccessKeyId"] == "of-role"

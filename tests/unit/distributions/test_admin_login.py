@@ -8,11 +8,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from cryptography import x509
 
-from sloth.certificates.admin_login import issue_login
+from sloth.certificates.admin_login import issue_admin_kubeconfig
 from sloth.contracts.api import expires_within, with_expiry
 from sloth.model.secret import Secret
 from sloth.model.step import Result
-from sloth.operations.certificates.authority import make_authority
+from sloth.operations.certificates.authority import create_ca
 from sloth.runtime.api_transport import renew_if_expired
 
 COVERS = ("sloth/certificates/admin_login.py", "sloth/contracts/api.py")
@@ -20,12 +20,12 @@ COVERS = ("sloth/certificates/admin_login.py", "sloth/contracts/api.py")
 
 @pytest.mark.needs("openssl")
 def test_login_has_its_own_key_and_lasts_a_year(tmp_path):
-    authority, key = make_authority("new")
-    (tmp_path / "ca.crt").write_text(authority + make_authority("old")[0])  # as during a rotation
+    authority, key = create_ca("new")
+    (tmp_path / "ca.crt").write_text(authority + create_ca("old")[0])  # as during a rotation
     (tmp_path / "ca.key").write_text(key.reveal())
-    own = make_authority("admin")[0]
+    own = create_ca("admin")[0]
     user = {"client-certificate-data": base64.b64encode((own + authority).encode()).decode(), "client-key-data": "the node's"}
-    script = issue_login(Secret(json.dumps({"users": [{"user": user}]})), str(tmp_path / "ca"))
+    script = issue_admin_kubeconfig(Secret(json.dumps({"users": [{"user": user}]})), str(tmp_path / "ca"))
     command = next(script).run
     with pytest.raises(StopIteration) as ended:
         script.send(Result(out=subprocess.check_output(["sh", "-c", command], text=True)))

@@ -6,9 +6,9 @@ import pytest
 import yaml
 
 from sloth.config.load import load
-from sloth.config.templates import first_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import ConfigError
-from sloth.k3s_family.prepare import supervisor
+from sloth.k3s_family.prepare import build_supervisor_unit
 from sloth.model.spec import AccessSpec, OidcSpec
 from sloth.model.step import Put
 from sloth.node_setup.text import HOSTING
@@ -55,7 +55,7 @@ def test_change_restarts_only_the_api_servers_of_kubeadm(before, after, tmp_path
 @pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 def test_change_restarts_the_servers_of_the_k3s_family(plugin):
     made = make_cluster(plugin, OIDC)
-    assert [FILE in supervisor(node, made, plugin.variant).reads for node in made.nodes] == [True, True, True, False]
+    assert [FILE in build_supervisor_unit(node, made, plugin.variant).reads for node in made.nodes] == [True, True, True, False]
 
 
 def test_settings_of_the_ui_change_no_node():
@@ -63,7 +63,7 @@ def test_settings_of_the_ui_change_no_node():
 
 
 def load_with(folder, oidc, **more):
-    (folder / "sloth.yaml").write_text(first_spec("test"))
+    (folder / "sloth.yaml").write_text(render_starter_spec("test"))
     (folder / "over.yaml").write_text(yaml.safe_dump({"spec": {"access": {"oidc": oidc}, **more}}))
     return load([folder / "sloth.yaml", folder / "over.yaml"]).spec
 

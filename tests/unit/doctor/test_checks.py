@@ -73,7 +73,7 @@ def well(root: Path) -> Machine:
 
 
 def test_all_is_well(tmp_path: Path) -> None:
-    findings = doctor.checks(well(tmp_path))
+    findings = doctor.collect_findings(well(tmp_path))
     disk = [finding for finding in findings if finding.id == "disk"]
     assert [finding.id for finding in findings if not finding.ok and finding not in disk] == []
     assert len({finding.id for finding in findings}) == len(findings) == 16
@@ -83,7 +83,7 @@ def test_nothing_is_well(tmp_path: Path) -> None:
     put(tmp_path, "proc/meminfo", "MemAvailable: 1000 kB\n")
     (tmp_path / "data").mkdir(mode=0o755)
     context = machine(tmp_path, commands={"timedatectl show": (0, "no")})
-    findings = {finding.id: finding for finding in doctor.checks(context)}
+    findings = {finding.id: finding for finding in doctor.collect_findings(context)}
     bad = {name for name, finding in findings.items() if not finding.ok}
     expected = {
         "data-dir", "memory", "clock", "docker-cli", "docker-engine", "overlay", "br-netfilter",
@@ -97,7 +97,7 @@ def test_nothing_is_well(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("platform", ["linux", "darwin"])
 def test_a_machine_that_tells_nothing_gets_no_tick(tmp_path: Path, platform: str) -> None:
-    findings = doctor.checks(machine(tmp_path, platform=platform))
+    findings = doctor.collect_findings(machine(tmp_path, platform=platform))
     assert len(findings) == 16  # scripts look them up in the JSON
     assert {each.id for each in findings if each.ok and each.checked} <= {"python", "disk"}  # these ask the real machine
 
@@ -113,40 +113,44 @@ def test_a_machine_that_tells_nothing_gets_no_tick(tmp_path: Path, platform: str
 )
 def test_only_what_docker_has_shown_counts_as_checked(tmp_path: Path, response: tuple[int, str], expected: dict) -> None:
     context = machine(tmp_path, commands={"docker version": response, "docker info": response})
-    found = [check(context).as_dict() for check in (tools.docker_engine, tools.docker_socket, tools.docker_kind)]
+    found = [
+        check(context).as_dict() for check in (tools.check_docker_running, tools.check_docker_socket, tools.check_docker_kind)
+    ]
     assert {each["id"]: each["ok"] for each in found if each["checked"]} == expected
     assert all(each["ok"] for each in found if not each["checked"])  # so they change neither the exit code nor the fixes
 
 
 def test_without_local_nodes_docker_is_nobodys_business(tmp_path: Path) -> None:
-    found = {finding.id for finding in doctor.checks(machine(tmp_path, providers=("ssh",)))}
+    found = {finding.id for finding in doctor.collect_findings(machine(tmp_path, providers=("ssh",)))}
     assert found == {"python", "data-dir", "disk", "memory", "clock", "go"}
 
 
 def test_elsewhere_the_kernel_is_dockers_own(tmp_path: Path) -> None:
     context = machine(tmp_path, platform="darwin")
-    assert [(each.ok, each.checked) for each in kernel.findings(context)] == [(True, False)] * 5
-    assert tools.docker_engine(context).hint == "start Docker Desktop, OrbStack or Colima"
+    assert [(each.ok, each.checked) for each in kernel.check_kernel(context)] == [(True, False)] * 5
+    assert tools.check_docker_running(context).hint == "start Docker Desktop, OrbStack or Colima"
     assert not context.debian
 
 
 def test_br_netfilter_may_be_unloaded_if_it_is_installed(tmp_path: Path) -> None:
-    finding = kernel.bridge_netfilter(machine(tmp_path, commands={"modinfo br_netfilter": (0, "filename: br_netfilter.ko")}))
+    finding = kernel.check_bridge_netfilter(
+        machine(tmp_path, commands={"modinfo br_netfilter": (0, "filename: br_netfilter.ko")})
+    )
     assert finding.ok and "sloth loads it" in finding.detail
 
 
 def test_a_refused_user_without_a_name_is_told_the_option_of_docker_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("getpass.getuser", lambda: {}["uid"])
     text = "permission denied while trying to connect to the Docker daemon socket"
-    finding = tools.docker_socket(machine(tmp_path, commands={"docker version": (1, text)}))
+    finding = tools.check_docker_socket(machine(tmp_path, commands={"docker version": (1, text)}))
     assert not finding.ok and not finding.commands and "--group-add" in finding.hint
 
 
 def test_a_refused_user_is_not_a_stopped_engine(tmp_path: Path) -> None:
     text = "Got\npermission denied while trying to connect to the Docker daemon socket"
     context = machine(tmp_path, commands={"docker version": (1, text)})
-    assert tools.docker_engine(context).ok
-    finding = tools.docker_socket(context)
+    assert tools.check_docker_running(context).ok
+    finding = tools.check_docker_socket(context)
     assert not finding.ok and finding.commands[0][:3] == ("usermod", "-aG", "docker")
 
 
@@ -166,15 +170,15 @@ def test_go_is_wanted_where_releases_cannot_be_reached(
     put(tmp_path, "etc/os-release", DEBIAN)
     commands = {"go env": (0, version), "apt-cache policy": (0, policy)}
     context = machine(tmp_path, commands=commands, programs=("go",) if version else (), online=online)
-    finding = tools.go(context)
+    finding = tools.check_go(context)
     assert (finding.ok, finding.packages) == (ok, packages)
 
 
 def test_a_registry_or_mmdebstrap_is_enough(tmp_path: Path) -> None:
-    assert tools.base_image(machine(tmp_path, online=True)).ok
-    assert tools.base_image(machine(tmp_path, programs=("mmdebstrap",))).ok
-    assert "uidmap" not in tools.base_image(machine(tmp_path, uid=0)).packages
-    assert "uidmap" in tools.base_image(machine(tmp_path, uid=1000)).packages
+    assert tools.check_base_image(machine(tmp_path, online=True)).ok
+    assert tools.check_base_image(machine(tmp_path, programs=("mmdebstrap",))).ok
+    assert "uidmap" not in tools.check_base_image(machine(tmp_path, uid=0)).packages
+    assert "uidmap" in tools.check_base_image(machine(tmp_path, uid=1000)).packages
 
 
 @pytest.mark.parametrize(("mode", "ok"), [(0o700, True), (0o750, False), (0o600, False)])
@@ -199,14 +203,14 @@ def test_little_disk_is_said(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     from types import SimpleNamespace
 
     monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=5 << 30))
-    assert not host.disk(machine(tmp_path)).ok
-    assert host.disk(machine(tmp_path, providers=("ssh",))).ok
+    assert not host.check_disk(machine(tmp_path)).ok
+    assert host.check_disk(machine(tmp_path, providers=("ssh",))).ok
 
 
 def test_what_cannot_be_told_is_not_called_bad(tmp_path: Path) -> None:
     context = machine(tmp_path)
-    assert host.memory(context).ok and host.clock(context).ok
-    assert "cannot be determined" in host.memory(context).detail
+    assert host.check_memory(context).ok and host.check_clock(context).ok
+    assert "cannot be determined" in host.check_memory(context).detail
 
 
 def test_the_real_machine_can_be_asked(tmp_path: Path) -> None:
@@ -233,16 +237,16 @@ def test_a_docker_client_without_an_engine_gets_the_engine_installed(tmp_path: P
     put(tmp_path, "etc/os-release", DEBIAN)
     put(tmp_path, "etc/ssl/certs/ca-certificates.crt")
     silent = {"docker version": (1, "Cannot connect to the Docker daemon")}
-    alone = tools.docker_engine(machine(tmp_path, commands=silent, programs=("docker",)))
+    alone = tools.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",)))
     assert (alone.ok, alone.packages, alone.engine) == (False, ("docker.io",), True)
     assert alone.hint == "apt-get install docker.io"
-    both = tools.docker_engine(machine(tmp_path, commands=silent, programs=("docker", "dockerd")))
+    both = tools.check_docker_running(machine(tmp_path, commands=silent, programs=("docker", "dockerd")))
     assert (both.packages, both.hint) == ((), "dockerd")
     monkeypatch.setenv("DOCKER_HOST", "tcp://192.0.2.1:2376")  # another machine's engine: one of our own would not help
-    assert tools.docker_engine(machine(tmp_path, commands=silent, programs=("docker",))).packages == ()
+    assert tools.check_docker_running(machine(tmp_path, commands=silent, programs=("docker",))).packages == ()
 
 
 def test_a_spec_with_a_mirror_needs_neither_go_nor_the_release_server(tmp_path: Path) -> None:
     loaded = SimpleNamespace(spec=SimpleNamespace(artifacts=SimpleNamespace(mirror="https://mirror.test", source="auto")))
-    found = tools.go(machine(tmp_path, loaded=loaded))
+    found = tools.check_go(machine(tmp_path, loaded=loaded))
     assert (found.ok, found.checked) == (True, False)

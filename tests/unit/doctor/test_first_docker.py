@@ -58,7 +58,7 @@ class NewMachine(Context):
             self.state.add("running" if self.systemd else "starting")  # the init script does not wait
 
     def examine(self) -> list[Finding]:
-        findings = [check(self) for check in (tools.docker_cli, tools.docker_engine, tools.docker_socket)]
+        findings = [check(self) for check in (tools.check_docker_cli, tools.check_docker_running, tools.check_docker_socket)]
         if "starting" in self.state:
             self.state.add("running")
         return findings
@@ -106,7 +106,7 @@ def test_a_command_that_a_fix_reveals_needs_its_own_consent(new_machine):
 
 
 def test_fixes_without_effect_run_once(new_machine, monkeypatch):
-    monkeypatch.setattr(fixes, "_ENGINE_TIMEOUT", 0)
+    monkeypatch.setattr(fixes, "_DOCKER_TIMEOUT", 0)
     machine = new_machine({"docker.io": set(), "ca-certificates": set()}, systemd=False)
     assert machine.fix()
     commands = [line for line in machine.history if line.startswith("sudo")]
@@ -115,7 +115,7 @@ def test_fixes_without_effect_run_once(new_machine, monkeypatch):
 
 def test_another_machines_engine_needs_only_the_command(new_machine, monkeypatch):
     monkeypatch.setenv("DOCKER_HOST", "ssh://builder.example")
-    assert tools.docker_cli(new_machine(DEBIAN_13, ["lists"])).packages == ("docker-cli",)
+    assert tools.check_docker_cli(new_machine(DEBIAN_13, ["lists"])).packages == ("docker-cli",)
 
 
 @pytest.mark.parametrize("present", [["lists"], ["docker", "dockerd"]])

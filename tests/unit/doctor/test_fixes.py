@@ -17,7 +17,7 @@ import pytest
 from sloth.errors import MachinesError
 from sloth.operations.doctor import engine, host
 from sloth.operations.doctor.fixes import run_command
-from sloth.operations.doctor.look import Context, Finding, apply_fixes, plan_fixes, start_engine, stop_engine
+from sloth.operations.doctor.look import Context, Finding, apply_fixes, plan_fixes, start_docker, stop_engine
 
 
 def context(root: Path, *, uid: int = 0, system: str = "ID=debian\n", systemd: bool = False) -> Context:
@@ -109,7 +109,7 @@ def test_no_means_nothing(tmp_path: Path) -> None:
 
 def test_the_engine_is_started_by_a_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     seen: list[Path] = []
-    monkeypatch.setattr(engine, "start_engine", seen.append)
+    monkeypatch.setattr(engine, "start_docker", seen.append)
     apply_fixes(lambda: [ENGINE], tmp_path, context=context(tmp_path), say=lambda _: None, ask=lambda _: True)
     assert seen == [tmp_path]
 
@@ -134,10 +134,10 @@ def test_an_engine_is_started_once_detached_and_stopped_exactly(tmp_path: Path, 
     def ready() -> bool:
         return (tmp_path / "up").exists()
 
-    assert start_engine(tmp_path, command=fake, ready=ready)
+    assert start_docker(tmp_path, command=fake, ready=ready)
     pid = json.loads((tmp_path / "engine/dockerd.json").read_text("utf-8"))["pid"]
     assert os.getsid(pid) == pid and (tmp_path / "engine/dockerd.log").exists()
-    assert not start_engine(tmp_path, command=fake, ready=ready)
+    assert not start_docker(tmp_path, command=fake, ready=ready)
     assert stop_engine(tmp_path) and not stop_engine(tmp_path)
     with pytest.raises(ProcessLookupError):
         os.kill(pid, 0)
@@ -149,7 +149,7 @@ def test_what_the_fix_makes_passes_the_check(tmp_path: Path, fake: list[str], um
     data = tmp_path / "home/.local/share/sloth"
     before = os.umask(umask)
     try:
-        assert start_engine(data, command=fake, ready=(tmp_path / "up").exists)
+        assert start_docker(data, command=fake, ready=(tmp_path / "up").exists)
     finally:
         os.umask(before)
     assert stop_engine(data)
@@ -171,7 +171,7 @@ def test_a_stranger_with_the_same_pid_is_left_alone(tmp_path: Path) -> None:
 def test_an_engine_that_ends_shows_its_log(tmp_path: Path) -> None:
     command = [sys.executable, "-c", "print('no iptables here'); raise SystemExit(3)"]
     with pytest.raises(MachinesError) as caught:
-        start_engine(tmp_path, command=command, ready=lambda: False)
+        start_docker(tmp_path, command=command, ready=lambda: False)
     assert caught.value.code == "doctor/engine-start" and "no iptables here" in caught.value.detail
     assert "status 3" in caught.value.summary
 
@@ -179,7 +179,7 @@ def test_an_engine_that_ends_shows_its_log(tmp_path: Path) -> None:
 def test_an_engine_that_never_answers_is_said(tmp_path: Path, fake: list[str]) -> None:
     try:
         with pytest.raises(MachinesError) as caught:
-            start_engine(tmp_path, command=fake, ready=lambda: False, timeout=0.3)
+            start_docker(tmp_path, command=fake, ready=lambda: False, timeout=0.3)
         assert "did not respond" in caught.value.summary
     finally:
         assert stop_engine(tmp_path)
@@ -188,7 +188,7 @@ def test_an_engine_that_never_answers_is_said(tmp_path: Path, fake: list[str]) -
 def test_an_engine_that_will_not_end_is_said(tmp_path: Path) -> None:
     up = tmp_path / "up"
     program = f"import signal,time,pathlib; signal.signal(15, signal.SIG_IGN); pathlib.Path({str(up)!r}).touch(); time.sleep(60)"
-    start_engine(tmp_path, command=[sys.executable, "-c", program], ready=up.exists)
+    start_docker(tmp_path, command=[sys.executable, "-c", program], ready=up.exists)
     pid = json.loads((tmp_path / "engine/dockerd.json").read_text("utf-8"))["pid"]
     try:
         with pytest.raises(MachinesError) as caught:
@@ -202,14 +202,14 @@ def test_an_engine_that_will_not_end_is_said(tmp_path: Path) -> None:
 
 def test_no_dockerd(tmp_path: Path) -> None:
     with pytest.raises(MachinesError) as caught:
-        start_engine(tmp_path, command=["/no/such/dockerd"], ready=lambda: False)
+        start_docker(tmp_path, command=["/no/such/dockerd"], ready=lambda: False)
     assert caught.value.code == "doctor/engine-missing"
 
 
 def test_answers_is_what_docker_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert not engine.answers()
+    assert not engine.is_docker_running()
     for status, answer in ((0, True), (1, False)):
         (tmp_path / "docker").write_text(f"#!/bin/sh\nexit {status}\n", "utf-8")
         (tmp_path / "docker").chmod(0o755)
-        assert engine.answers() is answer
+        assert engine.is_docker_running() is answer

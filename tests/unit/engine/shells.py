@@ -13,10 +13,10 @@ from sloth.model.step import Result, Step
 
 def execute(steps: Sequence[Step], *, lock: str = "", cwd: Path | None = None, sh: str = "/bin/sh") -> list[Result]:
     """Results of the steps; the private directory must be gone afterwards."""
-    program = shell.render(steps, lock=lock)
+    program = shell.render_batch(steps, lock=lock)
     done = subprocess.run([sh, "-s"], input=program, capture_output=True, timeout=120, check=False, cwd=cwd)
     assert not leftovers(program), "the batch left its private directory behind"
-    return shell.parse(steps, done.stdout)
+    return shell.parse_batch_output(steps, done.stdout)
 
 
 def leftovers(program: bytes) -> list[Path]:

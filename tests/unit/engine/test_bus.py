@@ -7,7 +7,7 @@ import threading
 
 import pytest
 
-from sloth.engine.bus import Bus
+from sloth.engine.bus import EventBus
 from sloth.model.event import Event
 from sloth.model.secret import Secret
 
@@ -42,7 +42,7 @@ def note(title: str, detail: str = "") -> Event:
 
 def test_nothing_is_lost_and_each_threads_order_is_kept() -> None:
     recorder = Recorder()
-    with Bus([recorder]) as bus:
+    with EventBus([recorder]) as bus:
         threads = [threading.Thread(target=lambda t=t: [bus.emit(note(f"{t} {n}")) for n in range(200)]) for t in range(8)]
         for thread in threads:
             thread.start()
@@ -59,7 +59,7 @@ def test_nothing_is_lost_and_each_threads_order_is_kept() -> None:
 
 def test_events_after_the_end_are_ignored() -> None:
     recorder = Recorder()
-    bus = Bus([recorder])
+    bus = EventBus([recorder])
     bus.close()
     bus.emit(note("late"))
     bus.close()
@@ -68,7 +68,7 @@ def test_events_after_the_end_are_ignored() -> None:
 
 def test_a_listener_that_fails_is_dropped_with_a_warning(caplog: pytest.LogCaptureFixture) -> None:
     good, bad = Recorder(), Broken()
-    with caplog.at_level(logging.WARNING), Bus([bad, good]) as bus:
+    with caplog.at_level(logging.WARNING), EventBus([bad, good]) as bus:
         bus.emit(note("one"))
         bus.emit(note("two"))
     assert [event.title for event in bad.events] == ["one"]
@@ -82,13 +82,13 @@ def test_a_listener_that_fails_is_dropped_with_a_warning(caplog: pytest.LogCaptu
 def test_a_listener_that_cannot_close_does_not_hinder_the_others(caplog: pytest.LogCaptureFixture) -> None:
     good, bad = Recorder(), Broken()
     with caplog.at_level(logging.WARNING):
-        Bus([bad, good]).close()
+        EventBus([bad, good]).close()
     assert (bad.closed, good.closed) == (1, 1)
     assert "failed when it was closed" in caplog.text
 
 
 def test_secrets_are_masked_on_the_way() -> None:
     secret, recorder = Secret("bus-secret-value"), Recorder()
-    with Bus([recorder]) as bus:
+    with EventBus([recorder]) as bus:
         bus.emit(note(f"title {secret.reveal()}", f"detail {secret.reveal()}"))
     assert (recorder.events[0].title, recorder.events[0].detail) == ("title ***", "detail ***")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from sloth.engine.drive import Sessions, drive
-from sloth.engine.journal import Journal, read
+from sloth.engine.drive import Sessions, run_script
+from sloth.engine.journal import Journal, read_operation_log
 from sloth.engine.stop import Stop
 from sloth.errors import ConnectError, InternalError, Interrupted, StepError
 from sloth.model.event import Event
@@ -27,7 +27,9 @@ class Drive:
 
     def __call__(self, script: Script[object]) -> object:
         session = self.transport.open(Login(node="n1", address="192.0.2.1"))
-        return drive(script, session, node="n1", phase="Prepare", emit=self.events.append, journal=self.journal, stop=self.stop)
+        return run_script(
+            script, session, node="n1", phase="Prepare", emit=self.events.append, journal=self.journal, stop=self.stop
+        )
 
     def kinds(self) -> list[tuple[str, str]]:
         return [(event.kind, event.title) for event in self.events]
@@ -95,7 +97,7 @@ def test_events_cover_the_whole_run(run: Drive) -> None:
 
 def test_the_journal_has_a_line_before_and_after_each_changing_step(run: Drive) -> None:
     seen: list[int] = []
-    run.node.on("look").on("make", answer=lambda _step: seen.append(len(read(run.journal.path))) or "")
+    run.node.on("look").on("make", answer=lambda _step: seen.append(len(read_operation_log(run.journal.path))) or "")
     run.node.on("write /etc/x")
 
     def script() -> Script[None]:
@@ -103,7 +105,7 @@ def test_the_journal_has_a_line_before_and_after_each_changing_step(run: Drive) 
 
     run(script())
     assert seen == [2], "both lines are there before the step runs"
-    lines = [(line["kind"], line["step"], line.get("changed")) for line in read(run.journal.path)]
+    lines = [(line["kind"], line["step"], line.get("changed")) for line in read_operation_log(run.journal.path)]
     assert lines == [
         ("before", "make", None),
         ("before", "write /etc/x", None),
@@ -132,7 +134,7 @@ def test_a_failed_step_is_thrown_into_the_script(run: Drive) -> None:
     assert len(error.detail.splitlines()) == 21
     assert [step.title for step in run.node.received] == ["one", "two", "clean up"]
     assert ("step-finished", "two") in [(event.kind, event.title) for event in run.events if not event.ok]
-    assert [line["ok"] for line in read(run.journal.path) if line["kind"] == "after"] == [True, False, True]
+    assert [line["ok"] for line in read_operation_log(run.journal.path) if line["kind"] == "after"] == [True, False, True]
     assert run.events[-1].kind == "script-finished"
     assert not run.events[-1].ok
 
@@ -280,7 +282,7 @@ def test_missing_results_are_a_defect(tmp_path, answer: list[Result]) -> None:
         yield [ask("a"), ask("b")]
 
     with pytest.raises(InternalError, match=f"received {len(answer)} results"):
-        drive(script(), Short(), node="n", phase="p", emit=lambda _: None, journal=Journal(tmp_path / "j"))
+        run_script(script(), Short(), node="n", phase="p", emit=lambda _: None, journal=Journal(tmp_path / "j"))
 
 
 def test_an_asked_for_end_interrupts_once_then_cleans_up(run: Drive) -> None:

@@ -12,12 +12,12 @@ import pytest
 
 from sloth.engine.adapters import Adapters
 from sloth.engine.rehearse import (
-    Rehearsal,
-    RehearsalMachines,
-    RehearsalSession,
-    RehearsalState,
-    RehearsalTransport,
-    wrap_for_rehearsal,
+    DryRunAdapters,
+    DryRunMachines,
+    DryRunSession,
+    DryRunState,
+    DryRunTransport,
+    wrap_for_dry_run,
 )
 from sloth.engine.runner import run_phases
 from sloth.errors import ConnectError
@@ -70,7 +70,7 @@ def steps(folder: Path) -> list[Step]:
 
 def test_a_node_that_does_not_exist_is_all_prediction(tmp_path: Path) -> None:
     folder = tmp_path / "new"
-    session = RehearsalTransport(None, lambda _name: True).open(LOGIN)
+    session = DryRunTransport(None, lambda _name: True).open(LOGIN)
     results = session.run(steps(folder))
     assert [(result.out, result.changed) for result in results] == [
         ("guess", False), ("made", True), ("", True), ("", True), ("up", False), ("", True),
@@ -86,7 +86,7 @@ def test_an_existing_node_is_asked_in_one_round_trip_and_not_changed(tmp_path: P
     (folder / "guarded").touch()
     (folder / "file").write_text("x")
     shell = Shell()
-    session = RehearsalSession(shell)
+    session = DryRunSession(shell)
     results = session.run(steps(folder))
     assert [(result.changed, result.predicted) for result in results] == [
         (False, False),  # asked for real
@@ -106,21 +106,21 @@ def test_an_existing_node_is_asked_in_one_round_trip_and_not_changed(tmp_path: P
 
 def test_nothing_to_ask_is_no_round_trip() -> None:
     shell = Shell()
-    assert RehearsalSession(shell).run([Do(title="x", run="x"), Wait(title="w", until="w")])[0].changed
+    assert DryRunSession(shell).run([Do(title="x", run="x"), Wait(title="w", until="w")])[0].changed
     assert shell.round_trips == 0
 
 
 def test_a_question_that_fails_is_a_failure_unless_something_would_have_changed_before() -> None:
     question = Ask(title="q", run="false", expected="guess")
     after = Ask(title="after", run="true")
-    assert RehearsalSession(Shell()).run([question, after]) == [Result(exit=1)]
-    assert RehearsalSession(Shell()).run([replace(question, check=False), after]) == [Result(exit=1), Result()]
-    results = RehearsalSession(Shell()).run([Do(title="make", run="x"), question])
+    assert DryRunSession(Shell()).run([question, after]) == [Result(exit=1)]
+    assert DryRunSession(Shell()).run([replace(question, check=False), after]) == [Result(exit=1), Result()]
+    results = DryRunSession(Shell()).run([Do(title="make", run="x"), question])
     assert results[1] == Result(out="guess", predicted=True)
 
 
 def test_a_condition_does_not_hold_on_a_new_node_unless_it_is_expected_to() -> None:
-    session = RehearsalSession(None)
+    session = DryRunSession(None)
     asked = [Ask(title=text, run="true", expected=text, check=False) for text in ("", "member")]
     assert [result.exit for result in session.run(asked)] == [1, 0]
 
@@ -128,7 +128,7 @@ def test_a_condition_does_not_hold_on_a_new_node_unless_it_is_expected_to() -> N
 def test_only_existing_nodes_are_connected() -> None:
     real = FakeTransport()
     real.node("n1").on("ask", answer="hello")
-    transport = RehearsalTransport(real, lambda name: name == "n1")
+    transport = DryRunTransport(real, lambda name: name == "n1")
     assert transport.open(LOGIN).run([Ask(title="ask", run="cat x")])[0].out == "hello"
     assert transport.open(replace(LOGIN, node="n2")).run([Ask(title="ask", run="cat x")])[0].predicted
 
@@ -142,14 +142,14 @@ def test_machines_are_made_in_words_only() -> None:
     real.apply([request("on"), request("off"), request("old")])
     real.stop("off")
     before = list(real.survey())
-    rehearsal, events = Rehearsal(), []
+    rehearsal, events = DryRunAdapters(), []
 
     def emit(event: Event) -> None:
         events.append(event)
         rehearsal.hear(event)
 
     emit(Event(kind="phase-started", phase="Machines"))
-    machines = RehearsalMachines(real, rehearsal, emit)
+    machines = DryRunMachines(real, rehearsal, emit)
     made = machines.apply([request("on"), request("off"), request("new")])
     assert [(machine.name, machine.id) for machine in made] == [("on", "fake-1"), ("off", "fake-2"), ("new", "")]
     assert made[2].host_key == "ssh-ed25519 AAAA"
@@ -174,9 +174,9 @@ def test_a_balancer_is_planned_where_there_would_be_one() -> None:
         def balance(self, targets: object) -> str:
             raise AssertionError("nothing is made in a rehearsal")
 
-    rehearsal = Rehearsal()
-    assert RehearsalMachines(Balanced(), rehearsal, rehearsal.hear).balance(["a", "b"]) == ""
-    assert RehearsalMachines(FakeMachines(), rehearsal, rehearsal.hear).balance(["a", "b"]) == ""
+    rehearsal = DryRunAdapters()
+    assert DryRunMachines(Balanced(), rehearsal, rehearsal.hear).balance(["a", "b"]) == ""
+    assert DryRunMachines(FakeMachines(), rehearsal, rehearsal.hear).balance(["a", "b"]) == ""
     assert [line.title for line in rehearsal.planned] == ["load-balance the API over a, b"]
 
 
@@ -190,22 +190,22 @@ def test_ports_for_the_ingress_are_planned_where_they_would_be_opened_or_closed(
         def exposed(self) -> Mapping[str, str]:
             return self.addresses
 
-    rehearsal, real = Rehearsal(), Exposing()
-    machines = RehearsalMachines(real, rehearsal, rehearsal.hear)
+    rehearsal, real = DryRunAdapters(), Exposing()
+    machines = DryRunMachines(real, rehearsal, rehearsal.hear)
     machines.expose(["a"])
     machines.expose([])
     real.addresses = {"http": "127.0.0.1:1"}
     machines.expose(["a"])
     machines.expose([])
-    RehearsalMachines(FakeMachines(), rehearsal, rehearsal.hear).expose(["a"])
+    DryRunMachines(FakeMachines(), rehearsal, rehearsal.hear).expose(["a"])
     titles = [f"{verb} ports of this machine for the cluster's ingress" for verb in ("open", "close")]
     assert [line.title for line in rehearsal.planned] == titles
     assert machines.exposed() == real.addresses
 
 
 def test_of_a_name_in_dns_only_what_differs_is_planned() -> None:
-    rehearsal = Rehearsal()
-    machines = RehearsalMachines(FakeMachines(), rehearsal, rehearsal.hear)
+    rehearsal = DryRunAdapters()
+    machines = DryRunMachines(FakeMachines(), rehearsal, rehearsal.hear)
     name = NamePlan(cluster="c", host="api.example.com", zone="example.com", targets=("192.0.2.1",))
     machines.publish(name, name)
     machines.publish(name, None)
@@ -226,8 +226,8 @@ def test_where_a_balancer_is_may_be_known() -> None:
         def balanced(self) -> str:
             return "192.0.2.9:6443"
 
-    rehearsal = Rehearsal()
-    machines = RehearsalMachines(Known(), rehearsal, rehearsal.hear)
+    rehearsal = DryRunAdapters()
+    machines = DryRunMachines(Known(), rehearsal, rehearsal.hear)
     assert [machines.balance(["a"]), machines.balance(["a"])] == ["192.0.2.9:6443"] * 2
     assert len(rehearsal.planned) == 1
 
@@ -235,7 +235,7 @@ def test_where_a_balancer_is_may_be_known() -> None:
 def test_the_record_is_read_and_not_written() -> None:
     real = MemoryState()
     real.save(Record(cluster="c"))
-    state = RehearsalState(real)
+    state = DryRunState(real)
     record = state.load()
     assert record is not None
     state.lock("plan")
@@ -247,10 +247,10 @@ def test_the_record_is_read_and_not_written() -> None:
     assert kept.revision == 1
 
 
-def rehearse_small(directory: Path) -> tuple[Rehearsal, small_flow.SmallFlow]:
+def rehearse_small(directory: Path) -> tuple[DryRunAdapters, small_flow.SmallFlow]:
     """The plan of the small flow, made with rehearsing adapters."""
     flow = small_flow.make(directory, lambda what: (_ for _ in ()).throw(AssertionError(what)) if what in FORBIDDEN else None)
-    adapters, rehearsal = wrap_for_rehearsal(flow.adapters)
+    adapters, rehearsal = wrap_for_dry_run(flow.adapters)
     record = flow.state.load() or Record(cluster="c")
     run_phases(small_flow.PHASES, Cluster(spec=ClusterSpec(name="c"), record=record, plan=Plan(leases=())), adapters)
     return rehearsal, flow
@@ -297,7 +297,7 @@ def test_a_plan_names_the_node_that_does_not_answer(tmp_path: Path, quiet_put: N
     small_flow.make(tmp_path, lambda _what: None).run()
     flow = small_flow.make(tmp_path, lambda _what: None)
     del flow.hosts.hosts["work-1"]
-    adapters, _ = wrap_for_rehearsal(flow.adapters)
+    adapters, _ = wrap_for_dry_run(flow.adapters)
     record = flow.state.load()
     assert record is not None
     with pytest.raises(ConnectError, match="work-1"):
@@ -338,8 +338,8 @@ def test_a_preview_is_asked_once_and_tells_what_happens_to_which_node() -> None:
         foretold("old", "delete", "volume"),
     )
     real.apply([request(name) for name in ("kept", "same", "old")])
-    rehearsal = Rehearsal(leaving={"sky": ["old"], "elsewhere": ["x"]})
-    machines = RehearsalMachines(real, rehearsal, rehearsal.hear, "sky")
+    rehearsal = DryRunAdapters(leaving={"sky": ["old"], "elsewhere": ["x"]})
+    machines = DryRunMachines(real, rehearsal, rehearsal.hear, "sky")
     made = machines.apply([request("new"), request("kept"), request("same")])
     assert [machine.id for machine in made] == ["", "", "fake-2"]
     assert rehearsal.existing == {"same", "old"}  # what will be replaced cannot be asked
@@ -359,8 +359,8 @@ def test_a_preview_is_asked_once_and_tells_what_happens_to_which_node() -> None:
 def test_where_no_node_stays_the_preview_is_asked_when_the_last_one_goes() -> None:
     real = Foretelling(foretold("old", "delete"), foretold("", "delete", "network"))
     real.apply([request("old")])
-    rehearsal = Rehearsal(leaving={"sky": ["old"]})
-    machines = RehearsalMachines(real, rehearsal, rehearsal.hear, "sky")
+    rehearsal = DryRunAdapters(leaving={"sky": ["old"]})
+    machines = DryRunMachines(real, rehearsal, rehearsal.hear, "sky")
     machines.delete(["old"])
     assert real.asked == [([], ["old"])]
     assert [line.title for line in rehearsal.changes] == ["delete network c-network", "delete machine"]
@@ -368,9 +368,9 @@ def test_where_no_node_stays_the_preview_is_asked_when_the_last_one_goes() -> No
 
 
 def test_without_a_preview_the_survey_tells_and_placements_say_where() -> None:
-    rehearsal = Rehearsal()
+    rehearsal = DryRunAdapters()
     placed = replace(request("new"), placement={"size": "cx22", "location": "fsn1", "price": 4.51})
-    RehearsalMachines(FakeMachines(), rehearsal, rehearsal.hear, "sky").apply([placed])
+    DryRunMachines(FakeMachines(), rehearsal, rehearsal.hear, "sky").apply([placed])
     assert rehearsal.machines == [
         MachineChange(node="new", action="create", kind="server", name="new", provider="sky", detail="cx22, fsn1")
     ]
@@ -383,7 +383,7 @@ def test_a_program_that_would_be_replaced_is_not_started(tmp_path: Path, text: s
 
     question = Ask(title="ask", run=text.replace("@", str(tmp_path / "ran")))
     for is_installed in (False, True):
-        session = RehearsalSession(Real())
+        session = DryRunSession(Real())
         session.run([Do(title="install", run="false", unless=str(is_installed).lower(), installs="/usr/local/bin/touch")])
         assert session.run([question, Ask(title="other", run="echo touch it")])[1].out == "touch it"
         assert (tmp_path / "ran").exists() == is_installed

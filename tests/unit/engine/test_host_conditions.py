@@ -7,13 +7,13 @@ import pytest
 
 from sloth.contracts.transport import step_observer
 from sloth.engine import shell
-from sloth.engine.drive import _failure
+from sloth.engine.drive import _build_step_error
 from sloth.engine.long_steps import report_long_steps
 from sloth.model.secret import Reference, Secret
 from sloth.model.spec import ClusterSpec, NetworkSpec, ProxySpec
 from sloth.model.step import Ask, Do, Wait
 from sloth.node_setup.admin import WHY
-from sloth.node_setup.outbound import APT_PROXY, apt_settings
+from sloth.node_setup.outbound import APT_PROXY, apt_proxy_and_ca_steps
 from tests.unit.engine.shells import execute
 
 COVERS = ("sloth/engine/steps.sh", "sloth/engine/batch.sh", "sloth/engine/long_steps.py")
@@ -39,7 +39,7 @@ def test_only_downloads_get_the_logins_proxy(apt_file):
 
 def test_specs_proxy_replaces_the_logins(apt_file):
     proxy = ProxySpec(url=Reference("http://spec:3128", Secret), no_proxy=("mirror.example",))
-    steps = apt_settings(ClusterSpec(name="demo", network=NetworkSpec(proxy=proxy)))
+    steps = apt_proxy_and_ca_steps(ClusterSpec(name="demo", network=NetworkSpec(proxy=proxy)))
     apt_file.write_text(next(step.content for step in steps if getattr(step, "path", "") == APT_PROXY))
     *others, download = (result.out for result in execute(STEPS))
     assert others == ["", ""] and "login" not in download
@@ -59,16 +59,16 @@ def test_wait_for_the_kubelet_ends_when_the_kubelet_keeps_restarting(tmp_path, m
         (tmp_path / name).chmod(0o755)
     (tmp_path / "kubelet.service").touch()
     monkeypatch.setattr(shell, "_WINDOW", 0.1)
-    monkeypatch.setattr(shell, "_tick", lambda steps: 0.1)
+    monkeypatch.setattr(shell, "_choose_tick_interval", lambda steps: 0.1)
     wait = Wait(title="wait", until="false" if code else "sleep 2", diagnose=diagnose)
-    program = shell.render([wait]).replace(b"/etc/systemd/system", bytes(tmp_path))
+    program = shell.render_batch([wait]).replace(b"/etc/systemd/system", bytes(tmp_path))
     done = subprocess.run(
         ["sh", "-s"], input=program, capture_output=True, env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, check=False
     )
-    [result] = shell.parse([wait], done.stdout)
+    [result] = shell.parse_batch_output([wait], done.stdout)
     assert result.ok == (not code)
     if code:
-        error = _failure(wait, result, "n1")
+        error = _build_step_error(wait, result, "n1")
         assert (error.code, error.hint) == (code, "sloth ssh n1 -- journalctl -u kubelet -n 50") and "no kmsg" in error.detail
 
 
@@ -76,5 +76,5 @@ def test_step_is_named_once_for_each_minute():
     events, now = [], [0]
     with report_long_steps(events.append, phase="p", node="n1", clock=lambda: now[0]):
         for now[0], number in ((0, 1), (59, 1), (60, 2), (119, 2), (120, 2), (121, 2), (180, 2)):
-            step_observer.get()(shell.find_running(STEPS, f"{'a' * 32} b {number}\n".encode()))
+            step_observer.get()(shell.find_running_step(STEPS, f"{'a' * 32} b {number}\n".encode()))
     assert [event.title for event in events] == ["do: still running after 1 min", "do: still running after 2 min"]

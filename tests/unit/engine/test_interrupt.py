@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from sloth.engine.fan_out import fan_out
-from sloth.engine.journal import find_interrupted_run, read
+from sloth.engine.journal import find_interrupted_run, read_operation_log
 from sloth.engine.stop import Stop
 from sloth.errors import Interrupted
 from tests.fakes.state import MemoryState
@@ -67,7 +67,7 @@ def test_once_finishes_the_steps_in_hand_and_begins_no_other(tmp_path: Path, num
     assert process.returncode == 130, err
     assert out.startswith("run/interrupted sloth up")
     assert "press Ctrl-C again" in out and f"{small_flow.NAMES[0]}: " in out
-    journal = read(tmp_path / "journal.jsonl")
+    journal = read_operation_log(tmp_path / "journal.jsonl")
     assert journal[-1]["outcome"] == "run/interrupted"
     assert find_interrupted_run(tmp_path / "journal.jsonl") is None
     over = {(entry["node"], entry["step"]) for entry in journal if entry["kind"] == "after"}
@@ -92,7 +92,7 @@ def test_twice_stops_now(tmp_path: Path) -> None:
     assert time.monotonic() - begin < 15
     assert process.returncode != 0
     assert "KeyboardInterrupt" in err
-    assert read(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/killed"
+    assert read_operation_log(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/killed"
     then = small_flow.make(tmp_path, lambda _what: None).snapshot()
     flow = small_flow.make(tmp_path, lambda _what: None)
     flow.run()
@@ -102,7 +102,7 @@ def test_twice_stops_now(tmp_path: Path) -> None:
 def test_handlers_are_put_back_and_only_the_main_thread_has_them() -> None:
     before = signal.getsignal(signal.SIGINT)
     stop, said = Stop(), []
-    with stop.on_signals(lambda: said.append("stopping")):
+    with stop.handle_signals(lambda: said.append("stopping")):
         assert signal.getsignal(signal.SIGINT) is not before
         signal.raise_signal(signal.SIGINT)
         assert stop.requested
@@ -113,7 +113,7 @@ def test_handlers_are_put_back_and_only_the_main_thread_has_them() -> None:
     inside: list[object] = []
 
     def elsewhere() -> None:
-        with Stop().on_signals(lambda: None):
+        with Stop().handle_signals(lambda: None):
             inside.append(signal.getsignal(signal.SIGINT))
 
     thread = threading.Thread(target=elsewhere)

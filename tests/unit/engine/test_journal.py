@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from sloth.engine import journal as module
-from sloth.engine.journal import Journal, NoJournal, find_interrupted_run, read
+from sloth.engine.journal import Journal, NullOperationLog, find_interrupted_run, read_operation_log
 from sloth.errors import StateError
 from sloth.model.secret import Secret
 
@@ -23,7 +23,7 @@ def test_lines_are_json_with_run_and_time_in_a_private_file(tmp_path: Path) -> N
     journal.after("Mesh", "n1", [("a", True, True)])
     journal.finish("ok")
     journal.close()
-    entries = read(journal.path)
+    entries = read_operation_log(journal.path)
     assert [entry["kind"] for entry in entries] == ["run", "before", "before", "after", "end"]
     assert {entry["run"] for entry in entries} == {"r1"}
     assert all(entry["at"] > 1e9 for entry in entries)
@@ -44,12 +44,12 @@ def test_every_cut_can_be_read_and_written_on(tmp_path: Path) -> None:
     for size in range(len(whole) + 1):
         path.write_bytes(whole[:size])
         complete = sum(1 for n in range(1, len(lines) + 1) if len(b"".join(lines[:n])) - 1 <= size)
-        assert len(read(path)) == complete
+        assert len(read_operation_log(path)) == complete
         again = Journal(path, run="second")
         again.begin("up")
         again.close()
-        assert read(path)[-1]["run"] == "second"
-        assert len(read(path)) == complete + 1
+        assert read_operation_log(path)[-1]["run"] == "second"
+        assert len(read_operation_log(path)) == complete + 1
 
 
 def test_threads_share_a_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -68,14 +68,14 @@ def test_threads_share_a_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
         thread.start()
     for thread in threads:
         thread.join()
-    assert sorted(entry["step"] for entry in read(journal.path)) == sorted(f"s{n}" for n in range(64))
+    assert sorted(entry["step"] for entry in read_operation_log(journal.path)) == sorted(f"s{n}" for n in range(64))
     assert len(syncs) < 32
 
 
 def test_a_line_is_on_disk_when_before_returns(tmp_path: Path) -> None:
     journal = Journal(tmp_path / "journal")
     journal.before("P", "n", ["now"])
-    assert [entry["step"] for entry in read(journal.path)] == ["now"]
+    assert [entry["step"] for entry in read_operation_log(journal.path)] == ["now"]
 
 
 def test_bytes_are_linear_in_the_work(tmp_path: Path) -> None:
@@ -96,13 +96,13 @@ def test_no_secret_gets_in(tmp_path: Path) -> None:
 
 
 def test_a_full_journal_makes_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "_FULL", 100)
+    monkeypatch.setattr(module, "_ROTATION_BYTES", 100)
     path = tmp_path / "journal.jsonl"
     for run in ("a", "b", "c"):
         journal = Journal(path, run=run)
         journal.before("P", "n", ["x" * 200])
         journal.close()
-    assert {entry["run"] for entry in read(path)} == {"c"}
+    assert {entry["run"] for entry in read_operation_log(path)} == {"c"}
     assert sorted(file.name for file in tmp_path.iterdir()) == ["journal.jsonl", "journal.old.jsonl"]
 
 
@@ -148,12 +148,12 @@ def test_the_unfinished_run_is_told_of(tmp_path: Path) -> None:
 def test_foreign_lines_are_passed_over(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     path.write_text('[1]\nnot json\n{"kind":"x"}\n')
-    assert read(path) == [{"kind": "x"}]
+    assert read_operation_log(path) == [{"kind": "x"}]
     assert find_interrupted_run(path) is None
 
 
 def test_no_journal_keeps_nothing(tmp_path: Path) -> None:
-    none = NoJournal()
+    none = NullOperationLog()
     none.begin("plan")
     none.before("P", "n", ["a"])
     none.after("P", "n", [("a", True, True)])
@@ -165,4 +165,4 @@ def test_nothing_to_say_writes_nothing(tmp_path: Path) -> None:
     journal = Journal(tmp_path / "journal")
     journal.before("P", "n", [])
     assert journal.path.read_bytes() == b""
-    assert json.dumps(read(journal.path)) == "[]"
+    assert json.dumps(read_operation_log(journal.path)) == "[]"

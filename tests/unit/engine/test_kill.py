@@ -12,7 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.engine.journal import read
+from sloth.engine.journal import read_operation_log
 from sloth.runtime.earlier_runs import resume_journal
 from tests.unit.engine import kill_harness, small_flow
 
@@ -43,7 +43,7 @@ def test_killed_after_every_step_and_finished_by_the_next_run(tmp_path: Path) ->
     assert report["problems"] == []
     assert len(report["ticks"]) >= 25
     assert {"saved", "made cp-1", "cp-1: found", "work-2: join"} <= set(report["ticks"])
-    journals = [read(folder / "journal.jsonl") for folder in tmp_path.glob("kill-*")]
+    journals = [read_operation_log(folder / "journal.jsonl") for folder in tmp_path.glob("kill-*")]
     ends = [[entry["kind"] for entry in journal].count("end") for journal in journals]
     assert len(ends) >= 8
     assert set(ends) == {2}, "the killed run has no end, the two after it have"

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from sloth.engine import shell
-from sloth.engine.drive import drive
-from sloth.engine.journal import NoJournal
+from sloth.engine.drive import run_script
+from sloth.engine.journal import NullOperationLog
 from sloth.errors import StepError, TooSlow
 from sloth.model.limits import VARIABLE
-from sloth.model.step import Ask, Do, Step, Wait, once
+from sloth.model.step import Ask, Do, Step, Wait, script_from_steps
 from tests.unit.engine.shells import execute
 
 COVERS = ("sloth/model/limits.py",)
@@ -42,7 +42,7 @@ def failure(step: Step) -> StepError:
         run = staticmethod(execute)
 
     with pytest.raises(StepError) as caught:
-        drive(once(step), Here(), node="n-1", phase="", emit=lambda event: None, journal=NoJournal())
+        run_script(script_from_steps(step), Here(), node="n-1", phase="", emit=lambda event: None, journal=NullOperationLog())
     return caught.value
 
 

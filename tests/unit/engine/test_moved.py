@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from sloth.engine.moved import describe_changes
-from sloth.engine.plan_data import write_plan
+from sloth.engine.plan_data import serialize_plan
 from sloth.model.plan import SavedPlan
 from sloth.model.up_plan import UpPlan
 
@@ -19,7 +19,7 @@ THEN = SavedPlan(
     kubernetes="v1.36.3",
     artifacts="x",
     world={"local": {"cp-1": {"id": "i", "running": True}}},
-    plan={**write_plan(UpPlan(cluster="demo")), "steps": [STEP], "leases": [LEASE]},
+    plan={**serialize_plan(UpPlan(cluster="demo")), "steps": [STEP], "leases": [LEASE]},
 )
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_rehearsal
+from sloth.engine.rehearse import wrap_for_dry_run
 from sloth.engine.runner import run_phases
 from sloth.errors import MachinesError
 from sloth.model.cluster import Cluster
@@ -56,7 +56,7 @@ def run(order: ChoosePlacements, *, rehearse: bool = False) -> tuple[Any, list[E
     adapters = Adapters(transport=FakeTransport(), state=MemoryState(), machines=lambda name: providers[name], emit=events.append)
     phase = Phase(order)
     cluster = Cluster(spec=ClusterSpec(name="c"), record=Record(cluster="c"), plan=Plan(leases=()))
-    run_phases([phase], cluster, wrap_for_rehearsal(adapters)[0] if rehearse else adapters)
+    run_phases([phase], cluster, wrap_for_dry_run(adapters)[0] if rehearse else adapters)
     return phase.answer, events, providers
 
 

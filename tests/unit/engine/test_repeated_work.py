@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from sloth.engine import bus, runner
 from sloth.engine.adapters import Adapters
-from sloth.engine.rehearse import wrap_for_rehearsal
+from sloth.engine.rehearse import wrap_for_dry_run
 from sloth.model.artifact import Artifact, Delivery
 from sloth.model.event import BatchListener, Event
 from sloth.model.facts import Facts
@@ -45,21 +45,23 @@ STEPS = st.one_of(
 def test_digest_is_that_of_stamps_on_running_nodes(steps):
     lines = []
     for step in steps:
-        content = {field.name: getattr(step, field.name) for field in fields(step) if field.name not in stamp._WORDS}
-        lines.append(json.dumps([type(step).__name__, content], sort_keys=True, default=stamp._plain))
-    assert stamp.digest(steps) == hashlib.sha256("\n".join(lines).encode()).hexdigest()[:32]
+        content = {field.name: getattr(step, field.name) for field in fields(step) if field.name not in stamp._IGNORED_FIELDS}
+        lines.append(json.dumps([type(step).__name__, content], sort_keys=True, default=stamp._to_json_value))
+    assert stamp.digest_steps(steps) == hashlib.sha256("\n".join(lines).encode()).hexdigest()[:32]
 
 
 def test_equal_steps_are_encoded_once_and_secrets_are_not_kept():
     stamp._encode_cached.cache_clear()
     for number in range(50):
         secret = Secret(str(number))
-        stamp.digest([Put(path="/a", content="a"), Put(path="/b", content=secret), Do(title="c", run="c", env={"C": secret})])
+        stamp.digest_steps(
+            [Put(path="/a", content="a"), Put(path="/b", content=secret), Do(title="c", run="c", env={"C": secret})]
+        )
     assert stamp._encode_cached.cache_info().misses == 1
 
 
 def test_node_without_a_stamp_costs_no_digest(monkeypatch):
-    monkeypatch.setattr(stamp, "digest", None)
+    monkeypatch.setattr(stamp, "digest_steps", None)
     assert not stamp.is_stamped(Facts(), "prepare", [])
 
 
@@ -80,7 +82,7 @@ def test_nodes_share_a_view_only_with_the_same_version_and_architecture():
 @pytest.mark.parametrize("existing", [set(), {"n-1"}])
 def test_plan_starts_steps_and_threads_only_for_nodes_that_it_asks(existing):
     events = []
-    adapters, rehearsal = wrap_for_rehearsal(Adapters(transport=None, state=MemoryState(), machines=None, emit=events.append))
+    adapters, rehearsal = wrap_for_dry_run(Adapters(transport=None, state=MemoryState(), machines=None, emit=events.append))
     rehearsal.existing |= existing
     phases = [Connect(lambda each, _: Login(node=each.name, address="")), Mesh()]
     with mock.patch.object(runner, "fan_out", wraps=runner.fan_out) as fan_out:
@@ -105,7 +107,7 @@ class SlowListener(BatchListener):
 
 def test_waiting_events_are_masked_together_with_the_newest_secrets():
     listener, event = SlowListener(), Event(kind="note", title="learned later")
-    with mock.patch.object(bus, "redact", wraps=bus.redact) as redact, bus.Bus([listener]) as events:
+    with mock.patch.object(bus, "redact", wraps=bus.redact) as redact, bus.EventBus([listener]) as events:
         events.emit(event)
         assert listener.busy.wait(60)
         Secret(event.title)
@@ -126,9 +128,9 @@ SCALARS = st.none() | st.booleans() | st.integers() | st.floats() | st.text() | 
 
 @given(st.recursive(SCALARS, lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner), max_leaves=10))
 def test_large_json_looks_like_small(data):
-    small = json_view.envelope("Plan", data=data)
-    with mock.patch.object(json_view, "_LARGE", 0):
-        assert json_view.envelope("Plan", data=data) == small
+    small = json_view.format_json_envelope("Plan", data=data)
+    with mock.patch.object(json_view, "_MSGSPEC_THRESHOLD", 0):
+        assert json_view.format_json_envelope("Plan", data=data) == small
 
 
 @pytest.mark.parametrize("after", [4, 6])

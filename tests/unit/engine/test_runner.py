@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from sloth.engine.adapters import Adapters
-from sloth.engine.journal import Journal, read
+from sloth.engine.journal import Journal, read_operation_log
 from sloth.engine.runner import run_phases
 from sloth.engine.stop import Stop
 from sloth.errors import ConnectError, InternalError, Interrupted, ManyErrors, StateError, StepError
@@ -289,7 +289,7 @@ def test_events_and_journal_of_a_run(world: World, tmp_path: Path) -> None:
         ("phase-skipped", "Phase 3", False),
         ("run-finished", "up", True),
     ]
-    assert [entry["kind"] for entry in read(tmp_path / "journal.jsonl")] == ["run", "before", "after", "end"]
+    assert [entry["kind"] for entry in read_operation_log(tmp_path / "journal.jsonl")] == ["run", "before", "after", "end"]
 
 
 def test_an_unknown_order_is_a_defect(world: World) -> None:
@@ -314,7 +314,7 @@ def test_a_defect_reaches_the_phase_and_the_caller(world: World, tmp_path: Path)
     with pytest.raises(ZeroDivisionError):
         world.run(body)
     assert seen == ["cleaned up"]
-    assert read(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/killed"
+    assert read_operation_log(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/killed"
 
 
 def test_the_stop_request_ends_the_run_but_still_saves(world: World, tmp_path: Path) -> None:
@@ -334,7 +334,7 @@ def test_the_stop_request_ends_the_run_but_still_saves(world: World, tmp_path: P
     saved = world.state.load()
     assert saved is not None
     assert saved.node("a").joined
-    assert read(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/interrupted"
+    assert read_operation_log(tmp_path / "journal.jsonl")[-1]["outcome"] == "run/interrupted"
 
 
 def test_no_phase_begins_after_the_stop_request(world: World) -> None:
@@ -356,4 +356,4 @@ def test_the_outcome_of_nested_groups_is_their_first_code(world: World, tmp_path
 
     with pytest.raises(ManyErrors):
         world.run(body)
-    assert read(tmp_path / "journal.jsonl")[-1]["outcome"] == "step/failed"
+    assert read_operation_log(tmp_path / "journal.jsonl")[-1]["outcome"] == "step/failed"

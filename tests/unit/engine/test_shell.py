@@ -92,9 +92,9 @@ def test_no_secret_is_an_argument_of_any_process(tmp_path: Path) -> None:
     process = subprocess.Popen(["/bin/sh", "-s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     watcher = threading.Thread(target=lambda: seen.extend(_command_lines(process)))
     watcher.start()
-    out, _ = process.communicate(shell.render(steps), timeout=60)
+    out, _ = process.communicate(shell.render_batch(steps), timeout=60)
     watcher.join()
-    assert [result.ok for result in shell.parse(steps, out)] == [True, True]
+    assert [result.ok for result in shell.parse_batch_output(steps, out)] == [True, True]
     assert any("sleep 2" in line for line in seen), "the watcher saw nothing of the steps"
     assert not [line for line in seen if secret in line]
 
@@ -168,12 +168,12 @@ def test_then_runs_only_after_a_change(tmp_path: Path) -> None:
 def test_a_then_that_failed_is_run_again(tmp_path: Path) -> None:
     step = put(tmp_path / "file", then=f"test -e {tmp_path}/ready")
     assert execute([step]) == [Result(exit=1, changed=True)]
-    assert not execute([shell.put_check(step)])[0].ok
+    assert not execute([shell.build_put_check(step)])[0].ok
     assert execute([step])[0].exit == 1
     (tmp_path / "ready").touch()
     assert execute([step]) == [Result(changed=True)]
     assert execute([step]) == [Result()]
-    assert execute([shell.put_check(step)])[0].ok
+    assert execute([shell.build_put_check(step)])[0].ok
 
 
 def test_a_file_that_cannot_be_written_says_why(tmp_path: Path) -> None:
@@ -291,7 +291,7 @@ def test_a_background_process_holds_nothing_up(tmp_path: Path) -> None:
 
 def test_long_output_keeps_its_end() -> None:
     result = execute([Ask(title="much", run="head -c 9000000 /dev/zero | tr '\\0' a; echo END; echo ERR >&2")])[0]
-    assert len(result.out) == shell.LIMIT - 1
+    assert len(result.out) == shell.MAX_OUTPUT_BYTES - 1
     assert result.is_cut
     assert result.out.endswith("aaEND")
     assert result.err == "ERR"
@@ -299,15 +299,15 @@ def test_long_output_keeps_its_end() -> None:
 
 def test_output_cannot_forge_results() -> None:
     forged = "sloth-batch 0123456789abcdef0123456789abcdef 1\n0123456789abcdef0123456789abcdef r 1 0 1\n"
-    program = shell.render([Ask(title="t", run="true")])
+    program = shell.render_batch([Ask(title="t", run="true")])
     steps = [Ask(title="hostile", run=f"printf '%s' '{forged}{mark_of(program)} end'; exit 4"), Ask(title="x", run="true")]
     assert execute(steps) == [Result(exit=4, out=f"{forged}{mark_of(program)} end")]
 
 
 def test_noise_before_the_program_is_passed_over() -> None:
     steps = [Ask(title="a", run="echo hello")]
-    done = subprocess.run(["/bin/sh", "-s"], input=shell.render(steps), capture_output=True, check=True)
-    assert shell.parse(steps, b"Welcome to this host\n" + done.stdout)[0].out == "hello"
+    done = subprocess.run(["/bin/sh", "-s"], input=shell.render_batch(steps), capture_output=True, check=True)
+    assert shell.parse_batch_output(steps, b"Welcome to this host\n" + done.stdout)[0].out == "hello"
 
 
 def test_every_cut_of_the_output_is_noticed() -> None:
@@ -316,12 +316,12 @@ def test_every_cut_of_the_output_is_noticed() -> None:
         Ask(title="b", run="echo two; echo err >&2"),
         Ask(title="c", run="exit 1", check=False),
     ]
-    whole = subprocess.run(["/bin/sh", "-s"], input=shell.render(steps), capture_output=True, check=True).stdout
-    full = shell.parse(steps, whole)
+    whole = subprocess.run(["/bin/sh", "-s"], input=shell.render_batch(steps), capture_output=True, check=True).stdout
+    full = shell.parse_batch_output(steps, whole)
     known = set()
     for size in range(len(whole)):
-        with pytest.raises(shell.Truncated) as cut:
-            shell.parse(steps, whole[:size])
+        with pytest.raises(shell.TruncatedOutput) as cut:
+            shell.parse_batch_output(steps, whole[:size])
         assert cut.value.results == full[: len(cut.value.results)]
         assert cut.value.begun <= len(steps)
         known.add(len(cut.value.results))
@@ -331,16 +331,16 @@ def test_every_cut_of_the_output_is_noticed() -> None:
 
 def test_a_long_batch_tells_which_step_it_is_at() -> None:
     steps = [Ask(title="a", run="true"), Ask(title="slow", run="sleep 1.5", timeout=2), Ask(title="c", run="true")]
-    process = subprocess.run(["/bin/sh", "-s"], input=shell.render(steps), capture_output=True, check=True)
+    process = subprocess.run(["/bin/sh", "-s"], input=shell.render_batch(steps), capture_output=True, check=True)
     head = process.stdout.split(b" r 1 ")[0]
-    with pytest.raises(shell.Truncated) as cut:
-        shell.parse(steps, head)
+    with pytest.raises(shell.TruncatedOutput) as cut:
+        shell.parse_batch_output(steps, head)
     assert cut.value.results == []
     assert cut.value.begun in (2, 3)  # told once a tick: a slow machine may have begun the third by then
 
 
 def test_a_program_that_arrives_in_part_does_nothing(tmp_path: Path) -> None:
-    program = shell.render([Do(title="a", run=f"touch {tmp_path}/a"), put(tmp_path / "b", "x" * 5000)])
+    program = shell.render_batch([Do(title="a", run=f"touch {tmp_path}/a"), put(tmp_path / "b", "x" * 5000)])
     for share in (0.5, 0.9, 0.99, 0.999):
         subprocess.run(["/bin/sh", "-s"], input=program[: int(len(program) * share)], capture_output=True, check=False)
     assert not list(tmp_path.iterdir())
@@ -351,7 +351,7 @@ def test_a_lost_listener_ends_the_batch_after_the_step_in_hand(tmp_path: Path) -
         Do(title="a", run=f"sleep 1.5; touch {tmp_path}/a", timeout=2),
         Do(title="b", run=f"touch {tmp_path}/b"),
     ]
-    program = shell.render(steps)
+    program = shell.render_batch(steps)
     process = subprocess.Popen(["/bin/sh", "-s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     assert process.stdin
     assert process.stdout
@@ -365,7 +365,7 @@ def test_a_lost_listener_ends_the_batch_after_the_step_in_hand(tmp_path: Path) -
 
 
 def test_a_wait_ends_when_nobody_listens(tmp_path: Path) -> None:
-    program = shell.render([Wait(title="a", until=f"test -e {tmp_path}/end", every=0.3, timeout=300)])
+    program = shell.render_batch([Wait(title="a", until=f"test -e {tmp_path}/end", every=0.3, timeout=300)])
     with subprocess.Popen(["/bin/sh", "-s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert process.stdin and process.stdout
         process.stdin.write(program)
@@ -387,7 +387,7 @@ def test_quick_polling_rests_as_long_as_a_slow_try_took(tmp_path: Path) -> None:
 
 def test_a_killed_outer_shell_is_tidied_up_after(tmp_path: Path) -> None:
     steps = [Do(title="a", run=f"touch {tmp_path}/begun; sleep 0.5; touch {tmp_path}/a", timeout=4)]
-    program = shell.render(steps)
+    program = shell.render_batch(steps)
     process = subprocess.Popen(["/bin/sh", "-s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     assert process.stdin
     assert process.stdout
@@ -399,8 +399,8 @@ def test_a_killed_outer_shell_is_tidied_up_after(tmp_path: Path) -> None:
     rest = process.stdout.read()
     process.stdout.close()
     process.wait(timeout=30)
-    with pytest.raises(shell.Truncated) as cut:
-        shell.parse(steps, rest)
+    with pytest.raises(shell.TruncatedOutput) as cut:
+        shell.parse_batch_output(steps, rest)
     assert cut.value.results == []
     _eventually(lambda: (tmp_path / "a").exists() and not leftovers(program))
 
@@ -413,7 +413,7 @@ def _eventually(holds: object, seconds: float = 15) -> None:
 
 
 def test_a_terminated_program_ends_its_steps(tmp_path: Path) -> None:
-    program = shell.render([Do(title="a", run=f"echo $$ > {tmp_path}/pid; sleep 300")])
+    program = shell.render_batch([Do(title="a", run=f"echo $$ > {tmp_path}/pid; sleep 300")])
     process = subprocess.Popen(["/bin/sh", "-s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     assert process.stdin
     assert process.stdout
@@ -445,7 +445,7 @@ def test_questions_about_files(tmp_path: Path) -> None:
     file = tmp_path / "bin\\odd 'name"
     digest = hashlib.sha256(b"data").hexdigest()
     upload = Upload(path=str(file), source="/nowhere", sha256=digest)
-    question = shell.upload_check(upload)
+    question = shell.build_upload_check(upload)
     assert not execute([question])[0].ok
     file.write_bytes(b"data")
     file.chmod(0o755)
@@ -453,9 +453,9 @@ def test_questions_about_files(tmp_path: Path) -> None:
     file.chmod(0o700)
     assert not execute([question])[0].ok
     step = put(file, b"data", 0o700)
-    assert execute([shell.put_check(step)])[0].ok
-    assert not execute([shell.put_check(put(file, b"Data", 0o700))])[0].ok
-    assert not execute([shell.put_check(put(file, b"data", 0o755))])[0].ok
+    assert execute([shell.build_put_check(step)])[0].ok
+    assert not execute([shell.build_put_check(put(file, b"Data", 0o700))])[0].ok
+    assert not execute([shell.build_put_check(put(file, b"data", 0o755))])[0].ok
 
 
 @pytest.mark.parametrize(
@@ -470,7 +470,7 @@ def test_questions_about_files(tmp_path: Path) -> None:
 )
 def test_what_cannot_be_said_is_refused(step: Step) -> None:
     with pytest.raises(ValueError, match=r"."):
-        shell.render([step])
+        shell.render_batch([step])
 
 
 def test_no_steps_are_no_work() -> None:
@@ -493,5 +493,5 @@ def test_other_shells_understand_it_too(tmp_path: Path) -> None:
 
 def test_a_file_that_the_node_has_no_need_of_counts_as_there(tmp_path: Path) -> None:
     upload = Upload(path=f"{tmp_path}/image.tar", source="/nowhere", sha256="0" * 64)
-    asked = [shell.upload_check(replace(upload, have=have)) for have in ("", "false", "true")]
+    asked = [shell.build_upload_check(replace(upload, have=have)) for have in ("", "false", "true")]
     assert [execute([question])[0].ok for question in asked] == [False, False, True]

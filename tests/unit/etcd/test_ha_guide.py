@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from sloth.etcd.quorum import Tally
-from sloth.etcd.steps import KEPT
+from sloth.etcd.steps import KEPT_SNAPSHOTS
 
 GUIDE = (Path(__file__).resolve().parents[3] / "docs" / "reference" / "high-availability.md").read_text()
 WORDS = {0: "nothing", 1: "any one", 2: "any two", 3: "any three"}
@@ -23,5 +23,5 @@ def test_what_a_topology_survives_is_right():
 
 
 def test_as_many_snapshots_are_kept_as_it_says():
-    assert KEPT == 5
+    assert KEPT_SNAPSHOTS == 5
     assert "The last five are kept." in " ".join(GUIDE.split())

@@ -2,8 +2,8 @@
 
 import json
 
-from sloth.etcd.access import EtcdAccess, addresses
-from sloth.etcd.members import Member, find_member, read_members
+from sloth.etcd.access import EtcdAccess, map_member_addresses
+from sloth.etcd.members import Member, find_member, parse_members
 from tests.unit.distributions.kubeadm.clusters import cluster
 
 # As etcdctl 3.7.3 prints it: a started member, a learner that never started, one with two addresses.
@@ -18,7 +18,7 @@ def health(*well, ill=()):
 
 
 def test_members_are_read_with_their_state():
-    one, two, three = read_members(
+    one, two, three = parse_members(
         LISTED, health("192.0.2.3", ill=["10.90.0.1"]), json.dumps([{"Endpoint": "https://10.90.0.1:2379"}])
     )
     assert (one.id, one.name, one.healthy, one.answers, one.learner) == ("1a2b", "control-1", False, True, False)
@@ -32,23 +32,23 @@ def test_members_are_read_with_their_state():
 
 
 def test_each_member_may_have_answered_on_its_own():
-    found = read_members(LISTED, health("10.90.0.1") + "\nError: dead\n" + health("10.90.0.3"))
+    found = parse_members(LISTED, health("10.90.0.1") + "\nError: dead\n" + health("10.90.0.3"))
     assert [each.healthy for each in found] == [True, False, True]
 
 
 def test_a_known_node_gives_its_name_whatever_etcd_calls_it():
-    found = read_members(LISTED, "", names={"https://10.90.0.3:2380": "control-3", "https://10.90.0.2:2380": "control-2"})
+    found = parse_members(LISTED, "", names={"https://10.90.0.3:2380": "control-3", "https://10.90.0.2:2380": "control-2"})
     assert [each.name for each in found] == ["control-1", "control-2", "control-3"]
 
 
 def test_what_is_no_answer_is_no_health():
     for broken in ("", "Error: context deadline exceeded", "{}", "[1, null]", '[{"endpoint": "https://10.90.0.1:2379"}]'):
-        assert [each.healthy for each in read_members(LISTED, broken, broken)] == [False, False, False]
-    assert read_members("Error: no such host\n\n1a2b, started", "") == []
+        assert [each.healthy for each in parse_members(LISTED, broken, broken)] == [False, False, False]
+    assert parse_members("Error: no such host\n\n1a2b, started", "") == []
 
 
 def test_a_member_is_found_by_any_of_its_addresses():
-    found = read_members(LISTED, "")
+    found = parse_members(LISTED, "")
     assert find_member(found, [ACCESS.peer("192.0.2.3")]).id == "5e6f"
     assert find_member(found, [ACCESS.peer("10.90.0.9")]) is None
     assert Member(id="7").label == "7"
@@ -64,4 +64,4 @@ def test_access_makes_urls_and_flags():
 
 def test_control_plane_nodes_that_left_the_spec_are_still_asked():
     gone = cluster(3, 1)
-    assert addresses(cluster(1, 1, record=gone.record)) == {f"10.90.0.{n}": f"control-{n}" for n in (1, 2, 3)}
+    assert map_member_addresses(cluster(1, 1, record=gone.record)) == {f"10.90.0.{n}": f"control-{n}" for n in (1, 2, 3)}

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from sloth.errors import KubernetesError
 from sloth.etcd.members import Member
-from sloth.etcd.quorum import Tally, check_pause, check_removal, refusal, tally
+from sloth.etcd.quorum import Tally, build_quorum_error, check_removal, check_temporary_stop, count_voters
 
 
 def member(number, *, healthy=True, learner=False):
@@ -83,7 +83,7 @@ def test_members_that_are_down_for_a_while_are_still_counted(voters):
     for sick, stopping in product(subsets(numbers), subsets(numbers)):
         group = members(voters, sick)
         before, during = Raft(numbers, set(numbers) - sick), Raft(numbers, set(numbers) - sick - stopping)
-        verdict = check_pause(group, [group[n - 1] for n in sorted(stopping)])
+        verdict = check_temporary_stop(group, [group[n - 1] for n in sorted(stopping)])
         assert verdict.allowed == (before.decide() and during.decide()), (voters, sick, stopping)
 
 
@@ -91,7 +91,7 @@ def test_members_that_are_down_for_a_while_are_still_counted(voters):
 def test_learners_have_no_vote_and_may_go_whenever_anything_can_be_decided(voters, learners, data):
     sick = data.draw(st.sets(st.integers(1, voters)))
     group = members(voters, sick, learners)
-    assert tally(group) == tally(group[:voters])
+    assert count_voters(group) == count_voters(group[:voters])
     gone = data.draw(st.lists(st.sampled_from(group[voters:]), unique=True)) if learners else []
     assert check_removal(group, gone).allowed == Raft(range(1, voters + 1), set(range(1, voters + 1)) - sick).decide()
 
@@ -101,7 +101,7 @@ def test_two_majorities_always_meet(voting, data):
     """What makes a majority safe: no two of them can be without a common member."""
     count = Tally(voting=voting, healthy=data.draw(st.integers(0, voting)))
     assert 2 * count.needed > voting
-    assert count.decides == (count.spare >= 0)
+    assert count.has_quorum == (count.spare >= 0)
 
 
 def test_the_sum_can_be_checked_by_its_reader():
@@ -114,20 +114,20 @@ def test_the_sum_can_be_checked_by_its_reader():
     assert down.text == "3 voting members, 1 healthy, 2 needed, so there is no quorum: refused"
     alone = members(1)
     assert (
-        check_pause(alone, alone).text
+        check_temporary_stop(alone, alone).text
         == "1 voting member, 1 healthy, 1 needed; while control-1 is down: 1 voting, 0 healthy, 1 needed: refused"
     )
-    assert check_pause(group, []).text == "3 voting members, 2 healthy, 2 needed: quorum stays"
+    assert check_temporary_stop(group, []).text == "3 voting members, 2 healthy, 2 needed: quorum stays"
     two = check_removal(members(5), members(5)[3:])
     assert "without control-4: 4 voting, 4 healthy, 3 needed; without control-4, control-5: 3 voting" in two.text
 
 
 def test_a_refusal_says_how_everybody_is():
     group = [member(1), member(2, healthy=False), member(3, healthy=False, learner=True)]
-    error = refusal(check_removal(group, [group[0]]), ["control-1"], group)
+    error = build_quorum_error(check_removal(group, [group[0]]), ["control-1"], group)
     assert isinstance(error, KubernetesError)
     assert (error.code, error.exit, error.where) == ("etcd/quorum", 15, "control-1")
     assert error.detail.splitlines()[1:] == [
         "control-1: healthy", "control-2: unreachable", "control-3: learner, does not vote",
     ]  # fmt: skip
-    assert refusal(check_removal(group, []), ["x"], group, hint="wait").hint == "wait"
+    assert build_quorum_error(check_removal(group, []), ["x"], group, hint="wait").hint == "wait"

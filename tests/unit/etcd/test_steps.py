@@ -9,7 +9,15 @@ import pytest
 
 from sloth.etcd.access import EtcdAccess
 from sloth.etcd.members import Member
-from sloth.etcd.steps import ask_members, check_snapshot_space, members_of, query_members, remove_member, snapshot, wait_healthy
+from sloth.etcd.steps import (
+    build_member_queries,
+    check_snapshot_space,
+    parse_member_results,
+    query_members,
+    remove_member,
+    snapshot,
+    wait_healthy,
+)
 from sloth.model.step import Ask, Result
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.clusters import cluster
@@ -87,7 +95,7 @@ def test_a_member_that_is_gone_is_not_removed_again(shell, listed, gone):
 
 
 def test_the_list_comes_also_without_a_majority_and_from_another_member(shell):
-    first, *_ = ask_members(ACCESS, "10.90.0.1", ["10.90.0.1", "10.90.0.2"])
+    first, *_ = build_member_queries(ACCESS, "10.90.0.1", ["10.90.0.1", "10.90.0.2"])
     assert "--consistency=s" in first.run
     answered = shell(first.run, 'case "$*" in *10.90.0.2*) echo listed ;; *) exit 1 ;; esac')
     assert answered.stdout == "listed\n"
@@ -98,7 +106,7 @@ def test_only_started_members_are_asked_how_they_are(shell):
         "a1, started, x, https://10.90.0.1:2380, https://10.90.0.1:2379, false\\na2, unstarted, , https://10.90.0.2:2380, , true"
     )
     both = listed + "\\na3, started, y, https://10.90.0.3:2380, https://10.90.0.3:2379, false"
-    _, health, status = ask_members(ACCESS, "10.90.0.1", ["10.90.0.1", "10.90.0.2", "10.90.0.3", "10.90.0.4"])
+    _, health, status = build_member_queries(ACCESS, "10.90.0.1", ["10.90.0.1", "10.90.0.2", "10.90.0.3", "10.90.0.4"])
     tool = f'case "$*" in member*) printf \'{both}\\n\' ;; *) echo "$*" ;; esac'
     for question, text in (("health", health.run), ("status", status.run)):
         asked = sorted(shell(text, tool).stdout.splitlines())
@@ -110,7 +118,7 @@ def test_only_started_members_are_asked_how_they_are(shell):
 
 def test_questions_are_questions_and_say_what_they_are():
     steps = [
-        *ask_members(ACCESS, "10.90.0.1", ["10.90.0.2"]),
+        *build_member_queries(ACCESS, "10.90.0.1", ["10.90.0.2"]),
         remove_member(ACCESS, LEAVING, ["10.90.0.1"]),
         snapshot(ACCESS, "10.90.0.1", "x"),
         wait_healthy(ACCESS, "10.90.0.1", "control-1"),
@@ -131,7 +139,7 @@ def test_members_are_looked_at_in_one_round_trip_under_their_nodes_names():
     done = run(query_members(ACCESS, of.nodes[0], of), {"list etcd members": listed, "ask etcd members for health": health})
     assert len(done.trips) == 1
     assert [(each.name, each.healthy) for each in done.value] == [("control-1", True)]
-    assert members_of([Result(), Result(), Result()], ACCESS, {}) == []
+    assert parse_member_results([Result(), Result(), Result()], ACCESS, {}) == []
     assert replace(done.value[0], name="").label == "https://10.90.0.1:2380"
 
 

@@ -8,7 +8,7 @@ import urllib.request
 
 import pytest
 
-from sloth.analytics.capacity import fail_nodes
+from sloth.analytics.capacity import simulate_node_failure
 from sloth.analytics.snapshot import build_snapshot
 from sloth.demo import pods, programs, simulation
 from sloth.demo.server import DemoKube
@@ -28,7 +28,7 @@ class Demo:
 
     def wait(self, seconds=60):
         with self.cluster.lock:
-            simulation.pass_time(self.cluster, self.cluster.now + seconds)
+            simulation.advance_clock(self.cluster, self.cluster.now + seconds)
 
     def set_image(self, kind, name, image, namespace="shop"):
         patch = {"spec": {"template": {"spec": {"containers": [{"name": name, "image": image}]}}}}
@@ -44,18 +44,18 @@ class Demo:
 
     def read_revisions(self, kind, name, namespace="shop"):
         item = self.client.get(kind, name, namespace)
-        return item, revisions.of(item, self.client.list(revisions.kept_as(item)[0], namespace))
+        return item, revisions.list_revisions(item, self.client.list(revisions.locate_revisions(item)[0], namespace))
 
     def undo(self, kind, name, namespace="shop"):
         item, kept = self.read_revisions(kind, name, namespace)
-        how, patch = revisions.patch_to(kept[-2], item)
+        how, patch = revisions.build_rollback_patch(kept[-2], item)
         self.client.patch(kind, name, patch, namespace, how=how)
         self.wait()
 
 
 @pytest.fixture
 def demo(monkeypatch):
-    monkeypatch.setattr(simulation, "simulate", lambda *_: None)
+    monkeypatch.setattr(simulation, "run_controllers", lambda *_: None)
     with DemoKube() as server, Client(server.connection) as client:
         server.cluster.past = time.time()
         yield Demo(server, client)
@@ -124,7 +124,7 @@ def test_mistakes_are_refused_or_stop_nothing(demo):
     demo.client.patch("caches", "sessions", {"spec": {"replicas": "many"}}, "data")
     demo.client.patch("deploy", "catalog", {"spec": {"replicas": 10**9}}, "shop")
     demo.wait(5)
-    assert len(demo.client.list("pods", "*")) == pods.MOST_PODS
+    assert len(demo.client.list("pods", "*")) == pods.MAX_PODS
     assert any("Insufficient cpu" in event["message"] for event in demo.client.list("events", "shop"))
 
 
@@ -138,7 +138,7 @@ def test_memory_is_bounded_while_metrics_move(demo, monkeypatch):
     demo.wait(1200)
     cluster.past = None
     for _ in range(400):
-        programs.write_traffic(cluster)
+        programs.write_traffic_logs(cluster)
     for number in range(50):
         demo.client.patch("configmaps", "settings", {"data": {"number": str(number)}}, "shop")
     simulation.reconcile(cluster)
@@ -175,6 +175,6 @@ def test_failed_start_is_an_error(monkeypatch):
 def test_database_cannot_leave_the_node_of_its_volume(demo):
     snapshot = build_snapshot({kind: demo.client.list(kind, "*") for kind in ("nodes", "pods", "persistentvolumes")}, {})
     server = next(pod for pod in snapshot.pods if "sloth.dev/postgres" in pod.labels)
-    failure = fail_nodes(snapshot, [server.node])
+    failure = simulate_node_failure(snapshot, [server.node])
     assert f"{server.namespace}/{server.name}" in [each.pod for each in failure.stranded]
     assert [each.returns for each in failure.outages if each.name == server.workload.name] == [False]

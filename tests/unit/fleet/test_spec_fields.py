@@ -3,12 +3,18 @@
 import pytest
 import yaml
 
-from sloth.config.assemble import resolve
-from sloth.config.check import schema
+from sloth.config.assemble import resolve_ref
+from sloth.config.check import build_published_schema
 from sloth.config.merge import merge
-from sloth.config.reader import read
+from sloth.config.reader import parse_spec_file
 from sloth.errors import UsageError
-from sloth.fleet.plans.spec_fields import OPEN, check_edit, check_fields, explain_closed, may_change
+from sloth.fleet.plans.spec_fields import (
+    OPEN,
+    can_change_field,
+    check_edit_permissions,
+    check_editable_fields,
+    explain_owner_only_field,
+)
 from sloth.model.change import EditSpec
 
 COVERS = ("sloth/fleet/plans/spec_fields.py", "sloth/config/schema", "sloth/config/merge.py")
@@ -26,7 +32,7 @@ spec:
 
 def walk_schema(document, node, path=()):
     """Yield the path and the schema of every field."""
-    node = resolve(document, node)
+    node = resolve_ref(document, node)
     below = [((*path, name), inner) for name, inner in node.get("properties", {}).items()]
     below += [
         ((*path, "any"), inner) for inner in (node.get("additionalProperties"), *node.get("patternProperties", {}).values())
@@ -44,7 +50,7 @@ def walk_schema(document, node, path=()):
 
 @pytest.fixture(scope="module")
 def fields():
-    document = schema()
+    document = build_published_schema()
     found = walk_schema(document, document)
     return [(path, node) for path, node in found if path != ("spec", "addons", "any")]  # short for its `name`
 
@@ -60,16 +66,18 @@ def nest(path, value):
 
 
 def overlay(text):
-    return merge(read(SPEC, "base"), read(f"spec: {{{text}}}".encode(), "over")).plain()
+    return merge(parse_spec_file(SPEC, "base"), parse_spec_file(f"spec: {{{text}}}".encode(), "over")).plain()
 
 
 def test_every_field_of_the_schema_is_open_or_closed_for_a_reason(fields):
     assert len(fields) > 500
-    assert {path for path, _ in fields if not may_change(path, by_owner=False) and not explain_closed(path)} == set()
+    assert {
+        path for path, _ in fields if not can_change_field(path, by_owner=False) and not explain_owner_only_field(path)
+    } == set()
 
 
 def test_open_fields_exist_and_take_no_reference_or_script(fields):
-    opened = [(path, node) for path, node in fields if may_change(path, by_owner=False)]
+    opened = [(path, node) for path, node in fields if can_change_field(path, by_owner=False)]
     assert not [
         path for path, node in opened if node.get("x-secret") or node.get("type") == "object" or node.get("format") == "shell"
     ]
@@ -78,13 +86,13 @@ def test_open_fields_exist_and_take_no_reference_or_script(fields):
 
 
 def test_closed_fields_are_refused_by_editor_and_assistant_alike(fields):
-    for path in {path for path, _ in fields if path[0] == "spec" and not may_change(path, by_owner=False)}:
+    for path in {path for path, _ in fields if path[0] == "spec" and not can_change_field(path, by_owner=False)}:
         for before, after in ((nest(path, "a"), nest(path, "b")), ({}, nest(path, "a")), (nest(path, "a"), {})):
-            check_edit(before, after, by_owner=True)
+            check_edit_permissions(before, after, by_owner=True)
             with pytest.raises(UsageError):
-                check_edit(before, after, by_owner=False)
+                check_edit_permissions(before, after, by_owner=False)
         with pytest.raises(UsageError):
-            check_fields(EditSpec(values={".".join(map(str, path[1:])): "a"}))
+            check_editable_fields(EditSpec(values={".".join(map(str, path[1:])): "a"}))
 
 
 @pytest.mark.parametrize(
@@ -101,7 +109,7 @@ def test_closed_fields_are_refused_by_editor_and_assistant_alike(fields):
     ],
 )
 def test_daily_edits_are_open(before, after):
-    check_edit(overlay(before), overlay(after), by_owner=False)
+    check_edit_permissions(overlay(before), overlay(after), by_owner=False)
 
 
 @pytest.mark.parametrize(
@@ -125,10 +133,10 @@ def test_daily_edits_are_open(before, after):
 )
 def test_indirect_ways_are_closed(before, after, field):
     with pytest.raises(UsageError) as caught:
-        check_edit(overlay(before), overlay(after), by_owner=False)
+        check_edit_permissions(overlay(before), overlay(after), by_owner=False)
     assert f"{field}: " in caught.value.detail
 
 
 def test_nobody_renames_a_cluster():
     with pytest.raises(UsageError, match="another cluster"):
-        check_edit(yaml.safe_load(SPEC), yaml.safe_load(SPEC.replace(b"demo", b"prod")), by_owner=True)
+        check_edit_permissions(yaml.safe_load(SPEC), yaml.safe_load(SPEC.replace(b"demo", b"prod")), by_owner=True)

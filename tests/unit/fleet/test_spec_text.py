@@ -8,16 +8,16 @@ from uuid import uuid4
 
 import pytest
 
-from sloth.cluster.spec_file import write_back
+from sloth.cluster.spec_file import write_spec_files
 from sloth.config.load import load
 from sloth.errors import ConfigError, SlothError
 from sloth.fleet.actor import OWNER
-from sloth.fleet.plans.rehearsals import try_operation
-from sloth.fleet.plans.spec_text import list_differences, prepare_edit, show_files
+from sloth.fleet.plans.rehearsals import dry_run_operation
+from sloth.fleet.plans.spec_text import list_diff_lines, prepare_edit, read_files_for_editor
 from sloth.fleet.spec_source import find_spec
 from sloth.model.change import EditSpec
 from sloth.model.options import Options
-from sloth.terminal.json_view import errors_of
+from sloth.terminal.json_view import list_individual_errors
 
 COVERS = ("sloth/cluster/spec_file.py",)
 
@@ -50,7 +50,7 @@ def write(file, values):
 
 
 def retype(file, *changes):
-    (shown,) = show_files(load([file]))
+    (shown,) = read_files_for_editor(load([file]))
     text = shown.text
     for old, new in changes:
         assert old in text
@@ -63,7 +63,7 @@ def edit(file, *changes, by_owner=True):
 
 
 def compare(file, *changes):
-    return list_differences(edit(file, *changes), retype(file, *changes))
+    return list_diff_lines(edit(file, *changes), retype(file, *changes))
 
 
 def refuse(function, *values, **named):
@@ -86,7 +86,7 @@ def test_links_and_mode_stay(file):
     target.chmod(0o640)
     file.symlink_to(target)
     made = edit(file, ("  # enough", ""))
-    write_back(made.texts, made.before)
+    write_spec_files(made.texts, made.before)
     assert file.samefile(target) and target.stat().st_mode & 0o777 == 0o640
     assert target.read_text() == SPEC.replace("  # enough", "")
 
@@ -120,7 +120,7 @@ def test_secrets_are_not_shown_and_survive(file, values):
     assert edit(file, MORE, by_owner=False).texts[str(file)].decode() == file.read_text().replace(*MORE)
     made = edit(file, *changes)
     assert made.texts[str(file)].decode() == file.read_text().replace(*changes[0]).replace(*changes[1])
-    assert SECRET not in str([show_files(load([file])), made.notes, compare(file, *changes)])
+    assert SECRET not in str([read_files_for_editor(load([file])), made.notes, compare(file, *changes)])
 
 
 def test_references_are_shown(file):
@@ -129,7 +129,7 @@ def test_references_are_shown(file):
         + "      secrets:\n        password: {env: DB_PASSWORD}\n        token: {file: db.txt}\n        # token: {env: TOKEN}\n"
     )
     file.write_text(text)
-    assert show_files(load([file]))[0].text == text
+    assert read_files_for_editor(load([file]))[0].text == text
 
 
 def test_owner_replaces_a_secret_or_edits_around_it(file):
@@ -166,14 +166,14 @@ def watch_member(files, old, new):
     """Return all that a member sees of an edit, up to the editor's next text."""
     for path in files:
         os.utime(path, (1, 1))
-    shown = show_files(load(files))
+    shown = read_files_for_editor(load(files))
     typed = replace(shown[-1], text=shown[-1].text.replace(old, new))
     try:
         made = prepare_edit(load(files), typed, by_owner=False)
     except SlothError as error:
         return str([shown, vars(error)])
-    write_back(made.texts, made.before)
-    return str([shown, made.notes, list_differences(made, typed), [each.text for each in show_files(load(files))]])
+    write_spec_files(made.texts, made.before)
+    return str([shown, made.notes, list_diff_lines(made, typed), [each.text for each in read_files_for_editor(load(files))]])
 
 
 @pytest.mark.parametrize("values", [[PASSWORD], ["# password: SECRET"], [f"{PASSWORD}  # SECRET", "port: 1"]])
@@ -217,12 +217,12 @@ def test_member_cannot_save_a_guess_through_the_assistant(file, tmp_path, values
     options = Options(files=(file,), state_dir=tmp_path)
     member = SimpleNamespace(is_owner=False)
     scope = SimpleNamespace(options=options, actor=member, cluster=SimpleNamespace(name_in_source="demo"))
-    assert refuse(asyncio.run, try_operation(scope, EditSpec(values=values), tmp_path)) == "web/spec-field"
+    assert refuse(asyncio.run, dry_run_operation(scope, EditSpec(values=values), tmp_path)) == "web/spec-field"
 
 
 def test_text_copied_from_the_page_is_no_valid_spec(file):
     write(file, PASSWORD)
-    file.write_text(show_files(load([file]))[0].text)
+    file.write_text(read_files_for_editor(load([file]))[0].text)
     assert refuse(load, [file]) == "config/masked-value"
 
 
@@ -235,7 +235,7 @@ def test_broken_file_is_not_quoted(file, tmp_path, values):
 def test_new_secret_in_the_file_outdates_the_text(file):
     write(file, PASSWORD)
     os.utime(file, (1, 1))
-    (shown,) = show_files(load([file]))
+    (shown,) = read_files_for_editor(load([file]))
     write(file, "password: SECRET2")
     assert refuse(prepare_edit, load([file]), shown, by_owner=True) == "config/changed-meanwhile"
 
@@ -245,7 +245,7 @@ def test_member_edits_only_the_overlay_and_is_judged_by_its_effect(file):
     overlay = file.with_name("prod.yaml")
     overlay.write_text("{}")
     loaded = load([file, overlay])
-    base, last = show_files(loaded)
+    base, last = read_files_for_editor(loaded)
     made = prepare_edit(loaded, replace(last, text="spec: {pools: [{name: work, count: 5}]}"), by_owner=False)
     assert list(made.texts) == [str(overlay)] and made.loaded.spec.pools[1].count == 5
     assert list(prepare_edit(loaded, base, by_owner=True).texts) == [str(file)]
@@ -258,7 +258,7 @@ def test_plan_of_the_assistant_is_judged_before_its_rehearsal(file, tmp_path):
     file.write_text(SPEC + "      enabled: false\n")
     options = Options(files=(file,), state_dir=tmp_path)
     scope = SimpleNamespace(options=options, actor=OWNER, cluster=SimpleNamespace(name_in_source="demo"))
-    rehearsal = try_operation(scope, EditSpec(values={"addons.db.enabled": True}), tmp_path)
+    rehearsal = dry_run_operation(scope, EditSpec(values={"addons.db.enabled": True}), tmp_path)
     assert refuse(asyncio.run, rehearsal) == "web/spec-field"
 
 
@@ -269,10 +269,10 @@ def test_secret_of_one_file_is_withheld_in_the_others(file, values, edited):
     for path, text in zip(files, values, strict=True):
         write(path, text)
     loaded = load(files)
-    shown = show_files(loaded)
+    shown = read_files_for_editor(loaded)
     typed = replace(shown[edited], text=shown[edited].text + "# more\n")
     made = prepare_edit(loaded, typed, by_owner=True)
-    assert SECRET not in str([shown, list_differences(made, typed)])
+    assert SECRET not in str([shown, list_diff_lines(made, typed)])
     assert made.texts == {typed.file: files[edited].read_bytes() + b"# more\n"}
 
 
@@ -287,7 +287,7 @@ def test_misspelled_metadata_is_reported_with_its_line(tmp_path):
     file.write_text("spec: {pools: [{name: control, role: control-plane}]}\nmetadata: {name: demo}\n")
     with pytest.raises(ConfigError) as caught:
         edit(file, ("metadata:", "metdata:"))
-    assert any(each.where == f"{file}:2:1" and "`metadata`" in each.hint for each in errors_of(caught.value))
+    assert any(each.where == f"{file}:2:1" and "`metadata`" in each.hint for each in list_individual_errors(caught.value))
     with pytest.raises(ConfigError):
         edit(file, ("metadata: {name: demo}", ""))
     assert refuse(edit, file, ("metadata:", "metdata:"), by_owner=False) == "web/spec-field"

@@ -17,7 +17,7 @@ ERROR = ConnectError("connect/unreachable", "work-1 does not respond", where="wo
 def run_ending_with(kind, monkeypatch, tmp_path):
     envelope = {"kind": kind, "data": {"silent": [{"node": "work-1", "waiting": []}]}, "errors": [ERROR.as_dict()]}
     monkeypatch.setattr(commands, "PROGRAM", (sys.executable, "-c", f"print({json.dumps(envelope)!r})"))
-    return asyncio.run(commands.run_command(Options(cluster="demo", state_dir=tmp_path), Command(words=[kind.lower()])))
+    return asyncio.run(commands.run_sloth_command(Options(cluster="demo", state_dir=tmp_path), Command(words=[kind.lower()])))
 
 
 def test_only_a_plan_counts_as_a_result(monkeypatch, tmp_path):

@@ -22,7 +22,7 @@ from sloth.model.change import DeleteObject, Mend, RunOperation
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.model.user import is_unseen
+from sloth.model.user import is_unlisted_loss
 from tests.unit.guards.refusal import refused
 
 COVERS = ("sloth/fleet/plans", "sloth/fleet/actor.py", "sloth/fleet/scope.py")
@@ -106,10 +106,10 @@ def test_button_starts_a_run_once_and_only_as_shown(world, monkeypatch):
     mend = Mend(title="Drain", changes=(RunOperation(verb="nodes-drain", values={"nodes": ["work-1"]}),))
     plan, _ = asyncio.run(propose.make_plan(scope, mend, via="page", queue="buttons"))
     with refused("assistant/stale-plan"):
-        asyncio.run(approve.release_operation(scope, plan.digest))
-    assert asyncio.run(approve.release_operation(scope, plan.digest))[0].title == "Drain work-1"
+        asyncio.run(approve.consume_operation_plan(scope, plan.digest))
+    assert asyncio.run(approve.consume_operation_plan(scope, plan.digest))[0].title == "Drain work-1"
     with refused("assistant/no-plan"):
-        asyncio.run(approve.release_operation(scope, plan.digest))
+        asyncio.run(approve.consume_operation_plan(scope, plan.digest))
 
 
 def test_edited_plan_is_refused(world):
@@ -134,7 +134,7 @@ def test_plan_in_progress_is_refused(world):
 
 
 def test_expired_plan_is_refused(world, monkeypatch):
-    monkeypatch.setattr("sloth.fleet.plans.store.LIFE", timedelta(0))
+    monkeypatch.setattr("sloth.fleet.plans.store.PLAN_LIFETIME", timedelta(0))
     world.edit_file()
     world.assert_refused("assistant/no-plan")
 
@@ -179,7 +179,7 @@ def test_interruption_allows_nothing_else(world, name, marks):
 
 
 def test_interrupted_edit_is_refused_if_the_spec_has_other_edits(world, monkeypatch):
-    monkeypatch.setattr(rehearsals, "find_continuation", AsyncMock(return_value=None))
+    monkeypatch.setattr(rehearsals, "find_resume_command", AsyncMock(return_value=None))
     world.edit_file(at_work=True, command=Command(words=["up"], spec_after="approved"))
     world.move("web", marks=[])
     world.assert_refused("assistant/stale-plan")
@@ -187,11 +187,11 @@ def test_interrupted_edit_is_refused_if_the_spec_has_other_edits(world, monkeypa
 
 def test_interrupted_command_is_continued_and_not_begun_again(world, monkeypatch):
     rest = Command(words=["up"])
-    monkeypatch.setattr(rehearsals, "find_continuation", AsyncMock(return_value=rest))
-    monkeypatch.setattr(approve, "run_command", AsyncMock(return_value={"kind": "Nodes"}))
+    monkeypatch.setattr(rehearsals, "find_resume_command", AsyncMock(return_value=rest))
+    monkeypatch.setattr(approve, "run_sloth_command", AsyncMock(return_value={"kind": "Nodes"}))
     world.edit_file(at_work=True, command=Command(words=["nodes", "add"]))
     world.approve()
-    assert [call.args[1] for call in approve.run_command.call_args_list] == [rest]
+    assert [call.args[1] for call in approve.run_sloth_command.call_args_list] == [rest]
     assert world.done == ["db"]
 
 
@@ -199,11 +199,11 @@ def test_interrupted_command_is_continued_and_not_begun_again(world, monkeypatch
 def test_addon_gets_consent_only_for_losses_that_its_plan_shows(world, monkeypatch, tmp_path, needs, options):
     losses = [{"addon": "db", "text": "data goes", "needs": need} for need in needs]
     envelope = {"kind": "AddonsPlan", "data": {"changes": [], "not_compared": [], "losses": losses}}
-    monkeypatch.setattr(rehearsals, "run_command", AsyncMock(return_value=envelope))
-    monkeypatch.setattr(rehearsals, "open_source", lambda *_: Source(Record(cluster="shop")))
+    monkeypatch.setattr(rehearsals, "run_sloth_command", AsyncMock(return_value=envelope))
+    monkeypatch.setattr(rehearsals, "open_spec_source", lambda *_: Source(Record(cluster="shop")))
     part = asyncio.run(
-        rehearsals.try_operation(world.scope, RunOperation(verb="addons-install", values={"name": "db"}), tmp_path)
+        rehearsals.dry_run_operation(world.scope, RunOperation(verb="addons-install", values={"name": "db"}), tmp_path)
     )
     assert part.command.words == ["addons", "add", *options, "--", "db"]
-    assert is_unseen("data goes", part.command.shown_losses) == (not losses)
+    assert is_unlisted_loss("data goes", part.command.shown_losses) == (not losses)
     assert len(part.risks) == len(losses)

@@ -4,14 +4,14 @@ import base64
 
 import pytest
 
-from sloth.cli.kube.command import _without_secrets
+from sloth.cli.kube.command import _redact_command_line
 from sloth.errors import UsageError
 from sloth.fleet.changes.draft import Step
-from sloth.fleet.changes.fields import compare
+from sloth.fleet.changes.fields import list_field_changes
 from sloth.fleet.plans.hidden_text import check_hidden_text
 from sloth.kube import Client
-from sloth.kube.applying.plan import entry_of
-from sloth.kube.faults import fault_of
+from sloth.kube.applying.plan import build_inventory_entry
+from sloth.kube.faults import build_error_from_status
 from sloth.kube.server_warnings import parse_warnings
 from sloth.testing.kube import FakeKube
 
@@ -27,8 +27,8 @@ COVERS = (
 def plan(before, after):
     old, new = ({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": spec} for spec in (before, after))
     if before is None:
-        return [Step("create", entry_of(new, new), None, new)]
-    return [Step("change", entry_of(new, new), old, new, compare(old, new, live=old, manager="sloth"))]
+        return [Step("create", build_inventory_entry(new, new), None, new)]
+    return [Step("change", build_inventory_entry(new, new), old, new, list_field_changes(old, new, live=old, manager="sloth"))]
 
 
 @pytest.mark.parametrize("before", [None, {}, {"args": ["serve"]}])
@@ -62,7 +62,7 @@ def test_a_patch_is_compared_with_the_text_that_it_replaces():
 
 def test_messages_and_notes_repeat_no_credential():
     said = "denied: postgres://app:hunter22@db"
-    assert fault_of({"message": said}, 400, "create pods").detail == "denied: postgres://app:***@db"
+    assert build_error_from_status({"message": said}, 400, "create pods").detail == "denied: postgres://app:***@db"
     assert parse_warnings(f'299 - "{said}"') == ["denied: postgres://app:***@db"]
     words = ["set", "env", "DB_PASSWORD=hunter22", "--token", "hunter22", "--docker-password=hunter22"]
-    assert "hunter22" not in _without_secrets(words)
+    assert "hunter22" not in _redact_command_line(words)

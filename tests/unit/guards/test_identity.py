@@ -108,4 +108,4 @@ def test_a_client_in_use_stops_when_a_proxy_comes_between(kube, borrow, monkeypa
     ],
 )
 def test_name_and_groups_must_be_the_members(actor, name, group, accepted):
-    assert (not identity.find_mismatch(actor, name, [group, "system:authenticated"])) is accepted
+    assert (not identity.find_identity_mismatch(actor, name, [group, "system:authenticated"])) is accepted

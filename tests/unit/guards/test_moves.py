@@ -8,7 +8,7 @@ from sloth.errors import ConnectError
 from sloth.model.phase import Api, Each, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.step import Result
-from sloth.model.volume import HOSTNAME, PROVISIONED_BY, locate_folder, read_volume
+from sloth.model.volume import HOSTNAME, PROVISIONED_BY, build_local_volume_fields, parse_persistent_volume
 from sloth.phases.claims.objects import Objects
 from sloth.phases.claims.receivers import PlanMoves
 from tests.unit.phases.orders import Player, cluster
@@ -38,7 +38,7 @@ class World(Player):
         self.volumes = {
             name: {
                 "metadata": {"name": name, "annotations": {PROVISIONED_BY: "local-path"}},
-                "spec": {"claimRef": {"namespace": "shop", "name": name}, **locate_folder("work-1", f"/{name}")},
+                "spec": {"claimRef": {"namespace": "shop", "name": name}, **build_local_volume_fields("work-1", f"/{name}")},
             }
             for name in sizes
         }
@@ -53,10 +53,12 @@ class World(Player):
         self.results = {**results, "mountinfo": Result()}
 
     def plan(self, *turns):
-        phase = PlanMoves(list(map(read_volume, self.volumes.values())), turns or [turn("work-1", "work-2", "work-3")], None)
+        phase = PlanMoves(
+            list(map(parse_persistent_volume, self.volumes.values())), turns or [turn("work-1", "work-2", "work-3")], None
+        )
         self.play(phase, replace(CLUSTER, spec=replace(CLUSTER.spec, pools=())))
         self.obstacles = phase.result.obstacles
-        self.left = [volume.path for volume in phase.result.list_left(phase.volumes)]
+        self.left = [volume.path for volume in phase.result.list_unmoved_volumes(phase.volumes)]
         return [(move.volume.name, move.receiver) for move in phase.result.moves]
 
     def _answer(self, order):

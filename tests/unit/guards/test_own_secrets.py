@@ -31,7 +31,7 @@ def withheld(monkeypatch):
     monkeypatch.setattr(own_secrets, "_withheld", {})
     for name, value in SECRETS.items():
         monkeypatch.setenv(name, value)
-    own_secrets.withhold()
+    own_secrets.hide_secret_variables()
 
 
 @pytest.mark.parametrize(("program", "expected"), [("login-helper", set()), ("sloth", set(SECRETS))])
@@ -55,7 +55,7 @@ def test_sloth_still_reads_them(withheld, tmp_path):
 def test_a_replaced_passphrase_is_withheld_too_and_the_first_returns(withheld, tmp_path):
     (tmp_path / "new").write_text("new")
     for values in ({"SLOTH_PASSPHRASE": "new"}, {"SLOTH_PASSPHRASE_FILE": str(tmp_path / "new")}):
-        with own_secrets.replaced(SOURCES, values):
+        with own_secrets.override_variables(SOURCES, values):
             assert passphrase(tmp_path).reveal() == "new" and "SLOTH_PASSPHRASE" not in os.environ
         assert passphrase(tmp_path).reveal() == SECRETS["SLOTH_PASSPHRASE"]
 

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.managed.cloud import FindCluster, require_own
+from sloth.managed.cloud import FindCluster, require_recorded_cluster
 from sloth.managed.layout import Layout
 from sloth.model.cluster import Cluster
-from sloth.model.identity import id_of
+from sloth.model.identity import get_cluster_id
 from sloth.model.managed import Seen, SeenCluster
 from sloth.model.phase import AtService
 from sloth.model.plan import Plan
@@ -35,15 +35,15 @@ def recorded(cluster, layout=LAYOUT):
 
 
 def test_namesake_is_not_adopted(new):
-    require_own(new)
+    require_recorded_cluster(new)
     with refused("managed/exists"):
-        require_own(replace(new, seen=RUNNING))
+        require_recorded_cluster(replace(new, seen=RUNNING))
 
 
 def test_vanished_cluster_is_not_created_again(new):
-    require_own(replace(recorded(new), seen=RUNNING))
+    require_recorded_cluster(replace(recorded(new), seen=RUNNING))
     with refused("managed/gone"):
-        require_own(recorded(new))
+        require_recorded_cluster(recorded(new))
 
 
 def test_namesake_in_another_account_is_refused(new):
@@ -58,5 +58,5 @@ def test_namesake_in_another_region_is_refused(new):
 
 
 def test_recorded_id_does_not_change_with_the_key():
-    assert id_of(Record(cluster="shop", cluster_id="a", engine_key=Secret("new"))) == "a"
-    assert id_of(Record(cluster="shop")) == ""
+    assert get_cluster_id(Record(cluster="shop", cluster_id="a", engine_key=Secret("new"))) == "a"
+    assert get_cluster_id(Record(cluster="shop")) == ""

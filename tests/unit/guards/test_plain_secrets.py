@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.gitops.plain_secrets import _find_in_file
+from sloth.gitops.plain_secrets import _find_secrets_in_file
 
 COVERS = ("sloth/gitops/plain_secrets.py",)
 
@@ -24,9 +24,9 @@ COVERS = ("sloth/gitops/plain_secrets.py",)
     ],
 )
 def test_only_credentials_are_refused(text, refused):
-    assert any(_find_in_file(text.encode(), by_name=False)) is refused
+    assert any(_find_secrets_in_file(text.encode(), by_name=False)) is refused
 
 
 @pytest.mark.parametrize("mark", [b"", b"\xef\xbb\xbf"])
 def test_a_byte_that_is_not_utf_8_hides_no_secret(mark):
-    assert any(_find_in_file(mark + b"# caf\xe9\n{kind: Secret, stringData: {password: hunter2}}", by_name=False))
+    assert any(_find_secrets_in_file(mark + b"# caf\xe9\n{kind: Secret, stringData: {password: hunter2}}", by_name=False))

@@ -8,10 +8,10 @@ from unittest.mock import Mock
 import pytest
 
 import sloth
-from sloth.cluster.volume_loss import list_loss
+from sloth.cluster.volume_loss import require_known_loss
 from sloth.engine.plan_data import _read_volume
 from sloth.model.phase import SurveyDisks
-from sloth.model.volume import Volume, stray_folder
+from sloth.model.volume import Volume, create_stray_volume
 from tests.unit.guards.refusal import refused
 from tests.unit.guards.test_volumes import CLUSTER, World
 
@@ -85,13 +85,16 @@ def test_host_path_on_a_pool_volume_of_a_moving_server_is_listed_once():
 
 
 def test_saved_plan_tells_host_path_data_from_a_stray_directory():
-    for volume in (Volume(name="cp-1:/srv", nodes=("cp-1",), path="/srv", is_host_path=True), stray_folder("cp-1", "/srv")):
+    for volume in (
+        Volume(name="cp-1:/srv", nodes=("cp-1",), path="/srv", is_host_path=True),
+        create_stray_volume("cp-1", "/srv"),
+    ):
         assert str(_read_volume(volume.as_dict())) == str(volume)
 
 
 def test_the_question_names_every_volume_of_the_leaving_nodes_without_asking_the_api():
     context = Mock(record=replace(RECORD, kubeconfig=None), run=lambda *_: Mock(stopped=()))
-    lines = list_loss(context, ["work-1"], allowed=False).text.splitlines()
+    lines = require_known_loss(context, ["work-1"], allowed=False).text.splitlines()
     assert lines[1:] == ["  work-1-data (50Gi, /srv/data)", "  work-1-pods (10Gi, /var/lib/kubelet)"]
 
 

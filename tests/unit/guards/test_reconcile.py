@@ -69,11 +69,11 @@ def test_spec_waits_if_it_destroys_something(fields, waits):
 )
 def test_manifest_stops_the_spec_unless_that_may_be_its_fix(monkeypatch, error, fields, stops):
     compare = Mock(side_effect=error)
-    monkeypatch.setattr(check, "compare_objects", compare)
+    monkeypatch.setattr(check, "compare_commit_with_cluster", compare)
     monkeypatch.setattr(check, "replace", lambda _, **values: SimpleNamespace(**values))
     custom = Manifest({"apiVersion": "example.com/v1", "kind": "Database", "metadata": {"name": "db"}}, "db.yaml")
     with refused(error.code) if stops else nullcontext():
-        check.check_before_spec(SimpleNamespace(manifests=[custom]), Mock(resources=list), UpPlan(cluster="shop", **fields))
+        check.precheck_manifests(SimpleNamespace(manifests=[custom]), Mock(resources=list), UpPlan(cluster="shop", **fields))
     assert compare.call_args.args[0].manifests == ([] if fields else [custom])
 
 
@@ -83,10 +83,12 @@ def test_spec_gets_the_consent_of_its_plan_and_a_failure_says_that_it_has_begun(
         assert (consent.yes, consent.allows_data_loss, context.options.shown_losses) == (bool(losses), False, frozenset())
         raise ConnectError("kube/unreachable", "down", hint="")
 
-    monkeypatch.setattr(actions, "open_change", lambda options, *_: nullcontext(Mock(options=options, record=Mock(revision=1))))
+    monkeypatch.setattr(
+        actions, "open_change_context", lambda options, *_: nullcontext(Mock(options=options, record=Mock(revision=1)))
+    )
     monkeypatch.setattr(actions, "change_nodes", change_nodes)
-    monkeypatch.setattr(actions, "_note_commit", Mock())
-    monkeypatch.setattr(actions, "_audit", lambda *_: nullcontext())
+    monkeypatch.setattr(actions, "_record_commit", Mock())
+    monkeypatch.setattr(actions, "_open_audit_entry", lambda *_: nullcontext())
     rehearsed = Mock(revision=1, plan=UpPlan(cluster="shop", managed=ManagedPlan(losses=losses)))
     with pytest.raises(ConnectError) as caught:
         actions._apply_spec(Mock(options=Options()), Mock(rehearsed=rehearsed), "")

@@ -4,7 +4,7 @@ import pytest
 
 from sloth.model.redaction import hide_secrets
 from sloth.model.secret import learn
-from sloth.operations.support.redact import _hide_arguments, _hide_texts, redact_text
+from sloth.operations.support.redact import _mask_command_arguments, _mask_values, redact_text
 
 COVERS = ("sloth/model/redaction", "sloth/operations/support/redact.py")
 
@@ -48,9 +48,11 @@ def test_secret_is_known_by_its_place_and_the_rest_stays(document):
 
 def test_values_of_charts_keep_only_switches_and_small_numbers():
     kept = [None, True, 80, 65535]
-    assert _hide_texts({"a": [*kept, 65536, "word", "r4nd0mT3xt9876"]}) == {"a": [*kept, "***", "***", "***"]}
+    assert _mask_values({"a": [*kept, 65536, "word", "r4nd0mT3xt9876"]}) == {"a": [*kept, "***", "***", "***"]}
     assert redact_text("log: r4nd0mT3xt9876") == "log: ***"
 
 
 def test_command_that_reads_a_secret_keeps_only_its_program():
-    assert _hide_arguments([{"a": {"command": ["echo", "hunter2"]}, "b": 1}]) == [{"a": {"command": ["echo", "***"]}, "b": 1}]
+    assert _mask_command_arguments([{"a": {"command": ["echo", "hunter2"]}, "b": 1}]) == [
+        {"a": {"command": ["echo", "***"]}, "b": 1}
+    ]

@@ -11,7 +11,7 @@ from sloth.fleet.actor import OWNER, Actor
 from sloth.kube.connection import Connection, Impersonation
 from sloth.model.secret import Secret
 from sloth.model.spec import OidcSpec
-from sloth.operations.logins.login import check_login
+from sloth.operations.logins.login import validate_login
 from tests.unit.guards.refusal import refused
 
 COVERS = (
@@ -28,7 +28,7 @@ OIDC = OidcSpec(issuer="https://id.example.com", client_id="sloth", username_pre
 
 def require(actor, status):
     client = SimpleNamespace(create=AsyncMock(return_value={"status": status}))
-    asyncio.run(review.require(actor, client, "create", "backups"))
+    asyncio.run(review.require_permission(actor, client, "create", "backups"))
     return [call.args[0]["spec"]["resourceAttributes"] for call in client.create.call_args_list]
 
 
@@ -59,30 +59,30 @@ def test_reserved_group_is_refused_at_any_position(group, position):
     groups = ["shop", "web"]
     groups.insert(position, group)
     with refused("kubeconfig/name"):
-        check_login("ana", groups, 600, OIDC)
+        validate_login("ana", groups, 600, OIDC)
 
 
 @pytest.mark.parametrize("user", ["system:admin", "kubernetes-admin", "person:ana", "group:shop", "", " ana", "a\nb", "é" * 33])
 def test_reserved_or_malformed_user_is_refused(user):
     with refused("kubeconfig/name"):
-        check_login(user, ["shop"], 600, OIDC)
+        validate_login(user, ["shop"], 600, OIDC)
 
 
 def test_ordinary_login_is_issued():
-    login = check_login("ana", ["shop"], 600, None)
+    login = validate_login("ana", ["shop"], 600, None)
     assert (login.user, login.groups, login.seconds) == ("ana", ("shop",), 600)
 
 
 def test_limits_of_names_and_groups_are_exact():
     groups = [f"{number:064}" for number in range(34)]
-    assert check_login(None, groups[:32], 600, None).groups == tuple(groups[:32])
+    assert validate_login(None, groups[:32], 600, None).groups == tuple(groups[:32])
     for count in (33, 34):
         with refused("kubeconfig/name"):
-            check_login("ana", groups[:count], 600, None)
+            validate_login("ana", groups[:count], 600, None)
 
 
 def test_login_for_a_group_is_named_after_it():
-    assert check_login(None, ["shop", "web"], 600, None).user.startswith("shop-")
+    assert validate_login(None, ["shop", "web"], 600, None).user.startswith("shop-")
 
 
 def test_user_never_acts_as_the_administrator():

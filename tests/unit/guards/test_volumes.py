@@ -6,14 +6,14 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.cluster.volume_loss import Loss, announce_strays, find_loss, list_loss, refuse_all
+from sloth.cluster.volume_loss import Loss, find_volume_loss, refuse_data_loss, require_known_loss, warn_of_stray_directories
 from sloth.errors import Interrupted, KubernetesError, ManyErrors
 from sloth.model.cloud import Found
 from sloth.model.options import Options
 from sloth.model.phase import Api, Say, SurveyDisks, SurveyMachines
 from sloth.model.user import digest_losses
 from sloth.model.volume import Volume
-from sloth.phases.kept_volumes import KeptVolumes
+from sloth.phases.kept_volumes import RestoreKeptVolumes
 from sloth.phases.volume_guard import guard_volumes
 from tests.unit.guards.refusal import refused
 from tests.unit.phases.orders import Named, Player, cluster
@@ -82,14 +82,14 @@ def test_flag_of_an_approved_plan_covers_only_what_it_has_shown():
         with refused(code):
             World(answer).remove("work-1", lose_volumes=True, shown_losses=shown)
     with refused("volumes/would-be-lost"):
-        announce_strays(Mock(options=Options(shown_losses=shown)), Loss([replace(ORDERS, name="work-1:/opt/stray")]))
+        warn_of_stray_directories(Mock(options=Options(shown_losses=shown)), Loss([replace(ORDERS, name="work-1:/opt/stray")]))
 
 
 def test_flag_of_an_approved_plan_gives_up_no_waiting_copy():
     copies = Mock(open=Mock(side_effect=NO_API))
     approved = replace(CLUSTER, lose_volumes=True, shown_losses=frozenset())
     with pytest.raises(KubernetesError):
-        list(KeptVolumes(copies)._put_back(copies, Mock(copy=Mock(id="shop/orders"), hint="sloth up"), approved))
+        list(RestoreKeptVolumes(copies)._put_back(copies, Mock(copy=Mock(id="shop/orders"), hint="sloth up"), approved))
 
 
 def test_flag_does_not_swallow_ctrl_c():
@@ -97,7 +97,7 @@ def test_flag_does_not_swallow_ctrl_c():
     with refused("run/interrupted"):
         World(interrupted).remove("work-1", lose_volumes=True)
     with refused("run/interrupted"):
-        list_loss(context(interrupted), ["work-1"], allowed=True)
+        require_known_loss(context(interrupted), ["work-1"], allowed=True)
 
 
 def test_replicated_volume_is_refused_only_with_its_last_node():
@@ -154,15 +154,15 @@ def context(answer, stopped=()):
 )
 def test_command_refuses_before_any_change(answer, code):
     with refused(code):
-        refuse_all(list_loss(context(answer, stopped=["work-1"]), ["work-1"], allowed=False))
-    assert "work-1" in list_loss(context(answer), ["work-1"], allowed=True).text
+        refuse_data_loss(require_known_loss(context(answer, stopped=["work-1"]), ["work-1"], allowed=False))
+    assert "work-1" in require_known_loss(context(answer), ["work-1"], allowed=True).text
 
 
 def test_stopped_control_plane_leaves_the_refusal_to_the_last_check():
     stopped = context(NO_API, stopped=["cp-2"])
-    assert list_loss(stopped, ["work-1"], allowed=False).error
+    assert require_known_loss(stopped, ["work-1"], allowed=False).error
     assert "stray directories on work-1" in stopped.warn.call_args.args[0]
 
 
 def test_node_that_never_joined_needs_no_api():
-    assert find_loss(context(NO_API), ["cp-4"]).error is None
+    assert find_volume_loss(context(NO_API), ["cp-4"]).error is None

@@ -76,7 +76,7 @@ def test_stored_preview_is_private_encrypted_and_no_proposal(upload, tmp_path):
 
 
 def test_expired_preview_is_refused(upload, monkeypatch):
-    monkeypatch.setattr("sloth.fleet.plans.store.LIFE", timedelta(0))
+    monkeypatch.setattr("sloth.fleet.plans.store.PLAN_LIFETIME", timedelta(0))
     upload.digest = asyncio.run(upload.planner().plan(upload.source)).digest
     with refused("web/no-plan"):
         asyncio.run(upload.apply())

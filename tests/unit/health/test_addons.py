@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.health.addons import addons
+from sloth.health.addons import check_addons
 from sloth.health.view import ADDONS
 from sloth.model.addon_settings import IgnoreRule
 from sloth.model.spec import AddonSpec
@@ -15,7 +15,7 @@ COVERS = ("sloth/model/addon_settings.py",)
 
 def found(said, installed=("metrics-server",)):
     view = replace(healthy_view(), addons=dict.fromkeys(installed, "v1"))
-    return [(each.severity.word, each.subject, each.summary) for each in addons(told_by_all(view, ADDONS, said))]
+    return [(each.severity.word, each.subject, each.summary) for each in check_addons(told_by_all(view, ADDONS, said))]
 
 
 def line(wanted, ready, kind="Deployment", addon="metrics-server"):
@@ -45,14 +45,14 @@ def test_what_is_said_of_an_addon(said, severity, words):
 
 def test_some_have_no_pods():
     view = replace(healthy_view(), addons={"shop": "v1"}, without_pods=frozenset({"shop"}))
-    assert [each.severity.word for each in addons(told_by_all(view, ADDONS, "end"))] == ["healthy"]
+    assert [each.severity.word for each in check_addons(told_by_all(view, ADDONS, "end"))] == ["healthy"]
 
 
 def test_application_before_its_first_pods_is_not_healthy():
     view, entry = healthy_view(), AddonSpec(name="shop", use="app")
     view = replace(view, spec=replace(view.spec, addons=(entry,)), record=replace(view.record, addons={"shop": "v1"}))
     view = replace(view, addons={"shop": "v1"}, without_pods=frozenset({"shop"}))
-    assert [each.code for each in addons(told_by_all(view, ADDONS, "end"))] == ["addon-missing"]
+    assert [each.code for each in check_addons(told_by_all(view, ADDONS, "end"))] == ["addon-missing"]
 
 
 @pytest.mark.parametrize(("values", "code"), [({}, "addon-scaled-down"), ({"replicas": 0}, "ok")])
@@ -60,14 +60,14 @@ def test_application_that_a_killed_deploy_has_stopped_is_not_healthy(values, cod
     view, entry = healthy_view(), AddonSpec(name="shop", use="app", values=values)
     view = replace(view, spec=replace(view.spec, addons=(entry,)), addons={"shop": "v1"})
     listed = "shop\tDeployment\tshop\tshop\t0\t\t{}\t\nend"
-    assert [each.code for each in addons(told_by_all(view, ADDONS, listed))] == [code]
+    assert [each.code for each in check_addons(told_by_all(view, ADDONS, listed))] == [code]
 
 
 def test_ignored_replicas_may_be_zero():
     view = replace(healthy_view(), addons={"metrics-server": "v1"})
     addon = AddonSpec(name="metrics-server", ignore=(IgnoreRule(kind="Deployment", fields=("spec.replicas",)),))
     view = replace(view, spec=replace(view.spec, addons=(addon,)))
-    assert [each.code for each in addons(told_by_all(view, ADDONS, line(0, 0)))] == ["ok"]
+    assert [each.code for each in check_addons(told_by_all(view, ADDONS, line(0, 0)))] == ["ok"]
 
 
 def test_without_addons_nothing_is_said():

@@ -8,10 +8,10 @@ import pytest
 from sloth.errors import KubernetesError
 from sloth.health.causes import find_causes
 from sloth.health.finding import warning
-from sloth.health.report import assess
-from sloth.health.view import ADDONS, NODES, PODS, SILENT, SILENT_CODE, STATUS, SYSTEM
+from sloth.health.report import assess_health
+from sloth.health.view import ADDONS, NODES, PODS, STATUS, SYSTEM, UNREACHABLE_CODE, UNREACHABLE_REASON
 from sloth.model.facts import Facts
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.maintenance import MaintenanceSpec
 from sloth.model.updates import UpdateProgress
 from sloth.operations.health.summary import summarize_causes
@@ -62,12 +62,12 @@ def off(*names):
         view = told_by_all(without_api(view), "kube.etcd", "down")
     for peer in view.names:
         view = told(view, peer, values={f"mesh.silent.{name}": "1" for name in names})
-    silence = Facts(values={SILENT: "timed out", SILENT_CODE: "connect/unreachable"})
+    silence = Facts(values={UNREACHABLE_REASON: "timed out", UNREACHABLE_CODE: "connect/unreachable"})
     return replace(view, facts={**view.facts, **dict.fromkeys(names, silence)})
 
 
 def summarize(view):
-    return summarize_causes(view, find_causes(view, assess(view).problems))
+    return summarize_causes(view, find_causes(view, assess_health(view).problems))
 
 
 def with_pod(view, node, reason=""):
@@ -90,7 +90,7 @@ CASES = {
 @pytest.mark.parametrize("line", CASES)
 def test_one_cause_is_one_line_and_hides_no_other(line):
     view = CASES[line]
-    assert len(assess(view).problems) > 3
+    assert len(assess_health(view).problems) > 3
     assert [finding.summary for finding in summarize(view)] == [line]
     assert all(key.startswith(("node/", "etcd-no-quorum")) for key in group_findings(view).found)
     view = told(view, "work-3", values={"disk_free": "100", "mesh.watcher": "stopped", "clock": None})
@@ -120,7 +120,7 @@ def test_an_unfinished_first_up_is_one_cause_and_hides_no_other():
     view = without_api(healthy_view())
     for name in view.names:
         view = told(view, name, values={"kube.state": "none", "kube.version": None, STATUS: None})
-    view = replace(view, record=replace(view.record, goal=Goal(add=tuple(view.names)), nodes={}))
+    view = replace(view, record=replace(view.record, goal=PendingChange(add=tuple(view.names)), nodes={}))
     assert [(finding.code, finding.hint) for finding in summarize(view)] == [("operation-unfinished", "sloth up")]
     assert "disk-full" in [finding.code for finding in summarize(told(view, "cp-1", values={"disk_free": "100"}))]
     assert summarize(replace(view, record=replace(view.record, goal=None)))[0].code == "node-not-joined"

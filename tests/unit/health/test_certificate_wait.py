@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.applications.domain import await_certificate, render_domain
+from sloth.applications.domain import await_certificate, render_ingress_objects
 from sloth.applications.issuance import CERTIFICATES, read_issuance, restart_issuance
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from sloth.catalogue.render import render_file
 from sloth.cluster.change import certificates
 from sloth.health.applications.rule import check_site
@@ -67,7 +67,7 @@ def client():
 
 @pytest.fixture
 def ingress(client):
-    (rendered,) = render_domain("shop", "default", {}, DOMAINS, service="shop", issuer="acme", ingress_class="nginx")
+    (rendered,) = render_ingress_objects("shop", "default", {}, DOMAINS, service="shop", issuer="acme", ingress_class="nginx")
     client.apply(rendered)
     status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}
     client.patch("ingresses", "shop", {"status": status}, "default", subresource="status")
@@ -167,7 +167,7 @@ def test_up_starts_one_attempt_unless_the_same_run_has_requested_the_certificate
 
 @pytest.mark.parametrize(("values", "wait"), [({}, None), ({"skipSelfCheck": True}, "30s")])
 def test_the_issuer_skips_the_self_check_only_if_asked(values, wait):
-    manager = addon("cert-manager")
+    manager = load_addon("cert-manager")
     scope = {f"values.{name}": value for name, value in {"dnsToken": "", **manager.defaults(), "acme": True, **values}.items()}
     [issuer] = render_file("issuers.yaml", (manager.folder / "manifests/issuers.yaml").read_text(), scope)
     assert issuer["spec"]["acme"]["solvers"][0].get("waitInsteadOfSelfCheck") == wait

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.health.damage import damage
+from sloth.health.damage import find_corruption_message
 
 STAMP = "2026-07-01T10:00:00.000000000Z stderr F "
 
@@ -35,7 +35,7 @@ STAMP = "2026-07-01T10:00:00.000000000Z stderr F "
     ],
 )  # fmt: skip
 def test_signs_of_damage(line, sign):
-    assert damage(STAMP + line) == sign
+    assert find_corruption_message(STAMP + line) == sign
 
 
 @pytest.mark.parametrize(
@@ -51,11 +51,11 @@ def test_signs_of_damage(line, sign):
     ],
 )
 def test_what_is_no_damage(line):
-    assert damage(STAMP + line) == ""
+    assert find_corruption_message(STAMP + line) == ""
 
 
 def test_the_newest_sign_is_told():
     assert (
-        damage("unexpected fault address 0x7f\n[signal SIGBUS: bus error code=0x2]\nerror: invalid database\n")
+        find_corruption_message("unexpected fault address 0x7f\n[signal SIGBUS: bus error code=0x2]\nerror: invalid database\n")
         == "invalid database"
     )

@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.applications.app import COMPONENT, select_pods
+from sloth.applications.app import COMPONENT, build_pod_selector
 from sloth.applications.spread import with_dns_targets
 from sloth.catalogue.ingress import list_dns_targets, list_site_addresses
 from sloth.health.applications.dependencies import describe_dependencies, find_dependencies, predict_dependencies
 from sloth.model.spec import AddonSpec
-from sloth.runtime.dependencies import _judge_records
+from sloth.runtime.dependencies import _find_dns_dependency
 from tests.assistant.clusters import HOST, node, pod, snapshot
 from tests.unit.autoscaler.test_kept_nodes import SCALED, SPOT, make_cluster
 
@@ -27,7 +27,7 @@ def mount(claim):
 
 
 def site(number, **spec):
-    return labelled(pod(f"shop/shop-{number}", f"work-{number}", **spec), {**select_pods("shop"), COMPONENT: "web"})
+    return labelled(pod(f"shop/shop-{number}", f"work-{number}", **spec), {**build_pod_selector("shop"), COMPONENT: "web"})
 
 
 def volume(claim, on):
@@ -128,9 +128,9 @@ def test_every_lasting_node_with_traefik_is_advised(pools, values, numbers):
 
 def test_domain_that_leads_to_one_of_several_nodes_is_a_dependency():
     cluster = make_cluster({}, {})
-    (found,) = _judge_records(["192.0.2.2"], cluster)
+    (found,) = _find_dns_dependency(["192.0.2.2"], cluster)
     assert (found.node, found.edit) == (cluster.workers[1].name, "add DNS records for 192.0.2.1")
-    assert not any(_judge_records(each, cluster) for each in ([], ["192.0.2.1", "192.0.2.2"], ["198.51.100.1"]))
+    assert not any(_find_dns_dependency(each, cluster) for each in ([], ["192.0.2.1", "192.0.2.2"], ["198.51.100.1"]))
 
 
 def test_external_dns_gets_all_addresses_unless_a_patch_has_chosen():

@@ -7,10 +7,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.health.report import assess
-from sloth.health.view import MEMBERS, SILENT, STATUS, WORDS
+from sloth.health.report import assess_health
+from sloth.health.view import ETCD_LOG, MEMBERS, STATUS, UNREACHABLE_REASON
 from sloth.model.facts import Facts
-from sloth.operations.recover.diagnosis import ORDER, Snapshot, diagnose
+from sloth.operations.recover.diagnosis import REPAIR_ORDER, DiagnosisInput, diagnose
 from tests.unit.health.test_rules import with_etcd
 from tests.unit.health.views import certificate, healthy_view, member, status, told, told_by_all
 
@@ -21,7 +21,7 @@ ALL = [member(n, f"cp-{n}") for n in (1, 2, 3)]
 
 def case(view=None, **more):
     view = view or healthy_view()
-    return Snapshot(view=view, members=frozenset(view.names), **more)
+    return DiagnosisInput(view=view, members=frozenset(view.names), **more)
 
 
 def found(of):
@@ -29,7 +29,7 @@ def found(of):
 
 
 def silent(view, *names):
-    return replace(view, facts={**view.facts, **{name: Facts(values={SILENT: "no answer"}) for name in names}})
+    return replace(view, facts={**view.facts, **{name: Facts(values={UNREACHABLE_REASON: "no answer"}) for name in names}})
 
 
 def gone(view, *names):
@@ -128,7 +128,7 @@ GOOD_START = "starting containerd containerd successfully booted "
 def test_containerd_loses_its_data_only_if_its_last_start_found_damage(values, cure):
     view = told(healthy_view(), "work-1", values={"unit.containerd": "activating", **values})
     assert [each.cure for each in diagnose(case(view))] == [cure]
-    assert ("containerd-damaged" in {each.code for each in assess(view).findings}) == (cure == "containerd")
+    assert ("containerd-damaged" in {each.code for each in assess_health(view).findings}) == (cure == "containerd")
 
 
 def test_a_changed_address_is_put_right_by_the_mesh_phase():
@@ -140,7 +140,7 @@ DAMAGED = '{"msg":"failed to open database","error":"invalid database"}'
 
 def damaged(view, *names):
     for name in names:
-        view = told(view, name, values={WORDS: DAMAGED, MEMBERS: None, STATUS: None, "kube.etcd": "down", "kube.api": "down"})
+        view = told(view, name, values={ETCD_LOG: DAMAGED, MEMBERS: None, STATUS: None, "kube.etcd": "down", "kube.api": "down"})
     return view
 
 
@@ -175,9 +175,9 @@ def test_without_a_majority_of_others_nobody_leaves_and_a_member_with_its_data_i
 @pytest.mark.parametrize(
     "more",
     [
-        {WORDS: '{"error":"no space left on device"}'},  # it can go on with what it has
-        {WORDS: None},
-        {WORDS: 'E0109 21:00:00.123456     812 prober.go:104] "Probe failed" output="invalid database name"'},
+        {ETCD_LOG: '{"error":"no space left on device"}'},  # it can go on with what it has
+        {ETCD_LOG: None},
+        {ETCD_LOG: 'E0109 21:00:00.123456     812 prober.go:104] "Probe failed" output="invalid database name"'},
         {"unit.kubelet": "inactive"},  # an old log: its service is started first
     ],
 )
@@ -187,7 +187,7 @@ def test_a_member_that_is_only_silent_keeps_its_data(more):
 
 
 def test_old_words_of_a_member_that_answers_mean_nothing():
-    view = told(with_etcd(ALL, [status(1), status(2), status(3)]), "cp-3", values={WORDS: DAMAGED})
+    view = told(with_etcd(ALL, [status(1), status(2), status(3)]), "cp-3", values={ETCD_LOG: DAMAGED})
     assert diagnose(case(view)) == []
 
 
@@ -226,7 +226,7 @@ def test_cures_come_in_order_and_without_a_majority_nothing_is_deleted(away, qui
     view = silent(view, *(quiet - away))
     view = gone(view, *away)
     problems = diagnose(case(view, stopped=frozenset(stopped & away)))
-    assert [ORDER[each.cure] for each in problems] == sorted(ORDER[each.cure] for each in problems)
+    assert [REPAIR_ORDER[each.cure] for each in problems] == sorted(REPAIR_ORDER[each.cure] for each in problems)
     assert all(each.cause and each.command for each in problems)
     back = len(answering) + len([name for name in stopped & away if name.startswith("cp")])
     if answering and back < 2:
@@ -248,7 +248,7 @@ def test_api_server_that_is_down_without_a_known_cause_is_reported():
 def test_member_is_deleted_only_if_a_list_of_nodes_lacks_it(listed, is_deleted):
     view = told_by_all(healthy_view(), "kube.nodes", listed)
     assert (("node-deleted", "work-1", "services") in found(case(view))) == is_deleted
-    assert (("node-deleted", "work-1") in {(each.code, each.subject) for each in assess(view).problems}) == is_deleted
+    assert (("node-deleted", "work-1") in {(each.code, each.subject) for each in assess_health(view).problems}) == is_deleted
 
 
 def test_leaving_node_is_not_registered_again():

@@ -7,17 +7,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.health.probe import summarize
-from sloth.health.report import assess
+from sloth.health.probe import build_probe_result
+from sloth.health.report import assess_health
 from sloth.health.view import PODS
 from sloth.kube.workloads.conventions import judge_condition
 from sloth.kube.workloads.custom_kinds import RULES
 from sloth.kube.workloads.problems import SEVERITIES, find_problem
-from sloth.kube.workloads.runs import drop_history
-from sloth.kube.workloads.verdict import judge
-from sloth.model.node_selection import admits_node
+from sloth.kube.workloads.runs import drop_outdated_runs
+from sloth.kube.workloads.verdict import summarize_state
+from sloth.model.node_selection import matches_affinity_terms
 from sloth.model.severity import Severity
-from sloth.web.overview.probe_rules import sort_findings
+from sloth.web.overview.probe_rules import split_problems_and_risks
 from tests.unit.health.views import healthy_view, pod_line, told, told_by_all
 from tests.web.states import BROKEN, LONG_AGO, ODD, VELERO, Case, says
 
@@ -42,7 +42,7 @@ def widget(status, **meta):
 def test_verdict_and_finding(case):
     item = case.build(generation=1)
     problem = find_problem(item, NOW)
-    assert judge(item)[0] == case.tone
+    assert summarize_state(item)[0] == case.tone
     assert (problem.severity if problem else Severity.HEALTHY) == SEVERITIES[case.tone]
 
 
@@ -76,7 +76,7 @@ def test_what_is_under_way_becomes_a_problem_when_it_lasts(item, minutes):
     ],
 )
 def test_a_condition_has_the_tone_that_it_gives_its_object(said):
-    assert judge_condition(says(said)["conditions"][0]) == judge(widget(says(said)))[0]
+    assert judge_condition(says(said)["conditions"][0]) == summarize_state(widget(says(said)))[0]
 
 
 def test_secret_in_a_status_is_in_no_finding():
@@ -113,7 +113,7 @@ def test_status_of_any_shape_is_judged(kind, status):
 def test_failed_backup_counts_until_another_takes_its_place(phases, schedule, days, counts):
     meta = {"labels": {"velero.io/schedule-name": schedule} if schedule else {}, "creationTimestamp": LONG_AGO}
     backups = [Case("", VELERO, "Backup", phase, {"phase": phase}).build(uid=phase, **meta) for phase in phases.split()]
-    kept = drop_history(backups, THEN + timedelta(days=days))
+    kept = drop_outdated_runs(backups, THEN + timedelta(days=days))
     assert any(backup["status"]["phase"] == "Failed" for backup in kept) == counts
 
 
@@ -121,7 +121,7 @@ def test_backups_from_a_bucket_count_in_the_order_of_their_starts():
     meta = {"labels": {"velero.io/schedule-name": "daily"}}
     failed = Case("", VELERO, "Backup", "new", {"phase": "Failed", "startTimestamp": "2020-01-02T00:00:00Z"}).build(**meta)
     older = Case("", VELERO, "Backup", "old", {"phase": "Completed", "startTimestamp": LONG_AGO}).build(**meta)
-    assert drop_history([failed, older], NOW) == [failed]
+    assert drop_outdated_runs([failed, older], NOW) == [failed]
 
 
 @pytest.mark.parametrize(
@@ -136,13 +136,13 @@ def test_backups_from_a_bucket_count_in_the_order_of_their_starts():
 )
 def test_health_judges_the_workload_and_not_its_ended_pods(kind, owner, phase, severity):
     lines = [pod_line("a", "ReplicaSet", "coredns-new", "cp-1"), pod_line("b", kind, owner, "cp-1", ready="False", phase=phase)]
-    assert assess(told_by_all(healthy_view(), PODS, "\n".join(lines))).severity.word == severity
+    assert assess_health(told_by_all(healthy_view(), PODS, "\n".join(lines))).severity.word == severity
 
 
 def test_rewording_a_finding_removes_no_button():
-    probe = summarize(told(healthy_view(), "work-1", values={"filter": "lost"}), {})
+    probe = build_probe_result(told(healthy_view(), "work-1", values={"filter": "lost"}), {})
     reworded = replace(probe, findings=[replace(check, summary="other words", hint="") for check in probe.findings])
-    [problem], _ = sort_findings(reworded, api_is_read=True)
+    [problem], _ = split_problems_and_risks(reworded, api_is_read=True)
     assert (problem.code, problem.run.verb) == ("host-setting", "up")
 
 
@@ -163,7 +163,7 @@ def term(key, operator, *values, field="matchExpressions"):
     ],
 )
 def test_node_affinity(terms, admitted):
-    assert admits_node(terms, "work-1", {"cores": "8", "zone": "a"}) == admitted
+    assert matches_affinity_terms(terms, "work-1", {"cores": "8", "zone": "a"}) == admitted
 
 
 @pytest.mark.parametrize(
@@ -181,4 +181,4 @@ def test_node_affinity(terms, admitted):
 def test_a_completed_pod_is_never_sick_and_a_sick_one_never_completed(policy, status, others, verdict):
     states = [{"terminated": {"exitCode": 0, "reason": "Completed"}}, *others]
     status = {**status, "containerStatuses": [{"state": state} for state in states]}
-    assert judge(Case("", "v1", "Pod", "one", status, {"restartPolicy": policy}).build(), NOW) == verdict
+    assert summarize_state(Case("", "v1", "Pod", "one", status, {"restartPolicy": policy}).build(), NOW) == verdict

@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from sloth.kube.workloads.problems import find_problem
-from sloth.kube.workloads.verdict import judge
+from sloth.kube.workloads.verdict import summarize_state
 
 NOW = datetime(2026, 3, 2, tzinfo=UTC)
 
@@ -35,4 +35,4 @@ def test_a_ready_pod_with_restarts(restarts, reason, lasted, running, is_sick):
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": {}, "status": status}
     problem = find_problem(pod, NOW)
     assert (problem and problem.code) == ("crash" if is_sick else None)
-    assert judge(pod) == ("good", "Running")
+    assert summarize_state(pod) == ("good", "Running")

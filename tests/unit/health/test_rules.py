@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.health.certificates import of, question
-from sloth.health.etcd import leader, members
-from sloth.health.mesh import pairs
-from sloth.health.report import assess
-from sloth.health.view import MEMBERS, NODES, PODS, SILENT, STATUS, WORDS
+from sloth.health.certificates import build_certificate_query, list_certificates
+from sloth.health.etcd import find_leader_name, read_members
+from sloth.health.mesh import list_pair_rows
+from sloth.health.report import assess_health
+from sloth.health.view import ETCD_LOG, MEMBERS, NODES, PODS, STATUS, UNREACHABLE_REASON
 from sloth.model.facts import Facts
 from sloth.model.severity import Severity
 from sloth.model.spec import ClusterSpec, KubernetesSpec
@@ -21,13 +21,13 @@ def problems(view, area=""):
     """(severity, subject, summary) of all that is not healthy."""
     return [
         (finding.severity.word, finding.subject, finding.summary)
-        for finding in assess(view).problems
+        for finding in assess_health(view).problems
         if area in ("", finding.area)
     ]
 
 
 def test_a_cluster_that_is_well_is_healthy():
-    report = assess(healthy_view())
+    report = assess_health(healthy_view())
     assert report.problems == []
     assert report.healthy
     assert {finding.area for finding in report.findings} == {
@@ -37,7 +37,7 @@ def test_a_cluster_that_is_well_is_healthy():
 
 def test_a_cluster_without_nodes_is_not_healthy():
     view = replace(healthy_view(), leases=(), running=frozenset(), facts={})
-    assert assess(view).severity == Severity.CRITICAL
+    assert assess_health(view).severity == Severity.CRITICAL
 
 
 def test_a_machine_that_is_gone_is_critical_and_the_rest_of_it_unknown():
@@ -51,7 +51,7 @@ def test_a_machine_that_is_gone_is_critical_and_the_rest_of_it_unknown():
 
 def test_a_node_that_does_not_answer_says_why():
     view = healthy_view()
-    silent = replace(view, facts={**view.facts, "work-1": Facts(values={SILENT: "work-1 refused the connection"})})
+    silent = replace(view, facts={**view.facts, "work-1": Facts(values={UNREACHABLE_REASON: "work-1 refused the connection"})})
     assert ("critical", "work-1", "it is unreachable: work-1 refused the connection") in problems(silent, "nodes")
     assert {"unknown"} == {severity for severity, *_ in problems(silent, "disk") + problems(silent, "certificates")}
 
@@ -119,8 +119,8 @@ ALL = [member(n, f"cp-{n}") for n in (1, 2, 3)]
 
 
 def test_etcd_knows_its_leader():
-    assert leader(healthy_view()) == "cp-1"
-    assert len(members(healthy_view())) == 3
+    assert find_leader_name(healthy_view()) == "cp-1"
+    assert len(read_members(healthy_view())) == 3
 
 
 def test_a_member_that_does_not_answer():
@@ -161,7 +161,7 @@ def test_a_member_without_a_node_and_a_node_without_a_member():
 
 
 def test_a_member_whose_data_is_damaged_says_so():
-    view = told(with_etcd(ALL, [status(1), status(2)]), "cp-3", values={WORDS: "panic: invalid database"})
+    view = told(with_etcd(ALL, [status(1), status(2)]), "cp-3", values={ETCD_LOG: "panic: invalid database"})
     text = "this member is unreachable: its data is damaged (“invalid database”)"
     assert ("critical", "cp-3", text) in problems(view, "etcd")
 
@@ -205,15 +205,15 @@ def test_a_silent_pair_is_named_once_with_its_last_handshake():
 def test_pairs_are_listed_with_the_age_of_their_handshake():
     view = told(healthy_view(servers=2, workers=1), "cp-1", values={"mesh.seen.cp-2": "30", "mesh.silent.work-1": "yes"})
     view = told(view, "cp-2", values={"mesh.seen.cp-1": "31", "mesh.seen.work-1": "-1"})
-    assert [{key: row[key] for key in ("nodes", "answers", "handshake")} for row in pairs(view)] == [
+    assert [{key: row[key] for key in ("nodes", "answers", "handshake")} for row in list_pair_rows(view)] == [
         {"nodes": ["cp-1", "cp-2"], "answers": True, "handshake": 30},
         {"nodes": ["cp-1", "work-1"], "answers": False, "handshake": None},
         {"nodes": ["cp-2", "work-1"], "answers": True, "handshake": None},
     ]
     for name in view.names:
         view = told(view, name, values={"mesh.applied": None})
-    assert {row["answers"] for row in pairs(view)} == {None}
-    assert pairs(healthy_view(workers=60)) == []
+    assert {row["answers"] for row in list_pair_rows(view)} == {None}
+    assert list_pair_rows(healthy_view(workers=60)) == []
 
 
 def test_a_mesh_that_is_not_in_force_was_not_tried():
@@ -227,7 +227,7 @@ def test_in_a_large_cluster_only_pairs_that_met_lately_count_as_tried():
     view = healthy_view(servers=1, workers=51)
     assert problems(view, "mesh") == [("unknown", "", "none of the 1326 pairs of nodes could be tested")]
     met = told(view, "cp-1", values={"mesh.seen.work-1": "170"})
-    summary = next(finding.summary for finding in assess(met).findings if finding.area == "mesh")
+    summary = next(finding.summary for finding in assess_health(met).findings if finding.area == "mesh")
     assert summary == "1 pair of nodes is connected; 1325 not tested this time"
 
 
@@ -251,17 +251,17 @@ def test_a_missing_certificate_is_a_fault_unless_it_is_optional():
 
 
 def test_the_certificate_that_ends_first_is_named():
-    summaries = [finding.summary for finding in assess(healthy_view()).findings if finding.area == "certificates"]
+    summaries = [finding.summary for finding in assess_health(healthy_view()).findings if finding.area == "certificates"]
     assert summaries[0] == "the next to expire is apiserver, in 200 days"
     assert summaries[-1] == "the next to expire is kubelet client, in 300 days"
-    assert {each.name for each in of(healthy_view()) if each.node == "work-1"} == {"kubelet client"}
+    assert {each.name for each in list_certificates(healthy_view()) if each.node == "work-1"} == {"kubelet client"}
 
 
 def test_the_question_reads_only_and_asks_workers_for_less():
-    assert reads_only(question(FILES, control_plane=True))
-    assert "/pki/ca.crt" in question(FILES, control_plane=True)
-    assert "/pki/ca.crt" not in question(FILES, control_plane=False)
-    assert question((), control_plane=True) == ""
+    assert reads_only(build_certificate_query(FILES, control_plane=True))
+    assert "/pki/ca.crt" in build_certificate_query(FILES, control_plane=True)
+    assert "/pki/ca.crt" not in build_certificate_query(FILES, control_plane=False)
+    assert build_certificate_query((), control_plane=True) == ""
 
 
 @pytest.mark.parametrize(
@@ -332,4 +332,4 @@ def test_clocks_are_held_against_each_other():
 def test_etcd_is_full_by_the_quota_of_the_spec(quota, used, is_full):
     view = told_by_all(healthy_view(), STATUS, json.dumps([status(1, dbSizeInUse=used << 20), status(2), status(3)]))
     spec = ClusterSpec(name="demo", kubernetes=KubernetesSpec(args={"etcd": {"quota-backend-bytes": str(quota)}}))
-    assert [finding.code for finding in assess(replace(view, spec=spec)).problems] == ["etcd-full"] * is_full
+    assert [finding.code for finding in assess_health(replace(view, spec=spec)).problems] == ["etcd-full"] * is_full

@@ -6,7 +6,7 @@ import pytest
 
 from sloth.applications.owners import Assignments, choose_owners
 from sloth.health.applications.rule import check_site
-from sloth.health.applications.second_ingress import find_second_ingresses
+from sloth.health.applications.second_ingress import find_competing_ingresses
 from sloth.health.observation import Observation
 
 COVERS = ("sloth/health/applications/second_ingress.py", "sloth/applications/owners.py")
@@ -32,7 +32,7 @@ def ingress(namespace, host, path="/", labels=None, **spec):
 )
 def test_second_ingress_is_reported(other, is_reported):
     site = ingress("shop", "shop.test", ingressClassName="traefik")
-    seen = Observation(second_ingresses=find_second_ingresses(site, [site, other]))
+    seen = Observation(second_ingresses=find_competing_ingresses(site, [site, other]))
     assert [finding.code for finding in check_site("shop", seen, 0)] == ["site-second-ingress"] * is_reported
 
 

@@ -5,9 +5,9 @@ from dataclasses import replace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.health.report import assess
+from sloth.health.report import assess_health
 from sloth.model.facts import Facts
-from sloth.model.severity import Severity, worst
+from sloth.model.severity import Severity, find_worst_severity
 from tests.unit.health.views import healthy_view, told
 
 SEVERITIES = st.sampled_from(Severity)
@@ -21,12 +21,12 @@ SPOKEN_BY_ALL = ("kube.nodes", "vitals.")  # any control-plane node's word is en
 
 @given(st.lists(SEVERITIES), SEVERITIES)
 def test_worst_is_a_maximum(some, other):
-    assert worst([*some, other]) == max([*some, other])
-    assert worst([*some, other]) >= other
+    assert find_worst_severity([*some, other]) == max([*some, other])
+    assert find_worst_severity([*some, other]) >= other
 
 
 def test_of_nothing_nothing_is_known():
-    assert worst([]) == Severity.UNKNOWN
+    assert find_worst_severity([]) == Severity.UNKNOWN
 
 
 def test_exit_codes_differ_and_only_healthy_is_zero():
@@ -38,7 +38,7 @@ def test_exit_codes_differ_and_only_healthy_is_zero():
 @given(st.sampled_from([pair for pair in SAID if not pair[1].startswith((*NOT_MISSED, *SPOKEN_BY_ALL))]))
 def test_a_word_that_is_missing_is_never_healthy(pair):
     name, key = pair
-    assert assess(told(VIEW, name, values={key: None})).severity > Severity.HEALTHY
+    assert assess_health(told(VIEW, name, values={key: None})).severity > Severity.HEALTHY
 
 
 @given(st.sets(st.sampled_from(SAID), max_size=40))
@@ -48,13 +48,13 @@ def test_taking_words_away_never_makes_a_sick_cluster_healthy(pairs):
         view = told(view, name, values={key: None})
     silent = not view.facts["work-1"].values or "kube.state" not in view.facts["work-1"].values
     if "unit.kubelet" in view.facts["work-1"].values or silent:
-        assert assess(view).severity > Severity.HEALTHY
+        assert assess_health(view).severity > Severity.HEALTHY
 
 
 @given(st.sets(st.sampled_from(sorted(VIEW.running)), min_size=1))
 def test_nodes_that_say_nothing_are_never_healthy(names):
     view = replace(VIEW, facts={**VIEW.facts, **dict.fromkeys(names, Facts())})
-    report = assess(view)
+    report = assess_health(view)
     assert report.severity == Severity.CRITICAL
     assert {finding.subject for finding in report.findings if finding.severity == Severity.CRITICAL} >= names
 
@@ -62,4 +62,4 @@ def test_nodes_that_say_nothing_are_never_healthy(names):
 @given(st.sets(st.sampled_from(sorted(VIEW.running))))
 def test_every_problem_says_what_to_do(names):
     view = replace(VIEW, running=VIEW.running - names)
-    assert all(finding.hint for finding in assess(view).problems)
+    assert all(finding.hint for finding in assess_health(view).problems)

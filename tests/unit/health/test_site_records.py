@@ -26,13 +26,15 @@ OWN, CDN, STRANGER = (
 def net(monkeypatch):
     """A zone, the certificates that addresses serve, and the addresses that were asked for one."""
     made = SimpleNamespace(zone={}, served={}, asked=[])
-    monkeypatch.setattr(public_route, "resolve", lambda name: made.zone.get(name, []))
+    monkeypatch.setattr(public_route, "resolve_hostname", lambda name: made.zone.get(name, []))
     monkeypatch.setattr(
         public_route, "fetch_certificate", lambda address, _: made.asked.append(address) or made.served.get(address)
     )
     monkeypatch.setattr(site_records, "_LOOKUP_SECONDS", 60)
     # The ranges for documentation play the public addresses.
-    monkeypatch.setattr(site_records, "_classify", lambda address: (6 if ":" in address else 4, not address.startswith("10.")))
+    monkeypatch.setattr(
+        site_records, "_classify_address", lambda address: (6 if ":" in address else 4, not address.startswith("10."))
+    )
     return made
 
 
@@ -42,7 +44,9 @@ def make_view(published, domain=DOMAIN):
 
 
 def check(cluster=None, published=NODE, domain=DOMAIN):
-    found = site_records.check_records(make_view(published, domain), cluster or make_cluster({}, {}), site_records.Lookups())
+    found = site_records.check_dns_records(
+        make_view(published, domain), cluster or make_cluster({}, {}), site_records.DnsLookups()
+    )
     return [each.summary for each in found]
 
 
@@ -87,7 +91,7 @@ def test_record_of_a_node_that_may_be_scaled_away(net):
 
 def test_hanging_resolver_is_not_awaited(monkeypatch):
     released = threading.Event()
-    monkeypatch.setattr(public_route, "resolve", lambda _: released.wait() and [OTHER])
+    monkeypatch.setattr(public_route, "resolve_hostname", lambda _: released.wait() and [OTHER])
     monkeypatch.setattr(site_records, "_LOOKUP_SECONDS", 0)
     try:
         assert check() == []
@@ -98,12 +102,12 @@ def test_hanging_resolver_is_not_awaited(monkeypatch):
 def test_status_resolves_while_it_probes_and_reports_the_record(net, monkeypatch):
     made, looked_up = make_cluster({}), threading.Event()
     spec = replace(made.spec, addons=(*made.spec.addons, AddonSpec(name="shop", use="app", values={"domain": DOMAIN})))
-    monkeypatch.setattr(public_route, "resolve", lambda _: looked_up.set() or [OTHER])
-    monkeypatch.setattr(actions, "probe_view", lambda *_, **__: looked_up.wait(60) and (make_view(NODE), made))
+    monkeypatch.setattr(public_route, "resolve_hostname", lambda _: looked_up.set() or [OTHER])
+    monkeypatch.setattr(actions, "probe_cluster_health", lambda *_, **__: looked_up.wait(60) and (make_view(NODE), made))
     monkeypatch.setattr(actions, "_describe_nodes", lambda *_: {})
-    monkeypatch.setattr(actions, "with_options", lambda hint, _: hint)
+    monkeypatch.setattr(actions, "add_selection_options", lambda hint, _: hint)
     context = SimpleNamespace(loaded=SimpleNamespace(spec=spec), record=Record(cluster="a", addons={"shop": ""}), options=None)
-    findings = actions._check(context, with_updates=False).data["findings"]
+    findings = actions._probe_and_assess(context, with_updates=False).data["findings"]
     assert [(each["subject"], each["severity"]) for each in findings if each["code"] == "site-dns-elsewhere"] == [
         ("shop", "warning")
     ]

@@ -8,12 +8,12 @@ import pytest
 from sloth.cluster.change import sites
 from sloth.health.observation import Observation, Site, Visit
 from sloth.model.spec import AddonSpec
-from sloth.model.volume import Move, Volume
+from sloth.model.volume import Volume, VolumeMove
 from tests.unit.distributions.kubeadm.clusters import cluster
 
 COVERS = ("sloth/cluster/change/sites.py",)
 
-MOVE = Move(volume=Volume(name="orders", nodes=("control-1",)), receiver="control-2", size=1, group="orders")
+MOVE = VolumeMove(volume=Volume(name="orders", nodes=("control-1",)), receiver="control-2", size=1, group="orders")
 
 
 def observe(monkeypatch, statuses, *, moves=(MOVE,), deployed=(), replicas=1):
@@ -25,7 +25,7 @@ def observe(monkeypatch, statuses, *, moves=(MOVE,), deployed=(), replicas=1):
     monkeypatch.setattr(sites, "sleep", lambda _seconds: None)
     made = cluster(1, 0)
     spec = replace(made.spec, addons=(AddonSpec(name="shop", use="app", values={"replicas": replicas}),))
-    return sites._observe_settled(Mock(), replace(made, spec=spec, moved_volumes=moves), deployed)["shop"].site.visit.status
+    return sites._observe_until_settled(Mock(), replace(made, spec=spec, moved_volumes=moves), deployed)["shop"].site.visit.status
 
 
 def test_site_is_reported_once_its_pod_has_started(monkeypatch):

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from sloth.assistant.diagnosis import kinds
 from sloth.assistant.diagnosis.reader import Reader
-from sloth.assistant.names import find_builtin
+from sloth.assistant.names import find_builtin_resource
 from sloth.web.overview import cache
 from tests.web.states import VELERO, Case
 
@@ -18,7 +18,9 @@ def survey(objects):
     """Survey a cluster with these objects by plural. The list of a kind with None never answers."""
 
     async def resources():
-        return [replace(find_builtin("pods"), group="example.com", plural=name, verbs=("list", "watch")) for name in objects]
+        return [
+            replace(find_builtin_resource("pods"), group="example.com", plural=name, verbs=("list", "watch")) for name in objects
+        ]
 
     async def each(kind, namespace):
         if objects[kind.plural] is None:
@@ -27,7 +29,7 @@ def survey(objects):
             yield item
 
     reader = Reader(SimpleNamespace(client=SimpleNamespace(resources=resources, each=each)))
-    found = asyncio.run(kinds.list_sick_objects(reader, "*"))
+    found = asyncio.run(kinds.list_unhealthy_objects(reader, "*"))
     return [item["metadata"]["name"] for item in found], reader.failed
 
 
@@ -57,10 +59,10 @@ def test_kinds_beyond_the_deadline_are_one_failure(monkeypatch):
 
 def test_an_old_verdict_does_not_stand_while_the_next_load_hangs(monkeypatch):
     async def ask():
-        cached, hang = cache.Cached(), asyncio.Event().wait
+        cached, hang = cache.CachedResult(), asyncio.Event().wait
         await cached.get(lambda: asyncio.sleep(0, "healthy"), age=0, patience=None)
         early = await cached.get(hang, age=0, patience=0, urgent=True)
-        monkeypatch.setattr(cache, "_KEPT", -1)
+        monkeypatch.setattr(cache, "_MAX_STALE_SECONDS", -1)
         return early.value, (await cached.get(hang, age=0, patience=0)).value
 
     assert asyncio.run(ask()) == ("healthy", None)

@@ -5,8 +5,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from sloth.health.report import assess
-from sloth.health.system import read_objects
+from sloth.health.report import assess_health
+from sloth.health.system import read_system_objects
 from sloth.health.view import PODS, SYSTEM, Managed
 from sloth.model.kube_proxy import KubeProxySpec
 from sloth.model.node import Machine, Node
@@ -35,7 +35,7 @@ EVERYWHERE = [
 
 
 def judge(view):
-    return [f"{finding.severity.word} {finding.code}" for finding in assess(view).problems]
+    return [f"{finding.severity.word} {finding.code}" for finding in assess_health(view).problems]
 
 
 def with_system(changed, **spec):
@@ -46,7 +46,7 @@ def with_system(changed, **spec):
 def test_own_and_managed_clusters_are_judged_alike(changed, expected):
     own = with_system(changed)
     nothing = dict.fromkeys(("service", "provider", "at_cloud", "members", "pools", "strange_pools", "minor", "asked_minor"), ())
-    facts = Managed(**nothing, support_term="", is_support_ending=False, system_objects=read_objects(own))
+    facts = Managed(**nothing, support_term="", is_support_ending=False, system_objects=read_system_objects(own))
     assert judge(own) == judge(replace(own, leases=(), facts={}, kubectl=False, managed=facts)) == expected
 
 
@@ -74,7 +74,7 @@ def test_list_that_is_missing_or_cut_is_unknown(answer):
 def test_workload_and_its_pods_give_one_finding():
     view = with_system({"coredns": object_line("Deployment", "coredns", 1, 0)})
     crashing = pod_line("coredns-1-a", "ReplicaSet", "coredns-1", "cp-1", ready="False", reason="CrashLoopBackOff")
-    [finding] = assess(told_by_all(view, PODS, crashing)).problems
+    [finding] = assess_health(told_by_all(view, PODS, crashing)).problems
     assert "CrashLoopBackOff" in finding.summary
 
 
@@ -89,7 +89,7 @@ def test_only_a_provider_can_say_that_a_silent_machine_runs(existing, state, sev
     view = healthy_view()
     nodes = [Node(lease=x, machine=Machine(name=x.name, id="", address="192.0.2.1", existing=existing)) for x in view.leases]
     view = replace(view, nodes=nodes, facts={name: facts for name, facts in view.facts.items() if name != "work-1"})
-    found = {finding.subject: finding.severity.word for finding in assess(view).findings if finding.area == "machines"}
+    found = {finding.subject: finding.severity.word for finding in assess_health(view).findings if finding.area == "machines"}
     assert (view.machine("work-1"), found["work-1"], view.machine("cp-1")) == (state, severity, "running")
 
 
@@ -99,7 +99,7 @@ def test_pod_between_two_crashes_is_a_risk_and_leaves_the_severity(running, subj
     since, started, ended = (datetime.fromtimestamp(view.now - running - age, UTC).isoformat() for age in (0, 50, 20))
     runs = f"0,true,{since},,, 4,true,{since},Error,{started},{ended} "
     line = f"coredns-5d-x\tReplicaSet\tcoredns-5d\tcp-1\tRunning\tTrue\t \t{runs}"
-    report = assess(told_by_all(view, PODS, line))
+    report = assess_health(told_by_all(view, PODS, line))
     assert report.healthy
     assert [risk.subject for risk in report.risks if risk.code == "pods-restarting"] == subjects
 

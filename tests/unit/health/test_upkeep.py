@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.health import hosts, rounds
-from sloth.health.report import assess
+from sloth.health.report import assess_health
 from sloth.model.facts import Facts
-from sloth.model.maintenance import ROUND_TIMER, MaintenanceSpec
-from sloth.model.round_state import RoundState
+from sloth.model.maintenance import MAINTENANCE_TIMER, MaintenanceSpec
+from sloth.model.round_state import MaintenanceState
 from sloth.model.spec import ClusterSpec
 from tests.unit.health.views import NOW, healthy_view, told
 
@@ -26,7 +26,7 @@ def run_probe(folder, script, **programs):
 
 
 def list_problems(view):
-    return [(each.code, each.subject, each.hint) for each in assess(view).problems]
+    return [(each.code, each.subject, each.hint) for each in assess_health(view).problems]
 
 
 @pytest.mark.parametrize(
@@ -59,11 +59,11 @@ def test_separate_boot_needs_room_for_its_largest_kernel_and_initramfs(tmp_path,
 )
 def test_control_plane_node_needs_its_timer(tmp_path, has_unit, state, code, word):
     if has_unit:
-        (tmp_path / ROUND_TIMER).touch()
+        (tmp_path / MAINTENANCE_TIMER).touch()
     script = rounds.PROBE.replace("/etc/systemd/system", str(tmp_path)).replace("/var/lib/sloth", str(tmp_path))
     said = run_probe(tmp_path, script, systemctl=f"echo {state}")
     view = told(told(replace(healthy_view(), spec=WITH_ROUNDS), "cp-2", values=said), "work-1", values=said)
-    found = [(each.code, each.subject, word in each.summary) for each in assess(view).problems]
+    found = [(each.code, each.subject, word in each.summary) for each in assess_health(view).problems]
     assert found == ([(code, "cp-2", True)] if code else [])
 
 
@@ -77,6 +77,6 @@ def test_control_plane_node_needs_its_timer(tmp_path, has_unit, state, code, wor
     ],
 )
 def test_timer_is_not_missed_without_rounds_or_while_another_computer_runs_them(spec, by, age, warns):
-    view = replace(healthy_view(), spec=spec, local_round=RoundState(serial=1, at=int(NOW) - age, by=by).as_json())
+    view = replace(healthy_view(), spec=spec, local_round=MaintenanceState(serial=1, at=int(NOW) - age, by=by).as_json())
     problems = list_problems(told(view, "cp-2", values={"round.timer": "missing"}))
     assert (("rounds-not-scheduled", "cp-2", "sloth up") in problems) == warns

@@ -15,8 +15,8 @@ import pytest
 from sloth.errors import UsageError
 from sloth.model.step import Ask, Do, Result, Upload
 from sloth.phases import loaded_images
-from sloth.runtime.images.archive import Archive, archive, full_name
-from sloth.runtime.images.phases import List, Load, Remove, ctr_of
+from sloth.runtime.images.archive import Archive, full_name, open_image_archive
+from sloth.runtime.images.phases import List, Load, Remove, get_ctr_command
 from tests import tools
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 
@@ -47,10 +47,10 @@ def test_short_names_are_completed_as_docker_does(name, full):
 
 def test_names_are_read_from_archives_of_docker_and_of_oci(tmp_path):
     docker = saved(tmp_path / "a.tar", manifest=[{"RepoTags": ["shop:dev", "shop:1"]}])
-    with archive(docker) as found:
+    with open_image_archive(docker) as found:
         assert found.names == ("docker.io/library/shop:dev", "docker.io/library/shop:1")
     notes = {"io.containerd.image.name": "example.com/shop:2"}
-    with archive(saved(tmp_path / "b.tar", index={"manifests": [{"annotations": notes}]})) as found:
+    with open_image_archive(saved(tmp_path / "b.tar", index={"manifests": [{"annotations": notes}]})) as found:
         assert found.names == ("example.com/shop:2",)
 
 
@@ -60,14 +60,14 @@ def test_an_image_of_the_engine_is_saved_first(tmp_path, monkeypatch):
     program.write_text(f'#!/bin/sh\n[ "$4" = shop:dev ] || {{ echo "no such image" >&2; exit 1; }}\n/bin/cp {made} "$3"\n')
     program.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    with archive("shop:dev") as found:
+    with open_image_archive("shop:dev") as found:
         assert found.names == ("docker.io/library/shop:dev",)
     assert not found.path.exists()
-    with pytest.raises(UsageError) as caught, archive("other"):
+    with pytest.raises(UsageError) as caught, open_image_archive("other"):
         pass
     assert (caught.value.code, caught.value.detail) == ("images/not-found", "no such image")
     program.unlink()
-    with pytest.raises(UsageError) as caught, archive("shop:dev"):
+    with pytest.raises(UsageError) as caught, open_image_archive("shop:dev"):
         pass
     assert caught.value.code == "images/no-engine"
 
@@ -76,7 +76,7 @@ def test_an_image_of_the_engine_is_saved_first(tmp_path, monkeypatch):
 def test_what_is_no_archive_of_images_is_refused(tmp_path, content):
     path = tmp_path / "a.tar"
     saved(path, manifest=[{"RepoTags": None}]) if content is None else path.write_bytes(content)
-    with pytest.raises(UsageError) as caught, archive(str(path)):
+    with pytest.raises(UsageError) as caught, open_image_archive(str(path)):
         pass
     assert caught.value.code == "images/not-an-archive"
 
@@ -111,13 +111,13 @@ def test_listing_and_removal():
 
 def test_a_distribution_without_containerd_is_told():
     with pytest.raises(UsageError) as caught:
-        ctr_of(object.__new__(type("Other", (), {"name": "other"})))
+        get_ctr_command(object.__new__(type("Other", (), {"name": "other"})))
     assert caught.value.code == "usage/not-able"
 
 
 def test_an_image_is_not_sent_to_nodes_that_cannot_run_it(tmp_path):
     path = saved(tmp_path / "a.tar", manifest=[{"RepoTags": ["shop:dev"]}], config={"architecture": "arm64", "rootfs": {}})
-    with archive(path) as found:
+    with open_image_archive(path) as found:
         load = Load(distribution=KUBEADM, archives=[replace(found, given="a.tar")])
     amd = replace(cluster(workers=1), facts={})
     name = amd.nodes[0].name
@@ -134,14 +134,14 @@ def test_name_without_tag_saves_only_latest(tmp_path, monkeypatch):
     (tmp_path / "docker").write_text(f'#!/bin/sh\n[ "$4" = localhost:5000/shop:latest ] && /bin/cp {made} "$3"\n')
     (tmp_path / "docker").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    with archive("localhost:5000/shop") as found:
+    with open_image_archive("localhost:5000/shop") as found:
         assert found.names == ("localhost:5000/shop:latest",)
 
 
 def test_truncated_compressed_archive_is_refused(tmp_path):
     whole = gzip.compress(Path(saved(tmp_path / "a.tar", manifest=[{"RepoTags": [str(n) for n in range(9999)]}])).read_bytes())
     (tmp_path / "a.tgz").write_bytes(whole[: len(whole) // 2])
-    with pytest.raises(UsageError, match="not an image archive"), archive(str(tmp_path / "a.tgz")):
+    with pytest.raises(UsageError, match="not an image archive"), open_image_archive(str(tmp_path / "a.tgz")):
         pass
 
 
@@ -156,20 +156,20 @@ def read_member(found, name):
 
 
 def test_oci_archive_with_a_full_name_is_sent_as_it_is(tmp_path):
-    with archive(oci_archive(tmp_path / "a.tar", "localhost/shop:dev")) as found:
+    with open_image_archive(oci_archive(tmp_path / "a.tar", "localhost/shop:dev")) as found:
         assert (found.names, found.path) == (("localhost/shop:dev",), tmp_path / "a.tar")
 
 
 @pytest.mark.parametrize("name", ["shop:dev", "docker.io/shop:dev", "index.docker.io/library/shop:dev"])
 def test_short_name_in_an_oci_archive_is_completed_for_the_kubelet(tmp_path, name):
-    with archive(oci_archive(tmp_path / "a.tar", name)) as found:
+    with open_image_archive(oci_archive(tmp_path / "a.tar", name)) as found:
         [image] = read_member(found, "index.json")["manifests"]
         assert found.names == (image["annotations"]["io.containerd.image.name"],) == ("docker.io/library/shop:dev",)
         assert read_member(found, "blob.json") == [1]
 
 
 def test_tag_alone_is_no_name(tmp_path):
-    with pytest.raises(UsageError, match="no image with a name"), archive(oci_archive(tmp_path / "a.tar", "latest")):
+    with pytest.raises(UsageError, match="no image with a name"), open_image_archive(oci_archive(tmp_path / "a.tar", "latest")):
         pass
 
 
@@ -178,7 +178,7 @@ def test_oci_layout_folder(tmp_path):
         (tmp_path / "index.json").write_bytes(tar.extractfile("index.json").read())
     (tmp_path / "oci-layout").write_text("{}")
     (tmp_path / "blobs").mkdir()
-    with archive(str(tmp_path)) as found:
+    with open_image_archive(str(tmp_path)) as found:
         assert found.names == ("localhost/shop:dev",) and read_member(found, "oci-layout") == {}
 
 
@@ -192,16 +192,16 @@ def test_compressed_archive_goes_to_nodes_as_a_plain_one(tmp_path, compress, mon
     monkeypatch.setenv("PATH", str(tools.conda("zstd", "1.5.7")))
     plain = Path(oci_archive(tmp_path / "a.tar", "localhost/shop:dev")).read_bytes()
     (tmp_path / "packed").write_bytes(compress(plain))
-    with archive(str(tmp_path / "packed")) as found:
+    with open_image_archive(str(tmp_path / "packed")) as found:
         assert found.path.read_bytes() == plain
     (tmp_path / "packed").write_bytes(compress(plain)[:-20])
-    with pytest.raises(UsageError, match="not an image archive"), archive(str(tmp_path / "packed")):
+    with pytest.raises(UsageError, match="not an image archive"), open_image_archive(str(tmp_path / "packed")):
         pass
 
 
 def test_failed_import_leaves_no_archive_on_the_node(tmp_path, monkeypatch):
     monkeypatch.setattr(loaded_images, "_FOLDER", str(tmp_path))
-    upload, step = loaded_images.import_steps("false", "a.tar", "0" * 64, ["shop"])
+    upload, step = loaded_images.build_image_import_steps("false", "a.tar", "0" * 64, ["shop"])
     Path(upload.path).touch()
     assert subprocess.run(["sh", "-ec", step.run], check=False).returncode == 1
     assert not Path(upload.path).exists()

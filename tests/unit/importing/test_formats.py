@@ -6,7 +6,7 @@ from datetime import date
 import pytest
 import yaml
 
-from sloth.config.tree import Mark, build_tree, show_path
+from sloth.config.tree import Mark, build_tree, format_path
 from sloth.errors import ConfigError
 from sloth.operations.importing import kubernetes
 from tests.unit.importing.conftest import MARK, SAMPLES, edit, read_result
@@ -36,7 +36,7 @@ def vary(sample, change):
 
 def is_listed(result, path):
     names = {name.partition(" ")[0] for name in result.listed}
-    return any(show_path(path[:length]) in names for length in range(1, len(path) + 1))
+    return any(format_path(path[:length]) in names for length in range(1, len(path) + 1))
 
 
 @pytest.mark.parametrize("sample", YAML_SAMPLES)

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from sloth.errors import ConfigError
-from sloth.operations.importing.kubernetes import NOBODY
+from sloth.operations.importing.kubernetes import NO_ACCESS_CIDR
 from tests.unit.importing.conftest import edit
 
 HOOK = ("k0sctl.yaml", "apt-get install -y nfs-common")
@@ -93,7 +93,7 @@ def test_a_chart_without_its_values_is_disabled(convert):
 
 @pytest.mark.parametrize("networks", ["[$OFFICE]", "$OFFICE", "[office]", "[]", "[198.51.100.7/8]"])
 def test_an_unusable_allow_list_admits_nobody(networks, convert):
-    assert convert(edit("hetzner.yaml", "[198.51.100.7/32]", networks)).spec["access"]["api"] == [NOBODY]
+    assert convert(edit("hetzner.yaml", "[198.51.100.7/32]", networks)).spec["access"]["api"] == [NO_ACCESS_CIDR]
 
 
 @pytest.mark.parametrize("networks", ["[$OFFICE]", "[office]", "[]"])
@@ -138,7 +138,7 @@ def test_a_private_node_group_stays_private(new, convert):
 
 @pytest.mark.parametrize("new", ["privateCluster: {enabled: true}\nvpc:", "vpc:\n  clusterEndpoints: {publicAccess: false}"])
 def test_a_private_endpoint_admits_nobody(new, convert):
-    assert convert(edit("eksctl.yaml", "vpc:", new)).spec["access"]["api"] == [NOBODY]
+    assert convert(edit("eksctl.yaml", "vpc:", new)).spec["access"]["api"] == [NO_ACCESS_CIDR]
 
 
 def test_the_audit_log_and_the_key_of_eks_stay(convert):

@@ -11,10 +11,10 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from sloth.certificates.abilities import CrossSigns, RotatesAuthorities
 from sloth.certificates.rotation import STAGES, Rotation
-from sloth.k3s_family.authorities import fingerprint
+from sloth.k3s_family.authorities import compute_root_fingerprint
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Wait
-from sloth.operations.certificates.authority import cross_sign, make_authority
+from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.run import run
 
@@ -26,7 +26,7 @@ both = pytest.mark.parametrize("plugin", BOTH, ids=NAMES)
 NODES = ("control-1", "control-2", "work-1")
 FILES = ("client-ca", "etcd/peer-ca", "etcd/server-ca", "request-header-ca", "server-ca")
 PAIRS = {
-    name: cross_sign(f"{name} new", *make_authority(f"{name} old"))
+    name: create_cross_signed_ca(f"{name} new", *create_ca(f"{name} old"))
     for name in ("server", "client", "request-header", "etcd-server", "etcd-peer")
 }
 
@@ -113,12 +113,12 @@ def test_servers_restart_by_the_way_that_lets_one_go_at_a_time(plugin):
 def test_a_token_names_the_root(plugin, tmp_path):
     variant = variant_of(plugin)
     root = x509.load_pem_x509_certificates(PAIRS["server"].new.encode())[1]
-    assert fingerprint(PAIRS["server"]) == hashlib.sha256(root.public_bytes(Encoding.DER)).hexdigest()
+    assert compute_root_fingerprint(PAIRS["server"]) == hashlib.sha256(root.public_bytes(Encoding.DER)).hexdigest()
     for name, path in (("control-2", variant.server_token), ("work-1", variant.agent_token)):
         step = next(each for each in applied(plugin, "trust", name).steps if each.title == "update the token for the new CA")
         file = tmp_path / name
         for before, after in (
-            (f"K10{'a' * 64}::node:pass:word\n", f"K10{fingerprint(PAIRS['server'])}::node:pass:word\n"),
+            (f"K10{'a' * 64}::node:pass:word\n", f"K10{compute_root_fingerprint(PAIRS['server'])}::node:pass:word\n"),
             ("a password alone\n", "a password alone\n"),
         ):
             file.write_text(before)

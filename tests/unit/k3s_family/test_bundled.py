@@ -9,16 +9,16 @@ import yaml
 
 from sloth import registry
 from sloth.artifacts.layout import Variant
-from sloth.catalogue.bundled import bundled_settings, closed_facts, running_components
+from sloth.catalogue.bundled import build_disable_settings, build_isolation_facts, list_running_components
 from sloth.catalogue.choice import chosen
-from sloth.catalogue.folder import CNI, addon, catalogue
-from sloth.catalogue.notices import addon_warnings
-from sloth.catalogue.storage_classes import list_unserved_claims
+from sloth.catalogue.folder import CNI, catalogue, load_addon
+from sloth.catalogue.notices import list_addon_warnings
+from sloth.catalogue.storage_classes import list_pending_pvc_warnings
 from sloth.cluster.commands import PLAN, UP
 from sloth.config.default_addons import with_defaults
-from sloth.config.first_addons import without_bundled_ingress
-from sloth.config.load import from_document, load
-from sloth.config.templates import first_spec, with_distribution
+from sloth.config.first_addons import disable_bundled_ingress
+from sloth.config.load import load, load_recorded_spec
+from sloth.config.templates import render_starter_spec, set_distribution
 from sloth.errors import ConfigError
 from sloth.model.artifact import Delivery
 from sloth.model.bundled import BUNDLED
@@ -47,7 +47,7 @@ def spec_of(distribution, *addons, disable=()):
 
 
 def said(spec, minor):
-    return "\n".join(text for text in addon_warnings(with_defaults(spec, None), minor) if "untested" not in text)
+    return "\n".join(text for text in list_addon_warnings(with_defaults(spec, None), minor) if "untested" not in text)
 
 
 def entries(declared, minor):
@@ -66,10 +66,10 @@ def test_every_setting_of_every_addon_is_used_or_reported(distribution, minor):
         for setting, entry in entries(declared, minor):
             spec = spec_of(distribution, entry)
             used = bool(chosen(spec, minor))
-            assert used != (f"`{setting}` has no effect" in str(addon_warnings(spec, minor))), (declared.name, setting)
-            assert bundled_settings(spec, minor) == {}, "an addon alone deletes no component"
+            assert used != (f"`{setting}` has no effect" in str(list_addon_warnings(spec, minor))), (declared.name, setting)
+            assert build_disable_settings(spec, minor) == {}, "an addon alone deletes no component"
         off = spec_of(distribution, AddonSpec(name=declared.name, enabled=False))
-        assert used != ("`enabled: false` has no effect" in str(addon_warnings(off, minor))), declared.name
+        assert used != ("`enabled: false` has no effect" in str(list_addon_warnings(off, minor))), declared.name
 
 
 @pytest.mark.parametrize("minor", MINORS)
@@ -87,7 +87,7 @@ def test_the_advice_gives_the_addon_without_a_rival_or_another_warning(distribut
         pool = PoolSpec(name="control", role="control-plane", provider="ssh", count=3)
         assert said(replace(spec, pools=(pool,)), minor) == ""
         assert chosen(spec, minor)
-        assert not [rival for rival in running_components(spec, minor) if set(rival.provides) & set(declared.provides)]
+        assert not [rival for rival in list_running_components(spec, minor) if set(rival.provides) & set(declared.provides)]
 
 
 @pytest.mark.parametrize("minor", MINORS)
@@ -96,7 +96,7 @@ def test_a_disabled_name_removes_a_component_or_is_reported(distribution, minor)
     names = {component.name for components in BUNDLED.values() for component in components}
     for name in names | {"local-path", "network-policy", "kube-proxy", "Traefik", "rke2-canal", ""}:
         spec = spec_of(distribution, disable=[name])
-        removes = running_components(spec, minor) != running_components(spec_of(distribution), minor)
+        removes = list_running_components(spec, minor) != list_running_components(spec_of(distribution), minor)
         assert removes != (f"`{name}` in spec.kubernetes.disable has no effect" in said(spec, minor)), name
 
 
@@ -127,9 +127,9 @@ def test_config_yaml_follows_the_table():
 
 
 def test_a_users_addon_can_name_its_bundled_counterpart():
-    theirs = replace(addon("kured"), included={"k3s": "coredns"})
-    assert theirs.included_in(spec_of("k3s"))
-    assert not theirs.included_in(spec_of("k3s", disable=["coredns"]))
+    theirs = replace(load_addon("kured"), included={"k3s": "coredns"})
+    assert theirs.is_included_in(spec_of("k3s"))
+    assert not theirs.is_included_in(spec_of("k3s", disable=["coredns"]))
 
 
 def document(distribution, *addons, **options):
@@ -141,7 +141,7 @@ def document(distribution, *addons, **options):
 def change(before, after, version="v1.36.4", verb=UP, **fields):
     """Return what a run says to a running cluster."""
     record = Record(cluster="demo", nodes={"a": NodeRecord(joined=True)}, document=before, kubernetes_version=version, **fields)
-    return "\n".join(check_addons(with_defaults(from_document(after).spec, record), record, verb))
+    return "\n".join(check_addons(with_defaults(load_recorded_spec(after).spec, record), record, verb))
 
 
 @pytest.mark.parametrize("verb", [PLAN, UP, UPGRADE, RESTORE])
@@ -183,7 +183,9 @@ def test_an_addon_opens_only_namespaces_that_the_profile_has_closed(name):
     (found,) = chosen(spec_of("kubeadm", AddonSpec(name=name)), "1.36")
     images = [Variant(need=need, origin="upstream").artifact(sha256="", size=0) for need in found.needs() if need.kind == "image"]
     for closed in ([], ["kube-system"]):
-        objects = replace(found, cluster={**found.cluster, **closed_facts(closed)}).objects(Delivery(artifacts=tuple(images)))
+        objects = replace(found, cluster={**found.cluster, **build_isolation_facts(closed)}).objects(
+            Delivery(artifacts=tuple(images))
+        )
         namespaces = [item["metadata"]["namespace"] for item in objects if item["kind"] == "NetworkPolicy"]
         assert [namespace for namespace in namespaces if namespace != name] == closed
 
@@ -202,15 +204,15 @@ def test_the_security_responder_can_be_disabled_before_it_comes():
     spec = spec_of("rke2", disable=["rke2-security-responder"])
     assert "no effect before rke2 1.37" in said(spec, "1.36")
     assert said(spec, "1.37") == ""
-    assert bundled_settings(spec, "1.36")["disable"] == ["rke2-security-responder"]
+    assert build_disable_settings(spec, "1.36")["disable"] == ["rke2-security-responder"]
 
 
 @pytest.mark.parametrize("values", [{"database": "postgres"}, {"volume": "/data"}])
 def test_only_an_older_rke2_cluster_lacks_a_storage_class(values):
     spec = spec_of("rke2", AddonSpec(name="shop", use="app", values={"image": "shop:1", **values}))
     older = Record(cluster="demo", nodes={"cp-1": NodeRecord(joined=True)}, default_addons=("network-policy",))
-    assert list(list_unserved_claims(with_defaults(spec, None), "1.37")) == []
-    [warning] = list_unserved_claims(with_defaults(spec, older), "1.37")
+    assert list(list_pending_pvc_warnings(with_defaults(spec, None), "1.37")) == []
+    [warning] = list_pending_pvc_warnings(with_defaults(spec, older), "1.37")
     assert warning.startswith("shop: ") and "add `local-path`" in warning
 
 
@@ -222,11 +224,11 @@ def test_class_that_the_spec_does_not_provide_is_named(name, is_served):
 
 @pytest.mark.parametrize("distribution", ["k3s", "rke2"])
 def test_site_of_a_new_spec_gets_the_addon_traefik(distribution):
-    document = yaml.safe_load(without_bundled_ingress(with_distribution(first_spec("demo"), distribution)))
+    document = yaml.safe_load(disable_bundled_ingress(set_distribution(render_starter_spec("demo"), distribution)))
     document["spec"]["addons"] = [
         {"name": "shop", "use": "app", "values": {"image": "a:1", "port": 80, "domain": "a.example.com"}}
     ]
-    spec = from_document(document).spec
+    spec = load_recorded_spec(document).spec
     assert "traefik" in [each.addon.name for each in chosen(with_defaults(spec, None), spec.kubernetes.version)]
     assert said(spec, spec.kubernetes.version) == ""
 
@@ -237,4 +239,4 @@ def test_the_spec_of_the_publishing_guide_has_no_untested_addon(distribution):
     text = textwrap.dedent(block) + f"  kubernetes: {{distribution: {distribution}}}\n"
     spec = with_defaults(load(["guide"], texts={"guide": text.encode()}).spec, None)
     assert "cert-manager" in [entry.name for entry in spec.addons]
-    assert "untested" not in str(addon_warnings(spec, spec.kubernetes.version))
+    assert "untested" not in str(list_addon_warnings(spec, spec.kubernetes.version))

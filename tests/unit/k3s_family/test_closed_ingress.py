@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.catalogue.notices import addon_warnings
+from sloth.catalogue.notices import list_addon_warnings
 from sloth.config.default_addons import with_defaults
 from sloth.config.load import load
 
@@ -25,7 +25,7 @@ def warn(control=HETZNER, work=HETZNER, **fields):
     pools = [{"name": "control", "role": "control-plane", **control}, {"name": "work", "role": "worker", **work}]
     document = {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "shop"}, "spec": {"pools": pools, **fields}}
     spec = load(["shop"], texts={"shop": json.dumps(document).encode()}).spec
-    return [text for text in addon_warnings(with_defaults(spec, None), spec.kubernetes.version) if "firewall" in text]
+    return [text for text in list_addon_warnings(with_defaults(spec, None), spec.kubernetes.version) if "firewall" in text]
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from sloth.errors import ConfigError
-from sloth.k3s_family.further_config import KEYS, config_problems
+from sloth.k3s_family.further_config import KEYS, find_config_problems
 from sloth.model.facts import Facts, Untouched
 from sloth.model.secret import Secret, mask
 from sloth.model.spec import ClusterSpec, KubernetesSpec
@@ -41,7 +41,7 @@ def test_own_and_weakening_keys_are_refused_in_every_spelling(plugin, tmp_path):
     for key in (*own, *OTHERS):
         for spelling in (key, f"{key}+", f"--{key}", f"{key}=x", key.upper(), f" {key}"):
             spec = ClusterSpec(name="demo", kubernetes=KubernetesSpec(options={"config": {spelling: "x"}}))
-            assert [error.code for error in config_problems(spec, plugin.name)] == ["kubernetes/config-key"], spelling
+            assert [error.code for error in find_config_problems(spec, plugin.name)] == ["kubernetes/config-key"], spelling
     assert own.isdisjoint(KEYS)
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from sloth import registry
 from sloth.k3s_family.config import AUTHENTICATION
-from sloth.k3s_family.hardening import hardening_warnings
+from sloth.k3s_family.hardening import list_hardening_warnings
 from sloth.model.facts import Facts
 from sloth.model.spec import KubernetesSpec
 from sloth.model.step import Put
@@ -54,9 +54,9 @@ def test_flag_file_balancer_and_announcement_agree_on_anonymous_requests(name, l
     assert (" crt " in server[BALANCER_CONFIG]) == closed
     assert ("200,401" in worker[BALANCER_CONFIG]) == closed
     assert " crt " not in worker[BALANCER_CONFIG]
-    assert hardening_warnings(made) == []
+    assert list_hardening_warnings(made) == []
     still_open = replace(made, facts={made.nodes[0].name: Facts(values={"kube.anonymous": "limited"})})
-    assert bool(hardening_warnings(still_open)) == closed
+    assert bool(list_hardening_warnings(still_open)) == closed
 
 
 def test_addresses_of_running_pods_stay_and_those_of_an_earlier_boot_go(tmp_path):

@@ -10,8 +10,8 @@ import yaml
 
 from sloth.contracts.distribution import Distribution, JoinInfo
 from sloth.errors import KubernetesError, StepError, TooSlow
-from sloth.k3s_family.registration import membership_text
-from sloth.k3s_family.state import removed_condition
+from sloth.k3s_family.registration import render_membership_file
+from sloth.k3s_family.state import build_removed_condition
 from sloth.model.node import Node
 from sloth.model.secret import Secret, mask
 from sloth.model.step import Put, Result
@@ -91,7 +91,9 @@ def test_join(plugin: Distribution, index: int) -> None:
     unit = variant_of(plugin).unit(server=index == 1)
     fresh = join(plugin, index, "")
     assert f"start {unit}" in fresh.titles and RESET not in fresh.titles and fresh.titles[-1] == NOTE and len(fresh.trips) == 2
-    assert membership(fresh, plugin) == [yaml.safe_load(membership_text(cluster(plugin, 3, 1).nodes[index], variant_of(plugin)))]
+    assert membership(fresh, plugin) == [
+        yaml.safe_load(render_membership_file(cluster(plugin, 3, 1).nodes[index], variant_of(plugin)))
+    ]
     assert join(plugin, index, "member\nleft").titles == [LOOK, "wait for the node to be a working member again"]
     assert join(plugin, index, "left", works=True).titles[2:] == [NOTE]
     again = join(plugin, index, "left").titles
@@ -219,7 +221,7 @@ def test_an_eviction_frees_the_name_of_a_node_that_never_registered(plugin: Dist
 def test_a_server_that_was_taken_out_is_not_taken_for_a_member(plugin: Distribution) -> None:
     of = cluster(plugin, 1, 1)
     for node in of.nodes:
-        assert f"&& ! {removed_condition(variant_of(plugin))} && echo member" in look_text(plugin, node)
+        assert f"&& ! {build_removed_condition(variant_of(plugin))} && echo member" in look_text(plugin, node)
 
 
 def look_text(plugin: Distribution, node: Node) -> str:

@@ -32,7 +32,7 @@ def test_members_of_a_damaged_cluster_are_not_awaited_before_a_restore(plugin, a
     of = cluster(plugin, 2, 1)
     answers = zip(of.nodes, (*apis, ""), strict=True)
     of = replace(of, facts={node.name: Facts(values={"kube.state": "joined", "kube.api": api}) for node, api in answers})
-    phases = restore_flow.restore(Mock(distribution=plugin), Mock(), None) if is_restore else [Prepare(plugin)]
+    phases = restore_flow.restore_phases(Mock(distribution=plugin), Mock(), None) if is_restore else [Prepare(plugin)]
     steps = steps_by_title(next(phase for phase in phases if isinstance(phase, Prepare)), of)
     waits = not is_restore or apis == ("ok", "ok")
     for node in of.nodes:

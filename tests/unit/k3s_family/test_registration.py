@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
-from sloth.k3s_family.registration import membership_text
+from sloth.k3s_family.registration import render_membership_file
 from sloth.node_setup.balancer import BALANCER_CONFIG
 from sloth.node_setup.ports import listeners
 
@@ -22,7 +22,7 @@ def find_targets(config, address):
 
 
 def read_join_url(plugin, node):
-    return urlsplit(yaml.safe_load(membership_text(node, variant_of(plugin)))["server"])
+    return urlsplit(yaml.safe_load(render_membership_file(node, variant_of(plugin)))["server"])
 
 
 @pytest.mark.parametrize("servers", [1, 3])
@@ -70,4 +70,4 @@ def test_an_agent_of_an_earlier_release_is_moved_once(state, tmp_path):
     if state == "new":
         assert not membership.exists()
     else:
-        assert membership.read_text() == membership_text(of.workers[0], variant)
+        assert membership.read_text() == render_membership_file(of.workers[0], variant)

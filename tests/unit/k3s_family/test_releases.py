@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import Mirror
 from sloth.artifacts.store import Store
-from sloth.artifacts.upstream import published
+from sloth.artifacts.upstream import parse_published_checksum
 from sloth.contracts.delivery import deliver
 from sloth.contracts.distribution import Distribution
 from sloth.contracts.lifecycle import Advises, Preloads
@@ -121,7 +121,7 @@ def test_a_checksum_is_found_among_those_of_a_whole_release() -> None:
     lines = {"k3s": "a", "k3s-airgap-images-amd64.tar.zst": "b", "k3s-arm64": "c"}
     text = "".join(f"{digit * 64}  {name}\n" for name, digit in lines.items())
     for name, digit in lines.items():
-        assert published(text, f"https://example.com/v1.36.2+k3s1/{name}") == digit * 64
+        assert parse_published_checksum(text, f"https://example.com/v1.36.2+k3s1/{name}") == digit * 64
 
 
 @both
@@ -135,7 +135,7 @@ def test_a_folder_serves_as_a_mirror(plugin: Distribution, source: str, tmp_path
         blob = store.put([f"content of {need.name}".encode()])
         found.append((Variant(need=need, origin="upstream").artifact(sha256=blob.sha256, size=blob.size), blob))
     Mirror(shelf).publish(found)
-    artifacts = ensure(
+    artifacts = ensure_artifacts(
         needs,
         source=source,  # type: ignore[arg-type]
         mirror=str(shelf),
@@ -155,7 +155,7 @@ def test_a_folder_serves_as_a_mirror(plugin: Distribution, source: str, tmp_path
 @both
 def test_it_is_not_built_from_source(plugin: Distribution, tmp_path: Path) -> None:
     with pytest.raises(MachinesError) as caught:
-        ensure(
+        ensure_artifacts(
             plugin.needs(plugin.versions()[0]),
             source="build",
             cache=tmp_path,
@@ -167,7 +167,7 @@ def test_it_is_not_built_from_source(plugin: Distribution, tmp_path: Path) -> No
 
 def test_the_binary_is_taken_out_of_rke2s_archive() -> None:
     from sloth.artifacts.store import Stored
-    from sloth.artifacts.upstream import _member
+    from sloth.artifacts.upstream import _extract_member
 
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w:gz") as tar:
@@ -184,7 +184,7 @@ def test_the_binary_is_taken_out_of_rke2s_archive() -> None:
         file.flush()
         path = Path(file.name)
         blob = Stored(path=path, sha256=hashlib.sha256(data).hexdigest(), size=len(data))
-        assert b"".join(_member(blob, "bin/rke2", "https://example.com/rke2.linux-amd64.tar.gz")) == b"program"
+        assert b"".join(_extract_member(blob, "bin/rke2", "https://example.com/rke2.linux-amd64.tar.gz")) == b"program"
 
 
 def test_kubeadm_has_no_release_of_the_variants() -> None:

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from sloth.k3s_family import authorities
-from sloth.operations.certificates.authority import cross_sign, make_authority
+from sloth.operations.certificates.authority import create_ca, create_cross_signed_ca
 from tests.unit.distributions.kubeadm.run import run
 
 from .clusters import K3S, cluster, commands, variant_of
@@ -42,14 +42,14 @@ def signed_server(chain, key, folder):
 
 @pytest.mark.parametrize("is_renewed", [True, False])
 def test_a_server_with_a_certificate_of_the_old_authority_is_not_done(is_renewed, tmp_path):
-    old = make_authority("old")
-    pair = cross_sign("new", *old)
+    old = create_ca("old")
+    pair = create_cross_signed_ca("new", *old)
     chain, key = (pair.chain, pair.key) if is_renewed else old
     (tmp_path / "server-ca.crt").write_text(pair.chain)
     with signed_server(chain, key, tmp_path) as server:
         variant = replace(variant_of(K3S), supervisor_port=server.server_port)
         trust = replace(rotation("trust"), authorities={"server": pair})
-        ask = run(authorities.has(cluster(K3S).nodes[0], trust, variant)).steps[0]
+        ask = run(authorities.has_ca_bundle(cluster(K3S).nodes[0], trust, variant)).steps[0]
         thread = threading.Thread(target=server.handle_request)
         thread.start()
         done = subprocess.run(["sh", "-c", ask.run.replace(f"{variant.data}/agent", str(tmp_path))], check=False)

@@ -18,7 +18,7 @@ from sloth.model.node import Node
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Step, Wait
 from sloth.node_setup.balancer import BALANCER_CONFIG
-from sloth.phases.inventory import mesh_notes, prepare_notes
+from sloth.phases.inventory import build_mesh_inventory_steps, build_prepare_inventory_steps
 from sloth.testing.contract import check_steps
 from tests.unit.distributions.kubeadm.clusters import kubernetes
 from tests.unit.distributions.kubeadm.run import run
@@ -202,7 +202,10 @@ def test_nothing_that_was_put_on_a_host_stays(plugin: Distribution) -> None:
     noted = set()
     for node in (*of.nodes, *cluster(plugin, 3, 2).nodes):  # containers install no packages
         host = replace(node, machine=replace(node.machine, existing=True))
-        for steps in (mesh_notes(host, of), prepare_notes(plugin, host, of, plugin.prepare(host, of))):
+        for steps in (
+            build_mesh_inventory_steps(host, of),
+            build_prepare_inventory_steps(plugin, host, of, plugin.prepare(host, of)),
+        ):
             noted |= set(steps[-1].run.split())
     written = {each.path for each in everything(plugin) if isinstance(each, Put)}
     assert [path for path in written if not noted & {path, *map(str, Path(path).parents)}] == []

@@ -82,7 +82,7 @@ def test_quorum_guard_also_refuses_the_restart_that_renews_the_tokens_on_a_serve
         return {name: run(script).value for name, script in order.scripts.items()}
 
     of = cluster(K3S, 3)
-    monkeypatch.setattr(phase_token_key, "server_of", lambda _: of.nodes[0])
+    monkeypatch.setattr(phase_token_key, "require_working_server", lambda _: of.nodes[0])
     monkeypatch.setattr(phase_token_key, "guard_restart", refuse)
     joined = {node.name: Facts(values={"kube.state": "joined"}) for node in of.nodes}
     with pytest.raises(Stopped, match="quorum"):
@@ -91,7 +91,7 @@ def test_quorum_guard_also_refuses_the_restart_that_renews_the_tokens_on_a_serve
 
 def test_pending_key_that_no_server_has_is_not_brought_back(tmp_path, monkeypatch):
     servers = Servers(K3S, tmp_path, monkeypatch)
-    replaced = phase_token_key.make_token_key()
+    replaced = phase_token_key.create_service_account_key()
     servers.cluster = replace(servers.cluster, record=replace(servers.cluster.record, service_account_key=replaced))
     servers.rotate()
     servers.assert_rotated()

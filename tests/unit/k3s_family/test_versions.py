@@ -106,12 +106,12 @@ def test_a_release_that_does_not_exist_is_named_as_such(
     path = tmp_path / "sloth.yaml"
     path.write_text(SPEC.format(name="k3s", version=asked))
     with pytest.raises(SlothError) as caught:
-        supply.fetch(load([path]), lambda event: None)
+        supply.fetch_artifacts(load([path]), lambda event: None)
     assert caught.value.code == code and hint in caught.value.hint and asked in caught.value.summary
 
 
 def names(loaded: Loaded, version: str, *, older: bool = False) -> set[str]:
-    return {need.name for need in supply._needs(loaded, version, older=older)}
+    return {need.name for need in supply._list_all_needs(loaded, version, older=older)}
 
 
 def test_images_for_older_clusters_are_had_where_one_comes_from_before_and_from_then_on(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from sloth.model.phase import Each, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Result, Wait
 from sloth.operations.certificates import phase_token_key
-from sloth.operations.certificates.authority import derive_public_key, make_token_key
+from sloth.operations.certificates.authority import create_service_account_key, derive_public_key
 from sloth.testing.contract import check_steps
 
 from .clusters import cluster
@@ -57,7 +57,7 @@ class Servers:
         self.plugin, self.root = plugin, root
         self.cluster = cluster(plugin, 3)
         self.names = [node.name for node in self.cluster.nodes]
-        self.datastore = make_token_key().reveal()
+        self.datastore = create_service_account_key().reveal()
         [self.old] = list_ids(self.datastore)
         self.pod_tokens = dict.fromkeys(self.names, self.old)
         self.loaded = {}
@@ -68,7 +68,7 @@ class Servers:
         for name in self.names:
             self.write(name, "server/cred/encryption-config.json", "{}")
             self.start(name)
-        monkeypatch.setattr(phase_token_key, "refuse_absent", lambda *_: None)
+        monkeypatch.setattr(phase_token_key, "require_healthy_control_plane", lambda *_: None)
         monkeypatch.setattr(phase_token_key, "guard_restart", self.guard)
         monkeypatch.setattr(phase_token_key.RotateTokenKey, "_renew_tokens", self.renew_tokens)
 

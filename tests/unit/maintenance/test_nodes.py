@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.clouds import public_address
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.contracts import secret_ref
 from sloth.errors import ConfigError, CredentialsError, StateError
 from sloth.model.cluster import Cluster
@@ -17,25 +17,25 @@ from sloth.model.facts import Facts
 from sloth.model.node import Machine, Node
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.record import Record
-from sloth.model.round_state import RoundState
+from sloth.model.round_state import MaintenanceState
 from sloth.model.secret import Secret
 from sloth.model.step import Put
 from sloth.node_setup.maintenance import steps
-from sloth.operations.backup.drill.copy_spec import copy_document
+from sloth.operations.backup.drill.copy_spec import build_drill_spec
 from sloth.operations.certificates.phase_rotate import RotateSshKey
 from sloth.operations.maintain import failed_start
-from sloth.phases.clean import clean_left
+from sloth.phases.clean import clean_removed_host
 from sloth.phases.machines import Machines
 from sloth.phases.maintenance import CheckMaintenance, InstallMaintenance
-from sloth.phases.plan import plan
-from sloth.phases.round_access import AdmitOwnNode
-from sloth.runtime.applied_spec import select_upgraded, with_applied_pins
-from sloth.runtime.logins import make_key
+from sloth.phases.plan import plan_node_changes
+from sloth.phases.round_access import AllowOwnNode
+from sloth.runtime.applied_spec import select_upgrade_settings, with_applied_pins
+from sloth.runtime.logins import generate_ssh_key
 from sloth.runtime.maintenance import with_environment
 from sloth.runtime.maintenance.installer import NodeInstaller
-from sloth.runtime.maintenance.workplace import enter_workplace
+from sloth.runtime.maintenance.workplace import enter_node_workspace
 from sloth.runtime.spec import state_of
-from sloth.runtime.sync.packing import pack
+from sloth.runtime.sync.packing import pack_replica
 from sloth.state.export_file import Export
 from sloth.state.ssh_keys import with_newer_ssh_keys
 from sloth.testing.script import rehearse
@@ -79,7 +79,7 @@ def environment(monkeypatch, tmp_path):
 
 
 def make_installer(document=None, rehearses=False):
-    return NodeInstaller(from_document(document or describe()), rehearses=rehearses)
+    return NodeInstaller(load_recorded_spec(document or describe()), rehearses=rehearses)
 
 
 def read_secrets(document=None):
@@ -87,8 +87,8 @@ def read_secrets(document=None):
 
 
 def make_cluster(facts=(), **fields):
-    spec = from_document(describe(**fields)).spec
-    planned = plan(spec, Record(cluster="shop"))
+    spec = load_recorded_spec(describe(**fields)).spec
+    planned = plan_node_changes(spec, Record(cluster="shop"))
     nodes = tuple(Node(lease=each, machine=Machine(name=each.name, id="1", address="")) for each in planned.leases)
     facts = {name: Facts(values=values) for name, values in dict(facts).items()}
     return Cluster(spec=spec, record=Record(cluster="shop", leases=planned.leases), plan=planned, nodes=nodes, facts=facts)
@@ -181,14 +181,18 @@ def test_secret_that_nobody_has_stops_up_but_no_plan_or_restore():
     with pytest.raises(CredentialsError, match="NOTIFY_URL"):
         run(CheckMaintenance(make_installer()), make_cluster())
     for restores in (False, True):
-        _, _, [warning] = run(InstallMaintenance(make_installer(rehearses=not restores), make_key, restores), make_cluster())
+        _, _, [warning] = run(
+            InstallMaintenance(make_installer(rehearses=not restores), generate_ssh_key, restores), make_cluster()
+        )
         assert "NOTIFY_URL" in warning
 
 
 def test_new_servers_get_from_a_node_what_a_colleague_lacks():
     del os.environ["NOTIFY_URL"]
     [name] = read_secrets()
-    _, sent, _ = run(InstallMaintenance(make_installer(), make_key), make_cluster({"c-1": {f"maintain.file.{name}": "0"}}))
+    _, sent, _ = run(
+        InstallMaintenance(make_installer(), generate_ssh_key), make_cluster({"c-1": {f"maintain.file.{name}": "0"}})
+    )
     secret = Put(path=f"{steps.SECRETS}/{name}", content=Secret("held"), mode=0o600)
     assert secret in sent["c-2"] and secret not in sent["w-1"]
 
@@ -208,7 +212,7 @@ def test_environment_keeps_the_inherited_url_on_its_nodes(tmp_path, monkeypatch)
     monkeypatch.setattr("sloth.phases.maintenance._read_secret", read_secret)
     cluster = make_cluster({"c-1": {f"maintain.file.{former}": "0"}})
     run(CheckMaintenance(installer), cluster)
-    sent = run(InstallMaintenance(installer, make_key), cluster)[1]["c-1"]
+    sent = run(InstallMaintenance(installer, generate_ssh_key), cluster)[1]["c-1"]
     [secret] = [step for step in sent if isinstance(step, Put) and step.path.startswith(steps.SECRETS)]
     assert json.loads(secret.content.reveal())["references"] == {'{"env": "TEST_NOTIFY_URL"}': f"value in {former}"}
 
@@ -235,13 +239,13 @@ def test_environment_gets_the_cloud_token_only_from_its_overlay(tmp_path, token)
 
     held = {f"maintain.file.{name}": "0" for name in install().read_secrets(Record(cluster="test"))}
     running = make_cluster(dict.fromkeys(("c-1", "c-2", "c-3"), held))
-    sent = run(InstallMaintenance(install(), make_key), running)[1]["c-1"]
+    sent = run(InstallMaintenance(install(), generate_ssh_key), running)[1]["c-1"]
     assert not [step for step in sent if steps.SECRETS + "/" in (getattr(step, "path", "") or step.title)]
 
 
 def test_spec_from_the_state_gives_an_environment_no_cloud_token(tmp_path):
     fields = {"options": {"location": "fsn1"}, "selfHeal": ["workers"], "maintenance": {"window": "@weekly"}}
-    recorded = from_document(load_environment(tmp_path, **fields).raw)
+    recorded = load_recorded_spec(load_environment(tmp_path, **fields).raw)
 
     def read_login(loaded, *overlays):
         installer = NodeInstaller(with_environment(loaded, overlays), rehearses=False)
@@ -261,7 +265,9 @@ def test_environment_keeps_the_inherited_bucket_keys_on_its_nodes(tmp_path, monk
     formers = list(read_secrets(describe(notify={}, **fields)))
     monkeypatch.setattr("sloth.phases.maintenance._read_secret", read_secret)
     cluster = make_cluster({"c-1": {f"maintain.file.{name}": "0" for name in formers}})
-    sent = run(InstallMaintenance(NodeInstaller(load_environment(tmp_path, **fields), rehearses=False), make_key), cluster)[1]
+    sent = run(
+        InstallMaintenance(NodeInstaller(load_environment(tmp_path, **fields), rehearses=False), generate_ssh_key), cluster
+    )[1]
     files = [json.loads(step.content.reveal()) for step in sent["c-1"] if isinstance(step, Put) and steps.SECRETS in step.path]
     assert len(formers) == 2
     assert [value for file in files for value in file["references"].values()] == [f"value in {name}" for name in formers]
@@ -271,13 +277,15 @@ def test_key_is_remembered_until_a_silent_node_has_lost_it():
     cluster = make_cluster({name: {"maintain.installed": "yes"} for name in ("c-1", "w-1")}, notify={})
     cluster = replace(cluster, record=replace(cluster.record, round_key=Secret("key")))
     for silent in ({"w-1": OSError()}, {}):
-        record, sent, _ = run(InstallMaintenance(make_installer(), make_key), cluster.with_silent(silent))
+        record, sent, _ = run(InstallMaintenance(make_installer(), generate_ssh_key), cluster.with_silent(silent))
         assert (bool(record.round_key), set(sent)) == (bool(silent), {"c-1", "w-1"} - set(silent))
 
 
 def test_only_the_control_plane_reaches_sshd():
     cluster = make_cluster()
-    [script] = [step.content for step in steps.ssh_steps(cluster.nodes[0], cluster) if step.title.endswith("/serve")]
+    [script] = [
+        step.content for step in steps.install_ssh_server_steps(cluster.nodes[0], cluster) if step.title.endswith("/serve")
+    ]
     script = script.partition("mkdir")[0] + "echo in"
     servers = [node.mesh_address for node in cluster.control_plane]
     for peer in ("", f"{servers[0]}0", *(node.mesh_address for node in cluster.nodes)):
@@ -289,10 +297,10 @@ def test_only_the_control_plane_reaches_sshd():
 )
 def test_turns_are_skipped_until_a_round_is_due(news, due, tmp_path, monkeypatch):
     file, cluster = tmp_path / "round.json", make_cluster()
-    file.write_bytes(RoundState(**news).as_json())
+    file.write_bytes(MaintenanceState(**news).as_json())
     os.utime(file, (1010, 1010))  # the end of the round that began at 1000
-    monkeypatch.setattr(steps, "ROUND_FILE", str(file))
-    script = steps.service_steps(cluster.nodes[0], cluster, "release", 11)[1].content.replace("exec ", "echo ")
+    monkeypatch.setattr(steps, "MAINTENANCE_STATE_FILE", str(file))
+    script = steps.install_service_steps(cluster.nodes[0], cluster, "release", 11)[1].content.replace("exec ", "echo ")
     for turn in (-100, *range(100, 800, 100)):
         started = subprocess.check_output(["/bin/sh", "-c", f"date() {{ echo {1000 + turn}; }}\n{script}"])
         assert bool(started) == (turn < 0 or turn >= due)
@@ -307,9 +315,9 @@ def test_node_works_from_its_copy_and_runs_no_command_of_the_spec(tmp_path):
     (tmp_path / "url").unlink()
     for version in ("v1.36.2", "v1.36.1"):  # as after a restore
         record = Record(cluster="shop", document=document, kubernetes_version=version)
-        (tmp_path / "state").write_bytes(b"head\n" + pack(Export(record=record)))
+        (tmp_path / "state").write_bytes(b"head\n" + pack_replica(Export(record=record)))
         (tmp_path / version).mkdir()
-        options, loaded = enter_workplace(tmp_path, tmp_path / "secrets", tmp_path / version)
+        options, loaded = enter_node_workspace(tmp_path, tmp_path / "secrets", tmp_path / version)
         assert state_of(options, "shop").load().kubernetes_version == version
         assert loaded.spec.notify.url.value.reveal() == URL
     with pytest.raises(CredentialsError, match="only the operator's computer"):
@@ -317,8 +325,8 @@ def test_node_works_from_its_copy_and_runs_no_command_of_the_spec(tmp_path):
 
 
 def test_copy_of_a_drill_has_no_rounds(tmp_path):
-    source = from_document(describe(maintenance={"window": "@weekly"}))
-    assert not from_document(copy_document("drill", source, 2048, tmp_path)).spec.has_rounds
+    source = load_recorded_spec(describe(maintenance={"window": "@weekly"}))
+    assert not load_recorded_spec(build_drill_spec("drill", source, 2048, tmp_path)).spec.has_rounds
 
 
 def with_machines(cluster, **fields):
@@ -344,7 +352,7 @@ def test_node_records_the_addresses_that_the_firewall_lacks(monkeypatch, address
 
     monkeypatch.setattr(public_address, "ask", ask)
     os.environ["SLOTH_NODE"] = "c-2"
-    record, _, said = run(AdmitOwnNode("hcloud"), with_machines(make_cluster(), address=address))
+    record, _, said = run(AllowOwnNode("hcloud"), with_machines(make_cluster(), address=address))
     public_address.forget()
     assert (record.node("c-2").ssh_sources.get("hcloud", ""), len(said)) == (sources, outside == "")
 
@@ -355,7 +363,7 @@ def test_nodes_get_only_the_services_and_secrets_that_the_spec_asks_for(has_roun
     pools = describe()["spec"]["pools"]
     pools[1] |= {"autoscale": {"min": 3, "max": 4}} if scales else {}
     fields = {"pools": pools, "notify": NOTIFY if has_rounds else {}, "backup": BACKUP | KEYS | {"schedule": "@daily"}}
-    _, sent, _ = run(InstallMaintenance(make_installer(describe(**fields)), make_key), make_cluster(**fields))
+    _, sent, _ = run(InstallMaintenance(make_installer(describe(**fields)), generate_ssh_key), make_cluster(**fields))
     titles = [step.title for step in sent.get("c-1", ())]
     assert ("start the timer of sloth maintain" in titles, "start the autoscaler's server" in titles) == (has_rounds, scales)
     if has_rounds != scales:
@@ -370,7 +378,7 @@ def test_newer_sloth_stays_on_a_node(monkeypatch, own, kept):
     monkeypatch.setattr("sloth.phases.maintenance.__version__", own)
     cluster = make_cluster({"c-1": {"maintain.installed": "yes"}})
     cluster = replace(cluster, record=cluster.record.with_nodes({"c-1": {"round_version": "0.10.0"}}))
-    record, sent, _ = run(InstallMaintenance(make_installer(), make_key), cluster)
+    record, sent, _ = run(InstallMaintenance(make_installer(), generate_ssh_key), cluster)
     assert (record.node("c-1").round_version, record.node("c-2").round_version) == (kept, own)
     assert any("start the timer" in step.title for step in sent["c-1"]) == (own == kept)
 
@@ -379,7 +387,7 @@ def test_rotation_replaces_the_rounds_key_on_own_hosts_for_good(monkeypatch):
     monkeypatch.setattr("sloth.operations.certificates.phase_rotate.check_logins", lambda *_: ())
     cluster = with_machines(make_cluster(), existing=True)
     old = replace(cluster.record, ssh_public_key="first", round_key=Secret("leaked"), round_public_key="leaked")
-    record, sent, _ = run(RotateSshKey(make_key, None), replace(cluster, record=old))
+    record, sent, _ = run(RotateSshKey(generate_ssh_key, None), replace(cluster, record=old))
     assert with_newer_ssh_keys(old, record).round_key == record.round_key != old.round_key
     for node in cluster.nodes:
         [admitted] = [step.content for step in sent[node.name] if step.title.endswith("/authorized_keys")]
@@ -389,7 +397,7 @@ def test_rotation_replaces_the_rounds_key_on_own_hosts_for_good(monkeypatch):
 def test_recreated_machine_has_no_host_key_for_rounds():
     cluster = make_cluster()
     cluster = replace(cluster, record=cluster.record.with_nodes({"w-1": {"round_host_key": "former"}}))
-    update = next(Machines._give_boot_keys(SimpleNamespace(make_key=make_key), cluster, ["w-1"]))
+    update = next(Machines._save_one_time_host_keys(SimpleNamespace(make_key=generate_ssh_key), cluster, ["w-1"]))
     assert not update.change(cluster.record).node("w-1").round_host_key
 
 
@@ -397,34 +405,34 @@ def test_uncleaned_control_plane_host_has_its_secrets_named():
     cluster = make_cluster(selfHeal=["workers"], maintenance=PRUNE, backup=BACKUP | KEYS)
     cluster = replace(cluster, record=replace(cluster.record, round_key=Secret("key")))
     for node in cluster.nodes:
-        *_, last = clean_left(None, None, node.lease, cluster)
+        *_, last = clean_removed_host(None, None, node.lease, cluster)
         assert ("cloud's token" in last.text) == ("--backup-key" in last.text) == node.is_control_plane
 
 
 def test_upgrade_records_no_edit_of_the_rounds():
     both = [describe(notify={}), describe(selfHeal=["services"], maintenance={"window": "@weekly"})]
     for applied, written in (both, both[::-1]):
-        assert select_upgraded(written, Record(cluster="shop", document=applied)) == applied
+        assert select_upgrade_settings(written, Record(cluster="shop", document=applied)) == applied
 
 
 def test_rounds_without_a_window_keep_pins():
-    assert with_applied_pins(Record(cluster="shop", pins="{}"), from_document(describe())).pins
+    assert with_applied_pins(Record(cluster="shop", pins="{}"), load_recorded_spec(describe())).pins
 
 
 def test_lasting_failure_to_start_is_told_once_and_so_is_its_end(tmp_path, monkeypatch):
-    sent, loaded, secrets = [], from_document(describe()), tmp_path / "secrets"
+    sent, loaded, secrets = [], load_recorded_spec(describe()), tmp_path / "secrets"
     monkeypatch.setattr(failed_start, "send_message", lambda spec, text: sent.append((spec.notify.url.value.reveal(), text)))
     secrets.mkdir()
     for name, content in read_secrets().items():
         (secrets / name).write_text(json.dumps(content))
     del os.environ["NOTIFY_URL"]
-    failed_start.note_start(tmp_path, loaded)
+    failed_start.record_successful_start(tmp_path, loaded)
     for count in (0, 1):
         for _ in range(2):
-            failed_start.note_failed_start(tmp_path, secrets, StateError("state/newer", "too new", hint="sloth up"))
+            failed_start.report_failed_start(tmp_path, secrets, StateError("state/newer", "too new", hint="sloth up"))
         assert len(sent) == count
         os.utime(tmp_path / "start-failed", (0, 0))
     for _ in range(2):
-        failed_start.note_start(tmp_path, loaded)
+        failed_start.record_successful_start(tmp_path, loaded)
     (url, failure), (_, end) = sent
     assert url == URL and "too new" in failure and "Well again" in end

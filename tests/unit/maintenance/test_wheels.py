@@ -12,7 +12,7 @@ import pytest
 from packaging.requirements import Requirement
 
 from sloth.artifacts.store import Store
-from sloth.artifacts.wheels import Pin, WheelFinder, fits_node, normalize_name, read_pip_settings
+from sloth.artifacts.wheels import Pin, WheelFinder, is_compatible_wheel, normalize_name, read_pip_settings
 from sloth.errors import ConfigError, MachinesError
 from sloth.runtime.maintenance import program
 
@@ -41,7 +41,7 @@ FILE = "A_b-1.0-cp312-cp312-manylinux_2_17_aarch64.whl"
     ],
 )
 def test_only_wheels_that_the_oldest_supported_node_can_load_fit(file, fits):
-    assert fits_node(file, PIN, "arm64", 12) == fits
+    assert is_compatible_wheel(file, PIN, "arm64", 12) == fits
 
 
 @pytest.fixture

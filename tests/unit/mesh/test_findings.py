@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from sloth.health.clients import check_clients, list_clients
-from sloth.health.links import links, list_links
-from sloth.health.mesh import mesh
+from sloth.health.links import check_links, list_links
+from sloth.health.mesh import check_mesh
 from sloth.mesh.clients import client_address
-from sloth.mesh.link_pairs import NO_COMMON_VERSION, NO_WAY, find_obstacle
+from sloth.mesh.link_pairs import NO_COMMON_VERSION, NO_ROUTE, explain_missing_route
 from sloth.mesh.links import Link, transit_pair
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
@@ -16,7 +16,7 @@ from sloth.model.link import LinkedNode
 from sloth.model.node import Machine, Node
 from sloth.model.plan import Plan
 from sloth.model.spec import ClientSpec, LinkSpec, MeshSpec
-from sloth.phases.health_probe import view_of
+from sloth.phases.health_probe import build_health_view
 from tests.lab.mesh_lab import Bare
 from tests.unit.mesh.test_links import EAST, LINK, export, key, record_of
 
@@ -34,7 +34,9 @@ def look(said, spec=EAST, addresses=ADDRESSES, **changes):
     machines = {name: Machine(name=name, id=name, address=addresses[name], existing=True) for name in said}
     nodes = tuple(Node(lease=lease, machine=machines[lease.name]) for lease in record.leases)
     facts = {name: Facts.parse(UP + text) for name, text in said.items() if text is not None}
-    return view_of(Cluster(spec=spec, record=record, plan=Plan(leases=record.leases), nodes=nodes, facts=facts), Bare(), 0)
+    return build_health_view(
+        Cluster(spec=spec, record=record, plan=Plan(leases=record.leases), nodes=nodes, facts=facts), Bare(), 0
+    )
 
 
 def linked(**verdicts):
@@ -58,7 +60,7 @@ WELL = linked(a="ok", b="ok")
     ("said", "code", "words"),
     [
         (WELL, "ok", "4 pairs with west connected; last handshake 9 s ago"),
-        (linked(a="ok", b="silent"), "link-pair-silent", f"between b and west/b: {NO_WAY}"),
+        (linked(a="ok", b="silent"), "link-pair-silent", f"between b and west/b: {NO_ROUTE}"),
         (linked(a="silent", b="ok"), "link-pair-silent", "between b and west/a"),
         (linked(a="ok"), "link-pair-silent", "b and west/b: the node does not have this peer yet"),
         (linked(a="ok", b="narrow"), "link-path-narrow", "between west and b"),
@@ -70,7 +72,7 @@ WELL = linked(a="ok", b="ok")
 )
 def test_a_link_is_healthy_only_if_all_nodes_were_asked_and_no_pair_fails(said, code, words):
     view = look({"a": WELL, "b": said})
-    (finding,) = links(view)
+    (finding,) = check_links(view)
     assert finding.code == code and words in finding.summary
     (row,) = list_links(view)
     assert row["connected"] + row["untested"] + len(row["failing"]) == 4
@@ -80,29 +82,29 @@ def test_a_link_is_healthy_only_if_all_nodes_were_asked_and_no_pair_fails(said, 
 def test_a_link_for_services_needs_no_pair_but_lists_it():
     link = LinkSpec(cluster="west", services_as="10.9.0.0/16", services=("shop/db",))
     view = look({"a": WELL, "b": linked(a="ok", b="silent")}, replace(EAST, mesh=MeshSpec(links=(link,))))
-    assert codes(links(view)) == ["ok"]
+    assert codes(check_links(view)) == ["ok"]
     assert [(pair["node"], pair["peer"]) for pair in list_links(view)[0]["failing"]] == [("b", "b")]
 
 
 def test_a_stopped_service_and_a_missing_service_are_reported():
     view = look({"a": f"{WELL}guests.missing.west.db.shop=yes", "b": f"{WELL}stamp.guests=x ok"})
-    assert codes(links(view)) == ["link-service-stopped", "ok", "link-service-missing"]
+    assert codes(check_links(view)) == ["link-service-stopped", "ok", "link-service-missing"]
 
 
 def test_a_node_that_shuts_out_limited_clients_is_reported():
-    assert codes(links(look({"a": f"{WELL}guests.bypassed=yes", "b": WELL}))) == ["client-shut-out", "ok"]
+    assert codes(check_links(look({"a": f"{WELL}guests.bypassed=yes", "b": WELL}))) == ["client-shut-out", "ok"]
 
 
 def test_a_node_that_keeps_a_removed_link_is_named():
-    (finding,) = links(look({"a": linked(), "b": WELL}, replace(EAST, mesh=MeshSpec())))
+    (finding,) = check_links(look({"a": linked(), "b": WELL}, replace(EAST, mesh=MeshSpec())))
     assert finding.summary == "west is not linked in the spec, but its nodes are still let in by b"
 
 
 @pytest.mark.parametrize(
     ("machine", "endpoint", "why"),
     [
-        ({"address": "192.168.1.10"}, "192.168.1.10:51820", NO_WAY),
-        ({"address": "10.0.0.5", "network": "vpc"}, "", NO_WAY),
+        ({"address": "192.168.1.10"}, "192.168.1.10:51820", NO_ROUTE),
+        ({"address": "10.0.0.5", "network": "vpc"}, "", NO_ROUTE),
         ({"address": "198.51.100.7"}, "[2001:db8::1]:51820", NO_COMMON_VERSION),
         ({"address": "198.51.100.7"}, "", ""),
         ({"address": "192.168.1.10"}, "home.example.org:51820", ""),
@@ -112,7 +114,7 @@ def test_a_node_that_keeps_a_removed_link_is_named():
 )
 def test_which_pairs_of_a_link_may_have_no_way(machine, endpoint, why):
     peer = LinkedNode(name="b", public_key="", pods="", endpoint=endpoint)
-    assert find_obstacle(Machine(name="a", id="a", **machine), LINK, peer) == why
+    assert explain_missing_route(Machine(name="a", id="a", **machine), LINK, peer) == why
 
 
 def test_existing_hosts_keep_their_links_open_whatever_their_address():
@@ -180,7 +182,7 @@ def has(address):
     ],
 )
 def test_stale_addresses_are_named_where_a_pair_suffers(b, c, relay, expected):
-    findings = list(mesh(look({"a": "", "b": has(b) + (relay and f"mesh.relay.c={relay}"), "c": has(c)})))
+    findings = list(check_mesh(look({"a": "", "b": has(b) + (relay and f"mesh.relay.c={relay}"), "c": has(c)})))
     assert codes(findings) == expected
     assert (f"`address: {b}`" in findings[0].hint) == (expected[0] == "mesh-address-stale")
 
@@ -191,4 +193,4 @@ def test_stale_addresses_are_named_where_a_pair_suffers(b, c, relay, expected):
 )
 def test_a_host_behind_a_forwarded_port_needs_keepalives_although_its_pings_pass(own, without, expected):
     said = {"a": "", "b": f"{has(own)}mesh.no_keepalive={without}"}
-    assert codes(mesh(look(said, addresses={**ADDRESSES, "b": "198.51.100.11"}))) == expected
+    assert codes(check_mesh(look(said, addresses={**ADDRESSES, "b": "198.51.100.11"}))) == expected

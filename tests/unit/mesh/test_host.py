@@ -5,7 +5,17 @@ import subprocess
 
 import pytest
 
-from sloth.mesh.host import FEW, all_peers, apply, changed_peers, parse_peers, read_key, read_peers, setup, stop
+from sloth.mesh.host import (
+    MAX_SEPARATE_PEER_FILES,
+    apply_peers,
+    parse_peers,
+    read_peer_digests,
+    read_public_key,
+    replace_all_peers,
+    setup_steps,
+    stop_mesh,
+    update_peer_files,
+)
 from sloth.mesh.layout import OWN
 from sloth.model.secret import Secret
 from sloth.model.step import Put
@@ -21,19 +31,19 @@ def titles(steps):
 
 
 def test_nothing_known_means_one_text():
-    steps = all_peers(lambda: {"b-1": "B\n", "a-1": "A\n"}, OWN)
+    steps = replace_all_peers(lambda: {"b-1": "B\n", "a-1": "A\n"}, OWN)
     assert titles(steps) == ["write /etc/wireguard/sloth/peers.incoming"]
     assert steps[0].content.reveal() == "#clear\n#put a-1\nA\n#put b-1\nB\n" and steps[0].mode == 0o600
 
 
 def test_a_few_changes_are_named():
-    steps = changed_peers({"a-1": "A\n", "b-1": "B\n"}, {"a-1": digest("A\n"), "c-1": "x"}, OWN)
+    steps = update_peer_files({"a-1": "A\n", "b-1": "B\n"}, {"a-1": digest("A\n"), "c-1": "x"}, OWN)
     assert titles(steps) == ["write /etc/wireguard/sloth/peers.d/b-1.conf", "remove peer c-1"]
     assert isinstance(steps[0], Put) and isinstance(steps[0].content, Secret) and steps[0].mode == 0o600
 
 
 def test_many_changes_are_one_text():
-    steps = changed_peers({f"n-{i}": f"{i}\n" for i in range(FEW + 1)}, {}, OWN)
+    steps = update_peer_files({f"n-{i}": f"{i}\n" for i in range(MAX_SEPARATE_PEER_FILES + 1)}, {}, OWN)
     assert titles(steps) == ["write /etc/wireguard/sloth/peers.incoming"]
 
 
@@ -47,12 +57,12 @@ def test_listing():
 
 def test_steps_keep_the_habits():
     steps = [
-        *setup("NAME=a-1\n", OWN),
-        *changed_peers({"a-1": "A\n"}, {}, OWN),
-        apply(OWN, "x"),
-        stop(OWN),
-        read_peers(OWN),
-        read_key("a-1", OWN),
+        *setup_steps("NAME=a-1\n", OWN),
+        *update_peer_files({"a-1": "A\n"}, {}, OWN),
+        apply_peers(OWN, "x"),
+        stop_mesh(OWN),
+        read_peer_digests(OWN),
+        read_public_key("a-1", OWN),
     ]
     assert check_steps(steps) == []
     assert sum(isinstance(step, Put) for step in steps) == 6
@@ -60,7 +70,7 @@ def test_steps_keep_the_habits():
 
 @pytest.mark.parametrize(
     "step",
-    [*setup("NAME=a-1\n", OWN), *changed_peers({}, {"a-1": "x"}, OWN), apply(OWN, "x"), stop(OWN)],
+    [*setup_steps("NAME=a-1\n", OWN), *update_peer_files({}, {"a-1": "x"}, OWN), apply_peers(OWN, "x"), stop_mesh(OWN)],
     ids=lambda step: step.title,
 )
 def test_every_shell_text_is_well_formed(step):

@@ -10,16 +10,16 @@ import yaml
 from sloth.config.load import load
 from sloth.errors import ConfigError, StateError
 from sloth.health.links import compare_records
-from sloth.mesh.link_names import DNS_OBJECTS, server_blocks
+from sloth.mesh.link_names import DNS_OBJECTS, render_server_blocks
 from sloth.mesh.links import Link, check_links
-from sloth.mesh.links_export import describe, outer_endpoint, parse
+from sloth.mesh.links_export import build_export, external_endpoint, parse_export
 from sloth.model.cluster import Cluster
 from sloth.model.node import Lease, Machine
 from sloth.model.phase import Say
 from sloth.model.plan import Plan
 from sloth.model.record import NodeRecord, Record
 from sloth.model.spec import ClientSpec, ClusterSpec, LinkSpec, MeshSpec, NetworkSpec
-from sloth.phases.links import ReadLinks, write_blocks
+from sloth.phases.links import ReadLinks, write_coredns_blocks
 from sloth.state import record_json
 from sloth.testing.kube import FakeKube
 
@@ -43,7 +43,7 @@ def record_of(spec, *names):
 
 
 def export(spec=WEST, *names):
-    return describe(spec, record_of(spec, *(names or ("a", "b"))), [Machine(name="a", id="1", address="198.51.100.1")])
+    return build_export(spec, record_of(spec, *(names or ("a", "b"))), [Machine(name="a", id="1", address="198.51.100.1")])
 
 
 LINK = Link(EAST.mesh.links[0], export())
@@ -51,7 +51,7 @@ LINK = Link(EAST.mesh.links[0], export())
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_export_is_read_back_whichever_shell_saved_it(encoding):
-    assert parse(json.dumps(export().as_dict()).encode(encoding), "west", "file") == export()
+    assert parse_export(json.dumps(export().as_dict()).encode(encoding), "west", "file") == export()
 
 
 @pytest.mark.parametrize(
@@ -66,7 +66,7 @@ def test_export_is_read_back_whichever_shell_saved_it(encoding):
     ],
 )
 def test_endpoint_from_outside(machine, endpoint):
-    assert outer_endpoint(Machine(name="a", id="1", **machine), 7, "east") == endpoint
+    assert external_endpoint(Machine(name="a", id="1", **machine), 7, "east") == endpoint
 
 
 @pytest.mark.parametrize(
@@ -95,13 +95,13 @@ def test_wrong_export_is_refused(field, value):
     given = export().as_dict()
     (given["nodes"][0] if "." in field else given)[field.removeprefix("nodes.")] = value
     with pytest.raises(ConfigError, match="cannot use the export of cluster west"):
-        parse(json.dumps(given).encode(), "west", "file")
+        parse_export(json.dumps(given).encode(), "west", "file")
 
 
 @pytest.mark.parametrize("data", [b"", b"[]", b"\xff\x00\x01", b"[" * 100_000], ids=["empty", "list", "binary", "deep"])
 def test_file_that_is_no_export_is_refused(data):
     with pytest.raises(ConfigError):
-        parse(data, "west", "file")
+        parse_export(data, "west", "file")
 
 
 def test_overlap_is_refused_with_a_range_that_works():
@@ -165,8 +165,8 @@ def test_unreadable_cluster_stays_linked_and_deleted_one_does_not():
 
 def test_record_names_links_only_if_it_has_some():
     linked = replace(record_of(EAST, "a"), links=(export().as_dict(),))
-    assert record_json.parse(record_json.dump(linked)) == linked
-    assert b"links" not in record_json.dump(record_of(EAST, "a"))
+    assert record_json.parse_record(record_json.dump_record(linked)) == linked
+    assert b"links" not in record_json.dump_record(record_of(EAST, "a"))
 
 
 USERS_OWN = {
@@ -179,8 +179,8 @@ USERS_OWN = {
 @pytest.mark.parametrize("how", DNS_OBJECTS)
 def test_names_come_change_and_go_beside_the_users_own(how):
     edit, own = DNS_OBJECTS[how].edit, USERS_OWN[how]
-    blocks = server_blocks(EAST, [LINK])
-    linked = edit(edit(own, server_blocks(EAST, [LINK, replace(LINK, spec=LinkSpec(cluster="north"))])), blocks)
+    blocks = render_server_blocks(EAST, [LINK])
+    linked = edit(edit(own, render_server_blocks(EAST, [LINK, replace(LINK, spec=LinkSpec(cluster="north"))])), blocks)
     assert linked == edit(own, blocks) == edit(linked, blocks)
     assert ".svc.west.test." in json.dumps(linked)
     assert edit(own, "") == own
@@ -202,9 +202,9 @@ def test_object_that_only_holds_the_names_is_created_and_deleted():
     from sloth.kube import Client
 
     with FakeKube() as server, Client(server.connection) as client:
-        writes = [write_blocks(DNS_OBJECTS["custom"], blocks, client, str) for blocks in ("", "a", "a", "b", "")]
+        writes = [write_coredns_blocks(DNS_OBJECTS["custom"], blocks, client, str) for blocks in ("", "a", "a", "b", "")]
         assert writes == [False, True, False, True, True]
-        assert not write_blocks(DNS_OBJECTS["corefile"], "a", client, str)
+        assert not write_coredns_blocks(DNS_OBJECTS["corefile"], "a", client, str)
         assert not client.list("configmaps", "kube-system")
 
 

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.mesh.private_ways import leave_private_ways
-from sloth.mesh.ways import own_ways
+from sloth.mesh.private_ways import leave_private_routes
+from sloth.mesh.ways import list_direct_endpoints
 from sloth.mesh.wireguard import peer_files
 from sloth.model.facts import Facts
 from sloth.phases.mesh import list_setup_steps
@@ -33,7 +33,7 @@ def host(number, private="", **machine):
     ],
 )
 def test_the_private_way_is_first_between_hosts_that_can_share_a_network(here, there, ways):
-    assert own_ways(there, seen_from=here, port=7) == ways
+    assert list_direct_endpoints(there, seen_from=here, port=7) == ways
 
 
 def test_a_private_way_of_another_ip_version_is_the_endpoint_also_with_relays():
@@ -62,5 +62,5 @@ def test_a_node_without_a_private_address_does_not_change_when_others_get_one():
 def test_a_pair_is_moved_only_off_a_way_that_left_the_spec(peer, leaves):
     here = host(1, "192.168.77.1")
     facts = Facts(values={"mesh.private_way.h-2": "192.168.77.2:51820"})
-    assert bool(leave_private_ways(here, view(here, peer), facts)) == leaves
-    assert leave_private_ways(here, view(here, peer), Facts()) is None
+    assert bool(leave_private_routes(here, view(here, peer), facts)) == leaves
+    assert leave_private_routes(here, view(here, peer), Facts()) is None

@@ -2,14 +2,14 @@
 
 import pytest
 
-from sloth.mesh.probe import End, Report, Seen, fault, parse
+from sloth.mesh.probe import PairEnd, Report, Seen, parse_check_report, unreachable_pair_error
 
 KEYS = {"a-1": "KA=", "b-1": "KB="}
 
 
 def end(name, seen, key="", reachable="198.51.100.1"):
     report = Report(public_key=key or KEYS[name], peers={}, whole=True)
-    return End(name=name, key=KEYS[name], reachable=reachable, report=report, seen=seen)
+    return PairEnd(name=name, key=KEYS[name], reachable=reachable, report=report, seen=seen)
 
 
 def silent(**more):
@@ -17,7 +17,7 @@ def silent(**more):
 
 
 def test_parse():
-    report = parse(
+    report = parse_check_report(
         "noise\nself KEY= 51820\npeer b-1 ok\npeer c-1 silent 0 never 0 592 198.51.100.9:51820\n"
         "peer d-1 small 1320 12 900 5000 none\nend"
     )
@@ -25,7 +25,7 @@ def test_parse():
     assert report.peers["b-1"].verdict == "ok"
     assert report.peers["c-1"] == Seen(verdict="silent", sent=592, endpoint="198.51.100.9:51820")
     assert report.peers["d-1"] == Seen(verdict="small", largest=1320, handshake="12", received=900, sent=5000)
-    assert not parse("self KEY= 51820\npeer b-1 ok").whole
+    assert not parse_check_report("self KEY= 51820\npeer b-1 ok").whole
 
 
 OK = Seen(verdict="ok")
@@ -83,7 +83,7 @@ SMALL = Seen(verdict="small", largest=1320, handshake="3", received=900, sent=90
     ],
 )
 def test_cause(one, other, cause, hint):
-    error = fault(one, other, port=51820)
+    error = unreachable_pair_error(one, other, port=51820)
     assert error.code == "mesh/pair-unreachable" and error.exit == 13
     assert error.where == "a-1 b-1" and "a-1 and b-1" in error.summary
     assert cause in error.summary
@@ -91,7 +91,7 @@ def test_cause(one, other, cause, hint):
 
 
 def test_evidence_of_both_ends():
-    detail = fault(end("a-1", silent()), end("b-1", silent(handshake="200")), port=1).detail
+    detail = unreachable_pair_error(end("a-1", silent()), end("b-1", silent(handshake="200")), port=1).detail
     assert "a-1 of b-1: no handshake yet; 592 bytes sent to 198.51.100.9:51820, 0 received" in detail
     assert "b-1 of a-1: last handshake 200 s ago" in detail
-    assert "b-1 of a-1: responds" in fault(end("a-1", SMALL), end("b-1", OK), port=1).detail
+    assert "b-1 of a-1: responds" in unreachable_pair_error(end("a-1", SMALL), end("b-1", OK), port=1).detail

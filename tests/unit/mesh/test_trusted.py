@@ -7,15 +7,15 @@ import yaml
 
 from sloth.config.load import load
 from sloth.errors import ConfigError
-from sloth.health.mesh import all_pairs, mesh
+from sloth.health.mesh import check_mesh, iter_pair_rows
 from sloth.mesh.trusted import SETTINGS
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Untouched
 from sloth.model.node import Machine, Node
 from sloth.model.plan import Plan
-from sloth.operations.mesh.table import status
-from sloth.phases.mesh import view_of
-from sloth.phases.mesh_trusted import find_trusted_changes, update_trusted
+from sloth.operations.mesh.table import format_status
+from sloth.phases.mesh import build_mesh_view
+from sloth.phases.mesh_trusted import find_trusted_changes, update_trusted_neighbours
 from tests.unit.mesh.test_findings import look
 from tests.unit.mesh.test_links import EAST, record_of
 
@@ -76,12 +76,12 @@ def build_cluster(trusted, facts):
 
 def find_changes(trusted, facts):
     cluster = build_cluster(trusted, facts)
-    return find_trusted_changes(cluster, view_of(cluster))
+    return find_trusted_changes(cluster, build_mesh_view(cluster))
 
 
 def test_the_plan_warns_of_unencrypted_traffic():
     cluster = build_cluster((LAN,), {})
-    said = next(update_trusted(cluster, view_of(cluster)))
+    said = next(update_trusted_neighbours(cluster, build_mesh_view(cluster)))
     assert said.warning and "unencrypted" in said.text
 
 
@@ -110,6 +110,6 @@ def test_a_node_that_is_no_target_updates_its_neighbours_but_does_not_begin_to_t
 def test_status_and_health_tell_the_way_of_pods(own, other, unit, words, codes):
     view = look({"a": "", "b": f"mesh.trusted=running\nmesh.lan.c={own}", "c": f"mesh.trusted={unit}\nmesh.lan.b={other}"})
     empty = dict.fromkeys(("relays", "not_asked", "links", "clients", "findings"), ())
-    text = status({"pairs": list(all_pairs(view)), **empty})
+    text = format_status({"pairs": list(iter_pair_rows(view)), **empty})
     assert " ".join(text.split()).endswith(f"NODE TRUSTED PEER PODS WHY b c {words}")
-    assert [finding.code for finding in mesh(view) if finding.code != "ok"] == codes
+    assert [finding.code for finding in check_mesh(view) if finding.code != "ok"] == codes

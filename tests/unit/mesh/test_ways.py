@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.mesh.ways import choose_relays, obstacle, own_ways, relay_ports
+from sloth.mesh.ways import choose_relays, explain_no_direct_route, list_direct_endpoints, relay_ports
 from sloth.mesh.wireguard import peer_files
 from sloth.model.facts import Facts
 from sloth.model.record import Record
-from sloth.state.record_json import dump, parse
+from sloth.state.record_json import dump_record, parse_record
 from tests.unit.mesh.test_wireguard import view
 from tests.unit.phases.driving import node
 
@@ -35,7 +35,10 @@ def test_relays_stay_and_one_that_left_is_replaced():
 def test_relay_with_both_ip_versions_comes_first():
     six, both = node("six-1", 7, address="2001:db8::7"), node("both-1", 8, endpoints=("[2001:db8::8]:51820",))
     assert choose_relays([*PUBLIC, six, both], None, ())[0] == "both-1"
-    assert obstacle(PUBLIC[0], six) == "they have no IP version in common" and obstacle(both, six) == ""
+    assert (
+        explain_no_direct_route(PUBLIC[0], six) == "they have no IP version in common"
+        and explain_no_direct_route(both, six) == ""
+    )
 
 
 def test_named_relays_are_pools_and_nodes():
@@ -57,8 +60,8 @@ def test_relayed_mtu_fits_the_narrowest_tunnel_to_a_relay():
 
 def test_private_address_comes_first_only_for_neighbours():
     host = node("home-2", 8, address="192.168.1.11", endpoints=("home.example.org:51821",))
-    assert own_ways(host, seen_from=HOME, port=1) == ["192.168.1.11:1", "home.example.org:51821"]
-    assert own_ways(host, seen_from=PUBLIC[0], port=1) == ["home.example.org:51821", "192.168.1.11:1"]
+    assert list_direct_endpoints(host, seen_from=HOME, port=1) == ["192.168.1.11:1", "home.example.org:51821"]
+    assert list_direct_endpoints(host, seen_from=PUBLIC[0], port=1) == ["home.example.org:51821", "192.168.1.11:1"]
 
 
 def test_relay_ports_are_distinct():
@@ -87,9 +90,9 @@ def test_digest_follows_every_input(change):
 
 def test_record_has_the_new_fields_only_if_they_are_used():
     plain = Record(cluster="c").with_node("a-1")
-    assert not any(word in dump(plain) for word in (b"mesh_relays", b"mesh_mtus", b"mesh_rotations"))
+    assert not any(word in dump_record(plain) for word in (b"mesh_relays", b"mesh_mtus", b"mesh_rotations"))
     full = replace(plain, mesh_relays=("a-1",), mesh_mtus={"a-1|b-1": 1216}).with_node("a-1", mesh_rotations=2)
-    assert parse(dump(full)) == full
+    assert parse_record(dump_record(full)) == full
 
 
 def test_every_existing_host_sends_keepalives_and_its_cluster_has_relays():
@@ -108,9 +111,9 @@ def test_host_that_may_be_behind_a_forwarded_port_is_not_the_first_relay():
     assert choose_relays([forwarded, server, public], None, (), facts) == ("w-1", "cp-1", "pi-1")
     neighbour = node("nuc-1", 4, existing=True, address=forwarded.machine.address)
     assert choose_relays([forwarded, neighbour, public], None, ("pi-1",))[0] == "w-1"
-    assert obstacle(forwarded, neighbour) == "both are behind one router"
+    assert explain_no_direct_route(forwarded, neighbour) == "both are behind one router"
 
 
 def test_hosts_with_the_same_private_address_are_no_neighbours():
     twin = node("shop-1", 8, address=HOME.machine.address, existing=True)
-    assert own_ways(twin, seen_from=HOME, port=1) == []
+    assert list_direct_endpoints(twin, seen_from=HOME, port=1) == []

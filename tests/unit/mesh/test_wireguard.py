@@ -7,8 +7,8 @@ from hypothesis import given
 from hypothesis import settings as deadlines
 from hypothesis import strategies as st
 
-from sloth.mesh.ways import endpoint
-from sloth.mesh.wireguard import Bundle, MeshView, files_digest, fitting_mtu, peer_files, preshared_key, settings
+from sloth.mesh.ways import find_peer_address
+from sloth.mesh.wireguard import MeshView, PeerBundle, choose_mtu, files_digest, peer_files, preshared_key, render_node_settings
 from sloth.model.secret import Secret, known_values
 from tests.unit.phases.driving import node
 
@@ -27,7 +27,7 @@ def test_a_peer_file():
         f"[Peer]\nPublicKey = KEY-a-2\nPresharedKey = {key}\n"
         "AllowedIPs = 10.90.0.2/32, 10.42.2.0/24\nEndpoint = 198.51.100.2:51820\n"
     )
-    assert settings(one, view(one, other)) == "NAME=a-1\nADDRESS=10.90.0.1\nPODS=10.42.1.0/24\nPORT=51820\nMTU=1420\n"
+    assert render_node_settings(one, view(one, other)) == "NAME=a-1\nADDRESS=10.90.0.1\nPODS=10.42.1.0/24\nPORT=51820\nMTU=1420\n"
 
 
 def test_preshared_keys_are_of_the_pair():
@@ -58,7 +58,7 @@ def lan(name, number, network="net-1", address="203.0.113.9"):
     ],
 )
 def test_endpoint(peer, seen_from, wanted):
-    assert endpoint(peer, seen_from=seen_from) == wanted
+    assert find_peer_address(peer, seen_from=seen_from) == wanted
 
 
 def test_only_the_side_behind_a_nat_keeps_it_open():
@@ -90,14 +90,14 @@ def test_a_node_without_a_key_is_nobodys_peer_yet():
 def test_digest_follows_the_listing_order_of_files():
     peers = {"work-10": "ten\n", "work-1": "one\n", "work-1-x": "x\n"}
     assert files_digest("own\n", peers) == files_digest("own\nx\none\nten\n", {})  # `-` < `.` < `0`
-    assert Bundle(lambda: peers).reveal() == "#clear\n#put work-1-x\nx\n#put work-1\none\n#put work-10\nten\n"
+    assert PeerBundle(lambda: peers).reveal() == "#clear\n#put work-1-x\nx\n#put work-1\none\n#put work-10\nten\n"
 
 
 def test_bulk_is_not_learnt_by_the_masker_but_is_not_shown_either():
-    text = Bundle(lambda: {"a-1": "PresharedKey = never-learnt-value\n"})
+    text = PeerBundle(lambda: {"a-1": "PresharedKey = never-learnt-value\n"})
     assert "never-learnt-value" in text.reveal()
     assert str(text) == "***"
-    assert text == Bundle(lambda: {"a-1": "PresharedKey = never-learnt-value\n"}) and text != "x" and len({text, text}) == 1
+    assert text == PeerBundle(lambda: {"a-1": "PresharedKey = never-learnt-value\n"}) and text != "x" and len({text, text}) == 1
     assert not any("never-learnt-value" in value for value in known_values())
 
 
@@ -106,7 +106,7 @@ def test_bulk_is_not_learnt_by_the_masker_but_is_not_shown_either():
     [(0, [], 1420), (0, [1500, 1450], 1370), (0, [9000], 1420), (0, [1000], 1280), (1400, [1300], 1400)],
 )
 def test_mtu(wanted, links, mtu):
-    assert fitting_mtu(wanted, links) == mtu
+    assert choose_mtu(wanted, links) == mtu
 
 
 @pytest.mark.parametrize(("address", "kept"), [("192.168.12.10", True), ("home.example.org", True), ("203.0.113.5", False)])

@@ -6,7 +6,7 @@ from importlib.resources import files
 
 import pytest
 
-from sloth.cli.kube.durations import seconds
+from sloth.cli.kube.durations import parse_seconds
 from sloth.micro import routes
 from sloth.model.durations import parse_duration
 
@@ -20,7 +20,7 @@ VALID = {"0s": 0, "30s": 30, "1.5s": 1.5, "250ms": 0.25, "2m5s": 125, "1h30m": 5
 
 @pytest.mark.parametrize(("text", "expected"), VALID.items())
 def test_duration_is_accepted_everywhere(text, expected):
-    assert parse_duration(text) == seconds(text) == expected
+    assert parse_duration(text) == parse_seconds(text) == expected
     assert not expected or routes.parse_duration(text, days=2) == expected
     assert PATTERNS and all(re.search(pattern, text) for pattern in PATTERNS)
 

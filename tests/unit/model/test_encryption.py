@@ -3,7 +3,16 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sloth.model.encryption import IDENTITY, Encryption, advance, founding, over, parse, to_identity, to_new_key
+from sloth.model.encryption import (
+    IDENTITY,
+    Encryption,
+    advance_rotation,
+    create_initial_encryption,
+    merge_after_restore,
+    parse,
+    start_key_rotation,
+    start_rotation_to_plaintext,
+)
 from sloth.model.secret import Secret
 
 COVERS = ("sloth/model/encryption.py",)
@@ -15,15 +24,15 @@ def stages(now):
     """All states up to the settled one."""
     found = [now]
     while not found[-1].settled:
-        found.append(advance(found[-1]))
+        found.append(advance_rotation(found[-1]))
     return found
 
 
 def begun(moves):
     """A state reached by whole rotations: to a new key (True), or to plain text (False)."""
-    now, seeds = founding(SEEDS[0]), iter(SEEDS[1:])
+    now, seeds = create_initial_encryption(SEEDS[0]), iter(SEEDS[1:])
     for to_key in moves:
-        now = stages(to_new_key(now, next(seeds)) if to_key else to_identity(now))[-1]
+        now = stages(start_key_rotation(now, next(seeds)) if to_key else start_rotation_to_plaintext(now))[-1]
     return now
 
 
@@ -34,7 +43,7 @@ STARTS = st.lists(st.booleans(), max_size=4).map(begun)
 def test_everything_can_be_read_by_every_server_at_every_moment(start, to_key, data):
     """Servers take a stage one after the other; between two stages some have the old one and some the new one."""
     written = {start.providers[0]}  # by whom something that is stored now was written
-    path = stages(to_new_key(start, SEEDS[-1]) if to_key else to_identity(start))
+    path = stages(start_key_rotation(start, SEEDS[-1]) if to_key else start_rotation_to_plaintext(start))
     servers = data.draw(st.integers(1, 5))
     configured = [start] * servers
     for stage in path:
@@ -49,7 +58,7 @@ def test_everything_can_be_read_by_every_server_at_every_moment(start, to_key, d
 
 @given(STARTS)
 def test_a_rotation_ends_with_one_new_key_and_no_old_one(start):
-    end = stages(to_new_key(start, SEEDS[-1]))[-1]
+    end = stages(start_key_rotation(start, SEEDS[-1]))[-1]
     assert end.settled
     assert end.on
     assert end.providers == (f"key{start.serial + 1}", IDENTITY)
@@ -58,21 +67,21 @@ def test_a_rotation_ends_with_one_new_key_and_no_old_one(start):
 
 @given(STARTS)
 def test_switching_off_ends_with_plain_text_and_no_key(start):
-    end = stages(to_identity(start))[-1]
+    end = stages(start_rotation_to_plaintext(start))[-1]
     assert (end.providers, dict(end.keys), end.on) == ((IDENTITY,), {}, False)
 
 
 @given(STARTS, st.integers(0, 4))
 def test_a_rotation_under_way_is_not_restarted(start, steps):
-    path = stages(to_new_key(start, SEEDS[-1]))
+    path = stages(start_key_rotation(start, SEEDS[-1]))
     half = path[min(steps, len(path) - 2)]
-    assert to_new_key(half, SEEDS[-2]) == half
-    assert to_identity(half) == half
+    assert start_key_rotation(half, SEEDS[-2]) == half
+    assert start_rotation_to_plaintext(half) == half
 
 
 @given(STARTS)
 def test_it_comes_back_from_the_record_as_it_was(start):
-    for stage in stages(to_new_key(start, SEEDS[-1])):
+    for stage in stages(start_key_rotation(start, SEEDS[-1])):
         again = parse(stage.dump())
         assert again == stage
         assert {name: key.reveal() for name, key in again.keys.items()} == {
@@ -83,14 +92,14 @@ def test_it_comes_back_from_the_record_as_it_was(start):
 def test_a_key_has_32_bytes_and_is_not_in_any_text():
     import base64
 
-    now = founding(SEEDS[0])
+    now = create_initial_encryption(SEEDS[0])
     assert base64.b64decode(now.keys["key1"].reveal()) == bytes.fromhex(SEEDS[0].reveal())
     assert now.keys["key1"].reveal() not in f"{now!r} {now.dump()}"
     assert parse(None) is None
 
 
 def test_a_cluster_with_data_begins_with_plain_text_first():
-    path = stages(to_new_key(Encryption(), SEEDS[0]))
+    path = stages(start_key_rotation(Encryption(), SEEDS[0]))
     assert [stage.providers for stage in path] == [
         (IDENTITY, "key1"), ("key1", IDENTITY), ("key1", IDENTITY), ("key1", IDENTITY),
     ]  # fmt: skip
@@ -98,7 +107,7 @@ def test_a_cluster_with_data_begins_with_plain_text_first():
 
 
 MOMENTS = st.tuples(STARTS, st.sampled_from(SEEDS), st.integers(0, 3)).map(
-    lambda drawn: [drawn[0], *stages(to_new_key(drawn[0], drawn[1]))][drawn[2]]
+    lambda drawn: [drawn[0], *stages(start_key_rotation(drawn[0], drawn[1]))][drawn[2]]
 )
 
 
@@ -111,7 +120,7 @@ def as_in_a_backup(now):
 def test_restored_data_is_read_with_its_own_keys_and_written_as_now(data, now):
     """Whether the keys are of an earlier time or of another cluster, whose key of the same name is another one."""
     data = as_in_a_backup(data)
-    wanted = over(data, now)
+    wanted = merge_after_restore(data, now)
     assert set(data.providers) <= set(wanted.providers)
     assert all(wanted.keys[name] == key for name, key in data.keys.items())
     writer = now.target or now.providers[0]
@@ -120,16 +129,16 @@ def test_restored_data_is_read_with_its_own_keys_and_written_as_now(data, now):
     assert end.providers[0] == wanted.providers[0] and set(end.keys) <= {wanted.providers[0]}
     if not wanted.settled:
         assert wanted.must_rewrite
-    assert over(data, wanted) == wanted  # a restore that was cut off begins again
+    assert merge_after_restore(data, wanted) == wanted  # a restore that was cut off begins again
 
 
 @given(now=STARTS)
 def test_data_of_the_same_keys_changes_nothing(now):
-    assert over(as_in_a_backup(now), now) == now
+    assert merge_after_restore(as_in_a_backup(now), now) == now
 
 
 def test_without_a_record_the_backup_says_how_secrets_are_kept():
-    data = founding(SEEDS[0])
-    assert over(data, None) == data
-    assert over(None, None) is None
-    assert over(None, data).must_rewrite  # plain text under a key that came later
+    data = create_initial_encryption(SEEDS[0])
+    assert merge_after_restore(data, None) == data
+    assert merge_after_restore(None, None) is None
+    assert merge_after_restore(None, data).must_rewrite  # plain text under a key that came later

@@ -14,31 +14,31 @@ from unittest.mock import MagicMock, patch
 
 import pytest
 
-from sloth.catalogue.comparison import _shown
-from sloth.catalogue.hooks import _report
-from sloth.catalogue.readiness import await_ready
-from sloth.catalogue.refusals import explain_refusal
+from sloth.catalogue.comparison import _redact_field_change
+from sloth.catalogue.hooks import _report_hook_problem
+from sloth.catalogue.readiness import await_objects_ready
+from sloth.catalogue.refusals import reword_api_rejection
 from sloth.contracts.secret_ref import resolve
-from sloth.engine.drive import drive
+from sloth.engine.drive import run_script
 from sloth.errors import KubernetesError, SlothError
 from sloth.fleet.plans.propose import _may_hold_secret
-from sloth.fleet.threads import run_detached
+from sloth.fleet.threads import run_in_daemon_thread
 from sloth.k3s_family import member
-from sloth.kube.faults import fault_of
+from sloth.kube.faults import build_error_from_status
 from sloth.kube.wire import loads
 from sloth.manifests.programs import run_program
-from sloth.manifests.rendered import kustomize
-from sloth.manifests.repository import _git
+from sloth.manifests.rendered import render_kustomization
+from sloth.manifests.repository import _run_git
 from sloth.model.event import Event
 from sloth.model.program_output import WITHHELD_OUTPUT
 from sloth.model.secret import MASK, Secret, mask
 from sloth.model.secret_guesses import MEMBER_WORDS, has_guessable_secret, is_guessable, note_member_words, work_for_member
 from sloth.model.step import Do, Result
 from sloth.names.zone import OctoDns
-from sloth.node_setup.custom.entries import _name_command
+from sloth.node_setup.custom.entries import _describe_command
 from sloth.phases.rolling.overview import split_sections
 from sloth.state.passphrase import passphrase
-from sloth.terminal.json_view import envelope
+from sloth.terminal.json_view import format_json_envelope
 from sloth.terminal.streams import JsonLines
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 
@@ -53,7 +53,7 @@ def fail_step(text):
     session = MagicMock()
     session.run.return_value = [Result(exit=1, err=text)]
     script = (step for step in [Do(title="start", unless="false", run="start")])
-    drive(script, session, node="work-1", phase="Hosts", emit=MagicMock(), journal=MagicMock())
+    run_script(script, session, node="work-1", phase="Hosts", emit=MagicMock(), journal=MagicMock())
 
 
 def fail_program(text):
@@ -62,7 +62,7 @@ def fail_program(text):
 
 def refuse_addon(text):
     item = {"kind": "Service", "metadata": {"name": "db"}}
-    raise explain_refusal("db", fault_of({"message": text}, 403, "apply"), item, confidential=False)
+    raise reword_api_rejection("db", build_error_from_status({"message": text}, 403, "apply"), item, confidential=False)
 
 
 def fail_download(text):
@@ -76,7 +76,7 @@ def fail_secret_command(text):
 def fail_wait(text):
     client = MagicMock()
     client.wait.side_effect = KubernetesError("kube/not-healthy", "db is not healthy", detail=text, hint="sloth health")
-    await_ready([MagicMock(kind="Deployment")], 1, client)
+    await_objects_ready([MagicMock(kind="Deployment")], 1, client)
 
 
 def fail_dns(text):
@@ -87,13 +87,13 @@ def fail_dns(text):
 def fail_git(text):
     failed = SimpleNamespace(returncode=1, stderr=text.encode())
     with patch("sloth.manifests.repository.run_while_writing", return_value=failed):
-        _git(SimpleNamespace(name="db", git="file:///db", ref="main"), "db", "fetch")
+        _run_git(SimpleNamespace(name="db", git="file:///db", ref="main"), "db", "fetch")
 
 
 def fail_kustomize(text):
     failed = SimpleNamespace(returncode=1, stderr=text.encode())
     with patch("shutil.which", return_value="kustomize"), patch("subprocess.run", return_value=failed):
-        kustomize("db")
+        render_kustomization("db")
 
 
 FAILURES = [fail_step, fail_program, refuse_addon, fail_download, fail_secret_command, fail_wait, fail_dns, fail_git]
@@ -121,7 +121,7 @@ def test_name_of_a_pod_confirms_no_guess_in_a_check_of_nodes():
         return mask(f"{pod['metadata']['name']} {OTHER}")
 
     with work_for_member():
-        assert asyncio.run(run_detached(check)) == f"{GUESS} {MASK}"
+        assert asyncio.run(run_in_daemon_thread(check)) == f"{GUESS} {MASK}"
 
 
 def test_command_keeps_names_that_it_read_before_the_secret_and_prints_no_output():
@@ -149,11 +149,11 @@ def test_passphrase_is_masked_only_for_the_owner_unless_a_program_gets_it_too(mo
 def test_member_gets_no_page_of_a_proxy_beside_a_guessable_token(monkeypatch):
     Secret(GUESS, quotable=False)
     page = b"no such login: admin-login"
-    assert fault_of({}, 401, "list", page).detail == page.decode()
+    assert build_error_from_status({}, 401, "list", page).detail == page.decode()
     with work_for_member():
-        assert fault_of({}, 401, "list", page).detail == "HTTP 401"
+        assert build_error_from_status({}, 401, "list", page).detail == "HTTP 401"
         monkeypatch.setattr("sloth.model.secret._guessable", {})
-        assert fault_of({}, 401, "list", page).detail == page.decode()
+        assert build_error_from_status({}, 401, "list", page).detail == page.decode()
 
 
 def test_name_that_a_node_has_listed_confirms_no_guess():
@@ -168,7 +168,9 @@ def test_guess_uncovers_no_rendered_value_and_is_stored_sealed():
     with work_for_member():
         Secret(GUESS)
         note_member_words([GUESS])
-        assert _shown(SimpleNamespace(path="data.season", before="", after=GUESS), (), (), hide_all=False)[2] == MASK
+        assert (
+            _redact_field_change(SimpleNamespace(path="data.season", before="", after=GUESS), (), (), hide_all=False)[2] == MASK
+        )
         assert _may_hold_secret(GUESS, [])
 
 
@@ -193,7 +195,7 @@ def test_plan_of_an_addon_confirms_no_guess_in_an_open_field(quotable):
         Secret(GUESS, quotable=quotable)
         for guess in (GUESS, "Europe/Berlin"):
             note_member_words([guess])
-            shown = _shown(SimpleNamespace(path="data.zone", before="UTC", after=guess), (), (), hide_all=False)
+            shown = _redact_field_change(SimpleNamespace(path="data.zone", before="UTC", after=guess), (), (), hide_all=False)
             assert shown[1:] == ((MASK, MASK) if quotable else ("UTC", guess))
 
 
@@ -201,8 +203,8 @@ def test_name_of_an_object_uncovers_no_secret_in_the_progress_of_a_run():
     with work_for_member():
         Secret(GUESS)
         loads(json.dumps({"name": f"list-of-{GUESS}"}).encode())
-        lines = [_name_command(SimpleNamespace(name="", run=f"enroll {GUESS}"))]
-        _report(lines.append, "db", {"kind": "Job", "metadata": {"name": "setup"}}, f"cannot use {GUESS}")
+        lines = [_describe_command(SimpleNamespace(name="", run=f"enroll {GUESS}"))]
+        _report_hook_problem(lines.append, "db", {"kind": "Job", "metadata": {"name": "setup"}}, f"cannot use {GUESS}")
     assert lines == [f"`enroll {MASK}`", f"db: still waiting for Job setup: {WITHHELD_OUTPUT}"]
 
 
@@ -215,7 +217,7 @@ def test_kustomize_gets_helm_though_its_output_is_withheld(monkeypatch, tmp_path
     monkeypatch.setattr("sloth.manifests.helm.find_helm", lambda _: "helm")
     with work_for_member():
         Secret(GUESS)
-        assert kustomize("db")[1] == b"built\n"
+        assert render_kustomization("db")[1] == b"built\n"
 
 
 @pytest.mark.parametrize("value", ["qzkwmd.xjvbrtplhg4nwcsy", "AKIAIOSFODNN7EXAMPLE"])
@@ -237,7 +239,7 @@ def test_run_prints_no_evidence_but_that_of_a_question(code):
     lines = StringIO()
     with work_for_member():
         Secret(GUESS)
-        printed = envelope("Error", error=SlothError(code, "it failed", detail="evidence", hint="sloth up"))
+        printed = format_json_envelope("Error", error=SlothError(code, "it failed", detail="evidence", hint="sloth up"))
         JsonLines(lines).take(Event(kind="note", title="it failed", detail="evidence"))
     assert ("evidence" in printed) == (code == "volumes/would-be-lost")
     assert "evidence" not in lines.getvalue()

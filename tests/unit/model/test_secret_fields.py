@@ -7,7 +7,7 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
-from sloth.model.redaction import find_secrets, hide_secrets, is_secret_name, learn_secrets
+from sloth.model.redaction import find_secrets, hide_secrets, is_secret_name, register_secrets_for_masking
 from sloth.model.secret import learn, mask
 
 COVERS = ("sloth/model/secret.py", "sloth/model/redaction")
@@ -42,7 +42,7 @@ def test_short_and_numeric_secrets_are_hidden():
 
 
 def test_ordinary_word_as_a_password_leaves_messages_readable():
-    learn_secrets({"password": "postgres", "token": "Postgres-17"})
+    register_secrets_for_masking({"password": "postgres", "token": "Postgres-17"})
     assert mask("postgres: Postgres-17") == "postgres: ***"
 
 

@@ -10,14 +10,14 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from sloth.engine.plan_data import write_plan
+from sloth.engine.plan_data import serialize_plan
 from sloth.errors import UsageError
 from sloth.fleet.actor import Actor
 from sloth.fleet.clients import ClientCache
 from sloth.fleet.helm import program
 from sloth.fleet.plans.commands import build_environment
-from sloth.fleet.plans.rehearsals import try_reconcile
-from sloth.fleet.plans.spec_fields import note_open_fields
+from sloth.fleet.plans.rehearsals import dry_run_reconcile
+from sloth.fleet.plans.spec_fields import register_member_fields
 from sloth.kube import Connection
 from sloth.model.options import Options
 from sloth.model.redaction import SecretValues, redact, redact_document
@@ -73,18 +73,18 @@ def test_secret_that_the_editor_withholds_is_no_word_of_a_member():
     labels = {"copy": "Tr0ub4dor9xq", "season": SHORT}
     addon = {"name": "db", "values": {"password": labels["copy"]}}
     with work_for_member():
-        note_open_fields({"spec": {"pools": [{"name": "work", "labels": labels}], "addons": [addon]}})
+        register_member_fields({"spec": {"pools": [{"name": "work", "labels": labels}], "addons": [addon]}})
         assert set(labels.values()).intersection(list_member_words()) == {SHORT}
 
 
 def test_plan_of_a_commit_has_no_secret_that_its_rehearsal_has_read(monkeypatch):
     def find_waiting(_):
         text = Secret(SHORT).reveal()
-        return preview.Waiting(lines=[text], risks=[text], digest="digest")
+        return preview.PendingApproval(lines=[text], risks=[text], digest="digest")
 
-    monkeypatch.setattr(preview, "find_waiting", find_waiting)
+    monkeypatch.setattr(preview, "find_pending_approval", find_waiting)
     with work_for_member():
-        part = asyncio.run(try_reconcile(MagicMock()))
+        part = asyncio.run(dry_run_reconcile(MagicMock()))
     assert part.lines == part.risks == [MASK]
 
 
@@ -127,11 +127,11 @@ def test_write_of_helm_confirms_no_guess(monkeypatch):
     monkeypatch.setattr(program, "Client", MagicMock())
     monkeypatch.setattr(program, "run_helm", MagicMock())
     with work_for_member():
-        asyncio.run(program.run_as_user(MagicMock(), [], write))
+        asyncio.run(program.run_helm_as_user(MagicMock(), [], write))
 
 
 def test_command_masks_the_steps_of_its_plan_because_the_server_does_not():
     Secret(SHORT)
     step = PlannedStep(phase="Hosts", node="work-1", title=f"set key to {SHORT}", predicted=False)
     plan = UpPlan(cluster="shop", kubernetes="1.34.0", steps=[step])
-    assert write_plan(plan)["steps"][0]["title"] == f"set key to {MASK}"
+    assert serialize_plan(plan)["steps"][0]["title"] == f"set key to {MASK}"

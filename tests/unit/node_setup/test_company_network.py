@@ -15,18 +15,18 @@ from sloth import registry
 from sloth.cluster.commands import UP
 from sloth.cluster.down_action import DOWN
 from sloth.config.load import load
-from sloth.config.show import effective
+from sloth.config.show import render_effective_spec
 from sloth.errors import ConfigError, CredentialsError
 from sloth.model.facts import Facts
 from sloth.model.options import Options
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret, mask
 from sloth.model.step import Do, Put
-from sloth.node_setup.outbound import apt_settings
+from sloth.node_setup.outbound import apt_proxy_and_ca_steps
 from sloth.phases.mesh import Mesh
-from sloth.phases.outbound import update_outbound
-from sloth.phases.stamp import digest
-from sloth.runtime.cloud_engine import _user_data
+from sloth.phases.outbound import update_proxy_and_cas
+from sloth.phases.stamp import digest_steps
+from sloth.runtime.cloud_engine import _build_user_data
 from sloth.runtime.context import run_context
 from sloth.testing.contract import check_steps, sample_cluster
 from sloth.testing.script import rehearse
@@ -100,9 +100,9 @@ def test_only_containerd_gets_proxy(distribution, prefix):
 @pytest.mark.parametrize("distribution", DISTRIBUTIONS)
 def test_passwords_are_only_in_private_files(distribution):
     sections = {"kubernetes": LOGINS, "network": NETWORK}
-    steps = [*prepare(distribution, **sections), *apt_settings(loaded(**sections).spec)]
+    steps = [*prepare(distribution, **sections), *apt_proxy_and_ca_steps(loaded(**sections).spec)]
     assert check_steps(steps) == []
-    shown = repr(steps) + repr(loaded(**sections)) + effective(loaded(**sections))
+    shown = repr(steps) + repr(loaded(**sections)) + render_effective_spec(loaded(**sections))
     assert "reboot)" not in shown and "s3cr" not in shown
     assert "s3cr" not in mask(f"{ENCODED} and s3cr/t@ $x")
 
@@ -127,7 +127,7 @@ def test_references_are_read_once_and_late(tmp_path):
 
 def test_missing_password_ends_up_before_any_phase(tmp_path, monkeypatch):
     monkeypatch.delenv("TEST_PASSWORD")
-    monkeypatch.setattr("sloth.runtime.context.deliver_versions", lambda *_: {})
+    monkeypatch.setattr("sloth.runtime.context.prepare_deliveries", lambda *_: {})
     options, spec = Options(state_dir=tmp_path), loaded(kubernetes=LOGINS)
     with run_context(options, spec, DOWN) as context:
         context.cluster()
@@ -153,7 +153,7 @@ def test_key_beside_certificate_stays_here(tmp_path):
 )
 def test_wrong_value_of_reference_is_refused(network, code):
     with pytest.raises(CredentialsError) as caught:
-        apt_settings(loaded(network=network).spec)
+        apt_proxy_and_ca_steps(loaded(network=network).spec)
     assert caught.value.code == code and "reboot" not in caught.value.summary
 
 
@@ -197,24 +197,24 @@ def test_invalid_spec_is_refused_without_password(sections):
     ],
 )
 def test_apt_exceptions(url, direct):
-    script = file(apt_settings(loaded(network=NETWORK).spec), "/apt-no-proxy")
+    script = file(apt_proxy_and_ca_steps(loaded(network=NETWORK).spec), "/apt-no-proxy")
     done = subprocess.run(["sh", "-c", script, "sh", url], capture_output=True, text=True, check=True)
     assert done.stdout == ("DIRECT\n" if direct else "")
 
 
 def orders(of, stamp=""):
     facts = {node.name: Facts(values={"stamp.outbound": stamp} if stamp else {}) for node in of.nodes}
-    return [rehearse(order.scripts["cp-1"]) for order in update_outbound(replace(of, facts=facts))]
+    return [rehearse(order.scripts["cp-1"]) for order in update_proxy_and_cas(replace(of, facts=facts))]
 
 
 def test_apt_gets_settings_before_mesh_tools():
     of = cluster(network=NETWORK)
-    assert ENCODED in file(rehearse(next(Mesh().set_up(of)).scripts["work-1"]), "/99sloth-proxy")
+    assert ENCODED in file(rehearse(next(Mesh().set_up_nodes(of)).scripts["work-1"]), "/99sloth-proxy")
 
 
 def test_current_nodes_get_no_steps():
     of = cluster(network=NETWORK)
-    assert orders(of, f"{digest(apt_settings(of.spec))} ok") == [] == orders(cluster())
+    assert orders(of, f"{digest_steps(apt_proxy_and_ca_steps(of.spec))} ok") == [] == orders(cluster())
 
 
 @pytest.mark.parametrize("stamp", ["0123 ok", "unfinished ok"])
@@ -222,14 +222,18 @@ def test_removed_fields_leave_nodes(stamp):
     (steps,) = orders(cluster(), stamp)
     removed = " ".join(step.run for step in steps if isinstance(step, Do))
     written = [step for step in prepare("kubeadm", network=NETWORK) if step not in prepare("kubeadm")]
-    paths = [step.path for step in [*written, *apt_settings(loaded(network=NETWORK).spec)] if not step.path.endswith(".service")]
+    paths = [
+        step.path
+        for step in [*written, *apt_proxy_and_ca_steps(loaded(network=NETWORK).spec)]
+        if not step.path.endswith(".service")
+    ]
     assert paths and [path for path in paths if path not in removed] == []
 
 
 def test_cloud_init_installs_nothing_behind_proxy():
     request = MachineRequest(cluster="demo", name="a-1", pool="a", role="worker", ssh_public_key="ssh-ed25519 AAAA")
     plain, proxied = (
-        _user_data(registry.provider("hcloud"), of.spec, request).reveal() for of in (loaded(), loaded(network=NETWORK))
+        _build_user_data(registry.provider("hcloud"), of.spec, request).reveal() for of in (loaded(), loaded(network=NETWORK))
     )
     assert '"wireguard-tools"' in plain and '"wireguard-tools"' not in proxied and "s3cr" not in proxied
 

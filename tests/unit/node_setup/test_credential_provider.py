@@ -7,10 +7,10 @@ import yaml
 
 from sloth import registry
 from sloth.artifacts.layout import Variant
-from sloth.clouds.node_roles import roles_of
+from sloth.clouds.node_roles import roles_by_pool
 from sloth.model.step import Put
 from sloth.node_setup.credential_provider import credential_provider_needs
-from sloth.runtime.artifacts import _own_needs
+from sloth.runtime.artifacts import _list_version_needs
 from tests.unit.autoscaler.test_spec import problems, spec_of
 from tests.unit.clouds.test_company_account import POLICY, eks, keyless, nodes
 from tests.unit.distributions.kubeadm.clusters import cluster as kubeadm_cluster
@@ -69,14 +69,14 @@ def test_no_other_node_changes(distribution):
 def test_only_a_spec_that_asks_gets_the_program_and_the_right():
     cloud, plain = registry.provider("aws"), spec_of(nodes())
     version = registry.distribution("kubeadm").versions()[0]
-    assert set(_own_needs(WITH_ECR, version)) - set(_own_needs(plain, version)) == {NEED}
-    assert roles_of(cloud, plain, {}) == {"work": [POLICY]}
-    assert roles_of(cloud, WITH_ECR, {}) == {"control": [PULL], "work": [POLICY, PULL]}
+    assert set(_list_version_needs(WITH_ECR, version)) - set(_list_version_needs(plain, version)) == {NEED}
+    assert roles_by_pool(cloud, plain, {}) == {"work": [POLICY]}
+    assert roles_by_pool(cloud, WITH_ECR, {}) == {"control": [PULL], "work": [POLICY, PULL]}
 
 
 def test_the_policy_is_that_of_the_partition():
     spec = spec_of(nodes({"ecr": True, "location": "us-gov-west-1a"}))
-    assert roles_of(registry.provider("aws"), spec, {})["control"] == [PULL.replace("arn:aws:", "arn:aws-us-gov:")]
+    assert roles_by_pool(registry.provider("aws"), spec, {})["control"] == [PULL.replace("arn:aws:", "arn:aws-us-gov:")]
 
 
 REFUSED = {

@@ -14,7 +14,7 @@ from sloth.model.spec import KubernetesSpec
 from sloth.model.step import Put
 from sloth.node_setup.audit_log import AUDIT_FOLDER, AUDIT_LOG, AUDIT_POLICY
 from sloth.node_setup.hardening import ADMISSION
-from sloth.operations.certificates.authority import make_authority
+from sloth.operations.certificates.authority import create_ca
 from sloth.testing.contract import check_steps, sample_cluster
 from sloth.testing.script import rehearse
 
@@ -130,8 +130,8 @@ def test_kubelet_flags_repeat_the_users_settings():
 
 @pytest.mark.needs("openssl")
 def test_certificate_is_for_serving_under_the_leased_name_only(tmp_path):
-    authority, key = make_authority("new")
-    (tmp_path / "ca.crt").write_text(authority + make_authority("old")[0])  # as during a rotation
+    authority, key = create_ca("new")
+    (tmp_path / "ca.crt").write_text(authority + create_ca("old")[0])  # as during a rotation
     (tmp_path / "ca.key").write_text(key.reveal())
 
     def sh(text):

@@ -13,8 +13,8 @@ from sloth.files.yaml_text import yaml_text
 from sloth.model.spec import ClusterSpec, KubernetesSpec
 from sloth.model.step import Do, Put
 from sloth.node_setup.admin import Admin
-from sloth.node_setup.balancer import Front, balancer_config
-from sloth.node_setup.registries import registries_steps, registries_text
+from sloth.node_setup.balancer import Front, render_balancer_config
+from sloth.node_setup.registries import registries_steps, render_registries_yaml
 from sloth.node_setup.text import HOSTING, merged
 from sloth.node_setup.unit import Unit
 from tests.unit.distributions.kubeadm.clusters import cluster
@@ -34,7 +34,7 @@ def test_layers_are_merged_key_by_key() -> None:
 
 
 def test_each_front_has_backends_of_its_own() -> None:
-    text = balancer_config(cluster(2, 1), [Front(name="api", listen=6446), Front(name="join", listen=9346, port=9345)])
+    text = render_balancer_config(cluster(2, 1), [Front(name="api", listen=6446), Front(name="join", listen=9346, port=9345)])
     assert text.count("bind 127.0.0.1:") == 2 and "bind *" not in text and "0.0.0.0" not in text
     for name in ("control-plane", "listening", "control-plane-join", "listening-join"):
         assert text.count(f"backend {name}\n") >= 1
@@ -69,7 +69,7 @@ def test_registries_as_containerd_wants_them() -> None:
         "https://b.example.com",
     ]
     assert files["/etc/containerd/certs.d/quay.io/hosts.toml"]["server"] == "https://quay.io"
-    assert registries_text(spec()) == "mirrors: {}\n"
+    assert render_registries_yaml(spec()) == "mirrors: {}\n"
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_an_address_with_a_path_is_the_root_of_the_registrys_api(url: str, own: 
     ((address, host),) = tomllib.loads(text)["host"].items()
     assert host.get("override_path", False) is own
     assert address == url.rstrip("/"), "a slash at the end would become part of every path that is asked for"
-    assert f"- {address}\n" in registries_text(spec(docker_io=(url,)))
+    assert f"- {address}\n" in render_registries_yaml(spec(docker_io=(url,)))
 
 
 def test_mirrors_that_the_spec_dropped_go_and_others_files_stay(tmp_path: Path) -> None:

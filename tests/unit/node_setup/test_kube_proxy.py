@@ -23,7 +23,7 @@ from sloth.node_setup.nodes import taints
 from sloth.operations.health.phase_drift import KubernetesDrift
 from sloth.phases.leases import Leases
 from sloth.phases.node_services import KubeProxy
-from sloth.phases.settle import wanted
+from sloth.phases.settle import build_fingerprint_step
 from sloth.testing import rehearse
 from tests.unit.k3s_family.clusters import BOTH, K3S, NAMES, cluster, files
 
@@ -87,7 +87,7 @@ def test_a_schedulable_pool_loses_only_the_control_planes_taint():
     node = replace(before.nodes[0], taints=("own:NoSchedule",))
     assert len(taints(node, before)) == 2
     assert taints(node, after) == [{"key": "own", "effect": "NoSchedule"}]
-    assert wanted(before) != wanted(after)
+    assert build_fingerprint_step(before) != build_fingerprint_step(after)
 
 
 @pytest.mark.parametrize("plugin", BOTH, ids=NAMES)

@@ -81,7 +81,7 @@ def test_kube_proxy_loses_its_canary_only_with_its_rules(tmp_path, rules, is_wok
 @pytest.mark.parametrize("chain", ["KUBE-ROUTER-FORWARD", "cali-FORWARD"])
 @pytest.mark.parametrize("early", [[], ["-s 10.91.0.0/24 -j ACCEPT", "-d 10.91.0.0/24 -j ACCEPT"]])
 def test_clients_of_the_mesh_never_pass_a_network_policy_either(tmp_path, chain, early):
-    [functions] = re.findall(r"(?ms)^plan_forwarding\(\).*^forward_clients\(\) \{.*?^\}", guests.install({})[0].content)
+    [functions] = re.findall(r"(?ms)^plan_forwarding\(\).*^forward_clients\(\) \{.*?^\}", guests.install_steps({})[0].content)
     script = f"{TOOLS}lines() {{ echo 10.91.0.0/24; }}\n{functions}\nforward_clients"
     rules = ["-j DOCKER-USER", *early, f"-j {chain}", "-j REJECT"]
     listing = "\n".join(["-P FORWARD DROP", *(f"-A FORWARD {rule}" for rule in rules)])

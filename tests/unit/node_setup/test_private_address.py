@@ -9,13 +9,13 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import StepError
-from sloth.health.mesh import mesh
+from sloth.health.mesh import check_mesh
 from sloth.health.view import View
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say
 from sloth.model.step import Put, Result
 from sloth.node_setup.private_address import SCRIPT, ensure_private_address
-from sloth.phases.connect import _make
+from sloth.phases.connect import _generate_host_keys
 from sloth.phases.mesh import Mesh
 from sloth.phases.private_address import repair_private_addresses
 from sloth.testing.script import rehearse
@@ -129,7 +129,7 @@ def test_a_new_machine_is_repaired_first_and_a_failure_names_the_address():
     cluster = make_cluster()
     assert isinstance(list_repairs()[0], Put)
     with pytest.raises(StepError, match=f"no interface has its private address, {ADDRESS}") as caught:
-        rehearse(_make(cluster.nodes[0], cluster), {QUESTION: "missing\neth0 UP"})
+        rehearse(_generate_host_keys(cluster.nodes[0], cluster), {QUESTION: "missing\neth0 UP"})
     assert (caught.value.code, caught.value.detail) == ("node/private-address", "eth0 UP")
 
 
@@ -154,4 +154,4 @@ def test_health_names_the_address():
     cluster = make_cluster("192.0.2.7")
     known = {"leases": cluster.plan.leases, "nodes": cluster.nodes, "facts": cluster.facts, "spec": cluster.spec}
     view = View(running=frozenset(node.name for node in cluster.nodes), version="", now=0, **known)
-    assert [each.hint for each in mesh(view) if ADDRESS in each.summary] == ["sloth up"]
+    assert [each.hint for each in check_mesh(view) if ADDRESS in each.summary] == ["sloth up"]

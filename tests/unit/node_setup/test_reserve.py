@@ -8,7 +8,7 @@ import yaml
 
 from sloth import registry
 from sloth.health import hosts
-from sloth.health.risks import SHUTDOWN_PROBE, check_shutdown
+from sloth.health.risks import SHUTDOWN_PROBE, check_graceful_shutdown
 from sloth.kube.workloads.verdict import read_state
 from sloth.model.cloud import Catalogue, Size
 from sloth.model.facts import Facts
@@ -16,11 +16,11 @@ from sloth.model.node import Profile
 from sloth.model.secret import Secret
 from sloth.model.step import Put
 from sloth.node_setup.nodes import kubelet_file, kubelet_settings
-from sloth.node_setup.reserve import LOGIND_FILE, SHUTDOWN, advise_reserve
-from sloth.operations.autoscaler.template import template
-from sloth.phases.disk_space import disk_question
-from sloth.phases.health_probe import view_of
-from sloth.phases.inventory import prepare_notes
+from sloth.node_setup.reserve import LOGIND_FILE, SHUTDOWN, advise_memory_reserve
+from sloth.operations.autoscaler.template import build_node_template
+from sloth.phases.disk_space import build_disk_space_query
+from sloth.phases.health_probe import build_health_view
+from sloth.phases.inventory import build_prepare_inventory_steps
 from sloth.phases.leases import Leases
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, kubernetes
 from tests.unit.phases.driving import Driver
@@ -137,7 +137,7 @@ def test_containers_get_no_disk_limits():
 def test_node_reports_its_disks_and_the_thresholds_in_its_kubelets_file(tmp_path):
     made = make(kubelet={"evictionSoft": {"nodefs.available": "2000000"}, "evictionSoftGracePeriod": {"nodefs.available": "1m"}})
     (tmp_path / "10-sloth.conf").write_text(kubelet_file(kubelet_settings(made.node("work-1"), made, {})))
-    script = disk_question(made) + hosts.PROBE.replace("/etc/sloth/kubelet.d", str(tmp_path))
+    script = build_disk_space_query(made) + hosts.PROBE.replace("/etc/sloth/kubelet.d", str(tmp_path))
     facts = Facts.parse(subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout)
     assert (facts.below("evictionHard."), facts.below("evictionSoft.")) == (DISKS, {"nodefs.available": "2000000"})
     for role in ("nodefs", "imagefs"):
@@ -147,9 +147,9 @@ def test_node_reports_its_disks_and_the_thresholds_in_its_kubelets_file(tmp_path
 
 def test_advice_gives_an_older_cluster_the_same_and_then_ends():
     old = make(new=False)
-    followed = make(new=False, kubelet=yaml.safe_load(advise_reserve(old.spec, old.record).partition("config: ")[2]))
+    followed = make(new=False, kubelet=yaml.safe_load(advise_memory_reserve(old.spec, old.record).partition("config: ")[2]))
     assert read_file(followed, "work-1") == read_file(make(), "work-1")
-    assert [advise_reserve(each.spec, each.record) for each in (followed, make())] == ["", ""]
+    assert [advise_memory_reserve(each.spec, each.record) for each in (followed, make())] == ["", ""]
 
 
 @pytest.mark.parametrize("new", [True, False])
@@ -158,7 +158,7 @@ def test_api_servers_request_and_the_note_of_loginds_file_come_with_the_reserve(
     node = replace(made.nodes[0], machine=replace(made.nodes[0].machine, existing=True))
     steps = KUBEADM.prepare(node, made)
     assert any('"requests"' in str(step.content) for step in steps if isinstance(step, Put)) == new
-    assert (LOGIND_FILE in prepare_notes(KUBEADM, node, made, steps)[-1].run) == new
+    assert (LOGIND_FILE in build_prepare_inventory_steps(KUBEADM, node, made, steps)[-1].run) == new
 
 
 def test_autoscaler_subtracts_the_reserve():
@@ -166,7 +166,7 @@ def test_autoscaler_subtracts_the_reserve():
     pool = replace(spec.pool("work"), provider="hcloud", options={"size": "cx23", "location": "fsn1"})
     catalogue = Catalogue(locations=frozenset(), images={}, sizes={"cx23": Size(name="cx23", cpus=2, memory=4096)})
     for reserves, left in ((False, {"2000m", "3668Mi"}), (True, {"1900m", "3284Mi"})):
-        amounts = template(spec, pool, catalogue, reserves=reserves)["status"]["allocatable"]
+        amounts = build_node_template(spec, pool, catalogue, reserves=reserves)["status"]["allocatable"]
         assert left <= {each["value"]["string"] for each in amounts}
 
 
@@ -200,4 +200,4 @@ def test_kubelet_without_a_lock_at_logind_is_one_risk(tmp_path, period, answer, 
     script = SHUTDOWN_PROBE.replace("/etc/sloth/kubelet.d", str(tmp_path)).replace("/var/lib", str(tmp_path))
     said = subprocess.check_output(["sh", "-c", script], env={"PATH": f"{tmp_path}:/usr/bin:/bin"}, text=True)
     made = replace(make(), facts=dict.fromkeys(("control-1", "work-1"), Facts.parse(said)))
-    assert len(list(check_shutdown(view_of(made, KUBEADM, 0)))) == risks
+    assert len(list(check_graceful_shutdown(build_health_view(made, KUBEADM, 0)))) == risks

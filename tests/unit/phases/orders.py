@@ -8,7 +8,7 @@ from typing import Any
 from sloth.model.cluster import Cluster
 from sloth.model.facts import Facts
 from sloth.model.node import Lease, Login, Machine, Node
-from sloth.model.phase import Api, DeleteMachines, Each, ListOriginals, Say, Together, UpdateRecord, UseLogins
+from sloth.model.phase import Api, DeleteMachines, Each, ListCreatedResources, Say, Together, UpdateRecord, UseLogins
 from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.secret import Secret
@@ -104,7 +104,7 @@ class Player:
             return True
         if isinstance(order, Each):
             return {node: self._one(script, order.gather) for node, script in order.scripts.items()}
-        if isinstance(order, (Say, UseLogins, DeleteMachines, ListOriginals)) and type(order) not in self.answers:
+        if isinstance(order, (Say, UseLogins, DeleteMachines, ListCreatedResources)) and type(order) not in self.answers:
             return None
         return self._value(self.answers[type(order)], order)
 

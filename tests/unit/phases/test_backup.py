@@ -7,21 +7,28 @@ from unittest.mock import Mock
 import pytest
 
 from sloth.backup.manifest import Manifest
-from sloth.backup.record import Keys, Restoring, keys_of, unfinished_restore, with_keys, with_restoring
-from sloth.backup.scripts import PROGRAM, RESTORE, SIGNING_KEY, Sending
+from sloth.backup.record import (
+    Keys,
+    UnfinishedRestore,
+    get_current_keys,
+    get_unfinished_restore,
+    with_keys,
+    with_unfinished_restore,
+)
+from sloth.backup.scripts import PROGRAM, RESTORE, SIGNING_KEY, UploadSettings
 from sloth.contracts.saves import require_backups
 from sloth.errors import KubernetesError, StepError, UsageError
 from sloth.etcd.access import EtcdAccess
-from sloth.model.encryption import founding, parse
+from sloth.model.encryption import create_initial_encryption, parse
 from sloth.model.phase import Each, UpdateRecord
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.spec import BackupSpec, BackupVolumesSpec
 from sloth.model.step import Ask, Do, Put, Result, Upload
-from sloth.operations.autoscaler.flow import grow
+from sloth.operations.autoscaler.flow import grow_phases
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
-from sloth.operations.backup.phase_restore import NOTE, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
-from sloth.operations.backup.phase_schedule import ReadTimers, read_timer
+from sloth.operations.backup.phase_restore import RESTORED_MARKER, BeginRestore, FinishRestore, RejoinWorkers, RestoreData
+from sloth.operations.backup.phase_schedule import ReadTimers, parse_timer_state
 from sloth.operations.backup.phase_verify import DecryptedBackup, Verify
 from sloth.phases.backup_schedule import BackupKeys, BackupSchedule
 from tests.unit.phases.driving import Driver, cluster, node
@@ -57,8 +64,8 @@ MANIFEST = Manifest(
     sealed_for="s",
 )
 OPENED = DecryptedBackup(MANIFEST, "/tmp/opened", "o" * 64)
-RESTORING = Restoring(name=MANIFEST.name, begun=100, node="cp-1")
-SURVIVOR = Restoring(name="cp-1", begun=100, node="cp-1", survivor=True)
+RESTORING = UnfinishedRestore(name=MANIFEST.name, begun=100, node="cp-1")
+SURVIVOR = UnfinishedRestore(name="cp-1", begun=100, node="cp-1", survivor=True)
 
 
 class Toy:
@@ -107,7 +114,7 @@ def test_keys_are_made_once_and_saved_first():
     start = three(record=Record(cluster="c"))
     driver = Driver(start.record)
     end = driver.follow(BackupKeys(lambda _name: KEYS).run(start))
-    assert keys_of(end.record) == KEYS
+    assert get_current_keys(end.record) == KEYS
     again = Driver(end.record)
     again.follow(BackupKeys(lambda _name: pytest.fail("made twice")).run(replace(start, record=end.record)))
     assert again.orders == []
@@ -186,7 +193,7 @@ def test_any_difference_is_not(said):
 
 
 def put_back(request, backup, note="", fail=""):
-    start = three(record=with_restoring(with_keys(Record(cluster="c"), KEYS), request))
+    start = three(record=with_unfinished_restore(with_keys(Record(cluster="c"), KEYS), request))
 
     def say(_node, step):
         if step.title == fail:
@@ -231,7 +238,9 @@ def test_an_earlier_restore_of_the_same_backup_is_another_one():
 def test_cut_off_anywhere_nothing_is_noted(fail):
     driver = put_back(RESTORING, OPENED, fail=fail)
     assert driver.end is None
-    assert not any(NOTE in getattr(step, "run", "") and "mv" in step.run for _, steps in driver.trips for step in steps)
+    assert not any(
+        RESTORED_MARKER in getattr(step, "run", "") and "mv" in step.run for _, steps in driver.trips for step in steps
+    )
     assert not driver.record.node("cp-1").joined
 
 
@@ -263,13 +272,13 @@ class Recognizing(Toy):
 
 
 def test_a_worker_that_is_not_trusted_any_more_leaves_and_can_rejoin():
-    start = three(record=with_restoring(with_keys(Record(cluster="c"), KEYS), RESTORING))
+    start = three(record=with_unfinished_restore(with_keys(Record(cluster="c"), KEYS), RESTORING))
     driver = Driver(start.record)
     end = driver.follow(RejoinWorkers(Recognizing()).run(start))
     told = [("cp-1", "info"), ("work-1", "ask with info"), ("work-1", "halt work-1"), ("cp-1", "remove lost nodes")]
     assert flat(driver) == told
     assert end.changed == {"work-1"}
-    survivor = three(record=with_restoring(start.record, SURVIVOR))
+    survivor = three(record=with_unfinished_restore(start.record, SURVIVOR))
     driver = Driver(survivor.record)
     driver.follow(RejoinWorkers(Recognizing()).run(survivor))
     assert flat(driver) == [("work-1", "revive work-1")]
@@ -285,8 +294,8 @@ class Keeping(Toy):
 
 def test_the_record_has_the_backups_keys_before_the_data_is_put_back():
     """They are of a time before a rotation."""
-    then, now = founding(Secret("ab" * 32)), founding(Secret("cd" * 32))
-    record = with_restoring(with_keys(Record(cluster="c", encryption=now.dump()), KEYS), RESTORING)
+    then, now = create_initial_encryption(Secret("ab" * 32)), create_initial_encryption(Secret("cd" * 32))
+    record = with_unfinished_restore(with_keys(Record(cluster="c", encryption=now.dump()), KEYS), RESTORING)
     start = three(record=record)
     driver = Driver(start.record)
     driver.follow(RestoreData(Keeping(), replace(OPENED, encryption=then)).run(start))
@@ -302,13 +311,13 @@ def test_begin_is_saved_once_and_finish_forgets():
     start = three()
     driver = Driver(start.record)
     end = driver.follow(BeginRestore(RESTORING).run(start))
-    assert unfinished_restore(end.record) == RESTORING
+    assert get_unfinished_restore(end.record) == RESTORING
     again = Driver(end.record)
     again.follow(BeginRestore(replace(RESTORING, begun=500)).run(replace(start, record=end.record)))
     assert again.orders == []
     last = Driver(end.record).follow(FinishRestore().run(replace(start, record=end.record)))
-    assert unfinished_restore(last.record) is None
-    assert keys_of(last.record) == KEYS
+    assert get_unfinished_restore(last.record) is None
+    assert get_current_keys(last.record) == KEYS
 
 
 # --- schedule
@@ -321,7 +330,7 @@ TIMER = f"active active\nlast 1700000000\nnext 1700021600\nresult success\nsent 
 def test_risks_are_said_before_a_node_gets_the_key():
     start = three()
     start = replace(start, spec=replace(start.spec, backup=BackupSpec(to="s3://b", schedule="@daily")))
-    sending = Sending("send it", Secret("key-of-a-bucket"), lambda: ["the bucket is open"])
+    sending = UploadSettings("send it", Secret("key-of-a-bucket"), lambda: ["the bucket is open"])
     first = next(BackupSchedule(Toy(), lambda: sending).run(start))
     assert (first.text, first.warning) == ("the bucket is open", True)
 
@@ -330,7 +339,7 @@ def test_every_control_plane_node_gets_the_timer_and_tells_of_it():
     start = three()
     driver = Driver(start.record, lambda _node, step: TIMER if step.title == "read the timer's state" else "")
     start = replace(start, spec=replace(start.spec, backup=BackupSpec(to="s3://b", schedule="@daily")))
-    driver.follow(BackupSchedule(Toy(), lambda: Sending("send it", Secret('user = "id:secret-of-a-bucket"'))).run(start))
+    driver.follow(BackupSchedule(Toy(), lambda: UploadSettings("send it", Secret('user = "id:secret-of-a-bucket"'))).run(start))
     request = ReadTimers()
     driver.follow(request.run(start))
     assert set(request.seen) == {"cp-1", "cp-2", "cp-3"}
@@ -348,7 +357,9 @@ def test_every_control_plane_node_gets_the_timer_and_tells_of_it():
 def test_worker_of_the_autoscaler_serves_its_volumes_without_the_buckets_key():
     start = three()
     backup = BackupSpec(to="s3://b", schedule="@daily", volumes=BackupVolumesSpec())
-    [phase] = [phase for phase in grow(Mock(distribution=Toy()), "local", ["work-1"], []) if phase.title == BackupSchedule.title]
+    [phase] = [
+        phase for phase in grow_phases(Mock(distribution=Toy()), "local", ["work-1"], []) if phase.title == BackupSchedule.title
+    ]
     driver = Driver(start.record, lambda _node, _step: "")
     driver.follow(phase.run(replace(start, spec=replace(start.spec, backup=backup))))
     assert {name for name, _ in driver.trips} == {"work-1"}
@@ -370,7 +381,7 @@ def test_without_a_schedule_it_is_taken_away():
     [("active active\nlast 0\nnext 1700021600\n", 0, 1700021600), ("active inactive\nnext x\n", 0, 0), ("", 0, 0)],
 )
 def test_a_timer_that_has_not_run_yet(text, last, following):
-    seen = read_timer(text)
+    seen = parse_timer_state(text)
     assert (seen["last"], seen["next"], seen["sent"]) == (last, following, "")
 
 

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 from sloth.cluster.down_action import _describe_volumes
 from sloth.cluster.volume_loss import Loss
-from sloth.model.volume import Volume, stray_folder
-from sloth.node_setup.inventory import SCRIPT, owner
+from sloth.model.volume import Volume, create_stray_volume
+from sloth.node_setup.inventory import SCRIPT, format_owner_line
 from sloth.phases.clean import CleanHosts
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.phases.driving import Driver
@@ -17,19 +17,19 @@ def test_only_announced_folders_that_the_cluster_made_on_that_host_go():
     made = cluster(1, 1)
     host = replace(made.node("work-1"), machine=replace(made.node("work-1").machine, existing=True))
     ours = Volume(name="pv", nodes=("work-1",), path="/disk/pvc-1", provisioned=True)
-    unknown = stray_folder("work-1", "/disk/pvc-2")
+    unknown = create_stray_volume("work-1", "/disk/pvc-2")
     hand_made = replace(ours, path="/disk/pvc-4", provisioned=False)
     lost = (
         ours,
         unknown,
-        stray_folder("work-1", "/disk/pvc-1.before-20260101T000000Z"),
-        stray_folder("work-1", "/disk/pvc-2.before-20260101T000000Z"),
+        create_stray_volume("work-1", "/disk/pvc-1.before-20260101T000000Z"),
+        create_stray_volume("work-1", "/disk/pvc-2.before-20260101T000000Z"),
         replace(ours, path="/disk/pvc-3", nodes=("work-2",)),
         hand_made,
         replace(ours, path="/disk/pvc-*"),
     )
     answers = {
-        "check which cluster owns the host": f"host.owner={owner(host, made)}",
+        "check which cluster owns the host": f"host.owner={format_owner_line(host, made)}",
         "remove what sloth installed, restore what was there": "kept /disk/pvc-2: nothing shows that it is a volume of this node",
     }
     driver, cleaned = Driver(made.record, lambda _node, step: answers.get(step.title, "")), []
@@ -43,8 +43,12 @@ def test_down_lists_as_lost_only_what_it_deletes():
     made = cluster(1, 2)
     leases = [replace(node.lease, ordinal=0) if node.name == "work-1" else node.lease for node in made.nodes]
     ours = Volume(name="pv", nodes=("work-1",), path="/disk/pvc-1", provisioned=True)
-    lost = [ours, stray_folder("work-1", "/disk/pvc-1.before-20260101T000000Z"), stray_folder("work-2", "/disk/pvc-2")]
-    kept = [stray_folder("work-1", "/disk/pvc-2"), replace(ours, path="/disk/pvc-4", provisioned=False)]
+    lost = [
+        ours,
+        create_stray_volume("work-1", "/disk/pvc-1.before-20260101T000000Z"),
+        create_stray_volume("work-2", "/disk/pvc-2"),
+    ]
+    kept = [create_stray_volume("work-1", "/disk/pvc-2"), replace(ours, path="/disk/pvc-4", provisioned=False)]
     text = _describe_volumes(Loss([*kept, *lost]), replace(made.record, leases=tuple(leases)))
     assert [line.strip() for line in text.splitlines()] == [
         "The data of these volumes is lost:",

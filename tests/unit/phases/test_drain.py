@@ -8,11 +8,11 @@ import pytest
 from sloth.errors import KubernetesError
 from sloth.kube import Client
 from sloth.kube.workloads.drain_rules import Rules
-from sloth.model.node import HELD
+from sloth.model.node import CORDONED_ANNOTATION
 from sloth.model.phase import Api, Each
 from sloth.model.secret import Secret
 from sloth.model.step import Result
-from sloth.phases.drain import drain_if_alive, drain_order, empty, limit, rules
+from sloth.phases.drain import build_drain_request, build_drain_rules, drain_if_alive, drain_nodes, get_drain_timeout
 from sloth.testing.kube import FakeKube
 from tests.kube.workloads.things import budget, deployment, owned_by, pod
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
@@ -83,8 +83,8 @@ def test_amid_a_restore_the_kubeconfig_is_read_from_the_server():
 def test_a_drain_takes_as_long_as_the_pool_allows_unless_it_is_told_otherwise():
     pools = tuple(replace(each, drain_timeout=900.0 if each.name == "work" else 60.0) for each in OF.spec.pools)
     of = replace(OF, spec=replace(OF.spec, pools=pools))
-    assert (limit("work-1", of), limit("control-1", of)) == (900, 60)
-    assert limit("work-1", replace(of, spec=replace(of.spec, pools=pools[:1]))) == 300, "of a pool that is gone"
+    assert (get_drain_timeout("work-1", of), get_drain_timeout("control-1", of)) == (900, 60)
+    assert get_drain_timeout("work-1", replace(of, spec=replace(of.spec, pools=pools[:1]))) == 300, "of a pool that is gone"
     assert orders(READY, seconds=5.0)[0][1].work.args[0]["work-1"].seconds == 5
     assert orders(READY, budgets=["shop/web"])[0][1].work.args[0]["work-1"].budgets == ("shop/web",)
 
@@ -94,10 +94,10 @@ def test_it_goes_through_the_server_and_not_through_the_nodes_that_are_drained()
     for name in ("control-1", "control-2", "control-3"):
         joined = joined.with_node(name, joined=True)
     of = replace(OF, record=joined)
-    order = drain_order({"control-2": rules(9)}, of.nodes[2], of)
+    order = build_drain_request({"control-2": build_drain_rules(9)}, of.nodes[2], of)
     assert [node.name for node in order.servers] == ["control-3", "control-1"]
     assert (order.node, order.title, order.awaits) == ("control-2", "drain control-2", True)
-    many = drain_order({f"work-{n}": rules(9) for n in range(1, 6)}, SERVER, of)
+    many = build_drain_request({f"work-{n}": build_drain_rules(9) for n in range(1, 6)}, SERVER, of)
     assert many.title == "drain work-1, work-2, work-3 and 2 more"
 
 
@@ -117,11 +117,11 @@ def placed(client, name, node, app="web"):
 
 
 def quick(**more):
-    return replace(rules(0.2), every=0.05, again=0.1, **more)
+    return replace(build_drain_rules(0.2), every=0.05, again=0.1, **more)
 
 
 def drained(client, nodes, why="", then="", said=None):
-    return empty(nodes, why, then, client, [].append if said is None else said.append)
+    return drain_nodes(nodes, why, then, client, [].append if said is None else said.append)
 
 
 def test_nodes_are_held_and_emptied_side_by_side(client):
@@ -130,7 +130,10 @@ def test_nodes_are_held_and_emptied_side_by_side(client):
     placed(client, "c", "work-3")
     assert drained(client, {"work-1": quick(), "work-2": quick()}, "upgrade") is True
     assert [each["metadata"]["name"] for each in client.list("pods", "shop")] == ["c"]
-    notes = {node["metadata"]["name"]: node["metadata"].get("annotations", {}).get(HELD) for node in client.list("nodes")}
+    notes = {
+        node["metadata"]["name"]: node["metadata"].get("annotations", {}).get(CORDONED_ANNOTATION)
+        for node in client.list("nodes")
+    }
     assert notes == {"work-1": "upgrade", "work-2": "upgrade", "work-3": None}
 
 
@@ -146,7 +149,7 @@ def test_a_node_that_somebody_deletes_meanwhile_is_empty(client):
 def test_who_leaves_for_good_gets_no_note(client):
     drained(client, {"work-1": quick()})
     node = client.get("nodes", "work-1")
-    assert node["spec"]["unschedulable"] and HELD not in node["metadata"].get("annotations", {})
+    assert node["spec"]["unschedulable"] and CORDONED_ANNOTATION not in node["metadata"].get("annotations", {})
 
 
 def kept(client, *names):
@@ -190,12 +193,12 @@ def test_pods_that_nobody_would_recreate_are_lost_with_a_dead_node_only(client):
         drained(client, {"work-1": quick()}, "", RESUME)
     assert caught.value.code == "kube/would-be-lost" and "shop/lonely" in caught.value.detail
     assert caught.value.hint == f"sloth kube drain work-1 --delete-emptydir-data --lose shop/lonely; then {RESUME}"
-    assert drained(client, {"work-1": replace(rules(0.2, lives=False), every=0.05)}) is True
+    assert drained(client, {"work-1": replace(build_drain_rules(0.2, lives=False), every=0.05)}) is True
     assert client.list("pods", "shop") == []
 
 
 def test_what_a_verb_drains_by_itself_loses_no_more_than_it_says():
-    assert rules(300.0) == Rules(rules(300.0).allow, 300.0, command="sloth nodes drain")
+    assert build_drain_rules(300.0) == Rules(build_drain_rules(300.0).allow, 300.0, command="sloth nodes drain")
 
 
 def test_pod_that_does_not_end_is_named_and_so_is_its_end(client):
@@ -208,5 +211,5 @@ def test_pod_that_does_not_end_is_named_and_so_is_its_end(client):
         if len(said) == 1:
             client.patch("pods", "web", {"metadata": {"finalizers": None}}, "shop")
 
-    assert empty({"work-1": replace(rules(1), every=0.001)}, "", "", client, release)
+    assert drain_nodes({"work-1": replace(build_drain_rules(1), every=0.001)}, "", "", client, release)
     assert said == ["still ending: shop/web: held by finalizers: example.com/keep", "gone: shop/web"]

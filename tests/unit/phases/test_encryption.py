@@ -4,9 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.target_filter import only
+from sloth.cluster.target_filter import limit_phases_to_targets
 from sloth.errors import ConfigError, KubernetesError, StateError
-from sloth.model.encryption import IDENTITY, Encryption, advance, founding, parse, to_identity, to_new_key
+from sloth.model.encryption import (
+    IDENTITY,
+    Encryption,
+    advance_rotation,
+    create_initial_encryption,
+    parse,
+    start_key_rotation,
+    start_rotation_to_plaintext,
+)
 from sloth.model.facts import Facts
 from sloth.model.phase import UpdateRecord
 from sloth.model.secret import Secret
@@ -62,7 +70,7 @@ ALL = ("cp-1", "cp-2", "cp-3", "work-1")
 
 
 def test_a_new_cluster_is_encrypted_from_the_start():
-    assert decided(start())[0] == founding(SEED)
+    assert decided(start())[0] == create_initial_encryption(SEED)
 
 
 def test_a_cluster_with_data_is_rotated_from_plain_text():
@@ -77,25 +85,27 @@ def test_an_api_server_that_was_begun_counts_as_data():
 
 def test_switched_off_it_is_left_alone_and_taken_back():
     assert decided(start(on=False))[0] is None
-    assert decided(start(on=False, record=founding(SEED), joined=ALL))[0] == to_identity(founding(SEED))
-    assert decided(start(on=False, record=founding(SEED), joined=ALL), renew=True)[0].target == "key2"
+    assert decided(start(on=False, record=create_initial_encryption(SEED), joined=ALL))[0] == start_rotation_to_plaintext(
+        create_initial_encryption(SEED)
+    )
+    assert decided(start(on=False, record=create_initial_encryption(SEED), joined=ALL), renew=True)[0].target == "key2"
 
 
 def test_what_is_recorded_is_kept():
-    kept, player = decided(start(record=founding(SEED), joined=ALL))
-    assert kept == founding(SEED)
+    kept, player = decided(start(record=create_initial_encryption(SEED), joined=ALL))
+    assert kept == create_initial_encryption(SEED)
     assert player.of(UpdateRecord) == []
 
 
 def test_a_new_key_is_asked_for_once():
-    half = to_new_key(founding(SEED), OTHER)
+    half = start_key_rotation(create_initial_encryption(SEED), OTHER)
     assert decided(start(record=half, joined=ALL), renew=True)[0] == half
 
 
 def test_with_targets_a_cluster_that_has_data_is_left_as_it_is():
     assert decided(start(joined=ALL), found_only=True)[0] is None
-    assert decided(start(), found_only=True)[0] == founding(SEED)
-    order = only([EncryptionKey(Encrypts(), lambda: SEED), EncryptSecrets(Encrypts())], ["work-1"])
+    assert decided(start(), found_only=True)[0] == create_initial_encryption(SEED)
+    order = limit_phases_to_targets([EncryptionKey(Encrypts(), lambda: SEED), EncryptSecrets(Encrypts())], ["work-1"])
     assert [(type(phase), phase.found_only) for phase in order] == [(EncryptionKey, True)]
 
 
@@ -108,8 +118,10 @@ def test_a_distribution_that_cannot_is_left_alone():
 def test_servers_that_run_with_it_cost_nothing():
     said = {name: {"kube.encryption": "ok"} for name in ALL}
     player = Player()
-    player.play(EncryptSecrets(Encrypts()), start(record=founding(SEED), joined=ALL, said=said))
-    player.play(EncryptSecrets(Encrypts()), start(record=founding(SEED)))  # servers that this very run has started
+    player.play(EncryptSecrets(Encrypts()), start(record=create_initial_encryption(SEED), joined=ALL, said=said))
+    player.play(
+        EncryptSecrets(Encrypts()), start(record=create_initial_encryption(SEED))
+    )  # servers that this very run has started
     player.play(EncryptSecrets(Encrypts()), start(joined=ALL))  # never encrypted
     assert player.orders == []
 
@@ -117,7 +129,7 @@ def test_servers_that_run_with_it_cost_nothing():
 def test_one_that_does_not_is_brought_to_it():
     said = {"cp-1": {"kube.encryption": "ok"}, "cp-3": {"kube.encryption": "ok"}}
     player = Player()
-    player.play(EncryptSecrets(Encrypts()), start(record=founding(SEED), joined=ALL, said=said))
+    player.play(EncryptSecrets(Encrypts()), start(record=create_initial_encryption(SEED), joined=ALL, said=said))
     assert player.scripts == [("apply", "cp-2", ("key1", IDENTITY))]
 
 
@@ -128,7 +140,7 @@ def play_rotation(record):
 
 
 def test_a_rotation_takes_every_stage_on_every_server_in_turn():
-    player, end = play_rotation(to_new_key(founding(SEED), OTHER))
+    player, end = play_rotation(start_key_rotation(create_initial_encryption(SEED), OTHER))
     servers = ("cp-1", "cp-2", "cp-3")
     assert player.scripts == [
         *[("apply", name, ("key1", "key2", IDENTITY)) for name in servers],
@@ -142,7 +154,10 @@ def test_a_rotation_takes_every_stage_on_every_server_in_turn():
 def test_one_api_server_alone_takes_two_stages():
     player = Player()
     alone = ("cp-1", "work-1")
-    end = player.play(EncryptSecrets(Encrypts()), start(record=to_new_key(founding(SEED), OTHER), joined=alone, names=alone))
+    end = player.play(
+        EncryptSecrets(Encrypts()),
+        start(record=start_key_rotation(create_initial_encryption(SEED), OTHER), joined=alone, names=alone),
+    )
     assert player.scripts == [
         ("apply", "cp-1", ("key2", "key1", IDENTITY)),
         ("rewrite", "cp-1"),
@@ -153,9 +168,9 @@ def test_one_api_server_alone_takes_two_stages():
 
 @pytest.mark.parametrize("cut", range(1, 5))
 def test_a_run_that_was_cut_off_is_gone_on_with(cut):
-    now = to_new_key(founding(SEED), OTHER)
+    now = start_key_rotation(create_initial_encryption(SEED), OTHER)
     for _ in range(cut - 1):
-        now = advance(now)
+        now = advance_rotation(now)
     player, end = play_rotation(now)
     final = parse(end.record.encryption)
     assert (final.settled, final.providers) == (True, ("key2", IDENTITY))
@@ -164,7 +179,7 @@ def test_a_run_that_was_cut_off_is_gone_on_with(cut):
 
 
 def test_it_is_refused_while_a_control_plane_is_away():
-    made = start(record=to_new_key(founding(SEED), OTHER), joined=ALL)
+    made = start(record=start_key_rotation(create_initial_encryption(SEED), OTHER), joined=ALL)
     away = replace(made, nodes=tuple(node for node in made.nodes if node.name != "cp-2"))
     player = Player()
     with pytest.raises(KubernetesError) as failure:
@@ -175,7 +190,7 @@ def test_it_is_refused_while_a_control_plane_is_away():
 
 
 def test_switching_off_rewrites_before_the_key_goes():
-    player, _ = play_rotation(to_identity(founding(SEED)))
+    player, _ = play_rotation(start_rotation_to_plaintext(create_initial_encryption(SEED)))
     assert [each[0] for each in player.scripts].index("rewrite") < len(player.scripts) - 3
     assert player.scripts[-1] == ("apply", "cp-3", (IDENTITY,))
     assert Encryption().on is False
@@ -196,6 +211,8 @@ def test_where_the_distribution_has_the_keys_they_are_not_switched_under_a_clust
 
 @pytest.mark.parametrize("phase", [BeginUpgrade(Encrypts()), RemoveDamagedMembers(Encrypts(), ["cp-1"])])
 def test_upgrade_and_repair_refuse_a_key_that_the_record_lacks(phase):
-    made = start(record=founding(SEED), joined=ALL, said={"cp-2": {"kube.secret_keys": "key2:0123456789abcdef identity:"}})
+    made = start(
+        record=create_initial_encryption(SEED), joined=ALL, said={"cp-2": {"kube.secret_keys": "key2:0123456789abcdef identity:"}}
+    )
     with pytest.raises(StateError, match="lacks a key"):
         next(phase.run(made))

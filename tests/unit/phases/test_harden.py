@@ -13,7 +13,7 @@ from sloth.errors import ConfigError, ManyErrors, StepError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.phases.harden import Harden
-from sloth.phases.prepare import preparations
+from sloth.phases.prepare import build_prepare_scripts
 from sloth.phases.workers import Workers
 from sloth.state import record_json
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, facts, kubernetes
@@ -76,7 +76,7 @@ def test_leftovers_on_a_host_do_not_make_a_cluster_old(name, before, state, afte
 def test_other_commands_than_up_do_not_touch_a_cluster_of_an_earlier_release(options):
     made = make("", options=options)
     assert [play(phase, made)[0].orders for phase in (Harden(KUBEADM), Workers(KUBEADM))] == [[], []]
-    assert b"hardening" not in record_json.dump(made.record)
+    assert b"hardening" not in record_json.dump_record(made.record)
 
 
 @pytest.mark.parametrize(
@@ -118,7 +118,7 @@ def test_kubelets_are_signed_first_and_nodes_change_one_at_a_time():
     assert [list(order.scripts) for order in driver.orders[kept:] if isinstance(order, Each)] == [[name] for name in NODES]
     assert done_on(driver, "wait until the kubelet responds") == list(NODES)
     again = Driver(done.record)
-    again.follow(iter_each(preparations(KUBEADM, done.nodes, done)))
+    again.follow(iter_each(build_prepare_scripts(KUBEADM, done.nodes, done)))
     assert done_on(again, "stamp prepare") == []
 
 

@@ -5,11 +5,11 @@ from dataclasses import replace
 from sloth.certificates.file import CertificateFile
 from sloth.errors import ConnectError
 from sloth.etcd.access import EtcdAccess
-from sloth.health.report import assess
-from sloth.health.view import MEMBERS, NODES, PODS, SILENT, SILENT_CODE, STATUS
+from sloth.health.report import assess_health
+from sloth.health.view import MEMBERS, NODES, PODS, STATUS, UNREACHABLE_CODE, UNREACHABLE_REASON
 from sloth.model.node import Profile
 from sloth.model.step import Result
-from sloth.phases.health_probe import HealthProbe, view_of
+from sloth.phases.health_probe import HealthProbe, build_health_view
 from sloth.testing.contract import check_steps
 from tests.unit.phases.driving import Driver, cluster, node
 
@@ -96,10 +96,10 @@ def test_nodes_whose_kubelet_evicts_nothing_for_a_full_disk_are_known():
     none = {"evictionHard": {"nodefs.available": "0%", "imagefs.available": "0%"}}
     own = [replace(node, machine=replace(node.machine, profile=Profile(kubelet=none))) for node in NODES_OF[:1]]
     start = cluster([*own, *NODES_OF[1:]])
-    assert view_of(start, Tells(), 0.0).unevicting == {"cp-1"}
+    assert build_health_view(start, Tells(), 0.0).unevicting == {"cp-1"}
     told = {"evictionHard": {"nodefs.available": "10%"}}  # the user's word is over the machine's
     start = replace(start, spec=replace(start.spec, kubernetes=replace(start.spec.kubernetes, kubelet=told)))
-    assert view_of(start, Tells(), 0.0).unevicting == set()
+    assert build_health_view(start, Tells(), 0.0).unevicting == set()
 
 
 def test_a_node_that_cannot_be_reached_says_why():
@@ -107,15 +107,15 @@ def test_a_node_that_cannot_be_reached_says_why():
         return ConnectError("connect/refused", "work-1 refuses", hint="wait") if name == "work-1" else say(name, step)
 
     _, end = look(Tells(), refuse)
-    assert end.facts["work-1"].values == {SILENT: "work-1 refuses", SILENT_CODE: "connect/refused"}
-    assert not view_of(end, Tells(), 0.0).answered("work-1")
+    assert end.facts["work-1"].values == {UNREACHABLE_REASON: "work-1 refuses", UNREACHABLE_CODE: "connect/refused"}
+    assert not build_health_view(end, Tells(), 0.0).answered("work-1")
 
 
 def test_a_distribution_without_abilities_gets_no_findings_of_them():
     driver, end = look(Mute(), say)
     assert [[step.title for step in steps] for _, steps in driver.trips] == [["inspect the node"]] * 2
-    view = view_of(end, Mute(), 0.0)
-    assert {"etcd", "pods", "certificates"}.isdisjoint({finding.area for finding in assess(view).findings})
+    view = build_health_view(end, Mute(), 0.0)
+    assert {"etcd", "pods", "certificates"}.isdisjoint({finding.area for finding in assess_health(view).findings})
 
 
 def test_pods_of_addons_are_listed_only_if_a_node_may_explain_them():
@@ -135,6 +135,6 @@ def test_a_list_that_was_cut_is_unknown():
     _, after = look(
         Tells(), lambda name, step: Result(out=ends[step.title], is_cut=True) if step.title in ends else say(name, step)
     )
-    view = replace(view_of(after, Tells(), 1000.5), leases=[each.lease for each in NODES_OF], etcd=False)
-    found = {each.area: each.code for each in assess(view).findings}
+    view = replace(build_health_view(after, Tells(), 1000.5), leases=[each.lease for each in NODES_OF], etcd=False)
+    found = {each.area: each.code for each in assess_health(view).findings}
     assert (found["pods"], found["volumes"]) == ("api-not-read", "api-not-read")

@@ -7,7 +7,7 @@ import pytest
 
 from sloth.errors import StepError
 from sloth.model.facts import Facts
-from sloth.phases.host_addresses import addresses_question, judge_addresses
+from sloth.phases.host_addresses import build_address_query, check_host_addresses
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_inspect import GOOD, inspect, text
 
@@ -18,7 +18,7 @@ PRIVATE = node("h-1", 1, existing=True, private_address="192.0.2.77")
 
 
 def judge(nodes, **facts):
-    return judge_addresses(cluster(nodes), {name.replace("_", "-"): Facts(values=values) for name, values in facts.items()})
+    return check_host_addresses(cluster(nodes), {name.replace("_", "-"): Facts(values=values) for name, values in facts.items()})
 
 
 def unresolved(*names):
@@ -29,7 +29,7 @@ def unresolved(*names):
 @pytest.mark.parametrize(("address", "state"), [("127.0.0.1", "present"), ("192.0.2.77", "missing")])
 def test_the_shell_sees_whether_the_host_has_the_address(address, state):
     host = node("h-1", 1, existing=True, private_address=address)
-    done = subprocess.run(["sh"], input=addresses_question(host, cluster([host])), capture_output=True, text=True, check=True)
+    done = subprocess.run(["sh"], input=build_address_query(host, cluster([host])), capture_output=True, text=True, check=True)
     assert Facts.parse(done.stdout).get("private_address") == state
 
 
@@ -79,5 +79,5 @@ def test_relays_with_unknown_names_connect_nobody():
 def test_members_do_not_look_each_other_up():
     new = cluster(RACKS)
     running = replace(new, record=new.record.with_nodes({host.name: {"joined": True} for host in RACKS}))
-    assert "rack2" in addresses_question(RACKS[0], new)
-    assert "rack2" not in addresses_question(RACKS[0], running)
+    assert "rack2" in build_address_query(RACKS[0], new)
+    assert "rack2" not in build_address_query(RACKS[0], running)

@@ -8,11 +8,11 @@ from sloth.model.facts import Facts
 from sloth.model.phase import Say
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Put
-from sloth.node_setup.inventory import owner
+from sloth.node_setup.inventory import format_owner_line
 from sloth.node_setup.outbound import OUTBOUND_FILES
 from sloth.phases.clean import CleanHosts
-from sloth.phases.host_requirements import problems
-from sloth.phases.host_use import conflicts, use_question
+from sloth.phases.host_requirements import list_host_problems
+from sloth.phases.host_use import build_host_ownership_query, find_host_conflicts
 from sloth.phases.prepare import Prepare
 from sloth.testing.contract import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
@@ -59,36 +59,40 @@ def clean(answer, of=OURS):
         ({"host.uses.etcd": "/var/lib/etcd/member"}, "node/in-use", "etcd of its own: /var/lib/etcd/member"),
         ({"host.uses.kubernetes": "/a", "host.uses.cni": "/b", "host.route.10.42.7.0/24": "cni0"}, "node/in-use", "Kubernetes"),
         ({"host.uses.wireguard": "/sys/class/net/wg0"}, "node/in-use", "WireGuard"),
-        ({"host.owner": owner(HOST, NAMESAKE)}, "node/other-owner", "another cluster, c, as node w-1"),
-        ({"host.owner": owner(node("old-1"), OURS)}, "node/other-owner", "this cluster as node old-1"),
+        ({"host.owner": format_owner_line(HOST, NAMESAKE)}, "node/other-owner", "another cluster, c, as node w-1"),
+        ({"host.owner": format_owner_line(node("old-1"), OURS)}, "node/other-owner", "this cluster as node old-1"),
         ({"host.unnoted": "w-1"}, "node/other-owner", "another cluster as node w-1"),
         ({"host.route.10.42.7.0/24": "tun0"}, "node/network-overlap", "10.42.7.0/24 on tun0 lies in spec.network.pods"),
     ],
 )
 def test_refusal_names_the_cause(facts, code, words):
-    (found,) = conflicts(HOST, Facts(values=facts), OURS)
+    (found,) = find_host_conflicts(HOST, Facts(values=facts), OURS)
     assert found.code == code and words in found.summary
 
 
 @pytest.mark.parametrize(
     ("facts", "of"),
-    [({"host.owner": owner(HOST, OURS)}, OURS), ({"host.unnoted": "w-1"}, OLDER), ({"host.route.10.0.0.0/8": "tun0"}, OURS)],
+    [
+        ({"host.owner": format_owner_line(HOST, OURS)}, OURS),
+        ({"host.unnoted": "w-1"}, OLDER),
+        ({"host.route.10.0.0.0/8": "tun0"}, OURS),
+    ],
 )
 def test_own_hosts_and_wide_routes_are_accepted(facts, of):
-    assert list(conflicts(HOST, Facts(values=facts), of)) == []
+    assert list(find_host_conflicts(HOST, Facts(values=facts), of)) == []
 
 
 def test_etcd_on_its_port_is_foreign_until_the_host_is_prepared():
     server = node("c-1", role="control-plane", existing=True)
-    assert [each.code for each in problems(server, Facts(values={"port.2379": "etcd"}))] == ["node/port-taken"]
-    assert problems(server, Facts(values={"port.2379": "etcd", "host.prepared": "yes"})) == []
+    assert [each.code for each in list_host_problems(server, Facts(values={"port.2379": "etcd"}))] == ["node/port-taken"]
+    assert list_host_problems(server, Facts(values={"port.2379": "etcd", "host.prepared": "yes"})) == []
 
 
 def test_only_existing_hosts_are_asked():
-    assert reads_only(use_question(HOST, OURS)) and use_question(node("w-2"), OURS) == ""
+    assert reads_only(build_host_ownership_query(HOST, OURS)) and build_host_ownership_query(node("w-2"), OURS) == ""
 
 
-@pytest.mark.parametrize("answer", ["", f"host.owner={owner(HOST, NAMESAKE)}\nhost.prepared=yes", "host.unnoted=w-1"])
+@pytest.mark.parametrize("answer", ["", f"host.owner={format_owner_line(HOST, NAMESAKE)}\nhost.prepared=yes", "host.unnoted=w-1"])
 def test_down_only_reads_hosts_that_are_not_ours(answer):
     driver = clean(answer)
     assert driver.titles("w-1") == [["check which cluster owns the host"]]
@@ -97,7 +101,7 @@ def test_down_only_reads_hosts_that_are_not_ours(answer):
 
 @pytest.mark.parametrize("prepared", ["", "yes"])
 def test_distribution_is_stopped_only_on_prepared_hosts(prepared):
-    titles = clean(f"host.owner={owner(HOST, OURS)}\nhost.prepared={prepared}").titles("w-1")
+    titles = clean(f"host.owner={format_owner_line(HOST, OURS)}\nhost.prepared={prepared}").titles("w-1")
     assert (["stop tiny"] in titles) == bool(prepared)
     assert titles[-1][-1] == "remove what sloth installed, restore what was there"
 

@@ -13,8 +13,8 @@ from sloth.model.facts import Facts
 from sloth.model.phase import Say
 from sloth.model.step import Result
 from sloth.node_setup.network import pod_network_steps
-from sloth.phases.host_requirements import problems
-from sloth.phases.inspect import Inspect, parse, question
+from sloth.phases.host_requirements import list_host_problems
+from sloth.phases.inspect import Inspect, build_inspection_script, parse_inspection_facts
 from sloth.testing.contract import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
 
@@ -45,11 +45,11 @@ def inspect(**more):
 
 
 def test_the_question_is_one_that_a_shell_answers():
-    asked = question(node("a-1", role="control-plane", address="it's; here"), cluster([]), Bare().probe())
+    asked = build_inspection_script(node("a-1", role="control-plane", address="it's; here"), cluster([]), Bare().probe())
     assert reads_only(asked)
     done = subprocess.run(["sh", "-s"], input=asked, capture_output=True, text=True, check=False, timeout=30)
     assert done.returncode == 0 and done.stderr == ""
-    facts = parse(Result(out=done.stdout), 0.0)
+    facts = parse_inspection_facts(Result(out=done.stdout), 0.0)
     for key in ("os", "arch", "kernel", "hostname", "user", "cpus", "memory", "disk_free", "clock", "wireguard", "kube.state"):
         assert facts.get(key), key
     assert int(facts.get("memory")) > 100 and float(facts.get("clock")) > 1.7e9
@@ -64,7 +64,7 @@ def test_a_port_in_use_is_seen_with_its_process():
     listener = subprocess.Popen(["/usr/bin/env", "python3", "-c", code], stdout=subprocess.PIPE, text=True)
     try:
         port = int(listener.stdout.readline())
-        asked = question(node("a-1"), cluster([]), Bare().probe()).replace("tcp:10250", f"tcp:{port}")
+        asked = build_inspection_script(node("a-1"), cluster([]), Bare().probe()).replace("tcp:10250", f"tcp:{port}")
         out = subprocess.run(["sh", "-s"], input=asked, capture_output=True, text=True, check=True, timeout=30).stdout
         assert f"port.{port}=python3" in out
         out = subprocess.run(
@@ -98,12 +98,14 @@ def firewall(tmp_path, prefix="firewall", **programs):
     for name, script in programs.items():
         (tmp_path / name.replace("_", "-")).write_text(f"#!/bin/sh\n{script}\n")
         (tmp_path / name.replace("_", "-")).chmod(0o755)
-    asked = question(node("a-1"), cluster([]), Bare().probe()).replace("/etc/ufw/ufw.conf", f"{tmp_path}/ufw.conf")
+    asked = build_inspection_script(node("a-1"), cluster([]), Bare().probe()).replace("/etc/ufw/ufw.conf", f"{tmp_path}/ufw.conf")
     asked = asked.replace("/usr/local/lib/sloth/pod-network", f"{tmp_path}/pod-network")
     path = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(["sh", "-s"], input=asked, capture_output=True, text=True, check=True, timeout=30, env=path)
     assert done.stderr == ""
-    return {key: value for key, value in parse(Result(out=done.stdout), 0.0).values.items() if key.startswith(prefix)}
+    return {
+        key: value for key, value in parse_inspection_facts(Result(out=done.stdout), 0.0).values.items() if key.startswith(prefix)
+    }
 
 
 @pytest.mark.parametrize(
@@ -134,7 +136,7 @@ def test_a_firewall_in_the_way_is_refused_with_the_commands_that_open_it():
     host = replace(WORKER, machine=replace(WORKER.machine, user="admin"))
 
     def hint(host, **values):
-        (found,) = problems(
+        (found,) = list_host_problems(
             host, Facts(values={**GOOD, **{key.replace("_", "."): value for key, value in values.items()}}, asked_at=1000.0)
         )
         assert found.code == "node/firewall"
@@ -150,7 +152,7 @@ def test_a_firewall_in_the_way_is_refused_with_the_commands_that_open_it():
         "firewall-cmd --permanent --zone=trusted --add-interface=cni0 && firewall-cmd --reload'"
     )
     member = Facts(values={**GOOD, "firewall.ufw": "sloth0", "kube.state": "joined"}, asked_at=1000.0)
-    assert problems(WORKER, member) == []  # it works with rules of its own
+    assert list_host_problems(WORKER, member) == []  # it works with rules of its own
 
 
 def test_dropped_forwarding_is_seen_until_the_host_has_the_limits(tmp_path):
@@ -231,9 +233,9 @@ def test_lenient_only_warns():
 
 
 def test_a_host_that_does_not_exist_yet_has_no_problems():
-    facts = parse(Result(predicted=True), 1000.0)
+    facts = parse_inspection_facts(Result(predicted=True), 1000.0)
     assert facts.predicted and facts.clock_offset == 0
-    assert problems(node("a-1", role="control-plane"), facts) == []
+    assert list_host_problems(node("a-1", role="control-plane"), facts) == []
 
 
 WORKER = node("w-1")
@@ -256,7 +258,7 @@ WORKER = node("w-1")
     ],
 )
 def test_problem(host, change, code, words):
-    found = problems(host, Facts(values={**GOOD, **change}, asked_at=1000.0))
+    found = list_host_problems(host, Facts(values={**GOOD, **change}, asked_at=1000.0))
     assert [error.code for error in found] == [code]
     assert host.name in found[0].summary and words in found[0].summary and found[0].where == host.name and found[0].hint
     assert isinstance(found[0], ConnectError if code == "node/not-root" else StepError)
@@ -272,7 +274,7 @@ def test_problem(host, change, code, words):
     ],
 )  # fmt: skip
 def test_no_problem(host, change):
-    assert problems(host, Facts(values={**GOOD, **change}, asked_at=1000.0)) == []
+    assert list_host_problems(host, Facts(values={**GOOD, **change}, asked_at=1000.0)) == []
 
 
 @pytest.mark.parametrize("change", [{"disk_free": "1900"}, {"clock": "1040"}, {"os": "debian 11"}, {"wireguard": "none"}])

@@ -7,7 +7,7 @@ import yaml
 from sloth.model.phase import BalanceApi, Each, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec, KubernetesSpec
-from sloth.phases.kubeconfig import Kubeconfig, ReadKubeconfig, named
+from sloth.phases.kubeconfig import Kubeconfig, ReadKubeconfig, build_named_kubeconfig
 from tests.unit.phases.orders import Named, Player, cluster
 
 COVERS = ("sloth/phases/kubeconfig.py",)
@@ -118,4 +118,4 @@ def test_without_a_server_there_is_none():
 
 
 def test_a_rehearsals_empty_answer_stays_empty():
-    assert named(Secret("", known=False), "demo", "x:1") == Secret("", known=False)
+    assert build_named_kubeconfig(Secret("", known=False), "demo", "x:1") == Secret("", known=False)

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.certificates.kubelets import sign_kubelets
+from sloth.certificates.kubelets import sign_kubelet_certificates
 from sloth.errors import SlothError
 from sloth.model.facts import Facts
 from tests.unit.distributions.kubeadm.clusters import cluster
@@ -19,7 +19,7 @@ def find_signer(offsets):
     clocks = zip(made.nodes, [*offsets, 0], strict=True)
     facts = {node.name: Facts(values={"kube.state": "joined", "clock": str(1000 + by)}, asked_at=1000) for node, by in clocks}
     made = replace(made, facts=facts, record=replace(made.record, hardening="standard"))
-    run = sign_kubelets(registry.distribution("kubeadm"), made.workers, made)
+    run = sign_kubelet_certificates(registry.distribution("kubeadm"), made.workers, made)
     next(run)
     return [node.name for node in made.nodes].index(*run.send(defaultdict(str)).scripts)
 

@@ -8,7 +8,7 @@ from sloth.errors import KubernetesError
 from sloth.model.phase import Say
 from sloth.model.spec import KubernetesSpec
 from sloth.model.step import Ask, Result
-from sloth.phases.latency import Latency, judge, parse
+from sloth.phases.latency import Latency, check_latencies, parse_ping_times
 from sloth.testing.contract import reads_only
 from tests.unit.phases.driving import Driver, cluster, node
 
@@ -98,22 +98,22 @@ def test_what_ping_prints():
         "cp-4 3 packets transmitted, 0 received, 100% packet loss, time 2043ms",
         "cp-5 ",
     ]
-    assert parse("\n".join(lines)) == {"cp-2": 0.062, "cp-3": 2.5}
+    assert parse_ping_times("\n".join(lines)) == {"cp-2": 0.062, "cp-3": 2.5}
 
 
 def test_the_limits():
-    assert judge({}, 1000) == []
-    assert judge({("a", "b"): 10.0}, 1000) == []
-    (text,) = judge({("a", "b"): 10.1, ("b", "a"): 30.4, ("a", "c"): 100.0, ("b", "c"): 1.0}, 1000)
+    assert check_latencies({}, 1000) == []
+    assert check_latencies({("a", "b"): 10.0}, 1000) == []
+    (text,) = check_latencies({("a", "b"): 10.1, ("b", "a"): 30.4, ("a", "c"): 100.0, ("b", "c"): 1.0}, 1000)
     assert text.endswith("a and c: 100 ms; a and b: 30 ms")
     with pytest.raises(KubernetesError) as caught:
-        judge({("a", "b"): 100.1, ("a", "c"): 50.0}, 1000)
+        check_latencies({("a", "b"): 100.1, ("a", "c"): 50.0}, 1000)
     assert caught.value.detail == "a and b: 100 ms\na and c: 50 ms"
 
 
 def test_the_suggested_flags_are_enough():
     for time in (101, 149, 150, 151, 349, 5000):
         with pytest.raises(KubernetesError) as caught:
-            judge({("a", "b"): float(time)}, 1000)
+            check_latencies({("a", "b"): float(time)}, 1000)
         election = float(caught.value.hint.rpartition('"')[0].rpartition('"')[2])
-        assert judge({("a", "b"): float(time)}, election)
+        assert check_latencies({("a", "b"): float(time)}, election)

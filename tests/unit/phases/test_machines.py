@@ -11,9 +11,9 @@ from sloth.model.plan import Plan
 from sloth.model.recorded_machine import dump_machine
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
-from sloth.phases.clean import remember
-from sloth.phases.machines import Machines, node_of, request
-from sloth.phases.survey import Survey, providers
+from sloth.phases.clean import record_host_logins
+from sloth.phases.machines import Machines, build_machine_request, build_node
+from sloth.phases.survey import Survey, list_provider_names
 from tests.unit.phases.orders import Player, cluster, lease
 
 COVERS = ("sloth/phases/machines.py", "sloth/phases/survey.py")
@@ -115,10 +115,10 @@ def test_an_existing_host_is_handed_over_by_name():
     hosts = (HostSpec(name="a", address="192.0.2.1"), HostSpec(name="b", address="192.0.2.2"))
     pool = PoolSpec(name="metal", role="worker", provider="ssh", count=2, hosts=hosts, options={"x": 1})
     start = cluster("cp-1", spec=ClusterSpec(name="demo", pools=(pool,)))
-    want = request(lease("metal-b"), start)
+    want = build_machine_request(lease("metal-b"), start)
     assert want.host is hosts[1]
     assert want.options == {"x": 1}
-    assert request(lease("metal-c"), start).host is None
+    assert build_machine_request(lease("metal-c"), start).host is None
 
 
 def test_where_existing_hosts_are_is_kept_once():
@@ -126,11 +126,11 @@ def test_where_existing_hosts_are_is_kept_once():
     pool = PoolSpec(name="metal", role="worker", provider="ssh", count=1, hosts=(host,))
     start = cluster("metal-a", spec=ClusterSpec(name="demo", pools=(pool,)))
     there = Machine(name="metal-a", id="h", address="192.0.2.1", port=2222, user="ops", existing=True)
-    node = node_of(lease("metal-a"), there, start.spec)
+    node = build_node(lease("metal-a"), there, start.spec)
     player = Player()
     player.record = start.record
     for _ in range(2):
-        run = remember(replace(start, nodes=(node,), record=player.record))
+        run = record_host_logins(replace(start, nodes=(node,), record=player.record))
         try:
             order = next(run)
             player.orders.append(order)
@@ -150,10 +150,10 @@ def test_labels_and_taints_of_a_node():
     pool = PoolSpec(name="work", role="worker", provider="local", count=1, labels={"a": "pool"}, taints=("k:NoSchedule",))
     spec = ClusterSpec(name="demo", labels={"a": "spec", "b": "spec"}, pools=(pool,))
     machine = Machine(name="work-1", id="1", address="x", labels={"zone": "z", "b": "machine"})
-    node = node_of(lease("work-1"), machine, spec)
+    node = build_node(lease("work-1"), machine, spec)
     assert node.labels == {"a": "pool", "b": "machine", "zone": "z", "sloth.dev/pool": "work"}
     assert node.taints == ("k:NoSchedule",)
-    gone = node_of(lease("old-1"), machine, spec)
+    gone = build_node(lease("old-1"), machine, spec)
     assert gone.taints == ()
     assert gone.labels["sloth.dev/pool"] == "old"
 
@@ -167,7 +167,7 @@ def test_a_survey_knows_recorded_nodes_that_run():
 def test_providers_of_spec_and_record_are_asked_once_each():
     start = cluster("cp-1", "work-1")
     record = replace(start.record, leases=(*start.record.leases, lease("old-1", provider="ssh")))
-    assert providers(replace(start, record=record)) == ["local", "ssh"]
+    assert list_provider_names(replace(start, record=record)) == ["local", "ssh"]
 
 
 def test_where_a_node_was_placed_is_handed_over():

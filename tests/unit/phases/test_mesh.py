@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from sloth.errors import ConnectError, ManyErrors, StepError
-from sloth.mesh.wireguard import in_order
+from sloth.mesh.wireguard import sort_peer_names
 from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.model.step import Do, Put, Result
@@ -35,7 +35,7 @@ class Host:
             return {"link.eth0": "1500", **more}
         values = {"mesh.public_key": f"key-of-{self.name}", "stamp.mesh": f"{self.stamp} ok", "link.eth0": "1500"}
         if self.peers is not None:
-            text = self.settings + "".join(self.peers[name] for name in in_order(self.peers))
+            text = self.settings + "".join(self.peers[name] for name in sort_peer_names(self.peers))
             values["mesh.files"] = hashlib.sha256(text.encode()).hexdigest()
         if self.applied:
             values["mesh.applied"] = "ok"

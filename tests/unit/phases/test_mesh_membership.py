@@ -13,12 +13,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from sloth.mesh import wireguard
-from sloth.mesh.host import FEW, UNCHANGED, changed_peers, edit_peers, parse_peers, read_peers
+from sloth.mesh.host import MAX_SEPARATE_PEER_FILES, UNCHANGED, edit_peers, parse_peers, read_peer_digests, update_peer_files
 from sloth.mesh.layout import Layout
-from sloth.mesh.membership import build_note, get_noted_view, group_outdated
+from sloth.mesh.membership import build_inputs_fact, group_outdated_nodes, read_view_digest
 from sloth.mesh.wireguard import MeshView, files_digest, peer_files
 from sloth.model.secret import Secret
-from sloth.phases.mesh import Mesh, view_of
+from sloth.phases.mesh import Mesh, build_mesh_view
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_mesh import Host
 
@@ -59,8 +59,8 @@ class Site:
         meanwhile()
         self.driver = Driver(record=self.driver.record, answer=lambda name, step: self.hosts[name].do(step))
         start = cluster(nodes, self.driver.record, facts).with_silent(dict.fromkeys(away, TimeoutError()))
-        with mock.patch.object(wireguard, "_peer_file", wraps=wireguard._peer_file) as render:
-            view = view_of(self.driver.follow(Mesh().run(start)))
+        with mock.patch.object(wireguard, "_render_peer_file", wraps=wireguard._render_peer_file) as render:
+            view = build_mesh_view(self.driver.follow(Mesh().run(start)))
         assert all(self.hosts[each.name].peers == peer_files(each, view) for each in nodes if each.name not in away)
         self.driver.record = self.driver.record.with_nodes({name: {"joined": True} for name in self.hosts})
         return render.call_count
@@ -73,12 +73,22 @@ def numbered(count):
 SAMPLES = 8  # files for each node, in digests and in the comparison of one whole node
 
 
-@pytest.mark.parametrize(("new", "gone"), [(1, 0), (FEW + 1, 0), (0, 1), (0, FEW + 1), (1, 1), (FEW, FEW)])
+@pytest.mark.parametrize(
+    ("new", "gone"),
+    [
+        (1, 0),
+        (MAX_SEPARATE_PEER_FILES + 1, 0),
+        (0, 1),
+        (0, MAX_SEPARATE_PEER_FILES + 1),
+        (1, 1),
+        (MAX_SEPARATE_PEER_FILES, MAX_SEPARATE_PEER_FILES),
+    ],
+)
 def test_only_new_pairs_are_rendered(new, gone):
     site = Site(numbered(50))
     nodes = numbered(50 + new)[gone:]
     assert site.up(nodes) <= (2 * new + SAMPLES) * len(nodes)
-    assert len(site.driver.titles("n-50")) == (3 if new or gone > FEW else 2)
+    assert len(site.driver.titles("n-50")) == (3 if new or gone > MAX_SEPARATE_PEER_FILES else 2)
     site.up(nodes)
     assert site.driver.trips == []
 
@@ -101,7 +111,7 @@ def test_address_of_a_node_that_is_away_is_corrected_with_a_removal():
 def test_notes_of_0_3_0_cost_one_full_comparison():
     site = Site(numbered(50))
     for host in site.hosts.values():
-        host.inputs = get_noted_view(host.inputs)
+        host.inputs = read_view_digest(host.inputs)
     assert site.up(numbered(50)) <= SAMPLES * 50 and site.driver.trips == []
     site.up(numbered(49))
     assert site.up(numbered(48)) <= SAMPLES * 48
@@ -180,11 +190,11 @@ def test_node_that_changes_other_pairs_takes_them_out_of_the_group():
     nodes = [*numbered(3), node("far-1", 3 + (1 << 14), address="198.51.100.9")]  # it would have the port of n-3
     keys = {each.name: "key" for each in nodes}
     view = MeshView(nodes=nodes, keys=keys, seed=Secret("seed-of-the-mesh"), port=51820, mtu=1420, relays=["n-1"])
-    notes = {each.name: build_note(each, view) for each in nodes}
+    notes = {each.name: build_inputs_fact(each, view) for each in nodes}
 
     def group(gone, **changes):
         later = replace(view, nodes=[each for each in nodes if each.name != gone], **changes)
-        return [each.name for found in group_outdated(later, notes) for each in found.nodes]
+        return [each.name for found in group_outdated_nodes(later, notes) for each in found.nodes]
 
     assert group("n-2") == ["n-1", "n-3", "far-1"]
     assert group("n-3") == ["n-1", "n-2"]
@@ -206,7 +216,7 @@ PEERS = {"a-1": "A\n", "b-1": "B\n"}
 
 
 def ask(layout, **more):
-    out = subprocess.run(["sh", "-c", read_peers(layout, **more).run], text=True, capture_output=True, check=False).stdout
+    out = subprocess.run(["sh", "-c", read_peer_digests(layout, **more).run], text=True, capture_output=True, check=False).stdout
     return out.startswith(UNCHANGED), parse_peers(out)
 
 
@@ -224,12 +234,12 @@ def test_shell_lists_other_peers_only_if_they_have_changed(layout):
 def test_text_of_an_interrupted_run_cannot_bring_a_removed_peer_back(layout):
     Path(layout.incoming).write_text("#put b-1\nB\n")
     is_unchanged, have = ask(layout, unless=files_digest("own\n", PEERS), only=[])
-    (step,) = changed_peers({"a-1": "A\n"}, have, layout)
+    (step,) = update_peer_files({"a-1": "A\n"}, have, layout)
     assert not is_unchanged and (step.path, step.content.reveal()) == (layout.incoming, "#clear\n#put a-1\nA\n")
 
 
 def test_the_script_takes_in_a_text_that_only_names_what_changes(layout):
-    (step,) = edit_peers({"c-1": "C\n"}, ["b-1", *(f"old-{number}" for number in range(FEW))], layout)
+    (step,) = edit_peers({"c-1": "C\n"}, ["b-1", *(f"old-{number}" for number in range(MAX_SEPARATE_PEER_FILES))], layout)
     Path(step.path).write_text(step.content.reveal())
     script = files("sloth.templates").joinpath("mesh", "sloth-mesh").read_text()
     function = re.search(r"^take_in\(\) \{.*?^\}", script, re.M | re.S)[0]

@@ -8,12 +8,12 @@ import pytest
 
 from sloth.errors import StepError
 from sloth.model.facts import Facts
-from sloth.model.host_needs import needs_of
+from sloth.model.host_needs import get_host_needs
 from sloth.model.node import Profile
 from sloth.model.phase import Say
-from sloth.phases.host_requirements import list_ports
-from sloth.phases.inspect import question
-from sloth.phases.new_host import judge_new_host, new_host_question
+from sloth.phases.host_requirements import list_required_ports
+from sloth.phases.inspect import build_inspection_script
+from sloth.phases.new_host import build_preflight_query, check_new_host
 from tests.unit.phases.driving import Driver, cluster, node
 from tests.unit.phases.test_inspect import GOOD, Bare, inspect, text
 
@@ -36,7 +36,7 @@ def cluster_of(host, distribution="kubeadm", **settings):
 
 
 def judge(host, values, made):
-    return judge_new_host(host, Facts(values={**GOOD, **values}), made)
+    return check_new_host(host, Facts(values={**GOOD, **values}), made)
 
 
 def ask(script, *prefix, path=""):
@@ -125,8 +125,8 @@ def test_a_provider_answers_for_its_special_machines(profile, values):
 
 
 def test_the_ports_depend_on_distribution_and_role():
-    assert 9345 in list_ports(CONTROL, needs_of("rke2"))
-    assert 9345 not in list_ports(WORKER, needs_of("rke2")) + list_ports(CONTROL, needs_of("k3s"))
+    assert 9345 in list_required_ports(CONTROL, get_host_needs("rke2"))
+    assert 9345 not in list_required_ports(WORKER, get_host_needs("rke2")) + list_required_ports(CONTROL, get_host_needs("k3s"))
 
 
 def test_the_phase_warns_and_refuses():
@@ -140,8 +140,8 @@ def test_programs_that_fail_are_named(tmp_path):
     for name in ("df", "nproc", "ss", "findmnt"):
         add_program(tmp_path, name, "exit 1")
     made = cluster([WORKER])
-    facts = ask(question(WORKER, made, Bare().probe()), path=f"{tmp_path}:")
-    warnings = " ".join(judge_new_host(WORKER, facts, made).warnings)
+    facts = ask(build_inspection_script(WORKER, made, Bare().probe()), path=f"{tmp_path}:")
+    warnings = " ".join(check_new_host(WORKER, facts, made).warnings)
     for subject in ("free space", "CPUs", "ports", "file system of /var/lib/kubelet"):
         assert subject in warnings
 
@@ -155,7 +155,7 @@ def test_a_module_that_is_not_loaded(tmp_path, modprobe, state):
     if modprobe:
         add_program(tmp_path, "modprobe", modprobe)
         (tmp_path / "modules.dep").touch()
-    script = new_host_question(WORKER, cluster([WORKER]))
+    script = build_preflight_query(WORKER, cluster([WORKER]))
     for folder in ("/lib/modules/$(uname -r)", "/sys/module", "/proc/sys/kernel"):
         script = script.replace(folder, str(tmp_path))
     assert ask(script, path=f"{tmp_path}:").values["module.veth"] == state
@@ -169,7 +169,7 @@ def test_a_real_mount_is_found_through_a_link_above_a_missing_folder(tmp_path):
     (tmp_path / "link").symlink_to("my disk")
     mounts = f"mount -t tmpfs none {tmp_path}/link && mount -t tmpfs -o ro none {tmp_path}/link || exit\n"
     made = cluster([WORKER])
-    facts = ask(mounts + new_host_question(WORKER, made).replace("/opt/cni", f"{tmp_path}/link/cni"), "unshare", "-rm")
+    facts = ask(mounts + build_preflight_query(WORKER, made).replace("/opt/cni", f"{tmp_path}/link/cni"), "unshare", "-rm")
     (problem,) = judge(WORKER, {"mount./opt/cni/bin": facts.get(f"mount.{tmp_path}/link/cni/bin")}, made).problems
     assert "disk cannot hold /opt/cni/bin: it is read-only" in problem.summary
 

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.errors import HostTakenError
 from sloth.model.cluster import Cluster
 from sloth.model.node import Login, Node
@@ -13,7 +13,7 @@ from sloth.model.record import Record
 from sloth.phases.clean import recall_machine, recall_only_server
 from sloth.phases.logins import Logins
 from sloth.phases.no_room import advise_removing_first
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 
 COVERS = ("sloth/phases/old_nodes.py", "sloth/phases/remove_nodes.py", "sloth/phases/no_room.py")
 
@@ -26,13 +26,15 @@ def load(pool):
         {"name": "c", "role": "control-plane", "provider": "ssh", "hosts": [{"name": "a", "address": "192.0.2.1"}]},
         {"name": pool, "role": "worker", "provider": "ssh", "hosts": [HOST]},
     ]
-    return from_document({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "c"}, "spec": {"pools": pools}})
+    return load_recorded_spec(
+        {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "c"}, "spec": {"pools": pools}}
+    )
 
 
 @pytest.fixture
 def record():
     loaded = load("old")
-    record = Record(cluster="c", leases=plan(loaded.spec, Record(cluster="c")).leases, document=dict(loaded.raw))
+    record = Record(cluster="c", leases=plan_node_changes(loaded.spec, Record(cluster="c")).leases, document=dict(loaded.raw))
     place = {"address": HOST["address"], "port": 22, "user": "root", "hostKey": KEY}
     return record.with_node("c-a", joined=True).with_node("old-b", joined=True, host=place, successors=("new-b",))
 
@@ -65,7 +67,7 @@ def test_only_a_host_of_a_leaving_node_can_be_freed_first(record, own_node, hint
 def test_renaming_the_only_server_does_not_advise_uninstalling_it(record):
     document = load("old").raw
     server, worker = document["spec"]["pools"]
-    spec = from_document({**document, "spec": {"pools": [{**server, "name": "typo"}, worker]}}).spec
+    spec = load_recorded_spec({**document, "spec": {"pools": [{**server, "name": "typo"}, worker]}}).spec
     error = HostTakenError("node/other-owner", "typo-a: the host is another node", detail="uninstall it", hint="other")
     error.own_node = "c-a"
     advise_removing_first(error, spec, record)

@@ -7,7 +7,7 @@ import pytest
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Each, Say
-from sloth.operations.certificates.phase_secrets_key import RotateOwnKeys
+from sloth.operations.certificates.phase_secrets_key import RotateDistributionKeys
 from tests.unit.phases.orders import Named, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
@@ -56,7 +56,7 @@ def done(player):
 def test_a_snapshot_comes_first_and_every_stage_is_learnt_by_all_before_the_next():
     player, more = Group(WELL), iter([True, True, False])
     player.answers = {"rotate": lambda _: next(more)}
-    end = player.play(RotateOwnKeys(Own()), start())
+    end = player.play(RotateDistributionKeys(Own()), start())
     stage = [("rotate", "cp-1"), ("take", "cp-1"), ("take", "cp-2"), ("take", "cp-3"), ("await", "cp-1")]
     assert done(player) == stage * 3
     titles = [order.title for order in player.of(Each)]
@@ -66,7 +66,7 @@ def test_a_snapshot_comes_first_and_every_stage_is_learnt_by_all_before_the_next
 
 def test_one_makes_it_and_all_learn_it_one_after_the_other():
     player = Group(WELL)
-    end = player.play(RotateOwnKeys(Own()), start())
+    end = player.play(RotateDistributionKeys(Own()), start())
     assert done(player) == [("rotate", "cp-1"), ("take", "cp-1"), ("take", "cp-2"), ("take", "cp-3"), ("await", "cp-1")]
     assert sum("while" in order.text for order in player.of(Say)) == 3
     assert end.changed == set(SERVERS)
@@ -75,17 +75,17 @@ def test_one_makes_it_and_all_learn_it_one_after_the_other():
 def test_refused_while_a_server_is_away_or_etcd_cannot_spare_one():
     player = Group(WELL)
     with pytest.raises(KubernetesError) as caught:
-        player.play(RotateOwnKeys(Own()), start(cp_2={"kube.api": "down"}))
+        player.play(RotateDistributionKeys(Own()), start(cp_2={"kube.api": "down"}))
     assert caught.value.code == "certs/servers-absent" and player.orders == []
     player = Group({**WELL, 3: "ill"})
     with pytest.raises(KubernetesError) as caught:
-        player.play(RotateOwnKeys(Own()), start())
+        player.play(RotateDistributionKeys(Own()), start())
     assert caught.value.code == "etcd/quorum" and ("take", "cp-1") not in done(player)
 
 
 def test_where_the_record_has_the_keys_this_is_not_the_way():
     player = Group(WELL)
-    player.play(RotateOwnKeys(Ours()), start())
+    player.play(RotateDistributionKeys(Ours()), start())
     assert player.orders == []
 
 
@@ -94,5 +94,5 @@ def test_who_cannot_says_so():
     plain = replace(plain, spec=replace(plain.spec, kubernetes=replace(plain.spec.kubernetes, encryption=False)))
     for distribution, of in ((Named(), start()), (Own(), plain)):
         with pytest.raises(UsageError) as caught:
-            Group(WELL).play(RotateOwnKeys(distribution), of)
+            Group(WELL).play(RotateDistributionKeys(distribution), of)
         assert caught.value.code == "certs/not-supported"

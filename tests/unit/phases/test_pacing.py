@@ -11,7 +11,7 @@ from sloth.kube import Client, threads
 from sloth.kube.connection import Connection
 from sloth.kube.wire import Answer
 from sloth.kube.workloads.drain_rules import Rules
-from sloth.phases.successors import wait_for_daemons
+from sloth.phases.successors import wait_for_daemon_sets
 
 COVERS = ("sloth/kube/_async/pacing.py", "sloth/phases/successors.py")
 
@@ -134,8 +134,8 @@ def test_new_nodes_need_the_daemons_that_serve_on_the_old_ones(make, old_at, new
     cluster.pods[0]["ready_at"], cluster.pods[1]["ready_at"] = old_at, new_at
     if waited is None:
         with pytest.raises(KubernetesError) as caught:
-            wait_for_daemons(["new"], ["old"], cluster.client, print)
+            wait_for_daemon_sets(["new"], ["old"], cluster.client, print)
         assert caught.value.code == "node/successor-not-ready"
     else:
-        wait_for_daemons(["new"], ["old"], cluster.client, print)
+        wait_for_daemon_sets(["new"], ["old"], cluster.client, print)
         assert cluster.now == waited

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from sloth.errors import ConfigError
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, HostSpec, MeshSpec, NetworkSpec, PoolSpec
-from sloth.phases.plan import plan
+from sloth.phases.plan import plan_node_changes
 
 COVERS = ("sloth/phases/plan.py", "sloth/model/plan.py")
 
@@ -45,7 +45,7 @@ def names(leases):
 
 
 def test_a_new_cluster():
-    made = plan(spec(CONTROL, pool("work", 2), pool("metal", 2, provider="ssh", hosts=("rack1", "rack2"))), EMPTY)
+    made = plan_node_changes(spec(CONTROL, pool("work", 2), pool("metal", 2, provider="ssh", hosts=("rack1", "rack2"))), EMPTY)
     assert names(made.leases) == ["control-1", "control-2", "control-3", "work-1", "work-2", "metal-rack1", "metal-rack2"]
     assert made.add == tuple(names(made.leases)) and not made.keep and not made.remove
     first = made.leases[0]
@@ -54,79 +54,83 @@ def test_a_new_cluster():
 
 
 def test_fewer_removes_the_highest_numbers_and_more_takes_the_lowest():
-    made = plan(spec(CONTROL, pool("work", 4)), EMPTY)
-    less = plan(spec(CONTROL, pool("work", 2)), recorded(made))
+    made = plan_node_changes(spec(CONTROL, pool("work", 4)), EMPTY)
+    less = plan_node_changes(spec(CONTROL, pool("work", 2)), recorded(made))
     assert names(less.remove) == ["work-4", "work-3"]
     gap = Record(cluster="c", leases=tuple(x for x in made.leases if x.name != "work-2"))
-    assert plan(spec(CONTROL, pool("work", 3)), gap).changes is False
-    again = plan(spec(CONTROL, pool("work", 4)), gap)
+    assert plan_node_changes(spec(CONTROL, pool("work", 3)), gap).changes is False
+    again = plan_node_changes(spec(CONTROL, pool("work", 4)), gap)
     assert again.add == ("work-2",)
     assert next(x for x in again.leases if x.name == "work-2") == next(x for x in made.leases if x.name == "work-2")
 
 
 def test_a_removal_that_was_begun_is_finished_and_its_number_is_not_given_away_meanwhile():
-    made = plan(spec(CONTROL, pool("work", 3)), EMPTY)
+    made = plan_node_changes(spec(CONTROL, pool("work", 3)), EMPTY)
     record = recorded(made, leaving=["work-3"])
-    again = plan(spec(CONTROL, pool("work", 3)), record)
+    again = plan_node_changes(spec(CONTROL, pool("work", 3)), record)
     assert names(again.remove) == ["work-3"] and again.add == ("work-4",)
     taken = {x.mesh_address for x in made.leases}
     assert next(x for x in again.leases if x.name == "work-4").mesh_address not in taken
     hosts = spec(CONTROL, pool("metal", 1, hosts=("rack1",)))
-    record = recorded(plan(hosts, EMPTY), leaving=["metal-rack1"])
-    assert names(plan(hosts, record).remove) == ["metal-rack1"]
-    assert plan(hosts, record.without_node("metal-rack1")).add == ("metal-rack1",)
+    record = recorded(plan_node_changes(hosts, EMPTY), leaving=["metal-rack1"])
+    assert names(plan_node_changes(hosts, record).remove) == ["metal-rack1"]
+    assert plan_node_changes(hosts, record.without_node("metal-rack1")).add == ("metal-rack1",)
 
 
 def test_a_retired_pool_goes_and_servers_go_last():
-    made = plan(spec(CONTROL, pool("ctl", 1, "control-plane"), pool("work", 2)), EMPTY)
-    gone = plan(spec(CONTROL), recorded(made))
+    made = plan_node_changes(spec(CONTROL, pool("ctl", 1, "control-plane"), pool("work", 2)), EMPTY)
+    gone = plan_node_changes(spec(CONTROL), recorded(made))
     assert names(gone.remove) == ["work-2", "work-1", "ctl-1"]
 
 
 def test_role_and_provider_of_a_node_cannot_change():
-    made = plan(spec(CONTROL, pool("work", 2)), EMPTY)
+    made = plan_node_changes(spec(CONTROL, pool("work", 2)), EMPTY)
     with pytest.raises(ConfigError) as caught:
-        plan(spec(CONTROL, pool("work", 2, provider="ssh")), recorded(made))
+        plan_node_changes(spec(CONTROL, pool("work", 2, provider="ssh")), recorded(made))
     error = caught.value
     assert error.code == "plan/role-changed" and len(error.problems) == 2
     assert "work-1" in error.problems[0].summary and "local" in error.problems[0].hint
     with pytest.raises(ConfigError) as caught:
-        plan(spec(CONTROL, pool("work", 1, role="control-plane")), recorded(made))
+        plan_node_changes(spec(CONTROL, pool("work", 1, role="control-plane")), recorded(made))
     assert caught.value.where == "spec.pools[work].role" and "add another pool" in caught.value.hint
     # Only nodes that stay count.
-    assert plan(spec(CONTROL), recorded(made)).add == ()
+    assert plan_node_changes(spec(CONTROL), recorded(made)).add == ()
 
 
 def test_networks_cannot_change_under_leases():
-    made = plan(spec(CONTROL), EMPTY)
+    made = plan_node_changes(spec(CONTROL), EMPTY)
     with pytest.raises(ConfigError) as caught:
-        plan(spec(CONTROL, mesh="10.91.0.0/16", pods="10.44.0.0/16"), recorded(made))
+        plan_node_changes(spec(CONTROL, mesh="10.91.0.0/16", pods="10.44.0.0/16"), recorded(made))
     assert [p.code for p in caught.value.problems] == ["plan/cidr-changed"] * 2
     assert (
         "control-1 keeps its address 10.90.0.1" in caught.value.problems[0].summary
         and "2 more" in caught.value.problems[0].summary
     )
     # A network that still holds every address is fine.
-    assert not plan(spec(CONTROL, mesh="10.90.0.0/24", pods="10.42.0.0/20"), recorded(made)).changes
+    assert not plan_node_changes(spec(CONTROL, mesh="10.90.0.0/24", pods="10.42.0.0/20"), recorded(made)).changes
 
 
 def test_several_servers_are_not_replaced_by_a_renamed_pool():
-    made = plan(spec(CONTROL), EMPTY)
+    made = plan_node_changes(spec(CONTROL), EMPTY)
     renamed = spec(pool("ctl", 3, "control-plane"))
     with pytest.raises(ConfigError) as caught:
-        plan(renamed, recorded(made, joined=["control-1", "control-2"]))
+        plan_node_changes(renamed, recorded(made, joined=["control-1", "control-2"]))
     assert caught.value.code == "plan/control-plane-replaced" and "control-1" in caught.value.summary
-    assert names(plan(renamed, recorded(made)).remove) == ["control-3", "control-2", "control-1"]  # nothing would be lost
+    assert names(plan_node_changes(renamed, recorded(made)).remove) == [
+        "control-3",
+        "control-2",
+        "control-1",
+    ]  # nothing would be lost
 
 
 def test_the_only_server_leaves_after_its_successor_has_joined():
     old, new = (spec(pool("control", role="control-plane", provider="ssh", hosts=[name])) for name in ("old", "new"))
-    record = recorded(plan(old, EMPTY), joined=["control-old"])
-    moving = plan(new, record)
+    record = recorded(plan_node_changes(old, EMPTY), joined=["control-old"])
+    moving = plan_node_changes(new, record)
     assert (moving.moving_server, moving.later, moving.successors) == ("control-old", ("control-old",), ("control-new",))
-    assert not plan(old, record).moving_server
+    assert not plan_node_changes(old, record).moving_server
     with pytest.raises(ConfigError) as caught:  # its host cannot be its own successor
-        plan(old, record.with_node("control-old", leaving=True))
+        plan_node_changes(old, record.with_node("control-old", leaving=True))
     assert caught.value.code == "plan/control-plane-replaced"
 
 
@@ -135,7 +139,7 @@ def test_the_only_server_leaves_after_its_successor_has_joined():
 )
 def test_no_address_left(field, networks):
     with pytest.raises(ConfigError) as caught:
-        plan(spec(CONTROL, **networks), EMPTY)
+        plan_node_changes(spec(CONTROL, **networks), EMPTY)
     assert caught.value.code == "plan/addresses-exhausted" and caught.value.where == field
     assert "control-3" in caught.value.summary and "has 2" in caught.value.summary
 
@@ -143,8 +147,8 @@ def test_no_address_left(field, networks):
 def test_five_hundred_nodes_in_well_under_a_second():
     wanted = spec(CONTROL, pool("work", 497), mesh="10.90.0.0/16", pods="10.64.0.0/10")
     started = time.process_time()
-    made = plan(wanted, EMPTY)
-    assert not plan(wanted, recorded(made)).changes
+    made = plan_node_changes(wanted, EMPTY)
+    assert not plan_node_changes(wanted, recorded(made)).changes
     assert time.process_time() - started < 0.5
     assert len({x.pod_cidr for x in made.leases}) == 500
 
@@ -159,7 +163,7 @@ def lived(specs):
     """The record after these specs were brought up one after the other."""
     record = EMPTY
     for each in specs:
-        record = Record(cluster="c", leases=plan(spec(*each), record).leases)
+        record = Record(cluster="c", leases=plan_node_changes(spec(*each), record).leases)
     return record
 
 
@@ -167,7 +171,7 @@ def lived(specs):
 @given(history)
 def test_a_second_plan_is_empty(specs):
     record = lived(specs)
-    again = plan(spec(*specs[-1]), record)
+    again = plan_node_changes(spec(*specs[-1]), record)
     assert not again.changes and again.leases == record.leases
 
 
@@ -175,7 +179,7 @@ def test_a_second_plan_is_empty(specs):
 @given(history, pools)
 def test_nobody_moves_and_no_two_overlap(specs, after):
     record = lived(specs)
-    made = plan(spec(*after), record)
+    made = plan_node_changes(spec(*after), record)
     before = {x.name: x for x in record.leases}
     assert all(before[name] == next(x for x in made.leases if x.name == name) for name in made.keep)
     everyone = (*made.leases, *made.remove)
@@ -194,7 +198,7 @@ def test_one_node_more_or_less_touches_only_that_node(specs, index, step):
     if last[index].count + step < 1:
         return
     last[index] = replace(last[index], count=last[index].count + step)
-    made = plan(spec(*last), record)
+    made = plan_node_changes(spec(*last), record)
     assert len(made.add) + len(made.remove) == 1
     assert all(x in made.leases for x in record.leases if x not in made.remove)
 
@@ -205,6 +209,6 @@ def test_the_order_of_pools_does_not_matter(specs, random):
     record = lived(specs[:-1])
     shuffled = list(specs[-1])
     random.shuffle(shuffled)
-    one, other = plan(spec(*specs[-1]), record), plan(spec(*shuffled), record)
+    one, other = plan_node_changes(spec(*specs[-1]), record), plan_node_changes(spec(*shuffled), record)
     assert set(one.leases) == set(other.leases)
     assert one.remove == other.remove

@@ -5,8 +5,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from sloth.catalogue.choice import defaults
-from sloth.cluster.up import phases
+from sloth.catalogue.choice import list_default_addons
+from sloth.cluster.up import list_up_phases
 from sloth.manifests.external_addon import ExternalAddons
 from sloth.model.secret import Secret
 from sloth.model.spec import AddonSpec
@@ -18,12 +18,12 @@ COVERS = ("sloth/cluster/up.py",)
 
 def running(*more, joined=("cp-1", "cp-2", "work-1")):
     made = cluster("cp-1", "cp-2", "work-1", joined=joined, states=dict.fromkeys(joined, "joined"))
-    spec = replace(made.spec, addons=(*(AddonSpec(name=name) for name in defaults("kubeadm")), *more))
+    spec = replace(made.spec, addons=(*(AddonSpec(name=name) for name in list_default_addons("kubeadm")), *more))
     return replace(made, spec=spec, record=replace(made.record, kubeconfig=Secret("clusters: []")))
 
 
 def test_it_begins_before_the_inspection():
-    names = [type(phase).__name__ for phase in phases(Mock())]
+    names = [type(phase).__name__ for phase in list_up_phases(Mock())]
     assert names.index("Connect") < names.index("PrefetchAddons") < names.index("Inspect")
 
 

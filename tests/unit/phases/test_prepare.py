@@ -8,13 +8,13 @@ from sloth.model.facts import Facts
 from sloth.model.phase import Each
 from sloth.model.step import Do, Put, Upload
 from sloth.node_setup.history import history_steps
-from sloth.phases.prepare import STAMP, Prepare, managed_paths
-from sloth.phases.stamp import digest
+from sloth.phases.prepare import STAMP, Prepare, list_managed_paths
+from sloth.phases.stamp import digest_steps
 from tests.unit.phases.orders import cluster
 
 COVERS = ("sloth/phases/prepare.py", "sloth/node_setup/history.py")
 
-HISTORY = {"stamp.history": f"{digest(history_steps())} ok"}
+HISTORY = {"stamp.history": f"{digest_steps(history_steps())} ok"}
 
 
 class Steps:
@@ -54,7 +54,7 @@ def test_every_node_is_prepared_in_one_round_trip_and_stamped():
 
 def test_stamped_nodes_are_left_alone_and_drifted_ones_are_not():
     start = cluster("cp-1", "work-1", "work-2")
-    good = {node.name: digest(Steps().prepare(node, start)) for node in start.nodes}
+    good = {node.name: digest_steps(Steps().prepare(node, start)) for node in start.nodes}
     facts = {
         "cp-1": Facts(values={f"stamp.{STAMP}": f"{good['cp-1']} ok", **HISTORY}),
         "work-1": Facts(values={f"stamp.{STAMP}": f"{good['work-1']} drift"}),
@@ -67,11 +67,11 @@ def test_stamped_nodes_are_left_alone_and_drifted_ones_are_not():
 @pytest.mark.parametrize("history", [{}, {"stamp.history": "0000 ok"}, {**HISTORY, "history": "stopped"}])
 def test_a_prepared_node_gets_its_history_and_nothing_else(history):
     start = cluster("cp-1")
-    facts = Facts(values={f"stamp.{STAMP}": f"{digest(Steps().prepare(start.nodes[0], start))} ok", **history})
+    facts = Facts(values={f"stamp.{STAMP}": f"{digest_steps(Steps().prepare(start.nodes[0], start))} ok", **history})
     trips, _ = run(replace(start, facts={"cp-1": facts}))
     (batch,) = trips["cp-1"]
     assert batch[1:-1] == history_steps()
 
 
 def test_managed_paths_are_those_of_files():
-    assert managed_paths(Steps().prepare(cluster("cp-1").nodes[0], None)) == ["/etc/cp-1", "/usr/bin/x"]
+    assert list_managed_paths(Steps().prepare(cluster("cp-1").nodes[0], None)) == ["/etc/cp-1", "/usr/bin/x"]

@@ -10,7 +10,7 @@ from sloth.etcd.members import Member
 from sloth.model.phase import Api, DeleteMachines, Each, Say
 from sloth.model.plan import Plan
 from sloth.phases.control_plane import ControlPlane
-from sloth.phases.quorum import guard_pause
+from sloth.phases.quorum import guard_temporary_stop
 from sloth.phases.remove_nodes import RemoveNodes
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
@@ -182,7 +182,7 @@ class Alone:
         self.settings = settings
 
     def run(self, cluster):
-        yield from guard_pause(WithEtcd(), cluster.nodes[0], ["cp-2"], cluster, **self.settings)
+        yield from guard_temporary_stop(WithEtcd(), cluster.nodes[0], ["cp-2"], cluster, **self.settings)
         return cluster
 
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.cluster import down_action
-from sloth.cluster.down import phases
+from sloth.cluster.down import list_down_phases
 from sloth.cluster.release import CloudResources, Disk, FindCloudResources, Release
 from sloth.errors import ConnectError, KubernetesError
 from sloth.manifests.external_addon import ExternalAddons
@@ -52,7 +52,11 @@ def test_an_api_that_dies_meanwhile_leaves_all_of_it_named():
 @pytest.mark.parametrize("made", [None, CloudResources(), CloudResources(disks=(KEPT,))])
 def test_nothing_to_delete_needs_no_login(made):
     tools = Tools.__new__(Tools)
-    assert [type(phase).__name__ for phase in phases(tools, existing=False, made=made)] == ["DeleteDns", "Destroy", "DeleteDns"]
+    assert [type(phase).__name__ for phase in list_down_phases(tools, existing=False, made=made)] == [
+        "DeleteDns",
+        "Destroy",
+        "DeleteDns",
+    ]
 
 
 def test_down_goes_on_without_an_answer_and_says_so():
@@ -62,13 +66,13 @@ def test_down_goes_on_without_an_answer_and_says_so():
     tools = SimpleNamespace(login_for=None, reach=())
     record = replace(Record(cluster="c"), kubeconfig=Secret("k", known=False))
     context = SimpleNamespace(record=record, attempt=attempt, tools=tools, cluster=lambda **_: None)
-    made = down_action._made(context, [TOY])
-    assert made.going == [] and "its API did not respond (cp-1: no answer)" in down_action._left(made)[0]
-    assert down_action._made(context, []) == CloudResources(), "without clouds nobody is asked"
+    made = down_action._find_kubernetes_resources(context, [TOY])
+    assert made.going == [] and "its API did not respond (cp-1: no answer)" in down_action._describe_undeleted(made)[0]
+    assert down_action._find_kubernetes_resources(context, []) == CloudResources(), "without clouds nobody is asked"
 
 
 def test_what_is_left_is_listed():
-    assert down_action._left(MADE) == [
+    assert down_action._describe_undeleted(MADE) == [
         "load balancer of service shop/web",
         "volume 7 (csi.toy, 10Gi, PVC shop/data)",
         "volume 8 (csi.toy, 10Gi, PVC shop/kept): its reclaim policy keeps it",

@@ -9,7 +9,7 @@ from sloth.model.phase import Api, DeleteMachines, Each, Say, UpdateRecord, UseL
 from sloth.model.plan import Plan
 from sloth.model.step import Do
 from sloth.phases.remove_nodes import RemoveNodes
-from sloth.phases.server import working_server
+from sloth.phases.server import find_working_server
 from tests.unit.phases.orders import Named, Player, cluster, lease, login_for
 
 COVERS = (
@@ -77,8 +77,8 @@ def test_nothing_to_remove_is_nothing_to_do():
 
 
 def test_the_working_server_is_the_first_member_that_stays():
-    assert working_server(cluster("cp-1", "cp-2", "work-1", states={"cp-1": "broken", "cp-2": "joined"})).name == "cp-2"
-    assert working_server(cluster("cp-1", "work-1", states={"work-1": "joined"})) is None
+    assert find_working_server(cluster("cp-1", "cp-2", "work-1", states={"cp-1": "broken", "cp-2": "joined"})).name == "cp-2"
+    assert find_working_server(cluster("cp-1", "work-1", states={"work-1": "joined"})) is None
 
 
 class Removes(Named):

@@ -7,8 +7,8 @@ import pytest
 from sloth.model.facts import Facts
 from sloth.model.phase import Each
 from sloth.model.step import Do
-from sloth.phases.settle import STAMP, ClusterServices, wanted
-from sloth.phases.stamp import digest
+from sloth.phases.settle import STAMP, ClusterServices, build_fingerprint_step
+from sloth.phases.stamp import digest_steps
 from tests.unit.phases.orders import cluster
 
 COVERS = ("sloth/phases/settle.py",)
@@ -29,7 +29,11 @@ def orders(start):
 
 def settled(**changes):
     start = cluster("cp-1", "work-1", states={"cp-1": "joined"})
-    values = {"kube.state": "joined", "kube.nodes": "cp-1:Ready work-1:Ready", f"stamp.{STAMP}": f"{digest([wanted(start)])} ok"}
+    values = {
+        "kube.state": "joined",
+        "kube.nodes": "cp-1:Ready work-1:Ready",
+        f"stamp.{STAMP}": f"{digest_steps([build_fingerprint_step(start)])} ok",
+    }
     values.update({key.replace("_", "."): value for key, value in changes.items()})
     return replace(start, facts={"cp-1": Facts(values=values)})
 

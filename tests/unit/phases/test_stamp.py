@@ -9,7 +9,7 @@ import pytest
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Do, Put, Retry, Upload, Wait
 from sloth.phases import stamp
-from sloth.phases.stamp import VERIFY, digest, with_stamp
+from sloth.phases.stamp import VERIFY, digest_steps, with_stamp
 
 COVERS = ("sloth/phases/stamp.py",)
 
@@ -32,8 +32,8 @@ def test_digest_is_stable_and_of_the_content():
         replace(STEPS[4], every=9, diagnose="d"),
         STEPS[5],
     ]
-    assert digest(STEPS) == digest(words)
-    assert len(digest(STEPS)) == 32
+    assert digest_steps(STEPS) == digest_steps(words)
+    assert len(digest_steps(STEPS)) == 32
 
 
 @pytest.mark.parametrize(
@@ -54,13 +54,13 @@ def test_digest_is_stable_and_of_the_content():
 def test_digest_sees_every_change(index, change):
     changed = [*STEPS]
     changed[index] = replace(changed[index], **change)
-    assert digest(changed) != digest(STEPS)
-    assert digest(STEPS[::-1]) != digest(STEPS)
+    assert digest_steps(changed) != digest_steps(STEPS)
+    assert digest_steps(STEPS[::-1]) != digest_steps(STEPS)
 
 
 def test_what_a_step_cannot_hold():
     with pytest.raises(TypeError):
-        digest([Do(title="x", run=object())])
+        digest_steps([Do(title="x", run=object())])
 
 
 def test_secrets_do_not_reach_the_node_in_clear():
@@ -105,13 +105,13 @@ def test_untouched_changed_and_missing_files(host):
     other.write_text("2")
     finish("prepare", STEPS, [str(one), str(other)])
     finish("plain", STEPS[:1], [])
-    lines = [f"stamp.plain={digest(STEPS[:1])} ok", f"stamp.prepare={digest(STEPS)} ok"]
+    lines = [f"stamp.plain={digest_steps(STEPS[:1])} ok", f"stamp.prepare={digest_steps(STEPS)} ok"]
     assert run(VERIFY).splitlines() == lines
     other.chmod(0o600)
-    assert f"stamp.prepare={digest(STEPS)} drift" in run(VERIFY)
+    assert f"stamp.prepare={digest_steps(STEPS)} drift" in run(VERIFY)
     finish("prepare", STEPS, [str(one), str(other)])
     one.unlink()
-    assert run(VERIFY).splitlines() == [lines[0], f"stamp.prepare={digest(STEPS)} drift"]
+    assert run(VERIFY).splitlines() == [lines[0], f"stamp.prepare={digest_steps(STEPS)} drift"]
 
 
 def test_a_stage_takes_its_old_stamp_away_first(host):

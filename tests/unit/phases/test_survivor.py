@@ -4,7 +4,7 @@ import pytest
 
 from sloth.errors import KubernetesError, StepError
 from sloth.etcd.members import Member
-from sloth.operations.backup.phase_single_member import CountSurvivor
+from sloth.operations.backup.phase_single_member import CheckSurvivorQuorum
 from tests.unit.phases.orders import Named, Player, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
@@ -25,7 +25,7 @@ def counted(members, start=START):
             return list(members)
 
     told = []
-    Answering({}).play(CountSurvivor(WithEtcd(), "cp-1", told.append), start)
+    Answering({}).play(CheckSurvivorQuorum(WithEtcd(), "cp-1", told.append), start)
     return told
 
 
@@ -72,5 +72,5 @@ def test_what_cannot_be_read_is_unknown_and_ends_nothing():
 
 def test_without_etcd_there_is_no_sum():
     told = []
-    Player().play(CountSurvivor(Named(), "cp-1", told.append), START)
+    Player().play(CheckSurvivorQuorum(Named(), "cp-1", told.append), START)
     assert told == []

@@ -9,7 +9,7 @@ from sloth.errors import KubernetesError, UsageError
 from sloth.model.facts import Facts
 from sloth.model.phase import Api, Each, Say
 from sloth.operations.recover.phase import RemoveDamagedMembers
-from sloth.phases.server import working_server
+from sloth.phases.server import find_working_server
 from tests.unit.phases.orders import Named, Player, cluster
 from tests.unit.phases.test_quorum import Group, WithEtcd
 
@@ -71,6 +71,8 @@ def test_a_distribution_that_cannot_put_data_aside_says_so():
 def test_the_node_that_is_worked_through_is_one_whose_etcd_and_api_are_ready():
     start = cluster(*NAMES, states=STATES)
     ill = Facts(values={"kube.state": "joined", "kube.etcd": "down", "kube.api": "down"})
-    assert working_server(start).name == "cp-1"
-    assert working_server(replace(start, facts={**start.facts, "cp-1": ill})).name == "cp-2"
-    assert working_server(replace(start, facts=dict.fromkeys(NAMES, ill))).name == "cp-1", "all are down: somebody must be asked"
+    assert find_working_server(start).name == "cp-1"
+    assert find_working_server(replace(start, facts={**start.facts, "cp-1": ill})).name == "cp-2"
+    assert find_working_server(replace(start, facts=dict.fromkeys(NAMES, ill))).name == "cp-1", (
+        "all are down: somebody must be asked"
+    )

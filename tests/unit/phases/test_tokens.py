@@ -7,7 +7,7 @@ import pytest
 
 from sloth.errors import KubernetesError, StepError
 from sloth.model.facts import Facts
-from sloth.model.join_tokens import JoinTokens, parse
+from sloth.model.join_tokens import JoinTokens, parse_join_tokens
 from sloth.model.phase import Each, Say, UpdateRecord
 from sloth.model.secret import Secret
 from sloth.operations.certificates.phase_tokens import RotateTokens
@@ -84,7 +84,7 @@ def test_the_first_server_makes_them_and_all_others_take_them():
 def test_the_record_has_them_before_a_node_does():
     player = Nodes()
     player.play(phase(), start())
-    kept = [parse(order.change(start().record).join_tokens) for order in player.of(UpdateRecord)]
+    kept = [parse_join_tokens(order.change(start().record).join_tokens) for order in player.of(UpdateRecord)]
     begun = JoinTokens(id="20260102T030405Z", agent=Secret("seed 1", known=False))
     assert kept == [begun, replace(begun, server=Secret("K10::server:new", known=False)), None]
     kinds = [type(order) for order in player.orders if isinstance(order, UpdateRecord) or "tokens" in getattr(order, "title", "")]

@@ -7,7 +7,7 @@ import pytest
 from sloth.contracts.delivery import PINNED, RELEASED
 from sloth.model.facts import Facts, Untouched
 from sloth.model.record import NodeRecord
-from sloth.phases.disk_space import estimate_arriving
+from sloth.phases.disk_space import estimate_missing_artifact_size
 from sloth.phases.unpin_images import UnpinImages
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, VERSION, cluster
 from tests.unit.phases.driving import Driver
@@ -70,4 +70,4 @@ def test_nothing_is_unpinned_outside_the_target_or_without_known_artifacts():
 def test_another_version_of_an_image_needs_room(ref, arriving):
     notes = " ".join(f"{each.name}.image" for each in cluster().delivery.artifacts)
     made = make({ref: PINNED}, {"delivered": notes, "kube.state": "joined"})
-    assert estimate_arriving(made.nodes[0], made) == arriving
+    assert estimate_missing_artifact_size(made.nodes[0], made) == arriving

@@ -17,11 +17,11 @@ from sloth.phases import mesh_check
 from sloth.phases.encryption import EncryptionKey
 from sloth.phases.harden import Harden
 from sloth.phases.inspect import Inspect
-from sloth.phases.mesh import with_mtu
+from sloth.phases.mesh import with_resolved_mtu
 from sloth.phases.node_services import KubeProxy
 from sloth.phases.prepare import Prepare
-from sloth.phases.settle import ClusterServices, wanted
-from sloth.phases.silence import go_on_without_silent
+from sloth.phases.settle import ClusterServices, build_fingerprint_step
+from sloth.phases.silence import continue_without_unreachable
 from sloth.phases.workers import Workers
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster, facts, kubernetes
 from tests.unit.phases.driving import Driver
@@ -87,7 +87,7 @@ def test_etcd_decides_where_too_few_members_answer(healthy, goes_on):
         return "\n".join(f'[{{"endpoint": "https://10.90.0.{n}:2379", "health": true}}]' for n in healthy)
 
     made = running("control-2", "control-3")
-    orders = go_on_without_silent(KUBEADM, made)
+    orders = continue_without_unreachable(KUBEADM, made)
     if goes_on:
         assert Driver(made.record, answer).follow(orders).silent == made.silent
     else:
@@ -123,19 +123,19 @@ def test_nothing_waits_for_it_to_be_ready_and_its_return_is_settled_again():
     waits = " ".join(step.until for step in steps_of(driver, "control-1") if isinstance(step, Wait))
     assert "work-2" in waits
     assert not any(word in waits for word in ("work-1", "control-3", "rollout status"))
-    assert wanted(running("work-1")) != wanted(running())
+    assert build_fingerprint_step(running("work-1")) != build_fingerprint_step(running())
 
 
 @pytest.mark.parametrize(("silent", "mtu"), [((), 1420), (("work-1",), 1372)])
 def test_the_mtu_does_not_grow_while_the_narrowest_link_may_be_out_of_sight(silent, mtu):
     made = running(*silent)
     seen = {name: Facts(values={"link.eth0": "1500", "mesh.mtu": "1372"}) for name in made.facts}
-    assert with_mtu(replace(made, facts=seen)).spec.mesh.mtu == mtu
+    assert with_resolved_mtu(replace(made, facts=seen)).spec.mesh.mtu == mtu
 
 
 def test_a_silent_peer_is_noted_as_the_mesh_script_notes_one_that_passed(tmp_path):
     view = MeshView(nodes=(), keys={}, seed=SEED, port=51820, mtu=1420)
-    run = mesh_check._excuse(["off", "never-a-peer"], view).run
+    run = mesh_check._build_skip_peers_step(["off", "never-a-peer"], view).run
     run = run.replace(view.layout.peers, str(tmp_path)).replace("/run/sloth", str(tmp_path))
     (tmp_path / "off.conf").write_text("peer")
     subprocess.run(["sh", "-c", f"{run} && {run}"], check=True)

@@ -3,9 +3,9 @@
 from dataclasses import replace
 
 from sloth.model.facts import Facts
-from sloth.operations.upgrade.phase_look import ANSWER, read_inspection
-from sloth.phases.rolling.checks import crowded, pools
-from sloth.phases.rolling.finding import name_level
+from sloth.operations.upgrade.phase_look import INSPECTION_FACT, read_inspection
+from sloth.phases.rolling.checks import check_pool_limits, map_pool_limits
+from sloth.phases.rolling.finding import get_severity_label
 from tests.unit.phases.orders import cluster
 
 COVERS = ("sloth/phases/rolling/checks.py", "sloth/operations/upgrade/phase_look.py")
@@ -19,22 +19,22 @@ def seen(*, share="2", **nodes):
     text = "\n".join(["= nodes", *lines, "= servers", "= budgets", "= workloads", "= snapshot", "= apis", "read"])
     of = cluster(*names)
     spec = replace(of.spec, pools=tuple(replace(pool, max_unavailable=share) for pool in of.spec.pools))
-    inspected = replace(of, spec=spec, facts={"cp-1": Facts(values={ANSWER: text})})
+    inspected = replace(of, spec=spec, facts={"cp-1": Facts(values={INSPECTION_FACT: text})})
     return inspected, read_inspection(inspected)
 
 
 def test_nodes_that_are_away_take_room():
     of = seen(work_1="False", work_2="True\ttrue\t", work_3="False\ttrue\tupgrade")
-    pool = pools(*of)["work-4"]
+    pool = map_pool_limits(*of)["work-4"]
     assert (pool.limit, pool.away, pool.room) == (2, ("work-1", "work-2"), 1), "the upgrade's own are not away"
-    assert "cp-1" not in pools(*of), "control planes come one by one anyway"
+    assert "cp-1" not in map_pool_limits(*of), "control planes come one by one anyway"
 
 
 def test_a_pool_that_is_full_is_told_of():
-    (found,) = crowded(*seen(work_1="False", work_2="True\ttrue\t"))
-    assert (name_level(found), found.code) == ("warns", "disruption")
+    (found,) = check_pool_limits(*seen(work_1="False", work_2="True\ttrue\t"))
+    assert (get_severity_label(found), found.code) == ("warns", "disruption")
     assert (
         found.summary == "pool work allows 2 unavailable nodes at once, but work-1, work-2 are already: upgrading one at a time"
     )
-    assert crowded(*seen(work_1="False")) == []
-    assert crowded(*seen()) == []
+    assert check_pool_limits(*seen(work_1="False")) == []
+    assert check_pool_limits(*seen()) == []

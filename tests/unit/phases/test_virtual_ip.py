@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from sloth import registry
-from sloth.cluster.target_filter import only
+from sloth.cluster.target_filter import limit_phases_to_targets
 from sloth.config.load import load
 from sloth.contracts.cloud import Cloud
 from sloth.errors import ConfigError, ConnectError, UsageError
@@ -25,7 +25,7 @@ from sloth.phases.dns import Dns
 from sloth.phases.inspect import Inspect
 from sloth.phases.kubeconfig import Kubeconfig
 from sloth.phases.virtual_ip import VirtualIp, plan_routers
-from sloth.phases.virtual_ip_check import CheckVirtualIp, read_facts
+from sloth.phases.virtual_ip_check import CheckVirtualIp, read_virtual_ip_facts
 from tests.unit.k3s_family import clusters
 from tests.unit.phases.driving import Driver
 from tests.unit.phases.orders import Named, Player, cluster
@@ -134,7 +134,7 @@ def test_holder_that_is_leaving_blocks_nothing():
 
 
 def test_targeted_run_cannot_change_the_address():
-    _, leave_others = only([Inspect(Named())], ["work-1"])
+    _, leave_others = limit_phases_to_targets([Inspect(Named())], ["work-1"])
     assert list(leave_others.run(inspected(RUNS))) == []
     with pytest.raises(UsageError, match="other node"):
         next(leave_others.run(inspected({})))
@@ -152,7 +152,7 @@ def test_spec_without_it_orders_nothing():
 
 @pytest.mark.parametrize("count", range(1, 10))
 def test_routers_know_each_other(count):
-    routers = plan_routers(ADDRESS, read_facts(inspected(*[{}] * count))).values()
+    routers = plan_routers(ADDRESS, read_virtual_ip_facts(inspected(*[{}] * count))).values()
     assert all(sorted([router.source, *router.peers]) == [other.source for other in routers] for router in routers)
     assert len({router.priority for router in routers} & set(range(1, 255))) == count
 

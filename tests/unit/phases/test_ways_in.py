@@ -4,25 +4,25 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.replace import RequireOwnWay
+from sloth.cluster.replace import RequireDirectRoute
 from sloth.errors import ConfigError, ConnectError, UsageError
-from sloth.model.address import SshServer, find_duplicates
+from sloth.model.address import SshServer, find_duplicate_hosts
 from sloth.model.facts import Facts
 from sloth.model.node import Login
 from sloth.model.phase import UseLogins
 from sloth.model.step import Result
-from sloth.node_setup.inventory import owner
-from sloth.phases.clean import CleanHosts, clean_left, remember
+from sloth.node_setup.inventory import format_owner_line
+from sloth.phases.clean import CleanHosts, clean_removed_host, record_host_logins
 from sloth.phases.logins import MAX_RELAYS, Logins
-from sloth.phases.mesh import connect
-from sloth.ssh.keys import bare, fingerprint, new_pair
+from sloth.phases.mesh import update_and_test_peers
+from sloth.ssh.keys import fingerprint, generate_key_pair, strip_key_comment
 from tests.unit.distributions.kubeadm.clusters import KUBEADM
 from tests.unit.phases.driving import Driver, cluster, node
 
 COVERS = ("sloth/cluster/replace.py", "sloth/model/address.py", "sloth/phases/logins.py", "sloth/phases/clean.py")
 
 UNDO = "remove what sloth installed, restore what was there"
-ONE, OTHER = bare(new_pair().public), bare(new_pair().public)
+ONE, OTHER = strip_key_comment(generate_key_pair().public), strip_key_comment(generate_key_pair().public)
 HOME = node("home-1", 9, address="192.168.1.10", existing=True)
 
 
@@ -73,7 +73,7 @@ def test_peers_are_applied_only_when_all_have_them_and_the_relayed_node_can_do_i
     facts = {"home-1": Facts(values={"ssh.through": "cp-1"})}
     made = replace(in_mesh([HOME, server]), facts=facts)
     driver = Driver(made.record, lambda _name, step: "end" * (step.title == "test mesh peers"))
-    driver.follow(connect(made, made.nodes))
+    driver.follow(update_and_test_peers(made, made.nodes))
     order = [(name, steps[-1].title) for name, steps in driver.trips]
     assert order[0] == ("home-1", "apply the peers if the mesh disconnects")
     assert order[2:4] == [("cp-1", "apply the peers"), ("home-1", "apply the peers")]
@@ -103,7 +103,7 @@ def test_relay_whose_login_cannot_be_built_is_left_out():
 )
 def test_only_different_keys_make_two_hosts_of_one_address(one, other, are_two):
     servers = [SshServer("192.168.1.10", 22, one), SshServer("", 22, ""), SshServer("", 22, "")]
-    assert list(find_duplicates([*servers, SshServer("192.168.1.10", 22, other)])) == ([] if are_two else [(0, 3)])
+    assert list(find_duplicate_hosts([*servers, SshServer("192.168.1.10", 22, other)])) == ([] if are_two else [(0, 3)])
 
 
 def drive_cleaning(made, through, fails=lambda _name, _title: False):
@@ -111,7 +111,7 @@ def drive_cleaning(made, through, fails=lambda _name, _title: False):
         if fails(name, step.title):
             return ConnectError("connect/unreachable", f"{name} does not respond", hint="sloth status")
         is_question = step.title == "check which cluster owns the host"
-        return Result(out=f"host.owner={owner(made.node(name), made)}" * is_question, through=through.get(name, ""))
+        return Result(out=f"host.owner={format_owner_line(made.node(name), made)}" * is_question, through=through.get(name, ""))
 
     return Driver(made.record, answer)
 
@@ -125,7 +125,7 @@ def make_hosts():
     roles = {"cp-1": "control-plane"}
     nodes = [node(name, number, roles.get(name, "worker"), existing=True) for number, name in enumerate(names, 1)]
     made = in_mesh(nodes, mesh_relays=("relay-1", "relay-2"))
-    return Driver(made.record).follow(remember(made)), dict.fromkeys(names[1:], "direct-1")
+    return Driver(made.record).follow(record_host_logins(made)), dict.fromkeys(names[1:], "direct-1")
 
 
 def test_no_host_is_cleaned_before_those_that_are_reached_through_it():
@@ -158,7 +158,7 @@ def test_repeated_down_does_not_wait_for_a_host_that_has_left_the_mesh_unless_up
     with pytest.raises(ConnectError):
         first.follow(CleanHosts(KUBEADM).run(made))
     made = replace(made, record=first.record)
-    for before, count in ((made, 3), (Driver(made.record).follow(remember(made)), 5)):
+    for before, count in ((made, 3), (Driver(made.record).follow(record_host_logins(made)), 5)):
         again = drive_cleaning(before, through)
         again.follow(CleanHosts(KUBEADM).run(before))
         assert len({name for name, _ in again.trips}) == count
@@ -166,9 +166,9 @@ def test_repeated_down_does_not_wait_for_a_host_that_has_left_the_mesh_unless_up
 
 def test_host_that_only_the_mesh_reaches_is_not_replaced():
     made, through = make_hosts()
-    drive_cleaning(made, through).follow(RequireOwnWay(["direct-1"]).run(made))
+    drive_cleaning(made, through).follow(RequireDirectRoute(["direct-1"]).run(made))
     with pytest.raises(UsageError, match=r"far-1 .* could not join again"):
-        drive_cleaning(made, through).follow(RequireOwnWay(["direct-1", "far-1"]).run(made))
+        drive_cleaning(made, through).follow(RequireDirectRoute(["direct-1", "far-1"]).run(made))
 
 
 def test_leaving_host_is_reached_through_the_others_and_not_taken_for_its_twin():
@@ -177,6 +177,6 @@ def test_leaving_host_is_reached_through_the_others_and_not_taken_for_its_twin()
     place = {"address": HOME.machine.address, "port": 22, "user": "root"}
     record = made.record.with_node("home-1", host={**place, "hostKey": ONE}).with_node("shop-1", host={**place, "hostKey": OTHER})
     driver = Driver(record)
-    driver.follow(clean_left(KUBEADM, log_in, HOME.lease, replace(made, nodes=(twin,), record=record)))
+    driver.follow(clean_removed_host(KUBEADM, log_in, HOME.lease, replace(made, nodes=(twin,), record=record)))
     [login] = next(order for order in driver.orders if isinstance(order, UseLogins)).logins
     assert (login.host_keys, login.mesh_address, login.relays[0].node) == ((ONE,), HOME.mesh_address, "shop-1")

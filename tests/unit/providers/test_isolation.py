@@ -7,18 +7,18 @@ import pytest
 
 from sloth import registry
 from sloth.catalogue.choice import chosen
-from sloth.clouds.user_data import user_data
+from sloth.clouds.user_data import render_user_data
 from sloth.errors import ConfigError
 from sloth.model.facts import Facts
 from sloth.model.step import Put
 from sloth.phases.addons import Addons
 from sloth.phases.cloud_filter import cloud_filter_steps
 from sloth.phases.host_setup import SetUpNewHosts
-from sloth.phases.keyless_addons import hold_back_keyless
-from sloth.phases.machines import request
+from sloth.phases.keyless_addons import skip_addons_lacking_identity
+from sloth.phases.machines import build_machine_request
 from sloth.phases.nat import nat_steps
-from sloth.phases.stamp import digest
-from sloth.pulumi.layout import details
+from sloth.phases.stamp import digest_steps
+from sloth.pulumi.layout import build_placement_settings
 from tests.kube.addons.test_clouds import addon_spec, cluster_of, of, rendered
 from tests.unit.autoscaler.test_spec import problems
 
@@ -51,7 +51,7 @@ def text(cloud, existing=(), options=BASTION, **more):
 
 def placed(cloud, **more):
     cluster = cluster_of(text(cloud, **more))
-    placements = {node.name: details(cluster.spec, node.lease.pool) for node in cluster.nodes}
+    placements = {node.name: build_placement_settings(cluster.spec, node.lease.pool) for node in cluster.nodes}
     return replace(cluster, record=cluster.record.with_placements(cloud, placements))
 
 
@@ -98,8 +98,8 @@ def test_the_filter_follows_the_machines_identity_and_not_the_spec(cloud):
 def test_only_an_existing_network_at_hetzner_is_filtered_and_only_an_own_one_forwarded():
     shared = placed("hcloud")
     for cluster in (shared, replace(shared, spec=replace(shared.spec, providers={}))):
-        public = replace(request(cluster.nodes[0].lease, cluster), placement={"public": True})
-        boot = user_data(public, way_out=registry.provider("hcloud").way_out(cluster.spec)).reveal()
+        public = replace(build_machine_request(cluster.nodes[0].lease, cluster), placement={"public": True})
+        boot = render_user_data(public, way_out=registry.provider("hcloud").way_out(cluster.spec)).reveal()
         assert ("10.20.0.5/32 tcp dport 22 accept" in script_of(cluster, "shop-web-1")) == (cluster is shared)
         assert ("masquerade" in boot) == (cluster is not shared)
 
@@ -111,7 +111,7 @@ def test_a_node_that_forwards_gets_the_current_nat_rule_once(is_own, is_public):
     cluster = replace(cluster, spec=spec, record=cluster.record.with_placements("hcloud", {node.name: {"public": is_public}}))
     steps = nat_steps(node, cluster)
     assert bool(steps) == (is_own and is_public)
-    facts = Facts(values={"stamp.nat": f"{digest(steps[1:-1])} ok"})
+    facts = Facts(values={"stamp.nat": f"{digest_steps(steps[1:-1])} ok"})
     assert nat_steps(node, replace(cluster, facts={node.name: facts})) == []
 
 
@@ -121,7 +121,7 @@ def test_the_filter_is_installed_again_only_if_it_was_lost():
     guard, _, *steps, _ = cloud_filter_steps(node, cluster)
     assert "bastion" in guard.title
     for state in ("", "lost"):
-        facts = Facts(values={"stamp.filter": f"{digest(steps)} ok", "filter": state})
+        facts = Facts(values={"stamp.filter": f"{digest_steps(steps)} ok", "filter": state})
         assert bool(cloud_filter_steps(node, replace(cluster, facts={node.name: facts}))) == bool(state)
 
 
@@ -134,7 +134,7 @@ def test_the_filter_comes_before_packages_that_may_listen():
 
 def test_a_controller_keeps_its_key_until_its_machines_have_the_identity():
     new = replace(placed("gcp", addons=[{"name": "gcp-csi", "values": {"pool": "control"}}]), version="1.36")
-    assert list(hold_back_keyless(chosen(new.spec, new.version), new, insist=True)) == []
+    assert list(skip_addons_lacking_identity(chosen(new.spec, new.version), new, insist=True)) == []
     old = replace(new, record=new.record.with_placements("gcp", {"control-1": {"pool": "control"}}))
     phase = Addons(seal=None, fetcher=None, only=["gcp-csi"])
     [warning] = phase.run(old)

@@ -7,7 +7,7 @@ from types import SimpleNamespace as Some
 from sloth.errors import MachinesError
 from sloth.model.cloud import CloudPlan, Found, ServerPlan
 from sloth.model.secret import Secret
-from sloth.pulumi.events import Change, Reading, Report
+from sloth.pulumi.events import Change, Report, ResourceReading
 from tests.unit.clouds.toy import ToyCloud
 
 SERVER, NETWORK = "toy:index/server:Server", "toy:index/network:Network"
@@ -100,7 +100,7 @@ class Stack:
         self.state -= deleted
         report = self._report(program)
         self.state |= deleted
-        report.readings = {name: Reading(token=SERVER, name=name, id=name, live=None, stale=True) for name in deleted}
+        report.readings = {name: ResourceReading(token=SERVER, name=name, id=name, live=None, stale=True) for name in deleted}
         return report
 
     def up(self, program, *, total=0):

@@ -74,7 +74,7 @@ SITE = {"addons": (AddonSpec(name="traefik"),), "access": AccessSpec(ports=(Open
 )
 def test_by_default_only_nodes_to_which_visitors_come_keep_their_addresses(changes, kept):
     addresses = survey(**{"keeps": None, **SITE, **changes})
-    assert [number for number in (1, 2, 3) if addresses._keeps(f"work-{number}")] == kept
+    assert [number for number in (1, 2, 3) if addresses._should_keep_address(f"work-{number}")] == kept
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_down_releases_only_own_unprotected_addresses_that_nobody_else_uses():
         addresses.inventory.deletion = Deletion(keeps_addresses=keeps)
         may_go = owner == OURS and holder != "other" and not protection and not keeps
         assert addresses.list_releasable() == [address] * may_go
-        listed = addresses.add_to(Owners())
+        listed = addresses.add_descriptions(Owners())
         assert (len(listed.released_addresses), len(listed.kept_addresses)) == (may_go, not may_go)
         assert address not in addresses.inventory.owners().deletable
 
@@ -126,7 +126,7 @@ def test_address_of_a_leaving_node_is_reserved_or_its_loss_is_announced(cloud, k
     written = []
     monkeypatch.setattr("sloth.pulumi.addresses.write_addresses", lambda cloud, engine, stop, writes: written.extend(writes))
     addresses = survey(make_server(IP, is_adoptable=cloud != "aws"), keeps=keeps, cloud=cloud)
-    assert len(addresses.add_to(Owners()).unkept_addresses) == keeps
+    assert len(addresses.add_descriptions(Owners()).unkept_addresses) == keeps
     addresses.keep(make_plans(user_data=Secret("")), ["work-1"])  # as in the autoscaler, no goal names the node
     addresses.report(["work-1"])
     assert [write.address.ip for write in written] == [IP] * (keeps and cloud != "aws")

@@ -5,17 +5,17 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.clouds.images import Images
-from sloth.clouds.refusals import Choice, with_refused
+from sloth.clouds.refusals import Choice, with_refused_choices
 from sloth.errors import ConfigError, MachinesError
 from sloth.model.cloud import Found, PriceList
 from sloth.model.managed import Seen, SeenCluster, SeenPool
 from sloth.model.record import Record
 from sloth.pulumi import layout, machines
-from sloth.pulumi.capacity import clear_refused
+from sloth.pulumi.capacity import clean_up_refused_servers
 from sloth.pulumi.events import Change, Report
-from sloth.pulumi.managed import EngineService
+from sloth.pulumi.managed import PulumiManagedService
 from sloth.pulumi.placing import place_nodes
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 from tests.unit.clouds.toy import TOY, catalogue, pool, spec
 from tests.unit.pulumi.test_machines import Run
 
@@ -33,12 +33,12 @@ def clear(created, state, *, failed=None, existing=(), dependencies=()):
     stack = SimpleNamespace(
         state=lambda: {"resources": resources}, destroy=deleted.extend, engine=SimpleNamespace(cloud="toy", faults=(), emit=repr)
     )
-    plan = SimpleNamespace(servers=[layout.server(name, PLACEMENT, None) for name in ("w-1", "w-2")])
+    plan = SimpleNamespace(servers=[layout.build_server_plan(name, PLACEMENT, None) for name in ("w-1", "w-2")])
     found = [Found(kind="server", id=name, name=name, node=name) for name in existing]
     changes = {name: Change(token="toy", name=name, action="create", urn=name) for name in created}
     report = Report(changes=changes, failed={"w-1": "no capacity", **(failed or {})})
     task = SimpleNamespace(cloud=TOY, stack=stack, plan=plan, found=found)
-    return clear_refused(task, report, FULL, lambda: found), deleted
+    return clean_up_refused_servers(task, report, FULL, lambda: found), deleted
 
 
 def test_new_volumes_of_nodes_without_a_server_go():
@@ -68,9 +68,9 @@ def test_nothing_goes_that_would_take_something_else_along():
 
 @pytest.mark.parametrize(("state", "choice"), [([], ("small", "south")), ([{"urn": "w-1-data"}], ("big", "north"))])
 def test_a_node_stays_in_its_stack_and_with_its_volume(state, choice, monkeypatch):
-    monkeypatch.setattr(EngineStack, "state", lambda stack: {"resources": state} if stack.name == "toy-2" else {})
+    monkeypatch.setattr(PulumiStack, "state", lambda stack: {"resources": state} if stack.name == "toy-2" else {})
     record = Record(cluster="demo").with_placements("toy", {"w-1": {**PLACEMENT, "stack": 2}})
-    record = with_refused(record, "toy", [Choice.of(PLACEMENT)])
+    record = with_refused_choices(record, "toy", [Choice.of(PLACEMENT)])
     images = Images(TOY, spec(pool("w", volumes=VOLUMES), size=["small", "big"], location=["north", "south"]), {})
     placed = place_nodes(
         ["w-1"],
@@ -85,7 +85,7 @@ def test_a_node_stays_in_its_stack_and_with_its_volume(state, choice, monkeypatc
 
 
 def test_no_node_is_placed_at_a_cloud_with_an_obstacle(tmp_path, monkeypatch):
-    monkeypatch.setattr(machines, "ask", lambda engine, question: question())
+    monkeypatch.setattr(machines, "query_cloud", lambda engine, question: question())
     run = Run(tmp_path)
     run.cloud.obstacle = lambda: "its API is gone"
     with pytest.raises(ConfigError) as caught:
@@ -101,4 +101,4 @@ def test_a_managed_pool_or_cluster_that_existed_is_never_cleared(token, name, ac
     service = SimpleNamespace(service=kinds, engine=lambda: SimpleNamespace(faults=()))
     report = Report(changes={name: Change(token=token, name=name, action=action)}, failed={name: "no capacity"})
     before = Seen(cluster=SeenCluster(version="1.35", pools=(SeenPool(name="work1"),)))
-    assert EngineService._clear_refused(service, report, before, FULL) is FULL
+    assert PulumiManagedService._clean_up_refused_pools(service, report, before, FULL) is FULL

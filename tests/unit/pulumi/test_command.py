@@ -186,7 +186,7 @@ def test_an_exported_state_comes_whole(cli):
 
 
 def test_a_grandchild_that_holds_the_pipes_does_not_hold_us(cli, tmp_path, monkeypatch):
-    monkeypatch.setattr(module, "_REST", 0.1)
+    monkeypatch.setattr(module, "_PIPE_DRAIN_SECONDS", 0.1)
     command = cli("sleep 600 & echo $! > grandchild; echo done")
     thread, answers = begin(command)
     thread.join(30)
@@ -249,7 +249,7 @@ def test_an_interrupt_anywhere_in_the_reading_leaves_neither_the_cli_nor_a_threa
 @given(st.text(alphabet="aé\U0001f9a5 \t\r\n"), st.lists(st.integers(1, 9), min_size=1), st.integers(0, 3))
 def test_however_the_pieces_are_cut_the_lines_are_the_same(text, sizes, most):
     said = []
-    lines = module._Lines(said.append, most)
+    lines = module._LineBuffer(said.append, most)
     data, cuts = text.encode(), itertools.cycle(sizes)
     while data:
         size = next(cuts)

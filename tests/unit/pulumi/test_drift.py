@@ -11,12 +11,12 @@ from sloth.errors import MachinesError
 from sloth.model.cloud import Volume
 from sloth.model.cloud_drift import Addition, DriftRules, Marks
 from sloth.model.plan import MachineChange
-from sloth.operations.health.drift_action import machine_drift
-from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated, plan_state_update
-from sloth.pulumi.events import SECRET_KEY, Change, Reading, Report
-from sloth.pulumi.missing import require_deleted
-from sloth.pulumi.reader import EngineReader
-from sloth.pulumi.settle import Task, preview_changes, settle
+from sloth.operations.health.drift_action import list_machine_drift
+from sloth.pulumi.drift import Policy, StateUpdate, find_tolerated_drift, plan_state_update
+from sloth.pulumi.events import SECRET_KEY, Change, Report, ResourceReading
+from sloth.pulumi.missing import require_servers_deleted
+from sloth.pulumi.reader import PulumiReader
+from sloth.pulumi.settle import Task, apply_stack_plan, preview_changes
 from tests.unit.pulumi.engine import CLOUD, Declared, Stack, World, plan
 
 COVERS = ("sloth/model/cloud_drift.py", "sloth/operations/health/drift_action.py")
@@ -31,7 +31,7 @@ def differing(name, action, live=None, declared=None):
     live = STORED | (live or {})
     declared = STORED | (declared or {})
     causes = tuple(key for key in live if live[key] != declared.get(key))
-    reading = Reading(token=name, name=name, id="1", live=live, stored=STORED, declared=declared, stale=live != STORED)
+    reading = ResourceReading(token=name, name=name, id="1", live=live, stored=STORED, declared=declared, stale=live != STORED)
     return Report(changes={name: Change(token=name, name=name, action=action, causes=causes)}, readings={name: reading})
 
 
@@ -55,26 +55,28 @@ def differing(name, action, live=None, declared=None):
 ])  # fmt: skip
 def test_drift_is_restored_only_where_that_is_harmless(name, action, live, outcome):
     report = differing(name, action, live)
-    tolerated = find_tolerated(report, POLICY)
+    tolerated = find_tolerated_drift(report, POLICY)
     assert tolerated.covers(report.changes[name]) == (outcome != "restored")
     assert bool(tolerated.reported) == (outcome == "reported")
 
 
 @pytest.mark.parametrize("declared", [{"size": "large"}, {"tags": {}}])
 def test_a_change_of_the_spec_is_never_taken_for_drift(declared):
-    assert find_tolerated(differing("server", "replace", declared=declared), POLICY).ignored == {}
+    assert find_tolerated_drift(differing("server", "replace", declared=declared), POLICY).ignored == {}
 
 
 def test_the_state_learns_only_the_restored_properties_of_a_server():
     live = {"firewall": None, "size": "large", "userData": "a key", "networks": {SECRET_KEY: ""}}
     report = differing("server", "update", live)
     policy = replace(POLICY, sealed={"userData"})
-    assert plan_state_update(report, policy, find_tolerated(report, policy)) == StateUpdate(patch={"server": {"firewall": None}})
+    assert plan_state_update(report, policy, find_tolerated_drift(report, policy)) == StateUpdate(
+        patch={"server": {"firewall": None}}
+    )
 
 
 def test_a_server_is_not_refreshed_even_if_nothing_of_it_is_tolerated():
     report = differing("server", "update", {"firewall": None})
-    assert plan_state_update(report, POLICY, find_tolerated(report, POLICY)).refresh == []
+    assert plan_state_update(report, POLICY, find_tolerated_drift(report, POLICY)).refresh == []
 
 
 def task_with(tmp_path, *reports):
@@ -91,22 +93,22 @@ def test_a_deleted_volume_is_refused_before_the_state_forgets_it(tmp_path, monke
     monkeypatch.setenv("SLOTH_EMPTY_VOLUMES", "work-1-data2")
     report = differing("work-1", "update")
     report.changes = {"disk": Change(token="Volume", name="work-1-data", action="create", urn="disk")}
-    report.readings["disk"] = Reading(token="Volume", name="work-1-data", id="2", live=None, stale=True)
+    report.readings["disk"] = ResourceReading(token="Volume", name="work-1-data", id="2", live=None, stale=True)
     task = task_with(tmp_path, report)
     with pytest.raises(MachinesError) as caught:
-        settle(task)
+        apply_stack_plan(task)
     assert (caught.value.code, task.stack.calls) == ("cloud/volume-deleted", [])
     monkeypatch.setenv("SLOTH_EMPTY_VOLUMES", "work-2-data,work-1-data")
-    monkeypatch.setattr("sloth.pulumi.task.program", Declared)
+    monkeypatch.setattr("sloth.pulumi.task.build_stack_program", Declared)
     task = task_with(tmp_path, report, report)
-    settle(task)
+    apply_stack_plan(task)
     assert task.stack.calls == ["refresh", "up"]
 
 
 def test_a_replacement_that_only_the_updated_state_shows_is_refused(tmp_path):
     task = task_with(tmp_path, differing("network", "update", {"size": "large"}), differing("work-1", "replace"))
     with pytest.raises(MachinesError) as caught:
-        settle(task)
+        apply_stack_plan(task)
     assert (caught.value.code, task.stack.calls) == ("cloud/would-replace", ["refresh"])
 
 
@@ -119,7 +121,7 @@ def test_rules_that_cannot_be_listed_are_unknown(tmp_path, monkeypatch):
     (change,) = preview_changes(task)[0].changes.values()
     assert [event.kind for event in task.stack.said if "403" in event.title] == ["warning"]
     same = MachineChange(node="", action=change.action, kind="firewall", name=change.name, provider="toy")
-    rows = machine_drift([same, replace(same, cause=("size",)), replace(same, cause=change.causes)])
+    rows = list_machine_drift([same, replace(same, cause=("size",)), replace(same, cause=change.causes)])
     assert [row.unread for row in rows] == [False, True]
 
 
@@ -137,21 +139,21 @@ def test_what_the_plugin_sends_back_is_learned_without_a_difference():
     report = differing("server", "update", {"configs": ["sdc"], "disks": {SECRET_KEY: ""}})
     report.changes = {}
     policy = replace(POLICY, resent={"configs", "disks"})
-    assert plan_state_update(report, policy, find_tolerated(report, policy)).patch == {"server": {"configs": ["sdc"]}}
+    assert plan_state_update(report, policy, find_tolerated_drift(report, policy)).patch == {"server": {"configs": ["sdc"]}}
 
 
 def test_a_listed_resource_that_was_misread_is_not_created_again(tmp_path, monkeypatch):
     monkeypatch.setattr(type(CLOUD), "drift_rules", lambda self: DriftRules(misread=frozenset({"Balancer"})))
-    report = Report(readings={"api": Reading(token="Balancer", name="api", id="2", live=None, stale=True)})
+    report = Report(readings={"api": ResourceReading(token="Balancer", name="api", id="2", live=None, stale=True)})
     task = replace(task_with(tmp_path, report), found=[Some(kind="firewall", token="Balancer", id="2")])
     with pytest.raises(MachinesError, match="could not be read"):
-        settle(task)
+        apply_stack_plan(task)
     assert task.stack.calls == []
 
 
 def test_the_api_of_an_attached_plugin_is_not_guessed():
     variables = {"PULUMI_DEBUG_PROVIDERS": ""}
-    reader = EngineReader(CLOUD, Some(variables=lambda: variables))
+    reader = PulumiReader(CLOUD, Some(variables=lambda: variables))
     assert reader.endpoint("https://toy.example", "TOY_URL") == "https://toy.example"
     variables["PULUMI_DEBUG_PROVIDERS"] = "toy:1"
     with pytest.raises(LookupError, match="TOY_URL"):
@@ -163,10 +165,10 @@ def test_an_unlisted_server_counts_as_deleted_only_if_the_cloud_says_so():
         raise LookupError("503")
 
     state = [{"urn": "urn::work-1", "type": "Server", "id": "7"}]
-    require_deleted(["work-1"], state, Some(read=lambda token, ids: {}))
+    require_servers_deleted(["work-1"], state, Some(read=lambda token, ids: {}))
     for read in (fail, lambda token, ids: {"7": {"name": "shop-work-1"}}):
         with pytest.raises(MachinesError, match="not listed"):
-            require_deleted(["work-1"], state, Some(read=read))
+            require_servers_deleted(["work-1"], state, Some(read=read))
 
 
 @pytest.mark.parametrize(("live", "action"), [({"serverId": 9}, "keep"), ({"tags": {}}, "keep"), ({"serverId": 0}, "update")])
@@ -182,7 +184,7 @@ def test_only_the_absence_of_the_very_resource_counts(monkeypatch):
     def fail(self, token, ids):
         raise MachinesError("cloud/failed", "failed", detail="resource '7' does not exist; token not found", hint="sloth up")
 
-    monkeypatch.setattr(EngineReader, "_read_all", fail)
-    assert EngineReader(CLOUD, None).read("Server", ["7"]) == {}
+    monkeypatch.setattr(PulumiReader, "_read_all", fail)
+    assert PulumiReader(CLOUD, None).read("Server", ["7"]) == {}
     with pytest.raises(LookupError):
-        EngineReader(CLOUD, None).read("Server", ["8"])
+        PulumiReader(CLOUD, None).read("Server", ["8"])

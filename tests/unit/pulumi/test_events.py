@@ -6,7 +6,7 @@ from types import SimpleNamespace as Some
 
 import pytest
 
-from sloth.pulumi.events import CHANGES, Change, Progress, Report, name_of, plain
+from sloth.pulumi.events import CHANGES, Change, Progress, Report, get_logical_name, strip_color_markup
 
 SERVER, STACK = "toy:index/server:Server", "pulumi:pulumi:Stack"
 
@@ -115,8 +115,8 @@ def test_unknown_events_are_nothing():
 
 
 def test_names_and_markup():
-    assert name_of("urn:pulumi:a::b::toy:index/server:Server$toy:x:Y::work-1-data") == "work-1-data"
-    assert plain("<{%underline%}>a <b> {c}<{%reset%}>  ") == "a <b> {c}"
+    assert get_logical_name("urn:pulumi:a::b::toy:index/server:Server$toy:x:Y::work-1-data") == "work-1-data"
+    assert strip_color_markup("<{%underline%}>a <b> {c}<{%reset%}>  ") == "a <b> {c}"
 
 
 def heard(*events, total):

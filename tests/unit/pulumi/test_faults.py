@@ -10,7 +10,7 @@ from sloth import registry
 from sloth.contracts.cloud import Cloud
 from sloth.model.secret import Secret
 from sloth.pulumi import faults
-from sloth.pulumi.faults import classify, translate
+from sloth.pulumi.faults import classify_error_text, translate_failure
 
 TEXTS = [
     # the engine
@@ -58,7 +58,7 @@ TEXTS = [
 
 @pytest.mark.parametrize(("text", "code", "exit"), TEXTS)
 def test_real_looking_texts(text, code, exit):
-    error = translate("toy", "change", [text], "")
+    error = translate_failure("toy", "change", [text], "")
     assert (error.code, error.exit) == (code, exit)
     assert error.where == "toy"
     assert error.summary.startswith("toy: change failed")
@@ -74,19 +74,19 @@ def test_real_looking_texts(text, code, exit):
     "urn:pulumi:toy::p::toy:index/server:Server::work-429",
 ])  # fmt: skip
 def test_numbers_in_names_and_ids_mean_nothing(text):
-    assert classify(text, ()) is None
+    assert classify_error_text(text, ()) is None
 
 
 def test_the_clouds_own_patterns_come_first_with_their_hints():
     own = ((r"quota of the moon", "capacity", "wait for the moon"),)
-    error = translate("toy", "change", ["quota of the moon"], "", own)
+    error = translate_failure("toy", "change", ["quota of the moon"], "", own)
     assert (error.code, error.hint) == ("cloud/capacity", "wait for the moon")
-    assert translate("toy", "change", ["another quota"], "", own).code == "cloud/quota"
+    assert translate_failure("toy", "change", ["another quota"], "", own).code == "cloud/quota"
 
 
 def test_what_the_cli_printed_counts_where_there_is_no_diagnostic():
     printed = "\n".join(["Updating (toy):", "", *(f"line {n}" for n in range(60)), "error: incorrect passphrase"])
-    error = translate("toy", "plan", ["update failed"], printed)
+    error = translate_failure("toy", "plan", ["update failed"], printed)
     assert error.code == "engine/wrong-passphrase"
     assert error.detail.splitlines()[-1] == "error: incorrect passphrase"
     assert "Updating" not in error.detail
@@ -94,12 +94,12 @@ def test_what_the_cli_printed_counts_where_there_is_no_diagnostic():
 
 
 def test_each_text_is_told_once():
-    assert translate("toy", "change", ["no room", "no room", "update failed"], "").detail == "no room"
+    assert translate_failure("toy", "change", ["no room", "no room", "update failed"], "").detail == "no room"
 
 
 def test_secrets_in_texts_are_masked():
     Secret("tok-3f9d8a7b6c")
-    error = translate("toy", "change", ["request with tok-3f9d8a7b6c was refused"], "")
+    error = translate_failure("toy", "change", ["request with tok-3f9d8a7b6c was refused"], "")
     assert "tok-3f9d8a7b6c" not in repr(error.as_dict())
     assert "***" in error.detail
 
@@ -121,10 +121,12 @@ def test_every_kind_that_is_no_surprise_has_a_hint():
 
 def test_a_size_that_the_free_plan_of_aws_refuses_names_one_that_it_takes():
     text = "StatusCode: 400, api error InvalidParameterCombination: The specified instance type is not eligible for Free Tier."
-    error = translate("aws", "change", [text], "", registry.provider("aws").faults)
+    error = translate_failure("aws", "change", [text], "", registry.provider("aws").faults)
     assert error.code == "cloud/quota" and "m7i-flex.large" in error.hint
 
 
 def test_a_read_only_token_of_hetzner_gets_the_hint_about_write_access():
-    error = translate("hcloud", "change", ["permission denied (forbidden, 8d0e9d4a6c7b)"], "", registry.provider("hcloud").faults)
+    error = translate_failure(
+        "hcloud", "change", ["permission denied (forbidden, 8d0e9d4a6c7b)"], "", registry.provider("hcloud").faults
+    )
     assert (error.code, "read and write access" in error.hint) == ("cloud/credentials", True)

@@ -7,7 +7,7 @@ import pytest
 from sloth import registry
 from sloth.errors import MachinesError
 from sloth.pulumi.events import Report
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.workspace import SCRATCH_KEY, Engine
 
 # terraform-provider-azurerm, provider.go
@@ -35,7 +35,7 @@ def test_only_that_clash_is_tried_again_and_only_once(text, tried, tmp_path, mon
         seen.append((variables["ARM_RESOURCE_PROVIDER_REGISTRATIONS"], variables["ARM_SKIP_PROVIDER_REGISTRATION"]))
         return Report(errors=[text]), Exception()
 
-    monkeypatch.setattr(EngineStack, "_attempt", fail)
+    monkeypatch.setattr(PulumiStack, "_attempt", fail)
     with pytest.raises(MachinesError):
-        EngineStack(engine, "azure").destroy()
+        PulumiStack(engine, "azure").destroy()
     assert seen == tried

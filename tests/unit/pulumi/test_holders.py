@@ -11,7 +11,7 @@ import pytest
 
 from sloth.errors import StateError
 from sloth.pulumi import holders as module
-from sloth.pulumi.holders import Holders
+from sloth.pulumi.holders import LockHolders
 
 HOST = socket.gethostname()
 HEAD = "error: the stack is currently locked by {} lock(s). Either wait for the other process(es) to end or delete the lock file."
@@ -47,7 +47,7 @@ def said():
 
 
 def test_a_dead_runs_lock_may_go_and_that_is_told(dead, said):
-    assert Holders("toy", said.append).gone(text((HOST, dead)))
+    assert LockHolders("toy", said.append).gone(text((HOST, dead)))
     assert [event.title for event in said] == [f"toy: took over the lock of a dead run (ann@{HOST}, process {dead}, since {AT})"]
 
 
@@ -57,18 +57,18 @@ def test_a_zombie_and_another_program_under_that_number_are_no_holders(said):
         while "Z" not in stat.read().rpartition(")")[2].split()[0]:
             stat.seek(0)
     try:
-        assert Holders("toy", said.append).gone(text((HOST, zombie.pid)))
+        assert LockHolders("toy", said.append).gone(text((HOST, zombie.pid)))
     finally:
         zombie.wait()
     with subprocess.Popen(["sleep", "600"]) as other:
-        assert Holders("toy", said.append).gone(text((HOST, other.pid)))
+        assert LockHolders("toy", said.append).gone(text((HOST, other.pid)))
         other.kill()
 
 
 def test_a_living_run_is_waited_for_and_told_of_once(engine, said, monkeypatch):
     naps = []
     monkeypatch.setattr(module.time, "sleep", naps.append)
-    holders = Holders("toy", said.append)
+    holders = LockHolders("toy", said.append)
     assert not holders.gone(text((HOST, engine)))
     assert not holders.gone(text((HOST, engine)))
     assert len(naps) == 2
@@ -79,12 +79,12 @@ def test_a_living_run_is_waited_for_and_told_of_once(engine, said, monkeypatch):
 
 def test_one_dead_and_one_living_are_not_gone(dead, engine, said, monkeypatch):
     monkeypatch.setattr(module.time, "sleep", lambda _: None)
-    assert not Holders("toy", said.append).gone(text((HOST, dead), (HOST, engine)))
+    assert not LockHolders("toy", said.append).gone(text((HOST, dead), (HOST, engine)))
 
 
 def test_patience_ends(engine, said):
     with pytest.raises(StateError) as caught:
-        Holders("toy", said.append, patience=-1).gone(text((HOST, engine)))
+        LockHolders("toy", said.append, patience=-1).gone(text((HOST, engine)))
     assert (caught.value.code, caught.value.exit) == ("engine/locked", 16)
     assert f"process {engine}" in caught.value.summary
     assert caught.value.hint.endswith("sloth unlock")
@@ -93,7 +93,7 @@ def test_patience_ends(engine, said):
 def test_another_machines_run_is_named_at_once(dead, said):
     for holders in ([("elsewhere", dead)], [("elsewhere", dead), (HOST, dead)]):
         with pytest.raises(StateError) as caught:
-            Holders("toy", said.append).gone(text(*holders))
+            LockHolders("toy", said.append).gone(text(*holders))
         assert f"ann@elsewhere, process {dead}" in caught.value.summary
     assert said == []
 
@@ -101,7 +101,7 @@ def test_another_machines_run_is_named_at_once(dead, said):
 def test_another_machines_lock_does_not_count_for_ever(dead, said):
     """How old it is, the place of the lock says, not the clock of that machine."""
     left = [[f"ann@elsewhere, process {dead}"], []]
-    holders = Holders("toy", said.append, sweep=lambda: left.pop(0))
+    holders = LockHolders("toy", said.append, sweep=lambda: left.pop(0))
     assert not holders.gone(text(("elsewhere", dead)))  # its lock was taken away: the operation is tried again
     assert [event.title for event in said] == [f"toy: took over the lock of a dead run (ann@elsewhere, process {dead})"]
     with pytest.raises(StateError):
@@ -110,7 +110,7 @@ def test_another_machines_lock_does_not_count_for_ever(dead, said):
 
 def test_a_text_that_nobody_can_read_is_shown(said):
     with pytest.raises(StateError) as caught:
-        Holders("toy", said.append).gone("[409] Conflict: Another update is currently in progress.")
+        LockHolders("toy", said.append).gone("[409] Conflict: Another update is currently in progress.")
     assert "another run" in caught.value.summary
     assert "[409] Conflict" in caught.value.detail
 
@@ -121,8 +121,8 @@ def test_lock_files_of_this_machine_can_be_forgotten(tmp_path, said):
     (folder / "0.json").write_text("{}")
     (folder / "1.json").write_text("{}")
     url = f"file://{str(folder).replace(' ', '%20')}/0.json"
-    Holders("toy", said.append).forget(f"error: locked\n  {url}?no_tmp_dir=true: created by ann@{HOST} (pid 1) at {AT}")
+    LockHolders("toy", said.append).forget(f"error: locked\n  {url}?no_tmp_dir=true: created by ann@{HOST} (pid 1) at {AT}")
     assert [path.name for path in folder.iterdir()] == ["1.json"]
     with pytest.raises(StateError) as caught:
-        Holders("toy", said.append).forget(f"  s3://bucket/.pulumi/locks/x/1.json: created by ann@{HOST} (pid 1) at {AT}")
+        LockHolders("toy", said.append).forget(f"  s3://bucket/.pulumi/locks/x/1.json: created by ann@{HOST} (pid 1) at {AT}")
     assert "s3://bucket/.pulumi/locks/x/1.json" in caught.value.detail

@@ -15,14 +15,14 @@ import pytest
 
 from sloth import registry
 from sloth.artifacts import ensure
-from sloth.artifacts.entries import dump, entry
+from sloth.artifacts.entries import dump_index, to_index_entry
 from sloth.artifacts.fetch import Http
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.lock import read_lock
 from sloth.contracts.cloud import Cloud, Sdk
 from sloth.errors import ConfigError, MachinesError, StateError
 from sloth.files.paths import cache_dir
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.operations.doctor import clouds
 from sloth.operations.doctor.finding import Context
 from sloth.pulumi import install, plugins, tool
@@ -44,8 +44,8 @@ def home(tmp_path, monkeypatch):
     monkeypatch.delenv("PULUMI_DEBUG_PROVIDERS", raising=False)
     monkeypatch.delenv(install.MIRROR, raising=False)
     (tmp_path / "bin").mkdir()
-    tool.version_of.cache_clear()
-    return install.engine_home()
+    tool.read_cli_version.cache_clear()
+    return install.get_pulumi_home()
 
 
 @pytest.fixture
@@ -72,8 +72,8 @@ def mirror(tmp_path, monkeypatch):
             path.parent.mkdir(parents=True)
             path.write_bytes(content)
             digest = hashlib.sha256(PROGRAM).hexdigest()
-            entries.append(entry(variant.artifact(sha256=digest, size=len(PROGRAM))))
-        (root / "index.json").write_bytes(dump(entries).encode())
+            entries.append(to_index_entry(variant.artifact(sha256=digest, size=len(PROGRAM))))
+        (root / "index.json").write_bytes(dump_index(entries).encode())
         monkeypatch.setenv(install.MIRROR, str(root))
 
     return make
@@ -81,42 +81,42 @@ def mirror(tmp_path, monkeypatch):
 
 def test_the_engine_comes_from_a_mirror_and_is_found(mirror):
     with pytest.raises(MachinesError) as caught:
-        tool.find(cache_dir())
+        tool.find_cli(cache_dir())
     assert (caught.value.code, caught.value.hint) == ("engine/no-cli", "sloth doctor --fix")
-    mirror(tool.need())
-    path = install.install_tool()
-    assert tool.find(cache_dir()) == (str(path), tool.VERSION)
+    mirror(tool.build_cli_need())
+    path = install.install_pulumi_cli()
+    assert tool.find_cli(cache_dir()) == (str(path), tool.VERSION)
     assert path.read_bytes() == PROGRAM
     assert os.access(path, os.X_OK)
     assert [each.name for each in path.parent.iterdir() if each.is_file()] == [path.name]
     (path.parent / "mirror" / "pulumi").rename(path.parent / "gone")
-    assert install.install_tool() == path  # it is here: nobody is asked
+    assert install.install_pulumi_cli() == path  # it is here: nobody is asked
 
 
 def test_a_file_that_is_not_what_the_mirror_says_is_refused(mirror):
-    mirror(tool.need(), content=PROGRAM + b"# and more\n")
+    mirror(tool.build_cli_need(), content=PROGRAM + b"# and more\n")
     with pytest.raises(MachinesError):
-        install.install_tool()
-    assert not tool.pinned(cache_dir()).exists()
+        install.install_pulumi_cli()
+    assert not tool.get_pinned_cli_path(cache_dir()).exists()
 
 
 def test_a_plugin_comes_from_a_mirror_to_where_the_engine_looks(mirror, sdk, home):
     with pytest.raises(MachinesError) as caught:
-        plugins.require(home, sdk)
+        plugins.require_plugin(home, sdk)
     assert (caught.value.code, caught.value.hint) == ("engine/no-plugin", "sloth doctor --fix")
     assert "pulumi-resource-toy v1.2.3" in caught.value.summary
-    mirror(plugins.need(sdk))
+    mirror(plugins.build_plugin_need(sdk))
     folder = install.install_plugin(sdk)
     assert folder == home / "plugins" / "resource-toy-v1.2.3"
     assert os.access(folder / "pulumi-resource-toy", os.X_OK)
     assert [each.name for each in folder.parent.iterdir()] == [folder.name]
-    plugins.require(home, sdk)
+    plugins.require_plugin(home, sdk)
     install.install_plugin(sdk)
-    plugins.require(home, sdk)
+    plugins.require_plugin(home, sdk)
 
 
 def test_a_plugin_that_the_mirror_has_not_is_named(mirror, sdk):
-    mirror(tool.need())
+    mirror(tool.build_cli_need())
     with pytest.raises(MachinesError) as caught:
         install.install_plugin(sdk)
     assert caught.value.code == "engine/plugin-not-had"
@@ -126,43 +126,43 @@ def test_a_plugin_that_the_mirror_has_not_is_named(mirror, sdk):
 
 def test_a_plugin_that_was_put_there_by_half_is_not_there(sdk, home, tmp_path):
     (tmp_path / "program").write_bytes(PROGRAM)
-    folder = plugins.place(home, sdk, tmp_path / "program")
-    assert plugins.there(home, sdk)
+    folder = plugins.install_plugin_binary(home, sdk, tmp_path / "program")
+    assert plugins.is_plugin_available(home, sdk)
     half = folder.with_name(f"{folder.name}.partial")  # the engine takes no notice of the finished one then, either
     half.mkdir()
-    assert not plugins.there(home, sdk)
-    plugins.place(home, sdk, tmp_path / "program")
-    assert plugins.there(home, sdk)
+    assert not plugins.is_plugin_available(home, sdk)
+    plugins.install_plugin_binary(home, sdk, tmp_path / "program")
+    assert plugins.is_plugin_available(home, sdk)
 
 
 def test_a_plugin_in_path_or_attached_will_do(sdk, home, tmp_path, monkeypatch):
     program = tmp_path / "bin" / "pulumi-resource-toy"
     program.write_bytes(PROGRAM)
-    assert not plugins.there(home, sdk)
+    assert not plugins.is_plugin_available(home, sdk)
     program.chmod(0o755)
-    assert plugins.there(home, sdk)
+    assert plugins.is_plugin_available(home, sdk)
     program.unlink()
     monkeypatch.setenv("PULUMI_DEBUG_PROVIDERS", "toys:1,toy:4321")
-    assert plugins.there(home, sdk)
+    assert plugins.is_plugin_available(home, sdk)
     monkeypatch.setenv("PULUMI_DEBUG_PROVIDERS", "toys:1")
-    assert not plugins.there(home, sdk)
+    assert not plugins.is_plugin_available(home, sdk)
 
 
 def test_without_the_sdk_nobody_knows_the_version():
-    assert not plugins.installed(SDK)
+    assert not plugins.is_sdk_installed(SDK)
     with pytest.raises(ConfigError) as caught:
         plugins.version(SDK)
-    assert (caught.value.code, caught.value.hint) == ("cloud/no-sdk", extra_hint("toy"))
+    assert (caught.value.code, caught.value.hint) == ("cloud/no-sdk", suggest_extra_install("toy"))
 
 
 @pytest.fixture
 def release(sdk, monkeypatch):
     """`release(program)`: Pulumi's release of the plugin on loopback, its checksums as `shasum ./*.tar.gz` prints them."""
-    need = plugins.need(sdk)
+    need = plugins.build_plugin_need(sdk)
     with running() as web:
         here = [replace(need, **{at: getattr(need, at).replace("https://github.com", web.url) for at in ("url", "checksum_url")})]
         monkeypatch.setenv("no_proxy", "127.0.0.1")
-        monkeypatch.setattr(plugins, "need", lambda _: here[0])
+        monkeypatch.setattr(plugins, "build_plugin_need", lambda _: here[0])
         monkeypatch.setattr(ensure, "Http", partial(Http, schemes=frozenset({"http"}), pause=0, timeout=5))
 
         def publish(program):
@@ -204,19 +204,19 @@ def test_the_pin_beside_a_spec_counts_on_every_machine(release, sdk, tmp_path, m
 
 
 def test_upstream_addresses_of_plugins(sdk):
-    need = plugins.need(sdk)
+    need = plugins.build_plugin_need(sdk)
     variant = Variant(need=need, origin="upstream")
     base = "https://github.com/pulumi/pulumi-toy/releases/download/v1.2.3/"
     assert variant.fill(need.url) == f"{base}pulumi-resource-toy-v1.2.3-linux-amd64.tar.gz"
     assert variant.fill(need.checksum_url) == f"{base}pulumi-toy_1.2.3_checksums.txt"
     other = Sdk(module="pulumi_toy", plugin="toy", extra="toy", version="9.0.0", server="github://api.github.com/ann/pulumi-toy")
-    assert plugins.need(other).version == "v9.0.0"
-    assert plugins.need(other).url.startswith("https://github.com/ann/pulumi-toy/releases/download/")
+    assert plugins.build_plugin_need(other).version == "v9.0.0"
+    assert plugins.build_plugin_need(other).url.startswith("https://github.com/ann/pulumi-toy/releases/download/")
 
 
 @pytest.mark.parametrize("name", [name for name in registry.names("providers") if isinstance(registry.provider(name), Cloud)])
 def test_every_clouds_plugin_has_a_version_and_a_checksum(name):
-    need = plugins.need(registry.provider(name).sdk)
+    need = plugins.build_plugin_need(registry.provider(name).sdk)
     assert need.version.startswith("v") and need.version[1].isdigit()
     assert need.url.startswith("https://github.com/") and need.checksum_url.startswith("https://github.com/")
     assert not need.source
@@ -232,10 +232,10 @@ def test_an_engine_in_path_must_be_new_enough(says, good, tmp_path):
     program.write_text(f'#!/bin/sh\necho "{says}"\n')
     program.chmod(0o755)
     if good:
-        assert tool.find(cache_dir()) == (str(program), says)
+        assert tool.find_cli(cache_dir()) == (str(program), says)
     else:
         with pytest.raises(MachinesError):
-            tool.find(cache_dir())
+            tool.find_cli(cache_dir())
 
 
 def test_an_engine_in_path_does_not_look_for_updates(tmp_path, monkeypatch):
@@ -243,24 +243,24 @@ def test_an_engine_in_path_does_not_look_for_updates(tmp_path, monkeypatch):
     program = tmp_path / "pulumi"
     program.write_text('#!/bin/sh\necho "$PULUMI_SKIP_UPDATE_CHECK"\n')
     program.chmod(0o755)
-    assert tool.version_of(str(program)) == "true"
+    assert tool.read_cli_version(str(program)) == "true"
 
 
 def test_an_engine_that_cannot_be_started_says_nothing(tmp_path, monkeypatch):
     (tmp_path / "not-a-program").write_text("")
-    assert tool.version_of(str(tmp_path / "not-a-program")) == ""
+    assert tool.read_cli_version(str(tmp_path / "not-a-program")) == ""
 
     def hang(*words, **options):
         raise subprocess.TimeoutExpired(words, options["timeout"])
 
     monkeypatch.setattr(tool.subprocess, "run", hang)
-    assert tool.version_of("/any") == ""
+    assert tool.read_cli_version("/any") == ""
 
 
 class TestDoctor:
     def find(self, *providers, lock=None):
         context = Context(data_dir=cache_dir(), providers=frozenset(providers), lock=lock)
-        return {finding.id: finding for finding in clouds.findings(context) if finding.required}
+        return {finding.id: finding for finding in clouds.check_clouds(context) if finding.required}
 
     def test_nothing_without_a_cloud(self):
         assert self.find() == {}
@@ -274,7 +274,7 @@ class TestDoctor:
         sdk = registry.provider("hcloud").sdk
         assert plugins.version(sdk) in found["plugin-hcloud"].detail
         assert tool.VERSION in found["engine"].fix
-        mirror(tool.need(), plugins.need(sdk))
+        mirror(tool.build_cli_need(), plugins.build_plugin_need(sdk))
         for finding in found.values():
             if finding.work:
                 finding.work(lambda line: None)
@@ -286,5 +286,5 @@ class TestDoctor:
         monkeypatch.setitem(sys.modules, "pulumi_hcloud", None)
         monkeypatch.setattr("sloth.runtime.requirements.find_install_command", lambda _: "")
         found = self.find("hcloud")
-        assert not found["sdk-hcloud"].ok and found["sdk-hcloud"].hint == extra_hint("hcloud")
+        assert not found["sdk-hcloud"].ok and found["sdk-hcloud"].hint == suggest_extra_install("hcloud")
         assert not found["plugin-hcloud"].ok and found["plugin-hcloud"].work is None

@@ -10,12 +10,12 @@ from types import SimpleNamespace as Some
 import pytest
 
 from sloth.model.cloud_drift import Addition, Marks
-from sloth.pulumi.additions import Added
-from sloth.pulumi.drift import Policy, find_tolerated, presume_drift
-from sloth.pulumi.events import SECRET_KEY, Change, Reading, Report
-from sloth.pulumi.keeping import correct_stored, declare_kept, keeping
-from sloth.pulumi.kept import Kept, disown, read_document
-from sloth.pulumi.mentions import mention_kept
+from sloth.pulumi.additions import ExternalAdditions
+from sloth.pulumi.drift import Policy, find_tolerated_drift, treat_import_diffs_as_drift
+from sloth.pulumi.events import SECRET_KEY, Change, Report, ResourceReading
+from sloth.pulumi.keeping import add_kept_to_properties, correct_stored_inputs, preserve_kept_values
+from sloth.pulumi.kept import Kept, parse_document, remove_kept_from_inputs
+from sloth.pulumi.mentions import report_newly_kept
 from tests.clouds.fakes.wire import at, with_value
 
 MARKS = Marks(
@@ -28,25 +28,25 @@ SSH, WEB, OUT = {"way": "in", "port": 22}, {"way": "in", "port": 80}, {"way": "o
 
 
 def preview(declared, stored, live):
-    keys = tuple(key for key in sorted({*declared, *live}) if read_document(declared.get(key)) != read_document(live.get(key)))
-    reading = Reading(token="Thing", name="it", id="1", live=live, stored=stored, declared=declared, known=stored)
+    keys = tuple(key for key in sorted({*declared, *live}) if parse_document(declared.get(key)) != parse_document(live.get(key)))
+    reading = ResourceReading(token="Thing", name="it", id="1", live=live, stored=stored, declared=declared, known=stored)
     changes = {"it": Change(token="Thing", name="it", action="update", causes=keys)} if keys else {}
     return Report(changes=changes, readings={"it": reading})
 
 
 def up(declared, stored, live, protected=()):
     """Return the cloud's properties after an update, and the stored inputs."""
-    tolerated = find_tolerated(preview(declared, stored, live), Policy(marks={"it": MARKS}, protected=protected))
+    tolerated = find_tolerated_drift(preview(declared, stored, live), Policy(marks={"it": MARKS}, protected=protected))
     kept = tolerated.kept.get("it", ())
-    sent = declare_kept(declared, kept)
+    sent = add_kept_to_properties(declared, kept)
     for path in tolerated.ignored.get("it", ()):
         assert "." not in path or path.partition(".")[0] in stored
         sent = with_value(sent, path, next(at(live, path), None))
-    return sent, disown(sent, kept)
+    return sent, remove_kept_from_inputs(sent, kept)
 
 
 def parsed(properties):
-    return {key: read_document(value) for key, value in properties.items() if value}
+    return {key: parse_document(value) for key, value in properties.items() if value}
 
 
 def text(**values):
@@ -101,7 +101,7 @@ def test_up_changes_only_what_is_sloths_and_then_finds_no_drift(stored, live, de
     assert parsed(live) == parsed(expected)
     assert parsed(stored) == parsed(declared)
     report = preview(declared, stored, live)
-    tolerated = find_tolerated(report, Policy(marks={"it": MARKS}))
+    tolerated = find_tolerated_drift(report, Policy(marks={"it": MARKS}))
     assert all(map(tolerated.covers, report.changes.values()))
     assert not tolerated.reported
 
@@ -119,7 +119,7 @@ def test_a_new_tag_does_not_shrink_a_servers_disk():
 
 def test_a_secret_of_others_is_ignored_and_never_passed_on():
     live = {"tags": {"own": "1", "key": {SECRET_KEY: ""}}}
-    tolerated = find_tolerated(preview({"tags": {"own": "2"}}, {"tags": {"own": "1"}}, live), Policy())
+    tolerated = find_tolerated_drift(preview({"tags": {"own": "2"}}, {"tags": {"own": "1"}}, live), Policy())
     assert (tolerated.ignored, tolerated.kept["it"][0].value) == ({"it": {"tags.key"}}, None)
 
 
@@ -127,7 +127,7 @@ def test_an_import_does_not_make_the_settings_of_others_sloths():
     declared = {"vpc": {"from": ["a"]}, "tier": "free", "groups": ["own"]}
     live = {"vpc": {"from": ["a"], "public": False}, "tier": "gold", "groups": ["own", "db"], "logs": ["audit"]}
     report = preview(declared, live, live)
-    correct_stored(Some(resources=lambda: [{"urn": "it", "id": "1"}]), report, {"it": MARKS})
+    correct_stored_inputs(Some(resources=lambda: [{"urn": "it", "id": "1"}]), report, {"it": MARKS})
     assert up(declared, report.readings["it"].stored, live) == (live, declared)
 
 
@@ -135,14 +135,14 @@ def test_a_killed_run_does_not_either():
     declared, live = {"vpc": {"from": ["a"]}}, {"vpc": {"from": ["a"], "public": False}}
     state = [{"urn": "it", "id": "1", "propertyDependencies": {}, "inputs": copy.deepcopy(declared)}]
     stack = Some(editing=contextmanager(lambda: iter([state])), resources=lambda: json.loads(json.dumps(state)))
-    kept = find_tolerated(preview(declared, declared, live), Policy()).kept
-    with pytest.raises(KeyboardInterrupt), keeping(stack, kept):
+    kept = find_tolerated_drift(preview(declared, declared, live), Policy()).kept
+    with pytest.raises(KeyboardInterrupt), preserve_kept_values(stack, kept):
         state[0]["inputs"] = live  # the engine's refresh
         raise KeyboardInterrupt
     report = preview(declared, live, live)
-    correct_stored(stack, report, {})
-    assert find_tolerated(report, Policy()).covers(report.changes["it"])
-    with keeping(stack, kept):
+    correct_stored_inputs(stack, report, {})
+    assert find_tolerated_drift(report, Policy()).covers(report.changes["it"])
+    with preserve_kept_values(stack, kept):
         pass
     assert (state[0]["inputs"], state[0]["ignoreChanges"]) == (declared, [])
 
@@ -152,8 +152,8 @@ def test_what_is_kept_is_named_until_an_up_has_named_it_and_without_its_value(tm
         said = []
         items = [Kept(path=("groups",), entries=tuple(enumerate(groups))), Kept(path=("disk", "id"), is_news=False)]
         stack = Some(name="toy", engine=Some(work=tmp_path, emit=said.append))
-        added = Added(kept=[Addition("route", "to the office", is_drift=False), Addition("listener", "22")])
-        mention_kept(stack, "toy", {"work-1": items, "work-2": items}, added, remember=remember)
+        added = ExternalAdditions(kept=[Addition("route", "to the office", is_drift=False), Addition("listener", "22")])
+        report_newly_kept(stack, "toy", {"work-1": items, "work-2": items}, added, remember=remember)
         return [event.title.rpartition(": ")[2] for event in said]
 
     assert mention("db", remember=False) == mention("db") == ["groups of work-1, work-2", "route to the office"]
@@ -164,12 +164,12 @@ def test_what_is_kept_is_named_until_an_up_has_named_it_and_without_its_value(tm
 def test_a_block_that_an_import_has_sealed_is_not_written_over():
     sealed = {"metadata": {SECRET_KEY: "masked"}}
     report = preview({"metadata": {"enable-oslogin": "false"}}, sealed, sealed)
-    assert find_tolerated(report, Policy(protected=["it"], sealed=["metadata"])).covers(report.changes["it"])
+    assert find_tolerated_drift(report, Policy(protected=["it"], sealed=["metadata"])).covers(report.changes["it"])
 
 
 def test_what_the_cloud_computes_is_nobodys_setting():
     report = preview({}, {}, {"publicIp": "192.0.2.1", "monitoring": True})
-    kept = find_tolerated(report, Policy(marks={"it": Marks(computed=["publicIp"])})).kept["it"]
+    kept = find_tolerated_drift(report, Policy(marks={"it": Marks(computed=["publicIp"])})).kept["it"]
     assert [item.path for item in kept if item.is_news] == [("monitoring",)]
 
 
@@ -177,6 +177,6 @@ def test_of_an_imported_server_only_tags_and_ordered_paths_count_as_edits():
     live = {"disk": {"caching": "None", "size": 40, "tags": {"team": "a"}}}
     declared = {"disk": {"caching": "ReadOnly", "size": 60, "tags": {"team": "b"}}}
     report = preview(declared, live, live)
-    presume_drift(report.changes["it"], report.readings["it"], Policy(protected=["it"]), ["disk.size"])
+    treat_import_diffs_as_drift(report.changes["it"], report.readings["it"], Policy(protected=["it"]), ["disk.size"])
     after, _ = up(declared, report.readings["it"].stored, live, protected=["it"])
     assert after == {"disk": {**declared["disk"], "caching": "None"}}

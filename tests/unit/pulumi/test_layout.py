@@ -12,7 +12,14 @@ from sloth.contracts.cloud import Abilities
 from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec, KubernetesSpec
 from sloth.pulumi import layout
-from sloth.pulumi.layout import STACK_SIZE, assign, details, plans, server, stack_name
+from sloth.pulumi.layout import (
+    STACK_SIZE,
+    assign_stacks,
+    build_placement_settings,
+    build_server_plan,
+    build_stack_plans,
+    stack_name,
+)
 from tests.unit.clouds.toy import ToyCloud, pool, spec
 
 ROLES = {"control": "control-plane", "work": "worker"}
@@ -33,7 +40,7 @@ def grown(steps):
             names += [f"{kind}-{number}" for number in range(counts[kind] + 1, counts[kind] + count + 1)]
             counts[kind] += count
         before = {name: place["stack"] for name, place in placements.items()}
-        numbers = assign(names, roles(names), placements)
+        numbers = assign_stacks(names, roles(names), placements)
         placements |= {name: {"stack": number} for name, number in numbers.items()}
         history.append((before, {name: place["stack"] for name, place in placements.items()}))
     return history
@@ -54,18 +61,18 @@ def test_nobody_moves_and_no_stack_is_too_large_whatever_comes_and_goes(steps):
 
 def test_a_small_cluster_is_one_stack_and_a_large_one_is_not():
     names = [f"work-{number}" for number in range(1, 99)] + ["control-1", "control-2"]
-    assert set(assign(names, roles(names), {}).values()) == {0}
+    assert set(assign_stacks(names, roles(names), {}).values()) == {0}
     names += ["work-99"]
-    numbers = assign(names, roles(names), {})
+    numbers = assign_stacks(names, roles(names), {})
     assert Counter(numbers.values()) == {0: 2, 1: 99}
     names += [f"work-{number}" for number in range(100, 202)]
-    assert Counter(assign(names, roles(names), {}).values()) == {0: 2, 1: 100, 2: 100, 3: 1}
+    assert Counter(assign_stacks(names, roles(names), {}).values()) == {0: 2, 1: 100, 2: 100, 3: 1}
 
 
 def test_room_that_became_free_is_used():
     known = {f"work-{number}": {"stack": 1} for number in range(90)} | {"work-x": {"stack": 2}}
     names = [f"work-{number}" for number in range(100, 115)]
-    assert Counter(assign(names, roles(names), known).values()) == {1: 10, 2: 5}
+    assert Counter(assign_stacks(names, roles(names), known).values()) == {1: 10, 2: 5}
 
 
 def test_names_of_stacks():
@@ -81,12 +88,12 @@ VOLUMES = [{"name": "data", "size": "100Gi", "mount": "/srv"}, {"name": "logs", 
 
 def placed(cluster, *names):
     where = {"size": "small", "location": "north", "image": "img-7"}
-    return {name: {**where, **details(cluster, name.rpartition("-")[0]), "stack": 0} for name in names}
+    return {name: {**where, **build_placement_settings(cluster, name.rpartition("-")[0]), "stack": 0} for name in names}
 
 
 def made(cluster, placements, **data):
     access = AccessSpec(ssh=("198.51.100.7/32",), api=("198.51.100.0/24",))
-    return plans(Balanced(), cluster, placements, access=access, ssh_public_key="ssh-ed25519 AAAA", user_data=data)
+    return build_stack_plans(Balanced(), cluster, placements, access=access, ssh_public_key="ssh-ed25519 AAAA", user_data=data)
 
 
 def test_a_plan_holds_what_the_placements_say_and_the_first_has_the_balancer():
@@ -116,5 +123,5 @@ def test_a_server_stays_as_it_was_made_when_its_pool_changes():
     before = spec(pool("work", 1, volumes=VOLUMES, spot=True))
     kept = placed(before, "work-1")["work-1"]
     assert (kept["spot"], kept["volumes"], kept["pool"], kept["role"]) == (True, VOLUMES, "work", "worker")
-    assert server("work-1", kept, None).spot
-    assert kept["volumes"] is not VOLUMES and layout.server("work-1", kept, None).volumes[0].size == 100
+    assert build_server_plan("work-1", kept, None).spot
+    assert kept["volumes"] is not VOLUMES and layout.build_server_plan("work-1", kept, None).volumes[0].size == 100

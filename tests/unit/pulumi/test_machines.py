@@ -16,7 +16,7 @@ from sloth.model.secret import Secret
 from sloth.model.spec import AccessSpec
 from sloth.pulumi import layout, machines, notes, plan_rows
 from sloth.pulumi.machines import CloudMachines
-from sloth.pulumi.supervise import Pulse
+from sloth.pulumi.supervise import ActivityTimer
 from tests.unit.clouds.toy import ToyCloud, catalogue, pool, spec
 from tests.unit.pulumi.engine import SERVER, Declared, Some, Stacks, World
 
@@ -60,7 +60,7 @@ class Run:
             cloud="toy",
             work=folder,
             command=self.command,
-            pulse=Pulse(),
+            pulse=ActivityTimer(),
             emit=self.told.append,
             find_prices=lambda wanted: PriceList(),
             sweep=lambda stack: (),
@@ -103,9 +103,9 @@ class Run:
 @pytest.fixture
 def run(tmp_path, monkeypatch):
     run = Run(tmp_path)
-    monkeypatch.setattr(machines, "ask", lambda engine, question: question())
-    monkeypatch.setattr(machines, "EngineStack", run.stacks)
-    monkeypatch.setattr("sloth.pulumi.task.program", Declared)
+    monkeypatch.setattr(machines, "query_cloud", lambda engine, question: question())
+    monkeypatch.setattr(machines, "PulumiStack", run.stacks)
+    monkeypatch.setattr("sloth.pulumi.task.build_stack_program", Declared)
     monkeypatch.setattr(run.stop, "wait", lambda seconds: None)
     return run
 
@@ -228,7 +228,7 @@ def test_a_list_that_lags_behind_is_asked_again(run):
 
 
 def test_a_server_that_is_never_listed_is_told(run, monkeypatch):
-    monkeypatch.setattr(machines, "_SEEN", 6.0)
+    monkeypatch.setattr(machines, "_LISTING_TIMEOUT", 6.0)
     run.cloud.blind = {"work-2": 1000}
     with pytest.raises(MachinesError) as caught:
         run.up(*NODES)
@@ -264,7 +264,7 @@ def test_nodes_are_recreated_by_leaving_and_coming_again(run):
     run.up(*NODES)
     before = dict(run.world.ids)
     run.stacks.known["toy"].odd = {"work-1": "replace"}
-    notes.drop(run.stacks.folder, "toy")
+    notes.clear_success_marker(run.stacks.folder, "toy")
     with pytest.raises(MachinesError) as caught:
         run.up(*NODES)
     assert (caught.value.code, caught.value.hint) == ("cloud/would-replace", "sloth up --replace work-1")
@@ -299,7 +299,7 @@ def test_many_stacks_the_first_is_first_and_emptied_ones_are_emptied(run, monkey
     assert run.stacks.order[0] == ("up", "toy")
     assert sorted(run.stacks.order[1:]) == [("up", "toy-1"), ("up", "toy-2")]
     assert run.stacks.known["toy-2"].state == {"work-3", "work-4"}
-    notes.drop(run.stacks.folder, "toy-2")
+    notes.clear_success_marker(run.stacks.folder, "toy-2")
     run.machines().delete(["work-3", "work-4"])
     assert ("up", "toy-2") in run.stacks.order
     assert run.stacks.known["toy-2"].state == set()
@@ -325,8 +325,8 @@ def test_a_plan_shows_servers_with_what_they_cost_and_parts_with_their_node(run)
 
 
 def test_words_of_kinds():
-    assert plan_rows.kind_of("toy:index/loadBalancer:LoadBalancer") == "load balancer"
-    assert plan_rows.kind_of("toy:index/server:Server") == "server"
+    assert plan_rows.describe_resource_kind("toy:index/loadBalancer:LoadBalancer") == "load balancer"
+    assert plan_rows.describe_resource_kind("toy:index/server:Server") == "server"
 
 
 def test_the_end_of_it_all(run):
@@ -340,7 +340,7 @@ def test_the_end_of_it_all(run):
     words = [("adopt", "toy-strays"), ("destroy", "toy-strays"), ("remove", "toy-strays"), ("destroy", "toy"), ("remove", "toy")]
     assert run.stacks.order == words
     assert any("deleting 1 more resources" in event.title and "work-2" in event.detail for event in run.told)
-    assert notes.read(run.stacks.folder, "toy") is None
+    assert notes.read_success_marker(run.stacks.folder, "toy") is None
 
 
 def test_what_the_cloud_does_not_delete_stays_and_is_told(run):

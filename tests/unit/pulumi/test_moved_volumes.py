@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.api import Found
-from sloth.pulumi.unlisted import find_moved
+from sloth.pulumi.unlisted import find_moved_volumes
 
 OURS, THEIRS = 1, 2
 
@@ -17,4 +17,4 @@ def test_the_nodes_server_decides_whatever_the_state_has_learned(stored, live):
     server = Found(kind="server", id=str(OURS), name="work-1", node="work-1")
     state = [{"urn": "urn:pulumi:a::b::Volume::data", "type": "Volume", "id": "7", "inputs": {"serverId": stored}}]
     reader = SimpleNamespace(read=lambda *_: {"7": {"serverId": live}})
-    assert find_moved([disk], [server], state, "serverId", reader) == ([disk] if live == THEIRS else [])
+    assert find_moved_volumes([disk], [server], state, "serverId", reader) == ([disk] if live == THEIRS else [])

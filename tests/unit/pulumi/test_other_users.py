@@ -16,8 +16,8 @@ from sloth.errors import MachinesError
 from sloth.model.secret import Secret
 from sloth.pulumi import callers, front
 from sloth.pulumi.command import Command
-from sloth.pulumi.private_servers import name_sockets, serve_privately
-from sloth.pulumi.stack import EngineStack
+from sloth.pulumi.private_servers import substitute_socket_addresses, use_private_unix_sockets
+from sloth.pulumi.stack import PulumiStack
 from sloth.pulumi.workspace import Engine
 from tests.tools import missing, system
 
@@ -66,18 +66,18 @@ def test_only_an_open_connection_of_this_user_counts(monkeypatch, platform):
     monkeypatch.setattr(os, "getppid", os.getpid)
     with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
         port, peer = server.getsockname()[1], f"ipv4:127.0.0.1:{client.getsockname()[1]}"
-        assert callers.is_own_caller(peer, port)
-        assert not callers.is_own_caller(peer, port + 1)
-        assert not callers.is_own_caller(peer.replace("0.1:", "0.2:"), port)
+        assert callers.is_caller_current_user(peer, port)
+        assert not callers.is_caller_current_user(peer, port + 1)
+        assert not callers.is_caller_current_user(peer.replace("0.1:", "0.2:"), port)
         with monkeypatch.context() as other:
             other.setattr(os, "geteuid", lambda: NOBODY)
-            assert not callers.is_own_caller(peer, port)
+            assert not callers.is_caller_current_user(peer, port)
         with monkeypatch.context() as unknown:
             unknown.setattr(callers, "_TABLES", (Path("/nonexistent"),))
             unknown.setattr(subprocess, "run", Mock(side_effect=FileNotFoundError))
-            assert not callers.is_own_caller(peer, port)
+            assert not callers.is_caller_current_user(peer, port)
         client.close()
-        assert not callers.is_own_caller(peer, port)
+        assert not callers.is_caller_current_user(peer, port)
 
 
 def test_another_user_reaches_neither_the_program_nor_the_events(tmp_path, monkeypatch):
@@ -93,7 +93,7 @@ def test_another_user_reaches_neither_the_program_nor_the_events(tmp_path, monke
     places = {"home": tmp_path, "work": tmp_path, "backend": f"file://{tmp_path}"}
     engine = Engine(cloud="hcloud", project="p", command=Command("pulumi", "v3.259.0", {}), passphrase=Secret("x"), **places)
     with pytest.raises(EOFError):
-        EngineStack(engine, "main").up(lambda: None)
+        PulumiStack(engine, "main").up(lambda: None)
     program, events = (Path(address.removeprefix("unix://")) for address in addresses)
     assert program.parent == events.parent
     assert not program.parent.exists()
@@ -101,6 +101,6 @@ def test_another_user_reaches_neither_the_program_nor_the_events(tmp_path, monke
 
 @pytest.mark.parametrize("word", ["--client=127.0.0.1:40000", "tcp://localhost:40000"])
 def test_the_engine_does_not_start_if_the_sdk_has_opened_a_port(word):
-    with serve_privately(), pytest.raises(MachinesError) as caught:
-        name_sockets(["up", word])
+    with use_private_unix_sockets(), pytest.raises(MachinesError) as caught:
+        substitute_socket_addresses(["up", word])
     assert caught.value.code == "engine/open-port"

@@ -9,13 +9,13 @@ import pytest
 from sloth import registry
 from sloth.cluster import down_action
 from sloth.cluster.down_report import Accounts
-from sloth.cluster.release import CloudResources, Disk, find
+from sloth.cluster.release import CloudResources, Disk, find_cloud_resources
 from sloth.errors import MachinesError, StateError
 from sloth.model.cloud import ID_TAG, Found
 from sloth.model.managed import Seen, SeenCluster
 from sloth.model.record import Record
 from sloth.pulumi import managed
-from sloth.pulumi.faults import says_absent
+from sloth.pulumi.faults import is_missing_resource_error
 from tests.unit.phases import orders
 from tests.unit.pulumi import test_machines
 from tests.unit.pulumi.engine import SERVER, Some
@@ -50,7 +50,7 @@ def test_without_the_record_nothing_is_entered_built_upon_or_deleted(run):
             act()
         assert caught.value.code == "cloud/exists"
     with pytest.raises(StateError) as caught:
-        down_action._find_machines(run, [run.cloud], Accounts([(run.cloud, machines)]), force=False)
+        down_action._find_node_resources(run, [run.cloud], Accounts([(run.cloud, machines)]), force=False)
     assert caught.value.code == "down/no-record"
     machines.destroy()
     assert run.world.ids == before
@@ -81,7 +81,7 @@ def test_the_report_has_what_is_left_and_a_policy_that_changed_after_the_questio
     accounts.update(CloudResources(disks=(disk("released"), disk("saved", stays=True), disk("unannounced"))))
     machines.destroy()
     assert machines.leftovers() == []
-    assert [item.handle for item in accounts.undeleted().disks] == list(run.world.ids) == ["saved", "unannounced"]
+    assert [item.handle for item in accounts.find_undeleted().disks] == list(run.world.ids) == ["saved", "unannounced"]
     assert [line.split()[1] for line in accounts.staying()] == ["unannounced"]
 
 
@@ -91,10 +91,10 @@ def test_a_managed_cluster_is_neither_adopted_nor_deleted_with_a_disk_in_it(run,
     cluster = Found(kind="resource", id="cluster", name="demo", token=service.cluster_type, cluster_id=owner)
     disk = Found(kind="volume", id="disk", name="pvc", parent="cluster", external=True)
     run.world.ids["cluster"] = "cluster"
-    monkeypatch.setattr(managed, "ask", lambda *_: Seen(cluster=SeenCluster(version="1.36"), resources=(cluster, disk)))
-    monkeypatch.setattr(managed, "EngineStack", lambda engine, name, **_: run.stacks(engine, name))
+    monkeypatch.setattr(managed, "query_cloud", lambda *_: Seen(cluster=SeenCluster(version="1.36"), resources=(cluster, disk)))
+    monkeypatch.setattr(managed, "PulumiStack", lambda engine, name, **_: run.stacks(engine, name))
     record = Record(cluster="demo", cluster_id="ours", managed={"version": "1.36"})
-    at_service = managed.EngineService(
+    at_service = managed.PulumiManagedService(
         service=service,
         cloud=run.cloud,
         spec=run.spec,
@@ -125,7 +125,7 @@ def test_a_pools_volume_stays_if_any_driver_retains_it_or_nobody_can_tell(run, a
     add_disks(run, "data", node="work-1")
     machines = run.machines()
     accounts = Accounts([(run.cloud, machines)])
-    accounts.announce(find((), client) if answers else CloudResources(trouble="no answer"))
+    accounts.announce(find_cloud_resources((), client) if answers else CloudResources(trouble="no answer"))
     machines.destroy()
     assert [line.split()[1] for line in accounts.staying()] == list(run.world.ids) == ["data"]
 
@@ -163,7 +163,7 @@ def test_an_update_that_erases_a_server_is_refused(run):
     ],
 )
 def test_only_an_error_about_the_resource_itself_means_that_it_is_gone(output, absent):
-    assert says_absent(output, "17") == absent
+    assert is_missing_resource_error(output, "17") == absent
 
 
 def test_a_disk_that_is_retained_under_another_spelling_is_not_released():
@@ -172,14 +172,14 @@ def test_a_disk_that_is_retained_under_another_spelling_is_not_released():
         return {"metadata": {"name": policy}, "spec": {**spec, "persistentVolumeReclaimPolicy": policy}}
 
     volumes = [volume("aws://zone/vol-1", "Retain"), volume("vol-1", "Delete"), volume("vol-2", "Delete")]
-    assert find(("toy",), api(persistentvolumes=volumes)).released == ("vol-2",)
+    assert find_cloud_resources(("toy",), api(persistentvolumes=volumes)).released == ("vol-2",)
 
 
 @pytest.mark.parametrize(("value", "released"), [("true", ()), ("false", ("a1", "k8s-elb-a1", "k8s-shop-web-bb3c91bd31"))])
 def test_a_disowned_load_balancer_is_not_released(value, released):
     annotations = {"service.kubernetes.io/do-loadbalancer-disown": value}
     metadata = {"namespace": "shop", "name": "web", "uid": "1", "finalizers": ["cleanup"], "annotations": annotations}
-    assert find((), api(services=[{"metadata": metadata, "spec": {"type": "LoadBalancer"}}])).released == released
+    assert find_cloud_resources((), api(services=[{"metadata": metadata, "spec": {"type": "LoadBalancer"}}])).released == released
 
 
 def test_a_failed_down_does_not_advise_up():
@@ -187,5 +187,5 @@ def test_a_failed_down_does_not_advise_up():
         raise MachinesError("cloud/failed", "deletion failed", hint="sloth up")
 
     with pytest.raises(MachinesError) as caught:
-        down_action._delete(Some(run=fail, cluster=lambda **_: orders.cluster()), [], ())
+        down_action._run_deletion(Some(run=fail, cluster=lambda **_: orders.cluster()), [], ())
     assert caught.value.hint == "sloth down"

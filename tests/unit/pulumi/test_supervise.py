@@ -10,7 +10,7 @@ import pytest
 
 from sloth.engine.stop import Stop
 from sloth.errors import Interrupted, MachinesError, StateError
-from sloth.pulumi.supervise import Pulse, supervise
+from sloth.pulumi.supervise import ActivityTimer, run_supervised
 
 
 class Told:
@@ -40,11 +40,11 @@ def guards():
 
 def test_answers_come_in_the_order_of_the_jobs_and_nobody_stays():
     command = Told()
-    answers = supervise({"b": lambda: 2, "a": lambda: 1}, command, Stop(), title="machines", pulse=Pulse())
+    answers = run_supervised({"b": lambda: 2, "a": lambda: 1}, command, Stop(), title="machines", pulse=ActivityTimer())
     assert list(answers.items()) == [("b", 2), ("a", 1)]
     assert command.words == []
     assert guards() == []
-    assert supervise({}, command, Stop(), title="machines", pulse=Pulse()) == {}
+    assert run_supervised({}, command, Stop(), title="machines", pulse=ActivityTimer()) == {}
 
 
 def test_what_a_job_raises_is_raised_when_the_others_are_done():
@@ -57,7 +57,7 @@ def test_what_a_job_raises_is_raised_when_the_others_are_done():
         done.set()
 
     with pytest.raises(StateError):
-        supervise({"a": fail, "b": work}, Told(), Stop(), title="machines", pulse=Pulse())
+        run_supervised({"a": fail, "b": work}, Told(), Stop(), title="machines", pulse=ActivityTimer())
     assert done.is_set()
 
 
@@ -72,7 +72,7 @@ def test_the_stop_request_is_passed_on_once_and_the_jobs_end_in_good_order():
         raise interrupted()
 
     with pytest.raises(Interrupted) as caught:
-        supervise({"a": work, "b": work}, command, stop, title="machines", pulse=Pulse())
+        run_supervised({"a": work, "b": work}, command, stop, title="machines", pulse=ActivityTimer())
     assert caught.value.exit == 130
     assert saved == ["in flight"] * 2
     assert command.words == ["interrupt"]
@@ -88,8 +88,8 @@ def test_the_second_ctrl_c_of_the_terminal_ends_it_now():
         os.kill(os.getpid(), signal.SIGINT)
         assert command.ended.wait(30)
 
-    with stop.on_signals(lambda: None), pytest.raises(KeyboardInterrupt):
-        supervise({"a": work}, command, stop, title="machines", pulse=Pulse())
+    with stop.handle_signals(lambda: None), pytest.raises(KeyboardInterrupt):
+        run_supervised({"a": work}, command, stop, title="machines", pulse=ActivityTimer())
     assert command.words[0] == "interrupt"
     assert set(command.words[1:]) == {"end"}
     assert guards() == []
@@ -103,39 +103,41 @@ def test_an_engine_that_says_nothing_is_ended_and_that_is_told():
         raise interrupted()  # what its end looks like from inside
 
     with pytest.raises(MachinesError) as caught:
-        supervise({"a": work}, command, Stop(), title="machines at toy", pulse=Pulse(), stall=0.3)
+        run_supervised({"a": work}, command, Stop(), title="machines at toy", pulse=ActivityTimer(), stall=0.3)
     assert caught.value.code == "engine/stalled"
     assert "machines at toy" in caught.value.summary
     assert command.words == ["end"]
 
 
 def test_an_engine_that_had_nothing_to_do_for_long_was_not_silent():
-    command, pulse = Told(), Pulse()
+    command, pulse = Told(), ActivityTimer()
     pulse._at -= 10_000
     assert pulse.silence > 9_000
-    assert supervise({"a": lambda: threading.Event().wait(0.3)}, command, Stop(), title="machines", pulse=pulse) == {"a": False}
+    assert run_supervised({"a": lambda: threading.Event().wait(0.3)}, command, Stop(), title="machines", pulse=pulse) == {
+        "a": False
+    }
     assert command.words == []
 
 
 @pytest.mark.parametrize(("minutes", "words"), [(119, []), (600, ["end"])])
 def test_silent_engine_is_ended_only_after_the_plugins_own_limit(minutes, words):
-    command, pulse = Told(), Pulse(longest_wait=120 * 60)
+    command, pulse = Told(), ActivityTimer(longest_wait=120 * 60)
 
     def work():
         pulse._at -= minutes * 60
         command.ended.wait(30 if words else 0.3)
 
-    supervise({"a": work}, command, Stop(), title="machines", pulse=pulse)
+    run_supervised({"a": work}, command, Stop(), title="machines", pulse=pulse)
     assert command.words == words
 
 
 def test_signs_of_life_keep_it_going():
-    command, pulse = Told(), Pulse()
+    command, pulse = Told(), ActivityTimer()
 
     def work():
         for _ in range(20):
             threading.Event().wait(0.05)
-            pulse.beat()
+            pulse.record_output()
 
-    supervise({"a": work}, command, Stop(), title="machines", pulse=pulse, stall=0.8)
+    run_supervised({"a": work}, command, Stop(), title="machines", pulse=pulse, stall=0.8)
     assert command.words == []

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 import yaml
 
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from tests import tools
 from tests.clouds.plugins import CLOUDS
 from tests.pythons import SUPPORTED
@@ -70,4 +70,4 @@ def test_secrets_of_a_cloud_are_a_login_although_the_others_are_empty(cloud, mon
         monkeypatch.setenv(name, "5f3a9c01-0000-4000-8000-000000000000" if name in own else "")
     document = read_first_spec("weekly", cloud, "kubeadm")
     add_site(document, cloud)
-    assert CLOUDS[cloud].environment(from_document(document).spec)
+    assert CLOUDS[cloud].environment(load_recorded_spec(document).spec)

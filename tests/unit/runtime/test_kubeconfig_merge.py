@@ -10,8 +10,8 @@ import yaml
 
 from sloth.errors import StateError
 from sloth.kube.kubeconfig import load
-from sloth.runtime.kubeconfig_merge import merge, merge_into, target
-from sloth.runtime.kubeconfig_remove import forget, remember, remembered_files, remove_cluster
+from sloth.runtime.kubeconfig_merge import choose_target_file, merge_into, merge_kubeconfig
+from sloth.runtime.kubeconfig_remove import clear_merge_history, list_merged_files, remember_merged_file, remove_cluster
 
 COVERS = ("sloth/runtime/kubeconfig_merge.py", "sloth/runtime/kubeconfig_remove.py")
 
@@ -125,14 +125,14 @@ def test_a_full_disk_leaves_the_old_file_and_no_key_beside_it(tmp_path, monkeypa
 def test_new_entries_go_where_kubectl_puts_them(tmp_path, monkeypatch):
     """client-go, PathOptions.GetDefaultFilename: the first file that exists, else the last one."""
     monkeypatch.setenv("KUBECONFIG", f":{tmp_path / 'a'}:{tmp_path / 'b'}")
-    assert target() == tmp_path / "b"
+    assert choose_target_file() == tmp_path / "b"
     (tmp_path / "a").touch()
-    assert target() == tmp_path / "a"
+    assert choose_target_file() == tmp_path / "a"
     (tmp_path / "a").rename(tmp_path / "b")
-    assert target() == tmp_path / "b"
+    assert choose_target_file() == tmp_path / "b"
     monkeypatch.setenv("KUBECONFIG", "")
     monkeypatch.setenv("HOME", str(tmp_path))
-    assert target() == tmp_path / ".kube" / "config"
+    assert choose_target_file() == tmp_path / ".kube" / "config"
 
 
 def test_an_entry_is_changed_in_the_file_that_has_it(tmp_path, monkeypatch):
@@ -141,7 +141,7 @@ def test_an_entry_is_changed_in_the_file_that_has_it(tmp_path, monkeypatch):
     first.write_text("# mine\ncurrent-context: x\n")
     merge_into(second, config("demo", "https://old:1"))
     monkeypatch.setenv("KUBECONFIG", f"{first}:{second}")
-    assert merge(yaml.safe_dump(config("demo", "https://new:2"))) == (first, [])
+    assert merge_kubeconfig(yaml.safe_dump(config("demo", "https://new:2"))) == (first, [])
     assert first.read_text().startswith("# mine\ncurrent-context: demo\n")
     assert load(env={"KUBECONFIG": f"{first}:{second}"}).connection().server == "https://new:2"
     assert yaml.safe_load(second.read_text()) == config("demo", "https://new:2")
@@ -232,10 +232,10 @@ def test_what_was_merged_can_be_taken_out_again_and_all_else_is_as_it_was_typed(
     typed = TYPED[name].replace("\n", newline)
     path.write_bytes(typed.encode(encoding))
     new = yaml.safe_dump(config("demo"))
-    merge(new)
+    merge_kubeconfig(new)
     merged = path.read_bytes()
     assert load(path).connection().server == "https://192.0.2.1:6443"
-    merge(new)
+    merge_kubeconfig(new)
     assert path.read_bytes() == merged
     assert remove_cluster(new) == [f"removed demo from {path}"]
     kept = [line for line in typed.split(newline) if "current-context" not in line]
@@ -380,9 +380,9 @@ def test_files_that_it_was_merged_into_are_remembered(tmp_path, monkeypatch):
     monkeypatch.delenv("KUBECONFIG", raising=False)
     apart, folder = tmp_path / "apart", tmp_path / "clusters" / "demo"
     merge_into(apart, config("demo"))
-    remember(folder, apart)
-    remember(folder, apart)
-    assert remembered_files(folder) == [apart]
-    assert remove_cluster(yaml.safe_dump(config("demo")), remembered_files(folder)) == [f"removed demo from {apart}"]
-    forget(folder)
-    assert remembered_files(folder) == []
+    remember_merged_file(folder, apart)
+    remember_merged_file(folder, apart)
+    assert list_merged_files(folder) == [apart]
+    assert remove_cluster(yaml.safe_dump(config("demo")), list_merged_files(folder)) == [f"removed demo from {apart}"]
+    clear_merge_history(folder)
+    assert list_merged_files(folder) == []

@@ -9,7 +9,7 @@ from sloth.files.paths import cluster_dir
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.runtime.kubeconfig_remove import remember
+from sloth.runtime.kubeconfig_remove import remember_merged_file
 from sloth.runtime.kubeconfig_update import track_api_address, update_kubeconfigs
 from sloth.runtime.spec import data_root
 from tests.unit.runtime.test_kubeconfig_merge import config
@@ -47,7 +47,7 @@ def test_only_the_address_changes_in_any_file_and_through_a_link(options, tmp_pa
     real, link = tmp_path / "real", tmp_path / name
     real.write_text(text(OLD))
     link.symlink_to(real)
-    remember(cluster_dir(data_root(options), "demo"), tmp_path / "remembered")
+    remember_merged_file(cluster_dir(data_root(options), "demo"), tmp_path / "remembered")
     update = run(options, OLD, NEW)
     assert (update.former_server, update.updated) == (OLD, [link])
     assert update.needs_merge == (name not in ("first", "second"))

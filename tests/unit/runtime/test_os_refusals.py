@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from sloth.files.os_refusals import refusal
+from sloth.files.os_refusals import convert_os_error
 from sloth.runtime.report import as_failure
 from sloth.terminal.streams import LogFile
 
@@ -49,7 +49,7 @@ def test_what_is_not_the_machines_doing_stays_a_defect():
         socket.gaierror(-2, "unknown"),
         FileNotFoundError(2, "No such file or directory", "x"),
     ):
-        assert refusal(error) is None
+        assert convert_os_error(error) is None
         assert as_failure(error).code == "internal/defect"
 
 

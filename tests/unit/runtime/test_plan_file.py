@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.cluster.plan_file import check_target, digest_build, load, masked, save, spec_digests
+from sloth.cluster.plan_file import check_output_path, digest_build, load, mask_secrets, save, spec_digests
 from sloth.errors import ConfigError, StateError, UsageError
 from sloth.model.plan import SavedPlan
 from sloth.model.secret import Secret
@@ -110,13 +110,13 @@ def test_no_file_and_a_folder(tmp_path):
 
 
 def test_a_plan_is_not_written_over_something_else(tmp_path, file):
-    check_target(file)
-    check_target(tmp_path / "new")
+    check_output_path(file)
+    check_output_path(tmp_path / "new")
     for name, text in (("sloth.yaml", "kind: Cluster"), ("x.json", '{"kind": "x"}'), ("empty", "")):
         other = tmp_path / name
         other.write_text(text)
         with pytest.raises(UsageError) as caught:
-            check_target(other)
+            check_output_path(other)
         assert caught.value.code == "plan/not-a-plan"
         assert other.read_text() == text
 
@@ -142,4 +142,4 @@ def test_digests_of_a_spec_name_each_path_and_hold_no_value():
 
 def test_known_secrets_are_masked_and_shapes_kept():
     secret = Secret("correct-horse-battery").reveal()
-    assert masked({"a": (secret, 1, None), "b": {"c": f"x {secret}"}}) == {"a": ["***", 1, None], "b": {"c": "x ***"}}
+    assert mask_secrets({"a": (secret, 1, None), "b": {"c": f"x {secret}"}}) == {"a": ["***", 1, None], "b": {"c": "x ***"}}

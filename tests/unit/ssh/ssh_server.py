@@ -16,9 +16,9 @@ import paramiko
 from paramiko.common import MSG_CHANNEL_REQUEST
 
 from sloth.model.node import Login
-from sloth.ssh.keys import KeyPair, bare, new_pair
+from sloth.ssh.keys import KeyPair, generate_key_pair, strip_key_comment
 
-USER_KEY = new_pair("user")
+USER_KEY = generate_key_pair("user")
 
 
 def host_key(kind: str = "ed25519") -> paramiko.PKey:
@@ -27,7 +27,7 @@ def host_key(kind: str = "ed25519") -> paramiko.PKey:
         return paramiko.RSAKey.generate(2048)
     if kind == "ecdsa":
         return paramiko.ECDSAKey.generate()
-    return paramiko.Ed25519Key.from_private_key(io.StringIO(new_pair().private.reveal()))
+    return paramiko.Ed25519Key.from_private_key(io.StringIO(generate_key_pair().private.reveal()))
 
 
 def line(key: paramiko.PKey) -> str:
@@ -201,7 +201,7 @@ class Interface(paramiko.ServerInterface):
         self.server.logins.append(username)
         if len(self.server.logins) <= self.server.refuse_first:
             return paramiko.AUTH_FAILED
-        right = line(key) == bare(self.server.user_key.public)
+        right = line(key) == strip_key_comment(self.server.user_key.public)
         return paramiko.AUTH_SUCCESSFUL if right else paramiko.AUTH_FAILED
 
     def check_channel_request(self, kind: str, chanid: int) -> int:

@@ -16,12 +16,12 @@ from sloth.model.secret import Secret
 from sloth.ssh import connect as ssh_connect
 from sloth.ssh import errors as ssh_words
 from sloth.ssh import transport as ssh_wire
-from sloth.ssh.connect import Connector, Patience
-from sloth.ssh.keys import KeyPair, fingerprint, new_pair
+from sloth.ssh.connect import Connector, ConnectTimeouts
+from sloth.ssh.keys import KeyPair, fingerprint, generate_key_pair
 from sloth.ssh.refusals import RefusedLogins
 from tests.unit.ssh.ssh_server import Server, host_key, line
 
-SHORT = Patience(total=1.5, auth=1.5, dial=1.0, banner=1.0)
+SHORT = ConnectTimeouts(total=1.5, auth=1.5, dial=1.0, banner=1.0)
 
 
 @pytest.fixture
@@ -36,7 +36,7 @@ def serve(tmp_path):
         yield lambda **options: stack.enter_context(contextlib.closing(Server(tmp_path, **options)))
 
 
-def connected(login: Login, patience: Patience = SHORT) -> str:
+def connected(login: Login, patience: ConnectTimeouts = SHORT) -> str:
     """Connects; the host key that was accepted."""
     connector = Connector(patience)
     wire = connector.connect(login)
@@ -50,7 +50,7 @@ def connected(login: Login, patience: Patience = SHORT) -> str:
         assert not wire.is_alive()
 
 
-def refusal(login: Login, patience: Patience = SHORT) -> ConnectError:
+def refusal(login: Login, patience: ConnectTimeouts = SHORT) -> ConnectError:
     with pytest.raises(ConnectError) as caught:
         Connector(patience).connect(login)
     assert caught.value.where == login.node
@@ -116,7 +116,7 @@ def old_host(*algorithms: bytes):
 def test_an_rsa_host_key_counts_with_sha_2_only(algorithms: tuple[bytes, ...], code: str) -> None:
     """`ssh-rsa` as an algorithm is SHA-1 (RFC 8332)."""
     with old_host(*algorithms) as (port, key):
-        login = Login(node="old", address="127.0.0.1", port=port, host_keys=(key,), key=new_pair("user").private)
+        login = Login(node="old", address="127.0.0.1", port=port, host_keys=(key,), key=generate_key_pair("user").private)
         assert refusal(login).code == code
 
 
@@ -153,7 +153,7 @@ def test_a_key_that_changes_between_two_connections_is_refused(serve) -> None:
 
 
 def test_a_user_key_that_the_host_does_not_know_is_refused(server) -> None:
-    error = refusal(server.login(key=new_pair().private))
+    error = refusal(server.login(key=generate_key_pair().private))
     assert error.code == "connect/auth-refused"
     assert "tester" in error.summary
     assert len(server.logins) == 1
@@ -161,7 +161,7 @@ def test_a_user_key_that_the_host_does_not_know_is_refused(server) -> None:
 
 @pytest.mark.parametrize("is_jump_host", [False, True])
 def test_a_refused_login_is_sent_once_whoever_asks_again(serve, is_jump_host) -> None:
-    refusing, connector, key = serve(), Connector(SHORT), new_pair().private
+    refusing, connector, key = serve(), Connector(SHORT), generate_key_pair().private
     for patience in (0.0, 1.0, 2.0):
         login = refusing.login(key=key, patience=patience)
         if is_jump_host:
@@ -193,40 +193,40 @@ def test_a_refusal_is_forgotten_when_the_host_may_have_the_key(serve, cure) -> N
 @pytest.mark.parametrize("number", [errno.EHOSTUNREACH, errno.ETIMEDOUT])
 def test_no_route_on_a_mac_names_its_permission(monkeypatch, platform, number) -> None:
     monkeypatch.setattr("sys.platform", platform)
-    error = ssh_words.explain(OSError(number, "failed"), Login(node="a", address="192.0.2.1")).error
+    error = ssh_words.classify_failure(OSError(number, "failed"), Login(node="a", address="192.0.2.1")).error
     assert ("Local Network" in error.hint) == ((platform, number) == ("darwin", errno.EHOSTUNREACH))
 
 
 def test_refused_at_first_then_let_in(serve) -> None:
     server = serve(refuse_first=1)
-    connected(server.login(is_booting=True), Patience(total=10, auth=10))
+    connected(server.login(is_booting=True), ConnectTimeouts(total=10, auth=10))
     assert len(server.logins) == 2
 
 
 def test_slow_banner_is_tried_again_with_more_time(serve) -> None:
     server = serve(banner_delay=2.2)
-    connected(server.login(), Patience(total=0.1, banner=1.0, slow=20))
+    connected(server.login(), ConnectTimeouts(total=0.1, banner=1.0, slow=20))
     assert server.connections == 2
 
 
 def test_factor_stretches_the_wait_for_a_banner(serve, monkeypatch) -> None:
     monkeypatch.setenv("SLOTH_TIMEOUT_FACTOR", "40")
     server = serve(banner_delay=2.2)
-    connected(server.login(), Patience(total=0.01, banner=0.5, slow=1))
+    connected(server.login(), ConnectTimeouts(total=0.01, banner=0.5, slow=1))
     assert server.connections == 1
 
 
 def test_silent_host_is_too_slow() -> None:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         login = Login(node="n-1", address="127.0.0.1", port=listener.getsockname()[1], host_keys=("ssh-ed25519 AAAA",))
-        error = refusal(login, Patience(total=0.1, banner=0.3))
+        error = refusal(login, ConnectTimeouts(total=0.1, banner=0.3))
     assert (error.code, error.hint) == ("connect/no-banner", "sloth up --timeout-factor 3")
     assert "too slow" in error.summary and "tried 2 times" in error.detail
 
 
 def test_a_late_banner_is_waited_for(serve) -> None:
     server = serve(banner_delay=1.2)
-    connected(server.login(), Patience(total=10, banner=10))
+    connected(server.login(), ConnectTimeouts(total=10, banner=10))
     assert server.connections == 1
 
 
@@ -255,7 +255,7 @@ def test_a_host_that_starts_to_listen_a_little_later_is_reached(server, tmp_path
 
     monkeypatch.setattr(ssh_connect.socket, "create_connection", late)
     begun = time.monotonic()
-    connected(login, Patience(total=10))
+    connected(login, ConnectTimeouts(total=10))
     assert len(tries) == 4
     assert time.monotonic() - begun < 2
 
@@ -275,7 +275,7 @@ def test_the_network_s_failures_have_their_own_errors(server, monkeypatch, cause
         raise cause
 
     monkeypatch.setattr(ssh_connect.socket, "create_connection", fail)
-    assert refusal(server.login(), Patience(total=0.2)).code == code
+    assert refusal(server.login(), ConnectTimeouts(total=0.2)).code == code
 
 
 def test_a_defect_is_not_dressed_up_as_a_network_failure(server, monkeypatch) -> None:
@@ -285,9 +285,9 @@ def test_a_defect_is_not_dressed_up_as_a_network_failure(server, monkeypatch) ->
 
 
 def test_no_algorithm_in_common(serve, monkeypatch) -> None:
-    from sloth.ssh.transport import Wire
+    from sloth.ssh.transport import SshConnection
 
-    monkeypatch.setattr(Wire, "_preferred_ciphers", ("3des-cbc",))
+    monkeypatch.setattr(SshConnection, "_preferred_ciphers", ("3des-cbc",))
     monkeypatch.setattr(Server, "_serve", no_old_ciphers(Server._serve))
     assert refusal(serve().login()).code == "connect/incompatible"
 
@@ -422,12 +422,12 @@ def test_hosts_that_queue_for_a_dead_bastion_do_not_wait_one_after_the_other(ser
 
 
 def test_pauses_begin_short_and_log_ins_are_repeated_slowly() -> None:
-    boot = ssh_words.explain(ConnectionRefusedError(), Login(node="n", address="a", is_booting=True))
-    assert [round(ssh_connect._pause(n, boot), 2) for n in (0, 1, 20)] == [0.1, 0.15, 3.0]
+    boot = ssh_words.classify_failure(ConnectionRefusedError(), Login(node="n", address="a", is_booting=True))
+    assert [round(ssh_connect._retry_delay(n, boot), 2) for n in (0, 1, 20)] == [0.1, 0.15, 3.0]
     import paramiko
 
-    auth = ssh_words.explain(paramiko.AuthenticationException(), Login(node="n", address="a", is_booting=True))
-    assert [ssh_connect._pause(n, auth) for n in range(5)] == [1, 2, 4, 8, 8]
+    auth = ssh_words.classify_failure(paramiko.AuthenticationException(), Login(node="n", address="a", is_booting=True))
+    assert [ssh_connect._retry_delay(n, auth) for n in range(5)] == [1, 2, 4, 8, 8]
 
 
 # Keys from files and agents: real ssh-keygen and ssh-agent
@@ -461,7 +461,7 @@ def encrypted(folder, pair: KeyPair) -> str:
 
 @pytest.mark.needs("ssh")
 def test_the_agent_s_keys_are_tried_in_turn(server, agent) -> None:
-    agent(new_pair())
+    agent(generate_key_pair())
     agent(server.user_key)
     connected(server.login(key=None))
     assert len(server.logins) == 2
@@ -469,7 +469,7 @@ def test_the_agent_s_keys_are_tried_in_turn(server, agent) -> None:
 
 @pytest.mark.needs("ssh")
 def test_an_agent_without_the_right_key_is_refused(server, agent) -> None:
-    agent(new_pair())
+    agent(generate_key_pair())
     assert refusal(server.login(key=None)).code == "connect/auth-refused"
 
 
@@ -514,8 +514,8 @@ def test_a_host_that_hangs_up_after_a_refused_key_is_an_auth_error(server, agent
         return 2
 
     monkeypatch.setattr(Interface, "check_auth_publickey", hang_up)
-    agent(new_pair())
-    agent(new_pair())
+    agent(generate_key_pair())
+    agent(generate_key_pair())
     assert refusal(server.login(key=None)).code == "connect/auth-refused"
 
 
@@ -532,7 +532,7 @@ def test_a_key_exchange_that_never_ends_is_given_up(monkeypatch) -> None:
 
         thread = threading.Thread(target=speak_once)
         thread.start()
-        error = refusal(login, Patience(total=0.1, banner=0.5))
+        error = refusal(login, ConnectTimeouts(total=0.1, banner=0.5))
         thread.join()
     assert error.code == "connect/no-banner"
 

@@ -7,11 +7,11 @@ import os
 import pytest
 
 from sloth.errors import ConnectError, StateError, StepError
-from sloth.ssh.connect import Patience
-from sloth.ssh.download import fetch
+from sloth.ssh.connect import ConnectTimeouts
+from sloth.ssh.download import download_file
 from tests.unit.ssh.ssh_server import Server
 
-SHORT = Patience(total=2.0, auth=1.0, dial=1.0, banner=2.0)
+SHORT = ConnectTimeouts(total=2.0, auth=1.0, dial=1.0, banner=2.0)
 
 
 @pytest.fixture
@@ -30,7 +30,7 @@ def test_it_comes_as_it_is_and_only_for_this_user(server, tmp_path, size):
     data = os.urandom(size)
     there, here = tmp_path / "a file", tmp_path / "here"
     there.write_bytes(data)
-    fetch(server.login(), str(there), here, digest(data), SHORT)
+    download_file(server.login(), str(there), here, digest(data), SHORT)
     assert here.read_bytes() == data
     assert here.stat().st_mode & 0o777 == 0o600
 
@@ -38,14 +38,14 @@ def test_it_comes_as_it_is_and_only_for_this_user(server, tmp_path, size):
 def test_another_content_is_refused_and_leaves_nothing(server, tmp_path):
     (tmp_path / "there").write_bytes(b"changed")
     with pytest.raises(StepError) as caught:
-        fetch(server.login(), str(tmp_path / "there"), tmp_path / "here", digest(b"promised"), SHORT)
+        download_file(server.login(), str(tmp_path / "there"), tmp_path / "here", digest(b"promised"), SHORT)
     assert caught.value.code == "backup/fetch"
     assert not (tmp_path / "here").exists()
 
 
 def test_a_file_that_is_not_there_is_said_in_the_nodes_words(server, tmp_path):
     with pytest.raises(StepError) as caught:
-        fetch(server.login(), str(tmp_path / "no"), tmp_path / "here", digest(b""), SHORT)
+        download_file(server.login(), str(tmp_path / "no"), tmp_path / "here", digest(b""), SHORT)
     assert "No such file" in caught.value.detail
     assert not (tmp_path / "here").exists()
 
@@ -65,7 +65,7 @@ def test_a_connection_that_breaks_leaves_nothing(server, tmp_path):
     thread = threading.Thread(target=cut)
     thread.start()
     with pytest.raises(ConnectError):
-        fetch(server.login(), str(pipe), tmp_path / "here", digest(b"x"), SHORT)
+        download_file(server.login(), str(pipe), tmp_path / "here", digest(b"x"), SHORT)
     thread.join(10)
     assert not (tmp_path / "here").exists()
 
@@ -74,5 +74,5 @@ def test_a_full_disk_here_is_no_lost_connection(server, tmp_path):
     (tmp_path / "there").write_bytes(bytes(100_000))
     (tmp_path / "here").symlink_to("/dev/full")
     with pytest.raises(StateError) as caught:
-        fetch(server.login(), str(tmp_path / "there"), tmp_path / "here", digest(b""), SHORT)
+        download_file(server.login(), str(tmp_path / "there"), tmp_path / "here", digest(b""), SHORT)
     assert caught.value.code == "state/disk-full"

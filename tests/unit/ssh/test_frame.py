@@ -12,7 +12,7 @@ import pytest
 from sloth.errors import ConnectError, StepError
 from sloth.model.step import Ask, Upload
 from sloth.ssh import channel
-from sloth.ssh.download import Saved, fetch, save_output
+from sloth.ssh.download import SavedOutput, download_file, save_output
 from sloth.ssh.frame import Frame, Outcome
 from sloth.ssh.session import SshTransport
 from tests.unit.ssh.ssh_server import Server
@@ -66,10 +66,10 @@ def test_data_goes_there_and_back_unchanged(serve, tmp_path, login, shell):
     results = run(host.login(), upload, Ask(title="ask", run="echo out; echo err >&2"))
     assert [(result.exit, result.out, result.err) for result in results] == [(0, "", ""), (0, "out", "err")]
     script = f"cat\ncat {shlex.quote(str(there))}\necho changed >&2\nexit 3"
-    assert save_output(host.login(), script, "copy", back) == Saved(3, "changed", DIGEST)
+    assert save_output(host.login(), script, "copy", back) == SavedOutput(3, "changed", DIGEST)
     assert back.read_bytes() == DATA
     assert set(host.commands) == {"sh"}
-    fetch(host.login(), str(source), back, DIGEST)
+    download_file(host.login(), str(source), back, DIGEST)
 
 
 @pytest.mark.parametrize(

@@ -11,12 +11,12 @@ import time
 import pytest
 
 from sloth.errors import ConnectError
-from sloth.ssh.connect import Patience
+from sloth.ssh.connect import ConnectTimeouts
 from sloth.ssh.interactive import Streams
 from sloth.ssh.session import interactive
 from tests.unit.ssh.ssh_server import Server
 
-SHORT = Patience(total=2.0, auth=1.0, dial=1.0, banner=2.0)
+SHORT = ConnectTimeouts(total=2.0, auth=1.0, dial=1.0, banner=2.0)
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ import pytest
 from sloth.errors import ConnectError
 from sloth.model.node import Login
 from sloth.model.secret import Secret
-from sloth.ssh.keys import Encrypted, new_pair, parse
+from sloth.ssh.keys import Encrypted, generate_key_pair, parse_private_key
 from tests.unit.ssh.test_connect import agent, connected, encrypted, refusal, server  # noqa: F401  fixtures
 
 
@@ -47,7 +47,7 @@ def test_what_ssh_reads_is_read(tmp_path, form, typed):
     path = tmp_path / "id"
     FORMS[form](path)
     path.chmod(0o600)
-    key = parse(Secret(TYPED[typed](path.read_text())))
+    key = parse_private_key(Secret(TYPED[typed](path.read_text())))
     assert f"{key.get_name()} {key.get_base64()}" == " ".join(command("ssh-keygen", "-y", "-f", path).split()[:2])
 
 
@@ -57,14 +57,14 @@ def test_an_ed25519_key_of_openssl_is_read(tmp_path):
     path = tmp_path / "id"
     command("openssl", "genpkey", "-algorithm", "ed25519", "-out", path)
     command("openssl", "pkey", "-in", path, "-pubout", "-outform", "DER", "-out", tmp_path / "public")
-    assert parse(Secret(path.read_text())).asbytes()[-32:] == (tmp_path / "public").read_bytes()[-32:]
+    assert parse_private_key(Secret(path.read_text())).asbytes()[-32:] == (tmp_path / "public").read_bytes()[-32:]
 
 
 @pytest.mark.parametrize("form", ["RFC4716", "PKCS8", "PEM"])
 @pytest.mark.needs("ssh", "openssl")
 def test_a_passphrase_is_noticed_in_every_form(tmp_path, form):
     with pytest.raises(Encrypted):
-        parse(Secret(keygen(tmp_path / "id", "-m", form, phrase="a passphrase").read_text()))
+        parse_private_key(Secret(keygen(tmp_path / "id", "-m", form, phrase="a passphrase").read_text()))
 
 
 @pytest.mark.parametrize(
@@ -73,12 +73,12 @@ def test_a_passphrase_is_noticed_in_every_form(tmp_path, form):
         ("PuTTY-User-Key-File-3: ssh-ed25519\nEncryption: none\n", "puttygen"),
         ("", "no private key"),
         ("---- BEGIN SSH2 PUBLIC KEY ----\nAAAA\n---- END SSH2 PUBLIC KEY ----\n", "no private key"),
-        (new_pair().private.reveal().replace("\n", "\\n"), "line breaks"),
+        (generate_key_pair().private.reveal().replace("\n", "\\n"), "line breaks"),
     ],
 )
 def test_what_is_no_key_for_ssh_either_has_its_cause(text, why):
     with pytest.raises(ConnectError) as caught:
-        parse(Secret(text))
+        parse_private_key(Secret(text))
     assert (caught.value.code, why in caught.value.detail) == ("connect/key-unreadable", True)
     assert ("puttygen" in caught.value.hint) == (why == "puttygen")
 
@@ -87,7 +87,7 @@ def test_what_is_no_key_for_ssh_either_has_its_cause(text, why):
 @pytest.mark.needs("ssh", "openssl")
 def test_the_agent_s_key_that_belongs_to_the_file_is_the_only_one_that_is_shown(server, agent, tmp_path, given):  # noqa: F811
     for _ in range(3):
-        agent(new_pair())
+        agent(generate_key_pair())
     agent(server.user_key)
     path = Path(encrypted(tmp_path, server.user_key))
     if given != "private":
@@ -101,7 +101,7 @@ def test_the_agent_s_key_that_belongs_to_the_file_is_the_only_one_that_is_shown(
 
 @pytest.mark.needs("ssh", "openssl")
 def test_an_agent_without_the_key_of_the_file_shows_no_other(server, agent, tmp_path):  # noqa: F811
-    agent(new_pair())
+    agent(generate_key_pair())
     file = encrypted(tmp_path, server.user_key)
     error = refusal(server.login(key=None, key_file=file))
     assert (error.code, error.hint, server.logins) == ("connect/no-key", f"ssh-add {file}", [])

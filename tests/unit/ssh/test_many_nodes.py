@@ -13,10 +13,10 @@ from sloth.model.node import Login
 from sloth.model.step import Ask
 from sloth.phases.connect import Connect
 from sloth.ssh import channel
-from sloth.ssh.connect import Patience
-from sloth.ssh.errors import explain
+from sloth.ssh.connect import ConnectTimeouts
+from sloth.ssh.errors import classify_failure
 from sloth.ssh.session import SshTransport
-from sloth.ssh.silent import SilentNodes
+from sloth.ssh.silent import UnreachableNodes
 from tests.unit.phases.driving import cluster, node
 from tests.unit.ssh.ssh_server import Server
 
@@ -26,7 +26,7 @@ LOGIN = Login(node="work-1", address="127.0.0.1", waits_once=True)
 class Attempts:
     def __init__(self):
         self.now = 0.0
-        self.silent = SilentNodes(lambda: self.now)
+        self.silent = UnreachableNodes(lambda: self.now)
 
     def is_tried(self, login=LOGIN, code="connect/unreachable", seconds=15):
         error = ConnectError(code, "no answer", hint="sloth status")
@@ -37,7 +37,7 @@ class Attempts:
 
 
 def test_a_node_that_hangs_at_connect_is_dialled_once():
-    transport = SshTransport(Patience(total=0.01, banner=0.05, slow=1))
+    transport = SshTransport(ConnectTimeouts(total=0.01, banner=0.05, slow=1))
     with socket.create_server(("127.0.0.1", 0)) as silent:
         login = replace(LOGIN, port=silent.getsockname()[1], host_keys=("ssh-ed25519 AAAA",))
         for _ in range(3):
@@ -56,7 +56,7 @@ def test_a_node_that_hangs_after_the_login_is_asked_once(tmp_path, monkeypatch):
         asked.append(1)
         raise channel.Overdue
 
-    monkeypatch.setattr(channel._Exchange, "run", hang)
+    monkeypatch.setattr(channel._ChannelCommand, "run", hang)
     transport = SshTransport()
     with closing(Server(tmp_path)) as server:
         login = replace(server.login(), waits_once=True)
@@ -109,5 +109,5 @@ def test_machines_and_firewalls_that_were_just_brought_up_are_always_waited_for(
 
 
 def test_the_limit_of_open_files_is_not_blamed_on_the_node():
-    trouble = explain(OSError(errno.EMFILE, os.strerror(errno.EMFILE)), LOGIN)
+    trouble = classify_failure(OSError(errno.EMFILE, os.strerror(errno.EMFILE)), LOGIN)
     assert (trouble.kind, trouble.error.code) == ("final", "connect/too-many-files")

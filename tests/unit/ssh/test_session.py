@@ -17,11 +17,11 @@ from sloth.model.step import Ask, Do, Put, Upload, Wait
 from sloth.runtime.counting_transport import CountingTransport
 from sloth.ssh import channel
 from sloth.ssh import session as ssh
-from sloth.ssh.connect import Patience
+from sloth.ssh.connect import ConnectTimeouts
 from sloth.ssh.session import SshTransport
 from tests.unit.ssh.ssh_server import Server
 
-SHORT = Patience(total=2.0, auth=1.0, dial=1.0, banner=2.0)
+SHORT = ConnectTimeouts(total=2.0, auth=1.0, dial=1.0, banner=2.0)
 
 
 @pytest.fixture
@@ -207,8 +207,8 @@ def test_a_dead_connection_is_told_before_anything_is_sent(server, session) -> N
 
 
 def test_a_shell_that_is_killed_is_a_lost_connection_naming_the_step(session, monkeypatch) -> None:
-    real = ssh.shell.render
-    monkeypatch.setattr(ssh.shell, "render", lambda steps, lock="": b"kill -KILL $$\n" + real(steps, lock=lock))
+    real = ssh.shell.render_batch
+    monkeypatch.setattr(ssh.shell, "render_batch", lambda steps, lock="": b"kill -KILL $$\n" + real(steps, lock=lock))
     with pytest.raises(ConnectError) as caught:
         session.run([Do(title="deadly", run="true"), Do(title="never", run="true")])
     assert caught.value.code == "connect/lost"
@@ -217,7 +217,7 @@ def test_a_shell_that_is_killed_is_a_lost_connection_naming_the_step(session, mo
 
 def test_a_peer_that_goes_deaf_is_noticed(server, session, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(channel, "_PROBE_AFTER", 0.2)
-    monkeypatch.setattr(channel, "_DEAF_AFTER", 1.0)
+    monkeypatch.setattr(channel, "_PEER_DEAD_AFTER", 1.0)
     monkeypatch.setattr(channel, "_TICK", 0.1)
     # Alive and silent for longer than that: the probes are answered, so it goes on.
     assert session.run([Ask(title="quiet", run="sleep 2; echo done")])[0].out == "done"
@@ -233,7 +233,7 @@ def test_a_peer_that_goes_deaf_is_noticed(server, session, tmp_path, monkeypatch
 
 def test_a_node_that_does_not_end_its_steps_is_given_up(session, monkeypatch) -> None:
     monkeypatch.setattr(ssh, "_GRACE", -4.0)
-    monkeypatch.setattr(ssh.shell, "_tick", lambda steps: 4.0)  # the node gives no sign of life
+    monkeypatch.setattr(ssh.shell, "_choose_tick_interval", lambda steps: 4.0)  # the node gives no sign of life
     with pytest.raises(StepError) as caught:
         session.run([Ask(title="hang", run="sleep 3", timeout=5)])
     assert caught.value.code == "step/overdue"
@@ -241,8 +241,8 @@ def test_a_node_that_does_not_end_its_steps_is_given_up(session, monkeypatch) ->
 
 
 def test_more_output_than_a_batch_can_have_is_refused(session, monkeypatch) -> None:
-    monkeypatch.setattr(ssh.shell, "LIMIT", 1000)
-    monkeypatch.setattr(ssh.shell, "render", lambda steps, lock="": b"head -c 5000000 /dev/zero")
+    monkeypatch.setattr(ssh.shell, "MAX_OUTPUT_BYTES", 1000)
+    monkeypatch.setattr(ssh.shell, "render_batch", lambda steps, lock="": b"head -c 5000000 /dev/zero")
     with pytest.raises(StepError) as caught:
         session.run([Ask(title="flood", run="true")])
     assert caught.value.code == "step/too-much-output"

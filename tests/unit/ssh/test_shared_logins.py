@@ -50,7 +50,7 @@ def test_login_is_proven_again_after_a_change_a_boot_or_a_silence(server, login,
     assert server.connections == 2
     run(replace(login, waits_once=False))
     assert server.connections == 3
-    monkeypatch.setattr(shared_logins, "_MAX_SILENCE", 0.0)
+    monkeypatch.setattr(shared_logins, "_MAX_IDLE_SECONDS", 0.0)
     run(login)
     assert server.connections == 4
 

@@ -13,15 +13,15 @@ from sloth.contracts.api import ApiEndpoint
 from sloth.errors import ConnectError
 from sloth.model.step import Ask
 from sloth.ssh import connect, relays
-from sloth.ssh.connect import Connector, Patience
-from sloth.ssh.download import fetch
-from sloth.ssh.keys import new_pair
+from sloth.ssh.connect import Connector, ConnectTimeouts
+from sloth.ssh.download import download_file
+from sloth.ssh.keys import generate_key_pair
 from sloth.ssh.race import Race
 from sloth.ssh.route import SshRoute
 from sloth.ssh.session import SshTransport
 from tests.unit.ssh.ssh_server import Server, host_key, line
 
-SHORT = Patience(total=0.5, auth=0.5, dial=5.0, banner=20.0)
+SHORT = ConnectTimeouts(total=0.5, auth=0.5, dial=5.0, banner=20.0)
 LONG = replace(SHORT, total=20.0)
 NOBODY = "127.0.0.2"  # the servers listen on 127.0.0.1 only
 
@@ -125,7 +125,7 @@ def test_stranger_at_the_address_of_a_relay_gets_no_login_and_is_not_taken_for_t
 
 def test_relay_that_refuses_the_login_is_not_asked_again(serve):
     relay, connector = serve(), Connector(SHORT)
-    login = through(serve(), address="", relays=(relay.login(node="relay", key=new_pair().private),))
+    login = through(serve(), address="", relays=(relay.login(node="relay", key=generate_key_pair().private),))
     for _ in range(2):
         assert refusal(login, connector).code == "connect/unreachable"
     assert relay.logins == ["tester"]
@@ -157,7 +157,9 @@ def test_sessions_share_one_connection_to_a_relay_which_ends_with_the_last(serve
 def test_file_is_fetched_through_a_relay(serve, tmp_path):
     content = os.urandom(5 << 20)  # more than a channel's window
     (tmp_path / "backup").write_bytes(content)
-    fetch(through(serve(), serve()), str(tmp_path / "backup"), tmp_path / "copy", hashlib.sha256(content).hexdigest(), LONG)
+    download_file(
+        through(serve(), serve()), str(tmp_path / "backup"), tmp_path / "copy", hashlib.sha256(content).hexdigest(), LONG
+    )
     assert (tmp_path / "copy").read_bytes() == content
 
 

@@ -14,9 +14,9 @@ from sloth.model.node import Lease
 from sloth.model.record import NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.state import crypt
-from sloth.state.crypt import Unsealable, WrongPassphrase, seal, split, unseal
+from sloth.state.crypt import Unsealable, WrongPassphrase, parse_sealed, seal, unseal
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.record_json import NewerRecord, dump, parse
+from sloth.state.record_json import NewerRecord, dump_record, parse_record
 
 COVERS = ("sloth/model/record.py",)
 
@@ -71,32 +71,32 @@ records = st.builds(
 
 @given(records)
 def test_any_record_comes_back_as_it_was(record: Record) -> None:
-    blob = seal(dump(record), KEY, ABOUT)
-    assert parse(unseal(split(blob), KEY)) == record
+    blob = seal(dump_record(record), KEY, ABOUT)
+    assert parse_record(unseal(parse_sealed(blob), KEY)) == record
 
 
 def test_secrets_are_not_readable_in_the_file_and_come_back_as_secrets() -> None:
     record = Record(cluster="demo", mesh_seed=Secret("swordfish-swordfish"), providers={"p": {"token": Secret("nested-secret")}})
-    blob = seal(dump(record), KEY, ABOUT)
+    blob = seal(dump_record(record), KEY, ABOUT)
     assert b"swordfish" not in blob and b"nested" not in blob
-    back = parse(unseal(split(blob), KEY))
+    back = parse_record(unseal(parse_sealed(blob), KEY))
     assert back == record
     assert str(back.providers["p"]["token"]) == "***"
 
 
 def test_a_field_from_the_future_is_not_dropped_in_silence() -> None:
-    values = json.loads(dump(Record(cluster="demo", leases=())))
+    values = json.loads(dump_record(Record(cluster="demo", leases=())))
     with pytest.raises(NewerRecord, match="moons"):
-        parse(json.dumps({**values, "moons": 2}).encode())
+        parse_record(json.dumps({**values, "moons": 2}).encode())
 
 
 def test_an_older_record_without_a_new_field_gets_its_default() -> None:
-    values = json.loads(dump(Record(cluster="demo", kubernetes_version="v1.36.0")))
+    values = json.loads(dump_record(Record(cluster="demo", kubernetes_version="v1.36.0")))
     del values["document"]
-    assert parse(json.dumps(values).encode()).document == {}
+    assert parse_record(json.dumps(values).encode()).document == {}
 
 
-BLOB = seal(dump(Record(cluster="demo", revision=3, ssh_public_key="ssh-ed25519 AAAA")), KEY, ABOUT)
+BLOB = seal(dump_record(Record(cluster="demo", revision=3, ssh_public_key="ssh-ed25519 AAAA")), KEY, ABOUT)
 
 
 @given(st.integers(0, len(BLOB) - 1), st.integers(1, 255))
@@ -104,35 +104,35 @@ BLOB = seal(dump(Record(cluster="demo", revision=3, ssh_public_key="ssh-ed25519 
 def test_any_changed_byte_is_damage_never_a_wrong_passphrase(place: int, flip: int) -> None:
     changed = BLOB[:place] + bytes([BLOB[place] ^ flip]) + BLOB[place + 1 :]
     with pytest.raises(Unsealable) as caught:
-        unseal(split(changed), KEY)
+        unseal(parse_sealed(changed), KEY)
     assert not isinstance(caught.value, WrongPassphrase)
 
 
 @given(st.integers(0, len(BLOB) - 1))
 def test_any_truncation_is_damage(length: int) -> None:
     with pytest.raises(Unsealable) as caught:
-        unseal(split(BLOB[:length]), KEY)
+        unseal(parse_sealed(BLOB[:length]), KEY)
     assert not isinstance(caught.value, WrongPassphrase)
 
 
 @given(st.binary(max_size=200))
 def test_garbage_is_damage(blob: bytes) -> None:
     with pytest.raises(Unsealable):
-        unseal(split(blob), KEY)
+        unseal(parse_sealed(blob), KEY)
 
 
 def test_a_forger_who_mends_the_digest_is_caught_by_the_seal() -> None:
     """The digest is no protection, only the tag is: a header that says another cluster does not open."""
-    sealed = split(BLOB)
+    sealed = parse_sealed(BLOB)
     header = {**sealed.header, "cluster": "other"}
-    forged = crypt._line({**header, "digest": crypt._digest(header, sealed.body)}) + sealed.body
+    forged = crypt._encode_header({**header, "digest": crypt._digest(header, sealed.body)}) + sealed.body
     with pytest.raises(Unsealable, match="authentication tag is wrong"):
-        unseal(split(forged), KEY)
+        unseal(parse_sealed(forged), KEY)
 
 
 def test_another_passphrase_is_told_apart() -> None:
     with pytest.raises(WrongPassphrase):
-        unseal(split(BLOB), Secret(KEY_PREFIX + "x" * 43))
+        unseal(parse_sealed(BLOB), Secret(KEY_PREFIX + "x" * 43))
 
 
 def test_a_passphrase_is_stretched_once_for_many_records(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -148,8 +148,8 @@ def test_a_passphrase_is_stretched_once_for_many_records(monkeypatch: pytest.Mon
 
     monkeypatch.setattr(scrypt, "Scrypt", counted)
     word = Secret("correct horse battery staple")
-    first = split(seal(b"one", word, ABOUT))
-    second = split(seal(b"two", word, ABOUT, like=first))
+    first = parse_sealed(seal(b"one", word, ABOUT))
+    second = parse_sealed(seal(b"two", word, ABOUT, like=first))
     assert (unseal(first, word), unseal(second, word)) == (b"one", b"two")
     assert made == [1 << 16]
     assert first.header["nonce"] != second.header["nonce"]
@@ -159,7 +159,7 @@ def test_a_generated_key_is_not_stretched(monkeypatch: pytest.MonkeyPatch) -> No
     from cryptography.hazmat.primitives.kdf import scrypt
 
     monkeypatch.setattr(scrypt, "Scrypt", lambda **_: pytest.fail("scrypt for a random key"))
-    sealed = split(seal(b"plain", Secret(KEY_PREFIX + "q" * 43), ABOUT))
+    sealed = parse_sealed(seal(b"plain", Secret(KEY_PREFIX + "q" * 43), ABOUT))
     assert sealed.generated
     assert unseal(sealed, Secret(KEY_PREFIX + "q" * 43)) == b"plain"
 
@@ -167,26 +167,32 @@ def test_a_generated_key_is_not_stretched(monkeypatch: pytest.MonkeyPatch) -> No
 def test_records_of_before_the_digest_open() -> None:
     """Header without `digest` and `cost`, as first written."""
     word = Secret("an older passphrase")
-    key, check = crypt._keys(word.reveal().encode(), "scrypt", b"s" * 16, 1 << 15)
-    header = {"magic": crypt.MAGIC, **ABOUT, "kdf": "scrypt", "salt": crypt._text(b"s" * 16), "nonce": crypt._text(b"n" * 12)}
-    line = crypt._line({**header, "check": crypt._text(check)})
+    key, check = crypt._derive_key(word.reveal().encode(), "scrypt", b"s" * 16, 1 << 15)
+    header = {
+        "magic": crypt.MAGIC,
+        **ABOUT,
+        "kdf": "scrypt",
+        "salt": crypt._to_base64(b"s" * 16),
+        "nonce": crypt._to_base64(b"n" * 12),
+    }
+    line = crypt._encode_header({**header, "check": crypt._to_base64(check)})
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-    sealed = split(line + AESGCM(key).encrypt(b"n" * 12, b"plain", line))
+    sealed = parse_sealed(line + AESGCM(key).encrypt(b"n" * 12, b"plain", line))
     assert unseal(sealed, word) == b"plain"
     # sealed again, it gets today's cost and a salt of its own
-    assert split(seal(b"plain", word, ABOUT, like=sealed)).header["salt"] != sealed.header["salt"]
+    assert parse_sealed(seal(b"plain", word, ABOUT, like=sealed)).header["salt"] != sealed.header["salt"]
 
 
 @pytest.mark.parametrize(
     "field", [{"kdf": "scrypt", "cost": 1 << 40}, {"kdf": "scrypt", "cost": 3}, {"kdf": "md5"}, {"kdf": ["x"]}]
 )
 def test_a_header_that_asks_for_something_mad_is_refused(field: dict[str, Any]) -> None:
-    header = {**split(BLOB).header, **field}
-    body = split(BLOB).body
-    blob = crypt._line({**header, "digest": crypt._digest(header, body)}) + body
+    header = {**parse_sealed(BLOB).header, **field}
+    body = parse_sealed(BLOB).body
+    blob = crypt._encode_header({**header, "digest": crypt._digest(header, body)}) + body
     with pytest.raises(Unsealable, match="authentication tag is wrong"):
-        unseal(split(blob), KEY)
+        unseal(parse_sealed(blob), KEY)
 
 
 def test_every_list_of_a_node_comes_back_equal():
@@ -194,4 +200,4 @@ def test_every_list_of_a_node_comes_back_equal():
     lists = {each.name: ("a",) for each in fields(NodeRecord) if each.default == ()}
     record = Record(cluster="shop").with_node("cp-1", **lists)
     assert {"successors", "revoked_guests"} <= set(lists)
-    assert parse(dump(record)).node("cp-1") == record.node("cp-1")
+    assert parse_record(dump_record(record)).node("cp-1") == record.node("cp-1")

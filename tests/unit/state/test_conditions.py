@@ -2,8 +2,8 @@
 
 import pytest
 
-from sloth.backup.places import place_at
-from sloth.backup.protection import EXPLAIN, enable_versioning, list_risks
+from sloth.backup.places import open_location
+from sloth.backup.protection import EXPLAIN, enable_versioning, list_upload_key_risks
 from sloth.errors import StateError, UsageError
 from sloth.model.spec import BackupSpec
 from sloth.object_store.store import connect
@@ -46,7 +46,7 @@ def test_a_bucket_that_refuses_conditions_gets_no_state(aws, url, trait, value):
 
 def test_versioning_is_named_as_the_cause_with_its_cure(aws, url):
     lock_once(url)
-    enable_versioning(place_at(parse_url(url)), url.replace(BUCKET, "another"))
+    enable_versioning(open_location(parse_url(url)), url.replace(BUCKET, "another"))
     aws.refuses_matches = True
     with pytest.raises(StateError, match="while versioning is on") as caught:
         lock_once(url)
@@ -55,11 +55,11 @@ def test_versioning_is_named_as_the_cause_with_its_cure(aws, url):
 
 def test_versioning_is_neither_advised_nor_turned_on_beside_the_state(url):
     to = url.replace("team", "backups")
-    place = place_at(parse_url(to))
+    place = open_location(parse_url(to))
     with pytest.raises(UsageError, match="also holds the state"):
         enable_versioning(place, url)
     assert not place.versioning.is_enabled()
-    assert list_risks(place, BackupSpec(to=to), url)[-1].endswith(f"no old versions: {EXPLAIN}")
+    assert list_upload_key_risks(place, BackupSpec(to=to), url)[-1].endswith(f"no old versions: {EXPLAIN}")
 
 
 def test_a_single_object_that_is_refused_is_named(aws, url):

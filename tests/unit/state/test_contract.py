@@ -18,11 +18,11 @@ from sloth.object_store.url import StateUrl, parse_url
 from sloth.state import object_lock, owner
 from sloth.state import store as record_store
 from sloth.state.crypt import seal
-from sloth.state.in_bucket import StateObject, clusters_in
+from sloth.state.in_bucket import StateObject, list_bucket_clusters
 from sloth.state.in_files import StateFile, list_clusters
-from sloth.state.owner import parse_owner, this_process
+from sloth.state.owner import make_current_owner, parse_owner
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.record_json import dump
+from sloth.state.record_json import dump_record
 from sloth.state.store import RecordStore
 from tests.unit.state import gcs_server
 from tests.unit.state.aws_server import BUCKET, AwsServer
@@ -71,7 +71,7 @@ def objects(store: ObjectStore, data: Path) -> Place:
         write=lambda name, text: store.overwrite(f"clusters/demo/{name}", text),
         remove=lambda name: store.delete(f"clusters/demo/{name}"),
         names=lambda: set(store.names("clusters/demo")) - {"clock"},
-        clusters=lambda: clusters_in(store),
+        clusters=lambda: list_bucket_clusters(store),
     )
 
 
@@ -114,7 +114,7 @@ def refused(code: str, work: Callable[[], object]) -> StateError:
 
 def elsewhere(verb: str = "up") -> bytes:
     """The lock of an owner on another host."""
-    return replace(this_process(verb), user="ann", host="far-away", place="another", pid=7).as_json()
+    return replace(make_current_owner(verb), user="ann", host="far-away", place="another", pid=7).as_json()
 
 
 def test_what_is_saved_is_loaded_by_another(place: Place) -> None:
@@ -208,7 +208,9 @@ def test_a_newer_schema_is_refused_and_kept_by_a_restore_too(place: Place) -> No
 
 
 def test_a_record_of_another_cluster_in_this_place_is_refused(place: Place) -> None:
-    place.write("record.sloth", seal(dump(Record(cluster="two")), KEY, {"schema": SCHEMA, "cluster": "two", "revision": 1}))
+    place.write(
+        "record.sloth", seal(dump_record(Record(cluster="two")), KEY, {"schema": SCHEMA, "cluster": "two", "revision": 1})
+    )
     assert "cluster two" in refused("state/other-cluster", place.open().load).summary
 
 
@@ -292,7 +294,7 @@ def test_of_many_who_want_the_lock_at_once_exactly_one_has_it(place: Place) -> N
 
 
 def test_a_dead_owner_of_this_host_is_replaced_at_once(place: Place) -> None:
-    place.write("lock", replace(this_process("up"), started="1").as_json())  # the pid is another process's by now
+    place.write("lock", replace(make_current_owner("up"), started="1").as_json())  # the pid is another process's by now
     state = place.open()
     state.lock("down")
     assert "which died" in state.note
@@ -399,4 +401,4 @@ def test_a_bucket_of_gcs_that_is_not_there_is_named(gcs: str) -> None:
 
 def test_store_and_lock_agree_on_their_figures() -> None:
     assert object_lock.HEARTBEAT * 3 < owner.EXPIRY  # two lost heartbeats do not lose a lock
-    assert record_store.KEPT == 10
+    assert record_store.KEPT_REVISIONS == 10

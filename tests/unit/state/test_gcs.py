@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from sloth.errors import StateError
-from sloth.install_hints import extra_hint
-from sloth.object_store.google_login import google_login
+from sloth.install_hints import suggest_extra_install
+from sloth.object_store.google_login import load_google_credentials
 from sloth.object_store.store import ObjectStore, connect
 from sloth.object_store.url import parse_url
 from tests.unit.artifacts.web import Web, reply, running
@@ -89,7 +89,7 @@ def test_without_the_library_it_is_named(tmp_path: Path, monkeypatch: pytest.Mon
     monkeypatch.setitem(sys.modules, "google.auth", None)
     with pytest.raises(StateError) as caught:
         connect(parse_url(ADDRESS))
-    assert (caught.value.code, caught.value.hint) == ("state/no-google-auth", extra_hint("gcs"))
+    assert (caught.value.code, caught.value.hint) == ("state/no-google-auth", suggest_extra_install("gcs"))
 
 
 @pytest.mark.parametrize("text", ['{"type": "service_account"}', '{"type": "authorized_user"}', "{}", "[]", "no JSON", None])
@@ -98,7 +98,7 @@ def test_what_the_store_reads_by_itself_is_left_to_it(tmp_path: Path, monkeypatc
     if text:
         path.write_text(text)
     monkeypatch.setenv("GOOGLE_APPLICATION_CREDENTIALS", str(path))
-    assert google_login("gs://b") == {}
+    assert load_google_credentials("gs://b") == {}
 
 
 def test_a_file_that_is_half_there_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -106,5 +106,5 @@ def test_a_file_that_is_half_there_is_named(tmp_path: Path, monkeypatch: pytest.
     path.write_text('{"type": "external_account"}')
     monkeypatch.setenv("GOOGLE_APPLICATION_CREDENTIALS", str(path))
     with pytest.raises(StateError) as caught:
-        google_login("gs://b")
+        load_google_credentials("gs://b")
     assert caught.value.code == "state/denied"

@@ -23,7 +23,7 @@ from sloth.object_store.store import Conflict, ObjectStore, connect
 from sloth.object_store.url import StateUrl, parse_url
 from sloth.state import object_lock, owner
 from sloth.state.in_bucket import StateObject
-from sloth.state.owner import parse_owner, this_process
+from sloth.state.owner import make_current_owner, parse_owner
 from sloth.state.passphrase import KEY_PREFIX
 from tests.unit.state.aws_server import BUCKET, AwsServer
 
@@ -125,7 +125,7 @@ def test_a_silent_owner_elsewhere_is_replaced_after_a_minute_of_the_stores_clock
 ) -> None:
     """Whatever the owner's clock said: one is a day ahead, one a day behind."""
     for skew in (86400, -86400):
-        theirs = replace(this_process("up"), host="far", place="p", heartbeat=time.time() + skew, since=time.time() + skew)
+        theirs = replace(make_current_owner("up"), host="far", place="p", heartbeat=time.time() + skew, since=time.time() + skew)
         store.overwrite("clusters/demo/lock", theirs.as_json())
         refused("state/locked", lambda: state.lock("down"))
         refused("state/owner-alive", lambda: state.unlock(force=True))
@@ -147,7 +147,7 @@ def test_the_store_says_how_old_an_object_is(aws: AwsServer, store: ObjectStore)
 
 def test_unlock_takes_away_an_expired_lock_only(aws: AwsServer, state: StateObject, store: ObjectStore) -> None:
     state.unlock(force=True)  # there is none
-    store.overwrite("clusters/demo/lock", replace(this_process("up"), host="far", place="p").as_json())
+    store.overwrite("clusters/demo/lock", replace(make_current_owner("up"), host="far", place="p").as_json())
     refused("state/owner-alive", lambda: state.unlock(force=True))
     aws.backdate("team/clusters/demo/lock", owner.EXPIRY + 5)
     state.unlock(force=True)
@@ -159,7 +159,7 @@ def test_a_lock_that_is_renewed_while_it_is_broken_open_stays(
     aws: AwsServer, state: StateObject, store: ObjectStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Their heartbeat comes between our look and our change."""
-    theirs = replace(this_process("up"), host="far", place="p")
+    theirs = replace(make_current_owner("up"), host="far", place="p")
     store.overwrite("clusters/demo/lock", theirs.as_json())
     aws.backdate("team/clusters/demo/lock", owner.EXPIRY + 5)
     real = ObjectStore.put
@@ -175,7 +175,7 @@ def test_a_lock_that_is_renewed_while_it_is_broken_open_stays(
         with pytest.raises(StateError):
             work()
         held = parse_owner((store.get("clusters/demo/lock") or pytest.fail("gone")).data)
-        assert theirs.same_run(held)
+        assert theirs.is_same_run(held)
 
 
 def beats(state: StateObject, times: int) -> None:
@@ -211,7 +211,7 @@ def test_a_heartbeat_does_not_take_back_what_was_taken(
 ) -> None:
     monkeypatch.setattr(object_lock, "HEARTBEAT", 0.02)
     state.lock("up")
-    store.overwrite("clusters/demo/lock", replace(this_process("down"), host="far", place="p").as_json())
+    store.overwrite("clusters/demo/lock", replace(make_current_owner("down"), host="far", place="p").as_json())
     beating = state._own_lock._beating
     assert beating
     beating.join(30)
@@ -245,7 +245,7 @@ def test_at_the_end_of_the_process_a_store_that_is_away_is_no_traceback(
 ) -> None:
     state.lock("up")
     aws.faults.append(lambda method, path: "refused")
-    state._own_lock._at_exit()
+    state._own_lock._release_at_exit()
     assert "could not be given back" in caplog.text
     aws.faults.clear()
     assert state.holder != ""  # it is taken over as any dead owner's
@@ -257,7 +257,7 @@ def test_a_child_of_a_fork_does_not_give_the_lock_back(aws: AwsServer, state: St
     assert mine
     lock._mine = replace(mine, pid=mine.pid + 1)  # as the child sees it
     state.unlock()
-    assert mine.same_run(state.owner())
+    assert mine.is_same_run(state.owner())
     lock._mine = mine
     state.unlock()
     assert state.holder == ""

@@ -24,10 +24,10 @@ from sloth.files import durable
 from sloth.model.record import SCHEMA, Record
 from sloth.model.secret import Secret
 from sloth.state import in_files as state_file
-from sloth.state.crypt import seal, split
+from sloth.state.crypt import parse_sealed, seal
 from sloth.state.in_files import StateFile, list_clusters
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.record_json import dump
+from sloth.state.record_json import dump_record
 
 COVERS = ("sloth/files/durable.py", "sloth/contracts/state.py")
 
@@ -196,7 +196,7 @@ def test_a_state_that_could_not_be_read_again_is_not_saved(state: StateFile) -> 
 
 def test_a_field_of_a_newer_sloth_is_refused(state: StateFile) -> None:
     state.folder.mkdir(parents=True)
-    text = dump(Record(cluster="demo", revision=1)).replace(b'{"', b'{"moons":2,"', 1)
+    text = dump_record(Record(cluster="demo", revision=1)).replace(b'{"', b'{"moons":2,"', 1)
     (state.folder / "record.sloth").write_bytes(seal(text, KEY, {"schema": 1, "cluster": "demo", "revision": 1}))
     error = refused(state.load)
     assert error.code == "state/newer"
@@ -219,7 +219,7 @@ def test_an_older_file_in_the_place_of_the_current_one_does_not_pass_for_it(stat
     record = saved(state, 3)
     (state.folder / "record.sloth").write_bytes((state.folder / "record.1.sloth").read_bytes())
     assert refused(lambda: state.save(record)).code == "state/changed-meanwhile"
-    assert split((state.folder / "record.sloth").read_bytes()).header["revision"] == 1
+    assert parse_sealed((state.folder / "record.sloth").read_bytes()).header["revision"] == 1
 
 
 @pytest.mark.parametrize(("number", "code"), [
@@ -430,7 +430,7 @@ def test_killed_at_any_system_call_the_record_is_the_old_or_the_new_one(state: S
             break
     assert outcomes == {(-9, True), (-9, False), (0, False)}
     saved(state)
-    assert len([name for name in names(state.folder) if name.startswith("record.")]) == 1 + state_file.KEPT
+    assert len([name for name in names(state.folder) if name.startswith("record.")]) == 1 + state_file.KEPT_REVISIONS
     assert not [
         name for name in names(state.folder) if name.endswith(".new")
     ]  # what the killed ones left went with the next save
@@ -440,7 +440,7 @@ def test_a_file_that_is_being_written_is_not_swept(tmp_path: Path) -> None:
     path = tmp_path / "record.sloth"
     for name in (".record.sloth.00c0ffee.new", ".record.sloth.new", ".record.sloth.00c0ffee.new.txt", ".other.00c0ffee.new"):
         (tmp_path / name).touch()
-    with durable.write_aside(path, b"first") as first:
+    with durable.write_temp_file(path, b"first") as first:
         durable.replace_file(path, b"second")
         os.replace(first, path)
     assert path.read_bytes() == b"first"

@@ -12,11 +12,11 @@ import pytest
 from sloth.errors import CredentialsError, SlothError, StateError
 from sloth.model.record import Record
 from sloth.model.secret import Secret
-from sloth.state.crypt import split
+from sloth.state.crypt import parse_sealed
 from sloth.state.in_files import StateFile
 from sloth.state.kms_aws import AwsKms
 from sloth.state.passphrase import KEY_PREFIX
-from sloth.state.secrets_provider import keys_for
+from sloth.state.secrets_provider import select_state_key
 from tests.unit.state.aws_server import AwsServer
 
 PASSPHRASE = KEY_PREFIX + "p" * 43
@@ -36,7 +36,7 @@ def new_key(aws: AwsServer) -> str:
 
 
 def state(root: Path, cluster: str = "demo") -> StateFile:
-    return StateFile(root, cluster, lambda: keys_for(root, cluster, shared=False))
+    return StateFile(root, cluster, lambda: select_state_key(root, cluster, shared=False))
 
 
 def refused(code: str, work: Callable[[], object]) -> SlothError:
@@ -85,7 +85,7 @@ def test_a_record_of_the_time_of_the_passphrase_is_opened_and_saved_with_the_key
     record = moved.save(replace(record, ssh_public_key="x"))
     monkeypatch.delenv("SLOTH_PASSPHRASE")
     assert state(tmp_path).load() == record
-    assert split((moved.folder / "record.sloth").read_bytes()).service.startswith("awskms://")
+    assert parse_sealed((moved.folder / "record.sloth").read_bytes()).service.startswith("awskms://")
 
 
 def test_an_address_in_a_record_is_never_asked(aws: AwsServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -133,20 +133,20 @@ def test_providers_that_were_never_tried_or_do_not_exist_are_refused(
     given: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SLOTH_SECRETS_PROVIDER", given)
-    refused("credentials/secrets-provider", lambda: keys_for(tmp_path, "demo", shared=False))
+    refused("credentials/secrets-provider", lambda: select_state_key(tmp_path, "demo", shared=False))
 
 
 def test_shared_state_is_not_sealed_with_a_key_that_only_this_machine_has(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    error = refused("credentials/shared-passphrase", lambda: keys_for(tmp_path, "demo", shared=True))
+    error = refused("credentials/shared-passphrase", lambda: select_state_key(tmp_path, "demo", shared=True))
     assert isinstance(error, CredentialsError)
     assert not (tmp_path / "key").exists()
-    made = keys_for(tmp_path, "demo", shared=False)
-    hint = refused("credentials/shared-passphrase", lambda: keys_for(tmp_path, "demo", shared=True)).hint
+    made = select_state_key(tmp_path, "demo", shared=False)
+    hint = refused("credentials/shared-passphrase", lambda: select_state_key(tmp_path, "demo", shared=True)).hint
     assert hint == f"export SLOTH_PASSPHRASE_FILE={tmp_path / 'key'}"
     monkeypatch.setenv("SLOTH_PASSPHRASE_FILE", str(tmp_path / "key"))
-    assert keys_for(tmp_path, "demo", shared=True) == made
+    assert select_state_key(tmp_path, "demo", shared=True) == made
 
 
 def test_a_wrapped_key_that_was_changed_is_damage_not_a_wrong_key(

@@ -25,7 +25,7 @@ from sloth.model.record import Record
 from sloth.model.secret import Secret
 from sloth.state import lock_file, owner
 from sloth.state.in_files import StateFile
-from sloth.state.owner import Owner, parse_owner, process_start, this_process
+from sloth.state.owner import Owner, make_current_owner, parse_owner, read_process_start_time
 from sloth.state.passphrase import KEY_PREFIX
 
 COVERS = ("sloth/files/durable.py",)
@@ -69,13 +69,13 @@ def put(state: StateFile, held: Owner, silent: float = 0.0) -> None:
 def elsewhere(behind: float = 0.0) -> Owner:
     """An owner on another host, whose clock is that many seconds behind."""
     now = time.time() - behind
-    return replace(this_process("down"), host="far-away", place="other boot", since=now - 500, heartbeat=now)
+    return replace(make_current_owner("down"), host="far-away", place="other boot", since=now - 500, heartbeat=now)
 
 
 def gone() -> Owner:
     """An owner on this host whose process has ended."""
     child = subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE)
-    held = replace(this_process("up"), pid=child.pid, started=process_start(child.pid))
+    held = replace(make_current_owner("up"), pid=child.pid, started=read_process_start_time(child.pid))
     assert held.seen() == "alive"
     child.communicate(b"\n")
     return held
@@ -121,7 +121,7 @@ def test_the_lock_says_who_holds_it_and_goes_away(state: StateFile) -> None:
     held = state.owner()
     assert held
     assert (held.pid, held.verb, held.host) == (os.getpid(), "up", os.uname().nodename)
-    assert held.started == process_start(os.getpid())
+    assert held.started == read_process_start_time(os.getpid())
     state.unlock()
     assert state.owner() is None
     state.unlock()
@@ -173,7 +173,7 @@ def test_the_lock_of_a_killed_process_is_taken_over_with_a_note(state: StateFile
     run.kill()
     # not reaped yet: a zombie is as dead as it gets
     deadline = time.monotonic() + 10
-    while process_start(run.pid) and time.monotonic() < deadline:
+    while read_process_start_time(run.pid) and time.monotonic() < deadline:
         time.sleep(0.01)
     with caplog.at_level(logging.WARNING):
         state.lock("up")
@@ -194,7 +194,7 @@ def test_a_process_that_ends_without_unlocking_leaves_no_lock(state: StateFile, 
 
 
 def test_a_reused_pid_is_not_the_owner(state: StateFile) -> None:
-    put(state, replace(this_process("up"), started="1"))
+    put(state, replace(make_current_owner("up"), started="1"))
     state.lock("down")
     assert state.note
 
@@ -279,7 +279,7 @@ def test_whatever_a_lock_holds_it_is_an_owner_or_nobody(value: object) -> None:
 
 
 def test_owners_are_written_and_read_alike() -> None:
-    mine = this_process("up")
+    mine = make_current_owner("up")
     assert parse_owner(mine.as_json()) == mine
     assert mine.seen() == "alive"
 
@@ -294,22 +294,22 @@ def test_without_proc_only_life_is_asked(monkeypatch: pytest.MonkeyPatch) -> Non
 
     monkeypatch.setattr(Path, "read_text", hidden)
     monkeypatch.setattr(Path, "exists", lambda path: not str(path).startswith("/proc") and real[1](path))
-    owner.place.cache_clear()
+    owner.get_pid_namespace_id.cache_clear()
     try:
-        assert owner.place() == ""
-        assert process_start(os.getpid()) == "alive"
-        assert process_start(2**22 + 1) == ""
-        assert process_start(10**30) == ""
+        assert owner.get_pid_namespace_id() == ""
+        assert read_process_start_time(os.getpid()) == "alive"
+        assert read_process_start_time(2**22 + 1) == ""
+        assert read_process_start_time(10**30) == ""
         monkeypatch.setattr(os, "kill", lambda *_: (_ for _ in ()).throw(PermissionError()))
-        assert process_start(1) == "alive"
+        assert read_process_start_time(1) == "alive"
     finally:
         monkeypatch.undo()
-        owner.place.cache_clear()
+        owner.get_pid_namespace_id.cache_clear()
 
 
 def test_a_user_without_a_name(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(getpass, "getuser", lambda: (_ for _ in ()).throw(KeyError("uid")))
-    assert this_process("up").user == str(os.getuid())
+    assert make_current_owner("up").user == str(os.getuid())
 
 
 @pytest.fixture
@@ -336,7 +336,7 @@ def test_the_owner_renews_its_lock(state: StateFile) -> None:
     first = state.owner()
     assert first
     until(lambda: beat(state) > first.heartbeat)
-    assert first.same_run(state.owner())
+    assert first.is_same_run(state.owner())
     state.unlock()
     time.sleep(0.1)
     assert state.owner() is None

@@ -6,14 +6,14 @@ from dataclasses import replace
 import pytest
 import yaml
 
-from sloth.backup.lineage import recorded_lineage
+from sloth.backup.lineage import get_recorded_lineage
 from sloth.backup.record import with_next_revision
-from sloth.model.goal import Goal
+from sloth.model.goal import PendingChange
 from sloth.model.record import FIRST_SCHEMA, SCHEMA, NodeRecord, Record
 from sloth.model.secret import Secret
 from sloth.state.export_file import Export, dump_export, parse_export
 from sloth.state.migrations import ALWAYS_WRITTEN, ALWAYS_WRITTEN_FOR_NODES
-from sloth.state.record_json import NewerRecord, dump, parse
+from sloth.state.record_json import NewerRecord, dump_record, parse_record
 
 COVERS = ("sloth/state/migrations.py", "sloth/state/record_json.py")
 
@@ -22,9 +22,9 @@ LINEAGE = {"id": "a", "cluster": "demo", "source": "", "at": 1, "ended": [""], "
 
 
 def read_old(**fields):
-    migrated = parse(dump(Record(cluster="demo", schema=FIRST_SCHEMA, **fields)))
+    migrated = parse_record(dump_record(Record(cluster="demo", schema=FIRST_SCHEMA, **fields)))
     assert migrated.schema == FIRST_SCHEMA
-    assert dump(parse(dump(migrated))) == dump(migrated)
+    assert dump_record(parse_record(dump_record(migrated))) == dump_record(migrated)
     return migrated
 
 
@@ -52,7 +52,7 @@ def test_listed_components_and_other_distributions_stay_as_they_are():
 @pytest.mark.parametrize(("described", "machines"), [("a", ["m"]), ("an earlier restore", [])])
 def test_the_second_entry_of_a_lineage_counts_only_for_the_same_restore(described, machines):
     record = read_old(backup={"lineage": LINEAGE, "lineage_more": {"id": described, "machines": ["m"], "void": []}})
-    assert recorded_lineage(record).machines == machines
+    assert get_recorded_lineage(record).machines == machines
 
 
 def test_a_restore_starts_above_the_unrecorded_revisions_of_earlier_restores():
@@ -63,7 +63,7 @@ def test_a_restore_starts_above_the_unrecorded_revisions_of_earlier_restores():
 
 def test_an_export_without_a_kit_gets_its_applied_spec_as_a_file():
     document = {"metadata": {"name": "demo"}}
-    export = parse_export(dump(Record(cluster="demo", schema=FIRST_SCHEMA, document=document)))
+    export = parse_export(dump_record(Record(cluster="demo", schema=FIRST_SCHEMA, document=document)))
     assert [yaml.safe_load(export.files[name]) for name in export.spec] == [document]
 
 
@@ -76,18 +76,18 @@ def test_a_stored_spec_is_converted_only_if_its_encoding_is_no_longer_accepted(s
 
 
 def test_a_new_field_is_stored_only_when_it_is_used():
-    stored = json.loads(dump(Record(cluster="demo", commit="abc", nodes={"cp-1": NodeRecord(setup_pending=True)})))
+    stored = json.loads(dump_record(Record(cluster="demo", commit="abc", nodes={"cp-1": NodeRecord(setup_pending=True)})))
     assert stored.keys() - ALWAYS_WRITTEN == {"cluster", "commit"}
     assert stored["nodes"]["cp-1"].keys() - ALWAYS_WRITTEN_FOR_NODES == {"setup_pending"}
 
 
 @pytest.mark.parametrize("after", ["cluster", "joined", "commands"])
 def test_an_unknown_field_is_refused_at_every_depth(after):
-    record = Record(cluster="demo", nodes={"cp-1": NodeRecord(joined=True)}, goal=Goal())
+    record = Record(cluster="demo", nodes={"cp-1": NodeRecord(joined=True)}, goal=PendingChange())
     with pytest.raises(NewerRecord, match="moons"):
-        parse(dump(record).replace(f'"{after}"'.encode(), f'"moons":2,"{after}"'.encode()))
+        parse_record(dump_record(record).replace(f'"{after}"'.encode(), f'"moons":2,"{after}"'.encode()))
 
 
 def test_a_newer_schema_is_refused():
     with pytest.raises(NewerRecord, match="schema"):
-        parse(dump(replace(Record(cluster="demo"), schema=SCHEMA + 1)))
+        parse_record(dump_record(replace(Record(cluster="demo"), schema=SCHEMA + 1)))

@@ -117,17 +117,17 @@ BEFORE = [
 
 @pytest.mark.parametrize("reading", BEFORE)
 def test_what_was_sealed_with_an_earlier_reading_opens(monkeypatch: pytest.MonkeyPatch, reading: bytes) -> None:
-    monkeypatch.setattr(crypt, "_COST", 2)
+    monkeypatch.setattr(crypt, "_SCRYPT_COST", 2)
     with monkeypatch.context() as before:
-        before.setattr(crypt, "readings", lambda _: [reading])
+        before.setattr(crypt, "list_passphrase_encodings", lambda _: [reading])
         blob = crypt.seal(b"text", Secret("as it was read then"), {})
-    assert crypt.unseal(crypt.split(blob), Secret(WORD)) == b"text"
+    assert crypt.unseal(crypt.parse_sealed(blob), Secret(WORD)) == b"text"
     with pytest.raises(crypt.WrongPassphrase):
-        crypt.unseal(crypt.split(blob), Secret("schlussel-1"))
-    again = crypt.seal(b"text", Secret(WORD), {}, like=crypt.split(blob))
+        crypt.unseal(crypt.parse_sealed(blob), Secret("schlussel-1"))
+    again = crypt.seal(b"text", Secret(WORD), {}, like=crypt.parse_sealed(blob))
     with monkeypatch.context() as now:
-        now.setattr(crypt, "readings", lambda _: [WORD.encode()])
-        assert crypt.unseal(crypt.split(again), Secret(WORD)) == b"text"
+        now.setattr(crypt, "list_passphrase_encodings", lambda _: [WORD.encode()])
+        assert crypt.unseal(crypt.parse_sealed(again), Secret(WORD)) == b"text"
 
 
 def test_the_key_file_is_made_once_for_one_user(tmp_path: Path) -> None:

@@ -100,7 +100,7 @@ def test_boto3_asks_no_metadata_service_for_a_key_or_a_region(aws, without_key, 
 def test_anonymous_access_asks_no_metadata_service(aws, without_key, monkeypatch):
     monkeypatch.delenv("AWS_METADATA_ENDPOINT")
     monkeypatch.setenv("AWS_SKIP_SIGNATURE", "true")
-    assert client._session(parse_url("s3://team")).get_credentials() is None
+    assert client._create_boto3_session(parse_url("s3://team")).get_credentials() is None
     assert aws.requests == []
 
 

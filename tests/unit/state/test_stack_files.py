@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from sloth.pulumi.locks import Directory
+from sloth.pulumi.locks import DirectoryStorage
 from sloth.pulumi.stack_files import read_stacks, write_stacks
 
 COVERS = ("sloth/pulumi/stack_files.py",)
@@ -21,12 +21,12 @@ def stack(name, year):
 def test_only_the_newer_state_stays(old_name, new_name, tmp_path):
     old, new = stack(old_name, 2025), stack(new_name, 2026)
     for stacks in (old, new, old):
-        write_stacks(Directory(tmp_path), "shop", stacks)
-    assert read_stacks(Directory(tmp_path), "shop") == new
+        write_stacks(DirectoryStorage(tmp_path), "shop", stacks)
+    assert read_stacks(DirectoryStorage(tmp_path), "shop") == new
 
 
 def test_state_whose_time_cannot_be_read_is_copied_and_never_replaced(tmp_path):
     packed = {"a.json.zst": b"\x28\xb5\x2f\xfd"}
     for stacks in (packed, stack("a.json", 2026)):
-        write_stacks(Directory(tmp_path), "shop", stacks)
-    assert read_stacks(Directory(tmp_path), "shop") == packed
+        write_stacks(DirectoryStorage(tmp_path), "shop", stacks)
+    assert read_stacks(DirectoryStorage(tmp_path), "shop") == packed

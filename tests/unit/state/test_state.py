@@ -24,7 +24,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:This process:DeprecationWarning"
 def alone(monkeypatch):
     for name in ("SLOTH_PASSPHRASE", "SLOTH_PASSPHRASE_FILE", "SLOTH_KEYRING"):
         monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(crypt, "_COST", 1 << 4)  # stretching is not what is tested here
+    monkeypatch.setattr(crypt, "_SCRYPT_COST", 1 << 4)  # stretching is not what is tested here
 
 
 def state(root):

@@ -11,7 +11,7 @@ from urllib.request import urlopen
 import boto3
 import pytest
 
-from sloth.backup.places import FolderPlace, place_at
+from sloth.backup.places import DirectoryLocation, open_location
 from sloth.errors import StateError
 from sloth.files.growing import run_while_writing
 from sloth.object_store.url import parse_url
@@ -49,7 +49,7 @@ class Line:
 
 @pytest.fixture
 def line(aws, monkeypatch):
-    monkeypatch.setattr("sloth.object_store.transfers.PAUSES", (0,))
+    monkeypatch.setattr("sloth.object_store.transfers.RETRY_PAUSES", (0,))
     monkeypatch.setattr("sloth.object_store.client._RETRIES", 0)  # the library's own end after 20 s of a transfer
     monkeypatch.setattr("sloth.object_store.store._LARGEST_STREAM", 1)  # the smallest parts
     with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -60,7 +60,7 @@ def line(aws, monkeypatch):
 
 
 def connect_through(line):
-    return place_at(parse_url(f"s3://{BUCKET}/our team+ü?endpoint={line.url}"))
+    return open_location(parse_url(f"s3://{BUCKET}/our team+ü?endpoint={line.url}"))
 
 
 @pytest.fixture
@@ -72,7 +72,7 @@ def bucket(line):
 def place(request, bucket, tmp_path, monkeypatch):
     if request.param == "library":
         monkeypatch.setenv("AWS_SERVER_SIDE_ENCRYPTION", "AES256")
-    return FolderPlace(tmp_path / "backups") if request.param == "folder" else bucket
+    return DirectoryLocation(tmp_path / "backups") if request.param == "folder" else bucket
 
 
 @pytest.mark.parametrize("pieces", [[], [b"a", b"", b"b"], [DATA, b"", DATA]], ids=["empty", "small", "large"])
@@ -107,14 +107,14 @@ def test_a_signed_url_leads_only_to_the_version_that_counts(bucket):
 def test_a_file_that_cannot_be_read_is_named_so(tmp_path):
     (tmp_path / "copy").mkdir()
     with pytest.raises(StateError) as caught:
-        list(FolderPlace(tmp_path).pieces("copy"))
+        list(DirectoryLocation(tmp_path).pieces("copy"))
     assert caught.value.code == "state/unreadable"
 
 
 def test_a_slow_transfer_outlasts_the_limit_of_silence(line, bucket, monkeypatch):
     bucket.write("warm", b"up")
-    monkeypatch.setattr("sloth.object_store.client._SILENCE", 2)
-    monkeypatch.setattr("sloth.object_store.s3_upload._SILENCE", 2)
+    monkeypatch.setattr("sloth.object_store.client._READ_TIMEOUT_SECONDS", 2)
+    monkeypatch.setattr("sloth.object_store.s3_upload._IDLE_TIMEOUT", 2)
     impatient, connections = connect_through(line), set()
 
     def slow_down(_upwards, count):
@@ -130,9 +130,9 @@ def test_a_slow_transfer_outlasts_the_limit_of_silence(line, bucket, monkeypatch
 
 def test_silence_ends_a_transfer(line, bucket, monkeypatch):
     bucket.write("copy", DATA)
-    monkeypatch.setattr("sloth.object_store.transfers.PAUSES", ())
-    monkeypatch.setattr("sloth.object_store.client._SILENCE", 1)
-    monkeypatch.setattr("sloth.object_store.s3_upload._SILENCE", 0.2)
+    monkeypatch.setattr("sloth.object_store.transfers.RETRY_PAUSES", ())
+    monkeypatch.setattr("sloth.object_store.client._READ_TIMEOUT_SECONDS", 1)
+    monkeypatch.setattr("sloth.object_store.s3_upload._IDLE_TIMEOUT", 0.2)
     impatient, over = connect_through(line), threading.Event()
     line.fault = lambda _upwards, count: count > 200_000 and over.wait()
     for work in (lambda: list(impatient.pieces("copy")), lambda: impatient.store_stream("new", [DATA])):

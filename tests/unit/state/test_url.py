@@ -13,16 +13,16 @@ import pytest
 
 from sloth.errors import MachinesError, StateError, UsageError
 from sloth.files.paths import cache_dir
-from sloth.install_hints import extra_hint
+from sloth.install_hints import suggest_extra_install
 from sloth.model.record import Record
 from sloth.model.secret import mask
 from sloth.object_store import client as object_store
 from sloth.object_store.store import connect
-from sloth.object_store.url import engine_backend, parse_url
-from sloth.pulumi.tool import find
+from sloth.object_store.url import build_pulumi_backend, parse_url
+from sloth.pulumi.tool import find_cli
 from sloth.state.in_bucket import StateObject
 from sloth.state.in_files import StateFile
-from sloth.state.places import clusters_at, state_at
+from sloth.state.places import list_clusters_at, open_state_store
 from tests.unit.state.aws_server import BUCKET, ENVIRONMENT, AwsServer
 
 
@@ -58,7 +58,7 @@ def alone(monkeypatch: pytest.MonkeyPatch) -> None:
     ],
 )
 def test_the_engines_state_lies_below_the_same_address(url: str, backend: str) -> None:
-    assert engine_backend(url)[0] == backend
+    assert build_pulumi_backend(url)[0] == backend
 
 
 def test_a_store_of_ones_own_has_one_region_for_records_and_engine(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -92,12 +92,15 @@ def test_the_home_directory_may_be_a_tilde(monkeypatch: pytest.MonkeyPatch) -> N
 
 
 def test_the_engine_gets_what_it_does_not_find_by_itself(monkeypatch: pytest.MonkeyPatch) -> None:
-    assert engine_backend("s3://bucket")[1] == {}
-    assert engine_backend("gs://bucket")[1] == {}
-    assert engine_backend("azblob://c?storage_account=acc")[1] == {"AZURE_STORAGE_ACCOUNT": "acc"}
+    assert build_pulumi_backend("s3://bucket")[1] == {}
+    assert build_pulumi_backend("gs://bucket")[1] == {}
+    assert build_pulumi_backend("azblob://c?storage_account=acc")[1] == {"AZURE_STORAGE_ACCOUNT": "acc"}
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_NAME", "named")
     monkeypatch.setenv("AZURE_STORAGE_ACCOUNT_KEY", "a-key-of-azure-storage")
-    assert engine_backend("azblob://c")[1] == {"AZURE_STORAGE_ACCOUNT": "named", "AZURE_STORAGE_KEY": "a-key-of-azure-storage"}
+    assert build_pulumi_backend("azblob://c")[1] == {
+        "AZURE_STORAGE_ACCOUNT": "named",
+        "AZURE_STORAGE_KEY": "a-key-of-azure-storage",
+    }
     assert "a-key-of-azure-storage" not in mask("with a-key-of-azure-storage in it")
 
 
@@ -115,7 +118,7 @@ def test_the_engine_gets_what_it_does_not_find_by_itself(monkeypatch: pytest.Mon
 )  # fmt: skip
 def test_what_is_no_address_is_refused(url: str, words: str, tmp_path: Path) -> None:
     with pytest.raises(UsageError) as caught:
-        state_at(url, tmp_path, "demo")
+        open_state_store(url, tmp_path, "demo")
     assert (caught.value.code, caught.value.exit) == ("usage/state-url", 2)
     assert words in caught.value.summary + caught.value.detail
     assert caught.value.hint
@@ -133,11 +136,11 @@ def test_each_address_opens_its_kind_of_place(aws: AwsServer, tmp_path: Path) ->
         (f"file://{tmp_path}/there", StateFile),
         (f"s3://{BUCKET}/x?endpoint={aws.url}", StateObject),
     ):
-        assert clusters_at(url, tmp_path / "data") == []
-        state = state_at(url, tmp_path / "data", "demo")
+        assert list_clusters_at(url, tmp_path / "data") == []
+        state = open_state_store(url, tmp_path / "data", "demo")
         assert isinstance(state, kind)
         state.save(Record(cluster="demo"))
-        assert clusters_at(url, tmp_path / "data") == ["demo"]
+        assert list_clusters_at(url, tmp_path / "data") == ["demo"]
     assert (tmp_path / "there" / "clusters" / "demo" / "record.sloth").is_file()
     assert list(aws.objects()) == ["x/clusters/demo/record.sloth"]
 
@@ -146,19 +149,19 @@ def test_deleting_at_a_file_address_takes_what_lies_in_the_data_directory_along(
     local = tmp_path / "data" / "clusters" / "demo"
     local.mkdir(parents=True)
     (local / "journal.jsonl").write_text("x")
-    state = state_at(f"file://{tmp_path}/there", tmp_path / "data", "demo")
+    state = open_state_store(f"file://{tmp_path}/there", tmp_path / "data", "demo")
     state.save(Record(cluster="demo"))
     state.delete()
     assert not local.exists()
-    assert clusters_at(f"file://{tmp_path}/there", tmp_path / "data") == []
+    assert list_clusters_at(f"file://{tmp_path}/there", tmp_path / "data") == []
 
 
 def test_without_the_library_the_extra_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "obstore.store", None)
     with pytest.raises(StateError) as caught:
-        state_at("gs://bucket", tmp_path, "demo")
+        open_state_store("gs://bucket", tmp_path, "demo")
     assert caught.value.code == "state/no-obstore"
-    assert caught.value.hint == extra_hint("state")
+    assert caught.value.hint == suggest_extra_install("state")
 
 
 @pytest.mark.parametrize("way", ["parameter", "variable", "default"])
@@ -184,7 +187,7 @@ def test_s3_without_boto3_names_the_extra(aws: AwsServer, monkeypatch: pytest.Mo
     monkeypatch.setitem(sys.modules, "boto3", None)
     with pytest.raises(StateError) as caught:
         connect(parse_url(f"s3://{BUCKET}?endpoint={aws.url}"))
-    assert (caught.value.code, caught.value.hint) == ("state/no-boto3", extra_hint("state"))
+    assert (caught.value.code, caught.value.hint) == ("state/no-boto3", suggest_extra_install("state"))
 
 
 def test_settings_that_the_library_refuses_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -203,19 +206,19 @@ def test_a_profile_that_is_not_there_is_named(aws: AwsServer) -> None:
 
 
 def test_plain_http_only_where_the_user_wrote_it(aws: AwsServer, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert not object_store._plain_http(parse_url("s3://b?region=x"))
-    assert object_store._plain_http(parse_url("s3://b?endpoint=http://127.0.0.1:9"))
-    assert not object_store._plain_http(parse_url("s3://b?endpoint=https://minio.example.com"))
+    assert not object_store._is_plain_http_allowed(parse_url("s3://b?region=x"))
+    assert object_store._is_plain_http_allowed(parse_url("s3://b?endpoint=http://127.0.0.1:9"))
+    assert not object_store._is_plain_http_allowed(parse_url("s3://b?endpoint=https://minio.example.com"))
 
 
 def test_a_real_engine_keeps_its_state_there(aws: AwsServer, tmp_path: Path) -> None:
     """The address that it is given leads it to the same bucket."""
     try:
-        engine, _version = find(cache_dir())
+        engine, _version = find_cli(cache_dir())
     except MachinesError:
         pytest.skip("the engine is not on this machine: sloth doctor --fix")
     (tmp_path / "Pulumi.yaml").write_text("name: demo\nruntime: python\n")
-    url, more = engine_backend(f"s3://{BUCKET}/team?region=us-east-1&endpoint={aws.url}")
+    url, more = build_pulumi_backend(f"s3://{BUCKET}/team?region=us-east-1&endpoint={aws.url}")
     given = {
         "PATH": os.environ["PATH"], "HOME": str(tmp_path), "PULUMI_HOME": str(tmp_path), "PULUMI_BACKEND_URL": url,
         "PULUMI_CONFIG_PASSPHRASE": "words", "PULUMI_SKIP_UPDATE_CHECK": "true", **ENVIRONMENT, **more,
@@ -241,7 +244,7 @@ def test_no_client_is_made_that_would_ask_a_disabled_metadata_service(monkeypatc
     made = []
     # Neither library gets a client, so no request is possible.
     monkeypatch.setattr("obstore.store.S3Store", lambda bucket, **_: made.append(bucket))
-    monkeypatch.setattr("sloth.object_store.client._session", lambda _: None)
+    monkeypatch.setattr("sloth.object_store.client._create_boto3_session", lambda _: None)
     environment = patch.dict("os.environ", {"AWS_EC2_METADATA_DISABLED": "True", **variables}, clear=True)
     with environment, pytest.raises(StateError, match=f"missing: {missing}$") if missing else nullcontext():
         connect(parse_url("s3://team"))

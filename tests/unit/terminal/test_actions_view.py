@@ -7,7 +7,13 @@ import pytest
 from sloth.errors import ConfigError, ManyErrors, StepError
 from sloth.model.event import Event
 from sloth.model.secret import Secret
-from sloth.terminal.actions_view import ActionsView, annotate, harmless, no_commands, on_actions
+from sloth.terminal.actions_view import (
+    ActionsView,
+    escape_workflow_commands,
+    is_github_actions,
+    suspend_workflow_commands,
+    write_error_annotations,
+)
 
 
 def shown(*events, **settings):
@@ -71,7 +77,7 @@ def test_what_nodes_say_commands_nothing(text):
     events = [Event(kind=kind, phase="Mesh", node="a-1", title="t", detail=text, at=1.0) for kind in kinds]
     events += [Event(kind="note", phase="Mesh", title=text, at=1.0)]
     ours = ("::group::Mesh", "::endgroup::")
-    for line in [*harmless(text).split("\n"), *shown(phase("started", "Mesh"), *events, step(text), debug=True)]:
+    for line in [*escape_workflow_commands(text).split("\n"), *shown(phase("started", "Mesh"), *events, step(text), debug=True)]:
         assert line in ours or not line.lstrip().startswith("::"), line
         assert "##[" not in line
 
@@ -85,7 +91,7 @@ def test_a_problem_of_the_spec_is_annotated_at_its_line(tmp_path, monkeypatch):
     )
     stream = io.StringIO()
     error = ConfigError("config/many", "3 problems", hint="y", problems=problems)
-    annotate(error, stream, {"GITHUB_WORKSPACE": str(tmp_path)})
+    write_error_annotations(error, stream, {"GITHUB_WORKSPACE": str(tmp_path)})
     assert stream.getvalue().splitlines() == [
         "::error title=sloth config/format,file=deploy/sloth.yaml,line=12,col=5::"
         "wrong, 50%25: no (deploy/sloth.yaml:12:5)%0Anext: use x",
@@ -97,14 +103,16 @@ def test_a_problem_of_the_spec_is_annotated_at_its_line(tmp_path, monkeypatch):
 def test_not_more_annotations_than_are_shown_and_no_secret_in_them():
     secret = Secret("hunter2-hunter2-hunter3").reveal()
     stream = io.StringIO()
-    annotate(ManyErrors("x", [StepError("step/failed", f"{secret} {n}", hint=secret) for n in range(30)]), stream, {})
+    write_error_annotations(
+        ManyErrors("x", [StepError("step/failed", f"{secret} {n}", hint=secret) for n in range(30)]), stream, {}
+    )
     assert len(stream.getvalue().splitlines()) == 10
     assert secret not in stream.getvalue()
 
 
 def test_between_the_tokens_nothing_commands():
     stream = io.StringIO()
-    with pytest.raises(KeyError), no_commands(stream):
+    with pytest.raises(KeyError), suspend_workflow_commands(stream):
         stream.write("::error::from a node\n")
         raise KeyError
     first, _, last = stream.getvalue().splitlines()
@@ -119,7 +127,7 @@ class Terminal(io.StringIO):
 
 
 def test_it_is_for_actions_without_a_terminal():
-    assert on_actions(io.StringIO(), {"GITHUB_ACTIONS": "true"})
-    assert not on_actions(io.StringIO(), {})
-    assert not on_actions(io.StringIO(), {"GITHUB_ACTIONS": "false"})
-    assert not on_actions(Terminal(), {"GITHUB_ACTIONS": "true"})
+    assert is_github_actions(io.StringIO(), {"GITHUB_ACTIONS": "true"})
+    assert not is_github_actions(io.StringIO(), {})
+    assert not is_github_actions(io.StringIO(), {"GITHUB_ACTIONS": "false"})
+    assert not is_github_actions(Terminal(), {"GITHUB_ACTIONS": "true"})

@@ -8,9 +8,9 @@ from typer.testing import CliRunner
 
 from sloth.model.event import Event
 from sloth.model.options import Options, Outcome
-from sloth.runtime.command import verb
+from sloth.runtime.command import subcommand
 from sloth.runtime.prompts import say
-from sloth.terminal.console import print_table, stderr
+from sloth.terminal.console import make_stderr_console, print_table
 from sloth.terminal.streams import LogFile, PlainView
 
 COVERS = ("sloth/runtime/command.py",)
@@ -24,7 +24,7 @@ def test_lines_prompts_and_tables(capsys):
     say(TEXT)
     table = Table("NAME")
     table.add_row(TEXT)
-    print_table(stderr(Options()), table)
+    print_table(make_stderr_console(Options()), table)
     printed = capsys.readouterr().err
     assert printed.count("broken␛") == 4 and "\x1b" not in printed
 
@@ -41,5 +41,5 @@ def test_result_of_a_command():
         return Outcome("Text", text=TEXT)
 
     app = typer.Typer()
-    verb(app, "run")(run)
+    subcommand(app, "run")(run)
     assert CliRunner().invoke(app, []).stdout == f"{SHOWN}\n"

@@ -18,8 +18,8 @@ from sloth.model.secret import Secret
 from sloth.model.user import User
 from sloth.runtime.confirmation import confirm_deletion
 from sloth.terminal import error_panel
-from sloth.terminal.console import stderr, stdout
-from sloth.terminal.json_view import envelope
+from sloth.terminal.console import make_stderr_console, stdout
+from sloth.terminal.json_view import format_json_envelope
 
 COVERS = ("sloth/runtime/confirmation.py",)
 
@@ -29,8 +29,8 @@ CLASSES = [kind for kind in vars(errors).values() if isinstance(kind, type) and 
 
 def show(error, monkeypatch, *, terminal=True, **settings):
     console = Console(record=True, file=io.StringIO(), force_terminal=terminal, width=100, color_system=None)
-    monkeypatch.setattr(error_panel, "stderr", lambda _options: console)
-    error_panel.show(error, Options(), **settings)
+    monkeypatch.setattr(error_panel, "make_stderr_console", lambda _options: console)
+    error_panel.print_error(error, Options(), **settings)
     return console.export_text()
 
 
@@ -117,7 +117,7 @@ def test_data_may_hold_what_the_model_holds():
         "secret": Secret("shown-to-nobody"),
         "event": Event(kind="note", at=1),
     }
-    document = checked(envelope("Thing", data=data))
+    document = checked(format_json_envelope("Thing", data=data))
     assert document["data"]["map"] == {"a": "/x"}
     assert document["data"]["set"] == [1, 2]
     assert document["data"]["secret"] == "***"
@@ -157,7 +157,7 @@ def test_secrets_and_markup_are_not_interpreted(monkeypatch):
     assert "correct-horse" not in text
     assert "[red]***" in text
     assert "[/] ***" in text
-    assert "correct-horse" not in envelope("Error", error=error, warnings=[f"uses {secret.reveal()}"])
+    assert "correct-horse" not in format_json_envelope("Error", error=error, warnings=[f"uses {secret.reveal()}"])
 
 
 def test_without_a_terminal_no_line_is_wrapped_or_framed(monkeypatch):
@@ -170,7 +170,7 @@ def test_without_a_terminal_no_line_is_wrapped_or_framed(monkeypatch):
 
 
 def test_success_in_the_envelope():
-    document = checked(envelope("Plan", data={"a": [1, None, "ä"]}, warnings=["careful"]))
+    document = checked(format_json_envelope("Plan", data={"a": [1, None, "ä"]}, warnings=["careful"]))
     assert document["ok"] is True
     assert document["data"] == {"a": [1, None, "ä"]}
     assert document["warnings"] == ["careful"]
@@ -179,7 +179,7 @@ def test_success_in_the_envelope():
 
 @pytest.mark.parametrize("kind", CLASSES)
 def test_every_class_in_the_envelope(kind):
-    document = checked(envelope("Error", error=kind("step/failed", "it broke", detail="d", where="w", hint="h")))
+    document = checked(format_json_envelope("Error", error=kind("step/failed", "it broke", detail="d", where="w", hint="h")))
     assert document["ok"] is False
     assert document["errors"] == [
         {"code": "step/failed", "summary": "it broke", "detail": "d", "where": "w", "hint": "h", "exit": kind.exit}
@@ -189,7 +189,7 @@ def test_every_class_in_the_envelope(kind):
 def test_groups_and_problems_in_the_envelope():
     single = ConfigError("config/format", "no number", hint="write 3")
     wrapped = ConfigError("config/many", "2 problems", hint="look", problems=(single, single))
-    document = checked(envelope("Error", error=ManyErrors("many", [wrapped, ManyErrors("more", [single])])))
+    document = checked(format_json_envelope("Error", error=ManyErrors("many", [wrapped, ManyErrors("more", [single])])))
     assert [error["code"] for error in document["errors"]] == ["config/format"] * 3
 
 
@@ -203,13 +203,13 @@ def test_no_color_is_heeded(monkeypatch):
     monkeypatch.setenv("TERM", "xterm-256color")
     for options, colored in ((Options(no_color=True), False), (Options(), True)):
         monkeypatch.delenv("NO_COLOR", raising=False)
-        for make in (stdout, stderr):
+        for make in (stdout, make_stderr_console):
             console = make(options)
             with console.capture() as capture:
                 console.print("text", style="red")
             assert ("\x1b[31m" in capture.get()) is colored
     monkeypatch.setenv("NO_COLOR", "1")
-    with (console := stderr(Options())).capture() as capture:
+    with (console := make_stderr_console(Options())).capture() as capture:
         console.print("text", style="red")
     assert "\x1b[31m" not in capture.get()
 

@@ -10,8 +10,8 @@ from sloth.health.finding import warning
 from sloth.model.options import Options
 from sloth.operations.health.table import show_findings, show_problems
 from sloth.operations.upgrade.table import show_upgrade_plan
-from sloth.terminal.alike import MANY, fold_findings, fold_nodes, shorten_lists
-from sloth.terminal.error_panel import render
+from sloth.terminal.alike import MANY, merge_similar_findings, merge_similar_nodes, shorten_lists
+from sloth.terminal.error_panel import render_error
 from sloth.terminal.streams import PlainView
 from tests.unit.terminal.test_views import console, event, feed, rich, shown, whole_script
 
@@ -45,11 +45,11 @@ def test_findings_that_are_alike_share_a_line(show):
 
 def test_a_node_that_differs_keeps_its_row():
     rows = [{"name": name, "address": name, "ready": "NotReady" if name == "work-7" else "Ready"} for name in NAMES]
-    assert fold_nodes(rows) == [
+    assert merge_similar_nodes(rows) == [
         {"name": "work-1 … work-6, work-8 … work-1000 (999 nodes)", "address": "", "ready": "Ready"},
         rows[6],
     ]
-    assert fold_nodes(rows[:MANY]) == rows[:MANY]
+    assert merge_similar_nodes(rows[:MANY]) == rows[:MANY]
 
 
 def test_long_lists_are_shortened():
@@ -75,7 +75,7 @@ def test_progress_names_the_first_failures_and_counts_the_rest():
 
 def test_an_error_of_all_nodes_is_short():
     errors = [ConnectError("connect/unreachable", f"{name} does not answer", where=name, hint="sloth status") for name in NAMES]
-    text = print_with(lambda page: render(ManyErrors("silent", errors), page))
+    text = print_with(lambda page: render_error(ManyErrors("silent", errors), page))
     assert len(text) < 1000
     assert "and 992 more" in text
 
@@ -115,7 +115,7 @@ def test_a_node_with_more_changes_keeps_its_line():
 
 def test_a_node_with_another_version_keeps_its_finding():
     rows = [finding(name, "runs v1.35.9" if name == "work-7" else "runs v1.37.1") for name in NAMES]
-    assert [row["summary"] for row in fold_findings(rows)] == ["runs v1.37.1", "runs v1.35.9"]
+    assert [row["summary"] for row in merge_similar_findings(rows)] == ["runs v1.37.1", "runs v1.35.9"]
 
 
 @pytest.mark.parametrize("show", [show_findings, show_problems])

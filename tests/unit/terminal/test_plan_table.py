@@ -7,13 +7,13 @@ import pytest
 from rich.console import Console
 
 from sloth.cluster import plan_table
-from sloth.engine.plan_data import read_plan
+from sloth.engine.plan_data import parse_plan
 from sloth.model.bill import Bill, BillItem
 from sloth.model.options import Options
 from sloth.model.outage import Downtime, Outages
-from sloth.model.plan import MachineChange, title_of
+from sloth.model.plan import MachineChange, format_change_title
 from sloth.model.up_plan import Background
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 
 COVERS = ("sloth/cluster/plan_screen.py", "sloth/cluster/plan_table.py")
 
@@ -31,7 +31,12 @@ def planned(*, machines=(), steps=(), new=(), gone=(), peers=(), objects=(), nod
         for n, x in enumerate(nodes, 1)
     ]
     done = [
-        {"phase": "Machines", "node": x["node"], "title": title_of(x["action"], x["kind"], x["name"]), "predicted": True}
+        {
+            "phase": "Machines",
+            "node": x["node"],
+            "title": format_change_title(x["action"], x["kind"], x["name"]),
+            "predicted": True,
+        }
         for x in machines
     ]
     done += [dict(zip(("phase", "title", "node", "predicted"), step, strict=True)) for step in steps]
@@ -48,7 +53,7 @@ def out(capsys, monkeypatch):
     monkeypatch.setenv("NO_COLOR", "1")
 
     def lines(data, verbose=True, **fields):
-        plan_table.plan(replace(read_plan(data), **fields), Options(verbose=verbose))
+        plan_table.print_plan(replace(parse_plan(data), **fields), Options(verbose=verbose))
         return [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
 
     return lines
@@ -56,7 +61,7 @@ def out(capsys, monkeypatch):
 
 def on_terminal(data, width=100, full=False):
     page = Console(file=io.StringIO(), force_terminal=True, width=width, color_system="standard", highlight=False)
-    plan_table.show_plan(read_plan(data), page, full=full)
+    plan_table.show_plan(parse_plan(data), page, full=full)
     return page.file.getvalue()
 
 
@@ -201,7 +206,7 @@ def test_a_saved_plan_says_how_to_apply_it(out):
     ],
 )  # fmt: skip
 def test_names(nodes, words):
-    assert name_some(nodes, "nodes") == words
+    assert format_short_list(nodes, "nodes") == words
 
 
 def test_plan_says_that_a_pod_without_a_controller_stops_the_run(out):

@@ -14,12 +14,12 @@ import pytest
 from typer.testing import CliRunner
 
 from sloth.cli.main import app
-from sloth.engine.bus import Bus
+from sloth.engine.bus import EventBus
 from sloth.errors import CaughtUp, ConnectError
-from sloth.model.event import Activity, Event, NodeTrouble
+from sloth.model.event import Activity, Event, NodeErrorWarning
 from sloth.model.options import Options, Outcome
 from sloth.phases.survey import Survey
-from sloth.runtime.prompts import with_terminal
+from sloth.runtime.prompts import with_terminal_user
 from sloth.runtime.run_command import execute
 from sloth.ssh.proxy import ProxySocket
 from sloth.terminal.display import DISPLAY, Display
@@ -37,7 +37,7 @@ def world(tmp_path, monkeypatch):
 
 @contextmanager
 def running(user, title):
-    with Bus(user.make_listeners()) as bus:
+    with EventBus(user.make_listeners()) as bus:
         bus.emit(Event(kind="phase-started", title=title))
         yield bus
 
@@ -81,20 +81,20 @@ def test_a_restart_after_a_catch_up_is_no_failure(world, monkeypatch):
 def test_the_trouble_of_a_node_is_never_lost(is_told):
     def work():
         with running(options.user, "Connect") as bus:
-            bus.emit(Event(kind="warning", title=NodeTrouble("cp-1 is off")))
+            bus.emit(Event(kind="warning", title=NodeErrorWarning("cp-1 is off")))
         if is_told:
             raise ConnectError("connect/unreachable", "cp-1 is off", hint="sloth status")
         return Outcome("Done", text="done")
 
     with open_screen() as screen:
-        options = with_terminal(Options())
+        options = with_terminal_user(Options())
         execute(options, work)
     assert screen.text.count("cp-1 is off") == 1
 
 
 def test_notes_stay_or_vanish_by_their_kind():
     with open_screen() as screen:
-        user = with_terminal(Options()).user
+        user = with_terminal_user(Options()).user
         user.notify(Activity("reading"))
         assert "reading" in screen.text
         with running(user, "Drain") as bus:
@@ -107,7 +107,7 @@ def test_notes_stay_or_vanish_by_their_kind():
 
 def test_progress_has_whole_names_and_the_time_left_but_no_steps():
     name = "control-plane-of-the-shop-in-helsinki-1"
-    with open_screen() as screen, running(with_terminal(Options()).user, "Prepare hosts") as bus, DISPLAY.paused():
+    with open_screen() as screen, running(with_terminal_user(Options()).user, "Prepare hosts") as bus, DISPLAY.paused():
         bus.emit(Event(kind="step-started", node=name, title="stamp history"))
         bus.emit(Event(kind="progress", title="kubelet", detail="12.0 MiB of 240.0 MiB, about 3 min left", done=1, total=20))
         bus.flush()
@@ -121,7 +121,7 @@ def test_progress_has_whole_names_and_the_time_left_but_no_steps():
 @pytest.mark.parametrize("way", ["ask", "ask_text", "ask_secret"])
 def test_nothing_is_drawn_over_a_question_of_any_thread_or_run(options, way):
     with open_screen(["y"]) as screen:
-        user, answer = with_terminal(options).user, screen.answer
+        user, answer = with_terminal_user(options).user, screen.answer
         with running(user, "Outer") as outer, running(user, "Inner") as inner:
 
             def answer_late():
@@ -144,11 +144,11 @@ def test_keys_from_before_a_question_do_not_answer_it():
     with open_screen(["y", "n"]) as screen:
         screen.answer()
         select.select([sys.stdin], [], [])
-        assert not with_terminal(Options()).user.ask("Sure?")
+        assert not with_terminal_user(Options()).user.ask("Sure?")
 
 
 def test_a_proxy_command_has_the_terminal_until_its_host_answers():
-    with open_screen() as screen, running(with_terminal(Options()).user, "Connect"), ProxySocket("cat") as proxy:
+    with open_screen() as screen, running(with_terminal_user(Options()).user, "Connect"), ProxySocket("cat") as proxy:
         assert screen.lines == []
         proxy.send(b"SSH")
         proxy.recv(3)
@@ -163,7 +163,7 @@ def test_a_silent_proxy_command_hides_no_line_from_a_question_or_the_ending():
         return Outcome("Done", text="done")
 
     with open_screen(["y"]) as screen:
-        options = with_terminal(Options())
+        options = with_terminal_user(Options())
         with ProxySocket("cat"):
             execute(options, work)
             assert screen.lines[-2:] == ["warning: late", "done"]
@@ -181,12 +181,12 @@ def test_ctrl_c_at_the_start_of_a_pause_holds_nothing_back(monkeypatch):
 
 def test_a_server_tells_the_trouble_of_a_node_before_it_ends():
     with open_screen() as screen:
-        user = with_terminal(Options()).user
+        user = with_terminal_user(Options()).user
         user.begin_command()
         view, _ = user.make_listeners()
         for hour in range(1, 4):
             view.take(Event(kind="run-started", at=hour * 3600))
-            view.take(Event(kind="warning", title=NodeTrouble("cp-1 is off"), at=hour * 3600))
+            view.take(Event(kind="warning", title=NodeErrorWarning("cp-1 is off"), at=hour * 3600))
     assert screen.lines == ["warning: cp-1 is off"]
 
 
@@ -209,7 +209,7 @@ def test_keys_are_echoed_except_below_progress(number, monkeypatch):
     monkeypatch.setattr(signal, "raise_signal", lambda _: seen.append(has_echo()))
     before = signal.signal(number, signal.SIG_DFL)
     with open_screen(["y"]) as screen:
-        options = with_terminal(Options())
+        options = with_terminal_user(Options())
         execute(options, work)
         seen.append(has_echo())
     assert signal.signal(number, before) is signal.SIG_DFL
@@ -219,14 +219,14 @@ def test_keys_are_echoed_except_below_progress(number, monkeypatch):
 
 def test_a_background_job_leaves_the_terminal_alone(monkeypatch):
     monkeypatch.setattr(os, "tcgetpgrp", lambda _: os.getpgrp() + 1)
-    with open_screen() as screen, running(with_terminal(Options()).user, "Prepare hosts") as bus:
+    with open_screen() as screen, running(with_terminal_user(Options()).user, "Prepare hosts") as bus:
         bus.flush()
         assert has_echo()
     assert screen.output == b""
 
 
 def test_a_batch_names_its_slow_work():
-    with open_screen() as screen, running(with_terminal(Options()).user, "Prepare hosts") as bus, DISPLAY.paused():
+    with open_screen() as screen, running(with_terminal_user(Options()).user, "Prepare hosts") as bus, DISPLAY.paused():
         for title in ("write /etc/hosts", "install packages", "download or upload /usr/bin/kubelet"):
             bus.emit(Event(kind="step-started", node="cp-1", title=title))
         bus.flush()
@@ -238,7 +238,7 @@ def test_warnings_and_results_break_no_word_command_or_document(command):
     for count in range(4, 9):
         text = f"{'unreachable ' * count}so: {command}"
         with open_screen() as screen:
-            options = with_terminal(Options())
+            options = with_terminal_user(Options())
             options.user.warn(text)
             execute(options, Mock(return_value=Outcome("Up", text=text)))
             assert screen.text.split() == f"warning: {text} {text}".split()

@@ -8,7 +8,7 @@ from rich.console import Console
 
 from sloth.cluster import summary
 from sloth.cluster.plan_table import show_plan
-from sloth.engine.plan_data import read_plan
+from sloth.engine.plan_data import parse_plan
 from sloth.errors import ConfigError, ManyErrors, StepError
 from sloth.model.secret import Secret
 from tests.unit.terminal.test_plan_table import change, planned
@@ -19,8 +19,8 @@ EVIL = "![x](http://192.0.2.1/) <img src=x> | `a` **b** \n# heading ``` ~~~ {{x}
 
 
 def test_a_page_has_a_heading_with_the_outcome_and_the_duration():
-    assert summary.page_text("up", "demo", ["done"], ok=True, took="1.2 s") == "### ✅ sloth up demo\n\ndone\n\n1.2 s\n\n"
-    assert summary.page_text("up", "", [], ok=False, took="1 s").startswith("### ❌ sloth up\n")
+    assert summary.render_summary("up", "demo", ["done"], ok=True, took="1.2 s") == "### ✅ sloth up demo\n\ndone\n\n1.2 s\n\n"
+    assert summary.render_summary("up", "", [], ok=False, took="1 s").startswith("### ❌ sloth up\n")
 
 
 def test_a_plan():
@@ -32,15 +32,15 @@ def test_a_plan():
         replace=1,
     )
     screen = Console(file=io.StringIO())
-    show_plan(read_plan(data), screen)
-    *block, _, warning = summary.plan_lines(read_plan(data), ["<b>"])
+    show_plan(parse_plan(data), screen)
+    *block, _, warning = summary.plan_lines(parse_plan(data), ["<b>"])
     assert block == ["```text", *screen.file.getvalue().splitlines(), "```"]
     assert warning == "**Warning:** &lt;b&gt;"
 
 
 def test_long_plan_keeps_its_deletions_and_its_end():
     machines = [*(change(f"p{number}-1", "create") for number in range(300)), change("old-1", "delete")]
-    lines = summary.plan_lines(read_plan(planned(machines=machines)))
+    lines = summary.plan_lines(parse_plan(planned(machines=machines)))
     assert len(lines) < 210 and "old-1" in lines[2] and "p299-1" in lines[-2]
 
 
@@ -81,19 +81,19 @@ def test_many_failures_are_listed_and_the_rest_counted():
 
 @pytest.mark.parametrize("text", [EVIL, "a|b", "`", "``` x", "<b>", "&lt;", "\\", "a\r\nb"])
 def test_no_text_becomes_markup(text):
-    cell = summary.plain(text)
+    cell = summary.escape_markdown(text)
     assert "\n" not in cell
     assert "\r" not in cell
     assert not re.search(r"(?<!\\)(?:\\\\)*[`*|\[\]<>#!]", cell.replace("\\\\", ""))
-    fence = re.match("`+", summary.code(text))[0]
-    assert fence not in summary.code(text)[len(fence) : -len(fence)]
-    block = summary.fenced(text.splitlines())
+    fence = re.match("`+", summary.format_inline_code(text))[0]
+    assert fence not in summary.format_inline_code(text)[len(fence) : -len(fence)]
+    block = summary.format_code_block(text.splitlines())
     assert not any(line.strip().startswith(block[-1]) for line in block[1:-1])
 
 
 def test_a_secret_is_masked_in_everything():
     secret = Secret("hunter2-hunter2-hunter2").reveal()
     error = ConfigError("config/x", f"it is {secret}", detail=secret, where=secret, hint=f"try {secret}")
-    text = "\n".join([*summary.failure_lines(error, secret), summary.plain(secret), summary.code(secret)])
+    text = "\n".join([*summary.failure_lines(error, secret), summary.escape_markdown(secret), summary.format_inline_code(secret)])
     assert secret not in text
     assert "***" in text.replace("\\", "")

@@ -25,7 +25,10 @@ def out(capsys, monkeypatch):
 
 def test_nodes(out):
     name = "a-rather-long-pool-name-" + "x" * 40
-    text = out(tables.nodes, {"cluster": "demo", "nodes": [ROW, {**ROW, "name": name, "ready": "unknown", "machine": "missing"}]})
+    text = out(
+        tables.print_nodes_table,
+        {"cluster": "demo", "nodes": [ROW, {**ROW, "name": name, "ready": "unknown", "machine": "missing"}]},
+    )
     head, first, second = text.splitlines()
     assert head.split() == ["NAME", "ROLE", "PROVIDER", "ADDRESS", "MESH", "MACHINE", "READY"]
     assert first.split() == ["work-1", "worker", "local", "192.0.2.1", "10.90.0.1", "running", "Ready"]
@@ -34,7 +37,7 @@ def test_nodes(out):
 
 
 def test_no_nodes(out):
-    assert out(tables.nodes, {"cluster": "demo", "nodes": []}) == "demo: no nodes\n"
+    assert out(tables.print_nodes_table, {"cluster": "demo", "nodes": []}) == "demo: no nodes\n"
 
 
 def on_terminal(show, data, width):
@@ -59,28 +62,32 @@ def describe_check(title, hint="", **fields):
 
 def test_doctor_leaves_out_what_was_not_checked(out):
     checks = [describe_check("kernel"), describe_check("clock", checked=False)]
-    assert out(tables.doctor, {"checks": checks}) == "✓ kernel  [6.1]\n"
+    assert out(tables.print_doctor_checks, {"checks": checks}) == "✓ kernel  [6.1]\n"
 
 
 def test_doctor_counts_each_step_once_also_an_optional_one(out):
     fix = "sloth doctor --fix"
     checks = [describe_check("engine", fix), describe_check("plugin", fix)]
-    assert out(tables.doctor, {"checks": checks}).endswith(f"✗ plugin  [6.1]\n    next: {fix}\n\nOne step is left: {fix}\n")
+    assert out(tables.print_doctor_checks, {"checks": checks}).endswith(
+        f"✗ plugin  [6.1]\n    next: {fix}\n\nOne step is left: {fix}\n"
+    )
     checks.append(describe_check("token", "read -rs TOKEN", required=False))
-    assert out(tables.doctor, {"checks": checks}).endswith(f"\n\n2 steps are left:\n  1. {fix}\n  2. read -rs TOKEN\n")
+    assert out(tables.print_doctor_checks, {"checks": checks}).endswith(
+        f"\n\n2 steps are left:\n  1. {fix}\n  2. read -rs TOKEN\n"
+    )
 
 
 def test_doctor_breaks_no_word_and_its_commands_can_be_pasted(out, monkeypatch):
     hint = "uv pip install --python '/home/a  b/sloth' 'pulumi<4,>=3.272' 'pulumi-hcloud<2,>=1.43'"
     detail = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?"
     data = {"checks": [describe_check("Docker engine is running", hint, detail=detail)]}
-    piped = out(tables.doctor, data)
+    piped = out(tables.print_doctor_checks, data)
     assert hint in piped and detail in piped
     monkeypatch.setenv("TTY_COMPATIBLE", "1")
     monkeypatch.setenv("TERM", "xterm")
     for width in range(30, 100):
         monkeypatch.setenv("COLUMNS", str(width))
-        text = out(tables.doctor, data)
+        text = out(tables.print_doctor_checks, data)
         screen = pyte.Screen(width, 30)
         pyte.Stream(screen).feed(text.replace("\n", "\r\n"))
         assert " ".join(screen.display).split() == piped.split(), width

@@ -12,11 +12,11 @@ from typing import get_args
 import pytest
 from rich.console import Console
 
-from sloth.engine.bus import Bus
+from sloth.engine.bus import EventBus
 from sloth.model.event import Event, Kind
 from sloth.model.secret import Secret
 from sloth.terminal.display import DISPLAY
-from sloth.terminal.progress import duration
+from sloth.terminal.progress import format_duration
 from sloth.terminal.rich_view import RichView
 from sloth.terminal.streams import JsonLines, LogFile, PlainView
 
@@ -309,7 +309,7 @@ def test_the_log_file_is_private_complete_and_masked(tmp_path):
     secret = Secret("hunter2-hunter2")
     log = LogFile(tmp_path / "logs" / "demo" / "up.log")
     kept_open = SimpleNamespace(take=log.take, close=lambda: None)
-    with Bus([kept_open]) as bus:  # which masks
+    with EventBus([kept_open]) as bus:  # which masks
         bus.emit(event("step-finished", node="n", title="t", detail=f"first\n{secret.reveal()}", changed=True, ok=False))
     logging.getLogger("sloth.ssh.x").debug("key is %s", secret.reveal())
     assert "key is ***" in log.path.read_text()  # at once: a run may be killed
@@ -354,7 +354,7 @@ def test_threads_do_not_tear_each_others_lines(tmp_path):
     ("seconds", "words"), [(-1, "0.0 s"), (0.44, "0.4 s"), (59.9, "59.9 s"), (125, "2 min 05 s"), (3725, "1 h 02 min")]
 )
 def test_durations(seconds, words):
-    assert duration(seconds) == words
+    assert format_duration(seconds) == words
 
 
 def test_printing_and_drawing_do_not_wait_for_each_other():

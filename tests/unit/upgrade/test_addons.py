@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
-from sloth.operations.upgrade.addons import KNOWN, findings, question, read
-from sloth.phases.rolling.finding import name_level
+from sloth.operations.upgrade.addons import KNOWN_ADDONS, build_addon_query, check_running_addons, parse_running_addons
+from sloth.phases.rolling.finding import get_severity_label
 from sloth.testing.contract import reads_only
 
 FAKE = '#!/bin/sh\n[ -e deaf ] && exit 1\ncase "$*" in *deployments,daemonsets,statefulsets*) cat images ;; *) exit 9 ;; esac\n'
@@ -18,19 +18,21 @@ def asked(tmp_path):
 
     def ask(*lines):
         (tmp_path / "images").write_text("".join(f"{line}\n" for line in lines))
-        done = subprocess.run(["sh", "-c", question("./kubectl")], cwd=tmp_path, capture_output=True, text=True, check=False)
+        done = subprocess.run(
+            ["sh", "-c", build_addon_query("./kubectl")], cwd=tmp_path, capture_output=True, text=True, check=False
+        )
         return done.returncode, done.stdout.splitlines()[1:]
 
     return ask
 
 
 def judged(image, target="v1.36.3"):
-    (found,) = findings(read([f"Deployment a/b\t{image}"]), target) or [None]
+    (found,) = check_running_addons(parse_running_addons([f"Deployment a/b\t{image}"]), target) or [None]
     return found
 
 
 def test_only_workloads_that_run_known_images_are_told(asked):
-    assert reads_only(question("kubectl"))
+    assert reads_only(build_addon_query("kubectl"))
     cilium = "DaemonSet kube-system/cilium\tquay.io/cilium/cilium:v1.18.3@sha256:00 other:1"
     code, lines = asked(cilium, "Deployment shop/web\tnginx:1.27", "Deployment shop/cilium\tmine/notcilium/cilium-x:1")
     assert (code, lines) == (0, [cilium])
@@ -63,7 +65,7 @@ def test_an_api_that_does_not_answer_is_not_taken_for_none(asked, tmp_path):
 )
 def test_an_image_is_judged_by_its_makers_word(image, level, says):
     found = judged(image)
-    assert (name_level(found) if found else "") == level
+    assert (get_severity_label(found) if found else "") == level
     assert says in (found.summary if found else "")
     assert not found or (found.code == "addons" and "https://" in found.hint)
 
@@ -75,15 +77,15 @@ def test_the_target_decides_and_both_ends_of_a_span_belong_to_it():
 
 
 def test_what_was_not_read_is_not_judged_and_half_a_line_is_none():
-    assert findings(None, "v1.36.3") == [] and findings((), "v1.36.3") == []
+    assert check_running_addons(None, "v1.36.3") == [] and check_running_addons((), "v1.36.3") == []
     with pytest.raises(ValueError):
-        read(["Deployment a/b"])
+        parse_running_addons(["Deployment a/b"])
 
 
 def test_the_table_is_sound():
-    images = [image for addon in KNOWN for image in addon.images]
+    images = [image for addon in KNOWN_ADDONS for image in addon.images]
     assert len(images) == len(set(images))
-    for addon in KNOWN:
+    for addon in KNOWN_ADDONS:
         assert addon.page.startswith("https://") and addon.releases
         assert all(first <= last for first, last in addon.releases.values())
         spans = [addon.releases[release] for release in sorted(addon.releases)]

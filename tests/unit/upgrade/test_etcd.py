@@ -8,14 +8,14 @@ from types import SimpleNamespace
 import pytest
 
 from sloth.errors import KubernetesError
-from sloth.etcd.versions import delivered_etcd, etcd_version, needed_etcd
-from sloth.fleet.preview import _present_upgrade
+from sloth.etcd.versions import etcd_version, get_delivered_etcd_version, get_required_etcd_version
+from sloth.fleet.preview import _build_upgrade_view
 from sloth.model.artifact import Delivery
-from sloth.model.versions import parse, reachable
+from sloth.model.versions import list_upgrade_targets, parse_version
 from sloth.operations.upgrade.etcd_plan import CLEARED, MEMBER_FACT, plan_etcd
 from sloth.operations.upgrade.phase_etcd import UpgradeEtcd, guard_bundled_etcd
-from sloth.operations.upgrade.target import target as choose_target
-from sloth.phases.rolling.finding import name_level
+from sloth.operations.upgrade.target import choose_target_version as choose_target
+from sloth.phases.rolling.finding import get_severity_label
 from sloth.registry import distribution
 from tests.unit.upgrade.etcd_world import KUBEADM, NEW, OLD, EtcdWorld, Killed
 
@@ -25,10 +25,10 @@ K3S = distribution("k3s")
 def assert_safe(before, after):
     """The guide's rule, written once more without sloth's."""
     for name in before:
-        old, new = parse(before[name]), parse(after[name])
+        old, new = parse_version(before[name]), parse_version(after[name])
         assert old <= new and new[1] - old[1] <= 1
         if (old[1], new[1]) == (6, 7):
-            assert min(map(parse, before.values())) >= (3, 6, 11)
+            assert min(map(parse_version, before.values())) >= (3, 6, 11)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_kubeadm_takes_a_safe_route_from_any_mix_of_members(running, target, ori
         for before, after in pairwise(world.history):
             assert_safe(before, after)
             assert set(after.values()) <= {*versions, *announced.route}
-        assert set(world.members.values()) == {max(*versions, delivered_etcd(cluster.delivery), key=parse)}
+        assert set(world.members.values()) == {max(*versions, get_delivered_etcd_version(cluster.delivery), key=parse_version)}
 
 
 @pytest.mark.parametrize("restarts", range(1, 7))
@@ -75,13 +75,13 @@ def test_a_killed_upgrade_restarts_no_member_twice_for_a_version(restarts):
 def test_a_cluster_that_was_restored_during_the_upgrade_takes_the_route_again():
     world = EtcdWorld("3.6.8")
     world.play(UpgradeEtcd(KUBEADM), world.inspected(upgrade={"to": NEW, CLEARED: NEW}))
-    assert [parse(members["control-1"])[1] for members in world.history] == [6, 6, 7]
+    assert [parse_version(members["control-1"])[1] for members in world.history] == [6, 6, 7]
 
 
 def test_the_page_announces_the_route():
     plan = plan_etcd(KUBEADM, EtcdWorld("3.6.8").inspected())
     data = {"from": OLD, "to": NEW, "order": [["control-1"]], "findings": [], "removed": [], "etcd": plan.as_dict()}
-    assert " → ".join(["3.6.8", *plan.route]) in _present_upgrade(data).sections["Order"][1].what
+    assert " → ".join(["3.6.8", *plan.route]) in _build_upgrade_view(data).sections["Order"][1].what
 
 
 def test_a_member_that_keeps_its_old_patch_halts_before_the_next_minor():
@@ -108,7 +108,7 @@ def test_an_unknown_version_blocks_until_all_members_were_seen(name):
     world = EtcdWorld("3.6.14", "", "3.6.14")
     for upgrade, levels in [({}, ["blocks"]), ({"to": new}, ["blocks"]), ({"to": new, CLEARED: new}, [])]:
         plan = plan_etcd(plugin, world.inspected(old, new, images=False, upgrade=upgrade))
-        assert [name_level(finding) for finding in plan.findings] == levels
+        assert [get_severity_label(finding) for finding in plan.findings] == levels
 
 
 @pytest.mark.parametrize(
@@ -116,27 +116,27 @@ def test_an_unknown_version_blocks_until_all_members_were_seen(name):
 )
 def test_what_sloth_cannot_move_blocks(version, facts, text):
     (finding,) = plan_etcd(KUBEADM, EtcdWorld(version).inspected(facts=facts)).findings
-    assert name_level(finding) == "blocks" and text in finding.summary
+    assert get_severity_label(finding) == "blocks" and text in finding.summary
 
 
 @pytest.mark.parametrize("name", ["k3s", "rke2"])
 def test_between_any_two_releases_the_upgrade_is_safe_or_names_one_that_is(name):
     plugin = distribution(name)
-    etcd = {version: needed_etcd(plugin.needs(version)) for version in plugin.versions()}
+    etcd = {version: get_required_etcd_version(plugin.needs(version)) for version in plugin.versions()}
 
     def findings(running, target):
         return plan_etcd(plugin, EtcdWorld(etcd[running]).inspected(running, target, images=False)).findings
 
     blocked = set()
     for running, bundled in etcd.items():
-        for target in reachable(running, etcd):
+        for target in list_upgrade_targets(running, etcd):
             allowed = target
             for finding in findings(running, target):
                 blocked.add(finding.summary.split()[-1])
                 asked = finding.hint.removeprefix("sloth upgrade apply --to ")
                 allowed = choose_target(running=running, spec=target, to=asked, under_way="", known=list(etcd))
                 assert not findings(running, allowed)
-                assert parse(allowed) > parse(target) or not findings(allowed, target)
+                assert parse_version(allowed) > parse_version(target) or not findings(allowed, target)
             assert_safe({"member": bundled}, {"member": etcd[allowed]})
     assert blocked == {"older", "first"}
 
@@ -155,7 +155,7 @@ def test_between_any_two_releases_the_upgrade_is_safe_or_names_one_that_is(name)
 )
 def test_a_release_that_is_not_listed_is_judged_by_its_neighbours(running, etcd, target, level):
     cluster = EtcdWorld(etcd).inspected(f"{running}+k3s1", f"{target}+k3s1", images=False)
-    assert [name_level(finding) for finding in plan_etcd(K3S, cluster).findings] == [level]
+    assert [get_severity_label(finding) for finding in plan_etcd(K3S, cluster).findings] == [level]
 
 
 def test_a_release_whose_etcd_turns_out_older_reaches_no_second_member_and_a_later_patch_takes_over():

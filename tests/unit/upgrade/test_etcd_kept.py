@@ -8,14 +8,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.cluster.up import phases as up_phases
-from sloth.cluster.versions import Versions
+from sloth.cluster.up import list_up_phases as up_phases
+from sloth.cluster.versions import SelectNodeVersions
 from sloth.errors import KubernetesError, UsageError
-from sloth.etcd.versions import delivered_etcd
+from sloth.etcd.versions import get_delivered_etcd_version
 from sloth.model.phase import FetchArtifacts
 from sloth.model.step import Put
 from sloth.operations.addons import flow as addon_flows
-from sloth.operations.backup.phase_etcd_version import CheckSnapshotVersion, FitEtcdToData
+from sloth.operations.backup.phase_etcd_version import CheckSnapshotVersion, ChooseEtcdVersion
 from sloth.phases.architectures import ensure_artifacts
 from sloth.phases.prepare import Prepare
 from sloth.phases.tools import Tools
@@ -71,7 +71,7 @@ def test_members_keep_their_version_and_a_new_one_gets_the_newest(members, origi
 def test_during_an_upgrade_no_version_of_kubernetes_brings_an_older_etcd():
     world = EtcdWorld("3.7.9", "3.6.16")
     cluster = world.play(AFTER_INSPECTION, world.inspected(OLD, OLD, upgrade={"to": NEW}))
-    assert [delivered_etcd(cluster.deliveries[version]) for version in (OLD, NEW)] == ["3.7.9", "3.7.9"]
+    assert [get_delivered_etcd_version(cluster.deliveries[version]) for version in (OLD, NEW)] == ["3.7.9", "3.7.9"]
 
 
 @pytest.mark.parametrize("method", ["apply_settings", "join_info"])
@@ -81,7 +81,7 @@ def test_an_image_of_unknown_version_is_neither_replaced_nor_joined(method):
     assert done.error.code == "etcd/unknown-version" and not etcd_tags(done.steps)
 
 
-@pytest.mark.parametrize("phase", [Versions(), FitEtcdToData(K3S, None), FitEtcdToData(K3S, backup("3.6.14"))])
+@pytest.mark.parametrize("phase", [SelectNodeVersions(), ChooseEtcdVersion(K3S, None), ChooseEtcdVersion(K3S, backup("3.6.14"))])
 def test_a_record_from_before_an_upgrade_does_not_put_the_old_release_over_the_data(phase):
     world = EtcdWorld("3.7.1")
     with pytest.raises(KubernetesError) as caught:
@@ -91,8 +91,11 @@ def test_a_record_from_before_an_upgrade_does_not_put_the_old_release_over_the_d
 
 def test_flows_that_prepare_members_first_look_at_their_versions():
     tools = Tools(distribution=K3S, make_key=None, make_seed=None, login_for=None, fetcher=None)
-    for phases in (up_phases(tools), addon_flows.apply(tools, ())):
-        assert [type(phase) for phase in phases if isinstance(phase, (Versions, Prepare))] == [Versions, Prepare]
+    for phases in (up_phases(tools), addon_flows.apply_phases(tools, ())):
+        assert [type(phase) for phase in phases if isinstance(phase, (SelectNodeVersions, Prepare))] == [
+            SelectNodeVersions,
+            Prepare,
+        ]
 
 
 @pytest.mark.parametrize(
@@ -102,12 +105,12 @@ def test_flows_that_prepare_members_first_look_at_their_versions():
 def test_kubeadm_restores_with_the_newer_of_the_two_and_says_so(running, snapshot, restored):
     world = EtcdWorld(running)
     cluster = world.play(AFTER_INSPECTION, world.inspected(OLD, OLD))
-    cluster = world.play(FitEtcdToData(KUBEADM, backup(snapshot)), cluster)
-    assert delivered_etcd(cluster.delivery) == restored
+    cluster = world.play(ChooseEtcdVersion(KUBEADM, backup(snapshot)), cluster)
+    assert get_delivered_etcd_version(cluster.delivery) == restored
     assert (restored in world.said) == (running != snapshot)
 
 
-@pytest.mark.parametrize("phase", [FitEtcdToData, CheckSnapshotVersion])
+@pytest.mark.parametrize("phase", [ChooseEtcdVersion, CheckSnapshotVersion])
 @pytest.mark.parametrize("snapshot", ["3.7.1", "3.4.30", ""])
 def test_a_snapshot_that_the_bundled_etcd_cannot_open_is_refused(phase, snapshot):
     world = EtcdWorld("3.6.14")
@@ -130,7 +133,7 @@ def test_a_snapshot_that_the_bundled_etcd_cannot_open_is_refused(phase, snapshot
 def test_a_restore_during_an_upgrade_takes_the_release_that_has_touched_the_data(release, source, restored):
     world = EtcdWorld("", "")
     cluster = world.inspected(K3S_OLD, K3S_OLD, images=False, facts={"kube.version": release}, upgrade={"to": K3S_NEW})
-    cluster = world.play(FitEtcdToData(K3S, source), cluster)
+    cluster = world.play(ChooseEtcdVersion(K3S, source), cluster)
     assert {cluster.at(node.name).version for node in cluster.nodes} == {restored}
 
 
@@ -139,7 +142,7 @@ def test_a_restore_during_an_upgrade_takes_the_release_that_has_touched_the_data
 )
 def test_the_manifest_changes_only_if_the_new_program_accepts_it(tmp_path, flag, honest, moves):
     cluster = EtcdWorld("3.6.16").inspected()
-    version = delivered_etcd(cluster.delivery)
+    version = get_delivered_etcd_version(cluster.delivery)
     (step,) = [step for step in KUBEADM.move_etcd(cluster.nodes[0], cluster, version) if step.title.startswith("restart")]
     programs = {
         # etcd parses all flags before it prints its version (server/etcdmain/config.go).
@@ -166,7 +169,7 @@ def test_a_dead_cluster_goes_back_only_to_a_release_that_the_spec_names_exactly(
 
     def restore(version):
         spec = replace(cluster.spec, kubernetes=replace(cluster.spec.kubernetes, version=version))
-        world.play(FitEtcdToData(K3S, backup("3.6.14")), replace(cluster, spec=spec))
+        world.play(ChooseEtcdVersion(K3S, backup("3.6.14")), replace(cluster, spec=spec))
 
     with pytest.raises(KubernetesError, match="would be downgraded"):
         restore("1.36")
@@ -184,6 +187,6 @@ def test_a_dead_cluster_goes_back_only_to_a_release_that_the_spec_names_exactly(
 def test_kubeadm_node_that_returns_with_an_unrecorded_version_is_not_downgraded(facts, upgrade, hint):
     world = EtcdWorld("3.6.16")
     with pytest.raises(KubernetesError, match="would be downgraded") as caught:
-        world.play(Versions(), world.inspected(OLD, OLD, facts=facts, upgrade=upgrade))
+        world.play(SelectNodeVersions(), world.inspected(OLD, OLD, facts=facts, upgrade=upgrade))
     assert caught.value.hint == hint
-    world.play(Versions(), world.inspected(OLD, OLD, facts={"kube.server": NEW}, upgrade={"to": NEW}))
+    world.play(SelectNodeVersions(), world.inspected(OLD, OLD, facts={"kube.server": NEW}, upgrade={"to": NEW}))

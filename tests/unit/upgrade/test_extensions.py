@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from sloth.contracts.lifecycle import BringsComponents
-from sloth.operations.upgrade.extensions import Extensions, findings, question, read
-from sloth.phases.rolling.finding import name_level
+from sloth.operations.upgrade.extensions import Extensions, build_extension_query, check_extensions, parse_extensions
+from sloth.phases.rolling.finding import get_severity_label
 from sloth.registry import distribution, managed, names
 from sloth.testing.contract import reads_only
 
@@ -33,7 +33,9 @@ def asked(tmp_path):
     def ask(**files):
         for name, text in files.items():
             (tmp_path / name).write_text(text)
-        return subprocess.run(["sh", "-c", question("./kubectl")], cwd=tmp_path, capture_output=True, text=True, check=False)
+        return subprocess.run(
+            ["sh", "-c", build_extension_query("./kubectl")], cwd=tmp_path, capture_output=True, text=True, check=False
+        )
 
     return ask
 
@@ -49,10 +51,10 @@ def parts(text):
 
 
 def test_the_question_reads_and_its_answer_is_read(asked):
-    assert reads_only(question("kubectl"))
+    assert reads_only(build_extension_query("kubectl"))
     done = asked(hooks=HOOKS, slices=SLICES, images="coredns\tr/coredns:v1.13.1\n", services="v1.apps\t\tTrue\tLocal\n")
     assert done.returncode == 0 and not done.stderr
-    seen = read(parts(done.stdout))
+    seen = parse_extensions(parts(done.stdout))
     (hook,) = seen.webhooks
     assert (hook.name, hook.must, hook.service, hook.every, hook.pods, hook.ready) == (
         "guard.io",
@@ -68,7 +70,7 @@ def test_the_question_reads_and_its_answer_is_read(asked):
 
 def test_no_webhook_asks_for_no_endpoints(asked):
     done = asked(deaf="")
-    assert done.returncode == 0 and read(parts(done.stdout)).webhooks == ()
+    assert done.returncode == 0 and parse_extensions(parts(done.stdout)).webhooks == ()
 
 
 def test_endpoints_that_cannot_be_read_are_not_taken_for_none(asked):
@@ -90,22 +92,22 @@ def test_endpoints_that_cannot_be_read_are_not_taken_for_none(asked):
     ],
 )
 def test_a_webhook_with_nobody_behind_it_blocks_if_it_keeps_pods_away(line, level):
-    found = findings(read({"webhooks": [line], "endpoints": []}), {}, {})
-    assert [name_level(each) for each in found] == ([level] if level else [])
+    found = check_extensions(parse_extensions({"webhooks": [line], "endpoints": []}), {}, {})
+    assert [get_severity_label(each) for each in found] == ([level] if level else [])
     if found:
         assert found[0].code == "webhooks" and "-n guard get endpointslices" in found[0].hint
 
 
 @pytest.mark.parametrize(("ready", "levels"), [(0, ["blocks"]), (1, ["warns"]), (2, [])])
 def test_one_pod_behind_a_webhook_is_worth_a_word(ready, levels):
-    seen = read({"webhooks": ["a\tFail\tguard/hook\tall\t,|pods,;"], "endpoints": [f"guard/hook\t{ready}"]})
-    assert [name_level(each) for each in findings(seen, {}, {})] == levels
+    seen = parse_extensions({"webhooks": ["a\tFail\tguard/hook\tall\t,|pods,;"], "endpoints": [f"guard/hook\t{ready}"]})
+    assert [get_severity_label(each) for each in check_extensions(seen, {}, {})] == levels
 
 
 def test_an_api_service_that_is_away_is_named_with_its_reason():
     lines = ["v1.apps\t\tTrue\tLocal", "v1beta1.metrics.k8s.io\tmetrics-server\tFalse\tMissingEndpoints", "v1.x.io\tx\t\t"]
-    found = findings(read({"services": lines}), {}, {})
-    assert [(name_level(each), each.code) for each in found] == [("warns", "services")] * 2
+    found = check_extensions(parse_extensions({"services": lines}), {}, {})
+    assert [(get_severity_label(each), each.code) for each in found] == [("warns", "services")] * 2
     assert "v1beta1.metrics.k8s.io is not available (MissingEndpoints)" in found[0].summary
 
 
@@ -123,21 +125,21 @@ def test_an_api_service_that_is_away_is_named_with_its_reason():
 )
 def test_a_component_that_is_not_the_distribution_s_own_is_named(image, said):
     seen = Extensions(images={"coredns": (image,)})
-    found = findings(seen, {"coredns": ("v1.13.1", "v1.15.0")}, {"coredns": ("v1.14.2", "v1.15.0")})
+    found = check_extensions(seen, {"coredns": ("v1.13.1", "v1.15.0")}, {"coredns": ("v1.14.2", "v1.15.0")})
     assert [each.code for each in found] == (["components"] if said else [])
     if said:
         assert "(v1.13.1, v1.15.0): the upgrade installs v1.14.2" in found[0].summary
 
 
 def test_what_was_not_read_or_does_not_run_is_not_judged():
-    assert findings(read({}), {"coredns": ("v1.13.1",)}, {}) == []
-    assert findings(Extensions(images={}), {"coredns": ("v1.13.1",)}, {}) == []
+    assert check_extensions(parse_extensions({}), {"coredns": ("v1.13.1",)}, {}) == []
+    assert check_extensions(Extensions(images={}), {"coredns": ("v1.13.1",)}, {}) == []
 
 
 @pytest.mark.parametrize("line", ["a\tFail", "", "a\tb\tc\td\te\tf"])
 def test_half_a_line_is_none(line):
     with pytest.raises(ValueError):
-        read({"webhooks": [line or "x"], "endpoints": []})
+        parse_extensions({"webhooks": [line or "x"], "endpoints": []})
 
 
 @pytest.mark.parametrize("name", [name for name in names("distributions") if not managed(name)])

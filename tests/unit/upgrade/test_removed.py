@@ -7,16 +7,16 @@ import pytest
 
 from sloth.cluster.commands import PLAN, UP
 from sloth.cluster.down_action import DOWN
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.errors import ConfigError
 from sloth.model.options import Options
 from sloth.model.record import NodeRecord, Record
-from sloth.operations.upgrade.look import dropped_question
-from sloth.operations.upgrade.phase_begin import check
-from sloth.operations.upgrade.phase_look import ANSWER
-from sloth.phases.rolling.finding import name_level
+from sloth.operations.upgrade.look import build_dropped_api_query
+from sloth.operations.upgrade.phase_begin import check_cluster_for_upgrade
+from sloth.operations.upgrade.phase_look import INSPECTION_FACT
+from sloth.phases.rolling.finding import get_severity_label
 from sloth.registry import distribution
-from sloth.runtime.run_start import spec_warnings
+from sloth.runtime.run_start import collect_spec_warnings
 from sloth.versions.removed_apis import DROPPED
 from tests.unit.upgrade.etcd_world import EtcdWorld
 
@@ -39,11 +39,11 @@ def document(kubernetes, **pool):
 
 def levels(name, topic, *, wanted=None, applied=None, facts=None, target="1.37.2"):
     plugin = distribution(name)
-    facts = {ANSWER: EMPTY, **(facts or {})}
+    facts = {INSPECTION_FACT: EMPTY, **(facts or {})}
     versions = plugin.release("1.36.3"), plugin.release(target)
     cluster = EtcdWorld("3.6.14").inspected(*versions, images=False, facts=facts, document=applied or {})
-    cluster = replace(cluster, spec=from_document(wanted).spec) if wanted else cluster
-    return [name_level(finding) for finding in check(plugin, cluster, 0) if finding.code == topic]
+    cluster = replace(cluster, spec=load_recorded_spec(wanted).spec) if wanted else cluster
+    return [get_severity_label(finding) for finding in check_cluster_for_upgrade(plugin, cluster, 0) if finding.code == topic]
 
 
 @pytest.mark.parametrize("name", ["kubeadm", "k3s", "rke2"])
@@ -60,7 +60,7 @@ def test_a_removed_setting_blocks_while_the_spec_or_the_nodes_have_it(name, sett
 def test_a_removed_setting_is_refused_by_the_version_that_would_get_it(verb, setting):
     def start(asked, running="", verb=verb):
         record = Record(cluster="shop", nodes={"control-1": NodeRecord(joined=bool(running))}, kubernetes_version=running)
-        spec_warnings(Options(), from_document(document({**setting, "version": asked})), record, verb)
+        collect_spec_warnings(Options(), load_recorded_spec(document({**setting, "version": asked})), record, verb)
 
     for asked, running in (("1.37", ""), ("1.38.1", ""), ("1.37", "v1.37.2")):
         with pytest.raises(ConfigError) as caught:
@@ -73,8 +73,8 @@ def test_a_removed_setting_is_refused_by_the_version_that_would_get_it(verb, set
 
 @pytest.mark.parametrize("count", [1, 3])
 def test_upgrading_the_only_node_is_announced(count):
-    cluster = EtcdWorld(*["3.6.14"] * count).inspected("v1.36.3", "v1.37.2", images=False, facts={ANSWER: EMPTY})
-    texts = [finding.summary for finding in check(distribution("kubeadm"), cluster, 0)]
+    cluster = EtcdWorld(*["3.6.14"] * count).inspected("v1.36.3", "v1.37.2", images=False, facts={INSPECTION_FACT: EMPTY})
+    texts = [finding.summary for finding in check_cluster_for_upgrade(distribution("kubeadm"), cluster, 0)]
     assert any("keeps its pods" in text for text in texts) == (count == 1)
 
 
@@ -99,8 +99,8 @@ def test_events_without_a_limit_are_a_warning(limit, found):
     ],
 )
 def test_objects_of_a_dropped_api_block_and_so_does_no_answer(answer, blocked):
-    script = f"kubectl() {{ echo '{answer}'; }}\n{dropped_question('kubectl', DROPPED)}"
-    facts = {ANSWER: subprocess.check_output(["sh", "-c", script], text=True) + EMPTY}
+    script = f"kubectl() {{ echo '{answer}'; }}\n{build_dropped_api_query('kubectl', DROPPED)}"
+    facts = {INSPECTION_FACT: subprocess.check_output(["sh", "-c", script], text=True) + EMPTY}
     assert levels("kubeadm", "apis", facts=facts) == ["blocks"] * len(DROPPED) * blocked
     assert levels("kubeadm", "apis", facts=facts, target="1.36.4") == []
 

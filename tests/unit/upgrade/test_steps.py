@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from sloth.model.step import Wait
-from sloth.phases.rolling.gate import nodes_are_well, pause, workloads_are_well
+from sloth.phases.rolling.gate import build_pause_steps, wait_for_healthy_nodes, wait_for_healthy_workloads
 
 COVERS = ("sloth/phases/rolling/gate.py",)
 
@@ -56,22 +56,24 @@ PODS = "work-1 kube-proxy-a Running true\nwork-1 done Succeeded false\nwork-2 x 
 def test_a_node_is_well_when_it_is_ready_at_the_version_with_its_system_pods(kubectl, tmp_path, nodes, pods, etcd, well):
     (tmp_path / "nodes").write_text(nodes)
     (tmp_path / "pods").write_text(pods)
-    assert holds(nodes_are_well(str(kubectl), ["work-1"], "v1.36.3", etcd)) == well
+    assert holds(wait_for_healthy_nodes(str(kubectl), ["work-1"], "v1.36.3", etcd)) == well
 
 
 def test_all_nodes_of_a_batch_must_be_well_and_the_evidence_says_who_is_not(kubectl, tmp_path):
     (tmp_path / "nodes").write_text("work-1 v1.36.3 True\nwork-2 v1.35.4 True\n")
     (tmp_path / "pods").write_text(PODS)
-    wait = nodes_are_well(str(kubectl), ["work-1", "work-2"], "v1.36.3")
+    wait = wait_for_healthy_nodes(str(kubectl), ["work-1", "work-2"], "v1.36.3")
     assert not holds(wait)
     evidence = shell(wait.diagnose).stdout
     assert "work-2 v1.35.4 True" in evidence and "work-2 x Pending" in evidence
-    assert not holds(nodes_are_well("false", ["work-1"], "v1.36.3")), "a kubectl that fails proves nothing"
+    assert not holds(wait_for_healthy_nodes("false", ["work-1"], "v1.36.3")), "a kubectl that fails proves nothing"
 
 
 def test_a_large_batch_is_one_list_in_which_other_nodes_do_not_count(kubectl, tmp_path):
     (tmp_path / "nodes").write_text("".join(f"work-{number} v1.36.3 {number != 30}\n" for number in range(31)))
-    well, ill = (nodes_are_well(str(kubectl), [f"work-{number}" for number in range(1, end)], "v1.36.3") for end in (30, 31))
+    well, ill = (
+        wait_for_healthy_nodes(str(kubectl), [f"work-{number}" for number in range(1, end)], "v1.36.3") for end in (30, 31)
+    )
     assert "get nodes --no-headers" in well.until
     assert holds(well) and not holds(ill)
 
@@ -93,16 +95,16 @@ def test_a_large_batch_is_one_list_in_which_other_nodes_do_not_count(kubectl, tm
 )
 def test_the_share_of_failing_workloads_must_not_rise(kubectl, tmp_path, workloads, failing, total, well):
     (tmp_path / "workloads").write_text(workloads)
-    wait = workloads_are_well(str(kubectl), failing, total)
+    wait = wait_for_healthy_workloads(str(kubectl), failing, total)
     assert holds(wait) == well
     if not well:
         assert "pods ready" in shell(wait.diagnose).stdout and f"{failing} of {total}" in shell(wait.diagnose).stdout
 
 
 def test_workloads_that_cannot_be_listed_do_not_pass():
-    assert not holds(workloads_are_well("false", 0, 0))
+    assert not holds(wait_for_healthy_workloads("false", 0, 0))
 
 
 def test_a_pause_is_cut_into_pieces():
-    assert [wait.until for wait in pause(12)] == ["sleep 5", "sleep 5", "sleep 2"]
-    assert pause(0) == []
+    assert [wait.until for wait in build_pause_steps(12)] == ["sleep 5", "sleep 5", "sleep 2"]
+    assert build_pause_steps(0) == []

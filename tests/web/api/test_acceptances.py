@@ -109,7 +109,7 @@ def test_privileged_pod_that_was_added_to_kube_system_is_no_default(site, client
         client.create({"metadata": meta, "spec": {"hostNetwork": True, "containers": [{"name": "a", "image": "a"}]}}, kind="pods")
         return site.http.get(f"{C}/scan").json()["findings"][0]
 
-    monkeypatch.setattr(scan, "scan_scope", scan_scope)
+    monkeypatch.setattr(scan, "run_security_scan", scan_scope)
     assert add_pod("etcd-cp-1", "Node", "cp-1")["default"]
     before = add_pod("kube-proxy-x", "DaemonSet", "kube-proxy")
     after = add_pod("kube-proxy-shell-x", "DaemonSet", "kube-proxy-shell")

@@ -6,12 +6,12 @@ from unittest.mock import ANY
 
 import pytest
 
-from sloth.fleet.timeline import _describe_calls
-from sloth.health.probe import summarize
+from sloth.fleet.timeline import _describe_audit_calls
+from sloth.health.probe import build_probe_result
 from sloth.kube import Client
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.audit.reading import entries
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.web.overview import sources
 from sloth.web.overview.summary import _describe_probe
 from tests.unit.health.views import healthy_view
@@ -118,12 +118,12 @@ def test_timeline_lists_deploys_with_their_authors(demo):
 
 def test_timeline_leaves_out_probes_that_the_audit_log_keeps(demo_kube, tmp_path):
     with Client(demo_kube.connection, observers=[AuditLog(tmp_path)]) as client:
-        with marking_probes():
+        with mark_as_probes():
             client.exec("store-db-0", ["true"], "store")
         client.exec("postgres-0", ["true"], "data")
     calls = list(entries(tmp_path))
     assert [each["name"] for each in calls] == ["store-db-0", "postgres-0"]
-    assert [change.about.name for change in _describe_calls(calls)] == ["postgres-0"]
+    assert [change.about.name for change in _describe_audit_calls(calls)] == ["postgres-0"]
 
 
 @pytest.mark.parametrize(
@@ -136,5 +136,5 @@ def test_timeline_leaves_out_probes_that_the_audit_log_keeps(demo_kube, tmp_path
     ],
 )
 def test_header_says_when_the_last_backup_was_partial(state, schedule, expected):
-    probe = replace(summarize(healthy_view(), {}), backup_age=7200, backup_state=state, backup_schedule=schedule)
+    probe = replace(build_probe_result(healthy_view(), {}), backup_age=7200, backup_state=state, backup_schedule=schedule)
     assert [fact for fact in _describe_probe(probe) if "backup" in fact] == expected

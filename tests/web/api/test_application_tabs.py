@@ -3,9 +3,9 @@
 import pytest
 
 from sloth.errors import UsageError
-from sloth.fleet.plans.app_parts import AppPart
+from sloth.fleet.plans.app_parts import AppWorkload
 from sloth.fleet.plans.app_restore import check_restore, describe_restore
-from sloth.fleet.plans.app_settings import SettingsChange, build_configure, describe_settings, find_settings_change
+from sloth.fleet.plans.app_settings import SettingsChange, build_configure_operation, describe_settings, find_settings_change
 from sloth.fleet.plans.operations import read_request
 from sloth.fleet.plans.part import Command
 from sloth.kube import Client
@@ -32,7 +32,7 @@ CONTAINER = {"name": "app", "image": "shop:1", "env": [{"name": "A", "value": "1
 
 
 def describe(**change):
-    return describe_settings(SHOP, read_request(build_configure("shop", SettingsChange(**change))), {"MAIL"})
+    return describe_settings(SHOP, read_request(build_configure_operation("shop", SettingsChange(**change))), {"MAIL"})
 
 
 def wrap(container):
@@ -41,7 +41,7 @@ def wrap(container):
 
 @pytest.mark.parametrize("text", ["true", "010", "null", "a, b=c", "1\n2\n", "${A}", "{file: /etc/hostname}", "", '"\\ 🦥\t'])
 def test_value_reaches_the_command_as_text(text):
-    request = read_request(build_configure("shop", SettingsChange(worker="mail", variables={"a.b": text})))
+    request = read_request(build_configure_operation("shop", SettingsChange(worker="mail", variables={"a.b": text})))
     settings = [word.removeprefix("--set=") for word in request.build_command() if word.startswith("--set=")]
     assert parse_settings(settings, {}) == {("workers", "mail", "env", "a.b"): text.replace("$", "$$")}
 
@@ -98,7 +98,7 @@ def test_plan_shows_old_and_new_values_but_no_secret():
 )
 def test_only_a_patch_that_the_entry_can_express_is_widened(fields, expected):
     after = strategic_merge(wrap(CONTAINER), {"spec": wrap({"name": "app", **fields})["spec"]})
-    found = find_settings_change(AppPart("shop", "worker", "mail"), wrap(CONTAINER), after)
+    found = find_settings_change(AppWorkload("shop", "worker", "mail"), wrap(CONTAINER), after)
     assert found == (expected and SettingsChange(worker="mail", **expected))
 
 

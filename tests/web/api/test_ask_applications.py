@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from sloth.assistant.english.applications import recognize
+from sloth.assistant.english.applications import parse_application_question
 from sloth.assistant.tools.definitions import TOOLS
-from sloth.assistant.tools.tool import Access
+from sloth.assistant.tools.tool import ToolContext
 from sloth.demo.server import DemoKube
 from sloth.fleet.scope import open_scope
 from sloth.health.applications.verdict import Verdict
@@ -117,7 +117,7 @@ def test_logs_of_a_job_are_those_of_its_runs(ask, kube):
 def test_tool_without_a_verdict_has_the_facts_and_claims_no_health(kube, tmp_path):
     async def call(**arguments):
         async with manage(tmp_path, demo=kube.connection) as clusters, open_scope(clusters, "demo") as scope:
-            return (await TOOLS["applications"].call(Access(scope), arguments)).text
+            return (await TOOLS["applications"].call(ToolContext(scope), arguments)).text
 
     text = asyncio.run(call(name="store.example"))
     assert all(each in text for each in ("Health of store: unknown", "Version of store: not checked", "Before that: 1.4.0"))
@@ -129,4 +129,4 @@ def test_name_or_domain_chooses_among_applications():
         Verdict(name=name, namespace=name, severity="unknown", words="", domains=[f"{name}.example"]) for name in ("blog", "wiki")
     )
     for text, wanted in (("is https://blog.example/feed up?", [blog]), ("wiki's version", [wiki]), ("is the site up", [])):
-        assert recognize(text, [blog, wiki]).applications == wanted
+        assert parse_application_question(text, [blog, wiki]).applications == wanted

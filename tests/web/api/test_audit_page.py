@@ -3,9 +3,9 @@
 from sloth.kube import Client
 from sloth.kube.audit.log import AuditLog
 from sloth.kube.audit.reading import is_by
-from sloth.model.bookkeeping import marking_probes
+from sloth.model.bookkeeping import mark_as_probes
 from sloth.operations.audit.actions import show_entries
-from sloth.operations.audit.filters import Wanted
+from sloth.operations.audit.filters import AuditFilter
 from tests.web.toys import wait_for
 
 COVERS = ("sloth/web/routes/audit.py", "sloth/operations/audit/actions.py")
@@ -29,7 +29,7 @@ def test_approved_plan_has_its_title_and_every_cell_is_found(demo):
         for cell in (*(entry[column] for column in COLUMNS), " ".join(entry[column] for column in COLUMNS)):
             assert entry in read(demo, search=cell, dry_runs=True), cell
     assert read(demo, search="shop/checkout") == []
-    assert plan["title"] in show_entries(demo.server.clusters.options, Wanted(name="shop/catalog", wet=True)).text
+    assert plan["title"] in show_entries(demo.server.clusters.options, AuditFilter(name="shop/catalog", wet=True)).text
 
     first = demo.http.get(f"{C}/audit", params={"limit": 1, "search": plan["digest"]}).json()
     assert [*first["items"], *read(demo, search=plan["digest"], **{"continue": first["continue"]})] == [approval, change]
@@ -38,10 +38,10 @@ def test_approved_plan_has_its_title_and_every_cell_is_found(demo):
 def test_check_by_sloth_does_not_look_like_a_shell(demo, demo_kube):
     options = demo.server.clusters.options
     with Client(demo_kube.connection, observers=[AuditLog(options.state_dir / "audit")]) as client:
-        with marking_probes():
+        with mark_as_probes():
             client.exec("store-db-0", ["true"], "store")
         client.exec("postgres-0", ["true"], "data")
-    rows = show_entries(options, Wanted()).text.splitlines()[1:]
+    rows = show_entries(options, AuditFilter()).text.splitlines()[1:]
     assert [("check by sloth" in row, "connect" in row) for row in rows] == [(True, False), (False, True)]
 
 

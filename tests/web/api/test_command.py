@@ -17,9 +17,9 @@ import httpx2
 import pytest
 from typer.testing import CliRunner
 
-from sloth.cli.browser import find_opener
+from sloth.cli.browser import find_browser_command
 from sloth.cli.main import app
-from sloth.web.login.certificate import keep_self_signed
+from sloth.web.login.certificate import ensure_self_signed
 from tests.web.process import launch
 from tests.web.site import code_of
 
@@ -101,9 +101,9 @@ def test_text_browser_is_never_started(home, monkeypatch):
         (home / name).touch(0o755)
     monkeypatch.setenv("PATH", str(home))
     monkeypatch.setenv("BROWSER", "w3m")
-    assert find_opener() == []
+    assert find_browser_command() == []
     monkeypatch.setenv("DISPLAY", ":0")
-    assert find_opener() == ["xdg-open"]
+    assert find_browser_command() == ["xdg-open"]
 
 
 def test_team_logs_in_over_tls_with_a_certificate_that_is_kept(home):
@@ -127,12 +127,12 @@ def test_team_logs_in_over_tls_with_a_certificate_that_is_kept(home):
             process.terminate()  # while a connection is idle
             assert process.communicate() == ("", "warning: nobody can log in yet: sloth ui users add NAME\n")
     before = certificate.read_bytes()
-    assert keep_self_signed(home / "data/ui", ["127.0.0.1", "new.example"])[0].read_bytes() == before
-    assert keep_self_signed(home / "data/ui", ["new.example"])[0].read_bytes() != before
+    assert ensure_self_signed(home / "data/ui", ["127.0.0.1", "new.example"])[0].read_bytes() == before
+    assert ensure_self_signed(home / "data/ui", ["new.example"])[0].read_bytes() != before
 
 
 def test_given_certificate_names_the_server(home):
-    certificate, key = map(str, keep_self_signed(home / "given", ["sloth.example", "127.0.0.1"]))
+    certificate, key = map(str, ensure_self_signed(home / "given", ["sloth.example", "127.0.0.1"]))
     with launch("--listen", "127.0.0.1:0", "-c", "shared", "--tls-cert", certificate, "--tls-key", key) as (_, started):
         address, trust = urlsplit(started["address"]), ssl.create_default_context(cafile=certificate)
         assert (address.hostname, started["fingerprint"], started["clusters"]) == ("sloth.example", "", ["shared"])

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sloth.kube.workloads.verdict import judge
+from sloth.kube.workloads.verdict import summarize_state
 
 
 def make(kind, spec=None, /, **status):
@@ -44,4 +44,4 @@ ROLLED_OUT = {"replicas": 1, "updatedReplicas": 1, "readyReplicas": 1, "availabl
     ],
 )
 def test_verdict(item, verdict):
-    assert judge(item) == verdict
+    assert summarize_state(item) == verdict

@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 
 from sloth.assistant.diagnosis import passive, tree
-from sloth.assistant.diagnosis.case import refer
+from sloth.assistant.diagnosis.case import to_target
 from sloth.fleet.actor import Actor
 from sloth.web.findings import locate_subject
 from sloth.web.objects.diagnosis import diagnose
-from sloth.web.overview.cache import Cached, Recent
+from sloth.web.overview.cache import CachedResult, LruCache
 from sloth.web.overview.survey import take_survey
 from tests.assistant import recorded
 from tests.assistant.cluster.tasks import job, make
@@ -27,7 +27,7 @@ commands = test_probes.commands
 
 
 def open_page(kube, item):
-    return kube.run(diagnose, item, Recent(Cached))
+    return kube.run(diagnose, item, LruCache(CachedResult))
 
 
 def name_causes(causes):
@@ -39,7 +39,7 @@ def test_pages_name_the_causes_of_the_assistant_and_only_read(tmp_path, task):
     with Recorded(tmp_path, task) as kube:
         problems = kube.run(take_survey, "").problems
         assert not any("/exec" in target for _, target in kube.requests)
-        pages = {refer(item): open_page(kube, item) for item in (*kube.find("Deployment"), *kube.find("Service"))}
+        pages = {to_target(item): open_page(kube, item) for item in (*kube.find("Deployment"), *kube.find("Service"))}
         for method, target in kube.requests:
             assert method == "GET" or "accessreviews" in target
             assert ("/exec" not in target or "tcp" in target) and "/proxy" not in target
@@ -106,7 +106,7 @@ def test_pages_find_a_server_on_loopback_with_one_probe(tmp_path, unprobed, comm
 
 
 def test_a_probe_serves_only_its_user_and_its_run(unprobed, commands):
-    kept, [web] = Recent(Cached), unprobed.find("Deployment")
+    kept, [web] = LruCache(CachedResult), unprobed.find("Deployment")
 
     def count_probes(user):
         unprobed.run(lambda scope: diagnose(replace(scope, actor=Actor(user)), web, kept))

@@ -7,7 +7,7 @@ from sloth.analytics.sizes import is_named_after
 from sloth.kube.workloads.owners import Key
 from sloth.web.graphs import past
 from sloth.web.graphs.lines import drop_gaps_before
-from sloth.web.graphs.live import draw_live
+from sloth.web.graphs.live import draw_live_nodes
 from sloth.web.graphs.marks import mark_restarts
 from sloth.web.overview.history import History, Reading
 from tests.assistant.node import Node
@@ -35,7 +35,7 @@ def test_live_sum_names_a_missing_node_and_breaks_where_nobody_looked():
     history = History()
     for at, nodes in ((0, "ab"), (5, "a"), (1000, "ab")):
         history.add("metrics", at, dict.fromkeys(nodes, Reading(1, 1, 2, 2)))
-    graphs = draw_live(history, ["a", "b"])
+    graphs = draw_live_nodes(history, ["a", "b"])
     assert [line.values for line in graphs.charts[0].lines[:2]] == [[2, None, None, 2], [None, 1, None, None]]
     assert graphs.gaps[0].text == "No samples from b"
 

@@ -63,7 +63,7 @@ def test_only_sums_warn_of_a_removed_node_and_only_of_one_in_their_time(record_s
     removal = CliRunner().invoke(app, ["nodes", "remove", "work-2", "-y"])
     assert removal.exit_code == 0, removal.output
     assert list_warned() == ["cluster", "namespace", "workload"]
-    monkeypatch.setattr(reading, "_find_last_removal", lambda *_: time.time() - 12 * 3600)  # before the shop was created
+    monkeypatch.setattr(reading, "_find_last_node_removal", lambda *_: time.time() - 12 * 3600)  # before the shop was created
     assert (list_warned(), list_warned("day")) == ([], ["cluster"])
 
 
@@ -72,7 +72,7 @@ def test_scaling_down_and_replacing_count_as_removals(tmp_path, phase):
     with closing(Journal(cluster_dir(tmp_path, "demo") / "journal.jsonl")) as journal:
         for changed in (False, True):
             journal.after(phase.title, "control-1", [("delete node work-2", True, changed)])
-            assert bool(reading._find_last_removal(Options(state_dir=tmp_path), "demo")) == changed
+            assert bool(reading._find_last_node_removal(Options(state_dir=tmp_path), "demo")) == changed
 
 
 def test_cluster_and_nodes_name_a_gap_and_share_one_reading(record_site, asked, create):
@@ -132,8 +132,8 @@ def test_silent_and_foreign_nodes_are_named_and_leave_no_sum(record_site, toy_cl
 
 
 def test_cluster_is_drawn_while_the_api_server_is_down_and_reading_is_bounded(record_site, asked, kube, monkeypatch):
-    monkeypatch.setattr(actions, "MOST_BYTES", 500)
-    monkeypatch.setattr(actions, "LEAST_SHARE", 0)
+    monkeypatch.setattr(actions, "MAX_TOTAL_BYTES", 500)
+    monkeypatch.setattr(actions, "MIN_BYTES_PER_NODE", 0)
     kube.faults.extend([Fault(status=500)] * 1000)
     used = read_lines(get(record_site.http), "CPU")["Used"]
     assert (used[0], used[-1]) == (None, 3)

@@ -5,7 +5,7 @@ import pytest
 from wsproto.extensions import PerMessageDeflate
 
 from sloth.web import depends
-from sloth.web.failures import LARGEST_BODY
+from sloth.web.failures import MAX_BODY_BYTES
 from sloth.web.guard import LARGEST_ANONYMOUS_BODY
 from tests.web.site import code_of, manage, serve
 from tests.web.tab import Closed, Refused, Tab
@@ -19,7 +19,7 @@ def test_nobody_gets_no_data(site):
 
 
 def test_ticket_works_once(site):
-    ticket = {"ticket": site.server.logins.issue()}
+    ticket = {"ticket": site.server.logins.issue_ticket()}
     assert [site.http.post("/session", json=ticket).status_code for _ in range(2)] == [204, 401]
 
 
@@ -36,7 +36,7 @@ def test_foreign_origin_is_refused(site, origin):
 
 @pytest.mark.parametrize("chunked", [False, True])
 def test_large_body_is_refused(site, chunked):
-    body = b" " * (LARGEST_BODY + 1)
+    body = b" " * (MAX_BODY_BYTES + 1)
     response = site.http.post("/session", content=iter([body]) if chunked else body, headers={"content-type": "application/json"})
     assert code_of(response) == (413, "web/too-large")
 
@@ -91,7 +91,7 @@ def test_large_body_of_nobody_is_not_parsed(site, path):
 
 
 def test_sockets_are_limited_for_each_user(tmp_path, monkeypatch):
-    monkeypatch.setattr(depends, "MOST_SOCKETS", 1)
+    monkeypatch.setattr(depends, "MAX_SOCKETS", 1)
     with serve(manage(tmp_path), team=True) as site:
         alice = site.log_in("alice")
         with Tab(alice) as tab, Tab(site.log_in("bob")):

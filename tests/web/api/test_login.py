@@ -81,7 +81,7 @@ def test_name_cannot_leave_the_prefix(tmp_path, user):
 
 def test_team_mode_has_no_owner(team):
     logins = team.server.logins
-    assert team.http.post("/session", json={"ticket": logins.issue()}).status_code == 401
+    assert team.http.post("/session", json={"ticket": logins.issue_ticket()}).status_code == 401
     token = logins.tokens.create(Session("", "token", 0), "of the owner", 60).token
     assert code_of(team.http.get("/me", headers={"authorization": f"Bearer {token}"})) == NOBODY
 
@@ -193,6 +193,6 @@ def test_users_and_tokens_are_audited_without_their_secrets(team, tmp_path):
 
 
 def test_oldest_browser_of_a_user_gives_way(team, monkeypatch):
-    monkeypatch.setattr(store, "MOST_BROWSERS", 2)
+    monkeypatch.setattr(store, "MAX_BROWSER_SESSIONS", 2)
     browsers = [team.log_in(name) for name in ("bob", "alice", "alice", "alice")]
     assert [each.get("/me").status_code for each in browsers] == [200, 401, 200, 200]

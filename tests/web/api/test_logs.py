@@ -16,7 +16,7 @@ def write(kube, client, monkeypatch):
     monkeypatch.setattr(logs, "RESCAN", 0.05)
     client.create(workload())
     client.create(pod())
-    return lambda name, *lines, **settings: kube_logs.write(kube.state, name, *lines, **settings)
+    return lambda name, *lines, **settings: kube_logs.write_log_lines(kube.state, name, *lines, **settings)
 
 
 def test_text_with_tail_filter_previous_and_download(site, write):
@@ -45,14 +45,14 @@ def test_workload_names_each_pod_and_those_without_a_log(site, client, write):
 
 
 def test_download_has_more_pods_than_are_followed(site, client, write, monkeypatch):
-    monkeypatch.setattr(logs, "MOST_LOGS", 3)
+    monkeypatch.setattr(logs, "MAX_OPEN_LOGS", 3)
     names = [client.create(pod(f"web-{number}"))["metadata"]["name"] for number in range(1, 25)]
     for name in names:
         write(name, "hello")
     with Tab(site.http) as tab:
         tab.send({"id": 1, "open": "logs", "cluster": "test", "kind": "deploy", "name": "web", "follow": True})
         assert tab.draw()["unread"] == 22
-    monkeypatch.setattr(pods, "MOST_PODS", 10)
+    monkeypatch.setattr(pods, "MAX_PODS", 10)
     address = f"{C}/objects/deploy/web/logs"
     assert sorted(site.http.get(address).text.splitlines()) == sorted(f"[{name}/app] hello" for name in names)
     assert code_of(site.http.get(address, params={"previous": True})) == (409, "kube/no-pods")

@@ -12,8 +12,8 @@ from typer.testing import CliRunner
 from sloth.cli.main import app
 from sloth.fleet import ClusterManager
 from sloth.health import gauges
-from sloth.health.probe import summarize
-from sloth.health.report import assess
+from sloth.health.probe import build_probe_result
+from sloth.health.report import assess_health
 from sloth.health.view import PODS
 from sloth.model.facts import Facts
 from sloth.model.options import Options
@@ -23,7 +23,7 @@ from sloth.runtime import health_view
 from sloth.testing.kube import Fault
 from sloth.web import rights
 from sloth.web.overview import sources
-from sloth.web.overview.probe_rules import sort_findings
+from sloth.web.overview.probe_rules import split_problems_and_risks
 from tests.unit.commands import toy
 from tests.unit.health.views import NOW, healthy_view, told, told_by_all
 from tests.web.overview import await_overview, subjects
@@ -49,7 +49,7 @@ def test_risks_have_their_runs_and_the_journal_is_on_the_time_line(record_site, 
 
 
 def test_polling_probes_once_without_log_lock_or_logging_handler(record_site, toy_cluster, monkeypatch):
-    real, seen, release = health_view.view_of, [], threading.Event()
+    real, seen, release = health_view.build_health_view, [], threading.Event()
 
     def view_of(*arguments):
         seen.append((list(logging.getLogger().handlers), threading.current_thread().name))
@@ -59,7 +59,7 @@ def test_polling_probes_once_without_log_lock_or_logging_handler(record_site, to
     def list_files():
         return {path: path.stat().st_mtime_ns for path in (toy_cluster.directory / "data").rglob("*") if "ui" not in path.parts}
 
-    monkeypatch.setattr(health_view, "view_of", view_of)
+    monkeypatch.setattr(health_view, "build_health_view", view_of)
     toy_cluster.state.lock("up")
     before = list_files()
     with ThreadPoolExecutor() as pool:
@@ -88,7 +88,7 @@ def test_page_lives_on_while_the_api_server_is_down(record_site, toy_cluster, ku
 
 
 def test_charts_begin_with_the_history_of_the_nodes(record_site, toy_cluster, monkeypatch):
-    monkeypatch.setattr("sloth.web.overview.usage.QUICK", 60)
+    monkeypatch.setattr("sloth.web.overview.usage.PAGE_WAIT_SECONDS", 60)
     monkeypatch.setattr(toy, "SIGNS", {**toy.SIGNS, "cpu.used": "25.0", "memory.available": "1024"})
     for host in toy_cluster.living().values():
         host.facts["samples"] = "\n".join(["now 9000", *(f"node {at} cpu=0.5/4 memory=1024/9" for at in range(7000, 9000, 300))])
@@ -112,7 +112,7 @@ def test_gauges_run_in_a_real_shell(tmp_path):
     ping = 'ping() { case "$*" in *" 127.0.0.1") printf "a\\nrtt min/avg/max/mdev = 0.412/9.1/25.0/1.0 ms\\n";; esac; }\n'
     script = ping + gauges.PROBE.replace("/etc/wireguard", str(tmp_path))
     said = Facts.parse(subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout)
-    found = summarize(told(healthy_view(), "cp-1", values={**said.values, "cpus": "1", "memory": "9999999"}), {})
+    found = build_probe_result(told(healthy_view(), "cp-1", values={**said.values, "cpus": "1", "memory": "9999999"}), {})
     assert {each.nodes: each.milliseconds for each in found.links if each.milliseconds} == {("cp-1", "work-1"): 0.412}
     assert 0 <= found.nodes[0].cpu_used <= 1 and found.nodes[0].memory_used > 0
 
@@ -128,13 +128,13 @@ def test_gauges_run_in_a_real_shell(tmp_path):
 def test_risks(values, age, expected):
     record = Record(cluster="demo", backup={"last": {"name": "one", "taken": NOW - age}})
     view = replace(told(healthy_view(), "cp-1", values=values), record=record)
-    assert [each.summary for each in assess(view).risks] == expected
+    assert [each.summary for each in assess_health(view).risks] == expected
 
 
 def test_lost_pair_is_a_problem_and_a_link_that_does_not_answer():
-    found = summarize(told(healthy_view(), "cp-1", values={"mesh.silent.work-1": "yes"}), {})
+    found = build_probe_result(told(healthy_view(), "cp-1", values={"mesh.silent.work-1": "yes"}), {})
     assert [each.nodes for each in found.links if not each.answers] == [("cp-1", "work-1")]
-    assert [each.subject for each in sort_findings(found, api_is_read=True)[0]] == ["cp-1 and work-1"]
+    assert [each.subject for each in split_problems_and_risks(found, api_is_read=True)[0]] == ["cp-1 and work-1"]
 
 
 def test_team_keeps_a_recent_yes_while_the_api_server_is_down(toy_cluster, kube, monkeypatch):
@@ -149,20 +149,23 @@ def test_team_keeps_a_recent_yes_while_the_api_server_is_down(toy_cluster, kube,
         assert await_overview(tenant, C)["risks"] == []
         kube.faults.extend([Fault(status=500)] * 1000)
         assert [each.get(f"{C}/health").status_code for each in (operator, tenant, late)] == [200, 403, 403]
-        monkeypatch.setattr(sources, "YES_LASTS", 0)
+        monkeypatch.setattr(sources, "PERMISSION_GRACE_SECONDS", 0)
         assert await_overview(operator, C)["machines"] == "none"
 
 
 def test_outage_hides_what_kubernetes_could_not_say():
     view = told_by_all(told_by_all(healthy_view(), "kube.nodes", None), PODS, None)
-    found = summarize(view, {})
-    assert sort_findings(found, api_is_read=False)[0] and not sort_findings(found, api_is_read=False, outage=True)[0]
+    found = build_probe_result(view, {})
+    assert (
+        split_problems_and_risks(found, api_is_read=False)[0]
+        and not split_problems_and_risks(found, api_is_read=False, outage=True)[0]
+    )
 
 
 def test_stopped_cluster_needs_no_recovery():
     view = healthy_view()
-    found = summarize(replace(view, running=frozenset(), stopped=view.running, switched_off=True, facts={}), {})
-    assert [each.command for each in sort_findings(found, api_is_read=False)[0]] == ["sloth start"]
+    found = build_probe_result(replace(view, running=frozenset(), stopped=view.running, switched_off=True, facts={}), {})
+    assert [each.command for each in split_problems_and_risks(found, api_is_read=False)[0]] == ["sloth start"]
 
 
 def test_backups_name_the_claims_whose_workloads_stop(record_site, tmp_path):

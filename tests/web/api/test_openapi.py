@@ -6,7 +6,7 @@ from pathlib import Path
 import httpx2
 import pytest
 
-from sloth.web.depends import DEFAULT_LIMIT, LARGEST_LIMIT
+from sloth.web.depends import DEFAULT_LIMIT, MAX_LIMIT
 from tests.web.reference import list_operations, name_model, write_reference
 from tests.web.site import manage, serve
 
@@ -42,7 +42,7 @@ def test_every_list_has_a_bounded_limit_and_continues(api):
     for path, operation in lists.items():
         parameters = {each["name"]: each["schema"] for each in operation.get("parameters", ())}
         assert {"limit", "continue"} <= parameters.keys(), path
-        assert parameters["limit"]["default"] <= DEFAULT_LIMIT and parameters["limit"]["maximum"] <= LARGEST_LIMIT, path
+        assert parameters["limit"]["default"] <= DEFAULT_LIMIT and parameters["limit"]["maximum"] <= MAX_LIMIT, path
         answer = operation["responses"]["200"]["content"]["application/json"]["schema"]
         assert "continue" in api["components"]["schemas"][name_model(answer)]["properties"], path
 

@@ -120,8 +120,8 @@ def test_silent_metrics_server_leaves_what_pods_request(site, kube, client, monk
         return answer(method, target, *rest)
 
     monkeypatch.setattr(kube, "answer", hang)
-    monkeypatch.setattr(usage, "PATIENCE", 0.1)
-    monkeypatch.setattr(usage, "QUICK", None)
+    monkeypatch.setattr(usage, "API_TIMEOUT", 0.1)
+    monkeypatch.setattr(usage, "PAGE_WAIT_SECONDS", None)
     found = site.http.get(f"{C}/usage")
     over.set()
     assert found.raise_for_status().json()["total"]["cpu"] == [0.5]
@@ -178,4 +178,4 @@ def test_history_is_bounded_by_time_and_size_and_has_one_source():
     assert few.samples[-1].at - few.samples[0].at == history.SPAN
     assert len(many.samples) * 5000 <= history.MOST_VALUES + 5000
     few.add("requests", 5000, {"a": Reading(3, 3, 4, 4)})
-    assert [each.add_up() for each in few.samples] == [Reading(3, 3, 4, 4)]
+    assert [each.sum_readings() for each in few.samples] == [Reading(3, 3, 4, 4)]

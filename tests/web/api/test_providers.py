@@ -18,7 +18,7 @@ from sloth.model.spec import OidcSpec
 from sloth.web.login import provider
 from sloth.web.login.grant import GrantEnded
 from sloth.web.login.keys import Keys
-from sloth.web.login.provider import Attempt, Provider
+from sloth.web.login.provider import LoginAttempt, Provider
 
 KEY = ECKey.generate_key("P-256", auto_kid=True)
 
@@ -37,7 +37,7 @@ class FakeProvider:
         return Provider(OidcSpec(issuer=self.issuer, client_id="sloth"))
 
     def log_in(self):
-        return self.client.finish(Attempt("state", "nonce", "v" * 43, "https://ui.example.com", "/", 0), "code")
+        return self.client.finish(LoginAttempt("state", "nonce", "v" * 43, "https://ui.example.com", "/", 0), "code")
 
     def answer(self, request):
         if request.url.path.endswith("/openid-configuration"):
@@ -116,5 +116,5 @@ def test_refusal_confirms_no_guess_at_the_clients_secret(fake, code):
     client = Provider(OidcSpec(issuer=fake.issuer, client_id="sloth", client_secret=Reference("summer-sun", Secret)))
     fake.refusal = (401, "summer-sun is not valid")
     with work_for_member(), pytest.raises(CredentialsError) as caught:
-        client.finish(Attempt("state", "nonce", "v" * 43, "https://ui.example.com", "/", 0), code)
+        client.finish(LoginAttempt("state", "nonce", "v" * 43, "https://ui.example.com", "/", 0), code)
     assert caught.value.detail == WITHHELD_OUTPUT

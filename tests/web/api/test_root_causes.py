@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from sloth.assistant.diagnosis.machines import list_unchecked
-from sloth.health.probe import summarize
+from sloth.health.probe import build_probe_result
 from sloth.health.view import ADDONS
-from sloth.kube.kstatus import conditions
+from sloth.kube.kstatus import index_conditions
 from sloth.web.overview.cache import Answer
 from sloth.web.overview.inventory import take_inventory
 from sloth.web.overview.summary import _gather_concerns
@@ -32,11 +32,13 @@ def with_sick_addon(workload):
 def list_problems(tmp_path):
     """Kubernetes has work-1 as not ready, with the pod of crash/web on it."""
     with Recorded(tmp_path, "crash") as kube:
-        conditions(kube.find("Node", "work-1")[0])["Ready"]["status"] = "Unknown"
+        index_conditions(kube.find("Node", "work-1")[0])["Ready"]["status"] = "Unknown"
         inventory, survey = kube.run(lambda scope: take_inventory(scope.client, "")), kube.run(take_survey, "")
 
     def gather(view, *, surveyed=True):
-        return _gather_concerns(inventory, Answer(survey if surveyed else None), Answer(summarize(view, {})), outage=False)[0]
+        return _gather_concerns(
+            inventory, Answer(survey if surveyed else None), Answer(build_probe_result(view, {})), outage=False
+        )[0]
 
     return gather
 

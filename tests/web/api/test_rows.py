@@ -37,7 +37,7 @@ def test_change_sends_only_its_cells(site, client):
 
 def test_rows_equal_the_clusters_after_heavy_change(site, kube, monkeypatch):
     monkeypatch.setattr(informer, "FRAME_ROWS", 100)
-    monkeypatch.setattr(watching, "ROUND", 0.2)
+    monkeypatch.setattr(watching, "WATCH_SECONDS", 0.2)
     churn = Churn(kube, pods=600)
     with Tab(site.http) as tab, Tab(site.http) as asleep:
         tables = [Table(tab, "pods").until(), Table(asleep, "pods")]
@@ -75,7 +75,7 @@ def test_tabs_share_an_informer_that_ends_after_the_last(site, kube, monkeypatch
 
 
 def test_user_has_a_limited_number_of_tables(site, monkeypatch):
-    monkeypatch.setattr(hub, "MOST_INFORMERS", 1)
+    monkeypatch.setattr(hub, "MAX_INFORMERS", 1)
     with Tab(site.http) as first, Tab(site.http) as second:
         Table(first, "pods").until()
         assert Table(second, "cm").until().end["code"] == "web/rate-limit"
@@ -83,7 +83,7 @@ def test_user_has_a_limited_number_of_tables(site, monkeypatch):
 
 
 def test_table_past_its_size_is_refused(site, monkeypatch):
-    monkeypatch.setattr(informer, "MOST_ROWS", 2)
+    monkeypatch.setattr(informer, "MAX_ROWS", 2)
     with Tab(site.http) as tab:
         assert Table(tab, "namespaces").until().end["code"] == "web/too-many-objects"
 

@@ -2,19 +2,19 @@
 
 import pytest
 
-from sloth.engine.drive import drive
-from sloth.engine.journal import NoJournal
-from sloth.fleet.preview import present_plan
+from sloth.engine.drive import run_script
+from sloth.engine.journal import NullOperationLog
+from sloth.fleet.preview import build_plan_view
 from sloth.model.addon_plan import AddonLoss, AddonPlan
 from sloth.model.event import Event
 from sloth.model.step import Result, Wait
 from sloth.runtime.transfer_progress import show_transfer
-from sloth.web.runs.board import Board, parse_line
+from sloth.web.runs.board import ProgressBoard, parse_event_line
 
 
 @pytest.fixture
 def board():
-    made = Board()
+    made = ProgressBoard()
     made.fold(Event(kind="phase-started", phase="Workers", title="Workers"))
     return made
 
@@ -47,13 +47,13 @@ def test_wait_is_named_with_its_limit_until_it_ends(board):
     def script():
         yield Wait(title="wait for the kubelet", until="false", timeout=90)
 
-    drive(script(), Session(), node="work-1", phase="Workers", emit=board.fold, journal=NoJournal())
+    run_script(script(), Session(), node="work-1", phase="Workers", emit=board.fold, journal=NullOperationLog())
     assert [(node["state"], node["waits"]) for node in during] == [("working", {"wait for the kubelet": 90})]
     assert [(node["state"], node["waits"]) for node in board.describe()["nodes"]] == [("done", {})]
 
 
 def test_line_that_is_no_event_becomes_a_note(board):
-    board.fold(parse_line(b"Traceback \xff\n"))
+    board.fold(parse_event_line(b"Traceback \xff\n"))
     assert board.describe()["notes"] == [{"kind": "note", "node": "", "text": "Traceback \ufffd"}]
 
 
@@ -68,7 +68,7 @@ def test_plan_has_a_price_only_if_every_new_machine_has_one(last, price):
     items = [{"name": each["node"], "provider": "hcloud", "price": each.get("price"), "currency": "EUR"} for each in machines]
     bill = {"before": {"items": []}, "after": {"items": items}}
     data = {"machines": machines, "steps": [], "leases": [], "objects": [], "summary": summary, "bill": bill}
-    plan = present_plan({"kind": "Plan", "data": {**data, "mesh": {"new": [], "gone": [], "peers": []}}})
+    plan = build_plan_view({"kind": "Plan", "data": {**data, "mesh": {"new": [], "gone": [], "peers": []}}})
     assert plan.price == price
 
 
@@ -87,6 +87,6 @@ def test_plans_begin_with_what_an_addon_loses(needs):
     up["addons"] = [AddonPlan(name="shop", version="1", losses=(AddonLoss(**loss),)).as_dict()]
     addons = {"changes": [], "not_compared": [], "losses": [{"addon": "shop", **loss}]}
     for kind, data in (("Plan", up), ("AddonsPlan", addons)):
-        plan = present_plan({"kind": kind, "data": data})
+        plan = build_plan_view({"kind": kind, "data": data})
         assert [(row.what, row.on) for row in plan.sections["What is lost"]] == [(loss["text"], "shop")]
         assert plan.loses_volumes == (needs == "lose-volumes")

@@ -12,7 +12,7 @@ from sloth.fleet import ClusterManager
 from sloth.kube.audit.auditor import person
 from sloth.kube.audit.reading import entries, verify
 from sloth.runtime.applied_spec import index_addons
-from sloth.runtime.spec_place import forget_place
+from sloth.runtime.spec_place import forget_spec_location
 from sloth.web.runs import store
 from sloth.web.runs.folder import Start
 from tests.cli.volumes.conftest import Storage
@@ -96,7 +96,7 @@ def test_plan_is_refused_after_an_edit_of_the_spec(toys):
 
 def test_run_is_not_confirmed_if_its_plan_has_expired_or_is_missing(toys, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr("sloth.fleet.plans.store.LIFE", timedelta(0))
+        patch.setattr("sloth.fleet.plans.store.PLAN_LIFETIME", timedelta(0))
         plan = toys.finish(toys.start("up"))
     assert code_of(toys.http.post(f"/runs/{plan['id']}/confirm")) == (409, "plan/moved")
     folder, start = store.RunStore(toys.site.server.folder).find(plan["id"])
@@ -296,7 +296,7 @@ def test_foreign_cluster_and_unknown_run_are_refused(site):
 
 def test_unknown_spec_says_what_to_do_and_is_found_in_the_working_directory(toys, monkeypatch, tmp_path_factory):
     monkeypatch.chdir(tmp_path_factory.mktemp("elsewhere"))  # a spec is also found from its subfolders
-    forget_place(toys.world.directory / "data", "demo")
+    forget_spec_location(toys.world.directory / "data", "demo")
     assert code_of(toys.http.post(RUNS, json={"verb": "up"})) == (409, "web/spec-unknown")
     assert toys.finish(toys.start("nodes-cordon", nodes=["work-1"]))["state"] == "succeeded"
     assert toys.http.get("/clusters/demo/backups").json()["items"] == []

@@ -4,7 +4,7 @@ import pytest
 
 from sloth.kube.workloads.usage import Usage
 from sloth.testing import kube_logs
-from sloth.web.graphs.lines import sum_levels
+from sloth.web.graphs.lines import sum_requests_and_limits
 from sloth.web.objects import totals
 from tests.web.objects import CRASHING, RUNNING, C, config_map, owned_by, pod, set_status, template, workload
 
@@ -58,7 +58,7 @@ def test_totals_and_graphs_count_the_resources_of_a_whole_pod(site, client):
     whole["spec"] |= {"nodeName": "a", "resources": RESOURCES}
     client.create(whole)
     assert read(site, "pods/whole")["memory"] == {"used": None, "requested": 1 << 20, "limit": 2 << 20}
-    assert sum_levels([whole]) == ({"cpu": 0.1, "memory": 1 << 20}, {"memory": 2 << 20})
+    assert sum_requests_and_limits([whole]) == ({"cpu": 0.1, "memory": 1 << 20}, {"memory": 2 << 20})
 
 
 @pytest.mark.parametrize(("kind", "owner"), [("Deployment", ("ReplicaSet", "web-5d8")), ("StatefulSet", ("StatefulSet", "web"))])
@@ -69,7 +69,7 @@ def test_pods_of_other_workloads_with_the_same_labels_are_left_out(site, client,
     for name, (owner_kind, owner_name) in owners.items():
         made = pod(name, {"apiVersion": "apps/v1", "kind": owner_kind, "metadata": {"name": owner_name, "uid": name}})
         set_status(client, client.create(made), RUNNING if name == "own" else CRASHING)
-        kube_logs.write(kube.state, name, "hello")
+        kube_logs.write_log_lines(kube.state, name, "hello")
     found = read(site, f"{kind}/web")
     assert (found["choice"]["names"], found["pods"], found["restarts"]) == (["own"], 1, 0)
     assert site.http.get(f"{C}/objects/{kind}/web/logs").text == "[own/app] hello\n"

@@ -41,7 +41,7 @@ def replace_pod_watches(kube, monkeypatch, reply):
 
 
 def test_all_requests_of_the_page_share_one_list_of_each_kind(site, kube, client, monkeypatch):
-    monkeypatch.setattr(watching, "ROUND", 1)
+    monkeypatch.setattr(watching, "WATCH_SECONDS", 1)
     for count in (2, 3, 4):
         put(client, pod(f"pod-{count}"))
         await_pods(site, count)
@@ -69,7 +69,7 @@ def test_changes_show_although_every_watch_fails(site, kube, client, monkeypatch
 def test_list_beyond_a_limit_is_read_from_the_server(site, kube, client, monkeypatch, limit):
     over = threading.Event()
     replace_pod_watches(kube, monkeypatch, lambda: over.wait() and Reply(500, b"", {}))
-    monkeypatch.setattr(watching, "PATIENCE", 600)
+    monkeypatch.setattr(watching, "OPEN_TIMEOUT", 600)
     monkeypatch.setattr(watched, limit, 0)
     await_pods(site, 1)
     put(client, pod("two"))

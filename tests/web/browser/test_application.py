@@ -153,7 +153,7 @@ def test_every_tab_of_the_demo_shows_something_and_text_stays_text(demo, demo_ku
     with Client(demo_kube.connection) as client:
         client.patch("configmaps", "store-deploys", {"data": {"journal": json.dumps({"deploys": [deploy]})}}, "store")
     with demo_kube.cluster.lock:
-        kube_logs.write(demo_kube.cluster, "store-db-0", MARKUP, namespace="store", container="postgres")
+        kube_logs.write_log_lines(demo_kube.cluster, "store-db-0", MARKUP, namespace="store", container="postgres")
     page.goto(demo.entry("/clusters/demo/applications/store"))
     expect(page.get_by_text("Responds with 200")).to_be_visible()
     shown = {"Overview": "Requests", "Logs": MARKUP, "Variables": "LOG_LEVEL", "Versions": MARKUP, "Data": "store-db"}

@@ -73,7 +73,7 @@ def test_dropped_read_is_repeated_but_a_dropped_change_is_not(site, page):
 
 def test_private_file_leads_to_the_page(site, page, monkeypatch):
     monkeypatch.setenv("BROWSER", "true")
-    monkeypatch.setattr("sloth.cli.browser._start", lambda command: page.goto(command[-1]))
+    monkeypatch.setattr("sloth.cli.browser._start_detached", lambda command: page.goto(command[-1]))
     with open_browser(site.entry("/account"), wait=False):
         expect(page.get_by_role("heading", name="Another browser")).to_be_visible()
 

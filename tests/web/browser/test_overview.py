@@ -6,7 +6,7 @@ from dataclasses import asdict, replace
 
 from playwright.sync_api import expect
 
-from sloth.health.probe import summarize
+from sloth.health.probe import build_probe_result
 from sloth.kube import Client
 from sloth.testing.kube import Fault
 from tests.unit.health.views import healthy_view, told
@@ -90,7 +90,7 @@ def test_mesh_of_one_and_of_fifty_nodes(demo, page):
             times = {peer: 0.5 + 9 * abs(ord(regions[peer][0]) - ord(regions[name][0])) for peer in view.names}
             said = {f"ping.{peer}": f"rtt min/avg/max/mdev = {time}/0/0/0 ms" for peer, time in times.items()}
             view = told(view, name, values={**said, "mesh.silent.work-9": "yes" if name == "cp-1" else None})
-        mesh = asdict(summarize(view, regions))
+        mesh = asdict(build_probe_result(view, regions))
         unknown = dict.fromkeys(("cpu", "memory", "disk", "pods"), dict.fromkeys(("total", "used", "requested")))
         rows = [{**each, **unknown, "tone": "good", "state": "Ready", "recorded": True} for each in mesh["nodes"]]
         page.route("**/api/clusters/demo/mesh", lambda route, _, mesh=mesh: route.fulfill(json=mesh))

@@ -85,8 +85,10 @@ def test_blocked_drain_names_its_pod_as_text(monkeypatch, tmp_path, kube, client
 
 
 def test_new_cluster_from_the_form_gets_an_addon(monkeypatch, tmp_path, kube, page):
-    first_spec = templates.first_spec  # it names a minor that the toy distribution lacks
-    monkeypatch.setattr(templates, "first_spec", lambda name: re.sub(r'version: "[\d.]+"', 'version: "1.36"', first_spec(name)))
+    first_spec = templates.render_starter_spec  # it names a minor that the toy distribution lacks
+    monkeypatch.setattr(
+        templates, "render_starter_spec", lambda name: re.sub(r'version: "[\d.]+"', 'version: "1.36"', first_spec(name))
+    )
     with serve_toys(monkeypatch, tmp_path, "api", kube=kube, up=False) as toys:
         page.goto(toys.site.entry("/new"))
         page.get_by_label("Name").fill("Demo")

@@ -2,7 +2,7 @@
 
 from playwright.sync_api import expect
 
-from sloth.runtime.spec_place import remember_place
+from sloth.runtime.spec_place import remember_spec_location
 from tests.cli.volumes.conftest import Storage
 from tests.web.browser.test_runs import press
 from tests.web.chromium import check_screen
@@ -77,7 +77,7 @@ def test_each_file_keeps_its_draft_while_other_pages_are_open(monkeypatch, tmp_p
     with serve_toys(monkeypatch, tmp_path, "api", kube=kube) as toys:
         overlay = tmp_path / "prod.yaml"
         overlay.write_text("spec: {pools: [{name: work, count: 2}]}\n")
-        remember_place(tmp_path / "data", "demo", [str(toys.world.spec), str(overlay)])
+        remember_spec_location(tmp_path / "data", "demo", [str(toys.world.spec), str(overlay)])
         page.goto(toys.site.entry("/clusters/demo/spec"))
         retype(page, "count: 2", "count: 4")
         page.get_by_role("link", name="sloth.yaml").click()

@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from sloth.catalogue.choice import chosen
-from sloth.config.load import from_document, load
-from sloth.config.templates import first_spec
+from sloth.config.load import load, load_recorded_spec
+from sloth.config.templates import render_starter_spec
 from sloth.errors import ConfigError
 from sloth.kube import Client
 from sloth.kube.wire import JSON, Request, dumps
@@ -18,7 +18,7 @@ from sloth.model.options import Options
 from sloth.node_setup.authentication import authentication_text
 from sloth.web.login.logins import Logins, Team
 from sloth.web.login.provider import Provider
-from sloth.web.login.store import find_folder
+from sloth.web.login.store import get_ui_directory
 from sloth.web.login.users import User
 from tests.kube.real import RealKube
 from tests.web.process import launch
@@ -31,9 +31,9 @@ VALUES = {"image": "sloth-kubernetes:1", "host": HOST, "users": ["alice"], "grou
 
 
 def load_spec(values, oidc=None):
-    document = yaml.safe_load(first_spec("test"))
+    document = yaml.safe_load(render_starter_spec("test"))
     document["spec"] |= {"addons": [{"name": NAME, "values": values}], "access": {"oidc": oidc} if oidc else {}}
-    return from_document(document).spec
+    return load_recorded_spec(document).spec
 
 
 def render(spec, *, secrets=True):
@@ -85,7 +85,7 @@ def test_server_runs_with_only_the_right_to_impersonate_its_users(provider, trus
             {**template, "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}}, NAME, dry_run=True
         )  # restricted
         words = mount(client, trusting, tmp_path, monkeypatch)
-    users = Logins(find_folder(Options())).users
+    users = Logins(get_ui_directory(Options())).users
     users.add(User("alice", ("ops",)), PASSWORD)
     users.add(User("unlisted", ("ops",)), PASSWORD)
     account = f"import os, pathlib; from sloth.kube.in_cluster import in_cluster as f; f.__defaults__ = os.environ, pathlib.Path('{tmp_path}')"  # noqa: E501
@@ -130,6 +130,6 @@ def test_client_secret_is_shown_masked(provider):
 
 def test_image_is_required(tmp_path):
     (tmp_path / "over.yaml").write_text(f"spec: {{addons: [{NAME}]}}")
-    (tmp_path / "sloth.yaml").write_text(first_spec("test"))
+    (tmp_path / "sloth.yaml").write_text(render_starter_spec("test"))
     with pytest.raises(ConfigError, match="needs the value `image`"):
         load([tmp_path / "sloth.yaml", tmp_path / "over.yaml"])

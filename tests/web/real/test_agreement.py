@@ -14,9 +14,9 @@ from sloth.cli.main import app
 from sloth.health import pods
 from sloth.health.view import PODS
 from sloth.kube import Client
-from sloth.kube.workloads.verdict import judge
+from sloth.kube.workloads.verdict import summarize_state
 from sloth.model.severity import Severity
-from sloth.phases.rolling.gate import nodes_are_well, workloads_are_well
+from sloth.phases.rolling.gate import wait_for_healthy_nodes, wait_for_healthy_workloads
 from tests.kube.real import RealKube
 from tests.mirrored import find_newest
 from tests.tools import missing
@@ -224,10 +224,10 @@ def build_system_pod(name, owner, state):
 def test_health_gate_and_overview_agree_about_system_pods(site, add, kubectl, owner, state):
     add(build_system_pod("new", owner, "ready"), build_system_pod("old", owner, state))
     listed = shell(f"{kubectl} get pods -n kube-system -o jsonpath='{{range .items[*]}}{pods.COLUMNS}{{end}}'").stdout
-    [finding] = pods.pods(told_by_all(healthy_view(), PODS, listed))
+    [finding] = pods.check_system_pods(told_by_all(healthy_view(), PODS, listed))
     verdicts = {
         "health": finding.severity == Severity.HEALTHY,
-        "gate": shell(nodes_are_well(kubectl, ["work-1"], "").until).returncode == 0,
+        "gate": shell(wait_for_healthy_nodes(kubectl, ["work-1"], "").until).returncode == 0,
         "overview": not await_overview(site.http, C)["problems"],
         "assistant": not ask(site.http),
     }
@@ -239,5 +239,5 @@ def test_gate_counts_workloads_as_the_judge_does(add, kubectl, ready):
     status = says("Available=True", replicas=2, updatedReplicas=2, readyReplicas=ready, availableReplicas=ready)
     deployment = Case("", "apps/v1", "Deployment", "web", status, {**WORKLOAD, "replicas": 2}).build()
     add(deployment)
-    passes = shell(workloads_are_well(kubectl, 0, 1).until).returncode == 0
-    assert passes == (judge(deployment)[0] == "good") == (ready == 2)
+    passes = shell(wait_for_healthy_workloads(kubectl, 0, 1).until).returncode == 0
+    assert passes == (summarize_state(deployment)[0] == "good") == (ready == 2)

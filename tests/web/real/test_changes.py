@@ -7,7 +7,7 @@ import json
 import pytest
 import yaml
 
-from sloth.fleet.changes.history import KEPT
+from sloth.fleet.changes.history import KEPT_CHANGES
 from sloth.kube import Client
 from tests.web.objects import C, config_map, secret, set_status, workload
 from tests.web.site import code_of, manage, serve
@@ -311,5 +311,5 @@ def test_plans_of_secrets_with_other_values_have_other_digests(http, client):
 
 
 def test_only_the_last_changes_are_kept(http):
-    ids = [ok(http.post(f"{C}/apply", json=config_map(number=str(each))))["change"] for each in range(KEPT + 1)]
+    ids = [ok(http.post(f"{C}/apply", json=config_map(number=str(each))))["change"] for each in range(KEPT_CHANGES + 1)]
     assert [each["id"] for each in ok(http.get(f"{C}/changes"))["items"]] == ids[:0:-1]

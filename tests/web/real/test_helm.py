@@ -12,7 +12,7 @@ from playwright.sync_api import expect
 
 from sloth.catalogue.helm_storage import unpack_release
 from sloth.catalogue.render import LABEL
-from sloth.fleet.changes.merge import strip
+from sloth.fleet.changes.merge import strip_server_fields
 from sloth.fleet.helm import rehearsal, rollback
 from sloth.runtime.programs.access import grant_access
 from tests.kube.addons.helm import helm as find_helm
@@ -86,7 +86,9 @@ def install(helm, first="old=1", second="tag=2", *options):
 def read_objects(client):
     items = [item for kind in ("deploy", "cm", "secrets", "pvc", "sa") for item in client.list(kind)]
     return {
-        (item["kind"], item["metadata"]["name"]): strip(item) for item in items if "deletionTimestamp" not in item["metadata"]
+        (item["kind"], item["metadata"]["name"]): strip_server_fields(item)
+        for item in items
+        if "deletionTimestamp" not in item["metadata"]
     }
 
 
@@ -160,11 +162,11 @@ def test_later_upgrade_stops_the_rollback(http, helm, client, monkeypatch, momen
         await carry_out(*arguments)
 
     install(helm)
-    plan, carry_out = ok(http.post(f"{SHOP}/1/plans")), rollback._Work.carry_out
+    plan, carry_out = ok(http.post(f"{SHOP}/1/plans")), rollback._RollbackJob.carry_out
     if moment == "before the click":
         upgrade()
     else:
-        monkeypatch.setattr(rollback._Work, "carry_out", upgrade_first)
+        monkeypatch.setattr(rollback._RollbackJob, "carry_out", upgrade_first)
     assert "kube/plan-stale" in apply(http, plan, force=True).text
     assert ("PersistentVolumeClaim", "data") in read_objects(client)
 
@@ -184,8 +186,8 @@ def test_namesake_that_comes_during_the_rollback_stays(http, helm, client, monke
         await carry_out(*arguments)
 
     install(helm, "old=1", "account=1")
-    carry_out = rollback._Work.carry_out
-    monkeypatch.setattr(rollback._Work, "carry_out", replace_first)
+    carry_out = rollback._RollbackJob.carry_out
+    monkeypatch.setattr(rollback._RollbackJob, "carry_out", replace_first)
     refusal = apply(http, ok(http.post(f"{SHOP}/1/plans")))
     assert ("ServiceAccount", "extra") in read_objects(client)
     assert code_of(refusal) == (409, "fleet/helm-rollback") and "extra stays" in refusal.text

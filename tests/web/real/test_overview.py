@@ -58,7 +58,7 @@ def test_tenant_sees_their_namespace_and_nothing_of_others(kube, client, namespa
 
 
 def test_watched_lists_end_with_the_right_to_them(kube, client, namespace, tmp_path, hurry, monkeypatch):
-    monkeypatch.setattr("sloth.web.watching.ROUND", 2)
+    monkeypatch.setattr("sloth.web.watching.WATCH_SECONDS", 2)
     binding = {"roleRef": {"kind": "ClusterRole", "name": "system:aggregate-to-view"}, "metadata": {"name": "view"}}
     binding["subjects"] = [{"kind": "User", "name": "sloth:viewer"}]
     client.create({"apiVersion": f"{RBAC}/v1", "kind": "RoleBinding", **binding}, namespace)

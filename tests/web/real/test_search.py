@@ -46,14 +46,14 @@ def test_later_search_sees_what_came_and_went(site, client, namespace, monkeypat
     client.delete("cm", "old", namespace)
     create(client, "cm", "new", namespace)
     with monkeypatch.context() as patch:
-        patch.setattr(index, "FRESH", 0)
+        patch.setattr(index, "REFRESH_SECONDS", 0)
         assert site.http.get("/clusters/test/search").json()["loading"]
     assert find(site.http, f"cm {namespace}") == ["ConfigMap new"]
 
 
 @pytest.mark.parametrize("everywhere", [True, False])
 def test_member_finds_only_what_they_may_list_now(kube, client, namespace, tmp_path, monkeypatch, everywhere):
-    monkeypatch.setattr(index, "FRESH", 3600)
+    monkeypatch.setattr(index, "REFRESH_SECONDS", 3600)
     name = f"{namespace}-needle"
     for kind, place in (("cm", namespace), ("secrets", namespace), ("cm", "kube-public")):
         create(client, kind, name, place)
@@ -69,5 +69,5 @@ def test_member_finds_only_what_they_may_list_now(kube, client, namespace, tmp_p
         client.delete(binding["kind"], binding["metadata"]["name"], namespace)
         while member.get("/clusters/test/objects/cm", params={"namespace": namespace}).is_success:
             time.sleep(0.05)
-        monkeypatch.setattr(watching, "ROUND", 0)
+        monkeypatch.setattr(watching, "WATCH_SECONDS", 0)
         assert find(member, name) == []

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any
 
-from sloth.cli.kube.formats.go_template_parser import Block, Call, Literal, Path, Pipeline, parse, wrong
+from sloth.cli.kube.formats.go_template_parser import Block, Call, Literal, Path, Pipeline, build_template_error, parse
 
 __all__ = ["parse", "render"]
 
@@ -31,15 +31,15 @@ class _Continue(Exception):
 
 def render(template: Sequence[Any], item: Mapping[str, Any], *, strict: bool = False) -> str:
     """Render a parsed template for one object. With `strict`, a missing field is an error. Raises UsageError."""
-    run = _Run(item, strict)
+    run = _Evaluator(item, strict)
     try:
         run.body(template, item)
     except RecursionError:
-        raise wrong("the template is nested too deep") from None
+        raise build_template_error("the template is nested too deep") from None
     return "".join(run.written)
 
 
-class _Run:
+class _Evaluator:
     """Evaluates a template once. Holds the variable scopes, innermost last, and the output so far."""
 
     def __init__(self, root: Any, strict: bool) -> None:
@@ -60,7 +60,7 @@ class _Run:
                     raise _Break if node.function == "break" else _Continue
                 else:
                     value = self.pipeline(node, dot)
-                    self.written += [] if node.variables else ["<no value>" if value is None else shown(value)]
+                    self.written += [] if node.variables else ["<no value>" if value is None else format_go_value(value)]
         finally:
             self.scopes.pop()
 
@@ -73,14 +73,14 @@ class _Run:
                 return
             value = self.pipeline(node.pipeline, dot)
             inner = value if node.word == "with" else dot
-            self.body(node.body, inner) if _true(value) else self.body(node.other, dot)
+            self.body(node.body, inner) if _is_truthy(value) else self.body(node.other, dot)
         finally:
             self.scopes.pop()
 
     def loop(self, node: Block, dot: Any) -> None:
         """Evaluate a `range` block for each item of a list, or for each value of a map in the order of its keys."""
         names = node.pipeline.variables
-        pairs = list(_pairs(self.pipeline(Pipeline(node.pipeline.commands), dot)))
+        pairs = list(_iterate_range(self.pipeline(Pipeline(node.pipeline.commands), dot)))
         for key, value in pairs:
             self.scopes[-1].update(zip(names, (key, value) if len(names) > 1 else (value,), strict=False))
             try:
@@ -100,7 +100,7 @@ class _Run:
         for name in node.variables:
             scope = self.scopes[-1] if node.declared else next((each for each in reversed(self.scopes) if name in each), None)
             if scope is None:
-                raise wrong(f"undefined variable {name}")
+                raise build_template_error(f"undefined variable {name}")
             scope[name] = value
         return value
 
@@ -108,23 +108,25 @@ class _Run:
         """The value of a command."""
         if not node.function:
             if last:
-                raise wrong("only functions can stand behind a `|`")
+                raise build_template_error("only functions can stand behind a `|`")
             return self.value(node.arguments[0], dot)
         if node.function in ("and", "or"):  # the others are not looked at once it is decided
             value: Any = None
             for each in (*node.arguments, *map(Literal, last)):
                 value = self.value(each, dot)
-                if _true(value) == (node.function == "or"):
+                if _is_truthy(value) == (node.function == "or"):
                     break
             return value
         function = FUNCTIONS.get(node.function)
         if function is None:
-            raise wrong(f"there is no function {node.function}", detail=f"known: and, or, {', '.join(sorted(FUNCTIONS))}")
+            raise build_template_error(
+                f"there is no function {node.function}", detail=f"known: and, or, {', '.join(sorted(FUNCTIONS))}"
+            )
         arguments = [self.value(each, dot) for each in node.arguments]
         try:
             return function(*arguments, *last)
         except (TypeError, IndexError, ValueError) as error:
-            raise wrong(f"{node.function}: {error}") from error
+            raise build_template_error(f"{node.function}: {error}") from error
 
     def value(self, node: Any, dot: Any) -> Any:
         """The value of an argument."""
@@ -140,24 +142,24 @@ class _Run:
         elif node.base:
             scope = next((each for each in reversed(self.scopes) if node.base in each), None)
             if scope is None:
-                raise wrong(f"undefined variable {node.base}")
+                raise build_template_error(f"undefined variable {node.base}")
             found = scope[node.base]
-        return _below(found, node, self.strict)
+        return _resolve_field_path(found, node, self.strict)
 
 
-def _below(value: Any, path: Path, strict: bool) -> Any:
+def _resolve_field_path(value: Any, path: Path, strict: bool) -> Any:
     for name in path.fields:
         if strict and (value is None or (isinstance(value, dict) and name not in value)):
-            raise wrong(f'map has no entry for key "{name}"')
+            raise build_template_error(f'map has no entry for key "{name}"')
         if value is None:
             return None
         if not isinstance(value, dict):
-            raise wrong(f"can't evaluate field {name} in type {_TYPES[type(value)]}")
+            raise build_template_error(f"can't evaluate field {name} in type {_TYPES[type(value)]}")
         value = value.get(name)
     return value
 
 
-def _pairs(value: Any) -> Iterator[tuple[Any, Any]]:
+def _iterate_range(value: Any) -> Iterator[tuple[Any, Any]]:
     if isinstance(value, dict):
         yield from sorted(value.items())
     elif isinstance(value, list):
@@ -165,27 +167,27 @@ def _pairs(value: Any) -> Iterator[tuple[Any, Any]]:
     elif isinstance(value, int) and not isinstance(value, bool):
         yield from ((each, each) for each in range(value))
     elif value is not None:
-        raise wrong(f"range can't iterate over {shown(value)}")
+        raise build_template_error(f"range can't iterate over {format_go_value(value)}")
 
 
-def _true(value: Any) -> bool:
+def _is_truthy(value: Any) -> bool:
     return bool(value)
 
 
-def shown(value: Any) -> str:
+def format_go_value(value: Any) -> str:
     """A value as Go's %v prints it."""
     if value is None:
         return "<nil>"
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, float):
-        return _float(value)
+        return _format_float(value)
     if isinstance(value, dict):
-        return f"map[{' '.join(f'{key}:{shown(each)}' for key, each in sorted(value.items()))}]"
-    return f"[{' '.join(map(shown, value))}]" if isinstance(value, list) else str(value)
+        return f"map[{' '.join(f'{key}:{format_go_value(each)}' for key, each in sorted(value.items()))}]"
+    return f"[{' '.join(map(format_go_value, value))}]" if isinstance(value, list) else str(value)
 
 
-def _float(value: float) -> str:
+def _format_float(value: float) -> str:
     """Format a float as its shortest exact text, with an exponent from 1e+06 up and below 1e-04 (strconv: %g)."""
     number = Decimal(repr(value)).normalize()
     sign, digits, exponent = number.as_tuple()
@@ -197,27 +199,27 @@ def _float(value: float) -> str:
     return f"{'-' if sign else ''}{mantissa}e{scale:+03}"
 
 
-def _print(*values: Any) -> str:
+def _go_sprint(*values: Any) -> str:
     """Join values like fmt.Sprint, with a space between two values if neither is a string."""
     found = ""
     for at, value in enumerate(values):
         found += " " if at and not isinstance(value, str) and not isinstance(values[at - 1], str) else ""
-        found += shown(value)
+        found += format_go_value(value)
     return found
 
 
-def _printf(text: str, *values: Any) -> str:
+def _go_sprintf(text: str, *values: Any) -> str:
     """fmt.Sprintf, with the verbs that make sense for objects."""
     rest = list(values)
 
-    def one(found: re.Match[str]) -> str:
+    def format_directive(found: re.Match[str]) -> str:
         verb = found["verb"]
         if verb == "%":
             return "%"
         if not rest:
             return f"%!{verb}(MISSING)"
         value = rest.pop(0)
-        piece = _formatted(verb, value, found["size"])
+        piece = _format_printf_verb(verb, value, found["size"])
         width, flags = int(found["width"] or 0), found["flags"]
         return (
             piece.ljust(width)
@@ -225,24 +227,24 @@ def _printf(text: str, *values: Any) -> str:
             else piece.rjust(width, "0" if "0" in flags and not isinstance(value, str) else " ")
         )
 
-    made = _VERB.sub(one, text)
-    extra = ", ".join(f"{_TYPES.get(type(each), 'nil')}={shown(each)}" for each in rest)
+    made = _VERB.sub(format_directive, text)
+    extra = ", ".join(f"{_TYPES.get(type(each), 'nil')}={format_go_value(each)}" for each in rest)
     return f"{made}%!(EXTRA {extra})" if rest else made
 
 
-def _formatted(verb: str, value: Any, size: str | None) -> str:
+def _format_printf_verb(verb: str, value: Any, size: str | None) -> str:
     number = isinstance(value, (int, float)) and not isinstance(value, bool)
     if verb == "v" or (verb == "s" and isinstance(value, (str, list, dict))):
-        return shown(value)[: int(size) if size and isinstance(value, str) else None]
+        return format_go_value(value)[: int(size) if size and isinstance(value, str) else None]
     if verb == "q" and isinstance(value, str):
         return json.dumps(value, ensure_ascii=False)
     if verb == "t" and isinstance(value, bool):
-        return shown(value)
+        return format_go_value(value)
     if verb in "dxXob" and isinstance(value, int) and number:
         return f"{value:{verb}}"
     if verb in "feEgG" and isinstance(value, float):
-        return _float(value) if verb == "g" and not size else f"{value:.{size or 6}{verb}}"
-    return f"%!{verb}({_TYPES.get(type(value), 'nil')}={shown(value)})"
+        return _format_float(value) if verb == "g" and not size else f"{value:.{size or 6}{verb}}"
+    return f"%!{verb}({_TYPES.get(type(value), 'nil')}={format_go_value(value)})"
 
 
 def _index(value: Any, *keys: Any) -> Any:
@@ -251,10 +253,10 @@ def _index(value: Any, *keys: Any) -> Any:
             value = value.get(key)
         elif isinstance(value, (list, str)) and isinstance(key, int):
             if not 0 <= key < len(value):
-                raise wrong(f"index out of range: {key}")
+                raise build_template_error(f"index out of range: {key}")
             value = value[key]
         else:
-            raise wrong(f"cannot index {_TYPES.get(type(value), 'nil')} with {_TYPES.get(type(key), 'nil')}")
+            raise build_template_error(f"cannot index {_TYPES.get(type(value), 'nil')} with {_TYPES.get(type(key), 'nil')}")
     return value
 
 
@@ -272,16 +274,20 @@ def _exists(value: Any, *keys: Any) -> bool:
     return True
 
 
-def _same(one: Any, other: Any) -> bool:
+def _is_equal(one: Any, other: Any) -> bool:
     """Compare two values like Go's `eq`. Values of different types are an error, unless one of them is nil."""
     if one is not None and other is not None and type(one) is not type(other):
-        raise wrong("incompatible types for comparison", detail=f"{_TYPES.get(type(one))} and {_TYPES.get(type(other))}")
+        raise build_template_error(
+            "incompatible types for comparison", detail=f"{_TYPES.get(type(one))} and {_TYPES.get(type(other))}"
+        )
     return bool(one == other)
 
 
-def _less(one: Any, other: Any) -> bool:
+def _is_less(one: Any, other: Any) -> bool:
     if type(one) is not type(other) or not isinstance(one, (str, int, float)):
-        raise wrong("incompatible types for comparison", detail=f"{_TYPES.get(type(one))} and {_TYPES.get(type(other))}")
+        raise build_template_error(
+            "incompatible types for comparison", detail=f"{_TYPES.get(type(one))} and {_TYPES.get(type(other))}"
+        )
     return bool(one < other)
 
 
@@ -293,35 +299,35 @@ def _slice(value: Any, *ends: int) -> Any:
     return value[slice(*ends)] if len(ends) > 1 else value[ends[0] if ends else 0 :]
 
 
-def _html(*values: Any) -> str:
+def _escape_html(*values: Any) -> str:
     import html
 
-    return html.escape(_print(*values)).replace("&quot;", "&#34;").replace("&#x27;", "&#39;")
+    return html.escape(_go_sprint(*values)).replace("&quot;", "&#34;").replace("&#x27;", "&#39;")
 
 
-def _query(*values: Any) -> str:
+def _escape_url_query(*values: Any) -> str:
     from urllib.parse import quote_plus
 
-    return quote_plus(_print(*values))
+    return quote_plus(_go_sprint(*values))
 
 
 FUNCTIONS: Mapping[str, Callable[..., Any]] = {
-    "not": lambda value: not _true(value),
-    "eq": lambda one, *others: any(_same(one, each) for each in others),
-    "ne": lambda one, other: not _same(one, other),
-    "lt": _less,
-    "ge": lambda one, other: not _less(one, other),
-    "gt": lambda one, other: _less(other, one),
-    "le": lambda one, other: not _less(other, one),
+    "not": lambda value: not _is_truthy(value),
+    "eq": lambda one, *others: any(_is_equal(one, each) for each in others),
+    "ne": lambda one, other: not _is_equal(one, other),
+    "lt": _is_less,
+    "ge": lambda one, other: not _is_less(one, other),
+    "gt": lambda one, other: _is_less(other, one),
+    "le": lambda one, other: not _is_less(other, one),
     "len": _length,
     "index": _index,
     "slice": _slice,
-    "print": _print,
-    "println": lambda *values: " ".join(map(shown, values)) + "\n",
-    "printf": _printf,
-    "html": _html,
-    "js": lambda *values: json.dumps(_print(*values))[1:-1],
-    "urlquery": _query,
+    "print": _go_sprint,
+    "println": lambda *values: " ".join(map(format_go_value, values)) + "\n",
+    "printf": _go_sprintf,
+    "html": _escape_html,
+    "js": lambda *values: json.dumps(_go_sprint(*values))[1:-1],
+    "urlquery": _escape_url_query,
     "exists": _exists,
     "base64decode": lambda text: base64.b64decode(text, validate=True).decode(errors="replace"),
 }

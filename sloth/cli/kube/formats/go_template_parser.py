@@ -18,7 +18,7 @@ _TOKEN = re.compile(
     |(?P<name>\$?\w*(?:\.\w+)+|\$\w*|\w+|\.)|(?P<sign>:=|[=|(),]))""",
     re.X,
 )
-_WORDS = {"true": True, "false": False, "nil": None}
+_CONSTANT_KEYWORDS = {"true": True, "false": False, "nil": None}
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "a": "\a", "b": "\b", "f": "\f", "v": "\v"}
 _ESCAPE = re.compile(r"\\(x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}|[0-7]{3}|.)", re.S)
 
@@ -65,7 +65,7 @@ class Block:
     other: list[Any] = field(default_factory=list)
 
 
-def wrong(text: str, detail: str = "") -> UsageError:
+def build_template_error(text: str, detail: str = "") -> UsageError:
     """Return the UsageError for an invalid or failing template."""
     return UsageError("kube/template", text, detail=detail, hint="sloth kube get pods -o go-template='{{len .items}}'")
 
@@ -73,15 +73,15 @@ def wrong(text: str, detail: str = "") -> UsageError:
 def parse(text: str) -> list[Any]:
     """Parse a template into a list of texts, pipelines and blocks. Raises UsageError."""
     try:
-        body, end = _body(_pieces(text))
+        body, end = _parse_body(_split_text_and_actions(text))
     except RecursionError:
-        raise wrong("the template is nested too deep") from None
+        raise build_template_error("the template is nested too deep") from None
     if end:
-        raise wrong(f"unexpected {{{{{end}}}}}")
+        raise build_template_error(f"unexpected {{{{{end}}}}}")
     return body
 
 
-def _pieces(text: str) -> Iterator[tuple[bool, str]]:
+def _split_text_and_actions(text: str) -> Iterator[tuple[bool, str]]:
     """Yield each text and each action's content, with whether it is an action.
 
     A `-` in an action trims the adjacent whitespace.
@@ -96,51 +96,51 @@ def _pieces(text: str) -> Iterator[tuple[bool, str]]:
         at, trim = found.end(), bool(found[3])
     rest = text[at:]
     if "{{" in rest:
-        raise wrong("an action is not closed", detail=rest[rest.index("{{") :][:60])
+        raise build_template_error("an action is not closed", detail=rest[rest.index("{{") :][:60])
     yield False, rest.lstrip() if trim else rest
 
 
-def _body(pieces: Iterator[tuple[bool, str]]) -> tuple[list[Any], str]:
+def _parse_body(pieces: Iterator[tuple[bool, str]]) -> tuple[list[Any], str]:
     """Parse the nodes up to `end` or `else`. Return the nodes and the action that ended them."""
     found: list[Any] = []
     for action, text in pieces:
-        word, rest = _keyword(text)
+        word, rest = _split_keyword(text)
         if not action:
             found += [text] if text else []
         elif word in ("end", "else"):
             return found, text
         elif word in ("if", "with", "range"):
-            found.append(_block(word, rest, pieces))
+            found.append(_parse_block(word, rest, pieces))
         elif word in ("break", "continue"):
             found.append(Call(word, ()))
         elif word in ("define", "template", "block"):
-            raise wrong(f"`{word}` is not supported")
+            raise build_template_error(f"`{word}` is not supported")
         else:
-            found.append(_Tokens(text).pipeline())
+            found.append(_ActionParser(text).pipeline())
     return found, ""
 
 
-def _keyword(text: str) -> tuple[str, str]:
+def _split_keyword(text: str) -> tuple[str, str]:
     """Split an action into its first word and the rest. No space is needed between them: `range.items`, `if(eq .a 1)`."""
     word = re.split(r"\W", text, maxsplit=1)[0]
     return word, text.removeprefix(word).strip()
 
 
-def _block(word: str, text: str, pieces: Iterator[tuple[bool, str]]) -> Block:
-    block = Block(word, _Tokens(text).pipeline())
-    block.body, end = _body(pieces)
+def _parse_block(word: str, text: str, pieces: Iterator[tuple[bool, str]]) -> Block:
+    block = Block(word, _ActionParser(text).pipeline())
+    block.body, end = _parse_body(pieces)
     if end.startswith("else"):
-        following, rest = _keyword(end.removeprefix("else").strip())
+        following, rest = _split_keyword(end.removeprefix("else").strip())
         if following in ("if", "with"):
-            block.other = [_block(following, rest, pieces)]
+            block.other = [_parse_block(following, rest, pieces)]
             return block
-        block.other, end = _body(pieces)
+        block.other, end = _parse_body(pieces)
     if end != "end":
-        raise wrong(f"{{{{{word}}}}} has no {{{{end}}}}")
+        raise build_template_error(f"{{{{{word}}}}} has no {{{{end}}}}")
     return block
 
 
-class _Tokens:
+class _ActionParser:
     """Tokenizes and parses the content of one action."""
 
     def __init__(self, text: str) -> None:
@@ -150,7 +150,7 @@ class _Tokens:
         while text[at:].strip():
             match = _TOKEN.match(text, at)
             if not match or not match.lastgroup:
-                raise wrong(f"cannot read `{text[at:].strip()}`", detail=text)
+                raise build_template_error(f"cannot read `{text[at:].strip()}`", detail=text)
             close = match[0] == match[match.lastgroup]  # no space before: `(…).name` is a field, `(…) .name` two arguments
             self.found.append((match.lastgroup, match[match.lastgroup], close))
             at = match.end()
@@ -158,18 +158,18 @@ class _Tokens:
 
     def pipeline(self, end: str = "") -> Pipeline:
         """Parse a pipeline up to the end of the action, or up to a closing parenthesis."""
-        variables, declared = self._variables()
-        commands = [self._command(end)]
+        variables, declared = self._parse_variables()
+        commands = [self._parse_command(end)]
         while self.found and self.found[-1][1] == "|":
             self.found.pop()
-            commands.append(self._command(end))
+            commands.append(self._parse_command(end))
         if end and (not self.found or self.found.pop()[1] != end):
-            raise wrong("a parenthesis is not closed", detail=self.text)
+            raise build_template_error("a parenthesis is not closed", detail=self.text)
         if self.found and not end:
-            raise wrong(f"unexpected `{self.found[-1][1]}`", detail=self.text)
+            raise build_template_error(f"unexpected `{self.found[-1][1]}`", detail=self.text)
         return Pipeline(tuple(commands), variables, declared)
 
-    def _variables(self) -> tuple[tuple[str, ...], bool]:
+    def _parse_variables(self) -> tuple[tuple[str, ...], bool]:
         """Parse a leading `$x :=`, `$i, $x :=` or `$x =`. Return the names, and whether they are newly declared."""
         words = [word for _, word, _ in reversed(self.found[-4:])]
         for size, names in ((1, words[:1]), (3, words[:3:2])):
@@ -179,20 +179,20 @@ class _Tokens:
                 return tuple(names), sign == ":="
         return (), True
 
-    def _command(self, end: str) -> Call:
+    def _parse_command(self, end: str) -> Call:
         values: list[Any] = []
         while self.found and self.found[-1][1] not in ("|", end or "|"):
-            values.append(self._operand())
+            values.append(self._parse_operand())
         if not values:
-            raise wrong("a command is missing", detail=self.text)
+            raise build_template_error("a command is missing", detail=self.text)
         first, *arguments = values
         if isinstance(first, Call) and not first.arguments:
             return Call(first.function, tuple(arguments))
         if arguments:
-            raise wrong("only functions take arguments", detail=self.text)
+            raise build_template_error("only functions take arguments", detail=self.text)
         return Call("", (first,))
 
-    def _operand(self) -> Any:
+    def _parse_operand(self) -> Any:
         kind, word, _ = self.found.pop()
         if word == "(":
             inner = self.pipeline(")")
@@ -200,32 +200,32 @@ class _Tokens:
                 return Path(inner, tuple(self.found.pop()[1][1:].split(".")))
             return inner
         if kind == "sign":
-            raise wrong(f"unexpected `{word}`", detail=self.text)
-        if kind != "name" or word in _WORDS:
-            return Literal(_constant(kind, word))
+            raise build_template_error(f"unexpected `{word}`", detail=self.text)
+        if kind != "name" or word in _CONSTANT_KEYWORDS:
+            return Literal(_parse_constant(kind, word))
         name, *fields = word.split(".")
         if name and not name.startswith("$"):
             return Call(word, ())
         return Path(name, tuple(each for each in fields if each))
 
 
-def _constant(kind: str, word: str) -> Any:
+def _parse_constant(kind: str, word: str) -> Any:
     if kind == "string":
-        return word[1:-1] if word[0] == "`" else unescaped(word[1:-1])
+        return word[1:-1] if word[0] == "`" else unescape_go_string(word[1:-1])
     if kind == "char":
-        return ord(unescaped(word[1:-1]))
+        return ord(unescape_go_string(word[1:-1]))
     if kind == "number":
         return float(word) if re.search(r"[.eE]", word) else int(word)
-    return _WORDS[word]
+    return _CONSTANT_KEYWORDS[word]
 
 
-def unescaped(text: str) -> str:
+def unescape_go_string(text: str) -> str:
     """Decode the escape sequences in a Go string literal."""
 
-    def one(found: re.Match[str]) -> str:
+    def decode_escape(found: re.Match[str]) -> str:
         word = found[1]
         if len(word) == 1:
             return _ESCAPES.get(word, word)
         return chr(int(word[1:], 16) if word[0] in "xuU" else int(word, 8))
 
-    return _ESCAPE.sub(one, text)
+    return _ESCAPE.sub(decode_escape, text)

@@ -9,7 +9,7 @@ from sloth.files.yaml_text import yaml_text
 from sloth.kube.wire import Object
 
 
-def documents(items: Sequence[Object], form: str, *, single: bool) -> str:
+def format_documents(items: Sequence[Object], form: str, *, single: bool) -> str:
     """Format one object, or a List of several objects, as `json` or `yaml`."""
     if form == "json":
         return json.dumps(as_document(items, single=single), indent=4, ensure_ascii=False)
@@ -23,7 +23,7 @@ def as_document(items: Sequence[Object], *, single: bool) -> Object:
     return {"apiVersion": "v1", "kind": "List", "items": list(items), "metadata": {"resourceVersion": ""}}
 
 
-def without_managers(item: Object) -> Object:
+def without_managed_fields(item: Object) -> Object:
     """Return the object without `managedFields`, which the user did not ask for."""
     meta = {key: value for key, value in (item.get("metadata") or {}).items() if key != "managedFields"}
     head: Object = {key: item[key] for key in ("apiVersion", "kind") if key in item}  # items of a list get them last

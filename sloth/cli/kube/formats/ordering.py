@@ -11,20 +11,20 @@ from typing import Any, TypeVar
 
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
-from sloth.kube.workloads.jsonpath import relaxed
-from sloth.kube.workloads.jsonpath_walk import walk
-from sloth.kube.workloads.quantity import is_quantity, quantity
+from sloth.kube.workloads.jsonpath import parse_relaxed_path
+from sloth.kube.workloads.jsonpath_walk import evaluate_path
+from sloth.kube.workloads.quantity import is_quantity, parse_quantity
 
 T = TypeVar("T")
 
 
-def ordered(items: Iterable[T], path: str, whole: Callable[[T], Object]) -> list[T]:
+def sort_by_field(items: Iterable[T], path: str, whole: Callable[[T], Object]) -> list[T]:
     """Sort `items` by the field `path` of the object that `whole` returns for each item. Items without the field come first.
 
     Raises UsageError if no item has the field.
     """
-    parts = relaxed(path)
-    found = [(_value(parts, whole(each)), each) for each in items]
+    parts = parse_relaxed_path(path)
+    found = [(_get_field_value(parts, whole(each)), each) for each in items]
     if found and all(value is None for value, _ in found):
         raise UsageError(
             "kube/sort-by",
@@ -33,19 +33,19 @@ def ordered(items: Iterable[T], path: str, whole: Callable[[T], Object]) -> list
         )
     if any(isinstance(value, dict | list) for value, _ in found):
         raise UsageError("kube/sort-by", f"cannot sort by {path}: it is a map or a list", hint="name a field inside it")
-    return [each for _, each in sorted(found, key=lambda pair: _key(pair[0]))]
+    return [each for _, each in sorted(found, key=lambda pair: _build_sort_key(pair[0]))]
 
 
-def _value(parts: Any, item: Object) -> Any:
-    return next((value for part in parts if isinstance(part, tuple) for value in walk(part, [item])), None)
+def _get_field_value(parts: Any, item: Object) -> Any:
+    return next((value for part in parts if isinstance(part, tuple) for value in evaluate_path(part, [item])), None)
 
 
-def _key(value: Any) -> tuple[int, Any]:
+def _build_sort_key(value: Any) -> tuple[int, Any]:
     if value is None:
         return 0, 0
     if isinstance(value, bool | int | float):
         return 1, value
     text = str(value)
     if is_quantity(text):
-        return 1, quantity(text)
+        return 1, parse_quantity(text)
     return 2, text

@@ -37,7 +37,7 @@ class TableWatch(Watch):
     def rows(self, page: Mapping[str, Any]) -> list[Object]:
         """Return the rows of one page of a list as objects, for `listed`."""
         self.columns = self.columns or page.get("columnDefinitions") or ()
-        return [_object(row) for row in page.get("rows") or ()]
+        return [_row_to_object(row) for row in page.get("rows") or ()]
 
     def page(self, items: Sequence[Object]) -> Object:
         """Convert row objects back to a Table, for `sloth.cli.kube.formats.objects`."""
@@ -72,11 +72,11 @@ class TableWatch(Watch):
                 return line
             self.rows({"columnDefinitions": table.get("columnDefinitions")})
             rows = table.get("rows") or ()
-            frame["object"] = _object(rows[0]) if rows else {"metadata": table["metadata"]}
+            frame["object"] = _row_to_object(rows[0]) if rows else {"metadata": table["metadata"]}
             return msgspec.json.encode(frame)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError, TypeError, KeyError):
             return line
 
 
-def _object(row: Mapping[str, Any]) -> Object:
+def _row_to_object(row: Mapping[str, Any]) -> Object:
     return {"metadata": row["object"]["metadata"], "cells": row["cells"]}

@@ -63,16 +63,16 @@ def api_resources(
 
 def list_kinds(target: KubeTarget, only: Only, form: str = "text", sort: str = "", *, head: bool = True) -> Outcome:
     """List the cluster's kinds that pass the filter `only`, for `sloth kube api-resources`. Raises SlothError."""
-    from sloth.cli.kube.multi_cluster import tabled
-    from sloth.kube.resource import preferred
+    from sloth.cli.kube.multi_cluster import build_table_outcome
+    from sloth.kube.resource import select_preferred_versions
 
     with target.client() as client:
-        kinds = [each for each in preferred(client.resources()) if only.takes(each)]
+        kinds = [each for each in select_preferred_versions(client.resources()) if only.takes(each)]
     if sort:
         kinds.sort(key=lambda each: each.kind if sort == "kind" else each.plural)
     if form == "name":
         return Outcome("KubeKinds", text="\n".join(each.full_name for each in kinds))
-    return tabled("KubeKinds", _rows(kinds, wide=form == "wide"), head=head)
+    return build_table_outcome("KubeKinds", _build_kind_rows(kinds, wide=form == "wide"), head=head)
 
 
 @verb("api-versions", "sloth kube api-versions", many=True)
@@ -82,7 +82,7 @@ def api_versions(target: KubeTarget) -> Outcome:
         return Outcome("KubeKinds", text="\n".join(sorted({each.api_version for each in client.resources()})))
 
 
-def _rows(kinds: Iterable[Resource], *, wide: bool) -> list[list[str]]:
+def _build_kind_rows(kinds: Iterable[Resource], *, wide: bool) -> list[list[str]]:
     rows = [["NAME", "SHORT", "API", "NAMESPACED", "KIND", *(["VERBS", "CATEGORIES"] if wide else [])]]
     for each in kinds:
         words = [each.plural, ",".join(each.short), each.api_version, str(each.namespaced).lower(), each.kind]

@@ -10,13 +10,13 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.durations import seconds, wait_until
+from sloth.cli.kube.durations import build_wait_option, parse_seconds
 from sloth.cli.kube.printing import Results, with_errors
-from sloth.cli.kube.sources import ManifestOptions, manifests, require_objects, with_labels
+from sloth.cli.kube.sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Writing, set_validation
+from sloth.cli.kube.writing import WriteOptions, set_validation
 from sloth.errors import KubernetesError, ManyErrors, SlothError, UsageError, flat
-from sloth.kube.applying.consent import refuse_side_effects
+from sloth.kube.applying.consent import refuse_recreation_losses
 from sloth.kube.applying.proposal import Proposal
 from sloth.model import flags
 from sloth.model.options import Outcome
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sloth.kube import Client
     from sloth.kube.applying.manifests import Manifest
     from sloth.kube.applying.plan import ApplySet, Plan
-    from sloth.kube.applying.saved import Saved
+    from sloth.kube.applying.saved import SavedPlan
     from sloth.manifests.seal import KeySeal
     from sloth.manifests.sources import Sources
 
@@ -46,9 +46,10 @@ Allowlist = Annotated[
     Option("--prune-allowlist", metavar="GROUP/VERSION/KIND", help="With --selector or --all: prune only this kind; repeatable."),
 ]
 PruneGuarded = Annotated[bool, Option("--prune-guarded", help="Prune also namespaces and CRDs, with all objects in them.")]
-Wait = Annotated[float, wait_until("all is ready")]
+Wait = Annotated[float, build_wait_option("all is ready")]
 Timeout = Annotated[
-    float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit of --wait, and for --recreate to delete an object.")
+    float,
+    Option("--timeout", read=parse_seconds, metavar="TIME", help="Time limit of --wait, and for --recreate to delete an object."),
 ]
 Manager = Annotated[str, Option("--field-manager", help="Field manager for these changes. Default: sloth.")]
 TakeOver = Annotated[
@@ -66,7 +67,7 @@ Yes = Annotated[bool, Option(*flags.YES, help="Do not ask before objects are del
 
 _ACTIONS = {"create": "created", "change": "configured", "recreate": "configured", "same": "unchanged"}
 # The server shares itself out fairly (API Priority and Fairness), and says 429 when it is too much: nothing is held back here.
-UNBOUND: dict[str, Any] = {"rate": 2000.0, "burst": 4000}
+HIGH_RATE_LIMITS: dict[str, Any] = {"rate": 2000.0, "burst": 4000}
 
 
 @verb("apply", "sloth kube apply -f app.yaml", "sloth kube apply -k overlays/prod --set shop --prune", many=True)
@@ -89,7 +90,7 @@ def apply(
     timeout: Timeout = 0.0,
     yes: Yes = False,
     server_side: ServerSide = None,
-    writing: Writing,
+    writing: WriteOptions,
 ) -> Outcome:
     """Apply manifests: a dry run of all of them, then server-side apply in stages."""
     how = How(
@@ -110,10 +111,10 @@ def apply(
     wait = wait and (timeout or wait)
     sources = given.sources(target, set_name)
     if plan is not None:
-        return apply_plan(target, plan, sources, how, wait=wait)
+        return apply_saved_plan(target, plan, sources, how, wait=wait)
     with how.client(target) as client:
         made = how.plan(target, client, sources, at_once=writing.dry_run == "none")
-        return finish(target, client, Proposal(made, how.chosen(client.namespace), force), how, yes=yes, wait=wait)
+        return confirm_and_apply(target, client, Proposal(made, how.chosen(client.namespace), force), how, yes=yes, wait=wait)
 
 
 @dataclass(frozen=True)
@@ -132,7 +133,7 @@ class How:
     server_side: bool | None = None
     timeout: float = 0.0
     allow_data_loss: bool = False
-    writing: Writing = field(default_factory=Writing)
+    writing: WriteOptions = field(default_factory=WriteOptions)
 
     def __post_init__(self) -> None:
         if self.prune and not (self.set_name or self.labels or self.every):
@@ -150,7 +151,7 @@ class How:
     def client(self, target: KubeTarget) -> Client:
         """Open a client that uses the chosen field manager. Raises SlothError."""
         manager = self.writing.manager
-        client = target.client(warns=False, **UNBOUND, **({"manager": manager} if manager else {}))
+        client = target.client(warns=False, **HIGH_RATE_LIMITS, **({"manager": manager} if manager else {}))
         set_validation(client, self.writing.validate)
         client.overrules_own_updates = True
         return client
@@ -158,12 +159,12 @@ class How:
     def plan(self, target: KubeTarget, client: Client, sources: Sources, *, at_once: bool = False) -> Plan:
         """Return the plan for applying `sources`. Raises SlothError."""
         from sloth.cli.kube.pruning import find_prunable
-        from sloth.kube.applying.manifests import for_apply
+        from sloth.kube.applying.manifests import prepare_for_apply
 
-        found = require_objects(with_labels(manifests(target, sources), self.labels), "apply")
-        found = [for_apply(replace(each, object=self.writing.annotate(target, each.object))) for each in found]
+        found = require_objects(filter_by_labels(read_manifests(target, sources), self.labels), "apply")
+        found = [prepare_for_apply(replace(each, object=self.writing.annotate(target, each.object))) for each in found]
         by_selector = self.prune and not self.set_name
-        plan = planned(client, found, self.chosen(client.namespace), self, at_once=at_once and not by_selector)
+        plan = plan_manifests(client, found, self.chosen(client.namespace), self, at_once=at_once and not by_selector)
         if not by_selector:
             return plan
         gone = find_prunable(client, plan, self.labels, self.allowlist, namespace=target.namespace, guarded=self.guarded)
@@ -176,7 +177,9 @@ class How:
         return ApplySet(self.set_name, namespace, self.prune, self.guarded) if self.set_name else None
 
 
-def planned(client: Client, manifests: Sequence[Manifest], chosen: ApplySet | None, how: How, *, at_once: bool = False) -> Plan:
+def plan_manifests(
+    client: Client, manifests: Sequence[Manifest], chosen: ApplySet | None, how: How, *, at_once: bool = False
+) -> Plan:
     """Plan the apply of `manifests` with the options in `how`. Raises SlothError."""
     return client.manifests.plan(
         *manifests,
@@ -191,10 +194,10 @@ def planned(client: Client, manifests: Sequence[Manifest], chosen: ApplySet | No
     ).plan
 
 
-def show(target: KubeTarget, sources: Sources, how: How, out: Path | None = None) -> Outcome:
+def show_plan(target: KubeTarget, sources: Sources, how: How, out: Path | None = None) -> Outcome:
     """Show the plan, and save it if asked to. Raises SlothError."""
-    from sloth.cli.kube.plan_text import render
-    from sloth.kube.applying.saved import Saved
+    from sloth.cli.kube.plan_text import format_apply_plan
+    from sloth.kube.applying.saved import SavedPlan
 
     if out is not None and target.label:
         raise UsageError(
@@ -204,32 +207,32 @@ def show(target: KubeTarget, sources: Sources, how: How, out: Path | None = None
         raise UsageError("kube/no-set", "a saved plan can prune only a set", hint="--set NAME")
     with how.client(target) as client:
         plan = how.plan(target, client, sources)
-        text = render(plan)
+        text = format_apply_plan(plan)
         if out is not None:
             cluster, chosen = client.connection.cluster_id(), how.chosen(client.namespace)
-            saved = Saved(
+            saved = SavedPlan(
                 cluster, plan.changes, chosen, how.force, how.recreate, how.writing.manager, how.take_over, client.strict
             )
-            text += f"\nplan {_write(target, out, saved)[:12]} saved: sloth kube apply {out}"
+            text += f"\nplan {_save_plan(target, out, saved)[:12]} saved: sloth kube apply {out}"
             if fields := saved.list_unsealed():
                 target.say(f"Warning: {out} repeats what looks like credentials, unencrypted, from {', '.join(fields[:5])}")
     return Outcome("KubeDiff", text=text)
 
 
-def _write(target: KubeTarget, out: Path, saved: Saved) -> str:
+def _save_plan(target: KubeTarget, out: Path, saved: SavedPlan) -> str:
     """Save the plan with mode 0600 and return its digest. Other files are not overwritten. Raises UsageError, StateError."""
     from sloth.files.durable import create_file, explain_write_errors, replace_file
-    from sloth.kube.applying.saved import KIND, save
+    from sloth.kube.applying.saved import KIND, serialize_plan
 
     if out.exists() and f'"kind": "{KIND}"'.encode() not in out.read_bytes()[:400]:
         raise UsageError("kube/no-plan", f"{out} exists and is not a plan: not overwritten", hint="give --out another name")
-    text, digest = save(saved, key_seal(target))
+    text, digest = serialize_plan(saved, load_secret_seal(target))
     with explain_write_errors(out.parent):
         (replace_file if out.exists() else create_file)(out, text)
     return digest
 
 
-def key_seal(target: KubeTarget) -> KeySeal:
+def load_secret_seal(target: KubeTarget) -> KeySeal:
     """The key that encrypts values of Secrets."""
     from sloth.files.paths import data_dir
     from sloth.manifests.seal import KeySeal
@@ -237,69 +240,69 @@ def key_seal(target: KubeTarget) -> KeySeal:
     return KeySeal(data_dir(target.options.state_dir))
 
 
-def apply_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, wait: float) -> Outcome:
+def apply_saved_plan(target: KubeTarget, path: Path, sources: Sources, how: How, *, wait: float) -> Outcome:
     """Apply a saved plan if the cluster has not changed since. Raises SlothError."""
-    from sloth.kube.applying.saved import load, still
+    from sloth.kube.applying.saved import check_plan_is_current, load_saved_plan
 
     if sources.named or how != How(
         server_side=how.server_side,
         timeout=how.timeout,
         allow_data_loss=how.allow_data_loss,
-        writing=Writing(dry_run=how.writing.dry_run),
+        writing=WriteOptions(dry_run=how.writing.dry_run),
     ):
         raise UsageError("kube/plan-options", "a saved plan takes no other options", hint=f"sloth kube apply {path}")
     if not path.is_file():
         raise UsageError("kube/no-file", f"plan {path} not found", hint=f"fill in `sloth kube diff -f FILE --out {path}`")
     with how.client(target) as client:
-        saved = load(path.read_bytes(), key_seal(target), str(path), client.connection.cluster_id())
+        saved = load_saved_plan(path.read_bytes(), load_secret_seal(target), str(path), client.connection.cluster_id())
         namespaces = {each.entry.namespace for each in saved.changes} - {""}
         if target.namespace and namespaces and target.namespace not in namespaces:
             summary = f"the plan is for namespace {', '.join(sorted(namespaces))}, but --namespace is {target.namespace}"
             raise UsageError("kube/other-namespace", summary, hint=f"sloth kube apply {path}")
         how = replace(how, force=saved.force, recreate=saved.recreate, take_over=saved.take_over)
         client.manager, client.strict = saved.manager or client.manager, saved.strict
-        plan = planned(client, saved.manifests(), saved.chosen, how)
-        still(saved, plan, str(path))
+        plan = plan_manifests(client, saved.manifests(), saved.chosen, how)
+        check_plan_is_current(saved, plan, str(path))
         # Whoever saved the plan saw what goes; applying it is the answer to the question.
         proposal = Proposal(plan, saved.chosen, saved.force, saved_digest=saved.digest)
-        return finish(target, client, proposal, how, yes=True, wait=wait)
+        return confirm_and_apply(target, client, proposal, how, yes=True, wait=wait)
 
 
-def finish(target: KubeTarget, client: Client, proposal: Proposal, how: How, *, yes: bool, wait: float) -> Outcome:
+def confirm_and_apply(target: KubeTarget, client: Client, proposal: Proposal, how: How, *, yes: bool, wait: float) -> Outcome:
     """Ask before deletions, apply the plan, record it and wait. The plan goes to stderr, kubectl's lines to stdout."""
-    from sloth.cli.kube.plan_text import render
-    from sloth.cli.kube.unenforced import warn_unenforced
+    from sloth.cli.kube.plan_text import format_apply_plan
+    from sloth.cli.kube.unenforced import warn_unenforced_policies
 
     plan, writing, results = proposal.plan, how.writing, how.writing.results(target)
     gone = [each for each in plan.changes if each.action in ("delete", "recreate")]
     if writing.dry_run == "none" and not how.allow_data_loss:
-        refuse_side_effects(plan)  # before the question, whose answer would not help
+        refuse_recreation_losses(plan)  # before the question, whose answer would not help
     if gone and not yes and writing.dry_run == "none":
         recreating = ", and recreate those marked with ±" if any(change.why for change in gone) else ""
         question = f"delete {pluralize(len(gone), 'object')}{recreating}?"
-        target.confirm(question, render(plan))
+        target.confirm(question, format_apply_plan(plan))
     elif not writing.form:
-        target.say(render(plan))
+        target.say(format_apply_plan(plan))
     else:
         for loss in plan.losses:
             target.warn_of_loss(loss)
     if writing.dry_run == "none":
         proposal = replace(proposal, plan=replace(plan, deletion_timeout=how.timeout))
         try:
-            seal = key_seal(target) if proposal.chosen else None
+            seal = load_secret_seal(target) if proposal.chosen else None
             done = client.manifests.apply(proposal, seal=seal, allow_data_loss=how.allow_data_loss)
         except (SlothError, ManyErrors) as error:
             results.errors += flat([error])
-            _note_created(client, plan, results)
+            _report_created_objects(client, plan, results)
             return results.outcome()
-        warn_unenforced(target, plan)
+        warn_unenforced_policies(target, plan)
         if wait:
             objects = [(client.resource(each.resource), each.namespace, each.name) for each in done]
             results.for_each([objects], lambda each: client.wait_many(each, seconds=wait))
-    return _report(target, client, plan, how, results)
+    return _report_applied_objects(target, client, plan, how, results)
 
 
-def _report(target: KubeTarget, client: Client, plan: Plan, how: How, results: Results) -> Outcome:
+def _report_applied_objects(target: KubeTarget, client: Client, plan: Plan, how: How, results: Results) -> Outcome:
     """Report a line for each object, or print the objects as they are now."""
     writing = how.writing
     applied = [each for each in plan.changes if each.object]
@@ -316,7 +319,7 @@ def _report(target: KubeTarget, client: Client, plan: Plan, how: How, results: R
     return results.outcome()
 
 
-def _note_created(client: Client, plan: Plan, results: Results) -> None:
+def _report_created_objects(client: Client, plan: Plan, results: Results) -> None:
     """After a failed apply, add the objects that were created anyway to `results`."""
     if not all(isinstance(error, KubernetesError) for error in results.errors):
         return

@@ -12,9 +12,9 @@ from sloth.cli.kube.selection import Filenames, Selected, Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.writing import DryRun, patch_object, with_last_applied
 from sloth.errors import KubernetesError
-from sloth.kube.applying.fields import extract
-from sloth.kube.applying.handover import entries
-from sloth.kube.merge_patch import patched
+from sloth.kube.applying.fields import extract_fields
+from sloth.kube.applying.handover import list_manager_entries
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
@@ -35,7 +35,7 @@ def view_last_applied(
     results = Results(target, Printing(form))
     with target.client() as client:
         items = selection.objects(target, client, what or (), results, "sloth kube apply view-last-applied --help")
-        results.for_each(items, lambda item: results.add(_last_applied(item, client.manager), ""))
+        results.for_each(items, lambda item: results.add(_extract_last_applied(item, client.manager), ""))
     return results.outcome()
 
 
@@ -56,35 +56,39 @@ def set_last_applied(
 
         def annotate(each: Selected) -> None:
             live = each.get(client)
-            if not create and not _annotation(live):
-                raise _never_applied(live, "add --create-annotation")
-            text = _annotation(with_last_applied(patched(each.manifest or {}, each.stub)))
+            if not create and not _get_last_applied_annotation(live):
+                raise _build_never_applied_error(live, "add --create-annotation")
+            text = _get_last_applied_annotation(with_last_applied(apply_merge_patch(each.manifest or {}, each.stub)))
             patch = {"metadata": {"annotations": {LAST_APPLIED: text}}}
-            new = patched(live, patch) if dry_run == "client" else patch_object(client, live, patch, dry_run=dry_run == "server")
+            new = (
+                apply_merge_patch(live, patch)
+                if dry_run == "client"
+                else patch_object(client, live, patch, dry_run=dry_run == "server")
+            )
             results.add(new, "configured")
 
         results.for_each(Selection.of(files).resolve(target, client, (), results, hint), annotate)
     return results.outcome()
 
 
-def _annotation(item: Object) -> str:
+def _get_last_applied_annotation(item: Object) -> str:
     return str((item["metadata"].get("annotations") or {}).get(LAST_APPLIED, ""))
 
 
-def _last_applied(item: Object, manager: str) -> Object:
+def _extract_last_applied(item: Object, manager: str) -> Object:
     """Return the manifest that was last applied to an object. Raises KubernetesError if the object was never applied."""
     try:
-        if isinstance(noted := json.loads(_annotation(item)), dict):
+        if isinstance(noted := json.loads(_get_last_applied_annotation(item)), dict):
             return noted
     except ValueError:
         pass
-    for entry in entries(item):
+    for entry in list_manager_entries(item):
         if (entry.get("manager"), entry.get("operation")) == (manager, "Apply"):
             identity: Object = {"f:apiVersion": {}, "f:kind": {}, "f:metadata": {"f:name": {}, "f:namespace": {}}}
-            found: Object = extract(item, patched(identity, entry.get("fieldsV1") or {}))
+            found: Object = extract_fields(item, apply_merge_patch(identity, entry.get("fieldsV1") or {}))
             return found
-    raise _never_applied(item, f"sloth kube get {name_of(item)} -o yaml --show-managed-fields")
+    raise _build_never_applied_error(item, f"sloth kube get {name_of(item)} -o yaml --show-managed-fields")
 
 
-def _never_applied(item: Object, hint: str) -> KubernetesError:
+def _build_never_applied_error(item: Object, hint: str) -> KubernetesError:
     return KubernetesError("kube/not-found", f"{name_of(item)} has no last-applied annotation", hint=hint)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, count, verb
+from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.selection import Filenames, Selected, Selection
 from sloth.cli.kube.sources import require_objects
@@ -25,7 +25,7 @@ def autoscale(
     target: KubeTarget,
     what: What = None,
     *,
-    most: Annotated[int, Option("--max", read=count, metavar="NUMBER", help="Most replicas.")],
+    most: Annotated[int, Option("--max", read=parse_non_negative_int, metavar="NUMBER", help="Most replicas.")],
     least: Annotated[int, Option("--min", help="Fewest replicas. Default: 1.")] = -1,
     cpu: Annotated[str, Option("--cpu", metavar="N%|AMOUNT", help="Target CPU use of a pod: 70% of its request, or 500m.")] = "",
     memory: Annotated[str, Option("--memory", metavar="N%|AMOUNT", help="Target memory use of a pod: 60%, or 200Mi.")] = "",
@@ -41,7 +41,7 @@ def autoscale(
     }
     refuse_if(problems, _HINT)
     targets = {"cpu": f"{percent}%" if percent > 0 else cpu, "memory": memory}
-    metrics = [_metric(resource, text.strip()) for resource, text in targets.items() if text]
+    metrics = [_build_metric_target(resource, text.strip()) for resource, text in targets.items() if text]
     limits = {"maxReplicas": most, **({"minReplicas": least} if least > 0 else {}), **({"metrics": metrics} if metrics else {})}
     results = writing.results(target)
     with writing.client(target) as client:
@@ -67,7 +67,7 @@ def autoscale(
     return results.outcome()
 
 
-def _metric(resource: str, text: str) -> Object:
+def _build_metric_target(resource: str, text: str) -> Object:
     """Build an autoscaler metric from a percentage of the request or from an amount. A bare number means millicores or mebibytes.
 
     Raises UsageError.

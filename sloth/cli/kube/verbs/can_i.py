@@ -52,18 +52,18 @@ def can_i(
     }
     refuse_if(problems, "sloth kube can-i --help")
     if list_all:
-        return list_rights(target, head=not no_headers)
-    return may(target, action, (kind, name, part), "*" if everywhere else "", quiet=quiet)
+        return list_permissions(target, head=not no_headers)
+    return check_permission(target, action, (kind, name, part), "*" if everywhere else "", quiet=quiet)
 
 
 @verb("whoami", "sloth kube whoami", many=True)
 def whoami(target: KubeTarget, *, token_file: TokenFile = "", audiences: Audience = None, printing: Printing) -> Outcome:
     """Show who you are to the cluster, or whose token a file holds."""
-    from sloth.kube.plain_table import aligned, cell
-    from sloth.kube.workloads.identity import rows
+    from sloth.kube.plain_table import align_columns, format_cell
+    from sloth.kube.workloads.identity import format_user_rows
 
     refuse_if({"--audience needs --token-file": audiences and not token_file}, "sloth kube whoami --help")
-    token = target.shared("token", lambda: _token(token_file)) if token_file else None
+    token = target.shared("token", lambda: _read_token_file(token_file)) if token_file else None
     with target.client() as client:
         user = client.token_review(token, audiences or ()) if token else client.who_am_i()
     if printing.form:
@@ -76,10 +76,10 @@ def whoami(target: KubeTarget, *, token_file: TokenFile = "", audiences: Audienc
         status = {"userInfo": {key: value for key, value in info.items() if value}}
         review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview", "metadata": {}, "status": status}
         return printing.render([review])
-    return Outcome("KubeWhoami", text=aligned([[cell(word) for word in row] for row in rows(user)]))
+    return Outcome("KubeWhoami", text=align_columns([[format_cell(word) for word in row] for row in format_user_rows(user)]))
 
 
-def _resolve(target: KubeTarget, client: Client, word: str, name: str, part: str) -> tuple[Resource, str, str]:
+def _resolve_kind_argument(target: KubeTarget, client: Client, word: str, name: str, part: str) -> tuple[Resource, str, str]:
     """Return the kind, name and subresource.
 
     The word after a slash is a subresource if the kind has one of that name, and otherwise an object name.
@@ -100,36 +100,42 @@ def _resolve(target: KubeTarget, client: Client, word: str, name: str, part: str
     return resource, behind, ""
 
 
-def may(target: KubeTarget, action: str, about: tuple[str, str, str], namespace: str, *, quiet: bool = False) -> Outcome:
+def check_permission(
+    target: KubeTarget, action: str, about: tuple[str, str, str], namespace: str, *, quiet: bool = False
+) -> Outcome:
     """Check whether the user may perform `action`. `about` is the kind or path, the name and the subresource.
 
     Raises SlothError.
     """
-    from sloth.cli.kube.multi_cluster import tabled
+    from sloth.cli.kube.multi_cluster import build_table_outcome
 
     kind, name, part = about
     with target.client() as client:
-        resource, name, part = (kind, "", "") if kind.startswith("/") else _resolve(target, client, kind, name, part)
+        resource, name, part = (
+            (kind, "", "") if kind.startswith("/") else _resolve_kind_argument(target, client, kind, name, part)
+        )
         yes = client.can_i(action, resource, namespace or None, name=name, subresource=part)
     word = "yes" if yes else "no"
-    outcome = tabled("KubeCanI", [["ANSWER"], [word]]) if target.label else Outcome("KubeCanI", text=word)
+    outcome = build_table_outcome("KubeCanI", [["ANSWER"], [word]]) if target.label else Outcome("KubeCanI", text=word)
     return Outcome("" if quiet else "KubeCanI", text=outcome.text, data=outcome.data, exit=0 if yes else 1)
 
 
-def list_rights(target: KubeTarget, *, head: bool = True) -> Outcome:
+def list_permissions(target: KubeTarget, *, head: bool = True) -> Outcome:
     """List all of the user's permissions in the namespace. Raises SlothError."""
-    from sloth.cli.kube.multi_cluster import tabled
-    from sloth.kube.plain_table import cell
-    from sloth.kube.workloads.rights import rows
+    from sloth.cli.kube.multi_cluster import build_table_outcome
+    from sloth.kube.plain_table import format_cell
+    from sloth.kube.workloads.rights import build_permission_rows
 
     with target.client() as client:
         found = client.rights()
     if found.incomplete:
         target.say(f"the list may be incomplete: {found.incomplete}")
-    return tabled("KubeRights", [[cell(word) for word in row] for row in rows(found.rights)], head=head)
+    return build_table_outcome(
+        "KubeRights", [[format_cell(word) for word in row] for row in build_permission_rows(found.rights)], head=head
+    )
 
 
-def _token(name: str) -> Secret:
+def _read_token_file(name: str) -> Secret:
     import sys
     from pathlib import Path
 

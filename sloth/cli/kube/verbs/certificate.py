@@ -28,16 +28,16 @@ GROUPS["certificate"] = "Approve or deny certificate signing requests."
 @verb("certificate approve", "sloth kube certificate approve csr-8b2kx", many=True)
 def approve(target: KubeTarget, names: Names = None, *, force: Force = False, files: Filenames, printing: Printing) -> Outcome:
     """Approve requests. Whoever made one gets a certificate with the identity that it names."""
-    return _decide(target, names, files, printing, "Approved", force=force)
+    return _approve_or_deny(target, names, files, printing, "Approved", force=force)
 
 
 @verb("certificate deny", "sloth kube certificate deny csr-8b2kx", many=True)
 def deny(target: KubeTarget, names: Names = None, *, force: Force = False, files: Filenames, printing: Printing) -> Outcome:
     """Deny requests."""
-    return _decide(target, names, files, printing, "Denied", force=force)
+    return _approve_or_deny(target, names, files, printing, "Denied", force=force)
 
 
-def _decide(
+def _approve_or_deny(
     target: KubeTarget, names: list[str] | None, files: Filenames, printing: Printing, decision: str, *, force: bool
 ) -> Outcome:
     what = [name if "/" in name else f"certificatesigningrequests/{name}" for name in names or ()]

@@ -6,7 +6,7 @@ from sloth.cli.kube.arguments import verb
 from sloth.cli.kube.target import KubeTarget
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 
 @verb("cluster-info", "sloth kube cluster-info", many=True)
@@ -18,11 +18,11 @@ def cluster_info(target: KubeTarget) -> Outcome:
     lines = [f"Kubernetes control plane is running at {server}"]
     for each in services:
         name = each["metadata"]["labels"].get("kubernetes.io/name") or each["metadata"]["name"]
-        lines.append(printable(f"{name} is running at {_address(server, each)}"))
+        lines.append(make_printable(f"{name} is running at {_format_service_url(server, each)}"))
     return Outcome("KubeClusterInfo", text="\n".join(lines))
 
 
-def _address(server: str, service: Object) -> str:
+def _format_service_url(server: str, service: Object) -> str:
     """Return a Service's URL at its load balancer, or else through the API server's proxy (kubectl: pkg/cmd/clusterinfo)."""
     meta, ports = service["metadata"], service["spec"].get("ports") or [{}]
     if balancers := ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress"):

@@ -26,7 +26,7 @@ GROUPS["clusters"] = "Store the credentials of other clusters, encrypted."
 @verb("clusters add", "sloth kube clusters add shop --context shop-admin")
 def add(target: KubeTarget, name: Name, *, again: Replace = False, offline: Offline = False) -> Outcome:
     """Store a context of the kubeconfig, encrypted, so that the kubeconfig is no longer needed."""
-    return keep(target, name, again=again, offline=offline)
+    return store_cluster(target, name, again=again, offline=offline)
 
 
 @verb("clusters list", "sloth kube clusters list")
@@ -45,7 +45,7 @@ def remove(target: KubeTarget, name: Name) -> Outcome:
     return Outcome("KubeClusterRemoved", text=f"{name} removed")
 
 
-def keep(target: KubeTarget, name: str, *, again: bool, offline: bool) -> Outcome:
+def store_cluster(target: KubeTarget, name: str, *, again: bool, offline: bool) -> Outcome:
     """Store a context of the kubeconfig under `name`, for `sloth kube clusters add`. Raises SlothError."""
     from sloth.kube import kubeconfig
 
@@ -65,12 +65,12 @@ def keep(target: KubeTarget, name: str, *, again: bool, offline: bool) -> Outcom
         with target.client() as client:
             text += f" as {client.who_am_i().name}"
     target.fleet.store_connection(name, connection)
-    for each in _left_outside(connection):
+    for each in _list_unstored_dependencies(connection):
         target.say(f"not stored, still needed: {each}")
     return Outcome("KubeClusterKept", text=text)
 
 
-def _left_outside(connection: Connection) -> list[str]:
+def _list_unstored_dependencies(connection: Connection) -> list[str]:
     """Programs and files that the credentials need and that are not stored."""
     found = [f"the program {connection.plugin.command}"] if connection.plugin else []
     found += [f"the token file {connection.token_file}"] if connection.token_file else []
@@ -80,7 +80,7 @@ def _left_outside(connection: Connection) -> list[str]:
 
 def list_clusters(target: KubeTarget) -> Outcome:
     """List the managed and the stored clusters, for `sloth kube clusters list`. Raises SlothError."""
-    from sloth.kube.plain_table import aligned, cell
+    from sloth.kube.plain_table import align_columns, format_cell
 
     found = target.fleet.vault
     rows = [["NAME", "FROM", "SERVER", "NAMESPACE"]]
@@ -88,7 +88,7 @@ def list_clusters(target: KubeTarget) -> Outcome:
     for name in found.names():
         try:
             connection = found.get(name)
-            rows.append([name, "kept", cell(connection.server), cell(connection.namespace)])
+            rows.append([name, "kept", format_cell(connection.server), format_cell(connection.namespace)])
         except SlothError as error:
             rows.append([name, "kept", f"cannot be decrypted ({error.code})", ""])
-    return Outcome("KubeClusters", text=aligned(rows) if len(rows) > 1 else "no known clusters")
+    return Outcome("KubeClusters", text=align_columns(rows) if len(rows) > 1 else "no known clusters")

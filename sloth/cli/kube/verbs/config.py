@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
-from sloth.cli.kube.kubeconfig_entries import Entry, change_file, load
+from sloth.cli.kube.kubeconfig_entries import Entry, edit_kubeconfig_file, load_kubeconfig
 from sloth.cli.kube.printing import Printing
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import UsageError
@@ -44,8 +44,8 @@ def view(
     target: KubeTarget, *, minify: Minify = False, raw: Raw = False, flatten: Flatten = False, printing: Printing
 ) -> Outcome:
     """Show the merged kubeconfig, without its secrets."""
-    found = load(target)
-    names = _used(found, target.context) if minify else None
+    found = load_kubeconfig(target)
+    names = _list_entries_of_context(found, target.context) if minify else None
     document: dict[str, Any] = {"apiVersion": "v1", "kind": "Config"}
     for section, inner, entries in (
         ("clusters", "cluster", found.clusters),
@@ -54,7 +54,7 @@ def view(
     ):
         chosen = {name: each for name, each in entries.items() if names is None or name in names[section]}
         document[section] = [
-            {"name": name, inner: _shown(each, raw=raw, flatten=flatten)} for name, each in sorted(chosen.items())
+            {"name": name, inner: _format_entry_for_view(each, raw=raw, flatten=flatten)} for name, each in sorted(chosen.items())
         ]
     document["current-context"] = target.context if minify and target.context else found.current
     return (printing if printing.form else Printing("yaml")).render([document])
@@ -63,10 +63,10 @@ def view(
 @verb("config get-contexts", "sloth kube config get-contexts")
 def get_contexts(target: KubeTarget, name: Maybe = "", *, form: NameForm = "", no_headers: NoHead = False) -> Outcome:
     """List the contexts."""
-    from sloth.kube.plain_table import aligned, cell
+    from sloth.kube.plain_table import align_columns, format_cell
 
-    found = load(target)
-    chosen = {name: _context(found, name)} if name else found.contexts
+    found = load_kubeconfig(target)
+    chosen = {name: _require_context(found, name)} if name else found.contexts
     if form == "name":
         return Outcome("KubeContexts", text="\n".join(sorted(chosen)))
     if form:
@@ -74,14 +74,14 @@ def get_contexts(target: KubeTarget, name: Maybe = "", *, form: NameForm = "", n
     rows = [["CURRENT", "NAME", "CLUSTER", "AUTHINFO", "NAMESPACE"]]
     for each, entry in sorted(chosen.items()):
         words = (each, *(entry.get(key, "") for key in ("cluster", "user", "namespace")))
-        rows.append(["*" if each == found.current else "", *map(cell, words)])
-    return Outcome("KubeContexts", text=aligned(rows[1:] if no_headers else rows))
+        rows.append(["*" if each == found.current else "", *map(format_cell, words)])
+    return Outcome("KubeContexts", text=align_columns(rows[1:] if no_headers else rows))
 
 
 @verb("config current-context", "sloth kube config current-context")
 def current_context(target: KubeTarget) -> Outcome:
     """Print the name of the current context."""
-    found = load(target)
+    found = load_kubeconfig(target)
     if not found.current:
         raise UsageError("kube/unknown-context", "no current context is set", hint="sloth kube config get-contexts")
     return Outcome("KubeContext", text=found.current)
@@ -90,8 +90,8 @@ def current_context(target: KubeTarget) -> Outcome:
 @verb("config use-context", "sloth kube config use-context shop")
 def use_context(target: KubeTarget, name: Name) -> Outcome:
     """Make a context the current one."""
-    _context(load(target), name)
-    change_file(target, lambda document: document.put(("current-context",), name))
+    _require_context(load_kubeconfig(target), name)
+    edit_kubeconfig_file(target, lambda document: document.put(("current-context",), name))
     return Outcome("KubeContext", text=f'Switched to context "{name}".')
 
 
@@ -106,9 +106,9 @@ def set_context(
     namespace: Namespace = None,
 ) -> Outcome:
     """Create or change a context. An empty value removes a field."""
-    if bool(name) == current or (current and not load(target).current):
+    if bool(name) == current or (current and not load_kubeconfig(target).current):
         raise UsageError("kube/unknown-context", "name a context, or use --current", hint="sloth kube config set-context --help")
-    name = name or load(target).current
+    name = name or load_kubeconfig(target).current
     entry, given = Entry(target, "contexts", name), {"cluster": cluster, "user": user, "namespace": namespace}
     entry.update({key: value for key, value in given.items() if value is not None})
     return Outcome("KubeContext", text=f'Context "{name}" {"modified" if entry.exists else "created"}.')
@@ -117,28 +117,28 @@ def set_context(
 @verb("config rename-context", "sloth kube config rename-context admin@shop shop")
 def rename_context(target: KubeTarget, name: Name, new: New) -> Outcome:
     """Rename a context."""
-    found = load(target)
-    _context(found, name)
+    found = load_kubeconfig(target)
+    _require_context(found, name)
     if not new or new in found.contexts:
         raise UsageError("kube/unknown-context", f"the name `{new}` is empty or taken", hint="choose another name")
     Entry(target, "contexts", name).rename(new)
     if found.current == name:
-        change_file(target, lambda document: document.put(("current-context",), new))
+        edit_kubeconfig_file(target, lambda document: document.put(("current-context",), new))
     return Outcome("KubeContext", text=f'Context "{name}" renamed to "{new}".')
 
 
 @verb("config delete-context", "sloth kube config delete-context old")
 def delete_context(target: KubeTarget, name: Name) -> Outcome:
     """Delete a context. Its cluster and user stay in the kubeconfig."""
-    found = load(target)
-    _context(found, name)
+    found = load_kubeconfig(target)
+    _require_context(found, name)
     path = Entry(target, "contexts", name).delete()
     if found.current == name:
         target.say("this was the current context: choose another one with `sloth kube config use-context`")
     return Outcome("KubeContext", text=f"deleted context {name} from {path}")
 
 
-def _context(found: Kubeconfig, name: str) -> dict[str, Any]:
+def _require_context(found: Kubeconfig, name: str) -> dict[str, Any]:
     """The entry of a context. Raises UsageError if there is none."""
     if name not in found.contexts:
         raise UsageError(
@@ -150,13 +150,13 @@ def _context(found: Kubeconfig, name: str) -> dict[str, Any]:
     return found.contexts[name]
 
 
-def _used(found: Kubeconfig, context: str) -> dict[str, set[str]]:
+def _list_entries_of_context(found: Kubeconfig, context: str) -> dict[str, set[str]]:
     name = context or found.current
-    entry = _context(found, name)
+    entry = _require_context(found, name)
     return {"contexts": {name}, "clusters": {entry.get("cluster", "")}, "users": {entry.get("user", "")}}
 
 
-def _shown(entry: dict[str, Any], *, raw: bool, flatten: bool) -> dict[str, Any]:
+def _format_entry_for_view(entry: dict[str, Any], *, raw: bool, flatten: bool) -> dict[str, Any]:
     found = dict(entry)
     for key in _FILES if flatten else ():
         if key in found:

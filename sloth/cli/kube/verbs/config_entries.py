@@ -12,12 +12,12 @@ import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
 from sloth.cli.kube.checks import read_file, refuse_if, split_commas
-from sloth.cli.kube.kubeconfig_entries import Entry, change_file, load
+from sloth.cli.kube.kubeconfig_entries import Entry, edit_kubeconfig_file, load_kubeconfig
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.label import split_changes
 from sloth.errors import UsageError
 from sloth.model.options import Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 _MANY = list[str] | None
 Name = Annotated[str, Argument("NAME", "Name of the entry.")]
@@ -55,10 +55,12 @@ def set_cluster(
     refuse_if(problems, _HINT)
     entry = Entry(target, "clusters", name)
     changes: dict[str, Any] = {} if server is None else {"tls-server-name": ""}  # it was that of the old address
-    changes |= _given({"server": server, "tls-server-name": tls_name, "proxy-url": proxy, "insecure-skip-tls-verify": insecure})
+    changes |= _without_none(
+        {"server": server, "tls-server-name": tls_name, "proxy-url": proxy, "insecure-skip-tls-verify": insecure}
+    )
     changes |= {"certificate-authority": "", "certificate-authority-data": ""} if insecure else {}
     changes |= {"insecure-skip-tls-verify": False} if authority else {}
-    entry.update(changes | _file_fields(entry, "certificate-authority", authority, embed=embed))
+    entry.update(changes | _build_file_fields(entry, "certificate-authority", authority, embed=embed))
     return Outcome("KubeContext", text=f'Cluster "{name}" set.')
 
 
@@ -76,25 +78,25 @@ class Plugins(msgspec.Struct, OptionGroup, frozen=True):
     provider: Annotated[str | None, Option("--auth-provider", metavar="NAME", help="Identity provider: oidc.")] = None
     settings: Annotated[_MANY, Option("--auth-provider-arg", metavar="KEY=VALUE", help="Its settings; KEY- removes one.")] = None
 
-    def exec_changes(self, old: dict[str, Any]) -> dict[str, Any]:
+    def build_exec_changes(self, old: dict[str, Any]) -> dict[str, Any]:
         """The new `exec` of a user, if an option changes it. Raises UsageError."""
-        given = _given({"command": self.command, "apiVersion": self.version, "provideClusterInfo": self.info})
+        given = _without_none({"command": self.command, "apiVersion": self.version, "provideClusterInfo": self.info})
         given |= {"interactiveMode": self.mode} if self.mode else {}
         given |= {"args": split_commas(self.args)} if self.args or self.command else {}
         if self.env:
-            variables = _merge({each["name"]: each["value"] for each in old.get("env") or ()}, self.env)
+            variables = _apply_key_value_changes({each["name"]: each["value"] for each in old.get("env") or ()}, self.env)
             given["env"] = [{"name": name, "value": value} for name, value in variables.items()]
         refuse_if({"the options --exec-... need --exec-command": given and not (old or self.command)}, _HINT)
         return {"exec": {key: value for key, value in (old | given).items() if value}} if given else {}
 
-    def provider_changes(self, old: dict[str, Any]) -> dict[str, Any]:
+    def build_auth_provider_changes(self, old: dict[str, Any]) -> dict[str, Any]:
         """The new `auth-provider` of a user, if an option changes it. Raises UsageError."""
         if not (self.provider or self.settings):
             return {}
         name = self.provider or old.get("name")
         refuse_if({"--auth-provider-arg needs --auth-provider": not name}, _HINT)
         kept = old.get("config") or {} if name == old.get("name") else {}
-        return {"auth-provider": {"name": name, "config": _merge(kept, split_commas(self.settings))}}
+        return {"auth-provider": {"name": name, "config": _apply_key_value_changes(kept, split_commas(self.settings))}}
 
 
 @verb("config set-credentials", "sloth kube config set-credentials ci --client-certificate ci.crt --client-key ci.key")
@@ -120,11 +122,11 @@ def set_credentials(
     changes: dict[str, Any] = (
         {"token": "", "username": "", "password": ""} if token else {"token": ""} if username or password else {}
     )
-    changes |= _given({"token": token, "username": username, "password": password})
-    changes |= _file_fields(entry, "client-certificate", certificate, embed=embed)
-    changes |= _file_fields(entry, "client-key", key, embed=embed)
-    changes |= plugins.exec_changes(entry.fields.get("exec") or {})
-    entry.update(changes | plugins.provider_changes(entry.fields.get("auth-provider") or {}))
+    changes |= _without_none({"token": token, "username": username, "password": password})
+    changes |= _build_file_fields(entry, "client-certificate", certificate, embed=embed)
+    changes |= _build_file_fields(entry, "client-key", key, embed=embed)
+    changes |= plugins.build_exec_changes(entry.fields.get("exec") or {})
+    entry.update(changes | plugins.build_auth_provider_changes(entry.fields.get("auth-provider") or {}))
     return Outcome("KubeContext", text=f'User "{name}" set.')
 
 
@@ -138,7 +140,7 @@ def set_property(
 ) -> Outcome:
     """Set one property of the kubeconfig."""
     if path == "current-context":
-        change_file(target, lambda document: document.put((path,), value))
+        edit_kubeconfig_file(target, lambda document: document.put((path,), value))
     else:
         section, name, field = _parse_property(path)
         refuse_if({f"{path} is not a single value: use `config set-credentials`": field in ("", "exec", "auth-provider")}, _HINT)
@@ -150,7 +152,7 @@ def set_property(
 def unset_property(target: KubeTarget, path: Property) -> Outcome:
     """Remove one property or one entry of the kubeconfig."""
     if path == "current-context":
-        change_file(target, lambda document: document.put((path,), ""), current=True)
+        edit_kubeconfig_file(target, lambda document: document.put((path,), ""), current=True)
     else:
         section, name, field = _parse_property(path)
         entry = Entry(target, section, name).require()
@@ -164,13 +166,13 @@ def unset_property(target: KubeTarget, path: Property) -> Outcome:
 @verb("config get-clusters", "sloth kube config get-clusters")
 def get_clusters(target: KubeTarget) -> Outcome:
     """List the clusters of the kubeconfig."""
-    return Outcome("KubeContexts", text="\n".join(["NAME", *map(printable, sorted(load(target).clusters))]))
+    return Outcome("KubeContexts", text="\n".join(["NAME", *map(make_printable, sorted(load_kubeconfig(target).clusters))]))
 
 
 @verb("config get-users", "sloth kube config get-users")
 def get_users(target: KubeTarget) -> Outcome:
     """List the users of the kubeconfig."""
-    return Outcome("KubeContexts", text="\n".join(["NAME", *map(printable, sorted(load(target).users))]))
+    return Outcome("KubeContexts", text="\n".join(["NAME", *map(make_printable, sorted(load_kubeconfig(target).users))]))
 
 
 @verb("config delete-cluster", "sloth kube config delete-cluster old")
@@ -185,23 +187,23 @@ def delete_user(target: KubeTarget, name: Name) -> Outcome:
     return Outcome("KubeContext", text=f"deleted user {name} from {Entry(target, 'users', name).require().delete()}")
 
 
-def _given(values: dict[str, Any]) -> dict[str, Any]:
+def _without_none(values: dict[str, Any]) -> dict[str, Any]:
     return {key: value for key, value in values.items() if value is not None}
 
 
-def _merge(old: dict[str, str], words: list[str]) -> dict[str, str]:
+def _apply_key_value_changes(old: dict[str, str], words: list[str]) -> dict[str, str]:
     stray, changes = split_changes(words, _HINT)
     refuse_if({"write KEY=VALUE, or KEY- to remove it": stray}, _HINT)
-    return _given({**old, **changes})
+    return _without_none({**old, **changes})
 
 
-def _file_fields(entry: Entry, field: str, file: str | None, *, embed: bool) -> dict[str, str]:
+def _build_file_fields(entry: Entry, field: str, file: str | None, *, embed: bool) -> dict[str, str]:
     """Return the changes that set `field` to a path, or with `embed` its `-data` field to the content.
 
     A path below the kubeconfig's directory is stored relative to that directory.
     """
     if not file:
-        return _given({field: file})
+        return _without_none({field: file})
     if embed:
         return {field: "", f"{field}-data": base64.b64encode(read_file(file)).decode()}
     path, folder = Path(os.path.abspath(file)), Path(os.path.abspath(entry.path)).parent

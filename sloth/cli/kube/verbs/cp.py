@@ -34,7 +34,7 @@ def cp(
     retries: Annotated[int, Option("--retries", help="Copy again so many times if the connection breaks; -1 for ever.")] = 0,
 ) -> Outcome:
     """Copy a file or folder to or from a container. The container needs `tar`."""
-    attempt = partial(copy, target, source, destination, container=container, follow=follow, preserve=not no_preserve)
+    attempt = partial(copy_files, target, source, destination, container=container, follow=follow, preserve=not no_preserve)
     while retries:
         try:
             return attempt()
@@ -45,7 +45,9 @@ def cp(
     return attempt()
 
 
-def copy(target: KubeTarget, source: str, destination: str, *, container: str, follow: bool, preserve: bool = True) -> Outcome:
+def copy_files(
+    target: KubeTarget, source: str, destination: str, *, container: str, follow: bool, preserve: bool = True
+) -> Outcome:
     """Copy a file or directory to or from a container, for `sloth kube cp`. Raises SlothError."""
     from sloth.errors import UsageError
 
@@ -71,20 +73,20 @@ def copy(target: KubeTarget, source: str, destination: str, *, container: str, f
                 pod, path, Path(destination), space, container=container, follow=follow, progress=progress.shown
             )
     progress.end()
-    return _outcome(done)
+    return _report_copy(done)
 
 
-def _outcome(done: Copied) -> Outcome:
+def _report_copy(done: Copied) -> Outcome:
     """The result of a copy; the exit code is 15 if files were left out."""
-    from sloth.model.words import printable
+    from sloth.model.words import make_printable
 
     for name, why in done.left_out:
-        sys.stderr.write(f"left out: {printable(name)}: {printable(why)}\n")
-    text = f"{pluralize(done.files, 'file')}, {size(done.bytes)}"
+        sys.stderr.write(f"left out: {make_printable(name)}: {make_printable(why)}\n")
+    text = f"{pluralize(done.files, 'file')}, {format_byte_size(done.bytes)}"
     return Outcome("KubeCopy", text=text, exit=15 if done.left_out else 0)
 
 
-def size(count: int) -> str:
+def format_byte_size(count: int) -> str:
     """Format a number of bytes for people, such as `1.5 MB`."""
     if count < 1000:
         return f"{count} B"
@@ -99,14 +101,14 @@ class _Progress:
     """Shows the progress of a copy on one line of the terminal."""
 
     def __init__(self) -> None:
-        self.shown: Progress | None = self._show if sys.stderr.isatty() else None
+        self.shown: Progress | None = self._print_progress if sys.stderr.isatty() else None
         self._begin = self._last = time.monotonic()
 
-    def _show(self, count: int) -> None:
+    def _print_progress(self, count: int) -> None:
         now = time.monotonic()
         if now - self._last >= _EVERY:
             self._last = now
-            sys.stderr.write(f"\r{size(count)}, {size(int(count / (now - self._begin)))}/s\x1b[K")
+            sys.stderr.write(f"\r{format_byte_size(count)}, {format_byte_size(int(count / (now - self._begin)))}/s\x1b[K")
             sys.stderr.flush()
 
     def end(self) -> None:

@@ -12,14 +12,14 @@ from typing import Annotated, Literal
 
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
 from sloth.cli.kube.checks import parse_pairs, refuse_if, split_commas
-from sloth.cli.kube.durations import seconds
+from sloth.cli.kube.durations import parse_seconds
 from sloth.cli.kube.printing import Printing, name_of
 from sloth.cli.kube.raw import Raw, send_raw
-from sloth.cli.kube.sources import ManifestOptions, manifests, require_objects, with_labels
+from sloth.cli.kube.sources import ManifestOptions, filter_by_labels, read_manifests, require_objects
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.edit import Editor, edit_manifest
 from sloth.cli.kube.writing import Creating
-from sloth.kube.applying.manifests import Manifest, as_new
+from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
 from sloth.kube.builtin import BUILTIN
 from sloth.kube.label_selectors import parse_selector
 from sloth.kube.resource import match
@@ -31,7 +31,9 @@ Hard = Annotated[str, Option("--hard", metavar="cpu=4,pods=20", help="The limits
 Scopes = Annotated[str, Option("--scopes", metavar="A,B", help="Only count objects of these scopes: BestEffort.")]
 Account = Annotated[str, Argument("SERVICEACCOUNT", "Name of the service account.")]
 Audience = Annotated[list[str] | None, Option("--audience", metavar="NAME", help="Audience of the token; repeatable.")]
-Duration = Annotated[float, Option("--duration", read=seconds, metavar="TIME", help="How long the token is valid: 10m, 8h.")]
+Duration = Annotated[
+    float, Option("--duration", read=parse_seconds, metavar="TIME", help="How long the token is valid: 10m, 8h.")
+]
 BoundKind = Annotated[str, Option("--bound-object-kind", metavar="KIND", help="Bind the token to a Pod, Secret or Node.")]
 BoundName = Annotated[str, Option("--bound-object-name", metavar="NAME", help="Name of that object.")]
 BoundUid = Annotated[str, Option("--bound-object-uid", metavar="UID", help="UID of that object.")]
@@ -56,12 +58,12 @@ def create(
         others = labels or edit or writing != Creating() or given != ManifestOptions(given.files)
         return send_raw(target, "POST", raw, given.files, other_options=others)
     refuse_if({"name a manifest with --filename, or what to create": given == ManifestOptions()}, "sloth kube create --help")
-    found = require_objects(with_labels(manifests(target, given.sources(target), need_names=False), labels), "create")
+    found = require_objects(filter_by_labels(read_manifests(target, given.sources(target), need_names=False), labels), "create")
     results = writing.results(target)
     with writing.client(target) as client:
 
         def create_one(manifest: Manifest) -> None:
-            item = as_new(manifest.object)
+            item = strip_stored_metadata(manifest.object)
             # A dry run of the client asks the server about a kind only if --namespace depends on the answer.
             ask = target.namespace or writing.dry_run != "client"
             resource = client.resource(manifest.kind) if ask else match(BUILTIN, manifest.kind)

@@ -61,27 +61,27 @@ class Data(msgspec.Struct, OptionGroup, frozen=True):
     def read(self) -> dict[str, bytes]:
         """Read the keys and values from all sources. Raises UsageError."""
         found: dict[str, bytes] = {}
-        for key, value in self._pairs():
+        for key, value in self._read_key_value_pairs():
             if not _KEY.fullmatch(key) or key == "." or key.startswith(".."):
-                raise _wrong(f"`{key}` is not a valid key: use letters, digits, `-`, `_` and `.`")
+                raise _build_data_error(f"`{key}` is not a valid key: use letters, digits, `-`, `_` and `.`")
             if key in found:
-                raise _wrong(f"the key {key} is given twice")
+                raise _build_data_error(f"the key {key} is given twice")
             found[key] = value
         return found
 
-    def _pairs(self) -> Iterator[tuple[str, bytes]]:
+    def _read_key_value_pairs(self) -> Iterator[tuple[str, bytes]]:
         for source in split_commas(self.files):
             key, sign, path = source.rpartition("=")
             if sign and not (key and path):
-                raise _wrong(f"`{source}` is not KEY=PATH")
-            yield from _files(key, path)
+                raise _build_data_error(f"`{source}` is not KEY=PATH")
+            yield from _read_data_files(key, path)
         for source in self.literals or ():
             key, sign, value = source.partition("=")
             if not (key and sign):
-                raise _wrong(f"`{source}` is not KEY=VALUE")
+                raise _build_data_error(f"`{source}` is not KEY=VALUE")
             yield key, os.fsencode(value)
         for source in split_commas(self.variables):
-            yield from _lines(source)
+            yield from _read_env_file(source)
 
 
 @verb("create configmap", "sloth kube create configmap app --from-file app.conf", many=True)
@@ -93,10 +93,10 @@ def configmap(target: KubeTarget, name: Name, *, data: Data, hashed: AppendHash 
         try:
             texts[key] = value.decode()
         except UnicodeDecodeError:
-            others[key] = _encoded(value)
+            others[key] = _encode_base64(value)
     item: Object = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}}
     item |= {key: each for key, each in (("data", texts), ("binaryData", others)) if each}
-    return create_objects(target, writing, _with_hash(item) if hashed else item)
+    return create_objects(target, writing, _with_hash_suffix(item) if hashed else item)
 
 
 @verb("create secret generic", "sloth kube create secret generic db --from-file password=-", many=True)
@@ -104,7 +104,7 @@ def generic(
     target: KubeTarget, name: Name, *, data: Data, kind: Type = "", hashed: AppendHash = False, writing: Creating
 ) -> Outcome:
     """Create a secret of files or values."""
-    return _secret(target, writing, name, target.shared("data", data.read), kind, hashed=hashed)
+    return _create_secret(target, writing, name, target.shared("data", data.read), kind, hashed=hashed)
 
 
 @verb("create secret tls", "sloth kube create secret tls web --cert tls.crt --key tls.key", many=True)
@@ -119,10 +119,10 @@ def tls(target: KubeTarget, name: Name, *, cert: Cert, key: Key, hashed: AppendH
         public = x509.load_pem_x509_certificates(data["tls.crt"])[0].public_key()
         matches = public == load_pem_private_key(data["tls.key"], None).public_key()
     except (ValueError, TypeError, UnsupportedAlgorithm) as error:
-        raise _wrong(f"{key} is not the private key of {cert}", str(error)) from None
+        raise _build_data_error(f"{key} is not the private key of {cert}", str(error)) from None
     if not matches:
-        raise _wrong(f"{key} is not the private key of {cert}")
-    return _secret(target, writing, name, data, "kubernetes.io/tls", hashed=hashed)
+        raise _build_data_error(f"{key} is not the private key of {cert}")
+    return _create_secret(target, writing, name, data, "kubernetes.io/tls", hashed=hashed)
 
 
 @verb(
@@ -145,22 +145,24 @@ def docker_registry(
     """Create a secret to pull images with. The password is read from the terminal or from stdin."""
     if data != Data():
         if user or password or email:
-            raise _wrong("use --from-file or the options --docker-..., not both")
+            raise _build_data_error("use --from-file or the options --docker-..., not both")
         found = target.shared("data", data.read)
         if len(found) == 1:
             found = {".dockerconfigjson": next(iter(found.values()))}
-        return _secret(target, writing, name, found, "kubernetes.io/dockerconfigjson", hashed=hashed)
+        return _create_secret(target, writing, name, found, "kubernetes.io/dockerconfigjson", hashed=hashed)
     if not user:
-        raise _wrong("name the user with --docker-username, or a file with --from-file")
+        raise _build_data_error("name the user with --docker-username, or a file with --from-file")
     password = password or target.shared("password", _ask_password)
     entry = {
         "username": user,
         "password": password,
         **({"email": email} if email else {}),
-        "auth": _encoded(f"{user}:{password}".encode()),
+        "auth": _encode_base64(f"{user}:{password}".encode()),
     }
-    text = _go_json({"auths": {server: entry}})
-    return _secret(target, writing, name, {".dockerconfigjson": text.encode()}, "kubernetes.io/dockerconfigjson", hashed=hashed)
+    text = _dump_json_like_go({"auths": {server: entry}})
+    return _create_secret(
+        target, writing, name, {".dockerconfigjson": text.encode()}, "kubernetes.io/dockerconfigjson", hashed=hashed
+    )
 
 
 def _ask_password() -> str:
@@ -168,18 +170,20 @@ def _ask_password() -> str:
 
     text = getpass.getpass("Password: ") if sys.stdin.isatty() else sys.stdin.readline().rstrip("\n")
     if not text:
-        raise _wrong("the password is empty")
+        raise _build_data_error("the password is empty")
     return text
 
 
-def _secret(target: KubeTarget, writing: Creating, name: str, data: dict[str, bytes], kind: str, *, hashed: bool) -> Outcome:
+def _create_secret(
+    target: KubeTarget, writing: Creating, name: str, data: dict[str, bytes], kind: str, *, hashed: bool
+) -> Outcome:
     item: Object = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}}
-    item |= {"data": {key: _encoded(value) for key, value in data.items()}} if data else {}
+    item |= {"data": {key: _encode_base64(value) for key, value in data.items()}} if data else {}
     item |= {"type": kind} if kind else {}
-    return create_objects(target, writing, _with_hash(item) if hashed else item)
+    return create_objects(target, writing, _with_hash_suffix(item) if hashed else item)
 
 
-def _with_hash(item: Object) -> Object:
+def _with_hash_suffix(item: Object) -> Object:
     """Append a hash of the content to the object's name, as kubectl does (pkg/util/hash).
 
     The hash has no vowels, so it spells no words.
@@ -188,49 +192,49 @@ def _with_hash(item: Object) -> Object:
     hashed = {"kind": item["kind"], "name": name, "data": item.get("data", {})}
     hashed |= {"type": item.get("type", "")} if item["kind"] == "Secret" else {}
     hashed |= {"binaryData": item["binaryData"]} if "binaryData" in item else {}
-    digest = hashlib.sha256(_go_json(hashed, sort_keys=True).encode()).hexdigest()[:10]
+    digest = hashlib.sha256(_dump_json_like_go(hashed, sort_keys=True).encode()).hexdigest()[:10]
     return {**item, "metadata": {"name": f"{name}-{digest.translate(str.maketrans('013ae', 'ghkmt'))}"}}
 
 
-def _go_json(value: Object, *, sort_keys: bool = False) -> str:
+def _dump_json_like_go(value: Object, *, sort_keys: bool = False) -> str:
     """Serialize `value` as Go's encoding/json does."""
     text = json.dumps(value, separators=(",", ":"), ensure_ascii=False, sort_keys=sort_keys)
     return re.sub("[<>&\u2028\u2029]", lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
-def _encoded(value: bytes) -> str:
+def _encode_base64(value: bytes) -> str:
     return base64.b64encode(value).decode()
 
 
-def _wrong(text: str, detail: str = "") -> UsageError:
+def _build_data_error(text: str, detail: str = "") -> UsageError:
     return UsageError("kube/data", text, detail=detail, hint="sloth kube create --help")
 
 
-def _files(key: str, path: str) -> Iterator[tuple[str, bytes]]:
+def _read_data_files(key: str, path: str) -> Iterator[tuple[str, bytes]]:
     """Yield the key and content of one file, or of each file in a directory."""
     if not Path(path).is_dir():
         if path == "-" and not key:
-            raise _wrong("stdin needs a key: --from-file KEY=-")
+            raise _build_data_error("stdin needs a key: --from-file KEY=-")
         yield key or Path(path).name, read_file(path)
         return
     if key:
-        raise _wrong(f"{path} is a directory: leave the key out")
+        raise _build_data_error(f"{path} is a directory: leave the key out")
     for each in sorted(Path(path).iterdir()):
         if each.is_file() and not each.is_symlink():
             yield each.name, read_file(str(each))
 
 
-def _lines(path: str) -> Iterator[tuple[str, bytes]]:
+def _read_env_file(path: str) -> Iterator[tuple[str, bytes]]:
     """Yield the pairs of a file with `KEY=VALUE` lines. A key alone takes its value from the environment, as in kubectl."""
     try:
         content = read_file(path).decode("utf-8-sig")
     except UnicodeDecodeError:
-        raise _wrong(f"{path} is not UTF-8") from None
+        raise _build_data_error(f"{path} is not UTF-8") from None
     for number, line in enumerate(content.split("\n"), 1):  # not splitlines: for Go, U+2028 and form feeds end no line
         text = line.removesuffix("\r").lstrip()
         if not text or text.startswith("#"):
             continue
         key, sign, value = text.partition("=")
         if not _VARIABLE.fullmatch(key):
-            raise _wrong(f"{path}:{number}: `{key}` is not a valid name of a variable")
+            raise _build_data_error(f"{path}:{number}: `{key}` is not a valid name of a variable")
         yield key, (value if sign else os.environ.get(key, "")).encode()

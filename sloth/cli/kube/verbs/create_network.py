@@ -34,41 +34,41 @@ GROUPS["create service"] = "Create a service: clusterip, nodeport, loadbalancer 
 @verb("create service clusterip", "sloth kube create service clusterip web --tcp 80:8080", many=True)
 def clusterip(target: KubeTarget, name: Name, *, tcp: Tcp = None, address: ClusterIp = "", writing: Creating) -> Outcome:
     """Create a service with an address inside the cluster, for pods with the label app=NAME."""
-    return _service(target, writing, name, "ClusterIP", tcp, clusterIP=address)
+    return _create_service(target, writing, name, "ClusterIP", tcp, clusterIP=address)
 
 
 @verb("create service nodeport", "sloth kube create service nodeport web --tcp 80:8080", many=True)
 def nodeport(target: KubeTarget, name: Name, *, tcp: Tcp = None, port: NodePort = 0, writing: Creating) -> Outcome:
     """Create a service with a port on each node, for pods with the label app=NAME."""
-    return _service(target, writing, name, "NodePort", tcp, node_port=port)
+    return _create_service(target, writing, name, "NodePort", tcp, node_port=port)
 
 
 @verb("create service loadbalancer", "sloth kube create service loadbalancer web --tcp 80:8080", many=True)
 def loadbalancer(target: KubeTarget, name: Name, *, tcp: Tcp = None, writing: Creating) -> Outcome:
     """Create a service with a load balancer, for pods with the label app=NAME."""
-    return _service(target, writing, name, "LoadBalancer", tcp)
+    return _create_service(target, writing, name, "LoadBalancer", tcp)
 
 
 @verb("create service externalname", "sloth kube create service externalname db --external-name db.example.com", many=True)
 def externalname(target: KubeTarget, name: Name, *, host: External, tcp: Tcp = None, writing: Creating) -> Outcome:
     """Create a service that stands for a DNS name."""
-    return _service(target, writing, name, "ExternalName", tcp or [], externalName=host)
+    return _create_service(target, writing, name, "ExternalName", tcp or [], externalName=host)
 
 
-def _service(
+def _create_service(
     target: KubeTarget, writing: Creating, name: str, kind: str, tcp: list[str] | None, *, node_port: int = 0, **more: str
 ) -> Outcome:
     more = {key: value for key, value in more.items() if value}
     headless = more.get("clusterIP") == "None"
     if not tcp and tcp != [] and not headless:
         raise UsageError("kube/target", "name a port with --tcp", hint="sloth kube create service --help")
-    ports = [{**_port(each), **({"nodePort": node_port} if node_port else {})} for each in split_commas(tcp)]
+    ports = [{**_parse_service_port(each), **({"nodePort": node_port} if node_port else {})} for each in split_commas(tcp)]
     spec: Object = {"type": kind, "selector": {"app": name}, **more, **({"ports": ports} if ports else {})}
     item = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name, "labels": {"app": name}}, "spec": spec}
     return create_objects(target, writing, item)
 
 
-def _port(text: str) -> Object:
+def _parse_service_port(text: str) -> Object:
     port, sign, behind = text.partition(":")
     if not port.isdecimal() or (sign and not behind):
         raise UsageError("kube/target", f"`{text}` is not PORT or PORT:TARGET", hint="sloth kube create service --help")
@@ -100,7 +100,7 @@ def ingress(
         metadata["annotations"] = parse_pairs(notes, _HINT)
     spec: Object = {"ingressClassName": kind} if kind else {}
     if backend:
-        spec["defaultBackend"] = _backend(backend)
+        spec["defaultBackend"] = _parse_ingress_backend(backend)
     hosts: dict[str, list[Object]] = {}
     secrets: dict[str, list[str]] = {}
     for text in rules or ():
@@ -109,7 +109,11 @@ def ingress(
             raise UsageError("kube/target", f"`{text}` is not HOST/PATH=SERVICE:PORT", hint=_HINT)
         path = found["path"] or ""
         kind_of_path = "Prefix" if path.endswith("*") else "Exact"
-        path_rule = {"path": path.removesuffix("*") or "/", "pathType": kind_of_path, "backend": _backend(found["backend"])}
+        path_rule = {
+            "path": path.removesuffix("*") or "/",
+            "pathType": kind_of_path,
+            "backend": _parse_ingress_backend(found["backend"]),
+        }
         hosts.setdefault(found["host"], []).append(path_rule)
         if found["tls"]:
             named = secrets.setdefault(found["secret"] or "", [])
@@ -128,7 +132,7 @@ def ingress(
     )
 
 
-def _backend(text: str) -> Object:
+def _parse_ingress_backend(text: str) -> Object:
     service, _, port = text.partition(":")
     if not service or not port:
         raise UsageError("kube/target", f"`{text}` is not SERVICE:PORT", hint=_HINT)

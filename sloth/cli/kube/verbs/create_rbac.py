@@ -61,7 +61,7 @@ def role(
     target: KubeTarget, name: Name, *, verbs: Verbs = None, resources: Resources = None, names: Names = None, writing: Creating
 ) -> Outcome:
     """Create a Role: what is allowed in the namespace."""
-    rules = _rules(target, _words(verbs), _words(resources), _words(names))
+    rules = _build_policy_rules(target, _split_unique(verbs), _split_unique(resources), _split_unique(names))
     return create_objects(
         target, writing, {"apiVersion": f"{_API}/v1", "kind": "Role", "metadata": {"name": name}, "rules": rules}
     )
@@ -87,15 +87,15 @@ def clusterrole(
         return create_objects(
             target, writing, item | {"aggregationRule": {"clusterRoleSelectors": [{"matchLabels": labels}]}}, namespaced=False
         )
-    rules = _rules(target, _words(verbs), _words(resources), _words(names), _words(urls))
+    rules = _build_policy_rules(target, _split_unique(verbs), _split_unique(resources), _split_unique(names), _split_unique(urls))
     return create_objects(target, writing, item | {"rules": rules}, namespaced=False)
 
 
-def _words(given: Sequence[str] | None) -> list[str]:
+def _split_unique(given: Sequence[str] | None) -> list[str]:
     return list(dict.fromkeys(split_commas(given)))
 
 
-def _rules(
+def _build_policy_rules(
     target: KubeTarget, verbs: list[str], resources: list[str], names: list[str], urls: Sequence[str] = ()
 ) -> list[Object]:
     """Build a rule for each API group, and one for paths. Raises UsageError, or ApiError when looking up a resource's group."""
@@ -129,7 +129,7 @@ def rolebinding(
     """Give a role in the namespace to users, groups or service accounts."""
     if bool(role_name) == bool(cluster_role):
         raise UsageError("kube/target", "name either --role or --clusterrole", hint="sloth kube create rolebinding --help")
-    item = _binding("RoleBinding", name, ("Role", role_name) if role_name else ("ClusterRole", cluster_role), subjects)
+    item = _build_role_binding("RoleBinding", name, ("Role", role_name) if role_name else ("ClusterRole", cluster_role), subjects)
     return create_objects(target, writing, item)
 
 
@@ -138,11 +138,11 @@ def clusterrolebinding(
     target: KubeTarget, name: Name, *, cluster_role: ClusterRole, subjects: Subjects, writing: Creating
 ) -> Outcome:
     """Give a role in the whole cluster to users, groups or service accounts."""
-    item = _binding("ClusterRoleBinding", name, ("ClusterRole", cluster_role), subjects)
+    item = _build_role_binding("ClusterRoleBinding", name, ("ClusterRole", cluster_role), subjects)
     return create_objects(target, writing, item, namespaced=False)
 
 
-def _binding(kind: str, name: str, role: tuple[str, str], subjects: Subjects) -> Object:
+def _build_role_binding(kind: str, name: str, role: tuple[str, str], subjects: Subjects) -> Object:
     item: Object = {"apiVersion": f"{_API}/v1", "kind": kind, "metadata": {"name": name}}
     listed = subjects.listed()
     return item | {"roleRef": {"apiGroup": _API, "kind": role[0], "name": role[1]}, **({"subjects": listed} if listed else {})}

@@ -6,7 +6,7 @@ import re
 import secrets
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, count, verb
+from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.checks import split_commas
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create import Name, create_objects
@@ -19,7 +19,7 @@ from sloth.model.options import Outcome
 Command = Annotated[list[str] | None, Argument("-- COMMAND", "The command and its arguments, after `--`.")]
 Images = Annotated[list[str], Option("--image", metavar="IMAGE", help="Image; repeat it for a container each.")]
 Image = Annotated[str, Option("--image", metavar="IMAGE", help="Image of the container.")]
-Replicas = Annotated[int, Option("--replicas", "-r", read=count, metavar="NUMBER", help="Number of replicas.")]
+Replicas = Annotated[int, Option("--replicas", "-r", read=parse_non_negative_int, metavar="NUMBER", help="Number of replicas.")]
 Port = Annotated[int, Option("--port", help="Port that the container listens on.")]
 From = Annotated[str, Option("--from", metavar="cronjob/NAME", help="Run the job of this CronJob now.")]
 Schedule = Annotated[str, Option("--schedule", metavar="CRON", help="When to run: '0 3 * * *'.")]
@@ -43,7 +43,7 @@ def deployment(
         raise UsageError(
             "kube/target", "name an --image, and only one with a command", hint="sloth kube create deployment --help"
         )
-    containers: list[Object] = [{"name": _container(image), "image": image} for image in images]
+    containers: list[Object] = [{"name": _derive_container_name(image), "image": image} for image in images]
     if command:
         containers[0]["command"] = command
     if port:
@@ -55,7 +55,7 @@ def deployment(
     return create_objects(target, writing, item)
 
 
-def _container(image: str) -> str:
+def _derive_container_name(image: str) -> str:
     """Derive a container name from an image, such as `web` from `ghcr.io/shop/web:1`.
 
     A name that had to be changed gets a random suffix, as with kubectl, so that it stays unique.
@@ -74,11 +74,13 @@ def job(
         raise UsageError("kube/target", "name either --image or --from", hint="sloth kube create job --help")
     item: Object = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}}
     if source:
-        return create_objects(target, writing, _of_cronjob(target, name, source))
-    return create_objects(target, writing, item | {"spec": {"template": {"spec": _pod(name, image, command, "Never")}}})
+        return create_objects(target, writing, _build_job_from_cronjob(target, name, source))
+    return create_objects(
+        target, writing, item | {"spec": {"template": {"spec": _build_pod_spec(name, image, command, "Never")}}}
+    )
 
 
-def _of_cronjob(target: KubeTarget, name: str, source: str) -> Object:
+def _build_job_from_cronjob(target: KubeTarget, name: str, source: str) -> Object:
     """Build a Job like the Jobs that the CronJob creates. Raises UsageError, ApiError."""
     kind, _, cronjob = source.partition("/")
     with target.client() as client:
@@ -100,13 +102,13 @@ def cronjob(
     writing: Creating,
 ) -> Outcome:
     """Create a CronJob."""
-    template = {"metadata": {"name": name}, "spec": {"template": {"spec": _pod(name, image, command, restart)}}}
+    template = {"metadata": {"name": name}, "spec": {"template": {"spec": _build_pod_spec(name, image, command, restart)}}}
     spec = {"schedule": schedule, "jobTemplate": template}
     return create_objects(
         target, writing, {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": name}, "spec": spec}
     )
 
 
-def _pod(name: str, image: str, command: list[str] | None, restart: str) -> Object:
+def _build_pod_spec(name: str, image: str, command: list[str] | None, restart: str) -> Object:
     container: Object = {"name": name, "image": image, **({"command": command} if command else {})}
     return {"containers": [container], "restartPolicy": restart}

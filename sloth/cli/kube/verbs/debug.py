@@ -62,11 +62,11 @@ class Debugger(msgspec.Struct, OptionGroup, frozen=True):
         given = {"image": self.image, "args" if self.args_only else "command": command, "imagePullPolicy": self.pull}
         container |= {key: value for key, value in {**given, "env": variables}.items() if value}
         container |= {"stdin": attaching.stdin, "tty": attaching.needs_terminal}
-        container["securityContext"] = self._security(container.get("securityContext") or {}, on_node=on_node)
+        container["securityContext"] = self._build_security_context(container.get("securityContext") or {}, on_node=on_node)
         container = {key: value for key, value in container.items() if value}
-        return self._customize(container) if self.custom else container
+        return self._apply_custom_profile(container) if self.custom else container
 
-    def _security(self, context: Object, *, on_node: bool) -> Object:
+    def _build_security_context(self, context: Object, *, on_node: bool) -> Object:
         if self.profile == "restricted":
             return RESTRICTED
         if self.profile == "baseline" or (self.profile == "general" and on_node):
@@ -78,7 +78,7 @@ class Debugger(msgspec.Struct, OptionGroup, frozen=True):
         capabilities = context.get("capabilities") or {}
         return {**context, "capabilities": {**capabilities, "add": [*capabilities.get("add", ()), *_CAPABILITIES[self.profile]]}}
 
-    def _customize(self, container: Object) -> Object:
+    def _apply_custom_profile(self, container: Object) -> Object:
         custom = parse_patch(read_file(self.custom or ""), "strategic", "--custom")
         refuse_if({f"--custom cannot set `{field}`": custom.get(field) for field in _NOT_CUSTOM}, _HINT)
         pod = {"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [container]}}
@@ -173,9 +173,9 @@ def debug(
             }
             refuse_if(problems, _HINT)
             if item["kind"] == "Node":
-                pod, container = session.on_node(item["metadata"]["name"])
+                pod, container = session.create_node_pod(item["metadata"]["name"])
             else:
-                pod, container = session.in_copy(item, copying) if copying.name else session.in_pod(item)
+                pod, container = session.create_pod_copy(item, copying) if copying.name else session.add_ephemeral_container(item)
             meta = pod["metadata"]
             if attaching.wanted:
                 attaching.attach_when_started(
@@ -198,7 +198,7 @@ class _Session(msgspec.Struct):
     attaching: Attaching
     command: list[str] | None
 
-    def in_pod(self, pod: Object) -> tuple[Object, str]:
+    def add_ephemeral_container(self, pod: Object) -> tuple[Object, str]:
         shared = {"targetContainerName": self.debugger.process} if self.debugger.process else {}
         container = self.debugger.fill({**self._new_container(), **shared}, self.command, self.attaching)
         meta, patch = pod["metadata"], build_debug_patch(pod, container)
@@ -206,7 +206,7 @@ class _Session(msgspec.Struct):
         self.attaching.say(self.target, f"container {container['name']} is added to pod {meta['name']}")
         return pod, container["name"]
 
-    def on_node(self, node: str) -> tuple[Object, str]:
+    def create_node_pod(self, node: str) -> tuple[Object, str]:
         """Create a pod that sees the node's processes, network and files (below /host), as far as the profile allows."""
         container = {**self._new_container(), "name": self.debugger.name or "debugger"}
         spec: Object = {"nodeName": node, "restartPolicy": "Never", "tolerations": [{"operator": "Exists"}]}
@@ -216,12 +216,12 @@ class _Session(msgspec.Struct):
             spec["volumes"] = [{"name": "host-root", "hostPath": {"path": "/"}}]
             container["volumeMounts"] = [{"name": "host-root", "mountPath": "/host"}]
         spec["containers"] = [self.debugger.fill(container, self.command, self.attaching, on_node=True)]
-        name = f"node-debugger-{node}-{_suffix()}"
+        name = f"node-debugger-{node}-{_generate_random_suffix()}"
         pod = self.client.create({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": _LABELS}, "spec": spec})
         self.attaching.say(self.target, f"pod {name} is created; delete it afterwards: sloth kube delete pod {name}")
         return pod, container["name"]
 
-    def in_copy(self, pod: Object, copying: Copying) -> tuple[Object, str]:
+    def create_pod_copy(self, pod: Object, copying: Copying) -> tuple[Object, str]:
         copy, name = copying.copy(pod), self.debugger.name
         spec = copy["spec"]
         existing = next((each for each in [*spec["containers"], *spec.get("initContainers", ())] if each["name"] == name), None)
@@ -243,8 +243,8 @@ class _Session(msgspec.Struct):
         return created, container["name"]
 
     def _new_container(self) -> Object:
-        return {"name": self.debugger.name or f"debugger-{_suffix()}", "terminationMessagePolicy": "File"}
+        return {"name": self.debugger.name or f"debugger-{_generate_random_suffix()}", "terminationMessagePolicy": "File"}
 
 
-def _suffix() -> str:
+def _generate_random_suffix() -> str:
     return secrets.token_hex(3)[:5]

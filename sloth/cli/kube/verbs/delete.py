@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Annotated, Literal
 import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
-from sloth.cli.kube.durations import seconds, wait_until, whole_seconds
-from sloth.cli.kube.printing import Printing, Results, kind_of, name_of
+from sloth.cli.kube.durations import build_wait_option, parse_seconds, parse_whole_seconds
+from sloth.cli.kube.printing import Printing, Results, format_kind, name_of
 from sloth.cli.kube.raw import Raw, send_raw
 from sloth.cli.kube.selection import Selected, Selection
 from sloth.cli.kube.target import KubeTarget
@@ -32,7 +32,7 @@ from sloth.model.options import Outcome
 if TYPE_CHECKING:
     from sloth.kube import Client
 
-MANY = 10  # named objects above which a person is asked
+CONFIRM_ABOVE_COUNT = 10  # named objects above which a person is asked
 _HINT = "fill in `sloth kube delete KIND NAME`"
 PROPAGATION: dict[str, Propagation] = {"background": "Background", "foreground": "Foreground", "orphan": "Orphan"}
 
@@ -44,7 +44,10 @@ Cascade = Annotated[
 Grace = Annotated[
     int,
     Option(
-        "--grace-period", read=whole_seconds, metavar="TIME", help="Time each pod has to terminate; 0 means 1 without --force."
+        "--grace-period",
+        read=parse_whole_seconds,
+        metavar="TIME",
+        help="Time each pod has to terminate; 0 means 1 without --force.",
     ),
 ]
 
@@ -62,8 +65,10 @@ class Deleting(msgspec.Struct, OptionGroup, frozen=True):
     version: Annotated[str, Option("--resource-version", help="Only if the object still has this resource version.")] = ""
     missing_ok: Annotated[bool | None, Option("--ignore-not-found", help="Exit 0 if the object does not exist.")] = None
     dry_run: ServerDryRun = "none"
-    wait: Annotated[float | None, wait_until("all are gone")] = None
-    timeout: Annotated[float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit for waiting: 60s, 5m.")] = 0.0
+    wait: Annotated[float | None, build_wait_option("all are gone")] = None
+    timeout: Annotated[
+        float, Option("--timeout", read=parse_seconds, metavar="TIME", help="Time limit for waiting: 60s, 5m.")
+    ] = 0.0
     output: Annotated[Literal["text", "name"], Option("--output", "-o", help="Output format.")] = "text"
     interactive: Annotated[bool, Option("--interactive", "-i", help="List the objects and ask, however few they are.")] = False
 
@@ -71,7 +76,7 @@ class Deleting(msgspec.Struct, OptionGroup, frozen=True):
         """Return the options for the delete requests. Raises UsageError."""
         if (self.now and (self.grace >= 0 or self.force)) or (self.force and self.grace > 0):
             raise UsageError("kube/delete-what", "use only one of --now, --force and --grace-period", hint="leave the others out")
-        grace = 0 if self.force else 1 if self.now else grace_period(self.grace)
+        grace = 0 if self.force else 1 if self.now else normalize_grace_period(self.grace)
         missing_ok = by_selector if self.missing_ok is None else self.missing_ok
         return How(PROPAGATION[self.cascade], grace, self.version, self.dry_run != "none", missing_ok)
 
@@ -81,7 +86,7 @@ class Deleting(msgspec.Struct, OptionGroup, frozen=True):
         return 0.0 if self.wait == 0 or self.dry_run != "none" else self.timeout or self.wait or 0.0
 
 
-def grace_period(given: int) -> int | None:
+def normalize_grace_period(given: int) -> int | None:
     """Return the grace period, or None for the default.
 
     Never return 0, with which the server would remove a pod while its containers still run.
@@ -104,7 +109,7 @@ def delete(
         others = what or selection != Selection(selection.files) or deleting != Deleting()
         return send_raw(target, "DELETE", raw, selection.files, other_options=others)
     how = deleting.how(by_selector=selection.has_selector)
-    _check(what or (), selection, deleting)
+    _check_delete_options(what or (), selection, deleting)
     results = Results(target, Printing("name" if deleting.output == "name" else ""), deleting.dry_run)
     with target.client(warns=False) as client:
         found = selection.resolve(target, client, what or (), results, _HINT, only_one=bool(deleting.uid or deleting.version))
@@ -113,10 +118,12 @@ def delete(
             found = [msgspec.structs.replace(each, listed={"metadata": {"uid": deleting.uid}}) for each in found]
         if not found:
             results.lines += [] if results.errors else ["No resources found"]
-        elif deleting.interactive and not yes and not _ask(target, found):
+        elif deleting.interactive and not yes and not _confirm_interactively(target, found):
             results.lines.append("deletion is cancelled")
         else:
-            question = _question(found, by_selector=selection.has_selector and not selection.has_files, force=deleting.force)
+            question = _build_confirmation_question(
+                found, by_selector=selection.has_selector and not selection.has_files, force=deleting.force
+            )
             if question and not (yes or how.dry_run or deleting.interactive):
                 target.confirm(question, "\n".join(str(Target(*each.place)) for each in found))
             delete_selected(client, found, how, results, deleting.seconds_to_wait)
@@ -156,12 +163,12 @@ def delete_selected(client: Client, found: Sequence[Selected], how: How, results
         stub = Selected(each.resource, each.namespace, each.name).stub
         from_namespace = f" from {each.namespace} namespace" if each.namespace else ""
         results.add(stub, "")
-        results.add_line(f'{kind_of(stub)} "{each.name}" {"force deleted" if how.grace == 0 else "deleted"}{from_namespace}')
+        results.add_line(f'{format_kind(stub)} "{each.name}" {"force deleted" if how.grace == 0 else "deleted"}{from_namespace}')
     if wait:
         results.for_each([done], lambda gone: client.wait_deleted(gone, wait))
 
 
-def _check(what: Sequence[str], selection: Selection, deleting: Deleting) -> None:
+def _check_delete_options(what: Sequence[str], selection: Selection, deleting: Deleting) -> None:
     """Refuse contradictory options. Raises UsageError."""
     problems = {
         "name objects, or a file with --filename": selection.has_files == bool(what),
@@ -178,7 +185,7 @@ def _check(what: Sequence[str], selection: Selection, deleting: Deleting) -> Non
             raise UsageError("kube/delete-what", message, hint=_HINT)
 
 
-def _ask(target: KubeTarget, found: Sequence[Selected]) -> bool:
+def _confirm_interactively(target: KubeTarget, found: Sequence[Selected]) -> bool:
     """Ask the confirmation question of --interactive. The answer may come from a pipe."""
     names = "\n".join(name_of(each.stub) for each in found)
     with target.once.lock:
@@ -186,11 +193,11 @@ def _ask(target: KubeTarget, found: Sequence[Selected]) -> bool:
         return sys.stdin.readline().strip().lower() == "y"
 
 
-def _question(found: Sequence[Selected], *, by_selector: bool, force: bool) -> str:
+def _build_confirmation_question(found: Sequence[Selected], *, by_selector: bool, force: bool) -> str:
     """Return the question that the user must confirm, or "" if no confirmation is needed."""
     if force:
         return f"delete {len(found)} objects without waiting? Their containers may keep running"
     full = [each for each in found if each.resource.kind in KINDS_WITH_CONTENT]
     if full:
         return f"delete {len(found)} objects, {len(full)} of them with everything in them?"
-    return f"delete these {len(found)} objects?" if by_selector or len(found) > MANY else ""
+    return f"delete these {len(found)} objects?" if by_selector or len(found) > CONFIRM_ABOVE_COUNT else ""

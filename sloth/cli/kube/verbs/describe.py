@@ -30,7 +30,7 @@ def describe(target: KubeTarget, what: What = None, *, events: Events = True, se
     with target.client() as client:
 
         def describe_one(each: Selected) -> None:
-            for name in _matching_names(client, each):
+            for name in _find_matching_names(client, each):
                 results.lines.append(
                     sections.describe(client, each.resource, name, each.namespace or None, now=now, events=events)
                 )
@@ -42,7 +42,7 @@ def describe(target: KubeTarget, what: What = None, *, events: Events = True, se
     return with_errors(target, Outcome("KubeDescribe", text="\n\n\n".join(results.lines)), results.errors)
 
 
-def _matching_names(client: Client, each: Selected) -> list[str]:
+def _find_matching_names(client: Client, each: Selected) -> list[str]:
     """Return the object's name, or all names with that prefix if no such object exists or the name ends with `*`.
 
     Raises ApiError.

@@ -21,9 +21,9 @@ from sloth.cli.kube.verbs.apply import (
     ServerSide,
     SetName,
     TakeOver,
-    show,
+    show_plan,
 )
-from sloth.cli.kube.writing import Validate, Writing
+from sloth.cli.kube.writing import Validate, WriteOptions
 from sloth.model.options import Outcome
 
 Out = Annotated[Path | None, Option("--out", help="Save the plan to this file, for `apply FILE`.")]
@@ -59,7 +59,7 @@ def diff(
         allowlist=tuple(allowlist or ()),
         take_over=tuple(take_over or ()),
         server_side=server_side,
-        writing=Writing(manager=manager, validate=validate),
+        writing=WriteOptions(manager=manager, validate=validate),
         labels=labels,
     )
-    return show(target, given.sources(target, set_name), how, out)
+    return show_plan(target, given.sources(target, set_name), how, out)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.durations import WEEK, seconds, whole_seconds
+from sloth.cli.kube.durations import WEEK, parse_seconds, parse_whole_seconds
 from sloth.cli.kube.printing import Results
 from sloth.cli.kube.selection import parse_targets
 from sloth.cli.kube.target import KubeTarget
@@ -26,7 +26,7 @@ Stuck = Annotated[
     int,
     Option(
         "--skip-wait-for-delete-timeout",
-        read=whole_seconds,
+        read=parse_whole_seconds,
         metavar="TIME",
         help="Do not wait for pods whose deletion is overdue by this long.",
     ),
@@ -45,24 +45,27 @@ Labels = Annotated[str, Option("--pod-selector", help="Only pods with these labe
 Grace = Annotated[
     int,
     Option(
-        "--grace-period", read=whole_seconds, metavar="TIME", help="Time each pod has to terminate. Default: its own setting."
+        "--grace-period",
+        read=parse_whole_seconds,
+        metavar="TIME",
+        help="Time each pod has to terminate. Default: its own setting.",
     ),
 ]
 Timeout = Annotated[
-    float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit for each node: 90s, 5m; 0 for none.")
+    float, Option("--timeout", read=parse_seconds, metavar="TIME", help="Time limit for each node: 90s, 5m; 0 for none.")
 ]
 
 
 @verb("cordon", "sloth kube cordon work-1")
 def cordon(target: KubeTarget, nodes: Nodes = None, *, those: Those = "", dry_run: ServerDryRun = "none") -> Outcome:
     """Mark nodes as unschedulable."""
-    return mark(target, nodes or (), those, on=True, dry_run=dry_run)
+    return set_nodes_cordoned(target, nodes or (), those, on=True, dry_run=dry_run)
 
 
 @verb("uncordon", "sloth kube uncordon work-1")
 def uncordon(target: KubeTarget, nodes: Nodes = None, *, those: Those = "", dry_run: ServerDryRun = "none") -> Outcome:
     """Mark nodes as schedulable."""
-    return mark(target, nodes or (), those, on=False, dry_run=dry_run)
+    return set_nodes_cordoned(target, nodes or (), those, on=False, dry_run=dry_run)
 
 
 @verb("drain", "sloth kube drain work-1 --delete-emptydir-data")
@@ -98,7 +101,7 @@ def drain(
     )
     results = Results(target, dry_run=dry_run)
     with target.client(warns=False) as client:
-        before = client.get_many("nodes", _names(client, nodes or (), those))
+        before = client.get_many("nodes", _resolve_node_names(client, nodes or (), those))
         done = client.maintenance.drain_many([node["metadata"]["name"] for node in before], rules, target.say)
     for node in before:
         results.add(node, "already cordoned" if (node.get("spec") or {}).get("unschedulable") else "cordoned")
@@ -109,7 +112,7 @@ def drain(
     return results.outcome()
 
 
-def _names(client: Client, nodes: Sequence[str], labels: str) -> list[str]:
+def _resolve_node_names(client: Client, nodes: Sequence[str], labels: str) -> list[str]:
     """Return the names of the selected nodes.
 
     Raises UsageError for both names and a selector or for neither, KubernetesError if the selector matches no node, and ApiError.
@@ -125,7 +128,7 @@ def _names(client: Client, nodes: Sequence[str], labels: str) -> list[str]:
     return found
 
 
-def mark(target: KubeTarget, nodes: Sequence[str], labels: str, *, on: bool, dry_run: str) -> Outcome:
+def set_nodes_cordoned(target: KubeTarget, nodes: Sequence[str], labels: str, *, on: bool, dry_run: str) -> Outcome:
     """Cordon or uncordon nodes. Raises SlothError."""
     word, results = "cordoned" if on else "uncordoned", Results(target, dry_run=dry_run)
     with target.client() as client:
@@ -134,5 +137,5 @@ def mark(target: KubeTarget, nodes: Sequence[str], labels: str, *, on: bool, dry
             changed = (client.cordon if on else client.uncordon)(node, dry_run=dry_run != "none")
             results.add_line(f"node/{node} {'' if changed else 'already '}{word}")
 
-        results.for_each(_names(client, nodes, labels), mark_one)
+        results.for_each(_resolve_node_names(client, nodes, labels), mark_one)
     return results.outcome()

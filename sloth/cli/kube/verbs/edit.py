@@ -20,7 +20,7 @@ from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.writing import Creating, with_last_applied
 from sloth.errors import KubernetesError, SlothError, UsageError
-from sloth.kube.merge_patch import common, difference
+from sloth.kube.merge_patch import create_merge_patch, find_patch_conflicts
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
@@ -31,7 +31,7 @@ What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., or KIND/
 Part = Annotated[str, Option("--subresource", metavar="NAME", help="Edit this subresource: status, scale.")]
 
 _HINT = "sloth kube edit deploy/web"
-_TRIES = 5  # times that a change is sent, if others change the object at the same moment
+_MAX_ATTEMPTS = 5  # times that a change is sent, if others change the object at the same moment
 _HEAD = "# Save and close to apply your changes; an empty file cancels. Lines that begin with # are ignored.\n"
 
 
@@ -85,9 +85,9 @@ def edit_manifest(item: Object, editor: Editor, say: Callable[[str], None]) -> I
     from sloth.files.yaml_text import yaml_text
 
     text = yaml_text(item)
-    with _file("manifest.yaml", text, say) as path:
+    with _temporary_edit_file("manifest.yaml", text, say) as path:
         edited = editor.edit_text(path, text)
-        yield _read_one(edited) if edited.strip() and edited != text else None
+        yield _parse_single_object(edited) if edited.strip() and edited != text else None
 
 
 def open_editor(path: Path) -> None:
@@ -114,13 +114,13 @@ class _Session:
 
         Raises SlothError.
         """
-        from sloth.cli.kube.formats.objects import without_managers
+        from sloth.cli.kube.formats.objects import without_managed_fields
         from sloth.files.yaml_text import yaml_text
 
         kind, meta = f"{item['apiVersion']}/{item['kind']}", item["metadata"]
-        before = without_managers(self._get(kind, meta) if self.part else item)
+        before = without_managed_fields(self._fetch_object(kind, meta) if self.part else item)
         text, note = yaml_text(before), ""
-        with _file(f"{item['metadata']['name']}.yaml", text, self.say) as path:
+        with _temporary_edit_file(f"{item['metadata']['name']}.yaml", text, self.say) as path:
             while True:
                 edited = self.editor.edit_text(path, text, note)
                 if not edited.strip() or edited == text:
@@ -131,23 +131,23 @@ class _Session:
                     return None
                 text = edited
                 try:
-                    after = _read(text, before)
-                    patch = difference(before, with_last_applied(after) if self.writing.save_config else after)
-                    return (self._send(kind, before, patch), patch) if patch else None
+                    after = _parse_edited_object(text, before)
+                    patch = create_merge_patch(before, with_last_applied(after) if self.writing.save_config else after)
+                    return (self._send_patch(kind, before, patch), patch) if patch else None
                 except SlothError as error:
                     note = "".join(f"# {line}\n" for line in f"{error.summary}\n{error.detail}".strip().splitlines())
 
-    def _get(self, kind: str, meta: Object) -> Object:
+    def _fetch_object(self, kind: str, meta: Object) -> Object:
         return self.client.get(kind, meta["name"], meta.get("namespace"), subresource=self.part)
 
-    def _send(self, kind: str, before: Object, patch: Object) -> Object:
+    def _send_patch(self, kind: str, before: Object, patch: Object) -> Object:
         """Send the change, unless somebody else has changed the same fields meanwhile. Raises SlothError."""
-        from sloth.cli.kube.formats.objects import without_managers
+        from sloth.cli.kube.formats.objects import without_managed_fields
 
         meta = before["metadata"]
-        for left in reversed(range(_TRIES)):
-            live = without_managers(self._get(kind, meta))
-            clash = common(patch, difference(before, live))
+        for left in reversed(range(_MAX_ATTEMPTS)):
+            live = without_managed_fields(self._fetch_object(kind, meta))
+            clash = find_patch_conflicts(patch, create_merge_patch(before, live))
             if clash:
                 raise KubernetesError("kube/conflict", f"somebody else has changed {', '.join(clash)}", hint="edit it again")
             version = {"resourceVersion": live["metadata"]["resourceVersion"]}
@@ -169,7 +169,7 @@ class _Session:
 
 
 @contextmanager
-def _file(name: str, text: str, say: Callable[[str], None]) -> Iterator[Path]:
+def _temporary_edit_file(name: str, text: str, say: Callable[[str], None]) -> Iterator[Path]:
     """Yield the path of a temporary file for the editor.
 
     The file is deleted at the end, unless the block failed and the file holds the user's changes.
@@ -197,18 +197,18 @@ def _without_comments(text: str) -> str:
     return "".join(lines)
 
 
-def _read_one(text: str) -> Object:
-    from sloth.kube.applying.manifests import read
+def _parse_single_object(text: str) -> Object:
+    from sloth.kube.applying.manifests import parse_manifests
 
-    found = read([("your change", text.encode())], need_names=False)
+    found = parse_manifests([("your change", text.encode())], need_names=False)
     if len(found) != 1:
         raise UsageError("kube/edit", "the file must hold one object", hint="edit it again")
     return found[0].object
 
 
-def _read(text: str, before: Object) -> Object:
+def _parse_edited_object(text: str, before: Object) -> Object:
     """Parse the edited text. Raises UsageError if it is not exactly one object, or not the same object as `before`."""
-    item = _read_one(text)
+    item = _parse_single_object(text)
     for field in ("apiVersion", "kind"):
         if item.get(field) != before[field]:
             raise UsageError("kube/edit", f"{field} cannot be changed", hint="edit it again")

@@ -14,9 +14,9 @@ import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, OptionGroup, verb
 from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.durations import USUAL, seconds
+from sloth.cli.kube.durations import DEFAULT_WAIT, parse_seconds
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.logs import PodTimeout, Which, print_logs, wait_for_pods
+from sloth.cli.kube.verbs.logs import LogSelection, PodTimeout, print_logs, wait_for_pods
 from sloth.errors import SlothError
 from sloth.kube.faults import ApiError
 from sloth.kube.wire import Object
@@ -33,7 +33,7 @@ Stdin = Annotated[bool, Option("--stdin", "-i", help="Pass stdin to the containe
 Tty = Annotated[bool, Option("--tty", "-t", help="Allocate a terminal; only with -i, and if stdin is one.")]
 Quiet = Annotated[bool, Option("--quiet", "-q", help="Print only the output of the container.")]
 _BLOCK = 64 * 1024
-_DOWN = (signal.SIGTERM, signal.SIGHUP)
+_TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 _STATUSES = ("containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses")
 
 
@@ -45,8 +45,9 @@ class Attaching(msgspec.Struct, OptionGroup, frozen=True):
     attach: Annotated[bool | None, Option("--attach/--no-attach", help="Attach and show the output. Default: with -i.")] = None
     quiet: Quiet = False
     timeout: Annotated[
-        float, Option("--pod-running-timeout", read=seconds, metavar="TIME", help="Time for the container to start. Default: 5m.")
-    ] = USUAL
+        float,
+        Option("--pod-running-timeout", read=parse_seconds, metavar="TIME", help="Time for the container to start. Default: 5m."),
+    ] = DEFAULT_WAIT
 
     def __post_init__(self) -> None:
         refuse_if({"-t needs -i": self.tty and not self.stdin}, "add -i")
@@ -74,10 +75,10 @@ class Attaching(msgspec.Struct, OptionGroup, frozen=True):
         with target.client() as client:
             [item] = client.wait("pods", pod, until=lambda item: bool(state(item).keys() - {"waiting"}), seconds=self.timeout)
         if "terminated" in state(item):
-            print_logs(target, Which(pod), LogOptions(container))
+            print_logs(target, LogSelection(pod), LogOptions(container))
             return
         try:
-            print_logs(target, Which(pod), LogOptions(container))  # attaching shows only what comes later
+            print_logs(target, LogSelection(pod), LogOptions(container))  # attaching shows only what comes later
         except ApiError as error:
             target.say(f"earlier output is missing: {error.summary}")
         stdin = self.stdin
@@ -140,8 +141,8 @@ def run_process(target: KubeTarget, begin: Callable[[Client], Process], stdin: b
     failures: list[SlothError] = []
     with target.client() as client, begin(client) as process:
         if stdin:
-            threading.Thread(target=pass_stdin_on, args=(process, failures), name="stdin", daemon=True).start()
-        with _wake_on_signal(process), _terminal(process) if tty else _nothing():
+            threading.Thread(target=forward_stdin, args=(process, failures), name="stdin", daemon=True).start()
+        with _wake_on_signal(process), _raw_terminal(process) if tty else _null_context():
             for piece in process:
                 stream = sys.stdout if piece.channel == 1 else sys.stderr
                 stream.buffer.write(piece.data)
@@ -151,7 +152,7 @@ def run_process(target: KubeTarget, begin: Callable[[Client], Process], stdin: b
         return Outcome("", exit=process.wait())
 
 
-def pass_stdin_on(process: Process, failures: list[SlothError]) -> None:
+def forward_stdin(process: Process, failures: list[SlothError]) -> None:
     """Forward stdin to the process until stdin ends."""
     try:
         with suppress(OSError):  # a terminal that is gone is an end like any other, and so is a closed stdin
@@ -182,12 +183,12 @@ def _wake_on_signal(process: Process) -> Iterator[None]:
 
 
 @contextmanager
-def _nothing() -> Iterator[None]:
+def _null_context() -> Iterator[None]:
     yield
 
 
 @contextmanager
-def _terminal(process: Process) -> Iterator[None]:
+def _raw_terminal(process: Process) -> Iterator[None]:
     """Put the terminal into raw mode and pass its size on. Restores it at the end."""
     import termios
     import tty
@@ -196,19 +197,19 @@ def _terminal(process: Process) -> Iterator[None]:
     before = termios.tcgetattr(handle)
     handlers: dict[int, Any] = {}
 
-    def resized(*_: object) -> None:
+    def send_terminal_size(*_: object) -> None:
         size = os.get_terminal_size(handle)
         process.resize(size.columns, size.lines)
 
-    def leave(number: int, *_: object) -> None:
+    def exit_on_signal(number: int, *_: object) -> None:
         raise SystemExit(128 + number)
 
     try:
-        handlers[signal.SIGWINCH] = signal.signal(signal.SIGWINCH, resized)
-        for each in _DOWN:
-            handlers[each] = signal.signal(each, leave)
+        handlers[signal.SIGWINCH] = signal.signal(signal.SIGWINCH, send_terminal_size)
+        for each in _TERMINATION_SIGNALS:
+            handlers[each] = signal.signal(each, exit_on_signal)
         tty.setraw(handle)
-        resized()
+        send_terminal_size()
         yield
     finally:
         termios.tcsetattr(handle, termios.TCSADRAIN, before)

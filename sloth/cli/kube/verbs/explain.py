@@ -30,11 +30,11 @@ def explain(target: KubeTarget, field: Field, *, deep: Deep = False, max_depth: 
         summary = "--max-depth needs --recursive, and a number that is not negative"
         raise UsageError("kube/explain", summary, hint="sloth kube explain pods --recursive --max-depth 2")
     with target.client() as client:
-        kind, path = _kind(client, field, version)
-        schema = _schema(client, kind)
+        kind, path = _resolve_kind_and_path(client, field, version)
+        schema = _fetch_schema(client, kind)
     node: Mapping[str, Any] = schema.resolved(schema.root)
     for step in path:
-        inner = _inside(schema, node)
+        inner = _resolve_element_schema(schema, node)
         fields = inner.get("properties") or {}
         if step not in fields:
             near = ", ".join(sorted(fields)) or "none"
@@ -49,15 +49,15 @@ def explain(target: KubeTarget, field: Field, *, deep: Deep = False, max_depth: 
     lines = [f"{'GROUP:':<12}{kind.group}"] if kind.group else []
     lines += [f"{'KIND:':<12}{kind.kind}", f"{'VERSION:':<12}{kind.version}", ""]
     if path:
-        lines += [f"FIELD: {path[-1]} <{_type(schema, node)}>", ""]
-    lines += [*_enum(schema, node), "DESCRIPTION:", *_wrapped(_description(schema, node) or "<empty>", 4), ""]
-    fields = _inside(schema, node)
+        lines += [f"FIELD: {path[-1]} <{_format_type(schema, node)}>", ""]
+    lines += [*_format_enum(schema, node), "DESCRIPTION:", *_wrap_text(_field_description(schema, node) or "<empty>", 4), ""]
+    fields = _resolve_element_schema(schema, node)
     if fields.get("properties"):
-        lines += ["FIELDS:", *(_tree(schema, fields, 1, max_depth) if deep else _fields(schema, fields))]
+        lines += ["FIELDS:", *(_format_field_tree(schema, fields, 1, max_depth) if deep else _format_fields(schema, fields))]
     return Outcome("KubeExplain", text="\n".join(lines))
 
 
-def _kind(client: Client, field: str, version: str) -> tuple[Resource, list[str]]:
+def _resolve_kind_and_path(client: Client, field: str, version: str) -> tuple[Resource, list[str]]:
     """Split `field` into a kind and a field path. `deployments.apps` is a kind with its group, but `pod.spec` is not.
 
     Raises UsageError.
@@ -68,17 +68,17 @@ def _kind(client: Client, field: str, version: str) -> tuple[Resource, list[str]
     return found, path[len(group) :] if group and path[: len(group)] == group else path
 
 
-def _schema(client: Client, kind: Resource) -> Schema:
+def _fetch_schema(client: Client, kind: Resource) -> Schema:
     """Fetch the kind's OpenAPI schema with its descriptions. Raises KubernetesError if the server publishes none."""
     from urllib.parse import parse_qsl, urlsplit
 
     from sloth.kube.applying.schemas import Schema
 
     group = f"apis/{kind.api_version}" if kind.group else f"api/{kind.api_version}"
-    url = str(((_document(client, "/openapi/v3").get("paths") or {}).get(group) or {}).get("serverRelativeURL", ""))
+    url = str(((_fetch_json(client, "/openapi/v3").get("paths") or {}).get(group) or {}).get("serverRelativeURL", ""))
     parts = urlsplit(url)
     if parts.path.startswith("/openapi/v3/"):
-        schemas = _document(client, parts.path, tuple(parse_qsl(parts.query)))["components"]["schemas"]
+        schemas = _fetch_json(client, parts.path, tuple(parse_qsl(parts.query)))["components"]["schemas"]
         wanted = {"group": kind.group, "version": kind.version, "kind": kind.kind}
         for each in schemas.values():
             if wanted in (each.get("x-kubernetes-group-version-kind") or ()):
@@ -88,7 +88,7 @@ def _schema(client: Client, kind: Resource) -> Schema:
     )
 
 
-def _document(client: Client, path: str, query: tuple[tuple[str, str], ...] = ()) -> dict[str, Any]:
+def _fetch_json(client: Client, path: str, query: tuple[tuple[str, str], ...] = ()) -> dict[str, Any]:
     import json
 
     from sloth.kube.wire import Request
@@ -97,7 +97,7 @@ def _document(client: Client, path: str, query: tuple[tuple[str, str], ...] = ()
         return dict(json.loads(b"".join(chunks)))
 
 
-def _inside(schema: Schema, node: Mapping[str, Any]) -> Mapping[str, Any]:
+def _resolve_element_schema(schema: Schema, node: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the schema of the object in a field. For a list or a map, return the schema of the elements."""
     node = schema.resolved(node)
     for _ in range(8):
@@ -108,14 +108,14 @@ def _inside(schema: Schema, node: Mapping[str, Any]) -> Mapping[str, Any]:
     return node
 
 
-def _type(schema: Schema, node: Mapping[str, Any]) -> str:
+def _format_type(schema: Schema, node: Mapping[str, Any]) -> str:
     """Return the name of a field's type, such as `string`, `[]Container`, `map[string]string` or `PodSpec`."""
     names = [str(part["$ref"]) for part in (node, *(node.get("allOf") or ())) if "$ref" in part]
     whole = schema.resolved(node)
     if isinstance(whole.get("items"), dict):
-        return f"[]{_type(schema, whole['items'])}"
+        return f"[]{_format_type(schema, whole['items'])}"
     if isinstance(whole.get("additionalProperties"), dict):
-        return f"map[string]{_type(schema, whole['additionalProperties'])}"
+        return f"map[string]{_format_type(schema, whole['additionalProperties'])}"
     if names and whole.get("type", "object") == "object":
         return names[0].rpartition(".")[2]
     return (
@@ -123,7 +123,7 @@ def _type(schema: Schema, node: Mapping[str, Any]) -> str:
     )
 
 
-def _description(schema: Schema, node: Mapping[str, Any]) -> str:
+def _field_description(schema: Schema, node: Mapping[str, Any]) -> str:
     """Return the description of the field, followed by the description of the field's type."""
     own = str(node.get("description", ""))
     names = [str(part["$ref"]) for part in (node, *(node.get("allOf") or ())) if "$ref" in part]
@@ -135,37 +135,39 @@ def _description(schema: Schema, node: Mapping[str, Any]) -> str:
     return "\n".join(dict.fromkeys(each for each in (own, other) if each))
 
 
-def _enum(schema: Schema, node: Mapping[str, Any]) -> list[str]:
+def _format_enum(schema: Schema, node: Mapping[str, Any]) -> list[str]:
     values = schema.resolved(node).get("enum") or ()
     return ["ENUM:", *(f"    {each}" for each in values), ""] if values else []
 
 
-def _wrapped(text: str, indent: int) -> list[str]:
+def _wrap_text(text: str, indent: int) -> list[str]:
     lines: list[str] = []
     for line in text.split("\n"):
         lines += textwrap.wrap(line, _WIDTH - indent, break_long_words=False, break_on_hyphens=False) or [""]
     return [f"{' ' * indent}{line}".rstrip() for line in lines]
 
 
-def _fields(schema: Schema, node: Mapping[str, Any]) -> Iterator[str]:
+def _format_fields(schema: Schema, node: Mapping[str, Any]) -> Iterator[str]:
     for name, each in sorted(node["properties"].items()):
-        yield from _field(schema, node, name, "  ")
-        yield from _wrapped(str(each.get("description") or "<no description>"), 4)
+        yield from _format_field(schema, node, name, "  ")
+        yield from _wrap_text(str(each.get("description") or "<no description>"), 4)
         yield ""
 
 
-def _field(schema: Schema, node: Mapping[str, Any], name: str, indent: str) -> Iterator[str]:
+def _format_field(schema: Schema, node: Mapping[str, Any], name: str, indent: str) -> Iterator[str]:
     """Yield a line with the field's name and type, and a line with the allowed values if the field is an enum."""
     each = node["properties"][name]
-    yield f"{indent}{name}\t<{_type(schema, each)}>{' -required-' if name in (node.get('required') or ()) else ''}"
+    yield f"{indent}{name}\t<{_format_type(schema, each)}>{' -required-' if name in (node.get('required') or ()) else ''}"
     if values := schema.resolved(each).get("enum"):
         yield f"{indent}enum: {', '.join(map(str, values))}"
 
 
-def _tree(schema: Schema, node: Mapping[str, Any], depth: int, max_depth: int, seen: tuple[int, ...] = ()) -> Iterator[str]:
+def _format_field_tree(
+    schema: Schema, node: Mapping[str, Any], depth: int, max_depth: int, seen: tuple[int, ...] = ()
+) -> Iterator[str]:
     """Yield the lines of all nested fields. A recursive type, such as JSONSchemaProps, is expanded only once."""
     for name, each in sorted(node["properties"].items()):
-        yield from _field(schema, node, name, "  " * depth)
-        below = _inside(schema, each)
+        yield from _format_field(schema, node, name, "  " * depth)
+        below = _resolve_element_schema(schema, each)
         if depth != max_depth and below.get("properties") and id(below["properties"]) not in seen:
-            yield from _tree(schema, below, depth + 1, max_depth, (*seen, id(below["properties"])))
+            yield from _format_field_tree(schema, below, depth + 1, max_depth, (*seen, id(below["properties"])))

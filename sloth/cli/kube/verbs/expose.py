@@ -53,7 +53,7 @@ class ServiceOptions(msgspec.Struct, OptionGroup, frozen=True):
         labels = parse_pairs(split_commas([self.labels]), _HINT) or item["metadata"].get("labels")
         metadata = {"name": self.name or item["metadata"]["name"][:_LONGEST_NAME], **({"labels": labels} if labels else {})}
         spec = {
-            "selector": parse_pairs(split_commas([self.selector]), _HINT) or _selector(item),
+            "selector": parse_pairs(split_commas([self.selector]), _HINT) or _pod_selector(item),
             "ports": self._ports(item),
             "type": self.type,
             "clusterIP": self.cluster_ip,
@@ -66,7 +66,7 @@ class ServiceOptions(msgspec.Struct, OptionGroup, frozen=True):
 
     def _ports(self, item: Object) -> list[Object]:
         """Build the service's ports from --port, or else from the object's ports, with one entry for each protocol."""
-        known = _protocols(item)
+        known = _protocols_by_port(item)
         words = self.port.split(",") if self.port else [str(number) for number in known]
         problems = {
             f"`{self.port}` is not a port number": not all(word.isdecimal() for word in words),
@@ -113,7 +113,7 @@ def expose(
     return results.outcome()
 
 
-def _selector(item: Object) -> Mapping[str, str]:
+def _pod_selector(item: Object) -> Mapping[str, str]:
     """Return the labels that select the pods of `item`. Raises UsageError."""
     spec = item.get("spec") or {}
     if item["kind"] == "Pod":
@@ -129,7 +129,7 @@ def _selector(item: Object) -> Mapping[str, str]:
     return dict(found)
 
 
-def _protocols(item: Object) -> dict[int, list[str]]:
+def _protocols_by_port(item: Object) -> dict[int, list[str]]:
     """The protocols of each port of a service or of the containers."""
     spec = item.get("spec") or {}
     if item["kind"] == "Service":

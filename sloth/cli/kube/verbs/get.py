@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, count, verb
+from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
 from sloth.cli.kube.checks import refuse_if, split_commas
 from sloth.cli.kube.output import TABLES
 from sloth.cli.kube.printing import MissingKeys, output_format
@@ -33,7 +33,9 @@ Words = Annotated[bool, Option("--output-watch-events", help="Show the event typ
 Sort = Annotated[str, Option("--sort-by", help="Sort by this field: .metadata.creationTimestamp")]
 Columns = Annotated[list[str] | None, Option("--label-columns", "-L", help="Show these labels as columns: a,b; repeatable.")]
 AllLabels = Annotated[bool, Option("--show-labels", help="Show all labels in a column.")]
-Chunk = Annotated[int, Option("--chunk-size", read=count, metavar="NUMBER", help="Objects per request; 0 for all at once.")]
+Chunk = Annotated[
+    int, Option("--chunk-size", read=parse_non_negative_int, metavar="NUMBER", help="Objects per request; 0 for all at once.")
+]
 MissingOk = Annotated[bool, Option("--ignore-not-found", help="Exit 0 if the object does not exist.")]
 Part = Annotated[str, Option("--subresource", help="Subresource of the object: status, scale.")]
 Managers = Annotated[bool, Option("--show-managed-fields", help="Include managedFields in whole objects.")]
@@ -99,7 +101,7 @@ def get(
 
         return watch_objects(target, question, clusters, only=watch_only, words=watch_words)
     if clusters.names or clusters.every:
-        from sloth.cli.kube.get_in_clusters import get_everywhere
+        from sloth.cli.kube.get_in_clusters import get_from_all_clusters
 
-        return get_everywhere(target, clusters, question)
+        return get_from_all_clusters(target, clusters, question)
     return get_objects(target, question)

@@ -6,8 +6,19 @@ from typing import Annotated
 
 from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.apply import AllowDataLoss, Force, How, Manager, Recreate, Wait, Yes, finish, key_seal, planned
-from sloth.cli.kube.writing import ServerDryRun, Writing
+from sloth.cli.kube.verbs.apply import (
+    AllowDataLoss,
+    Force,
+    How,
+    Manager,
+    Recreate,
+    Wait,
+    Yes,
+    confirm_and_apply,
+    load_secret_seal,
+    plan_manifests,
+)
+from sloth.cli.kube.writing import ServerDryRun, WriteOptions
 from sloth.errors import CredentialsError, KubernetesError
 from sloth.kube.applying.plan import ApplySet
 from sloth.kube.applying.proposal import Proposal
@@ -38,14 +49,14 @@ def rollback(
     yes: Yes = False,
 ) -> Outcome:
     """Restore a set to an earlier apply. Objects added since then are deleted."""
-    writing = Writing(dry_run=dry_run, manager=manager)
+    writing = WriteOptions(dry_run=dry_run, manager=manager)
     how = How(set_name, force=force, recreate=recreate, allow_data_loss=allow_data_loss, prune=True, writing=writing)
     return roll_back(target, how, to, yes=yes, wait=wait)
 
 
 def list_history(target: KubeTarget, set_name: str) -> Outcome:
     """List the recent applies of a set, for `sloth kube history`. Raises SlothError."""
-    from sloth.cli.kube.multi_cluster import tabled
+    from sloth.cli.kube.multi_cluster import build_table_outcome
 
     with target.client() as client:
         known = client.manifests.history(set_name)
@@ -57,31 +68,33 @@ def list_history(target: KubeTarget, set_name: str) -> Outcome:
         counts = [str(number) for number in (note.objects, note.created, note.changed, note.deleted)]
         result = ("complete" if note.done else "incomplete") + (f", {note.why}" if note.why else "")
         rows.append([str(each.number), note.when or "-", note.by or "-", *counts, note.digest[:12] or "-", result])
-    return tabled("KubeHistory", rows)
+    return build_table_outcome("KubeHistory", rows)
 
 
 def roll_back(target: KubeTarget, how: How, number: int, *, yes: bool, wait: float) -> Outcome:
     """Restore a set to the apply `number`, for `sloth kube rollback`. Raises SlothError."""
-    from sloth.kube.applying.history import chosen_one, objects
+    from sloth.kube.applying.history import objects, select_stored_apply
 
     with how.client(target) as client:
         chosen = how.chosen(client.namespace)
         assert chosen is not None  # noqa: S101  the name of the set is an argument
-        kept = chosen_one(client.manifests.history(chosen.name, chosen.namespace), chosen, number)
+        kept = select_stored_apply(client.manifests.history(chosen.name, chosen.namespace), chosen, number)
         try:
-            manifests = objects(kept, chosen, key_seal(target))
+            manifests = objects(kept, chosen, load_secret_seal(target))
         except (KubernetesError, CredentialsError):
-            _refuse_addon(target, chosen)
+            _reject_addon_set(target, chosen)
             raise
-        plan = planned(client, manifests, chosen, how)
-        return finish(target, client, Proposal(plan, chosen, how.force, f"rollback to {kept.number}"), how, yes=yes, wait=wait)
+        plan = plan_manifests(client, manifests, chosen, how)
+        return confirm_and_apply(
+            target, client, Proposal(plan, chosen, how.force, f"rollback to {kept.number}"), how, yes=yes, wait=wait
+        )
 
 
-def _refuse_addon(target: KubeTarget, chosen: ApplySet) -> None:
+def _reject_addon_set(target: KubeTarget, chosen: ApplySet) -> None:
     """Raise KubernetesError if the set belongs to an addon, because the key for its Secrets is in the cluster's state."""
-    from sloth.catalogue.apply_set import PREFIX, SPACE
+    from sloth.catalogue.apply_set import PREFIX, SET_NAMESPACE
 
-    if chosen.namespace == SPACE and chosen.name.startswith(PREFIX):
+    if chosen.namespace == SET_NAMESPACE and chosen.name.startswith(PREFIX):
         addon, cluster = chosen.name.removeprefix(PREFIX), target.options.cluster
         raise KubernetesError(
             "kube/sealed",

@@ -13,11 +13,11 @@ from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.printing import Results, name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Local, Writing, edit_objects
+from sloth.cli.kube.writing import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 Words = Annotated[
     list[str] | None, Argument("KIND/NAME ... KEY=VALUE", "Objects, then the changes: KEY=VALUE sets, KEY- removes.")
@@ -35,15 +35,17 @@ class Labelling(msgspec.Struct, OptionGroup, frozen=True):
 
 
 @verb("label", "sloth kube label pod/web-0 tier=front", "sloth kube label nodes --all disk-", many=True)
-def label(target: KubeTarget, words: Words = None, *, options: Labelling, selection: Selection, writing: Writing) -> Outcome:
+def label(target: KubeTarget, words: Words = None, *, options: Labelling, selection: Selection, writing: WriteOptions) -> Outcome:
     """Set or remove labels of objects."""
-    return _change(target, words or (), "labels", options, selection=selection, writing=writing)
+    return _change_or_list_metadata(target, words or (), "labels", options, selection=selection, writing=writing)
 
 
 @verb("annotate", "sloth kube annotate deploy/web owner=shop-team", many=True)
-def annotate(target: KubeTarget, words: Words = None, *, options: Labelling, selection: Selection, writing: Writing) -> Outcome:
+def annotate(
+    target: KubeTarget, words: Words = None, *, options: Labelling, selection: Selection, writing: WriteOptions
+) -> Outcome:
     """Set or remove annotations of objects."""
-    return _change(target, words or (), "annotations", options, selection=selection, writing=writing)
+    return _change_or_list_metadata(target, words or (), "annotations", options, selection=selection, writing=writing)
 
 
 def split_changes(words: Sequence[str], hint: str) -> tuple[list[str], dict[str, str | None]]:
@@ -66,8 +68,8 @@ def split_changes(words: Sequence[str], hint: str) -> tuple[list[str], dict[str,
     return what, changes
 
 
-def _change(
-    target: KubeTarget, words: Sequence[str], field: str, options: Labelling, *, selection: Selection, writing: Writing
+def _change_or_list_metadata(
+    target: KubeTarget, words: Sequence[str], field: str, options: Labelling, *, selection: Selection, writing: WriteOptions
 ) -> Outcome:
     hint = "sloth kube label --help" if field == "labels" else "sloth kube annotate --help"
     what, changes = split_changes(words, hint)
@@ -77,20 +79,20 @@ def _change(
     }
     refuse_if(problems, hint)
     if not options.listed:
-        edit = partial(_edit, field=field, changes=changes, overwrite=options.overwrite)
+        edit = partial(_edit_metadata, field=field, changes=changes, overwrite=options.overwrite)
         return edit_objects(target, what, selection, writing, edit, hint=hint, local=options.local, version=options.version)
     results = Results(target)
     if options.local:
-        items = selection.local_objects(target, what, hint, on_server=writing.on_server)
+        items = selection.read_local_objects(target, what, hint, on_server=writing.on_server)
     else:
         with target.client() as client:
             items = selection.objects(target, client, what, results, hint)
     for item in items:
-        results.lines += [printable(f"{key}={value}") for key, value in (item["metadata"].get(field) or {}).items()]
+        results.lines += [make_printable(f"{key}={value}") for key, value in (item["metadata"].get(field) or {}).items()]
     return results.outcome()
 
 
-def _edit(item: Object, field: str, changes: Mapping[str, str | None], *, overwrite: bool) -> str:
+def _edit_metadata(item: Object, field: str, changes: Mapping[str, str | None], *, overwrite: bool) -> str:
     """Apply `changes` to the labels or annotations of `item`.
 
     Raises UsageError if a value would be replaced without --overwrite.

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 
 from sloth.cli.kube.arguments import Argument, Option, verb
-from sloth.cli.kube.durations import seconds
+from sloth.cli.kube.durations import parse_seconds
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube.wire import Request
@@ -36,18 +36,18 @@ Prefix = Annotated[bool, Option("--prefix", help="Show pod and container before 
 Tail = Annotated[int, Option("--tail", help="Show only this many lines from the end of each log.")]
 Since = Annotated[
     float,
-    Option("--since", read=seconds, metavar="TIME", help="Only logs newer than this: 30s, 5m, 3h."),
+    Option("--since", read=parse_seconds, metavar="TIME", help="Only logs newer than this: 30s, 5m, 3h."),
 ]
 SinceTime = Annotated[str, Option("--since-time", help="Only logs since this time: 2026-01-31T08:00:00Z.")]
 AllPods = Annotated[bool | None, Option("--all-pods", help="All pods of a workload (always so), with --prefix.")]
 PodTimeout = Annotated[
-    float, Option("--pod-running-timeout", read=seconds, metavar="TIME", help="Wait this long until a workload has a pod.")
+    float, Option("--pod-running-timeout", read=parse_seconds, metavar="TIME", help="Wait this long until a workload has a pod.")
 ]
 Limit = Annotated[int, Option("--limit-bytes", help="Maximum bytes of each log.")]
 
 
 @dataclass(frozen=True)
-class Which:
+class LogSelection:
     """Selects logs by pod, by owner of pods or by labels. With `prefix`, each line shows its pod and container."""
 
     what: str = ""
@@ -93,11 +93,11 @@ def logs(
     if all_pods is False:
         raise UsageError("kube/which-logs", "the logs of a workload are always those of all its pods", hint="name one pod")
     wait_for_pods(target, pod, timeout)
-    begin = _time(since_time) if since_time else since or None
+    begin = _parse_time(since_time) if since_time else since or None
     options = LogOptions(
         ALL if every else container or box, follow, previous, timestamps, tail if tail >= 0 else None, begin, limit or None
     )
-    return print_logs(target, Which(pod, labels, prefix or bool(all_pods), ignore_errors, insecure), options)
+    return print_logs(target, LogSelection(pod, labels, prefix or bool(all_pods), ignore_errors, insecure), options)
 
 
 def wait_for_pods(target: KubeTarget, what: str, timeout: float) -> None:
@@ -118,7 +118,7 @@ def wait_for_pods(target: KubeTarget, what: str, timeout: float) -> None:
             time.sleep(1)
 
 
-def _time(text: str) -> datetime:
+def _parse_time(text: str) -> datetime:
     from sloth.kube.workloads.times import when
 
     found = when(text)
@@ -127,18 +127,18 @@ def _time(text: str) -> datetime:
     return found
 
 
-def print_logs(target: KubeTarget, which: Which, options: LogOptions) -> Outcome:
+def print_logs(target: KubeTarget, which: LogSelection, options: LogOptions) -> Outcome:
     """Write the selected logs to stdout as they arrive, for `sloth kube logs`. Raises SlothError."""
     with target.client() as client:
         found = client.log_sources(which.what, options, labels=which.labels)
         if which.insecure_backend:
             found = [replace(each, request=_with_query(each.request, "insecureSkipTLSVerifyBackend", "true")) for each in found]
         if (options.follow and target.patience) or which.ignore_errors:
-            _each_in_thread(target, client, found, which, options)
+            _print_in_threads(target, client, found, which, options)
         elif len(found) == 1 and not (which.prefix or target.label):
-            _as_it_is(client, found[0], options)
+            _print_raw_log(client, found[0], options)
         else:
-            _lines(target, client, found, which, options)
+            _print_log_lines(target, client, found, which, options)
     return Outcome("")
 
 
@@ -146,7 +146,9 @@ def _with_query(request: Request, name: str, value: str) -> Request:
     return msgspec.structs.replace(request, query=(*request.query, (name, value)))
 
 
-def _each_in_thread(target: KubeTarget, client: Client, found: Sequence[Source], which: Which, options: LogOptions) -> None:
+def _print_in_threads(
+    target: KubeTarget, client: Client, found: Sequence[Source], which: LogSelection, options: LogOptions
+) -> None:
     """Print the logs from threads, so that one log can fail alone and --request-timeout can end an idle log.
 
     Closing the client ends the threads.
@@ -157,7 +159,7 @@ def _each_in_thread(target: KubeTarget, client: Client, found: Sequence[Source],
     def read(sources: Sequence[Source]) -> None:
         for source in sources:
             try:
-                _lines(target, client, [source], which, options)
+                _print_log_lines(target, client, [source], which, options)
                 ended.put(None)
             except Exception as error:
                 ended.put(error)
@@ -175,7 +177,7 @@ def _each_in_thread(target: KubeTarget, client: Client, found: Sequence[Source],
             raise error
 
 
-def _as_it_is(client: Client, source: Source, options: LogOptions) -> None:
+def _print_raw_log(client: Client, source: Source, options: LogOptions) -> None:
     """Write one log to stdout unchanged, byte for byte."""
     import sys
 
@@ -188,7 +190,9 @@ def _as_it_is(client: Client, source: Source, options: LogOptions) -> None:
             sys.stdout.buffer.flush()
 
 
-def _lines(target: KubeTarget, client: Client, found: Sequence[Source], which: Which, options: LogOptions) -> None:
+def _print_log_lines(
+    target: KubeTarget, client: Client, found: Sequence[Source], which: LogSelection, options: LogOptions
+) -> None:
     """Write several logs to stdout line by line, so that no line is split by output from another log."""
     import sys
 

@@ -13,10 +13,10 @@ from sloth.cli.kube.checks import parse_document, read_file, refuse_if
 from sloth.cli.kube.selection import Selected, Selection
 from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Local, Writing
+from sloth.cli.kube.writing import Local, WriteOptions
 from sloth.errors import UsageError
-from sloth.kube.json_patch import json_patch
-from sloth.kube.merge_patch import patched
+from sloth.kube.json_patch import apply_json_patch
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.strategic_merge import PatchError, strategic_merge, supports_strategic_merge
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
@@ -47,7 +47,7 @@ def patch(
     part: Part = "",
     local: Local = False,
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
 ) -> Outcome:
     """Change fields of objects by a strategic merge patch, a JSON merge patch or a JSON patch."""
     if bool(text) == bool(file):
@@ -60,7 +60,7 @@ def patch(
         results.add(new, "patched (no change)" if new == old else "patched")
 
     if local:
-        items = selection.local_objects(target, what or (), _HINT, on_server=writing.on_server)
+        items = selection.read_local_objects(target, what or (), _HINT, on_server=writing.on_server)
         results.for_each(items, lambda item: report(item, writing.annotate(target, apply_patch(item, change, how))))
         return results.outcome()
     with writing.client(target) as client:
@@ -95,7 +95,7 @@ def apply_patch(item: Object, change: Any, how: str) -> Object:
     if how == "strategic" and not supports_strategic_merge(item):
         raise UsageError("kube/patch", f"a {item.get('kind')} takes no strategic merge patch", hint="use --type merge")
     try:
-        new = {"merge": patched, "json": json_patch, "strategic": strategic_merge}[how](item, change)  # type: ignore[operator]
+        new = {"merge": apply_merge_patch, "json": apply_json_patch, "strategic": strategic_merge}[how](item, change)  # type: ignore[operator]
     except PatchError as error:
         raise UsageError("kube/patch", "the patch cannot be applied", detail=str(error), hint=_HINT) from error
     if not isinstance(new, dict) or not {"apiVersion", "kind"} <= new.keys():

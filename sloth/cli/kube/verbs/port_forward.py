@@ -24,23 +24,23 @@ def port_forward(
 ) -> Outcome:
     """Forward local ports to a pod until Ctrl-C."""
     wait_for_pods(target, pod, timeout)
-    return forward(target, pod, ports, address)
+    return forward_ports(target, pod, ports, address)
 
 
-def forward(target: KubeTarget, pod: str, ports: list[str], address: str, stop: threading.Event | None = None) -> Outcome:
+def forward_ports(target: KubeTarget, pod: str, ports: list[str], address: str, stop: threading.Event | None = None) -> Outcome:
     """Forward local ports to a pod until Ctrl-C or until `stop` is set. Raises SlothError."""
-    bare = single_address(address)
+    bare = parse_listen_address(address)
     stop = stop or threading.Event()
-    with target.client() as client, client.forward(pod, *ports, address=bare, failed=_failed) as forwarder:
+    with target.client() as client, client.forward(pod, *ports, address=bare, failed=_print_connection_error) as forwarder:
         try:
-            _say(forwarder.ports, forwarder.pod, forwarder.targets, f"[{bare}]" if ":" in bare else bare)
+            _print_forwarded_ports(forwarder.ports, forwarder.pod, forwarder.targets, f"[{bare}]" if ":" in bare else bare)
             stop.wait()
         except KeyboardInterrupt:
             sys.stderr.write("\n")
     return Outcome("")
 
 
-def single_address(text: str) -> str:
+def parse_listen_address(text: str) -> str:
     """Return `text` as a single IP address to listen on. Raises UsageError for a wildcard or an invalid address."""
     from ipaddress import ip_address
 
@@ -60,15 +60,15 @@ def single_address(text: str) -> str:
     return bare
 
 
-def _say(local: list[int], pod: str, targets: list[int], address: str) -> None:
+def _print_forwarded_ports(local: list[int], pod: str, targets: list[int], address: str) -> None:
     """One line per forwarded port: local address -> pod:port."""
     for here, there in zip(local, targets, strict=True):
         sys.stdout.write(f"{address}:{here} -> {pod}:{there}\n")
     sys.stdout.flush()
 
 
-def _failed(error: SlothError) -> None:
+def _print_connection_error(error: SlothError) -> None:
     """Print the error of a failed connection. The other connections continue."""
-    from sloth.model.words import printable
+    from sloth.model.words import make_printable
 
-    sys.stderr.write(f"{error.summary}: {printable(error.detail)} ({error.code})\n")
+    sys.stderr.write(f"{error.summary}: {make_printable(error.detail)} ({error.code})\n")

@@ -14,7 +14,7 @@ import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup, verb
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.port_forward import single_address
+from sloth.cli.kube.verbs.port_forward import parse_listen_address
 from sloth.errors import SlothError, UsageError
 from sloth.model.options import Outcome
 
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 Port = Annotated[int, Option("--port", "-p", help="Port to listen on; 0 for any free one.")]
 Address = Annotated[str, Option("--address", metavar="ADDRESS", help="Local address to listen on.")]
-_PASSED = ("accept", "content-type")
-_LIMIT = 64 * 1024 * 1024  # bytes of a request
+_FORWARDED_HEADERS = ("accept", "content-type")
+_MAX_REQUEST_BYTES = 64 * 1024 * 1024  # bytes of a request
 
 
 class Filter(msgspec.Struct, OptionGroup, frozen=True):
@@ -53,14 +53,14 @@ class Filter(msgspec.Struct, OptionGroup, frozen=True):
         """Whether a request may pass."""
         name = host.rpartition(":")[0] if re.search(r":\d+$", host) else host
         return (
-            _any(self.hosts, name)
-            and _any(self.paths, path)
-            and not _any(self.not_paths, path)
-            and not _any(self.not_methods, method)
+            _matches_any(self.hosts, name)
+            and _matches_any(self.paths, path)
+            and not _matches_any(self.not_paths, path)
+            and not _matches_any(self.not_methods, method)
         )
 
 
-def _any(patterns: str, text: str) -> bool:
+def _matches_any(patterns: str, text: str) -> bool:
     return any(re.search(each, text) for each in patterns.split(","))
 
 
@@ -74,7 +74,7 @@ def serve(target: KubeTarget, port: int, address: str, chosen: Filter, stop: thr
     """Serve the cluster's API on a local port until Ctrl-C or until `stop` is set. Raises SlothError."""
     import sys
 
-    address = single_address(address)
+    address = parse_listen_address(address)
     stop = stop or threading.Event()
     with target.client(warns=False) as client:
         try:
@@ -110,7 +110,7 @@ class _Handler(BaseHTTPRequestHandler):
             return
         parts = urlsplit(self.path)
         length = self.headers.get("Content-Length", "0")
-        if not length.isdecimal() or int(length) > _LIMIT or "Transfer-Encoding" in self.headers:
+        if not length.isdecimal() or int(length) > _MAX_REQUEST_BYTES or "Transfer-Encoding" in self.headers:
             self.close_connection = True
             self._answer(413, b"a request needs a Content-Length of at most 64 MiB\n")
             return
@@ -124,7 +124,7 @@ class _Handler(BaseHTTPRequestHandler):
     def _pass_on(self, path: str, query: tuple[tuple[str, str], ...], body: bytes) -> None:
         from sloth.kube.wire import Request
 
-        headers = {name.title(): value for name in _PASSED if (value := self.headers.get(name))}
+        headers = {name.title(): value for name in _FORWARDED_HEADERS if (value := self.headers.get(name))}
         request = Request(self.command, path, query, headers, body, what=f"{self.command} {path}")
         try:
             if {"watch", "follow"} & {name for name, value in query if value in ("1", "true")}:

@@ -9,8 +9,8 @@ from sloth.cli.kube.checks import refuse_if
 from sloth.cli.kube.selection import Filenames
 from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Writing, check_creation
-from sloth.kube.applying.manifests import Manifest, as_new
+from sloth.cli.kube.writing import WriteOptions, check_creation
+from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
 from sloth.kube.applying.rbac import GROUP, reconcile_binding, reconcile_role
 from sloth.kube.faults import ApiError
 from sloth.kube.wire import Object
@@ -26,7 +26,7 @@ _AUTOUPDATE = "rbac.authorization.kubernetes.io/autoupdate"
 
 @verb("reconcile", "sloth kube auth reconcile -f rbac.yaml", many=True)
 def reconcile(
-    target: KubeTarget, *, permissions: Permissions = False, subjects: Subjects = False, files: Filenames, writing: Writing
+    target: KubeTarget, *, permissions: Permissions = False, subjects: Subjects = False, files: Filenames, writing: WriteOptions
 ) -> Outcome:
     """Create roles and bindings, or add to them. A binding with another role is recreated; other kinds are skipped."""
     refuse_if({"name a manifest with --filename": not files.has_files}, "sloth kube reconcile --help")
@@ -35,7 +35,7 @@ def reconcile(
     with writing.client(target) as client:
 
         def reconcile_one(manifest: Manifest) -> None:
-            wanted = as_new(writing.annotate(target, manifest.object))
+            wanted = strip_stored_metadata(writing.annotate(target, manifest.object))
             resource = client.resource(manifest.kind)
             [live] = client.look_up([(resource, client.place(resource, manifest.namespace or None), manifest.name)])
             if live is None:
@@ -48,14 +48,14 @@ def reconcile(
                 target.say(f"Warning: {manifest.name} is not changed: it has the annotation {_AUTOUPDATE}: false")
                 new = live
             if new != live and writing.dry_run != "client":
-                new = _store(client, manifest, live, new, dry_run=writing.on_server)
+                new = _write_object(client, manifest, live, new, dry_run=writing.on_server)
             results.add(new, "reconciled")
 
         results.for_each(found, reconcile_one)
     return results.outcome()
 
 
-def _store(client: Client, manifest: Manifest, live: Object | None, new: Object, *, dry_run: bool) -> Object:
+def _write_object(client: Client, manifest: Manifest, live: Object | None, new: Object, *, dry_run: bool) -> Object:
     """Create, update or recreate the object. Raises ApiError."""
     namespace = client.place(client.resource(manifest.kind), manifest.namespace or None)
     try:

@@ -9,18 +9,18 @@ import msgspec
 
 from sloth.cli.kube.arguments import Option, OptionGroup, verb
 from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.durations import USUAL, seconds, wait_until
+from sloth.cli.kube.durations import DEFAULT_WAIT, build_wait_option, parse_seconds
 from sloth.cli.kube.printing import Results
 from sloth.cli.kube.raw import Raw, send_raw
 from sloth.cli.kube.selection import Selected
-from sloth.cli.kube.sources import ManifestOptions, manifests, require_objects, warn_of_subfolders
+from sloth.cli.kube.sources import ManifestOptions, read_manifests, require_objects, warn_of_subfolders
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.verbs.delete import PROPAGATION, Cascade, Grace, delete_selected, grace_period, warn_of_deletion
+from sloth.cli.kube.verbs.delete import PROPAGATION, Cascade, Grace, delete_selected, normalize_grace_period, warn_of_deletion
 from sloth.cli.kube.writing import Creating, check_creation, with_last_applied
 from sloth.errors import UsageError
-from sloth.kube.applying.manifests import Manifest, as_new
+from sloth.kube.applying.manifests import Manifest, strip_stored_metadata
 from sloth.kube.faults import ApiError
-from sloth.kube.merge_patch import patched
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.well_known import LAST_APPLIED
 from sloth.kube.wire import Object
 from sloth.kube.workloads.deleting import How
@@ -40,9 +40,9 @@ class Forcing(msgspec.Struct, OptionGroup, frozen=True):
     cascade: Cascade = "background"
     grace: Grace = -1
     timeout: Annotated[
-        float, Option("--timeout", read=seconds, metavar="TIME", help="Time limit for the old object to go. Default: 5m.")
+        float, Option("--timeout", read=parse_seconds, metavar="TIME", help="Time limit for the old object to go. Default: 5m.")
     ] = 0.0
-    wait: Annotated[float, wait_until("the old object is gone")] = 0.0
+    wait: Annotated[float, build_wait_option("the old object is gone")] = 0.0
 
 
 @verb("replace", "sloth kube replace -f web.yaml", many=True)
@@ -60,7 +60,7 @@ def replace(
     }
     refuse_if(problems, _HINT)
     sources = given.sources(target)
-    found = require_objects(manifests(target, sources), "replace")
+    found = require_objects(read_manifests(target, sources), "replace")
     if given.below is None:
         warn_of_subfolders(target, sources, found)
     results = writing.results(target)
@@ -76,33 +76,33 @@ def replace(
             if writing.dry_run == "client":
                 results.add(item, "replaced")
             elif forcing.force:
-                _recreate(client, as_new(item), forcing, results, dry_run=writing.on_server)
+                _recreate(client, strip_stored_metadata(item), forcing, results, dry_run=writing.on_server)
             else:
-                results.add(_put(client, manifest, item, part, dry_run=writing.on_server), "replaced")
+                results.add(_replace_object(client, manifest, item, part, dry_run=writing.on_server), "replaced")
 
         results.for_each(found, replace_one)
     return results.outcome()
 
 
-def _put(client: Client, manifest: Manifest, item: Object, part: str, *, dry_run: bool) -> Object:
+def _replace_object(client: Client, manifest: Manifest, item: Object, part: str, *, dry_run: bool) -> Object:
     """Replace the object. Custom resources need a resource version, so a manifest without one gets the current one."""
     if not item["metadata"].get("resourceVersion"):
         live = client.get(manifest.kind, manifest.name, manifest.namespace or None)
-        item = patched(item, {"metadata": {"resourceVersion": live["metadata"]["resourceVersion"]}})
+        item = apply_merge_patch(item, {"metadata": {"resourceVersion": live["metadata"]["resourceVersion"]}})
     return client.replace(item, subresource=part, dry_run=dry_run)
 
 
-def _with_defaults(client: Client, item: Object) -> Object:
+def _with_server_defaults(client: Client, item: Object) -> Object:
     """Return the object as the server would create it, so that its defaults do not seem to be lost."""
     meta = item["metadata"]
-    twin = patched(item, {"metadata": {"name": None, "generateName": f"{meta['name'][:40]}-"}})
+    twin = apply_merge_patch(item, {"metadata": {"name": None, "generateName": f"{meta['name'][:40]}-"}})
     try:
         return {**client.create(twin, dry_run=True), "metadata": meta}
     except ApiError:  # the old object holds its address or its quota
         return item
 
 
-def _select(client: Client, item: Object) -> Selected:
+def _identify_object(client: Client, item: Object) -> Selected:
     meta = item["metadata"]
     resource = client.resource(f"{item['apiVersion']}/{item['kind']}")
     return Selected(resource, client.place(resource, meta.get("namespace")), meta["name"])
@@ -114,8 +114,8 @@ def _warn_of_recreation(target: KubeTarget, client: Client, found: Sequence[Mani
     successors = []
     for manifest in found:
         try:
-            old = _select(client, manifest.object)
-            new = _with_defaults(client, as_new(manifest.object))
+            old = _identify_object(client, manifest.object)
+            new = _with_server_defaults(client, strip_stored_metadata(manifest.object))
         except UsageError:
             continue  # its kind is still to come, or it is refused when its turn comes
         selected.append(old)
@@ -126,10 +126,10 @@ def _warn_of_recreation(target: KubeTarget, client: Client, found: Sequence[Mani
 def _recreate(client: Client, item: Object, forcing: Forcing, results: Results, *, dry_run: bool) -> None:
     """Delete the object and create it again, if the server would accept the new one. Raises ApiError."""
     check_creation(client, item)
-    old = _select(client, item)
-    how = How(PROPAGATION[forcing.cascade], grace_period(forcing.grace), dry_run=dry_run, missing_ok=True)
+    old = _identify_object(client, item)
+    how = How(PROPAGATION[forcing.cascade], normalize_grace_period(forcing.grace), dry_run=dry_run, missing_ok=True)
     failures, printed = len(results.errors), len(results.items)
-    delete_selected(client, [old], how, results, 0.0 if dry_run else forcing.timeout or forcing.wait or USUAL)
+    delete_selected(client, [old], how, results, 0.0 if dry_run else forcing.timeout or forcing.wait or DEFAULT_WAIT)
     del results.items[printed:]  # --output prints only the new object
     if len(results.errors) == failures:
         results.add(item if dry_run else client.create(item), "replaced")

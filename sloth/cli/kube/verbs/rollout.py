@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING, Annotated
 
 from sloth.cli.kube.arguments import GROUPS, Argument, Option, verb
 from sloth.cli.kube.checks import refuse_if
-from sloth.cli.kube.durations import wait_until
+from sloth.cli.kube.durations import build_wait_option
 from sloth.cli.kube.printing import Printing, Results, name_of
 from sloth.cli.kube.selection import Seconds, Selected, Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Writing
+from sloth.cli.kube.writing import WriteOptions
 from sloth.errors import KubernetesError
-from sloth.kube.plain_table import aligned, cell
+from sloth.kube.plain_table import align_columns, format_cell
 from sloth.kube.wire import Object
 from sloth.kube.workloads import revisions
-from sloth.kube.workloads.rollout_status import not_done, status_line
+from sloth.kube.workloads.rollout_status import format_status_line, unfinished_rollout_error
 from sloth.model.options import Outcome
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ Number = Annotated[int, Option("--revision", help="Show the pod template of this
 Expected = Annotated[int, Option("--revision", help="Fail if the Deployment is at another revision.")]
 To = Annotated[int, Option("--to-revision", help="Revision to restore. Default: the previous one.")]
 Watch = Annotated[bool, Option("--watch/--no-watch", "-w", help="Wait until the rollout ends (default); --no-watch looks once.")]
-Wait = Annotated[float, wait_until("it is rolled out")]
+Wait = Annotated[float, build_wait_option("it is rolled out")]
 _HINT = "sloth kube rollout status deploy/web"
 
 GROUPS["rollout"] = "Follow and control the rollouts of workloads."
@@ -52,11 +52,11 @@ def status(
 
         def report(each: Selected) -> None:
             _check_revision(client, each, revision)
-            line = _wait(target, client, each, timeout if watch else None)
+            line = _wait_for_rollout(target, client, each, timeout if watch else None)
             _check_revision(client, each, revision)
             results.add_line(line)
 
-        results.for_each(_select(target, client, what, selection, results), report)
+        results.for_each(_select_workloads(target, client, what, selection, results), report)
     return results.outcome()
 
 
@@ -68,17 +68,17 @@ def history(target: KubeTarget, what: What = None, *, revision: Number = 0, sele
 
         def report(each: Selected) -> None:
             found, name = client.rollout.history(each.resource, each.name, each.namespace), name_of(each.stub)
-            found = [revisions.chosen(found, revision, name)] if revision else found
+            found = [revisions.select_revision(found, revision, name)] if revision else found
             results.items += [one.kept_in for one in found]
-            results.lines.append(_template(name, found[0]) if revision else _table(name, found))
+            results.lines.append(_format_revision(name, found[0]) if revision else _format_revision_table(name, found))
 
-        results.for_each(_select(target, client, what, selection, results), report)
+        results.for_each(_select_workloads(target, client, what, selection, results), report)
     return results.outcome()
 
 
 @verb("rollout undo", "sloth kube rollout undo deploy/web", many=True)
 def undo(
-    target: KubeTarget, what: What = None, *, to: To = 0, wait: Wait = 0.0, selection: Selection, writing: Writing
+    target: KubeTarget, what: What = None, *, to: To = 0, wait: Wait = 0.0, selection: Selection, writing: WriteOptions
 ) -> Outcome:
     """Roll back to the previous revision, or to a given one."""
 
@@ -86,53 +86,55 @@ def undo(
         revision, changed = client.rollout.undo(each.resource, each.name, each.namespace, to=to, dry_run=dry_run)
         return "rolled back" if changed else f"skipped rollback (current template already matches revision {revision.number})"
 
-    return _change(target, what, selection, writing, act, wait=wait)
+    return _change_workloads(target, what, selection, writing, act, wait=wait)
 
 
 @verb("rollout restart", "sloth kube rollout restart deploy/web", many=True)
-def restart(target: KubeTarget, what: What = None, *, wait: Wait = 0.0, selection: Selection, writing: Writing) -> Outcome:
+def restart(target: KubeTarget, what: What = None, *, wait: Wait = 0.0, selection: Selection, writing: WriteOptions) -> Outcome:
     """Restart all pods of a workload, following its update strategy."""
 
     def act(client: Client, each: Selected, dry_run: bool) -> str:
         client.rollout.restart(each.resource, each.name, each.namespace, dry_run=dry_run)
         return "restarted"
 
-    return _change(target, what, selection, writing, act, wait=wait)
+    return _change_workloads(target, what, selection, writing, act, wait=wait)
 
 
 @verb("rollout pause", "sloth kube rollout pause deploy/web", many=True)
-def pause(target: KubeTarget, what: What = None, *, selection: Selection, writing: Writing) -> Outcome:
+def pause(target: KubeTarget, what: What = None, *, selection: Selection, writing: WriteOptions) -> Outcome:
     """Pause the rollout of a Deployment; changes wait until it is resumed."""
 
     def act(client: Client, each: Selected, dry_run: bool) -> str:
         return "paused" if client.rollout.pause(each.resource, each.name, each.namespace, dry_run=dry_run) else "already paused"
 
-    return _change(target, what, selection, writing, act)
+    return _change_workloads(target, what, selection, writing, act)
 
 
 @verb("rollout resume", "sloth kube rollout resume deploy/web", many=True)
-def resume(target: KubeTarget, what: What = None, *, selection: Selection, writing: Writing) -> Outcome:
+def resume(target: KubeTarget, what: What = None, *, selection: Selection, writing: WriteOptions) -> Outcome:
     """Resume the rollout of a Deployment."""
 
     def act(client: Client, each: Selected, dry_run: bool) -> str:
         changed = client.rollout.resume(each.resource, each.name, each.namespace, dry_run=dry_run)
         return "resumed" if changed else "already resumed"
 
-    return _change(target, what, selection, writing, act)
+    return _change_workloads(target, what, selection, writing, act)
 
 
-def _select(target: KubeTarget, client: Client, what: list[str] | None, selection: Selection, results: Results) -> list[Selected]:
+def _select_workloads(
+    target: KubeTarget, client: Client, what: list[str] | None, selection: Selection, results: Results
+) -> list[Selected]:
     found = selection.resolve(target, client, what or (), results, _HINT, whole_kind=True)
     if not found and not results.errors:
         target.say("No resources found")
     return found
 
 
-def _change(
+def _change_workloads(
     target: KubeTarget,
     what: list[str] | None,
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
     act: Callable[[Client, Selected, bool], str],
     *,
     wait: float = 0.0,
@@ -149,23 +151,23 @@ def _change(
             results.add(writing.record_change(target, client, item), action)
             changed.append(each)
 
-        results.for_each(_select(target, client, what, selection, results), change_one)
+        results.for_each(_select_workloads(target, client, what, selection, results), change_one)
         if wait and not dry_run:
-            results.for_each(changed, lambda each: results.add_line(_wait(target, client, each, wait)))
+            results.for_each(changed, lambda each: results.add_line(_wait_for_rollout(target, client, each, wait)))
     return results.outcome()
 
 
-def _wait(target: KubeTarget, client: Client, each: Selected, timeout: float | None) -> str:
+def _wait_for_rollout(target: KubeTarget, client: Client, each: Selected, timeout: float | None) -> str:
     """Wait for the rollout and return its status line. Raises KubernetesError on timeout.
 
     If `timeout` is None, the status is read once.
     """
     kind, namespace, name = each.place
-    state = client.rollout.status(kind, name, namespace, seconds=timeout or 0, say=lambda text: target.say(cell(text)))
+    state = client.rollout.status(kind, name, namespace, seconds=timeout or 0, say=lambda text: target.say(format_cell(text)))
     item = client.get(kind, name, namespace)
     if timeout is not None and not state.done:
-        raise not_done(item, state, timeout, [])
-    return status_line(item, state)
+        raise unfinished_rollout_error(item, state, timeout, [])
+    return format_status_line(item, state)
 
 
 def _check_revision(client: Client, each: Selected, expected: int) -> None:
@@ -180,19 +182,20 @@ def _check_revision(client: Client, each: Selected, expected: int) -> None:
         raise KubernetesError("kube/rollout-failed", summary, hint=f"sloth kube rollout history {name}")
 
 
-def _template(name: str, revision: revisions.Revision) -> str:
-    from sloth.cli.kube.formats.objects import documents
+def _format_revision(name: str, revision: revisions.Revision) -> str:
+    from sloth.cli.kube.formats.objects import format_documents
 
-    return f"{name} with revision #{revision.number}\n{documents([revision.template], 'yaml', single=True)}"
+    return f"{name} with revision #{revision.number}\n{format_documents([revision.template], 'yaml', single=True)}"
 
 
-def _table(name: str, found: list[revisions.Revision]) -> str:
+def _format_revision_table(name: str, found: list[revisions.Revision]) -> str:
     rows = [["REVISION", "CURRENT", "IMAGES", "CHANGE-CAUSE"]]
     rows += [
-        [str(each.number), "*" if each.current else "", _images(each.template), cell(each.cause or "<none>")] for each in found
+        [str(each.number), "*" if each.current else "", _format_images(each.template), format_cell(each.cause or "<none>")]
+        for each in found
     ]
-    return f"{name}\n{aligned(rows)}"
+    return f"{name}\n{align_columns(rows)}"
 
 
-def _images(template: Object) -> str:
-    return ",".join(cell(each.get("image", "")) for each in (template.get("spec") or {}).get("containers") or ())
+def _format_images(template: Object) -> str:
+    return ",".join(format_cell(each.get("image", "")) for each in (template.get("spec") or {}).get("containers") or ())

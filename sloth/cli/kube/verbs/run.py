@@ -92,7 +92,7 @@ def run(
     try:
         attaching.attach_when_started(target, name, pod["spec"]["containers"][0]["name"])
         with target.client() as client:
-            return Outcome("", exit=_exit_code(client, name, wait=not options.keep_stdin))
+            return Outcome("", exit=_wait_for_exit_code(client, name, wait=not options.keep_stdin))
     finally:
         with target.client() as client:
             for kind in ["pod", *(["service"] if expose else [])] if remove else ():
@@ -100,7 +100,7 @@ def run(
                 attaching.say(target, f'{kind} "{name}" deleted')
 
 
-def _exit_code(client: Client, name: str, *, wait: bool) -> int:
+def _wait_for_exit_code(client: Client, name: str, *, wait: bool) -> int:
     """Wait for the container to end and return its exit code. Return 0 if it always restarts or `wait` is false."""
     if not wait or client.get("pods", name)["spec"].get("restartPolicy") == "Always":
         return 0

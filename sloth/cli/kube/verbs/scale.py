@@ -5,24 +5,24 @@ from __future__ import annotations
 from functools import partial
 from typing import Annotated
 
-from sloth.cli.kube.arguments import Argument, Option, count, verb
-from sloth.cli.kube.durations import seconds, wait_until
+from sloth.cli.kube.arguments import Argument, Option, parse_non_negative_int, verb
+from sloth.cli.kube.durations import build_wait_option, parse_seconds
 from sloth.cli.kube.selection import Selected, Selection
 from sloth.cli.kube.sources import require_objects
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.label import Version
-from sloth.cli.kube.writing import Writing
+from sloth.cli.kube.writing import WriteOptions
 from sloth.errors import SlothError
-from sloth.kube.merge_patch import patched
+from sloth.kube.merge_patch import apply_merge_patch
 from sloth.kube.threads import outcomes
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., KIND/NAME..., or KIND with --selector or --all.")]
-Replicas = Annotated[int, Option("--replicas", read=count, metavar="NUMBER", help="The new number of replicas.")]
+Replicas = Annotated[int, Option("--replicas", read=parse_non_negative_int, metavar="NUMBER", help="The new number of replicas.")]
 Current = Annotated[int, Option("--current-replicas", help="Only if this is the current number.")]
-Wait = Annotated[float, wait_until("all are ready")]
-Timeout = Annotated[float, Option("--timeout", read=seconds, metavar="TIME", help="The same as --wait.")]
+Wait = Annotated[float, build_wait_option("all are ready")]
+Timeout = Annotated[float, Option("--timeout", read=parse_seconds, metavar="TIME", help="The same as --wait.")]
 _HINT = "sloth kube scale deploy/web --replicas 3"
 
 
@@ -37,7 +37,7 @@ def scale(
     wait: Wait = 0.0,
     timeout: Timeout = 0.0,
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
 ) -> Outcome:
     """Set the number of replicas of a Deployment, StatefulSet, ReplicaSet or scalable custom resource."""
     results, dry_run = writing.results(target), writing.dry_run != "none"
@@ -49,7 +49,7 @@ def scale(
             client.scale(resource, name, replicas, namespace or None, current=only, version=version, dry_run=dry_run)
             item = client.get(resource, name, namespace or None) if writing.form else each.stub
             if dry_run and "replicas" in item.get("spec", {}):
-                item = patched(item, {"spec": {"replicas": replicas}})
+                item = apply_merge_patch(item, {"spec": {"replicas": replicas}})
             return writing.record_change(target, client, item)
 
         found = selection.resolve(target, client, what or (), results, _HINT, only_one=bool(version))

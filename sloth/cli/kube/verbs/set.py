@@ -12,7 +12,7 @@ from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.create_rbac import Subjects
 from sloth.cli.kube.verbs.label import Version, split_changes
-from sloth.cli.kube.writing import Local, Writing, edit_objects
+from sloth.cli.kube.writing import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.label_selectors import parse_selector
 from sloth.kube.wire import Object
@@ -38,7 +38,7 @@ _POD_SPECS = {
     "sloth kube set image deploy -l app=web '*=nginx:1.29'",
     many=True,
 )
-def set_image(target: KubeTarget, words: Images, *, local: Local = False, selection: Selection, writing: Writing) -> Outcome:
+def set_image(target: KubeTarget, words: Images, *, local: Local = False, selection: Selection, writing: WriteOptions) -> Outcome:
     """Set the image of containers: CONTAINER=IMAGE, or *=IMAGE for all."""
     hint = "sloth kube set image --help"
     what, images = split_changes(words, hint)
@@ -68,7 +68,7 @@ def set_resources(
     requests: Requests = "",
     local: Local = False,
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
 ) -> Outcome:
     """Set the resource limits and requests of containers."""
     hint = "sloth kube set resources --help"
@@ -96,7 +96,7 @@ def set_serviceaccount(
     *,
     local: Local = False,
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
 ) -> Outcome:
     """Set the service account of a workload's pods."""
     *what, account = words
@@ -118,7 +118,7 @@ def set_selector(
     version: Version = "",
     local: Local = False,
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
 ) -> Outcome:
     """Replace the selector of a service."""
     hint = "sloth kube set selector --help"
@@ -136,7 +136,13 @@ def set_selector(
 
 @verb("set subject", "sloth kube set subject rolebinding/admins --user anna", many=True)
 def set_subject(
-    target: KubeTarget, what: What = None, *, subjects: Subjects, local: Local = False, selection: Selection, writing: Writing
+    target: KubeTarget,
+    what: What = None,
+    *,
+    subjects: Subjects,
+    local: Local = False,
+    selection: Selection,
+    writing: WriteOptions,
 ) -> Outcome:
     """Add users, groups or service accounts to a RoleBinding or ClusterRoleBinding."""
     hint = "sloth kube set subject --help"

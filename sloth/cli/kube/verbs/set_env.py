@@ -16,7 +16,7 @@ from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.cli.kube.verbs.label import split_changes
 from sloth.cli.kube.verbs.set import Containers, find_containers
-from sloth.cli.kube.writing import Local, Writing, edit_objects
+from sloth.cli.kube.writing import Local, WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
@@ -46,7 +46,7 @@ class Variables(msgspec.Struct, OptionGroup, frozen=True):
             else:
                 yield from (text for line in lines if "=" in (text := line.partition("#")[0].strip()))
 
-    def references(self, target: KubeTarget) -> list[Object]:
+    def fetch_references(self, target: KubeTarget) -> list[Object]:
         """Return variables that refer to the keys of the ConfigMap or Secret in --from. Raises UsageError, ApiError."""
         if not self.source:
             return []
@@ -82,7 +82,7 @@ def set_env(
     resolve: Annotated[bool, Option("--resolve", help="With --list: print the values of references, also of Secrets.")] = False,
     local: Local = False,
     selection: Selection,
-    writing: Writing,
+    writing: WriteOptions,
 ) -> Outcome:
     """Set or remove environment variables of containers: NAME=VALUE, NAME-."""
     what, positional = split_changes(words or (), _HINT)
@@ -98,14 +98,14 @@ def set_env(
     }
     refuse_if(problems, _HINT)
     plain = [{"name": name, **({"value": value} if value else {})} for name, value in changes.items() if value is not None]
-    variables = [{**each, "name": given.prefix + each["name"]} for each in (*plain, *given.references(target))]
+    variables = [{**each, "name": given.prefix + each["name"]} for each in (*plain, *given.fetch_references(target))]
     removed = {name for name, value in changes.items() if value is None}
 
     def edit(item: Object) -> str:
         found = find_containers(item, containers)
         if not found:
             target.say(f"Warning: {name_of(item)} has no container {containers}")
-        changed = [_update(container, variables, removed, overwrite=overwrite) for container in found]
+        changed = [_update_container_env(container, variables, removed, overwrite=overwrite) for container in found]
         return "env updated" if any(changed) else ""
 
     if not listed:
@@ -118,14 +118,14 @@ def set_env(
             list_variables(item, container, results, client if resolve else None)
 
     if local:
-        results.for_each(selection.local_objects(target, what, _HINT, on_server=writing.on_server), list_one)
+        results.for_each(selection.read_local_objects(target, what, _HINT, on_server=writing.on_server), list_one)
     else:
         with target.client() as client:
             results.for_each(selection.objects(target, client, what, results, _HINT), lambda item: list_one(item, client))
     return results.outcome()
 
 
-def _update(container: Object, variables: Sequence[Object], removed: Collection[str], *, overwrite: bool) -> bool:
+def _update_container_env(container: Object, variables: Sequence[Object], removed: Collection[str], *, overwrite: bool) -> bool:
     """Update the container's variables, and return whether they changed.
 
     Existing variables keep their position; new variables come last, so that $(NAME) can refer to the others.

@@ -10,7 +10,7 @@ from sloth.cli.kube.arguments import Argument, Option, verb
 from sloth.cli.kube.printing import name_of
 from sloth.cli.kube.selection import Selection
 from sloth.cli.kube.target import KubeTarget
-from sloth.cli.kube.writing import Writing, edit_objects
+from sloth.cli.kube.writing import WriteOptions, edit_objects
 from sloth.errors import UsageError
 from sloth.kube.wire import Object
 from sloth.model.options import Outcome
@@ -25,24 +25,26 @@ _HINT = "sloth kube taint --help"
 
 
 @verb("taint", "sloth kube taint node work-1 gpu=yes:NoSchedule", "sloth kube taint nodes --all gpu-", many=True)
-def taint(target: KubeTarget, words: Words, *, overwrite: Overwrite = False, selection: Selection, writing: Writing) -> Outcome:
+def taint(
+    target: KubeTarget, words: Words, *, overwrite: Overwrite = False, selection: Selection, writing: WriteOptions
+) -> Outcome:
     """Set or remove taints of nodes."""
     at = next((at for at, word in enumerate(words) if word.endswith("-") or ":" in word), len(words))
-    changes = [_read(word) for word in words[at:]]
+    changes = [_parse_taint(word) for word in words[at:]]
     if not changes:
         raise UsageError("kube/target", "name the taints as KEY=VALUE:EFFECT or KEY-", hint=_HINT)
 
     def edit(node: Object) -> str:
         if node["kind"] != "Node":
             raise UsageError("kube/target", f"{name_of(node)} is not a node", hint=_HINT)
-        action = "modified" if overwrite else _word(changes)
-        node.setdefault("spec", {})["taints"] = _changed(node, changes, overwrite=overwrite)
+        action = "modified" if overwrite else _describe_changes(changes)
+        node.setdefault("spec", {})["taints"] = _apply_taint_changes(node, changes, overwrite=overwrite)
         return action
 
     return edit_objects(target, words[:at], selection, writing, edit, hint=_HINT)
 
 
-def _read(word: str) -> dict[str, str]:
+def _parse_taint(word: str) -> dict[str, str]:
     """Parse a taint argument: KEY=VALUE:EFFECT, KEY:EFFECT- or KEY-. Raises UsageError."""
     found = _TAINT.fullmatch(word)
     if not found or not (found["gone"] or found["effect"]):
@@ -55,7 +57,7 @@ def _read(word: str) -> dict[str, str]:
     return {key: value or "" for key, value in found.groupdict().items()}
 
 
-def _changed(node: Object, changes: Sequence[dict[str, str]], *, overwrite: bool) -> list[Object]:
+def _apply_taint_changes(node: Object, changes: Sequence[dict[str, str]], *, overwrite: bool) -> list[Object]:
     """Return the node's taints after the changes.
 
     Raises UsageError if a new taint is already set or a removed one is not found.
@@ -78,7 +80,7 @@ def _changed(node: Object, changes: Sequence[dict[str, str]], *, overwrite: bool
     return [*added, *taints]
 
 
-def _word(changes: Sequence[dict[str, str]]) -> str:
+def _describe_changes(changes: Sequence[dict[str, str]]) -> str:
     """Return the result that kubectl prints for the changes: `tainted`, `untainted` or `modified`."""
     kinds = {bool(each["gone"]) for each in changes}
     return "modified" if len(kinds) == 2 else "untainted" if True in kinds else "tainted"

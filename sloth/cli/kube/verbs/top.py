@@ -24,7 +24,7 @@ Capacity = Annotated[bool, Option("--show-capacity", help="Percentages of what a
 Sort = Annotated[Literal["name", "cpu", "memory"], Option("--sort-by", help="Sort by this column, greatest first.")]
 Sum = Annotated[bool, Option("--sum", help="Add a row with the sum of all pods.")]
 NoHead = Annotated[bool, Option("--no-headers", help="Omit the header row.")]
-_WORDS = {**dict.fromkeys(("nodes", "node", "no"), "nodes"), **dict.fromkeys(("pods", "pod", "po"), "pods")}
+_KIND_ALIASES = {**dict.fromkeys(("nodes", "node", "no"), "nodes"), **dict.fromkeys(("pods", "pod", "po"), "pods")}
 
 
 @verb("top", "sloth kube top pods -A --sort-by memory", many=True)
@@ -43,11 +43,11 @@ def top(
     no_headers: NoHead = False,
 ) -> Outcome:
     """Show the CPU and memory usage of nodes or pods."""
-    from sloth.cli.kube.multi_cluster import tabled
-    from sloth.cli.kube.usage import top_nodes, top_pods
-    from sloth.kube.workloads.usage import node_rows, ordered, pod_rows
+    from sloth.cli.kube.multi_cluster import build_table_outcome
+    from sloth.cli.kube.usage import read_node_usage, read_pod_usage
+    from sloth.kube.workloads.usage import node_rows, pod_rows, sort_usage
 
-    kind = _WORDS.get(what.lower())
+    kind = _KIND_ALIASES.get(what.lower())
     if kind is None:
         raise UsageError("kube/top-what", f"`top` shows nodes or pods, not {what}", hint="sloth kube top nodes")
     problems = {
@@ -59,15 +59,17 @@ def top(
     refuse_if(problems, "sloth kube top --help")
     with target.client() as client:
         if kind == "nodes":
-            rows = node_rows(ordered(_named(top_nodes(client, labels, capacity=capacity), names or (), "node"), sort))
+            rows = node_rows(
+                sort_usage(_filter_by_name(read_node_usage(client, labels, capacity=capacity), names or (), "node"), sort)
+            )
         else:
-            found = top_pods(client, "*" if everywhere else None, labels, fields=fields, containers=containers)
-            found = ordered(_named(found, names or (), "pod"), sort)
+            found = read_pod_usage(client, "*" if everywhere else None, labels, fields=fields, containers=containers)
+            found = sort_usage(_filter_by_name(found, names or (), "pod"), sort)
             rows = pod_rows(found, namespaces=everywhere, containers=containers, total=total)
-    return tabled("KubeTop", rows, head=not no_headers)
+    return build_table_outcome("KubeTop", rows, head=not no_headers)
 
 
-def _named(found: Sequence[Usage], names: Sequence[str], word: str) -> Sequence[Usage]:
+def _filter_by_name(found: Sequence[Usage], names: Sequence[str], word: str) -> Sequence[Usage]:
     """Return the entries with these names, or all if `names` is empty. Raises KubernetesError if a name has no metrics."""
     missing = sorted(set(names) - {each.name for each in found if each.measured})
     if missing:

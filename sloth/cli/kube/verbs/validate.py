@@ -25,12 +25,12 @@ def validate(target: KubeTarget, *, given: ManifestOptions, local: Local = False
 
 def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Outcome:
     """Check manifests against the cluster's schemas and, unless `local`, with a server-side dry run. Raises SlothError."""
-    from sloth.cli.kube.sources import manifests, require_objects
+    from sloth.cli.kube.sources import read_manifests, require_objects
     from sloth.files.paths import cache_dir
-    from sloth.kube.applying.manifests import for_apply
+    from sloth.kube.applying.manifests import prepare_for_apply
     from sloth.kube.applying.schemas_file import SchemasFile
 
-    found = require_objects(manifests(target, sources), "validate")
+    found = require_objects(read_manifests(target, sources), "validate")
     with target.client() as client:
         checked = client.manifests.validate(*found, cache=SchemasFile(cache_dir() / "kube" / "openapi"))
         if checked.findings:
@@ -43,7 +43,7 @@ def check_manifests(target: KubeTarget, sources: Sources, *, local: bool) -> Out
             )
         if not local:
             # Who owns a field now says nothing of whether the manifest is good.
-            client.manifests.plan(*map(for_apply, found), force=True)
+            client.manifests.plan(*map(prepare_for_apply, found), force=True)
     lines = [f"{each}: the cluster has no schema for this kind" for each in checked.unknown]
     words = "its schemas" if local else "its schemas and a dry run of the server"
     return Outcome("KubeValidate", text="\n".join([*lines, f"{len(found)} objects are valid by {words}"]))

@@ -10,7 +10,7 @@ from sloth.cli.kube.printing import Printing, Results
 from sloth.cli.kube.selection import Seconds, Selection
 from sloth.cli.kube.target import KubeTarget
 from sloth.errors import KubernetesError
-from sloth.kube.workloads.wait_conditions import CREATE, DELETE, READY, wanted
+from sloth.kube.workloads.wait_conditions import CREATE, DELETE, READY, parse_wait_condition
 from sloth.model.options import Outcome
 
 What = Annotated[list[str] | None, Argument("KIND/NAME", "KIND NAME..., KIND/NAME..., or KIND with --selector or --all.")]
@@ -18,7 +18,7 @@ For = Annotated[
     list[str] | None,
     Option("--for", help="condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or delete; repeatable. Default: ready."),
 ]
-EVERY = 1.0  # seconds between two looks
+POLL_INTERVAL = 1.0  # seconds between two looks
 _HINT = "sloth kube wait deploy/web"
 
 
@@ -33,20 +33,20 @@ def wait(
     printing: Printing,
 ) -> Outcome:
     """Wait until objects are ready (rolled out, bound, complete), or meet all conditions of --for."""
-    conditions = sorted(until or [""], key=lambda text: wanted(text).word != CREATE)
-    words = {wanted(text).word for text in conditions}
+    conditions = sorted(until or [""], key=lambda text: parse_wait_condition(text).word != CREATE)
+    words = {parse_wait_condition(text).word for text in conditions}
     results, deadline = Results(target, printing), time.monotonic() + timeout
     with target.client() as client:
         found = selection.resolve(target, client, what or (), results, _HINT)
         while not found and not results.errors and CREATE in words and time.monotonic() < deadline:
-            time.sleep(EVERY)
+            time.sleep(POLL_INTERVAL)
             found = selection.resolve(target, client, what or (), results, _HINT)
         if not found and not results.errors and words != {DELETE}:
             raise KubernetesError("kube/nothing-there", "no objects found to wait for", hint="sloth kube get")
         for text in conditions:
-            word, left = wanted(text).word, max(0, round(deadline - time.monotonic()))
+            word, left = parse_wait_condition(text).word, max(0, round(deadline - time.monotonic()))
             condition = "" if word == READY else "delete" if word == DELETE else text.strip()
-            client.wait_many([each.place for each in found], until=condition, seconds=left, every=EVERY)
+            client.wait_many([each.place for each in found], until=condition, seconds=left, every=POLL_INTERVAL)
         current = client.look_up([each.place for each in found]) if printing.form else [None] * len(found)
     for each, item in zip(found, current, strict=True):
         results.add(item or each.stub, "condition met")

@@ -10,7 +10,14 @@ from collections.abc import Sequence
 from urllib.parse import urlsplit
 
 from sloth.micro.gateway.envoy import common
-from sloth.micro.gateway.envoy.common import Message, Place, address, duration, extension, typed
+from sloth.micro.gateway.envoy.common import (
+    GatewayLayout,
+    Message,
+    format_duration,
+    named_extension,
+    socket_address,
+    typed_message,
+)
 from sloth.micro.gateway.settings import Breaker, GatewaySettings
 from sloth.micro.routes import parse_duration
 
@@ -23,12 +30,12 @@ def service_cluster(
 ) -> Message:
     """Build a service's cluster with its circuit breaker. A 500 is no failure, as any caller may be able to cause one."""
     most = breaker.max_requests
-    options = typed(
+    options = typed_message(
         _HTTP_OPTIONS,
-        common_http_protocol_options={"idle_timeout": duration(_IDLE_SECONDS)},
+        common_http_protocol_options={"idle_timeout": format_duration(_IDLE_SECONDS)},
         explicit_http_config={"http_protocol_options": {}},
     )
-    return _cluster(common.cluster_name(service, versions), [address(*each) for each in endpoints]) | {
+    return _build_cluster(common.cluster_name(service, versions), [socket_address(*each) for each in endpoints]) | {
         "alt_stat_name": common.cluster_name(service),  # for metrics and the access log
         "lb_policy": "LEAST_REQUEST",
         "common_lb_config": {"healthy_panic_threshold": {"value": 0}},
@@ -42,8 +49,8 @@ def service_cluster(
             "enforcing_consecutive_5xx": 0,
             "enforcing_success_rate": 0,
             "interval": "1s",
-            "base_ejection_time": duration(parse_duration(breaker.pause)),
-            "max_ejection_time": duration(parse_duration(breaker.pause)),
+            "base_ejection_time": format_duration(parse_duration(breaker.pause)),
+            "max_ejection_time": format_duration(parse_duration(breaker.pause)),
             "max_ejection_percent": breaker.max_paused_percent,
         },
     }
@@ -51,39 +58,39 @@ def service_cluster(
 
 def socket_cluster(name: str, path: str) -> Message:
     """Build the cluster of a server on a Unix socket."""
-    return _cluster(name, [{"pipe": {"path": path}}])
+    return _build_cluster(name, [{"pipe": {"path": path}}])
 
 
-def own_clusters(layout: Place, settings: GatewaySettings) -> list[Message]:
+def build_internal_clusters(layout: GatewayLayout, settings: GatewaySettings) -> list[Message]:
     """Build the gateway's own clusters: the cache, the trace collector, and the server of the issuer's keys."""
     otlp, jwt = settings.otlp_endpoint, settings.jwt
     return [
         socket_cluster(common.CACHE_CLUSTER, layout.cache_socket),
-        _remote_cluster(common.OTLP_CLUSTER, otlp, layout) if otlp else _cluster(common.OTLP_CLUSTER, []),
+        _remote_cluster(common.OTLP_CLUSTER, otlp, layout) if otlp else _build_cluster(common.OTLP_CLUSTER, []),
         *([_remote_cluster(common.JWKS_CLUSTER, jwt.jwks, layout)] if jwt and not jwt.is_inline else []),
     ]
 
 
-def _remote_cluster(name: str, url: str, layout: Place) -> Message:
+def _remote_cluster(name: str, url: str, layout: GatewayLayout) -> Message:
     """Build the cluster of a server by its DNS name. Envoy verifies a certificate only if it is given CAs and a name."""
     parts = urlsplit(url)
     host, secure = parts.hostname or "", parts.scheme == "https"
-    cluster = _cluster(name, [address(host, parts.port or (443 if secure else 80))])
+    cluster = _build_cluster(name, [socket_address(host, parts.port or (443 if secure else 80))])
     cluster |= {"type": "STRICT_DNS", "dns_lookup_family": "V4_PREFERRED", "wait_for_warm_on_init": False}
     if secure:
         is_address = ":" in host or host.replace(".", "").isdigit()
         names = [{"san_type": "IP_ADDRESS" if is_address else "DNS", "matcher": {"exact": host}}]
         trust = {"trusted_ca": {"filename": str(layout.folder / common.TRUSTED_CAS)}, "match_typed_subject_alt_names": names}
         context = {"validation_context": trust, "tls_params": {"tls_maximum_protocol_version": "TLSv1_3"}}
-        cluster["transport_socket"] = extension(
+        cluster["transport_socket"] = named_extension(
             "tls", "transport_sockets.tls.v3.UpstreamTlsContext", sni="" if is_address else host, common_tls_context=context
         )
     return cluster
 
 
-def _cluster(name: str, addresses: list[Message]) -> Message:
+def _build_cluster(name: str, addresses: list[Message]) -> Message:
     endpoints = [{"lb_endpoints": [{"endpoint": {"address": each}} for each in addresses]}]
-    return typed(
+    return typed_message(
         "config.cluster.v3.Cluster",
         name=name,
         connect_timeout="1s",

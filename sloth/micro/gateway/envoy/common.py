@@ -21,7 +21,7 @@ CERTIFICATE, CLIENT_CA, TRUSTED_CAS = "certificate.json", "client-ca.json", "tru
 
 
 @dataclass(frozen=True)
-class Place:
+class GatewayLayout:
     """A gateway's directory and listening address. Without `status_port`, the gateway has no port for probes."""
 
     folder: Path
@@ -44,22 +44,22 @@ class Place:
         return {"resource_api_version": "V3", "path_config_source": {"path": str(self.folder / name)}}
 
 
-def typed(kind: str, /, **fields: Any) -> Message:
+def typed_message(kind: str, /, **fields: Any) -> Message:
     """Build a message with its `@type`. `kind` is given without the prefix `envoy.`."""
     return {"@type": f"type.googleapis.com/envoy.{kind}", **fields}
 
 
-def extension(name: str, kind: str, /, **fields: Any) -> Message:
+def named_extension(name: str, kind: str, /, **fields: Any) -> Message:
     """A named extension, whose type is given without `envoy.extensions.`."""
-    return {"name": name, "typed_config": typed(f"extensions.{kind}", **fields)}
+    return {"name": name, "typed_config": typed_message(f"extensions.{kind}", **fields)}
 
 
-def address(host: str, port: int) -> Message:
+def socket_address(host: str, port: int) -> Message:
     """Build a TCP socket address. `::` accepts IPv4 too."""
     return {"socket_address": {"address": host, "port_value": port, **({"ipv4_compat": True} if host == "::" else {})}}
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Format seconds as a protobuf duration."""
     return f"{seconds:.3f}s"
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from sloth.micro.gateway.envoy import common
-from sloth.micro.gateway.envoy.common import Message, extension, typed
+from sloth.micro.gateway.envoy.common import Message, named_extension, typed_message
 from sloth.micro.gateway.settings import Jwt
 from sloth.micro.login import BEARER, SAFE_METHODS
 from sloth.micro.routes import CLAIMS_HEADER, SCOPE_CLAIMS, Route
@@ -18,15 +18,17 @@ _KEYS_SECONDS = 30  # short, since an unknown key makes Envoy read nothing. With
 
 def jwt_filter(jwt: Jwt | None) -> Message:
     """The filter for the gateway's issuer."""
-    return extension(common.JWT, JWT_TYPE, **_describe_issuers({"": jwt} if jwt else {}))
+    return named_extension(common.JWT, JWT_TYPE, **_build_jwt_config({"": jwt} if jwt else {}))
 
 
 def issuers_filter(issuers: Mapping[str, Jwt]) -> Message:
     """Build the filter for the services' own issuers. The filter has its own file, so that a new key closes no connection."""
-    return typed("config.core.v3.TypedExtensionConfig", **extension(common.ISSUERS, JWT_TYPE, **_describe_issuers(issuers)))
+    return typed_message(
+        "config.core.v3.TypedExtensionConfig", **named_extension(common.ISSUERS, JWT_TYPE, **_build_jwt_config(issuers))
+    )
 
 
-def _describe_issuers(issuers: Mapping[str, Jwt]) -> Message:
+def _build_jwt_config(issuers: Mapping[str, Jwt]) -> Message:
     bearer = {"from_headers": [{"name": "authorization", "value_prefix": prefix} for prefix in ("Bearer ", "bearer ")]}
     token_locations: dict[str, Message] = {
         "http": bearer,
@@ -37,7 +39,7 @@ def _describe_issuers(issuers: Mapping[str, Jwt]) -> Message:
     providers: Message = {}
     requirements: Message = {}
     for service, jwt in sorted(issuers.items()):
-        providers |= {f"{service}:{name}": _provider(jwt) | location for name, location in token_locations.items()}
+        providers |= {f"{service}:{name}": _build_jwt_provider(jwt) | location for name, location in token_locations.items()}
         valid_or_absent = _any_of({"provider_name": f"{service}:strict"}, {"allow_missing": {}})
         requirements[f"{service}:optional"] = _any_of({"provider_name": f"{service}:lenient"}, valid_or_absent)
     return {"providers": providers, "requirement_map": requirements | {name: {"provider_name": name} for name in providers}}
@@ -47,9 +49,9 @@ def _any_of(*requirements: Message) -> Message:
     return {"requires_any": {"requirements": requirements}}
 
 
-def _provider(jwt: Jwt) -> Message:
+def _build_jwt_provider(jwt: Jwt) -> Message:
     source = {"uri": jwt.jwks, "cluster": common.JWKS_CLUSTER, "timeout": "5s"}
-    remote = {"remote_jwks": {"http_uri": source, "cache_duration": common.duration(_KEYS_SECONDS), "async_fetch": {}}}
+    remote = {"remote_jwks": {"http_uri": source, "cache_duration": common.format_duration(_KEYS_SECONDS), "async_fetch": {}}}
     # Envoy's cache of verified tokens outlives a download of keys. Other inline keys give a new filter, with an empty cache.
     inline = {"local_jwks": {"inline_string": jwt.jwks}, "jwt_cache_config": {"jwt_cache_size": 1000}}
     return {
@@ -66,7 +68,7 @@ def _provider(jwt: Jwt) -> Message:
     }
 
 
-def describe_login(route: Route) -> Message:
+def build_login_metadata(route: Route) -> Message:
     """Return the route's metadata for login.lua, or an empty message if the script need not run."""
     login, optional = route.rules.login or BEARER, route.rules.auth == "optional"
     may_be_forged = login.cookie and (route.websocket or route.method not in SAFE_METHODS)
@@ -88,24 +90,26 @@ def route_guards(route: Route, common_issuer: Jwt | None, own_issuer: Jwt | None
     filters = {}
     if route.rules.reads_token:
         name = f"{route.issuer if own_issuer else ''}:{_choose_requirement(route)}"
-        config = typed("extensions.filters.http.jwt_authn.v3.PerRouteConfig", requirement_name=name)
+        config = typed_message("extensions.filters.http.jwt_authn.v3.PerRouteConfig", requirement_name=name)
         filters[common.ISSUERS if own_issuer else common.JWT] = config
     if route.rules.roles and (jwt := own_issuer or common_issuer):
         claim = jwt.roles_claim
         paths = dict.fromkeys([(claim,), tuple(claim.split("."))])  # Auth0's names are URLs, Keycloak's are nested
-        principals = [_has_role(path, role) for path in paths for role in route.rules.roles]
+        principals = [_build_role_principal(path, role) for path in paths for role in route.rules.roles]
         policies = {"roles": {"permissions": [{"any": True}], "principals": principals}}
-        filters[common.RBAC] = typed("extensions.filters.http.rbac.v3.RBACPerRoute", rbac={"rules": {"policies": policies}})
+        filters[common.RBAC] = typed_message(
+            "extensions.filters.http.rbac.v3.RBACPerRoute", rbac={"rules": {"policies": policies}}
+        )
     return filters
 
 
 def _choose_requirement(route: Route) -> str:
-    if describe_login(route):
+    if build_login_metadata(route):
         return "strict" if route.needs_token else "optional"
     return "websocket" if route.websocket else "http"
 
 
-def _has_role(claim: tuple[str, ...], role: str) -> Message:
+def _build_role_principal(claim: tuple[str, ...], role: str) -> Message:
     exact = {"string_match": {"exact": role}}
     value = {"or_match": {"value_matchers": [{"list_match": {"one_of": exact}}, exact]}}
     path = [{"key": key} for key in ("claims", *claim)]

@@ -9,7 +9,7 @@ from sloth.micro.faults import PROBLEM_TYPE, Fault
 from sloth.micro.gateway import pod
 from sloth.micro.gateway.envoy import common
 from sloth.micro.gateway.envoy.clusters import socket_cluster
-from sloth.micro.gateway.envoy.common import Message, Place, address, extension, set_header, typed
+from sloth.micro.gateway.envoy.common import GatewayLayout, Message, named_extension, set_header, socket_address, typed_message
 from sloth.micro.gateway.envoy.guards import JWT_TYPE, jwt_filter
 from sloth.micro.gateway.envoy.routes import admin_route
 from sloth.micro.gateway.settings import GatewaySettings, Tls
@@ -17,7 +17,7 @@ from sloth.micro.login import CROSS_SITE
 
 _MANAGER = "filters.network.http_connection_manager.v3.HttpConnectionManager"
 _LIMIT_TYPE = "extensions.filters.http.local_ratelimit.v3.LocalRateLimit"
-_ROUTER = extension("envoy.filters.http.router", "filters.http.router.v3.Router", suppress_envoy_headers=True)
+_ROUTER = named_extension("envoy.filters.http.router", "filters.http.router.v3.Router", suppress_envoy_headers=True)
 _MAX_CONNECTIONS = 20_000
 _RUNTIME = {
     "re2.max_program_size.error_level": 10**6,  # the expressions are ours, and bounded by the length of a path
@@ -79,9 +79,9 @@ _LOG_FIELDS = {
 }
 
 
-def bootstrap(layout: Place) -> Message:
+def build_bootstrap(layout: GatewayLayout) -> Message:
     """Build the configuration that Envoy reads at start. The bootstrap does not depend on the settings."""
-    connections = extension(
+    connections = named_extension(
         "envoy.resource_monitors.global_downstream_max_connections",
         "resource_monitors.downstream_connections.v3.DownstreamConnectionsConfig",
         max_active_downstream_connections=_MAX_CONNECTIONS,
@@ -91,7 +91,7 @@ def bootstrap(layout: Place) -> Message:
         "admin": {"address": {"pipe": {"path": layout.admin_socket, "mode": 0o660}}, "ignore_global_conn_limit": True},
         "dynamic_resources": {"cds_config": layout.watch(common.CLUSTERS), "lds_config": layout.watch(common.LISTENERS)},
         "static_resources": {
-            "clusters": [_untyped(socket_cluster(common.ADMIN_CLUSTER, layout.admin_socket))],
+            "clusters": [_strip_type(socket_cluster(common.ADMIN_CLUSTER, layout.admin_socket))],
             "listeners": [_status_listener(layout)] if layout.status_port else [],
         },
         "overload_manager": {"resource_monitors": [connections]},
@@ -99,11 +99,11 @@ def bootstrap(layout: Place) -> Message:
     }
 
 
-def _untyped(message: Message) -> Message:
+def _strip_type(message: Message) -> Message:
     return {name: value for name, value in message.items() if name != "@type"}
 
 
-def _status_listener(layout: Place) -> Message:
+def _status_listener(layout: GatewayLayout) -> Message:
     """Build the listener for probes and metrics. The readiness probe's cluster exists only once all routes are loaded."""
     routes = [
         {"match": {"path": pod.LIVE_PATH}, "direct_response": {"status": 200}},
@@ -111,23 +111,23 @@ def _status_listener(layout: Place) -> Message:
         admin_route(pod.METRICS_PATH, "/stats/prometheus"),
     ]
     table = {"validate_clusters": False, "virtual_hosts": [{"name": "status", "domains": ["*"], "routes": routes}]}
-    manager = extension("http", _MANAGER, stat_prefix="status", route_config=table, http_filters=[_ROUTER])
+    manager = named_extension("http", _MANAGER, stat_prefix="status", route_config=table, http_filters=[_ROUTER])
     return {
         "name": "status",
-        "address": address(layout.host, layout.status_port),
+        "address": socket_address(layout.host, layout.status_port),
         "ignore_global_conn_limit": True,
         "filter_chains": [{"filters": [manager]}],
     }
 
 
-def public_listener(layout: Place, settings: GatewaySettings) -> Message:
+def public_listener(layout: GatewayLayout, settings: GatewaySettings) -> Message:
     """Build the public listener. It depends only on the settings, because a change closes its connections one by one."""
-    manager = extension(
+    manager = named_extension(
         "http",
         _MANAGER,
         stat_prefix="gateway",
         rds={"route_config_name": "routes", "config_source": layout.watch(common.ROUTES)},
-        http_filters=_filters(layout, settings),
+        http_filters=_build_http_filters(layout, settings),
         normalize_path=True,
         merge_slashes=True,
         path_with_escaped_slashes_action="REJECT_REQUEST",
@@ -149,52 +149,56 @@ def public_listener(layout: Place, settings: GatewaySettings) -> Message:
         upgrade_configs=[{"upgrade_type": "websocket", "enabled": False}],
         server_header_transformation="PASS_THROUGH",
         local_reply_config={"mappers": _error_mappers(settings)},
-        tracing=_tracing(settings),
+        tracing=_build_tracing_config(settings),
         access_log=[_access_log()] if settings.access_log else [],
     )
-    return typed(
+    return typed_message(
         "config.listener.v3.Listener",
         name="public",
-        address=address(layout.host, layout.port),
+        address=socket_address(layout.host, layout.port),
         enable_reuse_port=False,  # or a second gateway would share the port without a word
         per_connection_buffer_limit_bytes=_BUFFER_BYTES,
-        filter_chains=[{"filters": [manager], **({"transport_socket": _tls(layout, settings.tls)} if settings.tls else {})}],
+        filter_chains=[
+            {"filters": [manager], **({"transport_socket": _build_tls_socket(layout, settings.tls)} if settings.tls else {})}
+        ],
     )
 
 
-def _filters(layout: Place, settings: GatewaySettings) -> list[Message]:
+def _build_http_filters(layout: GatewayLayout, settings: GatewaySettings) -> list[Message]:
     """Build the HTTP filter chain, from which each route enables what it needs.
 
     Guards come before the cache, and before the rate limit, which strangers must not use up.
     """
     optional = [
-        _lua(common.COOKIES, "cookies.lua"),
-        _lua(common.LOGIN, "login.lua"),
+        _build_lua_filter(common.COOKIES, "cookies.lua"),
+        _build_lua_filter(common.LOGIN, "login.lua"),
         jwt_filter(settings.jwt),
-        _discovered(common.ISSUERS, layout.watch(common.ISSUER_KEYS), f"extensions.{JWT_TYPE}"),
-        extension(common.RBAC, "filters.http.rbac.v3.RBAC"),
-        _lua(common.CALLER, "caller.lua"),
-        _discovered(common.LIMIT, layout.watch(common.LIMITS), _LIMIT_TYPE),
-        _lua(common.PREFIX, "prefix.lua"),
-        extension(common.BUFFER, "filters.http.buffer.v3.Buffer", max_request_bytes=1),
-        _lua(common.CACHE, "cache.lua"),
-        _lua(common.FIELDS, "fields.lua"),
+        _build_discovered_filter(common.ISSUERS, layout.watch(common.ISSUER_KEYS), f"extensions.{JWT_TYPE}"),
+        named_extension(common.RBAC, "filters.http.rbac.v3.RBAC"),
+        _build_lua_filter(common.CALLER, "caller.lua"),
+        _build_discovered_filter(common.LIMIT, layout.watch(common.LIMITS), _LIMIT_TYPE),
+        _build_lua_filter(common.PREFIX, "prefix.lua"),
+        named_extension(common.BUFFER, "filters.http.buffer.v3.Buffer", max_request_bytes=1),
+        _build_lua_filter(common.CACHE, "cache.lua"),
+        _build_lua_filter(common.FIELDS, "fields.lua"),
     ]
-    cors = [extension(common.CORS, "filters.http.cors.v3.Cors")] if settings.cors else []
+    cors = [named_extension(common.CORS, "filters.http.cors.v3.Cors")] if settings.cors else []
     return [*cors, *(each | {"disabled": True} for each in optional), _ROUTER]
 
 
-def _lua(name: str, file: str) -> Message:
+def _build_lua_filter(name: str, file: str) -> Message:
     """Build a Lua filter. The scripts are constant; user input reaches them only as route metadata."""
     source = files(__package__).joinpath(file).read_text(encoding="utf-8")
-    return extension(name, "filters.http.lua.v3.Lua", default_source_code={"inline_string": source}, clear_route_cache=False)
+    return named_extension(
+        name, "filters.http.lua.v3.Lua", default_source_code={"inline_string": source}, clear_route_cache=False
+    )
 
 
-def _discovered(name: str, source: Message, kind: str) -> Message:
-    return {"name": name, "config_discovery": {"config_source": source, "type_urls": [typed(kind)["@type"]]}}
+def _build_discovered_filter(name: str, source: Message, kind: str) -> Message:
+    return {"name": name, "config_discovery": {"config_source": source, "type_urls": [typed_message(kind)["@type"]]}}
 
 
-def limit_filter(rates: Iterable[tuple[int, int]]) -> Message:
+def rate_limit_filter(rates: Iterable[tuple[int, int]]) -> Message:
     """Build the rate limit filter, with one bucket per route and caller, created on first use.
 
     Buckets defined in the routes would be refilled by every change.
@@ -222,7 +226,7 @@ def limit_filter(rates: Iterable[tuple[int, int]]) -> Message:
     caller = {"key": common.CALLER, "path": [{"key": "name"}]}
     actions.append({"metadata": {"descriptor_key": "caller", "metadata_key": caller, "default_value": "all"}})
     always = {"default_value": {"numerator": 100}}
-    config = typed(
+    config = typed_message(
         _LIMIT_TYPE,
         stat_prefix="limit",
         token_bucket={"max_tokens": 10**9, "tokens_per_fill": 10**9, "fill_interval": "1s"},
@@ -233,18 +237,18 @@ def limit_filter(rates: Iterable[tuple[int, int]]) -> Message:
         filter_enabled=always,
         filter_enforced=always,
     )
-    return typed("config.core.v3.TypedExtensionConfig", name=common.LIMIT, typed_config=config)
+    return typed_message("config.core.v3.TypedExtensionConfig", name=common.LIMIT, typed_config=config)
 
 
-def identity_headers(settings: GatewaySettings) -> str:
+def identity_headers_regex(settings: GatewaySettings) -> str:
     """A regular expression for the headers that must not come from outside."""
     prefixes = [*_IDENTITY_PREFIXES, *(() if settings.trusted_proxies else _PROXY_PREFIXES)]
     return "|".join([*_IDENTITY_HEADERS, *map(str.lower, settings.drop_headers), *(f"{each}.*" for each in prefixes)])
 
 
 def _drop_identity_headers(settings: GatewaySettings) -> Message:
-    mutations = [{"remove_on_match": {"key_matcher": {"safe_regex": {"regex": identity_headers(settings)}}}}]
-    return extension("identity", "http.early_header_mutation.header_mutation.v3.HeaderMutation", mutations=mutations)
+    mutations = [{"remove_on_match": {"key_matcher": {"safe_regex": {"regex": identity_headers_regex(settings)}}}}]
+    return named_extension("identity", "http.early_header_mutation.header_mutation.v3.HeaderMutation", mutations=mutations)
 
 
 def _error_mappers(settings: GatewaySettings) -> list[Message]:
@@ -252,10 +256,10 @@ def _error_mappers(settings: GatewaySettings) -> list[Message]:
     faults = {status: Fault(status, detail) for status, detail in _ERRORS.items()}
     forged = Fault(403, CROSS_SITE, code="cross-site")
     cases = [
-        *((_holds(f"response.code_details.contains('{part}')"), fault) for part, fault in _REASONS.items()),
-        (_holds("response.code == 403 && response.code_details == 'lua_response'"), forged),
-        *((_holds(f"xds.route_name == 'refused {status}'"), faults[status]) for status in (401, 404, 405, 413, 426)),
-        *((_has_status(status), fault) for status, fault in faults.items()),
+        *((_build_cel_filter(f"response.code_details.contains('{part}')"), fault) for part, fault in _REASONS.items()),
+        (_build_cel_filter("response.code == 403 && response.code_details == 'lua_response'"), forged),
+        *((_build_cel_filter(f"xds.route_name == 'refused {status}'"), faults[status]) for status in (401, 404, 405, 413, 426)),
+        *((_build_status_filter(status), fault) for status, fault in faults.items()),
     ]
     headers = {
         401: [set_header("www-authenticate", "Bearer")],
@@ -274,21 +278,21 @@ def _error_mappers(settings: GatewaySettings) -> list[Message]:
     ]
 
 
-def _holds(expression: str) -> Message:
+def _build_cel_filter(expression: str) -> Message:
     kind = "access_loggers.filters.cel.v3.ExpressionFilter"
-    return {"extension_filter": extension("envoy.access_loggers.extension_filters.cel", kind, expression=expression)}
+    return {"extension_filter": named_extension("envoy.access_loggers.extension_filters.cel", kind, expression=expression)}
 
 
-def _has_status(status: int) -> Message:
+def _build_status_filter(status: int) -> Message:
     value = {"default_value": status, "runtime_key": f"sloth.status.{status}"}
     return {"status_code_filter": {"comparison": {"op": "EQ", "value": value}}}
 
 
-def _tracing(settings: GatewaySettings) -> Message:
+def _build_tracing_config(settings: GatewaySettings) -> Message:
     """Build the tracing configuration. Without a collector, requests still get a trace id for the logs."""
     base = settings.otlp_endpoint.rstrip("/") or "http://nowhere"  # Envoy insists on an exporter; its cluster is then empty
     exporter = {"http_uri": {"uri": f"{base}/v1/traces", "cluster": common.OTLP_CLUSTER, "timeout": "5s"}}
-    tracer = typed("config.trace.v3.OpenTelemetryConfig", service_name="gateway", http_service=exporter)
+    tracer = typed_message("config.trace.v3.OpenTelemetryConfig", service_name="gateway", http_service=exporter)
     return {
         "provider": {"name": "envoy.tracers.opentelemetry", "typed_config": tracer},
         "random_sampling": {"value": settings.trace_percent if settings.otlp_endpoint else 0},
@@ -297,17 +301,17 @@ def _tracing(settings: GatewaySettings) -> Message:
 
 
 def _access_log() -> Message:
-    return extension("stdout", "access_loggers.stream.v3.StdoutAccessLog", log_format={"json_format": _LOG_FIELDS})
+    return named_extension("stdout", "access_loggers.stream.v3.StdoutAccessLog", log_format={"json_format": _LOG_FIELDS})
 
 
-def _tls(layout: Place, tls: Tls) -> Message:
+def _build_tls_socket(layout: GatewayLayout, tls: Tls) -> Message:
     context: Message = {
         "alpn_protocols": ["h2", "http/1.1"],
         "tls_certificate_sds_secret_configs": [{"name": "certificate", "sds_config": layout.watch(common.CERTIFICATE)}],
     }
     if tls.client_ca:
         context["validation_context_sds_secret_config"] = {"name": "client-ca", "sds_config": layout.watch(common.CLIENT_CA)}
-    return extension(
+    return named_extension(
         "tls",
         "transport_sockets.tls.v3.DownstreamTlsContext",
         common_tls_context=context,
@@ -325,7 +329,9 @@ def tls_secrets(tls: Tls) -> dict[str, Message]:
     """
     kind = "extensions.transport_sockets.tls.v3.Secret"
     pair = {"certificate_chain": {"filename": tls.cert}, "private_key": {"filename": tls.key}}
-    secrets = {common.CERTIFICATE: typed(kind, name="certificate", tls_certificate=pair)}
+    secrets = {common.CERTIFICATE: typed_message(kind, name="certificate", tls_certificate=pair)}
     if tls.client_ca:
-        secrets[common.CLIENT_CA] = typed(kind, name="client-ca", validation_context={"trusted_ca": {"filename": tls.client_ca}})
+        secrets[common.CLIENT_CA] = typed_message(
+            kind, name="client-ca", validation_context={"trusted_ca": {"filename": tls.client_ca}}
+        )
     return secrets

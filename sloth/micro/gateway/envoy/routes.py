@@ -10,11 +10,19 @@ from collections.abc import Iterable, Iterator, Mapping
 from sloth.micro.gateway import claims
 from sloth.micro.gateway.claims import Accepted, Table
 from sloth.micro.gateway.envoy import common
-from sloth.micro.gateway.envoy.common import Message, duration, extension, set_header, typed
-from sloth.micro.gateway.envoy.guards import TOKEN_HEADERS, describe_login, route_guards
+from sloth.micro.gateway.envoy.common import Message, format_duration, named_extension, set_header, typed_message
+from sloth.micro.gateway.envoy.guards import TOKEN_HEADERS, build_login_metadata, route_guards
 from sloth.micro.gateway.middleware import Chain, merge_chain
-from sloth.micro.gateway.owners import expand_prefix, list_templates
-from sloth.micro.gateway.paths import PathIndex, covers, is_under, shape_of, specificity, static_prefix, to_regex
+from sloth.micro.gateway.owners import expand_prefix, list_prefix_templates
+from sloth.micro.gateway.paths import (
+    PathIndex,
+    covers_template,
+    is_under_prefix,
+    specificity_sort_key,
+    static_prefix,
+    strip_parameter_names,
+    template_to_regex,
+)
 from sloth.micro.gateway.settings import Cors, GatewaySettings
 from sloth.micro.routes import (
     CLIENT_HEADER,
@@ -36,7 +44,7 @@ _DEFAULT_RETRIES = 2
 _IDEMPOTENT = ("GET", "HEAD", "OPTIONS", "PUT", "DELETE")  # RFC 9110, 9.2.2
 _NEVER_SENT = "connect-failure,refused-stream,reset-before-request"
 _STREAM_IDLE_SECONDS = 3600
-_ENABLED = typed("config.route.v3.FilterConfig", config={})
+_ENABLED = typed_message("config.route.v3.FilterConfig", config={})
 _ALL = {"prefix": "/"}
 
 
@@ -51,7 +59,7 @@ def retry_policy(route: Route) -> tuple[int, str]:
 
 def route_configuration(table: Table, settings: GatewaySettings, pages: Mapping[tuple[str, ...], Pages]) -> Message:
     """Build the route configuration: one virtual host per entry of `hosts`, even without routes, and one for other names."""
-    return typed(
+    return typed_message(
         "config.route.v3.RouteConfiguration",
         name="routes",
         virtual_hosts=[_virtual_host(hosts, table.at(hosts), settings, pages[hosts]) for hosts in settings.sites],
@@ -70,64 +78,73 @@ def _virtual_host(hosts: tuple[str, ...], table: Table, settings: GatewaySetting
         route = each.route
         kind = "PREFLIGHT" if route.implied and route.method == "OPTIONS" else route.method
         leaves["WEBSOCKET" if route.websocket else kind].append(
-            (route.path, _routes(each, settings, route.service in cached, table))
+            (route.path, _build_envoy_routes(each, settings, route.service in cached, table))
         )
-    not_found = _action([_answer(404)])
-    reserved = _by_path(
-        [(path, [_own_route(path, pages), _refuse_method(["GET", "HEAD"])]) for path in claims.own_paths(settings)]
+    not_found = _route_list_action([_error_route(404)])
+    reserved = _match_by_path(
+        [
+            (path, [_build_gateway_page_route(path, pages), _method_not_allowed_route(["GET", "HEAD"])])
+            for path in claims.list_gateway_paths(settings)
+        ]
     )
     reserved["matcher"]["matcher_tree"]["prefix_match_map"]["map"]["/-/"] = not_found
-    always = _header_is(":path", {"prefix": "/"})
+    always = _header_predicate(":path", {"prefix": "/"})
     branches = [(always, reserved)]
     # Envoy upgrades any method, and a server that ignores the upgrade would run that method's handler.
-    upgrades = [_header_is(":method", {"exact": "GET"}), _header_is("upgrade", {"exact": "websocket", "ignore_case": True})]
-    for sockets in filter(None, (leaves["WEBSOCKET"], _owned_leaves(table, settings, cached, websocket=True))):
-        branches.append(({"and_matcher": {"predicate": upgrades}}, _by_path(sockets)))
+    upgrades = [
+        _header_predicate(":method", {"exact": "GET"}),
+        _header_predicate("upgrade", {"exact": "websocket", "ignore_case": True}),
+    ]
+    for sockets in filter(None, (leaves["WEBSOCKET"], _build_owned_prefix_leaves(table, settings, cached, websocket=True))):
+        branches.append(({"and_matcher": {"predicate": upgrades}}, _match_by_path(sockets)))
     for method in filter(settings.allows, METHODS):
         if leaves[method] and method != "GET":
-            branches.append((_header_is(":method", {"exact": method}), _by_path(leaves[method])))
+            branches.append((_header_predicate(":method", {"exact": method}), _match_by_path(leaves[method])))
     if leaves["GET"]:
         branches.append(
-            (_header_is(":method", _regex("GET|HEAD" if settings.allows("HEAD") else "GET")), _by_path(leaves["GET"]))
+            (
+                _header_predicate(":method", _regex_matcher("GET|HEAD" if settings.allows("HEAD") else "GET")),
+                _match_by_path(leaves["GET"]),
+            )
         )
     if leaves["PREFLIGHT"]:  # only what the app's CORS middleware answers: any other OPTIONS could reach a handler
         signs = {":method": "OPTIONS", "origin": "[^,]+", "access-control-request-method": "[A-Z]+"}
-        asks = [_header_is(name, _regex(value)) for name, value in signs.items()]
-        branches.append(({"and_matcher": {"predicate": asks}}, _by_path(leaves["PREFLIGHT"])))
-    if wrong_method := list(_wrong_method(table, settings)):
-        branches.append((always, _by_path(wrong_method)))
+        asks = [_header_predicate(name, _regex_matcher(value)) for name, value in signs.items()]
+        branches.append(({"and_matcher": {"predicate": asks}}, _match_by_path(leaves["PREFLIGHT"])))
+    if wrong_method := list(_build_wrong_method_leaves(table, settings)):
+        branches.append((always, _match_by_path(wrong_method)))
     if table.owned:
-        branches.append((always, _by_path(_owned_leaves(table, settings, cached, websocket=False))))
+        branches.append((always, _match_by_path(_build_owned_prefix_leaves(table, settings, cached, websocket=False))))
     host = {
         "name": hosts[0] if hosts else "all",
         "domains": [each + dot for each in hosts for dot in ("", ".")] or ["*"],
         "include_attempt_count_in_response": True,  # tells typed clients that the gateway has retried
-        "matcher": _first_of(branches)["matcher"] | {"on_no_match": not_found},
+        "matcher": _match_first_of(branches)["matcher"] | {"on_no_match": not_found},
     }
     if settings.cors:
-        host["typed_per_filter_config"] = {common.CORS: _cors(settings.cors, settings)}
+        host["typed_per_filter_config"] = {common.CORS: _build_cors_policy(settings.cors, settings)}
         # Envoy's filter leaves this out, and a browser or CDN would keep one origin's answer for all.
         host["response_headers_to_add"] = [{"header": {"key": "vary", "value": "origin"}}]
     return host
 
 
-def _owned_leaves(table: Table, settings: GatewaySettings, cached: set[str], *, websocket: bool) -> list[Leaf]:
+def _build_owned_prefix_leaves(table: Table, settings: GatewaySettings, cached: set[str], *, websocket: bool) -> list[Leaf]:
     """Build a matcher for each owned prefix: closed paths first, then by method. Nothing falls through to a shorter prefix."""
-    always = _header_is(":path", _ALL)
+    always = _header_predicate(":path", _ALL)
     leaves: list[Leaf] = []
     for each in table.owned:
         owned, closed = each.route, list(each.hidden)
         if websocket:  # upgrades are matched before GET, whose rules they must not skip
             reads = [it.route for it in table.accepted if (it.route.service, it.route.method) == (owned.service, "GET")]
-            closed += [route for route in reads if route.rules != owned.rules and is_under(route.path, owned.path)]
-        branches = [(always, _by_path((route.path, [_answer(404)]) for route in closed))] if closed else []
+            closed += [route for route in reads if route.rules != owned.rules and is_under_prefix(route.path, owned.path)]
+        branches = [(always, _match_by_path((route.path, [_error_route(404)]) for route in closed))] if closed else []
         for route in expand_prefix(owned, settings):
             if route.websocket == websocket:
-                routes = _routes(Accepted(route), settings, route.service in cached, table)
-                branches.append((_header_is(":method", {"exact": route.method}), _action(routes)))
-        refusal = _answer(404) if websocket else _refuse_method(list(filter(settings.allows, METHODS)))
-        matcher = _first_of([*branches, (always, _action([refusal]))])
-        itself, below = list_templates(owned.path)
+                routes = _build_envoy_routes(Accepted(route), settings, route.service in cached, table)
+                branches.append((_header_predicate(":method", {"exact": route.method}), _route_list_action(routes)))
+        refusal = _error_route(404) if websocket else _method_not_allowed_route(list(filter(settings.allows, METHODS)))
+        matcher = _match_first_of([*branches, (always, _route_list_action([refusal]))])
+        itself, below = list_prefix_templates(owned.path)
         leaves.append((below, matcher))
         if not itself.endswith("/"):
             leaves.append((itself, matcher))
@@ -143,7 +160,7 @@ def admin_route(path: str, target: str, cluster: str = common.ADMIN_CLUSTER) -> 
     return {"name": path, "match": match, "route": {"cluster": cluster, "prefix_rewrite": target}}
 
 
-def _own_route(path: str, pages: Pages) -> Message:
+def _build_gateway_page_route(path: str, pages: Pages) -> Message:
     if path == claims.METRICS_PATH:
         return admin_route(path, "/stats/prometheus")
     if path == claims.HEALTH_PATH:
@@ -157,63 +174,65 @@ def _own_route(path: str, pages: Pages) -> Message:
     }
 
 
-def _by_path(leaves: Iterable[Leaf]) -> Message:
+def _match_by_path(leaves: Iterable[Leaf]) -> Message:
     groups: dict[str, list[tuple[Message, Message]]] = defaultdict(list)
-    for path, routes in sorted(leaves, key=lambda leaf: specificity(leaf[0])):
-        then = _action(routes) if isinstance(routes, list) else routes
-        groups[static_prefix(path)].append((_header_is(":path", _regex(rf"{to_regex(path)}(?:\?.*)?")), then))
+    for path, routes in sorted(leaves, key=lambda leaf: specificity_sort_key(leaf[0])):
+        then = _route_list_action(routes) if isinstance(routes, list) else routes
+        groups[static_prefix(path)].append(
+            (_header_predicate(":path", _regex_matcher(rf"{template_to_regex(path)}(?:\?.*)?")), then)
+        )
     tree = {
-        "input": _header(":path"),
-        "prefix_match_map": {"map": {prefix: _first_of(group) for prefix, group in groups.items()}},
+        "input": _header_match_input(":path"),
+        "prefix_match_map": {"map": {prefix: _match_first_of(group) for prefix, group in groups.items()}},
     }
     return {"matcher": {"matcher_tree": tree}}
 
 
-def _first_of(branches: Iterable[tuple[Message, Message]]) -> Message:
+def _match_first_of(branches: Iterable[tuple[Message, Message]]) -> Message:
     return {"matcher": {"matcher_list": {"matchers": [{"predicate": when, "on_match": then} for when, then in branches]}}}
 
 
-def _header(name: str) -> Message:
-    return {"name": "header", "typed_config": typed("type.matcher.v3.HttpRequestHeaderMatchInput", header_name=name)}
+def _header_match_input(name: str) -> Message:
+    return {"name": "header", "typed_config": typed_message("type.matcher.v3.HttpRequestHeaderMatchInput", header_name=name)}
 
 
-def _header_is(name: str, value: Message) -> Message:
-    return {"single_predicate": {"input": _header(name), "value_match": value}}
+def _header_predicate(name: str, value: Message) -> Message:
+    return {"single_predicate": {"input": _header_match_input(name), "value_match": value}}
 
 
-def _regex(expression: str) -> Message:
+def _regex_matcher(expression: str) -> Message:
     return {"safe_regex": {"google_re2": {}, "regex": expression}}
 
 
-def _action(routes: list[Message]) -> Message:
-    return {"action": {"name": "routes", "typed_config": typed("config.route.v3.RouteList", routes=routes)}}
+def _route_list_action(routes: list[Message]) -> Message:
+    return {"action": {"name": "routes", "typed_config": typed_message("config.route.v3.RouteList", routes=routes)}}
 
 
-def _answer(status: int, match: Message = _ALL) -> Message:
+def _error_route(status: int, match: Message = _ALL) -> Message:
     """Build a route to no cluster, whose name sets the error's status. The CORS filter would skip a direct response."""
     return {"name": f"refused {status}", "match": match, "route": {"cluster": "_none"}}
 
 
-def _refuse_method(allowed: list[str]) -> Message:
+def _method_not_allowed_route(allowed: list[str]) -> Message:
     header = set_header("allow", ", ".join(allowed)) | {"keep_empty_value": True}
-    return _answer(405) | {"response_headers_to_add": [header]}
+    return _error_route(405) | {"response_headers_to_add": [header]}
 
 
-def _wrong_method(table: Table, settings: GatewaySettings) -> Iterator[Leaf]:
+def _build_wrong_method_leaves(table: Table, settings: GatewaySettings) -> Iterator[Leaf]:
     """For each known path, yield the response to a method that the path does not accept."""
     served, index = [each.route for each in table.accepted], PathIndex[Route]()
     for route in served:
         index.add(route.path, route)
     known = [route for route in served if not route.in_owned_prefix]  # an owner answers other methods itself
-    for path in {shape_of(route.path): route.path for route in (*known, *table.blocked)}.values():
-        routes = [route for route in index.overlapping(path) if covers(route.path, path)]
+    for path in {strip_parameter_names(route.path): route.path for route in (*known, *table.blocked)}.values():
+        routes = [route for route in index.find_overlapping(path) if covers_template(route.path, path)]
         methods = {route.method for route in routes if not route.websocket}
         allowed = [each for each in METHODS if each in methods or (each == "HEAD" and "GET" in methods and settings.allows(each))]
-        yield path, [_answer(426) if routes and not allowed else _refuse_method(allowed)]
+        yield path, [_error_route(426) if routes and not allowed else _method_not_allowed_route(allowed)]
 
 
-def _cors(cors: Cors, settings: GatewaySettings) -> Message:
-    return typed(
+def _build_cors_policy(cors: Cors, settings: GatewaySettings) -> Message:
+    return typed_message(
         "extensions.filters.http.cors.v3.CorsPolicy",
         allow_origin_string_match=[{"safe_regex": {"regex": ".*"}} if each == "*" else {"exact": each} for each in cors.origins],
         allow_methods=", ".join(filter(settings.allows, METHODS)),
@@ -224,47 +243,49 @@ def _cors(cors: Cors, settings: GatewaySettings) -> Message:
     )
 
 
-def _routes(accepted: Accepted, settings: GatewaySettings, service_is_cached: bool, table: Table) -> list[Message]:
+def _build_envoy_routes(accepted: Accepted, settings: GatewaySettings, service_is_cached: bool, table: Table) -> list[Message]:
     """Build Envoy's routes for one accepted route: first the immediate refusals, then the route to the service."""
     route, chain = accepted.route, merge_chain(accepted.route, settings)
-    routes = [_answer(404, {"prefix": f"{route.prefix}/-/"})] if route.prefix else []
+    routes = [_error_route(404, {"prefix": f"{route.prefix}/-/"})] if route.prefix else []
     for hidden in accepted.hidden:
         only_head = [{"name": ":method", "string_match": {"exact": "HEAD"}}] if hidden.method == "HEAD" else []
-        routes.append(_answer(404, {"safe_regex": {"regex": to_regex(hidden.path)}, "headers": only_head}))
+        routes.append(_error_route(404, {"safe_regex": {"regex": template_to_regex(hidden.path)}, "headers": only_head}))
     if route.method not in ("GET", "HEAD"):  # before the body is sent; the buffer counts those without a length
         too_long = {"name": "content-length", "range_match": {"start": chain.max_body + 1, "end": 2**63 - 1}}
-        routes.append(_answer(413, _ALL | {"headers": [too_long]}))
-    forward = _forward(route, chain, settings, service_is_cached, table)
+        routes.append(_error_route(413, _ALL | {"headers": [too_long]}))
+    forward = _build_forwarding_route(route, chain, settings, service_is_cached, table)
     if route.in_owned_prefix:
-        _adapt_to_owner(forward, route, chain, settings)
+        _adapt_route_to_prefix_owner(forward, route, chain, settings)
     if route.rules.auth == "mtls":
-        return [*routes, forward | {"match": _ALL | {"tls_context": {"presented": True, "validated": True}}}, _answer(401)]
+        return [*routes, forward | {"match": _ALL | {"tls_context": {"presented": True, "validated": True}}}, _error_route(401)]
     return [*routes, forward]
 
 
-def _forward(route: Route, chain: Chain, settings: GatewaySettings, service_is_cached: bool, table: Table) -> Message:
+def _build_forwarding_route(
+    route: Route, chain: Chain, settings: GatewaySettings, service_is_cached: bool, table: Table
+) -> Message:
     rules, name = route.rules, f"{route.method} {route.path}" + ("*" if route.owns else "")
     action, filters = _route_action(route, settings), route_guards(route, settings.jwt, table.issuers.get(route.issuer))
     metadata: Message = {}
     request_headers = dict(chain.request_headers)
     if jar := table.jars.get(route.service):
         metadata[common.COOKIES] = {"jar": {"project": jar.project, "renamed": dict.fromkeys(jar.renamed, True)}}
-    if login := describe_login(route):
+    if login := build_login_metadata(route):
         metadata[common.LOGIN] = {"login": login}
         request_headers |= dict.fromkeys(TOKEN_HEADERS, "")
     if route.prefix:
-        action["regex_rewrite"] = {"pattern": {"regex": f"^{to_regex(route.prefix)}/"}, "substitution": "/"}
+        action["regex_rewrite"] = {"pattern": {"regex": f"^{template_to_regex(route.prefix)}/"}, "substitution": "/"}
         metadata[common.PREFIX], request_headers["x-forwarded-prefix"] = {"prefix": route.prefix}, route.prefix
     if timeout := _total_timeout(route, settings):
         request_headers["x-sloth-timeout-ms"] = str(round(timeout * 1000))
     if not route.websocket:
-        filters[common.BUFFER] = typed(
+        filters[common.BUFFER] = typed_message(
             "extensions.filters.http.buffer.v3.BufferPerRoute", buffer={"max_request_bytes": chain.max_body}
         )
     if rules.limit:
-        metadata |= _describe_limit(route, name)
+        metadata |= _build_limit_metadata(route, name)
     if rules.cache:
-        version = _digest(name, rules, chain)  # answers that were stored under other rules are not found
+        version = _hash_parts(name, rules, chain)  # answers that were stored under other rules are not found
         metadata[common.CACHE] = {"service": route.service, "seconds": str(parse_duration(rules.cache)), "version": version}
         metadata[common.CACHE]["added"] = chain.response_headers
     elif service_is_cached and route.method not in ("GET", "HEAD", "OPTIONS"):
@@ -284,17 +305,17 @@ def _forward(route: Route, chain: Chain, settings: GatewaySettings, service_is_c
     }
 
 
-def _describe_limit(route: Route, name: str) -> Message:
+def _build_limit_metadata(route: Route, name: str) -> Message:
     requests, seconds = parse_rate(route.rules.limit)
     kind, _, header = route.rules.limit_by.partition(":")
-    bucket = {"rate": f"{requests}/{seconds}{kind}", "route": _digest(route.service, name, route.websocket)}
+    bucket = {"rate": f"{requests}/{seconds}{kind}", "route": _hash_parts(route.service, name, route.websocket)}
     metadata = {common.LIMIT: bucket | {"retry_after": str(math.ceil(seconds / requests))}}
     if kind:
         metadata[common.CALLER] = {"by": kind, "header": header.lower()}
     return metadata
 
 
-def _adapt_to_owner(forward: Message, route: Route, chain: Chain, settings: GatewaySettings) -> None:
+def _adapt_route_to_prefix_owner(forward: Message, route: Route, chain: Chain, settings: GatewaySettings) -> None:
     """Adjust a route in an owned prefix: send the caller's address to the app, and stream uploads without buffering."""
     headers = forward["request_headers_to_add"]
     headers.append({"header": {"key": CLIENT_HEADER, "value": "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"}})
@@ -304,7 +325,7 @@ def _adapt_to_owner(forward: Message, route: Route, chain: Chain, settings: Gate
         del forward["typed_per_filter_config"][common.BUFFER]
         headers.append(set_header(MAX_BODY_HEADER, str(chain.max_body)))
     if route.owns:
-        pattern = {"regex": f"^{to_regex(route.prefix)}/"}
+        pattern = {"regex": f"^{template_to_regex(route.prefix)}/"}
         forward["route"]["regex_rewrite"] = {"pattern": pattern, "substitution": f"{OWNED_PATH}/"}
         headers.append({"header": {"key": "x-envoy-original-path", "value": "%PATH(NQ:PATH)%"}})  # for the access log
 
@@ -318,13 +339,13 @@ def _total_timeout(route: Route, settings: GatewaySettings) -> float:
 
 def _route_action(route: Route, settings: GatewaySettings) -> Message:
     timeout = _total_timeout(route, settings)
-    action: Message = {"cluster": common.cluster_name(route.service, route.versions), "timeout": duration(timeout)}
-    action["idle_timeout"] = duration(timeout + 60 if timeout else _STREAM_IDLE_SECONDS)
+    action: Message = {"cluster": common.cluster_name(route.service, route.versions), "timeout": format_duration(timeout)}
+    action["idle_timeout"] = format_duration(timeout + 60 if timeout else _STREAM_IDLE_SECONDS)
     if route.websocket:
         action["upgrade_configs"] = [{"upgrade_type": "websocket", "enabled": True}]
     count, conditions = retry_policy(route)
     if count:
-        elsewhere = extension("previous_hosts", "retry.host.previous_hosts.v3.PreviousHostsPredicate")
+        elsewhere = named_extension("previous_hosts", "retry.host.previous_hosts.v3.PreviousHostsPredicate")
         action["retry_policy"] = {
             "retry_on": conditions,
             "num_retries": count,
@@ -335,7 +356,7 @@ def _route_action(route: Route, settings: GatewaySettings) -> Message:
     if not (timeout or route.websocket):
         # This timeout ends when the answer begins. Envoy counts it as a reset, and would run a slow handler again.
         policy = action.setdefault("retry_policy", {"num_retries": 0})
-        policy["per_try_timeout"] = duration(parse_duration(settings.timeout))
+        policy["per_try_timeout"] = format_duration(parse_duration(settings.timeout))
         policy["retry_on"] = conditions.replace(",reset,", ",")
     return action
 
@@ -347,5 +368,5 @@ def _header_changes(side: str, headers: Mapping[str, str]) -> Message:
     }
 
 
-def _digest(*parts: object) -> str:
+def _hash_parts(*parts: object) -> str:
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:24]

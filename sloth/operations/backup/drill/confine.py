@@ -18,16 +18,16 @@ from sloth.model.cluster import Cluster
 from sloth.model.limits import stretched
 from sloth.model.phase import PhaseRun
 from sloth.operations.backup.drill.copy_spec import LEASE_NAMESPACE
-from sloth.operations.backup.drill.escapes import POLICY, PROBE, build_policy, explain_escape, is_host_path
+from sloth.operations.backup.drill.escapes import POLICY, PROBE, build_policy, explain_escape_risk, is_host_path
 from sloth.operations.backup.drill.result import Check
 from sloth.phases.claim_pods import has_ended
 from sloth.phases.drain import with_kubeconfig
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
-_SECONDS = 60.0  # until the API server has loaded the policy
+_POLICY_TIMEOUT = 60.0  # until the API server has loaded the policy
 _RBAC = "rbac.authorization.k8s.io"
 _WAITING = ("system:kube-scheduler", "system:kube-controller-manager")
-_NOBODY = {"namespace": POLICY, "name": "held-back"}  # a claim that does not exist
+_NONEXISTENT_CLAIM = {"namespace": POLICY, "name": "held-back"}  # a claim that does not exist
 
 
 @dataclass
@@ -42,7 +42,9 @@ class ConfinePods:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Confine the pods through the Kubernetes API. Raises MachinesError."""
-        yield (yield from with_kubeconfig(api_order("confine pods", None, cluster, self.confine), self.distribution, cluster))
+        yield (
+            yield from with_kubeconfig(build_api_request("confine pods", None, cluster, self.confine), self.distribution, cluster)
+        )
         return cluster
 
     def confine(self, client: Client, _say: object = None) -> bool:
@@ -54,10 +56,10 @@ class ConfinePods:
                 client.apply(item, force=True)
             _await_policy(client)
             self._delete_waiting_pods(client)
-            for item in _build_lease_rights():
+            for item in _build_lease_permissions():
                 client.apply(item, force=True)
         except ApiError as error:
-            raise _not_confined(f"{error.summary}\n{error.detail}".strip()) from error
+            raise _not_confined_error(f"{error.summary}\n{error.detail}".strip()) from error
         return True
 
     def _reserve_host_paths(self, client: Client) -> None:
@@ -67,7 +69,7 @@ class ConfinePods:
             if claim := volume["spec"].get("claimRef"):
                 self.host_claims.add(f"{claim.get('namespace')}/{claim.get('name')}")
             else:
-                client.patch("persistentvolumes", name, {"spec": {"claimRef": _NOBODY}})
+                client.patch("persistentvolumes", name, {"spec": {"claimRef": _NONEXISTENT_CLAIM}})
 
     def _delete_waiting_pods(self, client: Client) -> None:
         """Delete the pending pods that could escape, because the policy checks only new pods.
@@ -78,15 +80,15 @@ class ConfinePods:
             meta, node = pod["metadata"], text(part(pod, "spec"), "nodeName")
             name = f"{meta['namespace']}/{meta['name']}"
             if node == self.node and "kubernetes.io/config.mirror" not in part(meta, "annotations"):
-                raise _not_confined(f"pod {name} was started too early")
-            reason = "" if node or has_ended(pod) else explain_escape({**pod, "kind": "Pod"}, self.host_claims)
+                raise _not_confined_error(f"pod {name} was started too early")
+            reason = "" if node or has_ended(pod) else explain_escape_risk({**pod, "kind": "Pod"}, self.host_claims)
             if reason:
                 client.delete("pods", meta["name"], meta["namespace"], grace=0)
                 self.held.append(Check("pod", name, "not-drilled", reason))
 
 
 def _await_policy(client: Client) -> None:
-    deadline = time.monotonic() + stretched(_SECONDS)
+    deadline = time.monotonic() + stretched(_POLICY_TIMEOUT)
     while True:
         answer = "the API server accepts what the policy refuses"
         try:
@@ -96,11 +98,11 @@ def _await_policy(client: Client) -> None:
         if f"'{POLICY}'" in answer:
             return
         if time.monotonic() > deadline:
-            raise _not_confined(answer)
+            raise _not_confined_error(answer)
         time.sleep(0.2)
 
 
-def _build_lease_rights() -> list[dict[str, Any]]:
+def _build_lease_permissions() -> list[dict[str, Any]]:
     rule = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["get", "create", "update"]}
     subjects = [{"apiGroup": _RBAC, "kind": "User", "name": name} for name in _WAITING]
     role = {"apiGroup": _RBAC, "kind": "Role", "name": POLICY}
@@ -111,6 +113,6 @@ def _build_rbac(kind: str, name: str, **fields: object) -> dict[str, Any]:
     return {"apiVersion": f"{_RBAC}/v1", "kind": kind, "metadata": {"namespace": LEASE_NAMESPACE, "name": name}, **fields}
 
 
-def _not_confined(evidence: str) -> MachinesError:
+def _not_confined_error(evidence: str) -> MachinesError:
     summary = "the drill cannot keep the backup's pods inside the copy"
     return MachinesError("backup/drill-not-confined", summary, detail=evidence, hint="sloth explain backup/drill-not-confined")

@@ -12,20 +12,20 @@ from pathlib import Path
 
 from sloth import registry
 from sloth.backup.manifest import Manifest
-from sloth.backup.record import keyring, with_keyring
+from sloth.backup.record import get_keyring, with_merged_keys
 from sloth.certificates.self_signed import create_self_signed
-from sloth.config.load import Loaded, from_document
+from sloth.config.load import Loaded, load_recorded_spec
 from sloth.contracts.provider import Machines, MakesMachines
 from sloth.errors import MachinesError, StateError
 from sloth.files.durable import explain_write_errors, hold_flock, replace_file
 from sloth.files.folders import private
-from sloth.files.paths import nearest
+from sloth.files.paths import find_existing_ancestor
 from sloth.files.yaml_text import yaml_text
 from sloth.model.artifact import Delivery
 from sloth.model.options import Options
 from sloth.model.record import Record
 from sloth.model.words import format_size
-from sloth.operations.backup.drill.copy_spec import PROVIDER, copy_document, minimal_document
+from sloth.operations.backup.drill.copy_spec import PROVIDER, build_drill_spec, build_minimal_spec
 from sloth.runtime.lock_file import LOCK, lock_path
 from sloth.runtime.spec import data_root, state_of
 
@@ -35,13 +35,13 @@ _NODE_DISK = 2 * _GIB  # for the node's image and its etcd
 
 
 @dataclass(frozen=True)
-class CopyCluster:
+class DrillCluster:
     """The throw-away copy of one cluster. The directory `home` outlives the copy, and holds the lock and the last drill's log."""
 
     home: Path
 
     @classmethod
-    def of(cls, options: Options, cluster: str) -> CopyCluster:
+    def of(cls, options: Options, cluster: str) -> DrillCluster:
         return cls(data_root(options).resolve() / "drills" / cluster)
 
     @property
@@ -89,14 +89,14 @@ class CopyCluster:
 
     def prepare(self, options: Options, source: Loaded, record: Record) -> None:
         """Write the drill cluster's spec, pins and state. The state has only what opens the backups, as after `sloth down`."""
-        document = copy_document(self.name, source, choose_memory() >> 20, self.certificate)
+        document = build_drill_spec(self.name, source, choose_memory_limit() >> 20, self.certificate)
         pins = lock_path(source)
         with explain_write_errors(self.folder):
             replace_file(private(self.folder) / "sloth.yaml", yaml_text(document).encode())
             replace_file(self.certificate, b"".join(create_self_signed(self.name, ["127.0.0.1"], mutual=True)))
             if pins and pins.is_file():
                 replace_file(self.folder / LOCK, pins.read_bytes())
-        seed = with_keyring(Record(cluster=self.name, components=record.components), keyring(record))
+        seed = with_merged_keys(Record(cluster=self.name, components=record.components), get_keyring(record))
         state = state_of(self.options(options), self.name)
         state.lock("drill")
         try:
@@ -131,23 +131,23 @@ class CopyCluster:
     def _machines(self) -> Machines:
         provider = registry.provider(PROVIDER)
         assert isinstance(provider, MakesMachines)  # noqa: S101  it is part of sloth
-        return provider.machines(from_document(minimal_document(self.name)).spec, lambda _event: None, Delivery())
+        return provider.machines(load_recorded_spec(build_minimal_spec(self.name)).spec, lambda _event: None, Delivery())
 
 
-def choose_memory() -> int:
+def choose_memory_limit() -> int:
     """Return the drill cluster's memory limit in bytes: half of this machine's, so a large cluster's pods cannot take it all."""
     return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2
 
 
-def require_room(copy: CopyCluster, manifest: Manifest) -> None:
+def require_disk_and_memory(copy: DrillCluster, manifest: Manifest) -> None:
     """Raise MachinesError if this machine is certainly too small. Volumes need more than their compressed size."""
     sizes = [manifest.data_size, *(volume.total_size for volume in manifest.volumes)]
     disk = _NODE_DISK + sum(sizes) + 2 * max(sizes)  # one file at a time lies here, encrypted and decrypted
-    free = shutil.disk_usage(nearest(copy.home)).free
+    free = shutil.disk_usage(find_existing_ancestor(copy.home)).free
     problems = []
     if free < disk:
         problems.append(f"it needs at least {format_size(disk)} of disk, and {copy.home.parent} has {format_size(free)}")
-    if choose_memory() < _LEAST_MEMORY:
+    if choose_memory_limit() < _LEAST_MEMORY:
         problems.append(f"it needs a machine with {format_size(2 * _LEAST_MEMORY)} of memory")
     if problems:
         summary = f"this machine is too small to drill {manifest.name}"

@@ -20,7 +20,7 @@ _MAX_PODS = 250  # the node's pod network is a /24
 _API_FLAGS = ("feature-gates", "runtime-config", "service-node-port-range")  # they decide which stored objects are valid
 
 
-def minimal_document(name: str) -> dict[str, Any]:
+def build_minimal_spec(name: str) -> dict[str, Any]:
     """Return the smallest spec of a drill cluster, which is enough to delete that cluster."""
     # No pod of the backup may name the node: it would start without the scheduler.
     pool = {"name": f"drill-{secrets.token_hex(4)}", "role": "control-plane", "provider": PROVIDER, "count": 1}
@@ -28,14 +28,14 @@ def minimal_document(name: str) -> dict[str, Any]:
     return {"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": name}, "spec": spec}
 
 
-def copy_document(name: str, source: Loaded, mebibytes: int, certificate: Path) -> dict[str, Any]:
+def build_drill_spec(name: str, source: Loaded, mebibytes: int, certificate: Path) -> dict[str, Any]:
     """Return the spec of a copy of `source` that may use `mebibytes` of memory, and allows only clients with `certificate`."""
     spec = source.spec
-    document = minimal_document(name)
+    document = build_minimal_spec(name)
     document["spec"]["providers"][PROVIDER]["entryCertificate"] = str(certificate)
     document["spec"]["pools"][0] |= {"memory": f"{mebibytes}Mi", "labels": _merge_labels(spec)}
     document["spec"] |= {
-        "kubernetes": _kubernetes(source),
+        "kubernetes": _build_kubernetes_section(source),
         "mesh": {"cidr": spec.mesh.cidr} if spec.mesh.kind == "wireguard" else {},
         "network": {"pods": spec.network.pods, "services": spec.network.services, "dnsDomain": spec.network.dns_domain},
         "artifacts": dict(source.raw["spec"].get("artifacts", {})),
@@ -43,7 +43,7 @@ def copy_document(name: str, source: Loaded, mebibytes: int, certificate: Path) 
     return document
 
 
-def _kubernetes(source: Loaded) -> dict[str, Any]:
+def _build_kubernetes_section(source: Loaded) -> dict[str, Any]:
     given = source.spec.kubernetes
     flags = given.args.get("apiServer", {})
     section = {
@@ -51,7 +51,7 @@ def _kubernetes(source: Loaded) -> dict[str, Any]:
         "encryption": {"enabled": given.encryption},
         "kubelet": {"config": {"maxPods": _MAX_PODS}},
         "apiServer": {"args": {flag: flags[flag] for flag in _API_FLAGS if flag in flags}},
-        **{part: {"args": _elect_later(part)} for part in ("scheduler", "controllerManager")},
+        **{part: {"args": _delay_leader_election_args(part)} for part in ("scheduler", "controllerManager")},
         # This machine gets the node's artifacts from them.
         "registries": {"mirrors": {registry: list(mirrors) for registry, mirrors in given.registries.items()}},
     }
@@ -62,7 +62,7 @@ def _kubernetes(source: Loaded) -> dict[str, Any]:
     return section
 
 
-def _elect_later(part: str) -> dict[str, str]:
+def _delay_leader_election_args(part: str) -> dict[str, str]:
     lease = f"sloth-drill-{part.lower()}"
     return {"leader-elect": "true", "leader-elect-resource-namespace": LEASE_NAMESPACE, "leader-elect-resource-name": lease}
 

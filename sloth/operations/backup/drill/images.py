@@ -13,9 +13,9 @@ from sloth.artifacts.mirror import Mirror
 from sloth.errors import UsageError
 from sloth.model.kept_image import KeptImage
 from sloth.model.limits import stretched
-from sloth.runtime.images.archive import archive, full_name
+from sloth.runtime.images.archive import full_name, open_image_archive
 
-_SECONDS = 1800.0
+_DOCKER_TIMEOUT = 1800.0
 _PLACEHOLDER = "sloth.invalid/drill"  # `docker save` writes no name for an image that is named by its digest
 
 
@@ -32,7 +32,7 @@ class ImageFile:
     name: str
 
 
-def name_on_node(image: str) -> str:
+def normalize_image_name(image: str) -> str:
     """Return the name for which the kubelet asks: complete, and without a tag beside a digest."""
     name, _, digest = full_name(image).partition("@")
     if not digest:
@@ -52,23 +52,23 @@ class ImageSources:
     @contextmanager
     def open(self, image: str, architecture: str) -> Iterator[list[ImageFile]]:
         """Yield the archives to import, in order; the image is in the last. Raises NoImage."""
-        name = name_on_node(image)
+        name = normalize_image_name(image)
         with ExitStack() as stack:
-            files = self._from_kept(name, architecture) or self._from_mirror(stack, name, architecture)
-            yield files or self._from_docker(stack, name, architecture)
+            files = self._find_in_loaded_images(name, architecture) or self._find_in_mirror(stack, name, architecture)
+            yield files or self._export_from_docker(stack, name, architecture)
 
-    def _from_kept(self, name: str, architecture: str) -> list[ImageFile]:
+    def _find_in_loaded_images(self, name: str, architecture: str) -> list[ImageFile]:
         named = [each for each in self.kept if each.name == name]
         fitting = [each for each in named if not each.architectures or architecture in each.architectures]
         if named and not fitting:
-            raise _other_architecture(named[-1].architectures, architecture)
+            raise _wrong_architecture_error(named[-1].architectures, architecture)
         if not fitting:
             return []
         image = fitting[-1]
-        parents = self._from_kept(image.parent, architecture) if image.parent not in ("", name) else []
+        parents = self._find_in_loaded_images(image.parent, architecture) if image.parent not in ("", name) else []
         return [*parents, ImageFile(image.path, image.sha256, name)]
 
-    def _from_mirror(self, stack: ExitStack, name: str, architecture: str) -> list[ImageFile]:
+    def _find_in_mirror(self, stack: ExitStack, name: str, architecture: str) -> list[ImageFile]:
         for entry in Mirror(self.mirror).entries():
             path = self.mirror / entry.file
             if entry.kind != "image" or f"/linux-{architecture}/" not in entry.file or not path.is_file():
@@ -76,37 +76,37 @@ class ImageSources:
             has_digest = bool(entry.digest) and name.endswith(f"@{entry.digest}")
             if has_digest or entry.version.removeprefix("v") in name.rpartition(":")[2]:
                 with suppress(UsageError):  # not an archive any more
-                    found = stack.enter_context(archive(str(path)))
+                    found = stack.enter_context(open_image_archive(str(path)))
                     if has_digest or name in found.names:
                         return [ImageFile(str(found.path), found.sha256, found.names[0] if has_digest else name)]
         return []
 
-    def _from_docker(self, stack: ExitStack, name: str, architecture: str) -> list[ImageFile]:
-        if _docker("image", "inspect", "--format", "{{.Id}}", "--", name).returncode:
+    def _export_from_docker(self, stack: ExitStack, name: str, architecture: str) -> list[ImageFile]:
+        if _run_docker("image", "inspect", "--format", "{{.Id}}", "--", name).returncode:
             if not self.pull:
                 raise NoImage("is not on this machine")
-            pulled = _docker("pull", "--quiet", "--platform", f"linux/{architecture}", "--", name)
+            pulled = _run_docker("pull", "--quiet", "--platform", f"linux/{architecture}", "--", name)
             if pulled.returncode:
                 raise NoImage(f"could not be pulled: {pulled.stderr.strip()[-300:]}")
         tag = name
         if "@" in name:
             tag = f"{_PLACEHOLDER}:{hashlib.sha256(name.encode()).hexdigest()[:16]}"
-            _docker("tag", "--", name, tag)
-            stack.callback(_docker, "image", "rm", "--no-prune", tag)
+            _run_docker("tag", "--", name, tag)
+            stack.callback(_run_docker, "image", "rm", "--no-prune", tag)
         try:
-            found = stack.enter_context(archive(tag))
+            found = stack.enter_context(open_image_archive(tag))
         except UsageError as error:
             raise NoImage(f"could not be saved: {error.detail or error.summary}") from error
         if found.architectures and architecture not in found.architectures:
-            raise _other_architecture(sorted(found.architectures), architecture)
+            raise _wrong_architecture_error(sorted(found.architectures), architecture)
         return [ImageFile(str(found.path), found.sha256, tag)]
 
 
-def _other_architecture(has: Sequence[str], architecture: str) -> NoImage:
+def _wrong_architecture_error(has: Sequence[str], architecture: str) -> NoImage:
     return NoImage(f"is for {', '.join(has)}, and this machine is {architecture}")
 
 
-def _docker(*words: str) -> subprocess.CompletedProcess[str]:
+def _run_docker(*words: str) -> subprocess.CompletedProcess[str]:
     try:
         return subprocess.run(
             ["docker", *words],
@@ -114,7 +114,9 @@ def _docker(*words: str) -> subprocess.CompletedProcess[str]:
             capture_output=True,
             text=True,
             check=False,
-            timeout=None if words[0] == "pull" else stretched(_SECONDS),  # an image has any size, and Docker hides its bytes
+            timeout=None
+            if words[0] == "pull"
+            else stretched(_DOCKER_TIMEOUT),  # an image has any size, and Docker hides its bytes
         )
     except subprocess.TimeoutExpired as error:
         raise NoImage(f"timed out in `docker {words[0]}`") from error

@@ -19,7 +19,7 @@ from sloth.kube.wire import JSON, Request, dumps
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun, Say
 from sloth.model.secret import Secret
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 _NAMESPACE = "kube-system"
 _RBAC = "rbac.authorization.k8s.io"
@@ -39,7 +39,9 @@ class WriteKubeconfig:
         if cluster.record.kubeconfig is None:
             return cluster
         try:
-            token = yield api_order("create a login", None, cluster, lambda client, _say: create_token(client, cluster.spec.name))
+            token = yield build_api_request(
+                "create a login", None, cluster, lambda client, _say: create_token(client, cluster.spec.name)
+            )
         except ApiError as error:
             yield Say(text=f"the copy gets no kubeconfig: {error.summary}", warning=True)
             return cluster

@@ -13,28 +13,28 @@ from typing import Any
 from sloth.contracts.distribution import Distribution
 from sloth.errors import KubernetesError, StepError
 from sloth.kube import Client
-from sloth.kube.pod_security import pod_of
+from sloth.kube.pod_security import get_pod_template
 from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.owners import WORKLOADS
-from sloth.kube.workloads.verdict import judge_container, list_statuses
+from sloth.kube.workloads.verdict import evaluate_container, list_container_statuses
 from sloth.kube.workloads.view import Map, images, number, part, parts, text
 from sloth.model.cluster import Cluster
-from sloth.model.phase import Each, Order, PhaseRun
-from sloth.model.step import Ask, Do, Retry, Step, once, run_step
-from sloth.operations.backup.drill.images import ImageSources, NoImage, name_on_node
+from sloth.model.phase import Each, PhaseRequest, PhaseRun
+from sloth.model.step import Ask, Do, Retry, Step, run_step, script_from_steps
+from sloth.operations.backup.drill.images import ImageSources, NoImage, normalize_image_name
 from sloth.operations.backup.drill.result import Check
 from sloth.operations.backup.drill.workloads import (
     Judgement,
     Key,
     Workload,
-    count_wanted,
-    group_pods,
-    judge_workload,
-    name_held_jobs,
+    check_workload,
+    count_desired_replicas,
+    group_pods_by_workload,
+    list_held_jobs,
 )
-from sloth.phases.loaded_images import import_steps
-from sloth.phases.server import api_order, kubectl_of
-from sloth.runtime.images.phases import ctr_of
+from sloth.phases.loaded_images import build_image_import_steps
+from sloth.phases.server import build_api_request, get_kubectl_command
+from sloth.runtime.images.phases import get_ctr_command
 
 _PAUSE = 3.0  # seconds between two looks
 _RECREATING_OWNERS = ("ReplicaSet", "StatefulSet", "DaemonSet", "Job", "Node")
@@ -43,7 +43,7 @@ _POD_LINES = f'{{range .items[*]}}{{.metadata.namespace}} {{.metadata.name}} {{{
 
 
 @dataclass(frozen=True)
-class NoteEarlierPods:
+class FindUnmanagedPods:
     """Find the pods that no built-in controller creates again. Kubernetes deletes them a minute after their nodes."""
 
     distribution: Distribution
@@ -51,7 +51,7 @@ class NoteEarlierPods:
     title: str = "Pods of the backup"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        command = f"{kubectl_of(self.distribution)} get pods -A --field-selector status.phase=Running"
+        command = f"{get_kubectl_command(self.distribution)} get pods -A --field-selector status.phase=Running"
         retry = Retry(attempts=10, delay=3.0, reason="the API server has just started")
         ask = Ask(title="list pods", run=f"{command} -o jsonpath={quote(_POD_LINES)}", retry=retry)
         [node] = cluster.nodes
@@ -83,22 +83,24 @@ class StartWorkloads:
     _seen_at: float = field(default=0, init=False)  # the API server's time at the last look
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        ask = Ask(title="list images", run=f"{ctr_of(self.distribution)} images ls -q")
+        ask = Ask(title="list images", run=f"{get_ctr_command(self.distribution)} images ls -q")
         self.present = set((yield Each(title="list images", scripts={self.node: run_step(ask)}))[self.node].out.split())
         deadline = time.monotonic() + self.timeout
         since: dict[tuple[str, str, str, float], float] = {}
         pause = 0.0
         while True:
-            workloads = yield api_order("inspect workloads", None, cluster, partial(self._look, pause), changes=False)
+            workloads = yield build_api_request("inspect workloads", None, cluster, partial(self._look, pause), changes=False)
             began = time.monotonic()
             yield from self._supply_images(workloads, cluster.architecture(self.node))
             deadline += time.monotonic() - began  # a download is not the workloads' delay
-            yield api_order("fit workloads to one node", None, cluster, partial(_adapt, workloads, self.present))
-            judged = [judge_workload(each, self.lacking, self.restored, self._seen_at) for each in workloads]
+            yield build_api_request(
+                "fit workloads to one node", None, cluster, partial(_adapt_workloads, workloads, self.present)
+            )
+            judged = [check_workload(each, self.lacking, self.restored, self._seen_at) for each in workloads]
             self.checks = [each.check for each in judged]
             now = time.monotonic()
-            since = {_sign(each): since.get(_sign(each), now) for each in judged}
-            if now >= deadline or all(now - since[_sign(each)] >= each.patience for each in judged):
+            since = {_build_result_key(each): since.get(_build_result_key(each), now) for each in judged}
+            if now >= deadline or all(now - since[_build_result_key(each)] >= each.patience for each in judged):
                 return cluster
             pause = _PAUSE
 
@@ -107,35 +109,37 @@ class StartWorkloads:
         items = [item for plural in WORKLOADS.values() for item in client.list(plural, "*")]
         self._seen_at = client.transport.read_clock()
         jobs = (item for plural in ("jobs.batch", "cronjobs.batch") for item in client.list(plural, "*"))
-        self.held_jobs = name_held_jobs(jobs, self.host_claims)
+        self.held_jobs = list_held_jobs(jobs, self.host_claims)
         pods = []
         for pod in client.list("pods", "*"):
             if text(part(pod, "spec"), "nodeName") in ("", self.node):
                 pods.append(pod)
             else:  # the backup's own, which still say that they are ready
                 _delete_pod(client, pod)
-        return group_pods(items, pods, self.earlier, self.host_claims)
+        return group_pods_by_workload(items, pods, self.earlier, self.host_claims)
 
-    def _supply_images(self, workloads: Sequence[Workload], architecture: str) -> Generator[Order, Any, None]:
+    def _supply_images(self, workloads: Sequence[Workload], architecture: str) -> Generator[PhaseRequest, Any, None]:
         for image in dict.fromkeys(image for each in workloads if not each.held for image in each.images):
-            name = name_on_node(image)
+            name = normalize_image_name(image)
             if name in self.present or image in self.lacking:
                 continue
-            problem = yield from self._load(name, architecture)
+            problem = yield from self._load_image(name, architecture)
             if problem:
                 self.lacking[image] = problem
             else:
                 self.present.add(name)
 
-    def _load(self, name: str, architecture: str) -> Generator[Order, Any, str]:
+    def _load_image(self, name: str, architecture: str) -> Generator[PhaseRequest, Any, str]:
         """Return why the image could not be loaded, or ""."""
-        ctr = ctr_of(self.distribution)
+        ctr = get_ctr_command(self.distribution)
         try:
             with self.sources.open(name, architecture) as files:
-                steps: list[Step] = [step for file in files for step in import_steps(ctr, file.path, file.sha256, [name])]
+                steps: list[Step] = [
+                    step for file in files for step in build_image_import_steps(ctr, file.path, file.sha256, [name])
+                ]
                 if files[-1].name != name:
                     steps.append(Do(title=f"name {name}", run=f"{ctr} images tag --force {quote(files[-1].name)} {quote(name)}"))
-                answers = yield Each(title=f"load {name}", scripts={self.node: once(steps)}, gather=True)
+                answers = yield Each(title=f"load {name}", scripts={self.node: script_from_steps(steps)}, gather=True)
         except NoImage as error:
             return str(error)
         answer = answers[self.node]
@@ -146,12 +150,12 @@ class StartWorkloads:
         return ""
 
 
-def _sign(judgement: Judgement) -> tuple[str, str, str, float]:
+def _build_result_key(judgement: Judgement) -> tuple[str, str, str, float]:
     """Identify a result without its detail, whose numbers may change all the time."""
     return judgement.check.kind, judgement.check.name, judgement.check.state, judgement.patience
 
 
-def _adapt(workloads: Sequence[Workload], present: Collection[str], client: Client, _say: object) -> bool:
+def _adapt_workloads(workloads: Sequence[Workload], present: Collection[str], client: Client, _say: object) -> bool:
     """Let Deployments run one pod, and pods use the images that the node has. Return whether anything changed."""
     changed = False
     for workload in workloads:
@@ -162,7 +166,7 @@ def _adapt(workloads: Sequence[Workload], present: Collection[str], client: Clie
                 client.patch(WORKLOADS[workload.key.kind], workload.key.name, patch, workload.key.namespace, how="strategic")
                 changed = True
         for pod in workload.pods:
-            if _waits_in_vain(pod, workload, present):
+            if _is_stuck_on_image_pull(pod, workload, present):
                 _delete_pod(client, pod)
                 changed = True
     return changed
@@ -170,13 +174,13 @@ def _adapt(workloads: Sequence[Workload], present: Collection[str], client: Clie
 
 def _choose_patch(workload: Workload, present: Collection[str]) -> dict[str, Any]:
     spec: dict[str, Any] = {}
-    replicas = 1 if workload.key.kind == "Deployment" else count_wanted(workload.item)
+    replicas = 1 if workload.key.kind == "Deployment" else count_desired_replicas(workload.item)
     if replicas != number(part(workload.item, "spec"), "replicas", 1):
         spec["replicas"] = replicas
     pod = {}
     for group in ("initContainers", "containers"):
-        pulling = _list_pulling(pod_of(workload.item), group)
-        local = [each["name"] for each in pulling if name_on_node(text(each, "image")) in present]
+        pulling = _list_always_pulling(get_pod_template(workload.item), group)
+        local = [each["name"] for each in pulling if normalize_image_name(text(each, "image")) in present]
         if local:
             pod[group] = [{"name": name, "imagePullPolicy": "IfNotPresent"} for name in local]
     if pod:
@@ -184,20 +188,20 @@ def _choose_patch(workload: Workload, present: Collection[str]) -> dict[str, Any
     return {"spec": spec} if spec else {}
 
 
-def _list_pulling(pod: Map, group: str) -> list[Map]:
+def _list_always_pulling(pod: Map, group: str) -> list[Map]:
     return [each for each in parts(part(pod, "spec"), group) if each.get("imagePullPolicy") == "Always"]
 
 
-def _pulls_always(pod: Map) -> bool:
-    return bool(_list_pulling(pod, "initContainers") or _list_pulling(pod, "containers"))
+def _has_always_pull_policy(pod: Map) -> bool:
+    return bool(_list_always_pulling(pod, "initContainers") or _list_always_pulling(pod, "containers"))
 
 
-def _waits_in_vain(pod: Map, workload: Workload, present: Collection[str]) -> bool:
+def _is_stuck_on_image_pull(pod: Map, workload: Workload, present: Collection[str]) -> bool:
     """Return whether a pod failed to pull, and a new pod would not fail. The kubelet waits up to five minutes to retry."""
-    has_failed = any(judge_container(each).code == "image-pull" for each in list_statuses(pod))
-    has_images = all(name_on_node(image) in present for image in images(part(pod, "spec")))
-    successor = pod_of(workload.item) if workload.item else pod
-    return has_failed and has_images and not _pulls_always(successor) and controller(dict(pod)) is not None
+    has_failed = any(evaluate_container(each).code == "image-pull" for each in list_container_statuses(pod))
+    has_images = all(normalize_image_name(image) in present for image in images(part(pod, "spec")))
+    successor = get_pod_template(workload.item) if workload.item else pod
+    return has_failed and has_images and not _has_always_pull_policy(successor) and controller(dict(pod)) is not None
 
 
 def _delete_pod(client: Client, pod: Map) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.backup.place import Place, Report
+from sloth.backup.place import BackupLocation, Report
 from sloth.backup.seen import Seen
 from sloth.errors import StateError
 from sloth.model.secret import Secret
@@ -14,10 +14,10 @@ from sloth.object_store.version import Version
 
 
 @dataclass(frozen=True)
-class ReadOnlyPlace:
+class ReadOnlyLocation:
     """A backup location that refuses every change with StateError, like a bucket whose key may only read."""
 
-    _place: Place
+    _place: BackupLocation
 
     @property
     def address(self) -> str:
@@ -65,18 +65,18 @@ class ReadOnlyPlace:
         return self._place.presign(name, seconds)
 
     def write(self, name: str, data: bytes) -> None:
-        raise self._refuse(name)
+        raise self._read_only_error(name)
 
     def store_stream(self, name: str, pieces: Iterable[bytes], report: Report | None = None) -> None:
-        raise self._refuse(name)
+        raise self._read_only_error(name)
 
     def store(self, name: str, source: Path, report: Report | None = None) -> None:
-        raise self._refuse(name)
+        raise self._read_only_error(name)
 
     def delete(self, name: str) -> None:
-        raise self._refuse(name)
+        raise self._read_only_error(name)
 
-    def _refuse(self, name: str) -> StateError:
+    def _read_only_error(self, name: str) -> StateError:
         return StateError(
             "backup/drill-read-only", f"a drill does not change {name}", where=self.address, hint="sloth backup list"
         )

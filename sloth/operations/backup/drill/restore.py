@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import time
 
-from sloth.backup.place import Place
-from sloth.backup.record import Restoring
-from sloth.cluster.claims.databases import finish_databases
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import UnfinishedRestore
+from sloth.cluster.claims.databases import finish_database_restores
 from sloth.errors import raise_all
 from sloth.model.options import Options
 from sloth.model.words import pluralize
 from sloth.operations.backup.action_restore import restore_onto_new_machines
 from sloth.operations.backup.drill.confine import ConfinePods
-from sloth.operations.backup.drill.copy_cluster import CopyCluster
+from sloth.operations.backup.drill.copy_cluster import DrillCluster
 from sloth.operations.backup.drill.images import ImageSources
 from sloth.operations.backup.drill.local_folders import UseLocalFolders
 from sloth.operations.backup.drill.login import WriteKubeconfig
-from sloth.operations.backup.drill.phases import NoteEarlierPods, StartWorkloads
-from sloth.operations.backup.drill.read_only import ReadOnlyPlace
+from sloth.operations.backup.drill.phases import FindUnmanagedPods, StartWorkloads
+from sloth.operations.backup.drill.read_only import ReadOnlyLocation
 from sloth.operations.backup.drill.result import Check, DrillResult
-from sloth.operations.backup.drill.volumes import ListClaims, judge_volumes
+from sloth.operations.backup.drill.volumes import ListClaims, check_volumes
 from sloth.operations.backup.needs import RESTORE
 from sloth.operations.backup.restore_volumes import RestoreVolumes
 from sloth.phases.looks import connect_phases
@@ -27,8 +27,15 @@ from sloth.runtime.context import run_context
 from sloth.runtime.spec import load
 
 
-def drill_copy(
-    options: Options, copy: CopyCluster, location: Place, result: DrillResult, *, images: ImageSources, wait: float, keep: bool
+def restore_and_check(
+    options: Options,
+    copy: DrillCluster,
+    location: BackupLocation,
+    result: DrillResult,
+    *,
+    images: ImageSources,
+    wait: float,
+    keep: bool,
 ) -> None:
     """Restore into the drill cluster, and fill in `result`. Workloads get `wait` seconds. Raises SlothError, ManyErrors.
 
@@ -37,11 +44,11 @@ def drill_copy(
     manifest, own = result.manifest, copy.options(options)
     with run_context(own, load(own), RESTORE) as context:
         result.node = f"{context.loaded.spec.pools[0].name}-1"
-        request = Restoring(name=manifest.name, begun=int(time.time()), node=result.node)
+        request = UnfinishedRestore(name=manifest.name, begun=int(time.time()), node=result.node)
         volumes = RestoreVolumes(
-            context, ReadOnlyPlace(location), manifest, request.begun, any_node=True, follows_logs=result.replays_wal
+            context, ReadOnlyLocation(location), manifest, request.begun, any_node=True, follows_logs=result.replays_wal
         )
-        earlier = NoteEarlierPods(context.tools.distribution)
+        earlier = FindUnmanagedPods(context.tools.distribution)
         confine = ConfinePods(context.tools.distribution, result.node)
         cluster = restore_onto_new_machines(context, request, volumes, after_data=[earlier, confine])
         result.others += confine.held
@@ -49,17 +56,17 @@ def drill_copy(
         connect, claims = connect_phases(context.tools), ListClaims()
         if keep:
             context.run([*connect, WriteKubeconfig(copy.kubeconfig, copy.certificate)], context.cluster(as_recorded=True))
-        mounted = volumes.list_mounted()
+        mounted = volumes.list_mounted_claims()
         if mounted:
             context.run([*connect, UseLocalFolders(mounted, result.node)], context.cluster(as_recorded=True))
         volumes.report(cluster, mounts=False)
         # The databases get their images below, and are then awaited like any other workload.
-        raise_all("databases cannot be prepared", finish_databases(context, volumes.results, is_drill=True))
+        raise_all("databases cannot be prepared", finish_database_restores(context, volumes.results, is_drill=True))
         result.restore_seconds = round(context.elapsed, 1)
         objects = f"{pluralize(manifest.keys, 'key')} of etcd, on Kubernetes {cluster.version}"
         result.others.append(Check("objects", "", "passed", objects))
         context.run([*connect, claims], context.cluster(as_recorded=True))
-        result.volumes = judge_volumes(manifest, claims.sources, volumes.results)
+        result.volumes = check_volumes(manifest, claims.sources, volumes.results)
         restored = {check.name for check in result.volumes if check.state == "passed"}
         start = StartWorkloads(
             context.tools.distribution, result.node, images, earlier.owners, restored, confine.host_claims, wait

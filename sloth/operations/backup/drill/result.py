@@ -63,10 +63,10 @@ class DrillResult:
             seconds=seconds,
             outcome=self.outcome,
             volumes=len(self.volumes),
-            volumes_restored=_count(self.volumes, "passed"),
+            volumes_restored=_count_in_state(self.volumes, "passed"),
             workloads=len(self.workloads),
-            workloads_ready=_count(self.workloads, "passed"),
-            not_drilled=_count(self.checks, "not-drilled"),
+            workloads_ready=_count_in_state(self.workloads, "passed"),
+            not_drilled=_count_in_state(self.checks, "not-drilled"),
             problem=failures[0].splitlines()[0] if failures else "",
         )
 
@@ -102,5 +102,5 @@ class DrillResult:
         return lines
 
 
-def _count(checks: Sequence[Check], state: State) -> int:
+def _count_in_state(checks: Sequence[Check], state: State) -> int:
     return sum(check.state == state for check in checks)

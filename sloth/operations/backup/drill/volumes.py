@@ -13,10 +13,10 @@ from sloth.kube.workloads.listing import controller
 from sloth.kube.workloads.view import part, text
 from sloth.model.cluster import Cluster
 from sloth.model.phase import PhaseRun
-from sloth.model.volume import VolumeCopy, is_local, source_of
+from sloth.model.volume import VolumeCopy, get_csi_driver_and_handle, is_local_volume
 from sloth.model.words import format_age, format_size
 from sloth.operations.backup.drill.result import Check, State
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class ListClaims:
     title: str = "PVCs of the drill cluster"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        yield api_order("list PVCs", None, cluster, self._list, changes=False)
+        yield build_api_request("list PVCs", None, cluster, self._list, changes=False)
         return cluster
 
     def _list(self, client: Client, _say: object) -> None:
@@ -37,41 +37,43 @@ class ListClaims:
             is_ephemeral = (controller(claim) or {}).get("kind") == "Pod"
             if name and not is_ephemeral:
                 spec = volumes.get(name, {})
-                source = source_of(spec)[0] or ("" if is_local(spec) else "a storage server")
+                source = get_csi_driver_and_handle(spec)[0] or ("" if is_local_volume(spec) else "a storage server")
                 self.sources[f"{claim['metadata']['namespace']}/{claim['metadata']['name']}"] = source
 
 
-def judge_volumes(manifest: Manifest, sources: Mapping[str, str], results: Iterable[ClaimResult]) -> list[Check]:
+def check_volumes(manifest: Manifest, sources: Mapping[str, str], results: Iterable[ClaimResult]) -> list[Check]:
     """Return a check for each PVC, and for each other volume in the backup."""
     copies = {copy.id: copy for copy in manifest.volumes}
     done = {result.claim: result for result in results}
     checks = []
     for name in sorted({*sources, *copies}):
-        state, detail = _judge(manifest, copies.get(name), sources.get(name), done.get(name))
+        state, detail = _assess_volume(manifest, copies.get(name), sources.get(name), done.get(name))
         checks.append(Check("claim" if "/" in name else "volume", name, state, detail))
     return checks
 
 
-def is_limit_of_copy(error: SlothError) -> bool:
+def is_drill_limitation(error: SlothError) -> bool:
     """Return whether an error is caused by this machine's disk or a webhook without image or network, and not by the backup."""
     said = f"{error.summary}\n{error.detail}"
     return error.code == "volumes/no-room" or "No space left on device" in said or "failed calling webhook" in said
 
 
-def _judge(manifest: Manifest, copy: VolumeCopy | None, source: str | None, result: ClaimResult | None) -> tuple[State, str]:
+def _assess_volume(
+    manifest: Manifest, copy: VolumeCopy | None, source: str | None, result: ClaimResult | None
+) -> tuple[State, str]:
     if result and result.is_restored:
-        return _judge_restored(manifest, copy, result)
+        return _assess_restored_volume(manifest, copy, result)
     error = result.error if result else None
-    if error and is_limit_of_copy(error):
+    if error and is_drill_limitation(error):
         return "not-drilled", f"the copy cannot take it: {error.detail or error.summary}"
     if error and error.code != "volumes/no-copy":
         return "failed", error.summary
     if source is None:
         return "not-drilled", "no PVC of the backup uses it"
-    return _judge_untried(copy, source)
+    return _assess_untried_volume(copy, source)
 
 
-def _judge_untried(copy: VolumeCopy | None, source: str) -> tuple[State, str]:
+def _assess_untried_volume(copy: VolumeCopy | None, source: str) -> tuple[State, str]:
     if copy and copy.mounted and source:
         return "not-drilled", f"its volume at {source} could not be exchanged for a directory"
     if copy:
@@ -79,7 +81,7 @@ def _judge_untried(copy: VolumeCopy | None, source: str) -> tuple[State, str]:
     return "not-drilled", f"its data is at {source}, and in no backup of sloth" if source else "no backup contains its data"
 
 
-def _judge_restored(manifest: Manifest, copy: VolumeCopy | None, result: ClaimResult) -> tuple[State, str]:
+def _assess_restored_volume(manifest: Manifest, copy: VolumeCopy | None, result: ClaimResult) -> tuple[State, str]:
     data = f"{format_size(result.size)}, {format_age(result.age)} old"
     if result.wal_problem:
         return "failed", result.wal_problem

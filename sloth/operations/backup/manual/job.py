@@ -7,37 +7,37 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
-from sloth.backup.bases import list_usable
+from sloth.backup.bases import render_usable_full_backups
 from sloth.backup.catalogue import remove_unfinished
-from sloth.backup.keys import make_keys
+from sloth.backup.keys import generate_backup_keys
 from sloth.backup.manifest import ALL_VOLUMES, Manifest
-from sloth.backup.place import Place
-from sloth.backup.record import installed_schedule, keys_of
-from sloth.backup.route import offer_route
+from sloth.backup.place import BackupLocation
+from sloth.backup.record import get_current_keys, get_installed_schedule
+from sloth.backup.route import prepare_upload_route
 from sloth.backup.scripts import JOB, MANUAL_UNIT
 from sloth.backup.seal import seal_snapshot
-from sloth.backup.selection import describe_idle_hooks
+from sloth.backup.selection import describe_unmatched_hooks
 from sloth.errors import ConnectError, Interrupted, KubernetesError, SlothError, StateError, StepError
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity, Event
 from sloth.model.phase import Phase
 from sloth.model.spec import BackupVolumesSpec
-from sloth.operations.backup.fetch import check_created, download_archive, note_stored, store_manifest
+from sloth.operations.backup.fetch import download_archive, record_stored_backup, store_manifest, verify_created_manifest
 from sloth.operations.backup.manual.flags import VolumeFlags
 from sloth.operations.backup.manual.phases import PrepareJob, Selection, StartJob
 from sloth.operations.backup.phase_create import CreatedBackup, MakeBackup
 from sloth.phases.backup_schedule import BackupKeys
 from sloth.phases.connect import Connect
 from sloth.phases.looks import find_server_phases
-from sloth.phases.server import server_of
+from sloth.phases.server import require_working_server
 from sloth.runtime.context import RunContext
-from sloth.runtime.job_follower import Follower, Status
+from sloth.runtime.job_follower import BackupJobFollower, Status
 
 _WARNING = "warning: "  # in the job's log
 
 
 @dataclass(frozen=True)
-class Stored:
+class StoredBackup:
     """A backup that is stored at the backup location."""
 
     manifest: Manifest
@@ -45,20 +45,22 @@ class Stored:
     warnings: Sequence[str] = ()
 
 
-def store_with_volumes(context: RunContext, location: Place, wanted: BackupVolumesSpec, flags: VolumeFlags) -> Stored:
+def store_with_volumes(
+    context: RunContext, location: BackupLocation, wanted: BackupVolumesSpec, flags: VolumeFlags
+) -> StoredBackup:
     """Store a snapshot and the `wanted` volumes. A failed volume does not stop the other volumes. Raises SlothError."""
     spec, distribution = context.loaded.spec, context.tools.distribution
-    cluster, selection = _prepare(context, location, wanted)
+    cluster, selection = _prepare_job(context, location, wanted)
     flags.require_claims(selection)
     made = CreatedBackup()
-    cluster = run_more(context, cluster, BackupKeys(make_keys), MakeBackup(distribution, made))
-    keys = keys_of(context.record)
+    cluster = run_on_same_server(context, cluster, BackupKeys(generate_backup_keys), MakeBackup(distribution, made))
+    keys = get_current_keys(context.record)
     assert keys is not None  # noqa: S101  BackupKeys has run
     fields = {
-        "volume_scope": "chosen" if flags.chooses else "spec",
-        **seal_snapshot(check_created(context, made, location), keys),
+        "volume_scope": "chosen" if flags.has_own_selection else "spec",
+        **seal_snapshot(verify_created_manifest(context, made, location), keys),
     }
-    with offer_route(spec, context.record, location) as route:
+    with prepare_upload_route(spec, context.record, location) as route:
         start = StartJob(
             distribution=distribution,
             wanted=wanted,
@@ -67,12 +69,12 @@ def store_with_volumes(context: RunContext, location: Place, wanted: BackupVolum
             route=route,
             name=made.name,
             fields=fields,
-            usable=list_usable(location.sizes(), spec.name, time.time()),
+            usable=render_usable_full_backups(location.sizes(), spec.name, time.time()),
         )
-        cluster = run_more(context, cluster, start)
+        cluster = run_on_same_server(context, cluster, start)
     with _open_follower(context, cluster, location) as follower:
-        with _stopping(follower) if start.is_relayed else _leaving(made.name, made.node, is_own=True):
-            is_scheduled = bool(spec.backup.schedule or installed_schedule(context.record)[0])
+        with _stop_job_on_failure(follower) if start.is_relayed else _explain_job_continues(made.name, made.node, is_own=True):
+            is_scheduled = bool(spec.backup.schedule or get_installed_schedule(context.record)[0])
             with suppress(StateError):  # the key may not be allowed to delete
                 remove_unfinished(location, spec.name, scheduled=is_scheduled or not start.is_relayed)
             status = follower.follow()
@@ -82,8 +84,8 @@ def store_with_volumes(context: RunContext, location: Place, wanted: BackupVolum
         download_archive(context, cluster, made, location)
         manifest = store_manifest(context, made, location)
     else:
-        manifest = note_stored(context, made, location)
-    return Stored(manifest, cluster, _list_warnings(selection, wanted, status))
+        manifest = record_stored_backup(context, made, location)
+    return StoredBackup(manifest, cluster, _list_warnings(selection, wanted, status))
 
 
 def list_failures(manifest: Manifest) -> list[SlothError]:
@@ -102,29 +104,32 @@ def list_failures(manifest: Manifest) -> list[SlothError]:
     return failures
 
 
-def _prepare(context: RunContext, location: Place, wanted: BackupVolumesSpec) -> tuple[Cluster, Selection]:
+def _prepare_job(context: RunContext, location: BackupLocation, wanted: BackupVolumesSpec) -> tuple[Cluster, Selection]:
     """Prepare the job, after waiting for any earlier job. That job is no substitute: its data is older than this command."""
     prepare = PrepareJob(context.tools.distribution, wanted)
     cluster = context.run([*find_server_phases(context.tools), prepare], context.cluster(as_recorded=True))
     while prepare.running:
         context.adapters.emit(Event(kind="note", title=Activity(f"waiting for {prepare.running}, which is still being made")))
-        with _open_follower(context, cluster, location) as follower, _leaving(prepare.running, server_of(cluster).name):
+        with (
+            _open_follower(context, cluster, location) as follower,
+            _explain_job_continues(prepare.running, require_working_server(cluster).name),
+        ):
             follower.follow()
-        cluster = run_more(context, cluster, prepare)
+        cluster = run_on_same_server(context, cluster, prepare)
     return cluster, prepare.selection
 
 
-def run_more(context: RunContext, cluster: Cluster, *phases: Phase) -> Cluster:
+def run_on_same_server(context: RunContext, cluster: Cluster, *phases: Phase) -> Cluster:
     """Run phases without searching for a control-plane node again, because the job stays on its node."""
     return context.run([Connect(context.tools.login_for, rotate=False), *phases], cluster)
 
 
-def _open_follower(context: RunContext, cluster: Cluster, location: Place) -> Follower:
-    return Follower(context.login(server_of(cluster), cluster), location, context.adapters.emit)
+def _open_follower(context: RunContext, cluster: Cluster, location: BackupLocation) -> BackupJobFollower:
+    return BackupJobFollower(context.login(require_working_server(cluster), cluster), location, context.adapters.emit)
 
 
 @contextmanager
-def _stopping(follower: Follower) -> Iterator[None]:
+def _stop_job_on_failure(follower: BackupJobFollower) -> Iterator[None]:
     """End the job if the block fails, so that its workloads run again at once."""
     try:
         yield
@@ -134,7 +139,7 @@ def _stopping(follower: Follower) -> Iterator[None]:
 
 
 @contextmanager
-def _leaving(name: str, node: str, *, is_own: bool = False) -> Iterator[None]:
+def _explain_job_continues(name: str, node: str, *, is_own: bool = False) -> Iterator[None]:
     """Add to the error that the job continues on its node, if the block is interrupted or loses its connection."""
     hint = "sloth backup list"
     try:
@@ -163,5 +168,5 @@ def _list_warnings(selection: Selection, wanted: BackupVolumesSpec, status: Stat
         warnings = [f"{selection.error.summary}: {selection.error.hint}"]
     else:
         claims = [name for name in selection.copyable if "/" in name]
-        warnings = [f"{text}: sloth volumes list" for text in describe_idle_hooks(claims, wanted)]
+        warnings = [f"{text}: sloth volumes list" for text in describe_unmatched_hooks(claims, wanted)]
     return warnings + [line.removeprefix(_WARNING) for line in status["log"] if line.startswith(_WARNING)]

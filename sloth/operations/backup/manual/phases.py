@@ -9,17 +9,17 @@ from typing import Any
 
 from sloth.backup import node_files
 from sloth.backup.record import Keys
-from sloth.backup.route import Route, check_route, put_job_file, start_steps
+from sloth.backup.route import UploadRoute, check_upload_route, put_job_file, start_backup_job_steps
 from sloth.backup.scripts import JOB, MANUAL
 from sloth.contracts.distribution import Distribution
 from sloth.errors import Interrupted, StepError, flat, is_silence
 from sloth.model.cluster import Cluster
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun, Say
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say
 from sloth.model.spec import BackupVolumesSpec
-from sloth.model.step import Ask, Do, Script, once, run_steps
+from sloth.model.step import Ask, Do, Script, run_steps, script_from_steps
 from sloth.phases.backup_key import update_key
-from sloth.phases.server import kubectl_of, server_of
+from sloth.phases.server import get_kubectl_command, require_working_server
 
 
 @dataclass(frozen=True)
@@ -48,12 +48,12 @@ class PrepareJob:
     title: str = "Choose volumes"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        server = server_of(cluster)
-        cleared = yield Each(title=self.title, scripts={server.name: node_files.clear_job()})
+        server = require_working_server(cluster)
+        cleared = yield Each(title=self.title, scripts={server.name: node_files.prepare_manual_backup()})
         self.running = cleared[server.name]
         if self.running:
             return cluster
-        install = node_files.collector_steps(server, kubectl_of(self.distribution), self.wanted, JOB)
+        install = node_files.volume_collector_steps(server, get_kubectl_command(self.distribution), self.wanted, JOB)
         plan = Ask(title="list the volumes", run=f"sh {JOB}/volumes plan", timeout=240.0)
         answers = yield Each(title=self.title, scripts={server.name: run_steps([*install, plan])}, gather=True)
         answer = answers[server.name]
@@ -77,7 +77,7 @@ class StartJob:
     wanted: BackupVolumesSpec
     selection: Selection
     keys: Keys
-    route: Route
+    route: UploadRoute
     name: str
     fields: Mapping[str, str]  # for the manifest
     usable: str  # see `list_usable`
@@ -85,8 +85,8 @@ class StartJob:
     title: str = "Start the volume backups"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        server = server_of(cluster)
-        answers = yield Each(title="find a route to the backup location", scripts={server.name: self._adopt_and_check()})
+        server = require_working_server(cluster)
+        answers = yield Each(title="find a route to the backup location", scripts={server.name: self._adopt_and_check_route()})
         obstacle = answers[server.name]
         self.is_relayed = bool(obstacle)
         if obstacle and cluster.spec.backup.to:
@@ -96,18 +96,20 @@ class StartJob:
         yield Each(title=self.title, scripts={server.name: self._start(serving)})
         return cluster
 
-    def _adopt_and_check(self) -> Script[str]:
+    def _adopt_and_check_route(self) -> Script[str]:
         """Hand the snapshot to the job. Return why the node cannot reach the backup location, or "" if it can."""
         yield Do(title="keep the snapshot", run=f"sh {MANUAL} adopt {self.name}", hint="sloth backup create")
-        return (yield from check_route(self.route))
+        return (yield from check_upload_route(self.route))
 
-    def _prepare_nodes(self, cluster: Cluster) -> Generator[Order, Any, tuple[Cluster, list[Node]]]:
+    def _prepare_nodes(self, cluster: Cluster) -> Generator[PhaseRequest, Any, tuple[Cluster, list[Node]]]:
         """Prepare the nodes, and return those that serve volumes.
 
         The volumes of any other node are missing from the backup, and no workload is stopped for them.
         """
-        nodes = [node for node in cluster.answering if self.selection.needs(node.name) or self._releases_holds(node, cluster)]
-        scripts = {node.name: self._prepare(node, cluster) for node in nodes}
+        nodes = [
+            node for node in cluster.answering if self.selection.needs(node.name) or self._must_restart_workloads(node, cluster)
+        ]
+        scripts = {node.name: self._prepare_node(node, cluster) for node in nodes}
         answers = yield Each(title="prepare the nodes of the volumes", scripts=scripts, gather=True)
         failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
         for name, failure in failures.items():
@@ -120,18 +122,22 @@ class StartJob:
         serving = [node for node in nodes if self.selection.needs(node.name) and node.name not in failures]
         return cluster.with_silent(unreachable), serving
 
-    def _releases_holds(self, node: Node, cluster: Cluster) -> bool:
+    def _must_restart_workloads(self, node: Node, cluster: Cluster) -> bool:
         """Return whether `node` must start the stopped workloads again if the job's node is lost."""
         may_hold = bool(self.wanted.hooks or self.selection.has_hooks or self.selection.error)
         return may_hold and node.is_control_plane and cluster.fact(node.name).get("kube.state") == "joined"
 
-    def _prepare(self, node: Node, cluster: Cluster) -> Script[None]:
-        if self._releases_holds(node, cluster):
-            yield node_files.hold_steps(node, kubectl_of(self.distribution))
+    def _prepare_node(self, node: Node, cluster: Cluster) -> Script[None]:
+        if self._must_restart_workloads(node, cluster):
+            yield node_files.workload_hold_steps(node, get_kubectl_command(self.distribution))
         if self.selection.needs(node.name):
             yield from update_key(node, cluster, self.distribution)
-            yield node_files.serve_once_steps(node, self.keys, cluster.spec.mesh.cidr)
+            yield node_files.one_off_volume_server_steps(node, self.keys, cluster.spec.mesh.cidr)
 
     def _start(self, serving: Sequence[Node]) -> Script[None]:
-        start = start_steps(None if self.is_relayed else self.route.sending, {node.name: node.mesh_address for node in serving})
-        return once([put_job_file("fields", json.dumps(self.fields)[1:-1]), put_job_file("usable", self.usable), *start])
+        start = start_backup_job_steps(
+            None if self.is_relayed else self.route.sending, {node.name: node.mesh_address for node in serving}
+        )
+        return script_from_steps(
+            [put_job_file("fields", json.dumps(self.fields)[1:-1]), put_job_file("usable", self.usable), *start]
+        )

@@ -7,8 +7,8 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
-from sloth.cluster.claims.copies import Copies, read_copies
-from sloth.cluster.claims.databases import finish_databases
+from sloth.cluster.claims.copies import Copies, read_volume_backups
+from sloth.cluster.claims.databases import finish_database_restores
 from sloth.errors import KubernetesError, UsageError
 from sloth.kube import Client
 from sloth.kube.wire import Object
@@ -22,31 +22,31 @@ from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
 from sloth.model.phase import PhaseRun
 from sloth.model.waiver import Waiver
-from sloth.model.words import pluralize, printable
+from sloth.model.words import make_printable, pluralize
 from sloth.operations.backup.namespace import write
 from sloth.operations.backup.namespace.claims import Claims
-from sloth.operations.backup.namespace.earlier import describe_earlier
+from sloth.operations.backup.namespace.earlier import describe_older_backups
 from sloth.operations.backup.namespace.manifests import CLAIM, UNFINISHED, kind_of, may_start_pods
 from sloth.operations.backup.namespace.plan import Plan, make_plan
-from sloth.operations.backup.namespace.ranges import note_ignored_ranges
-from sloth.operations.backup.namespace.report import count_results, describe_plan, list_failures, list_notes
-from sloth.operations.backup.namespace.saved import Saved, find_namespace
-from sloth.operations.backup.namespace.with_status import allowing_status, remove_versions
-from sloth.operations.backup.reporting import as_one_run
+from sloth.operations.backup.namespace.ranges import flag_ignored_source_ranges
+from sloth.operations.backup.namespace.report import describe_plan, format_result_counts, list_failures, list_notes
+from sloth.operations.backup.namespace.saved import SavedNamespace, find_namespace
+from sloth.operations.backup.namespace.with_status import remove_temporary_versions, temporary_crd_version
+from sloth.operations.backup.reporting import log_as_one_run
 from sloth.phases.looks import connect_phases
-from sloth.phases.server import api_order
+from sloth.phases.server import build_api_request
 from sloth.runtime.backup_location import open_location
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
 from sloth.runtime.destructive import end_dry_run
-from sloth.runtime.second_spec import guard_protection
-from sloth.runtime.spec import known_spec
+from sloth.runtime.second_spec import enforce_protection
+from sloth.runtime.spec import load_selected_spec
 from sloth.runtime.waivers import ask_waiver
 
 T = TypeVar("T")
-TERMINATION = 120.0  # seconds to wait for a namespace that is being deleted
+TERMINATION_TIMEOUT = 120.0  # seconds to wait for a namespace that is being deleted
 # They hold join tokens, the nodes' passwords and leases, whose old versions would let in or shut out the wrong nodes.
-_OF_KUBERNETES = ("kube-system", "kube-public", "kube-node-lease")
+_SYSTEM_NAMESPACES = ("kube-system", "kube-public", "kube-node-lease")
 _CREDENTIALS = ("ServiceAccount", "Secret")
 
 
@@ -59,7 +59,7 @@ class Request:
     overwrite: bool = False
     allow_data_loss: bool = False
 
-    def write_command(self, backup: str, *more: str) -> str:
+    def format_command(self, backup: str, *more: str) -> str:
         """Return the command line that repeats this request with `backup`."""
         flags = [*(["--overwrite"] * self.overwrite), *([ALLOW_DATA_LOSS] * self.allow_data_loss), *more]
         return shlex.join(["sloth", "backup", "restore", backup, "--namespace", self.namespace, *flags])
@@ -67,34 +67,40 @@ class Request:
 
 def restore_namespace(options: Options, request: Request) -> Outcome:
     """Restore what the namespace lacks. Raises SlothError, before any change unless the API stops responding."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     refuse_managed(loaded.spec, NO_BACKUP)
     _refuse_system_namespace(request.namespace)
     if request.overwrite:
-        guard_protection(options, loaded, "its objects cannot be overwritten")
+        enforce_protection(options, loaded, "its objects cannot be overwritten")
     location = open_location(options, loaded)
-    with run_context(options, loaded, Command("restore-namespace", RECOVERING)) as context, as_one_run(context) as failures:
-        begun = _use_api(context, "Inspect the namespace", lambda client: _await_namespace(client, context, request.namespace))
+    with run_context(options, loaded, Command("restore-namespace", RECOVERING)) as context, log_as_one_run(context) as failures:
+        begun = _run_with_api(
+            context, "Inspect the namespace", lambda client: _await_namespace(client, context, request.namespace)
+        )
         if begun and not request.backup:
             options.user.notify(f"continuing the unfinished restore of {begun}")
         saved = find_namespace(context, location, request.namespace, request.backup or begun, allowed=request.allow_data_loss)
         claims = Claims(saved)
         addons = context.record.addons
-        plan = _use_api(context, "Compare with the backup", lambda client: _compare(client, claims, request, addons))
-        if _wants_overwrite(context, plan):
-            guard_protection(options, loaded, "its objects cannot be overwritten")
+        plan = _run_with_api(
+            context, "Compare with the backup", lambda client: _compare_with_backup(client, claims, request, addons)
+        )
+        if _ask_to_overwrite(context, plan):
+            enforce_protection(options, loaded, "its objects cannot be overwritten")
             request, claims = replace(request, overwrite=True), Claims(saved)
-            plan = _use_api(context, "Compare with the backup", lambda client: _compare(client, claims, request, addons))
-        copies = replace(read_copies(context, until=saved.manifest.name), follows_logs=not request.backup)
-        claims.find_copies(context, copies)
+            plan = _run_with_api(
+                context, "Compare with the backup", lambda client: _compare_with_backup(client, claims, request, addons)
+            )
+        copies = replace(read_volume_backups(context, until=saved.manifest.name), follows_logs=not request.backup)
+        claims.find_volume_backups(context, copies)
         _hold_workloads(plan)
-        plan = replace(plan, earlier=describe_earlier(saved, plan, copies))
-        _ask(options, request, claims, plan)
+        plan = replace(plan, earlier=describe_older_backups(saved, plan, copies))
+        _confirm_plan(options, request, claims, plan)
         end_dry_run(options)
         if begun or plan.has_work:
-            _carry_out(context, plan, claims, copies)
-        outcome = _report(context, request, claims, plan)
-        errors = finish_databases(context, claims.results)
+            _apply_plan(context, plan, claims, copies)
+        outcome = _build_outcome(context, request, claims, plan)
+        errors = finish_database_restores(context, claims.results)
         if errors and not outcome.failure:
             outcome = replace(outcome, failure=errors[0], exit=errors[0].exit, reports_failure=True)
         if outcome.failure:
@@ -103,7 +109,7 @@ def restore_namespace(options: Options, request: Request) -> Outcome:
 
 
 def _refuse_system_namespace(namespace: str) -> None:
-    if namespace in _OF_KUBERNETES:
+    if namespace in _SYSTEM_NAMESPACES:
         raise UsageError(
             "backup/system-namespace",
             f"{namespace} belongs to Kubernetes, and cannot be restored alone",
@@ -122,13 +128,13 @@ def _await_namespace(client: Client, context: RunContext, name: str) -> str:
         return str(live["metadata"].get("annotations", {}).get(UNFINISHED, ""))
     context.options.user.notify(Activity(f"waiting until the deletion of namespace {name} has ended"))
     try:
-        client.wait_deleted([Target(resource, "", name, live["metadata"]["uid"])], stretched(TERMINATION))
+        client.wait_deleted([Target(resource, "", name, live["metadata"]["uid"])], stretched(TERMINATION_TIMEOUT))
     except KubernetesError as error:
-        raise _still_terminating(client.look_up([(resource, "", name)])[0] or live) from error
+        raise _terminating_error(client.look_up([(resource, "", name)])[0] or live) from error
     return ""
 
 
-def _still_terminating(namespace: Object) -> KubernetesError:
+def _terminating_error(namespace: Object) -> KubernetesError:
     name = namespace["metadata"]["name"]
     causes = [each["message"] for each in namespace.get("status", {}).get("conditions", ()) if each["status"] == "True"]
     summary = f"namespace {name} is still being deleted: nothing was changed"
@@ -136,16 +142,16 @@ def _still_terminating(namespace: Object) -> KubernetesError:
     return KubernetesError("backup/namespace-terminating", summary, detail="\n".join(causes), hint=hint)
 
 
-def _compare(client: Client, claims: Claims, request: Request, addons: Collection[str]) -> Plan:
+def _compare_with_backup(client: Client, claims: Claims, request: Request, addons: Collection[str]) -> Plan:
     plan = make_plan(client, claims.saved, overwrite=request.overwrite)
     if plan.entries[0].action == "fail":
-        raise _still_terminating(plan.entries[0].live or claims.saved.namespace)
-    claims.find_volumes(client, plan.entries)
-    note_ignored_ranges(client, plan.entries, addons)
+        raise _terminating_error(plan.entries[0].live or claims.saved.namespace)
+    claims.find_retained_volumes(client, plan.entries)
+    flag_ignored_source_ranges(client, plan.entries, addons)
     return plan
 
 
-def _wants_overwrite(context: RunContext, plan: Plan) -> bool:
+def _ask_to_overwrite(context: RunContext, plan: Plan) -> bool:
     """Ask the user whether to overwrite the objects that differ. The prompt about the whole plan follows later."""
     names = [entry.name for entry in plan.entries if entry.action == "keep" and entry.differs and kind_of(entry.saved) != CLAIM]
     if not names or context.loaded.spec.protect:
@@ -163,16 +169,16 @@ def _hold_workloads(plan: Plan) -> None:
             entry.fail(f"it waits for {missing[0]}")
 
 
-def _find_risks(plan: Plan) -> list[str]:
+def _list_bootstrap_risks(plan: Plan) -> list[str]:
     """Return a warning for each object whose running operator may bootstrap again over the restored data."""
     text = "gets its status only after its creation, because another server converts or serves its kind"
     return [f"{entry.name} {text}: its operator may bootstrap again" for entry in plan.entries if entry.gets_status_late]
 
 
-def _ask(options: Options, request: Request, claims: Claims, plan: Plan) -> None:
+def _confirm_plan(options: Options, request: Request, claims: Claims, plan: Plan) -> None:
     """Show the plan, and continue only with the user's consent. Raises UsageError."""
-    text = printable("\n".join(describe_plan(claims.saved, plan)), lines=True)
-    losses = [*(f"{entry.name} {entry.note}" for entry in claims.empty), *plan.losses, *_find_risks(plan)]
+    text = make_printable("\n".join(describe_plan(claims.saved, plan)), lines=True)
+    losses = [*(f"{entry.name} {entry.note}" for entry in claims.empty), *plan.losses, *_list_bootstrap_risks(plan)]
     openings = [f"{entry.name} {entry.note}" for entry in plan.entries if entry.ignores_ranges]
     if (losses or openings) and not request.allow_data_loss:
         harms = ["lack data, or may lose some"] * bool(losses) + ["be open to clients that it excludes"] * bool(openings)
@@ -184,7 +190,7 @@ def _ask(options: Options, request: Request, claims: Claims, plan: Plan) -> None
             "backup/data-loss",
             f"namespace {request.namespace} would {', and '.join(harms)}: nothing was changed",
             detail="\n".join([*losses, *openings]),
-            hint=request.write_command(claims.saved.manifest.name, ALLOW_DATA_LOSS),
+            hint=request.format_command(claims.saved.manifest.name, ALLOW_DATA_LOSS),
         )
     if plan.has_work or options.dry_run is not None:
         confirm(options.user, f"{text}\nContinue?")
@@ -192,14 +198,14 @@ def _ask(options: Options, request: Request, claims: Claims, plan: Plan) -> None
         options.user.notify(text)
 
 
-def _carry_out(context: RunContext, plan: Plan, claims: Claims, copies: Copies) -> None:
+def _apply_plan(context: RunContext, plan: Plan, claims: Claims, copies: Copies) -> None:
     """Restore the namespace. The PVCs come first, while nothing in the namespace can start a pod or refuse a PVC."""
     namespace, *entries = plan.entries
     own_claims = [entry for entry in entries if kind_of(entry.saved) == CLAIM and entry not in claims.copied]
 
     def begin(client: Client) -> bool:
-        write.begin(client, namespace, claims.saved.manifest.name)
-        remove_versions(client)
+        write.begin_restore(client, namespace, claims.saved.manifest.name)
+        remove_temporary_versions(client)
         claims.release_volumes(client)
         write.write_all(client, own_claims)
         return True
@@ -207,18 +213,18 @@ def _carry_out(context: RunContext, plan: Plan, claims: Claims, copies: Copies) 
     def write_objects(client: Client) -> bool:
         write.write_all(client, [entry for entry in entries if kind_of(entry.saved) in _CREDENTIALS])
         _hold_workloads(plan)
-        with allowing_status(client, entries):
+        with temporary_crd_version(client, entries):
             write.write_all(client, [entry for entry in entries if kind_of(entry.saved) not in (CLAIM, *_CREDENTIALS)])
-        write.finish(client, plan.entries)
+        write.finish_restore(client, plan.entries)
         return True
 
-    _use_api(context, "Restore the namespace", begin, changes=True)
-    claims.restore_copies(context, copies)
-    _use_api(context, "Restore its objects", write_objects, changes=True)
+    _run_with_api(context, "Restore the namespace", begin, changes=True)
+    claims.restore_volume_backups(context, copies)
+    _run_with_api(context, "Restore its objects", write_objects, changes=True)
 
 
-def _report(context: RunContext, request: Request, claims: Claims, plan: Plan) -> Outcome:
-    saved: Saved = claims.saved
+def _build_outcome(context: RunContext, request: Request, claims: Claims, plan: Plan) -> Outcome:
+    saved: SavedNamespace = claims.saved
     cluster, backup = context.loaded.spec.name, saved.manifest.name
     notes, problems = list_notes(saved, plan), list_failures(saved, plan)
     data = {
@@ -232,12 +238,12 @@ def _report(context: RunContext, request: Request, claims: Claims, plan: Plan) -
         "missing": [{"kind": item["kind"], "name": item["metadata"]["name"]} for item in plan.missing],
         "seconds": round(context.elapsed, 1),
     }
-    lines = [*notes, f"{cluster}: namespace {saved.name} from {backup}: {count_results(plan)} ({data['seconds']} s)"]
+    lines = [*notes, f"{cluster}: namespace {saved.name} from {backup}: {format_result_counts(plan)} ({data['seconds']} s)"]
     if not problems:
         step = "sloth addons apply" if claims.saved.has_addon else f"sloth kube get pods --namespace {saved.name}"
         return Outcome("NamespaceRestore", data=data, text="\n".join([*lines, f"next: {step}"]), warnings=tuple(notes))
     summary = f"{pluralize(len(problems), 'object')} of namespace {saved.name} could not be restored"
-    failure = KubernetesError("backup/incomplete", summary, detail="\n".join(problems), hint=request.write_command(backup))
+    failure = KubernetesError("backup/incomplete", summary, detail="\n".join(problems), hint=request.format_command(backup))
     return Outcome(
         "NamespaceRestore",
         data=data,
@@ -249,7 +255,7 @@ def _report(context: RunContext, request: Request, claims: Claims, plan: Plan) -
     )
 
 
-def _use_api(context: RunContext, title: str, work: Callable[[Client], T], *, changes: bool = False) -> T:
+def _run_with_api(context: RunContext, title: str, work: Callable[[Client], T], *, changes: bool = False) -> T:
     phase = _UseApi(title, work, changes)
     context.run([*connect_phases(context.tools), phase], context.cluster(as_recorded=True))
     answer: T = phase.answer
@@ -264,6 +270,6 @@ class _UseApi:
     answer: Any = None
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        order = api_order(self.title.lower(), None, cluster, lambda client, _say: self.work(client), changes=self.changes)
+        order = build_api_request(self.title.lower(), None, cluster, lambda client, _say: self.work(client), changes=self.changes)
         self.answer = yield order
         return cluster

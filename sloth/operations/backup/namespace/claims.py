@@ -6,14 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from sloth.cluster.claims.copies import Copies
-from sloth.cluster.claims.request import ClaimResult, Wanted
+from sloth.cluster.claims.request import ClaimResult, RestoreRequest
 from sloth.cluster.claims.restore import restore_claims
 from sloth.kube import Client
 from sloth.kube.wire import Object
-from sloth.model.volume import PROVISIONED_BY, has_folder, is_local
+from sloth.model.volume import PROVISIONED_BY, has_node_path, is_local_volume
 from sloth.operations.backup.namespace.manifests import CLAIM, UNFINISHED, kind_of, labels_of
 from sloth.operations.backup.namespace.plan import Entry
-from sloth.operations.backup.namespace.saved import Saved
+from sloth.operations.backup.namespace.saved import SavedNamespace
 from sloth.runtime.context import RunContext
 
 
@@ -21,40 +21,40 @@ from sloth.runtime.context import RunContext
 class Claims:
     """The missing PVCs of a plan, grouped by the source of their data. A PVC that was never bound is in none of the lists."""
 
-    saved: Saved
+    saved: SavedNamespace
     retained: list[Entry] = field(default_factory=list)  # their volume still exists, and is newer than any copy
     copied: list[Entry] = field(default_factory=list)
     empty: list[Entry] = field(default_factory=list)  # they had data, which is nowhere
     results: list[ClaimResult] = field(default_factory=list)
 
-    def find_volumes(self, client: Client, entries: Sequence[Entry]) -> None:
+    def find_retained_volumes(self, client: Client, entries: Sequence[Entry]) -> None:
         """Group the missing PVCs by whether their PersistentVolume was retained for them."""
         for entry in entries:
             if kind_of(entry.saved) != CLAIM or entry.action != "create" or not entry.saved["spec"].get("volumeName"):
                 continue
             name = entry.saved["spec"]["volumeName"]
             volume = client.look_up([(client.resource("persistentvolumes"), "", name)])[0]
-            if volume and _waits_for(volume, entry.saved):
+            if volume and _is_retained_for(volume, entry.saved):
                 entry.note = f"gets its volume {name} again, which was retained"
                 self.retained.append(entry)
             else:
                 self.copied.append(entry)
 
-    def find_copies(self, context: RunContext, copies: Copies) -> None:
+    def find_volume_backups(self, context: RunContext, copies: Copies) -> None:
         """Plan the restore of the PVCs without a retained volume, and set apart the PVCs that have no volume backup."""
-        planned = self._restore(context, copies, self.copied, plan_only=True)
+        planned = self._restore_entries(context, copies, self.copied, plan_only=True)
         self.copied = []
         for entry, result in planned:
             volume = self.saved.volumes.get(entry.saved["spec"]["volumeName"])
-            if volume and not has_folder(volume["spec"]) and _outlasts_object(volume):  # its data is newer than any copy
-                self._plan_without_copy(entry)
+            if volume and not has_node_path(volume["spec"]) and _can_data_outlive_pv(volume):  # its data is newer than any copy
+                self._plan_without_backup(entry)
                 if result.error is None:
                     entry.note += f"; if that storage is gone: sloth volumes restore {result.claim}"
             elif result.error is None:
-                entry.note = _describe(result)
+                entry.note = _describe_claim_result(result)
                 self.copied.append(entry)
             elif result.error.code == "volumes/no-copy":
-                self._plan_without_copy(entry)
+                self._plan_without_backup(entry)
             else:
                 entry.fail(result.problem)
 
@@ -65,23 +65,23 @@ class Claims:
             claim = {"namespace": meta["namespace"], "name": meta["name"], "uid": None, "resourceVersion": None}
             client.patch("persistentvolumes", entry.saved["spec"]["volumeName"], {"spec": {"claimRef": claim}})
 
-    def restore_copies(self, context: RunContext, copies: Copies) -> None:
+    def restore_volume_backups(self, context: RunContext, copies: Copies) -> None:
         """Create the PVCs that have a volume backup, with their data.
 
         A retained volume is restored only if its directory is gone.
         """
         retained = [entry for entry in self.retained if entry.action == "create"]
-        for entry, result in self._restore(context, copies, [*self.copied, *retained], plan_only=False):
+        for entry, result in self._restore_entries(context, copies, [*self.copied, *retained], plan_only=False):
             self.results.append(result)
             if result.is_restored:
-                entry.note = _describe(result)
+                entry.note = _describe_claim_result(result)
             if result.error:
                 entry.fail(result.problem)
 
-    def _plan_without_copy(self, entry: Entry) -> None:
+    def _plan_without_backup(self, entry: Entry) -> None:
         name = entry.saved["spec"]["volumeName"]
         volume = self.saved.volumes.get(name)
-        if volume and _outlasts_object(volume):
+        if volume and _can_data_outlive_pv(volume):
             command = f"sloth backup show {self.saved.manifest.name} --objects --kind pv --name {name}"
             entry.note = f"stays Pending until its PersistentVolume is created again, without the uid in claimRef: {command}"
             return
@@ -89,27 +89,29 @@ class Claims:
         entry.note = "gets an EMPTY volume: no backup contains its data"
         self.empty.append(entry)
 
-    def _restore(
+    def _restore_entries(
         self, context: RunContext, copies: Copies, entries: Sequence[Entry], *, plan_only: bool
     ) -> list[tuple[Entry, ClaimResult]]:
         if not entries:
             return []
-        wanted = [self._want(entry) for entry in entries]
+        wanted = [self._build_claim_request(entry) for entry in entries]
         results = restore_claims(context, copies, wanted, workloads=self.saved.objects, plan_only=plan_only)
         by_claim = {result.claim: result for result in results}
         return [(entry, by_claim[each.claim]) for entry, each in zip(entries, wanted, strict=True)]
 
-    def _want(self, entry: Entry) -> Wanted:
+    def _build_claim_request(self, entry: Entry) -> RestoreRequest:
         meta = {**entry.manifest["metadata"], "labels": {**labels_of(entry.manifest), UNFINISHED: "true"}}
         volume = self.saved.volumes.get(entry.saved["spec"]["volumeName"])
-        return Wanted(claim=f"{self.saved.name}/{meta['name']}", manifest={**entry.manifest, "metadata": meta}, volume=volume)
+        return RestoreRequest(
+            claim=f"{self.saved.name}/{meta['name']}", manifest={**entry.manifest, "metadata": meta}, volume=volume
+        )
 
 
-def _describe(result: ClaimResult) -> str:
+def _describe_claim_result(result: ClaimResult) -> str:
     return "; ".join([str(result).removeprefix(f"PVC {result.claim}").lstrip(": "), *result.notes])
 
 
-def _waits_for(volume: Object, claim: Object) -> bool:
+def _is_retained_for(volume: Object, claim: Object) -> bool:
     """Return whether the volume was retained for this PVC. A volume that another PVC has since used has other data."""
     reserved = volume["spec"].get("claimRef") or {}
     meta = claim["metadata"]
@@ -118,8 +120,8 @@ def _waits_for(volume: Object, claim: Object) -> bool:
     return (is_own or not reserved) and not is_doomed and not volume["metadata"].get("deletionTimestamp")
 
 
-def _outlasts_object(volume: Object) -> bool:
+def _can_data_outlive_pv(volume: Object) -> bool:
     """Tell whether the data is probably still there without the PersistentVolume: an NFS export, a retained disk of a cloud."""
     is_hand_made = PROVISIONED_BY not in volume["metadata"].get("annotations", {})
     is_retained = volume["spec"].get("persistentVolumeReclaimPolicy") == "Retain"
-    return is_hand_made or (is_retained and not is_local(volume["spec"]))
+    return is_hand_made or (is_retained and not is_local_volume(volume["spec"]))

@@ -9,14 +9,14 @@ from sloth.catalogue.render import LABEL as ADDON_LABEL
 from sloth.kube.wire import Object
 
 UNFINISHED = "sloth.dev/restoring"  # a label of objects until they have their owners; an annotation of their Namespace
-VERSION = "sloth-restore"  # of a custom kind while its objects are created; clients prefer any name like `v1` to it
+RESTORE_VERSION = "sloth-restore"  # of a custom kind while its objects are created; clients prefer any name like `v1` to it
 CLAIM = "PersistentVolumeClaim"
 RECREATED = "created by its controller"
-PASSING_KINDS = ("events", "leases")  # by their name in etcd's keys; they are not even read
+TRANSIENT_KINDS = ("events", "leases")  # by their name in etcd's keys; they are not even read
 WORKLOADS = ("Pod", "ReplicaSet", "ReplicationController", "Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob")
 HISTORY = ("ReplicaSet", "ControllerRevision")  # what `rollout undo` goes back to
 _IDENTITY = ("uid", "resourceVersion", "managedFields", "ownerReferences", "selfLink")
-_LIFE = ("creationTimestamp", "generation", "deletionTimestamp", "deletionGracePeriodSeconds")
+_LIFECYCLE_FIELDS = ("creationTimestamp", "generation", "deletionTimestamp", "deletionGracePeriodSeconds")
 _ENDINGS = ("Complete", "Completed", "Succeeded", "Failed", "SuccessCriteriaMet", "FailureTarget")
 _HELD = "sloth.dev/backup-"  # the labels of hold.sh
 _JOB_UID_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid")
@@ -24,7 +24,7 @@ _SLICE_CONTROLLERS = ("endpointslice-controller.k8s.io", "endpointslicemirroring
 _TOKEN = "kubernetes.io/service-account-token"  # noqa: S105  a type of Secret
 _BINDING_NOTES = ("pv.kubernetes.io/", "volume.kubernetes.io/", "volume.beta.kubernetes.io/storage-provisioner")
 # A token's Secret is deleted unless its account exists, and a Role must exist before it is bound.
-_FIRST = ("ServiceAccount", "Secret", "ConfigMap", "Role", "RoleBinding", "NetworkPolicy", CLAIM, "LimitRange", "Service")
+_CREATED_FIRST = ("ServiceAccount", "Secret", "ConfigMap", "Role", "RoleBinding", "NetworkPolicy", CLAIM, "LimitRange", "Service")
 
 
 def kind_of(item: Object) -> str:
@@ -34,11 +34,11 @@ def kind_of(item: Object) -> str:
     return str(item["kind"]) if is_built_in else f"{item['kind']}.{group}"
 
 
-def is_custom(item: Object) -> bool:
+def is_custom_resource(item: Object) -> bool:
     return "." in kind_of(item)
 
 
-def name_of(item: Object) -> str:
+def format_kind_and_name(item: Object) -> str:
     """Return `Deployment web`, which is unique in a namespace."""
     return f"{kind_of(item)} {item['metadata']['name']}"
 
@@ -51,15 +51,15 @@ def owners_of(item: Object) -> Sequence[Object]:
     return item["metadata"].get("ownerReferences") or ()
 
 
-def name_owner(reference: Object) -> str:
+def format_owner_name(reference: Object) -> str:
     """Return the kind and name of the object that an ownerReference points to, such as `Deployment web`."""
-    return name_of({**reference, "metadata": reference})
+    return format_kind_and_name({**reference, "metadata": reference})
 
 
-def list_managers(item: Object) -> list[Object]:
+def list_field_managers(item: Object) -> list[Object]:
     """Return an object's field managers, except the manager of the restore's temporary API version."""
     managers = item["metadata"].get("managedFields", ())
-    return [each for each in managers if not each.get("apiVersion", "").endswith(f"/{VERSION}")]
+    return [each for each in managers if not each.get("apiVersion", "").endswith(f"/{RESTORE_VERSION}")]
 
 
 def read_status(item: Object) -> Object:
@@ -72,10 +72,10 @@ def without_identity(item: Object) -> Object:
     return {**item, "metadata": {key: value for key, value in item["metadata"].items() if key not in _IDENTITY}}
 
 
-def is_default(item: Object) -> bool:
+def is_default_object(item: Object) -> bool:
     """Return whether this is an unmodified object that Kubernetes creates in every namespace."""
-    if name_of(item) != "ServiceAccount default":
-        return name_of(item) == "ConfigMap kube-root-ca.crt"
+    if format_kind_and_name(item) != "ServiceAccount default":
+        return format_kind_and_name(item) == "ConfigMap kube-root-ca.crt"
     has_notes = labels_of(item) or item["metadata"].get("annotations")
     return not has_notes and item.keys() <= {"apiVersion", "kind", "metadata"}
 
@@ -92,10 +92,10 @@ def explain_omission(item: Object, saved: Mapping[str, Object]) -> str:
         return "was being deleted"
     if ADDON_LABEL in labels_of(item) and kind not in ("Secret", CLAIM):
         return "belongs to an addon: `sloth addons apply` creates it"
-    has_parent = (kind == "Job" and has_controller) or _ends_with_pod(item, saved)
-    if has_parent or is_default(item) or _follows_service(item, saved):
+    has_parent = (kind == "Job" and has_controller) or _is_tied_to_pod(item, saved)
+    if has_parent or is_default_object(item) or _is_managed_endpoints(item, saved):
         return RECREATED
-    owners = [saved.get(name_owner(owner)) for owner in owners_of(item)] if kind in HISTORY else []
+    owners = [saved.get(format_owner_name(owner)) for owner in owners_of(item)] if kind in HISTORY else []
     return next((explain_omission(owner, saved) for owner in owners if owner), "")
 
 
@@ -113,7 +113,7 @@ def _explain_single_run(item: Object) -> str:
 def _has_finished(item: Object) -> bool:
     """Return whether a pod, Job or similar custom resource has finished. Tekton reports failure as a false `Succeeded`."""
     status = item.get("status")
-    if not isinstance(status, dict) or not (kind_of(item) in ("Pod", "Job") or is_custom(item)):
+    if not isinstance(status, dict) or not (kind_of(item) in ("Pod", "Job") or is_custom_resource(item)):
         return False
     listed = status.get("conditions")
     conditions = [each for each in listed if isinstance(each, dict)] if isinstance(listed, list) else []
@@ -122,12 +122,12 @@ def _has_finished(item: Object) -> bool:
     return has_ended or status.get("phase") in _ENDINGS
 
 
-def _ends_with_pod(item: Object, saved: Mapping[str, Object]) -> bool:
+def _is_tied_to_pod(item: Object, saved: Mapping[str, Object]) -> bool:
     """Return whether an object exists for a single pod, like an ephemeral PVC or a CiliumEndpoint. A new pod gets its own."""
     owners = owners_of(item)
     if not owners or any(owner["kind"] != "Pod" for owner in owners):
         return False
-    pods = [saved.get(name_owner(owner)) for owner in owners]
+    pods = [saved.get(format_owner_name(owner)) for owner in owners]
     return all(pod is None or explain_omission(pod, {}) or _is_ephemeral_claim(item, pod) for pod in pods)
 
 
@@ -137,7 +137,7 @@ def _is_ephemeral_claim(item: Object, pod: Object) -> bool:
     return kind_of(item) == CLAIM and item["metadata"]["name"] in names
 
 
-def _follows_service(item: Object, saved: Mapping[str, Object]) -> bool:
+def _is_managed_endpoints(item: Object, saved: Mapping[str, Object]) -> bool:
     """Return whether Kubernetes maintains these endpoints. The endpoints of a Service without a selector are the user's."""
     if kind_of(item) == "EndpointSlice":
         return labels_of(item).get("endpointslice.kubernetes.io/managed-by") in _SLICE_CONTROLLERS
@@ -145,15 +145,15 @@ def _follows_service(item: Object, saved: Mapping[str, Object]) -> bool:
     return kind_of(item) == "Endpoints" and bool(service and service["spec"].get("selector"))
 
 
-def prepare(item: Object) -> Object:
+def build_restore_manifest(item: Object) -> Object:
     """Return the manifest that creates the object again."""
     manifest = deepcopy(without_identity(item))
     kind = kind_of(item)
-    if not is_custom(item):  # an operator keeps there what it has done already
+    if not is_custom_resource(item):  # an operator keeps there what it has done already
         manifest.pop("status", None)
-    for key in _LIFE:
+    for key in _LIFECYCLE_FIELDS:
         manifest["metadata"].pop(key, None)
-    _release_hold(manifest)
+    _restore_held_replicas(manifest)
     if kind == "Job":
         _prepare_job(manifest)
     elif kind == "Pod":
@@ -161,18 +161,18 @@ def prepare(item: Object) -> Object:
     elif kind == CLAIM:
         notes = manifest["metadata"].get("annotations", {})
         manifest["metadata"]["annotations"] = {key: value for key, value in notes.items() if not key.startswith(_BINDING_NOTES)}
-    elif is_token(item):
+    elif is_service_account_token(item):
         manifest.pop("data", None)
         manifest["metadata"].get("annotations", {}).pop("kubernetes.io/service-account.uid", None)
     return manifest
 
 
-def is_token(item: Object) -> bool:
+def is_service_account_token(item: Object) -> bool:
     """Return whether a Secret is a service account's token, which is invalid without the account's former uid."""
     return kind_of(item) == "Secret" and item.get("type") == _TOKEN
 
 
-def _release_hold(manifest: Object) -> None:
+def _restore_held_replicas(manifest: Object) -> None:
     """Give a workload the replicas that it had before a backup stopped it."""
     labels = labels_of(manifest)
     replicas = labels.get(f"{_HELD}replicas", "")
@@ -202,31 +202,31 @@ def _prepare_job(job: Object) -> None:
             meta.get("labels", {}).pop(label, None)
 
 
-def in_order(items: Iterable[Object]) -> list[Object]:
+def sort_for_creation(items: Iterable[Object]) -> list[Object]:
     """Sort objects for creation.
 
     Owned objects precede their owner, or an operator would create a new password and an empty database.
     """
-    by_name = {name_of(item): item for item in items}
-    owners = {name_owner(owner) for item in by_name.values() for owner in owners_of(item)}
+    by_name = {format_kind_and_name(item): item for item in items}
+    owners = {format_owner_name(owner) for item in by_name.values() for owner in owners_of(item)}
 
     def count_ancestors(item: Object, seen: frozenset[str] = frozenset()) -> int:
-        names = {name_owner(owner) for owner in owners_of(item)} & (by_name.keys() - seen)
+        names = {format_owner_name(owner) for owner in owners_of(item)} & (by_name.keys() - seen)
         return max((1 + count_ancestors(by_name[name], seen | names) for name in names), default=0)
 
     def rank(item: Object) -> int:
         kind = kind_of(item)
-        if kind in _FIRST:
-            return _FIRST.index(kind) - len(_FIRST)
+        if kind in _CREATED_FIRST:
+            return _CREATED_FIRST.index(kind) - len(_CREATED_FIRST)
         if kind == "ResourceQuota":  # a namespace may hold more than its quota would admit now
             return 3
         if kind in WORKLOADS:
             return 1
-        return 2 if name_of(item) in owners else 0
+        return 2 if format_kind_and_name(item) in owners else 0
 
-    return sorted(by_name.values(), key=lambda item: (rank(item), -count_ancestors(item), name_of(item)))
+    return sorted(by_name.values(), key=lambda item: (rank(item), -count_ancestors(item), format_kind_and_name(item)))
 
 
 def may_start_pods(item: Object) -> bool:
     """Return whether an object is a workload, or a custom resource, whose operator may start anything."""
-    return kind_of(item) in WORKLOADS or is_custom(item)
+    return kind_of(item) in WORKLOADS or is_custom_resource(item)

@@ -10,26 +10,26 @@ from typing import Literal
 from sloth.kube import Client
 from sloth.kube.losses import Write
 from sloth.kube.losses.requests import find_request_losses
-from sloth.kube.losses.writers import find_writers
+from sloth.kube.losses.writers import find_second_writers
 from sloth.kube.resource import Resource
 from sloth.kube.wire import JSON, Object, Request
 from sloth.operations.backup.namespace.manifests import (
     CLAIM,
     HISTORY,
     UNFINISHED,
+    build_restore_manifest,
     explain_omission,
-    in_order,
-    is_custom,
-    is_default,
-    is_token,
+    format_kind_and_name,
+    format_owner_name,
+    is_custom_resource,
+    is_default_object,
+    is_service_account_token,
     kind_of,
     labels_of,
-    name_of,
-    name_owner,
     owners_of,
-    prepare,
+    sort_for_creation,
 )
-from sloth.operations.backup.namespace.saved import Saved
+from sloth.operations.backup.namespace.saved import SavedNamespace
 
 Action = Literal["create", "overwrite", "keep", "omit", "fail"]
 DEFINITIONS = "customresourcedefinitions.apiextensions.k8s.io"
@@ -57,13 +57,13 @@ class Entry:
 
     @property
     def name(self) -> str:
-        return name_of(self.saved)
+        return format_kind_and_name(self.saved)
 
     @property
     def has_separate_status(self) -> bool:
         """Whether the object is a custom resource whose status is dropped on creation."""
         has_subresource = self.resource is not None and "status" in self.resource.subresources
-        return is_custom(self.saved) and has_subresource and isinstance(self.saved.get("status"), dict)
+        return is_custom_resource(self.saved) and has_subresource and isinstance(self.saved.get("status"), dict)
 
     @property
     def gets_status_late(self) -> bool:
@@ -99,12 +99,12 @@ class Plan:
         )
 
 
-def make_plan(client: Client, saved: Saved, *, overwrite: bool) -> Plan:
+def make_plan(client: Client, saved: SavedNamespace, *, overwrite: bool) -> Plan:
     """Compare the saved namespace with the cluster, and choose an action for each object. Raises SlothError."""
-    by_name = {name_of(item): item for item in saved.objects}
+    by_name = {format_kind_and_name(item): item for item in saved.objects}
     kinds = list_kinds(client)
     entries = []
-    for item in (saved.namespace, *in_order(saved.objects)):
+    for item in (saved.namespace, *sort_for_creation(saved.objects)):
         resource = kinds.get((item["apiVersion"], item["kind"]))
         omission = explain_omission(item, by_name) if item is not saved.namespace else ""
         if omission:
@@ -112,16 +112,16 @@ def make_plan(client: Client, saved: Saved, *, overwrite: bool) -> Plan:
         elif resource is None:
             entries.append(Entry(saved=item, action="fail", note=_explain_missing_kind(item, saved)))
         else:
-            entries.append(Entry(saved=item, action="create", resource=resource, manifest=prepare(item)))
-    _compare(client, [entry for entry in entries if entry.resource], overwrite=overwrite)
+            entries.append(Entry(saved=item, action="create", resource=resource, manifest=build_restore_manifest(item)))
+    _compare_with_live(client, [entry for entry in entries if entry.resource], overwrite=overwrite)
     _omit_stale_history(client, saved.name, entries, overwrite=overwrite)
     for entry in entries:
         if entry.action == "create":
-            entry.note = _stop_partial_rollout(entry) or _note_creation(entry)
+            entry.note = _stop_partial_rollout(entry) or _build_creation_note(entry)
     _find_definitions(client, [entry for entry in entries if entry.action == "create" and entry.has_separate_status])
-    missing = _find_missing(client, saved.needs, kinds)
-    writers = _find_writers(client, entries)
-    return Plan(entries, missing, _find_losses(client, entries), _find_lost_secrets(client, saved), writers=writers)
+    missing = _find_missing_dependencies(client, saved.needs, kinds)
+    writers = _find_concurrent_writers(client, entries)
+    return Plan(entries, missing, _find_overwrite_losses(client, entries), _find_lost_secrets(client, saved), writers=writers)
 
 
 def list_kinds(client: Client) -> dict[tuple[str, str], Resource]:
@@ -129,7 +129,7 @@ def list_kinds(client: Client) -> dict[tuple[str, str], Resource]:
     return {(resource.api_version, resource.kind): resource for resource in client.resources()}
 
 
-def locate(entry: Entry) -> tuple[Resource, str, str]:
+def locate_entry(entry: Entry) -> tuple[Resource, str, str]:
     """Return resource, namespace and name of an entry that has a resource."""
     assert entry.resource  # noqa: S101
     meta = entry.saved["metadata"]
@@ -138,7 +138,7 @@ def locate(entry: Entry) -> tuple[Resource, str, str]:
 
 def build_request(entry: Entry, manifest: Object) -> Request:
     """Build the request that creates the object, or replaces the live one. The object is marked as unfinished."""
-    resource, namespace, name = locate(entry)
+    resource, namespace, name = locate_entry(entry)
     mark = _AS_IT_WAS if entry.ignores_ranges else "true"
     meta = {**manifest["metadata"], "labels": {**labels_of(manifest), UNFINISHED: mark}}
     path, method = resource.path(namespace), "POST"
@@ -160,16 +160,16 @@ def _encode_as_go(manifest: Object) -> bytes:
     return json.dumps(manifest, sort_keys=True, separators=(",", ":"), ensure_ascii=False).translate(_GO_ESCAPES).encode()
 
 
-def _compare(client: Client, entries: Sequence[Entry], *, overwrite: bool) -> None:
-    for entry, live in zip(entries, client.look_up(map(locate, entries)), strict=True):
+def _compare_with_live(client: Client, entries: Sequence[Entry], *, overwrite: bool) -> None:
+    for entry, live in zip(entries, client.look_up(map(locate_entry, entries)), strict=True):
         if live is None:
             continue
         entry.live = live
-        entry.differs = _essence(entry.manifest) != _essence(prepare(live))
+        entry.differs = _normalize_for_comparison(entry.manifest) != _normalize_for_comparison(build_restore_manifest(live))
         kind = kind_of(live)
         if live["metadata"].get("deletionTimestamp"):
             entry.fail("an object of its name is being deleted")
-        elif entry.differs and is_default(live):
+        elif entry.differs and is_default_object(live):
             entry.action = "create"  # nobody has made it what it is
         elif entry.differs and overwrite and kind not in _NEVER_OVERWRITTEN:
             entry.action = "overwrite"
@@ -183,15 +183,15 @@ def _find_definitions(client: Client, entries: Sequence[Entry]) -> None:
 
     A kind of an aggregated API has no definition, and a conversion webhook knows only its own versions.
     """
-    names = sorted({locate(entry)[0].full_name for entry in entries})
+    names = sorted({locate_entry(entry)[0].full_name for entry in entries})
     found = client.look_up((client.resource(DEFINITIONS), "", name) for name in names)
     plain = {each["metadata"]["name"] for each in found if each and each["spec"]["conversion"]["strategy"] == "None"}
     for entry in entries:
-        if locate(entry)[0].full_name in plain:
-            entry.definition = locate(entry)[0].full_name
+        if locate_entry(entry)[0].full_name in plain:
+            entry.definition = locate_entry(entry)[0].full_name
 
 
-def _essence(manifest: Object) -> Object:
+def _normalize_for_comparison(manifest: Object) -> Object:
     """Return a manifest without the fields that a restore or a controller sets, for comparison."""
     meta = manifest["metadata"]
     passing = (UNFINISHED, "deployment.kubernetes.io/revision")
@@ -213,7 +213,7 @@ def _omit_stale_history(client: Client, namespace: str, entries: Sequence[Entry]
     releases = [entry for entry in entries if kind_of(entry.saved) == "Secret" and entry.saved.get("type") == _HELM_RELEASE]
     moved_on = _find_changed_releases(client, namespace, releases) if releases and not overwrite else set()
     for entry in entries:
-        has_owner = kind_of(entry.saved) in HISTORY and living & {name_owner(owner) for owner in owners_of(entry.saved)}
+        has_owner = kind_of(entry.saved) in HISTORY and living & {format_owner_name(owner) for owner in owners_of(entry.saved)}
         is_stale = entry.saved.get("type") == _HELM_RELEASE and labels_of(entry.saved).get("name") in moved_on
         if entry.action == "create" and (has_owner or is_stale):
             entry.action = "omit"
@@ -247,15 +247,15 @@ def _stop_partial_rollout(entry: Entry) -> str:
     )
 
 
-def _find_lost_secrets(client: Client, saved: Saved) -> list[str]:
+def _find_lost_secrets(client: Client, saved: SavedNamespace) -> list[str]:
     names = [key.name for key in saved.unreadable if key.kind == "secrets"]
     found = client.look_up((client.resource("secrets"), saved.name, name) for name in names)
     return [name for name, live in zip(names, found, strict=True) if live is None]
 
 
-def _note_creation(entry: Entry) -> str:
+def _build_creation_note(entry: Entry) -> str:
     meta = entry.saved["metadata"]
-    if is_token(entry.saved):
+    if is_service_account_token(entry.saved):
         return "gets a new token: the former one is void"
     if kind_of(entry.saved) == "Job" and not entry.saved["spec"].get("suspend"):
         resume = f'sloth kube patch job {meta["name"]} -n {meta["namespace"]} -p \'{{"spec":{{"suspend":false}}}}\''
@@ -263,29 +263,29 @@ def _note_creation(entry: Entry) -> str:
     return ""
 
 
-def _explain_missing_kind(item: Object, saved: Saved) -> str:
+def _explain_missing_kind(item: Object, saved: SavedNamespace) -> str:
     group = item["apiVersion"].partition("/")[0]
     command = f"sloth backup show {saved.manifest.name} --objects --kind crd --name '*.{group}'"
     return f"the cluster lacks its kind in {item['apiVersion']}; install its operator, or see `{command}`"
 
 
-def _find_missing(client: Client, needs: Sequence[Object], kinds: dict[tuple[str, str], Resource]) -> list[Object]:
+def _find_missing_dependencies(client: Client, needs: Sequence[Object], kinds: dict[tuple[str, str], Resource]) -> list[Object]:
     served = [item for item in needs if (item["apiVersion"], item["kind"]) in kinds]
     found = client.look_up((kinds[item["apiVersion"], item["kind"]], "", item["metadata"]["name"]) for item in served)
     return [item for item, live in zip(served, found, strict=True) if live is None]
 
 
-def _find_writers(client: Client, entries: Sequence[Entry]) -> list[str]:
+def _find_concurrent_writers(client: Client, entries: Sequence[Entry]) -> list[str]:
     """Return a warning for each PVC that a restored workload would share with running pods or another restored workload."""
     writes = [
         Write("change", entry.live, entry.manifest) if entry.live else Write("create", entry.manifest)
         for entry in entries
-        if entry.action in ("create", "overwrite") and not _is_of_deployment(entry.saved)
+        if entry.action in ("create", "overwrite") and not _is_deployment_replica_set(entry.saved)
     ]
-    return [loss.text for loss in client.run(find_writers(writes))]
+    return [loss.text for loss in client.run(find_second_writers(writes))]
 
 
-def _is_of_deployment(item: Object) -> bool:
+def _is_deployment_replica_set(item: Object) -> bool:
     """Return whether an object is a ReplicaSet whose pods count as its Deployment's pods."""
     return (
         any(owner["kind"] == "Deployment" for owner in item["metadata"].get("ownerReferences") or ())
@@ -293,7 +293,7 @@ def _is_of_deployment(item: Object) -> bool:
     )
 
 
-def _find_losses(client: Client, entries: Sequence[Entry]) -> list[str]:
+def _find_overwrite_losses(client: Client, entries: Sequence[Entry]) -> list[str]:
     """Ask what overwriting destroys besides the objects themselves, such as the claims of a StatefulSet that shrinks."""
     requests = [build_request(entry, entry.manifest) for entry in entries if entry.action == "overwrite"]
     losses = [loss for request in requests for loss in client.run(find_request_losses(request))]

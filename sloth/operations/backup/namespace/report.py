@@ -5,46 +5,46 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 
-from sloth.operations.backup.namespace.manifests import RECREATED, VERSION, kind_of
+from sloth.operations.backup.namespace.manifests import RECREATED, RESTORE_VERSION, kind_of
 from sloth.operations.backup.namespace.plan import Entry, Plan
-from sloth.operations.backup.namespace.saved import Saved
+from sloth.operations.backup.namespace.saved import SavedNamespace
 from sloth.terminal.times import format_time
 
 
-def describe_plan(saved: Saved, plan: Plan) -> list[str]:
+def describe_plan(saved: SavedNamespace, plan: Plan) -> list[str]:
     """Return the lines that list what the restore changes and what it leaves alone."""
     lines = [f"namespace {saved.name} from {saved.manifest.name}, of {format_time(saved.manifest.taken)}"]
     lines += [f"  passed over: {sentence}" for sentence in saved.passed_over]
-    kept = _having(plan, "keep")
-    lines += _section("create:", _list_by_kind(_having(plan, "create")))
-    lines += _section("overwrite:", _list_by_kind(_having(plan, "overwrite")))
-    definitions = sorted({entry.definition for entry in _having(plan, "create") if entry.definition})
-    lines += _section(
-        f"definitions that have the version {VERSION} meanwhile, so that objects come with their status:", definitions
+    kept = _filter_by_action(plan, "keep")
+    lines += _format_section("create:", _list_by_kind(_filter_by_action(plan, "create")))
+    lines += _format_section("overwrite:", _list_by_kind(_filter_by_action(plan, "overwrite")))
+    definitions = sorted({entry.definition for entry in _filter_by_action(plan, "create") if entry.definition})
+    lines += _format_section(
+        f"definitions that have the version {RESTORE_VERSION} meanwhile, so that objects come with their status:", definitions
     )
-    lines += _section("exist, and stay as they are:", _list_by_kind([entry for entry in kept if not entry.differs]))
+    lines += _format_section("exist, and stay as they are:", _list_by_kind([entry for entry in kept if not entry.differs]))
     title = "differ from the backup, and stay as they are without --overwrite:"
-    lines += _section(title, _list_by_kind([entry for entry in kept if entry.differs]))
-    lines += _section("left out:", _list_omissions(_having(plan, "omit")))
-    lines += _section("cannot be restored:", list_failures(saved, plan))
-    lines += _section("lost by overwriting:", plan.losses)
-    lines += _section("at risk:", plan.writers)
-    return lines + _section("notes:", list_notes(saved, plan))
+    lines += _format_section(title, _list_by_kind([entry for entry in kept if entry.differs]))
+    lines += _format_section("left out:", _list_omissions(_filter_by_action(plan, "omit")))
+    lines += _format_section("cannot be restored:", list_failures(saved, plan))
+    lines += _format_section("lost by overwriting:", plan.losses)
+    lines += _format_section("at risk:", plan.writers)
+    return lines + _format_section("notes:", list_notes(saved, plan))
 
 
-def count_results(plan: Plan) -> str:
+def format_result_counts(plan: Plan) -> str:
     """Return `3 created, 1 left as found`."""
     words = {"create": "created", "overwrite": "overwritten", "keep": "left as found", "fail": "failed"}
     counts = Counter(str(entry.action) for entry in plan.entries)
     return ", ".join(f"{counts[action]} {word}" for action, word in words.items() if counts[action] or action == "create")
 
 
-def list_failures(saved: Saved, plan: Plan) -> list[str]:
+def list_failures(saved: SavedNamespace, plan: Plan) -> list[str]:
     unreadable = [f"{key}: it cannot be read from the backup: {reason}" for key, reason in saved.unreadable.items()]
-    return [*(f"{entry.name}: {entry.note}" for entry in _having(plan, "fail")), *unreadable]
+    return [*(f"{entry.name}: {entry.note}" for entry in _filter_by_action(plan, "fail")), *unreadable]
 
 
-def list_notes(saved: Saved, plan: Plan) -> list[str]:
+def list_notes(saved: SavedNamespace, plan: Plan) -> list[str]:
     """List what is not as it was in the backup, although nothing has failed."""
     backup = saved.manifest.name
     notes = [f"{entry.name}: {entry.note}" for entry in plan.entries if entry.note and entry.action not in ("omit", "fail")]
@@ -56,11 +56,11 @@ def list_notes(saved: Saved, plan: Plan) -> list[str]:
     return notes
 
 
-def _having(plan: Plan, action: str) -> list[Entry]:
+def _filter_by_action(plan: Plan, action: str) -> list[Entry]:
     return [entry for entry in plan.entries if entry.action == action]
 
 
-def _section(title: str, lines: Sequence[str]) -> list[str]:
+def _format_section(title: str, lines: Sequence[str]) -> list[str]:
     return [title, *(f"  {line}" for line in lines)] if lines else []
 
 

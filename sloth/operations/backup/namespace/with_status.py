@@ -20,32 +20,34 @@ from sloth.kube import ApiError, Client
 from sloth.kube.resource import Resource
 from sloth.kube.wire import Object, Request, dumps
 from sloth.model.limits import stretched
-from sloth.operations.backup.namespace.manifests import UNFINISHED, VERSION, list_managers, read_status
-from sloth.operations.backup.namespace.plan import DEFINITIONS, Entry, build_request, locate
+from sloth.operations.backup.namespace.manifests import RESTORE_VERSION, UNFINISHED, list_field_managers, read_status
+from sloth.operations.backup.namespace.plan import DEFINITIONS, Entry, build_request, locate_entry
 
 _MANAGER = "sloth-restore"
 _ANY_FIELDS = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 _NO_MANAGERS: list[Object] = [{}]  # an empty list would change nothing
-_SPREAD = 30.0  # seconds until every API server serves a new version
+_PROPAGATION_TIMEOUT = 30.0  # seconds until every API server serves a new version
 _TRIES = 10  # of a change to an object that others change too
 
 
 @contextmanager
-def allowing_status(client: Client, entries: Iterable[Entry]) -> Iterator[None]:
+def temporary_crd_version(client: Client, entries: Iterable[Entry]) -> Iterator[None]:
     """Add the temporary version to the CRDs of `entries` within the block. Entries whose CRD refuses the version fail."""
     waiting = [entry for entry in entries if entry.definition and entry.action == "create"]
     try:
         for name in dict.fromkeys(entry.definition for entry in waiting):
             own = [entry for entry in waiting if entry.definition == name]
             try:
-                _update(client, client.resource(DEFINITIONS), "", name, partial(_add_version, locate(own[0])[0].version))
+                _patch_with_retry(
+                    client, client.resource(DEFINITIONS), "", name, partial(_add_version_patch, locate_entry(own[0])[0].version)
+                )
             except ApiError as error:
                 for entry in own:
                     entry.fail(f"it cannot be created with its status: {' '.join((error.detail or error.summary).split())}")
         yield
     finally:
         if waiting:
-            remove_versions(client)
+            remove_temporary_versions(client)
 
 
 def create_with_status(client: Client, entry: Entry) -> None:
@@ -53,9 +55,9 @@ def create_with_status(client: Client, entry: Entry) -> None:
     usual = build_request(entry, entry.manifest)
     # The added version checks only the status.
     client.ask(replace_fields(usual, query=(*usual.query, ("dryRun", "All"))))
-    resource = replace_fields(locate(entry)[0], version=VERSION)
+    resource = replace_fields(locate_entry(entry)[0], version=RESTORE_VERSION)
     manifest = {**entry.manifest, "apiVersion": resource.api_version, "status": read_status(entry.saved)}
-    deadline = time.monotonic() + stretched(_SPREAD)
+    deadline = time.monotonic() + stretched(_PROPAGATION_TIMEOUT)
     while True:
         try:
             client.ask(build_request(replace(entry, resource=resource), manifest))
@@ -67,33 +69,33 @@ def create_with_status(client: Client, entry: Entry) -> None:
             return
 
 
-def remove_versions(client: Client) -> None:
+def remove_temporary_versions(client: Client) -> None:
     """Remove the temporary version from every CRD, including CRDs that a killed run has changed. Raises ApiError."""
     for definition in client.list(DEFINITIONS, labels=UNFINISHED):
         spec = definition["spec"]
         version = max(spec["versions"], key=lambda each: (each["served"], each["storage"]))["name"]
         resource = Resource(spec["group"], version, spec["names"]["plural"], spec["names"]["kind"])
         for meta in (item["metadata"] for item in client.list(resource, "*", labels=UNFINISHED)):
-            _update(client, resource, meta["namespace"], meta["name"], _forget_version)
+            _patch_with_retry(client, resource, meta["namespace"], meta["name"], _forget_version)
         for step in (_remove_version, _remove_marks):
-            _update(client, client.resource(DEFINITIONS), "", definition["metadata"]["name"], step)
+            _patch_with_retry(client, client.resource(DEFINITIONS), "", definition["metadata"]["name"], step)
 
 
-def _add_version(like: str, definition: Object) -> Object:
+def _add_version_patch(like: str, definition: Object) -> Object:
     versions = definition["spec"]["versions"]
-    if any(each["name"] == VERSION for each in versions):  # only the answer was lost
+    if any(each["name"] == RESTORE_VERSION for each in versions):  # only the answer was lost
         return {}
     model: Object = next((each["schema"]["openAPIV3Schema"] for each in versions if each["name"] == like), {})
     # Not the whole schema: twice that may be more than etcd takes.
     schema = {**_ANY_FIELDS, "properties": {"status": model.get("properties", {}).get("status", _ANY_FIELDS)}}
-    added = {"name": VERSION, "served": True, "storage": False, "schema": {"openAPIV3Schema": schema}}
+    added = {"name": RESTORE_VERSION, "served": True, "storage": False, "schema": {"openAPIV3Schema": schema}}
     managers = json.dumps(definition["metadata"].get("managedFields", []))
     marks = {"labels": {UNFINISHED: "true"}, "annotations": {UNFINISHED: managers}}
     return {"metadata": marks, "spec": {"versions": [*versions, added]}}
 
 
 def _remove_version(definition: Object) -> Object:
-    return {"spec": {"versions": [each for each in definition["spec"]["versions"] if each["name"] != VERSION]}}
+    return {"spec": {"versions": [each for each in definition["spec"]["versions"] if each["name"] != RESTORE_VERSION]}}
 
 
 def _remove_marks(definition: Object) -> Object:
@@ -114,13 +116,15 @@ def _forget_version(item: Object) -> Object:
 
     Once that version is gone, the manager would make each server-side apply to the object fail.
     """
-    managers = list_managers(item)
+    managers = list_field_managers(item)
     if managers == item["metadata"].get("managedFields", []):
         return {}
     return {"metadata": {"managedFields": managers or _NO_MANAGERS}}
 
 
-def _update(client: Client, resource: Resource, namespace: str, name: str, make_patch: Callable[[Object], Object]) -> None:
+def _patch_with_retry(
+    client: Client, resource: Resource, namespace: str, name: str, make_patch: Callable[[Object], Object]
+) -> None:
     """Read the object and send the merge patch for it; again, if somebody changes it in between. Raises ApiError."""
     for tries_left in reversed(range(_TRIES)):
         [item] = client.look_up([(resource, namespace, name)])

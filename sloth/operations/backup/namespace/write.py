@@ -1,6 +1,6 @@
 """Writes a plan's objects to the cluster.
 
-Each is created without owners and with a label. `finish` gives it the new uids of its owners and its former field managers, and
+Each is created without owners and with a label. `finish_restore` gives it the new uids of its owners and its former field managers, and
 takes the label off, so a second run knows what an interrupted one has left.
 """
 
@@ -15,21 +15,21 @@ from sloth.kube import ApiError, Client
 from sloth.kube.wire import Object, Request, dumps
 from sloth.operations.backup.namespace.manifests import (
     UNFINISHED,
-    is_default,
+    format_owner_name,
+    is_default_object,
     kind_of,
     labels_of,
-    list_managers,
-    name_owner,
+    list_field_managers,
     owners_of,
     read_status,
 )
-from sloth.operations.backup.namespace.plan import Entry, build_request, locate
+from sloth.operations.backup.namespace.plan import Entry, build_request, locate_entry
 from sloth.operations.backup.namespace.with_status import create_with_status
 
 _ADDRESSES = ("clusterIP", "clusterIPs")
 
 
-def begin(client: Client, namespace: Entry, backup: str) -> None:
+def begin_restore(client: Client, namespace: Entry, backup: str) -> None:
     """Create the Namespace, and note on it which backup it is restored from. Raises ApiError."""
     meta = namespace.manifest["metadata"]
     manifest = {**namespace.manifest, "metadata": {**meta, "annotations": {**meta.get("annotations", {}), UNFINISHED: backup}}}
@@ -70,17 +70,17 @@ def _try_writing(client: Client, entry: Entry) -> str:
 def _write(client: Client, entry: Entry) -> None:
     # Not `client.create`, which refuses values that look like masks: these are what the cluster had.
     try:
-        _send(client, entry)
+        _send_write_request(client, entry)
     except ApiError as error:
         if error.reason in ("AlreadyExists", "Conflict"):
-            _write_beside_other(client, entry)
-        elif kind_of(entry.saved) == "Service" and _give_up_taken(entry, error):
+            _resolve_write_conflict(client, entry)
+        elif kind_of(entry.saved) == "Service" and _drop_taken_ips_and_ports(entry, error):
             _write(client, entry)
         else:
             raise
 
 
-def _send(client: Client, entry: Entry) -> None:
+def _send_write_request(client: Client, entry: Entry) -> None:
     if entry.definition:
         create_with_status(client, entry)
     else:
@@ -90,22 +90,22 @@ def _send(client: Client, entry: Entry) -> None:
 def _write_status(client: Client, entry: Entry) -> None:
     """Write the saved status. Without it, the operator would repeat a bootstrap over the restored data."""
     status = read_status(entry.saved)
-    resource, namespace, name = locate(entry)
+    resource, namespace, name = locate_entry(entry)
     path = resource.path(namespace, name, "status")
     client.ask(Request("PATCH", path, (), {"Content-Type": "application/merge-patch+json"}, dumps({"status": status})))
 
 
-def _write_beside_other(client: Client, entry: Entry) -> None:
+def _resolve_write_conflict(client: Client, entry: Entry) -> None:
     """Handle an object that someone else has written since the plan. An object that someone else has created stays."""
-    live = client.look_up([locate(entry)])[0]
-    if live is None or entry.action == "overwrite" or is_default(live):
-        _send(client, replace(entry, live=live))
+    live = client.look_up([locate_entry(entry)])[0]
+    if live is None or entry.action == "overwrite" or is_default_object(live):
+        _send_write_request(client, replace(entry, live=live))
     elif UNFINISHED not in labels_of(live):  # else it is ours, and only the answer was lost
         entry.action = "keep"
         entry.note = "somebody created it during the restore"
 
 
-def _give_up_taken(entry: Entry, error: ApiError) -> bool:
+def _drop_taken_ips_and_ports(entry: Entry, error: ApiError) -> bool:
     """Drop the address or port of a Service that the server refuses to allocate. Returns whether there was one."""
     before = entry.manifest["spec"]
     spec = deepcopy(before)
@@ -124,16 +124,16 @@ def _give_up_taken(entry: Entry, error: ApiError) -> bool:
     return bool(lost)
 
 
-def finish(client: Client, entries: Sequence[Entry]) -> None:
+def finish_restore(client: Client, entries: Sequence[Entry]) -> None:
     """Finish every labelled object whose owners are back, and then the Namespace, which is the first entry. Raises ApiError."""
     known = [entry for entry in entries if entry.resource]
-    found = zip(known, client.look_up(map(locate, known)), strict=True)
+    found = zip(known, client.look_up(map(locate_entry, known)), strict=True)
     # An owner that is being deleted would take what it is given with it.
     living = {entry.name: live for entry, live in found if live and not live["metadata"].get("deletionTimestamp")}
     awaited = {entry.name for entry in entries if entry.action == "fail"} - living.keys()
     for entry in known:
         live = living.get(entry.name)
-        if live is None or UNFINISHED not in labels_of(live) or awaited & set(map(name_owner, owners_of(entry.saved))):
+        if live is None or UNFINISHED not in labels_of(live) or awaited & set(map(format_owner_name, owners_of(entry.saved))):
             continue
         try:
             _finish_object(client, entry, live, living)
@@ -147,16 +147,16 @@ def _finish_object(client: Client, entry: Entry, live: Object, living: Mapping[s
     meta: Object = {"labels": {UNFINISHED: None}}
     owners = list(owners_of(live))
     for reference in owners_of(entry.saved):
-        owner = living.get(name_owner(reference)) or _find_owner(client, reference, live)
+        owner = living.get(format_owner_name(reference)) or _find_owner(client, reference, live)
         is_adopted = reference.get("controller") and any(each.get("controller") for each in owners)
         if owner and not is_adopted and all(each["uid"] != owner["metadata"]["uid"] for each in owners):
             owners.append({**reference, "uid": owner["metadata"]["uid"]})
             meta["ownerReferences"] = owners
     # A creation gives all fields to its writer, with whom the next server-side apply, such as Helm's, would conflict.
-    managers = [each for each in list_managers(entry.saved) if each.get("subresource") != "status"]
+    managers = [each for each in list_field_managers(entry.saved) if each.get("subresource") != "status"]
     if managers:
         meta["managedFields"] = managers
-    resource, namespace, name = locate(entry)
+    resource, namespace, name = locate_entry(entry)
     client.patch(resource, name, {"metadata": meta}, namespace or None, how="merge")
 
 

@@ -77,16 +77,16 @@ class Snapshot:
     def resources(self) -> dict[str, Resource]:
         """The API resources, by the name that they have in etcd's keys."""
         found: dict[str, Resource] = {}
-        for resource in self._discover():
+        for resource in self._discover_resources():
             found.setdefault(resource.plural, resource)
             found[resource.full_name] = resource
         stored = [key for key in self.keys if key.kind == DEFINITIONS]
         definitions = Contents()
         if stored:
             self._read_kind(found[DEFINITIONS], stored, definitions)
-        return found | {resource.full_name: resource for resource in map(_describe_custom, definitions.objects)}
+        return found | {resource.full_name: resource for resource in map(_build_custom_resource, definitions.objects)}
 
-    def _discover(self) -> Iterator[Resource]:
+    def _discover_resources(self) -> Iterator[Resource]:
         """Yield the kinds of the core group, then those of the other built-in groups, preferred versions first."""
         custom = {key.name.partition(".")[2] for key in self.keys if key.kind == DEFINITIONS}
         groups = [group for group in self._ask("/apis")["groups"] if group["name"] not in custom]
@@ -154,7 +154,7 @@ def parse_key(stored: str) -> Key | None:
     return Key(kind, "/".join(rest[:-1]), rest[-1])
 
 
-def _describe_custom(definition: Object) -> Resource:
+def _build_custom_resource(definition: Object) -> Resource:
     """Return the resource that a CRD defines, preferably in its storage version, which needs no conversion webhook to read."""
     spec = definition["spec"]
     names = spec["names"]

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import IO
 
 from sloth import registry
-from sloth.artifacts.ensure import ensure
+from sloth.artifacts.ensure import ensure_artifacts
 from sloth.artifacts.registry_access import Registries
 from sloth.backup.manifest import Manifest
 from sloth.errors import KubernetesError
-from sloth.etcd.versions import data_problem, etcd_version, needed_etcd
+from sloth.etcd.versions import etcd_version, find_snapshot_problem, get_required_etcd_version
 from sloth.model.artifact import Need
 from sloth.model.versions import minor, nearest_release
 from sloth.runtime.artifacts import mirror_dir, source_dirs
@@ -56,7 +56,7 @@ def fetch_programs(context: RunContext, manifest: Manifest, names: Collection[st
     """Fetch the programs `names` from the spec's artifact source, in a release that can read the backup. Raises SlothError."""
     spec = context.loaded.spec
     needs = [need for need in _choose_release(manifest) if need.name in names]
-    artifacts = ensure(
+    artifacts = ensure_artifacts(
         needs,
         source=spec.artifacts.source,
         mirror=spec.artifacts.mirror,
@@ -77,7 +77,9 @@ def _choose_release(manifest: Manifest) -> tuple[Need, ...]:
     listed = upstream.versions()
     for version in (nearest_release(manifest.kubernetes.partition("+")[0], listed), *reversed(listed)):
         needs = tuple(upstream.needs(version))
-        if minor(version) >= minor(manifest.kubernetes) and not data_problem(etcd_version(manifest.etcd), needed_etcd(needs)):
+        if minor(version) >= minor(manifest.kubernetes) and not find_snapshot_problem(
+            etcd_version(manifest.etcd), get_required_etcd_version(needs)
+        ):
             return needs
     summary = f"this sloth knows no release that reads {manifest.name}, of {manifest.kubernetes} with etcd {manifest.etcd}"
     raise KubernetesError("backup/not-readable", summary, hint="sloth outdated")

@@ -21,12 +21,12 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from sloth import registry
 from sloth.backup.manifest import Manifest
 from sloth.backup.names import ARCHIVE
-from sloth.backup.place import Place
+from sloth.backup.place import BackupLocation
 from sloth.backup.scripts import RUN
 from sloth.contracts.lifecycle import KeepsSecretKeys
 from sloth.contracts.saves import HasApiServerProgram, SealsSecretKeys, require_backups
 from sloth.errors import Interrupted, KubernetesError, ManyErrors, SlothError, flat
-from sloth.model.architecture import this_machine
+from sloth.model.architecture import get_local_platform
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.limits import stretched
@@ -35,12 +35,12 @@ from sloth.model.versions import minor
 from sloth.operations.backup.snapshot.objects import Snapshot
 from sloth.operations.backup.snapshot.programs import ETCD, SERVER, fetch_programs
 from sloth.phases.looks import find_server_phases
-from sloth.phases.server import server_of
+from sloth.phases.server import require_working_server
 from sloth.runtime.backup_files import read_decrypted
 from sloth.runtime.context import RunContext
 from sloth.runtime.spec import data_root
-from sloth.runtime.volume_copies import key_of
-from sloth.ssh.dialogue import Dialogue, Ended, start_here, start_on_node
+from sloth.runtime.volume_copies import require_backup_key
+from sloth.ssh.dialogue import Ended, InteractiveScript, start_here, start_script_on_node
 
 _PIECE = 4 << 20  # bytes of one request
 _SPARE_KIB = 400 * 1024  # for programs, and etcd's log
@@ -59,8 +59,8 @@ class Reader:
     """A running `reader.sh`. It serves one backup at a time."""
 
     context: RunContext
-    place: Place
-    dialogue: Dialogue
+    place: BackupLocation
+    dialogue: InteractiveScript
     where: str
     architecture: str
     lacking: set[str] = field(default_factory=set)  # programs that it has yet to be sent
@@ -70,7 +70,7 @@ class Reader:
         self.context.options.user.notify(Activity(f"reading {manifest.name} on {self.where}"))
         self._ask(f"open_backup {3 * manifest.data_size // 1024 + _SPARE_KIB}")
         file, title = manifest.name + ARCHIVE, f"the archive of {manifest.name}"
-        key = key_of(self.context, manifest)
+        key = require_backup_key(self.context, manifest)
         self._send(
             "archive", read_decrypted(self.context, self.place, file, sha256=manifest.archive_sha256, key=key, title=title)
         )
@@ -95,7 +95,7 @@ class Reader:
     def _read_encryption(self, manifest: Manifest) -> bytes:
         """Return the keys of Secrets as they were at the time of the backup: the cluster may have other ones by now."""
         distribution = registry.distribution(manifest.distribution)
-        read_file = _open_files(self._ask("print_files"))
+        read_file = _make_tar_reader(self._ask("print_files"))
         if isinstance(distribution, KeepsSecretKeys):
             return read_file(distribution.encryption_file())
         if isinstance(distribution, SealsSecretKeys):
@@ -122,23 +122,23 @@ class Reader:
         if code:
             # What `get` has printed before it failed is a part of an object.
             said = f"curl ended with {code}" if request.startswith("get ") else output.decode(errors="replace")[-2000:]
-            raise _not_readable(self.where, f"{request.split(maxsplit=1)[0]}: {said}")
+            raise _not_readable_error(self.where, f"{request.split(maxsplit=1)[0]}: {said}")
         return output
 
 
 @contextmanager
-def open_reader(context: RunContext, location: Place, newest: Manifest) -> Iterator[Reader]:
+def open_reader(context: RunContext, location: BackupLocation, newest: Manifest) -> Iterator[Reader]:
     """Start a reader that can open `newest` and older backups. Raises SlothError."""
     cluster, problem = _find_server(context, newest)
-    where = server_of(cluster).name if cluster else "this machine"
+    where = require_working_server(cluster).name if cluster else "this machine"
     try:
         with ExitStack() as stack:
             if cluster:
                 yield _start_on_server(stack, context, location, cluster)
             else:
-                yield _start_here(stack, context, location, problem)
+                yield _start_locally(stack, context, location, problem)
     except Ended as cause:
-        raise _not_readable(where, str(cause)) from cause
+        raise _not_readable_error(where, str(cause)) from cause
 
 
 def _find_server(context: RunContext, newest: Manifest) -> tuple[Cluster | None, str]:
@@ -156,17 +156,17 @@ def _find_server(context: RunContext, newest: Manifest) -> tuple[Cluster | None,
     return cluster, ""
 
 
-def _start_on_server(stack: ExitStack, context: RunContext, location: Place, cluster: Cluster) -> Reader:
-    node, distribution = server_of(cluster), context.tools.distribution
+def _start_on_server(stack: ExitStack, context: RunContext, location: BackupLocation, cluster: Cluster) -> Reader:
+    node, distribution = require_working_server(cluster), context.tools.distribution
     etcd = require_backups(distribution).scratch_etcd(cluster)
     server = distribution.scratch_api_server() if isinstance(distribution, HasApiServerProgram) else _NO_PROGRAM
-    dialogue = stack.enter_context(start_on_node(context.login(node, cluster), write_script(RUN, etcd, server)))
+    dialogue = stack.enter_context(start_script_on_node(context.login(node, cluster), write_script(RUN, etcd, server)))
     lacking = {SERVER} if server is _NO_PROGRAM else set()
     return Reader(context, location, dialogue, node.name, cluster.architecture(node.name), lacking)
 
 
-def _start_here(stack: ExitStack, context: RunContext, location: Place, problem: str) -> Reader:
-    system, architecture = this_machine()
+def _start_locally(stack: ExitStack, context: RunContext, location: BackupLocation, problem: str) -> Reader:
+    system, architecture = get_local_platform()
     if system != "linux":
         summary = "reading a backup needs a control-plane node or Linux: kube-apiserver is not released for this system"
         raise KubernetesError("backup/not-readable", summary, detail=problem, hint="sloth backup drill --keep")
@@ -187,13 +187,13 @@ def write_script(root: str, etcd: tuple[str, str], server: tuple[str, str]) -> s
     return "\n".join([*head, files(__package__).joinpath("reader.sh").read_text(encoding="utf-8")])
 
 
-def _open_files(archive: bytes) -> Callable[[str], bytes]:
+def _make_tar_reader(archive: bytes) -> Callable[[str], bytes]:
     """Return a function that reads a path from `files.tar`; b"" if it is not in it."""
     with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
         contents = {f"/{entry.name}": stream.read() for entry in tar if entry.isfile() and (stream := tar.extractfile(entry))}
     return lambda path: contents.get(path, b"")
 
 
-def _not_readable(where: str, detail: str) -> KubernetesError:
+def _not_readable_error(where: str, detail: str) -> KubernetesError:
     summary = f"the backup could not be read on {where}"
     return KubernetesError("backup/not-readable", summary, detail=redact(detail.strip()), hint="sloth backup verify")

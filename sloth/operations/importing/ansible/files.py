@@ -10,7 +10,7 @@ from sloth.operations.importing.ansible.inventory import Inventory, Member
 from sloth.operations.importing.reader import ENCRYPTED, read_documents, read_text
 from sloth.operations.importing.setting import Setting
 
-_ENDINGS = ("", ".yml", ".yaml", ".json")  # in the order in which Ansible tries them
+_SUFFIXES = ("", ".yml", ".yaml", ".json")  # in the order in which Ansible tries them
 _GROUP_KEYS = ("hosts", "children", "vars")
 _FOLDERS = ("group_vars", "host_vars")
 
@@ -54,7 +54,7 @@ def read_inventory(
 def list_inventory_files(folder: Path) -> list[Path]:
     """List the files of a folder that may have hosts."""
     files = [path for path in sorted(folder.iterdir()) if path.is_file() and not _is_ignored(path)]
-    return [path for path in files if path.suffix in (*_ENDINGS, ".ini")]
+    return [path for path in files if path.suffix in (*_SUFFIXES, ".ini")]
 
 
 def _read_groups(inventory: Inventory, groups: Setting, parent: Member | None) -> None:
@@ -84,7 +84,7 @@ def _read_variables(inventory: Inventory, folder: Path, members: dict[str, Membe
         return
     unread = {path for path in folder.rglob("*") if path.is_file() and not _is_ignored(path)}
     for name, member in members.items():
-        candidates = [folder / f"{name}{ending}" for ending in _ENDINGS if "/" not in name and name != ".."]
+        candidates = [folder / f"{name}{ending}" for ending in _SUFFIXES if "/" not in name and name != ".."]
         first = next((path for path in candidates if path.exists()), None)
         for path in _list_files(first) if first else ():
             unread.discard(path)
@@ -103,7 +103,7 @@ def _list_files(path: Path) -> Iterator[Path]:
         yield path
         return
     for inner in sorted(path.iterdir()):
-        if not _is_ignored(inner) and inner.suffix in (("",) if inner.is_dir() else _ENDINGS):
+        if not _is_ignored(inner) and inner.suffix in (("",) if inner.is_dir() else _SUFFIXES):
             yield from _list_files(inner)
 
 

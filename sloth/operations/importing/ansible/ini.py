@@ -9,7 +9,7 @@ import warnings
 from typing import Any
 
 from sloth.operations.importing.ansible.inventory import Inventory, Member
-from sloth.operations.importing.reader import refuse_file
+from sloth.operations.importing.reader import unreadable_file_error
 from sloth.operations.importing.setting import Setting, build_setting
 
 _SECTION = re.compile(r"\[([^:\]\s]+)(?::(\w+))?\]\s*(?:#.*)?")
@@ -39,7 +39,7 @@ def read_ini(inventory: Inventory, text: str, file: str) -> None:
             group = inventory.add_group(section[1], where)
             kind = section[2] or "hosts"
             if kind not in ("hosts", "vars", "children"):
-                raise refuse_file(file, number, "expected [GROUP], [GROUP:vars] or [GROUP:children]")
+                raise unreadable_file_error(file, number, "expected [GROUP], [GROUP:vars] or [GROUP:children]")
         elif kind == "hosts":
             _read_host(inventory, group, line, where)
         elif kind == "vars":
@@ -47,21 +47,21 @@ def read_ini(inventory: Inventory, text: str, file: str) -> None:
         elif child := _GROUP.fullmatch(line):
             inventory.add_group(child[1], where, group)
         else:
-            raise refuse_file(file, number, "expected the name of a group")
+            raise unreadable_file_error(file, number, "expected the name of a group")
 
 
 def _read_host(inventory: Inventory, group: Member, line: str, where: Setting) -> None:
     try:
         pattern, *words = shlex.split(line, comments=True)
     except ValueError:
-        raise refuse_file(where.file, where.line, "a quotation mark is not closed") from None
+        raise unreadable_file_error(where.file, where.line, "a quotation mark is not closed") from None
     inventory.add_hosts(pattern, where, group, dict(_read_assignment(word, where) for word in words))
 
 
 def _read_assignment(text: str, where: Setting) -> tuple[str, Setting]:
     name, sign, written = map(str.strip, text.partition("="))
     if not sign or not _NAME.fullmatch(name):
-        raise refuse_file(where.file, where.line, "expected NAME=VALUE")
+        raise unreadable_file_error(where.file, where.line, "expected NAME=VALUE")
     setting = build_setting(read_literal(written), name, where.file, where.line)
     if isinstance(setting.value, float):
         setting.written = written.partition("#")[0].strip()

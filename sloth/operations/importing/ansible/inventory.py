@@ -6,7 +6,7 @@ import re
 import string
 from dataclasses import dataclass, field
 
-from sloth.operations.importing.reader import refuse_file
+from sloth.operations.importing.reader import unreadable_file_error
 from sloth.operations.importing.setting import Setting
 
 _MAX_HOSTS = 5000  # of one pattern
@@ -52,7 +52,7 @@ class Inventory:
         group = self.groups.setdefault(name, Member(name, Setting(name, f"group {name}", where.file, where.line)))
         if parent and parent not in group.parents:
             if group is parent or name == "all" or group in parent.list_ancestors():
-                raise refuse_file(where.file, where.line, "a group contains itself")
+                raise unreadable_file_error(where.file, where.line, "a group contains itself")
             group.parents.append(parent)
             parent.children.append(group)
         return group
@@ -64,7 +64,7 @@ class Inventory:
             pattern = found[1] or found[3]
             port["ansible_port"] = Setting(int(found[2] or found[4]), "ansible_port", where.file, where.line)
         self.definitions += [*port.values(), *variables.values()]
-        for name in _expand(pattern, where):
+        for name in _expand_host_pattern(pattern, where):
             mention = Setting(name, f"host {name}", where.file, where.line)
             host = self.hosts.setdefault(name, Member(name, mention, inline=dict(port)))
             host.inline.update(variables)
@@ -72,7 +72,7 @@ class Inventory:
                 host.parents.append(group)
                 group.hosts.append(host)
 
-    def group_hosts(self, name: str, hosts: list[Member]) -> None:
+    def add_hosts_to_group(self, name: str, hosts: list[Member]) -> None:
         """Put hosts into a group, as the module `group_by` does."""
         for host in hosts:
             group = self.add_group(name, Setting())
@@ -98,21 +98,21 @@ class Inventory:
 
     def merge_variables(self, host: Member) -> dict[str, Setting]:
         """Return the effective definition of each variable of a host."""
-        groups = sorted({self.groups["all"], *host.list_ancestors()}, key=_rank)
+        groups = sorted({self.groups["all"], *host.list_ancestors()}, key=_rank_group)
         layers = [*(group.inline for group in groups), *(group.from_files for group in groups), host.inline, host.from_files]
         return {name: setting for layer in layers for name, setting in layer.items() if name != "ansible_group_priority"}
 
 
-def _rank(group: Member) -> tuple[int, int, str]:
+def _rank_group(group: Member) -> tuple[int, int, str]:
     priority = group.inline.get("ansible_group_priority", Setting()).number
     return group.measure_depth(), 1 if priority is None else priority, group.name
 
 
-def _expand(pattern: str, where: Setting) -> list[str]:
+def _expand_host_pattern(pattern: str, where: Setting) -> list[str]:
     found = _RANGE.search(pattern)
     if not found:
         if not re.fullmatch(r"(?:[\w.-]+@)?[\w.:%-]+", pattern) or pattern.endswith(":"):
-            raise refuse_file(where.file, where.line, "expected a host, or a range such as node[1:3]")
+            raise unreadable_file_error(where.file, where.line, "expected a host, or a range such as node[1:3]")
         return [pattern]
     step = int(found[5] or 1)
     if found[3]:
@@ -123,9 +123,9 @@ def _expand(pattern: str, where: Setting) -> list[str]:
         words = [str(number).zfill(len(found[1])) for number in numbers]
     names: list[str] = []
     for word in words:
-        names += _expand(pattern[: found.start()] + word + pattern[found.end() :], where)
+        names += _expand_host_pattern(pattern[: found.start()] + word + pattern[found.end() :], where)
         if len(names) > _MAX_HOSTS:
-            raise refuse_file(where.file, where.line, f"a range has more than {_MAX_HOSTS} hosts")
+            raise unreadable_file_error(where.file, where.line, f"a range has more than {_MAX_HOSTS} hosts")
     if not names:
-        raise refuse_file(where.file, where.line, "a range ends before it begins")
+        raise unreadable_file_error(where.file, where.line, "a range ends before it begins")
     return names

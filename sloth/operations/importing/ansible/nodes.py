@@ -9,13 +9,13 @@ from fnmatch import fnmatchcase
 from sloth.operations.importing.ansible.inventory import Inventory, Member
 from sloth.operations.importing.ansible.templates import Renderer
 from sloth.operations.importing.draft import Draft
-from sloth.operations.importing.hosts import Host, carry_bastion
-from sloth.operations.importing.kubernetes import OF_TOOL
+from sloth.operations.importing.hosts import Host, import_bastion
+from sloth.operations.importing.kubernetes import TOOL_ONLY
 from sloth.operations.importing.pools import CONTROL, WORKER
 from sloth.operations.importing.setting import Setting
 
 _JUMP = re.compile(r"""(?:-J ?|-o ?["']?ProxyJump[= ]["']?)(?:([\w.-]+)@)?([\w.-]+)(?::([0-9]{1,5}))?["']?(?= |$)""")
-_SAME: dict[str, str | int | bool] = {
+_SLOTH_DEFAULTS: dict[str, str | int | bool] = {
     "ansible_connection": "ssh",
     "ansible_become": True,
     "ansible_become_method": "sudo",
@@ -41,7 +41,7 @@ def read_nodes(
         if member.name == "bastion" and member not in (*control, *workers):  # kubespray's name for a jump host
             jump = _read_host(draft, member, renderer.render_host(member.name), WORKER)
             sources = (member.mention, jump.address, jump.user, jump.port)
-            carry_bastion(draft, jump.address.text, jump.user.text, jump.port.number, *sources)
+            import_bastion(draft, jump.address.text, jump.user.text, jump.port.number, *sources)
     effective = {setting for variables in renderer.definitions.values() for setting in variables.values()}
     draft.skip("it is overridden, or applies to no host", *(set(inventory.definitions) - effective))
     if not all(host.user for host in nodes):
@@ -49,33 +49,33 @@ def read_nodes(
     return nodes
 
 
-def select(variables: Setting, patterns: Iterable[str]) -> list[Setting]:
+def select_variables(variables: Setting, patterns: Iterable[str]) -> list[Setting]:
     """List the variables whose names match one of the patterns."""
     return [value for pattern in patterns for name, value in variables.fields.items() if fnmatchcase(name, pattern)]
 
 
-def skip_features(draft: Draft, variables: Setting, features: Mapping[str, str]) -> None:
+def skip_disabled_features(draft: Draft, variables: Setting, features: Mapping[str, str]) -> None:
     """Skip the variables of disabled features.
 
     `features` maps each switch, which is off by default, to the pattern of its settings.
     """
     for switch, pattern in features.items():
         if not variables[switch] or variables[switch].switch is False:
-            draft.skip(f"`{switch}` is off", *select(variables, (switch, pattern)))
+            draft.skip(f"`{switch}` is off", *select_variables(variables, (switch, pattern)))
 
 
 def _read_host(draft: Draft, member: Member, variables: Setting, role: str) -> Host:
     def find(name: str) -> Setting:
         return variables[f"ansible_ssh_{name}"] or variables[f"ansible_{name}"]
 
-    draft.skip_same(variables, _SAME)
-    draft.skip(OF_TOOL, variables["ansible_python_interpreter"])
+    draft.skip_same_as_sloth(variables, _SLOTH_DEFAULTS)
+    draft.skip(TOOL_ONLY, variables["ansible_python_interpreter"])
     draft.lose("sloth logs in only with an SSH key", *(variables[name] for name in _LOGIN_PASSWORDS))
     draft.lose("sloth asks for it, or reads providers.ssh.sudoPassword", *(variables[name] for name in _SUDO_PASSWORDS))
     for options in (find("common_args"), find("extra_args")):
         jump = _JUMP.search(options.text)
         if jump:
-            carry_bastion(draft, jump[2], jump[1], int(jump[3] or 0), options)
+            import_bastion(draft, jump[2], jump[1], int(jump[3] or 0), options)
         if not jump or jump[0] != options.text.strip():
             draft.lose("of SSH's options only ProxyJump is carried over; sloth always checks host keys", options)
     address = find("host") or member.mention

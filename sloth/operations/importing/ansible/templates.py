@@ -53,7 +53,7 @@ class _Lookup:
     __iter__ = None  # or Python would count through `__getitem__` for ever
 
 
-def _print(value: Any) -> Any:
+def _finalize_value(value: Any) -> Any:
     if isinstance(value, _Unknown):
         return value.printed
     if isinstance(value, (Undefined, _Lookup)):
@@ -62,8 +62,8 @@ def _print(value: Any) -> Any:
 
 
 @cache
-def _compile(text: str) -> tuple[Callable[..., str], set[str]]:
-    environment = ImmutableSandboxedEnvironment(undefined=_Undefined, finalize=_print, trim_blocks=True)
+def _compile_template(text: str) -> tuple[Callable[..., str], set[str]]:
+    environment = ImmutableSandboxedEnvironment(undefined=_Undefined, finalize=_finalize_value, trim_blocks=True)
     environment.filters["bool"] = lambda value: bool(Setting(str(value)).switch)
     environment.filters["ternary"] = lambda value, yes, no: yes if value else no
     return environment.from_string(text).render, meta.find_undeclared_variables(environment.parse(text))
@@ -101,7 +101,7 @@ class Renderer:
         if not isinstance(value, str) or not _TEMPLATE.search(value):
             return value
         with suppress(Exception):  # a template can raise anything; the report then names its setting
-            render, names = _compile(value)
+            render, names = _compile_template(value)
             text = render({name: self._find(host, name) for name in names})
             return read_literal(text) if text.startswith(("[", "{")) or text in ("True", "False") else text
         return UNKNOWN
@@ -111,12 +111,12 @@ class Renderer:
         if is_secret_name(name) or name.startswith("vault_"):
             return _Unknown()
         if definition is None:
-            return self._find_built_in(host, name)
+            return self._resolve_built_in(host, name)
         setting = self._render(host, definition)
         setting.remark = "it counts only where another variable uses it"
-        return _expose(setting)
+        return _to_template_value(setting)
 
-    def _find_built_in(self, host: str, name: str) -> Any:
+    def _resolve_built_in(self, host: str, name: str) -> Any:
         if name.startswith("ansible_") and not _CONNECTION.fullmatch(name):
             return _Unknown()
         known = {
@@ -125,19 +125,19 @@ class Renderer:
             "groups": self._groups,
             "group_names": sorted(group for group, hosts in self._groups.items() if host in hosts and group != "all"),
             "hostvars": _Lookup(lambda other: _Lookup(lambda key: self._find(other, key))),
-            "lookup": self._look_up,
+            "lookup": self._run_lookup_plugin,
         }
         return known.get(name, _Undefined(name=name))
 
-    def _look_up(self, plugin: str, name: str = "", *_more: object, **_options: object) -> str | _Unknown:
+    def _run_lookup_plugin(self, plugin: str, name: str = "", *_more: object, **_options: object) -> str | _Unknown:
         is_readable = plugin in ("env", "ansible.builtin.env") and not may_be_secret(name, self._environment.get(name, ""))
         return self._environment.get(name, _Unknown()) if is_readable else _Unknown()
 
 
-def _expose(setting: Setting) -> Any:
+def _to_template_value(setting: Setting) -> Any:
     """Return a variable as templates see it."""
     if setting.unknown:
         return _Unknown(setting.value)
     if isinstance(setting.value, dict):
-        return {key: _Unknown() if is_secret_name(key) else _expose(inner) for key, inner in setting.fields.items()}
-    return [_expose(item) for item in setting] if isinstance(setting.value, list) else setting.value
+        return {key: _Unknown() if is_secret_name(key) else _to_template_value(inner) for key, inner in setting.fields.items()}
+    return [_to_template_value(item) for item in setting] if isinstance(setting.value, list) else setting.value

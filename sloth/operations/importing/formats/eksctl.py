@@ -6,9 +6,9 @@ import re
 
 from sloth.operations.importing import kubernetes
 from sloth.operations.importing.charts import may_have_secret
-from sloth.operations.importing.draft import Draft, Item, Place, at
-from sloth.operations.importing.pools import WORKER, Profile, add_pool, carry_autoscaling
-from sloth.operations.importing.reader import read_embedded
+from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
+from sloth.operations.importing.pools import WORKER, Profile, add_pool, import_autoscaling
+from sloth.operations.importing.reader import read_embedded_yaml
 from sloth.operations.importing.setting import Setting, build_setting
 
 _ZONE = re.compile(r"[a-z]{2}(-[a-z]+)+-[0-9][a-z]")
@@ -23,56 +23,56 @@ _SUSPECT = "a value may be a secret; write them as a map in spec.kubernetes.addo
 _DENIES = "the role also has an inline policy, which may deny what these allow"
 
 
-def matches(document: Setting) -> bool:
+def matches_format(document: Setting) -> bool:
     """Whether the document is eksctl's."""
     return document["apiVersion"].text.startswith("eksctl.io/") and document["kind"].text == "ClusterConfig"
 
 
-def convert(draft: Draft, document: Setting) -> None:
+def convert_to_draft(draft: Draft, document: Setting) -> None:
     """Fill the draft from an eksctl ClusterConfig."""
     for setting in document.walk():
         setting.ignores_case = True  # as Go's reader of JSON
-    kubernetes.carry_name(draft, document["metadata.name"], "eks")
-    kubernetes.carry_version(draft, "eks", document["metadata.version"])
+    kubernetes.import_cluster_name(draft, document["metadata.name"], "eks")
+    kubernetes.import_version(draft, "eks", document["metadata.version"])
     draft.note("if the old cluster is in the same account and region, give this one another metadata.name")
-    draft.put(at("protect"), document["deletionProtection"].switch, document["deletionProtection"])
-    draft.copy(at("providers.aws.region"), document["metadata.region"])
-    draft.copy(at("network.services"), document["kubernetesNetworkConfig.serviceIPv4CIDR"])
+    draft.put(spec_location("protect"), document["deletionProtection"].switch, document["deletionProtection"])
+    draft.copy(spec_location("providers.aws.region"), document["metadata.region"])
+    draft.copy(spec_location("network.services"), document["kubernetesNetworkConfig.serviceIPv4CIDR"])
     support = document["upgradePolicy.supportType"]
-    draft.put(at("kubernetes.support"), support.text.lower(), support)
-    draft.skip_same(
+    draft.put(spec_location("kubernetes.support"), support.text.lower(), support)
+    draft.skip_same_as_sloth(
         document, {"kubernetesNetworkConfig.ipFamily": "IPv4", "privateCluster.enabled": False, "iam.withOIDC": False}
     )
     for key, value in document["metadata.tags"].fields.items():
         draft.copy(("metadata", "labels", key), value)
-    _carry_endpoint(draft, document)
-    _carry_network(draft, document["vpc"])
-    draft.copy_all(at("kubernetes.clusterLogging.enableTypes"), document["cloudWatch.clusterLogging.enableTypes"])
-    draft.copy(at("kubernetes.secretsEncryption.keyARN"), document["secretsEncryption.keyARN"])
+    _import_api_access(draft, document)
+    _import_vpc(draft, document["vpc"])
+    draft.copy_all(spec_location("kubernetes.clusterLogging.enableTypes"), document["cloudWatch.clusterLogging.enableTypes"])
+    draft.copy(spec_location("kubernetes.secretsEncryption.keyARN"), document["secretsEncryption.keyARN"])
     groups = [group for name in ("managedNodeGroups", "nodeGroups") for group in document[name]]
     windows = [group for group in groups if group["amiFamily"].text.startswith("Windows")]
     draft.lose("sloth has no Windows nodes", *windows)
     groups = [group for group in groups if group.fields and group not in windows]
     if document["nodeGroups"]:
         draft.note("self-managed node groups become managed ones")
-    pools = [_carry_group(draft, document, group) for group in groups]
-    if not any(_can_run_dns(draft, pool) for pool in pools):
+    pools = [_import_node_group(draft, document, group) for group in groups]
+    if not any(_can_run_coredns(draft, pool) for pool in pools):
         draft.note("CoreDNS needs Linux nodes without taints, so the spec has a further pool of two, which cost money")
         is_private = all(draft.get((*pool, "public")) is False for pool in pools)
-        _carry_group(draft, document, build_setting({"privateNetworking": is_private}, "", "", 0))
-    draft.put(at("providers.aws.disk"), _DEFAULT_DISK)
-    _carry_identities(draft, document["iam"])
+        _import_node_group(draft, document, build_setting({"privateNetworking": is_private}, "", "", 0))
+    draft.put(spec_location("providers.aws.disk"), _DEFAULT_DISK)
+    _import_pod_identities(draft, document["iam"])
     for entry in document["accessConfig.accessEntries"]:
-        _carry_admin(draft, entry)
+        _import_cluster_admin(draft, entry)
     for addon in document["addons"]:
         if addon["name"].text in _BUILT_IN:
-            _carry_addon(draft, addon)
+            _import_addon(draft, addon)
         else:
             draft.lose("add-ons of EKS are not carried over; `sloth addons list` shows those of sloth", addon)
 
 
-def _carry_addon(draft: Draft, addon: Setting) -> None:
-    name, version, values = addon["name"], addon["version"], read_embedded(addon["configurationValues"])
+def _import_addon(draft: Draft, addon: Setting) -> None:
+    name, version, values = addon["name"], addon["version"], read_embedded_yaml(addon["configurationValues"])
     has_version = bool(_ADDON_VERSION.fullmatch(version.text))
     has_values = bool(values.fields) and not may_have_secret(draft, values)
     if not has_version:
@@ -82,7 +82,7 @@ def _carry_addon(draft: Draft, addon: Setting) -> None:
     if not (has_version or has_values):
         draft.skip("EKS installs it", name)
         return
-    location = at("kubernetes.addons", Item(name.text))
+    location = spec_location("kubernetes.addons", Item(name.text))
     draft.put(location, {"name": name.text}, name)
     if has_version:
         draft.copy((*location, "version"), version)
@@ -90,37 +90,37 @@ def _carry_addon(draft: Draft, addon: Setting) -> None:
         draft.put((*location, "configurationValues"), values.plain(), *values.walk())
 
 
-def _carry_endpoint(draft: Draft, document: Setting) -> None:
+def _import_api_access(draft: Draft, document: Setting) -> None:
     private = document["privateCluster.enabled"]
     public = document["vpc.clusterEndpoints.publicAccess"]
     closing = [setting for setting, opens in ((private, False), (public, True)) if setting and setting.switch is not opens]
     if closing:
         draft.lose(_PRIVATE, *closing)
-        kubernetes.carry_access(draft, "api", Setting())
+        kubernetes.import_allowed_networks(draft, "api", Setting())
     elif document["vpc.publicAccessCIDRs"]:
-        kubernetes.carry_access(draft, "api", document["vpc.publicAccessCIDRs"])
+        kubernetes.import_allowed_networks(draft, "api", document["vpc.publicAccessCIDRs"])
     else:
         draft.note("spec.access.api allows only this machine; eksctl allows everybody")
-    draft.skip_same(document["vpc.clusterEndpoints"], {"publicAccess": True, "privateAccess": True})
+    draft.skip_same_as_sloth(document["vpc.clusterEndpoints"], {"publicAccess": True, "privateAccess": True})
 
 
-def _carry_network(draft: Draft, vpc: Setting) -> None:
+def _import_vpc(draft: Draft, vpc: Setting) -> None:
     subnets = [subnet for side in ("private", "public") for subnet in vpc["subnets"][side].children() if subnet["id"]]
     if not subnets and not vpc["id"]:
-        draft.copy(at("providers.aws.network"), vpc["cidr"])
+        draft.copy(spec_location("providers.aws.network"), vpc["cidr"])
         return
     ids = [subnet["id"] for subnet in subnets]
     texts = list(dict.fromkeys(setting.text for setting in ids))
     # The placeholders are valid and do not exist, so that `up` stops instead of creating a VPC with a way to the internet.
-    draft.copy(at("providers.aws.existing.vpc"), vpc["id"], fallback="vpc-00000000")
-    draft.put(at("providers.aws.existing.subnets"), texts or None, *ids, fallback=["subnet-00000000"], restricts=True)
-    draft.copy(at("providers.aws.network"), vpc["cidr"], fallback="192.168.0.0/16")
+    draft.copy(spec_location("providers.aws.existing.vpc"), vpc["id"], fallback="vpc-00000000")
+    draft.put(spec_location("providers.aws.existing.subnets"), texts or None, *ids, fallback=["subnet-00000000"], restricts=True)
+    draft.copy(spec_location("providers.aws.network"), vpc["cidr"], fallback="192.168.0.0/16")
     if not vpc["cidr"].text:
         draft.note("the file does not name the CIDR of the VPC: correct spec.providers.aws.network")
     draft.skip("sloth reads it from the subnet", *(subnet[key] for subnet in subnets for key in ("cidr", "az")))
 
 
-def _carry_group(draft: Draft, document: Setting, group: Setting) -> Place:
+def _import_node_group(draft: Draft, document: Setting, group: Setting) -> SpecLocation:
     profile = Profile(WORKER, [])
     profile.add_labels(group["labels"])
     for key, taint in group["taints"].fields.items():
@@ -130,24 +130,24 @@ def _carry_group(draft: Draft, document: Setting, group: Setting) -> Place:
     pool = add_pool(draft, "aws", [profile], group["name"])
     mix = group["instancesDistribution"]
     sizes = group["instanceTypes"] or mix["instanceTypes"] or group["instanceType"]
-    draft.put((*pool, "size"), _one_or_all([size.text for size in sizes]), *sizes, fallback="m5.large")
+    draft.put((*pool, "size"), _to_scalar_or_list([size.text for size in sizes]), *sizes, fallback="m5.large")
     private = group["privateNetworking"] or document["privateCluster.enabled"]
     is_public = private.switch is False if private else _has_public_subnets(document["vpc.subnets"], group["subnets"])
-    _carry_zones(draft, pool, document, group, "public" if is_public else "private")
+    _import_zones(draft, pool, document, group, "public" if is_public else "private")
     if private or not is_public:
         draft.put((*pool, "public"), is_public, private, fallback=False, restricts=True)
     draft.put((*pool, "spot"), group["spot"].switch, group["spot"])
     base, share = (mix[f"onDemand{key}Capacity"] for key in ("Base", "PercentageAboveBase"))
     if share.number == 0 and (not base or base.number == 0):
         draft.put((*pool, "spot"), True, base, share)
-    _carry_size(draft, pool, document, group)
+    _import_node_count(draft, pool, document, group)
     draft.put((*pool, "disk"), group["volumeSize"].number, group["volumeSize"])
-    draft.skip_same(group, {"ssh.allow": False, "amiFamily": "AmazonLinux2023"})
+    draft.skip_same_as_sloth(group, {"ssh.allow": False, "amiFamily": "AmazonLinux2023"})
     draft.lose("sloth runs no commands on the nodes of EKS", group["preBootstrapCommands"], group["overrideBootstrapCommand"])
     if document["vpc.id"]:  # groups are of no use in a new VPC
         draft.copy_all((*pool, "securityGroups"), group["securityGroups.attachIDs"])
     iam = group["iam"]
-    if why := _find_limit(iam["instanceRolePermissionsBoundary"], iam["attachPolicy"]):
+    if why := _find_role_restriction(iam["instanceRolePermissionsBoundary"], iam["attachPolicy"]):
         draft.lose(why, iam["attachPolicyARNs"])
     else:
         draft.copy_all((*pool, "policies"), iam["attachPolicyARNs"])
@@ -160,7 +160,7 @@ def _carry_group(draft: Draft, document: Setting, group: Setting) -> Place:
     return pool
 
 
-def _can_run_dns(draft: Draft, pool: Place) -> bool:
+def _can_run_coredns(draft: Draft, pool: SpecLocation) -> bool:
     taints = [entry.value for location, entry in draft.entries.items() if location[:-1] == (*pool, "taints")]
     nodes = draft.get((*pool, "count")) or (draft.get((*pool, "autoscale")) or {}).get("min")
     return bool(nodes) and all(taint.endswith("PreferNoSchedule") for taint in taints)
@@ -172,40 +172,40 @@ def _has_public_subnets(subnets: Setting, chosen: Setting) -> bool:
     return all(name.text in public for name in chosen) and bool(public or not subnets["private"])
 
 
-def _one_or_all(texts: list[str]) -> str | list[str] | None:
+def _to_scalar_or_list(texts: list[str]) -> str | list[str] | None:
     unique = list(dict.fromkeys(texts))
     return unique[0] if len(unique) == 1 else unique or None
 
 
-def _find_limit(boundary: Setting, inline: Setting) -> str:
+def _find_role_restriction(boundary: Setting, inline: Setting) -> str:
     """Return the reason why a role with only the attached policies could be allowed more than the old role, or ""."""
     if boundary:
         return _BOUNDARY
     return _DENIES if any(inner.unknown or "Deny" in inner.text for inner in inline.walk()) else ""
 
 
-def _carry_zones(draft: Draft, pool: Place, document: Setting, group: Setting, side: str) -> None:
+def _import_zones(draft: Draft, pool: SpecLocation, document: Setting, group: Setting, side: str) -> None:
     written = group["availabilityZones"] or document["availabilityZones"]
     for zone in document["availabilityZones"]:
         zone.remark = "the cluster's zones follow from those of its pools"
     subnets = document["vpc.subnets"][side].fields
     of_subnets = filter(_ZONE.fullmatch, (subnet["az"].text or name for name, subnet in subnets.items()))
     zones = [zone.text for zone in written] or list(of_subnets)
-    region = draft.get(at("providers.aws.region"))
+    region = draft.get(spec_location("providers.aws.region"))
     region = region if _ZONE.fullmatch(f"{region}a") else "us-west-2"  # eksctl's default
     fallback = [f"{region}{letter}" for letter in ("ac" if region in _WITHOUT_ZONE_B else "ab")]
-    if not draft.put((*pool, "location"), _one_or_all(zones), *written, fallback=fallback):
+    if not draft.put((*pool, "location"), _to_scalar_or_list(zones), *written, fallback=fallback):
         draft.note(f"pools without zones are in {' and '.join(fallback)}; your account, and an existing VPC, must have both")
 
 
-def _carry_size(draft: Draft, pool: Place, document: Setting, group: Setting) -> None:
+def _import_node_count(draft: Draft, pool: SpecLocation, document: Setting, group: Setting) -> None:
     least, wanted, most = (group[key] or group["scalingConfig"][key] for key in ("minSize", "desiredCapacity", "maxSize"))
     count = next((setting.number for setting in (wanted, least) if setting.number is not None), min(most.number or 2, 2))
     signs = [group["iam.withAddonPolicies.autoScaler"], group["tags"].fields.get("k8s.io/cluster-autoscaler/enabled", Setting())]
     signs += [account["wellKnownPolicies.autoScaler"] for account in document["iam.serviceAccounts"]]
     signs = [sign for sign in signs if sign.switch]
     limits = {"min": least.number if least else count, "max": most.number if most else count}
-    if signs and limits["min"] != limits["max"] and carry_autoscaling(draft, pool, limits, wanted, least, most):
+    if signs and limits["min"] != limits["max"] and import_autoscaling(draft, pool, limits, wanted, least, most):
         kubernetes.add_addon(draft, "eks-autoscaler", *signs)
         return
     for setting in (least, wanted, most):
@@ -214,7 +214,7 @@ def _carry_size(draft: Draft, pool: Place, document: Setting, group: Setting) ->
     draft.put((*pool, "count"), count, least, wanted, most, fallback=count)
 
 
-def _carry_identities(draft: Draft, iam: Setting) -> None:
+def _import_pod_identities(draft: Draft, iam: Setting) -> None:
     if iam["withOIDC"].switch:
         draft.lose("pods get roles through Pod Identity; roles that trust the old OIDC provider do not work", iam["withOIDC"])
     for account in (*iam["serviceAccounts"], *iam["podIdentityAssociations"]):
@@ -223,7 +223,7 @@ def _carry_identities(draft: Draft, iam: Setting) -> None:
         policies = account["attachPolicyARNs"] or account["permissionPolicyARNs"]
         role = account["attachRoleARN"] or account["roleARN"]
         inline = account["attachPolicy"] or account["permissionPolicy"]
-        why = _find_limit(account["permissionsBoundary"] or account["permissionsBoundaryARN"], inline)
+        why = _find_role_restriction(account["permissionsBoundary"] or account["permissionsBoundaryARN"], inline)
         if account["policy"] or account["targetRoleARN"]:
             why = "sloth has neither session policies nor target roles, and the role alone could allow more"
         if why or not (policies or role):
@@ -232,14 +232,20 @@ def _carry_identities(draft: Draft, iam: Setting) -> None:
         draft.lose(_NO_ARN, inline, account["wellKnownPolicies"])
         rights = {"role": role.text} if role else {"policies": [policy.text for policy in policies]}
         identity = {"namespace": namespace.text or "default", "serviceAccount": name.text, **rights}
-        draft.put(at("kubernetes.identities", Item((namespace.text, name.text))), identity, name, namespace, *(role or policies))
+        draft.put(
+            spec_location("kubernetes.identities", Item((namespace.text, name.text))),
+            identity,
+            name,
+            namespace,
+            *(role or policies),
+        )
         draft.note("sloth creates no ServiceAccounts for `identities`, and an existing role must trust pods.eks.amazonaws.com")
 
 
-def _carry_admin(draft: Draft, entry: Setting) -> None:
+def _import_cluster_admin(draft: Draft, entry: Setting) -> None:
     for policy in entry["accessPolicies"]:
         arn, scope = (policy[path] for path in ("policyARN", "accessScope.type"))
         if arn.text.endswith("/AmazonEKSClusterAdminPolicy") and scope.text == "cluster":
-            draft.append(at("kubernetes.admins"), entry["principalARN"].text, entry["principalARN"], arn, scope)
+            draft.append(spec_location("kubernetes.admins"), entry["principalARN"].text, entry["principalARN"], arn, scope)
             return
     draft.lose("spec.kubernetes.admins would give it more permissions than it has", entry)

@@ -6,10 +6,18 @@ The defaults follow src/configuration in vitobotta/hetzner-k3s.
 from __future__ import annotations
 
 from sloth.operations.importing import k3s, kubernetes
-from sloth.operations.importing.commands import carry_commands
-from sloth.operations.importing.draft import Draft, Item, Place, at
+from sloth.operations.importing.commands import import_shell_commands
+from sloth.operations.importing.draft import Draft, Item, SpecLocation, spec_location
 from sloth.operations.importing.flags import split_assignments
-from sloth.operations.importing.pools import CONTROL, QUORUM, WORKER, Profile, add_pool, carry_autoscaling, fit_quorum
+from sloth.operations.importing.pools import (
+    CONTROL,
+    QUORUM,
+    WORKER,
+    Profile,
+    add_pool,
+    fit_control_plane_size,
+    import_autoscaling,
+)
 from sloth.operations.importing.setting import Setting
 
 _OLD_NAMES = {
@@ -29,7 +37,7 @@ _OLD_NAMES = {
     "additional_pre_k3s_commands": "post_create_commands",
     "masters_pool": "masters",
 }
-_SAME: dict[str, str | int | bool] = {
+_SLOTH_DEFAULTS: dict[str, str | int | bool] = {
     "networking.ssh.port": 22,
     "ssh_port": 22,
     "networking.ssh.use_private_ip": False,
@@ -50,76 +58,76 @@ _BUNDLED = {
 _CONTROLLERS = {"cloud_controller_manager": "hcloud-ccm", "csi_driver": "hcloud-csi"}
 
 
-def matches(document: Setting) -> bool:
+def matches_format(document: Setting) -> bool:
     """Return whether the document is a hetzner-k3s configuration."""
-    return bool(_find(document, "masters_pool")["instance_type"].file)
+    return bool(_find_setting(document, "masters_pool")["instance_type"].file)
 
 
-def convert(draft: Draft, document: Setting) -> None:
+def convert_to_draft(draft: Draft, document: Setting) -> None:
     """Fill the draft from a hetzner-k3s configuration."""
-    kubernetes.carry_name(draft, document["cluster_name"], "k3s")
-    kubernetes.carry_version(draft, "k3s", document["k3s_version"])
-    draft.skip_same(document, _SAME)
-    draft.skip(kubernetes.OF_TOOL, document["kubeconfig_path"], document["config_format_version"])
+    kubernetes.import_cluster_name(draft, document["cluster_name"], "k3s")
+    kubernetes.import_version(draft, "k3s", document["k3s_version"])
+    draft.skip_same_as_sloth(document, _SLOTH_DEFAULTS)
+    draft.skip(kubernetes.TOOL_ONLY, document["kubeconfig_path"], document["config_format_version"])
     for name in ("use_agent", "public_key_path", "private_key_path"):
-        draft.skip("sloth creates its own SSH key, which `sloth ssh` uses", _find(document, f"networking.ssh.{name}"))
-    draft.put(at("providers.hcloud.token"), {"env": "HCLOUD_TOKEN"})
+        draft.skip("sloth creates its own SSH key, which `sloth ssh` uses", _find_setting(document, f"networking.ssh.{name}"))
+    draft.put(spec_location("providers.hcloud.token"), {"env": "HCLOUD_TOKEN"})
     draft.lose("it is a secret; the spec reads it from $HCLOUD_TOKEN", document["hetzner_token"])
-    draft.copy(at("providers.hcloud.image"), document["image"], fallback="ubuntu-24.04")
+    draft.copy(spec_location("providers.hcloud.image"), document["image"], fallback="ubuntu-24.04")
     protect = document["protect_against_deletion"]
-    draft.put(at("protect"), protect.switch, protect, fallback=True)
-    draft.copy(at("upgrade.batch"), document["k3s_upgrade_concurrency"])
-    kubernetes.carry_endpoint(draft, document["api_server_hostname"])
+    draft.put(spec_location("protect"), protect.switch, protect, fallback=True)
+    draft.copy(spec_location("upgrade.batch"), document["k3s_upgrade_concurrency"])
+    kubernetes.import_api_endpoint(draft, document["api_server_hostname"])
     for name, component in _COMPONENTS.items():
-        kubernetes.carry_arguments(draft, component, split_assignments(document[f"kube_{name}_args"]))
-    k3s.carry_proxy_arguments(draft, document["kube_proxy_args"])
-    _carry_network(draft, document)
-    _carry_pool(draft, document, _find(document, "masters_pool"), CONTROL)
+        kubernetes.import_component_flags(draft, component, split_assignments(document[f"kube_{name}_args"]))
+    k3s.import_kube_proxy_flags(draft, document["kube_proxy_args"])
+    _import_network(draft, document)
+    _import_pool(draft, document, _find_setting(document, "masters_pool"), CONTROL)
     for pool in document["worker_node_pools"]:
         if pool["external"] or not pool.fields:
             draft.lose("it is not a pool of cloud machines; existing hosts need a pool with `provider: ssh`", pool)
         else:
-            _carry_pool(draft, document, pool, WORKER)
-    _carry_firewall(draft, document)
-    _carry_balancer(draft, document["create_load_balancer_for_the_kubernetes_api"])
-    _carry_addons(draft, document)
+            _import_pool(draft, document, pool, WORKER)
+    _import_firewall(draft, document)
+    _import_api_load_balancer(draft, document["create_load_balancer_for_the_kubernetes_api"])
+    _import_addons(draft, document)
 
 
-def _find(parent: Setting, path: str) -> Setting:
+def _find_setting(parent: Setting, path: str) -> Setting:
     """Return a setting by its current name, or else by its name in older versions of hetzner-k3s."""
     found = parent[path]
     return found if found or found.file or path not in _OLD_NAMES else parent[_OLD_NAMES[path]]
 
 
-def _is_private(document: Setting) -> bool:
-    public = _find(document, "networking.public_network.ipv4")
+def _has_no_public_ipv4(document: Setting) -> bool:
+    public = _find_setting(document, "networking.public_network.ipv4")
     return bool(public) and not public.switch
 
 
-def _carry_network(draft: Draft, document: Setting) -> None:
-    pods, services = (_find(document, f"networking.{name}_cidr") for name in ("cluster", "service"))
-    kubernetes.carry_ranges(draft, pods, services, document["networking.cluster_domain"])
+def _import_network(draft: Draft, document: Setting) -> None:
+    pods, services = (_find_setting(document, f"networking.{name}_cidr") for name in ("cluster", "service"))
+    kubernetes.import_network_ranges(draft, pods, services, document["networking.cluster_domain"])
     cni = document["networking.cni"]
-    draft.skip(kubernetes.MESH, _find(document, "networking.cni.encryption"))
+    draft.skip(kubernetes.MESH, _find_setting(document, "networking.cni.encryption"))
     if cni["enabled"].switch is False or document["disable_flannel"].switch:
-        kubernetes.carry_pod_network(draft, "none", cni["enabled"], document["disable_flannel"])
+        kubernetes.import_pod_network(draft, "none", cni["enabled"], document["disable_flannel"])
     elif cni["mode"].text in ("flannel", "cilium"):
-        kubernetes.carry_pod_network(draft, cni["mode"].text, cni["mode"])
-    subnet = _find(document, "networking.private_network.subnet")
-    existing = _find(document, "networking.private_network.existing_network_name")
-    if not existing and not _is_private(document):
-        draft.copy(at("providers.hcloud.network"), subnet)
+        kubernetes.import_pod_network(draft, cni["mode"].text, cni["mode"])
+    subnet = _find_setting(document, "networking.private_network.subnet")
+    existing = _find_setting(document, "networking.private_network.existing_network_name")
+    if not existing and not _has_no_public_ipv4(document):
+        draft.copy(spec_location("providers.hcloud.network"), subnet)
         return
-    draft.copy(at("providers.hcloud.network"), subnet, fallback="10.0.0.0/16")
-    network = {"network": existing.text or "network.invalid", "subnet": draft.get(at("providers.hcloud.network"))}
+    draft.copy(spec_location("providers.hcloud.network"), subnet, fallback="10.0.0.0/16")
+    network = {"network": existing.text or "network.invalid", "subnet": draft.get(spec_location("providers.hcloud.network"))}
     placeholder = {**network, "network": "network.invalid"}
-    draft.put(at("providers.hcloud.existing"), network, existing, fallback=placeholder, restricts=True)
+    draft.put(spec_location("providers.hcloud.existing"), network, existing, fallback=placeholder, restricts=True)
     draft.note("providers.hcloud.network must be the whole range of the existing network, and `existing.subnet` a subnet in it")
-    if _is_private(document):
-        draft.put(at("providers.hcloud.bastion"), {"address": "bastion.invalid", "user": "root"}, restricts=True)
+    if _has_no_public_ipv4(document):
+        draft.put(spec_location("providers.hcloud.bastion"), {"address": "bastion.invalid", "user": "root"}, restricts=True)
 
 
-def _carry_pool(draft: Draft, document: Setting, entry: Setting, role: str) -> None:
+def _import_pool(draft: Draft, document: Setting, entry: Setting, role: str) -> None:
     profile = Profile(role, [])
     schedulable = document["schedule_workloads_on_masters"]
     if role == CONTROL and schedulable.switch is not None:
@@ -129,71 +137,71 @@ def _carry_pool(draft: Draft, document: Setting, entry: Setting, role: str) -> N
         profile.put(("labels", label["key"].text), label["value"].text, label["key"], label["value"])
     profile.add_taints(entry["taints"])
     profile.add_kubelet_flags(draft, split_assignments(document["kubelet_args"]))
-    for package in _inherit(document, entry, "additional_packages"):
+    for package in _find_inherited_list(document, entry, "additional_packages"):
         profile.put(("host", "packages", Item(package.text)), package.text, package)
-    carry_commands(draft, profile, _inherit(document, entry, "additional_pre_k3s_commands"), "before-join")
-    carry_commands(draft, profile, _inherit(document, entry, "additional_post_k3s_commands"), "after-join")
+    import_shell_commands(draft, profile, _find_inherited_list(document, entry, "additional_pre_k3s_commands"), "before-join")
+    import_shell_commands(draft, profile, _find_inherited_list(document, entry, "additional_post_k3s_commands"), "after-join")
     pool = add_pool(draft, "hcloud", [profile], entry["name"])
     draft.copy((*pool, "size"), entry["instance_type"], fallback="size.invalid")
     locations = entry["locations"] or entry["location"] or document["location"]
     names = list(dict.fromkeys(location.text for location in locations))
     draft.put((*pool, "location"), names[0] if len(names) == 1 else names or None, *locations, fallback="fsn1")
     draft.copy((*pool, "image"), entry["image"])
-    public = _find(document, "networking.public_network.ipv4")
-    if _is_private(document):
+    public = _find_setting(document, "networking.public_network.ipv4")
+    if _has_no_public_ipv4(document):
         draft.put((*pool, "public"), public.switch, public, fallback=False, restricts=True)
     else:
         draft.skip("sloth does the same", public)
-    _carry_size(draft, pool, entry, role)
+    _import_node_count(draft, pool, entry, role)
 
 
-def _inherit(document: Setting, pool: Setting, name: str) -> Setting:
+def _find_inherited_list(document: Setting, pool: Setting, name: str) -> Setting:
     """Return the pool's list `name`, or else the cluster's list. The pool's list wins even if it is empty."""
-    own = _find(pool, name)
-    return _find(document, name) if own.value is None else own
+    own = _find_setting(pool, name)
+    return _find_setting(document, name) if own.value is None else own
 
 
-def _carry_size(draft: Draft, pool: Place, entry: Setting, role: str) -> None:
+def _import_node_count(draft: Draft, pool: SpecLocation, entry: Setting, role: str) -> None:
     count = entry["instance_count"]
     enabled, least, most = (entry["autoscaling"][key] for key in ("enabled", "min_instances", "max_instances"))
     if role == WORKER and enabled.switch:
         limits = {"min": least.number if least else 0, "max": most.number}
-        if carry_autoscaling(draft, pool, limits, count, enabled, least, most):
+        if import_autoscaling(draft, pool, limits, count, enabled, least, most):
             kubernetes.add_addon(draft, "autoscaler", enabled=False)
             draft.note("pools stay at `autoscale.min` until you remove the entry autoscaler from spec.addons")
             return
     if enabled.switch is False:
         draft.skip("autoscaling is off", enabled, least, most)
-    number = fit_quorum(count.number or 1) if role == CONTROL else count.number
+    number = fit_control_plane_size(count.number or 1) if role == CONTROL else count.number
     if number != count.number:
         draft.lose(f"{QUORUM}; the pool has {number}", count)
     draft.put((*pool, "count"), number, count, fallback=1)
 
 
-def _carry_firewall(draft: Draft, document: Setting) -> None:
+def _import_firewall(draft: Draft, document: Setting) -> None:
     for field in ("ssh", "api"):
-        networks = _find(document, f"networking.allowed_networks.{field}")
+        networks = _find_setting(document, f"networking.allowed_networks.{field}")
         if networks or networks.value == []:
-            kubernetes.carry_access(draft, field, networks)
-        elif _is_private(document):
-            draft.put(at("access", field), [draft.get(at("providers.hcloud.network"))], restricts=True)
+            kubernetes.import_allowed_networks(draft, field, networks)
+        elif _has_no_public_ipv4(document):
+            draft.put(spec_location("access", field), [draft.get(spec_location("providers.hcloud.network"))], restricts=True)
         else:
             draft.note(f"spec.access.{field} allows only this machine; hetzner-k3s allows everybody")
     draft.note("the firewall keeps NodePorts closed: add those that you need to spec.access.ports")
     for rule in document["networking.allowed_networks.custom_firewall_rules"]:
         port, protocol, direction, networks = (rule[key] for key in ("port", "protocol", "direction", "source_ips"))
         if direction and direction.text != "in":
-            _carry_outbound(draft, rule)
+            _import_outbound_rule(draft, rule)
         elif port.number is None or not networks:
             draft.lose("spec.access.ports takes single TCP and UDP ports with their sources", rule)
         else:
             value = {"port": port.number, "protocol": protocol.text or "tcp", "from": [network.text for network in networks]}
-            draft.append(at("access.ports"), value, port, protocol, direction, *networks)
+            draft.append(spec_location("access.ports"), value, port, protocol, direction, *networks)
             draft.skip("it is a comment", rule["description"])
 
 
-def _carry_outbound(draft: Draft, rule: Setting) -> None:
-    location = at("providers.hcloud.outbound")
+def _import_outbound_rule(draft: Draft, rule: Setting) -> None:
+    location = spec_location("providers.hcloud.outbound")
     draft.put(location, [], restricts=True)  # one rule closes all other ports, also if it cannot be carried over
     draft.note("providers.hcloud.outbound always allows ICMP, DNS, NTP, the ports 80 and 443, and the mesh")
     port, protocol, networks = (rule[key] for key in ("port", "protocol", "destination_ips"))
@@ -203,16 +211,16 @@ def _carry_outbound(draft: Draft, rule: Setting) -> None:
     draft.skip("it is a comment", rule["description"])
 
 
-def _carry_balancer(draft: Draft, wanted: Setting) -> None:
-    if wanted.switch and "0.0.0.0/0" not in (draft.get(at("access.api")) or ()):
+def _import_api_load_balancer(draft: Draft, wanted: Setting) -> None:
+    if wanted.switch and "0.0.0.0/0" not in (draft.get(spec_location("access.api")) or ()):
         draft.lose("Hetzner's load balancers have no firewall, so one would bypass spec.access.api", wanted)
     elif wanted.switch is not None:
-        draft.put(at("kubernetes.api.loadBalancer"), "provider" if wanted.switch else "none", wanted)
+        draft.put(spec_location("kubernetes.api.loadBalancer"), "provider" if wanted.switch else "none", wanted)
 
 
-def _carry_addons(draft: Draft, document: Setting) -> None:
+def _import_addons(draft: Draft, document: Setting) -> None:
     for name, component in _BUNDLED.items():
-        enabled = _find(document, f"addons.{name}.enabled")
+        enabled = _find_setting(document, f"addons.{name}.enabled")
         if enabled.switch:
             draft.skip("K3s includes it", enabled)
         else:
@@ -223,16 +231,16 @@ def _carry_addons(draft: Draft, document: Setting) -> None:
         if enabled.switch is False:
             draft.skip("sloth does the same", enabled)
             continue
-        if addon == "hcloud-ccm" and draft.get(at("providers.hcloud.existing")):
+        if addon == "hcloud-ccm" and draft.get(spec_location("providers.hcloud.existing")):
             draft.lose("it needs `existing.balancerSubnet`", enabled)
             draft.note("for Services of type LoadBalancer, add hcloud-ccm and providers.hcloud.existing.balancerSubnet")
             continue
         values: dict[str, object] = {"token": {"env": "CLUSTER_HCLOUD_TOKEN"}}
-        if name == "csi_driver" and _find(document, "addons.local_path_storage_class.enabled").switch:
+        if name == "csi_driver" and _find_setting(document, "addons.local_path_storage_class.enabled").switch:
             values["default"] = False
             draft.note("the default StorageClass is local-path, not hcloud-volumes")
         kubernetes.add_addon(draft, addon, enabled, values=values)
         draft.note("Hetzner's controllers read their token from $CLUSTER_HCLOUD_TOKEN; it is stored in the cluster")
-    mirror = _find(document, "addons.embedded_registry_mirror.enabled")
-    draft.put(at("kubernetes.config.embedded-registry"), mirror.switch, mirror)
+    mirror = _find_setting(document, "addons.embedded_registry_mirror.enabled")
+    draft.put(spec_location("kubernetes.config.embedded-registry"), mirror.switch, mirror)
     draft.skip("`sloth upgrade` takes its place", document["addons.system_upgrade_controller"])

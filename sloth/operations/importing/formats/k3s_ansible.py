@@ -10,12 +10,12 @@ from collections.abc import Mapping
 
 from sloth.operations.importing import k3s, kubernetes
 from sloth.operations.importing.ansible.inventory import Inventory
-from sloth.operations.importing.ansible.nodes import read_nodes, select, skip_features
-from sloth.operations.importing.draft import Draft, at
+from sloth.operations.importing.ansible.nodes import read_nodes, select_variables, skip_disabled_features
+from sloth.operations.importing.draft import Draft, spec_location
 from sloth.operations.importing.flags import split_flags
-from sloth.operations.importing.hosts import add_hosts
+from sloth.operations.importing.hosts import add_host_pools
 from sloth.operations.importing.pools import CONTROL
-from sloth.operations.importing.reader import read_embedded
+from sloth.operations.importing.reader import read_embedded_yaml
 from sloth.operations.importing.setting import Setting
 
 _SERVERS = ("server", "servers", "master", "masters", "k3s_server", "k3s_master")
@@ -31,28 +31,32 @@ _FEATURES = {
 }
 
 
-def matches(inventory: Inventory) -> bool:
+def matches_format(inventory: Inventory) -> bool:
     """Whether the inventory has servers of K3s. The names of its groups alone are too common to tell."""
     names = [*inventory.groups, *(setting.name for setting in inventory.definitions)]
     return bool(inventory.list_hosts(*_SERVERS)) and any("k3s" in name for name in names)
 
 
-def convert(draft: Draft, inventory: Inventory, environment: Mapping[str, str]) -> None:
+def convert_to_draft(draft: Draft, inventory: Inventory, environment: Mapping[str, str]) -> None:
     """Fill the draft from a k3s-ansible inventory."""
     nodes = read_nodes(draft, inventory, environment, inventory.list_hosts(*_SERVERS), inventory.list_hosts(*_AGENTS))
     first = next(iter(nodes.values()))
-    kubernetes.carry_name(draft, first["cluster_context"], "k3s")
-    kubernetes.carry_version(draft, "k3s", first["k3s_version"])
-    _carry_network(draft, first)
-    _carry_endpoint(draft, first, [host.address.text for host in nodes])
-    k3s.carry_registries(draft, read_embedded(first["registries_config_yaml"]))
+    kubernetes.import_cluster_name(draft, first["cluster_context"], "k3s")
+    kubernetes.import_version(draft, "k3s", first["k3s_version"])
+    _import_network(draft, first)
+    _import_api_endpoint(draft, first, [host.address.text for host in nodes])
+    k3s.import_registries(draft, read_embedded_yaml(first["registries_config_yaml"]))
     if first["custom_registries"].switch:
-        draft.skip(kubernetes.OF_TOOL, first["custom_registries"])
-        k3s.carry_registries(draft, read_embedded(first["custom_registries_yaml"]))
+        draft.skip(kubernetes.TOOL_ONLY, first["custom_registries"])
+        k3s.import_registries(draft, read_embedded_yaml(first["custom_registries_yaml"]))
     for host, variables in nodes.items():
-        skip_features(draft, variables, _FEATURES)
-        draft.skip_same(variables, {"api_port": 6443, "k3s_server_location": "/var/lib/rancher/k3s", "manage_firewall": False})
-        draft.skip(kubernetes.OF_TOOL, *select(variables, ("systemd_dir", "master_ip", "retry_count", "log_destination")))
+        skip_disabled_features(draft, variables, _FEATURES)
+        draft.skip_same_as_sloth(
+            variables, {"api_port": 6443, "k3s_server_location": "/var/lib/rancher/k3s", "manage_firewall": False}
+        )
+        draft.skip(
+            kubernetes.TOOL_ONLY, *select_variables(variables, ("systemd_dir", "master_ip", "retry_count", "log_destination"))
+        )
         draft.skip(kubernetes.OWN_TOKENS, variables["token"], variables["k3s_token"])
         draft.skip(kubernetes.MESH, variables["flannel_iface"])
         host.carry_node_ip(draft, variables["k3s_node_ip"])
@@ -65,19 +69,19 @@ def convert(draft: Draft, inventory: Inventory, environment: Mapping[str, str]) 
             host.put(("host", "timezone"), zone.text, zone)
         side, other = ("server", "agent") if host.role == CONTROL else ("agent", "server")
         host.schedulable = True  # K3s does not taint its servers
-        flags = k3s.list_config_flags(read_embedded(variables[f"{side}_config_yaml"]))
-        k3s.carry_flags(draft, host, flags + split_flags(variables[f"extra_{side}_args"]))
-        for setting in select(variables, (f"extra_{other}_args", f"{other}_config_yaml")):
+        flags = k3s.list_config_flags(read_embedded_yaml(variables[f"{side}_config_yaml"]))
+        k3s.import_node_flags(draft, host, flags + split_flags(variables[f"extra_{side}_args"]))
+        for setting in select_variables(variables, (f"extra_{other}_args", f"{other}_config_yaml")):
             setting.remark = f"no {other} has this value"
-    add_hosts(draft, list(nodes))
+    add_host_pools(draft, list(nodes))
 
 
-def _carry_network(draft: Draft, variables: Setting) -> None:
-    kubernetes.carry_proxy(draft, variables["proxy_env"])
+def _import_network(draft: Draft, variables: Setting) -> None:
+    kubernetes.import_http_proxy(draft, variables["proxy_env"])
     for name in ("cilium", "calico"):
         if variables[f"{name}_iface"]:
-            kubernetes.carry_pod_network(draft, name, variables[f"{name}_iface"])
-            draft.copy(at("network.pods"), variables["cluster_cidr"])
+            kubernetes.import_pod_network(draft, name, variables[f"{name}_iface"])
+            draft.copy(spec_location("network.pods"), variables["cluster_cidr"])
     ranges = variables["metal_lb_ip_range"]
     mode = variables["metal_lb_mode"]
     uses_bgp = (mode and mode.text != "layer2") or (variables["cilium_iface"] and variables["cilium_bgp"].switch)
@@ -85,19 +89,19 @@ def _carry_network(draft: Draft, variables: Setting) -> None:
         draft.lose("only MetalLB in layer 2 mode is carried over", ranges)
     elif ranges:
         kubernetes.add_metallb(draft, ranges, mode)
-        draft.skip_same(variables, {"metal_lb_type": "native"})
-        draft.lose("the addon has the version of sloth's catalogue", *select(variables, ("metal_lb_*_tag_version",)))
+        draft.skip_same_as_sloth(variables, {"metal_lb_type": "native"})
+        draft.lose("the addon has the version of sloth's catalogue", *select_variables(variables, ("metal_lb_*_tag_version",)))
 
 
-def _carry_endpoint(draft: Draft, variables: Setting, addresses: list[str]) -> None:
+def _import_api_endpoint(draft: Draft, variables: Setting, addresses: list[str]) -> None:
     for name in ("api_endpoint", "apiserver_endpoint"):
         endpoint = variables[name]
         is_virtual = name == "apiserver_endpoint" and re.fullmatch("[0-9.]+", endpoint.text)
         if endpoint.text and endpoint.text in addresses:
             draft.skip("it is the address of a node", endpoint)
         elif is_virtual and variables["kube_vip_arp"].switch is not False:
-            if kubernetes.carry_virtual_ip(draft, endpoint, variables["kube_vip_arp"]):
-                draft.copy(at("kubernetes.api.virtualIP.interface"), variables["kube_vip_iface"])
+            if kubernetes.import_virtual_ip(draft, endpoint, variables["kube_vip_arp"]):
+                draft.copy(spec_location("kubernetes.api.virtualIP.interface"), variables["kube_vip_iface"])
                 draft.skip("keepalived takes the place of kube-vip", variables["kube_vip_tag_version"])
         else:
-            kubernetes.carry_endpoint(draft, endpoint)
+            kubernetes.import_api_endpoint(draft, endpoint)

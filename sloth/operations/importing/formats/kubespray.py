@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 
 from sloth.operations.importing import kubernetes
 from sloth.operations.importing.ansible.inventory import Inventory
-from sloth.operations.importing.ansible.nodes import read_nodes, select, skip_features
-from sloth.operations.importing.draft import Draft, at
+from sloth.operations.importing.ansible.nodes import read_nodes, select_variables, skip_disabled_features
+from sloth.operations.importing.draft import Draft, spec_location
 from sloth.operations.importing.flags import split_flags
-from sloth.operations.importing.hosts import Host, add_hosts
+from sloth.operations.importing.hosts import Host, add_host_pools
 from sloth.operations.importing.setting import Setting
 
 _CONTROL = ("kube_control_plane", "kube-master", "kube_master")
@@ -33,7 +33,7 @@ _ADDONS = {
     "argocd_enabled": "argocd",
     "enable_nodelocaldns": "node-local-dns",
 }
-_OF_TOOL = (
+_TOOL_ONLY_VARIABLES = (
     "bin_dir", "kube_config_dir", "kube_script_dir", "kube_manifest_dir", "kube_cert_dir", "kube_token_dir", "local_release_dir",
     "credentials_dir", "default_kubelet_config_dir", "kubeadm_patches_dir", "retry_stagger", "kube_owner", "kube_cert_group",
     "unsafe_show_logs", "allow_unsupported_distribution_setup", "kubeconfig_localhost", "kubectl_localhost", "download_*",
@@ -54,7 +54,7 @@ _FEATURES = {
     "enable_nodelocaldns_secondary": "nodelocaldns_second*",
     "deploy_netchecker": "netcheck*",
 }
-_SAME: dict[str, str | int | bool] = {
+_SLOTH_DEFAULTS: dict[str, str | int | bool] = {
     "container_manager": "containerd",
     "dns_mode": "coredns",
     "etcd_data_dir": "/var/lib/etcd",
@@ -73,64 +73,64 @@ _SAME: dict[str, str | int | bool] = {
     "volume_cross_zone_attachment": False,
 }
 _POD_NETWORKS = ("calico", "cilium", "flannel", "weave", "kube-ovn", "kube-router", "macvlan")
-_OF_CALICO = ("calico_*", "typha_*", "peer_with_router", "peers", "global_as_num", "nat_outgoing*")
+_CALICO_VARIABLES = ("calico_*", "typha_*", "peer_with_router", "peers", "global_as_num", "nat_outgoing*")
 _SAMPLE_OF_CALICO = {"calico_cni_name": "k8s-pod-network", "calico_pool_blocksize": "26"}
 
 
-def matches(inventory: Inventory) -> bool:
+def matches_format(inventory: Inventory) -> bool:
     """Whether the inventory has kubespray's group of control-plane nodes."""
     return bool(inventory.list_hosts(*_CONTROL))
 
 
 def add_playbook_groups(inventory: Inventory) -> None:
     """Add the groups that kubespray's playbook creates at run time, if this is a kubespray inventory."""
-    if matches(inventory):
+    if matches_format(inventory):
         for name, sources in _PLAYBOOK_GROUPS.items():
-            inventory.group_hosts(name, inventory.list_hosts(*sources))
+            inventory.add_hosts_to_group(name, inventory.list_hosts(*sources))
 
 
-def convert(draft: Draft, inventory: Inventory, environment: Mapping[str, str]) -> None:
+def convert_to_draft(draft: Draft, inventory: Inventory, environment: Mapping[str, str]) -> None:
     """Fill the draft from a kubespray inventory."""
     control = inventory.list_hosts(*_CONTROL)
     if "etcd" in inventory.groups and set(inventory.list_hosts("etcd")) != set(control):
         draft.note("the group etcd is not carried over: sloth runs etcd on exactly the control-plane nodes")
     nodes = read_nodes(draft, inventory, environment, control, inventory.list_hosts(*_WORKERS))
     first = next(iter(nodes.values()))
-    kubernetes.carry_name(draft, Setting(), "kubespray")
-    kubernetes.carry_version(draft, "kubeadm", first["kube_version"])
-    _carry_api(draft, first)
-    _carry_network(draft, first)
-    _carry_pod_network(draft, list(nodes.values()), has_reflectors=bool(inventory.list_hosts("calico_rr")))
+    kubernetes.import_cluster_name(draft, Setting(), "kubespray")
+    kubernetes.import_version(draft, "kubeadm", first["kube_version"])
+    _import_control_plane(draft, first)
+    _import_network(draft, first)
+    _import_pod_network(draft, list(nodes.values()), has_reflectors=bool(inventory.list_hosts("calico_rr")))
     for mirror in first["containerd_registries_mirrors"]:
         # A mirror that may only serve layers must not resolve tags.
         trusted = [host for host in mirror["mirrors"] if not host["capabilities"] or "resolve" in str(host.plain())]
-        kubernetes.carry_mirrors(draft, mirror["prefix"].text, (host["host"] for host in trusted), mirror["prefix"])
+        kubernetes.import_registry_mirrors(draft, mirror["prefix"].text, (host["host"] for host in trusted), mirror["prefix"])
     for host, variables in nodes.items():
         _skip_unneeded(draft, variables)
-        _read_node(draft, host, variables)
-    add_hosts(draft, list(nodes))
-    _carry_addons(draft, first)
+        _import_node_settings(draft, host, variables)
+    add_host_pools(draft, list(nodes))
+    _import_addons(draft, first)
 
 
 def _skip_unneeded(draft: Draft, variables: Setting) -> None:
-    skip_features(draft, variables, _FEATURES)
-    draft.skip_same(variables, _SAME)
-    draft.skip(kubernetes.OF_TOOL, *select(variables, _OF_TOOL))
+    skip_disabled_features(draft, variables, _FEATURES)
+    draft.skip_same_as_sloth(variables, _SLOTH_DEFAULTS)
+    draft.skip(kubernetes.TOOL_ONLY, *select_variables(variables, _TOOL_ONLY_VARIABLES))
     draft.skip(kubernetes.OWN_TOKENS, variables["kubeadm_certificate_key"])
-    draft.skip("it follows from the network of Services", *select(variables, ("kube_apiserver_ip", "skydns_server*")))
+    draft.skip("it follows from the network of Services", *select_variables(variables, ("kube_apiserver_ip", "skydns_server*")))
     draft.skip("only ipvs needs it", variables["kube_proxy_strict_arp"])
     if variables["container_manager"].text != "docker":
-        draft.skip("the nodes do not use Docker", *select(variables, ("docker_*",)))
+        draft.skip("the nodes do not use Docker", *select_variables(variables, ("docker_*",)))
     if not (variables["enable_dual_stack_networks"].switch or variables["ipv6_stack"].switch):
-        draft.skip("IPv6 is off", *select(variables, ("kube_*_ipv6",)))
+        draft.skip("IPv6 is off", *select_variables(variables, ("kube_*_ipv6",)))
     chosen = variables["kube_network_plugin"].text or "calico"
     unused = [f"{name.replace('-', '_')}_*" for name in _POD_NETWORKS if name != chosen]
-    draft.skip("it belongs to another pod network", *select(variables, unused))
-    defaults = select(variables, ("kube_encrypt_secret_data", "kubernetes_audit"))
+    draft.skip("it belongs to another pod network", *select_variables(variables, unused))
+    defaults = select_variables(variables, ("kube_encrypt_secret_data", "kubernetes_audit"))
     draft.lose("sloth turns it on for new clusters", *(setting for setting in defaults if setting.switch is False))
 
 
-def _read_node(draft: Draft, host: Host, variables: Setting) -> None:
+def _import_node_settings(draft: Draft, host: Host, variables: Setting) -> None:
     host.private_address = variables["ip"]
     access = variables["access_ip"]
     if access.text in (host.address.text, host.private_address.text) and not access.unknown:
@@ -146,67 +146,73 @@ def _read_node(draft: Draft, host: Host, variables: Setting) -> None:
         host.put(("host", "sysctl", entry["name"].text), entry["value"].text, entry["name"], entry["value"])
 
 
-def _carry_api(draft: Draft, variables: Setting) -> None:
+def _import_control_plane(draft: Draft, variables: Setting) -> None:
     draft.copy_all(kubernetes.SANS, variables["supplementary_addresses_in_ssl_keys"])
-    kubernetes.carry_endpoint(draft, variables["apiserver_loadbalancer_domain_name"])
-    kubernetes.carry_endpoint(draft, variables["loadbalancer_apiserver.address"])
+    kubernetes.import_api_endpoint(draft, variables["apiserver_loadbalancer_domain_name"])
+    kubernetes.import_api_endpoint(draft, variables["loadbalancer_apiserver.address"])
     switches = [variables[name] for name in ("kube_vip_enabled", "kube_vip_controlplane_enabled", "kube_vip_arp_enabled")]
     is_announced = all(switch.switch for switch in switches) and not variables["kube_vip_bgp_enabled"].switch
     if is_announced:  # otherwise the address may belong to a load balancer
         address = variables["kube_vip_address"] or variables["loadbalancer_apiserver.address"]
-        if kubernetes.carry_virtual_ip(draft, address, *switches):
-            draft.copy(at("kubernetes.api.virtualIP.interface"), variables["kube_vip_interface"])
+        if kubernetes.import_virtual_ip(draft, address, *switches):
+            draft.copy(spec_location("kubernetes.api.virtualIP.interface"), variables["kube_vip_interface"])
     for name, component in _COMPONENTS.items():
-        kubernetes.carry_arguments(draft, component, variables[f"kube_kubeadm_{name}_extra_args"].fields.items())
-    draft.copy(at("kubernetes.apiServer.args.service-node-port-range"), variables["kube_apiserver_node_port_range"])
+        kubernetes.import_component_flags(draft, component, variables[f"kube_kubeadm_{name}_extra_args"].fields.items())
+    draft.copy(spec_location("kubernetes.apiServer.args.service-node-port-range"), variables["kube_apiserver_node_port_range"])
     plugins = variables["kube_apiserver_enable_admission_plugins"]
-    draft.put(at("kubernetes.apiServer.args.enable-admission-plugins"), ",".join(plugin.text for plugin in plugins), *plugins)
+    draft.put(
+        spec_location("kubernetes.apiServer.args.enable-admission-plugins"), ",".join(plugin.text for plugin in plugins), *plugins
+    )
     gates = variables["kube_feature_gates"]
     pairs = [gate.text.partition("=") for gate in gates]
-    kubernetes.carry_feature_gates(draft, {name: Setting(value).switch for name, _, value in pairs}, *gates)
+    kubernetes.import_feature_gates(draft, {name: Setting(value).switch for name, _, value in pairs}, *gates)
     if variables["kube_oidc_auth"].switch:
-        draft.lose("set spec.access.oidc, whose claims and prefixes have other defaults", *select(variables, ("kube_oidc_*",)))
+        draft.lose(
+            "set spec.access.oidc, whose claims and prefixes have other defaults", *select_variables(variables, ("kube_oidc_*",))
+        )
 
 
-def _carry_resolver(draft: Draft, variables: Setting) -> None:
-    draft.copy_all(at("network.resolver.servers"), variables["upstream_dns_servers"])
-    draft.copy_all(at("network.resolver.search"), variables["searchdomains"])
+def _import_dns_resolver(draft: Draft, variables: Setting) -> None:
+    draft.copy_all(spec_location("network.resolver.servers"), variables["upstream_dns_servers"])
+    draft.copy_all(spec_location("network.resolver.search"), variables["searchdomains"])
     for entry in (*variables["coredns_external_zones"], *variables["nodelocaldns_external_zones"]):
         for zone in entry["zones"]:
             name = zone.text.removesuffix(":53").removesuffix(".").lower()
             for server in entry["nameservers"]:
-                draft.append(at("network.resolver.zones", name), server.text, server, zone)
+                draft.append(spec_location("network.resolver.zones", name), server.text, server, zone)
 
 
-def _carry_network(draft: Draft, variables: Setting) -> None:
-    kubernetes.carry_ranges(draft, variables["kube_pods_subnet"], variables["kube_service_addresses"], variables["dns_domain"])
-    draft.copy(at("network.dnsDomain"), variables["cluster_name"])
-    kubernetes.carry_proxy(draft, variables)
-    _carry_resolver(draft, variables)
+def _import_network(draft: Draft, variables: Setting) -> None:
+    kubernetes.import_network_ranges(
+        draft, variables["kube_pods_subnet"], variables["kube_service_addresses"], variables["dns_domain"]
+    )
+    draft.copy(spec_location("network.dnsDomain"), variables["cluster_name"])
+    kubernetes.import_http_proxy(draft, variables)
+    _import_dns_resolver(draft, variables)
     removals = [variables["kube_proxy_remove"]]
     if variables["kube_network_plugin"].text == "cilium":
         removals.append(variables["cilium_kube_proxy_replacement"])
     if removals := [setting for setting in removals if setting.switch or setting.text == "strict"]:
-        draft.put(at("network.kubeProxy.enabled"), False, *removals)
+        draft.put(spec_location("network.kubeProxy.enabled"), False, *removals)
         draft.skip("kube-proxy is disabled", variables["kube_proxy_mode"])
         return
-    kubernetes.carry_proxy_mode(draft, variables["kube_proxy_mode"])
+    kubernetes.import_kube_proxy_mode(draft, variables["kube_proxy_mode"])
     for setting in (*variables["kube_proxy_nodeport_addresses"], *variables["kube_proxy_nodeport_addresses_cidr"]):
         for network in setting.text.strip("[] ").split(","):  # the sample's template gives `[10.0.0.0/24]` as a text
-            draft.append(at("network.kubeProxy.nodePortAddresses"), network.strip(), setting)
+            draft.append(spec_location("network.kubeProxy.nodePortAddresses"), network.strip(), setting)
 
 
-def _carry_pod_network(draft: Draft, nodes: Sequence[Setting], *, has_reflectors: bool) -> None:
+def _import_pod_network(draft: Draft, nodes: Sequence[Setting], *, has_reflectors: bool) -> None:
     """Import the pod network.
 
     Calico stays only if the inventory configures it, because Calico is kubespray's default and has never run under sloth.
     """
     plugin = nodes[0]["kube_network_plugin"]
     name = plugin.text or "calico"
-    settings = [setting for variables in nodes for setting in select(variables, _OF_CALICO)]
+    settings = [setting for variables in nodes for setting in select_variables(variables, _CALICO_VARIABLES)]
     untouched = [variables[key] for variables in nodes for key, text in _SAMPLE_OF_CALICO.items() if variables[key].text == text]
     if name != "calico" or has_reflectors or any(setting and setting not in untouched for setting in settings):
-        kubernetes.carry_pod_network(draft, name, plugin)
+        kubernetes.import_pod_network(draft, name, plugin)
         return
     if not plugin.unknown:
         draft.skip(kubernetes.OWN_POD_NETWORK, plugin)
@@ -218,7 +224,7 @@ def _carry_pod_network(draft: Draft, nodes: Sequence[Setting], *, has_reflectors
     )
 
 
-def _carry_addons(draft: Draft, variables: Setting) -> None:
+def _import_addons(draft: Draft, variables: Setting) -> None:
     for name, addon in _ADDONS.items():
         if variables[name].switch:
             kubernetes.add_addon(draft, addon, variables[name])
@@ -229,10 +235,10 @@ def _carry_addons(draft: Draft, variables: Setting) -> None:
     if variables["ingress_nginx_enabled"].switch:
         draft.lose("the catalogue has traefik and envoy-gateway; or add its chart", variables["ingress_nginx_enabled"])
     if variables["metallb_enabled"].switch:
-        _carry_metallb(draft, variables)
+        _import_metallb(draft, variables)
 
 
-def _carry_metallb(draft: Draft, variables: Setting) -> None:
+def _import_metallb(draft: Draft, variables: Setting) -> None:
     """Import the MetalLB ranges that any Service may get and that are announced in layer 2. The addon has only one such pool."""
     ranges: list[Setting] = []
     sources = [variables["metallb_enabled"]]
@@ -246,4 +252,4 @@ def _carry_metallb(draft: Draft, variables: Setting) -> None:
         else:
             draft.lose("the addon has one pool, so any Service could get these addresses", name, pool)
     kubernetes.add_metallb(draft, ranges, *sources)
-    draft.skip_same(variables, {"metallb_speaker_enabled": True, "metallb_protocol": "layer2"})
+    draft.skip_same_as_sloth(variables, {"metallb_speaker_enabled": True, "metallb_protocol": "layer2"})

@@ -11,12 +11,12 @@ from sloth.model.options import Options, Outcome
 from sloth.operations.micro.dependencies.declared import (
     OWN_NAMES,
     check_declarations,
-    list_installed,
+    list_installed_packages,
     list_requirements,
     list_sources,
     locate_requirement,
-    name_requirement,
-    refuse_sources,
+    parse_requirement_name,
+    raise_source_problems,
 )
 from sloth.operations.micro.dependencies.interpreter import choose_interpreter
 from sloth.operations.micro.dependencies.pins import install_pins, read_pins
@@ -30,7 +30,7 @@ def install_project(options: Options, *, update: bool) -> Outcome:
     project = load_project(Path())
     lock = find_lock(project.folder)
     check_declarations(project, lock, locking=True)
-    _refuse_strangers(project, lock)
+    _refuse_unsafe_index_names(project, lock)
     environment = project.folder / ".venv"
     options.user.notify(f"installing the libraries of {project.name} into {environment}")
     uv = configure_uv(project.folder, None if update else lock)
@@ -47,18 +47,18 @@ def install_project(options: Options, *, update: bool) -> Outcome:
     return Outcome("MicroEnvironment", data=data, text=f"{project.name}: .venv has sloth.micro and the libraries of uv.lock")
 
 
-def _refuse_strangers(project: Project, lock: Path | None) -> None:
+def _refuse_unsafe_index_names(project: Project, lock: Path | None) -> None:
     """Raise ConfigError if an index would be asked for sloth itself, or for a library that was installed from a directory."""
-    from_index = {name_requirement(each) for each in list_requirements(project) if "@" not in each}
-    from_index -= set(map(name_requirement, list_sources(project)))
+    from_index = {parse_requirement_name(each) for each in list_requirements(project) if "@" not in each}
+    from_index -= set(map(parse_requirement_name, list_sources(project)))
     reasons = dict.fromkeys(
         ("sloth", *OWN_NAMES), "on an index is not from sloth's makers: remove it, this command adds sloth.micro"
     )
     if not lock:
-        by_hand = [name for name, each in list_installed(project).items() if each.read_text("direct_url.json")]
+        by_hand = [name for name, each in list_installed_packages(project).items() if each.read_text("direct_url.json")]
         reasons = dict.fromkeys(by_hand, "in .venv is not from an index: name its source in [tool.uv.sources]") | reasons
     names = sorted(from_index & reasons.keys())
-    refuse_sources(project, [f"{locate_requirement(project, name)}: {name} {reasons[name]}" for name in names])
+    raise_source_problems(project, [f"{locate_requirement(project, name)}: {name} {reasons[name]}" for name in names])
 
 
 def _link_sloth(project: Project) -> None:

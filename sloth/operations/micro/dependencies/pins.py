@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from sloth.operations.micro.dependencies.declared import name_requirement
+from sloth.operations.micro.dependencies.declared import parse_requirement_name
 from sloth.operations.micro.dependencies.uv import configure_uv
 from sloth.operations.micro.project import PACKAGE
 
@@ -22,9 +22,11 @@ def read_pins() -> dict[str, str]:
     blocks = re.split(r"^(?=\w)", next(path for path in places if path.is_file()).read_text("utf-8"), flags=re.M)[1:]
     wanted = {"sloth-kubernetes"}
     users = {block: set(re.findall(r"^ +# (?:via| ) ([\w.-]+)", block, re.M)) for block in blocks}
-    while more := {name_requirement(block) for block in blocks if users[block] & wanted} - _ONLY_FOR_COMMANDS - wanted:
+    while more := {parse_requirement_name(block) for block in blocks if users[block] & wanted} - _ONLY_FOR_COMMANDS - wanted:
         wanted |= more
-    return {re.sub(r"\[.*?\]", "", block.partition(" \\")[0]): block for block in blocks if name_requirement(block) in wanted}
+    return {
+        re.sub(r"\[.*?\]", "", block.partition(" \\")[0]): block for block in blocks if parse_requirement_name(block) in wanted
+    }
 
 
 def install_pins(pins: Iterable[str], site: Path, *options: str | Path) -> None:

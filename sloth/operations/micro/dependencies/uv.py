@@ -21,7 +21,7 @@ from sloth.files.growing import run_while_writing
 from sloth.model.limits import stretched
 from sloth.model.redaction import redact
 
-_SECONDS = 900  # without progress
+_STALL_TIMEOUT = 900  # without progress
 # These would make uv skip the project's sources or the check of its lock, or work in another place.
 _DROPPED = (
     "UV_FROZEN",
@@ -35,7 +35,7 @@ _DROPPED = (
     "UV_WORKING_DIR",
     "VIRTUAL_ENV",
 )
-PUBLIC = re.compile(r"https?://(www\.)?pypi(\.python)?\.org/")
+PYPI_URL = re.compile(r"https?://(www\.)?pypi(\.python)?\.org/")
 _SOURCES = {"index-url": "UV_INDEX_URL", "extra-index-url": "UV_EXTRA_INDEX_URL", "find-links": "UV_FIND_LINKS"}
 _CONNECTION = {
     "cert": "SSL_CERT_FILE",
@@ -59,7 +59,7 @@ class Uv:
         env |= {name: value for name, value in os.environ.items() if name not in _DROPPED}
         env["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), os.environ.get("PATH", os.defpath)])
         command = [find_uv_bin(), "--color", "never", *words, *self.options]
-        limit = stretched(_SECONDS)
+        limit = stretched(_STALL_TIMEOUT)
         cache = Path(env.get("UV_CACHE_DIR") or Path(env.get("XDG_CACHE_HOME") or "~/.cache", "uv")).expanduser()
         try:
             done = run_while_writing(command, self.folder / cache, limit, cwd=self.folder, env=env)
@@ -83,13 +83,13 @@ class Uv:
         """Return the indexes that environment variables or settings files name, in the form that a lock file uses."""
         env = {**self.variables, **os.environ}
         words = " ".join(env.get(name, "") for name in (*_SOURCES.values(), "UV_INDEX", "UV_DEFAULT_INDEX"))
-        found = {_normalize(re.sub(r"^[\w.-]+=", "", each), self.folder) for each in words.replace(",", " ").split()}
+        found = {_normalize_index_url(re.sub(r"^[\w.-]+=", "", each), self.folder) for each in words.replace(",", " ").split()}
         for file in (self.folder / "pyproject.toml", *list_setting_files(self.folder)):
             with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):  # uv says what is wrong with a file
-                table = _read_settings(file)
+                table = _read_uv_settings(file)
                 places = [table.get("index-url"), *table.get("extra-index-url", ()), *table.get("find-links", ())]
                 places += [each["url"] for each in table.get("index", ())]
-                found |= {_normalize(each, file.parent) for each in places if each}
+                found |= {_normalize_index_url(each, file.parent) for each in places if each}
         return found
 
 
@@ -105,28 +105,32 @@ def configure_uv(folder: Path, lock: Path | None = None) -> Uv:
 
     A current lock has chosen its sources: pip's count only if it names them. Raises MachinesError.
     """
-    complete = _pass_settings(folder, None)
-    if not lock or (narrowed := _pass_settings(folder, lock)) == complete:
+    complete = _apply_pip_settings(folder, None)
+    if not lock or (narrowed := _apply_pip_settings(folder, lock)) == complete:
         return complete
     # A new library may be on an index that the lock has not needed yet.
     return narrowed if narrowed.is_lock_current() else complete
 
 
-def _pass_settings(folder: Path, lock: Path | None) -> Uv:
+def _apply_pip_settings(folder: Path, lock: Path | None) -> Uv:
     pip = _read_pip_settings(folder)
     variables = {name: pip[key] for key, name in _CONNECTION.items() if pip.get(key)}
     if _has_default_index(folder):
         return Uv(folder, variables)
     # uv takes a package from the first index that has it, and asks the extra ones first.
     extras = pip.get("extra-index-url", "").split()
-    if public := [each for each in extras if PUBLIC.match(each)]:
-        private = [each for each in (*pip.get("index-url", "").split(), *extras) if not PUBLIC.match(each)]
+    if public := [each for each in extras if PYPI_URL.match(each)]:
+        private = [each for each in (*pip.get("index-url", "").split(), *extras) if not PYPI_URL.match(each)]
         pip |= {"index-url": public[0], "extra-index-url": " ".join(private)}
-    locked = {each for places in list_registries(lock).values() for each in places} if lock else None
+    locked = {each for places in list_locked_indexes(lock).values() for each in places} if lock else None
     for key, name in _SOURCES.items():
-        places = [each for each in pip.get(key, "").split() if locked is None or _normalize(each, Path()) in locked]
+        places = [each for each in pip.get(key, "").split() if locked is None or _normalize_index_url(each, Path()) in locked]
         # pip skips a folder that is missing; uv would stop.
-        places = [each if "://" in each else _normalize(each, Path()) for each in places if "://" in each or Path(each).exists()]
+        places = [
+            each if "://" in each else _normalize_index_url(each, Path())
+            for each in places
+            if "://" in each or Path(each).exists()
+        ]
         if places:
             variables[name] = ("," if key == "find-links" else " ").join(places)
     no_index = pip.get("no-index", "").lower() in ("1", "true", "yes", "on")
@@ -137,19 +141,19 @@ def _has_default_index(folder: Path) -> bool:
     """Whether the project or its workspace replaces the public index itself."""
     for file in [each / name for each in (folder, *folder.parents) for name in ("uv.toml", "pyproject.toml")]:
         with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):  # uv says what is wrong with a file
-            table = _read_settings(file)
+            table = _read_uv_settings(file)
             counts = file.parent == folder or file.name == "uv.toml" or "workspace" in table
             if counts and ("index-url" in table or any(each.get("default") for each in table.get("index", ()))):
                 return True
     return False
 
 
-def _normalize(index: str, base: Path) -> str:
+def _normalize_index_url(index: str, base: Path) -> str:
     index = index.removeprefix("file://")
     return re.sub(r"//[^/]*@", "//", index).rstrip("/") if "://" in index else str((base / index).resolve())
 
 
-def read_locked(lock: Path) -> list[dict[str, Any]]:
+def read_locked_packages(lock: Path) -> list[dict[str, Any]]:
     """Return the packages of a uv.lock."""
     with suppress(OSError, ValueError, LookupError, TypeError):  # uv says what is wrong with the file
         packages = tomllib.loads(lock.read_text("utf-8-sig"))["package"]
@@ -157,12 +161,12 @@ def read_locked(lock: Path) -> list[dict[str, Any]]:
     return []
 
 
-def list_registries(lock: Path) -> dict[str, set[str]]:
+def list_locked_indexes(lock: Path) -> dict[str, set[str]]:
     """Return the indexes of each library that the lock takes from an index."""
     found: dict[str, set[str]] = {}
-    for each in read_locked(lock):
+    for each in read_locked_packages(lock):
         if index := each["source"].get("registry"):
-            found.setdefault(each["name"], set()).add(_normalize(str(index), lock.parent))
+            found.setdefault(each["name"], set()).add(_normalize_index_url(str(index), lock.parent))
     return found
 
 
@@ -175,7 +179,7 @@ def list_setting_files(folder: Path) -> list[Path]:
     return files + ([Path(named)] if (named := os.environ.get("UV_CONFIG_FILE")) else [])
 
 
-def _read_settings(file: Path) -> Any:
+def _read_uv_settings(file: Path) -> Any:
     document = tomllib.loads(file.read_text("utf-8-sig"))
     return document["tool"]["uv"] if file.name == "pyproject.toml" else document
 

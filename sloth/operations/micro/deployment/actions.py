@@ -26,20 +26,26 @@ from sloth.operations.micro.deployment import (
     refusals,
     subscriptions,
 )
-from sloth.operations.micro.deployment.broker import name_mover, name_plain
+from sloth.operations.micro.deployment.broker import event_mover_name, plain_nats_name
 from sloth.operations.micro.deployment.exposure import choose_service_type
-from sloth.operations.micro.deployment.key import keep_login_key, trust_own_key
-from sloth.operations.micro.deployment.migration import Migration, create_job
+from sloth.operations.micro.deployment.key import ensure_login_key, trust_own_key
+from sloth.operations.micro.deployment.migration import Migration, create_migration_job
 from sloth.operations.micro.deployment.policies import refuse_unprotected_trust
 from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
-from sloth.operations.micro.deployment.readiness import wait_for_answer, wait_gone
+from sloth.operations.micro.deployment.readiness import wait_for_gateway_response, wait_until_pods_gone
 from sloth.operations.micro.deployment.release import Release, choose_namespace
 from sloth.operations.micro.deployment.rollout import Rollout
-from sloth.operations.micro.deployment.routes import list_deployed
+from sloth.operations.micro.deployment.routes import list_deployed_routes
 from sloth.operations.micro.deployment.services import create_environment, create_services
-from sloth.operations.micro.deployment.target import Target, Where, open_target
+from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target
 from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.delivery import Delivery, ToNodes, ToRegistry, find_tool, no_way
+from sloth.operations.micro.images.delivery import (
+    Delivery,
+    RegistryDelivery,
+    SshDelivery,
+    cannot_deliver_error,
+    find_image_load_tool,
+)
 from sloth.operations.micro.project import load_project
 from sloth.operations.micro.route_list import format_refusal
 from sloth.runtime.confirmation import confirm
@@ -55,85 +61,89 @@ def deploy(release: Release, *, dry_run: bool, yes: bool, wait: float, lose_even
     with open_target(release.options, release.request.where) as target:
         delivery, installed = _choose_delivery(release, target), gateway.find_gateway(target)
         shared = neighbours.select_shared_gateway(release, installed)
-        release = ingress.fit_ingress(release, target, installed)
-        _check_neighbours(release, target, shared)
+        release = ingress.resolve_ingress_settings(release, target, installed)
+        _check_other_deployments(release, target, shared)
         broker = broker_stage.choose_broker(release, target)
         images = release.build(target.architecture, gateway=release.settings.gateway and not shared, own=target.own)
         home = replace(release.create_home(images, delivery.registry), broker=broker)
         broker_stage.warn_without_fsync(release, broker, images)
-        refusals.check_guest_limits(release, target, None if shared else installed)
+        refusals.check_others_rate_limits(release, target, None if shared else installed)
         objects, serving = _create_objects(release, target, home, shared)
-        job = create_job(release, home) if release.project.migrate else None
+        job = create_migration_job(release, home) if release.project.migrate else None
         require_secrets(target, namespace, [*objects, job] if job else objects)
         ingress.refuse_taken_domains(target, objects)
         password = database.plan_database(release, target, home)
         migration = Migration(target, name, namespace, job)
         missing = [] if target.has_namespace(namespace) else [_create_namespace(namespace)]
-        proposal = plan.compare(target, name, namespace, [*missing, *objects])
+        proposal = plan.compute_plan(target, name, namespace, [*missing, *objects])
         _check_gateway(release, target, serving, objects)
         changes = [*password, *migration.list_changes(), *plan.list_changes(proposal)]
         data: dict[str, Any] = {"cluster": target.name, "project": name, "namespace": namespace, "changes": changes}
         data["images"] = {role: image.reference(delivery.registry) for role, image in images.items()}
         data |= {"migrates": bool(job), "broker": broker and broker.stage}
-        shown = "\n".join([_format_plan(release, target, home, changes), *database.describe_kept(proposal)])
-        _check_events(release, target, objects, changes, is_allowed=lose_events or dry_run)
+        shown = "\n".join([_format_plan(release, target, home, changes), *database.describe_kept_databases(proposal)])
+        _check_unhandled_events(release, target, objects, changes, is_allowed=lose_events or dry_run)
         if dry_run:
             return Outcome("ServicesPlan", data=data, text=shown)
-        announce(release.options, target, shown, changes, installed, yes=yes or not _list_deletions(home, changes))
+        show_and_confirm_plan(
+            release.options, target, shown, changes, installed, yes=yes or not _list_deletions_to_confirm(home, changes)
+        )
         data["uploadedBytes"] = delivery.deliver(list(images.values()))
         if missing:  # it is no member of the set: others may put things there
             target.client.apply(missing[0])
         seconds = stretched(wait or _MIGRATION_SECONDS)
         if release.settings.own_database is not None:
-            proposal = _compare_again(release, target, home, objects, changes)
+            proposal = _recompute_plan(release, target, home, objects, changes)
             database.start_database(release, target, home, proposal, seconds, waits=bool(wait or job))
         migration.apply(seconds, user.notify)
         if missing or job or home.database:
-            proposal = _compare_again(release, target, home, objects, changes)
-        reported = refusals.list_reported(release, target)
-        gateway_last = plan.changes_gateway_settings(proposal) and refusals.can_serve(release, target, installed, objects)
+            proposal = _recompute_plan(release, target, home, objects, changes)
+        reported = refusals.list_refusal_events(release, target)
+        gateway_last = plan.changes_gateway_settings(proposal) and refusals.can_serve_new_routes(
+            release, target, installed, objects
+        )
         _roll_out(release, target, home, proposal, wait, gateway_last=gateway_last)
         if home.is_moving and wait:
-            data |= {"changes": [*changes, *_finish_move(release, target, home, shared, wait)], "broker": "jetstream"}
+            data |= {"changes": [*changes, *_finish_jetstream_move(release, target, home, shared, wait)], "broker": "jetstream"}
         if shared:
-            refusals.check_reported(release, target, reported, changes)
-        _clean_up(target, name, delivery, changes)
-        outcome = _report(release, target, data)
+            refusals.check_refusal_events(release, target, reported, changes)
+        _clean_up_after_deploy(target, name, delivery, changes)
+        outcome = _build_deploy_outcome(release, target, data)
         if wait:
             _await_address(release, target, objects, changes, data["address"])
     return outcome
 
 
-def _clean_up(target: Target, project: str, delivery: Delivery, changes: Sequence[dict[str, Any]]) -> None:
-    if isinstance(delivery, ToNodes):
-        _remove_unused(target, project)
-    if gateway.is_deleted(changes):
+def _clean_up_after_deploy(target: Target, project: str, delivery: Delivery, changes: Sequence[dict[str, Any]]) -> None:
+    if isinstance(delivery, SshDelivery):
+        _remove_unused_images(target, project)
+    if gateway.is_gateway_deleted(changes):
         target.open_port(None)
 
 
 def _await_address(release: Release, target: Target, objects: Sequence[Object], changes: Sequence[Object], address: str) -> None:
     if release.settings.domain:
         ingress.await_certificates(release, target, objects, changes)
-    elif address and not wait_for_answer(address):
+    elif address and not wait_for_gateway_response(address):
         release.options.user.warn(f"{address} does not respond from this machine yet")
 
 
-def _check_neighbours(release: Release, target: Target, shared: gateway.Installed | None) -> None:
+def _check_other_deployments(release: Release, target: Target, shared: gateway.InstalledGateway | None) -> None:
     """Check for conflicts with other deployments on the cluster, and refuse or warn. Raises SlothError."""
     check_prefixed_apps(release, target)
-    neighbours.warn_of_omissions(release, shared)
+    neighbours.warn_of_gateway_omissions(release, shared)
     neighbours.refuse_inherited_broker(release, target)
     neighbours.refuse_inherited_database(release, target)
     neighbours.refuse_inherited_secrets(release, target)
 
 
-def _check_events(
+def _check_unhandled_events(
     release: Release, target: Target, objects: Sequence[Object], changes: Sequence[dict[str, Any]], *, is_allowed: bool
 ) -> None:
     """Refuse or announce each way in which a deploy leaves events unhandled. Raises SlothError."""
     broker_stage.refuse_lost_events(release, changes, is_allowed=is_allowed)
     subscriptions.check_subscriptions(release, target, is_allowed=is_allowed)
-    subscriptions.warn_of_left_broker(release, target, objects)
+    subscriptions.warn_of_broker_change(release, target, objects)
 
 
 def _format_plan(release: Release, target: Target, home: Home, changes: Sequence[dict[str, Any]]) -> str:
@@ -142,14 +152,16 @@ def _format_plan(release: Release, target: Target, home: Home, changes: Sequence
         lines.append("The migration runs again.")
     if home.is_moving:
         lines.append("The old pods first handle the events that they hold.")
-        lines.append(f"When all pods use JetStream, {name_plain(home.project)} and {name_mover(home.project)} are deleted.")
+        lines.append(
+            f"When all pods use JetStream, {plain_nats_name(home.project)} and {event_mover_name(home.project)} are deleted."
+        )
     return "\n".join(lines)
 
 
-def _list_deletions(home: Home, changes: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
+def _list_deletions_to_confirm(home: Home, changes: Sequence[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return the deletions that need the user's consent."""
     deleted = [each for each in changes if each["action"] == "delete"]
-    return [each for each in deleted if not broker_stage.is_left_from_move(each, home.project, home.broker)]
+    return [each for each in deleted if not broker_stage.is_move_cleanup(each, home.project, home.broker)]
 
 
 def _roll_out(
@@ -160,46 +172,46 @@ def _roll_out(
     Raises SlothError.
     """
     is_unfinished = home.is_moving
-    is_final = any(each.entry.name == name_mover(home.project) for each in proposal.changes)
+    is_final = any(each.entry.name == event_mover_name(home.project) for each in proposal.changes)
     rollout = Rollout(target, home.project, home.namespace, proposal, wait=wait, say=release.options.user.notify)
     try:
         rollout.run(gateway_last=gateway_last, is_final=is_final)
         if home.is_moving and wait:
-            broker_stage.wait_until_moved(release, target, stretched(wait))
+            broker_stage.wait_for_jetstream_move(release, target, stretched(wait))
             is_unfinished = False
     finally:
         if is_unfinished:
             broker_stage.warn_of_unfinished_move(release)
 
 
-def _finish_move(
-    release: Release, target: Target, home: Home, shared: gateway.Installed | None, wait: float
+def _finish_jetstream_move(
+    release: Release, target: Target, home: Home, shared: gateway.InstalledGateway | None, wait: float
 ) -> list[dict[str, Any]]:
     """Delete the plain NATS server and the event mover after a move to JetStream, and return the changes. Raises SlothError."""
     moved = replace(home, broker=home.broker and replace(home.broker, stage="jetstream"))
     remaining, _ = _create_objects(release, target, moved, shared)
-    proposal = _compare_again(release, target, moved, remaining, [])
+    proposal = _recompute_plan(release, target, moved, remaining, [])
     _roll_out(release, target, moved, proposal, wait)
     return plan.list_changes(proposal)
 
 
 def _create_objects(
-    release: Release, target: Target, home: Home, shared: gateway.Installed | None
-) -> tuple[list[Object], gateway.Installed | None]:
+    release: Release, target: Target, home: Home, shared: gateway.InstalledGateway | None
+) -> tuple[list[Object], gateway.InstalledGateway | None]:
     """Return the release's Kubernetes objects, and the gateway that will serve them.
 
     Behind another project's gateway, services trust what that trusts, unless they have an issuer of their own.
     """
     settings, keys = release.gateway, []
     if release.issues_tokens:
-        issuer, secret = keep_login_key(target, home)
+        issuer, secret = ensure_login_key(target, home)
         home = replace(home, issuer=issuer)
         keys.append(secret)
     if shared and shared.namespace:
         home = replace(home, gateway_namespace=shared.namespace, gateway_mark="1")
     if not shared and "envoy" not in home.images:
         home = replace(home, gateway_mark="")
-    templated = [*database.fit_database(release, target, home), *ingress.create_ingress(release, home)]
+    templated = [*database.create_database_keeping_pod(release, target, home), *ingress.create_ingress(release, home)]
     if "envoy" not in home.images:
         if shared and shared.settings and release.project.gateway and shared.project != release.project.name:
             release.options.user.warn(f"the gateway belongs to {shared.project}, whose [tool.sloth.micro.gateway] counts there")
@@ -209,13 +221,13 @@ def _create_objects(
     kind = choose_service_type(release, target)
     services = create_services(release, home, create_environment(release, home, settings))
     own = gateway.create_gateway(home, settings, release.settings.gateway_replicas, kind, is_local=target.is_local)
-    return [*keys, *services, *key, *own, *templated], gateway.Installed(home.project, home.namespace, settings)
+    return [*keys, *services, *key, *own, *templated], gateway.InstalledGateway(home.project, home.namespace, settings)
 
 
-def _check_gateway(release: Release, target: Target, serving: gateway.Installed | None, objects: Sequence[Object]) -> None:
+def _check_gateway(release: Release, target: Target, serving: gateway.InstalledGateway | None, objects: Sequence[Object]) -> None:
     """Check that the gateway will serve the routes, and that only the gateway can connect to the services. Raises SlothError."""
     if serving and serving.settings:
-        refusals.check_planned(release, target, serving, objects)
+        refusals.check_planned_routes(release, target, serving, objects)
     if not release.settings.network_policy:
         return
     if serving and not (serving.namespace or release.settings.gateway_namespace):
@@ -228,16 +240,16 @@ def _check_gateway(release: Release, target: Target, serving: gateway.Installed 
         release.options.user.warn(f"every pod can call the services: {unenforced}")
 
 
-def _compare_again(
+def _recompute_plan(
     release: Release, target: Target, home: Home, objects: Sequence[Object], shown: Sequence[dict[str, Any]]
 ) -> Proposal:
     """Compute the plan again, because a migration or a move to JetStream takes time.
 
     Raises SlothError if the new plan would lose more than the plan that was shown.
     """
-    proposal = plan.compare(target, release.project.name, release.namespace, objects)
+    proposal = plan.compute_plan(target, release.project.name, release.namespace, objects)
     changes = plan.list_changes(proposal)
-    deletions = _list_deletions(home, changes)
+    deletions = _list_deletions_to_confirm(home, changes)
     # The Secrets are keys. One that was withdrawn meanwhile would come back.
     risky = [each for each in changes if each in deletions or each["losses"] or each["kind"] == "Secret"]
     if unannounced := [each for each in risky if each not in shown]:
@@ -248,7 +260,7 @@ def _compare_again(
     return proposal
 
 
-def prepare_namespace(options: Options, where: Where) -> Outcome:
+def prepare_namespace(options: Options, where: TargetOptions) -> Outcome:
     """Create the project's namespace and the database's password, which exports do not contain. Raises SlothError."""
     project = load_project(Path())
     namespace = choose_namespace(project, where)
@@ -258,7 +270,7 @@ def prepare_namespace(options: Options, where: Where) -> Outcome:
         if created:
             target.client.apply(_create_namespace(namespace))
         if settings.own_database is not None:
-            database.create_password(target, project.name, namespace, settings.name_database(project.name))
+            database.create_password(target, project.name, namespace, settings.get_database_name(project.name))
     data = {"cluster": target.name, "namespace": namespace, "created": created}
     return Outcome("ServicesNamespace", data=data, text=f"namespace {namespace} {'created' if created else 'exists'}")
 
@@ -270,12 +282,12 @@ def _create_namespace(name: str) -> Object:
 
 def _choose_delivery(release: Release, target: Target) -> Delivery:
     if release.registry:
-        return ToRegistry(release.registry, release.list_registries(target.own))
+        return RegistryDelivery(release.registry, release.list_registries(target.own))
     if target.own:
-        return ToNodes(target.own)
-    if tool := find_tool(target.nodes):
+        return SshDelivery(target.own)
+    if tool := find_image_load_tool(target.nodes):
         return tool
-    raise no_way(f"{target.name} is no cluster of sloth, kind or minikube, so it needs a registry")
+    raise cannot_deliver_error(f"{target.name} is no cluster of sloth, kind or minikube, so it needs a registry")
 
 
 def require_secrets(target: Target, namespace: str, objects: Sequence[Object]) -> None:
@@ -293,17 +305,17 @@ def require_secrets(target: Target, namespace: str, objects: Sequence[Object]) -
         )
 
 
-def announce(
+def show_and_confirm_plan(
     options: Options,
     target: Target,
     shown: str,
     changes: Sequence[dict[str, Any]],
-    installed: gateway.Installed | None,
+    installed: gateway.InstalledGateway | None,
     *,
     yes: bool,
 ) -> None:
     """Show the plan, and ask if it deletes something. Raises UsageError."""
-    if installed and gateway.is_deleted(changes) and (others := gateway.list_guests(target, installed)):
+    if installed and gateway.is_gateway_deleted(changes) and (others := gateway.list_other_projects_services(target, installed)):
         shown += f"\nThese services of others lose the gateway: {', '.join(others)}"
     if not yes and any(each["action"] == "delete" for each in changes):
         confirm(options.user, f"{shown}\nDelete what is marked with - ?")
@@ -311,21 +323,21 @@ def announce(
         options.user.notify(shown)
 
 
-def _remove_unused(target: Target, project: str) -> None:
+def _remove_unused_images(target: Target, project: str) -> None:
     """Remove the project's unused images from the nodes, because the kubelet never collects loaded images.
 
     Images of ReplicaSets and of the history stay for a rollback.
     """
     kinds = ("pods", "replicasets", "deployments", "statefulsets", "daemonsets", "jobs", "cronjobs")
-    lists, kept = list(map(target.list_all, kinds)), history.list_kept_images(target)
+    lists, kept = list(map(target.list_all, kinds)), history.list_rollback_images(target)
     if target.own and kept is not None and None not in lists:
         workloads = [each["spec"].get("jobTemplate", each) for found in lists for each in found or ()]
         specs = [each["spec"].get("template", each)["spec"] for each in workloads]
         used = {each["image"] for spec in specs for each in (*spec["containers"], *spec.get("initContainers", ()))}
-        ToNodes(target.own).remove_unused((project, *_SHARED_IMAGES), used | kept)
+        SshDelivery(target.own).remove_unused((project, *_SHARED_IMAGES), used | kept)
 
 
-def _report(release: Release, target: Target, data: dict[str, Any]) -> Outcome:
+def _build_deploy_outcome(release: Release, target: Target, data: dict[str, Any]) -> Outcome:
     name, installed = release.project.name, gateway.find_gateway(target)
     sent = f"{data['uploadedBytes'] / 1e6:.2f} MB of images uploaded" if data["uploadedBytes"] else "no image uploaded"
     lines = [f"{name}: {pluralize(len(data['changes']), 'change') if data['changes'] else 'nothing to change'}, {sent}"]
@@ -333,7 +345,7 @@ def _report(release: Release, target: Target, data: dict[str, Any]) -> Outcome:
     if not installed or not installed.settings:
         lines.append("gateway: none that you may see")
     else:
-        listed = list_deployed(target, installed, release.namespace)
+        listed = list_deployed_routes(target, installed, release.namespace)
         data |= {"address": gateway.find_address(target, installed), **listed.as_data()}
         counted = f"{pluralize(len(listed.routes), 'route')} accepted"
         lines += [format_refusal(each) for each in listed.refused]
@@ -357,7 +369,7 @@ def deliver_images(release: Release) -> Outcome:
     Raises SlothError.
     """
     if release.registry:
-        delivery: Delivery = ToRegistry(release.registry, release.list_registries())
+        delivery: Delivery = RegistryDelivery(release.registry, release.list_registries())
         images = release.build(AMD64, gateway=release.settings.gateway)
     else:
         with open_target(release.options, release.request.where) as target:
@@ -368,30 +380,30 @@ def deliver_images(release: Release) -> Outcome:
     return Outcome("ServiceImages", data=data, text="\n".join(names.values()))
 
 
-def undeploy(options: Options, where: Where, *, dry_run: bool, yes: bool) -> Outcome:
+def undeploy(options: Options, where: TargetOptions, *, dry_run: bool, yes: bool) -> Outcome:
     """Delete the objects that the project has deployed. The namespace stays. Raises SlothError."""
     project = load_project(Path())
     name, namespace = project.name, choose_namespace(project, where)
     with open_target(options, where) as target:
-        proposal = plan.compare(target, name, namespace, [])
+        proposal = plan.compute_plan(target, name, namespace, [])
         migration = Migration(target, name, namespace, None)
         changes = [*migration.list_changes(), *plan.list_changes(proposal)]
         data = {"cluster": target.name, "project": name, "namespace": namespace, "changes": changes}
         shown = f"{name} on {target.name}, namespace {namespace}:\n{plan.format_changes(changes) or 'nothing to delete'}"
-        shown = "\n".join([shown, *database.describe_kept(proposal)])
+        shown = "\n".join([shown, *database.describe_kept_databases(proposal)])
         if dry_run or not (changes or proposal.plan.before):
             return Outcome("ServicesPlan", data=data, text=shown)
-        announce(options, target, shown, changes, gateway.find_gateway(target), yes=yes)
+        show_and_confirm_plan(options, target, shown, changes, gateway.find_gateway(target), yes=yes)
         migration.apply(stretched(_MIGRATION_SECONDS), options.user.notify)
         history.delete_history(target, name, namespace)
         if proposal.plan.before:
             target.client.manifests.apply(proposal)
-            target.client.delete("configmaps", plan.set_name(name), namespace)
-        if gateway.is_deleted(changes):
+            target.client.delete("configmaps", plan.manifest_set_name(name), namespace)
+        if gateway.is_gateway_deleted(changes):
             target.open_port(None)
         if target.own:
-            wait_gone(target.client, name, namespace)
-            _remove_unused(target, name)
+            wait_until_pods_gone(target.client, name, namespace)
+            _remove_unused_images(target, name)
     return Outcome(
         "ServicesUndeployed", data=data, text=f"{name}: {pluralize(len(changes), 'object')} deleted; the namespace stays"
     )

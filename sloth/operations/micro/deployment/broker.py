@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.operations.micro.deployment.policies import create_policy
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.workload import SERVICE_PORT, Home, OwnBroker, create_probes
@@ -15,7 +15,7 @@ _PORT, _MONITOR = 4222, 8222
 _SERVER = ("nats-server", "--port", str(_PORT), "--http_port", str(_MONITOR))
 _MOVER = ("python3", "-m", "sloth.micro.mover")
 # Other tools delete what leaves their manifests without a question, also in a rollback.
-KEPT_BY_OTHERS = {
+NO_PRUNE_ANNOTATIONS = {
     "helm.sh/resource-policy": "keep",
     "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
     "kustomize.toolkit.fluxcd.io/prune": "disabled",
@@ -34,54 +34,56 @@ jetstream {
 """
 
 
-def name_plain(project: str) -> str:
+def plain_nats_name(project: str) -> str:
     return f"nats-{project}"[:63].rstrip("-")
 
 
-def name_jetstream(project: str) -> str:
+def jetstream_name(project: str) -> str:
     """Return the name of the JetStream server, short enough to leave room for the hash in a StatefulSet's pod labels."""
     return f"jetstream-{project}"[:52].rstrip("-")
 
 
-def name_mover(project: str) -> str:
+def event_mover_name(project: str) -> str:
     return f"event-mover-{project}"[:63].rstrip("-")
 
 
-def write_plain_url(project: str) -> str:
-    return f"nats://{name_plain(project)}:{_PORT}"
+def format_plain_nats_url(project: str) -> str:
+    return f"nats://{plain_nats_name(project)}:{_PORT}"
 
 
-def write_url(project: str, broker: OwnBroker) -> str:
-    return write_plain_url(project) if broker.stage == "plain" else f"nats://{name_jetstream(project)}:{_PORT}?jetstream=true"
+def format_broker_url(project: str, broker: OwnBroker) -> str:
+    return (
+        format_plain_nats_url(project) if broker.stage == "plain" else f"nats://{jetstream_name(project)}:{_PORT}?jetstream=true"
+    )
 
 
-def write_config(folder: str) -> str:
+def render_jetstream_config(folder: str) -> str:
     return _CONFIG % folder
 
 
 def create_broker(release: Release, home: Home, broker: OwnBroker) -> list[Object]:
     if broker.stage == "plain":
-        return _create_plain(home, broker)
+        return _create_plain_nats(home, broker)
     if broker.stage == "jetstream":
         return _create_jetstream(home, broker)
-    return [*_create_plain(home, broker), *_create_jetstream(home, broker), *_create_mover(release, home, broker)]
+    return [*_create_plain_nats(home, broker), *_create_jetstream(home, broker), *_create_event_mover(release, home, broker)]
 
 
-def create_move_gate(home: Home) -> Object:
+def create_mover_init_container(home: Home) -> Object:
     """Return the init container that keeps a new pod from replacing an old one that still holds events."""
-    command = [*_MOVER, "await", name_mover(home.project), str(SERVICE_PORT)]
+    command = [*_MOVER, "await", event_mover_name(home.project), str(SERVICE_PORT)]
     return home.create_container("await-event-mover", "services", command, cpu="10m", memory="64Mi")
 
 
-def _create_server(home: Home, *flags: str, memory: str, **more: object) -> Object:
+def _create_nats_container(home: Home, *flags: str, memory: str, **more: object) -> Object:
     ports = [{"name": "nats", "containerPort": _PORT}]
     probes = create_probes(_MONITOR, "/healthz", "/healthz")
     return home.create_container("nats", "nats", [*_SERVER, *flags], cpu="10m", memory=memory, ports=ports, **probes, **more)
 
 
-def _create_plain(home: Home, broker: OwnBroker) -> list[Object]:
-    name = name_plain(home.project)
-    container = _create_server(home, memory="32Mi")
+def _create_plain_nats(home: Home, broker: OwnBroker) -> list[Object]:
+    name = plain_nats_name(home.project)
+    container = _create_nats_container(home, memory="32Mi")
     deployment, budget = home.create_workload(name, 1, {}, automountServiceAccountToken=False, containers=[container])
     service = home.create_service(name, {"nats": _PORT})
     policy = create_policy(home, name, _PORT)
@@ -98,9 +100,9 @@ def _create_jetstream(home: Home, broker: OwnBroker) -> list[Object]:
 
     The server is a StatefulSet, because a Deployment replaces a deleted pod while that pod still writes.
     """
-    name = name_jetstream(home.project)
-    usable = min(quantity(broker.size), quantity(broker.capacity or broker.size))
-    container = _create_server(
+    name = jetstream_name(home.project)
+    usable = min(parse_quantity(broker.size), parse_quantity(broker.capacity or broker.size))
+    container = _create_nats_container(
         home,
         "--config",
         "/config/nats.conf",
@@ -121,7 +123,7 @@ def _create_jetstream(home: Home, broker: OwnBroker) -> list[Object]:
     }
     return [
         _create_claim(name, home, broker),
-        home.create_object("v1", "ConfigMap", name, data={"nats.conf": write_config("/data")}),
+        home.create_object("v1", "ConfigMap", name, data={"nats.conf": render_jetstream_config("/data")}),
         home.create_object("apps/v1", "StatefulSet", name, spec=spec),
         home.create_service(name, {"nats": _PORT}),
         create_policy(home, name, _PORT),
@@ -134,17 +136,17 @@ def _create_claim(name: str, home: Home, broker: OwnBroker) -> Object:
         spec["storageClassName"] = broker.storage_class
     claim = home.create_object("v1", CLAIM, name, spec=spec)
     if broker.is_exported:
-        claim["metadata"]["annotations"] = dict(KEPT_BY_OTHERS)
+        claim["metadata"]["annotations"] = dict(NO_PRUNE_ANNOTATIONS)
     return claim
 
 
-def _create_mover(release: Release, home: Home, broker: OwnBroker) -> list[Object]:
-    name = name_mover(home.project)
+def _create_event_mover(release: Release, home: Home, broker: OwnBroker) -> list[Object]:
+    name = event_mover_name(home.project)
     move = {
-        "old_host": name_plain(home.project),
+        "old_host": plain_nats_name(home.project),
         "old_port": _PORT,
         "monitor_port": _MONITOR,
-        "new_url": write_url(home.project, broker),
+        "new_url": format_broker_url(home.project, broker),
         "handlers": [each for service in release.services for each in service.handlers],
         "metrics_port": SERVICE_PORT,
         "port": SERVICE_PORT,

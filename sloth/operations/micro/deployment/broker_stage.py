@@ -14,12 +14,18 @@ from sloth.errors import ConfigError, KubernetesError, UsageError
 from sloth.kube import ApiError
 from sloth.kube.kstatus import health
 from sloth.kube.wire import Object
-from sloth.kube.workloads.quantity import quantity
+from sloth.kube.workloads.quantity import parse_quantity
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.model.flags import ALLOW_DATA_LOSS
 from sloth.model.waiver import Waiver
 from sloth.operations.micro.deploy_settings import TABLE
-from sloth.operations.micro.deployment.broker import CLAIM, name_jetstream, name_mover, name_plain, write_plain_url
+from sloth.operations.micro.deployment.broker import (
+    CLAIM,
+    event_mover_name,
+    format_plain_nats_url,
+    jetstream_name,
+    plain_nats_name,
+)
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.target import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import DEFAULT_SIZE, OwnBroker
@@ -37,19 +43,19 @@ def choose_broker(release: Release, target: Target) -> OwnBroker | None:
         return None
     if wanted is False:
         return OwnBroker(stage="plain")
-    plain = target.find("deployments", name_plain(project), namespace)
-    claim = unless_forbidden(lambda: target.find("persistentvolumeclaims", name_jetstream(project), namespace))
+    plain = target.find("deployments", plain_nats_name(project), namespace)
+    claim = unless_forbidden(lambda: target.find("persistentvolumeclaims", jetstream_name(project), namespace))
     if not claim:
         _require_storage(release, target)
     elif claim["metadata"].get("deletionTimestamp"):
         release.options.user.warn(
-            f"the PVC {name_jetstream(project)} is being deleted, so its events are lost when its pod ends:"
-            f" stop publishing until no event waits, then delete the pod {name_jetstream(project)}-0 and deploy again"
+            f"the PVC {jetstream_name(project)} is being deleted, so its events are lost when its pod ends:"
+            f" stop publishing until no event waits, then delete the pod {jetstream_name(project)}-0 and deploy again"
         )
-    broker = _fit_claim(release, claim)
+    broker = _plan_broker_claim(release, claim)
     if claim:
         _require_resizable(release, target, claim, broker.size)
-    if plain and _list_unmoved(release, target):
+    if plain and _list_move_blockers(release, target):
         return replace(broker, stage="moving", plain_template=plain["spec"]["template"])
     return broker
 
@@ -64,19 +70,19 @@ def choose_exported_broker(release: Release, earlier: str | None = None) -> OwnB
         return None
     if wanted is False:
         return OwnBroker(stage="plain")
-    if wanted is None and earlier and f"name: {name_mover(project)}" in earlier:
+    if wanted is None and earlier and f"name: {event_mover_name(project)}" in earlier:
         wanted = "move"
-    if wanted is None and (earlier is None or f"name: {name_plain(project)}" in earlier):
+    if wanted is None and (earlier is None or f"name: {plain_nats_name(project)}" in earlier):
         raise ConfigError(
             "micro/export-undecided",
             f"the settings of {project} do not say how its events are stored: nothing was exported",
-            detail=f"An export cannot see the cluster, where {name_plain(project)} may hold events in memory.",
-            hint=f'set jetstream = true in {TABLE}, or jetstream = "move" if {name_plain(project)} runs',
+            detail=f"An export cannot see the cluster, where {plain_nats_name(project)} may hold events in memory.",
+            hint=f'set jetstream = true in {TABLE}, or jetstream = "move" if {plain_nats_name(project)} runs',
         )
-    return replace(_fit_claim(release, None), stage="moving" if wanted == "move" else "jetstream", is_exported=True)
+    return replace(_plan_broker_claim(release, None), stage="moving" if wanted == "move" else "jetstream", is_exported=True)
 
 
-def _fit_claim(release: Release, claim: Object | None) -> OwnBroker:
+def _plan_broker_claim(release: Release, claim: Object | None) -> OwnBroker:
     """Return a JetStream broker whose unset size and class come from the existing claim, which cannot shrink or change class."""
     size, storage_class = release.settings.jetstream_size, release.settings.jetstream_class
     if not claim:
@@ -100,7 +106,7 @@ def _require_resizable(release: Release, target: Target, claim: Object, size: st
     permission.
     """
     name, present = claim["metadata"]["name"], claim["spec"]["resources"]["requests"]["storage"]
-    if quantity(size) == quantity(present):
+    if parse_quantity(size) == parse_quantity(present):
         return
     change = {"spec": {"resources": {"requests": {"storage": size}}}}
     try:
@@ -118,7 +124,7 @@ def _require_resizable(release: Release, target: Target, claim: Object, size: st
         ) from None
 
 
-def find_missing_class(target: Target, chosen: str | None) -> tuple[str, list[str]]:
+def find_missing_storage_class(target: Target, chosen: str | None) -> tuple[str, list[str]]:
     """Return a description of the storage class that a new claim would lack, or "", and the existing classes. Raises ApiError."""
     classes = target.list_all("storageclasses")
     if classes is None:  # a tenant may not list them
@@ -131,7 +137,7 @@ def find_missing_class(target: Target, chosen: str | None) -> tuple[str, list[st
 
 
 def _require_storage(release: Release, target: Target) -> None:
-    missing, names = find_missing_class(target, release.settings.jetstream_class)
+    missing, names = find_missing_storage_class(target, release.settings.jetstream_class)
     if not missing:
         return
     without = f"install a storage addon such as local-path, or set jetstream = false in {TABLE}, which can lose events"
@@ -143,7 +149,7 @@ def _require_storage(release: Release, target: Target) -> None:
     )
 
 
-def _list_unmoved(release: Release, target: Target) -> list[str]:
+def _list_move_blockers(release: Release, target: Target) -> list[str]:
     """List the workloads that still need the plain NATS server or the event mover.
 
     A terminating pod counts, because it may still publish.
@@ -155,17 +161,17 @@ def _list_unmoved(release: Release, target: Target) -> list[str]:
             name = each["metadata"]["name"]
             pod = each["spec"].get("template", each)["spec"]
             values = [variable.get("value") for container in pod["containers"] for variable in container.get("env", ())]
-            if write_plain_url(project) in values and each.get("status", {}).get("phase") not in ("Succeeded", "Failed"):
-                found.append(f"{kind} {name} still uses {name_plain(project)}")
-            elif name == name_mover(project) and health(each).word != "Current":
+            if format_plain_nats_url(project) in values and each.get("status", {}).get("phase") not in ("Succeeded", "Failed"):
+                found.append(f"{kind} {name} still uses {plain_nats_name(project)}")
+            elif name == event_mover_name(project) and health(each).word != "Current":
                 found.append(f"{kind} {name} is not ready")
     return found
 
 
-def wait_until_moved(release: Release, target: Target, seconds: float) -> None:
+def wait_for_jetstream_move(release: Release, target: Target, seconds: float) -> None:
     """Wait until the plain NATS server and the event mover can be deleted. Raises KubernetesError or ApiError."""
     end = time.monotonic() + seconds
-    while unmoved := _list_unmoved(release, target):
+    while unmoved := _list_move_blockers(release, target):
         if time.monotonic() > end:
             raise KubernetesError(
                 "micro/not-ready",
@@ -177,17 +183,17 @@ def wait_until_moved(release: Release, target: Target, seconds: float) -> None:
 
 
 def warn_of_unfinished_move(release: Release) -> None:
-    command = f"sloth kube logs deployment/{name_mover(release.project.name)} --namespace {release.namespace}"
+    command = f"sloth kube logs deployment/{event_mover_name(release.project.name)} --namespace {release.namespace}"
     release.options.user.warn(
         "the move to JetStream is not finished, and events wait there until the new pods run: deploy again."
         f" For its progress: {release.complete_command(command)}"
     )
 
 
-def is_left_from_move(change: dict[str, Any], project: str, broker: OwnBroker | None) -> bool:
+def is_move_cleanup(change: dict[str, Any], project: str, broker: OwnBroker | None) -> bool:
     """Tell whether a change deletes the old server or the mover after a move, which needs no second consent."""
     has_moved = broker is not None and broker.stage == "jetstream"
-    return has_moved and change["name"] in (name_plain(project), name_mover(project)) and not change["losses"]
+    return has_moved and change["name"] in (plain_nats_name(project), event_mover_name(project)) and not change["losses"]
 
 
 def refuse_lost_events(release: Release, changes: Sequence[dict[str, Any]], *, is_allowed: bool) -> None:
@@ -210,7 +216,7 @@ def warn_without_fsync(release: Release, broker: OwnBroker | None, images: Mappi
     """Warn if the NATS image ignores `sync_interval`, and so cannot flush each event to disk."""
     if broker and broker.stage != "plain" and _lacks_fsync(images["nats"]):
         release.options.user.warn(
-            f"{name_jetstream(release.project.name)} gets NATS 2.9 or older, which cannot flush each event to disk,"
+            f"{jetstream_name(release.project.name)} gets NATS 2.9 or older, which cannot flush each event to disk,"
             f" so a power cut can lose the newest: use --base official, or set images.nats in {TABLE}"
         )
 

@@ -13,17 +13,17 @@ from sloth.files.yaml_text import yaml_text
 from sloth.kube.wire import Object
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.operations.micro.deployment import gateway
-from sloth.operations.micro.deployment.broker import name_plain, write_plain_url
-from sloth.operations.micro.deployment.database import add_database_gate, create_database
-from sloth.operations.micro.deployment.exposure import CHOICES, find_chosen_type
+from sloth.operations.micro.deployment.broker import format_plain_nats_url, plain_nats_name
+from sloth.operations.micro.deployment.database import add_database_wait, create_database
+from sloth.operations.micro.deployment.exposure import CHOICES, find_configured_service_type
 from sloth.operations.micro.deployment.ingress import create_ingress
-from sloth.operations.micro.deployment.migration import create_job
-from sloth.operations.micro.deployment.policies import admits_only_gateway
-from sloth.operations.micro.deployment.prefixes import write_prefix_guard
+from sloth.operations.micro.deployment.migration import create_migration_job
+from sloth.operations.micro.deployment.policies import allows_only_gateway
+from sloth.operations.micro.deployment.prefixes import render_prefix_guard
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.services import create_environment, create_services
 from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.code import RENDERED
+from sloth.operations.micro.images.code import EXPORT_HEADER
 
 _AUTH = {"issuer": "issuer", "audience": "audience", "jwks": "jwks", "roles_claim": "rolesClaim"}  # setting -> value
 _ONE_LINE = 1 << 30
@@ -122,33 +122,33 @@ def create_chart(release: Release, home: Home, registry: str) -> dict[str, str]:
         prefix=template.quote(".Values.prefix"),
         gateway_namespace=template.quote(f"{_GATEWAY_NAMESPACE} | {if_unknown}"),
     )
-    if release.settings.gateway and not admits_only_gateway(release):
+    if release.settings.gateway and not allows_only_gateway(release):
         marked = replace(marked, gateway_mark=template.quote('ternary "" "1" (not .Values.gateway.enabled)'))
     variables = {"SLOTH_REGISTRY": "registry"}
     if not home.issuer:
         variables |= {f"SLOTH_AUTH_{key.upper()}": f"auth.{value}" for key, value in _AUTH.items()}
     marks = {name: template.quote(f'.Values.{value} | replace "$" "$$"') for name, value in variables.items()}
     about = {"apiVersion": "v2", "name": home.project, "version": "0.1.0", "appVersion": names["services"].rpartition("-")[2]}
-    values = _list_values(release, home, registry, environment["SLOTH_REGISTRY"])
+    values = _build_chart_values(release, home, registry, environment["SLOTH_REGISTRY"])
     objects = create_services(release, marked, environment | marks)
-    guard = write_prefix_guard(release)
+    guard = render_prefix_guard(release)
     database = create_database(release, marked, is_exported=True)
     objects += [*database, *create_ingress(release, home)]
     if release.settings.domain:
         guard += _DOMAIN_GUARD % {"namespace": home.namespace}
-    if release.settings.gateway and not find_chosen_type(release):
+    if release.settings.gateway and not find_configured_service_type(release):
         guard += _BALANCER_GUARD % {"gateway": gateway.NAME, "choices": CHOICES.replace('"', r"\"")}
     if release.project.migrate:
-        job = create_job(release, marked)
-        add_database_gate(job, marked)
+        job = create_migration_job(release, marked)
+        add_database_wait(job, marked)
         hook = template.quote(_HOOK_WITH_DATABASE % home.database) if database else "pre-install,pre-upgrade"
         job["metadata"]["annotations"] = {"helm.sh/hook": hook}
         objects.insert(0, job)
         guard += _MIGRATION_GUARD % {"job": job["metadata"]["name"], "label": PROJECT_LABEL, "project": home.project}
     if home.broker and home.broker.stage == "jetstream":
-        guard += _MOVE_GUARD % {"server": name_plain(home.project), "url": write_plain_url(home.project)}
+        guard += _MOVE_GUARD % {"server": plain_nats_name(home.project), "url": format_plain_nats_url(home.project)}
     files = {
-        "Chart.yaml": RENDERED + yaml_text(about),
+        "Chart.yaml": EXPORT_HEADER + yaml_text(about),
         "values.yaml": yaml_text(values).replace("\nprefix:", f"\n{_PREFIX_NOTE}\nprefix:"),
         "templates/services.yaml": guard + template.write(objects),
     }
@@ -172,10 +172,10 @@ def _create_gateway(release: Release, home: Home, template: _Template) -> list[O
     return objects
 
 
-def _list_values(release: Release, home: Home, registry: str, services_registry: str) -> dict[str, Any]:
+def _build_chart_values(release: Release, home: Home, registry: str, services_registry: str) -> dict[str, Any]:
     settings = msgspec.json.decode(msgspec.json.encode(release.gateway))
     jwt = {"roles_claim": "roles", **settings.pop("jwt", {})}
-    own = {"enabled": True, "serviceType": find_chosen_type(release) or "ClusterIP", "settings": settings}
+    own = {"enabled": True, "serviceType": find_configured_service_type(release) or "ClusterIP", "settings": settings}
     return {
         "image": {"registry": registry, "pullPolicy": home.pull_policy},
         "registry": services_registry,

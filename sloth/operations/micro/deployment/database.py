@@ -18,9 +18,9 @@ from sloth.kube.wire import Object
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.model.event import Activity
 from sloth.operations.micro.deploy_settings import TABLE
-from sloth.operations.micro.deployment.broker import CLAIM, KEPT_BY_OTHERS
-from sloth.operations.micro.deployment.broker_stage import find_missing_class
-from sloth.operations.micro.deployment.history import copy_object
+from sloth.operations.micro.deployment.broker import CLAIM, NO_PRUNE_ANNOTATIONS
+from sloth.operations.micro.deployment.broker_stage import find_missing_storage_class
+from sloth.operations.micro.deployment.history import to_restorable_manifest
 from sloth.operations.micro.deployment.readiness import wait_ready
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.target import Target
@@ -44,17 +44,17 @@ def create_database(release: Release, home: Home, *, is_exported: bool = False) 
         return []
     objects = postgres.render_database(home.database, home.namespace, values, home.select(home.database))
     if is_exported:
-        _find_claim(objects)["metadata"]["annotations"] |= KEPT_BY_OTHERS
+        _find_claim(objects)["metadata"]["annotations"] |= NO_PRUNE_ANNOTATIONS
     return objects
 
 
-def fit_database(release: Release, target: Target, home: Home) -> list[Object]:
+def create_database_keeping_pod(release: Release, target: Target, home: Home) -> list[Object]:
     """Return the objects of the project's own database, adjusted so that a running server does not restart needlessly."""
     objects = create_database(release, home)
-    return objects and postgres.without_restarts(objects, target.find("statefulsets", home.database, home.namespace))
+    return objects and postgres.avoid_server_restart(objects, target.find("statefulsets", home.database, home.namespace))
 
 
-def add_database_gate(job: Object, home: Home) -> None:
+def add_database_wait(job: Object, home: Home) -> None:
     """Let an exported migration wait for the database, which other tools create at the same time."""
     if home.database:
         command = ["python3", "-c", _AWAIT_PORT, home.database]
@@ -66,7 +66,7 @@ def plan_database(release: Release, target: Target, home: Home) -> list[dict[str
     """Refuse a database that cannot start, and return the plan's line for a new password. Raises SlothError."""
     if not home.database:
         return []
-    _warn_of_own_url(release, target, home)
+    _warn_of_ignored_url(release, target, home)
     is_new = postgres.lacks_password(home.database, home.namespace, target.client)
     if objects := create_database(release, home):
         refuse_other_major(objects, target.client, is_project=True)
@@ -89,7 +89,7 @@ def start_database(release: Release, target: Target, home: Home, proposal: Propo
     """
     say, manifests = release.options.user.notify, target.client.manifests
     create_password(target, home.project, home.namespace, home.database)
-    changes = [each for each in proposal.changes if each.object and _is_part(each.object)]
+    changes = [each for each in proposal.changes if each.object and _is_database_object(each.object)]
     members = {each.key: each for each in (*proposal.plan.before, *manifests.apply(with_changes(proposal, changes)))}
     if not (waits or (release.settings.own_database or {}).get("extensions")):
         return
@@ -98,19 +98,19 @@ def start_database(release: Release, target: Target, home: Home, proposal: Propo
         wait_ready(target.client, home.project, home.namespace, [home.database], seconds=seconds, say=say)
         postgres.create_extensions(create_database(release, home), target.client)
     except (SlothError, KeyboardInterrupt):
-        if reversals := _list_reversals(changes):
+        if reversals := _list_rollback_changes(changes):
             manifests.apply(replace(proposal, plan=replace(proposal.plan, changes=reversals, before=tuple(members.values()))))
             say(f"{home.database} goes back to the server that ran before")
         raise
 
 
-def describe_kept(proposal: Proposal) -> list[str]:
+def describe_kept_databases(proposal: Proposal) -> list[str]:
     """Return a line for each database whose server the plan deletes."""
     deleted = [each for each in proposal.changes if (each.action, each.entry.kind) == ("delete", "StatefulSet")]
-    return [f"The PVC and the Secret {each.entry.name} stay." for each in deleted if each.live and _is_part(each.live)]
+    return [f"The PVC and the Secret {each.entry.name} stay." for each in deleted if each.live and _is_database_object(each.live)]
 
 
-def _warn_of_own_url(release: Release, target: Target, home: Home) -> None:
+def _warn_of_ignored_url(release: Release, target: Target, home: Home) -> None:
     settings = release.settings
     for name in sorted({name for each in (settings, settings.migration, *settings.services.values()) for name in each.secrets}):
         if DATABASE_URL in ((target.find("secrets", name, home.namespace) or {}).get("data") or {}):
@@ -119,17 +119,17 @@ def _warn_of_own_url(release: Release, target: Target, home: Home) -> None:
             )
 
 
-def _list_reversals(changes: Sequence[Change]) -> tuple[Change, ...]:
+def _list_rollback_changes(changes: Sequence[Change]) -> tuple[Change, ...]:
     if not any(each.live and each.live.get("status", {}).get("readyReplicas") for each in changes):
         return ()
     changed = [each for each in changes if each.action == "change" and each.entry.kind != CLAIM]
-    return tuple(Change("change", each.entry, object=copy_object(each.live)) for each in changed if each.live)
+    return tuple(Change("change", each.entry, object=to_restorable_manifest(each.live)) for each in changed if each.live)
 
 
 def _require_storage(target: Target, home: Home, claim: Object) -> None:
     if target.find("persistentvolumeclaims", home.database, home.namespace):
         return
-    missing, names = find_missing_class(target, claim["spec"].get("storageClassName"))
+    missing, names = find_missing_storage_class(target, claim["spec"].get("storageClassName"))
     if missing:
         raise ConfigError(
             "micro/no-storage",
@@ -143,5 +143,5 @@ def _find_claim(objects: Sequence[Object]) -> Object:
     return next(each for each in objects if each["kind"] == CLAIM)
 
 
-def _is_part(item: Object) -> bool:
+def _is_database_object(item: Object) -> bool:
     return DATABASE in item["metadata"].get("labels", {})

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from sloth.catalogue.render import list_configuration
+from sloth.catalogue.render import list_config_references
 from sloth.errors import KubernetesError
 from sloth.files.env_file import read_secret_file
 from sloth.kube.wire import Object
@@ -19,7 +19,7 @@ from sloth.model.options import Options, Outcome
 from sloth.model.waiver import Waiver
 from sloth.operations.micro.deployment.actions import prepare_namespace
 from sloth.operations.micro.deployment.release import choose_namespace
-from sloth.operations.micro.deployment.target import Target, Where, open_target, unless_forbidden
+from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target, unless_forbidden
 from sloth.operations.micro.project import load_project
 from sloth.runtime.waivers import ask_waiver
 
@@ -29,7 +29,7 @@ _RESTARTED = "kubectl.kubernetes.io/restartedAt"
 _WORKLOADS = ("deployment", "statefulset", "daemonset")
 
 
-def store_secret(options: Options, where: Where, name: str, file: Path, *, dry_run: bool, may_replace: bool) -> Outcome:
+def store_secret(options: Options, where: TargetOptions, name: str, file: Path, *, dry_run: bool, may_replace: bool) -> Outcome:
     """Put a file's keys into the Secret, and restart the project's pods that use it. Raises SlothError."""
     values = {key: base64.b64encode(value.encode()).decode() for key, value in read_secret_file(file).items()}
     project = load_project(Path())
@@ -42,7 +42,7 @@ def store_secret(options: Options, where: Where, name: str, file: Path, *, dry_r
         data |= {"created": not existing, **_compare_keys(existing.get("data") or {}, values)}
         is_changed = bool(data["added"] or data["replaced"])
         due = existing.get("metadata", {}).get("annotations", {}).get(_RESTART_DUE)
-        users = _find_users(options, target, name, namespace) if is_changed or due else {}
+        users = _find_workloads_using_secret(options, target, name, namespace) if is_changed or due else {}
         own = [title for title, item in users.items() if item["metadata"].get("labels", {}).get(PROJECT_LABEL) == project.name]
         data |= {"restarted": own, "notRestarted": [title for title in users if title not in own]}
         if dry_run:
@@ -53,7 +53,7 @@ def store_secret(options: Options, where: Where, name: str, file: Path, *, dry_r
             due = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%S.%fZ}" if own else due
             _write_values(target, name, namespace, existing, values, due=due)
         if due:
-            _restart(options, target, namespace, {title: users[title] for title in own}, due)
+            _restart_workloads(options, target, namespace, {title: users[title] for title in own}, due)
             target.client.patch("secrets", name, {"metadata": {"annotations": {_RESTART_DUE: None}}}, namespace)
         for title in data["notRestarted"]:
             command = target.complete_hint(f"sloth kube rollout restart {title} --namespace {namespace}")
@@ -69,7 +69,7 @@ def _compare_keys(stored: Mapping[str, str], values: Mapping[str, str]) -> dict[
     }
 
 
-def _find_users(options: Options, target: Target, name: str, namespace: str) -> dict[str, Object]:
+def _find_workloads_using_secret(options: Options, target: Target, name: str, namespace: str) -> dict[str, Object]:
     """Return the workloads whose pods use the Secret, by `kind/name`."""
     users = {}
     for kind in _WORKLOADS:
@@ -77,7 +77,7 @@ def _find_users(options: Options, target: Target, name: str, namespace: str) -> 
         if items is None:
             options.user.warn(f"you may not list {kind}s, so none is restarted")
         for item in items or ():
-            if ("Secret", name) in list_configuration(item):
+            if ("Secret", name) in list_config_references(item):
                 users[f"{kind}/{item['metadata']['name']}"] = item
     return users
 
@@ -105,7 +105,7 @@ def _write_values(
         target.client.create({"metadata": metadata, "data": values}, namespace, kind="secrets")
 
 
-def _restart(options: Options, target: Target, namespace: str, workloads: Mapping[str, Object], due: str) -> None:
+def _restart_workloads(options: Options, target: Target, namespace: str, workloads: Mapping[str, Object], due: str) -> None:
     """Start a rollout of each workload. Repeating the call with the same `due` timestamp starts no new rollout."""
     patch = {"spec": {"template": {"metadata": {"annotations": {_RESTARTED: due}}}}}
     for title, item in workloads.items():
@@ -118,7 +118,7 @@ def _restart(options: Options, target: Target, namespace: str, workloads: Mappin
 def _format_plan(data: Mapping[str, Any], *, needs_flag: bool) -> str:
     labels = {"added": "add", "replaced": "replace, and lose the old value", "kept": "keep", "restarted": "restart"}
     lines = [f"Secret {data['name']} on {data['cluster']}, namespace {data['namespace']}:"]
-    lines += _list_names(data, labels) or ["nothing to change"]
+    lines += _format_labelled_names(data, labels) or ["nothing to change"]
     if needs_flag and data["replaced"]:
         lines.append("Without a terminal, this needs --allow-data-loss.")
     return "\n".join(lines)
@@ -128,12 +128,12 @@ def _format_result(target: Target, data: Mapping[str, Any]) -> str:
     state = "changed" if data["added"] or data["replaced"] else "exists"
     lines = [f"Secret {data['name']} {'created' if data['created'] else state} on {target.name}, namespace {data['namespace']}"]
     labels = {"added": "added", "replaced": "replaced", "kept": "kept, though not in the file", "restarted": "restarting"}
-    lines += _list_names(data, labels)
+    lines += _format_labelled_names(data, labels)
     if data["restarted"]:
         command = f"sloth kube rollout status {' '.join(data['restarted'])} --namespace {data['namespace']}"
         lines.append(f"next: {target.complete_hint(command)}")
     return "\n".join(lines)
 
 
-def _list_names(data: Mapping[str, Sequence[str]], labels: Mapping[str, str]) -> list[str]:
+def _format_labelled_names(data: Mapping[str, Sequence[str]], labels: Mapping[str, str]) -> list[str]:
     return [f"  {label}: {', '.join(data[field])}" for field, label in labels.items() if data[field]]

@@ -21,32 +21,32 @@ from sloth.model.options import Outcome
 from sloth.operations.micro.deploy_settings import TABLE
 from sloth.operations.micro.deployment.broker_stage import choose_exported_broker, warn_without_fsync
 from sloth.operations.micro.deployment.chart import create_chart
-from sloth.operations.micro.deployment.database import add_database_gate, create_database
-from sloth.operations.micro.deployment.exposure import find_chosen_type, require_chosen_type
+from sloth.operations.micro.deployment.database import add_database_wait, create_database
+from sloth.operations.micro.deployment.exposure import find_configured_service_type, require_service_type
 from sloth.operations.micro.deployment.gateway import create_gateway
 from sloth.operations.micro.deployment.ingress import create_ingress
-from sloth.operations.micro.deployment.key import KEY_FIELD, name_login_key, open_login_key
-from sloth.operations.micro.deployment.migration import compute_checksum, create_job
+from sloth.operations.micro.deployment.key import KEY_FIELD, load_or_create_login_key, login_key_secret_name
+from sloth.operations.micro.deployment.migration import compute_checksum, create_migration_job
 from sloth.operations.micro.deployment.neighbours import warn_of_unknown_gateway
 from sloth.operations.micro.deployment.prefixes import check_prefixed_apps
-from sloth.operations.micro.deployment.refusals import check_alone
+from sloth.operations.micro.deployment.refusals import check_with_own_gateway
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.services import create_environment, create_services
 from sloth.operations.micro.deployment.subscriptions import warn_of_exported_changes
 from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.code import RENDERED
-from sloth.operations.micro.images.delivery import LOADED, ToRegistry
+from sloth.operations.micro.images.code import EXPORT_HEADER
+from sloth.operations.micro.images.delivery import LOCAL_REGISTRY, RegistryDelivery
 
 
 def render_manifests(release: Release) -> Outcome:
     """Render the manifests that `deploy` would apply. Raises SlothError."""
-    home, _ = _build(release, gateway=release.settings.gateway)
+    home, _ = _prepare_export(release, gateway=release.settings.gateway)
     objects = _create_services(release, home)
     if release.settings.gateway:
-        check_alone(release, release.gateway, objects)
-        require_chosen_type(release)
-        objects += create_gateway(home, release.gateway, release.settings.gateway_replicas, find_chosen_type(release))
-    return _print(release, [*objects, *create_ingress(release, home)])
+        check_with_own_gateway(release, release.gateway, objects)
+        require_service_type(release)
+        objects += create_gateway(home, release.gateway, release.settings.gateway_replicas, find_configured_service_type(release))
+    return _build_manifests_outcome(release, [*objects, *create_ingress(release, home)])
 
 
 def render_gateway_api(release: Release) -> Outcome:
@@ -58,19 +58,21 @@ def render_gateway_api(release: Release) -> Outcome:
     settings = msgspec.structs.replace(
         release.settings, gateway_namespace=release.settings.gateway_namespace or "envoy-gateway-system"
     )
-    home, _ = _build(replace(release, settings=settings), gateway=False)
+    home, _ = _prepare_export(replace(release, settings=settings), gateway=False)
     owner = "gateway.envoyproxy.io/owning-gateway"
     labels = {f"{owner}-name": export.NAME, f"{owner}-namespace": release.namespace}
     home = replace(home, gateway_labels=labels, gateway_mark="")
     objects = _create_services(release, home)
-    routes, warnings = export.export_objects(check_alone(release, release.gateway, objects), release.gateway, release.namespace)
-    if find_chosen_type(release) != "LoadBalancer":
+    routes, warnings = export.export_objects(
+        check_with_own_gateway(release, release.gateway, objects), release.gateway, release.namespace
+    )
+    if find_configured_service_type(release) != "LoadBalancer":
         summary = "Envoy Gateway would publish the services over plain HTTP: nothing was exported"
         hint = f'set `tls` in [tool.sloth.micro.gateway], or expose = "LoadBalancer" in {TABLE}'
         raise ConfigError("micro/export-undecided", summary, hint=hint)
     for warning in warnings:
         release.options.user.warn(warning)
-    return replace(_print(release, [*objects, *routes]), warnings=tuple(warnings))
+    return replace(_build_manifests_outcome(release, [*objects, *routes]), warnings=tuple(warnings))
 
 
 def _create_services(release: Release, home: Home) -> list[Object]:
@@ -82,8 +84,8 @@ def _create_services(release: Release, home: Home) -> list[Object]:
     objects += create_database(release, home, is_exported=True)
     if not release.project.migrate:
         return objects
-    job = create_job(release, home)
-    add_database_gate(job, home)
+    job = create_migration_job(release, home)
+    add_database_wait(job, home)
     role = job["metadata"]["name"]
     job["metadata"]["name"] += f"-{compute_checksum(job['spec'])}"
     command = ["python3", "-m", "sloth.micro.await_job", job["metadata"]["name"]]
@@ -100,37 +102,37 @@ def _create_services(release: Release, home: Home) -> list[Object]:
 
 def write_chart(release: Release, folder: Path) -> Outcome:
     """Write a Helm chart into a new directory, or over a chart that sloth wrote earlier. Raises SlothError."""
-    ours = (folder / "Chart.yaml").is_file() and (folder / "Chart.yaml").read_bytes().startswith(RENDERED.rstrip().encode())
+    ours = (folder / "Chart.yaml").is_file() and (folder / "Chart.yaml").read_bytes().startswith(EXPORT_HEADER.rstrip().encode())
     if not ours and folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
         summary = f"{folder} exists, and is no chart that sloth wrote"
         raise UsageError("micro/deploy-options", summary, hint="fill in `sloth micro deploy --chart NEW-FOLDER`")
-    if release.settings.gateway and "serviceType: LoadBalancer" in _read_earlier(folder / "values.yaml"):
-        require_chosen_type(release)
-    earlier = _read_earlier(folder / "templates/services.yaml")
-    home, registry = _build(release, gateway=release.settings.gateway, earlier=earlier)
+    if release.settings.gateway and "serviceType: LoadBalancer" in _read_text_if_exists(folder / "values.yaml"):
+        require_service_type(release)
+    earlier = _read_text_if_exists(folder / "templates/services.yaml")
+    home, registry = _prepare_export(release, gateway=release.settings.gateway, earlier=earlier)
     if release.settings.gateway:
         issuer = release.gateway.jwt or project_issuer(home.project, home.namespace, create_key())  # a value may name it later
-        check_alone(release, msgspec.structs.replace(release.gateway, jwt=issuer), _create_services(release, home))
+        check_with_own_gateway(release, msgspec.structs.replace(release.gateway, jwt=issuer), _create_services(release, home))
     files = create_chart(release, home, registry)
     with explain_write_errors(folder):
         (folder / "templates").mkdir(parents=True, exist_ok=True)
         (folder / "templates/gateway.yaml").unlink(missing_ok=True)
         for name, text in files.items():
             (folder / name).write_text(text, encoding="utf-8")
-    text = f"{folder}: the chart of {release.project.name}\nnext: {_suggest_images(release)}"
+    text = f"{folder}: the chart of {release.project.name}\nnext: {_suggest_images_command(release)}"
     return Outcome("ServicesChart", data={"folder": str(folder), "files": list(files)}, text=text)
 
 
-def _read_earlier(file: Path) -> str:
+def _read_text_if_exists(file: Path) -> str:
     return file.read_text(encoding="utf-8", errors="replace") if file.is_file() else ""
 
 
-def _build(release: Release, *, gateway: bool, earlier: str | None = None) -> tuple[Home, str]:
+def _prepare_export(release: Release, *, gateway: bool, earlier: str | None = None) -> tuple[Home, str]:
     """Validate the export, and return its deployment context and its registry.
 
     The images are built because their names derive from their content.
     """
-    registry = ToRegistry(release.registry, release.list_registries()).registry if release.registry else LOADED
+    registry = RegistryDelivery(release.registry, release.list_registries()).registry if release.registry else LOCAL_REGISTRY
     issuer, settings = _choose_issuer(release), release.settings
     if not (issuer or release.gateway.jwt) and any(route.needs_token for each in release.services for route in each.routes):
         release.options.user.warn(
@@ -161,23 +163,23 @@ def _choose_issuer(release: Release) -> Jwt | None:
     if not file:
         summary = f"{name} issues tokens, so its objects need the public half of a key"
         raise UsageError("micro/no-key", summary, hint=f"add --login-key {release.namespace}.key, which creates that file")
-    issuer = open_login_key(file, name, release.namespace)
-    words = [name_login_key(name), "--from-file", f"{KEY_FIELD}={file}", "--namespace", release.namespace]
+    issuer = load_or_create_login_key(file, name, release.namespace)
+    words = [login_key_secret_name(name), "--from-file", f"{KEY_FIELD}={file}", "--namespace", release.namespace]
     command = release.complete_command(f"sloth kube create secret generic {shlex.join(words)}")
     release.options.user.notify(f"to deliver the key: {command}")
     return issuer
 
 
-def _suggest_images(release: Release) -> str:
+def _suggest_images_command(release: Release) -> str:
     given = {"--registry": release.request.registry, "--arch": release.request.architecture}
     given["--base"] = "" if release.request.base == "auto" else release.request.base
     flags = [f"{name} {value}" for name, value in given.items() if value]
     return release.complete_command(" ".join(["sloth micro deploy --images-only", *flags]))
 
 
-def _print(release: Release, objects: Sequence[Object]) -> Outcome:
-    release.options.user.notify(f"to deliver the images: {_suggest_images(release)}")
-    head = RENDERED
+def _build_manifests_outcome(release: Release, objects: Sequence[Object]) -> Outcome:
+    release.options.user.notify(f"to deliver the images: {_suggest_images_command(release)}")
+    head = EXPORT_HEADER
     for job in (each["metadata"]["name"] for each in objects if each["kind"] == "Job"):
         # The Job cannot expire by itself: each pod that starts later waits for it.
         note = f"after you restore or empty the database, delete the Job {job} and apply this again"

@@ -11,7 +11,7 @@ from sloth.operations.micro.deployment.workload import GATEWAY
 CHOICES = f'set `domain` in {TABLE} for HTTPS, expose = "ClusterIP" for no public address, or expose = "LoadBalancer"'
 
 
-def find_chosen_type(release: Release) -> str:
+def find_configured_service_type(release: Release) -> str:
     """Return the type of the gateway's Service that follows from the project's settings, or ""."""
     return release.settings.service_type or ("LoadBalancer" if release.gateway.tls else "")
 
@@ -23,7 +23,7 @@ def choose_service_type(release: Release, target: Target) -> str:
     """
     if not release.settings.service_type and target.is_local:
         return "NodePort"
-    if chosen := find_chosen_type(release):
+    if chosen := find_configured_service_type(release):
         return chosen
     running = (target.find("services", GATEWAY, release.namespace) or {}).get("spec", {})
     if running.get("type") == "LoadBalancer" and running["ports"][0]["name"] == "http":
@@ -32,9 +32,9 @@ def choose_service_type(release: Release, target: Target) -> str:
     return "ClusterIP"
 
 
-def require_chosen_type(release: Release) -> None:
+def require_service_type(release: Release) -> None:
     """Refuse an export that would either publish plain HTTP, or remove a running load balancer. Raises ConfigError."""
-    if not find_chosen_type(release):
+    if not find_configured_service_type(release):
         raise ConfigError(
             "micro/export-undecided",
             f"the settings of {release.project.name} do not say whether its gateway is public: nothing was exported",

@@ -13,7 +13,7 @@ import msgspec
 from sloth.kube.wire import Object
 from sloth.micro.gateway import pod
 from sloth.micro.gateway.settings import GatewaySettings, read_settings
-from sloth.micro.gateway.sources import is_claiming
+from sloth.micro.gateway.sources import is_claiming_routes
 from sloth.micro.routes import GATEWAY_PODS, PROJECT_LABEL
 from sloth.operations.micro.deployment.target import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import GATEWAY, NAME_LABEL, Home, create_probes
@@ -29,7 +29,7 @@ _GRACE_SECONDS = pod.DRAIN_SECONDS + 10
 
 
 @dataclass(frozen=True)
-class Installed:
+class InstalledGateway:
     """The gateway that is installed in a cluster. `settings` is None if the user may not read the settings."""
 
     project: str
@@ -41,30 +41,32 @@ class Installed:
         return (self.project, self.namespace) == (project, namespace)
 
 
-def find_gateway(target: Target) -> Installed | None:
+def find_gateway(target: Target) -> InstalledGateway | None:
     """Find the installed gateway by its ClusterRoleBinding.
 
     A tenant cannot create such a binding, and so cannot make others trust the tenant's keys. Raises SlothError.
     """
     binding: Any = unless_forbidden(lambda: target.find("clusterrolebindings", NAME) or {})
     if binding is None:
-        return Installed("", "", None)
+        return InstalledGateway("", "", None)
     if not binding.get("subjects"):
         return None
     namespace = binding["subjects"][0].get("namespace", "")
     found = unless_forbidden(lambda: target.find("configmaps", NAME, namespace))
     text = (found or {}).get("data", {}).get(SETTINGS_KEY)
-    settings = read_settings(_decode(text), f"ConfigMap {namespace}/{NAME}") if text else None
+    settings = read_settings(_parse_settings_json(text), f"ConfigMap {namespace}/{NAME}") if text else None
     project = binding["metadata"].get("labels", {}).get(PROJECT_LABEL, "")
-    return Installed(project, namespace, settings, is_outdated=found is not None and _read_format(found) < _FORMAT)
+    return InstalledGateway(
+        project, namespace, settings, is_outdated=found is not None and _read_route_format_version(found) < _FORMAT
+    )
 
 
-def _read_format(config: Object) -> int:
+def _read_route_format_version(config: Object) -> int:
     text = config["metadata"].get("annotations", {}).get(_FORMAT_ANNOTATION, "")
     return int(text) if text.isdecimal() else 0
 
 
-def _decode(text: str) -> Any:
+def _parse_settings_json(text: str) -> Any:
     try:
         return json.loads(text)
     except ValueError:
@@ -103,7 +105,7 @@ def create_gateway(
     workload = home.create_workload(
         NAME,
         replicas,
-        {CHECKSUM: hashlib.sha256(text.encode()).hexdigest(), **home.announce_metrics(pod.STATUS_PORT, pod.METRICS_PATH)},
+        {CHECKSUM: hashlib.sha256(text.encode()).hexdigest(), **home.metrics_annotations(pod.STATUS_PORT, pod.METRICS_PATH)},
         serviceAccountName=NAME,
         terminationGracePeriodSeconds=_GRACE_SECONDS,
         initContainers=[create_pilot("init", "--init")],
@@ -125,13 +127,13 @@ def create_gateway(
         home.create_object("v1", "ServiceAccount", NAME),
         *home.grant(NAME, "ClusterRole", NAME, pod.CLUSTER_RULES),
         config,
-        _create_pod_list(home),
+        _create_headless_service(home),
         *workload,
         service,
     ]
 
 
-def _create_pod_list(home: Home) -> Object:
+def _create_headless_service(home: Home) -> Object:
     """Return a headless Service that lists the gateway's pods in DNS, even while they start or drain.
 
     Apps trust `x-sloth-*` headers only from these addresses.
@@ -140,18 +142,18 @@ def _create_pod_list(home: Home) -> Object:
     return home.create_object("v1", "Service", GATEWAY_PODS, spec=spec | {"ports": [{"name": "gateway", "port": pod.PORT}]})
 
 
-def is_deleted(changes: Sequence[dict[str, Any]]) -> bool:
+def is_gateway_deleted(changes: Sequence[dict[str, Any]]) -> bool:
     return any((each["action"], each["kind"], each["name"]) == ("delete", "Deployment", NAME) for each in changes)
 
 
-def list_guests(target: Target, installed: Installed) -> list[str]:
+def list_other_projects_services(target: Target, installed: InstalledGateway) -> list[str]:
     """List the services behind the gateway that do not belong to the gateway's owner."""
-    claiming = [each["metadata"] for each in target.list_all("services") or () if is_claiming(each, installed.namespace)]
+    claiming = [each["metadata"] for each in target.list_all("services") or () if is_claiming_routes(each, installed.namespace)]
     others = [each for each in claiming if not installed.belongs_to(each.get("labels", {}).get(PROJECT_LABEL), each["namespace"])]
     return [f"{each['namespace']}/{each['name']}" for each in others]
 
 
-def find_address(target: Target, installed: Installed) -> str:
+def find_address(target: Target, installed: InstalledGateway) -> str:
     """Return the gateway's URL: its load balancer, else a port of this machine, else a responding node, else "".
 
     Raises SlothError.
@@ -165,11 +167,11 @@ def find_address(target: Target, installed: Installed) -> str:
             return f"{port['name']}://[{host}]" if ":" in host else f"{port['name']}://{host}"
     found = target.open_port(port.get("nodePort"))
     if not found and service["spec"]["type"] == "NodePort":
-        found = target.find_node_port(port["nodePort"], _list_entrances(target, service))
+        found = target.find_node_port(port["nodePort"], _list_node_port_nodes(target, service))
     return f"{port['name']}://{found}" if found else ""
 
 
-def _list_entrances(target: Target, service: Object) -> list[Object]:
+def _list_node_port_nodes(target: Target, service: Object) -> list[Object]:
     """Return the nodes that serve the NodePort of the gateway's Service."""
     if service["spec"].get("externalTrafficPolicy") != "Local":
         return target.nodes
@@ -179,6 +181,6 @@ def _list_entrances(target: Target, service: Object) -> list[Object]:
     return [node for node in target.nodes if node["metadata"]["name"] in names]
 
 
-def suggest_port_forward(installed: Installed) -> str:
+def suggest_port_forward(installed: InstalledGateway) -> str:
     ports = "8443:443" if installed.settings and installed.settings.tls else "8080:80"
     return f"sloth kube port-forward service/{NAME} {ports} --namespace {installed.namespace}"

@@ -12,13 +12,13 @@ from msgspec import structs
 
 from sloth.applications import domain
 from sloth.applications.domain import ACME, ACME_DNS, CERT_MANAGER, PRIVATE, TRAEFIK
-from sloth.applications.issuance import is_requested_by, restart_issuance
-from sloth.catalogue.folder import addon
+from sloth.applications.issuance import restart_issuance, triggers_issuance
+from sloth.catalogue.folder import load_addon
 from sloth.errors import ConfigError, UsageError
 from sloth.kube.wire import Object
 from sloth.model.event import Activity
 from sloth.operations.micro.deploy_settings import TABLE, DeploySettings
-from sloth.operations.micro.deployment.gateway import Installed, list_guests
+from sloth.operations.micro.deployment.gateway import InstalledGateway, list_other_projects_services
 from sloth.operations.micro.deployment.policies import create_gateway_policy
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.target import Target, unless_forbidden
@@ -36,7 +36,7 @@ def create_ingress(release: Release, home: Home) -> list[Object]:
     if not settings.domains:
         return []
     name = "-".join(dict.fromkeys((GATEWAY, home.project, home.namespace)))
-    objects = domain.render_domain(
+    objects = domain.render_ingress_objects(
         name,
         home.gateway_namespace,
         home.select(name),
@@ -50,30 +50,34 @@ def create_ingress(release: Release, home: Home) -> list[Object]:
     return objects
 
 
-def fit_ingress(release: Release, target: Target, installed: Installed | None) -> Release:
+def resolve_ingress_settings(release: Release, target: Target, installed: InstalledGateway | None) -> Release:
     """Return the release with the cluster's issuer and controller. Raises SlothError if its domain would not be served."""
     settings = release.settings
     if installed and not installed.belongs_to(release.project.name, release.namespace):
-        _check_guest(release, installed)
+        _check_shared_gateway_domain(release, installed)
     elif settings.domains and not settings.gateway:
-        raise _refuse(f"{target.name} would have no gateway for {settings.domains[0]}", f"remove `gateway` from {TABLE}")
+        raise _no_ingress_error(
+            f"{target.name} would have no gateway for {settings.domains[0]}", f"remove `gateway` from {TABLE}"
+        )
     elif settings.domains and installed:
-        _check_owner(release, target, installed)
+        _check_first_gateway_domain(release, target, installed)
     if not settings.domains:
         return release
     classes, issuers = _list_by_name(target, "ingressclasses"), _list_by_name(target, "clusterissuers.cert-manager.io")
-    values = _read_cert_manager(target, issuers or {})
+    values = _infer_cert_manager_values(target, issuers or {})
     ingress_class, issuer = settings.ingress_class or TRAEFIK, _choose_issuer(settings, values)
     steps = {}
     if classes is not None and ingress_class not in classes:
         step = f"sloth addons add {TRAEFIK}" if ingress_class == TRAEFIK else "sloth kube get ingressclasses"
         steps[f"the IngressClass {ingress_class}"] = step
-    if issuers is not None and (step := _suggest_issuer(settings, issuer, values, exists=issuer in issuers)):
+    if issuers is not None and (step := _suggest_issuer_command(settings, issuer, values, exists=issuer in issuers)):
         steps[f"the ClusterIssuer {issuer}"] = step
     if steps:
         commands = list(steps.values())
         others = f"For other software, set `ingress_class` and `issuer` in {TABLE}."
-        raise _refuse(f"{target.name} lacks {' and '.join(steps)} for {settings.domains[0]}", commands[0], [*commands, others])
+        raise _no_ingress_error(
+            f"{target.name} lacks {' and '.join(steps)} for {settings.domains[0]}", commands[0], [*commands, others]
+        )
     notes = (classes or {}).get(ingress_class, {}).get("metadata", {}).get("annotations", {})
     namespace = settings.ingress_namespace or notes.get(_HELM_NAMESPACE)
     return replace(release, settings=structs.replace(settings, issuer=issuer, ingress_namespace=namespace))
@@ -89,13 +93,13 @@ def await_certificates(release: Release, target: Target, objects: Sequence[Objec
     """Restart an attempt that failed earlier, wait for the certificate, and warn if it is not issued. Raises ApiError."""
     for ingress in (each for each in objects if each["kind"] == "Ingress"):
         release.options.user.notify(Activity("waiting for the certificate"))
-        if not is_requested_by(changes):
+        if not triggers_issuance(changes):
             unless_forbidden(partial(restart_issuance, ingress, target.client))
         if missing := domain.await_certificate(ingress, target.client):
             release.options.user.warn(missing)
 
 
-def _check_guest(release: Release, gateway: Installed) -> None:
+def _check_shared_gateway_domain(release: Release, gateway: InstalledGateway) -> None:
     """Check the domain of a project that uses another project's gateway.
 
     A domain is required if and only if the gateway is behind an Ingress, and the gateway's owner must have assigned that domain
@@ -105,31 +109,31 @@ def _check_guest(release: Release, gateway: Installed) -> None:
     if not (settings and settings.only_hosts and settings.trusted_proxies):
         if domains:
             summary = f"the shared gateway is not known to be behind an Ingress, which {domains[0]} needs"
-            raise _refuse(summary, "deploy the gateway's project with a `domain` first")
+            raise _no_ingress_error(summary, "deploy the gateway's project with a `domain` first")
         return
     granted = settings.hosts.get(namespace, ())
     if domains and set(domains) <= set(granted):
         return
     table = f"[tool.sloth.micro.deploy.namespaces.{namespace}]"
     if granted and not domains:
-        raise _refuse("the gateway serves only projects with a domain", f'set domain = "{granted[0]}" in {table}')
+        raise _no_ingress_error("the gateway serves only projects with a domain", f'set domain = "{granted[0]}" in {table}')
     if gateway.project == release.project.name:
         hint = f"set a `domain` of its own in {table}, and deploy to {gateway.namespace} first"
     else:
         hint = f"let {gateway.project} add your `domain` to hosts.{namespace} in [tool.sloth.micro.gateway]"
-    raise _refuse(f"the gateway gives the namespace {namespace} {' and '.join(granted) or 'no domain'}", hint)
+    raise _no_ingress_error(f"the gateway gives the namespace {namespace} {' and '.join(granted) or 'no domain'}", hint)
 
 
-def _check_owner(release: Release, target: Target, gateway: Installed) -> None:
+def _check_first_gateway_domain(release: Release, target: Target, gateway: InstalledGateway) -> None:
     """Raise ConfigError if the gateway's first domain would publish other projects, or cut them off."""
     if gateway.settings and gateway.settings.only_hosts:
         return
-    guests = list_guests(target, gateway)
+    guests = list_other_projects_services(target, gateway)
     named = {*release.gateway.hosts} - {release.namespace} | {*release.project.gateway.get("hosts", ())}
     if unnamed := [each for each in guests if each.partition("/")[0] not in named]:
         fates = [f"{each} would be {'published' if each.startswith(f'{release.namespace}/') else 'cut off'}" for each in unnamed]
         hint = f'set hosts.{unnamed[0].partition("/")[0]} = ["ITS-DOMAIN"] in [tool.sloth.micro.gateway]'
-        raise _refuse("the gateway also serves others, which have no domain", hint, fates)
+        raise _no_ingress_error("the gateway also serves others, which have no domain", hint, fates)
     if waiting := [each for each in guests if not each.startswith(f"{release.namespace}/")]:
         release.options.user.warn(f"unreachable until they are deployed with their `domain`: {', '.join(waiting)}")
 
@@ -137,15 +141,15 @@ def _check_owner(release: Release, target: Target, gateway: Installed) -> None:
 def _choose_issuer(settings: DeploySettings, cert_manager: Mapping[str, Any]) -> str:
     issuers = {settings.issuer or domain.choose_issuer(name, cert_manager) for name in settings.domains}
     if len(issuers) > 1:
-        raise _refuse("no certificate can have both private and public names", f"keep one kind in `domain` of {TABLE}")
+        raise _no_ingress_error("no certificate can have both private and public names", f"keep one kind in `domain` of {TABLE}")
     return issuers.pop()
 
 
-def _read_cert_manager(target: Target, issuers: Mapping[str, Object]) -> dict[str, Any]:
+def _infer_cert_manager_values(target: Target, issuers: Mapping[str, Object]) -> dict[str, Any]:
     """Infer the cert-manager values that determine the issuer from the cluster's objects, since a project may have no spec."""
     values: dict[str, Any] = {"dnsToken": ACME_DNS in issuers}
     server = (issuers.get(ACME) or issuers.get(ACME_DNS) or {}).get("spec", {}).get("acme", {}).get("server")
-    if server and server != addon(CERT_MANAGER).defaults()["server"]:
+    if server and server != load_addon(CERT_MANAGER).defaults()["server"]:
         values["server"] = server
     if PRIVATE in issuers:
         authority = unless_forbidden(lambda: target.find("certificates.cert-manager.io", "private-ca", CERT_MANAGER))
@@ -153,12 +157,12 @@ def _read_cert_manager(target: Target, issuers: Mapping[str, Object]) -> dict[st
     return values
 
 
-def _suggest_issuer(settings: DeploySettings, issuer: str, values: Mapping[str, Any], *, exists: bool) -> str:
+def _suggest_issuer_command(settings: DeploySettings, issuer: str, values: Mapping[str, Any], *, exists: bool) -> str:
     """Return the command that enables `issuer` to sign the project's domains, or "" if the issuer already can."""
     add = f"sloth addons add {CERT_MANAGER} --set"
     if issuer == PRIVATE:
         parents = values.get("privateDomains") or domain.PRIVATE_DOMAINS
-        outside = [name for name in settings.domains if not domain.is_below(name, parents)]
+        outside = [name for name in settings.domains if not domain.is_within_domains(name, parents)]
         setting = f"privateDomains=[{', '.join([*parents, *outside])}]"
         return f"{add} {shlex.quote(setting)}" if outside or not exists else ""
     if exists:
@@ -176,5 +180,5 @@ def _list_by_name(target: Target, kind: str) -> dict[str, Object] | None:
     return None if found is None else {each["metadata"]["name"]: each for each in found}
 
 
-def _refuse(summary: str, hint: str, lines: Sequence[str] = ()) -> ConfigError:
+def _no_ingress_error(summary: str, hint: str, lines: Sequence[str] = ()) -> ConfigError:
     return ConfigError("micro/no-ingress", f"{summary}: nothing was changed", detail="\n".join(lines), hint=hint)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from sloth.applications.app import render_job
+from sloth.applications.app import render_cron_job
 from sloth.applications.commands import split_command
 from sloth.kube.wire import Object
 from sloth.operations.micro.deploy_settings import Workload
@@ -25,7 +25,7 @@ def create_cron_jobs(release: Release, home: Home, environment: Mapping[str, str
         spec = create_command_pod(home, "job", split_command(job["command"]), own, serviceAccountName=account)
         pod = {"metadata": {"labels": labels}, "spec": spec}
         timing = {"schedule": job["schedule"], "zone": job.get("timeZone", "")}
-        found.append(render_job(f"{home.project}-{name}", home.namespace, labels, pod, **timing))
+        found.append(render_cron_job(f"{home.project}-{name}", home.namespace, labels, pod, **timing))
     return found
 
 
@@ -38,7 +38,7 @@ def create_command_pod(home: Home, name: str, command: Sequence[str], own: Workl
         [word.replace("$", "$$") for word in (program, *command[1:])],
         cpu=str(own.cpu),
         memory=str(own.memory),
-        env=home.list_variables(own.env),
+        env=home.build_project_env(own.env),
         envFrom=[{"secretRef": {"name": each}} for each in own.secrets],
     )
     if own.memory_limit:

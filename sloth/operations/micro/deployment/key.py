@@ -21,7 +21,7 @@ from sloth.model.options import Options, Outcome
 from sloth.model.secret import Secret
 from sloth.operations.micro.deployment.gateway import NAME, find_gateway
 from sloth.operations.micro.deployment.release import choose_namespace
-from sloth.operations.micro.deployment.target import Target, Where, open_target, unless_forbidden
+from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target, unless_forbidden
 from sloth.operations.micro.deployment.workload import Home
 from sloth.operations.micro.project import load_project
 
@@ -31,21 +31,21 @@ _SECRET, KEY_FIELD = f"{NAME}-key", "key.json"
 
 def trust_own_key(target: Target, home: Home, settings: GatewaySettings) -> tuple[GatewaySettings, list[Object]]:
     """Return gateway settings that trust the cluster's key, and the Secret that holds the key. Raises ApiError."""
-    key, secret = _keep_key(target, home, _SECRET)
+    key, secret = _ensure_key(target, home, _SECRET)
     return replace(settings, jwt=Jwt(issuer=ISSUER, audience=ISSUER, jwks=public_jwks(key.reveal()))), [secret]
 
 
-def name_login_key(project: str) -> str:
+def login_key_secret_name(project: str) -> str:
     return f"{project}-login-key"
 
 
-def keep_login_key(target: Target, home: Home) -> tuple[Jwt, Object]:
+def ensure_login_key(target: Target, home: Home) -> tuple[Jwt, Object]:
     """Return the project's issuer in this namespace, and its Secret. Raises ApiError."""
-    key, secret = _keep_key(target, home, name_login_key(home.project))
+    key, secret = _ensure_key(target, home, login_key_secret_name(home.project))
     return project_issuer(home.project, home.namespace, key.reveal()), secret
 
 
-def open_login_key(file: Path, project: str, namespace: str) -> Jwt:
+def load_or_create_login_key(file: Path, project: str, namespace: str) -> Jwt:
     """Return the issuer for the key in a file, which is created if it is missing. Raises SlothError."""
     if not file.exists():
         with explain_write_errors(file.parent):
@@ -58,34 +58,34 @@ def open_login_key(file: Path, project: str, namespace: str) -> Jwt:
         ) from None
 
 
-def _keep_key(target: Target, home: Home, name: str) -> tuple[Secret, Object]:
+def _ensure_key(target: Target, home: Home, name: str) -> tuple[Secret, Object]:
     key = _read_key(target, name, home.namespace) or Secret(create_key())
     return key, home.create_object("v1", "Secret", name, data={KEY_FIELD: base64.b64encode(key.reveal().encode()).decode()})
 
 
-def create_cluster_token(options: Options, where: Where, roles: Sequence[str], subject: str, seconds: float) -> Outcome:
+def create_cluster_token(options: Options, where: TargetOptions, roles: Sequence[str], subject: str, seconds: float) -> Outcome:
     """Create a token that the cluster's gateway and services accept. Raises SlothError."""
     with open_target(options, where) as target:
-        key, issuer, audience = _find_login_key(target, where) or (_require_key(target), ISSUER, ISSUER)
+        key, issuer, audience = _find_login_key(target, where) or (_require_gateway_key(target), ISSUER, ISSUER)
     token = sign_token(key.reveal(), issuer=issuer, audience=audience, subject=subject, roles=roles, seconds=seconds)
     return Outcome("Token", data={"token": token, "subject": subject, "roles": list(roles), "seconds": seconds}, text=token)
 
 
-def _find_login_key(target: Target, where: Where) -> tuple[Secret, str, str] | None:
+def _find_login_key(target: Target, where: TargetOptions) -> tuple[Secret, str, str] | None:
     """Return key, issuer and audience, if the project of this folder issues tokens."""
     try:
         project = load_project(Path())
     except UsageError:
         return None
     namespace = choose_namespace(project, where)
-    key = unless_forbidden(lambda: _read_key(target, name_login_key(project.name), namespace))
+    key = unless_forbidden(lambda: _read_key(target, login_key_secret_name(project.name), namespace))
     if not key:
         return None
     jwt = project_issuer(project.name, namespace, key.reveal())
     return key, jwt.issuer, jwt.audience
 
 
-def _require_key(target: Target) -> Secret:
+def _require_gateway_key(target: Target) -> Secret:
     installed = find_gateway(target)
     jwt = installed.settings.jwt if installed and installed.settings else None
     if installed and jwt and jwt.issuer == ISSUER and (key := _read_key(target, _SECRET, installed.namespace)):

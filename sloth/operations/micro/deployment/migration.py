@@ -12,11 +12,11 @@ from typing import Any
 
 import msgspec
 
-from sloth.applications.migration import Migrator
-from sloth.applications.rollout import examine_pod
+from sloth.applications.migration import JobRunner
+from sloth.applications.rollout import diagnose_pod
 from sloth.errors import KubernetesError
 from sloth.kube.wire import Object
-from sloth.micro.await_job import read_job_end
+from sloth.micro.await_job import read_job_outcome
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.operations.micro.deployment.jobs import create_command_pod
 from sloth.operations.micro.deployment.readiness import read_log
@@ -28,17 +28,17 @@ _CHECKSUM = "micro.sloth.dev/migration"
 _CONTAINER = "migration"
 
 
-def name_job(project: str) -> str:
+def migration_job_name(project: str) -> str:
     """Return the name of the migration Job, short enough to leave room for a checksum within 63 characters."""
     return f"{project[:40].rstrip('-')}-migration"
 
 
-def create_job(release: Release, home: Home) -> Object:
+def create_migration_job(release: Release, home: Home) -> Object:
     """Return the migration Job, with the image, variables and Secrets that all services share.
 
     The Job is never retried automatically.
     """
-    name = name_job(home.project)
+    name = migration_job_name(home.project)
     own = release.settings.merge(release.settings.migration)
     pod = create_command_pod(home, _CONTAINER, ["python3", *release.project.migrate], own, automountServiceAccountToken=False)
     template = {"metadata": {"labels": home.select(name)}, "spec": pod}
@@ -59,58 +59,60 @@ class Migration:
         self._target = target
         self._project = project
         self._namespace = namespace
-        self._name = name_job(project)
-        self._job = job and {**job, "metadata": {**job["metadata"], "annotations": {_CHECKSUM: self._identify(job)}}}
+        self._name = migration_job_name(project)
+        self._job = job and {**job, "metadata": {**job["metadata"], "annotations": {_CHECKSUM: self._compute_job_checksum(job)}}}
 
     def list_changes(self) -> list[dict[str, Any]]:
         """Return the Job's entry in the plan. Repeating the same Job is not a change. Raises KubernetesError or ApiError."""
-        live = self._find()
+        live = self._find_live_job()
         if self._is_done(live) or not (live or self._job):
             return []
         return [{"action": "create" if self._job else "delete", "kind": "Job", "name": self._name, "fields": [], "losses": []}]
 
     def apply(self, seconds: float, say: Callable[[str], None]) -> None:
         """Run the migration of this version and wait for it. A running migration is awaited, never stopped. Raises SlothError."""
-        migrator = Migrator(self._target.client, seconds, say, self._explain)
-        if live := self._find():
-            ended = migrator.await_earlier(live)
+        migrator = JobRunner(self._target.client, seconds, say, self._explain)
+        if live := self._find_live_job():
+            ended = migrator.await_earlier_job(live)
             if self._is_done(ended) and not self._is_done(live):
                 return
             migrator.delete(ended)
         if self._job:
             migrator.run(self._job)
 
-    def _identify(self, job: Object) -> str:
+    def _compute_job_checksum(self, job: Object) -> str:
         """Return a checksum of the Job and its Secrets' versions, because a changed Secret may name another database."""
         names = [each["secretRef"]["name"] for each in job["spec"]["template"]["spec"]["containers"][0]["envFrom"]]
         secrets = [self._target.find("secrets", name, self._namespace) for name in names]
         return compute_checksum(job["spec"], [each and each["metadata"]["resourceVersion"] for each in secrets])
 
-    def _find(self) -> Object | None:
+    def _find_live_job(self) -> Object | None:
         live = unless_forbidden(lambda: self._target.find("jobs", self._name, self._namespace))
         if not live or (_read_checksum(live) and live["metadata"].get("labels", {}).get(PROJECT_LABEL) == self._project):
             return live
         if not self._job:
             return None
         summary = f"{self._project} would replace objects that it did not create: nothing was changed"
-        raise KubernetesError("micro/taken", summary, detail=f"Job {self._name}", hint=self._suggest("describe"))
+        raise KubernetesError("micro/taken", summary, detail=f"Job {self._name}", hint=self._suggest_command("describe"))
 
     def _is_done(self, live: Object | None) -> bool:
-        return bool(live and self._job and _read_checksum(live) == _read_checksum(self._job) and read_job_end(live) == "Complete")
+        return bool(
+            live and self._job and _read_checksum(live) == _read_checksum(self._job) and read_job_outcome(live) == "Complete"
+        )
 
     def _explain(self, what: str, pods: Sequence[Object]) -> KubernetesError:
         log = [
             line for pod in pods for line in read_log(self._target.client, self._namespace, pod["metadata"]["name"], _CONTAINER)
         ]
-        states = [examine_pod(self._name, pod).text for pod in pods]
+        states = [diagnose_pod(self._name, pod).text for pod in pods]
         return KubernetesError(
             "micro/migration-failed",
             f"{what}: the services were not changed",
             detail="\n".join(log or states or ["it has no pod"]),
-            hint=self._suggest("logs" if log else "describe"),
+            hint=self._suggest_command("logs" if log else "describe"),
         )
 
-    def _suggest(self, verb: str) -> str:
+    def _suggest_command(self, verb: str) -> str:
         return f"sloth kube {verb} job/{self._name} --namespace {self._namespace}"
 
 

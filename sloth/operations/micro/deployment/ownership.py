@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 from sloth.errors import UsageError
-from sloth.kube.applying.handover import entries, left
+from sloth.kube.applying.handover import left, list_manager_entries
 from sloth.kube.losses.custom_workloads import read_autoscaling
 from sloth.kube.wire import Object
 from sloth.operations.micro.deployment.target import Target, unless_forbidden
 
-_PEOPLE = ("sloth", "kubectl")  # how the names of their field managers start
+_USER_MANAGER_PREFIXES = ("sloth", "kubectl")  # how the names of their field managers start
 
 
-def leave_replicas(target: Target, item: Object, live: Object | None) -> Object:
+def preserve_autoscaled_replicas(target: Target, item: Object, live: Object | None) -> Object:
     """Return the object so that applying it keeps the number of pods that an autoscaler has chosen. Raises ApiError."""
     if item["kind"] != "Deployment" or not live or item["spec"].get("replicas") is None:
         return item
     scalers = [
         each["manager"]
         for each in live["metadata"].get("managedFields", ())
-        if "f:replicas" in each.get("fieldsV1", {}).get("f:spec", {}) and not each["manager"].startswith(_PEOPLE)
+        if "f:replicas" in each.get("fieldsV1", {}).get("f:spec", {}) and not each["manager"].startswith(_USER_MANAGER_PREFIXES)
     ]
     if not scalers and item["spec"]["replicas"] == live["spec"]["replicas"]:
         return item
@@ -48,11 +48,11 @@ def _list_autoscalers(target: Target, kind: str, namespace: str) -> list[Object]
         return []
 
 
-def leave_injected(copy: Object, live: Object | None) -> Object:
+def strip_controller_fields(copy: Object, live: Object | None) -> Object:
     """Return an earlier copy of an object without the fields that only controllers own now."""
     if not live:
         return copy
-    foreign = [each for each in entries(live) if not each["manager"].startswith(_PEOPLE)]
+    foreign = [each for each in list_manager_entries(live) if not each["manager"].startswith(_USER_MANAGER_PREFIXES)]
     owners = live["metadata"].get("managedFields", [])
     found = left(live, {**copy, "metadata": {**copy["metadata"], "managedFields": owners}}, foreign)
     return {**found, "metadata": {key: value for key, value in found["metadata"].items() if key != "managedFields"}}

@@ -8,59 +8,66 @@ from dataclasses import replace
 from typing import Any
 
 from sloth.errors import KubernetesError
-from sloth.kube.applying.inventory import PART_OF, members, set_id
-from sloth.kube.applying.plan import entry_of
+from sloth.kube.applying.inventory import PART_OF, compute_apply_set_id, members
+from sloth.kube.applying.plan import build_inventory_entry
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.wire import Object
-from sloth.micro.gateway.versions import follows_pods, read_declaration
+from sloth.micro.gateway.versions import has_per_pod_routes, read_declaration
 from sloth.micro.routes import EARLIER_ANNOTATION
-from sloth.operations.micro.deployment.ownership import leave_replicas
+from sloth.operations.micro.deployment.ownership import preserve_autoscaled_replicas
 from sloth.operations.micro.deployment.target import Target, unless_forbidden
 from sloth.operations.micro.deployment.workload import GATEWAY
 
 _SIGNS = {"create": "+", "change": "~", "recreate": "~", "delete": "-"}
-_FIELDS = 4  # named for each changed object
+_MAX_FIELDS_SHOWN = 4  # named for each changed object
 
 
-def set_name(project: str) -> str:
+def manifest_set_name(project: str) -> str:
     return f"sloth-micro-{project}"
 
 
-def compare(target: Target, project: str, namespace: str, objects: Sequence[Object]) -> Proposal:
+def compute_plan(target: Target, project: str, namespace: str, objects: Sequence[Object]) -> Proposal:
     """Return the planned changes, including the deletion of objects that the project no longer has.
 
     Raises KubernetesError or ApiError.
     """
-    pairs = list(zip(objects, read_live(target, objects), strict=True))
-    _refuse_taken(target, project, namespace, [live for _, live in pairs if live])
-    wanted = [_keep_earlier_routes(target, leave_replicas(target, each, live), live) for each, live in pairs]
-    proposal = target.client.manifests.plan(*wanted, set_name=set_name(project), namespace=namespace, prune=True, force=True)
+    pairs = list(zip(objects, read_live_objects(target, objects), strict=True))
+    _refuse_foreign_objects(target, project, namespace, [live for _, live in pairs if live])
+    wanted = [_keep_earlier_routes(target, preserve_autoscaled_replicas(target, each, live), live) for each, live in pairs]
+    proposal = target.client.manifests.plan(
+        *wanted, set_name=manifest_set_name(project), namespace=namespace, prune=True, force=True
+    )
     changes = tuple(each for each in proposal.changes if not (each.action == "delete" and each.live and _has_owner(each.live)))
     return replace(proposal, plan=replace(proposal.plan, changes=changes))
 
 
-def read_live(target: Target, objects: Sequence[Object]) -> list[Object | None]:
+def read_live_objects(target: Target, objects: Sequence[Object]) -> list[Object | None]:
     """Return each object as the cluster has it, or None. Raises ApiError."""
     client = target.client
-    return client.look_up([(client.resource(each.resource), each.namespace, each.name) for each in map(entry_of, objects)])
+    return client.look_up(
+        [(client.resource(each.resource), each.namespace, each.name) for each in map(build_inventory_entry, objects)]
+    )
 
 
 def is_labelled_member(live: Object, project: str, namespace: str) -> bool:
     """Tell whether an object has the label of the project's set."""
-    return bool((live["metadata"].get("labels") or {}).get(PART_OF) == set_id(set_name(project), namespace))
+    return bool(
+        (live["metadata"].get("labels") or {}).get(PART_OF) == compute_apply_set_id(manifest_set_name(project), namespace)
+    )
 
 
 def _has_owner(live: Object) -> bool:
     return bool(live["metadata"].get("ownerReferences"))
 
 
-def _refuse_taken(target: Target, project: str, namespace: str, objects: Sequence[Object]) -> None:
+def _refuse_foreign_objects(target: Target, project: str, namespace: str, objects: Sequence[Object]) -> None:
     # Controllers copy labels to what they create, so the set's label alone proves nothing.
-    listed = {each.key for each in members(target.find("configmaps", set_name(project), namespace))}
+    listed = {each.key for each in members(target.find("configmaps", manifest_set_name(project), namespace))}
     foreign = [
         each
         for each in objects
-        if not is_labelled_member(each, project, namespace) or (_has_owner(each) and entry_of(each).key not in listed)
+        if not is_labelled_member(each, project, namespace)
+        or (_has_owner(each) and build_inventory_entry(each).key not in listed)
     ]
     if taken := [f"{each['kind']} {each['metadata']['name']}" for each in foreign]:
         raise KubernetesError(
@@ -73,7 +80,7 @@ def _refuse_taken(target: Target, project: str, namespace: str, objects: Sequenc
 
 def _keep_earlier_routes(target: Target, item: Object, live: Object | None) -> Object:
     """Keep on a Service the routes of an older sloth's pods, while such pods run or `rollout undo` can bring them back."""
-    if item["kind"] != "Service" or not live or not follows_pods(live):
+    if item["kind"] != "Service" or not live or not has_per_pod_routes(live):
         return item
     about, selector = live["metadata"], live["spec"]["selector"]
     workloads = [
@@ -110,8 +117,8 @@ def list_changes(plan: Proposal) -> list[dict[str, Any]]:
 
 def format_changes(changes: Sequence[dict[str, Any]]) -> str:
     def format_fields(paths: Sequence[str]) -> str:
-        more = f" and {len(paths) - _FIELDS} more" if len(paths) > _FIELDS else ""
-        return f": {', '.join(paths[:_FIELDS])}{more}" if paths else ""
+        more = f" and {len(paths) - _MAX_FIELDS_SHOWN} more" if len(paths) > _MAX_FIELDS_SHOWN else ""
+        return f": {', '.join(paths[:_MAX_FIELDS_SHOWN])}{more}" if paths else ""
 
     lines = []
     for change in changes:

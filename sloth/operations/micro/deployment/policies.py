@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from sloth.applications.network_policy import allow_only, select_namespace, select_prometheus
+from sloth.applications.network_policy import build_allowlist_spec, build_namespace_peer, build_prometheus_peer
 from sloth.errors import ConfigError
 from sloth.kube.wire import Object
 from sloth.micro.gateway import pod
@@ -22,7 +22,7 @@ TRUST_GATEWAY = "SLOTH_AUTH_TRUST_GATEWAY"
 def create_policy(home: Home, name: str, port: int, others: Sequence[Object] = ()) -> Object:
     """Return a NetworkPolicy that allows the project's own pods and the peers in `others` to reach `port`."""
     own = {"podSelector": {"matchLabels": {PROJECT_LABEL: home.project}}}
-    return _admit(home, name, {port: [own, *others]})
+    return _create_allow_policy(home, name, {port: [own, *others]})
 
 
 def create_gateway_policy(home: Home, ingress_namespace: str) -> Object:
@@ -30,30 +30,34 @@ def create_gateway_policy(home: Home, ingress_namespace: str) -> Object:
 
     Only the ingress controller may call, because the gateway trusts its X-Forwarded-For.
     """
-    return _admit(home, GATEWAY, {pod.PORT: [select_namespace(ingress_namespace)], pod.STATUS_PORT: [select_prometheus()]})
+    return _create_allow_policy(
+        home, GATEWAY, {pod.PORT: [build_namespace_peer(ingress_namespace)], pod.STATUS_PORT: [build_prometheus_peer()]}
+    )
 
 
-def _admit(home: Home, name: str, peers: Mapping[int, list[Object]]) -> Object:
+def _create_allow_policy(home: Home, name: str, peers: Mapping[int, list[Object]]) -> Object:
     allowed = [{"from": callers, "ports": [{"port": port}]} for port, callers in peers.items()]
-    return home.create_object("networking.k8s.io/v1", "NetworkPolicy", name, spec=allow_only(home.select(name), allowed))
+    return home.create_object(
+        "networking.k8s.io/v1", "NetworkPolicy", name, spec=build_allowlist_spec(home.select(name), allowed)
+    )
 
 
-def list_callers(home: Home, namespaces: Sequence[str]) -> list[Object]:
+def list_allowed_callers(home: Home, namespaces: Sequence[str]) -> list[Object]:
     """Return the NetworkPolicy peers for the gateway, the Prometheus of the addon `monitoring`, and all pods in `namespaces`."""
     return [
-        select_namespace(home.gateway_namespace, home.gateway_labels),
-        select_prometheus(),
-        *map(select_namespace, namespaces),
+        build_namespace_peer(home.gateway_namespace, home.gateway_labels),
+        build_prometheus_peer(),
+        *map(build_namespace_peer, namespaces),
     ]
 
 
-def admits_only_gateway(release: Release) -> bool:
+def allows_only_gateway(release: Release) -> bool:
     """Return whether the NetworkPolicies block every ingress but the gateway from the apps that own a prefix."""
     owners = [each.name for each in release.services if any(route.owns for route in each.routes)]
     return release.settings.network_policy and not any(release.settings.for_service(name).allow_from for name in owners)
 
 
-def checks_forwarder(release: Release, service: Described) -> bool:
+def trusts_only_gateway_certs(release: Release, service: Described) -> bool:
     """Return whether a service accepts forwarded certificates only from the gateway's pods.
 
     `allow_from` may allow another proxy.
@@ -63,12 +67,12 @@ def checks_forwarder(release: Release, service: Described) -> bool:
     return (admits_others or service.is_guest) and any(route.rules.auth == "mtls" for route in service.routes)
 
 
-def mark_owner(release: Release, home: Home, name: str) -> dict[str, str]:
+def get_prefix_owner_variable(release: Release, home: Home, name: str) -> dict[str, str]:
     """Return the environment variable that lets an app serve the prefixes it owns.
 
     Only sloth's gateway closes the path of those prefixes to callers.
     """
-    if home.gateway_mark or (home.gateway_mark is None and admits_only_gateway(release)):
+    if home.gateway_mark or (home.gateway_mark is None and allows_only_gateway(release)):
         return {OWNS_VARIABLE: home.gateway_mark or "1"}
     if OWNS_VARIABLE not in release.settings.for_service(name).env:
         release.options.user.warn(

@@ -30,7 +30,7 @@ def check_prefixed_apps(release: Release, target: Target | None) -> None:
         release.options.user.warn(f"{fault}: {hint}")
 
 
-def write_prefix_guard(release: Release) -> str:
+def render_prefix_guard(release: Release) -> str:
     """Return the template with which Helm refuses to install apps below a prefix that the export has not warned of."""
     if release.prefix or release.settings.accept_stripped_prefix or not any(each.is_guest for each in release.services):
         return ""

@@ -15,7 +15,7 @@ from sloth.kube import Client
 from sloth.micro.gateway.claims import HEALTH_PATH
 from sloth.micro.routes import PROJECT_LABEL
 from sloth.model.limits import stretched
-from sloth.operations.micro.running.children import format_log
+from sloth.operations.micro.running.children import format_log_line
 
 _GONE_SECONDS, _ANSWER_SECONDS = 60, 30
 
@@ -25,17 +25,17 @@ def wait_ready(
 ) -> None:
     """Wait until the workloads have only new, ready pods. A crash ends the wait at once. Raises KubernetesError or ApiError."""
     if problems := rollout.await_rollouts(client, namespace, f"{PROJECT_LABEL}={project}", names, seconds=seconds, say=say):
-        raise _explain(client, namespace, problems, seconds)
+        raise _build_rollout_error(client, namespace, problems, seconds)
 
 
-def wait_gone(client: Client, project: str, namespace: str) -> None:
+def wait_until_pods_gone(client: Client, project: str, namespace: str) -> None:
     """Wait until the project has no pods, for at most a minute. Raises ApiError."""
     end = time.monotonic() + stretched(_GONE_SECONDS)
     while time.monotonic() < end and client.list("pods", namespace, labels=f"{PROJECT_LABEL}={project}"):
         time.sleep(1)
 
 
-def wait_for_answer(address: str) -> bool:
+def wait_for_gateway_response(address: str) -> bool:
     """Wait for the gateway to respond at `address`, and return whether it did.
 
     A new forwarder or load balancer accepts connections before it forwards them.
@@ -56,8 +56,8 @@ def wait_for_answer(address: str) -> bool:
     return False
 
 
-def _explain(client: Client, namespace: str, problems: Sequence[rollout.Problem], seconds: float) -> KubernetesError:
-    worst = rollout.choose_worst(problems)
+def _build_rollout_error(client: Client, namespace: str, problems: Sequence[rollout.Problem], seconds: float) -> KubernetesError:
+    worst = rollout.choose_worst_problem(problems)
     if worst.crashed:
         return KubernetesError(
             "micro/crashed",
@@ -78,4 +78,4 @@ def _explain(client: Client, namespace: str, problems: Sequence[rollout.Problem]
 def read_log(client: Client, namespace: str, pod: str, container: str) -> list[str]:
     """Return the last lines of a container's log, with a service's structured records formatted as text."""
     lines = rollout.read_log(client, namespace, pod, container)
-    return [text for line in lines for text in format_log(line).splitlines()][-rollout.LOG_LINES :]
+    return [text for line in lines for text in format_log_line(line).splitlines()][-rollout.LOG_LINES :]

@@ -20,21 +20,21 @@ from sloth.micro.gateway.settings import GatewaySettings, read_settings
 from sloth.micro.routes import check_prefix
 from sloth.model.options import Options
 from sloth.operations.micro.deploy_settings import LABEL_PATTERN, DeploySettings, read_deploy_settings
-from sloth.operations.micro.deployment.target import Where, complete_command
+from sloth.operations.micro.deployment.target import TargetOptions, complete_command
 from sloth.operations.micro.deployment.workload import Home
-from sloth.operations.micro.images.bases import LOCK, Bases, Origin
-from sloth.operations.micro.images.build import Wanted, build_images
-from sloth.operations.micro.images.delivery import LOADED
+from sloth.operations.micro.images.bases import LOCK, BaseImages, Origin
+from sloth.operations.micro.images.build import WantedImages, build_images
+from sloth.operations.micro.images.delivery import LOCAL_REGISTRY
 from sloth.operations.micro.project import FILE, Described, Project, describe_project, load_project
 from sloth.operations.micro.variables import list_deployed_variables, read_env_file
-from sloth.runtime.spec import known_spec
+from sloth.runtime.spec import load_selected_spec
 
 
 @dataclass(frozen=True, kw_only=True)
 class Request:
     """The options of `deploy`."""
 
-    where: Where
+    where: TargetOptions
     registry: str = ""
     base: Origin = "auto"
     architecture: str | None = None
@@ -80,12 +80,12 @@ class Release:
         """Return the registry settings. If `own` names a cluster of sloth, that cluster's mirrors and logins are used."""
         if own is None:
             return Registries(note=self.options.user.notify)
-        given = known_spec(own).spec.kubernetes
+        given = load_selected_spec(own).spec.kubernetes
         return Registries(mirrors=given.registries, logins=given.logins, note=self.options.user.notify)
 
     def build(self, architecture: str, *, gateway: bool, own: Options | None = None) -> dict[str, Image]:
         """Build the project's images, and return them by role. Raises SlothError."""
-        bases = Bases(
+        bases = BaseImages(
             store=Store(cache_dir()),
             architecture=self.request.architecture or architecture,
             lock=self.project.folder / LOCK,
@@ -95,7 +95,7 @@ class Release:
             say=self.options.user.notify,
             refresh=self.request.update,
         )
-        wanted = Wanted(gateway=gateway, nats=self.has_nats, databases=self.settings.databases)
+        wanted = WantedImages(gateway=gateway, nats=self.has_nats, databases=self.settings.databases)
         return build_images(self.project, bases, wanted, self.options.user.warn)
 
     def create_home(self, images: Mapping[str, Image], registry: str) -> Home:
@@ -104,16 +104,16 @@ class Release:
             namespace=self.namespace,
             images={role: image.reference(registry) for role, image in images.items()},
             architecture=images["services"].architecture,
-            pull_policy="Never" if registry == LOADED else "IfNotPresent",
+            pull_policy="Never" if registry == LOCAL_REGISTRY else "IfNotPresent",
             pull_secret=self.settings.pull_secret,
             prefix=self.prefix,
-            database=self.settings.name_database(self.project.name),
+            database=self.settings.get_database_name(self.project.name),
             gateway_mark="1" if "envoy" in images else None,
             gateway_namespace=self.namespace if "envoy" in images else self.settings.gateway_namespace or self.namespace,
         )
 
 
-def choose_namespace(project: Project, where: Where) -> str:
+def choose_namespace(project: Project, where: TargetOptions) -> str:
     """Return the namespace from the command line, else from the settings, else the project's name. Raises SlothError."""
     namespace = where.namespace or read_deploy_settings(project).namespace or project.name
     if not re.match(LABEL_PATTERN, namespace):
@@ -122,7 +122,7 @@ def choose_namespace(project: Project, where: Where) -> str:
     return namespace
 
 
-def _read_gateway(project: Project, namespace: str) -> GatewaySettings:
+def _read_gateway_settings(project: Project, namespace: str) -> GatewaySettings:
     """Return the gateway's settings with what the project's domains imply. Raises ConfigError."""
     gateway, settings = read_settings(project.gateway), read_deploy_settings(project, namespace)
     hosts = dict(gateway.hosts)
@@ -145,7 +145,7 @@ def read_release(options: Options, request: Request) -> Release:
     namespace = choose_namespace(project, request.where)
     if reason := check_prefix(request.prefix or ""):
         raise UsageError("micro/deploy-options", reason, hint=f"--prefix /{namespace}")
-    settings, gateway = read_deploy_settings(project, namespace), _read_gateway(project, namespace)
+    settings, gateway = read_deploy_settings(project, namespace), _read_gateway_settings(project, namespace)
     with_mounted_secrets(gateway)  # refuses what only a laptop can do
     # `.env` stands in for the Secrets, so that the modules can be imported here.
     services = tuple(describe_project(project, read_env_file(project.folder) | list_deployed_variables(settings)))

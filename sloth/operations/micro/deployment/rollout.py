@@ -7,16 +7,22 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from sloth.errors import KubernetesError, SlothError
-from sloth.kube.applying.plan import Change, entry_of
+from sloth.kube.applying.plan import Change, build_inventory_entry
 from sloth.kube.applying.proposal import Proposal
 from sloth.kube.wire import Object
 from sloth.model.limits import stretched
 from sloth.operations.micro.deployment import plan
-from sloth.operations.micro.deployment.broker import name_jetstream, name_mover
-from sloth.operations.micro.deployment.history import History, copy_object, read_history, select_version, write_history
-from sloth.operations.micro.deployment.ownership import leave_injected, leave_replicas
+from sloth.operations.micro.deployment.broker import event_mover_name, jetstream_name
+from sloth.operations.micro.deployment.history import (
+    History,
+    read_history,
+    select_versioned_objects,
+    to_restorable_manifest,
+    write_history,
+)
+from sloth.operations.micro.deployment.ownership import preserve_autoscaled_replicas, strip_controller_fields
 from sloth.operations.micro.deployment.readiness import wait_ready
-from sloth.operations.micro.deployment.stages import order_changes
+from sloth.operations.micro.deployment.stages import split_into_stages
 from sloth.operations.micro.deployment.target import Target
 from sloth.operations.micro.deployment.workload import GATEWAY
 
@@ -32,9 +38,9 @@ class Rollout:
         self._target, self._project, self._namespace, self._proposal = target, project, namespace, proposal
         self._wait, self._say = wait, say
         self._members = {each.key: each for each in proposal.plan.before}
-        self._old = select_version(each.live for each in proposal.changes if each.live)
-        new = select_version(each.object for each in proposal.changes if each.object)
-        self._versioned = {entry_of(each).key for each in (*self._old, *new)}
+        self._old = select_versioned_objects(each.live for each in proposal.changes if each.live)
+        new = select_versioned_objects(each.object for each in proposal.changes if each.object)
+        self._versioned = {build_inventory_entry(each).key for each in (*self._old, *new)}
         self._changed = [each for each in proposal.changes if each.action not in ("same", "keep")]
         self._run = ""
 
@@ -43,24 +49,24 @@ class Rollout:
 
         Raises SlothError.
         """
-        history = self._begin(is_final=is_final, is_rollback=is_rollback)
+        history = self._record_start_in_history(is_final=is_final, is_rollback=is_rollback)
         remaining = list(self._proposal.changes)
         if self._wait:
             try:
-                for stage in order_changes(remaining, gateway_last=gateway_last):
+                for stage in split_into_stages(remaining, gateway_last=gateway_last):
                     self._apply(stage)
                     self._wait_for_pods(stage)
             except (SlothError, KeyboardInterrupt) as error:
                 # Nobody wants the version back that they are rolling back.
                 if not (is_final or is_rollback):
-                    self._recover(error)
+                    self._restore_old_version(error)
                 raise
             remaining = [each for each in remaining if each.action == "delete"]
         self._apply(remaining)
         if self._run:
             write_history(self._target, self._project, self._namespace, history)
 
-    def _begin(self, *, is_final: bool, is_rollback: bool) -> History:
+    def _record_start_in_history(self, *, is_final: bool, is_rollback: bool) -> History:
         """Save the history that a rollback needs if this run is killed. Return the history to save when the run has finished."""
         history = read_history(self._target, self._project, self._namespace)
         if not (self._changed or history.stable):
@@ -68,12 +74,16 @@ class Rollout:
         if is_final or not self._old:
             history = History()
         is_new = any(each.entry.key in self._versioned for each in self._changed)
-        running = [copy_object(each) for each in self._old] if is_new and not (is_final or any(map(_is_stuck, self._old))) else []
+        running = (
+            [to_restorable_manifest(each) for each in self._old]
+            if is_new and not (is_final or any(map(_is_rollout_stuck, self._old)))
+            else []
+        )
         if is_rollback:
             stable, previous = history.stable, history.previous if history.stable else running
         else:
             stable = history.stable or running
-            previous = stable if is_new or stable != [copy_object(each) for each in self._old] else []
+            previous = stable if is_new or stable != [to_restorable_manifest(each) for each in self._old] else []
         self._run = secrets.token_hex(8)
         write_history(self._target, self._project, self._namespace, History(history.previous, stable, self._run))
         return History(previous or history.previous, [], self._run)
@@ -84,25 +94,27 @@ class Rollout:
         if read_history(self._target, self._project, self._namespace).run != self._run:
             summary = f"another deploy or rollback of {self._project} has begun, so this one stops"
             raise KubernetesError("micro/taken", summary, hint="sloth micro deploy --dry-run")
-        part = replace(self._proposal.plan, changes=tuple(map(self._refresh, changes)), before=tuple(self._members.values()))
+        part = replace(
+            self._proposal.plan, changes=tuple(map(self._refresh_replica_count, changes)), before=tuple(self._members.values())
+        )
         self._members |= {each.entry.key: each.entry for each in changes}  # also if only some of them are applied
         self._members |= {each.key: each for each in self._target.client.manifests.apply(replace(self._proposal, plan=part))}
 
-    def _refresh(self, change: Change) -> Change:
+    def _refresh_replica_count(self, change: Change) -> Change:
         """Update a Deployment's change with the replica count that an autoscaler has set since the plan was computed."""
         if change.action != "change" or change.entry.kind != "Deployment" or not change.object:
             return change
         live = self._target.find("deployments", change.entry.name, self._namespace)
-        return replace(change, object=leave_replicas(self._target, change.object, live))
+        return replace(change, object=preserve_autoscaled_replicas(self._target, change.object, live))
 
     def _wait_for_pods(self, stage: Sequence[Change]) -> None:
         names = [each.entry.name for each in stage if each.entry.kind in ("Deployment", "StatefulSet")]
         # A timeout blames the first, and the others wait for the broker and the mover.
-        names.sort(key=lambda name: (name != name_jetstream(self._project), name != name_mover(self._project)))
+        names.sort(key=lambda name: (name != jetstream_name(self._project), name != event_mover_name(self._project)))
         if names:
             wait_ready(self._target.client, self._project, self._namespace, names, seconds=stretched(self._wait), say=self._say)
 
-    def _recover(self, error: BaseException) -> None:
+    def _restore_old_version(self, error: BaseException) -> None:
         """Restore the old version, if it had available pods.
 
         Otherwise services whose new pods became ready would stay ahead of the others.
@@ -110,7 +122,7 @@ class Rollout:
         if not any(each.get("status", {}).get("availableReplicas") for each in self._old):
             return
         try:
-            if not (changes := self._list_reversals()):
+            if not (changes := self._list_rollback_changes()):
                 return
             self._apply(changes)
         except SlothError as failure:
@@ -120,7 +132,7 @@ class Rollout:
         if isinstance(error, SlothError) and error.code in ("micro/crashed", "micro/not-ready"):
             error.hint = f"sloth kube events --namespace {self._namespace}"  # the pod that it named is being deleted
 
-    def _list_reversals(self) -> list[Change]:
+    def _list_rollback_changes(self) -> list[Change]:
         has_new_settings = plan.changes_gateway_settings(self._proposal)
         found = []
         for change in self._changed:
@@ -130,13 +142,13 @@ class Rollout:
                 continue
             live = self._target.find(entry.resource, entry.name, entry.namespace)
             if live and change.live:
-                found.append(Change("change", entry, object=leave_injected(copy_object(change.live), live)))
+                found.append(Change("change", entry, object=strip_controller_fields(to_restorable_manifest(change.live), live)))
             elif live and plan.is_labelled_member(live, self._project, self._namespace):
-                found.append(Change("delete", entry_of(live, live)))
+                found.append(Change("delete", build_inventory_entry(live, live)))
         return found
 
 
-def _is_stuck(item: Object) -> bool:
+def _is_rollout_stuck(item: Object) -> bool:
     """Return whether a Deployment has not yet replaced all old pods, or has no available pod."""
     status = item.get("status", {})
     pods = status.get("replicas", 0)

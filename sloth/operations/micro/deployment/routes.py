@@ -9,21 +9,21 @@ from typing import Any
 import msgspec
 
 from sloth.errors import SlothError, UsageError
-from sloth.kube.kstatus import conditions
-from sloth.kube.resource import key_of
+from sloth.kube.kstatus import index_conditions
+from sloth.kube.resource import format_object_key
 from sloth.kube.wire import Object, Request
 from sloth.micro.gateway.claims import Table
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.gateway.sources import document_path, is_claiming, review_services
-from sloth.micro.gateway.versions import Declaration, follows_pods, group_pods
+from sloth.micro.gateway.sources import build_route_table, document_path, is_claiming_routes
+from sloth.micro.gateway.versions import Declaration, group_pods_by_version, has_per_pod_routes
 from sloth.micro.routes import PROJECT_LABEL, ROUTES_ANNOTATION
 from sloth.model.options import Options, Outcome
-from sloth.operations.micro.deployment.gateway import Installed, find_gateway
-from sloth.operations.micro.deployment.target import Target, Where, open_target, unless_forbidden
+from sloth.operations.micro.deployment.gateway import InstalledGateway, find_gateway
+from sloth.operations.micro.deployment.target import Target, TargetOptions, open_target, unless_forbidden
 from sloth.operations.micro.route_list import RouteList
 
 
-def show_deployed_routes(options: Options, where: Where) -> Outcome:
+def show_deployed_routes(options: Options, where: TargetOptions) -> Outcome:
     """List the routes that the cluster's gateway accepts and refuses. Raises SlothError."""
     with open_target(options, where) as target:
         installed = find_gateway(target)
@@ -31,40 +31,46 @@ def show_deployed_routes(options: Options, where: Where) -> Outcome:
             raise UsageError(
                 "micro/no-gateway", f"{target.name} has no gateway whose settings you may read", hint="sloth micro deploy"
             )
-        listed = list_deployed(target, installed, where.namespace)
+        listed = list_deployed_routes(target, installed, where.namespace)
     return Outcome("Routes", data={"cluster": target.name, **listed.as_data()}, text=listed.format())
 
 
-def list_deployed(target: Target, installed: Installed, namespace: str) -> RouteList:
+def list_deployed_routes(target: Target, installed: InstalledGateway, namespace: str) -> RouteList:
     """Return the routes of one namespace, or of all. Route claims from all namespaces count in either case. Raises ApiError."""
     pods = (
         None if installed.is_outdated else unless_forbidden(lambda: list(target.client.list("pods", "*", labels=PROJECT_LABEL)))
     )
-    return RouteList.from_table(review_cluster(target, installed, target.client.list("services", "*"), pods or ()), namespace)
+    return RouteList.from_table(
+        review_cluster_routes(target, installed, target.client.list("services", "*"), pods or ()), namespace
+    )
 
 
-def review_cluster(target: Target, installed: Installed, found: Iterable[Object], pods: Sequence[Object] = ()) -> Table:
+def review_cluster_routes(
+    target: Target, installed: InstalledGateway, found: Iterable[Object], pods: Sequence[Object] = ()
+) -> Table:
     """Return the route table that the gateway derives from these Services."""
-    services = [each for each in found if is_claiming(each, installed.namespace)]
+    services = [each for each in found if is_claiming_routes(each, installed.namespace)]
     guests = [each for each in services if ROUTES_ANNOTATION not in each["metadata"]["annotations"] and document_path(each)]
-    documents = {f"{each['metadata']['namespace']}/{each['metadata']['name']}": _fetch_document(target, each) for each in guests}
-    versions = {key_of(each): _list_versions(each, pods) for each in services if follows_pods(each)}
-    return review_services(services, installed.settings or GatewaySettings(), installed.namespace, documents, versions)
+    documents = {
+        f"{each['metadata']['namespace']}/{each['metadata']['name']}": _fetch_openapi_document(target, each) for each in guests
+    }
+    versions = {format_object_key(each): _list_ready_pod_versions(each, pods) for each in services if has_per_pod_routes(each)}
+    return build_route_table(services, installed.settings or GatewaySettings(), installed.namespace, documents, versions)
 
 
-def _list_versions(service: Object, pods: Sequence[Object]) -> dict[str, Declaration]:
+def _list_ready_pod_versions(service: Object, pods: Sequence[Object]) -> dict[str, Declaration]:
     ready = [
         pod
         for pod in pods
         if pod["metadata"]["namespace"] == service["metadata"]["namespace"]
         and pod["metadata"]["labels"].items() >= service["spec"]["selector"].items()
-        and conditions(pod).get("Ready", {}).get("status") == "True"
+        and index_conditions(pod).get("Ready", {}).get("status") == "True"
         and not pod["metadata"].get("deletionTimestamp")
     ]
-    return {name: version.declaration for name, version in group_pods(service, ready).items()}
+    return {name: version.declaration for name, version in group_pods_by_version(service, ready).items()}
 
 
-def _fetch_document(target: Target, service: Object) -> dict[str, Any] | str:
+def _fetch_openapi_document(target: Target, service: Object) -> dict[str, Any] | str:
     """Fetch a Service's OpenAPI document through the API server's proxy.
 
     Only plain paths are followed, so that the path's author cannot misuse this user's permissions.

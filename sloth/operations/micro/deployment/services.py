@@ -8,22 +8,22 @@ import msgspec
 
 from sloth.kube.wire import Object
 from sloth.micro import routes
-from sloth.micro.brokers.base import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, write_handlers
-from sloth.micro.gateway.annotations import write_annotations
+from sloth.micro.brokers.base import HANDLERS_VARIABLE, OWNER_VARIABLE, SOLE_OWNER, format_handlers
+from sloth.micro.gateway.annotations import build_route_annotations
 from sloth.micro.gateway.settings import GatewaySettings
-from sloth.micro.gateway.versions import Declaration, annotate_pod, annotate_service
+from sloth.micro.gateway.versions import Declaration, build_pod_annotations, build_service_annotations
 from sloth.micro.registries.rights import ROLE_RULES
 from sloth.operations.micro.deploy_settings import Workload
-from sloth.operations.micro.deployment.broker import create_broker, create_move_gate, write_url
+from sloth.operations.micro.deployment.broker import create_broker, create_mover_init_container, format_broker_url
 from sloth.operations.micro.deployment.jobs import create_cron_jobs
-from sloth.operations.micro.deployment.key import KEY_FIELD, name_login_key
+from sloth.operations.micro.deployment.key import KEY_FIELD, login_key_secret_name
 from sloth.operations.micro.deployment.policies import (
     TRUST_GATEWAY,
-    checks_forwarder,
     create_policy,
-    list_callers,
-    mark_owner,
+    get_prefix_owner_variable,
+    list_allowed_callers,
     refuse_unprotected_trust,
+    trusts_only_gateway_certs,
 )
 from sloth.operations.micro.deployment.release import Release
 from sloth.operations.micro.deployment.workload import SERVICE_PORT, Home, create_probes
@@ -39,11 +39,11 @@ def create_environment(release: Release, home: Home, gateway: GatewaySettings) -
     Services trust their own issuer, else the gateway's, and send traces to the gateway's endpoint.
     """
     found = {"SLOTH_REGISTRY": "kubernetes:"}
-    broker = write_url(home.project, home.broker) if home.broker else release.settings.broker
+    broker = format_broker_url(home.project, home.broker) if home.broker else release.settings.broker
     if broker not in ("", "none"):
         found["SLOTH_BROKER"] = broker
     if handlers := [each for service in release.services for each in service.handlers]:
-        found[HANDLERS_VARIABLE] = write_handlers(handlers)
+        found[HANDLERS_VARIABLE] = format_handlers(handlers)
     if home.broker is None and broker:  # with "none", a Secret may name one
         found[OWNER_VARIABLE] = home.project
     elif home.broker and home.broker.stage != "plain":
@@ -66,11 +66,11 @@ def create_services(release: Release, home: Home, environment: Mapping[str, str]
     for service in release.services:
         own = release.settings.for_service(service.name)
         if release.settings.network_policy:
-            found.append(create_policy(home, service.name, SERVICE_PORT, list_callers(home, own.allow_from)))
-        mark = mark_owner(release, home, service.name) if any(route.owns for route in service.routes) else {}
+            found.append(create_policy(home, service.name, SERVICE_PORT, list_allowed_callers(home, own.allow_from)))
+        mark = get_prefix_owner_variable(release, home, service.name) if any(route.owns for route in service.routes) else {}
         if "SLOTH_BROKER" in own.env:  # others may use that server too
             mark = {**mark, OWNER_VARIABLE: home.project}
-        if service.is_guest or checks_forwarder(release, service):
+        if service.is_guest or trusts_only_gateway_certs(release, service):
             mark[routes.GATEWAY_NAMESPACE_VARIABLE] = home.gateway_namespace
         if service.is_guest and home.prefix:
             mark[routes.PREFIX_VARIABLE] = home.prefix
@@ -87,12 +87,12 @@ def _create_service(service: Described, own: Workload, home: Home, environment: 
         cpu=str(own.cpu),
         memory=str(own.memory),
         ports=[{"name": "http", "containerPort": SERVICE_PORT}],
-        env=home.list_variables({**environment, **own.env}),
+        env=home.build_project_env({**environment, **own.env}),
         lifecycle={"preStop": {"sleep": {"seconds": _LEAVE_SECONDS}}},
         **create_probes("http", routes.LIVE_PATH, routes.READY_PATH),
     )
     if service.issues_tokens:
-        source = {"secretKeyRef": {"name": name_login_key(home.project), "key": KEY_FIELD}}
+        source = {"secretKeyRef": {"name": login_key_secret_name(home.project), "key": KEY_FIELD}}
         container["env"].append({"name": "SLOTH_AUTH_KEY", "valueFrom": source})
     if own.secrets:
         container["envFrom"] = [{"secretRef": {"name": name}} for name in own.secrets]
@@ -102,21 +102,21 @@ def _create_service(service: Described, own: Workload, home: Home, environment: 
     workload = home.create_workload(
         service.name,
         own.replicas or 1,
-        home.announce_metrics(SERVICE_PORT, routes.METRICS_PATH) | annotate_pod(declaration),
+        home.metrics_annotations(SERVICE_PORT, routes.METRICS_PATH) | build_pod_annotations(declaration),
         serviceAccountName=account,
         terminationGracePeriodSeconds=_GRACE_SECONDS,
         containers=[container],
     )
     if home.is_moving:
-        workload[0]["spec"]["template"]["spec"]["initContainers"] = [create_move_gate(home)]
+        workload[0]["spec"]["template"]["spec"]["initContainers"] = [create_mover_init_container(home)]
     item = home.create_service(service.name, {"http": 80})
     item["metadata"]["labels"][routes.SERVICE_LABEL] = service.name
-    item["metadata"]["annotations"] = annotate_service(declaration)
+    item["metadata"]["annotations"] = build_service_annotations(declaration)
     return [*workload, item]
 
 
 def _declare_routes(service: Described, home: Home) -> Declaration:
-    found = write_annotations(service.routes)
+    found = build_route_annotations(service.routes)
     if home.prefix:
         found[routes.PREFIX_ANNOTATION] = home.prefix
     if home.issuer:

@@ -9,7 +9,7 @@ from sloth.kube.applying.plan import Change
 from sloth.kube.wire import Object
 from sloth.micro.gateway.paths import PathIndex
 from sloth.micro.gateway.sources import read_claimant
-from sloth.micro.gateway.versions import follows_pods
+from sloth.micro.gateway.versions import has_per_pod_routes
 from sloth.micro.routes import GATEWAY_PODS, Route
 from sloth.operations.micro.deployment.workload import GATEWAY
 
@@ -17,7 +17,7 @@ from sloth.operations.micro.deployment.workload import GATEWAY
 _LAST = ("CronJob", "Middleware", "Ingress")
 
 
-def order_changes(changes: Sequence[Change], *, gateway_last: bool) -> list[list[Change]]:
+def split_into_stages(changes: Sequence[Change], *, gateway_last: bool) -> list[list[Change]]:
     """Return all changes except deletions, in stages. Each stage begins when the pods of the previous stage are ready."""
     applied = [each for each in changes if each.object is not None and each.entry.kind not in _LAST]
     last = [each for each in changes if each.object is not None and each.entry.kind in _LAST]
@@ -31,7 +31,7 @@ def order_changes(changes: Sequence[Change], *, gateway_last: bool) -> list[list
             rules = [*wanted["spec"].get("ingress", ()), *live["spec"].get("ingress", ())]
             early.append(replace(change, object={**wanted, "spec": {**wanted["spec"], "ingress": rules}}))
             late.append(change)
-        elif change.action == "change" and change.entry.kind == "Service" and _can_wait(live, wanted):
+        elif change.action == "change" and change.entry.kind == "Service" and _can_update_service_late(live, wanted):
             late.append(change)
         else:
             early.append(change)
@@ -39,12 +39,12 @@ def order_changes(changes: Sequence[Change], *, gateway_last: bool) -> list[list
     return [each for each in (*stages, last) if each]
 
 
-def _can_wait(live: Object, wanted: Object) -> bool:
+def _can_update_service_late(live: Object, wanted: Object) -> bool:
     """Return whether the Service's old routes bypass no guard of the new pods.
 
     An older gateway applies those routes to all pods.
     """
-    if not follows_pods(live):
+    if not has_per_pod_routes(live):
         return False
     old, index = read_claimant(live, {}).routes, PathIndex[Route]()
     for route in old:
@@ -52,7 +52,7 @@ def _can_wait(live: Object, wanted: Object) -> bool:
     known, has_owner = set(map(_describe_guards, old)), any(route.owns for route in old)
     for route in read_claimant(wanted, {}).routes:
         is_guarded = route.rules.roles or route.rules.auth or route.rules.internal
-        if is_guarded and _describe_guards(route) not in known and (has_owner or any(index.overlapping(route.path))):
+        if is_guarded and _describe_guards(route) not in known and (has_owner or any(index.find_overlapping(route.path))):
             return False
     return True
 

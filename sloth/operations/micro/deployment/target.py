@@ -14,17 +14,17 @@ from typing import TypeVar
 
 from sloth.contracts.provider import OpensPort
 from sloth.errors import SlothError
-from sloth.hints import advise_first_spec, with_options
+from sloth.hints import add_selection_options, suggest_init_command
 from sloth.kube import ApiError, Client
 from sloth.kube.wire import Object
 from sloth.model.architecture import AMD64, ARCHITECTURES
 from sloth.model.options import Options
-from sloth.operations.micro.images.delivery import MICRO_DEPLOY, find_tool
+from sloth.operations.micro.images.delivery import MICRO_DEPLOY, find_image_load_tool
 from sloth.phases.looks import connect_phases
 from sloth.runtime.clusters import Fleet, Selection
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.spec import cluster_name, known_spec, state_of
-from sloth.runtime.spec_search import names_cluster
+from sloth.runtime.spec import cluster_name, load_selected_spec, state_of
+from sloth.runtime.spec_search import is_cluster_selected
 
 T = TypeVar("T")
 _CLUSTER_COMMANDS = ("sloth kube ", "sloth micro deploy", "sloth micro secret ", "sloth micro events ")
@@ -41,15 +41,15 @@ def unless_forbidden(read: Callable[[], T]) -> T | None:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Where:
+class TargetOptions:
     """The options that choose cluster and namespace, beside the common ones."""
 
     namespace: str = ""
     context: str = ""
     kubeconfig: Path | None = None
 
-    def names_cluster(self, options: Options) -> bool:
-        return bool(self != Where() or options.cluster or options.files or options.env)
+    def is_cluster_selected(self, options: Options) -> bool:
+        return bool(self != TargetOptions() or options.cluster or options.files or options.env)
 
     def complete_hint(self, hint: str, cluster: str = "") -> str:
         """Add the options without which a command would act on another cluster or namespace."""
@@ -87,13 +87,13 @@ class Target:
     def is_local(self) -> bool:
         """Whether the nodes are containers or virtual machines on this machine, where no load balancer is available."""
         if not self.own:
-            return bool(find_tool(self.nodes))
+            return bool(find_image_load_tool(self.nodes))
         with self._open_machines(self.own) as (_, machines):
             return isinstance(machines, OpensPort)
 
     @contextmanager
     def _open_machines(self, own: Options, *, lock: bool = False) -> Iterator[tuple[RunContext, object]]:
-        loaded = known_spec(own)
+        loaded = load_selected_spec(own)
         provider = next(pool.provider for pool in loaded.spec.pools if pool.role == "control-plane")
         with run_context(own, loaded, MICRO_DEPLOY, lock=lock, quiet=True) as context:
             yield context, context.machines(provider)
@@ -127,7 +127,7 @@ class Target:
 
         A remote cluster's private addresses are skipped, because here they belong to other hosts.
         """
-        kinds = ("ExternalIP", "InternalIP") if find_tool(self.nodes) else ("ExternalIP",)
+        kinds = ("ExternalIP", "InternalIP") if find_image_load_tool(self.nodes) else ("ExternalIP",)
         addresses = [each for node in nodes[:2] for each in node.get("status", {}).get("addresses", ())]
         for host in [each["address"] for kind in kinds for each in addresses if each["type"] == kind]:
             with suppress(OSError), socket.create_connection((host, node_port), timeout=2):
@@ -136,15 +136,15 @@ class Target:
 
 
 @contextmanager
-def open_target(options: Options, where: Where) -> Iterator[Target]:
+def open_target(options: Options, where: TargetOptions) -> Iterator[Target]:
     """Connect to the selected cluster, and yield it as a `Target`. Raises SlothError."""
     fleet = Fleet(options)
     selection = _select_cluster(options, where)
-    with _suggest_cluster(fleet, where), fleet.open_client(selection) as client:
+    with _explain_missing_kubeconfig(fleet, where), fleet.open_client(selection) as client:
         is_selected = fleet.is_managed(selection)
         name = cluster_name(options) if is_selected else client.connection.name
         own = None
-        if is_selected or _is_own(fleet, name, client.connection.ca):
+        if is_selected or _is_sloth_context(fleet, name, client.connection.ca):
             record = state_of(options, name).load()  # the nodes of a managed cluster take images only from a registry
             own = None if record and record.managed else replace(options, cluster=name, files=(), env="")
         target = Target(client, name, own, partial(where.complete_hint, cluster=name if is_selected else ""))
@@ -155,22 +155,22 @@ def open_target(options: Options, where: Where) -> Iterator[Target]:
             raise
 
 
-def complete_command(command: str, options: Options, where: Where) -> str:
+def complete_command(command: str, options: Options, where: TargetOptions) -> str:
     """Add the options that selected the cluster and namespace to a command in a warning or note. No cluster is contacted."""
     cluster = options.cluster
     with suppress(SlothError):  # an export needs no valid spec
         if Fleet(options).is_managed(_select_cluster(options, where)):
             cluster = cluster_name(options)
-    return with_options(where.complete_hint(command, cluster), options)
+    return add_selection_options(where.complete_hint(command, cluster), options)
 
 
-def _select_cluster(options: Options, where: Where) -> Selection:
-    from_spec = not (options.cluster or where.context or where.kubeconfig) and names_cluster(options)
+def _select_cluster(options: Options, where: TargetOptions) -> Selection:
+    from_spec = not (options.cluster or where.context or where.kubeconfig) and is_cluster_selected(options)
     return Selection(cluster=options.cluster, context=where.context, kubeconfig=where.kubeconfig, from_spec=from_spec)
 
 
 @contextmanager
-def _suggest_cluster(fleet: Fleet, where: Where) -> Iterator[None]:
+def _explain_missing_kubeconfig(fleet: Fleet, where: TargetOptions) -> Iterator[None]:
     """Replace the hint of a missing-kubeconfig error.
 
     A new project has neither a spec nor a kubeconfig, so there is nothing to merge.
@@ -180,11 +180,11 @@ def _suggest_cluster(fleet: Fleet, where: Where) -> Iterator[None]:
     except SlothError as error:
         if error.code == "kube/no-config" and not where.kubeconfig:
             known = [*fleet.managed, *fleet.stored]
-            error.hint = f"add --cluster {' or '.join(known)}" if known else advise_first_spec("sloth plan", " && sloth up")
+            error.hint = f"add --cluster {' or '.join(known)}" if known else suggest_init_command("sloth plan", " && sloth up")
         raise
 
 
-def _is_own(fleet: Fleet, context: str, authority: bytes) -> bool:
+def _is_sloth_context(fleet: Fleet, context: str, authority: bytes) -> bool:
     """Return whether a kubeconfig context was written by `sloth kubeconfig --merge`."""
     with suppress(SlothError):
         return context in fleet.managed and fleet.resolve(Selection(cluster=context)).ca == authority

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from sloth.applications.app import refer_to_database
+from sloth.applications.app import render_database_env_var
 from sloth.applications.application import DATABASE_URL
 from sloth.catalogue.autoscaler import allow_eviction
 from sloth.kube.wire import Object
@@ -64,10 +64,10 @@ class Home:
     def select(self, name: str) -> dict[str, str]:
         return {NAME_LABEL: name[:63].rstrip("-"), PROJECT_LABEL: self.project}
 
-    def list_variables(self, values: Mapping[str, str]) -> list[Object]:
+    def build_project_env(self, values: Mapping[str, str]) -> list[Object]:
         """Return the `env` of a container with the project's code: these values, and the database's address."""
         needs_url = self.database and DATABASE_URL not in values
-        return list_variables(values) + ([refer_to_database(DATABASE_URL, self.database)] if needs_url else [])
+        return build_container_env(values) + ([render_database_env_var(DATABASE_URL, self.database)] if needs_url else [])
 
     def create_container(self, name: str, role: str, command: Sequence[str], *, cpu: str, memory: str, **more: Any) -> Object:
         security = {"allowPrivilegeEscalation": False, "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}}
@@ -127,7 +127,7 @@ class Home:
             self.create_object(f"{RBAC}/v1", f"{kind}Binding", name, roleRef=role, subjects=[subject]),
         ]
 
-    def announce_metrics(self, port: int, path: str) -> dict[str, str]:
+    def metrics_annotations(self, port: int, path: str) -> dict[str, str]:
         return {"prometheus.io/scrape": self.scrape, "prometheus.io/port": str(port), "prometheus.io/path": path}
 
 
@@ -148,6 +148,6 @@ def create_probes(port: str | int, live: str, ready: str) -> Object:
     return {"startupProbe": probe(live, 1, 300), "livenessProbe": probe(live, 10, 6), "readinessProbe": probe(ready, 2, 3)}
 
 
-def list_variables(values: Mapping[str, str]) -> list[Object]:
+def build_container_env(values: Mapping[str, str]) -> list[Object]:
     """Return the `env` of a container. `$` is doubled, because Kubernetes expands `$(NAME)` in values and reads `$$` as `$`."""
     return [{"name": name, "value": value.replace("$", "$$")} for name, value in values.items()]

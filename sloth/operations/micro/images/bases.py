@@ -13,24 +13,24 @@ from typing import Any, Literal
 
 from sloth.artifacts import oci
 from sloth.artifacts.build_from_source import debian
-from sloth.artifacts.entries import entry
+from sloth.artifacts.entries import to_index_entry
 from sloth.artifacts.fetch import Http, Refused
 from sloth.artifacts.image import (
     OWN_PYTHON,
     Image,
     cache_key,
-    cached_layer,
-    compile_modules,
-    files_below,
-    layer_blob,
+    compile_python_bytecode,
+    ensure_cached_layer,
+    make_layer_blob,
+    map_files_to_image_paths,
     write_layer,
 )
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.lock import read_lock
 from sloth.artifacts.probe import can_connect
-from sloth.artifacts.registry_access import Registries, own_endpoint
-from sloth.artifacts.registry_pull import parse, pull
-from sloth.artifacts.registry_push import http_for
+from sloth.artifacts.registry_access import Registries, build_origin_endpoint
+from sloth.artifacts.registry_pull import parse_image_reference, pull_image_archive
+from sloth.artifacts.registry_push import choose_http_settings
 from sloth.artifacts.store import Store, Stored
 from sloth.errors import MachinesError
 from sloth.files.tar import extract
@@ -53,7 +53,7 @@ _DOCKER_LAYER = "application/vnd.docker.image.rootfs.diff.tar.gzip"
 
 
 @dataclass(kw_only=True)
-class Bases:
+class BaseImages:
     """Pulls or builds the base images. `chosen` has the user's own images, by the keys of OFFICIAL.
 
     `refresh` checks for newer versions.
@@ -84,16 +84,18 @@ class Bases:
             (site / wheel.PROGRAM).chmod(0o755)
             write_layer(target, {"usr/local/bin/envoy": site / wheel.PROGRAM})
 
-        return self.python.extend("envoy", cached_layer(self.store, cache_key(wheel.REQUIREMENT, self.architecture), write))
+        return self.python.extend(
+            "envoy", ensure_cached_layer(self.store, cache_key(wheel.REQUIREMENT, self.architecture), write)
+        )
 
     def nats(self) -> Image:
         return self._pull("nats") if self._is_pulled("nats") else self._start("nats", self._debian_layer("nats"))
 
     def _is_pulled(self, name: str) -> bool:
-        return name in self.chosen or self._takes_official
+        return name in self.chosen or self._uses_official_images
 
     @cached_property
-    def _takes_official(self) -> bool:
+    def _uses_official_images(self) -> bool:
         """Whether to use the official images.
 
         As for node artifacts, a pin decides, else the cache, else whether the registry responds.
@@ -104,7 +106,7 @@ class Bases:
             return True
         if self.store.recall(self._debian_key("python")) and not self.refresh:
             return False
-        endpoints = [*self.registries.mirrors_of("docker.io", Http()), own_endpoint("docker.io", Http())]
+        endpoints = [*self.registries.list_mirrors("docker.io", Http()), build_origin_endpoint("docker.io", Http())]
         return any(can_connect(f"{each.root}/", each.http) for each in endpoints)
 
     def _pull(self, name: str) -> Image:
@@ -118,15 +120,17 @@ class Bases:
         if archive is None:
             archive = self._download(ref, pin.digest if pin else "")
             artifact = variant.artifact(sha256=archive.sha256, size=archive.size)
-            lock.add(entry(replace(artifact, digest=oci.manifest_digest(archive.path))))
+            lock.add(to_index_entry(replace(artifact, digest=oci.read_archive_digest(archive.path))))
         return self._read_archive(name, archive.path)
 
     def _download(self, ref: str, digest: str) -> Stored:
         self.say(Activity(f"pulling {ref}"))
         with self.store.scratch() as folder:
             try:
-                http = http_for(parse(ref).host)
-                pull(ref, folder / "image", http=http, arch=self.architecture, digest=digest, registries=self.registries)
+                http = choose_http_settings(parse_image_reference(ref).host)
+                pull_image_archive(
+                    ref, folder / "image", http=http, arch=self.architecture, digest=digest, registries=self.registries
+                )
             except Refused as error:
                 hint = "check `images` of [tool.sloth.micro.deploy] and `docker login`, or add --base debian"
                 raise MachinesError("micro/no-base-image", f"cannot pull {ref}: {error}", hint=hint) from None
@@ -139,10 +143,10 @@ class Bases:
                 stream = tar.extractfile(f"blobs/{descriptor['digest'].replace(':', '/')}")
                 return stream.read() if stream else b""
 
-            manifest = json.loads(read({"digest": oci.manifest_digest(path)}))
+            manifest = json.loads(read({"digest": oci.read_archive_digest(path)}))
             config = json.loads(read(manifest["config"]))
             layers = [
-                layer_blob(
+                make_layer_blob(
                     self.store.get(each["digest"].removeprefix("sha256:")) or self.store.put([read(each)]),
                     f"{oci.LAYER}+gzip" if each["mediaType"] == _DOCKER_LAYER else each["mediaType"],
                 )
@@ -164,14 +168,16 @@ class Bases:
                     error.hint = "let this machine reach docker.io, or set `images` of [tool.sloth.micro.deploy]"
                 raise
 
-        return cached_layer(self.store, self._debian_key(name), write, refresh=self.refresh)
+        return ensure_cached_layer(self.store, self._debian_key(name), write, refresh=self.refresh)
 
     def _build_python(self) -> Image:
         packages = self._debian_layer("python")
         with tarfile.open(packages.path) as tar:
             version = tar.getmember("usr/bin/python3").linkname.removeprefix("python")
         key = cache_key("configured", packages.sha256, OWN_PYTHON)
-        configured = cached_layer(self.store, key, lambda target: _configure(target, packages.path, version))
+        configured = ensure_cached_layer(
+            self.store, key, lambda target: _write_post_install_layer(target, packages.path, version)
+        )
         return self._start("python", packages, configured, variables=[f"PYTHON_VERSION={version}"])
 
     def _start(self, name: str, *layers: Stored, variables: Sequence[str] = ()) -> Image:
@@ -179,18 +185,20 @@ class Bases:
         return replace(empty.extend(name, *layers, Env=[oci.PATH, *variables]), parent=None)
 
 
-def _configure(target: Path, packages: Path, version: str) -> None:
+def _write_post_install_layer(target: Path, packages: Path, version: str) -> None:
     """Write a layer with the files that the packages' install scripts would create: the CA bundle and the bytecode."""
     root, library = target.with_name("root"), f"usr/lib/python{version}"
     with tarfile.open(packages) as tar:
         wanted = [each for each in tar if each.isfile() and each.name.startswith((f"{library}/", "usr/share/ca-certificates/"))]
         extract(tar, root, wanted)
-    compile_modules(root / library, library, version)
+    compile_python_bytecode(root / library, library, version)
     bundle = b"\n".join(path.read_bytes() for path in sorted(root.rglob("usr/share/ca-certificates/*/*.crt")))
-    write_layer(target, {**files_below(root / library, library, "*.pyc"), "etc/ssl/certs/ca-certificates.crt": bundle})
+    write_layer(
+        target, {**map_files_to_image_paths(root / library, library, "*.pyc"), "etc/ssl/certs/ca-certificates.crt": bundle}
+    )
 
 
-def python_of(image: Image) -> str:
+def read_python_version(image: Image) -> str:
     """Return an image's Python version, such as `3.12`, from `PYTHON_VERSION`, which the official images set.
 
     Raises MachinesError.

@@ -8,11 +8,23 @@ from dataclasses import dataclass, replace
 from sloth.artifacts.image import Image, write_layer
 from sloth.errors import MachinesError
 from sloth.model.event import Activity
-from sloth.operations.micro.dependencies.interpreter import ProjectPython, advise_pin, find_project_python, is_allowed
+from sloth.operations.micro.dependencies.interpreter import (
+    ProjectPython,
+    find_project_python,
+    is_python_allowed,
+    suggest_pin_command,
+)
 from sloth.operations.micro.dependencies.uv import find_lock
-from sloth.operations.micro.images.bases import Bases, python_of
-from sloth.operations.micro.images.code import select_code
-from sloth.operations.micro.images.wheels import OURS, THEIRS, Platform, dependencies_layer, library_layer, pinned_layer
+from sloth.operations.micro.images.bases import BaseImages, read_python_version
+from sloth.operations.micro.images.code import select_project_files
+from sloth.operations.micro.images.wheels import (
+    PROJECT_SITE,
+    SLOTH_SITE,
+    Platform,
+    build_dependencies_layer,
+    build_library_layer,
+    build_pinned_layer,
+)
 from sloth.operations.micro.project import Project
 
 USER = 65532
@@ -20,7 +32,7 @@ _APP = "app"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Wanted:
+class WantedImages:
     """The images that are needed besides the services' image, and the database files that belong in the services' image."""
 
     gateway: bool
@@ -28,23 +40,23 @@ class Wanted:
     databases: tuple[str, ...] = ()
 
 
-def build_images(project: Project, bases: Bases, wanted: Wanted, warn: Callable[[str], None]) -> dict[str, Image]:
+def build_images(project: Project, bases: BaseImages, wanted: WantedImages, warn: Callable[[str], None]) -> dict[str, Image]:
     """Build the images, and return them by role: `services`, `pilot`, `envoy` and `nats`. Raises SlothError."""
-    code, store = select_code(project.folder, warn, wanted.databases), bases.store
+    code, store = select_project_files(project.folder, warn, wanted.databases), bases.store
     python = find_project_python(project, find_lock(project.folder))
     bases = replace(bases, python_version=python.version)
-    _require_python(project, python, bases)
-    platform = Platform(bases.architecture, python_of(bases.python), python.program)
+    _require_matching_python(project, python, bases)
+    platform = Platform(bases.architecture, read_python_version(bases.python), python.program)
     bases.say(Activity(f"building images for Python {platform.python} on linux/{platform.architecture}"))
-    library = bases.python.extend("sloth-micro", pinned_layer(store, platform)).extend(
+    library = bases.python.extend("sloth-micro", build_pinned_layer(store, platform)).extend(
         "sloth-micro",
-        library_layer(store, platform),
-        Env=[f"PYTHONPATH=/{_APP}:/{_APP}/src:/{THEIRS}:/{OURS}", "PYTHONUNBUFFERED=1", "LANG=C.UTF-8", "HOME=/tmp"],
+        build_library_layer(store, platform),
+        Env=[f"PYTHONPATH=/{_APP}:/{_APP}/src:/{PROJECT_SITE}:/{SLOTH_SITE}", "PYTHONUNBUFFERED=1", "LANG=C.UTF-8", "HOME=/tmp"],
         User=f"{USER}:{USER}",
         Entrypoint=[],
         Cmd=["python3"],
     )
-    dependencies = dependencies_layer(store, platform, project, refresh=bases.refresh)
+    dependencies = build_dependencies_layer(store, platform, project, refresh=bases.refresh)
     below = library.extend(project.name, dependencies) if dependencies else library
     with store.scratch() as folder:
         write_layer(folder / "code", {f"{_APP}/{name}": path for name, path in code.items()})
@@ -56,10 +68,10 @@ def build_images(project: Project, bases: Bases, wanted: Wanted, warn: Callable[
     return images
 
 
-def _require_python(project: Project, wanted: ProjectPython, bases: Bases) -> None:
+def _require_matching_python(project: Project, wanted: ProjectPython, bases: BaseImages) -> None:
     """Raise MachinesError if the base image's Python version does not match the project's."""
-    found = python_of(bases.python)
-    if is_allowed(project, found) and (found == wanted.version or not wanted.named_by):
+    found = read_python_version(bases.python)
+    if is_python_allowed(project, found) and (found == wanted.version or not wanted.named_by):
         return
     if wanted.named_by:
         summary = f"{project.name} has Python {wanted.version} in {wanted.named_by}, and the base image has {found}"
@@ -69,6 +81,8 @@ def _require_python(project: Project, wanted: ProjectPython, bases: Bases) -> No
     raise MachinesError(
         "micro/no-base-image",
         summary,
-        detail=f"To keep this base, run `{advise_pin(found)}`, and test again." if is_allowed(project, found) else "",
+        detail=f"To keep this base, run `{suggest_pin_command(found)}`, and test again."
+        if is_python_allowed(project, found)
+        else "",
         hint=setting if "python" in bases.chosen else f"add --base official, or {setting}",
     )

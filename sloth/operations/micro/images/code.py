@@ -17,16 +17,16 @@ from sloth.model.redaction import is_credential_file
 from sloth.operations.micro.project import FILE
 
 LIMIT = 200 << 20  # bytes
-RENDERED = "# Written by `sloth micro deploy`.\n"
+EXPORT_HEADER = "# Written by `sloth micro deploy`.\n"
 # Hidden files are settings of tools or credentials: .git, .venv, .env, .netrc. A change of the cluster is no change of code.
-_NEVER = (".*", "__pycache__", "*.pyc", "*.egg-info", "sloth.yaml", "sloth.yml", "sloth.d", "sloth*.lock")
+_ALWAYS_EXCLUDED = (".*", "__pycache__", "*.pyc", "*.egg-info", "sloth.yaml", "sloth.yml", "sloth.d", "sloth*.lock")
 # How files of SQLite, DuckDB, Redis and pg_dump begin.
 _DATABASE = re.compile(rb"SQLite format 3\0|.{8}DUCK.\0|REDIS00\d\d|PGDMP\x01", re.S)
 _DATABASE_FILES = ("*.db", "*.sqlite", "*.sqlite3", "*.duckdb.wal")  # also when empty or encrypted
 _IN_DATABASE_FOLDERS = ("PG_VERSION", "ibdata1", "WiredTiger")  # of PostgreSQL, MySQL and MongoDB
 
 
-def select_code(folder: Path, warn: Callable[[str], None], databases: Sequence[str] = ()) -> dict[str, Path]:
+def select_project_files(folder: Path, warn: Callable[[str], None], databases: Sequence[str] = ()) -> dict[str, Path]:
     """Return the files for the image, by relative path. A symlink counts as its target, if the target is also selected.
 
     `databases` are the paths of those that the project wants in its image. Raises UsageError.
@@ -34,11 +34,14 @@ def select_code(folder: Path, warn: Callable[[str], None], databases: Sequence[s
     found: dict[str, Path] = {}
     links: list[Path] = []
     wanted = {folder / name for name in databases}
-    with _open_git(folder) as ignored:
+    with _open_gitignore_checker(folder) as ignored:
         level = [folder]
         while level:
             paths = [
-                path for each in level for path in sorted(each.iterdir()) if not (_matches(path, _NEVER) or _is_rendered(path))
+                path
+                for each in level
+                for path in sorted(each.iterdir())
+                if not (_matches_any_pattern(path, _ALWAYS_EXCLUDED) or _is_exported_manifest(path))
             ]
             skipped = ignored(paths) - wanted
             paths = [path for path in paths if path not in skipped]
@@ -48,8 +51,8 @@ def select_code(folder: Path, warn: Callable[[str], None], databases: Sequence[s
                 warn(f"{path.relative_to(folder)} is a database and stays out of the image, unless `deploy.databases` names it")
                 paths.remove(path)
             found |= {path.relative_to(folder).as_posix(): path for path in paths if path.is_file()}
-            level = [path for path in paths if path.is_dir() and not _is_environment(path)]
-    _refuse_large(found)
+            level = [path for path in paths if path.is_dir() and not _is_virtual_environment(path)]
+    _require_size_limit(found)
     for name in [name for name, path in found.items() if is_credential_file(path.name, path.read_bytes())]:
         warn(f"{name} looks like a credential and stays out of the image: use `secrets` of [tool.sloth.micro.deploy]")
         del found[name]
@@ -72,7 +75,7 @@ def _is_database(path: Path) -> bool:
     if path.is_dir():
         return any(os.path.exists(path / name) for name in _IN_DATABASE_FOLDERS)
     main = path.with_name(re.sub(r"(?<=.)-(wal|shm|journal)$", "", path.name))
-    if _matches(main, _DATABASE_FILES):
+    if _matches_any_pattern(main, _DATABASE_FILES):
         return True
     if not main.is_file():
         return False
@@ -80,11 +83,11 @@ def _is_database(path: Path) -> bool:
         return bool(_DATABASE.match(stream.read(16)))
 
 
-def _matches(path: Path, patterns: Sequence[str]) -> bool:
+def _matches_any_pattern(path: Path, patterns: Sequence[str]) -> bool:
     return any(fnmatch(path.name.lower(), pattern) for pattern in patterns)
 
 
-def _is_rendered(path: Path) -> bool:
+def _is_exported_manifest(path: Path) -> bool:
     """Return whether a path is an exported manifest or chart. Exports name the image, so they must not change it.
 
     An empty YAML file counts, because the shell may be redirecting into it.
@@ -93,14 +96,14 @@ def _is_rendered(path: Path) -> bool:
     if file.suffix not in (".yaml", ".yml") or not file.is_file():
         return False
     with file.open("rb") as stream:
-        return stream.read(len(RENDERED) - 1) in (b"", RENDERED.rstrip().encode())
+        return stream.read(len(EXPORT_HEADER) - 1) in (b"", EXPORT_HEADER.rstrip().encode())
 
 
-def _is_environment(folder: Path) -> bool:
+def _is_virtual_environment(folder: Path) -> bool:
     return (folder / "pyvenv.cfg").exists() or (folder / "conda-meta").exists()
 
 
-def _refuse_large(files: dict[str, Path]) -> None:
+def _require_size_limit(files: dict[str, Path]) -> None:
     sizes = {name: path.stat().st_size for name, path in files.items()}
     if sum(sizes.values()) > LIMIT:
         largest = sorted(sizes, key=sizes.__getitem__, reverse=True)[:5]
@@ -113,7 +116,7 @@ def _refuse_large(files: dict[str, Path]) -> None:
 
 
 @contextmanager
-def _open_git(folder: Path) -> Iterator[Callable[[Sequence[Path]], set[Path]]]:
+def _open_gitignore_checker(folder: Path) -> Iterator[Callable[[Sequence[Path]], set[Path]]]:
     """Yield a function that asks Git which paths it ignores.
 
     A project outside a repository, or ignored by its repository, gets an empty repository.

@@ -13,7 +13,7 @@ from typing import Protocol
 
 from sloth.artifacts.image import Image
 from sloth.artifacts.registry_access import Registries
-from sloth.artifacts.registry_push import FAILURES, REGISTRY, Pusher, http_for
+from sloth.artifacts.registry_push import FAILURES, REGISTRY, Pusher, choose_http_settings
 from sloth.errors import MachinesError, UsageError, raise_all
 from sloth.kube.wire import Object
 from sloth.model.command_needs import RECOVERING, Command
@@ -25,9 +25,9 @@ from sloth.runtime.context import run_context
 from sloth.runtime.images.archive import Archive
 from sloth.runtime.images.phases import List, Load, Remove
 from sloth.runtime.kept_images import KeptImages
-from sloth.runtime.spec import data_root, known_spec
+from sloth.runtime.spec import data_root, load_selected_spec
 
-LOADED = "localhost/sloth"  # where loaded images seem to come from. Their pods never pull.
+LOCAL_REGISTRY = "localhost/sloth"  # where loaded images seem to come from. Their pods never pull.
 _TOOL_SECONDS = 900
 _SLOWEST = 1 << 20  # bytes a second at which a tool loads an archive
 MICRO_DEPLOY = Command("micro-deploy", RECOVERING)
@@ -44,7 +44,7 @@ class Delivery(Protocol):
         """Deliver the images. Return the bytes sent to one receiver, or 0 if nothing was missing. Raises SlothError."""
 
 
-class ToRegistry:
+class RegistryDelivery:
     """Pushes images to a registry. `address` is `HOST[/PATH]`; the prefix `http://` allows a registry without TLS."""
 
     def __init__(self, address: str, registries: Registries) -> None:
@@ -52,7 +52,7 @@ class ToRegistry:
         if not found:
             raise UsageError("micro/push-failed", "--registry is not HOST/PATH in lower case", hint="--registry ghcr.io/my-team")
         self._host, self.registry = found[2], found[2] + found[3]
-        self._pusher = Pusher(http_for(self._host, plain=bool(found[1])), registries)
+        self._pusher = Pusher(choose_http_settings(self._host, plain=bool(found[1])), registries)
 
     def deliver(self, images: Sequence[Image]) -> int:
         try:
@@ -66,21 +66,21 @@ class ToRegistry:
 
 
 @dataclass(frozen=True)
-class ToNodes:
+class SshDelivery:
     """Loads images onto the nodes over SSH.
 
     Each image is sent without its parent's layers, so a code change costs only its own size. New nodes get all the images.
     """
 
     options: Options
-    registry: str = LOADED
+    registry: str = LOCAL_REGISTRY
 
     def deliver(self, images: Sequence[Image]) -> int:
         """Load the missing images onto the nodes, and return the bytes sent to one node. Raises SlothError."""
-        wanted = {each.reference(LOADED): each for image in images for each in image.lineage}
+        wanted = {each.reference(LOCAL_REGISTRY): each for image in images for each in image.lineage}
         found: dict[str, list[str]] = {}
         with (
-            run_context(self.options, known_spec(self.options), MICRO_DEPLOY, quiet=True) as context,
+            run_context(self.options, load_selected_spec(self.options), MICRO_DEPLOY, quiet=True) as context,
             TemporaryDirectory() as folder,
         ):
             distribution, kept = context.tools.distribution, KeptImages(data_root(self.options), self.options.cluster)
@@ -93,7 +93,7 @@ class ToNodes:
             missing = [name for name in wanted if not set(nodes) <= set(found.get(name, ()))]
             archives = {}
             for number, name in enumerate(name for name in wanted if name in missing or name not in known):
-                wanted[name].write_archive(path := Path(folder, str(number)), LOADED, thin=True)
+                wanted[name].write_archive(path := Path(folder, str(number)), LOCAL_REGISTRY, thin=True)
                 archives[name] = Archive(path=path, given=name, names=(name,))
             if missing:
                 self.options.user.notify(Activity(f"loading images into {', '.join(nodes)}"))
@@ -103,18 +103,23 @@ class ToNodes:
             for name in [name for name in wanted if name not in known]:
                 parent = wanted[name].parent
                 kept.add(
-                    [replace(each, parent=parent.reference(LOADED) if parent else "") for each in archives[name].to_keep(())]
+                    [
+                        replace(each, parent=parent.reference(LOCAL_REGISTRY) if parent else "")
+                        for each in archives[name].to_keep(())
+                    ]
                 )
             return sum(archives[name].path.stat().st_size for name in missing)
 
     def remove_unused(self, names: Collection[str], used: Collection[str]) -> list[str]:
         """Delete the images with these `names` that are unused and provide no layers of a used image. Raises SlothError."""
         kept = KeptImages(data_root(self.options), self.options.cluster)
-        tags = [each.rpartition(":")[2] for each in used if each.startswith(f"{LOADED}/")]
-        ours = [image.name for image in kept.read() if image.name.rpartition(":")[0] in {f"{LOADED}/{name}" for name in names}]
+        tags = [each.rpartition(":")[2] for each in used if each.startswith(f"{LOCAL_REGISTRY}/")]
+        ours = [
+            image.name for image in kept.read() if image.name.rpartition(":")[0] in {f"{LOCAL_REGISTRY}/{name}" for name in names}
+        ]
         unused = [name for name in ours if not any(tag.startswith(name.rpartition(":")[2]) for tag in tags)]
         if unused:
-            with run_context(self.options, known_spec(self.options), MICRO_DEPLOY, quiet=True) as context:
+            with run_context(self.options, load_selected_spec(self.options), MICRO_DEPLOY, quiet=True) as context:
                 removals = [Remove(distribution=context.tools.distribution, image=name) for name in reversed(unused)]
                 context.run([*connect_phases(context.tools), *removals], context.cluster(as_recorded=True))
                 for name in unused:
@@ -123,7 +128,7 @@ class ToNodes:
 
 
 @dataclass(frozen=True)
-class ByTool:
+class ToolDelivery:
     """Loads images with kind or minikube. `command` gets the path of an archive.
 
     `present` has the images that all nodes report.
@@ -131,14 +136,14 @@ class ByTool:
 
     command: tuple[str, ...]
     present: frozenset[str]
-    registry: str = LOADED
+    registry: str = LOCAL_REGISTRY
 
     def deliver(self, images: Sequence[Image]) -> int:
         sent = 0
         for image in images:
-            if image.reference(LOADED) not in self.present:
+            if image.reference(LOCAL_REGISTRY) not in self.present:
                 with TemporaryDirectory() as folder:
-                    image.write_archive(path := Path(folder, f"{image.name}.tar"), LOADED)
+                    image.write_archive(path := Path(folder, f"{image.name}.tar"), LOCAL_REGISTRY)
                     self._run([*self.command, str(path)], _TOOL_SECONDS + path.stat().st_size / _SLOWEST)
                     sent += path.stat().st_size
         return sent
@@ -152,10 +157,10 @@ class ByTool:
         except (OSError, subprocess.TimeoutExpired) as error:
             problem = str(error)
         if problem:
-            raise no_way(f"`{shlex.join(self.command)}` failed", problem)
+            raise cannot_deliver_error(f"`{shlex.join(self.command)}` failed", problem)
 
 
-def find_tool(nodes: Sequence[Object]) -> ByTool | None:
+def find_image_load_tool(nodes: Sequence[Object]) -> ToolDelivery | None:
     """Return a delivery through kind or minikube if that tool created the nodes, else None.
 
     kind's nodes have the provider ID `kind://ENGINE/CLUSTER/NODE` (kubernetes-sigs/kind, pkg/cluster/internal/kubeadm/config.go),
@@ -169,9 +174,9 @@ def find_tool(nodes: Sequence[Object]) -> ByTool | None:
         ("kind", "load", "image-archive", f"--name={kind[1]}") if kind else ("minikube", "image", "load", f"--profile={profile}")
     )
     reported = [{name for each in node.get("status", {}).get("images", ()) for name in each.get("names") or ()} for node in nodes]
-    return ByTool(command, frozenset(set.intersection(*reported)))
+    return ToolDelivery(command, frozenset(set.intersection(*reported)))
 
 
-def no_way(why: str, detail: str = "") -> UsageError:
+def cannot_deliver_error(why: str, detail: str = "") -> UsageError:
     summary = f"cannot bring images to the nodes: {why}"
     return UsageError("micro/no-registry", summary, detail=detail, hint="fill in `sloth micro deploy --registry HOST/PATH`")

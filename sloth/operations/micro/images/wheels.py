@@ -9,17 +9,29 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from sloth.artifacts.image import OWN_PYTHON, cache_key, cached_layer, compile_modules, files_below, write_layer
+from sloth.artifacts.image import (
+    OWN_PYTHON,
+    cache_key,
+    compile_python_bytecode,
+    ensure_cached_layer,
+    map_files_to_image_paths,
+    write_layer,
+)
 from sloth.artifacts.store import Store, Stored
-from sloth.model.redaction.forms import list_web_logins
+from sloth.model.redaction.forms import list_url_credentials
 from sloth.operations.micro.dependencies import resolve
-from sloth.operations.micro.dependencies.declared import check_declarations, locate_requirement, name_requirement, refuse_sources
+from sloth.operations.micro.dependencies.declared import (
+    check_declarations,
+    locate_requirement,
+    parse_requirement_name,
+    raise_source_problems,
+)
 from sloth.operations.micro.dependencies.pins import install_pins, read_pins
 from sloth.operations.micro.dependencies.relock import require_indexes
 from sloth.operations.micro.dependencies.uv import Uv, configure_uv, find_lock
 from sloth.operations.micro.project import PACKAGE, Project
 
-OURS, THEIRS = "opt/sloth", "opt/dependencies"
+SLOTH_SITE, PROJECT_SITE = "opt/sloth", "opt/dependencies"
 _LIBRARY = ("__init__.py", "errors.py", "hints.py", "install_hints.py", "files", "kube", "micro", "model", "net")
 _MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 _GLIBC = 34  # 2.34 or newer is in every base
@@ -49,17 +61,17 @@ class Platform:
         return ["--python", program, "--python-version", f"{self.python}.99", "--python-platform", system]
 
 
-def pinned_layer(store: Store, platform: Platform) -> Stored:
+def build_pinned_layer(store: Store, platform: Platform) -> Stored:
     """Return the layer with the pinned libraries that sloth.micro needs. Raises MachinesError."""
 
     def write(target: Path) -> None:
         install_pins(read_pins().values(), target.with_name("site"), *platform.options)
-        _write_site(target, OURS, platform)
+        _write_site_layer(target, SLOTH_SITE, platform)
 
-    return cached_layer(store, cache_key("pins", list(read_pins().values()), platform.key), write)
+    return ensure_cached_layer(store, cache_key("pins", list(read_pins().values()), platform.key), write)
 
 
-def library_layer(store: Store, platform: Platform) -> Stored:
+def build_library_layer(store: Store, platform: Platform) -> Stored:
     """Return the layer with the files of sloth-micro and sloth-kube from this installation."""
     paths = [path for name in _LIBRARY for path in (PACKAGE / name, *(PACKAGE / name).rglob("*"))]
     files = {str(p.relative_to(PACKAGE)): p.read_bytes() for p in paths if p.is_file() and "__pycache__" not in p.parts}
@@ -68,13 +80,13 @@ def library_layer(store: Store, platform: Platform) -> Stored:
         for name, content in files.items():
             (path := target.with_name("site") / "sloth" / name).parent.mkdir(parents=True, exist_ok=True)
             path.write_bytes(content)
-        _write_site(target, OURS, platform)
+        _write_site_layer(target, SLOTH_SITE, platform)
 
     texts = {name: content.decode("latin-1") for name, content in files.items()}
-    return cached_layer(store, cache_key("library", texts, platform.key), write)
+    return ensure_cached_layer(store, cache_key("library", texts, platform.key), write)
 
 
-def dependencies_layer(store: Store, platform: Platform, project: Project, *, refresh: bool) -> Stored | None:
+def build_dependencies_layer(store: Store, platform: Platform, project: Project, *, refresh: bool) -> Stored | None:
     """Return the layer with the project's libraries, each from its own source, or None if there are none. Raises SlothError."""
     lock = find_lock(project.folder)
     check_declarations(project, lock)
@@ -87,35 +99,35 @@ def dependencies_layer(store: Store, platform: Platform, project: Project, *, re
             require_indexes(uv, project, lock)
             resolve.export_lock(uv, lock, file, platform.interpreter)
         else:
-            _resolve_once(store, uv, project, file, platform, refresh=refresh)
+            _resolve_with_cache(store, uv, project, file, platform, refresh=refresh)
         packages = resolve.read_packages(file)
         if not packages:
             return None
         resolve.check_installed_sources(project, packages)
 
         def write(target: Path) -> None:
-            _install(uv, file, packages, target.with_name("site"), platform)
-            _check_site(project, packages, target.with_name("site"))
-            _write_site(target, THEIRS, platform)
+            _install_packages(uv, file, packages, target.with_name("site"), platform)
+            _check_installed_packages(project, packages, target.with_name("site"))
+            _write_site_layer(target, PROJECT_SITE, platform)
 
         key = cache_key("dependencies", file.read_text("utf-8"), platform.key)
-        return cached_layer(store, key, write, refresh=refresh or any(map(resolve.is_local, packages)))
+        return ensure_cached_layer(store, key, write, refresh=refresh or any(map(resolve.is_local, packages)))
 
 
-def _resolve_once(store: Store, uv: Uv, project: Project, file: Path, platform: Platform, *, refresh: bool) -> None:
+def _resolve_with_cache(store: Store, uv: Uv, project: Project, file: Path, platform: Platform, *, refresh: bool) -> None:
     """Resolve the libraries of a project without a lock, and reuse those versions until `--update`."""
-    key = cache_key("resolution", resolve.list_inputs(uv, project), platform.architecture, platform.python)
+    key = cache_key("resolution", resolve.list_resolution_inputs(uv, project), platform.architecture, platform.python)
     known = None if refresh else store.recall(key)
     earlier = resolve.read_packages(known.path) if known else []
     if known and not any(map(resolve.is_local, earlier)):
         shutil.copyfile(known.path, file)
         return
     resolve.resolve_unlocked(uv, project, file, earlier, [*platform.options, *(["--refresh"] if refresh else [])])
-    if not list_web_logins(file.read_text("utf-8")):  # the cache is no place for a password
+    if not list_url_credentials(file.read_text("utf-8")):  # the cache is no place for a password
         store.remember(key, store.put([file.read_bytes()]))
 
 
-def _install(uv: Uv, file: Path, packages: Sequence[resolve.Package], site: Path, platform: Platform) -> None:
+def _install_packages(uv: Uv, file: Path, packages: Sequence[resolve.Package], site: Path, platform: Platform) -> None:
     """Unpack the libraries. uv builds those that have no wheel for the platform."""
     # uv compares this with the Python of this machine, not with that of the image.
     file.write_text(re.sub(r"^requires-python = .*$", "", file.read_text("utf-8"), count=1, flags=re.M), encoding="utf-8")
@@ -126,19 +138,19 @@ def _install(uv: Uv, file: Path, packages: Sequence[resolve.Package], site: Path
     uv.run(*words, "--target", site, "--requirement", file, failure=failure)
 
 
-def _check_site(project: Project, packages: Sequence[resolve.Package], site: Path) -> None:
+def _check_installed_packages(project: Project, packages: Sequence[resolve.Package], site: Path) -> None:
     """Raise ConfigError for a package that was compiled against this machine's libraries, or that would hide sloth.micro."""
     own = {each["name"] for each in packages if resolve.has_own_source(each)}
     problems = []
     for about in sorted(site.glob("*.dist-info")):
-        name = name_requirement(about.name.partition("-")[0])
+        name = parse_requirement_name(about.name.partition("-")[0])
         if (about / "uv_build.json").exists() and not _is_portable(about, has_own_source=name in own):
             problems.append(
                 f"{locate_requirement(project, name)}: {name} has compiled code: name a manylinux wheel as its source"
             )
         if re.search(r"^sloth(/__init__)?\.py,", (about / "RECORD").read_text("utf-8"), re.M):
             problems.append(f"{locate_requirement(project, name)}: {name} has a module `sloth`, which would hide sloth.micro")
-    refuse_sources(project, problems)
+    raise_source_problems(project, problems)
 
 
 def _is_portable(about: Path, *, has_own_source: bool) -> bool:
@@ -149,7 +161,7 @@ def _is_portable(about: Path, *, has_own_source: bool) -> bool:
     return "any" in systems and not re.search(r"\.(so[.\d]*|dylib),", (about / "RECORD").read_text("utf-8"))
 
 
-def _write_site(target: Path, directory: str, platform: Platform) -> None:
+def _write_site_layer(target: Path, directory: str, platform: Platform) -> None:
     """Write the installed packages as a layer.
 
     Scripts and install records are omitted, because they name this machine or the installer.
@@ -162,5 +174,5 @@ def _write_site(target: Path, directory: str, platform: Platform) -> None:
     ):
         for path in site.glob(name):
             path.unlink()
-    compile_modules(site, directory, platform.python, platform.interpreter)
-    write_layer(target, files_below(site, directory))
+    compile_python_bytecode(site, directory, platform.python, platform.interpreter)
+    write_layer(target, map_files_to_image_paths(site, directory))

@@ -8,14 +8,14 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from sloth.errors import UsageError
-from sloth.files.go_yaml import decoded, documents
+from sloth.files.go_yaml import decode_yaml_bytes, parse_documents
 from sloth.model.options import Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.net.requests import Rules, read_url
-from sloth.operations.micro.openapi_client.module import Module, write_module
+from sloth.operations.micro.openapi_client.module import Module, render_client_module
 from sloth.operations.micro.project import describe_project, load_project
-from sloth.operations.micro.scaffold.files import convert_name, create_files, find_module
-from sloth.operations.micro.variables import read_variables
+from sloth.operations.micro.scaffold.files import create_files, find_module_file, normalize_name
+from sloth.operations.micro.variables import read_local_variables
 
 _LIMIT = 20_000_000  # bytes
 _HINT = "sloth micro generate client billing --from http://127.0.0.1:8000/openapi.json"
@@ -26,20 +26,20 @@ def add_client(folder: Path, text: str, source: str, file: Path | None) -> Outco
 
     Raises SlothError.
     """
-    name, identifier = convert_name(text, _HINT)
-    document = _read_document(folder, source) if source else _describe_service(folder, name)
-    module = _write(name, document, forward_token=not source)
-    target = folder / file if file else _find_package(folder) / f"{identifier}_client.py"
+    name, identifier = normalize_name(text, _HINT)
+    document = _read_document(folder, source) if source else _read_service_openapi(folder, name)
+    module = _generate_client_module(name, document, forward_token=not source)
+    target = folder / file if file else _find_output_directory(folder) / f"{identifier}_client.py"
     create_files({target: module.source}, "delete the file to generate it again, or choose another with --out")
     shown = target.relative_to(folder) if target.is_relative_to(folder) else target
     count = f"{len(module.methods)} method{'s' * (len(module.methods) > 1)}"
     data = {"name": name, "file": str(shown), "class": module.class_name, "methods": module.methods, "skipped": module.skipped}
-    warnings = tuple(f"left out {printable(each)[:300]}" for each in module.skipped)
+    warnings = tuple(f"left out {make_printable(each)[:300]}" for each in module.skipped)
     return Outcome("MicroClient", data=data, text=f"Created {shown}: {module.class_name}.client() has {count}", warnings=warnings)
 
 
-def _refuse(summary: str, detail: object) -> UsageError:
-    return UsageError("micro/bad-openapi", summary, detail=printable(str(detail))[:1000], hint=_HINT)
+def _bad_openapi_error(summary: str, detail: object) -> UsageError:
+    return UsageError("micro/bad-openapi", summary, detail=make_printable(str(detail))[:1000], hint=_HINT)
 
 
 def _read_document(folder: Path, source: str) -> Any:
@@ -54,41 +54,45 @@ def _read_document(folder: Path, source: str) -> Any:
                 content = stream.read(_LIMIT + 1)
         if len(content) > _LIMIT:
             raise ValueError(f"it is larger than {_LIMIT} bytes")
-        text = decoded(content)
-        return json.loads(text) if text.lstrip().startswith("{") else next(documents(text), (None,))[0]
+        text = decode_yaml_bytes(content)
+        return json.loads(text) if text.lstrip().startswith("{") else next(parse_documents(text), (None,))[0]
     except (OSError, ValueError, RecursionError) as error:
         # A URL's query may hold a key, so the URL is not repeated.
-        raise _refuse("cannot read the OpenAPI document", error) from None
+        raise _bad_openapi_error("cannot read the OpenAPI document", error) from None
 
 
-def _describe_service(folder: Path, name: str) -> Any:
+def _read_service_openapi(folder: Path, name: str) -> Any:
     project = load_project(folder)
-    found = {each.name: each.openapi for each in describe_project(project, read_variables(project))}
+    found = {each.name: each.openapi for each in describe_project(project, read_local_variables(project))}
     if name not in found:
-        raise _refuse(f"the project has no service {name}", f"it has {', '.join(found)}; for another API, use --from")
+        raise _bad_openapi_error(f"the project has no service {name}", f"it has {', '.join(found)}; for another API, use --from")
     return found[name]
 
 
-def _write(name: str, document: Any, *, forward_token: bool) -> Module:
+def _generate_client_module(name: str, document: Any, *, forward_token: bool) -> Module:
     if not (isinstance(document, dict) and str(document.get("openapi")).startswith("3") and "paths" in document):
         old = isinstance(document, dict) and "swagger" in document
-        raise _refuse("this is not an OpenAPI 3 document", "it is Swagger 2" if old else "it lacks `openapi: 3…` or `paths`")
+        raise _bad_openapi_error(
+            "this is not an OpenAPI 3 document", "it is Swagger 2" if old else "it lacks `openapi: 3…` or `paths`"
+        )
     try:
-        module = write_module(name, document, forward_token=forward_token)
+        module = render_client_module(name, document, forward_token=forward_token)
     except ValueError as error:
-        raise _refuse("the OpenAPI document is not valid", error) from None
+        raise _bad_openapi_error("the OpenAPI document is not valid", error) from None
     except (TypeError, LookupError, AttributeError) as error:
-        raise _refuse("the OpenAPI document is not valid", f"a field is missing or has the wrong type: {error}") from None
+        raise _bad_openapi_error(
+            "the OpenAPI document is not valid", f"a field is missing or has the wrong type: {error}"
+        ) from None
     if not module.methods:
-        raise _refuse("the document has no operation that a client can call", "; ".join(module.skipped))
+        raise _bad_openapi_error("the document has no operation that a client can call", "; ".join(module.skipped))
     return module
 
 
-def _find_package(folder: Path) -> Path:
+def _find_output_directory(folder: Path) -> Path:
     """Return the directory of the project's first service, or `folder` outside a project."""
     try:
         project = load_project(folder)
     except UsageError:
         return folder
-    first = find_module(project, project.services[0].partition(":")[0])
+    first = find_module_file(project, project.services[0].partition(":")[0])
     return first.parent if first else project.folder

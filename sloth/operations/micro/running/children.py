@@ -12,29 +12,31 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 
 # The shell's input is a pipe from us, which closes however we end. `kill 0` is the shell's own session: the child's children too.
-_TETHER = 'exec 3<&0; "$@" </dev/null 3<&- & child=$!; (read _ <&3; kill $child; sleep 30; kill -9 0) & wait $child; kill -9 0'
+_SUPERVISOR_SCRIPT = (
+    'exec 3<&0; "$@" </dev/null 3<&- & child=$!; (read _ <&3; kill $child; sleep 30; kill -9 0) & wait $child; kill -9 0'
+)
 _LONGEST_LINE = 2**16
 
 
-class Child:
+class ChildProcess:
     """A running program whose output goes to `say`. `tail` holds the last lines of that output."""
 
     def __init__(self, process: asyncio.subprocess.Process, say: Callable[[str], None]) -> None:
         self.tail: deque[str] = deque(maxlen=20)
         self.is_quiet = False
         self._process = process
-        self.ended = asyncio.create_task(self._relay(say))
+        self.ended = asyncio.create_task(self._relay_output(say))
 
     @classmethod
     async def start(
         cls, command: Sequence[str | Path], say: Callable[[str], None], folder: Path, env: Mapping[str, str] | None = None
-    ) -> Child:
+    ) -> ChildProcess:
         """Start a command in its own session, so that Ctrl-C reaches only this process."""
         spawn = asyncio.create_subprocess_exec(
-            *("/bin/sh", "-c", _TETHER, "sloth", *command),
+            *("/bin/sh", "-c", _SUPERVISOR_SCRIPT, "sloth", *command),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -65,10 +67,10 @@ class Child:
                 os.killpg(self._process.pid, signal.SIGKILL)
         await asyncio.wait([self.ended], timeout=seconds)
 
-    async def _relay(self, say: Callable[[str], None]) -> None:
+    async def _relay_output(self, say: Callable[[str], None]) -> None:
         while self._process.stdout and not self._process.stdout.at_eof():
             try:
-                line = format_log((await self._process.stdout.readline()).decode(errors="replace").rstrip())
+                line = format_log_line((await self._process.stdout.readline()).decode(errors="replace").rstrip())
             except ValueError:
                 line = f"(a line of more than {_LONGEST_LINE} bytes)"
             if line and not self.is_quiet:
@@ -79,7 +81,7 @@ class Child:
         await self._process.wait()
 
 
-def format_log(line: str) -> str:
+def format_log_line(line: str) -> str:
     """Format a JSON line of Envoy's access log or of a service's log as readable text. Other lines are unchanged."""
     try:
         fields = json.loads(line)
@@ -88,8 +90,8 @@ def format_log(line: str) -> str:
         elif fields["logger"] == "sloth.micro" and fields["level"] == "info":
             return ""  # starts and stops
         else:
-            said = printable(f"{fields['level']}: {fields['message']}")
+            said = make_printable(f"{fields['level']}: {fields['message']}")
             line = "\n".join(filter(None, (said, fields.get("exception"))))
     except (ValueError, TypeError, KeyError, RecursionError):
         pass
-    return printable(line, lines=True)
+    return make_printable(line, lines=True)

@@ -19,20 +19,20 @@ from msgspec.structs import replace
 
 from sloth.errors import ConfigError, MachinesError, SlothError, UsageError
 from sloth.micro.gateway.claims import DOCS_PATH, METRICS_PATH, Claimant, decide_claims
-from sloth.micro.gateway.envoy.common import Place
+from sloth.micro.gateway.envoy.common import GatewayLayout
 from sloth.micro.gateway.pod import envoy_arguments
 from sloth.micro.gateway.publisher import Publisher, open_publisher, replace_file
 from sloth.micro.gateway.settings import GatewaySettings, Jwt, Tls, read_settings
 from sloth.micro.routes import OWNS_VARIABLE, PEERS_VARIABLE
 from sloth.model.limits import stretched
 from sloth.model.options import Options, Outcome
-from sloth.model.words import printable
+from sloth.model.words import make_printable
 from sloth.operations.micro.dev_tokens import dev_issuer, dev_key_file
 from sloth.operations.micro.project import FILE, Project, describe_project, load_project
 from sloth.operations.micro.route_list import RouteList, explain_omissions
-from sloth.operations.micro.running.children import Child
+from sloth.operations.micro.running.children import ChildProcess
 from sloth.operations.micro.running.envoy import find_envoy
-from sloth.operations.micro.variables import ENV_FILE, read_env_file, read_variables
+from sloth.operations.micro.variables import ENV_FILE, read_env_file, read_local_variables
 
 _HOST = "127.0.0.1"
 _START_SECONDS, _STOP_SECONDS = 60, 5
@@ -43,20 +43,24 @@ _MAX_FOLDER = 85  # bytes; the path of a Unix socket in it may have 103
 def run_project(options: Options, say: Callable[[str], None], *, port: int, reload: bool, real_issuer: bool) -> Outcome:
     """Serve until Ctrl-C or SIGTERM. Raises SlothError."""
     project = load_project(Path())
-    _check_port(port)
+    _require_free_port(port)
     issuer, envoy = None if real_issuer else dev_issuer(options), find_envoy(say)
     key = None if real_issuer else dev_key_file(options)
     parent = None if len(os.fsencode(tempfile.gettempdir())) + 20 < _MAX_FOLDER else "/tmp"  # noqa: S108
     with tempfile.TemporaryDirectory(prefix="sloth-run-", dir=parent) as folder:
-        asyncio.run(_Run(project.folder, Place(Path(folder), _HOST, port), issuer, key, say).serve(envoy, reload=reload))
+        asyncio.run(
+            _DevServer(project.folder, GatewayLayout(Path(folder), _HOST, port), issuer, key, say).serve(envoy, reload=reload)
+        )
     return Outcome("Run", data={"project": project.name, "port": port})
 
 
-class _Run:
-    def __init__(self, folder: Path, place: Place, issuer: Jwt | None, key: Path | None, say: Callable[[str], None]) -> None:
+class _DevServer:
+    def __init__(
+        self, folder: Path, place: GatewayLayout, issuer: Jwt | None, key: Path | None, say: Callable[[str], None]
+    ) -> None:
         self._folder, self._place, self._issuer, self._say = folder, place, issuer, say
         self._key = key
-        self._children: list[Child] = []
+        self._children: list[ChildProcess] = []
         self._saved = asyncio.Event()
         self._shown = ""
 
@@ -67,7 +71,7 @@ class _Run:
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
         async with open_publisher(self._place) as publisher:
             gateway = await self._start([envoy, *envoy_arguments(self._place.folder)])
-            watching = asyncio.create_task(self._watch(stop) if reload else stop.wait())
+            watching = asyncio.create_task(self._watch_files(stop) if reload else stop.wait())
             loading = asyncio.create_task(self._load_on_save(publisher, reload=reload))
             try:
                 done, _ = await asyncio.wait([watching, loading, gateway.ended], return_when=asyncio.FIRST_COMPLETED)
@@ -82,7 +86,7 @@ class _Run:
                 await asyncio.wait([watching, loading])
                 await self._stop(gateway, stop)
 
-    async def _stop(self, gateway: Child, signalled: asyncio.Event) -> None:
+    async def _stop(self, gateway: ChildProcess, signalled: asyncio.Event) -> None:
         """Stop all children, the gateway last because it carries the responses in flight. A second signal ends the wait."""
         signalled.clear()
         others = [each for each in self._children if each is not gateway]
@@ -111,12 +115,12 @@ class _Run:
             summary, hint = "the migration failed: no service was started", "correct that, then `sloth micro run`"
             raise ConfigError("micro/migration-failed", summary, detail="the log above says why", hint=hint)
 
-    async def _start(self, command: list[str | Path], env: dict[str, str] | None = None) -> Child:
-        child = await Child.start(command, self._say, self._folder, env)
+    async def _start(self, command: list[str | Path], env: dict[str, str] | None = None) -> ChildProcess:
+        child = await ChildProcess.start(command, self._say, self._folder, env)
         self._children = [*(each for each in self._children if not each.ended.done()), child]
         return child
 
-    async def _watch(self, stop: asyncio.Event) -> None:
+    async def _watch_files(self, stop: asyncio.Event) -> None:
         sources = watchfiles.PythonFilter(extra_extensions=[FILE], ignore_paths=[self._folder / "venv"])
 
         def is_source(change: watchfiles.Change, path: str) -> bool:
@@ -135,34 +139,34 @@ class _Run:
             await asyncio.sleep(0.02)
         project = load_project(self._folder)
         if project.migrate:
-            await asyncio.to_thread(describe_project, project, read_variables(project))  # broken code migrates nothing
+            await asyncio.to_thread(describe_project, project, read_local_variables(project))  # broken code migrates nothing
             await self._migrate(project)
-        services = await self._load(publisher)
+        services = await self._start_services(publisher)
         while True:
             while not self._saved.is_set() and not services.ended.done():
                 await asyncio.sleep(0.05)
             if not self._saved.is_set():
                 if not reload:
-                    raise _failed("the services ended")
+                    raise _broken_service_error("the services ended")
                 self._say("the services ended; save a file to start them again")
                 await self._saved.wait()
             self._saved.clear()
             try:
-                old, services = services, await self._load(publisher)
+                old, services = services, await self._start_services(publisher)
                 old.terminate()
             except SlothError as error:
                 stays = "" if services.ended.done() else "the last version keeps serving"
-                self._say(printable("\n".join(filter(None, (error.summary, error.detail, stays))), lines=True))
+                self._say(make_printable("\n".join(filter(None, (error.summary, error.detail, stays))), lines=True))
 
-    async def _load(self, publisher: Publisher) -> Child:
+    async def _start_services(self, publisher: Publisher) -> ChildProcess:
         project = load_project(self._folder)
-        variables = read_variables(project) | project.environment
-        settings = self._settings(project, variables)
+        variables = read_local_variables(project) | project.environment
+        settings = self._read_gateway_settings(project, variables)
         described = await asyncio.to_thread(describe_project, project, variables)
-        ports = dict(zip((each.name for each in described), _free_ports(len(described)), strict=True))
+        ports = dict(zip((each.name for each in described), _find_free_ports(len(described)), strict=True))
         words = [f"{each.target}={ports[each.name]}" for each in described]
         command: list[str | Path] = [project.python, "-u", "-m", "sloth.micro.serve_together", project.name, *words]
-        services = await self._start(command, self._environment(variables, settings, ports))
+        services = await self._start(command, self._build_environment(variables, settings, ports))
         table = decide_claims(
             [Claimant(name=each.name, routes=each.routes, openapi=each.openapi) for each in described], settings
         )
@@ -180,7 +184,7 @@ class _Run:
         self._shown = shown
         return services
 
-    def _settings(self, project: Project, variables: dict[str, str]) -> GatewaySettings:
+    def _read_gateway_settings(self, project: Project, variables: dict[str, str]) -> GatewaySettings:
         settings = read_settings(project.gateway)
         if not (self._issuer or settings.jwt):
             raise UsageError("gateway/bad-settings", "--real-issuer needs [tool.sloth.micro.gateway.jwt]", hint="sloth micro run")
@@ -192,7 +196,7 @@ class _Run:
         jwt = self._issuer or settings.jwt
         return replace(settings, jwt=jwt, tls=tls, public_metrics=True, prefixes={}, otlp_endpoint=collector.otlp_endpoint)
 
-    def _environment(self, variables: dict[str, str], settings: GatewaySettings, ports: dict[str, int]) -> dict[str, str]:
+    def _build_environment(self, variables: dict[str, str], settings: GatewaySettings, ports: dict[str, int]) -> dict[str, str]:
         env = {name: value for name, value in variables.items() if not name.startswith(("SLOTH_TLS_", "SLOTH_ADVERTISE"))}
         env["SLOTH_REGISTRY"] = "static:" + ",".join(f"{name}=http://{_HOST}:{port}" for name, port in ports.items())
         env["SLOTH_AUTH_TRUST_GATEWAY"] = "1" if settings.tls and settings.tls.client_ca else ""
@@ -218,19 +222,21 @@ class _Run:
         return f"gateway  http{'s' if settings.tls else ''}://{_HOST}:{self._place.port}  {'  '.join(pages)}\ntokens   {tokens}"
 
 
-def _failed(summary: str) -> ConfigError:
+def _broken_service_error(summary: str) -> ConfigError:
     return ConfigError(
         "micro/broken-service", summary, detail="the log above says why", hint="correct that, then `sloth micro run`"
     )
 
 
-async def _await_ports(services: Child, ports: Iterable[int]) -> None:
+async def _await_ports(services: ChildProcess, ports: Iterable[int]) -> None:
     """Wait until the services listen on all `ports`. A service listens once its start hooks have run."""
     deadline = time.monotonic() + stretched(_START_SECONDS)
     for port in ports:
         while not _is_listening(port):
             if services.ended.done() or time.monotonic() > deadline:
-                raise _failed("the services did not start" if services.ended.done() else "timed out while the services started")
+                raise _broken_service_error(
+                    "the services did not start" if services.ended.done() else "timed out while the services started"
+                )
             await asyncio.sleep(0.02)
 
 
@@ -239,17 +245,17 @@ def _is_listening(port: int) -> bool:
         return probe.connect_ex((_HOST, port)) == 0 and probe.getsockname()[1] != port  # a socket can connect to itself
 
 
-def _free_ports(count: int) -> list[int]:
+def _find_free_ports(count: int) -> list[int]:
     with ExitStack() as held:
         return [held.enter_context(socket.create_server((_HOST, 0))).getsockname()[1] for _ in range(count)]
 
 
-def _check_port(port: int) -> None:
+def _require_free_port(port: int) -> None:
     try:
         socket.create_server((_HOST, port)).close()
     except OSError as error:
         summary = f"cannot listen on {_HOST}:{port}: {os.strerror(error.errno or 0).lower()}"
-        raise UsageError("gateway/port-busy", summary, hint=f"sloth micro run --port {_free_ports(1)[0]}") from None
+        raise UsageError("gateway/port-busy", summary, hint=f"sloth micro run --port {_find_free_ports(1)[0]}") from None
 
 
 def _check_tls(tls: Tls, folder: Path) -> Tls:

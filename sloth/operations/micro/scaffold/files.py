@@ -21,7 +21,7 @@ TEMPLATES = files("sloth.templates").joinpath("micro")
 _LONGEST = 40  # leaves room in a Kubernetes name, which ends at 63
 
 
-def convert_name(text: str, hint: str, reserved: Container[str] = ()) -> tuple[str, str]:
+def normalize_name(text: str, hint: str, reserved: Container[str] = ()) -> tuple[str, str]:
     """Return the service name and the identifier, such as `order-history` and `order_history` for `Order History`.
 
     Raises UsageError.
@@ -38,18 +38,18 @@ def convert_name(text: str, hint: str, reserved: Container[str] = ()) -> tuple[s
     raise UsageError("micro/bad-name", f"{text[:80]!r} cannot be used as a name", detail=why, hint=hint)
 
 
-def refuse_existing(what: str, hint: str) -> UsageError:
+def already_exists_error(what: str, hint: str) -> UsageError:
     """Return the error for a file, service or route that already exists and would be overwritten."""
     return UsageError("micro/already-exists", f"{what} already exists", detail="nothing was written", hint=hint)
 
 
 def create_files(texts: Mapping[Path, str], hint: str) -> None:
     """Create all the files, or none if any of them exists. Raises UsageError."""
-    with _explain_errors():
+    with _explain_write_errors():
         for path in texts:
             blocked = [parent for parent in path.parents if os.path.lexists(parent) and not parent.is_dir()]
             if blocked or os.path.lexists(path):
-                raise refuse_existing(str(blocked[0] if blocked else path), hint)
+                raise already_exists_error(str(blocked[0] if blocked else path), hint)
         for path, text in texts.items():
             path.parent.mkdir(parents=True, exist_ok=True)
             with path.open("x", encoding="utf-8") as file:
@@ -58,20 +58,20 @@ def create_files(texts: Mapping[Path, str], hint: str) -> None:
 
 def update_file(path: Path, data: bytes) -> None:
     """Replace the content and keep the mode. Raises UsageError."""
-    with _explain_errors():
+    with _explain_write_errors():
         mode = stat.S_IMODE(path.stat().st_mode)
         replace_file(path, data)
         path.chmod(mode)
 
 
-def find_module(project: Project, module: str) -> Path | None:
+def find_module_file(project: Project, module: str) -> Path | None:
     """The file of a module of the project."""
     stems = [root.joinpath(*module.split(".")) for root in (project.folder, project.folder / "src")]
     return next((path for stem in stems for path in (stem / "__init__.py", stem.with_suffix(".py")) if path.is_file()), None)
 
 
 @contextmanager
-def _explain_errors() -> Iterator[None]:
+def _explain_write_errors() -> Iterator[None]:
     try:
         yield
     except OSError as error:

@@ -13,7 +13,7 @@ from string import Template
 
 from sloth.model.options import Outcome
 from sloth.operations.micro.project import FILE
-from sloth.operations.micro.scaffold.files import TEMPLATES, convert_name, create_files
+from sloth.operations.micro.scaffold.files import TEMPLATES, create_files, normalize_name
 
 # Of each template: its services, and its dependencies.
 _CONTENTS = {
@@ -34,7 +34,7 @@ _TAKEN = {
 
 def create_project(folder: Path, template: str) -> Outcome:
     """Create a project in `folder` from a template. Raises UsageError."""
-    name, package = convert_name(os.path.basename(os.path.abspath(folder)), "sloth micro new shop", _TAKEN)
+    name, package = normalize_name(os.path.basename(os.path.abspath(folder)), "sloth micro new shop", _TAKEN)
     targets, dependencies = _CONTENTS[template]
     services = [f"{package}.{target}" for target in targets]
     values = {"name": name, "package": package, "dependencies": dependencies, "services": ", ".join(f'"{it}"' for it in services)}
@@ -42,7 +42,7 @@ def create_project(folder: Path, template: str) -> Outcome:
     texts = {
         Path(*[package if part == "package" else part for part in parts]): Template(text).substitute(values)
         for source in ("common", template)
-        for parts, text in _read_tree(TEMPLATES.joinpath("projects", source))
+        for parts, text in _read_template_files(TEMPLATES.joinpath("projects", source))
     }
     # A fresh repository often has these two already; they are the user's.
     texts = {
@@ -59,9 +59,9 @@ def create_project(folder: Path, template: str) -> Outcome:
     return Outcome("MicroProject", data=data, text="\n".join(lines))
 
 
-def _read_tree(folder: Traversable, parts: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], str]]:
+def _read_template_files(folder: Traversable, parts: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], str]]:
     for entry in folder.iterdir():
         if entry.is_dir():
-            yield from _read_tree(entry, (*parts, entry.name))
+            yield from _read_template_files(entry, (*parts, entry.name))
         elif entry.name.endswith(".tmpl"):
             yield (*parts, entry.name.removesuffix(".tmpl")), entry.read_text(encoding="utf-8")

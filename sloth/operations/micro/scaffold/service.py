@@ -11,7 +11,14 @@ from string import Template
 from sloth.micro.service import to_service_name
 from sloth.model.options import Outcome
 from sloth.operations.micro.project import FILE, load_project
-from sloth.operations.micro.scaffold.files import TEMPLATES, convert_name, create_files, find_module, refuse_existing, update_file
+from sloth.operations.micro.scaffold.files import (
+    TEMPLATES,
+    already_exists_error,
+    create_files,
+    find_module_file,
+    normalize_name,
+    update_file,
+)
 
 _TAKEN = ("service", "struct", "item", "none", "true", "false")  # as a class, each would clash in the generated file
 
@@ -19,15 +26,15 @@ _TAKEN = ("service", "struct", "item", "none", "true", "false")  # as a class, e
 def add_service(folder: Path, text: str) -> Outcome:
     """Add a service module and its test. The module goes beside the module of the project's first service. Raises SlothError."""
     project, hint = load_project(folder), "sloth micro generate service billing"
-    name, identifier = convert_name(text, hint, _TAKEN)
+    name, identifier = normalize_name(text, hint, _TAKEN)
     if name in (to_service_name(target.partition(":")[2]) for target in project.services):
-        raise refuse_existing(f"the service {name}", f"sloth micro generate handler search --service {name}")
+        raise already_exists_error(f"the service {name}", f"sloth micro generate handler search --service {name}")
     first = project.services[0].partition(":")[0]
-    beside = find_module(project, first) or project.folder / "-"
+    beside = find_module_file(project, first) or project.folder / "-"
     package = first if beside.name == "__init__.py" else first.rpartition(".")[0] if beside.exists() else ""
     kind, module = name.title().replace("-", ""), f"{package}.{identifier}".lstrip(".")
-    if find_module(project, module):
-        raise refuse_existing(f"the module {module}", hint)
+    if find_module_file(project, module):
+        raise already_exists_error(f"the module {module}", hint)
     naming = "" if to_service_name(kind) == name else f', name="{name}"'
     places = {"service": beside.with_name(f"{identifier}.py"), "test_service": project.folder / f"tests/test_{identifier}.py"}
     values = {"name": name, "kind": kind, "module": module, "naming": naming}
@@ -38,7 +45,7 @@ def add_service(folder: Path, text: str) -> Outcome:
     create_files(texts, hint)
     target, written = f"{module}:{kind}", [path.relative_to(project.folder).as_posix() for path in texts]
     lines, warnings = [f"Created {path}" for path in written], []
-    if listed := _list_service((project.folder / FILE).read_bytes().decode(), target):
+    if listed := _add_service_to_pyproject((project.folder / FILE).read_bytes().decode(), target):
         update_file(project.folder / FILE, listed.encode())
         lines.append(f"Added {target} to {FILE}")
     else:
@@ -47,7 +54,7 @@ def add_service(folder: Path, text: str) -> Outcome:
     return Outcome("MicroService", data=data, text="\n".join(lines), warnings=tuple(warnings))
 
 
-def _list_service(text: str, target: str) -> str | None:
+def _add_service_to_pyproject(text: str, target: str) -> str | None:
     """Return pyproject.toml with `target` added to `services`, keeping comments and layout, or None.
 
     The TOML parser verifies each candidate position.

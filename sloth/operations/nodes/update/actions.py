@@ -10,37 +10,40 @@ from sloth import registry
 from sloth.errors import KubernetesError, UsageError
 from sloth.managed.refusals import NO_ABORT, NO_UPDATE, refuse_managed
 from sloth.model.cluster import Cluster
-from sloth.model.command_needs import INDEPENDENT, Command, Gate, Kind
+from sloth.model.command_needs import INDEPENDENT, Command, Gate, UnfinishedWork
 from sloth.model.options import Options, Outcome
-from sloth.model.outage import in_turn
+from sloth.model.outage import list_rolling_steps
 from sloth.model.words import pluralize
 from sloth.operations.nodes.update.kured import UNLOCK_COMMAND, has_kured
 from sloth.operations.nodes.update.managed import update_pools
 from sloth.operations.nodes.update.phase_look import AwaitInterrupted, FindUpdates
 from sloth.operations.nodes.update.phase_nodes import DownloadUpdates, ForgetUpdate, UpdateNodes
-from sloth.operations.nodes.update.plan import UpdatePlan, plan_update, refuse_unsafe
+from sloth.operations.nodes.update.plan import UpdatePlan, plan_update, refuse_unsafe_update
 from sloth.operations.nodes.update.report import describe_plan, plan_as_data
 from sloth.operations.nodes.update.request import Request
 from sloth.phases.connect import Connect
 from sloth.phases.inspect import Inspect
 from sloth.phases.looks import connect_phases
-from sloth.phases.rolling.batches import Pace, choose_pace
-from sloth.phases.server import kubectl_of
-from sloth.phases.silence import with_stopped
+from sloth.phases.rolling.batches import RolloutSettings, resolve_rollout_settings
+from sloth.phases.server import get_kubectl_command
+from sloth.phases.silence import mark_stopped_unreachable
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext, run_context
-from sloth.runtime.outages import announce_outages, find_outages
-from sloth.runtime.silent_ending import name_silent
-from sloth.runtime.spec import known_spec
+from sloth.runtime.outages import announce_outages, predict_outages
+from sloth.runtime.silent_ending import with_unreachable_nodes
+from sloth.runtime.spec import load_selected_spec
 
-UPDATE_NODES = Command("nodes-update", Gate(Kind.NODES_MISSING | Kind.AUTHORITIES | Kind.TOKENS | Kind.UPGRADE))
+UPDATE_NODES = Command(
+    "nodes-update",
+    Gate(UnfinishedWork.NODES_MISSING | UnfinishedWork.AUTHORITIES | UnfinishedWork.TOKENS | UnfinishedWork.UPGRADE),
+)
 
 
 def update_nodes(options: Options, request: Request, *, yes: bool = False) -> Outcome:
     """Update the chosen nodes, or continue the unfinished update."""
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     name = loaded.spec.name
-    pace = choose_pace(loaded.spec, canary=request.canary, batch=request.batch)
+    pace = resolve_rollout_settings(loaded.spec, canary=request.canary, batch=request.batch)
     service = registry.managed(loaded.spec.kubernetes.distribution)
     if service and service.updates_images:
         refuse_managed(loaded.spec, NO_UPDATE)
@@ -50,17 +53,17 @@ def update_nodes(options: Options, request: Request, *, yes: bool = False) -> Ou
         data: dict[str, Any] = {"cluster": name, "nodes": [], "order": [], "findings": [], "changed": [], "rebooted": []}
         if request.resume and not context.record.update:
             return Outcome("NodesUpdate", data=data, text=f"{name} has no unfinished update")
-        cluster, plan = look_for_updates(context, request, pace)
-        outages = find_outages(context, in_turn(plan.order))
+        cluster, plan = find_and_plan_updates(context, request, pace)
+        outages = predict_outages(context, list_rolling_steps(plan.order))
         data |= {**plan_as_data(plan), "outage": outages.as_dict()}
         if request.dry_run:
             text = f"{describe_plan(plan)}\n{outages.text}".rstrip()
             return Outcome("NodesUpdate", data=data, text=text, exit=KubernetesError.exit if plan.blockers else 0)
-        refuse_unsafe(plan, accept_outage=request.accept_outage)
+        refuse_unsafe_update(plan, accept_outage=request.accept_outage)
         if not plan.order and not context.record.update:
             has_details = options.verbose or any(each.kept or each.error or each.reboot for each in plan.updates.values())
             text = describe_plan(plan) if has_details else f"{name}: nothing to install"
-            return _name_left_out(Outcome("NodesUpdate", data=data, text=text), cluster, request)
+            return _report_unreachable_nodes(Outcome("NodesUpdate", data=data, text=text), cluster, request)
         options.user.notify(describe_plan(plan))
         preface = announce_outages(context, outages, asks=not yes)
         if not yes:
@@ -70,14 +73,14 @@ def update_nodes(options: Options, request: Request, *, yes: bool = False) -> Ou
         context.run([Connect(context.tools.login_for, rotate=False), DownloadUpdates(plan.updates), work], cluster)
         data |= {"changed": sorted(plan.progress.remaining), "rebooted": sorted(work.rebooted)}
         text = f"{name}: {pluralize(len(data['changed']), 'node')} updated, {len(work.rebooted)} rebooted"
-        return _name_left_out(Outcome("NodesUpdate", data=data, text=text), cluster, request)
+        return _report_unreachable_nodes(Outcome("NodesUpdate", data=data, text=text), cluster, request)
 
 
-def _name_left_out(outcome: Outcome, cluster: Cluster, request: Request) -> Outcome:
+def _report_unreachable_nodes(outcome: Outcome, cluster: Cluster, request: Request) -> Outcome:
     """Add the selected nodes that are unreachable to the outcome. `up` installs no updates, so they need this command again."""
     unreachable = {name: cluster.silent[name] for name in request.select(cluster) if name in cluster.silent}
     cluster = replace(cluster, silent=unreachable).with_waiting("its updates", unreachable)
-    return name_silent(outcome, cluster, then=f"sloth nodes update {' '.join(unreachable)}")
+    return with_unreachable_nodes(outcome, cluster, then=f"sloth nodes update {' '.join(unreachable)}")
 
 
 def abort_update(options: Options, request: Request) -> Outcome:
@@ -85,7 +88,7 @@ def abort_update(options: Options, request: Request) -> Outcome:
     if request != Request():
         summary = "--abort cannot be combined with nodes or with options of an update"
         raise UsageError("update/abort-alone", summary, hint="sloth nodes update --help")
-    loaded = known_spec(options)
+    loaded = load_selected_spec(options)
     with run_context(options, loaded, Command("nodes-update-abort", INDEPENDENT, on_managed=NO_ABORT)) as context:
         progress = context.record.update
         data = {"cluster": loaded.spec.name, "interrupted": list(progress.begun) if progress else []}
@@ -98,12 +101,12 @@ def abort_update(options: Options, request: Request) -> Outcome:
     return Outcome("NodesUpdateAbort", data=data, text=text)
 
 
-def look_for_updates(
-    context: RunContext, request: Request, pace: Pace, note_prefix: str = "update"
+def find_and_plan_updates(
+    context: RunContext, request: Request, pace: RolloutSettings, note_prefix: str = "update"
 ) -> tuple[Cluster, UpdatePlan]:
     """Read the pending updates on the nodes, and plan a new update or the rest of the unfinished update."""
     tools = context.tools
-    kubectl_of(tools.distribution)
+    get_kubectl_command(tools.distribution)
     cluster = context.cluster(as_recorded=True)
     progress = cluster.record.update
     # `kubectl uncordon` leaves the note behind. With a fixed one, a later cordon of the user would pass for sloth's.
@@ -113,5 +116,5 @@ def look_for_updates(
     if progress and not request.dry_run:
         phases.append(AwaitInterrupted(tools.login_for, progress.begun))
     cluster = context.run([*phases, Inspect(tools.distribution, lenient=True), found], cluster)
-    cluster = with_stopped(cluster)
+    cluster = mark_stopped_unreachable(cluster)
     return cluster, plan_update(cluster, found, pace)

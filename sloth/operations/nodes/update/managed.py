@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from sloth.errors import KubernetesError, UsageError
-from sloth.managed.cloud import current
+from sloth.managed.cloud import current_layout
 from sloth.managed.outages import list_upgrade_steps
 from sloth.managed.pools import warn_of_drain
 from sloth.managed.refusals import NO_NODE_UPDATE, refuse_managed
@@ -19,17 +19,17 @@ from sloth.model.phase import AtService, PhaseRun, Say
 from sloth.model.severity import Severity
 from sloth.model.words import pluralize
 from sloth.operations.nodes.update.request import Request
-from sloth.operations.upgrade.managed import Look, apply_step, list_outdated_pools
-from sloth.operations.upgrade.managed_actions import inspect_managed
+from sloth.operations.upgrade.managed import Look, apply_upgrade_step, list_outdated_pools
+from sloth.operations.upgrade.managed_actions import inspect_managed_cluster
 from sloth.phases.outages import PredictOutages
-from sloth.phases.rolling.finding import as_row, blocks
+from sloth.phases.rolling.finding import build_blocker, finding_to_json
 from sloth.runtime.confirmation import confirm
 from sloth.runtime.context import RunContext
 from sloth.runtime.outages import announce_outages
 
 
 @dataclass
-class FindImages:
+class FindNewerImages:
     """Ask the service which of `pools`, or of all pools if none is named, have a newer image. Changes nothing."""
 
     pools: Sequence[str]
@@ -37,7 +37,7 @@ class FindImages:
     title: str = "Find newer images"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        names = [pool.name for pool in current(cluster).staying if not self.pools or pool.pool in self.pools]
+        names = [pool.name for pool in current_layout(cluster).staying if not self.pools or pool.pool in self.pools]
         self.newer = yield AtService(lambda service: service.find_newer_images(names))
         return cluster
 
@@ -54,12 +54,12 @@ class RollPools:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         yield from warn_of_drain(cluster, [member for member in cluster.members if member.group in self.images])
-        layout = current(cluster)
+        layout = current_layout(cluster)
         for pool in layout.pools:
             if image := self.images.get(pool.name):
                 yield Say(text=Activity(f"pool {pool.name} to the image {image}"))
                 after = layout.with_pool(replace(pool, upgrading=True, image=image))
-                cluster = yield from apply_step(cluster, after, again="sloth nodes update")
+                cluster = yield from apply_upgrade_step(cluster, after, again="sloth nodes update")
         return cluster
 
 
@@ -67,8 +67,8 @@ def update_pools(context: RunContext, request: Request, *, yes: bool) -> Outcome
     """Replace the nodes of pools that have an old image. Raises SlothError."""
     if request.names or request.role == "control-plane" or request.resume or request.batch or request.canary is not None:
         refuse_managed(context.loaded.spec, NO_NODE_UPDATE)
-    cluster, inspection = inspect_managed(context)
-    name, found = cluster.spec.name, FindImages(request.pools)
+    cluster, inspection = inspect_managed_cluster(context)
+    name, found = cluster.spec.name, FindNewerImages(request.pools)
     if unknown := sorted(set(request.pools) - {pool.name for pool in cluster.spec.pools}):
         raise UsageError("usage/unknown-pool", f"{name} has no pool {', '.join(unknown)}", hint="sloth nodes list")
     context.run([found], cluster)
@@ -80,7 +80,7 @@ def update_pools(context: RunContext, request: Request, *, yes: bool) -> Outcome
     prediction = PredictOutages(list_upgrade_steps(cluster.members, found.newer))
     context.attempt([prediction], cluster)
     data["order"] = [[member.name for member in cluster.members if member.group == pool] for pool in found.newer]
-    data |= {"findings": [as_row(each) for each in blockers], "outage": prediction.outages.as_dict()}
+    data |= {"findings": [finding_to_json(each) for each in blockers], "outage": prediction.outages.as_dict()}
     lines = [f"pool {pool} gets new nodes with the image {image}" for pool, image in found.newer.items()]
     if request.dry_run:
         text = "\n".join([*lines, *(f"blocked: {each.summary}" for each in blockers), prediction.outages.text]).rstrip()
@@ -103,7 +103,7 @@ def update_pools(context: RunContext, request: Request, *, yes: bool) -> Outcome
 
 
 def _list_blockers(cluster: Cluster, inspection: Look) -> list[Finding]:
-    layout = current(cluster)
+    layout = current_layout(cluster)
     if cluster.record.upgrade or list_outdated_pools(layout, layout.version):
-        return [blocks("nodes", "an upgrade of Kubernetes is not finished", "sloth upgrade plan")]
+        return [build_blocker("nodes", "an upgrade of Kubernetes is not finished", "sloth upgrade plan")]
     return [each for each in inspection.findings(cluster, cluster.version) if each.severity == Severity.CRITICAL]

@@ -11,14 +11,14 @@ from sloth.model.node import Node
 from sloth.model.phase import Each, PhaseRun
 from sloth.model.step import Script, Wait, run_step
 from sloth.model.updates import Updates
-from sloth.node_setup.updates import list_updates, refresh_lists
+from sloth.node_setup.updates import list_updates, refresh_package_lists
 from sloth.phases.reboot import LoginFor, log_in_again, start_if_off
-from sloth.phases.rolling.checks import silent
+from sloth.phases.rolling.checks import list_unavailable_nodes
 from sloth.phases.rolling.overview import Overview, query_overview
-from sloth.phases.server import kubectl_of, server_of
-from sloth.phases.vacate import find_idle_budgets, find_missing_copies
+from sloth.phases.server import get_kubectl_command, require_working_server
+from sloth.phases.vacate import find_idle_budgets, find_missing_replicas
 
-DOWNLOADS = 16  # nodes that use the package mirror at once
+MAX_PARALLEL_DOWNLOADS = 16  # nodes that use the package mirror at once
 
 
 @dataclass(frozen=True)
@@ -39,7 +39,7 @@ class AwaitInterrupted:
             node = started or running.get(lease.name)
             if node:  # the checks name one whose machine is gone
                 node, _ = yield from log_in_again(node, cluster, self.login_for, _wait_until_up)
-                cluster = with_node(cluster, node)
+                cluster = with_started_node(cluster, node)
         return cluster
 
 
@@ -50,7 +50,7 @@ def _wait_until_up() -> Script[str]:
     return (yield from run_step(wait)).out
 
 
-def with_node(cluster: Cluster, started: Node) -> Cluster:
+def with_started_node(cluster: Cluster, started: Node) -> Cluster:
     """Return the cluster with a node whose machine has started."""
     running = {node.name: node for node in (*cluster.nodes, started)}
     nodes = tuple(running[lease.name] for lease in cluster.record.leases if lease.name in running)
@@ -70,18 +70,20 @@ class FindUpdates:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Refresh the package lists and read the updates. Nothing else changes. Raises StepError if a package source fails."""
-        server = server_of(cluster)
-        away = silent(cluster)
-        scripts = {name: _refresh_and_list() for name in self.names if name not in away}
-        self.updates = yield Each(title=self.title, scripts=scripts, width=DOWNLOADS)
-        query = query_overview(kubectl_of(self.distribution), [node.mesh_address for node in cluster.control_plane], self.note)
+        server = require_working_server(cluster)
+        away = list_unavailable_nodes(cluster)
+        scripts = {name: _refresh_and_list_updates() for name in self.names if name not in away}
+        self.updates = yield Each(title=self.title, scripts=scripts, width=MAX_PARALLEL_DOWNLOADS)
+        query = query_overview(
+            get_kubectl_command(self.distribution), [node.mesh_address for node in cluster.control_plane], self.note
+        )
         answers = yield Each(title="read nodes and workloads", scripts={server.name: query})
         idle = yield from find_idle_budgets(answers[server.name].exhausted, server, cluster)
-        missing = yield from find_missing_copies(server, cluster)
+        missing = yield from find_missing_replicas(server, cluster)
         self.overview = replace(answers[server.name], idle_budgets=frozenset(idle), missing_copies=missing)
         return cluster
 
 
-def _refresh_and_list() -> Script[Updates]:
-    yield refresh_lists()
+def _refresh_and_list_updates() -> Script[Updates]:
+    yield refresh_package_lists()
     return (yield from list_updates())

@@ -15,24 +15,24 @@ from sloth.errors import ConnectError, KubernetesError, StepError
 from sloth.model.cluster import Cluster
 from sloth.model.event import Activity
 from sloth.model.node import Node
-from sloth.model.phase import Each, Order, PhaseRun, Say, UpdateRecord
-from sloth.model.step import Step, Wait, once
+from sloth.model.phase import Each, PhaseRequest, PhaseRun, Say, UpdateRecord
+from sloth.model.step import Step, Wait, script_from_steps
 from sloth.model.updates import UpdateProgress, Updates
-from sloth.model.words import name_some
+from sloth.model.words import format_short_list
 from sloth.node_setup.kubectl.api import KUBELET_PORT
 from sloth.node_setup.updates import download_updates, install_updates
 from sloth.operations.nodes.update.kured import set_kured_lock
-from sloth.operations.nodes.update.phase_look import DOWNLOADS, with_node
+from sloth.operations.nodes.update.phase_look import MAX_PARALLEL_DOWNLOADS, with_started_node
 from sloth.operations.nodes.update.plan import UpdatePlan
 from sloth.operations.nodes.update.request import Request
-from sloth.phases.quorum import guard_pause, guard_restart
-from sloth.phases.reboot import OWN_REBOOT_DELAY, LoginFor, begin_reboot, log_in_again, wait_for_boot, wait_until_back
-from sloth.phases.rolling.batches import Pace
-from sloth.phases.rolling.gate import workloads_are_well
+from sloth.phases.quorum import guard_restart, guard_temporary_stop
+from sloth.phases.reboot import OWN_REBOOT_DELAY, LoginFor, build_health_wait_steps, log_in_again, schedule_reboot, wait_for_boot
+from sloth.phases.rolling.batches import RolloutSettings
+from sloth.phases.rolling.gate import wait_for_healthy_workloads
 from sloth.phases.rolling.halt import Halt
 from sloth.phases.rolling.spread_dns import SpreadDns
-from sloth.phases.rolling.turn import Turn
-from sloth.phases.server import kubectl_of, server_of
+from sloth.phases.rolling.turn import RollingBatch
+from sloth.phases.server import get_kubectl_command, require_working_server
 
 Failures = dict[str, Exception]
 
@@ -46,8 +46,8 @@ class DownloadUpdates:
 
     def run(self, cluster: Cluster) -> PhaseRun:
         """Download the packages on each node that has updates. Raises StepError."""
-        scripts = {name: once(download_updates()) for name, updates in self.updates.items() if updates.packages}
-        yield Each(title=self.title, scripts=scripts, width=DOWNLOADS)
+        scripts = {name: script_from_steps(download_updates()) for name, updates in self.updates.items() if updates.packages}
+        yield Each(title=self.title, scripts=scripts, width=MAX_PARALLEL_DOWNLOADS)
         return cluster
 
 
@@ -59,7 +59,7 @@ class UpdateNodes:
     login_for: LoginFor
     plan: UpdatePlan
     request: Request
-    pace: Pace
+    pace: RolloutSettings
     rebooted: list[str] = field(default_factory=list)  # also those that have not returned
     title: str = "Update nodes"
     finished: list[str] = field(default_factory=list)
@@ -70,15 +70,17 @@ class UpdateNodes:
         progress = self.plan.progress
         total = len(progress.remaining)
         if self.plan.order and not progress.begun:
-            yield from guard_restart(self.distribution, cluster, server_of(cluster), None, then="run the same command again")
+            yield from guard_restart(
+                self.distribution, cluster, require_working_server(cluster), None, then="run the same command again"
+            )
         yield from set_kured_lock(cluster, locked=True)
         for group in self.plan.order:
             if group != self.plan.progress.begun and self.pace.may_begin and not self.pace.may_begin(group[0]):
                 break
-            cluster = yield from _save(cluster, replace(progress, begun=group))
+            cluster = yield from _save_progress(cluster, replace(progress, begun=group))
             stopping = Halt(partial(_make_halt_error, group), self.request.resume_command)
-            batch = self._make_turn(cluster, group)
-            cluster = yield from stopping(batch.guard(self._take_turn(batch, cluster, group), cluster, group))
+            batch = self._make_batch(cluster, group)
+            cluster = yield from stopping(batch.guard(self._update_batch(batch, cluster, group), cluster, group))
             if self.own in self.rebooted:
                 return cluster
             self.finished.extend(group)
@@ -86,36 +88,36 @@ class UpdateNodes:
             yield Say(text=Activity(f"{total - len(progress.remaining)} of {total} nodes updated"))
         return (yield from EndUpdate(self.distribution).run(cluster))
 
-    def _make_turn(self, cluster: Cluster, group: tuple[str, ...]) -> Turn:
-        progress, server, resume = self.plan.progress, server_of(cluster, avoid=group), self.request.resume_command
-        workloads = workloads_are_well(kubectl_of(self.distribution), progress.failing, progress.workloads)
-        return Turn(self.distribution, server, why=progress.note, resume=resume, workloads=workloads, tell=self.pace.tell)
+    def _make_batch(self, cluster: Cluster, group: tuple[str, ...]) -> RollingBatch:
+        progress, server, resume = self.plan.progress, require_working_server(cluster, avoid=group), self.request.resume_command
+        workloads = wait_for_healthy_workloads(get_kubectl_command(self.distribution), progress.failing, progress.workloads)
+        return RollingBatch(self.distribution, server, why=progress.note, resume=resume, workloads=workloads, tell=self.pace.tell)
 
-    def _take_turn(self, batch: Turn, cluster: Cluster, group: tuple[str, ...]) -> PhaseRun:
+    def _update_batch(self, batch: RollingBatch, cluster: Cluster, group: tuple[str, ...]) -> PhaseRun:
         server = batch.server
         failures: Failures = {}
         with_work = [name for name in group if self.plan.updates[name].has_work]
         if with_work:
-            yield from self._guard(cluster, server, with_work)
+            yield from self._check_quorum(cluster, server, with_work)
             yield from batch.drain(cluster, with_work)
-            to_reboot, failures = yield from _install(with_work)
+            to_reboot, failures = yield from _install_on_nodes(with_work)
             if to_reboot:  # an installation takes minutes, in which a node may be uncordoned or a member fail
                 yield from batch.drain(cluster, to_reboot, reboots=True)
-                yield from self._guard(cluster, server, to_reboot)
+                yield from self._check_quorum(cluster, server, to_reboot)
             if to_reboot == [self.own]:
-                yield Each(title=f"schedule the reboot of {self.own}", scripts={self.own: begin_reboot(OWN_REBOOT_DELAY)})
+                yield Each(title=f"schedule the reboot of {self.own}", scripts={self.own: schedule_reboot(OWN_REBOOT_DELAY)})
                 self.rebooted.append(self.own)
                 return cluster
             cluster, lost = yield from self._reboot(cluster, server, to_reboot)
             failures |= lost
         steps = [step for name in group if name not in failures for step in self._wait_for_node(cluster, name)]
-        yield Each(title=f"wait for {name_some(group)}", scripts={server.name: once(steps)})
+        yield Each(title=f"wait for {format_short_list(group)}", scripts={server.name: script_from_steps(steps)})
         cluster = yield from batch.finish(cluster, {name: failures.get(name) for name in group})
         if self.pace.pause and group != self.plan.order[-1]:
             yield from batch.pause(cluster, group, self.pace.pause)
         return cluster
 
-    def _guard(self, cluster: Cluster, server: Node, names: Sequence[str]) -> Generator[Order, Any, None]:
+    def _check_quorum(self, cluster: Cluster, server: Node, names: Sequence[str]) -> Generator[PhaseRequest, Any, None]:
         """Check etcd's quorum. `--accept-outage` covers a small control plane, but never one with failed members."""
         resume = self.request.resume_command
         for node in cluster.control_plane:
@@ -124,14 +126,18 @@ class UpdateNodes:
             if self.request.accept_outage:
                 yield from guard_restart(self.distribution, cluster, server, node, then=resume)
             else:
-                yield from guard_pause(self.distribution, server, [node.name], cluster, hint=f"sloth recover && {resume}")
+                yield from guard_temporary_stop(
+                    self.distribution, server, [node.name], cluster, hint=f"sloth recover && {resume}"
+                )
 
-    def _reboot(self, cluster: Cluster, server: Node, names: Sequence[str]) -> Generator[Order, Any, tuple[Cluster, Failures]]:
+    def _reboot(
+        self, cluster: Cluster, server: Node, names: Sequence[str]
+    ) -> Generator[PhaseRequest, Any, tuple[Cluster, Failures]]:
         """Reboot the nodes together, and wait until each is back."""
         failures: Failures = {}
         if not names:
             return cluster, failures
-        begun = yield Each(title=f"reboot {name_some(names)}", scripts={name: begin_reboot() for name in names})
+        begun = yield Each(title=f"reboot {format_short_list(names)}", scripts={name: schedule_reboot() for name in names})
         self.rebooted.extend(names)
         for name in names:
             node = cluster.node(name)
@@ -139,12 +145,12 @@ class UpdateNodes:
             booted = partial(wait_for_boot, node, before, self.distribution.kubelet_unit(node.role))
             try:
                 node, boot = yield from log_in_again(node, cluster, self.login_for, booted)
-                steps = wait_until_back(self.distribution, node, boot, time)
-                yield Each(title=f"wait for {name}", scripts={server.name: once(steps)})
+                steps = build_health_wait_steps(self.distribution, node, boot, time)
+                yield Each(title=f"wait for {name}", scripts={server.name: script_from_steps(steps)})
             except (ConnectError, StepError) as error:
                 failures[name] = error
             else:
-                cluster = with_node(cluster, node)
+                cluster = with_started_node(cluster, node)
         return cluster, failures
 
     def _wait_for_node(self, cluster: Cluster, name: str) -> list[Step]:
@@ -157,7 +163,7 @@ class UpdateNodes:
             hint="sloth health",
         )
         if name in self.plan.progress.begun:  # the interrupted run may have rebooted it
-            return [answers, *wait_until_back(self.distribution, node, "", cluster.fact(name).get("booted"))]
+            return [answers, *build_health_wait_steps(self.distribution, node, "", cluster.fact(name).get("booted"))]
         return [answers]
 
 
@@ -171,7 +177,7 @@ class EndUpdate:
     def run(self, cluster: Cluster) -> PhaseRun:
         yield from SpreadDns(self.distribution).run(cluster)
         yield from set_kured_lock(cluster, locked=False)
-        return (yield from _save(cluster, None))
+        return (yield from _save_progress(cluster, None))
 
 
 @dataclass(frozen=True)
@@ -181,13 +187,13 @@ class ForgetUpdate:
     title: str = "Give up the update"
 
     def run(self, cluster: Cluster) -> PhaseRun:
-        return (yield from _save(cluster, None))
+        return (yield from _save_progress(cluster, None))
 
 
-def _install(names: Sequence[str]) -> Generator[Order, Any, tuple[list[str], Failures]]:
+def _install_on_nodes(names: Sequence[str]) -> Generator[PhaseRequest, Any, tuple[list[str], Failures]]:
     """Install in parallel. Returns the nodes that need a reboot, and the failures."""
     scripts = {name: install_updates() for name in names}
-    answers = yield Each(title=f"update {name_some(names)}", scripts=scripts, gather=True)
+    answers = yield Each(title=f"update {format_short_list(names)}", scripts=scripts, gather=True)
     to_reboot = []
     failures: Failures = {}
     for name in names:
@@ -203,11 +209,11 @@ def _install(names: Sequence[str]) -> Generator[Order, Any, tuple[list[str], Fai
     return to_reboot, failures
 
 
-def _save(cluster: Cluster, progress: UpdateProgress | None) -> PhaseRun:
+def _save_progress(cluster: Cluster, progress: UpdateProgress | None) -> PhaseRun:
     record = yield UpdateRecord(change=lambda record: replace(record, update=progress))
     return replace(cluster, record=record)
 
 
 def _make_halt_error(group: Sequence[str], cause: str, *, detail: str, where: str, hint: str) -> KubernetesError:
-    summary = f"the update halted at {name_some(group)}: {cause}"
+    summary = f"the update halted at {format_short_list(group)}: {cause}"
     return KubernetesError("update/halted", summary, detail=detail, where=where, hint=hint)

@@ -7,7 +7,7 @@ from typing import Any
 from sloth.model.updates import Updates
 from sloth.model.words import pluralize
 from sloth.operations.nodes.update.plan import UpdatePlan
-from sloth.phases.rolling.finding import as_row, name_level
+from sloth.phases.rolling.finding import finding_to_json, get_severity_label
 
 
 def plan_as_data(plan: UpdatePlan) -> dict[str, Any]:
@@ -24,7 +24,7 @@ def plan_as_data(plan: UpdatePlan) -> dict[str, Any]:
         }
         for name, updates in plan.updates.items()
     ]
-    findings = [as_row(finding) for finding in plan.findings]
+    findings = [finding_to_json(finding) for finding in plan.findings]
     return {"nodes": nodes, "order": [list(group) for group in plan.order], "findings": findings}
 
 
@@ -38,7 +38,7 @@ def describe_plan(plan: UpdatePlan) -> str:
         lines.append(f"order: {'; then '.join(', '.join(group) for group in plan.order)}")
     if plan.outage:
         lines.append(f"the API is down during a reboot of {' or '.join(plan.outage)} (--accept-outage)")
-    lines += [f"{name_level(finding)}: {finding.summary}\n  → {finding.hint}" for finding in plan.findings]
+    lines += [f"{get_severity_label(finding)}: {finding.summary}\n  → {finding.hint}" for finding in plan.findings]
     return "\n".join(lines)
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from sloth.errors import KubernetesError, UsageError
 from sloth.model.cluster import Cluster
 from sloth.operations.nodes.action_exec import require_pools
-from sloth.phases.server import require_members
+from sloth.phases.server import require_known_names
 
 RESUME = "sloth nodes update --resume"
 
@@ -39,7 +39,7 @@ class Request:
 
     def select(self, cluster: Cluster) -> list[str]:
         """Return the matching nodes, or the rest of an unfinished update. Raises UsageError, KubernetesError."""
-        require_members(cluster, self.names)
+        require_known_names(cluster, self.names)
         require_pools(cluster, self.pools)
         leases = cluster.record.leases
         matching = [

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from sloth.fleet.plans.propose import propose
-from sloth.fleet.scope import open_only
+from sloth.fleet.scope import open_owner_scope
 from sloth.model.bill import Bill, BillItem
 from sloth.model.change import ApplyManifests, DeleteObject, Mend, PatchObject
 from tests.assistant.forges import TOKEN, serve_gitea
@@ -47,7 +47,7 @@ def refuse(envelope, *words):
 
 def make_plan(world, title, *changes):
     async def make():
-        async with open_only(world.options, "record", "demo") as scope:
+        async with open_owner_scope(world.options, "record", "demo") as scope:
             return await propose(scope, Mend(title=title, changes=changes))
 
     return asyncio.run(make()).digest

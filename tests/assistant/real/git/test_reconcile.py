@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from sloth.backup.record import with_keys, with_place
+from sloth.backup.record import with_backup_location, with_keys
 from sloth.cli import git as git_command
 from sloth.fleet.plans.store import PlanStore
 from sloth.gitops import timer
@@ -431,7 +431,7 @@ def test_backups_are_pruned_by_flag_and_a_commit_cannot_lower_keep(running, enve
 
     commit(3)
     assert envelope("reconcile")[0] == 0
-    state.save(with_place(with_keys(state.load(), keys()), shop.place.address))
+    state.save(with_backup_location(with_keys(state.load(), keys()), shop.place.address))
     names = [shop.store(days) for days in (4, 3, 2, 1)]
     assert "pruned_backups" not in envelope("reconcile")[1]["data"]
     commit(1)

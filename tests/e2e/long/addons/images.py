@@ -42,7 +42,7 @@ class Image:
             "config": {**start, "Env": [f"{oci.PATH}:/ko-app"], "User": self.user},
             "rootfs": {"type": "layers", "diff_ids": [f"sha256:{layer.sha256}" for layer in layers]},
         }
-        oci.write_archive(archive, ref, config=oci.bytes_blob(oci.CONFIG, oci.compact(config)), layers=layers)
+        oci.write_archive(archive, ref, config=oci.bytes_blob(oci.CONFIG, oci.encode_canonical_json(config)), layers=layers)
         own.unlink()
         return archive
 

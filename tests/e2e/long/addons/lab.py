@@ -5,11 +5,11 @@ import shutil
 from contextlib import contextmanager
 
 from sloth.artifacts.build_from_source.source import GoBuilder
-from sloth.artifacts.entries import dump
+from sloth.artifacts.entries import dump_index
 from sloth.artifacts.layout import Variant
 from sloth.artifacts.mirror import INDEX, Mirror
 from sloth.artifacts.store import Store
-from sloth.catalogue.folder import addon, sources
+from sloth.catalogue.folder import get_go_sources_directory, load_addon
 from sloth.catalogue.render import LABEL
 from sloth.files.paths import cache_dir
 from tests import release_files
@@ -48,7 +48,7 @@ class Lab(Bed):
         for each in entries:
             (self.mirror.root / each.file).parent.mkdir(parents=True, exist_ok=True)
             (self.mirror.root / each.file).symlink_to(local.root / each.file)
-        (self.mirror.root / INDEX).write_text(dump(entries))
+        (self.mirror.root / INDEX).write_text(dump_index(entries))
         self.save()
         self.up()
         for node in NODES:
@@ -108,7 +108,7 @@ class Lab(Bed):
                 self.sloth("addons", "remove", name, "--yes", code=None)
 
     def install(self, name, release=None, **entry):
-        release = release or addon(name).releases[0]
+        release = release or load_addon(name).releases[0]
         self._publish(name, release)
         self.addons[name] = {"name": name, "version": release.version, **entry}
         self.configure(name)
@@ -121,7 +121,7 @@ class Lab(Bed):
 
     def upgrade(self, name):
         """Afterwards only the newest version runs, and a second run would change nothing."""
-        newest, before = addon(name).releases[0], _older_release(name)
+        newest, before = load_addon(name).releases[0], _older_release(name)
         self._publish(name, newest)
         del self.addons[name]["version"]
         self.save()
@@ -135,7 +135,7 @@ class Lab(Bed):
 
     def remove(self, name):
         """Afterwards nothing of it is left but data."""
-        release = addon(name).exactly(self.addons.pop(name).get("version", "")) or addon(name).releases[0]
+        release = load_addon(name).exactly(self.addons.pop(name).get("version", "")) or load_addon(name).releases[0]
         self.save()
         self.sloth("addons", "remove", name, "--yes")
         eventually(lambda: self._stopped(name, release), timeout=180, every=2)
@@ -150,14 +150,14 @@ class Lab(Bed):
         assert _main_image(name, release) not in self._images(name)
 
     def _images(self, name):
-        pods = self.get("pods", "-n", addon(name).namespace, "--field-selector=status.phase=Running")["items"]
+        pods = self.get("pods", "-n", load_addon(name).namespace, "--field-selector=status.phase=Running")["items"]
         return {each["image"] for pod in pods for each in pod["spec"]["containers"]}
 
     def _publish(self, name, release):
         """Put what that release needs into the mirror. Skips the test if this machine cannot have its files."""
-        needs = addon(name).needs(release)
+        needs = load_addon(name).needs(release)
         self.mirror.publish(release_files.fetch(needs))
-        builder = GoBuilder(Store(cache_dir()), sources(), lambda _event: None)
+        builder = GoBuilder(Store(cache_dir()), get_go_sources_directory(), lambda _event: None)
         self.mirror.publish(builder.build([need for need in needs if need.kind != "file" and need.name not in IMAGES]))
         for variant in (Variant(need=need, origin="upstream") for need in needs if need.name in IMAGES):
             if not (self.mirror.root / variant.file).exists():
@@ -168,12 +168,12 @@ class Lab(Bed):
 
 def _older_release(name):
     """The last before the newest whose files this machine can have."""
-    older = addon(name).releases[1:]
-    return next((each for each in older if release_files.available(addon(name).needs(each))), older[0])
+    older = load_addon(name).releases[1:]
+    return next((each for each in older if release_files.available(load_addon(name).needs(each))), older[0])
 
 
 def _main_image(name, release):
-    return Variant(need=addon(name).needs(release)[0], origin="source" if release.built_as else "upstream").ref
+    return Variant(need=load_addon(name).needs(release)[0], origin="source" if release.built_as else "upstream").ref
 
 
 def becomes(read, wanted, timeout=120):

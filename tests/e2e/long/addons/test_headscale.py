@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.catalogue.folder import addon
+from sloth.catalogue.folder import load_addon
 from tests.e2e import policies
 from tests.e2e.long.addons.images import BIN, Image
 from tests.e2e.long.addons.lab import becomes
@@ -70,7 +70,7 @@ def test_it_answers_stun_at_its_node(lab):
 
 def test_devices_stay_logged_in_through_an_upgrade(lab):
     lab.upgrade("headscale")
-    assert headscale(lab, "version")["version"] == addon("headscale").releases[0].version
+    assert headscale(lab, "version")["version"] == load_addon("headscale").releases[0].version
     becomes(lambda: online(lab), DEVICES)
     becomes(lambda: page(lab, "laptop", "printer"), "welcome")
 

@@ -8,7 +8,7 @@ from functools import partial
 import mcp
 
 from sloth.assistant.mcp_server import build_server
-from sloth.fleet.scope import open_only
+from sloth.fleet.scope import open_owner_scope
 from sloth.model.options import Options
 from tests.search.objects.judge import Said
 from tests.search.objects.ways.kube import apply_set_twice
@@ -25,7 +25,7 @@ def approve(trial, answer):
 
 def call_tool(trial, tool, **arguments):
     async def call():
-        async with mcp.Client(build_server(partial(open_only, Options(), "context", "c"))) as client:
+        async with mcp.Client(build_server(partial(open_owner_scope, Options(), "context", "c"))) as client:
             return await client.call_tool(tool, {"namespace": trial.namespace, **arguments})
 
     return asyncio.run(call()).content[0].text

@@ -15,15 +15,15 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from sloth.backup import unpack
-from sloth.backup.names import volume_file
-from sloth.backup.places import FolderPlace
-from sloth.backup.state import read_damage
-from sloth.engine.drive import drive
+from sloth.backup.names import build_volume_filename
+from sloth.backup.places import DirectoryLocation
+from sloth.backup.state import read_damage_report
+from sloth.engine.drive import run_script
 from sloth.engine.stop import Stop
 from sloth.model.options import Options
 from sloth.model.secret import Secret
 from sloth.model.volume import VolumeCopy
-from sloth.runtime.backup_files import open_copy
+from sloth.runtime.backup_files import open_volume_backup
 from tests.tools import require
 from tests.unit.backup.material import keys, pack_command
 from tests.unpacking import pack_in_earlier_format, require_packers, run_unpack_step
@@ -64,7 +64,7 @@ class Bucket(BaseHTTPRequestHandler):
         pass
 
 
-class Place(FolderPlace):
+class Place(DirectoryLocation):
     address = "s3://backups/"
 
 
@@ -74,7 +74,7 @@ class Node:
     def __init__(self, home, port):
         self.home, self.port = home, port
         self.source, self.folder = home / "source", home / "disk/it's a $(volume)"
-        self.stored = home / "place" / volume_file(BACKUP, 1)
+        self.stored = home / "place" / build_volume_filename(BACKUP, 1)
         self.steps, self.events, self.requests, self.faults = [], [], [], []
         self.signed = self.expired = 0
         self.after = lambda _step: None
@@ -90,7 +90,7 @@ class Node:
         elif not data:
             data = change(subprocess.check_output(["sh", "-c", pack_command(str(self.source), keys().certificate)]))
         self.stored.write_bytes(data)
-        self.place = (FolderPlace if way == "file" else Place)(self.stored.parent)
+        self.place = (DirectoryLocation if way == "file" else Place)(self.stored.parent)
         if way == "url":
             self.place.presign = self._presign
         fields = {"file": self.stored.name, "size": len(data), "sha256": hashlib.sha256(data).hexdigest(), **fields}
@@ -98,13 +98,13 @@ class Node:
 
     def open(self):
         context = SimpleNamespace(options=Options(), adapters=SimpleNamespace(emit=self.events.append))
-        return open_copy(context, self.place, self.copy, keys().key)
+        return open_volume_backup(context, self.place, self.copy, keys().key)
 
     def restore(self, **how):
-        return self.drive(unpack.unpack_copy(self.open(), unpack.Target("work-1", str(self.folder), **how)))
+        return self.drive(unpack.unpack_volume_backup(self.open(), unpack.Target("work-1", str(self.folder), **how)))
 
     def drive(self, script):
-        return drive(script, self, node="work-1", phase="", emit=self.events.append, journal=Mock(), stop=self.stop)
+        return run_script(script, self, node="work-1", phase="", emit=self.events.append, journal=Mock(), stop=self.stop)
 
     def run(self, steps):
         results = []
@@ -123,7 +123,7 @@ class Node:
         return set(left) - {"program"} == {self.folder.name, "newer"}
 
     def is_noted(self):
-        return bool(read_damage(self.place, BACKUP))
+        return bool(read_damage_report(self.place, BACKUP))
 
     def _presign(self, name, _seconds):
         self.signed += 1
@@ -136,7 +136,7 @@ def node(tmp_path, monkeypatch):
     for program in ("curl", "openssl", "perl", "ssh-keygen"):
         require(program)
     monkeypatch.setattr(serialization, "load_pem_private_key", _load_key)
-    monkeypatch.setattr(unpack, "_PART", 200_000)
+    monkeypatch.setattr(unpack, "_PART_BYTES", 200_000)
     monkeypatch.setattr("sloth.net.reconnect._PAUSE", 0)
     with ThreadingHTTPServer(("127.0.0.1", 0), Bucket) as server:
         server.node = Node(tmp_path, server.server_port)

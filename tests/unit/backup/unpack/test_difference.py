@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.names import volume_file
-from sloth.backup.state import read_damage
+from sloth.backup.names import build_volume_filename
+from sloth.backup.state import read_damage_report
 from sloth.errors import ConnectError, KubernetesError, StepError, UsageError
 from sloth.model.volume import Base
 from tests.tools import missing, system
@@ -77,7 +77,7 @@ def store_base(node, way="file", codes=(0,)):
 def store_difference(node, way="file", codes=(0,)):
     data, role = pack(node, "2", "1", codes)
     assert role == "difference"
-    node.stored = node.stored.with_name(volume_file(LATER, 1))
+    node.stored = node.stored.with_name(build_volume_filename(LATER, 1))
     node.back_up(way, data=data, base=node.base)
 
 
@@ -225,7 +225,7 @@ def test_damaged_base_is_noted_at_its_own_backup(node):
     base.write_bytes(base.read_bytes()[:-1] + bytes([base.read_bytes()[-1] ^ 1]))
     with pytest.raises(KubernetesError, match="does not match"):
         node.restore()
-    assert node.is_unchanged() and node.is_noted() and not read_damage(node.place, LATER)
+    assert node.is_unchanged() and node.is_noted() and not read_damage_report(node.place, LATER)
 
 
 def test_difference_is_refused_with_a_base_that_lacks_its_files(node):

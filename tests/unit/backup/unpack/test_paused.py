@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from sloth.backup.names import volume_file
-from sloth.backup.scripts import fill
+from sloth.backup.names import build_volume_filename
+from sloth.backup.scripts import render_template
 from sloth.errors import UsageError
 from sloth.model.volume import Base
 from tests.tools import missing
@@ -35,7 +35,12 @@ exec /bin/tar "$@"
 def back_up(node, before=":", after=":", *, base=None, code=PAUSED):
     """Store a copy. `before` and `after` are functions or shell commands, which run between the listing and the pause."""
     home = Path(tempfile.mkdtemp(dir=node.home))
-    for name, text in {"pack": fill("pack_volume.sh"), "pause": fill("pause_pods.sh"), "pods": "", "requests": ""}.items():
+    for name, text in {
+        "pack": render_template("pack_volume.sh"),
+        "pause": render_template("pause_pods.sh"),
+        "pods": "",
+        "requests": "",
+    }.items():
         (home / name).write_text(text)
     add_program(node, "tar", GATED_TAR)
     env = {**os.environ, "SET": str(home), "SCRATCH": f"{home}/scratch", "RESERVE": "0", "LIST": f"{node.home}/lists/volume"}
@@ -53,7 +58,7 @@ def back_up(node, before=":", after=":", *, base=None, code=PAUSED):
     (node.home / "bin/tar").unlink()
     unpacked, role = (home / "report.summary").read_text().split()
     assert (pack.returncode, role) == (code, "difference" if base else "base")
-    node.stored = node.stored.with_name(volume_file(LATER if base else BACKUP, 1))
+    node.stored = node.stored.with_name(build_volume_filename(LATER if base else BACKUP, 1))
     node.back_up(data=(home / "copy").read_bytes(), paused=code == PAUSED, base=base, unpacked=int(unpacked))
     return Base(file=node.copy.file, size=node.copy.size, sha256=node.copy.sha256, unpacked=1)
 

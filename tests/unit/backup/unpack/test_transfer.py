@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from sloth.backup import unpack
-from sloth.backup.scripts import fill
-from sloth.backup.stored_file import Damage, check_pieces
+from sloth.backup.scripts import render_template
+from sloth.backup.stored_file import DamagedFileError, verify_chunks
 from sloth.errors import ConnectError, Interrupted, SlothError
 from sloth.model.step import Put
 from sloth.ssh.session import SshTransport
@@ -65,7 +65,7 @@ def test_transfer_outlives_each_ssh_connection(node, monkeypatch):
 
     monkeypatch.setattr(unpack, "JOBS", f"{node.home}/jobs")
     monkeypatch.setattr(unpack, "PROGRAM", f"{node.home}/jobs/program")
-    monkeypatch.setattr(unpack, "fill", lambda name: fill(name).replace("sync -f", "sync"))
+    monkeypatch.setattr(unpack, "render_template", lambda name: render_template(name).replace("sync -f", "sync"))
     node.back_up("parts")
     node.run = run
     with closing(Server(node.home)) as server:
@@ -128,7 +128,7 @@ def test_download_goes_on_after_breaks_and_with_a_new_address(node):
 
 @pytest.mark.parametrize("faults", [["cut", 503], ["cut", 403], ["cut", 301], [301]])
 def test_bucket_that_fails_is_no_damage(node, monkeypatch, faults):
-    monkeypatch.setattr(unpack, "fill", lambda name: fill(name).replace("attempts=60", "attempts=1"))
+    monkeypatch.setattr(unpack, "render_template", lambda name: render_template(name).replace("attempts=60", "attempts=1"))
     node.back_up("url")
     node.faults = list(faults)
     assert fail(node) == "volumes/not-read" and not node.is_noted()
@@ -205,21 +205,21 @@ def test_ctrl_c_ends_the_transfer(node):
 def test_node_checks_only_a_copy_that_it_can_fetch(node):
     for way in ("parts", "url"):
         node.back_up(way)
-        assert node.drive(unpack.check_copy(node.open(), "work-1")) == (way == "url")
+        assert node.drive(unpack.verify_volume_backup(node.open(), "work-1")) == (way == "url")
     node.copy = replace(node.copy, sha256="0" * 64)
     with pytest.raises(SlothError, match="does not match its manifest"):
-        node.drive(unpack.check_copy(node.open(), "work-1"))
+        node.drive(unpack.verify_volume_backup(node.open(), "work-1"))
     assert node.is_unchanged() and not node.count_sent()
 
 
 def test_this_machine_checks_digest_and_header(node):
     def check(sha256=""):
-        check_pieces(node.place.pieces(node.copy.file), sha256=sha256 or node.copy.sha256, key=keys().key, title="it")
+        verify_chunks(node.place.pieces(node.copy.file), sha256=sha256 or node.copy.sha256, key=keys().key, title="it")
 
     node.back_up()
     check()
-    with pytest.raises(Damage, match="does not match"):
+    with pytest.raises(DamagedFileError, match="does not match"):
         check("0")
     node.back_up(change=lambda data: flip(data, 99))
-    with pytest.raises(Damage, match="cannot open"):
+    with pytest.raises(DamagedFileError, match="cannot open"):
         check()

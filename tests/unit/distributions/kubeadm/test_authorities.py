@@ -11,7 +11,7 @@ from sloth.certificates.abilities import RotatesAuthorities
 from sloth.certificates.rotation import STAGES, Authority, Rotation
 from sloth.model.secret import Secret
 from sloth.model.step import Put, Wait
-from sloth.operations.certificates.authority import make_authority
+from sloth.operations.certificates.authority import create_ca
 from sloth.testing.contract import check_steps
 
 from .clusters import KUBEADM, cluster
@@ -21,9 +21,7 @@ COVERS = ("sloth/operations/certificates/authority.py",)
 
 ROOT = "/etc/kubernetes/pki"
 PAIRS = {
-    name: Authority(
-        old=make_authority(f"{name} old")[0], new=make_authority(f"{name} new")[0], key=Secret(f"key of {name}", known=False)
-    )
+    name: Authority(old=create_ca(f"{name} old")[0], new=create_ca(f"{name} new")[0], key=Secret(f"key of {name}", known=False))
     for name in ("kubernetes", "front-proxy", "etcd")
 }
 OF = cluster(3, 1)
@@ -178,7 +176,7 @@ openssl x509 -req -in csr -CA {by}.crt -CAkey {by}.key -CAcreateserial -out sign
 @pytest.mark.needs("openssl")
 def test_a_kubelet_takes_only_what_the_new_authority_has_signed(by, fine, shell, tmp_path):
     for name in ("old", "new"):
-        certificate, key = make_authority(f"kubernetes {name}")
+        certificate, key = create_ca(f"kubernetes {name}")
         (tmp_path / f"{name}.crt").write_text(certificate)
         (tmp_path / f"{name}.key").write_text(key.reveal())
     pki, own = tmp_path / "etc/kubernetes/pki", tmp_path / "var/lib/kubelet/pki"

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from sloth.model.encryption import IDENTITY, founding, to_new_key
+from sloth.model.encryption import IDENTITY, create_initial_encryption, start_key_rotation
 from sloth.model.facts import Facts
 from sloth.model.secret import Secret
 from sloth.model.spec import KubernetesSpec
@@ -26,8 +26,8 @@ COVERS = ("sloth/model/encryption.py",)
 
 ROOT = Path(__file__).parents[4]
 SEED = Secret("ab" * 32, known=False)
-NOW = founding(SEED)
-ROTATING = to_new_key(NOW, Secret("cd" * 32, known=False))
+NOW = create_initial_encryption(SEED)
+ROTATING = start_key_rotation(NOW, Secret("cd" * 32, known=False))
 
 
 def encrypted(now=NOW, servers=1, **fields):

@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 
 from sloth.contracts.distribution import JoinInfo
-from sloth.engine.drive import drive
-from sloth.engine.journal import NoJournal
+from sloth.engine.drive import run_script
+from sloth.engine.journal import NullOperationLog
 from sloth.errors import StepError
 from sloth.model.secret import Secret
 from sloth.model.step import Result
@@ -87,13 +87,13 @@ def failing(tmp_path, said, *, hangs=False, starved=""):
     info = JoinInfo(token=Secret("abcdef.0123456789abcdef"), ca_hash="sha256:cafe", certificate_key=Secret("c" * 64))
     script = KUBEADM.join(of.nodes[1], of, info)
     with pytest.raises(StepError) as caught:
-        drive(
+        run_script(
             script,
             Here(tmp_path, 4.0 if hangs else 0.0, starved),
             node="control-2",
             phase="",
             emit=lambda event: None,
-            journal=NoJournal(),
+            journal=NullOperationLog(),
         )
     assert caught.value.code == ("step/timed-out" if hangs else "step/failed")
     return caught.value

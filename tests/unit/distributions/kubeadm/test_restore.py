@@ -8,12 +8,12 @@ from dataclasses import replace
 
 import pytest
 
-from sloth.backup.record import Proof, with_next_revision, with_proof
+from sloth.backup.record import OperationResult, with_last_result, with_next_revision
 from sloth.contracts.lifecycle import HasEtcd, Restores
-from sloth.model.encryption import Encryption, advance, founding, to_new_key
+from sloth.model.encryption import Encryption, advance_rotation, create_initial_encryption, start_key_rotation
 from sloth.model.secret import Secret
 from sloth.model.step import Ask, Put, Result
-from sloth.state.record_json import dump, parse
+from sloth.state.record_json import dump_record, parse_record
 from sloth.testing.contract import READING_VERBS
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, VERSION, cluster
 from tests.unit.distributions.kubeadm.run import run
@@ -134,10 +134,10 @@ def written(now):
 @pytest.mark.parametrize(
     "now",
     [
-        founding(SEED),
-        to_new_key(founding(SEED), OTHER),
-        advance(to_new_key(founding(SEED), OTHER)),
-        to_new_key(Encryption(), SEED),
+        create_initial_encryption(SEED),
+        start_key_rotation(create_initial_encryption(SEED), OTHER),
+        advance_rotation(start_key_rotation(create_initial_encryption(SEED), OTHER)),
+        start_key_rotation(Encryption(), SEED),
         Encryption(),
     ],
 )
@@ -148,13 +148,13 @@ def test_keys_of_secrets_are_read_back_from_the_file_in_a_backup(now):
 
 
 def test_a_configuration_that_is_not_sloths_is_refused():
-    text = written(founding(SEED)).replace("secretbox", "aesgcm")
+    text = written(create_initial_encryption(SEED)).replace("secretbox", "aesgcm")
     with pytest.raises(ValueError, match="aesgcm"):
         KUBEADM.read_encryption(text)
 
 
 def test_the_records_configuration_is_there_before_the_data_and_stays(tmp_path):
-    record = replace(THREE.record, encryption=founding(SEED).dump())
+    record = replace(THREE.record, encryption=create_initial_encryption(SEED).dump())
     done = run(KUBEADM.restore(FIRST, replace(THREE, record=record), "/folder"))
     write = done.titles.index("write /etc/sloth/apiserver/encryption.json")
     assert write < done.titles.index("restore the cluster's keys") < done.titles.index("restore the snapshot")
@@ -204,8 +204,8 @@ def test_the_tool_that_restores_is_on_control_plane_nodes():
 
 
 def test_in_any_order_of_backups_revisions_only_rise():
-    record = with_proof(THREE.record, "restored", Proof(name="by an older sloth", at=0, seconds=1.0))
-    record = parse(dump(replace(record, schema=1)))
+    record = with_last_result(THREE.record, "restored", OperationResult(name="by an older sloth", at=0, seconds=1.0))
+    record = parse_record(dump_record(replace(record, schema=1)))
     highest = 10**9 + 500
     for snapshot in (500, 500, 20, 4 * 10**9 + 900, 20):
         record = with_next_revision(record, snapshot)

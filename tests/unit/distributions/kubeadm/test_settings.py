@@ -9,7 +9,7 @@ import yaml
 from sloth.contracts.lifecycle import Reconfigures
 from sloth.model.facts import Facts
 from sloth.model.step import Do, Put, Result, Wait
-from sloth.phases.inspect import parse
+from sloth.phases.inspect import parse_inspection_facts
 from sloth.testing.contract import check_steps
 
 from .clusters import KUBEADM, cluster, kubernetes
@@ -63,7 +63,7 @@ def seen(folder):
     begin = text.index("awk 'FNR == 1 {pod")
     awk = text[begin : text.index(".yaml\n", begin) + len(".yaml")].replace("/etc/kubernetes/manifests", str(folder))
     done = subprocess.run(["sh", "-c", awk], capture_output=True, text=True, check=True)
-    return parse(Result(out=done.stdout), 0.0)
+    return parse_inspection_facts(Result(out=done.stdout), 0.0)
 
 
 def stale(cluster_, folder):

@@ -10,7 +10,7 @@ from sloth.model.plan import Plan
 from sloth.model.record import Record
 from sloth.model.spec import ClusterSpec, PoolSpec
 from sloth.node_setup.settle import Seen
-from sloth.phases.machines import node_of
+from sloth.phases.machines import build_node
 from tests.unit.phases.orders import lease
 
 COVERS = ("sloth/node_setup/settle.py",)
@@ -27,7 +27,7 @@ PLACE = {
 def cluster() -> Cluster:
     spec = ClusterSpec(name="c", pools=(PoolSpec(name="work", role="worker", provider="hcloud", count=1),))
     one = lease("work-1", provider="hcloud")
-    node = node_of(one, Machine(name="work-1", id="1", address="192.0.2.1", labels=PLACE), spec)
+    node = build_node(one, Machine(name="work-1", id="1", address="192.0.2.1", labels=PLACE), spec)
     return Cluster(spec=spec, record=Record(cluster="c"), plan=Plan(leases=(one,)), nodes=(node,))
 
 

@@ -8,7 +8,15 @@ from itertools import pairwise
 import pytest
 import yaml
 
-from sloth.model.encryption import Encryption, advance, list_unknown_keys, over, to_identity, to_new_key, with_keys_of
+from sloth.model.encryption import (
+    Encryption,
+    advance_rotation,
+    list_unknown_keys,
+    merge_after_restore,
+    merge_server_keys,
+    start_key_rotation,
+    start_rotation_to_plaintext,
+)
 from sloth.model.facts import Facts
 from sloth.model.secret import Secret
 from sloth.phases.unknown_keys import KEYS_FACT
@@ -23,7 +31,7 @@ OTHER = Secret("ef" * 32, known=False)
 
 
 def list_stages(now):
-    return [now] if now.settled else [now, *list_stages(advance(now))]
+    return [now] if now.settled else [now, *list_stages(advance_rotation(now))]
 
 
 ROTATED = list_stages(ROTATING)[-1]
@@ -51,15 +59,22 @@ def test_older_record_lacks_the_key_at_every_stage(probe, write):
 
 
 @pytest.mark.parametrize(
-    "start", [ROTATING, to_identity(NOW), to_new_key(Encryption(), OTHER), over(NOW, ROTATED), over(ROTATED, NOW)]
+    "start",
+    [
+        ROTATING,
+        start_rotation_to_plaintext(NOW),
+        start_key_rotation(Encryption(), OTHER),
+        merge_after_restore(NOW, ROTATED),
+        merge_after_restore(ROTATED, NOW),
+    ],
 )
 def test_interrupted_rotation_or_restore_goes_on(probe, start):
     for server, recorded in pairwise([start, *list_stages(start)]):
         assert list_unknown_keys(probe(server), recorded) == []
 
 
-@pytest.mark.parametrize("server", [NOW, list_stages(to_new_key(NOW, OTHER))[-1]])
+@pytest.mark.parametrize("server", [NOW, list_stages(start_key_rotation(NOW, OTHER))[-1]])
 def test_retired_key_that_writes_and_another_key_of_the_same_name_are_unknown(probe, server):
     assert list_unknown_keys(probe(server), ROTATED) == [server.providers[0]]
-    merged = with_keys_of(server, ROTATED)
+    merged = merge_server_keys(server, ROTATED)
     assert list_unknown_keys(probe(server), merged) == [] and merged.must_rewrite

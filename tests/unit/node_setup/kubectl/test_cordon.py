@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from sloth.model.node import HELD
-from sloth.node_setup.kubectl.cordon import release
+from sloth.model.node import CORDONED_ANNOTATION
+from sloth.node_setup.kubectl.cordon import uncordon_step
 
 NODE = """case "$*" in
   *annotations*) [ -e ../fails ] && exit 1; cat ../held ;;
@@ -38,13 +38,13 @@ def shell(tmp_path):
 
 
 def test_who_has_no_note_is_left_alone(shell):
-    assert shell(release("a", "kubectl")) == ("", 0), "somebody else has cordoned it, or nobody"
+    assert shell(uncordon_step("a", "kubectl")) == ("", 0), "somebody else has cordoned it, or nobody"
 
 
 def test_who_has_one_is_let_go_of_and_loses_it(shell):
-    assert shell(release("a", "kubectl"), held="reboot") == ("uncordon", 0)
-    assert f"annotate nodes a {HELD}-" in release("a", "kubectl").run
+    assert shell(uncordon_step("a", "kubectl"), held="reboot") == ("uncordon", 0)
+    assert f"annotate nodes a {CORDONED_ANNOTATION}-" in uncordon_step("a", "kubectl").run
 
 
 def test_no_answer_is_no_answer(shell):
-    assert shell(release("a", "kubectl"), held="reboot", fails=True) == ("", 1), "told, and nothing is uncordoned"
+    assert shell(uncordon_step("a", "kubectl"), held="reboot", fails=True) == ("", 1), "told, and nothing is uncordoned"

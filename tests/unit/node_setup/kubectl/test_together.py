@@ -1,13 +1,13 @@
 """Many nodes at once, as an upgrade lets them go: only what sloth itself holds is uncordoned."""
 
-from sloth.node_setup.kubectl.cordon import release_all
+from sloth.node_setup.kubectl.cordon import uncordon_nodes
 from tests.unit.distributions.kubeadm.run import run
 
 LOOK = "check who cordoned work-1, work-2"
 
 
 def released(text):
-    return run(release_all(["work-1", "work-2"], "kubectl", "upgrade"), {LOOK: text})
+    return run(uncordon_nodes(["work-1", "work-2"], "kubectl", "upgrade"), {LOOK: text})
 
 
 def test_what_somebody_else_cordoned_stays_cordoned():

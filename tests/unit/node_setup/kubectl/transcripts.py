@@ -3,9 +3,9 @@
 from sloth.etcd.members import Member
 from sloth.etcd.steps import query_members, remove_member, snapshot, wait_healthy
 from sloth.model.step import Result
-from sloth.node_setup.kubectl.api import check_node_alive, wait_ready
-from sloth.node_setup.kubectl.cordon import release
-from sloth.phases.reboot import begin_reboot, wait_for_boot
+from sloth.node_setup.kubectl.api import check_node_alive, wait_for_node_ready
+from sloth.node_setup.kubectl.cordon import uncordon_step
+from sloth.phases.reboot import schedule_reboot, wait_for_boot
 from tests.unit.distributions.kubeadm.clusters import KUBEADM, cluster
 from tests.unit.distributions.kubeadm.run import Transcript, run
 
@@ -19,9 +19,9 @@ def transcribe_node_verbs() -> Transcript:
     return {
         "before a drain": run(check_node_alive("work-1", OF, kubectl, ready=True), seen).trips,
         "reboot: go, wait, release": [
-            *run(begin_reboot(), seen).trips,
+            *run(schedule_reboot(), seen).trips,
             *run(wait_for_boot(OF.nodes[3], "0a1b\n1", "kubelet"), seen).trips,
-            [wait_ready("work-1", kubectl, unit="kubelet", boot="2c3d"), release("work-1", kubectl)],
+            [wait_for_node_ready("work-1", kubectl, unit="kubelet", boot="2c3d"), uncordon_step("work-1", kubectl)],
         ],
         "quorum guard": [
             *run(query_members(etcd, first, OF)).trips,

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from sloth import registry
-from sloth.model.ownership import Deletion, Evidence, sort_owners
+from sloth.model.ownership import Deletion, Evidence, classify_by_owner
 from sloth.model.spec import ClusterSpec
 from tests.clouds import specs, strict
 from tests.clouds.fakes import aks, azure
@@ -62,8 +62,8 @@ def obstacles(monkeypatch):
         monkeypatch.setattr(questions, "core", SimpleNamespace(get_resource_group=lambda **_: group, get_resources=get_resources))
         fake = azure.Fake()
         fake.reads_all = reads_all
-        owners = sort_owners(asked(CLOUD, lambda: AKS.survey(CLOUD, SPEC), fake).resources, Evidence(cluster_id="ours"))
-        return [item.id for item in owners.others_in(cluster)]
+        owners = classify_by_owner(asked(CLOUD, lambda: AKS.survey(CLOUD, SPEC), fake).resources, Evidence(cluster_id="ours"))
+        return [item.id for item in owners.list_untouchable_in(cluster)]
 
     return survey
 
@@ -86,8 +86,8 @@ def test_the_group_stays_if_the_role_cannot_see_all_of_it(reads_all, staying):
     fake = strict.made("azure", strict.plan_of("azure", "single"))
     fake.reads_all = reads_all
     found = asked(CLOUD, lambda: CLOUD.survey(SPEC), fake)
-    owners = sort_owners(found, Evidence(deletion=Deletion(by_name=True)))
-    assert [item.name for item in owners.occupied] == staying
+    owners = classify_by_owner(found, Evidence(deletion=Deletion(by_name=True)))
+    assert [item.name for item in owners.occupied_groups] == staying
 
 
 @pytest.mark.parametrize(("service", "external"), [("web/front", False), ("", True)])
@@ -99,7 +99,7 @@ def test_an_address_without_a_service_is_the_users(service, external):
 @pytest.mark.parametrize("kind", [ADDRESS, "Microsoft.Compute/virtualMachines", "Microsoft.Network/loadBalancers"])
 def test_tags_from_the_group_prove_nothing(kind):
     item = CLOUD._part("questions")._found(row(kind, "shop-database", INHERITED), "shop", "group", None)
-    assert sort_owners([item], Evidence(cluster_id="ours", reserved=True)).unproven == (item,)
+    assert classify_by_owner([item], Evidence(cluster_id="ours", reserved=True)).unproven == (item,)
 
 
 def test_the_survey_knows_every_name_that_the_program_gives():

@@ -10,7 +10,7 @@ from sloth import registry
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Volume, Wanted
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.pulumi.faults import classify
+from sloth.pulumi.faults import classify_error_text
 from tests.clouds import specs, strict
 from tests.clouds.fakes import azure as fakes
 from tests.clouds.graph import asked, graph
@@ -273,4 +273,4 @@ def test_everything_in_the_group_is_seen_whatever_its_kind():
 @pytest.mark.parametrize("kind", ["credentials", "quota", "capacity", "rate-limit", "in-use", "not-found", "conflict"])
 def test_refusals_are_told_apart(kind):
     words = {"size": "Standard_D2s_v5", "location": "westeurope", "seconds": 1, "what": "shop-network", "by": "shop-nic"}
-    assert classify(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
+    assert classify_error_text(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind

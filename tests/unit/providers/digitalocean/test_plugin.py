@@ -9,7 +9,7 @@ from sloth import registry
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.pulumi.faults import classify
+from sloth.pulumi.faults import classify_error_text
 from tests.clouds import specs
 from tests.clouds.fakes import digitalocean as fakes
 from tests.clouds.graph import asked, graph
@@ -168,7 +168,7 @@ def test_the_catalogue_leaves_out_what_cannot_be_had():
 @pytest.mark.parametrize("kind", ["credentials", "quota", "capacity", "rate-limit", "in-use", "not-found", "conflict"])
 def test_what_the_cloud_says_is_understood(kind):
     words = {"size": "s-1vcpu-2gb", "location": "fra1", "seconds": 5, "what": "VPC 4f", "by": "Droplet 1"}
-    assert classify(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
+    assert classify_error_text(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
 
 
 # Whose a token is
@@ -240,7 +240,7 @@ def test_an_overlap_that_only_the_cloud_knows_of_says_what_to_set():
     network(fake, "other", "10.9.0.0/16")
     with pytest.raises(Exception, match="overlaps") as caught:
         made(fake, "shop", network="10.9.0.0/20")
-    fault = classify(str(caught.value), CLOUD.faults)
+    fault = classify_error_text(str(caught.value), CLOUD.faults)
     assert (fault.kind, "spec.providers.digitalocean.network" in fault.hint) == ("conflict", True)
 
 
@@ -251,7 +251,7 @@ def test_a_regions_default_network_stays_and_is_told():
     fake.edit(fake.all("Vpc")[0], description="sloth:cluster=shop")
     (found,) = [item for item in survey(fake) if item.kind == "network"]
     assert "default" in found.stays
-    fault = classify("DELETE https://api.digitalocean.com/v2/vpcs/4f: 403 Can not delete default VPCs", CLOUD.faults)
+    fault = classify_error_text("DELETE https://api.digitalocean.com/v2/vpcs/4f: 403 Can not delete default VPCs", CLOUD.faults)
     assert fault.kind == "in-use"
 
 
@@ -261,7 +261,7 @@ def test_droplets_wait_for_a_new_ssh_key():
     fake.behind = 1
     with pytest.raises(Exception, match="invalid key") as caught:
         droplet(fake, network(fake), sshKeys=["3b:16:e4"])
-    assert classify(str(caught.value), CLOUD.faults).kind == "in-use"
+    assert classify_error_text(str(caught.value), CLOUD.faults).kind == "in-use"
 
 
 # Names
@@ -288,7 +288,7 @@ def test_who_was_not_let_in_to_gateways_has_clusters_without_them():
     assert {item.kind for item in survey(fake, pool())} >= {"server", "network"}
     with pytest.raises(Exception, match="NAT gateways") as caught:
         survey(fake, pool(), pool("hidden", public=False))
-    assert "public: false" in classify(str(caught.value), CLOUD.faults).hint
+    assert "public: false" in classify_error_text(str(caught.value), CLOUD.faults).hint
 
 
 def test_droplets_with_gpus_are_found_too():

@@ -8,7 +8,7 @@ from sloth import registry
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
 from sloth.model.spec import ClusterSpec, PoolSpec
-from sloth.pulumi.faults import classify
+from sloth.pulumi.faults import classify_error_text
 from tests.clouds import specs
 from tests.clouds.fakes import gcp as fakes
 from tests.clouds.graph import asked, graph
@@ -225,7 +225,7 @@ def test_of_an_unknown_region_the_catalogue_tells_the_known_ones():
 @pytest.mark.parametrize("kind", ["credentials", "quota", "capacity", "rate-limit", "in-use", "not-found", "conflict"])
 def test_refusals_are_told_apart(kind):
     words = {"size": "e2-standard-2", "location": ZONE, "seconds": 1, "what": "projects/p/zones/z/disks/d", "by": "an instance"}
-    assert classify(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
+    assert classify_error_text(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
 
 
 def test_what_kubernetes_left_in_the_network_is_told_with_the_command_that_deletes_it():
@@ -234,6 +234,6 @@ def test_what_kubernetes_left_in_the_network_is_told_with_the_command_that_delet
         "Error waiting for Deleting Network: The network resource 'projects/my-project-1/global/networks/shop-network' is "
         "already being used by 'projects/my-project-1/global/firewalls/k8s-6b30d87a27edee2a-node-http-hc'"
     )
-    fault = classify(text, CLOUD.faults)
+    fault = classify_error_text(text, CLOUD.faults)
     assert fault.kind == "in-use"
     assert "--project my-project-1 --filter 'network~/shop-network$ AND name~^k8s'" in fault.hint

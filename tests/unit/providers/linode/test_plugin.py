@@ -10,7 +10,7 @@ from sloth import registry
 from sloth.errors import CredentialsError
 from sloth.model.cloud import Wanted
 from sloth.model.spec import ClusterSpec, KubernetesSpec, PoolSpec
-from sloth.pulumi.faults import classify
+from sloth.pulumi.faults import classify_error_text
 from tests.clouds import specs, strict
 from tests.clouds.fakes import linode as fakes
 from tests.clouds.graph import asked, graph
@@ -184,10 +184,10 @@ def test_the_catalogue_knows_regions_that_can_do_all():
 @pytest.mark.parametrize("kind", ["credentials", "quota", "capacity", "rate-limit", "in-use", "not-found", "conflict"])
 def test_what_the_cloud_says_is_understood(kind):
     words = {"size": "g6-standard-2", "location": "de-fra-2", "seconds": 5, "what": "VPC 4", "by": "Linode 1"}
-    assert classify(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
+    assert classify_error_text(fakes.Fake.texts[kind].format(**words), CLOUD.faults).kind == kind
 
 
 def test_a_missing_scope_is_told_from_an_invalid_token():
     refusal = "failed to initialize event poller: [401] Your OAuth token is not authorized to use this endpoint."
-    assert "scopes" in classify(refusal, CLOUD.faults).hint
-    assert "export LINODE_TOKEN" in classify(fakes.Fake.texts["credentials"], CLOUD.faults).hint
+    assert "scopes" in classify_error_text(refusal, CLOUD.faults).hint
+    assert "export LINODE_TOKEN" in classify_error_text(fakes.Fake.texts["credentials"], CLOUD.faults).hint

@@ -60,11 +60,11 @@ def test_unsupported_engine_stops_up_before_downloads_and_fails_doctor(engine, t
     engine.set(**state)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("SLOTH_DATA_DIR", str(tmp_path / "data"))
-    monkeypatch.setattr("sloth.runtime.artifacts.deliver", lambda *_, **__: pytest.fail("downloads began"))
+    monkeypatch.setattr("sloth.runtime.artifacts.prepare_delivery", lambda *_, **__: pytest.fail("downloads began"))
     (tmp_path / "sloth.yaml").write_text(CliRunner().invoke(app, ["init"]).stdout)
     done = CliRunner().invoke(app, ["up"])
     assert done.exit_code == 12 and "local/engine-unsupported" in done.output and name in done.output
-    finding = tools.docker_kind(Context(providers=("local",), data_dir=tmp_path))
+    finding = tools.check_docker_kind(Context(providers=("local",), data_dir=tmp_path))
     assert not finding.ok and name in finding.detail
 
 

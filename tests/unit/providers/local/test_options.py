@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from sloth.config.load import from_document, load
+from sloth.config.load import load, load_recorded_spec
 from sloth.errors import ConfigError
 from tests.unit.providers.local.conftest import part
 
@@ -25,7 +25,7 @@ def test_host_path_is_recorded_as_an_absolute_path(tmp_path, monkeypatch, given,
     monkeypatch.setenv("HOME", str(tmp_path / "home"))
     (tmp_path / "project").mkdir()
     loaded = load(write(tmp_path / "project", mounts("/src", host_path=given)))
-    [mount] = part("mounts").mounts_of(from_document(loaded.raw).spec.pools[0].options)
+    [mount] = part("mounts").mounts_of(load_recorded_spec(loaded.raw).spec.pools[0].options)
     assert mount.host_path == str(tmp_path / expected)
 
 

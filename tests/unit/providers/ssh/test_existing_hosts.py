@@ -13,11 +13,11 @@ from sloth.model.artifact import Delivery
 from sloth.model.plan import MachineRequest
 from sloth.model.secret import Secret
 from sloth.model.spec import ClusterSpec, HostSpec, PoolSpec
-from sloth.ssh.keys import bare, host_pattern, new_pair
+from sloth.ssh.keys import generate_key_pair, host_pattern, strip_key_comment
 
 COVERS = ("sloth/contracts/known_hosts.py",)
 
-KEY = bare(new_pair().public)
+KEY = strip_key_comment(generate_key_pair().public)
 SSH = registry.provider("ssh")
 
 
@@ -118,7 +118,7 @@ def test_without_a_key_the_agent_is_asked() -> None:
 
 def test_the_host_s_own_key_wins_over_known_hosts(tmp_path) -> None:
     file = tmp_path / "known"
-    file.write_text(f"203.0.113.10 {bare(new_pair().public)}\n[203.0.113.11]:2222 {KEY} comment\n")
+    file.write_text(f"203.0.113.10 {strip_key_comment(generate_key_pair().public)}\n[203.0.113.11]:2222 {KEY} comment\n")
     made = spec(RACK1, RACK2, knownHosts=str(file))
     assert login(made)["host_keys"] == (KEY,)
     assert login(made, "metal-rack2")["host_keys"] == (KEY,)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from sloth.config.formats import FORMATS
-from sloth.config.load import from_document
+from sloth.config.load import load_recorded_spec
 from sloth.contracts.secret_ref import resolve
 from sloth.contracts.ssh_config import Destination, read_config
 from sloth.errors import ConfigError, ManyErrors, flat
@@ -18,10 +18,10 @@ from sloth.phases.leases import Leases
 from sloth.phases.links import ReadLinks
 from sloth.phases.machines import Machines
 from sloth.runtime.context import run_context
-from sloth.runtime.spec import data_root, known_spec, state_of
-from sloth.runtime.spec_place import remember_place
-from sloth.ssh.keys import bare, new_pair
-from sloth.state.record_json import parse
+from sloth.runtime.spec import data_root, load_selected_spec, state_of
+from sloth.runtime.spec_place import remember_spec_location
+from sloth.ssh.keys import generate_key_pair, strip_key_comment
+from sloth.state.record_json import parse_record
 from tests.unit.mesh.test_links import export
 
 COVERS = ("sloth/config/formats.py",)
@@ -29,7 +29,7 @@ COVERS = ("sloth/config/formats.py",)
 pytestmark = pytest.mark.needs("ssh")
 
 # Written by the phases Leases and Machines of a checkout of c0d45f4c; then its nodes were marked as joined, and its keys removed.
-RELEASED = parse(Path(__file__).with_name("record-c0d45f4c.json").read_bytes())
+RELEASED = parse_record(Path(__file__).with_name("record-c0d45f4c.json").read_bytes())
 RELEASED_HOSTS = (
     {"name": "a", "address": "203.0.113.10"},
     {"name": "b", "address": "rack2"},
@@ -38,13 +38,13 @@ RELEASED_HOSTS = (
 RACK1 = {"name": "a", "address": "rack1"}
 ALIAS = "Host rack1; HostName 203.0.113.10; Port 2201; User admin"
 JOINED = ("203.0.113.10", 2201, "admin")
-HOST_KEY = bare(new_pair().public)
+HOST_KEY = strip_key_comment(generate_key_pair().public)
 
 
 def load(*hosts, **options):
     pool = {"name": "rack", "role": "control-plane", "provider": "ssh", "hosts": list(hosts)}
     spec = {"pools": [pool], **({"providers": {"ssh": options}} if options else {})}
-    return from_document({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "lab"}, "spec": spec})
+    return load_recorded_spec({"apiVersion": "sloth.dev/v1", "kind": "Cluster", "metadata": {"name": "lab"}, "spec": spec})
 
 
 class Operator(User):
@@ -187,7 +187,7 @@ def test_the_spec_moves_a_joined_host(operator, edit, place):
 def test_a_link_cannot_take_an_address_of_a_host_with_an_alias(operator, real, fields):
     (operator.home / ".ssh/config").write_text(f"Host rack1\nHostName {real}")
     document = load(RACK1 | fields).raw
-    loaded = from_document({**document, "spec": {**document["spec"], "mesh": {"links": [{"cluster": "west"}]}}})
+    loaded = load_recorded_spec({**document, "spec": {**document["spec"], "mesh": {"links": [{"cluster": "west"}]}}})
     with run_context(operator.options, loaded, LOOKUP) as context, pytest.raises(ConfigError, match=r"the host 10\.142\.0\.7"):
         context.run([ReadLinks(lambda _: export())], context.cluster())
 
@@ -205,14 +205,14 @@ def test_with_cluster_a_password_file_is_next_to_the_spec(operator, monkeypatch,
     monkeypatch.chdir(operator.home / "staging")
 
     def read_password():
-        loaded = known_spec(replace(operator.options, cluster="lab"))
+        loaded = load_selected_spec(replace(operator.options, cluster="lab"))
         assert loaded.raw == document
         return resolve(loaded.spec.pools[0].hosts[0].sudo_password or loaded.spec.providers["ssh"]["sudoPassword"]).reveal()
 
     assert read_password() == "staging"  # this machine has never seen the spec
     spec_file = operator.home / "production/sloth.yaml"
     spec_file.touch()
-    remember_place(data_root(operator.options), "lab", [str(spec_file)])
+    remember_spec_location(data_root(operator.options), "lab", [str(spec_file)])
     assert read_password() == "production"
 
 
